@@ -42,6 +42,7 @@ func (s *State) reload() error {
 	s.hashes = runhash.History{}
 	s.hashes.Add(m.applied, m.hash)
 	s.changed = everything
+	s.touch(covey.Address{})
 	return nil
 }
 

@@ -21,7 +21,7 @@ func (s *State) spelled(a covey.Address) covey.Address {
 // have in ASCII. A label in Unicode and its xn-- form are the same name (RFC 5890
 // section 2.3.2.4); releases that did not know that stored domains in either.
 func (s *State) spelledDomain(name string) string {
-	if !international(name) {
+	if !International(name) {
 		return name
 	}
 	if _, ok := s.domain(name); ok {
@@ -42,8 +42,8 @@ func (s *State) spelledDomain(name string) string {
 	return plain
 }
 
-// international reports whether a domain has another form.
-func international(name string) bool {
+// International reports whether a domain, in lower case, may have another form.
+func International(name string) bool {
 	if strings.Contains(name, "xn--") {
 		return true
 	}

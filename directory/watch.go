@@ -17,13 +17,25 @@ const (
 // were applied here, and after the whole directory was replaced. An Event only says what to
 // read again. f is called by the goroutine that applies commands, before their proposers
 // have the results. It may read the directory, but must not wait for anything. A watch
-// cannot be ended. Accounts have watches of their own, for quotas (WatchQuotas) and for what
-// ends log-ins (WatchEndings); aliases and domains have none.
+// cannot be ended. Accounts, aliases and domains have watches of their own: WatchAddresses,
+// WatchQuotas and WatchEndings.
 func (s *Service) Watch(f func(Event)) {
 	s.state.mu.Lock()
 	defer s.state.mu.Unlock()
 	s.state.watchers = append(s.state.watchers, f)
 }
+
+// WatchAddresses has f called with each address under which an account or an alias came, went
+// or changed, as Watch does. The zero Address stands for all: a domain came or went, or the
+// whole directory was replaced.
+func (s *Service) WatchAddresses(f func(covey.Address)) {
+	s.state.mu.Lock()
+	defer s.state.mu.Unlock()
+	s.state.addressWatchers = append(s.state.addressWatchers, f)
+}
+
+// touch takes down that what is under an address has changed. mu is held.
+func (s *State) touch(addr covey.Address) { s.touched = append(s.touched, addr) }
 
 // WatchQuotas has f called with each account whose quota a command changed here,
 // as Watch does; not for new accounts, nor after the whole directory was replaced.
@@ -60,8 +72,14 @@ func (s *State) notify() {
 	changed, watchers := s.changed, s.watchers
 	requoted, quotaWatchers := s.requoted, s.quotaWatchers
 	endings, endingWatchers := s.endings, s.endingWatchers
-	s.changed, s.requoted, s.endings = 0, nil, nil
+	touched, addressWatchers := s.touched, s.addressWatchers
+	s.changed, s.requoted, s.endings, s.touched = 0, nil, nil, nil
 	s.mu.Unlock()
+	for _, a := range touched {
+		for _, f := range addressWatchers {
+			f(a)
+		}
+	}
 	for _, e := range endings {
 		for _, f := range endingWatchers {
 			f(e)

@@ -408,9 +408,25 @@ func (c *Conn) SetWriteDeadline(t time.Time) error {
 // Close closes the connection and gives its slot back. It may be called by
 // several goroutines and again; later calls return net.ErrClosed.
 func (c *Conn) Close() error {
-	err := c.Conn.Close()
+	c.mu.Lock()
+	inner := c.Conn // see Replace
+	c.mu.Unlock()
+	err := inner.Close()
 	c.leave.Do(func() { c.l.leave(c) })
 	return err
+}
+
+// Replace closes the connection below and goes on with another, which leads to a process that
+// the peer was handed to. Slot, limits and Remote stay. It is called by the goroutine that
+// reads and writes; others may close c and set its deadlines meanwhile.
+func (c *Conn) Replace(other net.Conn) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.Conn.Close() != nil { // c was closed
+		_ = other.Close()
+	}
+	c.Conn, c.raw = other, nil
+	c.read.set, c.write.set = time.Time{}, time.Time{}
 }
 
 const (

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -19,7 +20,18 @@ import (
 	"github.com/covey-mail/covey/internal/world/servertest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+// sidecarName is the name under which this program is a sidecar.
+const sidecarName = "sidecar"
+
+func TestMain(m *testing.M) {
+	if os.Args[0] == sidecarName {
+		if err := RunSidecar(); err != nil {
+			panic(err)
+		}
+		os.Exit(0)
+	}
+	goleak.VerifyTestMain(m)
+}
 
 // rig is a server for alice and bob of example.org, whose shards others lead unless the test
 // says something else.

@@ -46,6 +46,19 @@
 // [limits] lmtp_peers or a file of authorities in [tls] lmtp_clients: then the MTAs need a
 // certificate of theirs. Nodes that reach each other on loopback share a host.
 //
+// # The sidecar
+//
+// While a node's processors are full, an answer waits milliseconds for the Go scheduler and
+// the garbage collector; a thread of its own would wait for them too. So a connection that an MTA
+// keeps is handed to a second process (internal/sidecar), which has a mirror of the domains,
+// accounts and routes. That answers for an account's own address, for domains, and for what is
+// not ours, by the same code as the node. It passes on the rest: aliases, details, addresses that
+// nobody has, names outside ASCII, whether an account from SQL is still there, and everything while the
+// mirror lacks a change of the directory. Only routes may be behind the node's, by a tenth of a second.
+//
+// The node accepts the connections, and keeps their slots. If the sidecar ends, or hangs for ten
+// seconds, its connections end; the MTA connects again, and the node answers until there is another.
+//
 // # Log-ins
 //
 // An MTA that takes mail from users has them log in by Dovecot's authentication protocol
@@ -71,6 +84,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"os/exec"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -105,8 +119,11 @@ type Config struct {
 	Conns        int            // of each listener; 0: as package serve has it
 	ServeMetrics *serve.Metrics // nil: none
 
-	Logger  *slog.Logger // nil discards
-	Metrics *Metrics     // nil counts into the void
+	// Sidecar returns a command, not yet started, that runs this same program and calls
+	// RunSidecar. Nil: the Server answers all look-ups itself.
+	Sidecar func() *exec.Cmd
+
+	Logger *slog.Logger // nil discards
 }
 
 // A Server answers on any number of listeners. Its methods may be called by several
@@ -117,6 +134,10 @@ type Server struct {
 	ctx    context.Context // of all questions
 	cancel context.CancelFunc
 	served atomic.Uint32 // connections for log-ins so far
+
+	counters *lookupCounters
+	feed     *feed          // nil without Config.Sidecar
+	feeding  sync.WaitGroup // it runs from the first listener until ctx ends
 
 	mu        sync.Mutex // guards what follows
 	closed    bool
@@ -130,6 +151,15 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Directory == nil {
 		return nil, covey.Errorf(covey.Invalid, "mta: Directory is needed")
 	}
+	s := newServer(cfg)
+	if cfg.Sidecar != nil {
+		s.feed = newFeed(s)
+		s.counters.gather = s.feed.count
+	}
+	return s, nil
+}
+
+func newServer(cfg Config) *Server {
 	if cfg.Register == nil {
 		cfg.Register = logon.NoRegister{}
 	}
@@ -144,23 +174,22 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	if cfg.Metrics == nil {
-		cfg.Metrics = NewMetrics()
-	}
-	s := &Server{cfg: cfg, log: cfg.Logger.With("component", "mta"), conns: make(map[*serve.Conn]struct{})}
+	s := &Server{cfg: cfg, log: cfg.Logger.With("component", "mta"), conns: make(map[*serve.Conn]struct{}), counters: newLookupCounters()}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	return s, nil
+	return s
 }
 
 // ServeMaps answers look-ups on a listener, which it owns from then on, until Shutdown; then
 // it returns nil.
 func (s *Server) ServeMaps(l net.Listener) error { return s.serve("socketmap", l, s.lookups) }
 
-// serve has every connection of a listener handled. An MTA keeps one open for as long as one
-// of its processes lives, and has many of them.
+// An MTA keeps a connection open for as long as one of its processes lives, and has many of them.
+var limits = serve.Limits{Idle: time.Hour, Write: 30 * time.Second}
+
+// serve has every connection of a listener handled.
 func (s *Server) serve(name string, inner net.Listener, handle func(*serve.Conn)) error {
 	l := serve.Wrap(inner, serve.Config{
-		Name: name, Conns: s.cfg.Conns, PerAddr: -1, Limits: serve.Limits{Idle: time.Hour, Write: 30 * time.Second},
+		Name: name, Conns: s.cfg.Conns, PerAddr: -1, Limits: limits,
 		Logger: s.cfg.Logger, Metrics: s.cfg.ServeMetrics,
 	})
 	if !s.listen(l) {
@@ -190,10 +219,14 @@ func (s *Server) serve(name string, inner net.Listener, handle func(*serve.Conn)
 func (s *Server) listen(l net.Listener) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.closed {
-		s.listeners = append(s.listeners, l)
+	if s.closed {
+		return false
 	}
-	return !s.closed
+	if len(s.listeners) == 0 && s.feed != nil {
+		s.feeding.Go(func() { s.feed.run(s.ctx) })
+	}
+	s.listeners = append(s.listeners, l)
+	return true
 }
 
 // enter takes a connection in, if its peer may ask.
@@ -253,6 +286,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		<-done
 	}
 	s.cancel()
+	s.feeding.Wait()
 	return err
 }
 

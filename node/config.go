@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"os"
+	"os/exec"
 	"strconv"
 	"strings"
 	"time"
@@ -29,6 +30,10 @@ type Config struct {
 	Version string       `toml:"-"` // of the program, for status and logs
 	Files   int          `toml:"-"` // most descriptors that the process may have open; 0: no bound
 	Logger  *slog.Logger `toml:"-"` // nil: discard
+
+	// Sidecar returns a command that runs this same program, and calls mta.RunSidecar there: a
+	// process that answers an MTA's look-ups at once while the node is busy. Linux only. Nil: none.
+	Sidecar func() *exec.Cmd `toml:"-"`
 }
 
 // NodeConfig is the [node] table.

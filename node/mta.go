@@ -21,12 +21,14 @@ import (
 // makeMTA makes what answers an MTA in front.
 func (n *Node) makeMTA(trusted []netip.Prefix, clear logon.ClearText) (err error) {
 	outside := func() socketmap.LMTP { place, _ := n.lmtp.of(n.folder.ID); return place }
-	m := mta.NewMetrics()
-	n.metrics.MustRegister(m.Collectors()...)
 	n.fronts.mta, err = mta.New(mta.Config{
 		Directory: n.engine.directory, Owner: n.lmtpOwner, Here: func() socketmap.LMTP { return lmtpHere(n.Listening(), outside()) }, Outside: outside, Trusted: trusted,
-		Logon: n.logon, Register: n.logon, ClearText: clear, Conns: n.fronts.most, ServeMetrics: n.conns, Logger: n.cfg.Logger, Metrics: m,
+		Logon: n.logon, Register: n.logon, ClearText: clear, Conns: n.fronts.most, ServeMetrics: n.conns, Sidecar: n.cfg.Sidecar, Logger: n.cfg.Logger,
 	})
+	if err != nil {
+		return err
+	}
+	n.metrics.MustRegister(n.fronts.mta.Collectors()...)
 	n.links.Handle(cluster.MethodLMTP, func(ctx context.Context, from covey.NodeID, _ []byte) ([]byte, error) {
 		// On a full disk it takes none, though its mailboxes do from who asks.
 		if place := n.outside(); place != (socketmap.LMTP{}) && n.disk.room() == nil && n.admits(ctx, from, trusted) {
@@ -34,7 +36,7 @@ func (n *Node) makeMTA(trusted []netip.Prefix, clear logon.ClearText) (err error
 		}
 		return nil, nil
 	})
-	return err
+	return nil
 }
 
 // lmtpOwner is mta.Config.Owner.

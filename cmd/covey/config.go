@@ -68,6 +68,12 @@ func (s *source) find() string {
 	return ""
 }
 
+// passesOver reports whether the usual file is there and is not read, though data is the usual folder.
+func (s source) passesOver(data string) bool {
+	s.find()
+	return s.file == "" && isThere(s.usual.file) && data == s.usual.data
+}
+
 // start returns the command that starts the node of a data folder. One that is a service is
 // started as that: by hand, files would come to belong to somebody else than its user.
 func (s source) start(data string) string {

@@ -261,6 +261,27 @@ func TestUsualPlaces(t *testing.T) {
 	}
 }
 
+// The README's command names the folder, and so leaves out a file that was written for it later.
+func TestUsualFileIsPassedOver(t *testing.T) {
+	usual := places{file: configFile(t, ""), data: "/usual"}
+	for _, tt := range []struct {
+		s    source
+		want bool
+	}{
+		{source{data: "/usual", usual: usual}, true},
+		{source{data: "/other", usual: usual}, false},
+		{source{data: "/usual", usual: usual, file: usual.file}, false},
+		{source{data: "/usual", usual: places{file: "/no/file", data: "/usual"}}, false},
+		{source{usual: usual}, false},
+	} {
+		tt.s.getenv = environment(nil)
+		cfg, err := tt.s.load()
+		if got := tt.s.passesOver(cfg.Node.Data); got != tt.want || err != nil {
+			t.Errorf("%+v: got %v, %v; want %v", tt.s, got, err, tt.want)
+		}
+	}
+}
+
 // A node that has a configuration file is not to be started without it.
 func TestHowToStart(t *testing.T) {
 	dir := t.TempDir()

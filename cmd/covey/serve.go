@@ -61,6 +61,9 @@ func (c *serveCmd) Run(ctx context.Context, io stdio) error {
 	if err != nil {
 		return err
 	}
+	if from.passesOver(cfg.Node.Data) {
+		io.warn("%s is not read, as the data folder is named: add --config %[1]s if it is meant", from.usual.file)
+	}
 	cfg.Version = programVersion()
 	cfg.Files = openFiles()
 	cfg.Sidecar = sidecar()

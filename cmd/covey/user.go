@@ -311,7 +311,7 @@ func userRows(list []admin.User) [][]string {
 func warnQuota(io stdio, quota *quota) {
 	const least = 1 << 20
 	if quota != nil && *quota > 0 && *quota < least {
-		io.warn("a quota of %d bytes holds next to no mail: write a unit, such as %dM or %dG, if that is meant", *quota, *quota, *quota)
+		io.warn("a quota of %d bytes holds next to no mail: more is written with a unit, as 500M or 2G", *quota)
 	}
 }
 

@@ -86,7 +86,6 @@ func (s *State) addDomain(c AddDomain) (any, error) {
 	d := domain{id: s.meta.nextDomain, created: c.Time}
 	s.change(func(m *meta) { m.nextDomain++ })
 	s.showDomain(c.Name, d)
-	s.touch(covey.Address{})
 	return nil, s.db.exec("INSERT INTO domain VALUES (?, ?, ?, 0, 0)", d.id, c.Name, c.Time.Unix())
 }
 
@@ -102,8 +101,8 @@ func (s *State) removeDomain(c RemoveDomain) (any, error) {
 	}
 	s.viewMu.Lock()
 	delete(s.domains, c.Name)
+	s.touchLocked(covey.Address{Domain: c.Name})
 	s.viewMu.Unlock()
-	s.touch(covey.Address{})
 	if err := s.db.exec("DELETE FROM dkim WHERE domain = ?+0", d.id); err != nil {
 		return nil, err
 	}
@@ -114,6 +113,9 @@ func (s *State) removeDomain(c RemoveDomain) (any, error) {
 func (s *State) showDomain(name string, d domain) {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
+	if _, ok := s.domains[name]; !ok {
+		s.touchLocked(covey.Address{Domain: name})
+	}
 	s.domains[name] = d
 }
 
@@ -128,9 +130,9 @@ func (s *State) count(name string, accounts, aliases int64) error {
 
 // show makes e what readers see under an address of a domain that is there.
 func (s *State) show(addr covey.Address, e entry) {
-	s.touch(addr)
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
+	s.touchLocked(addr)
 	s.addresses.put(s.domains[addr.Domain].id, addr.Local, e)
 	s.targets.Delete(addr)
 }

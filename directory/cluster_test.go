@@ -392,7 +392,7 @@ func TestWatchAddresses(t *testing.T) {
 	s := directorytest.New(t)
 	var told []covey.Address
 	s.WatchAddresses(func(a covey.Address) { told = append(told, a) })
-	all, alice, sales := covey.Address{}, directorytest.Address(t, "alice@example.org"), directorytest.Address(t, "sales@example.org")
+	domain, alice, sales := covey.Address{Domain: "example.org"}, directorytest.Address(t, "alice@example.org"), directorytest.Address(t, "sales@example.org")
 	directorytest.Add(t, s, "Alice@example.org", "")
 	directorytest.Alias(t, s, "sales@example.org", "alice@example.org")
 	err := s.RemoveAlias(t.Context(), sales)
@@ -400,7 +400,7 @@ func TestWatchAddresses(t *testing.T) {
 	if err := errors.Join(err, removed, s.RemoveDomain(t.Context(), "example.org")); err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff([]covey.Address{all, alice, sales, sales, alice, all}, told); diff != "" {
+	if diff := cmp.Diff([]covey.Address{domain, alice, sales, sales, alice, domain}, told); diff != "" {
 		t.Errorf("addresses (-want +got):\n%s", diff)
 	}
 }

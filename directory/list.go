@@ -24,8 +24,10 @@ func (p Page) limit() int {
 // each calls list for each domain that p asks for, with the local part to start
 // after and how many more are wanted, until there are enough.
 func (p Page) each(s *State, list func(domain, after string, limit int) (int, error)) error {
-	names := s.domainNames()
-	if p.Domain != "" {
+	var names []string
+	if p.Domain == "" {
+		names = s.domainNames()
+	} else {
 		domain, err := covey.ParseDomain(p.Domain)
 		if err != nil {
 			return err

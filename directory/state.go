@@ -63,7 +63,6 @@ type State struct {
 	endings        []Ending // since watchers were told
 	endingWatchers []func(Ending)
 
-	touched         []covey.Address // since watchers were told
 	addressWatchers []func(covey.Address)
 
 	targeted targeted // nil until an alias is changed through this node
@@ -183,7 +182,7 @@ func open(cfg Config) (*State, error) {
 	if err := s.reload(); err != nil {
 		return nil, errors.Join(fmt.Errorf("read directory %s: %w", cfg.Path, err), db.close())
 	}
-	s.changed, s.touched = 0, nil // nobody watches yet
+	s.changed = 0 // nobody watches yet
 	return s, nil
 }
 
@@ -385,7 +384,7 @@ func (s *State) recover(replay func(after uint64, apply func([]seglog.Command) [
 	s.meta, s.domains, s.cluster, s.texts = again.meta, again.domains, again.cluster, again.texts
 	s.hot, s.hashes = again.hot, again.hashes
 	s.changed = everything
-	s.touch(covey.Address{})
+	s.touchLocked(covey.Address{})
 	return nil
 }
 

@@ -25,17 +25,22 @@ func (s *Service) Watch(f func(Event)) {
 	s.state.watchers = append(s.state.watchers, f)
 }
 
-// WatchAddresses has f called with each address under which an account or an alias came, went
-// or changed, as Watch does. The zero Address stands for all: a domain came or went, or the
-// whole directory was replaced.
+// WatchAddresses has f called with each address under which an account or an alias comes, goes
+// or changes, before any reader sees that. An address without a local part stands for a domain
+// too, and the zero Address for all: the whole directory is replaced. f is called with the
+// directory locked: it must not read it, nor wait for anybody who does. A watch cannot be ended.
 func (s *Service) WatchAddresses(f func(covey.Address)) {
 	s.state.mu.Lock()
 	defer s.state.mu.Unlock()
 	s.state.addressWatchers = append(s.state.addressWatchers, f)
 }
 
-// touch takes down that what is under an address has changed. mu is held.
-func (s *State) touch(addr covey.Address) { s.touched = append(s.touched, addr) }
+// touchLocked tells watchers that what is under an address changes. mu and viewMu are held.
+func (s *State) touchLocked(addr covey.Address) {
+	for _, f := range s.addressWatchers {
+		f(addr)
+	}
+}
 
 // WatchQuotas has f called with each account whose quota a command changed here,
 // as Watch does; not for new accounts, nor after the whole directory was replaced.
@@ -72,14 +77,8 @@ func (s *State) notify() {
 	changed, watchers := s.changed, s.watchers
 	requoted, quotaWatchers := s.requoted, s.quotaWatchers
 	endings, endingWatchers := s.endings, s.endingWatchers
-	touched, addressWatchers := s.touched, s.addressWatchers
-	s.changed, s.requoted, s.endings, s.touched = 0, nil, nil, nil
+	s.changed, s.requoted, s.endings = 0, nil, nil
 	s.mu.Unlock()
-	for _, a := range touched {
-		for _, f := range addressWatchers {
-			f(a)
-		}
-	}
 	for _, e := range endings {
 		for _, f := range endingWatchers {
 			f(e)

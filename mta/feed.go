@@ -3,9 +3,13 @@ package mta
 import (
 	"context"
 	"errors"
+	"fmt"
+	"log/slog"
 	"maps"
 	"sync"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
@@ -21,6 +25,7 @@ const (
 
 	routesEvery     = 100 * time.Millisecond // how long a sidecar may name a shard's last leader
 	aliveEvery      = time.Second            // how often it has to show that it runs
+	validFor        = 5 * time.Second        // how long it answers without an update
 	lastAnswersTime = 500 * time.Millisecond // for what it is asked when its node stops
 
 	firstPause = time.Second // after a sidecar has failed; twice that each time
@@ -32,19 +37,28 @@ const (
 
 // A feed starts a Server's sidecar when a connection wants it, and keeps its mirror up to date.
 type feed struct {
-	*Server
-	wanted chan struct{} // a connection is there for a sidecar
-	news   chan struct{} // the directory has changed
+	cfg      Config
+	log      *slog.Logger
+	counters *lookupCounters
+	failures prometheus.Counter
+	wanted   chan struct{} // a connection is there for a sidecar
+	news     chan struct{} // the directory has changed
 
-	mu      sync.RWMutex     // guards what follows; held for reading while the page or the process is used
+	// mu guards what follows, and keeps the process's page mapped. The directory is locked
+	// before it, so nobody who holds it may read the directory.
+	mu      sync.Mutex
 	process *sidecar.Process // nil: none runs
-	ready   bool             // it has had its first update
+	ready   bool             // it has had all accounts once
 	anew    bool             // the mirror is to be made anew
 	touched map[covey.Address]bool
 }
 
 func newFeed(s *Server) *feed {
-	f := &feed{Server: s, wanted: make(chan struct{}, 1), news: make(chan struct{}, 1)}
+	f := &feed{cfg: s.cfg, log: s.log, counters: s.counters, wanted: make(chan struct{}, 1), news: make(chan struct{}, 1)}
+	f.failures = prometheus.NewCounter(prometheus.CounterOpts{
+		Name: "covey_mta_sidecar_failures_total",
+		Help: "Times that the process which answers an MTA's look-ups did not start, died or hung.",
+	})
 	s.cfg.Directory.WatchAddresses(f.touch)
 	return f
 }
@@ -73,9 +87,9 @@ func (f *feed) touch(a covey.Address) {
 // handOver gives a connection to the sidecar, if there is one, and reports whether it did. From
 // then on c has the questions that the sidecar passes on.
 func (f *feed) handOver(c *serve.Conn) bool {
-	f.mu.RLock()
+	f.mu.Lock()
 	p, ready := f.process, f.ready
-	f.mu.RUnlock()
+	f.mu.Unlock()
 	if !ready {
 		signal(f.wanted)
 		return false
@@ -86,8 +100,6 @@ func (f *feed) handOver(c *serve.Conn) bool {
 		return false
 	}
 	c.Replace(passed)
-	const never = 10 * 365 * 24 * time.Hour // only the sidecar sees whether the peer is idle
-	c.Renew(serve.Limits{Idle: never, Write: limits.Write})
 	return true
 }
 
@@ -100,14 +112,15 @@ func (f *feed) run(ctx context.Context) {
 		case <-f.wanted:
 		}
 		began := time.Now()
-		err := f.attend(ctx)
+		err := f.runOne(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		if time.Since(began) > lastPause {
 			pause = firstPause
 		}
-		f.log.Warn("the process for an MTA's look-ups failed: the node answers them, slower under load", "err", err, "again_in", pause)
+		f.failures.Inc()
+		f.log.Warn("sidecar failed: the node answers the MTA's look-ups, slower under load", "err", err, "none_for", pause)
 		select {
 		case <-ctx.Done():
 			return
@@ -116,24 +129,24 @@ func (f *feed) run(ctx context.Context) {
 	}
 }
 
-// attend runs one sidecar until it fails, or ctx ends.
-func (f *feed) attend(ctx context.Context) (err error) {
+// runOne runs one sidecar until it fails, or ctx ends.
+func (f *feed) runOne(ctx context.Context) error {
 	cmd := f.cfg.Sidecar()
 	p, err := sidecar.Start(cmd)
 	if err != nil {
 		return err
 	}
-	f.log.Info("started a process for an MTA's look-ups", "pid", cmd.Process.Pid)
+	f.log.Info("sidecar started for the MTA's look-ups", "pid", cmd.Process.Pid)
 	f.use(p)
 	stop := sync.OnceValue(p.Stop)
 	defer context.AfterFunc(ctx, func() { _ = stop() })() // Send may wait for one that hangs
 	err = f.tell(ctx, p)
-	if ended := stop(); ended != nil { // it says more
-		err = ended
+	if ended := stop(); ended != nil && !errors.Is(err, sidecar.ErrHangs) {
+		err = ended // how it died says more than a broken pipe
 	}
 	f.use(nil)
 	p.Close()
-	return err
+	return fmt.Errorf("process %d: %w", cmd.Process.Pid, err)
 }
 
 // use makes p the sidecar in the place of the last one.
@@ -146,8 +159,8 @@ func (f *feed) use(p *sidecar.Process) {
 
 // count adds the sidecar's look-ups to the node's metrics.
 func (f *feed) count() {
-	f.mu.RLock()
-	defer f.mu.RUnlock()
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	f.countLocked()
 }
 
@@ -166,57 +179,60 @@ func (f *feed) countLocked() {
 func (f *feed) tell(ctx context.Context, p *sidecar.Process) error {
 	tick := time.NewTicker(routesEvery)
 	defer tick.Stop()
-	var rest *directory.Page // the accounts that the mirror lacks; nil: none
-	var last update
+	var rest []directory.Page // the accounts that the mirror lacks, domain by domain
+	var last routes
 	var sent time.Time
-	for ctx.Err() == nil {
-		u, err := f.changes()
+	for {
+		u, err := f.changes(ctx)
 		if u.Anew {
-			rest = &directory.Page{Limit: feedPage}
+			rest = f.addDomains(&u)
 		}
-		if err == nil && rest != nil {
-			rest, err = f.addPage(&u, *rest)
+		if err == nil {
+			rest, err = f.addAccounts(&u, rest)
 		}
 		if err != nil {
 			return err
 		}
-		if u.Anew || len(u.Accounts) > 0 || !u.Routes.equal(last.Routes) || time.Since(sent) >= aliveEvery {
+		if u.Anew || len(u.Domains)+len(u.Accounts) > 0 || !u.Routes.equal(last) || time.Since(sent) >= aliveEvery {
 			if err := p.Send(u); err != nil {
 				return err
 			}
-			last, sent = u, time.Now()
+			last, sent = u.Routes, time.Now()
+		}
+		if len(rest) > 0 {
+			signal(f.news)
+		} else {
 			f.mu.Lock()
-			f.ready = f.ready || rest == nil
+			f.ready = true
 			f.mu.Unlock()
 		}
-		if rest == nil {
-			select {
-			case <-ctx.Done():
-			case <-f.news:
-			case <-tick.C:
-			}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-f.news:
+		case <-tick.C:
 		}
 	}
-	return nil
 }
 
 // changes returns what has changed since the last call. What changes while it reads the
 // directory has a later version, and is in the next update.
-func (f *feed) changes() (update, error) {
+func (f *feed) changes(ctx context.Context) (update, error) {
 	f.mu.Lock()
-	u := update{Version: f.process.Page[versionWord].Load(), Anew: f.anew}
+	u := update{Version: f.process.Page[versionWord].Load(), Anew: f.anew, Domains: make(map[string]bool)}
 	touched := f.touched
 	f.anew, f.touched = false, make(map[covey.Address]bool)
 	f.mu.Unlock()
 	u.Routes = f.routes()
 	if u.Anew {
-		for _, d := range f.cfg.Directory.Domains() {
-			u.Domains = append(u.Domains, d.Name)
-		}
 		return u, nil
 	}
 	for addr := range touched {
-		a, err := f.cfg.Directory.Lookup(f.ctx, addr)
+		if addr.Local == "" {
+			u.Domains[addr.Domain] = f.cfg.Directory.Local(addr.Domain)
+			continue
+		}
+		a, err := f.cfg.Directory.Lookup(ctx, addr)
 		if err != nil && !errors.Is(err, covey.NotFound) {
 			return u, err
 		}
@@ -225,20 +241,31 @@ func (f *feed) changes() (update, error) {
 	return u, nil
 }
 
-// addPage adds a page of accounts to an update, and returns the next page; nil after the last.
-func (f *feed) addPage(u *update, page directory.Page) (*directory.Page, error) {
-	list, err := f.cfg.Directory.Accounts(page)
-	if errors.Is(err, covey.NotFound) { // a domain has just gone: the mirror will be made anew
-		return nil, nil
+// addDomains adds all domains to an update, and returns the first page of each one's accounts.
+func (f *feed) addDomains(u *update) (pages []directory.Page) {
+	for _, d := range f.cfg.Directory.Domains() {
+		u.Domains[d.Name] = true
+		pages = append(pages, directory.Page{Domain: d.Name, Limit: feedPage})
 	}
-	for _, a := range list {
-		u.Accounts = append(u.Accounts, change{a.Address, mirrorOf(a)})
+	return pages
+}
+
+// addAccounts fills an update with accounts from some of the pages, and returns what is left to read.
+func (f *feed) addAccounts(u *update, pages []directory.Page) ([]directory.Page, error) {
+	for read := 0; len(pages) > 0 && read < feedPage; read++ { // an empty page counts too
+		list, err := f.cfg.Directory.Accounts(pages[0])
+		if err != nil && !errors.Is(err, covey.NotFound) { // the domain may have gone
+			return nil, fmt.Errorf("read accounts: %w", err)
+		}
+		for _, a := range list {
+			u.Accounts = append(u.Accounts, change{a.Address, mirrorOf(a)})
+			pages[0].After = a.Address
+		}
+		if read += len(list); len(list) < feedPage {
+			pages = pages[1:]
+		}
 	}
-	if err != nil || len(list) < page.Limit {
-		return nil, err
-	}
-	page.After = list[len(list)-1].Address
-	return &page, nil
+	return pages, nil
 }
 
 // mirrorOf returns what a mirror has of an account, which may be the zero one.

@@ -31,6 +31,11 @@ func (s *Server) lookups(c *serve.Conn) {
 			}
 		}
 	}
+	s.answer(c, server)
+}
+
+// answer serves a connection to its end.
+func (s *Server) answer(c *serve.Conn, server socketmap.Server) {
 	if err := server.Serve(s.ctx, c); errors.Is(err, covey.Invalid) {
 		s.log.Warn("somebody does not speak the socketmap protocol", "remote", c.Remote(), "err", err)
 	}
@@ -201,8 +206,8 @@ func (t tables) transport(ctx context.Context, q question) (string, error) {
 	if err := t.local(ctx, a.Domain); err != nil {
 		return "", err
 	}
-	list, err := t.source.Known(a)
-	if errors.Is(err, socketmap.ErrPassOn) { // what else stands against the address, LMTP says
+	list, err := t.source.Known(a) // if the address is bad, LMTP will say so
+	if errors.Is(err, socketmap.ErrPassOn) {
 		return "", err
 	}
 	var to socketmap.LMTP

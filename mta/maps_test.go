@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"net"
 	"net/netip"
 	"os"
@@ -25,7 +26,7 @@ const sidecarName = "sidecar"
 
 func TestMain(m *testing.M) {
 	if os.Args[0] == sidecarName {
-		if err := RunSidecar(); err != nil {
+		if err := RunSidecar(slog.New(slog.NewTextHandler(os.Stderr, nil))); err != nil {
 			panic(err)
 		}
 		os.Exit(0)

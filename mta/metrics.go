@@ -8,7 +8,7 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// The labels of look-ups. The last map stands for all that there are not.
+// The labels of look-ups. A map that does not exist counts as "other".
 var (
 	mapNames = [...]string{"transport", "mailbox", "alias", "senders", "domain", "other"}
 	outcomes = [...]string{"found", "nothing", "refused", "later"}
@@ -62,4 +62,9 @@ func (c *lookupCounters) Collect(to chan<- prometheus.Metric) {
 }
 
 // Collectors returns the Server's metrics, which no registry knows yet.
-func (s *Server) Collectors() []prometheus.Collector { return []prometheus.Collector{s.counters} }
+func (s *Server) Collectors() []prometheus.Collector {
+	if s.feed == nil {
+		return []prometheus.Collector{s.counters}
+	}
+	return []prometheus.Collector{s.counters, s.feed.failures}
+}

@@ -4,10 +4,14 @@ import (
 	"context"
 	"errors"
 	"hash/maphash"
+	"io"
+	"log/slog"
 	"math"
+	"net"
 	"net/netip"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
@@ -22,14 +26,14 @@ const (
 	countWords  = 8 // from here on look-ups, by countOf, that the node has not counted yet
 )
 
-// mostMirrored bounds a mirror, to some 80 MiB. The node is asked for further accounts.
+// mostMirrored bounds a mirror, to some 160 MiB with its garbage. The node is asked for further accounts.
 const mostMirrored = 2_000_000
 
 // An update is what a node tells its sidecar.
 type update struct {
-	Version  uint64   // of the directory: with this update the mirror has all changes up to it
-	Anew     bool     // all accounts are to be forgotten, and Domains are the local ones
-	Domains  []string // if Anew
+	Version  uint64          // of the directory: with this update the mirror has all changes up to it
+	Anew     bool            // all domains and accounts are to be forgotten first
+	Domains  map[string]bool // whether each is local now
 	Accounts []change
 	Routes   routes
 }
@@ -60,33 +64,37 @@ type mirror struct {
 
 	mu      sync.Mutex // guards what follows, for a whole question
 	version uint64
+	told    time.Time // of the last update
 	domains map[string]bool
 	routes  routes
 
-	// By the hash of the address, so that the garbage collector has nothing to follow. Another
-	// address meets one of these once in 10¹³ questions at most. LMTP asks the directory itself.
+	// By the hash of the address, so that the garbage collector has nothing to follow. A wrong
+	// address has the hash of an account once in 10¹³ questions; LMTP would still refuse it.
 	accounts map[uint64]mirrored
 }
 
 // RunSidecar is what the command of Config.Sidecar has to call. It answers on the connections
-// that its node hands over, and returns when the node has gone or told it to.
-func RunSidecar() error {
+// that its node hands over, and returns nil when the node has gone or told it to. A nil log discards.
+func RunSidecar(log *slog.Logger) error {
 	parent, err := sidecar.Attach()
 	if err != nil {
 		return err
 	}
 	m := &mirror{page: parent.Page, seed: maphash.MakeSeed()}
-	// The node has let them in, and keeps their slots.
-	s := newServer(Config{Conns: math.MaxInt32, Trusted: []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}})
-	var serving sync.WaitGroup
-	// It fails only when the node has gone, which Receive sees too.
-	serving.Go(func() { _ = s.serve("socketmap", parent, m.lookups) })
-	defer serving.Wait()
+	// The node has let the peers in, and keeps their slots.
+	everybody := []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
+	s := newServer(Config{Conns: math.MaxInt32, Trusted: everybody, Logger: log})
+	served := make(chan error, 1)
+	go func() { // waited for below
+		defer parent.Close() // or the node would go on handing connections over
+		served <- s.serve("socketmap", parent, func(c *serve.Conn) { s.answer(c, m.server(c)) })
+	}()
 	err = sidecar.Receive(parent, m.apply)
 	ctx, cancel := context.WithTimeout(context.Background(), lastAnswersTime)
 	defer cancel()
-	if stop := s.Shutdown(ctx); !errors.Is(stop, context.DeadlineExceeded) { // else a peer does not read
-		err = errors.Join(err, stop)
+	_ = s.Shutdown(ctx) // fails if a peer does not read its last answer
+	if failed := <-served; !errors.Is(failed, io.EOF) && !errors.Is(failed, net.ErrClosed) {
+		err = errors.Join(err, failed)
 	}
 	return err
 }
@@ -96,7 +104,10 @@ func (m *mirror) apply(u update) {
 	defer m.mu.Unlock()
 	if u.Anew {
 		m.domains, m.accounts = make(map[string]bool), make(map[uint64]mirrored)
-		for _, name := range u.Domains {
+	}
+	for name, local := range u.Domains {
+		delete(m.domains, name)
+		if local && !directory.International(name) { // only the node knows their other forms
 			m.domains[name] = true
 		}
 	}
@@ -107,23 +118,23 @@ func (m *mirror) apply(u update) {
 			m.accounts[key] = c.Is
 		}
 	}
-	m.version, m.routes = u.Version, u.Routes
+	m.version, m.told, m.routes = u.Version, time.Now(), u.Routes
 }
 
-// lookups answers the questions of a connection that was handed over.
-func (m *mirror) lookups(c *serve.Conn) {
-	server := socketmap.Server{Behind: c.Conn.(sidecar.Conn).Parent, Answer: func(ctx context.Context, name, key string) (string, error) {
+// server returns what serves a connection that was handed over.
+func (m *mirror) server(c *serve.Conn) socketmap.Server {
+	return socketmap.Server{Behind: c.Conn.(sidecar.Conn).Parent, Answer: func(ctx context.Context, name, key string) (string, error) {
 		return m.lookup(ctx, question{name, key, c.Local()})
 	}}
-	_ = server.Serve(context.Background(), c) // the node notes that it has ended
 }
 
 // lookup answers a question as the node would, and counts it, or returns socketmap.ErrPassOn.
 func (m *mirror) lookup(ctx context.Context, q question) (string, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	// The node raises the version before it tells anybody that a change is made.
-	behind := m.version != m.page[versionWord].Load()
+	// The node raises the version before anybody can see a change. One that stands still
+	// misses changes that the other nodes make.
+	behind := m.version != m.page[versionWord].Load() || time.Since(m.told) > validFor
 	if behind || len(m.domains) == 0 || directory.International(strings.ToLower(q.key)) {
 		return "", socketmap.ErrPassOn
 	}
@@ -160,8 +171,8 @@ func (m *mirror) Resolve(_ context.Context, a covey.Address) ([]directory.Accoun
 }
 
 // Owners implements source.
-func (m *mirror) Owners(ctx context.Context, a covey.Address) ([]directory.Account, error) {
-	return m.Resolve(ctx, a)
+func (m *mirror) Owners(context.Context, covey.Address) ([]directory.Account, error) {
+	return nil, socketmap.ErrPassOn
 }
 
 // Confirm implements source.

@@ -54,10 +54,13 @@
 // accounts and routes. That answers for an account's own address, for domains, and for what is
 // not ours, by the same code as the node. It passes on the rest: aliases, details, addresses that
 // nobody has, names outside ASCII, whether an account from SQL is still there, and everything while the
-// mirror lacks a change of the directory. Only routes may be behind the node's, by a tenth of a second.
+// mirror lacks a change of the directory, or the node has been silent for five seconds. Only routes may
+// be behind those of a node that runs, by a tenth of a second.
 //
-// The node accepts the connections, and keeps their slots. If the sidecar ends, or hangs for ten
-// seconds, its connections end; the MTA connects again, and the node answers until there is another.
+// The node accepts the connections, and keeps their slots; it does not count those that the
+// sidecar ends for an hour's silence. If the sidecar ends or hangs, its connections end, and
+// the node answers new ones until there is another. Postfix asks again at once; sendmail says
+// 451 for that one look-up.
 //
 // # Log-ins
 //
@@ -183,13 +186,11 @@ func newServer(cfg Config) *Server {
 // it returns nil.
 func (s *Server) ServeMaps(l net.Listener) error { return s.serve("socketmap", l, s.lookups) }
 
-// An MTA keeps a connection open for as long as one of its processes lives, and has many of them.
-var limits = serve.Limits{Idle: time.Hour, Write: 30 * time.Second}
-
-// serve has every connection of a listener handled.
+// serve has every connection of a listener handled. An MTA keeps one open for as long as one
+// of its processes lives, and has many of them.
 func (s *Server) serve(name string, inner net.Listener, handle func(*serve.Conn)) error {
 	l := serve.Wrap(inner, serve.Config{
-		Name: name, Conns: s.cfg.Conns, PerAddr: -1, Limits: limits,
+		Name: name, Conns: s.cfg.Conns, PerAddr: -1, Limits: serve.Limits{Idle: time.Hour, Write: 30 * time.Second},
 		Logger: s.cfg.Logger, Metrics: s.cfg.ServeMetrics,
 	})
 	if !s.listen(l) {

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"io"
 	"log/slog"
 	"net"
 	"os"
 	"os/exec"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -21,6 +23,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/directorytest"
+	"github.com/covey-mail/covey/internal/sidecar"
 	"github.com/covey-mail/covey/internal/socketmap"
 	"github.com/covey-mail/covey/internal/world/servertest"
 )
@@ -53,8 +56,8 @@ func newPair(t *testing.T, change func(*Config)) *pair {
 	return p
 }
 
-// lookups returns the numbers of covey_mta_lookups_total in a collector, by "map outcome".
-func lookups(t *testing.T, c prometheus.Collector) map[string]float64 {
+// counted returns the counters of a collector by their labels, such as "mailbox found".
+func counted(t *testing.T, c prometheus.Collector) map[string]float64 {
 	t.Helper()
 	r := prometheus.NewRegistry()
 	r.MustRegister(c)
@@ -65,7 +68,11 @@ func lookups(t *testing.T, c prometheus.Collector) map[string]float64 {
 	all := make(map[string]float64)
 	for _, f := range families {
 		for _, m := range f.Metric {
-			all[m.Label[0].GetValue()+" "+m.Label[1].GetValue()] = m.Counter.GetValue()
+			var labels []string
+			for _, l := range m.Label {
+				labels = append(labels, l.GetValue())
+			}
+			all[strings.Join(labels, " ")] = m.Counter.GetValue()
 		}
 	}
 	return all
@@ -76,12 +83,12 @@ func (p *pair) ask(c *socketmap.Client, name, key string) (answer string, bySide
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.t.Context(), servertest.Patience)
 	defer cancel()
-	before := lookups(p.t, p.counters.CounterVec) // the node's own
+	before := counted(p.t, p.counters.CounterVec) // the node's own
 	answer, err := c.Ask(ctx, name, key)
 	if err != nil {
 		answer = covey.KindOf(err).String()
 	}
-	return answer, cmp.Equal(before, lookups(p.t, p.counters.CounterVec))
+	return answer, cmp.Equal(before, counted(p.t, p.counters.CounterVec))
 }
 
 // await asks until the sidecar gives an answer by itself.
@@ -174,6 +181,40 @@ func TestSidecarIsNeverBehind(t *testing.T) {
 	p.await(c, "mailbox", "carol@example.org", "example.org/carol/")
 }
 
+// A domain that the node has is not denied by the sidecar, also before who added it is told so.
+func TestSidecarIsNotBehindReaders(t *testing.T) {
+	p := newPair(t, nil)
+	c := p.kept()
+	var adding sync.WaitGroup
+	defer adding.Wait()
+	for i := range 50 {
+		name := fmt.Sprintf("d%d.example", i)
+		adding.Go(func() {
+			if err := p.directory.AddDomain(t.Context(), name); err != nil {
+				t.Error(err)
+			}
+		})
+		for !p.directory.Local(name) && !t.Failed() {
+			runtime.Gosched() // a timer would miss the moment
+		}
+		if got, err := c.Ask(t.Context(), "domain", name); got != name {
+			t.Fatalf("domain %s: %v", name, err)
+		}
+	}
+}
+
+// Beside a node that stands still, a domain that the others have added would be refused for good.
+func TestMirrorRunsOut(t *testing.T) {
+	m := &mirror{page: new(sidecar.Page), seed: maphash.MakeSeed()}
+	m.apply(update{Anew: true, Domains: map[string]bool{"example.org": true}})
+	for _, want := range []error{covey.NotFound, socketmap.ErrPassOn} {
+		if _, err := m.lookup(t.Context(), question{"domain", "new.example", true}); !errors.Is(err, want) {
+			t.Errorf("got %v, want %v", err, want)
+		}
+		m.told = m.told.Add(-validFor - time.Second)
+	}
+}
+
 // More accounts than one update has, and more changes than may wait.
 func TestSidecarGetsManyAccounts(t *testing.T) {
 	var late sync.Mutex
@@ -188,6 +229,11 @@ func TestSidecarGetsManyAccounts(t *testing.T) {
 	}
 	late.Lock()
 	done, err := p.directory.Import(t.Context(), strings.NewReader(list.String()), 0, nil)
+	p.feed.mu.Lock()
+	if waiting := len(p.feed.touched); waiting > mostTouched {
+		t.Errorf("%d changes wait, want at most %d", waiting, mostTouched)
+	}
+	p.feed.mu.Unlock()
 	late.Unlock()
 	if done.Added != n {
 		t.Fatalf("%d accounts added, %v", done.Added, err)
@@ -229,8 +275,8 @@ func TestSidecarWithoutAnyDomain(t *testing.T) {
 	c := p.kept()
 	must(t, d.RemoveDomain(t.Context(), "example.org"))
 	for range 100 { // before and after the update
-		if got, _ := p.ask(c, "domain", "example.org"); got != "unavailable" {
-			t.Fatalf("domain: %s, want unavailable", got)
+		if got, bySidecar := p.ask(c, "domain", "example.org"); got != "unavailable" || bySidecar {
+			t.Fatalf("domain: %s, by the sidecar: %v; want the node's unavailable", got, bySidecar)
 		}
 	}
 }
@@ -263,32 +309,42 @@ func TestSidecarIsCounted(t *testing.T) {
 		p.ask(c, "mailbox", key)
 	}
 	for range 2 {
-		if got := lookups(t, p.Collectors()[0]); got["mailbox found"] != 2 || got["mailbox nothing"] != 3 {
+		if got := counted(t, p.Collectors()[0]); got["mailbox found"] != 2 || got["mailbox nothing"] != 3 {
 			t.Errorf("counted %v, want 2 mailboxes found and 3 not", got)
 		}
 	}
 }
 
-// Questions that are sent ahead of their answers are not cut by the handing over, and a peer
-// that has said all gets all answers.
+// Questions that are sent ahead of their answers are not cut by the handing over, nor by the
+// sidecar, and a peer that has said all gets all answers.
 func TestSidecarAndQuestionsAhead(t *testing.T) {
 	p := newPair(t, nil)
 	p.kept()
-	c, err := net.Dial("unix", strings.TrimPrefix(p.addr, "unix:"))
-	must(t, err)
-	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(servertest.Patience))
 	const n, questions, answers = 2000, "18:domain example.org,26:mailbox nobody@example.org,", "14:OK example.org,9:NOTFOUND ,"
-	var writing sync.WaitGroup
-	defer writing.Wait()
-	writing.Go(func() {
-		for range n {
-			_, _ = io.WriteString(c, questions) // the answers tell
+	for _, single := range []int{0, keptAfter} {
+		c, err := net.Dial("unix", strings.TrimPrefix(p.addr, "unix:"))
+		must(t, err)
+		defer c.Close()
+		_ = c.SetDeadline(time.Now().Add(servertest.Patience))
+		for range single {
+			_, _ = io.WriteString(c, "7:alias x,") // the answer tells
+			_, err := io.ReadFull(c, make([]byte, len("9:NOTFOUND ,")))
+			must(t, err)
 		}
-		_ = c.(*net.UnixConn).CloseWrite()
-	})
-	if got, err := io.ReadAll(c); string(got) != strings.Repeat(answers, n) || err != nil {
-		t.Errorf("%d octets of answers, %v; want %d", len(got), err, n*len(answers))
+		before := counted(t, p.counters.CounterVec)["domain found"]
+		var writing sync.WaitGroup
+		writing.Go(func() {
+			_, _ = io.WriteString(c, strings.Repeat(questions, n)) // the answers tell
+			_ = c.(*net.UnixConn).CloseWrite()
+		})
+		got, err := io.ReadAll(c)
+		writing.Wait()
+		if string(got) != strings.Repeat(answers, n) || err != nil {
+			t.Errorf("after %d single questions: %d octets of answers, %v; want %d", single, len(got), err, n*len(answers))
+		}
+		if byNode := counted(t, p.counters.CounterVec)["domain found"] - before; single > 0 && byNode > 0 {
+			t.Errorf("the node has answered %v questions of a connection that is kept", byNode)
+		}
 	}
 }
 
@@ -322,8 +378,8 @@ func TestSidecarIsKilled(t *testing.T) {
 		t.Errorf("on a new one: %q, %v", got, err)
 	}
 	p.kept()
-	if !strings.Contains(p.log.String(), "signal: killed") {
-		t.Errorf("the log does not say how it ended:\n%s", &p.log)
+	if !strings.Contains(p.log.String(), "signal: killed") || counted(t, p.feed.failures)[""] != 1 {
+		t.Errorf("the failure is not counted once, or the log does not say how it ended:\n%s", &p.log)
 	}
 }
 

@@ -12,9 +12,9 @@ import (
 type sidecarCmd struct{}
 
 // Run ends with the node, and not at a signal that both get: questions are answered while it drains.
-func (sidecarCmd) Run() error {
+func (sidecarCmd) Run(io stdio) error {
 	_ = os.WriteFile("/proc/self/comm", []byte("covey-sidecar"), 0) // for top, which would say "exe"
-	return mta.RunSidecar()
+	return mta.RunSidecar(logger(io.err, false).With("process", "sidecar"))
 }
 
 // sidecar is node.Config.Sidecar.

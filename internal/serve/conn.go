@@ -89,6 +89,7 @@ type Conn struct {
 	leave  sync.Once
 
 	mu       sync.Mutex // guards what follows
+	closed   bool
 	limits   Limits
 	expired  Expired // not empty: lasting
 	tls      tlsState
@@ -410,6 +411,7 @@ func (c *Conn) SetWriteDeadline(t time.Time) error {
 func (c *Conn) Close() error {
 	c.mu.Lock()
 	inner := c.Conn // see Replace
+	c.closed = true
 	c.mu.Unlock()
 	err := inner.Close()
 	c.leave.Do(func() { c.l.leave(c) })
@@ -417,15 +419,18 @@ func (c *Conn) Close() error {
 }
 
 // Replace closes the connection below and goes on with another, which leads to a process that
-// the peer was handed to. Slot, limits and Remote stay. It is called by the goroutine that
-// reads and writes; others may close c and set its deadlines meanwhile.
+// the peer was handed to. Slot and Remote stay, and the limits but for Idle: only that process
+// sees whether the peer is. It is called by the goroutine that reads and writes; others may
+// close c and set its deadlines meanwhile.
 func (c *Conn) Replace(other net.Conn) {
+	const never = 10 * 365 * 24 * time.Hour
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.Conn.Close() != nil { // c was closed
+	_ = c.Conn.Close() // the peer does not notice
+	if c.closed {
 		_ = other.Close()
 	}
-	c.Conn, c.raw = other, nil
+	c.Conn, c.raw, c.limits.Idle = other, nil, never
 	c.read.set, c.write.set = time.Time{}, time.Time{}
 }
 

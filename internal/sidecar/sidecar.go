@@ -38,6 +38,9 @@ const (
 	stopTime = time.Second      // to end by itself
 )
 
+// ErrHangs is the error of a sidecar that is there and does not answer.
+var ErrHangs = fmt.Errorf("it did not answer for %v, and is killed", sendTime)
+
 // A Page is memory that both processes see. It begins with zeros.
 type Page [512]atomic.Uint64
 
@@ -55,7 +58,7 @@ type Process struct {
 // Start starts a command that calls Attach.
 func Start(cmd *exec.Cmd) (_ *Process, err error) {
 	p := &Process{cmd: cmd}
-	cmd.ExtraFiles, cmd.SysProcAttr = make([]*os.File, 3), apart()
+	cmd.ExtraFiles, cmd.SysProcAttr = make([]*os.File, 3), attributes()
 	defer func() {
 		for _, f := range cmd.ExtraFiles {
 			_ = f.Close() // nil too
@@ -82,13 +85,16 @@ func Start(cmd *exec.Cmd) (_ *Process, err error) {
 }
 
 // Send has the sidecar receive a value, and waits until it has dealt with it. After an error
-// the sidecar is of no use: it has ended, or did not answer within ten seconds.
+// the sidecar is of no use: it has ended, or the error is ErrHangs.
 func (p *Process) Send(v any) error {
 	_ = p.stream.SetDeadline(time.Now().Add(sendTime)) // fails if it is closed: so will the write
-	if err := p.values.Encode(v); err != nil {
-		return err
+	err := p.values.Encode(v)
+	if err == nil {
+		_, err = p.stream.Read(make([]byte, 1))
 	}
-	_, err := p.stream.Read(make([]byte, 1))
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return ErrHangs
+	}
 	return err
 }
 
@@ -144,9 +150,9 @@ type Parent struct {
 // Attach returns the parent of a process that Start has started. It is called once.
 func Attach() (p *Parent, err error) {
 	if !isPackets(packetsFD) {
-		return nil, errors.New("this command is for a node to start")
+		return nil, errors.New("a node starts its sidecar by itself when an MTA needs one: see docs/mta.md")
 	}
-	hurry()
+	askForShortSlices()
 	p = new(Parent)
 	if p.stream, err = unixConn(os.NewFile(streamFD, "stream")); err != nil {
 		return nil, err
@@ -187,7 +193,7 @@ type Conn struct {
 func (c Conn) Close() error { return errors.Join(c.Conn.Close(), c.Parent.Close()) }
 
 // Accept returns the next connection that is handed over, a Conn. One for which there are no
-// descriptors is closed, and the error is syscall.EMFILE.
+// descriptors is closed, and the error is syscall.EMFILE. io.EOF: the parent is gone.
 func (p *Parent) Accept() (net.Conn, error) {
 	peer, parent, err := receiveTwo(p.packets)
 	if err != nil {
@@ -204,8 +210,11 @@ func (p *Parent) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-// Close has Accept fail from now on.
-func (p *Parent) Close() error { return p.packets.Close() }
+// Close ends Accept and Receive. It may be called again.
+func (p *Parent) Close() error {
+	_, _ = p.packets.Close(), p.stream.Close() // fail only the second time
+	return nil
+}
 
 // Addr returns an address without a name.
 func (p *Parent) Addr() net.Addr { return &net.UnixAddr{Net: "unixpacket"} }

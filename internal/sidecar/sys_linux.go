@@ -13,15 +13,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// apart gives a sidecar a session of its own. A terminal's signals are for the parent alone
-// then, and where Linux schedules by sessions (sched(7), autogroup) the sidecar does not wait
-// among the parent's threads.
-func apart() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }
+// attributes give a sidecar a session of its own. A terminal's signals are for the parent
+// alone then, and where Linux schedules by sessions (sched(7), autogroup) the sidecar does not
+// wait among the parent's threads. The signal is for one that hangs when its parent dies. It
+// comes at the end of the parent's thread, and Go ends only threads that were left locked.
+func attributes() *syscall.SysProcAttr {
+	return &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
+}
 
-// hurry asks for the shortest time slice. From Linux 6.12 on a thread that wakes then comes
-// before those with longer ones, and gets no more time for it (sched_setattr(2)). New threads
-// inherit that. Where it is not allowed all works, a little later.
-func hurry() {
+// askForShortSlices gives all threads the shortest time slice. From Linux 6.12 on such a thread
+// comes before those with longer slices when it wakes, and gets no more time in all
+// (sched_setattr(2)). New threads inherit it. Where it is not allowed, answers come a little later.
+func askForShortSlices() {
 	const slice = 100 * time.Microsecond
 	threads, _ := os.ReadDir("/proc/self/task")
 	for _, t := range threads {

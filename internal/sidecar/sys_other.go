@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-func apart() *syscall.SysProcAttr                          { return nil }
-func hurry()                                               {}
+func attributes() *syscall.SysProcAttr                     { return nil }
+func askForShortSlices()                                   {}
 func pair(int) (*net.UnixConn, *os.File, error)            { return nil, nil, errors.ErrUnsupported }
 func isPackets(int) bool                                   { return false }
 func sendTwo(*net.UnixConn, syscall.Conn, *os.File) error  { return errors.ErrUnsupported }

@@ -118,7 +118,8 @@ type Server struct {
 	Answer Answer // required
 
 	// Behind is a connection to a server that gets the questions for which Answer returns
-	// ErrPassOn. Its replies go to the peer as they are. If it fails, Serve does. Nil: none.
+	// ErrPassOn. Its replies go to the peer as they are, and are waited for until it is closed.
+	// If it fails, Serve does. Nil: none.
 	Behind io.ReadWriter
 
 	// Between is called after each reply if nothing of the next question has been read, so

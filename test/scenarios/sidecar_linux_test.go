@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -11,11 +12,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/covey-mail/covey/internal/socketmap"
 	"github.com/covey-mail/covey/internal/world/servertest"
 	"github.com/covey-mail/covey/test/process"
 )
 
-var sidecarStarted = regexp.MustCompile(`started a process for an MTA's look-ups.* pid=(\d+)`)
+var sidecarStarted = regexp.MustCompile(`sidecar started .* pid=(\d+)`)
 
 // sidecarOf returns the sidecar of a node once it has a connection; ask is called until then.
 func sidecarOf(t *testing.T, n *process.Node, ask func()) *os.Process {
@@ -46,6 +48,32 @@ func sidecarOf(t *testing.T, n *process.Node, ask func()) *os.Process {
 	return p
 }
 
+// An MTA on another host is told the same by the sidecar as by the node: no loopback address.
+func TestSidecarForOtherHosts(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("namespaces are made by root alone")
+	}
+	if !alone(t) {
+		return
+	}
+	s := newSite(t)
+	c, err := socketmap.Dial(t.Context(), siteHost(0)+":2424") // from that address, which is not loopback
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	places := func() (wrong string) {
+		for i, user := range s.users {
+			if got, err := c.Ask(t.Context(), "transport", user); got != "lmtp:inet:["+siteHost(i)+"]:24" {
+				wrong += fmt.Sprintf("%s of node %d: %q, %v\n", user, i+1, got, err)
+			}
+		}
+		return wrong
+	}
+	sidecarOf(t, s.nodes[0], func() { places() })
+	waitFor(t, "each user's node", places)
+}
+
 // A connection is not left with a sidecar that hangs, or whose node is gone.
 func TestSidecarEnds(t *testing.T) {
 	at := filepath.Join(t.TempDir(), "s")
@@ -55,7 +83,7 @@ func TestSidecarEnds(t *testing.T) {
 		make func(sidecar *os.Process) error
 	}{
 		{"it hangs", process.Freeze},
-		{"the node is killed", func(*os.Process) error { n.Kill(); return nil }},
+		{"it hangs and the node is killed", func(p *os.Process) error { defer n.Kill(); return process.Freeze(p) }},
 	} {
 		c, err := net.Dial("unix", at)
 		if err != nil {
@@ -81,5 +109,8 @@ func TestSidecarEnds(t *testing.T) {
 			exe, _ := os.Readlink("/proc/" + strconv.Itoa(sidecar.Pid) + "/exe") // none of one that has ended
 			return exe
 		})
+	}
+	if !strings.Contains(n.Log(), "did not answer") {
+		t.Errorf("the log does not say that it hung:\n%s", n.Log())
 	}
 }

@@ -56,7 +56,7 @@ func StartCopy(fsys durable.FS, from io.ReaderAt, size int64, name string) (*Fil
 
 func (c *FileCopy) copy(from io.ReaderAt) error {
 	if free, err := durable.Free(filepath.Dir(c.name)); err == nil && free < c.size+stageSlack {
-		return covey.Errorf(covey.DiskFull, "%d octets, %d are free", c.size, free)
+		return covey.Errorf(covey.DiskFull, "a copy needs %d free octets, there are %d", c.size+stageSlack, free)
 	}
 	// Now rather than when half of it is there.
 	if err := c.file.Allocate(c.size); err != nil {

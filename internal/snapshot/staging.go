@@ -34,7 +34,7 @@ func (s *Staging) Name() string { return StagedName(s.path) }
 // the header announces.
 func (s *Staging) Begin(h Header) error {
 	if free, err := durable.Free(filepath.Dir(s.path)); err == nil && free < h.Size()+stageSlack {
-		return covey.Errorf(covey.DiskFull, "a copy of %d octets, %d are free", h.Size(), free)
+		return covey.Errorf(covey.DiskFull, "a copy needs %d free octets, there are %d", h.Size()+stageSlack, free)
 	}
 	if err := DropStaged(s.fs, s.path); err != nil {
 		return err

@@ -84,7 +84,7 @@ func TestMixWithoutTheWayOut(t *testing.T) {
 	server, smtp, pop3 := serveMail(t, "")
 	for want, submission := range map[string]string{
 		"must hand it on there":                   smtp,
-		"mail from users: MAIL: 530 Log in first": serveScript(t, "220 here\r\n", "250 here\r\n", "530 Log in first\r\n"),
+		"mail from users: MAIL: 530 Log in first": serveScript(t, "220 here\r\n", "250 here\r\n", "530 Log in first\r\n", "221 bye\r\n"),
 		"does the server run":                     "127.0.0.1:1",
 	} {
 		cfg := shortMix(t, smtp, pop3)

@@ -57,7 +57,8 @@ type routes struct {
 }
 
 // A mirror is a sidecar's copy of the domains, accounts and routes of its node. It is a
-// source that returns socketmap.ErrPassOn for all but an account's own address.
+// source that returns socketmap.ErrPassOn for all but an account's own address. The methods of
+// source are called with mu held.
 type mirror struct {
 	page *sidecar.Page
 	seed maphash.Seed

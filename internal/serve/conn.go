@@ -419,9 +419,9 @@ func (c *Conn) Close() error {
 }
 
 // Replace closes the connection below and goes on with another, which leads to a process that
-// the peer was handed to. Slot and Remote stay, and the limits but for Idle: only that process
-// sees whether the peer is. It is called by the goroutine that reads and writes; others may
-// close c and set its deadlines meanwhile.
+// the peer was handed to. The slot, Remote and the limits stay. Only Limits.Idle ends, as c no
+// longer sees all that the peer sends. It is called by the goroutine that reads and writes;
+// others may close c and set its deadlines meanwhile.
 func (c *Conn) Replace(other net.Conn) {
 	const never = 10 * 365 * 24 * time.Hour
 	c.mu.Lock()

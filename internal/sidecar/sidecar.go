@@ -118,7 +118,7 @@ func (p *Process) Give(c net.Conn) (net.Conn, error) {
 }
 
 // Stop tells the sidecar to end, kills it if it has not within a second, and returns how it
-// ended. It may be called while Send and Give run, which fail then. It is called once.
+// ended. It is called once. A Send under way fails; a connection that is given meanwhile is lost.
 func (p *Process) Stop() error {
 	_ = p.stream.Close()
 	late := time.AfterFunc(stopTime, func() { _ = p.cmd.Process.Kill() }) // fails if it has ended

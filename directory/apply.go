@@ -101,7 +101,6 @@ func (s *State) removeDomain(c RemoveDomain) (any, error) {
 	}
 	s.viewMu.Lock()
 	delete(s.domains, c.Name)
-	s.touchLocked(covey.Address{Domain: c.Name})
 	s.viewMu.Unlock()
 	if err := s.db.exec("DELETE FROM dkim WHERE domain = ?+0", d.id); err != nil {
 		return nil, err
@@ -113,9 +112,6 @@ func (s *State) removeDomain(c RemoveDomain) (any, error) {
 func (s *State) showDomain(name string, d domain) {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
-	if _, ok := s.domains[name]; !ok {
-		s.touchLocked(covey.Address{Domain: name})
-	}
 	s.domains[name] = d
 }
 
@@ -132,7 +128,6 @@ func (s *State) count(name string, accounts, aliases int64) error {
 func (s *State) show(addr covey.Address, e entry) {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
-	s.touchLocked(addr)
 	s.addresses.put(s.domains[addr.Domain].id, addr.Local, e)
 	s.targets.Delete(addr)
 }

@@ -388,23 +388,6 @@ func TestSettingsOfReplication(t *testing.T) {
 	}
 }
 
-func TestWatchAddresses(t *testing.T) {
-	s := directorytest.New(t)
-	var told []covey.Address
-	s.WatchAddresses(func(a covey.Address) { told = append(told, a) })
-	domain, alice, sales := covey.Address{Domain: "example.org"}, directorytest.Address(t, "alice@example.org"), directorytest.Address(t, "sales@example.org")
-	directorytest.Add(t, s, "Alice@example.org", "")
-	directorytest.Alias(t, s, "sales@example.org", "alice@example.org")
-	err := s.RemoveAlias(t.Context(), sales)
-	_, removed := s.RemoveAccount(t.Context(), alice)
-	if err := errors.Join(err, removed, s.RemoveDomain(t.Context(), "example.org")); err != nil {
-		t.Fatal(err)
-	}
-	if diff := cmp.Diff([]covey.Address{domain, alice, sales, sales, alice, domain}, told); diff != "" {
-		t.Errorf("addresses (-want +got):\n%s", diff)
-	}
-}
-
 // Watchers are told before the change's own caller, with the change in place, and
 // nothing of what they do not watch.
 func TestWatch(t *testing.T) {

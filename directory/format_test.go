@@ -121,8 +121,6 @@ func TestRecoverTellsWatchers(t *testing.T) {
 	s.Apply(cmds)
 	var told []Event
 	s.watchers = append(s.watchers, func(e Event) { told = append(told, e) })
-	var touched []covey.Address
-	s.addressWatchers = append(s.addressWatchers, func(a covey.Address) { touched = append(touched, a) })
 	err := s.Recover(func(_ uint64, apply func([]seglog.Command) []any) error {
 		apply(cmds)
 		return nil
@@ -132,8 +130,5 @@ func TestRecoverTellsWatchers(t *testing.T) {
 	}
 	if diff := cmp.Diff([]Event{everything}, told); diff != "" {
 		t.Errorf("events (-want +got):\n%s", diff)
-	}
-	if diff := cmp.Diff([]covey.Address{{}}, touched); diff != "" {
-		t.Errorf("addresses (-want +got):\n%s", diff)
 	}
 }

@@ -39,7 +39,6 @@ func (s *State) reload() error {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
 	s.meta, s.domains, s.cluster, s.texts, s.hot = m, domains, c, texts, h
-	s.touchLocked(covey.Address{})
 	s.hashes = runhash.History{}
 	s.hashes.Add(m.applied, m.hash)
 	s.changed = everything

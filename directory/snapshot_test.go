@@ -98,8 +98,6 @@ func TestRestore(t *testing.T) {
 	}
 	var told Event
 	b.watchers = append(b.watchers, func(e Event) { told |= e })
-	var touched []covey.Address
-	b.addressWatchers = append(b.addressWatchers, func(a covey.Address) { touched = append(touched, a) })
 	var ended []Ending
 	b.endingWatchers = append(b.endingWatchers, func(e Ending) { ended = append(ended, e) })
 	list := chunks(t, a)
@@ -120,9 +118,6 @@ func TestRestore(t *testing.T) {
 	}
 	if d := cmp.Diff([]Ending{{Before: index}}, ended); d != "" {
 		t.Errorf("what log-ins have ended (-want +got):\n%s", d)
-	}
-	if d := cmp.Diff([]covey.Address{{}}, touched); d != "" {
-		t.Errorf("addresses that have changed (-want +got):\n%s", d)
 	}
 	if told != everything || string(b.Installed()) != "meta" {
 		t.Errorf("watchers were told %b, installed is %q", told, b.Installed())

@@ -63,8 +63,6 @@ type State struct {
 	endings        []Ending // since watchers were told
 	endingWatchers []func(Ending)
 
-	addressWatchers []func(covey.Address)
-
 	targeted targeted // nil until an alias is changed through this node
 
 	copies    snapshot.Copies // for other nodes to read
@@ -384,7 +382,6 @@ func (s *State) recover(replay func(after uint64, apply func([]seglog.Command) [
 	s.meta, s.domains, s.cluster, s.texts = again.meta, again.domains, again.cluster, again.texts
 	s.hot, s.hashes = again.hot, again.hashes
 	s.changed = everything
-	s.touchLocked(covey.Address{})
 	return nil
 }
 

@@ -17,30 +17,18 @@ const (
 // were applied here, and after the whole directory was replaced. An Event only says what to
 // read again. f is called by the goroutine that applies commands, before their proposers
 // have the results. It may read the directory, but must not wait for anything. A watch
-// cannot be ended. Accounts, aliases and domains have watches of their own: WatchAddresses,
-// WatchQuotas and WatchEndings.
+// cannot be ended. Accounts have watches of their own, for quotas (WatchQuotas) and for what
+// ends log-ins (WatchEndings); aliases and domains have none.
 func (s *Service) Watch(f func(Event)) {
 	s.state.mu.Lock()
 	defer s.state.mu.Unlock()
 	s.state.watchers = append(s.state.watchers, f)
 }
 
-// WatchAddresses has f called with each address under which an account or an alias comes, goes
-// or changes, before any reader sees that. An address without a local part stands for a domain
-// too, and the zero Address for all: the whole directory is replaced. f is called with the
-// directory locked: it must not read it, nor wait for anybody who does. A watch cannot be ended.
-func (s *Service) WatchAddresses(f func(covey.Address)) {
-	s.state.mu.Lock()
-	defer s.state.mu.Unlock()
-	s.state.addressWatchers = append(s.state.addressWatchers, f)
-}
-
-// touchLocked tells watchers that what is under an address changes. mu and viewMu are held.
-func (s *State) touchLocked(addr covey.Address) {
-	for _, f := range s.addressWatchers {
-		f(addr)
-	}
-}
+// WatchAddresses does nothing: the function is never called.
+//
+// Deprecated: Address changes are no longer reported. Use Known or Resolve to read the current state.
+func (s *Service) WatchAddresses(func(covey.Address)) {}
 
 // WatchQuotas has f called with each account whose quota a command changed here,
 // as Watch does; not for new accounts, nor after the whole directory was replaced.

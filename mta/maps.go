@@ -20,74 +20,40 @@ type question struct {
 // lookups answers the questions of one connection.
 func (s *Server) lookups(c *serve.Conn) {
 	c.Eager()
-	server := socketmap.Server{Answer: func(ctx context.Context, name, key string) (string, error) {
+	err := socketmap.Serve(s.ctx, c, func(ctx context.Context, name, key string) (string, error) {
 		return s.lookup(ctx, question{name, key, c.Local()})
-	}}
-	if s.feed != nil {
-		asked, gone := 0, false
-		server.Between = func() {
-			if asked++; asked%keptAfter == 0 && !gone {
-				gone = s.feed.handOver(c)
-			}
-		}
-	}
-	s.answer(c, server)
-}
-
-// answer serves a connection to its end.
-func (s *Server) answer(c *serve.Conn, server socketmap.Server) {
-	if err := server.Serve(s.ctx, c); errors.Is(err, covey.Invalid) {
+	})
+	if errors.Is(err, covey.Invalid) {
 		s.log.Warn("somebody does not speak the socketmap protocol", "remote", c.Remote(), "err", err)
 	}
 }
 
 // lookup answers one question, and counts it.
-func (s *Server) lookup(ctx context.Context, q question) (string, error) {
-	value, err := tables{source: s.cfg.Directory, owner: s.cfg.Owner, here: s.cfg.Here, outside: s.cfg.Outside}.lookup(ctx, q)
-	s.counters.add(countOf(q.name, err), 1)
+func (s *Server) lookup(ctx context.Context, q question) (value string, err error) {
+	name := q.name
+	switch name {
+	case "transport":
+		value, err = s.transport(ctx, q)
+	case "mailbox":
+		if err = s.blank(); err == nil {
+			value, err = s.mailbox(ctx, q.key)
+		}
+	case "alias":
+		value, err = s.alias(ctx, q.key)
+	case "senders":
+		value, err = s.senders(ctx, q.key)
+	case "domain":
+		if err = s.blank(); err == nil {
+			value, err = s.domain(ctx, q.key)
+		}
+	default:
+		name, err = "other", covey.Errorf(covey.Invalid, "there is no map %.64q", q.name)
+	}
+	s.metrics.count(name, err)
 	if err != nil && covey.KindOf(err) == covey.Internal {
-		s.log.Error("look-up went wrong", "map", q.name, "err", err)
+		s.log.Error("look-up went wrong", "map", name, "err", err)
 	}
 	return value, err
-}
-
-// A source is what the maps are read from: a directory.Service, which says what the methods do,
-// or a mirror.
-type source interface {
-	Local(domain string) bool
-	Known(covey.Address) ([]directory.Account, error)
-	Resolve(context.Context, covey.Address) ([]directory.Account, error)
-	Owners(context.Context, covey.Address) ([]directory.Account, error)
-	Confirm(context.Context) error
-}
-
-// tables are the maps of the package comment. The functions are as in Config.
-type tables struct {
-	source        source
-	owner         func(covey.ShardID) (socketmap.LMTP, bool)
-	here, outside func() socketmap.LMTP
-}
-
-func (t tables) lookup(ctx context.Context, q question) (string, error) {
-	switch q.name {
-	case "transport":
-		return t.transport(ctx, q)
-	case "mailbox":
-		if err := t.blank(); err != nil {
-			return "", err
-		}
-		return t.mailbox(ctx, q.key)
-	case "alias":
-		return t.alias(ctx, q.key)
-	case "senders":
-		return t.senders(ctx, q.key)
-	case "domain":
-		if err := t.blank(); err != nil {
-			return "", err
-		}
-		return t.domain(ctx, q.key)
-	}
-	return "", covey.Errorf(covey.Invalid, "there is no map %.64q", q.name)
 }
 
 // address reads a key that is an address: as it is written in a path, or with a local part
@@ -110,8 +76,8 @@ func address(key string) (covey.Address, error) {
 
 // blank returns Unavailable if this node has no domain at all: it may have begun on an empty disk, and an MTA
 // that is told that a mailbox or a domain is not here would send back what waits for its users.
-func (t tables) blank() error {
-	if _, err := t.source.Known(covey.Address{}); errors.Is(err, directory.ErrNoDomain) {
+func (s *Server) blank() error {
+	if _, err := s.cfg.Directory.Known(covey.Address{}); errors.Is(err, directory.ErrNoDomain) {
 		return err
 	}
 	return nil
@@ -120,36 +86,36 @@ func (t tables) blank() error {
 // local returns nil for a domain of ours, and NotFound for one of others, which needs no
 // confirmation; Unavailable if this node has no domain at all, and cannot find out whether
 // there are any.
-func (t tables) local(ctx context.Context, domain string) error {
-	if t.source.Local(domain) {
+func (s *Server) local(ctx context.Context, domain string) error {
+	if s.cfg.Directory.Local(domain) {
 		return nil
 	}
-	if t.blank() != nil {
-		if err := t.source.Confirm(ctx); err != nil {
+	if s.blank() != nil {
+		if err := s.cfg.Directory.Confirm(ctx); err != nil {
 			return err
 		}
 	}
-	if t.source.Local(domain) { // it may have come meanwhile
+	if s.cfg.Directory.Local(domain) { // it may have come meanwhile
 		return nil
 	}
 	return covey.Errorf(covey.NotFound, "domain %s is not local", domain)
 }
 
 // accounts returns an address with who gets mail for it. NotFound: nobody here.
-func (t tables) accounts(ctx context.Context, key string) (covey.Address, []directory.Account, error) {
+func (s *Server) accounts(ctx context.Context, key string) (covey.Address, []directory.Account, error) {
 	a, err := address(key)
 	if err != nil {
 		return a, nil, err
 	}
-	if err := t.local(ctx, a.Domain); err != nil {
+	if err := s.local(ctx, a.Domain); err != nil {
 		return a, nil, err
 	}
-	list, err := t.source.Resolve(ctx, a)
+	list, err := s.cfg.Directory.Resolve(ctx, a)
 	return a, list, err
 }
 
-func (t tables) mailbox(ctx context.Context, key string) (string, error) {
-	_, list, err := t.accounts(ctx, key)
+func (s *Server) mailbox(ctx context.Context, key string) (string, error) {
+	_, list, err := s.accounts(ctx, key)
 	if err != nil {
 		return "", err
 	}
@@ -157,8 +123,8 @@ func (t tables) mailbox(ctx context.Context, key string) (string, error) {
 	return a.Domain + "/" + a.Local + "/", nil
 }
 
-func (t tables) alias(ctx context.Context, key string) (string, error) {
-	to, list, err := t.accounts(ctx, key)
+func (s *Server) alias(ctx context.Context, key string) (string, error) {
+	to, list, err := s.accounts(ctx, key)
 	if err != nil {
 		return "", err
 	}
@@ -169,10 +135,10 @@ func (t tables) alias(ctx context.Context, key string) (string, error) {
 	return join(list), nil
 }
 
-func (t tables) senders(ctx context.Context, key string) (string, error) {
-	from, list, err := t.accounts(ctx, key)
+func (s *Server) senders(ctx context.Context, key string) (string, error) {
+	from, list, err := s.accounts(ctx, key)
 	if errors.Is(err, directory.ErrReplaced) {
-		list, err = t.source.Owners(ctx, from)
+		list, err = s.cfg.Directory.Owners(ctx, from)
 	}
 	return join(list), err
 }
@@ -185,52 +151,49 @@ func join(list []directory.Account) string {
 	return strings.Join(all, ", ")
 }
 
-func (t tables) domain(ctx context.Context, key string) (string, error) {
+func (s *Server) domain(ctx context.Context, key string) (string, error) {
 	name, err := covey.ParseDomain(key)
 	if err != nil {
 		return "", covey.Errorf(covey.NotFound, "%w", err)
 	}
-	return name, t.local(ctx, name)
+	return name, s.local(ctx, name)
 }
 
 // transport names the node that leads the account's shard, or this one. Of an alias that leads
 // to accounts on several nodes it is the first, if this node has none of them.
-func (t tables) transport(ctx context.Context, q question) (string, error) {
+func (s *Server) transport(ctx context.Context, q question) (string, error) {
 	a, err := address(q.key)
 	if err != nil { // perhaps a domain alone
-		if a.Domain, err = t.domain(ctx, q.key); err != nil {
+		if a.Domain, err = s.domain(ctx, q.key); err != nil {
 			return "", err
 		}
-		return t.thisNode(q)
+		return s.here(q)
 	}
-	if err := t.local(ctx, a.Domain); err != nil {
+	if err := s.local(ctx, a.Domain); err != nil {
 		return "", err
 	}
-	list, err := t.source.Known(a) // if the address is bad, LMTP will say so
-	if errors.Is(err, socketmap.ErrPassOn) {
-		return "", err
-	}
+	list, _ := s.cfg.Directory.Known(a) // what stands against the address, LMTP says
 	var to socketmap.LMTP
 	for _, account := range list {
-		owner, ok := t.owner(account.Shard)
+		owner, ok := s.cfg.Owner(account.Shard)
 		if !ok {
-			return t.thisNode(q)
+			return s.here(q)
 		}
 		if to == (socketmap.LMTP{}) {
 			to = owner
 		}
 	}
 	if to == (socketmap.LMTP{}) {
-		return t.thisNode(q)
+		return s.here(q)
 	}
 	return to.String(), nil
 }
 
-// thisNode names this node, as the MTA reaches it.
-func (t tables) thisNode(q question) (string, error) {
-	place := t.outside
+// here names this node, as the MTA reaches it.
+func (s *Server) here(q question) (string, error) {
+	place := s.cfg.Outside
 	if q.local {
-		place = t.here
+		place = s.cfg.Here
 	}
 	p := place()
 	if p == (socketmap.LMTP{}) {

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"io"
-	"log/slog"
 	"net"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -21,18 +19,7 @@ import (
 	"github.com/covey-mail/covey/internal/world/servertest"
 )
 
-// sidecarName is the name under which this program is a sidecar.
-const sidecarName = "sidecar"
-
-func TestMain(m *testing.M) {
-	if os.Args[0] == sidecarName {
-		if err := RunSidecar(slog.New(slog.NewTextHandler(os.Stderr, nil))); err != nil {
-			panic(err)
-		}
-		os.Exit(0)
-	}
-	goleak.VerifyTestMain(m)
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // rig is a server for alice and bob of example.org, whose shards others lead unless the test
 // says something else.

@@ -1,70 +1,47 @@
 package mta
 
 import (
-	"slices"
-
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/covey-mail/covey"
 )
 
-// The labels of look-ups. A map that does not exist counts as "other".
-var (
-	mapNames = [...]string{"transport", "mailbox", "alias", "senders", "domain", "other"}
-	outcomes = [...]string{"found", "nothing", "refused", "later"}
-)
+// metrics are a Server's counters. Login attempts are counted by package logon.
+type metrics struct {
+	lookups         *prometheus.CounterVec
+	sidecarFailures prometheus.Counter // always zero; kept for existing dashboards and alerts
+}
 
-// counts is how many counters of look-ups there are.
-const counts = len(mapNames) * len(outcomes)
-
-// countOf returns the number of the counter for a look-up.
-func countOf(name string, err error) int {
-	m := slices.Index(mapNames[:], name)
-	if m < 0 {
-		m = len(mapNames) - 1
+func newMetrics() metrics {
+	return metrics{
+		lookups: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "covey_mta_lookups_total",
+			Help: "Look-ups of an MTA, by map and outcome: found, nothing, later (it is to ask again), refused.",
+		}, []string{"map", "outcome"}),
+		sidecarFailures: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "covey_mta_sidecar_failures_total",
+			Help: "Deprecated and always zero: the node answers all lookups itself.",
+		}),
 	}
-	outcome := "later"
-	switch kind := covey.KindOf(err); {
-	case err == nil:
-		outcome = "found"
-	case kind == covey.NotFound:
-		outcome = "nothing"
-	case kind == covey.Invalid:
-		outcome = "refused"
-	}
-	return m*len(outcomes) + slices.Index(outcomes[:], outcome)
 }
 
-// lookupCounters count look-ups. Tries to log in are package logon's.
-type lookupCounters struct {
-	*prometheus.CounterVec
-	gather func() // adds those of the sidecar; nil: there is none
-}
-
-func newLookupCounters() *lookupCounters {
-	return &lookupCounters{CounterVec: prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "covey_mta_lookups_total",
-		Help: "Look-ups of an MTA, by map and outcome: found, nothing, later (it is to ask again), refused.",
-	}, []string{"map", "outcome"})}
-}
-
-// add adds to the counter with a number of countOf.
-func (c *lookupCounters) add(counter int, n uint64) {
-	c.WithLabelValues(mapNames[counter/len(outcomes)], outcomes[counter%len(outcomes)]).Add(float64(n))
-}
-
-// Collect implements prometheus.Collector.
-func (c *lookupCounters) Collect(to chan<- prometheus.Metric) {
-	if c.gather != nil {
-		c.gather()
-	}
-	c.CounterVec.Collect(to)
-}
-
-// Collectors returns the Server's metrics, which no registry knows yet.
+// Collectors returns the Server's metrics for the caller to register.
 func (s *Server) Collectors() []prometheus.Collector {
-	if s.feed == nil {
-		return []prometheus.Collector{s.counters}
+	return []prometheus.Collector{s.metrics.lookups, s.metrics.sidecarFailures}
+}
+
+// count counts one lookup. name never comes from the client.
+func (m metrics) count(name string, err error) {
+	outcome := "found"
+	if err != nil {
+		switch covey.KindOf(err) {
+		case covey.NotFound:
+			outcome = "nothing"
+		case covey.Invalid:
+			outcome = "refused"
+		default:
+			outcome = "later"
+		}
 	}
-	return []prometheus.Collector{s.counters, s.feed.failures}
+	m.lookups.WithLabelValues(name, outcome).Inc()
 }

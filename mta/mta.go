@@ -46,22 +46,6 @@
 // [limits] lmtp_peers or a file of authorities in [tls] lmtp_clients: then the MTAs need a
 // certificate of theirs. Nodes that reach each other on loopback share a host.
 //
-// # The sidecar
-//
-// While a node's processors are full, an answer waits milliseconds for the Go scheduler and
-// the garbage collector; a thread of its own would wait for them too. So a connection that an MTA
-// keeps is handed to a second process (internal/sidecar), which has a mirror of the domains,
-// accounts and routes. That answers for an account's own address, for domains, and for what is
-// not ours, by the same code as the node. It passes on the rest: aliases, details, addresses that
-// nobody has, names outside ASCII, whether an account from SQL is still there, and everything while the
-// mirror lacks a change of the directory, or the node has been silent for five seconds. Only routes may
-// be behind those of a node that runs, by a tenth of a second.
-//
-// The node accepts the connections, and keeps their slots; it does not count those that the
-// sidecar ends for an hour's silence. If the sidecar ends or hangs, its connections end, and
-// the node answers new ones until there is another. Postfix asks again at once; sendmail says
-// 451 for that one look-up.
-//
 // # Log-ins
 //
 // An MTA that takes mail from users has them log in by Dovecot's authentication protocol
@@ -122,11 +106,12 @@ type Config struct {
 	Conns        int            // of each listener; 0: as package serve has it
 	ServeMetrics *serve.Metrics // nil: none
 
-	// Sidecar returns a command, not yet started, that runs this same program and calls
-	// RunSidecar. Nil: the Server answers all look-ups itself.
-	Sidecar func() *exec.Cmd
-
 	Logger *slog.Logger // nil discards
+
+	// Sidecar is never called.
+	//
+	// Deprecated: The Server answers all lookups itself.
+	Sidecar func() *exec.Cmd
 }
 
 // A Server answers on any number of listeners. Its methods may be called by several
@@ -138,9 +123,7 @@ type Server struct {
 	cancel context.CancelFunc
 	served atomic.Uint32 // connections for log-ins so far
 
-	counters *lookupCounters
-	feed     *feed          // nil without Config.Sidecar
-	feeding  sync.WaitGroup // it runs from the first listener until ctx ends
+	metrics metrics
 
 	mu        sync.Mutex // guards what follows
 	closed    bool
@@ -154,15 +137,6 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Directory == nil {
 		return nil, covey.Errorf(covey.Invalid, "mta: Directory is needed")
 	}
-	s := newServer(cfg)
-	if cfg.Sidecar != nil {
-		s.feed = newFeed(s)
-		s.counters.gather = s.feed.count
-	}
-	return s, nil
-}
-
-func newServer(cfg Config) *Server {
 	if cfg.Register == nil {
 		cfg.Register = logon.NoRegister{}
 	}
@@ -177,9 +151,9 @@ func newServer(cfg Config) *Server {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	s := &Server{cfg: cfg, log: cfg.Logger.With("component", "mta"), conns: make(map[*serve.Conn]struct{}), counters: newLookupCounters()}
+	s := &Server{cfg: cfg, log: cfg.Logger.With("component", "mta"), conns: make(map[*serve.Conn]struct{}), metrics: newMetrics()}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	return s
+	return s, nil
 }
 
 // ServeMaps answers look-ups on a listener, which it owns from then on, until Shutdown; then
@@ -220,14 +194,10 @@ func (s *Server) serve(name string, inner net.Listener, handle func(*serve.Conn)
 func (s *Server) listen(l net.Listener) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed {
-		return false
+	if !s.closed {
+		s.listeners = append(s.listeners, l)
 	}
-	if len(s.listeners) == 0 && s.feed != nil {
-		s.feeding.Go(func() { s.feed.run(s.ctx) })
-	}
-	s.listeners = append(s.listeners, l)
-	return true
+	return !s.closed
 }
 
 // enter takes a connection in, if its peer may ask.
@@ -287,7 +257,6 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		<-done
 	}
 	s.cancel()
-	s.feeding.Wait()
 	return err
 }
 
@@ -298,3 +267,8 @@ func (s *Server) each(f func(*serve.Conn)) {
 		f(c)
 	}
 }
+
+// RunSidecar does nothing and returns nil.
+//
+// Deprecated: A Server answers all lookups itself and starts no second process.
+func RunSidecar(*slog.Logger) error { return nil }

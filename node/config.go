@@ -31,8 +31,9 @@ type Config struct {
 	Files   int          `toml:"-"` // most descriptors that the process may have open; 0: no bound
 	Logger  *slog.Logger `toml:"-"` // nil: discard
 
-	// Sidecar returns a command that runs this same program, and calls mta.RunSidecar there: a
-	// process that answers an MTA's look-ups at once while the node is busy. Linux only. Nil: none.
+	// Sidecar is never called.
+	//
+	// Deprecated: The node answers all MTA lookups itself.
 	Sidecar func() *exec.Cmd `toml:"-"`
 }
 

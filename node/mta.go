@@ -23,7 +23,7 @@ func (n *Node) makeMTA(trusted []netip.Prefix, clear logon.ClearText) (err error
 	outside := func() socketmap.LMTP { place, _ := n.lmtp.of(n.folder.ID); return place }
 	n.fronts.mta, err = mta.New(mta.Config{
 		Directory: n.engine.directory, Owner: n.lmtpOwner, Here: func() socketmap.LMTP { return lmtpHere(n.Listening(), outside()) }, Outside: outside, Trusted: trusted,
-		Logon: n.logon, Register: n.logon, ClearText: clear, Conns: n.fronts.most, ServeMetrics: n.conns, Sidecar: n.cfg.Sidecar, Logger: n.cfg.Logger,
+		Logon: n.logon, Register: n.logon, ClearText: clear, Conns: n.fronts.most, ServeMetrics: n.conns, Logger: n.cfg.Logger,
 	})
 	if err != nil {
 		return err

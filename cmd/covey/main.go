@@ -47,7 +47,7 @@ type commands struct {
 	Completion completionCmd `cmd:"" help:"Print a script that has a shell complete covey's commands."`
 	Complete   completeCmd   `cmd:"" hidden:"" help:"Print what a word may become, for such a script."`
 	Manual     manualCmd     `cmd:"" hidden:"" help:"Print the manual page."`
-	Sidecar    sidecarCmd    `cmd:"" hidden:"" help:"Answer an MTA's look-ups for the node that has started this."`
+	Sidecar    sidecarCmd    `cmd:"" hidden:"" help:"Deprecated; does nothing."`
 }
 
 func main() {

@@ -66,7 +66,6 @@ func (c *serveCmd) Run(ctx context.Context, io stdio) error {
 	}
 	cfg.Version = programVersion()
 	cfg.Files = openFiles()
-	cfg.Sidecar = sidecar()
 	// To standard error, so that standard output has only the lines that a script
 	// waits for.
 	log := logger(io.err, cfg.Node.Debug)

@@ -89,7 +89,6 @@ type Conn struct {
 	leave  sync.Once
 
 	mu       sync.Mutex // guards what follows
-	closed   bool
 	limits   Limits
 	expired  Expired // not empty: lasting
 	tls      tlsState
@@ -409,29 +408,9 @@ func (c *Conn) SetWriteDeadline(t time.Time) error {
 // Close closes the connection and gives its slot back. It may be called by
 // several goroutines and again; later calls return net.ErrClosed.
 func (c *Conn) Close() error {
-	c.mu.Lock()
-	inner := c.Conn // see Replace
-	c.closed = true
-	c.mu.Unlock()
-	err := inner.Close()
+	err := c.Conn.Close()
 	c.leave.Do(func() { c.l.leave(c) })
 	return err
-}
-
-// Replace closes the connection below and goes on with another, which leads to a process that
-// the peer was handed to. The slot, Remote and the limits stay. Only Limits.Idle ends, as c no
-// longer sees all that the peer sends. It is called by the goroutine that reads and writes;
-// others may close c and set its deadlines meanwhile.
-func (c *Conn) Replace(other net.Conn) {
-	const never = 10 * 365 * 24 * time.Hour
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	_ = c.Conn.Close() // the peer does not notice
-	if c.closed {
-		_ = other.Close()
-	}
-	c.Conn, c.raw, c.limits.Idle = other, nil, never
-	c.read.set, c.write.set = time.Time{}, time.Time{}
 }
 
 const (

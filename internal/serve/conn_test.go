@@ -31,27 +31,6 @@ func pipe(t *testing.T, cfg Config) (*Conn, net.Conn) {
 	return c.(*Conn), client
 }
 
-func TestReplace(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, peer := pipe(t, Config{Name: "x"})
-		ours, process := net.Pipe()
-		c.Replace(ours)
-		if _, err := peer.Read(make([]byte, 1)); err != io.EOF {
-			t.Errorf("the first connection: %v, want it closed", err)
-		}
-		time.AfterFunc(24*time.Hour, func() { _, _ = process.Write([]byte("x")) })
-		if n, err := c.Read(make([]byte, 1)); n != 1 {
-			t.Errorf("after a silent day: %v", err)
-		}
-		_ = c.Close()
-		ours, process = net.Pipe()
-		c.Replace(ours)
-		if _, err := process.Read(make([]byte, 1)); err != io.EOF {
-			t.Errorf("what replaces a closed connection: %v, want it closed", err)
-		}
-	})
-}
-
 // trickle writes one octet each period until the other side closes.
 func trickle(w io.Writer, period time.Duration, n int) {
 	block := make([]byte, n)

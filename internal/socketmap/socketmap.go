@@ -107,69 +107,24 @@ type Answer func(ctx context.Context, name, key string) (string, error)
 // Serve answers the questions that come over a connection until the peer ends it; then it
 // returns nil. It does not close the connection, whose deadlines are the caller's affair.
 func Serve(ctx context.Context, c io.ReadWriter, answer Answer) error {
-	return Server{Answer: answer}.Serve(ctx, c)
-}
-
-// ErrPassOn is the error of an Answer that leaves a question to Server.Behind.
-var ErrPassOn = errors.New("the question is for the server behind")
-
-// A Server says how one connection is served.
-type Server struct {
-	Answer Answer // required
-
-	// Behind is a connection to a server that gets the questions for which Answer returns
-	// ErrPassOn. Its replies go to the peer as they are, and are waited for until it is closed.
-	// If it fails, Serve does. Nil: none.
-	Behind io.ReadWriter
-
-	// Between is called after each reply if nothing of the next question has been read, so
-	// that the connection can go to another server. Nil: nothing is called.
-	Between func()
-}
-
-// Serve is the function Serve with what s says.
-func (s Server) Serve(ctx context.Context, c io.ReadWriter) error {
 	r := bufio.NewReader(c)
-	var behind *bufio.Reader
-	if s.Behind != nil {
-		behind = bufio.NewReader(s.Behind)
-	}
 	for {
 		question, err := read(r, maxQuestion)
-		var line string
 		switch {
 		case err == io.EOF:
 			return nil
 		case errors.Is(err, covey.Invalid):
 			return errors.Join(err, write(c, "PERM malformed request"))
 		case err == errTooLong:
-			line, err = reply("", covey.NotFound), nil
+			err = write(c, reply("", covey.NotFound))
 		case err == nil:
-			line, err = s.replyTo(ctx, question, behind)
-		}
-		if err == nil {
-			err = write(c, line)
+			name, key, _ := strings.Cut(question, " ")
+			err = write(c, reply(answer(ctx, name, key)))
 		}
 		if err != nil {
 			return err
 		}
-		if s.Between != nil && r.Buffered() == 0 {
-			s.Between()
-		}
 	}
-}
-
-// replyTo returns the line for a question. behind reads from s.Behind, and errors are of that.
-func (s Server) replyTo(ctx context.Context, question string, behind *bufio.Reader) (string, error) {
-	name, key, _ := strings.Cut(question, " ")
-	value, err := s.Answer(ctx, name, key)
-	if behind == nil || !errors.Is(err, ErrPassOn) {
-		return reply(value, err), nil
-	}
-	if err := write(s.Behind, question); err != nil {
-		return "", err
-	}
-	return read(behind, maxString)
 }
 
 // reply returns the line for an answer.

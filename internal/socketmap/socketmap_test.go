@@ -188,31 +188,3 @@ func FuzzParseLMTP(f *testing.F) {
 		}
 	})
 }
-
-// What is passed on is answered word for word, and a server behind that is gone is no answer.
-func TestPassOn(t *testing.T) {
-	var asked, out bytes.Buffer
-	s := Server{Behind: duplex{strings.NewReader("12:TEMP any why,"), &asked}, Answer: func(ctx context.Context, name, key string) (string, error) {
-		if key != "apple" {
-			return "", ErrPassOn
-		}
-		return table(ctx, name, key)
-	}}
-	err := s.Serve(t.Context(), duplex{strings.NewReader("10:fruit pear,11:fruit apple,10:fruit plum,11:fruit apple,"), &out})
-	if want := "12:TEMP any why,15:OK green or red,"; out.String() != want || err == nil {
-		t.Errorf("got %q, %v; want %q and an error", &out, err, want)
-	}
-	if want := "10:fruit pear,10:fruit plum,"; asked.String() != want {
-		t.Errorf("passed on %q, want %q", &asked, want)
-	}
-}
-
-// Between is not called with a question, or a part of one, in hand.
-func TestBetween(t *testing.T) {
-	var out bytes.Buffer
-	in := io.MultiReader(strings.NewReader("1:a,1:b,"), strings.NewReader("1:c,1:"), strings.NewReader("d,"))
-	s := Server{Answer: func(_ context.Context, name, _ string) (string, error) { return name, nil }, Between: func() { out.WriteString("|") }}
-	if err, want := s.Serve(t.Context(), duplex{in, &out}), "4:OK a,4:OK b,|4:OK c,4:OK d,|"; out.String() != want || err != nil {
-		t.Errorf("got %q, %v; want %q", &out, err, want)
-	}
-}

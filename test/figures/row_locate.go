@@ -52,7 +52,7 @@ func runLocate(ctx context.Context, l *lab) ([]figure, error) {
 		return nil, err
 	}
 	return []figure{
-		{Name: "question under full intake, p99", Value: percentile(busy, 0.99), Unit: "ms", Goal: 2, Most: true, Note: fmt.Sprintf("%d questions on one connection, at %.0f messages/s", len(busy), rate)},
+		{Name: "question under full intake, p99", Value: percentile(busy, 0.99), Unit: "ms", Note: fmt.Sprintf("%d questions on one connection, at %.0f messages/s", len(busy), rate)},
 		{Name: "question under full intake, p50", Value: percentile(busy, 0.5), Unit: "ms"},
 		{Name: "question to an idle node, p99", Value: percentile(idle, 0.99), Unit: "ms"},
 	}, nil

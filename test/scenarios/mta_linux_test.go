@@ -175,19 +175,6 @@ func (m mta) test(t *testing.T, s *site, root, version string) {
 		s.await(t, s.users[1], about+"submitted")
 	}
 
-	// Postfix keeps its connection for look-ups, and does not mind when the sidecar dies with it.
-	if m.name == "postfix" {
-		write := func() {
-			if err := m.write(sender, about+"beside the sidecar", "Hello.", s.users...); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if err := sidecarOf(t, s.nodes[0], write).Kill(); err != nil {
-			t.Fatal(err)
-		}
-		write()
-	}
-
 	// A node is down: the others' users go on, and mail for its own waits.
 	s.nodes[2].Kill()
 	if err := m.write(sender, about+"while one is down", "Hello.", s.users...); err != nil {

@@ -91,7 +91,7 @@ func (s *site) start(i int) {
 	}
 	if i == 0 {
 		env = append(env, "COVEY_LISTEN_LMTP="+host+":24,127.0.0.1:24,unix:/run/covey/lmtp.sock", "COVEY_LISTEN_UNIX_MODE=0666",
-			"COVEY_LISTEN_SOCKETMAP=unix:/run/covey/socketmap.sock,"+host+":2424", "COVEY_LISTEN_AUTH=unix:/run/covey/auth.sock")
+			"COVEY_LISTEN_SOCKETMAP=unix:/run/covey/socketmap.sock", "COVEY_LISTEN_AUTH=unix:/run/covey/auth.sock")
 	} else {
 		env = append(env, "COVEY_CLUSTER_JOIN="+siteHost(0)+":7947", "COVEY_CLUSTER_SECRET_FILE="+filepath.Join(s.dir, "0", "cluster.secret"))
 	}

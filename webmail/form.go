@@ -89,6 +89,9 @@ func (v *visit) letterForm() (*letterForm, error) {
 	if !isID(f.ID) {
 		return nil, covey.Errorf(covey.Invalid, "letter without an id")
 	}
+	if err := v.reserveFields(maxForm-left, int64(min(len(f.HTML), maxRich))); err != nil {
+		return nil, err
+	}
 	typed := f.letter
 	f.trim()
 	for _, people := range []string{typed.To, typed.Cc, typed.Bcc} {

@@ -155,6 +155,10 @@ func (l *looks) reply(w http.ResponseWriter, r *http.Request, status int, b *byt
 		b = l.zipped(b)
 		h.Set("Content-Encoding", "gzip")
 	}
+	if status == http.StatusServiceUnavailable {
+		h.Set("Retry-After", retryAfter)
+	}
+	keepOnly(r, b.Cap())
 	w.WriteHeader(status)
 	_, _ = w.Write(b.Bytes()) // the browser may be gone
 }

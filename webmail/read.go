@@ -57,6 +57,9 @@ func (v *visit) open(folder string, uid covey.UID) (*opened, error) {
 	if err == nil {
 		o.sum, err = message.Decode(o.msg.Summary)
 	}
+	if err == nil {
+		err = v.reserveMessage(o.sum, len(o.msg.Summary))
+	}
 	if err != nil {
 		view.Close()
 		return nil, err

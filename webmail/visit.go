@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/mailbox"
 )
 
@@ -28,6 +29,7 @@ type visit struct {
 	prefs   *preferences     // nil: not read yet; see preferences
 	script  bool             // a script asks, and not a person: errors are JSON
 	warning *note
+	memory  allowance
 }
 
 // routes are what a visit can be for.
@@ -125,11 +127,17 @@ func (s *Server) visit(w http.ResponseWriter, r *http.Request, c client, a direc
 	if method == http.MethodHead {
 		method = http.MethodGet
 	}
-	do, ok := routes[method+" "+r.URL.Path]
+	route := method + " " + r.URL.Path
+	do, ok := routes[route]
 	if !ok {
 		v.problem(http.StatusNotFound, "There is no such page.")
 		return nil
 	}
+	if err := v.admit(route); err != nil {
+		v.fail(err)
+		return nil
+	}
+	defer v.memory.release()
 	if err := do(v); err != nil {
 		v.fail(err)
 	}
@@ -144,6 +152,10 @@ func (v *visit) fail(err error) {
 	var p problem
 	if errors.As(err, &p) {
 		v.problem(p.Status, p.Text)
+		return
+	}
+	if errors.Is(err, memory.ErrExhausted) {
+		v.problem(http.StatusServiceUnavailable, "The server is busy. Try again in a few seconds.")
 		return
 	}
 	status, text := http.StatusInternalServerError, "Something went wrong here. It was noted; try again."

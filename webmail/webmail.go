@@ -19,7 +19,8 @@
 // and not what: the page then asks for itself, and takes over what is different.
 //
 // Limits: 64 KiB of headers, 2 MiB of text fields in a form, and the server's largest
-// message for what is attached; 8 requests of an account at a time, and 8 for files.
+// message for what is attached; 8 requests of an account at a time, and 8 for files. Each request
+// reserves an estimate of its memory from Config.Memory, and is answered with 503 if there is none.
 package webmail
 
 import (
@@ -35,6 +36,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/logon/history"
 	"github.com/covey-mail/covey/mailbox"
@@ -88,6 +90,8 @@ type Config struct {
 
 	MaxMessageBytes int64 // 0: 50 MiB
 	MaxRecipients   int   // of one message; 0: 100
+
+	Memory *memory.Budget // that requests draw on; nil: unlimited
 
 	Undo time.Duration // for which a letter can be taken back after Send; 0: not at all
 
@@ -167,6 +171,7 @@ type Server struct {
 	findTime time.Duration   // see the constant
 	turns    *turns[covey.AccountID]
 	fetches  *turns[covey.AccountID] // for files
+	large    *turns[covey.AccountID] // see largeRequest
 	letters  *turns[letterKey]       // one request at a time for each
 	orders   orders                  // of folders
 	base     context.Context         // of all requests
@@ -202,6 +207,7 @@ func New(cfg Config) (*Server, error) {
 		kept:  make(chan struct{}, mostKept),
 		hunts: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)), findTime: findTime, turns: newTurns[covey.AccountID](mostTurns, turnTime),
 		fetches: newTurns[covey.AccountID](mostTurns, fetchTime), letters: newTurns[letterKey](1, turnTime),
+		large: newTurns[covey.AccountID](1, turnTime),
 	}
 	s.base, s.cancel = context.WithCancel(context.Background())
 	s.metrics, s.doubts, s.streams.each = cfg.Metrics, newBell(), make(map[covey.AccountID]int)

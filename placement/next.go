@@ -60,6 +60,10 @@ type Group struct {
 // to take its own vote: it hands over first, to a node that stays or, if there is
 // none, to one that has been made a voter beside it. No change is made unless a
 // majority of the voters before it and of those after it have caught up.
+//
+// A voter that has caught up never loses its vote while another voter has not: the group
+// would then depend on a node that may be dead. Such voters are replaced first, if the
+// plan drops them; otherwise the move waits.
 func Next(g Group, voters, learners Assignment) []Change {
 	if g.Joint || g.Leader == 0 || len(voters) == 0 {
 		return nil
@@ -123,19 +127,42 @@ func (m *move) vote() []Change {
 	case late:
 		return nil
 	}
-	for _, id := range sorted(m.Voters) {
-		switch {
-		case slices.Contains(after, id):
-		case slices.Contains(m.follow, id):
-			c = append(c, Change{id, Learner})
-		default:
-			c = append(c, Change{id, Removed})
-		}
-	}
-	if !m.quorum(m.Voters) || !m.quorum(after) {
+	if !m.quorum(m.Voters) {
 		return nil
 	}
+	leaving := slices.DeleteFunc(sorted(m.Voters), func(id covey.NodeID) bool { return slices.Contains(after, id) })
+	if slices.ContainsFunc(m.Voters, m.silent) && slices.ContainsFunc(leaving, m.ready) {
+		return m.replaceSilent(leaving, c)
+	}
+	if !m.quorum(after) {
+		return nil
+	}
+	for _, id := range leaving {
+		c = append(c, m.demote(id))
+	}
 	return c
+}
+
+// replaceSilent returns the change that removes one silent voter of those that are
+// leaving, or nil if there is none. One of the promotions goes with it if that keeps the
+// number of voters odd.
+func (m *move) replaceSilent(leaving Assignment, promotions []Change) []Change {
+	i := slices.IndexFunc(leaving, m.silent)
+	switch {
+	case i < 0:
+		return nil
+	case len(promotions) > 0 && len(m.Voters)%2 == 1:
+		return []Change{promotions[0], m.demote(leaving[i])}
+	}
+	return []Change{m.demote(leaving[i])}
+}
+
+// demote returns the change that takes the vote from a node.
+func (m *move) demote(id covey.NodeID) Change {
+	if slices.Contains(m.follow, id) {
+		return Change{id, Learner}
+	}
+	return Change{id, Removed}
 }
 
 // some returns the change with which a group of one or two voters grows when not all
@@ -150,6 +177,9 @@ func (m *move) some(ready []Change) []Change {
 }
 
 func (m *move) ready(id covey.NodeID) bool { return id == m.Leader || m.CaughtUp[id] }
+
+// silent also covers a voter that responds but is far behind: it cannot help to commit either.
+func (m *move) silent(id covey.NodeID) bool { return !m.ready(id) }
 
 func (m *move) quorum(voters []covey.NodeID) bool {
 	n := 0

@@ -68,7 +68,20 @@ func TestNext(t *testing.T) {
 		"the leader goes: a voter that stays takes over": {Group{Voters: []covey.NodeID{1, 2, 3}, Learners: []covey.NodeID{4}, Leader: 1, CaughtUp: ready(3, 4)},
 			Assignment{2, 3, 4}, nil, []Change{{3, Leader}}},
 		"the leader goes, and those that stay do not answer": {Group{Voters: []covey.NodeID{1, 2, 3}, Learners: []covey.NodeID{4, 5}, Leader: 1, CaughtUp: ready(3, 4, 5)},
-			Assignment{2, 4, 5}, nil, []Change{{4, Voter}, {5, Voter}, {3, Removed}}},
+			Assignment{2, 4, 5}, nil, nil},
+
+		"a live voter stays while another is silent": {Group{Voters: []covey.NodeID{1, 2, 3}, Learners: []covey.NodeID{4}, Leader: 1, CaughtUp: ready(2, 4)},
+			Assignment{1, 3, 4}, nil, nil},
+		"directory: a live voter stays while another is silent": {Group{Voters: []covey.NodeID{1, 2, 3}, Learners: []covey.NodeID{4}, Leader: 1, CaughtUp: ready(2, 4)},
+			Assignment{1, 3, 4}, Assignment{2}, nil},
+		"two leave: the silent one first": {Group{Voters: []covey.NodeID{1, 2, 3}, Learners: []covey.NodeID{4, 5}, Leader: 1, CaughtUp: ready(2, 4, 5)},
+			Assignment{1, 4, 5}, nil, []Change{{4, Voter}, {3, Removed}}},
+		"five to three: the silent one first": {Group{Voters: []covey.NodeID{1, 2, 3, 4, 5}, Leader: 1, CaughtUp: ready(2, 3, 4)},
+			Assignment{1, 2, 3}, nil, []Change{{5, Removed}}},
+		"five to three: a silent one would stay": {Group{Voters: []covey.NodeID{1, 2, 3, 4, 5}, Leader: 1, CaughtUp: ready(2, 4, 5)},
+			Assignment{1, 2, 3}, nil, nil},
+		"one of two silent voters is replaced": {Group{Voters: []covey.NodeID{1, 2, 3, 4, 5}, Learners: []covey.NodeID{6}, Leader: 1, CaughtUp: ready(2, 3, 6)},
+			Assignment{1, 2, 3, 4, 6}, nil, []Change{{6, Voter}, {5, Removed}}},
 
 		"a learner that nobody wants any more": {Group{Voters: []covey.NodeID{1}, Learners: []covey.NodeID{2}, Leader: 1, CaughtUp: ready(2)},
 			Assignment{1}, nil, []Change{{2, Removed}}},
@@ -120,6 +133,12 @@ func (m *model) apply(changes []Change) {
 	}
 	if !slices.Contains(m.Voters, m.Leader) {
 		m.Fatalf("%v takes the leader's vote", changes)
+	}
+	silent := func(id covey.NodeID) bool { return id != m.Leader && !m.CaughtUp[id] }
+	for _, id := range before {
+		if !slices.Contains(m.Voters, id) && !silent(id) && slices.ContainsFunc(before, silent) {
+			m.Fatalf("%v takes the vote of a live node while one of %v is silent", changes, before)
+		}
 	}
 	if !slices.Equal(sorted(before), sorted(m.Voters)) {
 		// Between the two configurations both majorities are needed.

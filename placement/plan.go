@@ -108,6 +108,15 @@ func (p *planner) size(have Assignment, replicas int) int {
 // as there are nodes. Nodes that it should leave are taken again only if nothing
 // else is there.
 func (p *planner) resize(s covey.ShardID, size int) {
+	// A shard that shrinks drops its dead replicas first, even if draining ones leave too:
+	// the dead could otherwise become the majority.
+	surplus := len(p.have[s]) - size
+	for _, id := range slices.Backward(p.have[s]) {
+		if surplus > 0 && p.nodes[id].State == Down {
+			p.drop(s, id)
+			surplus--
+		}
+	}
 	for len(p.want[s]) > size {
 		p.drop(s, slices.MaxFunc(p.want[s], func(a, b covey.NodeID) int {
 			return cmp.Or(

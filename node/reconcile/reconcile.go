@@ -160,6 +160,7 @@ func (r *Reconciler) pass(ctx context.Context) {
 	if slices.ContainsFunc(groups, func(g Group) bool { return g.ID == covey.DirectoryShard }) {
 		r.step(ctx, "change the shard map", covey.DirectoryShard, func(ctx context.Context) error { return r.plan(ctx, nodes) })
 	}
+	r.step(ctx, "cancel moves", covey.DirectoryShard, func(ctx context.Context) error { return r.cancelMoves(ctx, groups, nodes) })
 	wanted, _ := r.cfg.Directory.ShardMap()
 	moved := r.relieve(ctx, groups, nodes, now)
 	for _, g := range groups {
@@ -255,6 +256,31 @@ func (r *Reconciler) plan(ctx context.Context, nodes []placement.Node) error {
 	r.cfg.Logger.Info("shard map changes", "shards", len(changes), "epoch", epoch+1)
 	_, err := r.cfg.Directory.SetShardMap(ctx, epoch, changes)
 	return err
+}
+
+// cancelMoves resets the shard map to the actual voters of those groups whose move
+// cannot finish because a node died: see placement.Cancel.
+func (r *Reconciler) cancelMoves(ctx context.Context, groups []Group, nodes []placement.Node) error {
+	wanted, epoch := r.cfg.Directory.ShardMap()
+	changes := make(map[covey.ShardID][]covey.NodeID)
+	for _, g := range groups {
+		if want, ok := wanted[g.ID]; ok {
+			if voters := placement.Cancel(g.Group, want, nodes); voters != nil {
+				changes[g.ID] = voters
+			}
+		}
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	// The directory may have no quorum, and the other steps do not need it.
+	ctx, cancel := context.WithTimeout(ctx, every)
+	defer cancel()
+	if _, err := r.cfg.Directory.SetShardMap(ctx, epoch, changes); err != nil {
+		return err
+	}
+	r.cfg.Logger.Info("replica moves cancelled because a node is dead", "shards", slices.Sorted(maps.Keys(changes)))
+	return nil
 }
 
 // members takes one step towards the members that a group should have, and

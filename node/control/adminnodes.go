@@ -204,13 +204,21 @@ func (s *Server) moved(ctx context.Context, id covey.NodeID) admin.NodeMove {
 		votes := func(r admin.Replica) bool { return !r.Learner && !is(r) }
 		counts := slices.Contains(sh.Wanted, id.String()) || slices.ContainsFunc(sh.Replicas, is)
 		if sh.ID == covey.DirectoryShard { // a member has a copy, and may vote beside others
-			counts = slices.Equal(sh.Wanted, []string{id.String()}) || !slices.ContainsFunc(sh.Replicas, votes)
+			counts = slices.Equal(sh.Wanted, []string{id.String()}) || !slices.ContainsFunc(sh.Replicas, votes) ||
+				voteNeeded(sh, id)
 		}
 		if counts || sh.Leader == "" {
 			left = append(left, sh.ID)
 		}
 	}
 	return admin.NodeMove{Done: len(left) == 0, Shards: left}
+}
+
+// voteNeeded reports whether a node is a responding voter of a group in which another
+// voter is silent. A removed node stops, so ending its membership would take that vote.
+func voteNeeded(sh admin.Shard, id covey.NodeID) bool {
+	return slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool { return !r.Learner && !r.Silent && r.Node == id.String() }) &&
+		slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool { return !r.Learner && r.Silent })
 }
 
 // clusterSet changes settings of the cluster and returns all of them.

@@ -58,14 +58,31 @@ type lostShard struct {
 }
 
 // lostWith returns the shards that are lost with a dead node: it led them, or is to
-// hold them alone, and none of the others, who must all answer, has a vote there. A
-// copy that is not complete, as of a move that the death broke off, saves nothing.
+// hold them alone, and none of the others has a vote there. A copy that is not
+// complete, as of a move that the death broke off, saves nothing.
+//
+// The live members suffice to show that nothing is lost. To declare a shard lost, every
+// other member must respond, because a dead one may hold it.
 func (s *Server) lostWith(ctx context.Context, id covey.NodeID) ([]lostShard, error) {
+	lost, err := s.lostAmong(ctx, id, s.liveMembers())
+	if err != nil || len(lost) == 0 {
+		return nil, err
+	}
+	return s.lostAmong(ctx, id, s.cfg.Directory.Nodes())
+}
+
+// liveMembers returns the members that gossip does not report as dead.
+func (s *Server) liveMembers() []directory.Node {
+	return slices.DeleteFunc(slices.Clone(s.cfg.Directory.Nodes()), func(m directory.Node) bool { return s.dead(m.ID) })
+}
+
+// lostAmong is lostWith according to the given members, which must all respond.
+func (s *Server) lostAmong(ctx context.Context, id covey.NodeID, members []directory.Node) ([]lostShard, error) {
 	ctx, cancel := context.WithTimeout(ctx, decideTime)
 	defer cancel()
 	held, voted := make(map[covey.ShardID]bool), make(map[covey.ShardID]bool)
 	rest := make(map[covey.ShardID][]covey.NodeID)
-	for _, m := range s.cfg.Directory.Nodes() {
+	for _, m := range members {
 		if m.ID == id {
 			continue
 		}
@@ -143,7 +160,7 @@ func (s *Server) mapWithout(ctx context.Context, id covey.NodeID) error {
 	defer cancel()
 	wanted, epoch := s.cfg.Directory.ShardMap()
 	changes := make(map[covey.ShardID][]covey.NodeID)
-	for _, m := range s.cfg.Directory.Nodes() {
+	for _, m := range s.liveMembers() {
 		if m.ID == id {
 			continue
 		}

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"errors"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -176,6 +178,28 @@ func TestSchedule(t *testing.T) {
 	for _, half := range [][]string{got[:len(faults)], got[len(faults):]} {
 		if n := len(slices.Compact(slices.Sorted(slices.Values(half)))); n != len(faults) {
 			t.Errorf("%d faults of %d in the first rounds: %v", n, len(faults), half)
+		}
+	}
+}
+
+// The summary repeats each failed check, including those before a run was resumed.
+func TestSummaryRepeatsFailures(t *testing.T) {
+	l := newLedger()
+	l.sums.Rounds, l.sums.running = 7, "F-40"
+	for range maxFailures + 2 {
+		l.report(lost, "a message")
+	}
+	l.report(unrecovered, "shard %d has no leader", 1)
+	state := filepath.Join(t.TempDir(), "state")
+	var resumed sums
+	if err := errors.Join(l.sums.save(state), resumed.load(state)); err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	resumed.table(&out)
+	for _, want := range []string{"FAILED in round 7 (F-40), " + unrecovered + ": shard 1 has no leader\n", "2 more failed checks"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("the summary lacks %q:\n%s", want, &out)
 		}
 	}
 }

@@ -56,6 +56,7 @@ var faults = []fault{
 	{name: "F-38", what: "add, replace and remove nodes", do: changeMembers},
 	{name: "F-39", what: "wiped disk", do: wipeOne},
 	{name: "F-40", what: "a node that was away for longer than the log goes back", do: staleNode},
+	{name: "F-60", what: "a node joins before a death is noticed, then dies too", do: joinBeforeDeathIsNoticed},
 }
 
 // needs says that a controller of version 1 is missing, if it is.

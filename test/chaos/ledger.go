@@ -122,10 +122,11 @@ const (
 
 func (l *ledger) reportLocked(kind, format string, args ...any) {
 	const most = 200 // one fault can make thousands
+	text := fmt.Sprintf(format, args...)
 	if len(l.found) < most {
-		l.found = append(l.found, violation{kind, fmt.Sprintf(format, args...)})
+		l.found = append(l.found, violation{kind, text})
 	}
-	l.sums.violate(kind)
+	l.sums.violate(kind, text)
 }
 
 func (l *ledger) report(kind, format string, args ...any) {

@@ -20,6 +20,9 @@ var poisoned = fault{name: "F-45", what: "a command that panics on every replica
 // poison does F-45, with the clients paused at its beginning and at its end.
 func (c *cluster) poison(ctx context.Context) error {
 	began := time.Now()
+	c.ledger.mu.Lock()
+	c.ledger.sums.running = poisoned.name
+	c.ledger.mu.Unlock()
 	for _, h := range c.hosts {
 		if err := h.stop(25 * time.Second); err != nil {
 			c.ledger.report(brokenSession, "%v", err)

@@ -127,7 +127,7 @@ func (c *cluster) round(ctx context.Context, f fault, from map[string]history.Ac
 	acked, broken, refused := l.sums.Acknowledged, c.load.broken.Load(), c.load.refusals.Load()
 	began := time.Now()
 	l.mu.Lock()
-	l.replies = nil
+	l.replies, l.sums.running = nil, f.name
 	l.mu.Unlock()
 	c.load.resume()
 	c.last(0.3)

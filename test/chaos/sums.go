@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -27,6 +28,20 @@ type sums struct {
 	Violations   map[string]int // by kind
 	Faults       map[string]*faultSums
 	Skipped      map[string]string // faults this machine cannot do, and why
+	Failures     []failure         // the first maxFailures violations of each kind
+
+	running string // name of the current fault; empty before the first
+}
+
+// maxFailures limits the texts kept per kind of violation: one fault can cause thousands.
+const maxFailures = 50
+
+// A failure is a failed check, kept for the summary.
+type failure struct {
+	Round int
+	Fault string
+	Kind  string
+	Text  string
 }
 
 // faultSums are about one kind of fault.
@@ -36,11 +51,14 @@ type faultSums struct {
 	Back  []float64 // seconds from the end of a fault until every node and shard served
 }
 
-func (s *sums) violate(kind string) {
+func (s *sums) violate(kind, text string) {
 	if s.Violations == nil {
 		s.Violations = make(map[string]int)
 	}
 	s.Violations[kind]++
+	if s.Violations[kind] <= maxFailures {
+		s.Failures = append(s.Failures, failure{s.Rounds, s.running, kind, text})
+	}
 }
 
 func (s *sums) fault(name string) *faultSums {
@@ -119,6 +137,12 @@ func (s *sums) table(w io.Writer) {
 		if why := s.Skipped[f.name]; why != "" {
 			fmt.Fprintf(w, "%s %s: skipped: %s\n", f.name, f.what, why)
 		}
+	}
+	for _, f := range s.Failures {
+		fmt.Fprintf(w, "FAILED in round %d (%s), %s: %s\n", f.Round, cmp.Or(f.Fault, "setup"), f.Kind, f.Text)
+	}
+	if n := s.bad() - len(s.Failures); n > 0 {
+		fmt.Fprintf(w, "%d more failed checks are not listed\n", n)
 	}
 }
 

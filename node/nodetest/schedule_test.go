@@ -26,7 +26,8 @@ type schedule struct {
 
 // Nothing that was acknowledged is lost, nothing is there twice, and what clients see
 // of an account has an order, whatever becomes of the nodes: they are killed, stopped,
-// parted, lose their power and come back, one or several at a time.
+// parted, lose their power and come back, one or several at a time. With every second
+// seed, a node also joins before a death is noticed.
 func TestSchedules(t *testing.T) {
 	seeds := []uint64{1, 2}
 	switch {
@@ -59,6 +60,9 @@ func TestSchedules(t *testing.T) {
 			histories := c.Histories(2)
 			load := c.Load(c.Nodes()...)
 			load.More(2)
+			if s%2 == 0 && replicas > 1 {
+				run.joinBeforeDeathIsNoticed(load)
+			}
 			for range 6 {
 				run.step()
 				<-time.After(time.Duration(run.rand.IntN(1500)) * time.Millisecond)
@@ -114,6 +118,16 @@ func (s schedule) step() {
 	case "start":
 		n.Start()
 	}
+}
+
+// joinBeforeDeathIsNoticed leaves a member and a new node dead, and requires that the
+// others still accept mail for every user. Later steps may start both again.
+func (s schedule) joinBeforeDeathIsNoticed(load *Load) {
+	nodes := s.Nodes()
+	victim := nodes[s.rand.IntN(len(nodes))]
+	s.t.Logf("kill node %d, join a node and kill it", victim.number)
+	joinBeforeDeathIsNoticed(s.Cluster, victim)
+	load.More(2)
 }
 
 // mend brings everything back.

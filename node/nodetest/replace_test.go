@@ -1,0 +1,87 @@
+package nodetest
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/node/admin"
+)
+
+// joinBeforeDeathIsNoticed kills a node, joins a new one at once, and kills that too
+// when it has had the chance to take over replicas. It returns the new node.
+func joinBeforeDeathIsNoticed(c *Cluster, victim *Node) *Node {
+	c.t.Helper()
+	victim.Kill()
+	added := c.Node()
+	added.Start()
+	c.WaitFor("the death is noticed and the new node has caught up", func() bool {
+		s, err := Try[admin.Status](c.t.Context(), added, admin.NodeStatus, admin.Empty{})
+		noticed := slices.ContainsFunc(s.Peers, func(p admin.Peer) bool { return p.Node == victim.Name() && p.State == "dead" })
+		return err == nil && noticed && !slices.ContainsFunc(s.Shards, func(sh admin.Shard) bool {
+			return slices.Contains(sh.Wanted, added.Name()) && !slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool {
+				return r.Node == added.Name() && !r.Silent && !r.Copying
+			})
+		})
+	})
+	added.Kill()
+	return added
+}
+
+// removeDead removes a dead member through another node.
+func removeDead(c *Cluster, through, dead *Node) {
+	c.t.Helper()
+	var last error
+	defer func() {
+		if c.t.Failed() {
+			c.t.Logf("last error of node remove: %v", last)
+		}
+	}()
+	c.WaitFor("node "+dead.Name()+" is removed", func() bool {
+		var m admin.NodeMove
+		m, last = Try[admin.NodeMove](c.t.Context(), through, admin.NodeRemove, admin.NodeRequest{Node: dead.Name()})
+		return last == nil && m.Done || errors.Is(last, covey.NotFound)
+	})
+}
+
+// The two nodes that never stopped keep every shard available. Afterwards each of
+// the two dead members can be removed while the other is still a member.
+func TestJoinBeforeDeathIsNoticed(t *testing.T) {
+	takesLong(t)
+	c := Started(t, 3, Options{})
+	healthy, victim := c.Nodes()[:2], c.Nodes()[2]
+	load := c.Load(healthy...)
+	added := joinBeforeDeathIsNoticed(c, victim)
+	load.More(2)
+	for _, sh := range healthy[0].Status().Shards {
+		for _, n := range healthy {
+			if !slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool { return r.Node == n.Name() && !r.Learner }) {
+				t.Errorf("node %d lost its vote in shard %d: %+v", n.number, sh.ID, sh.Replicas)
+			}
+		}
+	}
+	c.Node().Start()
+	removeDead(c, healthy[0], victim)
+	removeDead(c, healthy[1], added)
+	c.Settle()
+	load.More(2)
+	load.Check()
+}
+
+// Two of five nodes die; with five replicas every shard keeps a live majority.
+func TestRemoveTwoDeadMembers(t *testing.T) {
+	takesLong(t)
+	c := Started(t, 5, Options{Replicas: 5, Shards: 2})
+	nodes := c.Nodes()
+	load := c.Load(nodes[:3]...)
+	nodes[3].Kill()
+	nodes[4].Kill()
+	load.More(2)
+	Call[admin.Settings](t, nodes[0], admin.ClusterSet, admin.Settings{Replicas: new(3)})
+	removeDead(c, nodes[0], nodes[3])
+	removeDead(c, nodes[0], nodes[4])
+	c.Settle()
+	load.More(2)
+	load.Check()
+}

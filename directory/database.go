@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -153,6 +154,8 @@ type database struct {
 	conn   *sqlite.Conn
 	source *snapshot.Source // of copies
 
+	cacheBytes int64
+
 	// unsynced: the log may not be on the disk, whatever another fsync of it says.
 	unsynced bool
 }
@@ -167,7 +170,7 @@ func openDatabase(cfg Config) (*database, error) {
 	if err != nil {
 		return nil, err
 	}
-	db := &database{conn: conn, source: snapshot.NewSource(cfg.FS, cfg.Path)}
+	db := &database{conn: conn, source: snapshot.NewSource(cfg.FS, cfg.Path), cacheBytes: cmp.Or(cfg.CacheBytes, 16<<20)}
 	made, err := db.prepare()
 	if err == nil && made {
 		err = cfg.FS.SyncDir(filepath.Dir(cfg.Path)) // the file's name, or a checkpoint would not count
@@ -200,7 +203,7 @@ func (db *database) prepare() (made bool, err error) {
 		"PRAGMA locking_mode=EXCLUSIVE", // before the first access, so that WAL needs no shared memory
 		"PRAGMA journal_mode=WAL",
 		"PRAGMA synchronous=NORMAL",
-		"PRAGMA cache_size=-16384",
+		fmt.Sprintf("PRAGMA cache_size=-%d", db.cacheBytes>>10),
 		"PRAGMA trusted_schema=OFF",
 		"PRAGMA cell_size_check=ON",
 		"PRAGMA wal_autocheckpoint=0", // boundLog knows when not to

@@ -32,6 +32,9 @@ type Config struct {
 	// read from the database. 0: 128 MiB.
 	AddressBytes int
 
+	// CacheBytes bounds the database's page cache. 0: 16 MiB.
+	CacheBytes int64
+
 	// FS is the file system that SQLite has Path on, for what is done to files
 	// beside SQLite. Nil: the real one.
 	FS durable.FS

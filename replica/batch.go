@@ -16,6 +16,7 @@ import (
 type batch struct {
 	records   seglog.Batch
 	entries   int
+	bytes     int64             // of the entries' data; counted in Host.unwritten
 	sync      seglog.Durability // has to be on stable storage before anything in it is promised
 	responses []response        // to be delivered afterwards, in order
 	works     []heldWork        // to be applied afterwards, in order
@@ -37,7 +38,7 @@ func (b *batch) reset() {
 	b.records.Reset()
 	clear(b.responses)
 	clear(b.works)
-	b.entries, b.sync, b.responses, b.works, b.err = 0, seglog.Buffered, b.responses[:0], b.works[:0], nil
+	b.entries, b.bytes, b.sync, b.responses, b.works, b.err = 0, 0, seglog.Buffered, b.responses[:0], b.works[:0], nil
 }
 
 // gatherAppend takes a message to the append thread into the batch. A hard state
@@ -48,6 +49,9 @@ func (l *loop) gatherAppend(g *group, m *raftpb.Message, mustSync bool) {
 	if len(m.GetEntries()) > 0 {
 		b.records.Append(g.id, m.GetEntries())
 		b.entries += len(m.GetEntries())
+		size := int64(entryBytes(m))
+		b.bytes += size
+		l.h.unwritten.Add(size)
 	}
 	if m.Term != nil {
 		g.hard = &raftpb.HardState{Term: m.Term, Vote: new(m.GetVote()), Commit: new(m.GetCommit())}
@@ -94,6 +98,7 @@ func (l *loop) submit() bool {
 // complete deals with a batch that is written.
 func (l *loop) complete(b *batch) {
 	l.writing = false
+	l.h.unwritten.Add(-b.bytes)
 	l.release()
 	l.deliver(b)
 	b.reset()

@@ -89,7 +89,8 @@ type SnapshotRequest struct {
 
 // A Transport carries messages to the other nodes.
 type Transport interface {
-	// Send passes messages on in order or drops some or all of them; it never
+	// Send passes messages on in order, except that urgent ones (Message.Urgent)
+	// may overtake others, or drops some or all of them; it never
 	// blocks. It owns the slice from then on, not what the entries point to.
 	// It is called by one goroutine at a time.
 	Send(to covey.NodeID, messages []Message)
@@ -122,9 +123,15 @@ type Config struct {
 	MaxReads         int   // callers of ReadIndex; 16,384
 	MaxApplyBytes    int64 // committed entries not yet applied; beyond, the group waits; 16 MiB
 
-	// MaxInboundBytes bounds the messages of peers that wait for the loop, over
-	// all groups; more are dropped, as a network may. 64 MiB.
+	// MaxInflightBytes bounds the entries of a group that are on their way to one follower. 8 MiB.
+	MaxInflightBytes int64
+
+	// MaxInboundBytes bounds, over all groups, the messages of peers that wait for the loop and
+	// the entries that wait for the disk. More entries are dropped, as a network may. 64 MiB.
 	MaxInboundBytes int64
+
+	// MaxNodeProposalBytes is MaxProposalBytes for all groups together. 256 MiB.
+	MaxNodeProposalBytes int64
 
 	// Checkpoints, one group after the other: a group is due when this long has
 	// passed and it applied something, or when it applied that many bytes.
@@ -157,13 +164,11 @@ type Config struct {
 	Metrics *Metrics     // nil: counted, but for nobody
 }
 
-// MaxCommand is the length in bytes of the longest command. One that is longer
-// could never fit into the window between a leader and its followers.
-const MaxCommand = maxInflightBytes / 2
+// MaxCommand is the length in bytes of the longest command.
+const MaxCommand = 4 << 20
 
 const (
 	maxUncommittedBytes = 64 << 20
-	maxInflightBytes    = 8 << 20
 	maxInflightMessages = 256
 	maxMessageBytes     = 1 << 20
 )
@@ -182,7 +187,9 @@ func (c *Config) fill() error {
 	c.MaxProposalBytes = cmp.Or(c.MaxProposalBytes, 64<<20)
 	c.MaxReads = cmp.Or(c.MaxReads, 16384)
 	c.MaxApplyBytes = cmp.Or(c.MaxApplyBytes, 16<<20)
+	c.MaxInflightBytes = cmp.Or(c.MaxInflightBytes, 8<<20)
 	c.MaxInboundBytes = cmp.Or(c.MaxInboundBytes, 64<<20)
+	c.MaxNodeProposalBytes = cmp.Or(c.MaxNodeProposalBytes, 256<<20)
 	c.CheckpointEvery = cmp.Or(c.CheckpointEvery, time.Minute)
 	c.CheckpointBytes = cmp.Or(c.CheckpointBytes, 64<<20)
 	if c.Tick < 0 || c.HeartbeatTicks < 0 || c.ElectionTicks <= c.HeartbeatTicks {
@@ -190,9 +197,10 @@ func (c *Config) fill() error {
 			c.Tick, c.HeartbeatTicks, c.ElectionTicks)
 	}
 	if c.MaxProposals < 0 || c.MaxProposalBytes < 0 || c.MaxReads < 0 || c.MaxApplyBytes < 0 || c.MaxInboundBytes < 0 ||
-		c.CheckpointEvery < 0 || c.CheckpointBytes < 0 {
+		c.MaxInflightBytes < 0 || c.MaxNodeProposalBytes < 0 || c.CheckpointEvery < 0 || c.CheckpointBytes < 0 {
 		return covey.Errorf(covey.Invalid, "replica: a bound is negative")
 	}
+	c.MaxInboundBytes = max(c.MaxInboundBytes, 2*MaxCommand) // the longest frame must fit
 	c.Forward = slices.Clone(c.Forward)
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -217,7 +225,7 @@ func (c *Config) raftConfig(log raft.Storage, applied uint64, logger raft.Logger
 		MaxCommittedSizePerReady:  uint64(c.MaxApplyBytes),
 		MaxUncommittedEntriesSize: maxUncommittedBytes,
 		MaxInflightMsgs:           maxInflightMessages,
-		MaxInflightBytes:          maxInflightBytes,
+		MaxInflightBytes:          uint64(max(c.MaxInflightBytes, maxMessageBytes)),
 		CheckQuorum:               true,
 		PreVote:                   true,
 		ReadOnlyOption:            raft.ReadOnlySafe,

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/memory"
 )
 
 // A Host runs the groups of one node. Its methods may be called from several
@@ -17,8 +18,11 @@ import (
 type Host struct {
 	cfg     Config
 	metrics *Metrics
-	nonce   atomic.Uint64 // last one given out, to a proposal or a round of reads
-	frames  sync.Pool     // of *[]byte: data of entries on their way to the core
+	nonce   atomic.Uint64  // last one given out, to a proposal or a round of reads
+	frames  memory.Buffers // data of entries on their way to the core
+
+	proposed  atomic.Int64 // bytes of the unanswered proposals of all groups
+	unwritten atomic.Int64 // bytes of entries in batches that are not yet written
 
 	adding sync.Mutex   // held by Add; before mu
 	mu     sync.RWMutex // guards the following
@@ -49,7 +53,6 @@ func New(cfg Config) (*Host, error) {
 	}
 	h := &Host{cfg: cfg, metrics: cfg.Metrics, groups: map[covey.ShardID]*group{}, events: newQueue[event](), stopped: make(chan struct{})}
 	h.offers.byID = map[uint64]*offer{}
-	h.frames.New = func() any { return new([]byte) }
 	// Nonces of an earlier run are still in the log and will be seen again at start,
 	// and answers to its reads may come yet; a random origin keeps them apart without
 	// a counter on disk.

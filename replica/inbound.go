@@ -40,7 +40,7 @@ func (h *Host) Step(from covey.NodeID, messages []Message) {
 		kept = append(kept, arrival{g, m})
 		size += messageBytes(m)
 	}
-	if len(kept) == 0 {
+	if kept, size = h.shedInbound(kept, size); len(kept) == 0 {
 		return
 	}
 	if h.inbound.Add(size) > h.cfg.MaxInboundBytes {

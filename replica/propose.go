@@ -148,9 +148,11 @@ func (g *group) admit(cmd []byte, on terms) (*proposal, error) {
 	case g.h.full.Load():
 		g.h.refused(refusedDiskFull)
 		return nil, covey.Errorf(covey.DiskFull, "shard %d: the log has no room", g.id)
+	case g.bulky(int64(len(cmd))) && !g.h.canBuffer(int64(len(cmd))):
+		return nil, g.refuse(refusedQueue, "the node's replication buffers are full")
 	}
 	p := &proposal{group: g, nonce: g.h.nonce.Add(1), terms: on, done: make(chan outcome, 1), size: int64(frameSize + len(cmd))}
-	p.data = g.h.frames.Get().(*[]byte)
+	p.data = g.h.frames.Get(int(p.size))
 	*p.data = appendFrame((*p.data)[:0], g.h.cfg.Node, p.nonce, cmd)
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -163,6 +165,7 @@ func (g *group) admit(cmd []byte, on terms) (*proposal, error) {
 	}
 	g.waiting[p.nonce] = p
 	g.waitingBytes += p.size
+	g.h.proposed.Add(p.size)
 	g.h.metrics.waiting.Inc()
 	return p, nil
 }
@@ -180,6 +183,7 @@ func (g *group) answerLocked(p *proposal, value any, err error) {
 	}
 	delete(g.waiting, p.nonce)
 	g.waitingBytes -= p.size
+	g.h.proposed.Add(-p.size)
 	g.h.metrics.waiting.Dec()
 	p.done <- outcome{value, err}
 }

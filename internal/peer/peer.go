@@ -196,13 +196,21 @@ func size(parts [][]byte) int {
 // the link breaks. Messages arrive in the order in which Post was called, as long
 // as one link lasts. The parts must not be changed any more, by anyone.
 func (n *Net) Post(to covey.NodeID, kind Kind, parts ...[]byte) {
-	if why := n.post(to, kind, parts); why != "" {
+	if why := n.post(to, kind, outgoing{body: parts}); why != "" {
 		n.dropped[why].Inc()
 	}
 }
 
-func (n *Net) post(to covey.NodeID, kind Kind, parts [][]byte) (dropped string) {
-	length := size(parts)
+// PostUrgent is Post for a small message that must not wait behind bulk data. If the link has
+// a backlog, the message overtakes it, and it is accepted even when the queue is full.
+func (n *Net) PostUrgent(to covey.NodeID, kind Kind, parts ...[]byte) {
+	if why := n.post(to, kind, outgoing{body: parts, urgent: true}); why != "" {
+		n.dropped[why].Inc()
+	}
+}
+
+func (n *Net) post(to covey.NodeID, kind Kind, o outgoing) (dropped string) {
+	length := size(o.body)
 	if length > MaxPayload {
 		return droppedSize
 	}
@@ -214,7 +222,8 @@ func (n *Net) post(to covey.NodeID, kind Kind, parts [][]byte) (dropped string) 
 	if err != nil {
 		return droppedNoLink
 	}
-	err = l.post(outgoing{header: header{size: uint32(length), typ: framePost, code: uint8(kind)}, body: parts})
+	o.header = header{size: uint32(length), typ: framePost, code: uint8(kind)}
+	err = l.post(o)
 	switch {
 	case errors.Is(err, errQueueFull):
 		return droppedQueue

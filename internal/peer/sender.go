@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"errors"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,7 +17,16 @@ type outgoing struct {
 	call *call  // a call of ours
 	slot *slots // an answer to a call of theirs, which occupies this
 	held int    // octets of it
+
+	urgent bool // it may overtake a backlog
 }
+
+const (
+	// backlog is the number of queued bytes beyond which urgent frames overtake the others.
+	backlog = 256 << 10
+	// urgentBytes is what urgent frames may add to a full queue.
+	urgentBytes = 1 << 20
+)
 
 // cost is what a frame counts against the bound of its queue.
 func (o *outgoing) cost() int {
@@ -47,9 +57,10 @@ type sender struct {
 
 	mu     sync.Mutex // guards what follows, and more in those that embed it
 	queue  []outgoing
-	bytes  int  // cost of what is queued, or taken and not yet written
-	asleep bool // the writer waits for wake
-	ending bool // nothing is put any more, and the writer stops when it has sent all
+	ahead  []outgoing // urgent frames, written before taken and queue
+	bytes  int        // cost of what is queued, or taken and not yet written
+	asleep bool       // the writer waits for wake
+	ending bool       // nothing is put any more, and the writer stops when it has sent all
 	err    error
 }
 
@@ -71,11 +82,19 @@ func (s *sender) putLocked(o outgoing) error {
 		return errLinkDown
 	}
 	// Answers are bounded by the calls that may be handled at a time.
-	if o.slot == nil && s.bytes+o.cost() > s.most {
+	most := s.most
+	if o.urgent {
+		most += urgentBytes
+	}
+	if o.slot == nil && s.bytes+o.cost() > most {
 		return errQueueFull
 	}
+	if o.urgent && s.bytes > backlog {
+		s.ahead = append(s.ahead, o)
+	} else {
+		s.queue = append(s.queue, o)
+	}
 	s.bytes += o.cost()
-	s.queue = append(s.queue, o)
 	if s.asleep {
 		s.asleep = false
 		select {
@@ -120,6 +139,13 @@ func (s *sender) reason() error {
 func (s *sender) take() []outgoing {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if ahead := s.ahead; len(ahead) > 0 {
+		s.ahead = nil
+		for i := range ahead {
+			s.bytes -= ahead[i].cost()
+		}
+		return ahead
+	}
 	if s.next == len(s.taken) {
 		const keep = 1024
 		if cap(s.taken) > keep {
@@ -206,8 +232,8 @@ func (s *sender) writeBatch(w *bufio.Writer, c *conn, batch []outgoing) error {
 func (s *sender) drop() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	left := append(s.taken[s.next:], s.queue...)
-	s.taken, s.next, s.queue, s.bytes = nil, 0, nil, 0
+	left := slices.Concat(s.ahead, s.taken[s.next:], s.queue)
+	s.ahead, s.taken, s.next, s.queue, s.bytes = nil, nil, 0, nil, 0
 	release(left)
 	return posts(left)
 }
@@ -227,6 +253,7 @@ func release(frames []outgoing) {
 			o.slot.leave(o.held)
 			o.slot = nil
 		}
+		frames[i].body = nil // or the writer would hold it until all that it took is written
 	}
 }
 

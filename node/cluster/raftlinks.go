@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/peer"
@@ -22,12 +23,24 @@ func (l *Links) Propose(ctx context.Context, to covey.NodeID, request ...[]byte)
 
 // Send implements replica.Transport. What cannot be sent is lost, as on a network.
 func (r raftLinks) Send(to covey.NodeID, messages []replica.Message) {
+	var urgent []replica.Message
+	messages = slices.DeleteFunc(messages, func(m replica.Message) bool {
+		if m.Urgent() {
+			urgent = append(urgent, m)
+		}
+		return m.Urgent()
+	})
+	postFrames(r.net.Post, to, messages)
+	postFrames(r.net.PostUrgent, to, urgent)
+}
+
+func postFrames(post func(covey.NodeID, peer.Kind, ...[]byte), to covey.NodeID, messages []replica.Message) {
 	for len(messages) > 0 {
 		parts, rest, err := replica.EncodeMessages(messages)
 		if err != nil {
 			return
 		}
-		r.net.Post(to, KindRaft, parts...)
+		post(to, KindRaft, parts...)
 		messages = rest
 	}
 }

@@ -26,6 +26,10 @@ type ReplicasConfig struct {
 	Changed func(covey.ShardID, covey.AccountID, covey.MailboxID)
 	Fits    func(bytes int64) bool // storage.Config.Fits
 	Logger  *slog.Logger
+
+	// CacheBytes and Mailboxes size the caches of each shard, as in storage.Config. 0: its defaults.
+	CacheBytes int64
+	Mailboxes  int
 }
 
 // Replicas are the mailbox shards that have a replica on this node. They come and go
@@ -48,6 +52,7 @@ func NewReplicas(cfg ReplicasConfig) *Replicas {
 func (s *Replicas) config(id covey.ShardID) storage.Config {
 	return storage.Config{
 		Shard: id, Path: s.cfg.Folder.ShardPath(id), FS: s.cfg.Folder.FS, VFS: s.cfg.VFS, Log: s.cfg.Log, Logger: s.cfg.Logger, Fits: s.cfg.Fits,
+		CacheBytes: s.cfg.CacheBytes, Mailboxes: s.cfg.Mailboxes,
 		Changed: func(account covey.AccountID, box covey.MailboxID) { s.cfg.Changed(id, account, box) },
 	}
 }

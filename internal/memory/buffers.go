@@ -1,0 +1,46 @@
+package memory
+
+import "sync"
+
+const (
+	smallestBuffer = 16 << 10
+	bufferClasses  = 5 // up to 256 KiB, a chunk of a message
+
+	// bufferSlack is added to each class for the headers around a payload of that size.
+	bufferSlack = 4 << 10
+)
+
+// Buffers recycles byte slices by size. In a single pool every buffer would sooner or later grow
+// to the largest size, and many small users would hold many times what they reserved. The zero
+// value is ready for concurrent use.
+type Buffers struct {
+	classes [bufferClasses]sync.Pool // of *[]byte
+}
+
+func classSize(class int) int { return smallestBuffer<<class + bufferSlack }
+
+// Get returns an empty buffer with a capacity of at least n bytes.
+func (p *Buffers) Get(n int) *[]byte {
+	for class := range p.classes {
+		if size := classSize(class); n <= size {
+			if b, ok := p.classes[class].Get().(*[]byte); ok {
+				return b
+			}
+			n = size
+			break
+		}
+	}
+	b := make([]byte, 0, n)
+	return &b
+}
+
+// Put recycles a buffer from Get. One that append has replaced is left to the garbage collector.
+func (p *Buffers) Put(b *[]byte) {
+	for class := range p.classes {
+		if cap(*b) == classSize(class) {
+			*b = (*b)[:0]
+			p.classes[class].Put(b)
+			return
+		}
+	}
+}

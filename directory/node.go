@@ -14,7 +14,7 @@ import (
 // each other. It is raised with every change that a program before it would not
 // understand; the new is used only once Service.Level says that every member
 // does.
-const Level = 14
+const Level = 15
 
 // LevelQueues is the level from which shards have queues: commands of version 2, and
 // methods with which nodes tell of them.
@@ -71,6 +71,10 @@ const LevelFilters = 13
 // LevelOver is the level from which a node tells others who is over the quota without a link for
 // long answers.
 const LevelOver = 14
+
+// LevelPolicies is the level from which the directory stores the login policies of SQL accounts,
+// and revokes their app passwords and browser sessions when they are disabled.
+const LevelPolicies = 15
 
 // Limits of the node list and the shard map.
 const (

@@ -60,10 +60,8 @@ func forbids(name, value string) bool {
 		return value == "bulk" || value == "junk" || value == "list"
 	case "x-auto-response-suppress": // of Exchange
 		return strings.Contains(value, "all") || strings.Contains(value, "oof") || strings.Contains(value, "autoreply")
-	case "x-spam-flag": // its sender is somebody else
-		return strings.HasPrefix(value, "yes")
 	}
-	return strings.HasPrefix(name, "list-")
+	return strings.HasPrefix(name, "list-") || marksSpam(name, value)
 }
 
 // robots are parts of local parts that no person reads.

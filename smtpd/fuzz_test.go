@@ -248,11 +248,21 @@ func FuzzHeader(f *testing.F) {
 	f.Add([]byte("From: a@b.example\r\nno field\r\n From: x\r\nFROM : c@d.example\r\n"))
 	f.Add([]byte("From: =?utf-8?q?x?= <\"a b\"@c.example>, g: d@e.example;\r\n\r\n"))
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		h, err := parseHeader(raw)
+		fields, rest := splitHeader(raw)
+		var joined []byte
+		for _, f := range fields {
+			joined = append(joined, f.raw...)
+			validMessageID(f.value())
+			validDate(f.value())
+		}
+		if string(joined)+string(rest) != string(raw) {
+			t.Fatalf("%q was split into %q and %q", raw, joined, rest)
+		}
+		o, err := parseOriginators(fields)
 		if err != nil {
 			return
 		}
-		for _, a := range h.from {
+		for _, a := range append(append(o.from, o.sender...), o.resentFrom...) {
 			if a.Domain == "" || a.Local == "" {
 				t.Fatalf("%q: from %+v", raw, a)
 			}

@@ -74,31 +74,6 @@ func (s *session) protocol() string {
 	return p
 }
 
-// submitted checks the header of a message that a user sends, and returns the
-// fields that it lacks.
-func (s *session) submitted(raw []byte) (fields []byte, err error) {
-	h, err := parseHeader(raw)
-	if err != nil {
-		return nil, err
-	}
-	for _, from := range h.from {
-		if err := s.owns(from, replyFromNotOwned); err != nil {
-			return nil, err
-		}
-	}
-	if headless(raw) { // what looks like a field is text
-		h.hasDate, h.hasID = false, false
-	}
-	// RFC 6409 sections 8.2 and 8.3.
-	if !h.hasDate {
-		fields = append(fields, "Date: "+s.tx.began.Format(time.RFC1123Z)+"\r\n"...)
-	}
-	if !h.hasID {
-		fields = append(fields, "Message-ID: <"+randomID()+"@"+s.c.srv.cfg.Hostname+">\r\n"...)
-	}
-	return fields, nil
-}
-
 // headless reports whether a message has no header: its first line is text, and not the empty
 // one that may stand in place of a header. Then our fields need an empty line behind them, or
 // mail programs take the text for a part of the header, and show none. start is what was read
@@ -145,38 +120,6 @@ func readHeader(data io.Reader) (header []byte, rest io.Reader, err error) {
 			return header, data, nil
 		}
 	}
-}
-
-// headerFacts are what submission wants to know of a header.
-type headerFacts struct {
-	from           []covey.Address
-	hasDate, hasID bool
-}
-
-// parseHeader looks at the fields of a header. A message without From is taken
-// as it is; one whose From cannot be read is not, for a mail program might read
-// anybody's name in it. Who sent it for the author is shown too.
-func parseHeader(raw []byte) (headerFacts, error) {
-	var h headerFacts
-	froms := 0
-	for name, value := range headerFields(raw) {
-		switch {
-		case strings.EqualFold(name, "Date"):
-			h.hasDate = true
-		case strings.EqualFold(name, "Message-ID"):
-			h.hasID = true
-		case strings.EqualFold(name, "From"), strings.EqualFold(name, "Sender"):
-			if strings.EqualFold(name, "From") {
-				froms++
-			}
-			list, err := parseFrom(value)
-			if err != nil || froms > 1 {
-				return h, replyBadFrom
-			}
-			h.from = append(h.from, list...)
-		}
-	}
-	return h, nil
 }
 
 // parseFrom reads the addresses of a From field. What does not read the same to
@@ -272,32 +215,39 @@ func splitAddress(s string) (covey.Address, error) {
 	return covey.Address{Local: s[:at], Domain: domain}, nil
 }
 
-// headerFields yields name and unfolded value of each field up to the empty line.
-// Mail programs go on behind lines that are no field, or of nothing but blanks, and
-// some pass over blanks and control characters around a name. What one of them may
-// take for a field is yielded as one.
-func headerFields(raw []byte) func(yield func(name, value string) bool) {
-	return func(yield func(name, value string) bool) {
-		var name, value string
-		known := false // name is that of a field that may go on
-		for line := range strings.SplitSeq(string(raw), "\r\n") {
-			if line == "" {
-				break
-			}
-			if known && (line[0] == ' ' || line[0] == '\t') {
-				value += line
-				continue
-			}
-			if known && !yield(name, strings.TrimSpace(value)) {
-				return
-			}
-			name, value, known = strings.Cut(line, ":")
-			name = strings.Map(visible, name)
+// A field is a header field, or a line of a header that is not one.
+type field struct {
+	name string // in lower case, without invisible characters; empty if the line has no colon
+	raw  []byte // with its continuation lines and the last CR LF
+}
+
+// value returns the unfolded text after the colon.
+func (f field) value() string {
+	_, value, _ := bytes.Cut(f.raw, []byte(":"))
+	return strings.TrimSpace(strings.ReplaceAll(string(value), "\r\n", ""))
+}
+
+// splitHeader returns the fields at the start of a message, and the rest from the empty
+// line on. Mail clients continue after a line that is not a field, and some ignore spaces and
+// control characters in a name, so anything that one of them might read as a field is one here.
+func splitHeader(raw []byte) (fields []field, rest []byte) {
+	start, end := 0, 0 // of the last field
+	for line := range bytes.Lines(raw) {
+		if string(line) == "\r\n" {
+			break
 		}
-		if known {
-			yield(name, strings.TrimSpace(value))
+		last := len(fields) - 1
+		if last < 0 || fields[last].name == "" || line[0] != ' ' && line[0] != '\t' {
+			var f field
+			if name, _, ok := bytes.Cut(line, []byte(":")); ok {
+				f.name = strings.ToLower(strings.Map(visible, string(name)))
+			}
+			fields, start, last = append(fields, f), end, last+1
 		}
+		end += len(line)
+		fields[last].raw = raw[start:end]
 	}
+	return fields, raw[end:]
 }
 
 // visible drops what cannot be seen in a field's name.

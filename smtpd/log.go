@@ -89,6 +89,8 @@ func (s *session) outcome(i, code int, outcomes []error) string {
 
 // logRefused writes the line of a recipient that was refused.
 func (s *session) logRefused(arg string, r *smtp.SMTPError) {
+	cause := s.tx.rcptErr
+	s.tx.rcptErr = nil
 	if s.named >= maxNamed {
 		return
 	}
@@ -100,7 +102,26 @@ func (s *session) logRefused(arg string, r *smtp.SMTPError) {
 	s.c.srv.log.LogAttrs(s.c.ctx, slog.LevelInfo, "recipient refused",
 		slog.String("txn", s.tx.id), slog.String("listener", s.c.kind.String()), slog.String("remote", remote(s.c.raw.Remote())),
 		slog.String("from", clipTo(s.tx.path, maxID)), slog.String("to", clipTo(to, maxID)),
-		slog.Int("code", r.Code), slog.String("reason", r.Message))
+		slog.Int("code", r.Code), slog.String("reason", r.Message), causeAttr(cause))
+}
+
+// logRefusedSender logs a MAIL command that was rejected or deferred. It counts toward maxNamed.
+func (s *session) logRefusedSender(from string, r *smtp.SMTPError, cause error) {
+	if s.named >= maxNamed {
+		return
+	}
+	s.named++
+	s.c.srv.log.LogAttrs(s.c.ctx, slog.LevelInfo, "sender refused",
+		slog.String("session", s.c.id), slog.String("listener", s.c.kind.String()), slog.String("remote", remote(s.c.raw.Remote())),
+		slog.String("from", clipTo(from, maxID)), slog.Int("code", r.Code), slog.String("reason", r.Message), causeAttr(cause))
+}
+
+// causeAttr returns the error behind a reply. For nil it returns the empty attribute, which is not logged.
+func causeAttr(err error) slog.Attr {
+	if err == nil {
+		return slog.Attr{}
+	}
+	return slog.String("err", clipTo(err.Error(), 2*maxID))
 }
 
 // overSize tells the operator of a message that was too big.

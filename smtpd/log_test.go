@@ -57,3 +57,23 @@ func TestLogOfRefusedRecipients(t *testing.T) {
 		t.Errorf("%d lines, want %d", n, maxNamed)
 	}
 }
+
+// The reply to a temporary failure is the same whatever its cause, so the log has to name it.
+func TestLogNamesCauseOfDeferral(t *testing.T) {
+	cause := covey.Errorf(covey.Unavailable, "shard 3 has no leader")
+	for _, x := range []struct {
+		line, script string
+		fail         func(*mailroom)
+	}{
+		{`"sender refused"`, "> MAIL FROM:<a@remote.example>\n< 451", func(m *mailroom) { m.room = cause }},
+		{`"recipient refused"`, "> MAIL FROM:<a@remote.example>\n< 250\n> RCPT TO:<bob@example.org>\n< 451", func(m *mailroom) { m.rcpt["bob"] = cause }},
+		{"transaction", opening + "> DATA\n< 354\n> .\n< 451", func(m *mailroom) { m.err = cause }},
+	} {
+		r := newRig(t)
+		x.fail(r.mail)
+		r.ready(MX).run(x.script)
+		if got := r.line(x.line); !strings.Contains(got, "shard 3 has no leader") {
+			t.Errorf("no cause in %s %s", x.line, got)
+		}
+	}
+}

@@ -54,7 +54,12 @@ func (s *session) Logout() error { return nil }
 
 // refuse makes the reply to an error and logs what the peer is not told.
 func (s *session) refuse(st stage, err error) *smtp.SMTPError {
-	r := replyTo(st, s.c.kind, err)
+	s.report(err)
+	return replyTo(st, s.c.kind, err)
+}
+
+// report logs the errors that need the operator's attention.
+func (s *session) report(err error) {
 	if over := (*delivery.AllowanceError)(nil); errors.As(err, &over) {
 		s.overAllowance(over.Most)
 	}
@@ -64,7 +69,6 @@ func (s *session) refuse(st stage, err error) *smtp.SMTPError {
 	if covey.KindOf(err) == covey.Internal && !errors.As(err, new(*smtp.SMTPError)) && s.c.ctx.Err() == nil {
 		s.c.srv.log.Error("internal error", "session", s.c.id, "verb", s.verb, "err", err)
 	}
-	return r
 }
 
 // mayAuth reports whether credentials may pass over the connection as it is.

@@ -90,17 +90,19 @@ func TestSubmissionAccountDisabled(t *testing.T) {
 }
 
 func TestSubmissionAddsFields(t *testing.T) {
+	const from, date = "From: alice@example.org\r\n", "Date: Sat, 26 Dec 2026 08:00:00 +0000\r\n"
 	for _, x := range []struct {
 		name, message string
 		want          []string // names of fields in front of the message
 	}{
 		{"none there", "From: alice@example.org\r\n\r\nx\r\n", []string{"Received", "Date", "Message-ID"}},
-		{"date there", "date: x\r\n\r\nx\r\n", []string{"Received", "Message-ID"}},
-		{"both there", "Date: x\r\nMessage-Id: <x@y>\r\n\r\nx\r\n", []string{"Received"}},
-		{"in the body only", "\r\nDate: x\r\nMessage-ID: <x@y>\r\n", []string{"Received", "Date", "Message-ID"}},
-		{"no header, no body", "", []string{"Received", "Date", "Message-ID"}},
-		{"Return-Path there", "Return-Path: <x@y>\r\nDate: x\r\nMessage-ID: <x@y>\r\n\r\n", []string{"Received"}},
-		{"long header", "Date: x\r\nX: " + strings.Repeat("y\r\n z", 4000) + "\r\nMessage-ID: <x@y>\r\n\r\nbody\r\n", []string{"Received"}},
+		{"date there", from + strings.ToLower(date) + "\r\nx\r\n", []string{"Received", "Message-ID"}},
+		{"all there", from + date + "Message-Id: <x@y>\r\n\r\nx\r\n", []string{"Received"}},
+		{"no From", date + "Message-Id: <x@y>\r\n\r\nx\r\n", []string{"Received", "From"}},
+		{"in the body only", "\r\n" + from + date + "Message-ID: <x@y>\r\n", []string{"Received", "From", "Date", "Message-ID"}},
+		{"no header, no body", "", []string{"Received", "From", "Date", "Message-ID"}},
+		{"Return-Path there", "Return-Path: <x@y>\r\n" + from + date + "Message-ID: <x@y>\r\n\r\n", []string{"Received"}},
+		{"long header", from + date + "X: " + strings.Repeat("y\r\n z", 4000) + "\r\nMessage-ID: <x@y>\r\n\r\nbody\r\n", []string{"Received"}},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			r := newRig(t)
@@ -113,7 +115,9 @@ func TestSubmissionAddsFields(t *testing.T) {
 				t.Errorf("the message itself changed: (-want +got)\n%s", diff)
 			}
 			var names []string
-			for name := range headerFields([]byte(m.Header)) {
+			fields, _ := splitHeader([]byte(m.Header))
+			for _, f := range fields {
+				name, _, _ := strings.Cut(string(f.raw), ":")
 				names = append(names, name)
 			}
 			if diff := cmp.Diff(x.want, names); diff != "" {

@@ -27,6 +27,7 @@ type transaction struct {
 	receipt   delivery.Receipt     // of the data, once delivered
 	rcpts     []delivery.Recipient // each once
 	elsewhere int                  // of them, those on other servers
+	rcptErr   error                // why the current RCPT failed, until it is logged
 	// named are the recipients in the order of RCPT, as replies name them, each with its
 	// index in rcpts. A recipient that was named twice gets two replies and one copy.
 	named []string
@@ -36,11 +37,11 @@ type transaction struct {
 // begin begins a transaction. It returns the reply.
 func (s *session) begin(m mailArgs) *smtp.SMTPError {
 	if err := s.c.srv.svc.Delivery.Room(); err != nil {
-		return s.refuse(atMail, err)
+		return s.refuseSender(m, err)
 	}
 	if s.user != nil {
 		if err := s.maySend(m.from); err != nil {
-			return s.refuse(atMail, err)
+			return s.refuseSender(m, err)
 		}
 	}
 	strange := s.checksStrangers() && s.c.srv.cfg.Local(m.from.Domain)
@@ -64,6 +65,13 @@ func (s *session) begin(m mailArgs) *smtp.SMTPError {
 		strange:  strange,
 	}
 	return replyMail
+}
+
+// refuseSender returns the reply to a MAIL command that failed, and logs the cause.
+func (s *session) refuseSender(m mailArgs, err error) *smtp.SMTPError {
+	r := s.refuse(atMail, err)
+	s.logRefusedSender(m.path, r, err)
+	return r
 }
 
 // maySend returns why the user may not begin a message, nil if they may.
@@ -106,6 +114,7 @@ func (s *session) recipient(args rcptArgs) *smtp.SMTPError {
 			}
 		}
 		if err != nil {
+			s.tx.rcptErr = err
 			return s.refuse(atRcpt, err)
 		}
 		r.Notify, r.Original = args.notify, args.original
@@ -208,10 +217,13 @@ func (s *session) transfer(f framing) ([]error, error) {
 		s.c.srv.svc.Delivery.ReplyLost(receipt)
 		return nil, fault
 	case err != nil:
-		return nil, s.refuse(atData, err)
+		s.report(err)
+		return nil, err
 	case len(receipt.Outcomes) != len(s.tx.rcpts):
 		s.c.srv.svc.Delivery.ReplyLost(receipt)
-		return nil, s.refuse(atData, fmt.Errorf("%d outcomes for %d recipients", len(receipt.Outcomes), len(s.tx.rcpts)))
+		err = fmt.Errorf("%d outcomes for %d recipients", len(receipt.Outcomes), len(s.tx.rcpts))
+		s.report(err)
+		return nil, err
 	}
 	s.c.errors, s.c.idle = 0, 0
 	s.c.srv.cfg.Metrics.Octets.WithLabelValues(s.c.kind.String()).Add(float64(b.size))
@@ -224,18 +236,18 @@ func (s *session) transfer(f framing) ([]error, error) {
 // deliver hands the message to Delivery, with our header fields in front.
 func (s *session) deliver(data io.Reader) (delivery.Receipt, error) {
 	header, unnamed := s.trace(), false
-	var start []byte // of the message, mostly all of its header
+	var textOnly bool // the message has no header of its own
 	if s.user != nil {
 		raw, rest, err := readHeader(data)
 		if err != nil {
 			return delivery.Receipt{}, err
 		}
-		fields, err := s.submitted(raw)
+		m, err := s.submitted(raw)
 		if err != nil {
 			return delivery.Receipt{}, err
 		}
-		unnamed = bytes.Contains(fields, []byte("Message-ID: "))
-		header, start, data = append(header, fields...), raw, io.MultiReader(bytes.NewReader(raw), rest)
+		header, data = append(header, m.added...), io.MultiReader(bytes.NewReader(m.start), rest)
+		unnamed, textOnly = m.addedID, m.headless
 	} else {
 		p := s.c.srv.headers.Get().(*peeked)
 		defer s.c.srv.release(p)
@@ -252,9 +264,9 @@ func (s *session) deliver(data io.Reader) (delivery.Receipt, error) {
 		if s.tx.strange {
 			header = append(s.strangeField(), header...)
 		}
-		start, data = raw, p
+		textOnly, data = headless(raw), p
 	}
-	if headless(start) { // not in the data, by which resends are known
+	if textOnly { // not in the data, by which resends are known
 		header = append(header, "\r\n"...)
 	}
 	var submission *delivery.Submission

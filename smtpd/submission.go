@@ -1,0 +1,113 @@
+package smtpd
+
+import (
+	"bytes"
+	"regexp"
+	"time"
+
+	"github.com/covey-mail/covey/internal/message"
+)
+
+// A submission is the start of a user's message after it was checked and corrected.
+type submission struct {
+	added    []byte // fields that go in front of the message
+	start    []byte // what was read of the message, without the fields that were removed
+	addedID  bool   // added has the Message-ID
+	headless bool   // the message has no header of its own
+}
+
+// submitted checks and corrects the header of a message that a user sends (RFC 6409 section 8).
+// raw is the start of the message and includes the whole header.
+//
+// Bcc is removed here, before the message is stored, so that no copy can have it: not that of a
+// local recipient, nor the one that a bounce quotes (RFC 5322 section 3.6.3).
+func (s *session) submitted(raw []byte) (submission, error) {
+	// Scripts that send a file may include its byte order mark, which would turn the header into text.
+	if rest, ok := bytes.CutPrefix(raw, []byte("\ufeff")); ok && !headless(rest) {
+		raw = rest
+	}
+	fields, body := splitHeader(raw)
+	m := submission{start: raw, headless: headless(raw)}
+	o, err := parseOriginators(fields)
+	if err != nil {
+		return m, err
+	}
+	if m.headless { // what looks like a field is text, so nobody would be shown a resender
+		o.delegable = false
+	}
+	if err := s.checkOriginators(o); err != nil {
+		return m, err
+	}
+	kept := make(map[string]bool)
+	if !m.headless {
+		m.start = make([]byte, 0, len(raw))
+		for _, f := range fields {
+			if keepField(f, kept) {
+				m.start = append(m.start, f.raw...)
+			}
+		}
+		m.start = append(m.start, body...)
+	}
+	if !kept["from"] {
+		from := s.tx.from
+		if from.IsZero() {
+			from = s.user.Address
+		}
+		m.added = append(m.added, "From: "+from.String()+"\r\n"...)
+	}
+	if !kept["date"] {
+		m.added = append(m.added, "Date: "+s.tx.began.Format(time.RFC1123Z)+"\r\n"...)
+	}
+	if m.addedID = !kept["message-id"]; m.addedID {
+		m.added = append(m.added, "Message-ID: <"+randomID()+"@"+s.c.srv.cfg.Hostname+">\r\n"...)
+	}
+	return m, nil
+}
+
+// keepField reports whether a field stays in a submitted message. Of the fields that a message
+// has exactly once (RFC 5322 section 3.6), the first valid one stays and is noted in kept.
+func keepField(f field, kept map[string]bool) bool {
+	var valid bool
+	switch f.name {
+	case "bcc", "resent-bcc":
+		return false
+	case "from":
+		valid = true // parseOriginators has checked it
+	case "date":
+		valid = validDate(f.value())
+	case "message-id":
+		valid = validMessageID(f.value())
+	default:
+		return true
+	}
+	if !valid || !isField(f.raw) || kept[f.name] {
+		return false
+	}
+	kept[f.name] = true
+	return true
+}
+
+// The syntax of RFC 5322 sections 3.3 and 3.6.4, with the obsolete forms and with UTF-8 (RFC 6532).
+const (
+	cfws    = `(?:[ \t]|\((?:[^()\\]|\\.|\([^()]*\))*\))*`
+	atom    = "[\\w!#$%&'*+/=?^`{|}~\\x{80}-\\x{fffc}-]+"
+	dotAtom = atom + `(?:\.` + atom + `)*`
+)
+
+var (
+	messageIDSyntax = regexp.MustCompile(`^` + cfws + `<(?:` + dotAtom + `|"(?:[ !#-\[\]-~]|\\.)*")@(?:` + dotAtom + `|\[[!-Z^-~]*\])>` + cfws + `$`)
+	dateSyntax      = regexp.MustCompile(`(?i)^` + cfws + `(?:(?:mon|tue|wed|thu|fri|sat|sun)\s*,\s*)?\d\d?\s+[a-z]{3}\s+\d{2,4}\s+` +
+		`(?:[01]\d|2[0-3]):[0-5]\d(?::(?:[0-5]\d|60))?\s+(?:[+-]\d\d[0-5]\d|[a-z]{1,5})` + cfws + `$`)
+)
+
+// maxMessageID is the longest value that fits on a line of its own. An id cannot be folded.
+const maxMessageID = 997
+
+func validMessageID(value string) bool {
+	return len(value) <= maxMessageID && messageIDSyntax.MatchString(value)
+}
+
+func validDate(value string) bool {
+	_, exists := (&message.Envelope{Date: value}).Sent()
+	return exists && dateSyntax.MatchString(value)
+}

@@ -4,26 +4,63 @@ import (
 	"context"
 	"runtime"
 	"slices"
+	"time"
 
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/memory"
 )
 
 // A Hasher does the expensive work, a bounded number of hashes at a time, so that
 // a storm of log-ins leaves processor and memory to the mail. It may be used by
 // any number of goroutines.
 type Hasher struct {
-	slots chan struct{}
+	slots   chan struct{}
+	memory  *memory.Budget // for argon2; the other schemes need a few KiB
+	largest int64          // bytes that a single hash may need
 }
 
+const (
+	minBudget  = 64 << 20 // fits one argon2id hash with Dovecot's default costs
+	memoryWait = time.Minute
+
+	// After a hash of this size its memory is collected before the next hash starts. Otherwise
+	// the garbage of several of them adds up to a multiple of the budget.
+	collectFrom = 32 << 20
+)
+
 // NewHasher returns a Hasher that works on n passwords at a time, GOMAXPROCS if n
-// is not positive.
+// is not positive. Together they use at most 64 MiB; a hash that needs more runs alone.
 func NewHasher(n int) *Hasher {
 	if n <= 0 {
 		n = runtime.GOMAXPROCS(0)
 	}
-	return &Hasher{slots: make(chan struct{}, n)}
+	return &Hasher{slots: make(chan struct{}, n), memory: memory.New(minBudget, memoryWait), largest: maxMemory << 10}
+}
+
+// NewHasherWithin returns a Hasher for a process that may use limit bytes in total. Concurrent
+// hashes share an eighth of that, but at least 64 MiB. A hash that needs more than a quarter is
+// not verified: it could get the process killed.
+func NewHasherWithin(limit int64) *Hasher {
+	h := NewHasher(0)
+	if limit > 0 {
+		h.memory, h.largest = memory.New(max(minBudget, limit/8), memoryWait), max(minBudget, limit/4)
+	}
+	return h
+}
+
+// reserve waits until size bytes are free, and returns the function that frees them again.
+func (h *Hasher) reserve(ctx context.Context, size int64) (release func(), err error) {
+	if size > h.largest {
+		return nil, covey.Errorf(covey.Unavailable, "the password hash needs %d MiB and this node allows %d MiB: raise its memory limit or rehash the password",
+			size>>20, h.largest>>20)
+	}
+	r, err := h.memory.Reserve(ctx, size)
+	if err != nil {
+		return nil, covey.Errorf(covey.Unavailable, "wait to hash a password: %w", err)
+	}
+	return r.Release, nil
 }
 
 // acquire waits for a slot until ctx ends.
@@ -44,6 +81,11 @@ func (h *Hasher) Hash(ctx context.Context, password string) (string, error) {
 	if err := Acceptable(password); err != nil {
 		return "", err
 	}
+	release, err := h.reserve(ctx, newMemory<<10)
+	if err != nil {
+		return "", err
+	}
+	defer release()
 	if err := h.acquire(ctx); err != nil {
 		return "", err
 	}
@@ -64,11 +106,25 @@ func (h *Hasher) Verify(ctx context.Context, hash, password string) (bool, error
 	if len(password) > MaxPassword {
 		return false, nil
 	}
+	var size int64
+	if a, ok := v.(argon2Hash); ok {
+		size = int64(a.memory) << 10
+		release, err := h.reserve(ctx, size) // before the slot, so that other schemes do not wait behind it
+		if err != nil {
+			return false, err
+		}
+		defer release()
+	}
 	if err := h.acquire(ctx); err != nil {
 		return false, err
 	}
 	defer h.release()
-	return slices.ContainsFunc(forms(password), v.verify), nil
+	return slices.ContainsFunc(forms(password), func(form string) bool {
+		if size >= collectFrom {
+			defer runtime.GC()
+		}
+		return v.verify(form)
+	}), nil
 }
 
 // forms returns a password as it was sent, and in the normal forms of Unicode that are

@@ -2,19 +2,22 @@
 // other mail servers left behind.
 //
 // A stored hash is written as Dovecot writes it, a scheme in braces before the
-// value: {ARGON2ID}$argon2id$v=19$m=19456,t=2,p=1$salt$key. ARGON2ID, ARGON2I,
-// BLF-CRYPT, SHA512-CRYPT, SHA256-CRYPT, MD5-CRYPT, CRYPT (of these kinds), SSHA,
-// SSHA256 and SSHA512 are understood, each also with .HEX and .B64. New hashes are
+// value: {ARGON2ID}$argon2id$v=19$m=19456,t=2,p=1$salt$key. The function schemes lists the
+// supported schemes; each may have the suffix .HEX or .B64. New hashes are
 // argon2id with 19 MiB, two passes and one lane, the first choice of OWASP's
 // list.
 //
 // Hashes may come from strangers' databases, so that what one asks for in memory
 // and time is bounded when it is parsed: 256 MiB, and 10,000,000 rounds of SHA
-// crypt, cost 16 of bcrypt, and 4 GiB of memory passed over by argon2.
+// crypt or PBKDF2, cost 16 of bcrypt, and 4 GiB of memory passed over by argon2.
 package password
 
 import (
+	"crypto/md5"
 	"crypto/rand"
+	"crypto/sha1"
+	"crypto/sha256"
+	"crypto/sha512"
 	"encoding/base64"
 	"encoding/hex"
 	"fmt"
@@ -51,23 +54,30 @@ type verifier interface {
 // A scheme parses the value behind {NAME}.
 type scheme struct {
 	name   string
-	octets bool // the value is octets, written in base64; else it is a text as crypt(3) writes it
+	binary bool // the value is encoded bytes; otherwise it is text, as crypt(3) writes it
+	size   int  // of a binary value of fixed length, by which hexadecimal is told from base64
 	parse  func(value string) (verifier, error)
 }
 
 // schemes returns all schemes, in the order in which errors list them.
 func schemes() []scheme {
 	return []scheme{
-		{"ARGON2ID", false, parseArgon2}, {"ARGON2I", false, parseArgon2},
-		{"BLF-CRYPT", false, parseBcrypt},
-		{"SHA512-CRYPT", false, parseShaCrypt}, {"SHA256-CRYPT", false, parseShaCrypt},
-		{"MD5-CRYPT", false, parseMD5Crypt},
-		{"CRYPT", false, parseCrypt},
-		{"SSHA", true, parseSSHA}, {"SSHA256", true, parseSSHA256}, {"SSHA512", true, parseSSHA512},
+		{name: "ARGON2ID", parse: parseArgon2}, {name: "ARGON2I", parse: parseArgon2}, {name: "ARGON2", parse: parseArgon2},
+		{name: "BLF-CRYPT", parse: parseBcrypt},
+		{name: "SHA512-CRYPT", parse: parseShaCrypt}, {name: "SHA256-CRYPT", parse: parseShaCrypt},
+		{name: "MD5-CRYPT", parse: parseMD5Crypt},
+		{name: "CRYPT", parse: parseCrypt},
+		saltedScheme("SSHA", sha1.New), saltedScheme("SSHA256", sha256.New), saltedScheme("SSHA512", sha512.New), saltedScheme("SMD5", md5.New),
+		{name: "PBKDF2", parse: parsePBKDF2},
+		scramScheme("SCRAM-SHA-256", sha256.New), scramScheme("SCRAM-SHA-1", sha1.New),
+		digestScheme("SHA", sha1.New), digestScheme("SHA1", sha1.New), digestScheme("SHA256", sha256.New), digestScheme("SHA512", sha512.New),
+		{name: "MD5", parse: parseMD5}, digestScheme("PLAIN-MD5", md5.New), digestScheme("LDAP-MD5", md5.New),
+		{name: "CRAM-MD5", binary: true, size: 2 * md5.Size, parse: parseCramMD5},
+		{name: "HMAC-MD5", binary: true, size: 2 * md5.Size, parse: parseCramMD5},
 	}
 }
 
-// Split takes apart a stored hash or, with {PLAIN} or {CLEARTEXT} or no scheme at
+// Split takes apart a stored hash or, with {PLAIN}, {CLEAR}, {CLEARTEXT} or no scheme at
 // all, a password in clear. A value that starts with a brace and does not close it
 // is a password in clear.
 func Split(s string) (scheme, value string, clear bool) {
@@ -79,7 +89,7 @@ func Split(s string) (scheme, value string, clear bool) {
 		return "", s, true
 	}
 	name = strings.ToUpper(name)
-	return name, value, name == "PLAIN" || name == "CLEARTEXT"
+	return name, value, name == "PLAIN" || name == "CLEAR" || name == "CLEARTEXT"
 }
 
 // Check reports whether hash is one that passwords can be verified against. The
@@ -122,12 +132,12 @@ func (s *scheme) decode(value, encoding string) (string, error) {
 	var raw []byte
 	var err error
 	switch {
-	case encoding == "" && !s.octets:
+	case encoding == "" && !s.binary:
 		return value, nil
+	case encoding == "HEX" || encoding == "" && len(value) == hex.EncodedLen(s.size):
+		raw, err = hex.DecodeString(value)
 	case encoding == "" || encoding == "B64" || encoding == "BASE64":
 		raw, err = decodeBase64(value)
-	case encoding == "HEX":
-		raw, err = hex.DecodeString(value)
 	default:
 		return "", covey.Errorf(covey.Invalid, "encoding .%.8s is not HEX or B64", encoding)
 	}

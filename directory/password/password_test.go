@@ -110,7 +110,7 @@ func TestCheckRefuses(t *testing.T) {
 	}{
 		{"clear", "secret", covey.Invalid},
 		{"clear by scheme", "{PLAIN}secret", covey.Invalid},
-		{"unknown scheme", "{MD5}abc", covey.Invalid},
+		{"unknown scheme", "{NTLM}abc", covey.Invalid},
 		{"no such encoding", "{SSHA.XYZ}AAAA", covey.Invalid},
 		{"no crypt within", "{SHA512-CRYPT.B64}AAAA", covey.Invalid},
 		{"digest without salt", "{SSHA}2jmj7l5rSw0yVb/vlWAYkK/YBwk=", covey.Invalid},
@@ -175,6 +175,9 @@ func FuzzCheck(f *testing.F) {
 	}
 	f.Add("{ARGON2ID}$argon2id$v=19$m=1,t=1,p=1$$")
 	f.Add("{SSHA.HEX}00")
+	for _, tt := range dovecotHashes {
+		f.Add(tt.hash)
+	}
 	f.Fuzz(func(t *testing.T, hash string) {
 		v, err := parse(hash)
 		if err != nil {
@@ -187,6 +190,12 @@ func FuzzCheck(f *testing.F) {
 			return
 		}
 		if b, ok := v.(bcryptHash); ok && string(b[4:6]) > "05" {
+			return
+		}
+		if p, ok := v.(pbkdf2Hash); ok && p.rounds > 5000 {
+			return
+		}
+		if s, ok := v.(scramHash); ok && s.rounds > 5000 {
 			return
 		}
 		v.verify("password")

@@ -1,9 +1,6 @@
 package password
 
 import (
-	"crypto/sha1"
-	"crypto/sha256"
-	"crypto/sha512"
 	"crypto/subtle"
 	"hash"
 
@@ -21,16 +18,8 @@ type salted struct {
 	salt []byte
 }
 
-func parseSSHA(value string) (verifier, error) {
-	return parseSalted(value, sha1.New)
-}
-
-func parseSSHA256(value string) (verifier, error) {
-	return parseSalted(value, sha256.New)
-}
-
-func parseSSHA512(value string) (verifier, error) {
-	return parseSalted(value, sha512.New)
+func saltedScheme(name string, newHash func() hash.Hash) scheme {
+	return scheme{name: name, binary: true, parse: func(raw string) (verifier, error) { return parseSalted(raw, newHash) }}
 }
 
 func parseSalted(raw string, newHash func() hash.Hash) (verifier, error) {

@@ -27,6 +27,7 @@ import (
 	"github.com/covey-mail/covey/outbound/mx"
 	"github.com/covey-mail/covey/replica"
 	"github.com/covey-mail/covey/sqluser"
+	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
@@ -51,6 +52,9 @@ type Config struct {
 
 	// Reopen has mail for domains sent even if their servers could not be reached a moment ago.
 	Reopen func(ctx context.Context, domains []string)
+
+	// ReleaseStalled is outbound.Service.ReleaseStalled.
+	ReleaseStalled func(ctx context.Context, id covey.ShardID, list []storage.OutgoingMessage) ([]storage.Selection, error)
 
 	// Of this node, for people.
 	Version, Hostname string
@@ -136,5 +140,5 @@ func (s *Server) Handler() http.Handler {
 	admin.Handle(mux, admin.NodeCheck, func(ctx context.Context, _ admin.Empty) (admin.CheckResult, error) {
 		return s.cfg.Check(ctx), nil
 	})
-	return mux
+	return s.audited(mux)
 }

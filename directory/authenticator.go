@@ -33,6 +33,7 @@ type AuthenticatorKind uint8
 const (
 	AppPassword  AuthenticatorKind = iota + 1 // a password for one program
 	SecondFactor                              // what makes codes, and what stands in for it
+	SourceState                               // the Policy of an external account, and the state needed to enforce it
 	lastAuthenticatorKind
 )
 
@@ -44,7 +45,7 @@ func (s *Service) SetAuthenticator(ctx context.Context, c SetAuthenticator) erro
 		return covey.Errorf(covey.Invalid, "name of an authenticator: want at most %d octets of printable text", MaxAuthenticatorName)
 	case c.Kind == 0 || c.Kind >= lastAuthenticatorKind || len(c.Value) > maxAuthenticator:
 		return covey.Errorf(covey.Invalid, "authenticator of kind %d, with %d octets", c.Kind, len(c.Value))
-	case s.Level() < LevelSettings:
+	case s.Level() < LevelSettings, c.Kind == SourceState && s.Level() < LevelPolicies:
 		return olderPrograms()
 	}
 	_, err := s.propose(ctx, c)
@@ -79,10 +80,14 @@ func (s *State) setAuthenticator(c SetAuthenticator) (any, error) {
 	if i := slices.IndexFunc(list, func(a Authenticator) bool { return a.Kind == c.Kind && a.Name == c.Name }); i >= 0 {
 		is = list[i].Value
 	}
+	// SourceState does not count towards the limit, or a user could keep a policy from being stored.
+	list = slices.DeleteFunc(list, func(a Authenticator) bool { return a.Kind == SourceState })
 	switch {
+	case c.Kind == SourceState && a.Origin == FromCovey:
+		return madeHere(a.Address), nil
 	case !bytes.Equal(is, c.Was):
 		return covey.Errorf(covey.Conflict, "what else account %s is logged in to by was changed meanwhile", a.Address), nil
-	case len(is) == 0 && len(list) >= MaxAuthenticators:
+	case len(is) == 0 && c.Kind != SourceState && len(list) >= MaxAuthenticators:
 		return covey.Errorf(covey.Limit, "account %s has %d authenticators, and cannot have more", a.Address, MaxAuthenticators), nil
 	}
 	s.viewMu.Lock()
@@ -90,6 +95,11 @@ func (s *State) setAuthenticator(c SetAuthenticator) (any, error) {
 	s.viewMu.Unlock()
 	if c.End {
 		s.end(c.Account)
+	}
+	if c.End && c.Kind == SourceState {
+		if err := s.nextEpoch(c.Account); err != nil {
+			return nil, err
+		}
 	}
 	if len(c.Value) == 0 {
 		return nil, s.db.exec("DELETE FROM authenticator WHERE account = ?+0 AND kind = ?+0 AND name = ?||''", int64(c.Account), int64(c.Kind), c.Name)

@@ -57,6 +57,7 @@ type External struct {
 	Secret   string          // as AddAccount takes it
 	Quota    int64           // bytes; DefaultQuota: that of the settings when the account is made, and then what it has
 	Disabled bool            // may not log in
+	Policy   Policy          // of an account; stored from LevelPolicies on
 	Targets  []covey.Address // of local domains; those that do not exist are passed over
 }
 
@@ -98,10 +99,20 @@ func (s *Service) syncAccount(ctx context.Context, x External) (Account, error) 
 	if unreadable != nil {
 		unreadable, x.Secret = fmt.Errorf("account %s: %w", x.Address, unreadable), ""
 	}
-	for tries := 0; ; tries++ {
+	const maxAttempts = 8 // a new account with a policy takes three without any conflict
+	for attempt := 1; ; attempt++ {
 		is, err := s.state.credentials(x.Address)
 		if err != nil {
 			return Account{}, fmt.Errorf("look up %s: %w", x.Address, err)
+		}
+		if s.policyDiffers(is, x.Policy) {
+			if attempt >= maxAttempts {
+				return Account{}, covey.Errorf(covey.Conflict, "the login policy of %s keeps changing", x.Address)
+			}
+			if err := s.storePolicy(ctx, is, x); err != nil && !errors.Is(err, covey.Conflict) {
+				return Account{}, err
+			}
+			continue
 		}
 		c, err := s.compare(ctx, is, x)
 		if err == nil && c == nil {
@@ -110,7 +121,7 @@ func (s *Service) syncAccount(ctx context.Context, x External) (Account, error) 
 		if err == nil {
 			err = s.proposeOutside(ctx, *c)
 		}
-		if errors.Is(err, covey.Conflict) && tries < 3 {
+		if errors.Is(err, covey.Conflict) && attempt < maxAttempts {
 			continue // another node has just brought it too, with another salt perhaps
 		}
 		if err != nil {
@@ -307,6 +318,9 @@ func (s *State) putAccount(is row, a NewAccount, d domain, like Account) (AddRes
 
 // replaceAccount changes everything of an account that can change.
 func (s *State) replaceAccount(was, now Credentials) error {
+	if err := s.revoke(was, now); err != nil {
+		return err
+	}
 	if err := s.replacePassword(was, now.Hash, now.Verifier); err != nil {
 		return err
 	}

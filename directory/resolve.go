@@ -52,14 +52,19 @@ func (s *Service) Known(to covey.Address) ([]Account, error) { return s.resolveW
 
 // Owners returns the accounts that may send as an address: those that mail for it would reach. Unlike Resolve it
 // does not wait for a member of a list of whom Outside says ErrReplaced, and it asks for no confirmation.
+// Accounts whose Policy forbids sending are left out.
 func (s *Service) Owners(ctx context.Context, from covey.Address) ([]Account, error) {
-	return s.resolveWith(func(addr covey.Address) error {
+	list, err := s.resolveWith(func(addr covey.Address) error {
 		err := s.ask(ctx, addr)
 		if errors.Is(err, ErrReplaced) { // a doubt like any other
 			return covey.Errorf(covey.Unavailable, "%v", err)
 		}
 		return err
 	}, from)
+	if err != nil {
+		return nil, err
+	}
+	return s.withoutBlockedSenders(list)
 }
 
 // Owns reports whether an account is one of the Owners of an address.

@@ -115,6 +115,9 @@ func (f found) by(p AppPassword, c Conn) (directory.Account, string, error) {
 	if !slices.Contains(p.Protocols, c.Protocol) {
 		return directory.Account{}, fmt.Sprintf("app password %q is not for this", p.Name), nil
 	}
+	if f.denies(c.Protocol) {
+		return directory.Account{}, protocolDenied, nil
+	}
 	a := f.Account
 	a.AppPassword = p.Name
 	return a, "", nil

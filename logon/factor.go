@@ -94,17 +94,20 @@ func (s *Service) useCode(ctx context.Context, n name, code string) (reason stri
 		if reason := user.obstacle(); reason != "" {
 			return reason, nil
 		}
-		f, value, err := user.factor()
-		if f == nil || err != nil { // it was taken off meanwhile
+		if user.denies(web) {
+			return protocolDenied, nil
+		}
+		if !user.needsFactor() { // it was switched off meanwhile
+			return "", nil
+		}
+		spend, err := s.spendCode(user, code)
+		if err != nil {
 			return "", err
 		}
-		left := f.use(code, s.cfg.Now())
-		if left == nil {
+		if spend == nil {
 			return "wrong code", nil
 		}
-		err = s.dir.SetAuthenticator(ctx, directory.SetAuthenticator{
-			Account: user.ID, Authenticator: directory.Authenticator{Kind: directory.SecondFactor, Value: left.encode()}, Was: value,
-		})
+		err = s.dir.SetAuthenticator(ctx, *spend)
 		if covey.KindOf(err) != covey.Conflict || tries == 3 {
 			return "", err
 		}

@@ -24,6 +24,7 @@ const maxResponse = 4096
 // Mechanisms returns the names of the mechanisms to offer on a connection, none
 // where a password would travel in clear. LOGIN is for submission only. SCRAM is
 // offered once every account can use it, as clients that know it try nothing else.
+// That cannot be known while accounts come from an SQL database: a row may never have been read.
 func (s *Service) Mechanisms(c Conn) []string {
 	if !c.Secure {
 		return nil
@@ -32,7 +33,7 @@ func (s *Service) Mechanisms(c Conn) []string {
 	if c.Protocol == "submission" {
 		list = append(list, mechLogin)
 	}
-	if s.dir.ScramReady() {
+	if s.dir.ScramReady() && !s.dir.OutsideInUse() {
 		list = append(list, mechScram)
 	}
 	return list

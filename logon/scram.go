@@ -100,14 +100,18 @@ func (f found) scramKeys(protocol string) ([]scramKey, error) {
 			list = append(list, k)
 		}
 	}
-	if !f.hasFactor() {
-		add(f.Verifier, scramKey{})
+	main := scramKey{}
+	if f.denies(protocol) {
+		main.reason = protocolDenied
+	}
+	if !f.needsFactor() {
+		add(f.Verifier, main)
 	}
 	for _, p := range apps {
 		_, reason, _ := f.by(p, Conn{Protocol: protocol}) // never fails
 		add(p.verifier, scramKey{app: p.Name, reason: reason})
 	}
-	if f.hasFactor() {
+	if f.needsFactor() {
 		add(f.Verifier, scramKey{reason: needsApp})
 	}
 	return list, nil

@@ -249,7 +249,7 @@ func (s *Service) try(ctx context.Context, c Conn, n name, pass string, verify f
 		s.limits.cancel(t)
 		s.metrics.tries.WithLabelValues(c.Protocol, "unavailable").Inc()
 		return directory.Account{}, fmt.Errorf("verify log-in: %w", err)
-	case reason == needsApp:
+	case reason != "" && !isGuess(reason):
 		s.limits.cancel(t)
 		s.report(ctx, c, n, "denied", reason)
 		s.wait(ctx, start, 1)
@@ -334,10 +334,16 @@ func (s *Service) verifyPassword(ctx context.Context, c Conn, n name, pass strin
 	}
 	a, reason, err := s.verifyMain(ctx, user, pass)
 	switch {
-	case err != nil || reason != "" || !user.hasFactor():
+	case err != nil || reason != "":
 		return a, reason, err
+	case user.denies(c.Protocol):
+		return directory.Account{}, protocolDenied, nil
+	case !user.needsFactor():
+		return a, "", nil
 	case c.Protocol != web:
 		return directory.Account{}, needsApp, nil
+	case !user.hasFactor() && len(user.Policy().TOTP) == 0:
+		return directory.Account{}, noUsableFactor, nil
 	}
 	return directory.Account{}, "", &NeedsCode{s.prove(user.Credentials, s.cfg.Now().Add(proofTime))}
 }

@@ -3,6 +3,7 @@ package sqluser
 import (
 	"context"
 	"errors"
+	"fmt"
 	"hash/maphash"
 	"strings"
 	"sync"
@@ -178,7 +179,11 @@ func (a *asker) answer(addr covey.Address, q *question, last remembered) {
 		}
 		soon, cancel := context.WithTimeout(a.ctx, answerTime)
 		defer cancel()
+		policies := a.dir.Level() >= directory.LevelPolicies
 		if err = a.tell(soon, &f, &next); err != nil {
+			serve = retryEvery
+		}
+		if !policies && (f.Policy.Denied != 0 || f.Policy.TwoFactor) { // store it as soon as the upgrade is complete
 			serve = retryEvery
 		}
 	}
@@ -225,11 +230,11 @@ func isFault(err error) bool {
 // tell has the directory know what was found.
 func (a *asker) tell(ctx context.Context, f *found, is *remembered) error {
 	if f.Targets = a.local(f); !f.there {
-		return a.dir.Withdraw(ctx, f.Address)
+		return a.withdraw(ctx, f)
 	}
 	told := uint64(0)
 	if _, _, clear := password.Split(f.Secret); clear && f.Secret != "" {
-		told = maphash.Comparable(a.seed, account{f.Secret, f.Quota, f.Disabled})
+		told = maphash.Comparable(a.seed, account{f.Secret, f.Quota, f.Disabled, fmt.Sprint(f.Policy, a.dir.Level())})
 	}
 	if told != 0 && told == is.told && a.now().Sub(is.at) < tellAgain {
 		now, err := a.dir.Lookup(ctx, f.Address)
@@ -252,11 +257,26 @@ func (a *asker) tell(ctx context.Context, f *found, is *remembered) error {
 	return err
 }
 
+// withdraw records that an address has no destination. A reserved address becomes an alias for
+// itself, which resolves to nobody and keeps the catch-all from applying, also while the database
+// is down. A withdrawn account has that effect already. The postmaster is never blocked, because
+// every domain must accept its mail (RFC 5321 section 4.5.1).
+func (a *asker) withdraw(ctx context.Context, f *found) error {
+	if f.reserved && f.Address.Local != "" && f.Address.Local != "postmaster" {
+		_, err := a.dir.Sync(ctx, directory.External{Address: f.Address, Targets: []covey.Address{f.Address}})
+		if !errors.Is(err, covey.Exists) {
+			return err
+		}
+	}
+	return a.dir.Withdraw(ctx, f.Address)
+}
+
 // An account is what a password in clear comes with.
 type account struct {
 	secret   string
 	quota    int64
 	disabled bool
+	policy   string // with the cluster's level, which decides whether it is stored
 }
 
 // local returns where an alias leads here. One that leads to other servers alone is not there.

@@ -20,11 +20,12 @@ type database struct {
 	pool       *sql.DB
 	settings   Settings
 	statements map[string]statement
+	dir        *directory.Service
 }
 
 // openDatabase makes a database of checked settings, and connects to nothing. password is that
 // which stands Hidden in them.
-func openDatabase(s Settings, password string) (*database, error) {
+func openDatabase(s Settings, password string, dir *directory.Service) (*database, error) {
 	t, err := parseURL(s.URL)
 	if err != nil {
 		return nil, err
@@ -32,8 +33,10 @@ func openDatabase(s Settings, password string) (*database, error) {
 	if s.Password != "" && s.Password != Hidden {
 		password = s.Password
 	}
-	d := &database{settings: s, statements: make(map[string]statement)}
-	for name, q := range map[string]string{"account": s.Account, "alias": s.Alias, "alias_domain": s.AliasDomain, "domains": s.Domains} {
+	d := &database{settings: s, statements: make(map[string]statement), dir: dir}
+	for name, q := range map[string]string{
+		"account": s.Account, "two_factor": twoFactorQuery(s.Schema), "alias": s.Alias, "alias_domain": s.AliasDomain, "domains": s.Domains,
+	} {
 		if d.statements[name], err = bind(q, t.dialect); err != nil {
 			return nil, err
 		}
@@ -47,48 +50,37 @@ type found struct {
 	directory.External
 	there bool
 	notes []string // what of it cannot be as it is there, for people
+
+	// reserved means that the address has a row but no destination: an inactive mailbox, or an
+	// alias with no usable target. Its mail must not go to the catch-all.
+	reserved bool
+
+	// aliasDomains are the targets of the form @domain of a catch-all.
+	aliasDomains []string
 }
 
-// find asks for what there is under an address: an account; else an alias; else, in a domain
-// that stands for another one, what there is under that address there.
-func (d *database) find(ctx context.Context, addr covey.Address) (found, error) {
-	f, err := d.findIn(ctx, addr)
-	if f.there || err != nil {
-		return f, err
-	}
-	a, err := d.query(ctx, "alias_domain", addr, 1)
-	if err == nil {
-		err = a.needs("alias_domain", "target")
-	}
-	if err != nil || len(a.rows) == 0 {
-		return f, err
-	}
-	on, err := a.rows[0].yes("active", true)
-	domain, wrong := covey.ParseDomain(a.rows[0]["target"])
-	if err != nil || !on || wrong != nil || domain == addr.Domain {
-		return f, err
-	}
-	to := covey.Address{Local: addr.Local, Domain: domain}
-	there, err := d.findIn(ctx, to)
-	if err != nil || !there.there {
-		return f, err
-	}
-	f = found{External: directory.External{Address: addr, Targets: []covey.Address{to}}, there: true}
-	if addr.Local == "" { // an alias leads to addresses, and not to another catch-all
-		f.Targets, f.notes = there.Targets, there.notes
-	}
-	return f, nil
-}
-
-// findIn is find without regard to domains that stand for others.
+// findIn looks for an account and then for an alias, without following domain aliases.
 func (d *database) findIn(ctx context.Context, addr covey.Address) (found, error) {
-	if addr.Local != "" {
-		f, err := d.account(ctx, addr)
-		if f.there || err != nil {
-			return f, err
-		}
+	if addr.Local == "" {
+		return d.alias(ctx, addr)
 	}
-	return d.alias(ctx, addr)
+	account, err := d.account(ctx, addr)
+	if err != nil {
+		return account, err
+	}
+	alias, err := d.alias(ctx, addr)
+	if !account.there {
+		alias.reserved = alias.reserved || account.reserved
+		return alias, err
+	}
+	if isFault(err) {
+		return account, err
+	}
+	for _, to := range alias.Targets {
+		account.notes = append(account.notes, "mail is not forwarded to "+to.String()+": an alias with the name of a mailbox is not followed")
+	}
+	account.notes = append(account.notes, alias.notes...)
+	return account, nil
 }
 
 func (d *database) account(ctx context.Context, addr covey.Address) (f found, err error) {
@@ -106,6 +98,7 @@ func (d *database) account(ctx context.Context, addr covey.Address) (f found, er
 		case err != nil:
 			return f, err
 		case !on:
+			f.reserved = f.reserved || r.isFor(addr)
 			continue
 		case f.there:
 			return f, covey.Errorf(covey.Invalid, "there are several accounts %s", addr)
@@ -117,8 +110,11 @@ func (d *database) account(ctx context.Context, addr covey.Address) (f found, er
 		if f.Disabled, err = r.yes("disabled", false); err != nil {
 			return f, err
 		}
-		if f.Secret, err = secret(r["password"], d.settings.Scheme); err != nil {
+		if f.Secret, err = verifiableSecret(r["password"], d.settings.Scheme); err != nil {
 			f.notes = append(f.notes, "nobody can log in: "+err.Error())
+		}
+		if err := d.readPolicy(ctx, r, &f); err != nil {
+			return f, err
 		}
 	}
 	return f, nil
@@ -145,22 +141,39 @@ func (d *database) alias(ctx context.Context, addr covey.Address) (f found, err 
 		if len(r["goto"]) > maxGoto {
 			return f, covey.Errorf(covey.TooBig, "where alias %s leads is longer than %d octets", addr, maxGoto)
 		}
+		// Some queries return a row of NULLs or empty strings for an address that has no alias.
+		f.reserved = f.reserved || r["goto"] != "" || r["address"] != ""
 		for _, to := range strings.FieldsFunc(r["goto"], func(c rune) bool { return strings.ContainsRune(",; \t\r\n", c) }) {
-			t, err := covey.ParseAddress(bare(to))
+			t, err := parseTarget(bare(to), addr)
 			if err != nil {
 				wrong = covey.Errorf(covey.Invalid, "it does not lead to %.80q: %w", to, err)
 				f.notes = append(f.notes, wrong.Error())
 				continue
 			}
-			if t = t.Key(); t != addr { // as postfixadmin has it beside each mailbox
+			switch t = t.Key(); {
+			case t == addr: // as postfixadmin has it beside each mailbox
+			case t.Local == "":
+				f.aliasDomains = append(f.aliasDomains, t.Domain)
+			default:
 				f.Targets = append(f.Targets, t)
 			}
 		}
 	}
-	if f.there = len(f.Targets) > 0; !f.there {
+	if f.there = len(f.Targets) > 0; !f.there && len(f.aliasDomains) == 0 {
 		return f, wrong // nobody is unknown for a slip of the pen
 	}
 	return f, nil
+}
+
+// parseTarget reads one target of an alias. As in Postfix's virtual(5), @domain stands for the same
+// local part in that domain.
+func parseTarget(text string, alias covey.Address) (covey.Address, error) {
+	name, ok := strings.CutPrefix(text, "@")
+	if !ok {
+		return covey.ParseAddress(text)
+	}
+	domain, err := covey.ParseDomain(name)
+	return covey.Address{Local: alias.Local, Domain: domain}, err
 }
 
 // bare returns an address without the brackets or quotes that people put around it.

@@ -48,8 +48,22 @@ func (e *queryError) Error() string {
 	return fmt.Sprintf("query %s: %v", e.name, e.err)
 }
 
-// query asks the database. More than most rows are too many.
+// Unwrap returns the driver's error.
+func (e *queryError) Unwrap() error { return e.err }
+
+// query runs a named query. More than most rows are an error. An address that the database's
+// character set cannot represent matches no row.
 func (d *database) query(ctx context.Context, name string, addr covey.Address, most int) (answer, error) {
+	a, err := d.run(ctx, name, addr, most)
+	// For an ASCII address the same error codes mean that the query itself is wrong. Reporting
+	// "no such row" then would withdraw every account.
+	if isCharsetError(err) && !isASCII(addr.Local+addr.Domain) {
+		return answer{}, nil
+	}
+	return a, err
+}
+
+func (d *database) run(ctx context.Context, name string, addr covey.Address, most int) (answer, error) {
 	a := answer{columns: make(map[string]bool)}
 	s := d.statements[name]
 	if s.sql == "" {
@@ -136,15 +150,23 @@ func (r row) yes(column string, otherwise bool) (bool, error) {
 	return false, covey.Errorf(covey.Invalid, "%s is %.40q: want true or false, or a number", column, v)
 }
 
-// active reports whether a row counts: it is of the address that was asked for, which is not
-// sure where a database compares loosely, and nothing says that it is off.
-func (r row) active(addr covey.Address) (bool, error) {
+// isFor reports whether a row belongs to the address that was looked up. A database that compares
+// loosely may return the rows of others.
+func (r row) isFor(addr covey.Address) bool {
 	for _, c := range []struct{ column, want string }{
 		{"address", byAddress.value(addr).(string)}, {"local", addr.Local}, {"domain", addr.Domain},
 	} {
 		if is, ok := r[c.column]; ok && (covey.Address{Local: is}).Key().Local != c.want {
-			return false, nil
+			return false
 		}
+	}
+	return true
+}
+
+// active reports whether a row belongs to the address and is not switched off.
+func (r row) active(addr covey.Address) (bool, error) {
+	if !r.isFor(addr) {
+		return false, nil
 	}
 	for _, column := range []string{"active", "domain_active"} {
 		if on, err := r.yes(column, true); err != nil || !on {
@@ -168,6 +190,18 @@ func (r row) quota() (int64, error) {
 		return 0, covey.Errorf(covey.Invalid, "quota is %.40q: want a number of octets", v)
 	}
 	return int64(max(n, 0)), nil
+}
+
+// verifiableSecret is secret, but returns an error for a malformed hash.
+func verifiableSecret(value, scheme string) (string, error) {
+	s, err := secret(value, scheme)
+	if _, _, clear := password.Split(s); err != nil || clear {
+		return s, err
+	}
+	if err := password.Check(s); err != nil {
+		return "", err
+	}
+	return s, nil
 }
 
 // secret returns what a password is verified against as the directory takes it. Blanks around

@@ -10,10 +10,12 @@ import (
 // active is left to the columns, as each database has its own way to write truth.
 func schemas() map[string]Settings {
 	return map[string]Settings{
-		// public/upgrade.php, schema 1849 (version 4). Its domain table has a row for all.
+		// public/upgrade.php, version 4. Its domain table has a row for all. Version 3 has no
+		// smtp_active: the name then refers to the column of the outer query.
 		"postfixadmin": {
-			Account: `SELECT m.username AS address, m.password, m.quota, m.active, d.active AS domain_active
-FROM mailbox m JOIN domain d ON d.domain = m.domain WHERE m.username = :address`,
+			Account: `SELECT m.username AS address, m.password, m.quota, m.active, d.active AS domain_active,
+	(SELECT smtp_active FROM mailbox x WHERE x.username = m.username) AS smtp_active
+FROM (SELECT 1 AS smtp_active) older, mailbox m JOIN domain d ON d.domain = m.domain WHERE m.username = :address`,
 			Alias: `SELECT a.address, a.goto, a.active, d.active AS domain_active
 FROM alias a JOIN domain d ON d.domain = a.domain WHERE a.address = :address`,
 			AliasDomain: `SELECT target_domain AS target, active FROM alias_domain WHERE alias_domain = :domain`,
@@ -26,7 +28,11 @@ FROM alias a JOIN domain d ON d.domain = a.domain WHERE a.address = :address`,
 		"mailcow": {
 			Account: `SELECT m.username AS address, m.password, m.quota, m.active, d.active AS domain_active,
 	(SELECT x.active = 2 OR authsource <> 'mailcow' OR COALESCE(JSON_UNQUOTE(JSON_VALUE(attributes, '$.shared')), '0') = '1'
-	FROM mailbox x WHERE x.username = m.username) AS disabled
+	FROM mailbox x WHERE x.username = m.username) AS disabled,
+	` + mailcowAccess("imap", "imap") + `,
+	` + mailcowAccess("pop3", "pop3") + `,
+	` + mailcowAccess("smtp", "smtp") + `,
+	` + mailcowAccess("sogo", "webmail") + `
 FROM (SELECT 'mailcow' AS authsource, '{}' AS attributes) older, mailbox m JOIN domain d ON d.domain = m.domain
 WHERE m.username = :address AND m.kind NOT IN ('location', 'thing', 'group')`,
 			Alias: `SELECT a.address, a.goto, a.active FROM alias a WHERE a.address = :address
@@ -42,6 +48,28 @@ UNION SELECT alias_domain, active, 0 FROM alias_domain`,
 			Account: `SELECT userid AS local, domain, password FROM users WHERE userid = :local AND domain = :domain`,
 		},
 	}
+}
+
+// mailcowAccess returns the expression for one of mailcow's protocol switches, as the column
+// NAME_access. A missing attribute allows the protocol. A password that the user must change first
+// (force_pw_update) allows none, because it cannot be changed here.
+func mailcowAccess(attribute, name string) string {
+	return `(SELECT COALESCE(JSON_UNQUOTE(JSON_VALUE(attributes, '$.` + attribute + `_access')), '1') = '1'
+	AND COALESCE(JSON_UNQUOTE(JSON_VALUE(attributes, '$.force_pw_update')), '0') <> '1'
+	FROM mailbox x WHERE x.username = m.username) AS ` + name + `_access`
+}
+
+// twoFactorQuery returns the query for a schema's two-factor settings, or nothing. It is separate
+// from the account query so that it also applies when the site has replaced that one.
+func twoFactorQuery(schema string) string {
+	switch schema {
+	case "postfixadmin": // model/TotpPf.php; the column is new in schema 1849
+		return `SELECT (SELECT totp_secret FROM mailbox WHERE username = :address) AS totp_secret FROM (SELECT '' AS totp_secret) older`
+	case "mailcow": // the secret column of the other mechanisms holds something else
+		return `SELECT 1 AS two_factor, CASE WHEN authmech = 'totp' THEN secret END AS totp_secret
+FROM tfa WHERE username = :address AND active = 1 ORDER BY totp_secret`
+	}
+	return ""
 }
 
 func schemaNames() string {

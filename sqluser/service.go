@@ -161,7 +161,7 @@ func (s *Service) newAsker(stored string) (*asker, error) {
 	if err != nil {
 		return nil, err
 	}
-	db, err := openDatabase(settings, password)
+	db, err := openDatabase(settings, password, s.dir)
 	if err != nil {
 		return nil, err
 	}
@@ -208,6 +208,11 @@ func (s *Service) Ask(ctx context.Context, addr covey.Address) error {
 		return errNotYet
 	}
 	return nil
+}
+
+// InUse reports whether a database is configured. See directory.Service.OutsideInUse.
+func (s *Service) InUse() bool {
+	return s.asker.Load() != nil || s.void.Load() != nil || s.dir.Text(Name) != ""
 }
 
 // Problem returns why the database of accounts cannot be asked, in words for people; empty if

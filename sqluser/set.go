@@ -56,7 +56,7 @@ func (s *Service) read(text string) (is Settings, shown, password string, err er
 
 // A Tried is what the database has under an address.
 type Tried struct {
-	directory.External // without the Secret
+	directory.External // without the Secret and the TOTP secrets
 	There              bool
 	Password           bool     // there is one that can be verified
 	Notes              []string // what cannot be as it is there
@@ -74,7 +74,7 @@ func (s *Service) Try(ctx context.Context, text string, addr covey.Address) (Tri
 	if err != nil {
 		return Tried{}, err
 	}
-	db, err := openDatabase(settings, password)
+	db, err := openDatabase(settings, password, s.dir)
 	if err != nil {
 		return Tried{}, err
 	}
@@ -89,7 +89,8 @@ func (s *Service) Try(ctx context.Context, text string, addr covey.Address) (Tri
 	}
 	f, err := db.find(ctx, addr.Key())
 	t := Tried{External: f.External, There: f.there, Password: f.Secret != "", Notes: f.notes}
-	t.Secret = ""
+	t.Secret, t.Policy.TOTP = "", nil
+	t.Notes = append(t.Notes, describePolicy(f.Policy)...)
 	if err != nil {
 		return t, err
 	}
@@ -103,6 +104,9 @@ func (s *Service) Try(ctx context.Context, text string, addr covey.Address) (Tri
 			t.Notes = append(t.Notes, away(to))
 		}
 	}
+	if f.reserved && !f.there && addr.Local != "" {
+		t.Notes = append(t.Notes, "the address has a row but no destination: its mail does not go to the catch-all")
+	}
 	if !local(addr.Domain) {
 		t.Notes = append(t.Notes, "no mail is taken for "+addr.Domain+": `covey domain add "+addr.Domain+"`, or see the query domains")
 	}
@@ -114,6 +118,7 @@ func (d *database) check(ctx context.Context) error {
 	nobody := covey.Address{Local: "nobody", Domain: "covey.invalid"}
 	for _, ask := range []func() error{
 		func() error { _, err := d.account(ctx, nobody); return err },
+		func() error { _, err := d.secondFactors(ctx, nobody); return err },
 		func() error { _, err := d.alias(ctx, nobody); return err },
 		func() error { _, err := d.find(ctx, nobody); return err }, // alias_domain too
 		func() error { _, err := d.domains(ctx); return err },

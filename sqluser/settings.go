@@ -29,7 +29,7 @@ type Settings struct {
 	Schema   string `toml:"schema,omitempty"`   // whose queries hold where there are no own ones
 	Scheme   string `toml:"scheme,omitempty"`   // of passwords without {SCHEME} in front
 
-	Account     string `toml:"account,omitempty"`      // gives password; quota, active, disabled
+	Account     string `toml:"account,omitempty"`      // gives password; quota, active, disabled, and the columns of the login policy
 	Alias       string `toml:"alias,omitempty"`        // gives goto; active
 	AliasDomain string `toml:"alias_domain,omitempty"` // gives target: the domain that has the addresses of another
 	Domains     string `toml:"domains,omitempty"`      // gives domain: all that mail is taken for

@@ -20,7 +20,7 @@ func TestParseSaysWhatToDo(t *testing.T) {
 		{"no URL", `schema = "dovecot"`, `url: want "postgres://`},
 		{"other database", "schema = \"dovecot\"\nurl = \"oracle://x/y\"", `line 2: url: want "postgres://`},
 		{"relative path", "schema = \"dovecot\"\nurl = \"sqlite:users.db\"", "whole path"},
-		{"unknown scheme", db + "schema = \"dovecot\"\nscheme = \"PLAIN-MD5\"", "line 3: scheme: password scheme \"PLAIN-MD5\" is not one of"},
+		{"unknown scheme", db + "schema = \"dovecot\"\nscheme = \"NTLM\"", "line 3: scheme: password scheme \"NTLM\" is not one of"},
 		{"unknown parameter", db + "account = \"SELECT password FROM u WHERE a = :email\"", "line 2: account: there is no parameter :email"},
 		{"password that is no URL", "schema = \"dovecot\"\nurl = \"postgres://u:p#se/cret@h/db\"", "line 2: url: it is no URL: write the password"},
 		{"password as parameter", "schema = \"dovecot\"\nurl = \"postgres://u@h/db?password=secret\"", "line 2: url: write the password"},

@@ -111,8 +111,11 @@ func decodeSession(b []byte) (session, error) {
 	return s, r.End()
 }
 
-// sumOf returns a sum over the password of an account, as it is stored.
-func sumOf(c directory.Credentials) [sha256.Size]byte { return sha256.Sum256([]byte(c.Hash)) }
+// sumOf returns a checksum of the account's password hash and session epoch. The epoch keeps a
+// session from becoming valid again when an SQL row is changed back.
+func sumOf(c directory.Credentials) [sha256.Size]byte {
+	return sha256.Sum256(append([]byte(c.Hash), c.SessionEpoch()...))
+}
 
 // put returns the change that stores a session, with its full time.
 func (s *Server) put(t ticket, is session) storage.RecordChange {

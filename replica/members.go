@@ -3,8 +3,6 @@ package replica
 import (
 	"context"
 	"encoding/binary"
-	"errors"
-	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -37,13 +35,7 @@ type change struct {
 	applied  bool
 	last     uint64 // entry with which it is complete, a joint configuration ended; 0: not yet
 	deadline uint64 // tick at which its outcome counts as unknown
-
-	probing   bool   // it is waiting for the voters to respond: see probeVoters
-	probeFrom uint64 // tick at which that began
 }
-
-// errProbing tells ChangeMembers to submit its change again in a moment.
-var errProbing = errors.New("waiting for the voters to respond")
 
 // A call is run by the loop, and sends on done when there is an outcome.
 type call struct {
@@ -63,10 +55,11 @@ func (c call) drop(*loop)     { c.done <- c.group.refuse(refusedStopping, "stopp
 //
 // Unavailable: not done, among others because this node does not lead, or because
 // too few of those who would vote answer it and have a state: a node that comes
-// with nothing has to be a learner first; or because a voter that responds would
-// lose its vote while one that stays is silent. InUse: another change is under way.
+// with nothing has to be a learner first. InUse: another change is under way.
 // Invalid: this node would lose its vote; hand over with TransferLeader first.
 // Unknown: it may yet be done.
+//
+// Call ProbeVoters first if a voter is to leave.
 func (h *Host) ChangeMembers(ctx context.Context, id covey.ShardID, changes []MemberChange) error {
 	g, err := h.group(id)
 	if err != nil {
@@ -77,23 +70,14 @@ func (h *Host) ChangeMembers(ctx context.Context, id covey.ShardID, changes []Me
 	if err != nil {
 		return err
 	}
-	for {
-		if !h.events.put(call{g, c.done, func(l *loop) { l.proposeChange(g, c, cc) }}) {
-			return g.refuse(refusedStopping, "stopping")
-		}
-		select {
-		case err := <-c.done:
-			if !errors.Is(err, errProbing) {
-				return err
-			}
-		case <-ctx.Done():
-			return covey.Errorf(covey.Unknown, "change members of shard %d: %w", id, ctx.Err())
-		}
-		select {
-		case <-time.After(h.cfg.Tick / 4):
-		case <-ctx.Done():
-			return covey.Errorf(covey.Unavailable, "change members of shard %d: %w", id, ctx.Err())
-		}
+	if !h.events.put(call{g, c.done, func(l *loop) { l.proposeChange(g, c, cc) }}) {
+		return g.refuse(refusedStopping, "stopping")
+	}
+	select {
+	case err := <-c.done:
+		return err
+	case <-ctx.Done():
+		return covey.Errorf(covey.Unknown, "change members of shard %d: %w", id, ctx.Err())
 	}
 }
 
@@ -140,10 +124,6 @@ func (l *loop) proposeChange(g *group, c *change, cc *raftpb.ConfChangeV2) {
 		c.done <- covey.Errorf(covey.Unavailable, "shard %d: too few of those who would vote answer and have a state", g.id)
 		return
 	}
-	if err := g.probeVoters(c, cc, l.ticks); err != nil {
-		c.done <- err
-		return
-	}
 	c.deadline = l.ticks + 10*uint64(l.h.cfg.ElectionTicks)
 	g.change = c
 	l.guard(g, func() {
@@ -183,41 +163,6 @@ func (g *group) electable(cc *raftpb.ConfChangeV2, now uint64) bool {
 		}
 	})
 	return able > len(voters)/2
-}
-
-// probeVoters rejects a change that takes the vote from a node that responds while a voter
-// that stays is silent: the group would be one failure closer to losing its quorum. Only
-// responses since the change was requested count, because a node that died a moment ago has
-// responded recently. It returns errProbing until all have responded or an election timeout
-// has passed.
-func (g *group) probeVoters(c *change, cc *raftpb.ConfChangeV2, now uint64) error {
-	if !c.probing {
-		c.probing, c.probeFrom = true, now
-	}
-	responded := func(id uint64) bool {
-		return id == uint64(g.h.cfg.Node) || g.lastAnswer[covey.NodeID(id)] > c.probeFrom
-	}
-	after := g.votersAfter(cc)
-	var silent, leaving covey.NodeID
-	for id := range after {
-		if !responded(id) {
-			silent = covey.NodeID(id)
-		}
-	}
-	for _, id := range g.conf.GetVoters() {
-		if !after[id] && (leaving == 0 || responded(id)) {
-			leaving = covey.NodeID(id)
-		}
-	}
-	switch {
-	case silent == 0 || leaving == 0:
-		return nil
-	case now-c.probeFrom <= uint64(g.h.cfg.ElectionTicks):
-		return errProbing
-	case responded(uint64(leaving)):
-		return covey.Errorf(covey.Unavailable, "shard %d: node %s keeps its vote while node %s does not respond", g.id, leaving, silent)
-	}
-	return nil
 }
 
 // votersAfter returns the voters that the group has after a change.

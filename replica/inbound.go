@@ -89,6 +89,7 @@ func (l *loop) arrived(g *group, from covey.NodeID, m Message) {
 		// beginning of its log or, where that is gone, to a copy of the state.
 	default:
 		l.step(g, m.Message)
+		g.noteReplicated(m.Message)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/covey-mail/covey"
@@ -16,7 +17,8 @@ import (
 
 // A Compactor frees the space that deleted messages take in the node's log. If most of a
 // segment is dead, it copies the live bodies to the end of the log, gives the shards the
-// new places, and removes the segment.
+// new places, and removes the segment. On a disk that is nearly full, a small dead part
+// is enough.
 //
 // A crash at any moment loses nothing: copies are on stable storage before a shard gets
 // their places, and a segment is removed only when every shard has an fsynced checkpoint
@@ -47,6 +49,16 @@ type CompactorConfig struct {
 	// every group that Log knows.
 	Checkpoint func(context.Context, covey.ShardID) error
 
+	// ProposeNoop commits a command without effect in a group. A checkpoint covers
+	// commands only, so the entry of an election or a membership change in an idle group
+	// keeps its segment until a command follows. It is called concurrently for different
+	// groups. Nil: such segments stay.
+	ProposeNoop func(context.Context, covey.ShardID) error
+
+	// Space returns the free bytes on the log's disk, and whether it is full or nearly
+	// so. Nil: it never is.
+	Space func() (free int64, short bool)
+
 	// Tick starts a pass each time it delivers. Required by Run only.
 	Tick <-chan time.Time
 
@@ -66,6 +78,13 @@ const (
 	// moveBytes and moveBodies bound what is copied between two looks at a shard.
 	moveBytes  = 4 << 20
 	moveBodies = 1024
+
+	// When space is short, a segment is compacted if that frees 1/minGainDivisor of it.
+	// This bounds the bytes copied per byte freed.
+	minGainDivisor = 32
+
+	// noopTimeout bounds the calls of ProposeNoop in one pass: a group may have no quorum.
+	noopTimeout = 2 * time.Second
 )
 
 // NewCompactor returns a Compactor that has not begun.
@@ -84,6 +103,9 @@ func NewCompactor(cfg CompactorConfig) (*Compactor, error) {
 	}
 	if cfg.Damaged == nil {
 		cfg.Damaged = func(covey.ShardID, covey.BodyID) {}
+	}
+	if cfg.Space == nil {
+		cfg.Space = func() (int64, bool) { return 0, false }
 	}
 	cfg.Logger = cfg.Logger.With("component", "compactor")
 	return &Compactor{cfg: cfg, metrics: cfg.Metrics, damaged: map[uint64]Usage{}}, nil
@@ -117,11 +139,11 @@ func (c *Compactor) Pass(ctx context.Context) error {
 	if err != nil || len(list) == 0 {
 		return err
 	}
-	if slices.ContainsFunc(list, func(s candidate) bool { return s.Needed }) {
-		// Perhaps only for want of a checkpoint.
-		if err := c.checkpoint(ctx); err != nil {
+	if groups := c.unapplied(list); len(groups) > 0 {
+		if err := c.checkpoint(ctx, groups); err != nil {
 			return err
 		}
+		c.proposeNoops(ctx, list)
 		if list, err = c.candidates(); err != nil {
 			return err
 		}
@@ -130,13 +152,67 @@ func (c *Compactor) Pass(ctx context.Context) error {
 	if len(list) == 0 {
 		return nil
 	}
-	if list, err = c.evacuate(ctx, list); err != nil {
+	list, err = c.evacuate(ctx, c.fitting(list))
+	if err != nil && !errors.Is(err, covey.DiskFull) {
 		return err
 	}
-	return c.remove(ctx, list)
+	// If the disk filled up, removing the segments that are done makes space for the rest.
+	return errors.Join(err, c.remove(ctx, list))
 }
 
-// A candidate is a sealed segment that is mostly dead.
+// unapplied returns the groups whose checkpoint would release one of the segments.
+func (c *Compactor) unapplied(list []candidate) []covey.ShardID {
+	var groups []covey.ShardID
+	for _, s := range list {
+		if s.Needed && !s.Lacked {
+			groups = append(groups, c.cfg.Log.Unapplied(s.Number)...)
+		}
+	}
+	slices.Sort(groups)
+	return slices.Compact(groups)
+}
+
+// proposeNoops commits a command in each group that still needs one of the segments after
+// a checkpoint. The checkpoint of the next pass then covers the entries before it.
+func (c *Compactor) proposeNoops(ctx context.Context, list []candidate) {
+	if c.cfg.ProposeNoop == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, noopTimeout)
+	defer cancel()
+	var proposals sync.WaitGroup
+	for _, id := range c.unapplied(list) {
+		proposals.Go(func() {
+			if err := c.cfg.ProposeNoop(ctx, id); err != nil {
+				c.cfg.Logger.Debug("no-op not committed; the next pass retries", "shard", uint32(id), "error", err)
+			}
+		})
+	}
+	proposals.Wait()
+}
+
+// fitting returns the segments whose live bodies fit on the disk together. Copies that
+// cannot be finished would free nothing and use up the space that deleting mail needs.
+func (c *Compactor) fitting(list []candidate) []candidate {
+	free, short := c.cfg.Space()
+	if !short {
+		return list
+	}
+	left := free - free/16 // the databases grow too
+	for _, s := range c.cfg.Log.Segments() {
+		left += s.Spare
+	}
+	var fit []candidate
+	for _, s := range list {
+		if s.cost() <= left {
+			fit = append(fit, s)
+			left -= s.cost()
+		}
+	}
+	return fit
+}
+
+// A candidate is a sealed segment with enough dead bytes to be worth compacting.
 type candidate struct {
 	seglog.SegmentInfo
 	live Usage
@@ -154,11 +230,14 @@ func (c *Compactor) candidates() ([]candidate, error) {
 	}
 	var list []candidate
 	var disk, used int64
+	_, short := c.cfg.Space()
 	for _, info := range c.cfg.Log.Segments() {
 		s := candidate{info, live[info.Number]}
 		disk += s.Size
 		used += s.live.Bytes
-		if s.Sealed && !s.Held && !c.givenUp(s) && 2*s.cost() < s.Size {
+		// The copies need a segment header too, so that is no gain.
+		worthwhile := 2*s.cost() < s.Size || short && s.Size-s.Header-s.cost() > s.Size/minGainDivisor
+		if s.Sealed && !s.Held && !c.givenUp(s) && worthwhile {
 			list = append(list, s)
 		}
 	}
@@ -195,7 +274,7 @@ func (c *Compactor) live() (map[uint64]Usage, error) {
 }
 
 // evacuate copies the live bodies of segments forward, as many as a pass may,
-// and returns those segments that it got through.
+// and returns those segments that it got through, even after an error.
 func (c *Compactor) evacuate(ctx context.Context, list []candidate) ([]candidate, error) {
 	left := c.cfg.PassBytes
 	for i, s := range list {
@@ -205,7 +284,7 @@ func (c *Compactor) evacuate(ctx context.Context, list []candidate) ([]candidate
 		for _, id := range slices.Sorted(maps.Keys(c.shards)) {
 			n, err := c.moveOut(ctx, id, s.Number)
 			if err != nil {
-				return nil, fmt.Errorf("compact segment %d of shard %d: %w", s.Number, id, err)
+				return list[:i], fmt.Errorf("compact segment %d of shard %d: %w", s.Number, id, err)
 			}
 			left -= n
 		}
@@ -307,9 +386,9 @@ func (c *Compactor) moveSound(id covey.ShardID, segment uint64, list []Resident,
 	return copied, nil
 }
 
-// checkpoint makes the state of every group in the log durable.
-func (c *Compactor) checkpoint(ctx context.Context) error {
-	for _, id := range c.cfg.Log.Groups() {
+// checkpoint makes the state of the groups durable.
+func (c *Compactor) checkpoint(ctx context.Context, groups []covey.ShardID) error {
+	for _, id := range groups {
 		if err := c.cfg.Checkpoint(ctx, id); err != nil {
 			return fmt.Errorf("checkpoint group %d: %w", id, err)
 		}
@@ -326,7 +405,7 @@ func (c *Compactor) remove(ctx context.Context, list []candidate) error {
 	if err != nil || len(list) == 0 {
 		return err
 	}
-	if err := c.checkpoint(ctx); err != nil {
+	if err := c.checkpoint(ctx, c.cfg.Log.Groups()); err != nil {
 		return err
 	}
 	if list, err = c.dead(list); err != nil {

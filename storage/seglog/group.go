@@ -3,6 +3,7 @@ package seglog
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -21,6 +22,8 @@ type Group struct {
 		prev, last uint64
 		empty      bool
 	}
+
+	replicated atomic.Uint64 // see SetReplicated
 
 	mu        sync.RWMutex // guards what follows
 	prev      position     // the entry before slots[0]

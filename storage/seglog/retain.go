@@ -15,6 +15,10 @@ type SegmentInfo struct {
 	Sealed bool  // takes no more records
 	Needed bool  // holds an entry that a group still needs for its own start, or keeps for followers
 	Held   bool  // a Hold keeps it
+
+	Lacked bool  // it is Needed for a member that lacks its entries; no checkpoint changes that
+	Header int64 // bytes of Size before the first record
+	Spare  int64 // bytes allocated beyond Size, if it is not sealed
 }
 
 // Applied tells that the group's database has an fsynced checkpoint that covers
@@ -43,6 +47,21 @@ func (l *Log) Applied(id covey.ShardID, index uint64) {
 	g.dropLocked(drop)
 }
 
+// SetReplicated records that every member of the group has stored the entries up to
+// index, so that no segment is kept for their sake. The index may decrease, for example
+// when a member is added. It is not stored, and is 0 after Open.
+func (g *Group) SetReplicated(index uint64) { g.replicated.Store(index) }
+
+// Replicated returns the index of the last SetReplicated.
+func (g *Group) Replicated() uint64 { return g.replicated.Load() }
+
+// lacked reports whether another member may lack the entry at index.
+func (g *Group) lacked(index uint64) bool {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	return !g.aloneLocked() && index > g.replicated.Load()
+}
+
 // aloneLocked reports whether the group has a single member, so that nobody will
 // ask for old entries: one that comes later begins with a copy of the state.
 func (g *Group) aloneLocked() bool {
@@ -55,9 +74,11 @@ func (l *Log) Segments() []SegmentInfo {
 	l.mu.RLock()
 	infos := make([]SegmentInfo, len(l.segments))
 	for i, s := range l.segments {
-		infos[i] = SegmentInfo{Number: s.number, Size: s.end, Sealed: s.sealed, Held: l.held[s.number] > 0}
+		infos[i] = SegmentInfo{Number: s.number, Size: s.end, Sealed: s.sealed, Held: l.held[s.number] > 0, Header: s.start}
 		if s.sealed {
 			infos[i].Size = s.size
+		} else {
+			infos[i].Spare = max(s.size-s.end, 0)
 		}
 	}
 	l.mu.RUnlock()
@@ -66,14 +87,27 @@ func (l *Log) Segments() []SegmentInfo {
 	keep := max(l.keep.Load(), 0) * int64(len(groups))
 	newer := int64(0) // bytes in the segments after it
 	for i := len(infos) - 1; i >= 0; i-- {
-		infos[i].Needed = slices.ContainsFunc(groups, func(id covey.ShardID) bool {
+		info := &infos[i]
+		for _, id := range groups {
 			g := l.Group(id)
-			from, to := g.within(infos[i].Number)
-			return from < to && (newer < keep || to > g.appliedTo())
-		})
-		newer += infos[i].Size
+			if from, to := g.within(info.Number); from < to {
+				info.Lacked = info.Lacked || newer < keep && g.lacked(to)
+				info.Needed = info.Needed || info.Lacked || to > g.appliedTo()
+			}
+		}
+		newer += info.Size
 	}
 	return infos
+}
+
+// Unapplied returns the groups that have entries in a segment which Applied does not
+// cover yet.
+func (l *Log) Unapplied(segment uint64) []covey.ShardID {
+	return slices.DeleteFunc(l.Groups(), func(id covey.ShardID) bool {
+		g := l.Group(id)
+		from, to := g.within(segment)
+		return from == to || to <= g.appliedTo()
+	})
 }
 
 // SetKeep changes Config.Keep, as when the disk is short of room: with 0 no segment stays for the sake of

@@ -122,7 +122,8 @@ func (l *Log) rollBack(s *segment, cause error) error {
 	if err := errors.Join(s.file.Truncate(s.end), s.file.Sync()); err != nil {
 		return l.fail(fmt.Errorf("take back a write to segment %d at %d: %w", s.number, s.end, err))
 	}
-	s.size, l.synced = s.end, s.end
+	l.setSize(s, s.end)
+	l.synced = s.end
 	return covey.Errorf(covey.DiskFull, "write segment %d: %w", s.number, cause)
 }
 
@@ -178,8 +179,15 @@ func (l *Log) room(n int64) error {
 		}
 		return l.fail(fmt.Errorf("extend segment %d: %w", s.number, err))
 	}
-	s.size = s.end + n
+	l.setSize(s, s.end+n)
 	return nil
+}
+
+// setSize records the size of a segment's file. The caller holds l.write.
+func (l *Log) setSize(s *segment, size int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s.size = size
 }
 
 // seal puts the active segment on stable storage with a footer. No segment is
@@ -195,7 +203,7 @@ func (l *Log) seal() error {
 	if err := s.file.Truncate(s.end); err != nil {
 		return l.fail(fmt.Errorf("seal segment %d: %w", s.number, err))
 	}
-	s.size = s.end
+	l.setSize(s, s.end)
 	if _, err := s.file.WriteAt(foot, s.end); err != nil {
 		return l.rollBack(s, err)
 	}

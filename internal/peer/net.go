@@ -34,6 +34,7 @@ type Net struct {
 	identity atomic.Pointer[identity]
 	stopping atomic.Bool // Shutdown has begun
 	joining  atomic.Int64
+	pending  atomic.Pointer[func(covey.NodeID) bool] // see SetPending
 	gate     *gate
 	diary    *diary
 	dropped  map[string]prometheus.Counter // by reason
@@ -116,7 +117,7 @@ func (n *Net) member(id covey.NodeID) (*peer, error) {
 		return nil, covey.Errorf(covey.Invalid, "link of a node to itself")
 	}
 	if _, ok := n.cfg.Pin(id); !ok {
-		return nil, covey.Errorf(covey.Unavailable, "node %s is not a member of the cluster", id)
+		return nil, covey.Errorf(covey.Unavailable, "%w", n.notPinned(id))
 	}
 	return n.peer(id), nil
 }
@@ -194,6 +195,22 @@ func (n *Net) protect(what string, from covey.NodeID, f func()) (ok bool) {
 // of them.
 var errNoCluster = errors.New("in no cluster yet")
 
+// errPending marks the rejection of a node that may well be a member: see SetPending.
+var errPending = errors.New("the list of members is still loading or catching up")
+
+// SetPending sets a function that reports whether a node unknown to Config.Pin may still
+// turn out to be a member, as during a start. Such a node is rejected too, but with
+// covey.Unavailable. The function is called like Config.Pin.
+func (n *Net) SetPending(pending func(covey.NodeID) bool) { n.pending.Store(&pending) }
+
+// notPinned returns the error for a node that Config.Pin does not know.
+func (n *Net) notPinned(id covey.NodeID) error {
+	if pending := n.pending.Load(); pending != nil && (*pending)(id) {
+		return covey.Errorf(covey.Unavailable, "node %s does not know node %s yet: %w", n.cfg.Node, id, errPending)
+	}
+	return covey.Errorf(covey.Denied, "node %s is not a member of the cluster", id)
+}
+
 // check returns why a connection is not wanted, as things are now.
 func (n *Net) check(c class, r Remote, ca []byte) error {
 	id := n.identity.Load()
@@ -217,7 +234,7 @@ func (n *Net) check(c class, r Remote, ca []byte) error {
 	case isMember && !bytes.Equal(pinned, r.Key):
 		return refuse(refusedPin, covey.Denied, "node %s is known by another key", r.Node)
 	case !isMember && c != join:
-		return refuse(refusedPin, covey.Denied, "node %s is not a member of the cluster", r.Node)
+		return &refusal{refusedPin, n.notPinned(r.Node)}
 	}
 	return nil
 }

@@ -40,11 +40,15 @@ require (
 	zombiezen.com/go/sqlite v1.4.2
 )
 
-require rsc.io/qr v0.2.0
+require (
+	github.com/KimMachineGun/automemlimit v1.0.2
+	rsc.io/qr v0.2.0
+)
 
 require (
 	github.com/cyphar/filepath-securejoin v0.2.5 // indirect
 	github.com/hashicorp/golang-lru/v2 v2.0.7 // indirect
+	github.com/pbnjay/memory v0.0.0-20210728143218-7b4eea64cf58 // indirect
 	github.com/rasky/go-xdr v0.0.0-20170124162913-1a41d1a06c93 // indirect
 )
 

@@ -30,6 +30,10 @@ type Envelope struct {
 	// Submission is there for a message that a user sends.
 	Submission *Submission
 
+	// Admission is the memory for the message, if the caller obtained it before asking for the
+	// data. Nil: Deliver waits for its own.
+	Admission *mailbox.Admission
+
 	// Connected reports whether the sender will not need to send the message again: it is
 	// still connected and its host acknowledges what is written to it, or its host has
 	// acknowledged the reply. It may be called by any goroutine, also after the end of the
@@ -69,6 +73,7 @@ func (s *Service) Deliver(ctx context.Context, e Envelope, data io.Reader) (Rece
 	}
 	up := s.cfg.Mailboxes.NewUpload(p.shards(), e.Header)
 	defer up.Close()
+	up.Use(e.Admission)
 	if err := up.ReadFrom(ctx, data); err != nil {
 		return Receipt{}, err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/relay"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/mailbox"
@@ -80,6 +81,9 @@ type Config struct {
 	// ProgressTime is how often a client that waits for a SEARCH is told that it goes on. 0: 10
 	// seconds.
 	ProgressTime time.Duration
+
+	// Memory is what commands that read large messages, search or sort draw on. Nil: no limit.
+	Memory *memory.Budget
 
 	Logger  *slog.Logger // nil: discard
 	Metrics *Metrics     // nil: counted for nobody

@@ -99,10 +99,21 @@ func (s *session) show(uids []storage.UIDRange, q *fetchQuery) error {
 	if f.need.Summary || f.need.Extents {
 		n = batchLarge
 	}
+	defer s.memory.Release() // NOTIFY also shows messages, between commands
 	for len(uids) > 0 && !s.broken {
 		f.need.UIDs, uids = storage.Take(uids, n)
-		if err := f.batch(); err != nil {
+		b, err := s.readBatch(s.ctx, f.need, q.memory, s.reserve)
+		if err != nil {
 			return err
+		}
+		if f.need.Since == 0 && len(b.messages) < int(count(f.need.UIDs)-count(b.rest)) {
+			q.missed = true
+		}
+		if err := f.batch(b.messages); err != nil {
+			return err
+		}
+		if len(b.rest) > 0 {
+			uids = append(b.rest, uids...)
 		}
 	}
 	return nil
@@ -144,15 +155,8 @@ func (p *fetchPart) whole() bool {
 	return p.body != nil && len(p.body.Part) == 0 && p.body.Specifier == imap.PartSpecifierNone
 }
 
-// batch reads some messages and shows them.
-func (f *fetcher) batch() error {
-	msgs, err := f.messages(f.ctx, f.need)
-	if err != nil {
-		return err
-	}
-	if f.need.Since == 0 && len(msgs) < int(count(f.need.UIDs)) {
-		f.q.missed = true
-	}
+// batch shows some messages.
+func (f *fetcher) batch(msgs []*storage.Message) error {
 	var marked map[covey.UID]*storage.Message
 	if f.seen {
 		marked = f.markSeen(msgs)

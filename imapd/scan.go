@@ -128,6 +128,15 @@ func (c *scan) end() {
 	}
 }
 
+// pause lets other searches have the turn while wait blocks.
+func (c *scan) pause(wait func() error) error {
+	c.end()
+	if err := wait(); err != nil {
+		return err
+	}
+	return c.enter()
+}
+
 // step is called before each piece of work, and may wait for the next turn. A
 // scan that takes too long ends with context.DeadlineExceeded.
 func (c *scan) step() error {

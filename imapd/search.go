@@ -287,8 +287,9 @@ func (m *matching) read(s *session, c *scan, uids []storage.UIDRange) (found []s
 	if m.summary {
 		n = batchLarge
 	}
+	defer s.memory.Release() // searches are also updated during IDLE
 	left, reports := count(uids), c.reports
-	for c.all = left; len(uids) > 0; left -= min(left, n) {
+	for c.all = left; len(uids) > 0; {
 		if c.reports > reports {
 			reports = c.reports
 			if err := m.consult(s, c, uids); err != nil {
@@ -300,13 +301,17 @@ func (m *matching) read(s *session, c *scan, uids []storage.UIDRange) (found []s
 			left = count(uids)
 		}
 		c.left = left
-		var batch []storage.UIDRange
-		batch, uids = storage.Take(uids, n)
-		msgs, err := s.messages(c.ctx, storage.Query{UIDs: batch, Summary: m.summary})
+		q := storage.Query{Summary: m.summary}
+		q.UIDs, uids = storage.Take(uids, n)
+		b, err := s.readBatch(c.ctx, q, m.memory, func(n int64) error { return c.pause(func() error { return s.reserve(n) }) })
 		if err != nil {
 			return nil, err
 		}
-		for _, msg := range msgs {
+		left -= min(left, count(q.UIDs)-count(b.rest))
+		if len(b.rest) > 0 {
+			uids = append(b.rest, uids...)
+		}
+		for _, msg := range b.messages {
 			if err := c.step(); err != nil {
 				return nil, err
 			}

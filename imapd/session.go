@@ -17,6 +17,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/inflate"
+	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/serve"
 	"github.com/covey-mail/covey/mailbox"
 )
@@ -51,6 +52,8 @@ type session struct {
 	count   int    // commands
 	tag     string // of the command under way; empty: there is none
 
+	memory *memory.Reservation // of the current command
+
 	in      scanner
 	lost    error       // why nothing more can be read
 	last    *imap.Error // BYE once the command under way is answered
@@ -78,6 +81,7 @@ func newSession(s *Server, conn net.Conn, l login) *session {
 		server: s, conn: conn, login: l, since: time.Now(), account: s.cfg.Mailboxes.Account(a.ID, a.Shard, a.Quota),
 		output: output{w: conn, buffers: &s.buffers, patience: s.cfg.WriteTime},
 	}
+	c.memory = s.cfg.Memory.Empty()
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.in = scanner{
 		br:      bufio.NewReaderSize(io.MultiReader(bytes.NewReader(l.Leftover), conn), readBuffer),
@@ -113,6 +117,7 @@ func (s *session) end() {
 		s.server.cfg.Logger.Error("panic in imap session", "session", s.login.Session, "panic", v, "stack", string(debug.Stack()))
 		s.broken = true // nothing sensible left to say
 	}
+	s.memory.Release()
 	s.unselect()
 	s.ignore()
 	s.patience = closeTime
@@ -166,6 +171,7 @@ func (s *session) command() error {
 func (s *session) next() (frame, error) {
 	s.tag = ""
 	s.flush()
+	s.memory.Release()
 	if s.packing {
 		s.pack()
 	}

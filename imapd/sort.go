@@ -211,6 +211,9 @@ func (s *session) sorted(found []storage.UIDRange, keys []sortKey) ([]storage.UI
 	if len(found) == 0 {
 		return nil, nil
 	}
+	if err := s.reserve(sortTableMemory(count(found), keys)); err != nil {
+		return nil, err
+	}
 	var order []covey.UID
 	err := s.scan(func(c *scan) error {
 		t, err := s.sortTable(c, found, keys)

@@ -34,6 +34,9 @@ func (s *session) thread(c *command) error {
 	if err != nil {
 		return err
 	}
+	if err := s.reserve(int64(count(found)) * threadMemory); err != nil {
+		return err
+	}
 	var threads []thread.Thread
 	if len(found) > 0 {
 		err = s.scan(func(sc *scan) error {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -157,6 +158,9 @@ func (s *session) openPart(u messageURL) (io.Reader, int64, error) {
 		return nil, 0, err
 	} else if found == nil {
 		return nil, 0, missing
+	}
+	if err := s.reserve(mailbox.ContentMemory(found.Size) + summaryMemory(found, (*message.Summary).SearchMemory)); err != nil {
+		return nil, 0, err
 	}
 	content, err := v.Content(s.ctx, found)
 	if err != nil {

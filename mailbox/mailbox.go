@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/storage/seglog"
 )
@@ -74,6 +75,10 @@ type Config struct {
 	// Uploads numbers the uploads and deliveries of this node. Required.
 	Uploads *Sequence
 
+	// UploadMemory and ProposalMemory bound the messages that are being received: see Admit.
+	// Nil: no limit.
+	UploadMemory, ProposalMemory *memory.Budget
+
 	// Index says where indexes of text lie. Nil: there are none, and searches read all
 	// messages.
 	Index *IndexConfig
@@ -98,9 +103,10 @@ type Service struct {
 	locks   locks
 	recents recents
 	gates   gates
-	memory  sync.Pool     // of *memory
-	indexer *indexer      // nil: there are no indexes
-	changes atomic.Uint64 // of mailboxes in this node's replicas
+	scratch sync.Pool      // of *scratch
+	buffers memory.Buffers // of uploads
+	indexer *indexer       // nil: there are no indexes
+	changes atomic.Uint64  // of mailboxes in this node's replicas
 }
 
 // New returns a Service. It does no I/O.
@@ -126,7 +132,7 @@ func New(cfg Config) *Service {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	s := &Service{cfg: cfg, hub: newHub(), locks: newLocks(), recents: newRecents(), memory: sync.Pool{New: newMemory}}
+	s := &Service{cfg: cfg, hub: newHub(), locks: newLocks(), recents: newRecents(), scratch: sync.Pool{New: newScratch}}
 	if cfg.Index != nil {
 		s.indexer = newIndexer(s, *cfg.Index)
 	}

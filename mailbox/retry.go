@@ -45,7 +45,12 @@ func (s *Service) once(ctx context.Context, id covey.ShardID, cmd storage.Comman
 	if err := g.enter(ctx, min(gateTime, time.Until(end))); err != nil {
 		return nil, err
 	}
+	reserved, err := s.reserveProposal(ctx, cmd, min(gateTime, time.Until(end)))
 	defer g.leave(time.Now())
+	if err != nil {
+		return nil, err
+	}
+	defer reserved.Release()
 	ctx, cancel := context.WithTimeout(ctx, min(most, time.Until(end)))
 	defer cancel()
 	res, err := s.cfg.Shards.Propose(ctx, id, cmd)

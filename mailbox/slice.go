@@ -31,6 +31,11 @@ func (a *Account) proposeOnce(ctx context.Context, cmd storage.Command) (*storag
 	if err := ctx.Err(); err != nil {
 		return nil, covey.Errorf(covey.Unavailable, "shard %d: %w", a.shard, err)
 	}
+	reserved, err := a.s.reserveProposal(ctx, cmd, gateTime)
+	if err != nil {
+		return nil, err
+	}
+	defer reserved.Release()
 	ctx, part := outlive(ctx)
 	defer part()
 	ctx, cancel := context.WithTimeout(ctx, settleTime)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/storage"
 )
@@ -25,39 +26,56 @@ const abortTimeout = 5 * time.Second
 //	… propose a command with up.Body() and up.Summary() to each shard …
 //	up.Keep()
 type Upload struct {
-	s       *Service
-	shards  []covey.ShardID
-	failed  map[covey.ShardID]error // those that could not take a chunk; nil: none
-	id      covey.DeliveryID
-	mem     *memory // nil once closed
-	buf     []byte  // the part of the message not sent yet, starting with the header put in front
-	read    int     // how much of buf the parser has taken
-	body    storage.Body
-	summary *message.Summary
-	ctx     context.Context // of the ReadFrom under way
-	src     io.Reader
-	sending chan error // not nil: a chunk is on its way, and its outcome comes here
-	keep    bool
+	s         *Service
+	shards    []covey.ShardID
+	failed    map[covey.ShardID]error // those that could not take a chunk; nil: none
+	id        covey.DeliveryID
+	admission *Admission // nil until Use or ReadFrom
+	reserved  int64      // bytes of admission.buffers
+	parsing   int64      // of them, those for a parser that has outgrown parserAllowance
+	scratch   *scratch   // nil once closed
+	buf       []byte     // the part of the message not sent yet, starting with the header put in front
+	held      *[]byte    // the pooled buffer that buf is in
+	spare     *[]byte    // a second one, filled while the first is sent; nil: none
+	read      int        // how much of buf the parser has taken
+	body      storage.Body
+	summary   *message.Summary
+	ctx       context.Context // of the ReadFrom under way
+	src       io.Reader
+	sending   chan error // not nil: a chunk is on its way, and its outcome comes here
+	keep      bool
 }
 
-// memory is what an upload needs that is worth using again for the next one: an
-// 8 KiB message would else cost 32 KiB of fresh memory.
-type memory struct {
-	buf    []byte
-	spare  []byte // filled while buf is sent; nil until a message needs it
+// scratch is the state of an upload that the next one can reuse.
+type scratch struct {
 	parser message.Parser
 	sum    hash.Hash
 }
 
-func newMemory() any { return &memory{buf: make([]byte, 0, 16<<10), sum: sha256.New()} }
+func newScratch() any { return &scratch{sum: sha256.New()} }
 
 // NewUpload begins the upload of a message that starts with header, which may be
 // nil and is not kept.
 func (s *Service) NewUpload(shards []covey.ShardID, header []byte) *Upload {
-	u := &Upload{s: s, shards: shards, id: s.cfg.Uploads.Next(), mem: s.memory.Get().(*memory)}
-	u.mem.sum.Reset()
-	u.buf = append(u.mem.buf[:0], header...)
+	u := &Upload{s: s, shards: shards, id: s.cfg.Uploads.Next(), scratch: s.scratch.Get().(*scratch)}
+	u.scratch.sum.Reset()
+	u.buf = header
+	u.resize(max(firstBuffer, len(header)))
 	return u
+}
+
+// Use makes the upload run on an admission that the caller obtained earlier; Close releases it.
+// Without one, ReadFrom waits for its own.
+func (u *Upload) Use(a *Admission) { u.admission = a }
+
+// resize moves buf to a buffer of size bytes.
+func (u *Upload) resize(size int) {
+	next := u.s.buffers.Get(size)
+	u.buf = append((*next)[:0:size], u.buf...)
+	if u.held != nil {
+		u.s.buffers.Put(u.held)
+	}
+	u.held = next
 }
 
 // ID returns the delivery id that the upload's commands carry.
@@ -67,8 +85,15 @@ func (u *Upload) ID() covey.DeliveryID { return u.id }
 // take a chunk, its error says so by its Kind. One that could not is left out from
 // then on, as Err says.
 func (u *Upload) ReadFrom(ctx context.Context, r io.Reader) error {
-	u.ctx, u.src = ctx, r
+	if u.admission == nil {
+		var err error
+		if u.admission, err = u.s.Admit(ctx); err != nil {
+			return err
+		}
+	}
+	u.ctx, u.src, u.reserved = ctx, r, uploadBase
 	err := u.readAll()
+	u.admission.endTurn()
 	if serr := u.sent(); err == nil {
 		err = serr
 	}
@@ -76,7 +101,7 @@ func (u *Upload) ReadFrom(ctx context.Context, r io.Reader) error {
 }
 
 func (u *Upload) readAll() error {
-	summary, err := u.mem.parser.Parse(parserSide{u})
+	summary, err := u.scratch.parser.Parse(parserSide{u})
 	if err != nil {
 		return err
 	}
@@ -109,19 +134,66 @@ func (p parserSide) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// fill reads more of the message into buf, first sending buf away if it is full.
-func (u *Upload) fill() error {
-	if len(u.buf) >= storage.ChunkSize {
+// makeRoom gives a full buf space for more: it grows it or sends it as a chunk. When memory is
+// scarce the chunks are shorter, so an upload that has begun never waits for buffers.
+func (u *Upload) makeRoom() error {
+	switch size := cap(u.buf); {
+	case size < shortChunk:
+		u.resize(min(2*size, shortChunk))
+	case size < storage.ChunkSize && u.growIfAmple(storage.ChunkSize-shortChunk):
+		u.resize(storage.ChunkSize)
+	default:
 		u.body.Size += int64(len(u.buf))
 		if err := u.send(); err != nil {
 			return err
 		}
+		if u.spare == nil && size >= storage.ChunkSize && u.growIfAmple(storage.ChunkSize) {
+			u.spare = u.s.buffers.Get(storage.ChunkSize)
+		}
+		if u.spare == nil {
+			return u.sent() // before buf is overwritten
+		}
+		u.held, u.spare = u.spare, u.held
+		u.buf = (*u.held)[:0:storage.ChunkSize]
+	}
+	return nil
+}
+
+func (u *Upload) growIfAmple(n int64) bool {
+	if !u.admission.buffers.GrowIfAmple(n) {
+		return false
+	}
+	u.reserved += n
+	return true
+}
+
+// coverParser reserves what the parser holds beyond its allowance. A few kilobytes of input can
+// describe thousands of parts. It does not wait, because the memory is already in use.
+func (u *Upload) coverParser() error {
+	more := int64(u.scratch.parser.Footprint()) - parserAllowance - u.parsing
+	if more <= 0 {
+		return nil
+	}
+	if !u.admission.buffers.TryGrowTo(u.reserved + more) {
+		return memory.ErrExhausted
+	}
+	u.reserved += more
+	u.parsing += more
+	return nil
+}
+
+// fill reads more of the message into buf.
+func (u *Upload) fill() error {
+	if err := u.coverParser(); err != nil {
+		return err
 	}
 	if len(u.buf) == cap(u.buf) {
-		u.buf = append(make([]byte, 0, min(2*cap(u.buf), storage.ChunkSize)), u.buf...)
+		if err := u.makeRoom(); err != nil {
+			return err
+		}
 	}
 	n, err := u.src.Read(u.buf[len(u.buf):cap(u.buf)])
-	u.mem.sum.Write(u.buf[len(u.buf) : len(u.buf)+n])
+	u.scratch.sum.Write(u.buf[len(u.buf) : len(u.buf)+n])
 	u.buf = u.buf[:len(u.buf)+n]
 	if n > 0 {
 		return nil // an error beside data comes again
@@ -136,6 +208,7 @@ func (u *Upload) fill() error {
 // is on its way, while the next is read. Nothing is sent any more when no shard
 // could take the one before.
 func (u *Upload) send() error {
+	u.admission.endTurn()
 	if err := u.sent(); err != nil {
 		return err
 	}
@@ -143,11 +216,8 @@ func (u *Upload) send() error {
 	ctx, done := u.ctx, make(chan error, 1)
 	u.sending = done
 	go func() { done <- u.propose(ctx, chunk) }() // sent waits for it
-	if u.mem.spare == nil {
-		u.mem.spare = make([]byte, 0, storage.ChunkSize)
-	}
 	u.body.Chunks++
-	u.buf, u.mem.spare, u.read = u.mem.spare[:0], u.buf, 0
+	u.buf, u.read = u.buf[:0], 0
 	return nil
 }
 
@@ -199,7 +269,7 @@ func (u *Upload) Body() storage.Body { return u.body }
 // Sum returns the SHA-256 of what was read, without the header put in front. It is
 // asked for before Close.
 func (u *Upload) Sum() (sum [sha256.Size]byte) {
-	u.mem.sum.Sum(sum[:0])
+	u.scratch.sum.Sum(sum[:0])
 	return sum
 }
 
@@ -209,13 +279,17 @@ func (u *Upload) Keep() { u.keep = true }
 // Close ends the upload and drops the chunks unless Keep was called; if that does
 // not succeed they expire by themselves. Later calls do nothing.
 func (u *Upload) Close() {
-	if u.mem == nil {
+	if u.scratch == nil {
 		return
 	}
 	_ = u.sent() // it holds on to the memory; ReadFrom has told
-	u.mem.buf = u.buf
-	u.s.memory.Put(u.mem)
-	u.mem, u.buf, u.body.Inline = nil, nil, nil
+	u.s.scratch.Put(u.scratch)
+	u.s.buffers.Put(u.held)
+	if u.spare != nil {
+		u.s.buffers.Put(u.spare)
+	}
+	u.admission.Release()
+	u.scratch, u.buf, u.held, u.spare, u.body.Inline = nil, nil, nil, nil, nil
 	if u.keep || u.body.Chunks == 0 {
 		return
 	}

@@ -111,6 +111,9 @@ type LimitsConfig struct {
 	SegmentSize     int64    `toml:"segment_size"`      // bytes of a segment of the log; 64 MiB
 	LogKeep         int64    `toml:"log_keep"`          // bytes of the log kept of each shard for nodes that were away; 256 MiB
 
+	// Memory is the bytes that the node may use in all. 0: as MemoryLimit finds.
+	Memory int64 `toml:"memory"`
+
 	// OutboundRecipients is to how many recipients on other servers an account may write within
 	// an hour by way of this node; 0: any number. DefaultConfig has 500.
 	OutboundRecipients int `toml:"outbound_recipients"`
@@ -281,6 +284,7 @@ func (c *Config) fill() {
 	l.ScrubEvery = cmp.Or(l.ScrubEvery, d.ScrubEvery)
 	l.SegmentSize = cmp.Or(l.SegmentSize, d.SegmentSize)
 	l.LogKeep = cmp.Or(l.LogKeep, d.LogKeep)
+	l.Memory = l.MemoryLimit()
 	c.Outbound.Port = cmp.Or(c.Outbound.Port, def.Outbound.Port)
 	c.Cluster.Replicas = cmp.Or(c.Cluster.Replicas, def.Cluster.Replicas)
 	c.Cluster.Shards = cmp.Or(c.Cluster.Shards, def.Cluster.Shards)
@@ -326,6 +330,9 @@ func (l LimitsConfig) validate() error {
 	const least, most = 1 << 20, 1 << 30
 	if l.SegmentSize < least || l.SegmentSize > most {
 		return covey.Errorf(covey.Invalid, "[limits] segment_size is %d: want %d to %d", l.SegmentSize, least, most)
+	}
+	if l.Memory < minMemory {
+		return covey.Errorf(covey.Invalid, "[limits] memory is %d bytes: want at least %d MiB, or 0 to detect the limit", l.Memory, minMemory>>20)
 	}
 	if l.ClearTextLogin != "loopback" && l.ClearTextLogin != "never" {
 		return covey.Errorf(covey.Invalid, `[limits] clear_text_login is %q: want "loopback" or "never"`, l.ClearTextLogin)

@@ -43,8 +43,10 @@ type engine struct {
 func (n *Node) openEngine(context.Context) (err error) {
 	e := &n.engine
 	e.stopped = make(chan struct{})
+	sizes := n.memory.engineSizes(n.folder.Self.Shards)
 	e.log, err = seglog.Open(seglog.Config{
-		Dir: n.folder.Path("log"), FS: n.sys.FS, SegmentSize: n.cfg.Limits.SegmentSize, Keep: n.cfg.Limits.LogKeep, Logger: n.cfg.Logger,
+		CacheBytes: sizes.logCache,
+		Dir:        n.folder.Path("log"), FS: n.sys.FS, SegmentSize: n.cfg.Limits.SegmentSize, Keep: n.cfg.Limits.LogKeep, Logger: n.cfg.Logger,
 	})
 	if err != nil {
 		return err
@@ -61,14 +63,16 @@ func (n *Node) openEngine(context.Context) (err error) {
 		Refuse:          func(id covey.ShardID, node covey.NodeID) bool { return n.member.Refuses(id, node) },
 		Forward:         []covey.ShardID{covey.DirectoryShard}, // a change of the directory may begin on any node
 		CheckpointEvery: time.Duration(n.cfg.Limits.CheckpointEvery),
+
+		MaxInboundBytes: sizes.inbound, MaxNodeProposalBytes: sizes.proposed, MaxInflightBytes: sizes.inflight, MaxApplyBytes: sizes.apply,
 	})
 	if err != nil {
 		return err
 	}
-	if err := n.openDirectory(); err != nil {
+	if err := n.openDirectory(sizes); err != nil {
 		return err
 	}
-	if err := n.openShards(); err != nil {
+	if err := n.openShards(sizes); err != nil {
 		return err
 	}
 	n.member = cluster.NewMember(cluster.MemberConfig{
@@ -80,9 +84,12 @@ func (n *Node) openEngine(context.Context) (err error) {
 	return nil
 }
 
-func (n *Node) openDirectory() (err error) {
+func (n *Node) openDirectory(sizes engineSizes) (err error) {
 	e := &n.engine
-	e.state, err = directory.OpenState(directory.Config{Path: n.folder.Path("directory.db"), FS: n.sys.FS, VFS: n.sys.VFS})
+	e.state, err = directory.OpenState(directory.Config{
+		Path: n.folder.Path("directory.db"), FS: n.sys.FS, VFS: n.sys.VFS,
+		CacheBytes: sizes.directoryCache, CacheRows: sizes.directoryRows, AddressBytes: sizes.addresses,
+	})
 	if err != nil {
 		return err
 	}
@@ -98,13 +105,14 @@ func (n *Node) openDirectory() (err error) {
 	return err
 }
 
-func (n *Node) openShards() (err error) {
+func (n *Node) openShards(sizes engineSizes) (err error) {
 	e := &n.engine
 	if err := n.sys.FS.MkdirAll(n.folder.Path("shards"), 0o700); err != nil {
 		return fmt.Errorf("make folder for shards: %w", err)
 	}
 	e.replicas = cluster.NewReplicas(cluster.ReplicasConfig{
 		Folder: n.folder, Log: e.log, Host: e.host, VFS: n.sys.VFS, Logger: n.log, Fits: func(bytes int64) bool { return bytes <= n.disk.spare() },
+		CacheBytes: sizes.shardCache, Mailboxes: sizes.mailboxes,
 		Changed: func(shard covey.ShardID, account covey.AccountID, box covey.MailboxID) {
 			e.mailboxes.Changed(shard, account, box)
 			e.quota.Touch(shard, account)
@@ -129,6 +137,7 @@ func (n *Node) openShards() (err error) {
 	// Before the states, which call it as soon as commands are applied.
 	e.mailboxes = mailbox.New(mailbox.Config{
 		Shards: e.shards, Bodies: e.log, Repair: e.scrubber.Repair, Room: n.shardRoom, Logger: n.cfg.Logger,
+		UploadMemory: n.memory.uploads, ProposalMemory: n.memory.proposals,
 		Most: n.disk.most, Crowded: n.warnCrowded, Headings: n.headings,
 		Uploads: mailbox.NewSequence(n.folder.ID, n.folder.Self.Boot),
 		Index: &mailbox.IndexConfig{

@@ -168,13 +168,13 @@ func (n *Node) makeServers() (err error) {
 	sm, im, pm, conns := smtpd.NewMetrics(), imapd.NewMetrics(), pop3d.NewMetrics(), n.conns
 	per := make(map[smtpd.Kind]serve.Config)
 	for _, k := range []smtpd.Kind{smtpd.MX, smtpd.Submission, smtpd.Submissions, smtpd.LMTP} {
-		per[k] = serve.Config{Conns: n.fronts.most, PerAddr: lim.PerAddress}
+		per[k] = n.memory.limitConnections(serve.Config{Conns: n.fronts.most, PerAddr: lim.PerAddress}, smtpConnBytes)
 	}
 	n.fronts.smtp, err = smtpd.New(smtpd.Config{
 		Hostname: n.cfg.Node.Hostname, TLS: n.certs.config(), MaxMessageBytes: lim.MessageSize, MaxRecipients: lim.Recipients,
 		Local: n.engine.directory.Local, Strangers: strangerPolicies[lim.LocalSenders],
 		ClearText: clear, TrustedLMTP: trusted, LMTPClients: n.certs.lmtpClients(), Listeners: per, ServeMetrics: conns, Logger: n.cfg.Logger, Metrics: sm,
-	}, smtpd.Services{Delivery: n.delivery, Directory: n.engine.directory, Logon: n.logon, Register: n.logon})
+	}, smtpd.Services{Delivery: n.delivery, Directory: n.engine.directory, Logon: n.logon, Register: n.logon, Admit: n.engine.mailboxes.Admit})
 	if err != nil {
 		return err
 	}
@@ -182,13 +182,14 @@ func (n *Node) makeServers() (err error) {
 		Logons: n.logon, Mailboxes: n.engine.mailboxes, Homes: n.links.Homes(), Register: n.logon, Hostname: n.cfg.Node.Hostname, TLS: n.certs.config(), ClearText: clear,
 		Alike:       func() bool { return n.engine.directory.Level() >= directory.LevelSessions },
 		Latest:      func() bool { return n.engine.directory.Level() >= directory.LevelHeadings },
-		AppendLimit: lim.MessageSize, PerUser: lim.SessionsPerUser, Logger: n.cfg.Logger, Metrics: im,
+		AppendLimit: lim.MessageSize, PerUser: lim.SessionsPerUser, Memory: n.memory.requests, Logger: n.cfg.Logger, Metrics: im,
 	})
 	if err != nil {
 		return err
 	}
 	n.fronts.pop3, err = pop3d.New(pop3d.Config{
 		Hostname: n.cfg.Node.Hostname, Logon: n.logon, Mail: n.engine.mailboxes, Homes: n.links.Homes(), Register: n.logon, TLS: n.certs.config(), ClearText: clear, Logger: n.cfg.Logger, Metrics: pm,
+		Memory: n.memory.requests,
 	})
 	if err != nil {
 		return err
@@ -261,6 +262,11 @@ func (n *Node) wrap(name string, l net.Listener) net.Listener {
 	cfg := serve.Config{
 		Name: name, Conns: n.fronts.most, PerAddr: n.cfg.Limits.PerAddress, Logger: n.cfg.Logger, Metrics: n.conns,
 	}
+	connBytes := int64(readerConnBytes)
+	if strings.HasPrefix(name, "http") {
+		connBytes = httpConnBytes
+	}
+	cfg = n.memory.limitConnections(cfg, connBytes)
 	switch name {
 	case "imap":
 		cfg.Refusal = imapd.Refusal

@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/bytesize"
 	"github.com/covey-mail/covey/internal/serve"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/control"
@@ -37,6 +38,7 @@ type Node struct {
 	metrics *prometheus.Registry
 	conns   *serve.Metrics // of all listeners for clients
 
+	memory budgets
 	folder *folder.Folder
 	disk   *disk
 	record *maillog.Log // of mail, for people
@@ -95,6 +97,8 @@ func StartOn(ctx context.Context, cfg Config, sys System) (*Node, error) {
 	}
 	n.work, n.endWork = context.WithCancel(context.Background())
 	n.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	n.memory = newBudgets(cfg.Limits.Memory)
+	n.metrics.MustRegister(n.memory.collectors()...)
 	for _, step := range []func(context.Context) error{
 		n.openFolder, n.openLinks, n.enterCluster, n.openEngine, n.elect, n.found, n.startGossip,
 		n.startServices, n.startAdmin, n.startFronts, n.startMember,
@@ -104,7 +108,7 @@ func StartOn(ctx context.Context, cfg Config, sys System) (*Node, error) {
 		}
 	}
 	n.ready.Store(true)
-	n.log.Info("ready", "version", cfg.Version, "took", time.Since(n.started).Round(time.Millisecond))
+	n.log.Info("ready", "version", cfg.Version, "memory", bytesize.Format(cfg.Limits.Memory), "took", time.Since(n.started).Round(time.Millisecond))
 	return n, nil
 }
 

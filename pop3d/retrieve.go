@@ -20,7 +20,7 @@ func (s *session) retr(ctx context.Context, arg string) error {
 	if err != nil {
 		return err
 	}
-	if err := s.send("RETR", m, allLines); err != nil {
+	if err := s.send(ctx, "RETR", m, allLines); err != nil {
 		return err
 	}
 	s.retrieved++
@@ -44,7 +44,7 @@ func (s *session) top(ctx context.Context, arg string) error {
 	if err != nil {
 		return err
 	}
-	return s.send("TOP", m, int64(lines))
+	return s.send(ctx, "TOP", m, int64(lines))
 }
 
 // sendBuffer lets a message of the usual 8 KiB leave in one write. Sessions that
@@ -106,7 +106,14 @@ func (s *session) open(ctx context.Context, n uint32) (opened, error) {
 // send writes a message, or its header and the first lines of its body, as a
 // reply of several lines. The first piece is read before anything is said: most
 // messages have no other, and one that is damaged can be refused.
-func (s *session) send(verb string, c opened, lines int64) error {
+func (s *session) send(ctx context.Context, verb string, c opened, lines int64) error {
+	if c.Size() > bufferSize { // a smaller one is read straight into the buffer
+		reserved, err := s.srv.cfg.Memory.Reserve(ctx, bufferSize+mailbox.ContentMemory(c.Size()))
+		if err != nil {
+			return err
+		}
+		defer reserved.Release()
+	}
 	held := s.srv.buffers.Get().(*[]byte)
 	defer s.srv.buffers.Put(held)
 	buf := *held

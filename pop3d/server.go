@@ -33,6 +33,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/recent"
 	"github.com/covey-mail/covey/internal/relay"
 	"github.com/covey-mail/covey/internal/serve"
@@ -82,6 +83,9 @@ type Config struct {
 	Idle time.Duration
 	// LoginTime is the longest time from connecting to logging in; 10 minutes.
 	LoginTime time.Duration
+
+	// Memory is what downloads of large messages draw on. Nil: no limit.
+	Memory *memory.Budget
 
 	Logger  *slog.Logger // nil discards
 	Metrics *Metrics     // nil counts into the void

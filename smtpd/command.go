@@ -130,11 +130,12 @@ func (s *session) mail(arg string) (forward string, answer *smtp.SMTPError) {
 		s.c.bye(replyDoubted, "message without a clear end")
 		s.c.linger = true
 		return "", nil
-	case s.tx != nil:
+	case s.tx != nil && s.tx != s.c.deferred: // some clients send no RSET after a deferred DATA
 		return "", replyNested
 	case s.c.kind.submits() && s.user == nil:
 		return "", replyAuthFirst
 	}
+	s.tx, s.c.deferredChunks = nil, nil
 	m, bad := parseMail(arg, s.c.srv.cfg.MaxMessageBytes, s.c.kind.submits())
 	if bad == replyNeedUTF8 && s.c.kind == LMTP { // Postfix passes on what it has taken from clients without SMTPUTF8
 		m.utf8, bad = true, nil
@@ -177,10 +178,13 @@ func (s *session) data(arg string) (string, *smtp.SMTPError) {
 	case len(s.tx.rcpts) == 0:
 		return "", replyNoRecipient
 	}
+	if deferred := s.admit(); deferred != nil {
+		return "", deferred
+	}
 	_, _ = s.c.out.WriteString("354 Go ahead. End your data with <CR><LF>.<CR><LF>\r\n") // an error stays in c.out
 	f := newDotFraming(s.c.in)
 	f.quiet = s.c.quiet
-	s.message(f)
+	s.receive(f)
 	return "", nil
 }
 
@@ -192,7 +196,15 @@ func (s *session) bdat(arg string) (string, *smtp.SMTPError) {
 		return "", bad
 	}
 	if s.tx != nil && len(s.tx.rcpts) > 0 {
-		s.message(s.newChunks(ch))
+		deferred := s.c.deferredChunks
+		if deferred == nil {
+			deferred = s.admit()
+		}
+		if deferred != nil {
+			s.deferChunk(ch, deferred)
+		} else {
+			s.receive(s.newChunks(ch))
+		}
 		return "", nil
 	}
 	if !s.dropChunk(ch) {

@@ -25,6 +25,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/internal/serve"
+	"github.com/covey-mail/covey/mailbox"
 )
 
 const (
@@ -75,6 +76,10 @@ type conn struct {
 	refused int    // in all
 
 	connectedFunc func() bool // the method connected
+
+	admission      *mailbox.Admission // of the message being received; nil: none
+	deferred       *transaction       // the last one whose message was not admitted
+	deferredChunks *smtp.SMTPError    // the reply to its remaining BDAT commands; nil: it began none
 
 	suspect atomic.Bool // the user is to be looked at again; set by others
 

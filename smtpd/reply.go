@@ -10,6 +10,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/memory"
 )
 
 // A stage is the command whose outcome an error is.
@@ -117,6 +118,9 @@ func replyTo(st stage, k Kind, err error) *smtp.SMTPError {
 	}
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return newReply(451, 4, 3, 0, "Cannot be done now; try again later")
+	}
+	if errors.Is(err, memory.ErrExhausted) && st != atAuth {
+		return newReply(452, 4, 3, 1, "Insufficient system resources; try again later")
 	}
 	if over := (*delivery.AllowanceError)(nil); errors.As(err, &over) {
 		return manyElsewhere(over.Most)

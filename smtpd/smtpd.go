@@ -37,6 +37,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/serve"
 	"github.com/covey-mail/covey/logon"
+	"github.com/covey-mail/covey/mailbox"
 )
 
 // A Kind is what a listener is for.
@@ -132,6 +133,9 @@ type Services struct {
 	Directory Directory      // required for submission
 	Logon     Logon          // required for submission
 	Register  logon.Register // of the sessions of users; nil: nobody keeps one
+
+	// Admit waits for the memory to receive a message, as mailbox.Service.Admit. Nil: no limit.
+	Admit func(context.Context) (*mailbox.Admission, error)
 }
 
 // A Config is what a Server offers and bears. The zero Config is usable.

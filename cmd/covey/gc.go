@@ -22,6 +22,17 @@ const (
 	gcCalm  = 20      // quiet looks in a row until memory is given back
 )
 
+// limitHeap has the collector keep the Go runtime within its part of a node's memory, unless
+// GOMEMLIMIT says otherwise. The rest is for SQLite's pages, the binary and the kernel's socket
+// buffers. It returns a function that undoes it.
+func limitHeap(memory int64) (undo func()) {
+	if os.Getenv("GOMEMLIMIT") != "" || memory <= 0 {
+		return func() {}
+	}
+	before := debug.SetMemoryLimit(memory / 8 * 5)
+	return func() { debug.SetMemoryLimit(before) }
+}
+
 // A collector paces the runtime's.
 type collector struct {
 	samples   []metrics.Sample

@@ -66,6 +66,8 @@ func (c *serveCmd) Run(ctx context.Context, io stdio) error {
 	}
 	cfg.Version = programVersion()
 	cfg.Files = openFiles()
+	cfg.Limits.Memory = cfg.Limits.MemoryLimit()
+	defer limitHeap(cfg.Limits.Memory)()
 	// To standard error, so that standard output has only the lines that a script
 	// waits for.
 	log := logger(io.err, cfg.Node.Debug)

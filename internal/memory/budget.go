@@ -24,13 +24,15 @@ type Budget struct {
 	limit int64
 	wait  time.Duration
 
-	mu       sync.Mutex // guards the fields below
+	mu       sync.Mutex // guards the fields below, and Reservation.bytes
 	used     int64
-	waiters  list.List // of *waiter, in arrival order
+	started  list.List // of *waiter: work that has begun, served first
+	fresh    list.List // of *waiter: new work
 	deferred uint64
 }
 
 type waiter struct {
+	holder  *Reservation
 	bytes   int64
 	granted chan struct{}
 }
@@ -40,21 +42,40 @@ func New(limit int64, wait time.Duration) *Budget {
 	return &Budget{limit: limit, wait: wait}
 }
 
-// A Reservation is a part of a Budget. It is for one goroutine at a time. The methods of a nil
-// Reservation do nothing and succeed.
+// A Reservation is a part of a Budget. One goroutine at a time may grow it; any may release it.
+// The methods of a nil Reservation do nothing and succeed.
 type Reservation struct {
 	budget *Budget
 	bytes  int64
 }
 
+// Empty returns a reservation of no bytes, to be grown later.
+func (b *Budget) Empty() *Reservation {
+	if b == nil {
+		return nil
+	}
+	return &Reservation{budget: b}
+}
+
 // Reserve takes n bytes from the budget. A request for more than the whole budget is granted the
 // whole budget, so that it runs alone. The error is ErrExhausted, or that of ctx.
 func (b *Budget) Reserve(ctx context.Context, n int64) (*Reservation, error) {
+	r := b.Empty()
+	if err := r.Grow(ctx, n); err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+// ReserveAhead is Reserve for the next step of work that has already begun. It is served before
+// new work and waits at most wait, because giving up wastes what was done.
+func (b *Budget) ReserveAhead(ctx context.Context, n int64, wait time.Duration) (*Reservation, error) {
 	if b == nil {
 		return nil, nil
 	}
-	r := &Reservation{budget: b}
-	if err := r.Grow(ctx, n); err != nil {
+	r := b.Empty()
+	b.mu.Lock()
+	if err := r.growAndUnlock(ctx, n, &b.started, wait); err != nil {
 		return nil, err
 	}
 	return r, nil
@@ -67,35 +88,42 @@ func (r *Reservation) Grow(ctx context.Context, n int64) error {
 	if r == nil {
 		return nil
 	}
-	b := r.budget
-	n = min(n, b.limit-r.bytes)
-	if n <= 0 {
-		return nil
-	}
-	b.mu.Lock()
-	if b.used+n <= b.limit && (r.bytes > 0 || b.waiters.Len() == 0) {
-		b.used += n
-		b.mu.Unlock()
-		r.bytes += n
-		return nil
-	}
-	w := &waiter{bytes: n, granted: make(chan struct{})}
-	var place *list.Element
-	if r.bytes > 0 {
-		place = b.waiters.PushFront(w)
-	} else {
-		place = b.waiters.PushBack(w)
-	}
-	b.mu.Unlock()
-	if err := b.await(ctx, w, place); err != nil {
-		return err
-	}
-	r.bytes += n
-	return nil
+	r.budget.mu.Lock()
+	return r.growAndUnlock(ctx, n, r.queueLocked(), r.budget.wait)
 }
 
-func (b *Budget) await(ctx context.Context, w *waiter, place *list.Element) error {
-	timeout := time.NewTimer(b.wait)
+// queueLocked returns where the reservation would wait.
+func (r *Reservation) queueLocked() *list.List {
+	if r.bytes > 0 {
+		return &r.budget.started
+	}
+	return &r.budget.fresh
+}
+
+// takeLocked adds n bytes if that keeps the budget's use within limit and overtakes no waiter
+// in or ahead of queue.
+func (r *Reservation) takeLocked(n, limit int64, queue *list.List) bool {
+	b := r.budget
+	if n > 0 && (b.used+n > limit || b.started.Len() > 0 || queue.Len() > 0) {
+		return false
+	}
+	b.used += max(n, 0)
+	r.bytes += max(n, 0)
+	return true
+}
+
+func (r *Reservation) growAndUnlock(ctx context.Context, n int64, queue *list.List, wait time.Duration) error {
+	b := r.budget
+	n = min(n, b.limit-r.bytes)
+	if r.takeLocked(n, b.limit, queue) {
+		b.mu.Unlock()
+		return nil
+	}
+	w := &waiter{holder: r, bytes: n, granted: make(chan struct{})}
+	place := queue.PushBack(w)
+	b.mu.Unlock()
+
+	timeout := time.NewTimer(wait)
 	defer timeout.Stop()
 	err := ErrExhausted
 	select {
@@ -108,40 +136,77 @@ func (b *Budget) await(ctx context.Context, w *waiter, place *list.Element) erro
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	select {
-	case <-w.granted: // while the lock was awaited
+	case <-w.granted: // just before the lock was taken
 		return nil
 	default:
 	}
-	b.waiters.Remove(place)
+	queue.Remove(place)
 	b.deferred++
 	b.grantLocked() // smaller requests may have been waiting behind this one
 	return err
 }
 
 func (b *Budget) grantLocked() {
-	for first := b.waiters.Front(); first != nil; first = b.waiters.Front() {
-		w := first.Value.(*waiter)
-		if b.used+w.bytes > b.limit {
-			return
+	for _, queue := range [...]*list.List{&b.started, &b.fresh} {
+		for first := queue.Front(); first != nil; first = queue.Front() {
+			w := first.Value.(*waiter)
+			if b.used+w.bytes > b.limit {
+				return
+			}
+			b.used += w.bytes
+			w.holder.bytes += w.bytes
+			queue.Remove(first)
+			close(w.granted)
 		}
-		b.used += w.bytes
-		b.waiters.Remove(first)
-		close(w.granted)
 	}
+}
+
+// TryGrowTo makes the reservation at least n bytes if that needs no wait, and reports whether it is.
+func (r *Reservation) TryGrowTo(n int64) bool {
+	if r == nil {
+		return true
+	}
+	b := r.budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return r.takeLocked(min(n, b.limit)-r.bytes, b.limit, r.queueLocked())
+}
+
+// GrowTo makes the reservation at least n bytes, for a caller that is not using it right now. If
+// it has to wait, it first gives back what it holds, so that waiters never block each other.
+func (r *Reservation) GrowTo(ctx context.Context, n int64) error {
+	if r.TryGrowTo(n) {
+		return nil
+	}
+	r.Release()
+	return r.Grow(ctx, n)
+}
+
+// GrowIfAmple adds n bytes if half of the budget stays free, and reports whether it did. It is
+// for memory that only makes work faster, and must not keep other work from starting.
+func (r *Reservation) GrowIfAmple(n int64) bool {
+	if r == nil {
+		return true
+	}
+	b := r.budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return r.takeLocked(n, b.limit/2, &b.fresh)
 }
 
 // ShrinkTo gives back all but n bytes of the reservation.
 func (r *Reservation) ShrinkTo(n int64) {
-	if r == nil || n >= r.bytes {
+	if r == nil {
 		return
 	}
-	n = max(n, 0)
 	b := r.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.used -= r.bytes - n
-	r.bytes = n
-	b.grantLocked()
+	if n = max(n, 0); n < r.bytes {
+		b.used -= r.bytes - n
+		r.bytes = n
+		b.grantLocked()
+	}
 }
 
 // Release gives back the whole reservation. It may be called more than once.
@@ -161,5 +226,5 @@ func (b *Budget) Stats() Stats {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return Stats{Limit: b.limit, Used: b.used, Waiting: b.waiters.Len(), Deferred: b.deferred}
+	return Stats{Limit: b.limit, Used: b.used, Waiting: b.started.Len() + b.fresh.Len(), Deferred: b.deferred}
 }

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/covey-mail/covey/internal/memory"
 )
 
 // Limits bound how long a connection may be held. A zero field takes the
@@ -87,6 +89,7 @@ type Conn struct {
 	remote netip.Addr
 	born   time.Time
 	leave  sync.Once
+	memory *memory.Reservation
 
 	mu       sync.Mutex // guards what follows
 	limits   Limits

@@ -17,6 +17,7 @@ const (
 const (
 	byTotal   = "total"
 	byAddress = "address"
+	byMemory  = "memory"
 )
 
 // A gate counts connections. It has no clock and no lock of its own.

@@ -24,6 +24,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/covey-mail/covey/internal/memory"
 )
 
 // A Config says what a Listener admits. The zero Config is usable.
@@ -57,6 +59,11 @@ type Config struct {
 	// follows by itself: for protocol libraries that upgrade a connection
 	// without telling.
 	TLSReply []byte
+
+	// Memory is a budget that several listeners share. Each connection reserves ConnBytes of it,
+	// and is refused if that would mean waiting. Nil: no limit.
+	Memory    *memory.Budget
+	ConnBytes int64
 
 	Limits  Limits
 	Logger  *slog.Logger // nil discards
@@ -201,7 +208,11 @@ func (l *Listener) admit(c net.Conn) (*Conn, string) {
 	if l.closed {
 		return nil, "closing"
 	}
+	if conn.memory = l.cfg.Memory.Empty(); !conn.memory.TryGrowTo(l.cfg.ConnBytes) {
+		return nil, byMemory
+	}
 	if reason := l.gate.enter(conn.remote, conn.born); reason != "" {
+		conn.memory.Release()
 		return nil, reason
 	}
 	l.open[conn] = struct{}{}
@@ -215,6 +226,7 @@ func (l *Listener) leave(c *Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.open, c)
+	c.memory.Release()
 	l.gate.leave(c.remote)
 	l.cfg.Metrics.Open.WithLabelValues(l.cfg.Name).Dec()
 	if len(l.open) == 0 && l.empty != nil {
@@ -233,6 +245,9 @@ func (l *Listener) refuse(c net.Conn, reason string) {
 	case byTotal:
 		why = fmt.Sprintf("Too many connections, at most %d", l.cfg.Conns)
 		l.notices.Over(l.cfg.Logger, "[limits] connections", int64(l.cfg.Conns), "listener", l.cfg.Name, "remote", c.RemoteAddr())
+	case byMemory:
+		why = "Too many connections, try again later"
+		l.notices.Over(l.cfg.Logger, "[limits] memory", l.cfg.Memory.Stats().Limit, "listener", l.cfg.Name, "remote", c.RemoteAddr())
 	case byAddress:
 		why = fmt.Sprintf("Too many connections from your address, at most %d", l.cfg.PerAddr)
 		l.notices.Over(l.cfg.Logger, "[limits] per_address", int64(l.cfg.PerAddr), "listener", l.cfg.Name, "remote", c.RemoteAddr())

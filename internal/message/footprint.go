@@ -1,0 +1,69 @@
+package message
+
+// Estimates of memory, for callers that reserve it before or while they work on a message.
+
+const (
+	partBytes    = 320 // a Part with its parameters, its Rare and its place in the parent
+	addressBytes = 128 // an Address in a slice that has grown by doubling
+	textCopies   = 8   // short strings cost several times their length, as parameters above all
+
+	// headerCopies is how often a header is in memory at worst: as read, unfolded, decoded,
+	// folded for comparison, and in the response.
+	headerCopies = 5
+)
+
+// Footprint estimates the bytes that the parser holds for the message it is reading.
+func (r *Parser) Footprint() int {
+	p := &r.p
+	return len(r.buf) + cap(p.field.value) + cap(p.lex.buf) + p.parts*partBytes + p.addresses*addressBytes + (MaxText-p.text)*textCopies
+}
+
+// DecodeMemory estimates the bytes that Decode allocates for an encoded Summary.
+func DecodeMemory(encoded []byte) int64 {
+	return min(16*int64(len(encoded)), MaxParts*partBytes+MaxEncoded)
+}
+
+// HeaderMemory estimates the bytes needed to pick fields from, or search, the largest header in
+// the message.
+func (s *Summary) HeaderMemory() int64 {
+	var largest int64
+	s.Root.visit(func(p *Part) { largest = max(largest, p.HeaderSize) })
+	return min(largest, maxRead)
+}
+
+// SearchMemory estimates the bytes that a search of the message allocates.
+func (s *Summary) SearchMemory() int64 { return headerCopies*s.HeaderMemory() + s.RereadMemory() }
+
+// RereadMemory estimates the bytes that Complete and Unpack allocate, with the response made
+// from their result. It is 0 for most messages, whose Summary has everything.
+func (s *Summary) RereadMemory() int64 {
+	var headers int64
+	lacks := s.lacks()
+	s.Root.visit(func(p *Part) {
+		if lacks {
+			headers += p.HeaderSize
+		}
+		if p.packed() { // how much of it is headers is only known afterwards
+			headers += min(p.BodySize, MaxHeader)
+		}
+	})
+	const shortestAddress = len("a@b,")
+	return headerCopies*min(headers, wholeText) + addressBytes*min(headers/int64(shortestAddress), wholeAddresses)
+}
+
+// visit calls fn for p and every part inside it.
+func (p *Part) visit(fn func(*Part)) {
+	fn(p)
+	if p.Message != nil {
+		p.Message.Root.visit(fn)
+	}
+	for _, c := range p.Parts {
+		c.visit(fn)
+	}
+}
+
+// IsTruncated reports whether an encoded Summary has the Truncated flag, without decoding it all.
+func IsTruncated(encoded []byte) bool {
+	head, err := borrowHead(encoded)
+	return err == nil && head.Flags&Truncated != 0
+}

@@ -1,0 +1,98 @@
+package mailbox
+
+import (
+	"context"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/memory"
+	"github.com/covey-mail/covey/storage"
+)
+
+// An incoming message draws on two budgets. Config.UploadMemory covers its buffers, which are held
+// for as long as the sender takes. Config.ProposalMemory covers the copies of a command on its way
+// into the log, which are held for as long as the cluster takes. Keeping them apart means that
+// slow senders cannot stall fast ones.
+
+const (
+	firstBuffer = 16 << 10
+
+	// shortChunk is the buffer size that every admitted upload may reach.
+	shortChunk = 64 << 10
+
+	// parserAllowance covers the parser of an ordinary message.
+	parserAllowance = 32 << 10
+
+	// uploadBase is reserved at admission: the above, and the header that a front end has read ahead.
+	uploadBase = shortChunk + parserAllowance + 16<<10
+
+	// proposalCopies is how often a command's data is in memory until it is committed: encoded,
+	// framed, and as a log entry.
+	proposalCopies = 3
+
+	// turnTimeout is how long an admitted sender keeps the next one waiting before its first chunk.
+	turnTimeout = 100 * time.Millisecond
+)
+
+// An Admission is the memory to receive one message.
+type Admission struct {
+	buffers *memory.Reservation
+	turn    *memory.Reservation // of ProposalMemory; see Admit
+	timer   *time.Timer         // releases turn; nil without a budget
+}
+
+// Admit waits until the node can receive another message. Call it before asking the sender for
+// data. It fails with memory.ErrExhausted, or another error of kind Unavailable if ctx ends.
+//
+// A new message queues behind the chunks of those in progress, and holds its place until it has a
+// chunk of its own. So under overload the node finishes what it has begun, and the other senders
+// wait with nothing in flight.
+func (s *Service) Admit(ctx context.Context) (*Admission, error) {
+	turn, err := s.cfg.ProposalMemory.Reserve(ctx, storage.ChunkSize)
+	if err != nil {
+		return nil, notAdmitted(err)
+	}
+	a := &Admission{turn: turn}
+	if turn != nil {
+		a.timer = time.AfterFunc(turnTimeout, turn.Release)
+	}
+	if a.buffers, err = s.cfg.UploadMemory.Reserve(ctx, uploadBase); err != nil {
+		a.Release()
+		return nil, notAdmitted(err)
+	}
+	return a, nil
+}
+
+func notAdmitted(err error) error {
+	return covey.Errorf(covey.Unavailable, "wait for memory: %w", err)
+}
+
+func (a *Admission) endTurn() {
+	if a.timer != nil && a.timer.Stop() {
+		a.turn.Release()
+	}
+}
+
+// Release gives the memory back. It may be called more than once, and on nil.
+func (a *Admission) Release() {
+	if a != nil {
+		a.endTurn()
+		a.buffers.Release()
+	}
+}
+
+// reserveProposal waits, at most wait, for the memory to propose a command that carries mail.
+func (s *Service) reserveProposal(ctx context.Context, cmd storage.Command, wait time.Duration) (*memory.Reservation, error) {
+	size := storage.PayloadSize(cmd)
+	if size == 0 {
+		return nil, nil
+	}
+	r, err := s.cfg.ProposalMemory.ReserveAhead(ctx, proposalCopies*int64(size), wait)
+	if err != nil {
+		return nil, notAdmitted(err)
+	}
+	return r, nil
+}
+
+// ContentMemory returns how many bytes a Content holds while a message of that size is read.
+func ContentMemory(size int64) int64 { return min(size, storage.ChunkSize) }

@@ -1,0 +1,163 @@
+package node
+
+import (
+	"math"
+	"runtime/debug"
+	"time"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/covey-mail/covey/internal/memory"
+	"github.com/covey-mail/covey/internal/serve"
+)
+
+// A node has one memory budget, divided here into fixed shares so that no kind of work can starve
+// another: a flood of mail leaves users able to read, and neither touches what Raft needs. Shares
+// are in 64ths. They are sized for worst cases, which rarely coincide, and most have a ceiling
+// beyond which more memory only adds latency.
+const (
+	connectionsShare = 16 // buffers and stacks of client connections
+	requestsShare    = 11 // IMAP and POP3 downloads, searches, webmail pages
+	uploadsShare     = 7  // buffers of incoming messages
+	proposalsShare   = 3  // incoming messages on their way into the log
+	outboundShare    = 3  // messages being sent to other servers
+	raftShare        = 5  // entries that wait for the disk
+	applyShare       = 2  // entries that wait to be applied
+	logCacheShare    = 2  // recent entries
+	shardCacheShare  = 6  // SQLite pages of the mailbox shards
+	mailboxesShare   = 2  // rows of recently used mailboxes
+	directoryShare   = 6  // addresses, accounts and SQLite pages of the directory
+)
+
+const (
+	minMemory = 64 << 20
+
+	// unknownMemory is assumed on a system that does not report its memory.
+	unknownMemory = 1 << 30
+
+	// How long new work waits for memory. A sending server is patient and a deferral delays its
+	// message by minutes; a person is not.
+	mailWait    = 10 * time.Second
+	requestWait = 5 * time.Second
+)
+
+// MemoryLimit returns the bytes that a node with these limits may use: Memory if it is set, else
+// the lowest of the process's cgroup limit, the Go runtime's limit (GOMEMLIMIT) and the machine's
+// memory, of which only half counts when there is no other limit.
+func (l LimitsConfig) MemoryLimit() int64 {
+	if l.Memory != 0 {
+		return l.Memory
+	}
+	cgroup, _ := memlimit.FromCgroup() // 0 without a limit, or where it cannot be read
+	machine, _ := memlimit.FromSystem()
+	return detectedMemory(cgroup, debug.SetMemoryLimit(-1), machine)
+}
+
+func detectedMemory(cgroup uint64, runtime int64, machine uint64) int64 {
+	limit := uint64(runtime) // math.MaxInt64 if it is not set
+	if cgroup > 0 {
+		limit = min(limit, cgroup)
+	}
+	switch {
+	case machine > 0 && limit > machine:
+		limit = machine / 2
+	case limit == math.MaxInt64:
+		limit = unknownMemory
+	}
+	return max(int64(limit), minMemory)
+}
+
+// budgets are the shares that work reserves from while it runs.
+type budgets struct {
+	total int64
+
+	connections, requests, uploads, proposals, outbound *memory.Budget
+}
+
+func newBudgets(total int64) budgets {
+	b := budgets{total: total}
+	b.connections = memory.New(b.share(connectionsShare), 0)
+	b.requests = memory.New(b.share(requestsShare), requestWait)
+	b.uploads = memory.New(b.share(uploadsShare), mailWait)
+	b.proposals = memory.New(min(b.share(proposalsShare), 96<<20), mailWait)
+	b.outbound = memory.New(b.share(outboundShare), mailWait)
+	return b
+}
+
+func (b budgets) share(n int64) int64 { return b.total / 64 * n }
+
+// Memory of an open connection with TLS, measured and rounded up.
+const (
+	smtpConnBytes   = 64 << 10
+	readerConnBytes = 40 << 10 // IMAP, POP3
+	httpConnBytes   = 96 << 10
+)
+
+// limitConnections makes a listener's connections, of connBytes each, draw on the budget. One
+// listener gets at most three quarters of it, so that a flood on one port leaves the others open.
+func (b budgets) limitConnections(cfg serve.Config, connBytes int64) serve.Config {
+	cfg.Memory, cfg.ConnBytes = b.connections, connBytes
+	cfg.Conns = int(min(int64(cfg.Conns), b.share(connectionsShare)/4*3/connBytes))
+	return cfg
+}
+
+// engineSizes are the shares that are handed out once, as the sizes of caches and queues.
+type engineSizes struct {
+	logCache          int64
+	inbound, proposed int64 // for all groups
+	inflight, apply   int64 // for each group
+
+	shardCache int64 // for each shard
+	mailboxes  int   // for each shard
+
+	directoryCache           int64
+	directoryRows, addresses int
+}
+
+func (b budgets) engineSizes(shards int) engineSizes {
+	const (
+		pageOverhead = 2 // SQLite's allocator rounds a page with its header up to 8 KiB
+		mailboxBytes = 1 << 10
+		accountBytes = 512
+	)
+	each := func(bytes, least, most int64) int64 { return min(max(bytes/int64(max(shards, 1)), least), most) }
+	raft := min(b.share(raftShare), 160<<20)
+	return engineSizes{
+		logCache: min(b.share(logCacheShare), 32<<20),
+		inbound:  raft,
+		proposed: raft / 4 * 3,
+		inflight: each(raft/2, 1<<20, 8<<20),
+		apply:    each(b.share(applyShare), 256<<10, 16<<20),
+
+		shardCache: each(b.share(shardCacheShare)/pageOverhead, 64<<10, 16<<20),
+		mailboxes:  int(each(b.share(mailboxesShare)/mailboxBytes, 64, 16384)),
+
+		directoryCache: min(b.share(directoryShare)/6/pageOverhead, 16<<20),
+		directoryRows:  int(min(b.share(directoryShare)/6/accountBytes, 65536)),
+		addresses:      int(min(b.share(directoryShare)/6*4, 128<<20)),
+	}
+}
+
+func (b budgets) collectors() []prometheus.Collector {
+	all := []prometheus.Collector{prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "covey_memory_limit_bytes", Help: "Memory that the node may use in all.",
+	}, func() float64 { return float64(b.total) })}
+	for name, budget := range map[string]*memory.Budget{
+		"connections": b.connections, "requests": b.requests, "uploads": b.uploads, "proposals": b.proposals, "outbound": b.outbound,
+	} {
+		opts := func(metric, help string) prometheus.Opts {
+			return prometheus.Opts{Name: metric, Help: help, ConstLabels: prometheus.Labels{"share": name}}
+		}
+		all = append(all,
+			prometheus.NewGaugeFunc(prometheus.GaugeOpts(opts("covey_memory_share_bytes", "Size of a share of the memory budget.")),
+				func() float64 { return float64(budget.Stats().Limit) }),
+			prometheus.NewGaugeFunc(prometheus.GaugeOpts(opts("covey_memory_reserved_bytes", "Memory that work in flight has reserved.")),
+				func() float64 { return float64(budget.Stats().Used) }),
+			prometheus.NewGaugeFunc(prometheus.GaugeOpts(opts("covey_memory_waiting", "Work that is waiting for memory.")),
+				func() float64 { return float64(budget.Stats().Waiting) }),
+			prometheus.NewCounterFunc(prometheus.CounterOpts(opts("covey_memory_deferred_total", "Work that gave up waiting for memory.")),
+				func() float64 { return float64(budget.Stats().Deferred) }))
+	}
+	return all
+}

@@ -39,6 +39,7 @@ func (l *loop) post(g *group, m *raftpb.Message) {
 	if l.holds() && m.GetType() == raftpb.MsgApp && len(m.GetEntries()) == 0 {
 		box = l.late
 	}
+	g.announceReplicated(m)
 	box[to] = put(box[to], Message{Group: g.id, Message: m, Since: g.sinceOf(to, m)})
 }
 

@@ -88,14 +88,14 @@ func (n *Net) accept(c *serve.Conn) {
 }
 
 // refused counts a connection that came to nothing, and tells of it. What a node hears that is in
-// no cluster yet is no news: see errNoCluster.
+// no cluster yet is no news: see errNoCluster. The same holds for errPending.
 func (n *Net) refused(addr netip.Addr, shown *identity, err error) {
 	if n.ctx.Err() != nil {
 		return
 	}
 	reason := reasonOf(err, refusedHello)
 	n.cfg.Metrics.refused.WithLabelValues(reason).Inc()
-	if shown.cluster == (covey.ClusterID{}) {
+	if shown.cluster == (covey.ClusterID{}) || errors.Is(err, errPending) {
 		n.cfg.Logger.Debug("connection refused", "remote", addr, "reason", reason, "err", clip(err.Error()))
 		return
 	}
@@ -176,7 +176,7 @@ func (n *Net) reach(ctx context.Context, to covey.NodeID, h hello) (*conn, error
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.DialTimeout)
 	defer cancel()
 	if _, ok := n.cfg.Pin(to); !ok {
-		return nil, errors.New("not a member of the cluster")
+		return nil, covey.Errorf(covey.Unavailable, "%w", n.notPinned(to))
 	}
 	addr, ok := n.cfg.Addr(to)
 	if !ok {

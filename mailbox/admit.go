@@ -37,6 +37,7 @@ const (
 // An Admission is the memory to receive one message.
 type Admission struct {
 	buffers *memory.Reservation
+	bytes   int64               // of buffers
 	turn    *memory.Reservation // of ProposalMemory; see Admit
 	timer   *time.Timer         // releases turn; nil without a budget
 }
@@ -52,7 +53,7 @@ func (s *Service) Admit(ctx context.Context) (*Admission, error) {
 	if err != nil {
 		return nil, notAdmitted(err)
 	}
-	a := &Admission{turn: turn}
+	a := &Admission{turn: turn, bytes: uploadBase}
 	if turn != nil {
 		a.timer = time.AfterFunc(turnTimeout, turn.Release)
 	}
@@ -65,6 +66,28 @@ func (s *Service) Admit(ctx context.Context) (*Admission, error) {
 
 func notAdmitted(err error) error {
 	return covey.Errorf(covey.Unavailable, "wait for memory: %w", err)
+}
+
+// Extend adds n bytes for a message that needs more than an ordinary one, or fails with
+// memory.ErrExhausted. It does not wait: uploads that waited for each other's memory would all
+// stall. It does nothing on nil.
+func (a *Admission) Extend(n int64) error {
+	if a == nil {
+		return nil
+	}
+	if !a.buffers.TryGrowTo(a.bytes + n) {
+		return memory.ErrExhausted
+	}
+	a.bytes += n
+	return nil
+}
+
+func (a *Admission) growIfAmple(n int64) bool {
+	if !a.buffers.GrowIfAmple(n) {
+		return false
+	}
+	a.bytes += n
+	return true
 }
 
 func (a *Admission) endTurn() {

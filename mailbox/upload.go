@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/storage"
 )
@@ -31,8 +30,7 @@ type Upload struct {
 	failed    map[covey.ShardID]error // those that could not take a chunk; nil: none
 	id        covey.DeliveryID
 	admission *Admission // nil until Use or ReadFrom
-	reserved  int64      // bytes of admission.buffers
-	parsing   int64      // of them, those for a parser that has outgrown parserAllowance
+	parsing   int64      // bytes reserved for a parser that has outgrown parserAllowance
 	scratch   *scratch   // nil once closed
 	buf       []byte     // the part of the message not sent yet, starting with the header put in front
 	held      *[]byte    // the pooled buffer that buf is in
@@ -91,7 +89,7 @@ func (u *Upload) ReadFrom(ctx context.Context, r io.Reader) error {
 			return err
 		}
 	}
-	u.ctx, u.src, u.reserved = ctx, r, uploadBase
+	u.ctx, u.src = ctx, r
 	err := u.readAll()
 	u.admission.endTurn()
 	if serr := u.sent(); err == nil {
@@ -140,14 +138,14 @@ func (u *Upload) makeRoom() error {
 	switch size := cap(u.buf); {
 	case size < shortChunk:
 		u.resize(min(2*size, shortChunk))
-	case size < storage.ChunkSize && u.growIfAmple(storage.ChunkSize-shortChunk):
+	case size < storage.ChunkSize && u.admission.growIfAmple(storage.ChunkSize-shortChunk):
 		u.resize(storage.ChunkSize)
 	default:
 		u.body.Size += int64(len(u.buf))
 		if err := u.send(); err != nil {
 			return err
 		}
-		if u.spare == nil && size >= storage.ChunkSize && u.growIfAmple(storage.ChunkSize) {
+		if u.spare == nil && size >= storage.ChunkSize && u.admission.growIfAmple(storage.ChunkSize) {
 			u.spare = u.s.buffers.Get(storage.ChunkSize)
 		}
 		if u.spare == nil {
@@ -159,27 +157,15 @@ func (u *Upload) makeRoom() error {
 	return nil
 }
 
-func (u *Upload) growIfAmple(n int64) bool {
-	if !u.admission.buffers.GrowIfAmple(n) {
-		return false
-	}
-	u.reserved += n
-	return true
-}
-
 // coverParser reserves what the parser holds beyond its allowance. A few kilobytes of input can
-// describe thousands of parts. It does not wait, because the memory is already in use.
+// describe thousands of parts.
 func (u *Upload) coverParser() error {
 	more := int64(u.scratch.parser.Footprint()) - parserAllowance - u.parsing
 	if more <= 0 {
 		return nil
 	}
-	if !u.admission.buffers.TryGrowTo(u.reserved + more) {
-		return memory.ErrExhausted
-	}
-	u.reserved += more
 	u.parsing += more
-	return nil
+	return u.admission.Extend(more)
 }
 
 // fill reads more of the message into buf.

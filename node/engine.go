@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/directory/password"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/membership"
 	"github.com/covey-mail/covey/node/cluster"
@@ -98,6 +99,7 @@ func (n *Node) openDirectory(sizes engineSizes) (err error) {
 	}
 	e.directory, err = directory.New(directory.ServiceConfig{
 		State: e.state, Proposer: cluster.Patient(e.host, n.table), Logger: n.cfg.Logger, Outside: n.makeAccounts(),
+		Hasher: password.NewHasherWithin(n.memory.total),
 	})
 	if err == nil {
 		n.links.SetDirectory(e.directory)

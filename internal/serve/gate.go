@@ -24,6 +24,7 @@ const (
 type gate struct {
 	most, reserve, perAddr int
 	capLocal               bool
+	proxies                []netip.Prefix
 
 	open    int
 	from    map[netip.Addr]int // by block; an address without connections is not in it
@@ -32,7 +33,7 @@ type gate struct {
 
 func newGate(cfg Config) gate {
 	return gate{
-		most: cfg.Conns, reserve: cfg.Reserve, perAddr: cfg.PerAddr, capLocal: cfg.CapLocal,
+		most: cfg.Conns, reserve: cfg.Reserve, perAddr: cfg.PerAddr, capLocal: cfg.CapLocal, proxies: cfg.Proxies,
 		from: make(map[netip.Addr]int), trusted: make(map[netip.Addr]time.Time),
 	}
 }
@@ -74,7 +75,7 @@ func (g *gate) enter(a netip.Addr, now time.Time) string {
 }
 
 func (g *gate) capped(a netip.Addr) bool {
-	return g.perAddr > 0 && (g.capLocal || !local(a))
+	return g.perAddr > 0 && (g.capLocal || !Trusts(g.proxies, a))
 }
 
 // leave undoes enter.

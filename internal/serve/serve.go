@@ -43,6 +43,10 @@ type Config struct {
 	PerAddr  int
 	CapLocal bool
 
+	// Proxies are networks of reverse proxies, which PerAddr does not count: the
+	// protocol above limits their clients with a Clients.
+	Proxies []netip.Prefix
+
 	// Reserve slots of Conns are kept for loopback, Unix sockets and addresses
 	// from which somebody logged in within the last hour (Conn.Trust), so that
 	// users get in while strangers fill the rest. 0 means an eighth of Conns,

@@ -18,9 +18,11 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/world/servertest"
 )
 
 func TestMix(t *testing.T) {
+	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -157,6 +159,7 @@ func TestMixFillsWhatIsMissing(t *testing.T) {
 // A load that was too much for a server leaves nothing for the next: neither a queue nor full
 // mailboxes.
 func TestMixRestsBetweenLoads(t *testing.T) {
+	t.Parallel()
 	m, smtp, pop3 := serveMail(t, "")
 	cfg := shortMix(t, smtp, pop3)
 	m.handOn(cfg)
@@ -221,6 +224,7 @@ func TestMixEmptiesByIMAP(t *testing.T) {
 
 // A load that cannot begin all its sessions does not pass.
 func TestMixWithTooFewSessions(t *testing.T) {
+	t.Parallel()
 	m, smtp, pop3 := serveMail(t, "")
 	cfg := shortMix(t, smtp, pop3)
 	m.handOn(cfg)
@@ -235,6 +239,7 @@ func TestMixWithTooFewSessions(t *testing.T) {
 }
 
 func TestMixOfAnInterruptedRun(t *testing.T) {
+	t.Parallel()
 	m, smtp, pop3 := serveMail(t, "")
 	cfg := shortMix(t, smtp, pop3)
 	m.handOn(cfg)
@@ -278,6 +283,7 @@ func endInLoad(t *testing.T, cfg *MixConfig, then func()) {
 
 // What was measured of a server that died is told with the error.
 func TestMixOfAServerThatDies(t *testing.T) {
+	t.Parallel()
 	m, smtp, pop3 := serveMail(t, "")
 	cfg := shortMix(t, smtp, pop3)
 	m.handOn(cfg)
@@ -298,6 +304,7 @@ func TestMixOfAServerThatDies(t *testing.T) {
 // An interrupt from the terminal ends a server too that was started for the run. That is no
 // failure of it.
 func TestMixInterruptedWithItsServer(t *testing.T) {
+	t.Parallel()
 	m, smtp, pop3 := serveMail(t, "")
 	cfg := shortMix(t, smtp, pop3)
 	m.handOn(cfg)
@@ -311,6 +318,7 @@ func TestMixInterruptedWithItsServer(t *testing.T) {
 
 // Mail that is still on its way when the load is over counts as that which has come.
 func TestMixWaitsForMail(t *testing.T) {
+	t.Parallel()
 	m, smtp, pop3 := serveMail(t, "")
 	m.delay = 600 * time.Millisecond
 	cfg := shortMix(t, smtp, pop3)
@@ -328,6 +336,7 @@ func TestMixWaitsForMail(t *testing.T) {
 // A run goes on after the last load that was measured to its end, with the same settings
 // alone.
 func TestMixGoesOn(t *testing.T) {
+	t.Parallel()
 	m, smtp, pop3 := serveMail(t, "")
 	cfg := shortMix(t, smtp, pop3)
 	m.handOn(cfg)
@@ -481,7 +490,7 @@ func TestElsewhereGoesOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(10 * time.Second))
+	_ = c.SetDeadline(time.Now().Add(servertest.Patience))
 	if _, err := io.ReadFull(c, make([]byte, 3)); err != nil {
 		t.Errorf("no greeting: %v", err)
 	}

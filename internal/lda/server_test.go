@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -123,7 +124,13 @@ func TestOddServers(t *testing.T) {
 func TestSilentNodes(t *testing.T) {
 	where := map[string]string{}
 	var args []string
-	for _, name := range []string{"a", "b", "c", "d"} {
+	// There are so many silent nodes that waiting for them in turn would exceed patience.
+	const final = 3 * time.Second
+	var names []string
+	for i := range int(patience/final) + 2 {
+		names = append(names, fmt.Sprint("silent", i))
+	}
+	for _, name := range append(names, "d") {
 		where[name] = listen(t, func(c net.Conn) {
 			in := bufio.NewReader(c)
 			if talk(c, in, "220 x", "250 x", "250 x", "250 x", "354 x") {
@@ -138,14 +145,14 @@ func TestSilentNodes(t *testing.T) {
 	}
 	env := map[string]string{"COVEY_LISTEN_LMTP": "unix:/nowhere", "COVEY_LISTEN_SOCKETMAP": asked(t, where)}
 	w := usualWaits
-	w.final = 3 * time.Second
+	w.locate, w.connect, w.final = patience, patience, final
 	start := time.Now()
 	r := runWith(t, Call{In: strings.NewReader(mail), Args: append(args, "--via=owner"), waits: w}, env)
-	if r.code != 75 || strings.Contains(r.err, "<d@") || !strings.Contains(r.err, "<c@") {
+	if r.code != 75 || strings.Contains(r.err, "<d@") || !strings.Contains(r.err, "<silent0@") {
 		t.Errorf("got %+v", r)
 	}
-	if took := time.Since(start); took > 2*w.final {
-		t.Errorf("took %v, and one after the other takes %v", took, 3*w.final)
+	if took := time.Since(start); took >= patience {
+		t.Errorf("took %v: the nodes were waited for one after the other", took)
 	}
 }
 

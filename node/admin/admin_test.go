@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -23,11 +24,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // on serves h on the socket of a data folder and returns a client.
 func on(t *testing.T, h http.Handler) *Client {
 	t.Helper()
-	return onServer(t, httptest.NewUnstartedServer(h))
-}
-
-func onServer(t *testing.T, s *httptest.Server) *Client {
-	t.Helper()
+	s := httptest.NewUnstartedServer(h)
 	dir := t.TempDir()
 	l, err := net.Listen("unix", filepath.Join(dir, SocketName))
 	if err != nil {
@@ -58,23 +55,49 @@ func TestCallCarriesBothWays(t *testing.T) {
 	}
 }
 
-// A check of all bodies takes longer than a request may take to come.
+// pipeListener accepts the connections sent to it, so that a server can run on simulated time.
+type pipeListener chan net.Conn
+
+func (l pipeListener) Accept() (net.Conn, error) {
+	if c, ok := <-l; ok {
+		return c, nil
+	}
+	return nil, net.ErrClosed
+}
+func (l pipeListener) Close() error { close(l); return nil }
+func (pipeListener) Addr() net.Addr { return &net.UnixAddr{} }
+
+// Checking all message bodies takes longer than the timeout for reading the request.
 func TestWorkOutlivesTheReadTimeout(t *testing.T) {
-	const read = 50 * time.Millisecond
-	mux := http.NewServeMux()
-	Handle(mux, "check", func(ctx context.Context, _ Page) (Done, error) {
-		select {
-		case <-ctx.Done():
-			return Done{}, ctx.Err()
-		case <-time.After(6 * read):
-			return Done{}, nil
+	synctest.Test(t, func(t *testing.T) {
+		const read = time.Minute
+		mux := http.NewServeMux()
+		Handle(mux, "check", func(ctx context.Context, _ Page) (Done, error) {
+			select {
+			case <-ctx.Done():
+				return Done{}, ctx.Err()
+			case <-time.After(6 * read):
+				return Done{}, nil
+			}
+		})
+		l := make(pipeListener)
+		s := &http.Server{Handler: mux, ReadTimeout: read}
+		go func() { _ = s.Serve(l) }() // until Close
+		defer s.Close()
+		client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(context.Context, string, string) (net.Conn, error) {
+			here, there := net.Pipe()
+			l <- there
+			return here, nil
+		}}}
+		resp, err := client.Post("http://node/v1/check", "application/json", strings.NewReader("{}"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		if resp.StatusCode != http.StatusOK {
+			t.Errorf("status %d, want 200", resp.StatusCode)
 		}
 	})
-	s := httptest.NewUnstartedServer(mux)
-	s.Config.ReadTimeout = read
-	if _, err := Call[Done](t.Context(), onServer(t, s), "check", Page{}); err != nil {
-		t.Error(err)
-	}
 }
 
 func TestEveryKindCrosses(t *testing.T) {

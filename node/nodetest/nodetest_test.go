@@ -18,28 +18,41 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-var long = flag.Bool("long", false, "run the tests that take long; make scenarios does")
+var (
+	long     = flag.Bool("long", false, "also run the long tests")
+	longOnly = flag.Bool("long-only", false, "like -long, but skip the tests that run without it; make scenarios does")
+	nightly  = flag.Bool("nightly", false, "like -long, with more rounds and with latency assertions, which need an idle machine")
+)
 
 func TestMain(m *testing.M) {
-	// Clusters wait most of the time: for a leader, for gossip, for each other. Long tests have
-	// more to do.
-	flag.Parse()
-	parallel := "6"
-	if *long {
-		parallel = "3"
-	}
-	if err := flag.Set("test.parallel", parallel); err != nil {
+	// Clusters mostly wait: for a leader, for gossip, for each other.
+	if err := flag.Set("test.parallel", "6"); err != nil {
 		panic(err)
 	}
+	flag.Parse()
+	*long = *long || *longOnly || *nightly
 	servertest.VerifyTestMain(m)
 }
 
-// beside has a test run beside others, but under the race detector, for which -short stands:
-// there is enough to do then.
+// beside marks a test that is part of go test ./... It runs in parallel, except under the race
+// detector (-short), which keeps the cores busy enough.
 func beside(t *testing.T) {
 	t.Helper()
+	if *longOnly {
+		t.Skip("go test ./... runs it")
+	}
 	if !testing.Short() {
 		t.Parallel()
+	}
+}
+
+// growsWithLong is like beside, for a test that has more steps with -long.
+func growsWithLong(t *testing.T) {
+	t.Helper()
+	if *long {
+		t.Parallel()
+	} else {
+		beside(t)
 	}
 }
 
@@ -59,9 +72,15 @@ func notShort(t *testing.T) {
 	}
 }
 
-// within is a bound on a time for which a promise is d. That is measured elsewhere, on a
-// machine that does nothing else (make bench-cluster): this one may be slow and busy.
-func within(d time.Duration) time.Duration { return 10 * d }
+// within returns the limit to assert for something that should take d. Only -nightly, which needs
+// an idle machine, checks latency; otherwise the limit only catches a hang. make bench-cluster
+// measures the real figures.
+func within(d time.Duration) time.Duration {
+	if *nightly {
+		return 10 * d
+	}
+	return patience
+}
 
 // leaderOf returns the running node that leads a user's shard, and the others that
 // run, once all of them believe so: those that had no part in a hand-over hear of it
@@ -100,7 +119,7 @@ func ledBy(t *testing.T, c *Cluster, n *Node) (led, rest []string) {
 // Nodes that join one after the other under load lose no delivery, and mail that
 // goes in anywhere comes out everywhere.
 func TestGrow(t *testing.T) {
-	beside(t)
+	growsWithLong(t)
 	c := New(t, Options{})
 	a := c.Node()
 	a.Start()
@@ -330,7 +349,7 @@ func TestSplit(t *testing.T) {
 // come up in. The first of them, wiped, comes back as a new node of that cluster
 // and never makes a second one, also when the others are away.
 func TestInit(t *testing.T) {
-	beside(t)
+	growsWithLong(t)
 	notShort(t)
 	c := New(t, Options{Configure: func(cfg *node.Config) { cfg.Cluster.Init = true }})
 	var list []string

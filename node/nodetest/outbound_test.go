@@ -149,7 +149,7 @@ func TestSenderDies(t *testing.T) {
 	beside(t)
 	notShort(t)
 	seeds := []uint64{1}
-	if *long {
+	if *nightly {
 		seeds = []uint64{1, 2, 3, 4, 5, 6, 7, 8}
 	}
 	if *seed != 0 {
@@ -225,9 +225,7 @@ func (e *elsewhere) kill(victim *Node, to []int, seed uint64) {
 
 // A message leaves whole by a node that has no replica of its shard.
 func TestSenderWithoutReplica(t *testing.T) {
-	if !*long {
-		t.Skip("with -long")
-	}
+	takesLong(t)
 	e := withServers(t, 1)
 	var body strings.Builder
 	for i := range 40_000 { // of several parts

@@ -137,7 +137,7 @@ func TestUndoWhileNodesDie(t *testing.T) {
 	notShort(t)
 	const hold = 4 * time.Second // a third more than the button is there
 	rounds, from := 4, *seed
-	if *long {
+	if *nightly {
 		rounds = 24
 	}
 	if from == 0 {

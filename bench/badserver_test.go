@@ -66,6 +66,7 @@ func play(c net.Conn, script []string) {
 }
 
 func TestBadServers(t *testing.T) {
+	t.Parallel()
 	const hello, mail = "220 hi\r\n", "250 ok\r\n"
 	for name, tt := range map[string]struct {
 		protocol Protocol

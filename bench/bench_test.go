@@ -3,6 +3,7 @@ package bench
 import (
 	"context"
 	"errors"
+	"flag"
 	"net"
 	"path/filepath"
 	"strings"
@@ -16,7 +17,13 @@ import (
 	"github.com/covey-mail/covey/internal/world/servertest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	// The parallel tests mostly wait for timeouts, so more of them can run than there are cores.
+	if err := flag.Set("test.parallel", "4"); err != nil {
+		panic(err)
+	}
+	goleak.VerifyTestMain(m)
+}
 
 func withSink(t *testing.T, cfg Config) Config {
 	t.Helper()

@@ -45,6 +45,7 @@ func TestCutOffSessions(t *testing.T) {
 
 // A server that does not answer has failed, also when the load ends first.
 func TestMixCountsWhatHangs(t *testing.T) {
+	t.Parallel()
 	m, smtp, pop3 := serveMail(t, "")
 	cfg := shortMix(t, smtp, pop3)
 	m.handOn(cfg)
@@ -71,6 +72,7 @@ func TestMixCountsWhatHangs(t *testing.T) {
 
 // Mail that a server takes and loses fails a load.
 func TestMixCountsLostMail(t *testing.T) {
+	t.Parallel()
 	for _, every := range []int{0, 10} {
 		m, smtp, pop3 := serveMail(t, "")
 		cfg := shortMix(t, smtp, pop3)
@@ -118,6 +120,7 @@ func TestUnsureMail(t *testing.T) {
 
 // A session that fails is told of with the node that had it.
 func TestMixNamesWhereSessionsFail(t *testing.T) {
+	t.Parallel()
 	pop3 := serveTalk(t, func(d *dialogue) { d.reply("-ERR no\r\n") })
 	m, smtp, _ := serveMail(t, "")
 	cfg := shortMix(t, smtp, pop3)
@@ -149,6 +152,7 @@ func TestMixCountsPastAHungNode(t *testing.T) {
 
 // A node that does not answer is not passed over in silence.
 func TestMixNamesDeadAddresses(t *testing.T) {
+	t.Parallel()
 	m, smtp, pop3 := serveMail(t, "")
 	cfg := shortMix(t, smtp+",127.0.0.1:1", pop3)
 	if _, err := Mix(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "smtp at 127.0.0.1:1: connect: connection refused") {

@@ -108,6 +108,7 @@ func TestOneEmptyAddress(t *testing.T) {
 
 // The reply to RCPT is what a refusal is measured by, not that to RSET.
 func TestRefusalsAreMeasuredUntilTheReply(t *testing.T) {
+	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

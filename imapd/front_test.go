@@ -315,6 +315,7 @@ func TestIDBeforeLogin(t *testing.T) {
 }
 
 func TestSlowLogin(t *testing.T) {
+	t.Parallel()
 	c := start(t, func(_ *rig, cfg *Config) { cfg.LoginTime = 2 * time.Second }).dial(t)
 	c.send("a LOGIN ali")
 	c.bye("* BYE Autologout")

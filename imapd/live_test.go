@@ -21,6 +21,7 @@ import (
 )
 
 func TestIdle(t *testing.T) {
+	t.Parallel()
 	r := start(t, nil)
 	t.Run("a command instead of DONE", func(t *testing.T) {
 		c := r.selected(t, "alice")
@@ -82,6 +83,7 @@ func TestIdle(t *testing.T) {
 }
 
 func TestClientThatStopsReading(t *testing.T) {
+	t.Parallel()
 	r := start(t, func(_ *rig, cfg *Config) { cfg.WriteTime = 200 * time.Millisecond })
 	r.deliver(t, "alice", "INBOX", "Subject: big\r\n\r\n"+repeat(repeat("x", 98)+"\r\n", 200000))
 	c := r.selected(t, "alice")

@@ -78,6 +78,7 @@ func TestScanEnds(t *testing.T) {
 
 // While others search, a search waits and all else goes on.
 func TestSearchWaitsAndFetchDoesNot(t *testing.T) {
+	t.Parallel()
 	r := start(t, nil)
 	for range 3 {
 		r.deliver(t, "alice", "INBOX", testMessage)

@@ -74,6 +74,7 @@ func value(t *testing.T, m prometheus.Metric) float64 {
 
 // TestBehindServe has the listener that the node uses below.
 func TestBehindServe(t *testing.T) {
+	t.Parallel()
 	r := start(t, func(_ *rig, cfg *Config) { cfg.AppendLimit = 1 << 20 })
 	inner, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"crypto/sha256"
+	"encoding/base64"
 	"flag"
 	"io"
 	"log/slog"
@@ -82,9 +84,12 @@ func withUsers(t *testing.T, cfg Config) *Node {
 func addUsers(t *testing.T, n *Node) {
 	t.Helper()
 	call[admin.Done](t, n, admin.DomainAdd, admin.Name{Name: "example.org"})
+	// An imported hash is cheap to verify. Argon2 would take a third of this package's CPU time.
+	salt := "salt"
+	sum := sha256.Sum256([]byte("secret" + salt))
+	hash := "{SSHA256}" + base64.StdEncoding.EncodeToString(append(sum[:], salt...))
 	for _, name := range []string{"alice", "bob"} {
-		password := "secret"
-		call[admin.User](t, n, admin.UserAdd, admin.UserRequest{Address: name + "@example.org", Password: &password})
+		call[admin.User](t, n, admin.UserAdd, admin.UserRequest{Address: name + "@example.org", Hash: &hash})
 	}
 }
 

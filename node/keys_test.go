@@ -53,6 +53,7 @@ func verify(t *testing.T, n *Node, server *mxstub.Server, subject string) {
 // Whoever publishes what is printed has mail whose signature others can check, also after
 // the secret that the key is sealed with was replaced, and after a start.
 func TestPrintedRecordsWillDo(t *testing.T) {
+	t.Parallel()
 	cfg := config(t.TempDir())
 	server := outside(t, &cfg)
 	dns := dnsstub.Start(t, 0)
@@ -100,6 +101,7 @@ func TestPrintedRecordsWillDo(t *testing.T) {
 
 // A node alone can open its keys when it starts again, and when others come.
 func TestKeysOfANodeAlone(t *testing.T) {
+	t.Parallel()
 	cfg := onlySMTP(config(t.TempDir()))
 	for _, peer := range [][]string{nil, nil, {"127.0.0.1:0"}} {
 		cfg.Listen.Peer, cfg.Listen.Gossip = peer, peer
@@ -118,6 +120,7 @@ func TestKeysOfANodeAlone(t *testing.T) {
 
 // The records are for all nodes, whichever is asked.
 func TestRecordsOfTwoNodes(t *testing.T) {
+	t.Parallel()
 	dns := dnsstub.Start(t, 0)
 	sending := func(cfg Config, name, from string) Config {
 		cfg.Node.Hostname = name

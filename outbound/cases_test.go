@@ -478,6 +478,7 @@ func TestTLSIsBrokenOnce(t *testing.T) {
 // 10,000 retries to a slow site, and thousands of sites that do not answer at all, do not
 // hold up fresh mail to others.
 func TestSlowSite(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(s *sky) {
 		slow := s.serve("slow.example", mxstub.Config{}, "127.0.0.2")
 		slow.Script(replying("MAIL", mxstub.Step{Reply: "451 4.3.0 Later"}))
@@ -510,6 +511,7 @@ func TestSlowSite(t *testing.T) {
 // Thousands of sites that were dead once are tried again and again, each for minutes, and
 // fresh mail to others leaves at once all the same.
 func TestDeadSites(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(s *sky) {
 		dead := mxstub.New(s.t, mxstub.Config{})
 		dead.Script(replying("", mxstub.Step{Then: mxstub.Silence}))
@@ -544,6 +546,7 @@ func TestDeadSites(t *testing.T) {
 
 // DNS servers that say nothing of a domain hold up its mail alone.
 func TestSilentDNS(t *testing.T) {
+	t.Parallel()
 	server := mxstub.New(t, mxstub.Config{})
 	at := server.Listen("127.0.0.1:0")
 	dns, shards := dnsstub.Start(t, 0), mailboxtest.New(t, 1)

@@ -270,6 +270,7 @@ func TestRefusalIsReported(t *testing.T) {
 // A domain that does not exist is final. A server that is away is tried for five days, and
 // then the sender is told.
 func TestNowhereToGo(t *testing.T) {
+	t.Parallel()
 	w := start(t, 1)
 	w.host("away.example", "127.0.0.1")
 	w.submit("1@example.org", "bob@none.example")

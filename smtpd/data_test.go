@@ -98,6 +98,7 @@ func TestEndSplitAtEveryOctet(t *testing.T) {
 // A program that doubles each CR waits for the reply behind its dot. It gets one; what
 // comes then may be part of the message to another host, and is no message.
 func TestEndBehindTwoCRs(t *testing.T) {
+	t.Parallel()
 	for _, end := range []string{"\r\r\n.\r\n", "\r\r\r\n.\r\n", "\r\r\n\r\r\n.\r\n"} {
 		for _, kind := range []Kind{MX, LMTP} {
 			r := newRig(t)

@@ -3,6 +3,7 @@ package smtpd
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"slices"
@@ -20,7 +21,13 @@ import (
 	"github.com/covey-mail/covey/logon"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	// The parallel tests mostly wait for timeouts, so more of them can run than there are cores.
+	if err := flag.Set("test.parallel", "8"); err != nil {
+		panic(err)
+	}
+	goleak.VerifyTestMain(m)
+}
 
 // delivered is a message that a mailroom took.
 type delivered struct {

@@ -68,6 +68,7 @@ func limited(k Kind, l serve.Limits) func(*Config) {
 }
 
 func TestSlowClients(t *testing.T) {
+	t.Parallel()
 	const long = 2 * time.Second // to a client that only has a busy machine
 	for _, x := range []struct {
 		name   string
@@ -94,6 +95,7 @@ func TestSlowClients(t *testing.T) {
 }
 
 func TestTrickle(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, limited(MX, serve.Limits{Idle: 2 * time.Second, MinRate: 1 << 20}))
 	c := r.ready(MX)
 	c.run(opening + "> DATA\n< 354\n")

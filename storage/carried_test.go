@@ -14,7 +14,10 @@ import (
 )
 
 // TestSQLiteCarried holds states to the suite that go from node to node meanwhile.
-func TestSQLiteCarried(t *testing.T) { storagetest.RunCarried(t, openHoused, carryOn) }
+func TestSQLiteCarried(t *testing.T) {
+	t.Parallel()
+	storagetest.RunCarried(t, openHoused, carryOn)
+}
 
 // A housed state has a log of its own, as on a node.
 type housed struct {

@@ -261,6 +261,7 @@ func TestCompactSmallBodies(t *testing.T) {
 // TestCompactCrash cuts the power before each operation on the log's disk that a
 // pass makes, takes the databases as they are at that moment, and starts again.
 func TestCompactCrash(t *testing.T) {
+	t.Parallel()
 	disk := durabletest.NewDisk()
 	m := startMachine(t, disk, t.TempDir())
 	m.fill()

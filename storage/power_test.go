@@ -342,6 +342,7 @@ func (p *plugged) install(chunks [][]byte, meta string) error {
 // After a power cut at any operation while a copy is taken in, the shard is the
 // old one or the new one, and the new one for good once that was said.
 func TestPowerCutsInInstall(t *testing.T) {
+	t.Parallel()
 	chunks, hashes := copied(t, 12)
 	before, disk := startStretch(t, durabletest.NewDisk(), said{}, 4)
 	now := said{}.clone().upTo(before)
@@ -398,6 +399,7 @@ func honest(f durable.FS) durable.FS { return f }
 // committing, checkpoints and compaction: on a new disk, on one with a state, and on
 // one whose process was killed, so that what it wrote is not on the disk yet.
 func TestPowerCuts(t *testing.T) {
+	t.Parallel()
 	fresh, after := startStretch(t, durabletest.NewDisk(), said{}, 12)
 	killed, _ := startStretch(t, after, said{}.clone().upTo(fresh), 6)
 	step := 3 // odd, for both kinds of seed

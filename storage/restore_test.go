@@ -21,6 +21,7 @@ import (
 // TestRestore carries a shard of some 12,000 messages from one node to another
 // while the first goes on, and both compact their logs.
 func TestRestore(t *testing.T) {
+	t.Parallel()
 	n := 5000 // commands, most of which bring three messages
 	if testing.Short() {
 		n = 1000
@@ -390,5 +391,6 @@ func openRestored(t testing.TB, cfg storage.Config) storage.State {
 }
 
 func TestSQLiteRestored(t *testing.T) {
+	t.Parallel()
 	storagetest.RunReopen(t, openRestored)
 }

@@ -32,6 +32,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestMemory(t *testing.T) {
+	t.Parallel()
 	storagetest.Run(t, func(_ testing.TB, cfg storage.Config) storage.State { return storage.OpenMemory(cfg) })
 }
 
@@ -44,6 +45,12 @@ func openSQLite(t testing.TB, cfg storage.Config) storage.State {
 	return s
 }
 
-func TestSQLite(t *testing.T) { storagetest.Run(t, openSQLite) }
+func TestSQLite(t *testing.T) {
+	t.Parallel()
+	storagetest.Run(t, openSQLite)
+}
 
-func TestSQLiteReopen(t *testing.T) { storagetest.RunReopen(t, openSQLite) }
+func TestSQLiteReopen(t *testing.T) {
+	t.Parallel()
+	storagetest.RunReopen(t, openSQLite)
+}

@@ -138,7 +138,14 @@ func TestNames(t *testing.T) {
 		}
 		c.ok("NOOP")
 	}
-	c.want("NO [CANNOT]", `LIST "" "&AAA"`)
+	for _, command := range []string{`LIST "" "&AAA"`, `LIST "" a&b*`, `LIST "a&b" *`, `LSUB "" *&*`, `LIST "" (a&b* &)`} {
+		if got := c.ok("%s", command); len(got) > 0 {
+			t.Errorf("%s: %q, want no matches", command, got)
+		}
+	}
+	if got := c.ok(`LIST "" (a&b* INBOX)`); len(got) != 1 {
+		t.Errorf("an invalid pattern together with INBOX: %q", got)
+	}
 	c.want("NO [CANNOT] In a mailbox name & is written as &-", `CREATE "Bills & more"`)
 	c.want("NO [CANNOT] A mailbox name has no control", `CREATE "a/../b"`)
 	if d := cmp.Diff(before, c.ok(`LIST "" *`)); d != "" {

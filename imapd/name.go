@@ -185,8 +185,11 @@ func (c *cursor) spMailbox() string {
 	return name
 }
 
+// matchesNothing is a pattern that no mailbox matches, because names have no control characters.
+const matchesNothing = "\x00"
+
 // pattern reads a list-mailbox or a reference: any text that could be part of
-// a name, with wildcards.
+// a name, with wildcards. Other text is not an error: it matches no mailbox.
 func (c *cursor) pattern() string {
 	wire := c.astring()
 	if c.err != nil {
@@ -194,7 +197,7 @@ func (c *cursor) pattern() string {
 	}
 	name, ok := c.decode(wire)
 	if !ok || strings.ContainsFunc(name, func(r rune) bool { return r < ' ' || r == 0x7f }) {
-		c.fail(no(imap.ResponseCodeCannot, "Not a mailbox pattern"))
+		return matchesNothing
 	}
 	return norm.NFC.String(name)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -45,6 +46,7 @@ func (c *userImportCmd) Run(ctx context.Context, std stdio) error {
 	if err != nil {
 		return fmt.Errorf("%s: nothing was imported: %w", c.File, err)
 	}
+	c.warn(std, list)
 	if c.DryRun {
 		return c.show(std, list)
 	}
@@ -60,6 +62,27 @@ func (c *userImportCmd) Run(ctx context.Context, std stdio) error {
 		return fmt.Errorf("after %s: %w", counted(total.Added+total.Updated, "account"), err)
 	}
 	return c.report(std, total)
+}
+
+// warn points out a file that has no rows, and short passwords.
+func (c *userImportCmd) warn(std stdio, list *userfile.File) {
+	rows, short, firstShort := 0, 0, 0
+	for a, err := range list.All() {
+		if rows++; err == nil && isShort(a.Secret) {
+			short, firstShort = short+1, cmp.Or(firstShort, a.Line)
+		}
+	}
+	name := c.File
+	if name == "-" {
+		name = "the input"
+	}
+	if rows == 0 {
+		std.warn("%s contains no accounts: there is nothing to import", name)
+	}
+	if short > 0 {
+		std.warn("%s has %s of fewer than %d characters, the first on line %d: short passwords are easy to guess",
+			name, counted(short, "password"), shortPassword, firstShort)
+	}
 }
 
 // report prints the sums and the first errors; refused lines make the command

@@ -92,7 +92,12 @@ func run(ctx context.Context, args []string, io stdio) int {
 		fmt.Fprintf(io.err, "covey: %s\nSee: covey help%s\n", explain(err, args), commandOf(err))
 		return 2
 	}
-	if err := kctx.Run(); err != nil {
+	err = kctx.Run()
+	if errors.As(err, new(usageError)) {
+		fmt.Fprintf(io.err, "covey: %v\nSee: covey help%s\n", err, commandOf(&kong.ParseError{Context: kctx}))
+		return 2
+	}
+	if err != nil {
 		fmt.Fprintf(io.err, "covey: %v\n", interrupted(ctx, err))
 		return 1
 	}

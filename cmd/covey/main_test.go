@@ -74,7 +74,7 @@ func TestCommands(t *testing.T) {
 	same("domain add --json", map[string]string{"done": "domain other.example added"},
 		decoded[map[string]string](t, "", at("domain", "add", "other.example")...))
 	same("user add", "account alice@example.org added\n", ok(t, "secret\n", at("user", "add", "alice@example.org")...))
-	ok(t, "", at("user", "add", "bob@example.org", "--hash", "{PLAIN}open", "--quota", "2MiB")...)
+	ok(t, "", at("user", "add", "bob@example.org", "--hash", "{PLAIN}opener", "--quota", "2MiB")...)
 	bob := decoded[admin.User](t, "", at("user", "show", "bob@example.org")...)
 	same("user show", "ADDRESS          SHARD  MESSAGES  SIZE  QUOTA    LOG-IN  NODE\nbob@example.org  2      0         0 B   2.0 MiB  yes     mail.example.org\n\n"+
 		"shard 2: led by node "+bob.Leader+"; replicas on "+bob.Leader+"\n", ok(t, "", at("user", "show", "bob@example.org")...))
@@ -83,7 +83,7 @@ func TestCommands(t *testing.T) {
 		decoded[admin.User](t, "", at("user", "show", "bob@example.org")...), made)
 	ok(t, "", at("user", "set", "bob@example.org", "--enable")...)
 	ok(t, "another\n", at("passwd", "bob@example.org")...)
-	ok(t, "", at("passwd", "bob@example.org", "--hash", "{PLAIN}open")...)
+	ok(t, "", at("passwd", "bob@example.org", "--hash", "{PLAIN}opener")...)
 	same("user list --json", []admin.User{{Address: "alice@example.org"}, {Address: "bob@example.org"}},
 		decoded[[]admin.User](t, "", at("user", "list")...), made)
 	same("user list of a prefix", []admin.User{}, decoded[[]admin.User](t, "", at("user", "list", "zoe")...))
@@ -133,7 +133,7 @@ func TestCommands(t *testing.T) {
 	if res := decoded[admin.CheckResult](t, "", at("check")...); res.Shards != 2 || len(res.Problems) != 0 {
 		t.Errorf("check --json: %+v", res)
 	}
-	if got := fails(t, "", at("user", "set", "bob@example.org")...); !strings.Contains(got, "nothing to change") {
+	if got := misused(t, at("user", "set", "bob@example.org")...); !strings.Contains(got, "nothing to change") {
 		t.Errorf("user set without a change: %q", got)
 	}
 	if got := fails(t, "", at("user", "add", "carol@example.org")...); !strings.Contains(got, "standard input") {

@@ -97,7 +97,7 @@ func TestWhatIsKnownOfAUser(t *testing.T) {
 	if d := cmp.Diff(want, decoded[admin.User](t, "", "user", "show", "ann@example.org").Info); d != "" {
 		t.Errorf("user show --json (-want +got):\n%s", d)
 	}
-	if got := fails(t, "", "user", "set", "ann@example.org", "--field", "room"); !strings.Contains(got, "want KEY=VALUE") {
+	if got := misused(t, "user", "set", "ann@example.org", "--field", "room"); !strings.Contains(got, "want KEY=VALUE") {
 		t.Errorf("a field without a value: %q", got)
 	}
 	if got := fails(t, "", "user", "set", "ann@example.org", "--address", "two\nlines"); !strings.Contains(got, "on one line") {

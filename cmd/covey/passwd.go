@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/covey-mail/covey/directory/password"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -38,7 +39,25 @@ func (c *passwdCmd) Run(ctx context.Context, io stdio) error {
 		req.Password = &password
 	}
 	_, err := call[admin.User](ctx, c.dataFlags, admin.UserSet, req)
+	if err == nil {
+		warnShortPassword(io, req)
+	}
 	return done(io, c.dataFlags, err, "password of "+c.Address+" set")
+}
+
+// shortPassword is the number of characters below which a password gets a warning.
+const shortPassword = 6
+
+// isShort reports whether a secret is a short password in clear text. A hash does not show its length.
+func isShort(secret string) bool {
+	_, text, clear := password.Split(secret)
+	return clear && text != "" && utf8.RuneCountInString(text) < shortPassword
+}
+
+func warnShortPassword(io stdio, req admin.UserRequest) {
+	if secret, err := req.Secret(); err == nil && isShort(secret) {
+		io.warn("the password of %s is shorter than %d characters and easy to guess", req.Address, shortPassword)
+	}
 }
 
 // readPassword reads one line from standard input; from a terminal without

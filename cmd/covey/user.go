@@ -50,6 +50,9 @@ func (c *userAddCmd) Run(ctx context.Context, io stdio) error {
 		req.Password = &password
 	}
 	u, err := call[admin.User](ctx, c.dataFlags, admin.UserAdd, req)
+	if err == nil {
+		warnShortPassword(io, req)
+	}
 	what := "added"
 	if u.Messages > 0 {
 		what = "taken over, with its " + counted(u.Messages, "message")
@@ -92,7 +95,7 @@ func (c *userSetCmd) info() (map[string]string, error) {
 	for _, f := range c.Field {
 		key, value, ok := strings.Cut(f, "=")
 		if !ok || key == "" {
-			return nil, fmt.Errorf("--field %s: want KEY=VALUE, or KEY= to remove it", f)
+			return nil, usageError("--field " + f + ": want KEY=VALUE, or KEY= to remove it")
 		}
 		info[key] = value
 	}
@@ -117,7 +120,7 @@ func (c *userSetCmd) Run(ctx context.Context, io stdio) error {
 		req.Disabled = &c.Disable
 	}
 	if req.Quota == nil && req.Disabled == nil && len(info) == 0 && !c.NoSecondFactor && !c.NoAppPasswords {
-		return fmt.Errorf("nothing to change: give --quota, --disable, --enable, --name, --phone, --address, --field, --no-second-factor or --no-app-passwords")
+		return usageError("nothing to change: give --quota, --disable, --enable, --name, --phone, --address, --field, --no-second-factor or --no-app-passwords")
 	}
 	warnQuota(io, c.Quota)
 	_, err = call[admin.User](ctx, c.dataFlags, admin.UserSet, req)

@@ -90,6 +90,14 @@ inside covey user show alice@example.org
 kill "$service"
 wait "$service"
 
+step "purge leaves the cluster secret"
+echo secret >"$root/etc/covey/cluster.secret"
+inside dpkg --purge covey
+inside test -s /etc/covey/cluster.secret
+inside test ! -e /etc/covey/covey.toml
+inside rm /etc/covey/cluster.secret
+inside dpkg -i /covey.deb
+
 step "purge where nothing is stored"
 inside find /var/lib/covey -mindepth 1 -delete
 inside dpkg --purge covey

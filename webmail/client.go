@@ -37,8 +37,8 @@ func (s *Server) clientAt(remote netip.Addr, r *http.Request) client {
 	}
 	hops := strings.Split(strings.Join(r.Header.Values("X-Forwarded-For"), ","), ",")
 	for _, hop := range slices.Backward(hops) {
-		a, err := netip.ParseAddr(strings.TrimSpace(hop))
-		if err != nil {
+		a, ok := parseHop(hop)
+		if !ok {
 			break
 		}
 		if c.remote = a.Unmap().WithZone(""); !s.isProxy(c.remote) {
@@ -48,8 +48,21 @@ func (s *Server) clientAt(remote netip.Addr, r *http.Request) client {
 	return c
 }
 
+// parseHop reads one element of X-Forwarded-For. Some proxies add the port, as in
+// 192.0.2.1:4711 or [2001:db8::1]:4711.
+func parseHop(hop string) (netip.Addr, bool) {
+	hop = strings.Trim(hop, " \t\"")
+	if withPort, err := netip.ParseAddrPort(hop); err == nil {
+		return withPort.Addr(), true
+	}
+	a, err := netip.ParseAddr(strings.TrimSuffix(strings.TrimPrefix(hop, "["), "]"))
+	return a, err == nil
+}
+
+// isProxy reports whether a peer's forwarding headers are trusted. A peer on a Unix socket (the
+// zero address) always is: no browser connects that way, and http_proxies cannot name it.
 func (s *Server) isProxy(a netip.Addr) bool {
-	return a.IsValid() && slices.ContainsFunc(s.cfg.Proxies, func(p netip.Prefix) bool { return p.Contains(a) })
+	return !a.IsValid() || slices.ContainsFunc(s.cfg.Proxies, func(p netip.Prefix) bool { return p.Contains(a.WithZone("")) })
 }
 
 // lastOf returns the last element of a header field that is a list: what the nearest proxy says.

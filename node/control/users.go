@@ -62,12 +62,15 @@ func (s *Server) userSet(ctx context.Context, r admin.UserRequest) (admin.User, 
 	if err != nil {
 		return admin.User{}, err
 	}
+	if err := s.keepSessionsEnded(ctx, addr, r); err != nil {
+		return admin.User{}, err
+	}
 	if r.Password != nil || r.Hash != nil {
 		secret, err := r.Secret()
 		if err != nil {
 			return admin.User{}, err
 		}
-		if err := s.cfg.Directory.SetPassword(ctx, addr, secret); err != nil {
+		if err := s.setPassword(ctx, addr, secret); err != nil {
 			return admin.User{}, err
 		}
 	}
@@ -101,6 +104,33 @@ func (s *Server) userSet(ctx context.Context, r admin.UserRequest) (admin.User, 
 		}
 	}
 	return s.userShow(ctx, admin.Name{Name: r.Address})
+}
+
+// setPassword also deletes the browser sessions that the change ends: they are tied to the
+// hash, and would be valid again if the old hash were restored.
+func (s *Server) setPassword(ctx context.Context, addr covey.Address, secret string) error {
+	before, _ := s.cfg.Directory.Credentials(ctx, addr) // SetPassword reports the error
+	if err := s.cfg.Directory.SetPassword(ctx, addr, secret); err != nil || before.Hash == secret {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, sessionsTime)
+	defer cancel()
+	if err := s.endBrowsers(ctx, addr); err != nil {
+		s.log.Warn("could not delete ended browser sessions", "account", addr.String(), "err", err)
+	}
+	return nil
+}
+
+// keepSessionsEnded deletes the browser sessions of a disabled account before r enables it. They
+// are still stored if the account's shard was unreachable when it was disabled.
+func (s *Server) keepSessionsEnded(ctx context.Context, addr covey.Address, r admin.UserRequest) error {
+	if r.Disabled == nil || *r.Disabled {
+		return nil
+	}
+	if a, err := s.cfg.Directory.Lookup(ctx, addr); err != nil || !a.Disabled {
+		return nil // SetAccount reports the error
+	}
+	return s.endBrowsers(ctx, addr)
 }
 
 // dropAuthenticators removes what else than its password an account is logged in to by, as r says.

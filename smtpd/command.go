@@ -178,6 +178,9 @@ func (s *session) data(arg string) (string, *smtp.SMTPError) {
 	case len(s.tx.rcpts) == 0:
 		return "", replyNoRecipient
 	}
+	if s.c.deferredChunks != nil {
+		return "", replyInChunks
+	}
 	if deferred := s.admit(); deferred != nil {
 		return "", deferred
 	}

@@ -108,3 +108,26 @@ func TestNilBudgetIsUnlimited(t *testing.T) {
 	}
 	r.Release()
 }
+
+func TestGrowToHoldsNothingWhileItWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := New(100, time.Second)
+		first, second := mustReserve(t, b, 50), mustReserve(t, b, 50)
+		grown := start(func() error {
+			defer first.Release()
+			return first.GrowTo(t.Context(), 80)
+		})
+		err := second.GrowTo(t.Context(), 80)
+		second.Release()
+		if err := errors.Join(err, <-grown); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestOptionalGrowthLeavesHalf(t *testing.T) {
+	r := mustReserve(t, New(100, 0), 10)
+	if !r.GrowIfAmple(40) || r.GrowIfAmple(1) || !r.TryGrowTo(100) {
+		t.Errorf("want optional growth up to 50 and other growth up to 100; now %+v", r.budget.Stats())
+	}
+}

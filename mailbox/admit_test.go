@@ -1,0 +1,99 @@
+package mailbox_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/iotest"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/memory"
+	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/mailbox/mailboxtest"
+	"github.com/covey-mail/covey/storage"
+)
+
+// limited returns a service with budgets that never wait, and the chunks that it proposes.
+func limited(t *testing.T, uploadBytes int64) (*mailbox.Service, *[][]byte) {
+	c := mailboxtest.New(t, 1)
+	chunks := new([][]byte)
+	c.Fail(func(_ covey.ShardID, cmd storage.Command) error {
+		if chunk, ok := cmd.(storage.Chunk); ok {
+			*chunks = append(*chunks, bytes.Clone(chunk.Data))
+		}
+		return nil
+	})
+	uploads, proposals := memory.New(uploadBytes, 0), memory.New(1<<20, 0)
+	t.Cleanup(func() {
+		if u, p := uploads.Stats().Used, proposals.Stats().Used; u != 0 || p != 0 {
+			t.Errorf("%d bytes for uploads and %d for proposals are still reserved", u, p)
+		}
+	})
+	return mailbox.New(mailbox.Config{Shards: c, Uploads: mailbox.NewSequence(1, 1), UploadMemory: uploads, ProposalMemory: proposals}), chunks
+}
+
+func TestUploadUsesShorterChunksWhenMemoryIsScarce(t *testing.T) {
+	var message bytes.Buffer
+	for i := 0; message.Len() < 3*storage.ChunkSize; i++ {
+		fmt.Fprintf(&message, "line %d\r\n", i)
+	}
+	for name, test := range map[string]struct {
+		budget int64
+		chunk  int
+	}{
+		"the minimum": {128 << 10, 64 << 10},
+		"one buffer":  {640 << 10, storage.ChunkSize},
+		"two buffers": {4 << 20, storage.ChunkSize},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, chunks := limited(t, test.budget)
+			up := s.NewUpload([]covey.ShardID{1}, []byte("Received: x\r\n\r\n"))
+			defer up.Close()
+			if err := up.ReadFrom(t.Context(), bytes.NewReader(message.Bytes())); err != nil {
+				t.Fatal(err)
+			}
+			if got := len((*chunks)[0]); got != test.chunk {
+				t.Errorf("the first chunk has %d bytes, want %d", got, test.chunk)
+			}
+			want := "Received: x\r\n\r\n" + message.String()
+			if string(bytes.Join(*chunks, nil)) != want || up.Body().Size != int64(len(want)) || int(up.Body().Chunks) != len(*chunks) {
+				t.Errorf("%d chunks and %+v are not the message of %d bytes", len(*chunks), up.Body(), len(want))
+			}
+		})
+	}
+}
+
+func TestUploadIsDeferredBeforeItsDataIsRead(t *testing.T) {
+	s, _ := limited(t, 128<<10)
+	other, err := s.Admit(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Release()
+	up := s.NewUpload([]covey.ShardID{1}, nil)
+	defer up.Close()
+	err = up.ReadFrom(t.Context(), iotest.ErrReader(errors.New("the data was read")))
+	if !errors.Is(err, memory.ErrExhausted) || !errors.Is(err, covey.Unavailable) {
+		t.Errorf("got %v, want ErrExhausted", err)
+	}
+}
+
+// A small message can have a structure that takes megabytes.
+func TestUploadPaysForItsStructure(t *testing.T) {
+	message := "Content-Type: multipart/mixed; boundary=b\r\n\r\n" + strings.Repeat("--b\r\n\r\n", 8000)
+	for budget, want := range map[int64]error{512 << 10: memory.ErrExhausted, 8 << 20: nil} {
+		s, _ := limited(t, budget)
+		other, err := s.Admit(t.Context()) // an upload that is alone may exceed the budget
+		if err != nil {
+			t.Fatal(err)
+		}
+		up := s.NewUpload([]covey.ShardID{1}, nil)
+		if err := up.ReadFrom(t.Context(), strings.NewReader(message)); !errors.Is(err, want) {
+			t.Errorf("with %d bytes: got %v, want %v", budget, err, want)
+		}
+		up.Close()
+		other.Release()
+	}
+}

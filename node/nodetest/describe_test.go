@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/world/mailclient"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -29,9 +30,14 @@ func writeThreads(t *testing.T, by *Node, user string, n int) {
 	}
 	for i := range n {
 		text := fmt.Sprintf("Message-ID: <%d@example.net>\r\nReferences: <%d@example.net>\r\n\r\ntext\r\n.", i, i-i%threadSize)
-		if _, err := d.Ask("MAIL FROM:<carol@example.net>", "RCPT TO:<"+user+">", "DATA", text); err != nil {
-			t.Fatal(err)
-		}
+		// Like any MTA, send again after a 451; the node does not store a resent message twice.
+		WaitFor(t, "the message is accepted", func() bool {
+			_, err := d.Ask("RSET", "MAIL FROM:<carol@example.net>", "RCPT TO:<"+user+">", "DATA", text)
+			if err != nil && mailclient.Code(err) != "451" {
+				t.Fatal(err)
+			}
+			return err == nil
+		})
 	}
 }
 

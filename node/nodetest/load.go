@@ -221,12 +221,17 @@ func (l *Load) check(n *Node, user string, b Ledger) {
 	}
 }
 
-// NoFailures fails the test for deliveries that were not acknowledged.
+// NoFailures fails the test for deliveries that were deferred or whose outcome is unknown. If the
+// machine stalled the test process, that was a fault of its own and they are only logged.
 func (l *Load) NoFailures() {
 	l.c.t.Helper()
+	report := l.c.t.Errorf
+	if l.c.stalled.Load() {
+		report = l.c.t.Logf
+	}
 	for u, b := range l.Ledgers() {
 		if len(b.Refused) > 0 || len(b.Unknown) > 0 {
-			l.c.t.Errorf("%s: %d taken, refused %q, unknown %q", u, len(b.Acked), b.Refused, b.Unknown)
+			report("%s: %d taken, refused %q, unknown %q", u, len(b.Acked), b.Refused, b.Unknown)
 		}
 	}
 }

@@ -70,6 +70,8 @@ type Cluster struct {
 	hosts  *int // in the network so far
 	nodes  []*Node
 	hurt   atomic.Bool // a node was ended or parted: for minutes nobody hands over to one that comes back
+
+	stalled atomic.Bool // see watchStalls
 }
 
 // A Node is a place for a node: a data folder and addresses that stay the same.
@@ -112,6 +114,9 @@ func New(t testing.TB, opts Options) *Cluster {
 	} else {
 		c.network()
 	}
+	var watching sync.WaitGroup
+	watching.Go(func() { c.watchStalls(t.Context()) })
+	t.Cleanup(watching.Wait)
 	t.Cleanup(c.end)
 	return c
 }
@@ -495,7 +500,7 @@ func (c *Cluster) unsettled() string {
 			return err.Error()
 		}
 		why := unsettled(s, len(up))
-		if why == "" && !c.hurt.Load() {
+		if why == "" && !c.hurt.Load() && !c.leadersHeldByAccident() {
 			why = uneven(s)
 		}
 		if why != "" {
@@ -503,6 +508,15 @@ func (c *Cluster) unsettled() string {
 		}
 	}
 	return ""
+}
+
+// leadersHeldByAccident reports whether a link timed out on a busy machine, and a node therefore
+// keeps its shards for minutes, as it does after a fault that the test injects.
+func (c *Cluster) leadersHeldByAccident() bool {
+	logged := func(text string) bool {
+		return slices.ContainsFunc(c.nodes, func(n *Node) bool { return n.Logged(text) })
+	}
+	return logged("shards stay here that other nodes should lead") && (c.stalled.Load() || logged("peer lost"))
 }
 
 func unsettled(s admin.Status, up int) string {

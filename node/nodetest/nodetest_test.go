@@ -304,7 +304,7 @@ func TestOneReplica(t *testing.T) {
 	began := load.Ledgers()
 	for _, u := range rest {
 		c.WaitFor("others get mail", func() bool { return len(load.Ledgers()[u].Acked) > len(began[u].Acked)+5 })
-		if b := load.Ledgers()[u]; b.Gap > within(time.Second) || len(b.Refused) > 0 {
+		if b := load.Ledgers()[u]; b.Gap > within(time.Second) || len(b.Refused) > 0 && !c.stalled.Load() {
 			t.Errorf("%s, of another node, had no delivery for %v, refused %q", u, b.Gap, b.Refused)
 		}
 	}

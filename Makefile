@@ -1,11 +1,12 @@
-# CI runs just these; make nightly is the long rest.
+# .ci/run runs build, test, check, race, scenarios and a short chaos run.
+# make nightly runs those in full, and everything else that needs no Docker.
 export CGO_ENABLED ?= 0
 
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 FUZZTIME ?= 5s
 ROUNDS ?= 20
 
-.PHONY: build test race check fuzz bench bench-peers bench-rows bench-rows-short bench-cluster scenarios containers packages powercut chaos mutants nightly
+.PHONY: build test race race-full check fuzz bench bench-peers bench-rows bench-rows-short bench-cluster scenarios scenarios-long containers packages powercut chaos mutants nightly
 
 build:
 	go build -ldflags '-s -w -X main.version=$(VERSION)' -o . ./cmd/covey ./cmd/covey-deliver ./cmd/covey-paper-agent
@@ -13,9 +14,14 @@ build:
 test:
 	go test ./...
 
-# The race detector needs cgo, here only.
+# Only the race detector needs cgo. SQLite, which is C translated to Go, is compiled
+# without instrumentation here: with it, SQLite takes most of the run.
+RACE = CGO_ENABLED=1 go test -race -short -parallel 2 -timeout 30m
 race:
-	CGO_ENABLED=1 go test -race -short -parallel 2 -timeout 20m ./...
+	$(RACE) -gcflags='modernc.org/...=-race=false -d=checkptr=0' ./...
+
+race-full:
+	$(RACE) ./...
 
 check:
 	@test -z "$$(gofmt -l .)" || { echo 'gofmt these:'; gofmt -l .; exit 1; }
@@ -44,18 +50,23 @@ bench-rows:
 bench-cluster:
 	go run ./test/figures cluster -json cluster.json $(ROWS)
 
-# That all work, in seconds: their figures mean nothing.
+# Checks that every benchmark still runs. The figures mean nothing.
 bench-rows-short:
 	go run ./test/figures all -short
 	go run ./test/figures peers -short
 	go run ./test/figures cluster -short
 
-# The real binary with real clients: curl, swaks, mbsync, Python's libraries; and
-# what takes long with several nodes in one process.
+# The real binary with real clients, browsers and MTAs, and the in-process cluster
+# tests that are too long for go test ./...
 scenarios:
 	COVEY_SCENARIOS=1 go test -count=1 -timeout 20m ./test/...
-	COVEY_SCENARIOS=1 go test -count=1 -timeout 5m -run TestBenchPaperQuick ./cmd/covey
-	go test -count=1 -timeout 20m ./node/nodetest -long
+	go test -count=1 -timeout 20m ./node/nodetest -long-only
+
+# All cluster tests with more rounds and with latency assertions, which need an idle
+# machine, and a quick run of covey bench paper.
+scenarios-long:
+	go test -count=1 -timeout 40m ./node/nodetest -nightly -parallel 3
+	COVEY_SCENARIOS=1 go test -count=1 -timeout 10m -run TestBenchPaperQuick ./cmd/covey
 
 # tar.gz, .deb and .rpm into DIST. The packager is a module of its own, deploy/package.
 ARCHES ?= amd64 arm64
@@ -72,8 +83,8 @@ containers:
 powercut:
 	COVEY_POWERCUT_ROUNDS=$(ROUNDS) go test -count=1 -timeout 0 -run 'TestPowerCut|TestDiskFilledByOthers' -v ./test/powercut
 
-# Needs root: a cluster of real processes, broken in every way for two minutes, or
-# for hours; a long run that was broken off goes on from the file.
+# Needs root: injects faults into a cluster of real processes for two minutes, or for
+# HOURS. An interrupted long run resumes from chaos.json.
 HOURS ?=
 chaos:
 	go run ./test/chaos $(if $(HOURS),-for $(HOURS)h -hold 8s -state chaos.json) $(CHAOS)
@@ -83,7 +94,8 @@ chaos:
 mutants:
 	go run ./test/chaos $(CHAOS) mutants $(MUTANTS)
 
-nightly: test race check scenarios
-	$(MAKE) fuzz FUZZTIME=10m
-	$(MAKE) powercut ROUNDS=200
-	$(MAKE) bench
+# Runs every step even if one fails. Fuzzing comes last because it takes hours.
+NIGHTLY_FUZZTIME ?= 10m
+nightly:
+	$(MAKE) -k build test check race-full scenarios scenarios-long bench-rows-short powercut chaos bench fuzz \
+		ROUNDS=200 CHAOS='-for 20m' FUZZTIME=$(NIGHTLY_FUZZTIME)

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"golang.org/x/text/unicode/norm"
+
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
@@ -51,7 +53,7 @@ func (v *visit) showManaged(reason string) error {
 	if err != nil {
 		return err
 	}
-	page := managePage{Reason: reason, Name: clean(v.r.PostForm.Get("name"), maxLevel), In: v.r.PostForm.Get("in")}
+	page := managePage{Reason: reason, Name: cleanChars(v.r.PostForm.Get("name"), maxLevel), In: v.r.PostForm.Get("in")}
 	trash := nameFor(all, storage.Trash)
 	named := make(map[string]*mailbox.Folder, len(all))
 	for i := range all {
@@ -195,10 +197,14 @@ func (c *changing) below(name string) (list []string) {
 
 // make makes a folder, below another one or not.
 func (c *changing) make(in, name string) (note, error) {
-	if name = cleanLevels(name); in != "" {
+	if in != "" {
 		name = in + "/" + name
 	}
-	err := c.v.mail.Create(c.v.r.Context(), name, storage.NoUse)
+	name, err := folderName(name)
+	if err != nil {
+		return note{}, err
+	}
+	err = c.v.mail.Create(c.v.r.Context(), name, storage.NoUse)
 	if errors.Is(err, covey.Exists) { // or the request came twice
 		return note{Text: "There is a folder “" + name + "” already."}, nil
 	}
@@ -208,13 +214,28 @@ func (c *changing) make(in, name string) (note, error) {
 	return note{Text: "The folder “" + name + "” was made."}, err
 }
 
-// cleanLevels takes blanks and what cannot be seen off each level of a name.
-func cleanLevels(name string) string {
-	levels := strings.Split(name, "/")
-	for i := range levels {
-		levels[i] = clean(levels[i], maxLevel)
+// folderName returns a name that was typed in the form in which IMAP clients can open it: in NFC (RFC 9051 section 5.1), and without
+// invisible characters or spaces around its levels. The joiners U+200C and U+200D stay because some scripts need them.
+func folderName(typed string) (string, error) {
+	if len(typed) > maxReference {
+		return "", covey.Errorf(covey.Invalid, "%w", covey.Boundf("That folder name is too long."))
 	}
-	return strings.Join(levels, "/")
+	levels := strings.Split(typed, "/")
+	for i, level := range levels {
+		level = strings.Map(func(c rune) rune {
+			if c == '\u200b' || c == '\u2060' || c == '\ufeff' { // clean removes the others
+				return -1
+			}
+			return c
+		}, level)
+		switch levels[i] = norm.NFC.String(clean(level, len(level))); {
+		case levels[i] == "." || levels[i] == "..":
+			return "", covey.Errorf(covey.Invalid, "%w", covey.Boundf("A folder cannot be named “.” or “..”: mail clients could not open it."))
+		case len(levels[i]) > maxLevel:
+			return "", covey.Errorf(covey.Invalid, "%w", covey.Boundf("That folder name is too long: it has %d bytes in UTF-8, and the limit is %d.", len(levels[i]), maxLevel))
+		}
+	}
+	return storage.CleanName(strings.Join(levels, "/"))
 }
 
 // fixed is the error for a folder that has a use.
@@ -230,7 +251,10 @@ func (c *changing) rename(to string) (note, error) {
 	if err := c.fixed(); err != nil {
 		return note{}, err
 	}
-	to = cleanLevels(to)
+	to, err := folderName(to)
+	if err != nil {
+		return note{}, err
+	}
 	n := note{Text: "“" + c.name + "” is called “" + to + "” now."}
 	if twice := c.find(c.name) == nil && c.find(to) != nil || to == c.name; !twice {
 		if err := c.renameTo(to); err != nil {
@@ -284,7 +308,10 @@ func (c *changing) delete() (note, error) {
 		gone.Text = "The folder “" + c.name + "” was deleted for good, with " + lossOf(c.all, f, trash).String() + " in it."
 		return gone, c.drop(c.v.r.Context(), tree)
 	}
-	base := trash + "/" + c.name[strings.LastIndexByte(c.name, '/')+1:]
+	base, err := folderName(trash + "/" + c.name[strings.LastIndexByte(c.name, '/')+1:])
+	if err != nil { // an earlier version allowed that name
+		base = trash + "/Folder"
+	}
 	to := base
 	for n := 2; c.find(to) != nil; n++ {
 		to = base + " " + strconv.Itoa(n)

@@ -18,7 +18,7 @@ func (v *visit) answered(l *letter, do func(view *mailbox.View, mark mailbox.Fla
 		return
 	}
 	flags := covey.Flags{System: covey.Answered}
-	if how == "forward" {
+	if how == "forward" || how == asAttachment {
 		flags = covey.NewFlags(0, "$Forwarded")
 	}
 	view, err := v.mail.Open(v.r.Context(), folder)

@@ -8,7 +8,6 @@ import (
 	"io"
 	"mime"
 	"mime/quotedprintable"
-	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -30,39 +29,51 @@ type enclosure struct {
 	name, media string
 	id          string // by which the text names a picture; empty: it is attached
 	content     io.Reader
-	asItIs      bool // it is a message that needs no encoding; see embedding
+	encoding    string // 7bit or 8bit for a message that is written as it is, see embedding; empty: base64
 }
 
 // filesBoundary returns the boundary between the files of a letter.
 func filesBoundary(id string) string { return "=_" + id }
 
-// writeTo writes the message. Its errors are those of w and of the files.
-func (c *composition) writeTo(w io.Writer) error {
-	var b strings.Builder
-	c.header(&b)
-	boundary := filesBoundary(c.ID)
-	if c.files != nil {
-		b.WriteString("Content-Type: multipart/mixed; boundary=\"" + boundary + "\"\r\n\r\n--" + boundary + "\r\n")
-	}
-	related := "=r" + c.ID
-	end := c.text(&b, related)
-	_, err := io.WriteString(w, b.String())
-	for _, p := range c.pictures {
-		if err == nil {
-			err = p.writeTo(w, related)
-		}
-	}
-	if err == nil && end != "" { // who reads a pipe takes empty writes for a fault
-		_, err = io.WriteString(w, end)
-	}
-	if err != nil || c.files == nil {
+// writeTo writes the message. Its errors are those of dst and of the files, and errLongText.
+func (c *composition) writeTo(dst io.Writer) error {
+	text, err := flowWithin(c.Text)
+	if err != nil {
 		return err
 	}
-	err = c.files(func(e enclosure) error { return e.writeTo(w, boundary) })
-	if err == nil {
-		_, err = io.WriteString(w, "\r\n--"+boundary+"--\r\n")
+	w := bufio.NewWriterSize(dst, 32<<10) // keeps the first error for Flush
+	var header strings.Builder
+	c.header(&header)
+	w.WriteString(header.String())
+	boundary := filesBoundary(c.ID)
+	if c.files != nil {
+		if c.forwardsAsAttachment() { // RFC 2045 section 6.4
+			w.WriteString("Content-Transfer-Encoding: 8bit\r\n")
+		}
+		w.WriteString("Content-Type: multipart/mixed; boundary=\"" + boundary + "\"\r\n\r\n--" + boundary + "\r\n")
 	}
-	return err
+	related := "=r" + c.ID
+	end := c.text(w, text, related)
+	for _, p := range c.pictures {
+		if err := p.writeTo(w, related); err != nil {
+			return err
+		}
+	}
+	w.WriteString(end)
+	if c.files != nil {
+		count := 0
+		err := c.files(func(e enclosure) error {
+			if count++; count > maxFiles {
+				return errManyFiles
+			}
+			return e.writeTo(w, boundary)
+		})
+		if err != nil {
+			return err
+		}
+		w.WriteString("\r\n--" + boundary + "--\r\n")
+	}
+	return w.Flush()
 }
 
 // header writes the fields. Addresses that are none are left out: draftField has them.
@@ -101,14 +112,14 @@ func headerPeople(text string) (list []string) {
 
 // text writes what the letter says, as text, and as HTML too if there is more to it. An answer to an
 // invitation has it for calendars. Pictures follow, after the boundary related, and then what it returns.
-func (c *composition) text(b *strings.Builder, related string) (end string) {
+func (c *composition) text(b *bufio.Writer, flowed, related string) (end string) {
 	if c.HTML == "" && c.reply == nil {
-		writeText(b, "text/plain; format=flowed", flow(c.Text))
+		writeText(b, "text/plain; format=flowed", flowed)
 		return ""
 	}
 	boundary := "=a" + c.ID
 	b.WriteString("Content-Type: multipart/alternative; boundary=\"" + boundary + "\"\r\n\r\n--" + boundary + "\r\n")
-	writeText(b, "text/plain; format=flowed", flow(c.Text))
+	writeText(b, "text/plain; format=flowed", flowed)
 	b.WriteString("\r\n--" + boundary + "\r\n")
 	end = "\r\n--" + boundary + "--\r\n"
 	if c.reply != nil {
@@ -119,17 +130,19 @@ func (c *composition) text(b *strings.Builder, related string) (end string) {
 		b.WriteString("Content-Type: multipart/related; type=\"text/html\"; boundary=\"" + related + "\"\r\n\r\n--" + related + "\r\n")
 		end = "\r\n--" + related + "--\r\n" + end
 	}
-	writeText(b, "text/html", strings.ReplaceAll(c.HTML, "<blockquote>", quoteTag)+"\r\n")
+	writeText(b, "text/html", strings.NewReplacer("<blockquote>", quoteTag, "\n", "\r\n").Replace(c.HTML+"\n"))
 	return end
 }
 
 // quoteTag begins a quote for programs that fold them, and draws a line beside it.
 const quoteTag = `<blockquote type="cite" style="margin:0 0 0 8px;padding-left:12px;border-left:2px solid #ccc">`
 
-// writeText writes the header and the body of a text part.
-func writeText(b *strings.Builder, media, text string) {
+// writeText writes the header and the body of a text part, whose lines end in CRLF. Every boundary starts with an equals sign and a
+// character that cannot follow one in quoted-printable, so that encoding keeps a text from containing a delimiter.
+func writeText(b *bufio.Writer, media, text string) {
 	encoding := "7bit"
-	if !ascii(text) || longest(text) > 900 {
+	bare := strings.Count(text, "\r")+strings.Count(text, "\n") != 2*strings.Count(text, "\r\n")
+	if !ascii(text) || longest(text) > 900 || bare || strings.Contains(text, "--=") {
 		encoding = "quoted-printable"
 	}
 	charset := "us-ascii"
@@ -142,7 +155,7 @@ func writeText(b *strings.Builder, media, text string) {
 		return
 	}
 	q := quotedprintable.NewWriter(b)
-	_, _ = io.WriteString(q, text) // into memory, as Close does
+	_, _ = io.WriteString(q, text) // b keeps the error, also that of Close
 	_ = q.Close()
 }
 
@@ -173,19 +186,21 @@ func isUTF8(begin []byte) bool {
 func (e enclosure) writeTo(w io.Writer, boundary string) error {
 	media, params, err := mime.ParseMediaType(e.media)
 	encoding := "base64"
-	if e.asItIs {
-		encoding = "7bit"
-	} else if err != nil || strings.HasPrefix(media, "multipart/") || strings.HasPrefix(media, "message/") {
+	if e.encoding != "" {
+		encoding = e.encoding
+	} else if err != nil || len(media) > maxMedia || !strings.Contains(media, "/") || strings.HasPrefix(media, "multipart/") || strings.HasPrefix(media, "message/") {
 		media, params = "application/octet-stream", nil
 	}
-	content := bufio.NewReaderSize(e.content, textSeen)
+	content := e.content
 	if strings.HasPrefix(media, "text/") && params["charset"] == "" { // without it, a text is in ASCII (RFC 2046 section 4.1.2)
-		begin, _ := content.Peek(textSeen)
+		buffered := bufio.NewReaderSize(content, textSeen)
+		begin, _ := buffered.Peek(textSeen)
+		content = buffered
 		if isUTF8(begin) {
 			params = map[string]string{"charset": "utf-8"}
 		}
 	}
-	name := clean(e.name, 255)
+	name := cleanFileName(e.name)
 	var b strings.Builder
 	b.WriteString("\r\n--" + boundary + "\r\nContent-Type: " + namedType(media, params["charset"], name) + "\r\nContent-Transfer-Encoding: " + encoding + "\r\n")
 	placed := "attachment"
@@ -193,11 +208,11 @@ func (e enclosure) writeTo(w io.Writer, boundary string) error {
 		placed = "inline"
 		b.WriteString("Content-ID: <" + e.id + ">\r\n")
 	}
-	b.WriteString("Content-Disposition: " + mime.FormatMediaType(placed, map[string]string{"filename": name}) + "\r\n\r\n")
+	b.WriteString("Content-Disposition: " + placed + filenameParam(name) + "\r\n\r\n")
 	if _, err := io.WriteString(w, b.String()); err != nil {
 		return err
 	}
-	if e.asItIs {
+	if e.encoding != "" {
 		_, err := io.Copy(w, e.content)
 		return err
 	}
@@ -206,21 +221,6 @@ func (e enclosure) writeTo(w io.Writer, boundary string) error {
 		return err
 	}
 	return enc.Close()
-}
-
-// namedType returns a media type with its character set, if that is known, and the name of its file. Content-Disposition has that
-// name as RFC 2231 wants it, which some versions of Outlook do not read: there each file would be an untitled one. What they read are
-// encoded words (RFC 2047), in a place where these should not be.
-func namedType(media, set, name string) string {
-	params := map[string]string{"name": mime.BEncoding.Encode("utf-8", name)}
-	if set != "" {
-		params["charset"] = set
-	}
-	field := mime.FormatMediaType(media, params)
-	if field == "" || name == "" {
-		return media
-	}
-	return strings.ReplaceAll(strings.Replace(field, "; name=", ";\r\n name=", 1), "?= =?", "?=\r\n =?")
 }
 
 // lineBreaker puts a line end after each 76 octets.
@@ -247,34 +247,4 @@ func (l *lineBreaker) Write(p []byte) (int, error) {
 		return 0, err
 	}
 	return total, nil
-}
-
-// encodeWord returns text as RFC 2047 has it in a header. A long text without blanks is encoded
-// even if it is ASCII: a line has at most 998 octets (RFC 5322 section 2.1.1).
-func encodeWord(text string) string {
-	const most, piece = 900, 45 // a piece makes an encoded word of 75 octets
-	if !ascii(text) || !slices.ContainsFunc(strings.Split(text, " "), func(word string) bool { return len(word) > most }) {
-		return mime.QEncoding.Encode("utf-8", text)
-	}
-	var words []string
-	for part := range slices.Chunk([]byte(text), piece) {
-		words = append(words, "=?us-ascii?b?"+base64.StdEncoding.EncodeToString(part)+"?=")
-	}
-	return strings.Join(words, " ")
-}
-
-// fold writes a field in lines of at most 76 octets, as far as it has blanks.
-func fold(b *strings.Builder, name, value string) {
-	const width = 76
-	b.WriteString(name + ":")
-	col := len(name) + 1
-	for i, word := range strings.Split(value, " ") {
-		if i > 0 && word != "" && col+1+len(word) > width {
-			b.WriteString("\r\n")
-			col = 0
-		}
-		b.WriteString(" " + word)
-		col += 1 + len(word)
-	}
-	b.WriteString("\r\n")
 }

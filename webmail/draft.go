@@ -3,7 +3,6 @@ package webmail
 import (
 	"errors"
 	"io"
-	"mime"
 	"net/http"
 	"slices"
 	"strconv"
@@ -14,7 +13,6 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
-	"github.com/covey-mail/covey/webmail/display"
 )
 
 // sending is the keyword of a draft whose sending has begun (RFC 5550 section 5.10).
@@ -158,7 +156,7 @@ func (v *visit) append(name string, f *letterForm, old []stored, flags covey.Fla
 	if base != nil || f.first != nil {
 		c.files = func(yield func(enclosure) error) error {
 			if base != nil {
-				if err := base.kept(f.ID, f.keep, yield); err != nil {
+				if err := base.kept(&f.letter, f.keep, yield); err != nil {
 					return err
 				}
 			}
@@ -203,7 +201,7 @@ func (v *visit) base(drafts string, f *letterForm, old []stored) (*opened, error
 	var o *opened
 	var err error
 	if len(old) > 0 {
-		o, err = v.open(drafts, old[len(old)-1].uid)
+		o, err = restored(v.open(drafts, old[len(old)-1].uid))
 	} else {
 		o, err = v.openSource(f.source)
 	}
@@ -219,7 +217,7 @@ func (v *visit) openSource(source string) (*opened, error) {
 	if !ok {
 		return nil, covey.Errorf(covey.NotFound, "no message")
 	}
-	o, err := v.open(folder, uid)
+	o, err := restored(v.open(folder, uid))
 	if err == nil && o.view.Mailbox().ID != box {
 		o.view.Close()
 		return nil, covey.Errorf(covey.NotFound, "another folder has that name now")
@@ -228,39 +226,6 @@ func (v *visit) openSource(source string) (*opened, error) {
 		o.whole = true
 	}
 	return o, err
-}
-
-// kept yields the files of a message with certain names, which are those that files returned, for the letter with
-// an ID. If one is missing, the letter is not stored without it.
-func (o *opened) kept(id string, names []string, yield func(enclosure) error) error {
-	list := o.files()
-	for _, name := range names {
-		if !slices.ContainsFunc(list, func(f display.File) bool { return f.Name == name }) {
-			return errNoFiles
-		}
-	}
-	messages := embedding{boundary: filesBoundary(id)}
-	for _, f := range list {
-		if !slices.Contains(names, f.Name) {
-			continue
-		}
-		asItIs, err := messages.takes(o, f)
-		if err != nil {
-			return err
-		}
-		r, err := o.content(f)
-		media := f.Part.Media
-		if set := f.Part.Param("charset"); set != "" { // a text without it is in ASCII (RFC 2046 section 4.1.2)
-			media = mime.FormatMediaType(media, map[string]string{"charset": set})
-		}
-		if err == nil {
-			err = yield(enclosure{name: f.Name, media: media, content: r, asItIs: asItIs})
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // letter returns the letter that a message keeps; see kept.
@@ -343,7 +308,7 @@ func (v *visit) attach() error {
 		return problem{Status: http.StatusServiceUnavailable, Text: v.whyNotStored(err)}
 	}
 	defer d.view.Close()
-	o, err := v.open(d.view.Mailbox().Name, d.uid)
+	o, err := restored(v.open(d.view.Mailbox().Name, d.uid))
 	if err != nil {
 		return err
 	}

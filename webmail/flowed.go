@@ -3,6 +3,8 @@ package webmail
 import (
 	"strings"
 	"unicode/utf8"
+
+	"github.com/covey-mail/covey"
 )
 
 const (
@@ -11,8 +13,23 @@ const (
 	mostQuoted = 50 // levels of quotes that are told apart
 )
 
+// maxTextPart bounds a text part of a draft, in bytes before its transfer encoding. No more is read when the draft is opened.
+const maxTextPart = 2 * maxForm
+
+var errLongText = covey.Errorf(covey.TooBig, "%w", covey.Boundf("The text is too long: with line breaks and quote marks it has more than %s.", size(maxTextPart)))
+
+// flowWithin is flow, with errLongText for a result that could not be opened again.
+func flowWithin(text string) (string, error) {
+	flowed := flow(text)
+	if len(flowed) > maxTextPart {
+		return "", errLongText
+	}
+	return flowed, nil
+}
+
 // flow writes a text as format=flowed (RFC 3676), with lines that end in CR LF: a program that
-// knows it joins the lines of a paragraph again, any other shows lines of a sane length.
+// knows it joins the lines of a paragraph again, any other shows lines of a sane length. It stops
+// beyond maxTextPart.
 func flow(text string) string {
 	var b strings.Builder
 	text = strings.TrimRight(lines(text), "\n ")
@@ -21,7 +38,7 @@ func flow(text string) string {
 		if line != signature {
 			line = strings.TrimRight(line, " ")
 		}
-		for first := true; first || line != ""; first = false {
+		for first := true; (first || line != "") && b.Len() <= maxTextPart; first = false {
 			var part string
 			part, line = wrap(line, flowWidth-depth)
 			b.WriteString(strings.Repeat(">", depth))
@@ -38,12 +55,12 @@ func flow(text string) string {
 // unflow is the inverse of flow.
 func unflow(text string) string {
 	var b strings.Builder
-	joined, before := false, 0
-	for i, line := range strings.Split(strings.TrimSuffix(lines(text), "\n"), "\n") {
+	joined, before := false, -1
+	for line := range strings.SplitSeq(strings.TrimSuffix(lines(text), "\n"), "\n") {
 		depth := len(line) - len(strings.TrimLeft(line, ">"))
 		line = strings.TrimPrefix(line[depth:], " ")
 		if !joined || depth != before {
-			if i > 0 {
+			if before >= 0 {
 				b.WriteByte('\n')
 			}
 			if depth > 0 {

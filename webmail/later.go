@@ -144,12 +144,13 @@ func (v *visit) takeBack(number uint64, id string) (covey.UID, error) {
 	if err != nil {
 		return 0, err
 	}
-	all, _ := v.mail.Letters(mostWaiting) // for the log
+	all, _ := v.mail.Letters(mostWaiting) // for the log and the hourly limit
 	placed, err := v.mail.TakeBack(v.r.Context(), number, drafts, covey.Flags{System: covey.Seen | covey.Draft})
 	switch {
 	case err == nil:
 		if i := slices.IndexFunc(all, func(l storage.Letter) bool { return l.Number == number }); i >= 0 {
 			v.s.log.Info("taken back", "delivery", all[i].ID.String(), "from", all[i].Sender, "rcpts", len(all[i].Recipients))
+			v.s.cfg.Delivery.Refund(v.r.Context(), &all[i].OutgoingMessage)
 		}
 		return placed.UID, nil
 	case errors.Is(err, covey.Denied):
@@ -189,6 +190,7 @@ func (v *visit) dropWaiting(id string) error {
 		}
 		placed, err := v.mail.TakeBack(v.r.Context(), all[i].Number, drafts, covey.Flags{System: covey.Seen | covey.Draft})
 		if err == nil {
+			v.s.cfg.Delivery.Refund(v.r.Context(), &all[i].OutgoingMessage)
 			v.dropDraft(placed.UID)
 		} else if !errors.Is(err, covey.NotFound) && !errors.Is(err, covey.Denied) { // else it has left
 			return err
@@ -209,10 +211,10 @@ func (v *visit) undo() error {
 		return covey.Errorf(covey.Invalid, "which letter?")
 	}
 	next := localPath(form.Get("next"))
-	if form.Get("do") == "now" { // which stores it anew
-		if err := v.s.cfg.Mailboxes.Room(v.account.Shard); err != nil {
-			v.tell(note{Text: "Not sent now: " + v.reason(err) + " It is still scheduled."})
-			v.see(next)
+	var scheduled time.Time
+	if form.Get("do") == "now" {
+		if scheduled, err = v.checkSendNow(which); err != nil {
+			v.stillScheduled(err, next)
 			return nil
 		}
 	}
@@ -257,8 +259,51 @@ func (v *visit) undo() error {
 	if err != nil {
 		return err
 	}
+	return v.sendNow(f, scheduled)
+}
+
+// checkSendNow returns why a scheduled message could not be submitted again now, before it is removed from the queue for that. It also
+// returns the scheduled time, which is zero if the message is not in the queue.
+func (v *visit) checkSendNow(number uint64) (time.Time, error) {
+	if err := v.s.cfg.Mailboxes.Room(v.account.Shard); err != nil {
+		return time.Time{}, err
+	}
+	all, err := v.mail.Letters(mostWaiting)
+	i := slices.IndexFunc(all, func(l storage.Letter) bool { return l.Number == number && !l.Begun() })
+	if err != nil || i < 0 {
+		return time.Time{}, err
+	}
+	m := &all[i].OutgoingMessage
+	if from, err := covey.ParseSender(m.Sender); err == nil {
+		if err := v.checkSender(from); err != nil {
+			return time.Time{}, err
+		}
+	}
+	to, err := v.s.cfg.Delivery.CheckResubmit(v.r.Context(), m)
+	if err != nil && !to.IsZero() {
+		err = &refused{to, err}
+	}
+	return m.NotBefore, err
+}
+
+// sendNow sends a message that was taken out of the queue. If that fails after all, it is scheduled again.
+func (v *visit) sendNow(f *letterForm, scheduled time.Time) error {
 	f.copied = true
-	return v.dispatch(f)
+	done, err := v.post(f)
+	// After an unknown outcome the message may be on its way, and with another date it would not be recognized as a duplicate.
+	if err != nil && covey.KindOf(err) != covey.Unknown && scheduled.After(v.s.cfg.Now()) {
+		f.at = scheduled
+		if _, again := v.post(f); again == nil {
+			v.stillScheduled(err, f.next)
+			return nil
+		}
+	}
+	return v.showOutcome(f, done, err)
+}
+
+func (v *visit) stillScheduled(why error, next string) {
+	v.tell(note{Text: "Not sent now: " + v.reason(why) + " It is still scheduled."})
+	v.see(next)
 }
 
 // dropLetter removes a letter that was taken back to Drafts. UID 0: it has left, or this was done before.

@@ -1,11 +1,13 @@
 package webmail
 
 import (
+	"bytes"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
+	"io"
 	"mime"
 	"net/mail"
 	"slices"
@@ -19,8 +21,8 @@ import (
 const (
 	draftField = "Covey-Draft" // in drafts: the letter as it was typed; it is not sent
 	maxPeople  = 20 << 10      // octets of each field with addresses
-	maxName    = 200           // octets of the name beside an address
-	maxSubject = 2000          // octets
+	maxName    = 200           // characters of the name beside an address
+	maxSubject = 2000          // characters
 	maxThread  = 64            // messages that References names
 	maxID      = 900           // octets of each
 )
@@ -30,6 +32,9 @@ type letter struct {
 	ID   string `json:"-"` // of the Message-ID, in front of the @; the same from the first draft on
 	Text string `json:"-"`
 	HTML string `json:"-"` // the same with bold letters and the like, as cleanRich has it; empty: it is plain
+
+	// TextMode reports that Text is what the user edits, and that HTML was derived from it; see reformat.
+	TextMode bool `json:",omitempty"`
 
 	From, To, Cc, Bcc, Subject string
 
@@ -93,13 +98,16 @@ func (l *letter) trim() {
 	for _, s := range []*string{&l.From, &l.To, &l.Cc, &l.Bcc} {
 		*s = cleanPeople(*s)
 	}
-	l.Subject, l.Text, l.HTML = clean(l.Subject, maxSubject), lines(l.Text), cleanRich(l.HTML)
-	if l.HTML != "" {
+	l.Subject, l.Text, l.HTML = cleanChars(l.Subject, maxSubject), lines(l.Text), cleanRich(l.HTML)
+	if l.HTML != "" && !l.TextMode {
 		l.Text = plainOf(l.HTML)
 	}
 	l.InReplyTo, l.References = cleanIDs(l.InReplyTo), cleanIDs(l.References)
 	l.Answers = clean(l.Answers, 2000)
 }
+
+// forwardsAsAttachment reports whether the message forwards another one as a message/rfc822 part.
+func (l *letter) forwardsAsAttachment() bool { return strings.HasPrefix(l.Answers, asAttachment+" ") }
 
 // tooMany ends a field with addresses that was cut: half an address may be that of a stranger.
 const tooMany = " …"
@@ -119,12 +127,15 @@ func cleanPeople(s string) string {
 // cleanIDs returns the ids of messages in a text, with a blank between: the first and the
 // latest ones if they are many.
 func cleanIDs(s string) string {
-	ids := slices.DeleteFunc(strings.Fields(s), func(id string) bool {
-		return len(id) > maxID || len(id) < 3 || id[0] != '<' || id[len(id)-1] != '>' ||
-			strings.ContainsFunc(id, func(c rune) bool { return c <= ' ' || c > '~' })
-	})
-	if len(ids) > maxThread {
-		ids = append(ids[:1], ids[len(ids)-maxThread+1:]...)
+	var ids []string
+	for id := range strings.FieldsSeq(s) {
+		if len(id) > maxID || len(id) < 3 || id[0] != '<' || id[len(id)-1] != '>' || strings.ContainsFunc(id, func(c rune) bool { return c <= ' ' || c > '~' }) {
+			continue
+		}
+		if len(ids) == maxThread {
+			ids = slices.Delete(ids, 1, 2)
+		}
+		ids = append(ids, id)
 	}
 	return strings.Join(ids, " ")
 }
@@ -137,8 +148,9 @@ func (l *letter) keep() string {
 	if _, err := parsePeople(l.Bcc); err == nil {
 		kept.Bcc = ""
 	}
-	b, _ := json.Marshal(kept) // strings, a number and a bool
-	text := base64.StdEncoding.EncodeToString(b)
+	var b bytes.Buffer
+	_ = compactJSON(&b).Encode(kept) // strings, a number and bools, into memory
+	text := base64.StdEncoding.EncodeToString(bytes.TrimSpace(b.Bytes()))
 	var f strings.Builder
 	f.WriteString(draftField + ":")
 	for len(text) > 0 {
@@ -149,10 +161,17 @@ func (l *letter) keep() string {
 	return f.String()
 }
 
+// compactJSON returns an encoder that does not write six bytes for each angle bracket and ampersand.
+func compactJSON(w io.Writer) *json.Encoder {
+	e := json.NewEncoder(w)
+	e.SetEscapeHTML(false)
+	return e
+}
+
 // kept reads what keep wrote, from the header of a draft; false if it is not there. Bcc is empty
 // if the header's own field has all of it.
 func kept(header []byte) (l letter, ok bool) {
-	text := strings.Join(strings.Fields(field(header, draftField)), "")
+	text := strings.ReplaceAll(field(header, draftField), " ", "")
 	b, err := base64.StdEncoding.DecodeString(text)
 	if text == "" || err != nil || json.Unmarshal(b, &l) != nil {
 		return letter{}, false
@@ -194,10 +213,23 @@ func field(header []byte, name string) string {
 	for n, whole := range fields(header) {
 		if strings.EqualFold(n, name) {
 			_, value, _ := strings.Cut(whole, ":")
-			return strings.Join(strings.Fields(value), " ")
+			return collapseSpace(value)
 		}
 	}
 	return ""
+}
+
+// collapseSpace returns the words of a text with one space between them.
+func collapseSpace(text string) string {
+	var b strings.Builder
+	b.Grow(len(text))
+	for word := range strings.FieldsSeq(text) {
+		if b.Len() > 0 {
+			b.WriteByte(' ')
+		}
+		b.WriteString(word)
+	}
+	return b.String()
 }
 
 // A recipient is a person that a letter goes to.
@@ -235,7 +267,7 @@ func parsePeople(text string) ([]recipient, error) {
 		if err != nil || len(to.String()) > maxAddress { // shared calendars and mailing lists have longer ones than RFC 5321
 			return nil, covey.Errorf(covey.Invalid, "%w", covey.Boundf("“%s” is not an address", clean(one, 100)))
 		}
-		list = append(list, recipient{clean(a.Name, maxName), to})
+		list = append(list, recipient{cleanChars(a.Name, maxName), to})
 	}
 	return list, nil
 }
@@ -248,7 +280,7 @@ func parsePerson(text string) (*mail.Address, error) {
 	if err == nil || i < 1 {
 		return whole, err
 	}
-	name := strings.Trim(text[:i], ` "`)
+	name := strings.TrimSpace(strings.ReplaceAll(text[:i], `"`, ""))
 	a, wrong := mail.ParseAddress(text[i:])
 	if wrong != nil || strings.Contains(name, "@") && !strings.EqualFold(name, a.Address) { // the comma between two is missing
 		return nil, err
@@ -257,14 +289,26 @@ func parsePerson(text string) (*mail.Address, error) {
 	return a, nil
 }
 
-// splitPeople cuts a list at its separators, which may stand within quotes and brackets too.
+// splitPeople splits a list at its separators, except inside quotes and brackets. Words without an @ that a comma separates from a
+// name with an address belong to that name: Lee, Ann <ann@example.org>.
 func splitPeople(text string) (list []string) {
 	quoted, bracket, from := false, false, 0
+	names, namesFrom := 0, 0 // the last elements of list that may begin a name, and where in text
 	cut := func(to int) {
-		if one := strings.TrimSpace(text[from:to]); one != "" {
+		one := strings.TrimSpace(text[from:to])
+		if name, _, ok := strings.Cut(one, "<"); ok && names > 0 && name != "" && !strings.Contains(name, "@") {
+			list, one = list[:len(list)-names], strings.TrimSpace(text[namesFrom:to])
+		}
+		if one != "" {
 			list = append(list, one)
 		}
-		from = to + 1
+		if names == 0 {
+			namesFrom = from
+		}
+		if names++; one == "" || strings.ContainsAny(one, "@<") || to == len(text) || text[to] != ',' {
+			names = 0
+		}
+		from = min(to+1, len(text))
 	}
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
@@ -304,10 +348,13 @@ func (r recipient) header() (text string, utf8 bool) {
 
 // phrase returns a name as it stands in front of an address (RFC 2047 section 5).
 func phrase(name string) string {
-	if ascii(name) {
-		return quoteName(name)
+	switch {
+	case !ascii(name):
+		return mime.BEncoding.Encode("utf-8", name)
+	case strings.Contains(name, "=?"): // clients decode it even between quotes
+		return encodeASCII(name)
 	}
-	return mime.BEncoding.Encode("utf-8", name)
+	return quoteName(name)
 }
 
 func ascii(s string) bool { return !strings.ContainsFunc(s, func(c rune) bool { return c > '~' }) }
@@ -315,12 +362,36 @@ func ascii(s string) bool { return !strings.ContainsFunc(s, func(c rune) bool { 
 // typed returns addresses of a message as somebody would type them.
 func typed(list []message.Address) string {
 	var out []string
-	for _, p := range people(list) {
-		if p.Address != "" {
-			out = append(out, addressee(p.Name, p.Address))
+	for _, a := range joinNames(list) {
+		if address := addressOf(&a); address != "" {
+			out = append(out, addressee(cleanChars(a.NameText(), maxName), address))
 		}
 	}
 	return strings.Join(out, ", ")
+}
+
+// joinNames returns the addresses of a list, without groups. The parser reads the unquoted name in "Lee, Ann <ann@example.org>"
+// as an address without a domain and a shorter name; these are joined again.
+func joinNames(list []message.Address) (out []message.Address) {
+	partial := 0 // the last elements of out, which have no domain
+	for _, a := range list {
+		given, whole := a.Given()
+		if a.Host == "" || given == "" {
+			partial = 0
+			continue
+		}
+		if whole && a.Name != "" {
+			var words []string
+			for _, word := range out[len(out)-partial:] {
+				words = append(words, word.Mailbox)
+			}
+			out, a.Name = out[:len(out)-partial], strings.Join(append(words, a.Name), ", ")
+		}
+		if out, partial = append(out, a), partial+1; whole {
+			partial = 0
+		}
+	}
+	return out
 }
 
 // addressee returns an address as somebody would type it, with a name that says more than it does.

@@ -63,6 +63,9 @@ func TestPeople(t *testing.T) {
 		{"Zoë <zoe@bücher.example>", []string{"=?utf-8?b?Wm/Dqw==?= <zoe@xn--bcher-kva.example>"}},
 		{`"a b"@example.org`, []string{`"a b"@example.org`}},
 		{"Ann [Sales] <ann@example.org>; bob@example.org <Bob@example.org>", []string{`"Ann [Sales]" <ann@example.org>`, `"bob@example.org" <Bob@example.org>`}},
+		{"Lee, Ann <a@b.example>; Roe, Jr., Bob <c@d.example>, e@f.example", []string{`"Lee, Ann" <a@b.example>`, `"Roe, Jr., Bob" <c@d.example>`, "e@f.example"}},
+		{"x@y.example, Müller, Zoë (Sales) <a@b.example>", []string{"x@y.example", "=?utf-8?b?TcO8bGxlciwgWm/DqyAoU2FsZXMp?= <a@b.example>"}},
+		{"ann, bob@example.org", nil}, {"ann; Bob <bob@example.org>", nil},
 		{"ann@example.org Bob <bob@example.org>", nil},
 		{"δοκιμή@παράδειγμα.example", []string{"<δοκιμή@παράδειγμα.example>"}},
 		{strings.Repeat("a", 80) + "@example.org", []string{strings.Repeat("a", 80) + "@example.org"}},
@@ -203,7 +206,7 @@ func TestKeptFilesHaveTheirCharacterSet(t *testing.T) {
 	}
 	o := &opened{sum: sum, src: message.Source{Open: func() (io.ReaderAt, error) { return strings.NewReader(text), nil }}}
 	var got []string
-	err = o.kept(newID(), []string{"a.csv"}, func(e enclosure) error {
+	err = o.kept(&letter{ID: newID()}, []string{"a.csv"}, func(e enclosure) error {
 		got = append(got, e.media)
 		return nil
 	})

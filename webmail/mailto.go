@@ -38,7 +38,7 @@ func (l *letter) addressTo(link string) {
 		to += more
 	}
 	l.To, l.Cc, l.Bcc = cleanPeople(to), cleanPeople(fields["cc"]), cleanPeople(fields["bcc"])
-	l.Subject, l.Text = clean(fields["subject"], maxSubject), lines(fields["body"])
+	l.Subject, l.Text = cleanChars(fields["subject"], maxSubject), lines(fields["body"])
 	l.InReplyTo = cleanIDs(fields["in-reply-to"]) // as archives of mailing lists have it (RFC 6068 section 6.1)
 	l.References = l.InReplyTo
 }

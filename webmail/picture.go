@@ -37,30 +37,52 @@ func (v *visit) pictures(ids []string, drafts string, f *letterForm, old []store
 		return err
 	}
 	if len(old) > 0 {
-		err = open(v.open(drafts, old[len(old)-1].uid))
+		err = open(restored(v.open(drafts, old[len(old)-1].uid)))
 	}
 	if err == nil {
 		_, source, _ := strings.Cut(f.Answers, " ")
 		err = open(v.openSource(source))
 	}
 	for _, o := range from {
-		shown := display.Choose(o.sum, display.Want{})
-		for i := 0; i < len(ids) && err == nil; {
-			file, ok := shown.Related(ids[i])
+		images := display.Choose(o.sum, display.Want{}).InlineImages()
+		var missing []string
+		for _, id := range ids {
+			file, ok := images[id]
 			if !ok {
-				i++
+				missing = append(missing, id)
 				continue
 			}
-			e := enclosure{name: file.Name, media: file.Part.Media, id: ids[i]}
-			e.content, err = file.Open(o.src)
-			list, ids = append(list, e), append(ids[:i:i], ids[i+1:]...)
+			content := &lazyReader{open: func() (io.Reader, error) { return file.Open(o.src) }}
+			list = append(list, enclosure{name: file.Name, media: file.Part.Media, id: id, content: content})
 		}
+		ids = missing
 	}
 	if err != nil {
 		leave()
 		return nil, nil, err
 	}
 	return list, leave, nil
+}
+
+// A lazyReader holds its reader, with the buffers of a decoder, only from the first read to the end.
+type lazyReader struct {
+	open func() (io.Reader, error)
+	r    io.Reader
+	err  error
+}
+
+// Read implements io.Reader.
+func (l *lazyReader) Read(p []byte) (n int, err error) {
+	if l.r == nil && l.err == nil {
+		l.r, l.err = l.open()
+	}
+	if l.err == nil {
+		n, l.err = l.r.Read(p)
+	}
+	if l.err != nil {
+		l.r = nil
+	}
+	return n, l.err
 }
 
 // picture answers with a picture in the text of a letter, for the page on which that is written.

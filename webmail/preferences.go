@@ -1,6 +1,7 @@
 package webmail
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	_ "time/tzdata" // for users who live elsewhere than the server: its image has no files
 
@@ -18,8 +20,8 @@ import (
 
 // Limits of preferences.
 const (
-	maxSender    = 200  // octets of a name
-	maxSignature = 4000 // octets
+	maxSender    = 200  // characters of a name
+	maxSignature = 4000 // characters
 	mostUndo     = 60   // seconds
 )
 
@@ -74,21 +76,24 @@ func (p *preferences) encode(was []byte) ([]byte, error) {
 			return nil, err
 		}
 	}
-	b, err := json.Marshal(p)
+	var b bytes.Buffer
+	err := compactJSON(&b).Encode(p) // the longest signature has to fit into a record
 	if err == nil {
-		err = json.Unmarshal(b, &all)
+		err = json.Unmarshal(b.Bytes(), &all)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return json.Marshal(all)
+	b.Reset()
+	err = compactJSON(&b).Encode(all)
+	return bytes.TrimSpace(b.Bytes()), err
 }
 
 // trim makes what somebody has typed fit. An error is a problem to show.
 func (p *preferences) trim() error {
-	p.Name, p.Zone = clean(p.Name, maxSender), zoneNamed(p.Zone)
+	p.Name, p.Zone = cleanChars(p.Name, maxSender), zoneNamed(p.Zone)
 	p.Signature = strings.TrimRight(lines(p.Signature), "\n ")
-	if len(p.Signature) > maxSignature {
+	if utf8.RuneCountInString(p.Signature) > maxSignature {
 		return problem{Status: 413, Text: fmt.Sprintf("A signature has at most %d characters.", maxSignature)}
 	}
 	if p.Undo < 0 || p.Undo > mostUndo {

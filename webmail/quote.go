@@ -4,77 +4,125 @@ import (
 	"html/template"
 	"net/url"
 	"strings"
-	"unicode"
 
 	"github.com/covey-mail/covey/webmail/display"
 )
 
-// quote fills in what a letter quotes: as text, and with its formatting for who wants that.
+// asAttachment is the kind of answer that forwards a message as a message/rfc822 part.
+const asAttachment = "attachment"
+
+// maxQuotedText bounds the text of a quote, in bytes: the page saves all of it again and again.
+const maxQuotedText = 512 << 10
+
+// quote fills in the text of a reply or forward. For an HTML message that text is derived from the HTML, so that both parts
+// of what is sent say the same.
 func (v *visit) quote(page *writePage, o *opened, kind display.How) error {
 	zone := v.zone(v.r.FormValue("zone")) // as the page of the message has it
-	text, cut, err := display.Quote(display.Choose(o.sum, display.Want{Text: true}), o.src, kind, zone)
+	rich, cut, err := display.RichBody(display.Choose(o.sum, display.Want{}), o.src)
 	if err != nil {
 		return err
 	}
-	if cut && kind == display.Forward {
-		v.attachOriginal(page, o)
-		return nil
-	}
-	page.Text = v.signed() + "\n\n" + text
-	rich, err := display.Rich(display.Choose(o.sum, display.Want{}), o.src)
-	if err != nil || rich == "" {
-		return err
-	}
-	if kind == display.Reply {
-		rich = "<blockquote>" + rich + "</blockquote>"
-	}
-	head := strings.TrimSuffix(display.Introduction(&o.sum.Header, kind, zone), "\n")
-	page.Quote, page.QuoteLines = cleanRich(richLines(head)+rich), strings.Count(text, "\n")+1
-	whole := plainOf(page.Quote)
-	more := letters(whole) > letters(text)*5/4 // some programs write next to nothing into the text beside the HTML
-	switch {                                   // the text alone would lose that, or its pictures
-	case kind != display.Forward:
-		if letters(whole) > 2*letters(text) {
-			page.Text, page.QuoteLines = v.signed()+"\n\n"+whole, strings.Count(whole, "\n")+1
+	intro := v.signed() + "\n\n" + display.Introduction(&o.sum.Header, kind, zone)
+	page.Text = intro
+	if asText := display.Choose(o.sum, display.Want{Text: true}); rich == "" && !asText.HTML {
+		var text string
+		if text, cut, err = display.Quote(asText, o.src, kind, zone); err != nil {
+			return err
 		}
-	case page.Quote == "" && strings.Contains(rich, "<img "):
+		page.Text = v.signed() + "\n\n" + text
+	} else if rich != "" {
+		cut = page.quoteHTML(rich, kind, cut)
+	}
+	if kind == display.Forward && (cut || len(page.Files) > maxFiles) {
+		page.Text, page.HTML = intro, ""
 		v.attachOriginal(page, o)
-	case more, len(picturesOf(page.Quote)) > 0:
-		if more {
-			page.Text = v.signed() + "\n\n" + whole
-		}
-		page.HTML = cleanRich(richLines(v.signed()+"\n") + page.Quote)
+		v.warning = &note{Text: "This message is too long to be changed here. It is attached as a whole."}
 	}
 	return nil
 }
 
-// attachOriginal forwards a message that is too long for an editor as a file.
+// quoteHTML appends the body of a message to the page's text, and reports whether some of it is missing.
+func (p *writePage) quoteHTML(rich string, kind display.How, cut bool) bool {
+	formatted := isFormatted(rich)
+	if cut {
+		rich += "<div>[…]</div>"
+	}
+	element := "div" // one block, which keeps or loses its formatting as a whole
+	if kind == display.Reply {
+		element = "blockquote"
+	}
+	rich = cleanRich("<" + element + ">" + rich + "</" + element + ">")
+	text := plainOf(rich)
+	if rich == "" || len(text) > maxQuotedText {
+		p.Text += strings.ToValidUTF8(text[:min(len(text), maxQuotedText)], "") + "\n[…]\n"
+		return true
+	}
+	switch {
+	case kind == display.Reply:
+		p.HTML, p.TextMode, p.PlainByDefault = rich, true, !formatted
+	case formatted:
+		p.HTML = cleanRich(richLines(strings.TrimSuffix(p.Text, "\n")) + rich)
+		cut = cut || p.HTML == ""
+	}
+	p.Text += text + "\n"
+	return cut
+}
+
+// attachOriginal makes a message the only attachment of its forward. It contains the others.
 func (v *visit) attachOriginal(page *writePage, o *opened) {
 	o.whole = true
 	page.Files = o.attached()
-	page.Files = page.Files[len(page.Files)-1:] // it has the others
-	page.Text = v.signed() + "\n\n" + display.Introduction(&o.sum.Header, display.Forward, v.zone(v.r.FormValue("zone")))
-	v.warning = &note{Text: "This message is too long to be changed here. It is attached as a whole."}
+	page.Files = page.Files[len(page.Files)-1:]
+	page.Answers = asAttachment + " " + page.Source
 }
 
-// Rich returns the formatted text of the letter for the editor.
-func (p *writePage) Rich() template.HTML { return p.editable(p.HTML) }
-
-// Quoted returns the formatted quote for the editor, should the letter become a formatted one.
-func (p *writePage) Quoted() template.HTML { return p.editable(p.Quote) }
-
-// editable returns what cleanRich made, with its pictures where a browser finds them.
-func (p *writePage) editable(rich string) template.HTML {
-	of := href(picturePath, "letter", p.ID, "draft", number(p.Draft), "answers", p.Answers)
-	return template.HTML(writeRich(rich, func(id string) string { return of + "&id=" + url.QueryEscape(id) }))
-}
-
-// letters is how many letters and digits a text has.
-func letters(text string) (n int) {
-	for _, c := range text {
-		if unicode.IsLetter(c) || unicode.IsDigit(c) {
-			n++
-		}
+// Rich returns the formatted text of the message for the editor. It is empty if the message is edited as plain text.
+func (p *writePage) Rich() template.HTML {
+	if p.TextMode {
+		return ""
 	}
-	return n
+	return p.editable(p.HTML)
+}
+
+// An editorBlock is what replaces some lines of the plain text when the user turns on formatting.
+type editorBlock struct {
+	HTML        template.HTML
+	Line, Lines int
+}
+
+// Quoted returns the formatted blocks of a message that is edited as plain text. Those without text have no lines.
+func (p *writePage) Quoted() (list []editorBlock) {
+	if !p.TextMode {
+		return nil
+	}
+	found, missing := findBlocks(p.Text, p.HTML)
+	for _, b := range found {
+		list = append(list, editorBlock{p.editable(b.html), b.Line, b.Lines})
+	}
+	if images := imageTag.FindAllString(strings.Join(missing, ""), -1); len(images) > 0 {
+		list = append(list, editorBlock{HTML: p.editable(strings.Join(images, ""))})
+	}
+	return list
+}
+
+// ForwardAsAttachment returns the URL that forwards the same message as an attachment, or an empty string if the page does not begin
+// an inline forward.
+func (p *writePage) ForwardAsAttachment() string {
+	how, source, _ := strings.Cut(p.Answers, " ")
+	_, uid, folder, ok := parseSource(source)
+	if how != "forward" || !ok || p.Known != 0 {
+		return ""
+	}
+	return href("/write", "answer", asAttachment, "folder", folder, "uid", number(uid))
+}
+
+// editable returns sanitized HTML with its images where a browser finds them.
+func (p *writePage) editable(rich string) template.HTML {
+	prefix := href(picturePath, "letter", p.ID, "draft", number(p.Draft), "answers", p.Answers) + "&id="
+	if strings.Count(rich, "<img ")*len(prefix) > maxRich { // the page would grow too large; the images are sent but not shown
+		prefix = picturePath + "?id="
+	}
+	at := func(id string) string { return prefix + url.QueryEscape(id) }
+	out, _ := display.CleanRich(rich, display.RichOptions{Max: 8 * maxRich, Image: imagesAt(at), Editor: true}) // it cannot grow that much
+	return template.HTML(out)
 }

@@ -1,140 +1,71 @@
 package webmail
 
 import (
+	"cmp"
+	"html"
 	"net/url"
-	"slices"
+	"regexp"
 	"strings"
 
-	"golang.org/x/net/html"
-	"golang.org/x/net/html/atom"
-
+	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/webmail/display"
 )
 
-// richTags are the elements that a letter can have, and what they are written as. Of others the
-// content stays.
-var richTags = map[atom.Atom]string{
-	atom.B: "b", atom.Strong: "b", atom.I: "i", atom.Em: "i", atom.Ul: "ul", atom.Ol: "ol", atom.Li: "li", atom.Blockquote: "blockquote",
-	atom.A: "a", atom.Br: "br", atom.Div: "div", atom.P: "div", atom.Tr: "div",
-	atom.H1: "div", atom.H2: "div", atom.H3: "div", atom.H4: "div", atom.H5: "div", atom.H6: "div", atom.Img: "img",
-}
+// maxRich bounds the HTML of a message, in bytes. Half of it is left beside the longest quote.
+const maxRich = 512 << 10
 
-// maxRich bounds the HTML of a letter, in octets. A longer one goes as plain text.
-const maxRich = 256 << 10
+var errLongRich = covey.Errorf(covey.TooBig, "%w", covey.Boundf(
+	"This message is too long or too deeply nested for formatted text (at most %s). You can send it as plain text.", size(maxRich)))
 
-// cleanRich writes anew what an editor has sent as HTML, with lines, bold and italic letters, lists,
-// links, quotes and pictures of its own, and nothing else. It is empty if there is no text, if it is too long, or if
-// the elements are nested so deeply that nobody typed them.
+// cleanRich sanitizes the HTML that an editor has sent; see display.CleanRich. The result is empty if there is no text, or if
+// checkRich fails.
 func cleanRich(source string) string {
-	return writeRich(source, func(id string) string { return "cid:" + url.PathEscape(id) })
+	rich, _ := checkRich(source)
+	return rich
 }
 
-// isFormatted reports whether what cleanRich returned says more than its text: else that is enough to write on in.
-func isFormatted(rich string) bool {
-	return slices.ContainsFunc([]string{"<b>", "<i>", "<li>", "<a ", "<img ", "<blockquote>"}, func(tag string) bool { return strings.Contains(rich, tag) })
-}
-
-// picturesOf returns the Content-IDs of the pictures in what cleanRich returned, each once.
-func picturesOf(rich string) (ids []string) {
-	if strings.Contains(rich, "<img ") { // else it need not be read
-		writeRich(rich, func(id string) string {
-			if !slices.Contains(ids, id) {
-				ids = append(ids, id)
-			}
-			return ""
-		})
-	}
-	return ids
-}
-
-// writeRich is cleanRich for pictures at the URL that picture returns for a Content-ID; without one they are left out.
-func writeRich(source string, picture func(id string) string) string {
+// checkRich is cleanRich with errLongRich for HTML that is beyond the limits.
+func checkRich(source string) (string, error) {
 	if len(source) > maxRich {
-		return ""
+		return "", errLongRich
 	}
-	list, err := html.ParseFragment(strings.NewReader(lines(source)), &html.Node{Type: html.ElementNode, Data: "body", DataAtom: atom.Body})
-	if err != nil {
-		return ""
+	rich, cut := display.CleanRich(lines(source), display.RichOptions{Max: maxRich, Image: imagesAt(cidURL)})
+	if cut {
+		return "", errLongRich
 	}
-	w := richWriter{picture: picture}
-	for _, n := range list {
-		w.node(n)
-	}
-	if !w.text {
-		return ""
-	}
-	return w.String()
+	return rich, nil
 }
 
-// A richWriter writes the nodes of a document.
-type richWriter struct {
-	strings.Builder
-	picture func(id string) string
-	text    bool // there is some, or a picture
+func cidURL(id string) string { return "cid:" + url.PathEscape(id) }
+
+// imagesAt returns a display.RichOptions.Image that keeps only the message's own images, at the URL that at returns for a
+// Content-ID. A remote image would tell its server who reads the message.
+func imagesAt(at func(id string) string) func(src string) string {
+	return func(src string) string {
+		if id := pictureID(src); id != "" {
+			return at(id)
+		}
+		return ""
+	}
 }
 
-func (w *richWriter) node(n *html.Node) {
-	switch n.Type {
-	case html.TextNode:
-		w.text = w.text || strings.TrimSpace(n.Data) != ""
-		w.WriteString(html.EscapeString(n.Data))
-		return
-	case html.ElementNode:
-	default:
-		return
-	}
-	switch n.DataAtom {
-	case atom.Script, atom.Style, atom.Template, atom.Title, atom.Noscript, atom.Iframe, atom.Object, atom.Svg, atom.Math, atom.Select, atom.Textarea,
-		atom.Noembed, atom.Noframes, atom.Xmp, atom.Plaintext:
-		return // what they have is not for readers
-	}
-	name := richTags[n.DataAtom]
-	if n.Namespace != "" {
-		name = ""
-	}
-	if name == "img" {
-		w.image(n)
-		return
-	}
-	open := ""
-	if name != "" {
-		open = "<" + name + ">"
-	}
-	if name == "a" {
-		to := richLink(n)
-		if open = `<a href="` + html.EscapeString(to) + `">`; to == "" {
-			name, open = "", ""
+var unformatted = strings.NewReplacer("<div>", "", `<div dir="ltr">`, "", `<div dir="auto">`, "", "</div>", "", "<p>", "", "</p>", "", "<br>", "")
+
+// isFormatted reports whether sanitized HTML has more than lines and paragraphs.
+func isFormatted(rich string) bool { return strings.Contains(unformatted.Replace(rich), "<") }
+
+// imageTag matches in sanitized HTML, where angle brackets in attributes are escaped.
+var imageTag = regexp.MustCompile(`<img src="([^"]*)"[^>]*>`)
+
+// picturesOf returns the Content-IDs of the images in sanitized HTML, each once.
+func picturesOf(rich string) (ids []string) {
+	seen := map[string]bool{"": true}
+	for _, tag := range imageTag.FindAllStringSubmatch(rich, -1) {
+		if id := pictureID(html.UnescapeString(tag[1])); !seen[id] {
+			ids, seen[id] = append(ids, id), true
 		}
 	}
-	w.WriteString(open)
-	for child := range n.ChildNodes() {
-		w.node(child)
-	}
-	if name != "" && name != "br" {
-		w.WriteString("</" + name + ">")
-	}
-}
-
-// image writes a picture that comes with the letter. One from elsewhere would tell its server who reads the letter.
-func (w *richWriter) image(n *html.Node) {
-	has := make(map[string]string)
-	for _, a := range n.Attr {
-		has[a.Key] = a.Val
-	}
-	id := pictureID(has["src"])
-	if id == "" {
-		return
-	}
-	at := w.picture(id)
-	if at == "" {
-		return
-	}
-	w.text = true
-	w.WriteString(`<img src="` + html.EscapeString(at) + `" alt="` + html.EscapeString(clean(has["alt"], maxName)) + `"`)
-	if width := has["width"]; width != "" && len(width) < 5 && strings.Trim(width, "0123456789") == "" {
-		w.WriteString(` width="` + width + `"`)
-	}
-	w.WriteString(">")
+	return ids
 }
 
 // pictureID returns the Content-ID of a picture by its URL, in a message (RFC 2392) or in the editor. It is empty for
@@ -156,41 +87,25 @@ func pictureID(src string) (id string) {
 	return id
 }
 
-// richLines returns a text as cleanRich has lines.
+// richLines returns a text as HTML, one element per line. It stops once the result is longer than maxRich.
 func richLines(text string) string {
 	var out strings.Builder
 	for line := range strings.SplitSeq(text, "\n") {
-		if line = html.EscapeString(line); line == "" {
-			line = "<br>"
+		if out.Len() > maxRich {
+			break
 		}
-		out.WriteString("<div>" + line + "</div>")
+		line = html.EscapeString(line[:min(len(line), maxRich)])
+		if rest, ok := strings.CutPrefix(line, " "); ok { // HTML collapses spaces
+			line = "\u00a0" + rest
+		}
+		out.WriteString("<div>" + cmp.Or(strings.ReplaceAll(line, "  ", "\u00a0 "), "<br>") + "</div>")
 	}
 	return out.String()
 }
 
-// richLink returns where a link leads, empty for one that does something else.
-func richLink(n *html.Node) string {
-	for _, a := range n.Attr {
-		if a.Key != "href" || a.Namespace != "" {
-			continue
-		}
-		to := clean(a.Val, 2000)
-		for _, scheme := range []string{"https://", "http://", "mailto:"} {
-			if len(to) > len(scheme) && strings.EqualFold(to[:len(scheme)], scheme) {
-				return to
-			}
-		}
-	}
-	return ""
-}
-
 // plainOf returns the text for readers without HTML, of what cleanRich returned.
 func plainOf(rich string) string {
-	list := strings.Split(display.TextOf(rich), "\n")
-	for i, line := range list {
-		if line == "--" { // HTML has no blank at the end of a line
-			list[i] = signature
-		}
-	}
-	return strings.TrimRight(strings.Join(list, "\n"), "\n")
+	text := "\n" + display.RichText(rich)
+	text = strings.ReplaceAll(text, "\n--\n", "\n"+signature+"\n") // HTML has no space at the end of a line
+	return strings.TrimRight(text[1:], "\n")
 }

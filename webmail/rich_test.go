@@ -1,6 +1,7 @@
 package webmail
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,7 +12,7 @@ func TestCleanRich(t *testing.T) {
 	for _, tt := range []struct{ typed, want, plain string }{
 		{"", "", ""},
 		{"<div><br></div> ", "", ""},
-		{"Hello <strong>Bob</strong>,<p>how <em>are</em> you?</p>", "Hello <b>Bob</b>,<div>how <i>are</i> you?</div>", "Hello Bob,\nhow are you?"},
+		{"Hello <strong>Bob</strong>,<p>how <em>are</em> you?</p>", "Hello <b>Bob</b>,<p>how <i>are</i> you?</p>", "Hello Bob,\n\nhow are you?"},
 		{"<ul><li>one</li><li>two</li></ul>", "<ul><li>one</li><li>two</li></ul>", "- one\n- two"},
 		{
 			`see <a href="https://a.example/?a=1&amp;b" onclick="x()" style="x">this</a>`, `see <a href="https://a.example/?a=1&amp;b">this</a>`,
@@ -38,12 +39,20 @@ func TestCleanRich(t *testing.T) {
 	}
 }
 
-// Whatever is sent, a browser finds only the elements that there may be.
+// Whatever is sent, a browser finds only elements and attributes that are inert, and cleaning again changes no text.
 func FuzzCleanRich(f *testing.F) {
 	f.Add(`<b><a href="http://x"onclick=1>a</a><table><a href='https://y'><td>b<svg><p><style><img title="</style><img src=x>">`)
 	f.Add("<math><mi><table><mglyph><style><!--</style><img title=\"--&gt;&lt;img src=1 onerror=x&gt;\">a")
+	f.Add(`<form id=a name=b class=c style="background:url(https://x);color:red"><input name=to><s>a<td colspan=2>b</form>`)
+	elements := strings.Fields(`a b big blockquote br caption center code col colgroup dd del div dl dt font h1 h2 h3 h4 h5 h6 hr i img ins li mark ol p
+		pre q rp rt ruby s small span strike sub sup table tbody td tfoot th thead tr tt u ul bdi bdo`)
+	attributes := strings.Fields(`align alt bgcolor border cellpadding cellspacing color colspan dir face height lang nowrap reversed rowspan rules size
+		span start type valign value width`)
 	f.Fuzz(func(t *testing.T, source string) {
 		got := cleanRich(source)
+		if again := cleanRich(got); collapseSpace(plainOf(again)) != collapseSpace(plainOf(got)) {
+			t.Fatalf("%q becomes %q and then %q", source, got, again)
+		}
 		z := html.NewTokenizer(strings.NewReader(got))
 		for {
 			switch z.Next() {
@@ -51,20 +60,51 @@ func FuzzCleanRich(f *testing.F) {
 				return
 			case html.StartTagToken, html.EndTagToken, html.SelfClosingTagToken:
 				token := z.Token()
-				if richTags[token.DataAtom] != token.Data {
-					t.Fatalf("%q becomes %q", source, got)
-				}
+				ok := slices.Contains(elements, token.Data)
 				for _, a := range token.Attr {
-					if token.Data == "img" && (a.Key == "src" && pictureID(a.Val) != "" || a.Key == "alt" || a.Key == "width") {
-						continue
+					switch value := strings.ToLower(a.Val); a.Key {
+					case "src":
+						ok = ok && token.Data == "img" && (pictureID(a.Val) != "" || strings.HasPrefix(value, "data:image/"))
+					case "href":
+						scheme, _, _ := strings.Cut(value, ":")
+						ok = ok && token.Data == "a" && slices.Contains([]string{"http", "https", "mailto", "tel"}, scheme)
+					case "style":
+						ok = ok && (!strings.Contains(value, "url(") || strings.Contains(value, "'"))
+					default:
+						ok = ok && slices.Contains(attributes, a.Key)
 					}
-					if token.Data != "a" || a.Key != "href" || strings.HasPrefix(strings.ToLower(a.Val), "java") {
-						t.Fatalf("%q becomes %q", source, got)
-					}
+				}
+				if !ok {
+					t.Fatalf("%q becomes %q", source, got)
 				}
 			case html.CommentToken, html.DoctypeToken:
 				t.Fatalf("%q becomes %q", source, got)
 			}
 		}
 	})
+}
+
+// A text that is edited without the formatting editor keeps the formatting of the blocks that are unchanged, and never brings back deleted text.
+func TestReformat(t *testing.T) {
+	const (
+		image = `<img src="cid:a@x" alt="">`
+		quote = "<blockquote><s>old</s> new<br>secret" + image + "</blockquote>"
+		text  = "> ~~old~~ new\n> secret"
+	)
+	for _, tt := range []struct{ what, rich, inReplyTo, text, want string }{
+		{"text around the quote", quote, "<1@x>", "a < b\n  c\n" + text + "\nd\n", "<div>a &lt; b</div><div>\u00a0 c</div>" + quote + "<div>d</div>"},
+		{"other spacing", quote, "<1@x>", ">~~old~~ new  \n>secret", quote},
+		{"a trimmed quote", quote, "<1@x>", "> ~~old~~ new", ""},
+		{"a longer line", quote, "<1@x>", text + " no more", ""},
+		{"an edited forward", quote, "", "edited", "<div>edited</div><div>" + image + "</div>"},
+		{"only an image", "<div>" + image + "</div>", "<1@x>", "look", "<div>look</div><div>" + image + "</div>"},
+		{"a draft", "my <b>words</b><div>line</div>" + quote, "<1@x>", "my words\nother\n" + text, "<div>my <b>words</b></div><div>other</div>" + quote},
+		{"a block that another contains", "<div><i>b</i></div><div>a<br><b>b</b></div>", "", "a\nb", "<div>a<br><b>b</b></div>"},
+	} {
+		l := letter{Text: tt.text, InReplyTo: tt.inReplyTo}
+		err := l.reformat(tt.rich)
+		if l.trim(); err != nil || l.HTML != tt.want || l.Text != tt.text {
+			t.Errorf("%s: error %v, text %q\n got %s\nwant %s", tt.what, err, l.Text, l.HTML, tt.want)
+		}
+	}
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/covey-mail/covey"
@@ -34,6 +33,11 @@ func (v *visit) send() error {
 // dispatch sends a letter, and shows what became of it.
 func (v *visit) dispatch(f *letterForm) error {
 	done, err := v.post(f)
+	return v.showOutcome(f, done, err)
+}
+
+// showOutcome answers with the results of post.
+func (v *visit) showOutcome(f *letterForm, done *note, err error) error {
 	var left *unsent
 	switch {
 	case errors.As(err, &left):
@@ -227,7 +231,7 @@ func (v *visit) saysMore(f *letterForm) (bool, error) {
 		return false, err
 	}
 	text, err := o.text(display.Choose(o.sum, display.Want{Text: true}), ours)
-	same := slices.Equal(strings.Fields(flow(text)), strings.Fields(flow(f.Text))) // a draft has other blanks
+	same := collapseSpace(flow(text)) == collapseSpace(flow(f.Text)) // a draft has other spacing
 	// Bcc is in its field alone: see keep.
 	same = same && sameAddresses(field(header, "Bcc"), f.Bcc)
 	return err == nil && (!same || l.Subject != f.Subject || l.To != f.To || l.Cc != f.Cc || len(f.keep) > len(o.files())), err
@@ -264,11 +268,7 @@ func (v *visit) address(f *letterForm) (*transaction, error) {
 	if err != nil {
 		return nil, err
 	}
-	owns, err := v.s.cfg.Directory.Owns(ctx, v.account.ID, from[0].addr)
-	if err == nil && !owns {
-		err = covey.Errorf(covey.Denied, "%w", covey.Boundf("%s is not your address", from[0].addr))
-	}
-	if err != nil {
+	if err := v.checkSender(from[0].addr); err != nil {
 		return nil, err
 	}
 	sub := &delivery.Submission{Account: v.account}
@@ -305,6 +305,15 @@ func (v *visit) address(f *letterForm) (*transaction, error) {
 		return nil, errNobody
 	}
 	return t, nil
+}
+
+// checkSender returns an error unless the user may send as an address.
+func (v *visit) checkSender(from covey.Address) error {
+	owns, err := v.s.cfg.Directory.Owns(v.r.Context(), v.account.ID, from)
+	if err == nil && !owns {
+		err = covey.Errorf(covey.Denied, "%w", covey.Boundf("%s is not your address", from))
+	}
+	return err
 }
 
 // A refused is the error of a recipient that cannot be taken.

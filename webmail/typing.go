@@ -48,10 +48,9 @@ func typingKey(id string, piece int) string { return fmt.Sprintf("%s.%02d", id, 
 
 // pieces returns the values of a letter's records; more than mostPieces cannot be stored.
 func (f *letterForm) pieces() [][]byte {
-	text, _ := json.Marshal(typing{f.letter, f.Text, f.HTML, f.draft, f.source, f.keep, f.had}) // nothing that JSON has not
 	var b bytes.Buffer
-	z, _ := flate.NewWriter(&b, flate.BestSpeed) // a level that there is
-	_, _ = z.Write(text)                         // into memory, as Close does
+	z, _ := flate.NewWriter(&b, flate.BestSpeed)                                                  // a level that there is
+	_ = compactJSON(z).Encode(typing{f.letter, f.Text, f.HTML, f.draft, f.source, f.keep, f.had}) // into memory, as Close does
 	_ = z.Close()
 	const room = storage.MaxRecordValue - typingHead
 	head := binary.BigEndian.AppendUint64([]byte{typingVersion, byte((b.Len() + room - 1) / room)}, uint64(f.Typed))
@@ -325,7 +324,7 @@ func (v *visit) catchUp(f *letterForm) (late bool, err error) {
 	if err != nil || uid == 0 {
 		return false, err
 	}
-	o, err := v.open(drafts, uid)
+	o, err := restored(v.open(drafts, uid))
 	if err != nil {
 		return false, err
 	}

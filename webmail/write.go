@@ -30,15 +30,13 @@ type writePage struct {
 	Unsaved bool     // what is shown is stored nowhere
 	Known   int64    // letter.Typed of what is stored
 
-	// What the text quotes, with its formatting, as cleanRich has it. It can stand for as many lines at the end of the
-	// text. Empty: there is none.
-	Quote      string
-	QuoteLines int
+	// PlainByDefault reports that HTML is only for a user who turns on formatting: the text says all that it does.
+	PlainByDefault bool
 }
 
 // write shows an empty letter, an answer, or a draft.
 func (v *visit) write() error {
-	page := writePage{letter: letter{ID: newID(), To: cleanPeople(v.r.FormValue("to")), Subject: clean(v.r.FormValue("subject"), maxSubject)}}
+	page := writePage{letter: letter{ID: newID(), To: cleanPeople(v.r.FormValue("to")), Subject: cleanChars(v.r.FormValue("subject"), maxSubject)}}
 	page.addressTo(v.r.FormValue("mailto"))
 	var title string
 	var err error
@@ -85,7 +83,7 @@ func (v *visit) begin(page *writePage) (title string, err error) {
 	case "":
 		page.Text += v.signed()
 		return "New message", nil
-	case "forward":
+	case "forward", asAttachment:
 		return "Forward", v.answer(page, how)
 	default:
 		return "Reply", v.answer(page, how)
@@ -177,7 +175,7 @@ func (v *visit) writeAs(addr covey.Address) string {
 		}
 		for _, f := range info {
 			if f.Key == directory.InfoName {
-				name = clean(f.Value, maxName)
+				name = cleanChars(f.Value, maxName)
 			}
 		}
 	}
@@ -250,7 +248,7 @@ func (v *visit) openDraft(page *writePage, uid covey.UID) error {
 	if err != nil {
 		return err
 	}
-	o, err := v.open(drafts, uid)
+	o, err := restored(v.open(drafts, uid))
 	if err != nil {
 		return err
 	}
@@ -292,11 +290,18 @@ func (v *visit) openDraft(page *writePage, uid covey.UID) error {
 	} else {
 		l.ID = page.ID
 	}
-	l.Text, err = o.text(display.Choose(o.sum, display.Want{Text: true}), ours)
-	if err == nil {
-		l.HTML, err = o.rich(ours)
+	if l.HTML, err = o.rich(ours); !ours && l.HTML != "" {
+		l.Text = plainOf(l.HTML) // so that it matches; see reformat
+		if !isFormatted(l.HTML) {
+			l.HTML = ""
+		}
+	} else if err == nil {
+		l.Text, err = o.text(display.Choose(o.sum, display.Want{Text: true}), ours)
 	}
 	page.letter = l
+	if err == nil && len(page.Files) > maxFiles {
+		err = errLongDraft
+	}
 	return err
 }
 
@@ -311,36 +316,18 @@ func (o *opened) rich(ours bool) (string, error) {
 		return "", nil
 	}
 	if !ours {
-		text, err := display.Rich(shown, o.src)
-		if text = cleanRich(text); !isFormatted(text) {
-			text = ""
+		text, cut, err := display.RichBody(shown, o.src)
+		if err == nil && cut {
+			err = errLongDraft
 		}
-		return text, err
+		return cleanRich(text), err
 	}
 	r, err := shown.Body[0].Open(o.src)
 	if err != nil {
 		return "", err
 	}
-	b, err := io.ReadAll(io.LimitReader(r, 2*maxForm))
-	return cleanRich(string(b)), err
-}
-
-// files returns the files of a message that a letter can keep. Their names are unique.
-func (o *opened) files() []display.File {
-	shown := display.Choose(o.sum, display.Want{})
-	list := slices.Concat(shown.Files, shown.Invitations)
-	if o.whole {
-		list = append(list, shown.Original())
-	}
-	return list
-}
-
-// content opens one of files.
-func (o *opened) content(f display.File) (io.Reader, error) {
-	if f.Number == nil { // the message itself
-		return o.sendable()
-	}
-	return f.Open(o.src)
+	b, err := io.ReadAll(io.LimitReader(r, maxTextPart))
+	return cleanRich(strings.TrimSpace(lines(strings.ReplaceAll(string(b), quoteTag, "<blockquote>")))), err
 }
 
 // sendable returns the message without what is for its writer alone, or for the one who has it.
@@ -366,14 +353,6 @@ func (o *opened) sendable() (io.Reader, error) {
 	return io.MultiReader(strings.NewReader(sent.String()), io.NewSectionReader(r, int64(len(header)), o.msg.Size-int64(len(header)))), nil
 }
 
-// attached returns files for a list of what to keep.
-func (o *opened) attached() (list []attachment) {
-	for _, f := range o.files() {
-		list = append(list, attachment{Name: f.Name, Size: f.Size})
-	}
-	return list
-}
-
 // maxHeader bounds what is read of a message's header. A draft has less, whatever was typed.
 const maxHeader = 1 << 20
 
@@ -394,6 +373,9 @@ func (o *opened) header() ([]byte, error) {
 // text returns the text of a draft for an editor that wraps lines: as it was typed, if that was
 // here.
 func (o *opened) text(shown *display.Shown, ours bool) (string, error) {
+	if !ours && shown.HTML { // rich found no text in it
+		return "", nil
+	}
 	if !ours || len(shown.Body) == 0 {
 		text, report, err := display.Plain(shown, o.src)
 		if err == nil && report.Cut {
@@ -405,13 +387,13 @@ func (o *opened) text(shown *display.Shown, ours bool) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	b, err := io.ReadAll(io.LimitReader(r, 2*maxForm))
+	b, err := io.ReadAll(io.LimitReader(r, maxTextPart))
 	return unflow(string(b)), err
 }
 
-// answer fills in an answer to a message: reply, all or forward.
+// answer fills in an answer to a message: reply, all, forward or asAttachment.
 func (v *visit) answer(page *writePage, how string) error {
-	o, err := v.opened()
+	o, err := restored(v.opened())
 	if err != nil {
 		return err
 	}
@@ -434,7 +416,7 @@ func (v *visit) answer(page *writePage, how string) error {
 	}
 	page.From = v.writeAs(mine.from)
 	switch how {
-	case "forward":
+	case "forward", asAttachment:
 		kind = display.Forward
 		page.Subject, page.Source, page.Files = prefixed("Fwd: ", h.SubjectText()), sourceText(&box, o.msg.UID), o.attached()
 	case "reply", "all":
@@ -442,6 +424,11 @@ func (v *visit) answer(page *writePage, how string) error {
 		page.To, page.Cc = mine.answerTo(h, how == "all")
 	default:
 		return covey.Errorf(covey.Invalid, "unknown kind of answer")
+	}
+	if how == asAttachment {
+		page.Text = v.signed()
+		v.attachOriginal(page, o)
+		return nil
 	}
 	return v.quote(page, o, kind)
 }
@@ -538,7 +525,7 @@ func envelopeOf(header []byte, name string) (list []message.Address) {
 func (m mine) answerTo(h *message.Envelope, all bool) (to, cc string) {
 	seen := make(map[string]bool)
 	others := func(list []message.Address) (out []message.Address) {
-		for _, a := range list {
+		for _, a := range joinNames(list) {
 			if key := strings.ToLower(a.Mailbox + "@" + a.Host); !m.own[key] && !seen[key] {
 				seen[key] = true
 				out = append(out, a)
@@ -546,7 +533,7 @@ func (m mine) answerTo(h *message.Envelope, all bool) (to, cc string) {
 		}
 		return out
 	}
-	first := h.ReplyTo
+	first := slices.DeleteFunc(joinNames(h.ReplyTo), func(a message.Address) bool { _, whole := a.Given(); return !whole })
 	if len(first) == 0 {
 		first = h.From
 	}

@@ -17,7 +17,7 @@ func TestDraftsOfOthers(t *testing.T) {
 	s.keep("Drafts", "Subject: Plain\nMIME-Version: 1.0\nContent-Type: text/html\n\n<div>Hello Bob</div>\n")
 	s.keep("Drafts", "Subject: Long\n\n"+strings.Repeat("Many words in a line. And more.\n", 30_000)+"The end\n")
 
-	page := s.shows("/write?draft=1", "<div>Hello <b>Bob</b>", `<img src="/picture?`, "-<textarea name=\"text\" aria-label=\"Message\" rows=\"16\">\n</textarea>")
+	page := s.shows("/write?draft=1", "<p>Hello <b>Bob</b>", `<img src="/picture?`, "-<textarea name=\"text\" aria-label=\"Message\" rows=\"16\">\n</textarea>")
 	_, src, _ := strings.Cut(page, `<img src="`)
 	src, _, _ = strings.Cut(src, `"`)
 	if w := s.do(html.UnescapeString(src), nil); w.Header().Get("Content-Type") != "image/png" {

@@ -8,6 +8,14 @@
 	const html = Object.assign(document.createElement("input"), {type: "hidden", name: "html"});
 	const run = (command, value) => document.execCommand(command, false, value);
 
+	// The server uses this copy of the HTML while the message is edited as plain text.
+	const formatted = letter.elements.formatted;
+
+	// The page's policy forbids style attributes, so the server sends styles as data-style and reads them back from there.
+	const paint = () => { for (const e of rich.querySelectorAll("[data-style]")) e.style.cssText = e.dataset.style; };
+	const source = () => rich.innerHTML.replace(/<[a-z](?:[^>"]|"[^"]*")*>/g, (tag) => tag.replace(/ ([^\s="]+)="[^"]*"/g, (all, name) => name === "style" ? "" : all));
+	const struck = (n) => /^(S|DEL|STRIKE)$/.test(n.nodeName) || /line-through/.test(n.dataset?.style);
+
 	// written returns the lines of what is in an element, with marks for quotes and lists, and addresses behind links.
 	const written = (parent) => {
 		const out = [];
@@ -24,8 +32,11 @@
 				if (!open) out.push("");
 				open = false;
 			} else if (n.nodeType === Node.ELEMENT_NODE) {
-				let inner = written(n);
-				if (/^(A|B|EM|FONT|I|IMG|S|SPAN|STRIKE|STRONG|SUB|SUP|U)$/.test(n.nodeName)) {
+				const isRow = n.nodeName === "TR" && n.cells.length > 1 && n.textContent.trim() && !n.querySelector("table");
+				const mark = (e, lines) => struck(e) ? lines.map((s) => s.trim() ? `~~${s}~~` : s) : lines;
+				const cell = (c) => mark(c, written(c)).join(" ").trim() + " |".repeat(c.colSpan - 1);
+				let inner = mark(n, isRow ? [[...n.cells].map(cell).join(" | ")] : written(n));
+				if (/^(A|B|BD[IO]|BIG|CODE|DEL|EM|FONT|I|IMG|INS|MARK|Q|R[PT]|RUBY|S|SMALL|SPAN|STRIKE|STRONG|SUB|SUP|TT|U)$/.test(n.nodeName)) {
 					if (n.nodeName === "A" && !inner.join("").includes(n.href.replace(/^(https?:\/\/|mailto:)|\/$/g, ""))) inner.push((inner.pop() ?? "") + ` <${n.href.replace(/^mailto:/, "")}>`);
 					inner.forEach((s, i) => {
 						if (i) open = false;
@@ -48,7 +59,7 @@
 	// update has the form say what the editor shows. Hidden, it shows nothing: the key for Undo may reach it all the same.
 	const update = () => {
 		if (rich.hidden) return;
-		html.value = rich.innerHTML;
+		html.value = source();
 		text.value = written(rich).map((s) => s.trimEnd()).join("\n");
 	};
 	const told = () => rich.dispatchEvent(new Event("input", {bubbles: true}));
@@ -57,6 +68,9 @@
 		text.hidden = format.hidden = true;
 		for (const [name, value] of Object.entries({contenteditable: "true", role: "textbox", "aria-multiline": "true", "aria-label": "Message"})) rich.setAttribute(name, value);
 		letter.append(html);
+		formatted.checked = false;
+		formatted.parentElement.hidden = true;
+		paint();
 		run("styleWithCSS", false);
 		run("defaultParagraphSeparator", "div");
 	};
@@ -92,13 +106,13 @@
 			if (n.nodeType === Node.TEXT_NODE) out.append(n.data);
 			if (n.nodeType !== Node.ELEMENT_NODE || /^(SCRIPT|STYLE|TITLE|TEMPLATE|SVG|svg)$/.test(n.tagName)) continue;
 			const as = {STRONG: "b", B: "b", EM: "i", I: "i", UL: "ul", OL: "ol", LI: "li", BLOCKQUOTE: "blockquote", BR: "br", P: "div", DIV: "div", TR: "div",
-				H1: "div", H2: "div", H3: "div", H4: "div", H5: "div", H6: "div"}[n.tagName];
+				H1: "div", H2: "div", H3: "div", H4: "div", H5: "div", H6: "div", S: "s", DEL: "del", STRIKE: "s", U: "u", SUB: "sub", SUP: "sup"}[n.tagName];
 			if (/^T[DH]$/.test(n.tagName) && n.previousElementSibling) out.append(" | ");
 			if (n.tagName === "IMG" && n.src.startsWith(location.origin + "/picture?")) out.append(Object.assign(document.createElement("img"), {src: n.src, alt: n.alt})); // of a letter
 			const link = n.tagName === "A" && /^(https?|mailto):/i.test(n.href);
 			const e = link ? Object.assign(document.createElement("a"), {href: n.href}) : as && !/font-weight: ?normal/.test(n.getAttribute("style")) ? document.createElement(as) : out;
 			let inner = allowed(n.childNodes);
-			for (const [style, name] of [[/font-weight: ?(bold|[6-9]00)/, "b"], [/font-style: ?italic/, "i"]]) { // as word processors have it; no style has an effect in this document
+			for (const [style, name] of [[/font-weight: ?(bold|[6-9]00)/, "b"], [/font-style: ?italic/, "i"], [/line-through/, "s"]]) { // as word processors have it; no style has an effect in this document
 				if (!style.test(n.getAttribute("style")) || as === name || !n.textContent.trim()) continue;
 				const mark = document.createElement(name);
 				mark.append(inner);
@@ -123,12 +137,20 @@
 		div.append(allowed(new DOMParser().parseFromString(source, "text/html").body.childNodes));
 		run("insertHTML", div.innerHTML);
 	});
-	// A quote that is as it was gets the formatting of the message. It stands for the last lines of the text.
-	const quoted = letter.querySelector(".quoted"), lines = quoted ? text.defaultValue.split("\n").slice(-quoted.dataset.lines).join("\n") : "";
+	// Each template has the formatting for some lines of the initial text. It is used if those lines are unchanged.
+	const initial = text.defaultValue.split("\n");
 	format.addEventListener("click", () => {
-		const whole = lines && text.value.endsWith("\n" + lines);
-		rich.replaceChildren(elements((whole ? text.value.slice(0, -lines.length - 1) : text.value).split("\n")));
-		if (whole) rich.append(quoted.content.cloneNode(true));
+		let rest = "\n" + text.value + "\n";
+		const parts = [], images = [], typed = (s) => elements(s ? s.slice(0, -1).split("\n") : []);
+		for (const quoted of [...letter.querySelectorAll(".quoted")].reverse()) {
+			const from = Number(quoted.dataset.line), count = Number(quoted.dataset.lines);
+			const lines = "\n" + initial.slice(from, from + count).join("\n") + "\n", at = rest.lastIndexOf(lines);
+			if (!count) images.push(quoted.content.cloneNode(true));
+			if (!count || at < 0) continue;
+			parts.unshift(quoted.content.cloneNode(true), typed(rest.slice(at + lines.length)));
+			rest = rest.slice(0, at + 1);
+		}
+		rich.replaceChildren(typed(rest.slice(1)), ...parts, ...images);
 		on();
 		rich.focus();
 		told();
@@ -153,6 +175,6 @@
 	format.hidden = false;
 	if (rich.textContent.trim() || rich.querySelector("img")) {
 		on();
-		html.value = rich.innerHTML;
+		html.value = source();
 	}
 })();

@@ -10,7 +10,7 @@
 		e.append(...content);
 		return e;
 	};
-	const {id, text, subject, file} = letter.elements, quoted = new Set(text.value.split("\n"));
+	const {id, text, subject, file} = letter.elements, quoted = new Set(new FormData(letter).get("text").split(/\r?\n/)); // as the editor writes it
 
 	// Saving. The text alone goes, a moment after the last key, and at least every ten seconds.
 	const state = $(".state"), pause = 1500, longest = 10000, rest = 30000, again = 10000;

@@ -1,6 +1,10 @@
 package display
 
 import (
+	"bufio"
+	"crypto/sha256"
+	"encoding/hex"
+	"io"
 	"net/url"
 	"slices"
 	"strings"
@@ -12,33 +16,115 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 )
 
-// Rich returns what a message says as HTML for an editor of letters: bold and italic letters, lists, links, quotes, and
-// the pictures that the message brings, which are named by their Content-ID (RFC 2392). Pictures from the Internet and what
-// is hidden are left out. It is for somebody who writes anew what a page may have, never for a page. Of a message
-// without HTML it is empty. Errors are those of src.
+const (
+	// maxRichSource is how many bytes of a message are read for a quote, across all of its parts. It is larger than
+	// the quote because word processors write mostly markup that is dropped.
+	maxRichSource = 2 << 20
+
+	// quoteHeadroom is how many levels of nesting a quote leaves for the message that it is put into.
+	quoteHeadroom = 20
+)
+
+// Rich is RichBody for callers that do not need to know whether the result is complete.
 func Rich(s *Shown, src message.Source) (string, error) {
-	if !s.HTML {
-		return "", nil
+	rich, _, err := RichBody(s, src)
+	return rich, err
+}
+
+// RichBody returns the body of a message as CleanRich writes it, for quoting or forwarding. Style sheets become style
+// attributes. Inline images are referenced by their keys in InlineImages (RFC 2392); remote images and hidden elements are
+// left out. The result is empty for a plain-text message. It has at most about 256 KiB, and cut reports that the message
+// has more. Errors are those of src.
+func RichBody(s *Shown, src message.Source) (rich string, cut bool, err error) {
+	attached := make(map[*message.Part]bool, len(s.Files))
+	for _, f := range s.Files {
+		attached[f.Part] = true
 	}
-	var out strings.Builder
-	for _, l := range s.Body {
-		if l.Part.Media != "text/html" {
+	inlineOnly := func(l Leaf) bool { return isPicture(l.Part.Media) && !attached[l.Part] }
+	if !s.HTML && !slices.ContainsFunc(s.Body, inlineOnly) {
+		return "", false, nil
+	}
+	used := make(map[*message.Part]bool)
+	w := richWriter{maxDepth: maxRichDepth - quoteHeadroom, RichOptions: RichOptions{Max: maxQuote, Image: func(src string) string {
+		name := src
+		if scheme, id, _ := strings.Cut(src, ":"); strings.EqualFold(scheme, "cid") {
+			if exact, err := url.PathUnescape(id); err == nil {
+				id = exact
+			}
+			name = "cid:" + id
+		}
+		l, ok := s.named[name]
+		if !ok || !isPicture(l.Part.Media) {
+			return ""
+		}
+		used[l.Part] = true
+		return "cid:" + url.PathEscape(imageID(name))
+	}}}
+	if err := w.parts(s.Body, src); err != nil {
+		return "", false, err
+	}
+	for _, l := range s.Body { // Frame shows these below the text
+		if inlineOnly(l) && !used[l.Part] {
+			w.write(`<div><img src="` + html.EscapeString(imageURL(l.Part)) + `"></div>`)
+		}
+	}
+	return w.result(), w.cut, nil
+}
+
+// parts writes the text parts of a message.
+func (w *richWriter) parts(list []Leaf, src message.Source) error {
+	left := int64(maxRichSource)
+	for _, l := range list {
+		if isPicture(l.Part.Media) {
 			continue
 		}
 		b := body{src: src}
 		r, o := b.open(l)
 		if b.err != nil {
-			return "", b.err
+			return b.err
 		}
-		text, _, err := readText(r, o, charset.Declared)
+		declared := charset.Declared
+		if l.Part.Media != "text/html" {
+			declared = nil
+		}
+		limited := &io.LimitedReader{R: r, N: left}
+		text, _, err := readText(limited, o, declared)
 		if err != nil {
-			return "", err
+			return err
 		}
-		w := richer{scanner: newScanner(text), shown: s}
-		w.run()
-		out.WriteString(w.out.String())
+		if declared == nil {
+			w.lines(text, o)
+		} else {
+			w.sheet = parseSheets(text)
+			w.write(text)
+		}
+		if left = limited.N; left == 0 || w.full() {
+			w.cut = true
+			break
+		}
 	}
-	return out.String(), nil
+	return nil
+}
+
+// lines writes a plain-text part that appears between HTML parts.
+func (w *richWriter) lines(text string, o Options) {
+	list, cut := textLines(text, o)
+	w.cut = w.cut || cut
+	var b strings.Builder
+	escaped := bufio.NewWriter(&b)
+	for _, line := range trimLines(list) {
+		if b.Len() > w.Max {
+			break // write notices that this is too long
+		}
+		escaped.WriteString("<div>" + strings.Repeat("&gt; ", line.depth))
+		if escape(escaped, line.text[:min(len(line.text), w.Max)]); line.text == "" {
+			escaped.WriteString("<br>")
+		}
+		escaped.WriteString("</div>")
+	}
+	_ = escaped.Flush() // into memory
+	w.sheet = nil
+	w.write(b.String())
 }
 
 // Introduction returns the lines that Quote begins with. See there for zone.
@@ -49,172 +135,39 @@ func Introduction(h *message.Envelope, how How, zone *time.Location) string {
 	return wrote(h, zone)
 }
 
-// Related returns a picture that a message brings for its HTML, by its Content-ID.
+// Related returns an image that a message includes for its HTML, by its Content-ID.
 func (s *Shown) Related(id string) (f File, ok bool) {
-	l, ok := s.named["cid:"+id]
-	if !ok || !isPicture(l.Part.Media) {
-		return File{}, false
-	}
-	return filesOf([]Leaf{l}, make(map[string]int))[0], true
+	f, ok = s.InlineImages()[id]
+	return f, ok
 }
 
-// richTags are the elements that a richer writes, by the names that mail has for them. A table has none, and is
-// noted all the same: what is in it does not end what is around it.
-var richTags = map[string]string{
-	"b": "b", "strong": "b", "i": "i", "em": "i", "ul": "ul", "ol": "ol", "li": "li", "blockquote": "blockquote", "a": "a", "table": "", "tr": "div",
-	"div": "div", "p": "div", "pre": "div", "center": "div", "h1": "div", "h2": "div", "h3": "div", "h4": "div", "h5": "div", "h6": "div",
-}
-
-// mostNested is how many elements of a quote stand in each other. Those that are deeper have their text alone.
-const mostNested = 100
-
-// A richer writes HTML anew. Each element ends before the one that it began in, so that a program that makes a tree of
-// it needs no more room than the text: see the package's comment.
-type richer struct {
-	scanner
-	shown *Shown
-	out   strings.Builder
-	open  []richElement
-	pre   int  // elements in which line ends count
-	gap   bool // an empty line is due before the next text,
-	fresh bool // but not where an item or a quote begins
-}
-
-// A richElement is one that has begun.
-type richElement struct{ name, as string }
-
-// run writes the whole text, or a little more than a quote can have.
-func (w *richer) run() {
-	for w.fresh = true; w.out.Len() <= maxQuote; {
-		switch w.next() {
-		case html.ErrorToken:
-			w.end(0)
-			return
-		case html.TextToken:
-			w.text(string(w.Text()))
-		case html.StartTagToken, html.SelfClosingTagToken:
-			name, more := w.TagName()
-			w.start(string(name), more)
-		case html.EndTagToken:
-			name, _ := w.TagName()
-			if at := w.find(string(name)); at >= 0 {
-				w.end(at)
-				w.gap = w.gap || isParagraph(string(name))
-			}
+// InlineImages returns the images that the message's HTML can refer to, by Content-ID. An image that has only a
+// Content-Location, or an ID that cannot be written into a header, gets an ID derived from that.
+func (s *Shown) InlineImages() map[string]File {
+	images := make(map[string]File)
+	for name, l := range s.named {
+		if isPicture(l.Part.Media) {
+			images[imageID(name)] = File{Leaf: l, Name: fileName(l), Size: l.size()}
 		}
 	}
+	return images
 }
 
-func (w *richer) text(s string) {
-	if strings.TrimSpace(s) != "" {
-		w.begin()
+// imageURL returns the URL by which HTML would refer to a part that has a Content-ID or a Content-Location.
+func imageURL(p *message.Part) string {
+	if id := strings.Trim(p.Rare.ID, "<> "); id != "" {
+		return "cid:" + url.PathEscape(id)
 	}
-	s = html.EscapeString(s)
-	if w.pre > 0 {
-		s = strings.ReplaceAll(s, "\n", "<br>")
-	}
-	w.out.WriteString(s)
+	return strings.TrimSpace(p.Rare.Location)
 }
 
-// begin writes the empty line that is due.
-func (w *richer) begin() {
-	if w.gap && !w.fresh {
-		w.out.WriteString("<br>")
+// imageID returns the Content-ID for a key of Shown.named.
+func imageID(name string) string {
+	const maxID = 250
+	id, ok := strings.CutPrefix(name, "cid:")
+	if ok && len(id) <= maxID && !strings.ContainsFunc(id, func(c rune) bool { return c <= ' ' || c > '~' || c == '<' || c == '>' }) {
+		return id
 	}
-	w.gap, w.fresh = false, false
-}
-
-// isParagraph reports whether browsers leave room around an element that is written as lines.
-func isParagraph(name string) bool { return richTags[name] == "div" && apart(name) == 2 }
-
-// find returns which open element an end tag is for, -1 for none. Other names end the search, as a table does.
-func (w *richer) find(name string, others ...string) int {
-	for i, e := range slices.Backward(w.open) {
-		if e.name == name {
-			return i
-		}
-		if e.name == "table" || slices.Contains(others, e.name) {
-			break
-		}
-	}
-	return -1
-}
-
-// end ends the open elements from one on.
-func (w *richer) end(from int) {
-	for _, e := range slices.Backward(w.open[from:]) {
-		if e.name == "pre" {
-			w.pre--
-		}
-		if e.as != "" {
-			w.out.WriteString("</" + e.as + ">")
-		}
-	}
-	w.open = w.open[:from]
-}
-
-func (w *richer) start(name string, more bool) {
-	if withContent(name) {
-		w.skip(name)
-		return
-	}
-	has := make(map[string]string)
-	for more {
-		var key, value []byte
-		if key, value, more = w.TagAttr(); len(key) < 8 {
-			has[string(key)] = string(value)
-		}
-	}
-	if !void(name) && strings.Contains(strings.ReplaceAll(strings.ToLower(has["style"]), " ", ""), "display:none") {
-		w.skip(name)
-		return
-	}
-	if endless(name) {
-		if at := w.find(name, "ul", "ol", "blockquote", "div"); at >= 0 {
-			w.end(at)
-		}
-	}
-	w.gap = w.gap || isParagraph(name)
-	switch name {
-	case "li":
-		w.gap, w.fresh = false, true
-	case "blockquote":
-		w.begin()
-		w.fresh = true
-	case "br":
-		w.out.WriteString("<br>")
-	case "td", "th":
-		w.out.WriteByte(' ')
-	case "img":
-		w.picture(has)
-	}
-	as, known := richTags[name]
-	if !known || len(w.open) >= mostNested {
-		return
-	}
-	w.open = append(w.open, richElement{name, as})
-	switch {
-	case name == "pre":
-		w.pre++
-	case name == "a":
-		w.out.WriteString(`<a href="` + html.EscapeString(safeLink(has["href"])) + `">`)
-		return
-	}
-	if as != "" {
-		w.out.WriteString("<" + as + ">")
-	}
-}
-
-// picture writes one that the message brings, and of others the text that stands for them.
-func (w *richer) picture(has map[string]string) {
-	scheme, id, _ := strings.Cut(withoutControls(has["src"]), ":")
-	if exact, err := url.PathUnescape(id); err == nil {
-		id = exact
-	}
-	if _, there := w.shown.Related(id); !there || !strings.EqualFold(scheme, "cid") {
-		w.text(has["alt"])
-		return
-	}
-	w.begin()
-	w.out.WriteString(`<img src="cid:` + html.EscapeString(url.PathEscape(id)) + `" alt="` + html.EscapeString(has["alt"]) + `" width="` + html.EscapeString(has["width"]) + `">`)
+	sum := sha256.Sum256([]byte(name))
+	return hex.EncodeToString(sum[:16]) + "@image.invalid"
 }

@@ -12,17 +12,35 @@ const logo = "image/png; name=logo.png\nContent-ID: <logo@x>\n\nx\n"
 func TestRich(t *testing.T) {
 	for _, tt := range []struct{ what, message, want string }{
 		{"no HTML", "text/plain\n\ntext", ""},
-		{"paragraphs", "text/html\n\n<p>a<p><strong>b</strong></p>c", "<div>a</div><div><b><br>b</b></div><br>c"},
-		{"a list", "text/html\n\n<ul><li><p>a</p><li>b</ul>", "<ul><li><div>a</div></li><li>b</li></ul>"},
-		{"a table", "text/html\n\n<p>x<table width=1><tr><td>a<td>b<tr><td>c</table>", "<div>x<div> a b</div><div> c</div></div>"},
-		{"lines as they are", "text/html\n\n<pre>a\nb</pre>", "<div>a<br>b</div>"},
+		{"paragraphs", "text/html\n\n<p>a<p><strong>b</strong></p>c", "<p>a</p><p><b>b</b></p>c"},
+		{"a list", "text/html\n\n<ul><li><p>a</p><li>b</ul>", "<ul><li><p>a</p></li><li>b</li></ul>"},
+		{
+			"a table", "text/html\n\n<p>x<table width=1 id=y><td>a<td><tr><td colspan=2><del>c</table>",
+			`<p>x</p><table width="1"><tr><td>a</td><td></td></tr><tr><td colspan="2"><del>c</del></td></tr></table>`,
+		},
+		{"cells outside a table", "text/html\n\n<td>a</td></div></table>b", "ab"},
+		{"lines as they are", "text/html\n\n<pre>a\nb</pre>", "<pre>a\nb</pre>"},
 		{"tags in another order", "text/html\n\n<b><i>a</b>b</i>", "<b><i>a</i></b>b"},
-		{"hidden", "text/html\n\n<style>b{}</style><div style='DISPLAY: none'>a<div>b</div></div><font color=red>&lt;c&gt;</font>", "&lt;c&gt;"},
-		{"a link", "text/html\n\n<a href='https://x.example/?a&amp;b' onclick=x>a</a><a href=javascript:x>b</a>", `<a href="https://x.example/?a&amp;b">a</a><a href="">b</a>`},
+		{
+			"hidden", "text/html\n\n<style>.h{display:none}</style><div style='DISPLAY: none'>a<div>b</div></div><p hidden>d<p class=h>e</p><font color=red>&lt;c&gt;</font>",
+			`<font color="red">&lt;c&gt;</font>`,
+		},
+		{
+			"style sheets", "text/html\n\n<style>div .old{text-decoration:line-through}p>b,#x{color:red}b{color:blue}@media print{b{color:gray}}</style>" +
+				"<div><p><b class='a old' style='top:0;position:fixed'>a</b></div><b class=old>b</b>",
+			`<div><p><b style="color:blue;color:red;text-decoration:line-through;top:0">a</b></p></div><b style="color:blue">b</b>`,
+		},
+		{"a link", "text/html\n\n<a href='https://x.example/?a&amp;b' onclick=x>a</a><a href=javascript:x>b</a>", `<a href="https://x.example/?a&amp;b">a</a>b`},
 		{
 			"pictures", multi("related", "text/html\n\n<img src=cid:logo%40x width=9 onload=x>a<img src=https://x.example/y alt=Sale><img src=cid:none>\n", logo),
 			`<img src="cid:logo@x" alt="" width="9">aSale`,
 		},
+		{"an image that the HTML does not use", multi("related", "text/html\n\na\n", logo), "a\n" + `<div><img src="cid:logo@x" alt=""></div>`},
+		{
+			"an image by its location", multi("related", "text/html\n\n<img src=a.png>\n", "image/png\nContent-Location: a.png\n\nx\n"),
+			`<img src="cid:` + imageID("a.png") + `" alt="">`,
+		},
+		{"text beside HTML", multi("mixed", "text/plain\n\na<\n", "text/html\n\n<b>b\n"), "<div>a&lt;</div><b>b\n</b>"},
 	} {
 		m := parse(t, "Content-Type: "+tt.message)
 		got, err := Rich(Choose(m.sum, Want{}), m.src)
@@ -40,26 +58,42 @@ func TestRich(t *testing.T) {
 	}
 }
 
+func TestRichText(t *testing.T) {
+	for source, want := range map[string]string{
+		"<s>$120</s> $95, <del>Mon<br>day</del> <span style='text-decoration:line-through'>a <s>b</s></span>": "~~$120~~ $95, ~~Mon~~\n~~day~~ ~~a b~~",
+		"<table><tr><th>Item<th>Shipped<th>Cancelled<tr><td>Pipe<td><td>40<tr><td>Valve<td>12<td></table>":    "Item | Shipped | Cancelled\nPipe | | 40\nValve | 12 |",
+		"<table><tr><td><p>a</p><p>b</p><td><p>c</p></table>":                                                 "a b | c",
+		"<table><tr><td rowspan=2>a<td colspan=2>b<td>c<tr><td>d<td>e<td>f</table>":                           "a | b | | c\n| d | e | f",
+		"<table><tr><td><table><tr><td>a<td>b</table><td>c<tr><td>d<br>e<tr><td><td></table>":                 "a | b\n\nc\nd\ne",
+	} {
+		rich, _ := CleanRich(source, RichOptions{Max: maxQuote})
+		if got := RichText(rich); got != want+"\n" {
+			t.Errorf("%s:\n got %q\nwant %q", source, got, want)
+		}
+	}
+}
+
 // Whatever a message has, each element that is written ends within the one that it began in.
 func FuzzRich(f *testing.F) {
 	f.Add("<b><table><tr><td><i>a</b></td></table><li><p>x<li></p><img src=cid:logo@x><pre>\na</pre><a href=//x>")
 	f.Add("<div style=display:none><blockquote></div><p></blockquote><svg><b>")
+	f.Add("<style>a>.b #c,*{color:red}@media{p{}}</style><a><p class=b><td id=c rowspan=3>x")
 	f.Fuzz(func(t *testing.T, source string) {
-		m := parse(t, "Content-Type: "+multi("related", "text/html\n\n<i></i>\n", logo))
-		w := richer{scanner: newScanner(source), shown: Choose(m.sum, Want{})}
-		w.run()
+		w := richWriter{RichOptions: RichOptions{Max: maxQuote, Image: strings.ToLower}, maxDepth: maxRichDepth, sheet: parseSheets(source)}
+		w.write(source)
+		RichText(w.result())
 		var open []string
 		for z := html.NewTokenizer(strings.NewReader(w.out.String())); ; {
 			kind := z.Next()
 			token := z.Token()
 			switch kind {
 			case html.ErrorToken:
-				if len(open) > 0 && w.out.Len() <= maxQuote {
+				if len(open) > 0 {
 					t.Fatalf("%q becomes %q, where %q stay open", source, w.out.String(), open)
 				}
 				return
 			case html.StartTagToken:
-				if token.Data != "br" && token.Data != "img" {
+				if !void(token.Data) {
 					open = append(open, token.Data)
 				}
 			case html.EndTagToken:

@@ -1,0 +1,339 @@
+package display
+
+import (
+	"encoding/base64"
+	"slices"
+	"strings"
+
+	"golang.org/x/net/html"
+)
+
+const (
+	maxRichDepth = 200       // nested elements; browsers stop at 512
+	maxRichToken = 512 << 10 // bytes of one tag, comment or text; the tokenizer keeps 32 bytes for each attribute
+)
+
+// RichOptions configure CleanRich.
+type RichOptions struct {
+	// Max is the size of the result, in bytes, at which writing stops.
+	Max int
+
+	// Image returns the URL to write for the src of an image, or an empty string to replace the image by its
+	// alternative text. It is not called for data: URLs, which are kept if they hold an image.
+	Image func(src string) string
+
+	// Editor writes styles as data-style attributes, for a page whose policy forbids style attributes. Both forms are read.
+	Editor bool
+}
+
+// CleanRich sanitizes the HTML of a message that is being written. It keeps text formatting, lists, quotes, tables, links and
+// inline styles, and nothing that runs, is fetched, is hidden, or has a name or class that a page could refer to. Every element
+// is closed inside its parent. The result is empty if there is neither text nor an image. cut reports that the source is too
+// long or too deeply nested for the result to be complete.
+//
+// Time and memory are linear in the source because no tree is built: see the package comment.
+func CleanRich(source string, o RichOptions) (rich string, cut bool) {
+	w := richWriter{RichOptions: o, maxDepth: maxRichDepth}
+	w.write(source)
+	return w.result(), w.cut
+}
+
+// richTags maps the elements that are kept to the names that they are written as. The content of others is kept without them.
+var richTags = nameEach(`a b big blockquote br caption center code col colgroup dd del div dl dt font h1 h2 h3 h4 h5 h6 hr i img ins li mark ol p
+	pre q rp rt ruby s small span strike sub sup table tbody td tfoot th thead tr tt u ul bdi bdo`,
+	map[string]string{
+		"strong": "b", "em": "i", "cite": "i", "dfn": "i", "var": "i", "kbd": "code", "samp": "code", "image": "img", "dir": "ul", "menu": "ul",
+		"listing": "pre", "plaintext": "pre", "xmp": "pre", "abbr": "span", "label": "span", "nobr": "span", "time": "span",
+		"address": "div", "article": "div", "aside": "div", "body": "div", "details": "div", "fieldset": "div", "figcaption": "div", "figure": "div",
+		"footer": "div", "form": "div", "header": "div", "hgroup": "div", "legend": "div", "main": "div", "nav": "div", "section": "div", "summary": "div",
+	})
+
+// richAttributes are written as they are, on any element: their values affect only its appearance.
+var richAttributes = nameEach(`align bgcolor border cellpadding cellspacing color colspan dir face height lang nowrap reversed rowspan rules size span
+	start type valign value width`, nil)
+
+// A richWriter sanitizes one or more HTML texts into one.
+type richWriter struct {
+	RichOptions
+	maxDepth int
+	sheet    *richSheet // of the current text; nil: style sheets are ignored
+
+	scanner
+	out     strings.Builder
+	open    []richElement
+	content bool // text or an image was written
+	cut     bool
+}
+
+// A richElement is an element that is open.
+type richElement struct {
+	name      string // in the source
+	as        string // what it is written as
+	id, class string // for style sheets
+	written   bool
+	hidden    bool // neither it nor its content is written
+}
+
+// A richTag has the attributes of a start tag.
+type richTag struct {
+	richElement
+	attrs                 []attribute // of richAttributes
+	href, src, alt, style string
+}
+
+func (w *richWriter) full() bool { return w.out.Len() > w.Max }
+
+func (w *richWriter) hidden() bool { return len(w.open) > 0 && w.open[len(w.open)-1].hidden }
+
+func (w *richWriter) result() string {
+	if !w.content {
+		return ""
+	}
+	return strings.TrimSpace(w.out.String())
+}
+
+// write appends an HTML text.
+func (w *richWriter) write(source string) {
+	w.scanner = newScanner(source)
+	w.SetMaxBuf(maxRichToken)
+	for done := false; !done && !w.full(); {
+		switch t := w.next(); t {
+		case html.ErrorToken:
+			done, w.cut = true, w.cut || w.Err() == html.ErrBufferExceeded
+		case html.TextToken:
+			w.text(string(w.Text()))
+		case html.StartTagToken, html.SelfClosingTagToken:
+			w.start(t)
+		case html.EndTagToken:
+			name, _ := w.TagName()
+			w.end(string(name))
+		}
+	}
+	w.closeFrom(0)
+	w.cut = w.cut || w.full()
+}
+
+var textEscaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "\x00", "")
+
+func (w *richWriter) text(s string) {
+	if w.hidden() {
+		return
+	}
+	if room := max(w.Max-w.out.Len(), 0); len(s) > room {
+		s, w.cut = strings.ToValidUTF8(s[:room], ""), true
+	}
+	w.content = w.content || strings.TrimSpace(s) != ""
+	_, _ = textEscaper.WriteString(&w.out, s) // into memory
+}
+
+func (w *richWriter) start(t html.TokenType) {
+	b, more := w.TagName()
+	name := string(b)
+	if withContent(name) || name == "textarea" {
+		if t == html.StartTagToken || raw(name) {
+			w.skip(name)
+		}
+		return
+	}
+	as, known := richTags[name]
+	if !known || !w.makeRoom(as) {
+		return
+	}
+	if !void(as) && len(w.open) >= w.maxDepth {
+		w.cut = true
+		return
+	}
+	tag := w.readTag(richElement{name: name, as: as, hidden: w.hidden()}, more)
+	if !tag.hidden {
+		tag.style, tag.hidden = richStyle(w.sheet.declarations(&tag.richElement, w.open) + tag.style)
+		w.cut = w.cut || w.sheet.exhausted()
+	}
+	if !tag.hidden {
+		tag.written = w.writeTag(&tag)
+	}
+	if !void(as) {
+		w.open = append(w.open, tag.richElement)
+	}
+}
+
+// readTag reads the attributes of the current tag. Of a repeated attribute the first counts.
+func (w *richWriter) readTag(e richElement, more bool) richTag {
+	tag := richTag{richElement: e}
+	for more {
+		var key, value []byte
+		key, value, more = w.TagAttr()
+		var field *string
+		switch string(key) {
+		case "id":
+			field = &tag.id
+		case "class":
+			field = &tag.class
+		case "href":
+			field = &tag.href
+		case "src":
+			field = &tag.src
+		case "alt":
+			field = &tag.alt
+		case "style", "data-style":
+			field = &tag.style
+		case "hidden":
+			tag.hidden = true
+		}
+		if field != nil && *field == "" {
+			*field = string(value)
+		}
+		name, ok := richAttributes[string(key)]
+		if ok && !slices.ContainsFunc(tag.attrs, func(a attribute) bool { return a.name == name }) {
+			tag.attrs = append(tag.attrs, attribute{name, string(value)})
+		}
+	}
+	return tag
+}
+
+// writeTag writes a start tag, and reports whether it did: one that would have no effect is left out.
+func (w *richWriter) writeTag(tag *richTag) bool {
+	attrs := tag.attrs
+	switch tag.as {
+	case "img":
+		src := withoutControls(tag.src)
+		if !isImageData(src) {
+			src = w.Image(src)
+		}
+		if src == "" {
+			w.text(tag.alt)
+			return false
+		}
+		w.content = true
+		attrs = slices.DeleteFunc(attrs, func(a attribute) bool {
+			return (a.name == "width" || a.name == "height") && (a.value == "" || strings.Trim(a.value, "0123456789") != "")
+		})
+		attrs = append([]attribute{{"src", src}, {"alt", tag.alt}}, attrs...)
+	case "a":
+		if href := safeLink(tag.href); href != "" && href[0] != '#' {
+			attrs = append([]attribute{{"href", href}}, attrs...)
+		}
+	}
+	if tag.style != "" {
+		name := "style"
+		if w.Editor {
+			name = "data-style"
+		}
+		attrs = append(attrs, attribute{name, tag.style})
+	}
+	if len(attrs) == 0 && (tag.as == "a" || tag.as == "span" || tag.as == "font" || tag.name == "body") {
+		return false
+	}
+	w.out.WriteString("<" + tag.as)
+	for _, a := range attrs {
+		w.out.WriteString(" " + a.name + `="` + attributeEscaper.Replace(a.value) + `"`)
+	}
+	w.out.WriteByte('>')
+	return true
+}
+
+var attributeEscaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&#34;", "\x00", "")
+
+// isImageData reports whether src is a data: URL whose content starts like an image that every browser shows.
+func isImageData(src string) bool {
+	if len(src) < len("data:") || !strings.EqualFold(src[:len("data:")], "data:") || !isPictureURL(src) {
+		return false
+	}
+	_, data, _ := strings.Cut(src, ",")
+	start, _ := base64.StdEncoding.DecodeString(data[:min(len(data), 2*PictureStart)]) // what precedes an error is enough
+	return pictureType(start) != ""
+}
+
+func isHeading(name string) bool { return len(name) == 2 && name[0] == 'h' && isDigit(name[1]) }
+
+// makeRoom closes the elements that a browser closes before a start tag, and opens those that it implies. It returns false
+// for a tag that a browser ignores.
+func (w *richWriter) makeRoom(as string) bool {
+	switch as {
+	case "td", "th", "tr", "tbody", "thead", "tfoot", "caption", "colgroup", "col":
+		return w.makeRoomInTable(as)
+	case "table":
+		if at := w.innermost("table", "td", "th", "caption"); at >= 0 && w.open[at].as == "table" {
+			w.closeFrom(at)
+		}
+	case "li":
+		w.closeUnless("li", "ul", "ol", "blockquote")
+	case "dd", "dt":
+		w.closeUnless("dd", "dl")
+		w.closeUnless("dt", "dl")
+	case "a":
+		w.closeUnless("a")
+	}
+	if apart(as) > 0 {
+		w.closeUnless("p")
+	}
+	if n := len(w.open) - 1; n >= 0 && isHeading(as) && isHeading(w.open[n].as) {
+		w.closeFrom(n)
+	}
+	return true
+}
+
+func (w *richWriter) makeRoomInTable(as string) bool {
+	parents := []string{"table"}
+	switch as {
+	case "td", "th":
+		parents = append(parents, "tbody", "thead", "tfoot", "tr")
+	case "tr":
+		parents = append(parents, "tbody", "thead", "tfoot")
+	case "col":
+		parents = append(parents, "colgroup")
+	}
+	at := w.innermost(parents...)
+	if at < 0 {
+		return false
+	}
+	w.closeFrom(at + 1)
+	if (as == "td" || as == "th") && w.open[at].as != "tr" {
+		row := richElement{name: "tr", as: "tr", hidden: w.hidden(), written: !w.hidden()}
+		if w.open = append(w.open, row); row.written {
+			w.out.WriteString("<tr>")
+		}
+	}
+	return true
+}
+
+// innermost returns the index of the innermost open element that is written as one of names, or -1.
+func (w *richWriter) innermost(names ...string) int {
+	for i := len(w.open) - 1; i >= 0; i-- {
+		if slices.Contains(names, w.open[i].as) {
+			return i
+		}
+	}
+	return -1
+}
+
+// closeUnless closes the innermost element that is written as name, unless a table or one of barriers is open inside it.
+func (w *richWriter) closeUnless(name string, barriers ...string) {
+	if at := w.innermost(append(barriers, name, "table")...); at >= 0 && w.open[at].as == name {
+		w.closeFrom(at)
+	}
+}
+
+// end handles an end tag. It does not reach out of a table.
+func (w *richWriter) end(name string) {
+	if name == "body" { // browsers put what follows into the body
+		return
+	}
+	for i := len(w.open) - 1; i >= 0; i-- {
+		if e := &w.open[i]; e.name == name || isHeading(name) && isHeading(e.name) {
+			w.closeFrom(i)
+			return
+		} else if e.as == "table" {
+			return
+		}
+	}
+}
+
+// closeFrom closes the open elements from an index on.
+func (w *richWriter) closeFrom(from int) {
+	for _, e := range slices.Backward(w.open[from:]) {
+		if e.written {
+			w.out.WriteString("</" + e.as + ">")
+		}
+	}
+	w.open = w.open[:from]
+}

@@ -1,0 +1,224 @@
+package display
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+
+	"golang.org/x/net/html"
+)
+
+const (
+	maxSheetBytes = 256 << 10 // of the style sheets of one text that are read
+	maxSheetWork  = 16 << 20  // bytes of selectors, classes and declarations that are examined for one text
+)
+
+// A richSheet has the style rules of an HTML text, so that they can be applied as style attributes: a style sheet in a quote would
+// also apply to the text around it. Rules inside @media, and selectors other than names, classes and IDs with their ancestors, are ignored.
+type richSheet struct {
+	rules map[string][]*richRule // by the ID (#x), first class (.x) or name that their last selector requires
+	work  int                    // of maxSheetWork
+}
+
+type richRule struct {
+	path         []richSelector // outermost first
+	declarations string
+	specificity  int
+	order        int
+}
+
+type richSelector struct {
+	name, id string
+	classes  []string
+	child    bool // its element is a child of the previous selector's
+}
+
+// parseSheets returns the rules of the style elements in an HTML text, nil if there are none.
+func parseSheets(source string) *richSheet {
+	var css strings.Builder
+	s := newScanner(source)
+	s.SetMaxBuf(maxRichToken)
+	for t := s.next(); t != html.ErrorToken; t = s.next() {
+		name, more := s.TagName()
+		if t != html.StartTagToken || string(name) != "style" {
+			continue
+		}
+		applies := true
+		for more {
+			var key, value []byte
+			if key, value, more = s.TagAttr(); string(key) == "media" {
+				applies = slices.Contains([]string{"", "all", "screen"}, strings.ToLower(string(value)))
+			}
+		}
+		if s.next() == html.TextToken && applies {
+			text := s.Text()
+			css.Write(text[:min(len(text), maxSheetBytes-css.Len())])
+		}
+	}
+	if css.Len() == 0 {
+		return nil
+	}
+	clean, _ := styleSheet(css.String())
+	sheet := &richSheet{rules: make(map[string][]*richRule)}
+	depth, from, order := 0, 0, 0
+	for i := range len(clean) {
+		switch clean[i] {
+		case '{':
+			depth++
+		case '}':
+			if depth = max(depth-1, 0); depth == 0 {
+				selectors, declarations, _ := strings.Cut(clean[from:i], "{")
+				from, order = i+1, order+1
+				sheet.add(selectors, declarations, order)
+			}
+		}
+	}
+	return sheet
+}
+
+var (
+	simpleSelector = regexp.MustCompile(`^(\*|[\w-]*)([.#][\w-]+)*$`)
+	selectorPart   = regexp.MustCompile(`[.#]?[\w-]+`)
+)
+
+func (s *richSheet) add(selectors, declarations string, order int) {
+	if strings.ContainsAny(selectors, "@(") {
+		return
+	}
+	for text := range strings.SplitSeq(selectors, ",") {
+		rule := &richRule{declarations: declarations, order: order}
+		if !rule.parse(text) {
+			continue
+		}
+		last := rule.path[len(rule.path)-1]
+		key := last.name
+		if last.id != "" {
+			key = "#" + last.id
+		} else if len(last.classes) > 0 {
+			key = "." + last.classes[0]
+		}
+		s.rules[key] = append(s.rules[key], rule)
+	}
+}
+
+// parse reads a selector, and reports whether it is of a supported form.
+func (r *richRule) parse(text string) bool {
+	const maxSelector = 200
+	if len(text) > maxSelector {
+		return false
+	}
+	child := false
+	for word := range strings.FieldsSeq(strings.ReplaceAll(text, ">", " > ")) {
+		if word == ">" {
+			child = true
+			continue
+		}
+		if !simpleSelector.MatchString(word) {
+			return false
+		}
+		one := richSelector{child: child}
+		for _, part := range selectorPart.FindAllString(word, -1) {
+			switch part[0] {
+			case '#':
+				one.id, r.specificity = part[1:], r.specificity+1<<16
+			case '.':
+				one.classes, r.specificity = append(one.classes, part[1:]), r.specificity+1<<8
+			default:
+				one.name, r.specificity = strings.ToLower(part), r.specificity+1
+			}
+		}
+		r.path, child = append(r.path, one), false
+	}
+	return len(r.path) > 0
+}
+
+// exhausted reports whether rules were skipped because applying them took too long.
+func (s *richSheet) exhausted() bool { return s != nil && s.work > maxSheetWork }
+
+// declarations returns those that apply to an element, the weakest first and each followed by a semicolon.
+func (s *richSheet) declarations(e *richElement, ancestors []richElement) string {
+	if s == nil || s.exhausted() {
+		return ""
+	}
+	var found []*richRule
+	try := func(key string) {
+		for _, r := range s.rules[key] {
+			if s.exhausted() {
+				return
+			}
+			if s.matches(r.path, e, ancestors) {
+				found, s.work = append(found, r), s.work+16*len(r.declarations) // they are parsed and copied
+			}
+		}
+	}
+	try(e.name)
+	try("#" + e.id)
+	for class := range strings.FieldsSeq(e.class) {
+		try("." + class)
+	}
+	slices.SortFunc(found, func(a, b *richRule) int { return cmp.Or(a.specificity-b.specificity, a.order-b.order) })
+	var b strings.Builder
+	for _, r := range found {
+		b.WriteString(r.declarations + ";")
+	}
+	return b.String()
+}
+
+func (s *richSheet) matches(path []richSelector, e *richElement, ancestors []richElement) bool {
+	last := path[len(path)-1]
+	s.work += 1 + len(e.class)*len(last.classes)
+	if last.name != "" && last.name != e.name || last.id != "" && last.id != e.id || s.exhausted() {
+		return false
+	}
+	for _, class := range last.classes {
+		if !hasWord(e.class, class) {
+			return false
+		}
+	}
+	if len(path) == 1 {
+		return true
+	}
+	for i := len(ancestors) - 1; i >= 0 && !s.exhausted(); i-- {
+		if s.matches(path[:len(path)-1], &ancestors[i], ancestors[:i]) {
+			return true
+		}
+		if last.child {
+			break
+		}
+	}
+	return false
+}
+
+func hasWord(text, word string) bool {
+	for one := range strings.FieldsSeq(text) {
+		if one == word {
+			return true
+		}
+	}
+	return false
+}
+
+// richStyle sanitizes a style attribute, and reports whether it hides its element. Declarations that could move the element over
+// the text around a quote are dropped.
+func richStyle(css string) (style string, hidden bool) {
+	if css == "" {
+		return "", false
+	}
+	var kept strings.Builder
+	important := false
+	for one := range strings.SplitSeq(declarations(css, false), ";") {
+		name, value, _ := strings.Cut(one, ":")
+		switch {
+		case name == "display":
+			if is := strings.Contains(value, "!"); is || !important {
+				hidden, important = strings.HasPrefix(strings.ToLower(value), "none"), is
+			}
+		case name == "position", strings.HasSuffix(name, "transform") && name != "text-transform", name == "translate",
+			strings.HasPrefix(name, "margin") && strings.Contains(value, "-"):
+			continue
+		}
+		kept.WriteString(one + ";")
+	}
+	return declarations(kept.String(), false), hidden // again, in case a semicolon was inside a string
+}

@@ -1,0 +1,219 @@
+package display
+
+import (
+	"strconv"
+	"strings"
+
+	"golang.org/x/net/html"
+)
+
+const (
+	cellSeparator = " | "
+	strikeMark    = "~~"
+	maxSpan       = 32        // columns that cells are aligned in
+	maxPadding    = 256 << 10 // bytes of separators that stand for merged cells
+)
+
+// RichText returns the plain text for HTML that CleanRich wrote. Unlike TextOf it keeps what the text alone would misstate: each table
+// row is one line with | between its cells, including empty ones, and struck-out text appears between ~~ marks.
+func RichText(rich string) string {
+	f := flattener{scanner: newScanner(rich), isData: dataRows(rich)}
+	for {
+		switch f.next() {
+		case html.ErrorToken:
+			return TextOf(f.out.String())
+		case html.TextToken:
+			f.text(rich[f.from:f.at])
+		case html.StartTagToken:
+			f.start(rich[f.from:f.at])
+		case html.EndTagToken:
+			f.end(rich[f.from:f.at])
+		}
+	}
+}
+
+// dataRows reports for each table row, in order, whether it is written as a line of cells. Rows that contain a table, a single cell
+// or no text are layout.
+func dataRows(rich string) (isData []bool) {
+	type row struct {
+		index, cells int
+		text, nested bool
+	}
+	var open []row
+	for s := newScanner(rich); ; {
+		t := s.next()
+		if t == html.ErrorToken {
+			return isData
+		}
+		name, _ := s.TagName()
+		if t == html.StartTagToken && string(name) == "tr" {
+			open, isData = append(open, row{index: len(isData)}), append(isData, false)
+		}
+		if len(open) == 0 {
+			continue
+		}
+		switch r := &open[len(open)-1]; {
+		case t == html.TextToken:
+			r.text = r.text || strings.TrimSpace(rich[s.from:s.at]) != ""
+		case t == html.EndTagToken && string(name) == "tr":
+			isData[r.index], open = r.cells > 1 && r.text && !r.nested, open[:len(open)-1]
+		case t == html.EndTagToken:
+		case string(name) == "td", string(name) == "th":
+			r.cells++
+		case string(name) == "table":
+			r.nested = true
+		}
+	}
+}
+
+// A flattener rewrites HTML so that TextOf keeps cells apart and marks struck-out text.
+type flattener struct {
+	scanner
+	out    strings.Builder
+	isData []bool // of the rows that have not begun
+
+	depth    int  // open elements
+	struckAt int  // depth of the outermost element that strikes out its text; 0: none
+	marked   bool // the opening mark was written
+
+	tables  [][maxSpan]int // for each open table and column, the number of rows that a cell still spans
+	inRow   bool           // inside a data row, which cannot contain another row
+	column  int            // of the next cell
+	padding int            // of maxPadding
+}
+
+func (f *flattener) text(escaped string) {
+	if f.struckAt > 0 && !f.marked && strings.TrimSpace(escaped) != "" {
+		f.out.WriteString(strikeMark)
+		f.marked = true
+	}
+	f.out.WriteString(escaped)
+}
+
+// unmark ends a run of struck-out text. Each line and cell has its own marks.
+func (f *flattener) unmark() {
+	if f.marked {
+		f.out.WriteString(strikeMark)
+		f.marked = false
+	}
+}
+
+func (f *flattener) start(tag string) {
+	b, more := f.TagName()
+	name := string(b)
+	struck, columns, rows := name == "s" || name == "del" || name == "strike", 1, 1
+	for more {
+		var key, value []byte
+		switch key, value, more = f.TagAttr(); string(key) {
+		case "style":
+			struck = struck || strings.Contains(strings.ToLower(string(value)), "line-through")
+		case "colspan":
+			columns, _ = strconv.Atoi(string(value)) // 0 after an error
+		case "rowspan":
+			rows, _ = strconv.Atoi(string(value))
+		}
+	}
+	if !void(name) {
+		if f.depth++; struck && f.struckAt == 0 {
+			f.struckAt = f.depth
+		}
+	}
+	switch {
+	case name == "table":
+		f.tables = append(f.tables, [maxSpan]int{})
+	case name == "tr" && len(f.isData) > 0:
+		f.inRow, f.isData, f.column = f.isData[0], f.isData[1:], 0
+	case (name == "td" || name == "th") && len(f.tables) > 0:
+		f.cell(min(max(columns, 1), maxSpan), rows)
+		return
+	}
+	f.tag(name, tag)
+}
+
+// cell begins a cell. Columns that merged cells occupy are written as empty, so that each value stays below its heading.
+func (f *flattener) cell(columns, rows int) {
+	spans := &f.tables[len(f.tables)-1]
+	first := f.column
+	for f.column < maxSpan && spans[f.column] > 0 {
+		f.column++
+	}
+	switch {
+	case !f.inRow:
+		f.out.WriteString("<div></div>")
+	case first > 0:
+		f.out.WriteString(cellSeparator)
+	}
+	if n := (f.column - first) * len(cellSeparator); f.inRow && f.padding+n <= maxPadding {
+		f.out.WriteString(strings.Repeat(cellSeparator, f.column-first))
+		f.padding += n
+	}
+	for i := f.column; i < min(f.column+columns, maxSpan); i++ {
+		spans[i] = max(rows, 1)
+	}
+	f.column++
+}
+
+func (f *flattener) end(tag string) {
+	b, _ := f.TagName()
+	name := string(b)
+	if f.depth == f.struckAt {
+		f.unmark()
+		f.struckAt = 0
+	}
+	f.depth--
+	switch n := len(f.tables) - 1; {
+	case n < 0:
+	case name == "table":
+		f.tables = f.tables[:n]
+	case name == "tr":
+		f.inRow = false
+		for i, rows := range f.tables[n] {
+			f.tables[n][i] = max(rows-1, 0)
+		}
+	}
+	f.tag(name, tag)
+}
+
+// tag copies a tag. Inside a data row a space replaces one that would begin a new line.
+func (f *flattener) tag(name, tag string) {
+	breaks := apart(name) > 0 || name == "br" || name == "td" || name == "th"
+	if breaks {
+		f.unmark()
+	}
+	if breaks && f.inRow && name != "tr" {
+		tag = " "
+	}
+	f.out.WriteString(tag)
+}
+
+// RichBlocks splits HTML that CleanRich wrote into its top-level blocks, each of which begins on a new line. Text and inline elements between
+// two blocks are one block.
+func RichBlocks(rich string, yield func(block string)) {
+	depth, from := 0, 0
+	emit := func(to int) {
+		if to > from {
+			yield(rich[from:to])
+		}
+		from = to
+	}
+	for s := newScanner(rich); ; {
+		t := s.next()
+		b, _ := s.TagName()
+		switch name := string(b); {
+		case t == html.ErrorToken:
+			emit(len(rich))
+			return
+		case t == html.StartTagToken:
+			if depth == 0 && apart(name) > 0 {
+				emit(s.from)
+			}
+			if !void(name) {
+				depth++
+			}
+		case t == html.EndTagToken:
+			if depth--; depth == 0 && apart(name) > 0 {
+				emit(s.at)
+			}
+		}
+	}
+}

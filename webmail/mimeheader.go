@@ -1,0 +1,129 @@
+package webmail
+
+import (
+	"encoding/base64"
+	"fmt"
+	"mime"
+	"path"
+	"strings"
+	"unicode/utf8"
+)
+
+const (
+	maxFileName = 255 // characters, as on most file systems
+	maxMedia    = 255 // bytes of a media type (RFC 6838 section 4.2)
+	maxCharset  = 40  // bytes (RFC 2978 section 2.3)
+)
+
+// cleanChars is clean with a limit in characters, as form fields count.
+func cleanChars(s string, limit int) string {
+	s = clean(s, limit*utf8.UTFMax)
+	for i := range s {
+		if limit--; limit < 0 {
+			return strings.TrimSpace(s[:i])
+		}
+	}
+	return s
+}
+
+// cleanFileName returns a name of at most maxFileName characters. A longer one keeps its extension.
+func cleanFileName(name string) string {
+	const maxExtension = 12
+	name = clean(name, len(name))
+	ext := path.Ext(name)
+	if utf8.RuneCountInString(name) <= maxFileName || len(ext) > maxExtension {
+		return cleanChars(name, maxFileName)
+	}
+	return cleanChars(name, maxFileName-len(ext)) + ext
+}
+
+// namedType returns a media type with its character set, if that is known, and the name of its file. Content-Disposition has that
+// name as RFC 2231 specifies, which some versions of Outlook do not read. They read encoded words (RFC 2047) here instead.
+func namedType(media, set, name string) string {
+	params := map[string]string{"name": mime.BEncoding.Encode("utf-8", name)}
+	if set != "" && len(set) <= maxCharset && ascii(set) {
+		params["charset"] = set
+	}
+	if name == "" {
+		delete(params, "name")
+	}
+	field := mime.FormatMediaType(media, params)
+	if field == "" {
+		return media
+	}
+	return strings.ReplaceAll(strings.Replace(field, "; name=", ";\r\n name=", 1), "?= =?", "?=\r\n =?")
+}
+
+// filenameParam returns the filename parameter of Content-Disposition with its leading semicolon. A long encoded name is split into
+// continuations (RFC 2231 section 3), between characters because some clients decode each one separately.
+func filenameParam(name string) string {
+	const (
+		shortLine = 48  // bytes that fit on the line of the field name
+		oneLine   = 300 // bytes that are written without continuations, which fewer clients read
+		segment   = 60
+	)
+	param := strings.TrimPrefix(mime.FormatMediaType("x", map[string]string{"filename": name}), "x; ")
+	switch {
+	case len(param) <= shortLine:
+		return "; " + param
+	case len(param) <= oneLine:
+		return ";\r\n " + param
+	}
+	var b strings.Builder
+	n, length := 0, 0
+	b.WriteString(";\r\n filename*0*=utf-8''")
+	for _, r := range name {
+		if length >= segment {
+			n, length = n+1, 0
+			fmt.Fprintf(&b, ";\r\n filename*%d*=", n)
+		}
+		for _, c := range []byte(string(r)) {
+			fmt.Fprintf(&b, "%%%02X", c)
+			length += 3
+		}
+	}
+	return b.String()
+}
+
+// encodeWord returns unstructured text for a header (RFC 2047). ASCII is encoded too if it would otherwise be read as an encoded word,
+// or if fold could not keep its lines within 998 bytes (RFC 5322 section 2.1.1).
+func encodeWord(text string) string {
+	const maxRun = 400
+	if !ascii(text) {
+		return mime.QEncoding.Encode("utf-8", text)
+	}
+	encode := strings.Contains(text, "=?") || strings.Contains(text, strings.Repeat(" ", maxRun))
+	for word := range strings.SplitSeq(text, " ") {
+		encode = encode || len(word) > maxRun
+	}
+	if !encode {
+		return text
+	}
+	return encodeASCII(text)
+}
+
+// encodeASCII returns ASCII text as encoded words, which package mime does not do.
+func encodeASCII(text string) string {
+	const piece = 36 // bytes; the word fits on a line with the field name
+	var words []string
+	for ; text != ""; text = text[min(piece, len(text)):] {
+		words = append(words, "=?us-ascii?b?"+base64.StdEncoding.EncodeToString([]byte(text[:min(piece, len(text))]))+"?=")
+	}
+	return strings.Join(words, " ")
+}
+
+// fold writes a field in lines of at most 76 bytes, as far as it has spaces.
+func fold(b *strings.Builder, name, value string) {
+	const width = 76
+	b.WriteString(name + ":")
+	col := len(name) + 1
+	for i, word := range strings.Split(value, " ") {
+		if i > 0 && word != "" && col+1+len(word) > width {
+			b.WriteString("\r\n")
+			col = 0
+		}
+		b.WriteString(" " + word)
+		col += 1 + len(word)
+	}
+	b.WriteString("\r\n")
+}

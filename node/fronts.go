@@ -42,6 +42,7 @@ type fronts struct {
 	metrics []*httpServer
 	admin   *httpServer
 	most    int            // connections of each listener
+	proxies []netip.Prefix // in front of webmail
 	serving sync.WaitGroup // the mail servers' Serve calls
 
 	mu        sync.Mutex // guards listening: the admin socket is there before the others
@@ -273,8 +274,9 @@ func (n *Node) wrap(name string, l net.Listener) net.Listener {
 	case "pop3":
 		cfg.Refusal = pop3d.Refusal
 	case "http":
-		cfg.Refusal = webmail.Refusal
+		cfg.Refusal, cfg.Proxies = webmail.Refusal, n.fronts.proxies
 	case "https":
+		cfg.Proxies = n.fronts.proxies
 		config := n.certs.config()
 		config.NextProtos = []string{"h2", "http/1.1"}
 		return serve.TLS(serve.Wrap(l, cfg), config)

@@ -20,6 +20,7 @@ func (n *Node) makeWeb(clear logon.ClearText) error {
 	if err != nil {
 		return err
 	}
+	n.fronts.proxies = proxies
 	port := 0
 	if l := n.cfg.Listen.HTTPS; len(l) > 0 {
 		_, port, _ = hostport.Split(l[0]) // 0 for a Unix socket

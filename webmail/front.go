@@ -33,7 +33,7 @@ func (s *Server) front() http.Handler {
 	guard.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.looks.problem(w, r, problem{Status: http.StatusForbidden, Text: "This did not come from a page of this server."})
 	}))
-	return bodiless(guard.Handler(s.overTLS(mux)))
+	return s.limitProxied(bodiless(guard.Handler(s.overTLS(mux))))
 }
 
 // bodiless takes the body off requests that need none. Else http.Request.FormValue would read a

@@ -1,0 +1,48 @@
+package webmail
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/covey-mail/covey/internal/serve"
+)
+
+// slotTimeout is how long a request over the limit waits for a slot. A proxy turns the streams of
+// one HTTP/2 connection into as many requests, so a page with many images exceeds it for a moment.
+const slotTimeout = 2 * time.Second
+
+// A proxiedLimit applies the listener's limit per address to the clients behind trusted proxies.
+type proxiedLimit struct {
+	s       *Server
+	next    http.Handler
+	clients serve.Clients
+	notices serve.Notices
+}
+
+func (s *Server) limitProxied(next http.Handler) http.Handler { return &proxiedLimit{s: s, next: next} }
+
+// ServeHTTP implements http.Handler. It is on the stack of every open page, so the work is in admit.
+func (p *proxiedLimit) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if leave := p.admit(w, r); leave != nil {
+		defer leave()
+		p.next.ServeHTTP(w, r)
+	}
+}
+
+// admit returns the function to call when the request is done, or rejects the request and returns nil.
+func (p *proxiedLimit) admit(w http.ResponseWriter, r *http.Request) (leave func()) {
+	conn, _ := r.Context().Value(connKey{}).(*serve.Conn)
+	remote := p.s.client(r).remote
+	if conn == nil || conn.PerAddr() < 0 || remote == conn.Remote() || remote.IsLoopback() {
+		return func() {}
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), slotTimeout)
+	defer cancel()
+	if leave = p.clients.Enter(ctx, remote, conn.PerAddr()); leave == nil && r.Context().Err() == nil {
+		p.notices.Over(p.s.log, "[limits] per_address", int64(conn.PerAddr()), "listener", Service, "remote", remote)
+		http.Error(w, fmt.Sprintf("Too many requests from your address, at most %d at a time", conn.PerAddr()), http.StatusServiceUnavailable)
+	}
+	return leave
+}

@@ -36,6 +36,10 @@ type disk struct {
 	scant   atomic.Bool               // other nodes should lead
 	free    atomic.Int64
 	warned  atomic.Int64 // when a large account was last told of, in Unix nanoseconds
+
+	// compactionNeeds is the free space that compaction needs to continue. A full disk
+	// does not take the reserve back before that much is free in addition.
+	compactionNeeds atomic.Int64
 }
 
 // openDisk takes the reserve. On a disk that is full already it is left for
@@ -102,7 +106,7 @@ func (d *disk) decide(free int64) {
 		d.since.Store(&now)
 		d.full.Store(true)
 		d.log.Error("disk is full: no new mail is taken; free space, or delete mail", "free", free, "dir", d.dir)
-	case full && left >= d.keep/8:
+	case full && left >= d.keep/8+d.compactionNeeds.Load():
 		if err := d.reserve.Hold(); err != nil {
 			return // less room than it looked; the next look decides again
 		}

@@ -97,7 +97,8 @@ func (n *Node) startCompactor() error {
 	m := storage.NewCompactorMetrics()
 	c, err := storage.NewCompactor(storage.CompactorConfig{
 		Log: e.log, Shards: e.replicas.Placers, Damaged: e.scrubber.Suspect, Checkpoint: e.host.Checkpoint,
-		ProposeNoop: n.proposeNoop, Space: n.compactionSpace, Tick: tick.C, Metrics: m, Logger: n.cfg.Logger,
+		ProposeNoop: n.proposeNoop, Space: n.compactionSpace, NeedSpace: n.disk.compactionNeeds.Store,
+		Tick: tick.C, Metrics: m, Logger: n.cfg.Logger,
 	})
 	if err != nil {
 		return err

@@ -59,6 +59,10 @@ type CompactorConfig struct {
 	// so. Nil: it never is.
 	Space func() (free int64, short bool)
 
+	// NeedSpace reports the free bytes that the next pass needs to continue, when only
+	// some segments fit into this one, and 0 otherwise. It may be nil.
+	NeedSpace func(bytes int64)
+
 	// Tick starts a pass each time it delivers. Required by Run only.
 	Tick <-chan time.Time
 
@@ -107,6 +111,9 @@ func NewCompactor(cfg CompactorConfig) (*Compactor, error) {
 	if cfg.Space == nil {
 		cfg.Space = func() (int64, bool) { return 0, false }
 	}
+	if cfg.NeedSpace == nil {
+		cfg.NeedSpace = func(int64) {}
+	}
 	cfg.Logger = cfg.Logger.With("component", "compactor")
 	return &Compactor{cfg: cfg, metrics: cfg.Metrics, damaged: map[uint64]Usage{}}, nil
 }
@@ -134,7 +141,13 @@ func (c *Compactor) Run(ctx context.Context) error {
 // Pass compacts what is worth it now. It blocks on the disk; when ctx ends it
 // stops between two batches and returns ctx's error. It is not to be called
 // beside itself or Run.
-func (c *Compactor) Pass(ctx context.Context) error {
+func (c *Compactor) Pass(ctx context.Context) (err error) {
+	var need int64
+	defer func() {
+		if need == 0 || err != nil {
+			c.cfg.NeedSpace(0)
+		}
+	}()
 	list, err := c.candidates()
 	if err != nil || len(list) == 0 {
 		return err
@@ -152,7 +165,9 @@ func (c *Compactor) Pass(ctx context.Context) error {
 	if len(list) == 0 {
 		return nil
 	}
-	list, err = c.evacuate(ctx, c.fitting(list))
+	list, need = c.fitting(list)
+	c.cfg.NeedSpace(need)
+	list, err = c.evacuate(ctx, list)
 	if err != nil && !errors.Is(err, covey.DiskFull) {
 		return err
 	}
@@ -193,23 +208,28 @@ func (c *Compactor) proposeNoops(ctx context.Context, list []candidate) {
 
 // fitting returns the segments whose live bodies fit on the disk together. Copies that
 // cannot be finished would free nothing and use up the space that deleting mail needs.
-func (c *Compactor) fitting(list []candidate) []candidate {
+// If only some fit, need is the free space that the largest of the others requires.
+func (c *Compactor) fitting(list []candidate) (fit []candidate, need int64) {
 	free, short := c.cfg.Space()
 	if !short {
-		return list
+		return list, 0
 	}
 	left := free - free/16 // the databases grow too
 	for _, s := range c.cfg.Log.Segments() {
 		left += s.Spare
 	}
-	var fit []candidate
 	for _, s := range list {
 		if s.cost() <= left {
 			fit = append(fit, s)
 			left -= s.cost()
+		} else {
+			need = max(need, s.cost()+s.cost()/8)
 		}
 	}
-	return fit
+	if len(fit) == 0 {
+		return nil, 0
+	}
+	return fit, need
 }
 
 // A candidate is a sealed segment with enough dead bytes to be worth compacting.

@@ -111,7 +111,10 @@ func TestCompactFullDisk(t *testing.T) {
 		m.deliverAndDelete(tenths)
 		before, live := m.size()
 		free, short := int64(0), false
-		checkpoints := m.countingCompactor(storage.CompactorConfig{Space: func() (int64, bool) { return free, short }})
+		var need int64
+		checkpoints := m.countingCompactor(storage.CompactorConfig{
+			Space: func() (int64, bool) { return free, short }, NeedSpace: func(n int64) { need = n },
+		})
 		m.passes(1)
 		if size, _ := m.size(); size != before {
 			t.Errorf("%d0%% deleted, enough space: the log went from %d to %d bytes", tenths, before, size)
@@ -124,12 +127,15 @@ func TestCompactFullDisk(t *testing.T) {
 		}
 
 		free = 100 << 10
+		if m.passes(1); need == 0 {
+			t.Errorf("%d0%% deleted: no space is requested for the remaining segments", tenths)
+		}
 		m.passes(10)
 		if size, _ := m.size(); before-size < (before-live)/2 {
 			t.Errorf("%d0%% deleted, full disk: the log went from %d to %d bytes, of which %d are live", tenths, before, size, live)
 		}
 		clear(checkpoints)
-		if m.passes(1); len(checkpoints) > 0 {
+		if m.passes(1); len(checkpoints) > 0 || need != 0 {
 			t.Errorf("%d0%% deleted: compaction does not end", tenths)
 		}
 		for _, err := range storage.CheckBodies(t.Context(), m.states[1], m.log) {

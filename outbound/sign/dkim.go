@@ -28,6 +28,7 @@ var signedFields = [...]string{
 	"From", "Subject", "Sender", "Reply-To", "To", "Cc", "Date", "Message-ID", "In-Reply-To", "References",
 	"MIME-Version", "Content-Type", "Content-Transfer-Encoding", "List-Id", "List-Unsubscribe", "List-Unsubscribe-Post",
 	"List-Subscribe", "List-Post", "List-Help", "List-Owner", "List-Archive",
+	"Resent-From", "Resent-Sender", "Resent-To", "Resent-Cc", "Resent-Date", "Resent-Message-ID",
 }
 
 const overSigned = 2

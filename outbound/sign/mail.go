@@ -11,12 +11,16 @@
 //
 // # What Prepare changes
 //
-// Text in 8 bits, and lines of more than 998 octets, get through everywhere only when
-// they are encoded, and a server on the way that does it breaks the signature. So
-// parts with either become quoted-printable or base64, and Bcc fields go. All else
-// stays as it is, octet for octet: messages in ASCII as a whole, what lies in
-// multipart/signed and multipart/encrypted, headers, and what is no proper MIME. It is
-// for mail that users submit; forwarded mail has signatures of others and is left alone.
+// 8-bit text, bare CR and LF, and lines of more than 998 bytes are rejected by some servers
+// and changed by others, which breaks the signature. So Prepare
+//
+//   - removes Bcc fields;
+//   - encodes such a body as quoted-printable or base64;
+//   - encodes such a header field (RFC 2047, RFC 2231, A-labels for domains) and folds it;
+//   - turns a bare LF into CR LF, and a bare CR that cannot be encoded into a space.
+//
+// Everything else is kept byte for byte. In multipart/signed, multipart/encrypted and
+// malformed MIME only the line ends are corrected. Prepare is for mail that users submit.
 //
 // # Limits
 //
@@ -45,39 +49,53 @@ const (
 // A Mail is a message as it leaves. It is not changed after Prepare; as long as its
 // reader allows it, it may be used by several goroutines.
 type Mail struct {
-	// Octets above 127 that are left. In the header of the message or of a part they
-	// call for SMTPUTF8 (RFC 6531), elsewhere for 8BITMIME (RFC 6152).
+	// Bytes above 127 that could not be encoded. In the top-level header, where they are
+	// normally the local part of an address, they need SMTPUTF8 (RFC 6531); anywhere else
+	// 8BITMIME (RFC 6152).
 	EightBitHeader, EightBitBody bool
 
 	r     io.ReaderAt
 	size  int64  // of r
 	edits []edit // in order, none within another
+	bare  bool   // r has a bare CR or LF
 }
 
 // A span is the octets from start up to end.
 type span struct{ start, end int64 }
 
-// An edit is a place of the stored message that changes: into text, or into the same
-// content in another transfer encoding.
+// An edit is a place of the stored message that changes.
 type edit struct {
-	at       span
-	text     string
-	from, to string // transfer encodings; to is empty for text
+	at   span
+	kind editKind
+
+	text     string // for replaceText
+	from, to string // for encodeBody and encodeLines: transfer encodings
+	charset  string // for encodeHeader: of text that is not UTF-8
 }
+
+type editKind uint8
+
+const (
+	replaceText  editKind = iota
+	encodeBody            // the same bytes in another transfer encoding
+	encodeLines           // likewise, after bare LF has become CR LF
+	encodeHeader          // one header field, encoded and folded
+)
 
 // Prepare decides how a message leaves. r has the octets that sum describes, from the
 // first one on; the Mail reads them again. Errors are those of r, and covey.Limit for a
 // header with more Bcc fields than anybody writes.
 func Prepare(r io.ReaderAt, sum *message.Summary) (*Mail, error) {
-	m := &Mail{r: r, size: sum.Size, EightBitHeader: sum.Flags&message.EightBitHeader != 0}
+	m := &Mail{r: r, size: sum.Size, bare: sum.Flags&(message.BareCR|message.BareLF) != 0}
 	p := planner{m: m}
 	p.dropBcc(span{0, sum.HeaderSize()})
-	if p.err == nil && (sum.Flags&message.EightBitBody != 0 || sum.LongestLine > maxLine) {
+	if p.err == nil && (m.bare || sum.Flags&(message.EightBitHeader|message.EightBitBody) != 0 || sum.LongestLine > maxLine) {
 		whole, err := sum.Complete(message.Source{Open: func() (io.ReaderAt, error) { return r, nil }})
 		if err != nil {
 			return nil, err
 		}
 		p.cut = whole.Flags&message.Truncated != 0
+		p.root = whole.Root
 		p.part(whole.Root, true)
 	}
 	if p.err != nil {
@@ -90,7 +108,13 @@ func Prepare(r io.ReaderAt, sum *message.Summary) (*Mail, error) {
 // Open returns the octets that leave, from the first one on. Errors are those of the
 // reader that Prepare was given; if that one has less than the whole message, it is
 // io.ErrUnexpectedEOF.
-func (m *Mail) Open() io.Reader { return &mailReader{m: m, cur: m.until(0)} }
+func (m *Mail) Open() io.Reader {
+	r := &mailReader{m: m, cur: m.until(0)}
+	if m.bare {
+		return withoutBare(r)
+	}
+	return r
+}
 
 // until reads what is between an edit and the one before it.
 func (m *Mail) until(edit int) io.Reader {
@@ -111,10 +135,19 @@ func (m *Mail) section(w span) io.Reader {
 
 // changed reads what stands in the place of an edit.
 func (m *Mail) changed(e edit) io.Reader {
-	if e.to == "" {
+	r := m.section(e.at)
+	switch e.kind {
+	case replaceText:
 		return strings.NewReader(e.text)
+	case encodeHeader:
+		if e.at.end-e.at.start <= maxField {
+			r = &encodeReader{src: r, enc: &fieldEncoder{charset: e.charset}}
+		}
+		return &encodeReader{src: withoutBare(r), enc: new(folder)}
+	case encodeLines:
+		r = withCRLF(r)
 	}
-	decoded, _ := message.NewTransferReader(m.section(e.at), e.from) // known, or there would be no edit
+	decoded, _ := message.NewTransferReader(r, e.from) // known, or there would be no edit
 	return newEncodeReader(decoded, e.to)
 }
 
@@ -150,10 +183,12 @@ func (r *mailReader) Read(b []byte) (int, error) {
 
 // A planner finds the edits of a Mail. After an error it does nothing more.
 type planner struct {
-	m   *Mail
-	cut bool   // what is said to be an application/octet-stream may be parts too deep to be looked at
-	buf []byte // for scan; made when it is needed
-	err error
+	m        *Mail
+	root     *message.Part
+	labelled *message.Part // the last part that label was called for
+	cut      bool          // what is said to be an application/octet-stream may be parts too deep to be looked at
+	buf      []byte        // for scan; made when it is needed
+	err      error
 }
 
 func (p *planner) edit(e edit) {

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/charset"
 	"github.com/covey-mail/covey/internal/message"
 )
 
@@ -93,6 +94,26 @@ func TestPrepare(t *testing.T) {
 			"long lines of text are broken softly",
 			lines("MIME-Version: 1.0", "", long[:999]),
 			lines("MIME-Version: 1.0", "Content-Transfer-Encoding: quoted-printable", "") + softly(long[:999]) + "\r\n",
+		},
+		{
+			"bare LF in text becomes CR LF",
+			"Subject: x\n\none\ntwo\r\n",
+			lines("Subject: x", "", "one", "two"),
+		},
+		{
+			"bare LF becomes CR LF before text is encoded",
+			"MIME-Version: 1.0\r\n\r\nun café au lait\ndeux\n",
+			lines("MIME-Version: 1.0", "Content-Transfer-Encoding: quoted-printable", "", "un caf=C3=A9 au lait", "deux"),
+		},
+		{
+			"bare LF in other data is preserved by encoding",
+			lines("MIME-Version: 1.0", "Content-Type: application/x-sh", "", "a\nb"),
+			lines("MIME-Version: 1.0", "Content-Type: application/x-sh", "Content-Transfer-Encoding: base64", "", "YQpiDQo="),
+		},
+		{
+			"bare CR starts no field and no line",
+			lines("MIME-Version: 1.0", "Subject: x\rTo: y", "", "a\r.\rb"),
+			lines("MIME-Version: 1.0", "Subject: x To: y", "Content-Transfer-Encoding: quoted-printable", "", "a=0D.=0Db"),
 		},
 		{
 			"a line of 998 octets is none",
@@ -203,6 +224,12 @@ func checkMail(t testing.TB, m *Mail, in, out string) {
 	if err := iotest.TestReader(m.Open(), []byte(out)); err != nil {
 		t.Error(err)
 	}
+	if strings.ContainsAny(strings.ReplaceAll(out, "\r\n", ""), "\r\n") {
+		t.Errorf("bare CR or LF in %q", out)
+	}
+	if a.Flags&message.BareCR != 0 {
+		return // where it becomes a space, a line may be read differently
+	}
 	samePart(t, a.Root, b.Root, in, out)
 	if _, again := prepare(t, out); again != out {
 		t.Errorf("%q changes once more to %q", out, again)
@@ -212,11 +239,16 @@ func checkMail(t testing.TB, m *Mail, in, out string) {
 // samePart fails unless two parts, of in and out, are alike but for their encoding.
 func samePart(t testing.TB, a, b *message.Part, in, out string) {
 	t.Helper()
-	if a.Media != b.Media || len(a.Parts) != len(b.Parts) || !cmp.Equal(a.Params, b.Params) {
+	headerA, headerB := in[a.HeaderOffset:a.BodyOffset()], out[b.HeaderOffset:b.BodyOffset()]
+	plain := charset.IsASCII(headerA) && longestLine(headerA) <= maxLine // other headers have tests of their own
+	if a.Media != b.Media || len(a.Parts) != len(b.Parts) || plain && !cmp.Equal(a.Params, b.Params) {
 		t.Fatalf("%s with %d parts and %v became %s with %d and %v", a.Media, len(a.Parts), a.Params, b.Media, len(b.Parts), b.Params)
 	}
 	outer := a.HeaderOffset == 0
-	if x, y := otherFields(in[:a.BodyOffset()][a.HeaderOffset:], outer), otherFields(out[:b.BodyOffset()][b.HeaderOffset:], outer); x != y {
+	if longestLine(headerB) > maxLine && crlf(headerA) != headerB {
+		t.Fatalf("long line in %q", headerB)
+	}
+	if x, y := otherFields(headerA, outer), otherFields(headerB, outer); plain && crlf(x) != y {
 		t.Fatalf("header %q became %q", x, y)
 	}
 	bodyA, bodyB := in[a.BodyOffset():][:a.BodySize], out[b.BodyOffset():][:b.BodySize]
@@ -224,6 +256,9 @@ func samePart(t testing.TB, a, b *message.Part, in, out string) {
 	case a.Message != nil:
 		samePart(t, a.Message.Root, b.Message.Root, in, out)
 	case len(a.Parts) == 0:
+		if hasLines(a) || a.Encoding == b.Encoding {
+			bodyA = crlf(bodyA)
+		}
 		if x, y := decoded(t, a, bodyA), decoded(t, b, bodyB); x != y {
 			t.Fatalf("%s: %q became %q", a.Media, x, y)
 		}
@@ -231,16 +266,25 @@ func samePart(t testing.TB, a, b *message.Part, in, out string) {
 		atA, atB := a.BodyOffset(), b.BodyOffset()
 		for i, c := range a.Parts {
 			d := b.Parts[i]
-			if x, y := in[atA:c.HeaderOffset], out[atB:d.HeaderOffset]; x != y {
+			if x, y := in[atA:c.HeaderOffset], out[atB:d.HeaderOffset]; crlf(x) != y {
 				t.Fatalf("before part %d: %q became %q", i, x, y)
 			}
 			samePart(t, c, d, in, out)
 			atA, atB = c.BodyOffset()+c.BodySize, d.BodyOffset()+d.BodySize
 		}
-		if x, y := in[atA:a.BodyOffset()+a.BodySize], out[atB:b.BodyOffset()+b.BodySize]; x != y {
+		if x, y := in[atA:a.BodyOffset()+a.BodySize], out[atB:b.BodyOffset()+b.BodySize]; crlf(x) != y {
 			t.Fatalf("after the parts: %q became %q", x, y)
 		}
 	}
+}
+
+func crlf(s string) string { return strings.NewReplacer("\r\n", "\r\n", "\n", "\r\n").Replace(s) }
+
+func longestLine(s string) (n int) {
+	for line := range strings.Lines(s) {
+		n = max(n, len(strings.TrimRight(line, "\r\n")))
+	}
+	return n
 }
 
 // otherFields returns a header without the fields that may change.

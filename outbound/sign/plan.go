@@ -12,8 +12,6 @@ import (
 // part plans for a part and all within it, and reports whether something is left that
 // may not be in 7bit (RFC 2045 section 2.7). root says that it is a message.
 func (p *planner) part(part *message.Part, root bool) (left bool) {
-	header := p.scan(span{part.HeaderOffset, part.BodyOffset()})
-	p.m.EightBitHeader = p.m.EightBitHeader || header.high > 0
 	body := span{part.BodyOffset(), part.BodyOffset() + part.BodySize}
 	switch {
 	case part.Media == "multipart/signed" || part.Media == "multipart/encrypted":
@@ -29,7 +27,50 @@ func (p *planner) part(part *message.Part, root bool) (left bool) {
 			p.label(part, "7bit", false)
 		}
 	}
-	return left || !header.fits7bit()
+	return p.header(part) || left
+}
+
+// header plans for the fields of a part that are not ASCII or have a line that is too long, and
+// reports whether 8-bit bytes are left. It comes after label, whose edit replaces a field.
+func (p *planner) header(part *message.Part) (left bool) {
+	header := span{part.HeaderOffset, part.BodyOffset()}
+	if p.scan(header).fits7bit() {
+		return false
+	}
+	cs := textCharset(part)
+	p.fields(header, func(name string, at span) {
+		if part == p.root && isBcc(name) || part == p.labelled && strings.TrimRight(name, " \t") == "content-transfer-encoding" {
+			return
+		}
+		o := p.scan(at)
+		if o.fits7bit() {
+			return
+		}
+		e := edit{at: at, kind: encodeHeader, charset: cs}
+		p.edit(e)
+		if o.high > 0 && p.count(p.m.changed(e)).high > 0 {
+			left = true
+		}
+	})
+	if part == p.root {
+		p.m.EightBitHeader = left
+	} else {
+		p.m.EightBitBody = p.m.EightBitBody || left
+	}
+	return left
+}
+
+// textCharset returns the charset of a part's first text. A program that writes a header in a
+// legacy charset without saying so uses that of the body.
+func textCharset(part *message.Part) string {
+	for len(part.Parts) > 0 {
+		part = part.Parts[0]
+	}
+	cs := strings.ToLower(part.Param("charset"))
+	if strings.HasPrefix(cs, "utf") || strings.Contains(cs, "ascii") { // cannot be that of invalid UTF-8
+		return ""
+	}
+	return cs
 }
 
 // within plans for what a multipart or a message part consists of: these may have no
@@ -58,15 +99,19 @@ func (p *planner) keep(w span) (left bool) {
 func (p *planner) leaf(part *message.Part, root bool) (left bool) {
 	body := span{part.BodyOffset(), part.BodyOffset() + part.BodySize}
 	o := p.scan(body)
-	if o.fits7bit() {
+	kind := encodeBody
+	if hasLines(part) {
+		kind, o.bareLF = encodeLines, false // Open corrects it
+	}
+	if o.fits7bit() && !o.bareCR && !o.bareLF {
 		return false
 	}
 	to := encodingFor(part, o)
 	if to == "" || part.Media == "application/octet-stream" && p.cut {
 		p.m.EightBitBody = p.m.EightBitBody || o.high > 0
-		return true
+		return !o.fits7bit()
 	}
-	p.edit(edit{at: body, from: part.Encoding, to: to})
+	p.edit(edit{at: body, kind: kind, from: part.Encoding, to: to})
 	if to == "base64" && body.end == p.m.size {
 		p.edit(edit{at: span{body.end, body.end}, text: "\r\n"}) // no delimiter brings a line end
 	}
@@ -74,6 +119,21 @@ func (p *planner) leaf(part *message.Part, root bool) (left bool) {
 		p.label(part, to, root)
 	}
 	return false
+}
+
+// hasLines reports whether a LF in the stored body of a part is a line end, and not data.
+func hasLines(part *message.Part) bool {
+	switch part.Encoding {
+	case "base64", "quoted-printable":
+		return true
+	case "binary":
+		return false
+	}
+	return isText(part)
+}
+
+func isText(part *message.Part) bool {
+	return strings.HasPrefix(part.Media, "text/") || strings.HasPrefix(part.Media, "message/")
 }
 
 // encodingFor returns the transfer encoding that a part with these octets gets, empty
@@ -90,8 +150,7 @@ func encodingFor(part *message.Part, o octets) string {
 		return part.Encoding // and in better form
 	case "", "7bit", "8bit", "binary":
 		// Each octet above 127 takes three in quoted-printable; base64 adds a third to all.
-		text := strings.HasPrefix(part.Media, "text/") || strings.HasPrefix(part.Media, "message/")
-		if text && o.high <= o.all/6 {
+		if isText(part) && o.high <= o.all/6 {
 			return "quoted-printable"
 		}
 		return "base64"
@@ -103,6 +162,7 @@ func encodingFor(part *message.Part, o octets) string {
 func (p *planner) label(part *message.Part, encoding string, root bool) {
 	text := "Content-Transfer-Encoding: " + encoding + "\r\n"
 	labelled, version := false, !root
+	p.labelled = part
 	end := p.fields(span{part.HeaderOffset, part.BodyOffset()}, func(name string, at span) {
 		switch strings.TrimRight(name, " \t") {
 		case "content-transfer-encoding":
@@ -128,24 +188,29 @@ func (p *planner) label(part *message.Part, encoding string, root bool) {
 	}
 }
 
-// dropBcc takes the names of those out of a header who nobody is to know of (RFC 5322
-// section 3.6.3). Some programs read names with blanks and control characters in them.
+// dropBcc removes the Bcc fields (RFC 5322 section 3.6.3). Submission does that too, but a
+// message may have been queued by an earlier version.
 func (p *planner) dropBcc(header span) {
 	p.fields(header, func(name string, at span) {
-		name = strings.Map(func(r rune) rune {
-			if r <= ' ' || r >= 0x7f {
-				return -1
-			}
-			return r
-		}, name)
-		if name == "bcc" || name == "resent-bcc" {
+		if isBcc(name) {
 			p.edit(edit{at: at})
 		}
 	})
 }
 
+// isBcc ignores spaces and control characters in a field's name, as some clients do.
+func isBcc(name string) bool {
+	name = strings.Map(func(r rune) rune {
+		if r <= ' ' || r >= 0x7f {
+			return -1
+		}
+		return r
+	}, name)
+	return name == "bcc" || name == "resent-bcc"
+}
+
 // fields calls fn for each field of a header, with all that stands before its colon in
-// lower case, and where it lies. It returns where the header's empty line begins.
+// lower case, and where it lies. A line without a colon has the empty name. It returns where the header's empty line begins.
 func (p *planner) fields(header span, fn func(name string, at span)) (end int64) {
 	in := bufio.NewReaderSize(p.m.section(header), 4<<10)
 	var name string
@@ -169,10 +234,12 @@ func (p *planner) fields(header span, fn func(name string, at span)) (end int64)
 		case len(line) == 0 || start && (string(line) == "\r\n" || string(line) == "\n"):
 			done()
 			return at.end
-		case start && line[0] != ' ' && line[0] != '\t':
+		case start && (!known || !isSpace(line[0])):
 			done()
-			before, _, ok := bytes.Cut(line, []byte{':'})
-			name, known = strings.ToLower(string(before)), ok
+			name, known = "", true
+			if before, _, ok := bytes.Cut(line, []byte{':'}); ok {
+				name = strings.ToLower(string(before))
+			}
 			at.start = at.end
 		}
 		at.end += int64(len(line))
@@ -182,25 +249,35 @@ func (p *planner) fields(header span, fn func(name string, at span)) (end int64)
 
 // octets are what scan saw.
 type octets struct {
-	all, high int64 // octets; those above 127
-	longest   int64 // line, without its end
+	all, high      int64 // octets; those above 127
+	longest        int64 // line, without its end
+	bareCR, bareLF bool
 }
 
 func (o octets) fits7bit() bool { return o.high == 0 && o.longest <= maxLine }
 
 // scan looks at the octets of w.
 func (p *planner) scan(w span) octets {
-	o := octets{all: w.end - w.start}
-	if p.err != nil || o.all <= 0 {
+	if w.end <= w.start {
+		return octets{}
+	}
+	return p.count(p.m.section(w))
+}
+
+// count is scan for a reader.
+func (p *planner) count(r io.Reader) (o octets) {
+	if p.err != nil {
 		return o
 	}
 	if p.buf == nil {
 		p.buf = make([]byte, 32<<10)
 	}
-	r := p.m.section(w)
+	crs := 0                        // that no LF has followed
 	line, last := int64(0), byte(0) // octets of the line at hand; the one before b
 	for {
 		n, err := r.Read(p.buf)
+		o.all += int64(n)
+		crs += bytes.Count(p.buf[:n], []byte{'\r'})
 		for _, c := range p.buf[:n] {
 			o.high += int64(c >> 7)
 		}
@@ -215,12 +292,15 @@ func (p *planner) scan(w span) octets {
 			}
 			if line += int64(i); last == '\r' {
 				line--
+				crs--
+			} else {
+				o.bareLF = true
 			}
 			o.longest = max(o.longest, line)
 			line, last, b = 0, 0, b[i+1:]
 		}
 		if err != nil {
-			o.longest = max(o.longest, line)
+			o.longest, o.bareCR = max(o.longest, line), crs > 0
 			if err != io.EOF {
 				p.err = err
 			}

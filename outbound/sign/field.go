@@ -1,0 +1,326 @@
+package sign
+
+import (
+	"fmt"
+	"io"
+	"mime"
+	"slices"
+	"strings"
+
+	"golang.org/x/text/transform"
+
+	"github.com/covey-mail/covey/internal/charset"
+	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/outbound/mx"
+)
+
+// maxField is the size up to which a header field is read into memory to be encoded. A larger
+// one is only folded. Submission accepts no top-level header above this size.
+const maxField = 256 << 10
+
+// A fieldEncoder is an encoder that collects one header field and applies encodeField to it.
+type fieldEncoder struct {
+	charset string
+	raw     []byte
+}
+
+func (e *fieldEncoder) encode(dst, src []byte) []byte {
+	e.raw = append(e.raw, src...)
+	return dst
+}
+
+func (e *fieldEncoder) end(dst []byte) []byte {
+	return append(dst, encodeField(string(e.raw), e.charset)...)
+}
+
+// encodeField returns a header field in ASCII and in short lines, with the same meaning for a
+// mail client. It leaves what has no such form: a local part that is not ASCII, a very long
+// address or identifier, a line that is not a field. Text that is not UTF-8 is read as cs.
+func encodeField(raw, cs string) string {
+	name, value, ok := strings.Cut(raw, ":")
+	name = strings.TrimRight(name, " \t")
+	if !ok || name == "" || strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		return raw
+	}
+	value = strings.NewReplacer("\r\n", "", "\n", "", "\r", " ").Replace(value)
+	value = strings.Trim(value, " \t")
+	w := fieldWriter{b: []byte(name + ":"), space: " "}
+	switch name = strings.ToLower(name); {
+	case name == "content-type", name == "content-disposition":
+		if !w.params(value, cs) {
+			return raw
+		}
+	case slices.Contains(addressFields, strings.TrimPrefix(name, "resent-")):
+		w.addresses(tokenize(charset.Text(value, cs)))
+	case name == "received":
+		w.structured(tokenize(charset.Text(value, cs)), asciiDomain)
+	case slices.Contains(idFields, strings.TrimPrefix(name, "resent-")), strings.HasPrefix(name, "list-"), strings.HasPrefix(name, "arc-"):
+		w.structured(tokenize(charset.Text(value, cs)), asciiID)
+	default:
+		w.text(charset.Text(value, cs))
+	}
+	if strings.HasSuffix(raw, "\n") {
+		w.b = append(w.b, "\r\n"...)
+	}
+	return string(w.b)
+}
+
+var (
+	addressFields = []string{
+		"from", "sender", "reply-to", "to", "cc", "bcc", "return-path", "delivered-to", "errors-to", "mail-followup-to", "mail-reply-to",
+		"disposition-notification-to", "return-receipt-to",
+	}
+	// idFields are read by programs, which do not decode encoded words.
+	idFields = []string{
+		"message-id", "in-reply-to", "references", "date", "mime-version", "content-id", "content-location", "content-language",
+		"content-transfer-encoding", "dkim-signature", "authentication-results", "autocrypt", "autocrypt-gossip", "face", "x-face", "thread-index",
+	}
+)
+
+// text writes unstructured text (RFC 5322 section 3.2.5). The words from the first to the last
+// that needs it become encoded words.
+func (w *fieldWriter) text(s string) {
+	if !needsEncoding(s) {
+		w.plain(s)
+		return
+	}
+	s = decodeWords(s)
+	first, last, at := len(s), 0, 0
+	for word := range strings.SplitSeq(s, " ") {
+		if needsEncoding(word) || strings.Contains(word, "=?") {
+			first, last = min(first, at), at+len(word)
+		}
+		at += len(word) + 1
+	}
+	last = max(first, last)
+	w.plain(s[:first])
+	w.encoded(s[first:last])
+	w.plain(s[last:])
+}
+
+// needsEncoding reports whether text is not ASCII, or has a word that no line can hold.
+func needsEncoding(s string) bool {
+	for word := range strings.FieldsFuncSeq(s, func(r rune) bool { return r == ' ' || r == '\t' }) {
+		if len(word) >= maxLine || !charset.IsASCII(word) {
+			return true
+		}
+	}
+	return false
+}
+
+// decodeWords decodes the encoded words in a text that is about to be encoded as a whole.
+func decodeWords(s string) string {
+	if !strings.Contains(s, "=?") {
+		return s
+	}
+	if charset.IsASCII(s) { // here for a very long word, which package message does not decode
+		d := mime.WordDecoder{CharsetReader: func(name string, r io.Reader) (io.Reader, error) {
+			if t := charset.NewDecoder(name); t != nil {
+				return transform.NewReader(r, t), nil
+			}
+			return r, nil
+		}}
+		if text, err := d.DecodeHeader(s); err == nil && !strings.ContainsAny(text, "\r\n\x00") {
+			return charset.Text(text, "")
+		}
+	}
+	return (&message.Envelope{Subject: s}).SubjectText()
+}
+
+// tokenize splits a structured field (RFC 5322 section 3.2) into runs of white space, quoted
+// strings, comments, text in angle or square brackets, the separators ",;:", and atoms with
+// their dots and "@". Joined, the tokens are the value.
+func tokenize(s string) (tokens []string) {
+	for s != "" {
+		n := 1
+		switch s[0] {
+		case ' ', '\t':
+			n = len(s) - len(strings.TrimLeft(s, " \t"))
+		case '"':
+			n = closing(s, '"')
+		case '(':
+			n = closing(s, ')')
+		case '<':
+			n = closing(s, '>')
+		case '[':
+			n = closing(s, ']')
+		case ',', ';', ':':
+		default:
+			if n = strings.IndexAny(s, " \t\"(<[,;:"); n < 0 {
+				n = len(s)
+			}
+		}
+		tokens, s = append(tokens, s[:n]), s[n:]
+	}
+	return tokens
+}
+
+// closing returns the length of the token that s[0] opens and end closes, or len(s) if nothing
+// closes it. Only comments nest.
+func closing(s string, end byte) int {
+	depth := 1
+	for i := 1; i < len(s); i++ {
+		switch {
+		case s[i] == '\\':
+			i++
+		case s[i] == end:
+			if depth--; depth == 0 {
+				return i + 1
+			}
+		case s[i] == '(' && end == ')':
+			depth++
+		}
+	}
+	return len(s)
+}
+
+// unquote returns the content of a quoted string or comment that end closes.
+func unquote(token, end string) string {
+	s := strings.TrimSuffix(token[1:], end)
+	var b strings.Builder
+	for i := 0; i < len(s); i++ {
+		if s[i] == '\\' && i+1 < len(s) {
+			i++
+		}
+		b.WriteByte(s[i])
+	}
+	return b.String()
+}
+
+func isSeparator(token string) bool { return token == "," || token == ";" || token == ":" }
+
+// addresses writes an address list (RFC 5322 section 3.4).
+func (w *fieldWriter) addresses(tokens []string) {
+	for len(tokens) > 0 {
+		end := slices.IndexFunc(tokens, isSeparator)
+		if end < 0 {
+			end = len(tokens)
+		}
+		element := tokens[:end]
+		name := slices.IndexFunc(element, func(t string) bool { return t[0] == '<' })
+		if name < 0 && slices.ContainsFunc(element, func(t string) bool { return t[0] != '"' && t[0] != '(' && strings.Contains(t, "@") }) {
+			name = 0 // an address alone
+		} else if name < 0 {
+			name = end // the name of a group
+		}
+		w.phrase(element[:name])
+		for _, t := range element[name:] {
+			w.token(t, asciiDomain)
+		}
+		if tokens = tokens[end:]; len(tokens) > 0 {
+			w.word(tokens[0])
+			if tokens[0] == "," {
+				w.space = " "
+			}
+			tokens = tokens[1:]
+		}
+	}
+}
+
+// phrase writes a display name, which may have comments between its words.
+func (w *fieldWriter) phrase(tokens []string) {
+	for len(tokens) > 0 {
+		if t := tokens[0]; t[0] == '(' || isSpace(t[0]) {
+			w.token(t, nil)
+			tokens = tokens[1:]
+			continue
+		}
+		end := slices.IndexFunc(tokens, func(t string) bool { return t[0] == '(' })
+		if end < 0 {
+			end = len(tokens)
+		}
+		if isSpace(tokens[end-1][0]) {
+			end--
+		}
+		w.name(tokens[:end])
+		tokens = tokens[end:]
+	}
+}
+
+// name writes the words of a display name. It encodes all or none, because an encoded word may
+// not be part of a quoted string (RFC 2047 section 5).
+func (w *fieldWriter) name(words []string) {
+	if !needsEncoding(strings.Join(words, "")) {
+		for _, t := range words {
+			w.token(t, nil)
+		}
+		return
+	}
+	var text strings.Builder
+	for _, t := range words {
+		if t[0] == '"' {
+			t = unquote(t, `"`)
+		}
+		text.WriteString(t)
+	}
+	w.space = " "
+	w.encoded(decodeWords(text.String()))
+	w.space = " "
+}
+
+// structured writes a field that has identifiers or addresses, which convert makes ASCII.
+func (w *fieldWriter) structured(tokens []string, convert func(string) string) {
+	for len(tokens) > 0 {
+		t := tokens[0]
+		if charset.IsASCII(t) || t[0] == '(' || t[0] == '<' || strings.ContainsAny(t, "@/") {
+			w.token(t, convert)
+			tokens = tokens[1:]
+			continue
+		}
+		// Words in a row are encoded together: white space between encoded words is dropped.
+		end := 1
+		for end+1 < len(tokens) && isSpace(tokens[end][0]) && !charset.IsASCII(tokens[end+1]) && !strings.ContainsAny(tokens[end+1], "(<@/") {
+			end += 2
+		}
+		w.name(tokens[:end])
+		tokens = tokens[end:]
+	}
+}
+
+// token writes one token. convert gets what is neither ASCII nor a comment.
+func (w *fieldWriter) token(t string, convert func(string) string) {
+	switch {
+	case isSpace(t[0]):
+		w.space = t
+	case t[0] == '(' && needsEncoding(t):
+		if w.begun && w.space != "" { // a whole line avoids splitting a short comment
+			w.fold()
+		}
+		w.word("(")
+		w.encoded(decodeWords(unquote(t, ")")))
+		w.word(")")
+	case charset.IsASCII(t):
+		w.word(t)
+	default:
+		w.word(convert(t))
+	}
+}
+
+// asciiDomain converts the domain of an address, with or without angle brackets, to A-labels.
+func asciiDomain(address string) string {
+	at := strings.LastIndexByte(address, '@') + 1
+	domain := strings.TrimRight(address[at:], "> \t")
+	ascii, err := mx.ASCII(domain)
+	if at == 0 || err != nil || charset.IsASCII(domain) {
+		return address
+	}
+	return address[:at] + ascii + address[at+len(domain):]
+}
+
+// asciiID makes a message id or a URL ASCII. The same id always gives the same result, so that
+// references to it still match.
+func asciiID(id string) string {
+	return percentEncode(asciiDomain(id), func(c byte) bool { return c < 0x80 })
+}
+
+func percentEncode(s string, keep func(byte) bool) string {
+	var b []byte
+	for _, c := range []byte(s) {
+		if keep(c) {
+			b = append(b, c)
+		} else {
+			b = fmt.Appendf(b, "%%%02X", c)
+		}
+	}
+	return string(b)
+}

@@ -1,0 +1,76 @@
+package sign
+
+import (
+	"encoding/base64"
+	"strings"
+	"unicode/utf8"
+)
+
+const (
+	// foldWidth is the limit for a line with encoded words (RFC 2047 section 2).
+	foldWidth = 76
+
+	wordPrefix, wordSuffix = "=?utf-8?b?", "?="
+	maxWordText            = 45 // bytes of text in one encoded word, which then has 72
+)
+
+// A fieldWriter builds a header field, and folds it at white space.
+type fieldWriter struct {
+	b     []byte
+	line  int    // where in b the last line starts
+	space string // white space that goes before the next word
+	begun bool   // there is a word after the colon
+}
+
+// word writes something that is not folded. The first word stays next to the field's name, since
+// some clients show the white space of a fold there.
+func (w *fieldWriter) word(s string) {
+	if w.space != "" && w.begun && len(s) > w.room() {
+		w.fold()
+	}
+	w.b = append(append(w.b, w.space...), s...)
+	w.space, w.begun = "", true
+}
+
+// room returns how many bytes fit on the line after the pending white space.
+func (w *fieldWriter) room() int { return foldWidth - (len(w.b) - w.line) - len(w.space) }
+
+func (w *fieldWriter) fold() {
+	w.b = append(w.b, "\r\n"...)
+	w.line = len(w.b)
+}
+
+// plain writes ASCII text as it is.
+func (w *fieldWriter) plain(s string) {
+	for s != "" {
+		rest := strings.TrimLeft(s, " \t")
+		w.space += s[:len(s)-len(rest)]
+		end := strings.IndexAny(rest, " \t")
+		if end < 0 {
+			end = len(rest)
+		}
+		if end > 0 {
+			w.word(rest[:end])
+		}
+		s = rest[end:]
+	}
+}
+
+// encoded writes UTF-8 text as encoded words (RFC 2047). Unlike mime.WordEncoder it also encodes
+// ASCII, which is the only way to fold a long word without changing it.
+func (w *fieldWriter) encoded(s string) {
+	for s != "" {
+		n := maxWordText
+		if !w.begun || w.space == "" { // no fold comes before this word
+			n = min(n, max(utf8.UTFMax, (w.room()-len(wordPrefix+wordSuffix)-1)/4*3))
+		}
+		n = min(n, len(s))
+		for n < len(s) && n > 1 && !utf8.RuneStart(s[n]) {
+			n--
+		}
+		w.word(wordPrefix + base64.StdEncoding.EncodeToString([]byte(s[:n])) + wordSuffix)
+		if s = s[n:]; s != "" {
+			w.space = " "
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package outbound
 
 import (
+	"mime"
 	"strings"
 	"testing"
 
@@ -20,7 +21,7 @@ func TestAddressAsOthersAreTold(t *testing.T) {
 }
 
 // A server without SMTPUTF8 gets what does not need it: a domain has a name in ASCII, and a
-// header in UTF-8 does no harm unless its sender says that it matters.
+// subject in UTF-8 is encoded.
 func TestServerWithoutUTF8(t *testing.T) {
 	server := mxstub.New(t, mxstub.Config{Extensions: []string{"8BITMIME"}})
 	at := server.Listen("127.0.0.1:0")
@@ -31,8 +32,8 @@ func TestServerWithoutUTF8(t *testing.T) {
 		utf8 bool
 		want int
 	}{
-		"Grüße 1": {"bob@bücher.example", false, 1},
-		"Grüße 2": {"bob@bücher.example", true, 0},
+		"1 Grüße": {"bob@bücher.example", false, 1},
+		"2 Grüße": {"bob@bücher.example", true, 1},
 		"3":       {"bob@bücher.example", true, 1},
 		"4":       {"jörg@bücher.example", true, 0},
 	} {
@@ -40,7 +41,7 @@ func TestServerWithoutUTF8(t *testing.T) {
 			Envelope: storage.Envelope{UTF8: x.utf8}, Recipients: []storage.Addressee{{Address: x.to, Domain: "xn--bcher-kva.example"}},
 		})
 		w.waitFor("it is done with", func() bool { return w.left() == 0 })
-		if n := server.Copies("bob@xn--bcher-kva.example", "Subject: "+id+"\r\n"); n != x.want {
+		if n := server.Copies("bob@xn--bcher-kva.example", "Subject: "+strings.Replace(id, "Grüße", mime.BEncoding.Encode("utf-8", "Grüße"), 1)+"\r\n"); n != x.want {
 			t.Errorf("%s: %d copies, want %d", id, n, x.want)
 		}
 		if x.want == 0 {

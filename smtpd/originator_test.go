@@ -1,10 +1,12 @@
 package smtpd
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/message"
 )
 
@@ -116,5 +118,15 @@ func TestSubmissionRedirect(t *testing.T) {
 			r := newRig(t, func(c *Config) { c.Local = func(d string) bool { return d == "example.org" || d == "any.example" } })
 			r.submit(r.loggedIn(Submission), strings.ReplaceAll(x.header+"\nx\n", "\n", "\r\n"), x.reply)
 		})
+	}
+}
+
+func TestLongHeaderNeedsMemory(t *testing.T) {
+	for size, want := range map[int]error{maxPeek / 2: nil, 2 * maxPeek: memory.ErrExhausted} {
+		msg := strings.NewReader("X: " + strings.Repeat("x", size) + "\r\n\r\n" + strings.Repeat("body", maxPeek))
+		_, _, err := readHeader(&headerMeter{r: msg, reserve: func(int64) error { return memory.ErrExhausted }})
+		if !errors.Is(err, want) {
+			t.Errorf("header of %d bytes: error %v, want %v", size, err, want)
+		}
 	}
 }

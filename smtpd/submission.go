@@ -2,6 +2,7 @@ package smtpd
 
 import (
 	"bytes"
+	"io"
 	"regexp"
 	"time"
 
@@ -14,6 +15,27 @@ type submission struct {
 	start    []byte // what was read of the message, without the fields that were removed
 	addedID  bool   // added has the Message-ID
 	headless bool   // the message has no header of its own
+}
+
+// headerCopies is how often a submitted header is in memory: in a buffer of up to twice its size,
+// as corrected, and in the values of its fields.
+const headerCopies = 4
+
+// A headerMeter reserves memory for a header as it is read. The first maxPeek bytes are covered
+// by what every message reserves.
+type headerMeter struct {
+	r       io.Reader
+	reserve func(bytes int64) error
+	read    int
+}
+
+// Read implements io.Reader.
+func (m *headerMeter) Read(p []byte) (int, error) {
+	n, err := m.r.Read(p)
+	if m.read += n; m.read > maxPeek && err == nil {
+		err = m.reserve(int64(headerCopies * n))
+	}
+	return n, err
 }
 
 // submitted checks and corrects the header of a message that a user sends (RFC 6409 section 8).

@@ -238,7 +238,7 @@ func (s *session) deliver(data io.Reader) (delivery.Receipt, error) {
 	header, unnamed := s.trace(), false
 	var textOnly bool // the message has no header of its own
 	if s.user != nil {
-		raw, rest, err := readHeader(data)
+		raw, _, err := readHeader(&headerMeter{r: data, reserve: s.c.admission.Extend})
 		if err != nil {
 			return delivery.Receipt{}, err
 		}
@@ -246,7 +246,7 @@ func (s *session) deliver(data io.Reader) (delivery.Receipt, error) {
 		if err != nil {
 			return delivery.Receipt{}, err
 		}
-		header, data = append(header, m.added...), io.MultiReader(bytes.NewReader(m.start), rest)
+		header, data = append(header, m.added...), io.MultiReader(bytes.NewReader(m.start), data)
 		unnamed, textOnly = m.addedID, m.headless
 	} else {
 		p := s.c.srv.headers.Get().(*peeked)
@@ -276,8 +276,8 @@ func (s *session) deliver(data io.Reader) (delivery.Receipt, error) {
 		}
 	}
 	receipt, err := s.c.srv.svc.Delivery.Deliver(s.c.ctx, delivery.Envelope{
-		Submission: submission,
-		From:       s.tx.from, Recipients: s.tx.rcpts, Header: header, NoMessageID: unnamed, OneReply: s.c.kind != LMTP, Connected: s.c.connectedFunc,
+		Submission: submission, Admission: s.c.admission,
+		From: s.tx.from, Recipients: s.tx.rcpts, Header: header, NoMessageID: unnamed, OneReply: s.c.kind != LMTP, Connected: s.c.connectedFunc,
 	}, data)
 	s.tx.receipt = receipt
 	return receipt, err

@@ -122,6 +122,7 @@ func TestWebWritingMemory(t *testing.T) {
 		{"many blocks", "formatted", func() string { return repeatEach("<div><b>%d</b></div>", 20_000) }},
 		{"empty lines", "text", func() string { return fillTo("\n", form-2) + "x" }},
 		{"quotation marks", "text", func() string { return fillTo(`"`, form) }},
+		{"quotation marks and formatting", "text", func() string { return fillTo(`"`, form-rich) }},
 		{"deep quotes", "text", func() string {
 			return strings.Repeat(">", 50) + fillTo("a ääääääääääääääääääääää ", form-100)
 		}},
@@ -135,7 +136,9 @@ func TestWebWritingMemory(t *testing.T) {
 		}
 		t.Run(tt.what, func(t *testing.T) {
 			f := map[string][]string{"id": {fmt.Sprintf("%032x", i+1)}, "from": {"alice@example.org"}, "to": {"bob@example.org"}, "text": {"1"}}
-			f[tt.field] = []string{tt.value()}
+			if f[tt.field] = []string{tt.value()}; strings.HasSuffix(tt.what, "and formatting") {
+				f["formatted"] = []string{"<b>" + fillTo(`"`, rich-100)}
+			}
 			for _, path := range []string{"/keep", "/save", "/send", "/send"} {
 				meter{alice, t}.submit(path, f)
 			}

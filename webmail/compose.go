@@ -193,9 +193,11 @@ func (e enclosure) writeTo(w io.Writer, boundary string) error {
 	}
 	content := e.content
 	if strings.HasPrefix(media, "text/") && params["charset"] == "" { // without it, a text is in ASCII (RFC 2046 section 4.1.2)
-		buffered := bufio.NewReaderSize(content, textSeen)
-		begin, _ := buffered.Peek(textSeen)
-		content = buffered
+		begin, err := io.ReadAll(io.LimitReader(content, textSeen))
+		if err != nil {
+			return err
+		}
+		content = io.MultiReader(bytes.NewReader(begin), content)
 		if isUTF8(begin) {
 			params = map[string]string{"charset": "utf-8"}
 		}

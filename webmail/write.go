@@ -34,6 +34,21 @@ type writePage struct {
 	PlainByDefault bool
 }
 
+// editorFactor estimates the memory for rendering a byte of a message's text: escaping can make it five, and buffers double.
+const editorFactor = 16
+
+// TextPieces returns the text in pieces, because package template makes several copies of each value that it escapes.
+func (p *writePage) TextPieces() (pieces []string) {
+	for text := p.Text; text != ""; {
+		n := min(len(text), 16<<10)
+		for n < len(text) && !utf8.RuneStart(text[n]) {
+			n++
+		}
+		pieces, text = append(pieces, text[:n]), text[n:]
+	}
+	return pieces
+}
+
 // write shows an empty letter, an answer, or a draft.
 func (v *visit) write() error {
 	page := writePage{letter: letter{ID: newID(), To: cleanPeople(v.r.FormValue("to")), Subject: cleanChars(v.r.FormValue("subject"), maxSubject)}}
@@ -74,6 +89,9 @@ func (v *visit) write() error {
 		page.Next = localPath(v.r.FormValue("next"))
 	}
 	v.complete(&page)
+	if err := v.reserve(editorFactor * int64(len(page.Text)+len(page.HTML))); err != nil {
+		return err
+	}
 	return v.show("write", title, "", &page)
 }
 

@@ -2,6 +2,7 @@ package display
 
 import (
 	"cmp"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -51,11 +52,12 @@ func quote(s *Shown, src message.Source, mark string) (text string, cut bool, er
 	if mark != "" {
 		most = maxQuote
 	}
+	left := int64(maxRichSource)
 	for _, l := range s.text().Body {
 		if isPicture(l.Part.Media) {
 			continue
 		}
-		lines, more, err := linesOf(l, src)
+		lines, more, err := linesOf(l, src, &left)
 		if err != nil {
 			return "", false, err
 		}
@@ -77,23 +79,29 @@ func quote(s *Shown, src message.Source, mark string) (text string, cut bool, er
 			}
 			out.WriteString(marks + line.text + "\n")
 		}
+		if left == 0 {
+			out.WriteString(mark + " […]\n")
+			return out.String(), true, nil
+		}
 	}
 	return out.String(), cut, nil
 }
 
-// linesOf returns the lines of a text part, without empty ones at its ends.
-func linesOf(l Leaf, src message.Source) (lines []textLine, cut bool, err error) {
+// linesOf returns the lines of a text part, without empty ones at its ends. It reads at most left bytes, and subtracts what it read.
+func linesOf(l Leaf, src message.Source, left *int64) (lines []textLine, cut bool, err error) {
 	b := body{src: src}
 	r, o := b.open(l)
 	if b.err != nil {
 		return nil, false, b.err
 	}
+	limited := &io.LimitedReader{R: r, N: *left}
+	defer func() { *left = limited.N }()
 	var text string
 	if l.Part.Media == "text/html" {
-		text, cut, err = plainText(r, o)
+		text, cut, err = plainText(limited, o)
 		o = Options{}
 	} else {
-		text, cut, err = readText(r, o, nil)
+		text, cut, err = readText(limited, o, nil)
 	}
 	if err != nil {
 		return nil, false, err

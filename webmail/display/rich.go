@@ -95,6 +95,7 @@ func (w *richWriter) parts(list []Leaf, src message.Source) error {
 		if declared == nil {
 			w.lines(text, o)
 		} else {
+			text = w.dropLargeData(text)
 			w.sheet = parseSheets(text)
 			w.write(text)
 		}
@@ -104,6 +105,29 @@ func (w *richWriter) parts(list []Leaf, src message.Source) error {
 		}
 	}
 	return nil
+}
+
+// dropLargeData removes the content of large data: URLs, so that an embedded image does not displace the text after it.
+func (w *richWriter) dropLargeData(source string) string {
+	const marker = ";base64,"
+	if len(source) <= w.Max {
+		return source
+	}
+	var b strings.Builder
+	for {
+		before, rest, found := strings.Cut(source, marker)
+		if b.WriteString(before); !found {
+			return b.String()
+		}
+		b.WriteString(marker)
+		n := strings.IndexAny(rest, `"'<>);`)
+		if n < 0 {
+			n = len(rest)
+		}
+		if source = rest; n > w.Max/2 {
+			source, w.cut = rest[n:], true
+		}
+	}
 }
 
 // lines writes a plain-text part that appears between HTML parts.

@@ -58,6 +58,24 @@ func TestRich(t *testing.T) {
 	}
 }
 
+// One budget covers all parts, and what does not fit is reported.
+func TestRichBodyIsBounded(t *testing.T) {
+	part := "text/html\n\n" + strings.Repeat("<b>word</b>\n", maxQuote/20)
+	for what, tt := range map[string]struct{ message, want string }{
+		"many parts":   {multi("mixed", part, part, part, part), "<b>word</b>"},
+		"deep nesting": {"text/html\n\n" + strings.Repeat("<b>", 500) + "deep", "deep"},
+		"a large image": {
+			"text/html\n\n<img alt=logo src=\"data:image/png;base64,iVBORw0KGgow" + strings.Repeat("A", 2*maxRichToken) + "\">after", "logoafter",
+		},
+	} {
+		m := parse(t, "Content-Type: "+tt.message)
+		got, cut, err := RichBody(Choose(m.sum, Want{}), m.src)
+		if err != nil || !cut || len(got) > maxQuote+100 || !strings.Contains(got, tt.want) {
+			t.Errorf("%s: %d bytes (%.50q), cut %v, error %v", what, len(got), got, cut, err)
+		}
+	}
+}
+
 func TestRichText(t *testing.T) {
 	for source, want := range map[string]string{
 		"<s>$120</s> $95, <del>Mon<br>day</del> <span style='text-decoration:line-through'>a <s>b</s></span>": "~~$120~~ $95, ~~Mon~~\n~~day~~ ~~a b~~",

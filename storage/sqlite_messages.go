@@ -45,9 +45,14 @@ func (in *span) query() string {
 	return columns + ` FROM message` + which
 }
 
+// maxSliceSummaries ends a slice of messages early, in bytes. A summary can have 256 KiB, so a full
+// slice could take 64 MiB.
+const maxSliceSummaries = 1 << 20
+
 func (d *database) messages(in *span, most int) []Message {
 	sql := in.query()
 	list := make([]Message, 0, min(most, countUIDs(in.uids)))
+	summaries := 0 // bytes
 	for looked := 0; len(in.uids) > 0 && d.err == nil; looked++ {
 		if list = d.kept(in, list, most); len(in.uids) == 0 || len(list) == most {
 			break
@@ -56,7 +61,7 @@ func (d *database) messages(in *span, most int) []Message {
 		q := d.query(sql).int(int64(in.mailbox)).int(int64(r.First)).int(int64(r.Last))
 		for q.next() {
 			uid := covey.UID(q.intAt(0))
-			if len(list) == most || looked >= most*slack {
+			if len(list) == most || looked >= most*slack || summaries >= maxSliceSummaries {
 				q.end()
 				in.uids[0].First = uid
 				return list
@@ -67,7 +72,7 @@ func (d *database) messages(in *span, most int) []Message {
 				if in.cache && in.since == 0 {
 					d.remember(in, m)
 				}
-				list = append(list, m)
+				list, summaries = append(list, m), summaries+len(m.Summary)
 			}
 		}
 		in.uids = in.uids[1:]

@@ -20,6 +20,23 @@ func readWhole(r io.Reader) (*Summary, error) {
 	var p parser
 	p.begin()
 	p.whole, p.text, p.room = true, wholeText, math.MaxInt
+	return p.all(r)
+}
+
+// structureText bounds the strings that readStructure keeps, in bytes.
+const structureText = 2 << 20
+
+// readStructure is readWhole for a search, which needs to know where the parts are and how to decode
+// them, and reads their headers itself. It keeps no envelopes, so it takes a few MiB at most.
+func readStructure(r io.Reader) (*Summary, error) {
+	var p parser
+	p.begin()
+	p.partsOnly, p.text, p.room = true, structureText, math.MaxInt
+	return p.all(r)
+}
+
+// all parses a message with the limits that p has.
+func (p *parser) all(r io.Reader) (*Summary, error) {
 	if err := p.read(r, make([]byte, maxBuffer)); err != nil {
 		return nil, err
 	}
@@ -66,17 +83,17 @@ func (s *Summary) Complete(src Source) (*Summary, error) {
 	if !s.lacks() {
 		return s, nil
 	}
-	return s.reread(src, s.Size)
+	return reread(src, s.Size, readWhole)
 }
 
 // reread reads the first size octets of the message anew.
-func (s *Summary) reread(src Source, size int64) (*Summary, error) {
+func reread(src Source, size int64, parse func(io.Reader) (*Summary, error)) (*Summary, error) {
 	r, err := src.Open()
 	if err != nil {
 		return nil, err
 	}
 	start := int64(src.Prefix)
-	return readWhole(exactly(r, span{start, start + size}))
+	return parse(exactly(r, span{start, start + size}))
 }
 
 // AppendCompleteEnvelope appends to b the ENVELOPE of what Encode wrote, see
@@ -95,7 +112,7 @@ func AppendCompleteEnvelope(b, summary []byte, src Source, f Form) ([]byte, erro
 	if err != nil {
 		return b, err
 	}
-	if s, err = s.reread(src, s.HeaderSize()); err != nil {
+	if s, err = reread(src, s.HeaderSize(), readWhole); err != nil {
 		return b, err
 	}
 	return s.Header.AppendIMAP(b, f), nil

@@ -57,7 +57,7 @@ func (p *parser) headerLine(text []byte, eol int64, start bool) {
 		p.endHeader(p.off+eol, p.sum.Lines+1)
 		return
 	}
-	if p.off-n.part.HeaderOffset >= int64(p.limit(MaxHeader)) {
+	if !p.partsOnly && p.off-n.part.HeaderOffset >= int64(p.limit(MaxHeader)) {
 		p.sum.Flags |= Truncated
 		return
 	}
@@ -198,7 +198,7 @@ func (p *parser) endField() {
 			if !repeated {
 				p.contentField(n, id, f.value)
 			}
-		} else if n.env != nil {
+		} else if n.env != nil && !p.partsOnly {
 			p.messageField(n, id, f.value, repeated)
 		}
 	}

@@ -24,6 +24,17 @@ type htmlReader struct {
 	found int    // how much of that came last
 	quote byte   // in a tag: what the value of an attribute ends with
 	value bool   // in a tag: there was = before
+	lines bool   // tags that begin something new leave a line feed instead of a space
+}
+
+// ReadableText returns the text of a text part as UTF-8, HTML without its markup. body has the part's
+// content without transfer encoding. The reader needs constant memory.
+func (p *Part) ReadableText(body io.Reader) io.Reader {
+	r := charsetReader(p, body)
+	if p.Media == "text/html" {
+		return &htmlReader{src: r, lines: true}
+	}
+	return r
 }
 
 // An htmlState is where in a document an htmlReader is.
@@ -187,6 +198,8 @@ func (h *htmlReader) tag(b []byte) []byte {
 			if name := string(h.word); name == "style" || name == "script" {
 				h.begin(htmlHidden)
 				h.until = "</" + name
+			} else if h.lines && !inline(name) {
+				h.buf = append(h.buf, '\n')
 			} else if !inline(name) {
 				h.buf = append(h.buf, ' ')
 			}

@@ -51,7 +51,7 @@ func (p *Part) unpack(r io.ReaderAt, prefix int64) (*Part, error) {
 	}
 	q := *p
 	if p.packed() {
-		inner, _, err := p.inner(r, prefix)
+		inner, _, err := p.inner(r, prefix, readWhole)
 		if err != nil {
 			return nil, err
 		}
@@ -93,12 +93,12 @@ func (s *Summary) packedOn(path []int, ofMessage bool) (*Part, []int) {
 
 // inner reads the message that stands in p, which is packed, and returns it with its decoded
 // form. r has prefix octets before the message that p is in.
-func (p *Part) inner(r io.ReaderAt, prefix int64) (*Summary, io.ReaderAt, error) {
+func (p *Part) inner(r io.ReaderAt, prefix int64, parse func(io.Reader) (*Summary, error)) (*Summary, io.ReaderAt, error) {
 	d := &decodedReader{open: func() io.Reader {
 		decoded, _ := NewTransferReader(exactly(r, span{prefix + p.BodyOffset(), prefix + p.end()}), p.Encoding)
 		return decoded
 	}}
-	s, err := readWhole(d.open())
+	s, err := parse(d.open())
 	return s, d, err
 }
 

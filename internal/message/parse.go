@@ -58,6 +58,7 @@ type parser struct {
 
 	crlf      bool // a line ended in CR LF
 	whole     bool // keep what a Summary that is stored has no room for
+	partsOnly bool // keep no envelopes; see readStructure
 	text      int  // octets that strings may still take
 	room      int  // octets that the numbers of parts may still take
 	parts     int

@@ -67,8 +67,15 @@ func addressText(list []Address) string {
 	return b.String()
 }
 
+// Decoding and folding a value takes many times its size, so matchFields passes a very long one in
+// pieces. They overlap by more than an encoded word and a needle.
+const (
+	fieldPiece   = 128 << 10
+	fieldOverlap = 16 << 10
+)
+
 // matchFields calls match for each field of a part's header until it returns
-// true. Values are unfolded.
+// true. Values are unfolded; match may change them.
 func (s *Summary) matchFields(r io.ReaderAt, prefix int64, part *Part, match func(name, value []byte) bool) (bool, error) {
 	b, err := readHeader(r, s.header(part, prefix))
 	if err != nil {
@@ -77,20 +84,30 @@ func (s *Summary) matchFields(r io.ReaderAt, prefix int64, part *Part, match fun
 	var name, value []byte
 	for line := range bytes.Lines(b) {
 		text, _ := cutEOL(line)
-		if len(text) > 0 && (text[0] == ' ' || text[0] == '\t') {
-			value = append(value, text...)
-			continue
+		if len(text) == 0 || text[0] != ' ' && text[0] != '\t' {
+			if len(name) > 0 && match(name, value) {
+				return true, nil
+			}
+			name, text, _ = splitField(text)
+			name, value = name[:min(len(name), maxField)], value[:0]
 		}
-		if len(name) > 0 && match(name, value) {
-			return true, nil
-		}
-		var v []byte
-		if name, v, _ = splitField(text); name != nil {
-			value = append(value[:0], v...)
+		for len(name) > 0 && len(text) > 0 {
+			n := runeEnd(text, min(len(text), fieldPiece))
+			if value, text = append(value, text[:n]...), text[n:]; len(value) < fieldPiece {
+				continue
+			}
+			tail := bytes.Clone(value[runeEnd(value, len(value)-fieldOverlap):])
+			if match(name, value) {
+				return true, nil
+			}
+			value = append(value[:0], tail...)
 		}
 	}
 	return len(name) > 0 && match(name, value), nil
 }
+
+// runeEnd is boundary for bytes that need not be UTF-8.
+func runeEnd(b []byte, i int) int { return boundary(b[:min(len(b), i+utf8.UTFMax)], i) }
 
 // MatchBody reports whether the needle is in the message's body: its texts and
 // reports, decoded, HTML without its tags, the headers of its parts, and messages in it.
@@ -231,9 +248,9 @@ type textSearch struct {
 
 // texts opens the message for a finder.
 func (s *Summary) texts(src Source, f finder) (*textSearch, error) {
-	if s.Size <= MaxSearch {
+	if s.Size <= MaxSearch && s.lacks() {
 		var err error
-		if s, err = s.Complete(src); err != nil {
+		if s, err = reread(src, s.Size, readStructure); err != nil {
 			return nil, err
 		}
 	}
@@ -299,7 +316,7 @@ func (t *textSearch) part(part *Part) (bool, error) {
 
 // packed looks into a message that has a transfer encoding.
 func (t *textSearch) packed(part *Part) (bool, error) {
-	s, r, err := part.inner(t.r, t.prefix)
+	s, r, err := part.inner(t.r, t.prefix, readStructure)
 	if err != nil {
 		return false, err
 	}

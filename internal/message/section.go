@@ -20,7 +20,7 @@ import (
 func (s *Summary) Section(r io.ReaderAt, prefix int, item *imap.FetchItemBodySection) (io.Reader, int64, error) {
 	ofMessage := item.Specifier != imap.PartSpecifierNone && item.Specifier != imap.PartSpecifierMIME
 	if p, rest := s.packedOn(item.Part, ofMessage); p != nil {
-		inner, decoded, err := p.inner(r, int64(prefix))
+		inner, decoded, err := p.inner(r, int64(prefix), readWhole)
 		if err != nil {
 			return nil, 0, err
 		}
@@ -213,7 +213,7 @@ func readHeader(r io.ReaderAt, w span) ([]byte, error) {
 // covey.Invalid, which is [UNKNOWN-CTE] to IMAP. See Section for the rest.
 func (s *Summary) Binary(r io.ReaderAt, prefix int, item *imap.FetchItemBinarySection) (io.Reader, int64, error) {
 	if p, rest := s.packedOn(item.Part, false); p != nil {
-		inner, decoded, err := p.inner(r, int64(prefix))
+		inner, decoded, err := p.inner(r, int64(prefix), readWhole)
 		if err != nil {
 			return nil, 0, err
 		}

@@ -38,6 +38,7 @@ var layers = map[string]int{
 	"webmail":          6,
 	"webmail/display":  5,
 	"webmail/calendar": 5,
+	"webmail/unwrap":   5,
 	"webmail/vcard":    5,
 	"mta":              6,
 	"bench":            6,

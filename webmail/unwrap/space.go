@@ -1,0 +1,77 @@
+package unwrap
+
+import (
+	"errors"
+	"io"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/message"
+)
+
+const (
+	windowSize = 1 << 40 // offsets for each container; far more than any message has
+
+	// maxSkipped bounds the bytes that are decoded only to reach an offset. HTML that refers to
+	// images in reverse order would otherwise have the container decoded once per reference.
+	maxSkipped = 1 << 30
+)
+
+// A space is an io.ReaderAt over a stored message, followed by a window of offsets for the decoded
+// content of each container.
+type space struct {
+	stored  io.ReaderAt
+	prefix  int64 // bytes before the message, which the offsets of parts do not count
+	windows []*window
+	skipped int64
+	err     error // the first error of stored, to tell it from a malformed container
+}
+
+// A window reads a stream forward, and reopens it to go back.
+type window struct {
+	open func() io.Reader
+	r    io.Reader // nil if it is not open
+	at   int64
+}
+
+// add creates a window and returns its offset.
+func (s *space) add(open func() io.Reader) int64 {
+	s.windows = append(s.windows, &window{open: open})
+	return int64(len(s.windows)) * windowSize
+}
+
+// content returns the body of a part without its transfer encoding.
+func (s *space) content(p *message.Part) io.Reader {
+	body := io.NewSectionReader(s, s.prefix+p.BodyOffset(), p.BodySize)
+	if decoded, known := message.NewTransferReader(body, p.Encoding); known {
+		return decoded
+	}
+	return body
+}
+
+// ReadAt implements io.ReaderAt, for one goroutine.
+func (s *space) ReadAt(b []byte, off int64) (int, error) {
+	i := (off - s.prefix) / windowSize
+	if i <= 0 || i > int64(len(s.windows)) {
+		n, err := s.stored.ReadAt(b, off)
+		if err != nil && !errors.Is(err, io.EOF) && s.err == nil {
+			s.err = err
+		}
+		return n, err
+	}
+	w, off := s.windows[i-1], (off-s.prefix)%windowSize
+	if w.r == nil || off < w.at {
+		w.r, w.at = w.open(), 0
+	}
+	if s.skipped += off - w.at; s.skipped > maxSkipped {
+		return 0, covey.Errorf(covey.Limit, "unwrap: too many reads out of order")
+	}
+	skipped, err := io.CopyN(io.Discard, w.r, off-w.at)
+	if w.at += skipped; err != nil {
+		return 0, err
+	}
+	n, err := io.ReadFull(w.r, b)
+	if w.at += int64(n); errors.Is(err, io.ErrUnexpectedEOF) {
+		err = io.EOF
+	}
+	return n, err
+}

@@ -1,0 +1,240 @@
+// Package unwrap shows what is inside the MIME parts that hide a message's content: opaque S/MIME
+// signatures (RFC 8551 section 3.5.2), Outlook's winmail.dat (TNEF, [MS-OXTNEF]), and attached
+// messages in base64. It returns a message.Summary with their content as ordinary parts, and a
+// message.Source that serves those parts. Signatures are not verified, nothing is decrypted, and a
+// TNEF body that exists only as RTF is not read. A container that cannot be read stays an attachment.
+//
+// Both formats are read as streams, in constant memory, because a container may be as large as a
+// message. That is why no library is used. github.com/smallstep/pkcs7 needs its input in memory,
+// copies it once per level of nesting, and recurses without a limit. For TNEF no maintained
+// streaming reader was available.
+//
+// Limits: 16 containers in a message, 3 levels deep, 1,000 attachments in a TNEF stream, and
+// the depth and number of parts that package message allows.
+package unwrap
+
+import (
+	"errors"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/covey-mail/covey/internal/message"
+)
+
+const (
+	maxContainers = 16
+	maxNesting    = 3
+)
+
+// A format is a kind of container.
+type format uint8
+
+const (
+	noContainer format = iota
+	pkcs7
+	tnef
+	encodedMessage
+)
+
+func formatOf(p *message.Part) format {
+	switch p.Media {
+	case "application/pkcs7-mime", "application/x-pkcs7-mime":
+		return pkcs7
+	case "application/ms-tnef", "application/vnd.ms-tnef":
+		return tnef
+	case "application/octet-stream": // some gateways lose the type (RFC 8551 section 3.10)
+		switch strings.ToLower(p.FileName()) {
+		case "smime.p7m":
+			return pkcs7
+		case "winmail.dat":
+			return tnef
+		}
+	}
+	if p.Message != nil && (p.Encoding == "base64" || p.Encoding == "quoted-printable") {
+		return encodedMessage
+	}
+	return noContainer
+}
+
+// Size returns the number of bytes in the containers of a part, which All has to read.
+func Size(p *message.Part) (n int64) {
+	switch {
+	case formatOf(p) != noContainer:
+		return p.BodySize
+	case p.Message != nil:
+		return Size(p.Message.Root)
+	}
+	for _, child := range p.Parts {
+		n += Size(child)
+	}
+	return n
+}
+
+// All opens the containers of a message. Those that are attachments stay attachments, after their
+// content. Without containers it returns its arguments. The result is for one goroutine, and is not
+// to be stored or encoded. Errors are those of src.
+func All(sum *message.Summary, src message.Source) (*message.Summary, message.Source, error) {
+	if Size(sum.Root) == 0 {
+		return sum, src, nil
+	}
+	return open(sum, src, func(*message.Part) bool { return true })
+}
+
+// Signed is All for replying and forwarding. It only removes an opaque signature around the whole
+// message, so that no attachment is passed on twice.
+func Signed(sum *message.Summary, src message.Source) (*message.Summary, message.Source, error) {
+	if formatOf(sum.Root) != pkcs7 {
+		return sum, src, nil
+	}
+	return open(sum, src, func(p *message.Part) bool { return p == sum.Root })
+}
+
+func open(sum *message.Summary, src message.Source, wanted func(*message.Part) bool) (*message.Summary, message.Source, error) {
+	stored, err := src.Open()
+	if err != nil {
+		return nil, src, err
+	}
+	o := opener{space: &space{stored: stored, prefix: int64(src.Prefix)}, wanted: wanted}
+	o.parts, _ = measure(sum.Root)
+	out := *sum
+	out.Root = o.message(sum.Root, position{depth: 1})
+	if o.space.err != nil {
+		return nil, src, o.space.err
+	}
+	return &out, message.Source{Prefix: src.Prefix, Open: func() (io.ReaderAt, error) { return o.space, nil }}, nil
+}
+
+// An opener replaces containers with their content. It copies the parts that it changes.
+type opener struct {
+	space      *space
+	wanted     func(*message.Part) bool
+	containers int // that were tried
+	parts      int // in the result
+}
+
+// A position is where a part is.
+type position struct {
+	depth   int  // in the tree of parts
+	nesting int  // containers around it
+	root    bool // it is a whole message
+	hasText bool // its message has a text outside of the container
+	inTNEF  bool // it is an attachment in a TNEF stream
+}
+
+func (o *opener) message(root *message.Part, at position) *message.Part {
+	at.root, at.hasText = true, hasText(root)
+	return o.part(root, at)
+}
+
+func (o *opener) part(p *message.Part, at position) *message.Part {
+	if f := formatOf(p); f != noContainer {
+		if !o.wanted(p) || o.containers == maxContainers || at.nesting == maxNesting {
+			return p
+		}
+		o.containers++
+		return o.container(p, f, at)
+	}
+	if p.Message == nil && len(p.Parts) == 0 {
+		return p
+	}
+	q := *p
+	at.depth, at.root = at.depth+1, false
+	if p.Message != nil {
+		q.Message = &message.Embedded{Header: p.Message.Header, Root: o.message(p.Message.Root, at)}
+		return &q
+	}
+	q.Parts = make([]*message.Part, len(p.Parts))
+	for i, child := range p.Parts {
+		q.Parts[i] = o.part(child, at)
+	}
+	return &q
+}
+
+// container returns what to show in the place of p.
+func (o *opener) container(p *message.Part, f format, at position) *message.Part {
+	content := func() io.Reader { return o.space.content(p) }
+	inside := position{depth: at.depth + 1, nesting: at.nesting + 1}
+	q := *p
+	switch f {
+	case encodedMessage:
+		if inner, err := message.Parse(content()); err == nil && o.adopt(inner.Root, content, at) {
+			q.Message = &message.Embedded{Header: inner.Header, Root: o.message(inner.Root, inside)}
+		}
+	case pkcs7:
+		signed := func() io.Reader { return newSignedReader(content()) }
+		inner, err := message.Parse(signed())
+		switch {
+		case errors.Is(err, errEncrypted): // the parameter is optional
+			q.Params = append([]message.Param{{Name: "smime-type", Value: "enveloped-data"}}, p.Params...)
+		case err == nil && isEntity(inner) && o.adopt(inner.Root, signed, at):
+			parts := []*message.Part{o.message(inner.Root, inside)}
+			if !at.root {
+				parts = append(parts, p)
+			}
+			return mixed(p, parts...)
+		}
+	case tnef:
+		files := mixed(new(message.Part), readTNEF(content()).parts(at)...)
+		if len(files.Parts) > 0 && o.adopt(files, content, at) {
+			inside.depth, inside.inTNEF = at.depth, true
+			return mixed(p, append(o.part(files, inside).Parts, p)...) // the RTF body is only in the original
+		}
+	}
+	return &q
+}
+
+// isEntity reports whether signed content is MIME, and not a document with a signature around it.
+func isEntity(s *message.Summary) bool {
+	return s.Flags&message.BadHeader == 0 && s.Root.BodySize > 0
+}
+
+// mixed returns a multipart with the header of p.
+func mixed(p *message.Part, parts ...*message.Part) *message.Part {
+	return &message.Part{
+		Media: "multipart/mixed", HeaderOffset: p.HeaderOffset, HeaderSize: p.HeaderSize, BodySize: p.BodySize, Lines: p.Lines, Parts: parts,
+	}
+}
+
+// adopt makes the parts of a container readable, unless there are too many. Their offsets refer to
+// the stream that content returns.
+func (o *opener) adopt(root *message.Part, content func() io.Reader, at position) bool {
+	parts, depth := measure(root)
+	if o.parts+parts > message.MaxParts || at.depth+depth > message.MaxDepth {
+		return false
+	}
+	o.parts += parts
+	shift(root, o.space.add(content))
+	return true
+}
+
+// children returns the parts directly below p.
+func children(p *message.Part) []*message.Part {
+	if p.Message != nil {
+		return []*message.Part{p.Message.Root}
+	}
+	return p.Parts
+}
+
+func measure(p *message.Part) (parts, depth int) {
+	for _, child := range children(p) {
+		n, d := measure(child)
+		parts, depth = parts+n, max(depth, d)
+	}
+	return parts + 1, depth + 1
+}
+
+func shift(p *message.Part, by int64) {
+	p.HeaderOffset += by
+	for _, child := range children(p) {
+		shift(child, by)
+	}
+}
+
+// hasText reports whether a message has a body. Outlook sends a line end where it has none.
+func hasText(p *message.Part) bool {
+	if p.Media == "text/plain" || p.Media == "text/html" {
+		return p.BodySize > 4 && (p.Rare == nil || p.Rare.Disposition != "attachment")
+	}
+	return slices.ContainsFunc(p.Parts, hasText)
+}

@@ -207,12 +207,17 @@ func paramEnd(s string) int {
 
 // text undoes what protects a text (RFC 5545 section 3.3.11).
 func text(s string) string {
-	return strings.TrimSpace(strings.NewReplacer(`\\`, `\`, `\n`, "\n", `\N`, "\n", `\,`, ",", `\;`, ";").Replace(s))
+	return strings.TrimSpace(textEscapes.Replace(s))
 }
+
+var (
+	textEscapes = strings.NewReplacer(`\\`, `\`, `\n`, "\n", `\N`, "\n", `\,`, ",", `\;`, ";")
+	nameEscapes = strings.NewReplacer("^^", "^", "^'", `"`, "^n", " ", `\,`, ",") // RFC 6868, and a habit of some
+)
 
 // person reads a calendar user.
 func (p property) person() Person {
-	name := strings.NewReplacer("^^", "^", "^'", `"`, "^n", " ", `\,`, ",").Replace(p.params["CN"]) // RFC 6868, and a habit of some
+	name := nameEscapes.Replace(p.params["CN"])
 	is := Person{Name: strings.TrimSpace(name), Answer: strings.ToUpper(p.params["PARTSTAT"])}
 	if scheme, rest, ok := strings.Cut(p.value, ":"); ok && strings.EqualFold(scheme, "mailto") {
 		is.Address = strings.TrimSpace(rest)

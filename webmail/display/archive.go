@@ -24,6 +24,7 @@ func ArchiveOf(s *Shown) File {
 // and src.
 func Archive(dst io.Writer, s *Shown, src message.Source, at time.Time) error {
 	z := zip.NewWriter(dst)
+	buf := make([]byte, 32<<10)
 	for _, f := range slices.Concat(s.Files, s.Invitations) {
 		w, err := z.CreateHeader(&zip.FileHeader{Name: f.Name, Method: zip.Store, Modified: at})
 		if err != nil {
@@ -33,7 +34,7 @@ func Archive(dst io.Writer, s *Shown, src message.Source, at time.Time) error {
 		if err != nil {
 			return err
 		}
-		if _, err := io.Copy(w, r); err != nil {
+		if _, err := io.CopyBuffer(w, r, buf); err != nil {
 			return err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/transform"
 
 	"github.com/covey-mail/covey/internal/charset"
@@ -14,12 +15,13 @@ import (
 // readText reads a text in whatever character set it is in. cut tells that there is more
 // than is shown.
 func readText(src io.Reader, o Options, declared func([]byte) string) (text string, cut bool, err error) {
-	b, err := io.ReadAll(io.LimitReader(src, maxBody+1))
+	limit := maxBody - o.textUsed
+	b, err := io.ReadAll(io.LimitReader(src, int64(limit)+1))
 	if err != nil {
 		return "", false, err
 	}
-	if cut = len(b) > maxBody; cut {
-		b = b[:maxBody]
+	if cut = len(b) > limit; cut {
+		b = b[:limit]
 		for n := 1; n < utf8.UTFMax && n < len(b); n++ { // half a character would make it no UTF-8
 			if c := b[len(b)-n]; utf8.RuneStart(c) {
 				if c >= utf8.RuneSelf && !utf8.FullRune(b[len(b)-n:]) {
@@ -29,7 +31,18 @@ func readText(src io.Reader, o Options, declared func([]byte) string) (text stri
 			}
 		}
 	}
-	return toUTF8(b, o.Charset, declared), cut, nil
+	if text = toUTF8(b, o.Charset, declared); len(text) > limit { // conversion can triple the size
+		for limit > 0 && !utf8.RuneStart(text[limit]) {
+			limit--
+		}
+		return text[:limit], true, nil
+	}
+	return text, cut, nil
+}
+
+// convert decodes b, and stops a little after maxBody bytes of output.
+func convert(decoder transform.Transformer, b []byte) ([]byte, error) {
+	return io.ReadAll(io.LimitReader(transform.NewReader(bytes.NewReader(b), decoder), maxBody+utf8.UTFMax))
 }
 
 // toUTF8 decodes b. Labels are often wrong: programs change the text and not the label, or send
@@ -50,7 +63,7 @@ func toUTF8(b []byte, label string, declared func([]byte) string) string {
 	if decoder == nil {
 		return unlabelled(b, valid)
 	}
-	out, _, err := transform.Bytes(decoder, b)
+	out, err := convert(decoder, b)
 	if err != nil {
 		return unlabelled(b, valid)
 	}
@@ -93,5 +106,6 @@ func unlabelled(b []byte, valid bool) string {
 	if good > bad {
 		return strings.ToValidUTF8(string(b), "\ufffd")
 	}
-	return string(charset.Windows1252(b))
+	out, _ := convert(charmap.Windows1252.NewDecoder(), b) // it accepts any byte
+	return string(out)
 }

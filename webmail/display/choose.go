@@ -24,6 +24,8 @@ type Shown struct {
 	Files       []File // attachments; attached messages have a Part.Message
 	Invitations []File // calendar parts, which are not among Files
 
+	Encrypted string // "PGP" or "S/MIME" if the message has an encrypted part, which is among Files
+
 	sum   *message.Summary
 	want  Want
 	named map[string]Leaf // parts that HTML can refer to, by Content-ID with cid: in front and by Content-Location
@@ -125,6 +127,12 @@ func (c *chooser) part(l Leaf, at place) {
 		return
 	}
 	switch p.Media {
+	case "multipart/encrypted": // RFC 3156 section 4
+		c.shown.Encrypted = "PGP"
+		if len(p.Parts) == 2 && p.Parts[0].Media == "application/pgp-encrypted" { // holds only a version number
+			c.part(l.child(1), at)
+			return
+		}
 	case "multipart/alternative":
 		c.alternative(l, at)
 		return
@@ -148,7 +156,7 @@ func (c *chooser) part(l Leaf, at place) {
 
 // child returns a part of a multipart.
 func (l Leaf) child(i int) Leaf {
-	return Leaf{l.Part.Parts[i], append(l.Number[:len(l.Number):len(l.Number)], i+1)}
+	return Leaf{l.Part.Parts[i], slices.Concat(l.Number, []int{i + 1})}
 }
 
 // start returns which part of a multipart/related refers to the others (RFC 2387 section 3.2).
@@ -239,6 +247,9 @@ func (c *chooser) leaf(l Leaf, at place) {
 	attached := disposition(p) == "attachment"
 	c.name(l)
 	file := p.FileName() != ""
+	if strings.HasSuffix(strings.ToLower(p.Param("smime-type")), "enveloped-data") { // RFC 8551 section 3.2.2, with or without "auth"
+		c.shown.Encrypted = "S/MIME"
+	}
 	switch {
 	case isCalendar(p):
 		c.calendars = append(c.calendars, l)

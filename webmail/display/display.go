@@ -34,14 +34,21 @@
 //
 // # Limits
 //
-// Of a part 4 MiB are shown, of HTML 200,000 tags, of pictures in a document 20 MiB. Time
-// and memory are linear in that. Report.Cut says that there was more.
+// A document shows at most 4 MiB of text, counted in UTF-8 across all parts, and 20 MiB of images.
+// A part has at most 100,000 lines or 200,000 tags, a style sheet 512 KiB and an attribute other
+// than src 64 KiB. Time and memory are linear in that. Report.Cut says that there was more, which
+// Entire can write.
 package display
 
+import "github.com/covey-mail/covey/internal/message"
+
 const (
-	maxBody     = 4 << 20  // octets of one text that are shown
+	maxBody     = 4 << 20  // bytes of text that are shown
 	maxTags     = 200_000  // tags of one HTML text
 	maxPictures = 20 << 20 // octets of the pictures in one document
+
+	maxStyleSheet = 512 << 10 // bytes; escaping can make it four times as large
+	maxAttribute  = 64 << 10  // bytes of a value other than src, which may hold an image
 )
 
 // Options say how to show a message. The zero Options are the careful ones.
@@ -60,9 +67,18 @@ type Options struct {
 	// /write?mailto= for a program that writes mail itself. Empty: to the program that the browser has for them.
 	Letters string
 
+	// Attachments returns the URL from which the browser loads an image that is shown between texts.
+	// If it is nil or returns an empty string, the image is embedded as a data: URL.
+	Attachments func(*message.Part) string
+
+	// Entire is the URL that Frame links to at the end of a truncated document; empty for no notice.
+	Entire string
+
 	Remote  bool // show pictures that come from the Internet, over https
 	Dark    Dark // Frame: on dark paper
 	Measure bool // Frame: tell the page how high the document is, see Policy
+
+	textUsed int // bytes of maxBody that earlier parts of the document have taken
 }
 
 // Dark says when HTML is shown on dark paper, its colours turned over and its pictures not. Mail that

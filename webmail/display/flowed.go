@@ -24,6 +24,7 @@ func textLines(text string, o Options) (lines []textLine, cut bool) {
 	var flowing bool // the last line goes on in the next
 	var parts []string
 	depth := 0
+	lines = make([]textLine, 0, min(strings.Count(text, "\n")+1, maxLines))
 	end := func() {
 		if flowing {
 			lines = append(lines, textLine{depth, strings.Join(parts, "")})

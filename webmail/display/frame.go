@@ -7,6 +7,7 @@ import (
 	"io"
 	"regexp"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/covey-mail/covey/internal/charset"
 	"github.com/covey-mail/covey/internal/message"
@@ -27,7 +28,7 @@ const frameStyle = `html{color:light-dark(#1f2328,#e3e8e5);color-scheme:light;fo
 	`.covey-quote>summary{display:inline-block;list-style:none;cursor:pointer;margin:8px 0;padding:0 10px;border-radius:9px;background:#e8eaed;` +
 	`color:#444;font:12px/18px system-ui,sans-serif}.covey-quote>summary::-webkit-details-marker{display:none}` +
 	`.covey-text blockquote,blockquote[type=cite]{margin:0 0 0 2px;padding:0 0 0 10px;border-left:2px solid #c8ccd1}` +
-	`.covey-signature{color:#656d76}.covey-picture{margin:12px 0}`
+	`.covey-signature{color:#656d76}.covey-picture{margin:12px 0}.covey-truncated{font-weight:600}`
 
 // dark is how colours are turned over: hues stay, and pictures are turned back, but not the text that stands for one. The background
 // becomes that of the page.
@@ -62,6 +63,11 @@ func Frame(dst io.Writer, s *Shown, src message.Source, o Options) (Report, erro
 		} else {
 			b.leaf(l)
 		}
+	}
+	if b.report.Cut && o.Entire != "" {
+		b.w.WriteString(`<p class="covey-truncated">This message is too long to show in full. <a href="`)
+		escape(b.w, o.Entire)
+		b.w.WriteString(`" target="_blank" rel="noopener noreferrer">View entire message</a></p>`)
 	}
 	if o.Dark != Light {
 		style := dark
@@ -129,25 +135,38 @@ func (b *body) open(l Leaf) (io.Reader, Options) {
 	return r, o
 }
 
-// html writes an HTML part. The first of a message makes the document's html and body its own.
-func (b *body) html(l Leaf, first bool) {
+// read returns as much of a text part as the document has room for. ok is false after an error, and
+// if there is no room left.
+func (b *body) read(l Leaf, declared func([]byte) string) (text string, o Options, ok bool) {
+	if b.o.textUsed > maxBody-utf8.UTFMax {
+		b.report.Cut = b.report.Cut || l.Part.BodySize > 0
+		return "", o, false
+	}
 	r, o := b.open(l)
 	if b.err != nil {
-		return
+		return "", o, false
 	}
-	text, cut, err := readText(r, o, charset.Declared)
-	if err != nil {
-		b.err = err
+	var cut bool
+	text, cut, b.err = readText(r, o, declared)
+	if b.o.textUsed += len(text); cut {
+		b.report.Cut, b.o.textUsed = true, maxBody
+	}
+	return text, o, b.err == nil
+}
+
+// html writes an HTML part. The first of a message makes the document's html and body its own.
+func (b *body) html(l Leaf, first bool) {
+	text, o, ok := b.read(l, charset.Declared)
+	if !ok {
 		return
 	}
 	c := newCleaner(b.w, text, o)
 	c.page, c.picture = first, b.named
-	if !isForward(b.shown.Header.SubjectText()) {
+	if !b.look && !isForward(b.shown.Header.SubjectText()) {
 		c.fold = findQuote(text)
 	}
 	c.run()
 	b.report.add(c.report)
-	b.report.Cut = b.report.Cut || cut
 }
 
 // forwards begin the subjects of forwarded mail.
@@ -161,13 +180,15 @@ func (b *body) leaf(l Leaf) {
 		b.attached(l)
 		return
 	}
-	r, o := b.open(l)
-	if b.err != nil {
-		return
+	text, o, ok := b.read(l, nil)
+	more := false
+	switch {
+	case ok && !b.look:
+		more = writeText(b.w, text, o)
+	case ok && strings.Count(text, "\n") >= maxLines:
+		_, more = textLines(text, o)
 	}
-	report, err := writeText(b.w, r, o)
-	b.report.add(report)
-	b.err = err
+	b.report.Cut = b.report.Cut || more
 }
 
 // named writes the URL of the picture that HTML has by that name.
@@ -194,7 +215,11 @@ func (b *body) attached(l Leaf) {
 		return
 	}
 	b.w.WriteString(`<p class="covey-picture"><img src="`)
-	if !b.picture(l) {
+	url := ""
+	if b.o.Attachments != nil {
+		url = b.o.Attachments(l.Part)
+	}
+	if escape(b.w, url); url == "" && !b.picture(l) {
 		b.w.WriteString(noPicture)
 	}
 	b.w.WriteString(`" alt="`)

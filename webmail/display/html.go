@@ -64,6 +64,7 @@ func (c *cleaner) run() {
 	for {
 		switch t := c.next(); t {
 		case html.ErrorToken:
+			c.report.Cut = c.report.Cut || c.truncated()
 			c.close()
 			return
 		case html.TextToken:
@@ -155,6 +156,10 @@ func (c *cleaner) attributes(more bool) {
 		var key, value []byte
 		key, value, more = c.TagAttr()
 		name, ok := attributes[string(key)]
+		if ok && name != "src" && len(value) > maxAttribute {
+			c.report.Cut = true
+			continue
+		}
 		if ok && !slices.ContainsFunc(c.attrs, func(a attribute) bool { return a.name == name }) {
 			c.attrs = append(c.attrs, attribute{name, string(value)})
 		}
@@ -223,6 +228,10 @@ func (c *cleaner) link() {
 func (c *cleaner) sheet() {
 	if c.next() != html.TextToken {
 		return // it is empty
+	}
+	if len(c.Raw()) > maxStyleSheet {
+		c.report.Cut = true
+		return
 	}
 	css := string(c.Text())
 	if media := c.value("media"); media != "" {

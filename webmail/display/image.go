@@ -140,7 +140,7 @@ func writePicture(w *bufio.Writer, l Leaf, src message.Source, room int64) (int6
 	}
 	w.WriteString("data:" + media + ";base64,")
 	enc := base64.NewEncoder(base64.StdEncoding, w)
-	n, err := io.Copy(enc, io.LimitReader(b, room))
+	n, err := io.Copy(enc, io.LimitReader(b, min(room, l.Part.BodySize)))
 	if err == nil {
 		err = enc.Close()
 	}

@@ -156,7 +156,7 @@ func linkAddress(w *bufio.Writer, s, letters string) {
 		return
 	}
 	escape(w, s[:start])
-	writeLink(w, letterLink("mailto:"+address, letters), address)
+	writeAddressLink(w, address, letters)
 	escape(w, s[start+len(address):])
 }
 
@@ -167,20 +167,49 @@ func isLocal(s string) bool {
 }
 
 func isDomain(s string) bool {
-	labels := strings.Split(s, ".")
-	for _, label := range labels {
+	for label := range strings.SplitSeq(s, ".") {
 		if label == "" || strings.ContainsFunc(label, func(r rune) bool {
 			return r != '-' && !unicode.IsLetter(r) && !unicode.IsDigit(r) && !unicode.IsMark(r)
 		}) {
 			return false
 		}
 	}
-	return len(labels) > 1 && len(labels[len(labels)-1]) > 1
+	dot := strings.LastIndexByte(s, '.')
+	return dot >= 0 && len(s)-dot > 2
 }
 
 func writeLink(w *bufio.Writer, href, text string) {
 	w.WriteString(`<a href="`)
 	escape(w, href)
+	endLink(w, text)
+}
+
+// writeAddressLink is writeLink with the result of letterLink. It allocates nothing, because a text can
+// have half a million addresses.
+func writeAddressLink(w *bufio.Writer, address, letters string) {
+	w.WriteString(`<a href="`)
+	if letters == "" {
+		w.WriteString("mailto:")
+		escape(w, address)
+		endLink(w, address)
+		return
+	}
+	escape(w, letters)
+	w.WriteString("mailto%3A")
+	const hex = "0123456789ABCDEF"
+	for i := range len(address) {
+		if c := address[i]; c < utf8.RuneSelf && isNameByte(c) || c == '.' || c == '~' { // RFC 3986 section 2.3
+			w.WriteByte(c)
+		} else {
+			w.WriteByte('%')
+			w.WriteByte(hex[c>>4])
+			w.WriteByte(hex[c&15])
+		}
+	}
+	endLink(w, address)
+}
+
+func endLink(w *bufio.Writer, text string) {
 	w.WriteString(`" target="_blank" rel="noopener noreferrer">`)
 	escape(w, text)
 	w.WriteString("</a>")

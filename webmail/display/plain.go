@@ -22,8 +22,8 @@ func plainText(src io.Reader, o Options) (text string, cut bool, err error) {
 		return "", false, err
 	}
 	p := plainer{scanner: newScanner(source)}
-	p.read(func() bool { return false })
-	return strings.TrimRight(p.out.String(), " \n") + "\n", cut, nil
+	p.read(p.full)
+	return strings.TrimRight(p.out.String(), " \n") + "\n", cut || p.full() || p.truncated(), nil
 }
 
 // TextOf returns what a short HTML text says to readers without HTML, as Plain has it.
@@ -93,6 +93,10 @@ type plainer struct {
 	link  int    // where its text begins
 }
 
+// full reports whether more text was written than a quote can use. Quote marks can make it several
+// times as long as the HTML.
+func (p *plainer) full() bool { return p.out.Len() > maxBody/2 }
+
 // read takes all tokens, until enough says so.
 func (p *plainer) read(enough func() bool) {
 	for p.fresh = true; !enough(); {
@@ -114,6 +118,8 @@ func (p *plainer) read(enough func() bool) {
 func (p *plainer) text(s string) {
 	for _, r := range s {
 		switch {
+		case p.full():
+			return
 		case p.pre > 0 && r == '\n':
 			p.lines = min(p.lines+1, 3)
 		case unicode.IsSpace(r) && (r != '\u00a0' || p.preview) && p.pre == 0:
@@ -189,6 +195,9 @@ func (p *plainer) start(name string, more bool) {
 	for more {
 		var key, value []byte
 		key, value, more = p.TagAttr()
+		if len(value) > maxAttribute {
+			continue
+		}
 		switch string(key) {
 		case "href":
 			href = string(value)

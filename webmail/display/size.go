@@ -23,3 +23,16 @@ func TextSize(p *message.Part) int64 {
 	}
 	return min(n, maxBody)
 }
+
+// Sizes returns how many bytes of text Frame and Inline read at most, and the size of the images
+// in the body.
+func (s *Shown) Sizes() (text, images int64) {
+	for _, l := range s.Body {
+		if isPicture(l.Part.Media) {
+			images += l.size()
+		} else {
+			text += l.size()
+		}
+	}
+	return min(text, maxBody), min(images, maxPictures)
+}

@@ -12,23 +12,21 @@ import (
 // folded if they are long, each level by itself; the one that the text ends with is folded.
 func Text(dst io.Writer, src io.Reader, o Options) (Report, error) {
 	w := bufio.NewWriter(dst)
-	report, err := writeText(w, src, o)
-	if err != nil {
-		return report, err
-	}
-	return report, w.Flush()
-}
-
-func writeText(w *bufio.Writer, src io.Reader, o Options) (Report, error) {
 	text, cut, err := readText(src, o, nil)
 	if err != nil {
 		return Report{}, err
 	}
+	more := writeText(w, text, o)
+	return Report{Cut: cut || more}, w.Flush()
+}
+
+// writeText reports whether the text has more lines than are shown.
+func writeText(w *bufio.Writer, text string, o Options) (more bool) {
 	lines, more := textLines(text, o)
 	bridge(lines)
 	t := texter{w: w, letters: o.Letters, fold: lastQuote(lines)}
 	t.write(lines)
-	return Report{Cut: cut || more}, nil
+	return more
 }
 
 // A texter writes lines.

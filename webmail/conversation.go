@@ -1,6 +1,7 @@
 package webmail
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -12,7 +13,7 @@ import (
 )
 
 const (
-	mostMembers = 100  // messages of a conversation that are shown, the newest
+	mostMembers = 100  // messages of a conversation that one page shows
 	mostHeard   = 20   // of which its row in a list is made
 	mostWalked  = 1000 // messages of a folder among which a page looks for its conversations
 	walkStep    = 16   // messages that are read at a time, at least
@@ -35,10 +36,10 @@ type shelf struct {
 // A talk is a conversation as a folder shows it, or a message by itself.
 type talk struct {
 	head    covey.UID          // its newest message in the folder, in the Trash that which was deleted last
-	here    []storage.UIDRange // its messages in the folder
+	here    []storage.UIDRange // all its messages in the folder
 	unread  bool               // one of those is
 	flagged bool               // as is one of those
-	members []storage.Member   // its messages in all folders that count, in the order of their arrival
+	members []storage.Member   // its newest messages in all folders that count, in the order of their arrival
 	more    bool               // there are older ones
 }
 
@@ -81,18 +82,13 @@ func (s *shelf) talk(m *storage.Message) (*talk, error) {
 	if t := s.known[m.Conversation]; t != nil {
 		return t, nil
 	}
-	list, err := s.view.Members(m.Conversation, mostMembers)
+	list, err := s.view.Members(m.Conversation, math.MaxInt32)
 	if err != nil {
 		return nil, err
 	}
 	t := s.gather(list)
-	t.more = len(list) == mostMembers
-	if t.head == 0 && t.more { // the newest are all in other folders
-		if list, err = s.view.Members(m.Conversation, 1<<30); err != nil {
-			return nil, err
-		}
-		t = s.gather(list)
-		t.members, t.more = t.members[max(0, len(t.members)-mostMembers):], true
+	if older := len(t.members) - mostMembers; older > 0 {
+		t.members, t.more = slices.Clone(t.members[older:]), true
 	}
 	if t.head == 0 { // it has just gone
 		t = s.gather(alone)
@@ -101,9 +97,18 @@ func (s *shelf) talk(m *storage.Message) (*talk, error) {
 	return t, nil
 }
 
-// gather makes a conversation of its messages.
+// allMembers returns the members of the conversation t of a message, including the older ones.
+func (s *shelf) allMembers(m *storage.Message, t *talk) ([]storage.Member, error) {
+	if !t.more {
+		return t.members, nil
+	}
+	list, err := s.view.Members(m.Conversation, math.MaxInt32)
+	return s.gather(list).members, err
+}
+
+// gather makes a conversation of its messages. It takes over list.
 func (s *shelf) gather(list []storage.Member) *talk {
-	t, last, trash := new(talk), s.view.LastUID(), useOf(&s.box) == storage.Trash
+	t, last, trash := &talk{members: list[:0]}, s.view.LastUID(), useOf(&s.box) == storage.Trash
 	for _, m := range list {
 		if m.Mailbox == s.box.ID && m.UID > last || !s.counts(m.Mailbox) { // one that came after the view is for the next page
 			continue
@@ -162,28 +167,6 @@ func (s *shelf) walk(from uint32, newer bool, most int) (heads []storage.Message
 	return heads, last, nil
 }
 
-// A said is a message of a conversation with its summary.
-type said struct {
-	storage.Member
-	msg storage.Message
-	sum *message.Summary
-}
-
-// read returns messages of conversations by their places, without those that are gone or damaged.
-func (s *shelf) read(list []storage.Member) (map[storage.Located]*said, error) {
-	places, found := make([]storage.Located, len(list)), make(map[storage.Located]*said, len(list))
-	for i, m := range list {
-		places[i] = m.Located
-	}
-	err := s.view.Summaries(s.v.r.Context(), places, func(at storage.Located, m *storage.Message) error {
-		if sum, err := message.Decode(m.Summary); err == nil {
-			found[at] = &said{storage.Member{Located: at, Flags: m.Flags.System}, *m, sum}
-		}
-		return nil
-	})
-	return found, err
-}
-
 // inOrder returns members as they were read, each message once: who writes to a list, or to himself, has
 // a copy of it in Sent. The one in this folder is preferred. Some devices give all messages the same id, and
 // anybody can take that of another message.
@@ -207,29 +190,29 @@ func (s *shelf) inOrder(members []storage.Member, read map[storage.Located]*said
 // copies reports whether two messages are one. Lists put themselves in the place of who has written, and has a
 // copy in Sent.
 func (s *shelf) copies(a, b *said) bool {
-	if id := a.sum.Header.MessageID; id == "" || id != b.sum.Header.MessageID {
+	if a.id == "" || a.id != b.id {
 		return false
 	}
 	from := func(one *said) (m message.Address) {
-		if list := one.sum.Header.From; len(list) > 0 {
-			m.Mailbox, m.Host = list[0].Mailbox, list[0].Host
+		if len(one.from) > 0 {
+			m.Mailbox, m.Host = one.from[0].Mailbox, one.from[0].Host
 		}
 		return m
 	}
-	date := a.sum.Header.Date
-	return s.use(a.Mailbox) == storage.Sent || s.use(b.Mailbox) == storage.Sent || date != "" && date == b.sum.Header.Date && from(a) == from(b)
+	return s.use(a.Mailbox) == storage.Sent || s.use(b.Mailbox) == storage.Sent || a.date != "" && a.date == b.date && from(a) == from(b)
 }
 
 // rows makes the rows of conversations from the messages at which they stand. more are parameters of
 // their URLs.
 func (s *shelf) rows(heads []storage.Message, more ...string) ([]row, error) {
 	var heard []storage.Member
-	talks := make([]*talk, len(heads))
+	talks, places := make([]*talk, len(heads)), make([]storage.Located, len(heads))
 	for i := range heads {
 		t, err := s.talk(&heads[i])
 		if err != nil {
 			return nil, err
 		}
+		places[i] = storage.Located{Mailbox: s.box.ID, UID: heads[i].UID}
 		if talks[i] = t; len(t.members) > 1 {
 			heard = append(append(heard, t.members[0]), t.latest()...)
 		}
@@ -238,9 +221,17 @@ func (s *shelf) rows(heads []storage.Message, more ...string) ([]row, error) {
 	if err != nil {
 		return nil, err
 	}
-	rows := make([]row, len(heads))
+	single := make(map[storage.Located]row, len(heads))
+	err = s.summaries(places, func(at storage.Located, m *storage.Message) { single[at] = rowOf(m, &s.box, more...) })
+	if err != nil {
+		return nil, err
+	}
+	rows := make([]row, 0, len(heads))
 	for i, t := range talks {
-		r := rowOf(&heads[i], &s.box, more...)
+		r, ok := single[places[i]]
+		if !ok { // it has just been deleted
+			continue
+		}
 		r.UIDs, r.Unread, r.Flagged = t.here, t.unread, t.flagged
 		if list := s.inOrder(t.latest(), read); len(list) > 1 {
 			r.Count, r.More = len(t.members)-len(t.latest())+len(list), t.more
@@ -248,11 +239,11 @@ func (s *shelf) rows(heads []storage.Message, more ...string) ([]row, error) {
 				r.Who = who
 			}
 			if first := read[t.members[0].Located]; first != nil { // later ones begin with Re:
-				r.Subject = clean(first.sum.Header.SubjectText(), maxSubject)
+				r.Subject = first.subject
 			}
-			r.Files = slices.ContainsFunc(list, func(one *said) bool { return hasFiles(one.sum.Root, 0) })
+			r.Files = slices.ContainsFunc(list, func(one *said) bool { return one.files })
 		}
-		rows[i] = r
+		rows = append(rows, r)
 	}
 	return rows, nil
 }
@@ -288,10 +279,10 @@ func (s *shelf) voice(one *said) string {
 		return "Draft"
 	case s.isMine(one):
 		return "me"
-	case len(one.sum.Header.From) == 0:
+	case len(one.from) == 0:
 		return ""
 	}
-	return nameOf(&one.sum.Header.From[0])
+	return nameOf(&one.from[0])
 }
 
 // callName returns what one calls somebody with a first and a last name. Others have their whole name.
@@ -313,6 +304,6 @@ func (s *shelf) use(id covey.MailboxID) storage.SpecialUse {
 
 // isMine reports whether the user wrote a message.
 func (s *shelf) isMine(one *said) bool {
-	from := one.sum.Header.From
+	from := one.from
 	return s.use(one.Mailbox) == storage.Sent || len(from) > 0 && strings.EqualFold(from[0].Mailbox+"@"+from[0].Host, s.v.account.Address.String())
 }

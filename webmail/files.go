@@ -39,12 +39,13 @@ func numberText(number []int) string {
 // frame answers with the document that shows the HTML of a message. What it may do is in its
 // headers.
 func (v *visit) frame() error {
-	o, err := v.opened()
+	o, err := v.openUnwrapped()
 	if err != nil {
 		return err
 	}
 	defer o.view.Close()
 	options := display.Options{Remote: v.r.FormValue("images") != "", Measure: true, Letters: lettersPath}
+	options.Entire = v.again("/text", "images", "")
 	if v.preferences().Dark {
 		options.Dark = display.AsPreferred
 	}
@@ -58,7 +59,7 @@ func (v *visit) frame() error {
 
 // file answers with an attachment, to be kept, or to be shown if that is asked for and it is a picture.
 func (v *visit) file() error {
-	o, err := v.opened()
+	o, err := v.openUnwrapped()
 	if err != nil {
 		return err
 	}
@@ -89,7 +90,7 @@ func (v *visit) file() error {
 
 // files answers with all attachments of a message as one archive.
 func (v *visit) files() error {
-	o, err := v.opened()
+	o, err := v.openUnwrapped()
 	if err != nil {
 		return err
 	}
@@ -105,9 +106,27 @@ func (v *visit) files() error {
 	return nil
 }
 
+// entireText answers with all the text of a message, however long, as plain text.
+func (v *visit) entireText() error {
+	o, err := v.openUnwrapped()
+	if err != nil {
+		return err
+	}
+	defer o.view.Close()
+	shown := display.Choose(o.sum, v.wanted())
+	if shown.Header == nil {
+		return covey.Errorf(covey.NotFound, "message within message %d", o.msg.UID)
+	}
+	v.plainText(o.msg.UID)
+	if err := display.Entire(v.w, shown, o.src); err != nil {
+		panic(http.ErrAbortHandler) // a part of it may be there
+	}
+	return nil
+}
+
 // source answers with the message as it is, as a text.
 func (v *visit) source() error {
-	o, err := v.opened()
+	o, err := v.requested()
 	if err != nil {
 		return err
 	}
@@ -116,13 +135,18 @@ func (v *visit) source() error {
 	if err != nil {
 		return err
 	}
+	v.plainText(o.msg.UID)
+	return v.copy(io.NewSectionReader(r, 0, o.msg.Size))
+}
+
+// plainText sets the headers of a message that is shown as plain text.
+func (v *visit) plainText(uid covey.UID) {
 	h := v.w.Header()
 	h.Set("Content-Type", "text/plain; charset=utf-8")
-	h.Set("Content-Disposition", mime.FormatMediaType("inline", map[string]string{"filename": "message-" + number(o.msg.UID) + ".txt"}))
+	h.Set("Content-Disposition", mime.FormatMediaType("inline", map[string]string{"filename": "message-" + number(uid) + ".txt"}))
 	h.Set("Content-Security-Policy", "sandbox; default-src 'none'")
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Cache-Control", "no-store")
-	return v.copy(io.NewSectionReader(r, 0, o.msg.Size))
 }
 
 // copy answers with what r has. When it breaks off, the browser is to notice.

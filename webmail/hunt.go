@@ -20,6 +20,8 @@ import (
 const (
 	searchBatch = 64        // messages that are looked at between two looks at the clock
 	mostFound   = 2_000_000 // messages that a search orders by time
+
+	candidateMemory = 40 // bytes, including the copy that is made when the list grows
 )
 
 // A candidate is a message that may be what is looked for.
@@ -44,6 +46,7 @@ type hunt struct {
 	among   map[covey.MailboxID][]storage.UIDRange // where it is looked for; nil: everywhere
 	folders []*searched
 	list    []candidate // in their order
+	held    int64       // bytes of memory for list and the batch that is being read
 
 	own map[covey.Address]bool // addresses of the user, as covey.Address.Key has them; nil: not asked for yet
 }
@@ -130,6 +133,11 @@ func (h *hunt) gatherFrom(box int32) error {
 		}
 		if len(h.list) == mostFound {
 			return problem{Status: http.StatusTooManyRequests, Text: "These are too many messages for a search. Name a folder, such as in:Sent."}
+		}
+		if len(h.list) == cap(h.list) {
+			if err := h.v.reserve(candidateMemory * int64(len(h.list))); err != nil {
+				return err
+			}
 		}
 		h.list = append(h.list, candidate{box, m.UID, m.Date.Unix(), a == yes})
 		return nil
@@ -234,12 +242,14 @@ func (h *hunt) read(batch []candidate, whole bool) ([]*storage.Message, error) {
 		uids[c.box] = append(uids[c.box], storage.UIDRange{First: c.uid, Last: c.uid})
 		at[candidate{box: c.box, uid: c.uid}] = i
 	}
+	h.held = candidateMemory * int64(len(h.list))
 	for box, list := range uids {
 		f := h.folders[box]
 		err := f.view.Messages(h.ctx, storage.Query{UIDs: sorted(list), Summary: true}, func(m *storage.Message) error {
 			i := at[candidate{box: box, uid: m.UID}]
-			ok, err := batch[i].sure, error(nil)
-			if !ok {
+			h.held += int64(len(m.Summary))
+			ok, err := batch[i].sure, h.v.reserve(h.held)
+			if !ok && err == nil {
 				ok, err = h.matches(f, m)
 			}
 			if ok {
@@ -259,6 +269,9 @@ func (h *hunt) matches(f *searched, m *storage.Message) (bool, error) {
 	sum, err := message.Decode(m.Summary)
 	if err != nil {
 		return false, nil // it cannot be told
+	}
+	if err := h.v.reserve(h.held + structureMemory(sum, len(m.Summary))); err != nil {
+		return false, err
 	}
 	src, a := sourceOf(h.ctx, f.view, m), perhaps
 	for _, deep := range []bool{false, true} { // its text is read if nothing else tells
@@ -319,9 +332,20 @@ func (h *hunt) isUser(header *message.Envelope, field string) bool {
 	})
 }
 
-// sourceOf opens the bytes of a message when they are needed.
+// sourceOf opens the bytes of a message when they are needed. It is for one goroutine at a time: all
+// parts share a reader, because each reader has a buffer of storage.ChunkSize.
 func sourceOf(ctx context.Context, view *mailbox.View, m *storage.Message) message.Source {
-	return message.Source{Prefix: len(m.Prefix), Open: func() (io.ReaderAt, error) { return view.Content(ctx, m) }}
+	var content *mailbox.Content
+	return message.Source{Prefix: len(m.Prefix), Open: func() (io.ReaderAt, error) {
+		if content == nil {
+			c, err := view.Content(ctx, m)
+			if err != nil {
+				return nil, err
+			}
+			content = c
+		}
+		return content, nil
+	}}
 }
 
 func within(list []storage.UIDRange, uid covey.UID) bool {

@@ -34,17 +34,16 @@ const (
 	mostGuests = 50 // of an event that are named
 )
 
-// invite fills in the events of a calendar file. One without events is a file as others are, and so is what
-// cannot be read.
-func (b *bodyOf) invite(f display.File, a attachment) {
+// invite fills in the events of a calendar file. It reports false for one that has none or cannot be read,
+// which is an ordinary attachment.
+func (b *bodyOf) invite(f display.File, a attachment) bool {
 	file := new(calendar.File)
 	r, err := f.Open(b.src)
 	if err == nil && len(b.out.Invitations) < mostCards {
 		file, err = calendar.Parse(r, f.Part.Param("charset"))
 	}
 	if err != nil || len(file.Events) == 0 {
-		b.out.Files = append(b.out.Files, a)
-		return
+		return false
 	}
 	ask, err := b.asks(file)
 	if err != nil {
@@ -59,6 +58,7 @@ func (b *bodyOf) invite(f display.File, a attachment) {
 		}
 		b.out.Invitations = append(b.out.Invitations, c)
 	}
+	return true
 }
 
 // asks returns the event of a file whose card asks whether the user comes; nil if there is none. One of a

@@ -165,12 +165,13 @@ func rowOf(m *storage.Message, box *storage.Mailbox, more ...string) row {
 		Unread:  m.Flags.System&covey.Seen == 0,
 		Flagged: m.Flags.System&covey.Flagged != 0, Answered: m.Flags.System&covey.Answered != 0,
 	}
-	sum, err := message.Decode(m.Summary)
+	sum, err := message.DecodeBrief(m.Summary)
 	if err != nil {
 		r.Subject = "(damaged message)"
 		return r
 	}
-	r.Subject, r.Preview, r.Files = clean(sum.Header.SubjectText(), maxSubject), clean(sum.Preview, message.MaxPreview), hasFiles(sum.Root, 0)
+	r.Subject, r.Preview = subjectAndPreview(sum)
+	r.Files = briefHasFiles(sum)
 	from := sum.Header.From
 	if use := likeness(box); use == storage.Sent || use == storage.Drafts {
 		from = slices.Concat(sum.Header.To, sum.Header.Cc, sum.Header.Bcc)
@@ -178,7 +179,7 @@ func rowOf(m *storage.Message, box *storage.Mailbox, more ...string) row {
 			r.URL = href("/write", "draft", number(m.UID), "next", href("/", "folder", box.Name))
 		}
 	}
-	r.Who = whoText(from)
+	r.Who = strings.Clone(whoText(from))
 	return r
 }
 

@@ -93,7 +93,7 @@ func newLooks(zone *time.Location, now func() time.Time) (*looks, error) {
 	base, err := template.New("").Funcs(template.FuncMap{
 		"asset": func(name string) string { return assetPath + name + "?" + sums[name] },
 		"icon":  icon, "when": l.when, "date": l.date, "size": size, "newID": newID, "iso": func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
-		"ranges": rangesText, "part": partText,
+		"selection": selectionText, "part": partText,
 	}).ParseFS(pages, "pages/base.html", "pages/fresh.html", "pages/icons.html")
 	if err != nil {
 		return nil, fmt.Errorf("read the frame of pages: %w", err)

@@ -169,13 +169,16 @@ func (l *listing) place(uid covey.UID) uint32 {
 	return l.ends[at+1] - (l.through(l.runs[at].Last) - l.through(min(uid, l.runs[at].Last)))
 }
 
+// cachedRows is the size up to which package storage caches the result of a query without summaries.
+const cachedRows = 32
+
 // A placed is a message with its place.
 type placed struct {
 	storage.Message
 	place uint32
 }
 
-// messages returns those from one place to another, with their summaries. One that is gone meanwhile is left out.
+// messages returns those from one place to another, without their summaries. One that is gone meanwhile is left out.
 func (l *listing) messages(ctx context.Context, first, last uint32) ([]placed, error) {
 	places := make(map[covey.UID]uint32)
 	var uids []storage.UIDRange
@@ -184,13 +187,15 @@ func (l *listing) messages(ctx context.Context, first, last uint32) ([]placed, e
 		places[uid], uids = n, append(uids, storage.UIDRange{First: uid, Last: uid})
 	}
 	list := make([]placed, 0, len(uids))
-	if len(uids) == 0 {
-		return list, nil
+	for batch := range slices.Chunk(uids, cachedRows) {
+		err := l.view.Messages(ctx, storage.Query{UIDs: sorted(batch)}, func(m *storage.Message) error {
+			list = append(list, placed{*m, places[m.UID]})
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
 	}
-	err := l.view.Messages(ctx, storage.Query{UIDs: sorted(uids), Summary: true}, func(m *storage.Message) error {
-		list = append(list, placed{*m, places[m.UID]})
-		return nil
-	})
 	slices.SortFunc(list, func(a, b placed) int { return cmp.Compare(a.place, b.place) })
-	return list, err
+	return list, nil
 }

@@ -23,10 +23,10 @@ func pictureKey(address string) string {
 	return address
 }
 
-// trusts reports whether pictures of a sender are always shown. In Spam they are not: anybody can write
-// that address.
+// trusts reports whether pictures of a sender are always shown. In Spam and in mail with a forged sender
+// they are not: anybody can write that address.
 func (b *bodyOf) trusts(address string) (bool, error) {
-	if b.use(b.Mailbox) == storage.Junk {
+	if b.use(b.Mailbox) == storage.Junk || b.out.Origin.Forged {
 		return false, nil
 	}
 	if b.trusted == nil {

@@ -2,15 +2,17 @@ package webmail
 
 import (
 	"errors"
+	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
-	"github.com/covey-mail/covey/webmail/display"
+	"github.com/covey-mail/covey/webmail/unwrap"
 )
 
 // A messagePage is what the page of a message shows, with the conversation that it belongs to.
@@ -24,7 +26,8 @@ type messagePage struct {
 
 	Subject string
 	Flagged bool
-	More    bool      // there are older messages than those that are shown
+	Earlier string    // the URL of the page with older messages of the conversation; empty: there are none
+	Recent  string    // likewise with newer ones
 	Sheets  []sheet   // one for each message
 	Later   time.Time // when the message leaves; zero: it has, or is not the user's own
 }
@@ -39,9 +42,47 @@ type opened struct {
 	whole bool // a letter can keep the message itself, too
 }
 
-// open finds the message that a request names. The view must be closed, but not after an
-// error.
+// open finds a message, and removes an opaque signature around it. The view must be closed, but not
+// after an error.
 func (v *visit) open(folder string, uid covey.UID) (*opened, error) {
+	o, err := v.openStored(folder, uid)
+	if err != nil {
+		return nil, err
+	}
+	return v.unwrap(o, unwrap.Signed)
+}
+
+// An unwrapper is a function of package unwrap.
+type unwrapper func(*message.Summary, message.Source) (*message.Summary, message.Source, error)
+
+// unwrap opens containers in a message, and reserves the memory for working on the result. After an
+// error the view is closed.
+func (v *visit) unwrap(o *opened, open unwrapper) (*opened, error) {
+	err := v.reserveMessage(o.sum, len(o.msg.Summary))
+	if err == nil {
+		o.sum, o.src, err = open(o.sum, o.src)
+	}
+	if err == nil { // there may be more text now
+		err = v.reserveMessage(o.sum, len(o.msg.Summary))
+	}
+	if err != nil {
+		o.view.Close()
+		return nil, err
+	}
+	return o, nil
+}
+
+// unwrapAll returns the parts of a message as the reader sees them. Pages and downloads must agree on
+// this, because attachments are requested by number.
+func unwrapAll(sum *message.Summary, src message.Source) (*message.Summary, message.Source, error) {
+	if err := sum.RestoreParts(src); err != nil {
+		return nil, src, err
+	}
+	return unwrap.All(sum, src)
+}
+
+// openStored is open for the message as it is stored.
+func (v *visit) openStored(folder string, uid covey.UID) (*opened, error) {
 	view, err := v.mail.Open(v.r.Context(), folder)
 	if err != nil {
 		return nil, err
@@ -56,9 +97,6 @@ func (v *visit) open(folder string, uid covey.UID) (*opened, error) {
 	}
 	if err == nil {
 		o.sum, err = message.Decode(o.msg.Summary)
-	}
-	if err == nil {
-		err = v.reserveMessage(o.sum, len(o.msg.Summary))
 	}
 	if err != nil {
 		view.Close()
@@ -77,9 +115,30 @@ func (v *visit) opened() (*opened, error) {
 	return v.open(v.r.FormValue("folder"), uid)
 }
 
+// requested is opened for the message as it is stored.
+func (v *visit) requested() (*opened, error) {
+	uid, err := v.uidParam("uid")
+	if err != nil {
+		return nil, err
+	}
+	return v.openStored(v.r.FormValue("folder"), uid)
+}
+
+// openUnwrapped is opened for the message as the reader sees it.
+func (v *visit) openUnwrapped() (*opened, error) {
+	o, err := v.requested()
+	if err != nil {
+		return nil, err
+	}
+	return v.unwrap(o, unwrapAll)
+}
+
 // read shows a message with its conversation, and notes that it was read.
 func (v *visit) read() error {
-	o, err := v.opened()
+	if len(v.r.URL.RawQuery) > maxPageQuery {
+		return problem{Status: http.StatusRequestURITooLong, Text: "This link is too long."}
+	}
+	o, err := v.requested()
 	if errors.Is(err, covey.NotFound) && v.r.FormValue("in") == "" { // mostly somebody goes back to what he has archived
 		if here := v.r.FormValue("folder"); v.has(here) {
 			v.tell(note{Text: "That message is not in " + labelOf(here) + " any more."})
@@ -99,27 +158,19 @@ func (v *visit) read() error {
 	if err != nil {
 		return err
 	}
-	found, err := s.read(t.members)
+	all, err := s.allMembers(&o.msg, t)
 	if err != nil {
 		return err
 	}
-	list := s.inOrder(t.members, found)
-	named := &said{storage.Member{Located: storage.Located{Mailbox: s.box.ID, UID: o.msg.UID}, Flags: o.msg.Flags.System}, o.msg, o.sum}
-	if len(list) < 2 {
-		list = []*said{named}
+	page := messagePage{Folder: s.box.Name, Label: labelOf(s.box.Name), Use: useNames[useOf(&s.box)], Box: uint64(s.box.ID), UIDs: t.here, Flagged: t.flagged}
+	named := saidOf(storage.Located{Mailbox: s.box.ID, UID: o.msg.UID}, &o.msg) // not nil: requested has decoded the summary
+	list, within := []*said{named}, v.r.FormValue("in") != ""
+	if !within {
+		if list, err = s.listed(all, named, &page); err != nil {
+			return err
+		}
 	}
-	inner := display.Choose(o.sum, v.wanted()).Header
-	if inner == nil {
-		return covey.Errorf(covey.NotFound, "message within message %d", o.msg.UID)
-	}
-	within := v.r.FormValue("in") != ""
-	if within {
-		list = []*said{named}
-	}
-	page := messagePage{
-		Folder: s.box.Name, Label: labelOf(s.box.Name), Use: useNames[useOf(&s.box)], Box: uint64(s.box.ID), UIDs: t.here,
-		Subject: clean(list[0].sum.Header.SubjectText(), maxSubject), Flagged: t.flagged, More: t.more,
-	}
+	page.Subject = list[0].subject
 	if page.Sheets, err = s.sheets(list, named); err != nil {
 		return err
 	}
@@ -134,18 +185,56 @@ func (v *visit) read() error {
 		return err
 	}
 	if within {
-		page.Subject = clean(inner.SubjectText(), maxSubject)
-		page.Back, page.Newer, page.Older = v.again("/message", "in", "", "as", "")+"#now", "", ""
+		page.Subject = page.Sheets[0].subject
+		page.Back, page.Newer, page.Older = v.again("/message", "in", "", "as", "", "files", "")+"#now", "", ""
 	}
 	if v.r.Header.Get("Sec-Purpose") == "" {
 		read := []storage.Member{named.Member}
 		if !within { // else the others are not there to read
-			read = append(read, t.members...)
+			read = append(read, all...)
 		}
 		s.markRead(read)
 	}
 	page.Here = v.again("/message") + "#now"
 	return v.show("message", page.Subject, s.box.Name, page)
+}
+
+// window returns the members of a conversation that the page shows, and fills in the links to the
+// others. The parameter skip is the number of newer messages that are left out.
+func (v *visit) window(all []storage.Member, page *messagePage) []storage.Member {
+	skip, _ := strconv.Atoi(v.r.FormValue("skip")) // 0 if there is none
+	if skip < 0 || skip >= len(all) {
+		skip = 0
+	}
+	link := func(skip int) string {
+		return v.again("/message", "skip", strconv.Itoa(skip), "at", "", "as", "", "images", "", "files", "")
+	}
+	end := len(all) - skip
+	if end > mostMembers {
+		page.Earlier = link(skip + mostMembers)
+	}
+	if skip > 0 {
+		page.Recent = link(max(0, skip-mostMembers))
+	}
+	return all[max(0, end-mostMembers):end]
+}
+
+// listed returns the messages that the page shows, in order. named is the one that the request is for.
+func (s *shelf) listed(all []storage.Member, named *said, page *messagePage) ([]*said, error) {
+	members := s.v.window(all, page)
+	found, err := s.read(members)
+	if err != nil {
+		return nil, err
+	}
+	list := s.inOrder(members, found)
+	switch at := slices.IndexFunc(list, func(one *said) bool { return s.copies(one, named) }); {
+	case slices.ContainsFunc(list, func(one *said) bool { return one.Located == named.Located }):
+	case at >= 0:
+		list[at] = named // another copy of it was preferred
+	case page.Recent == "" || len(list) == 0:
+		list = append([]*said{named}, list...) // it is older than what is shown
+	}
+	return list, nil
 }
 
 // has reports whether the user has a folder.
@@ -194,7 +283,7 @@ func (s *shelf) store(id covey.MailboxID, change mailbox.Flags) error {
 // again returns a URL about the same message with another path, and some parameters changed.
 func (v *visit) again(path string, change ...string) string {
 	q := make(url.Values)
-	for _, name := range []string{"folder", "uid", "top", "q", "after", "row", "at", "in", "as", "images"} {
+	for _, name := range []string{"folder", "uid", "top", "q", "after", "row", "at", "in", "as", "images", "skip", "files"} {
 		if value := v.r.FormValue(name); value != "" {
 			q.Set(name, value)
 		}

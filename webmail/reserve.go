@@ -117,11 +117,36 @@ func (v *visit) reserveFields(text, html int64) error {
 // reserveMessage reserves what the route needs to work on a message whose summary has the given
 // encoded size.
 func (v *visit) reserveMessage(sum *message.Summary, encoded int) error {
-	n := summaryFactor * int64(encoded)
+	n := structureMemory(sum, encoded)
 	if v.memory.readsTexts {
 		n += textFactor * display.TextSize(sum.Root)
 	}
 	return v.reserve(n)
+}
+
+// structureMemory estimates the memory for the parts of a message whose summary has the given encoded
+// size. Header text triples at most in UTF-8.
+func structureMemory(sum *message.Summary, encoded int) int64 {
+	return summaryFactor*int64(encoded) + 3*restoredSize(sum)
+}
+
+// restoredSize returns how many bytes of headers are read again because a summary is truncated.
+func restoredSize(sum *message.Summary) int64 {
+	if sum.Flags&message.Truncated == 0 {
+		return 0
+	}
+	return min(headerSizes(sum.Root), 8<<20) // package message reads no more
+}
+
+func headerSizes(p *message.Part) int64 {
+	n := p.HeaderSize
+	if p.Message != nil {
+		n += headerSizes(p.Message.Root)
+	}
+	for _, child := range p.Parts {
+		n += headerSizes(child)
+	}
+	return n
 }
 
 // shrinkTo returns all but n bytes to the budget.

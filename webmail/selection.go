@@ -1,6 +1,7 @@
 package webmail
 
 import (
+	"math"
 	"net/url"
 	"slices"
 	"strconv"
@@ -60,9 +61,9 @@ func (s *selection) read(form url.Values) error {
 
 // ofFolder takes messages of a folder that is open, or all that its page knew of.
 func (s *selection) ofFolder(form url.Values) error {
-	uids, err := chosen(form["uid"])
+	uids, threads, err := chosen(form["uid"])
 	all := form.Get("all") // the last message that the page knew of
-	if err != nil || len(uids) == 0 && all == "" {
+	if err != nil || len(uids)+len(threads) == 0 && all == "" {
 		return err
 	}
 	view, err := s.open(form.Get("folder"), form.Get("box"))
@@ -71,7 +72,7 @@ func (s *selection) ofFolder(form url.Values) error {
 	}
 	if all != "" {
 		uids, err = upTo(view, form.Get("box"), all)
-	} else if count(uids) > mostActs {
+	} else if uids, err = s.withThreads(view, uids, threads); count(uids) > mostActs {
 		uids = view.Within(uids) // which may name more than there are
 	}
 	s.parts = []part{{view: view, uids: uids}}
@@ -190,19 +191,55 @@ func (s *selection) take(h *hunt, list []candidate) (int, error) {
 	})
 }
 
-// chosen reads the messages of a folder that a form names, each by itself or as ranges.
-func chosen(values []string) ([]storage.UIDRange, error) {
-	var uids []storage.UIDRange
+// threadPrefix and a UID name that message and the earlier ones of its conversation in the folder.
+const threadPrefix = "t"
+
+// selectionText names the messages that a conversation has in a folder, for chosen. Those of a long
+// one can be too scattered to list in a form.
+func selectionText(uids []storage.UIDRange) string {
+	if len(uids) > maxRanges/pageRows {
+		return threadPrefix + number(uids[len(uids)-1].Last)
+	}
+	return rangesText(uids)
+}
+
+// chosen reads the values of selectionText in a form. threads has the UIDs that stand for conversations.
+func chosen(values []string) (uids, threads []storage.UIDRange, err error) {
 	for _, text := range values {
+		text, isThread := strings.CutPrefix(text, threadPrefix)
 		some, err := parseRanges(text)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		if uids = append(uids, some...); len(uids) > maxRanges {
-			return nil, covey.Errorf(covey.Limit, "%w", covey.Boundf("too many messages at a time"))
+		if isThread {
+			threads = append(threads, some...)
+		} else {
+			uids = append(uids, some...)
+		}
+		if len(uids) > maxRanges || count(threads) > pageRows {
+			return nil, nil, covey.Errorf(covey.Limit, "%w", covey.Boundf("too many messages at a time"))
 		}
 	}
-	return sorted(uids), nil
+	return sorted(uids), sorted(threads), nil
+}
+
+// withThreads adds the messages of conversations to uids; see threadPrefix. Mail that arrived after the
+// page was rendered has a higher UID, and is left alone.
+func (s *selection) withThreads(view *mailbox.View, uids, threads []storage.UIDRange) ([]storage.UIDRange, error) {
+	if len(threads) == 0 {
+		return uids, nil
+	}
+	box := view.Mailbox().ID
+	err := view.Messages(s.v.r.Context(), storage.Query{UIDs: threads}, func(last *storage.Message) error {
+		members, err := view.Members(last.Conversation, math.MaxInt32)
+		for _, m := range members {
+			if m.Mailbox == box && m.UID < last.UID {
+				uids = append(uids, storage.UIDRange{First: m.UID, Last: m.UID})
+			}
+		}
+		return err
+	})
+	return sorted(append(uids, threads...)), err
 }
 
 // partText names messages of a folder where there may be those of others: 12:3,5-9, the first number being the id of

@@ -1,7 +1,7 @@
 package webmail
 
 import (
-	"bytes"
+	"errors"
 	"fmt"
 	"html/template"
 	"io"
@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
@@ -26,6 +27,10 @@ type sheet struct {
 	Unread bool   // it was, until now
 	Draft  string // where it is written on; empty: it is no draft
 
+	Load string // the URL that shows a message for which this page has no budget; empty: it is shown
+
+	subject string
+	Origin  origin
 	From    person
 	Line    string // to whom it went, in short
 	Heads   []head // who has to do with it, with all addresses
@@ -41,7 +46,12 @@ type sheet struct {
 	Images  string // the URL of this page with them
 	Trusted bool   // pictures of this sender are always shown
 
+	Entire    string // the URL of the entire text; empty: nothing was truncated
+	Encrypted string // see display.Shown
+
 	Files       []attachment
+	MoreFiles   int    // attachments after those
+	NextFiles   string // the URL of the page that lists them
 	Zip         string // all of them as one
 	Invitations []invitation
 
@@ -76,9 +86,9 @@ func headsOf(h *message.Envelope) (list []head, line string) {
 	for _, one := range []struct {
 		label, short string
 		list         []message.Address
-	}{{"From", "", h.From}, {"Reply to", "", h.ReplyTo}, {"To", "to ", h.To}, {"Cc", "copy to ", h.Cc}, {"Bcc", "blind copy to ", h.Bcc}} {
+	}{{"From", "", h.From}, {"Sender", "", h.Sender}, {"Reply to", "", h.ReplyTo}, {"To", "to ", h.To}, {"Cc", "copy to ", h.Cc}, {"Bcc", "blind copy to ", h.Bcc}} {
 		all := people(one.list)
-		if len(all) == 0 || one.label == "Reply to" && slices.Equal(all, people(h.From)) {
+		if len(all) == 0 || (one.label == "Reply to" || one.label == "Sender") && slices.Equal(all, people(h.From)) {
 			continue
 		}
 		list = append(list, head{one.label, all})
@@ -107,46 +117,56 @@ type attachment struct {
 	Read    string // the URL of the page that shows it; empty: it is no message
 }
 
-// maxFolded is how many octets of texts a page has for messages that are folded. The frames of others are
-// fetched when they are opened.
-const maxFolded = 256 << 10
-
 // sheets makes those of a conversation; named is the message that the request is for.
 func (s *shelf) sheets(list []*said, named *said) ([]sheet, error) {
-	if !slices.ContainsFunc(list, func(one *said) bool { return one.Located == named.Located }) {
-		if at := slices.IndexFunc(list, func(one *said) bool { return s.copies(one, named) }); at >= 0 {
-			list[at] = named // another copy of it was preferred
-		} else {
-			list = append([]*said{named}, list...) // it is older than what is shown
-		}
-	}
-	asked := s.v.r.FormValue("at")
-	if asked == "" && (s.v.r.FormValue("q") != "" || s.v.r.FormValue("in")+s.v.r.FormValue("as")+s.v.r.FormValue("images") != "") {
+	r := s.v.r
+	asked := r.FormValue("at")
+	if r.FormValue("in") != "" || asked == "" && r.FormValue("q")+r.FormValue("as")+r.FormValue("images") != "" {
 		asked = sheetKey(named.Located)
 	}
-	p := printer{shelf: s, asked: asked, room: maxFolded}
-	out := make([]sheet, len(list))
+	p := printer{shelf: s, asked: asked, budget: newPageBudget()}
+	last := len(list) - 1
 	now := slices.IndexFunc(list, func(one *said) bool { return sheetKey(one.Located) == asked })
-	for i, one := range list {
-		unread := p.isUnread(one)
-		if now < 0 && unread {
-			now = i
-		}
-		var err error
-		if out[i], err = p.sheet(one, unread || i == len(list)-1 || sheetKey(one.Located) == asked); err != nil {
-			if len(list) == 1 {
-				return nil, err
-			}
+	if now < 0 {
+		now = slices.IndexFunc(list, p.isUnread)
+	}
+	if now < 0 {
+		now = last
+	}
+	out := make([]sheet, len(list))
+	for _, i := range renderOrder(now, last) {
+		one, required := list[i], i == now || i == last
+		out[i] = p.outline(one, required || p.isUnread(one))
+		switch err := p.fill(&out[i], one, required); {
+		case err == nil:
+		case errors.Is(err, errOverBudget):
+			out[i].Open, out[i].Load = false, p.pageOf(&out[i])
+		case len(list) == 1, errors.Is(err, memory.ErrExhausted):
+			return nil, err
+		default:
 			s.v.s.log.Warn("a message of a conversation cannot be shown", "account", s.v.account.Address.String(), "err", err)
 			out[i].Text = "This message cannot be read at the moment."
 		}
 	}
-	if now < 0 {
-		now = len(list) - 1
-	}
-	out[now].Now, out[len(list)-1].Last = true, true
+	out[now].Now, out[last].Last = true, true
 	s.offerFarewells(list, out)
-	return out, nil
+	return out, p.reserve(0)
+}
+
+// renderOrder returns the indexes up to last in the order in which their messages draw on the page's
+// budget: where the reader begins, the newest, those between, and then backward.
+func renderOrder(now, last int) []int {
+	order := []int{now}
+	if last != now {
+		order = append(order, last)
+	}
+	for i := now + 1; i < last; i++ {
+		order = append(order, i)
+	}
+	for i := now - 1; i >= 0; i-- {
+		order = append(order, i)
+	}
+	return order
 }
 
 // sheetKey names a message on a page.
@@ -155,8 +175,8 @@ func sheetKey(at storage.Located) string { return fmt.Sprintf("s%d-%d", at.Mailb
 // A printer makes the sheets of one page.
 type printer struct {
 	*shelf
-	asked   string          // the message to which parameters of the request apply
-	room    int64           // octets of folded texts that the page still takes
+	asked   string // the message to which parameters of the request apply
+	budget  pageBudget
 	trusted map[string]bool // senders whose pictures are shown; nil: not read yet
 
 	versions []version // of events, as newer has read them
@@ -170,38 +190,68 @@ func (p *printer) isUnread(one *said) bool {
 	return one.Flags&covey.Seen == 0 && use != storage.Drafts && use != storage.Sent
 }
 
-// sheet makes one. What it has is true after an error, too.
-func (p *printer) sheet(one *said, open bool) (sheet, error) {
-	h, v, want := &one.sum.Header, p.v, display.Want{}
-	if sheetKey(one.Located) == p.asked {
-		want = v.wanted()
-	}
-	shown := display.Choose(one.sum, want)
-	if shown.Header == nil {
-		return sheet{}, covey.Errorf(covey.NotFound, "message within message %d", one.UID)
-	}
-	preview := one.sum.Preview
-	if want.In != nil {
-		h, preview = shown.Header, ""
-	}
+// reserve makes sure that the request holds memory for the page so far and n bytes of work.
+func (p *printer) reserve(n int64) error {
+	return p.v.reserve(markupCopies*(maxPageMarkup-p.budget.markup) + n)
+}
+
+// pageOf returns the URL of this page with a message in view, and some parameters changed.
+func (p *printer) pageOf(s *sheet, change ...string) string {
+	return p.v.again("/message", append([]string{"at", s.Key, "in", "", "as", "", "images", "", "files", ""}, change...)...) + "#now"
+}
+
+// outline returns a sheet with what is shown of a collapsed message.
+func (p *printer) outline(one *said, open bool) sheet {
 	f := p.folders[one.Mailbox]
 	if f == nil { // it is there: p.counts has looked
 		f = new(mailbox.Folder)
 	}
 	out := sheet{
-		Key: sheetKey(one.Located), Open: open, Spam: p.use(one.Mailbox) == storage.Junk, Within: want.In != nil, Unread: p.isUnread(one), Date: one.msg.Date,
-		Preview: clean(preview, message.MaxPreview), Folder: f.Name, UID: number(one.UID), Source: href("/source", "folder", f.Name, "uid", number(one.UID)),
+		Key: sheetKey(one.Located), Open: open, Spam: p.use(one.Mailbox) == storage.Junk, Unread: p.isUnread(one), Dark: p.v.preferences().Dark,
+		Preview: one.preview, Folder: f.Name, UID: number(one.UID), Source: href("/source", "folder", f.Name, "uid", number(one.UID)),
 	}
-	out.Heads, out.Line = headsOf(h)
+	out.setAuthor(&message.Envelope{From: one.from, Date: one.date}, one.msg.Date)
 	if one.Mailbox != p.box.ID {
 		out.Place = labelOf(f.Name)
 	}
 	if p.use(one.Mailbox) == storage.Drafts {
 		out.Draft = href("/write", "draft", number(one.UID))
 	}
+	return out
+}
+
+// setAuthor fills in who wrote a message, and when.
+func (s *sheet) setAuthor(h *message.Envelope, received time.Time) {
+	s.From, s.Date = person{}, received
 	if from := people(h.From); len(from) > 0 {
-		out.From = from[0]
+		s.From = from[0]
 	}
+	if sent, ok := h.Sent(); ok {
+		s.Date = sent
+	}
+}
+
+// fill adds the message itself to an outline. Unless it is required, it fails with errOverBudget if
+// the page has no room for it.
+func (p *printer) fill(out *sheet, one *said, required bool) error {
+	b := bodyOf{printer: p, said: one, out: out}
+	var want display.Want
+	if r := p.v.r; out.Key == p.asked {
+		want = p.v.wanted()
+		b.in, b.as, b.remote = numberText(want.In), r.FormValue("as"), r.FormValue("images") != ""
+		b.firstFile, _ = strconv.Atoi(r.FormValue("files")) // 0 if there is none
+	}
+	header, err := b.load(want, required)
+	if err != nil {
+		return err
+	}
+	h := b.shown.Header
+	if out.Within = want.In != nil; out.Within {
+		out.setAuthor(h, one.msg.Date)
+		out.subject, out.Preview, header = clean(h.SubjectText(), maxSubject), "", nil
+	}
+	out.Heads, out.Line = headsOf(h)
+	out.Origin, out.Encrypted = originOf(h, header), b.shown.Encrypted
 	if out.From.Address != "" && !p.isMine(one) && !out.Spam {
 		name := out.From.Name
 		if strings.HasPrefix(out.From.Address, name) { // it is no name
@@ -209,17 +259,45 @@ func (p *printer) sheet(one *said, open bool) (sheet, error) {
 		}
 		out.Contact = href("/contacts", "name", name, "address", out.From.Address) + "#contact"
 	}
-	if sent, ok := h.Sent(); ok {
-		out.Date = sent
-	}
-	b := bodyOf{printer: p, said: one, out: &out, shown: shown, in: numberText(want.In), src: sourceOf(v.r.Context(), p.view, &one.msg)}
-	if out.Key == p.asked {
-		b.as, b.remote = v.r.FormValue("as"), v.r.FormValue("images") != ""
-	}
-	out.Here, out.Dark = b.page("images", v.r.FormValue("images")), v.preferences().Dark
+	out.Here = b.page("images", p.v.r.FormValue("images"))
 	b.files()
-	err := b.write()
-	return out, err
+	p.budget.markup -= out.markupSize()
+	return b.write()
+}
+
+// load finds what to show of a message and returns its header. Each step is charged to the page's
+// budget before it is taken.
+func (b *bodyOf) load(want display.Want, required bool) (header []byte, err error) {
+	if err := b.budget.spend(0, required); err != nil {
+		return nil, err
+	}
+	sum, encoded, err := b.summary(b.Located)
+	if err != nil {
+		return nil, err
+	}
+	b.budget.input -= summaryWeight * int64(encoded) // it is spent, whether the rest fits or not
+	if err := b.budget.spend(structureCost(sum), required); err != nil {
+		return nil, err
+	}
+	structure := structureMemory(sum, encoded)
+	if err := b.reserve(structure); err != nil {
+		return nil, err
+	}
+	o := opened{msg: b.msg, sum: sum, src: sourceOf(b.v.r.Context(), b.view, &b.msg)}
+	if header, err = o.header(); err != nil {
+		return nil, err
+	}
+	if sum, b.src, err = unwrapAll(sum, o.src); err != nil {
+		return nil, err
+	}
+	if b.shown = display.Choose(sum, want); b.shown.Header == nil {
+		return nil, covey.Errorf(covey.NotFound, "message within message %d", b.UID)
+	}
+	if err := b.budget.spend(bodyCost(b.shown), required); err != nil {
+		return nil, err
+	}
+	text, _ := b.shown.Sizes()
+	return header, b.reserve(structure + textFactor*max(text, 4*calendarSize(b.shown)))
 }
 
 // A bodyOf writes what a message says.
@@ -232,6 +310,8 @@ type bodyOf struct {
 	in     string // the number of the attached message that is shown; empty: the message itself is
 	as     string // text: that is wanted where there is HTML, too
 	remote bool   // pictures from the Internet are wanted
+
+	firstFile int // index of the first attachment that is listed
 }
 
 // url returns where something of the message is.
@@ -241,57 +321,114 @@ func (b *bodyOf) url(path string, more ...string) string {
 
 // page returns the URL of the page with the message shown in another way.
 func (b *bodyOf) page(change ...string) string {
-	return b.v.again("/message", append([]string{"at", b.out.Key, "in", b.in, "as", b.as, "images", ""}, change...)...) + "#now"
+	return b.pageOf(b.out, append([]string{"in", b.in, "as", b.as}, change...)...)
 }
 
 // maxPreviewed is how large a picture may be to be shown among the attachments, in octets.
 const maxPreviewed = 10 << 20
 
-// files fills in what is attached.
+// files fills in the invitations and the attachments.
 func (b *bodyOf) files() {
-	for i, f := range b.shown.Files {
-		a := attachment{Name: f.Name, Size: f.Size, URL: b.url("/file", "n", strconv.Itoa(i+1))}
-		if f.MayPreview() && f.Size <= maxPreviewed {
-			a.Picture = b.url("/file", "n", strconv.Itoa(i+1), "show", "1")
-		}
-		if f.Part.Message != nil {
-			a.Read = b.page("folder", b.out.Folder, "uid", b.out.UID, "in", numberText(f.Number), "as", "")
-		}
-		b.out.Files = append(b.out.Files, a)
-	}
+	var calendars []int // that get no card
+	left := int64(maxCalendarSum)
 	for i, f := range b.shown.Invitations {
-		a := attachment{Name: f.Name, Size: f.Size, URL: b.url("/file", "n", "i"+strconv.Itoa(i+1))}
-		b.invite(f, a)
+		if left -= f.Size; left < 0 && i > 0 || !b.invite(f, b.calendar(i)) {
+			calendars = append(calendars, i)
+		}
 	}
 	for i := range b.out.Invitations {
 		if b.in != "" { // whoever was sent that one answers it
 			b.out.Invitations[i].Ask = nil
 		}
 	}
-	if len(b.out.Files) > 1 {
+	total := len(b.shown.Files) + len(calendars)
+	for i := max(0, b.firstFile); i < total; i++ {
+		if n := len(b.out.Files); n == maxListedFiles || n >= mostInLine && b.budget.markup < 0 {
+			b.out.MoreFiles, b.out.NextFiles = total-i, b.page("files", strconv.Itoa(i))
+			break
+		}
+		var a attachment
+		if i < len(b.shown.Files) {
+			a = b.file(i)
+		} else {
+			a = b.calendar(calendars[i-len(b.shown.Files)])
+		}
+		b.budget.markup -= a.markupSize()
+		b.out.Files = append(b.out.Files, a)
+	}
+	if total > 1 {
 		b.out.Zip = b.url("/files")
+	}
+}
+
+func (b *bodyOf) file(i int) attachment {
+	f := b.shown.Files[i]
+	a := attachment{Name: strings.Clone(f.Name), Size: f.Size, URL: b.url("/file", "n", strconv.Itoa(i+1))}
+	if f.MayPreview() && f.Size <= maxPreviewed {
+		a.Picture = b.url("/file", "n", strconv.Itoa(i+1), "show", "1")
+	}
+	if f.Part.Message != nil {
+		a.Read = b.page("folder", b.out.Folder, "uid", b.out.UID, "in", numberText(f.Number), "as", "")
+	}
+	return a
+}
+
+func (b *bodyOf) calendar(i int) attachment {
+	f := b.shown.Invitations[i]
+	return attachment{Name: strings.Clone(f.Name), Size: f.Size, URL: b.url("/file", "n", "i"+strconv.Itoa(i+1))}
+}
+
+// imageURL implements display.Options.Attachments: a large image is not copied into the page.
+func (b *bodyOf) imageURL(p *message.Part) string {
+	if p.BodySize <= maxDataURL {
+		return ""
+	}
+	i := slices.IndexFunc(b.shown.Files, func(f display.File) bool { return f.Part == p })
+	if i < 0 {
+		return ""
+	}
+	return b.url("/file", "n", strconv.Itoa(i+1), "show", "1")
+}
+
+// inline puts a plain text into the page. It fails with errOverBudget if that needs too much HTML.
+func (b *bodyOf) inline(options display.Options) error {
+	if text, _ := b.shown.Sizes(); text > b.budget.markup {
+		return errOverBudget
+	}
+	out := limitedText{limit: b.budget.markup}
+	options.Attachments = b.imageURL
+	report, err := display.Inline(&out, b.shown, b.src, options)
+	if errors.Is(err, errOverBudget) {
+		return err
+	}
+	b.out.Text = template.HTML(out.text.String()) // package display has escaped it
+	b.budget.markup -= int64(len(b.out.Text))
+	b.truncated(report)
+	return err
+}
+
+// truncated fills in the link to the entire text, if a report calls for it.
+func (b *bodyOf) truncated(report display.Report) {
+	if report.Cut {
+		b.out.Entire = b.url("/text")
 	}
 }
 
 // write fills in the text, or a frame.
 func (b *bodyOf) write() error {
 	options := display.Options{Remote: b.remote, Measure: true, Letters: lettersPath}
-	size := int64(0)
-	for _, l := range b.shown.Body {
-		size += l.Part.BodySize
-	}
 	if !b.out.Open {
-		b.room -= size
+		text, images := b.shown.Sizes()
+		b.budget.folded -= text + images
 	}
-	now := b.out.Open || b.room >= 0
-	if b.out.HTML = b.shown.HTML; !b.out.HTML && now {
-		var text bytes.Buffer
-		_, err := display.Inline(&text, b.shown, b.src, options)
-		b.out.Text = template.HTML(text.String()) // package display has escaped it
-		b.other()
-		return err
-	}
+	now := b.out.Open || b.budget.folded >= 0
+	b.out.HTML = b.shown.HTML
 	b.other()
+	if !b.out.HTML && now {
+		if err := b.inline(options); !errors.Is(err, errOverBudget) {
+			return err
+		}
+	}
 	if b.out.HTML && !options.Remote {
 		var err error
 		if b.out.Trusted, err = b.trusts(b.out.From.Address); err != nil {
@@ -299,15 +436,16 @@ func (b *bodyOf) write() error {
 		}
 		options.Remote = b.out.Trusted
 	}
-	if b.out.HTML && !options.Remote {
-		b.out.Remote, b.out.Images = -1, b.page("images", "1")
-		if now {
-			report, err := display.Frame(io.Discard, b.shown, b.src, options)
-			if err != nil {
-				return err
-			}
-			b.out.Remote = report.Remote
+	report := display.Report{Remote: -1}
+	if now {
+		var err error
+		if report, err = display.Frame(io.Discard, b.shown, b.src, options); err != nil {
+			return err
 		}
+	}
+	b.truncated(report)
+	if b.out.HTML && !options.Remote {
+		b.out.Remote, b.out.Images = report.Remote, b.page("images", "1")
 	}
 	b.out.Sandbox, b.out.Frame = display.Sandbox(options), b.url("/frame")
 	if options.Remote {

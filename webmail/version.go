@@ -18,7 +18,8 @@ import (
 const (
 	mostRecent    = 1000    // messages of a folder whose summaries are read for that
 	mostCalendars = 100     // of those messages, the latest, whose calendars are read
-	maxCalendars  = 2 << 20 // octets of these
+	maxCalendars  = 2 << 20 // bytes of these
+	maxVersions   = 2000    // events in them
 )
 
 // A version is an event as a message has it.
@@ -77,8 +78,7 @@ func (p *printer) newer(e *calendar.Event) *newer {
 // A bringer is a message that brings a calendar.
 type bringer struct {
 	view *mailbox.View
-	msg  storage.Message
-	sum  *message.Summary
+	msg  storage.Message // without its summary
 }
 
 // allVersions returns the events of the latest messages that have some.
@@ -109,8 +109,15 @@ func (s *shelf) allVersions() ([]version, error) {
 	for _, m := range found[:min(len(found), mostCalendars)] {
 		src, box := sourceOf(s.v.r.Context(), m.view, &m.msg), m.view.Mailbox()
 		at := sheetKey(storage.Located{Mailbox: box.ID, UID: m.msg.UID})
-		for _, f := range display.Choose(m.sum, display.Want{}).Invitations {
-			if left -= f.Part.BodySize; left < 0 {
+		sum, _, err := s.summary(storage.Located{Mailbox: box.ID, UID: m.msg.UID})
+		if errors.Is(err, covey.NotFound) {
+			continue
+		}
+		if err != nil {
+			return list, err
+		}
+		for _, f := range display.Choose(sum, display.Want{}).Invitations {
+			if left -= f.Part.BodySize; left < 0 || len(list) >= maxVersions {
 				return list, nil
 			}
 			r, err := f.Open(src)
@@ -137,8 +144,10 @@ func (s *shelf) bringers(view *mailbox.View, list []bringer) ([]bringer, error) 
 		return list, nil
 	}
 	err := view.Messages(s.v.r.Context(), storage.Query{UIDs: uids, Summary: true}, func(m *storage.Message) error {
-		if sum, err := message.Decode(m.Summary); err == nil && display.HasCalendar(sum.Root) {
-			list = append(list, bringer{view, *m, sum})
+		if sum, err := message.DecodeBrief(m.Summary); err == nil && sum.Root != nil && display.HasCalendar(sum.Root) {
+			one := bringer{view, *m}
+			one.msg.Summary = nil
+			list = append(list, one)
 		}
 		return nil // one that is damaged tells nothing
 	})

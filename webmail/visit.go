@@ -41,6 +41,7 @@ var routes = map[string]func(*visit) error{
 	"GET /file":     (*visit).file,
 	"GET /files":    (*visit).files,
 	"GET /source":   (*visit).source,
+	"GET /text":     (*visit).entireText,
 	"POST /act":     (*visit).act,
 	"POST /show":    (*visit).choose,
 	"POST /trust":   (*visit).trust,

@@ -1,0 +1,87 @@
+package webmail
+
+import (
+	"strings"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/storage"
+)
+
+// A said is a message of a conversation with what lists show of it. It refers to nothing in the
+// summary, because a page holds up to a thousand of them.
+type said struct {
+	storage.Member
+	msg storage.Message // without its summary
+
+	id, date         string            // Message-ID and Date
+	from             []message.Address // the first author, if there is one
+	subject, preview string
+	files            bool
+}
+
+// saidOf returns nil if the summary is corrupt.
+func saidOf(at storage.Located, m *storage.Message) *said {
+	sum, err := message.DecodeBrief(m.Summary)
+	if err != nil {
+		return nil
+	}
+	h := &sum.Header
+	one := &said{
+		Member: storage.Member{Located: at, Flags: m.Flags.System}, msg: *m, id: strings.Clone(h.MessageID), date: strings.Clone(h.Date),
+		files: briefHasFiles(sum),
+	}
+	one.subject, one.preview = subjectAndPreview(sum)
+	one.msg.Summary = nil
+	if len(h.From) > 0 {
+		a := h.From[0]
+		one.from = []message.Address{{Name: strings.Clone(a.Name), Mailbox: strings.Clone(a.Mailbox), Host: strings.Clone(a.Host)}}
+	}
+	return one
+}
+
+// subjectAndPreview returns copies, which do not keep the summary in memory.
+func subjectAndPreview(sum *message.Summary) (subject, preview string) {
+	return strings.Clone(clean(sum.Header.SubjectText(), maxSubject)), strings.Clone(clean(sum.Preview, message.MaxPreview))
+}
+
+// briefHasFiles is hasFiles for the result of message.DecodeBrief. Hundreds of parts count as
+// attachments.
+func briefHasFiles(sum *message.Summary) bool { return sum.Root == nil || hasFiles(sum.Root, 0) }
+
+// summaries calls fn for those of the messages that still exist, with their summaries.
+func (s *shelf) summaries(places []storage.Located, fn func(storage.Located, *storage.Message)) error {
+	return s.view.Summaries(s.v.r.Context(), places, func(at storage.Located, m *storage.Message) error {
+		fn(at, m)
+		return nil
+	})
+}
+
+// summary returns the whole summary of a message, and its encoded size.
+func (s *shelf) summary(at storage.Located) (*message.Summary, int, error) {
+	var encoded []byte
+	found := false
+	err := s.summaries([]storage.Located{at}, func(_ storage.Located, m *storage.Message) { encoded, found = m.Summary, true })
+	if err == nil && !found {
+		err = covey.Errorf(covey.NotFound, "message %d of folder %d", at.UID, at.Mailbox)
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	sum, err := message.Decode(encoded)
+	return sum, len(encoded), err
+}
+
+// read returns messages of conversations by their places, without those that are gone or damaged.
+func (s *shelf) read(list []storage.Member) (map[storage.Located]*said, error) {
+	places, found := make([]storage.Located, len(list)), make(map[storage.Located]*said, len(list))
+	for i, m := range list {
+		places[i] = m.Located
+	}
+	err := s.summaries(places, func(at storage.Located, m *storage.Message) {
+		if one := saidOf(at, m); one != nil {
+			found[at] = one
+		}
+	})
+	return found, err
+}

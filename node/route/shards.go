@@ -4,10 +4,10 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/wire"
 	"github.com/covey-mail/covey/replica"
 	"github.com/covey-mail/covey/storage"
@@ -43,18 +43,19 @@ type Config struct {
 // implements mailbox.Shards and is safe for concurrent use.
 type Shards struct {
 	cfg    Config
-	frames sync.Pool // of *[]byte, for encoded commands
+	frames memory.Buffers // for encoded commands
 }
 
 // NewShards returns Shards. It does no I/O.
 func NewShards(cfg Config) *Shards {
-	return &Shards{cfg: cfg, frames: sync.Pool{New: func() any { return new([]byte) }}}
+	return &Shards{cfg: cfg}
 }
 
 // Propose implements mailbox.Shards. Of the Result of a shard led by another node
-// there are only Undecided: callers that need more are on the shard's leader.
+// there are only Undecided, and Outgoing for an Attempt: callers that need more are on the
+// shard's leader.
 func (s *Shards) Propose(ctx context.Context, id covey.ShardID, cmd storage.Command) (*storage.Result, error) {
-	frame := s.frames.Get().(*[]byte)
+	frame := s.frames.Get(storage.PayloadSize(cmd))
 	*frame = storage.AppendEncoded((*frame)[:0], cmd)
 	res, err := s.bring(ctx, id, *frame)
 	s.frames.Put(frame) // nobody below keeps anything of it
@@ -65,7 +66,7 @@ func (s *Shards) Propose(ctx context.Context, id covey.ShardID, cmd storage.Comm
 // leader; what was surely not done is tried again for at most Patience, while the shard
 // has a leader or may soon have one.
 func (s *Shards) ProposeOnce(ctx context.Context, id covey.ShardID, cmd storage.Command) (*storage.Result, error) {
-	frame := s.frames.Get().(*[]byte)
+	frame := s.frames.Get(storage.PayloadSize(cmd))
 	*frame = storage.AppendEncoded((*frame)[:0], cmd)
 	defer s.frames.Put(frame)
 	pause := firstPause
@@ -199,7 +200,7 @@ func (s *Shards) Reachable(ctx context.Context, id covey.ShardID) error {
 
 // What a reply begins with.
 const (
-	replyDone    = 0 // the ids of storage.Result.Undecided follow
+	replyDone    = 0 // the ids of storage.Result.Undecided follow, then those of appendClaims
 	replyMoved   = 1 // the term and the leader as this node knows them follow
 	replyRefused = 2 // the leader's reason follows: nothing was done
 )
@@ -218,9 +219,10 @@ func (s *Shards) Serve(ctx context.Context, _ covey.NodeID, request []byte) ([]b
 	}
 	ctx, cancel := context.WithTimeout(ctx, serveTimeout)
 	defer cancel()
-	res, err := s.propose(ctx, id, r.Raw(r.Len()))
+	command := r.Raw(r.Len())
+	res, err := s.propose(ctx, id, command)
 	if err == nil {
-		return storage.AppendDeliveryIDs([]byte{replyDone}, res.Undecided), nil
+		return appendClaims(storage.AppendDeliveryIDs([]byte{replyDone}, res.Undecided), command, res), nil
 	}
 	switch {
 	case errors.Is(err, errMoved):
@@ -237,8 +239,9 @@ func (s *Shards) read(reply []byte, from covey.NodeID, id covey.ShardID) (*stora
 	r := wire.NewReader(reply)
 	switch r.Byte() {
 	case replyDone:
-		if doubts := storage.ReadDeliveryIDs(r); r.End() == nil && len(doubts) <= storage.MaxUndecided {
-			return &storage.Result{Undecided: doubts}, nil
+		doubts := storage.ReadDeliveryIDs(r)
+		if claims := readClaims(r); r.End() == nil && len(doubts) <= storage.MaxUndecided {
+			return &storage.Result{Undecided: doubts, Outgoing: claims}, nil
 		}
 	case replyMoved:
 		term, leader := r.Uint(), covey.NodeID(r.Uint())

@@ -2,12 +2,12 @@
 // one after the other (RFC 5321).
 //
 // It speaks on net.Conn itself. The client of go-smtp has no pipelining and no context,
-// says EHLO again after RSET, turns a bare LF into CR LF, which breaks signatures, and
-// writes the data without a deadline.
+// says EHLO again after RSET, and writes the data without a deadline.
 //
 // It finds no hosts, repeats nothing and does not judge replies: each recipient gets the
-// server's own reply, and an error says whether there was one. Octets go out as they come
-// in; to sign them, or to turn domains into A-labels, is for the caller.
+// server's own reply, and an error says whether there was one. It never sends a bare CR or LF,
+// and changes nothing else in the data. Signing, and turning domains into A-labels, is for the
+// caller.
 //
 // Limits: a reply has at most 64 KiB, of which 100 lines with 512 octets each are kept, and
 // must be whole within its time. A connection holds 20 KiB of

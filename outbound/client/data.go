@@ -1,79 +1,67 @@
 package client
 
-import (
-	"bufio"
+import "bufio"
 
-	"github.com/covey-mail/covey"
-)
-
-// errSmuggled: some servers take a bare CR or LF for the end of a line. To them the
-// message would end at such a dot, and what follows would be commands in our name.
-var errSmuggled = covey.Errorf(covey.Invalid, "the message has a dot alone between bare line ends")
-
-// A stuffer doubles the dots at the start of lines (RFC 5321 section 4.5.2) and changes
-// nothing else.
+// A stuffer writes message data: it doubles a dot at the start of a line (RFC 5321 section
+// 4.5.2) and turns a bare CR or LF into CRLF (section 2.3.8). Servers disagree about bare line
+// ends, so a dot between two of them could end the message and smuggle in commands.
 type stuffer struct {
 	w      *bufio.Writer
 	state  place
 	failed error // of w
 }
 
-// A place is what stands before the next octet.
+// A place is what precedes the next byte.
 type place uint8
 
 const (
-	lineStart place = iota // nothing, or CR LF
+	lineStart place = iota // nothing, or LF
 	inLine
-	afterCR
-	afterLF // without a CR before it
-	loneDot // behind a bare CR or LF
+	afterCR // a CR that was written, but not its LF
 )
 
 // Write implements io.Writer.
 func (s *stuffer) Write(p []byte) (int, error) {
-	from := 0 // what stands before it is written
+	from := 0 // p[:from] is written
 	for i, b := range p {
-		was := s.state
-		s.state = inLine
+		insert := ""
+		switch {
+		case s.state == afterCR && b == '.':
+			insert = "\n."
+		case s.state == afterCR && b != '\n':
+			insert = "\n"
+		case s.state != afterCR && b == '\n':
+			insert = "\r"
+		case s.state == lineStart && b == '.':
+			insert = "."
+		}
+		if insert != "" {
+			_, _ = s.w.Write(p[from:i]) // the next write repeats the error
+			if _, s.failed = s.w.WriteString(insert); s.failed != nil {
+				return from, s.failed
+			}
+			from = i
+		}
 		switch b {
 		case '\n':
-			s.state = afterLF
-			if was == afterCR {
-				s.state = lineStart
-			}
+			s.state = lineStart
 		case '\r':
 			s.state = afterCR
-		case '.':
-			switch was {
-			case lineStart:
-				if err := s.put(p[from : i+1]); err != nil {
-					return from, err
-				}
-				from = i
-			case afterCR, afterLF:
-				s.state = loneDot
-			}
-		}
-		if was == loneDot && (b == '\r' || b == '\n') {
-			return from, errSmuggled
+		default:
+			s.state = inLine
 		}
 	}
-	if err := s.put(p[from:]); err != nil {
-		return from, err
+	if _, s.failed = s.w.Write(p[from:]); s.failed != nil {
+		return from, s.failed
 	}
 	return len(p), nil
 }
 
-func (s *stuffer) put(p []byte) error {
-	_, s.failed = s.w.Write(p)
-	return s.failed
-}
-
-// endLine adds the CR LF that the last line may lack.
+// endLine completes the last line.
 func (s *stuffer) endLine() error {
 	if s.state == lineStart {
 		return nil
 	}
-	_, err := s.Write([]byte("\r\n"))
+	_, err := s.Write([]byte("\n"))
 	return err
 }

@@ -25,8 +25,8 @@ func (c *Conn) envelope(m *Message, results []Result) ([]command, *Error) {
 		from, err = "", nil
 	}
 	needsUTF8 := m.UTF8 || !charset.IsASCII(from)
-	if needsUTF8 && !c.Offers("SMTPUTF8") {
-		err = ErrNoUTF8
+	if !charset.IsASCII(from) && !c.Offers("SMTPUTF8") {
+		err = errUTF8Sender
 	}
 	if err != nil {
 		return nil, &Error{Reply: c.at(AtMail), Err: err}
@@ -34,8 +34,12 @@ func (c *Conn) envelope(m *Message, results []Result) ([]command, *Error) {
 	var commands []command
 	for i, to := range m.To {
 		path, err := path(to.Address)
-		if err == nil && !charset.IsASCII(path) && !c.Offers("SMTPUTF8") {
-			err = ErrNoUTF8
+		switch {
+		case err != nil, c.Offers("SMTPUTF8"):
+		case !charset.IsASCII(path):
+			err = errUTF8Recipient
+		case m.UTF8:
+			err = errUTF8Header
 		}
 		if err != nil {
 			results[i] = Result{Reply: c.at(AtRcpt), Err: &Error{Reply: c.at(AtRcpt), Err: err}}
@@ -112,6 +116,9 @@ func (c *Conn) rcptParams(to Recipient) string {
 	}
 	kind, address, _ := strings.Cut(to.Original, ";")
 	encoded := xtext(address)
+	if !charset.IsASCII(address) { // other types must decode to ASCII (RFC 3461 section 4.2)
+		kind = "utf-8"
+	}
 	if strings.EqualFold(kind, "utf-8") {
 		encoded = unitext(address)
 	}

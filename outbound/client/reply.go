@@ -77,6 +77,11 @@ var (
 	ErrNoTLS = errors.New("the server gives no encryption, which is required here")
 	// ErrNoUTF8: the message or the address cannot go to this server, ever.
 	ErrNoUTF8 = covey.Errorf(covey.Invalid, "the server does not offer SMTPUTF8, which this mail needs")
+
+	// The causes of ErrNoUTF8. Bounces choose their advice by these texts.
+	errUTF8Header    = fmt.Errorf("%w for non-ASCII characters in its header", ErrNoUTF8)
+	errUTF8Sender    = fmt.Errorf("%w for the sender's address", ErrNoUTF8)
+	errUTF8Recipient = fmt.Errorf("%w for the recipient's address", ErrNoUTF8)
 )
 
 // An Error says what ended a connection, a transaction or the hope of a recipient.

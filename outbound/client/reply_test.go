@@ -151,7 +151,7 @@ func checkResult(t *testing.T, r Result, sent bool) {
 	}
 }
 
-// FuzzData checks that the message comes out as it went in, and ends once, for strict
+// FuzzData checks that the message comes out with CRLF line ends, and ends once, for strict
 // servers and for those to which a bare CR or LF ends a line.
 func FuzzData(f *testing.F) {
 	f.Add([]byte(".\r\n.a\r\n"), 1)
@@ -169,24 +169,27 @@ func FuzzData(f *testing.F) {
 			err = w.endLine()
 		}
 		if err != nil {
-			if !errors.Is(err, errSmuggled) || !hasLoneDot(data) {
-				t.Errorf("%q: %v", data, err)
-			}
-			return
+			t.Fatalf("%q: %v", data, err)
 		}
 		_ = w.w.Flush()
 		if hasLoneDot(out.Bytes()) {
 			t.Errorf("%q ends early: %q", data, out.Bytes())
 		}
-		want := data
-		if len(data) > 0 && !bytes.HasSuffix(data, []byte("\r\n")) {
-			want = append(bytes.Clone(data), "\r\n"...)
-		}
+		want := withCRLF(data)
 		plain := bytes.ReplaceAll(append([]byte("\r\n"), out.Bytes()...), []byte("\r\n."), []byte("\r\n"))[2:]
 		if !bytes.Equal(plain, want) {
 			t.Errorf("%q came out as %q", data, out.Bytes())
 		}
 	})
+}
+
+// withCRLF returns data with every line ending in CRLF.
+func withCRLF(data []byte) []byte {
+	s := strings.NewReplacer("\r\n", "\r\n", "\r", "\r\n", "\n", "\r\n").Replace(string(data))
+	if s != "" && !strings.HasSuffix(s, "\n") {
+		s += "\r\n"
+	}
+	return []byte(s)
 }
 
 // hasLoneDot reports whether a dot stands alone on a line, however the line ends.

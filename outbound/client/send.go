@@ -13,9 +13,9 @@ type Message struct {
 	From covey.Address // zero: <>
 	To   []Recipient
 
-	// Data is read once, to its end, if the server takes a recipient. Lines end with
-	// CR LF; a missing last one is added, and nothing else is changed. It must not block
-	// for long: ctx does not end a Read.
+	// Data is read once, to its end, if the server accepts a recipient. A bare CR or LF is sent
+	// as CRLF and a missing last CRLF is added, so data must be normalized before it is signed.
+	// It must not block for long: ctx does not end a Read.
 	Data io.Reader
 	Size int64 // of Data as far as it is known; 0: not told to the server
 

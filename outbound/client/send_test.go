@@ -24,7 +24,8 @@ func TestDataArrivesAsItIs(t *testing.T) {
 	for _, tt := range []struct{ data, want string }{
 		{hello, hello},
 		{".\r\n..\r\n.a\r\n\r\n.\r\n", ".\r\n..\r\n.a\r\n\r\n.\r\n"},
-		{"a\nb\rc\r\r\n.\r\nd\n.e\x00\xff\r\n", "a\nb\rc\r\r\n.\r\nd\n.e\x00\xff\r\n"},
+		{"a\nb\rc\r\r\n.\r\nd\n.e\x00\xff\r\n", "a\r\nb\r\nc\r\n\r\n.\r\nd\r\n.e\x00\xff\r\n"},
+		{"a\r", "a\r\n"},
 		{"no end", "no end\r\n"},
 		{".", ".\r\n"},
 		{"", ""},
@@ -47,14 +48,14 @@ func TestDataArrivesAsItIs(t *testing.T) {
 	}
 }
 
-func TestADotBetweenBareLineEndsIsNotSent(t *testing.T) {
+func TestADotBetweenBareLineEndsDoesNotEndTheData(t *testing.T) {
 	for _, data := range []string{"a\n.\nMAIL", "a\n.\r\nMAIL", "a\r.\r\nMAIL", "a\r.\rMAIL", "a\n."} {
 		srv := mxstub.New(t, mxstub.Config{})
 		m := letter("bob")
 		m.Data = strings.NewReader(data)
 		r := mustReach(t, srv, Server{}).Send(t.Context(), m)
-		if !errors.Is(r[0].Err, covey.Invalid) || len(srv.Mails()) != 0 {
-			t.Errorf("%q: got %v, %d mails", data, r[0].Err, len(srv.Mails()))
+		if got := srv.Mails(); r[0].Err != nil || len(got) != 1 || !bytes.Equal(got[0].Data, withCRLF([]byte(data))) {
+			t.Errorf("%q: got %v, %+v", data, r[0].Err, got)
 		}
 	}
 }

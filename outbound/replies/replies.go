@@ -95,6 +95,11 @@ func parse(f []string) (r rule, wrong string) {
 
 // Meaning returns what a refusal means.
 func (t Table) Meaning(r client.Reply) Meaning {
+	is, _ := t.lookup(r)
+	return is
+}
+
+func (t Table) lookup(r client.Reply) (is Meaning, listed bool) {
 	text, host := strings.ToLower(strings.Join(r.Lines, " ")), strings.ToLower(r.Host)
 	for _, one := range t {
 		if one.host != "" && host != one.host && !strings.HasSuffix(host, "."+one.host) {
@@ -102,10 +107,10 @@ func (t Table) Meaning(r client.Reply) Meaning {
 		}
 		code := one.code == "" || one.code == r.Enhanced || strings.HasSuffix(one.code, ".") && strings.HasPrefix(r.Enhanced, one.code)
 		if code && strings.Contains(text, one.words) {
-			return one.means
+			return one.means, true
 		}
 	}
-	return AsItSays
+	return AsItSays, false
 }
 
 // A Book is a cluster's own table with the one that the program has, whatever the first one
@@ -129,11 +134,18 @@ func NewBook(own func() string) *Book {
 	return b
 }
 
-// Meaning returns what a refusal means.
+// Meaning returns what a refusal means. A 421 during a transaction that no rule matches is
+// taken as a request to slow down.
 func (b *Book) Meaning(r client.Reply) Meaning {
-	if r.Code == 421 && r.Stage >= client.AtMail {
+	is, listed := b.Lookup(r)
+	if !listed && r.Code == 421 && r.Stage >= client.AtMail {
 		return SlowDown
 	}
+	return is
+}
+
+// Lookup returns the meaning that the first matching rule gives a refusal, and whether one matches.
+func (b *Book) Lookup(r client.Reply) (is Meaning, listed bool) {
 	text := b.own()
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -141,5 +153,5 @@ func (b *Book) Meaning(r client.Reply) Meaning {
 		b.read = text
 		b.table, _ = Parse(text + "\n" + known) // it was checked when it was set
 	}
-	return b.table.Meaning(r)
+	return b.table.lookup(r)
 }

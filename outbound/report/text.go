@@ -58,7 +58,7 @@ func (w *writer) which(t *text) {
 func (w *writer) recipient(t *text, r *Recipient) {
 	t.lines("", line(r.Address.String()))
 	if r.Action <= Delayed {
-		what, advice := explain(r.status())
+		what, advice := r.explain()
 		t.para("    ", what)
 		if r.Action == Failed {
 			t.para("    ", advice)
@@ -100,6 +100,9 @@ func explain(status string) (what, advice string) {
 	case "1.0", "1.1", "1.3", "1.6":
 		return "There is no mailbox with this address.",
 			"Please check the address for typing mistakes and send the message again. If the address looks right, it may no longer be in use."
+	case "1.7", "1.8":
+		return "The recipient's mail system rejected your sender address. The recipient's address may well be correct.",
+			"You probably cannot change that yourself. " + askUs
 	case "1.2", "4.4":
 		return "The part of the address behind the @ does not exist, or has no mail server that ours can send to.",
 			"Please check this part of the address for typing mistakes and send the message again. If it looks right, p" + askUs[1:]
@@ -120,11 +123,17 @@ func explain(status string) (what, advice string) {
 	case "4.6":
 		return "The message went round in a circle between mail servers.", askUs
 	case "6.7":
-		return "The recipient's mail system does not know addresses with letters like those in this message.",
+		return "This address has non-ASCII characters before the @, which the recipient's mail system does not support.",
 			"Please use an address with the letters a to z only, if there is one."
+	case "6.9":
+		return "The header of your message has non-ASCII characters that cannot be encoded, and the recipient's mail system does not support them. This recipient's address is not the cause.",
+			"Please send the message again without addresses in From, To, Cc or Reply-To that have such characters before the @."
 	}
 	switch {
-	case strings.HasPrefix(code, "7.2") && len(code) == 4, code == "7.30", code == "7.31", code == "7.32":
+	case code == "7.511", code == "7.708", len(code) == 5 && "7.606" <= code && code <= "7.649": // Microsoft
+		return "The recipient's mail system blocks mail from our server. The content of your message is not the cause.",
+			"You cannot change that yourself. " + askUs
+	case strings.HasPrefix(code, "7.2") && len(code) == 4, code == "7.30", code == "7.31", code == "7.32", code == "7.40", code == "7.509", code == "7.515":
 		return "The recipient's mail system doubts that the message really comes from your address.",
 			"You cannot change that yourself. " + askUs
 	case strings.HasPrefix(code, "7."):

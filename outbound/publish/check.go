@@ -118,15 +118,6 @@ func (c *checker) address(ctx context.Context, r Record) (string, error) {
 	return fmt.Sprintf("the name leads to %s alone: publish this record too; if the host is not at %s any more, remove that", join(addrs), addrs[0]), nil
 }
 
-// spf returns the SPF record of a domain, empty if there is none.
-func (c *checker) spf(ctx context.Context, domain string) (string, error) {
-	list, err := c.texts(ctx, domain, "v=spf1")
-	if err != nil || len(list) == 0 {
-		return "", err
-	}
-	return list[0], nil
-}
-
 // texts returns the text records of a name that begin with a version.
 func (c *checker) texts(ctx context.Context, name, version string) ([]string, error) {
 	list, err := c.dns.TXT(ctx, name)
@@ -147,24 +138,27 @@ func (c *checker) sender(ctx context.Context) (string, error) {
 	case len(list) > 1:
 		return "there are several SPF records, and others heed none then: make one of them", nil
 	}
-	if c.plan.Smarthost != "" {
-		if strings.Contains(list[0], "include:") || strings.Contains(list[0], "redirect=") {
-			return "", nil
-		}
-		return fmt.Sprintf("mail leaves by %s: add to the record the include: that its provider names", c.plan.Smarthost), nil
-	}
-	var missing []netip.Addr
+	var addrs, missing []netip.Addr
 	for _, h := range c.plan.Hosts {
-		for _, a := range h.Addrs {
-			lookups := 0
-			ok, err := c.allows(ctx, c.plan.Domain, a, &lookups)
-			if err != nil {
-				return fmt.Sprintf("the SPF record cannot be followed: %v", err), nil
-			}
-			if !ok {
-				missing = append(missing, a)
-			}
+		addrs = append(addrs, h.Addrs...)
+	}
+	if c.plan.Smarthost != "" || len(addrs) == 0 {
+		addrs = []netip.Addr{{}} // the sending address is unknown, so any term may be reached
+	}
+	for _, a := range addrs {
+		ok, err := (&evaluation{checker: c, addr: a}).allows(ctx, c.plan.Domain)
+		if lookup := (*mx.Error)(nil); errors.As(err, &lookup) && lookup.Temporary() {
+			return "", err
 		}
+		if err != nil {
+			return fmt.Sprintf("receivers cannot evaluate the SPF record (permerror): %v", err), nil
+		}
+		if !ok && a.IsValid() {
+			missing = append(missing, a)
+		}
+	}
+	if record := strings.ToLower(list[0]); c.plan.Smarthost != "" && !strings.Contains(record, "include:") && !strings.Contains(record, "redirect=") {
+		return fmt.Sprintf("mail leaves by %s: add to the record the include: that its provider names", c.plan.Smarthost), nil
 	}
 	if len(missing) == 0 {
 		return "", nil

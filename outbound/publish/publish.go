@@ -3,7 +3,7 @@
 // addresses and PTR records of the hosts that send. Check compares them with what DNS has.
 //
 // Nothing is written to DNS. Of SPF, Check understands what others mostly write; macros and
-// the mechanisms exists and ptr match nothing here.
+// the ptr mechanism match nothing here.
 package publish
 
 import (
@@ -73,7 +73,7 @@ func Records(p Plan) (list []Record) {
 			list = append(list, r)
 		}
 	}
-	list = append(list, text(SPF, p.Domain, spfFor(p)))
+	list = append(list, text(SPF, p.Domain, split(spfFor(p))...))
 	for _, k := range p.Keys {
 		if name, parts, err := k.Record(); err == nil { // a key without one signs nothing
 			list = append(list, text(DKIM, name, parts...))
@@ -96,6 +96,16 @@ func Records(p Plan) (list []Record) {
 // text returns a TXT record of strings that belong together.
 func text(p Purpose, name string, parts ...string) Record {
 	return Record{Purpose: p, Name: name, Type: "TXT", Data: `"` + strings.Join(parts, `" "`) + `"`, text: strings.Join(parts, "")}
+}
+
+// split cuts a text into the strings of a TXT record, which hold 255 bytes each and are joined
+// without spaces (RFC 7208 section 3.3).
+func split(s string) (parts []string) {
+	const maxString = 255
+	for ; len(s) > maxString; s = s[maxString:] {
+		parts = append(parts, s[:maxString])
+	}
+	return append(parts, s)
 }
 
 // spfFor returns the SPF record that names all hosts, by their addresses as far as they are

@@ -1,8 +1,10 @@
 package publish
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -12,6 +14,7 @@ import (
 // Limits of an evaluation (RFC 7208 section 4.6.4).
 const (
 	maxLookups = 10
+	maxVoid    = 2 // lookups that find nothing
 	maxTerms   = 200
 )
 
@@ -30,11 +33,16 @@ func parseSPF(text string) (terms []term, err error) {
 	if len(words) == 0 || !strings.EqualFold(words[0], "v=spf1") || len(words) > maxTerms {
 		return nil, covey.Errorf(covey.Invalid, "not an SPF record, or one of more than %d terms", maxTerms)
 	}
+	seen := make(map[string]bool)
 	for _, w := range words[1:] {
 		t, known, err := parseTerm(w)
 		if err != nil {
 			return nil, err
 		}
+		if seen[t.name] && (t.name == "redirect" || t.name == "exp") { // RFC 7208 section 6
+			return nil, covey.Errorf(covey.Invalid, "it has more than one %s=", t.name)
+		}
+		seen[t.name] = true
 		if known {
 			terms = append(terms, t)
 		}
@@ -56,7 +64,15 @@ func parseTerm(w string) (t term, known bool, err error) {
 	name, t.value, _ = strings.Cut(name, ":")
 	t.name = strings.ToLower(name)
 	switch t.name {
-	case "all", "include", "exists", "ptr":
+	case "ptr":
+	case "all":
+		if len(w) > len("all") {
+			err = covey.Errorf(covey.Invalid, "all takes no argument")
+		}
+	case "include", "exists":
+		if t.value == "" || rest != "" && !strings.Contains(w, "%") {
+			err = covey.Errorf(covey.Invalid, "want a domain")
+		}
 	case "a", "mx":
 		v4, v6, _ := strings.Cut(rest, "//")
 		if strings.HasPrefix(rest, "/") { // "a//64" was cut at its first stroke
@@ -71,6 +87,9 @@ func parseTerm(w string) (t term, known bool, err error) {
 			var a netip.Addr
 			a, err = netip.ParseAddr(value)
 			t.prefix = netip.PrefixFrom(a, a.BitLen())
+		}
+		if err == nil && t.prefix.Addr().Is4() != (t.name == "ip4") {
+			err = covey.Errorf(covey.Invalid, "the address is of the other family")
 		}
 	default:
 		err = covey.Errorf(covey.Invalid, "no mechanism has this name")
@@ -92,84 +111,107 @@ func prefixLength(text string, most int) (int, error) {
 	return int(n), nil
 }
 
-// allows reports whether the SPF record of a domain lets an address send. lookups counts
-// what was looked up for it.
-func (c *checker) allows(ctx context.Context, domain string, addr netip.Addr, lookups *int) (bool, error) {
-	text, err := c.spf(ctx, domain)
-	if err != nil || text == "" {
+// An evaluation checks whether SPF lets one address send (check_host in RFC 7208 section 4). An
+// *mx.Error that is Temporary is a temperror; any other error is a permerror.
+type evaluation struct {
+	*checker
+	addr          netip.Addr // zero: an IPv4 address that only "all" matches
+	lookups, void int
+}
+
+// allows evaluates the record of a domain.
+func (e *evaluation) allows(ctx context.Context, domain string) (bool, error) {
+	list, err := e.texts(ctx, domain, "v=spf1")
+	switch {
+	case err != nil:
 		return false, err
+	case len(list) == 0: // sections 5.2 and 6.1
+		return false, covey.Errorf(covey.Invalid, "it refers to %.255s, which has no SPF record: remove that include: or redirect=", domain)
+	case len(list) > 1:
+		return false, covey.Errorf(covey.Invalid, "it refers to %.255s, which has several SPF records", domain)
 	}
-	terms, err := parseSPF(text)
+	terms, err := parseSPF(list[0])
 	if err != nil {
 		return false, err
 	}
-	redirect := ""
 	for _, t := range terms {
 		if t.name == "redirect" {
-			redirect = t.value
 			continue
 		}
-		matches, err := c.matches(ctx, t, domain, addr, lookups)
-		if err != nil || matches {
+		if matches, err := e.matches(ctx, t, domain); err != nil || matches {
 			return t.passes && err == nil, err
 		}
 	}
-	if redirect == "" {
-		return false, nil
+	if i := slices.IndexFunc(terms, func(t term) bool { return t.name == "redirect" }); i >= 0 {
+		return e.matches(ctx, term{name: "include", value: terms[i].value}, "")
 	}
-	if err := count(lookups); err != nil {
-		return false, err
-	}
-	return c.allows(ctx, redirect, addr, lookups)
+	return false, nil
 }
 
-func count(lookups *int) error {
-	if *lookups++; *lookups > maxLookups {
-		return covey.Errorf(covey.Limit, "it needs more than %d look-ups, and others give up there", maxLookups)
-	}
-	return nil
-}
-
-func (c *checker) matches(ctx context.Context, t term, domain string, addr netip.Addr, lookups *int) (bool, error) {
-	if t.value != "" {
-		domain = t.value
-	}
+func (e *evaluation) matches(ctx context.Context, t term, domain string) (bool, error) {
+	domain = cmp.Or(t.value, domain)
 	switch t.name {
 	case "all":
 		return true, nil
 	case "ip4", "ip6":
-		return t.prefix.Contains(addr), nil
+		return t.prefix.Contains(e.addr), nil
 	}
-	if err := count(lookups); err != nil {
+	if e.lookups++; e.lookups > maxLookups {
+		return false, covey.Errorf(covey.Limit, "it needs more than %d look-ups, and others give up there", maxLookups)
+	}
+	switch {
+	case t.name == "ptr", strings.Contains(domain, "%"):
+		return false, nil
+	case t.name == "include":
+		return e.allows(ctx, domain)
+	case t.name == "mx":
+		return e.matchesMX(ctx, t, domain)
+	}
+	addrs, err := e.dns.Addrs(ctx, domain)
+	if err != nil {
 		return false, err
 	}
-	hosts := []string{domain}
-	switch t.name {
-	case "include":
-		return c.allows(ctx, domain, addr, lookups)
-	case "mx":
-		var err error
-		if hosts, err = c.dns.MX(ctx, domain); err != nil {
-			return false, err
-		}
-	case "a":
-	default:
-		return false, nil
+	v6 := e.addr.Is6() && t.name == "a" // receivers query only one record type (sections 5 and 5.7)
+	if !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return a.Is6() == v6 }) {
+		return false, e.countVoid(t, domain)
 	}
-	for _, h := range hosts[:min(len(hosts), maxLookups)] {
-		addrs, err := c.dns.Addrs(ctx, h)
-		if err != nil {
-			return false, err
-		}
-		for _, a := range addrs {
-			bits := t.v4
-			if a.Is6() {
-				bits = t.v6
-			}
-			if p, err := a.Prefix(bits); err == nil && p.Contains(addr) {
-				return true, nil
-			}
+	return t.name == "exists" || e.among(t, addrs), nil
+}
+
+func (e *evaluation) matchesMX(ctx context.Context, t term, domain string) (bool, error) {
+	hosts, err := e.dns.MX(ctx, domain)
+	switch {
+	case err != nil:
+		return false, err
+	case len(hosts) == 0:
+		return false, e.countVoid(t, domain)
+	case len(hosts) > maxLookups:
+		return false, covey.Errorf(covey.Limit, "mx:%.255s has more than %d hosts", domain, maxLookups)
+	}
+	for _, h := range slices.DeleteFunc(hosts, func(h string) bool { return h == "" }) { // a null MX
+		if addrs, err := e.dns.Addrs(ctx, h); err != nil || e.among(t, addrs) {
+			return err == nil, err
 		}
 	}
 	return false, nil
+}
+
+// countVoid counts a lookup that found no record (RFC 7208 section 4.6.4).
+func (e *evaluation) countVoid(t term, domain string) error {
+	if e.void++; e.void > maxVoid {
+		return covey.Errorf(covey.Limit, "more than %d of its lookups are void (find no record), the last %s:%.255s: remove stale terms", maxVoid, t.name, domain)
+	}
+	return nil
+}
+
+// among reports whether the address is in a term's prefix around one of addrs.
+func (e *evaluation) among(t term, addrs []netip.Addr) bool {
+	return slices.ContainsFunc(addrs, func(a netip.Addr) bool {
+		bits := t.v4
+		if a.Is6() {
+			bits = t.v6
+		}
+		p, err := a.Prefix(bits)
+		return err == nil && p.Contains(e.addr)
+	})
 }

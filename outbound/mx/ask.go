@@ -1,6 +1,7 @@
 package mx
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,6 +32,9 @@ const (
 	// For how long answers are kept at most, whatever their TTL: with and without records.
 	maxTTL, maxNegativeTTL = 24 * time.Hour, time.Hour
 )
+
+// ErrBusy is the cause of a lookup that was never sent because too many others were in flight.
+var ErrBusy = fmt.Errorf("%d questions are waiting for replies", maxAsking)
 
 // A question is a name, lower case with a dot at the end, and a type.
 type question struct {
@@ -184,7 +188,7 @@ func (r *Resolver) servers() []string {
 	if len(r.cfg.Servers) > 0 {
 		return r.cfg.Servers
 	}
-	conf, err := dns.ClientConfigFromFile(resolvConf)
+	conf, err := dns.ClientConfigFromFile(cmp.Or(r.cfg.ResolvConf, resolvConf))
 	if err != nil {
 		conf = &dns.ClientConfig{}
 	}
@@ -212,7 +216,7 @@ func (r *Resolver) try(ctx context.Context, server string, q question) (*dns.Msg
 	case r.asking <- struct{}{}:
 		defer func() { <-r.asking }()
 	case <-ctx.Done():
-		return nil, fmt.Errorf("%d questions are waiting for replies: %w", maxAsking, ctx.Err())
+		return nil, fmt.Errorf("%w: %w", ErrBusy, ctx.Err())
 	}
 	m := new(dns.Msg).SetQuestion(q.name, q.typ).SetEdns0(udpSize, false)
 	reply, err := exchange(ctx, "udp", server, m)

@@ -28,6 +28,9 @@ type Config struct {
 	// is at each question.
 	Servers []string
 
+	// ResolvConf is the file with the default servers and the search list; "": /etc/resolv.conf.
+	ResolvConf string
+
 	// Timeout is how long a server has for a reply, TCP included; 0: 5 s. Tries is how
 	// many times a server is asked before a look-up fails; 0: 3. Both together bound a
 	// look-up, with all CNAMEs, to Timeout × Tries.

@@ -7,9 +7,13 @@ ENV CGO_ENABLED=0
 WORKDIR /src
 COPY . .
 RUN go build -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /out/ ./cmd/covey ./cmd/covey-deliver && mkdir -m 0700 /out/data
+# The binary falls back to its own root certificates only if the image has none at all. With these, a
+# private authority can be mounted into /etc/ssl/certs without hiding the public ones.
+RUN mkdir /out/certs && if [ -f /etc/ssl/certs/ca-certificates.crt ]; then cp /etc/ssl/certs/ca-certificates.crt /out/certs/; fi
 
 FROM scratch
 COPY --from=build /out/covey /covey
+COPY --from=build /out/certs /etc/ssl/certs
 # For an MTA, whose image may copy it: it needs nothing else.
 COPY --from=build /out/covey-deliver /covey-deliver
 COPY --from=build --chown=65532:65532 /out/data /var/lib/covey

@@ -4,12 +4,14 @@
 // A domain announces its policy in DNS and publishes it at an HTTPS host. The policy is
 // fetched when the announcement is new and kept for as long as it says, also when neither
 // can be had any more: who is able to disturb them could otherwise turn the policy off. A
-// domain whose policy could never be had counts as one without.
+// domain whose policy could never be had counts as one without (section 3.3), unless the cause
+// is local: then the mail has to wait.
 //
 // A Cache holds policies in memory; Entries and Restore carry them elsewhere.
 package mtasts
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"log/slog"
@@ -19,6 +21,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/flight"
 	"github.com/covey-mail/covey/internal/recent"
 	"github.com/covey-mail/covey/outbound/mx"
@@ -61,6 +64,8 @@ type Cache struct {
 	client *http.Client
 	flight flight.Group[string, Policy]
 
+	checkRoots func() error
+
 	mu   sync.Mutex // guards kept
 	kept *recent.Map[string, kept]
 }
@@ -95,12 +100,12 @@ func New(cfg Config) *Cache {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	return &Cache{cfg: cfg, client: newClient(cfg), kept: recent.New[string, kept](max(2, cfg.Size))}
+	return &Cache{cfg: cfg, client: newClient(cfg), checkRoots: sync.OnceValue(CheckRoots), kept: recent.New[string, kept](max(2, cfg.Size))}
 }
 
 // Policy returns the policy of a recipient's domain, the zero one if it has none. It looks
 // at the domain's announcement each time, and may take a minute when that is new. The error
-// is that of ctx: nothing is known then, and the mail has to wait.
+// is that of ctx or of a local failure: nothing is known then, and the mail has to wait.
 func (c *Cache) Policy(ctx context.Context, domain string) (Policy, error) {
 	return c.policy(ctx, domain, renewAfter)
 }
@@ -119,12 +124,12 @@ func (c *Cache) policy(ctx context.Context, domain string, age time.Duration) (P
 		return Policy{}, nil
 	}
 	return c.flight.Do(ctx, name, func() (Policy, error) {
-		p := c.current(ctx, name, age)
-		return p, ctx.Err()
+		p, err := c.current(ctx, name, age)
+		return p, cmp.Or(ctx.Err(), err)
 	})
 }
 
-func (c *Cache) current(ctx context.Context, domain string, age time.Duration) Policy {
+func (c *Cache) current(ctx context.Context, domain string, age time.Duration) (Policy, error) {
 	now := c.cfg.Now()
 	c.mu.Lock()
 	k, _ := c.kept.Load(domain)
@@ -133,16 +138,29 @@ func (c *Cache) current(ctx context.Context, domain string, age time.Duration) P
 		k.Entry = Entry{}
 	}
 	records, err := c.cfg.Resolver.TXT(ctx, "_mta-sts."+domain)
+	if err != nil && ctx.Err() == nil && k.ID == "" {
+		if failedLocally(err) {
+			return Policy{}, unknownPolicy(domain, err)
+		}
+		c.cfg.Logger.Warn("MTA-STS lookup failed: assuming that the domain has no policy", "domain", domain, "err", err)
+	}
 	id := parseID(records)
 	if err != nil || id == "" || now.Before(k.pause) || id == k.ID && now.Sub(k.Fetched) < age {
-		return k.Policy
+		return k.Policy, nil
+	}
+	if c.cfg.Roots == nil && k.Policy.Mode != Enforce {
+		if err := c.checkRoots(); err != nil {
+			return Policy{}, unknownPolicy(domain, err)
+		}
 	}
 	p, err := fetch(ctx, c.client, domain)
 	switch {
 	case err == nil:
 		k = kept{Entry: Entry{Domain: domain, ID: id, Policy: p, Fetched: now}}
 	case ctx.Err() != nil: // the caller's fault
-		return k.Policy
+		return k.Policy, nil
+	case failedLocally(err) && k.Policy.Mode != Enforce:
+		return Policy{}, unknownPolicy(domain, err)
 	default:
 		k.pause = c.cfg.Now().Add(pause)
 		c.cfg.Logger.Warn("MTA-STS policy not fetched", "domain", domain, "kept", k.Policy.Mode.String(), "err", err)
@@ -150,7 +168,13 @@ func (c *Cache) current(ctx context.Context, domain string, age time.Duration) P
 	c.mu.Lock()
 	c.kept.Store(domain, k)
 	c.mu.Unlock()
-	return k.Policy
+	return k.Policy, nil
+}
+
+// unknownPolicy returns the error for a local failure. It does not wrap its cause, which must
+// not be mistaken for a permanent DNS error.
+func unknownPolicy(domain string, cause error) error {
+	return covey.Errorf(covey.Unavailable, "the MTA-STS policy of %s cannot be checked on this node: %v", domain, cause)
 }
 
 // Entries returns the policies that count now, in no order.

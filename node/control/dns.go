@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 
+	"golang.org/x/net/publicsuffix"
+
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/node/admin"
@@ -39,7 +41,7 @@ func (s *Server) domainDNS(ctx context.Context, r admin.DNSRequest) (a admin.DNS
 		p.Keys = append(p.Keys, k)
 	}
 	if len(p.Keys) == 0 {
-		a.Notes = append(a.Notes, "the domain has no DKIM key yet: a new domain gets one within seconds")
+		a.Notes = append(a.Notes, "the domain has no DKIM key yet: it gets one within seconds, once all nodes run a version that signs mail")
 	}
 	if p.Smarthost != "" {
 		a.Notes = append(a.Notes, fmt.Sprintf("mail leaves by %s: its provider says what the SPF record has to have for it, mostly include: and a name", p.Smarthost))
@@ -76,11 +78,11 @@ func (s *Server) hosts(ctx context.Context, notes []string) ([]publish.Host, []s
 	for _, m := range s.cfg.Directory.Nodes() {
 		name, addrs := strings.ToLower(names[m.ID]), sources[m.ID]
 		if name == "" {
-			notes = append(notes, fmt.Sprintf("node %s is away, and what it needs is missing here: ask again when it is back", m.ID))
+			notes = append(notes, unnamedNote(m, s.cfg.Links.OthersReach(m.ID)))
 			continue
 		}
-		if !strings.Contains(name, ".") {
-			notes = append(notes, fmt.Sprintf("node %s calls itself %s, which is no name in DNS: set [node] hostname", m.ID, name))
+		if !isPublicName(name) {
+			notes = append(notes, fmt.Sprintf("node %s calls itself %s, which is not a public DNS name, so other servers cannot use it as an MX: set [node] hostname", m.ID, name))
 		}
 		if len(addrs) == 0 && s.cfg.Smarthost == "" {
 			notes = append(notes, fmt.Sprintf("it is not known from which address %s sends: that needs a PTR record to this name, and an address record back", name))
@@ -93,6 +95,28 @@ func (s *Server) hosts(ctx context.Context, notes []string) ([]publish.Host, []s
 	}
 	slices.SortFunc(list, func(a, b publish.Host) int { return strings.Compare(a.Name, b.Name) })
 	return list, notes
+}
+
+// unnamedNote explains why the records of a node are missing.
+func unnamedNote(m directory.Node, alive bool) string {
+	switch {
+	case alive && m.Level < directory.LevelKeys:
+		return fmt.Sprintf("node %s runs an earlier version that does not report its host name, so its records are missing: run this command again after upgrading it", m.ID)
+	case alive:
+		return fmt.Sprintf("node %s did not respond in time, so its records are missing: run this command again", m.ID)
+	}
+	return fmt.Sprintf("node %s is away, so its records are missing: run this command again when it is back", m.ID)
+}
+
+// isPublicName reports whether a host name is below a top-level domain of the Internet, or below
+// one that is reserved for tests and examples (RFC 2606).
+func isPublicName(name string) bool {
+	name = strings.TrimSuffix(name, ".")
+	i := strings.LastIndexByte(name, '.')
+	tld := name[i+1:]
+	_, icann := publicsuffix.PublicSuffix(name)
+	_, listed := publicsuffix.PublicSuffix("host." + tld) // name may be below a privately run suffix
+	return i > 0 && tld != "arpa" && (icann || listed || tld == "test" || tld == "example")
 }
 
 // sources asks the members that are there from which addresses they send.

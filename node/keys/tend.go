@@ -90,7 +90,7 @@ func (k *Keeper) tend(ctx context.Context) error {
 
 // first makes the first key of a domain. One that can have no record gets none.
 func (k *Keeper) first(ctx context.Context, domain string) error {
-	if _, err := covey.ParseDomain(sign.NewSelector(k.cfg.Now()) + "._domainkey." + domain); err != nil {
+	if !k.canHaveKey(domain) {
 		return nil
 	}
 	private, err := sign.NewKey()

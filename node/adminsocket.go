@@ -19,7 +19,8 @@ func (n *Node) startAdmin(context.Context) error {
 	n.control = control.New(control.Config{
 		Folder: n.folder, Links: n.links, Member: n.member, Host: e.host, Replicas: e.replicas, Log: e.log, Directory: e.directory, Table: n.table,
 		Shards: e.shards, Mailboxes: e.mailboxes, Queue: n.queue, Record: n.record, Logon: n.logon, History: n.history, Reopen: n.outbound.Reopen,
-		Keys: n.keys, Accounts: n.accounts, Sources: n.sources, Resolver: n.newResolver, Smarthost: n.cfg.Outbound.Smarthost,
+		ReleaseStalled: n.outbound.ReleaseStalled,
+		Keys:           n.keys, Accounts: n.accounts, Sources: n.sources, Resolver: n.newResolver, Smarthost: n.cfg.Outbound.Smarthost,
 		Version: n.cfg.Version, Hostname: n.cfg.Node.Hostname, Started: n.started, Load: n.load,
 		Full: n.disk.fullSince, Listening: n.listening, Ready: n.readyErr, Check: n.check, Logger: n.cfg.Logger,
 	})

@@ -88,6 +88,14 @@ func (n *Node) sources(ctx context.Context) (list []netip.Addr) {
 	return list
 }
 
+// awaitKey is outbound.Config.AwaitKey.
+func (n *Node) awaitKey(ctx context.Context, domain string) (string, error) {
+	if n.cfg.Outbound.Unsigned {
+		return "", nil
+	}
+	return n.keys.Await(ctx, domain)
+}
+
 // signingKey returns the name of the key that signs mail from a domain; empty: none does.
 func (n *Node) signingKey(domain string) string {
 	if n.cfg.Outbound.Unsigned {

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"os"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -61,12 +62,12 @@ func (n *Node) makeOutbound() error {
 		Node: n.folder.ID, Hostname: n.cfg.Node.Hostname, Domain: n.cfg.Node.Hostname, Shards: e.shards, Propose: n.proposeOutgoing,
 		Senders: n.senders, Nodes: e.directory.Ever, Leaving: n.nodeIs(directory.Draining), Removed: n.nodeIs(directory.Removed), Dead: n.deadSince,
 		Mail: n.outgoingMail, Report: n.delivery.Report,
-		Signer: n.keys.Signer, Local: e.directory.Local, Deliver: n.delivery.DeliverHere,
+		Signer: n.keys.Signer, AwaitKey: n.awaitKey, Local: e.directory.Local, Deliver: n.delivery.DeliverHere,
 		Ask: func(ctx context.Context, node covey.NodeID, request []byte) ([]byte, error) {
 			return n.links.Call(ctx, node, cluster.MethodOutgoing, request)
 		},
 		Resolver: resolver, Policies: n.policies, Client: cl, Replies: replies.NewBook(func() string { return e.directory.Text(replies.Name) }),
-		Smarthost: smarthost, Port: uint16(c.Port), Logger: n.cfg.Logger, Metrics: m,
+		Smarthost: smarthost, Port: uint16(c.Port), Logger: n.cfg.Logger, Metrics: m, Memory: n.memory.outbound,
 	})
 	n.links.Handle(cluster.MethodOutgoing, func(ctx context.Context, _ covey.NodeID, request []byte) ([]byte, error) {
 		return n.outbound.Serve(ctx, request)
@@ -90,6 +91,13 @@ func (n *Node) newResolver() (*mx.Resolver, error) {
 
 // runOutbound sends until ctx ends.
 func (n *Node) runOutbound(ctx context.Context) {
+	var checked sync.WaitGroup // loading the roots must not delay the first mail
+	defer checked.Wait()
+	checked.Go(func() {
+		if err := mtasts.CheckRoots(); err != nil && !n.cfg.Outbound.Disabled {
+			n.log.Error("TLS certificates cannot be verified: mail for domains with MTA-STS or for an authenticated smarthost is deferred", "err", err)
+		}
+	})
 	tick := time.NewTicker(outboundEvery)
 	defer tick.Stop()
 	n.outbound.Run(ctx, tick.C)

@@ -26,9 +26,9 @@ func (s *sender) deliver(ctx context.Context, j job) (results []storage.AttemptR
 
 // pause returns how long a recipient waits after a try in vain. One here is tried again
 // soon: a shard that is away is mostly back in seconds.
-func (s *sender) pause(to storage.OutgoingRecipient) time.Duration {
+func (s *sender) pause(m *storage.OutgoingMessage, to storage.OutgoingRecipient, now time.Time) time.Duration {
 	if s.cfg.Local(to.Domain) {
 		return min(time.Duration(to.Tries)*5*time.Second, time.Minute)
 	}
-	return pause(to.Tries)
+	return pause(scheduledTries(m, to.Tries, now))
 }

@@ -57,8 +57,9 @@ type tenure struct {
 	heard    map[covey.NodeID]time.Time // when a node last said what it works on; at first: when it can last have heard from a leader
 	silent   map[covey.NodeID]time.Time // nodes that did not answer, and until when they are not asked for room
 	closed   map[string]time.Time       // domains to be left alone until a time
+	offered  offers
 
-	reopen atomic.Bool // closed is to be forgotten
+	reopen atomic.Bool // closed and offered are to be forgotten
 
 	tells tells // used by one pass of telling after the other
 }
@@ -84,7 +85,7 @@ func (d *dispatcher) lead(id covey.ShardID, term uint64) {
 	}
 	if term > 0 {
 		t := &tenure{
-			shard: id, term: term, closed: make(map[string]time.Time),
+			shard: id, term: term, closed: make(map[string]time.Time), offered: make(offers),
 			heard: make(map[covey.NodeID]time.Time), silent: make(map[covey.NodeID]time.Time),
 		}
 		t.ctx, t.end = context.WithCancel(context.Background())
@@ -190,6 +191,9 @@ func (d *dispatcher) pass(t *tenure) error {
 	}
 	now, all := d.cfg.Now(), t.reopen.Swap(false)
 	maps.DeleteFunc(t.closed, func(_ string, until time.Time) bool { return all || !until.After(now) })
+	if all {
+		clear(t.offered)
+	}
 	if err := d.hasten(t, from); err != nil {
 		return err
 	}
@@ -211,7 +215,7 @@ func (d *dispatcher) pass(t *tenure) error {
 			if one.Due.After(now) || !t.closed[one.Domain].IsZero() {
 				continue
 			}
-			messages, err := from.DueOutgoing(one.Domain, now, dueMost)
+			messages, err := t.due(from, one.Domain, now)
 			if err != nil {
 				return err
 			}
@@ -219,7 +223,7 @@ func (d *dispatcher) pass(t *tenure) error {
 				return err
 			}
 			if n := recipients(messages); n > 0 {
-				due = append(due, lot{one.Domain, n, messages})
+				due = append(due, lot{domain: one.Domain, recipients: n, messages: messages})
 			}
 		}
 		begun, err := d.dispatch(t, due)
@@ -241,6 +245,7 @@ type lot struct {
 	domain     string
 	recipients int
 	messages   []storage.OutgoingMessage
+	offer      bool // the chosen sender claims messages itself
 }
 
 // open returns the shard's state. The first time, what was committed before is waited for.
@@ -264,8 +269,10 @@ func (d *dispatcher) dispatch(t *tenure, due []lot) (begun bool, err error) {
 		for i, one := range lots {
 			batch = append(batch, one.messages...)
 			if n := recipients(batch); n > 0 && (n >= beginMost || i == len(lots)-1) {
-				some, err := d.hand(t, node, batch)
-				if err != nil {
+				var some bool
+				if one.offer {
+					some = d.offer(t, node, batch)
+				} else if some, err = d.hand(t, node, batch); err != nil {
 					return false, err
 				}
 				begun, batch = begun || some, nil
@@ -275,8 +282,8 @@ func (d *dispatcher) dispatch(t *tenure, due []lot) (begun bool, err error) {
 	return begun, nil
 }
 
-// hand notes in the shard that a node begins to send messages, and gives it those of which
-// that is so now. It reports whether there are any.
+// hand claims messages on behalf of a node that runs an earlier version and cannot claim them
+// itself, and gives it those that were claimed. It reports whether there are any.
 func (d *dispatcher) hand(t *tenure, node covey.NodeID, due []storage.OutgoingMessage) (some bool, err error) {
 	cmd := storage.Attempt{Node: node, Time: d.cfg.Now()}
 	for i := range due {
@@ -286,12 +293,7 @@ func (d *dispatcher) hand(t *tenure, node covey.NodeID, due []storage.OutgoingMe
 	if err != nil {
 		return false, err
 	}
-	taken := make(map[place]bool)
-	for _, s := range res.Outgoing {
-		for _, n := range s.Recipients {
-			taken[place{s.Message, n}] = true
-		}
-	}
+	taken := places(res.Outgoing)
 	var jobs []job
 	for _, m := range due {
 		if m = only(m, taken); len(m.Recipients) > 0 {
@@ -301,6 +303,7 @@ func (d *dispatcher) hand(t *tenure, node covey.NodeID, due []storage.OutgoingMe
 	if len(jobs) == 0 {
 		return false, nil
 	}
+	t.heard[node] = cmd.Time
 	_, err = d.to.ask(context.WithoutCancel(t.ctx), node, request{Jobs: jobs})
 	switch {
 	case errors.Is(err, covey.Unavailable): // it certainly did not get them

@@ -80,28 +80,31 @@ func (s *sender) final(got client.Result) bool {
 	switch {
 	case errors.Is(got.Err, covey.Invalid):
 		return true
-	case r.Code < 500, r.Stage < client.AtMail, r.Code == 552 && r.Stage == client.AtRcpt:
+	case r.Code < 500, r.Stage < client.AtMail, r.Code == 552 && r.Stage == client.AtRcpt && !tooBig(r):
 		return false
 	}
 	is := s.cfg.Replies.Meaning(r)
 	return is != replies.Later && is != replies.Encrypt && !s.unknownHere(r)
 }
 
-// unknownHere reports whether a smarthost refuses us, not the message: our log-in, or that
-// it is to pass mail on.
+// unknownHere reports whether a smarthost rejects this cluster and not the message. An
+// operator's as-it-says rule overrides that.
 func (s *sender) unknownHere(r client.Reply) bool {
-	return s.cfg.Smarthost != nil && (r.Code == 530 || r.Code == 535 || r.Code == 538 ||
-		strings.HasPrefix(r.Enhanced, "5.7.") && strings.Contains(strings.ToLower(strings.Join(r.Lines, " ")), "relay"))
+	if s.cfg.Smarthost == nil || !rejectsClient(r) {
+		return false
+	}
+	is, listed := s.cfg.Replies.Lookup(r)
+	return !listed || is != replies.AsItSays
 }
 
-// heed does what replies ask for beside what they mean for their recipients, and reports
-// whether the connection is to have no more mail.
+// heed acts on what the reply table says about replies, apart from their effect on recipients.
+// It reports whether the connection is to carry no more mail.
 func (s *sender) heed(at *site, results []client.Result) (enough bool) {
 	for _, got := range results {
 		if got.Err == nil || got.Reply.Code == 0 {
 			continue
 		}
-		is := s.cfg.Replies.Meaning(got.Reply)
+		is, _ := s.cfg.Replies.Lookup(got.Reply)
 		if is == replies.Encrypt {
 			s.forgetPlain(got.Reply.Host) // the next connection tries TLS
 			enough = true
@@ -154,7 +157,7 @@ func (s *sender) result(j job, to storage.OutgoingRecipient, end storage.Attempt
 	if end == storage.PutOff {
 		r.Until = j.now(s.cfg.Now())
 		if s.sending.Err() == nil { // else it is this node that broke off
-			r.Until = r.Until.Add(s.pause(to))
+			r.Until = r.Until.Add(s.pause(m, to, r.Until))
 		}
 		if to.Tries >= leastTries && !m.Expires.IsZero() && r.Until.After(m.Expires) {
 			r.End = storage.Refused
@@ -164,6 +167,9 @@ func (s *sender) result(j job, to storage.OutgoingRecipient, end storage.Attempt
 	level := slog.LevelInfo
 	if r.End == storage.NotBegun {
 		r.Reply, level = "", slog.LevelDebug // the words of the last try stay
+	}
+	if r.End == storage.Refused && m.Sender == "" {
+		level = slog.LevelWarn // there will be no bounce
 	}
 	args := []any{"delivery", m.ID.String(), "from", m.Sender, "to", to.Address, "try", to.Tries, "reply", reply, "outcome", words(r.End)}
 	if r.End == storage.PutOff {

@@ -13,14 +13,15 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A job is a message that a node is to send to some of its recipients, in an attempt that
-// has begun. The names travel between nodes.
+// A job is a message that a node is to send to some of its recipients. The JSON names are part
+// of the protocol between nodes.
 type job struct {
 	Shard   covey.ShardID           `json:"shard"`
 	Begun   time.Time               `json:"begun"` // by the clock of the shard's leader
 	Message storage.OutgoingMessage `json:"message"`
 
-	taken time.Time // when it came, by our own clock
+	taken     time.Time // when it came, by our own clock
+	unclaimed bool      // it was offered: no attempt is open, and Begun is the time of the offer
 }
 
 // now returns what the clock of the shard's leader shows when ours shows a time.
@@ -42,7 +43,8 @@ type attempted struct {
 // A request is what nodes ask each other. One of the lists is there.
 type request struct {
 	Room   []wish   `json:"room,omitempty"`   // may this mail come?
-	Jobs   []job    `json:"jobs,omitempty"`   // to be sent
+	Jobs   []job    `json:"jobs,omitempty"`   // to be sent; the leader has claimed them for the node
+	Offers []job    `json:"offers,omitempty"` // to be claimed and sent; only for nodes that answered Claims
 	Reopen []string `json:"reopen,omitempty"` // domains whose servers are to be tried at once
 
 	Shard covey.ShardID `json:"shard,omitempty"` // of Open
@@ -66,6 +68,9 @@ type room struct {
 type answer struct {
 	Room []room      `json:"room,omitempty"` // for each of Room
 	Lost []attempted `json:"lost,omitempty"` // those of Open that are not under way
+
+	// Claims, with Room, means that the node understands Offers. Earlier versions do not.
+	Claims bool `json:"claims,omitempty"`
 }
 
 // Serve answers another node's Config.Ask.
@@ -88,6 +93,9 @@ func (s *Service) answer(req request) (a answer, err error) {
 	switch {
 	case len(req.Room) > 0:
 		a.Room, err = s.sender.room(req.Room)
+		a.Claims = true
+	case len(req.Offers) > 0:
+		err = s.sender.acceptOffers(req.Offers)
 	case len(req.Jobs) > 0:
 		err = s.sender.take(req.Jobs)
 	case len(req.Open) > 0:
@@ -169,7 +177,7 @@ func (s *Service) choose(t *tenure, due []lot) map[covey.NodeID][]lot {
 		}
 		due = nil
 		for node, lots := range asked {
-			rooms, err := s.rooms(t.ctx, node, lots)
+			a, err := s.rooms(t.ctx, node, lots)
 			if err != nil { // the next one sends, as long as that one is not there
 				t.noAnswer(s.cfg.Now(), now, node)
 				nodes, here = slices.DeleteFunc(nodes, silent), slices.DeleteFunc(here, silent)
@@ -177,10 +185,10 @@ func (s *Service) choose(t *tenure, due []lot) map[covey.NodeID][]lot {
 				continue
 			}
 			for i, one := range lots {
-				if pause := rooms[i].Pause; pause > 0 {
+				if pause := a.Room[i].Pause; pause > 0 {
 					t.closed[one.domain] = now.Add(min(pause, longestPause))
 				}
-				one.messages = first(one.messages, rooms[i].Recipients)
+				one.messages, one.offer = first(one.messages, a.Room[i].Recipients), a.Claims
 				chosen[node] = append(chosen[node], one)
 			}
 		}
@@ -194,7 +202,7 @@ func (t *tenure) noAnswer(now, asked time.Time, node covey.NodeID) {
 }
 
 // rooms asks a node how much of each lot it takes.
-func (s *Service) rooms(ctx context.Context, node covey.NodeID, lots []lot) ([]room, error) {
+func (s *Service) rooms(ctx context.Context, node covey.NodeID, lots []lot) (answer, error) {
 	var req request
 	for _, one := range lots {
 		req.Room = append(req.Room, wish{one.domain, one.recipients, one.messages[0].Recipients[0].Tries > 0})
@@ -203,7 +211,7 @@ func (s *Service) rooms(ctx context.Context, node covey.NodeID, lots []lot) ([]r
 	if err == nil && len(a.Room) != len(lots) {
 		err = covey.Errorf(covey.Invalid, "%d answers to %d questions", len(a.Room), len(lots))
 	}
-	return a.Room, err
+	return a, err
 }
 
 // first returns the first so many recipients, with their messages.

@@ -88,11 +88,9 @@ func TestSenderIsCutOff(t *testing.T) {
 		}
 		s.within(time.Hour, "some are sent", func() bool { return len(srv.Mails()) > 20 })
 		p.cut.Store(true)
-		<-time.After(trustTime + time.Minute)
-		before := len(srv.Mails())
-		<-time.After(lostAfter - trustTime - 2*time.Minute)
-		if n := len(srv.Mails()); n > before || n > messages/2 {
-			t.Errorf("%d messages were sent by a node that is cut off", n-before)
+		<-time.After(lostAfter - time.Minute)
+		if n := s.left(); n == 0 || n > siteConns {
+			t.Errorf("%d messages wait for a node that is cut off, want only those that it had claimed", n)
 		}
 		s.within(time.Hour, "the other node sends them", func() bool { return s.left() == 0 })
 		p.cut.Store(false)

@@ -1,10 +1,10 @@
 // Package outbound sends mail to other servers.
 //
 // What waits is state of the sender's shard (storage.Outgoing). The node that leads a
-// shard looks for what is due (dispatcher), notes in the shard which node begins to send
-// it, and hands it to that node. All mail for a domain goes out by one node, whichever
-// shards it is in, so that greylisting and the limits of providers see one address
-// (sender). The sender writes down in the shard what became of it.
+// shard looks for what is due (dispatcher) and offers it to the node that sends for the
+// recipient's domain (sender). That is one node for all shards, so that greylisting and the
+// limits of providers see one address. The sender claims each message in the shard just
+// before it transmits it, and records the outcome there.
 //
 // If a node dies while it sends, its attempts stay open in the shard; the leader asks the
 // node when it is there again, and only then does another attempt begin. A copy more is
@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/outbound/client"
@@ -70,6 +71,9 @@ type Config struct {
 	// Signer returns the key that a message names. Where it, or what it returns, is nil, the
 	// message is sent without a signature.
 	Signer func(key string) (*sign.Signer, error)
+	// AwaitKey names the key of a domain for a message that names none; "" if the domain gets
+	// none. It waits for a key that is being created until ctx ends. Nil: such mail is unsigned.
+	AwaitKey func(ctx context.Context, domain string) (string, error)
 
 	Resolver *mx.Resolver
 	Policies *mtasts.Cache
@@ -79,6 +83,9 @@ type Config struct {
 	Port      uint16         // of other servers; 0: 25
 	Replies   *replies.Book  // what refusals mean; nil: what is known of all clusters
 	Domain    string         // whose postmaster reports are from, if the domain of who gets one is not Local
+
+	// Memory bounds the buffers of large messages that are being transmitted; nil: no bound.
+	Memory *memory.Budget
 
 	Now     func() time.Time // nil: time.Now
 	Logger  *slog.Logger     // nil: silent

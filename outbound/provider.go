@@ -21,7 +21,7 @@ type provider struct {
 // providers are those that say, or show, how much they bear.
 func providers() []provider {
 	return []provider{
-		{"google.com", 5, 50}, {"googlemail.com", 5, 50}, {"outlook.com", 5, 50}, {"hotmail.com", 5, 50},
+		{"google.com", 5, 50}, {"googlemail.com", 5, 50}, {"outlook.com", 5, 50}, {"hotmail.com", 5, 50}, {"mx.microsoft", 5, 50},
 		{"yahoodns.net", 10, 20}, {"icloud.com", 10, 5}, {"apple.com", 10, 5}, {"gmx.net", 4, 20}, {"web.de", 4, 20},
 		{"qq.com", 4, 8}, {"orange.fr", 2, 100},
 	}

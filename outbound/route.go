@@ -39,14 +39,14 @@ func familyOf(a netip.Addr) family {
 
 // A route is a worker's way to the servers of a site.
 type route struct {
-	s     *sender
-	site  *site
-	conn  *client.Conn // nil: none
-	at    provider     // of conn
-	leave func()       // gives back the provider's seat
-	left  int          // messages that conn may still have
-	fresh bool         // conn has had no transaction
-	over  family       // of conn's address
+	s      *sender
+	site   *site
+	conn   *client.Conn  // nil: none
+	at     provider      // of conn
+	leave  func()        // gives back the provider's seat
+	left   int           // messages that conn may still have
+	fresh  bool          // conn has had no transaction
+	server client.Server // of conn, or of the last one
 }
 
 // A failure says why a message did not get through, for all its recipients.
@@ -73,12 +73,6 @@ func (r *route) close() {
 	}
 }
 
-// A refused recipient may do better over the other family of addresses.
-type refused struct {
-	to  storage.OutgoingRecipient
-	got client.Result
-}
-
 // send sends a message, and returns what became of it for each recipient.
 func (r *route) send(j job) []storage.AttemptResult {
 	s, to := r.s, j.Message.Recipients
@@ -95,62 +89,30 @@ func (r *route) send(j job) []storage.AttemptResult {
 		r.close() // it has had enough over another connection
 		return s.judgeAll(j, to, why)
 	}
-	data, err := s.open(s.stopping, &j)
-	if err != nil {
-		return s.judgeAll(j, to, s.unreadable(j, err))
-	}
-	if !r.usable() {
-		if bad := r.connect(anyFamily); bad != nil {
+	if !r.usable() { // first, so that a server that does not answer holds no memory
+		if bad := r.connect(); bad != nil {
 			return s.judgeAll(j, to, *bad)
 		}
 	}
-	results, others := r.transactions(j, data, to)
+	held := s.cfg.Memory.Empty()
+	defer held.Release()
+	data, err := s.open(s.stopping, &j, held)
+	if err != nil {
+		return s.judgeAll(j, to, s.unreadable(j, err))
+	}
+	results, others := r.transactions(j, data, to, s.tryAnother)
 	if len(others) == 0 {
 		return results
 	}
 	return append(results, r.otherwise(j, data, others)...)
 }
 
-// otherwise sends a message over the other family of addresses, to those who were refused
-// because of ours. If there is no way there, that refusal stands.
-func (r *route) otherwise(j job, data *letter, others []refused) (results []storage.AttemptResult) {
-	over := ipv4
-	if r.over == ipv4 {
-		over = ipv6
-	}
-	bad := r.connect(over)
-	var to []storage.OutgoingRecipient
-	for _, one := range others {
-		if bad != nil && bad.final {
-			results = append(results, r.s.judge(j, one.to, one.got))
-		}
-		to = append(to, one.to)
-	}
-	switch {
-	case bad != nil && bad.final:
-		return results
-	case bad != nil:
-		return r.s.judgeAll(j, to, *bad)
-	}
-	results, still := r.transactions(j, data, to)
-	for _, one := range still {
-		results = append(results, r.s.judge(j, one.to, one.got))
-	}
-	if len(still) == 0 && over == ipv4 {
-		r.s.mu.Lock()
-		r.site.ipv4 = true
-		r.s.mu.Unlock()
-	}
-	return results
-}
-
-// transactions sends a message in as many transactions as its recipients need, from a
-// connection that is there. It returns those apart who may do better over the other family
-// of addresses.
-func (r *route) transactions(j job, data *letter, rest []storage.OutgoingRecipient) (results []storage.AttemptResult, others []refused) {
+// transactions sends a message in as many transactions as its recipients need, over the open
+// connection. Recipients whose result matches undecided are returned without being judged.
+func (r *route) transactions(j job, data *letter, rest []storage.OutgoingRecipient, undecided func(client.Result) bool) (results []storage.AttemptResult, others []refused) {
 	for again := false; len(rest) > 0; again = true {
 		if !r.usable() {
-			if bad := r.connect(anyFamily); bad != nil {
+			if bad := r.connect(); bad != nil {
 				return append(results, r.s.judgeAll(j, rest, *bad)...), others
 			}
 		}
@@ -163,20 +125,24 @@ func (r *route) transactions(j job, data *letter, rest []storage.OutgoingRecipie
 		if r.s.heed(r.site, got) {
 			r.left = 0
 		}
-		var full []storage.OutgoingRecipient
+		var resend []storage.OutgoingRecipient
+		fallback := data.fallback // used once at most
 		for i, one := range got {
 			switch {
 			case one.Full: // others were taken: it comes to an end
-				full = append(full, rest[i])
-			case one.Err != nil && r.s.final(one) && r.s.cfg.Replies.Meaning(one.Reply) == replies.OtherFamily:
+				resend = append(resend, rest[i])
+			case one.Err != nil && !fallback.IsZero() && rejectsNullSender(one.Reply):
+				data.from, data.fallback = fallback, covey.Address{}
+				resend = append(resend, rest[i])
+			case undecided(one):
 				others = append(others, refused{rest[i], one})
 			case one.Err == nil && !reports:
 				results = append(results, r.s.result(j, rest[i], storage.AcceptedNoDSN, quote(one.Reply)))
 			default:
-				results = append(results, r.s.judge(j, rest[i], one))
+				results = append(results, r.conclude(j, refused{rest[i], one}))
 			}
 		}
-		rest = full
+		rest = resend
 	}
 	return results, others
 }
@@ -186,12 +152,16 @@ func (r *route) transact(j job, data *letter, to []storage.OutgoingRecipient) []
 	ctx, cancel := context.WithTimeout(r.s.sending, sendTime)
 	defer cancel()
 	r.left--
-	got := r.conn.Send(ctx, data.message(&j.Message, to, func() error {
+	m := data.message(&j.Message, to, func() error {
 		if !r.s.trusted(j.Shard) {
 			return errUnheard
 		}
 		return nil
-	}))
+	})
+	// A raw 8-bit header from a client that did not ask for SMTPUTF8 goes to any 8-bit clean server:
+	// nearly all accept it.
+	m.UTF8 = data.mail.EightBitHeader && (j.Message.UTF8 || !r.conn.Offers("8BITMIME"))
+	got := r.conn.Send(ctx, m)
 	for _, one := range got {
 		if one.Err == nil {
 			r.s.worked(r.site)
@@ -204,16 +174,16 @@ func (r *route) transact(j job, data *letter, to []storage.OutgoingRecipient) []
 // errUnheard keeps back the last dot of a message that another node may send by now.
 var errUnheard = covey.Errorf(covey.Unavailable, "nothing is heard of the leader of the message's shard")
 
-// connect makes a connection to one of the site's servers, at an address of a family. It
-// returns why there is none; of one family alone that is final if there is no way there.
-func (r *route) connect(only family) *failure {
+// connect opens a connection to one of the site's servers, or returns why there is none.
+func (r *route) connect() *failure {
 	r.close()
 	s := r.s
-	if why, closed := s.isClosed(r.site); closed && only == anyFamily {
+	if why, closed := s.isClosed(r.site); closed {
 		return &why
 	}
-	servers, err := r.servers(s.stopping, only)
-	noWay := err == nil || errors.Is(err, errNoOther)
+	servers, err := r.servers(s.stopping, anyFamily)
+	var noMail error // a server's reply that it never accepts mail
+	hope := false    // another server may accept it later
 	for _, to := range servers {
 		one := r.dial(s.stopping, to)
 		if one == nil {
@@ -224,7 +194,15 @@ func (r *route) connect(only family) *failure {
 			s.leaveAlone(r.site, crowdedPause, busy)
 			return &busy
 		}
-		noWay = noWay && (errors.Is(one, syscall.ENETUNREACH) || errors.Is(one, syscall.EHOSTUNREACH) || errors.Is(one, syscall.EADDRNOTAVAIL))
+		never, slow := r.heedGreeting(one)
+		switch {
+		case slow:
+			return &failure{text: reason(one)}
+		case never:
+			noMail = one
+		case !noRoute(one) || errors.Is(one, syscall.EHOSTUNREACH): // a host that is down, unlike a family that we lack
+			hope = true
+		}
 		if err == nil || !spoke(err) {
 			err = one // what a server said says more than silence
 		}
@@ -236,11 +214,26 @@ func (r *route) connect(only family) *failure {
 		s.loudly("the smarthost takes no mail from here", s.cfg.Smarthost.Name, err.Error())
 	case errors.As(err, &gone) && !gone.Temporary():
 		return &failure{text: reason(err), final: true}
-	case only != anyFamily:
-		return &failure{text: reason(err), final: noWay}
+	case noMail != nil && !hope:
+		return &failure{text: reason(noMail), final: true}
 	}
 	why := s.unreached(r.site, failure{text: reason(err)})
 	return &why
+}
+
+// heedGreeting applies the reply table to a reply that came before MAIL. It reports whether the
+// server never accepts mail (RFC 7504 section 3), and whether it asks us to slow down.
+func (r *route) heedGreeting(err error) (never, slow bool) {
+	var said *client.Error
+	if !errors.As(err, &said) || said.Reply.Code == 0 {
+		return false, false
+	}
+	reply := said.Reply
+	is := r.s.cfg.Replies.Meaning(reply)
+	if is == replies.SlowDown || is == replies.Blocked {
+		r.s.heed(r.site, []client.Result{{Reply: reply, Err: err}})
+	}
+	return (reply.Code == 521 || reply.Code == 556) && reply.Stage <= client.AtHello && is == replies.AsItSays, is == replies.SlowDown
 }
 
 // spoke reports whether an error is a server's own reply.
@@ -263,8 +256,10 @@ func (r *route) dial(ctx context.Context, to client.Server) error {
 	}
 	c, err := s.cfg.Client.Connect(ctx, to)
 	if may && errors.Is(err, client.ErrHandshake) {
+		handshake := err
 		to.TLS = client.Clear
 		if c, err = s.cfg.Client.Connect(ctx, to); err == nil {
+			s.cfg.Logger.Warn("TLS failed and no policy requires it: mail to this server is sent in clear text", "server", to.Name, "for", plainTime, "err", handshake)
 			s.notePlain(to.Name)
 		}
 	}
@@ -272,7 +267,7 @@ func (r *route) dial(ctx context.Context, to client.Server) error {
 		leave()
 		return err
 	}
-	r.conn, r.at, r.leave, r.left, r.fresh, r.over = c, p, leave, p.messages, true, familyOf(to.Addr.Addr())
+	r.conn, r.at, r.leave, r.left, r.fresh, r.server = c, p, leave, p.messages, true, to
 	s.connected(r.site)
 	return nil
 }

@@ -3,6 +3,8 @@ package outbound
 import (
 	"math/rand/v2"
 	"time"
+
+	"github.com/covey-mail/covey/storage"
 )
 
 // Lifetime is how long it is tried to send a message, unless its sender says less.
@@ -22,6 +24,23 @@ var pauses = [...]time.Duration{
 func pause(tries uint32) time.Duration {
 	p := pauses[min(max(int(tries), 1), len(pauses))-1]
 	return p*4/5 + rand.N(p*2/5)
+}
+
+// scheduledTries returns the number of attempts that count for the backoff: no more than the
+// schedule would have made at the message's age. Manual retries therefore do not lengthen it.
+func scheduledTries(m *storage.OutgoingMessage, tries uint32, now time.Time) uint32 {
+	age := now.Sub(m.Time)
+	if m.NotBefore.After(m.Time) {
+		age = now.Sub(m.NotBefore)
+	}
+	n := uint32(1)
+	for _, p := range pauses {
+		if age -= p * 4 / 5; age < -time.Minute { // clocks differ a little
+			break
+		}
+		n++
+	}
+	return min(n, tries)
 }
 
 // longestAfter returns the longest pause after a number of tries in vain; there is none before

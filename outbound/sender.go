@@ -48,8 +48,11 @@ type sender struct {
 	told    *recent.Map[string, time.Time]        // what was logged loudly, and when
 	under   map[covey.ShardID]map[place]time.Time // who is being sent to, in the attempt that began then
 	heard   map[covey.ShardID]time.Time           // when the shard's leader last asked
-	jobs    int                                   // recipients in under
+	jobs    int                                   // recipients in under and offered
 	workers int
+
+	offered     map[shardPlace]bool         // queued here, and not claimed yet
+	claimFailed map[covey.ShardID]time.Time // when a claim last failed
 }
 
 func newSender(cfg *Config, r *records) *sender {
@@ -57,6 +60,7 @@ func newSender(cfg *Config, r *records) *sender {
 		cfg: cfg, records: r, sites: make(map[string]*site), known: recent.New[string, *site](mostKnown),
 		plain: recent.New[string, time.Time](mostKnown), told: recent.New[string, time.Time](mostKnown),
 		under: make(map[covey.ShardID]map[place]time.Time), heard: make(map[covey.ShardID]time.Time),
+		offered: make(map[shardPlace]bool), claimFailed: make(map[covey.ShardID]time.Time),
 	}
 }
 
@@ -206,19 +210,30 @@ func (s *sender) serve(at *site) {
 	r := &route{s: s, site: at}
 	defer r.close()
 	for {
-		j, ok := s.next(at, r.idles())
+		j, ok := s.next(r)
 		if !ok {
 			return
 		}
-		s.finish(j, r.send(j))
+		jobs := []job{j}
+		if j.unclaimed {
+			jobs = r.claim(j)
+		}
+		for _, j := range jobs {
+			s.finish(j, r.send(j))
+		}
 	}
 }
 
-// next returns the next job of a site; ok is false when the worker is to end. One that idles
-// waits for a while.
-func (s *sender) next(at *site, idles bool) (j job, ok bool) {
+// next returns the next job for a worker; ok is false when the worker is to end. A worker with
+// an idle connection waits for a while.
+func (s *sender) next(r *route) (j job, ok bool) {
+	at, connected, idles := r.site, r.usable(), r.idles()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if !connected && at.workers > 1 && at.crowded(s.cfg.Now()) { // leave the queue to connected workers
+		s.leaveLocked(at)
+		return j, false
+	}
 	if at.waiting() > 0 {
 		return at.nextLocked(), true
 	}

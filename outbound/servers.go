@@ -103,7 +103,7 @@ func (s *sender) smarthost(ctx context.Context) (list []client.Server, err error
 	if to.Addr.Addr().IsValid() {
 		return []client.Server{to}, nil
 	}
-	addrs, err := s.cfg.Resolver.Addrs(ctx, to.Name)
+	addrs, err := s.cfg.Resolver.Search(ctx, to.Name)
 	if err == nil && len(addrs) == 0 {
 		err = covey.Errorf(covey.Unavailable, "smarthost %s has no address", to.Name)
 	}

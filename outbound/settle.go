@@ -1,6 +1,7 @@
 package outbound
 
 import (
+	"context"
 	"time"
 
 	"github.com/covey-mail/covey"
@@ -34,6 +35,7 @@ func (d *dispatcher) settle(t *tenure, from storage.Reader) error {
 		return nil
 	}
 	t.settled = now
+	t.offered.expire(now)
 	for _, node := range d.cfg.Nodes() {
 		for after := uint64(0); t.ctx.Err() == nil; {
 			open, err := from.OpenAttempts(node, after, settleMost)
@@ -44,7 +46,7 @@ func (d *dispatcher) settle(t *tenure, from storage.Reader) error {
 				break
 			}
 			after = open[len(open)-1].Number
-			if err := d.release(t, node, d.lost(t, node, open)); err != nil {
+			if err := d.release(t, node, open, d.lost(t, node, open)); err != nil {
 				return err
 			}
 		}
@@ -53,12 +55,8 @@ func (d *dispatcher) settle(t *tenure, from storage.Reader) error {
 }
 
 // lost returns those of a node's open attempts that it does not work on.
-func (d *dispatcher) lost(t *tenure, node covey.NodeID, open []storage.OutgoingMessage) (list []attempted) {
-	for i := range open {
-		for _, r := range open[i].Recipients {
-			list = append(list, attempted{place{open[i].Number, r.Number}, r.Begun.Unix(), r.Tries})
-		}
-	}
+func (d *dispatcher) lost(t *tenure, node covey.NodeID, open []storage.OutgoingMessage) []attempted {
+	list := openAttempts(open)[node]
 	now := d.cfg.Now()
 	if t.heard[node].IsZero() {
 		t.heard[node] = d.lastHeard(node, open, now)
@@ -102,8 +100,68 @@ func (d *dispatcher) lastHeard(node covey.NodeID, open []storage.OutgoingMessage
 	return last
 }
 
-// release has attempts of a node end of which nobody knows how they went.
-func (d *dispatcher) release(t *tenure, node covey.NodeID, lost []attempted) error {
+// openAttempts returns the open attempts of messages, by the node that claimed them.
+func openAttempts(list []storage.OutgoingMessage) map[covey.NodeID][]attempted {
+	byNode := make(map[covey.NodeID][]attempted)
+	for i := range list {
+		for _, r := range list[i].Recipients {
+			if r.State == storage.Trying {
+				byNode[r.Node] = append(byNode[r.Node], attempted{place{list[i].Number, r.Number}, r.Begun.Unix(), r.Tries})
+			}
+		}
+	}
+	return byNode
+}
+
+// release ends those of a node's open attempts whose outcome is unknown.
+func (d *dispatcher) release(t *tenure, node covey.NodeID, open []storage.OutgoingMessage, lost []attempted) error {
+	now := d.cfg.Now()
+	messages := make(map[uint64]*storage.OutgoingMessage)
+	for i := range open {
+		messages[open[i].Number] = &open[i]
+	}
+	due := func(one attempted) time.Time {
+		if m := messages[one.Message]; m != nil && one.Tries > 1 { // the message may be what crashes nodes
+			return now.Add(pause(scheduledTries(m, one.Tries-1, time.Unix(one.Begun, 0))))
+		}
+		return now
+	}
+	for _, cmd := range unknownOutcomes(node, lost, due) {
+		res, err := d.cfg.Propose(t.ctx, t.shard, t.term, *cmd)
+		if err != nil {
+			return err
+		}
+		d.to.countUncertain(t.shard, node, res.Outgoing)
+	}
+	return nil
+}
+
+// ReleaseStalled ends the open attempts among messages of a shard if the node that claimed them
+// does not respond, and returns the recipients that are now due. It is for an operator who will
+// not wait for that node: remote servers may receive these messages twice. This node must have
+// a replica of the shard.
+func (s *Service) ReleaseStalled(ctx context.Context, id covey.ShardID, list []storage.OutgoingMessage) (released []storage.Selection, err error) {
+	now := s.cfg.Now()
+	for node, lost := range openAttempts(list) {
+		if _, dead := s.cfg.Dead(node); !dead {
+			if _, err := s.ask(ctx, node, request{Shard: id, Open: lost}); err == nil {
+				continue // it is transmitting, or settle will release them in a moment
+			}
+		}
+		for _, cmd := range unknownOutcomes(node, lost, func(attempted) time.Time { return now }) {
+			res, err := s.cfg.Shards.ProposeOnce(ctx, id, *cmd)
+			if err != nil {
+				return released, err
+			}
+			s.countUncertain(id, node, res.Outgoing)
+			released = append(released, res.Outgoing...)
+		}
+	}
+	return released, nil
+}
+
+// unknownOutcomes returns the commands that end a node's attempts, by the attempts' start times.
+func unknownOutcomes(node covey.NodeID, lost []attempted, due func(attempted) time.Time) map[int64]*storage.Outcome {
 	byTime := make(map[int64]*storage.Outcome)
 	for _, one := range lost {
 		cmd := byTime[one.Begun]
@@ -111,30 +169,20 @@ func (d *dispatcher) release(t *tenure, node covey.NodeID, lost []attempted) err
 			cmd = &storage.Outcome{Node: node, Time: time.Unix(one.Begun, 0)}
 			byTime[one.Begun] = cmd
 		}
-		until := d.cfg.Now()
-		if one.Tries > 1 { // in case that it is the message which ends nodes
-			until = until.Add(pause(one.Tries - 1))
-		}
 		cmd.Results = append(cmd.Results, storage.AttemptResult{
 			Selection: storage.Selection{Message: one.Message, Recipients: []uint32{one.Recipient}},
-			End:       storage.PutOff, Until: until,
+			End:       storage.PutOff, Until: due(one),
 			Reply: "the node that sent it stopped: whether the other server has the message is not known",
 		})
 	}
-	released := 0
-	for _, cmd := range byTime {
-		res, err := d.cfg.Propose(t.ctx, t.shard, t.term, *cmd)
-		if err != nil {
-			return err
-		}
-		for _, s := range res.Outgoing { // the others have ended meanwhile
-			released += len(s.Recipients)
-		}
+	return byTime
+}
+
+// countUncertain counts and logs recipients who may receive a message twice.
+func (s *Service) countUncertain(id covey.ShardID, node covey.NodeID, released []storage.Selection) {
+	if n := len(places(released)); n > 0 {
+		s.cfg.Metrics.Uncertain.Add(float64(n))
+		s.cfg.Logger.Warn("mail is sent again: the node that sent it stopped before it could say what became of it",
+			"shard", uint32(id), "sender", node.String(), "recipients", n)
 	}
-	if released > 0 {
-		d.cfg.Metrics.Uncertain.Add(float64(released))
-		d.cfg.Logger.Warn("mail is sent again: the node that sent it stopped before it could say what became of it",
-			"shard", uint32(t.shard), "sender", node.String(), "recipients", released)
-	}
-	return nil
 }

@@ -35,6 +35,9 @@ type site struct {
 
 func (at *site) waiting() int { return len(at.fresh) + len(at.retries) }
 
+// crowded reports whether the site works, but accepts no further connection for now.
+func (at *site) crowded(now time.Time) bool { return at.why.untried && at.closed.After(now) }
+
 // nextLocked returns the job that is next: fresh mail, but now and then what was tried
 // already.
 func (at *site) nextLocked() (j job) {

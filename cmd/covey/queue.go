@@ -15,7 +15,7 @@ import (
 type queueCmd struct {
 	List     queueListCmd     `cmd:"" help:"Show what waits: for other servers, and for shards that cannot take it."`
 	Show     queueShowCmd     `cmd:"" help:"Show a message to other servers with all its recipients."`
-	Retry    queueRetryCmd    `cmd:"" help:"Send mail to other servers now."`
+	Retry    queueRetryCmd    `cmd:"" help:"Send mail to other servers now. This includes messages that a dead node was transmitting, which may then arrive twice."`
 	Hold     queueHoldCmd     `cmd:"" help:"Keep mail to other servers until it is released."`
 	Release  queueReleaseCmd  `cmd:"" help:"Let mail go that was held."`
 	Withdraw queueWithdrawCmd `cmd:"" help:"Put mail to other servers that was not tried yet back into its senders' Drafts."`

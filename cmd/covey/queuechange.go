@@ -107,9 +107,15 @@ func (c *queueChange) change(ctx context.Context, io stdio, req admin.OutgoingRe
 		return err
 	}
 	defer w.client.Close()
-	same := slices.Clone(c.IDs)
+	same, warned := slices.Clone(c.IDs), false
 	t, err := w.count(ctx, math.MaxInt, func(m *admin.Outgoing) {
 		same = slices.DeleteFunc(same, func(id string) bool { return id == m.Delivery })
+		// A retry reports a recipient that was being sent to only if it overrode a dead node's claim.
+		i := slices.IndexFunc(m.Recipients, func(r admin.OutgoingRecipient) bool { return r.State == "sending" })
+		if req.Change == admin.RetryOutgoing && i >= 0 && !warned {
+			warned = true
+			fmt.Fprintf(io.err, "warning: node %s stopped responding while it was sending; recipients may get duplicates of those messages\n", m.Recipients[i].Node)
+		}
 	})
 	if t.messages == 0 {
 		text = "no message " + strings.TrimSuffix(text, "; their senders are told")

@@ -87,7 +87,7 @@ func (s *Server) outgoingHere(ctx context.Context, r admin.OutgoingRequest) (pag
 		for k := range page.Messages[i].Recipients {
 			to := &page.Messages[i].Recipients[k]
 			if node, err := covey.ParseNodeID(to.Node); err == nil && to.State == "sending" && s.cfg.Links.KnownDead(node) {
-				to.Reply = "node " + to.Node + " is gone: start it, or another one goes on within 20 minutes"
+				to.Reply = "node " + to.Node + " is gone: start it, or another one continues within 20 minutes, or after `covey queue retry`"
 			}
 		}
 		if isRecalled(from, &found[i]) {
@@ -225,14 +225,29 @@ var changes = map[admin.OutgoingChange]storage.OutgoingChange{
 // changeOutgoing does with messages what a request wants, and returns those that it
 // changed, with the recipients for which it did.
 func (s *Server) changeOutgoing(ctx context.Context, r *admin.OutgoingRequest, list []storage.OutgoingMessage) ([]storage.OutgoingMessage, error) {
+	var released []storage.Selection
 	if r.Change == admin.RetryOutgoing {
+		for i := range list { // what is held is not sent, and is not to be reported as if it were
+			list[i].Recipients = slices.DeleteFunc(list[i].Recipients, func(one storage.OutgoingRecipient) bool { return one.Held })
+		}
 		s.cfg.Reopen(ctx, domainsOf(list))
+		var err error
+		if released, err = s.cfg.ReleaseStalled(ctx, r.Shard, list); err != nil {
+			return nil, err
+		}
 	}
 	errs := make([]error, len(list))
 	for first := 0; first < len(list); first += outgoingAtA {
 		var asked sync.WaitGroup
 		for i := first; i < min(first+outgoingAtA, len(list)); i++ {
-			asked.Go(func() { errs[i] = s.changeOne(ctx, r, &list[i]) })
+			asked.Go(func() {
+				stalled := takeSelected(&list[i], released)
+				errs[i] = s.changeOne(ctx, r, &list[i])
+				list[i].Recipients = append(list[i].Recipients, stalled...)
+				if len(stalled) > 0 {
+					s.logChange(r, &list[i], len(stalled))
+				}
+			})
 		}
 		asked.Wait()
 	}
@@ -240,11 +255,30 @@ func (s *Server) changeOutgoing(ctx context.Context, r *admin.OutgoingRequest, l
 	return list, errors.Join(errs...)
 }
 
+// takeSelected removes the selected recipients from a message and returns them.
+func takeSelected(m *storage.OutgoingMessage, list []storage.Selection) (taken []storage.OutgoingRecipient) {
+	for _, s := range list {
+		if s.Message != m.Number {
+			continue
+		}
+		m.Recipients = slices.DeleteFunc(m.Recipients, func(one storage.OutgoingRecipient) bool {
+			selected := slices.Contains(s.Recipients, one.Number)
+			if selected {
+				taken = append(taken, one)
+			}
+			return selected
+		})
+	}
+	return taken
+}
+
+// logChange logs an operator's change to some recipients of a message, for `covey trace`.
+func (s *Server) logChange(r *admin.OutgoingRequest, m *storage.OutgoingMessage, recipients int) {
+	s.log.Info("operator", "delivery", m.ID.String(), "from", m.Sender, "rcpts", recipients, "outcome", string(r.Change))
+}
+
 // changeOne changes a message, and leaves it with the recipients for which it did.
 func (s *Server) changeOne(ctx context.Context, r *admin.OutgoingRequest, m *storage.OutgoingMessage) error {
-	if r.Change == admin.RetryOutgoing { // what is held is not sent, and is not to be told as if it were
-		m.Recipients = slices.DeleteFunc(m.Recipients, func(one storage.OutgoingRecipient) bool { return one.Held })
-	}
 	if len(m.Recipients) == 0 {
 		return nil
 	}
@@ -271,7 +305,7 @@ func (s *Server) changeOne(ctx context.Context, r *admin.OutgoingRequest, m *sto
 		return !slices.ContainsFunc(res.Outgoing, func(c storage.Selection) bool { return slices.Contains(c.Recipients, one.Number) })
 	})
 	if n := len(m.Recipients); n > 0 {
-		s.log.Info("operator", "delivery", m.ID.String(), "from", m.Sender, "rcpts", n, "outcome", string(r.Change))
+		s.logChange(r, m, n)
 	}
 	return nil
 }

@@ -1,0 +1,100 @@
+package outbound
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/storage"
+)
+
+// offerInterval is how long a shard's leader waits before it offers a recipient again that is
+// still due. It bounds the delay when a sender dies or drops its offers.
+const offerInterval = 5 * time.Second
+
+// offers remembers what a shard's leader has offered recently, by domain. It only saves work:
+// senders ignore repeated offers, and the claim in the shard decides who transmits.
+type offers map[string]map[offerKey]time.Time
+
+// An offerKey identifies the next attempt for a recipient.
+type offerKey struct {
+	place
+	tries uint32
+}
+
+// add records that messages were offered now.
+func (o offers) add(list []storage.OutgoingMessage, now time.Time) {
+	for i := range list {
+		for _, r := range list[i].Recipients {
+			if o[r.Domain] == nil {
+				o[r.Domain] = make(map[offerKey]time.Time)
+			}
+			o[r.Domain][offerKey{place{list[i].Number, r.Number}, r.Tries}] = now
+		}
+	}
+}
+
+// expire forgets the domains that had no offer for a while.
+func (o offers) expire(now time.Time) {
+	maps.DeleteFunc(o, func(_ string, offered map[offerKey]time.Time) bool {
+		for _, at := range offered {
+			if now.Sub(at).Abs() < 3*offerInterval {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// due returns a domain's mail that is due and has not been offered recently.
+func (t *tenure) due(from storage.Reader, domain string, now time.Time) ([]storage.OutgoingMessage, error) {
+	offered := t.offered[domain]
+	// Offered recipients stay due until they are claimed, so the query has to read past them.
+	limit := min(dueMost+2*len(offered), siteJobs)
+	list, err := from.DueOutgoing(domain, now, limit)
+	if err != nil {
+		return nil, err
+	}
+	if n := recipients(list); n == siteJobs || dueMost <= n && n < limit {
+		// This is all that the sender can queue. Do not read a backlog again for every new message.
+		t.closed[domain] = now.Add(busyPause / 2)
+	}
+	unclaimed := make(map[offerKey]time.Time)
+	var rest []storage.OutgoingMessage
+	for _, m := range list {
+		m.Recipients = slices.DeleteFunc(m.Recipients, func(r storage.OutgoingRecipient) bool {
+			key := offerKey{place{m.Number, r.Number}, r.Tries}
+			at, ok := offered[key]
+			if ok {
+				unclaimed[key] = at
+			}
+			return ok && now.Sub(at).Abs() < offerInterval
+		})
+		if len(m.Recipients) > 0 {
+			rest = append(rest, m)
+		}
+	}
+	t.offered[domain] = unclaimed
+	return rest, nil
+}
+
+// offer queues messages at a node without claiming them, and reports whether the node took them.
+func (d *dispatcher) offer(t *tenure, node covey.NodeID, due []storage.OutgoingMessage) bool {
+	now := d.cfg.Now()
+	jobs := make([]job, len(due))
+	for i, m := range due {
+		m.Recipients = slices.Clone(m.Recipients)
+		for k := range m.Recipients {
+			m.Recipients[k].Tries++ // as it will be after the claim
+		}
+		jobs[i] = job{Shard: t.shard, Begun: now, Message: m}
+	}
+	if _, err := d.to.ask(t.ctx, node, request{Offers: jobs}); err != nil {
+		t.noAnswer(d.cfg.Now(), now, node)
+		return false
+	}
+	t.heard[node] = now
+	t.offered.add(due, now)
+	return true
+}

@@ -88,7 +88,7 @@ func (j joined) handle(l *loop) {
 // elect has a node that is the whole group elect itself at once: nobody can
 // object. The core refuses while a change of members is not applied.
 func (l *loop) elect(g *group) {
-	if g.lead != 0 || !g.solo() {
+	if g.lead != 0 || !g.solo() || !g.mayCampaign(l.ticks) {
 		return
 	}
 	l.guard(g, func() {
@@ -144,6 +144,12 @@ func (g *group) open(voters []covey.NodeID, term uint64) error {
 	g.applied = max(applied, g.covered)
 	g.applyConf, g.applyConfIndex = cs, g.confIndex
 	g.term, g.vote, g.committed = hs.GetTerm(), hs.GetVote(), max(hs.GetCommit(), g.applied)
+	if !g.log.Empty() {
+		g.lastCommitted.index = g.committed
+		if g.lastCommitted.term, err = g.log.Term(g.committed); err != nil {
+			return fmt.Errorf("term of committed entry %d: %w", g.committed, err)
+		}
+	}
 	g.announced = Leadership{Group: g.id, Term: g.term}
 	g.publishMembers()
 	g.publish()

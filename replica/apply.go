@@ -47,6 +47,8 @@ func (a applied) handle(l *loop) {
 // at the next start.
 func (l *loop) handToApply(g *group, m *raftpb.Message) {
 	w := work{entries: m.GetEntries(), responses: m.GetResponses()}
+	last := w.entries[len(w.entries)-1]
+	g.lastCommitted = position{last.GetIndex(), last.GetTerm()}
 	changed := false
 	for _, e := range w.entries {
 		if e.GetType() != raftpb.EntryNormal {

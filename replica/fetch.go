@@ -40,6 +40,8 @@ const (
 	aliveEvery      = time.Second // that the leader hears of a follower that stages
 	fetchAfterFault = 5           // election timeouts between a fetch that failed and the next
 	fetchAfterFull  = 120         // the same, if there was no room: each try fills the disk; longer than copyIdle, or the leader would keep the copy for ever
+
+	fetchWarnInterval = 60 // election timeouts between two warnings about failed fetches of a group
 )
 
 // copyOffered takes in a leader's message that offers a copy.
@@ -255,7 +257,11 @@ func (e fetched) handle(l *loop) {
 		case errors.Is(e.err, covey.DiskFull):
 			g.fetchAfter = l.ticks + fetchAfterFull*uint64(l.h.cfg.ElectionTicks)
 		}
-		g.out.Warn("copy of the state failed", "from", f.from.String(), "error", e.err)
+		log := g.out.Debug
+		if l.ticks >= g.fetchWarnAfter { // it can fail several times per second while the leader's disk is full
+			log, g.fetchWarnAfter = g.out.Warn, l.ticks+fetchWarnInterval*uint64(l.h.cfg.ElectionTicks)
+		}
+		log("copy of the state failed", "from", f.from.String(), "error", e.err)
 	}
 	g.publish()
 	if m := g.offered; m != nil {

@@ -26,6 +26,7 @@ type group struct {
 
 	sinceCheckpoint atomic.Int64  // bytes applied since the last checkpoint
 	heard           atomic.Uint64 // last index that a leader said is committed; it may not be here. Set by the loop
+	voter           atomic.Bool   // this node can be elected. Set by the loop
 	covered         uint64        // the state lacks no command up to this index; of the applier
 
 	taking sync.WaitGroup // the fetch of a copy
@@ -39,46 +40,50 @@ type group struct {
 	closed bool // the state machine is; of the applier, and of Run after it
 
 	// Owned by the loop.
-	rn            *raft.RawNode
-	conf          *raftpb.ConfState
-	confIndex     uint64 // of the entry that brought conf
-	confAt        uint64 // tick at which it did
-	dirty         bool   // is in loop.dirty
-	dead          bool   // takes no part any more
-	lead          covey.NodeID
-	leads         bool   // this node is the leader
-	leaderless    uint64 // tick since which no leader is known, if none is
-	held          bool   // takes no entries: see declines
-	answerAt      uint64 // tick from which a heartbeat is answered while held
-	announced     Leadership
-	term, vote    uint64 // of the hard state
-	committed     uint64
-	termStart     uint64            // index of the first entry of the term this node leads, 0 if not known
-	hard          *raftpb.HardState // not yet in a batch
-	hardMarked    bool              // is in loop.hard
-	proposals     []*proposal       // waiting to be stepped
-	proposalBytes int64             // theirs
-	asked         []*proposal       // sent to the leader, which has not answered
-	seen          seen
-	since         map[covey.NodeID]uint64 // while this node leads: index of the change that made a node a member in this term
-	life          life
-	former        position        // the last entry of this replica's former life here
-	offers        []*offer        // copies that followers may fetch; not empty for a leader only
-	opening       bool            // another is being opened
-	openAfter     uint64          // tick before which none is
-	fetch         *fetch          // the copy on its way here; nil: none
-	offered       *raftpb.Message // offers the next one
-	fetchAfter    uint64          // tick before which none is begun
-	staged        *fetch          // was shown to the core, which has not said what it does with it
-	installing    *install        // the copy that the core took
-	reads         readRounds
-	change        *change                 // the membership change under way
-	holding       int                     // works held until a membership is on disk
-	lostAt        uint64                  // tick at which leadership was lost last
-	dueAt         uint64                  // tick of the next checkpoint
-	lastAnswer    map[covey.NodeID]uint64 // tick at which a member last answered this leader
-	doubt         suspicion               // not zero: the leader is suspected
-	removal       *removal                // not nil: the group leaves this node
+	rn             *raft.RawNode
+	conf           *raftpb.ConfState
+	confIndex      uint64 // of the entry that brought conf
+	confAt         uint64 // tick at which it did
+	dirty          bool   // is in loop.dirty
+	dead           bool   // takes no part any more
+	lead           covey.NodeID
+	leads          bool   // this node is the leader
+	leaderless     uint64 // tick since which no leader is known, if none is
+	held           bool   // takes no entries: see declines
+	answerAt       uint64 // tick from which a heartbeat is answered while held
+	announced      Leadership
+	term, vote     uint64 // of the hard state
+	committed      uint64
+	lastCommitted  position          // the last entry that is committed and on this node's disk
+	restore        *restore          // nil unless the group is being restored from a backup
+	restoredAt     uint64            // index of the entry with which the restore ended
+	termStart      uint64            // index of the first entry of the term this node leads, 0 if not known
+	hard           *raftpb.HardState // not yet in a batch
+	hardMarked     bool              // is in loop.hard
+	proposals      []*proposal       // waiting to be stepped
+	proposalBytes  int64             // theirs
+	asked          []*proposal       // sent to the leader, which has not answered
+	seen           seen
+	since          map[covey.NodeID]uint64 // while this node leads: index of the change that made a node a member in this term
+	life           life
+	former         position        // the last entry of this replica's former life here
+	offers         []*offer        // copies that followers may fetch; not empty for a leader only
+	opening        bool            // another is being opened
+	openAfter      uint64          // tick before which none is
+	fetch          *fetch          // the copy on its way here; nil: none
+	offered        *raftpb.Message // offers the next one
+	fetchAfter     uint64          // tick before which none is begun
+	fetchWarnAfter uint64          // tick before which a failed fetch is logged at debug level only
+	staged         *fetch          // was shown to the core, which has not said what it does with it
+	installing     *install        // the copy that the core took
+	reads          readRounds
+	change         *change                 // the membership change under way
+	holding        int                     // works held until a membership is on disk
+	lostAt         uint64                  // tick at which leadership was lost last
+	dueAt          uint64                  // tick of the next checkpoint
+	lastAnswer     map[covey.NodeID]uint64 // tick at which a member last answered this leader
+	doubt          suspicion               // not zero: the leader is suspected
+	removal        *removal                // not nil: the group leaves this node
 
 	mu           sync.Mutex // guards the following; held for moments only
 	waiting      map[uint64]*proposal
@@ -88,6 +93,7 @@ type group struct {
 	numReads     int
 	applied      uint64
 	status       Status // Applied, Last and Fault are filled in when asked
+	restoredUpTo uint64 // restoredAt, for Status
 	err          error  // why the group stopped, or left
 }
 

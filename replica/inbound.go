@@ -75,6 +75,7 @@ func (l *loop) arrived(g *group, from covey.NodeID, m Message) {
 	case m.Message.GetType() == raftpb.MsgApp && l.declines(g, m.Message):
 		// Lost, as far as the core goes. The leader keeps it, and asks for more than that
 		// when this replica takes entries again.
+	case l.intercepted(g, m.Message):
 	case g.blank() && (m.Message.GetType() == raftpb.MsgVote || m.Message.GetType() == raftpb.MsgPreVote):
 		// It does not vote.
 	case m.Message.GetType() == raftpb.MsgReadIndex && g.solo() && !g.current():

@@ -163,13 +163,14 @@ func (l *loop) advance() {
 		l.guard(g, func() {
 			l.stepProposals(g)
 			g.startRead(l.ticks)
-			for g.rn.HasReady() {
+			for !g.dead && g.rn.HasReady() {
 				l.process(g, g.rn.Ready())
 				// A leader may just have been found for what waits.
 				l.stepProposals(g)
 				g.startRead(l.ticks)
 			}
 			g.settleCopy()
+			g.finishRestore()
 		})
 	}
 }
@@ -195,7 +196,10 @@ func (l *loop) process(g *group, rd raft.Ready) {
 	g.publish()
 	l.announce(g)
 	for _, s := range rd.ReadStates {
-		g.readConfirmed(s)
+		if !g.readConfirmed(s) {
+			l.stopForked(g, g.lead)
+			return
+		}
 	}
 	for _, m := range rd.Messages {
 		switch m.GetTo() {
@@ -204,7 +208,7 @@ func (l *loop) process(g *group, rd raft.Ready) {
 		case raft.LocalApplyThread:
 			l.handToApply(g, m)
 		default:
-			if l.keepsQuiet(g, m) {
+			if l.keepsQuiet(g, m) || m.GetType() == raftpb.MsgPreVote && !g.mayCampaign(l.ticks) {
 				continue
 			}
 			if m.GetType() == raftpb.MsgSnap {
@@ -251,7 +255,10 @@ func (l *loop) tick() {
 	l.release()
 	for _, g := range l.groups {
 		l.guard(g, func() {
-			g.rn.Tick()
+			if !g.solo() || g.leads || g.mayCampaign(l.ticks) { // a sole voter would elect itself without any message
+				g.rn.Tick()
+			}
+			l.tickRestore(g)
 			g.tickDoubt(l.ticks)
 			g.tickReads(l.ticks)
 			l.tickForwarded(g)

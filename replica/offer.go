@@ -324,7 +324,7 @@ func (l *loop) serves(g *group, o *offer, members map[covey.NodeID]tracker.Progr
 			delete(waits, node)
 		}
 	}
-	return len(o.receivers) > 0 || !taken && g.leads && l.ticks-o.opened <= 2*again
+	return len(o.receivers) > 0 || !taken && (g.leads || g.restore != nil) && l.ticks-o.opened <= 2*again
 }
 
 // withdraw ends an offer.

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"encoding/binary"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 
@@ -16,17 +17,22 @@ type read struct {
 	gone  <-chan struct{}
 	index uint64 // once known: to be applied before the read may go on
 	until uint64 // tick at which it is given up; 0: not known yet
+
+	round     uint64 // the first round that asked for it; 0: none yet
+	committed uint64 // what this replica knew to be committed before that round
 }
 
 // readRounds is how the loop confirms reads: those that wait at one moment share
 // a round of messages. All fields but local belong to the loop.
 type readRounds struct {
-	local   bool    // guarded by group.mu: this node alone is the quorum and knows all that is committed
-	next    []*read // for the next round
-	asked   []*read // of the round under way
-	number  uint64  // of the round under way
-	retryAt uint64  // tick at which the round is asked again, as its messages may be lost
-	now     uint64  // the last tick
+	local   bool     // guarded by group.mu: this node alone is the quorum and knows all that is committed
+	next    []*read  // for the next round
+	asked   []*read  // of the round under way
+	number  uint64   // of the latest round
+	rounds  []uint64 // numbers of the rounds that may still be answered, the oldest first
+	count   uint64   // rounds so far
+	retryAt uint64   // tick at which the round is asked again, as its messages may be lost
+	now     uint64   // the last tick
 }
 
 // ReadIndex returns once everything that was committed anywhere in the group
@@ -86,6 +92,10 @@ func (g *group) readEnded() {
 
 func (r *read) handle(l *loop) {
 	g := r.group
+	if g.dead { // it stopped after the read was admitted, and gets no more ticks
+		r.done <- covey.Errorf(covey.Unavailable, "shard %d has stopped: %w", g.id, g.fault())
+		return
+	}
 	r.until = l.ticks + 2*uint64(g.h.cfg.ElectionTicks)
 	g.reads.next = append(g.reads.next, r)
 	l.mark(g)
@@ -113,33 +123,60 @@ func (g *group) startRead(now uint64) {
 	g.ask(now)
 }
 
+// maxRounds bounds the rounds whose answers are still accepted. A read expires before it has been
+// part of that many.
+const maxRounds = 8
+
 // ask sends the round's question under a number of its own: an answer to an
 // earlier asking was confirmed before the later reads came. So was one to a question
 // of this node's former life, hence a number that no start of it gives twice.
 func (g *group) ask(now uint64) {
-	g.reads.number = g.h.nonce.Add(1)
-	g.reads.retryAt = now + uint64(g.h.cfg.ElectionTicks)/2
-	g.rn.ReadIndex(binary.LittleEndian.AppendUint64(nil, g.reads.number))
+	rr := &g.reads
+	rr.number = g.h.nonce.Add(1)
+	rr.count++
+	rr.rounds = append(rr.rounds[max(0, len(rr.rounds)-maxRounds+1):], rr.number)
+	for _, r := range rr.asked {
+		if r.round == 0 {
+			r.round, r.committed = rr.count, g.lastCommitted.index
+		}
+	}
+	rr.retryAt = now + uint64(g.h.cfg.ElectionTicks)/2
+	g.rn.ReadIndex(binary.LittleEndian.AppendUint64(nil, rr.number))
 }
 
-// readConfirmed lets the reads of the round wait for the index to be applied.
-func (g *group) readConfirmed(state raft.ReadState) {
-	if len(state.RequestCtx) != 8 || binary.LittleEndian.Uint64(state.RequestCtx) != g.reads.number {
-		return
+// readConfirmed lets the reads that were part of a round wait for the index to be applied. An
+// answer counts even if the question has been repeated since; otherwise no read would succeed
+// while answers take longer than the retry interval, as on a link that also carries a snapshot.
+// It returns false if the leader has committed less than this replica had before it asked.
+func (g *group) readConfirmed(state raft.ReadState) bool {
+	rr := &g.reads
+	if len(state.RequestCtx) != 8 {
+		return true
 	}
-	reads := g.reads.asked
-	g.reads.asked = nil
-	until := g.reads.now + applyWait*uint64(g.h.cfg.ElectionTicks)
+	at := slices.Index(rr.rounds, binary.LittleEndian.Uint64(state.RequestCtx))
+	if at < 0 {
+		return true
+	}
+	round := rr.count - uint64(len(rr.rounds)-1-at)
+	if slices.ContainsFunc(rr.asked, func(r *read) bool { return r.round <= round && state.Index < r.committed }) {
+		return false
+	}
+	until := rr.now + applyWait*uint64(g.h.cfg.ElectionTicks)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for _, r := range reads {
+	rr.asked = slices.DeleteFunc(rr.asked, func(r *read) bool {
+		if r.round > round {
+			return false
+		}
 		r.index, r.until = state.Index, until
 		if r.index <= g.applied {
 			r.done <- nil
 		} else {
 			g.readers = append(g.readers, r)
 		}
-	}
+		return true
+	})
+	return true
 }
 
 // tickReads gives up reads that nobody answers and repeats the question that may

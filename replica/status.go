@@ -26,6 +26,9 @@ type Status struct {
 	Followers []Follower // if this node leads: the other members, by node, as of the last tick
 	Receiving bool       // a copy of the state is on its way from the leader
 	Fault     error      // not nil: the group has stopped on this node, and why
+
+	Restoring bool           // the replica comes from a backup and has not caught up with a leader yet
+	Waiting   []covey.NodeID // while it is restoring and has no leader: the nodes that it waits for
 }
 
 // A Follower is another member of a group, as its leader sees it.
@@ -64,6 +67,7 @@ func (g *group) snapshotStatus() Status {
 	s := g.status
 	s.Voters, s.Learners, s.Followers = slices.Clone(s.Voters), slices.Clone(s.Learners), slices.Clone(s.Followers)
 	s.Applied, s.Last, s.Fault = g.applied, last, g.err
+	s.Restoring, s.Waiting = s.Restoring || g.applied < g.restoredUpTo, slices.Clone(s.Waiting)
 	s.Heard = max(g.heard.Load(), s.Committed)
 	if s.Fault == nil {
 		s.Fault = err
@@ -81,6 +85,10 @@ func (g *group) publish() {
 		g.status.Followers = nil
 	}
 	g.status.Receiving = g.fetch != nil || g.installing != nil
+	g.status.Restoring, g.status.Waiting, g.restoredUpTo = g.restore != nil, nil, g.restoredAt
+	if r := g.restore; r != nil && r.survey != nil && g.lead == 0 {
+		g.status.Waiting = r.survey.Waiting
+	}
 	g.reads.local = g.solo() && g.current()
 }
 
@@ -90,6 +98,7 @@ func (g *group) publishMembers() {
 	defer g.mu.Unlock()
 	g.status.Voters, g.status.Learners = nodeIDs(g.conf.GetVoters()), nodeIDs(g.conf.GetLearners())
 	g.status.Joint = len(g.conf.GetVotersOutgoing()) > 0
+	g.voter.Store(g.votes(g.h.cfg.Node) || slices.Contains(g.conf.GetVotersOutgoing(), uint64(g.h.cfg.Node)))
 }
 
 // announce calls Config.Led if the leader or the term has changed.
@@ -118,6 +127,9 @@ func (l *loop) tickFollowers(g *group) {
 		})
 	}
 	g.noteFollowers(members, l.ticks)
+	if !g.leads {
+		members = g.recipients(l.ticks)
+	}
 	l.tickOffers(g, members)
 }
 

@@ -1,0 +1,104 @@
+package replica
+
+import (
+	"bytes"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/covey-mail/covey"
+)
+
+// When a leader sends entries below a follower's commit index, the core acknowledges that commit
+// index without comparing anything, because in Raft a leader has all committed entries. A leader
+// elected by nodes that run on old backups does not. It would count the follower as holding its
+// new entries, and acknowledge mail that only one node has stored.
+
+// interceptFork checks a leader's entries or snapshot against what this replica has committed,
+// and stops the group if they contradict it. It reports whether it has dealt with m.
+func (l *loop) interceptFork(g *group, m *raftpb.Message) bool {
+	var start position
+	switch m.GetType() {
+	case raftpb.MsgApp:
+		start = position{m.GetIndex(), m.GetLogTerm()}
+	case raftpb.MsgSnap:
+		meta := m.GetSnapshot().GetMetadata()
+		start = position{meta.GetIndex(), meta.GetTerm()}
+	default:
+		return false
+	}
+	c := g.lastCommitted
+	if m.GetTerm() < g.term || c.index <= firstIndex {
+		return false
+	}
+	if g.contradicted(start, m.GetEntries()) {
+		l.stopForked(g, covey.NodeID(m.GetFrom()))
+		return true
+	}
+	end := start.index + uint64(len(m.GetEntries()))
+	if end >= c.index || g.installing != nil {
+		return false
+	}
+	if m.GetTerm() > g.term { // a heartbeat brings the term, and the leader then sends m again
+		return true
+	}
+	// Acknowledge only what the leader has shown. It continues from there, so it either reaches
+	// the committed entry and is checked there, or its log is shorter, which a read finds out.
+	l.gather.responses = append(l.gather.responses, response{g, &raftpb.Message{
+		Type: raftpb.MsgAppResp.Enum(), From: m.To, To: m.From, Term: m.Term, Index: &end,
+	}})
+	if len(m.GetEntries()) > 0 && len(g.reads.next)+len(g.reads.asked) == 0 {
+		(&read{group: g, done: make(chan error, 1)}).handle(l)
+	}
+	return true
+}
+
+// excludes reports whether no log can have entries at both p and q. Terms never decrease in a log.
+func (p position) excludes(q position) bool {
+	return p.index <= q.index && p.term > q.term || p.index >= q.index && p.term < q.term
+}
+
+// contradicted reports whether a log with the given entries after start cannot contain what this
+// replica has committed.
+func (g *group) contradicted(start position, entries []*raftpb.Entry) bool {
+	c := g.lastCommitted
+	if c.excludes(start) {
+		return true
+	}
+	if start.index >= c.index {
+		return false
+	}
+	if slices.ContainsFunc(entries, func(e *raftpb.Entry) bool { return c.excludes(position{e.GetIndex(), e.GetTerm()}) }) {
+		return true
+	}
+	// Two histories can use the same term, so compare the contents as far as the log has them.
+	// Until the mark of a snapshot is written, the log holds entries that the snapshot replaced.
+	first, err := g.log.FirstIndex()
+	if term, termErr := g.log.Term(c.index); err != nil || termErr != nil || term != c.term {
+		return false
+	}
+	from, to := max(first, start.index+1), min(c.index, start.index+uint64(len(entries)))
+	for from <= to {
+		own, err := g.log.Entries(from, to+1, maxMessageBytes)
+		if err != nil || len(own) == 0 { // compacted meanwhile
+			return false
+		}
+		for _, e := range own {
+			theirs := entries[e.GetIndex()-start.index-1]
+			if e.GetTerm() != theirs.GetTerm() || !bytes.Equal(e.GetData(), theirs.GetData()) {
+				return true
+			}
+		}
+		from += uint64(len(own))
+	}
+	return false
+}
+
+// stopForked stops the group on this node and leaves its state as it is: it may hold the only copy
+// of some mail.
+func (l *loop) stopForked(g *group, leader covey.NodeID) {
+	g.fail(covey.Errorf(covey.Conflict,
+		"this replica has committed entries (up to index %d, term %d) that its leader %s does not have: the nodes run on disk copies of different ages; "+
+			"see docs/troubleshooting.md, «A replica is ahead of its leader»", g.lastCommitted.index, g.lastCommitted.term, leader))
+	l.bury(g)
+}

@@ -48,6 +48,8 @@ func (s *State) execute(c Command) (any, error) {
 		return s.setShardMap(c)
 	case SetLevel:
 		return s.setLevel(c), nil
+	case ReserveAccountIDs:
+		return s.reserveAccountIDs(c)
 	case StampNode:
 		return s.stampNode(c)
 	case AddKey:

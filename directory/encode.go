@@ -21,6 +21,7 @@ const (
 	version5 = 5 // texts
 	version6 = 6 // user information, accounts and aliases of outside
 	version7 = 7 // authenticators
+	version8 = 8 // reserved account IDs
 )
 
 // The types are stored in the log: do not renumber.
@@ -53,7 +54,8 @@ const (
 	typeSyncAccount
 	typeSyncAlias
 	typeWithdraw
-	typeSetAuthenticator // from version 7
+	typeSetAuthenticator  // from version 7
+	typeReserveAccountIDs // from version 8
 )
 
 // Encode returns the form of c that travels and is logged.
@@ -73,6 +75,8 @@ func Encode(c Command) []byte {
 		encode = encodeBody6
 	case version7:
 		encode = encodeBody7
+	case version8:
+		encode = encodeBody8
 	}
 	kind, b := encode(c, b)
 	b[1] = kind
@@ -101,6 +105,8 @@ func versionOf(c Command) byte {
 		return version6
 	case SetAuthenticator:
 		return version7
+	case ReserveAccountIDs:
+		return version8
 	default:
 		return version1
 	}
@@ -197,8 +203,10 @@ func Decode(b []byte) (Command, error) {
 		decode = decodeBody6
 	case v == version7:
 		decode = decodeBody7
+	case v == version8:
+		decode = decodeBody8
 	case r.Err() == nil && v != version1:
-		return nil, covey.Errorf(covey.Corrupt, "directory command of version %d, this program knows %d", v, version7)
+		return nil, covey.Errorf(covey.Corrupt, "directory command of version %d, this program knows %d", v, version8)
 	}
 	c := decode(kind, r)
 	if err := r.End(); err != nil {

@@ -146,6 +146,8 @@ func TestDecodeRefuses(t *testing.T) {
 		{"too many targets of outside", Encode(SyncAlias{Targets: make([]covey.Address, MaxTargets+1)})},
 		{"negative quota of outside", Encode(SyncAccount{NewAccount: NewAccount{Quota: -2}})},
 		{"an old type in version 7", append([]byte{version7}, Encode(Withdraw{})[1:]...)},
+		{"an old type in version 8", append([]byte{version8}, Encode(Dropped{})[1:]...)},
+		{"reserved ID too high", Encode(ReserveAccountIDs{Highest: maxReservedID + 1})},
 		{"kind of authenticator", Encode(SetAuthenticator{Authenticator: Authenticator{Kind: lastAuthenticatorKind}})},
 		{"long authenticator", Encode(SetAuthenticator{Authenticator: Authenticator{AppPassword, "", make([]byte, maxAuthenticator+1)}})},
 		{"long name of an authenticator", Encode(SetAuthenticator{Authenticator: Authenticator{Kind: AppPassword, Name: long}})},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/covey-mail/covey"
@@ -52,6 +53,8 @@ type Service struct {
 	metrics  *Metrics
 	fresh    freshness
 	aliasing chan struct{} // held by whoever changes an alias
+
+	accountCheck atomic.Pointer[func(context.Context) error] // see BeforeNewAccounts
 }
 
 // New returns a Service. It does no I/O.
@@ -143,7 +146,7 @@ func (s *Service) Removed(id covey.AccountID) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("look up account %d: %w", id, err)
 	}
-	return a == nil && id > 0 && id < m.nextAccount, nil
+	return a == nil && id > 0 && id < m.nextAccount && !s.reserved(id), nil
 }
 
 // OnlyDomain returns the one local domain if there is exactly one, so that a bare
@@ -182,6 +185,9 @@ func (s *Service) Verifiers() ([]string, error) {
 // propose brings c to group 0 and returns its result. An error result is the
 // error.
 func (s *Service) propose(ctx context.Context, c Command) (any, error) {
+	if err := s.checkNewAccounts(ctx, c); err != nil {
+		return nil, err
+	}
 	result, err := s.proposer.Propose(ctx, covey.DirectoryShard, Encode(c))
 	if err != nil {
 		return nil, fmt.Errorf("change the directory: %w", err)

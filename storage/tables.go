@@ -22,6 +22,7 @@ type tables interface {
 	account(covey.AccountID) *account
 	putAccount(*account)
 	dropAccount(covey.AccountID)
+	highestAccount() covey.AccountID // of all that have a row, a subscription or a record
 
 	// mailbox and mailboxNamed return a row, nil if there is none. Its pointer
 	// stays valid until trim. putMailbox stores a new row or a changed name;

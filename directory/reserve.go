@@ -1,0 +1,99 @@
+package directory
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"strings"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/wire"
+)
+
+// LevelReserve is the level from which the directory can skip account IDs: commands of version 8.
+const LevelReserve = 15
+
+// ReserveAccountIDs makes sure that new accounts get IDs above Highest. After a restore, shards
+// may hold mail of accounts that an older copy of the directory does not know.
+type ReserveAccountIDs struct{ Highest covey.AccountID }
+
+func (ReserveAccountIDs) command() {}
+
+// maxReservedID leaves room for new accounts in SQLite's signed integers.
+const maxReservedID = math.MaxInt64 / 2
+
+// NextAccountID returns the ID that the next new account gets, according to this copy.
+func (s *Service) NextAccountID() covey.AccountID {
+	m, _ := s.state.view()
+	return m.nextAccount
+}
+
+// ReserveAccountIDs makes sure that new accounts get IDs above highest.
+func (s *Service) ReserveAccountIDs(ctx context.Context, highest covey.AccountID) error {
+	if highest > maxReservedID {
+		return covey.Errorf(covey.Invalid, "account ID %d is too high", highest)
+	}
+	if s.Level() < LevelReserve {
+		return olderPrograms()
+	}
+	_, err := s.propose(ctx, ReserveAccountIDs{Highest: highest})
+	return err
+}
+
+// BeforeNewAccounts sets a function that is called before every change that may create an
+// account. If it returns an error, the change is not made.
+func (s *Service) BeforeNewAccounts(check func(context.Context) error) { s.accountCheck.Store(&check) }
+
+func (s *Service) checkNewAccounts(ctx context.Context, c Command) error {
+	switch c.(type) {
+	case AddAccounts, SyncAccount:
+		if check := s.accountCheck.Load(); check != nil {
+			return (*check)(ctx)
+		}
+	}
+	return nil
+}
+
+// reservedText names the text that lists the skipped IDs, as ranges like "9-11 40-40 ".
+const reservedText = "reserved_account_ids"
+
+func (s *State) reserveAccountIDs(c ReserveAccountIDs) (any, error) {
+	if c.Highest < s.meta.nextAccount {
+		return nil, nil
+	}
+	ranges := fmt.Sprintf("%s%d-%d ", s.texts[reservedText], s.meta.nextAccount, c.Highest)
+	if rejected, err := s.setText(SetText{Name: reservedText, Value: ranges}); rejected != nil || err != nil {
+		return rejected, err
+	}
+	s.change(func(m *meta) { m.nextAccount = c.Highest + 1 })
+	return nil, nil
+}
+
+// reserved reports whether an ID was skipped. Nobody has removed such an account, so its mail,
+// also what is still queued for it, must be kept.
+func (s *Service) reserved(id covey.AccountID) bool {
+	for span := range strings.FieldsSeq(s.Text(reservedText)) {
+		var first, last uint64
+		if _, err := fmt.Sscanf(span, "%d-%d", &first, &last); err == nil && first <= uint64(id) && uint64(id) <= last {
+			return true
+		}
+	}
+	return false
+}
+
+// encodeBody8 appends the fields of version 8 to b and returns the type as well.
+func encodeBody8(c Command, b []byte) (byte, []byte) {
+	return typeReserveAccountIDs, wire.AppendUint(b, uint64(c.(ReserveAccountIDs).Highest))
+}
+
+func decodeBody8(kind byte, r *wire.Reader) Command {
+	if kind != typeReserveAccountIDs {
+		r.Fail("unknown type")
+		return nil
+	}
+	highest := r.Uint()
+	if highest > maxReservedID {
+		r.Fail("account ID")
+	}
+	return ReserveAccountIDs{Highest: covey.AccountID(highest)}
+}

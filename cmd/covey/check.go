@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 
 	"github.com/covey-mail/covey/node"
@@ -75,20 +76,34 @@ func (c *checkCmd) compare(ctx context.Context, io stdio) error {
 	if err != nil {
 		return err
 	}
-	differ := 0
+	return comparisonError(list)
+}
+
+// comparisonError is nil only if every replica of every shard was compared, and none differs.
+func comparisonError(list []admin.Comparison) error {
+	differ, incomplete := 0, 0
 	for _, s := range list {
 		if s.Differ {
 			differ++
 		}
+		if len(s.Replicas) == 0 || slices.ContainsFunc(s.Replicas, func(r admin.ComparedReplica) bool { return r.Error != "" }) {
+			incomplete++
+		}
 	}
-	if differ > 0 {
+	switch {
+	case differ > 0:
 		return fmt.Errorf("the replicas of %d shards differ: see docs/troubleshooting.md, «Replicas differ»", differ)
+	case incomplete > 0:
+		return fmt.Errorf("some replicas of %s were not compared: see covey status, and check again when all nodes are up", counted(incomplete, "shard"))
 	}
 	return nil
 }
 
 func comparedRows(list []admin.Comparison) (rows [][]string) {
 	for _, s := range list {
+		if len(s.Replicas) == 0 {
+			rows = append(rows, []string{strconv.FormatUint(uint64(s.Shard), 10), "-", "-", "-", "not compared: no replica is known"})
+		}
 		for _, r := range s.Replicas {
 			hash, state := r.Hash, "ok"
 			switch {

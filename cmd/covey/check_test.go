@@ -46,9 +46,12 @@ func TestCheckCluster(t *testing.T) {
 		"0      7      a1    00ff  alone\n" +
 		"1      9      a1    0102  ok\n" +
 		"1      9      a2    -     not compared: no link\n"
-	if d := cmp.Diff(want, ok(t, "", "check", "--cluster", "--data", dir)); d != "" {
-		t.Errorf("-want +got:\n%s", d)
+	r := covey(t, "", "check", "--cluster", "--data", dir)
+	if d := cmp.Diff(want, r.out); d != "" || r.code != 1 {
+		t.Errorf("status %d, want 1; -want +got:\n%s", r.code, d)
 	}
+	alike[1].Replicas[1] = admin.ComparedReplica{Node: "a2", Hash: "0102"}
+	dir = answers(t, alike)
 	if d := cmp.Diff(alike, decoded[[]admin.Comparison](t, "", "check", "--cluster", "--data", dir)); d != "" {
 		t.Errorf("JSON (-want +got):\n%s", d)
 	}

@@ -15,6 +15,7 @@ type nodeCmd struct {
 	Drain   nodeDrainCmd   `cmd:"" help:"Move all replicas away from a node."`
 	Remove  nodeRemoveCmd  `cmd:"" help:"Move all replicas away from a node and end its membership."`
 	Replace nodeReplaceCmd `cmd:"" help:"Put one node in the place of another and end the membership of the other."`
+	GiveUp  nodeGiveUpCmd  `cmd:"" help:"Let a restore from backups continue without a node that will never return."`
 }
 
 // moveFlags are those of commands that wait until replicas have moved.

@@ -132,13 +132,19 @@ func shardState(g admin.Shard) string {
 		return "stopped: " + g.Stopped
 	case len(g.Differ) > 0:
 		return "REPLICAS DIFFER on " + strings.Join(g.Differ, ", ") + ": see docs/troubleshooting.md, «Replicas differ»"
+	case len(g.Waiting) > 0:
+		return "no leader: waiting for " + strings.Join(g.Waiting, ", ")
 	case g.Leader == "":
 		return "no leader"
+	case len(g.Restoring) > 0:
+		return "restoring on " + strings.Join(g.Restoring, ", ")
+	case g.Unverified:
+		return "unknown: the leader did not answer"
 	case awaits(g):
 		return "degraded"
 	case moving(g):
 		return "moving"
-	case slices.ContainsFunc(g.Replicas, func(r admin.Replica) bool { return r.Silent || r.Behind != nil }):
+	case slices.ContainsFunc(g.Replicas, func(r admin.Replica) bool { return r.Silent || r.Copying || r.Behind != nil }):
 		return "degraded"
 	}
 	return "ok"
@@ -170,6 +176,9 @@ func replicaList(g admin.Shard) string {
 		var marks []string
 		if r.Learner {
 			marks = append(marks, "learner")
+		}
+		if r.Stopped {
+			marks = append(marks, "stopped")
 		}
 		if r.Copying {
 			marks = append(marks, "copying")

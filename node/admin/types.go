@@ -34,6 +34,7 @@ const (
 	NodeRemove   = "node.remove"   // NodeRequest → NodeMove
 	NodeReplace  = "node.replace"  // NodeRequest → NodeMove
 	NodeLoss     = "node.loss"     // NodeRequest → Loss
+	NodeGiveUp   = "node.giveup"   // NodeRequest → Done
 	UserInShard  = "user.inshard"  // ShardPage → []User
 	ClusterSet   = "cluster.set"   // Settings → Settings
 	QueueList    = "queue.list"    // QueueRequest → QueueAnswer
@@ -216,6 +217,7 @@ type Replica struct {
 	Lag     uint64 `json:"lag"`               // entries committed that it lacks, as its leader sees it
 	Silent  bool   `json:"silent,omitempty"`  // its leader does not hear it
 	Copying bool   `json:"copying,omitempty"` // is sent a copy of the state
+	Stopped bool   `json:"stopped,omitempty"` // the group no longer runs on that node: see Shard.Stopped
 
 	// Behind is since when it lacks something that was committed, if it has for some seconds,
 	// as far as its leader knows.
@@ -262,7 +264,7 @@ type Shard struct {
 	Term     uint64        `json:"term"`
 	Applied  uint64        `json:"applied"`
 	Commit   uint64        `json:"commit"`
-	Stopped  string        `json:"stopped,omitempty"` // why the group no longer runs there
+	Stopped  string        `json:"stopped,omitempty"` // why the group no longer runs, and on which nodes
 	Differ   []string      `json:"differ,omitempty"`  // nodes whose replica is not like the others
 	LiveData int64         `json:"live_bytes"`
 	Queued   int           `json:"queued"`                 // deliveries that wait for other shards
@@ -272,6 +274,10 @@ type Shard struct {
 
 	Outgoing       int        `json:"outgoing"`                 // messages that wait for other servers
 	OldestOutgoing *time.Time `json:"outgoing_since,omitempty"` // the oldest of them
+
+	Waiting    []string `json:"waiting_for,omitempty"` // nodes that must report before a restore elects a leader
+	Restoring  []string `json:"restoring,omitempty"`   // nodes whose replica has not finished a restore
+	Unverified bool     `json:"unverified,omitempty"`  // the leader did not answer, so the state of the replicas is unknown
 }
 
 // QueueRequest asks for what waits in queues.

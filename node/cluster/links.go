@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -75,11 +76,12 @@ type Links struct {
 	meetings      *meetings
 	leaving       chan struct{} // closed by Leave
 	removal       atomic.Bool   // a member said that this node is none any more
+	restoring     atomic.Bool   // this node's copy of the directory is being restored
 	rooms         rooms
 
-	mu      sync.Mutex                 // guards what follows
-	boot    map[covey.NodeID]bootNode  // named by a member, for as long as the directory here does not know them
-	putBack map[covey.NodeID]time.Time // not believed since
+	mu      sync.Mutex                  // guards what follows
+	boot    map[covey.NodeID]bootNode   // named by a member, for as long as the directory here does not know them
+	putBack map[covey.NodeID]staleStamp // nodes whose last connection showed an outdated stamp
 }
 
 type bootNode struct {
@@ -92,7 +94,14 @@ type bootNode struct {
 func Open(cfg Config) (l *Links, err error) {
 	l = &Links{
 		cfg: cfg, log: cfg.Logger.With("component", "node"), started: time.Now(), meetings: newMeetings(), leaving: make(chan struct{}),
-		boot: make(map[covey.NodeID]bootNode), putBack: make(map[covey.NodeID]time.Time),
+		boot: make(map[covey.NodeID]bootNode), putBack: make(map[covey.NodeID]staleStamp),
+	}
+	if cfg.AcceptOlderDisks {
+		// A restored node would otherwise count its starts again, and reuse delivery IDs that
+		// newer copies of the shards remember: they would take new mail for duplicates.
+		if err := cfg.Folder.AdvanceBoot(uint64(max(time.Now().UnixMilli(), 0))); err != nil {
+			return nil, err
+		}
 	}
 	if l.key, err = peer.OpenKey(cfg.Folder.FS, cfg.Folder.Path("node.key"), rand.Reader); err != nil {
 		return nil, err
@@ -110,6 +119,7 @@ func Open(cfg Config) (l *Links, err error) {
 	if err != nil {
 		return nil, err
 	}
+	l.SetPending(l.pending)
 	l.HandleJoin(MethodHello, l.serveHello)
 	l.HandleJoin(MethodJoin, l.serveJoin)
 	l.HandleJoin(MethodMeet, l.serveMeet)
@@ -170,6 +180,17 @@ func (l *Links) pin(id covey.NodeID) (ed25519.PublicKey, bool) {
 	defer l.mu.Unlock()
 	b, ok := l.boot[id]
 	return b.key, ok
+}
+
+// pending reports whether a node that pin does not know may still be a member: the
+// directory here is not open yet, or may be behind. A removed node is known to it.
+func (l *Links) pending(id covey.NodeID) bool {
+	d := l.directory.Load()
+	if d == nil {
+		return !l.cfg.alone()
+	}
+	_, known := d.Node(id)
+	return !known && !l.cfg.alone()
 }
 
 // isMember reports whether whoever answered at an address, or called from one, is the
@@ -294,12 +315,14 @@ func (l *Links) believe(id covey.NodeID, has covey.DiskStamp) error {
 		return nil
 	}
 	err := d.CheckDisk(id, has)
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	if err == nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
 		delete(l.putBack, id)
-	} else if l.putBack[id].IsZero() {
-		l.putBack[id] = time.Now()
+		return nil
+	}
+	if m, _ := d.Node(id); !l.judgeStale(id, has, m.Stamp, time.Now()) {
+		return covey.Errorf(covey.Unavailable, "node %s showed the previous stamp of its disk, which may have changed during the handshake: connect again", id)
 	}
 	return err
 }
@@ -308,6 +331,20 @@ func (l *Links) believe(id covey.NodeID, has covey.DiskStamp) error {
 func (l *Links) Refused(id covey.NodeID) (since time.Time, refused bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	since, refused = l.putBack[id]
-	return since, refused
+	if s := l.putBack[id]; s.refused {
+		return s.since, true
+	}
+	return time.Time{}, false
+}
+
+// known returns the members of the cluster, and the nodes that others have named as members.
+func (l *Links) known() (ids []covey.NodeID) {
+	for _, m := range l.directory.Load().Nodes() {
+		ids = append(ids, m.ID)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	ids = slices.AppendSeq(ids, maps.Keys(l.boot))
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }

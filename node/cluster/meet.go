@@ -200,6 +200,14 @@ func (l *Links) serveMeet(_ context.Context, from peer.Remote, req []byte) ([]by
 	if m, ok := d.Node(from.Node); ok && m.State == directory.Removed && m.Key.Equal(from.Key) {
 		return meetReply{removed: true}.encode(), nil
 	}
+	if _, known := l.pin(from.Node); !known && l.restoring.Load() && from.Cluster != (covey.ClusterID{}) {
+		// It may have joined after this node's backup, and hold the newest copy. It has proved
+		// that it knows the secret, which is all that joining takes.
+		l.learn([]joinNode{{from.Node, from.Key, addr}})
+	}
+	if !l.isMember(from) && l.pending(from.Node) {
+		return nil, covey.Errorf(covey.Unavailable, "node %s does not know node %s yet", l.cfg.Folder.ID, from.Node)
+	}
 	if !l.isMember(from) {
 		return nil, covey.Errorf(covey.Denied, "node %s is not a member of the cluster", from.Node)
 	}

@@ -67,19 +67,30 @@ type Member struct {
 	pings      pings
 	lookSoon   chan struct{}
 	stamps     stamps
+	founder    bool // this start creates the cluster
+	givenUp    givenUp
+	accountIDs accountIDs
 
 	work sync.WaitGroup
 	ctx  context.Context // ends work
 	end  context.CancelFunc
 }
 
-// NewMember returns a Member that does nothing yet.
+// NewMember returns a Member that does nothing yet. It is called before the host runs.
 func NewMember(cfg MemberConfig) *Member {
 	n := &Member{
 		cfg: cfg, log: cfg.Logger.With("component", "node"), folder: cfg.Folder, links: cfg.Links, host: cfg.Host, replicas: cfg.Replicas,
 		directory: cfg.Directory, table: cfg.Table, leaders: newLeaders(), lookSoon: make(chan struct{}, 1),
 	}
 	n.ctx, n.end = context.WithCancel(context.Background())
+	n.founder = n.folder.Self.Founding
+	n.stamps.own.Store(new(n.folder.Stamp()))
+	if n.restores() {
+		n.host.BeginRestore()
+	}
+	if !n.links.cfg.alone() { // otherwise the directory and the shards are always of the same moment
+		n.directory.BeforeNewAccounts(n.checkAccountIDs)
+	}
 	n.comparer = n.newComparer()
 	n.countLags()
 	n.reconciler = reconcile.New(reconcile.Config{
@@ -102,11 +113,18 @@ func (n *Member) Answer() {
 	n.links.Handle(MethodFound, n.ServeFound)
 	n.links.Handle(MethodQuota, n.cfg.Quota.Serve)
 	n.links.Handle(MethodOver, n.serveOver)
+	n.links.Handle(MethodCopies, n.serveCopies)
+	n.links.Handle(MethodHighestAccounts, n.serveHighestAccounts)
 }
 
 // Seek begins to look for nodes that are not where they were, which may be all others: an
-// election waits for them.
-func (n *Member) Seek() { n.work.Go(func() { n.links.Seek(n.ctx) }) }
+// election waits for them. In a restore it also waits for their reports.
+func (n *Member) Seek() {
+	n.work.Go(func() { n.links.Seek(n.ctx) })
+	if n.restores() {
+		n.work.Go(func() { n.runRestore(n.ctx) })
+	}
+}
 
 // StartGossip begins to gossip.
 func (n *Member) StartGossip(ctx context.Context) error {

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/covey-mail/covey"
@@ -19,6 +20,46 @@ type stamps struct {
 	at      time.Time // when the disk got its stamp, or was to
 	told    bool      // it was said that the cluster knows one of this start
 	putBack bool      // it was said that the disk was put back
+
+	own atomic.Pointer[covey.DiskStamp] // the disk's stamp, for other goroutines
+}
+
+// CheckOwnDisk returns an error if the cluster knows a later state of this node's disk.
+func (n *Member) CheckOwnDisk() error {
+	// The directory first: the disk may get a new stamp, and the directory learn of it, in between.
+	me, _ := n.directory.Node(n.folder.ID)
+	has := *n.stamps.own.Load()
+	if has.Follows(me.Stamp) {
+		return nil
+	}
+	return n.directory.CheckDisk(n.folder.ID, has)
+}
+
+// maxHandshake is how long after choosing its certificate a node can still show it in a new
+// connection: package peer gives a handshake five seconds.
+const maxHandshake = 6 * time.Second
+
+// A staleStamp is an outdated stamp that a node has shown.
+type staleStamp struct {
+	stamp   covey.DiskStamp
+	since   time.Time
+	refused bool // it is certain that the disk is an older copy
+}
+
+// judgeStale records that a node has shown a stamp that does not follow the one that the directory
+// knows, and reports whether its disk must be an older copy. A node shows the stamp that it had when
+// the handshake began, and may have stored its next one in the directory before the handshake ends.
+// So the stamp just before the known one proves nothing until it has outlived every such handshake.
+func (l *Links) judgeStale(id covey.NodeID, has, known covey.DiskStamp, now time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s, seen := l.putBack[id]
+	if !seen || !s.refused && s.stamp != has {
+		s = staleStamp{stamp: has, since: now}
+	}
+	s.refused = s.refused || has.Count+1 != known.Count || now.Sub(s.since) > maxHandshake
+	l.putBack[id] = s
+	return s.refused
 }
 
 // stampDisk gives this node's disk a new stamp when it is time, and the directory the
@@ -50,6 +91,7 @@ func (n *Member) stampDisk(ctx context.Context) {
 	// On the disk first: what the others know must be there after a crash.
 	has, err := n.folder.Restamp(me.Stamp.Count)
 	if err == nil {
+		n.stamps.own.Store(&has)
 		err = n.links.SetStamp(has)
 	}
 	if err != nil {

@@ -20,7 +20,9 @@ const electTimeout = 30 * time.Second
 // later, and their users are told to come back until then.
 func (n *Member) Elect(ctx context.Context) error {
 	for _, g := range n.host.Status() {
-		if len(g.Voters) == 1 && g.Voters[0] == n.folder.ID {
+		// In a restore, another node may have a newer copy even of such a group.
+		waits := g.Restoring && len(n.directory.Nodes()) > 1
+		if len(g.Voters) == 1 && g.Voters[0] == n.folder.ID && !waits {
 			if err := n.awaitLeader(ctx, g.Group); err != nil {
 				return err
 			}

@@ -214,6 +214,9 @@ func (c *Comparer) round(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
+		if !res.Differ() && slices.ContainsFunc(res.Replicas, func(p Replica) bool { return !p.Known }) {
+			continue // the replica that was not compared may be the one that differs
+		}
 		was := c.set(id, res)
 		switch now := res.Differ(); {
 		case now && !was:

@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -31,10 +32,21 @@ func (s *Server) compareAll(ctx context.Context, _ admin.Empty) ([]admin.Compari
 		all.Go(func() {
 			defer func() { <-slots }()
 			list[i] = comparison(compare.Shard(ctx, s.cfg.Member.AskHash, sh.ID, members(sh)))
+			markStopped(&list[i], sh)
 		})
 	}
 	all.Wait()
 	return list, nil
+}
+
+// markStopped marks replicas that have stopped as not compared: they may match the others now, but
+// they no longer follow them.
+func markStopped(c *admin.Comparison, sh admin.Shard) {
+	for i, r := range c.Replicas {
+		if slices.ContainsFunc(sh.Replicas, func(p admin.Replica) bool { return p.Node == r.Node && p.Stopped }) {
+			c.Replicas[i].Error = "stopped: " + sh.Stopped
+		}
+	}
 }
 
 // members returns the nodes that have a replica of a shard, or, if nobody told,

@@ -124,6 +124,7 @@ func (s *Server) Handler() http.Handler {
 	admin.Handle(mux, admin.NodeDrain, s.nodeDrain)
 	admin.Handle(mux, admin.NodeRemove, s.nodeRemove)
 	admin.Handle(mux, admin.NodeReplace, s.nodeReplace)
+	admin.Handle(mux, admin.NodeGiveUp, s.nodeGiveUp)
 	admin.Handle(mux, admin.NodeLoss, s.nodeLoss)
 	admin.Handle(mux, admin.UserInShard, s.userInShard)
 	admin.Handle(mux, admin.ClusterSet, s.clusterSet)

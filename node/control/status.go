@@ -53,6 +53,7 @@ func (s *Server) Status(ctx context.Context, _ admin.Empty) (admin.Status, error
 // problems says which shards are full, which clocks are wrong, and which nodes have replicas that lag, in
 // the order of their first shard.
 func (s *Server) problems(shards []admin.Shard) (lines []string) {
+	lines = s.restoreProblems(shards)
 	if full := s.cfg.Member.Full(); full != "" {
 		lines = append(lines, full)
 	}
@@ -85,6 +86,12 @@ func (s *Server) shardsHere() []admin.Shard {
 		sh := admin.Shard{ID: g.Group, Term: g.Term, Applied: g.Applied, Commit: g.Committed, Leader: nodeName(g.Leader)}
 		if g.Fault != nil {
 			sh.Stopped = g.Fault.Error()
+		}
+		if len(g.Waiting) > 0 {
+			sh.Waiting = nodeNames(g.Waiting)
+		}
+		if s.cfg.Member.Restoring(g) {
+			sh.Restoring = []string{s.cfg.Folder.ID.String()}
 		}
 		for _, p := range differing[g.Group].Replicas {
 			if p.Differs {
@@ -136,33 +143,45 @@ const askTime = time.Second
 // allShards describes every shard as its leader sees it, those whose leader does
 // not answer as this node does.
 func (s *Server) allShards(ctx context.Context) []admin.Shard {
-	best := make(map[covey.ShardID]admin.Shard)
-	take := func(from covey.NodeID, list []admin.Shard) {
-		for _, sh := range list {
-			if _, known := best[sh.ID]; !known || sh.Leader == nodeName(from) {
-				best[sh.ID] = sh
-			}
-		}
-	}
-	take(s.cfg.Folder.ID, s.shardsHere())
 	answers := s.askShards(ctx)
+	answers[s.cfg.Folder.ID] = s.shardsHere()
+	views := make(map[covey.ShardID]map[covey.NodeID]admin.Shard)
 	for from, list := range answers {
-		take(from, list)
+		for _, sh := range list {
+			if views[sh.ID] == nil {
+				views[sh.ID] = make(map[covey.NodeID]admin.Shard)
+			}
+			views[sh.ID][from] = sh
+		}
 	}
 	shards := []admin.Shard{}
 	for id := covey.ShardID(0); id <= covey.ShardID(s.cfg.Folder.Self.Shards); id++ {
-		sh, ok := best[id]
-		if !ok {
+		sh, from := bestView(views[id], s.cfg.Folder.ID)
+		if from == 0 {
 			leader, term := s.cfg.Table.Known(id)
 			sh = admin.Shard{ID: id, Leader: nodeName(leader), Term: term}
 		}
 		if leader, err := covey.ParseNodeID(sh.Leader); err == nil && answers[leader] == nil && !s.cfg.Links.Connected(leader) && !s.cfg.Links.OthersReach(leader) {
 			sh.Leader = "" // whoever follows it has not noticed, or cannot vote
 		}
+		sh.Unverified = sh.Leader != "" && sh.Leader != nodeName(from)
+		addReplicaStates(&sh, views[id])
 		sh.Wanted = nodeNames(s.cfg.Directory.Voters(id))
 		shards = append(shards, sh)
 	}
 	return shards
+}
+
+// bestView picks the view of the leader with the highest term, or else this node's, or else any.
+// from is 0 if there is none.
+func bestView(views map[covey.NodeID]admin.Shard, self covey.NodeID) (best admin.Shard, from covey.NodeID) {
+	for node, sh := range views {
+		leads, bestLeads := sh.Leader == node.String(), from != 0 && best.Leader == from.String()
+		if from == 0 || leads && (!bestLeads || sh.Term > best.Term) || !bestLeads && node == self {
+			best, from = sh, node
+		}
+	}
+	return best, from
 }
 
 // askShards asks every other node for the shards that it has.

@@ -251,6 +251,12 @@ func (f *Folder) CountBoot() error {
 	return f.save()
 }
 
+// AdvanceBoot raises the count of starts to at least boot; it is on disk before it returns.
+func (f *Folder) AdvanceBoot(boot uint64) error {
+	f.Self.Boot = max(f.Self.Boot, boot)
+	return f.save()
+}
+
 // Stamp returns the stamp that the disk has now.
 func (f *Folder) Stamp() covey.DiskStamp {
 	return covey.DiskStamp{Count: f.Self.Stamp, Mark: f.Self.Mark}

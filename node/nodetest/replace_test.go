@@ -18,7 +18,8 @@ func joinBeforeDeathIsNoticed(c *Cluster, victim *Node) *Node {
 	added.Start()
 	c.WaitFor("the death is noticed and the new node has caught up", func() bool {
 		s, err := Try[admin.Status](c.t.Context(), added, admin.NodeStatus, admin.Empty{})
-		noticed := slices.ContainsFunc(s.Peers, func(p admin.Peer) bool { return p.Node == victim.Name() && p.State == "dead" })
+		// A node that joins after the death may never hear of the victim by gossip.
+		noticed := slices.ContainsFunc(s.Peers, func(p admin.Peer) bool { return p.Node == victim.Name() && (p.State == "dead" || p.State == "unknown") })
 		return err == nil && noticed && !slices.ContainsFunc(s.Shards, func(sh admin.Shard) bool {
 			return slices.Contains(sh.Wanted, added.Name()) && !slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool {
 				return r.Node == added.Name() && !r.Silent && !r.Copying

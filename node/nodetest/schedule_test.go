@@ -26,8 +26,9 @@ type schedule struct {
 
 // Nothing that was acknowledged is lost, nothing is there twice, and what clients see
 // of an account has an order, whatever becomes of the nodes: they are killed, stopped,
-// parted, lose their power and come back, one or several at a time. With every second
-// seed, a node also joins before a death is noticed.
+// parted, lose their power and come back, one or several at a time, and they are
+// restored from disk copies of different ages. With every second seed,
+// a node also joins before a death is noticed.
 func TestSchedules(t *testing.T) {
 	seeds := []uint64{1, 2}
 	switch {
@@ -60,6 +61,9 @@ func TestSchedules(t *testing.T) {
 			histories := c.Histories(2)
 			load := c.Load(c.Nodes()...)
 			load.More(2)
+			if replicas > 1 {
+				run.restore()
+			}
 			if s%2 == 0 && replicas > 1 {
 				run.joinBeforeDeathIsNoticed(load)
 			}

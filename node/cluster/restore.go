@@ -1,0 +1,277 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/peer"
+	"github.com/covey-mail/covey/replica"
+)
+
+// A node started with accept_older_disks asks all other nodes what their copies hold, and passes
+// the answers to its groups, which elect the newest copy (replica/DESIGN.md, "Restoring from
+// backups"). None of this needs a leader, because the directory itself may be waiting. Nothing is
+// stored either: a node that restarts in the middle of a restore asks again.
+
+const (
+	surveyInterval = 250 * time.Millisecond
+	surveyTimeout  = 2 * time.Second // for one node's answer
+)
+
+// A nodeReport is a node's answer to MethodCopies.
+type nodeReport struct {
+	Groups  map[covey.ShardID]replica.Report `json:"groups"`
+	Stopped []covey.ShardID                  `json:"stopped"` // groups that it has and cannot describe
+
+	// According to its copy of the directory.
+	Members []covey.NodeID `json:"members"`
+	Removed []covey.NodeID `json:"removed"`
+
+	GivenUp []covey.NodeID `json:"given_up"` // by the operator, on any node
+}
+
+// givenUp is the set of nodes that the operator does not want a restore to wait for.
+type givenUp struct {
+	mu    sync.Mutex
+	nodes map[covey.NodeID]bool
+}
+
+func (g *givenUp) add(ids ...covey.NodeID) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.nodes == nil {
+		g.nodes = make(map[covey.NodeID]bool)
+	}
+	for _, id := range ids {
+		g.nodes[id] = true
+	}
+}
+
+// list returns the set, after dropping the nodes that are back: the next restore must wait for
+// them again.
+func (g *givenUp) list(back func(covey.NodeID) bool) []covey.NodeID {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	maps.DeleteFunc(g.nodes, func(id covey.NodeID, _ bool) bool { return back(id) })
+	return slices.Sorted(maps.Keys(g.nodes))
+}
+
+// restores reports whether this node was told that disks may be older than the cluster remembers.
+func (n *Member) restores() bool {
+	return n.links.cfg.AcceptOlderDisks && !n.links.cfg.alone() && !n.founder
+}
+
+// Restoring reports whether this node's replica of a group has not finished a restore. The
+// directory's is finished only when the node can be restarted without accept_older_disks.
+func (n *Member) Restoring(g replica.Status) bool {
+	if g.Restoring || g.Group != covey.DirectoryShard || !n.restores() {
+		return g.Restoring
+	}
+	return n.CheckOwnDisk() != nil || !n.accountIDs.checked.Load()
+}
+
+// GiveUp has the restore continue without a node. The other nodes learn of it from this one.
+func (n *Member) GiveUp(ctx context.Context, id covey.NodeID) error {
+	if !n.restores() {
+		return covey.Errorf(covey.Denied, "this node was not started with accept_older_disks, so it is not waiting for any node")
+	}
+	// A node that runs but cannot report, such as one of an older version, may be given up on.
+	if _, answers := ask[nodeReport](ctx, n, MethodCopies, []covey.NodeID{id})[id]; answers || id == n.folder.ID {
+		return covey.Errorf(covey.Denied, "node %s is running and takes part in the restore: stop it first if its copy must not be used", id)
+	}
+	n.log.Warn("restore: giving up on a node; mail that only its copy holds is lost", "id", id.String())
+	n.givenUp.add(id)
+	return nil
+}
+
+func (n *Member) ownReport() nodeReport {
+	r := nodeReport{Groups: make(map[covey.ShardID]replica.Report), GivenUp: n.givenUp.list(n.hasReturned)}
+	for _, g := range n.host.Status() {
+		if report, err := n.host.Report(g.Group); err == nil {
+			r.Groups[g.Group] = report
+		} else {
+			r.Stopped = append(r.Stopped, g.Group)
+		}
+	}
+	for _, id := range n.directory.Ever() {
+		if m, _ := n.directory.Node(id); m.State == directory.Removed {
+			r.Removed = append(r.Removed, id)
+		} else {
+			r.Members = append(r.Members, id)
+		}
+	}
+	return r
+}
+
+// hasReturned reports whether a node is connected and new enough to report its copies.
+func (n *Member) hasReturned(id covey.NodeID) bool {
+	m, _ := n.directory.Node(id)
+	return n.links.Connected(id) && m.Level >= directory.LevelReserve
+}
+
+func (n *Member) serveCopies(context.Context, covey.NodeID, []byte) ([]byte, error) {
+	return json.Marshal(n.ownReport())
+}
+
+// ask calls a method on other nodes concurrently and returns the JSON replies of those that answer.
+func ask[Reply any](ctx context.Context, n *Member, method peer.Method, nodes []covey.NodeID) map[covey.NodeID]Reply {
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	var mu sync.Mutex
+	var calls sync.WaitGroup
+	replies := make(map[covey.NodeID]Reply)
+	for _, id := range nodes {
+		if id == n.folder.ID {
+			continue
+		}
+		calls.Go(func() {
+			var reply Reply
+			if b, err := n.links.Call(ctx, id, method); err != nil || json.Unmarshal(b, &reply) != nil {
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			replies[id] = reply
+		})
+	}
+	calls.Wait()
+	return replies
+}
+
+// runRestore surveys the other nodes whenever a group needs it, until ctx ends.
+func (n *Member) runRestore(ctx context.Context) {
+	c := census{self: n.folder.ID, reports: make(map[covey.NodeID]nodeReport)}
+	tick := time.NewTicker(surveyInterval)
+	defer tick.Stop()
+	var logged []covey.NodeID
+	for {
+		groups := n.host.Status()
+		if slices.ContainsFunc(groups, needsSurvey) {
+			if waiting := n.survey(ctx, &c); !slices.Equal(waiting, logged) {
+				if logged = waiting; len(waiting) > 0 {
+					n.log.Warn("restore: waiting for nodes to report their copies; start them, or see covey node give-up", "nodes", waiting)
+				}
+			}
+		} else {
+			clear(c.reports) // they would be out of date when a group next needs them
+		}
+		n.links.restoring.Store(groups[0].Restoring) // the directory is added first
+		if !groups[0].Restoring {
+			_ = n.checkAccountIDs(ctx) // tried again in the next round, and reported to whoever creates an account
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
+
+func needsSurvey(g replica.Status) bool {
+	return g.Fault == nil && (g.Restoring || len(g.Voters) == 0 && g.Leader == 0)
+}
+
+// survey asks all known nodes once, updates the groups, and returns the nodes that they wait for.
+func (n *Member) survey(ctx context.Context, c *census) (waiting []covey.NodeID) {
+	fresh := ask[nodeReport](ctx, n, MethodCopies, n.links.known())
+	for _, r := range fresh {
+		n.givenUp.add(r.GivenUp...)
+	}
+	fresh[n.folder.ID] = n.ownReport()
+	c.update(fresh, fresh[n.folder.ID].GivenUp)
+	for id := covey.ShardID(0); id <= covey.ShardID(n.folder.Self.Shards); id++ {
+		if newest, _ := c.newest(id); id != covey.DirectoryShard && slices.Contains(newest.Voters, n.folder.ID) {
+			n.takeInToVote(id, c)
+		}
+		s := c.survey(id)
+		waiting = append(waiting, s.Waiting...)
+		n.host.SetSurvey(id, s)
+	}
+	slices.Sort(waiting)
+	return slices.Compact(waiting)
+}
+
+// takeInToVote opens an empty replica of a shard that came to this node after its backup, because
+// the newest copy may need this node's vote. Once the shard has a leader, the shard map decides.
+func (n *Member) takeInToVote(id covey.ShardID, c *census) {
+	n.replicas.changing.Lock()
+	defer n.replicas.changing.Unlock()
+	if _, here := n.replicas.Get(id); here || c.led(id) {
+		return
+	}
+	if err := n.replicas.TakeIn(id); err != nil {
+		n.log.Error("restore: could not open an empty replica", "shard", uint32(id), "err", err)
+	}
+}
+
+// A census holds the latest report of each node, including this one.
+type census struct {
+	self    covey.NodeID
+	reports map[covey.NodeID]nodeReport
+	silent  []covey.NodeID // have reported before, but not in the last round
+	givenUp []covey.NodeID // and have not reported in the last round
+}
+
+func (c *census) update(fresh map[covey.NodeID]nodeReport, givenUp []covey.NodeID) {
+	answered := func(id covey.NodeID) bool { _, ok := fresh[id]; return ok }
+	c.givenUp = slices.DeleteFunc(slices.Clone(givenUp), answered)
+	maps.Copy(c.reports, fresh)
+	for _, id := range c.givenUp {
+		delete(c.reports, id)
+	}
+	c.silent = slices.DeleteFunc(slices.Collect(maps.Keys(c.reports)), answered)
+}
+
+// newest returns the newest reported copy of a group. Among equals it prefers a node that answers.
+func (c *census) newest(id covey.ShardID) (newest replica.Report, found bool) {
+	for _, node := range slices.Sorted(maps.Keys(c.reports)) {
+		r, has := c.reports[node].Groups[id]
+		if has && (!found || newest.Older(r) || !r.Older(newest) && slices.Contains(c.silent, newest.Node)) {
+			newest, found = r, true
+		}
+	}
+	return newest, found
+}
+
+func (c *census) led(id covey.ShardID) bool {
+	for node, r := range c.reports {
+		if r.Groups[id].Leads && !slices.Contains(c.silent, node) {
+			return true
+		}
+	}
+	return false
+}
+
+// survey returns what a group needs to know. It waits for every member of the cluster, not only
+// for its own voters: the shard may have moved between two backups, and only the node that it
+// moved to can tell. The newest copy of the directory says who the members are, so a node that was
+// removed between two backups is not waited for.
+func (c *census) survey(id covey.ShardID) (s replica.Survey) {
+	dir, _ := c.newest(covey.DirectoryShard)
+	members := c.reports[dir.Node]
+	newest, _ := c.newest(id)
+	for _, node := range slices.Concat(members.Members, dir.Voters, newest.Voters) {
+		r, reported := c.reports[node]
+		if (!reported || slices.Contains(r.Stopped, id)) && !slices.Contains(members.Removed, node) && !slices.Contains(c.givenUp, node) {
+			s.Waiting = append(s.Waiting, node)
+		}
+	}
+	if slices.Contains(c.silent, newest.Node) {
+		s.Waiting = append(s.Waiting, newest.Node)
+	}
+	slices.Sort(s.Waiting)
+	s.Waiting = slices.Compact(s.Waiting)
+	for node, r := range c.reports {
+		if report, has := r.Groups[id]; has && node != c.self {
+			report.Leads = report.Leads && !slices.Contains(c.silent, node)
+			s.Reports = append(s.Reports, report)
+		}
+	}
+	return s
+}

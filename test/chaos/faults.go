@@ -57,6 +57,7 @@ var faults = []fault{
 	{name: "F-39", what: "wiped disk", do: wipeOne},
 	{name: "F-40", what: "a node that was away for longer than the log goes back", do: staleNode},
 	{name: "F-60", what: "a node joins before a death is noticed, then dies too", do: joinBeforeDeathIsNoticed},
+	{name: "F-61", what: "all nodes are restored from disk copies of different ages", do: restoreFromBackups},
 }
 
 // needs says that a controller of version 1 is missing, if it is.

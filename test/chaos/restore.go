@@ -1,0 +1,177 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/node/admin"
+)
+
+const acceptOlderDisks = "COVEY_CLUSTER_ACCEPT_OLDER_DISKS=true"
+
+// restoreFromBackups follows the documented restore, with two nodes on backups of different ages
+// and the others on the disks that they had when all were killed. Those hold everything that was
+// acknowledged, so the ledger excuses no loss.
+func restoreFromBackups(c *cluster) error {
+	old := c.some(2)
+	defer func() {
+		for _, h := range old {
+			_ = os.RemoveAll(h.backupDir()) // it only takes disk space
+		}
+	}()
+	for _, h := range old {
+		if err := c.backUp(h); err != nil {
+			return err
+		}
+		if !c.recovers("cluster that is whole after a backup", c.settled) {
+			return nil
+		}
+		c.last(0.3)
+	}
+	// With one of the two down, a shard commits only what a node without a backup has stored.
+	down := c.id(old[0])
+	old[0].logf("kill, before a restore")
+	old[0].kill()
+	if !c.recovers("commits without "+old[0].name, c.commitsWithout(down)) {
+		return old[0].start()
+	}
+	for _, h := range c.hosts {
+		h.logf("kill, for a restore")
+		h.kill()
+	}
+	end := c.silence(c.hosts...)
+	for _, h := range old {
+		h.logf("disk is replaced by its backup")
+		if err := errors.Join(os.RemoveAll(h.data), copyDir(h.backupDir(), h.data)); err != nil {
+			return err
+		}
+	}
+	order := c.some(len(c.hosts))
+	if c.r.IntN(2) == 0 { // the worst order: the old copies are a majority at first
+		order = slices.Concat(old, slices.DeleteFunc(order, func(h *host) bool { return slices.Contains(old, h) }))
+	}
+	if err := c.startRestored(order, end); err != nil {
+		return err
+	}
+	restored := c.recovers("end of the restore", c.restored)
+	for _, h := range c.hosts {
+		h.env = slices.DeleteFunc(h.env, func(s string) bool { return s == acceptOlderDisks })
+	}
+	if !restored {
+		return nil
+	}
+	return rollingRestart(c)
+}
+
+// recovers waits for a condition, and reports a violation if it does not come true.
+func (c *cluster) recovers(what string, try func() error) bool {
+	err := c.await(context.Background(), recoverLimit, what, try)
+	if err != nil {
+		c.ledger.report(unrecovered, "restore: %v", err)
+	}
+	return err == nil
+}
+
+func (h *host) backupDir() string { return h.mnt + ".backup" }
+
+// backUp copies a host's data directory after a clean stop, or after a kill like a snapshot.
+func (c *cluster) backUp(h *host) error {
+	h.logf("backup")
+	if c.r.IntN(2) == 0 {
+		h.kill()
+	} else if err := h.stop(25 * time.Second); err != nil {
+		c.ledger.report(brokenSession, "%v", err)
+	}
+	return errors.Join(os.RemoveAll(h.backupDir()), copyDir(h.data, h.backupDir()), h.start())
+}
+
+// copyDir syncs the copy, because a later round may cut the power.
+func copyDir(from, to string) error {
+	if err := sh("cp -a " + from + " " + to); err != nil {
+		return err
+	}
+	return sh("sync -f " + to)
+}
+
+// commitsWithout returns a condition that is true once every shard has advanced its commit index
+// twice without hearing from a node. The directory is idle, and only needs another leader.
+func (c *cluster) commitsWithout(node string) func() error {
+	commit, advances := make(map[covey.ShardID]uint64), make(map[covey.ShardID]int)
+	return func() error {
+		s, err := c.status()
+		for _, g := range s.Shards {
+			heard := slices.ContainsFunc(g.Replicas, func(r admin.Replica) bool { return r.Node == node && !r.Silent })
+			if g.Leader == "" || g.Leader == node || g.Unverified || heard {
+				err = fmt.Errorf("shard %d has no leader, or still counts on node %s", g.ID, node)
+				continue
+			}
+			if last, seen := commit[g.ID]; seen && g.Commit > last {
+				advances[g.ID]++
+			}
+			commit[g.ID] = max(commit[g.ID], g.Commit)
+			if g.ID != covey.DirectoryShard && advances[g.ID] < 2 {
+				err = fmt.Errorf("shard %d has committed nothing yet", g.ID)
+			}
+		}
+		return err
+	}
+}
+
+// startRestored starts the hosts in order, and sometimes restarts one in the middle of the restore.
+// It calls beforeLast while nothing may have been acknowledged yet.
+func (c *cluster) startRestored(order []*host, beforeLast func()) error {
+	for i, h := range order {
+		if i == len(order)-1 {
+			c.recovers("status that names the missing node", func() error { return waitsForOne(order[0]) })
+			beforeLast()
+		}
+		h.env = append(h.env, acceptOlderDisks)
+		if err := h.start(); err != nil {
+			return err
+		}
+		<-time.After(time.Duration(c.r.IntN(3000)) * time.Millisecond)
+		if c.r.IntN(3) == 0 {
+			again := order[c.r.IntN(i+1)]
+			again.logf("kill, during a restore")
+			again.kill()
+			if err := again.start(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func waitsForOne(h *host) error {
+	s, err := call[admin.Status](h, admin.NodeStatus, admin.Empty{})
+	for _, g := range s.Shards {
+		if g.Leader != "" || len(g.Waiting) != 1 {
+			return fmt.Errorf("shard %d has leader %q and waits for %v", g.ID, g.Leader, g.Waiting)
+		}
+	}
+	return err
+}
+
+// restored reports what keeps an operator from restarting nodes without accept_older_disks.
+func (c *cluster) restored() error {
+	if err := c.settled(); err != nil {
+		return err
+	}
+	for _, h := range c.hosts { // a node's own state is in its status even if another node is slow to answer
+		s, err := call[admin.Status](h, admin.NodeStatus, admin.Empty{})
+		if err != nil {
+			return err
+		}
+		for _, g := range s.Shards {
+			if len(g.Restoring) > 0 {
+				return fmt.Errorf("shard %d is still being restored on %v", g.ID, g.Restoring)
+			}
+		}
+	}
+	return nil
+}

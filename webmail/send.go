@@ -310,10 +310,13 @@ func (v *visit) address(f *letterForm) (*transaction, error) {
 // checkSender returns an error unless the user may send as an address.
 func (v *visit) checkSender(from covey.Address) error {
 	owns, err := v.s.cfg.Directory.Owns(v.r.Context(), v.account.ID, from)
-	if err == nil && !owns {
-		err = covey.Errorf(covey.Denied, "%w", covey.Boundf("%s is not your address", from))
+	switch {
+	case err != nil || owns:
+		return err
+	case from.Key() == v.account.Address.Key(): // an SQL account can have sending disabled
+		return covey.Errorf(covey.Denied, "%w", covey.Boundf("sending is disabled for your account"))
 	}
-	return err
+	return covey.Errorf(covey.Denied, "%w", covey.Boundf("%s is not your address", from))
 }
 
 // A refused is the error of a recipient that cannot be taken.

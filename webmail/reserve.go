@@ -16,7 +16,7 @@ const (
 	contactsMemory = 8 << 20   // the whole address book, decoded and rendered
 
 	formFactor    = 8  // a form field is read, decoded, and encoded again
-	markupFactor  = 64 // HTML from the editor is parsed
+	markupFactor  = 24 // HTML from the editor is sanitized and converted to text
 	summaryFactor = 24 // a summary is decoded into a tree of parts
 	textFactor    = 6  // a text part is read, converted to UTF-8 and tokenized
 

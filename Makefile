@@ -63,10 +63,11 @@ scenarios:
 	go test -count=1 -timeout 20m ./node/nodetest -long-only
 
 # All cluster tests with more rounds and with latency assertions, which need an idle
-# machine, and a quick run of covey bench paper.
+# machine; then every package outside test/ that has tests behind COVEY_SCENARIOS.
+SCENARIO_PACKAGES = $(sort $(dir $(shell grep -rl --include='*_test.go' COVEY_SCENARIOS . | grep -v '^./test/')))
 scenarios-long:
 	go test -count=1 -timeout 40m ./node/nodetest -nightly -parallel 3
-	COVEY_SCENARIOS=1 go test -count=1 -timeout 10m -run TestBenchPaperQuick ./cmd/covey
+	COVEY_SCENARIOS=1 go test -count=1 -p 1 -timeout 30m $(SCENARIO_PACKAGES)
 
 # tar.gz, .deb and .rpm into DIST. The packager is a module of its own, deploy/package.
 ARCHES ?= amd64 arm64

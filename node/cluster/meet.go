@@ -205,9 +205,6 @@ func (l *Links) serveMeet(_ context.Context, from peer.Remote, req []byte) ([]by
 		// that it knows the secret, which is all that joining takes.
 		l.learn([]joinNode{{from.Node, from.Key, addr}})
 	}
-	if !l.isMember(from) && l.pending(from.Node) {
-		return nil, covey.Errorf(covey.Unavailable, "node %s does not know node %s yet", l.cfg.Folder.ID, from.Node)
-	}
 	if !l.isMember(from) {
 		return nil, covey.Errorf(covey.Denied, "node %s is not a member of the cluster", from.Node)
 	}

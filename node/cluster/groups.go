@@ -125,6 +125,9 @@ func (l ledGroups) ChangeMembers(ctx context.Context, id covey.ShardID, changes 
 	for i, c := range changes {
 		list[i] = replica.MemberChange{Node: c.Node, Role: roles[c.Role]}
 	}
+	if err := l.n.host.ProbeVoters(ctx, id, list); err != nil {
+		return err
+	}
 	return l.n.host.ChangeMembers(ctx, id, list)
 }
 

@@ -19,7 +19,8 @@ func (n *Node) filters() bool { return n.engine.directory.Level() >= directory.L
 // newSorter returns what applies filters to new mail for the shards that this node leads.
 func (n *Node) newSorter() *filter.Sorter {
 	local := func(id covey.ShardID) (storage.Reader, error) { return n.engine.shards.Local(id) } // which are not there yet
-	return filter.NewSorter(filter.SorterConfig{Local: local, Supported: n.filters, Logger: n.cfg.Logger})
+	perKind := func() bool { return n.engine.directory.Level() >= directory.LevelRecordLimits }
+	return filter.NewSorter(filter.SorterConfig{Local: local, Supported: n.filters, LimitPerKind: perKind, Logger: n.cfg.Logger})
 }
 
 // makeReplier makes what sends vacation replies.

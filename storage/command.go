@@ -87,6 +87,7 @@ type Deliver struct {
 	Sender            string             // reverse-path, for Outgoing and Rest; empty for <>
 	Reports           []Report           // the recipients that this message reports on, if it is a report
 	Filed             []Filed            // what the filters of recipients add, in their order; nil: nothing
+	LimitPerKind      bool               // as in ChangeRecords, for the records that Filed and a Draft create
 	Heading           []byte             // of the message, as message.Heading.Encode makes it; nil: not known
 	Summary           []byte             // of the message without prefixes; opaque here
 	Body              Body

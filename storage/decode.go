@@ -27,6 +27,8 @@ func Decode(b []byte) (Command, error) {
 		c = r.command6(r.Byte())
 	case version7:
 		c = r.command7(r.Byte())
+	case version8:
+		c = r.command8(r.Byte())
 	default:
 		r.Fail("unknown version of a command")
 	}

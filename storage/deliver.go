@@ -169,7 +169,7 @@ func (m *machine) deliverTo(c *Deliver, i int, earlier []Placed, refs references
 
 		Conversation: m.converse(rc.Account, refs),
 	})
-	m.note(rc.Account, filed.Note, c.Time)
+	m.note(rc.Account, filed.Note, c)
 	return Placed{Mailbox: mb.ID, UIDValidity: mb.UIDValidity, UID: uid}
 }
 

@@ -18,7 +18,8 @@ import (
 // outgoing mail (encode_outgoing.go), and a Deliver with Outgoing, Rest or Reports.
 // Version 4 has headings (encode_heading.go): a Deliver or Append with one, Describe, and
 // SaveRecent. Version 5 has ChangeRecords (encode_records.go), version 6 a Deliver with a
-// Draft (letter.go), version 7 one with Filed (encode_filed.go).
+// Draft (letter.go), version 7 one with Filed (encode_filed.go). Version 8 has a Deliver or
+// ChangeRecords with LimitPerKind (encode_limit.go).
 const (
 	version1 = 1
 	version2 = 2
@@ -27,6 +28,7 @@ const (
 	version5 = 5
 	version6 = 6
 	version7 = 7
+	version8 = 8
 )
 
 // The flags of a Deliver, from version 2 on the octet behind its type.
@@ -68,6 +70,7 @@ const (
 	typeSaveRecent
 	typeChangeRecords
 	typeFiled
+	typeLimitPerKind
 )
 
 // castagnoli makes the checksums of body bytes, as seglog.Extent has them.
@@ -82,7 +85,11 @@ func Encode(c Command) []byte { return AppendEncoded(nil, c) }
 // AppendEncoded appends what Encode returns to b, which it grows at most once for
 // a command with a body.
 func AppendEncoded(b []byte, c Command) []byte {
-	b = append(slices.Grow(b, sizeHint(c)), versionOf(c))
+	b = slices.Grow(b, sizeHint(c))
+	if limitsPerKind(c) {
+		b = append(b, version8, typeLimitPerKind)
+	}
+	b = append(b, versionOf(c))
 	switch c := c.(type) {
 	case Chunk:
 		b = appendDelivery(append(b, typeChunk), c.Upload)

@@ -15,7 +15,7 @@ func (c Deliver) encodeFiled(b []byte) []byte {
 			b = f.Note.encode(b)
 		}
 	}
-	c.Filed = nil
+	c.Filed, c.LimitPerKind = nil, false // both are written already
 	return AppendEncoded(b, c)
 }
 

@@ -3,7 +3,6 @@ package storage
 import (
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/wire"
@@ -40,13 +39,16 @@ func (c *Deliver) filed(recipient int) Filed {
 	return c.Filed[i]
 }
 
-// note puts the record that comes with a message of a time.
-func (m *machine) note(account covey.AccountID, n *RecordChange, at time.Time) {
+// note puts the record that comes with a delivery.
+func (m *machine) note(account covey.AccountID, n *RecordChange, c *Deliver) {
 	if n == nil || n.Op != PutRecord || n.Kind != ReplyRecord || n.check() != nil {
 		return
 	}
-	now := m.expiryTime(at)
-	if m.t.record(recordID{account, n.Kind, n.Key}, now) != nil || m.t.countRecords(account, now) >= mostNoted {
+	now, limit := m.expiryTime(c.Time), maxSharedNotes
+	if c.LimitPerKind {
+		limit = MaxRecords
+	}
+	if m.t.record(recordID{account, n.Kind, n.Key}, now) != nil || m.t.countRecords(account, countedAs(n.Kind, c.LimitPerKind), now) >= limit {
 		return
 	}
 	m.t.putRecord(account, &Record{

@@ -98,7 +98,8 @@ func (m *machine) refile(how *refiling, r *Result) {
 }
 
 // checkDraft judges the Draft of a message.
-func (m *machine) checkDraft(o *Outgoing) error {
+func (m *machine) checkDraft(c *Deliver) error {
+	o := c.Outgoing
 	if o.Draft == nil {
 		return nil
 	}
@@ -109,7 +110,7 @@ func (m *machine) checkDraft(o *Outgoing) error {
 	if err == nil {
 		err = how.to.room(2) // the message itself may go there, too
 	}
-	if err == nil && m.t.countRecords(o.Account, m.meta.clock) >= MaxRecords {
+	if err == nil && m.t.countRecords(o.Account, countedAs(copyRecord, c.LimitPerKind), m.meta.clock) >= MaxRecords {
 		err = covey.Errorf(covey.Limit, "account %d: %w", o.Account, covey.Boundf("too many messages wait for their time"))
 	}
 	return err

@@ -32,9 +32,9 @@ func (t *memory) records(behind recordID, now int64, most int) []Record {
 	return list[:min(most, len(list))]
 }
 
-func (t *memory) countRecords(account covey.AccountID, now int64) (n int) {
+func (t *memory) countRecords(account covey.AccountID, kind RecordKind, now int64) (n int) {
 	for id, r := range t.notes {
-		if id.account == account && !r.expired(now) {
+		if id.account == account && (kind == 0 || id.kind == kind) && !r.expired(now) {
 			n++
 		}
 	}

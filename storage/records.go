@@ -11,8 +11,8 @@ import (
 
 // Limits of the records of an account. A command that goes beyond is refused.
 const (
-	MaxRecords       = 2000     // of all kinds together, without those that have expired
-	mostNoted        = 1500     // likewise, that mail may bring it to: users need the rest to log in and to write
+	MaxRecords       = 2000     // of each kind, without those that have expired; without LimitPerKind, of all kinds together
+	maxSharedNotes   = 1500     // without LimitPerKind, the total up to which incoming mail may add records
 	MaxRecordKey     = 400      // octets
 	MaxRecordValue   = 16 << 10 // octets
 	maxRecordChanges = 100      // in one command
@@ -52,6 +52,11 @@ type ChangeRecords struct {
 	Account covey.AccountID
 	Time    time.Time
 	Changes []RecordChange // 1 to 100
+
+	// LimitPerKind applies MaxRecords to each kind by itself, so that no kind can use up the
+	// records of another. It is part of the command because earlier versions count all kinds
+	// together, and all replicas must decide alike. See WithLimitPerKind.
+	LimitPerKind bool
 }
 
 // A RecordChange is a change to one record, or to all of a kind.
@@ -109,10 +114,10 @@ type Owed struct {
 type recordTables interface {
 	// record returns a record, nil if it is not there, and records those of a kind behind a
 	// key. Both pass over what has expired at a time, and so does countRecords, which counts
-	// all of an account.
+	// those of an account and a kind; kind 0 means all.
 	record(id recordID, now int64) *Record
 	records(behind recordID, now int64, most int) []Record
-	countRecords(account covey.AccountID, now int64) int
+	countRecords(account covey.AccountID, kind RecordKind, now int64) int
 
 	// owed returns what Reader.Owed does.
 	owed(behind recordID, now int64, most int) []Owed
@@ -187,7 +192,7 @@ func (m *machine) checkRecords(c *ChangeRecords, now int64) error {
 	if n := len(c.Changes); c.Account == 0 || n == 0 || n > maxRecordChanges {
 		return covey.Errorf(covey.Invalid, "%d changes to records of account %d, want 1 to %d", n, c.Account, maxRecordChanges)
 	}
-	more := 0
+	var more [lastRecordKind]int // new records, by the kind that they count toward
 	for i := range c.Changes {
 		one := &c.Changes[i]
 		if err := one.check(); err != nil {
@@ -198,7 +203,7 @@ func (m *machine) checkRecords(c *ChangeRecords, now int64) error {
 		}
 		have := m.t.record(recordID{c.Account, one.Kind, one.Key}, now)
 		if one.Op == PutRecord && have == nil {
-			more++
+			more[countedAs(one.Kind, c.LimitPerKind)]++
 		}
 		if have == nil {
 			have = new(Record)
@@ -207,10 +212,26 @@ func (m *machine) checkRecords(c *ChangeRecords, now int64) error {
 			return covey.Errorf(covey.Conflict, "a record of account %d has version %d, not %d", c.Account, have.Version, one.Version)
 		}
 	}
-	if more > 0 && m.t.countRecords(c.Account, now)+more > MaxRecords {
-		return covey.Errorf(covey.Limit, "account %d: %w", c.Account, covey.Boundf("too many records, at most %d", MaxRecords))
+	for kind, n := range more {
+		if kind := RecordKind(kind); n > 0 && m.t.countRecords(c.Account, kind, now)+n > MaxRecords {
+			return covey.Errorf(covey.Limit, "account %d: %w", c.Account, covey.Boundf("too many %s, at most %d", recordNames[kind], MaxRecords))
+		}
 	}
 	return nil
+}
+
+// recordNames name the kinds of records in errors that users see.
+var recordNames = [lastRecordKind]string{
+	0: "records", SessionRecord: "browser sessions", PreferencesRecord: "settings", PictureRecord: "senders whose images are shown",
+	LetterRecord: "autosaved drafts", PersonRecord: "contacts", FilterRecord: "filters", ReplyRecord: "recent vacation replies",
+}
+
+// countedAs returns the kind whose limit a new record counts toward; 0 is that of all together.
+func countedAs(kind RecordKind, perKind bool) RecordKind {
+	if perKind {
+		return kind
+	}
+	return 0
 }
 
 // check returns what is wrong with a change, whatever there is.

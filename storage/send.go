@@ -63,7 +63,7 @@ func (m *machine) checkElsewhere(c *Deliver) error {
 		if m.outgoing.recipients+len(c.Outgoing.Recipients) > maxOutgoingRows {
 			return covey.Errorf(covey.Limit, "%w", covey.Boundf("too much mail waits for other servers, at most %d recipients", maxOutgoingRows))
 		}
-		if err := m.checkDraft(c.Outgoing); err != nil {
+		if err := m.checkDraft(c); err != nil {
 			return err
 		}
 	}

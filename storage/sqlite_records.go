@@ -8,7 +8,7 @@ const (
 		WHERE account = ?+0 AND kind = ?+0 AND key = ?||'' AND (expires = 0 OR expires > ?+0)`
 	allRecords = `SELECT kind, key, value, time, expires, version FROM record
 		WHERE account = ?+0 AND kind = ?+0 AND key > ?||'' AND (expires = 0 OR expires > ?+0) ORDER BY key LIMIT ?`
-	numberOfRecords = `SELECT count(*) FROM record WHERE account = ?+0 AND (expires = 0 OR expires > ?+0)`
+	numberOfRecords = `SELECT count(*) FROM record WHERE account = ?+0 AND kind BETWEEN ?+0 AND ?+0 AND (expires = 0 OR expires > ?+0)`
 	oldRecords      = `SELECT account, kind, key FROM record INDEXED BY record_expires
 		WHERE expires > 0 AND expires <= ?+0 ORDER BY expires, account, kind, key LIMIT ?`
 
@@ -46,8 +46,17 @@ func (q statement) record() Record {
 	}
 }
 
-func (d *database) countRecords(account covey.AccountID, now int64) int {
-	return int(d.query(numberOfRecords).int(int64(account)).int(now).one())
+func (d *database) countRecords(account covey.AccountID, kind RecordKind, now int64) int {
+	first, last := kindRange(kind)
+	return int(d.query(numberOfRecords).int(int64(account)).int(first).int(last).int(now).one())
+}
+
+// kindRange returns the kinds that kind stands for: itself, or all if it is 0.
+func kindRange(kind RecordKind) (first, last int64) {
+	if kind == 0 {
+		return 0, 255
+	}
+	return int64(kind), int64(kind)
 }
 
 func (d *database) owed(behind recordID, now int64, most int) []Owed {
@@ -69,12 +78,9 @@ func (d *database) dropRecord(id recordID) {
 }
 
 func (d *database) dropRecords(account covey.AccountID, kind RecordKind) {
-	first, last := kind, kind
-	if kind == 0 {
-		first, last = 0, 255
-	}
+	first, last := kindRange(kind)
 	d.change("DELETE FROM record WHERE account = ?+0 AND kind BETWEEN ?+0 AND ?+0").
-		int(int64(account)).int(int64(first)).int(int64(last)).run()
+		int(int64(account)).int(first).int(last).run()
 }
 
 func (d *database) expireRecords(now int64, most int) {

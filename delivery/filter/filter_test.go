@@ -395,3 +395,23 @@ func TestNoReplyOwed(t *testing.T) {
 		t.Errorf("back again: %+v", got.Filed)
 	}
 }
+
+// Nodes of an earlier version stop at a command that has the limit per kind.
+func TestLimitPerKindWaitsForAllNodes(t *testing.T) {
+	h := newHouse(t)
+	plain := h.command("carol@example.net", "Subject: x\r\n\r\n")
+	filed, scheduled := plain, plain
+	filed.Filed = []storage.Filed{{Flags: covey.Seen}}
+	scheduled.Outgoing = &storage.Outgoing{Draft: &storage.Draft{Mailbox: 1, UID: 1, To: "Sent"}}
+	for _, upgraded := range []bool{false, true} {
+		s := NewSorter(SorterConfig{Local: h.c.Local, LimitPerKind: func() bool { return upgraded }})
+		filed.LimitPerKind, scheduled.LimitPerKind = false, false
+		before := []storage.Command{plain, filed, scheduled, storage.ChangeRecords{Account: 1}}
+		filed.LimitPerKind, scheduled.LimitPerKind = upgraded, upgraded
+		for i, want := range []storage.Command{plain, filed, scheduled, storage.ChangeRecords{Account: 1, LimitPerKind: upgraded}} {
+			if got := s.Sort(1, storage.Encode(before[i])); string(got) != string(storage.Encode(want)) {
+				t.Errorf("command %d, all nodes upgraded %v: got %x", i, upgraded, got)
+			}
+		}
+	}
+}

@@ -32,6 +32,10 @@ type SorterConfig struct {
 	// command. Nil: every node does.
 	Supported func() bool
 
+	// LimitPerKind reports whether every node understands storage.WithLimitPerKind. Nil: not
+	// every node does.
+	LimitPerKind func() bool
+
 	Logger *slog.Logger // nil: silent
 }
 
@@ -54,7 +58,18 @@ func NewSorter(cfg SorterConfig) *Sorter {
 // Sort returns an encoded command for a shard that this node leads as the filters of its
 // recipients have it: command itself, mostly. Of commands that are no Deliver, and of messages
 // for accounts without filters, it reads next to nothing.
+//
+// Every command passes here on its way to the log, so this is also where those that create
+// records get their limit per kind.
 func (s *Sorter) Sort(id covey.ShardID, command []byte) []byte {
+	command = s.filter(id, command)
+	if storage.CreatesRecords(command) && s.cfg.LimitPerKind != nil && s.cfg.LimitPerKind() {
+		return storage.WithLimitPerKind(command)
+	}
+	return command
+}
+
+func (s *Sorter) filter(id covey.ShardID, command []byte) []byte {
 	r, err := s.cfg.Local(id)
 	if err != nil || !storage.DeliversTo(command, r.Filtered) || !s.cfg.Supported() {
 		return command

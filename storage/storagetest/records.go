@@ -155,7 +155,29 @@ func testRecordConditions(
 	}
 	d.refuse(change(4, put("one more", "")), covey.Limit)
 	d.must(change(4, put("7", "changed")))
+	testLimitPerKind(d, 4)
 	d.must(storage.DropAccount{Account: 4})
+}
+
+// testLimitPerKind gets an account with as many sessions as it can have. Commands in the earlier
+// form must still be rejected, as the replicas that run an earlier version reject them.
+func testLimitPerKind(d *driver, a covey.AccountID) {
+	d.t.Helper()
+	c := storage.ChangeRecords{Account: a, Time: d.now, Changes: []storage.RecordChange{{Kind: storage.PersonRecord, Key: "a"}}}
+	d.refuse(c, covey.Limit)
+	c.LimitPerKind = true
+	d.must(c)
+	c.Changes = []storage.RecordChange{{Kind: storage.PersonRecord, Key: "b"}, {Kind: storage.SessionRecord, Key: "one more"}}
+	d.refuse(c, covey.Limit)
+
+	for _, perKind := range []bool{false, true} {
+		m := d.delivery(a, "INBOX", fmt.Sprint(perKind))
+		m.Filed, m.LimitPerKind = []storage.Filed{{Note: &storage.RecordChange{Kind: storage.ReplyRecord, Key: "stranger"}}}, perKind
+		d.must(m)
+		if _, err := d.state.Record(a, storage.ReplyRecord, "stranger"); (err == nil) != perKind {
+			d.t.Errorf("record of a vacation reply, with LimitPerKind %v: error %v", perKind, err)
+		}
+	}
 }
 
 // drawRecords returns a change to records of few names.

@@ -3,9 +3,7 @@ package webmail
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"mime"
 	"net/http"
 	"slices"
@@ -217,19 +215,26 @@ func (v *visit) changeBook() error {
 var errBookFull = covey.Errorf(covey.Limit, "%w", covey.Boundf("The address book is full: it has room for %d contacts.", mostContacts))
 
 func (v *visit) putContacts(list ...contact) error {
+	_, err := v.storeContacts(v.r.Context(), list)
+	return err
+}
+
+// storeContacts stores contacts in batches, and returns how many were stored before an error.
+func (v *visit) storeContacts(ctx context.Context, list []contact) (stored int, err error) {
 	if v.s.cfg.Directory.Level() < directory.LevelWriting {
-		return problem{Status: http.StatusServiceUnavailable, Text: "There is an address book once all servers have the new program. Try again tomorrow."}
+		return 0, problem{Status: http.StatusServiceUnavailable, Text: "There is an address book once all servers have the new program. Try again tomorrow."}
 	}
 	for some := range slices.Chunk(list, bookChanges) {
 		changes := make([]storage.RecordChange, len(some))
 		for i := range some {
 			changes[i] = storage.RecordChange{Op: storage.PutRecord, Kind: storage.PersonRecord, Key: some[i].ID, Value: some[i].encode()}
 		}
-		if err := v.mail.ChangeRecords(v.r.Context(), changes...); err != nil {
-			return err
+		if err := v.mail.ChangeRecords(ctx, changes...); err != nil {
+			return stored, err
 		}
+		stored += len(some)
 	}
-	return nil
+	return stored, nil
 }
 
 // exportBook answers with the address book as vCards.
@@ -256,125 +261,3 @@ func (v *visit) exportBook() error {
 }
 
 const phoneSeparator = ", "
-
-// importBook takes in vCards from another program. Who is there already, by an address, gets what
-// is new; so a file may be taken in again.
-func (v *visit) importBook() error {
-	v.limitBody(v.s.cfg.MaxMessageBytes)
-	parts, err := v.r.MultipartReader()
-	if err != nil {
-		return covey.Errorf(covey.Invalid, "address book: %w", err)
-	}
-	list, err := v.addressBook()
-	if err != nil {
-		return err
-	}
-	in := newIntake(list)
-	for {
-		part, err := parts.NextPart()
-		if err == io.EOF { // one that is wrapped says that the form breaks off
-			break
-		}
-		if err == nil {
-			err = vcard.Read(part, in.add)
-		}
-		if errors.Is(err, errBookFull) {
-			return err
-		}
-		if err != nil {
-			return bodyError(err)
-		}
-	}
-	// Who closes the window now has asked for it all the same.
-	ctx, cancel := context.WithTimeout(v.s.base, sendTime)
-	defer cancel()
-	v.r = v.r.WithContext(ctx)
-	if err := v.putContacts(in.changed()...); err != nil {
-		return err
-	}
-	v.tell(note{Text: in.String()})
-	v.see("/contacts")
-	return nil
-}
-
-// An intake puts cards into an address book.
-type intake struct {
-	list    []contact
-	at      map[string]int // of an address in lower case, in list
-	touched map[int]bool   // of list
-	before  int            // contacts
-	without int            // cards without an address
-}
-
-func newIntake(list []contact) *intake {
-	in := &intake{list: list, at: make(map[string]int), touched: make(map[int]bool), before: len(list)}
-	for i := range list {
-		in.index(i)
-	}
-	return in
-}
-
-func (in *intake) index(i int) {
-	for _, a := range in.list[i].Addresses {
-		if _, taken := in.at[strings.ToLower(a)]; !taken {
-			in.at[strings.ToLower(a)] = i
-		}
-	}
-}
-
-func (in *intake) add(card vcard.Card) error {
-	c := contact{ID: newID(), Name: card.Name, Addresses: card.Addresses, Phone: strings.Join(card.Phones, phoneSeparator), Note: card.Note}
-	c.trim()
-	if len(c.Addresses) == 0 {
-		in.without++
-		return nil
-	}
-	for _, a := range c.Addresses {
-		if i, there := in.at[strings.ToLower(a)]; there {
-			is := &in.list[i]
-			was := string(is.encode())
-			is.Name, is.Phone, is.Note = cmp.Or(is.Name, c.Name), cmp.Or(is.Phone, c.Phone), cmp.Or(is.Note, c.Note)
-			is.Addresses = append(is.Addresses, c.Addresses...)
-			is.trim()
-			in.touched[i] = in.touched[i] || string(is.encode()) != was
-			in.index(i)
-			return nil
-		}
-	}
-	if len(in.list) == mostContacts {
-		return errBookFull
-	}
-	in.list = append(in.list, c)
-	in.touched[len(in.list)-1] = true
-	in.index(len(in.list) - 1)
-	return nil
-}
-
-func (in *intake) changed() (list []contact) {
-	for i, c := range in.list {
-		if in.touched[i] {
-			list = append(list, c)
-		}
-	}
-	return list
-}
-
-// String returns what came of it in words.
-func (in *intake) String() string {
-	added := len(in.list) - in.before
-	text := fmt.Sprintf("%s added", contacts(added))
-	if n := len(in.changed()) - added; n > 0 {
-		text += fmt.Sprintf(", %d completed", n)
-	}
-	if in.without > 0 {
-		text += fmt.Sprintf(", %d without an address left out", in.without)
-	}
-	return text + "."
-}
-
-func contacts(n int) string {
-	if n == 1 {
-		return "1 contact"
-	}
-	return fmt.Sprintf("%d contacts", n)
-}

@@ -1,0 +1,132 @@
+package vcard
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// A column is the meaning of a CSV column.
+type column uint8
+
+const (
+	ignoredColumn column = iota
+	prefixColumn         // the parts of a name, in their order
+	givenColumn
+	middleColumn
+	familyColumn
+	suffixColumn
+	displayNameColumn
+	nicknameColumn
+	companyColumn
+	noteColumn
+	phoneColumn
+	emailColumn
+	emailLabelColumn   // Google: before its address, and starts with "*" if that is the preferred one
+	emailDisplayColumn // Outlook: "Name (address)"; the only place where an Exchange user has an SMTP address
+)
+
+// columnNames match the names of columns, in lower case and with their letters only. They are those of
+// Google, Outlook and Thunderbird in English, German, French and Spanish. Outlook's "Title" is left
+// out, because elsewhere it means the job.
+var columnNames = [...]*regexp.Regexp{
+	prefixColumn:      oneOf(`(name)?prefix`),
+	givenColumn:       oneOf(`(first|given|fore)name|first|vorname|prénom|nombre`),
+	middleColumn:      oneOf(`(middle|additional)name|weiterevornamen|deuxièmeprénom|segundonombre`),
+	familyColumn:      oneOf(`(last|family|sur)name|last|nachname|nomdefamille|apellidos?`),
+	suffixColumn:      oneOf(`(name)?suffix`),
+	displayNameColumn: oneOf(`(display|full|contact)?name|anzeigename|nom(àafficher|complet)?|nombre(mostrado|completo)`),
+	nicknameColumn:    oneOf(`nickname|spitzname|surnom|apodo`),
+	companyColumn:     oneOf(`(company|organi[sz]ation)(name)?|firma|société|organización|empresa`),
+	noteColumn:        oneOf(`notes?|comments?|notizen|notas`),
+	phoneColumn: oneOf(`(home|work|business|mobile|cell|other|primary|car|companymain)?(tele)?phone(value|number)?|(mobile|cell)(number)?|tel|` +
+		`(mobil|weiteres|haupt)?telefon(privat|geschäftlich|nummer)?|tel(privat|dienstlich|mobil)|(téléphone|teléfono).*`),
+	emailColumn: oneOf(`(primary|secondary|home|work|business|personal|other|alternate|contact|primäre|sekundäre)?e?mail(value|address(es)?|adresse)?|emails|` +
+		`courriel|adresse(demessagerie|email|électronique(principale|secondaire)?)|(direcciónde|direccióndel)?correo(electrónico)?(principal)?`),
+	emailLabelColumn:   oneOf(`email(type|label)`),
+	emailDisplayColumn: oneOf(`email(displayname|angezeigtername)`),
+}
+
+func oneOf(pattern string) *regexp.Regexp { return regexp.MustCompile(`^(?:` + pattern + `)$`) }
+
+// A header is the row that names the columns.
+type header struct {
+	names   []string
+	columns []column
+}
+
+func newHeader(names []string) header {
+	h := header{names: names, columns: make([]column, len(names))}
+	for i, name := range names {
+		name, _, _ = strings.Cut(strings.ToLower(name), "(")
+		name = strings.Map(func(r rune) rune {
+			if unicode.IsLetter(r) || r == '@' { // so that no address is taken for a name
+				return r
+			}
+			return -1
+		}, name)
+		h.columns[i] = column(max(0, slices.IndexFunc(columnNames[:], func(re *regexp.Regexp) bool { return re != nil && re.MatchString(name) })))
+	}
+	// Next to a given name and no family name, "Name" or "Nom" is the family name.
+	if i := slices.Index(h.columns, displayNameColumn); i >= 0 && slices.Contains(h.columns, givenColumn) && !slices.Contains(h.columns, familyColumn) {
+		h.columns[i] = familyColumn
+	}
+	return h
+}
+
+// score returns how many columns are known, or 0 if the row is not a header with addresses.
+func (h header) score() (n int) {
+	if !slices.Contains(h.columns, emailColumn) {
+		return 0
+	}
+	for _, c := range h.columns {
+		if c != ignoredColumn {
+			n++
+		}
+	}
+	return n
+}
+
+// googleSeparator is between several values in one field.
+const googleSeparator = ":::"
+
+func (h header) card(row []string) Card {
+	var b builder
+	var first [emailColumn]string // the first value of each meaning
+	rank := unranked
+	for i, value := range row[:min(len(row), len(h.columns))] {
+		switch c := h.columns[i]; c {
+		case emailLabelColumn:
+			if rank = unranked; strings.HasPrefix(value, "*") {
+				rank = 1
+			}
+		case emailColumn:
+			for address := range strings.SplitSeq(value, googleSeparator) {
+				if !strings.HasPrefix(strings.ToLower(address), "/o=") { // Exchange's own kind of address
+					b.addresses.add(withoutScheme(strings.TrimSpace(address), "mailto:"), rank)
+				}
+			}
+		case emailDisplayColumn:
+			if at := strings.LastIndexByte(value, '('); at >= 0 && len(b.addresses) == 0 && strings.Contains(value[at:], "@") {
+				b.addresses.add(strings.Trim(value[at:], "() "), unranked)
+			}
+		case phoneColumn:
+			for phone := range strings.SplitSeq(value, googleSeparator) {
+				b.phones.add(strings.TrimSpace(phone), unranked)
+			}
+		case noteColumn:
+			b.addNote(value)
+		default:
+			first[c] = cmp.Or(first[c], value)
+		}
+	}
+	name := first[prefixColumn : suffixColumn+1]
+	if strings.HasPrefix(first[familyColumn], first[givenColumn]+" ") { // "Name" was the whole name after all
+		name = first[familyColumn : suffixColumn+1]
+	}
+	b.fullName = strings.Join(strings.Fields(strings.Join(name, " ")), " ")
+	b.displayName, b.company, b.nickname = first[displayNameColumn], first[companyColumn], first[nicknameColumn]
+	return b.card()
+}

@@ -1,0 +1,74 @@
+package vcard
+
+import (
+	"bufio"
+	"bytes"
+	"io"
+	"regexp"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
+
+// sniffSize is how much of a file decides its format.
+const sniffSize = 64 << 10
+
+// A FormatError says, in words for the user, why a file cannot be read.
+type FormatError string
+
+// Error implements error.
+func (e FormatError) Error() string { return string(e) }
+
+// ErrUnknownFormat is the error for a file that is neither vCards nor CSV with an address column.
+const ErrUnknownFormat FormatError = "The file has no vCards, and no CSV header row with an email column. Export your contacts as vCard (.vcf) or CSV."
+
+var beginsCard = regexp.MustCompile(`(?i)(?:^|[\r\n])[ \t]*BEGIN[ \t]*:[ \t]*VCARD`)
+
+// Import is Read for a file of vCards or CSV, in UTF-8, UTF-16 or Windows-1252. Each CSV row that
+// is not empty is a card. Errors are those of r and of yield, and a FormatError.
+func Import(r io.Reader, yield func(Card) error) error {
+	in := bufio.NewReaderSize(fromUTF16(r), sniffSize)
+	start, err := in.Peek(sniffSize)
+	if err != nil && err != io.EOF {
+		return err
+	}
+	if rest, ok := bytes.CutPrefix(start, []byte(bom)); ok {
+		start = rest
+		_, _ = in.Discard(len(bom)) // they are buffered
+	}
+	// A note in a CSV file can hold a vCard, so what comes first decides.
+	if at := beginsCard.FindIndex(start); at != nil {
+		if _, ok := findDelimiter(start[:at[0]]); !ok {
+			return Read(in, yield)
+		}
+	}
+	delimiter, ok := findDelimiter(start)
+	if !ok {
+		return ErrUnknownFormat
+	}
+	return readCSV(in, delimiter, yield)
+}
+
+const bom = "\ufeff"
+
+// fromUTF16 converts r to UTF-8 if it is in UTF-16. Without a byte order mark, that is known by the
+// zero byte in the first character, which is ASCII in both formats.
+func fromUTF16(r io.Reader) io.Reader {
+	in := bufio.NewReader(r)
+	start, err := in.Peek(2)
+	order := unicode.LittleEndian
+	switch {
+	case err != nil: // io.EOF included
+		return io.MultiReader(bytes.NewReader(start), failingReader{err})
+	case start[0] == 0, string(start) == "\xfe\xff":
+		order = unicode.BigEndian
+	case start[1] != 0 && string(start) != "\xff\xfe":
+		return in
+	}
+	return transform.NewReader(in, unicode.UTF16(order, unicode.UseBOM).NewDecoder())
+}
+
+type failingReader struct{ err error }
+
+// Read implements io.Reader.
+func (r failingReader) Read([]byte) (int, error) { return 0, r.err }

@@ -1,0 +1,108 @@
+package vcard
+
+import (
+	"bufio"
+	"io"
+	"strings"
+)
+
+const beginLine, endLine = "BEGIN:VCARD", "END:VCARD"
+
+// A lineReader reads the lines of vCards, and unfolds them.
+type lineReader struct {
+	r      *bufio.Reader
+	here   string // the line that was read last, if next has not returned it
+	gap    bool   // an empty line came before it
+	joined string // what followed END:VCARD on the same line
+	inCard bool
+	indent string // of the last BEGIN line; in a card that was pasted, all lines have it
+}
+
+// next returns a whole line, io.EOF after the last one.
+func (l *lineReader) next() (string, error) {
+	if err := l.read(); err != nil {
+		return "", err
+	}
+	line := []byte(l.here)
+	head, _, _ := strings.Cut(l.here, ":")
+	printable := strings.Contains(strings.ToUpper(head), "QUOTED-PRINTABLE")
+	for {
+		softBreak := printable && strings.HasSuffix(strings.TrimRight(l.here, " \t"), "=")
+		l.here = ""
+		if err := l.read(); err == io.EOF {
+			return string(line), nil
+		} else if err != nil {
+			return "", err
+		}
+		var more string
+		switch {
+		case softBreak && !l.gap && !isLine(l.here, endLine): // phones write "=" after a text that ends with a line break
+			more = "\n" + l.here // the quoted-printable reader joins them
+		case l.here[0] == ' ' || l.here[0] == '\t':
+			more = l.here[1:]
+		default:
+			return string(line), nil
+		}
+		line = append(line, more[:min(len(more), maxLine-len(line))]...)
+	}
+}
+
+func isLine(line, want string) bool { return strings.EqualFold(strings.TrimSpace(line), want) }
+
+// read reads the next line that is not empty into here, unless one is there.
+func (l *lineReader) read() (err error) {
+	for l.gap = false; l.here == ""; {
+		line := l.joined
+		if l.joined = ""; line == "" {
+			if line, err = readLine(l.r); err != nil {
+				return err
+			}
+		}
+		line = strings.TrimPrefix(line, bom)
+		if trimmed := strings.TrimLeft(line, " \t"); !l.inCard && isLine(line, beginLine) {
+			l.inCard, l.indent = true, line[:len(line)-len(trimmed)]
+		}
+		line = strings.TrimPrefix(line, l.indent)
+		if n := len(endLine); len(line) >= n && strings.EqualFold(line[:n], endLine) { // files may have been concatenated
+			line, l.joined, l.inCard = endLine, strings.TrimSpace(line[n:]), false
+		}
+		l.here, l.gap = line, l.gap || line == ""
+	}
+	return nil
+}
+
+// readLine returns the first maxLine bytes of the next line.
+func readLine(r *bufio.Reader) (string, error) {
+	var line []byte
+	for {
+		c, err := r.ReadByte()
+		switch {
+		case err == io.EOF && len(line) > 0:
+			return string(line), nil
+		case err != nil:
+			return "", err
+		case c == '\n' || c == '\r':
+			return string(line), finishLineEnd(r, c)
+		case len(line) < maxLine:
+			line = append(line, c)
+		}
+	}
+}
+
+// finishLineEnd reads the rest of a line end that begins with c. Lines end with LF, CR, CR LF, or
+// CR CR LF, which is CR LF after a second conversion.
+func finishLineEnd(r *bufio.Reader, c byte) error {
+	if c != '\r' {
+		return nil
+	}
+	next, err := r.Peek(2)
+	if err != nil && err != io.EOF {
+		return err
+	}
+	for _, rest := range []string{"\n", "\r\n"} {
+		if strings.HasPrefix(string(next), rest) {
+			_, _ = r.Discard(len(rest)) // they are buffered
+		}
+	}
+	return nil
+}

@@ -1,0 +1,90 @@
+package vcard
+
+import (
+	"cmp"
+	"encoding/base64"
+	"io"
+	"mime/quotedprintable"
+	"strconv"
+	"strings"
+
+	"github.com/covey-mail/covey/internal/charset"
+)
+
+// A property is one line of a card.
+type property struct {
+	name  string // in upper case
+	value string // as UTF-8, still with its escapes
+	rank  int    // among those of its name: 1 is the most preferred
+}
+
+// unranked is the rank of what is not marked as preferred (RFC 6350 section 5.3).
+const unranked = 101
+
+// parse reads a line: a group with a dot, which is ignored, the name, parameters, the value.
+func parse(line string) property {
+	quoted, end := false, -1
+	for i := 0; i < len(line) && end < 0; i++ {
+		switch {
+		case line[i] == '"':
+			quoted = !quoted
+		case line[i] == ':' && !quoted:
+			end = i
+		}
+	}
+	if end < 0 {
+		return property{}
+	}
+	head, value := strings.ToUpper(line[:end]), line[end+1:]
+	name, params, _ := strings.Cut(head, ";")
+	p := property{name: strings.TrimSpace(name[strings.LastIndexByte(name, '.')+1:]), rank: unranked}
+	set := ""
+	for param := range strings.FieldsFuncSeq(strings.ReplaceAll(params, `"`, ""), func(r rune) bool { return r == ';' || r == ',' }) {
+		switch key, arg, _ := strings.Cut(strings.TrimSpace(param), "="); {
+		case key == "CHARSET": // of 2.1
+			set = arg
+		case key == "PREF", key == "TYPE" && arg == "PREF": // PREF=1 in 4.0, TYPE=PREF in 3.0, PREF in 2.1
+			n, _ := strconv.Atoi(arg)
+			p.rank = min(p.rank, max(n, 1))
+		case key == "QUOTED-PRINTABLE", arg == "QUOTED-PRINTABLE":
+			if b, err := io.ReadAll(quotedprintable.NewReader(strings.NewReader(value))); err == nil {
+				value = string(b)
+			}
+		case key == "ENCODING" && (arg == "B" || arg == "BASE64") && p.name != "PHOTO":
+			b, _ := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(value), ""))
+			value = cmp.Or(string(b), value)
+		}
+	}
+	p.value = charset.Text(value, set)
+	return p
+}
+
+// is reports whether p is BEGIN:VCARD or END:VCARD, whichever name says.
+func (p property) is(name string) bool {
+	return p.name == name && strings.EqualFold(strings.TrimSpace(p.value), "VCARD")
+}
+
+// fullName returns the name in a property N: family, given, further names, title, suffix.
+func (p property) fullName() string {
+	var parts [5]string
+	for i, part := range split(p.value) {
+		if i < len(parts) {
+			parts[i] = strings.TrimSpace(unescape(part))
+		}
+	}
+	return strings.Join(strings.Fields(strings.Join([]string{parts[3], parts[1], parts[2], parts[0], parts[4]}, " ")), " ")
+}
+
+// split cuts a value at its semicolons, but not at those with a backslash.
+func split(s string) (parts []string) {
+	from := 0
+	for i := 0; i < len(s); i++ {
+		switch s[i] {
+		case '\\':
+			i++
+		case ';':
+			parts, from = append(parts, s[from:i]), i+1
+		}
+	}
+	return append(parts, s[from:])
+}

@@ -227,7 +227,7 @@ func (s Set) Check() error {
 			case strings.TrimSpace(c.Text) == "":
 				return covey.Errorf(covey.Invalid, "%w", covey.Boundf("a filter needs a text to look for"))
 			case len(c.Text) > MaxText:
-				return covey.Errorf(covey.TooBig, "%w", covey.Boundf("a text to look for has at most %d letters", MaxText))
+				return covey.Errorf(covey.TooBig, "%w", tooLong("the text to look for", MaxText))
 			}
 		}
 	}

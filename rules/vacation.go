@@ -37,13 +37,19 @@ func (v *Vacation) Check() error {
 	case v.On && strings.TrimSpace(v.Text) == "":
 		return covey.Errorf(covey.Invalid, "%w", covey.Boundf("write what the reply is to say"))
 	case len(v.Text) > MaxReplyText:
-		return covey.Errorf(covey.TooBig, "%w", covey.Boundf("the reply is too long"))
+		return covey.Errorf(covey.TooBig, "%w", tooLong("the reply", MaxReplyText))
 	case len(v.Subject) > MaxReplySubject:
-		return covey.Errorf(covey.TooBig, "%w", covey.Boundf("the subject is too long"))
+		return covey.Errorf(covey.TooBig, "%w", tooLong("the subject", MaxReplySubject))
 	case !v.From.IsZero() && !v.Until.IsZero() && !v.From.Before(v.Until):
 		return covey.Errorf(covey.Invalid, "%w", covey.Boundf("the last day is before the first"))
 	}
 	return nil
+}
+
+// tooLong explains a limit on a text. The limits count bytes, because earlier versions treat a
+// record with a longer text as corrupt.
+func tooLong(what string, limit int) error {
+	return covey.Boundf("%s is too long: at most %d bytes, and a character outside ASCII takes two to four", what, limit)
 }
 
 const vacationVersion = 1

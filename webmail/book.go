@@ -63,7 +63,7 @@ func decodeContact(id string, b []byte) (contact, error) {
 // trim cuts what was typed, or came from another program, to what is kept. It returns an address
 // that is none, which is left out.
 func (c *contact) trim() (bad string) {
-	c.Name, c.Phone = clean(c.Name, maxName), clean(c.Phone, maxPhones)
+	c.Name, c.Phone = cleanChars(c.Name, maxName), clean(c.Phone, maxPhones)
 	c.Note = strings.TrimSpace(lines(c.Note))
 	c.Note = strings.ToValidUTF8(c.Note[:min(len(c.Note), maxRemark)], "")
 	var good []string
@@ -135,7 +135,7 @@ func (v *visit) book() error {
 	if err != nil {
 		return err
 	}
-	page := bookPage{Total: len(list), Find: clean(v.r.FormValue("find"), 100), Edit: contact{Name: clean(v.r.FormValue("name"), maxName)}}
+	page := bookPage{Total: len(list), Find: clean(v.r.FormValue("find"), 100), Edit: contact{Name: cleanChars(v.r.FormValue("name"), maxName)}}
 	if a := clean(v.r.FormValue("address"), maxAddress); a != "" {
 		page.Edit.Addresses = []string{a}
 		if i := slices.IndexFunc(list, func(c contact) bool {

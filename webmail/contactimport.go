@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/webmail/vcard"
@@ -138,7 +139,7 @@ func (in *contactImport) add(card vcard.Card) error {
 
 // trim is contact.trim, and notes what is lost by it.
 func (in *contactImport) trim(c *contact) {
-	long := len(c.Name) > maxName || len(c.Phone) > maxPhones || len(c.Note) > maxRemark
+	long := utf8.RuneCountInString(c.Name) > maxName || len(c.Phone) > maxPhones || len(c.Note) > maxRemark
 	all := c.Addresses
 	in.badAddress = cmp.Or(in.badAddress, c.trim())
 	if len(c.Addresses) == mostEach {

@@ -172,3 +172,17 @@ func FuzzEncodeField(f *testing.F) {
 		}
 	})
 }
+
+// The signature covers the bytes that are sent, after every kind of correction.
+func TestCorrectedMessageVerifies(t *testing.T) {
+	s := testSigner(t)
+	_, out := prepare(t, "Resent-From: Jörg <jo@covey.example>\nFrom: a@bücher.example\r\nSubject: geprüft\r\n"+
+		"References: "+strings.Repeat("<id@far.example>", 200)+"\r\n\r\n<p>one\n<p>two\r.\r\n")
+	msg := signed(t, s, out)
+	if err := verify(t, s, msg); err != nil || longestLine(msg) > maxLine || crlf(msg) != msg {
+		t.Errorf("error %v for %q", err, msg)
+	}
+	if verify(t, s, strings.Replace(msg, "<jo@", "<other@", 1)) == nil {
+		t.Error("Resent-From is not signed")
+	}
+}

@@ -15,7 +15,7 @@ import (
 func TestLogShrinksAfterDeletion(t *testing.T) {
 	takesLong(t)
 	c := Started(t, 3, Options{Configure: func(cfg *node.Config) {
-		cfg.Limits.SegmentSize, cfg.Limits.CompactEvery = 256<<10, node.Duration(200*time.Millisecond)
+		cfg.Limits.SegmentSize, cfg.Limits.CompactEvery = 1<<20, node.Duration(200*time.Millisecond)
 	}})
 	segments := func(n *Node) int {
 		names, err := filepath.Glob(filepath.Join(n.Config.Node.Data, "log", "*.log"))
@@ -39,7 +39,7 @@ func TestLogShrinksAfterDeletion(t *testing.T) {
 	}
 	padding := strings.Repeat("\r\nX-Padding: "+strings.Repeat("x", 500), 80)
 	for round := range 4 {
-		for i := range 20 {
+		for i := range 50 {
 			c.WaitFor("a delivery", func() bool { return c.Nodes()[0].Send(Users()[0], fmt.Sprint(round, i, padding)) == nil })
 		}
 		leader := c.Nodes()[0].Status().Shards[0].Leader
@@ -51,7 +51,7 @@ func TestLogShrinksAfterDeletion(t *testing.T) {
 		}
 		c.Settle()
 	}
-	if n := segments(c.Nodes()[0]); n < 10 {
+	if n := segments(c.Nodes()[0]); n < 7 {
 		t.Fatalf("only %d segments before the deletion", n)
 	}
 	inbox(c.Nodes()[0], "SELECT INBOX", `STORE 1:* +FLAGS (\Deleted)`, "EXPUNGE")

@@ -35,7 +35,8 @@ type Config struct {
 	Call func(ctx context.Context, to covey.NodeID, request ...[]byte) ([]byte, error)
 
 	// Sort returns what is proposed to a shard that this node leads in place of an encoded
-	// command, which it does not change. Nil: the command itself.
+	// command, which it does not change. ProposeOnce also calls it for a ChangeRecords, on any
+	// node. Nil: the command itself.
 	Sort func(id covey.ShardID, command []byte) []byte
 }
 
@@ -69,6 +70,9 @@ func (s *Shards) ProposeOnce(ctx context.Context, id covey.ShardID, cmd storage.
 	frame := s.frames.Get(storage.PayloadSize(cmd))
 	*frame = storage.AppendEncoded((*frame)[:0], cmd)
 	defer s.frames.Put(frame)
+	if _, records := cmd.(storage.ChangeRecords); records && s.cfg.Sort != nil {
+		*frame = s.cfg.Sort(id, *frame) // for the limit per kind: on this path the leader does not call Sort
+	}
 	pause := firstPause
 	for end := time.Now().Add(Patience); ; pause = min(2*pause, mostPause) {
 		if _, err := s.cfg.Table.Leader(ctx, id); err != nil {

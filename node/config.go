@@ -145,8 +145,8 @@ type ClusterConfig struct {
 	Shards       int      `toml:"shards"`        // mailbox shards, fixed when the data folder is made; 16
 	RebuildAfter Duration `toml:"rebuild_after"` // a node gone for so long has its replicas rebuilt elsewhere; 10m
 
-	// AcceptOlderDisks has nodes believed whose disk is older than what they told the
-	// cluster, as when all nodes are restored from backups.
+	// AcceptOlderDisks is for restoring all nodes from backups: older disks are accepted, and
+	// groups elect no leader until every node has reported what its copy holds.
 	AcceptOlderDisks bool `toml:"accept_older_disks"`
 }
 
@@ -284,7 +284,6 @@ func (c *Config) fill() {
 	l.ScrubEvery = cmp.Or(l.ScrubEvery, d.ScrubEvery)
 	l.SegmentSize = cmp.Or(l.SegmentSize, d.SegmentSize)
 	l.LogKeep = cmp.Or(l.LogKeep, d.LogKeep)
-	l.Memory = l.MemoryLimit()
 	c.Outbound.Port = cmp.Or(c.Outbound.Port, def.Outbound.Port)
 	c.Cluster.Replicas = cmp.Or(c.Cluster.Replicas, def.Cluster.Replicas)
 	c.Cluster.Shards = cmp.Or(c.Cluster.Shards, def.Cluster.Shards)
@@ -331,7 +330,7 @@ func (l LimitsConfig) validate() error {
 	if l.SegmentSize < least || l.SegmentSize > most {
 		return covey.Errorf(covey.Invalid, "[limits] segment_size is %d: want %d to %d", l.SegmentSize, least, most)
 	}
-	if l.Memory < minMemory {
+	if l.Memory != 0 && l.Memory < minMemory {
 		return covey.Errorf(covey.Invalid, "[limits] memory is %d bytes: want at least %d MiB, or 0 to detect the limit", l.Memory, minMemory>>20)
 	}
 	if l.ClearTextLogin != "loopback" && l.ClearTextLogin != "never" {

@@ -97,7 +97,7 @@ func StartOn(ctx context.Context, cfg Config, sys System) (*Node, error) {
 	}
 	n.work, n.endWork = context.WithCancel(context.Background())
 	n.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	n.memory = newBudgets(cfg.Limits.Memory)
+	n.memory = newBudgets(cfg.Limits.MemoryLimit())
 	n.metrics.MustRegister(n.memory.collectors()...)
 	for _, step := range []func(context.Context) error{
 		n.openFolder, n.openLinks, n.enterCluster, n.openEngine, n.elect, n.found, n.startGossip,
@@ -108,7 +108,7 @@ func StartOn(ctx context.Context, cfg Config, sys System) (*Node, error) {
 		}
 	}
 	n.ready.Store(true)
-	n.log.Info("ready", "version", cfg.Version, "memory", bytesize.Format(cfg.Limits.Memory), "took", time.Since(n.started).Round(time.Millisecond))
+	n.log.Info("ready", "version", cfg.Version, "memory", bytesize.Format(n.memory.total), "took", time.Since(n.started).Round(time.Millisecond))
 	return n, nil
 }
 

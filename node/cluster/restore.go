@@ -22,6 +22,8 @@ import (
 const (
 	surveyInterval = 250 * time.Millisecond
 	surveyTimeout  = 2 * time.Second // for one node's answer
+
+	accountCheckInterval = time.Second // longer, because each attempt reads the outbound queues
 )
 
 // A nodeReport is a node's answer to MethodCopies.
@@ -150,6 +152,7 @@ func (n *Member) runRestore(ctx context.Context) {
 	tick := time.NewTicker(surveyInterval)
 	defer tick.Stop()
 	var logged []covey.NodeID
+	var checkedAt time.Time
 	for {
 		groups := n.host.Status()
 		if slices.ContainsFunc(groups, needsSurvey) {
@@ -162,8 +165,9 @@ func (n *Member) runRestore(ctx context.Context) {
 			clear(c.reports) // they would be out of date when a group next needs them
 		}
 		n.links.restoring.Store(groups[0].Restoring) // the directory is added first
-		if !groups[0].Restoring {
-			_ = n.checkAccountIDs(ctx) // tried again in the next round, and reported to whoever creates an account
+		if !groups[0].Restoring && time.Since(checkedAt) >= accountCheckInterval {
+			_ = n.checkAccountIDs(ctx) // tried again later, and reported to whoever creates an account
+			checkedAt = time.Now()
 		}
 		select {
 		case <-ctx.Done():

@@ -6,7 +6,7 @@ VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 FUZZTIME ?= 5s
 ROUNDS ?= 20
 
-.PHONY: build test race race-full check fuzz bench bench-peers bench-rows bench-rows-short bench-cluster scenarios scenarios-long containers packages powercut chaos mutants nightly
+.PHONY: build test race check fuzz bench bench-peers bench-rows bench-rows-short bench-cluster scenarios scenarios-long containers packages powercut chaos mutants nightly
 
 build:
 	go build -ldflags '-s -w -X main.version=$(VERSION)' -o . ./cmd/covey ./cmd/covey-deliver ./cmd/covey-paper-agent
@@ -14,14 +14,11 @@ build:
 test:
 	go test ./...
 
-# Only the race detector needs cgo. SQLite, which is C translated to Go, is compiled
-# without instrumentation here: with it, SQLite takes most of the run.
-RACE = CGO_ENABLED=1 go test -race -short -parallel 2 -timeout 30m
+# Only the race detector needs cgo. -race also turns on pointer checks, which are very slow
+# in SQLite (C translated to Go), so they are off there. Do not add -race=false for it: the
+# linker may then pick its uninstrumented copy of sync.Map, which causes false reports.
 race:
-	$(RACE) -gcflags='modernc.org/...=-race=false -d=checkptr=0' ./...
-
-race-full:
-	$(RACE) ./...
+	CGO_ENABLED=1 go test -race -gcflags='modernc.org/...=-d=checkptr=0' -short -parallel 2 -timeout 20m ./...
 
 check:
 	@test -z "$$(gofmt -l .)" || { echo 'gofmt these:'; gofmt -l .; exit 1; }
@@ -98,5 +95,5 @@ mutants:
 # Runs every step even if one fails. Fuzzing comes last because it takes hours.
 NIGHTLY_FUZZTIME ?= 10m
 nightly:
-	$(MAKE) -k build test check race-full scenarios scenarios-long bench-rows-short powercut chaos bench fuzz \
+	$(MAKE) -k build test check race scenarios scenarios-long bench-rows-short powercut chaos bench fuzz \
 		ROUNDS=200 CHAOS='-for 20m' FUZZTIME=$(NIGHTLY_FUZZTIME)

@@ -16,11 +16,10 @@ func joinBeforeDeathIsNoticed(c *Cluster, victim *Node) *Node {
 	victim.Kill()
 	added := c.Node()
 	added.Start()
-	c.WaitFor("the death is noticed and the new node has caught up", func() bool {
-		s, err := Try[admin.Status](c.t.Context(), added, admin.NodeStatus, admin.Empty{})
-		// A node that joins after the death may never hear of the victim by gossip.
-		noticed := slices.ContainsFunc(s.Peers, func(p admin.Peer) bool { return p.Node == victim.Name() && (p.State == "dead" || p.State == "unknown") })
-		return err == nil && noticed && !slices.ContainsFunc(s.Shards, func(sh admin.Shard) bool {
+	witness := c.nodes[slices.IndexFunc(c.nodes, (*Node).Running)]
+	awaitDeath(c, witness, victim)
+	c.WaitFor("the new node has caught up", func() bool {
+		return !slices.ContainsFunc(witness.Status().Shards, func(sh admin.Shard) bool {
 			return slices.Contains(sh.Wanted, added.Name()) && !slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool {
 				return r.Node == added.Name() && !r.Silent && !r.Copying
 			})
@@ -30,9 +29,18 @@ func joinBeforeDeathIsNoticed(c *Cluster, victim *Node) *Node {
 	return added
 }
 
+// awaitDeath waits until gossip has told a witness that a node is dead.
+func awaitDeath(c *Cluster, witness, dead *Node) {
+	c.t.Helper()
+	c.WaitFor("the death of node "+dead.Name()+" is noticed", func() bool {
+		return slices.ContainsFunc(witness.Status().Peers, func(p admin.Peer) bool { return p.Node == dead.Name() && p.State == "dead" })
+	})
+}
+
 // removeDead removes a dead member through another node.
 func removeDead(c *Cluster, through, dead *Node) {
 	c.t.Helper()
+	awaitDeath(c, through, dead)
 	var last error
 	defer func() {
 		if c.t.Failed() {
@@ -62,6 +70,7 @@ func TestJoinBeforeDeathIsNoticed(t *testing.T) {
 			}
 		}
 	}
+	awaitDeath(c, healthy[0], added)
 	c.Node().Start()
 	removeDead(c, healthy[0], victim)
 	removeDead(c, healthy[1], added)
@@ -78,6 +87,7 @@ func TestRemoveTwoDeadMembers(t *testing.T) {
 	load := c.Load(nodes[:3]...)
 	nodes[3].Kill()
 	nodes[4].Kill()
+	awaitDeath(c, nodes[0], nodes[4])
 	load.More(2)
 	Call[admin.Settings](t, nodes[0], admin.ClusterSet, admin.Settings{Replicas: new(3)})
 	removeDead(c, nodes[0], nodes[3])

@@ -30,26 +30,29 @@ const (
 	// framed, and as a log entry.
 	proposalCopies = 3
 
-	// turnTimeout is how long an admitted sender keeps the next one waiting before its first chunk.
-	turnTimeout = 100 * time.Millisecond
+	// ChunkProposalMemory is what one full chunk takes of Config.ProposalMemory.
+	ChunkProposalMemory = proposalCopies * storage.ChunkSize
+
+	// turnTimeout is how long a sender may take for a chunk without losing its turn.
+	turnTimeout = 300 * time.Millisecond
 )
 
 // An Admission is the memory to receive one message.
 type Admission struct {
 	buffers *memory.Reservation
 	bytes   int64               // of buffers
-	turn    *memory.Reservation // of ProposalMemory; see Admit
-	timer   *time.Timer         // releases turn; nil without a budget
+	turn    *memory.Reservation // of Config.UploadTurns
+	timer   *time.Timer         // releases turn; runs while the sender is awaited. Nil without a limit
 }
 
 // Admit waits until the node can receive another message. Call it before asking the sender for
 // data. It fails with memory.ErrExhausted, or another error of kind Unavailable if ctx ends.
 //
-// A new message queues behind the chunks of those in progress, and holds its place until it has a
-// chunk of its own. So under overload the node finishes what it has begun, and the other senders
-// wait with nothing in flight.
+// Only a few senders at a time get a turn, and keep it while they send as fast as the node reads.
+// So under overload the node finishes what it has begun, and the other senders wait with nothing
+// in flight. A slow sender loses its turn and continues without one.
 func (s *Service) Admit(ctx context.Context) (*Admission, error) {
-	turn, err := s.cfg.ProposalMemory.Reserve(ctx, storage.ChunkSize)
+	turn, err := s.cfg.UploadTurns.Reserve(ctx, 1)
 	if err != nil {
 		return nil, notAdmitted(err)
 	}
@@ -90,10 +93,17 @@ func (a *Admission) growIfAmple(n int64) bool {
 	return true
 }
 
-func (a *Admission) endTurn() {
-	if a.timer != nil && a.timer.Stop() {
-		a.turn.Release()
+// pauseTurn stops the sender's clock while the upload waits for the cluster.
+func (a *Admission) pauseTurn() (resume func()) {
+	if a.timer == nil || !a.timer.Stop() {
+		return func() {}
 	}
+	return func() { a.timer.Reset(turnTimeout) }
+}
+
+func (a *Admission) endTurn() {
+	a.pauseTurn()
+	a.turn.Release()
 }
 
 // Release gives the memory back. It may be called more than once, and on nil.

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+	"testing/synctest"
+	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/memory"
@@ -96,4 +98,30 @@ func TestUploadPaysForItsStructure(t *testing.T) {
 		up.Close()
 		other.Release()
 	}
+}
+
+// Senders take turns, but one that sends nothing keeps the next one waiting only briefly.
+func TestSlowSenderLosesItsTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		turns := memory.New(1, time.Minute)
+		s := mailbox.New(mailbox.Config{UploadTurns: turns})
+		slow, err := s.Admit(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer slow.Release()
+		admitted := make(chan error)
+		go func() {
+			next, err := s.Admit(t.Context())
+			next.Release()
+			admitted <- err
+		}()
+		synctest.Wait()
+		if turns.Stats().Waiting != 1 {
+			t.Error("the second sender does not wait for its turn")
+		}
+		if err := <-admitted; err != nil {
+			t.Error(err)
+		}
+	})
 }

@@ -75,9 +75,9 @@ type Config struct {
 	// Uploads numbers the uploads and deliveries of this node. Required.
 	Uploads *Sequence
 
-	// UploadMemory and ProposalMemory bound the messages that are being received: see Admit.
-	// Nil: no limit.
-	UploadMemory, ProposalMemory *memory.Budget
+	// UploadMemory and ProposalMemory bound the bytes of messages that are being received, and
+	// UploadTurns the number of them that arrive at full speed: see Admit. Nil: no limit.
+	UploadMemory, ProposalMemory, UploadTurns *memory.Budget
 
 	// Index says where indexes of text lie. Nil: there are none, and searches read all
 	// messages.

@@ -141,6 +141,7 @@ func (u *Upload) makeRoom() error {
 	case size < storage.ChunkSize && u.admission.growIfAmple(storage.ChunkSize-shortChunk):
 		u.resize(storage.ChunkSize)
 	default:
+		defer u.admission.pauseTurn()()
 		u.body.Size += int64(len(u.buf))
 		if err := u.send(); err != nil {
 			return err
@@ -194,7 +195,6 @@ func (u *Upload) fill() error {
 // is on its way, while the next is read. Nothing is sent any more when no shard
 // could take the one before.
 func (u *Upload) send() error {
-	u.admission.endTurn()
 	if err := u.sent(); err != nil {
 		return err
 	}

@@ -139,7 +139,7 @@ func (n *Node) openShards(sizes engineSizes) (err error) {
 	// Before the states, which call it as soon as commands are applied.
 	e.mailboxes = mailbox.New(mailbox.Config{
 		Shards: e.shards, Bodies: e.log, Repair: e.scrubber.Repair, Room: n.shardRoom, Logger: n.cfg.Logger,
-		UploadMemory: n.memory.uploads, ProposalMemory: n.memory.proposals,
+		UploadMemory: n.memory.uploads, ProposalMemory: n.memory.proposals, UploadTurns: n.memory.turns,
 		Most: n.disk.most, Crowded: n.warnCrowded, Headings: n.headings,
 		Uploads: mailbox.NewSequence(n.folder.ID, n.folder.Self.Boot),
 		Index: &mailbox.IndexConfig{

@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/serve"
+	"github.com/covey-mail/covey/mailbox"
 )
 
 // A node has one memory budget, divided here into fixed shares so that no kind of work can starve
@@ -20,11 +21,11 @@ const (
 	connectionsShare = 16 // buffers and stacks of client connections
 	requestsShare    = 11 // IMAP and POP3 downloads, searches, webmail pages
 	uploadsShare     = 7  // buffers of incoming messages
-	proposalsShare   = 3  // incoming messages on their way into the log
+	proposalsShare   = 2  // incoming messages on their way into the log
 	outboundShare    = 3  // messages being sent to other servers
 	raftShare        = 5  // entries that wait for the disk
-	applyShare       = 2  // entries that wait to be applied
-	logCacheShare    = 2  // recent entries
+	applyShare       = 1  // entries that wait to be applied
+	logCacheShare    = 4  // recent entries; more than is in flight, or Raft's loop would wait for disk reads
 	shardCacheShare  = 6  // SQLite pages of the mailbox shards
 	mailboxesShare   = 2  // rows of recently used mailboxes
 	directoryShare   = 6  // addresses, accounts and SQLite pages of the directory
@@ -73,6 +74,8 @@ type budgets struct {
 	total int64
 
 	connections, requests, uploads, proposals, outbound *memory.Budget
+
+	turns *memory.Budget // counts uploads, not bytes: as many as can each have a chunk in proposals
 }
 
 func newBudgets(total int64) budgets {
@@ -80,7 +83,8 @@ func newBudgets(total int64) budgets {
 	b.connections = memory.New(b.share(connectionsShare), 0)
 	b.requests = memory.New(b.share(requestsShare), requestWait)
 	b.uploads = memory.New(b.share(uploadsShare), mailWait)
-	b.proposals = memory.New(min(b.share(proposalsShare), 96<<20), mailWait)
+	b.proposals = memory.New(min(b.share(proposalsShare), 64<<20), mailWait)
+	b.turns = memory.New(min(b.share(proposalsShare)/mailbox.ChunkProposalMemory, 256), mailWait)
 	b.outbound = memory.New(b.share(outboundShare), mailWait)
 	return b
 }
@@ -146,18 +150,26 @@ func (b budgets) collectors() []prometheus.Collector {
 	for name, budget := range map[string]*memory.Budget{
 		"connections": b.connections, "requests": b.requests, "uploads": b.uploads, "proposals": b.proposals, "outbound": b.outbound,
 	} {
+		stats := func() memory.Stats {
+			s := budget.Stats()
+			if budget == b.uploads { // an upload waits for its turn first
+				turns := b.turns.Stats()
+				s.Waiting, s.Deferred = s.Waiting+turns.Waiting, s.Deferred+turns.Deferred
+			}
+			return s
+		}
 		opts := func(metric, help string) prometheus.Opts {
 			return prometheus.Opts{Name: metric, Help: help, ConstLabels: prometheus.Labels{"share": name}}
 		}
 		all = append(all,
 			prometheus.NewGaugeFunc(prometheus.GaugeOpts(opts("covey_memory_share_bytes", "Size of a share of the memory budget.")),
-				func() float64 { return float64(budget.Stats().Limit) }),
+				func() float64 { return float64(stats().Limit) }),
 			prometheus.NewGaugeFunc(prometheus.GaugeOpts(opts("covey_memory_reserved_bytes", "Memory that work in flight has reserved.")),
-				func() float64 { return float64(budget.Stats().Used) }),
+				func() float64 { return float64(stats().Used) }),
 			prometheus.NewGaugeFunc(prometheus.GaugeOpts(opts("covey_memory_waiting", "Work that is waiting for memory.")),
-				func() float64 { return float64(budget.Stats().Waiting) }),
+				func() float64 { return float64(stats().Waiting) }),
 			prometheus.NewCounterFunc(prometheus.CounterOpts(opts("covey_memory_deferred_total", "Work that gave up waiting for memory.")),
-				func() float64 { return float64(budget.Stats().Deferred) }))
+				func() float64 { return float64(stats().Deferred) }))
 	}
 	return all
 }

@@ -113,6 +113,9 @@ func (h *Host) propose(ctx context.Context, id covey.ShardID, cmd []byte, on ter
 	if err := ctx.Err(); err != nil {
 		return nil, covey.Errorf(covey.Unavailable, "propose to shard %d: %w", id, err)
 	}
+	if err := g.awaitBuffer(ctx, int64(len(cmd))); err != nil {
+		return nil, err
+	}
 	p, err := g.admit(cmd, on)
 	if err != nil {
 		return nil, err
@@ -148,8 +151,6 @@ func (g *group) admit(cmd []byte, on terms) (*proposal, error) {
 	case g.h.full.Load():
 		g.h.refused(refusedDiskFull)
 		return nil, covey.Errorf(covey.DiskFull, "shard %d: the log has no room", g.id)
-	case g.bulky(int64(len(cmd))) && !g.h.canBuffer(int64(len(cmd))):
-		return nil, g.refuse(refusedQueue, "the node's replication buffers are full")
 	}
 	p := &proposal{group: g, nonce: g.h.nonce.Add(1), terms: on, done: make(chan outcome, 1), size: int64(frameSize + len(cmd))}
 	p.data = g.h.frames.Get(int(p.size))

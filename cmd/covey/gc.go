@@ -16,7 +16,7 @@ import (
 // of idle sessions are then as large as what they hold, and not twice that.
 const (
 	gcEvery = time.Second
-	gcRoom  = 128 << 20
+	gcRoom  = 32 << 20
 	gcUsual = 100     // per cent, the runtime's default
 	gcQuiet = 1 << 20 // bytes allocated between two looks
 	gcCalm  = 20      // quiet looks in a row until memory is given back

@@ -14,10 +14,10 @@ func TestGCPercent(t *testing.T) {
 	}{
 		{"nothing known yet", 0, 0, gcUsual},
 		{"quiet", 2 * mib, 40 * mib, gcUsual},
-		{"busy", 100 * mib, 40 * mib, 250},
-		{"busier than there is room for", 1000 * mib, 64 * mib, 200},
+		{"busy", 25 * mib, 10 * mib, 250},
+		{"busier than there is room for", 1000 * mib, 16 * mib, 200},
 		{"a large heap", 1000 * mib, 1000 * mib, gcUsual},
-		{"a tiny heap", 1000 * mib, 1, 3200},
+		{"a tiny heap", 1000 * mib, 1, 800},
 	} {
 		if got := gcPercent(c.allocated, c.live); got != c.want {
 			t.Errorf("%s: %d per cent, want %d", c.name, got, c.want)

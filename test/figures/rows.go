@@ -33,7 +33,7 @@ func rows() []row {
 
 // clusterRows are those of several nodes.
 func clusterRows() []row {
-	return []row{killRow, restartRow, rateRow, remoteRow, outboundKillRow, clusterMixRow, mtaRow}
+	return []row{killRow, restartRow, rateRow, remoteRow, outboundKillRow, clusterMixRow, mtaRow, overloadRow}
 }
 
 // named are all that can be asked for by name; intake needs a program to compare with.

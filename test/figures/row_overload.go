@@ -1,0 +1,129 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/covey-mail/covey/bench"
+)
+
+var overloadRow = row{
+	name: "cluster-overload",
+	what: "three nodes in 512 MiB cgroups, 1,500 connections with 8 KiB to 5 MiB: bytes/s over that of 64 connections (needs root)",
+	run:  runOverload,
+}
+
+// overloadSizes are the message sizes; each has the same number of connections.
+var overloadSizes = []int{8 << 10, 64 << 10, 512 << 10, 5 << 20}
+
+// A flood is the outcome of one load.
+type flood struct {
+	mibRate  float64
+	accepted int64
+	failed   failures
+}
+
+func runOverload(ctx context.Context, l *lab) ([]figure, error) {
+	if os.Geteuid() != 0 {
+		return []figure{{Name: "skipped", Note: "cgroups need root"}}, nil
+	}
+	limited, err := l.limitedBinary(512 << 20)
+	if err != nil {
+		return nil, err
+	}
+	defer func(bin string) { l.bin = bin }(l.bin)
+	l.bin = limited
+	users := l.count(320, 96)
+	c, err := l.newCluster(ctx, clusterConfig{users: users})
+	if err != nil {
+		return nil, err
+	}
+	before, err := c.leaderChanges(ctx)
+	if err != nil {
+		return nil, err
+	}
+	calm, err := c.flood(ctx, users, 64)
+	if err != nil {
+		return nil, err
+	}
+	storm, err := c.flood(ctx, users, l.connsOf(l.count(1500, 200)))
+	if err != nil {
+		return nil, err
+	}
+	after, err := c.leaderChanges(ctx) // fails if a node has died
+	if err != nil {
+		return nil, err
+	}
+	var peak float64
+	for _, m := range c.nodes {
+		_, most, err := memoryOf(m.node.PID())
+		if err != nil {
+			return nil, err
+		}
+		peak = max(peak, most)
+	}
+	return []figure{
+		{Name: "bytes/s, over 64 connections", Value: storm.mibRate / calm.mibRate, Goal: 0.7},
+		{Name: "leader changes seen", Value: after - before, Note: "should be 0"},
+		{Name: "peak resident memory of a node", Value: peak, Unit: "MiB", Goal: 512, Most: true},
+		{Name: "64 connections", Value: calm.mibRate, Unit: "MiB/s", Note: calm.String()},
+		{Name: "all connections", Value: storm.mibRate, Unit: "MiB/s", Note: storm.String()},
+	}, nil
+}
+
+func (f flood) String() string {
+	return fmt.Sprintf("%d accepted, none missing; failed: %v", f.accepted, f.failed)
+}
+
+// flood sends messages of all sizes over conns connections, then reads the mailboxes. A message
+// that was acknowledged and is not there exactly once is an error.
+func (c *cluster) flood(ctx context.Context, users, conns int) (flood, error) {
+	c.say("%d connections", conns)
+	results := make([]*bench.Result, len(overloadSizes))
+	var loads []func() error
+	for i, size := range overloadSizes {
+		cfg := c.deliveries(users)
+		cfg.Seed += uint64(i)
+		cfg.Size, cfg.Conns, cfg.Duration, cfg.Timeout = size, conns/len(overloadSizes), c.lasting(time.Minute, time.Second), 5*time.Minute
+		cfg.Verify = "imap://" + c.nodes[i%len(c.nodes)].at("imap")
+		loads = append(loads, func() (err error) {
+			if results[i], err = bench.Run(ctx, cfg); err != nil {
+				return err
+			}
+			results[i].Verify.Refused = 0 // a 451 after the data may leave the message stored; a resend is recognized
+			return errors.Join(results[i].Verify.Err(), ctx.Err())
+		})
+	}
+	if err := together(loads...); err != nil {
+		return flood{}, err
+	}
+	f := flood{failed: failures{}}
+	var mib, seconds float64
+	for _, res := range results {
+		mib, seconds = mib+res.MiBRate*res.Seconds, max(seconds, res.Seconds)
+		f.accepted += res.Done
+		f.failed.add(res)
+	}
+	f.mibRate = mib / seconds
+	return f, nil
+}
+
+// leaderChanges returns how many changes of leader the nodes have seen together.
+func (c *cluster) leaderChanges(ctx context.Context) (sum float64, err error) {
+	const name = "covey_replica_leader_changes_total"
+	for i, m := range c.nodes {
+		metrics, err := scrape(ctx, m.at("metrics"))
+		if err != nil {
+			return 0, fmt.Errorf("node %d: %w", i+1, err)
+		}
+		n, ok := metrics[name]
+		if !ok {
+			return 0, fmt.Errorf("node %d has no metric %s", i+1, name)
+		}
+		sum += n
+	}
+	return sum, nil
+}

@@ -35,6 +35,10 @@ const (
 
 	// turnTimeout is how long a sender may take for a chunk without losing its turn.
 	turnTimeout = 300 * time.Millisecond
+
+	// stallTimeout is how long a shard may take for a chunk before the upload loses its turn, so
+	// that mail for one slow shard does not keep out mail for the others.
+	stallTimeout = time.Second
 )
 
 // An Admission is the memory to receive one message.
@@ -42,7 +46,7 @@ type Admission struct {
 	buffers *memory.Reservation
 	bytes   int64               // of buffers
 	turn    *memory.Reservation // of Config.UploadTurns
-	timer   *time.Timer         // releases turn; runs while the sender is awaited. Nil without a limit
+	timer   *time.Timer         // releases turn. Nil without a limit
 }
 
 // Admit waits until the node can receive another message. Call it before asking the sender for
@@ -93,16 +97,17 @@ func (a *Admission) growIfAmple(n int64) bool {
 	return true
 }
 
-// pauseTurn stops the sender's clock while the upload waits for the cluster.
-func (a *Admission) pauseTurn() (resume func()) {
-	if a.timer == nil || !a.timer.Stop() {
-		return func() {}
+// renewTurn lets the upload keep its turn for d, unless it has already lost it.
+func (a *Admission) renewTurn(d time.Duration) {
+	if a.timer != nil && a.timer.Stop() {
+		a.timer.Reset(d)
 	}
-	return func() { a.timer.Reset(turnTimeout) }
 }
 
 func (a *Admission) endTurn() {
-	a.pauseTurn()
+	if a.timer != nil {
+		a.timer.Stop()
+	}
 	a.turn.Release()
 }
 
@@ -116,11 +121,17 @@ func (a *Admission) Release() {
 
 // reserveProposal waits, at most wait, for the memory to propose a command that carries mail.
 func (s *Service) reserveProposal(ctx context.Context, cmd storage.Command, wait time.Duration) (*memory.Reservation, error) {
-	size := storage.PayloadSize(cmd)
+	size := int64(storage.PayloadSize(cmd))
 	if size == 0 {
 		return nil, nil
 	}
-	r, err := s.cfg.ProposalMemory.ReserveAhead(ctx, proposalCopies*int64(size), wait)
+	// Small messages do not queue behind the chunks of large ones while there is memory to spare.
+	if size < shortChunk {
+		if r := s.cfg.UploadMemory.Empty(); r.GrowIfAmple(proposalCopies * size) {
+			return r, nil
+		}
+	}
+	r, err := s.cfg.ProposalMemory.ReserveAhead(ctx, proposalCopies*size, wait)
 	if err != nil {
 		return nil, notAdmitted(err)
 	}

@@ -2,9 +2,11 @@ package mailbox_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"testing/iotest"
 	"testing/synctest"
@@ -122,6 +124,50 @@ func TestSlowSenderLosesItsTurn(t *testing.T) {
 		}
 		if err := <-admitted; err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+// stalledShards never answers for shard 1.
+type stalledShards struct{ mailbox.Shards }
+
+func (stalledShards) Propose(ctx context.Context, id covey.ShardID, _ storage.Command) (*storage.Result, error) {
+	if id == 1 {
+		<-ctx.Done()
+		return nil, covey.Errorf(covey.Unknown, "no answer")
+	}
+	return &storage.Result{}, nil
+}
+
+func TestStalledShardDoesNotKeepOutOtherMail(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const wait, senders = 10 * time.Second, 4
+		s := mailbox.New(mailbox.Config{
+			Shards: stalledShards{}, Uploads: mailbox.NewSequence(1, 1), UploadMemory: memory.New(16<<20, wait),
+			ProposalMemory: memory.New(mailbox.ChunkProposalMemory, wait), UploadTurns: memory.New(senders, wait),
+		})
+		var stalled sync.WaitGroup
+		defer stalled.Wait()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		for range senders {
+			stalled.Go(func() {
+				up := s.NewUpload([]covey.ShardID{1}, nil)
+				defer up.Close()
+				up.Keep()
+				_ = up.ReadFrom(ctx, bytes.NewReader(make([]byte, 3*storage.ChunkSize))) // ends with ctx
+			})
+		}
+		synctest.Wait()
+		up := s.NewUpload([]covey.ShardID{2}, nil)
+		defer up.Close()
+		if err := up.ReadFrom(ctx, strings.NewReader("Subject: a\r\n\r\nb\r\n")); err != nil {
+			t.Fatal(err)
+		}
+		soon, stop := context.WithTimeout(ctx, time.Millisecond)
+		defer stop()
+		if _, err := s.Insist(soon, 2, storage.Deliver{Body: up.Body()}); err != nil {
+			t.Errorf("a small message for another shard: %v", err)
 		}
 	})
 }

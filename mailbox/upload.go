@@ -91,7 +91,6 @@ func (u *Upload) ReadFrom(ctx context.Context, r io.Reader) error {
 	}
 	u.ctx, u.src = ctx, r
 	err := u.readAll()
-	u.admission.endTurn()
 	if serr := u.sent(); err == nil {
 		err = serr
 	}
@@ -103,6 +102,7 @@ func (u *Upload) readAll() error {
 	if err != nil {
 		return err
 	}
+	u.admission.endTurn()
 	u.summary = summary
 	u.body.Size += int64(len(u.buf))
 	if u.body.Chunks == 0 {
@@ -141,7 +141,8 @@ func (u *Upload) makeRoom() error {
 	case size < storage.ChunkSize && u.admission.growIfAmple(storage.ChunkSize-shortChunk):
 		u.resize(storage.ChunkSize)
 	default:
-		defer u.admission.pauseTurn()()
+		u.admission.renewTurn(stallTimeout)
+		defer u.admission.renewTurn(turnTimeout)
 		u.body.Size += int64(len(u.buf))
 		if err := u.send(); err != nil {
 			return err

@@ -2,6 +2,7 @@ package node
 
 import (
 	"math"
+	"runtime"
 	"runtime/debug"
 	"time"
 
@@ -37,6 +38,11 @@ const (
 	// unknownMemory is assumed on a system that does not report its memory.
 	unknownMemory = 1 << 30
 
+	// chunksPerCPU bounds the chunks in flight, however much memory there is. More add no
+	// throughput: they lengthen the run queue, in which Raft's loop waits with its heartbeats.
+	chunksPerCPU = 4
+	maxTurns     = 64
+
 	// How long new work waits for memory. A sending server is patient and a deferral delays its
 	// message by minutes; a person is not.
 	mailWait    = 10 * time.Second
@@ -55,8 +61,8 @@ func (l LimitsConfig) MemoryLimit() int64 {
 	return detectedMemory(cgroup, debug.SetMemoryLimit(-1), machine)
 }
 
-func detectedMemory(cgroup uint64, runtime int64, machine uint64) int64 {
-	limit := uint64(runtime) // math.MaxInt64 if it is not set
+func detectedMemory(cgroup uint64, heap int64, machine uint64) int64 {
+	limit := uint64(heap) // math.MaxInt64 if it is not set
 	if cgroup > 0 {
 		limit = min(limit, cgroup)
 	}
@@ -75,7 +81,7 @@ type budgets struct {
 
 	connections, requests, uploads, proposals, outbound *memory.Budget
 
-	turns *memory.Budget // counts uploads, not bytes: as many as can each have a chunk in proposals
+	turns *memory.Budget // counts the uploads that arrive at full speed, not bytes
 }
 
 func newBudgets(total int64) budgets {
@@ -83,8 +89,8 @@ func newBudgets(total int64) budgets {
 	b.connections = memory.New(b.share(connectionsShare), 0)
 	b.requests = memory.New(b.share(requestsShare), requestWait)
 	b.uploads = memory.New(b.share(uploadsShare), mailWait)
-	b.proposals = memory.New(min(b.share(proposalsShare), 64<<20), mailWait)
-	b.turns = memory.New(min(b.share(proposalsShare)/mailbox.ChunkProposalMemory, 256), mailWait)
+	b.proposals = memory.New(min(b.share(proposalsShare), int64(runtime.GOMAXPROCS(0))*chunksPerCPU*mailbox.ChunkProposalMemory), mailWait)
+	b.turns = memory.New(min(b.share(proposalsShare)/mailbox.ChunkProposalMemory, maxTurns), mailWait)
 	b.outbound = memory.New(b.share(outboundShare), mailWait)
 	return b
 }

@@ -120,6 +120,9 @@ func (b *Batch) add(c change, payload []byte) {
 	c.sum = crc32.Checksum(payload, castagnoli)
 	var head [recordHeader]byte
 	c.put(head[:])
+	if need := recordHeader + len(payload) + align; need > cap(b.buf)-len(b.buf) {
+		b.buf = slices.Grow(b.buf, max(need, len(b.buf))) // append's small steps would copy a large batch many times
+	}
 	b.buf = append(append(b.buf, head[:]...), payload...)
 	var zeros [align]byte
 	b.buf = append(b.buf, zeros[:pad(int64(len(payload)))-int64(len(payload))]...)

@@ -38,7 +38,7 @@ type Upload struct {
 	read      int        // how much of buf the parser has taken
 	body      storage.Body
 	summary   *message.Summary
-	ctx       context.Context // of the ReadFrom under way
+	ctx       context.Context // of the running ReadFrom
 	src       io.Reader
 	sending   chan error // not nil: a chunk is on its way, and its outcome comes here
 	keep      bool

@@ -17,7 +17,7 @@ import (
 // Three systems of one node and of two, with real programs, and nothing of them is left.
 func TestBenchPaperQuick(t *testing.T) {
 	if os.Getenv("COVEY_SCENARIOS") == "" {
-		t.Skip("it fetches packages and takes a minute: make scenarios runs it")
+		t.Skip("it fetches packages and takes a minute: make scenarios-long runs it")
 	}
 	dir, kept := t.TempDir(), t.TempDir()
 	t.Setenv("TMPDIR", dir)

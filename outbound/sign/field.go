@@ -36,6 +36,9 @@ func (e *fieldEncoder) end(dst []byte) []byte {
 // encodeField returns a header field in ASCII and in short lines, with the same meaning for a
 // mail client. It leaves what has no such form: a local part that is not ASCII, a very long
 // address or identifier, a line that is not a field. Text that is not UTF-8 is read as cs.
+//
+// The sender chooses cs, and submission has checked the raw bytes. So only those determine the
+// structure of the field, and whatever is decoded from cs is written in an encoded form.
 func encodeField(raw, cs string) string {
 	name, value, ok := strings.Cut(raw, ":")
 	name = strings.TrimRight(name, " \t")
@@ -44,20 +47,20 @@ func encodeField(raw, cs string) string {
 	}
 	value = strings.NewReplacer("\r\n", "", "\n", "", "\r", " ").Replace(value)
 	value = strings.Trim(value, " \t")
-	w := fieldWriter{b: []byte(name + ":"), space: " "}
+	w := fieldWriter{b: []byte(name + ":"), space: " ", charset: cs}
 	switch name = strings.ToLower(name); {
 	case name == "content-type", name == "content-disposition":
-		if !w.params(value, cs) {
+		if !w.params(value) {
 			return raw
 		}
 	case slices.Contains(addressFields, strings.TrimPrefix(name, "resent-")):
-		w.addresses(tokenize(charset.Text(value, cs)))
+		w.addresses(addressTokens(value))
 	case name == "received":
-		w.structured(tokenize(charset.Text(value, cs)), asciiDomain)
+		w.structured(tokenize(value), asciiDomain)
 	case slices.Contains(idFields, strings.TrimPrefix(name, "resent-")), strings.HasPrefix(name, "list-"), strings.HasPrefix(name, "arc-"):
-		w.structured(tokenize(charset.Text(value, cs)), asciiID)
+		w.structured(tokenize(value), asciiID)
 	default:
-		w.text(charset.Text(value, cs))
+		w.text(value)
 	}
 	if strings.HasSuffix(raw, "\n") {
 		w.b = append(w.b, "\r\n"...)
@@ -84,17 +87,16 @@ func (w *fieldWriter) text(s string) {
 		w.plain(s)
 		return
 	}
-	s = decodeWords(s)
 	first, last, at := len(s), 0, 0
 	for word := range strings.SplitSeq(s, " ") {
-		if needsEncoding(word) || strings.Contains(word, "=?") {
+		if needsEncoding(word) || strings.Contains(word, "=?") || strings.Contains(word, "?=") {
 			first, last = min(first, at), at+len(word)
 		}
 		at += len(word) + 1
 	}
 	last = max(first, last)
 	w.plain(s[:first])
-	w.encoded(s[first:last])
+	w.encoded(decodeWords(w.decode(s[first:last])))
 	w.plain(s[last:])
 }
 
@@ -128,8 +130,8 @@ func decodeWords(s string) string {
 }
 
 // tokenize splits a structured field (RFC 5322 section 3.2) into runs of white space, quoted
-// strings, comments, text in angle or square brackets, the separators ",;:", and atoms with
-// their dots and "@". Joined, the tokens are the value.
+// strings, comments, text in angle brackets, the separators ",;:", and atoms with their dots,
+// "@" and domain literal. Joined, the tokens are the value.
 func tokenize(s string) (tokens []string) {
 	for s != "" {
 		n := 1
@@ -142,21 +144,30 @@ func tokenize(s string) (tokens []string) {
 			n = closing(s, ')')
 		case '<':
 			n = closing(s, '>')
-		case '[':
-			n = closing(s, ']')
 		case ',', ';', ':':
 		default:
-			if n = strings.IndexAny(s, " \t\"(<[,;:"); n < 0 {
-				n = len(s)
-			}
+			n = atomLen(s)
 		}
 		tokens, s = append(tokens, s[:n]), s[n:]
 	}
 	return tokens
 }
 
+// atomLen returns the length of the atom at the start of s. A square bracket opens a domain
+// literal only after "@". Elsewhere it is text, as in many display names.
+func atomLen(s string) int {
+	for i := 0; i < len(s); i++ {
+		if strings.HasPrefix(s[i:], "@[") {
+			i += closing(s[i+1:], ']')
+		} else if strings.IndexByte(" \t\"(<,;:", s[i]) >= 0 {
+			return i
+		}
+	}
+	return len(s)
+}
+
 // closing returns the length of the token that s[0] opens and end closes, or len(s) if nothing
-// closes it. Only comments nest.
+// closes it. Comments nest, and angle brackets can hold quoted strings and comments.
 func closing(s string, end byte) int {
 	depth := 1
 	for i := 1; i < len(s); i++ {
@@ -169,6 +180,10 @@ func closing(s string, end byte) int {
 			}
 		case s[i] == '(' && end == ')':
 			depth++
+		case s[i] == '(' && end == '>':
+			i += closing(s[i:], ')') - 1
+		case s[i] == '"' && end == '>':
+			i += closing(s[i:], '"') - 1
 		}
 	}
 	return len(s)
@@ -188,6 +203,26 @@ func unquote(token, end string) string {
 }
 
 func isSeparator(token string) bool { return token == "," || token == ";" || token == ":" }
+
+// addressTokens is tokenize for an address list. It adds white space around comments and before
+// angle brackets, where it has no meaning, so that a long line is never folded inside an address.
+func addressTokens(s string) (tokens []string) {
+	// Submission accepts commas and parentheses in the encoded name of a single address.
+	before, _, found := strings.Cut(s, "<")
+	name := strings.TrimSpace(before)
+	if found && strings.HasPrefix(name, "=?") && strings.HasSuffix(name, "?=") && !strings.ContainsAny(name, `@>":;\`) {
+		tokens, s = []string{name}, s[len(before):]
+	}
+	for _, t := range tokenize(s) {
+		if n := len(tokens); n > 0 && !isSpace(t[0]) && !isSeparator(t) {
+			if last := tokens[n-1][0]; !isSpace(last) && (last == '(' || isSeparator(tokens[n-1]) || t[0] == '(' || t[0] == '<') {
+				tokens = append(tokens, " ")
+			}
+		}
+		tokens = append(tokens, t)
+	}
+	return tokens
+}
 
 // addresses writes an address list (RFC 5322 section 3.4).
 func (w *fieldWriter) addresses(tokens []string) {
@@ -209,9 +244,6 @@ func (w *fieldWriter) addresses(tokens []string) {
 		}
 		if tokens = tokens[end:]; len(tokens) > 0 {
 			w.word(tokens[0])
-			if tokens[0] == "," {
-				w.space = " "
-			}
 			tokens = tokens[1:]
 		}
 	}
@@ -246,8 +278,9 @@ func (w *fieldWriter) name(words []string) {
 		}
 		return
 	}
+	// Decoded before it is unquoted, because the second byte of a character can be a backslash.
 	var text strings.Builder
-	for _, t := range words {
+	for _, t := range tokenize(w.decode(strings.Join(words, ""))) {
 		if t[0] == '"' {
 			t = unquote(t, `"`)
 		}
@@ -287,7 +320,7 @@ func (w *fieldWriter) token(t string, convert func(string) string) {
 			w.fold()
 		}
 		w.word("(")
-		w.encoded(decodeWords(unquote(t, ")")))
+		w.encoded(decodeWords(unquote(w.decode(t), ")")))
 		w.word(")")
 	case charset.IsASCII(t):
 		w.word(t)
@@ -300,7 +333,8 @@ func (w *fieldWriter) token(t string, convert func(string) string) {
 func asciiDomain(address string) string {
 	at := strings.LastIndexByte(address, '@') + 1
 	domain := strings.TrimRight(address[at:], "> \t")
-	ascii, err := mx.ASCII(domain)
+	// Submission checks the domain in lower case. IDNA alone maps some capitals to other letters.
+	ascii, err := mx.ASCII(strings.ToLower(domain))
 	if at == 0 || err != nil || charset.IsASCII(domain) {
 		return address
 	}

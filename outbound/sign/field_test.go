@@ -65,6 +65,28 @@ func TestHeaderInCharsetOfBody(t *testing.T) {
 	}
 }
 
+func TestCharsetDoesNotChangeStructure(t *testing.T) {
+	word := func(s string) string { return mime.BEncoding.Encode("utf-8", s) }
+	for _, x := range []struct{ charset, in, want string }{
+		{"ucs-2", "From: M\xfcller <a@b.example>", "From: " + word("Müller") + " <a@b.example>"},
+		{"unicode-1-1-utf-7", "X-A: \xff+AA0ACg- +AEA-", "X-A: " + word("ÿ+AA0ACg-") + " +AEA-"},
+		{"ibm037", "Subject: Gr\xfcn", "Subject: " + word("Grün")},
+		{"hz-gb-2312", "Subject: \xfc~{0!~}", "Subject: " + word("ü~{0!~}")},
+		{"iso-2022-jp", "To: \x1b$B\xfc <a@b.example>", " <a@b.example>"},
+		{"koi8-r", "To: \xcd\xc9\xd2 <a@\xcd.example>", "To: " + word("мир") + " <a@\xcd.example>"},
+		{"shift_jis", "To: \"\x95\\\x8e\xa6\" \x81[ <a@b.example>", "To: " + word("表示 ー") + " <a@b.example>"},
+		{"shift_jis", "Content-Disposition: inline; filename=\"\x95\\.txt\"", "filename*=utf-8''%E8%A1%A8.txt"},
+		{"shift_jis", "Content-Disposition: inline; a=\"\x95\\\"; b=c\"", "%3B%20b%3Dc"},
+		{"utf-8", "Content-Disposition: inline (;b=ü); a=c", `?=); a="c"`},
+	} {
+		_, out := prepare(t, lines(x.in, "Content-Type: text/plain; charset="+x.charset, "", "x"))
+		got, _, _ := strings.Cut(out, "\r\nContent-Type:")
+		if !strings.HasSuffix(strings.ReplaceAll(got, "\r\n ", " "), x.want) {
+			t.Errorf("%s: %q became %q, want it to end in %q", x.charset, x.in, got, x.want)
+		}
+	}
+}
+
 func TestAddressFieldsKeepTheirAddresses(t *testing.T) {
 	long := strings.Repeat("n", 1200)
 	for in, want := range map[string][]*mail.Address{

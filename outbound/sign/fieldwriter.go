@@ -4,6 +4,8 @@ import (
 	"encoding/base64"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/covey-mail/covey/internal/charset"
 )
 
 const (
@@ -20,7 +22,12 @@ type fieldWriter struct {
 	line  int    // where in b the last line starts
 	space string // white space that goes before the next word
 	begun bool   // there is a word after the colon
+
+	charset string // of text that is not UTF-8
 }
+
+// decode returns raw text as UTF-8. The result can contain any character, so it must be written encoded.
+func (w *fieldWriter) decode(raw string) string { return charset.Text(raw, w.charset) }
 
 // word writes something that is not folded. The first word stays next to the field's name, since
 // some clients show the white space of a fold there.

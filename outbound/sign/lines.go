@@ -94,7 +94,8 @@ func (f *folder) end(dst []byte) []byte {
 }
 
 // foldPoint returns where a line of maxLine+1 bytes is best folded: at white space, which changes
-// nothing; else after a separator, where most fields allow white space; else inside a word.
+// nothing; else after a separator, where most fields allow white space; else inside a word. It
+// never separates a backslash from what it escapes, which could end a quoted string or a comment.
 func foldPoint(line []byte) int {
 	for i := maxLine; i > 1; i-- {
 		if isSpace(line[i]) && line[i-1] != '\\' {
@@ -104,7 +105,8 @@ func foldPoint(line []byte) int {
 	if i := bytes.LastIndexAny(line[:maxLine], ">,;"); i > 1 {
 		return i + 1
 	}
-	return maxLine
+	backslashes := maxLine - len(bytes.TrimRight(line[:maxLine], `\`))
+	return maxLine - backslashes%2
 }
 
 func isSpace(c byte) bool { return c == ' ' || c == '\t' }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/covey-mail/covey/internal/charset"
 	"github.com/covey-mail/covey/internal/message"
@@ -16,11 +17,14 @@ const maxParam = 900
 
 // params writes a Content-Type or Content-Disposition value, with RFC 2231 for the parameters that
 // need it. It reports false if the field must stay as it is.
-func (w *fieldWriter) params(value, cs string) bool {
-	text := charset.Text(value, cs)
-	kind, _, _ := strings.Cut(text, ";")
-	list, ok := parseParams(text[len(kind):])
-	if media, _, _ := strings.Cut(kind, "("); !ok || media == "" || !charset.IsASCII(media) {
+func (w *fieldWriter) params(value string) bool {
+	tokens := tokenize(value)
+	if end := slices.Index(tokens, ";"); end >= 0 {
+		tokens = tokens[:end]
+	}
+	kind := strings.Join(tokens, "")
+	list, ok := parseParams(value[len(kind):])
+	if media, _, _ := strings.Cut(kind, "("); !ok || media == "" || !charset.IsASCII(media) || strings.ContainsAny(media, `"<[`) {
 		return false
 	}
 	w.structured(tokenize(strings.TrimRight(kind, " \t")), asciiID)
@@ -34,15 +38,19 @@ func (w *fieldWriter) params(value, cs string) bool {
 		case ascii && len(quoter.Replace(p.Value)) <= maxParam:
 			w.param(name, `"`+quoter.Replace(p.Value)+`"`)
 		case !slices.ContainsFunc(list, func(q message.Param) bool { return q.Name == name+"*" }):
-			w.extendedParam(name, "utf-8''"+percentEncode(decodeWords(p.Value), isAttributeChar))
+			w.extendedParam(name, "utf-8''"+percentEncode(decodeWords(w.decode(p.Value)), isAttributeChar))
 		}
 	}
 	return true
 }
 
 // parseParams parses "; name=value" repeated, and joins segments. It reports false if there are
-// so many that some could be lost.
+// so many that some could be lost. The values keep their bytes, in whatever charset they are.
 func parseParams(text string) ([]message.Param, bool) {
+	legacy := !utf8.ValidString(text)
+	if legacy {
+		text = maskBytes(text)
+	}
 	field := strings.NewReader("Content-Disposition: inline" + text + "\r\n\r\n")
 	sum, err := message.Parse(field)
 	if err == nil {
@@ -51,7 +59,42 @@ func parseParams(text string) ([]message.Param, bool) {
 	if err != nil || sum.Flags&message.Truncated != 0 || sum.Root.Rare == nil {
 		return nil, false
 	}
-	return sum.Root.Rare.DispositionParams, true
+	list := sum.Root.Rare.DispositionParams
+	for i := 0; legacy && i < len(list); i++ {
+		list[i].Value = unmaskBytes(list[i].Value)
+	}
+	return list, true
+}
+
+// maskBase is the first of 256 private-use characters that stand for bytes.
+const maskBase = 0xf700
+
+// maskBytes protects 8-bit bytes from package message, which would guess their charset. It also
+// protects a backslash that may be the second byte of a character, unless that affects where a
+// quoted string or a comment ends.
+func maskBytes(s string) string {
+	var b strings.Builder
+	for i, c := range []byte(s) {
+		second := c == '\\' && i > 0 && s[i-1] >= utf8.RuneSelf && i+1 < len(s) && strings.IndexByte(`"\()`, s[i+1]) < 0
+		if c >= utf8.RuneSelf || second {
+			b.WriteRune(maskBase + rune(c))
+		} else {
+			b.WriteByte(c)
+		}
+	}
+	return b.String()
+}
+
+func unmaskBytes(s string) string {
+	var b []byte
+	for _, r := range s {
+		if maskBase <= r && r <= maskBase+0xff {
+			b = append(b, byte(r-maskBase))
+		} else {
+			b = utf8.AppendRune(b, r)
+		}
+	}
+	return string(b)
 }
 
 var quoter = strings.NewReplacer(`\`, `\\`, `"`, `\"`)

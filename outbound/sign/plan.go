@@ -6,6 +6,9 @@ import (
 	"io"
 	"strings"
 
+	"golang.org/x/text/transform"
+
+	"github.com/covey-mail/covey/internal/charset"
 	"github.com/covey-mail/covey/internal/message"
 )
 
@@ -61,17 +64,25 @@ func (p *planner) header(part *message.Part) (left bool) {
 }
 
 // textCharset returns the charset of a part's first text. A program that writes a header in a
-// legacy charset without saying so uses that of the body.
+// legacy charset without saying so uses that of the body. The result is empty for a charset
+// that no header can be in, because it gives ASCII bytes another meaning.
 func textCharset(part *message.Part) string {
 	for len(part.Parts) > 0 {
 		part = part.Parts[0]
 	}
-	cs := strings.ToLower(part.Param("charset"))
-	if strings.HasPrefix(cs, "utf") || strings.Contains(cs, "ascii") { // cannot be that of invalid UTF-8
+	cs := part.Param("charset")
+	d := charset.NewDecoder(cs)
+	if d == nil {
+		return ""
+	}
+	if text, _, err := transform.String(d, asciiProbe); err != nil || text != asciiProbe {
 		return ""
 	}
 	return cs
 }
+
+// asciiProbe is changed by the decoders of UTF-16, UTF-32, EBCDIC, UTF-7, HZ and ISO-2022.
+const asciiProbe = "Az09 \t\r\n\"(),.:;<=>?@[\\] +AEA- ~{0!~} \x1b$B0!\x1b(B"
 
 // within plans for what a multipart or a message part consists of: these may have no
 // encoding of their own (RFC 2045 section 6.4).

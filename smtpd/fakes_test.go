@@ -191,7 +191,8 @@ func (m *mailroom) lookups() []string {
 	return slices.Clone(m.asked)
 }
 
-// owners is a Directory: account 1 may send as alice, with or without detail.
+// owners is a Directory: account 1 may send as alice, with or without detail, also in
+// domains whose first label is alias.
 type owners struct{}
 
 func (owners) Owns(_ context.Context, id covey.AccountID, from covey.Address) (bool, error) {
@@ -199,7 +200,7 @@ func (owners) Owns(_ context.Context, id covey.AccountID, from covey.Address) (b
 	if base.Local == "unwell" {
 		return false, covey.Errorf(covey.Unavailable, "directory is away")
 	}
-	return id == 1 && base == covey.Address{Local: "alice", Domain: "example.org"}, nil
+	return id == 1 && base.Local == "alice" && (base.Domain == "example.org" || strings.HasPrefix(base.Domain, "alias.")), nil
 }
 
 // doorman is a Logon: alice's password is "sesame", and "enough" is one try too

@@ -2,9 +2,10 @@ package smtpd
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
-	"github.com/emersion/go-smtp"
+	"golang.org/x/net/publicsuffix"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/outbound/mx"
@@ -57,49 +58,76 @@ func parseOriginators(fields []field) (originators, error) {
 // address in a hosted domain may be another user's, because we would sign it and recipients
 // would trust it.
 func (s *session) checkOriginators(o originators) error {
-	resent, err := s.ownsAll(o.resentFrom, replyResenderNotOwned)
+	resent, err := s.splitOwned(o.resentFrom)
 	if err != nil {
 		return err
 	}
-	sent, err := s.ownsAll(o.sender, replyFromNotOwned)
+	sender, err := s.splitOwned(o.sender)
 	if err != nil {
 		return err
 	}
-	wrote, err := s.ownsAll(o.from, replyFromNotOwned)
+	from, err := s.splitOwned(o.from)
+	if err != nil {
+		return err
+	}
+	signers := s.signers(slices.Concat(resent.own, sender.own, from.own))
+	forged := func(domain string) bool { return s.hosted(domain, signers) }
 	switch {
-	case err != nil:
-		return err
-	case o.delegable && (resent || sent):
-	case len(o.from) > 0 && !wrote, len(o.sender) > 0 && !sent:
+	case slices.ContainsFunc(resent.foreign, forged):
+		return replyResenderNotOwned
+	case slices.ContainsFunc(sender.foreign, forged), slices.ContainsFunc(from.foreign, forged):
+		return replyFromNotOwned
+	case o.delegable && (resent.allOwn() || sender.allOwn()):
+	case len(from.foreign) > 0, len(sender.foreign) > 0:
 		return replyFromNotOwned
 	}
 	return nil
 }
 
-// ownsAll reports whether list has addresses and all are the user's. It returns forged for an
-// address in a hosted domain that is not the user's.
-func (s *session) ownsAll(list []covey.Address, forged *smtp.SMTPError) (bool, error) {
-	all := len(list) > 0
+// ownership has the domains of the addresses in a field that are the user's, and of the others.
+type ownership struct{ own, foreign []string }
+
+func (o ownership) allOwn() bool { return len(o.own) > 0 && len(o.foreign) == 0 }
+
+func (s *session) splitOwned(list []covey.Address) (o ownership, _ error) {
 	for _, a := range list {
-		err := s.owns(a, forged)
-		if errors.Is(err, forged) && !s.hosted(a.Domain) {
-			all = false
-		} else if err != nil {
-			return false, err
+		switch err := s.owns(a, replyFromNotOwned); {
+		case err == nil:
+			o.own = append(o.own, a.Domain)
+		case errors.Is(err, replyFromNotOwned):
+			o.foreign = append(o.foreign, a.Domain)
+		default:
+			return o, err
 		}
 	}
-	return all, nil
+	return o, nil
 }
 
-// hosted reports whether a signature of ours could vouch for a domain. With DMARC's relaxed
-// alignment that includes the subdomains of hosted domains, and the domains above the signer's.
-func (s *session) hosted(domain string) bool {
+// signers returns the domains, as A-labels, that DKIM or SPF could authenticate the message as.
+// own has those of the user's addresses in the header.
+func (s *session) signers(own []string) (names []string) {
+	envelope := s.tx.from.Domain
+	if s.tx.from.IsZero() { // SPF then checks the name in EHLO (RFC 7208 section 2.4)
+		envelope = s.c.srv.cfg.Hostname
+	}
+	for _, domain := range append(own, s.user.Address.Domain, envelope) {
+		if name, err := mx.ASCII(domain); err == nil {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// hosted reports whether we could vouch for a domain. With DMARC's relaxed alignment that includes
+// the subdomains of hosted domains, and every domain in the organization of one of signers.
+func (s *session) hosted(domain string, signers []string) bool {
 	name, err := mx.ASCII(domain)
 	if err != nil { // not a name that can be compared, so assume the worst
 		return true
 	}
-	for _, own := range []string{s.user.Address.Domain, s.tx.from.Domain} {
-		if own, err := mx.ASCII(own); err == nil && strings.HasSuffix("."+own, "."+name) {
+	for _, signer := range signers {
+		if strings.HasSuffix("."+signer, "."+name) || organization(signer) == organization(name) {
 			return true
 		}
 	}
@@ -109,4 +137,12 @@ func (s *session) hosted(domain string) bool {
 		}
 	}
 	return false
+}
+
+// organization returns the organizational domain of a name (RFC 7489 section 3.2).
+func organization(name string) string {
+	if org, err := publicsuffix.EffectiveTLDPlusOne(name); err == nil {
+		return org
+	}
+	return name // a public suffix
 }

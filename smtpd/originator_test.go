@@ -3,11 +3,16 @@ package smtpd
 import (
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/outbound/mx"
+	"github.com/covey-mail/covey/outbound/sign"
 )
 
 // submit sends a message as alice, expects a reply, and returns the last message that was accepted.
@@ -119,6 +124,105 @@ func TestSubmissionRedirect(t *testing.T) {
 			r.submit(r.loggedIn(Submission), strings.ReplaceAll(x.header+"\nx\n", "\n", "\r\n"), x.reply)
 		})
 	}
+}
+
+func TestRedirectWithinOrganization(t *testing.T) {
+	const alice, alias, ceo = "alice@example.org", "alice@alias.corp.example", "From: ceo@hr.corp.example\n"
+	for _, x := range []struct{ name, path, header, reply string }{
+		{"envelope sender", alias, ceo + "Sender: " + alice, "550 5.7.1"},
+		{"Sender", alice, ceo + "Sender: " + alias, "550 5.7.1"},
+		{"Resent-From", alice, ceo + "Resent-From: " + alias, "550 5.7.1"},
+		{"second author", alice, "From: ceo@hr.corp.example, " + alias + "\nSender: " + alice, "550 5.7.1"},
+		{"user", "alice@alias.other.test", "From: ceo@hr.example.org\nSender: alice@alias.other.test", "550 5.7.1"},
+		{"host name of a null sender", "", "From: ceo@hr.host.test\nSender: " + alice, "550 5.7.1"},
+		{"U-label", "alice@alias.xn--bcher-kva.example", "From: ceo@hr.bücher.example\nSender: " + alice, "550 5.7.1"},
+		{"below a public suffix", "alice@alias.corp.co.uk", "From: ceo@hr.corp.co.uk\nSender: " + alice, "550 5.7.1"},
+		{"same public suffix", "alice@alias.corp.co.uk", "From: ann@far.co.uk\nSender: " + alice, "250"},
+		{"unrelated under .example", alias, "From: ann@far.example\nResent-From: " + alias, "250"},
+		{"unrelated under .test", "alice@alias.test", "From: ann@far.test\nResent-From: alice@alias.test", "250"},
+		{"organization that does not sign", alice, ceo + "Sender: list@corp.example\nResent-From: " + alice, "250"},
+		{"host name with an envelope sender", alice, "From: ann@hr.host.test\nSender: " + alice, "250"},
+	} {
+		t.Run(x.name, func(t *testing.T) {
+			c := newRig(t, func(c *Config) { c.Hostname = "mx.host.test" }).loggedIn(Submission)
+			c.run(strings.Replace(aliceTo, alice, x.path, 1))
+			c.send(strings.ReplaceAll(x.header+"\n\nx\n.\n", "\n", "\r\n"))
+			c.expect(x.reply)
+		})
+	}
+}
+
+// Encoding and folding a header for signing must not change what submission has checked.
+func FuzzSigningKeepsOriginators(f *testing.F) {
+	for _, seed := range [][2]string{
+		{"unicode-1-1-utf-7", "From: +ADw-ceo+AEA-ours.example+AD4- +ACg-\xff <me@ours.example>"},
+		{"unicode-1-1-utf-7", "X-A: \xff x+AA0ACg-From:+ACA-ceo@ours.example"},
+		{"shift_jis", "From: me@ours.example (\x81\\), ceo@ours.example \x81\\( )"},
+		{"shift_jis", "Sender: \x83\x81\x81[\x83\x8b <me@ours.example>"},
+		{"ucs-2", "From: M\xfcller <me@ours.example>"},
+		{"ibm037", "Resent-From: M\xfcller <me@ours.example>\nX-A: \xff\x0d\x25\xc6\x99\x96\x94\x7a"},
+		{"", "From: ceo@straẞe.example\nSender: me@maİl.example"},
+		{"", "From: =?utf-8?q?Doe, (Jöhn?= <me@ours.example>"},
+		{"", `From: <"a>,ü"@far.example>, ü <me@ours.example>`},
+		{"", "From: a@far.example" + strings.Repeat("(x)", 327) + `(x\),ceo@ours.example\()`},
+		{"", `From: "` + strings.Repeat(`\ `, 497) + `x\"<ceo@ours.example>\"" <me@ours.example>`},
+		{"", `From: "` + strings.Repeat(`\ `, 489) + `"<ceo@ours.example.far.example>`},
+	} {
+		for pad := range uint16(8) {
+			f.Add(seed[0], seed[1], pad)
+		}
+	}
+	f.Fuzz(func(t *testing.T, cs, header string, pad uint16) {
+		header = strings.Replace(header, "x\\", strings.Repeat("x", int(pad%1024))+"x\\", 1)
+		msg := strings.ReplaceAll(header+"\nContent-Type: text/plain; charset=\""+cs+"\"\n\n", "\n", "\r\n")
+		want, err := checkedHeader(msg)
+		if err != nil || strings.ContainsAny(cs, "\r\n") || strings.Contains(header, "\r") || strings.Contains("\n"+header+"\n", "\n\n") {
+			return
+		}
+		sum, err := message.Parse(strings.NewReader(msg))
+		if err != nil {
+			t.Fatal(err)
+		}
+		m, err := sign.Prepare(strings.NewReader(msg), sum)
+		if err != nil {
+			t.Fatal(err)
+		}
+		out, err := io.ReadAll(m.Open())
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := checkedHeader(string(out))
+		if diff := cmp.Diff(want, got); diff != "" || err != nil {
+			t.Errorf("%q became %q: error %v (-want +got)\n%s", msg, out, err, diff)
+		}
+	})
+}
+
+// checkedHeader lists the field names and the originators of a message as submission reads them.
+func checkedHeader(msg string) (list []string, _ error) {
+	fields, _ := splitHeader([]byte(msg))
+	for _, f := range fields {
+		if !isField(f.raw) || len(f.name) > 900 {
+			return nil, fmt.Errorf("%q is not a field", f.raw)
+		}
+		if f.name != "bcc" && f.name != "resent-bcc" {
+			list = append(list, f.name)
+		}
+		if f.name != "from" && f.name != "sender" && f.name != "resent-from" {
+			continue
+		}
+		addresses, err := parseFrom(f.value())
+		if err != nil {
+			return nil, err
+		}
+		for _, a := range addresses {
+			if name, err := mx.ASCII(a.Domain); err == nil {
+				a.Domain = name
+			}
+			list = append(list, a.String())
+		}
+	}
+	return list, nil
 }
 
 func TestLongHeaderNeedsMemory(t *testing.T) {

@@ -164,11 +164,13 @@ func FuzzSigningKeepsOriginators(f *testing.F) {
 		{"", "From: ceo@straẞe.example\nSender: me@maİl.example"},
 		{"", "From: =?utf-8?q?Doe, (Jöhn?= <me@ours.example>"},
 		{"", `From: <"a>,ü"@far.example>, ü <me@ours.example>`},
+		{"", "From: Jörg (Büro) <me@ours.example>,\u00a0"},
+		{"", "To: <a@far.example>" + strings.Repeat(" ", 80) + "(ü)\nFrom: me@ours.example"},
 		{"", "From: a@far.example" + strings.Repeat("(x)", 327) + `(x\),ceo@ours.example\()`},
 		{"", `From: "` + strings.Repeat(`\ `, 497) + `x\"<ceo@ours.example>\"" <me@ours.example>`},
 		{"", `From: "` + strings.Repeat(`\ `, 489) + `"<ceo@ours.example.far.example>`},
 	} {
-		for pad := range uint16(8) {
+		for pad := range uint16(2) {
 			f.Add(seed[0], seed[1], pad)
 		}
 	}

@@ -54,7 +54,7 @@ func encodeField(raw, cs string) string {
 			return raw
 		}
 	case slices.Contains(addressFields, strings.TrimPrefix(name, "resent-")):
-		w.addresses(addressTokens(value))
+		w.addresses(addressTokens(strings.TrimSpace(value))) // also Unicode spaces, as in submission
 	case name == "received":
 		w.structured(tokenize(value), asciiDomain)
 	case slices.Contains(idFields, strings.TrimPrefix(name, "resent-")), strings.HasPrefix(name, "list-"), strings.HasPrefix(name, "arc-"):
@@ -258,7 +258,8 @@ func (w *fieldWriter) phrase(tokens []string) {
 			continue
 		}
 		end := slices.IndexFunc(tokens, func(t string) bool { return t[0] == '(' })
-		if end < 0 {
+		// Some parsers, such as net/mail, reject a comment after an encoded word, so it joins the name.
+		if end < 0 || needsEncoding(strings.Join(tokens[:end], "")) {
 			end = len(tokens)
 		}
 		if isSpace(tokens[end-1][0]) {

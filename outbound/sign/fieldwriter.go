@@ -42,7 +42,11 @@ func (w *fieldWriter) word(s string) {
 // room returns how many bytes fit on the line after the pending white space.
 func (w *fieldWriter) room() int { return foldWidth - (len(w.b) - w.line) - len(w.space) }
 
+// fold starts a new line, unless the current one is empty: an empty line would end the header.
 func (w *fieldWriter) fold() {
+	if len(w.b) == w.line {
+		return
+	}
 	w.b = append(w.b, "\r\n"...)
 	w.line = len(w.b)
 }

@@ -138,5 +138,6 @@ func (s *Service) reserveProposal(ctx context.Context, cmd storage.Command, wait
 	return r, nil
 }
 
-// ContentMemory returns how many bytes a Content holds while a message of that size is read.
-func ContentMemory(size int64) int64 { return min(size, storage.ChunkSize) }
+// ContentMemory returns how many bytes it takes to send a message of that size: what its Content
+// holds, and half as much for the socket's buffers.
+func ContentMemory(size int64) int64 { return min(size, storage.ChunkSize*3/2) }

@@ -9,6 +9,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/covey-mail/covey/internal/bytesize"
 	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/serve"
 	"github.com/covey-mail/covey/mailbox"
@@ -73,6 +74,13 @@ func detectedMemory(cgroup uint64, heap int64, machine uint64) int64 {
 		limit = unknownMemory
 	}
 	return max(int64(limit), minMemory)
+}
+
+func (n *Node) warnOfMemoryAboveCgroup() {
+	if cgroup, err := memlimit.FromCgroup(); err == nil && uint64(n.memory.total) > cgroup {
+		n.log.Warn("the memory budget is above the cgroup limit, so the node may be killed under load: see [limits] memory",
+			"budget", bytesize.Format(n.memory.total), "cgroup", bytesize.Format(int64(cgroup)))
+	}
 }
 
 // budgets are the shares that work reserves from while it runs.

@@ -98,6 +98,7 @@ func StartOn(ctx context.Context, cfg Config, sys System) (*Node, error) {
 	n.work, n.endWork = context.WithCancel(context.Background())
 	n.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	n.memory = newBudgets(cfg.Limits.MemoryLimit())
+	n.warnOfMemoryAboveCgroup()
 	n.metrics.MustRegister(n.memory.collectors()...)
 	for _, step := range []func(context.Context) error{
 		n.openFolder, n.openLinks, n.enterCluster, n.openEngine, n.elect, n.found, n.startGossip,

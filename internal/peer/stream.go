@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/serve"
 )
 
 // Dial opens a connection of its own to a service of a peer, for as long as both
@@ -47,6 +48,9 @@ func notOpened(ctx context.Context, to string, why error) error {
 	return covey.Errorf(covey.Unavailable, "connect to %s: %v", to, why)
 }
 
+// streamReadBuffer allows one session about 100 MB/s at a round trip of 1 ms between nodes.
+const streamReadBuffer = 128 << 10
+
 // A streamConn is a conn in the hands of somebody else.
 type streamConn struct {
 	*conn
@@ -60,6 +64,11 @@ func (n *Net) newStream(c *conn, closed func()) (*streamConn, error) {
 	if err := c.sock.SetDeadline(noDeadline); err != nil {
 		n.release(c)
 		return nil, covey.Errorf(covey.Unavailable, "open stream: %w", err)
+	}
+	// A client that stops reading would otherwise pin megabytes of socket buffers on both nodes.
+	serve.LimitUnsent(c.sock.Conn)
+	if tcp, ok := c.sock.Conn.(*net.TCPConn); ok {
+		_ = tcp.SetReadBuffer(streamReadBuffer) // the stream works without it
 	}
 	n.cfg.Metrics.streams.Inc()
 	return &streamConn{conn: c, n: n, close: closed}, nil

@@ -89,6 +89,7 @@ type Conn struct {
 	remote netip.Addr
 	born   time.Time
 	leave  sync.Once
+	bulk   sync.Once // limits what the kernel queues, at the first write of bulkWrite bytes
 	memory *memory.Reservation
 
 	mu       sync.Mutex // guards what follows
@@ -102,6 +103,9 @@ type Conn struct {
 	bodySize int64         // octets read since BeginBody
 	waited   time.Duration // spent in Read since BeginBody
 }
+
+// bulkWrite is longer than an ordinary reply, so that short sessions are spared a system call.
+const bulkWrite = 4000
 
 // A deadline is when a Read or a Write has to end. Moving the runtime's timer costs
 // more than a short read, so one that runs out too soon is left alone, and moved
@@ -329,6 +333,9 @@ func (c *Conn) Write(p []byte) (int, error) {
 			_ = c.Close()
 		}
 		return 0, err
+	}
+	if len(p) >= bulkWrite {
+		c.bulk.Do(func() { LimitUnsent(c.Conn) })
 	}
 	for n := 0; ; {
 		m, err := c.Conn.Write(p[n:])

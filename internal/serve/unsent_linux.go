@@ -3,6 +3,7 @@ package serve
 import (
 	"errors"
 	"fmt"
+	"net"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -64,4 +65,22 @@ func (c *Conn) Connected() bool {
 		here = n > 0 || errors.Is(err, unix.EAGAIN)
 	})
 	return err == nil && here
+}
+
+// maxUnsent is how much a connection may queue in the kernel beyond what is in flight.
+const maxUnsent = 64 << 10
+
+// LimitUnsent keeps a TCP connection from queueing megabytes in the kernel for a peer that has
+// stopped reading; a cgroup counts those against the node. Unlike a fixed send buffer, it does not
+// limit throughput on long paths. It does nothing for other connections.
+func LimitUnsent(c net.Conn) {
+	tcp, ok := c.(*net.TCPConn)
+	if !ok {
+		return
+	}
+	if raw, err := tcp.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { // without it the connection works as before
+			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent)
+		})
+	}
 }

@@ -4,6 +4,7 @@ package serve
 
 import (
 	"errors"
+	"net"
 	"time"
 )
 
@@ -16,3 +17,6 @@ func (c *Conn) Acknowledged(time.Duration) bool { return true }
 
 // Connected is known on Linux only.
 func (c *Conn) Connected() bool { return false }
+
+// LimitUnsent has an effect on Linux only.
+func LimitUnsent(net.Conn) {}

@@ -42,10 +42,10 @@ func TestOnlyMessagesInFlightWaitForADeadSender(t *testing.T) {
 		if released, err := s.service.ReleaseStalled(s.t.Context(), 1, s.queued()); err != nil || len(released) > 0 {
 			t.Errorf("released %v, %v from a node that is transmitting", released, err)
 		}
+		srv.Script(nil) // first, or the other node could connect while the server still hangs
 		p.cut.Store(true)
 		p.service.Kill()
 		p.stop()
-		srv.Script(nil)
 		s.within(30*time.Second, "the others are sent", func() bool { return s.left() == firstConns })
 		<-time.After(lostAfter / 2)
 		released, err := s.service.ReleaseStalled(s.t.Context(), 1, s.queued())

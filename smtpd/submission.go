@@ -44,6 +44,9 @@ func (m *headerMeter) Read(p []byte) (int, error) {
 // Bcc is removed here, before the message is stored, so that no copy can have it: not that of a
 // local recipient, nor the one that a bounce quotes (RFC 5322 section 3.6.3).
 func (s *session) submitted(raw []byte) (submission, error) {
+	if joined := unfoldNames(raw); !headless(bytes.TrimPrefix(joined, []byte("\ufeff"))) {
+		raw = joined
+	}
 	// Scripts that send a file may include its byte order mark, which would turn the header into text.
 	if rest, ok := bytes.CutPrefix(raw, []byte("\ufeff")); ok && !headless(rest) {
 		raw = rest
@@ -84,6 +87,21 @@ func (s *session) submitted(raw []byte) (submission, error) {
 		m.added = append(m.added, "Message-ID: <"+randomID()+"@"+s.c.srv.cfg.Hostname+">\r\n"...)
 	}
 	return m, nil
+}
+
+var foldedName = regexp.MustCompile(`(?m)^([^\s:]+)[ \t]*(?:\r\n[ \t]+)+:`)
+
+// unfoldNames removes folding between a field's name and its colon. A client that unfolds first reads
+// such a field in the obsolete syntax of RFC 5322 section 4.5, so it must be checked like any other.
+func unfoldNames(raw []byte) []byte {
+	end := bytes.Index(raw, []byte("\r\n\r\n"))
+	if end < 0 {
+		end = len(raw)
+	}
+	if bytes.HasPrefix(raw, []byte("\r\n")) || !foldedName.Match(raw[:end]) {
+		return raw
+	}
+	return append(foldedName.ReplaceAll(raw[:end], []byte("$1:")), raw[end:]...)
 }
 
 // keepField reports whether a field stays in a submitted message. Of the fields that a message

@@ -184,3 +184,22 @@ func TestSplitAddress(t *testing.T) {
 		}
 	}
 }
+
+func TestSubmissionWithFoldedNames(t *testing.T) {
+	const from, body = "From: alice@example.org\r\n", "\r\nBcc\r\n : in the body\r\n"
+	r := newRig(t)
+	c := r.loggedIn(Submission)
+	for header, want := range map[string]string{
+		from + "Bcc\r\n : x@y.example,\r\n z@y.example\r\n": from,
+		from + "resent-bcc \r\n \r\n\t: x@y.example\r\n":    from,
+		"Bcc\r\n : x@y.example\r\n" + from:                  from,
+		"Subject\r\n : s\r\nBcc: x@y.example\r\n" + from:    "Subject: s\r\n" + from,
+		"Some text\r\nword\r\n : more\r\n":                  "Some text\r\nword\r\n : more\r\n",
+	} {
+		r.submit(c, header+body, "250")
+		if all := r.mail.messages(); all[len(all)-1].Body != want+body {
+			t.Errorf("%q became %q, want %q", header, all[len(all)-1].Body, want+body)
+		}
+	}
+	r.submit(c, "Subject: s\r\nFrom\r\n : ceo@example.org\r\n"+body, "550 5.7.1")
+}

@@ -142,9 +142,9 @@ const demoText = `Covey runs. Mail in a browser: http://{{.At.http}}/
 Accounts: alice@{{.Domain}} and bob@{{.Domain}}, password {{.Password}}. Data: {{.Dir}}
 
 Send alice a message:
-  printf 'From: bob@{{.Domain}}\nTo: alice@{{.Domain}}\nSubject: Hello\n\nFirst mail.\n' |
-    curl -sS smtp://{{.At.smtp}} --crlf --mail-from bob@{{.Domain}} --mail-rcpt alice@{{.Domain}} --upload-file -
-  swaks --server {{.At.smtp}} --from bob@{{.Domain}} --to alice@{{.Domain}}
+  printf 'From: ann@example.com\nTo: alice@{{.Domain}}\nSubject: Hello\n\nFirst mail.\n' |
+    curl -sS smtp://{{.At.smtp}} --crlf --mail-from ann@example.com --mail-rcpt alice@{{.Domain}} --upload-file -
+  swaks --server {{.At.smtp}} --from ann@example.com --to alice@{{.Domain}}
   swaks --server {{.At.submission}} --tls --auth PLAIN --auth-user bob@{{.Domain}} --auth-password {{.Password}} \
     --from bob@{{.Domain}} --to alice@{{.Domain}}
 

@@ -146,6 +146,11 @@ func TestDemo(t *testing.T) {
 	if !strings.HasPrefix(dir, os.TempDir()) || strings.Contains(out.String(), "no value") {
 		t.Errorf("folder %q in\n%s", dir, out)
 	}
+	for line := range strings.Lines(strings.ReplaceAll(out.String(), "\\\n", "")) { // such mail would be marked as forged
+		if strings.Contains(line, "from bob@") && !strings.Contains(line, " -u ") && !strings.Contains(line, "--auth") {
+			t.Errorf("an example sends as a local user without logging in: %s", line)
+		}
+	}
 	list := ok(t, "", "user", "list", "--data", dir)
 	if !strings.Contains(list, "alice@example.org") || !strings.Contains(list, "bob@example.org") {
 		t.Errorf("accounts of the demo:\n%s", list)

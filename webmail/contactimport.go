@@ -35,7 +35,7 @@ func (v *visit) importBook() error {
 			break
 		}
 		if err == nil && (part.FormName() == "file" || part.FileName() != "") {
-			err = vcard.Import(part, in.add)
+			err = in.read(part)
 		}
 		if err != nil {
 			return importError(err)
@@ -86,6 +86,8 @@ type contactImport struct {
 
 	badAddress string // the first that is not valid
 	shortened  string // the first contact that had more than is kept
+
+	assumedCharset bool // see vcard.Report
 }
 
 func newContactImport(list []contact) *contactImport {
@@ -102,6 +104,13 @@ func (in *contactImport) index(i int) {
 			in.byAddress[a] = append(in.byAddress[a], i)
 		}
 	}
+}
+
+// read adds the cards of a file.
+func (in *contactImport) read(r io.Reader) error {
+	report, err := vcard.Import(r, in.add)
+	in.assumedCharset = in.assumedCharset || report.AssumedCharset
+	return err
 }
 
 func (in *contactImport) add(card vcard.Card) error {
@@ -227,6 +236,9 @@ func (in *contactImport) String() string {
 	}
 	if in.shortened != "" {
 		text += fmt.Sprintf(" Contacts with too many addresses or too much text were shortened, such as “%s”.", in.shortened)
+	}
+	if in.assumedCharset {
+		text += " The file is not in UTF-8, so it was read as Windows-1252. If names look wrong, delete those contacts, export the file as UTF-8 and import it again."
 	}
 	return text
 }

@@ -31,7 +31,7 @@ Typo,typo.example,
 		"0 contacts added, 1 without an address left out, 1 with an invalid address left out. 6 already in the address book.",
 	} {
 		in := newContactImport(list)
-		if err := vcard.Import(strings.NewReader(file), in.add); err != nil {
+		if err := in.read(strings.NewReader(file)); err != nil {
 			t.Fatal(err)
 		}
 		if want += " Invalid addresses were skipped, such as “typo.example”."; in.String() != want {
@@ -46,6 +46,21 @@ Typo,typo.example,
 	want := []string{"Ann Lee [family@a.example] 1", "Bob Lee [family@a.example bob@a.example] 2, 4", "Bob Lee Jr. [family@a.example] 3", "Ann Lee [other@b.example] "}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+func TestImportReportsAssumedCharset(t *testing.T) {
+	for file, want := range map[string]bool{
+		"Name,Email\n\xc8\xe2\xe0\xed,i@a.example\n":      true,
+		"BEGIN:VCARD\nFN;QUOTED-PRINTABLE:=C8=E2\n":       true,
+		"BEGIN:VCARD\nFN;CHARSET=windows-1251:\xc8\xe2\n": false,
+		"BEGIN:VCARD\nFN:Иван\nKEY;ENCODING=b:/w==\n":     false,
+		"Name,Email\nИван,i@a.example\n":                  false,
+	} {
+		in := newContactImport(nil)
+		if err := in.read(strings.NewReader(file)); err != nil || strings.Contains(in.String(), "read as Windows-1252") != want {
+			t.Errorf("%q: %s, error %v", file, in, err)
+		}
 	}
 }
 

@@ -42,11 +42,13 @@ var columnNames = [...]*regexp.Regexp{
 	companyColumn:     oneOf(`(company|organi[sz]ation)(name)?|firma|société|organización|empresa`),
 	noteColumn:        oneOf(`notes?|comments?|notizen|notas`),
 	phoneColumn: oneOf(`(home|work|business|mobile|cell|other|primary|car|companymain)?(tele)?phone(value|number)?|(mobile|cell)(number)?|tel|` +
-		`(mobil|weiteres|haupt)?telefon(privat|geschäftlich|nummer)?|tel(privat|dienstlich|mobil)|(téléphone|teléfono).*`),
+		`(mobil|weiteres|haupt|auto|funk)?telefon(privat|geschäftlich|firma|nummer)?|tel(privat|dienstlich|geschäftlich|mobil)|mobil|handy(nummer)?|` +
+		`(autre|radio|numérode|otro|númerode)?(téléphone|teléfono).*|(numérode)?portable|(númerode|tel)?(móvil|celular)|` +
+		`(autre)?t[eé]l(mobile|portable|fixe|bureau|domicile|professionnel|personnel|principal|société|voiture)?`),
 	emailColumn: oneOf(`(primary|secondary|home|work|business|personal|other|alternate|contact|primäre|sekundäre)?e?mail(value|address(es)?|adresse)?|emails|` +
 		`courriel|adresse(demessagerie|email|électronique(principale|secondaire)?)|(direcciónde|direccióndel)?correo(electrónico)?(principal)?`),
 	emailLabelColumn:   oneOf(`email(type|label)`),
-	emailDisplayColumn: oneOf(`email(displayname|angezeigtername)`),
+	emailDisplayColumn: oneOf(`email(displayname|angezeigtername)|nomcompletdeladressedemessagerie`),
 }
 
 func oneOf(pattern string) *regexp.Regexp { return regexp.MustCompile(`^(?:` + pattern + `)$`) }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/covey-mail/covey/internal/charset"
 )
@@ -29,7 +30,7 @@ func findDelimiter(start []byte) (delimiter byte, ok bool) {
 	return delimiter, best > 0
 }
 
-func readCSV(r *bufio.Reader, delimiter byte, yield func(Card) error) error {
+func readCSV(r *bufio.Reader, delimiter byte, report *Report, yield func(Card) error) error {
 	rows := rowReader{r: r, delimiter: delimiter}
 	h, err := rows.header()
 	for err == nil {
@@ -40,6 +41,7 @@ func readCSV(r *bufio.Reader, delimiter byte, yield func(Card) error) error {
 			err = yield(h.card(row))
 		}
 	}
+	report.AssumedCharset = rows.assumed
 	if err == io.EOF {
 		return nil
 	}
@@ -51,7 +53,8 @@ func readCSV(r *bufio.Reader, delimiter byte, yield func(Card) error) error {
 type rowReader struct {
 	r         *bufio.Reader
 	delimiter byte
-	line      int // line ends read
+	line      int  // line ends read
+	assumed   bool // see Report.AssumedCharset
 }
 
 // header reads up to the header row. If there is none, the header's score is 0.
@@ -76,9 +79,11 @@ func (r *rowReader) next() (row []string, err error) {
 	}
 	for size, last := 0, false; !last; {
 		var field []byte
-		if field, last, err = r.field(min(maxLine, maxRow-size)); err != nil {
+		limit := min(maxLine, maxRow-size)
+		if field, last, err = r.field(limit); err != nil {
 			return nil, err
 		}
+		r.assumed = r.assumed || len(field) < limit && !utf8.Valid(field) // a cut may split a character
 		if size += len(field); len(row) < maxColumns {
 			row = append(row, strings.TrimSpace(charset.Text(string(bytes.TrimPrefix(field, []byte(bom))), "")))
 		}

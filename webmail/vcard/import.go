@@ -24,13 +24,19 @@ const ErrUnknownFormat FormatError = "The file has no vCards, and no CSV header 
 
 var beginsCard = regexp.MustCompile(`(?i)(?:^|[\r\n])[ \t]*BEGIN[ \t]*:[ \t]*VCARD`)
 
+// A Report describes how a file was read.
+type Report struct {
+	// AssumedCharset reports that some text was neither in Unicode nor labeled, and was read as Windows-1252.
+	AssumedCharset bool
+}
+
 // Import is Read for a file of vCards or CSV, in UTF-8, UTF-16 or Windows-1252. Each CSV row that
 // is not empty is a card. Errors are those of r and of yield, and a FormatError.
-func Import(r io.Reader, yield func(Card) error) error {
+func Import(r io.Reader, yield func(Card) error) (report Report, _ error) {
 	in := bufio.NewReaderSize(fromUTF16(r), sniffSize)
 	start, err := in.Peek(sniffSize)
 	if err != nil && err != io.EOF {
-		return err
+		return report, err
 	}
 	if rest, ok := bytes.CutPrefix(start, []byte(bom)); ok {
 		start = rest
@@ -39,14 +45,16 @@ func Import(r io.Reader, yield func(Card) error) error {
 	// A note in a CSV file can hold a vCard, so what comes first decides.
 	if at := beginsCard.FindIndex(start); at != nil {
 		if _, ok := findDelimiter(start[:at[0]]); !ok {
-			return Read(in, yield)
+			err = readCards(in, &report, yield)
+			return report, err
 		}
 	}
 	delimiter, ok := findDelimiter(start)
 	if !ok {
-		return ErrUnknownFormat
+		return report, ErrUnknownFormat
 	}
-	return readCSV(in, delimiter, yield)
+	err = readCSV(in, delimiter, &report, yield)
+	return report, err
 }
 
 const bom = "\ufeff"

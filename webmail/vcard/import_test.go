@@ -14,7 +14,7 @@ import (
 )
 
 func importAll(r io.Reader) (list []Card, err error) {
-	err = Import(r, func(c Card) error {
+	_, err = Import(r, func(c Card) error {
 		list = append(list, c)
 		return nil
 	})
@@ -55,6 +55,8 @@ func TestImport(t *testing.T) {
 			`"","Jörg","Lee","","9","+1 555","/o=Org/cn=j","EX","J (j@a.example)","old@a.example",` + note + "\n" + `,,,"Acme Ltd",,,"info@acme.example","SMTP"`,
 		"German Outlook, from Excel": "sep=,\nKontakte\n\nVorname,Nachname,Firma,Mobiltelefon,E-Mail-Adresse,E-Mail 2: Adresse,Notizen\n" +
 			"Jörg,Lee,,+1 555,j@a.example,old@a.example," + note + "\n,,,,,,\n,,Acme Ltd,,info@acme.example,,\n\n",
+		"French Outlook": "Prénom,Nom,Société ,Télécopie (bureau),Télex,Tél. mobile,Adresse de messagerie,Adresse de messagerie 2,Notes\n" +
+			"Jörg,Lee,,8,9,+1 555,j@a.example,old@a.example," + note + "\n,,Acme Ltd,,,,info@acme.example,,\n",
 		"Thunderbird": "First Name,Last Name,Display Name,Primary Email,Secondary Email,Mobile Number,Organization,Notes\n" +
 			"J,L,Jörg Lee,j@a.example,old@a.example,+1 555,," + note + "\n,,info@acme.example,info@acme.example,,,Acme Ltd,\n",
 	} {
@@ -78,6 +80,17 @@ func TestImport(t *testing.T) {
 					t.Fatalf("%s, %v, %q: error %v (-want +got):\n%s", name, enc, end, err, diff)
 				}
 			}
+		}
+	}
+}
+
+func TestBackslashesInVersion21(t *testing.T) {
+	const note, version = `NOTE:C:\new \\host\Name` + "\n", "VERSION:2.1\n"
+	want := []Card{{Name: `A;B\n`, Note: `C:\new \\host\Name`}}
+	for _, start := range []string{version + note, note + version} {
+		got, err := importAll(strings.NewReader("BEGIN:VCARD\n" + start + `N:A\;B\n` + "\nEND:VCARD\n"))
+		if diff := cmp.Diff(want, got); diff != "" || err != nil {
+			t.Errorf("%q: error %v (-want +got):\n%s", start, err, diff)
 		}
 	}
 }

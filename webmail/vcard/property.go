@@ -7,6 +7,7 @@ import (
 	"mime/quotedprintable"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/covey-mail/covey/internal/charset"
 )
@@ -16,6 +17,8 @@ type property struct {
 	name  string // in upper case
 	value string // as UTF-8, still with its escapes
 	rank  int    // among those of its name: 1 is the most preferred
+
+	assumed bool // see Report.AssumedCharset
 }
 
 // unranked is the rank of what is not marked as preferred (RFC 6350 section 5.3).
@@ -56,6 +59,7 @@ func parse(line string) property {
 		}
 	}
 	p.value = charset.Text(value, set)
+	p.assumed = !utf8.ValidString(value) && len(line) < maxLine && charset.NewDecoder(set) == nil // a cut may split a character
 	return p
 }
 
@@ -65,11 +69,11 @@ func (p property) is(name string) bool {
 }
 
 // fullName returns the name in a property N: family, given, further names, title, suffix.
-func (p property) fullName() string {
+func (p property) fullName(version string) string {
 	var parts [5]string
 	for i, part := range split(p.value) {
 		if i < len(parts) {
-			parts[i] = strings.TrimSpace(unescape(part))
+			parts[i] = strings.TrimSpace(unescape(part, version))
 		}
 	}
 	return strings.Join(strings.Fields(strings.Join([]string{parts[3], parts[1], parts[2], parts[0], parts[4]}, " ")), " ")

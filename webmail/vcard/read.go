@@ -11,6 +11,10 @@ import (
 // Read calls yield with each vCard of r until yield returns an error. A card that lacks its BEGIN
 // or END line is read too. Errors are those of r and of yield. A text without any card is no error.
 func Read(r io.Reader, yield func(Card) error) error {
+	return readCards(r, new(Report), yield)
+}
+
+func readCards(r io.Reader, report *Report, yield func(Card) error) error {
 	lines := lineReader{r: bufio.NewReader(r)}
 	c := cardReader{yield: yield}
 	for c.err == nil {
@@ -24,10 +28,14 @@ func Read(r io.Reader, yield func(Card) error) error {
 		}
 		if p := parse(text); p.name != "" {
 			c.add(p)
+			report.AssumedCharset = report.AssumedCharset || p.assumed && slices.Contains(textProperties, p.name)
 		}
 	}
 	return c.err
 }
+
+// textProperties are those that builder.set keeps.
+var textProperties = []string{"FN", "N", "ORG", "NICKNAME", "EMAIL", "TEL", "NOTE"}
 
 // A cardReader groups properties into cards. When a card begins inside another one, either the
 // outer one lacks its END, or it embeds the inner one. What follows the inner card decides.
@@ -80,7 +88,9 @@ func (c *cardReader) add(p property) {
 func (c *cardReader) emit(cards ...**builder) {
 	for _, b := range cards {
 		if *b != nil && c.err == nil {
-			c.err = c.yield((*b).card())
+			card := (*b).card()
+			card.Note = strings.TrimSpace(unescape(card.Note, (*b).version)) // in 2.1, VERSION may follow NOTE
+			c.err = c.yield(card)
 		}
 		*b = nil
 	}
@@ -90,18 +100,20 @@ func (c *cardReader) emit(cards ...**builder) {
 type builder struct {
 	displayName, fullName, company, nickname string
 	addresses, phones                        rankedList
-	note                                     string
+	note, version                            string
 }
 
 func (b *builder) set(p property) {
-	text := strings.TrimSpace(unescape(p.value))
+	text := strings.TrimSpace(unescape(p.value, b.version))
 	switch p.name {
+	case "VERSION":
+		b.version = text
 	case "FN":
 		b.displayName = cmp.Or(b.displayName, text)
 	case "N":
-		b.fullName = cmp.Or(b.fullName, p.fullName())
+		b.fullName = cmp.Or(b.fullName, p.fullName(b.version))
 	case "ORG":
-		b.company = cmp.Or(b.company, strings.TrimSpace(unescape(split(p.value)[0])))
+		b.company = cmp.Or(b.company, strings.TrimSpace(unescape(split(p.value)[0], b.version)))
 	case "NICKNAME":
 		b.nickname = cmp.Or(b.nickname, text)
 	case "EMAIL":
@@ -109,7 +121,7 @@ func (b *builder) set(p property) {
 	case "TEL":
 		b.phones.add(withoutScheme(text, "tel:"), p.rank)
 	case "NOTE":
-		b.addNote(text)
+		b.addNote(strings.TrimSpace(p.value))
 	}
 }
 

@@ -73,5 +73,12 @@ var (
 	unescaper = strings.NewReplacer(`\\`, `\`, `\n`, "\n", `\N`, "\n", `\;`, ";", `\,`, ",", `\:`, ":")
 )
 
-func escape(s string) string   { return escaper.Replace(s) }
-func unescape(s string) string { return unescaper.Replace(s) }
+func escape(s string) string { return escaper.Replace(s) }
+
+// unescape reads a value of a card in the given version. In 2.1 a backslash escapes only a semicolon.
+func unescape(s, version string) string {
+	if version == "2.1" {
+		return strings.ReplaceAll(s, `\;`, ";")
+	}
+	return unescaper.Replace(s)
+}

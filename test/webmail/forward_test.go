@@ -14,7 +14,8 @@ func TestForwardKeepsFormatting(t *testing.T) {
 	n, url := serve(t)
 	message := "From: ann@example.org\nTo: alice@example.org\nSubject: Order\nMessage-ID: <1@x>\nContent-Type: text/html\n\n" +
 		"<style>.old{text-decoration:line-through;color:#c00}</style><h2>Order 7731</h2><p>Price: <s>$120</s> $95. Delivery <span class=old>Monday</span> Friday. See the attached terms.</p>\n" +
-		"<table border=1 cellpadding=6 style='border-collapse:collapse'><tr><th>Item<th>Shipped<th>Cancelled<tr><td>Pipe<td><td>40<tr><td>Valve<td>12<td></table>\n"
+		"<table border=1 cellpadding=6 style='border-collapse:collapse'><tr><th>Item<th>Shipped<th>Cancelled<tr><td>Pipe<td><td>40<tr><td>Valve<td>12<td></table>\n" +
+		"<p>10<sup>3</sup></p><ol start=5 type=a><li>five<li value=9>nine</ol><ol reversed><li>two<li>one</ol>\n"
 	if _, err := connect(t, n, "alice@example.org").Append("INBOX", strings.ReplaceAll(message, "\n", "\r\n")); err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +36,8 @@ func TestForwardKeepsFormatting(t *testing.T) {
 	address := ask(t, ctx, chromedp.Evaluate[string](`location.href`))
 	do(t, ctx, chromedp.Navigate("about:blank"), chromedp.Navigate(address))
 	until(t, ctx, shown)
-	if got := ask(t, ctx, chromedp.Evaluate[string](`new FormData(document.querySelector(".letter")).get("text")`)); !strings.Contains(got, "Pipe |  | 40") || !strings.Contains(got, "~~Monday~~") {
+	if got := ask(t, ctx, chromedp.Evaluate[string](`new FormData(document.querySelector(".letter")).get("text")`)); !strings.Contains(got, "Pipe |  | 40") || !strings.Contains(got, "~~Monday~~") ||
+		!strings.Contains(got, "10^3\ne. five\ni. nine\n2. two\n1. one") {
 		t.Errorf("as plain text: %q", got)
 	}
 	send()

@@ -16,10 +16,33 @@
 	const source = () => rich.innerHTML.replace(/<[a-z](?:[^>"]|"[^"]*")*>/g, (tag) => tag.replace(/ ([^\s="]+)="[^"]*"/g, (all, name) => name === "style" ? "" : all));
 	const struck = (n) => /^(S|DEL|STRIKE)$/.test(n.nodeName) || /line-through/.test(n.dataset?.style);
 
+	// script returns the text of an inline element with the mark of a superscript or subscript, as display.RichText writes it.
+	const script = (n, s) => {
+		const mark = {SUP: "^", SUB: "_", super: "^", sub: "_"}[n.style.verticalAlign.match(/^su(per|b)$/)?.[0] ?? n.nodeName], term = s.trim();
+		if (!mark || /^(st|nd|rd|th|[®™©°*†‡]*)$/.test(term)) return s;
+		const single = /^([-+−]?[\p{L}\p{N}]*([.,]\d+)?|\[[^\]]*\]|\([^)]*\))$/u.test(term) && !/^\d/.test(n.nextSibling?.textContent);
+		return s.replace(term, () => single ? mark + term : `${mark}(${term})`);
+	};
+	// label returns the bullet or number that the browser shows for the nth item.
+	const label = (li, n) => {
+		const kind = getComputedStyle(li).listStyleType;
+		if (!/decimal|alpha|latin|roman/.test(kind)) return "- ";
+		let s = "";
+		if (/alpha|latin/.test(kind)) for (let i = n; i > 0; i = Math.floor((i - 1) / 26)) s = String.fromCharCode(97 + (i - 1) % 26) + s;
+		if (/roman/.test(kind) && n < 4000) {
+			let left = n;
+			for (const [symbol, value] of Object.entries({m: 1000, cm: 900, d: 500, cd: 400, c: 100, xc: 90, l: 50, xl: 40, x: 10, ix: 9, v: 5, iv: 4, i: 1})) {
+				for (; left >= value; left -= value) s += symbol;
+			}
+		}
+		return ((/upper/.test(kind) ? s.toUpperCase() : s) || n) + ". ";
+	};
+
 	// written returns the lines of what is in an element, with marks for quotes and lists, and addresses behind links.
 	const written = (parent) => {
 		const out = [];
-		let open = false, item = 0; // the last line goes on
+		let open = false; // the last line goes on
+		let item = parent.reversed && !parent.hasAttribute("start") ? parent.querySelectorAll(":scope > li").length : parent.start ?? 1;
 		const add = (s) => {
 			open ? out[out.length - 1] += s : out.push(s);
 			open = true;
@@ -40,13 +63,15 @@
 					if (n.nodeName === "A" && !inner.join("").includes(n.href.replace(/^(https?:\/\/|mailto:)|\/$/g, ""))) inner.push((inner.pop() ?? "") + ` <${n.href.replace(/^mailto:/, "")}>`);
 					inner.forEach((s, i) => {
 						if (i) open = false;
-						add(s);
+						add(script(n, s));
 					});
 					continue;
 				}
 				if (n.nodeName === "BLOCKQUOTE") inner = inner.map((s) => (s.startsWith(">") ? ">" : "> ") + s);
 				if (n.nodeName === "LI") {
-					const mark = parent.nodeName === "OL" ? ++item + ". " : "- ";
+					if (n.hasAttribute("value")) item = n.value;
+					const mark = label(n, item);
+					item += parent.reversed ? -1 : 1;
 					inner = inner.map((s, i) => (i ? "  " : mark) + s);
 				}
 				out.push(...inner);
@@ -111,8 +136,9 @@
 			if (n.tagName === "IMG" && n.src.startsWith(location.origin + "/picture?")) out.append(Object.assign(document.createElement("img"), {src: n.src, alt: n.alt})); // of a letter
 			const link = n.tagName === "A" && /^(https?|mailto):/i.test(n.href);
 			const e = link ? Object.assign(document.createElement("a"), {href: n.href}) : as && !/font-weight: ?normal/.test(n.getAttribute("style")) ? document.createElement(as) : out;
+			if (as === "ol" || as === "li") for (const name of ["start", "reversed", "type", "value"]) if (n.hasAttribute(name)) e.setAttribute?.(name, n.getAttribute(name));
 			let inner = allowed(n.childNodes);
-			for (const [style, name] of [[/font-weight: ?(bold|[6-9]00)/, "b"], [/font-style: ?italic/, "i"], [/line-through/, "s"]]) { // as word processors have it; no style has an effect in this document
+			for (const [style, name] of [[/font-weight: ?(bold|[6-9]00)/, "b"], [/font-style: ?italic/, "i"], [/line-through/, "s"], [/vertical-align: ?super/, "sup"], [/vertical-align: ?sub/, "sub"]]) { // as word processors have it; no style has an effect in this document
 				if (!style.test(n.getAttribute("style")) || as === name || !n.textContent.trim()) continue;
 				const mark = document.createElement(name);
 				mark.append(inner);

@@ -30,6 +30,16 @@ func TestRich(t *testing.T) {
 				"<div><p><b class='a old' style='top:0;position:fixed'>a</b></div><b class=old>b</b>",
 			`<div><p><b style="color:blue;color:red;text-decoration:line-through;top:0">a</b></p></div><b style="color:blue">b</b>`,
 		},
+		{
+			"colors of the page", "text/html\n\n<html lang=en><body bgcolor=000080 text=White link=#ff0 style='margin:0'>a<a href=https://x.example/>b</a></body></html>c",
+			`<div style="background-color:#000080;color:white;margin:0">a<a href="https://x.example/" style="color:#ff0">b</a>c</div>`,
+		},
+		{"colors that are none", "text/html\n\n<body text=transparent bgcolor='0;top:0'>a", `<div style="background-color:#000000">a</div>`},
+		{"direction of the page", "text/html\n\n<html dir=rtl><body><p>a", `<div dir="rtl"><p>a</p></div>`},
+		{
+			"styles of an implied page", "text/html\n\n<style>:root{background:#000}body{color:#fff}a:link{color:red}</style>a<a href=https://x.example/>b",
+			`<div style="background:#000"><div style="color:#fff">a<a href="https://x.example/" style="color:red">b</a></div></div>`,
+		},
 		{"a link", "text/html\n\n<a href='https://x.example/?a&amp;b' onclick=x>a</a><a href=javascript:x>b</a>", `<a href="https://x.example/?a&amp;b">a</a>b`},
 		{
 			"pictures", multi("related", "text/html\n\n<img src=cid:logo%40x width=9 onload=x>a<img src=https://x.example/y alt=Sale><img src=cid:none>\n", logo),
@@ -83,6 +93,16 @@ func TestRichText(t *testing.T) {
 		"<table><tr><td><p>a</p><p>b</p><td><p>c</p></table>":                                                 "a b | c",
 		"<table><tr><td rowspan=2>a<td colspan=2>b<td>c<tr><td>d<td>e<td>f</table>":                           "a | b | | c\n| d | e | f",
 		"<table><tr><td><table><tr><td>a<td>b</table><td>c<tr><td>d<br>e<tr><td><td></table>":                 "a | b\n\nc\nd\ne",
+
+		"10<sup>3 </sup>m<sup>-2</sup> H<sub>2</sub>O 1<sup>st</sup> X<sup>®</sup><sup> </sup>": "10^3 m^-2 H_2O 1st X®",
+		"2<sup>n<b>+1</b></sup> 2<sup>3</sup><b>5</b> e<sup>x<sub>1</sub></sup>":                "2^(n+1) 2^(3)5 e^(x_1)",
+		"10<span style='vertical-align: super'>6</span>":                                        "10^6",
+
+		"<ol start=5><li>a<li><p>b</p><li value=10>c<li><s>d</s></ol>":  "5. a\n\n6. b\n\n10. c\n11. ~~d~~",
+		"<ol reversed><li>a<ul><li>x</ul><li>b</ol>":                    "2. a\n\n- x\n\n1. b",
+		"<ol type=A start=26><li>a<li>b<li type=i>c<li value=-1>d</ol>": "Z. a\nAA. b\nxxviii. c\n-1. d",
+		"<ol style='list-style-type:upper-roman' start=4><li>a</ol>":    "IV. a",
+		"<table><tr><td>x<td><ol start=3><li>a<li>b</ol></table>":       "x | 3. a 4. b",
 	} {
 		rich, _ := CleanRich(source, RichOptions{Max: maxQuote})
 		if got := RichText(rich); got != want+"\n" {
@@ -94,6 +114,7 @@ func TestRichText(t *testing.T) {
 // Whatever a message has, each element that is written ends within the one that it began in.
 func FuzzRich(f *testing.F) {
 	f.Add("<b><table><tr><td><i>a</b></td></table><li><p>x<li></p><img src=cid:logo@x><pre>\na</pre><a href=//x>")
+	f.Add("<html dir=rtl><body bgcolor=#12345 link=x><ol reversed type=i><li>1<sup><s>2<sub> 3</sub><br></s></sup>4")
 	f.Add("<div style=display:none><blockquote></div><p></blockquote><svg><b>")
 	f.Add("<style>a>.b #c,*{color:red}@media{p{}}</style><a><p class=b><td id=c rowspan=3>x")
 	f.Fuzz(func(t *testing.T, source string) {

@@ -45,7 +45,7 @@ var richTags = nameEach(`a b big blockquote br caption center code col colgroup 
 		"strong": "b", "em": "i", "cite": "i", "dfn": "i", "var": "i", "kbd": "code", "samp": "code", "image": "img", "dir": "ul", "menu": "ul",
 		"listing": "pre", "plaintext": "pre", "xmp": "pre", "abbr": "span", "label": "span", "nobr": "span", "time": "span",
 		"address": "div", "article": "div", "aside": "div", "body": "div", "details": "div", "fieldset": "div", "figcaption": "div", "figure": "div",
-		"footer": "div", "form": "div", "header": "div", "hgroup": "div", "legend": "div", "main": "div", "nav": "div", "section": "div", "summary": "div",
+		"footer": "div", "form": "div", "header": "div", "hgroup": "div", "html": "div", "legend": "div", "main": "div", "nav": "div", "section": "div", "summary": "div",
 	})
 
 // richAttributes are written as they are, on any element: their values affect only its appearance.
@@ -61,6 +61,7 @@ type richWriter struct {
 	scanner
 	out     strings.Builder
 	open    []richElement
+	page    richPage
 	content bool // text or an image was written
 	cut     bool
 }
@@ -79,6 +80,7 @@ type richTag struct {
 	richElement
 	attrs                 []attribute // of richAttributes
 	href, src, alt, style string
+	text, link            string // the colors of a body
 }
 
 func (w *richWriter) full() bool { return w.out.Len() > w.Max }
@@ -94,7 +96,7 @@ func (w *richWriter) result() string {
 
 // write appends an HTML text.
 func (w *richWriter) write(source string) {
-	w.scanner = newScanner(source)
+	w.scanner, w.page = newScanner(source), richPage{}
 	w.SetMaxBuf(maxRichToken)
 	for done := false; !done && !w.full(); {
 		switch t := w.next(); t {
@@ -116,6 +118,9 @@ func (w *richWriter) write(source string) {
 var textEscaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "\x00", "")
 
 func (w *richWriter) text(s string) {
+	if strings.TrimSpace(s) != "" {
+		w.implyPage("")
+	}
 	if w.hidden() {
 		return
 	}
@@ -136,22 +141,29 @@ func (w *richWriter) start(t html.TokenType) {
 		return
 	}
 	as, known := richTags[name]
-	if !known || !w.makeRoom(as) {
+	if !known {
+		return
+	}
+	if w.implyPage(name); !w.makeRoom(as) {
 		return
 	}
 	if !void(as) && len(w.open) >= w.maxDepth {
 		w.cut = true
 		return
 	}
-	tag := w.readTag(richElement{name: name, as: as, hidden: w.hidden()}, more)
+	w.begin(w.readTag(richElement{name: name, as: as, hidden: w.hidden()}, more))
+}
+
+// begin opens an element with the styles that apply to it.
+func (w *richWriter) begin(tag richTag) {
 	if !tag.hidden {
-		tag.style, tag.hidden = richStyle(w.sheet.declarations(&tag.richElement, w.open) + tag.style)
+		tag.style, tag.hidden = richStyle(w.page.declarations(&tag) + w.sheet.declarations(&tag.richElement, w.open) + tag.style)
 		w.cut = w.cut || w.sheet.exhausted()
 	}
 	if !tag.hidden {
 		tag.written = w.writeTag(&tag)
 	}
-	if !void(as) {
+	if !void(tag.as) {
 		w.open = append(w.open, tag.richElement)
 	}
 }
@@ -174,6 +186,10 @@ func (w *richWriter) readTag(e richElement, more bool) richTag {
 			field = &tag.src
 		case "alt":
 			field = &tag.alt
+		case "text":
+			field = &tag.text
+		case "link":
+			field = &tag.link
 		case "style", "data-style":
 			field = &tag.style
 		case "hidden":
@@ -220,7 +236,7 @@ func (w *richWriter) writeTag(tag *richTag) bool {
 		}
 		attrs = append(attrs, attribute{name, tag.style})
 	}
-	if len(attrs) == 0 && (tag.as == "a" || tag.as == "span" || tag.as == "font" || tag.name == "body") {
+	if len(attrs) == 0 && (tag.as == "a" || tag.as == "span" || tag.as == "font" || isPage(tag.name)) {
 		return false
 	}
 	w.out.WriteString("<" + tag.as)
@@ -315,7 +331,7 @@ func (w *richWriter) closeUnless(name string, barriers ...string) {
 
 // end handles an end tag. It does not reach out of a table.
 func (w *richWriter) end(name string) {
-	if name == "body" { // browsers put what follows into the body
+	if isPage(name) { // browsers put what follows into the body
 		return
 	}
 	for i := len(w.open) - 1; i >= 0; i-- {

@@ -114,6 +114,11 @@ func (r *richRule) parse(text string) bool {
 			child = true
 			continue
 		}
+		if word == ":root" {
+			word, r.specificity = "html", r.specificity+1<<8
+		} else if link, ok := strings.CutSuffix(word, ":link"); ok { // its color suits the background
+			word, r.specificity = cmp.Or(link, "a"), r.specificity+1<<8
+		}
 		if !simpleSelector.MatchString(word) {
 			return false
 		}

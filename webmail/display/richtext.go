@@ -1,6 +1,7 @@
 package display
 
 import (
+	"bytes"
 	"strconv"
 	"strings"
 
@@ -15,9 +16,10 @@ const (
 )
 
 // RichText returns the plain text for HTML that CleanRich wrote. Unlike TextOf it keeps what the text alone would misstate: each table
-// row is one line with | between its cells, including empty ones, and struck-out text appears between ~~ marks.
+// row is one line with | between its cells, including empty ones, struck-out text appears between ~~ marks, superscripts
+// and subscripts follow ^ and _, and list items keep their numbers.
 func RichText(rich string) string {
-	f := flattener{scanner: newScanner(rich), isData: dataRows(rich)}
+	f := flattener{scanner: newScanner(rich), isData: dataRows(rich), lists: numbering{lengths: listLengths(rich)}}
 	for {
 		switch f.next() {
 		case html.ErrorToken:
@@ -27,6 +29,7 @@ func RichText(rich string) string {
 		case html.StartTagToken:
 			f.start(rich[f.from:f.at])
 		case html.EndTagToken:
+			f.endScript(rich[f.at:])
 			f.end(rich[f.from:f.at])
 		}
 	}
@@ -66,15 +69,19 @@ func dataRows(rich string) (isData []bool) {
 	}
 }
 
-// A flattener rewrites HTML so that TextOf keeps cells apart and marks struck-out text.
+// A flattener rewrites HTML so that TextOf keeps what RichText promises.
 type flattener struct {
 	scanner
-	out    strings.Builder
+	out    bytes.Buffer
 	isData []bool // of the rows that have not begun
 
 	depth    int  // open elements
 	struckAt int  // depth of the outermost element that strikes out its text; 0: none
 	marked   bool // the opening mark was written
+
+	scripts []script // that are open
+	lists   numbering
+	label   string // of the list item whose text has not begun
 
 	tables  [][maxSpan]int // for each open table and column, the number of rows that a cell still spans
 	inRow   bool           // inside a data row, which cannot contain another row
@@ -83,11 +90,22 @@ type flattener struct {
 }
 
 func (f *flattener) text(escaped string) {
-	if f.struckAt > 0 && !f.marked && strings.TrimSpace(escaped) != "" {
+	if strings.TrimSpace(escaped) == "" {
+		f.out.WriteString(escaped)
+		return
+	}
+	f.writeLabel()
+	if f.struckAt > 0 && !f.marked {
 		f.out.WriteString(strikeMark)
 		f.marked = true
 	}
+	f.extendScripts(escaped)
 	f.out.WriteString(escaped)
+}
+
+func (f *flattener) writeLabel() {
+	f.out.WriteString(f.label)
+	f.label = ""
 }
 
 // unmark ends a run of struck-out text. Each line and cell has its own marks.
@@ -102,11 +120,16 @@ func (f *flattener) start(tag string) {
 	b, more := f.TagName()
 	name := string(b)
 	struck, columns, rows := name == "s" || name == "del" || name == "strike", 1, 1
+	var style string
+	var list listAttributes
 	for more {
 		var key, value []byte
 		switch key, value, more = f.TagAttr(); string(key) {
 		case "style":
-			struck = struck || strings.Contains(strings.ToLower(string(value)), "line-through")
+			style = strings.ToLower(string(value))
+			struck = struck || strings.Contains(style, "line-through")
+		case "start", "value", "type", "reversed":
+			list.set(name, string(key), string(value))
 		case "colspan":
 			columns, _ = strconv.Atoi(string(value)) // 0 after an error
 		case "rowspan":
@@ -117,8 +140,18 @@ func (f *flattener) start(tag string) {
 		if f.depth++; struck && f.struckAt == 0 {
 			f.struckAt = f.depth
 		}
+		f.beginScript(name, style)
 	}
 	switch {
+	case name == "ol", name == "ul":
+		f.lists.begin(name, list.withStyle(style))
+	case name == "li":
+		var numbered bool
+		if f.label, numbered = f.lists.next(list.withStyle(style)); numbered {
+			tag = "<div>" // TextOf would add its own number
+		}
+	case name == "img":
+		f.writeLabel()
 	case name == "table":
 		f.tables = append(f.tables, [maxSpan]int{})
 	case name == "tr" && len(f.isData) > 0:
@@ -161,6 +194,12 @@ func (f *flattener) end(tag string) {
 		f.struckAt = 0
 	}
 	f.depth--
+	switch name {
+	case "ol", "ul":
+		f.lists.end()
+	case "li":
+		f.label = ""
+	}
 	switch n := len(f.tables) - 1; {
 	case n < 0:
 	case name == "table":

@@ -1,0 +1,88 @@
+package display
+
+import (
+	"slices"
+	"strings"
+)
+
+// A richPage has what the html and body elements of a text mean for its content. Both are written as div elements, on which
+// browsers ignore color attributes, so those become styles. Otherwise light text would lose its dark background.
+type richPage struct {
+	html, body bool   // the element has begun
+	link       string // the color of links
+}
+
+func isPage(name string) bool { return name == "html" || name == "body" }
+
+// implyPage opens the html and body elements that a text leaves out before a start tag or, with an empty name, before text.
+// A style sheet applies to them all the same.
+func (w *richWriter) implyPage(next string) {
+	imply := func(name string, begun *bool) {
+		if !*begun && next != name && w.sheet != nil {
+			w.begin(richTag{richElement: richElement{name: name, as: "div", hidden: w.hidden()}})
+		}
+		*begun = true
+	}
+	if imply("html", &w.page.html); next != "html" {
+		imply("body", &w.page.body)
+	}
+}
+
+// declarations returns the styles that replace the page's attributes on an element, and removes those attributes.
+func (p *richPage) declarations(tag *richTag) (css string) {
+	add := func(property, color string) {
+		if color != "" {
+			css += property + ":" + color + ";"
+		}
+	}
+	switch tag.name {
+	case "html":
+		tag.attrs = slices.DeleteFunc(tag.attrs, func(a attribute) bool { return a.name != "dir" })
+	case "body":
+		if i := slices.IndexFunc(tag.attrs, func(a attribute) bool { return a.name == "bgcolor" }); i >= 0 {
+			add("background-color", legacyColor(tag.attrs[i].value))
+			tag.attrs = slices.Delete(tag.attrs, i, i+1)
+		}
+		add("color", legacyColor(tag.text))
+		if p.link == "" {
+			p.link = legacyColor(tag.link)
+		}
+	case "a":
+		if tag.href != "" {
+			add("color", p.link)
+		}
+	}
+	return css
+}
+
+// legacyColor returns the CSS for a color attribute, or an empty string if browsers ignore it. It follows "rules for parsing a
+// legacy color value" in the HTML standard, except that any word is taken for the name of a color.
+func legacyColor(value string) string {
+	const hex, maxLength, maxName = "0123456789abcdef", 128, 20
+	value = strings.ToLower(strings.TrimSpace(value))
+	switch {
+	case value == "" || value == "transparent":
+		return ""
+	case len(value) <= maxName && strings.Trim(value, "abcdefghijklmnopqrstuvwxyz") == "" && strings.Trim(value, hex) != "",
+		len(value) == 4 && value[0] == '#' && strings.Trim(value[1:], hex) == "":
+		return value
+	}
+	digits := strings.Map(func(r rune) rune {
+		if strings.ContainsRune(hex, r) {
+			return r
+		}
+		return '0'
+	}, strings.TrimPrefix(value[:min(len(value), maxLength)], "#"))
+	n := max((len(digits)+2)/3, 1)
+	digits += strings.Repeat("0", 3*n-len(digits))
+	from := max(n-8, 0)
+	for n-from > 2 && digits[from] == '0' && digits[n+from] == '0' && digits[2*n+from] == '0' {
+		from++
+	}
+	color := "#"
+	for i := range 3 {
+		part := "0" + digits[i*n+from:i*n+min(from+2, n)]
+		color += part[len(part)-2:]
+	}
+	return color
+}

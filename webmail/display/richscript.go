@@ -1,0 +1,83 @@
+package display
+
+import (
+	"regexp"
+	"strings"
+	"unicode"
+)
+
+const (
+	maxScripts    = 4  // nested superscripts and subscripts that are marked
+	maxScriptText = 64 // bytes of one that decide how it is marked
+)
+
+// A script is a superscript or subscript that a flattener has open. Without a mark, 10³ would read as 103.
+type script struct {
+	mark     string
+	depth    int
+	from, to int    // of its text in the output, without surrounding spaces
+	text     string // the start of it
+}
+
+var (
+	verticalAlign = regexp.MustCompile(`(?:^|;)\s*vertical-align:\s*(super|sub)\b`)
+	plainScript   = regexp.MustCompile(`^(?:st|nd|rd|th|[®™©°*†‡]+)$`) // reads the same on the line
+	singleTerm    = regexp.MustCompile(`^(?:[-+−]?[\pL\pN]*(?:[.,]\d+)?|\[[^\]]*\]|\([^)]*\))$`)
+	digitFollows  = regexp.MustCompile(`^(?:</?(?:a|b|i|u|font|span)\b[^>]*>)*\d`)
+)
+
+func (f *flattener) beginScript(name, style string) {
+	if m := verticalAlign.FindStringSubmatch(style); m != nil && apart(name) == 0 && name != "td" && name != "th" {
+		name = m[1][:len("sup")]
+	}
+	if len(f.scripts) == maxScripts {
+		return
+	}
+	switch name {
+	case "sup":
+		f.scripts = append(f.scripts, script{mark: "^", depth: f.depth})
+	case "sub":
+		f.scripts = append(f.scripts, script{mark: "_", depth: f.depth})
+	}
+}
+
+// extendScripts adds a text that is about to be written to the open scripts.
+func (f *flattener) extendScripts(escaped string) {
+	for i := range f.scripts {
+		s, text := &f.scripts[i], escaped
+		if s.text == "" {
+			text = strings.TrimLeftFunc(text, unicode.IsSpace)
+			s.from = f.out.Len() + len(escaped) - len(text)
+		}
+		s.to = f.out.Len() + len(strings.TrimRightFunc(escaped, unicode.IsSpace))
+		s.text += text[:min(len(text), maxScriptText-len(s.text))]
+	}
+}
+
+// endScript marks the script that ends with the current element, if there is one. rest is the HTML after it.
+func (f *flattener) endScript(rest string) {
+	const lookahead = 256
+	n := len(f.scripts) - 1
+	if n < 0 || f.scripts[n].depth != f.depth {
+		return
+	}
+	s := f.scripts[n]
+	f.scripts = f.scripts[:n]
+	text := strings.TrimSpace(s.text)
+	if text == "" || plainScript.MatchString(text) {
+		return
+	}
+	before, after := s.mark, ""
+	if !singleTerm.MatchString(text) || digitFollows.MatchString(rest[:min(len(rest), lookahead)]) {
+		before, after = s.mark+"(", ")"
+	}
+	tail := string(f.out.Bytes()[s.from:])
+	f.out.Truncate(s.from)
+	f.out.WriteString(before + tail[:s.to-s.from] + after + tail[s.to-s.from:])
+	for i := range f.scripts {
+		f.scripts[i].to += len(before) + len(after)
+		if outer := &f.scripts[i]; len(outer.text) < maxScriptText {
+			outer.text += s.mark // it is no longer a single term
+		}
+	}
+}

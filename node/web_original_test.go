@@ -91,7 +91,7 @@ func TestWebForwardsAsAttachment(t *testing.T) {
 	} {
 		subject := fmt.Sprintf("Subject: Original %d", i)
 		keep(t, d, "INBOX", subject+"\nBcc: hidden@example.org\n"+tt.text)
-		page := alice.get(fmt.Sprintf("/write?answer=forward&folder=INBOX&uid=%d", i+1)).expect(t, "Forward as attachment")
+		page := alice.get(fmt.Sprintf("/message?folder=INBOX&uid=%d", i+1)).expect(t, "Forward as attachment")
 		f := again(alice.get(page.link(t, "answer=attachment")).form(t, "subject"), "to", "bob@example.org")
 		alice.upload("/send", alice.upload("/save", f).form(t, "subject")).expect(t, "Your message was sent.")
 		parts := newestMail(t, bob)

@@ -305,7 +305,7 @@ func (v *visit) attach() error {
 		d, err = v.store(f)
 	}
 	if err != nil {
-		return problem{Status: http.StatusServiceUnavailable, Text: v.whyNotStored(err)}
+		return problem{Status: notStoredStatus(err), Text: v.whyNotStored(err)}
 	}
 	defer d.view.Close()
 	o, err := restored(v.open(d.view.Mailbox().Name, d.uid))
@@ -366,7 +366,20 @@ func (v *visit) notStored(f *letterForm, why error) error {
 	if f.first != nil {
 		text += " New files must be chosen again."
 	}
-	return v.writeAgain(f, text)
+	return v.writeAgain(f, notStoredStatus(why), text)
+}
+
+// notStoredStatus returns the HTTP status for a message that could not be stored. It is 4xx if the request is at fault.
+func notStoredStatus(err error) int {
+	switch kind := covey.KindOf(err); {
+	case kind == covey.TooBig, errors.Is(err, errManyPeople):
+		return http.StatusRequestEntityTooLarge
+	case kind == covey.Invalid:
+		return http.StatusBadRequest
+	case kind == covey.Limit:
+		return http.StatusTooManyRequests
+	}
+	return http.StatusServiceUnavailable
 }
 
 // whyNotStored returns in words why a letter could not be stored.
@@ -390,7 +403,7 @@ func (v *visit) whyNotStored(err error) string {
 }
 
 // writeAgain shows a letter that is not stored as it was typed.
-func (v *visit) writeAgain(f *letterForm, text string) error {
+func (v *visit) writeAgain(f *letterForm, status int, text string) error {
 	page := writePage{letter: f.letter, Draft: f.draft, Source: f.source, Had: f.had, Next: f.next, Unsaved: true}
 	for _, name := range f.keep {
 		page.Files = append(page.Files, attachment{Name: name})
@@ -401,7 +414,7 @@ func (v *visit) writeAgain(f *letterForm, text string) error {
 	if err != nil {
 		list = nil // the text is worth more
 	}
-	v.s.looks.show(v.w, v.r, 503, view{
+	v.s.looks.show(v.w, v.r, status, view{
 		name: "write", Title: "Not saved", Page: &page, User: v.account.Address.String(), Folders: list, Note: &note{Text: text},
 	})
 	return nil

@@ -16,7 +16,7 @@ const (
 // maxTextPart bounds a text part of a draft, in bytes before its transfer encoding. No more is read when the draft is opened.
 const maxTextPart = 2 * maxForm
 
-var errLongText = covey.Errorf(covey.TooBig, "%w", covey.Boundf("The text is too long: with line breaks and quote marks it has more than %s.", size(maxTextPart)))
+var errLongText = covey.Errorf(covey.TooBig, "%w", covey.Boundf("The text is too long: with line breaks and quote marks it has more than %s.", limitSize(maxTextPart)))
 
 // flowWithin is flow, with errLongText for a result that could not be opened again.
 func flowWithin(text string) (string, error) {

@@ -82,7 +82,7 @@ func (v *visit) letterForm() (*letterForm, error) {
 			return nil, bodyError(err)
 		}
 		if left -= int64(len(value)); left < 0 {
-			return nil, covey.Errorf(covey.TooBig, "%w", covey.Boundf("a text has at most %s", size(maxForm)))
+			return nil, covey.Errorf(covey.TooBig, "%w", covey.Boundf("a text has at most %s", limitSize(maxForm)))
 		}
 		if err := f.set(part.FormName(), string(value)); err != nil {
 			return nil, err

@@ -105,17 +105,6 @@ func (p *writePage) Quoted() (list []editorBlock) {
 	return list
 }
 
-// ForwardAsAttachment returns the URL that forwards the same message as an attachment, or an empty string if the page does not begin
-// an inline forward.
-func (p *writePage) ForwardAsAttachment() string {
-	how, source, _ := strings.Cut(p.Answers, " ")
-	_, uid, folder, ok := parseSource(source)
-	if how != "forward" || !ok || p.Known != 0 {
-		return ""
-	}
-	return href("/write", "answer", asAttachment, "folder", folder, "uid", number(uid))
-}
-
 // editable returns sanitized HTML with its images where a browser finds them.
 func (p *writePage) editable(rich string) template.HTML {
 	prefix := href(picturePath, "letter", p.ID, "draft", number(p.Draft), "answers", p.Answers) + "&id="

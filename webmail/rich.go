@@ -15,7 +15,7 @@ import (
 const maxRich = 512 << 10
 
 var errLongRich = covey.Errorf(covey.TooBig, "%w", covey.Boundf(
-	"This message is too long or too deeply nested for formatted text (at most %s). You can send it as plain text.", size(maxRich)))
+	"This message is too long or too deeply nested for formatted text (at most %s). You can send it as plain text.", limitSize(maxRich)))
 
 // cleanRich sanitizes the HTML that an editor has sent; see display.CleanRich. The result is empty if there is no text, or if
 // checkRich fails.

@@ -211,7 +211,7 @@ func (v *visit) sentBefore(f *letterForm) error {
 		text += " Files must be attached again."
 	}
 	f.ID, f.draft, f.source, f.keep = newID(), 0, "", nil
-	return v.writeAgain(f, text)
+	return v.writeAgain(f, http.StatusServiceUnavailable, text)
 }
 
 // saysMore reports whether a letter differs from its copy. It does not if there is none.

@@ -135,7 +135,7 @@ func (v *visit) keep() error {
 		return err
 	}
 	if err := v.keepTyped(f); err != nil {
-		return problem{Status: http.StatusServiceUnavailable, Text: v.whyNotStored(err)}
+		return problem{Status: notStoredStatus(err), Text: v.whyNotStored(err)}
 	}
 	v.w.WriteHeader(http.StatusNoContent)
 	return nil
@@ -229,7 +229,7 @@ func (v *visit) settleOne() error {
 	}
 	if id := v.r.PostForm.Get("id"); isID(id) {
 		if err := v.settle(id); err != nil {
-			return problem{Status: http.StatusServiceUnavailable, Text: v.whyNotStored(err)}
+			return problem{Status: notStoredStatus(err), Text: v.whyNotStored(err)}
 		}
 	}
 	v.w.WriteHeader(http.StatusNoContent)

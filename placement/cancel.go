@@ -14,7 +14,7 @@ import (
 // cancelled if
 //   - want has no live majority: Plan would never change it again, although the group works;
 //   - a replica is moving to a dead node, so that the group cannot make any other change;
-//   - want keeps a Lost voter and drops a live one: Next will never make that change.
+//   - want keeps a Lost or Gone voter and drops a live one: Next will never make that change.
 //
 // Plan produces none of these from a map that is accurate, so the two do not undo each other.
 func Cancel(g Group, want Assignment, nodes []Node) Assignment {
@@ -33,8 +33,8 @@ func Cancel(g Group, want Assignment, nodes []Node) Assignment {
 	for _, id := range want {
 		state, votes := p.nodes[id].State, slices.Contains(have, id)
 		// A group that grows may wait for a dead node: see planner.size.
-		toDead = toDead || !votes && (state == Down || state == Lost) && len(want) <= len(have)
-		keepsLost = keepsLost || votes && state == Lost
+		toDead = toDead || !votes && (state == Down || state == Lost || state == Gone) && len(want) <= len(have)
+		keepsLost = keepsLost || votes && (state == Lost || state == Gone)
 	}
 	for _, id := range have {
 		dropsLive = dropsLive || !slices.Contains(want, id) && p.alive(Assignment{id}) == 1

@@ -53,7 +53,7 @@ func TestCancelAcceptsWhatPlanProduces(t *testing.T) {
 			ids = append(ids, covey.NodeID(i+1))
 			nodes = append(nodes, Node{
 				ID:    ids[i],
-				State: rapid.SampledFrom([]State{Up, Up, Up, Draining, Down, Lost}).Draw(t, "state"),
+				State: rapid.SampledFrom([]State{Up, Up, Up, Draining, Down, Lost, Gone}).Draw(t, "state"),
 				Zone:  rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "zone"),
 			})
 		}

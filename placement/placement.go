@@ -25,6 +25,7 @@ const (
 	Draining                  // alive; everything is to leave it
 	Down                      // dead, and expected back: keeps what it has, gets nothing
 	Lost                      // dead for too long: what it has is to be made elsewhere
+	Gone                      // dead and being removed: loses its replicas even if no other node can take them
 )
 
 // A Node is what placement knows of a node.
@@ -55,8 +56,12 @@ const directoryVoters = 5
 // is Down gives none away, neither for zones nor to make loads even. An unknown node in
 // current is one that was removed. A shard that nobody can hold is not in the
 // result. A node that is short of room on its disk gets a replica only if no other can.
+//
+// A shard does shrink if a Gone node cannot be replaced. If that leaves two replicas, it
+// keeps both until a third node is Up.
 func Plan(nodes []Node, current Map, shards, replicas int) Map {
 	p := newPlanner(nodes)
+	p.keepPairs = true
 	ids := make([]covey.ShardID, shards)
 	for i := range ids {
 		ids[i] = covey.ShardID(i + 1)
@@ -71,6 +76,9 @@ func Directory(nodes []Node, current Assignment) (voters, learners Assignment) {
 	nodes = slices.Clone(nodes)
 	for i := range nodes {
 		nodes[i].Room = Ample
+		if nodes[i].State == Gone { // a vote here does not delay its removal
+			nodes[i].State = Lost
+		}
 	}
 	p := newPlanner(nodes)
 	id := covey.DirectoryShard

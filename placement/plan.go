@@ -15,6 +15,8 @@ type planner struct {
 	down  []covey.NodeID       // those that are awaited, ascending
 	load  map[covey.NodeID]int // replicas in want
 
+	keepPairs bool // a shard with two replicas does not shrink to one
+
 	shards []covey.ShardID // those that can be changed, ascending
 	have   Map             // their nodes at present, as far as known
 	want   Map
@@ -42,12 +44,17 @@ func (p *planner) plan(shards []covey.ShardID, current Map, replicas int) Map {
 			p.put(s, sorted(current[s]))
 			continue
 		}
+		have = slices.DeleteFunc(have, func(id covey.NodeID) bool { return p.nodes[id].State == Gone })
 		p.shards = append(p.shards, s)
 		p.have[s] = have
 		p.put(s, p.keep(have))
 	}
 	for _, s := range p.shards {
-		p.resize(s, p.size(p.have[s], replicas))
+		size := p.size(p.have[s], replicas)
+		if replicas > 2 && p.staysPair(s, current[s]) {
+			size = 2
+		}
+		p.resize(s, size)
 	}
 	for _, s := range p.shards {
 		if !p.lacksOne(s) {
@@ -102,6 +109,13 @@ func (p *planner) size(have Assignment, replicas int) int {
 		fit++
 	}
 	return max(odd(min(replicas, fit)), odd(min(replicas, len(have))), 1)
+}
+
+// staysPair reports whether a shard has two replicas and no third node is Up. Shrinking
+// it to an odd number would delete one of the last two copies of its mail.
+func (p *planner) staysPair(s covey.ShardID, current Assignment) bool {
+	return p.keepPairs && len(p.have[s]) == 2 && len(p.up) < 3 &&
+		!slices.ContainsFunc(current, func(id covey.NodeID) bool { return p.nodes[id].ID == 0 })
 }
 
 // resize drops replicas of s or adds some until there are size of them, as far

@@ -117,7 +117,7 @@ func TestPlanIsBalancedAndOdd(t *testing.T) {
 
 func TestPlanKeepsWhatIsGood(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		nodes := cluster(t, rapid.IntRange(1, 8).Draw(t, "nodes"), rapid.IntRange(0, 4).Draw(t, "zones"), Up, Up, Up, Draining, Down, Lost)
+		nodes := cluster(t, rapid.IntRange(1, 8).Draw(t, "nodes"), rapid.IntRange(0, 4).Draw(t, "zones"), Up, Up, Up, Draining, Down, Lost, Gone)
 		shards := rapid.IntRange(1, 20).Draw(t, "shards")
 		replicas := rapid.SampledFrom([]int{1, 3, 5}).Draw(t, "replicas")
 		m := Plan(nodes, randomMap(t, nodes, shards), shards, replicas)
@@ -240,6 +240,22 @@ func TestShardsDoNotShrinkBecauseNodesDie(t *testing.T) {
 		if diff := cmp.Diff(before, Plan(nodes, before, 4, 3)); diff != "" {
 			t.Errorf("one of three is %d: %s", state, diff)
 		}
+	}
+}
+
+func TestGoneNodeNeedsNoReplacement(t *testing.T) {
+	nodes := []Node{{ID: 1, State: Up}, {ID: 2, State: Up}, {ID: 3, State: Down}, {ID: 4, State: Gone}}
+	m := Map{1: {1, 2, 3}, 2: {1, 2, 4}, 3: {1, 3, 4}}
+	want := Map{1: {1, 2, 3}, 2: {1, 2}, 3: {1, 3, 4}} // shard 3 has no majority
+	for range 2 {
+		m = Plan(nodes, m, 3, 3)
+		if diff := cmp.Diff(want, m); diff != "" {
+			t.Fatal(diff)
+		}
+	}
+	nodes[2].State = Up
+	if diff := cmp.Diff(Map{1: {1, 2, 3}, 2: {1, 2, 3}, 3: {1, 2, 3}}, Plan(nodes, m, 3, 3)); diff != "" {
+		t.Errorf("with a third node: %s", diff)
 	}
 }
 

@@ -217,7 +217,9 @@ func (r *Reconciler) nodes(now time.Time) []placement.Node {
 		since, dead := r.cfg.Gossip.Dead(m.ID)
 		switch {
 		// Nobody waits for a dead node that an operator wants to be empty.
-		case m.ID != r.cfg.Self && dead && (m.State == directory.Draining || now.Sub(since) > rebuild):
+		case m.ID != r.cfg.Self && dead && m.State == directory.Draining:
+			n.State = placement.Gone
+		case m.ID != r.cfg.Self && dead && now.Sub(since) > rebuild:
 			n.State = placement.Lost
 		case m.ID != r.cfg.Self && dead:
 			n.State = placement.Down

@@ -99,6 +99,7 @@ func (c *nodeReplaceCmd) Run(ctx context.Context, io stdio) error {
 // move asks for an operation until it is done, and tells how far it is.
 func (f moveFlags) move(ctx context.Context, io stdio, op string, req admin.NodeRequest, text string) error {
 	var last admin.NodeMove
+	var reported string
 	for left := -1; ; {
 		m, err := call[admin.NodeMove](ctx, f.dataFlags, op, req)
 		if left >= 0 && ctx.Err() == nil && admin.Temporary(err) {
@@ -107,8 +108,16 @@ func (f moveFlags) move(ctx context.Context, io stdio, op string, req admin.Node
 		if err != nil {
 			return err
 		}
+		// A reason that is gone by the next request is not worth the operator's attention.
+		if m.Waiting != "" && m.Waiting == last.Waiting && m.Waiting != reported {
+			reported = m.Waiting
+			fmt.Fprintln(io.err, reported)
+		}
 		last = m
 		req.AcceptLoss = false // what was to be given up has begun anew
+		if m.Warning != "" {
+			io.warn("%s", m.Warning)
+		}
 		if m.Done {
 			return done(io, f.dataFlags, nil, text)
 		}

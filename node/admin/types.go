@@ -175,6 +175,10 @@ type ShardPage struct {
 type NodeMove struct {
 	Done   bool            `json:"done"`
 	Shards []covey.ShardID `json:"shards"` // that still have a replica there
+	// Waiting says what an unfinished move is waiting for and what the operator can do.
+	Waiting string `json:"waiting,omitempty"`
+	// Warning says which shards a finished move leaves with fewer replicas than configured.
+	Warning string `json:"warning,omitempty"`
 }
 
 // Settings hold for the whole cluster. Nil fields are left as they are.

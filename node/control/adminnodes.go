@@ -185,10 +185,13 @@ func (s *Server) canLose(ctx context.Context, id covey.NodeID) error {
 				id, len(lost), id)
 		}
 	}
+	if err := s.checkMajorities(id, noQuorum); err != nil {
+		return err
+	}
 	switch {
 	case len(alone) > 0 && len(s.heirs(id)) == 0:
 		return covey.Errorf(covey.Denied, "node %s has the only replica of %s, and there is no other node for it: add one first", id, cluster.ShardList(alone))
-	case len(noQuorum) > 0:
+	case len(noQuorum) > 0 && !s.needsNoReplacement(id):
 		return covey.Errorf(covey.Denied, "without node %s there are too few nodes for %d replicas of %s: add a node first and use `covey node replace %s NEW`, or lower the number with `covey cluster set --replicas`",
 			id, replicas, cluster.ShardList(noQuorum), id)
 	}
@@ -199,6 +202,7 @@ func (s *Server) canLose(ctx context.Context, id covey.NodeID) error {
 // that their leaders see.
 func (s *Server) moved(ctx context.Context, id covey.NodeID) admin.NodeMove {
 	left := []covey.ShardID{}
+	var pending []admin.Shard
 	for _, sh := range s.allShards(ctx) {
 		is := func(r admin.Replica) bool { return r.Node == id.String() }
 		votes := func(r admin.Replica) bool { return !r.Learner && !is(r) }
@@ -208,10 +212,13 @@ func (s *Server) moved(ctx context.Context, id covey.NodeID) admin.NodeMove {
 				voteNeeded(sh, id)
 		}
 		if counts || sh.Leader == "" {
-			left = append(left, sh.ID)
+			left, pending = append(left, sh.ID), append(pending, sh)
 		}
 	}
-	return admin.NodeMove{Done: len(left) == 0, Shards: left}
+	if len(left) == 0 {
+		return admin.NodeMove{Done: true, Shards: left, Warning: s.underReplicated()}
+	}
+	return admin.NodeMove{Shards: left, Waiting: waitingFor(id, pending, s.heirs(id))}
 }
 
 // voteNeeded reports whether a node is a responding voter of a group in which another

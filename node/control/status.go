@@ -57,6 +57,9 @@ func (s *Server) problems(shards []admin.Shard) (lines []string) {
 	if full := s.cfg.Member.Full(); full != "" {
 		lines = append(lines, full)
 	}
+	if short := s.underReplicated(); short != "" {
+		lines = append(lines, short)
+	}
 	lines = append(lines, s.Clocks()...)
 	var lags []cluster.Lag
 	for _, sh := range shards {

@@ -3,6 +3,7 @@ package nodetest
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/covey-mail/covey"
@@ -95,4 +96,66 @@ func TestRemoveTwoDeadMembers(t *testing.T) {
 	c.Settle()
 	load.More(2)
 	load.Check()
+}
+
+// Two of four members are dead and no node can replace them. Both can be removed in either
+// order; the shards keep two replicas and return to three when a node joins.
+func TestRemoveDeadMembersWithoutReplacement(t *testing.T) {
+	takesLong(t)
+	for _, first := range []string{"old", "new"} {
+		t.Run(first+" node first", func(t *testing.T) {
+			c := Started(t, 3, Options{Shards: 4})
+			healthy, victim := c.Nodes()[:2], c.Nodes()[2]
+			load := c.Load(healthy...)
+			dead := []*Node{victim, joinBeforeDeathIsNoticed(c, victim)}
+			awaitDeath(c, healthy[0], dead[1])
+			if first == "new" {
+				slices.Reverse(dead)
+			}
+			removeDead(c, healthy[0], dead[0])
+			removeDead(c, healthy[0], dead[1])
+			if got := strings.Join(healthy[0].Status().Problems, "\n"); !strings.Contains(got, "only 2 of 3 replicas") {
+				t.Errorf("status reports %q, want the missing replicas", got)
+			}
+			load.More(2)
+			c.Node().Start()
+			c.WaitFor("every shard has three replicas", func() bool {
+				return !slices.ContainsFunc(healthy[0].Status().Shards, func(sh admin.Shard) bool { return len(sh.Wanted) != 3 })
+			})
+			c.Settle()
+			load.More(2)
+			load.Check()
+		})
+	}
+}
+
+// A removal that is rejected because of dead nodes names the actual obstacle.
+func TestRemoveRejectedWithDeadMembers(t *testing.T) {
+	takesLong(t)
+	rejected := func(c *Cluster, through, n *Node, want string) {
+		c.t.Helper()
+		_, err := Try[admin.NodeMove](c.t.Context(), through, admin.NodeRemove, admin.NodeRequest{Node: n.Name()})
+		if !errors.Is(err, covey.Denied) || !strings.Contains(err.Error(), want) {
+			c.t.Errorf("remove node %d: %v, want Denied with %q", n.number, err, want)
+		}
+	}
+	t.Run("one of three", func(t *testing.T) {
+		c := Started(t, 3, Options{Shards: 2})
+		n := c.Nodes()
+		n[2].Kill()
+		awaitDeath(c, n[0], n[2])
+		rejected(c, n[0], n[2], "too few nodes")
+		rejected(c, n[0], n[1], "needed for the majority")
+	})
+	t.Run("no majority", func(t *testing.T) {
+		c := Started(t, 5, Options{Shards: 2})
+		voters := c.Nodes()[0].Status().Shards[1].Wanted
+		n := slices.DeleteFunc(c.Nodes(), func(n *Node) bool { return !slices.Contains(voters, n.Name()) })
+		n[1].Kill()
+		n[2].Kill()
+		awaitDeath(c, n[0], n[1])
+		awaitDeath(c, n[0], n[2])
+		rejected(c, n[0], n[1], "no majority")
+		rejected(c, n[0], n[2], "must return")
+	})
 }

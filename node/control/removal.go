@@ -1,0 +1,145 @@
+package control
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/cluster"
+)
+
+// checkMajorities returns an error if dead nodes keep a node from leaving any of the
+// given shards. Adding a node would not help then.
+func (s *Server) checkMajorities(id covey.NodeID, shards []covey.ShardID) error {
+	var down, needed finding
+	for _, shard := range shards {
+		voters := s.cfg.Directory.Voters(shard)
+		dead := slices.DeleteFunc(slices.Clone(voters), func(v covey.NodeID) bool { return !s.dead(v) })
+		switch live := len(voters) - len(dead); {
+		case live <= len(voters)/2:
+			down.add(shard, nodeNames(dead))
+		case len(dead) > 0 && !slices.Contains(dead, id) && live-1 <= len(voters)/2:
+			needed.add(shard, nodeNames(dead))
+		}
+	}
+	switch {
+	case len(down.shards) > 0:
+		return covey.Errorf(covey.Denied, "node %s cannot leave: there is no majority in %s, and replicas cannot change without one. A dead node must return first, with its data: %s",
+			id, cluster.ShardList(down.shards), down.nodeList())
+	case len(needed.shards) > 0:
+		return covey.Errorf(covey.Denied, "node %s is needed for the majority of %s: first start, remove or replace the dead %s",
+			id, cluster.ShardList(needed.shards), needed.nodeList())
+	}
+	return nil
+}
+
+// needsNoReplacement reports whether a node may leave although too few nodes remain for
+// the configured replicas. That is so for one of several dead members, including the last
+// of them to be removed. A single dead member has to be replaced instead.
+func (s *Server) needsNoReplacement(id covey.NodeID) bool {
+	if !s.dead(id) {
+		return false
+	}
+	if s.underReplicated() != "" {
+		return true
+	}
+	since, _ := s.cfg.Links.Dead(id)
+	return slices.ContainsFunc(s.cfg.Directory.Ever(), func(other covey.NodeID) bool {
+		n, _ := s.cfg.Directory.Node(other)
+		switch {
+		case other == id:
+			return n.State == directory.Draining // already accepted
+		case n.State == directory.Removed:
+			return !n.Changed.Before(since.Truncate(time.Second))
+		}
+		return s.dead(other)
+	})
+}
+
+// underReplicated describes the shards that have fewer replicas than configured, or returns
+// "". Single replicas are not reported: they are normal for one or two nodes.
+func (s *Server) underReplicated() string {
+	replicas := s.cfg.Directory.Settings().Replicas
+	wanted, _ := s.cfg.Directory.ShardMap()
+	var short []covey.ShardID
+	fewest := replicas
+	for _, id := range slices.Sorted(maps.Keys(wanted)) {
+		if n := len(wanted[id]); id != covey.DirectoryShard && n > 1 && n < replicas {
+			short, fewest = append(short, id), min(fewest, n)
+		}
+	}
+	if len(short) == 0 {
+		return ""
+	}
+	risk := ""
+	if fewest == 2 {
+		risk = ", and both must stay up"
+	}
+	return fmt.Sprintf("%s: only %d of %d replicas%s; the rest are created when enough active nodes are running: add a node",
+		cluster.ShardList(short), fewest, replicas, risk)
+}
+
+// waitingFor says why the pending shards have not left a node yet and what the operator
+// can do. heirs are the live, active nodes. It returns "" if the next step needs nobody.
+func waitingFor(id covey.NodeID, pending []admin.Shard, heirs []covey.NodeID) string {
+	var leaderless, silent, unplaced, copying, kept finding
+	for _, sh := range pending {
+		var silentVoters, learners []string
+		responds := false
+		for _, r := range sh.Replicas {
+			switch {
+			case r.Node == id.String():
+				responds = !r.Silent
+			case r.Learner && slices.Contains(sh.Wanted, r.Node):
+				learners = append(learners, r.Node)
+			case !r.Learner && (r.Silent || r.Behind != nil):
+				silentVoters = append(silentVoters, r.Node)
+			}
+		}
+		hasHeir := slices.ContainsFunc(heirs, func(h covey.NodeID) bool { return !slices.Contains(sh.Wanted, h.String()) })
+		switch {
+		case sh.Leader == "":
+			leaderless.add(sh.ID, nil)
+		case responds && len(silentVoters) > 0:
+			silent.add(sh.ID, silentVoters)
+		case len(learners) > 0:
+			copying.add(sh.ID, learners)
+		case responds && !hasHeir && slices.Contains(sh.Wanted, id.String()):
+			unplaced.add(sh.ID, nil)
+		case !hasHeir && slices.Contains(sh.Wanted, id.String()):
+			kept.add(sh.ID, nil)
+		}
+	}
+	switch {
+	case len(leaderless.shards) > 0:
+		return fmt.Sprintf("waiting for a leader of %s: if this lasts, there is no majority; start the nodes that `covey status` shows as dead", cluster.ShardList(leaderless.shards))
+	case len(silent.shards) > 0:
+		return fmt.Sprintf("waiting for %s (not responding or behind in %s): start, remove or replace it", silent.nodeList(), cluster.ShardList(silent.shards))
+	case len(unplaced.shards) > 0:
+		return fmt.Sprintf("waiting for a node that can take %s: add or start one, or cancel a drain with `covey node drain --undo`", cluster.ShardList(unplaced.shards))
+	case len(copying.shards) > 0:
+		return fmt.Sprintf("waiting for replicas to be copied to %s: if this stalls, check in `covey status` that it is running and has disk space", copying.nodeList())
+	case len(kept.shards) > 0: // older versions drop a dead voter only for a replacement
+		return "waiting for the dead node's replicas to be dropped: if this lasts, upgrade all nodes or add a node"
+	}
+	return ""
+}
+
+// A finding collects the shards that have the same problem, and the nodes that cause it.
+type finding struct {
+	shards []covey.ShardID
+	nodes  []string
+}
+
+func (f *finding) add(shard covey.ShardID, nodes []string) {
+	f.shards, f.nodes = append(f.shards, shard), append(f.nodes, nodes...)
+}
+
+func (f *finding) nodeList() string {
+	return "node " + strings.Join(slices.Compact(slices.Sorted(slices.Values(f.nodes))), ", node ")
+}

@@ -41,6 +41,8 @@ const (
 	fetchAfterFault = 5           // election timeouts between a fetch that failed and the next
 	fetchAfterFull  = 120         // the same, if there was no room: each try fills the disk; longer than copyIdle, or the leader would keep the copy for ever
 
+	quickFullRetries = 2 // fetches without space that are retried after fetchAfterFault
+
 	fetchWarnInterval = 60 // election timeouts between two warnings about failed fetches of a group
 )
 
@@ -255,7 +257,7 @@ func (e fetched) handle(l *loop) {
 		case errors.Is(e.err, covey.NotFound): // it is offered another
 			g.fetchAfter = 0
 		case errors.Is(e.err, covey.DiskFull):
-			g.fetchAfter = l.ticks + fetchAfterFull*uint64(l.h.cfg.ElectionTicks)
+			l.delayFetchForSpace(g)
 		}
 		log := g.out.Debug
 		if l.ticks >= g.fetchWarnAfter { // it can fail several times per second while the leader's disk is full

@@ -73,6 +73,7 @@ type group struct {
 	fetch          *fetch          // the copy on its way here; nil: none
 	offered        *raftpb.Message // offers the next one
 	fetchAfter     uint64          // tick before which none is begun
+	fetchesFull    int             // fetches that found no disk space since the last installed copy
 	fetchWarnAfter uint64          // tick before which a failed fetch is logged at debug level only
 	staged         *fetch          // was shown to the core, which has not said what it does with it
 	installing     *install        // the copy that the core took

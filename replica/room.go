@@ -42,9 +42,19 @@ func (l *loop) refuses(g *group, node covey.NodeID) bool {
 func (l *loop) tickCopy(g *group) {
 	if f := g.fetch; f != nil && !f.cancelled && !f.whole && l.refuses(g, l.h.cfg.Node) {
 		g.out.Warn("no room for a copy of the state: it is begun again when there is", "from", f.from.String())
-		g.fetchAfter = l.ticks + fetchAfterFull*uint64(l.h.cfg.ElectionTicks)
+		l.delayFetchForSpace(g)
 		f.stop()
 	}
+}
+
+// delayFetchForSpace sets when a copy that found no disk space is fetched again. The first retries
+// come soon, because the disk may have been full only for a moment.
+func (l *loop) delayFetchForSpace(g *group) {
+	wait := uint64(fetchAfterFull)
+	if g.fetchesFull++; g.fetchesFull <= quickFullRetries {
+		wait = fetchAfterFault
+	}
+	g.fetchAfter = l.ticks + wait*uint64(l.h.cfg.ElectionTicks)
 }
 
 // keepsQuiet reports whether a message is not sent for want of room.

@@ -138,6 +138,10 @@ func (r *recorder) Restore() (snapshot.Restorer, error) {
 	if r.restoring != nil {
 		return nil, covey.Errorf(covey.InUse, "a copy is being taken in")
 	}
+	if r.noSpace > 0 {
+		r.noSpace--
+		return nil, covey.Errorf(covey.DiskFull, "no space for a copy")
+	}
 	r.restoring = &restorer{of: r}
 	return r.restoring, nil
 }

@@ -36,6 +36,7 @@ type recorder struct {
 
 	recovered  int
 	recoverErr error
+	noSpace    int // calls of Restore that are still to find no disk space
 
 	chunk       int  // octets in a chunk of a copy; 0: 1 KiB
 	shared      bool // Snapshot returns the copy that is open already, if there is one

@@ -158,3 +158,23 @@ func TestRefuse(t *testing.T) {
 		c.end()
 	})
 }
+
+// A disk that was full for a moment delays a snapshot by seconds. One that stays too small is
+// tried only every two minutes.
+func TestSnapshotAfterNoSpace(t *testing.T) {
+	for failures, wantInstalled := range map[int]bool{quickFullRetries: true, quickFullRetries + 1: false} {
+		inTruncating(t, 3, 3, func(c *cluster) {
+			leader := c.leader(0, c.all()...)
+			behind := c.node(c.others(leader.id)[0])
+			behind.crash(0)
+			c.fill(leader, 50)
+			behind.machines[0].noSpace = failures
+			behind.start()
+			advance(c.t, 90*time.Second)
+			if installed := behind.machines[0].Installed() != nil; installed != wantInstalled {
+				c.t.Errorf("90 s after %d failures: installed is %t", failures, installed)
+			}
+			c.agree(0)
+		})
+	}
+}

@@ -107,20 +107,20 @@ func TestSettings(t *testing.T) {
 		t.Errorf("the page has chosen the time zone %s", zone)
 	}
 
-	// What is not taken is not lost: these are fewer than 4000 letters, and too long.
-	do(t, ctx, run("document.querySelector('[name=signature]').value='я'.repeat(3000);document.querySelector('main button.main').click()"))
+	// A signature that is too long is rejected, but stays in the form.
+	do(t, ctx, run("document.querySelector('[name=signature]').value='я'.repeat(4001);document.querySelector('main button.main').click()"))
 	shows("A signature has at most")
-	kept3000 := func() {
+	keptSignature := func() {
 		t.Helper()
 		shows("Dates and times as in")
-		if n := ask(t, ctx, chromedp.Evaluate[float64]("document.querySelector('[name=signature]').value.length")); n != 3000 {
+		if n := ask(t, ctx, chromedp.Evaluate[float64]("document.querySelector('[name=signature]').value.length")); n != 4001 {
 			t.Errorf("%v letters of the signature are left", n)
 		}
 	}
-	kept3000()
+	keptSignature()
 	// Nor is it where the answer is a page without the form.
 	do(t, ctx, run("document.querySelector('[name=undo]').selectedOptions[0].value='x';document.querySelector('main button.main').click()"))
 	shows("That request makes no sense")
 	do(t, ctx, run("document.querySelector('.server a').click()"))
-	kept3000()
+	keptSignature()
 }

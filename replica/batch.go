@@ -52,6 +52,7 @@ func (l *loop) gatherAppend(g *group, m *raftpb.Message, mustSync bool) {
 		size := int64(entryBytes(m))
 		b.bytes += size
 		l.h.unwritten.Add(size)
+		l.noteLoad(size)
 	}
 	if m.Term != nil {
 		g.hard = &raftpb.HardState{Term: m.Term, Vote: new(m.GetVote()), Commit: new(m.GetCommit())}

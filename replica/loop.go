@@ -44,6 +44,7 @@ type loop struct {
 	since         uint64 // tick at which writing began
 	flushed       uint64 // tick of the last write
 
+	load          loadMeter
 	checkpointing *group // nil: none
 	drainBy       uint64 // tick at which the host stops whatever still waits; 0: not stopping
 }
@@ -252,10 +253,11 @@ func (l *loop) led(g *group, s *raft.SoftState) {
 func (l *loop) tick() {
 	l.ticks++
 	l.h.now.Store(l.ticks)
+	l.tickLoad()
 	l.release()
 	for _, g := range l.groups {
 		l.guard(g, func() {
-			if !g.solo() || g.leads || g.mayCampaign(l.ticks) { // a sole voter would elect itself without any message
+			if !l.skipsTick(g) && (!g.solo() || g.leads || g.mayCampaign(l.ticks)) { // a sole voter would elect itself without any message
 				g.rn.Tick()
 			}
 			l.tickRestore(g)

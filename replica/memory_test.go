@@ -65,3 +65,28 @@ func TestProposalsAreBoundedOverAllGroups(t *testing.T) {
 		s.mustStop()
 	})
 }
+
+// Followers of a busy node put up with a silence that makes idle ones elect another leader, but
+// not for ever.
+func TestBusyFollowersWaitLongerForTheirLeader(t *testing.T) {
+	for _, busy := range []bool{false, true} {
+		inCluster(t, 3, 3, func(c *cluster) {
+			leader := c.leader(0, c.all()...)
+			leader.mustPropose(0, "first")
+			if busy {
+				for range 6 {
+					leader.mustPropose(0, strings.Repeat("x", 3<<20))
+				}
+			}
+			c.agree(0)
+			leader.crash(0)
+			advance(c.t, 2300*time.Millisecond)
+			for _, id := range c.others(leader.id) {
+				if waits := c.node(id).status(0).Leader == leader.id; waits != busy {
+					c.t.Errorf("busy is %t: node %d waits for its leader: %t", busy, id, waits)
+				}
+			}
+			c.leader(0, c.others(leader.id)...)
+		})
+	}
+}

@@ -79,8 +79,9 @@ func TestBusyFollowersWaitLongerForTheirLeader(t *testing.T) {
 				}
 			}
 			c.agree(0)
-			leader.crash(0)
-			advance(c.t, 2300*time.Millisecond)
+			silence := time.Now().Add(2300 * time.Millisecond)
+			leader.crash(0) // takes simulated time, too
+			advance(c.t, time.Until(silence))
 			for _, id := range c.others(leader.id) {
 				if waits := c.node(id).status(0).Leader == leader.id; waits != busy {
 					c.t.Errorf("busy is %t: node %d waits for its leader: %t", busy, id, waits)

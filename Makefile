@@ -1,4 +1,4 @@
-# .ci/run runs build, test, check, race, scenarios and a short chaos run.
+# .ci/run runs build, test, check, race-servers, scenarios and a short chaos run.
 # make nightly runs those in full, and everything else that needs no Docker.
 export CGO_ENABLED ?= 0
 
@@ -6,7 +6,7 @@ VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 FUZZTIME ?= 5s
 ROUNDS ?= 20
 
-.PHONY: build test race check fuzz bench bench-peers bench-rows bench-rows-short bench-cluster scenarios scenarios-long containers packages powercut chaos mutants nightly
+.PHONY: build test race race-servers check fuzz bench bench-peers bench-rows bench-rows-short bench-cluster scenarios scenarios-long containers packages powercut chaos mutants nightly
 
 build:
 	go build -ldflags '-s -w -X main.version=$(VERSION)' -o . ./cmd/covey ./cmd/covey-deliver ./cmd/covey-paper-agent
@@ -17,8 +17,14 @@ test:
 # Only the race detector needs cgo. -race also turns on pointer checks, which are very slow
 # in SQLite (C translated to Go), so they are off there. Do not add -race=false for it: the
 # linker may then pick its uninstrumented copy of sync.Map, which causes false reports.
+RACE = CGO_ENABLED=1 go test -race -gcflags='modernc.org/...=-d=checkptr=0' -short -parallel 2 -timeout 20m
 race:
-	CGO_ENABLED=1 go test -race -gcflags='modernc.org/...=-d=checkptr=0' -short -parallel 2 -timeout 20m ./...
+	$(RACE) ./...
+
+# Leaves out the tools, and the slow packages that start no goroutines.
+NOT_SERVERS = bench|cmd|test|placement|rules|internal/(message|inflate|charset|thread)|outbound/(sign|report|publish)|webmail/(display|calendar|vcard|unwrap)|mailbox/textindex
+race-servers:
+	$(RACE) $$(go list ./... | grep -vE "^$$(go list -m)/($(NOT_SERVERS))(/|$$)")
 
 check:
 	@test -z "$$(gofmt -l .)" || { echo 'gofmt these:'; gofmt -l .; exit 1; }

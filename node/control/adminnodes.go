@@ -207,6 +207,8 @@ func (s *Server) moved(ctx context.Context, id covey.NodeID) admin.NodeMove {
 		is := func(r admin.Replica) bool { return r.Node == id.String() }
 		votes := func(r admin.Replica) bool { return !r.Learner && !is(r) }
 		counts := slices.Contains(sh.Wanted, id.String()) || slices.ContainsFunc(sh.Replicas, is)
+		// A leader that has just died reports no replicas, which does not show that they have moved.
+		counts = counts || sh.Leader == id.String() || len(sh.Replicas) == 0
 		if sh.ID == covey.DirectoryShard { // a member has a copy, and may vote beside others
 			counts = slices.Equal(sh.Wanted, []string{id.String()}) || !slices.ContainsFunc(sh.Replicas, votes) ||
 				voteNeeded(sh, id)

@@ -63,6 +63,10 @@ func (r *removal) handle(l *loop) {
 		r.done <- err
 		return
 	}
+	if last.index < g.lastCommitted.index {
+		// A snapshot is on its way to the log, which would reject an older position after it.
+		last = g.lastCommitted
+	}
 	g.removal = r
 	g.halt(covey.Errorf(covey.NotFound, "shard %d was removed from this node", g.id), covey.Unknown)
 	l.bury(g)

@@ -253,6 +253,31 @@ func TestRemoveDuringFetch(t *testing.T) {
 	})
 }
 
+// A group may be removed while the record of its snapshot is still being written. The log
+// does not show the snapshot yet, but rejects a removal record with a lower index.
+func TestRemoveWhileSnapshotIsWritten(t *testing.T) {
+	for after := range int64(6) {
+		inTruncating(t, 4, 3, func(c *cluster) {
+			leader := c.leader(0, 1, 2, 3)
+			c.fill(leader, 10)
+			joiner := c.node(4)
+			joiner.join(0)
+			release := joiner.gate.hold(after)
+			defer release()
+			c.change(leader, MemberChange{4, Learner})
+			advance(c.t, 3*time.Second)
+			c.change(leader, MemberChange{4, Removed})
+			removed := make(chan error, 1)
+			go func() { removed <- joiner.leave(0) }()
+			synctest.Wait()
+			release()
+			if err := <-removed; err != nil {
+				c.t.Errorf("with fsync %d delayed: %v", after+1, err)
+			}
+		})
+	}
+}
+
 // A copy that is not what was sent is not installed, and another is fetched.
 func TestCorruptCopy(t *testing.T) {
 	for name, corrupt := range map[string]func([]byte) []byte{

@@ -20,26 +20,26 @@ var assets embed.FS
 // has its own files also while a cluster is being upgraded.
 const assetPath = "/static/"
 
-func (s *Server) asset(w http.ResponseWriter, r *http.Request) {
-	if _, ok := ticketOf(r); ok && !s.looks.has(r.URL) {
-		s.passOn(w, r)
+func (s *Server) serveAsset(w http.ResponseWriter, r *http.Request) {
+	if _, ok := tokenOf(r); ok && !s.renderer.hasAsset(r.URL) {
+		s.route(w, r)
 		return
 	}
-	s.ownAsset(w, r)
+	s.serveLocalAsset(w, r)
 }
 
-// ownAsset answers with a file of this program. Browsers may keep it under its own sum alone: what they
+// serveLocalAsset answers with a file of this program. Browsers may keep it under its own sum alone: what they
 // have under another would last longer than the upgrade.
-func (s *Server) ownAsset(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveLocalAsset(w http.ResponseWriter, r *http.Request) {
 	keep := "no-store"
-	if s.looks.has(r.URL) {
+	if s.renderer.hasAsset(r.URL) {
 		keep = "public, max-age=31536000, immutable"
 	}
 	w.Header().Set("Cache-Control", keep)
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Vary", "Accept-Encoding")
 	name := path.Base(r.URL.Path)
-	if small, ok := s.packed[name]; ok && acceptsGzip(r) {
+	if small, ok := s.gzippedAssets[name]; ok && acceptsGzip(r) {
 		w.Header().Set("Content-Encoding", "gzip")
 		http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(small))
 		return
@@ -51,8 +51,8 @@ func acceptsGzip(r *http.Request) bool {
 	return strings.Contains(r.Header.Get("Accept-Encoding"), "gzip")
 }
 
-// packAssets returns the files of pages as most browsers get them, by their names: compressed, once and well.
-func packAssets() (map[string][]byte, error) {
+// gzipAssets returns the files of pages as most browsers get them, by their names: compressed, once and well.
+func gzipAssets() (map[string][]byte, error) {
 	packed := make(map[string][]byte)
 	list, err := fs.Glob(assets, "assets/*")
 	for _, file := range list {
@@ -69,8 +69,8 @@ func packAssets() (map[string][]byte, error) {
 	return packed, err
 }
 
-// has reports whether a URL names a file with what this program has in it.
-func (l *looks) has(u *url.URL) bool {
-	sum, ok := l.sums[path.Base(u.Path)]
+// hasAsset reports whether a URL names a file with what this program has in it.
+func (l *renderer) hasAsset(u *url.URL) bool {
+	sum, ok := l.assetHashes[path.Base(u.Path)]
 	return ok && sum == u.RawQuery
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/covey-mail/covey/webmail/display"
 )
 
-// restored prepares a message that was just opened for copying its parts: they get the names that its summary had no room for,
+// withRestoredParts prepares a message that was just opened for copying its parts: they get the names that its summary had no room for,
 // and share one reader, because each has a buffer as large as a chunk. The message is then for one goroutine at a time.
-func restored(o *opened, err error) (*opened, error) {
+func withRestoredParts(o *openMessage, err error) (*openMessage, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -25,10 +25,10 @@ func restored(o *opened, err error) (*opened, error) {
 }
 
 // files returns the files of a message that a letter can keep. Their names are unique.
-func (o *opened) files() []display.File {
+func (o *openMessage) files() []display.File {
 	shown := display.Choose(o.sum, display.Want{})
 	list := slices.Concat(shown.Files, shown.Invitations)
-	if o.whole {
+	if o.attachable {
 		list = append(list, shown.Original())
 	}
 	// Package display shortens names for archives. A message that is sent keeps them whole.
@@ -50,24 +50,24 @@ func (o *opened) files() []display.File {
 }
 
 // content opens one of files.
-func (o *opened) content(f display.File) (io.Reader, error) {
+func (o *openMessage) content(f display.File) (io.Reader, error) {
 	if f.Number == nil { // the message itself
 		return o.forwardable()
 	}
 	return f.Open(o.src)
 }
 
-// attached returns files for a list of what to keep.
-func (o *opened) attached() (list []attachment) {
+// attachments returns files for a list of what to keep.
+func (o *openMessage) attachments() (list []attachment) {
 	for _, f := range o.files() {
 		list = append(list, attachment{Name: f.Name, Size: f.Size})
 	}
 	return list
 }
 
-// kept yields the files of a message with certain names, which are those that files returned, for a message
+// eachKeptFile yields the files of a message with certain names, which are those that files returned, for a message
 // that is being written. If one is missing, the letter is not stored without it.
-func (o *opened) kept(l *letter, names []string, yield func(enclosure) error) error {
+func (o *openMessage) eachKeptFile(l *draft, names []string, yield func(filePart) error) error {
 	list := o.files()
 	for _, name := range names {
 		if !slices.ContainsFunc(list, func(f display.File) bool { return f.Name == name }) {
@@ -89,7 +89,7 @@ func (o *opened) kept(l *letter, names []string, yield func(enclosure) error) er
 			media = mime.FormatMediaType(media, map[string]string{"charset": set})
 		}
 		if err == nil {
-			err = yield(enclosure{name: f.Name, media: media, content: r, encoding: encoding})
+			err = yield(filePart{name: f.Name, media: media, content: r, encoding: encoding})
 		}
 		if err != nil {
 			return err

@@ -23,8 +23,8 @@ func BenchmarkManyFolders(b *testing.B) {
 			length := 0
 			for b.Loop() {
 				w := httptest.NewRecorder()
-				v.w, v.known = w, nil
-				if err := v.list(); err != nil {
+				v.w, v.folderCache = w, nil
+				if err := v.list().showList(); err != nil {
 					b.Fatal(err)
 				}
 				length = w.Body.Len()

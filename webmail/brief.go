@@ -5,31 +5,32 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/storage"
 )
 
-// A said is a message of a conversation with what lists show of it. It refers to nothing in the
+// A brief is a message of a conversation with what lists show of it. It refers to nothing in the
 // summary, because a page holds up to a thousand of them.
-type said struct {
+type brief struct {
 	storage.Member
 	msg storage.Message // without its summary
 
 	id, date         string            // Message-ID and Date
 	from             []message.Address // the first author, if there is one
 	subject, preview string
-	files            bool
+	hasFiles         bool
 }
 
-// saidOf returns nil if the summary is corrupt.
-func saidOf(at storage.Located, m *storage.Message) *said {
+// briefOf returns nil if the summary is corrupt.
+func briefOf(at storage.Located, m *storage.Message) *brief {
 	sum, err := message.DecodeBrief(m.Summary)
 	if err != nil {
 		return nil
 	}
 	h := &sum.Header
-	one := &said{
+	one := &brief{
 		Member: storage.Member{Located: at, Flags: m.Flags.System}, msg: *m, id: strings.Clone(h.MessageID), date: strings.Clone(h.Date),
-		files: briefHasFiles(sum),
+		hasFiles: briefHasFiles(sum),
 	}
 	one.subject, one.preview = subjectAndPreview(sum)
 	one.msg.Summary = nil
@@ -42,7 +43,7 @@ func saidOf(at storage.Located, m *storage.Message) *said {
 
 // subjectAndPreview returns copies, which do not keep the summary in memory.
 func subjectAndPreview(sum *message.Summary) (subject, preview string) {
-	return strings.Clone(clean(sum.Header.SubjectText(), maxSubject)), strings.Clone(clean(sum.Preview, message.MaxPreview))
+	return strings.Clone(textclean.Line(sum.Header.SubjectText(), maxSubject)), strings.Clone(textclean.Line(sum.Preview, message.MaxPreview))
 }
 
 // briefHasFiles is hasFiles for the result of message.DecodeBrief. Hundreds of parts count as
@@ -50,7 +51,7 @@ func subjectAndPreview(sum *message.Summary) (subject, preview string) {
 func briefHasFiles(sum *message.Summary) bool { return sum.Root == nil || hasFiles(sum.Root, 0) }
 
 // summaries calls fn for those of the messages that still exist, with their summaries.
-func (s *shelf) summaries(places []storage.Located, fn func(storage.Located, *storage.Message)) error {
+func (s *folderView) summaries(places []storage.Located, fn func(storage.Located, *storage.Message)) error {
 	return s.view.Summaries(s.v.r.Context(), places, func(at storage.Located, m *storage.Message) error {
 		fn(at, m)
 		return nil
@@ -58,7 +59,7 @@ func (s *shelf) summaries(places []storage.Located, fn func(storage.Located, *st
 }
 
 // summary returns the whole summary of a message, and its encoded size.
-func (s *shelf) summary(at storage.Located) (*message.Summary, int, error) {
+func (s *folderView) summary(at storage.Located) (*message.Summary, int, error) {
 	var encoded []byte
 	found := false
 	err := s.summaries([]storage.Located{at}, func(_ storage.Located, m *storage.Message) { encoded, found = m.Summary, true })
@@ -72,14 +73,14 @@ func (s *shelf) summary(at storage.Located) (*message.Summary, int, error) {
 	return sum, len(encoded), err
 }
 
-// read returns messages of conversations by their places, without those that are gone or damaged.
-func (s *shelf) read(list []storage.Member) (map[storage.Located]*said, error) {
-	places, found := make([]storage.Located, len(list)), make(map[storage.Located]*said, len(list))
+// loadBriefs returns messages of conversations by their places, without those that are gone or damaged.
+func (s *folderView) loadBriefs(list []storage.Member) (map[storage.Located]*brief, error) {
+	places, found := make([]storage.Located, len(list)), make(map[storage.Located]*brief, len(list))
 	for i, m := range list {
 		places[i] = m.Located
 	}
 	err := s.summaries(places, func(at storage.Located, m *storage.Message) {
-		if one := saidOf(at, m); one != nil {
+		if one := briefOf(at, m); one != nil {
 			found[at] = one
 		}
 	})

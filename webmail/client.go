@@ -32,7 +32,7 @@ func (s *Server) clientAt(remote netip.Addr, r *http.Request) client {
 	if !s.isProxy(c.remote) {
 		return c
 	}
-	if proto := lastOf(r.Header.Values("X-Forwarded-Proto")); proto != "" {
+	if proto := lastListElement(r.Header.Values("X-Forwarded-Proto")); proto != "" {
 		c.tls = strings.EqualFold(proto, "https")
 	}
 	hops := strings.Split(strings.Join(r.Header.Values("X-Forwarded-For"), ","), ",")
@@ -65,8 +65,8 @@ func (s *Server) isProxy(a netip.Addr) bool {
 	return !a.IsValid() || slices.ContainsFunc(s.cfg.Proxies, func(p netip.Prefix) bool { return p.Contains(a.WithZone("")) })
 }
 
-// lastOf returns the last element of a header field that is a list: what the nearest proxy says.
-func lastOf(values []string) string {
+// lastListElement returns the last element of a header field that is a list: what the nearest proxy says.
+func lastListElement(values []string) string {
 	if len(values) == 0 {
 		return ""
 	}
@@ -74,8 +74,8 @@ func lastOf(values []string) string {
 	return strings.TrimSpace(last[strings.LastIndexByte(last, ',')+1:])
 }
 
-// mayLogIn reports whether a password may come from there.
-func (s *Server) mayLogIn(c client) bool {
+// allowsLogin reports whether a password may come from there.
+func (s *Server) allowsLogin(c client) bool {
 	if c.tls {
 		return true
 	}

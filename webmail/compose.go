@@ -11,21 +11,23 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/covey-mail/covey/internal/addrlist"
 )
 
 // A composition is a message as it is written into a draft. The same letter with the same date
 // and files always gives the same octets, by which a second sending is recognised.
 type composition struct {
-	letter
+	draft
 	messageID string
 	date      time.Time
-	pictures  []enclosure                             // in the text
-	files     func(yield func(enclosure) error) error // nil: there are none
-	reply     func(at time.Time) string               // see letterForm
+	images    []filePart                             // in the text
+	files     func(yield func(filePart) error) error // nil: there are none
+	reply     func(at time.Time) string              // see composeForm
 }
 
-// An enclosure is a file to attach, or a picture in the text.
-type enclosure struct {
+// A filePart is a file to attach, or a picture in the text.
+type filePart struct {
 	name, media string
 	id          string // by which the text names a picture; empty: it is attached
 	content     io.Reader
@@ -37,7 +39,7 @@ func filesBoundary(id string) string { return "=_" + id }
 
 // writeTo writes the message. Its errors are those of dst and of the files, and errLongText.
 func (c *composition) writeTo(dst io.Writer) error {
-	text, err := flowWithin(c.Text)
+	text, err := flowChecked(c.Text)
 	if err != nil {
 		return err
 	}
@@ -54,7 +56,7 @@ func (c *composition) writeTo(dst io.Writer) error {
 	}
 	related := "=r" + c.ID
 	end := c.text(w, text, related)
-	for _, p := range c.pictures {
+	for _, p := range c.images {
 		if err := p.writeTo(w, related); err != nil {
 			return err
 		}
@@ -62,9 +64,9 @@ func (c *composition) writeTo(dst io.Writer) error {
 	w.WriteString(end)
 	if c.files != nil {
 		count := 0
-		err := c.files(func(e enclosure) error {
+		err := c.files(func(e filePart) error {
 			if count++; count > maxFiles {
-				return errManyFiles
+				return errTooManyFiles
 			}
 			return e.writeTo(w, boundary)
 		})
@@ -79,30 +81,30 @@ func (c *composition) writeTo(dst io.Writer) error {
 // header writes the fields. Addresses that are none are left out: draftField has them.
 func (c *composition) header(b *strings.Builder) {
 	for _, f := range []struct{ name, text string }{{"From", c.From}, {"To", c.To}, {"Cc", c.Cc}, {"Bcc", c.Bcc}} {
-		if list := headerPeople(f.text); len(list) > 0 {
-			fold(b, f.name, strings.Join(list, ", "))
+		if list := headerAddresses(f.text); len(list) > 0 {
+			foldHeader(b, f.name, strings.Join(list, ", "))
 		}
 	}
 	if c.Subject != "" {
-		fold(b, "Subject", encodeWord(c.Subject))
+		foldHeader(b, "Subject", encodeWord(c.Subject))
 	}
-	fold(b, "Date", c.date.Format(time.RFC1123Z))
-	fold(b, "Message-ID", c.messageID)
+	foldHeader(b, "Date", c.date.Format(time.RFC1123Z))
+	foldHeader(b, "Message-ID", c.messageID)
 	if c.InReplyTo != "" {
-		fold(b, "In-Reply-To", c.InReplyTo)
+		foldHeader(b, "In-Reply-To", c.InReplyTo)
 	}
 	if c.References != "" {
-		fold(b, "References", c.References)
+		foldHeader(b, "References", c.References)
 	}
-	b.WriteString(c.keep())
+	b.WriteString(c.draftHeader())
 	b.WriteString("MIME-Version: 1.0\r\n")
 }
 
-func headerPeople(text string) (list []string) {
-	for _, one := range splitPeople(text) {
-		if some, err := parsePeople(one); err == nil {
+func headerAddresses(text string) (list []string) {
+	for _, one := range addrlist.Split(text) {
+		if some, err := addrlist.Parse(one); err == nil {
 			for _, r := range some {
-				text, _ := r.header()
+				text, _ := headerAddress(r)
 				list = append(list, text)
 			}
 		}
@@ -126,7 +128,7 @@ func (c *composition) text(b *bufio.Writer, flowed, related string) (end string)
 		writeText(b, "text/calendar; method=REPLY", c.reply(c.date)) // RFC 6047 section 2.4
 		return end
 	}
-	if len(c.pictures) > 0 { // RFC 2387
+	if len(c.images) > 0 { // RFC 2387
 		b.WriteString("Content-Type: multipart/related; type=\"text/html\"; boundary=\"" + related + "\"\r\n\r\n--" + related + "\r\n")
 		end = "\r\n--" + related + "--\r\n" + end
 	}
@@ -142,11 +144,11 @@ const quoteTag = `<blockquote type="cite" style="margin:0 0 0 8px;padding-left:1
 func writeText(b *bufio.Writer, media, text string) {
 	encoding := "7bit"
 	bare := strings.Count(text, "\r")+strings.Count(text, "\n") != 2*strings.Count(text, "\r\n")
-	if !ascii(text) || longest(text) > 900 || bare || strings.Contains(text, "--=") {
+	if !isASCII(text) || longestLine(text) > 900 || bare || strings.Contains(text, "--=") {
 		encoding = "quoted-printable"
 	}
 	charset := "us-ascii"
-	if !ascii(text) {
+	if !isASCII(text) {
 		charset = "utf-8"
 	}
 	fmt.Fprintf(b, "Content-Type: %s; charset=%s\r\nContent-Transfer-Encoding: %s\r\n\r\n", media, charset, encoding)
@@ -159,16 +161,16 @@ func writeText(b *bufio.Writer, media, text string) {
 	_ = q.Close()
 }
 
-// longest returns how many octets the longest line has.
-func longest(text string) (n int) {
+// longestLine returns how many octets the longest line has.
+func longestLine(text string) (n int) {
 	for line := range strings.SplitSeq(text, "\n") {
 		n = max(n, len(line))
 	}
 	return n
 }
 
-// textSeen is how much of a text file is looked at for its character set.
-const textSeen = 64 << 10
+// charsetSniffLen is how much of a text file is looked at for its character set.
+const charsetSniffLen = 64 << 10
 
 // isUTF8 reports whether the beginning of a text is in UTF-8, and does not do with ASCII. It may end within a
 // character.
@@ -183,7 +185,7 @@ func isUTF8(begin []byte) bool {
 
 // writeTo writes a part. Files are in base64, which leaves them as they are. A message may not be (RFC 2046
 // section 5.2.1): one that cannot stand as it is goes as a file, which programs open all the same.
-func (e enclosure) writeTo(w io.Writer, boundary string) error {
+func (e filePart) writeTo(w io.Writer, boundary string) error {
 	media, params, err := mime.ParseMediaType(e.media)
 	encoding := "base64"
 	if e.encoding != "" {
@@ -193,7 +195,7 @@ func (e enclosure) writeTo(w io.Writer, boundary string) error {
 	}
 	content := e.content
 	if strings.HasPrefix(media, "text/") && params["charset"] == "" { // without it, a text is in ASCII (RFC 2046 section 4.1.2)
-		begin, err := io.ReadAll(io.LimitReader(content, textSeen))
+		begin, err := io.ReadAll(io.LimitReader(content, charsetSniffLen))
 		if err != nil {
 			return err
 		}

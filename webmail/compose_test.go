@@ -19,28 +19,28 @@ func TestComposedMessageIsWellFormed(t *testing.T) {
 	id := newID()
 	delimiters := "a\n--=_" + id + "\nContent-Type: text/html\n\nb\n--=a" + id + "\n\nc\n--=_" + id + "--"
 	for what, tt := range map[string]struct {
-		letter
+		draft
 		file, media string
 	}{
-		"HTML of two lines":      {letter: letter{HTML: "<b>one\ntwo</b>\r<pre>a\r\nb</pre>"}},
-		"boundaries in the text": {letter: letter{Text: delimiters}},
-		"boundaries in the HTML": {letter: letter{HTML: "<pre>" + delimiters + "</pre>"}},
-		"long lines":             {letter: letter{HTML: "<b>" + strings.Repeat("x", 5000) + "</b>"}},
-		"encoded word":           {letter: letter{Subject: "=?utf-8?q?caf=C3=A9?= x"}},
-		"encoded word and UTF-8": {letter: letter{Subject: "é =?utf-8?q?a?="}},
-		"many spaces":            {letter: letter{Subject: "a" + strings.Repeat(" ", 1500) + "b"}},
-		"long subject":           {letter: letter{Subject: strings.Repeat("я", 1500)}},
+		"HTML of two lines":      {draft: draft{HTML: "<b>one\ntwo</b>\r<pre>a\r\nb</pre>"}},
+		"boundaries in the text": {draft: draft{Text: delimiters}},
+		"boundaries in the HTML": {draft: draft{HTML: "<pre>" + delimiters + "</pre>"}},
+		"long lines":             {draft: draft{HTML: "<b>" + strings.Repeat("x", 5000) + "</b>"}},
+		"encoded word":           {draft: draft{Subject: "=?utf-8?q?caf=C3=A9?= x"}},
+		"encoded word and UTF-8": {draft: draft{Subject: "é =?utf-8?q?a?="}},
+		"many spaces":            {draft: draft{Subject: "a" + strings.Repeat(" ", 1500) + "b"}},
+		"long subject":           {draft: draft{Subject: strings.Repeat("я", 1500)}},
 		"long file name":         {file: strings.Repeat("語", 251) + ".pdf"},
 		"long ASCII file name":   {file: strings.Repeat(`"`, 251) + ".pdf"},
 		"long media type":        {media: "a/" + strings.Repeat("b", 2000)},
 		"long character set":     {media: "text/plain; charset=" + strings.Repeat("b", 2000)},
 	} {
 		t.Run(what, func(t *testing.T) {
-			c, name := composition{letter: tt.letter, messageID: "<a@b>"}, cmp.Or(tt.file, "a.txt")
+			c, name := composition{draft: tt.draft, messageID: "<a@b>"}, cmp.Or(tt.file, "a.txt")
 			c.ID = id
-			c.trim()
-			c.files = func(yield func(enclosure) error) error {
-				return yield(enclosure{name: name, media: tt.media, content: strings.NewReader("x")})
+			c.sanitize()
+			c.files = func(yield func(filePart) error) error {
+				return yield(filePart{name: name, media: tt.media, content: strings.NewReader("x")})
 			}
 			var b strings.Builder
 			if err := c.writeTo(&b); err != nil {
@@ -86,7 +86,7 @@ func TestReplyRecipients(t *testing.T) {
 		{"From: a@x.example\nReply-To: <>, Desk, Help <h@x.example>", "reply", `&#34;Desk, Help&#34; &lt;h@x.example&gt;`},
 	} {
 		uid := s.keep("INBOX", tt.header+"\n\ntext\n")
-		s.shows("/write?folder=INBOX&answer="+tt.how+"&uid="+number(uid), `name="to" value="`+tt.to+`"`)
+		s.shows("/write?folder=INBOX&answer="+tt.how+"&uid="+decimal(uid), `name="to" value="`+tt.to+`"`)
 	}
 }
 
@@ -121,7 +121,7 @@ func TestFolderNamesSuitIMAP(t *testing.T) {
 
 func TestPreferencesCountCharacters(t *testing.T) {
 	s := newSite(t)
-	name := strings.Repeat("я", maxSender)
+	name := strings.Repeat("я", maxSenderName)
 	for _, signature := range []string{strings.Repeat("я", 2100), strings.Repeat("語", maxSignature), strings.Repeat("<", maxSignature)} {
 		if w := s.do("/settings/mail", url.Values{"undo": {"0"}, "name": {name}, "signature": {signature}}); w.Code != 303 {
 			t.Errorf("%.3s…: status %d", signature, w.Code)

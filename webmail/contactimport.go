@@ -13,18 +13,20 @@ import (
 	"unicode/utf8"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/addrlist"
+	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/webmail/vcard"
 )
 
-// importBook imports files of vCards or CSV. A contact that exists already gets what is new, so a
+// importContacts imports files of vCards or CSV. A contact that exists already gets what is new, so a
 // file can be imported again. Nothing is stored unless all files can be read and all contacts fit.
-func (v *visit) importBook() error {
+func (v contactsHandler) importContacts() error {
 	v.limitBody(v.s.cfg.MaxMessageBytes)
 	parts, err := v.r.MultipartReader()
 	if err != nil {
 		return covey.Errorf(covey.Invalid, "address book: %w", err)
 	}
-	list, err := v.addressBook()
+	list, err := v.loadContacts()
 	if err != nil {
 		return err
 	}
@@ -45,19 +47,19 @@ func (v *visit) importBook() error {
 		return importError(vcard.FormatError("The file has no contacts."))
 	}
 	// The import is finished even if the user closes the window now.
-	ctx, cancel := context.WithTimeout(v.s.base, sendTime)
+	ctx, cancel := context.WithTimeout(v.s.baseCtx, sendTimeout)
 	defer cancel()
 	changed := in.changed()
 	stored, err := v.storeContacts(ctx, changed)
 	if errors.Is(err, covey.Limit) {
-		return problem{Status: http.StatusTooManyRequests, Text: fmt.Sprintf("The import stopped after %d of %s because your account has reached a limit (%s).",
-			stored, contacts(len(changed)), covey.BoundOf(err, "too many records"))}
+		return userError{Status: http.StatusTooManyRequests, Text: fmt.Sprintf("The import stopped after %d of %s because your account has reached a limit (%s).",
+			stored, contactCount(len(changed)), covey.BoundOf(err, "too many records"))}
 	}
 	if err != nil {
 		return err
 	}
-	v.tell(note{Text: in.String()})
-	v.see("/contacts")
+	v.flash(notice{Text: in.String()})
+	v.redirect("/contacts")
 	return nil
 }
 
@@ -67,9 +69,9 @@ func importError(err error) error {
 	var format vcard.FormatError
 	switch {
 	case errors.As(err, &format):
-		return problem{Status: http.StatusBadRequest, Text: format.Error() + nothing}
-	case errors.Is(err, errBookFull):
-		return problem{Status: http.StatusTooManyRequests, Text: covey.BoundOf(err, "") + nothing}
+		return userError{Status: http.StatusBadRequest, Text: format.Error() + nothing}
+	case errors.Is(err, errContactsFull):
+		return userError{Status: http.StatusTooManyRequests, Text: covey.BoundOf(err, "") + nothing}
 	}
 	return bodyError(err)
 }
@@ -117,7 +119,7 @@ func (in *contactImport) add(card vcard.Card) error {
 	in.cards++
 	c := contact{ID: newID(), Name: card.Name, Phone: strings.Join(card.Phones, phoneSeparator), Note: card.Note}
 	for _, a := range card.Addresses {
-		c.Addresses = append(c.Addresses, splitPeople(a)...)
+		c.Addresses = append(c.Addresses, addrlist.Split(a)...)
 	}
 	in.trim(&c)
 	switch {
@@ -135,8 +137,8 @@ func (in *contactImport) add(card vcard.Card) error {
 		return nil
 	case i >= 0:
 		in.completed++
-	case len(in.list) >= mostContacts:
-		return errBookFull
+	case len(in.list) >= maxContacts:
+		return errContactsFull
 	default:
 		i, in.list = len(in.list), append(in.list, c)
 		in.added++
@@ -148,16 +150,16 @@ func (in *contactImport) add(card vcard.Card) error {
 
 // trim is contact.trim, and notes what is lost by it.
 func (in *contactImport) trim(c *contact) {
-	long := utf8.RuneCountInString(c.Name) > maxName || len(c.Phone) > maxPhones || len(c.Note) > maxRemark
+	long := utf8.RuneCountInString(c.Name) > addrlist.MaxName || len(c.Phone) > maxPhones || len(c.Note) > maxContactNote
 	all := c.Addresses
-	in.badAddress = cmp.Or(in.badAddress, c.trim())
-	if len(c.Addresses) == mostEach {
+	in.badAddress = cmp.Or(in.badAddress, c.sanitize())
+	if len(c.Addresses) == maxContactAddresses {
 		long = long || slices.ContainsFunc(all, func(a string) bool {
 			return !slices.ContainsFunc(c.Addresses, func(kept string) bool { return strings.EqualFold(a, kept) })
 		})
 	}
 	if long && len(c.Addresses) > 0 {
-		in.shortened = cmp.Or(in.shortened, clean(c.Label(), 100))
+		in.shortened = cmp.Or(in.shortened, textclean.Line(c.Label(), 100))
 	}
 	// Do not let 1,000 short texts keep the long lines alive that they were cut from.
 	c.Name, c.Phone, c.Note = strings.Clone(c.Name), strings.Clone(c.Phone), strings.Clone(c.Note)
@@ -220,7 +222,7 @@ func (in *contactImport) changed() (list []contact) {
 
 // String says what became of every card.
 func (in *contactImport) String() string {
-	text := contacts(in.added) + " added"
+	text := contactCount(in.added) + " added"
 	count := func(format string, n int) {
 		if n > 0 {
 			text += fmt.Sprintf(format, n)
@@ -243,7 +245,7 @@ func (in *contactImport) String() string {
 	return text
 }
 
-func contacts(n int) string {
+func contactCount(n int) string {
 	if n == 1 {
 		return "1 contact"
 	}

@@ -66,7 +66,7 @@ func TestImportReportsAssumedCharset(t *testing.T) {
 
 func TestImportReportsShortenedContacts(t *testing.T) {
 	card := vcard.Card{Name: "Ann"}
-	for i := range mostEach + 1 {
+	for i := range maxContactAddresses + 1 {
 		card.Addresses = append(card.Addresses, fmt.Sprintf("a%d@a.example", i))
 	}
 	in := newContactImport(nil)
@@ -100,7 +100,7 @@ func TestImportErrorsNameTheCause(t *testing.T) {
 	}{
 		{"Dear Ann,\n", "The file has no vCards", http.StatusBadRequest},
 		{rows(0), "The file has no contacts.", http.StatusBadRequest},
-		{rows(mostContacts + 1), "1000 contacts. Nothing was imported.", http.StatusTooManyRequests},
+		{rows(maxContacts + 1), "1000 contacts. Nothing was imported.", http.StatusTooManyRequests},
 		{rows(300), "The import stopped after 100 of 300 contacts", http.StatusTooManyRequests},
 	} {
 		w := httptest.NewRecorder()

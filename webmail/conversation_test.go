@@ -32,19 +32,19 @@ func letterTo(n, id, answers int, from string) string {
 }
 
 // visitOf returns somebody's request, with the account 1 of the first shard.
-func visitOf(t testing.TB, c *mailboxtest.Cluster, path string) *visit {
+func visitOf(t testing.TB, c *mailboxtest.Cluster, path string) *request {
 	t.Helper()
-	looks, err := newLooks(c.Now().Location(), c.Now)
+	looks, err := newRenderer(c.Now().Location(), c.Now)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &visit{
-		s: &Server{looks: looks, log: slog.New(slog.DiscardHandler)}, w: httptest.NewRecorder(), r: httptest.NewRequestWithContext(t.Context(), "GET", path, nil),
+	return &request{
+		s: &Server{renderer: looks, log: slog.New(slog.DiscardHandler)}, w: httptest.NewRecorder(), r: httptest.NewRequestWithContext(t.Context(), "GET", path, nil),
 		mail: c.Service.Account(1, 1, 0), account: directory.Account{ID: 1, Shard: 1, Address: covey.Address{Local: "me", Domain: "example.org"}},
 	}
 }
 
-func put(t testing.TB, v *visit, folder, text string, flags covey.SystemFlags) storage.Placed {
+func put(t testing.TB, v *request, folder, text string, flags covey.SystemFlags) storage.Placed {
 	t.Helper()
 	at, err := v.mail.Append(t.Context(), folder, mailbox.AppendMessage{Flags: covey.Flags{System: flags}}, strings.NewReader(text))
 	if err != nil {
@@ -54,15 +54,15 @@ func put(t testing.TB, v *visit, folder, text string, flags covey.SystemFlags) s
 }
 
 // shelved returns a page of a folder.
-func shelved(t testing.TB, v *visit, folder string, before, after covey.UID) listPage {
+func shelved(t testing.TB, v *request, folder string, before, after covey.UID) listPage {
 	t.Helper()
 	view, err := v.mail.Open(t.Context(), folder)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer view.Close()
-	v.known = nil
-	s, err := v.shelf(view)
+	v.folderCache = nil
+	s, err := v.newFolderView(view)
 	page := listPage{Total: view.Len()}
 	if err == nil {
 		err = s.page(&page, before, after)
@@ -159,10 +159,10 @@ func TestBackToTheRow(t *testing.T) {
 	page := func(path string) string {
 		t.Helper()
 		path, _, _ = strings.Cut(html.UnescapeString(path), "#")
-		v := &visit{s: first.s, w: httptest.NewRecorder(), r: httptest.NewRequestWithContext(t.Context(), "GET", path, nil), mail: first.mail, account: first.account}
-		do := v.list
+		v := &request{s: first.s, w: httptest.NewRecorder(), r: httptest.NewRequestWithContext(t.Context(), "GET", path, nil), mail: first.mail, account: first.account}
+		do := listHandler{v}.showList
 		if strings.HasPrefix(path, "/message") {
-			do = v.read
+			do = readHandler{v}.showMessage
 		}
 		if err := do(); err != nil {
 			t.Fatalf("%s: %v", path, err)
@@ -176,7 +176,7 @@ func TestBackToTheRow(t *testing.T) {
 		}
 		return found[1]
 	}
-	at := "/message?folder=INBOX&amp;uid=" + number(covey.UID(all))
+	at := "/message?folder=INBOX&amp;uid=" + decimal(covey.UID(all))
 	for _, key := range []string{"j", "k"} {
 		n := 0
 		for next := at; next != ""; n++ {
@@ -254,18 +254,18 @@ func TestLongConversation(t *testing.T) {
 	c := mailboxtest.New(t, 1)
 	v := visitOf(t, c, "/")
 	put(t, v, "INBOX", letterTo(1, 1, 0, "Ann <ann@example.net>"), 0)
-	for id := 2; id < mostMembers+5; id++ {
+	for id := 2; id < maxPageMessages+5; id++ {
 		put(t, v, "Sent", letterTo(1, id, 1, "me@example.org"), covey.Seen)
 	}
 	if rows := shelved(t, v, "INBOX", 0, 0).Rows; len(rows) != 1 || rangesText(rows[0].UIDs) != "1" || !rows[0].More {
 		t.Errorf("%+v", rows)
 	}
 	v = visitOf(t, c, "/message?folder=INBOX&uid=1")
-	if err := v.read(); err != nil {
+	if err := v.reader().showMessage(); err != nil {
 		t.Fatal(err)
 	}
 	page := v.w.(*httptest.ResponseRecorder).Body.String()
-	if n := strings.Count(page, "<details class=\"sheet"); n < mostMembers || !strings.Contains(page, "Text 1\n") && !strings.Contains(page, "Text 1\r\n") {
+	if n := strings.Count(page, "<details class=\"sheet"); n < maxPageMessages || !strings.Contains(page, "Text 1\n") && !strings.Contains(page, "Text 1\r\n") {
 		t.Errorf("%d messages are shown, or not the one that was asked for", n)
 	}
 }
@@ -274,7 +274,7 @@ func TestLongConversation(t *testing.T) {
 func TestSubjectOfLongConversation(t *testing.T) {
 	v := visitOf(t, mailboxtest.New(t, 1), "/")
 	put(t, v, "INBOX", "Subject: Boat\r\nMessage-ID: <1@x>\r\n\r\n", 0)
-	for range mostHeard + 1 {
+	for range maxRowMessages + 1 {
 		put(t, v, "INBOX", "Subject: Re: Boat\r\nReferences: <1@x>\r\n\r\n", 0)
 	}
 	if got := shelved(t, v, "INBOX", 0, 0).Rows[0].Subject; got != "Boat" {
@@ -307,7 +307,7 @@ func BenchmarkList(b *testing.B) {
 				if bb.name == "single" {
 					v.prefs = &preferences{}
 				}
-				if err := v.list(); err != nil {
+				if err := v.list().showList(); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -15,8 +15,8 @@ func TestSameLetterInAnotherZone(t *testing.T) {
 	sent := func(zone *time.Location) string {
 		t.Helper()
 		s.cfg.Zone = zone
-		v := &visit{s: s.Server, w: httptest.NewRecorder(), r: httptest.NewRequestWithContext(t.Context(), "POST", "/send", nil), mail: s.account(), account: s.alice}
-		d, err := v.store(&letterForm{letter: letter{ID: strings.Repeat("1f", 16), To: "bob@example.org", Text: "Hello"}}, sending)
+		v := &request{s: s.Server, w: httptest.NewRecorder(), r: httptest.NewRequestWithContext(t.Context(), "POST", "/send", nil), mail: s.account(), account: s.alice}
+		d, err := v.drafts().storeDraft(&composeForm{draft: draft{ID: strings.Repeat("1f", 16), To: "bob@example.org", Text: "Hello"}}, submitPending)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -33,7 +33,7 @@ type embedding struct {
 
 // encoding returns the Content-Transfer-Encoding with which a file of a message can be written as it is. It is empty for
 // a file that needs base64.
-func (e *embedding) encoding(o *opened, f display.File) (string, error) {
+func (e *embedding) encoding(o *openMessage, f display.File) (string, error) {
 	if f.Part.Media != "message/rfc822" {
 		return "", nil
 	}
@@ -98,12 +98,12 @@ func identityEncoding(r io.Reader, boundary string) (string, error) {
 
 // forwardable returns the message for attaching it to another one. Parts with overlong lines are re-encoded and bare line feeds become
 // CRLF, as on the way to another server, so that it can be a message/rfc822 part.
-func (o *opened) forwardable() (io.Reader, error) {
+func (o *openMessage) forwardable() (io.Reader, error) {
 	r, err := o.sendable()
 	if err != nil {
 		return nil, err
 	}
-	_, ours, err := o.letter()
+	_, ours, err := o.draftFields()
 	if err != nil {
 		return nil, err
 	}

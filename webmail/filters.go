@@ -10,13 +10,19 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/rules"
 	"github.com/covey-mail/covey/storage"
 )
 
-// mostFiltered is how many messages of the Inbox are filtered when that is asked for: the latest.
-const mostFiltered = 10_000
+// A filtersHandler serves the filter settings.
+type filtersHandler struct{ *request }
+
+func (v *request) filters() filtersHandler { return filtersHandler{v} }
+
+// maxFiltered is how many messages of the Inbox are filtered when that is asked for: the latest.
+const maxFiltered = 10_000
 
 // A filtersPage lists the filters of the user.
 type filtersPage struct {
@@ -57,8 +63,8 @@ type partName struct {
 
 var partNames = []partName{{rules.From, "From"}, {rules.To, "To or Cc"}, {rules.Subject, "Subject"}, {rules.List, "Mailing list"}}
 
-// filterSet returns the filters of the user, and the version of their record; 0: there is none.
-func (v *visit) filterSet() (rules.Set, uint64, error) {
+// loadFilters returns the filters of the user, and the version of their record; 0: there is none.
+func (v filtersHandler) loadFilters() (rules.Set, uint64, error) {
 	r, err := v.mail.Record(v.r.Context(), storage.FilterRecord, rules.FiltersKey)
 	if errors.Is(err, covey.NotFound) {
 		return nil, 0, nil
@@ -69,8 +75,8 @@ func (v *visit) filterSet() (rules.Set, uint64, error) {
 	return set, r.Version, err
 }
 
-// keepFilters stores the filters, unless another page has changed them since version.
-func (v *visit) keepFilters(set rules.Set, version uint64) error {
+// saveFilters stores the filters, unless another page has changed them since version.
+func (v filtersHandler) saveFilters(set rules.Set, version uint64) error {
 	if err := v.upgradedTo(directory.LevelFilters); err != nil {
 		return err
 	}
@@ -87,30 +93,30 @@ func (v *visit) keepFilters(set rules.Set, version uint64) error {
 	return v.mail.ChangeRecords(v.r.Context(), change)
 }
 
-// refileTries is how often filters are looked at that another page changes at the same moment.
-const refileTries = 3
+// maxRenameAttempts is how often filters are looked at that another page changes at the same moment.
+const maxRenameAttempts = 3
 
-// refile has the filters follow a folder that has another name. Done twice, it has the same effect.
-func (v *visit) refile(from, to string) error {
+// renameFilterFolder has the filters follow a folder that has another name. Done twice, it has the same effect.
+func (v filtersHandler) renameFilterFolder(from, to string) error {
 	to, err := storage.CleanName(to)
 	if err != nil {
 		return err
 	}
 	for try := 1; ; try++ {
-		set, version, err := v.filterSet()
+		set, version, err := v.loadFilters()
 		if err != nil || !set.Refile(from, to) {
 			return err
 		}
-		err = v.keepFilters(set, version)
-		if !errors.Is(err, covey.Conflict) || try == refileTries {
+		err = v.saveFilters(set, version)
+		if !errors.Is(err, covey.Conflict) || try == maxRenameAttempts {
 			return err
 		}
 	}
 }
 
-// filters lists the filters, or shows the form of one: that with the number edit, or a new one.
-func (v *visit) filters() error {
-	set, version, err := v.filterSet()
+// showFilters lists the filters, or shows the form of one: that with the number edit, or a new one.
+func (v filtersHandler) showFilters() error {
+	set, version, err := v.loadFilters()
 	if err != nil {
 		return err
 	}
@@ -123,7 +129,7 @@ func (v *visit) filters() error {
 		case page.N > 0:
 			page.Rule = set[page.N-1]
 		default:
-			page.Rule, err = v.filterLike()
+			page.Rule, err = v.filterFromMessage()
 		}
 		if err != nil {
 			return err
@@ -136,13 +142,13 @@ func (v *visit) filters() error {
 	}
 	page := filtersPage{Version: version, Most: rules.MaxRules}
 	for i := range set {
-		page.List = append(page.List, rowOfRule(i+1, &set[i], choices))
+		page.List = append(page.List, describeRule(i+1, &set[i], choices))
 	}
-	return v.settings("filters", page)
+	return v.showSettings("filters", page)
 }
 
-// filterLike returns a new filter: for mail like a message, if the request names one.
-func (v *visit) filterLike() (r rules.Rule, err error) {
+// filterFromMessage returns a new filter: for mail like a message, if the request names one.
+func (v filtersHandler) filterFromMessage() (r rules.Rule, err error) {
 	uid, err := v.uidParam("uid")
 	if err != nil || uid == 0 {
 		return r, err
@@ -154,22 +160,22 @@ func (v *visit) filterLike() (r rules.Rule, err error) {
 	defer view.Close()
 	q := storage.Query{UIDs: []storage.UIDRange{{First: uid, Last: uid}}, Summary: true, Heading: true}
 	err = view.Messages(v.r.Context(), q, func(m *storage.Message) error {
-		mail, err := mailOf(m)
+		mail, err := filterInput(m)
 		if err != nil {
 			return err
 		}
 		if _, id := rules.ListName(mail.Heading.ListID); id != "" {
-			r.When = []rules.Condition{{Part: rules.List, Text: clean(id, rules.MaxText)}}
+			r.When = []rules.Condition{{Part: rules.List, Text: textclean.Line(id, rules.MaxText)}}
 		} else if from := people(mail.Header.From); len(from) > 0 {
-			r.When = []rules.Condition{{Part: rules.From, Text: clean(from[0].Address, rules.MaxText)}}
+			r.When = []rules.Condition{{Part: rules.From, Text: textclean.Line(from[0].Address, rules.MaxText)}}
 		}
 		return nil
 	})
 	return r, err
 }
 
-// mailOf returns what filters look at, of a message with its summary and its heading.
-func mailOf(m *storage.Message) (rules.Mail, error) {
+// filterInput returns what filters look at, of a message with its summary and its heading.
+func filterInput(m *storage.Message) (rules.Mail, error) {
 	sum, err := message.Decode(m.Summary)
 	if err != nil {
 		return rules.Mail{}, err
@@ -184,7 +190,7 @@ func mailOf(m *storage.Message) (rules.Mail, error) {
 }
 
 // filterForm shows the form of a filter.
-func (v *visit) filterForm(page filterPage) (err error) {
+func (v filtersHandler) filterForm(page filterPage) (err error) {
 	if page.Folders, err = v.folderChoices(); err != nil {
 		return err
 	}
@@ -197,12 +203,12 @@ func (v *visit) filterForm(page filterPage) (err error) {
 	if page.Problem != "" {
 		status = http.StatusBadRequest
 	}
-	return v.settingsAgain(status, "filter", page)
+	return v.renderSettings(status, "filter", page)
 }
 
 // folderChoices returns the folders that mail can be moved to.
-func (v *visit) folderChoices() (list []folderChoice, err error) {
-	all, err := v.folders("")
+func (v filtersHandler) folderChoices() (list []folderChoice, err error) {
+	all, err := v.sidebar("")
 	for _, f := range all {
 		if !f.NoMail {
 			list = append(list, folderChoice{f.Name, strings.Repeat("\u2003", f.Depth) + f.Label})
@@ -211,8 +217,8 @@ func (v *visit) folderChoices() (list []folderChoice, err error) {
 	return list, err
 }
 
-// rowOfRule returns a filter in words.
-func rowOfRule(n int, r *rules.Rule, folders []folderChoice) filterRow {
+// describeRule returns a filter in words.
+func describeRule(n int, r *rules.Rule, folders []folderChoice) filterRow {
 	row := filterRow{N: n, Off: r.Off}
 	var when, do []string
 	for _, c := range r.When {
@@ -230,7 +236,7 @@ func rowOfRule(n int, r *rules.Rule, folders []folderChoice) filterRow {
 	row.When = strings.Join(when, between)
 	if r.Folder != "" {
 		do = append(do, "move to "+labelOf(r.Folder))
-		if !slices.ContainsFunc(folders, func(f folderChoice) bool { return f.Name == r.Folder }) && !madeAgain(r.Folder) {
+		if !slices.ContainsFunc(folders, func(f folderChoice) bool { return f.Name == r.Folder }) && !isDefaultFolder(r.Folder) {
 			row.Lost = r.Folder
 		}
 	}
@@ -250,19 +256,19 @@ func rowOfRule(n int, r *rules.Rule, folders []folderChoice) filterRow {
 	return row
 }
 
-// madeAgain reports whether mail for a folder that is gone makes it anew.
-func madeAgain(name string) bool {
+// isDefaultFolder reports whether mail for a folder that is gone makes it anew.
+func isDefaultFolder(name string) bool {
 	return slices.ContainsFunc(storage.DefaultFolders(), func(f storage.DefaultFolder) bool { return f.Name == name })
 }
 
 // changeFilters does what a form asks for: save one filter, delete it, move it up or down, turn it
 // on or off, or apply all to the Inbox.
-func (v *visit) changeFilters() error {
+func (v filtersHandler) changeFilters() error {
 	if err := v.parseForm(); err != nil {
 		return err
 	}
 	form := v.r.PostForm
-	set, version, err := v.filterSet()
+	set, version, err := v.loadFilters()
 	if err != nil {
 		return err
 	}
@@ -300,19 +306,19 @@ func (v *visit) changeFilters() error {
 	default:
 		return covey.Errorf(covey.Invalid, "unknown action")
 	}
-	if err := v.keepFilters(set, version); err != nil {
+	if err := v.saveFilters(set, version); err != nil {
 		return err
 	}
 	if done != "" {
-		v.tell(note{Text: done})
+		v.flash(notice{Text: done})
 	}
-	v.see("/settings/filters")
+	v.redirect("/settings/filters")
 	return nil
 }
 
 // saveFilter stores the filter of the form as number n, or at the end if that is 0.
-func (v *visit) saveFilter(set rules.Set, version uint64, n int) error {
-	r, err := v.ruleOfForm()
+func (v filtersHandler) saveFilter(set rules.Set, version uint64, n int) error {
+	r, err := v.parseRule()
 	if err != nil {
 		return err
 	}
@@ -321,7 +327,7 @@ func (v *visit) saveFilter(set rules.Set, version uint64, n int) error {
 	} else {
 		set[n-1] = r
 	}
-	err = v.keepFilters(set, version)
+	err = v.saveFilters(set, version)
 	var bound covey.Bound
 	if errors.As(err, &bound) {
 		return v.filterForm(filterPage{Version: version, N: n, Rule: r, Problem: covey.BoundOf(err, "") + "."})
@@ -332,13 +338,13 @@ func (v *visit) saveFilter(set rules.Set, version uint64, n int) error {
 		r.Off = false
 		return v.applyFilters(rules.Set{r}, "The filter is saved, and was applied: ")
 	}
-	v.tell(note{Text: "The filter is saved."})
-	v.see("/settings/filters")
+	v.flash(notice{Text: "The filter is saved."})
+	v.redirect("/settings/filters")
 	return nil
 }
 
-// ruleOfForm reads a filter. Conditions without a text are left out.
-func (v *visit) ruleOfForm() (r rules.Rule, err error) {
+// parseRule reads a filter. Conditions without a text are left out.
+func (v filtersHandler) parseRule() (r rules.Rule, err error) {
 	form := v.r.PostForm
 	parts, how, texts := form["part"], form["how"], form["text"]
 	if len(parts) != len(texts) || len(how) != len(texts) {
@@ -349,7 +355,7 @@ func (v *visit) ruleOfForm() (r rules.Rule, err error) {
 		if err != nil || !slices.ContainsFunc(partNames, func(p partName) bool { return p.Part == rules.Part(part) }) {
 			return r, covey.Errorf(covey.Invalid, "part of a message")
 		}
-		if text = clean(text, maxForm); text != "" {
+		if text = textclean.Line(text, maxForm); text != "" {
 			r.When = append(r.When, rules.Condition{Part: rules.Part(part), Is: how[i] == "is", Text: text})
 		}
 	}
@@ -365,17 +371,17 @@ func (v *visit) ruleOfForm() (r rules.Rule, err error) {
 }
 
 // applyFilters does with the latest messages of the Inbox what filters would have done.
-func (v *visit) applyFilters(set rules.Set, done string) error {
+func (v filtersHandler) applyFilters(set rules.Set, done string) error {
 	view, err := v.mail.Open(v.r.Context(), storage.Inbox)
 	if err != nil {
 		return err
 	}
 	defer view.Close()
-	uids := latest(view.Within([]storage.UIDRange{{First: 1, Last: 1<<32 - 1}}), mostFiltered)
+	uids := lastUIDs(view.Within([]storage.UIDRange{{First: 1, Last: 1<<32 - 1}}), maxFiltered)
 	flags, folders := make(map[covey.SystemFlags][]storage.UIDRange), make(map[string][]storage.UIDRange)
 	found := 0
 	err = view.Messages(v.r.Context(), storage.Query{UIDs: uids, Summary: true, Heading: true}, func(m *storage.Message) error {
-		mail, err := mailOf(m)
+		mail, err := filterInput(m)
 		if err != nil {
 			return nil // it cannot be told
 		}
@@ -396,16 +402,16 @@ func (v *visit) applyFilters(set rules.Set, done string) error {
 		return err
 	}
 	for f, list := range flags {
-		if _, err := view.Store(v.r.Context(), mailbox.Flags{UIDs: sorted(list), Op: storage.AddFlags, Flags: covey.Flags{System: f}}); err != nil {
+		if _, err := view.Store(v.r.Context(), mailbox.Flags{UIDs: mergeRanges(list), Op: storage.AddFlags, Flags: covey.Flags{System: f}}); err != nil {
 			return err
 		}
 	}
 	for to, list := range folders {
-		if _, err := view.Move(v.r.Context(), sorted(list), to); err != nil && !errors.Is(err, covey.NotFound) { // without their folder they stay
+		if _, err := view.Move(v.r.Context(), mergeRanges(list), to); err != nil && !errors.Is(err, covey.NotFound) { // without their folder they stay
 			return err
 		}
 	}
-	v.tell(note{Text: done + messages(found) + " in the Inbox."})
-	v.see("/settings/filters")
+	v.flash(notice{Text: done + messageCount(found) + " in the Inbox."})
+	v.redirect("/settings/filters")
 	return nil
 }

@@ -2,15 +2,15 @@ package webmail
 
 import (
 	"strings"
-	"unicode/utf8"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/textclean"
 )
 
 const (
-	flowWidth  = 72 // characters of a line, where there is a blank to end it at
-	signature  = "-- "
-	mostQuoted = 50 // levels of quotes that are told apart
+	flowWidth          = 72 // characters of a line, where there is a blank to end it at
+	signatureSeparator = "-- "
+	maxQuoteDepth      = 50 // levels of quotes that are told apart
 )
 
 // maxTextPart bounds a text part of a draft, in bytes before its transfer encoding. No more is read when the draft is opened.
@@ -18,8 +18,8 @@ const maxTextPart = 2 * maxForm
 
 var errLongText = covey.Errorf(covey.TooBig, "%w", covey.Boundf("The text is too long: with line breaks and quote marks it has more than %s.", limitSize(maxTextPart)))
 
-// flowWithin is flow, with errLongText for a result that could not be opened again.
-func flowWithin(text string) (string, error) {
+// flowChecked is flow, with errLongText for a result that could not be opened again.
+func flowChecked(text string) (string, error) {
 	flowed := flow(text)
 	if len(flowed) > maxTextPart {
 		return "", errLongText
@@ -32,10 +32,10 @@ func flowWithin(text string) (string, error) {
 // beyond maxTextPart.
 func flow(text string) string {
 	var b strings.Builder
-	text = strings.TrimRight(lines(text), "\n ")
+	text = strings.TrimRight(textclean.Lines(text), "\n ")
 	for line := range strings.SplitSeq(text, "\n") {
 		depth, line := unquote(line)
-		if line != signature {
+		if line != signatureSeparator {
 			line = strings.TrimRight(line, " ")
 		}
 		for first := true; (first || line != "") && b.Len() <= maxTextPart; first = false {
@@ -56,7 +56,7 @@ func flow(text string) string {
 func unflow(text string) string {
 	var b strings.Builder
 	joined, before := false, -1
-	for line := range strings.SplitSeq(strings.TrimSuffix(lines(text), "\n"), "\n") {
+	for line := range strings.SplitSeq(strings.TrimSuffix(textclean.Lines(text), "\n"), "\n") {
 		depth := len(line) - len(strings.TrimLeft(line, ">"))
 		line = strings.TrimPrefix(line[depth:], " ")
 		if !joined || depth != before {
@@ -71,25 +71,14 @@ func unflow(text string) string {
 			}
 		}
 		b.WriteString(line)
-		joined, before = strings.HasSuffix(line, " ") && line != signature, depth
+		joined, before = strings.HasSuffix(line, " ") && line != signatureSeparator, depth
 	}
 	return b.String()
 }
 
-// lines makes all line ends line feeds, and drops what no text has.
-func lines(text string) string {
-	text = strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n")
-	return strings.Map(func(c rune) rune {
-		if c == utf8.RuneError || c < ' ' && c != '\n' && c != '\t' || c == 0x7f {
-			return -1
-		}
-		return c
-	}, text)
-}
-
 // unquote counts the marks of quotes in front of a line, with a blank after each or none.
 func unquote(line string) (depth int, rest string) {
-	for depth < mostQuoted && strings.HasPrefix(line, ">") {
+	for depth < maxQuoteDepth && strings.HasPrefix(line, ">") {
 		depth++
 		line = strings.TrimPrefix(line[1:], " ")
 	}
@@ -104,7 +93,7 @@ func wrap(line string, width int) (part, rest string) {
 		if n++; n > width && cut > 0 {
 			return line[:cut], line[cut:]
 		}
-		if c == ' ' && i+1 < len(line) && line[i+1] != ' ' && line[:i+1] != signature {
+		if c == ' ' && i+1 < len(line) && line[i+1] != ' ' && line[:i+1] != signatureSeparator {
 			cut = i + 1
 		}
 	}

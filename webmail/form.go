@@ -4,13 +4,15 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
+	"strconv"
 
 	"github.com/covey-mail/covey"
 )
 
 // limitBody bounds the body of the request.
-func (v *visit) limitBody(most int64) {
-	v.r.Body = http.MaxBytesReader(v.w, v.r.Body, most)
+func (v *request) limitBody(limit int64) {
+	v.r.Body = http.MaxBytesReader(v.w, v.r.Body, limit)
 }
 
 // bodyError returns the error of a body that could not be read.
@@ -30,5 +32,44 @@ func limitSize(n int64) string {
 	case n < 1<<20 && n%(1<<10) == 0:
 		return fmt.Sprintf("%d KB", n>>10)
 	}
-	return size(n)
+	return formatSize(n)
 }
+
+// parseForm reads a form without files.
+func (v *request) parseForm() error {
+	v.limitBody(maxForm)
+	if err := v.r.ParseForm(); err != nil {
+		return bodyError(err)
+	}
+	return nil
+}
+
+// href returns a path with parameters, given as name, value, name, value …; empty ones are
+// left out.
+func href(path string, params ...string) string {
+	q := make(url.Values)
+	for i := 0; i < len(params); i += 2 {
+		if params[i+1] != "" && params[i+1] != "0" {
+			q.Set(params[i], params[i+1])
+		}
+	}
+	if len(q) == 0 {
+		return path
+	}
+	return path + "?" + q.Encode()
+}
+
+// uidParam reads a UID; 0 if there is none.
+func (v *request) uidParam(name string) (covey.UID, error) {
+	text := v.r.FormValue(name)
+	if text == "" {
+		return 0, nil
+	}
+	n, err := strconv.ParseUint(text, 10, 32)
+	if err != nil {
+		return 0, covey.Errorf(covey.Invalid, "%s: %w", name, err)
+	}
+	return covey.UID(n), nil
+}
+
+func decimal[T ~uint32 | ~uint64](n T) string { return strconv.FormatUint(uint64(n), 10) }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/covey-mail/covey/internal/addrlist"
+	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/webmail/calendar"
 	"github.com/covey-mail/covey/webmail/display"
 )
@@ -24,54 +26,54 @@ type invitation struct {
 	Details template.HTML // mostly with the link to the meeting
 	By      person
 	Guests  []string
-	File    attachment // without a URL, it is of no use to a calendar
-	Newer   *newer     // nil: this is how it stands
-	Ask     *question  // nil: the user has nothing to answer
+	File    attachment   // without a URL, it is of no use to a calendar
+	Newer   *eventUpdate // nil: this is how it stands
+	Ask     *rsvpPrompt  // nil: the user has nothing to answer
 }
 
 const (
-	mostCards  = 10 // events of a message that are shown
-	mostGuests = 50 // of an event that are named
+	maxEventCards = 10 // events of a message that are shown
+	maxGuests     = 50 // of an event that are named
 )
 
-// invite fills in the events of a calendar file. It reports false for one that has none or cannot be read,
+// addEventCards fills in the events of a calendar file. It reports false for one that has none or cannot be read,
 // which is an ordinary attachment.
-func (b *bodyOf) invite(f display.File, a attachment) bool {
+func (b *bodyRenderer) addEventCards(f display.File, a attachment) bool {
 	file := new(calendar.File)
 	r, err := f.Open(b.src)
-	if err == nil && len(b.out.Invitations) < mostCards {
+	if err == nil && len(b.out.Invitations) < maxEventCards {
 		file, err = calendar.Parse(r, f.Part.Param("charset"))
 	}
 	if err != nil || len(file.Events) == 0 {
 		return false
 	}
-	ask, err := b.asks(file)
+	ask, err := b.rsvpEvent(file)
 	if err != nil {
 		b.v.s.log.Debug("it is not known whether the user was invited", "err", err)
 	}
-	for i := range file.Events[:min(len(file.Events), mostCards-len(b.out.Invitations))] {
+	for i := range file.Events[:min(len(file.Events), maxEventCards-len(b.out.Invitations))] {
 		e := &file.Events[i]
-		c := card(e, a)
-		c.Newer, c.Details = b.newer(e), details(e)
+		c := eventCard(e, a)
+		c.Newer, c.Details = b.findUpdate(e), eventDetails(e)
 		if ask != nil && ask.event == e && (c.Newer == nil || !c.Newer.all) {
-			c.Ask = b.question(ask)
+			c.Ask = b.rsvpPrompt(ask)
 		}
 		b.out.Invitations = append(b.out.Invitations, c)
 	}
 	return true
 }
 
-// asks returns the event of a file whose card asks whether the user comes; nil if there is none. One of a
+// rsvpEvent returns the event of a file whose card asks whether the user comes; nil if there is none. One of a
 // message does: the answer is for all.
-func (b *bodyOf) asks(file *calendar.File) (*invited, error) {
+func (b *bodyRenderer) rsvpEvent(file *calendar.File) (*invitee, error) {
 	if slices.ContainsFunc(b.out.Invitations, func(c invitation) bool { return c.Ask != nil }) {
 		return nil, nil
 	}
-	return b.v.invited(file)
+	return b.v.invitations().findInvitee(file)
 }
 
-// details returns what is said of an event, with links.
-func details(e *calendar.Event) template.HTML {
+// eventDetails returns what is said of an event, with links.
+func eventDetails(e *calendar.Event) template.HTML {
 	if e.Details == "" {
 		return ""
 	}
@@ -83,23 +85,23 @@ func details(e *calendar.Event) template.HTML {
 		said = strings.TrimSpace(display.TextOf(said))
 	}
 	var text strings.Builder
-	if _, err := display.Text(&text, strings.NewReader(said), display.Options{Letters: lettersPath}); err != nil {
+	if _, err := display.Text(&text, strings.NewReader(said), display.Options{Letters: mailtoPath}); err != nil {
 		return "" // never: it is in memory
 	}
 	return template.HTML(text.String()) // package display has escaped it
 }
 
-func card(e *calendar.Event, a attachment) invitation {
+func eventCard(e *calendar.Event, a attachment) invitation {
 	c := invitation{
-		Kind: kindOf(e), Summary: clean(e.Summary, maxSubject), Where: clean(e.Location, maxSubject), By: personOf(e.Organizer), File: a,
-		Every: every(e),
+		Kind: eventKind(e), Summary: textclean.Line(e.Summary, maxSubject), Where: textclean.Line(e.Location, maxSubject), By: personOf(e.Organizer), File: a,
+		Every: recurrenceText(e),
 	}
-	for _, g := range e.Guests[:min(len(e.Guests), mostGuests)] {
+	for _, g := range e.Guests[:min(len(e.Guests), maxGuests)] {
 		if p := personOf(g); p.Name != "" {
 			c.Guests = append(c.Guests, p.Name)
 		}
 	}
-	if more := len(e.Guests) - mostGuests; more > 0 {
+	if more := len(e.Guests) - maxGuests; more > 0 {
 		c.Guests = append(c.Guests, fmt.Sprintf("%d more", more))
 	}
 	if e.Method == "REPLY" {
@@ -114,32 +116,32 @@ func card(e *calendar.Event, a attachment) invitation {
 		}
 	default:
 		if e.End.After(e.Start) {
-			c.Long = span(e.End.Sub(e.Start))
+			c.Long = durationText(e.End.Sub(e.Start))
 		}
 		if c.Start = e.Start; e.Floating {
-			c.Start, c.Day, c.Zone = time.Time{}, e.Start.Format("Monday, 2 January 2006, 15:04"), clean(e.Zone, maxName)
+			c.Start, c.Day, c.Zone = time.Time{}, e.Start.Format("Monday, 2 January 2006, 15:04"), textclean.Line(e.Zone, addrlist.MaxName)
 		}
 	}
 	return c
 }
 
 func personOf(p calendar.Person) person {
-	is := person{clean(p.Name, 200), clean(p.Address, maxAddress)}
+	is := person{textclean.Line(p.Name, 200), textclean.Line(p.Address, addrlist.MaxAddress)}
 	if is.Name == "" {
 		is.Name = is.Address
 	}
 	return is
 }
 
-// kindOf says what a message with an event is for.
-func kindOf(e *calendar.Event) string {
+// eventKind says what a message with an event is for.
+func eventKind(e *calendar.Event) string {
 	switch {
 	case e.Cancelled():
 		return "Cancelled"
 	case e.Method == "REPLY" && len(e.Guests) == 1:
-		for _, a := range answers {
+		for _, a := range rsvpChoices {
 			if a.status == e.Guests[0].Answer {
-				return personOf(e.Guests[0]).Name + " " + a.will
+				return personOf(e.Guests[0]).Name + " " + a.phrase
 			}
 		}
 	case e.Method == "REQUEST":
@@ -150,8 +152,8 @@ func kindOf(e *calendar.Event) string {
 	return "Event"
 }
 
-// every returns how often an event is, in words.
-func every(e *calendar.Event) string {
+// recurrenceText returns how often an event is, in words.
+func recurrenceText(e *calendar.Event) string {
 	unit := map[string]string{"DAILY": "day", "WEEKLY": "week", "MONTHLY": "month", "YEARLY": "year"}[e.Every]
 	text := "every " + unit
 	switch {
@@ -166,8 +168,8 @@ func every(e *calendar.Event) string {
 	return text
 }
 
-// span returns a duration as people write it: 1 h 30 min.
-func span(d time.Duration) string {
+// durationText returns a duration as people write it: 1 h 30 min.
+func durationText(d time.Duration) string {
 	var parts []string
 	for _, unit := range []struct {
 		name string

@@ -6,9 +6,16 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/addrlist"
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/storage"
 )
+
+// A listHandler serves message lists and the actions on selected messages.
+type listHandler struct{ *request }
+
+func (v *request) list() listHandler { return listHandler{v} }
 
 // pageRows is how many messages or conversations one page lists.
 const pageRows = 50
@@ -49,8 +56,8 @@ type row struct {
 	Place    string // the folder, in a search; in Sent that it has yet to leave
 }
 
-// list shows a page of a folder: what is older than the message before, newer than after, or the newest.
-func (v *visit) list() error {
+// showList shows a page of a folder: what is older than the message before, newer than after, or the newest.
+func (v listHandler) showList() error {
 	name := v.r.FormValue("folder")
 	if name == "" {
 		name = storage.Inbox
@@ -63,7 +70,7 @@ func (v *visit) list() error {
 	if err != nil {
 		return err
 	}
-	if err := v.beforeList(name); err != nil {
+	if err := v.drafts().flushBeforeList(name); err != nil {
 		return err
 	}
 	view, err := v.mail.Open(v.r.Context(), name)
@@ -71,13 +78,13 @@ func (v *visit) list() error {
 		return err
 	}
 	defer view.Close()
-	s, err := v.shelf(view)
+	s, err := v.newFolderView(view)
 	if err != nil {
 		return err
 	}
 	page := listPage{
 		Folder: s.box.Name, Label: labelOf(s.box.Name), Use: useNames[useOf(&s.box)], Box: uint64(s.box.ID), Total: view.Len(), Upto: view.LastUID(), Single: s.single,
-		Here: href("/", "folder", s.box.Name, "before", number(before), "after", number(after)),
+		Here: href("/", "folder", s.box.Name, "before", decimal(before), "after", decimal(after)),
 	}
 	if s.box.Name == storage.Inbox {
 		page.Use = "inbox"
@@ -86,19 +93,19 @@ func (v *visit) list() error {
 		return err
 	}
 	if page.Use == useNames[storage.Sent] {
-		v.markLater(s.box.ID, page.Rows)
+		v.scheduler().markScheduled(s.box.ID, page.Rows)
 	}
 	return v.show("list", page.Label, s.box.Name, page)
 }
 
 // page fills in the rows, and what leads to other pages.
-func (s *shelf) page(page *listPage, before, after covey.UID) error {
+func (s *folderView) page(page *listPage, before, after covey.UID) error {
 	var heads []storage.Message
 	top, end := uint32(0), uint32(0) // places of the first and the last message of the page
 	var err error
 	if after > 0 {
-		from := s.list.place(after) + 1
-		if heads, top, err = s.walk(from, true, pageRows); err != nil {
+		from := s.list.position(after) + 1
+		if heads, top, err = s.scan(from, true, pageRows); err != nil {
 			return err
 		}
 		if slices.Reverse(heads); top > 0 && top < s.list.len() {
@@ -106,13 +113,13 @@ func (s *shelf) page(page *listPage, before, after covey.UID) error {
 		}
 	}
 	if end == 0 { // the first page is a full one
-		if top = s.list.place(before); top > 0 && s.view.Seq(before) > 0 {
+		if top = s.list.position(before); top > 0 && s.view.Seq(before) > 0 {
 			top--
 		}
 		if top == 0 { // or all that was older is gone
 			top = s.list.len()
 		}
-		if heads, end, err = s.walk(top, false, pageRows); err != nil {
+		if heads, end, err = s.scan(top, false, pageRows); err != nil {
 			return err
 		}
 	}
@@ -121,24 +128,24 @@ func (s *shelf) page(page *listPage, before, after covey.UID) error {
 	}
 	var back []string // what leads back to this page
 	if top < s.list.len() {
-		back = []string{"top", number(s.list.uid(top))}
-		page.Newer = href("/", "folder", s.box.Name, "after", number(s.list.uid(top)))
+		back = []string{"top", decimal(s.list.uid(top))}
+		page.Newer = href("/", "folder", s.box.Name, "after", decimal(s.list.uid(top)))
 	}
 	if end > 1 {
-		page.Older = href("/", "folder", s.box.Name, "before", number(s.list.uid(end)))
+		page.Older = href("/", "folder", s.box.Name, "before", decimal(s.list.uid(end)))
 	}
 	page.First, page.Last = page.Total-top+1, page.Total-end+1
 	page.Rows, err = s.rows(heads, back...)
 	return err
 }
 
-// choose changes how mail is shown, from the page that shows it.
-func (v *visit) choose() error {
+// setViewOption changes how mail is shown, from the page that shows it.
+func (v listHandler) setViewOption() error {
 	if err := v.parseForm(); err != nil {
 		return err
 	}
 	show := v.r.PostForm.Get("show")
-	err := v.prefer(func(p *preferences) {
+	err := v.updatePreferences(func(p *preferences) {
 		switch show {
 		case "single", "conversations":
 			p.Conversations = show == "conversations"
@@ -149,7 +156,7 @@ func (v *visit) choose() error {
 	if err != nil {
 		return err
 	}
-	v.see(localPath(v.r.PostForm.Get("next")))
+	v.redirect(localPath(v.r.PostForm.Get("next")))
 	return nil
 }
 
@@ -173,41 +180,41 @@ func rowOf(m *storage.Message, box *storage.Mailbox, more ...string) row {
 	r.Subject, r.Preview = subjectAndPreview(sum)
 	r.Files = briefHasFiles(sum)
 	from := sum.Header.From
-	if use := likeness(box); use == storage.Sent || use == storage.Drafts {
+	if use := guessUse(box); use == storage.Sent || use == storage.Drafts {
 		from = slices.Concat(sum.Header.To, sum.Header.Cc, sum.Header.Bcc)
 		if use == storage.Drafts {
-			r.URL = href("/write", "draft", number(m.UID), "next", href("/", "folder", box.Name))
+			r.URL = href("/write", "draft", decimal(m.UID), "next", href("/", "folder", box.Name))
 		}
 	}
-	r.Who = strings.Clone(whoText(from))
+	r.Who = strings.Clone(shortNames(from))
 	return r
 }
 
-// mostNamed is how many correspondents a row names.
-const mostNamed = 3
+// maxRowNames is how many correspondents a row names.
+const maxRowNames = 3
 
-// whoText names people in short.
-func whoText(list []message.Address) string {
+// shortNames names people in short.
+func shortNames(list []message.Address) string {
 	text := ""
 	for i, a := range list {
-		if i == mostNamed {
+		if i == maxRowNames {
 			return text + " …"
 		}
 		if i > 0 {
 			text += ", "
 		}
-		text += nameOf(&a)
+		text += displayName(&a)
 	}
 	return text
 }
 
-// nameOf returns what somebody is called, the address if there is no name.
-func nameOf(a *message.Address) string {
-	if name := clean(a.NameText(), 200); name != "" {
+// displayName returns what somebody is called, the address if there is no name.
+func displayName(a *message.Address) string {
+	if name := textclean.Line(a.NameText(), 200); name != "" {
 		return name
 	}
 	if a.Host == "" {
-		return clean(a.Mailbox, maxAddress)
+		return textclean.Line(a.Mailbox, addrlist.MaxAddress)
 	}
 	return addressOf(a)
 }
@@ -228,13 +235,16 @@ func isFile(p *message.Part) bool {
 	return false
 }
 
-// maxLook is how deep a row looks for attachments.
-const maxLook = 5
+// maxAttachmentDepth is how deep a row looks for attachments.
+const maxAttachmentDepth = 5
 
 // hasFiles reports whether a message has something attached, as far as its structure says so.
 func hasFiles(p *message.Part, depth int) bool {
 	if len(p.Parts) == 0 {
 		return isFile(p)
 	}
-	return depth < maxLook && slices.ContainsFunc(p.Parts, func(c *message.Part) bool { return hasFiles(c, depth+1) })
+	return depth < maxAttachmentDepth && slices.ContainsFunc(p.Parts, func(c *message.Part) bool { return hasFiles(c, depth+1) })
 }
+
+// refreshSidebar answers an open page that is no list: what is beside it may have changed.
+func (v listHandler) refreshSidebar() error { return v.show("sidebar", "", v.r.FormValue("folder"), nil) }

@@ -3,10 +3,12 @@ package webmail
 import (
 	"net/url"
 	"strings"
+
+	"github.com/covey-mail/covey/internal/textclean"
 )
 
-// lettersPath is where the links of messages lead that write to somebody, with their URL behind it.
-const lettersPath = "/write?mailto="
+// mailtoPath is where the links of messages lead that write to somebody, with their URL behind it.
+const mailtoPath = "/write?mailto="
 
 // parseMailto reads a mailto: URL (RFC 6068): its addresses, and its fields by their names in lower case. Of a field that
 // comes twice the first counts.
@@ -22,8 +24,8 @@ func parseMailto(u *url.URL) (to string, fields map[string]string, err error) {
 	return to, fields, nil
 }
 
-// addressTo begins a letter as a mailto: URL wants it. What is none changes nothing, and of other fields nothing is taken.
-func (l *letter) addressTo(link string) {
+// applyMailto begins a letter as a mailto: URL wants it. What is none changes nothing, and of other fields nothing is taken.
+func (l *draft) applyMailto(link string) {
 	u, err := url.Parse(link)
 	if err != nil || u.Scheme != "mailto" {
 		return
@@ -37,8 +39,8 @@ func (l *letter) addressTo(link string) {
 	} else {
 		to += more
 	}
-	l.To, l.Cc, l.Bcc = cleanPeople(to), cleanPeople(fields["cc"]), cleanPeople(fields["bcc"])
-	l.Subject, l.Text = cleanChars(fields["subject"], maxSubject), lines(fields["body"])
+	l.To, l.Cc, l.Bcc = cleanAddresses(to), cleanAddresses(fields["cc"]), cleanAddresses(fields["bcc"])
+	l.Subject, l.Text = textclean.LineChars(fields["subject"], maxSubject), textclean.Lines(fields["body"])
 	l.InReplyTo = cleanIDs(fields["in-reply-to"]) // as archives of mailing lists have it (RFC 6068 section 6.1)
 	l.References = l.InReplyTo
 }

@@ -7,7 +7,7 @@ import (
 
 // A link to somebody in a message opens a letter here.
 func TestMailto(t *testing.T) {
-	for link, want := range map[string]letter{
+	for link, want := range map[string]draft{
 		"mailto:ann@example.org": {To: "ann@example.org"},
 		"MAILTO:ann@example.org,bob@example.org?Subject=a%20plan%20a+b&body=two%0D%0Alines&cc=carol@example.org": {
 			To: "ann@example.org,bob@example.org", Cc: "carol@example.org", Subject: "a plan a+b", Text: "two\nlines",
@@ -18,8 +18,8 @@ func TestMailto(t *testing.T) {
 		},
 		"mailto:a%": {}, "https://example.org": {}, "": {},
 	} {
-		var got letter
-		if got.addressTo(link); got != want {
+		var got draft
+		if got.applyMailto(link); got != want {
 			t.Errorf("%s: %+v, want %+v", link, got, want)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"path"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/covey-mail/covey/internal/textclean"
 )
 
 const (
@@ -15,33 +17,22 @@ const (
 	maxCharset  = 40  // bytes (RFC 2978 section 2.3)
 )
 
-// cleanChars is clean with a limit in characters, as form fields count.
-func cleanChars(s string, limit int) string {
-	s = clean(s, limit*utf8.UTFMax)
-	for i := range s {
-		if limit--; limit < 0 {
-			return strings.TrimSpace(s[:i])
-		}
-	}
-	return s
-}
-
 // cleanFileName returns a name of at most maxFileName characters. A longer one keeps its extension.
 func cleanFileName(name string) string {
 	const maxExtension = 12
-	name = clean(name, len(name))
+	name = textclean.Line(name, len(name))
 	ext := path.Ext(name)
 	if utf8.RuneCountInString(name) <= maxFileName || len(ext) > maxExtension {
-		return cleanChars(name, maxFileName)
+		return textclean.LineChars(name, maxFileName)
 	}
-	return cleanChars(name, maxFileName-len(ext)) + ext
+	return textclean.LineChars(name, maxFileName-len(ext)) + ext
 }
 
 // namedType returns a media type with its character set, if that is known, and the name of its file. Content-Disposition has that
 // name as RFC 2231 specifies, which some versions of Outlook do not read. They read encoded words (RFC 2047) here instead.
 func namedType(media, set, name string) string {
 	params := map[string]string{"name": mime.BEncoding.Encode("utf-8", name)}
-	if set != "" && len(set) <= maxCharset && ascii(set) {
+	if set != "" && len(set) <= maxCharset && isASCII(set) {
 		params["charset"] = set
 	}
 	if name == "" {
@@ -89,7 +80,7 @@ func filenameParam(name string) string {
 // or if fold could not keep its lines within 998 bytes (RFC 5322 section 2.1.1).
 func encodeWord(text string) string {
 	const maxRun = 400
-	if !ascii(text) {
+	if !isASCII(text) {
 		return mime.QEncoding.Encode("utf-8", text)
 	}
 	encode := strings.Contains(text, "=?") || strings.Contains(text, strings.Repeat(" ", maxRun))
@@ -112,8 +103,8 @@ func encodeASCII(text string) string {
 	return strings.Join(words, " ")
 }
 
-// fold writes a field in lines of at most 76 bytes, as far as it has spaces.
-func fold(b *strings.Builder, name, value string) {
+// foldHeader writes a field in lines of at most 76 bytes, as far as it has spaces.
+func foldHeader(b *strings.Builder, name, value string) {
 	const width = 76
 	b.WriteString(name + ":")
 	col := len(name) + 1

@@ -16,22 +16,22 @@ import (
 // since. So what was moved away and comes back stands where it stood, although it has another UID. Bodies are numbered as they
 // come, and a move keeps them.
 type order struct {
-	runs []storage.UIDRange // the oldest first; each has all messages of the folder between its ends; not changed
-	upto covey.UID          // the last message in them
-	last covey.BodyID       // the newest body of those
+	runs     []storage.UIDRange // the oldest first; each has all messages of the folder between its ends; not changed
+	lastUID  covey.UID          // the last message in them
+	lastBody covey.BodyID       // the newest body of those
 }
 
-// grown returns the order with the messages that have come since. If one of those is older than what was there, all are
+// extend returns the order with the messages that have come since. If one of those is older than what was there, all are
 // looked at again.
-func (o order) grown(ctx context.Context, view *mailbox.View) (order, error) {
+func (o order) extend(ctx context.Context, view *mailbox.View) (order, error) {
 	type one struct {
 		body covey.BodyID
 		uid  covey.UID
 		at   int // its place among these by UID
 	}
 	var list []one
-	oldest := o.last
-	uids := view.Within([]storage.UIDRange{{First: o.upto + 1, Last: 1<<32 - 1}})
+	oldest := o.lastBody
+	uids := view.Within([]storage.UIDRange{{First: o.lastUID + 1, Last: 1<<32 - 1}})
 	err := view.Messages(ctx, storage.Query{UIDs: uids}, func(m *storage.Message) error {
 		list, oldest = append(list, one{m.Body, m.UID, len(list)}), min(oldest, m.Body)
 		return nil
@@ -39,14 +39,14 @@ func (o order) grown(ctx context.Context, view *mailbox.View) (order, error) {
 	if err != nil || len(list) == 0 {
 		return o, err
 	}
-	if oldest < o.last {
-		return order{}.grown(ctx, view)
+	if oldest < o.lastBody {
+		return order{}.extend(ctx, view)
 	}
-	next := order{runs: slices.Clone(o.runs), upto: list[len(list)-1].uid}
+	next := order{runs: slices.Clone(o.runs), lastUID: list[len(list)-1].uid}
 	slices.SortStableFunc(list, func(a, b one) int { return cmp.Compare(a.body, b.body) })
-	next.last = list[len(list)-1].body
+	next.lastBody = list[len(list)-1].body
 	before := -1 // the place of the one that is listed before
-	if n := len(o.runs); n == 0 || o.runs[n-1].Last != o.upto {
+	if n := len(o.runs); n == 0 || o.runs[n-1].Last != o.lastUID {
 		before--
 	}
 	for _, m := range list {
@@ -62,14 +62,14 @@ func (o order) grown(ctx context.Context, view *mailbox.View) (order, error) {
 
 // Bounds of the orders that are remembered.
 const (
-	mostOrders = 8192
-	mostRuns   = 4 << 20 // of all together; each takes eight octets, and each message that was archived out of turn begins one
+	maxCachedOrders = 8192
+	maxCachedRuns   = 4 << 20 // of all together; each takes eight octets, and each message that was archived out of turn begins one
 )
 
-// orders are those of folders that were listed here lately. The zero value is ready.
-type orders struct {
+// orderCache are those of folders that were listed here lately. The zero value is ready.
+type orderCache struct {
 	mu    sync.Mutex // guards what follows
-	known *recent.Map[orderKey, order]
+	cache *recent.Map[orderKey, order]
 	runs  int // that they have at most
 }
 
@@ -80,34 +80,34 @@ type orderKey struct {
 	validity uint32
 }
 
-// of returns the order of a folder as it is now.
-func (o *orders) of(ctx context.Context, key orderKey, view *mailbox.View) (order, error) {
+// get returns the order of a folder as it is now.
+func (o *orderCache) get(ctx context.Context, key orderKey, view *mailbox.View) (order, error) {
 	o.mu.Lock()
-	if o.known == nil {
-		o.known = recent.New[orderKey, order](mostOrders)
+	if o.cache == nil {
+		o.cache = recent.New[orderKey, order](maxCachedOrders)
 	}
-	known, _ := o.known.Load(key)
+	known, _ := o.cache.Load(key)
 	o.mu.Unlock()
-	if view.LastUID() <= known.upto {
+	if view.LastUID() <= known.lastUID {
 		return known, nil
 	}
-	next, err := known.grown(ctx, view)
-	if err == nil && len(next.runs) <= mostRuns {
-		o.keep(key, next)
+	next, err := known.extend(ctx, view)
+	if err == nil && len(next.runs) <= maxCachedRuns {
+		o.put(key, next)
 	}
 	return next, err
 }
 
-// keep remembers an order. Where all would have too many runs, those of other folders are found out anew.
-func (o *orders) keep(key orderKey, next order) {
+// put remembers an order. Where all would have too many runs, those of other folders are found out anew.
+func (o *orderCache) put(key orderKey, next order) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	before, _ := o.known.Load(key)
-	if o.runs += len(next.runs) - len(before.runs); o.runs > mostRuns {
-		o.known.Clear()
+	before, _ := o.cache.Load(key)
+	if o.runs += len(next.runs) - len(before.runs); o.runs > maxCachedRuns {
+		o.cache.Clear()
 		o.runs = len(next.runs)
 	}
-	o.known.Store(key, next)
+	o.cache.Store(key, next)
 }
 
 // A listing is the messages of a view in their order. Their places count from 1, which is the oldest.
@@ -118,18 +118,18 @@ type listing struct {
 }
 
 // listing returns a folder as it is listed. The Trash has on top what was deleted last: that is looked for there.
-func (v *visit) listing(view *mailbox.View) (*listing, error) {
+func (v *request) listing(view *mailbox.View) (*listing, error) {
 	box := view.Mailbox()
 	l := &listing{view: view, runs: []storage.UIDRange{{First: 1, Last: 1<<32 - 1}}, ends: []uint32{0}}
 	if useOf(&box) != storage.Trash {
-		o, err := v.s.orders.of(v.r.Context(), orderKey{v.account.Shard, box.ID, box.UIDValidity}, view)
+		o, err := v.s.orderCache.get(v.r.Context(), orderKey{v.account.Shard, box.ID, box.UIDValidity}, view)
 		if err != nil {
 			return nil, err
 		}
 		l.runs = o.runs
 	}
 	for _, r := range l.runs {
-		l.ends = append(l.ends, l.len()+l.through(r.Last)-view.Below(r.First))
+		l.ends = append(l.ends, l.len()+l.countThrough(r.Last)-view.Below(r.First))
 	}
 	return l, nil
 }
@@ -137,8 +137,8 @@ func (v *visit) listing(view *mailbox.View) (*listing, error) {
 // len returns how many messages are listed.
 func (l *listing) len() uint32 { return l.ends[len(l.ends)-1] }
 
-// through returns how many messages have a UID up to one, which need not be there.
-func (l *listing) through(uid covey.UID) uint32 {
+// countThrough returns how many messages have a UID up to one, which need not be there.
+func (l *listing) countThrough(uid covey.UID) uint32 {
 	n := l.view.Below(uid)
 	if l.view.Seq(uid) > 0 {
 		n++
@@ -152,11 +152,11 @@ func (l *listing) uid(place uint32) covey.UID {
 	if place == 0 || i == len(l.ends) {
 		return 0
 	}
-	return l.view.UID(l.through(l.runs[i-1].Last) - (l.ends[i] - place))
+	return l.view.UID(l.countThrough(l.runs[i-1].Last) - (l.ends[i] - place))
 }
 
-// place returns that of a message; if it is gone, that of the one before it, 0 if there is none.
-func (l *listing) place(uid covey.UID) uint32 {
+// position returns that of a message; if it is gone, that of the one before it, 0 if there is none.
+func (l *listing) position(uid covey.UID) uint32 {
 	at := -1
 	for i, r := range l.runs {
 		if r.First <= uid && (at < 0 || r.First > l.runs[at].First) {
@@ -166,36 +166,36 @@ func (l *listing) place(uid covey.UID) uint32 {
 	if at < 0 {
 		return 0
 	}
-	return l.ends[at+1] - (l.through(l.runs[at].Last) - l.through(min(uid, l.runs[at].Last)))
+	return l.ends[at+1] - (l.countThrough(l.runs[at].Last) - l.countThrough(min(uid, l.runs[at].Last)))
 }
 
 // cachedRows is the size up to which package storage caches the result of a query without summaries.
 const cachedRows = 32
 
-// A placed is a message with its place.
-type placed struct {
+// A positioned is a message with its place.
+type positioned struct {
 	storage.Message
-	place uint32
+	position uint32
 }
 
 // messages returns those from one place to another, without their summaries. One that is gone meanwhile is left out.
-func (l *listing) messages(ctx context.Context, first, last uint32) ([]placed, error) {
+func (l *listing) messages(ctx context.Context, first, last uint32) ([]positioned, error) {
 	places := make(map[covey.UID]uint32)
 	var uids []storage.UIDRange
 	for n := first; n <= min(last, l.len()); n++ {
 		uid := l.uid(n)
 		places[uid], uids = n, append(uids, storage.UIDRange{First: uid, Last: uid})
 	}
-	list := make([]placed, 0, len(uids))
+	list := make([]positioned, 0, len(uids))
 	for batch := range slices.Chunk(uids, cachedRows) {
-		err := l.view.Messages(ctx, storage.Query{UIDs: sorted(batch)}, func(m *storage.Message) error {
-			list = append(list, placed{*m, places[m.UID]})
+		err := l.view.Messages(ctx, storage.Query{UIDs: mergeRanges(batch)}, func(m *storage.Message) error {
+			list = append(list, positioned{*m, places[m.UID]})
 			return nil
 		})
 		if err != nil {
 			return nil, err
 		}
 	}
-	slices.SortFunc(list, func(a, b placed) int { return cmp.Compare(a.place, b.place) })
+	slices.SortFunc(list, func(a, b positioned) int { return cmp.Compare(a.position, b.position) })
 	return list, nil
 }

@@ -25,7 +25,7 @@ const forgedMark = "auth=none (sent without log"
 func originOf(e *message.Envelope, header []byte) origin {
 	var o origin
 	received, resent := false, false
-	for name, whole := range fields(header) {
+	for name, whole := range headerFields(header) {
 		switch {
 		case strings.EqualFold(name, "Received"):
 			received = true
@@ -35,7 +35,7 @@ func originOf(e *message.Envelope, header []byte) origin {
 			resent = true
 			_, value, _ := strings.Cut(whole, ":")
 			if sum, err := message.Parse(strings.NewReader("From:" + value)); err == nil {
-				o.ResentBy = people(sum.Header.From[:min(len(sum.Header.From), mostInLine)])
+				o.ResentBy = people(sum.Header.From[:min(len(sum.Header.From), maxInlineNames)])
 			}
 		}
 	}
@@ -52,6 +52,6 @@ func originOf(e *message.Envelope, header []byte) origin {
 	replyTo := slices.DeleteFunc(slices.Clone(e.ReplyTo), func(a message.Address) bool {
 		return a.Host == "" || isAuthor(a) || !o.Forged && strings.EqualFold(a.Host, author.Host)
 	})
-	o.ReplyTo, o.More = people(replyTo[:min(len(replyTo), mostInLine)]), max(0, len(replyTo)-mostInLine)
+	o.ReplyTo, o.More = people(replyTo[:min(len(replyTo), maxInlineNames)]), max(0, len(replyTo)-maxInlineNames)
 	return o
 }

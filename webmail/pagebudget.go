@@ -65,7 +65,7 @@ func calendarSize(shown *display.Shown) (n int64) {
 
 // markupSize estimates the HTML of a message without its text and attachments. Escaping makes a
 // byte five at most.
-func (s *sheet) markupSize() int64 {
+func (s *messageView) markupSize() int64 {
 	n := 3000 + 8*len(s.Here)
 	for _, h := range s.Heads {
 		for _, p := range h.People {

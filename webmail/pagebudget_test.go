@@ -21,7 +21,7 @@ func newSiteOnDisk(t *testing.T) *site {
 	s.mail = mailboxtest.OnDisk(t, directorytest.Shards)
 	s.cfg.Mailboxes = s.mail.Service
 	var err error
-	if s.ticket, err = s.begin(t.Context(), s.alice, s.browser, ""); err != nil {
+	if s.ticket, err = s.startSession(t.Context(), s.alice, s.browser, ""); err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -127,7 +127,7 @@ func TestTruncatedMessageOffersTheRest(t *testing.T) {
 }
 
 func TestActionsCoverLongConversations(t *testing.T) {
-	const messages = 2*mostMembers + 50
+	const messages = 2*maxPageMessages + 50
 	for name, interleaved := range map[string]bool{"contiguous": false, "scattered": true} {
 		s, others := newSite(t), 0
 		for i := range messages {

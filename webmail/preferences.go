@@ -8,21 +8,21 @@ import (
 	"slices"
 	"strings"
 	"time"
+	_ "time/tzdata" // for users who live elsewhere than the server: its image has no files
 	"unicode"
 	"unicode/utf8"
 
-	_ "time/tzdata" // for users who live elsewhere than the server: its image has no files
-
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/storage"
 )
 
 // Limits of preferences.
 const (
-	maxSender    = 200  // characters of a name
-	maxSignature = 4000 // characters
-	mostUndo     = 60   // seconds
+	maxSenderName  = 200  // characters of a name
+	maxSignature   = 4000 // characters
+	maxUndoSeconds = 60   // seconds
 )
 
 // preferences are what the user of an account has chosen. They are one record, in JSON: a field
@@ -41,22 +41,22 @@ type preferences struct {
 
 const preferencesVersion = 1
 
-// usual returns the preferences of somebody who has chosen nothing. Undo is -1 there: see complete.
-func usual() preferences {
+// defaultPreferences returns the preferences of somebody who has chosen nothing. Undo is -1 there: see complete.
+func defaultPreferences() preferences {
 	return preferences{Version: preferencesVersion, Conversations: true, Undo: -1}
 }
 
 // decodePreferences reads the value of the record; nil stands for none.
 func decodePreferences(b []byte) (preferences, error) {
-	p := usual()
+	p := defaultPreferences()
 	if b == nil {
 		return p, nil
 	}
 	if err := json.Unmarshal(b, &p); err != nil {
-		return usual(), covey.Errorf(covey.Corrupt, "preferences: %w", err)
+		return defaultPreferences(), covey.Errorf(covey.Corrupt, "preferences: %w", err)
 	}
 	if p.Version != preferencesVersion {
-		return usual(), covey.Errorf(covey.Unavailable, "preferences of version %d, this program knows %d", p.Version, preferencesVersion)
+		return defaultPreferences(), covey.Errorf(covey.Unavailable, "preferences of version %d, this program knows %d", p.Version, preferencesVersion)
 	}
 	return p, nil
 }
@@ -64,7 +64,7 @@ func decodePreferences(b []byte) (preferences, error) {
 // complete fills in what the server's configuration has for those who have not chosen it.
 func (p *preferences) complete(undo time.Duration) {
 	if p.Undo < 0 {
-		p.Undo = int(min(undo/time.Second, mostUndo))
+		p.Undo = int(min(undo/time.Second, maxUndoSeconds))
 	}
 }
 
@@ -89,28 +89,28 @@ func (p *preferences) encode(was []byte) ([]byte, error) {
 	return bytes.TrimSpace(b.Bytes()), err
 }
 
-// trim makes what somebody has typed fit. An error is a problem to show.
-func (p *preferences) trim() error {
-	p.Name, p.Zone = cleanChars(p.Name, maxSender), zoneNamed(p.Zone)
-	p.Signature = strings.TrimRight(lines(p.Signature), "\n ")
+// sanitize makes what somebody has typed fit. An error is a problem to show.
+func (p *preferences) sanitize() error {
+	p.Name, p.Zone = textclean.LineChars(p.Name, maxSenderName), resolveZone(p.Zone)
+	p.Signature = strings.TrimRight(textclean.Lines(p.Signature), "\n ")
 	if utf8.RuneCountInString(p.Signature) > maxSignature {
-		return problem{Status: 413, Text: fmt.Sprintf("A signature has at most %d characters.", maxSignature)}
+		return userError{Status: 413, Text: fmt.Sprintf("A signature has at most %d characters.", maxSignature)}
 	}
-	if p.Undo < 0 || p.Undo > mostUndo {
-		return problem{Status: 400, Text: fmt.Sprintf("A letter can be taken back for at most %d seconds.", mostUndo)}
+	if p.Undo < 0 || p.Undo > maxUndoSeconds {
+		return userError{Status: 400, Text: fmt.Sprintf("A letter can be taken back for at most %d seconds.", maxUndoSeconds)}
 	}
 	if _, err := p.location(); err != nil {
-		return problem{Status: 400, Text: "There is no time zone " + clean(p.Zone, 50) + ". They are called like Europe/Berlin."}
+		return userError{Status: 400, Text: "There is no time zone " + textclean.Line(p.Zone, 50) + ". They are called like Europe/Berlin."}
 	}
 	if !slices.ContainsFunc(languages(), func(l languageName) bool { return l.Tag == p.Language }) {
-		return problem{Status: 400, Text: "That language cannot be chosen."}
+		return userError{Status: 400, Text: "That language cannot be chosen."}
 	}
 	return nil
 }
 
-// zoneNamed returns the name in the IANA database of a time zone that somebody has typed, such as berlin or new york for
+// resolveZone returns the name in the IANA database of a time zone that somebody has typed, such as berlin or new york for
 // Europe/Berlin and America/New_York. Without one, it is what was typed.
-func zoneNamed(typed string) string {
+func resolveZone(typed string) string {
 	typed = strings.TrimSpace(typed)
 	begins := true
 	name := strings.Map(func(r rune) rune {
@@ -151,7 +151,7 @@ const preferencesKey = "all"
 
 // preferences returns what the user has chosen. It costs a look into the replica that is here. If
 // the record cannot be read, that is logged, and all is as usual.
-func (v *visit) preferences() preferences {
+func (v *request) preferences() preferences {
 	if v.prefs != nil {
 		return *v.prefs
 	}
@@ -168,9 +168,9 @@ func (v *visit) preferences() preferences {
 	return p
 }
 
-// prefer changes the preferences of the account. change gets them as they are, and is called again
+// updatePreferences changes the preferences of the account. change gets them as they are, and is called again
 // if another request was faster.
-func (v *visit) prefer(change func(*preferences)) error {
+func (v *request) updatePreferences(change func(*preferences)) error {
 	if err := v.upgraded(); err != nil {
 		return err
 	}
@@ -185,7 +185,7 @@ func (v *visit) prefer(change func(*preferences)) error {
 		}
 		p.complete(v.s.cfg.Undo)
 		change(&p)
-		if err := p.trim(); err != nil {
+		if err := p.sanitize(); err != nil {
 			return err
 		}
 		b, err := p.encode(r.Value)
@@ -205,11 +205,11 @@ func (v *visit) prefer(change func(*preferences)) error {
 }
 
 // upgraded returns a problem to show while some nodes cannot store what one can choose.
-func (v *visit) upgraded() error { return v.upgradedTo(directory.LevelSettings) }
+func (v *request) upgraded() error { return v.upgradedTo(directory.LevelSettings) }
 
-func (v *visit) upgradedTo(level uint32) error {
+func (v *request) upgradedTo(level uint32) error {
 	if v.s.cfg.Directory.Level() < level {
-		return problem{Status: 503, Text: "That can be set once all servers have the new program. Try again tomorrow."}
+		return userError{Status: 503, Text: "That can be set once all servers have the new program. Try again tomorrow."}
 	}
 	return nil
 }

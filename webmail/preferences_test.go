@@ -15,7 +15,7 @@ import (
 // What a later program has chosen stays, and what an earlier one did not know is as usual.
 func TestPreferencesOfOtherPrograms(t *testing.T) {
 	p, err := decodePreferences([]byte(`{"version":1,"name":"Ann","conversations":false,"later":{"a":[1]}}`))
-	want := usual()
+	want := defaultPreferences()
 	want.Name, want.Conversations = "Ann", false
 	if d := cmp.Diff(want, p); d != "" || err != nil {
 		t.Fatalf("(-want +got), error %v:\n%s", err, d)
@@ -29,7 +29,7 @@ func TestPreferencesOfOtherPrograms(t *testing.T) {
 	if err := json.Unmarshal(b, &all); err != nil || string(all["later"]) != `{"a":[1]}` || string(all["name"]) != `""` {
 		t.Errorf("%s, error %v", b, err)
 	}
-	if p, err := decodePreferences([]byte(`{"version":2,"name":"Ann"}`)); !errors.Is(err, covey.Unavailable) || p != usual() {
+	if p, err := decodePreferences([]byte(`{"version":2,"name":"Ann"}`)); !errors.Is(err, covey.Unavailable) || p != defaultPreferences() {
 		t.Errorf("of another version: %+v, error %v", p, err)
 	}
 }
@@ -49,7 +49,7 @@ func TestPreferencesAreBounded(t *testing.T) {
 		{preferences{Language: "xx"}, false},
 	} {
 		p := tt.given
-		if err := p.trim(); err == nil != tt.ok {
+		if err := p.sanitize(); err == nil != tt.ok {
 			t.Errorf("%+v: error %v", tt.given, err)
 		}
 		if tt.ok && (p.Name != "Ann Bcc: x" || p.Signature != "Ann" || p.Zone != "Europe/Berlin") {
@@ -63,7 +63,7 @@ func TestTimeZonesAsTyped(t *testing.T) {
 		"": "", " berlin ": "Europe/Berlin", "europe/berlin": "Europe/Berlin", "New york": "America/New_York", "utc": "UTC", "Asia/Kolkata": "Asia/Kolkata",
 		"nowhere": "nowhere", "local": "local", "../berlin": "../berlin",
 	} {
-		if got := zoneNamed(typed); got != want {
+		if got := resolveZone(typed); got != want {
 			t.Errorf("%q: %q, want %q", typed, got, want)
 		}
 	}

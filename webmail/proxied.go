@@ -25,14 +25,14 @@ func (s *Server) limitProxied(next http.Handler) http.Handler { return &proxiedL
 
 // ServeHTTP implements http.Handler. It is on the stack of every open page, so the work is in admit.
 func (p *proxiedLimit) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if leave := p.admit(w, r); leave != nil {
-		defer leave()
+	if release := p.admit(w, r); release != nil {
+		defer release()
 		p.next.ServeHTTP(w, r)
 	}
 }
 
 // admit returns the function to call when the request is done, or rejects the request and returns nil.
-func (p *proxiedLimit) admit(w http.ResponseWriter, r *http.Request) (leave func()) {
+func (p *proxiedLimit) admit(w http.ResponseWriter, r *http.Request) (release func()) {
 	conn, _ := r.Context().Value(connKey{}).(*serve.Conn)
 	remote := p.s.client(r).remote
 	if conn == nil || conn.PerAddr() < 0 || remote == conn.Remote() || remote.IsLoopback() {
@@ -40,9 +40,9 @@ func (p *proxiedLimit) admit(w http.ResponseWriter, r *http.Request) (leave func
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), slotTimeout)
 	defer cancel()
-	if leave = p.clients.Enter(ctx, remote, conn.PerAddr()); leave == nil && r.Context().Err() == nil {
+	if release = p.clients.Enter(ctx, remote, conn.PerAddr()); release == nil && r.Context().Err() == nil {
 		p.notices.Over(p.s.log, "[limits] per_address", int64(conn.PerAddr()), "listener", Service, "remote", remote)
 		http.Error(w, fmt.Sprintf("Too many requests from your address, at most %d at a time", conn.PerAddr()), http.StatusServiceUnavailable)
 	}
-	return leave
+	return release
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
@@ -37,73 +38,73 @@ type term struct {
 	me     bool                        // that field has the user
 }
 
-// An answer says whether a message is what is looked for, as far as that is known. Of a group of
+// A matchResult says whether a message is what is looked for, as far as that is known. Of a group of
 // which all must be true the lowest counts, of one with any the highest.
-type answer int
+type matchResult int
 
 const (
-	no answer = iota
-	perhaps
-	yes
+	matchNo matchResult = iota
+	matchMaybe
+	matchYes
 )
 
-func answerOf(is bool) answer {
+func matchIf(is bool) matchResult {
 	if is {
-		return yes
+		return matchYes
 	}
-	return no
+	return matchNo
 }
 
-// tell makes one answer of those for the words. It asks for no more of them than it needs.
-func (t *term) tell(word func(*term) (answer, error)) (answer, error) {
+// eval makes one answer of those for the words. It asks for no more of them than it needs.
+func (t *term) eval(word func(*term) (matchResult, error)) (matchResult, error) {
 	if len(t.parts) == 0 {
 		return word(t)
 	}
 	if t.not {
-		a, err := t.parts[0].tell(word)
-		return yes - a, err
+		a, err := t.parts[0].eval(word)
+		return matchYes - a, err
 	}
-	out, enough := yes, no
+	out, enough := matchYes, matchNo
 	if t.any {
-		out, enough = no, yes
+		out, enough = matchNo, matchYes
 	}
 	for _, p := range t.parts {
-		a, err := p.tell(word)
+		a, err := p.eval(word)
 		if err != nil || a == enough {
 			return a, err
 		}
-		if a == perhaps {
-			out = perhaps
+		if a == matchMaybe {
+			out = matchMaybe
 		}
 	}
 	return out, nil
 }
 
-// missing returns the name of a folder that is looked for and not there; empty: there is none.
-func (t *term) missing(all []mailbox.Folder) string {
+// missingFolder returns the name of a folder that is looked for and not there; empty: there is none.
+func (t *term) missingFolder(all []mailbox.Folder) string {
 	for _, p := range t.parts {
-		if name := p.missing(all); name != "" {
+		if name := p.missingFolder(all); name != "" {
 			return name
 		}
 	}
-	if t.folder == "" || slices.ContainsFunc(all, func(f mailbox.Folder) bool { return f.Exists && isCalled(&f.Mailbox, t.folder) }) {
+	if t.folder == "" || slices.ContainsFunc(all, func(f mailbox.Folder) bool { return f.Exists && hasName(&f.Mailbox, t.folder) }) {
 		return ""
 	}
 	return t.folder
 }
 
-// names reports whether a folder is one that is asked for, and not only one to leave out.
-func (t *term) names(box *storage.Mailbox) bool {
-	return !t.not && (t.all || t.folder != "" && isCalled(box, t.folder) || slices.ContainsFunc(t.parts, func(p *term) bool { return p.names(box) }))
+// namesFolder reports whether a folder is one that is asked for, and not only one to leave out.
+func (t *term) namesFolder(box *storage.Mailbox) bool {
+	return !t.not && (t.all || t.folder != "" && hasName(box, t.folder) || slices.ContainsFunc(t.parts, func(p *term) bool { return p.namesFolder(box) }))
 }
 
-// placed reports whether some word is about folders.
-func (t *term) placed() bool {
-	return t.all || t.folder != "" || slices.ContainsFunc(t.parts, (*term).placed)
+// hasFolderTerm reports whether some word is about folders.
+func (t *term) hasFolderTerm() bool {
+	return t.all || t.folder != "" || slices.ContainsFunc(t.parts, (*term).hasFolderTerm)
 }
 
-// isCalled reports whether people may call a folder so.
-func isCalled(box *storage.Mailbox, name string) bool {
+// hasName reports whether people may call a folder so.
+func hasName(box *storage.Mailbox, name string) bool {
 	return strings.EqualFold(box.Name, name) || strings.EqualFold(labelOf(box.Name), name)
 }
 
@@ -121,7 +122,7 @@ type parser struct {
 // a problem, which says what is wrong.
 func parseQuery(s string, now time.Time) (*term, error) {
 	if len(s) > maxQuery {
-		return nil, problem{Status: http.StatusRequestEntityTooLarge, Text: fmt.Sprintf("A search has at most %d letters.", maxQuery)}
+		return nil, userError{Status: http.StatusRequestEntityTooLarge, Text: fmt.Sprintf("A search has at most %d letters.", maxQuery)}
 	}
 	p := parser{rest: s, now: now}
 	return p.group("", "")
@@ -178,18 +179,18 @@ var brackets = map[byte]string{'(': ")", '{': "}"}
 // term reads a word or a group, with a hyphen in front or not; nil if nothing is looked for there.
 func (p *parser) term(end, field string) (*term, error) {
 	if len(p.rest) < 2 || p.rest[0] != '-' || strings.IndexByte("- \t"+end, p.rest[1]) >= 0 { // a dash is a text
-		return p.wanted(end, field)
+		return p.positiveTerm(end, field)
 	}
 	p.rest = p.rest[1:]
-	t, err := p.wanted(end, field)
+	t, err := p.positiveTerm(end, field)
 	if t == nil || err != nil {
 		return nil, err
 	}
 	return &term{not: true, parts: []*term{t}}, nil
 }
 
-// wanted is term behind the hyphen.
-func (p *parser) wanted(end, field string) (*term, error) {
+// positiveTerm is term behind the hyphen.
+func (p *parser) positiveTerm(end, field string) (*term, error) {
 	name := ""
 	if i := strings.IndexAny(p.rest, " \t\"({:"+end); i > 0 && p.rest[i] == ':' {
 		name, p.rest = strings.ToLower(p.rest[:i]), p.rest[i+1:]
@@ -200,7 +201,7 @@ func (p *parser) wanted(end, field string) (*term, error) {
 		return p.group(closing, cmp.Or(name, field))
 	}
 	if p.words++; p.words > maxWords {
-		return nil, problem{Status: http.StatusBadRequest, Text: fmt.Sprintf("A search has at most %d words.", maxWords)}
+		return nil, userError{Status: http.StatusBadRequest, Text: fmt.Sprintf("A search has at most %d words.", maxWords)}
 	}
 	var value string
 	if after, quoted := strings.CutPrefix(p.rest, `"`); quoted {
@@ -216,9 +217,9 @@ func (p *parser) wanted(end, field string) (*term, error) {
 	return p.word(cmp.Or(name, field), value)
 }
 
-// elsewhere are words of Gmail's that mean nothing here, or have other values: who types one is told, and does not believe that there
+// unsupportedOperators are words of Gmail's that mean nothing here, or have other values: who types one is told, and does not believe that there
 // is no such mail.
-var elsewhere = []string{"is", "has", "list", "category", "deliveredto", "rfc822msgid"}
+var unsupportedOperators = []string{"is", "has", "list", "category", "deliveredto", "rfc822msgid"}
 
 // isField reports whether a name is that of a field of the header to look into.
 func isField(name string) bool {
@@ -241,19 +242,19 @@ func (p *parser) word(name, value string) (*term, error) {
 	case "before", "after":
 		day, ok := parseDay(value, p.now.Location())
 		if !ok {
-			return nil, unclear(name, value, "A day is written as 2024-12-31.")
+			return nil, badValue(name, value, "A day is written as 2024-12-31.")
 		}
 		return &term{test: func(m *storage.Message) bool { return m.Date.Before(day) == (name == "before") }}, nil
 	case "older_than", "newer_than":
 		then, ok := parseAge(value, p.now)
 		if !ok {
-			return nil, unclear(name, value, "An age is written as 2d, 3m or 1y, for days, months and years.")
+			return nil, badValue(name, value, "An age is written as 2d, 3m or 1y, for days, months and years.")
 		}
 		return &term{test: func(m *storage.Message) bool { return m.Date.Before(then) == (name == "older_than") }}, nil
 	case "larger", "smaller":
 		n, ok := parseSize(value)
 		if !ok {
-			return nil, unclear(name, value, "A size is written as 10M or 500K.")
+			return nil, badValue(name, value, "A size is written as 10M or 500K.")
 		}
 		return &term{test: func(m *storage.Message) bool { return m.Size != n && (m.Size > n) == (name == "larger") }}, nil
 	}
@@ -267,8 +268,8 @@ func (p *parser) word(name, value string) (*term, error) {
 	case "has:attachment", "has:attachments":
 		return &term{files: true}, nil
 	}
-	if value != "" && slices.Contains(elsewhere, name) {
-		return nil, unclear(name, value, "Gmail has this word, and this search does not. In quotes it is a text to look for.")
+	if value != "" && slices.Contains(unsupportedOperators, name) {
+		return nil, badValue(name, value, "Gmail has this word, and this search does not. In quotes it is a text to look for.")
 	}
 	t := new(term)
 	if name == "filename" && value != "" {
@@ -292,9 +293,9 @@ func (p *parser) word(name, value string) (*term, error) {
 	return t, err
 }
 
-// unclear is the error for a value that its name does not take.
-func unclear(name, value, how string) error {
-	return problem{Status: http.StatusBadRequest, Text: fmt.Sprintf("“%s:%s” cannot be read. %s", name, clean(value, maxQuery), how)}
+// badValue is the error for a value that its name does not take.
+func badValue(name, value, how string) error {
+	return userError{Status: http.StatusBadRequest, Text: fmt.Sprintf("“%s:%s” cannot be read. %s", name, textclean.Line(value, maxQuery), how)}
 }
 
 // parseDay reads a day as Gmail takes it, too.

@@ -26,24 +26,24 @@ type sample struct {
 }
 
 // is answers for a word.
-func (s sample) is(t *term) (answer, error) {
+func (s sample) is(t *term) (matchResult, error) {
 	switch {
 	case t.all:
-		return yes, nil
+		return matchYes, nil
 	case t.folder != "":
-		return answerOf(isCalled(&storage.Mailbox{Name: s.folder}, t.folder)), nil
+		return matchIf(hasName(&storage.Mailbox{Name: s.folder}, t.folder)), nil
 	case t.test != nil:
-		return answerOf(t.test(&storage.Message{Date: s.at, Size: s.size, Flags: covey.Flags{System: s.flags}})), nil
+		return matchIf(t.test(&storage.Message{Date: s.at, Size: s.size, Flags: covey.Flags{System: s.flags}})), nil
 	case t.files:
-		return answerOf(s.files), nil
+		return matchIf(s.files), nil
 	case t.file != nil:
-		return answerOf(s.files && t.file.In("plan.pdf")), nil
+		return matchIf(s.files && t.file.In("plan.pdf")), nil
 	case t.me:
-		return answerOf(s.from == "Ann"), nil
+		return matchIf(s.from == "Ann"), nil
 	case t.field != "":
-		return answerOf(t.text.In(map[string]string{"from": s.from, "subject": s.subject}[t.field])), nil
+		return matchIf(t.text.In(map[string]string{"from": s.from, "subject": s.subject}[t.field])), nil
 	}
-	return answerOf(t.text.In(s.from + " " + s.subject + " " + s.text)), nil
+	return matchIf(t.text.In(s.from + " " + s.subject + " " + s.text)), nil
 }
 
 var samples = []sample{
@@ -128,7 +128,7 @@ func TestQuery(t *testing.T) {
 		}
 		var got []string
 		for _, s := range samples {
-			if a, _ := q.tell(s.is); a == yes {
+			if a, _ := q.eval(s.is); a == matchYes {
 				got = append(got, s.name)
 			}
 		}
@@ -194,11 +194,11 @@ func FuzzQuery(f *testing.F) {
 			return
 		}
 		words := 0
-		a, err := q.tell(func(w *term) (answer, error) {
+		a, err := q.eval(func(w *term) (matchResult, error) {
 			words++
 			return samples[0].is(w)
 		})
-		if words > maxWords || a == perhaps || err != nil {
+		if words > maxWords || a == matchMaybe || err != nil {
 			t.Errorf("%d words, answer %d, error %v", words, a, err)
 		}
 	})

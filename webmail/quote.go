@@ -16,33 +16,33 @@ const maxQuotedText = 512 << 10
 
 // quote fills in the text of a reply or forward. For an HTML message that text is derived from the HTML, so that both parts
 // of what is sent say the same.
-func (v *visit) quote(page *writePage, o *opened, kind display.How) error {
+func (v composeHandler) quote(page *composePage, o *openMessage, kind display.How) error {
 	zone := v.zone(v.r.FormValue("zone")) // as the page of the message has it
 	rich, cut, err := display.RichBody(display.Choose(o.sum, display.Want{}), o.src)
 	if err != nil {
 		return err
 	}
-	intro := v.signed() + "\n\n" + display.Introduction(&o.sum.Header, kind, zone)
+	intro := v.signatureBlock() + "\n\n" + display.Introduction(&o.sum.Header, kind, zone)
 	page.Text = intro
 	if asText := display.Choose(o.sum, display.Want{Text: true}); rich == "" && !asText.HTML {
 		var text string
 		if text, cut, err = display.Quote(asText, o.src, kind, zone); err != nil {
 			return err
 		}
-		page.Text = v.signed() + "\n\n" + text
+		page.Text = v.signatureBlock() + "\n\n" + text
 	} else if rich != "" {
 		cut = page.quoteHTML(rich, kind, cut)
 	}
 	if kind == display.Forward && (cut || len(page.Files) > maxFiles) {
 		page.Text, page.HTML = intro, ""
 		v.attachOriginal(page, o)
-		v.warning = &note{Text: "This message is too long to be changed here. It is attached as a whole."}
+		v.warning = &notice{Text: "This message is too long to be changed here. It is attached as a whole."}
 	}
 	return nil
 }
 
 // quoteHTML appends the body of a message to the page's text, and reports whether some of it is missing.
-func (p *writePage) quoteHTML(rich string, kind display.How, cut bool) bool {
+func (p *composePage) quoteHTML(rich string, kind display.How, cut bool) bool {
 	formatted := isFormatted(rich)
 	if cut {
 		rich += "<div>[…]</div>"
@@ -69,15 +69,15 @@ func (p *writePage) quoteHTML(rich string, kind display.How, cut bool) bool {
 }
 
 // attachOriginal makes a message the only attachment of its forward. It contains the others.
-func (v *visit) attachOriginal(page *writePage, o *opened) {
-	o.whole = true
-	page.Files = o.attached()
+func (v composeHandler) attachOriginal(page *composePage, o *openMessage) {
+	o.attachable = true
+	page.Files = o.attachments()
 	page.Files = page.Files[len(page.Files)-1:]
 	page.Answers = asAttachment + " " + page.Source
 }
 
 // Rich returns the formatted text of the message for the editor. It is empty if the message is edited as plain text.
-func (p *writePage) Rich() template.HTML {
+func (p *composePage) Rich() template.HTML {
 	if p.TextMode {
 		return ""
 	}
@@ -91,7 +91,7 @@ type editorBlock struct {
 }
 
 // Quoted returns the formatted blocks of a message that is edited as plain text. Those without text have no lines.
-func (p *writePage) Quoted() (list []editorBlock) {
+func (p *composePage) Quoted() (list []editorBlock) {
 	if !p.TextMode {
 		return nil
 	}
@@ -106,10 +106,10 @@ func (p *writePage) Quoted() (list []editorBlock) {
 }
 
 // editable returns sanitized HTML with its images where a browser finds them.
-func (p *writePage) editable(rich string) template.HTML {
-	prefix := href(picturePath, "letter", p.ID, "draft", number(p.Draft), "answers", p.Answers) + "&id="
+func (p *composePage) editable(rich string) template.HTML {
+	prefix := href(imagePath, "letter", p.ID, "draft", decimal(p.Draft), "answers", p.Answers) + "&id="
 	if strings.Count(rich, "<img ")*len(prefix) > maxRich { // the page would grow too large; the images are sent but not shown
-		prefix = picturePath + "?id="
+		prefix = imagePath + "?id="
 	}
 	at := func(id string) string { return prefix + url.QueryEscape(id) }
 	out, _ := display.CleanRich(rich, display.RichOptions{Max: 8 * maxRich, Image: imagesAt(at), Editor: true}) // it cannot grow that much

@@ -69,7 +69,7 @@ func normalLines(text string) string {
 
 // reformat gives a message that was edited as plain text the formatting of the sanitized HTML that its page began with. The images of a changed
 // block follow the text, except in a reply, where trimming the quote is meant to remove them.
-func (l *letter) reformat(rich string) error {
+func (l *draft) reformat(rich string) error {
 	found, missing := findBlocks(l.Text, rich)
 	var images []string
 	for _, block := range missing {

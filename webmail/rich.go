@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/webmail/display"
 )
 
@@ -29,7 +30,7 @@ func checkRich(source string) (string, error) {
 	if len(source) > maxRich {
 		return "", errLongRich
 	}
-	rich, cut := display.CleanRich(lines(source), display.RichOptions{Max: maxRich, Image: imagesAt(cidURL)})
+	rich, cut := display.CleanRich(textclean.Lines(source), display.RichOptions{Max: maxRich, Image: imagesAt(cidURL)})
 	if cut {
 		return "", errLongRich
 	}
@@ -42,7 +43,7 @@ func cidURL(id string) string { return "cid:" + url.PathEscape(id) }
 // Content-ID. A remote image would tell its server who reads the message.
 func imagesAt(at func(id string) string) func(src string) string {
 	return func(src string) string {
-		if id := pictureID(src); id != "" {
+		if id := imageID(src); id != "" {
 			return at(id)
 		}
 		return ""
@@ -57,20 +58,20 @@ func isFormatted(rich string) bool { return strings.Contains(unformatted.Replace
 // imageTag matches in sanitized HTML, where angle brackets in attributes are escaped.
 var imageTag = regexp.MustCompile(`<img src="([^"]*)"[^>]*>`)
 
-// picturesOf returns the Content-IDs of the images in sanitized HTML, each once.
-func picturesOf(rich string) (ids []string) {
+// imageIDs returns the Content-IDs of the images in sanitized HTML, each once.
+func imageIDs(rich string) (ids []string) {
 	seen := map[string]bool{"": true}
 	for _, tag := range imageTag.FindAllStringSubmatch(rich, -1) {
-		if id := pictureID(html.UnescapeString(tag[1])); !seen[id] {
+		if id := imageID(html.UnescapeString(tag[1])); !seen[id] {
 			ids, seen[id] = append(ids, id), true
 		}
 	}
 	return ids
 }
 
-// pictureID returns the Content-ID of a picture by its URL, in a message (RFC 2392) or in the editor. It is empty for
+// imageID returns the Content-ID of a picture by its URL, in a message (RFC 2392) or in the editor. It is empty for
 // others.
-func pictureID(src string) (id string) {
+func imageID(src string) (id string) {
 	u, err := url.Parse(src)
 	if err != nil {
 		return ""
@@ -78,7 +79,7 @@ func pictureID(src string) (id string) {
 	switch {
 	case u.Scheme == "cid":
 		id, _ = url.PathUnescape(u.Opaque) // empty after an error
-	case u.Path == picturePath:
+	case u.Path == imagePath:
 		id = u.Query().Get("id")
 	}
 	if len(id) > maxID || strings.ContainsFunc(id, func(c rune) bool { return c <= ' ' || c > '~' || c == '<' || c == '>' }) {
@@ -106,6 +107,6 @@ func richLines(text string) string {
 // plainOf returns the text for readers without HTML, of what cleanRich returned.
 func plainOf(rich string) string {
 	text := "\n" + display.RichText(rich)
-	text = strings.ReplaceAll(text, "\n--\n", "\n"+signature+"\n") // HTML has no space at the end of a line
+	text = strings.ReplaceAll(text, "\n--\n", "\n"+signatureSeparator+"\n") // HTML has no space at the end of a line
 	return strings.TrimRight(text[1:], "\n")
 }

@@ -64,7 +64,7 @@ func FuzzCleanRich(f *testing.F) {
 				for _, a := range token.Attr {
 					switch value := strings.ToLower(a.Val); a.Key {
 					case "src":
-						ok = ok && token.Data == "img" && (pictureID(a.Val) != "" || strings.HasPrefix(value, "data:image/"))
+						ok = ok && token.Data == "img" && (imageID(a.Val) != "" || strings.HasPrefix(value, "data:image/"))
 					case "href":
 						scheme, _, _ := strings.Cut(value, ":")
 						ok = ok && token.Data == "a" && slices.Contains([]string{"http", "https", "mailto", "tel"}, scheme)
@@ -101,9 +101,9 @@ func TestReformat(t *testing.T) {
 		{"a draft", "my <b>words</b><div>line</div>" + quote, "<1@x>", "my words\nother\n" + text, "<div>my <b>words</b></div><div>other</div>" + quote},
 		{"a block that another contains", "<div><i>b</i></div><div>a<br><b>b</b></div>", "", "a\nb", "<div>a<br><b>b</b></div>"},
 	} {
-		l := letter{Text: tt.text, InReplyTo: tt.inReplyTo}
+		l := draft{Text: tt.text, InReplyTo: tt.inReplyTo}
 		err := l.reformat(tt.rich)
-		if l.trim(); err != nil || l.HTML != tt.want || l.Text != tt.text {
+		if l.sanitize(); err != nil || l.HTML != tt.want || l.Text != tt.text {
 			t.Errorf("%s: error %v, text %q\n got %s\nwant %s", tt.what, err, l.Text, l.HTML, tt.want)
 		}
 	}

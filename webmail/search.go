@@ -13,9 +13,14 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
+// A searchHandler serves search results.
+type searchHandler struct{ *request }
+
+func (v *request) searches() searchHandler { return searchHandler{v} }
+
 const (
-	searchTime = 4 * time.Second        // for one page of results
-	tallyTime  = 100 * time.Millisecond // then, for counting those of other pages
+	searchTimeout = 4 * time.Second        // for one page of results
+	countTimeout  = 100 * time.Millisecond // then, for counting those of other pages
 )
 
 // A searchPage is what a list shows of a search beside its rows.
@@ -31,12 +36,12 @@ type searchPage struct {
 	More  bool   // or more than that
 }
 
-// search shows what is found in all folders, the newest first. If it cannot be read, the page says why.
-func (v *visit) search() error {
+// showSearch shows what is found in all folders, the newest first. If it cannot be read, the page says why.
+func (v searchHandler) showSearch() error {
 	text, after := strings.TrimSpace(v.r.FormValue("q")), v.r.FormValue("after")
 	page := listPage{Label: "Search", Here: href("/search", "q", text, "after", after), Search: &searchPage{Text: text}}
-	shown := view{name: "list", Title: "Search"}
-	status, why := http.StatusOK, problem{}
+	shown := pageData{name: "list", Title: "Search"}
+	status, why := http.StatusOK, userError{}
 	if err := v.fillSearch(&page, after); errors.As(err, &why) {
 		status, page.Search.Reason = why.Status, why.Text
 	} else if err != nil {
@@ -45,39 +50,39 @@ func (v *visit) search() error {
 		shown.Title += ": " + text
 	}
 	shown.Page = page
-	return v.present(status, "", shown)
+	return v.render(status, "", shown)
 }
 
 // fillSearch looks for what a page is to show: what is behind the place where the one before it ended.
-func (v *visit) fillSearch(page *listPage, after string) error {
-	behind, err := parsePlace(after)
+func (v searchHandler) fillSearch(page *listPage, after string) error {
+	behind, err := parseCursor(after)
 	if err != nil {
 		return err
 	}
-	h, err := v.newHunt(page.Search.Text)
+	h, err := v.newSearcher(page.Search.Text)
 	if err != nil || h.query == nil {
 		return err
 	}
-	if !h.query.placed() {
+	if !h.query.hasFolderTerm() {
 		page.Search.Wider = href("/search", "q", "in:anywhere "+page.Search.Text)
 	}
 	defer h.close()
-	if err := h.gather(); err != nil {
+	if err := h.collect(); err != nil {
 		return err
 	}
-	leave, err := h.enter()
+	release, err := h.acquire()
 	if err != nil {
 		return err
 	}
-	defer leave()
+	defer release()
 	return h.fill(page, behind)
 }
 
-// place names a candidate as the one behind which a page begins.
-func (c candidate) place() string { return fmt.Sprintf("%d.%d.%d", c.date, c.box, c.uid) }
+// cursor names a candidate as the one behind which a page begins.
+func (c candidate) cursor() string { return fmt.Sprintf("%d.%d.%d", c.date, c.box, c.uid) }
 
-// parsePlace reads what place writes; zero for an empty text.
-func parsePlace(s string) (c candidate, err error) {
+// parseCursor reads what place writes; zero for an empty text.
+func parseCursor(s string) (c candidate, err error) {
 	if s != "" {
 		if _, err = fmt.Sscanf(s, "%d.%d.%d", &c.date, &c.box, &c.uid); err != nil {
 			err = covey.Errorf(covey.Invalid, "place in a search: %w", err)
@@ -87,16 +92,16 @@ func parsePlace(s string) (c candidate, err error) {
 }
 
 // fill fills a page with what is found behind a place, until it is full or time is up.
-func (h *hunt) fill(page *listPage, behind candidate) error {
+func (h *searcher) fill(page *listPage, behind candidate) error {
 	first := 0
 	if behind != (candidate{}) {
-		at, there := slices.BinarySearchFunc(h.list, behind, candidate.order)
+		at, there := slices.BinarySearchFunc(h.candidates, behind, candidate.compare)
 		if first = at; there {
 			first++
 		}
 	}
-	rest, s := h.list[first:], page.Search
-	n, err := h.find(rest, time.Now().Add(searchTime), true, func(c candidate, m *storage.Message) bool {
+	rest, s := h.candidates[first:], page.Search
+	n, err := h.find(rest, time.Now().Add(searchTimeout), true, func(c candidate, m *storage.Message) bool {
 		box := &h.folders[c.box].box
 		r := rowOf(m, box, "q", s.Text, "after", h.v.r.FormValue("after"), "row", strconv.Itoa(len(page.Rows)+1))
 		r.Box, r.Place = uint64(box.ID), labelOf(box.Name)
@@ -111,23 +116,23 @@ func (h *hunt) fill(page *listPage, behind candidate) error {
 	}
 	if n < len(rest) {
 		last := rest[n-1]
-		page.Older = href("/search", "q", s.Text, "after", last.place())
+		page.Older = href("/search", "q", s.Text, "after", last.cursor())
 		if len(page.Rows) < pageRows {
 			s.Until = time.Unix(last.date, 0)
 		}
 	}
-	if n == len(h.list) {
+	if n == len(h.candidates) {
 		return nil
 	}
-	s.Found, s.All, s.More = len(page.Rows), h.all(), !s.Until.IsZero()
+	s.Found, s.All, s.More = len(page.Rows), h.scopeText(), !s.Until.IsZero()
 	if s.More {
 		return nil
 	}
-	return h.count(s, rest[n:], h.list[:first])
+	return h.count(s, rest[n:], h.candidates[:first])
 }
 
-// all names all messages that there are in the folders.
-func (h *hunt) all() string {
+// scopeText names all messages that there are in the folders.
+func (h *searcher) scopeText() string {
 	var parts []string
 	for _, f := range h.folders {
 		if last := f.view.LastUID(); last > 0 {
@@ -138,8 +143,8 @@ func (h *hunt) all() string {
 }
 
 // count counts what is found among the candidates for other pages, as far as that is quick.
-func (h *hunt) count(s *searchPage, others ...[]candidate) error {
-	end := time.Now().Add(tallyTime)
+func (h *searcher) count(s *searchPage, others ...[]candidate) error {
+	end := time.Now().Add(countTimeout)
 	for _, list := range others {
 		n, err := h.find(list, end, false, func(candidate, *storage.Message) bool {
 			s.Found++

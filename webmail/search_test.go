@@ -25,7 +25,7 @@ import (
 // What a search had no time to look at is left to another one, to which the browser is led.
 func TestSearchInPieces(t *testing.T) {
 	s := newSite(t)
-	s.findTime = 0 // enough for one batch
+	s.bulkSearchTimeout = 0 // enough for one batch
 	mail := s.mail.Service.Account(s.alice.ID, s.alice.Shard, 0)
 	const all = searchBatch + 20
 	for i := range all {
@@ -51,24 +51,24 @@ func TestSearchInPieces(t *testing.T) {
 }
 
 // hits returns the places of what a search finds, and in how many folders the index was sure of some text.
-func hits(t *testing.T, v *visit, text string) (found []storage.Located, sure int) {
+func hits(t *testing.T, v *request, text string) (found []storage.Located, sure int) {
 	t.Helper()
 	q, err := parseQuery(text, noon)
 	if err != nil {
 		t.Fatal(err)
 	}
-	v.known = nil
-	h := &hunt{v: v, ctx: t.Context(), query: q}
+	v.folderCache = nil
+	h := &searcher{v: v, ctx: t.Context(), query: q}
 	defer h.close()
-	if err := h.gather(); err != nil {
+	if err := h.collect(); err != nil {
 		t.Fatal(err)
 	}
-	n, err := h.find(h.list, time.Now().Add(time.Hour), false, func(c candidate, _ *storage.Message) bool {
+	n, err := h.find(h.candidates, time.Now().Add(time.Hour), false, func(c candidate, _ *storage.Message) bool {
 		found = append(found, storage.Located{Mailbox: h.folders[c.box].box.ID, UID: c.uid})
 		return true
 	})
-	if n != len(h.list) || err != nil {
-		t.Fatalf("%s: looked at %d of %d, error %v", text, n, len(h.list), err)
+	if n != len(h.candidates) || err != nil {
+		t.Fatalf("%s: looked at %d of %d, error %v", text, n, len(h.candidates), err)
 	}
 	for _, f := range h.folders {
 		for _, a := range f.texts {
@@ -85,9 +85,9 @@ func hits(t *testing.T, v *visit, text string) (found []storage.Located, sure in
 func TestHitWhileOthersSearch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := visitOf(t, mailboxtest.New(t, 1), "/message?folder=INBOX&uid=1&q=boat")
-		v.s.cfg.Now, v.s.hunts = time.Now, make(chan struct{}) // never free
+		v.s.cfg.Now, v.s.searchSlots = time.Now, make(chan struct{}) // never free
 		put(t, v, "INBOX", "Subject: Boat\r\n\r\nShall we go?\r\n", 0)
-		if err := v.read(); err != nil {
+		if err := v.reader().showMessage(); err != nil {
 			t.Fatal(err)
 		}
 		if text := v.w.(*httptest.ResponseRecorder).Body.String(); !strings.Contains(text, "Shall we go?") {
@@ -229,9 +229,9 @@ func TestSearchOfWhatIsJustDeleted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := &hunt{v: v, ctx: t.Context(), query: q}
+	h := &searcher{v: v, ctx: t.Context(), query: q}
 	defer h.close()
-	if err := h.gather(); err != nil {
+	if err := h.collect(); err != nil {
 		t.Fatal(err)
 	}
 	for _, f := range h.folders {

@@ -14,12 +14,12 @@ import (
 )
 
 const (
-	findTime = 30 * time.Second // for which a search looks for what is to be acted on
-	findTurn = time.Second      // after which it lets another search read
+	bulkSearchTimeout = 30 * time.Second // for which a search looks for what is to be acted on
+	searchTimeSlice   = time.Second      // after which it lets another search read
 )
 
-// A part is messages of one folder.
-type part struct {
+// A folderSelection is messages of one folder.
+type folderSelection struct {
 	view *mailbox.View
 	uids []storage.UIDRange
 	to   string // the folder to which a move takes them
@@ -28,27 +28,27 @@ type part struct {
 // A selection is the messages to which a form has something done: those of a folder, hits of a search from
 // several folders, or all that a search finds.
 type selection struct {
-	v     *visit
-	parts []part
-	mixed bool      // they come from a search
-	since time.Time // older messages were not looked at, as time was up; zero: all were
-	ends  []func()  // close what was opened
+	v          *request
+	parts      []folderSelection
+	fromSearch bool      // they come from a search
+	since      time.Time // older messages were not looked at, as time was up; zero: all were
+	closers    []func()  // close what was opened
 }
 
 func (s *selection) close() {
-	for _, end := range s.ends {
+	for _, end := range s.closers {
 		end()
 	}
 }
 
-// read finds out which messages a form means. There are no parts if it means none.
-func (s *selection) read(form url.Values) error {
+// parse finds out which messages a form means. There are no parts if it means none.
+func (s *selection) parse(form url.Values) error {
 	if form.Has("folder") {
-		return s.ofFolder(form)
+		return s.fromFolder(form)
 	}
-	s.mixed = true
+	s.fromSearch = true
 	if all := form.Get("all"); all != "" {
-		return s.found(form.Get("q"), all)
+		return s.fromQuery(form.Get("q"), all)
 	}
 	to := form["to"]
 	if form.Get("do") != "back" {
@@ -56,12 +56,12 @@ func (s *selection) read(form url.Values) error {
 	} else if len(to) != len(form["uid"]) {
 		return covey.Errorf(covey.Invalid, "%d folders for %d moves", len(to), len(form["uid"]))
 	}
-	return s.hits(form["uid"], to)
+	return s.fromHits(form["uid"], to)
 }
 
-// ofFolder takes messages of a folder that is open, or all that its page knew of.
-func (s *selection) ofFolder(form url.Values) error {
-	uids, threads, err := chosen(form["uid"])
+// fromFolder takes messages of a folder that is open, or all that its page knew of.
+func (s *selection) fromFolder(form url.Values) error {
+	uids, threads, err := parseSelection(form["uid"])
 	all := form.Get("all") // the last message that the page knew of
 	if err != nil || len(uids)+len(threads) == 0 && all == "" {
 		return err
@@ -72,10 +72,10 @@ func (s *selection) ofFolder(form url.Values) error {
 	}
 	if all != "" {
 		uids, err = upTo(view, form.Get("box"), all)
-	} else if uids, err = s.withThreads(view, uids, threads); count(uids) > mostActs {
+	} else if uids, err = s.withThreads(view, uids, threads); countUIDs(uids) > maxUncheckedUIDs {
 		uids = view.Within(uids) // which may name more than there are
 	}
-	s.parts = []part{{view: view, uids: uids}}
+	s.parts = []folderSelection{{view: view, uids: uids}}
 	return err
 }
 
@@ -85,17 +85,17 @@ func (s *selection) open(folder, box string) (*mailbox.View, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.ends = append(s.ends, view.Close)
-	if box != "" && box != number(view.Mailbox().ID) {
+	s.closers = append(s.closers, view.Close)
+	if box != "" && box != decimal(view.Mailbox().ID) {
 		return nil, covey.Errorf(covey.Conflict, "another folder has that name now")
 	}
 	return view, nil
 }
 
-// hits takes messages that are named as partText does. to has the folder to which each part goes, if they go to
+// fromHits takes messages that are named as partText does. to has the folder to which each part goes, if they go to
 // several.
-func (s *selection) hits(parts, to []string) error {
-	all, err := s.v.boxes()
+func (s *selection) fromHits(parts, to []string) error {
+	all, err := s.v.mailboxes()
 	if err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func (s *selection) hits(parts, to []string) error {
 		if ranges += len(uids); ranges > maxRanges {
 			return covey.Errorf(covey.Limit, "%w", covey.Boundf("too many messages at a time"))
 		}
-		p, key := part{}, number(id)
+		p, key := folderSelection{}, decimal(id)
 		if to != nil {
 			p.to = to[i]
 			key += " " + p.to
@@ -119,7 +119,7 @@ func (s *selection) hits(parts, to []string) error {
 			if f < 0 {
 				return covey.Errorf(covey.NotFound, "folder %d", id)
 			}
-			if p.view, err = s.open(all[f].Name, number(id)); err != nil {
+			if p.view, err = s.open(all[f].Name, decimal(id)); err != nil {
 				return err
 			}
 			at = len(s.parts)
@@ -128,39 +128,39 @@ func (s *selection) hits(parts, to []string) error {
 		s.parts[at].uids = append(s.parts[at].uids, uids...)
 	}
 	for i := range s.parts {
-		s.parts[i].uids = s.parts[i].view.Within(sorted(s.parts[i].uids)) // which may name more than there are
+		s.parts[i].uids = s.parts[i].view.Within(mergeRanges(s.parts[i].uids)) // which may name more than there are
 	}
 	return nil
 }
 
-// found takes all that a search finds among the messages that its page knew of, which are named as hunt.all does.
+// fromQuery takes all that a search finds among the messages that its page knew of, which are named as hunt.all does.
 // It goes on for as long as people wait, and reads in turns with other searches.
-func (s *selection) found(text, among string) error {
-	h, err := s.v.newHunt(text)
+func (s *selection) fromQuery(text, among string) error {
+	h, err := s.v.searches().newSearcher(text)
 	if err != nil {
 		return err
 	}
 	if h.query == nil {
 		return covey.Errorf(covey.Invalid, "all of no search")
 	}
-	s.ends = append(s.ends, h.close)
-	h.among = make(map[covey.MailboxID][]storage.UIDRange)
+	s.closers = append(s.closers, h.close)
+	h.scope = make(map[covey.MailboxID][]storage.UIDRange)
 	for one := range strings.FieldsSeq(among) {
 		id, uids, err := parsePart(one)
 		if err != nil {
 			return err
 		}
-		h.among[id] = uids
+		h.scope[id] = uids
 	}
-	if err := h.gather(); err != nil {
+	if err := h.collect(); err != nil {
 		return err
 	}
 	for _, f := range h.folders {
-		s.parts = append(s.parts, part{view: f.view})
+		s.parts = append(s.parts, folderSelection{view: f.view})
 	}
-	end := time.Now().Add(s.v.s.findTime)
-	for list := h.list; len(list) > 0; {
-		n, err := s.take(h, list)
+	end := time.Now().Add(s.v.s.bulkSearchTimeout)
+	for list := h.candidates; len(list) > 0; {
+		n, err := s.searchSlice(h, list)
 		if err != nil {
 			return err
 		}
@@ -171,19 +171,19 @@ func (s *selection) found(text, among string) error {
 		}
 	}
 	for i := range s.parts {
-		s.parts[i].uids = sorted(s.parts[i].uids)
+		s.parts[i].uids = mergeRanges(s.parts[i].uids)
 	}
 	return nil
 }
 
-// take looks at candidates for one turn, and returns at how many.
-func (s *selection) take(h *hunt, list []candidate) (int, error) {
-	leave, err := h.enter()
+// searchSlice looks at candidates for one turn, and returns at how many.
+func (s *selection) searchSlice(h *searcher, list []candidate) (int, error) {
+	release, err := h.acquire()
 	if err != nil {
 		return 0, err
 	}
-	defer leave()
-	turn := time.Now().Add(min(findTurn, s.v.s.findTime))
+	defer release()
+	turn := time.Now().Add(min(searchTimeSlice, s.v.s.bulkSearchTimeout))
 	return h.find(list, turn, false, func(c candidate, _ *storage.Message) bool {
 		p := &s.parts[c.box]
 		p.uids = append(p.uids, storage.UIDRange{First: c.uid, Last: c.uid})
@@ -198,13 +198,13 @@ const threadPrefix = "t"
 // one can be too scattered to list in a form.
 func selectionText(uids []storage.UIDRange) string {
 	if len(uids) > maxRanges/pageRows {
-		return threadPrefix + number(uids[len(uids)-1].Last)
+		return threadPrefix + decimal(uids[len(uids)-1].Last)
 	}
 	return rangesText(uids)
 }
 
-// chosen reads the values of selectionText in a form. threads has the UIDs that stand for conversations.
-func chosen(values []string) (uids, threads []storage.UIDRange, err error) {
+// parseSelection reads the values of selectionText in a form. threads has the UIDs that stand for conversations.
+func parseSelection(values []string) (uids, threads []storage.UIDRange, err error) {
 	for _, text := range values {
 		text, isThread := strings.CutPrefix(text, threadPrefix)
 		some, err := parseRanges(text)
@@ -216,11 +216,11 @@ func chosen(values []string) (uids, threads []storage.UIDRange, err error) {
 		} else {
 			uids = append(uids, some...)
 		}
-		if len(uids) > maxRanges || count(threads) > pageRows {
+		if len(uids) > maxRanges || countUIDs(threads) > pageRows {
 			return nil, nil, covey.Errorf(covey.Limit, "%w", covey.Boundf("too many messages at a time"))
 		}
 	}
-	return sorted(uids), sorted(threads), nil
+	return mergeRanges(uids), mergeRanges(threads), nil
 }
 
 // withThreads adds the messages of conversations to uids; see threadPrefix. Mail that arrived after the
@@ -239,13 +239,13 @@ func (s *selection) withThreads(view *mailbox.View, uids, threads []storage.UIDR
 		}
 		return err
 	})
-	return sorted(append(uids, threads...)), err
+	return mergeRanges(append(uids, threads...)), err
 }
 
 // partText names messages of a folder where there may be those of others: 12:3,5-9, the first number being the id of
 // the folder.
 func partText(box uint64, uids []storage.UIDRange) string {
-	return number(box) + ":" + rangesText(uids)
+	return decimal(box) + ":" + rangesText(uids)
 }
 
 // parsePart reads what partText writes.

@@ -15,7 +15,7 @@ func TestMessageLimitsAreClientErrors(t *testing.T) {
 	for _, x := range []struct{ field, value, want string }{
 		{"html", strings.Repeat("x", maxRich+1), "at most 512 KB"},
 		{"text", strings.Repeat("x", maxForm+1), "at most 2 MB"},
-		{"to", strings.Repeat("x", maxPeople+1), "too many addresses"},
+		{"to", strings.Repeat("x", maxAddressField+1), "too many addresses"},
 	} {
 		for _, path := range []string{"/send", "/save"} {
 			var body bytes.Buffer

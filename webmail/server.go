@@ -11,68 +11,69 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/internal/serve"
+	"github.com/covey-mail/covey/internal/textclean"
 )
 
 // Bounds on connections; those of package serve hold too.
 const (
-	headerTime = 10 * time.Second
-	idleTime   = 2 * time.Minute
-	maxHeaders = 64 << 10
+	headerTimeout  = 10 * time.Second
+	idleTimeout    = 2 * time.Minute
+	maxHeaderBytes = 64 << 10
 
-	mostRequests = 32              // of a browser at a time
-	pingTime     = 2 * time.Minute // without a word from a browser, before it is asked whether it is there; less than package serve waits
+	maxHTTP2Streams = 32              // of a browser at a time
+	pingInterval    = 2 * time.Minute // without a word from a browser, before it is asked whether it is there; less than package serve waits
 
-	requestTime = 5 * time.Minute // for a body to come, and for an answer to begin
-	bodyRate    = 16 << 10        // octets for which there is a second more
+	requestTimeout = 5 * time.Minute // for a body to come, and for an answer to begin
+	minBodyRate    = 16 << 10        // octets for which there is a second more
 )
 
 // connKey is where the context of a request has its connection.
 type connKey struct{}
 
-func (s *Server) server(h http.Handler) *http.Server {
+func (s *Server) newHTTPServer(h http.Handler) *http.Server {
 	return &http.Server{
-		Handler: s.counted(h), BaseContext: func(net.Listener) context.Context { return s.base },
+		Handler: s.trackRequests(h), BaseContext: func(net.Listener) context.Context { return s.baseCtx },
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return context.WithValue(ctx, connKey{}, serve.From(c))
 		},
-		ReadHeaderTimeout: headerTime, IdleTimeout: idleTime, MaxHeaderBytes: maxHeaders,
+		ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeaderBytes,
 		// Without a table, answers have all of their headers in full: half a KiB. With one, each browser
 		// that is connected costs ten, most of it for times and lengths that never come again.
-		HTTP2:    &http.HTTP2Config{MaxConcurrentStreams: mostRequests, MaxEncoderHeaderTableSize: 1, SendPingTimeout: pingTime},
+		HTTP2:    &http.HTTP2Config{MaxConcurrentStreams: maxHTTP2Streams, MaxEncoderHeaderTableSize: 1, SendPingTimeout: pingInterval},
 		ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 	}
 }
 
-// counted lets Shutdown wait for requests: http.Server ends their connections, not them.
-func (s *Server) counted(h http.Handler) http.Handler {
+// trackRequests lets Shutdown wait for requests: http.Server ends their connections, not them.
+func (s *Server) trackRequests(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.requests.RLock()
 		defer s.requests.RUnlock()
-		defer s.caught(r)
+		defer s.logPanic(r)
 		if s.stopped {
 			http.Error(w, "stopping", http.StatusServiceUnavailable)
 			return
 		}
 		if r.ContentLength != 0 {
-			by := requestTime + time.Duration(max(r.ContentLength, 0)/bodyRate)*time.Second
+			by := requestTimeout + time.Duration(max(r.ContentLength, 0)/minBodyRate)*time.Second
 			_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(by)) // the listener has bounds of its own
 		}
 		if r.ProtoMajor == 2 {
-			w = &pieces{ResponseWriter: w}
+			w = &chunkWriter{ResponseWriter: w}
 		}
 		h.ServeHTTP(w, r)
 	})
 }
 
-// caught logs a panic, which http.Server would do where nobody looks. The browser sees that the
+// logPanic logs a panic, which http.Server would do where nobody looks. The browser sees that the
 // answer breaks off.
-func (s *Server) caught(r *http.Request) {
+func (s *Server) logPanic(r *http.Request) {
 	v := recover()
 	if v == nil {
 		return
 	}
 	if v != http.ErrAbortHandler {
-		s.log.Error("request panicked", "path", clean(r.URL.Path, 200), "panic", v, "stack", string(debug.Stack()))
+		s.log.Error("request panicked", "path", textclean.Line(r.URL.Path, 200), "panic", v, "stack", string(debug.Stack()))
 	}
 	panic(http.ErrAbortHandler)
 }
@@ -80,7 +81,7 @@ func (s *Server) caught(r *http.Request) {
 // Serve answers browsers on l, which it owns, until Shutdown. The connections are those of
 // package serve, with or without TLS.
 func (s *Server) Serve(l net.Listener) error {
-	if err := s.browsers.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+	if err := s.publicServer.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil
@@ -88,7 +89,7 @@ func (s *Server) Serve(l net.Listener) error {
 
 // ServePassed answers what other nodes pass on, until Shutdown.
 func (s *Server) ServePassed() error {
-	if err := s.nodes.Serve(s.passed); !errors.Is(err, http.ErrServerClosed) {
+	if err := s.peerServer.Serve(s.peerListener); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil
@@ -96,7 +97,7 @@ func (s *Server) ServePassed() error {
 
 // Accept takes a connection that another node has opened, and closes it in the end. It does
 // not wait for that.
-func (s *Server) Accept(c net.Conn) { s.passed.take(c) }
+func (s *Server) Accept(c net.Conn) { s.peerListener.add(c) }
 
 // Shutdown takes nothing new, ends streams of events, lets other requests finish until ctx ends,
 // and waits for all of them.
@@ -105,7 +106,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, s.cancel)
 	defer stop()
 	var errs []error
-	for _, srv := range []*http.Server{s.browsers, s.nodes} {
+	for _, srv := range []*http.Server{s.publicServer, s.peerServer} {
 		err := srv.Shutdown(ctx)
 		if ctx.Err() != nil { // those who do not read do not matter
 			err = srv.Close()
@@ -116,24 +117,24 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	s.requests.Lock()
 	s.stopped = true
 	s.requests.Unlock()
-	s.trunks.wait()
-	s.passing.CloseIdleConnections()
-	s.passed.Close()
+	s.relays.wait()
+	s.peerTransport.CloseIdleConnections()
+	s.peerListener.Close()
 	return errors.Join(errs...)
 }
 
-// passedConns is a net.Listener for connections that others have accepted.
-type passedConns struct {
+// connListener is a net.Listener for connections that others have accepted.
+type connListener struct {
 	conns chan net.Conn
 	once  sync.Once
 	done  chan struct{} // closed by Close
 }
 
-func newPassedConns() *passedConns {
-	return &passedConns{conns: make(chan net.Conn), done: make(chan struct{})}
+func newConnListener() *connListener {
+	return &connListener{conns: make(chan net.Conn), done: make(chan struct{})}
 }
 
-func (p *passedConns) take(c net.Conn) {
+func (p *connListener) add(c net.Conn) {
 	select {
 	case p.conns <- c:
 	case <-p.done:
@@ -142,7 +143,7 @@ func (p *passedConns) take(c net.Conn) {
 }
 
 // Accept implements net.Listener.
-func (p *passedConns) Accept() (net.Conn, error) {
+func (p *connListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-p.conns:
 		return c, nil
@@ -152,13 +153,13 @@ func (p *passedConns) Accept() (net.Conn, error) {
 }
 
 // Close implements net.Listener.
-func (p *passedConns) Close() error {
+func (p *connListener) Close() error {
 	p.once.Do(func() { close(p.done) })
 	return nil
 }
 
 // Addr implements net.Listener.
-func (p *passedConns) Addr() net.Addr { return &net.UnixAddr{Name: Service, Net: "covey"} }
+func (p *connListener) Addr() net.Addr { return &net.UnixAddr{Name: Service, Net: "covey"} }
 
 // Refusal returns the answer to a connection that is one too many.
 func Refusal(why string) string {

@@ -40,7 +40,7 @@ type site struct {
 	mail    *mailboxtest.Cluster
 	browser client
 	alice   directory.Account
-	ticket  ticket
+	ticket  token
 }
 
 func newSite(t *testing.T) *site {
@@ -57,8 +57,8 @@ func newSite(t *testing.T) *site {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = s.Shutdown(context.Background()) }) // it has served nothing
-	if s.alice, err = gate.Password(t.Context(), s.conn(s.browser), "alice", "secret"); err == nil {
-		s.ticket, err = s.begin(t.Context(), s.alice, s.browser, "")
+	if s.alice, err = gate.Password(t.Context(), s.logonConn(s.browser), "alice", "secret"); err == nil {
+		s.ticket, err = s.startSession(t.Context(), s.alice, s.browser, "")
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -75,9 +75,9 @@ func (s *site) do(path string, form url.Values) *httptest.ResponseRecorder {
 	}
 	r := httptest.NewRequestWithContext(s.t.Context(), method, "https://mail.example.org"+path, strings.NewReader(form.Encode()))
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	r.AddCookie(s.ticket.cookie(s.browser, sessionTime))
+	r.AddCookie(s.ticket.cookie(s.browser, sessionTTL))
 	w := httptest.NewRecorder()
-	s.front().ServeHTTP(w, r)
+	s.publicHandler().ServeHTTP(w, r)
 	return w
 }
 
@@ -115,7 +115,7 @@ func TestNoSessionByAnOldPassword(t *testing.T) {
 	if err := s.cfg.Directory.SetPassword(t.Context(), s.alice.Address, otherHash); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.begin(t.Context(), s.alice, s.browser, ""); !errors.Is(err, covey.Denied) {
+	if _, err := s.startSession(t.Context(), s.alice, s.browser, ""); !errors.Is(err, covey.Denied) {
 		t.Errorf("error %v", err)
 	}
 	list, err := s.cfg.Mailboxes.Account(s.alice.ID, s.alice.Shard, 0).Records(t.Context(), storage.SessionRecord)
@@ -129,7 +129,7 @@ func TestOpenPageLeavesRenewalToRequests(t *testing.T) {
 	s := newSite(t)
 	s.mail.Advance(renewAfter)
 	ctx, cancel := context.WithCancel(t.Context())
-	err := s.follow(ctx, s.alice, listener{s.browser, s.ticket}, func(event) error { cancel(); return nil })
+	err := s.watchLocal(ctx, s.alice, subscriber{s.browser, s.ticket}, func(event) error { cancel(); return nil })
 	if !errors.Is(err, context.Canceled) {
 		t.Fatal(err)
 	}
@@ -155,11 +155,11 @@ func (p slowPage) WriteString(text string) (int, error) {
 func TestStrangersHoldNoStream(t *testing.T) {
 	s := newSite(t)
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "https://mail.example.org/events", http.NoBody)
-	r.AddCookie(newTicket(s.alice.ID).cookie(s.browser, sessionTime))
+	r.AddCookie(newToken(s.alice.ID).cookie(s.browser, sessionTTL))
 	held := -1
-	page := slowPage{httptest.NewRecorder(), func() { held = s.streams.each[s.alice.ID] }}
-	s.events(page, r)
-	if text := page.Body.String(); text != eventTexts[eventOver] || held != 0 {
+	page := slowPage{httptest.NewRecorder(), func() { held = s.streams.perAccount[s.alice.ID] }}
+	s.serveEvents(page, r)
+	if text := page.Body.String(); text != eventTexts[eventSessionEnded] || held != 0 {
 		t.Errorf("%q, while %d streams are held", text, held)
 	}
 }
@@ -205,7 +205,7 @@ func codeOf30(t *testing.T, secret string) string {
 }
 
 // olderNode is Logins of a node whose program does not number its sessions.
-type olderNode struct{ unknown }
+type olderNode struct{ noLogins }
 
 func (olderNode) Logins(context.Context, covey.AccountID) (map[covey.NodeID]history.Logons, int) {
 	return map[covey.NodeID]history.Logons{2: {Open: []history.Logon{{Client: history.Client{Protocol: "imap"}, Times: 1}}}}, 0
@@ -232,9 +232,9 @@ func TestPagesAreSmall(t *testing.T) {
 		t.Helper()
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "https://mail.example.org"+path, http.NoBody)
 		r.Header.Set("Accept-Encoding", "gzip")
-		r.AddCookie(s.ticket.cookie(s.browser, sessionTime))
+		r.AddCookie(s.ticket.cookie(s.browser, sessionTTL))
 		w := httptest.NewRecorder()
-		s.front().ServeHTTP(w, r)
+		s.publicHandler().ServeHTTP(w, r)
 		if w.Code != http.StatusOK {
 			t.Fatalf("%s: status %d", path, w.Code)
 		}

@@ -7,7 +7,11 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/textclean"
 )
+
+// A settingsHandler serves the profile, mail and vacation settings.
+type settingsHandler struct{ *request }
 
 // A tab leads to one page of the settings.
 type tab struct {
@@ -27,12 +31,12 @@ func tabs() []tab {
 	}
 }
 
-// settings answers with a page of the settings: that of the request's path, by the template of a
+// showSettings answers with a page of the settings: that of the request's path, by the template of a
 // name.
-func (v *visit) settings(name string, page any) error { return v.settingsAgain(200, name, page) }
+func (v *request) showSettings(name string, page any) error { return v.renderSettings(200, name, page) }
 
-// settingsAgain is settings for a form that was not taken as it is.
-func (v *visit) settingsAgain(status int, name string, page any) error {
+// renderSettings is settings for a form that was not taken as it is.
+func (v *request) renderSettings(status int, name string, page any) error {
 	all := tabs()
 	title := "Settings"
 	for i := range all {
@@ -41,13 +45,13 @@ func (v *visit) settingsAgain(status int, name string, page any) error {
 			all[i].Here, title = true, all[i].Label+" – Settings"
 		}
 	}
-	return v.present(status, "", view{name: name, Title: title, Page: page, Settings: all})
+	return v.render(status, "", pageData{name: name, Title: title, Page: page, Settings: all})
 }
 
 // saved goes back to the page of a form whose content is stored.
-func (v *visit) saved(text string) error {
-	v.tell(note{Text: text})
-	v.see(v.r.URL.Path)
+func (v *request) saved(text string) error {
+	v.flash(notice{Text: text})
+	v.redirect(v.r.URL.Path)
 	return nil
 }
 
@@ -60,7 +64,7 @@ type profilePage struct {
 	Limit               int               // octets of a field
 }
 
-func (v *visit) profile() error {
+func (v settingsHandler) showProfile() error {
 	page := profilePage{Limit: directory.MaxFieldText}
 	fields, err := v.s.cfg.Directory.Info(v.account.ID)
 	if err != nil {
@@ -82,12 +86,12 @@ func (v *visit) profile() error {
 		return err
 	}
 	page.Detail = v.account.Address.Local + "+shop@" + v.account.Address.Domain
-	return v.settings("settings", page)
+	return v.showSettings("settings", page)
 }
 
 // addresses returns those that the user may write from, the account's own first. Each takes a
 // detail too, as in ann+news@example.org.
-func (v *visit) addresses() ([]covey.Address, error) {
+func (v settingsHandler) addresses() ([]covey.Address, error) {
 	aliases, err := v.s.cfg.Directory.LeadingTo(v.account.Address)
 	if err != nil {
 		return nil, err
@@ -95,7 +99,7 @@ func (v *visit) addresses() ([]covey.Address, error) {
 	slices.SortFunc(aliases, func(a, b covey.Address) int { return cmp.Compare(a.String(), b.String()) })
 	list := []covey.Address{v.account.Address}
 	for _, a := range aliases {
-		if a.Local == "" || len(list) == mostAsked { // a catch-all is no address
+		if a.Local == "" || len(list) == maxOwnerLookups { // a catch-all is no address
 			continue
 		}
 		owns, err := v.s.cfg.Directory.Owns(v.r.Context(), v.account.ID, a)
@@ -109,14 +113,14 @@ func (v *visit) addresses() ([]covey.Address, error) {
 	return list, nil
 }
 
-func (v *visit) saveProfile() error {
+func (v settingsHandler) saveProfile() error {
 	if err := v.parseForm(); err != nil {
 		return err
 	}
 	var fields []directory.Field
 	for _, key := range []string{directory.InfoName, directory.InfoPhone, directory.InfoAddress} {
 		if values, ok := v.r.PostForm[key]; ok {
-			fields = append(fields, directory.Field{Key: key, Value: clean(values[0], directory.MaxFieldText)})
+			fields = append(fields, directory.Field{Key: key, Value: textclean.Line(values[0], directory.MaxFieldText)})
 		}
 	}
 	if err := v.s.cfg.Directory.SetInfo(v.r.Context(), v.account.Address, fields...); err != nil {

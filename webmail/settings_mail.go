@@ -22,11 +22,11 @@ type mailPage struct {
 // A languageName is a language, as in BCP 47, and what those call it who speak it.
 type languageName struct{ Tag, Name string }
 
-func (v *visit) mailSettings() error {
+func (v settingsHandler) showMailSettings() error {
 	return v.mailForm(http.StatusOK, mailPage{preferences: v.preferences()})
 }
 
-func (v *visit) mailForm(status int, page mailPage) error {
+func (v settingsHandler) mailForm(status int, page mailPage) error {
 	page.Undos, page.Languages = []int{0, 5, 10, 20, 30, 60}, languages()
 	fields, err := v.s.cfg.Directory.Info(v.account.ID)
 	if err != nil {
@@ -41,7 +41,7 @@ func (v *visit) mailForm(status int, page mailPage) error {
 		page.Undos = append(page.Undos, page.Undo)
 		slices.Sort(page.Undos)
 	}
-	return v.settingsAgain(status, "settings-mail", page)
+	return v.renderSettings(status, "settings-mail", page)
 }
 
 // languages are those to choose from, in which browsers write dates.
@@ -56,7 +56,7 @@ func languages() []languageName {
 	}
 }
 
-func (v *visit) saveMailSettings() error {
+func (v settingsHandler) saveMailSettings() error {
 	if err := v.parseForm(); err != nil {
 		return err
 	}
@@ -66,12 +66,12 @@ func (v *visit) saveMailSettings() error {
 		return covey.Errorf(covey.Invalid, "undo: %w", err)
 	}
 	var typed preferences
-	err = v.prefer(func(p *preferences) {
+	err = v.updatePreferences(func(p *preferences) {
 		p.Name, p.Signature, p.Language, p.Zone = f.Get("name"), f.Get("signature"), f.Get("language"), f.Get("zone")
 		p.Conversations, p.Undo = f.Get("conversations") != "", undo
 		typed = *p
 	})
-	var wrong problem
+	var wrong userError
 	if errors.As(err, &wrong) && wrong.Status < http.StatusInternalServerError {
 		return v.mailForm(wrong.Status, mailPage{preferences: typed, Problem: wrong.Text})
 	}

@@ -11,12 +11,18 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/password"
+	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/storage"
 )
 
-// leastPassword is how many characters a password has that a user chooses here.
-const leastPassword = 8
+// A securityHandler serves the password, two-factor and session settings.
+type securityHandler struct{ *request }
+
+func (v *request) security() securityHandler { return securityHandler{v} }
+
+// minPasswordLength is how many characters a password has that a user chooses here.
+const minPasswordLength = 8
 
 // A passwordPage shows by what one logs in.
 type passwordPage struct {
@@ -61,13 +67,13 @@ func protocolName(protocol string) string {
 	return protocol
 }
 
-func (v *visit) passwords() error { return v.showPasswords(200, passwordPage{}) }
+func (v securityHandler) showPasswords() error { return v.renderPasswords(200, passwordPage{}) }
 
-// showPasswords shows the page with what is in page of a form.
-func (v *visit) showPasswords(status int, page passwordPage) error {
+// renderPasswords shows the page with what is in page of a form.
+func (v securityHandler) renderPasswords(status int, page passwordPage) error {
 	ctx := v.r.Context()
 	var err error
-	page.Outside, page.Least = v.account.Origin != directory.FromCovey, leastPassword
+	page.Outside, page.Least = v.account.Origin != directory.FromCovey, minPasswordLength
 	if page.Recovery, page.Factor, err = v.s.cfg.Logon.SecondFactor(ctx, v.account); err != nil {
 		return err
 	}
@@ -76,7 +82,7 @@ func (v *visit) showPasswords(status int, page passwordPage) error {
 		return err
 	}
 	if len(list) > 0 {
-		used := v.used()
+		used := v.appPasswordUse()
 		for _, p := range list {
 			one := appPassword{Name: p.Name, Made: p.Made}
 			if last := used[p.Name]; !last.Before(p.Made) { // else it was another of that name
@@ -95,11 +101,11 @@ func (v *visit) showPasswords(status int, page passwordPage) error {
 			page.NewApps = append(page.NewApps, choice{protocol, protocolName(protocol), protocol != "pop3"})
 		}
 	}
-	return v.settingsAgain(status, "settings-password", page)
+	return v.renderSettings(status, "settings-password", page)
 }
 
-// used returns when each app password was last seen.
-func (v *visit) used() map[string]time.Time {
+// appPasswordUse returns when each app password was last seen.
+func (v securityHandler) appPasswordUse() map[string]time.Time {
 	last := make(map[string]time.Time)
 	nodes, _ := v.s.cfg.Logins.Logins(v.r.Context(), v.account.ID)
 	for _, known := range nodes {
@@ -116,7 +122,7 @@ func (v *visit) used() map[string]time.Time {
 }
 
 // changePasswords does what one of the forms of the page asks for.
-func (v *visit) changePasswords() error {
+func (v securityHandler) changePasswords() error {
 	if err := v.parseForm(); err != nil {
 		return err
 	}
@@ -124,15 +130,15 @@ func (v *visit) changePasswords() error {
 	case "password":
 		return v.changePassword()
 	case "add":
-		return v.addApp()
+		return v.addAppPassword()
 	case "remove":
 		if err := v.s.cfg.Logon.RemoveAppPassword(v.r.Context(), v.account, v.r.PostForm.Get("name")); err != nil {
 			return err
 		}
 		return v.saved("The app password works no more.")
 	case "off":
-		if why, err := v.confirm(); why != "" || err != nil {
-			return v.refuse(do, why, err)
+		if why, err := v.confirmPassword(); why != "" || err != nil {
+			return v.rejectForm(do, why, err)
 		}
 		if err := v.s.cfg.Logon.RemoveSecondFactor(v.r.Context(), v.account); err != nil {
 			return err
@@ -142,9 +148,9 @@ func (v *visit) changePasswords() error {
 	return covey.Errorf(covey.Invalid, "unknown action")
 }
 
-// confirm asks for the password once more, in the field old: somebody else may sit there.
-func (v *visit) confirm() (why string, err error) {
-	err = v.s.cfg.Logon.Confirm(v.r.Context(), v.s.conn(v.client), v.account, v.r.PostForm.Get("old"))
+// confirmPassword asks for the password once more, in the field old: somebody else may sit there.
+func (v securityHandler) confirmPassword() (why string, err error) {
+	err = v.s.cfg.Logon.Confirm(v.r.Context(), v.s.logonConn(v.client), v.account, v.r.PostForm.Get("old"))
 	switch covey.KindOf(err) {
 	case covey.Denied:
 		return "The password is wrong.", nil
@@ -154,12 +160,12 @@ func (v *visit) confirm() (why string, err error) {
 	return "", err
 }
 
-func (v *visit) changePassword() error {
+func (v securityHandler) changePassword() error {
 	f := v.r.PostForm
 	next := f.Get("new")
 	why := ""
 	switch {
-	case utf8.RuneCountInString(next) < leastPassword:
+	case utf8.RuneCountInString(next) < minPasswordLength:
 		why = "The new password is too short."
 	case next != f.Get("again"):
 		why = "The two new passwords differ."
@@ -168,44 +174,44 @@ func (v *visit) changePassword() error {
 	}
 	var err error
 	if why == "" {
-		why, err = v.confirm()
+		why, err = v.confirmPassword()
 	}
 	if why != "" || err != nil {
-		return v.refuse("password", why, err)
+		return v.rejectForm("password", why, err)
 	}
 	ctx := v.r.Context()
 	if err := v.s.cfg.Directory.SetPassword(ctx, v.account.Address, "{PLAIN}"+next); err != nil {
 		return err
 	}
 	// All sessions are over, this one too: the browser gets another.
-	if err := v.renew(); err != nil {
+	if err := v.resetSessions(); err != nil {
 		v.s.log.Warn("no new session after another password", "account", v.account.Address.String(), "err", err)
-		return problem{Status: 503, Text: "Your password is changed. Log in again with the new one."}
+		return userError{Status: 503, Text: "Your password is changed. Log in again with the new one."}
 	}
 	return v.saved("Your password is changed. Give it to your mail programs, too.")
 }
 
-// renew begins a new session for this browser, and ends all that the account has.
-func (v *visit) renew() error {
+// resetSessions begins a new session for this browser, and ends all that the account has.
+func (v securityHandler) resetSessions() error {
 	ctx := v.r.Context()
 	if err := v.mail.PutRecords(ctx, storage.RecordChange{Op: storage.DropRecords, Kind: storage.SessionRecord}); err != nil {
 		return err
 	}
-	t, err := v.s.begin(ctx, v.account, v.client, v.r.UserAgent())
+	t, err := v.s.startSession(ctx, v.account, v.client, v.r.UserAgent())
 	if err != nil {
 		return err
 	}
-	v.ticket = t
-	http.SetCookie(v.w, t.cookie(v.client, sessionTime))
+	v.token = t
+	http.SetCookie(v.w, t.cookie(v.client, sessionTTL))
 	return nil
 }
 
-func (v *visit) addApp() error {
+func (v securityHandler) addAppPassword() error {
 	if err := v.upgraded(); err != nil {
 		return err
 	}
 	f := v.r.PostForm
-	page := passwordPage{At: "add", Name: clean(f.Get("name"), directory.MaxAuthenticatorName)}
+	page := passwordPage{At: "add", Name: textclean.Line(f.Get("name"), directory.MaxAuthenticatorName)}
 	for _, protocol := range logon.AppProtocols() {
 		page.NewApps = append(page.NewApps, choice{protocol, protocolName(protocol), slices.Contains(f["for"], protocol)})
 	}
@@ -216,32 +222,32 @@ func (v *visit) addApp() error {
 	case len(f["for"]) == 0:
 		page.Reason = "Choose what it is for."
 	default:
-		page.Reason, err = v.confirm()
+		page.Reason, err = v.confirmPassword()
 	}
 	if err != nil {
 		return err
 	}
 	if page.Reason != "" {
-		return v.showPasswords(403, page)
+		return v.renderPasswords(403, page)
 	}
 	secret, err := v.s.cfg.Logon.AddAppPassword(v.r.Context(), v.account, page.Name, f["for"])
 	switch {
 	case errors.Is(err, covey.Exists):
 		page.Reason = "There is one with that name already. If you never got to see it, remove it first."
-		return v.showPasswords(409, page)
+		return v.renderPasswords(409, page)
 	case errors.Is(err, covey.Limit):
 		page.Reason = "There are too many. Remove one first."
-		return v.showPasswords(429, page)
+		return v.renderPasswords(429, page)
 	case err != nil:
 		return err
 	}
-	return v.showPasswords(200, passwordPage{Name: page.Name, Secret: secret})
+	return v.renderPasswords(200, passwordPage{Name: page.Name, Secret: secret})
 }
 
-// refuse shows the page with why a form was not taken, or returns the error.
-func (v *visit) refuse(form, why string, err error) error {
+// rejectForm shows the page with why a form was not taken, or returns the error.
+func (v securityHandler) rejectForm(form, why string, err error) error {
 	if err != nil {
 		return err
 	}
-	return v.showPasswords(403, passwordPage{At: form, Reason: why})
+	return v.renderPasswords(403, passwordPage{At: form, Reason: why})
 }

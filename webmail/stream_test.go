@@ -20,20 +20,20 @@ func TestStreamOutlivesItsDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var h2 http.Protocols
 		h2.SetUnencryptedHTTP2(true)
-		conns, busy := newPassedConns(), new(sync.WaitGroup)
+		conns, busy := newConnListener(), new(sync.WaitGroup)
 		defer busy.Wait()
 		srv := &http.Server{Protocols: &h2, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			out := newStream(w)
 			for range 2 {
-				_ = out.tell(eventNews) // the browser finds out
-				<-time.After(beatTime)
+				_ = out.send(eventChanged) // the browser finds out
+				<-time.After(heartbeatInterval)
 			}
 		})}
 		defer srv.Close()
 		busy.Go(func() { _ = srv.Serve(conns) })
 		browser := &http.Transport{Protocols: &h2, DialContext: func(context.Context, string, string) (net.Conn, error) {
 			here, there := net.Pipe()
-			busy.Go(func() { conns.take(there) })
+			busy.Go(func() { conns.add(there) })
 			return here, nil
 		}}
 		defer browser.CloseIdleConnections()
@@ -46,7 +46,7 @@ func TestStreamOutlivesItsDeadline(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer resp.Body.Close()
-		if text, err := io.ReadAll(resp.Body); err != nil || string(text) != strings.Repeat(eventTexts[eventNews], 2) {
+		if text, err := io.ReadAll(resp.Body); err != nil || string(text) != strings.Repeat(eventTexts[eventChanged], 2) {
 			t.Errorf("%q, error %v", text, err)
 		}
 	})
@@ -56,12 +56,12 @@ func TestStreamOutlivesItsDeadline(t *testing.T) {
 // answer to something meanwhile.
 func TestLongStreamsArePinged(t *testing.T) {
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/events", http.NoBody)
-	if got := lifeOf(r); got != streamTime {
+	if got := lifetimeOf(r); got != streamLifetime {
 		t.Errorf("%s: %v", r.Proto, got)
 	}
 	r.ProtoMajor = 2
-	if ping := newServer(t, nil).browsers.HTTP2.SendPingTimeout; lifeOf(r) != longStream || ping <= 0 || ping >= streamTime {
-		t.Errorf("HTTP/2: %v, pinged after %v", lifeOf(r), ping)
+	if ping := newServer(t, nil).publicServer.HTTP2.SendPingTimeout; lifetimeOf(r) != streamLifetimeHTTP2 || ping <= 0 || ping >= streamLifetime {
+		t.Errorf("HTTP/2: %v, pinged after %v", lifetimeOf(r), ping)
 	}
 }
 
@@ -76,9 +76,9 @@ func TestTrunkIsFull(t *testing.T) {
 	busy.Go(func() { _ = s.ServePassed() }) // until Shutdown
 	busy.Go(func() { s.Accept(there) })
 	busy.Go(func() {
-		_, err := io.WriteString(here, "GET "+trunkPath+" HTTP/1.1\r\nHost: node\r\nConnection: Upgrade\r\nUpgrade: "+trunkName+"\r\n\r\n")
-		for n := uint64(1); n <= mostStreams+1 && err == nil; n++ {
-			_, err = io.WriteString(here, trunkLine{trunkBegin, n, listener{s.browser, s.ticket}}.String())
+		_, err := io.WriteString(here, "GET "+relayPath+" HTTP/1.1\r\nHost: node\r\nConnection: Upgrade\r\nUpgrade: "+relayProtocol+"\r\n\r\n")
+		for n := uint64(1); n <= maxStreams+1 && err == nil; n++ {
+			_, err = io.WriteString(here, relayLine{relayBegin, n, subscriber{s.browser, s.ticket}}.String())
 		}
 		if err != nil {
 			t.Error(err)
@@ -88,23 +88,23 @@ func TestTrunkIsFull(t *testing.T) {
 	if resp, err := http.ReadResponse(in, nil); err != nil || resp.StatusCode != http.StatusSwitchingProtocols {
 		t.Fatalf("%+v, error %v", resp, err)
 	}
-	for lines := trunkLines(in); ; {
+	for lines := relayScanner(in); ; {
 		if !lines.Scan() {
 			t.Fatalf("the trunk ends: %v", lines.Err())
 		}
-		l, err := parseTrunkLine(lines.Text())
+		l, err := parseRelayLine(lines.Text())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if l.what == eventNews {
+		if l.kind == eventChanged {
 			continue
 		}
-		if l.what != eventElsewhere || l.number != mostStreams+1 {
+		if l.kind != eventNotLeader || l.id != maxStreams+1 {
 			t.Errorf("%q", lines.Text())
 		}
 		break
 	}
-	if e := meanwhile(errElsewhere); e != eventNews {
+	if e := fallbackEvent(errNotLeader); e != eventChanged {
 		t.Errorf("event %c", e)
 	}
 }
@@ -112,12 +112,12 @@ func TestTrunkIsFull(t *testing.T) {
 // A page for which there is no stream looks at the mail, and again when its browser comes back.
 func TestPageWithoutStream(t *testing.T) {
 	s := newSite(t)
-	for s.streams.enter(s.alice.ID) {
+	for s.streams.acquire(s.alice.ID) {
 	}
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "https://mail.example.org/events", http.NoBody)
-	r.AddCookie(s.ticket.cookie(s.browser, sessionTime))
+	r.AddCookie(s.ticket.cookie(s.browser, sessionTTL))
 	page := slowPage{httptest.NewRecorder(), func() {}}
-	s.events(page, r)
+	s.serveEvents(page, r)
 	if page.Code != http.StatusOK || page.Body.String() != "retry: 60000\ndata: news\n\n" {
 		t.Errorf("status %d, %q", page.Code, page.Body)
 	}
@@ -130,7 +130,7 @@ func TestApartPanics(t *testing.T) {
 			t.Errorf("recovered %v", v)
 		}
 	}()
-	_ = apart(func() error { panic("broken") })
+	_ = onFreshStack(func() error { panic("broken") })
 }
 
 // A longPage remembers the longest part that was written to it.
@@ -146,10 +146,10 @@ func (p *longPage) Write(b []byte) (int, error) {
 
 // Pages leave no long buffers behind, and files do not come in crumbs.
 func TestPieces(t *testing.T) {
-	text := strings.Repeat("0123456789", inPieces/5)
-	for size, longest := range map[int]int{100: 100, pieceSize + 1: pieceSize, inPieces: pieceSize, len(text): len(text) - inPieces} {
+	text := strings.Repeat("0123456789", chunkedPrefix/5)
+	for size, longest := range map[int]int{100: 100, chunkSize + 1: chunkSize, chunkedPrefix: chunkSize, len(text): len(text) - chunkedPrefix} {
 		page := &longPage{ResponseRecorder: httptest.NewRecorder()}
-		n, err := (&pieces{ResponseWriter: page}).Write([]byte(text[:size]))
+		n, err := (&chunkWriter{ResponseWriter: page}).Write([]byte(text[:size]))
 		if n != size || err != nil || page.Body.String() != text[:size] || page.longest != longest {
 			t.Errorf("%d octets: %d came, up to %d at once, want %d; error %v", size, n, page.longest, longest, err)
 		}

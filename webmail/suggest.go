@@ -7,19 +7,20 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/covey-mail/covey/internal/addrlist"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
 
 const (
-	mostRecalled  = 1000 // messages of Sent, the latest, whose recipients are suggested
-	mostSuggested = 3000 // addresses
-	mostOthers    = 3    // folders beside Sent with sent mail
+	maxSentScan         = 1000 // messages of Sent, the latest, whose recipients are suggested
+	maxSuggestions      = 3000 // addresses
+	maxExtraSentFolders = 3    // folders beside Sent with sent mail
 )
 
-// A known is somebody that the user may want to write to.
-type known struct {
+// A suggestion is somebody that the user may want to write to.
+type suggestion struct {
 	name, address string
 	weight        float64
 }
@@ -28,21 +29,21 @@ type known struct {
 // people of the address book and those written to, who may have been written to by any program.
 // Those written to often and lately come first. A page asks once and looks for itself while
 // somebody types.
-func (v *visit) suggest() error {
-	v.script = true
-	book, err := v.addressBook()
+func (v contactsHandler) suggest() error {
+	v.wantsJSON = true
+	book, err := v.loadContacts()
 	if err != nil {
 		return err
 	}
-	found := make(map[string]*known)
-	if err := v.recall(found); err != nil {
+	found := make(map[string]*suggestion)
+	if err := v.collectRecipients(found); err != nil {
 		return err
 	}
 	for _, p := range book {
 		for _, address := range p.Addresses {
 			k := found[strings.ToLower(address)]
 			if k == nil {
-				k = &known{address: address}
+				k = &suggestion{address: address}
 				found[strings.ToLower(address)] = k
 			}
 			if p.Name != "" { // as the user calls them
@@ -51,33 +52,33 @@ func (v *visit) suggest() error {
 		}
 	}
 	list := slices.Collect(maps.Values(found))
-	slices.SortFunc(list, func(a, b *known) int {
+	slices.SortFunc(list, func(a, b *suggestion) int {
 		return cmp.Or(cmp.Compare(b.weight, a.weight), cmp.Compare(a.address, b.address))
 	})
-	out := make([]string, min(len(list), mostSuggested))
+	out := make([]string, min(len(list), maxSuggestions))
 	for i, k := range list[:len(out)] {
-		out[i] = addressee(k.name, k.address)
+		out[i] = addrlist.Format(k.name, k.address)
 	}
-	v.json(http.StatusOK, out)
+	v.writeJSON(http.StatusOK, out)
 	return nil
 }
 
-// recall finds to whom the latest messages went that were sent, by their addresses in lower case. Other programs may have put
+// collectRecipients finds to whom the latest messages went that were sent, by their addresses in lower case. Other programs may have put
 // some into folders of their own.
-func (v *visit) recall(found map[string]*known) error {
-	name, view, err := v.openUseful(storage.Sent)
+func (v contactsHandler) collectRecipients(found map[string]*suggestion) error {
+	name, view, err := v.openSpecialFolder(storage.Sent)
 	if err != nil {
 		return err
 	}
 	defer view.Close()
-	all, err := v.boxes()
+	all, err := v.mailboxes()
 	if err != nil {
 		return err
 	}
 	others := 0
 	for i := range all {
 		f := &all[i]
-		if f.Name == name || f.Messages == 0 || likeness(&f.Mailbox) != storage.Sent || others == mostOthers {
+		if f.Name == name || f.Messages == 0 || guessUse(&f.Mailbox) != storage.Sent || others == maxExtraSentFolders {
 			continue
 		}
 		others++
@@ -85,22 +86,22 @@ func (v *visit) recall(found map[string]*known) error {
 		if err != nil {
 			return err
 		}
-		err = v.recallFrom(other, found)
+		err = v.collectRecipientsFrom(other, found)
 		other.Close()
 		if err != nil {
 			return err
 		}
 	}
-	return v.recallFrom(view, found) // last: its names count
+	return v.collectRecipientsFrom(view, found) // last: its names count
 }
 
-// recallFrom is recall for one folder.
-func (v *visit) recallFrom(view *mailbox.View, found map[string]*known) error {
-	uids := latest(view.Within([]storage.UIDRange{{First: 1, Last: 1<<32 - 1}}), mostRecalled)
+// collectRecipientsFrom is recall for one folder.
+func (v contactsHandler) collectRecipientsFrom(view *mailbox.View, found map[string]*suggestion) error {
+	uids := lastUIDs(view.Within([]storage.UIDRange{{First: 1, Last: 1<<32 - 1}}), maxSentScan)
 	if len(uids) == 0 {
 		return nil
 	}
-	n := count(uids)
+	n := countUIDs(uids)
 	return view.Messages(v.r.Context(), storage.Query{UIDs: uids, Summary: true}, func(m *storage.Message) error {
 		n--
 		sum, err := message.Decode(m.Summary)
@@ -114,10 +115,10 @@ func (v *visit) recallFrom(view *mailbox.View, found map[string]*known) error {
 			key := strings.ToLower(p.Address)
 			k := found[key]
 			if k == nil {
-				k = &known{address: p.Address}
+				k = &suggestion{address: p.Address}
 				found[key] = k
 			}
-			if addressee(p.Name, p.Address) != p.Address { // the latest comes last
+			if addrlist.Format(p.Name, p.Address) != p.Address { // the latest comes last
 				k.name = p.Name
 			}
 			k.weight += 20 / float64(20+n)

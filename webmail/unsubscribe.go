@@ -6,15 +6,17 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/addrlist"
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/outbound/mx"
 	"github.com/covey-mail/covey/storage"
 )
 
-// A farewell is how one leaves the list that a message came by (RFC 2369): with a letter, or on a page elsewhere.
+// A unsubscribeLink is how one leaves the list that a message came by (RFC 2369): with a letter, or on a page elsewhere.
 // This server asks nobody for that page.
-type farewell struct {
+type unsubscribeLink struct {
 	ID            string // of the letter: however often the button is pressed, it is sent once
 	To            string // empty: it is a page
 	Subject, Text string
@@ -25,13 +27,13 @@ type farewell struct {
 // Limits on what a list wants to be told, in octets. It is a word or a code: nobody is to send more than that
 // with one click for a stranger.
 const (
-	maxFarewell = 500
-	usualWord   = "unsubscribe"
+	maxUnsubscribeText     = 500
+	defaultUnsubscribeText = "unsubscribe"
 )
 
 // parseUnsubscribe reads List-Unsubscribe, URLs in angle brackets. It returns the first letter, or else the first page,
 // and nil if there is neither.
-func parseUnsubscribe(value string) (found *farewell) {
+func parseUnsubscribe(value string) (found *unsubscribeLink) {
 	for {
 		_, rest, ok := strings.Cut(value, "<")
 		text, rest, closed := strings.Cut(rest, ">")
@@ -45,20 +47,20 @@ func parseUnsubscribe(value string) (found *farewell) {
 		}
 		switch u.Scheme {
 		case "mailto":
-			if f := farewellBy(u); f != nil {
+			if f := unsubscribeMail(u); f != nil {
 				return f
 			}
 		case "https":
 			if found == nil {
-				found = pageAt(u)
+				found = unsubscribePage(u)
 			}
 		}
 	}
 }
 
-// pageAt returns a page that names its host as it is; nil for others. Letters that look like others are told apart in
+// unsubscribePage returns a page that names its host as it is; nil for others. Letters that look like others are told apart in
 // its ASCII form.
-func pageAt(u *url.URL) *farewell {
+func unsubscribePage(u *url.URL) *unsubscribeLink {
 	host, err := mx.ASCII(u.Hostname())
 	if err != nil || u.User != nil {
 		return nil
@@ -68,34 +70,34 @@ func pageAt(u *url.URL) *farewell {
 		port = ":" + u.Port()
 	}
 	u.Host = host + port
-	return &farewell{Page: u.String(), Host: host}
+	return &unsubscribeLink{Page: u.String(), Host: host}
 }
 
-// farewellBy reads a mailto: URL (RFC 6068) with one address; nil for others. Fields but the subject and the text are
+// unsubscribeMail reads a mailto: URL (RFC 6068) with one address; nil for others. Fields but the subject and the text are
 // not taken.
-func farewellBy(u *url.URL) *farewell {
+func unsubscribeMail(u *url.URL) *unsubscribeLink {
 	address, fields, err := parseMailto(u)
 	if err != nil {
 		return nil
 	}
-	to, err := parsePeople(address)
+	to, err := addrlist.Parse(address)
 	if err != nil || len(to) != 1 {
 		return nil
 	}
-	f := &farewell{ID: newID(), To: to[0].addr.String(), Subject: usualWord, Text: usualWord}
-	f.Subject = cmp.Or(clean(fields["subject"], maxFarewell), f.Subject)
-	f.Text = cmp.Or(clean(fields["body"], maxFarewell), f.Text)
+	f := &unsubscribeLink{ID: newID(), To: to[0].Address.String(), Subject: defaultUnsubscribeText, Text: defaultUnsubscribeText}
+	f.Subject = cmp.Or(textclean.Line(fields["subject"], maxUnsubscribeText), f.Subject)
+	f.Text = cmp.Or(textclean.Line(fields["body"], maxUnsubscribeText), f.Text)
 	return f
 }
 
-// farewells returns those of messages in a folder, by UID. In Spam there are none: to answer there tells that
+// unsubscribeLinks returns those of messages in a folder, by UID. In Spam there are none: to answer there tells that
 // somebody reads it.
-func (v *visit) farewells(view *mailbox.View, uids []storage.UIDRange) (map[covey.UID]*farewell, error) {
-	found, box := make(map[covey.UID]*farewell), view.Mailbox()
-	if len(uids) == 0 || likeness(&box) == storage.Junk {
+func (v sendHandler) unsubscribeLinks(view *mailbox.View, uids []storage.UIDRange) (map[covey.UID]*unsubscribeLink, error) {
+	found, box := make(map[covey.UID]*unsubscribeLink), view.Mailbox()
+	if len(uids) == 0 || guessUse(&box) == storage.Junk {
 		return found, nil
 	}
-	err := view.Messages(v.r.Context(), storage.Query{UIDs: sorted(uids), Heading: true}, func(m *storage.Message) error {
+	err := view.Messages(v.r.Context(), storage.Query{UIDs: mergeRanges(uids), Heading: true}, func(m *storage.Message) error {
 		if len(m.Heading) == 0 {
 			return nil // it is not known yet
 		}
@@ -108,16 +110,16 @@ func (v *visit) farewells(view *mailbox.View, uids []storage.UIDRange) (map[cove
 	return found, err
 }
 
-// offerFarewells fills in how to leave the lists by which the messages of a page came. Without that they can be read
+// addUnsubscribeLinks fills in how to leave the lists by which the messages of a page came. Without that they can be read
 // all the same.
-func (s *shelf) offerFarewells(list []*said, sheets []sheet) {
+func (s *folderView) addUnsubscribeLinks(list []*brief, sheets []messageView) {
 	var uids []storage.UIDRange
 	for _, one := range list {
 		if one.Mailbox == s.box.ID {
 			uids = append(uids, storage.UIDRange{First: one.UID, Last: one.UID})
 		}
 	}
-	found, err := s.v.farewells(s.view, uids)
+	found, err := s.v.sender().unsubscribeLinks(s.view, uids)
 	if err != nil {
 		s.v.s.log.Debug("nobody is told how to leave a list", "err", err)
 	}
@@ -129,7 +131,7 @@ func (s *shelf) offerFarewells(list []*said, sheets []sheet) {
 }
 
 // unsubscribe sends the letter that leaves a list. It can be taken back as others can.
-func (v *visit) unsubscribe() error {
+func (v sendHandler) unsubscribe() error {
 	if err := v.parseForm(); err != nil {
 		return err
 	}
@@ -137,32 +139,32 @@ func (v *visit) unsubscribe() error {
 	if !isID(id) {
 		return covey.Errorf(covey.Invalid, "letter without an id")
 	}
-	o, err := v.opened()
+	o, err := v.openRequested()
 	if err != nil {
 		return err
 	}
 	defer o.view.Close()
-	found, err := v.farewells(o.view, []storage.UIDRange{{First: o.msg.UID, Last: o.msg.UID}})
+	found, err := v.unsubscribeLinks(o.view, []storage.UIDRange{{First: o.msg.UID, Last: o.msg.UID}})
 	if err != nil {
 		return err
 	}
 	is := found[o.msg.UID]
 	if is == nil || is.To == "" {
-		return problem{Status: 404, Text: "This message does not say how to unsubscribe by mail."}
+		return userError{Status: 404, Text: "This message does not say how to unsubscribe by mail."}
 	}
 	header, err := o.header()
 	if err != nil {
 		return err
 	}
-	mine, err := v.mine(o.sum, header) // a list knows its readers by their addresses
+	mine, err := v.composer().findOwnAddresses(o.sum, header) // a list knows its readers by their addresses
 	if err != nil {
 		return err
 	}
-	f := &letterForm{
-		letter: letter{ID: id, From: v.writeAs(mine.from), To: is.To, Subject: is.Subject, Text: is.Text},
-		next:   localPath(v.r.PostForm.Get("next")), ready: true,
+	f := &composeForm{
+		draft: draft{ID: id, From: v.composer().identity(mine.from), To: is.To, Subject: is.Subject, Text: is.Text},
+		next:  localPath(v.r.PostForm.Get("next")), generated: true,
 	}
 	f.Typed = v.s.cfg.Now().UnixMilli()
-	f.trim()
+	f.sanitize()
 	return v.dispatch(f)
 }

@@ -5,14 +5,18 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/covey-mail/covey/internal/addrlist"
 )
 
 func TestParseUnsubscribe(t *testing.T) {
-	letter := func(to, subject, text string) *farewell { return &farewell{To: to, Subject: subject, Text: text} }
-	page := func(url, host string) *farewell { return &farewell{Page: url, Host: host} }
+	letter := func(to, subject, text string) *unsubscribeLink {
+		return &unsubscribeLink{To: to, Subject: subject, Text: text}
+	}
+	page := func(url, host string) *unsubscribeLink { return &unsubscribeLink{Page: url, Host: host} }
 	for _, tt := range []struct {
 		value string
-		want  *farewell
+		want  *unsubscribeLink
 	}{
 		{"", nil},
 		{"no brackets@example.org", nil},
@@ -48,7 +52,7 @@ func FuzzParseUnsubscribe(f *testing.F) {
 		switch {
 		case is == nil:
 		case is.To != "":
-			if to, err := parsePeople(is.To); err != nil || len(to) != 1 || strings.ContainsAny(is.To+is.Subject+is.Text, "\r\n") || len(is.Subject)+len(is.Text) > 2*maxFarewell {
+			if to, err := addrlist.Parse(is.To); err != nil || len(to) != 1 || strings.ContainsAny(is.To+is.Subject+is.Text, "\r\n") || len(is.Subject)+len(is.Text) > 2*maxUnsubscribeText {
 				t.Errorf("%q becomes %+v", value, is)
 			}
 		case !strings.HasPrefix(is.Page, "https://") || is.Host == "":

@@ -8,6 +8,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/rules"
 	"github.com/covey-mail/covey/storage"
 )
@@ -23,8 +24,8 @@ type vacationPage struct {
 	MostSubject, MostText int
 }
 
-// vacation shows the vacation reply.
-func (v *visit) vacation() error {
+// showVacation shows the vacation reply.
+func (v settingsHandler) showVacation() error {
 	r, err := v.mail.Record(v.r.Context(), storage.FilterRecord, rules.VacationKey)
 	if err != nil && !errors.Is(err, covey.NotFound) {
 		return err
@@ -36,7 +37,7 @@ func (v *visit) vacation() error {
 		}
 	}
 	page := vacationPage{On: is.On, Subject: is.Subject, Text: is.Text}
-	zone := v.looks().zone
+	zone := v.renderer().zone
 	if !is.From.IsZero() {
 		page.Begin, page.First = is.From, is.From.In(zone).Format(time.DateOnly)
 	}
@@ -47,17 +48,17 @@ func (v *visit) vacation() error {
 	return v.vacationForm(page)
 }
 
-func (v *visit) vacationForm(page vacationPage) error {
+func (v settingsHandler) vacationForm(page vacationPage) error {
 	page.MostSubject, page.MostText = rules.MaxReplySubject, rules.MaxReplyText
 	status := http.StatusOK
 	if page.Problem != "" {
 		status = http.StatusBadRequest
 	}
-	return v.settingsAgain(status, "vacation", page)
+	return v.renderSettings(status, "vacation", page)
 }
 
 // saveVacation stores the vacation reply. Who had one before gets the next a week after it.
-func (v *visit) saveVacation() error {
+func (v settingsHandler) saveVacation() error {
 	if err := v.parseForm(); err != nil {
 		return err
 	}
@@ -67,7 +68,7 @@ func (v *visit) saveVacation() error {
 	form := v.r.PostForm
 	page := vacationPage{
 		On: form.Get("on") != "", First: strings.TrimSpace(form.Get("first")), Last: strings.TrimSpace(form.Get("last")),
-		Subject: clean(form.Get("subject"), maxSubject), Text: lines(form.Get("text")),
+		Subject: textclean.Line(form.Get("subject"), maxSubject), Text: textclean.Lines(form.Get("text")),
 	}
 	is := rules.Vacation{On: page.On, Subject: page.Subject, Text: page.Text}
 	zone := v.zone(form.Get("zone"))

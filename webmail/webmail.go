@@ -104,10 +104,10 @@ type Config struct {
 
 func (c *Config) setDefaults() {
 	if c.Nodes == nil {
-		c.Nodes = alone{}
+		c.Nodes = singleNode{}
 	}
 	if c.Logins == nil {
-		c.Logins = unknown{}
+		c.Logins = noLogins{}
 	}
 	if c.Ready == nil {
 		c.Ready = func() bool { return true }
@@ -135,53 +135,53 @@ func (c *Config) setDefaults() {
 	}
 }
 
-// alone is Nodes without others.
-type alone struct{}
+// singleNode is Nodes without others.
+type singleNode struct{}
 
-func (alone) Leader(context.Context, covey.ShardID) (covey.NodeID, error) { return 0, nil }
+func (singleNode) Leader(context.Context, covey.ShardID) (covey.NodeID, error) { return 0, nil }
 
-func (alone) Dial(_ context.Context, node covey.NodeID) (net.Conn, error) {
+func (singleNode) Dial(_ context.Context, node covey.NodeID) (net.Conn, error) {
 	return nil, covey.Errorf(covey.Unavailable, "there is no node %s", node)
 }
 
-// unknown is Logins that nobody knows.
-type unknown struct{}
+// noLogins is Logins that nobody knows.
+type noLogins struct{}
 
-func (unknown) Logins(context.Context, covey.AccountID) (map[covey.NodeID]history.Logons, int) {
+func (noLogins) Logins(context.Context, covey.AccountID) (map[covey.NodeID]history.Logons, int) {
 	return nil, 0
 }
 
-func (unknown) EndSession(_ context.Context, _ covey.NodeID, id covey.AccountID, session uint64) error {
+func (noLogins) EndSession(_ context.Context, _ covey.NodeID, id covey.AccountID, session uint64) error {
 	return covey.Errorf(covey.NotFound, "no session %d of account %d", session, id)
 }
 
 // A Server answers browsers, and other nodes on their behalf. It is safe for concurrent use.
 type Server struct {
-	cfg      Config
-	log      *slog.Logger
-	looks    *looks
-	packed   map[string][]byte // see packAssets; not changed
-	zones    zones             // looks for users who live elsewhere
-	browsers *http.Server
-	nodes    *http.Server // for what other nodes pass on
-	passed   *passedConns
-	passing  *http.Transport // to other nodes
-	kept     chan struct{}   // holds a token for each body that is kept to be sent again
-	hunts    chan struct{}   // holds a token for each search that reads
-	findTime time.Duration   // see the constant
-	turns    *turns[covey.AccountID]
-	fetches  *turns[covey.AccountID] // for files
-	large    *turns[covey.AccountID] // see largeRequest
-	letters  *turns[letterKey]       // one request at a time for each
-	orders   orders                  // of folders
-	base     context.Context         // of all requests
-	cancel   context.CancelFunc
+	cfg               Config
+	log               *slog.Logger
+	renderer          *renderer
+	gzippedAssets     map[string][]byte // see gzipAssets; not changed
+	zoneRenderers     rendererCache     // looks for users who live elsewhere
+	publicServer      *http.Server
+	peerServer        *http.Server // for what other nodes pass on
+	peerListener      *connListener
+	peerTransport     *http.Transport // to other nodes
+	replaySlots       chan struct{}   // holds a token for each body that is kept to be sent again
+	searchSlots       chan struct{}   // holds a token for each search that reads
+	bulkSearchTimeout time.Duration   // see the constant
+	pageLimiter       *keyedLimiter[covey.AccountID]
+	downloadLimiter   *keyedLimiter[covey.AccountID] // for files
+	largeLimiter      *keyedLimiter[covey.AccountID] // see largeRequest
+	draftLocks        *keyedLimiter[draftKey]        // one request at a time for each
+	orderCache        orderCache                     // of folders
+	baseCtx           context.Context                // of all requests
+	cancel            context.CancelFunc
 
 	metrics      *Metrics
-	streams      streamCount
-	trunks       trunks
-	doubts       *bell           // rings when sessions may have ended, or mail may have moved
-	open         context.Context // of streams
+	streams      streamLimiter
+	relays       relayPool
+	recheck      *broadcast      // rings when sessions may have ended, or mail may have moved
+	streamCtx    context.Context // of streams
 	closeStreams context.CancelFunc
 
 	requests sync.RWMutex // held for reading by each request; guards stopped
@@ -194,27 +194,27 @@ func New(cfg Config) (*Server, error) {
 		return nil, covey.Errorf(covey.Invalid, "webmail: Logon, Directory, Mailboxes and Delivery are needed")
 	}
 	cfg.setDefaults()
-	looks, err := newLooks(cfg.Zone, cfg.Now)
+	looks, err := newRenderer(cfg.Zone, cfg.Now)
 	if err != nil {
 		return nil, err
 	}
-	packed, err := packAssets()
+	packed, err := gzipAssets()
 	if err != nil {
 		return nil, err
 	}
 	s := &Server{
-		cfg: cfg, log: cfg.Logger.With("component", "web"), looks: looks, packed: packed, passed: newPassedConns(),
-		kept:  make(chan struct{}, mostKept),
-		hunts: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)), findTime: findTime, turns: newTurns[covey.AccountID](mostTurns, turnTime),
-		fetches: newTurns[covey.AccountID](mostTurns, fetchTime), letters: newTurns[letterKey](1, turnTime),
-		large: newTurns[covey.AccountID](1, turnTime),
+		cfg: cfg, log: cfg.Logger.With("component", "web"), renderer: looks, gzippedAssets: packed, peerListener: newConnListener(),
+		replaySlots: make(chan struct{}, maxReplayBodies),
+		searchSlots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)), bulkSearchTimeout: bulkSearchTimeout, pageLimiter: newKeyedLimiter[covey.AccountID](maxAccountRequests, requestQueueTimeout),
+		downloadLimiter: newKeyedLimiter[covey.AccountID](maxAccountRequests, downloadQueueTimeout), draftLocks: newKeyedLimiter[draftKey](1, requestQueueTimeout),
+		largeLimiter: newKeyedLimiter[covey.AccountID](1, requestQueueTimeout),
 	}
-	s.base, s.cancel = context.WithCancel(context.Background())
-	s.metrics, s.doubts, s.streams.each = cfg.Metrics, newBell(), make(map[covey.AccountID]int)
-	s.open, s.closeStreams = context.WithCancel(s.base)
-	s.trunks = trunks{ctx: s.open, nodes: cfg.Nodes, open: make(map[covey.NodeID]*trunk)}
-	s.passing = s.transport()
-	s.browsers = s.server(s.front())
-	s.nodes = s.server(http.HandlerFunc(s.passedOn))
+	s.baseCtx, s.cancel = context.WithCancel(context.Background())
+	s.metrics, s.recheck, s.streams.perAccount = cfg.Metrics, newBroadcast(), make(map[covey.AccountID]int)
+	s.streamCtx, s.closeStreams = context.WithCancel(s.baseCtx)
+	s.relays = relayPool{ctx: s.streamCtx, nodes: cfg.Nodes, open: make(map[covey.NodeID]*relay)}
+	s.peerTransport = s.newPeerTransport()
+	s.publicServer = s.newHTTPServer(s.publicHandler())
+	s.peerServer = s.newHTTPServer(http.HandlerFunc(s.serveForwarded))
 	return s, nil
 }

@@ -1,0 +1,21 @@
+package webmail
+
+import (
+	"net/http/httptest"
+	"strings"
+	"testing"
+)
+
+// People are found, and sorted, without regard to accents, as mail is.
+func TestBookWithoutAccents(t *testing.T) {
+	s := newSite(t)
+	v := &request{s: s.Server, r: httptest.NewRequestWithContext(t.Context(), "GET", "/contacts", nil), mail: s.account(), account: s.alice}
+	if err := v.contacts().putContacts(contact{ID: newID(), Name: "Zoe"}, contact{ID: newID(), Name: "Änne Müller"}); err != nil {
+		t.Fatal(err)
+	}
+	page := s.shows("/contacts", "Zoe", "Änne")
+	if strings.Index(page, "<b>Zoe") < strings.Index(page, "<b>Änne") {
+		t.Error("Zoe comes first")
+	}
+	s.shows("/contacts?find=muller", "<b>Änne", "-<b>Zoe")
+}

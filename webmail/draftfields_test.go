@@ -1,0 +1,308 @@
+package webmail
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/addrlist"
+	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/internal/textclean"
+	"github.com/covey-mail/covey/webmail/display"
+)
+
+func TestFlowed(t *testing.T) {
+	long := strings.Repeat("word ", 40) + "end"
+	for _, tt := range []struct{ text, back string }{
+		{"", ""},
+		{"Hello,\n\nfirst mail.\n\n", "Hello,\n\nfirst mail."},
+		{long, long},
+		{"> " + long, "> " + long},
+		{">> deep\n> > deep too\n>\nanswer", ">> deep\n>> deep too\n>\nanswer"},
+		{" stuffed\nFrom here", " stuffed\nFrom here"},
+		{"-- \nAnn", "-- \nAnn"},
+		{"trailing   \nblanks", "trailing\nblanks"},
+		{"a\r\nb\rc\x00d", "a\nb\ncd"},
+		{"你好" + long, "你好" + long},
+	} {
+		sent := flow(tt.text)
+		if back := unflow(sent); back != tt.back {
+			t.Errorf("%q came back as %q, want %q", tt.text, back, tt.back)
+		}
+		for line := range strings.SplitSeq(sent, "\r\n") {
+			if len(line) > flowWidth+8 && !strings.Contains(line, "你") {
+				t.Errorf("line of %d octets: %q", len(line), line)
+			}
+		}
+	}
+}
+
+func FuzzFlowed(f *testing.F) {
+	f.Add("> a b\n\n-- \nc " + strings.Repeat("x ", 50))
+	f.Add("\n \n>\n> > x")
+	f.Fuzz(func(t *testing.T, text string) {
+		once := unflow(flow(text))
+		if again := unflow(flow(once)); again != once {
+			t.Errorf("%q becomes %q and then %q", text, once, again)
+		}
+	})
+}
+
+func TestPeople(t *testing.T) {
+	for _, tt := range []struct {
+		typed string
+		want  []string // as headers have them; nil: refused
+	}{
+		{"ann@example.org", []string{"ann@example.org"}},
+		{"Ann <ann@example.org>; bob@example.org,", []string{"Ann <ann@example.org>", "bob@example.org"}},
+		{`"Smith, Ann" <ann@example.org>`, []string{`"Smith, Ann" <ann@example.org>`}},
+		{"Zoë <zoe@bücher.example>", []string{"=?utf-8?b?Wm/Dqw==?= <zoe@xn--bcher-kva.example>"}},
+		{`"a b"@example.org`, []string{`"a b"@example.org`}},
+		{"Ann [Sales] <ann@example.org>; bob@example.org <Bob@example.org>", []string{`"Ann [Sales]" <ann@example.org>`, `"bob@example.org" <Bob@example.org>`}},
+		{"Lee, Ann <a@b.example>; Roe, Jr., Bob <c@d.example>, e@f.example", []string{`"Lee, Ann" <a@b.example>`, `"Roe, Jr., Bob" <c@d.example>`, "e@f.example"}},
+		{"x@y.example, Müller, Zoë (Sales) <a@b.example>", []string{"x@y.example", "=?utf-8?b?TcO8bGxlciwgWm/DqyAoU2FsZXMp?= <a@b.example>"}},
+		{"ann, bob@example.org", nil}, {"ann; Bob <bob@example.org>", nil},
+		{"ann@example.org Bob <bob@example.org>", nil},
+		{"δοκιμή@παράδειγμα.example", []string{"<δοκιμή@παράδειγμα.example>"}},
+		{strings.Repeat("a", 80) + "@example.org", []string{strings.Repeat("a", 80) + "@example.org"}},
+		{strings.Repeat("a", addrlist.MaxAddress) + "@example.org", nil},
+		{"ann", nil}, {"ann@", nil}, {"ann@exa mple.org", nil}, {"a@b.example, <x", nil},
+		{"a@b.example\r\nBcc: c@d.example", nil},
+	} {
+		list, err := addrlist.Parse(tt.typed)
+		var got []string
+		for _, r := range list {
+			text, _ := headerAddress(r)
+			got = append(got, text)
+		}
+		if (err == nil) != (tt.want != nil) || err == nil && !cmp.Equal(got, tt.want) {
+			t.Errorf("%q: %q, error %v, want %q", tt.typed, got, err, tt.want)
+		}
+	}
+}
+
+// Nobody gets a letter by half an address.
+func TestTooManyPeople(t *testing.T) {
+	one := "bob@site.example, "
+	l := draft{To: strings.Repeat(one, maxAddressField/len(one)), Cc: strings.Repeat(one, maxAddressField/len(one)+1)}
+	for range 2 { // a draft is trimmed again
+		l.sanitize()
+		if list, err := addrlist.Parse(l.To); err != nil || len(list) != maxAddressField/len(one) {
+			t.Errorf("%d recipients, error %v", len(list), err)
+		}
+		if _, err := addrlist.Parse(l.Cc); !errors.Is(err, covey.Limit) {
+			t.Errorf("error %v, want that there are too many", err)
+		}
+	}
+}
+
+func FuzzPeople(f *testing.F) {
+	f.Add(`"a\"b" <c@d>, e@f;g`)
+	f.Fuzz(func(t *testing.T, text string) {
+		list, err := addrlist.Parse(textclean.Line(text, maxAddressField))
+		for _, r := range list {
+			if head, _ := headerAddress(r); err == nil && strings.ContainsAny(head, "\r\n") {
+				t.Errorf("%q becomes %q", text, head)
+			}
+		}
+	})
+}
+
+// A letter is a message that says what was typed, and is the same octets each time.
+func TestComposition(t *testing.T) {
+	l := draft{
+		ID: newID(), From: "Alice <alice@example.org>", To: "bob@example.org, nonsense", Bcc: "carol@example.org", Subject: strings.Repeat("Grüße an alle ", 12),
+		Text: "Hällo\n" + strings.Repeat("word ", 300), InReplyTo: "<a@b>", References: "<x@y> <a@b>",
+	}
+	l.sanitize()
+	write := func() string {
+		c := composition{draft: l, messageID: "<" + l.ID + "@mail.example.org>", date: time.Unix(1_767_225_600, 0).UTC()}
+		c.files = func(yield func(filePart) error) error {
+			return yield(filePart{name: "Bericht „neu“.pdf", media: "application/pdf", content: strings.NewReader(strings.Repeat("%PDF", 1000))})
+		}
+		var b bytes.Buffer
+		if err := c.writeTo(&b); err != nil {
+			t.Fatal(err)
+		}
+		return b.String()
+	}
+	text := write()
+	if text != write() {
+		t.Error("the second time it is another message")
+	}
+	for line := range strings.SplitSeq(text, "\r\n") {
+		if len(line) > 998 || strings.ContainsAny(line, "\r\n") {
+			t.Errorf("line %q", line)
+		}
+	}
+	sum, err := message.Parse(strings.NewReader(text))
+	if err != nil || len(sum.Root.Parts) != 2 {
+		t.Fatalf("%+v, error %v", sum, err)
+	}
+	if got := sum.Header.SubjectText(); got != l.Subject {
+		t.Errorf("subject %q", got)
+	}
+	if len(sum.Header.To) != 1 || sum.Header.To[0].Mailbox != "bob" || sum.Header.InReplyTo != "<a@b>" {
+		t.Errorf("header %+v", sum.Header)
+	}
+	file := sum.Root.Parts[1]
+	r, _ := message.NewTransferReader(io.NewSectionReader(strings.NewReader(text), file.BodyOffset(), file.BodySize), file.Encoding)
+	if b, err := io.ReadAll(r); len(b) != 4000 || err != nil || file.Media != "application/pdf" || file.FileName() != "Bericht „neu“.pdf" {
+		t.Errorf("file %q of type %s with %d octets, error %v", file.FileName(), file.Media, len(b), err)
+	}
+	if name := (&message.Part{Params: file.Params}).FileName(); name != "Bericht „neu“.pdf" { // for programs that read no other
+		t.Errorf("the type has the name %q", name)
+	}
+	back, ok := parseDraftHeader([]byte(text)[:sum.HeaderSize()])
+	if back.Bcc != "" {
+		t.Error("Bcc is in more than its own field")
+	}
+	back.ID, back.Text, back.Bcc = l.ID, l.Text, l.Bcc
+	if d := cmp.Diff(l, back); d != "" || !ok {
+		t.Errorf("kept letter (-want +got), %v:\n%s", ok, d)
+	}
+}
+
+// Pictures in the text stand beside it, so that programs show them there and not among the files.
+func TestCompositionWithPictures(t *testing.T) {
+	l := draft{ID: newID(), HTML: `<b>See</b> <img src="cid:logo%25@x" alt="">`}
+	l.sanitize()
+	if got := imageIDs(l.HTML); !cmp.Equal(got, []string{"logo%@x"}) {
+		t.Fatalf("pictures %q", got)
+	}
+	c := composition{draft: l, messageID: "<a@b>", images: []filePart{{name: "logo.png", media: "image/png", id: "logo%@x", content: strings.NewReader("\x89PNG\r\n\x1a\n0123456789")}}}
+	c.files = func(yield func(filePart) error) error {
+		return yield(filePart{name: "plan.txt", media: "text/plain; charset=iso-8859-2", content: strings.NewReader("the plan")})
+	}
+	var b strings.Builder
+	if err := c.writeTo(&b); err != nil {
+		t.Fatal(err)
+	}
+	sum, err := message.Parse(strings.NewReader(b.String()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	shown := display.Choose(sum, display.Want{})
+	if len(shown.Files) != 1 || shown.Files[0].Name != "plan.txt" || shown.Files[0].Part.Param("charset") != "iso-8859-2" || !shown.Both {
+		t.Errorf("files %+v, text and HTML: %v", shown.Files, shown.Both)
+	}
+	var page strings.Builder
+	src := message.Source{Open: func() (io.ReaderAt, error) { return strings.NewReader(b.String()), nil }}
+	if _, err := display.Frame(&page, shown, src, display.Options{}); err != nil || !strings.Contains(page.String(), `<b>See</b> <img src="data:image/png;base64,iVBORw0KGgowMTIzNDU2Nzg5"`) {
+		t.Errorf("error %v, it is shown as %s", err, page.String())
+	}
+}
+
+// A text that is forwarded stays readable.
+func TestKeptFilesHaveTheirCharacterSet(t *testing.T) {
+	const text = "Content-Type: text/csv; charset=windows-1252; name=a.csv\r\nContent-Disposition: attachment\r\n\r\n\x80 5\r\n"
+	sum, err := message.Parse(strings.NewReader(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := &openMessage{sum: sum, src: message.Source{Open: func() (io.ReaderAt, error) { return strings.NewReader(text), nil }}}
+	var got []string
+	err = o.eachKeptFile(&draft{ID: newID()}, []string{"a.csv"}, func(e filePart) error {
+		got = append(got, e.media)
+		return nil
+	})
+	if want := []string{"text/csv; charset=windows-1252"}; !cmp.Equal(got, want) || err != nil {
+		t.Errorf("%q, error %v, want %q", got, err, want)
+	}
+}
+
+func FuzzKept(f *testing.F) {
+	f.Add([]byte((&draft{To: "a@b", Subject: "s"}).draftHeader() + "\r\n"))
+	f.Add([]byte("Covey-Draft: e30=\r\n : x\r\n\r\nbody"))
+	f.Fuzz(func(t *testing.T, header []byte) {
+		l, ok := parseDraftHeader(header)
+		if !ok {
+			return
+		}
+		again, ok := parseDraftHeader([]byte(l.draftHeader()))
+		if _, err := addrlist.Parse(l.Bcc); err == nil {
+			l.Bcc = "" // it has a field of its own
+		}
+		if d := cmp.Diff(l, again); d != "" || !ok {
+			t.Errorf("(-want +got), %v:\n%s", ok, d)
+		}
+	})
+}
+
+func TestPrefixed(t *testing.T) {
+	for _, tt := range [][3]string{
+		{"Re: ", "Hello", "Re: Hello"}, {"Re: ", "RE: Hello", "RE: Hello"}, {"Re: ", "Fwd: Hello", "Re: Fwd: Hello"},
+		{"Fwd: ", "Fw: Hello", "Fw: Hello"}, {"Fwd: ", "Re: Hello", "Fwd: Re: Hello"}, {"Re: ", "", "Re: "},
+	} {
+		if got := prefixSubject(tt[0], tt[1]); got != tt[2] {
+			t.Errorf("%q and %q: %q, want %q", tt[0], tt[1], got, tt[2])
+		}
+	}
+}
+
+// Two programs in different languages do not pile up their marks.
+func TestWithoutAnswers(t *testing.T) {
+	for subject, want := range map[string]string{
+		"AW: Re: AW: Plan": "Plan", "Antwort: Plan": "Plan", "SV:Plan": "Plan", "Re: RE : Plan": "Plan", "回复：计划：x": "计划：x", "Re: Plan": "Re: Plan", "Plan: AW: x": "Plan: AW: x", "WG: AW: Plan": "WG: AW: Plan", "": "",
+	} {
+		if got := stripReplyPrefixes(subject); got != want {
+			t.Errorf("%q: %q, want %q", subject, got, want)
+		}
+	}
+}
+
+// No line is longer than RFC 5322 allows, whatever the subject.
+func TestSubjectWithoutBlanks(t *testing.T) {
+	for _, subject := range []string{strings.Repeat("x", maxSubject), "a " + strings.Repeat("y", 1000) + " b", strings.Repeat("ü", 300)} {
+		c := composition{draft: draft{ID: newID(), Subject: subject}, messageID: "<a@b>"}
+		var b strings.Builder
+		if err := c.writeTo(&b); err != nil {
+			t.Fatal(err)
+		}
+		for line := range strings.SplitSeq(b.String(), "\r\n") {
+			if len(line) > 998 {
+				t.Errorf("line of %d octets", len(line))
+			}
+		}
+		sum, err := message.Parse(strings.NewReader(b.String()))
+		if err != nil || !strings.HasPrefix(subject, sum.Header.SubjectText()) || len(sum.Header.SubjectText()) < 500 {
+			t.Errorf("subject %q, error %v", sum.Header.SubjectText(), err)
+		}
+	}
+}
+
+// An answer goes to the address of the message, and not to others that its text may look like.
+func TestTyped(t *testing.T) {
+	list := []message.Address{
+		{Name: "Ann, of B", Mailbox: "ann", Host: "b.example"}, {Mailbox: "c@d.example, e", Host: "f.example"}, {Name: "G", Mailbox: "g h", Host: "i.example"},
+	}
+	back, err := addrlist.Parse(formatAddresses(list))
+	if err != nil || len(back) != len(list) {
+		t.Fatalf("%q: %v, error %v", formatAddresses(list), back, err)
+	}
+	for i, r := range back {
+		if r.Address.Local != list[i].Mailbox || r.Address.Domain != list[i].Host {
+			t.Errorf("%+v came back as %+v", list[i], r)
+		}
+	}
+	if got := addressOf(&message.Address{Mailbox: "ann\u202e", Host: "b.example"}); strings.Contains(got, "\u202e") {
+		t.Errorf("%q turns what stands behind it", got)
+	}
+}
+
+// A header is read in a time that does not grow with the square of its length.
+func TestLongField(t *testing.T) {
+	header := []byte("A: b\r\n" + strings.Repeat(" \r\n", 300_000) + "References: <1@x>\r\n <2@x>\r\n\r\nTo: nobody\r\n")
+	if got := headerValue(header, "references"); got != "<1@x> <2@x>" || headerValue(header, "To") != "" {
+		t.Errorf("References: %q", got)
+	}
+	if n := testing.AllocsPerRun(1, func() { headerValue(header, "references") }); n > 100_000 { // other goroutines count, too
+		t.Errorf("%v allocations: the field is copied for each of its lines", n)
+	}
+}

@@ -1,0 +1,99 @@
+package webmail
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/delivery"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/logon"
+	"github.com/covey-mail/covey/mailbox"
+)
+
+// otherNode is Nodes with one node beside this one, which leads all shards after a while.
+type otherNode struct {
+	address string
+	waits   int // how often there is no leader
+	dead    int // how often it cannot be reached
+}
+
+func (o *otherNode) Leader(context.Context, covey.ShardID) (covey.NodeID, error) {
+	if o.waits--; o.waits >= 0 {
+		return 0, covey.Errorf(covey.Unavailable, "no leader")
+	}
+	return 2, nil
+}
+
+func (o *otherNode) Dial(ctx context.Context, _ covey.NodeID) (net.Conn, error) {
+	if o.dead--; o.dead >= 0 {
+		return nil, covey.Errorf(covey.Unavailable, "no answer")
+	}
+	return new(net.Dialer).DialContext(ctx, "tcp", o.address)
+}
+
+func newServer(t *testing.T, nodes Nodes) *Server {
+	t.Helper()
+	s, err := New(Config{
+		Logon: new(logon.Service), Directory: new(directory.Service), Mailboxes: new(mailbox.Service), Delivery: new(delivery.Service), Nodes: nodes,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = s.Shutdown(context.Background()) }) // it has served nothing
+	return s
+}
+
+// A large letter that comes while a shard has no leader, or one that is dead, waits for another: nothing of it was read.
+func TestLargeBodyWaitsForLeader(t *testing.T) {
+	got := int64(0)
+	home := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		got, _ = io.Copy(io.Discard, r.Body)
+		w.WriteHeader(http.StatusNoContent)
+	}))
+	defer home.Close()
+	s := newServer(t, &otherNode{address: home.Listener.Addr().String(), waits: 2, dead: 2})
+	const size = 4 * maxReplayBody
+	r := httptest.NewRequestWithContext(t.Context(), "POST", "/send", strings.NewReader(strings.Repeat("x", size)))
+	w := httptest.NewRecorder()
+	if err := s.tryLeader(w, r, client{}, directory.Account{ID: 1, Shard: 1}); err != nil || w.Code != http.StatusNoContent || got != size {
+		t.Errorf("status %d, %d octets passed on, error %v", w.Code, got, err)
+	}
+}
+
+// Before a log-in, nobody can have a form read by a page that needs none.
+func TestNoBodyButInPost(t *testing.T) {
+	s := newServer(t, nil)
+	body := strings.NewReader("--x\r\nContent-Disposition: form-data; name=\"next\"\r\n\r\n/write\r\n--x--\r\n")
+	before := body.Len()
+	r := httptest.NewRequestWithContext(t.Context(), "GET", "/login", body)
+	r.Header.Set("Content-Type", "multipart/form-data; boundary=x")
+	w := httptest.NewRecorder()
+	s.publicHandler().ServeHTTP(w, r)
+	if w.Code != http.StatusOK || body.Len() != before {
+		t.Errorf("status %d, %d octets were read", w.Code, before-body.Len())
+	}
+}
+
+// A form that breaks off is not taken for one with fewer files.
+func TestFormBreaksOff(t *testing.T) {
+	field := "--x\r\nContent-Disposition: form-data; name=\"id\"\r\n\r\n" + newID() + "\r\n"
+	file := "--x\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a\"\r\n\r\nA\r\n"
+	for text, want := range map[string]bool{field + "--x--\r\n": true, field + file + "--x--": true, field: false, field + file: false} {
+		r := httptest.NewRequestWithContext(t.Context(), "POST", "/save", strings.NewReader(text))
+		r.Header.Set("Content-Type", "multipart/form-data; boundary=x")
+		v := &request{s: newServer(t, nil), w: httptest.NewRecorder(), r: r}
+		f, err := v.drafts().readComposeForm()
+		if err == nil {
+			err = f.files(func(e filePart) error { _, err := io.Copy(io.Discard, e.content); return err })
+		}
+		if (err == nil) != want {
+			t.Errorf("%q: error %v", text, err)
+		}
+	}
+}

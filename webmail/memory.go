@@ -1,0 +1,170 @@
+package webmail
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/covey-mail/covey/internal/memory"
+	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/webmail/display"
+)
+
+// Estimates of the memory that a request needs, in bytes or in bytes per byte of input.
+const (
+	pageMemory     = 1 << 20   // template output and a gzip writer
+	downloadMemory = 512 << 10 // one chunk of a message and copy buffers
+	contactsMemory = 8 << 20   // the whole address book, decoded and rendered
+
+	formFactor    = 8  // a form field is read, decoded, and encoded again
+	markupFactor  = 24 // HTML from the editor is sanitized and converted to text
+	summaryFactor = 24 // a summary is decoded into a tree of parts
+	textFactor    = 6  // a text part is read, converted to UTF-8 and tokenized
+
+	// An account runs one GET request at a time that needs more than this. A response that is
+	// streamed to a slow client keeps its memory, and one user must not hold the whole budget.
+	largeRequest = 8 << 20
+
+	retryAfter = "5" // seconds
+)
+
+// A routeCost estimates the memory of the requests of one route.
+type routeCost struct {
+	base       int64
+	readsTexts bool // the route converts the text of the messages that it opens
+}
+
+// costOf returns the cost of a key of routes.
+func costOf(route string) routeCost {
+	switch route {
+	case "GET /alive", "POST /logout":
+		return routeCost{base: 32 << 10}
+	case "GET /file", "GET /files", "GET /source", "GET /text", "GET /picture":
+		return routeCost{base: downloadMemory}
+	case "GET /frame":
+		return routeCost{base: downloadMemory, readsTexts: true}
+	case "GET /write", "POST /save", "POST /send", "POST /later", "POST /schedule", "POST /keep", "POST /settle", "POST /attach",
+		"POST /undo", "POST /invitation":
+		return routeCost{base: 2 * pageMemory, readsTexts: true}
+	case "GET /contacts", "POST /contacts", "POST /contacts/import":
+		return routeCost{base: contactsMemory}
+	case "GET /people", "GET /contacts/export", "GET /search":
+		return routeCost{base: 2 * pageMemory}
+	}
+	return routeCost{base: pageMemory}
+}
+
+// An allowance is the share of the node's memory budget that one request holds. The zero value
+// stands for a node without a budget.
+type allowance struct {
+	routeCost
+	reservation *memory.Reservation
+	body        int64  // the part of held that is for the request's body
+	held        int64  // bytes
+	leaveLarge  func() // ends the account's turn for a large request; nil if it has none
+}
+
+// allowanceKey is the context key of a request's *allowance.
+type allowanceKey struct{}
+
+// admit reserves memory for a request before its body is read. The caller releases v.memory.
+func (v *request) admit(route string) error {
+	body := v.r.ContentLength
+	if body < 0 || body > maxForm { // attachments are streamed
+		body = maxForm
+	}
+	m := allowance{routeCost: costOf(route), body: formFactor * body}
+	m.held = m.base + m.body
+	var err error
+	if m.reservation, err = v.s.cfg.Memory.Reserve(v.r.Context(), m.held); err != nil {
+		return err
+	}
+	v.memory = m
+	v.r = v.r.WithContext(context.WithValue(v.r.Context(), allowanceKey{}, &v.memory))
+	return nil
+}
+
+// reserve makes sure that the request holds n bytes in addition to what admit reserved. Calls do
+// not add up: they are for work that is done in sequence.
+func (v *request) reserve(n int64) error {
+	m := &v.memory
+	want := m.base + m.body + n
+	if m.reservation == nil || want <= m.held {
+		return nil
+	}
+	if n > largeRequest && m.leaveLarge == nil && v.r.Method != http.MethodPost {
+		release, ok := v.s.largeLimiter.acquire(v.r.Context(), v.account.ID)
+		if !ok {
+			return memory.ErrExhausted
+		}
+		m.leaveLarge = release
+	}
+	if err := m.reservation.Grow(v.r.Context(), want-m.held); err != nil {
+		return err
+	}
+	m.held = want
+	return nil
+}
+
+// reserveFields replaces the estimate for a multipart body once its text fields have been read, so
+// that a slow upload of attachments holds little.
+func (v *request) reserveFields(text, html int64) error {
+	m := &v.memory
+	m.body = formFactor*text + markupFactor*html
+	m.shrinkTo(m.base + m.body)
+	return v.reserve(0)
+}
+
+// reserveMessage reserves what the route needs to work on a message whose summary has the given
+// encoded size.
+func (v *request) reserveMessage(sum *message.Summary, encoded int) error {
+	n := structureMemory(sum, encoded)
+	if v.memory.readsTexts {
+		n += textFactor * display.TextSize(sum.Root)
+	}
+	return v.reserve(n)
+}
+
+// structureMemory estimates the memory for the parts of a message whose summary has the given encoded
+// size. Header text triples at most in UTF-8.
+func structureMemory(sum *message.Summary, encoded int) int64 {
+	return summaryFactor*int64(encoded) + 3*restoredSize(sum)
+}
+
+// restoredSize returns how many bytes of headers are read again because a summary is truncated.
+func restoredSize(sum *message.Summary) int64 {
+	if sum.Flags&message.Truncated == 0 {
+		return 0
+	}
+	return min(headerSizes(sum.Root), 8<<20) // package message reads no more
+}
+
+func headerSizes(p *message.Part) int64 {
+	n := p.HeaderSize
+	if p.Message != nil {
+		n += headerSizes(p.Message.Root)
+	}
+	for _, child := range p.Parts {
+		n += headerSizes(child)
+	}
+	return n
+}
+
+// shrinkTo returns all but n bytes to the budget.
+func (m *allowance) shrinkTo(n int64) {
+	m.held = min(m.held, n)
+	m.reservation.ShrinkTo(n)
+	if m.leaveLarge != nil && n <= largeRequest {
+		m.leaveLarge()
+		m.leaveLarge = nil
+	}
+}
+
+func (m *allowance) release() { m.shrinkTo(0) }
+
+// shrinkReservation shrinks a request's reservation to the n bytes of its finished response, which a slow
+// client may take a long time to read.
+func shrinkReservation(r *http.Request, n int) {
+	if m, ok := r.Context().Value(allowanceKey{}).(*allowance); ok {
+		m.shrinkTo(int64(n))
+	}
+}

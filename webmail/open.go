@@ -1,0 +1,128 @@
+package webmail
+
+import (
+	"net/url"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/storage"
+	"github.com/covey-mail/covey/webmail/unwrap"
+)
+
+// An openMessage is one message in its folder.
+type openMessage struct {
+	view *mailbox.View
+	msg  storage.Message
+	sum  *message.Summary
+	src  message.Source
+
+	attachable bool // a letter can keep the message itself, too
+}
+
+// open finds a message, and removes an opaque signature around it. The view must be closed, but not
+// after an error.
+func (v *request) open(folder string, uid covey.UID) (*openMessage, error) {
+	o, err := v.openRaw(folder, uid)
+	if err != nil {
+		return nil, err
+	}
+	return v.unwrap(o, unwrap.Signed)
+}
+
+// An unwrapper is a function of package unwrap.
+type unwrapper func(*message.Summary, message.Source) (*message.Summary, message.Source, error)
+
+// unwrap opens containers in a message, and reserves the memory for working on the result. After an
+// error the view is closed.
+func (v *request) unwrap(o *openMessage, open unwrapper) (*openMessage, error) {
+	err := v.reserveMessage(o.sum, len(o.msg.Summary))
+	if err == nil {
+		o.sum, o.src, err = open(o.sum, o.src)
+	}
+	if err == nil { // there may be more text now
+		err = v.reserveMessage(o.sum, len(o.msg.Summary))
+	}
+	if err != nil {
+		o.view.Close()
+		return nil, err
+	}
+	return o, nil
+}
+
+// unwrapAll returns the parts of a message as the reader sees them. Pages and downloads must agree on
+// this, because attachments are requested by number.
+func unwrapAll(sum *message.Summary, src message.Source) (*message.Summary, message.Source, error) {
+	if err := sum.RestoreParts(src); err != nil {
+		return nil, src, err
+	}
+	return unwrap.All(sum, src)
+}
+
+// openRaw is open for the message as it is stored.
+func (v *request) openRaw(folder string, uid covey.UID) (*openMessage, error) {
+	view, err := v.mail.Open(v.r.Context(), folder)
+	if err != nil {
+		return nil, err
+	}
+	o := &openMessage{view: view}
+	err = view.Messages(v.r.Context(), storage.Query{UIDs: []storage.UIDRange{{First: uid, Last: uid}}, Summary: true}, func(m *storage.Message) error {
+		o.msg = *m
+		return nil
+	})
+	if err == nil && (uid == 0 || o.msg.UID != uid) {
+		err = covey.Errorf(covey.NotFound, "message %d of %q", uid, folder)
+	}
+	if err == nil {
+		o.sum, err = message.Decode(o.msg.Summary)
+	}
+	if err != nil {
+		view.Close()
+		return nil, err
+	}
+	o.src = sourceOf(v.r.Context(), view, &o.msg)
+	return o, nil
+}
+
+// openRequested is open for the message that a request names by folder and uid.
+func (v *request) openRequested() (*openMessage, error) {
+	uid, err := v.uidParam("uid")
+	if err != nil {
+		return nil, err
+	}
+	return v.open(v.r.FormValue("folder"), uid)
+}
+
+// openRequestedRaw is opened for the message as it is stored.
+func (v *request) openRequestedRaw() (*openMessage, error) {
+	uid, err := v.uidParam("uid")
+	if err != nil {
+		return nil, err
+	}
+	return v.openRaw(v.r.FormValue("folder"), uid)
+}
+
+// openUnwrapped is opened for the message as the reader sees it.
+func (v *request) openUnwrapped() (*openMessage, error) {
+	o, err := v.openRequestedRaw()
+	if err != nil {
+		return nil, err
+	}
+	return v.unwrap(o, unwrapAll)
+}
+
+// messageLink returns a URL about the same message with another path, and some parameters changed.
+func (v *request) messageLink(path string, change ...string) string {
+	q := make(url.Values)
+	for _, name := range []string{"folder", "uid", "top", "q", "after", "row", "at", "in", "as", "images", "skip", "files"} {
+		if value := v.r.FormValue(name); value != "" {
+			q.Set(name, value)
+		}
+	}
+	for i := 0; i < len(change); i += 2 {
+		if q.Del(change[i]); change[i+1] != "" {
+			q.Set(change[i], change[i+1])
+		}
+	}
+	return path + "?" + q.Encode()
+}

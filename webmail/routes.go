@@ -1,0 +1,68 @@
+package webmail
+
+// routes are what a visit can be for.
+var routes = map[string]func(*request) error{
+	"GET /":         on(listHandler.showList),
+	"GET /search":   on(searchHandler.showSearch),
+	"GET /message":  on(readHandler.showMessage),
+	"GET /frame":    on(readHandler.serveFrame),
+	"GET /file":     on(readHandler.serveAttachment),
+	"GET /files":    on(readHandler.serveArchive),
+	"GET /source":   on(readHandler.serveSource),
+	"GET /text":     on(readHandler.serveEntireText),
+	"POST /act":     on(listHandler.applyAction),
+	"POST /show":    on(listHandler.setViewOption),
+	"POST /trust":   on(readHandler.trustSender),
+	"GET /folders":  on(folderHandler.showFolders),
+	"POST /folders": on(folderHandler.changeFolder),
+	"GET /news":     on(listHandler.refreshSidebar),
+	"GET /alive":    on(draftHandler.alive),
+	"GET /write":    on(composeHandler.showCompose),
+	"POST /save":    on(draftHandler.save),
+	"POST /send":    on(sendHandler.send),
+	"POST /discard": on(draftHandler.discard),
+	"GET /picture":  on(composeHandler.serveImage),
+	"POST /logout":  on(securityHandler.logOut),
+
+	"POST /unsubscribe": on(sendHandler.unsubscribe),
+
+	"POST /undo":     on(scheduleHandler.undo),
+	"POST /later":    on(scheduleHandler.saveForSchedule),
+	"GET /later":     on(scheduleHandler.showSchedule),
+	"POST /schedule": on(scheduleHandler.schedule),
+	"GET /scheduled": on(scheduleHandler.showScheduled),
+
+	"POST /invitation": on(rsvpHandler.rsvp),
+
+	"GET /settings":       on(settingsHandler.showProfile),
+	"POST /settings":      on(settingsHandler.saveProfile),
+	"GET /settings/mail":  on(settingsHandler.showMailSettings),
+	"POST /settings/mail": on(settingsHandler.saveMailSettings),
+
+	"GET /settings/password":         on(securityHandler.showPasswords),
+	"POST /settings/password":        on(securityHandler.changePasswords),
+	"GET /settings/password/factor":  on(securityHandler.showTwoFactor),
+	"POST /settings/password/factor": on(securityHandler.enableTwoFactor),
+	"GET /settings/logins":           on(securityHandler.showLogins),
+	"POST /settings/logins":          on(securityHandler.endSessions),
+
+	"POST /keep":   on(draftHandler.autosave),
+	"POST /settle": on(draftHandler.flushRequested),
+	"POST /attach": on(draftHandler.attach),
+	"GET /people":  on(contactsHandler.suggest),
+
+	"GET /contacts":         on(contactsHandler.showContacts),
+	"POST /contacts":        on(contactsHandler.changeContact),
+	"GET /contacts/export":  on(contactsHandler.exportContacts),
+	"POST /contacts/import": on(contactsHandler.importContacts),
+
+	"GET /settings/filters":   on(filtersHandler.showFilters),
+	"POST /settings/filters":  on(filtersHandler.changeFilters),
+	"GET /settings/vacation":  on(settingsHandler.showVacation),
+	"POST /settings/vacation": on(settingsHandler.saveVacation),
+}
+
+// on adapts a method of a handler type for the route table.
+func on[H ~struct{ *request }](method func(H) error) func(*request) error {
+	return func(v *request) error { return method(H{v}) }
+}

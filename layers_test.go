@@ -32,29 +32,32 @@ var layers = map[string]int{
 	"outbound":         5,
 	"outbound/mx":      4,
 	"sqluser":          5,
-	"smtpd":            6,
-	"imapd":            6,
-	"pop3d":            6,
-	"webmail":          6,
+	"account":          5,
+	"submission":       6,
+	"httpd":            6,
+	"smtpd":            7,
+	"imapd":            7,
+	"pop3d":            7,
+	"webmail":          7,
 	"webmail/display":  5,
 	"webmail/calendar": 5,
 	"webmail/unwrap":   5,
 	"webmail/vcard":    5,
-	"mta":              6,
-	"bench":            6,
-	"node/admin":       7,
-	"node/route":       7,
-	"node/reconcile":   7,
-	"node/quota":       7,
-	"node/compare":     7,
-	"node/keys":        7,
-	"node/maillog":     7,
-	"node/folder":      7,
-	"node/cluster":     8,
-	"node/control":     9,
-	"node":             10,
-	"cmd":              11,
-	"test":             12,
+	"mta":              7,
+	"bench":            7,
+	"node/admin":       8,
+	"node/route":       8,
+	"node/reconcile":   8,
+	"node/quota":       8,
+	"node/compare":     8,
+	"node/keys":        8,
+	"node/maillog":     8,
+	"node/folder":      8,
+	"node/cluster":     9,
+	"node/control":     10,
+	"node":             11,
+	"cmd":              12,
+	"test":             13,
 	"internal/wire":    1,
 	"internal/durable": 1,
 }
@@ -73,6 +76,9 @@ var forbidden = map[[2]string]string{
 	{"pop3d", "replica"}:      "front ends reach shards through services",
 	{"webmail", "replica"}:    "front ends reach shards through services",
 }
+
+// withoutHTTP lists the top-level directories whose packages must not import net/http.
+var withoutHTTP = map[string]bool{"submission": true, "account": true, "mailbox": true}
 
 func layerOf(pkg string) (string, int, bool) {
 	for p := pkg; ; p = filepath.Dir(p) {
@@ -105,6 +111,9 @@ func TestImportsGoOneWay(t *testing.T) {
 				t.Fatal(err)
 			}
 			checkEdge(t, path, from, height, name)
+			if top, _, _ := strings.Cut(path, "/"); withoutHTTP[top] && strings.HasPrefix(name, "net/http") {
+				t.Errorf("%s imports %s: mail logic must be usable from every front end", path, name)
+			}
 		}
 	})
 }

@@ -118,17 +118,3 @@ func TestFolderNamesSuitIMAP(t *testing.T) {
 		}
 	}
 }
-
-func TestPreferencesCountCharacters(t *testing.T) {
-	s := newSite(t)
-	name := strings.Repeat("я", maxSenderName)
-	for _, signature := range []string{strings.Repeat("я", 2100), strings.Repeat("語", maxSignature), strings.Repeat("<", maxSignature)} {
-		if w := s.do("/settings/mail", url.Values{"undo": {"0"}, "name": {name}, "signature": {signature}}); w.Code != 303 {
-			t.Errorf("%.3s…: status %d", signature, w.Code)
-		}
-	}
-	s.shows("/write", name)
-	if w := s.do("/settings/mail", url.Values{"undo": {"0"}, "signature": {strings.Repeat("я", maxSignature+1)}}); w.Code != 413 {
-		t.Errorf("one character too many: status %d", w.Code)
-	}
-}

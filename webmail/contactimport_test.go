@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/webmail/vcard"
 )
@@ -25,7 +26,7 @@ Ann Lee,other@b.example,
 Only Phone,,5
 Typo,typo.example,
 `
-	var list []contact
+	var list []account.Contact
 	for _, want := range []string{
 		"4 contacts added, 1 completed, 1 without an address left out, 1 with an invalid address left out. 1 already in the address book.",
 		"0 contacts added, 1 without an address left out, 1 with an invalid address left out. 6 already in the address book.",
@@ -37,7 +38,7 @@ Typo,typo.example,
 		if want += " Invalid addresses were skipped, such as “typo.example”."; in.String() != want {
 			t.Errorf("got  %s\nwant %s", in, want)
 		}
-		list = in.list
+		list = append(list, in.Changed()...)
 	}
 	var got []string
 	for _, c := range list {
@@ -66,7 +67,7 @@ func TestImportReportsAssumedCharset(t *testing.T) {
 
 func TestImportReportsShortenedContacts(t *testing.T) {
 	card := vcard.Card{Name: "Ann"}
-	for i := range maxContactAddresses + 1 {
+	for i := range 11 {
 		card.Addresses = append(card.Addresses, fmt.Sprintf("a%d@a.example", i))
 	}
 	in := newContactImport(nil)
@@ -100,7 +101,7 @@ func TestImportErrorsNameTheCause(t *testing.T) {
 	}{
 		{"Dear Ann,\n", "The file has no vCards", http.StatusBadRequest},
 		{rows(0), "The file has no contacts.", http.StatusBadRequest},
-		{rows(maxContacts + 1), "1000 contacts. Nothing was imported.", http.StatusTooManyRequests},
+		{rows(account.MaxContacts + 1), "1000 contacts. Nothing was imported.", http.StatusTooManyRequests},
 		{rows(300), "The import stopped after 100 of 300 contacts", http.StatusTooManyRequests},
 	} {
 		w := httptest.NewRecorder()

@@ -222,7 +222,7 @@ func TestConversationRow(t *testing.T) {
 	if got = row("Junk"); got.Who != "Spammer" || got.Count != 0 || !got.Unread {
 		t.Errorf("Spam: %+v", got)
 	}
-	v.prefs = &preferences{}
+	turnOffConversations(t, v)
 	if page := shelved(t, v, "INBOX", 0, 0); len(page.Rows) != 4 || page.Rows[0].Count != 0 || !page.Rows[1].Unread || page.Rows[3].Unread {
 		t.Errorf("one by one: %+v", page.Rows)
 	}
@@ -305,7 +305,7 @@ func BenchmarkList(b *testing.B) {
 					v.s = s // which knows the order
 				}
 				if bb.name == "single" {
-					v.prefs = &preferences{}
+					turnOffConversations(b, v)
 				}
 				if err := v.list().showList(); err != nil {
 					b.Fatal(err)
@@ -329,4 +329,13 @@ func TestSameMessageID(t *testing.T) {
 	if n := strings.Count(page, `<details class="sheet`); n != 2 {
 		t.Errorf("%d messages are shown, want 2", n)
 	}
+}
+
+func turnOffConversations(t testing.TB, v *request) {
+	t.Helper()
+	err := v.mail.PutRecords(t.Context(), storage.RecordChange{Kind: storage.PreferencesRecord, Key: "all", Value: []byte(`{"version":1,"conversations":false}`)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	v.userCache = nil
 }

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox"
@@ -18,8 +17,6 @@ import (
 
 // A filtersHandler serves the filter settings.
 type filtersHandler struct{ *request }
-
-func (v *request) filters() filtersHandler { return filtersHandler{v} }
 
 // maxFiltered is how many messages of the Inbox are filtered when that is asked for: the latest.
 const maxFiltered = 10_000
@@ -63,60 +60,9 @@ type partName struct {
 
 var partNames = []partName{{rules.From, "From"}, {rules.To, "To or Cc"}, {rules.Subject, "Subject"}, {rules.List, "Mailing list"}}
 
-// loadFilters returns the filters of the user, and the version of their record; 0: there is none.
-func (v filtersHandler) loadFilters() (rules.Set, uint64, error) {
-	r, err := v.mail.Record(v.r.Context(), storage.FilterRecord, rules.FiltersKey)
-	if errors.Is(err, covey.NotFound) {
-		return nil, 0, nil
-	} else if err != nil {
-		return nil, 0, err
-	}
-	set, err := rules.Decode(r.Value)
-	return set, r.Version, err
-}
-
-// saveFilters stores the filters, unless another page has changed them since version.
-func (v filtersHandler) saveFilters(set rules.Set, version uint64) error {
-	if err := v.upgradedTo(directory.LevelFilters); err != nil {
-		return err
-	}
-	b, err := set.Encode()
-	if err != nil {
-		return err
-	}
-	change := storage.RecordChange{Kind: storage.FilterRecord, Key: rules.FiltersKey, Value: b, Conditional: true, Version: version}
-	if len(set) == 0 { // new mail is not looked at any more
-		if change.Op, change.Value = storage.DropRecord, nil; version == 0 {
-			return nil
-		}
-	}
-	return v.mail.ChangeRecords(v.r.Context(), change)
-}
-
-// maxRenameAttempts is how often filters are looked at that another page changes at the same moment.
-const maxRenameAttempts = 3
-
-// renameFilterFolder has the filters follow a folder that has another name. Done twice, it has the same effect.
-func (v filtersHandler) renameFilterFolder(from, to string) error {
-	to, err := storage.CleanName(to)
-	if err != nil {
-		return err
-	}
-	for try := 1; ; try++ {
-		set, version, err := v.loadFilters()
-		if err != nil || !set.Refile(from, to) {
-			return err
-		}
-		err = v.saveFilters(set, version)
-		if !errors.Is(err, covey.Conflict) || try == maxRenameAttempts {
-			return err
-		}
-	}
-}
-
 // showFilters lists the filters, or shows the form of one: that with the number edit, or a new one.
 func (v filtersHandler) showFilters() error {
-	set, version, err := v.loadFilters()
+	set, version, err := v.user().Filters(v.r.Context())
 	if err != nil {
 		return err
 	}
@@ -268,7 +214,7 @@ func (v filtersHandler) changeFilters() error {
 		return err
 	}
 	form := v.r.PostForm
-	set, version, err := v.loadFilters()
+	set, version, err := v.user().Filters(v.r.Context())
 	if err != nil {
 		return err
 	}
@@ -306,7 +252,7 @@ func (v filtersHandler) changeFilters() error {
 	default:
 		return covey.Errorf(covey.Invalid, "unknown action")
 	}
-	if err := v.saveFilters(set, version); err != nil {
+	if err := v.user().SetFilters(v.r.Context(), set, version); err != nil {
 		return err
 	}
 	if done != "" {
@@ -327,7 +273,7 @@ func (v filtersHandler) saveFilter(set rules.Set, version uint64, n int) error {
 	} else {
 		set[n-1] = r
 	}
-	err = v.saveFilters(set, version)
+	err = v.user().SetFilters(v.r.Context(), set, version)
 	var bound covey.Bound
 	if errors.As(err, &bound) {
 		return v.filterForm(filterPage{Version: version, N: n, Rule: r, Problem: covey.BoundOf(err, "") + "."})

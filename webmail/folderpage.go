@@ -268,7 +268,7 @@ func (c *folderChange) rename(to string) (notice, error) {
 	if strings.HasPrefix(to, specialFolderName(c.all, storage.Trash)+"/") { // no new mail is to go there
 		return n, nil
 	}
-	if err := c.v.filters().renameFilterFolder(c.name, to); err != nil { // the folder is where it should be
+	if err := c.v.user().RenameFilterFolder(c.v.r.Context(), c.name, to); err != nil { // the folder is where it should be
 		c.v.s.log.Warn("filters name a folder as it was called", "account", c.v.account.Address.String(), "err", err)
 		n.Text += " Your filters still have its old name."
 	}

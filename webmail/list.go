@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/internal/addrlist"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/textclean"
@@ -145,7 +146,7 @@ func (v listHandler) setViewOption() error {
 		return err
 	}
 	show := v.r.PostForm.Get("show")
-	err := v.updatePreferences(func(p *preferences) {
+	err := v.user().UpdatePreferences(v.r.Context(), func(p *account.Preferences) {
 		switch show {
 		case "single", "conversations":
 			p.Conversations = show == "conversations"
@@ -247,4 +248,6 @@ func hasFiles(p *message.Part, depth int) bool {
 }
 
 // refreshSidebar answers an open page that is no list: what is beside it may have changed.
-func (v listHandler) refreshSidebar() error { return v.show("sidebar", "", v.r.FormValue("folder"), nil) }
+func (v listHandler) refreshSidebar() error {
+	return v.show("sidebar", "", v.r.FormValue("folder"), nil)
+}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/mailbox"
@@ -27,7 +28,7 @@ type request struct {
 	renewed bool // the session has its full time again, and so should the cookie
 
 	folderCache []mailbox.Folder // see boxes
-	prefs       *preferences     // nil: not read yet; see preferences
+	userCache   *account.User    // see user
 	wantsJSON   bool             // a script asks, and not a person: errors are JSON
 	warning     *notice
 	memory      allowance
@@ -92,6 +93,10 @@ func (v *request) fail(err error) {
 	var p userError
 	if errors.As(err, &p) {
 		v.showError(p.Status, p.Text)
+		return
+	}
+	if errors.Is(err, account.ErrUpgrading) {
+		v.showError(http.StatusServiceUnavailable, "This feature will be available once the server upgrade is complete. Try again later.")
 		return
 	}
 	if errors.Is(err, memory.ErrExhausted) {
@@ -199,3 +204,13 @@ func (v *request) stream(r io.Reader) error {
 	}
 	return nil
 }
+
+// user returns the preferences, contacts and other stored settings of the logged-in user.
+func (v *request) user() *account.User {
+	if v.userCache == nil {
+		v.userCache = account.New(account.Config{Directory: v.s.cfg.Directory, Undo: v.s.cfg.Undo, Logger: v.s.log}, v.account, v.mail)
+	}
+	return v.userCache
+}
+
+func (v *request) preferences() account.Preferences { return v.user().Preferences() }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox"
@@ -21,9 +22,9 @@ func (v *request) scheduler() scheduleHandler { return scheduleHandler{v} }
 
 const (
 	maxScheduleAhead = 366 * 24 * time.Hour
-	maxUndoDelay     = maxUndoSeconds * time.Second * 4 / 3 // for which a letter waits that was just sent
-	morningHour      = 8                                    // the hour that is offered for letters that are sent later
-	maxPending       = storage.MaxRecords                   // letters: an account can have no more
+	maxUndoDelay     = account.MaxUndoSeconds * time.Second * 4 / 3 // for which a letter waits that was just sent
+	morningHour      = 8                                            // the hour that is offered for letters that are sent later
+	maxPending       = storage.MaxRecords                           // letters: an account can have no more
 )
 
 // A pendingMessage is a letter that nobody has yet, and that can be taken back.

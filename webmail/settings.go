@@ -1,8 +1,6 @@
 package webmail
 
 import (
-	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/covey-mail/covey"
@@ -82,35 +80,11 @@ func (v settingsHandler) showProfile() error {
 			page.More = append(page.More, f)
 		}
 	}
-	if page.Addresses, err = v.addresses(); err != nil {
+	if page.Addresses, err = v.user().Addresses(v.r.Context()); err != nil {
 		return err
 	}
 	page.Detail = v.account.Address.Local + "+shop@" + v.account.Address.Domain
 	return v.showSettings("settings", page)
-}
-
-// addresses returns those that the user may write from, the account's own first. Each takes a
-// detail too, as in ann+news@example.org.
-func (v settingsHandler) addresses() ([]covey.Address, error) {
-	aliases, err := v.s.cfg.Directory.LeadingTo(v.account.Address)
-	if err != nil {
-		return nil, err
-	}
-	slices.SortFunc(aliases, func(a, b covey.Address) int { return cmp.Compare(a.String(), b.String()) })
-	list := []covey.Address{v.account.Address}
-	for _, a := range aliases {
-		if a.Local == "" || len(list) == maxOwnerLookups { // a catch-all is no address
-			continue
-		}
-		owns, err := v.s.cfg.Directory.Owns(v.r.Context(), v.account.ID, a)
-		if err != nil {
-			return nil, err
-		}
-		if owns {
-			list = append(list, a)
-		}
-	}
-	return list, nil
 }
 
 func (v settingsHandler) saveProfile() error {

@@ -207,7 +207,7 @@ func (v securityHandler) resetSessions() error {
 }
 
 func (v securityHandler) addAppPassword() error {
-	if err := v.upgraded(); err != nil {
+	if err := v.user().RequireLevel(directory.LevelSettings); err != nil {
 		return err
 	}
 	f := v.r.PostForm

@@ -8,6 +8,7 @@ import (
 	"rsc.io/qr"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/logon"
 )
 
@@ -56,7 +57,7 @@ func (v securityHandler) enableTwoFactor() error {
 	if err := v.parseForm(); err != nil {
 		return err
 	}
-	if err := v.upgraded(); err != nil {
+	if err := v.user().RequireLevel(directory.LevelSettings); err != nil {
 		return err
 	}
 	secret := strings.ReplaceAll(v.r.PostForm.Get("secret"), " ", "")

@@ -31,7 +31,7 @@ type suggestion struct {
 // somebody types.
 func (v contactsHandler) suggest() error {
 	v.wantsJSON = true
-	book, err := v.loadContacts()
+	book, err := v.user().Contacts(v.r.Context())
 	if err != nil {
 		return err
 	}

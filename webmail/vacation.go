@@ -7,10 +7,8 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/rules"
-	"github.com/covey-mail/covey/storage"
 )
 
 // A vacationPage is the form of the vacation reply.
@@ -26,23 +24,17 @@ type vacationPage struct {
 
 // showVacation shows the vacation reply.
 func (v settingsHandler) showVacation() error {
-	r, err := v.mail.Record(v.r.Context(), storage.FilterRecord, rules.VacationKey)
-	if err != nil && !errors.Is(err, covey.NotFound) {
+	reply, err := v.user().Vacation(v.r.Context())
+	if err != nil {
 		return err
 	}
-	var is rules.Vacation
-	if err == nil {
-		if is, err = rules.DecodeVacation(r.Value); err != nil {
-			return err
-		}
-	}
-	page := vacationPage{On: is.On, Subject: is.Subject, Text: is.Text}
+	page := vacationPage{On: reply.On, Subject: reply.Subject, Text: reply.Text}
 	zone := v.renderer().zone
-	if !is.From.IsZero() {
-		page.Begin, page.First = is.From, is.From.In(zone).Format(time.DateOnly)
+	if !reply.From.IsZero() {
+		page.Begin, page.First = reply.From, reply.From.In(zone).Format(time.DateOnly)
 	}
-	if !is.Until.IsZero() {
-		page.End = is.Until.Add(-time.Second)
+	if !reply.Until.IsZero() {
+		page.End = reply.Until.Add(-time.Second)
 		page.Last = page.End.In(zone).Format(time.DateOnly)
 	}
 	return v.vacationForm(page)
@@ -62,46 +54,35 @@ func (v settingsHandler) saveVacation() error {
 	if err := v.parseForm(); err != nil {
 		return err
 	}
-	if err := v.upgradedTo(directory.LevelFilters); err != nil {
-		return err
-	}
 	form := v.r.PostForm
 	page := vacationPage{
 		On: form.Get("on") != "", First: strings.TrimSpace(form.Get("first")), Last: strings.TrimSpace(form.Get("last")),
 		Subject: textclean.Line(form.Get("subject"), maxSubject), Text: textclean.Lines(form.Get("text")),
 	}
-	is := rules.Vacation{On: page.On, Subject: page.Subject, Text: page.Text}
+	reply := rules.Vacation{On: page.On, Subject: page.Subject, Text: page.Text}
 	zone := v.zone(form.Get("zone"))
 	var first, last bool
-	is.From, first = parseDay(page.First, zone)
-	is.Until, last = parseDay(page.Last, zone)
+	reply.From, first = parseDay(page.First, zone)
+	reply.Until, last = parseDay(page.Last, zone)
 	if last {
-		is.Until = is.Until.AddDate(0, 0, 1) // until the end of that day
+		reply.Until = reply.Until.AddDate(0, 0, 1) // until the end of that day
 	}
 	if page.First != "" && !first || page.Last != "" && !last {
 		page.Problem = "A day is written as 2024-12-31."
 		return v.vacationForm(page)
 	}
-	if is.On && last && !is.Until.After(v.s.cfg.Now()) {
+	if reply.On && last && !reply.Until.After(v.s.cfg.Now()) {
 		page.Problem = "The last day is over."
 		return v.vacationForm(page)
 	}
-	b, err := is.Encode()
-	var bound covey.Bound
-	if errors.As(err, &bound) {
+	if _, err := reply.Encode(); errors.As(err, new(covey.Bound)) {
 		page.Problem = covey.BoundOf(err, "") + "."
 		return v.vacationForm(page)
-	} else if err != nil {
+	}
+	if err := v.user().SetVacation(v.r.Context(), reply); err != nil {
 		return err
 	}
-	change := storage.RecordChange{Kind: storage.FilterRecord, Key: rules.VacationKey, Value: b}
-	if !is.On && is.Subject == "" && strings.TrimSpace(is.Text) == "" {
-		change.Op, change.Value = storage.DropRecord, nil
-	}
-	if err := v.mail.PutRecords(v.r.Context(), change); err != nil {
-		return err
-	}
-	if is.On {
+	if reply.On {
 		return v.saved("The vacation reply is on.")
 	}
 	return v.saved("The vacation reply is off.")

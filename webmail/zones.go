@@ -21,7 +21,7 @@ type rendererCache struct {
 // browsers without scripts, else of the server's.
 func (v *request) renderer() *renderer {
 	p := v.preferences()
-	zone, err := p.location()
+	zone, err := p.Location()
 	if zone == nil || err != nil { // one that this program does not know any more
 		return v.s.renderer
 	}
@@ -45,7 +45,7 @@ func (v *request) renderer() *renderer {
 // the server.
 func (v *request) zone(name string) *time.Location {
 	p := v.preferences()
-	if zone, err := p.location(); zone != nil && err == nil {
+	if zone, err := p.Location(); zone != nil && err == nil {
 		return zone
 	}
 	if name != "" && len(name) < 100 {

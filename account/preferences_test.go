@@ -1,9 +1,8 @@
-package webmail
+package account
 
 import (
 	"encoding/json"
 	"errors"
-	"net/url"
 	"strings"
 	"testing"
 
@@ -36,17 +35,17 @@ func TestPreferencesOfOtherPrograms(t *testing.T) {
 
 func TestPreferencesAreBounded(t *testing.T) {
 	for _, tt := range []struct {
-		given preferences
+		given Preferences
 		ok    bool
 	}{
-		{preferences{Name: " Ann\nBcc: x ", Signature: "Ann\r\n\r\n", Zone: " Europe/Berlin", Language: "pt-BR", Undo: 60}, true},
-		{preferences{Signature: strings.Repeat("x", maxSignature+1)}, false},
-		{preferences{Undo: 61}, false},
-		{preferences{Undo: -1}, false},
-		{preferences{Zone: "Europe/Nowhere"}, false},
-		{preferences{Zone: "../../etc/passwd"}, false},
-		{preferences{Zone: "Local"}, false},
-		{preferences{Language: "xx"}, false},
+		{Preferences{Name: " Ann\nBcc: x ", Signature: "Ann\r\n\r\n", Zone: " Europe/Berlin", Language: "pt-BR", Undo: 60}, true},
+		{Preferences{Signature: strings.Repeat("x", maxSignature+1)}, false},
+		{Preferences{Undo: 61}, false},
+		{Preferences{Undo: -1}, false},
+		{Preferences{Zone: "Europe/Nowhere"}, false},
+		{Preferences{Zone: "../../etc/passwd"}, false},
+		{Preferences{Zone: "Local"}, false},
+		{Preferences{Language: "xx"}, false},
 	} {
 		p := tt.given
 		if err := p.sanitize(); err == nil != tt.ok {
@@ -65,17 +64,6 @@ func TestTimeZonesAsTyped(t *testing.T) {
 	} {
 		if got := resolveZone(typed); got != want {
 			t.Errorf("%q: %q, want %q", typed, got, want)
-		}
-	}
-}
-
-// What cannot be stored is shown again as it was typed, with the reason.
-func TestWrongTimeZoneIsSaidInPlace(t *testing.T) {
-	s := newSite(t)
-	w := s.do("/settings/mail", url.Values{"zone": {"Nowhere"}, "signature": {"Alice in the garden"}, "undo": {"10"}})
-	for _, want := range []string{"There is no time zone Nowhere.", `value="Nowhere"`, "Alice in the garden", ">Save<"} {
-		if !strings.Contains(w.Body.String(), want) {
-			t.Errorf("status %d, and want %q in\n%s", w.Code, want, w.Body)
 		}
 	}
 }

@@ -1,0 +1,164 @@
+package account
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/addrlist"
+	"github.com/covey-mail/covey/internal/textclean"
+	"github.com/covey-mail/covey/internal/wire"
+	"github.com/covey-mail/covey/storage"
+)
+
+// Limits on contacts. They ensure that a contact fits in one record.
+const (
+	MaxContacts         = 1000   // per account
+	maxContactAddresses = 10     // per contact
+	maxPhones           = 200    // bytes
+	maxContactNote      = 12_000 // bytes; enough for the 4,000 characters that webmail allows
+)
+
+const (
+	contactVersion   = 1
+	contactBatchSize = 100 // contacts stored per command
+)
+
+// PhoneSeparator separates the numbers in Contact.Phone.
+const PhoneSeparator = ", "
+
+// ErrContactsFull means that a new contact would exceed MaxContacts.
+var ErrContactsFull = covey.Errorf(covey.Limit, "%w", covey.Boundf("You have reached the limit of %d contacts.", MaxContacts))
+
+// A Contact is an entry in the user's address book.
+type Contact struct {
+	ID        string // record key: 32 hexadecimal digits
+	Name      string
+	Addresses []string
+	Phone     string // one or more numbers
+	Note      string
+}
+
+// encode returns the record value: a version byte followed by the fields in order.
+func (c *Contact) encode() []byte {
+	b := wire.AppendBytes([]byte{contactVersion}, c.Name)
+	b = wire.AppendUint(b, uint64(len(c.Addresses)))
+	for _, a := range c.Addresses {
+		b = wire.AppendBytes(b, a)
+	}
+	return wire.AppendBytes(wire.AppendBytes(b, c.Phone), c.Note)
+}
+
+func decodeContact(id string, b []byte) (Contact, error) {
+	r := wire.NewReader(b)
+	if r.Byte() != contactVersion {
+		r.Fail("unknown contact version")
+	}
+	c := Contact{ID: id, Name: r.String()}
+	for range r.Count(1) {
+		c.Addresses = append(c.Addresses, r.String())
+	}
+	c.Phone, c.Note = r.String(), r.String()
+	return c, r.End()
+}
+
+// Sanitize normalizes and truncates the fields of c. It removes invalid addresses and returns the
+// first of them, or "" if all are valid.
+func (c *Contact) Sanitize() (bad string) {
+	c.Name, c.Phone = textclean.LineChars(c.Name, addrlist.MaxName), textclean.Line(c.Phone, maxPhones)
+	c.Note = strings.TrimSpace(textclean.Lines(c.Note))
+	c.Note = strings.ToValidUTF8(c.Note[:min(len(c.Note), maxContactNote)], "")
+	var valid []string
+	for _, a := range c.Addresses {
+		list, err := addrlist.Parse(textclean.Line(a, addrlist.MaxAddress))
+		if err != nil || len(list) != 1 {
+			bad = cmp.Or(bad, textclean.Line(a, 100))
+			continue
+		}
+		address := list[0].Address.String()
+		if !slices.ContainsFunc(valid, func(b string) bool { return strings.EqualFold(b, address) }) && len(valid) < maxContactAddresses {
+			valid = append(valid, address)
+		}
+		c.Name = cmp.Or(c.Name, list[0].Name)
+	}
+	c.Addresses = valid
+	return bad
+}
+
+// Label returns the name to show in a list: the Contact's name, or else its first address.
+func (c Contact) Label() string {
+	if c.Name == "" && len(c.Addresses) > 0 {
+		return c.Addresses[0]
+	}
+	return c.Name
+}
+
+// To returns the name and first address, formatted for a To field.
+func (c Contact) To() string {
+	if len(c.Addresses) == 0 {
+		return ""
+	}
+	return addrlist.Format(c.Name, c.Addresses[0])
+}
+
+// Contacts returns all contacts, sorted by label. It logs and skips corrupt records.
+func (u *User) Contacts(ctx context.Context) ([]Contact, error) {
+	records, err := u.mail.Records(ctx, storage.PersonRecord)
+	if err != nil {
+		return nil, err
+	}
+	list := make([]Contact, 0, len(records))
+	for _, r := range records {
+		c, err := decodeContact(r.Key, r.Value)
+		if err != nil {
+			u.warn("cannot decode contact", err)
+			continue
+		}
+		list = append(list, c)
+	}
+	slices.SortFunc(list, func(a, b Contact) int {
+		return cmp.Or(cmp.Compare(textclean.Fold(a.Label()), textclean.Fold(b.Label())), cmp.Compare(a.ID, b.ID))
+	})
+	return list, nil
+}
+
+// SaveContact adds or replaces a sanitized contact. It returns ErrContactsFull if a new contact
+// would exceed the limit.
+func (u *User) SaveContact(ctx context.Context, c Contact) error {
+	list, err := u.Contacts(ctx)
+	if err != nil {
+		return err
+	}
+	if len(list) >= MaxContacts && !slices.ContainsFunc(list, func(old Contact) bool { return old.ID == c.ID }) {
+		return ErrContactsFull
+	}
+	_, err = u.PutContacts(ctx, []Contact{c})
+	return err
+}
+
+// PutContacts stores contacts in batches and returns how many it stored, even after an error. It
+// does not enforce MaxContacts; Import does.
+func (u *User) PutContacts(ctx context.Context, list []Contact) (stored int, err error) {
+	if err := u.RequireLevel(directory.LevelWriting); err != nil {
+		return 0, err
+	}
+	for batch := range slices.Chunk(list, contactBatchSize) {
+		changes := make([]storage.RecordChange, len(batch))
+		for i := range batch {
+			changes[i] = storage.RecordChange{Op: storage.PutRecord, Kind: storage.PersonRecord, Key: batch[i].ID, Value: batch[i].encode()}
+		}
+		if err := u.mail.ChangeRecords(ctx, changes...); err != nil {
+			return stored, err
+		}
+		stored += len(batch)
+	}
+	return stored, nil
+}
+
+// DeleteContact deletes a contact. It succeeds if the contact does not exist.
+func (u *User) DeleteContact(ctx context.Context, id string) error {
+	return u.mail.ChangeRecords(ctx, storage.RecordChange{Op: storage.DropRecord, Kind: storage.PersonRecord, Key: id})
+}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -101,11 +102,11 @@ func (s *session) store(c *command) error {
 
 // stored answers a STORE of uids, to some of which others had done something before.
 func (s *session) stored(c *command, q *storeQuery, uids, others []storage.UIDRange, res *storage.Result) error {
-	left, tell := intersect(uids, res.Conflicts), uids
+	left, tell := uidset.Intersect(uids, res.Conflicts), uids
 	if q.silent {
-		tell = union(others, left)
+		tell = uidset.Union(others, left)
 		if s.condstore && (q.conditional || res.ModSeq != 0) { // not silent of that
-			if err := s.show(storage.Subtract(uids, intersect(uids, tell)), &fetchQuery{uids: !s.uidOnly, modseq: true}); err != nil {
+			if err := s.show(storage.Subtract(uids, uidset.Intersect(uids, tell)), &fetchQuery{uids: !s.uidOnly, modseq: true}); err != nil {
 				return err
 			}
 		}
@@ -126,13 +127,13 @@ func (s *session) stored(c *command, q *storeQuery, uids, others []storage.UIDRa
 func (s *session) takeFlagUpdates(uids []storage.UIDRange) []storage.UIDRange {
 	var taken []storage.UIDRange
 	s.pending = slices.DeleteFunc(s.pending, func(u mailbox.Update) bool {
-		if u.Message == nil || !contains(uids, u.Message.UID) {
+		if u.Message == nil || !uidset.Contains(uids, u.Message.UID) {
 			return false
 		}
 		taken = append(taken, storage.UIDRange{First: u.Message.UID, Last: u.Message.UID})
 		return true
 	})
-	return union(taken)
+	return uidset.Union(taken)
 }
 
 // expunge removes messages with \Deleted: those named, or all that the client knows of.

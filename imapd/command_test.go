@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -60,15 +61,15 @@ func TestResolveSets(t *testing.T) {
 
 func TestRanges(t *testing.T) {
 	all := ranges(1, 3, 5, 5, 8, 10)
-	if got := count(all); got != 7 {
+	if got := uidset.Count(all); got != 7 {
 		t.Errorf("count: %d", got)
 	}
 	for uid, want := range map[covey.UID]bool{0: false, 1: true, 3: true, 4: false, 5: true, 7: false, 10: true, 11: false} {
-		if got := contains(all, uid); got != want {
+		if got := uidset.Contains(all, uid); got != want {
 			t.Errorf("contains %d: %t", uid, got)
 		}
 	}
-	if d := cmp.Diff(ranges(2, 3, 9, 9), intersect(all, ranges(2, 4, 6, 7, 9, 9))); d != "" {
+	if d := cmp.Diff(ranges(2, 3, 9, 9), uidset.Intersect(all, ranges(2, 4, 6, 7, 9, 9))); d != "" {
 		t.Errorf("intersect: %s", d)
 	}
 	for n, want := range map[uint32][2][]storage.UIDRange{

@@ -6,6 +6,7 @@ import (
 	"github.com/emersion/go-imap/v2"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -124,7 +125,7 @@ func (s *session) resync(r *resync) error {
 		return err
 	}
 	for i := range changed {
-		if seq := s.view.Seq(changed[i].UID); seq != 0 && contains(known, changed[i].UID) {
+		if seq := s.view.Seq(changed[i].UID); seq != 0 && uidset.Contains(known, changed[i].UID) {
 			s.tellMessage(seq, &changed[i])
 		}
 	}
@@ -138,7 +139,7 @@ func (s *session) tellEarlier(since covey.ModSeq, known []storage.UIDRange) ([]s
 	if err != nil {
 		return nil, err
 	}
-	if gone := intersect(ch.Expunged, known); len(gone) > 0 {
+	if gone := uidset.Intersect(ch.Expunged, known); len(gone) > 0 {
 		s.line("* VANISHED (EARLIER) %s", appendRanges(nil, gone))
 	}
 	return ch.Changed, nil

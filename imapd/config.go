@@ -18,6 +18,7 @@ import (
 	"github.com/covey-mail/covey/internal/relay"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/mailbox/search"
 )
 
 // Logons says who a peer is; *logon.Service is one. Methods may be called
@@ -85,6 +86,9 @@ type Config struct {
 	// Memory is what commands that read large messages, search or sort draw on. Nil: no limit.
 	Memory *memory.Budget
 
+	// Searches is the node's search limiter, shared with webmail. If nil, the server creates its own.
+	Searches *search.Limiter
+
 	Logger  *slog.Logger // nil: discard
 	Metrics *Metrics     // nil: counted for nobody
 }
@@ -118,6 +122,9 @@ func (cfg Config) withDefaults() (Config, error) {
 	}
 	if cfg.Latest == nil {
 		cfg.Latest = func() bool { return true }
+	}
+	if cfg.Searches == nil {
+		cfg.Searches = search.NewLimiter(0)
 	}
 	if cfg.Zone == nil {
 		cfg.Zone = time.Local

@@ -14,6 +14,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -72,7 +73,7 @@ func (s *session) fetch(c *command) error {
 		}
 		known := s.saved
 		if !q.set.saved { // "*" stands for the last message that the client may know, too
-			known = union(q.set.resolve(uint32(s.view.LastUID())), q.set.resolve(uint32(s.view.Mailbox().UIDNext)-1))
+			known = uidset.Union(q.set.resolve(uint32(s.view.LastUID())), q.set.resolve(uint32(s.view.Mailbox().UIDNext)-1))
 		}
 		if _, err := s.tellEarlier(q.since, known); err != nil {
 			return err
@@ -106,7 +107,7 @@ func (s *session) show(uids []storage.UIDRange, q *fetchQuery) error {
 		if err != nil {
 			return err
 		}
-		if f.need.Since == 0 && len(b.messages) < int(count(f.need.UIDs)-count(b.rest)) {
+		if f.need.Since == 0 && len(b.messages) < int(uidset.Count(f.need.UIDs)-uidset.Count(b.rest)) {
 			q.missed = true
 		}
 		if err := f.batch(b.messages); err != nil {
@@ -222,7 +223,7 @@ func (f *fetcher) markSeen(msgs []*storage.Message) map[covey.UID]*storage.Messa
 	if len(uids) == 0 {
 		return nil
 	}
-	uids = joinRanges(uids)
+	uids = uidset.Normalize(uids)
 	ctx, cancel := context.WithTimeout(f.ctx, seenTime)
 	defer cancel()
 	seen := covey.Flags{System: covey.Seen}

@@ -2,12 +2,12 @@ package imapd
 
 import (
 	"testing"
-	"time"
 
 	"github.com/emersion/go-imap/v2"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/mailbox/mailboxtest"
+	"github.com/covey-mail/covey/mailbox/search"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -36,7 +36,7 @@ func TestExpungedWhileRead(t *testing.T) {
 	}
 	f := fetcher{session: s, q: &fetchQuery{parts: []fetchPart{{name: "BODY[1]", body: &imap.FetchItemBodySection{Part: []int{1}}}}}}
 	for i, msg := range msgs {
-		_, searched := m.match(&candidate{scan: &scan{ctx: s.ctx, limit: time.Minute, since: time.Now()}, s: s, msg: msg})
+		_, searched := matchMessage(r.server.cfg.Searches.Slot(s.ctx, 1), search.NewMatcher(m, view), msg)
 		fetched := f.message(msg, false)
 		if gone := i == 0; s.gone(msg, searched) != gone || s.gone(msg, fetched) != gone || !gone && (searched != nil || fetched != nil) {
 			t.Errorf("message %d: search %v, fetch %v", i+1, searched, fetched)

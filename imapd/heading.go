@@ -5,6 +5,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -47,7 +48,7 @@ func (s *session) readHeaded(c *scan, uids []storage.UIDRange, n need, fn func(*
 	q := storage.Query{Heading: n == needHeading, Summary: n == needEnvelope}
 	var h headed
 	for len(uids) > 0 {
-		if err := c.step(); err != nil {
+		if err := c.Yield(); err != nil {
 			return err
 		}
 		size := uint32(batchHeadings)
@@ -56,7 +57,7 @@ func (s *session) readHeaded(c *scan, uids []storage.UIDRange, n need, fn func(*
 		}
 		q.UIDs, uids = storage.Take(uids, size)
 		last, bare := covey.UID(0), false
-		err := s.view.Messages(c.ctx, q, func(m *storage.Message) error {
+		err := s.view.Messages(c.Context(), q, func(m *storage.Message) error {
 			if bare = bare || q.Heading && m.Heading == nil; bare && !q.Summary {
 				return errBare
 			}
@@ -67,7 +68,7 @@ func (s *session) readHeaded(c *scan, uids []storage.UIDRange, n need, fn func(*
 			return fn(&h)
 		})
 		if errors.Is(err, errBare) { // the rest once more, with summaries
-			done := intersect(q.UIDs, []storage.UIDRange{{First: 1, Last: last}})
+			done := uidset.Intersect(q.UIDs, []storage.UIDRange{{First: 1, Last: last}})
 			uids = append(storage.Subtract(q.UIDs, done), uids...)
 		} else if err != nil {
 			return err

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/covey-mail/covey/mailbox/search"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -76,7 +77,7 @@ func TestIndexedSearch(t *testing.T) {
 	same(keys[:sure], before)
 	c.want("NO", `SEARCH TEXT "some words"`) // which reads them all
 
-	// A search that began without the index asks it once it is there.
+	// The batch loop consults the index itself, so it never reads the corrupt message.
 	view, err := r.account("alice").Open(ctx, "INBOX")
 	if err != nil {
 		t.Fatal(err)
@@ -87,16 +88,8 @@ func TestIndexedSearch(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	due := make(chan time.Time, 1)
-	turn := r.server.scans.of(ctx, 1, time.Minute)
-	turn.due, turn.report = due, func(*scan) error { return nil }
-	if err := turn.enter(); err != nil {
-		t.Fatal(err)
-	}
-	defer turn.end()
-	turn.since = turn.since.Add(-scanTurn)
-	due <- time.Time{}
-	if found, err := m.read(s, turn, view.Span(1, view.Len())); err != nil || !slices.Equal(found, ranges(900, 900)) {
+	running := &scan{Slot: r.server.cfg.Searches.Slot(ctx, 1)}
+	if found, err := s.matchAll(running, m, search.NewMatcher(m, view), view.Span(1, view.Len())); err != nil || !slices.Equal(found, ranges(900, 900)) {
 		t.Errorf("found %v, %v", found, err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/emersion/go-imap/v2"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -50,7 +51,7 @@ func (s *selection) following(tag string) bool {
 func (s *session) follow(c *command, q *searchQuery, found []storage.UIDRange, since covey.ModSeq) {
 	l := &liveSearch{
 		tag: c.tag, uid: c.uid, key: q.fixed, sort: q.sort, show: q.options.show,
-		found: union(found), since: since, last: s.view.LastUID(),
+		found: uidset.Union(found), since: since, last: s.view.LastUID(),
 	}
 	if len(q.sort) > 0 {
 		l.order = expand(found)
@@ -75,7 +76,7 @@ func (s *session) noUpdate(tag, why string) {
 
 // expand returns the UIDs of ranges, one by one.
 func expand(rs []storage.UIDRange) []covey.UID {
-	uids := make([]covey.UID, 0, count(rs))
+	uids := make([]covey.UID, 0, uidset.Count(rs))
 	for _, r := range rs {
 		for u := uint64(r.First); u <= uint64(r.Last); u++ {
 			uids = append(uids, covey.UID(u))
@@ -142,9 +143,9 @@ func (s *session) tellLost(i int) {
 		numbers[u.UID] = u.Expunge
 		gone = append(gone, storage.UIDRange{First: u.UID, Last: u.UID})
 	}
-	gone = union(gone)
+	gone = uidset.Union(gone)
 	for _, l := range s.live {
-		places := l.remove(intersect(l.found, gone))
+		places := l.remove(uidset.Intersect(l.found, gone))
 		if !l.uid {
 			for p := range places {
 				uids := expand(places[p].uids)
@@ -197,33 +198,33 @@ func (s *session) changedSince(since covey.ModSeq) ([]storage.UIDRange, error) {
 	for i := range ch.Changed {
 		changed[i] = storage.UIDRange{First: ch.Changed[i].UID, Last: ch.Changed[i].UID}
 	}
-	return s.view.Within(joinRanges(changed)), nil
+	return s.view.Within(uidset.Normalize(changed)), nil
 }
 
 // update tells how the result of a search has changed with some messages.
 func (s *session) update(l *liveSearch, changed []storage.UIDRange) error {
-	m, err := s.compile(&l.key)
+	query, err := s.compile(&l.key)
 	if err != nil {
 		return err
 	}
-	now, err := m.run(s, changed)
+	now, err := s.evaluate(query, changed)
 	if err != nil {
 		return err
 	}
-	before := intersect(l.found, changed)
-	stay := intersect(before, now)
+	before := uidset.Intersect(l.found, changed)
+	stay := uidset.Intersect(before, now)
 	s.tellCalled(l, "REMOVEFROM", l.remove(storage.Subtract(before, stay)))
 	added := storage.Subtract(now, stay)
 	if len(added) == 0 {
 		return nil
 	}
 	if l.show != nil {
-		if err := s.show(intersect(added, []storage.UIDRange{{First: l.last + 1, Last: s.view.LastUID()}}), l.show); err != nil {
+		if err := s.show(uidset.Intersect(added, []storage.UIDRange{{First: l.last + 1, Last: s.view.LastUID()}}), l.show); err != nil {
 			return err
 		}
 	}
 	if len(l.sort) == 0 {
-		l.found = union(l.found, added)
+		l.found = uidset.Union(l.found, added)
 		s.tellCalled(l, "ADDTO", []place{{uids: added}})
 		return nil
 	}
@@ -242,7 +243,7 @@ func (l *liveSearch) remove(gone []storage.UIDRange) []place {
 	}
 	places := l.places(gone)
 	slices.Reverse(places)
-	l.order = slices.DeleteFunc(l.order, func(u covey.UID) bool { return contains(gone, u) })
+	l.order = slices.DeleteFunc(l.order, func(u covey.UID) bool { return uidset.Contains(gone, u) })
 	return places
 }
 
@@ -251,7 +252,7 @@ func (l *liveSearch) places(some []storage.UIDRange) []place {
 	var out []place
 	for i := 0; i < len(l.order); i++ {
 		start := i
-		for i < len(l.order) && contains(some, l.order[i]) {
+		for i < len(l.order) && uidset.Contains(some, l.order[i]) {
 			i++
 		}
 		if i > start {
@@ -268,17 +269,17 @@ func (s *session) insert(c *scan, l *liveSearch, added []storage.UIDRange) error
 		return err
 	}
 	if len(t.uids) > maxPlaced {
-		if t, err = s.sortTable(c, union(l.found, added), l.sort); err != nil {
+		if t, err = s.sortTable(c, uidset.Union(l.found, added), l.sort); err != nil {
 			return err
 		}
 		there := runs(t.uids)
-		s.tellCalled(l, "REMOVEFROM", l.remove(storage.Subtract(l.found, intersect(l.found, there)))) // expunged, and not told yet
+		s.tellCalled(l, "REMOVEFROM", l.remove(storage.Subtract(l.found, uidset.Intersect(l.found, there)))) // expunged, and not told yet
 		l.order = t.order()
 	} else if err := s.insertEach(c, l, t); err != nil {
 		return err
 	}
-	added = intersect(added, runs(t.uids))
-	l.found = union(l.found, added)
+	added = uidset.Intersect(added, runs(t.uids))
+	l.found = uidset.Union(l.found, added)
 	s.tellCalled(l, "ADDTO", l.places(added))
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -53,7 +54,7 @@ func (s *session) readBatch(ctx context.Context, q storage.Query, cost func(*sto
 		var summaries, work int64
 		err := s.view.Messages(ctx, q, func(m *storage.Message) error {
 			if summaries > maxBatchSummaries {
-				b.rest = intersect(q.UIDs, []storage.UIDRange{{First: m.UID, Last: q.UIDs[len(q.UIDs)-1].Last}})
+				b.rest = uidset.Intersect(q.UIDs, []storage.UIDRange{{First: m.UID, Last: q.UIDs[len(q.UIDs)-1].Last}})
 				return errBatchFull
 			}
 			b.messages = append(b.messages, m)
@@ -111,11 +112,8 @@ func (q *fetchQuery) memory(m *storage.Message) (n int64) {
 	})
 }
 
-// memory estimates the bytes needed to search one message.
-func (m *matching) memory(msg *storage.Message) int64 {
-	if !m.summary {
-		return 0
-	}
+// messageSearchMemory estimates the bytes needed to search one message.
+func messageSearchMemory(msg *storage.Message) int64 {
 	return searchMemory + summaryMemory(msg, (*message.Summary).SearchMemory)
 }
 

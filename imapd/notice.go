@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -270,7 +271,7 @@ func (s *session) tellBox(k *known, box *storage.Mailbox) {
 	}
 	own := s.notice.own.placed[box.ID]
 	came, more := uint32(box.UIDNext-last.uidNext), box.Messages-last.messages
-	if n := count(own.uids); came == n && more == n && k.modseq-last.modseq == own.changes {
+	if n := uidset.Count(own.uids); came == n && more == n && k.modseq-last.modseq == own.changes {
 		return // nothing, or what the client did itself
 	}
 	if came != 0 || more != 0 || wants&flagChange != 0 && (s.condstore || k.unseen != last.unseen) {
@@ -321,7 +322,7 @@ func (s *session) didPlace(placed []storage.Placed, steps int) {
 	for _, p := range placed {
 		m.uids = append(m.uids, storage.UIDRange{First: p.UID, Last: p.UID})
 	}
-	m.uids = union(m.uids)
+	m.uids = uidset.Union(m.uids)
 	m.changes += covey.ModSeq(steps)
 	own.placed[placed[0].Mailbox] = m
 }

@@ -1,13 +1,12 @@
 package imapd
 
 import (
-	"cmp"
-	"slices"
 	"strconv"
 
 	"github.com/emersion/go-imap/v2"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -65,36 +64,7 @@ func (s numSet) resolve(last uint32) []storage.UIDRange {
 		}
 		out = append(out, storage.UIDRange{First: covey.UID(min(r.Start, r.Stop)), Last: covey.UID(max(r.Start, r.Stop))})
 	}
-	return union(out)
-}
-
-// union returns the ranges of sets as ascending and disjoint ones.
-func union(sets ...[]storage.UIDRange) []storage.UIDRange {
-	all := slices.Concat(sets...)
-	slices.SortFunc(all, func(x, y storage.UIDRange) int { return cmp.Compare(x.First, y.First) })
-	return joinRanges(all)
-}
-
-// joinRanges joins ranges that touch, in place; they are in order of First.
-func joinRanges(rs []storage.UIDRange) []storage.UIDRange {
-	out := rs[:0]
-	for _, r := range rs {
-		if k := len(out) - 1; k >= 0 && uint64(r.First) <= uint64(out[k].Last)+1 {
-			out[k].Last = max(out[k].Last, r.Last)
-		} else {
-			out = append(out, r)
-		}
-	}
-	return out
-}
-
-// extend adds a UID that comes after all in rs.
-func extend(rs []storage.UIDRange, uid covey.UID) []storage.UIDRange {
-	if k := len(rs) - 1; k >= 0 && rs[k].Last+1 == uid {
-		rs[k].Last = uid
-		return rs
-	}
-	return append(rs, storage.UIDRange{First: uid, Last: uid})
+	return uidset.Union(out)
 }
 
 // highest returns the largest number of the ranges without "*".
@@ -120,46 +90,6 @@ func appendRanges(b []byte, rs []storage.UIDRange) []byte {
 		}
 	}
 	return b
-}
-
-// contains reports whether uid is in rs, which is ascending and disjoint.
-func contains(rs []storage.UIDRange, uid covey.UID) bool {
-	_, found := slices.BinarySearchFunc(rs, uid, func(r storage.UIDRange, uid covey.UID) int {
-		switch {
-		case r.Last < uid:
-			return -1
-		case r.First > uid:
-			return 1
-		}
-		return 0
-	})
-	return found
-}
-
-// count returns how many numbers rs holds.
-func count(rs []storage.UIDRange) uint32 {
-	var n uint32
-	for _, r := range rs {
-		n += uint32(r.Last-r.First) + 1
-	}
-	return n
-}
-
-// intersect returns what is in both; both are ascending and disjoint.
-func intersect(x, y []storage.UIDRange) []storage.UIDRange {
-	var out []storage.UIDRange
-	for len(x) > 0 && len(y) > 0 {
-		first, last := max(x[0].First, y[0].First), min(x[0].Last, y[0].Last)
-		if first <= last {
-			out = append(out, storage.UIDRange{First: first, Last: last})
-		}
-		if x[0].Last < y[0].Last {
-			x = x[1:]
-		} else {
-			y = y[1:]
-		}
-	}
-	return out
 }
 
 func appendNumber(b []byte, n uint32) []byte { return strconv.AppendUint(b, uint64(n), 10) }

@@ -3,6 +3,7 @@ package imapd
 import (
 	"fmt"
 
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -38,7 +39,7 @@ func (p partial) String() string {
 
 // of returns that part of found.
 func (p partial) of(found []storage.UIDRange) []storage.UIDRange {
-	from, to, all := p.first, p.last, count(found)
+	from, to, all := p.first, p.last, uidset.Count(found)
 	if p.fromEnd {
 		from, to = all-min(to, all)+1, all-min(from-1, all)
 	}

@@ -1,6 +1,9 @@
 package imapd
 
-import "github.com/covey-mail/covey/storage"
+import (
+	"github.com/covey-mail/covey/mailbox/uidset"
+	"github.com/covey-mail/covey/storage"
+)
 
 // tellSize tells how many messages there are and, as RFC 3501 has it, how many of them are
 // recent, unless the client knows that.
@@ -10,7 +13,7 @@ func (s *session) tellSize(messages uint32) {
 		return
 	}
 	s.lookForRecent()
-	if n := int64(count(s.view.Within(s.recent))); n != s.recentTold {
+	if n := int64(uidset.Count(s.view.Within(s.recent))); n != s.recentTold {
 		s.recentTold = n
 		s.line("* %d RECENT", n)
 	}
@@ -28,7 +31,7 @@ func (s *session) lookForRecent() {
 		first = s.view.TakeRecent()
 	}
 	if first = max(first, s.looked+1); first <= last {
-		s.recent = joinRanges(append(s.recent, storage.UIDRange{First: first, Last: last}))
+		s.recent = uidset.Normalize(append(s.recent, storage.UIDRange{First: first, Last: last}))
 	}
 	s.looked = last
 }
@@ -37,7 +40,7 @@ func (s *session) lookForRecent() {
 // that are so in this session.
 func (s *session) countRecent(box *storage.Mailbox) (uint32, error) {
 	if s.view != nil && s.view.Mailbox().ID == box.ID {
-		return count(s.view.Within(s.recent)), nil
+		return uidset.Count(s.view.Within(s.recent)), nil
 	}
 	ctx, cancel := s.op()
 	defer cancel()
@@ -46,7 +49,7 @@ func (s *session) countRecent(box *storage.Mailbox) (uint32, error) {
 
 // appendMessageFlags appends the flags of a message of the selected mailbox, \Recent too.
 func (s *session) appendMessageFlags(b []byte, m *storage.Message) []byte {
-	if !contains(s.recent, m.UID) {
+	if !uidset.Contains(s.recent, m.UID) {
 		return appendFlags(b, m.Flags)
 	}
 	b = append(b, "(\\Recent"...)

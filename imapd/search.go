@@ -2,8 +2,6 @@ package imapd
 
 import (
 	"fmt"
-	"io"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -12,6 +10,8 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/mailbox/search"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -112,7 +112,7 @@ func (s *session) tellExtended(c *command, found []storage.UIDRange, o *searchOp
 		s.buf = fmt.Appendf(s.buf, " PARTIAL (%v %s)", o.partial, part)
 	}
 	if o.ReturnCount {
-		s.buf = fmt.Appendf(s.buf, " COUNT %d", count(found))
+		s.buf = fmt.Appendf(s.buf, " COUNT %d", uidset.Count(found))
 	}
 	if more != "" {
 		more = " " + more
@@ -126,7 +126,7 @@ func (s *session) tellExtended(c *command, found []storage.UIDRange, o *searchOp
 func savedPart(found []storage.UIDRange, o *searchOptions) []storage.UIDRange {
 	some := o.ReturnMin || o.ReturnMax || o.partial.first != 0
 	if len(found) == 0 || !some || o.ReturnAll || o.ReturnCount {
-		return union(found)
+		return uidset.Union(found)
 	}
 	var out []storage.UIDRange
 	if first := found[0].First; o.ReturnMin {
@@ -138,7 +138,7 @@ func savedPart(found []storage.UIDRange, o *searchOptions) []storage.UIDRange {
 	if o.partial.first != 0 {
 		out = append(out, o.partial.of(found)...)
 	}
-	return union(out)
+	return uidset.Union(out)
 }
 
 // numbers returns the sequence numbers of UIDs of the view, in the order of the UIDs.
@@ -150,290 +150,170 @@ func (s *session) numbers(found []storage.UIDRange) []storage.UIDRange {
 	return joinRuns(out)
 }
 
-// find returns what is looked for.
+// find returns the UIDs that match q.
 func (s *session) find(q *searchQuery) ([]storage.UIDRange, error) {
-	m, err := s.compile(&q.key)
+	query, err := s.compile(&q.key)
 	if err != nil {
 		return nil, err
 	}
 	if q.options.update {
 		q.fixed = s.fixed(&q.key)
 	}
-	return m.run(s, s.view.Span(1, s.view.Len()))
+	return s.evaluate(query, s.view.Span(1, s.view.Len()))
 }
 
-// A matching is a searchKey made ready for one view: sets are UIDs of it, texts
-// are folded, and what costs little comes first.
-type matching struct {
-	op      searchOp
-	kids    []*matching
-	uids    []storage.UIDRange
-	key     *searchKey
-	object  uint64    // what the key's text stands for
-	date    time.Time // when the key's day begins
-	needle  *message.Needle
-	index   *answer // nil: not asked
-	cost    int
-	summary bool // it, or a kid, looks at the summary
-}
-
-// Costs of a key: the index alone, the summary, the bytes of the message.
-const (
-	costIndex = iota
-	costSummary
-	costBytes
-)
-
-// compile makes a key ready.
-func (s *session) compile(k *searchKey) (*matching, error) {
-	m := &matching{op: k.op, key: k}
-	switch k.op {
-	case opSeq:
-		m.uids = s.resolve(k.set, false)
-	case opUID:
-		m.uids = s.resolve(k.set, true)
-	case opRecent:
-		m.op, m.uids = opUID, s.view.Within(s.recent)
-	case opEmail, opThread:
-		kind := emailObject
-		if k.op == opThread {
-			kind = threadObject
-		}
-		if m.object = s.object(kind, k.text); m.object == 0 {
-			m.op = opNone
-		}
-	case opSince, opBefore:
-		m.date = midnight(k.date, s.server.cfg.Zone)
-	case opYounger, opOlder: // exact to the second, which belongs to both (RFC 5032 section 2)
-		m.op, m.date = opSince, time.Now().Truncate(time.Second).Add(-time.Duration(k.size)*time.Second)
-		if k.op == opOlder {
-			m.op, m.date = opBefore, m.date.Add(time.Second)
-		}
-	case opSentSince, opSentBefore:
-		m.cost = costSummary
-	case opHeader:
-		m.cost = costSummary
-	case opBody, opText:
-		m.cost = costBytes
-	}
-	if k.op == opHeader || k.op == opBody || k.op == opText {
-		var err error
-		if m.needle, err = message.NewNeedle(k.text); err != nil {
-			return nil, no(imap.ResponseCodeLimit, "Search text too long")
-		}
-	}
+// compile translates a search key into a query. Sequence sets and relative dates are resolved now.
+func (s *session) compile(k *searchKey) (*search.Query, error) {
+	children := make([]*search.Query, len(k.kids))
 	for i := range k.kids {
-		kid, err := s.compile(&k.kids[i])
-		if err != nil {
+		var err error
+		if children[i], err = s.compile(&k.kids[i]); err != nil {
 			return nil, err
 		}
-		m.kids = append(m.kids, kid)
-		m.cost = max(m.cost, kid.cost)
 	}
-	slices.SortStableFunc(m.kids, func(a, b *matching) int { return a.cost - b.cost })
-	m.summary = m.cost > costIndex
-	return m, nil
-}
-
-// bounds returns UIDs outside which nothing matches.
-func (m *matching) bounds(all []storage.UIDRange) []storage.UIDRange {
-	switch m.op {
-	case opNone:
-		return nil
-	case opSeq, opUID:
-		return m.uids
+	switch k.op {
 	case opAnd:
-		for _, k := range m.kids {
-			all = intersect(all, k.bounds(all))
-		}
+		return search.And(children...), nil
 	case opOr:
-		var some []storage.UIDRange
-		for _, k := range m.kids {
-			some = union(some, k.bounds(all))
-		}
-		return some
+		return search.Or(children...), nil
+	case opNot:
+		return search.Not(children[0]), nil
+	case opSeq, opUID:
+		return search.UIDs(s.resolve(k.set, k.op == opUID)), nil
+	case opRecent:
+		return search.UIDs(s.view.Within(s.recent)), nil
+	case opSentSince, opSentBefore:
+		return search.Summary(func(summary *message.Summary) bool {
+			sent, ok := summary.SentOn()
+			return ok && sent.Before(k.date) == (k.op == opSentBefore)
+		}), nil
 	case opHeader, opBody, opText:
-		if m.index != nil {
-			return union(m.index.sure, m.index.open)
-		}
+		return k.textQuery()
 	}
-	return all
+	if test := s.metadataTest(k); test != nil {
+		return search.Metadata(test), nil
+	}
+	return search.Or(), nil
 }
 
-// run returns which of the messages in all match.
-func (m *matching) run(s *session, all []storage.UIDRange) (found []storage.UIDRange, err error) {
-	uids := intersect(all, m.bounds(all))
-	if m.settled() || len(uids) == 0 {
+// textQuery returns the query for an opHeader, opBody or opText key.
+func (k *searchKey) textQuery() (*search.Query, error) {
+	needle, err := message.NewNeedle(k.text)
+	switch {
+	case err != nil:
+		return nil, no(imap.ResponseCodeLimit, "Search text too long")
+	case k.op == opHeader:
+		return search.Header(k.field, needle), nil
+	case k.op == opBody:
+		return search.Body(needle), nil
+	}
+	return search.Text(needle), nil
+}
+
+// metadataTest returns the predicate for a key that needs only message metadata, or nil if the key
+// cannot match any message.
+func (s *session) metadataTest(k *searchKey) func(*storage.Message) bool {
+	switch k.op {
+	case opFlags:
+		return func(m *storage.Message) bool { return m.Flags.System&k.system != 0 }
+	case opKeyword:
+		return func(m *storage.Message) bool { return m.Flags.Has(k.text) }
+	case opSince, opBefore:
+		day := midnight(k.date, s.server.cfg.Zone)
+		return func(m *storage.Message) bool { return m.Date.Before(day) == (k.op == opBefore) }
+	case opYounger, opOlder: // the boundary second matches both keys (RFC 5032 section 2)
+		limit := time.Now().Truncate(time.Second).Add(-time.Duration(k.size) * time.Second)
+		if k.op == opOlder {
+			limit = limit.Add(time.Second)
+		}
+		return func(m *storage.Message) bool { return m.Date.Before(limit) == (k.op == opOlder) }
+	case opLarger:
+		return func(m *storage.Message) bool { return m.Size > k.size }
+	case opSmaller:
+		return func(m *storage.Message) bool { return m.Size < k.size }
+	case opModSeq:
+		return func(m *storage.Message) bool { return m.ModSeq >= k.modseq }
+	case opEmail:
+		if id := s.object(emailObject, k.text); id != 0 {
+			return func(m *storage.Message) bool { return uint64(m.Body) == id }
+		}
+	case opThread:
+		if id := s.object(threadObject, k.text); id != 0 {
+			return func(m *storage.Message) bool { return m.Conversation == id }
+		}
+	}
+	return nil
+}
+
+// evaluate returns the messages in uids that match query.
+func (s *session) evaluate(query *search.Query, uids []storage.UIDRange) (found []storage.UIDRange, err error) {
+	matcher := search.NewMatcher(query, s.view)
+	uids, exact := matcher.Narrow(uids)
+	if exact {
 		return uids, nil
 	}
 	err = s.scan(func(c *scan) error {
-		if err := m.consult(s, c, uids); err != nil {
-			return err
-		}
-		if uids = intersect(uids, m.bounds(uids)); m.settled() {
-			found = uids
-			return nil
-		}
-		found, err = m.read(s, c, uids)
+		found, err = s.matchAll(c, query, matcher, uids)
 		return err
 	})
 	return found, err
 }
 
-// read looks at messages, one by one. If that takes long, the index may know of some of them
-// meanwhile: the first search of an account begins it.
-func (m *matching) read(s *session, c *scan, uids []storage.UIDRange) (found []storage.UIDRange, err error) {
-	n := uint32(batchScan)
-	if m.summary {
-		n = batchLarge
+// matchAll examines uids in batches. It consults the text index first and again after each progress
+// report, because the index may have been built in the meantime.
+func (s *session) matchAll(c *scan, query *search.Query, matcher *search.Matcher, uids []storage.UIDRange) (found []storage.UIDRange, err error) {
+	size, cost := uint32(batchScan), func(*storage.Message) int64 { return 0 }
+	if query.NeedsSummary() {
+		size, cost = batchLarge, messageSearchMemory
 	}
-	defer s.memory.Release() // searches are also updated during IDLE
-	left, reports := count(uids), c.reports
-	for c.all = left; len(uids) > 0; {
+	defer s.memory.Release() // live searches also run during IDLE, outside any command
+	for reports := -1; len(uids) > 0; {
 		if c.reports > reports {
 			reports = c.reports
-			if err := m.consult(s, c, uids); err != nil {
+			if err := matcher.UseIndex(c.Slot, uids); err != nil {
 				return nil, err
 			}
-			if uids = intersect(uids, m.bounds(uids)); m.settled() || len(uids) == 0 {
-				return union(found, uids), nil
+			var exact bool
+			if uids, exact = matcher.Narrow(uids); exact {
+				return uidset.Union(found, uids), nil
 			}
-			left = count(uids)
+			c.remaining = uidset.Count(uids)
+			c.total = max(c.total, c.remaining)
 		}
-		c.left = left
-		q := storage.Query{Summary: m.summary}
-		q.UIDs, uids = storage.Take(uids, n)
-		b, err := s.readBatch(c.ctx, q, m.memory, func(n int64) error { return c.pause(func() error { return s.reserve(n) }) })
+		q := storage.Query{Summary: query.NeedsSummary()}
+		q.UIDs, uids = storage.Take(uids, size)
+		b, err := s.readBatch(c.Context(), q, cost, func(n int64) error { return c.Pause(func() error { return s.reserve(n) }) })
 		if err != nil {
 			return nil, err
 		}
-		left -= min(left, count(q.UIDs)-count(b.rest))
 		if len(b.rest) > 0 {
 			uids = append(b.rest, uids...)
 		}
 		for _, msg := range b.messages {
-			if err := c.step(); err != nil {
-				return nil, err
-			}
-			ok, err := m.match(&candidate{scan: c, s: s, msg: msg})
-			if s.gone(msg, err) {
-				continue
-			}
-			if err != nil {
+			ok, err := matchMessage(c.Slot, matcher, msg)
+			if err != nil && !s.gone(msg, err) {
 				return nil, err
 			}
 			if ok {
-				found = extend(found, msg.UID)
+				found = uidset.Append(found, msg.UID)
 			}
 		}
+		c.remaining -= min(c.remaining, uidset.Count(q.UIDs)-uidset.Count(b.rest))
 	}
 	return found, nil
 }
 
-// settled reports whether bounds says all.
-func (m *matching) settled() bool {
-	switch m.op {
-	case opNone, opSeq, opUID:
-		return true
-	case opAnd, opOr:
-		return !slices.ContainsFunc(m.kids, func(k *matching) bool { return !k.settled() })
-	case opHeader, opBody, opText:
-		return m.index != nil && len(m.index.open) == 0
+// matchMessage reports whether msg matches. It decodes the summary only if necessary.
+func matchMessage(slot *search.Slot, matcher *search.Matcher, msg *storage.Message) (bool, error) {
+	if err := slot.Yield(); err != nil {
+		return false, err
 	}
-	return false
-}
-
-// A candidate is a message under search. What costs is had once.
-type candidate struct {
-	scan *scan
-	s    *session
-	msg  *storage.Message
-	sum  *message.Summary
-}
-
-// match reports whether a message is as m wants it.
-func (m *matching) match(c *candidate) (bool, error) {
-	k, f := m.key, &c.msg.Flags
-	switch m.op {
-	case opAnd, opOr:
-		return m.matchKids(c)
-	case opNot:
-		ok, err := m.kids[0].match(c)
-		return !ok, err
-	case opSeq, opUID:
-		return contains(m.uids, c.msg.UID), nil
-	case opFlags:
-		return f.System&k.system != 0, nil
-	case opKeyword:
-		return f.Has(k.text), nil
-	case opSince:
-		return !c.msg.Date.Before(m.date), nil
-	case opBefore:
-		return c.msg.Date.Before(m.date), nil
-	case opLarger:
-		return c.msg.Size > k.size, nil
-	case opSmaller:
-		return c.msg.Size < k.size, nil
-	case opModSeq:
-		return c.msg.ModSeq >= k.modseq, nil
-	case opEmail:
-		return uint64(c.msg.Body) == m.object, nil
-	case opThread:
-		return c.msg.Conversation == m.object, nil
-	case opNone:
-		return false, nil
+	if verdict := matcher.Check(msg); verdict != search.Maybe {
+		return verdict == search.Yes, nil
 	}
-	if m.index != nil && !contains(m.index.open, c.msg.UID) {
-		return contains(m.index.sure, c.msg.UID), nil
-	}
-	return m.matchContent(c)
-}
-
-func (m *matching) matchKids(c *candidate) (bool, error) {
-	for _, k := range m.kids {
-		ok, err := k.match(c)
-		if err != nil {
-			return false, err
-		}
-		if ok == (m.op == opOr) {
-			return ok, nil
-		}
-	}
-	return m.op == opAnd, nil
-}
-
-// matchContent is match for keys that look into the message.
-func (m *matching) matchContent(c *candidate) (bool, error) {
-	if c.sum == nil {
-		var err error
-		if c.sum, err = message.Decode(c.msg.Summary); err != nil {
-			return false, err
-		}
-	}
-	src := message.Source{Prefix: len(c.msg.Prefix), Open: c.open}
-	switch m.op {
-	case opHeader:
-		return c.sum.MatchHeader(src, m.key.field, m.needle)
-	case opBody:
-		return c.sum.MatchBody(src, m.needle)
-	case opText:
-		return c.sum.MatchText(src, m.needle)
-	}
-	sent, ok := c.sum.SentOn()
-	switch {
-	case !ok:
-		return false, nil
-	case m.op == opSentBefore:
-		return sent.Before(m.key.date), nil
-	}
-	return !sent.Before(m.key.date), nil
-}
-
-// open gives a search the bytes of the message.
-func (c *candidate) open() (io.ReaderAt, error) {
-	content, err := c.s.view.Content(c.scan.ctx, c.msg)
+	summary, err := message.Decode(msg.Summary)
 	if err != nil {
-		return nil, err
+		return false, err
 	}
-	return &scannedReader{scan: c.scan, r: content}, nil
+	return matcher.Match(slot, msg, summary)
 }

@@ -14,17 +14,13 @@ import (
 // A message of just the age that is asked for is younger and older, at any time of that second.
 func TestSearchByAge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &candidate{msg: &storage.Message{Date: time.Now().Add(-10 * time.Second)}}
+		msg := &storage.Message{Date: time.Now().Add(-10 * time.Second)}
 		<-time.After(time.Second / 2)
 		for _, name := range []string{"YOUNGER", "OLDER"} {
 			p := searchParser{cursor: &cursor{s: []byte(" 10")}}
 			k := p.named(name)
-			m, err := new(session).compile(&k)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if ok, err := m.match(c); !ok || err != nil {
-				t.Errorf("%s: %v, %v", name, ok, err)
+			if !new(session).metadataTest(&k)(msg) {
+				t.Errorf("%s does not match", name)
 			}
 		}
 	})

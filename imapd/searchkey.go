@@ -35,7 +35,6 @@ const (
 	opAnd     searchOp = iota // of kids; of none: all messages
 	opOr                      // of kids
 	opNot                     // of the one kid
-	opNone                    // matches nothing
 	opRecent                  // what is recent in the session
 	opEmail                   // text: an EMAILID
 	opThread                  // text: a THREADID

@@ -8,6 +8,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -79,7 +80,7 @@ func (s *selection) resolve(ns numSet, uid bool) []storage.UIDRange {
 	for _, r := range ns.resolve(s.view.Len()) {
 		out = append(out, s.view.Span(uint32(r.First), uint32(r.Last))...)
 	}
-	return joinRanges(out)
+	return uidset.Normalize(out)
 }
 
 // selectMailbox is SELECT and EXAMINE (RFC 3501 sections 6.3.1 and 6.3.2).

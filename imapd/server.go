@@ -20,7 +20,6 @@ import (
 // concurrently.
 type Server struct {
 	cfg       Config
-	scans     *scans
 	buffers   sync.Pool // of *[]byte; see output
 	deflaters deflaters
 	conns     sync.WaitGroup // fronts and sessions; added to under mu before stopping, or by one of them
@@ -44,7 +43,6 @@ func New(cfg Config) (*Server, error) {
 	}
 	return &Server{
 		cfg:       cfg,
-		scans:     newScans(),
 		listeners: make(map[net.Listener]struct{}),
 		fronts:    make(map[*front]struct{}),
 		sessions:  make(map[*session]struct{}),

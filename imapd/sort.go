@@ -9,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -211,7 +212,7 @@ func (s *session) sorted(found []storage.UIDRange, keys []sortKey) ([]storage.UI
 	if len(found) == 0 {
 		return nil, nil
 	}
-	if err := s.reserve(sortTableMemory(count(found), keys)); err != nil {
+	if err := s.reserve(sortTableMemory(uidset.Count(found), keys)); err != nil {
 		return nil, err
 	}
 	var order []covey.UID

@@ -5,6 +5,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/thread"
+	"github.com/covey-mail/covey/mailbox/uidset"
 )
 
 var threadAlgorithms = map[string]thread.Algorithm{
@@ -34,7 +35,7 @@ func (s *session) thread(c *command) error {
 	if err != nil {
 		return err
 	}
-	if err := s.reserve(int64(count(found)) * threadMemory); err != nil {
+	if err := s.reserve(int64(uidset.Count(found)) * threadMemory); err != nil {
 		return err
 	}
 	var threads []thread.Thread

@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -84,7 +85,7 @@ func (s *session) poll(o mailbox.PollOptions) error {
 		case u.Expunge != 0 && (s.qresync || s.uidOnly):
 			vanished = append(vanished, storage.UIDRange{First: u.UID, Last: u.UID})
 			if i+1 == len(s.pending) || s.pending[i+1].Expunge == 0 {
-				s.line("* VANISHED %s", appendRanges(nil, union(vanished)))
+				s.line("* VANISHED %s", appendRanges(nil, uidset.Union(vanished)))
 				s.expunged, vanished = true, nil
 			}
 		case u.Expunge != 0:
@@ -114,7 +115,7 @@ func (s *session) showNew(first covey.UID) {
 		return
 	}
 	uids := s.view.Within([]storage.UIDRange{{First: first, Last: s.view.LastUID()}})
-	own := intersect(uids, s.notice.own.placed[s.view.Mailbox().ID].uids)
+	own := uidset.Intersect(uids, s.notice.own.placed[s.view.Mailbox().ID].uids)
 	if err := s.show(storage.Subtract(uids, own), s.notice.items); err != nil {
 		s.explain("notify", err) // the client knows that they are there
 	}

@@ -34,6 +34,9 @@ type Folder struct {
 // ID returns the account's id.
 func (a *Account) ID() covey.AccountID { return a.id }
 
+// Shard returns the shard that stores the account.
+func (a *Account) Shard() covey.ShardID { return a.shard }
+
 // Quota returns the bytes that the account may hold, 0 for no limit.
 func (a *Account) Quota() int64 { return a.quota }
 

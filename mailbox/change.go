@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -62,7 +63,7 @@ func (v *View) noteOwn(changes []covey.ModSeq, shown bool) {
 // keywordsFit refuses early what the command for a later slice would refuse: a
 // message with too many keywords.
 func (v *View) keywordsFit(ctx context.Context, f Flags) error {
-	if f.Op != storage.AddFlags || len(f.Flags.Keywords) == 0 || count(f.UIDs) <= sliceSize {
+	if f.Op != storage.AddFlags || len(f.Flags.Keywords) == 0 || uidset.Count(f.UIDs) <= sliceSize {
 		return nil
 	}
 	return v.Messages(ctx, storage.Query{UIDs: f.UIDs}, func(m *storage.Message) error {
@@ -123,7 +124,7 @@ func (f *Flags) held(m covey.Flags) bool {
 // ExpungeDeleted removes those messages of uids that carry \Deleted. The next
 // Poll tells which they were. Unknown: some may be gone and others not.
 func (v *View) ExpungeDeleted(ctx context.Context, uids []storage.UIDRange) (*storage.Result, error) {
-	if count(uids) > sliceSize {
+	if uidset.Count(uids) > sliceSize {
 		marked := []storage.UIDRange{}
 		err := v.Messages(ctx, storage.Query{UIDs: uids}, func(m *storage.Message) error {
 			if m.Flags.System&covey.Deleted != 0 {
@@ -134,7 +135,7 @@ func (v *View) ExpungeDeleted(ctx context.Context, uids []storage.UIDRange) (*st
 		if err != nil {
 			return nil, err
 		}
-		uids = normalize(marked)
+		uids = uidset.Normalize(marked)
 	}
 	return v.expunge(ctx, storage.Expunge{UIDs: uids, OnlyDeleted: true})
 }
@@ -177,7 +178,7 @@ func (v *View) Copy(ctx context.Context, uids []storage.UIDRange, to string) (*s
 // fits refuses early what the command for a later slice would refuse: copies that
 // are too large for the quota.
 func (v *View) fits(ctx context.Context, uids []storage.UIDRange) error {
-	if v.a.quota == 0 || count(uids) <= sliceSize {
+	if v.a.quota == 0 || uidset.Count(uids) <= sliceSize {
 		return nil
 	}
 	used, err := v.a.Usage(ctx)

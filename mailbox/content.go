@@ -183,3 +183,19 @@ func (c *Content) readRun(p []byte, at int64) (int, error) {
 	}
 	return copy(p, c.buf[at-r.start:]), nil
 }
+
+// Source returns a source that opens the content of m on first use. It is not safe for concurrent
+// use: all parts share one reader, because each reader has a buffer of storage.ChunkSize.
+func (v *View) Source(ctx context.Context, m *storage.Message) message.Source {
+	var content *Content
+	return message.Source{Prefix: len(m.Prefix), Open: func() (io.ReaderAt, error) {
+		if content == nil {
+			c, err := v.Content(ctx, m)
+			if err != nil {
+				return nil, err
+			}
+			content = c
+		}
+		return content, nil
+	}}
+}

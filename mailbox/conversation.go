@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -37,7 +38,7 @@ func (v *View) Summaries(ctx context.Context, at []storage.Located, fn func(stor
 			q.UIDs = append(q.UIDs, storage.UIDRange{First: at[0].UID, Last: at[0].UID})
 			at = at[1:]
 		}
-		q.UIDs = normalize(q.UIDs)
+		q.UIDs = uidset.Normalize(q.UIDs)
 		err := r.Messages(ctx, q, func(m *storage.Message) error { return fn(storage.Located{Mailbox: q.Mailbox, UID: m.UID}, m) })
 		if err != nil && !errors.Is(err, covey.NotFound) {
 			return err

@@ -13,6 +13,7 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox/textindex"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -100,7 +101,7 @@ func (v *View) FindText(ctx context.Context, uids []storage.UIDRange, n *message
 	case err != nil:
 		x.s.cfg.Logger.Warn("text index cannot be used and is made anew", "component", "index", "shard", who.shard, "account", who.account, "err", err)
 		x.ask(who, errors.Is(err, covey.Corrupt))
-	case count(found.Rest) >= minNews || x.s.cfg.Now().Sub(found.Used) >= 24*time.Hour:
+	case uidset.Count(found.Rest) >= minNews || x.s.cfg.Now().Sub(found.Used) >= 24*time.Hour:
 		x.ask(who, false)
 	}
 	return found, nil
@@ -278,7 +279,7 @@ func (p *pass) fill() (more bool, err error) {
 			}
 			var some []storage.UIDRange
 			some, uids = storage.Take(uids, min(left, batchSize))
-			left -= count(some)
+			left -= uidset.Count(some)
 			if err := p.add(id, some); err != nil {
 				return false, err
 			}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -84,8 +85,8 @@ func (s *series) do(ctx context.Context, cmd storage.Command) error {
 		return err
 	}
 	s.begun = true
-	s.all.UIDs = normalize(append(s.all.UIDs, res.UIDs...))
-	s.all.Conflicts = normalize(append(s.all.Conflicts, res.Conflicts...))
+	s.all.UIDs = uidset.Normalize(append(s.all.UIDs, res.UIDs...))
+	s.all.Conflicts = uidset.Normalize(append(s.all.Conflicts, res.Conflicts...))
 	s.all.Placed = append(s.all.Placed, res.Placed...)
 	s.all.Mailbox = res.Mailbox
 	if res.ModSeq != 0 {
@@ -136,7 +137,7 @@ func (s *series) undo(ctx context.Context) error {
 			uids = append(uids, storage.UIDRange{First: rest[n].UID, Last: rest[n].UID})
 		}
 		rest = rest[n:]
-		_, err := s.try(ctx, storage.Expunge{Account: s.a.id, Mailbox: box, UIDs: normalize(uids)})
+		_, err := s.try(ctx, storage.Expunge{Account: s.a.id, Mailbox: box, UIDs: uidset.Normalize(uids)})
 		if err != nil && !errors.Is(err, covey.NotFound) { // the mailbox may be gone, with them
 			return err
 		}

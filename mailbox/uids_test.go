@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -43,7 +44,7 @@ func randomSet(r *rand.Rand, top covey.UID) []storage.UIDRange {
 		a := covey.UID(r.IntN(int(top) + 3))
 		set = append(set, storage.UIDRange{First: a, Last: a + covey.UID(r.IntN(9))})
 	}
-	return normalize(set)
+	return uidset.Normalize(set)
 }
 
 func TestUIDListAgreesWithPlainList(t *testing.T) {
@@ -136,7 +137,7 @@ func TestWideSetsAreCutToTheView(t *testing.T) {
 }
 
 func TestNormalize(t *testing.T) {
-	got := normalize([]storage.UIDRange{{First: 7, Last: 9}, {First: 1, Last: 2}, {First: 3, Last: 3}, {First: 8, Last: 1<<32 - 1}})
+	got := uidset.Normalize([]storage.UIDRange{{First: 7, Last: 9}, {First: 1, Last: 2}, {First: 3, Last: 3}, {First: 8, Last: 1<<32 - 1}})
 	want := []storage.UIDRange{{First: 1, Last: 3}, {First: 7, Last: 1<<32 - 1}}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)

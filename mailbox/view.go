@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -200,7 +201,7 @@ func (v *View) expungeLocked(ups []Update) []Update {
 	if len(v.gone) == 0 {
 		return ups
 	}
-	gone := v.uids.within(normalize(v.gone))
+	gone := v.uids.within(uidset.Normalize(v.gone))
 	for _, seq := range v.uids.remove(gone) { // as remove returns them: the last one first
 		last := &gone[len(gone)-1]
 		ups = append(ups, Update{Expunge: seq, UID: last.Last})

@@ -13,11 +13,11 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// An Account is a handle on one account's mailboxes. It holds no state and is
-// safe for concurrent use. Names of mailboxes are UTF-8 with '/' between levels.
+// An Account is a handle on one account's mailboxes. It holds no state and is safe for concurrent
+// use. Mailbox names are UTF-8, with '/' as the hierarchy separator.
 //
-// Where a method that changes something returns covey.Unknown, that may be done, or a
-// part of it; after any other error it is certainly not.
+// If a method that modifies the account returns covey.Unknown, the change may have been applied in
+// whole or in part. After any other error, nothing was changed.
 type Account struct {
 	s     *Service
 	id    covey.AccountID
@@ -25,22 +25,22 @@ type Account struct {
 	quota int64
 }
 
-// A Folder is a mailbox as a list shows it.
+// A Folder is an entry in an account's mailbox list.
 type Folder struct {
-	storage.Mailbox      // ID 0: not made yet, or only a name
-	Exists          bool // it can be selected, or has children; else the name is only subscribed to
+	storage.Mailbox      // ID is 0 if the mailbox has not been created
+	Exists          bool // selectable or has children; false for a mere subscription
 }
 
-// ID returns the account's id.
+// ID returns the account ID.
 func (a *Account) ID() covey.AccountID { return a.id }
 
 // Shard returns the shard that stores the account.
 func (a *Account) Shard() covey.ShardID { return a.shard }
 
-// Quota returns the bytes that the account may hold, 0 for no limit.
+// Quota returns the account's storage limit in bytes, or 0 if it has none.
 func (a *Account) Quota() int64 { return a.quota }
 
-// Usage returns what the account uses now.
+// Usage returns the account's current storage usage.
 func (a *Account) Usage(ctx context.Context) (storage.Account, error) {
 	r, err := a.s.cfg.Shards.Read(ctx, a.shard)
 	if err != nil {
@@ -49,8 +49,8 @@ func (a *Account) Usage(ctx context.Context) (storage.Account, error) {
 	return r.Account(a.id)
 }
 
-// List returns the folders in the order of their names: those that exist, the
-// default folders whether used or not, and names only subscribed to.
+// List returns the folders sorted by name. It includes default folders that have not been created
+// yet, and subscribed names that have no mailbox.
 func (a *Account) List(ctx context.Context) ([]Folder, error) {
 	r, err := a.s.cfg.Shards.Read(ctx, a.shard)
 	if err != nil {
@@ -76,33 +76,34 @@ func (a *Account) List(ctx context.Context) ([]Folder, error) {
 		}
 		if i, ok := named[d.Name]; ok {
 			if !out[i].Exists {
-				out[i] = unused(a.id, d)
+				out[i] = uncreatedDefault(a.id, d)
 			}
 			continue
 		}
-		out = append(out, unused(a.id, d))
+		out = append(out, uncreatedDefault(a.id, d))
 	}
 	slices.SortFunc(out, func(x, y Folder) int { return strings.Compare(x.Name, y.Name) })
 	return out, nil
 }
 
-// unused is a default folder that no one has used yet; it is subscribed to, so
-// that clients which list only subscriptions find it.
-func unused(id covey.AccountID, d storage.DefaultFolder) Folder {
+// uncreatedDefault returns the entry for a default folder that has not been used yet. It is marked
+// as subscribed so that clients that list only subscriptions see it.
+func uncreatedDefault(id covey.AccountID, d storage.DefaultFolder) Folder {
 	return Folder{
 		Mailbox: storage.Mailbox{Account: id, Name: d.Name, Use: d.Use, Subscribed: true, UIDNext: 1},
 		Exists:  true,
 	}
 }
 
-// Status returns a mailbox with its counts; a default folder is made if this is
-// its first use. NotFound if there is no such mailbox.
+// Status returns a mailbox with its message counts, creating a default folder on first use. It
+// returns covey.NotFound if the mailbox does not exist.
 func (a *Account) Status(ctx context.Context, name string) (storage.Mailbox, error) {
 	_, m, err := a.find(ctx, name)
 	return m, err
 }
 
-// find returns the mailbox and the reader it was found in.
+// find returns the named mailbox and the reader it was found in, creating a default folder on first
+// use.
 func (a *Account) find(ctx context.Context, name string) (storage.Reader, storage.Mailbox, error) {
 	r, err := a.s.cfg.Shards.Read(ctx, a.shard)
 	if err != nil {
@@ -111,11 +112,11 @@ func (a *Account) find(ctx context.Context, name string) (storage.Reader, storag
 	m, err := r.Mailbox(a.id, name)
 	if !errors.Is(err, covey.NotFound) {
 		if err == nil && m.NoSelect {
-			err = covey.Errorf(covey.NotFound, "mailbox %q only has children", name)
+			err = covey.Errorf(covey.NotFound, "mailbox %q is not selectable", name)
 		}
 		return r, m, err
 	}
-	if shown, herr := a.defaultShown(r, name); herr != nil || !shown {
+	if visible, herr := a.isVisibleDefault(r, name); herr != nil || !visible {
 		return nil, m, errors.Join(herr, err)
 	}
 	res, err := a.proposeOnce(ctx, storage.CreateMailbox{
@@ -127,8 +128,8 @@ func (a *Account) find(ctx context.Context, name string) (storage.Reader, storag
 	return r, res.Mailbox, nil
 }
 
-// defaultShown reports whether name is a default folder that was not deleted.
-func (a *Account) defaultShown(r storage.Reader, name string) (bool, error) {
+// isVisibleDefault reports whether name is a default folder that the user has not deleted.
+func (a *Account) isVisibleDefault(r storage.Reader, name string) (bool, error) {
 	i := slices.IndexFunc(storage.DefaultFolders(), func(d storage.DefaultFolder) bool {
 		return d.Name == name || d.Name == storage.Inbox && strings.EqualFold(name, storage.Inbox)
 	})
@@ -139,8 +140,8 @@ func (a *Account) defaultShown(r storage.Reader, name string) (bool, error) {
 	return err == nil && !slices.Contains(acct.Hidden, name), err
 }
 
-// Create makes a mailbox and the levels above it. Exists if it is there, as a
-// default folder also before its first use.
+// Create creates a mailbox and any missing parents. It returns covey.Exists if the mailbox exists
+// or is a default folder, even an unused one.
 func (a *Account) Create(ctx context.Context, name string, use storage.SpecialUse) error {
 	if err := a.s.cfg.Room(a.shard); err != nil {
 		return err
@@ -149,25 +150,25 @@ func (a *Account) Create(ctx context.Context, name string, use storage.SpecialUs
 	if err != nil {
 		return err
 	}
-	if shown, err := a.defaultShown(r, name); err != nil {
+	if visible, err := a.isVisibleDefault(r, name); err != nil {
 		return err
-	} else if shown {
-		return covey.Errorf(covey.Exists, "mailbox %q is a default folder and exists", name)
+	} else if visible {
+		return covey.Errorf(covey.Exists, "mailbox %q already exists as a default folder", name)
 	}
 	return a.propose(ctx, storage.CreateMailbox{
 		Account: a.id, Name: name, Use: use, Time: a.s.cfg.Now(), Most: a.s.cfg.MaxMailboxes,
 	})
 }
 
-// Delete removes a mailbox and its messages; see storage.DeleteMailbox. Of a large one
-// the messages go first.
+// Delete removes a mailbox and its messages; see storage.DeleteMailbox. A large mailbox is emptied
+// in batches first.
 func (a *Account) Delete(ctx context.Context, name string) error {
 	r, err := a.s.cfg.Shards.Read(ctx, a.shard)
 	if err != nil {
 		return err
 	}
-	s := series{a: a}
-	if box, err := r.Mailbox(a.id, name); err == nil && box.Messages > sliceSize && box.Name != storage.Inbox {
+	s := bulkChange{a: a}
+	if box, err := r.Mailbox(a.id, name); err == nil && box.Messages > batchSize && box.Name != storage.Inbox {
 		if err := s.empty(ctx, r, box); err != nil {
 			_, err = s.result(err)
 			return err
@@ -177,32 +178,32 @@ func (a *Account) Delete(ctx context.Context, name string) error {
 	return err
 }
 
-// Rename renames a mailbox and all below it; see storage.RenameMailbox.
+// Rename renames a mailbox and its descendants; see storage.RenameMailbox.
 func (a *Account) Rename(ctx context.Context, from, to string) error {
-	if err := a.make(ctx, from); err != nil {
+	if err := a.ensureDefault(ctx, from); err != nil {
 		return err
 	}
 	r, err := a.s.cfg.Shards.Read(ctx, a.shard)
 	if err != nil {
 		return err
 	}
-	if shown, err := a.defaultShown(r, to); err != nil {
+	if visible, err := a.isVisibleDefault(r, to); err != nil {
 		return err
-	} else if shown {
-		return covey.Errorf(covey.Exists, "mailbox %q is a default folder and exists", to)
+	} else if visible {
+		return covey.Errorf(covey.Exists, "mailbox %q already exists as a default folder", to)
 	}
-	if box, err := r.Mailbox(a.id, from); err == nil && box.Messages > sliceSize && box.Name == storage.Inbox {
+	if box, err := r.Mailbox(a.id, from); err == nil && box.Messages > batchSize && box.Name == storage.Inbox {
 		return a.moveInbox(ctx, r, box, to)
 	}
 	return a.propose(ctx, storage.RenameMailbox{Account: a.id, From: from, To: to, Time: a.s.cfg.Now()})
 }
 
-// moveInbox is Rename for a large INBOX: its messages move to a new mailbox, those
-// that come meanwhile stay.
+// moveInbox implements Rename for a large INBOX by moving its messages to a new mailbox. Messages
+// that arrive during the move stay in INBOX.
 func (a *Account) moveInbox(ctx context.Context, r storage.Reader, inbox storage.Mailbox, to string) error {
 	if _, err := r.Mailbox(a.id, to); !errors.Is(err, covey.NotFound) {
 		if err == nil {
-			err = covey.Errorf(covey.Exists, "mailbox %q exists", to)
+			err = covey.Errorf(covey.Exists, "mailbox %q already exists", to)
 		}
 		return err
 	}
@@ -210,10 +211,10 @@ func (a *Account) moveInbox(ctx context.Context, r storage.Reader, inbox storage
 	if err != nil {
 		return err
 	}
-	s := series{a: a}
+	s := bulkChange{a: a}
 	err = s.do(ctx, storage.CreateMailbox{Account: a.id, Name: to, Time: a.s.cfg.Now()})
 	if err == nil {
-		err = s.over(ctx, uids, func(part []storage.UIDRange) storage.Command {
+		err = s.forEachBatch(ctx, uids, func(part []storage.UIDRange) storage.Command {
 			return storage.Copy{Account: a.id, Mailbox: inbox.ID, UIDs: part, To: to, Time: a.s.cfg.Now(), Move: true}
 		})
 	}
@@ -221,21 +222,21 @@ func (a *Account) moveInbox(ctx context.Context, r storage.Reader, inbox storage
 	return err
 }
 
-// Drop removes all that the account holds, for one that was removed, and what it wrote that is to
-// leave later. It may be called again after an error; dropping nothing is a success.
+// Drop removes all data of a deleted account, including its scheduled outbound mail. It is
+// idempotent, so it can be retried after an error.
 func (a *Account) Drop(ctx context.Context) error {
 	r, err := a.s.cfg.Shards.Read(ctx, a.shard)
 	if err != nil {
 		return err
 	}
-	if err := a.dropWaiting(ctx, r); err != nil {
+	if err := a.dropScheduled(ctx, r); err != nil {
 		return err
 	}
 	boxes, err := r.Mailboxes(a.id)
 	if err != nil {
 		return err
 	}
-	s := series{a: a}
+	s := bulkChange{a: a}
 	for _, box := range boxes {
 		if box.Messages == 0 {
 			continue
@@ -248,14 +249,14 @@ func (a *Account) Drop(ctx context.Context) error {
 		return err
 	}
 	if x := a.s.indexer; x != nil {
-		x.ask(owner{a.shard, a.id}, true)
+		x.enqueue(accountKey{a.shard, a.id}, true)
 	}
 	return nil
 }
 
-// make sees to it that a default folder that is shown has a row; any other name
-// is left to the command that follows.
-func (a *Account) make(ctx context.Context, name string) error {
+// ensureDefault creates name if it is a default folder that has not been used yet. Any other name
+// is left for the following command to check.
+func (a *Account) ensureDefault(ctx context.Context, name string) error {
 	_, _, err := a.find(ctx, name)
 	if errors.Is(err, covey.NotFound) {
 		return nil
@@ -263,17 +264,17 @@ func (a *Account) make(ctx context.Context, name string) error {
 	return err
 }
 
-// Subscribe puts a name, which need not exist, on the list of subscriptions.
+// Subscribe adds a name to the subscription list. The mailbox need not exist.
 func (a *Account) Subscribe(ctx context.Context, name string) error {
-	if err := a.make(ctx, name); err != nil {
+	if err := a.ensureDefault(ctx, name); err != nil {
 		return err
 	}
 	return a.propose(ctx, storage.Subscribe{Account: a.id, Name: name, On: true})
 }
 
-// Unsubscribe takes a name off the list; one that is not on it is a success.
+// Unsubscribe removes a name from the subscription list, if it is there.
 func (a *Account) Unsubscribe(ctx context.Context, name string) error {
-	if err := a.make(ctx, name); err != nil {
+	if err := a.ensureDefault(ctx, name); err != nil {
 		return err
 	}
 	return a.propose(ctx, storage.Subscribe{Account: a.id, Name: name})
@@ -284,16 +285,16 @@ func (a *Account) propose(ctx context.Context, cmd storage.Command) error {
 	return err
 }
 
-// An AppendMessage is what Append needs beside the bytes.
+// An AppendMessage holds the metadata of a message passed to Append.
 type AppendMessage struct {
 	Flags covey.Flags
-	Date  time.Time // zero: now
-	Size  int64     // of the message in bytes, if known; 0 if not
+	Date  time.Time // zero means now
+	Size  int64     // in bytes; 0 if unknown
 }
 
-// Append reads a message from r to its end and puts it into a mailbox. NotFound
-// if there is no such mailbox, OverQuota, DiskFull. An error of r is returned
-// and nothing is stored.
+// Append reads a message from r until EOF and stores it in a mailbox. It returns covey.NotFound if
+// the mailbox does not exist, and may return covey.OverQuota or covey.DiskFull. If reading fails,
+// that error is returned and nothing is stored.
 func (a *Account) Append(ctx context.Context, name string, m AppendMessage, r io.Reader) (storage.Placed, error) {
 	if err := a.canAppend(ctx, name, m.Size); err != nil {
 		return storage.Placed{}, err
@@ -301,7 +302,7 @@ func (a *Account) Append(ctx context.Context, name string, m AppendMessage, r io
 	up := a.s.NewUpload([]covey.ShardID{a.shard}, nil)
 	defer up.Close()
 	if err := up.ReadFrom(ctx, r); err != nil {
-		if errors.Is(err, covey.Unknown) { // a part of the message may be there, and no command takes it
+		if errors.Is(err, covey.Unknown) { // a chunk may be stored, but no command will refer to it
 			err = covey.Errorf(covey.Unavailable, "upload: %v", err)
 		}
 		return storage.Placed{}, err
@@ -321,14 +322,14 @@ func (a *Account) Append(ctx context.Context, name string, m AppendMessage, r io
 	return res.Placed[0], nil
 }
 
-// Withdraw removes messages that Append has stored, also when ctx has ended.
+// Withdraw removes messages that Append has stored, even if ctx is already canceled.
 func (a *Account) Withdraw(ctx context.Context, placed []storage.Placed) error {
-	s := series{a: a}
-	s.all.Placed = placed
+	s := bulkChange{a: a}
+	s.total.Placed = placed
 	return s.undo(ctx)
 }
 
-// canAppend refuses early what the command would refuse after the bytes.
+// canAppend rejects an append before the upload if the command would reject it afterward.
 func (a *Account) canAppend(ctx context.Context, name string, size int64) error {
 	if err := a.s.cfg.Room(a.shard); err != nil {
 		return err
@@ -336,31 +337,31 @@ func (a *Account) canAppend(ctx context.Context, name string, size int64) error 
 	if _, _, err := a.find(ctx, name); err != nil {
 		return err
 	}
-	if err := a.leavesRoom(size); err != nil || a.quota == 0 {
+	if err := a.checkDiskShare(size); err != nil || a.quota == 0 {
 		return err
 	}
 	used, err := a.Usage(ctx)
 	if err == nil && used.Bytes+size > a.quota {
-		err = covey.Errorf(covey.OverQuota, "%w", covey.Boundf("quota exceeded: the account holds %d of %d bytes", used.Bytes, a.quota))
+		err = covey.Errorf(covey.OverQuota, "%w", covey.Boundf("quota exceeded: the account uses %d of %d bytes", used.Bytes, a.quota))
 	}
 	return err
 }
 
-// leavesRoom refuses to store more in an account that would be too large for what is
-// left of the disk.
-func (a *Account) leavesRoom(size int64) error {
-	most := a.s.cfg.Most()
-	if most == math.MaxInt64 {
+// checkDiskShare returns ErrCrowded if adding size bytes would make the account too large for the
+// remaining disk space.
+func (a *Account) checkDiskShare(size int64) error {
+	limit := a.s.cfg.Most()
+	if limit == math.MaxInt64 {
 		return nil
 	}
 	r, err := a.s.cfg.Shards.Local(a.shard)
 	if err != nil {
 		return err
 	}
-	held, err := r.Account(a.id)
-	if err != nil || held.Bytes+size <= most {
+	usage, err := r.Account(a.id)
+	if err != nil || usage.Bytes+size <= limit {
 		return err
 	}
-	a.s.cfg.Crowded(a.id, held.Bytes)
+	a.s.cfg.Crowded(a.id, usage.Bytes)
 	return ErrCrowded
 }

@@ -327,24 +327,24 @@ func TestLockMaildrop(t *testing.T) {
 
 func TestInsistRetriesUnknownOnly(t *testing.T) {
 	c := mailboxtest.New(t, 1)
-	tries := 0
+	attempts := 0
 	c.Fail(func(covey.ShardID, storage.Command) error {
-		if tries++; tries < 3 {
+		if attempts++; attempts < 3 {
 			return covey.Errorf(covey.Unknown, "lost")
 		}
 		return nil
 	})
 	cmd := storage.CreateMailbox{Account: 7, Name: "x", Time: time.Unix(1, 0)}
-	if _, err := c.Service.Insist(t.Context(), 1, cmd); err != nil || tries != 3 {
-		t.Errorf("%d tries, %v, want three and success", tries, err)
+	if _, err := c.Service.Insist(t.Context(), 1, cmd); err != nil || attempts != 3 {
+		t.Errorf("%d tries, %v, want three and success", attempts, err)
 	}
 	c.Fail(func(covey.ShardID, storage.Command) error { return covey.Errorf(covey.Unavailable, "no quorum") })
 	if _, err := c.Service.Insist(t.Context(), 1, cmd); !errors.Is(err, covey.Unavailable) {
 		t.Errorf("got %v, want Unavailable at once", err)
 	}
-	tries = 0
+	attempts = 0
 	c.Fail(func(covey.ShardID, storage.Command) error {
-		if tries++; tries == 1 {
+		if attempts++; attempts == 1 {
 			return covey.Errorf(covey.Unknown, "lost")
 		}
 		return covey.Errorf(covey.Unavailable, "no quorum")

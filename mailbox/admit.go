@@ -9,10 +9,10 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// An incoming message draws on two budgets. Config.UploadMemory covers its buffers, which are held
-// for as long as the sender takes. Config.ProposalMemory covers the copies of a command on its way
-// into the log, which are held for as long as the cluster takes. Keeping them apart means that
-// slow senders cannot stall fast ones.
+// An incoming message draws on two memory budgets. Config.UploadMemory covers its buffers, which
+// are held until the sender finishes. Config.ProposalMemory covers the copies of a command being
+// written to the log, which are held until the cluster commits it. Separate budgets keep slow
+// senders from stalling fast ones.
 
 const (
 	firstBuffer = 16 << 10
@@ -23,46 +23,47 @@ const (
 	// parserAllowance covers the parser of an ordinary message.
 	parserAllowance = 32 << 10
 
-	// uploadBase is reserved at admission: the above, and the header that a front end has read ahead.
+	// uploadBase is reserved at admission. It includes the header that a front end has read ahead.
 	uploadBase = shortChunk + parserAllowance + 16<<10
 
-	// proposalCopies is how often a command's data is in memory until it is committed: encoded,
+	// proposalCopies is the number of copies of a command's data held until it commits: encoded,
 	// framed, and as a log entry.
 	proposalCopies = 3
 
-	// ChunkProposalMemory is what one full chunk takes of Config.ProposalMemory.
+	// ChunkProposalMemory is the amount of Config.ProposalMemory that one full chunk uses.
 	ChunkProposalMemory = proposalCopies * storage.ChunkSize
 
-	// turnTimeout is how long a sender may take for a chunk without losing its turn.
-	turnTimeout = 300 * time.Millisecond
+	// slotTimeout is how long a sender may take to send a chunk without losing its upload slot.
+	slotTimeout = 300 * time.Millisecond
 
-	// stallTimeout is how long a shard may take for a chunk before the upload loses its turn, so
-	// that mail for one slow shard does not keep out mail for the others.
+	// stallTimeout is how long a shard may take to commit a chunk before the upload loses its slot,
+	// so that mail for one slow shard does not block mail for the others.
 	stallTimeout = time.Second
 )
 
-// An Admission is the memory to receive one message.
+// An Admission holds the memory reserved for receiving one message.
 type Admission struct {
 	buffers *memory.Reservation
-	bytes   int64               // of buffers
-	turn    *memory.Reservation // of Config.UploadTurns
-	timer   *time.Timer         // releases turn. Nil without a limit
+	bytes   int64               // reserved in buffers
+	slot    *memory.Reservation // from Config.UploadTurns
+	timer   *time.Timer         // releases slot; nil if slots are unlimited
 }
 
 // Admit waits until the node can receive another message. Call it before asking the sender for
 // data. It fails with memory.ErrExhausted, or another error of kind Unavailable if ctx ends.
 //
-// Only a few senders at a time get a turn, and keep it while they send as fast as the node reads.
-// So under overload the node finishes what it has begun, and the other senders wait with nothing
-// in flight. A slow sender loses its turn and continues without one.
+// Only a few senders at a time get an upload slot, and they keep it while they send as fast as the
+// node reads. Under overload the node therefore finishes the uploads it has started, while the
+// other senders wait with nothing in flight. A slow sender loses its slot and continues without
+// one.
 func (s *Service) Admit(ctx context.Context) (*Admission, error) {
-	turn, err := s.cfg.UploadTurns.Reserve(ctx, 1)
+	slot, err := s.cfg.UploadTurns.Reserve(ctx, 1)
 	if err != nil {
 		return nil, notAdmitted(err)
 	}
-	a := &Admission{turn: turn, bytes: uploadBase}
-	if turn != nil {
-		a.timer = time.AfterFunc(turnTimeout, turn.Release)
+	a := &Admission{slot: slot, bytes: uploadBase}
+	if slot != nil {
+		a.timer = time.AfterFunc(slotTimeout, slot.Release)
 	}
 	if a.buffers, err = s.cfg.UploadMemory.Reserve(ctx, uploadBase); err != nil {
 		a.Release()
@@ -75,9 +76,9 @@ func notAdmitted(err error) error {
 	return covey.Errorf(covey.Unavailable, "wait for memory: %w", err)
 }
 
-// Extend adds n bytes for a message that needs more than an ordinary one, or fails with
-// memory.ErrExhausted. It does not wait: uploads that waited for each other's memory would all
-// stall. It does nothing on nil.
+// Extend reserves n more bytes for an unusually demanding message, or fails with
+// memory.ErrExhausted. It does not wait, because uploads waiting for each other's memory could
+// deadlock. It does nothing on a nil Admission.
 func (a *Admission) Extend(n int64) error {
 	if a == nil {
 		return nil
@@ -97,29 +98,30 @@ func (a *Admission) growIfAmple(n int64) bool {
 	return true
 }
 
-// renewTurn lets the upload keep its turn for d, unless it has already lost it.
-func (a *Admission) renewTurn(d time.Duration) {
+// renewSlot extends the upload's slot by d, unless the slot is already lost.
+func (a *Admission) renewSlot(d time.Duration) {
 	if a.timer != nil && a.timer.Stop() {
 		a.timer.Reset(d)
 	}
 }
 
-func (a *Admission) endTurn() {
+func (a *Admission) releaseSlot() {
 	if a.timer != nil {
 		a.timer.Stop()
 	}
-	a.turn.Release()
+	a.slot.Release()
 }
 
-// Release gives the memory back. It may be called more than once, and on nil.
+// Release frees the reservation. It may be called more than once, and on a nil Admission.
 func (a *Admission) Release() {
 	if a != nil {
-		a.endTurn()
+		a.releaseSlot()
 		a.buffers.Release()
 	}
 }
 
-// reserveProposal waits, at most wait, for the memory to propose a command that carries mail.
+// reserveProposal reserves the memory to propose a command that carries message data, blocking no
+// longer than wait.
 func (s *Service) reserveProposal(ctx context.Context, cmd storage.Command, wait time.Duration) (*memory.Reservation, error) {
 	size := int64(storage.PayloadSize(cmd))
 	if size == 0 {
@@ -138,6 +140,6 @@ func (s *Service) reserveProposal(ctx context.Context, cmd storage.Command, wait
 	return r, nil
 }
 
-// ContentMemory returns how many bytes it takes to send a message of that size: what its Content
-// holds, and half as much for the socket's buffers.
+// ContentMemory returns the bytes needed to send a message of the given size: the buffer of its
+// Content, plus half as much again for socket buffers.
 func ContentMemory(size int64) int64 { return min(size, storage.ChunkSize*3/2) }

@@ -10,43 +10,44 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// Flags is a change of flags.
+// Flags describes a change to message flags.
 type Flags struct {
 	UIDs  []storage.UIDRange
 	Op    storage.FlagOp
 	Flags covey.Flags
 
-	// If Conditional, messages with a higher ModSeq are left as they are, and listed in
-	// Result.Conflicts.
+	// If Conditional is set, messages with a ModSeq above UnchangedSince are left unchanged and
+	// listed in Result.Conflicts.
 	Conditional    bool
 	UnchangedSince covey.ModSeq
 
-	Shown bool // the session is shown the flags that come of it
+	Shown bool // the session reports the resulting flags to its client
 }
 
-// Store changes flags. The next Poll does not report this change: the caller knows of it.
-// It does if others have changed the mailbox since the last Poll, unless f.Shown: what they
-// did to a message can then not be told from what Store did to it.
-// Unknown: some may have them and others not.
+// Store changes message flags. The next Poll normally omits this change, because the caller already
+// knows about it. The exception is when another session has changed the mailbox since the last Poll
+// and f.Shown is false: the two changes to a message can then not be distinguished.
+//
+// After covey.Unknown, only some of the messages may have changed.
 func (v *View) Store(ctx context.Context, f Flags) (*storage.Result, error) {
-	if err := v.keywordsFit(ctx, f); err != nil {
+	if err := v.checkKeywordLimit(ctx, f); err != nil {
 		return nil, err
 	}
 	cmd := storage.StoreFlags{
-		Account: v.a.id, Mailbox: v.at.id, UIDs: f.UIDs, Op: f.Op, Flags: f.Flags,
+		Account: v.a.id, Mailbox: v.key.id, UIDs: f.UIDs, Op: f.Op, Flags: f.Flags,
 		Conditional: f.Conditional, UnchangedSince: f.UnchangedSince,
 	}
-	s := series{a: v.a}
-	err := s.over(ctx, f.UIDs, func(part []storage.UIDRange) storage.Command {
+	s := bulkChange{a: v.a}
+	err := s.forEachBatch(ctx, f.UIDs, func(part []storage.UIDRange) storage.Command {
 		cmd.UIDs = part
 		return cmd
 	})
-	v.noteOwn(s.modSeqs, f.Shown)
+	v.recordOwnChanges(s.modSeqs, f.Shown)
 	return s.result(err)
 }
 
-// noteOwn notes changes of flags that Poll need not report.
-func (v *View) noteOwn(changes []covey.ModSeq, shown bool) {
+// recordOwnChanges records flag changes that Poll need not report.
+func (v *View) recordOwnChanges(changes []covey.ModSeq, reported bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	known := v.modseq
@@ -54,29 +55,28 @@ func (v *View) noteOwn(changes []covey.ModSeq, shown bool) {
 		for v.own[known+1] {
 			known++
 		}
-		if shown || m == known+1 {
+		if reported || m == known+1 {
 			v.own[m] = true
 		}
 	}
 }
 
-// keywordsFit refuses early what the command for a later slice would refuse: a
-// message with too many keywords.
-func (v *View) keywordsFit(ctx context.Context, f Flags) error {
-	if f.Op != storage.AddFlags || len(f.Flags.Keywords) == 0 || uidset.Count(f.UIDs) <= sliceSize {
+// checkKeywordLimit rejects a multi-batch change up front if it would give a message too many
+// keywords, so that it does not fail halfway.
+func (v *View) checkKeywordLimit(ctx context.Context, f Flags) error {
+	if f.Op != storage.AddFlags || len(f.Flags.Keywords) == 0 || uidset.Count(f.UIDs) <= batchSize {
 		return nil
 	}
 	return v.Messages(ctx, storage.Query{UIDs: f.UIDs}, func(m *storage.Message) error {
 		if len(m.Flags.With(f.Flags).Keywords) > covey.MaxKeywords {
-			return covey.Errorf(covey.Limit, "%w", covey.Boundf("too many keywords on one message, at most %d", covey.MaxKeywords))
+			return covey.Errorf(covey.Limit, "%w", covey.Boundf("too many keywords on one message (limit %d)", covey.MaxKeywords))
 		}
 		return nil
 	})
 }
 
-// Holds reports whether the messages have the flags already that a Store of f would
-// give them, as of everything committed before the call. A Store can then be left
-// out. With keywords, or if f is Conditional, it does not look, and says false.
+// Holds reports whether Store(f) would change nothing, as of everything committed before the call,
+// so that the caller can skip it. It always returns false if f has keywords or is conditional.
 func (v *View) Holds(ctx context.Context, f Flags) (bool, error) {
 	if len(f.Flags.Keywords) > 0 || f.Conditional {
 		return false, nil
@@ -85,33 +85,33 @@ func (v *View) Holds(ctx context.Context, f Flags) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	before, err := r.Changes(v.a.id, v.at.id, math.MaxInt64)
+	before, err := r.Changes(v.a.id, v.key.id, math.MaxInt64)
 	if err != nil {
 		return false, err
 	}
-	err = r.Messages(ctx, storage.Query{Mailbox: v.at.id, UIDs: f.UIDs}, func(m *storage.Message) error {
-		if !f.held(m.Flags) {
-			return errNotHeld
+	err = r.Messages(ctx, storage.Query{Mailbox: v.key.id, UIDs: f.UIDs}, func(m *storage.Message) error {
+		if !f.satisfiedBy(m.Flags) {
+			return errFlagsDiffer
 		}
 		return nil
 	})
-	if errors.Is(err, errNotHeld) {
+	if errors.Is(err, errFlagsDiffer) {
 		return false, nil
 	} else if err != nil {
 		return false, err
 	}
-	// Nothing may have happened since that another node has acknowledged.
+	// Confirm that no other node has acknowledged a change in the meantime.
 	if r, err = v.reader(ctx, true); err != nil {
 		return false, err
 	}
-	after, err := r.Changes(v.a.id, v.at.id, math.MaxInt64)
+	after, err := r.Changes(v.a.id, v.key.id, math.MaxInt64)
 	return err == nil && after.Mailbox.HighestModSeq == before.Mailbox.HighestModSeq, err
 }
 
-var errNotHeld = errors.New("message has other flags")
+var errFlagsDiffer = errors.New("message flags differ")
 
-// held reports whether a message with flags m is as f would make it.
-func (f *Flags) held(m covey.Flags) bool {
+// satisfiedBy reports whether applying f would leave the flags m unchanged.
+func (f *Flags) satisfiedBy(m covey.Flags) bool {
 	switch f.Op {
 	case storage.AddFlags:
 		return f.Flags.System&^m.System == 0
@@ -121,10 +121,10 @@ func (f *Flags) held(m covey.Flags) bool {
 	return f.Flags.System == m.System && len(m.Keywords) == 0
 }
 
-// ExpungeDeleted removes those messages of uids that carry \Deleted. The next
-// Poll tells which they were. Unknown: some may be gone and others not.
+// ExpungeDeleted removes the messages in uids that have the \Deleted flag. The next Poll reports
+// them. After covey.Unknown, only some may have been removed.
 func (v *View) ExpungeDeleted(ctx context.Context, uids []storage.UIDRange) (*storage.Result, error) {
-	if uidset.Count(uids) > sliceSize {
+	if uidset.Count(uids) > batchSize {
 		marked := []storage.UIDRange{}
 		err := v.Messages(ctx, storage.Query{UIDs: uids}, func(m *storage.Message) error {
 			if m.Flags.System&covey.Deleted != 0 {
@@ -140,45 +140,44 @@ func (v *View) ExpungeDeleted(ctx context.Context, uids []storage.UIDRange) (*st
 	return v.expunge(ctx, storage.Expunge{UIDs: uids, OnlyDeleted: true})
 }
 
-// Remove removes the messages of uids. Unknown: some may be gone and others not.
+// Remove removes the messages in uids. After covey.Unknown, only some may have been removed.
 func (v *View) Remove(ctx context.Context, uids []storage.UIDRange) (*storage.Result, error) {
 	return v.expunge(ctx, storage.Expunge{UIDs: uids})
 }
 
 func (v *View) expunge(ctx context.Context, c storage.Expunge) (*storage.Result, error) {
-	s := series{a: v.a}
-	err := s.over(ctx, c.UIDs, func(part []storage.UIDRange) storage.Command {
-		c.Account, c.Mailbox, c.UIDs = v.a.id, v.at.id, part
+	s := bulkChange{a: v.a}
+	err := s.forEachBatch(ctx, c.UIDs, func(part []storage.UIDRange) storage.Command {
+		c.Account, c.Mailbox, c.UIDs = v.a.id, v.key.id, part
 		return c
 	})
 	return s.result(err)
 }
 
-// Copy copies messages to another mailbox of the account, all or none. NotFound
-// if there is no such mailbox, OverQuota, DiskFull. Others may see some of the copies
-// before all are there, and those of a copy that fails until they are removed again.
+// Copy copies messages to another mailbox of the account: either all of them or none. It returns
+// covey.NotFound if the target does not exist, and may return covey.OverQuota or covey.DiskFull.
+// Other sessions may see a partial copy while it is in progress or being rolled back.
 func (v *View) Copy(ctx context.Context, uids []storage.UIDRange, to string) (*storage.Result, error) {
 	if err := v.a.s.cfg.Room(v.a.shard); err != nil {
 		return nil, err
 	}
-	if err := v.a.leavesRoom(0); err != nil {
+	if err := v.a.checkDiskShare(0); err != nil {
 		return nil, err
 	}
-	if err := v.fits(ctx, uids); err != nil {
+	if err := v.checkCopyQuota(ctx, uids); err != nil {
 		return nil, err
 	}
-	s := series{a: v.a}
-	err := s.over(ctx, uids, v.copying(storage.Copy{To: to, Quota: v.a.quota}))
-	if err != nil && s.begun && !errors.Is(err, covey.Unknown) && s.undo(ctx) == nil {
+	s := bulkChange{a: v.a}
+	err := s.forEachBatch(ctx, uids, v.copyCommand(storage.Copy{To: to, Quota: v.a.quota}))
+	if err != nil && s.started && !errors.Is(err, covey.Unknown) && s.undo(ctx) == nil {
 		return nil, err
 	}
 	return s.result(err)
 }
 
-// fits refuses early what the command for a later slice would refuse: copies that
-// are too large for the quota.
-func (v *View) fits(ctx context.Context, uids []storage.UIDRange) error {
-	if v.a.quota == 0 || uidset.Count(uids) <= sliceSize {
+// checkCopyQuota rejects a multi-batch copy up front if it would exceed the quota.
+func (v *View) checkCopyQuota(ctx context.Context, uids []storage.UIDRange) error {
+	if v.a.quota == 0 || uidset.Count(uids) <= batchSize {
 		return nil
 	}
 	used, err := v.a.Usage(ctx)
@@ -191,23 +190,23 @@ func (v *View) fits(ctx context.Context, uids []storage.UIDRange) error {
 		return nil
 	})
 	if err == nil && size > v.a.quota {
-		err = covey.Errorf(covey.OverQuota, "%w", covey.Boundf("quota exceeded: the account holds %d of %d bytes, and copies would make it %d", used.Bytes, v.a.quota, size))
+		err = covey.Errorf(covey.OverQuota, "%w", covey.Boundf("quota exceeded: the account uses %d of %d bytes and would use %d after the copy", used.Bytes, v.a.quota, size))
 	}
 	return err
 }
 
-// Move moves messages to another mailbox of the account. Each is in exactly one of
-// the two at any time. Unknown: some may have moved and others not.
+// Move moves messages to another mailbox of the account. Each message is always in exactly one of
+// the two. After covey.Unknown, only some may have moved.
 func (v *View) Move(ctx context.Context, uids []storage.UIDRange, to string) (*storage.Result, error) {
-	s := series{a: v.a}
-	err := s.over(ctx, uids, v.copying(storage.Copy{To: to, Move: true}))
+	s := bulkChange{a: v.a}
+	err := s.forEachBatch(ctx, uids, v.copyCommand(storage.Copy{To: to, Move: true}))
 	return s.result(err)
 }
 
-// copying makes the command for each slice of a copy or a move.
-func (v *View) copying(c storage.Copy) func([]storage.UIDRange) storage.Command {
+// copyCommand returns a function that builds the command for each batch of a copy or move.
+func (v *View) copyCommand(c storage.Copy) func([]storage.UIDRange) storage.Command {
 	return func(part []storage.UIDRange) storage.Command {
-		c.Account, c.Mailbox, c.UIDs, c.Time = v.a.id, v.at.id, part, v.a.s.cfg.Now()
+		c.Account, c.Mailbox, c.UIDs, c.Time = v.a.id, v.key.id, part, v.a.s.cfg.Now()
 		return c
 	}
 }

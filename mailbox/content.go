@@ -12,43 +12,43 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// Content is the bytes of one message: an io.ReaderAt over its prefix and body
-// that reads and verifies one run of the log at a time, at most
-// storage.ChunkSize bytes: into the caller's buffer if the run fits there, else
-// into one of its own. It is for one goroutine; nothing needs closing.
+// Content is an io.ReaderAt over one message's prefix and body. It reads and verifies one log
+// extent of at most storage.ChunkSize bytes at a time, directly into the caller's buffer if the
+// extent fits and otherwise into an internal one. It is not safe for concurrent use and does not
+// need to be closed.
 type Content struct {
-	s      *Service
-	shard  covey.ShardID
-	id     covey.BodyID
-	prefix []byte
-	size   int64
-	runs   []run
-	have   int    // index in runs of what buf holds, -1: nothing
-	buf    []byte // verified bytes
+	s        *Service
+	shard    covey.ShardID
+	id       covey.BodyID
+	prefix   []byte
+	size     int64
+	runs     []run
+	buffered int    // index of the run in buf, or -1
+	buf      []byte // verified bytes
 }
 
-// run is one extent and where in the message it starts.
+// A run is an extent and its offset in the message.
 type run struct {
-	start int64
-	at    seglog.Extent
+	start  int64
+	extent seglog.Extent
 }
 
-// Content opens the bytes of a message of the view's mailbox. Where they lie is
-// looked up unless m has its Extents.
+// Content opens a message in the view's mailbox. Its location in the log is looked up unless
+// m.Extents is set.
 func (v *View) Content(ctx context.Context, m *storage.Message) (*Content, error) {
-	return v.a.s.content(ctx, v.at.shard, m)
+	return v.a.s.content(ctx, v.key.shard, m)
 }
 
 func (s *Service) content(ctx context.Context, shard covey.ShardID, m *storage.Message) (*Content, error) {
-	c := &Content{s: s, shard: shard, id: m.Body, prefix: m.Prefix, size: m.Size, have: -1}
+	c := &Content{s: s, shard: shard, id: m.Body, prefix: m.Prefix, size: m.Size, buffered: -1}
 	if m.Extents != nil {
-		return c, c.lie(m.Extents)
+		return c, c.setExtents(m.Extents)
 	}
 	return c, c.locate(ctx)
 }
 
-// Stored opens the bytes of a message of a shard that has a replica on this node, without
-// anybody's prefix, and its summary. The message need not be in a mailbox.
+// Stored returns the content and summary of a message body, without any per-recipient prefix. The
+// shard must have a replica on this node. The message need not be in a mailbox.
 func (s *Service) Stored(ctx context.Context, id covey.ShardID, body covey.BodyID) (*Content, *message.Summary, error) {
 	r, err := s.cfg.Shards.Local(id)
 	if err != nil {
@@ -62,11 +62,11 @@ func (s *Service) Stored(ctx context.Context, id covey.ShardID, body covey.BodyI
 	if err != nil {
 		return nil, nil, err
 	}
-	c := &Content{s: s, shard: id, id: body, size: sum.Size, have: -1}
+	c := &Content{s: s, shard: id, id: body, size: sum.Size, buffered: -1}
 	return c, sum, c.locate(ctx)
 }
 
-// locate looks up where the body lies now.
+// locate looks up the body's current location in the log.
 func (c *Content) locate(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -79,12 +79,12 @@ func (c *Content) locate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return c.lie(extents)
+	return c.setExtents(extents)
 }
 
-// lie takes in where the body lies.
-func (c *Content) lie(extents []seglog.Extent) error {
-	c.runs, c.have = c.runs[:0], -1
+// setExtents records the body's location and checks its size.
+func (c *Content) setExtents(extents []seglog.Extent) error {
+	c.runs, c.buffered = c.runs[:0], -1
 	at := int64(len(c.prefix))
 	for _, e := range extents {
 		c.runs = append(c.runs, run{at, e})
@@ -99,9 +99,9 @@ func (c *Content) lie(extents []seglog.Extent) error {
 // Size returns the length of the message in bytes.
 func (c *Content) Size() int64 { return c.size }
 
-// ReadAt implements io.ReaderAt. Bytes that do not match their checksum, or are
-// gone, are repaired from another replica; if that fails they are covey.Corrupt,
-// or covey.Unavailable, and are not returned.
+// ReadAt implements io.ReaderAt. Data that is missing or fails its checksum is repaired from
+// another replica. If that fails, ReadAt returns covey.Corrupt or covey.Unavailable; it never
+// returns unverified data.
 func (c *Content) ReadAt(p []byte, off int64) (int, error) {
 	if off < 0 || off >= c.size {
 		return 0, io.EOF
@@ -110,18 +110,18 @@ func (c *Content) ReadAt(p []byte, off int64) (int, error) {
 	if off < int64(len(c.prefix)) {
 		n = copy(p, c.prefix[off:])
 	}
-	for tries, repaired := 0, false; n < len(p) && off+int64(n) < c.size; {
+	for attempts, repaired := 0, false; n < len(p) && off+int64(n) < c.size; {
 		got, err := c.readRun(p[n:], off+int64(n))
 		n += got
-		if errors.Is(err, covey.NotFound) { // compaction moved it: look it up again
-			if tries++; tries < maxTries {
+		if errors.Is(err, covey.NotFound) { // moved by compaction: look it up again
+			if attempts++; attempts < maxLocateAttempts {
 				err = c.locate(context.Background())
 			} else {
-				err = covey.Errorf(covey.Unavailable, "body %d of shard %d keeps moving, or is gone", c.id, c.shard)
+				err = covey.Errorf(covey.Unavailable, "body %d of shard %d was deleted or keeps being moved by compaction", c.id, c.shard)
 			}
 		}
-		if (errors.Is(err, covey.Corrupt) || tries == maxTries) && !repaired {
-			tries, repaired = 0, true
+		if (errors.Is(err, covey.Corrupt) || attempts == maxLocateAttempts) && !repaired {
+			attempts, repaired = 0, true
 			err = c.repair(err)
 		}
 		if err != nil {
@@ -134,52 +134,51 @@ func (c *Content) ReadAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// repair has the body repaired because of why, and looks up where it lies then.
-func (c *Content) repair(why error) error {
+// repair repairs the body after a read error, and looks up its new location.
+func (c *Content) repair(cause error) error {
 	if c.s.cfg.Repair == nil {
-		return why
+		return cause
 	}
-	ctx := context.Background() // io.ReaderAt has none; Repair takes a bounded time
+	ctx := context.Background() // io.ReaderAt has no context; Repair has its own timeout
 	if err := c.s.cfg.Repair(ctx, c.shard, c.id); err != nil {
-		return fmt.Errorf("%w (repair: %v)", why, err)
+		return fmt.Errorf("%w (repair: %v)", cause, err)
 	}
 	return c.locate(ctx)
 }
 
-// maxTries is how often a run is looked for that is not where it was.
-const maxTries = 4
+// maxLocateAttempts limits how often ReadAt tries to read an extent that has moved.
+const maxLocateAttempts = 4
 
-// runAt returns the index of the run that holds offset at, which is past the
-// prefix and before the end.
+// runAt returns the index of the run that contains offset at, which must be inside the body.
 func (c *Content) runAt(at int64) int {
 	for i := len(c.runs) - 1; ; i-- {
-		if c.runs[i].start <= at && c.runs[i].at.Length > 0 {
+		if c.runs[i].start <= at && c.runs[i].extent.Length > 0 {
 			return i
 		}
 	}
 }
 
-// readRun reads from the run that holds offset at, up to its end or that of p.
+// readRun reads from offset at until the end of its run or until p is full.
 func (c *Content) readRun(p []byte, at int64) (int, error) {
 	i := c.runAt(at)
 	r := c.runs[i]
-	if c.have != i && at == r.start && len(p) >= int(r.at.Length) {
-		p = p[:r.at.Length]
-		if err := c.s.cfg.Bodies.Read(r.at, p); err != nil {
-			clear(p) // nothing that was not verified
+	if c.buffered != i && at == r.start && len(p) >= int(r.extent.Length) {
+		p = p[:r.extent.Length]
+		if err := c.s.cfg.Bodies.Read(r.extent, p); err != nil {
+			clear(p) // never expose unverified data
 			return 0, err
 		}
 		return len(p), nil
 	}
-	if c.have != i {
-		if cap(c.buf) < int(r.at.Length) {
-			c.buf = make([]byte, r.at.Length)
+	if c.buffered != i {
+		if cap(c.buf) < int(r.extent.Length) {
+			c.buf = make([]byte, r.extent.Length)
 		}
-		c.buf, c.have = c.buf[:r.at.Length], -1
-		if err := c.s.cfg.Bodies.Read(r.at, c.buf); err != nil {
+		c.buf, c.buffered = c.buf[:r.extent.Length], -1
+		if err := c.s.cfg.Bodies.Read(r.extent, c.buf); err != nil {
 			return 0, err
 		}
-		c.have = i
+		c.buffered = i
 	}
 	return copy(p, c.buf[at-r.start:]), nil
 }

@@ -11,21 +11,21 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// Members returns the newest messages of a conversation in all of the account's mailboxes, at
-// most most and in the order of their arrival, with their flags. It asks no other node, as
-// Messages does not.
-func (v *View) Members(id uint64, most int) ([]storage.Member, error) {
-	r, err := v.a.s.cfg.Shards.Local(v.at.shard)
+// Members returns the newest messages of a conversation, at most limit, from all of the account's
+// mailboxes. They are in arrival order and include their flags. Like Messages, it reads only the
+// local replica.
+func (v *View) Members(id uint64, limit int) ([]storage.Member, error) {
+	r, err := v.a.s.cfg.Shards.Local(v.key.shard)
 	if err != nil {
 		return nil, err
 	}
-	return r.Members(v.a.id, id, most)
+	return r.Members(v.a.id, id, limit)
 }
 
-// Summaries calls fn for messages that Members has returned, whatever mailbox they are in, with
-// their summaries. They come by mailbox and UID; one that is gone meanwhile is left out.
+// Summaries calls fn with the summary of each given message, in any mailbox of the account, ordered
+// by mailbox and UID. Messages that no longer exist are skipped.
 func (v *View) Summaries(ctx context.Context, at []storage.Located, fn func(storage.Located, *storage.Message) error) error {
-	r, err := v.a.s.cfg.Shards.Local(v.at.shard)
+	r, err := v.a.s.cfg.Shards.Local(v.key.shard)
 	if err != nil {
 		return err
 	}

@@ -8,13 +8,13 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// Forward proposes a Deliver of a message that one shard holds, with its summary,
-// to another, once: it fills in cmd.Summary, cmd.Heading and cmd.Body. Chunks, if it
-// takes any, are sent ahead as an upload of their own, since those of the first try may be
-// gone, in part.
+// Forward delivers a message stored in one shard to another shard, in a single attempt. It fills in
+// cmd.Summary, cmd.Heading and cmd.Body. A multi-chunk message is sent as a new upload, because
+// chunks from the original attempt may have expired.
 //
-// Unknown: the message may yet be delivered. Corrupt, NotFound: it cannot be read.
-// With doubts in the result nothing was delivered (storage.Deliver).
+// After covey.Unknown the message may still be delivered. covey.Corrupt and covey.NotFound mean
+// that it cannot be read. If the result lists Undecided entries, nothing was delivered; see
+// storage.Deliver.
 func (s *Service) Forward(ctx context.Context, from storage.Reader, body covey.BodyID, to covey.ShardID, cmd storage.Deliver) (*storage.Result, error) {
 	extents, err := from.Body(body)
 	if err != nil {
@@ -24,7 +24,7 @@ func (s *Service) Forward(ctx context.Context, from storage.Reader, body covey.B
 		return nil, err
 	}
 	if len(extents) > 1 {
-		return s.forwardChunks(ctx, stored{from, body, len(extents)}, to, cmd)
+		return s.forwardChunks(ctx, chunkedBody{from, body, len(extents)}, to, cmd)
 	}
 	cmd.Body = storage.Body{}
 	if len(extents) == 1 {
@@ -39,14 +39,14 @@ func (s *Service) Forward(ctx context.Context, from storage.Reader, body covey.B
 	return s.try(ctx, to, cmd)
 }
 
-// stored is a body in parts.
-type stored struct {
+// A chunkedBody is a stored body that consists of several chunks.
+type chunkedBody struct {
 	from  storage.Reader
 	id    covey.BodyID
 	parts int
 }
 
-func (s *Service) forwardChunks(ctx context.Context, b stored, to covey.ShardID, cmd storage.Deliver) (res *storage.Result, err error) {
+func (s *Service) forwardChunks(ctx context.Context, b chunkedBody, to covey.ShardID, cmd storage.Deliver) (res *storage.Result, err error) {
 	cmd.Body = storage.Body{Upload: s.cfg.Uploads.Next(), Chunks: uint32(b.parts)}
 	if err = s.sendChunks(ctx, b, to, &cmd); err == nil {
 		res, err = s.try(ctx, to, cmd)
@@ -57,7 +57,7 @@ func (s *Service) forwardChunks(ctx context.Context, b stored, to covey.ShardID,
 	return res, err
 }
 
-func (s *Service) sendChunks(ctx context.Context, b stored, to covey.ShardID, cmd *storage.Deliver) error {
+func (s *Service) sendChunks(ctx context.Context, b chunkedBody, to covey.ShardID, cmd *storage.Deliver) error {
 	for n := range b.parts {
 		p, err := storage.ReadPart(b.from, s.cfg.Bodies, b.id, n)
 		if err != nil {
@@ -76,16 +76,15 @@ func (s *Service) sendChunks(ctx context.Context, b stored, to covey.ShardID, cm
 	return nil
 }
 
-// try proposes a command once, for as long as one try of Insist.
+// try proposes a command once, with the timeout of Insist's first attempt.
 func (s *Service) try(ctx context.Context, id covey.ShardID, cmd storage.Command) (*storage.Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, tryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	res, err := s.cfg.Shards.Propose(ctx, id, cmd)
-	return res, partsGone(cmd, err)
+	return res, retryableIfChunksExpired(cmd, err)
 }
 
-// abort drops the chunks of an upload; where that does not succeed they expire by
-// themselves.
+// abort deletes the chunks of an upload. If that fails, they expire later.
 func (s *Service) abort(upload covey.DeliveryID, shards ...covey.ShardID) {
 	ctx, cancel := context.WithTimeout(context.Background(), abortTimeout)
 	defer cancel()

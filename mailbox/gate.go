@@ -8,94 +8,93 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// How many commands of Insist may be on their way to one shard.
+// Bounds on the number of Insist commands in flight to one shard.
 const (
-	leastInside = 4
-	firstInside = 64
-	mostInside  = 1024
+	minInFlight     = 4
+	initialInFlight = 64
+	maxInFlight     = 1024
 
-	// slowCommand is what a command may take before fewer are let in. By then twice as many
-	// may be inside, and even they are to be done within tryTimeout: a command that is
-	// proposed again costs as much again.
-	slowCommand = tryTimeout / 4
+	// slowCommand is the latency above which the limit is reduced. By that time twice as many
+	// commands may be in flight, and they must still finish within attemptTimeout, because a retry
+	// repeats all the work.
+	slowCommand = attemptTimeout / 4
 
-	// gateTime is how long a command waits until it is let in. Its sender waits meanwhile,
-	// and tries again later if it is not.
-	gateTime = 30 * time.Second
+	// gateTimeout is how long a command waits for admission. After that its sender has to retry
+	// later.
+	gateTimeout = 30 * time.Second
 )
 
-// errBusy is the error of a command that was not let in. It was not done.
-var errBusy = covey.Errorf(covey.Unavailable, "the shard has more to do than it can")
+// errBusy is returned for a command that was not admitted, and therefore not applied.
+var errBusy = covey.Errorf(covey.Unavailable, "shard is overloaded")
 
-// A gate keeps the others waiting when a shard cannot keep up. If all were proposed at
-// once, each would take longer than its sender waits, would be proposed again, and the shard
-// would be busy with nothing but repetitions.
+// A gate is an adaptive concurrency limit for one shard. Without it, commands to an overloaded
+// shard would all time out and be retried, and the shard would process nothing but retries.
 //
-// How many may be inside follows from how long they take, as TCP finds out what a way can
-// carry: one more for each that was quick while others waited, half as many after a slow one.
+// Like TCP congestion control, it uses additive increase and multiplicative decrease: the limit
+// grows by one for each fast command while others are queued, and halves after a slow one.
 type gate struct {
-	mu     sync.Mutex // guards the following fields
-	most   int
-	inside int
-	queue  []chan struct{} // of those who wait, the first first; closed when one is let in
-	cut    time.Time       // when most was last halved: what came in before says nothing new
+	mu       sync.Mutex // guards the following fields
+	limit    int
+	inFlight int
+	queue    []chan struct{} // FIFO of waiters; a channel is closed on admission
+	halvedAt time.Time       // last halving; commands started earlier do not halve the limit again
 }
 
-// A gates has a gate for each shard.
+// gates holds one gate per shard.
 type gates struct {
 	mu     sync.Mutex // guards shards
 	shards map[covey.ShardID]*gate
 }
 
-func (g *gates) of(id covey.ShardID) *gate {
+func (g *gates) get(id covey.ShardID) *gate {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	one := g.shards[id]
-	if one == nil {
+	found := g.shards[id]
+	if found == nil {
 		if g.shards == nil {
 			g.shards = make(map[covey.ShardID]*gate)
 		}
-		one = &gate{most: firstInside}
-		g.shards[id] = one
+		found = &gate{limit: initialInFlight}
+		g.shards[id] = found
 	}
-	return one
+	return found
 }
 
-// enter waits until the caller is let in, at most most. After nil, leave must be called.
-func (g *gate) enter(ctx context.Context, most time.Duration) error {
+// enter waits up to timeout for admission. If it returns nil, the caller must call leave.
+func (g *gate) enter(ctx context.Context, timeout time.Duration) error {
 	g.mu.Lock()
-	if g.inside < g.most && len(g.queue) == 0 {
-		g.inside++
+	if g.inFlight < g.limit && len(g.queue) == 0 {
+		g.inFlight++
 		g.mu.Unlock()
 		return nil
 	}
-	turn := make(chan struct{})
-	g.queue = append(g.queue, turn)
+	admitted := make(chan struct{})
+	g.queue = append(g.queue, admitted)
 	g.mu.Unlock()
 
-	timer := time.NewTimer(most)
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	var err error
 	select {
-	case <-turn:
+	case <-admitted:
 		return nil
 	case <-ctx.Done():
 		err = covey.Errorf(covey.Unavailable, "wait for the shard: %w", ctx.Err())
 	case <-timer.C:
 		err = errBusy
 	}
-	if !g.giveUp(turn) {
-		return nil // let in at the last moment
+	if !g.dequeue(admitted) {
+		return nil // admitted at the last moment
 	}
 	return err
 }
 
-// giveUp takes a caller out of the queue, and returns false if it is inside already.
-func (g *gate) giveUp(turn chan struct{}) bool {
+// dequeue removes a waiter from the queue. It returns false if the waiter was already admitted.
+func (g *gate) dequeue(waiter chan struct{}) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for i, t := range g.queue {
-		if t == turn {
+		if t == waiter {
 			g.queue = append(g.queue[:i], g.queue[i+1:]...)
 			return true
 		}
@@ -103,23 +102,23 @@ func (g *gate) giveUp(turn chan struct{}) bool {
 	return false
 }
 
-// leave says when a command began that has ended now.
-func (g *gate) leave(began time.Time) {
+// leave records the end of a command that started at the given time, and adjusts the limit.
+func (g *gate) leave(started time.Time) {
 	now := time.Now()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.inside--
+	g.inFlight--
 	switch {
-	case now.Sub(began) < slowCommand:
+	case now.Sub(started) < slowCommand:
 		if len(g.queue) > 0 {
-			g.most = min(g.most+1, mostInside)
+			g.limit = min(g.limit+1, maxInFlight)
 		}
-	case began.After(g.cut):
-		g.most, g.cut = max(g.most/2, leastInside), now
+	case started.After(g.halvedAt):
+		g.limit, g.halvedAt = max(g.limit/2, minInFlight), now
 	}
-	for len(g.queue) > 0 && g.inside < g.most {
+	for len(g.queue) > 0 && g.inFlight < g.limit {
 		close(g.queue[0])
 		g.queue = g.queue[1:]
-		g.inside++
+		g.inFlight++
 	}
 }

@@ -15,7 +15,7 @@ import (
 // had to begin with take long, but soon each is done before its sender would ask again.
 func TestGateKeepsTriesShort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := &gate{most: firstInside}
+		g := &gate{limit: initialInFlight}
 		shard := make(chan struct{}, 1)
 		start := time.Now()
 		var all sync.WaitGroup
@@ -25,13 +25,13 @@ func TestGateKeepsTriesShort(t *testing.T) {
 					t.Error(err)
 					return
 				}
-				began := time.Now()
+				started := time.Now()
 				shard <- struct{}{}
 				<-time.After(50 * time.Millisecond)
 				<-shard
-				g.leave(began)
-				if took := time.Since(began); took > tryTimeout && began.Sub(start) > 5*time.Second {
-					t.Errorf("a command let in after %v took %v", began.Sub(start), took)
+				g.leave(started)
+				if took := time.Since(started); took > attemptTimeout && started.Sub(start) > 5*time.Second {
+					t.Errorf("a command let in after %v took %v", started.Sub(start), took)
 				}
 			})
 		}
@@ -45,7 +45,7 @@ func TestGateKeepsTriesShort(t *testing.T) {
 // A shard that does many at once soon gets as many as there are.
 func TestGateOpensForQuickShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := &gate{most: leastInside}
+		g := &gate{limit: minInFlight}
 		var all sync.WaitGroup
 		start := time.Now()
 		for range 3000 {
@@ -59,15 +59,15 @@ func TestGateOpensForQuickShard(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if took := time.Since(start); g.most != mostInside || took > 200*time.Millisecond {
-			t.Errorf("%d let in at the end, after %v", g.most, took)
+		if took := time.Since(start); g.limit != maxInFlight || took > 200*time.Millisecond {
+			t.Errorf("%d let in at the end, after %v", g.limit, took)
 		}
 	})
 }
 
 func TestGateIsLeftInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := &gate{most: 1}
+		g := &gate{limit: 1}
 		if err := g.enter(t.Context(), 0); err != nil {
 			t.Fatal(err)
 		}
@@ -80,8 +80,8 @@ func TestGateIsLeftInTime(t *testing.T) {
 			t.Errorf("after the sender left: %v, want Unavailable", err)
 		}
 		g.leave(time.Now())
-		if err := g.enter(t.Context(), 0); err != nil || g.inside != 1 || len(g.queue) != 0 {
-			t.Errorf("%v, %d inside, %d wait; want nobody else there", err, g.inside, len(g.queue))
+		if err := g.enter(t.Context(), 0); err != nil || g.inFlight != 1 || len(g.queue) != 0 {
+			t.Errorf("%v, %d inside, %d wait; want nobody else there", err, g.inFlight, len(g.queue))
 		}
 	})
 }

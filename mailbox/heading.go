@@ -8,8 +8,8 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// Heading returns the encoded heading of the message for the command that brings it, after
-// ReadFrom; nil while not every node of the cluster understands it.
+// Heading returns the message's encoded heading for the command that stores it, or nil if some node
+// in the cluster does not support headings yet. Call it after ReadFrom.
 func (u *Upload) Heading() []byte {
 	if !u.s.cfg.Headings() {
 		return nil
@@ -17,7 +17,7 @@ func (u *Upload) Heading() []byte {
 	return u.summary.Heading.Encode()
 }
 
-// headingOf is Upload.Heading for a message that is stored already, and begins with start.
+// headingOf is like Upload.Heading for a stored message whose first bytes are start.
 func (s *Service) headingOf(start []byte) ([]byte, error) {
 	if !s.cfg.Headings() {
 		return nil, nil
@@ -29,10 +29,9 @@ func (s *Service) headingOf(start []byte) ([]byte, error) {
 	return sum.Heading.Encode(), nil
 }
 
-// Described reports whether every message that the account may ever see has its heading and
-// its conversation, so that a client may be told that it can ask for them (OBJECTID). Once
-// that is so it stays so, but for the seconds in which a node has yet to hear that the last
-// one was upgraded. It asks no other node.
+// Described reports whether every message in the account's shard has a heading and a conversation,
+// so that OBJECTID can be advertised. Once true it stays true, except for a few seconds on a node
+// that has not yet learned that the upgrade is complete. It reads only the local replica.
 func (a *Account) Described(ctx context.Context) (bool, error) {
 	if err := ctx.Err(); err != nil || !a.s.cfg.Headings() {
 		return false, err
@@ -44,8 +43,8 @@ func (a *Account) Described(ctx context.Context) (bool, error) {
 	return r.Described()
 }
 
-// Conversation returns the messages of a conversation in all of the account's mailboxes, in
-// the order of their arrival; none if there is no such conversation.
+// Conversation returns the messages of a conversation from all of the account's mailboxes, in
+// arrival order. The result is empty if the conversation does not exist.
 func (a *Account) Conversation(ctx context.Context, id uint64) ([]storage.Located, error) {
 	r, err := a.s.cfg.Shards.Read(ctx, a.shard)
 	if err != nil {
@@ -54,8 +53,8 @@ func (a *Account) Conversation(ctx context.Context, id uint64) ([]storage.Locate
 	return r.Conversation(a.id, id)
 }
 
-// Filed returns where the account keeps the latest message with a Message-ID, be it in any mailbox, but
-// not as a draft or in the trash. Zero: nowhere.
+// Filed returns the location of the newest message with the given Message-ID, ignoring drafts and
+// the Trash. It returns the zero value if there is no such message.
 func (a *Account) Filed(ctx context.Context, messageID string) (storage.Located, error) {
 	r, err := a.s.cfg.Shards.Read(ctx, a.shard)
 	if err != nil {

@@ -17,112 +17,112 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// An IndexConfig says where indexes of text lie and how much they may take. All of it is
-// required.
+// IndexConfig specifies where text indexes are stored and how much space they may use. All fields
+// are required.
 type IndexConfig struct {
 	FS     durable.FS
-	Dir    func(covey.ShardID) string // the folder of a shard's indexes, for them alone
-	Shards covey.ShardID              // the last mailbox shard
+	Dir    func(covey.ShardID) string // a directory used only for the shard's indexes
+	Shards covey.ShardID              // the highest mailbox shard ID
 
-	// Free returns how many octets of the disk are free beside its reserve. Indexes take
-	// at most as much as they leave free, and go when mail needs the room.
+	// Free returns the free disk space in bytes, excluding the reserve. Indexes never use more
+	// space than they leave free, and are deleted when mail needs the space.
 	Free func() int64
 }
 
 const (
-	// minIndexed is how many messages an account has that gets an index: fewer are read
-	// as quickly, and most accounts never write one.
+	// minIndexed is the number of messages at which an account gets an index. Smaller accounts are
+	// scanned just as fast, so most accounts never have one.
 	minIndexed = 1000
-	// minNews is how many messages an index may lack before a search has it brought up to
-	// date. Up to there each search reads them.
-	minNews = 256
-	// passSize is how many messages are taken in before it is another account's turn.
+	// minUnindexed is the number of unindexed messages at which a search triggers an update. Until
+	// then, every search scans them.
+	minUnindexed = 256
+	// passSize is the number of messages indexed before moving on to another account.
 	passSize = 20_000
-	// batchSize is how many are read from the shard at once.
-	batchSize = 64
-	// maxWaiting bounds the accounts that wait for their turn. A later search asks again.
+	// indexBatch is the number of messages read from the shard at a time.
+	indexBatch = 64
+	// maxWaiting bounds the queue of accounts to index. A dropped request is repeated by the next
+	// search.
 	maxWaiting = 4096
-	// unusedTime is how long an index stays that nobody searches.
-	unusedTime = 30 * 24 * time.Hour
-	// indexTurn is how long an update works before it rests for as long.
-	indexTurn = 5 * time.Millisecond
+	// unusedTTL is how long an index is kept after its last search.
+	unusedTTL = 30 * 24 * time.Hour
+	// indexSlice is how long an update works before it pauses for the same time.
+	indexSlice = 5 * time.Millisecond
 
-	roomEvery  = 10 * time.Second // looks at the free disk
-	sweepEvery = 10 * time.Minute // looks at all indexes
+	diskCheckInterval = 10 * time.Second // between checks of free disk space
+	sweepInterval     = 10 * time.Minute // between sweeps of all indexes
 )
 
-// An owner is an account and where it is.
-type owner struct {
+// An accountKey identifies an account and its shard.
+type accountKey struct {
 	shard   covey.ShardID
 	account covey.AccountID
 }
 
-// An indexer keeps the indexes of the accounts that are searched on this node. One
-// goroutine makes them all, behind everything else.
+// An indexer maintains the text indexes of accounts that are searched on this node. A single
+// throttled goroutine builds all of them.
 type indexer struct {
 	IndexConfig
 	s    *Service
-	wake chan struct{} // holds a token when somebody waits
+	wake chan struct{} // signaled when an account is queued
 
-	mu      sync.Mutex     // guards the following fields
-	waiting []owner        // for an update, the first is next
-	invalid map[owner]bool // of which to remove the index before that
+	mu      sync.Mutex          // guards the following fields
+	waiting []accountKey        // FIFO of accounts to update
+	invalid map[accountKey]bool // accounts whose index must be rebuilt
 
-	taken int64 // octets of all indexes; for the goroutine alone
+	diskUsage int64 // total bytes of all indexes; used only by RunIndexer
 }
 
 func newIndexer(s *Service, cfg IndexConfig) *indexer {
-	return &indexer{IndexConfig: cfg, s: s, wake: make(chan struct{}, 1), invalid: make(map[owner]bool)}
+	return &indexer{IndexConfig: cfg, s: s, wake: make(chan struct{}, 1), invalid: make(map[accountKey]bool)}
 }
 
-// FindText asks the index of the account which messages have a text in them, of those in
-// uids, which is ascending and disjoint. Who searches says yes to those in Sure, reads
-// those in Check and Rest, and says no to all others; see textindex.Found. It takes some
-// milliseconds and reads no message. The first search of an account begins its index: until
-// that is there, and in small accounts, and for what an index cannot say, all is in Rest.
-// An error is that of ctx.
+// FindText looks up a text in the account's index, for the messages in uids, which must be
+// ascending and disjoint. Messages in Sure contain the text, those in Check and Rest must be read,
+// and all others do not contain it; see textindex.Found. It takes a few milliseconds and reads no
+// messages. The first search of an account starts building its index. Until that is ready, in small
+// accounts, and for texts that cannot be indexed, all messages are in Rest. The only possible error
+// is ctx.Err().
 //
-// With textindex.Header, Sure means that some field of the header has the text. Who looks
-// for it in one field reads those messages too, or their summaries; and asks no index for a
-// field that is message.Sealed.
+// With textindex.Header, Sure means that some header field contains the text, so a search for a
+// specific field must still check those messages. Do not use the index for a message.Sealed field.
 func (v *View) FindText(ctx context.Context, uids []storage.UIDRange, n *message.Needle, scope textindex.Scope) (textindex.Found, error) {
 	x := v.a.s.indexer
 	if x == nil || !textindex.Indexed(n.Folded()) || len(uids) == 0 {
 		return textindex.Found{Rest: uids}, nil
 	}
 	box := v.Mailbox()
-	who := owner{v.at.shard, v.a.id}
-	found, err := x.index(who).Find(ctx, textindex.Query{
+	key := accountKey{v.key.shard, v.a.id}
+	found, err := x.index(key).Find(ctx, textindex.Query{
 		Mailbox: textindex.Mailbox{ID: box.ID, Validity: box.UIDValidity}, UIDs: uids, Needle: n.Folded(), Bare: n.Bare(), Scope: scope,
 	})
 	switch {
 	case ctx.Err() != nil:
 		return found, ctx.Err()
 	case err != nil:
-		x.s.cfg.Logger.Warn("text index cannot be used and is made anew", "component", "index", "shard", who.shard, "account", who.account, "err", err)
-		x.ask(who, errors.Is(err, covey.Corrupt))
-	case uidset.Count(found.Rest) >= minNews || x.s.cfg.Now().Sub(found.Used) >= 24*time.Hour:
-		x.ask(who, false)
+		x.s.cfg.Logger.Warn("text index is unusable; rebuilding it", "component", "index", "shard", key.shard, "account", key.account, "err", err)
+		x.enqueue(key, errors.Is(err, covey.Corrupt))
+	case uidset.Count(found.Rest) >= minUnindexed || x.s.cfg.Now().Sub(found.Used) >= 24*time.Hour:
+		x.enqueue(key, false)
 	}
 	return found, nil
 }
 
-func (x *indexer) index(who owner) textindex.Index {
-	return textindex.Index{FS: x.FS, Dir: x.Dir(who.shard), Account: who.account}
+func (x *indexer) index(key accountKey) textindex.Index {
+	return textindex.Index{FS: x.FS, Dir: x.Dir(key.shard), Account: key.account}
 }
 
-// ask has an account's index brought up to date, or made anew.
-func (x *indexer) ask(who owner, anew bool) {
+// enqueue schedules an update or a rebuild of an account's index.
+func (x *indexer) enqueue(key accountKey, rebuild bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if !slices.Contains(x.waiting, who) {
+	if !slices.Contains(x.waiting, key) {
 		if len(x.waiting) >= maxWaiting {
 			return
 		}
-		x.waiting = append(x.waiting, who)
+		x.waiting = append(x.waiting, key)
 	}
-	if anew {
-		x.invalid[who] = true
+	if rebuild {
+		x.invalid[key] = true
 	}
 	select {
 	case x.wake <- struct{}{}:
@@ -130,30 +130,30 @@ func (x *indexer) ask(who owner, anew bool) {
 	}
 }
 
-// next returns who has waited longest, and whether the index is to be removed before.
-func (x *indexer) next() (who owner, anew, ok bool) {
+// next dequeues the oldest request.
+func (x *indexer) next() (key accountKey, rebuild, ok bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if len(x.waiting) == 0 {
-		return owner{}, false, false
+		return accountKey{}, false, false
 	}
-	who = x.waiting[0]
+	key = x.waiting[0]
 	x.waiting = slices.Delete(x.waiting, 0, 1)
-	anew = x.invalid[who]
-	delete(x.invalid, who)
-	return who, anew, true
+	rebuild = x.invalid[key]
+	delete(x.invalid, key)
+	return key, rebuild, true
 }
 
-// RunIndexer makes the indexes that searches ask for, and removes those that nobody needs,
-// until ctx ends. Without Config.Index it returns at once.
+// RunIndexer builds the indexes that searches request, and removes unused ones, until ctx ends. It
+// returns immediately if Config.Index is nil.
 func (s *Service) RunIndexer(ctx context.Context) {
 	x := s.indexer
 	if x == nil {
 		return
 	}
 	x.sweep()
-	room, sweep := time.NewTicker(roomEvery), time.NewTicker(sweepEvery)
-	defer room.Stop()
+	diskCheck, sweep := time.NewTicker(diskCheckInterval), time.NewTicker(sweepInterval)
+	defer diskCheck.Stop()
 	defer sweep.Stop()
 	for {
 		select {
@@ -161,43 +161,43 @@ func (s *Service) RunIndexer(ctx context.Context) {
 			return
 		case <-sweep.C:
 			x.sweep()
-		case <-room.C:
-			if x.taken > 0 && x.taken > x.Free() {
+		case <-diskCheck.C:
+			if x.diskUsage > 0 && x.diskUsage > x.Free() {
 				x.sweep()
 			}
 		case <-x.wake:
-			for who, anew, ok := x.next(); ok && ctx.Err() == nil; who, anew, ok = x.next() {
-				if err := x.update(ctx, who, anew); err != nil && ctx.Err() == nil {
-					s.cfg.Logger.Warn("text index is not up to date", "component", "index", "shard", who.shard, "account", who.account, "err", err)
+			for key, rebuild, ok := x.next(); ok && ctx.Err() == nil; key, rebuild, ok = x.next() {
+				if err := x.update(ctx, key, rebuild); err != nil && ctx.Err() == nil {
+					s.cfg.Logger.Warn("text index update failed", "component", "index", "shard", key.shard, "account", key.account, "err", err)
 				}
 			}
 		}
 	}
 }
 
-// update brings an account's index up to date, or a part of the way.
-func (x *indexer) update(ctx context.Context, who owner, anew bool) error {
-	index := x.index(who)
-	if anew {
+// update adds up to passSize messages to an account's index.
+func (x *indexer) update(ctx context.Context, key accountKey, rebuild bool) error {
+	index := x.index(key)
+	if rebuild {
 		if err := index.Remove(); err != nil {
 			return err
 		}
 	}
-	if x.Free() <= x.taken {
+	if x.Free() <= x.diskUsage {
 		return nil
 	}
-	r, err := x.s.cfg.Shards.Local(who.shard)
+	r, err := x.s.cfg.Shards.Local(key.shard)
 	if err != nil {
 		return err
 	}
-	if a, err := r.Account(who.account); err != nil || a.Messages < minIndexed {
+	if a, err := r.Account(key.account); err != nil || a.Messages < minIndexed {
 		return err
 	}
-	p := &pass{ctx: ctx, x: x, who: who, r: r, since: time.Now()}
-	p.u, err = index.Begin(p.rest)
+	p := &pass{ctx: ctx, x: x, key: key, r: r, since: time.Now()}
+	p.u, err = index.Begin(p.throttle)
 	if errors.Is(err, covey.Corrupt) {
 		if err = index.Remove(); err == nil {
-			p.u, err = index.Begin(p.rest)
+			p.u, err = index.Begin(p.throttle)
 		}
 	}
 	if err != nil {
@@ -208,35 +208,35 @@ func (x *indexer) update(ctx context.Context, who owner, anew bool) error {
 	if err == nil {
 		err = p.u.Commit(x.s.cfg.Now())
 	}
-	x.taken += p.u.Size() - before // nearly: the next sweep knows
+	x.diskUsage += p.u.Size() - before // approximate; corrected by the next sweep
 	if errors.Is(err, covey.Corrupt) {
 		err = errors.Join(err, index.Remove())
 	}
 	if err == nil && more {
-		x.ask(who, false)
+		x.enqueue(key, false)
 	}
 	return err
 }
 
-// A pass is one update under way.
+// A pass is an index update in progress.
 type pass struct {
 	ctx   context.Context
 	x     *indexer
-	who   owner
+	key   accountKey
 	r     storage.Reader
 	u     *textindex.Update
-	since time.Time // when it last rested
+	since time.Time // end of the last pause
 }
 
-// rest makes a pass rest for as long as it worked, so that it never takes more than half a
-// processor, and ends it when mail needs the disk.
-func (p *pass) rest() error {
+// throttle pauses for as long as the pass has worked, which limits it to half a CPU. It returns an
+// error if mail needs the disk space.
+func (p *pass) throttle() error {
 	worked := time.Since(p.since)
-	if worked < indexTurn {
+	if worked < indexSlice {
 		return p.ctx.Err()
 	}
-	if p.x.Free() <= p.x.taken {
-		return covey.Errorf(covey.DiskFull, "no room for an index of text")
+	if p.x.Free() <= p.x.diskUsage {
+		return covey.Errorf(covey.DiskFull, "not enough disk space for a text index")
 	}
 	select {
 	case <-p.ctx.Done():
@@ -247,9 +247,9 @@ func (p *pass) rest() error {
 	return nil
 }
 
-// fill takes in the account's messages, up to passSize. more: there are others.
+// fill indexes up to passSize messages and reports whether more remain.
 func (p *pass) fill() (more bool, err error) {
-	boxes, err := p.r.Mailboxes(p.who.account)
+	boxes, err := p.r.Mailboxes(p.key.account)
 	if err != nil {
 		return false, err
 	}
@@ -259,7 +259,7 @@ func (p *pass) fill() (more bool, err error) {
 		if b.ID == 0 || b.NoSelect {
 			continue
 		}
-		box, uids, _, err := p.r.View(p.who.account, b.ID)
+		box, uids, _, err := p.r.View(p.key.account, b.ID)
 		if errors.Is(err, covey.NotFound) {
 			continue
 		}
@@ -271,19 +271,19 @@ func (p *pass) fill() (more bool, err error) {
 		missing[id] = p.u.Messages(id, uids)
 	}
 	p.u.Keep(ids)
-	left := uint32(passSize)
+	remaining := uint32(passSize)
 	for _, id := range ids {
 		for uids := missing[id]; len(uids) > 0; {
-			if left == 0 {
+			if remaining == 0 {
 				return true, nil
 			}
-			var some []storage.UIDRange
-			some, uids = storage.Take(uids, min(left, batchSize))
-			left -= uidset.Count(some)
-			if err := p.add(id, some); err != nil {
+			var batch []storage.UIDRange
+			batch, uids = storage.Take(uids, min(remaining, indexBatch))
+			remaining -= uidset.Count(batch)
+			if err := p.add(id, batch); err != nil {
 				return false, err
 			}
-			if err := p.rest(); err != nil {
+			if err := p.throttle(); err != nil {
 				return false, err
 			}
 		}
@@ -291,7 +291,7 @@ func (p *pass) fill() (more bool, err error) {
 	return false, nil
 }
 
-// add takes in some messages of a mailbox.
+// add indexes one batch of messages from a mailbox.
 func (p *pass) add(box textindex.Mailbox, uids []storage.UIDRange) error {
 	var msgs []*storage.Message
 	q := storage.Query{Mailbox: box.ID, UIDs: uids, Summary: true, Extents: true}
@@ -314,49 +314,49 @@ func (p *pass) texts(m *storage.Message, fn func(message.Place, []byte) bool) er
 	if err != nil {
 		return err
 	}
-	open := func() (io.ReaderAt, error) { return p.x.s.content(p.ctx, p.who.shard, m) }
+	open := func() (io.ReaderAt, error) { return p.x.s.content(p.ctx, p.key.shard, m) }
 	return sum.Texts(message.Source{Prefix: len(m.Prefix), Open: open}, fn)
 }
 
-// A storedIndex is one on the disk.
+// A storedIndex describes an index on disk.
 type storedIndex struct {
-	owner
+	accountKey
 	textindex.Stored
 }
 
-// measure notes what all indexes take, and returns them.
+// measure lists all indexes and recomputes their total size.
 func (x *indexer) measure() (all []storedIndex) {
-	x.taken = 0
+	x.diskUsage = 0
 	for shard := covey.ShardID(1); shard <= x.Shards; shard++ {
 		list, err := textindex.List(x.FS, x.Dir(shard))
 		if err != nil {
-			x.s.cfg.Logger.Warn("text indexes cannot be listed", "component", "index", "shard", shard, "err", err)
+			x.s.cfg.Logger.Warn("cannot list text indexes", "component", "index", "shard", shard, "err", err)
 		}
 		for _, st := range list {
-			all = append(all, storedIndex{owner{shard, st.Account}, st})
-			x.taken += st.Size
+			all = append(all, storedIndex{accountKey{shard, st.Account}, st})
+			x.diskUsage += st.Size
 		}
 	}
 	return all
 }
 
-// sweep removes the indexes of accounts that are gone, moved, small, or not searched any
-// more; and while the disk has too little room, that which was not searched for longest.
+// sweep removes the indexes of accounts that were deleted, moved, have become small, or are no
+// longer searched. If disk space is low, it also removes the least recently used ones.
 func (x *indexer) sweep() {
 	all := x.measure()
 	slices.SortFunc(all, func(a, b storedIndex) int {
 		return cmp.Or(a.Used.Compare(b.Used), cmp.Compare(b.Size, a.Size))
 	})
-	freed := int64(0) // and perhaps not yet in Free
+	freed := int64(0) // Free may not reflect this yet
 	for _, st := range all {
-		if x.needed(st) && x.taken <= x.Free()+freed {
+		if x.needed(st) && x.diskUsage <= x.Free()+freed {
 			continue
 		}
-		if err := x.index(st.owner).Remove(); err != nil {
-			x.s.cfg.Logger.Warn("text index cannot be removed", "component", "index", "shard", st.shard, "account", st.account, "err", err)
+		if err := x.index(st.accountKey).Remove(); err != nil {
+			x.s.cfg.Logger.Warn("cannot remove text index", "component", "index", "shard", st.shard, "account", st.account, "err", err)
 			continue
 		}
-		x.taken -= st.Size
+		x.diskUsage -= st.Size
 		freed += st.Size
 	}
 }
@@ -367,5 +367,5 @@ func (x *indexer) needed(st storedIndex) bool {
 		return false
 	}
 	a, err := r.Account(st.account)
-	return err == nil && a.Messages >= minIndexed/2 && x.s.cfg.Now().Sub(st.Used) < unusedTime
+	return err == nil && a.Messages >= minIndexed/2 && x.s.cfg.Now().Sub(st.Used) < unusedTTL
 }

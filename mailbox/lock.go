@@ -6,8 +6,8 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// locks are the POP3 maildrop locks (RFC 1939 section 4) of the accounts whose
-// sessions run on this node.
+// locks holds the POP3 maildrop locks (RFC 1939 section 4) of the accounts with sessions on this
+// node.
 type locks struct {
 	mu   *sync.Mutex // guards held
 	held map[lockKey]struct{}
@@ -22,8 +22,8 @@ func newLocks() locks {
 	return locks{mu: new(sync.Mutex), held: make(map[lockKey]struct{})}
 }
 
-// LockMaildrop takes the account's exclusive POP3 lock, InUse if another session
-// holds it. release may be called more than once.
+// LockMaildrop acquires the account's exclusive POP3 lock. It returns covey.InUse if another
+// session holds it. release may be called more than once.
 func (a *Account) LockMaildrop() (release func(), err error) {
 	l, k := a.s.locks, lockKey{a.shard, a.id}
 	l.mu.Lock()

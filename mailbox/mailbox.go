@@ -1,11 +1,11 @@
-// Package mailbox turns mailbox operations into shard commands and gives
-// sessions the read side: folders, messages, contents, and a view of one mailbox
-// with the sequence numbers that a session has been told.
+// Package mailbox translates mailbox operations into shard commands, and gives sessions read access
+// to folders, messages and their content. A View tracks one mailbox with the sequence numbers that
+// a session has reported to its client.
 //
-// It keeps no mail of its own. State is written by proposing a command to the
-// account's shard and read from the replica of it on this node, which must be
-// the shard's leader for what it reads to be current; Shards.Read makes sure.
-// Front ends and delivery come here; nothing here knows a protocol.
+// The package stores no mail itself. It writes by proposing commands to the account's shard, and
+// reads from this node's replica of that shard. Reads are current only on the shard's leader, which
+// Shards.Read verifies. Front ends and delivery use this package; it is independent of any
+// protocol.
 package mailbox
 
 import (
@@ -22,81 +22,79 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// Shards reaches the mailbox shards of the cluster. All methods may be called
-// concurrently.
+// Shards provides access to the cluster's mailbox shards. Its methods are safe for concurrent use.
 type Shards interface {
-	// Propose returns the result of a command once it is committed by a quorum
-	// and applied. A refusal by the command itself is returned as the error and
-	// changed nothing; covey.Unavailable means certainly not done, covey.Unknown
-	// that it may yet be.
+	// Propose returns the result of a command once it is committed by a quorum and applied. If the
+	// state machine rejects the command, that error is returned and nothing has changed.
+	// covey.Unavailable means that the command was not applied, and covey.Unknown that it may still
+	// be.
 	Propose(ctx context.Context, id covey.ShardID, cmd storage.Command) (*storage.Result, error)
 
-	// ProposeOnce is Propose for a command that may not come twice. It waits, for as long
-	// as ctx allows, until it is certain whether the command was done, so that
-	// covey.Unknown is rare. It needs a replica of the shard on this node.
+	// ProposeOnce is Propose for a command that is not idempotent. It waits as long as ctx allows
+	// for a definite outcome, so covey.Unknown is rare. It requires a replica of the shard on this
+	// node.
 	ProposeOnce(ctx context.Context, id covey.ShardID, cmd storage.Command) (*storage.Result, error)
 
-	// Read returns the shard's state after everything committed before the call
-	// was applied to it; covey.Unavailable if that cannot be had here and now.
+	// Read returns the shard's state including everything committed before the call, or
+	// covey.Unavailable if this node cannot guarantee that right now.
 	Read(ctx context.Context, id covey.ShardID) (storage.Reader, error)
 
-	// Local returns the shard's state on this node as far as it is applied.
+	// Local returns the state of the local replica, which may be stale.
 	Local(id covey.ShardID) (storage.Reader, error)
 }
 
-// Bodies reads runs of message bytes from the node's log; *seglog.Log is one.
+// Bodies reads extents of message data from the node's log. *seglog.Log implements it.
 type Bodies interface {
-	// Read fills p with the bytes of e after checking them. covey.NotFound: they
-	// have been moved, look the place up again. covey.Corrupt: they are damaged.
+	// Read fills p with the verified bytes of e. It returns covey.NotFound if they have moved and
+	// must be looked up again, and covey.Corrupt if they fail their checksum.
 	Read(e seglog.Extent, p []byte) error
 }
 
-// Config is what a Service needs. Shards and Bodies are required.
+// Config configures a Service. Shards, Bodies and Uploads are required.
 type Config struct {
 	Shards Shards
 	Bodies Bodies
 
-	// Repair replaces what is damaged of a body by what another replica has. It
-	// blocks for a bounded time. Nil: there are no others.
+	// Repair replaces the corrupt parts of a body with data from another replica. It blocks for a
+	// bounded time. Nil disables repair.
 	Repair func(context.Context, covey.ShardID, covey.BodyID) error
 
-	// Room returns covey.DiskFull while no new data may be stored in a shard. Nil: there
-	// is always room.
+	// Room returns covey.DiskFull while a shard has no disk space for new data. Nil disables the
+	// check.
 	Room func(covey.ShardID) error
 
-	// Most returns how many bytes an account may hold whose user stores more. It is
-	// less the fuller the disk is, so that the largest accounts leave room for the mail
-	// of all; deliveries do not ask. Nil: as many as the quota says.
+	// Most returns the account size, in bytes, above which a user may not store more. It shrinks as
+	// the disk fills, so that the largest accounts leave space for everyone's incoming mail.
+	// Deliveries are exempt. If it is nil, only the quota applies.
 	Most func() int64
 
-	// Crowded is called for each upload that was refused for it. Nil: it is not called.
+	// Crowded, if not nil, is called for each upload that is rejected because of Most.
 	Crowded func(account covey.AccountID, holds int64)
 
-	// Uploads numbers the uploads and deliveries of this node. Required.
+	// Uploads generates the IDs of this node's uploads and deliveries.
 	Uploads *Sequence
 
-	// UploadMemory and ProposalMemory bound the bytes of messages that are being received, and
-	// UploadTurns the number of them that arrive at full speed: see Admit. Nil: no limit.
+	// UploadMemory and ProposalMemory bound the memory used by messages being received, and
+	// UploadTurns bounds how many arrive at full speed; see Admit. Nil means no limit.
 	UploadMemory, ProposalMemory, UploadTurns *memory.Budget
 
-	// Index says where indexes of text lie. Nil: there are none, and searches read all
-	// messages.
+	// Index configures the text indexes. If it is nil, searches scan all messages.
 	Index *IndexConfig
 
-	// Headings reports whether every node of the cluster understands headings of messages.
-	// New messages bring them from then on. Nil: every node does.
+	// Headings reports whether every node in the cluster supports message headings
+	// (message.Heading). New messages include one from then on. Nil means that all nodes do.
 	Headings func() bool
 
-	MaxMailboxes uint32           // per account; 0: 10,000
-	Now          func() time.Time // nil: time.Now
-	Logger       *slog.Logger     // nil: discard
+	MaxMailboxes uint32           // per account; default 10,000
+	Now          func() time.Time // default time.Now
+	Logger       *slog.Logger     // nil discards logs
 }
 
-// ErrCrowded is the error of an upload to an account that is too large for what is
-// left of the disk.
-var ErrCrowded = covey.Errorf(covey.OverQuota, "the disk is nearly full, and the account large")
+// ErrCrowded is returned for an upload to an account that is too large for the remaining disk
+// space.
+var ErrCrowded = covey.Errorf(covey.OverQuota, "disk is nearly full; large accounts cannot store more mail")
 
-// A Service is safe for concurrent use.
+// A Service provides access to the mailboxes of all accounts. It is safe for concurrent use.
 type Service struct {
 	cfg     Config
 	hub     hub
@@ -104,9 +102,9 @@ type Service struct {
 	recents recents
 	gates   gates
 	scratch sync.Pool      // of *scratch
-	buffers memory.Buffers // of uploads
-	indexer *indexer       // nil: there are no indexes
-	changes atomic.Uint64  // of mailboxes in this node's replicas
+	buffers memory.Buffers // for uploads
+	indexer *indexer       // nil if indexing is disabled
+	changes atomic.Uint64  // counts mailbox changes in the local replicas
 }
 
 // New returns a Service. It does no I/O.
@@ -139,24 +137,24 @@ func New(cfg Config) *Service {
 	return s
 }
 
-// Changed wakes the views of a mailbox and whoever watches the account. It is meant for
+// Changed notifies the views of a mailbox and the watchers of its account. It is the callback for
 // storage.Config.Changed and does not block.
 func (s *Service) Changed(shard covey.ShardID, account covey.AccountID, id covey.MailboxID) {
 	s.changes.Add(1)
-	s.hub.wake(owner{shard, account}, id)
+	s.hub.wake(accountKey{shard, account}, id)
 }
 
-// Room returns covey.DiskFull while no new data may be stored in a shard.
+// Room returns covey.DiskFull while a shard has no disk space for new data.
 func (s *Service) Room(id covey.ShardID) error { return s.cfg.Room(id) }
 
-// Account returns a handle on an account's mailboxes. quota is in bytes, 0 for
-// none. No I/O; the handle needs no closing.
+// Account returns a handle on an account's mailboxes. quota is in bytes, or 0 for no limit. It does
+// no I/O, and the handle does not need to be closed.
 func (s *Service) Account(id covey.AccountID, shard covey.ShardID, quota int64) *Account {
 	return &Account{s: s, id: id, shard: shard, quota: quota}
 }
 
-// place names a mailbox within the node.
-type place struct {
+// A mailboxKey identifies a mailbox on this node.
+type mailboxKey struct {
 	shard covey.ShardID
 	id    covey.MailboxID
 }

@@ -11,41 +11,41 @@ import (
 )
 
 const (
-	// maxRecents bounds the mailboxes of which a node remembers what was recent.
+	// maxRecents bounds the number of mailboxes whose \Recent state a node keeps in memory.
 	maxRecents = 100_000
-	// farewellTime bounds how long a node that stops saves it.
-	farewellTime = 500 * time.Millisecond
+	// finalSaveTimeout bounds the time spent saving that state at shutdown.
+	finalSaveTimeout = 500 * time.Millisecond
 )
 
-// recents say for mailboxes from which message on no IMAP session was told that it is
-// recent. The shard's leader, where all sessions of an account are, keeps them in memory and
-// has them saved later, so that nobody who selects a mailbox waits for a command. What is
-// lost with the leader is that some messages are recent once more.
+// recents tracks, per mailbox, the first UID that no IMAP session has seen as \Recent. The shard's
+// leader, which runs all sessions of an account, keeps this in memory and saves it in the
+// background, so SELECT never waits for a commit. If the leader fails, some messages are reported
+// as recent a second time.
 type recents struct {
 	mu    *sync.Mutex // guards boxes
-	boxes map[place]recentBox
+	boxes map[mailboxKey]recentBox
 }
 
-// A recentBox is what is known of one mailbox.
+// A recentBox is the \Recent state of one mailbox.
 type recentBox struct {
 	account covey.AccountID
 	next    covey.UID
-	saved   bool // the shard knows it
+	saved   bool // committed to the shard
 }
 
 func newRecents() recents {
-	return recents{mu: new(sync.Mutex), boxes: make(map[place]recentBox)}
+	return recents{mu: new(sync.Mutex), boxes: make(map[mailboxKey]recentBox)}
 }
 
-// of returns from which message on they are recent. saved is what the shard says.
-func (r recents) of(p place, saved covey.UID) covey.UID {
+// first returns the first UID that is still recent. saved is the value stored in the shard.
+func (r recents) first(p mailboxKey, saved covey.UID) covey.UID {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return max(r.boxes[p].next, saved, 1)
 }
 
-// take is of, and notes that a session was told of the messages before next.
-func (r recents) take(p place, box storage.Mailbox, next covey.UID) covey.UID {
+// take is like first, and also records that a session has seen the messages below next.
+func (r recents) take(p mailboxKey, box storage.Mailbox, next covey.UID) covey.UID {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	first := max(r.boxes[p].next, box.Recent, 1)
@@ -53,7 +53,7 @@ func (r recents) take(p place, box storage.Mailbox, next covey.UID) covey.UID {
 		return first
 	}
 	if _, known := r.boxes[p]; !known && len(r.boxes) >= maxRecents {
-		for other := range r.boxes { // any
+		for other := range r.boxes { // evict an arbitrary entry
 			delete(r.boxes, other)
 			break
 		}
@@ -62,8 +62,8 @@ func (r recents) take(p place, box storage.Mailbox, next covey.UID) covey.UID {
 	return first
 }
 
-// unsaved returns what each shard is to be told, and forgets what was saved a while ago:
-// who needs that has read it from the shard.
+// unsaved returns the entries to save in each shard. It drops entries saved in an earlier round,
+// since sessions now read those from the shard.
 func (r recents) unsaved() map[covey.ShardID][]storage.RecentBox {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -78,12 +78,12 @@ func (r recents) unsaved() map[covey.ShardID][]storage.RecentBox {
 	return out
 }
 
-// saved notes that a shard knows what it was told.
-func (r recents) saved(id covey.ShardID, boxes []storage.RecentBox) {
+// markSaved records that a shard has committed the given entries.
+func (r recents) markSaved(id covey.ShardID, boxes []storage.RecentBox) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, b := range boxes {
-		p := place{id, b.Mailbox}
+		p := mailboxKey{id, b.Mailbox}
 		if now, ok := r.boxes[p]; ok && now.next == b.Recent {
 			now.saved = true
 			r.boxes[p] = now
@@ -91,15 +91,14 @@ func (r recents) saved(id covey.ShardID, boxes []storage.RecentBox) {
 	}
 }
 
-// SaveRecents saves at each tick which messages were shown as recent, and once more when ctx
-// has ended.
+// SaveRecents saves the \Recent state of mailboxes on every tick, and one last time when ctx ends.
 func (s *Service) SaveRecents(ctx context.Context, tick <-chan time.Time) {
 	for {
 		select {
 		case <-tick:
 			s.saveRecents(ctx)
 		case <-ctx.Done():
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), farewellTime)
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalSaveTimeout)
 			defer cancel()
 			s.saveRecents(ctx)
 			return
@@ -112,23 +111,23 @@ func (s *Service) saveRecents(ctx context.Context) {
 		return
 	}
 	for id, boxes := range s.recents.unsaved() {
-		if _, err := s.cfg.Shards.Propose(ctx, id, storage.SaveRecent{Boxes: boxes}); err == nil { // else the next time
-			s.recents.saved(id, boxes)
+		if _, err := s.cfg.Shards.Propose(ctx, id, storage.SaveRecent{Boxes: boxes}); err == nil { // on failure, retry on the next tick
+			s.recents.markSaved(id, boxes)
 		}
 	}
 }
 
-// Recent returns from which message on no session was told that it is recent.
-func (v *View) Recent() covey.UID { return v.a.s.recents.of(v.at, v.Mailbox().Recent) }
+// Recent returns the first UID that no session has seen as recent.
+func (v *View) Recent() covey.UID { return v.a.s.recents.first(v.key, v.Mailbox().Recent) }
 
-// TakeRecent is Recent, and notes that the session is told so of those in the view.
+// TakeRecent is like Recent, and also claims the recent messages in the view for this session.
 func (v *View) TakeRecent() covey.UID {
-	return v.a.s.recents.take(v.at, v.Mailbox(), v.LastUID()+1)
+	return v.a.s.recents.take(v.key, v.Mailbox(), v.LastUID()+1)
 }
 
-// CountRecent returns how many messages of a mailbox no session was told of as recent.
+// CountRecent returns the number of messages in a mailbox that no session has seen as recent.
 func (a *Account) CountRecent(ctx context.Context, m *storage.Mailbox) (n uint32, err error) {
-	first := a.s.recents.of(place{a.shard, m.ID}, m.Recent)
+	first := a.s.recents.first(mailboxKey{a.shard, m.ID}, m.Recent)
 	switch {
 	case first <= 1:
 		return m.Messages, nil

@@ -9,59 +9,59 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// How long a command whose outcome is unknown is asked for again.
+// Retry schedule for a command whose outcome is unknown.
 const (
-	tryTimeout   = 2 * time.Second // of the first try; each later one has twice as long
-	totalTimeout = 60 * time.Second
-	tryPause     = 50 * time.Millisecond // a try may end at once
+	attemptTimeout = 2 * time.Second // for the first attempt; doubles on each retry
+	totalTimeout   = 60 * time.Second
+	retryDelay     = 50 * time.Millisecond // an attempt may fail immediately
 )
 
-// Insist proposes a command that is recognised when it comes twice (Deliver,
-// Chunk) until its outcome is definite, for at most 60 seconds. covey.Unknown after
-// that. covey.Unavailable ends it at once, and stays so only if no try before may yet be
-// done. Where a shard cannot keep up, a command waits for its turn first: see gate.
+// Insist proposes an idempotent command (such as Deliver or Chunk) and retries until the outcome is
+// definite. After 60 seconds it returns covey.Unknown. covey.Unavailable stops the retries
+// immediately, and is reported as covey.Unknown if an earlier attempt may still be applied. If the
+// shard is overloaded, the command first waits in a queue; see gate.
 func (s *Service) Insist(ctx context.Context, id covey.ShardID, cmd storage.Command) (*storage.Result, error) {
 	unknown := false
-	for end, most := time.Now().Add(totalTimeout), tryTimeout; ; most *= 2 {
-		res, err := s.once(ctx, id, cmd, end, most)
-		if err == nil || !errors.Is(err, covey.Unknown) || ctx.Err() != nil || time.Until(end) <= 0 {
+	for deadline, timeout := time.Now().Add(totalTimeout), attemptTimeout; ; timeout *= 2 {
+		res, err := s.attempt(ctx, id, cmd, deadline, timeout)
+		if err == nil || !errors.Is(err, covey.Unknown) || ctx.Err() != nil || time.Until(deadline) <= 0 {
 			if unknown && errors.Is(err, covey.Unavailable) {
-				// This try was not done; an earlier one may yet be.
+				// This attempt was not applied, but an earlier one still may be.
 				err = covey.Errorf(covey.Unknown, "after an unknown outcome: %w", err)
 			}
 			return res, err
 		}
 		unknown = true
 		select {
-		case <-ctx.Done(): // the next try says so
-		case <-time.After(tryPause):
+		case <-ctx.Done(): // the next attempt reports it
+		case <-time.After(retryDelay):
 		}
 	}
 }
 
-// once proposes a command when its turn comes, for at most most, and not after end.
-func (s *Service) once(ctx context.Context, id covey.ShardID, cmd storage.Command, end time.Time, most time.Duration) (*storage.Result, error) {
-	g := s.gates.of(id)
-	if err := g.enter(ctx, min(gateTime, time.Until(end))); err != nil {
+// attempt waits for admission and proposes a command once, within both timeout and deadline.
+func (s *Service) attempt(ctx context.Context, id covey.ShardID, cmd storage.Command, deadline time.Time, timeout time.Duration) (*storage.Result, error) {
+	g := s.gates.get(id)
+	if err := g.enter(ctx, min(gateTimeout, time.Until(deadline))); err != nil {
 		return nil, err
 	}
-	reserved, err := s.reserveProposal(ctx, cmd, min(gateTime, time.Until(end)))
+	reserved, err := s.reserveProposal(ctx, cmd, min(gateTimeout, time.Until(deadline)))
 	defer g.leave(time.Now())
 	if err != nil {
 		return nil, err
 	}
 	defer reserved.Release()
-	ctx, cancel := context.WithTimeout(ctx, min(most, time.Until(end)))
+	ctx, cancel := context.WithTimeout(ctx, min(timeout, time.Until(deadline)))
 	defer cancel()
 	res, err := s.cfg.Shards.Propose(ctx, id, cmd)
-	return res, partsGone(cmd, err)
+	return res, retryableIfChunksExpired(cmd, err)
 }
 
-// partsGone returns the error of a command for whoever sent the message that it brings. A shard
-// drops the parts of a message that nobody has asked for in an hour, by the clock of whatever node
-// is ahead; when one jumps, that may be at once. The command is Invalid then, for which the message
-// would be refused for good, but the same message may come again.
-func partsGone(cmd storage.Command, err error) error {
+// retryableIfChunksExpired turns the error for missing chunks into a temporary one. A shard drops
+// chunks that are still unreferenced after an hour by the fastest node's clock, so a clock jump can
+// drop them immediately. The command then fails as covey.Invalid, which would reject the message
+// permanently even though sending it again would work.
+func retryableIfChunksExpired(cmd storage.Command, err error) error {
 	var body storage.Body
 	switch c := cmd.(type) {
 	case storage.Deliver:
@@ -72,5 +72,5 @@ func partsGone(cmd storage.Command, err error) error {
 	if body.Chunks == 0 || !errors.Is(err, covey.Invalid) {
 		return err
 	}
-	return covey.Errorf(covey.Unavailable, "message in %d parts: %v", body.Chunks, err)
+	return covey.Errorf(covey.Unavailable, "message of %d chunks: %v", body.Chunks, err)
 }

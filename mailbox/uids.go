@@ -7,12 +7,12 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// uidList maps sequence numbers to UIDs and back. UIDs mostly come in unbroken
-// runs, so it keeps runs, and a mailbox of 100,000 messages costs a few words.
+// uidList maps sequence numbers to UIDs and back. UIDs are mostly consecutive, so it stores ranges,
+// and a mailbox of 100,000 messages may need only a few bytes.
 type uidList struct {
 	runs  []storage.UIDRange // ascending, disjoint, not adjacent
 	first []uint32           // first[i] is the sequence number of runs[i].First
-	n     uint32             // messages in all
+	n     uint32             // total number of messages
 }
 
 func newUIDList(runs []storage.UIDRange) uidList {
@@ -21,7 +21,7 @@ func newUIDList(runs []storage.UIDRange) uidList {
 	return l
 }
 
-// renumber makes first and n true to runs.
+// renumber recomputes first and n from runs.
 func (l *uidList) renumber() {
 	l.first, l.n = l.first[:0], 0
 	for _, r := range l.runs {
@@ -32,7 +32,7 @@ func (l *uidList) renumber() {
 
 func length(r storage.UIDRange) uint32 { return uint32(r.Last-r.First) + 1 }
 
-// uid returns the UID with a sequence number, 0 if there is none.
+// uid returns the UID for a sequence number, or 0 if it is out of range.
 func (l *uidList) uid(seq uint32) covey.UID {
 	if seq == 0 || seq > l.n {
 		return 0
@@ -41,7 +41,7 @@ func (l *uidList) uid(seq uint32) covey.UID {
 	return l.runs[i].First + covey.UID(seq-l.first[i])
 }
 
-// seq returns the sequence number of a UID, 0 if it is not in the list.
+// seq returns the sequence number of a UID, or 0 if it is not in the list.
 func (l *uidList) seq(uid covey.UID) uint32 {
 	i := l.find(uid)
 	if i == len(l.runs) || l.runs[i].First > uid {
@@ -50,7 +50,7 @@ func (l *uidList) seq(uid covey.UID) uint32 {
 	return l.first[i] + uint32(uid-l.runs[i].First)
 }
 
-// below returns how many UIDs are lower than one, which need not be in the list.
+// below returns the number of UIDs lower than uid, which need not be in the list.
 func (l *uidList) below(uid covey.UID) uint32 {
 	i := l.find(uid)
 	if i == len(l.runs) {
@@ -64,7 +64,7 @@ func (l *uidList) find(uid covey.UID) int {
 	return sort.Search(len(l.runs), func(i int) bool { return l.runs[i].Last >= uid })
 }
 
-// last returns the highest UID, 0 if there is none.
+// last returns the highest UID, or 0 if the list is empty.
 func (l *uidList) last() covey.UID {
 	if len(l.runs) == 0 {
 		return 0
@@ -72,7 +72,7 @@ func (l *uidList) last() covey.UID {
 	return l.runs[len(l.runs)-1].Last
 }
 
-// add appends a UID above all others.
+// add appends a UID, which must be higher than all others.
 func (l *uidList) add(uid covey.UID) {
 	k := len(l.runs)
 	if k > 0 && l.runs[k-1].Last+1 == uid {
@@ -84,27 +84,25 @@ func (l *uidList) add(uid covey.UID) {
 	l.n++
 }
 
-// remove takes out the UIDs of set, which is ascending and disjoint, and returns
-// the sequence numbers that they had, highest first: announced in that order,
-// each number is true when its turn comes.
+// remove removes the UIDs in set, which must be ascending and disjoint. It returns their former
+// sequence numbers in descending order, so that each is still valid when it is reported.
 func (l *uidList) remove(set []storage.UIDRange) []uint32 {
-	gone := l.within(set)
+	removed := l.within(set)
 	var seqs []uint32
-	for i := len(gone) - 1; i >= 0; i-- {
-		top := l.seq(gone[i].Last)
-		for k := range length(gone[i]) {
+	for i := len(removed) - 1; i >= 0; i-- {
+		top := l.seq(removed[i].Last)
+		for k := range length(removed[i]) {
 			seqs = append(seqs, top-k)
 		}
 	}
-	if len(gone) > 0 {
-		l.runs = storage.Subtract(l.runs, gone)
+	if len(removed) > 0 {
+		l.runs = storage.Subtract(l.runs, removed)
 		l.renumber()
 	}
 	return seqs
 }
 
-// span returns the UIDs with sequence numbers from a to b, both included and cut
-// to what there is.
+// span returns the UIDs with sequence numbers a through b, clamped to the list.
 func (l *uidList) span(a, b uint32) []storage.UIDRange {
 	a, b = max(a, 1), min(b, l.n)
 	if a > b {
@@ -113,8 +111,8 @@ func (l *uidList) span(a, b uint32) []storage.UIDRange {
 	return l.within([]storage.UIDRange{{First: l.uid(a), Last: l.uid(b)}})
 }
 
-// within returns the part of the list that lies in set, which is ascending and
-// disjoint. The work is bounded by the runs of both, not by the width of set.
+// within returns the intersection of the list and set, which must be ascending and disjoint. Its
+// cost depends on the number of ranges, not on their width.
 func (l *uidList) within(set []storage.UIDRange) []storage.UIDRange {
 	var out []storage.UIDRange
 	for _, s := range set {

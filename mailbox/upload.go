@@ -12,12 +12,12 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// abortTimeout bounds how long the end of a broken upload may take.
+// abortTimeout bounds the cleanup of a failed upload.
 const abortTimeout = 5 * time.Second
 
-// An Upload takes in one message for one or more shards: it reads it once, makes
-// the summary on the way, and sends what does not fit one command ahead in
-// chunks. It is for one goroutine.
+// An Upload receives one message for one or more shards. It reads the message once and
+// builds its summary while reading. A message too large for one command is sent ahead in
+// chunks. An Upload is not safe for concurrent use.
 //
 //	up := s.NewUpload(shards, header)
 //	defer up.Close()
@@ -27,24 +27,24 @@ const abortTimeout = 5 * time.Second
 type Upload struct {
 	s         *Service
 	shards    []covey.ShardID
-	failed    map[covey.ShardID]error // those that could not take a chunk; nil: none
+	failed    map[covey.ShardID]error // shards that failed to store a chunk
 	id        covey.DeliveryID
 	admission *Admission // nil until Use or ReadFrom
 	parsing   int64      // bytes reserved for a parser that has outgrown parserAllowance
-	scratch   *scratch   // nil once closed
-	buf       []byte     // the part of the message not sent yet, starting with the header put in front
-	held      *[]byte    // the pooled buffer that buf is in
-	spare     *[]byte    // a second one, filled while the first is sent; nil: none
-	read      int        // how much of buf the parser has taken
+	scratch   *scratch   // nil after Close
+	buf       []byte     // unsent data, starting with the prepended header
+	held      *[]byte    // the pooled buffer behind buf
+	spare     *[]byte    // optional second buffer, filled while the first is sent
+	read      int        // bytes of buf consumed by the parser
 	body      storage.Body
 	summary   *message.Summary
-	ctx       context.Context // of the running ReadFrom
+	ctx       context.Context // of the ReadFrom call in progress
 	src       io.Reader
-	sending   chan error // not nil: a chunk is on its way, and its outcome comes here
+	sending   chan error // receives the result of the chunk in flight; nil if there is none
 	keep      bool
 }
 
-// scratch is the state of an upload that the next one can reuse.
+// scratch holds the state that is reused between uploads.
 type scratch struct {
 	parser message.Parser
 	sum    hash.Hash
@@ -52,8 +52,7 @@ type scratch struct {
 
 func newScratch() any { return &scratch{sum: sha256.New()} }
 
-// NewUpload begins the upload of a message that starts with header, which may be
-// nil and is not kept.
+// NewUpload starts an upload. header, which may be nil, is copied and prepended to the message.
 func (s *Service) NewUpload(shards []covey.ShardID, header []byte) *Upload {
 	u := &Upload{s: s, shards: shards, id: s.cfg.Uploads.Next(), scratch: s.scratch.Get().(*scratch)}
 	u.scratch.sum.Reset()
@@ -76,12 +75,11 @@ func (u *Upload) resize(size int) {
 	u.held = next
 }
 
-// ID returns the delivery id that the upload's commands carry.
+// ID returns the delivery ID used in the upload's commands.
 func (u *Upload) ID() covey.DeliveryID { return u.id }
 
-// ReadFrom reads r to its end. An error of r is returned as it is; if no shard could
-// take a chunk, its error says so by its Kind. One that could not is left out from
-// then on, as Err says.
+// ReadFrom reads r until EOF. An error from r is returned unchanged. A shard that fails to store a
+// chunk is skipped from then on; see Err. If all shards fail, ReadFrom returns one of their errors.
 func (u *Upload) ReadFrom(ctx context.Context, r io.Reader) error {
 	if u.admission == nil {
 		var err error
@@ -91,18 +89,18 @@ func (u *Upload) ReadFrom(ctx context.Context, r io.Reader) error {
 	}
 	u.ctx, u.src = ctx, r
 	err := u.readAll()
-	if serr := u.sent(); err == nil {
+	if serr := u.awaitChunk(); err == nil {
 		err = serr
 	}
 	return err
 }
 
 func (u *Upload) readAll() error {
-	summary, err := u.scratch.parser.Parse(parserSide{u})
+	summary, err := u.scratch.parser.Parse(parserInput{u})
 	if err != nil {
 		return err
 	}
-	u.admission.endTurn()
+	u.admission.releaseSlot()
 	u.summary = summary
 	u.body.Size += int64(len(u.buf))
 	if u.body.Chunks == 0 {
@@ -111,16 +109,16 @@ func (u *Upload) readAll() error {
 	}
 	u.body.Upload = u.id
 	if len(u.buf) == 0 {
-		return nil // it ended with a chunk
+		return nil // the message ended on a chunk boundary
 	}
 	return u.send()
 }
 
-// parserSide is the message as the parser reads it; reading drives the upload.
-type parserSide struct{ u *Upload }
+// parserInput feeds the message to the parser. Reading from it drives the upload.
+type parserInput struct{ u *Upload }
 
 // Read implements io.Reader.
-func (p parserSide) Read(b []byte) (int, error) {
+func (p parserInput) Read(b []byte) (int, error) {
 	u := p.u
 	if u.read == len(u.buf) {
 		if err := u.fill(); err != nil {
@@ -132,17 +130,17 @@ func (p parserSide) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// makeRoom gives a full buf space for more: it grows it or sends it as a chunk. When memory is
-// scarce the chunks are shorter, so an upload that has begun never waits for buffers.
-func (u *Upload) makeRoom() error {
+// growOrFlush frees space in a full buf by growing it or sending it as a chunk. When memory is
+// scarce the chunks are shorter, so an upload that has started never waits for buffers.
+func (u *Upload) growOrFlush() error {
 	switch size := cap(u.buf); {
 	case size < shortChunk:
 		u.resize(min(2*size, shortChunk))
 	case size < storage.ChunkSize && u.admission.growIfAmple(storage.ChunkSize-shortChunk):
 		u.resize(storage.ChunkSize)
 	default:
-		u.admission.renewTurn(stallTimeout)
-		defer u.admission.renewTurn(turnTimeout)
+		u.admission.renewSlot(stallTimeout)
+		defer u.admission.renewSlot(slotTimeout)
 		u.body.Size += int64(len(u.buf))
 		if err := u.send(); err != nil {
 			return err
@@ -151,7 +149,7 @@ func (u *Upload) makeRoom() error {
 			u.spare = u.s.buffers.Get(storage.ChunkSize)
 		}
 		if u.spare == nil {
-			return u.sent() // before buf is overwritten
+			return u.awaitChunk() // before buf is overwritten
 		}
 		u.held, u.spare = u.spare, u.held
 		u.buf = (*u.held)[:0:storage.ChunkSize]
@@ -159,9 +157,9 @@ func (u *Upload) makeRoom() error {
 	return nil
 }
 
-// coverParser reserves what the parser holds beyond its allowance. A few kilobytes of input can
-// describe thousands of parts.
-func (u *Upload) coverParser() error {
+// reserveParserMemory reserves what the parser uses beyond its allowance. A few kilobytes of input
+// can describe thousands of parts.
+func (u *Upload) reserveParserMemory() error {
 	more := int64(u.scratch.parser.Footprint()) - parserAllowance - u.parsing
 	if more <= 0 {
 		return nil
@@ -172,11 +170,11 @@ func (u *Upload) coverParser() error {
 
 // fill reads more of the message into buf.
 func (u *Upload) fill() error {
-	if err := u.coverParser(); err != nil {
+	if err := u.reserveParserMemory(); err != nil {
 		return err
 	}
 	if len(u.buf) == cap(u.buf) {
-		if err := u.makeRoom(); err != nil {
+		if err := u.growOrFlush(); err != nil {
 			return err
 		}
 	}
@@ -184,7 +182,7 @@ func (u *Upload) fill() error {
 	u.scratch.sum.Write(u.buf[len(u.buf) : len(u.buf)+n])
 	u.buf = u.buf[:len(u.buf)+n]
 	if n > 0 {
-		return nil // an error beside data comes again
+		return nil // an error returned with data recurs on the next read
 	}
 	if err == nil {
 		err = io.ErrNoProgress
@@ -192,24 +190,23 @@ func (u *Upload) fill() error {
 	return err
 }
 
-// send has buf proposed as the next chunk, once the one before is done: at most one
-// is on its way, while the next is read. Nothing is sent any more when no shard
-// could take the one before.
+// send proposes buf as the next chunk in the background, after the previous chunk has finished. At
+// most one chunk is in flight while the next is read. Nothing is sent once all shards have failed.
 func (u *Upload) send() error {
-	if err := u.sent(); err != nil {
+	if err := u.awaitChunk(); err != nil {
 		return err
 	}
 	chunk := storage.Chunk{Upload: u.id, N: u.body.Chunks, Time: u.s.cfg.Now(), Data: u.buf}
 	ctx, done := u.ctx, make(chan error, 1)
 	u.sending = done
-	go func() { done <- u.propose(ctx, chunk) }() // sent waits for it
+	go func() { done <- u.propose(ctx, chunk) }() // awaitChunk waits for it
 	u.body.Chunks++
 	u.buf, u.read = u.buf[:0], 0
 	return nil
 }
 
-// propose proposes a chunk to every shard that has all before it. The error is of
-// one of the shards if none has. failed is its own meanwhile.
+// propose proposes a chunk to every shard that has not failed yet. It returns an error only if all
+// shards have failed. It has exclusive use of u.failed while it runs.
 func (u *Upload) propose(ctx context.Context, c storage.Chunk) error {
 	var failed error
 	for _, id := range u.shards {
@@ -231,9 +228,8 @@ func (u *Upload) propose(ctx context.Context, c storage.Chunk) error {
 	return nil
 }
 
-// sent waits for the chunk that is on its way, if there is one, and returns what
-// became of it.
-func (u *Upload) sent() error {
+// awaitChunk waits for the chunk in flight, if any, and returns its result.
+func (u *Upload) awaitChunk() error {
 	if u.sending == nil {
 		return nil
 	}
@@ -242,34 +238,34 @@ func (u *Upload) sent() error {
 	return err
 }
 
-// Err returns why a shard does not have all of the body, after ReadFrom; no command
-// there can refer to it.
+// Err returns the error that kept a shard from storing the whole body, or nil. After an error, no
+// command in that shard can refer to the body. Call it after ReadFrom.
 func (u *Upload) Err(shard covey.ShardID) error { return u.failed[shard] }
 
-// Summary returns the summary of the message, after ReadFrom.
+// Summary returns the message's summary. Call it after ReadFrom.
 func (u *Upload) Summary() *message.Summary { return u.summary }
 
-// Body returns the body for the command that refers to it, after ReadFrom. It
-// aliases the upload's memory and is good until Close.
+// Body returns the body reference to put in a command. Call it after ReadFrom. It aliases the
+// upload's memory and is valid until Close.
 func (u *Upload) Body() storage.Body { return u.body }
 
-// Sum returns the SHA-256 of what was read, without the header put in front. It is
-// asked for before Close.
+// Sum returns the SHA-256 hash of the data read, excluding the prepended header. Call it before
+// Close.
 func (u *Upload) Sum() (sum [sha256.Size]byte) {
 	u.scratch.sum.Sum(sum[:0])
 	return sum
 }
 
-// Keep says that a command now refers to the chunks.
+// Keep records that a command refers to the chunks, so Close must not delete them.
 func (u *Upload) Keep() { u.keep = true }
 
-// Close ends the upload and drops the chunks unless Keep was called; if that does
-// not succeed they expire by themselves. Later calls do nothing.
+// Close ends the upload and deletes its chunks unless Keep was called. If deletion fails, they
+// expire later. Further calls do nothing.
 func (u *Upload) Close() {
 	if u.scratch == nil {
 		return
 	}
-	_ = u.sent() // it holds on to the memory; ReadFrom has told
+	_ = u.awaitChunk() // the chunk still uses the buffer; ReadFrom has reported any error
 	u.s.scratch.Put(u.scratch)
 	u.s.buffers.Put(u.held)
 	if u.spare != nil {

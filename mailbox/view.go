@@ -10,64 +10,65 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A View is the state of one mailbox as one session knows it. Its sequence numbers change
-// only in Poll. Methods may be called concurrently; the session decides in which order.
+// A View is one session's picture of a mailbox. Its sequence numbers change only in Poll. Its
+// methods are safe for concurrent use, but the session is responsible for their order.
 type View struct {
 	a     *Account
-	at    place
+	key   mailboxKey
 	watch *Watch
 
-	mu     sync.Mutex            // guards the following fields
-	box    storage.Mailbox       // as of modseq
-	uids   uidList               // as the session knows them
-	unseen covey.UID             // first unseen message when opened
-	modseq covey.ModSeq          // everything up to here is in uids, gone or came
-	gone   []storage.UIDRange    // expunged, and not reported to the session yet
-	came   uidList               // new, and not reported to the session yet
-	told   covey.ModSeq          // everything up to here was reported
-	own    map[covey.ModSeq]bool // flag changes whose effect the session knows
+	mu       sync.Mutex            // guards the following fields
+	box      storage.Mailbox       // as of modseq
+	uids     uidList               // as reported to the session
+	unseen   covey.UID             // first unseen message when opened
+	modseq   covey.ModSeq          // changes up to here are in uids, expunged or arrived
+	expunged []storage.UIDRange    // not yet reported to the session
+	arrived  uidList               // not yet reported to the session
+	reported covey.ModSeq          // all changes up to here were reported
+	own      map[covey.ModSeq]bool // flag changes that the session already knows about
 }
 
-// An Update is one thing to tell a session, in the order of Poll's slice.
+// An Update is one change to report to the client. Updates must be reported in the order in which
+// Poll returns them.
 type Update struct {
-	Expunge uint32           // sequence number of a message that is gone, if not 0
-	UID     covey.UID        // of that message, or of the first that is new
-	Exists  uint32           // the new number of messages, if not 0
-	Message *storage.Message // whose flags are now these, if not nil
-	Seq     uint32           // of Message
+	Expunge uint32           // if not 0, the sequence number of an expunged message
+	UID     covey.UID        // of the expunged message, or of the first new one
+	Exists  uint32           // if not 0, the new message count
+	Message *storage.Message // if not nil, a message whose flags changed
+	Seq     uint32           // sequence number of Message
 }
 
-// PollOptions say what a Poll may and must do.
+// PollOptions control which changes Poll reports.
 type PollOptions struct {
-	Expunge bool // sequence numbers may change (RFC 9051 section 7.5.1)
-	Sync    bool // see everything committed before the call (NOOP, IDLE)
-	Later   bool // new messages are left for another Poll: the session is not told now
+	Expunge bool // report expunges, which change sequence numbers (RFC 9051 section 7.5.1)
+	Sync    bool // include everything committed before the call (NOOP, IDLE)
+	Later   bool // leave new messages for a later Poll
 }
 
-// Open opens a view of a mailbox; a default folder is made if this is its first
-// use. NotFound if there is no such mailbox. The view must be closed.
+// Open opens a view of a mailbox, creating a default folder on first use. It returns covey.NotFound
+// if the mailbox does not exist. The caller must close the view.
 func (a *Account) Open(ctx context.Context, name string) (*View, error) {
 	r, m, err := a.find(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	// Watched before reading, so that no change falls between.
-	v := &View{a: a, at: place{a.shard, m.ID}, watch: a.watch(m.ID), own: make(map[covey.ModSeq]bool)}
+	// Start watching before reading, so that no change is missed.
+	v := &View{a: a, key: mailboxKey{a.shard, m.ID}, watch: a.watch(m.ID), own: make(map[covey.ModSeq]bool)}
 	box, runs, unseen, err := r.View(a.id, m.ID)
 	if err != nil {
 		v.Close()
 		return nil, err
 	}
-	v.box, v.uids, v.unseen, v.modseq, v.told = box, newUIDList(runs), unseen, box.HighestModSeq, box.HighestModSeq
+	v.box, v.uids, v.unseen, v.modseq, v.reported = box, newUIDList(runs), unseen, box.HighestModSeq, box.HighestModSeq
 	return v, nil
 }
 
-// Close releases the view. It may be called twice.
+// Close releases the view. It may be called more than once.
 func (v *View) Close() {
 	v.watch.Close()
 }
 
-// Changed holds a token when the mailbox may have changed since the last Poll.
+// Changed returns a channel that is ready if the mailbox may have changed since the last Poll.
 func (v *View) Changed() <-chan struct{} { return v.watch.changed }
 
 // Mailbox returns the mailbox as of the last Poll.
@@ -77,22 +78,22 @@ func (v *View) Mailbox() storage.Mailbox {
 	return v.box
 }
 
-// Told returns the ModSeq up to which Poll has reported all changes. It stays behind that
-// of the mailbox while there are expunged messages to report.
+// Told returns the ModSeq up to which Poll has reported all changes. It lags behind the mailbox's
+// ModSeq while expunges or new messages are still unreported.
 func (v *View) Told() covey.ModSeq {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.told
+	return v.reported
 }
 
-// Since returns what happened to the mailbox after since, which may be long before the
-// view was opened; see storage.Reader.Changes. Expunged are no messages of the view.
+// Since returns the changes to the mailbox after since, which may predate the view; see
+// storage.Reader.Changes. Messages still in the view are omitted from Expunged.
 func (v *View) Since(since covey.ModSeq) (storage.Changes, error) {
-	r, err := v.a.s.cfg.Shards.Local(v.at.shard)
+	r, err := v.a.s.cfg.Shards.Local(v.key.shard)
 	if err != nil {
 		return storage.Changes{}, err
 	}
-	ch, err := r.Changes(v.a.id, v.at.id, since)
+	ch, err := r.Changes(v.a.id, v.key.id, since)
 	if err != nil {
 		return storage.Changes{}, err
 	}
@@ -102,63 +103,61 @@ func (v *View) Since(since covey.ModSeq) (storage.Changes, error) {
 	return ch, nil
 }
 
-// FirstUnseen returns the sequence number of the first message that had no
-// \Seen when the view was opened, 0 if there was none.
+// FirstUnseen returns the sequence number of the first message that lacked \Seen when the view was
+// opened, or 0 if there was none.
 func (v *View) FirstUnseen() uint32 { return v.Seq(v.unseen) }
 
-// Len returns how many messages the session believes there are.
+// Len returns the number of messages in the view.
 func (v *View) Len() uint32 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.uids.n
 }
 
-// UID returns the UID with a sequence number, 0 if there is none.
+// UID returns the UID for a sequence number, or 0 if it is out of range.
 func (v *View) UID(seq uint32) covey.UID {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.uids.uid(seq)
 }
 
-// LastUID returns the highest UID of the view, 0 if it is empty.
+// LastUID returns the highest UID in the view, or 0 if the view is empty.
 func (v *View) LastUID() covey.UID {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.uids.last()
 }
 
-// Seq returns the sequence number of a UID, 0 if it is not in the view.
+// Seq returns the sequence number of a UID, or 0 if it is not in the view.
 func (v *View) Seq(uid covey.UID) uint32 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.uids.seq(uid)
 }
 
-// Below returns how many messages of the view have a lower UID than one, which need not be there.
+// Below returns the number of messages with a UID lower than uid, which need not be in the view.
 func (v *View) Below(uid covey.UID) uint32 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.uids.below(uid)
 }
 
-// Span returns the UIDs with the sequence numbers from first to last, both
-// included, cut to what there is.
+// Span returns the UIDs with sequence numbers first through last, clamped to the view.
 func (v *View) Span(first, last uint32) []storage.UIDRange {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.uids.span(first, last)
 }
 
-// Within returns the part of the view that lies in set, which is ascending and
-// disjoint.
+// Within returns the UIDs in set that are in the view. set must be ascending and disjoint.
 func (v *View) Within(set []storage.UIDRange) []storage.UIDRange {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.uids.within(set)
 }
 
-// Poll brings the view up to date and returns what to tell the session.
-// NotFound: the mailbox was deleted.
+// Poll brings the view up to date and returns the changes to report to the client. It returns
+// covey.NotFound if the mailbox was deleted.
 func (v *View) Poll(ctx context.Context, o PollOptions) ([]Update, error) {
 	r, err := v.reader(ctx, o.Sync)
 	if err != nil {
@@ -166,99 +165,99 @@ func (v *View) Poll(ctx context.Context, o PollOptions) ([]Update, error) {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	for v.own[v.modseq+1] { // nothing to learn from it
+	for v.own[v.modseq+1] { // skip the session's own changes
 		v.modseq++
 	}
-	ch, err := r.Changes(v.a.id, v.at.id, v.modseq)
+	ch, err := r.Changes(v.a.id, v.key.id, v.modseq)
 	if err != nil {
 		return nil, err
 	}
-	v.gone = append(v.gone, ch.Expunged...)
-	v.came.remove(ch.Expunged)
+	v.expunged = append(v.expunged, ch.Expunged...)
+	v.arrived.remove(ch.Expunged)
 	v.box, v.modseq = ch.Mailbox, ch.Mailbox.HighestModSeq
-	var ups []Update
+	var updates []Update
 	if o.Expunge {
-		ups = v.expungeLocked(ups)
+		updates = v.expungeLocked(updates)
 	}
-	old := v.arrivedLocked(ch.Changed)
+	old := v.queueArrivalsLocked(ch.Changed)
 	if !o.Later {
-		ups = v.newLocked(ups)
+		updates = v.addArrivalsLocked(updates)
 	}
-	if len(v.gone) == 0 && v.came.n == 0 {
-		v.told = v.modseq
+	if len(v.expunged) == 0 && v.arrived.n == 0 {
+		v.reported = v.modseq
 	}
-	return v.flagsLocked(ups, old), nil
+	return v.flagUpdatesLocked(updates, old), nil
 }
 
 func (v *View) reader(ctx context.Context, sync bool) (storage.Reader, error) {
 	if sync {
-		return v.a.s.cfg.Shards.Read(ctx, v.at.shard)
+		return v.a.s.cfg.Shards.Read(ctx, v.key.shard)
 	}
-	return v.a.s.cfg.Shards.Local(v.at.shard)
+	return v.a.s.cfg.Shards.Local(v.key.shard)
 }
 
-func (v *View) expungeLocked(ups []Update) []Update {
-	if len(v.gone) == 0 {
-		return ups
+func (v *View) expungeLocked(updates []Update) []Update {
+	if len(v.expunged) == 0 {
+		return updates
 	}
-	gone := v.uids.within(uidset.Normalize(v.gone))
-	for _, seq := range v.uids.remove(gone) { // as remove returns them: the last one first
-		last := &gone[len(gone)-1]
-		ups = append(ups, Update{Expunge: seq, UID: last.Last})
+	expunged := v.uids.within(uidset.Normalize(v.expunged))
+	for _, seq := range v.uids.remove(expunged) { // in descending order
+		last := &expunged[len(expunged)-1]
+		updates = append(updates, Update{Expunge: seq, UID: last.Last})
 		if last.Last--; last.Last < last.First {
-			gone = gone[:len(gone)-1]
+			expunged = expunged[:len(expunged)-1]
 		}
 	}
-	v.gone = nil
-	return ups
+	v.expunged = nil
+	return updates
 }
 
-// arrivedLocked notes which of the messages that have changed are new, and returns the others.
-func (v *View) arrivedLocked(changed []storage.Message) (old []storage.Message) {
+// queueArrivalsLocked queues the new messages in changed and returns the others.
+func (v *View) queueArrivalsLocked(changed []storage.Message) (old []storage.Message) {
 	last := v.uids.last()
 	n := sort.Search(len(changed), func(i int) bool { return changed[i].UID > last })
 	for i := range changed[n:] {
-		if uid := changed[n+i].UID; uid > v.came.last() {
-			v.came.add(uid)
+		if uid := changed[n+i].UID; uid > v.arrived.last() {
+			v.arrived.add(uid)
 		}
 	}
 	return changed[:n]
 }
 
-// newLocked takes in new messages.
-func (v *View) newLocked(ups []Update) []Update {
-	if v.came.n == 0 {
-		return ups
+// addArrivalsLocked adds the queued new messages to the view.
+func (v *View) addArrivalsLocked(updates []Update) []Update {
+	if v.arrived.n == 0 {
+		return updates
 	}
-	first := v.came.uid(1)
-	for _, r := range v.came.runs {
+	first := v.arrived.uid(1)
+	for _, r := range v.arrived.runs {
 		for n := range length(r) {
 			v.uids.add(r.First + covey.UID(n))
 		}
 	}
-	v.came = uidList{}
-	return append(ups, Update{Exists: v.uids.n, UID: first})
+	v.arrived = uidList{}
+	return append(updates, Update{Exists: v.uids.n, UID: first})
 }
 
-// flagsLocked reports new flags.
-func (v *View) flagsLocked(ups []Update, changed []storage.Message) []Update {
+// flagUpdatesLocked appends updates for flags that other sessions changed.
+func (v *View) flagUpdatesLocked(updates []Update, changed []storage.Message) []Update {
 	for i := range changed {
 		m := &changed[i]
 		if seq := v.uids.seq(m.UID); seq != 0 && !v.own[m.ModSeq] {
-			ups = append(ups, Update{Message: m, Seq: seq})
+			updates = append(updates, Update{Message: m, Seq: seq})
 		}
 	}
 	clear(v.own)
-	return ups
+	return updates
 }
 
-// Messages calls fn for the messages of the mailbox whose UID is in uids, which
-// is ascending and disjoint; one that is gone meanwhile is left out.
+// Messages calls fn for each message in q.UIDs, which must be ascending and disjoint. Messages that
+// no longer exist are skipped. It reads only the local replica.
 func (v *View) Messages(ctx context.Context, q storage.Query, fn func(*storage.Message) error) error {
-	r, err := v.a.s.cfg.Shards.Local(v.at.shard)
+	r, err := v.a.s.cfg.Shards.Local(v.key.shard)
 	if err != nil {
 		return err
 	}
-	q.Mailbox = v.at.id
+	q.Mailbox = v.key.id
 	return r.Messages(ctx, q, fn)
 }

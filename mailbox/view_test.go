@@ -28,12 +28,12 @@ func open(t *testing.T, a *mailbox.Account, name string) *mailbox.View {
 // updates polls and prints what a session would be told.
 func updates(t *testing.T, v *mailbox.View, o mailbox.PollOptions) []string {
 	t.Helper()
-	ups, err := v.Poll(t.Context(), o)
+	updates, err := v.Poll(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var out []string
-	for _, u := range ups {
+	for _, u := range updates {
 		switch {
 		case u.Expunge != 0:
 			out = append(out, fmt.Sprintf("%d EXPUNGE", u.Expunge))
@@ -247,11 +247,11 @@ type client struct {
 
 func (c *client) follow(t *testing.T, v *mailbox.View, o mailbox.PollOptions) {
 	t.Helper()
-	ups, err := v.Poll(t.Context(), o)
+	updates, err := v.Poll(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, u := range ups {
+	for _, u := range updates {
 		switch {
 		case u.Expunge != 0:
 			if !o.Expunge || u.Expunge > c.n {

@@ -20,11 +20,11 @@ func heard(t *testing.T, w *mailbox.Watch) []string {
 	default:
 		return nil
 	}
-	boxes, listed, err := w.Changes()
+	boxes, listChanged, err := w.Changes()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if listed {
+	if listChanged {
 		return []string{"list"}
 	}
 	out := []string{}

@@ -10,6 +10,8 @@ import (
 	"path"
 	"strings"
 	"time"
+
+	"github.com/covey-mail/covey/httpd"
 )
 
 //go:embed assets
@@ -21,8 +23,8 @@ var assets embed.FS
 const assetPath = "/static/"
 
 func (s *Server) serveAsset(w http.ResponseWriter, r *http.Request) {
-	if _, ok := tokenOf(r); ok && !s.renderer.hasAsset(r.URL) {
-		s.route(w, r)
+	if httpd.HasSessionCookie(r) && !s.renderer.hasAsset(r.URL) {
+		s.http.Forward(w, r)
 		return
 	}
 	s.serveLocalAsset(w, r)

@@ -28,9 +28,9 @@ func (s *site) write(path string, form url.Values, file string) *httptest.Respon
 	_ = w.Close()
 	r := httptest.NewRequestWithContext(s.t.Context(), http.MethodPost, "https://mail.example.org"+path, &body)
 	r.Header.Set("Content-Type", w.FormDataContentType())
-	r.AddCookie(s.ticket.cookie(s.browser, sessionTTL))
+	r.AddCookie(s.cookie)
 	answer := httptest.NewRecorder()
-	s.publicHandler().ServeHTTP(answer, r)
+	s.http.Handler().ServeHTTP(answer, r)
 	if answer.Code >= 400 {
 		s.t.Fatalf("%s: %d %s", path, answer.Code, answer.Body)
 	}

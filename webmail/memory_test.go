@@ -17,8 +17,8 @@ import (
 func (s *site) serve(w http.ResponseWriter, method, path, contentType string, body io.Reader) {
 	r := httptest.NewRequestWithContext(s.t.Context(), method, "https://mail.example.org"+path, body)
 	r.Header.Set("Content-Type", contentType)
-	r.AddCookie(s.ticket.cookie(s.browser, sessionTTL))
-	s.publicHandler().ServeHTTP(w, r)
+	r.AddCookie(s.cookie)
+	s.http.Handler().ServeHTTP(w, r)
 }
 
 func TestExhaustedBudgetDefersEveryRoute(t *testing.T) {

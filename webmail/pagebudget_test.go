@@ -17,14 +17,7 @@ import (
 // newSiteOnDisk is newSite with SQLite storage.
 func newSiteOnDisk(t *testing.T) *site {
 	t.Helper()
-	s := newSite(t)
-	s.mail = mailboxtest.OnDisk(t, directorytest.Shards)
-	s.cfg.Mailboxes = s.mail.Service
-	var err error
-	if s.ticket, err = s.startSession(t.Context(), s.alice, s.browser, ""); err != nil {
-		t.Fatal(err)
-	}
-	return s
+	return newSiteWith(t, mailboxtest.OnDisk(t, directorytest.Shards), nil)
 }
 
 // linksTo returns the targets of the links whose text matches a pattern, without fragments.

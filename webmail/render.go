@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/covey-mail/covey/httpd"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/webmail/display"
 )
@@ -247,6 +248,7 @@ type undoMove struct {
 }
 
 const (
+	userCookie      = "covey_user" // tells scripts which account is logged in
 	noticeCookie    = "covey_note"
 	maxNoticeCookie = 3500 // octets: browsers keep 4,096 of a cookie
 )
@@ -266,7 +268,7 @@ func (v *request) flash(n notice) {
 // setNoticeCookie has the browser keep a note for some seconds; with -1 it forgets the one it has.
 func (v *request) setNoticeCookie(value string, seconds int) {
 	http.SetCookie(v.w, &http.Cookie{
-		Name: noticeCookie, Value: value, Path: "/", MaxAge: seconds, HttpOnly: true, Secure: v.client.tls, SameSite: http.SameSiteStrictMode,
+		Name: noticeCookie, Value: value, Path: "/", MaxAge: seconds, HttpOnly: true, Secure: v.client.TLS, SameSite: http.SameSiteStrictMode,
 	})
 }
 
@@ -311,10 +313,10 @@ func (v *request) render(status int, here string, p pageData) error {
 	}
 	chosen := v.preferences()
 	p.User, p.Folders, p.Query = v.account.Address.String(), list, v.r.FormValue("q")
-	p.Session, p.Account = v.token.key()[:8], strconv.FormatUint(uint64(v.account.ID), 36)
+	p.Session, p.Account = v.session.Key()[:8], strconv.FormatUint(uint64(v.account.ID), 36)
 	// By this cookie a page that is open sees that somebody else has logged in from another tab.
 	if c, err := v.r.Cookie(userCookie); err != nil || c.Value != p.Account {
-		http.SetCookie(v.w, &http.Cookie{Name: userCookie, Value: p.Account, Path: "/", Secure: v.client.tls, SameSite: http.SameSiteLaxMode, MaxAge: int(sessionTTL / time.Second)})
+		http.SetCookie(v.w, &http.Cookie{Name: userCookie, Value: p.Account, Path: "/", Secure: v.client.TLS, SameSite: http.SameSiteLaxMode, MaxAge: int(httpd.SessionTTL / time.Second)})
 	}
 	p.Later = len(v.scheduler().scheduledMessages())
 	p.Zone, p.Language = chosen.Zone, chosen.Language

@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/httpd"
 	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/mailbox"
 )
@@ -21,11 +22,10 @@ type request struct {
 	s       *Server
 	w       http.ResponseWriter
 	r       *http.Request
-	client  client
-	token   token
+	session httpd.Session
+	client  httpd.Client
 	account directory.Account
 	mail    *mailbox.Account
-	renewed bool // the session has its full time again, and so should the cookie
 
 	folderCache []mailbox.Folder // see boxes
 	userCache   *account.User    // see user
@@ -36,34 +36,26 @@ type request struct {
 
 // serveAccount answers a request for an account. An error means that nothing was done or answered,
 // and that another node may do it.
-func (s *Server) serveAccount(w http.ResponseWriter, r *http.Request, c client, a directory.Account) error {
+func (s *Server) serveAccount(w http.ResponseWriter, r *http.Request, claim *httpd.Claim) error {
 	if strings.HasPrefix(r.URL.Path, assetPath) {
 		s.serveLocalAsset(w, r)
 		return nil
 	}
-	t, _ := tokenOf(r) // the caller has found a by it
-	v := &request{s: s, w: w, r: r, client: c, token: t, account: a, mail: s.cfg.Mailboxes.Account(a.ID, a.Shard, a.Quota)}
-	turns := s.pageLimiter
+	limiter := s.pageLimiter
 	if r.URL.Path == "/file" || r.URL.Path == "/picture" { // a page may have many pictures, and a slow line: others do not wait for them
-		turns = s.downloadLimiter
+		limiter = s.downloadLimiter
 	}
-	release, ok := turns.acquire(r.Context(), a.ID)
+	release, ok := limiter.acquire(r.Context(), claim.AccountID())
 	if !ok {
 		s.renderer.renderError(w, r, userError{Status: http.StatusTooManyRequests, Text: "Too much at a time. Wait a moment."})
 		return nil
 	}
 	defer release()
-	err := v.security().checkSession(r.Context())
-	switch {
-	case errors.Is(err, errSessionEnded):
-		s.redirectToLogin(w, r, c)
-		return nil
-	case err != nil:
+	session, err := claim.Verify(r.Context(), w)
+	if err != nil {
 		return err
 	}
-	if v.renewed {
-		http.SetCookie(w, t.cookie(c, sessionTTL))
-	}
+	v := &request{s: s, w: w, r: r, session: session, client: session.Client, account: session.Account, mail: session.Mail}
 	method := r.Method
 	if method == http.MethodHead {
 		method = http.MethodGet

@@ -33,7 +33,7 @@ func (v sendHandler) logSent(t *transaction, began time.Time, err error) {
 		to.WriteString("<" + r.Address.String() + ">=" + outcome)
 	}
 	attrs := []slog.Attr{
-		slog.String("txn", t.id), slog.String("listener", Service), slog.String("remote", v.client.remote.String()),
+		slog.String("txn", t.id), slog.String("listener", Service), slog.String("remote", v.client.Remote.String()),
 		slog.String("from", t.envelope.From.String()), slog.String("to", to.String()), slog.Int("rcpts", len(t.envelope.Recipients)),
 		slog.String("message_id", t.receipt.MessageID), slog.Int64("size", t.receipt.Size), slog.String("delivery", t.receipt.ID.String()),
 		slog.Int("code", code), slog.Duration("took", v.s.cfg.Now().Sub(began)),

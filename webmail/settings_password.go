@@ -2,7 +2,6 @@ package webmail
 
 import (
 	"errors"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -13,13 +12,10 @@ import (
 	"github.com/covey-mail/covey/directory/password"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/logon"
-	"github.com/covey-mail/covey/storage"
 )
 
 // A securityHandler serves the password, two-factor and session settings.
 type securityHandler struct{ *request }
-
-func (v *request) security() securityHandler { return securityHandler{v} }
 
 // minPasswordLength is how many characters a password has that a user chooses here.
 const minPasswordLength = 8
@@ -150,7 +146,7 @@ func (v securityHandler) changePasswords() error {
 
 // confirmPassword asks for the password once more, in the field old: somebody else may sit there.
 func (v securityHandler) confirmPassword() (why string, err error) {
-	err = v.s.cfg.Logon.Confirm(v.r.Context(), v.s.logonConn(v.client), v.account, v.r.PostForm.Get("old"))
+	err = v.s.cfg.Logon.Confirm(v.r.Context(), v.s.http.LogonConn(v.client), v.account, v.r.PostForm.Get("old"))
 	switch covey.KindOf(err) {
 	case covey.Denied:
 		return "The password is wrong.", nil
@@ -184,26 +180,11 @@ func (v securityHandler) changePassword() error {
 		return err
 	}
 	// All sessions are over, this one too: the browser gets another.
-	if err := v.resetSessions(); err != nil {
+	if err := v.session.Reset(v.w, v.r); err != nil {
 		v.s.log.Warn("no new session after another password", "account", v.account.Address.String(), "err", err)
 		return userError{Status: 503, Text: "Your password is changed. Log in again with the new one."}
 	}
 	return v.saved("Your password is changed. Give it to your mail programs, too.")
-}
-
-// resetSessions begins a new session for this browser, and ends all that the account has.
-func (v securityHandler) resetSessions() error {
-	ctx := v.r.Context()
-	if err := v.mail.PutRecords(ctx, storage.RecordChange{Op: storage.DropRecords, Kind: storage.SessionRecord}); err != nil {
-		return err
-	}
-	t, err := v.s.startSession(ctx, v.account, v.client, v.r.UserAgent())
-	if err != nil {
-		return err
-	}
-	v.token = t
-	http.SetCookie(v.w, t.cookie(v.client, sessionTTL))
-	return nil
 }
 
 func (v securityHandler) addAppPassword() error {

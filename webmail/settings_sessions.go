@@ -12,7 +12,6 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/logon/history"
-	"github.com/covey-mail/covey/storage"
 )
 
 // maxLoginRows is how many log-ins of a kind a page has.
@@ -126,15 +125,10 @@ func remoteName(a netip.Addr) string {
 
 // browserSessions returns the sessions that are open in browsers.
 func (v securityHandler) browserSessions() (page loginsPage, err error) {
-	list, err := v.mail.Records(v.r.Context(), storage.SessionRecord)
-	for _, r := range list {
-		is, err := decodeSession(r.Value)
-		if err != nil {
-			return page, err
-		}
-		remote, _ := netip.ParseAddr(is.remote) // not valid: by a Unix socket
-		one := login{What: browserName(is.agent), From: remoteName(remote), First: is.started, Last: r.Time, Times: 1, End: r.Key}
-		if one.Here = r.Key == v.token.key(); one.Here {
+	sessions, err := v.session.List(v.r.Context())
+	for _, s := range sessions {
+		one := login{What: browserName(s.UserAgent), From: remoteName(s.Remote), First: s.Started, Last: s.Renewed, Times: 1, End: s.Key}
+		if one.Here = s.Key == v.session.Key(); one.Here {
 			one.Last, one.End = v.s.cfg.Now(), ""
 		}
 		page.Open = append(page.Open, one)
@@ -171,7 +165,7 @@ func (v securityHandler) endSessions() error {
 	}
 	session, ctx := v.r.PostForm.Get("session"), v.r.Context()
 	if session == "others" {
-		if err := v.resetSessions(); err != nil {
+		if err := v.session.Reset(v.w, v.r); err != nil {
 			return err
 		}
 		if err := v.s.cfg.Directory.EndLogons(ctx, v.account.Address); err != nil {
@@ -181,8 +175,7 @@ func (v securityHandler) endSessions() error {
 	}
 	id, number, program := strings.Cut(session, " ")
 	if !program {
-		drop := storage.RecordChange{Op: storage.DropRecord, Kind: storage.SessionRecord, Key: session}
-		if err := v.mail.ChangeRecords(ctx, drop); err != nil {
+		if err := v.session.Revoke(ctx, session); err != nil {
 			return err
 		}
 		return v.saved("That session has ended.")

@@ -75,8 +75,8 @@ func (v securityHandler) enableTwoFactor() error {
 	case err != nil:
 		return err
 	}
-	page := twoFactorPage{Recovery: recovery} // whatever happens now: nobody can tell them later
-	if err := v.resetSessions(); err != nil { // others had the password alone
+	page := twoFactorPage{Recovery: recovery}         // whatever happens now: nobody can tell them later
+	if err := v.session.Reset(v.w, v.r); err != nil { // others had the password alone
 		v.s.log.Warn("sessions go on that had no second factor", "account", v.account.Address.String(), "err", err)
 		page.Reason = "Other browsers may still be logged in: end their sessions under Log-ins."
 	}

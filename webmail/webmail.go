@@ -27,33 +27,34 @@ import (
 	"context"
 	"log/slog"
 	"net"
-	"net/http"
 	"net/netip"
 	"runtime"
-	"sync"
 	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/httpd"
 	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/logon/history"
 	"github.com/covey-mail/covey/mailbox"
 )
 
-// Service is what connections of this package are called among nodes.
-const Service = "web"
+// Service is the name of the web service on connections between nodes.
+const Service = httpd.Service
 
-// Nodes reaches the nodes that have the mail.
-type Nodes interface {
-	// Leader returns the node that leads a shard, 0 if it is this one. It waits for one a
-	// little; Unavailable if there is none.
-	Leader(ctx context.Context, shard covey.ShardID) (covey.NodeID, error)
+// Nodes locates and connects to the nodes that lead shards.
+type Nodes = httpd.Nodes
 
-	// Dial opens a connection to the Server of another node, which gets it by Accept.
-	Dial(ctx context.Context, node covey.NodeID) (net.Conn, error)
-}
+// Metrics holds the Prometheus metrics of a Server.
+type Metrics = httpd.Metrics
+
+// NewMetrics returns unregistered metrics.
+func NewMetrics() *Metrics { return httpd.NewMetrics() }
+
+// Refusal returns the raw HTTP response for a connection that exceeds a connection limit.
+func Refusal(reason string) string { return httpd.Refusal(reason) }
 
 // MostLogins is how many log-ins of a kind a page shows of each node.
 const MostLogins = 100
@@ -103,9 +104,6 @@ type Config struct {
 }
 
 func (c *Config) setDefaults() {
-	if c.Nodes == nil {
-		c.Nodes = singleNode{}
-	}
 	if c.Logins == nil {
 		c.Logins = noLogins{}
 	}
@@ -130,18 +128,6 @@ func (c *Config) setDefaults() {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	if c.Metrics == nil {
-		c.Metrics = NewMetrics()
-	}
-}
-
-// singleNode is Nodes without others.
-type singleNode struct{}
-
-func (singleNode) Leader(context.Context, covey.ShardID) (covey.NodeID, error) { return 0, nil }
-
-func (singleNode) Dial(_ context.Context, node covey.NodeID) (net.Conn, error) {
-	return nil, covey.Errorf(covey.Unavailable, "there is no node %s", node)
 }
 
 // noLogins is Logins that nobody knows.
@@ -155,66 +141,84 @@ func (noLogins) EndSession(_ context.Context, _ covey.NodeID, id covey.AccountID
 	return covey.Errorf(covey.NotFound, "no session %d of account %d", session, id)
 }
 
-// A Server answers browsers, and other nodes on their behalf. It is safe for concurrent use.
+// A Server is an HTTP server with the webmail pages registered on it. It is safe for concurrent use.
 type Server struct {
-	cfg               Config
-	log               *slog.Logger
-	renderer          *renderer
-	gzippedAssets     map[string][]byte // see gzipAssets; not changed
-	zoneRenderers     rendererCache     // looks for users who live elsewhere
-	publicServer      *http.Server
-	peerServer        *http.Server // for what other nodes pass on
-	peerListener      *connListener
-	peerTransport     *http.Transport // to other nodes
-	replaySlots       chan struct{}   // holds a token for each body that is kept to be sent again
-	searchSlots       chan struct{}   // holds a token for each search that reads
-	bulkSearchTimeout time.Duration   // see the constant
-	pageLimiter       *keyedLimiter[covey.AccountID]
-	downloadLimiter   *keyedLimiter[covey.AccountID] // for files
-	largeLimiter      *keyedLimiter[covey.AccountID] // see largeRequest
-	draftLocks        *keyedLimiter[draftKey]        // one request at a time for each
-	orderCache        orderCache                     // of folders
-	baseCtx           context.Context                // of all requests
-	cancel            context.CancelFunc
+	cfg     Config
+	log     *slog.Logger
+	http    *httpd.Server
+	baseCtx context.Context // for work that continues after the browser disconnects
 
-	metrics      *Metrics
-	streams      streamLimiter
-	relays       relayPool
-	recheck      *broadcast      // rings when sessions may have ended, or mail may have moved
-	streamCtx    context.Context // of streams
-	closeStreams context.CancelFunc
+	renderer      *renderer         // uses the server's time zone
+	zoneRenderers rendererCache     // for users who chose another time zone
+	gzippedAssets map[string][]byte // by file name; read-only
 
-	requests sync.RWMutex // held for reading by each request; guards stopped
-	stopped  bool
+	pageLimiter     *keyedLimiter[covey.AccountID]
+	downloadLimiter *keyedLimiter[covey.AccountID]
+	largeLimiter    *keyedLimiter[covey.AccountID] // see largeRequest
+
+	draftLocks *keyedLimiter[draftKey] // allows one request at a time per draft
+
+	searchSlots       chan struct{} // semaphore for searches that read messages
+	bulkSearchTimeout time.Duration // the constant of that name, except in tests
+	orderCache        orderCache
 }
 
-// New returns a Server. It does no I/O and starts nothing.
+// New returns a Server. It does no I/O and starts no goroutines.
 func New(cfg Config) (*Server, error) {
 	if cfg.Logon == nil || cfg.Directory == nil || cfg.Mailboxes == nil || cfg.Delivery == nil {
-		return nil, covey.Errorf(covey.Invalid, "webmail: Logon, Directory, Mailboxes and Delivery are needed")
+		return nil, covey.Errorf(covey.Invalid, "webmail: Logon, Directory, Mailboxes and Delivery are required")
 	}
 	cfg.setDefaults()
-	looks, err := newRenderer(cfg.Zone, cfg.Now)
-	if err != nil {
-		return nil, err
-	}
-	packed, err := gzipAssets()
-	if err != nil {
-		return nil, err
-	}
 	s := &Server{
-		cfg: cfg, log: cfg.Logger.With("component", "web"), renderer: looks, gzippedAssets: packed, peerListener: newConnListener(),
-		replaySlots: make(chan struct{}, maxReplayBodies),
-		searchSlots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)), bulkSearchTimeout: bulkSearchTimeout, pageLimiter: newKeyedLimiter[covey.AccountID](maxAccountRequests, requestQueueTimeout),
-		downloadLimiter: newKeyedLimiter[covey.AccountID](maxAccountRequests, downloadQueueTimeout), draftLocks: newKeyedLimiter[draftKey](1, requestQueueTimeout),
-		largeLimiter: newKeyedLimiter[covey.AccountID](1, requestQueueTimeout),
+		cfg: cfg, log: cfg.Logger.With("component", "web"),
+
+		pageLimiter:     newKeyedLimiter[covey.AccountID](maxAccountRequests, requestQueueTimeout),
+		downloadLimiter: newKeyedLimiter[covey.AccountID](maxAccountRequests, downloadQueueTimeout),
+		largeLimiter:    newKeyedLimiter[covey.AccountID](1, requestQueueTimeout),
+
+		draftLocks: newKeyedLimiter[draftKey](1, requestQueueTimeout),
+
+		searchSlots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)), bulkSearchTimeout: bulkSearchTimeout,
 	}
-	s.baseCtx, s.cancel = context.WithCancel(context.Background())
-	s.metrics, s.recheck, s.streams.perAccount = cfg.Metrics, newBroadcast(), make(map[covey.AccountID]int)
-	s.streamCtx, s.closeStreams = context.WithCancel(s.baseCtx)
-	s.relays = relayPool{ctx: s.streamCtx, nodes: cfg.Nodes, open: make(map[covey.NodeID]*relay)}
-	s.peerTransport = s.newPeerTransport()
-	s.publicServer = s.newHTTPServer(s.publicHandler())
-	s.peerServer = s.newHTTPServer(http.HandlerFunc(s.serveForwarded))
+	var err error
+	if s.renderer, err = newRenderer(cfg.Zone, cfg.Now); err != nil {
+		return nil, err
+	}
+	if s.gzippedAssets, err = gzipAssets(); err != nil {
+		return nil, err
+	}
+	s.http, err = httpd.New(httpd.Config{
+		Logon: cfg.Logon, Directory: cfg.Directory, Mailboxes: cfg.Mailboxes, Nodes: cfg.Nodes,
+		ClearText: cfg.ClearText, HTTPS: cfg.HTTPS, Proxies: cfg.Proxies, Now: cfg.Now, Logger: cfg.Logger, Metrics: cfg.Metrics,
+	})
+	if err != nil {
+		return nil, err
+	}
+	s.baseCtx = s.http.Context()
+	s.http.Register(
+		httpd.Route{Pattern: "/", Leader: s.serveAccount, Error: s.showHTTPError},
+		httpd.Route{Pattern: "GET " + assetPath, Handler: s.serveAsset, Leader: s.serveAccount},
+		httpd.Route{Pattern: "GET /assets/", Handler: s.serveLocalAsset}, // used by pages from older versions
+		httpd.Route{Pattern: "GET /login", Handler: s.showLogin},
+		httpd.Route{Pattern: "POST /login", Handler: s.logIn},
+	)
 	return s, nil
 }
+
+// HTTP returns the underlying server, on which other front ends can register routes before Serve is called.
+func (s *Server) HTTP() *httpd.Server { return s.http }
+
+// Serve accepts browser connections on l until Shutdown; see httpd.Server.Serve.
+func (s *Server) Serve(l net.Listener) error { return s.http.Serve(l) }
+
+// ServePassed serves requests forwarded by other nodes until Shutdown.
+func (s *Server) ServePassed() error { return s.http.ServePeers() }
+
+// Accept hands a connection from another node to ServePassed, which serves and closes it.
+func (s *Server) Accept(c net.Conn) { s.http.Accept(c) }
+
+// Recheck makes every event stream verify its session and its shard's leader. It does not wait.
+func (s *Server) Recheck() { s.http.Recheck() }
+
+// Shutdown stops the server and waits for running requests; see httpd.Server.Shutdown.
+func (s *Server) Shutdown(ctx context.Context) error { return s.http.Shutdown(ctx) }

@@ -1,4 +1,4 @@
-package webmail
+package httpd
 
 import (
 	"net"
@@ -8,32 +8,33 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey/internal/serve"
+	"github.com/covey-mail/covey/logon"
 )
 
-// A client is what is known of a browser.
-type client struct {
-	remote netip.Addr // not valid: by a Unix socket
-	tls    bool       // as far as this server, or a proxy that is believed
+// A Client describes where a request comes from.
+type Client struct {
+	Remote netip.Addr // the zero value stands for a Unix socket
+	TLS    bool       // the client connected to this server or a trusted proxy over TLS
 }
 
-// client finds out who asks. A proxy in front is believed, as is one before that, as far as
-// all of them are known.
-func (s *Server) client(r *http.Request) client {
+// Client returns the origin of r. It follows X-Forwarded-For from right to left for as long as the
+// hops are trusted proxies.
+func (s *Server) Client(r *http.Request) Client {
 	conn, _ := r.Context().Value(connKey{}).(*serve.Conn)
 	if conn == nil {
-		return client{tls: r.TLS != nil}
+		return Client{TLS: r.TLS != nil}
 	}
 	return s.clientAt(conn.Remote(), r)
 }
 
-// clientAt is client for a connection from an address.
-func (s *Server) clientAt(remote netip.Addr, r *http.Request) client {
-	c := client{remote: remote, tls: r.TLS != nil}
-	if !s.isProxy(c.remote) {
+// clientAt is like Client for a request whose connection comes from remote.
+func (s *Server) clientAt(remote netip.Addr, r *http.Request) Client {
+	c := Client{Remote: remote, TLS: r.TLS != nil}
+	if !s.isProxy(c.Remote) {
 		return c
 	}
 	if proto := lastListElement(r.Header.Values("X-Forwarded-Proto")); proto != "" {
-		c.tls = strings.EqualFold(proto, "https")
+		c.TLS = strings.EqualFold(proto, "https")
 	}
 	hops := strings.Split(strings.Join(r.Header.Values("X-Forwarded-For"), ","), ",")
 	for _, hop := range slices.Backward(hops) {
@@ -41,7 +42,7 @@ func (s *Server) clientAt(remote netip.Addr, r *http.Request) client {
 		if !ok {
 			break
 		}
-		if c.remote = a.Unmap().WithZone(""); !s.isProxy(c.remote) {
+		if c.Remote = a.Unmap().WithZone(""); !s.isProxy(c.Remote) {
 			break
 		}
 	}
@@ -65,7 +66,8 @@ func (s *Server) isProxy(a netip.Addr) bool {
 	return !a.IsValid() || slices.ContainsFunc(s.cfg.Proxies, func(p netip.Prefix) bool { return p.Contains(a.WithZone("")) })
 }
 
-// lastListElement returns the last element of a header field that is a list: what the nearest proxy says.
+// lastListElement returns the last element of a comma-separated header field, which is the one that
+// the nearest proxy added.
 func lastListElement(values []string) string {
 	if len(values) == 0 {
 		return ""
@@ -74,14 +76,19 @@ func lastListElement(values []string) string {
 	return strings.TrimSpace(last[strings.LastIndexByte(last, ',')+1:])
 }
 
-// allowsLogin reports whether a password may come from there.
-func (s *Server) allowsLogin(c client) bool {
-	if c.tls {
+// allowsLogin reports whether the client's connection is secure enough for a password.
+func (s *Server) allowsLogin(c Client) bool {
+	if c.TLS {
 		return true
 	}
-	var at net.Addr = &net.UnixAddr{}
-	if c.remote.IsValid() {
-		at = &net.TCPAddr{IP: c.remote.AsSlice()}
+	var addr net.Addr = &net.UnixAddr{}
+	if c.Remote.IsValid() {
+		addr = &net.TCPAddr{IP: c.Remote.AsSlice()}
 	}
-	return s.cfg.ClearText.Allows(at)
+	return s.cfg.ClearText.Allows(addr)
+}
+
+// LogonConn describes a client for package logon.
+func (s *Server) LogonConn(c Client) logon.Conn {
+	return logon.Conn{Remote: c.Remote, Protocol: Service, Secure: s.allowsLogin(c), TLS: c.TLS}
 }

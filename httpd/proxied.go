@@ -1,4 +1,4 @@
-package webmail
+package httpd
 
 import (
 	"context"
@@ -9,11 +9,11 @@ import (
 	"github.com/covey-mail/covey/internal/serve"
 )
 
-// slotTimeout is how long a request over the limit waits for a slot. A proxy turns the streams of
-// one HTTP/2 connection into as many requests, so a page with many images exceeds it for a moment.
+// slotTimeout is how long a request over the limit waits for a slot. A proxy turns each HTTP/2
+// stream into a separate request, so a page with many images exceeds the limit briefly.
 const slotTimeout = 2 * time.Second
 
-// A proxiedLimit applies the listener's limit per address to the clients behind trusted proxies.
+// A proxiedLimit applies the listener's per-address limit to clients behind trusted proxies.
 type proxiedLimit struct {
 	s       *Server
 	next    http.Handler
@@ -23,7 +23,8 @@ type proxiedLimit struct {
 
 func (s *Server) limitProxied(next http.Handler) http.Handler { return &proxiedLimit{s: s, next: next} }
 
-// ServeHTTP implements http.Handler. It is on the stack of every open page, so the work is in admit.
+// ServeHTTP implements http.Handler. The work is in admit to keep this stack frame small; see
+// streamEvents.
 func (p *proxiedLimit) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if release := p.admit(w, r); release != nil {
 		defer release()
@@ -34,7 +35,7 @@ func (p *proxiedLimit) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // admit returns the function to call when the request is done, or rejects the request and returns nil.
 func (p *proxiedLimit) admit(w http.ResponseWriter, r *http.Request) (release func()) {
 	conn, _ := r.Context().Value(connKey{}).(*serve.Conn)
-	remote := p.s.client(r).remote
+	remote := p.s.Client(r).Remote
 	if conn == nil || conn.PerAddr() < 0 || remote == conn.Remote() || remote.IsLoopback() {
 		return func() {}
 	}
@@ -42,7 +43,7 @@ func (p *proxiedLimit) admit(w http.ResponseWriter, r *http.Request) (release fu
 	defer cancel()
 	if release = p.clients.Enter(ctx, remote, conn.PerAddr()); release == nil && r.Context().Err() == nil {
 		p.notices.Over(p.s.log, "[limits] per_address", int64(conn.PerAddr()), "listener", Service, "remote", remote)
-		http.Error(w, fmt.Sprintf("Too many requests from your address, at most %d at a time", conn.PerAddr()), http.StatusServiceUnavailable)
+		http.Error(w, fmt.Sprintf("Too many requests from your address (limit: %d at a time)", conn.PerAddr()), http.StatusServiceUnavailable)
 	}
 	return release
 }

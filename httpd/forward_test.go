@@ -1,4 +1,4 @@
-package webmail
+package httpd
 
 import (
 	"context"
@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/mailbox"
@@ -40,7 +39,7 @@ func (o *otherNode) Dial(ctx context.Context, _ covey.NodeID) (net.Conn, error) 
 func newServer(t *testing.T, nodes Nodes) *Server {
 	t.Helper()
 	s, err := New(Config{
-		Logon: new(logon.Service), Directory: new(directory.Service), Mailboxes: new(mailbox.Service), Delivery: new(delivery.Service), Nodes: nodes,
+		Logon: new(logon.Service), Directory: new(directory.Service), Mailboxes: new(mailbox.Service), Nodes: nodes,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -61,7 +60,7 @@ func TestLargeBodyWaitsForLeader(t *testing.T) {
 	const size = 4 * maxReplayBody
 	r := httptest.NewRequestWithContext(t.Context(), "POST", "/send", strings.NewReader(strings.Repeat("x", size)))
 	w := httptest.NewRecorder()
-	if err := s.tryLeader(w, r, client{}, directory.Account{ID: 1, Shard: 1}); err != nil || w.Code != http.StatusNoContent || got != size {
+	if err := s.tryLeader(w, r, Client{}, directory.Account{ID: 1, Shard: 1}); err != nil || w.Code != http.StatusNoContent || got != size {
 		t.Errorf("status %d, %d octets passed on, error %v", w.Code, got, err)
 	}
 }
@@ -69,12 +68,13 @@ func TestLargeBodyWaitsForLeader(t *testing.T) {
 // Before a log-in, nobody can have a form read by a page that needs none.
 func TestNoBodyButInPost(t *testing.T) {
 	s := newServer(t, nil)
+	s.Register(Route{Pattern: "GET /login", Handler: func(_ http.ResponseWriter, r *http.Request) { r.FormValue("next") }})
 	body := strings.NewReader("--x\r\nContent-Disposition: form-data; name=\"next\"\r\n\r\n/write\r\n--x--\r\n")
 	before := body.Len()
 	r := httptest.NewRequestWithContext(t.Context(), "GET", "/login", body)
 	r.Header.Set("Content-Type", "multipart/form-data; boundary=x")
 	w := httptest.NewRecorder()
-	s.publicHandler().ServeHTTP(w, r)
+	s.Handler().ServeHTTP(w, r)
 	if w.Code != http.StatusOK || body.Len() != before {
 		t.Errorf("status %d, %d octets were read", w.Code, before-body.Len())
 	}

@@ -1,4 +1,4 @@
-package webmail
+package httpd
 
 import (
 	"bufio"
@@ -17,33 +17,35 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A trunk is one connection between two nodes for all their streams: the node that browsers talk
-// to says which accounts it wants to hear of, and the node that has their mail tells. It begins as
-// a request for relayPath. Then there are lines of text, each at most maxRelayLine octets with its end.
+// A relay is one connection between two nodes that carries all of their event streams. The node
+// that serves the clients subscribes to accounts, and the leader node sends their events. The
+// connection starts as an HTTP upgrade request for relayPath. After that, both sides send lines of
+// at most maxRelayLine bytes, including the newline:
 //
-//	+7 1 198.51.100.7 <ticket>   stream 7 begins; 1: its browser came over TLS, else 0; - for no address
-//	-7                           it ends
-//	n7                           news of it, or another event
-//	e7                           the mail is elsewhere, or there are too many streams; like o7, the session is over, this ends it
+//	+7 1 198.51.100.7 <token>   start stream 7; 1 or 0 for TLS, then the client's address or "-"
+//	-7                          end stream 7
+//	n7                          an event for stream 7, here eventChanged
+//	o7                          the session has ended; ends the stream
+//	e7                          not the leader, or too many streams; ends the stream
 //
-// A number stands for one stream only, however long the trunk lasts.
+// Stream IDs are never reused on a connection.
 const (
 	relayPath         = "/trunk"
 	relayProtocol     = "covey-trunk"
 	maxRelayLine      = 200
-	relayDialTimeout  = 5 * time.Second // to open one
+	relayDialTimeout  = 5 * time.Second
 	relayWriteTimeout = 10 * time.Second
 
-	relayIdleTimeout = 3 * heartbeatInterval // of a stream, before it is begun again
+	relayIdleTimeout = 3 * heartbeatInterval // a stream without events for this long is resubscribed
 
 	eventNotLeader event = 'e'
 )
 
-// A relayLine is one line of a trunk. What it says is an event, or how a stream begins or ends.
+// A relayLine is one line of the relay protocol: an event, or the start or end of a stream.
 type relayLine struct {
 	kind       event
 	id         uint64
-	subscriber subscriber // where a stream begins
+	subscriber subscriber // only for relayBegin
 }
 
 const (
@@ -51,15 +53,15 @@ const (
 	relayEnd   event = '-'
 )
 
-// String returns the line with its end.
+// String returns the encoded line, including the newline.
 func (l relayLine) String() string {
 	text := string(rune(l.kind)) + strconv.FormatUint(l.id, 10)
 	if l.kind == relayBegin {
 		remote, secure := "-", "0"
-		if l.subscriber.client.remote.IsValid() {
-			remote = l.subscriber.client.remote.WithZone("").String()
+		if l.subscriber.client.Remote.IsValid() {
+			remote = l.subscriber.client.Remote.WithZone("").String()
 		}
-		if l.subscriber.client.tls {
+		if l.subscriber.client.TLS {
 			secure = "1"
 		}
 		text += " " + secure + " " + remote + " " + l.subscriber.token.String()
@@ -70,48 +72,48 @@ func (l relayLine) String() string {
 func parseRelayLine(s string) (l relayLine, err error) {
 	f := strings.Split(s, " ")
 	if len(f[0]) < 2 {
-		return l, covey.Errorf(covey.Invalid, "short line")
+		return l, covey.Errorf(covey.Invalid, "relay line is too short")
 	}
 	l.kind = event(f[0][0])
 	if l.id, err = strconv.ParseUint(f[0][1:], 10, 64); err != nil {
-		return l, covey.Errorf(covey.Invalid, "number of a stream: %w", err)
+		return l, covey.Errorf(covey.Invalid, "invalid stream ID: %w", err)
 	}
 	if l.kind != relayBegin {
 		if len(f) != 1 || !strings.ContainsRune("-nboe", rune(l.kind)) {
-			err = covey.Errorf(covey.Invalid, "unknown line")
+			err = covey.Errorf(covey.Invalid, "unknown relay line")
 		}
 		return l, err
 	}
 	if len(f) != 4 {
-		return l, covey.Errorf(covey.Invalid, "%d words begin a stream", len(f))
+		return l, covey.Errorf(covey.Invalid, "subscription has %d fields, want 4", len(f))
 	}
-	l.subscriber.client.tls = f[1] == "1"
+	l.subscriber.client.TLS = f[1] == "1"
 	if f[2] != "-" {
-		if l.subscriber.client.remote, err = netip.ParseAddr(f[2]); err != nil {
-			return l, covey.Errorf(covey.Invalid, "address of a browser: %w", err)
+		if l.subscriber.client.Remote, err = netip.ParseAddr(f[2]); err != nil {
+			return l, covey.Errorf(covey.Invalid, "invalid client address: %w", err)
 		}
 	}
 	ok := false
 	if l.subscriber.token, ok = parseToken(f[3]); !ok {
-		return l, covey.Errorf(covey.Invalid, "ticket of a browser")
+		return l, covey.Errorf(covey.Invalid, "invalid session token")
 	}
 	return l, nil
 }
 
-// relayScanner returns a scanner for what the other end of a trunk says.
+// relayScanner returns a scanner for the lines from the other node.
 func relayScanner(r io.Reader) *bufio.Scanner {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(make([]byte, maxRelayLine), maxRelayLine)
 	return lines
 }
 
-// A relayWriter writes lines, for several goroutines.
+// A relayWriter writes lines to a relay. It is safe for concurrent use.
 type relayWriter struct {
-	mu   sync.Mutex // held while a line is written
+	mu   sync.Mutex // serializes writes
 	conn net.Conn
 }
 
-// send writes a line. After an error the connection is closed.
+// send writes a line. On error it closes the connection.
 func (w *relayWriter) send(l relayLine) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -120,57 +122,57 @@ func (w *relayWriter) send(l relayLine) error {
 		_, err = io.WriteString(w.conn, l.String())
 	}
 	if err != nil {
-		_ = w.conn.Close() // it has an error already
+		_ = w.conn.Close() // the write error is the one to report
 	}
 	return err
 }
 
-// relayPool are this node's trunks to others that have the mail of its browsers. They last until a
-// context ends.
+// A relayPool holds this node's relays to leader nodes. A relay stays open until it fails or ctx is
+// done.
 type relayPool struct {
 	ctx     context.Context
 	nodes   Nodes
-	readers sync.WaitGroup // of what comes over them
+	readers sync.WaitGroup // one goroutine per relay
 
 	mu     sync.Mutex // guards the following fields
 	open   map[covey.NodeID]*relay
 	closed bool
 }
 
-// A relay is this node's end of one. It is used from the moment when ready is closed.
+// A relay is the subscribing end of a relay connection. It can be used once ready is closed.
 type relay struct {
 	ready chan struct{}
-	err   error // why it could not be opened
+	err   error // the dial error, if any
 	out   relayWriter
 
 	mu     sync.Mutex // guards the following fields
 	lastID uint64
-	subs   map[uint64]*relayStream // nil: the trunk is broken
+	subs   map[uint64]*relayStream // nil after the connection has failed
 }
 
-// A relayStream takes the events of one stream, the latest if a page is slow. The channel is closed
-// when they end, for the reason err.
+// A relayStream receives the events of one stream and buffers at most one. When the stream ends,
+// err is set and the channel is closed.
 type relayStream struct {
 	events chan event
 	err    error
 }
 
-// errRelayBroken says that a trunk is broken: its node may be dead.
-var errRelayBroken = covey.Errorf(covey.Unavailable, "the connection to the other node is broken")
+// errRelayBroken means that the connection was lost. The other node may be down.
+var errRelayBroken = covey.Errorf(covey.Unavailable, "lost the connection to the leader node")
 
-// get returns the trunk to a node, and opens it if there is none.
+// get returns the relay to a node, connecting first if necessary.
 func (t *relayPool) get(ctx context.Context, node covey.NodeID) (*relay, error) {
 	t.mu.Lock()
-	one := t.open[node]
+	r := t.open[node]
 	if t.closed {
 		t.mu.Unlock()
 		return nil, errRelayBroken
 	}
-	if one == nil {
-		one = &relay{ready: make(chan struct{}), subs: make(map[uint64]*relayStream)}
-		t.open[node] = one
+	if r == nil {
+		r = &relay{ready: make(chan struct{}), subs: make(map[uint64]*relayStream)}
+		t.open[node] = r
 		t.readers.Go(func() {
-			one.run(t.ctx, func(ctx context.Context) (net.Conn, error) { return t.nodes.Dial(ctx, node) })
+			r.run(t.ctx, func(ctx context.Context) (net.Conn, error) { return t.nodes.Dial(ctx, node) })
 			t.mu.Lock()
 			defer t.mu.Unlock()
 			delete(t.open, node)
@@ -178,14 +180,14 @@ func (t *relayPool) get(ctx context.Context, node covey.NodeID) (*relay, error) 
 	}
 	t.mu.Unlock()
 	select {
-	case <-one.ready:
-		return one, one.err
+	case <-r.ready:
+		return r, r.err
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 }
 
-// wait waits for the end of all trunks, when the context has ended.
+// wait waits for all relays to close. The pool's context must be done.
 func (t *relayPool) wait() {
 	t.mu.Lock()
 	t.closed = true
@@ -193,7 +195,7 @@ func (t *relayPool) wait() {
 	t.readers.Wait()
 }
 
-// run opens the trunk and passes on what comes, until it breaks or ctx ends.
+// run connects and then dispatches events until the connection fails or ctx is done.
 func (t *relay) run(ctx context.Context, dial func(context.Context) (net.Conn, error)) {
 	in, err := t.dial(ctx, dial)
 	t.err = err
@@ -202,11 +204,11 @@ func (t *relay) run(ctx context.Context, dial func(context.Context) (net.Conn, e
 		return
 	}
 	defer t.out.conn.Close()
-	defer context.AfterFunc(ctx, func() { _ = t.out.conn.Close() })() // the reader sees it
+	defer context.AfterFunc(ctx, func() { _ = t.out.conn.Close() })() // unblocks the scanner
 	for lines := relayScanner(in); lines.Scan(); {
 		l, err := parseRelayLine(lines.Text())
 		if err != nil {
-			break // not of this protocol
+			break // protocol violation
 		}
 		t.dispatch(l)
 	}
@@ -234,53 +236,53 @@ func (t *relay) dial(ctx context.Context, dial func(context.Context) (net.Conn, 
 	if err == nil {
 		var resp *http.Response
 		if resp, err = http.ReadResponse(in, nil); err == nil && resp.StatusCode != http.StatusSwitchingProtocols {
-			err = covey.Errorf(covey.Unavailable, "the other node has no trunks: %s", resp.Status)
+			err = covey.Errorf(covey.Unavailable, "node does not support event relays: %s", resp.Status)
 		}
 	}
 	if err == nil {
-		err = conn.SetDeadline(time.Time{}) // package peer ends the connection when the node falls silent
+		err = conn.SetDeadline(time.Time{}) // package peer closes the connection if the node stops responding
 	}
 	if err != nil {
 		_ = conn.Close()
-		return nil, covey.Errorf(covey.Unavailable, "open a trunk: %w", err)
+		return nil, covey.Errorf(covey.Unavailable, "open event relay: %w", err)
 	}
 	t.out.conn = conn
 	return in, nil
 }
 
-// dispatch gives an event to its stream.
+// dispatch delivers an event to its stream.
 func (t *relay) dispatch(l relayLine) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	sub := t.subs[l.id]
 	if sub == nil {
-		return // it has ended here
+		return // already unsubscribed
 	}
 	switch l.kind {
 	case eventSessionEnded, eventNotLeader:
 		sub.err = errNotLeader
 		if l.kind == eventSessionEnded {
-			sub.err = errSessionEnded
+			sub.err = ErrNoSession
 		}
 		close(sub.events)
 		delete(t.subs, l.id)
 	default:
 		select {
 		case sub.events <- l.kind:
-		default: // one waits
+		default: // the buffer is full: only eventChanged replaces its content
 			if l.kind == eventChanged {
 				select {
 				case <-sub.events:
 				default:
 				}
-				sub.events <- l.kind // nobody else sends
+				sub.events <- l.kind // cannot block: this is the only sender
 			}
 		}
 	}
 }
 
-// watch is Server.follow for an account whose mail the other node has.
-func (t *relay) watch(ctx context.Context, who subscriber, tell func(event) error) error {
+// watch is like Server.watchLocal for an account whose shard the other node leads.
+func (t *relay) watch(ctx context.Context, client subscriber, send func(event) error) error {
 	sub := &relayStream{events: make(chan event, 1)}
 	t.mu.Lock()
 	if t.subs == nil {
@@ -288,26 +290,26 @@ func (t *relay) watch(ctx context.Context, who subscriber, tell func(event) erro
 		return errRelayBroken
 	}
 	t.lastID++
-	number := t.lastID
-	t.subs[number] = sub
+	id := t.lastID
+	t.subs[id] = sub
 	t.mu.Unlock()
-	defer t.unsubscribe(number)
-	if err := t.out.send(relayLine{relayBegin, number, who}); err != nil {
+	defer t.unsubscribe(id)
+	if err := t.out.send(relayLine{relayBegin, id, client}); err != nil {
 		return errRelayBroken
 	}
-	silent := time.NewTimer(relayIdleTimeout)
-	defer silent.Stop()
+	idle := time.NewTimer(relayIdleTimeout)
+	defer idle.Stop()
 	for {
 		select {
 		case e, ok := <-sub.events:
 			if !ok {
 				return sub.err
 			}
-			if err := tell(e); err != nil {
+			if err := send(e); err != nil {
 				return err
 			}
-			silent.Reset(relayIdleTimeout)
-		case <-silent.C:
+			idle.Reset(relayIdleTimeout)
+		case <-idle.C:
 			return errRelayBroken
 		case <-ctx.Done():
 			return ctx.Err()
@@ -315,32 +317,32 @@ func (t *relay) watch(ctx context.Context, who subscriber, tell func(event) erro
 	}
 }
 
-// unsubscribe says that a stream has ended here, if the other node does not know.
-func (t *relay) unsubscribe(number uint64) {
+// unsubscribe removes a stream and notifies the other node, unless that node ended it.
+func (t *relay) unsubscribe(id uint64) {
 	t.mu.Lock()
-	_, there := t.subs[number]
-	delete(t.subs, number)
+	_, active := t.subs[id]
+	delete(t.subs, id)
 	t.mu.Unlock()
-	if there {
-		_ = t.out.send(relayLine{kind: relayEnd, id: number}) // or the trunk is broken
+	if active {
+		_ = t.out.send(relayLine{kind: relayEnd, id: id}) // run detects a broken connection
 	}
 }
 
-// A relayServer is the other end of a trunk, at the node that has the mail.
+// A relayServer is the leader node's end of a relay connection.
 type relayServer struct {
 	s        *Server
 	out      relayWriter
 	watchers sync.WaitGroup
 
-	mu      sync.Mutex // guards ends
+	mu      sync.Mutex // guards cancels
 	cancels map[uint64]context.CancelFunc
 }
 
-// serveRelay answers a request for a trunk, until that ends.
+// serveRelay upgrades the connection and serves it until it closes.
 func (s *Server) serveRelay(w http.ResponseWriter) {
 	conn, rw, err := http.NewResponseController(w).Hijack()
 	if err != nil {
-		http.Error(w, "no trunk here", http.StatusBadRequest)
+		http.Error(w, "cannot upgrade the connection", http.StatusBadRequest)
 		return
 	}
 	defer conn.Close()
@@ -356,15 +358,15 @@ func (s *Server) serveRelay(w http.ResponseWriter) {
 	for lines := relayScanner(rw); err == nil && lines.Scan(); {
 		var l relayLine
 		if l, err = parseRelayLine(lines.Text()); err == nil && !b.handle(ctx, l) {
-			err = b.out.send(relayLine{kind: eventNotLeader, id: l.id}) // who hears nothing would wait for it
+			err = b.out.send(relayLine{kind: eventNotLeader, id: l.id}) // otherwise the subscriber would wait until its timeout
 		}
 	}
 	if err != nil {
-		s.log.Debug("trunk ended", "err", err)
+		s.log.Debug("event relay closed", "err", err)
 	}
 }
 
-// handle does what a line says. It reports false for a stream that is one too many.
+// handle starts or ends a stream. It returns false if a new stream would exceed the limit.
 func (b *relayServer) handle(ctx context.Context, l relayLine) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -379,23 +381,23 @@ func (b *relayServer) handle(ctx context.Context, l relayLine) bool {
 	}
 	ctx, b.cancels[l.id] = context.WithCancel(ctx)
 	b.watchers.Go(func() {
-		what := b.watch(ctx, l)
+		last := b.watch(ctx, l)
 		b.mu.Lock()
 		b.cancels[l.id]()
 		delete(b.cancels, l.id)
 		b.mu.Unlock()
-		_ = b.out.send(relayLine{kind: what, id: l.id}) // or the trunk is broken
+		_ = b.out.send(relayLine{kind: last, id: l.id}) // serveRelay detects a broken connection
 	})
 	return true
 }
 
-// watch tells of an account, and returns the event that ends it.
+// watch sends an account's events, and returns the final event for the stream.
 func (b *relayServer) watch(ctx context.Context, l relayLine) event {
 	a, err := b.s.cfg.Directory.ByID(ctx, l.subscriber.account)
 	if err == nil {
 		err = b.s.watchLocal(ctx, a, l.subscriber, func(e event) error { return b.out.send(relayLine{kind: e, id: l.id}) })
 	}
-	if errors.Is(err, errSessionEnded) {
+	if errors.Is(err, ErrNoSession) {
 		return eventSessionEnded
 	}
 	return eventNotLeader

@@ -1,14 +1,14 @@
-package webmail
+package httpd
 
 import "net/http"
 
 const (
-	chunkSize     = 4 << 10  // octets; as many as http.Server gathers anyway
-	chunkedPrefix = 64 << 10 // what is longer is a file, for which many pieces take time
+	chunkSize     = 4 << 10  // bytes; the size of http.Server's own write buffer
+	chunkedPrefix = 64 << 10 // beyond this the response is a download, which small writes would slow down
 )
 
-// chunkWriter writes the beginning of an answer in pieces. For each browser with HTTP/2, http.Server keeps
-// a buffer as long as the longest that was written, for as long as a page is open.
+// A chunkWriter splits the start of a response into small writes. For each HTTP/2 connection,
+// http.Server keeps a buffer as large as the largest write for as long as the connection is open.
 type chunkWriter struct {
 	http.ResponseWriter
 	written int
@@ -30,5 +30,5 @@ func (p *chunkWriter) Write(b []byte) (n int, err error) {
 	return n + m, err
 }
 
-// Unwrap is for http.ResponseController.
+// Unwrap returns the underlying writer, for http.ResponseController.
 func (p *chunkWriter) Unwrap() http.ResponseWriter { return p.ResponseWriter }

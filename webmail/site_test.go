@@ -6,8 +6,8 @@ import (
 	"crypto/sha1"
 	"encoding/base32"
 	"encoding/binary"
-	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -27,23 +27,24 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// Two hashes of "secret" that are cheap to verify.
-const (
-	secretHash = "{SSHA}OC76xgPyh87jKnXdYKPimTVjW9Rb+ZHA"
-	otherHash  = "{SSHA}1G904nLkTkGWjKNnQuB/hpWXC/hzYWx0c2FsdA=="
-)
+// secretHash is a hash of "secret" that is cheap to verify.
+const secretHash = "{SSHA}OC76xgPyh87jKnXdYKPimTVjW9Rb+ZHA"
 
 // A site is a Server with mail in memory, and a browser of alice, whose password is "secret".
 type site struct {
 	*Server
-	t       *testing.T
-	mail    *mailboxtest.Cluster
-	browser client
-	alice   directory.Account
-	ticket  token
+	t      *testing.T
+	mail   *mailboxtest.Cluster
+	alice  directory.Account
+	cookie *http.Cookie
 }
 
 func newSite(t *testing.T) *site {
+	t.Helper()
+	return newSiteWith(t, mailboxtest.New(t, directorytest.Shards), nil)
+}
+
+func newSiteWith(t *testing.T, mail *mailboxtest.Cluster, nodes Nodes) *site {
 	t.Helper()
 	dir := directorytest.New(t)
 	directorytest.Add(t, dir, "alice@example.org", secretHash)
@@ -51,18 +52,20 @@ func newSite(t *testing.T) *site {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &site{t: t, mail: mailboxtest.New(t, directorytest.Shards), browser: client{tls: true}}
-	s.Server, err = New(Config{Logon: gate, Directory: dir, Mailboxes: s.mail.Service, Delivery: delivery.New(delivery.Config{}), Now: s.mail.Now})
+	s := &site{t: t, mail: mail}
+	s.Server, err = New(Config{Logon: gate, Directory: dir, Mailboxes: s.mail.Service, Delivery: delivery.New(delivery.Config{}), Now: s.mail.Now, Nodes: nodes})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = s.Shutdown(context.Background()) }) // it has served nothing
-	if s.alice, err = gate.Password(t.Context(), s.logonConn(s.browser), "alice", "secret"); err == nil {
-		s.ticket, err = s.startSession(t.Context(), s.alice, s.browser, "")
+	w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, "https://mail.example.org/login", nil)
+	if s.alice, err = gate.Password(t.Context(), s.http.LogonConn(s.http.Client(r)), "alice", "secret"); err == nil {
+		err = s.http.LogIn(t.Context(), w, r, s.alice)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
+	s.cookie = w.Result().Cookies()[0]
 	return s
 }
 
@@ -75,9 +78,9 @@ func (s *site) do(path string, form url.Values) *httptest.ResponseRecorder {
 	}
 	r := httptest.NewRequestWithContext(s.t.Context(), method, "https://mail.example.org"+path, strings.NewReader(form.Encode()))
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	r.AddCookie(s.ticket.cookie(s.browser, sessionTTL))
+	r.AddCookie(s.cookie)
 	w := httptest.NewRecorder()
-	s.publicHandler().ServeHTTP(w, r)
+	s.http.Handler().ServeHTTP(w, r)
 	return w
 }
 
@@ -107,61 +110,6 @@ func (s *site) shows(path string, texts ...string) string {
 		}
 	}
 	return page
-}
-
-// Who has given the password just before there was another one gets no session under the new one.
-func TestNoSessionByAnOldPassword(t *testing.T) {
-	s := newSite(t)
-	if err := s.cfg.Directory.SetPassword(t.Context(), s.alice.Address, otherHash); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.startSession(t.Context(), s.alice, s.browser, ""); !errors.Is(err, covey.Denied) {
-		t.Errorf("error %v", err)
-	}
-	list, err := s.cfg.Mailboxes.Account(s.alice.ID, s.alice.Shard, 0).Records(t.Context(), storage.SessionRecord)
-	if len(list) != 1 || err != nil { // that of before, which does not count any more
-		t.Errorf("%d sessions, error %v", len(list), err)
-	}
-}
-
-// The cookie lasts as long as the session, also for who always has a page open.
-func TestOpenPageLeavesRenewalToRequests(t *testing.T) {
-	s := newSite(t)
-	s.mail.Advance(renewAfter)
-	ctx, cancel := context.WithCancel(t.Context())
-	err := s.watchLocal(ctx, s.alice, subscriber{s.browser, s.ticket}, func(event) error { cancel(); return nil })
-	if !errors.Is(err, context.Canceled) {
-		t.Fatal(err)
-	}
-	if w := s.do("/alive", nil); w.Header().Get("Set-Cookie") == "" {
-		t.Errorf("status %d, and the cookie is not renewed", w.Code)
-	}
-}
-
-// A slowPage has something done before it takes anything.
-type slowPage struct {
-	*httptest.ResponseRecorder
-	before func()
-}
-
-func (slowPage) SetWriteDeadline(time.Time) error { return nil }
-
-func (p slowPage) WriteString(text string) (int, error) {
-	p.before()
-	return p.ResponseRecorder.WriteString(text)
-}
-
-// A stranger who names an account and is slow to read takes no stream from its user.
-func TestStrangersHoldNoStream(t *testing.T) {
-	s := newSite(t)
-	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "https://mail.example.org/events", http.NoBody)
-	r.AddCookie(newToken(s.alice.ID).cookie(s.browser, sessionTTL))
-	held := -1
-	page := slowPage{httptest.NewRecorder(), func() { held = s.streams.perAccount[s.alice.ID] }}
-	s.serveEvents(page, r)
-	if text := page.Body.String(); text != eventTexts[eventSessionEnded] || held != 0 {
-		t.Errorf("%q, while %d streams are held", text, held)
-	}
 }
 
 // What was done is told, also if the shard fails right after.
@@ -232,9 +180,9 @@ func TestPagesAreSmall(t *testing.T) {
 		t.Helper()
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "https://mail.example.org"+path, http.NoBody)
 		r.Header.Set("Accept-Encoding", "gzip")
-		r.AddCookie(s.ticket.cookie(s.browser, sessionTTL))
+		r.AddCookie(s.cookie)
 		w := httptest.NewRecorder()
-		s.publicHandler().ServeHTTP(w, r)
+		s.http.Handler().ServeHTTP(w, r)
 		if w.Code != http.StatusOK {
 			t.Fatalf("%s: status %d", path, w.Code)
 		}
@@ -267,11 +215,20 @@ func TestAssets(t *testing.T) {
 	asked := ""
 	home := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { asked = r.URL.String() }))
 	defer home.Close()
-	s.cfg.Nodes = &otherNode{address: home.Listener.Addr().String()}
+	s = newSiteWith(t, mailboxtest.New(t, directorytest.Shards), remoteLeader(home.Listener.Addr().String()))
 	if s.do(own, nil); asked != "" {
 		t.Errorf("another node is asked for %s", asked)
 	}
 	if s.do(assetPath+"style.css?1", nil); asked != assetPath+"style.css?1" {
 		t.Errorf("the node that made the page is asked for %q", asked)
 	}
+}
+
+// remoteLeader implements Nodes for a cluster in which the node at this address leads every shard.
+type remoteLeader string
+
+func (remoteLeader) Leader(context.Context, covey.ShardID) (covey.NodeID, error) { return 2, nil }
+
+func (l remoteLeader) Dial(ctx context.Context, _ covey.NodeID) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "tcp", string(l))
 }

@@ -1,4 +1,4 @@
-package webmail
+package httpd
 
 import (
 	"context"
@@ -14,20 +14,20 @@ import (
 	"github.com/covey-mail/covey/internal/textclean"
 )
 
-// Bounds on connections; those of package serve hold too.
+// Connection limits, in addition to those of package serve.
 const (
 	headerTimeout  = 10 * time.Second
 	idleTimeout    = 2 * time.Minute
 	maxHeaderBytes = 64 << 10
 
-	maxHTTP2Streams = 32              // of a browser at a time
-	pingInterval    = 2 * time.Minute // without a word from a browser, before it is asked whether it is there; less than package serve waits
+	maxHTTP2Streams = 32              // concurrent requests per connection
+	pingInterval    = 2 * time.Minute // idle time before an HTTP/2 ping; less than package serve's idle timeout
 
-	requestTimeout = 5 * time.Minute // for a body to come, and for an answer to begin
-	minBodyRate    = 16 << 10        // octets for which there is a second more
+	requestTimeout = 5 * time.Minute // base time allowed for reading a request body
+	minBodyRate    = 16 << 10        // bytes of body that each extend the timeout by one second
 )
 
-// connKey is where the context of a request has its connection.
+// connKey is the context key for a request's *serve.Conn.
 type connKey struct{}
 
 func (s *Server) newHTTPServer(h http.Handler) *http.Server {
@@ -37,14 +37,16 @@ func (s *Server) newHTTPServer(h http.Handler) *http.Server {
 			return context.WithValue(ctx, connKey{}, serve.From(c))
 		},
 		ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeaderBytes,
-		// Without a table, answers have all of their headers in full: half a KiB. With one, each browser
-		// that is connected costs ten, most of it for times and lengths that never come again.
+		// Disable the HPACK dynamic table. That adds about 0.5 KiB of headers to each response, but
+		// saves about 10 KiB per connection, mostly filled with dates and lengths that never
+		// repeat.
 		HTTP2:    &http.HTTP2Config{MaxConcurrentStreams: maxHTTP2Streams, MaxEncoderHeaderTableSize: 1, SendPingTimeout: pingInterval},
 		ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 	}
 }
 
-// trackRequests lets Shutdown wait for requests: http.Server ends their connections, not them.
+// trackRequests lets Shutdown wait for handlers to return. http.Server.Close only closes their
+// connections.
 func (s *Server) trackRequests(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.requests.RLock()
@@ -55,8 +57,8 @@ func (s *Server) trackRequests(h http.Handler) http.Handler {
 			return
 		}
 		if r.ContentLength != 0 {
-			by := requestTimeout + time.Duration(max(r.ContentLength, 0)/minBodyRate)*time.Second
-			_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(by)) // the listener has bounds of its own
+			timeout := requestTimeout + time.Duration(max(r.ContentLength, 0)/minBodyRate)*time.Second
+			_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(timeout)) // the listener has its own timeouts
 		}
 		if r.ProtoMajor == 2 {
 			w = &chunkWriter{ResponseWriter: w}
@@ -65,8 +67,8 @@ func (s *Server) trackRequests(h http.Handler) http.Handler {
 	})
 }
 
-// logPanic logs a panic, which http.Server would do where nobody looks. The browser sees that the
-// answer breaks off.
+// logPanic logs a handler's panic as an error, which http.Server would log only at debug level, and
+// aborts the response.
 func (s *Server) logPanic(r *http.Request) {
 	v := recover()
 	if v == nil {
@@ -78,8 +80,8 @@ func (s *Server) logPanic(r *http.Request) {
 	panic(http.ErrAbortHandler)
 }
 
-// Serve answers browsers on l, which it owns, until Shutdown. The connections are those of
-// package serve, with or without TLS.
+// Serve accepts client connections on l until Shutdown, and takes ownership of l. The listener
+// should come from package serve, with or without TLS.
 func (s *Server) Serve(l net.Listener) error {
 	if err := s.publicServer.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return err
@@ -87,20 +89,20 @@ func (s *Server) Serve(l net.Listener) error {
 	return nil
 }
 
-// ServePassed answers what other nodes pass on, until Shutdown.
-func (s *Server) ServePassed() error {
+// ServePeers serves requests forwarded by other nodes until Shutdown.
+func (s *Server) ServePeers() error {
 	if err := s.peerServer.Serve(s.peerListener); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil
 }
 
-// Accept takes a connection that another node has opened, and closes it in the end. It does
-// not wait for that.
+// Accept hands a connection from another node to ServePeers, which serves it in the background and
+// closes it.
 func (s *Server) Accept(c net.Conn) { s.peerListener.add(c) }
 
-// Shutdown takes nothing new, ends streams of events, lets other requests finish until ctx ends,
-// and waits for all of them.
+// Shutdown stops accepting connections and ends all event streams. Other requests may run until ctx
+// is done and are then canceled. Shutdown waits for every handler to return.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.closeStreams()
 	stop := context.AfterFunc(ctx, s.cancel)
@@ -108,7 +110,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	var errs []error
 	for _, srv := range []*http.Server{s.publicServer, s.peerServer} {
 		err := srv.Shutdown(ctx)
-		if ctx.Err() != nil { // those who do not read do not matter
+		if ctx.Err() != nil { // do not wait for clients that have stopped reading
 			err = srv.Close()
 		}
 		errs = append(errs, err)
@@ -123,7 +125,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// connListener is a net.Listener for connections that others have accepted.
+// A connListener is a net.Listener for connections that were accepted elsewhere.
 type connListener struct {
 	conns chan net.Conn
 	once  sync.Once
@@ -138,7 +140,7 @@ func (p *connListener) add(c net.Conn) {
 	select {
 	case p.conns <- c:
 	case <-p.done:
-		_ = c.Close() // the other node finds another way
+		_ = c.Close() // the other node will retry
 	}
 }
 
@@ -161,7 +163,7 @@ func (p *connListener) Close() error {
 // Addr implements net.Listener.
 func (p *connListener) Addr() net.Addr { return &net.UnixAddr{Name: Service, Net: "covey"} }
 
-// Refusal returns the answer to a connection that is one too many.
-func Refusal(why string) string {
-	return "HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Type: text/plain; charset=utf-8\r\n\r\n" + why + "\r\n"
+// Refusal returns the raw HTTP response for a connection that exceeds a connection limit.
+func Refusal(reason string) string {
+	return "HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Type: text/plain; charset=utf-8\r\n\r\n" + reason + "\r\n"
 }

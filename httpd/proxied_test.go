@@ -1,4 +1,4 @@
-package webmail
+package httpd
 
 import (
 	"context"
@@ -22,7 +22,7 @@ func TestForwardedForOverUnixSocket(t *testing.T) {
 	} {
 		r := httptest.NewRequestWithContext(t.Context(), "GET", "/", nil)
 		r.Header = http.Header{"X-Forwarded-For": {header}, "X-Forwarded-Proto": {"https"}}
-		if got := s.clientAt(netip.Addr{}, r); got.remote.String() != want || !got.tls {
+		if got := s.clientAt(netip.Addr{}, r); got.Remote.String() != want || !got.TLS {
 			t.Errorf("%s: got %v, want %s with TLS", header, got, want)
 		}
 	}

@@ -1,6 +1,7 @@
-package webmail
+package httpd
 
 import (
+	"errors"
 	"net/netip"
 	"strings"
 	"testing"
@@ -8,8 +9,8 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-func TestTrunkLine(t *testing.T) {
-	who := subscriber{client{netip.MustParseAddr("2001:db8::7"), true}, newToken(42)}
+func TestRelayLine(t *testing.T) {
+	who := subscriber{Client{netip.MustParseAddr("2001:db8::7"), true}, newToken(42)}
 	for _, l := range []relayLine{
 		{kind: eventChanged, id: 1}, {kind: relayEnd, id: 1<<64 - 1}, {relayBegin, 7, who}, {relayBegin, 8, subscriber{token: who.token}},
 	} {
@@ -19,13 +20,13 @@ func TestTrunkLine(t *testing.T) {
 		}
 	}
 	for _, bad := range []string{"", "n", "x1", "n-1", "n1 2", "+1", "+1 1 - x", "+1 1 y " + who.token.String()} {
-		if got, err := parseRelayLine(bad); covey.KindOf(orNil(err)) != covey.Invalid {
+		if got, err := parseRelayLine(bad); !errors.Is(err, covey.Invalid) {
 			t.Errorf("%q: %+v, error %v", bad, got, err)
 		}
 	}
 }
 
-func FuzzTrunkLine(f *testing.F) {
+func FuzzRelayLine(f *testing.F) {
 	f.Add("n7")
 	f.Add(strings.TrimSpace(relayLine{relayBegin, 7, subscriber{token: newToken(42)}}.String()))
 	f.Fuzz(func(t *testing.T, s string) {
@@ -61,7 +62,7 @@ func TestStreamCount(t *testing.T) {
 }
 
 // An event that a slow page has not taken yet makes no room for a less important one.
-func TestTrunkKeepsNews(t *testing.T) {
+func TestRelayKeepsChangeEvent(t *testing.T) {
 	sub := &relayStream{events: make(chan event, 1)}
 	tr := &relay{subs: map[uint64]*relayStream{1: sub}}
 	for _, e := range []event{eventHeartbeat, eventChanged, eventHeartbeat, eventChanged} {
@@ -71,7 +72,7 @@ func TestTrunkKeepsNews(t *testing.T) {
 		t.Errorf("event %c, and %d more", e, len(sub.events))
 	}
 	tr.dispatch(relayLine{kind: eventSessionEnded, id: 1})
-	if _, more := <-sub.events; more || sub.err != errSessionEnded {
+	if _, more := <-sub.events; more || sub.err != ErrNoSession {
 		t.Errorf("after the end: %v, error %v", more, sub.err)
 	}
 }

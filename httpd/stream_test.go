@@ -1,4 +1,4 @@
-package webmail
+package httpd
 
 import (
 	"bufio"
@@ -66,19 +66,19 @@ func TestLongStreamsArePinged(t *testing.T) {
 }
 
 // A page whose node follows too many others hears so at once, and is told to look by itself.
-func TestTrunkIsFull(t *testing.T) {
+func TestRelayIsFull(t *testing.T) {
 	s := newSite(t)
 	here, there := net.Pipe()
 	var busy sync.WaitGroup
 	defer busy.Wait()
 	defer s.Shutdown(context.Background())
 	defer here.Close()
-	busy.Go(func() { _ = s.ServePassed() }) // until Shutdown
+	busy.Go(func() { _ = s.ServePeers() }) // until Shutdown
 	busy.Go(func() { s.Accept(there) })
 	busy.Go(func() {
 		_, err := io.WriteString(here, "GET "+relayPath+" HTTP/1.1\r\nHost: node\r\nConnection: Upgrade\r\nUpgrade: "+relayProtocol+"\r\n\r\n")
 		for n := uint64(1); n <= maxStreams+1 && err == nil; n++ {
-			_, err = io.WriteString(here, relayLine{relayBegin, n, subscriber{s.browser, s.ticket}}.String())
+			_, err = io.WriteString(here, relayLine{relayBegin, n, subscriber{s.browser, s.token}}.String())
 		}
 		if err != nil {
 			t.Error(err)
@@ -115,7 +115,7 @@ func TestPageWithoutStream(t *testing.T) {
 	for s.streams.acquire(s.alice.ID) {
 	}
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "https://mail.example.org/events", http.NoBody)
-	r.AddCookie(s.ticket.cookie(s.browser, sessionTTL))
+	r.AddCookie(s.token.cookie(s.browser, SessionTTL))
 	page := slowPage{httptest.NewRecorder(), func() {}}
 	s.serveEvents(page, r)
 	if page.Code != http.StatusOK || page.Body.String() != "retry: 60000\ndata: news\n\n" {
@@ -124,7 +124,7 @@ func TestPageWithoutStream(t *testing.T) {
 }
 
 // A panic in a look at a session is one of its request, which is the only one to end.
-func TestApartPanics(t *testing.T) {
+func TestOnFreshStackPanics(t *testing.T) {
 	defer func() {
 		if v := recover(); v != "broken" {
 			t.Errorf("recovered %v", v)
@@ -145,7 +145,7 @@ func (p *longPage) Write(b []byte) (int, error) {
 }
 
 // Pages leave no long buffers behind, and files do not come in crumbs.
-func TestPieces(t *testing.T) {
+func TestChunkWriter(t *testing.T) {
 	text := strings.Repeat("0123456789", chunkedPrefix/5)
 	for size, longest := range map[int]int{100: 100, chunkSize + 1: chunkSize, chunkedPrefix: chunkSize, len(text): len(text) - chunkedPrefix} {
 		page := &longPage{ResponseRecorder: httptest.NewRecorder()}

@@ -1,0 +1,143 @@
+package httpd
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+)
+
+// Errors passed to Route.Error.
+var (
+	ErrNoSession   = covey.Errorf(covey.Denied, "not logged in")
+	ErrCrossOrigin = covey.Errorf(covey.Denied, "cross-origin request rejected")
+	ErrTLSRequired = covey.Errorf(covey.Denied, "HTTPS is required")
+	ErrNoLeader    = covey.Errorf(covey.Unavailable, "the mailbox is temporarily unavailable")
+)
+
+// A Route describes how to handle the requests that match a pattern.
+type Route struct {
+	Pattern string // as for http.ServeMux
+
+	// Handler runs on the node that received the request. If it is nil, Server.Forward is used.
+	Handler http.HandlerFunc
+
+	// Leader runs on the account's leader node when Server.Forward is called. It may return an error
+	// only before it has written or changed anything, because the request may then be retried.
+	Leader func(http.ResponseWriter, *http.Request, *Claim) error
+
+	// Error writes the response for one of the errors above. If it is nil, the Error function of the
+	// route "/" is used, or else a plain text response.
+	Error func(http.ResponseWriter, *http.Request, error)
+
+	// AllowHTTP exempts the route from the redirect to HTTPS, as ACME challenges require. Such a route
+	// must not accept credentials.
+	AllowHTTP bool
+}
+
+// Register adds routes. It must be called before Serve and ServePeers, and panics if patterns conflict.
+func (s *Server) Register(routes ...Route) {
+	for _, route := range routes {
+		if route.Handler == nil {
+			route.Handler = s.Forward
+		}
+		s.mux.Handle(route.Pattern, route.Handler)
+		s.routes[route.Pattern] = &route
+	}
+}
+
+// routeOf returns the route that matches r, or an empty one.
+func (s *Server) routeOf(r *http.Request) *Route {
+	_, pattern := s.mux.Handler(r)
+	return cmp.Or(s.routes[pattern], new(Route))
+}
+
+// fail responds to r with one of the errors listed for Route.Error.
+func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
+	for _, route := range []*Route{s.routeOf(r), s.routes["/"]} {
+		if route != nil && route.Error != nil {
+			route.Error(w, r, err)
+			return
+		}
+	}
+	status := http.StatusForbidden
+	if errors.Is(err, ErrNoLeader) {
+		status = http.StatusServiceUnavailable
+	}
+	http.Error(w, err.Error(), status)
+}
+
+// failNoSession deletes the session cookie, if there is one, and responds with ErrNoSession.
+func (s *Server) failNoSession(w http.ResponseWriter, r *http.Request, c Client) {
+	if _, err := r.Cookie(sessionCookie); !errors.Is(err, http.ErrNoCookie) {
+		http.SetCookie(w, token{}.cookie(c, 0))
+	}
+	s.fail(w, r, ErrNoSession)
+}
+
+// serveLocal calls the route's Leader function on this node. An error means that nothing was done.
+func (s *Server) serveLocal(w http.ResponseWriter, r *http.Request, c Client, a directory.Account) error {
+	handle := s.routeOf(r).Leader
+	if handle == nil { // the nodes run different versions
+		http.NotFound(w, r)
+		return nil
+	}
+	t, _ := tokenOf(r) // the caller used it to look up a
+	err := handle(w, r, &Claim{s.newSession(a, c, t)})
+	if errors.Is(err, ErrNoSession) {
+		s.failNoSession(w, r, c)
+		return nil
+	}
+	return err
+}
+
+// Handler returns the handler for client requests: all routes behind the common checks.
+func (s *Server) Handler() http.Handler {
+	guard := http.NewCrossOriginProtection()
+	guard.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.fail(w, r, ErrCrossOrigin) }))
+	return s.limitProxied(dropUnusedBody(guard.Handler(s.requireTLS(s.mux))))
+}
+
+// dropUnusedBody discards the body of any request other than POST. Otherwise http.Request.FormValue
+// would parse it as a form regardless of the method, and spool a large one to disk.
+func dropUnusedBody(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodPost {
+			r.Body, r.ContentLength = http.NoBody, 0
+		}
+		h.ServeHTTP(w, r)
+	})
+}
+
+// requireTLS redirects clients to HTTPS unless they may log in over their current connection.
+func (s *Server) requireTLS(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if s.allowsLogin(s.Client(r)) || s.routeOf(r).AllowHTTP {
+			h.ServeHTTP(w, r)
+		} else {
+			s.redirectToTLS(w, r)
+		}
+	})
+}
+
+// redirectToTLS responds to a request that should have used TLS. It is separate from requireTLS to
+// keep that stack frame small; see streamEvents.
+func (s *Server) redirectToTLS(w http.ResponseWriter, r *http.Request) {
+	if s.cfg.HTTPS == 0 || r.Method != http.MethodGet && r.Method != http.MethodHead {
+		s.fail(w, r, ErrTLSRequired)
+		return
+	}
+	to := url.URL{Scheme: "https", Host: (&url.URL{Host: r.Host}).Hostname(), Path: r.URL.Path, RawQuery: r.URL.RawQuery}
+	if strings.Contains(to.Host, ":") {
+		to.Host = "[" + to.Host + "]"
+	}
+	if s.cfg.HTTPS != 443 {
+		to.Host += ":" + strconv.Itoa(s.cfg.HTTPS)
+	}
+	http.Redirect(w, r, to.String(), http.StatusTemporaryRedirect)
+}

@@ -1,0 +1,231 @@
+package httpd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/serve"
+	"github.com/covey-mail/covey/internal/textclean"
+	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/storage"
+)
+
+// A Claim is a session cookie that has not been verified yet. Until Verify succeeds, anyone may have
+// sent it.
+type Claim struct{ session Session }
+
+// AccountID returns the account that the cookie names, which is useful for rate limiting.
+func (c *Claim) AccountID() covey.AccountID { return c.session.Account.ID }
+
+// Verify returns the session if it is valid, and renews it and its cookie when that is due. A
+// Route.Leader function should return Verify's errors unchanged.
+func (c *Claim) Verify(ctx context.Context, w http.ResponseWriter) (Session, error) {
+	renewed, err := c.session.check(ctx)
+	if err != nil {
+		return Session{}, err
+	}
+	if renewed {
+		http.SetCookie(w, c.session.token.cookie(c.session.Client, SessionTTL))
+	}
+	return c.session, nil
+}
+
+// A Session is a logged-in client, for the duration of one request on the account's leader node.
+type Session struct {
+	Account directory.Account
+	Mail    *mailbox.Account
+	Client  Client
+
+	server *Server
+	token  token
+}
+
+func (s *Server) newSession(a directory.Account, c Client, t token) Session {
+	return Session{Account: a, Mail: s.cfg.Mailboxes.Account(a.ID, a.Shard, a.Quota), Client: c, server: s, token: t}
+}
+
+// HasSessionCookie reports whether r has a well-formed session cookie. It does not verify the cookie.
+func HasSessionCookie(r *http.Request) bool {
+	_, ok := tokenOf(r)
+	return ok
+}
+
+// LogIn starts a session and sets its cookie. The caller must have authenticated the user of a. If the
+// client already has a session for that account, LogIn ends it.
+func (s *Server) LogIn(ctx context.Context, w http.ResponseWriter, r *http.Request, a directory.Account) error {
+	if conn, _ := r.Context().Value(connKey{}).(*serve.Conn); conn != nil {
+		conn.Trust()
+	}
+	if old, ok := tokenOf(r); ok && old.account == a.ID {
+		defer func() { _ = s.endSession(ctx, old, a.Shard) }() // on error, it expires later
+	}
+	c := s.Client(r)
+	t, err := s.startSession(ctx, a, c, r.UserAgent())
+	if err == nil {
+		http.SetCookie(w, t.cookie(c, SessionTTL))
+	}
+	return err
+}
+
+// LogOut ends the session and deletes its cookie.
+func (s *Session) LogOut(ctx context.Context, w http.ResponseWriter) error {
+	err := s.server.endSession(ctx, s.token, s.Account.Shard)
+	if err == nil {
+		http.SetCookie(w, token{}.cookie(s.Client, 0))
+	}
+	return err
+}
+
+// Reset ends all of the account's sessions, including this one, and gives this client a new one.
+func (s *Session) Reset(w http.ResponseWriter, r *http.Request) error {
+	if err := s.Mail.PutRecords(r.Context(), storage.RecordChange{Op: storage.DropRecords, Kind: storage.SessionRecord}); err != nil {
+		return err
+	}
+	t, err := s.server.startSession(r.Context(), s.Account, s.Client, r.UserAgent())
+	if err == nil {
+		s.token = t
+		http.SetCookie(w, t.cookie(s.Client, SessionTTL))
+	}
+	return err
+}
+
+// Key returns a 64-digit identifier for the session. It cannot be used to log in.
+func (s *Session) Key() string { return s.token.key() }
+
+// SessionInfo describes a stored session.
+type SessionInfo struct {
+	Key              string     // see Session.Key
+	Remote           netip.Addr // the zero value stands for a Unix socket
+	UserAgent        string
+	Started, Renewed time.Time
+}
+
+// List returns all of the account's sessions.
+func (s *Session) List(ctx context.Context) (list []SessionInfo, err error) {
+	records, err := s.Mail.Records(ctx, storage.SessionRecord)
+	for _, r := range records {
+		rec, err := decodeSession(r.Value)
+		if err != nil {
+			return nil, err
+		}
+		remote, _ := netip.ParseAddr(rec.remote) // invalid for a Unix socket
+		list = append(list, SessionInfo{Key: r.Key, Remote: remote, UserAgent: rec.agent, Started: rec.started, Renewed: r.Time})
+	}
+	return list, err
+}
+
+// Revoke ends the account's session that has the given key.
+func (s *Session) Revoke(ctx context.Context, key string) error {
+	return s.Mail.ChangeRecords(ctx, storage.RecordChange{Op: storage.DropRecord, Kind: storage.SessionRecord, Key: key})
+}
+
+// sessionChange returns the change that stores a session for another SessionTTL.
+func (s *Server) sessionChange(t token, rec sessionRecord) storage.RecordChange {
+	return storage.RecordChange{
+		Op: storage.PutRecord, Kind: storage.SessionRecord, Key: t.key(), Value: rec.encode(), Expires: s.cfg.Now().Add(SessionTTL),
+	}
+}
+
+// startSession creates a session for an account whose user has just authenticated. It can run on
+// any node.
+func (s *Server) startSession(ctx context.Context, a directory.Account, c Client, agent string) (token, error) {
+	creds, err := s.cfg.Directory.Credentials(ctx, a.Address)
+	if err != nil {
+		return token{}, err
+	}
+	t := newToken(a.ID)
+	rec := sessionRecord{started: s.cfg.Now(), password: credentialHash(creds), remote: c.Remote.String(), agent: textclean.Line(agent, maxUserAgent)}
+	mail := s.cfg.Mailboxes.Account(a.ID, a.Shard, a.Quota)
+	err = mail.PutRecords(ctx, s.sessionChange(t, rec))
+	if errors.Is(err, covey.Limit) { // probably a script that logs in repeatedly
+		// This takes two commands, because the limit is checked against the state before a command.
+		if err = mail.PutRecords(ctx, storage.RecordChange{Op: storage.DropRecords, Kind: storage.SessionRecord}); err == nil {
+			err = mail.PutRecords(ctx, s.sessionChange(t, rec))
+		}
+	}
+	if err == nil && errors.Is(s.cfg.Logon.Allowed(ctx, a), covey.Denied) { // the password changed after it was verified
+		return token{}, errors.Join(ErrNoSession, s.endSession(ctx, t, a.Shard))
+	}
+	return t, err
+}
+
+// endSession deletes a session. It succeeds if the session does not exist.
+func (s *Server) endSession(ctx context.Context, t token, shard covey.ShardID) error {
+	return s.cfg.Mailboxes.Account(t.account, shard, 0).PutRecords(ctx,
+		storage.RecordChange{Op: storage.DropRecord, Kind: storage.SessionRecord, Key: t.key()})
+}
+
+// load reads the session's record, and returns ErrNoSession if the session is no longer valid. It
+// must run on the leader node.
+func (s *Session) load(ctx context.Context) (storage.Record, sessionRecord, error) {
+	r, err := s.Mail.Record(ctx, storage.SessionRecord, s.token.key())
+	switch {
+	case errors.Is(err, covey.NotFound):
+		return r, sessionRecord{}, ErrNoSession
+	case err != nil:
+		return r, sessionRecord{}, err
+	}
+	rec, err := decodeSession(r.Value)
+	if err != nil {
+		return r, rec, err
+	}
+	creds, err := s.server.cfg.Directory.Credentials(ctx, s.Account.Address)
+	switch {
+	case errors.Is(err, covey.NotFound):
+		return r, rec, ErrNoSession
+	case err != nil:
+		return r, rec, err
+	}
+	if creds.ID != s.Account.ID || creds.Disabled || creds.Hash == "" || credentialHash(creds) != rec.password || !s.server.cfg.Now().Before(r.Expires) {
+		return r, rec, ErrNoSession
+	}
+	return r, rec, nil
+}
+
+// check verifies the session and renews it if that is due. It reports whether it renewed the
+// session.
+func (s *Session) check(ctx context.Context) (renewed bool, err error) {
+	r, rec, err := s.load(ctx)
+	if err != nil {
+		return false, err
+	}
+	now := s.server.cfg.Now()
+	var changes []storage.RecordChange
+	renew := now.Sub(r.Time) >= renewAfter
+	if renew || now.Sub(rec.started) < pruneWindow {
+		changes = s.excess(ctx)
+	}
+	if renew {
+		rec.remote = s.Client.Remote.String()
+		change := s.server.sessionChange(s.token, rec)
+		change.Conditional, change.Version = true, r.Version // must not revive a session that has just ended
+		changes = append(changes, change)
+	}
+	if len(changes) > 0 {
+		err := s.Mail.ChangeRecords(ctx, changes...)
+		renewed = renew && err == nil // on error, the next request tries again
+	}
+	return renewed, nil
+}
+
+// excess returns the changes that end the oldest sessions if the account has too many.
+func (s *Session) excess(ctx context.Context) (changes []storage.RecordChange) {
+	list, err := s.Mail.Records(ctx, storage.SessionRecord)
+	if err != nil || len(list) <= maxSessions {
+		return nil
+	}
+	slices.SortFunc(list, func(a, b storage.Record) int { return cmp.Compare(a.Version, b.Version) })
+	for _, r := range list[:min(len(list)-maxSessions, maxSessions/2)] {
+		if r.Key != s.token.key() {
+			changes = append(changes, storage.RecordChange{Op: storage.DropRecord, Kind: storage.SessionRecord, Key: r.Key})
+		}
+	}
+	return changes
+}

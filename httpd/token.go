@@ -1,0 +1,115 @@
+package httpd
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/wire"
+)
+
+// SessionTTL is how long a session lasts without being used.
+const SessionTTL = 30 * 24 * time.Hour
+
+const (
+	sessionCookie = "covey_session"
+	renewAfter    = 24 * time.Hour // a session in use is renewed this often
+	pruneWindow   = time.Minute    // a session younger than this triggers the check for maxSessions
+	maxSessions   = 100            // per account; the least recently renewed are ended first
+	maxUserAgent  = 200            // bytes of User-Agent that are stored
+)
+
+// A token is the content of the session cookie: an account ID and a random secret.
+type token struct {
+	account covey.AccountID
+	secret  [32]byte
+}
+
+func newToken(id covey.AccountID) token {
+	t := token{account: id}
+	rand.Read(t.secret[:])
+	return t
+}
+
+// String returns the cookie value.
+func (t token) String() string {
+	return strconv.FormatUint(uint64(t.account), 36) + "." + base64.RawURLEncoding.EncodeToString(t.secret[:])
+}
+
+func parseToken(s string) (token, bool) {
+	id, text, _ := strings.Cut(s, ".")
+	n, err := strconv.ParseUint(id, 36, 64)
+	secret, serr := base64.RawURLEncoding.Strict().DecodeString(text)
+	t := token{account: covey.AccountID(n)}
+	ok := err == nil && serr == nil && n > 0 && len(secret) == len(t.secret)
+	copy(t.secret[:], secret)
+	return t, ok
+}
+
+// tokenOf returns the token in r's session cookie, if there is a well-formed one.
+func tokenOf(r *http.Request) (token, bool) {
+	c, err := r.Cookie(sessionCookie)
+	if err != nil {
+		return token{}, false
+	}
+	return parseToken(c.Value)
+}
+
+// key returns the key of the session record. It is a hash, so reading the records does not reveal a
+// usable token.
+func (t token) key() string {
+	sum := sha256.Sum256(t.secret[:])
+	return hex.EncodeToString(sum[:])
+}
+
+// cookie returns the session cookie. If age is 0, the cookie deletes the one in the browser.
+func (t token) cookie(c Client, age time.Duration) *http.Cookie {
+	k := &http.Cookie{Name: sessionCookie, Path: "/", HttpOnly: true, Secure: c.TLS, SameSite: http.SameSiteLaxMode, MaxAge: int(age / time.Second)}
+	if age > 0 {
+		k.Value = t.String()
+	} else {
+		k.MaxAge = -1
+	}
+	return k
+}
+
+// A sessionRecord is the stored state of a session.
+type sessionRecord struct {
+	started  time.Time
+	password [sha256.Size]byte // see credentialHash; a different value ends the session
+	remote   string            // the client's address at the last renewal
+	agent    string            // User-Agent
+}
+
+const sessionVersion = 1
+
+// encode returns the record value: a version byte followed by the fields in order.
+func (s *sessionRecord) encode() []byte {
+	b := wire.AppendInt([]byte{sessionVersion}, s.started.Unix())
+	b = append(b, s.password[:]...)
+	return wire.AppendBytes(wire.AppendBytes(b, s.remote), s.agent)
+}
+
+func decodeSession(b []byte) (sessionRecord, error) {
+	r := wire.NewReader(b)
+	if r.Byte() != sessionVersion {
+		r.Fail("unknown session version")
+	}
+	s := sessionRecord{started: time.Unix(r.Int(), 0).UTC()}
+	copy(s.password[:], r.Raw(len(s.password)))
+	s.remote, s.agent = r.String(), r.String()
+	return s, r.End()
+}
+
+// credentialHash returns a checksum of the account's password hash and session epoch. The epoch keeps a
+// session from becoming valid again when an SQL row is changed back.
+func credentialHash(c directory.Credentials) [sha256.Size]byte {
+	return sha256.Sum256(append([]byte(c.Hash), c.SessionEpoch()...))
+}

@@ -1,5 +1,5 @@
-// Command covey-deliver is Covey's local delivery agent, which MTAs call with a message:
-// see package internal/lda.
+// Command covey-deliver is Covey's local delivery agent, which an MTA runs for each message. See
+// package internal/lda.
 package main
 
 import (
@@ -17,27 +17,27 @@ import (
 var version = "dev"
 
 func main() {
-	runtime.GOMAXPROCS(1) // fewer threads: most of a run is the start of the program
-	// Whoever started us may have closed our output: the exit code is what counts.
+	runtime.GOMAXPROCS(1) // fewer threads: process startup dominates the run time
+	// The caller may have closed our output, but it still needs the exit code.
 	signal.Ignore(syscall.SIGPIPE)
 	ctx, cancel := context.WithCancel(context.Background())
-	heedSignals(cancel)
+	cancelOnSignal(cancel)
 	os.Exit(lda.Run(ctx, lda.Call{
 		Name: "covey-deliver", Version: version, Args: os.Args[1:], Getenv: os.LookupEnv,
 		In: os.Stdin, Out: os.Stdout, Err: os.Stderr,
 	}))
 }
 
-// heedSignals has cancel called when the program is told to stop. It must not just die of
-// that: Exim would return the message. Listening costs two threads, a sixth of a usual run,
-// which is over before; so at first SIGTERM is ignored, and what was begun is finished.
-func heedSignals(cancel func()) {
-	const usual = 50 * time.Millisecond
+// cancelOnSignal calls cancel on SIGINT or SIGTERM. The process must not simply die, or Exim would
+// bounce the message. Installing a handler starts two threads and adds a sixth to a typical run, so
+// SIGTERM is ignored for the first 50 ms, within which most runs finish.
+func cancelOnSignal(cancel func()) {
+	const delay = 50 * time.Millisecond
 	signal.Ignore(syscall.SIGTERM)
-	time.AfterFunc(usual, func() {
-		told := make(chan os.Signal, 1)
-		signal.Notify(told, os.Interrupt, syscall.SIGTERM)
-		<-told
+	time.AfterFunc(delay, func() {
+		signals := make(chan os.Signal, 1)
+		signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+		<-signals
 		cancel()
 	})
 }

@@ -1,6 +1,6 @@
-// Command covey-paper-agent is the local agent of the mail systems that covey bench paper lays beside
-// Covey: see package bench/paper/agent. It is a program of its own because it starts faster than
-// covey, which stands in for it where it is missing.
+// Command covey-paper-agent is the local delivery agent of the mail systems that "covey bench
+// paper" compares with Covey. See package bench/paper/agent. It is a separate binary because it
+// starts faster than covey, which is used if this one is missing.
 package main
 
 import (
@@ -12,6 +12,6 @@ import (
 )
 
 func main() {
-	runtime.GOMAXPROCS(1) // fewer threads: most of a run is the start of the program
+	runtime.GOMAXPROCS(1) // fewer threads: process startup dominates the run time
 	os.Exit(agent.Run(context.Background(), agent.Call{Args: os.Args[1:], Getenv: os.Getenv, In: os.Stdin, Err: os.Stderr}))
 }

@@ -9,47 +9,47 @@ import (
 )
 
 type aliasCmd struct {
-	Add    aliasAddCmd    `cmd:"" help:"Make an address that leads to others; @DOMAIN catches all that is not known there."`
-	Set    aliasSetCmd    `cmd:"" help:"Replace where an alias leads."`
-	List   aliasListCmd   `cmd:"" help:"List the aliases."`
+	Add    aliasAddCmd    `cmd:"" help:"Create an alias. Use @DOMAIN for a catch-all."`
+	Set    aliasSetCmd    `cmd:"" help:"Replace an alias's targets."`
+	List   aliasListCmd   `cmd:"" help:"List aliases."`
 	Remove aliasRemoveCmd `cmd:"" help:"Remove an alias."`
 }
 
 type aliasAddCmd struct {
 	dataFlags
-	Address string   `arg:"" help:"The alias, or @DOMAIN."`
-	Targets []string `arg:"" help:"Addresses it leads to."`
+	Address string   `arg:"" help:"Alias address, or @DOMAIN for a catch-all."`
+	Targets []string `arg:"" help:"Target addresses."`
 }
 
 // Run adds the alias.
 func (c *aliasAddCmd) Run(ctx context.Context, io stdio) error {
-	_, err := call[admin.Done](ctx, c.dataFlags, admin.AliasAdd, admin.Alias{Address: c.Address, Targets: apart(c.Targets)})
+	_, err := call[admin.Done](ctx, c.dataFlags, admin.AliasAdd, admin.Alias{Address: c.Address, Targets: splitTargets(c.Targets)})
 	return done(io, c.dataFlags, err, "alias "+c.Address+" added")
 }
 
 type aliasSetCmd struct {
 	dataFlags
-	Address string   `arg:"" help:"The alias, or @DOMAIN."`
-	Targets []string `arg:"" help:"Addresses it leads to from now on."`
+	Address string   `arg:"" help:"Alias address, or @DOMAIN for a catch-all."`
+	Targets []string `arg:"" help:"New target addresses."`
 }
 
 // Run replaces the alias's targets.
 func (c *aliasSetCmd) Run(ctx context.Context, io stdio) error {
-	_, err := call[admin.Done](ctx, c.dataFlags, admin.AliasSet, admin.Alias{Address: c.Address, Targets: apart(c.Targets)})
+	_, err := call[admin.Done](ctx, c.dataFlags, admin.AliasSet, admin.Alias{Address: c.Address, Targets: splitTargets(c.Targets)})
 	return done(io, c.dataFlags, err, "alias "+c.Address+" set")
 }
 
-// apart takes addresses apart that have commas between them, as files of aliases do. Only a
-// quoted address may have one itself.
-func apart(targets []string) (list []string) {
+// splitTargets splits comma-separated addresses, as written in an aliases file. An argument that
+// contains a quote is left whole, because a quoted local part may contain a comma.
+func splitTargets(targets []string) (list []string) {
 	for _, t := range targets {
 		if strings.Contains(t, `"`) {
 			list = append(list, t)
 			continue
 		}
-		for one := range strings.SplitSeq(t, ",") {
-			if one = strings.TrimSpace(one); one != "" {
-				list = append(list, one)
+		for target := range strings.SplitSeq(t, ",") {
+			if target = strings.TrimSpace(target); target != "" {
+				list = append(list, target)
 			}
 		}
 	}
@@ -58,19 +58,19 @@ func apart(targets []string) (list []string) {
 
 type aliasRemoveCmd struct {
 	dataFlags
-	Address string `arg:"" help:"The alias, or @DOMAIN."`
+	Address string `arg:"" help:"Alias address, or @DOMAIN for a catch-all."`
 }
 
 // Run removes the alias.
 func (c *aliasRemoveCmd) Run(ctx context.Context, io stdio) error {
-	was, err := call[admin.Removed](ctx, c.dataFlags, admin.AliasRemove, admin.Name{Name: c.Address})
-	warnRemoved(io, was, c.Address)
+	removed, err := call[admin.Removed](ctx, c.dataFlags, admin.AliasRemove, admin.Name{Name: c.Address})
+	warnRemoved(io, removed, c.Address)
 	return done(io, c.dataFlags, err, "alias "+c.Address+" removed")
 }
 
 type aliasListCmd struct {
 	dataFlags
-	Prefix string `arg:"" optional:"" help:"Only addresses that begin so, or those of a domain."`
+	Prefix string `arg:"" optional:"" help:"Show only addresses with this prefix, or in this domain."`
 }
 
 const aliasColumns = "alias targets"
@@ -82,19 +82,19 @@ func (c *aliasListCmd) Run(ctx context.Context, io stdio) error {
 	}.print(ctx, io, c.dataFlags, c.Prefix)
 }
 
-// aliasRows marks the targets that do not exist any more.
+// aliasRows formats aliases as table rows and marks targets that no longer exist.
 func aliasRows(list []admin.Alias) [][]string {
 	rows := make([][]string, len(list))
 	for i, a := range list {
 		names := slices.Clone(a.Targets)
 		for k, t := range names {
 			if slices.Contains(a.Missing, t) {
-				names[k] = t + " (gone)"
+				names[k] = t + " (missing)"
 			}
 		}
 		targets := strings.Join(names, " ")
 		if a.Problem != "" {
-			targets += " (not all get its mail: " + a.Problem + ")"
+			targets += " (some targets do not receive its mail: " + a.Problem + ")"
 		}
 		rows[i] = []string{a.Address, targets}
 	}

@@ -13,70 +13,70 @@ import (
 )
 
 type benchCmd struct {
-	SMTP benchSMTPCmd `cmd:"" name:"smtp" help:"Send messages by SMTP."`
-	LMTP benchLMTPCmd `cmd:"" name:"lmtp" help:"Send messages by LMTP."`
-	POP3 benchPOP3Cmd `cmd:"" name:"pop3" help:"Sessions: log in, STAT, RETR, QUIT."`
-	IMAP benchIMAPCmd `cmd:"" name:"imap" help:"Sessions: log in, SELECT, FETCH envelopes and bodies, STORE, LOGOUT."`
-	Mix  benchMixCmd  `cmd:"" name:"mix" help:"A day of many users: mail from and to them and other servers, and what they read. Says whether it was quick enough."`
+	SMTP benchSMTPCmd `cmd:"" name:"smtp" help:"Send messages over SMTP."`
+	LMTP benchLMTPCmd `cmd:"" name:"lmtp" help:"Send messages over LMTP."`
+	POP3 benchPOP3Cmd `cmd:"" name:"pop3" help:"Run POP3 sessions: log in, STAT, RETR, QUIT."`
+	IMAP benchIMAPCmd `cmd:"" name:"imap" help:"Run IMAP sessions: log in, SELECT, FETCH envelopes and bodies, STORE, LOGOUT."`
+	Mix  benchMixCmd  `cmd:"" name:"mix" help:"Simulate many users sending, receiving and reading mail, and report whether the server kept up."`
 
-	Paper benchPaperCmd `cmd:"" name:"paper" help:"The mail systems of the paper that Covey comes from, and Postfix with Dovecot, beside Covey: all on several nodes of this machine."`
+	Paper benchPaperCmd `cmd:"" name:"paper" help:"Compare Covey with Postfix and Dovecot, and with the systems in the paper that Covey is based on, using several nodes on this machine."`
 }
 
-// benchFlags are those of every protocol.
+// benchFlags are the flags common to all protocols.
 type benchFlags struct {
-	Addr        string         `arg:"" help:"The server: host:port or unix:/path. With several, and commas between, connections go to them in turn, and on to the next when one breaks."`
-	Conns       int            `help:"Connections at a time; default 64, with --rate at most 1000."`
-	Rate        float64        `help:"Start this many operations a second whatever the server does; latency counts from the planned start. 0: each connection does one after another." placeholder:"N"`
-	Duration    *time.Duration `help:"Start no operation later; default 10s without --count."`
-	Count       int64          `help:"Start this many operations." placeholder:"N"`
-	Timeout     time.Duration  `help:"Of one operation." default:"1m"`
-	Users       int            `help:"Accounts to use." default:"1000"`
-	UserPattern string         `help:"Their addresses." default:"user%05d@example.org"`
-	Password    string         `help:"Their password, fixed or with one %d; without it, what stands before the @." placeholder:"PATTERN"`
-	TLS         string         `name:"tls" help:"none, starttls or implicit; certificates are not verified." enum:"none,starttls,implicit" default:"none"`
-	Seed        uint64         `help:"Of users and bodies." default:"1"`
-	Size        size           `help:"Of a message; for pop3 and imap, of those that the ceiling is measured with." default:"8KiB"`
-	Timeline    string         `help:"Write a line for each second: done, failed, latencies; - for standard output. With --json it is in there too." placeholder:"FILE"`
-	Groups      string         `help:"File with an address and a label in each line, as covey user list prints them: time line and gaps also for each label, there the shard." placeholder:"FILE"`
+	Addr        string         `arg:"" help:"Server address: host:port or unix:/path. With a comma-separated list, connections are spread round-robin and fail over to the next address."`
+	Conns       int            `help:"Concurrent connections (default 64, or up to 1000 with --rate)."`
+	Rate        float64        `help:"Start this many operations per second regardless of server speed; latency is measured from the scheduled start. With 0, each connection runs operations back to back." placeholder:"N"`
+	Duration    *time.Duration `help:"Stop starting operations after this time (default 10s unless --count is given)."`
+	Count       int64          `help:"Total number of operations." placeholder:"N"`
+	Timeout     time.Duration  `help:"Timeout per operation." default:"1m"`
+	Users       int            `help:"Number of accounts to use." default:"1000"`
+	UserPattern string         `help:"Pattern for account addresses." default:"user%05d@example.org"`
+	Password    string         `help:"Account password, either fixed or containing one %d (default: the part of the address before the @)." placeholder:"PATTERN"`
+	TLS         string         `name:"tls" help:"TLS mode: none, starttls or implicit. Certificates are not verified." enum:"none,starttls,implicit" default:"none"`
+	Seed        uint64         `help:"Random seed for choosing users and message bodies." default:"1"`
+	Size        size           `help:"Message size. For pop3 and imap it applies only to the --ceiling measurement." default:"8KiB"`
+	Timeline    string         `help:"Write one line per second (completed, failed, latencies) to this file, or - for standard output. Also included in --json output." placeholder:"FILE"`
+	Groups      string         `help:"File with an address and a label on each line, such as the output of covey user list, where the label is the shard. The timeline and gaps are also reported per label." placeholder:"FILE"`
 	Only        []string       `help:"Use only the accounts with these labels." placeholder:"LABEL"`
-	PID         int            `name:"pid" help:"Account for this server process and its children: CPU time, bytes written, memory." placeholder:"PID"`
-	Procs       int            `help:"CPUs the generator may use; 0 for all." placeholder:"N"`
-	Ceiling     bool           `help:"First measure for three seconds what the generator reaches against a sink." default:"true" negatable:""`
+	PID         int            `name:"pid" help:"Report CPU time, bytes written and memory for this server process and its children." placeholder:"PID"`
+	Procs       int            `help:"Number of CPUs for the load generator; 0 uses all." placeholder:"N"`
+	Ceiling     bool           `help:"First measure the load generator's own maximum rate for three seconds, against a server that discards everything." default:"true" negatable:""`
 	JSON        bool           `help:"Print JSON."`
 }
 
-// benchSendFlags are those of SMTP and LMTP.
+// benchSendFlags are the flags common to SMTP and LMTP.
 type benchSendFlags struct {
 	benchFlags
-	From       string        `help:"The sender." default:"bench@example.net"`
-	PerSession int           `help:"Messages a connection carries; 0 for as many as it will." default:"0" placeholder:"N"`
-	Pipeline   bool          `help:"Send MAIL, RCPT and DATA at once."`
-	Verify     string        `help:"Count the messages sent back from pop3://host:port or imap://host:port (pop3s, imaps: TLS); a lost or doubled one is a failure." placeholder:"URL"`
-	Wait       time.Duration `help:"How long --verify waits for messages that the server still has in a queue." default:"0s"`
+	From       string        `help:"Sender address." default:"bench@example.net"`
+	PerSession int           `help:"Messages per connection; 0 for no limit." default:"0" placeholder:"N"`
+	Pipeline   bool          `help:"Pipeline MAIL, RCPT and DATA."`
+	Verify     string        `help:"Afterwards, read the messages back from pop3://host:port or imap://host:port (pop3s or imaps for TLS). A lost or duplicated message is a failure." placeholder:"URL"`
+	Wait       time.Duration `help:"How long --verify waits for messages that are still queued on the server." default:"0s"`
 }
 
 type (
 	benchSMTPCmd struct {
 		benchSendFlags
-		Auth bool `help:"Log in (AUTH PLAIN) as the accounts and send as them, as to a submission port; --from is not used."`
+		Auth bool `help:"Authenticate (AUTH PLAIN) and send as each account, as on a submission port. Ignores --from."`
 	}
 	benchLMTPCmd struct{ benchSendFlags }
 	benchPOP3Cmd struct {
 		benchFlags
-		Retr    int  `help:"Messages to read." default:"4"`
-		Delete  bool `help:"Delete what was read."`
-		Discard int  `help:"Messages to delete unread."`
+		Retr    int  `help:"Messages to retrieve per session." default:"4"`
+		Delete  bool `help:"Delete the retrieved messages."`
+		Discard int  `help:"Messages to delete without retrieving them."`
 	}
 	benchIMAPCmd struct {
 		benchFlags
-		Envelopes int    `help:"Envelopes to fetch." default:"20"`
-		Bodies    int    `help:"Bodies to fetch, and to mark as seen." default:"4"`
-		Keep      string `help:"Do that once and measure only what comes after it, again and again: login, or mailbox, which stays selected." enum:"nothing,login,mailbox" default:"nothing"`
+		Envelopes int    `help:"Envelopes to fetch per session." default:"20"`
+		Bodies    int    `help:"Bodies to fetch and mark as seen per session." default:"4"`
+		Keep      string `help:"State to keep between operations, so that only the later steps are measured: nothing, login, or mailbox (stays selected)." enum:"nothing,login,mailbox" default:"nothing"`
 	}
 )
 
-// ceilingTime is how long the generator's ceiling is measured.
-const ceilingTime = 3 * time.Second
+// ceilingDuration is how long the load generator's own maximum throughput is measured.
+const ceilingDuration = 3 * time.Second
 
 func (c *benchFlags) config(p bench.Protocol) bench.Config {
 	cfg := bench.Config{
@@ -92,7 +92,7 @@ func (c *benchFlags) config(p bench.Protocol) bench.Config {
 		cfg.Duration = 10 * time.Second
 	}
 	if c.Ceiling {
-		cfg.Ceiling = ceilingTime
+		cfg.Ceiling = ceilingDuration
 	}
 	return cfg
 }
@@ -104,34 +104,34 @@ func (c *benchSendFlags) config(p bench.Protocol) bench.Config {
 	return cfg
 }
 
-// Run sends by SMTP.
+// Run runs the SMTP benchmark.
 func (c *benchSMTPCmd) Run(ctx context.Context, io stdio) error {
 	cfg := c.config(bench.SMTP)
 	cfg.Auth = c.Auth
 	return c.run(ctx, io, cfg)
 }
 
-// Run sends by LMTP.
+// Run runs the LMTP benchmark.
 func (c *benchLMTPCmd) Run(ctx context.Context, io stdio) error {
 	return c.run(ctx, io, c.config(bench.LMTP))
 }
 
-// Run reads by POP3.
+// Run runs the POP3 benchmark.
 func (c *benchPOP3Cmd) Run(ctx context.Context, io stdio) error {
 	cfg := c.config(bench.POP3)
 	cfg.Retrieve, cfg.Delete, cfg.Discard = orNone(c.Retr), c.Delete, c.Discard
 	return c.run(ctx, io, cfg)
 }
 
-// Run reads by IMAP.
+// Run runs the IMAP benchmark.
 func (c *benchIMAPCmd) Run(ctx context.Context, io stdio) error {
 	cfg := c.config(bench.IMAP)
 	cfg.Envelopes, cfg.Retrieve, cfg.Keep = orNone(c.Envelopes), orNone(c.Bodies), bench.Keep(c.Keep)
 	return c.run(ctx, io, cfg)
 }
 
-// orNone turns a 0 from the command line, which means none, into the package's
-// none; its 0 means the default.
+// orNone converts a 0 on the command line, which means none, to -1. In package bench, 0 selects the
+// default.
 func orNone(n int) int {
 	if n == 0 {
 		return -1
@@ -143,9 +143,9 @@ func (c *benchFlags) run(ctx context.Context, io stdio, cfg bench.Config) error 
 	if c.Procs > 0 {
 		runtime.GOMAXPROCS(c.Procs)
 	}
-	p := &benchProgress{io: io, drawn: terminal(io.err)}
+	p := &benchProgress{io: io, terminal: isTerminal(io.err)}
 	cfg.Progress = p.show
-	lines, err := c.watch(io, &cfg, p)
+	lines, err := c.openTimeline(io, &cfg, p)
 	if err != nil {
 		return err
 	}
@@ -165,9 +165,8 @@ func (c *benchFlags) run(ctx context.Context, io stdio, cfg bench.Config) error 
 	return res.Err()
 }
 
-// watch has cfg tell the groups of users apart and write a time line, as the flags
-// say.
-func (c *benchFlags) watch(io stdio, cfg *bench.Config, p *benchProgress) (*benchLines, error) {
+// openTimeline applies --groups, --only and --timeline to cfg.
+func (c *benchFlags) openTimeline(io stdio, cfg *bench.Config, p *benchProgress) (*timelineWriter, error) {
 	cfg.Only = c.Only
 	if c.Groups != "" {
 		f, err := os.Open(c.Groups)
@@ -179,7 +178,7 @@ func (c *benchFlags) watch(io stdio, cfg *bench.Config, p *benchProgress) (*benc
 			return nil, fmt.Errorf("%s: %w", c.Groups, err)
 		}
 	}
-	l := &benchLines{}
+	l := &timelineWriter{}
 	switch {
 	case c.Timeline == "":
 		return l, nil
@@ -201,20 +200,20 @@ func (c *benchFlags) watch(io stdio, cfg *bench.Config, p *benchProgress) (*benc
 	return l, nil
 }
 
-// benchLines writes a time line as it grows. The zero value writes nothing.
-type benchLines struct {
-	w       io.Writer
-	file    *os.File // to be closed; nil: none
-	written bool
-	err     error // the first
+// A timelineWriter writes the timeline while the benchmark runs. The zero value writes nothing.
+type timelineWriter struct {
+	w             io.Writer
+	file          *os.File // nil unless writing to a file
+	headerWritten bool
+	err           error // first write error
 }
 
-func (l *benchLines) write(m bench.Moment) {
+func (l *timelineWriter) write(m bench.Moment) {
 	if l.w == nil || l.err != nil {
 		return
 	}
-	if !l.written {
-		l.written = true
+	if !l.headerWritten {
+		l.headerWritten = true
 		_, l.err = fmt.Fprint(l.w, bench.MomentsHead)
 	}
 	if l.err == nil {
@@ -222,21 +221,21 @@ func (l *benchLines) write(m bench.Moment) {
 	}
 }
 
-func (l *benchLines) close() error {
+func (l *timelineWriter) close() error {
 	if l.file == nil {
 		return l.err
 	}
 	return errors.Join(l.err, l.file.Close())
 }
 
-// A benchProgress shows how far a run is: on a terminal in one line drawn over
-// itself, elsewhere in a line every ten seconds.
+// A benchProgress reports progress: on a terminal by redrawing one line, otherwise by printing a
+// line every ten seconds.
 type benchProgress struct {
-	io    stdio
-	drawn bool
+	io       stdio
+	terminal bool
 }
 
-const plainEvery = 10 * time.Second
+const progressInterval = 10 * time.Second
 
 func (p *benchProgress) show(at bench.Progress) {
 	text := fmt.Sprintf("%s %s", at.Phase, at.Elapsed.Round(time.Second))
@@ -244,18 +243,18 @@ func (p *benchProgress) show(at bench.Progress) {
 		text += " of " + at.Whole.String()
 	}
 	text += fmt.Sprintf(": %d done, %d failed, %.0f/s", at.Done, at.Failed, at.Rate)
-	if p.drawn {
+	if p.terminal {
 		p.io.redraw(text)
 		return
 	}
-	if n := int(at.Elapsed.Round(time.Second) / plainEvery); at.Elapsed.Round(time.Second)%plainEvery == 0 && n > 0 {
+	if n := int(at.Elapsed.Round(time.Second) / progressInterval); at.Elapsed.Round(time.Second)%progressInterval == 0 && n > 0 {
 		fmt.Fprintln(p.io.err, text)
 	}
 }
 
-// clear removes the line before the result is printed.
+// clear erases the progress line before the result is printed.
 func (p *benchProgress) clear() {
-	if p.drawn {
+	if p.terminal {
 		p.io.redraw("")
 	}
 }

@@ -158,14 +158,14 @@ func TestBenchProgressOffATerminal(t *testing.T) {
 	var errs bytes.Buffer
 	p := &benchProgress{io: stdio{err: &errs}}
 	for i := 1; i <= 25; i++ {
-		p.show(bench.Progress{Phase: "load", Elapsed: time.Duration(i) * time.Second, Whole: 3 * plainEvery, Done: int64(i), Rate: 1})
+		p.show(bench.Progress{Phase: "load", Elapsed: time.Duration(i) * time.Second, Whole: 3 * progressInterval, Done: int64(i), Rate: 1})
 	}
 	p.clear()
 	want := "load 10s of 30s: 10 done, 0 failed, 1/s\nload 20s of 30s: 20 done, 0 failed, 1/s\n"
 	if errs.String() != want {
 		t.Errorf("got %q, want %q", errs.String(), want)
 	}
-	p.drawn = true
+	p.terminal = true
 	errs.Reset()
 	p.show(bench.Progress{Phase: "verify", Done: 3})
 	p.clear()

@@ -60,7 +60,7 @@ func TestBenchMixQuick(t *testing.T) {
 			}
 		}
 		errs.Reset()
-		if exit := run(t.Context(), args, stdio{strings.NewReader(""), &out, &errs}); exit != 0 || !strings.Contains(errs.String(), "going on with the run of") {
+		if exit := run(t.Context(), args, stdio{strings.NewReader(""), &out, &errs}); exit != 0 || !strings.Contains(errs.String(), "resuming the run of") {
 			t.Errorf("%s: once more: exit %d, %s", tt.profile, exit, &errs)
 		}
 		if left, err := os.ReadDir(dir); err != nil || len(left) != 0 {
@@ -81,11 +81,11 @@ func TestBenchMixInterrupted(t *testing.T) {
 	if cfg.Sink, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
 		t.Fatal(err)
 	}
-	n, err := startOwnNode(ctx, cfg.Sink.Addr().String())
+	n, err := startBenchNode(ctx, cfg.Sink.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := n.accounts(ctx, &cfg); err != nil {
+	if err := n.createAccounts(ctx, &cfg); err != nil {
 		t.Error(err)
 	}
 	cancel()
@@ -132,10 +132,10 @@ func TestBenchMixFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, args := range map[string][]string{
-		"no such file":          {"--html=" + dir + "/none/page"},
-		"is a directory":        {"--html=" + dir},
-		"none/run":              {"--resume=" + dir + "/none/run"},
-		"not of an earlier run": {"--html=" + dir + "/page", "--resume=" + kept},
+		"no such file":      {"--html=" + dir + "/none/page"},
+		"is a directory":    {"--html=" + dir},
+		"none/run":          {"--resume=" + dir + "/none/run"},
+		"not a resume file": {"--html=" + dir + "/page", "--resume=" + kept},
 	} {
 		var out, errs bytes.Buffer
 		args = append([]string{"bench", "mix", "--smtp=127.0.0.1:1", "--pop3=127.0.0.1:1", "--submission=127.0.0.1:1", "--sink=127.0.0.1:0"}, args...)
@@ -153,13 +153,13 @@ func TestBenchMixFiles(t *testing.T) {
 
 func TestBenchMixCommandLine(t *testing.T) {
 	for want, args := range map[string][]string{
-		"take no addresses":        {"--self", "--smtp=127.0.0.1:1"},
-		"one server at a time":     {"--self", "--postfix-dovecot"},
-		"numbers above 0":          {"--users=0"},
-		"--probes is":              {"--probes=0"},
-		"--measure must be":        {"--measure=0s"},
-		"needs all of":             {"--smtp=127.0.0.1:1", "--pop3=127.0.0.1:1"},
-		"--submission, --imap and": {"--profile=imap", "--smtp=127.0.0.1:1", "--pop3=127.0.0.1:1", "--submission=127.0.0.1:1", "--sink=127.0.0.1:0"},
+		"cannot be combined with addresses": {"--self", "--smtp=127.0.0.1:1"},
+		"one server at a time":              {"--self", "--postfix-dovecot"},
+		"must be greater than 0":            {"--users=0"},
+		"--probes must":                     {"--probes=0"},
+		"--measure must be":                 {"--measure=0s"},
+		"requires all of":                   {"--smtp=127.0.0.1:1", "--pop3=127.0.0.1:1"},
+		"--submission, --imap and":          {"--profile=imap", "--smtp=127.0.0.1:1", "--pop3=127.0.0.1:1", "--submission=127.0.0.1:1", "--sink=127.0.0.1:0"},
 	} {
 		var out, errs bytes.Buffer
 		if exit := run(t.Context(), append([]string{"bench", "mix"}, args...), stdio{strings.NewReader(""), &out, &errs}); exit != 2 || !strings.Contains(errs.String(), want) {

@@ -16,32 +16,32 @@ import (
 )
 
 type benchPaperCmd struct {
-	Quick   bool          `help:"Only see whether all works: three systems, 1 and 2 nodes, 5 s each. Its figures mean nothing."`
-	Systems []string      `help:"Which to compare, with commas between; default: all. Their names are below." placeholder:"NAME"`
-	Nodes   []int         `help:"Numbers of nodes, one after another; default 1,2,4." placeholder:"N"`
-	Rate    float64       `help:"Messages a second. Without it the greatest throughput is looked for." placeholder:"N"`
-	Time    time.Duration `help:"Of a load; default 10s."`
-	Confirm time.Duration `help:"Of each of the three loads that confirm the greatest throughput; default 1m."`
-	Latency bool          `help:"Also send messages one at a time, and say how long each section of their way takes."`
-	Faults  bool          `help:"Also have one of the greatest number of nodes fail under load: its cable is pulled, it stands still, it is killed."`
-	Outage  time.Duration `help:"How long the load goes on after that; default 20s. EarthLink's system takes minutes to stop."`
-	Users   int           `help:"Accounts; default 1000." placeholder:"N"`
-	Size    size          `help:"Of a message; default 8KiB."`
-	CPUs    float64       `name:"cpus" help:"Processors that a node may use at most; default: as many as leave half a core free." placeholder:"N"`
+	Quick   bool          `help:"Run a smoke test: three systems, 1 and 2 nodes, 5 s each. The results are not meaningful."`
+	Systems []string      `help:"Comma-separated systems to compare (default: all)." placeholder:"NAME"`
+	Nodes   []int         `help:"Cluster sizes to measure (default 1,2,4)." placeholder:"N"`
+	Rate    float64       `help:"Messages per second (default: search for the maximum throughput)." placeholder:"N"`
+	Time    time.Duration `help:"Duration of each load step (default 10s)."`
+	Confirm time.Duration `help:"Duration of each of the three steps that confirm the maximum throughput (default 1m)."`
+	Latency bool          `help:"Also send messages one at a time and report the latency of each delivery stage."`
+	Faults  bool          `help:"Also make a node of the largest cluster fail under load: disconnect it, freeze it and kill it."`
+	Outage  time.Duration `help:"How long the load continues after the failure (default 20s). The EarthLink system takes minutes to stall."`
+	Users   int           `help:"Number of accounts (default 1000)." placeholder:"N"`
+	Size    size          `help:"Message size (default 8KiB)."`
+	CPUs    float64       `name:"cpus" help:"CPU limit per node (default: as much as leaves half a core free)." placeholder:"N"`
 	benchReport
-	Resume string `help:"Keep in this folder what is done after each load, and go on from there if it has something. What failed is tried again, unless it lost or doubled mail." placeholder:"DIR"`
+	Resume string `help:"Save progress to this directory after each load step, and resume from it. Failed runs are retried unless they lost or duplicated mail." placeholder:"DIR"`
 }
 
 // Help implements kong.HelpProvider.
 func (benchPaperCmd) Help() string {
-	return "The systems: " + strings.Join(paper.Systems(), ", ") + `.
+	return "Systems: " + strings.Join(paper.Systems(), ", ") + `.
 
-Each system runs on several nodes of this machine, with a network, mounts and processes of their own and a share of the processors. The MTAs and the database are Debian's packages, which are fetched and unpacked into a folder of the cache, covey-peers, and not installed. The cache is the user's, or /var/cache for root without HOME.
+Each system runs as several nodes on this machine, each with its own network, mount and process namespaces and a share of the CPUs. The MTAs and the database are Debian packages, which are downloaded and unpacked into covey-peers in the user's cache directory (/var/cache for root without HOME). They are not installed.
 
-It needs root. What else is missing is said before anything starts. All that it started and made is gone afterwards, also after an interrupt; the packages stay in the cache. Data is below TMPDIR, which should be on a real disk.`
+The command requires root, and reports any other missing prerequisite before it starts. It removes all its processes and files afterwards, even if interrupted, except for the cached packages. Data is stored under TMPDIR, which should be on a real disk.`
 }
 
-// config returns what the command line says.
+// config converts the flags to a paper.Config.
 func (c *benchPaperCmd) config() paper.Config {
 	var cfg paper.Config
 	if c.Quick {
@@ -66,7 +66,7 @@ func (c *benchPaperCmd) config() paper.Config {
 	return cfg
 }
 
-// Run compares.
+// Run runs the comparison.
 func (c *benchPaperCmd) Run(ctx context.Context, io stdio) (err error) {
 	openFiles()
 	cfg := c.config()
@@ -81,27 +81,27 @@ func (c *benchPaperCmd) Run(ctx context.Context, io stdio) (err error) {
 		return err
 	}
 	defer unlock()
-	if err := writable(c.HTML); err != nil {
+	if err := checkWritable(c.HTML); err != nil {
 		return err
 	}
-	ctx, io, stop := io.whileRead(ctx)
+	ctx, io, stop := io.cancelOnHangup(ctx)
 	defer stop()
 	if others.InMemory(os.TempDir()) {
-		io.warn("%s is in memory, where nothing waits for a disk: TMPDIR can name a folder on one", os.TempDir())
+		io.warn("%s is in memory, so the results exclude disk latency: set TMPDIR to a directory on disk", os.TempDir())
 	}
 	cfg.Say = func(text string) { fmt.Fprintln(io.err, text) }
-	res, broken := paper.Compare(ctx, cfg)
-	if res == nil || broken != nil && len(res.Runs) == 0 {
-		return broken
+	res, runErr := paper.Compare(ctx, cfg)
+	if res == nil || runErr != nil && len(res.Runs) == 0 {
+		return runErr
 	}
-	if broken != nil && c.Resume != "" {
-		io.warn("what is done is kept in %s: the same command goes on from there", c.Resume)
+	if runErr != nil && c.Resume != "" {
+		io.warn("progress is saved in %s: run the same command to resume", c.Resume)
 	}
-	return c.show(io, res, broken)
+	return c.show(io, res, runErr)
 }
 
-// resume has the comparison go on from the folder, if it has something, and keep it up to date. Until unlock is
-// called, no other run can do so.
+// resume loads earlier results from the --resume directory and arranges for new results to be saved
+// there. The directory is locked against other runs until unlock is called.
 func (c *benchPaperCmd) resume(cfg *paper.Config) (unlock func(), err error) {
 	if c.Resume == "" {
 		return func() {}, nil
@@ -109,23 +109,23 @@ func (c *benchPaperCmd) resume(cfg *paper.Config) (unlock func(), err error) {
 	if err := os.MkdirAll(c.Resume, 0o755); err != nil {
 		return nil, err
 	}
-	folder, err := os.Open(c.Resume)
+	dir, err := os.Open(c.Resume)
 	if err != nil {
 		return nil, err
 	}
-	if err = syscall.Flock(int(folder.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
-		err = fmt.Errorf("--resume %s: another run keeps its results there", c.Resume)
+	if err = syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
+		err = fmt.Errorf("--resume %s: in use by another run", c.Resume)
 	}
 	if err == nil {
 		cfg.Earlier, cfg.Done, err = resume[paper.Result](filepath.Join(c.Resume, "result.json"))
 	}
 	if err != nil {
-		return nil, errors.Join(err, folder.Close())
+		return nil, errors.Join(err, dir.Close())
 	}
-	return func() { _ = folder.Close() }, nil
+	return func() { _ = dir.Close() }, nil
 }
 
-// paperPart runs a process that the comparison starts, or an MTA for it.
+// paperPart runs a helper process that the comparison, or one of its MTAs, has started.
 func paperPart(ctx context.Context, args []string, io stdio) int {
 	return paper.Part(ctx, paper.Process{Args: args, Getenv: os.Getenv, In: io.in, Out: io.out, Err: io.err})
 }

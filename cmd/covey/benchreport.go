@@ -12,18 +12,19 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 )
 
-// benchReport are the flags of loads that take hours: how their result is shown.
+// benchReport holds the output flags of the long-running benchmarks.
 type benchReport struct {
 	JSON bool   `help:"Print JSON."`
-	HTML string `name:"html" help:"Also write a report with charts, one page in one file." placeholder:"FILE"`
+	HTML string `name:"html" help:"Also write a self-contained HTML report with charts." placeholder:"FILE"`
 }
 
-// show prints the result and writes the report. broken is why the run ended early, if it did.
+// show prints the result and writes the HTML report. runErr is the error that ended the run early,
+// if any.
 func (f *benchReport) show(std stdio, res interface {
 	WriteTable(io.Writer) error
 	WriteHTML(io.Writer) error
-	Err() error // what went wrong in loads
-}, broken error) error {
+	Err() error // failures during the load steps
+}, runErr error) error {
 	var err error
 	if f.JSON {
 		err = std.json(res)
@@ -34,15 +35,15 @@ func (f *benchReport) show(std stdio, res interface {
 		var page bytes.Buffer
 		err = errors.Join(err, res.WriteHTML(&page), os.WriteFile(f.HTML, page.Bytes(), 0o644))
 	}
-	if broken == nil {
-		broken = res.Err()
+	if runErr == nil {
+		runErr = res.Err()
 	}
-	return errors.Join(err, broken)
+	return errors.Join(err, runErr)
 }
 
-// writable returns an error if the file cannot be written, before hours go into what it is
-// to hold. It leaves the file as it is. An empty name is of no file.
-func writable(name string) error {
+// checkWritable returns an error if the file cannot be written, so that a run fails at the start
+// and not hours later. It does not modify the file. An empty name is not checked.
+func checkWritable(name string) error {
 	if name == "" {
 		return nil
 	}
@@ -58,31 +59,31 @@ func writable(name string) error {
 	return err
 }
 
-// maxEarlier bounds the file of an earlier run.
-const maxEarlier = 64 << 20
+// maxResumeFile is the size limit of a resume file, in bytes.
+const maxResumeFile = 64 << 20
 
-// resume returns what an earlier run has left in the file, nil if there is none, and what keeps
-// a result there after each load. Without a file both are nil.
-func resume[T any](name string) (earlier *T, keep func(*T) error, err error) {
+// resume returns the result that an earlier run saved in the named file, or nil, and a function
+// that saves a new result. Both are nil if name is empty.
+func resume[T any](name string) (earlier *T, save func(*T) error, err error) {
 	if name == "" {
 		return nil, nil, nil
 	}
-	keep = func(res *T) error {
+	save = func(res *T) error {
 		text, err := json.Marshal(res)
 		if err != nil {
 			return err
 		}
 		return durable.WriteFile(durable.OS(), name, text, 0o644)
 	}
-	text, err := durable.ReadFile(durable.OS(), name, maxEarlier)
+	text, err := durable.ReadFile(durable.OS(), name, maxResumeFile)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, keep, nil
+		return nil, save, nil
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 	if err := json.Unmarshal(text, &earlier); err != nil {
-		return nil, nil, fmt.Errorf("%s is not of an earlier run: %w", name, err)
+		return nil, nil, fmt.Errorf("%s is not a resume file: %w", name, err)
 	}
-	return earlier, keep, nil
+	return earlier, save, nil
 }

@@ -16,10 +16,10 @@ import (
 
 type checkCmd struct {
 	dataFlags
-	Cluster bool `help:"Compare the replicas of every shard with each other instead, through a node that runs."`
+	Cluster bool `help:"Compare the replicas of every shard with each other instead. Requires a running node."`
 }
 
-// Run checks the data folder: through the node if one runs on it, else itself.
+// Run checks the data directory. If a node is running on it, the node does the check.
 func (c *checkCmd) Run(ctx context.Context, io stdio) error {
 	if c.Cluster {
 		return c.compare(ctx, io)
@@ -29,7 +29,7 @@ func (c *checkCmd) Run(ctx context.Context, io stdio) error {
 		return err
 	}
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("there is no data folder %s", dir)
+		return fmt.Errorf("data directory %s does not exist", dir)
 	}
 	res, err := c.check(ctx, dir)
 	if err != nil {
@@ -40,13 +40,13 @@ func (c *checkCmd) Run(ctx context.Context, io stdio) error {
 			return err
 		}
 	} else {
-		fmt.Fprintf(io.out, "%s, %s of messages checked\n", counted(res.Shards, "shard"), bytes64(res.LiveBytes))
+		fmt.Fprintf(io.out, "%s, %s of messages checked\n", plural(res.Shards, "shard"), formatSize(res.LiveBytes))
 		for _, p := range res.Problems {
 			fmt.Fprintln(io.out, p)
 		}
 	}
 	if n := len(res.Problems); n > 0 {
-		return fmt.Errorf("%s: do not delete anything; see docs/troubleshooting.md, «A check found damage»", counted(n, "problem"))
+		return fmt.Errorf("%s found: do not delete anything; see \"A check found corruption\" in docs/troubleshooting.md", plural(n, "problem"))
 	}
 	return nil
 }
@@ -79,7 +79,8 @@ func (c *checkCmd) compare(ctx context.Context, io stdio) error {
 	return comparisonError(list)
 }
 
-// comparisonError is nil only if every replica of every shard was compared, and none differs.
+// comparisonError returns nil only if every replica of every shard was compared and all of them
+// match.
 func comparisonError(list []admin.Comparison) error {
 	differ, incomplete := 0, 0
 	for _, s := range list {
@@ -92,9 +93,9 @@ func comparisonError(list []admin.Comparison) error {
 	}
 	switch {
 	case differ > 0:
-		return fmt.Errorf("the replicas of %d shards differ: see docs/troubleshooting.md, «Replicas differ»", differ)
+		return fmt.Errorf("the replicas of %d shards differ: see \"Replicas differ\" in docs/troubleshooting.md", differ)
 	case incomplete > 0:
-		return fmt.Errorf("some replicas of %s were not compared: see covey status, and check again when all nodes are up", counted(incomplete, "shard"))
+		return fmt.Errorf("some replicas of %s were not compared: see covey status, and check again when all nodes are up", plural(incomplete, "shard"))
 	}
 	return nil
 }
@@ -102,7 +103,7 @@ func comparisonError(list []admin.Comparison) error {
 func comparedRows(list []admin.Comparison) (rows [][]string) {
 	for _, s := range list {
 		if len(s.Replicas) == 0 {
-			rows = append(rows, []string{strconv.FormatUint(uint64(s.Shard), 10), "-", "-", "-", "not compared: no replica is known"})
+			rows = append(rows, []string{strconv.FormatUint(uint64(s.Shard), 10), "-", "-", "-", "not compared: no known replicas"})
 		}
 		for _, r := range s.Replicas {
 			hash, state := r.Hash, "ok"
@@ -112,7 +113,7 @@ func comparedRows(list []admin.Comparison) (rows [][]string) {
 			case r.Error != "":
 				hash, state = "-", "not compared: "+r.Error
 			case len(s.Replicas) == 1:
-				state = "alone"
+				state = "only replica"
 			}
 			rows = append(rows, []string{strconv.FormatUint(uint64(s.Shard), 10), strconv.FormatUint(s.Index, 10), r.Node, hash, state})
 		}

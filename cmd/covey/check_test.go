@@ -43,7 +43,7 @@ func TestCheckCluster(t *testing.T) {
 	}
 	dir := answers(t, alike)
 	want := "SHARD  INDEX  NODE  HASH  STATE\n" +
-		"0      7      a1    00ff  alone\n" +
+		"0      7      a1    00ff  only replica\n" +
 		"1      9      a1    0102  ok\n" +
 		"1      9      a2    -     not compared: no link\n"
 	r := covey(t, "", "check", "--cluster", "--data", dir)

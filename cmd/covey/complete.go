@@ -9,8 +9,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// scripts are what shells load. They ask the program, so that what they offer is what
-// it has.
+// scripts holds the shell completion scripts. They call "covey complete", so they always match the
+// installed version.
 //
 //go:embed completion
 var scripts embed.FS
@@ -19,7 +19,7 @@ type completionCmd struct {
 	Shell string `arg:"" enum:"bash,zsh,fish" help:"bash, zsh or fish."`
 }
 
-// Run prints the script of a shell.
+// Run prints the completion script for the shell.
 func (c *completionCmd) Run(io stdio) error {
 	b, err := scripts.ReadFile("completion/" + c.Shell)
 	if err == nil {
@@ -29,16 +29,17 @@ func (c *completionCmd) Run(io stdio) error {
 }
 
 type completeCmd struct {
-	Words []string `arg:"" optional:"" help:"The command line without its first word, to the cursor."`
+	Words []string `arg:"" optional:"" help:"The command line up to the cursor, without its first word."`
 }
 
-// Run prints what the last word may become, each with a tab and its help.
+// Run prints the completions of the last word, one per line, each followed by a tab and its help
+// text.
 func (c *completeCmd) Run(k *kong.Context, io stdio) error {
 	if len(c.Words) == 0 {
 		c.Words = []string{""}
 	}
 	last := len(c.Words) - 1
-	node, value := follow(k.Model.Node, c.Words[:last])
+	node, value := findCommand(k.Model.Node, c.Words[:last])
 	for _, o := range options(node, value, strings.HasPrefix(c.Words[last], "-")) {
 		if strings.HasPrefix(o.name, c.Words[last]) {
 			if _, err := fmt.Fprintf(io.out, "%s\t%s\n", o.name, o.help); err != nil {
@@ -49,9 +50,9 @@ func (c *completeCmd) Run(k *kong.Context, io stdio) error {
 	return nil
 }
 
-// follow returns the command that words lead to, and the flag whose value comes next,
-// nil if none does.
-func follow(node *kong.Node, words []string) (_ *kong.Node, value *kong.Flag) {
+// findCommand returns the command that words select. If the last word is a flag that needs a value,
+// it also returns that flag.
+func findCommand(node *kong.Node, words []string) (_ *kong.Node, value *kong.Flag) {
 	for _, w := range words {
 		if value != nil {
 			value = nil
@@ -70,7 +71,8 @@ func follow(node *kong.Node, words []string) (_ *kong.Node, value *kong.Flag) {
 	return node, value
 }
 
-// findFlag returns the flag with a name, nil if there is none: "name=value" is whole.
+// findFlag returns the named flag, or nil. "name=value" does not match, because it needs no further
+// value.
 func findFlag(node *kong.Node, name string) *kong.Flag {
 	for _, group := range node.AllFlags(true) {
 		for _, f := range group {
@@ -82,7 +84,7 @@ func findFlag(node *kong.Node, name string) *kong.Flag {
 	return nil
 }
 
-// An option is a word that may stand where the cursor is.
+// An option is a possible completion.
 type option struct{ name, help string }
 
 func options(node *kong.Node, value *kong.Flag, flags bool) (list []option) {

@@ -19,33 +19,32 @@ import (
 	"github.com/covey-mail/covey/node"
 )
 
-// dataVariable names the data folder in the environment.
+// dataVariable is the environment variable that sets the data directory.
 const dataVariable = "COVEY_NODE_DATA"
 
-// maxConfig bounds the configuration file in bytes.
+// maxConfig is the size limit of the configuration file, in bytes.
 const maxConfig = 1 << 20
 
-// source says where a node's configuration comes from, weakest first: defaults,
-// the file, the environment, the command line.
-type source struct {
-	file   string
-	data   string
-	offset int
-	flags  map[string]string // of other keys, by "table.key", as the environment has them
-	getenv func(string) (string, bool)
-	usual  places // where to look if nothing above says which node is meant
+// A configSource describes where a node's configuration comes from. In increasing order of
+// precedence: the defaults, the file, the environment and the command line.
+type configSource struct {
+	file     string
+	data     string
+	offset   int
+	flags    map[string]string // keys set by other flags, as "table.key"; values in environment syntax
+	getenv   func(string) (string, bool)
+	standard installPaths // used if nothing above selects a node
 }
 
-// places are where a node is that was set up as the manual says. The zero value is
-// nowhere.
-type places struct {
+// installPaths are the paths of a standard installation. The zero value has no paths.
+type installPaths struct {
 	file, data string
-	units      []string // files of the service, where packages put it or somebody by hand
+	units      []string // possible locations of the systemd unit file
 }
 
-func usualPlaces() places {
-	p := places{file: "/etc/covey/covey.toml", data: "/var/lib/covey"}
-	if isThere("/run/systemd/system") { // sd_booted(3): a container may have the file of the service alone
+func standardPaths() installPaths {
+	p := installPaths{file: "/etc/covey/covey.toml", data: "/var/lib/covey"}
+	if exists("/run/systemd/system") { // see sd_booted(3); a container may have the unit file without systemd
 		for _, dir := range []string{"/etc", "/usr/lib", "/lib"} {
 			p.units = append(p.units, dir+"/systemd/system/covey.service")
 		}
@@ -53,128 +52,128 @@ func usualPlaces() places {
 	return p
 }
 
-// find fills in the usual file, and returns the usual data folder if there is a node
-// in it or the file is about one.
-func (s *source) find() string {
-	if _, said := s.getenv(dataVariable); said || s.data != "" {
+// applyDefaults selects the standard configuration file if it exists and no node was specified. It
+// returns the standard data directory if that exists or a configuration file is in use.
+func (s *configSource) applyDefaults() string {
+	if _, inEnv := s.getenv(dataVariable); inEnv || s.data != "" {
 		return ""
 	}
-	if s.file == "" && isThere(s.usual.file) {
-		s.file = s.usual.file
+	if s.file == "" && exists(s.standard.file) {
+		s.file = s.standard.file
 	}
-	if s.file != "" || isThere(s.usual.data) {
-		return s.usual.data
+	if s.file != "" || exists(s.standard.data) {
+		return s.standard.data
 	}
 	return ""
 }
 
-// passesOver reports whether the usual file is there and is not read, though data is the usual folder.
-func (s source) passesOver(data string) bool {
-	s.find()
-	return s.file == "" && isThere(s.usual.file) && data == s.usual.data
+// ignoresStandardFile reports whether the standard configuration file exists but is not read, even
+// though data is the standard data directory.
+func (s configSource) ignoresStandardFile(data string) bool {
+	s.applyDefaults()
+	return s.file == "" && exists(s.standard.file) && data == s.standard.data
 }
 
-// start returns the command that starts the node of a data folder. One that is a service is
-// started as that: by hand, files would come to belong to somebody else than its user.
-func (s source) start(data string) string {
-	if data == s.usual.data && slices.ContainsFunc(s.usual.units, isThere) {
+// startHint returns the command that starts the node in the data directory. A node installed as a
+// service should be started through systemd; starting it by hand would create files with the wrong
+// owner.
+func (s configSource) startHint(data string) string {
+	if data == s.standard.data && slices.ContainsFunc(s.standard.units, exists) {
 		return "systemctl start covey"
 	}
-	last := howStarted(data)
+	last := lastStart(data)
 	switch _, err := os.Stat(filepath.Join(data, "node.toml")); {
 	case errors.Is(err, os.ErrNotExist):
-		return s.command(data) + " (which makes a new node: there is none yet)"
-	case sameFolder(last.Data, data):
+		return s.serveCommand(data) + " (no node exists there yet, so this creates one)"
+	case sameDir(last.Data, data):
 		return last.Command
 	case last.Data != "" && hasNode(last.Data):
-		return s.command(data) + " (it is a copy of " + last.Data + ": never run both)"
+		return s.serveCommand(data) + " (this directory is a copy of " + last.Data + ": never run both)"
 	}
-	return s.command(data)
+	return s.serveCommand(data)
 }
 
-// command returns the command that starts a node which has its configuration from s, and its
-// data in a folder.
-func (s source) command(data string) string {
-	s.find()
-	data = shellWord(data)
+// serveCommand returns the "covey serve" command line for this configuration and data directory.
+func (s configSource) serveCommand(data string) string {
+	s.applyDefaults()
+	data = shellQuote(data)
 	if s.file == "" {
 		return "covey serve --data " + data
 	}
-	file := shellWord(absolute(s.file))
-	if _, said := s.getenv(dataVariable); said || s.data != "" {
+	file := shellQuote(absolute(s.file))
+	if _, inEnv := s.getenv(dataVariable); inEnv || s.data != "" {
 		return "covey serve --config " + file + " --data " + data
 	}
 	return "covey serve --config " + file
 }
 
-// named says where the path of the data folder comes from.
-func (s source) named() string {
-	s.find()
-	switch _, said := s.getenv(dataVariable); {
+// dataOrigin describes where the path of the data directory came from.
+func (s configSource) dataOrigin() string {
+	s.applyDefaults()
+	switch _, inEnv := s.getenv(dataVariable); {
 	case s.data != "":
 		return "--data"
-	case said && s.file != "":
-		return dataVariable + " in the environment, which counts more than " + s.file
-	case said:
+	case inEnv && s.file != "":
+		return dataVariable + " in the environment, which overrides " + s.file
+	case inEnv:
 		return dataVariable + " in the environment"
 	case s.file != "":
 		return s.file
 	}
-	return "where packages have it"
+	return "the built-in default"
 }
 
-func isThere(path string) bool {
+func exists(path string) bool {
 	_, err := os.Stat(path)
 	return path != "" && err == nil
 }
 
 // load reads the configuration.
-func (s source) load() (node.Config, error) {
-	usual := s.find()
-	over := fileConfig{}
+func (s configSource) load() (node.Config, error) {
+	standardDir := s.applyDefaults()
+	overrides := fileConfig{}
 	if s.file != "" {
-		if err := over.read(s.file); err != nil {
+		if err := overrides.read(s.file); err != nil {
 			return node.Config{}, err
 		}
 	}
-	if err := over.environ(s.getenv); err != nil {
+	if err := overrides.applyEnv(s.getenv); err != nil {
 		return node.Config{}, err
 	}
-	if err := over.apply(s.flags); err != nil {
+	if err := overrides.applyFlags(s.flags); err != nil {
 		return node.Config{}, err
 	}
-	data := cmp.Or(s.data, over.Node.Data, usual)
+	data := cmp.Or(s.data, overrides.Node.Data, standardDir)
 	if data == "" {
-		return node.Config{}, errors.New("no data folder: give --data DIR, or [node] data in --config FILE, or " + dataVariable + noneUsual(s.usual))
+		return node.Config{}, errors.New("no data directory: use --data DIR, set [node] data in --config FILE, or set " + dataVariable + missingPathsNote(s.standard))
 	}
-	if strings.HasPrefix(data, "~") && !isThere(data) {
-		return node.Config{}, fmt.Errorf("data folder %s: nobody puts your home in the place of ~ there: write --data ~/… with a blank, or the whole path", data)
+	if strings.HasPrefix(data, "~") && !exists(data) {
+		return node.Config{}, fmt.Errorf("data directory %s: ~ is not expanded here: write --data ~/… with a space, or use the full path", data)
 	}
 	data, err := filepath.Abs(data)
 	if err != nil {
-		return node.Config{}, fmt.Errorf("data folder: %w", err)
+		return node.Config{}, fmt.Errorf("data directory: %w", err)
 	}
 	cfg := node.DefaultConfig(data, s.offset)
-	merge(reflect.ValueOf(&cfg).Elem(), reflect.ValueOf(&over.Config).Elem(), over.set)
+	merge(reflect.ValueOf(&cfg).Elem(), reflect.ValueOf(&overrides.Config).Elem(), overrides.set)
 	cfg.Node.Data = data
 	return cfg, nil
 }
 
-func noneUsual(p places) string {
+func missingPathsNote(p installPaths) string {
 	if p.data == "" {
 		return ""
 	}
-	return fmt.Sprintf("; there is no %s and no %s", p.file, p.data)
+	return fmt.Sprintf("; neither %s nor %s exists", p.file, p.data)
 }
 
-// fileConfig is a configuration in which it is known which keys were given.
+// A fileConfig is a configuration that records which keys were set explicitly.
 type fileConfig struct {
 	node.Config
 	set map[string]bool // "table.key"
 }
 
-// read reads a TOML file; a key that is not known is an error that shows its
-// line.
+// read reads a TOML file. An unknown key is an error, reported with its line number.
 func (f *fileConfig) read(name string) error {
 	file, err := os.Open(name)
 	if err != nil {
@@ -192,8 +191,8 @@ func (f *fileConfig) read(name string) error {
 		return fmt.Errorf("configuration %s is in UTF-16: save it as UTF-8", name)
 	}
 	b = bytes.TrimPrefix(b, []byte("\ufeff"))
-	read := reflect.New(withUnits(reflect.TypeFor[node.Config]()))
-	if err := toml.NewDecoder(bytes.NewReader(b)).DisallowUnknownFields().Decode(read.Interface()); err != nil {
+	decoded := reflect.New(withUnits(reflect.TypeFor[node.Config]()))
+	if err := toml.NewDecoder(bytes.NewReader(b)).DisallowUnknownFields().Decode(decoded.Interface()); err != nil {
 		return fmt.Errorf("configuration %s: %s", name, explainTOML(b, err))
 	}
 	var given map[string]map[string]any
@@ -203,20 +202,20 @@ func (f *fileConfig) read(name string) error {
 	f.set = make(map[string]bool)
 	for table, keys := range given {
 		for key := range keys {
-			f.set[strings.ToLower(table+"."+key)] = true // the decoder takes [Node] for [node]
+			f.set[strings.ToLower(table+"."+key)] = true // the decoder ignores case
 		}
 	}
-	merge(reflect.ValueOf(&f.Config).Elem(), read.Elem(), f.set)
+	merge(reflect.ValueOf(&f.Config).Elem(), decoded.Elem(), f.set)
 	return nil
 }
 
-// environ applies COVEY_TABLE_KEY variables; lists are separated by commas.
-func (f *fileConfig) environ(getenv func(string) (string, bool)) error {
+// applyEnv applies the COVEY_TABLE_KEY environment variables. Lists are comma-separated.
+func (f *fileConfig) applyEnv(getenv func(string) (string, bool)) error {
 	if f.set == nil {
 		f.set = make(map[string]bool)
 	}
 	return eachKey(reflect.ValueOf(&f.Config).Elem(), func(path string, v reflect.Value) error {
-		name := variable(path)
+		name := envName(path)
 		text, ok := getenv(name)
 		if !ok {
 			return nil
@@ -229,8 +228,8 @@ func (f *fileConfig) environ(getenv func(string) (string, bool)) error {
 	})
 }
 
-// apply applies what the command line says of keys.
-func (f *fileConfig) apply(flags map[string]string) error {
+// applyFlags applies the keys set on the command line.
+func (f *fileConfig) applyFlags(flags map[string]string) error {
 	return eachKey(reflect.ValueOf(&f.Config).Elem(), func(path string, v reflect.Value) error {
 		text, ok := flags[path]
 		if !ok {
@@ -277,13 +276,13 @@ func setText(v reflect.Value, text string) error {
 	case reflect.Bool:
 		b, err := strconv.ParseBool(text)
 		if err != nil {
-			return errors.New("want true or false")
+			return errors.New("expected true or false")
 		}
 		v.SetBool(b)
 	case reflect.Int:
 		n, err := strconv.ParseInt(text, 10, 64)
 		if err != nil {
-			return errors.New("want a whole number")
+			return errors.New("expected an integer")
 		}
 		v.SetInt(n)
 	case reflect.Slice:
@@ -300,7 +299,7 @@ func setText(v reflect.Value, text string) error {
 	return nil
 }
 
-// merge copies the keys that were given from one configuration to another.
+// merge copies the explicitly set keys from one configuration to another.
 func merge(to, from reflect.Value, given map[string]bool) {
 	values := make(map[string]reflect.Value)
 	_ = eachKey(from, func(path string, v reflect.Value) error { values[path] = v; return nil })

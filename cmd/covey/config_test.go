@@ -33,7 +33,7 @@ func configFile(t *testing.T, content string) string {
 const sample = "../../deploy/covey.toml"
 
 func TestSampleFileIsTheDefaults(t *testing.T) {
-	got, err := source{file: sample, getenv: environment(nil)}.load()
+	got, err := configSource{file: sample, getenv: environment(nil)}.load()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,7 +96,7 @@ func TestEveryKeyIsAVariable(t *testing.T) {
 			text, want = "/other", reflect.ValueOf("/other")
 			vars["COVEY_NODE_DATA"] = text
 		}
-		cfg, err := source{getenv: environment(vars)}.load()
+		cfg, err := configSource{getenv: environment(vars)}.load()
 		if err != nil {
 			t.Errorf("%s: %v", path, err)
 			return nil
@@ -115,19 +115,19 @@ func TestPrecedence(t *testing.T) {
 	env := map[string]string{"COVEY_NODE_DATA": "/env", "COVEY_LIMITS_QUOTA": "8", "COVEY_LISTEN_POP3S": "", "COVEY_CLUSTER_JOIN": "c:3"}
 	for _, tt := range []struct {
 		name string
-		s    source
+		s    configSource
 		want func(*node.Config)
 	}{
-		{"defaults", source{data: "/flag", getenv: environment(nil)}, func(c *node.Config) { *c = node.DefaultConfig("/flag", 0) }},
-		{"offset", source{data: "/flag", offset: 10000, getenv: environment(nil)}, func(c *node.Config) { *c = node.DefaultConfig("/flag", 10000) }},
-		{"file", source{file: file, getenv: environment(nil)}, func(*node.Config) {}},
-		{"environment", source{file: file, getenv: environment(env)}, func(c *node.Config) {
+		{"defaults", configSource{data: "/flag", getenv: environment(nil)}, func(c *node.Config) { *c = node.DefaultConfig("/flag", 0) }},
+		{"offset", configSource{data: "/flag", offset: 10000, getenv: environment(nil)}, func(c *node.Config) { *c = node.DefaultConfig("/flag", 10000) }},
+		{"file", configSource{file: file, getenv: environment(nil)}, func(*node.Config) {}},
+		{"environment", configSource{file: file, getenv: environment(env)}, func(c *node.Config) {
 			*c = node.DefaultConfig("/env", 0) // the LMTP socket lies in the data folder
 			c.Node.Hostname, c.Limits.Recipients, c.Limits.Quota = "file.example", 7, 8
 			c.Listen.POP3, c.Listen.POP3S = []string{}, []string{}
 			c.Cluster.Join, c.Cluster.Replicas = []string{"c:3"}, 1
 		}},
-		{"command line", source{file: file, data: "/flag", flags: (&serveCmd{
+		{"command line", configSource{file: file, data: "/flag", flags: (&serveCmd{
 			Join: []string{"a:1", "b:2"}, SecretFile: "/secret", Init: true, Replicas: 5,
 		}).flags(), getenv: environment(env)}, func(c *node.Config) {
 			*c = node.DefaultConfig("/flag", 0)
@@ -150,7 +150,7 @@ func TestPrecedence(t *testing.T) {
 			}
 		})
 	}
-	got, err := source{data: "relative", getenv: environment(nil)}.load()
+	got, err := configSource{data: "relative", getenv: environment(nil)}.load()
 	if err != nil || !filepath.IsAbs(got.Node.Data) {
 		t.Errorf("relative folder: got %q, %v; want an absolute path", got.Node.Data, err)
 	}
@@ -161,18 +161,18 @@ func TestBadConfiguration(t *testing.T) {
 		{"unknown key", "[node]\ndata = \"/d\"\ncolour = \"red\"\n", `line 3: unknown key "node.colour"`},
 		{"unknown table", "[node]\n\n[nodes]\nx = 1\n", `line 3: unknown key "nodes"`},
 		{"key without table", "data = \"/d\"\n", `line 1: unknown key "data"`},
-		{"number for a list", "[listen]\nsmtp = 25\n", "line 2, column 8: [listen] smtp: want a list"},
-		{"number in a list", "[listen]\nsmtp = [25]\n", "line 2, column 9: [listen] smtp: want a list of texts"},
-		{"text for a list", "[outbound]\nresolver = \"::1\"\n", "[outbound] resolver: want a list"},
-		{"text for a number", "[limits]\n\nrecipients = \"many\"\n", "line 3, column 14: [limits] recipients: want a whole number"},
-		{"text for yes or no", "[node]\ndebug = \"yes\"\n", "[node] debug: want true or false"},
-		{"number for text", "[node]\nhostname = 7\n", "[node] hostname: want text"},
-		{"not a size", "[limits]\nquota = \"much\"\n", "[limits] quota: want a size"},
-		{"value for a table", "node = 7\n", "want a line [node]"},
-		{"text without marks", "[node]\nhostname = mail.example.org\n", "line 2, column 12: text needs plain quotation marks"},
-		{"path without marks", "[node]\ndata = /var/lib/covey\n", "text needs plain quotation marks"},
-		{"marks of a word processor", "[node]\r\nhostname = “mail.example.org”\r\n", "text needs plain quotation marks"},
-		{"bad duration", "[limits]\ncheckpoint_every = \"soon\"\n", "line 2, column 20: [limits] checkpoint_every: want a time"},
+		{"number for a list", "[listen]\nsmtp = 25\n", "line 2, column 8: [listen] smtp: expected a list"},
+		{"number in a list", "[listen]\nsmtp = [25]\n", "line 2, column 9: [listen] smtp: expected a list of strings"},
+		{"text for a list", "[outbound]\nresolver = \"::1\"\n", "[outbound] resolver: expected a list"},
+		{"text for a number", "[limits]\n\nrecipients = \"many\"\n", "line 3, column 14: [limits] recipients: expected an integer"},
+		{"text for yes or no", "[node]\ndebug = \"yes\"\n", "[node] debug: expected true or false"},
+		{"number for text", "[node]\nhostname = 7\n", "[node] hostname: expected a string"},
+		{"not a size", "[limits]\nquota = \"much\"\n", "[limits] quota: expected a size"},
+		{"value for a table", "node = 7\n", "write [node] on its own line"},
+		{"text without marks", "[node]\nhostname = mail.example.org\n", "line 2, column 12: a string must be in straight double quotes"},
+		{"path without marks", "[node]\ndata = /var/lib/covey\n", "a string must be in straight double quotes"},
+		{"marks of a word processor", "[node]\r\nhostname = “mail.example.org”\r\n", "a string must be in straight double quotes"},
+		{"bad duration", "[limits]\ncheckpoint_every = \"soon\"\n", "line 2, column 20: [limits] checkpoint_every: expected a non-negative duration"},
 		{"negative duration", "[limits]\ncheckpoint_every = \"-1s\"\n", "negative"},
 		{"not TOML", "[node\n", "line 1"},
 		{"twice", "[node]\ndata = \"/a\"\ndata = \"/b\"\n", "data"},
@@ -180,7 +180,7 @@ func TestBadConfiguration(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			name := configFile(t, tt.file)
-			_, err := source{file: name, data: "/data", getenv: environment(nil)}.load()
+			_, err := configSource{file: name, data: "/data", getenv: environment(nil)}.load()
 			if err == nil || !strings.Contains(err.Error(), tt.say) || !strings.Contains(err.Error(), name) {
 				t.Errorf("got %v, want an error with the file's name and %q", err, tt.say)
 			}
@@ -189,15 +189,15 @@ func TestBadConfiguration(t *testing.T) {
 	for name, value := range map[string]string{
 		"COVEY_NODE_DEBUG": "perhaps", "COVEY_LIMITS_QUOTA": "much", "COVEY_LIMITS_CHECKPOINT_EVERY": "soon",
 	} {
-		_, err := source{data: "/data", getenv: environment(map[string]string{name: value})}.load()
+		_, err := configSource{data: "/data", getenv: environment(map[string]string{name: value})}.load()
 		if err == nil || !strings.Contains(err.Error(), name+"=\""+value+"\"") {
 			t.Errorf("%s=%s: got %v, want an error that names it", name, value, err)
 		}
 	}
-	if _, err := (source{getenv: environment(nil)}).load(); err == nil || !strings.Contains(err.Error(), "--data DIR") {
-		t.Errorf("no data folder: got %v", err)
+	if _, err := (configSource{getenv: environment(nil)}).load(); err == nil || !strings.Contains(err.Error(), "--data DIR") {
+		t.Errorf("no data directory: got %v", err)
 	}
-	if _, err := (source{file: "/no/such/file", getenv: environment(nil)}).load(); err == nil || !strings.Contains(err.Error(), "/no/such/file") {
+	if _, err := (configSource{file: "/no/such/file", getenv: environment(nil)}).load(); err == nil || !strings.Contains(err.Error(), "/no/such/file") {
 		t.Errorf("no file: got %v", err)
 	}
 }
@@ -214,7 +214,7 @@ func TestUnits(t *testing.T) {
 	} {
 		want0 := node.DefaultConfig("/data", 0)
 		want(&want0)
-		got, err := source{file: configFile(t, text), data: "/data", getenv: environment(nil)}.load()
+		got, err := configSource{file: configFile(t, text), data: "/data", getenv: environment(nil)}.load()
 		if err != nil {
 			t.Errorf("%s: %v", text, err)
 		} else if d := cmp.Diff(want0, got); d != "" {
@@ -222,11 +222,11 @@ func TestUnits(t *testing.T) {
 		}
 	}
 	env := map[string]string{"COVEY_LIMITS_QUOTA": "2GiB", "COVEY_LIMITS_CHECKPOINT_EVERY": "60"}
-	got, err := source{data: "/data", getenv: environment(env)}.load()
+	got, err := configSource{data: "/data", getenv: environment(env)}.load()
 	if err != nil || got.Limits.Quota != 2<<30 || got.Limits.CheckpointEvery != node.Duration(time.Minute) {
 		t.Errorf("environment: %+v, %v", got.Limits, err)
 	}
-	if _, err := (source{file: configFile(t, "\xff\xfe[\x00"), data: "/data", getenv: environment(nil)}).load(); err == nil || !strings.Contains(err.Error(), "UTF-16") {
+	if _, err := (configSource{file: configFile(t, "\xff\xfe[\x00"), data: "/data", getenv: environment(nil)}).load(); err == nil || !strings.Contains(err.Error(), "UTF-16") {
 		t.Errorf("UTF-16: got %v", err)
 	}
 }
@@ -237,15 +237,15 @@ func TestUsualPlaces(t *testing.T) {
 	file := configFile(t, "[node]\nhostname = \"usual.example\"")
 	for _, tt := range []struct {
 		name           string
-		s              source
+		s              configSource
 		data, hostname string
 	}{
-		{"folder", source{usual: places{file: "/no/such/file", data: dir}}, dir, ""},
-		{"file", source{usual: places{file: file, data: "/made/later"}}, "/made/later", "usual.example"},
-		{"another file", source{file: configFile(t, "[node]\ndata = \"/other\""), usual: places{file: file, data: dir}}, "/other", ""},
-		{"file without a folder", source{file: configFile(t, ""), usual: places{file: file, data: dir}}, dir, ""},
-		{"command line", source{data: "/flag", usual: places{file: file, data: dir}}, "/flag", ""},
-		{"environment", source{getenv: environment(map[string]string{"COVEY_NODE_DATA": "/env"}), usual: places{file: file, data: dir}}, "/env", ""},
+		{"folder", configSource{standard: installPaths{file: "/no/such/file", data: dir}}, dir, ""},
+		{"file", configSource{standard: installPaths{file: file, data: "/made/later"}}, "/made/later", "usual.example"},
+		{"another file", configSource{file: configFile(t, "[node]\ndata = \"/other\""), standard: installPaths{file: file, data: dir}}, "/other", ""},
+		{"file without a folder", configSource{file: configFile(t, ""), standard: installPaths{file: file, data: dir}}, dir, ""},
+		{"command line", configSource{data: "/flag", standard: installPaths{file: file, data: dir}}, "/flag", ""},
+		{"environment", configSource{getenv: environment(map[string]string{"COVEY_NODE_DATA": "/env"}), standard: installPaths{file: file, data: dir}}, "/env", ""},
 	} {
 		if tt.s.getenv == nil {
 			tt.s.getenv = environment(nil)
@@ -255,7 +255,7 @@ func TestUsualPlaces(t *testing.T) {
 			t.Errorf("%s: got %q of %q, %v; want %q of %q", tt.name, got.Node.Data, got.Node.Hostname, err, tt.data, tt.hostname)
 		}
 	}
-	_, err := source{getenv: environment(nil), usual: places{file: "/no/file", data: "/no/folder"}}.load()
+	_, err := configSource{getenv: environment(nil), standard: installPaths{file: "/no/file", data: "/no/folder"}}.load()
 	if err == nil || !strings.Contains(err.Error(), "/no/folder") {
 		t.Errorf("neither: got %v", err)
 	}
@@ -263,20 +263,20 @@ func TestUsualPlaces(t *testing.T) {
 
 // The README's command names the folder, and so leaves out a file that was written for it later.
 func TestUsualFileIsPassedOver(t *testing.T) {
-	usual := places{file: configFile(t, ""), data: "/usual"}
+	usual := installPaths{file: configFile(t, ""), data: "/usual"}
 	for _, tt := range []struct {
-		s    source
+		s    configSource
 		want bool
 	}{
-		{source{data: "/usual", usual: usual}, true},
-		{source{data: "/other", usual: usual}, false},
-		{source{data: "/usual", usual: usual, file: usual.file}, false},
-		{source{data: "/usual", usual: places{file: "/no/file", data: "/usual"}}, false},
-		{source{usual: usual}, false},
+		{configSource{data: "/usual", standard: usual}, true},
+		{configSource{data: "/other", standard: usual}, false},
+		{configSource{data: "/usual", standard: usual, file: usual.file}, false},
+		{configSource{data: "/usual", standard: installPaths{file: "/no/file", data: "/usual"}}, false},
+		{configSource{standard: usual}, false},
 	} {
 		tt.s.getenv = environment(nil)
 		cfg, err := tt.s.load()
-		if got := tt.s.passesOver(cfg.Node.Data); got != tt.want || err != nil {
+		if got := tt.s.ignoresStandardFile(cfg.Node.Data); got != tt.want || err != nil {
 			t.Errorf("%+v: got %v, %v; want %v", tt.s, got, err, tt.want)
 		}
 	}
@@ -288,23 +288,23 @@ func TestHowToStart(t *testing.T) {
 	file := configFile(t, "")
 	env := environment(map[string]string{"COVEY_NODE_DATA": dir})
 	for _, tt := range []struct {
-		s              source
+		s              configSource
 		command, named string
 	}{
-		{source{data: dir, getenv: env, usual: places{file: file}}, "covey serve --data " + dir, "--data"},
-		{source{usual: places{file: "/no/file", data: dir}}, "covey serve --data " + dir, "where packages have it"},
-		{source{usual: places{file: file, data: dir}}, "covey serve --config " + file, file},
-		{source{file: file}, "covey serve --config " + file, file},
-		{source{file: file, getenv: env}, "covey serve --config " + file + " --data " + dir, "COVEY_NODE_DATA in the environment, which counts more than " + file},
-		{source{getenv: env}, "covey serve --data " + dir, "COVEY_NODE_DATA in the environment"},
+		{configSource{data: dir, getenv: env, standard: installPaths{file: file}}, "covey serve --data " + dir, "--data"},
+		{configSource{standard: installPaths{file: "/no/file", data: dir}}, "covey serve --data " + dir, "the built-in default"},
+		{configSource{standard: installPaths{file: file, data: dir}}, "covey serve --config " + file, file},
+		{configSource{file: file}, "covey serve --config " + file, file},
+		{configSource{file: file, getenv: env}, "covey serve --config " + file + " --data " + dir, "COVEY_NODE_DATA in the environment, which overrides " + file},
+		{configSource{getenv: env}, "covey serve --data " + dir, "COVEY_NODE_DATA in the environment"},
 	} {
 		if tt.s.getenv == nil {
 			tt.s.getenv = environment(nil)
 		}
-		if got := tt.s.command(dir); got != tt.command {
+		if got := tt.s.serveCommand(dir); got != tt.command {
 			t.Errorf("to start: %s, want %s", got, tt.command)
 		}
-		if got := tt.s.named(); got != tt.named {
+		if got := tt.s.dataOrigin(); got != tt.named {
 			t.Errorf("the folder is from %s, want %s", got, tt.named)
 		}
 	}
@@ -331,6 +331,6 @@ func FuzzConfig(f *testing.F) {
 		if err := os.WriteFile(name, b, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		_, _ = source{file: name, data: "/data", getenv: environment(map[string]string{"COVEY_LIMITS_RECIPIENTS": string(b)})}.load()
+		_, _ = configSource{file: name, data: "/data", getenv: environment(map[string]string{"COVEY_LIMITS_RECIPIENTS": string(b)})}.load()
 	})
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/covey-mail/covey/node"
 )
 
-// explainTOML says what is wrong with a configuration, and in which line.
+// explainTOML describes an error in a configuration file, with its line number.
 func explainTOML(file []byte, err error) string {
 	var strict *toml.StrictMissingError
 	if errors.As(err, &strict) && len(strict.Errors) > 0 {
@@ -29,20 +29,21 @@ func explainTOML(file []byte, err error) string {
 	row, col := dec.Position()
 	where := fmt.Sprintf("line %d, column %d: ", row, col)
 	if toml.Unmarshal(file, new(map[string]any)) != nil {
-		if bareText(file, row) {
-			return where + `text needs plain quotation marks around it, such as "mail.example.org"`
+		if isUnquoted(file, row) {
+			return where + `a string must be in straight double quotes, as in "mail.example.org"`
 		}
 		return where + dec.Error()
 	}
-	// It is TOML, and a value is not what its key wants. The library would show our types.
+	// The syntax is valid, but a value has the wrong type. The library's message would name Go
+	// types.
 	key := dec.Key()
 	if len(key) == 1 {
-		return where + fmt.Sprintf("%s is a table: want a line [%s], and its keys below that", key[0], key[0])
+		return where + fmt.Sprintf("%s is a table: write [%s] on its own line, with its keys below it", key[0], key[0])
 	}
 	want := ""
 	_ = eachKey(reflect.ValueOf(new(node.Config)).Elem(), func(path string, v reflect.Value) error {
 		if len(key) > 1 && path == key[0]+"."+key[1] {
-			want = fmt.Sprintf("[%s] %s: want %s", key[0], key[1], wanted(v))
+			want = fmt.Sprintf("[%s] %s: expected %s", key[0], key[1], valueSyntax(v))
 		}
 		return nil
 	})
@@ -52,27 +53,27 @@ func explainTOML(file []byte, err error) string {
 	return where + want
 }
 
-// wanted says how the value of a key is written.
-func wanted(v reflect.Value) string {
+// valueSyntax describes the values that a key accepts.
+func valueSyntax(v reflect.Value) string {
 	if _, ok := v.Interface().(node.Duration); ok {
-		return `a time that is not negative, such as "90s" or "10m"`
+		return `a non-negative duration, such as "90s" or "10m"`
 	}
 	switch v.Kind() {
 	case reflect.Slice:
-		return `a list of texts, such as ["…", "…"]`
+		return `a list of strings, such as ["…", "…"]`
 	case reflect.String:
-		return `text in quotation marks, "…"`
+		return `a string in double quotes`
 	case reflect.Bool:
 		return "true or false"
 	case reflect.Int64:
-		return `a size such as "512MiB", or a number of octets`
+		return `a size such as "512MiB", or a number of bytes`
 	}
-	return "a whole number"
+	return "an integer"
 }
 
-// bareText reports whether the value in a line begins with a letter, as a path or an address
-// does, or with the quotation marks that word processors make of plain ones.
-func bareText(file []byte, row int) bool {
+// isUnquoted reports whether the value on a line looks like a string without quotes: it starts like
+// a name, path or address, or with a word processor's curly quotes.
+func isUnquoted(file []byte, row int) bool {
 	lines := bytes.Split(file, []byte("\n"))
 	if row > len(lines) {
 		return false

@@ -14,27 +14,27 @@ import (
 	"github.com/covey-mail/covey/internal/lda"
 )
 
-// deliverCmd is for help and manual: the agent reads its command line itself, which MTAs
-// write for other programs.
+// deliverCmd exists only for the help and the manual page. The delivery agent parses its own
+// command line, because MTAs pass it options meant for other agents.
 type deliverCmd struct {
-	Recipients []string `arg:"" optional:"" name:"recipient" help:"Address that gets the message; without one RECIPIENT of the environment."`
+	Recipients []string `arg:"" optional:"" name:"recipient" help:"Recipient address (default: the RECIPIENT environment variable)."`
 }
 
 // Help returns the end of the command's help.
 func (deliverCmd) Help() string {
-	return "It is covey-deliver, which starts faster. Exit codes: " + strings.ReplaceAll(lda.ExitCodes, "\n", " ")
+	return "The covey-deliver binary does the same and starts faster. Exit codes: " + strings.ReplaceAll(lda.ExitCodes, "\n", " ")
 }
 
-// deliver is the local delivery agent. Its exit codes and what it prints are for MTAs.
+// deliver runs the local delivery agent. Its exit codes and output are meant for MTAs.
 func deliver(ctx context.Context, args []string, io stdio) int {
-	signal.Ignore(syscall.SIGPIPE) // the exit code counts, whoever still listens
+	signal.Ignore(syscall.SIGPIPE) // the exit code matters even if nobody reads the output
 	return lda.Run(ctx, lda.Call{
 		Name: "covey deliver", Version: programVersion(), Args: args, Getenv: os.LookupEnv,
 		In: io.in, Out: io.out, Err: io.err,
 	})
 }
 
-// describeDeliver gives the command in help and manual the flags that the agent takes.
+// describeDeliver adds the delivery agent's flags to the help and the manual page.
 func describeDeliver(app *kong.Application) {
 	i := slices.IndexFunc(app.Children, func(n *kong.Node) bool { return n.Name == "deliver" })
 	node := app.Children[i]

@@ -15,21 +15,21 @@ import (
 )
 
 type demoCmd struct {
-	Keep string `help:"Keep the data in this folder instead of a temporary one." placeholder:"DIR"`
+	Keep string `help:"Keep the data in this directory instead of a temporary one." placeholder:"DIR"`
 	Log  bool   `help:"Show the node's log."`
 }
 
-// Names of the demo. The password is for a node on loopback that lives as long as
-// the command.
+// Demo settings. The fixed password is acceptable because the node listens only on loopback and
+// stops with the command.
 const (
 	demoDomain   = "example.org"
 	demoPassword = "covey"
 	demoOffset   = 10000
 )
 
-// Run runs a node with two accounts until ctx ends.
+// Run runs a node with two accounts until ctx is canceled.
 func (c *demoCmd) Run(ctx context.Context, io stdio) (err error) {
-	ctx, io, stop := io.whileRead(ctx)
+	ctx, io, stop := io.cancelOnHangup(ctx)
 	defer stop()
 	dir := c.Keep
 	if dir == "" {
@@ -41,13 +41,13 @@ func (c *demoCmd) Run(ctx context.Context, io stdio) (err error) {
 	if dir, err = filepath.Abs(dir); err != nil {
 		return err
 	}
-	others, err := openSink(io.out)
+	remote, err := openSink(io.out)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, others.close()) }()
+	defer func() { err = errors.Join(err, remote.close()) }()
 	cfg := demoConfig(dir)
-	cfg.Outbound.Disabled, cfg.Outbound.Smarthost = false, others.address()
+	cfg.Outbound.Disabled, cfg.Outbound.Smarthost = false, remote.address()
 	cfg.Version, cfg.Files = programVersion(), openFiles()
 	if c.Log {
 		cfg.Logger = logger(io.err, false)
@@ -60,7 +60,7 @@ func (c *demoCmd) Run(ctx context.Context, io stdio) (err error) {
 	if err := demoAccounts(ctx, dir); err != nil {
 		return err
 	}
-	if err := c.help(io, dir, n.Listening()); err != nil {
+	if err := c.printGuide(io, dir, n.Listening()); err != nil {
 		return err
 	}
 	select {
@@ -71,15 +71,15 @@ func (c *demoCmd) Run(ctx context.Context, io stdio) (err error) {
 	return nil
 }
 
-// demoConfig is a small node on loopback: ports as usual plus 10,000 where they
-// are free, any where they are not.
+// demoConfig returns the configuration of a small node on loopback. Each service uses its standard
+// port plus 10,000, or any free port if that one is in use.
 func demoConfig(dir string) node.Config {
 	cfg := node.DefaultConfig(dir, demoOffset)
 	cfg.Node.Hostname = "mail." + demoDomain
 	cfg.Cluster.Shards = 4
-	cfg.Outbound.Disabled = true // nothing leaves for the Internet, whoever uses this
+	cfg.Outbound.Disabled = true // never send to the Internet
 	l := &cfg.Listen
-	l.HTTP = []string{":18080"} // browsers refuse 10080
+	l.HTTP = []string{":18080"} // browsers block port 10080
 	for _, list := range []*[]string{
 		&l.SMTP, &l.Submission, &l.Submissions, &l.LMTP, &l.IMAP, &l.IMAPS, &l.POP3, &l.POP3S, &l.HTTP, &l.Metrics,
 	} {
@@ -87,7 +87,7 @@ func demoConfig(dir string) node.Config {
 			(*list)[i] = freeOnLoopback(addr)
 		}
 	}
-	l.Peer, l.Gossip = nil, nil // nobody will join
+	l.Peer, l.Gossip = nil, nil // no other node will join
 	return cfg
 }
 
@@ -108,7 +108,8 @@ func freeOnLoopback(addr string) string {
 	return addr
 }
 
-// demoAccounts makes what the demo needs; in a kept folder it may be there.
+// demoAccounts creates the demo domain and accounts, unless a directory kept from an earlier run
+// already has a domain.
 func demoAccounts(ctx context.Context, dir string) error {
 	c := admin.NewClient(dir)
 	defer c.Close()
@@ -129,15 +130,15 @@ func demoAccounts(ctx context.Context, dir string) error {
 	return nil
 }
 
-// self is how the reader of the demo's lines can run this program again.
-func self() string {
+// selfCommand returns the command with which the user can run this binary again.
+func selfCommand() string {
 	if strings.Contains(os.Args[0], "go-build") {
 		return "go run ./cmd/covey"
 	}
 	return os.Args[0]
 }
 
-const demoText = `Covey runs. Mail in a browser: http://{{.At.http}}/
+const demoText = `Covey is running. Webmail: http://{{.At.http}}/
 
 Accounts: alice@{{.Domain}} and bob@{{.Domain}}, password {{.Password}}. Data: {{.Dir}}
 
@@ -148,25 +149,25 @@ Send alice a message:
   swaks --server {{.At.submission}} --tls --auth PLAIN --auth-user bob@{{.Domain}} --auth-password {{.Password}} \
     --from bob@{{.Domain}} --to alice@{{.Domain}}
 
-Send somebody elsewhere one. A server on this machine stands for all others: nothing leaves it, and what comes there is shown
-here. There is no nobody@ anywhere: bob gets a report.
-  printf 'From: bob@{{.Domain}}\nTo: ann@example.com\nSubject: Hello\n\nFar away.\n' |
+Send an outbound message. It never leaves this machine: a local test server receives it and prints a line here.
+To see a bounce, send to nobody@example.com instead.
+  printf 'From: bob@{{.Domain}}\nTo: ann@example.com\nSubject: Hello\n\nOutbound mail.\n' |
     curl -sS smtp://{{.At.submission}} -u bob@{{.Domain}}:{{.Password}} --crlf --mail-from bob@{{.Domain}} --mail-rcpt ann@example.com --upload-file -
 
-Read alice's:
+Read alice's mail:
   curl -sS -u alice@{{.Domain}}:{{.Password}} 'imap://{{.At.imap}}/INBOX;MAILINDEX=1'
   curl -sSk -u alice@{{.Domain}}:{{.Password}} imaps://{{.At.imaps}}/
   curl -sS -u alice@{{.Domain}}:{{.Password}} pop3://{{.At.pop3}}/1
   mutt -f 'imap://alice%40{{.Domain}}:{{.Password}}@{{.At.imap}}/INBOX'
 
-Look inside:
+Inspect the node:
   {{.Self}} status --data {{.Dir}}
   curl -sS http://{{.At.metrics}}/metrics
 
-Ctrl-C ends it{{if .Gone}}, and removes the data{{end}}.
+Press Ctrl-C to stop{{if .Temporary}} and delete the data{{end}}.
 `
 
-func (c *demoCmd) help(io stdio, dir string, listening []node.Listening) error {
+func (c *demoCmd) printGuide(io stdio, dir string, listening []node.Listening) error {
 	at := make(map[string]string)
 	for _, l := range listening {
 		if at[l.Service] == "" {
@@ -179,6 +180,6 @@ func (c *demoCmd) help(io stdio, dir string, listening []node.Listening) error {
 	}
 	return t.Execute(io.out, map[string]any{
 		"Domain": demoDomain, "Password": demoPassword, "Dir": dir, "At": at,
-		"Self": self(), "Gone": c.Keep == "",
+		"Self": selfCommand(), "Temporary": c.Keep == "",
 	})
 }

@@ -9,11 +9,11 @@ import (
 
 type domainDNSCmd struct {
 	dataFlags
-	Name  domainName `arg:"" help:"The domain."`
-	Check bool       `help:"Compare with what DNS has, and say what to do; the exit status is 1 if there is anything."`
+	Name  domainName `arg:"" help:"Domain name."`
+	Check bool       `help:"Check the published records and report what needs fixing. Exits with status 1 if anything does."`
 }
 
-// Run prints the records, or what to do about them.
+// Run prints the DNS records, or with --check the changes that are needed.
 func (c *domainDNSCmd) Run(ctx context.Context, io stdio) error {
 	a, err := call[admin.DNSAnswer](ctx, c.dataFlags, admin.DomainDNS, admin.DNSRequest{Domain: string(c.Name), Check: c.Check})
 	if err != nil {
@@ -40,25 +40,24 @@ func (c *domainDNSCmd) Run(ctx context.Context, io stdio) error {
 	case err != nil:
 		return err
 	case unknown > 0:
-		return fmt.Errorf("%s of %s to be put right, and %d not known: DNS could not be asked", counted(todo, "record"), c.Name, unknown)
+		return fmt.Errorf("%s to fix for %s, and %d not checked because DNS lookups failed", plural(todo, "DNS record"), c.Name, unknown)
 	case todo > 0:
-		return fmt.Errorf("%s of %s to be put right", counted(todo, "record"), c.Name)
+		return fmt.Errorf("%s to fix for %s", plural(todo, "DNS record"), c.Name)
 	}
 	return nil
 }
 
-// purposes say what the records are for, in the words of people who set up their first
-// server.
+// purposes explains each kind of record to an administrator who is setting up a first server.
 var purposes = map[string]string{
-	"MX":      "where mail for the domain goes",
-	"address": "where these hosts are",
-	"SPF":     "who may send mail from the domain (SPF)",
-	"DKIM":    "the keys that its mail is signed with (DKIM)",
-	"DMARC":   "what others are to do with mail that is not signed (DMARC)",
-	"PTR":     "the hosts' names by their addresses: for whoever gives you the addresses to set",
+	"MX":      "mail servers for the domain",
+	"address": "addresses of the mail servers",
+	"SPF":     "servers allowed to send mail for the domain (SPF)",
+	"DKIM":    "public keys for verifying signatures (DKIM)",
+	"DMARC":   "policy for mail that fails authentication (DMARC)",
+	"PTR":     "reverse DNS: ask the provider of your IP addresses to set these",
 }
 
-// printZone prints the records as a zone file has them.
+// printZone prints the records in zone file syntax.
 func printZone(io stdio, a admin.DNSAnswer) {
 	last := ""
 	for _, r := range a.Records {
@@ -78,8 +77,8 @@ func printZone(io stdio, a admin.DNSAnswer) {
 
 func zoneLine(r admin.DNSRecord) string { return fmt.Sprintf("%s. IN %s %s", r.Name, r.Type, r.Data) }
 
-// printChecked prints a line for each record that is as it should be, and for others what
-// to do.
+// printChecked prints one line for each correct record, and the required change for each of the
+// others.
 func printChecked(io stdio, a admin.DNSAnswer) {
 	for _, r := range a.Records {
 		if *r.OK {
@@ -90,7 +89,7 @@ func printChecked(io stdio, a admin.DNSAnswer) {
 			fmt.Fprintf(io.out, "?      %-7s  %s: %s\n", r.Purpose, r.Name, r.ToDo)
 			continue
 		}
-		fmt.Fprintf(io.out, "to do  %-7s  %s: %s\n       %s\n", r.Purpose, r.Name, r.ToDo, zoneLine(r))
+		fmt.Fprintf(io.out, "fix    %-7s  %s: %s\n       %s\n", r.Purpose, r.Name, r.ToDo, zoneLine(r))
 	}
 	for _, n := range a.Notes {
 		io.warn("%s", n)

@@ -37,7 +37,7 @@ func TestKeysAndRecords(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitKeys(t, admin.KeySigns)
-	if got := ok(t, "", "domain", "key", "import", "example.org", file, "--selector", "old"); !strings.Contains(got, "key old of example.org signs") {
+	if got := ok(t, "", "domain", "key", "import", "example.org", file, "--selector", "old"); !strings.Contains(got, "key old for example.org is now used for signing") {
 		t.Errorf("key import: %q", got)
 	}
 	ok(t, string(text), "domain", "key", "import", "example.org", "-", "--selector", "again")
@@ -47,7 +47,7 @@ func TestKeysAndRecords(t *testing.T) {
 
 	zone := ok(t, "", "domain", "dns", "example.org")
 	for _, want := range []string{
-		"; who may send mail", "example.org. IN MX 10 mail.example.org.\n", `example.org. IN TXT "v=spf1 ip4:127.0.0.1 ~all"` + "\n",
+		"; servers allowed to send mail", "example.org. IN MX 10 mail.example.org.\n", `example.org. IN TXT "v=spf1 ip4:127.0.0.1 ~all"` + "\n",
 		`old._domainkey.example.org. IN TXT "v=DKIM1; k=rsa; p=`, "1.0.0.127.in-addr.arpa. IN PTR mail.example.org.\n",
 	} {
 		if !strings.Contains(zone, want) {
@@ -55,7 +55,7 @@ func TestKeysAndRecords(t *testing.T) {
 		}
 	}
 	r := covey(t, "", "domain", "dns", "example.org", "--check")
-	if r.code != 1 || !strings.Contains(r.out, "to do  SPF      example.org: there is no SPF record") || !strings.Contains(r.err, "8 records of example.org to be put right") {
+	if r.code != 1 || !strings.Contains(r.out, "fix    SPF      example.org: there is no SPF record") || !strings.Contains(r.err, "8 DNS records to fix for example.org") {
 		t.Errorf("check of nothing: status %d, %s%s", r.code, r.err, r.out)
 	}
 	for line := range strings.Lines(zone) {
@@ -64,24 +64,24 @@ func TestKeysAndRecords(t *testing.T) {
 			dns.Set(name, typ, data)
 		}
 	}
-	if got := ok(t, "", "domain", "dns", "example.org", "--check"); strings.Contains(got, "to do") || strings.Count(got, "ok ") != 8 {
+	if got := ok(t, "", "domain", "dns", "example.org", "--check"); strings.Contains(got, "fix ") || strings.Count(got, "ok ") != 8 {
 		t.Errorf("check of all that was printed:\n%s", got)
 	}
 
 	dns.Fail("_dmarc.example.org", "TXT", dnsstub.ServFail)
 	r = covey(t, "", "domain", "dns", "example.org", "--check")
-	if r.code != 1 || !strings.Contains(r.out, "?      DMARC    _dmarc.example.org: DNS could not be asked") || !strings.Contains(r.err, "0 records of example.org to be put right, and 1 not known") {
+	if r.code != 1 || !strings.Contains(r.out, "?      DMARC    _dmarc.example.org: DNS could not be asked") || !strings.Contains(r.err, "0 DNS records to fix for example.org, and 1 not checked") {
 		t.Errorf("check while DNS does not answer: status %d, %s%s", r.code, r.err, r.out)
 	}
 
-	if got := ok(t, "", "domain", "key", "rotate", "example.org"); !strings.Contains(got, "signs when its record is seen in DNS, or from ") {
+	if got := ok(t, "", "domain", "key", "rotate", "example.org"); !strings.Contains(got, "will be used once its record appears in DNS, or at the latest from ") {
 		t.Errorf("key rotate: %q", got)
 	}
 	// One that was made in the same second as the one before signs a second later.
 	awaitKeys(t, admin.KeyOld, admin.KeyOld, admin.KeySigns, admin.KeyWaits)
 	keys := decoded[[]admin.Key](t, "", "domain", "key", "list", "example.org")
 	signs, waits := keys[2].Selector, keys[3].Selector
-	if got := ok(t, "", "domain", "key", "remove", "example.org", waits); got != "key "+waits+" of example.org removed; "+signs+" signs\n" {
+	if got := ok(t, "", "domain", "key", "remove", "example.org", waits); got != "key "+waits+" for example.org removed; now signing with "+signs+"\n" {
 		t.Errorf("key remove: %q", got)
 	}
 	if got := fails(t, "", "domain", "key", "remove", "example.org", waits); !strings.Contains(got, "covey domain key list example.org") {

@@ -61,7 +61,7 @@ func unknownWord(node *kong.Node, words []string) string {
 	for _, w := range words {
 		name, ok := strings.CutPrefix(strings.Trim(w, ",.:[]"), "--")
 		if !ok {
-			if next, _ := follow(node, []string{w}); next != node {
+			if next, _ := findCommand(node, []string{w}); next != node {
 				node = next
 			} else if len(node.Children) > 0 && regexp.MustCompile(`^[a-z]+$`).MatchString(w) {
 				return "command " + w

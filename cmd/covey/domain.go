@@ -10,15 +10,15 @@ import (
 )
 
 type domainCmd struct {
-	Add    domainAddCmd    `cmd:"" help:"Take mail for a domain."`
-	List   domainListCmd   `cmd:"" help:"List the domains."`
-	Remove domainRemoveCmd `cmd:"" help:"Stop taking mail for a domain; it must have no accounts or aliases."`
-	DNS    domainDNSCmd    `cmd:"" name:"dns" help:"Show the DNS records that a domain needs, and check them."`
-	Key    domainKeyCmd    `cmd:"" help:"Keys that sign mail from a domain (DKIM)."`
+	Add    domainAddCmd    `cmd:"" help:"Add a domain and accept mail for it."`
+	List   domainListCmd   `cmd:"" help:"List domains."`
+	Remove domainRemoveCmd `cmd:"" help:"Remove a domain. It must have no accounts or aliases."`
+	DNS    domainDNSCmd    `cmd:"" name:"dns" help:"Show or check the DNS records that a domain needs."`
+	Key    domainKeyCmd    `cmd:"" help:"Manage DKIM signing keys."`
 }
 
-// A domainName is a domain on the command line. The dot at its end, with which zone files
-// and what domain dns prints have it, is left out.
+// A domainName is a domain on the command line. A trailing dot, as in zone files and the output of
+// "domain dns", is removed.
 type domainName string
 
 // UnmarshalText implements encoding.TextUnmarshaler.
@@ -29,7 +29,7 @@ func (n *domainName) UnmarshalText(b []byte) error {
 
 type domainAddCmd struct {
 	dataFlags
-	Name domainName `arg:"" help:"The domain, such as example.org."`
+	Name domainName `arg:"" help:"Domain name, such as example.org."`
 }
 
 // Run adds the domain.
@@ -40,14 +40,14 @@ func (c *domainAddCmd) Run(ctx context.Context, io stdio) error {
 	}
 	list, err := call[[]admin.Domain](ctx, c.dataFlags, admin.DomainList, admin.Empty{})
 	if err == nil && len(list) == 2 && list[0].Accounts+list[1].Accounts > 0 {
-		io.warn("users log in with their whole address now: the part before the @ is enough only while there is one domain")
+		io.warn("users must now log in with their full address: the part before the @ works only while there is a single domain")
 	}
 	return nil
 }
 
 type domainRemoveCmd struct {
 	dataFlags
-	Name domainName `arg:"" help:"The domain."`
+	Name domainName `arg:"" help:"Domain name."`
 }
 
 // Run removes the domain.
@@ -74,7 +74,7 @@ func (c *domainListCmd) Run(ctx context.Context, io stdio) error {
 	return io.table("domain accounts aliases", rows)
 }
 
-// done prints that something was done, or returns err.
+// done returns err if it is not nil, and otherwise prints the confirmation text.
 func done(io stdio, f dataFlags, err error, text string) error {
 	if err != nil {
 		return err

@@ -8,23 +8,23 @@ import (
 	"time"
 )
 
-// The runtime's collector runs when the heap has grown by what lives in it. A node
-// whose mailboxes rest has little there, so that under load it would collect many
-// times a second, for a tenth of its CPU time. Here the heap may grow instead by
-// what is allocated in gcEvery, within gcRoom. A node that has become quiet is back
-// at the runtime's own measure, and gives back what that would let it keep: thousands
-// of idle sessions are then as large as what they hold, and not twice that.
+// By default the garbage collector runs whenever the heap has doubled. A node has a small live
+// heap, so under load it would collect many times per second and spend a tenth of its CPU time on
+// that. Instead, the heap may grow by the amount allocated in gcInterval, up to gcMaxGrowth.
+//
+// An idle node returns to the default and releases unused memory to the operating system. Thousands
+// of idle sessions then use only their live size, not twice that.
 const (
-	gcEvery = time.Second
-	gcRoom  = 32 << 20
-	gcUsual = 100     // per cent, the runtime's default
-	gcQuiet = 1 << 20 // bytes allocated between two looks
-	gcCalm  = 20      // quiet looks in a row until memory is given back
+	gcInterval      = time.Second
+	gcMaxGrowth     = 32 << 20
+	gcDefault       = 100     // the runtime's default GOGC
+	gcIdleBytes     = 1 << 20 // the node is idle if it allocates fewer bytes per interval
+	gcIdleIntervals = 20      // consecutive idle intervals before memory is released
 )
 
-// limitHeap has the collector keep the Go runtime within its part of a node's memory, unless
-// GOMEMLIMIT says otherwise. The rest is for SQLite's pages, the binary and the kernel's socket
-// buffers. It returns a function that undoes it.
+// limitHeap limits the Go runtime to 5/8 of the node's memory, unless GOMEMLIMIT is set. The rest
+// is for SQLite's pages, the binary and the kernel's socket buffers. It returns a function that
+// restores the previous limit.
 func limitHeap(memory int64) (undo func()) {
 	if os.Getenv("GOMEMLIMIT") != "" || memory <= 0 {
 		return func() {}
@@ -33,39 +33,39 @@ func limitHeap(memory int64) (undo func()) {
 	return func() { debug.SetMemoryLimit(before) }
 }
 
-// A collector paces the runtime's.
-type collector struct {
+// A gcTuner adjusts the garbage collector to the allocation rate.
+type gcTuner struct {
 	samples   []metrics.Sample
-	allocated uint64 // at the last look
-	percent   int    // as set
-	calm      int    // quiet looks in a row
+	allocated uint64 // total at the last sample
+	percent   int    // current GC percentage
+	idle      int    // consecutive idle intervals
 }
 
-func newCollector() *collector {
-	c := &collector{percent: gcUsual, samples: []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}}}
-	c.look()
+func newGCTuner() *gcTuner {
+	c := &gcTuner{percent: gcDefault, samples: []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}}}
+	c.sample()
 	return c
 }
 
-// pace follows the load until ctx ends, then goes back to the default. Where GOGC is
-// set it does nothing: somebody knows better.
-func (c *collector) pace(ctx context.Context) {
+// run tunes the collector until ctx is canceled, and then restores the default. It does nothing if
+// the operator has set GOGC.
+func (c *gcTuner) run(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
-	defer debug.SetGCPercent(gcUsual)
-	tick := time.NewTicker(gcEvery)
+	defer debug.SetGCPercent(gcDefault)
+	tick := time.NewTicker(gcInterval)
 	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			allocated, live := c.look()
-			if c.rests(allocated) {
+			allocated, live := c.sample()
+			if c.shouldRelease(allocated) {
 				debug.FreeOSMemory()
 			}
-			// Setting it stops the world for a moment; small changes are not worth it.
+			// SetGCPercent briefly stops the world, so skip small changes.
 			if p := gcPercent(allocated, live); p > c.percent+c.percent/4 || p < c.percent-c.percent/4 {
 				c.percent = p
 				debug.SetGCPercent(p)
@@ -74,29 +74,29 @@ func (c *collector) pace(ctx context.Context) {
 	}
 }
 
-// look returns what was allocated since the last look, and what the last collection
-// found alive.
-func (c *collector) look() (allocated, live uint64) {
+// sample returns the bytes allocated since the previous sample, and the live heap after the last
+// collection.
+func (c *gcTuner) sample() (allocated, live uint64) {
 	metrics.Read(c.samples)
 	total := c.samples[0].Value.Uint64()
 	allocated, c.allocated = total-c.allocated, total
 	return allocated, c.samples[1].Value.Uint64()
 }
 
-// rests reports whether the node has been quiet for just so long that memory is to
-// be given back: once, until it has been busy again.
-func (c *collector) rests(allocated uint64) bool {
-	if allocated >= gcQuiet {
-		c.calm = 0
+// shouldRelease reports whether the node has just been idle long enough to release memory. It
+// returns true once per idle period.
+func (c *gcTuner) shouldRelease(allocated uint64) bool {
+	if allocated >= gcIdleBytes {
+		c.idle = 0
 		return false
 	}
-	c.calm++
-	return c.calm == gcCalm
+	c.idle++
+	return c.idle == gcIdleIntervals
 }
 
-// gcPercent returns by how much the heap may grow, in per cent of what is live.
+// gcPercent returns the allowed heap growth, as a percentage of the live heap.
 func gcPercent(allocated, live uint64) int {
-	const least = 4 << 20 // the runtime's own least heap
-	room := min(allocated, gcRoom)
-	return max(gcUsual, int(100*room/max(live, least)))
+	const minHeap = 4 << 20 // the runtime's minimum heap size
+	growth := min(allocated, gcMaxGrowth)
+	return max(gcDefault, int(100*growth/max(live, minHeap)))
 }

@@ -9,7 +9,7 @@ import (
 
 type nodeGiveUpCmd struct {
 	dataFlags
-	Node string `arg:"" help:"The node that covey status says the restore is waiting for. Mail that only its backup holds is lost."`
+	Node string `arg:"" help:"The node that the restore is waiting for, as shown by covey status. Mail that exists only in its backup is lost."`
 }
 
 // Run stops the restore from waiting for the node.
@@ -21,6 +21,6 @@ func (c *nodeGiveUpCmd) Run(ctx context.Context, io stdio) error {
 	if c.JSON {
 		return io.json(done)
 	}
-	_, err = fmt.Fprintf(io.out, "the restore continues without node %s: do not start it on its backup, and replace it with covey node replace\n", c.Node)
+	_, err = fmt.Fprintf(io.out, "the restore continues without node %s: do not start it from its backup; replace it with covey node replace\n", c.Node)
 	return err
 }

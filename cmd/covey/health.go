@@ -10,18 +10,18 @@ import (
 
 type healthCmd struct {
 	dataFlags
-	Alive bool `help:"Ask only whether the node runs, ready or not: for whoever starts it again."`
+	Alive bool `help:"Check only that the node is running, even if it is not ready. Use this as a liveness probe."`
 }
 
-// Run fails unless the node is ready, for health checks of containers and units
-// that have no HTTP client.
+// Run returns an error unless the node is ready. It serves as a health check for containers and
+// systemd units that have no HTTP client.
 func (c *healthCmd) Run(ctx context.Context, io stdio) error {
 	h, err := call[admin.Health](ctx, c.dataFlags, admin.NodeHealth, admin.Empty{})
 	if c.Alive {
 		if dir, _ := c.dir(); err != nil && !node.Runs(dir) {
 			return err
 		}
-		h, err = admin.Health{}, nil // it may wait for others, or have much to read
+		h, err = admin.Health{}, nil // it may be waiting for other nodes, or still reading its data
 	}
 	if err != nil {
 		return err

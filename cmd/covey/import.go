@@ -18,17 +18,17 @@ import (
 
 type userImportCmd struct {
 	dataFlags
-	File     string   `arg:"" help:"The file; - for standard input."`
-	DryRun   bool     `help:"Show what the file says, passwords hidden, and make nothing. Needs no node."`
-	Columns  []string `help:"What the columns hold, in their order: address, password, quota, and - for those that do not count." placeholder:"NAME"`
+	File     string   `arg:"" help:"File to import, or - for standard input."`
+	DryRun   bool     `help:"Show how the file is parsed, with passwords hidden, and change nothing. Does not need a running node."`
+	Columns  []string `help:"Column names in order: address, password, quota, or - to ignore a column." placeholder:"NAME"`
 	Encoding string   `help:"Encoding of the file, such as windows-1252, if it is not UTF-8 or UTF-16." placeholder:"NAME"`
 }
 
 // Help implements kong.HelpProvider.
 func (userImportCmd) Help() string {
-	return `Takes lines of an address and a password or {SCHEME}hash, the passwd-files of Dovecot, and tables from spreadsheets (CSV, tabs) in which a column is called password, in any of many languages.
+	return `The file can be a list with an address and a password or {SCHEME}hash on each line, a Dovecot passwd-file, or a CSV or tab-separated table with a column named password (many languages are recognized).
 
-Accounts that exist get the password of the file and keep the rest. A file that can be read in two ways is refused before any account is made; a line that is wrong is refused by itself.`
+For existing accounts, only the password is updated. An ambiguous file is rejected before any account is created. An invalid line is rejected without affecting the others.`
 }
 
 // Run reads the file and sends it to the node.
@@ -48,23 +48,23 @@ func (c *userImportCmd) Run(ctx context.Context, std stdio) error {
 	}
 	c.warn(std, list)
 	if c.DryRun {
-		return c.show(std, list)
+		return c.dryRun(std, list)
 	}
 	client, err := c.client()
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	p := importProgress{std: std, drawn: terminal(std.err), all: list.Accounts, last: time.Now()}
+	p := importProgress{std: std, terminal: isTerminal(std.err), total: list.Accounts, last: time.Now()}
 	total, err := list.Send(ctx, client, p.show)
 	p.clear()
 	if err != nil {
-		return fmt.Errorf("after %s: %w", counted(total.Added+total.Updated, "account"), err)
+		return fmt.Errorf("after %s: %w", plural(total.Added+total.Updated, "account"), err)
 	}
 	return c.report(std, total)
 }
 
-// warn points out a file that has no rows, and short passwords.
+// warn warns about an empty file and about short passwords.
 func (c *userImportCmd) warn(std stdio, list *userfile.File) {
 	rows, short, firstShort := 0, 0, 0
 	for a, err := range list.All() {
@@ -77,57 +77,56 @@ func (c *userImportCmd) warn(std stdio, list *userfile.File) {
 		name = "the input"
 	}
 	if rows == 0 {
-		std.warn("%s contains no accounts: there is nothing to import", name)
+		std.warn("%s contains no accounts: nothing to import", name)
 	}
 	if short > 0 {
 		std.warn("%s has %s of fewer than %d characters, the first on line %d: short passwords are easy to guess",
-			name, counted(short, "password"), shortPassword, firstShort)
+			name, plural(short, "password"), shortPassword, firstShort)
 	}
 }
 
-// report prints the sums and the first errors; refused lines make the command
-// fail.
+// report prints the totals and the first errors. It returns an error if any line was rejected.
 func (c *userImportCmd) report(std stdio, total admin.ImportResult) error {
 	if c.JSON {
 		if err := std.json(total); err != nil {
 			return err
 		}
 	} else {
-		fmt.Fprintf(std.out, "%d added, %d updated, %d unchanged, %d refused\n", total.Added, total.Updated, total.Same, total.Failed)
-		printSome(std, total.Errors)
+		fmt.Fprintf(std.out, "%d added, %d updated, %d unchanged, %d rejected\n", total.Added, total.Updated, total.Same, total.Failed)
+		printErrors(std, total.Errors)
 	}
 	if total.Failed > 0 {
-		return fmt.Errorf("%s refused: mend the file and import it again, what is there already stays", counted(total.Failed, "line"))
+		return fmt.Errorf("%s rejected: fix the file and import it again; accounts already imported are kept", plural(total.Failed, "line"))
 	}
 	return nil
 }
 
-func printSome(std stdio, errs []string) {
-	const most = 20
-	for _, e := range errs[:min(most, len(errs))] {
+func printErrors(std stdio, errs []string) {
+	const limit = 20
+	for _, e := range errs[:min(limit, len(errs))] {
 		fmt.Fprintln(std.err, e)
 	}
-	if more := len(errs) - most; more > 0 {
-		fmt.Fprintf(std.err, "and %d more; --json has all\n", more)
+	if more := len(errs) - limit; more > 0 {
+		fmt.Fprintf(std.err, "and %d more; use --json to see all\n", more)
 	}
 }
 
-// A dryAccount is one that would be made.
+// A dryAccount is an account that the import would create.
 type dryAccount struct {
 	Address  string `json:"address"`
-	Password string `json:"password"` // of which kind
+	Password string `json:"password"` // a description, never the password itself
 	Quota    *int64 `json:"quota,omitempty"`
 }
 
-// show prints what an import would make.
-func (c *userImportCmd) show(std stdio, list *userfile.File) error {
+// dryRun prints the accounts that the import would create.
+func (c *userImportCmd) dryRun(std stdio, list *userfile.File) error {
 	accounts, errs, rows := []dryAccount{}, []string{}, [][]string{}
 	for a, err := range list.All() {
 		if err != nil {
 			errs = append(errs, fmt.Sprintf("line %d: %v", a.Line, err))
 			continue
 		}
-		dry, quota := dryAccount{Address: a.Address, Password: hidden(a.Secret)}, "default"
+		dry, quota := dryAccount{Address: a.Address, Password: describeSecret(a.Secret)}, "default"
 		if a.Quota != userfile.NoQuota {
 			dry.Quota, quota = &a.Quota, quotaText(a.Quota)
 		}
@@ -138,45 +137,46 @@ func (c *userImportCmd) show(std stdio, list *userfile.File) error {
 	if c.JSON {
 		err = std.json(map[string]any{"accounts": accounts, "errors": errs, "failed": len(errs)})
 	} else if err = std.table("line address password quota", rows); err == nil {
-		printSome(std, errs)
+		printErrors(std, errs)
 	}
 	if err == nil && len(errs) > 0 {
-		err = fmt.Errorf("%s would be refused, the first of them %s", counted(len(errs), "line"), errs[0])
+		err = fmt.Errorf("%s would be rejected, starting with %s", plural(len(errs), "line"), errs[0])
 	}
 	return err
 }
 
-// hidden tells of a secret as much as shows whether it was read rightly.
-func hidden(secret string) string {
+// describeSecret returns the length of a password or the scheme of a hash. That is enough to show
+// whether the file was parsed correctly.
+func describeSecret(secret string) string {
 	scheme, value, _ := strings.Cut(strings.TrimPrefix(secret, "{"), "}")
 	if scheme == "PLAIN" {
-		return counted(utf8.RuneCountInString(norm.NFC.String(value)), "character")
+		return plural(utf8.RuneCountInString(norm.NFC.String(value)), "character")
 	}
 	return "hash " + scheme
 }
 
-// importProgress shows how far an import is: on a terminal in one line drawn over
-// itself, elsewhere in a line every ten seconds.
+// An importProgress reports progress: on a terminal by redrawing one line, otherwise by printing a
+// line every ten seconds.
 type importProgress struct {
-	std   stdio
-	drawn bool
-	all   int
-	last  time.Time // of a line
+	std      stdio
+	terminal bool
+	total    int
+	last     time.Time // when the last line was printed
 }
 
-func (p *importProgress) show(is admin.ImportResult) {
-	text := fmt.Sprintf("%d of %d: %d added, %d updated, %d unchanged, %d refused",
-		is.Added+is.Updated+is.Same+is.Failed, p.all, is.Added, is.Updated, is.Same, is.Failed)
-	if p.drawn {
+func (p *importProgress) show(res admin.ImportResult) {
+	text := fmt.Sprintf("%d of %d: %d added, %d updated, %d unchanged, %d rejected",
+		res.Added+res.Updated+res.Same+res.Failed, p.total, res.Added, res.Updated, res.Same, res.Failed)
+	if p.terminal {
 		p.std.redraw(text)
-	} else if time.Since(p.last) >= plainEvery {
+	} else if time.Since(p.last) >= progressInterval {
 		p.last = time.Now()
 		fmt.Fprintln(p.std.err, text)
 	}
 }
 
 func (p *importProgress) clear() {
-	if p.drawn {
+	if p.terminal {
 		p.std.redraw("")
 	}
 }

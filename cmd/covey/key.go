@@ -9,15 +9,15 @@ import (
 )
 
 type domainKeyCmd struct {
-	List   keyListCmd   `cmd:"" help:"List the keys of a domain, or of all."`
-	Rotate keyRotateCmd `cmd:"" help:"Make a new key, which signs once its record is published."`
-	Import keyImportCmd `cmd:"" help:"Use a key that another program made."`
-	Remove keyRemoveCmd `cmd:"" help:"Remove a key that is not needed to sign."`
+	List   keyListCmd   `cmd:"" help:"List DKIM keys."`
+	Rotate keyRotateCmd `cmd:"" help:"Create a new key. It is used for signing once its DNS record is published."`
+	Import keyImportCmd `cmd:"" help:"Import an existing private key."`
+	Remove keyRemoveCmd `cmd:"" help:"Remove a key that is not needed for signing."`
 }
 
 type keyListCmd struct {
 	dataFlags
-	Name domainName `arg:"" optional:"" help:"The domain; all if none is given."`
+	Name domainName `arg:"" optional:"" help:"Domain name (default: all domains)."`
 }
 
 // Run prints a line for each key.
@@ -33,66 +33,66 @@ func (c *keyListCmd) Run(ctx context.Context, io stdio) error {
 	for i, k := range list {
 		rows[i] = []string{k.Domain, k.Selector, string(k.State), k.Made.Local().Format(time.DateTime), k.Signs.Local().Format(time.DateTime)}
 	}
-	return io.table("domain selector state made signs", rows)
+	return io.table("domain selector state created signs_from", rows)
 }
 
 type keyRotateCmd struct {
 	dataFlags
-	Name domainName `arg:"" help:"The domain."`
+	Name domainName `arg:"" help:"Domain name."`
 }
 
-// Run makes the key.
+// Run creates a new key.
 func (c *keyRotateCmd) Run(ctx context.Context, io stdio) error {
 	k, err := call[admin.Key](ctx, c.dataFlags, admin.KeyRotate, admin.Name{Name: string(c.Name)})
-	return c.made(io, k, err)
+	return c.printNewKey(io, k, err)
 }
 
 type keyImportCmd struct {
 	dataFlags
-	Name     domainName `arg:"" help:"The domain."`
-	File     string     `arg:"" help:"The private key, RSA in PEM; - reads it from the input."`
-	Selector string     `help:"The name that its record has; without it a new one is made up, and the key signs once that record is published."`
+	Name     domainName `arg:"" help:"Domain name."`
+	File     string     `arg:"" help:"File with an RSA private key in PEM format, or - for standard input."`
+	Selector string     `help:"Selector of the key's existing DNS record. If omitted, a new selector is generated and the key is used once its record is published."`
 }
 
-// Run reads the file and brings the key in.
+// Run imports the key from the file.
 func (c *keyImportCmd) Run(ctx context.Context, io stdio) error {
-	const most = 64 << 10
-	text, err := io.file(c.File, most)
+	const limit = 64 << 10
+	text, err := io.readFile(c.File, limit)
 	if err != nil {
 		return err
 	}
 	k, err := call[admin.Key](ctx, c.dataFlags, admin.KeyImport, admin.KeyRequest{Domain: string(c.Name), Selector: c.Selector, PEM: string(text)})
-	return c.made(io, k, err)
+	return c.printNewKey(io, k, err)
 }
 
 type keyRemoveCmd struct {
 	dataFlags
-	Name     domainName `arg:"" help:"The domain."`
-	Selector string     `arg:"" help:"The key's selector, as covey domain key list has it."`
+	Name     domainName `arg:"" help:"Domain name."`
+	Selector string     `arg:"" help:"Selector of the key, as shown by covey domain key list."`
 }
 
 // Run removes the key.
 func (c *keyRemoveCmd) Run(ctx context.Context, io stdio) error {
-	signs, err := call[admin.Key](ctx, c.dataFlags, admin.KeyRemove, admin.KeyRequest{Domain: string(c.Name), Selector: c.Selector})
-	text := fmt.Sprintf("key %s of %s removed", c.Selector, c.Name)
-	if signs.Selector != "" {
-		text += "; " + signs.Selector + " signs"
+	active, err := call[admin.Key](ctx, c.dataFlags, admin.KeyRemove, admin.KeyRequest{Domain: string(c.Name), Selector: c.Selector})
+	text := fmt.Sprintf("key %s for %s removed", c.Selector, c.Name)
+	if active.Selector != "" {
+		text += "; now signing with " + active.Selector
 	}
 	return done(io, c.dataFlags, err, text)
 }
 
-// made tells of a new key, or returns err.
-func (f dataFlags) made(io stdio, k admin.Key, err error) error {
+// printNewKey returns err if it is not nil, and otherwise describes the new key.
+func (f dataFlags) printNewKey(io stdio, k admin.Key, err error) error {
 	if err != nil {
 		return err
 	}
 	if f.JSON {
 		return io.json(k)
 	}
-	when := "signs from now on"
-	if k.State == admin.KeyWaits && time.Until(k.Signs) > time.Minute { // one that was imported may be a second off
-		when = "signs when its record is seen in DNS, or from " + k.Signs.Local().Format(time.DateTime) + " on"
+	when := "is now used for signing"
+	if k.State == admin.KeyWaits && time.Until(k.Signs) > time.Minute { // an imported key's time may be a second off
+		when = "will be used once its record appears in DNS, or at the latest from " + k.Signs.Local().Format(time.DateTime)
 	}
-	_, err = fmt.Fprintf(io.out, "key %s of %s %s; its record: covey domain dns %s\n", k.Selector, k.Domain, when, k.Domain)
+	_, err = fmt.Fprintf(io.out, "key %s for %s %s; to see its DNS record, run: covey domain dns %s\n", k.Selector, k.Domain, when, k.Domain)
 	return err
 }

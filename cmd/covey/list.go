@@ -13,18 +13,18 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-// A listing prints a list of any length as it comes from the node, page by page, so that
-// neither of the two ever holds more than a page; in another order than the node's it
-// has to be held.
+// A listing prints a list of any length page by page, so that neither the node nor the command
+// holds more than one page in memory. The whole list is buffered only if it must be sorted
+// differently.
 type listing[T any] struct {
-	op      string         // of the node: admin.Page → []T
-	name    func(T) string // by which the next page is asked for
+	op      string         // admin operation: admin.Page → []T
+	name    func(T) string // returns the cursor for the next page
 	heading string
 	rows    func([]T) [][]string
-	order   func(a, b T) int // nil: the node's, by name
+	order   func(a, b T) int // nil keeps the node's order, by name
 }
 
-// print prints the whole list, those names that begin with prefix.
+// print prints all items whose names start with prefix.
 func (l listing[T]) print(ctx context.Context, io stdio, f dataFlags, prefix string) error {
 	const limit = 1000
 	client, err := f.client()
@@ -33,8 +33,8 @@ func (l listing[T]) print(ctx context.Context, io stdio, f dataFlags, prefix str
 	}
 	defer client.Close()
 	list, table := jsonList{out: io.out}, columns{out: io.out}
-	var held []T
-	for after, begun, more := "", false, true; more; {
+	var buffered []T
+	for after, started, more := "", false, true; more; {
 		page, err := admin.Call[[]T](ctx, client, l.op, admin.Page{Prefix: prefix, After: after, Limit: limit})
 		if err != nil {
 			return err
@@ -43,15 +43,15 @@ func (l listing[T]) print(ctx context.Context, io stdio, f dataFlags, prefix str
 			after = l.name(page[len(page)-1])
 		}
 		if l.order != nil {
-			if held = append(held, page...); more {
+			if buffered = append(buffered, page...); more {
 				continue
 			}
-			slices.SortStableFunc(held, l.order)
-			page = held
+			slices.SortStableFunc(buffered, l.order)
+			page = buffered
 		}
 		rows := l.rows(page)
-		if !begun {
-			begun, rows = true, append([][]string{strings.Fields(strings.ToUpper(l.heading))}, rows...)
+		if !started {
+			started, rows = true, append([][]string{strings.Fields(strings.ToUpper(l.heading))}, rows...)
 		}
 		if f.JSON {
 			err = addAll(&list, page)
@@ -68,8 +68,8 @@ func (l listing[T]) print(ctx context.Context, io stdio, f dataFlags, prefix str
 	return nil
 }
 
-// columns prints rows as stdio.table does, some at a time: a column is as wide as its
-// longest cell so far.
+// columns prints a table like stdio.table, but incrementally. Each column is as wide as its longest
+// cell so far.
 type columns struct {
 	out    io.Writer
 	widths []int
@@ -95,15 +95,15 @@ func (c *columns) print(rows [][]string) error {
 	return err
 }
 
-// A jsonList writes a JSON array one by one, as stdio.json writes a whole one.
+// A jsonList writes a JSON array one element at a time, in the same format as stdio.json.
 type jsonList struct {
-	out   io.Writer
-	begun bool
+	out     io.Writer
+	started bool
 }
 
 func addAll[T any](l *jsonList, page []T) error {
-	for _, one := range page {
-		if err := l.add(one); err != nil {
+	for _, item := range page {
+		if err := l.add(item); err != nil {
 			return err
 		}
 	}
@@ -115,17 +115,17 @@ func (l *jsonList) add(v any) error {
 	if err != nil {
 		return err
 	}
-	between := ",\n  "
-	if !l.begun {
-		between, l.begun = "[\n  ", true
+	separator := ",\n  "
+	if !l.started {
+		separator, l.started = "[\n  ", true
 	}
-	_, err = fmt.Fprintf(l.out, "%s%s", between, b)
+	_, err = fmt.Fprintf(l.out, "%s%s", separator, b)
 	return err
 }
 
 func (l *jsonList) end() error {
 	last := "\n]\n"
-	if !l.begun {
+	if !l.started {
 		last = "[]\n"
 	}
 	_, err := fmt.Fprint(l.out, last)

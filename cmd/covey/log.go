@@ -5,7 +5,7 @@ import (
 	"log/slog"
 )
 
-// logger writes to w.
+// logger returns a text logger that writes to w.
 func logger(w io.Writer, debug bool) *slog.Logger {
 	level := slog.LevelInfo
 	if debug {

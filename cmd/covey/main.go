@@ -1,6 +1,5 @@
-// Command covey is a clustered mail server: one program that serves, administers
-// and checks a node. Each subcommand has a file of its own; `covey help` lists
-// them.
+// Command covey is a clustered mail server. The one binary runs, administers and checks a node. Run
+// "covey help" for the list of subcommands.
 package main
 
 import (
@@ -24,42 +23,42 @@ import (
 var version string
 
 type commands struct {
-	Demo    demoCmd    `cmd:"" help:"Run one node on high ports in a temporary folder, with accounts to try."`
+	Demo    demoCmd    `cmd:"" help:"Run a temporary node on unprivileged ports, with sample accounts."`
 	Serve   serveCmd   `cmd:"" help:"Run a node."`
-	Domain  domainCmd  `cmd:"" help:"Domains that mail is taken for."`
-	User    userCmd    `cmd:"" help:"Accounts."`
-	Alias   aliasCmd   `cmd:"" help:"Addresses that lead to others."`
+	Domain  domainCmd  `cmd:"" help:"Manage domains."`
+	User    userCmd    `cmd:"" help:"Manage accounts."`
+	Alias   aliasCmd   `cmd:"" help:"Manage aliases."`
 	Passwd  passwdCmd  `cmd:"" help:"Set an account's password."`
-	Node    nodeCmd    `cmd:"" help:"Nodes of the cluster."`
-	Cluster clusterCmd `cmd:"" help:"Settings of the whole cluster."`
-	Queue   queueCmd   `cmd:"" help:"Mail that waits: for other servers, and for shards that cannot take it."`
-	Trace   traceCmd   `cmd:"" help:"Show what became of a message, on any node of the cluster."`
-	Secret  secretCmd  `cmd:"" help:"The secret that the nodes of a cluster share."`
-	Status  statusCmd  `cmd:"" help:"Show the state of the node."`
-	Health  healthCmd  `cmd:"" help:"Exit with 0 if the node is ready, else say why not."`
-	Deliver deliverCmd `cmd:"" help:"Hand a message on standard input to Covey, for an MTA."`
-	Bench   benchCmd   `cmd:"" help:"Drive load at any mail server and measure it."`
-	Check   checkCmd   `cmd:"" help:"Verify every checksum and invariant of a data folder."`
+	Node    nodeCmd    `cmd:"" help:"Manage the nodes of the cluster."`
+	Cluster clusterCmd `cmd:"" help:"Manage cluster-wide settings."`
+	Queue   queueCmd   `cmd:"" help:"Manage the outbound queue and delayed local deliveries."`
+	Trace   traceCmd   `cmd:"" help:"Show what happened to a message, across all nodes."`
+	Secret  secretCmd  `cmd:"" help:"Manage the cluster's shared secret."`
+	Status  statusCmd  `cmd:"" help:"Show the health and status of the node and the cluster."`
+	Health  healthCmd  `cmd:"" help:"Exit with status 0 if the node is ready; otherwise print the reason."`
+	Deliver deliverCmd `cmd:"" help:"Deliver a message from standard input (local delivery agent for an MTA)."`
+	Bench   benchCmd   `cmd:"" help:"Benchmark any mail server."`
+	Check   checkCmd   `cmd:"" help:"Verify all checksums and invariants in a data directory."`
 	Version versionCmd `cmd:"" help:"Print the version."`
 
 	ShowVersion versionFlag `name:"version" help:"Print the version."`
 
-	Completion completionCmd `cmd:"" help:"Print a script that has a shell complete covey's commands."`
-	Complete   completeCmd   `cmd:"" hidden:"" help:"Print what a word may become, for such a script."`
+	Completion completionCmd `cmd:"" help:"Print a shell completion script."`
+	Complete   completeCmd   `cmd:"" hidden:"" help:"Print completions; used by the completion scripts."`
 	Manual     manualCmd     `cmd:"" hidden:"" help:"Print the manual page."`
 	Sidecar    sidecarCmd    `cmd:"" hidden:"" help:"Deprecated; does nothing."`
 }
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	// A second signal kills, as without us. Some send the first twice at once: timeout(1)
-	// tells the process, and then its group.
+	// A second signal kills the process. Signals in the first second do not count, because
+	// timeout(1) signals both the process and its process group.
 	context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, stop) })
 	os.Exit(run(ctx, os.Args[1:], stdio{os.Stdin, os.Stdout, os.Stderr}))
 }
 
-// run parses args and runs the subcommand. It returns the exit status: 0, 1 for
-// a failure, 2 for a command line that makes no sense.
+// run parses args and runs the subcommand. It returns the exit status: 0 for success, 1 for a
+// failure and 2 for a usage error.
 func run(ctx context.Context, args []string, io stdio) int {
 	if len(args) > 0 && args[0] == "deliver" {
 		return deliver(ctx, args[1:], io)
@@ -104,22 +103,22 @@ func run(ctx context.Context, args []string, io stdio) int {
 	return 0
 }
 
-// interrupted returns what to say of err if it comes of the end of ctx.
+// interrupted returns a clearer error if err was caused by the cancellation of ctx.
 func interrupted(ctx context.Context, err error) error {
-	why := context.Cause(ctx)
+	cause := context.Cause(ctx)
 	switch {
-	case why == nil:
+	case cause == nil:
 		return err
-	case errors.As(err, new(*url.Error)): // a node was asked for something
-		return fmt.Errorf("%w: what was asked for may be done all the same", why)
-	case errors.Is(err, context.Canceled) && !errors.Is(err, why):
-		return why
+	case errors.As(err, new(*url.Error)): // a request had been sent to the node
+		return fmt.Errorf("%w: the operation may still have been carried out", cause)
+	case errors.Is(err, context.Canceled) && !errors.Is(err, cause):
+		return cause
 	}
 	return err
 }
 
-// programVersion returns what the linker was told, or else the version of the module,
-// which go install leaves in the program.
+// programVersion returns the version set by the linker, or else the module version that go install
+// records in the binary.
 func programVersion() string {
 	if version != "" {
 		return version
@@ -130,7 +129,7 @@ func programVersion() string {
 	return "dev"
 }
 
-// joinNegative has --quota -1 be what --quota=-1 is: the parser takes -1 for a flag.
+// joinNegative rewrites "--quota -1" as "--quota=-1", because the parser would treat -1 as a flag.
 func joinNegative(args []string) []string {
 	if i := slices.Index(args, "-1"); i > 0 && args[i-1] == "--quota" {
 		return slices.Concat(args[:i-1], []string{"--quota=-1"}, args[i+1:])
@@ -138,8 +137,8 @@ func joinNegative(args []string) []string {
 	return args
 }
 
-// commandOf returns the command that a command line was about, as far as it was
-// understood, with a blank before it.
+// commandOf returns the subcommand names that were parsed before the error, each preceded by a
+// space.
 func commandOf(err error) string {
 	var parse *kong.ParseError
 	if !errors.As(err, &parse) || parse.Context == nil {

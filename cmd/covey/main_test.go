@@ -38,7 +38,7 @@ func TestExitStatus(t *testing.T) {
 		{[]string{"status", "--no-such-flag"}, 2, "", "no-such-flag"},
 		{[]string{"user", "set", "a@b.example", "--quota", "much"}, 2, "", "is not a size"},
 		{[]string{"user", "set", "a@b.example", "--enable", "--disable"}, 2, "", "disable"},
-		{[]string{"status"}, 1, "", "no data folder"},
+		{[]string{"status"}, 1, "", "no data directory"},
 		{[]string{"status", "--data", empty}, 1, "", "start it with: covey serve --data " + empty},
 		{[]string{"health", "--data", empty}, 1, "", "start it with: covey serve --data " + empty},
 		{[]string{"health", "--alive", "--data", empty}, 1, "", "start it with: covey serve --data " + empty},
@@ -46,7 +46,7 @@ func TestExitStatus(t *testing.T) {
 		{[]string{"serve", "--data", empty, "--port-offset=-1"}, 2, "", "from 0 to 55610"},
 		{[]string{"serve", "--config", "/no/such/file"}, 1, "", "/no/such/file"},
 		{[]string{"check", "--data", empty}, 1, "", "is not a data folder"},
-		{[]string{"check", "--data", filepath.Join(empty, "none")}, 1, "", "there is no data folder"},
+		{[]string{"check", "--data", filepath.Join(empty, "none")}, 1, "", "does not exist"},
 		{[]string{"user", "import", "/no/such/file", "--data", empty}, 1, "", "/no/such/file"},
 	} {
 		t.Run(strings.Join(tt.args, " "), func(t *testing.T) {
@@ -76,8 +76,8 @@ func TestCommands(t *testing.T) {
 	same("user add", "account alice@example.org added\n", ok(t, "secret\n", at("user", "add", "alice@example.org")...))
 	ok(t, "", at("user", "add", "bob@example.org", "--hash", "{PLAIN}opener", "--quota", "2MiB")...)
 	bob := decoded[admin.User](t, "", at("user", "show", "bob@example.org")...)
-	same("user show", "ADDRESS          SHARD  MESSAGES  SIZE  QUOTA    LOG-IN  NODE\nbob@example.org  2      0         0 B   2.0 MiB  yes     mail.example.org\n\n"+
-		"shard 2: led by node "+bob.Leader+"; replicas on "+bob.Leader+"\n", ok(t, "", at("user", "show", "bob@example.org")...))
+	same("user show", "ADDRESS          SHARD  MESSAGES  SIZE  QUOTA    LOGIN  NODE\nbob@example.org  2      0         0 B   2.0 MiB  yes    mail.example.org\n\n"+
+		"shard 2: leader node "+bob.Leader+"; replicas on "+bob.Leader+"\n", ok(t, "", at("user", "show", "bob@example.org")...))
 	ok(t, "", at("user", "set", "bob@example.org", "--disable", "--quota", "0")...)
 	same("user show --json", admin.User{Address: "bob@example.org", Disabled: true},
 		decoded[admin.User](t, "", at("user", "show", "bob@example.org")...), made)
@@ -110,7 +110,7 @@ func TestCommands(t *testing.T) {
 	if again, _ := os.ReadFile(secret); err != nil || len(first) < 64 || string(again) != string(first) {
 		t.Errorf("secret: %d octets, then %d, %v", len(first), len(again), err)
 	}
-	same("queue list", "DELIVERY  AGE  TRIES  NEXT  FROM  TO  REPLY\n", ok(t, "", at("queue", "list")...))
+	same("queue list", "DELIVERY  AGE  ATTEMPTS  NEXT  FROM  TO  REPLY\n", ok(t, "", at("queue", "list")...))
 	same("queue list --json", queueListing{}, decoded[queueListing](t, "", at("queue", "list", "--limit", "10")...), cmpopts.EquateEmpty())
 	if got := fails(t, "", at("queue", "list", "--limit", "10001")...); !strings.Contains(got, "limit 10001") {
 		t.Errorf("queue list of too many: %q", got)
@@ -179,7 +179,7 @@ func TestCheckReportsDamage(t *testing.T) {
 		}
 	}
 	r := covey(t, "", "check", "--data", dir)
-	if r.code != 1 || !strings.Contains(r.out, "shard 1: ") || !strings.Contains(r.err, "1 problem: do not delete anything") {
+	if r.code != 1 || !strings.Contains(r.out, "shard 1: ") || !strings.Contains(r.err, "1 problem found: do not delete anything") {
 		t.Errorf("got %+v", r)
 	}
 }
@@ -191,22 +191,22 @@ func TestImport(t *testing.T) {
 	dir := serve(t)
 	ok(t, "", "domain", "add", "example.org", "--data", dir)
 	var file strings.Builder
-	const most = 2000
-	for i := range most {
+	const limit = 2000
+	for i := range limit {
 		fmt.Fprintf(&file, "user%04d@example.org %s\n", i, hash)
 	}
 	name := filepath.Join(t.TempDir(), "users")
 	if err := os.WriteFile(name, []byte(file.String()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"2000 added, 0 updated, 0 unchanged, 0 refused\n", "0 added, 0 updated, 2000 unchanged, 0 refused\n"} {
+	for _, want := range []string{"2000 added, 0 updated, 0 unchanged, 0 rejected\n", "0 added, 0 updated, 2000 unchanged, 0 rejected\n"} {
 		if got := ok(t, "", "user", "import", name, "--data", dir); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 	list := decoded[[]admin.User](t, "", "user", "list", "--data", dir) // two pages
-	if len(list) != most || list[most-1].Address != "user1999@example.org" {
-		t.Errorf("%d accounts after the import, want %d", len(list), most)
+	if len(list) != limit || list[limit-1].Address != "user1999@example.org" {
+		t.Errorf("%d accounts after the import, want %d", len(list), limit)
 	}
 }
 
@@ -219,7 +219,7 @@ func TestImportWithErrors(t *testing.T) {
 		"colon@example.org:" + hash + "\r", "last@example.org " + hash,
 	}
 	r := covey(t, strings.Join(in, "\n"), "user", "import", "-", "--data", dir)
-	if r.code != 1 || r.out != "4 added, 0 updated, 0 unchanged, 4 refused\n" {
+	if r.code != 1 || r.out != "4 added, 0 updated, 0 unchanged, 4 rejected\n" {
 		t.Errorf("status %d, %q\n%s", r.code, r.out, r.err)
 	}
 	for _, n := range []int{4, 5, 6, 7} {
@@ -227,7 +227,7 @@ func TestImportWithErrors(t *testing.T) {
 			t.Errorf("no word of line %d:\n%s", n, r.err)
 		}
 	}
-	if !strings.Contains(r.err, "4 lines refused: mend the file and import it again") {
+	if !strings.Contains(r.err, "4 lines rejected: fix the file and import it again") {
 		t.Errorf("does not say what to do:\n%s", r.err)
 	}
 }

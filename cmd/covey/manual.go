@@ -9,7 +9,7 @@ import (
 
 type manualCmd struct{}
 
-// Run prints the manual page, made of the same commands as the help.
+// Run prints the manual page, which is generated from the same command table as the help.
 func (manualCmd) Run(k *kong.Context, io stdio) error {
 	m := manual{}
 	m.macro("TH", "COVEY", "8", "", "covey "+programVersion(), "")
@@ -18,24 +18,24 @@ func (manualCmd) Run(k *kong.Context, io stdio) error {
 	m.macro("SH", "SYNOPSIS")
 	m.text("covey COMMAND [ARGUMENT...] [--FLAG...]")
 	m.macro("SH", "DESCRIPTION")
-	m.text("Each node of a cluster runs covey serve on a data folder of its own. The other commands speak to the node on this host, " +
-		"which they find by --data or --config, and change or show the whole cluster.")
+	m.text("Each node of a cluster runs covey serve with its own data directory. The other commands connect to the node on this host, " +
+		"which they locate using --data or --config, and act on the whole cluster.")
 	m.macro("SH", "COMMANDS")
 	for _, n := range k.Model.Leaves(true) {
 		m.command(n)
 	}
 	m.macro("SH", "EXIT STATUS")
-	m.text("0 if all went well, 1 after a failure, 2 if the command line makes no sense; covey deliver has codes of its own.")
+	m.text("0 on success, 1 on failure and 2 for a usage error. covey deliver has its own exit codes.")
 	m.macro("SH", "ENVIRONMENT")
-	m.text("Every key of the configuration file can be given as COVEY_TABLE_KEY, as in COVEY_NODE_DATA.")
+	m.text("Every configuration key can be set as COVEY_TABLE_KEY, for example COVEY_NODE_DATA.")
 	m.macro("SH", "FILES")
-	m.item("/etc/covey/covey.toml", "Configuration of the service of this host.")
-	m.item("/var/lib/covey", "Its data folder.")
+	m.item("/etc/covey/covey.toml", "Default configuration file.")
+	m.item("/var/lib/covey", "Default data directory.")
 	_, err := io.out.Write([]byte(m.String()))
 	return err
 }
 
-// A manual is a page for man(7).
+// A manual is a page in man(7) format.
 type manual struct{ strings.Builder }
 
 // macro writes a request line.
@@ -47,7 +47,7 @@ func (m *manual) macro(name string, args ...string) {
 	m.WriteString("\n")
 }
 
-// text writes a line that nothing in it turns into a request.
+// text writes a line of text, escaped so that it cannot be read as a request.
 func (m *manual) text(s string) { fmt.Fprintf(m, "\\&%s\n", roff(s)) }
 
 func (m *manual) item(name, help string) {
@@ -80,7 +80,7 @@ func arguments(n *kong.Node) (s string) {
 	return s
 }
 
-// roff escapes what man(7) would read in another way.
+// roff escapes the characters that are special in man(7).
 func roff(s string) string {
 	return strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "\n", " ").Replace(s)
 }

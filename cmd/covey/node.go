@@ -11,43 +11,43 @@ import (
 )
 
 type nodeCmd struct {
-	List    nodeListCmd    `cmd:"" help:"List the nodes."`
-	Drain   nodeDrainCmd   `cmd:"" help:"Move all replicas away from a node."`
-	Remove  nodeRemoveCmd  `cmd:"" help:"Move all replicas away from a node and end its membership."`
-	Replace nodeReplaceCmd `cmd:"" help:"Put one node in the place of another and end the membership of the other."`
+	List    nodeListCmd    `cmd:"" help:"List nodes."`
+	Drain   nodeDrainCmd   `cmd:"" help:"Move all replicas off a node."`
+	Remove  nodeRemoveCmd  `cmd:"" help:"Move all replicas off a node and remove it from the cluster."`
+	Replace nodeReplaceCmd `cmd:"" help:"Move a node's replicas to another node and remove the old one."`
 	GiveUp  nodeGiveUpCmd  `cmd:"" help:"Let a restore from backups continue without a node that will never return."`
 }
 
-// moveFlags are those of commands that wait until replicas have moved.
+// moveFlags are the flags of commands that wait for replicas to move.
 type moveFlags struct {
 	dataFlags
-	NoWait bool `help:"Begin, and do not wait until it is done."`
+	NoWait bool `help:"Start the operation and return without waiting for it to finish."`
 }
 
 type (
 	nodeDrainCmd struct {
 		moveFlags
-		Node string `arg:"" help:"The node: its host name, or its id or the beginning of that, from covey node list."`
-		Undo bool   `help:"Let the node have replicas again."`
+		Node string `arg:"" help:"Host name, ID or ID prefix of the node, as shown by covey node list."`
+		Undo bool   `help:"Allow the node to hold replicas again."`
 	}
 	nodeRemoveCmd struct {
 		moveFlags
-		Node       string `arg:"" help:"The node: its host name, or its id or the beginning of that, from covey node list."`
-		AcceptLoss bool   `help:"Give up the mail of which a dead node has the only replica, after listing the accounts and asking."`
+		Node       string `arg:"" help:"Host name, ID or ID prefix of the node, as shown by covey node list."`
+		AcceptLoss bool   `help:"Discard the mail whose only replica is on this dead node. Lists the affected accounts and asks for confirmation first."`
 	}
 	nodeReplaceCmd struct {
 		moveFlags
-		Old string `arg:"" help:"The node that goes: its host name, or its id or the beginning of that."`
-		New string `arg:"" help:"The node that takes its place; it has joined already."`
+		Old string `arg:"" help:"Host name, ID or ID prefix of the node to remove."`
+		New string `arg:"" help:"The replacement node, which must already have joined."`
 	}
 )
 
 // Run drains the node.
 func (c *nodeDrainCmd) Run(ctx context.Context, io stdio) error {
 	req := admin.NodeRequest{Node: c.Node, Undo: c.Undo}
-	text := "node " + c.Node + " leads nothing and has no mailboxes any more"
+	text := "node " + c.Node + " is drained: it leads no shards and holds no mailboxes"
 	if c.Undo {
-		text = "node " + c.Node + " may have replicas again"
+		text = "node " + c.Node + " can hold replicas again"
 	}
 	return c.move(ctx, io, admin.NodeDrain, req, text)
 }
@@ -63,12 +63,11 @@ func (c *nodeRemoveCmd) Run(ctx context.Context, io stdio) error {
 	return c.move(ctx, io, admin.NodeRemove, req, "node "+c.Node+" removed: it can be stopped now")
 }
 
-// confirmLoss lists the accounts that lose their mail, and has the operator say
-// yes.
+// confirmLoss lists the accounts that would lose their mail and asks for confirmation.
 func (c *nodeRemoveCmd) confirmLoss(ctx context.Context, io stdio) error {
 	loss, err := call[admin.Loss](ctx, c.dataFlags, admin.NodeLoss, admin.NodeRequest{Node: c.Node})
 	if err != nil || len(loss.Shards) == 0 {
-		return err // the node says why it cannot be, or there is nothing to lose
+		return err // nil if no mail would be lost
 	}
 	total := 0
 	for _, shard := range loss.Shards {
@@ -87,7 +86,7 @@ func (c *nodeRemoveCmd) confirmLoss(ctx context.Context, io stdio) error {
 			total += len(users)
 		}
 	}
-	return io.confirm(ctx, fmt.Sprintf("The %d accounts above lose all their mail, in %d shards; the accounts themselves stay.\nIf the disk of node %s can still be read, start it again instead.",
+	return io.confirm(ctx, fmt.Sprintf("The %d accounts above, in %d shards, will lose all their mail. The accounts themselves are kept.\nIf the disk of node %s is still readable, restart that node instead.",
 		total, len(loss.Shards), c.Node))
 }
 
@@ -122,11 +121,11 @@ func (f moveFlags) move(ctx context.Context, io stdio, op string, req admin.Node
 			return done(io, f.dataFlags, nil, text)
 		}
 		if f.NoWait {
-			return done(io, f.dataFlags, nil, "moving away: "+counted(len(m.Shards), "shard"))
+			return done(io, f.dataFlags, nil, "started moving "+plural(len(m.Shards), "shard"))
 		}
 		if len(m.Shards) != left {
 			left = len(m.Shards)
-			fmt.Fprintln(io.err, "yet to move:", counted(left, "shard"))
+			fmt.Fprintln(io.err, "left to move:", plural(left, "shard"))
 		}
 		select {
 		case <-ctx.Done():
@@ -157,15 +156,15 @@ func (c *nodeListCmd) Run(ctx context.Context, io stdio) error {
 }
 
 type clusterCmd struct {
-	Set      clusterSetCmd `cmd:"" help:"Change settings, or show them."`
-	Accounts accountsCmd   `cmd:"" help:"Accounts from an SQL database."`
+	Set      clusterSetCmd `cmd:"" help:"Change cluster-wide settings, or show them if no flag is given."`
+	Accounts accountsCmd   `cmd:"" help:"Use accounts from an SQL database."`
 }
 
 type clusterSetCmd struct {
 	dataFlags
-	Quota        *quota         `help:"Most that accounts may hold which are made without a quota of their own, such as 2GiB; 0 for no limit." placeholder:"SIZE"`
-	Replicas     *int           `help:"Replicas wanted of each mailbox shard: 1, 3 or 5." placeholder:"N"`
-	RebuildAfter *node.Duration `help:"A node gone for so long has its replicas rebuilt elsewhere, such as 10m." placeholder:"DURATION"`
+	Quota        *quota         `help:"Default quota for new accounts, such as 2GiB; 0 for no limit." placeholder:"SIZE"`
+	Replicas     *int           `help:"Number of replicas of each mailbox shard: 1, 3 or 5." placeholder:"N"`
+	RebuildAfter *node.Duration `help:"Rebuild a node's replicas on other nodes after it has been down this long, such as 10m." placeholder:"DURATION"`
 }
 
 // Run changes the settings and prints all of them.
@@ -175,30 +174,29 @@ func (c *clusterSetCmd) Run(ctx context.Context, io stdio) error {
 		seconds := int64(time.Duration(*c.RebuildAfter) / time.Second)
 		req.RebuildAfter = &seconds
 	}
-	is, err := call[admin.Settings](ctx, c.dataFlags, admin.ClusterSet, req)
+	settings, err := call[admin.Settings](ctx, c.dataFlags, admin.ClusterSet, req)
 	if err != nil {
 		return err
 	}
 	warnQuota(io, c.Quota)
-	if d := time.Duration(*is.RebuildAfter) * time.Second; c.RebuildAfter != nil && d < time.Minute {
-		io.warn("replicas of a node that is away for %v are made anew on others, as at each restart: write a unit, such as %dm, if that is meant", d, *is.RebuildAfter)
+	if d := time.Duration(*settings.RebuildAfter) * time.Second; c.RebuildAfter != nil && d < time.Minute {
+		io.warn("replicas will be rebuilt whenever a node is down for %v, even during a restart: for minutes, add a unit, as in %dm", d, *settings.RebuildAfter)
 	}
 	if c.Replicas != nil {
-		if err := c.tellReplicas(ctx, io, *is.Replicas); err != nil {
+		if err := c.warnReplicas(ctx, io, *settings.Replicas); err != nil {
 			return err
 		}
 	}
 	if c.JSON {
-		return io.json(is)
+		return io.json(settings)
 	}
 	return io.table("replicas rebuild_after quota", [][]string{
-		{strconv.Itoa(*is.Replicas), (time.Duration(*is.RebuildAfter) * time.Second).String(), quotaText(*is.Quota)},
+		{strconv.Itoa(*settings.Replicas), (time.Duration(*settings.RebuildAfter) * time.Second).String(), quotaText(*settings.Quota)},
 	})
 }
 
-// tellReplicas says how many replicas there will be where there are too few nodes for
-// those that are wanted.
-func (c *clusterSetCmd) tellReplicas(ctx context.Context, io stdio, wanted int) error {
+// warnReplicas warns if the cluster has too few nodes for the requested number of replicas.
+func (c *clusterSetCmd) warnReplicas(ctx context.Context, io stdio, wanted int) error {
 	s, err := call[admin.Status](ctx, c.dataFlags, admin.NodeStatus, admin.Empty{})
 	if err != nil {
 		return err
@@ -210,7 +208,7 @@ func (c *clusterSetCmd) tellReplicas(ctx context.Context, io stdio, wanted int) 
 		}
 	}
 	if active < wanted {
-		io.warn("%d replicas are wanted, and %d nodes can have them: each shard has %d until there are more nodes", wanted, active, max((active+1)/2*2-1, 1))
+		io.warn("%d replicas requested but only %d nodes are active: each shard has %d until you add nodes", wanted, active, max((active+1)/2*2-1, 1))
 	}
 	return nil
 }

@@ -31,16 +31,16 @@ func TestAliasesOfAnAccount(t *testing.T) {
 	if got := fails(t, "", "alias", "add", "*@example.org", "ann@example.org"); !strings.Contains(got, "written @example.org") {
 		t.Errorf("catch-all with a star: %q", got)
 	}
-	if got := says(t, "no account but an alias", "user", "show", "sales@example.org"); !strings.Contains(got, "sales@example.org  bea@example.org") {
+	if got := says(t, "is an alias, not an account", "user", "show", "sales@example.org"); !strings.Contains(got, "sales@example.org  bea@example.org") {
 		t.Errorf("user show of an alias: %q", got)
 	}
-	says(t, "alias info@example.org still leads to kai@example.org", "user", "remove", "kai@example.org")
+	says(t, "alias info@example.org still points to the removed account kai@example.org", "user", "remove", "kai@example.org")
 	list := decoded[[]admin.Alias](t, "", "alias", "list", "inf")
 	want := []admin.Alias{{Address: "info@example.org", Targets: []string{"ann@example.org", "bea@example.org", "kai@example.org"}, Missing: []string{"kai@example.org"}}}
 	if d := cmp.Diff(want, list); d != "" {
 		t.Errorf("alias list of a prefix (-want +got):\n%s", d)
 	}
-	if got := ok(t, "", "alias", "list"); !strings.Contains(got, "kai@example.org (gone)") {
+	if got := ok(t, "", "alias", "list"); !strings.Contains(got, "kai@example.org (missing)") {
 		t.Errorf("alias list does not mark who is gone: %s", got)
 	}
 	ok(t, "", "user", "remove", "bea@example.org", "--with-aliases")
@@ -58,14 +58,14 @@ func TestWhatOperatorsAskFirst(t *testing.T) {
 	}
 	ok(t, "", "domain", "add", "example.org")
 	ok(t, "secret\n", "user", "add", "ann@example.org", "--quota", "-1")
-	says(t, "5 bytes holds next to no mail", "user", "set", "ann@example.org", "--quota", "5")
+	says(t, "5 bytes is too small for most mail", "user", "set", "ann@example.org", "--quota", "5")
 	if got := fails(t, "", "passwd", "nobody@example.org"); !strings.Contains(got, "no account nobody@example.org") {
 		t.Errorf("passwd of nobody: %q", got)
 	}
 	if got := says(t, "each shard has 1 until", "cluster", "set", "--replicas", "3", "--rebuild-after", "1200"); !strings.Contains(got, "20m0s") {
 		t.Errorf("cluster set: %q", got)
 	}
-	says(t, "away for 5s are made anew on others", "cluster", "set", "--rebuild-after", "5")
+	says(t, "whenever a node is down for 5s", "cluster", "set", "--rebuild-after", "5")
 	nodes := decoded[[]admin.Peer](t, "", "node", "list")
 	if len(nodes) != 1 || nodes[0].Hostname != "mail.example.org" {
 		t.Fatalf("node list: %+v", nodes)
@@ -97,7 +97,7 @@ func TestWhatIsKnownOfAUser(t *testing.T) {
 	if d := cmp.Diff(want, decoded[admin.User](t, "", "user", "show", "ann@example.org").Info); d != "" {
 		t.Errorf("user show --json (-want +got):\n%s", d)
 	}
-	if got := misused(t, "user", "set", "ann@example.org", "--field", "room"); !strings.Contains(got, "want KEY=VALUE") {
+	if got := misused(t, "user", "set", "ann@example.org", "--field", "room"); !strings.Contains(got, "expected KEY=VALUE") {
 		t.Errorf("a field without a value: %q", got)
 	}
 	if got := fails(t, "", "user", "set", "ann@example.org", "--address", "two\nlines"); !strings.Contains(got, "on one line") {

@@ -10,24 +10,25 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-// outgoingFilter says which mail to other servers a command is about.
+// An outgoingFilter selects messages in the outbound queue.
 type outgoingFilter struct {
-	IDs   []string `arg:"" name:"id" optional:"" help:"Deliveries, as the log and covey trace name them."`
-	To    string   `help:"Only what is for a domain or an address on another server." placeholder:"NAME"`
-	From  string   `help:"Only what is from a domain or an address; <> for reports." placeholder:"NAME"`
-	Since moment   `help:"Only what came since: an age such as 2h, or a time such as 2026-01-31T15:04." placeholder:"WHEN"`
-	Until moment   `help:"Only what came before: 4h is what waits for longer than that." placeholder:"WHEN"`
+	IDs   []string `arg:"" name:"id" optional:"" help:"Delivery IDs, as shown in the log and by covey trace."`
+	To    string   `help:"Select messages to this remote domain or address." placeholder:"NAME"`
+	From  string   `help:"Select messages from this domain or address; use <> for bounces." placeholder:"NAME"`
+	Since timeArg  `help:"Select messages queued since this time: an age such as 2h, or a time such as 2026-01-31T15:04." placeholder:"WHEN"`
+	Until timeArg  `help:"Select messages queued before this time; 4h selects those older than four hours." placeholder:"WHEN"`
 }
 
-// request asks for what is meant, and for a change of it, or for none.
+// request returns a request that applies change to the selected messages. An empty change only
+// lists them.
 func (f *outgoingFilter) request(change admin.OutgoingChange) admin.OutgoingRequest {
 	now := time.Now()
 	return admin.OutgoingRequest{Deliveries: f.IDs, To: f.To, From: f.From, Since: f.Since.at(now), Until: f.Until.at(now), Change: change}
 }
 
-// narrow reports whether the filter leaves anything out.
-func (f *outgoingFilter) narrow() bool {
-	return len(f.IDs) > 0 || f.To != "" || f.From != "" || f.Since != (moment{}) || f.Until != (moment{})
+// isSet reports whether any filter was given.
+func (f *outgoingFilter) isSet() bool {
+	return len(f.IDs) > 0 || f.To != "" || f.From != "" || f.Since != (timeArg{}) || f.Until != (timeArg{})
 }
 
 // A walk goes through the mail to other servers of all shards, a page of each at a time,
@@ -121,15 +122,15 @@ func (w *walk) oldest(ctx context.Context) (*admin.Outgoing, error) {
 type tally struct{ messages, recipients int }
 
 func (t tally) String() string {
-	return counted(t.messages, "message") + " to " + counted(t.recipients, "recipient")
+	return plural(t.messages, "message") + " to " + plural(t.recipients, "recipient")
 }
 
 // count goes to the end, or until there are more messages than most, and returns how many
 // there were. It calls see with each.
-func (w *walk) count(ctx context.Context, most int, see func(*admin.Outgoing)) (t tally, err error) {
-	for t.messages <= most && err == nil {
+func (w *walk) count(ctx context.Context, limit int, see func(*admin.Outgoing)) (t tally, err error) {
+	for t.messages <= limit && err == nil {
 		err = w.fill(ctx) // the others have been changed all the same
-		was := t.messages
+		removed := t.messages
 		for _, sh := range w.shards {
 			for i := range sh.page {
 				t.messages++
@@ -138,7 +139,7 @@ func (w *walk) count(ctx context.Context, most int, see func(*admin.Outgoing)) (
 			}
 			sh.page = nil
 		}
-		if t.messages == was {
+		if t.messages == removed {
 			break
 		}
 	}
@@ -154,7 +155,7 @@ func (w *walk) incomplete(what string) (err error) {
 		}
 	}
 	if err != nil {
-		err = fmt.Errorf("mail in shards %s was not %s, or not all of it: %w", strings.Join(ids, ", "), what, err)
+		err = fmt.Errorf("some or all mail in shards %s was not %s: %w", strings.Join(ids, ", "), what, err)
 	}
 	return err
 }

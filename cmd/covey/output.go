@@ -16,7 +16,7 @@ import (
 	"github.com/covey-mail/covey/internal/bytesize"
 )
 
-// stdio is where a command reads and writes.
+// stdio holds a command's standard input, output and error.
 type stdio struct {
 	in  io.Reader
 	out io.Writer
@@ -37,56 +37,55 @@ func (s stdio) table(heading string, rows [][]string) error {
 	return w.Flush()
 }
 
-// oneLine makes visible what would break a table.
+// oneLine escapes the characters that would break a table.
 func oneLine(s string) string {
-	return strings.NewReplacer("\n", `\n`, "\t", `\t`).Replace(string(appendVisible(nil, []byte(s))))
+	return strings.NewReplacer("\n", `\n`, "\t", `\t`).Replace(string(appendEscaped(nil, []byte(s))))
 }
 
-// json prints v for a script to read.
+// json prints v as indented JSON.
 func (s stdio) json(v any) error {
 	enc := json.NewEncoder(s.out)
 	enc.SetIndent("", "  ")
 	return enc.Encode(v)
 }
 
-// attended reports whether somebody sits at the standard input who can be asked.
-func (s stdio) attended() bool {
+// interactive reports whether standard input is a terminal.
+func (s stdio) interactive() bool {
 	f, ok := s.in.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// confirm says what is about to be done, and returns an error unless the operator answers
-// yes.
+// confirm prints text and returns an error unless the operator answers yes.
 func (s stdio) confirm(ctx context.Context, text string) error {
-	answer, err := s.ask(ctx, text+" Type yes to go on: ")
+	answer, err := s.ask(ctx, text+" Type yes to continue: ")
 	if err == nil && answer != "yes" {
-		err = fmt.Errorf("nothing was done: %q is not yes", answer)
+		err = fmt.Errorf("canceled: the answer was %q, not yes", answer)
 	}
 	return err
 }
 
-// ask returns the line with which somebody answers a question.
-func (s stdio) ask(ctx context.Context, question string) (string, error) {
-	fmt.Fprint(s.err, question)
-	answer, err := typed(ctx, func() (string, error) {
-		answer, _ := bufio.NewReader(s.in).ReadString('\n') // an error leaves what is no yes
+// ask prints a prompt and returns the line typed in response.
+func (s stdio) ask(ctx context.Context, prompt string) (string, error) {
+	fmt.Fprint(s.err, prompt)
+	answer, err := readInterruptibly(ctx, func() (string, error) {
+		answer, _ := bufio.NewReader(s.in).ReadString('\n') // an error counts as "no"
 		return strings.TrimSpace(answer), nil
 	})
 	if err != nil {
-		fmt.Fprintln(s.err) // the question has no end of its line
+		fmt.Fprintln(s.err) // end the prompt's line
 	}
 	return answer, err
 }
 
-// typed returns what read does, unless ctx ends before: who presses Ctrl-C at a question
-// wants the command to end.
-func typed(ctx context.Context, read func() (string, error)) (string, error) {
+// readInterruptibly returns the result of read, or returns early if ctx is canceled, so that Ctrl-C
+// at a prompt ends the command.
+func readInterruptibly(ctx context.Context, read func() (string, error)) (string, error) {
 	type answer struct {
 		text string
 		err  error
 	}
 	answers := make(chan answer, 1)
-	go func() { // ends with the program, if nothing is typed any more
+	go func() { // if nothing is typed, this runs until the process exits
 		text, err := read()
 		answers <- answer{text, err}
 	}()
@@ -98,16 +97,16 @@ func typed(ctx context.Context, read func() (string, error)) (string, error) {
 	}
 }
 
-// counted is a number with what it counts: 1 shard, 2 shards.
-func counted[N int | int64](n N, what string) string {
+// plural formats a count with its noun: "1 shard", "2 shards".
+func plural[N int | int64](n N, noun string) string {
 	if n != 1 {
-		what += "s"
+		noun += "s"
 	}
-	return fmt.Sprintf("%d %s", n, what)
+	return fmt.Sprintf("%d %s", n, noun)
 }
 
 // orDash fills a cell that would be empty.
 func orDash(s string) string { return cmp.Or(s, "-") }
 
-// bytes64 prints a size for people.
-func bytes64(n int64) string { return bytesize.Format(n) }
+// formatSize formats a number of bytes with a unit.
+func formatSize(n int64) string { return bytesize.Format(n) }

@@ -11,41 +11,41 @@ import (
 	"syscall"
 )
 
-// giveBack has all in a data folder belong to the owner of the folder, after root has run a node
-// on it: the service, which runs as that owner, could not start any more.
-func giveBack(data string) error {
-	folder, err := os.Stat(data)
+// restoreOwner gives all files in the data directory to the directory's owner, after root has run a
+// node on it. Otherwise the service, which runs as that owner, could no longer start.
+func restoreOwner(data string) error {
+	dir, err := os.Stat(data)
 	if errors.Is(err, fs.ErrNotExist) || os.Geteuid() != 0 {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	uid, gid := ownerOf(folder)
+	uid, gid := ownerOf(dir)
 	if uid == 0 {
 		return nil
 	}
 	return eachForeign(data, uid, func(path string) error { return os.Lchown(path, uid, gid) })
 }
 
-// withOwner adds to the error of a start what to do if files in the data folder belong to
-// somebody else than the folder.
-func withOwner(err error, data string) error {
-	folder, missing := os.Stat(data)
-	if !errors.Is(err, fs.ErrPermission) || missing != nil {
+// withOwnerHint adds a chown command to a permission error if a file in the data directory has a
+// different owner than the directory.
+func withOwnerHint(err error, data string) error {
+	dir, statErr := os.Stat(data)
+	if !errors.Is(err, fs.ErrPermission) || statErr != nil {
 		return err
 	}
-	uid, _ := ownerOf(folder)
+	uid, _ := ownerOf(dir)
 	found := ""
 	_ = eachForeign(data, uid, func(path string) error { found = path; return fs.SkipAll })
 	if found == "" {
 		return err
 	}
-	return fmt.Errorf("%w: %s does not belong to %s, as after a start by root: chown -R %[3]s: %s", err, found, userName(uid), shellWord(data))
+	return fmt.Errorf("%w: %s is not owned by %s, probably because the node was once started as root; run: chown -R %[3]s: %s", err, found, userName(uid), shellQuote(data))
 }
 
-// eachForeign calls fn for what in a folder belongs to another user. It passes over what cannot
-// be read.
+// eachForeign calls fn for each file under data that uid does not own. It skips files that it
+// cannot read.
 func eachForeign(data string, uid int, fn func(path string) error) error {
 	if real, err := filepath.EvalSymlinks(data); err == nil {
 		data = real
@@ -58,7 +58,7 @@ func eachForeign(data string, uid int, fn func(path string) error) error {
 		if err != nil {
 			return nil
 		}
-		if is, _ := ownerOf(info); is != uid {
+		if owner, _ := ownerOf(info); owner != uid {
 			return fn(path)
 		}
 		return nil

@@ -18,8 +18,8 @@ import (
 
 type passwdCmd struct {
 	dataFlags
-	Address string `arg:"" help:"The account's address."`
-	Hash    string `help:"Password hash with {SCHEME}, instead of a password." placeholder:"HASH"`
+	Address string `arg:"" help:"Account address."`
+	Hash    string `help:"Set this password hash, with a {SCHEME} prefix, instead of a password." placeholder:"HASH"`
 }
 
 // Run sets the password.
@@ -28,11 +28,11 @@ func (c *passwdCmd) Run(ctx context.Context, io stdio) error {
 	if c.Hash != "" {
 		req.Hash = &c.Hash
 	} else {
-		// Nobody types a password twice to hear that the name was wrong.
+		// Check the address first, so that the password is not typed twice for nothing.
 		if _, err := call[admin.User](ctx, c.dataFlags, admin.UserShow, admin.Name{Name: c.Address}); err != nil {
 			return err
 		}
-		password, err := readPassword(ctx, io, "New password of "+c.Address+": ")
+		password, err := readPassword(ctx, io, "New password for "+c.Address+": ")
 		if err != nil {
 			return err
 		}
@@ -42,7 +42,7 @@ func (c *passwdCmd) Run(ctx context.Context, io stdio) error {
 	if err == nil {
 		warnShortPassword(io, req)
 	}
-	return done(io, c.dataFlags, err, "password of "+c.Address+" set")
+	return done(io, c.dataFlags, err, "password for "+c.Address+" set")
 }
 
 // shortPassword is the number of characters below which a password gets a warning.
@@ -56,69 +56,69 @@ func isShort(secret string) bool {
 
 func warnShortPassword(io stdio, req admin.UserRequest) {
 	if secret, err := req.Secret(); err == nil && isShort(secret) {
-		io.warn("the password of %s is shorter than %d characters and easy to guess", req.Address, shortPassword)
+		io.warn("the password for %s is shorter than %d characters and easy to guess", req.Address, shortPassword)
 	}
 }
 
-// readPassword reads one line from standard input; from a terminal without
-// showing it, and twice. Passwords are never taken from the command line, where
-// every user of the host could read them.
+// readPassword reads one line from standard input. On a terminal it prompts twice, without echo.
+// Passwords are never accepted on the command line, where every user of the host could read them.
 func readPassword(ctx context.Context, std stdio, prompt string) (string, error) {
-	if std.attended() {
+	if std.interactive() {
 		return askPassword(ctx, std, std.in.(*os.File), prompt)
 	}
-	const most = 1024
-	const mark = "\ufeff" // that editors and shells of Windows begin a text with
-	line, err := bufio.NewReader(io.LimitReader(std.in, int64(len(mark))+most+2)).ReadString('\n')
+	const limit = 1024
+	const bom = "\ufeff" // byte order mark, added by Windows editors and shells
+	line, err := bufio.NewReader(io.LimitReader(std.in, int64(len(bom))+limit+2)).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return "", fmt.Errorf("read password: %w", err)
 	}
-	password := strings.TrimRight(strings.TrimPrefix(line, mark), "\r\n")
-	if password == "" || len(password) > most {
-		return "", fmt.Errorf("give a password of 1 to %d octets on standard input", most)
+	password := strings.TrimRight(strings.TrimPrefix(line, bom), "\r\n")
+	if password == "" || len(password) > limit {
+		return "", fmt.Errorf("expected a password of 1 to %d bytes on standard input", limit)
 	}
-	return password, checkText(password)
+	return password, checkUTF8(password)
 }
 
-// checkText refuses what JSON would carry to the node as something else.
-func checkText(s string) error {
+// checkUTF8 rejects invalid UTF-8, which JSON encoding would silently change on the way to the
+// node.
+func checkUTF8(s string) error {
 	if !utf8.ValidString(s) {
-		return errors.New("not UTF-8: convert it first, such as with iconv")
+		return errors.New("the password is not valid UTF-8: convert it first, for example with iconv")
 	}
 	return nil
 }
 
 func askPassword(ctx context.Context, std stdio, f *os.File, prompt string) (string, error) {
-	first, err := unseen(ctx, std, f, prompt)
+	first, err := readHidden(ctx, std, f, prompt)
 	if err != nil {
 		return "", err
 	}
-	second, err := unseen(ctx, std, f, "Again: ")
+	second, err := readHidden(ctx, std, f, "Repeat password: ")
 	if err != nil {
 		return "", err
 	}
 	if first != second || first == "" {
-		return "", errors.New("the two passwords differ, or are empty: nothing was changed")
+		return "", errors.New("the passwords are empty or do not match: nothing was changed")
 	}
-	return first, checkText(first)
+	return first, checkUTF8(first)
 }
 
-// unseen reads a line that the terminal does not show.
-func unseen(ctx context.Context, std stdio, f *os.File, prompt string) (string, error) {
+// readHidden reads a line from the terminal without echo.
+func readHidden(ctx context.Context, std stdio, f *os.File, prompt string) (string, error) {
 	fd := int(f.Fd())
-	was, err := term.GetState(fd)
+	state, err := term.GetState(fd)
 	if err != nil {
 		return "", fmt.Errorf("read password: %w", err)
 	}
 	fmt.Fprint(std.err, prompt)
-	line, err := typed(ctx, func() (string, error) {
+	line, err := readInterruptibly(ctx, func() (string, error) {
 		b, err := term.ReadPassword(fd)
 		return string(b), err
 	})
 	fmt.Fprintln(std.err)
 	if err != nil {
-		// It may still be reading, and the shell needs a terminal that shows what is typed.
-		return "", errors.Join(fmt.Errorf("read password: %w", err), term.Restore(fd, was))
+		// ReadPassword may still be running, so turn echo back on for the shell.
+		return "", errors.Join(fmt.Errorf("read password: %w", err), term.Restore(fd, state))
 	}
 	return line, nil
 }

@@ -13,63 +13,64 @@ import (
 )
 
 type queueCmd struct {
-	List     queueListCmd     `cmd:"" help:"Show what waits: for other servers, and for shards that cannot take it."`
-	Show     queueShowCmd     `cmd:"" help:"Show a message to other servers with all its recipients."`
-	Retry    queueRetryCmd    `cmd:"" help:"Send mail to other servers now. This includes messages that a dead node was transmitting, which may then arrive twice."`
-	Hold     queueHoldCmd     `cmd:"" help:"Keep mail to other servers until it is released."`
-	Release  queueReleaseCmd  `cmd:"" help:"Let mail go that was held."`
-	Withdraw queueWithdrawCmd `cmd:"" help:"Put mail to other servers that was not tried yet back into its senders' Drafts."`
-	Replies  queueRepliesCmd  `cmd:"" help:"Show or change what refusals of other servers mean."`
-	Remove   queueRemoveCmd   `cmd:"" help:"Give up mail to other servers; its senders are told."`
+	List     queueListCmd     `cmd:"" help:"List queued outbound messages and delayed local deliveries."`
+	Show     queueShowCmd     `cmd:"" help:"Show an outbound message and all its recipients."`
+	Retry    queueRetryCmd    `cmd:"" help:"Retry outbound messages now. This includes messages that a dead node was sending, which may then arrive twice."`
+	Hold     queueHoldCmd     `cmd:"" help:"Hold outbound messages until they are released."`
+	Release  queueReleaseCmd  `cmd:"" help:"Release held messages."`
+	Withdraw queueWithdrawCmd `cmd:"" help:"Move outbound messages back to their senders' Drafts, if delivery has not been attempted yet."`
+	Replies  queueRepliesCmd  `cmd:"" help:"Show or replace the rules that classify error replies from remote servers."`
+	Remove   queueRemoveCmd   `cmd:"" help:"Remove outbound messages and bounce them to their senders."`
 }
 
 type queueListCmd struct {
 	dataFlags
 	outgoingFilter
-	Limit int `help:"Show at most so many deliveries, those that wait longest." default:"1000"`
+	Limit int `help:"Maximum number of deliveries to show, oldest first." default:"1000"`
 }
 
-// A queueListing is what waits: in the queues of shards, and for other servers.
+// A queueListing holds the messages in the local delivery queues and in the outbound queue.
 type queueListing struct {
 	admin.QueueAnswer
 	Outgoing     []admin.Outgoing `json:"outgoing"`
-	OutgoingMore bool             `json:"outgoing_more"` // beyond the limit
+	OutgoingMore bool             `json:"outgoing_more"` // more messages exist beyond the limit
 }
 
-// Run prints what waits. A filter is about mail to other servers: nothing else is shown.
+// Run lists queued messages. Filters apply to outbound mail, so with a filter only outbound mail is
+// shown.
 func (c *queueListCmd) Run(ctx context.Context, io stdio) error {
 	var a queueListing
 	var err error
 	if a.QueueAnswer, err = call[admin.QueueAnswer](ctx, c.dataFlags, admin.QueueList, admin.QueueRequest{Limit: c.Limit}); err != nil {
 		return err
 	}
-	if c.narrow() {
+	if c.isSet() {
 		a.Deliveries, a.Total = a.Deliveries[:0], 0
 	}
-	if err := c.leaving(ctx, &a); err != nil {
+	if err := c.addOutgoing(ctx, &a); err != nil {
 		return err
 	}
 	if c.JSON {
 		return io.json(a)
 	}
 	now := time.Now()
-	if err := io.table("delivery age tries next from to reply", append(queueRows(a.Deliveries, now), outgoingRows(a.Outgoing, now)...)); err != nil {
+	if err := io.table("delivery age attempts next from to reply", append(queueRows(a.Deliveries, now), outgoingRows(a.Outgoing, now)...)); err != nil {
 		return err
 	}
 	if more := a.Total - len(a.Deliveries); more > 0 {
-		fmt.Fprintf(io.out, "and %d more for shards that cannot take it\n", more)
+		fmt.Fprintf(io.out, "and %d more waiting for unavailable shards\n", more)
 	}
 	if a.OutgoingMore {
-		fmt.Fprintln(io.err, "more waits for other servers: see --limit, --to, --from, --since and --until")
+		fmt.Fprintln(io.err, "more outbound messages are queued: use --limit, --to, --from, --since or --until")
 	}
 	if len(a.Silent) > 0 {
-		fmt.Fprintf(io.err, "covey: nothing is known of the queues of shards %v: their leaders do not answer\n", a.Silent)
+		fmt.Fprintf(io.err, "covey: the queues of shards %v are not shown: their leaders are not responding\n", a.Silent)
 	}
 	return nil
 }
 
-// leaving adds the mail to other servers.
-func (c *queueListCmd) leaving(ctx context.Context, a *queueListing) error {
+// addOutgoing adds the outbound queue to the listing.
+func (c *queueListCmd) addOutgoing(ctx context.Context, a *queueListing) error {
 	w, err := walkOutgoing(ctx, c.dataFlags, c.request(""))
 	if err != nil {
 		return err
@@ -100,13 +101,13 @@ func (c *queueListCmd) leaving(ctx context.Context, a *queueListing) error {
 	return nil
 }
 
-// queueRows are the rows of what waits for shards, which are named behind the recipients.
+// queueRows formats queued local deliveries. Each recipient is followed by its shard.
 func queueRows(list []admin.Queued, now time.Time) [][]string {
-	const most = 3 // recipients shown
+	const limit = 3 // recipients shown per row
 	rows := make([][]string, len(list))
 	for i, q := range list {
 		var to []string
-		for _, r := range q.Recipients[:min(len(q.Recipients), most)] {
+		for _, r := range q.Recipients[:min(len(q.Recipients), limit)] {
 			to = append(to, fmt.Sprintf("%s (shard %d)", r.Address, r.Shard))
 		}
 		if q.Left > len(to) {
@@ -114,31 +115,31 @@ func queueRows(list []admin.Queued, now time.Time) [][]string {
 		}
 		next := "now"
 		if q.Next != nil {
-			next = inText(*q.Next, now)
+			next = untilText(*q.Next, now)
 		}
 		rows[i] = []string{q.Delivery, ageText(now.Sub(q.Since)), strconv.Itoa(q.Tries), next, "<" + q.Sender + ">", strings.Join(to, ", "), orDash(q.Error)}
 	}
 	return rows
 }
 
-// outgoingRows are the rows of messages: one for each destination, and more where what was
-// said of its recipients differs.
+// outgoingRows formats outbound messages: one row per destination domain, or several if the
+// recipients' states or replies differ.
 func outgoingRows(list []admin.Outgoing, now time.Time) (rows [][]string) {
 	for _, m := range list {
-		type place struct{ domain, state, node, reply string }
-		var places []place
-		groups := make(map[place][]admin.OutgoingRecipient)
+		type rowKey struct{ domain, state, node, reply string }
+		var keys []rowKey
+		groups := make(map[rowKey][]admin.OutgoingRecipient)
 		for _, r := range m.Recipients {
-			at := place{r.Domain, r.State, r.Node, r.Reply}
-			if len(groups[at]) == 0 {
-				places = append(places, at)
+			key := rowKey{r.Domain, r.State, r.Node, r.Reply}
+			if len(groups[key]) == 0 {
+				keys = append(keys, key)
 			}
-			groups[at] = append(groups[at], r)
+			groups[key] = append(groups[key], r)
 		}
-		for _, at := range places {
-			group := groups[at]
+		for _, key := range keys {
+			group := groups[key]
 			rows = append(rows, []string{
-				m.Delivery, ageText(now.Sub(m.Since)), fmt.Sprint(group[0].Tries), nextText(&group[0], now), "<" + m.Sender + ">", addressees(group), orDash(at.reply),
+				m.Delivery, ageText(now.Sub(m.Since)), fmt.Sprint(group[0].Tries), nextText(&group[0], now), "<" + m.Sender + ">", addressList(group), orDash(key.reply),
 			})
 		}
 		if more := m.Left - len(m.Recipients); more > 0 {
@@ -148,28 +149,29 @@ func outgoingRows(list []admin.Outgoing, now time.Time) (rows [][]string) {
 	return rows
 }
 
-// addressees names the first of them.
-func addressees(list []admin.OutgoingRecipient) string {
-	const most = 3
+// addressList lists the first few recipients and counts the rest.
+func addressList(list []admin.OutgoingRecipient) string {
+	const limit = 3
 	var names []string
-	for _, r := range list[:min(len(list), most)] {
+	for _, r := range list[:min(len(list), limit)] {
 		names = append(names, r.Address)
 	}
-	if more := len(list) - most; more > 0 {
+	if more := len(list) - limit; more > 0 {
 		names = append(names, fmt.Sprintf("and %d more", more))
 	}
 	return strings.Join(names, ", ")
 }
 
-// nextText says when it is tried again, or why that is not known.
+// nextText returns the time until the next attempt, or the recipient's state if no attempt is
+// scheduled.
 func nextText(r *admin.OutgoingRecipient, now time.Time) string {
 	if r.Next == nil {
 		return recipientText(r)
 	}
-	return inText(*r.Next, now)
+	return untilText(*r.Next, now)
 }
 
-// recipientText says how far a recipient is, and which node sends.
+// recipientText returns the recipient's state and the node that is sending to it, if any.
 func recipientText(r *admin.OutgoingRecipient) string {
 	if r.Node == "" {
 		return r.State
@@ -177,15 +179,15 @@ func recipientText(r *admin.OutgoingRecipient) string {
 	return r.State + " (node " + r.Node + ")"
 }
 
-// inText says how long it is until a time.
-func inText(next, now time.Time) string {
+// untilText formats the time remaining until next.
+func untilText(next, now time.Time) string {
 	if !next.After(now) {
 		return "now"
 	}
 	return "in " + ageText(next.Sub(now))
 }
 
-// ageText is a duration for people: 42s, 5m, 3h12m.
+// ageText formats a duration compactly: 42s, 5m, 3h12m.
 func ageText(d time.Duration) string {
 	if d = max(d, 0).Round(time.Second); d < time.Minute {
 		return d.String()
@@ -195,7 +197,7 @@ func ageText(d time.Duration) string {
 
 type queueShowCmd struct {
 	dataFlags
-	ID string `arg:"" help:"The delivery, as the log and covey trace name it."`
+	ID string `arg:"" help:"Delivery ID, as shown in the log and by covey trace."`
 }
 
 // Run prints a message with all its recipients.
@@ -210,13 +212,13 @@ func (c *queueShowCmd) Run(ctx context.Context, io stdio) error {
 		return err
 	}
 	if m == nil {
-		return cmp.Or(w.incomplete("looked at"), fmt.Errorf("no mail of delivery %s waits for other servers: covey trace %s says what became of it", c.ID, c.ID))
+		return cmp.Or(w.incomplete("searched"), fmt.Errorf("delivery %s is not in the outbound queue: run covey trace %s to see what happened to it", c.ID, c.ID))
 	}
 	if c.JSON {
 		return io.json(m)
 	}
 	now := time.Now()
-	fmt.Fprintf(io.out, "delivery %s from <%s>, in shard %d\nhere since %s, given up %s\n\n",
+	fmt.Fprintf(io.out, "delivery %s from <%s>, in shard %d\nqueued %s, expires %s\n\n",
 		m.Delivery, m.Sender, m.Shard, m.Since.Local().Format(time.DateTime), m.Expires.Local().Format(time.DateTime))
 	rows := make([][]string, len(m.Recipients))
 	for i, r := range m.Recipients {
@@ -226,5 +228,5 @@ func (c *queueShowCmd) Run(ctx context.Context, io stdio) error {
 		}
 		rows[i] = []string{r.Address, recipientText(&r), fmt.Sprint(r.Tries), next, orDash(r.Reply)}
 	}
-	return io.table("to state tries next reply", rows)
+	return io.table("to state attempts next reply", rows)
 }

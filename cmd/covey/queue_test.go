@@ -120,7 +120,7 @@ func TestQueueOfOtherServers(t *testing.T) {
 	if got := ok(t, "", "queue", "list", "--until", "4h"); strings.Count(got, "\n") != 1 {
 		t.Errorf("queue list --until: %s", got)
 	}
-	has(covey(t, "", "queue", "list", "--limit", "2").err, "more waits")
+	has(covey(t, "", "queue", "list", "--limit", "2").err, "more outbound messages")
 	has(ok(t, "", "queue", "show", first), "from <alice@example.org>", "bea@outside.example  waiting", "Come back")
 	has(fails(t, "", "queue", "show", "x-1-1"), "covey trace x-1-1")
 	has(ok(t, "outside.example * later Come back", "queue", "replies", "-"), "outside.example * later Come back\n", "google.com ")
@@ -133,22 +133,22 @@ func TestQueueOfOtherServers(t *testing.T) {
 	has(ok(t, "", "queue", "hold", first), "1 message to 2 recipients held")
 	has(fails(t, "", "queue", "hold", first), "nothing to change in "+first)
 	has(ok(t, "", "queue", "release", "--all"), "1 message to 2 recipients released")
-	has(ok(t, "", "queue", "retry", "--to", "bea@outside.example"), "1 message to 1 recipient to be sent now")
+	has(ok(t, "", "queue", "retry", "--to", "bea@outside.example"), "1 message to 1 recipient scheduled for immediate delivery")
 	awaitTries(t, 3)
 
 	for _, args := range []string{"queue remove", "queue remove --all --to outside.example", "queue retry"} {
-		has(fails(t, "", strings.Fields(args)...), "say which mail is meant")
+		has(fails(t, "", strings.Fields(args)...), "select messages with")
 	}
 	has(ok(t, "", "queue", "remove", "--no-report", second), "1 message to 1 recipient removed")
-	if r := covey(t, "no\n", "queue", "remove", "--to", "outside.example"); r.code != 1 || !strings.Contains(r.err, "2 messages to 3 recipients") || !strings.Contains(r.err, "nothing was done") {
+	if r := covey(t, "no\n", "queue", "remove", "--to", "outside.example"); r.code != 1 || !strings.Contains(r.err, "2 messages to 3 recipients") || !strings.Contains(r.err, "canceled") {
 		t.Errorf("without a yes: %+v", r)
 	}
 	if r := covey(t, "yes\n", "queue", "remove", "--to", "ann@outside.example"); r.code != 0 || r.err != "" {
 		t.Errorf("one needs no question: %+v", r)
 	}
-	has(ok(t, "", "queue", "remove", "--all", "--yes"), "2 messages to 2 recipients removed; their senders are told")
-	has(ok(t, "", "queue", "retry", "--to", "nobody.example"), "no message to be sent now")
-	has(ok(t, "", "trace", "bea@outside.example"), "queued", "put off until", "Come back", "operator: remove")
+	has(ok(t, "", "queue", "remove", "--all", "--yes"), "2 messages to 2 recipients removed and bounced")
+	has(ok(t, "", "queue", "retry", "--to", "nobody.example"), "no messages scheduled for immediate delivery")
+	has(ok(t, "", "trace", "bea@outside.example"), "queued", "deferred until", "Come back", "operator: remove")
 	has(ok(t, "", "trace", second), "operator: remove --no-report")
 }
 
@@ -179,7 +179,7 @@ func TestOutgoingRows(t *testing.T) {
 	}
 	since := now.Add(-3 * time.Hour)
 	shards := []admin.Shard{{Outgoing: 2, OldestOutgoing: &now}, {Outgoing: 5, OldestOutgoing: &since}}
-	if got := outgoingText(shards, now); got != "waiting for other servers: 7 messages, the oldest for 3h0m: see covey queue list\n" {
+	if got := outgoingText(shards, now); got != "outbound queue: 7 messages, the oldest waiting for 3h0m: see covey queue list\n" {
 		t.Errorf("in the status: %q", got)
 	}
 	if got := outgoingText(shards[:1], now.Add(time.Minute)); got != "" {

@@ -13,11 +13,11 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-// queueChange is what the commands have in common that change mail to other servers.
+// queueChange holds the flags of the commands that modify the outbound queue.
 type queueChange struct {
 	dataFlags
 	outgoingFilter
-	All bool `help:"All mail to other servers."`
+	All bool `help:"Select all outbound messages."`
 }
 
 type (
@@ -27,39 +27,39 @@ type (
 	queueWithdrawCmd struct{ queueChange }
 	queueRemoveCmd   struct {
 		queueChange
-		NoReport bool `help:"Do not tell the senders."`
-		Yes      bool `help:"Do not ask, however many they are."`
+		NoReport bool `help:"Do not send bounces."`
+		Yes      bool `help:"Do not ask for confirmation."`
 	}
 )
 
-// Run has mail sent now.
+// Run schedules the messages for immediate delivery.
 func (c *queueRetryCmd) Run(ctx context.Context, io stdio) error {
-	return c.change(ctx, io, c.request(admin.RetryOutgoing), "to be sent now")
+	return c.change(ctx, io, c.request(admin.RetryOutgoing), "scheduled for immediate delivery")
 }
 
-// Run has mail wait until it is released.
+// Run puts the messages on hold.
 func (c *queueHoldCmd) Run(ctx context.Context, io stdio) error {
 	return c.change(ctx, io, c.request(admin.HoldOutgoing), "held")
 }
 
-// Run ends what hold began.
+// Run releases held messages.
 func (c *queueReleaseCmd) Run(ctx context.Context, io stdio) error {
 	return c.change(ctx, io, c.request(admin.ReleaseOutgoing), "released")
 }
 
-// Run takes mail back into drafts.
+// Run moves the messages back to their senders' Drafts folders.
 func (c *queueWithdrawCmd) Run(ctx context.Context, io stdio) error {
-	return c.change(ctx, io, c.request(admin.WithdrawOutgoing), "back in the senders' Drafts")
+	return c.change(ctx, io, c.request(admin.WithdrawOutgoing), "moved back to Drafts")
 }
 
-// Run gives mail up.
+// Run removes the messages from the queue.
 func (c *queueRemoveCmd) Run(ctx context.Context, io stdio) error {
-	req, text := c.request(admin.BounceOutgoing), "removed; their senders are told"
+	req, text := c.request(admin.BounceOutgoing), "removed and bounced"
 	if c.NoReport {
 		req.Change, text = admin.DropOutgoing, "removed"
 	}
 	if len(c.IDs) == 0 && req.Until.IsZero() {
-		req.Until = time.Now() // what comes while the operator is asked was not counted
+		req.Until = time.Now() // spare mail that arrives during the prompt: it was not counted
 	}
 	if !c.Yes && c.check() == nil {
 		if err := c.confirm(ctx, io, req); err != nil {
@@ -69,35 +69,35 @@ func (c *queueRemoveCmd) Run(ctx context.Context, io stdio) error {
 	return c.change(ctx, io, req, text)
 }
 
-// confirm has the operator say yes if more than one message is meant.
+// confirm asks for confirmation if more than one message is selected.
 func (c *queueRemoveCmd) confirm(ctx context.Context, io stdio, req admin.OutgoingRequest) error {
-	const most = 100_000 // that are counted
+	const limit = 100_000 // stop counting here
 	req.Change = ""
 	w, err := walkOutgoing(ctx, c.dataFlags, req)
 	if err != nil {
 		return err
 	}
 	defer w.client.Close()
-	t, err := w.count(ctx, most, func(*admin.Outgoing) {})
+	t, err := w.count(ctx, limit, func(*admin.Outgoing) {})
 	if err != nil || t.messages <= 1 {
 		return err
 	}
-	about := t.String()
-	if t.messages > most {
-		about = "more than " + about
+	count := t.String()
+	if t.messages > limit {
+		count = "more than " + count
 	}
-	return io.confirm(ctx, "This gives up "+about+".")
+	return io.confirm(ctx, "This will remove "+count+".")
 }
 
-// check refuses a command that does not say what it is about.
+// check requires either a filter or --all, but not both.
 func (c *queueChange) check() error {
-	if c.All == c.narrow() {
-		return errors.New("say which mail is meant: ids of deliveries, --to, --from, --since, --until; or --all alone")
+	if c.All == c.isSet() {
+		return errors.New("select messages with delivery IDs, --to, --from, --since or --until, or use --all by itself")
 	}
 	return nil
 }
 
-// change does something with the mail that is meant, and tells with how much.
+// change applies the change to the selected messages and prints how many were affected.
 func (c *queueChange) change(ctx context.Context, io stdio, req admin.OutgoingRequest, text string) error {
 	if err := c.check(); err != nil {
 		return err
@@ -107,9 +107,9 @@ func (c *queueChange) change(ctx context.Context, io stdio, req admin.OutgoingRe
 		return err
 	}
 	defer w.client.Close()
-	same, warned := slices.Clone(c.IDs), false
+	unchanged, warned := slices.Clone(c.IDs), false
 	t, err := w.count(ctx, math.MaxInt, func(m *admin.Outgoing) {
-		same = slices.DeleteFunc(same, func(id string) bool { return id == m.Delivery })
+		unchanged = slices.DeleteFunc(unchanged, func(id string) bool { return id == m.Delivery })
 		// A retry reports a recipient that was being sent to only if it overrode a dead node's claim.
 		i := slices.IndexFunc(m.Recipients, func(r admin.OutgoingRecipient) bool { return r.State == "sending" })
 		if req.Change == admin.RetryOutgoing && i >= 0 && !warned {
@@ -118,15 +118,15 @@ func (c *queueChange) change(ctx context.Context, io stdio, req admin.OutgoingRe
 		}
 	})
 	if t.messages == 0 {
-		text = "no message " + strings.TrimSuffix(text, "; their senders are told")
+		text = "no messages " + strings.TrimSuffix(text, " and bounced")
 	} else {
 		text = t.String() + " " + text
 	}
 	if err := cmp.Or(err, w.incomplete("changed")); err != nil {
 		return fmt.Errorf("%s; %w", text, err)
 	}
-	if len(same) > 0 {
-		return fmt.Errorf("%s; nothing to change in %s: see covey queue show", text, strings.Join(same, ", "))
+	if len(unchanged) > 0 {
+		return fmt.Errorf("%s; nothing to change in %s: see covey queue show", text, strings.Join(unchanged, ", "))
 	}
 	return done(io, c.dataFlags, nil, text)
 }

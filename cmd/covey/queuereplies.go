@@ -10,29 +10,29 @@ import (
 
 type queueRepliesCmd struct {
 	dataFlags
-	File string `arg:"" optional:"" help:"The cluster's own table, which replaces the one it has; - reads it from the input, and an empty one removes it."`
+	File string `arg:"" optional:"" help:"File of rules that replace the cluster's custom rules, or - for standard input. An empty file removes them."`
 }
 
-// Run changes the cluster's table if there is a file, and prints what holds.
+// Run replaces the cluster's rules if a file is given, and prints the rules in effect.
 func (c *queueRepliesCmd) Run(ctx context.Context, io stdio) error {
 	var req admin.Replies
 	if c.File != "" {
-		text, err := io.file(c.File, directory.MaxText+1)
+		text, err := io.readFile(c.File, directory.MaxText+1)
 		if err != nil {
 			return err
 		}
 		own := string(text)
 		req.Own = &own
 	}
-	is, err := call[admin.Replies](ctx, c.dataFlags, admin.QueueReplies, req)
+	rules, err := call[admin.Replies](ctx, c.dataFlags, admin.QueueReplies, req)
 	switch {
 	case err != nil:
 		return err
 	case c.JSON:
-		return io.json(is)
-	case *is.Own != "":
-		fmt.Fprintf(io.out, "%s\n", *is.Own)
+		return io.json(rules)
+	case *rules.Own != "":
+		fmt.Fprintf(io.out, "%s\n", *rules.Own)
 	}
-	fmt.Fprint(io.out, is.Known)
+	fmt.Fprint(io.out, rules.Known)
 	return nil
 }

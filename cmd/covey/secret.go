@@ -14,16 +14,16 @@ import (
 )
 
 type secretCmd struct {
-	New    secretNewCmd    `cmd:"" default:"withargs" help:"Make the secret that the nodes of a new cluster share."`
-	Rotate secretRotateCmd `cmd:"" help:"Replace the secret of the cluster by a new one while all nodes run."`
-	List   secretListCmd   `cmd:"" help:"Show which secrets each node uses, by their fingerprints."`
+	New    secretNewCmd    `cmd:"" default:"withargs" help:"Create a secret file for a new cluster."`
+	Rotate secretRotateCmd `cmd:"" help:"Replace the cluster secret without downtime. All nodes must be running."`
+	List   secretListCmd   `cmd:"" help:"Show the fingerprints of the secrets that each node uses."`
 }
 
 type secretNewCmd struct {
-	File string `arg:"" help:"Where to write it; a file that is there stays as it is."`
+	File string `arg:"" help:"File to create. An existing file is left unchanged."`
 }
 
-// Run makes the file.
+// Run creates the secret file, or validates it if it exists.
 func (c *secretNewCmd) Run(io stdio) error {
 	_, err := os.Stat(c.File)
 	if err == nil {
@@ -42,7 +42,7 @@ func (c *secretNewCmd) Run(io stdio) error {
 
 type secretRotateCmd struct{ dataFlags }
 
-// Run rotates the secret, which takes a quarter of a minute.
+// Run rotates the secret, which takes about 15 seconds.
 func (c *secretRotateCmd) Run(ctx context.Context, io stdio) error {
 	fmt.Fprintln(io.err, "replacing the secret on every node; this takes about fifteen seconds")
 	s, err := call[admin.Secrets](ctx, c.dataFlags, admin.SecretRotate, admin.Empty{})

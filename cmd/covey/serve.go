@@ -16,19 +16,23 @@ import (
 )
 
 type serveCmd struct {
-	Config     string `help:"Configuration file (TOML); without this and --data, /etc/covey/covey.toml if it is there." placeholder:"FILE"`
-	Data       string `help:"Data folder; made if it is not there. Without it COVEY_NODE_DATA, that of the configuration, or /var/lib/covey if it is there." placeholder:"DIR"`
-	PortOffset int    `help:"Number added to each default port, for several nodes on one host." placeholder:"N"`
+	Config     string `help:"Configuration file in TOML format (default: /etc/covey/covey.toml, if it exists and --data is not given)." placeholder:"FILE"`
+	Data       string `help:"Data directory, created if missing (default: COVEY_NODE_DATA, then [node] data in the configuration file, then /var/lib/covey if it exists)." placeholder:"DIR"`
+	Hostname   string `help:"Public host name of this node, such as mail.example.org, used in greetings, Received headers and DNS records (default: the system's host name)." placeholder:"NAME"`
+	PortOffset int    `help:"Add this number to every default port, to run several nodes on one host." placeholder:"N"`
 
-	Join       []string `help:"Join the cluster of the node at this peer address; may be given again, or as a list with commas." placeholder:"HOST:PORT"`
-	SecretFile string   `help:"File with the secret that all nodes of a cluster share; by default cluster.secret in the data folder." placeholder:"FILE"`
-	Init       bool     `help:"Make a cluster of the nodes in --join, if this is the first of them and none of the others has one."`
-	Replicas   int      `help:"Replicas wanted of each mailbox shard: 1, 3 or 5." placeholder:"N"`
+	Join       []string `help:"Join the cluster through the node at this peer address. Repeat the flag or separate addresses with commas." placeholder:"HOST:PORT"`
+	SecretFile string   `help:"File containing the cluster's shared secret (default: cluster.secret in the data directory)." placeholder:"FILE"`
+	Init       bool     `help:"Form a new cluster from the nodes in --join, if this node is first in the list and none of the others is in a cluster."`
+	Replicas   int      `help:"Number of replicas of each mailbox shard: 1, 3 or 5." placeholder:"N"`
 }
 
-// flags returns the keys of the configuration that the command line gives.
+// flags returns the configuration keys set on the command line.
 func (c *serveCmd) flags() map[string]string {
 	given := make(map[string]string)
+	if c.Hostname != "" {
+		given["node.hostname"] = c.Hostname
+	}
 	if len(c.Join) > 0 {
 		given["cluster.join"] = strings.Join(c.Join, ",")
 	}
@@ -44,70 +48,68 @@ func (c *serveCmd) flags() map[string]string {
 	return given
 }
 
-// Validate implements kong's check of a command line.
+// Validate is called by kong to check the command line.
 func (c *serveCmd) Validate() error {
-	const highest = 9925 // of the default ports, that of metrics
-	if most := 1<<16 - 1 - highest; c.PortOffset < 0 || c.PortOffset > most {
-		return fmt.Errorf("--port-offset: want a number from 0 to %d", most)
+	const highest = 9925 // the highest default port (metrics)
+	if limit := 1<<16 - 1 - highest; c.PortOffset < 0 || c.PortOffset > limit {
+		return fmt.Errorf("--port-offset must be from 0 to %d", limit)
 	}
 	return nil
 }
 
-// Run serves until ctx ends. That may be while the node starts, and is no error then
-// either.
+// Run runs a node until ctx is canceled. Cancellation during startup is not an error.
 func (c *serveCmd) Run(ctx context.Context, io stdio) error {
-	from := source{file: c.Config, data: c.Data, offset: c.PortOffset, flags: c.flags(), getenv: os.LookupEnv, usual: usualPlaces()}
-	cfg, err := from.load()
+	src := configSource{file: c.Config, data: c.Data, offset: c.PortOffset, flags: c.flags(), getenv: os.LookupEnv, standard: standardPaths()}
+	cfg, err := src.load()
 	if err != nil {
 		return err
 	}
-	if from.passesOver(cfg.Node.Data) {
-		io.warn("%s is not read, as the data folder is named: add --config %[1]s if it is meant", from.usual.file)
+	if src.ignoresStandardFile(cfg.Node.Data) {
+		io.warn("ignoring %s because a data directory was specified: add --config %[1]s to use it", src.standard.file)
 	}
 	cfg.Version = programVersion()
 	cfg.Files = openFiles()
 	cfg.Limits.Memory = cfg.Limits.MemoryLimit()
 	defer limitHeap(cfg.Limits.Memory)()
-	// To standard error, so that standard output has only the lines that a script
-	// waits for.
+	// Log to standard error, so that standard output has only the lines that scripts wait for.
 	log := logger(io.err, cfg.Node.Debug)
 	cfg.Logger = log
-	fresh := !hasNode(cfg.Node.Data) || howStarted(cfg.Node.Data).New
+	isNew := !hasNode(cfg.Node.Data) || lastStart(cfg.Node.Data).New
 	defer func() {
-		if err := giveBack(cfg.Node.Data); err != nil {
-			log.Warn("files in the data folder belong to root", "err", err)
+		if err := restoreOwner(cfg.Node.Data); err != nil {
+			log.Warn("cannot restore the owner of files that root created in the data directory", "err", err)
 		}
 	}()
 	n, err := node.Start(ctx, cfg)
-	if fresh && err != nil && hasNode(cfg.Node.Data) { // whatever kept it from serving
-		fmt.Fprintln(io.err, newNode(cfg))
-		c.remember(from, cfg, fresh)
+	if isNew && err != nil && hasNode(cfg.Node.Data) { // the node was created, even though it did not start
+		fmt.Fprintln(io.err, newNodeNotice(cfg))
+		c.recordStart(src, cfg, isNew)
 	}
 	switch {
-	case err != nil && ctx.Err() != nil: // it may wait for other nodes for as long as there are none
-		log.Info("told to stop before it served", "err", err)
+	case err != nil && ctx.Err() != nil: // startup can wait indefinitely for other nodes
+		log.Info("stopped during startup", "err", err)
 		return nil
 	case errors.Is(err, node.ErrLocked):
-		return fmt.Errorf("%w (its path is from %s)", err, from.named())
+		return fmt.Errorf("%w (the path comes from %s)", err, src.dataOrigin())
 	case err != nil:
-		return withOwner(err, cfg.Node.Data)
+		return withOwnerHint(err, cfg.Node.Data)
 	}
-	var pacing sync.WaitGroup
-	defer pacing.Wait()
+	var tuner sync.WaitGroup
+	defer tuner.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	pacing.Go(func() { newCollector().pace(ctx) })
+	tuner.Go(func() { newGCTuner().run(ctx) })
 	for _, l := range n.Listening() {
 		fmt.Fprintf(io.out, "listening %s %s\n", l.Service, l.Address)
 	}
 	fmt.Fprintln(io.out, "ready")
 	notify("READY=1")
-	if fresh {
-		fmt.Fprintln(io.err, newNode(cfg))
-	} else if alone(ctx, cfg) {
-		fmt.Fprintf(io.err, aloneText, cfg.Node.Data)
+	if isNew {
+		fmt.Fprintln(io.err, newNodeNotice(cfg)+nextSteps(src, cfg))
+	} else if notJoined(ctx, cfg) {
+		fmt.Fprintf(io.err, notJoinedNotice, cfg.Node.Data)
 	}
-	c.remember(from, cfg, false)
+	c.recordStart(src, cfg, false)
 	select {
 	case <-ctx.Done():
 	case <-n.Failed():
@@ -116,8 +118,8 @@ func (c *serveCmd) Run(ctx context.Context, io stdio) error {
 	return n.Stop()
 }
 
-// openFiles returns how many files the process may have open, 0 for any number.
-// It raises the limit first as far as that goes without privileges.
+// openFiles raises the open file limit as far as possible without privileges and returns it, or 0
+// if it is unknown.
 func openFiles() int {
 	var lim syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &lim); err != nil {
@@ -129,8 +131,8 @@ func openFiles() int {
 	return int(min(lim.Cur, math.MaxInt32))
 }
 
-// notify tells systemd, if it started us, about the state of the service
-// (sd_notify(3)). No one else is concerned when that does not succeed.
+// notify reports the service state to systemd, if systemd started the process (sd_notify(3)).
+// Errors are ignored.
 func notify(state string) {
 	path := os.Getenv("NOTIFY_SOCKET")
 	if path == "" {

@@ -89,7 +89,7 @@ func TestServeStopsBeforeItServes(t *testing.T) {
 	ok(t, "", "secret", "new", secret)
 	_, errs, end := inBackground(t, "serve", "--data", filepath.Join(dir, "data"), "--secret-file", secret, "--join", "127.0.0.1:1")
 	errs.await(t, "waiting for other nodes")
-	if code := end(); code != 0 || !strings.Contains(errs.String(), "told to stop before it served") {
+	if code := end(); code != 0 || !strings.Contains(errs.String(), "stopped during startup") {
 		t.Errorf("status %d after a signal, want 0:\n%s", code, errs)
 	}
 }
@@ -136,7 +136,7 @@ func TestServeFlags(t *testing.T) {
 func TestDemo(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	out, errs, end := inBackground(t, "demo")
-	out.await(t, "Ctrl-C ends it, and removes the data.\n")
+	out.await(t, "Ctrl-C to stop and delete the data.\n")
 	var dir string
 	for word := range strings.FieldsSeq(out.String()) {
 		if strings.Contains(word, "covey-demo-") {
@@ -167,7 +167,7 @@ func TestDemo(t *testing.T) {
 func TestDemoShowsWhatLeaves(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	out, errs, end := inBackground(t, "demo")
-	out.await(t, "Ctrl-C ends it")
+	out.await(t, "Ctrl-C to stop")
 	at := regexp.MustCompile(`smtp://(127\S+) -u`).FindStringSubmatch(out.String())
 	if at == nil {
 		t.Fatalf("it is not said how to write to others:\n%s", out)
@@ -184,7 +184,7 @@ func TestDemoShowsWhatLeaves(t *testing.T) {
 	if err := c.SendMail("bob@"+demoDomain, to, strings.NewReader("From: bob@"+demoDomain+"\r\nSubject: Far \x1b[2Jaway\r\n\r\nx\r\n")); err != nil {
 		t.Fatal(err)
 	}
-	out.await(t, "Sent elsewhere: from <bob@example.org> to <ann@one.example>, <carl@one.example>: Far ")
+	out.await(t, "Outbound message from <bob@example.org> to <ann@one.example>, <carl@one.example>: Far ")
 	if strings.Contains(out.String(), "\x1b") || strings.Contains(out.String(), "two.example") {
 		t.Errorf("shown:\n%s", out)
 	}
@@ -197,7 +197,7 @@ func TestDemoKeeps(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "kept")
 	for range 2 {
 		out, errs, end := inBackground(t, "demo", "--keep", dir)
-		out.await(t, "Ctrl-C ends it.\n")
+		out.await(t, "Ctrl-C to stop.\n")
 		if code := end(); code != 0 {
 			t.Errorf("status %d\n%s", code, errs)
 		}
@@ -237,7 +237,7 @@ func TestSystemdUnit(t *testing.T) {
 			set[key] = value
 		}
 	}
-	cfg, err := source{file: sample, getenv: environment(nil)}.load()
+	cfg, err := configSource{file: sample, getenv: environment(nil)}.load()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,115 +11,115 @@ import (
 )
 
 type accountsCmd struct {
-	Show   accountsShowCmd   `cmd:"" default:"withargs" help:"Show which database has the accounts, and whether it serves."`
-	Set    accountsSetCmd    `cmd:"" help:"Take accounts from a database."`
-	Try    accountsTryCmd    `cmd:"" help:"Ask the database for an address, and change nothing."`
-	Remove accountsRemoveCmd `cmd:"" help:"Ask no database any more. The accounts stay as they are."`
+	Show   accountsShowCmd   `cmd:"" default:"withargs" help:"Show the account database settings and any connection problem."`
+	Set    accountsSetCmd    `cmd:"" help:"Configure the account database."`
+	Try    accountsTryCmd    `cmd:"" help:"Look up an address in the database without changing anything."`
+	Remove accountsRemoveCmd `cmd:"" help:"Stop using the database. Existing accounts are kept."`
 }
 
 type accountsShowCmd struct{ dataFlags }
 
-// Run prints the setting, which can be given to set again.
+// Run prints the database settings in the format that "accounts set" reads.
 func (c *accountsShowCmd) Run(ctx context.Context, io stdio) error {
-	is, err := call[admin.Accounts](ctx, c.dataFlags, admin.AccountsShow, admin.Empty{})
+	db, err := call[admin.Accounts](ctx, c.dataFlags, admin.AccountsShow, admin.Empty{})
 	switch {
 	case err != nil:
 		return err
 	case c.JSON:
-		return io.json(is)
-	case is.Setting == "":
-		fmt.Fprintln(io.err, "no database: all accounts are made by covey user add")
+		return io.json(db)
+	case db.Setting == "":
+		fmt.Fprintln(io.err, "no account database is configured: accounts are created with covey user add")
 		return nil
 	}
-	fmt.Fprintln(io.out, strings.TrimRight(is.Setting, "\n"))
-	if is.Problem != "" {
-		io.warn("%s", is.Problem)
+	fmt.Fprintln(io.out, strings.TrimRight(db.Setting, "\n"))
+	if db.Problem != "" {
+		io.warn("%s", db.Problem)
 	}
 	return nil
 }
 
 type accountsSetCmd struct {
 	dataFlags
-	File    string `arg:"" help:"The setting, as docs/accounts.md has it; - reads it from the input."`
-	Untried bool   `help:"Set it even if the database does not answer this node now."`
+	File    string `arg:"" help:"Settings file (see docs/accounts.md), or - for standard input."`
+	Untried bool   `help:"Save the settings even if this node cannot reach the database."`
 }
 
-// Run sets the database.
+// Run configures the database.
 func (c *accountsSetCmd) Run(ctx context.Context, io stdio) error {
-	text, err := io.file(c.File, directory.MaxText+1)
+	text, err := io.readFile(c.File, directory.MaxText+1)
 	if err != nil {
 		return err
 	}
 	if strings.TrimSpace(string(text)) == "" {
-		return errors.New("the setting is empty: to have none, covey cluster accounts remove")
+		return errors.New("the settings are empty: to stop using a database, run covey cluster accounts remove")
 	}
-	is, err := call[admin.Accounts](ctx, c.dataFlags, admin.AccountsSet, admin.AccountsRequest{Setting: string(text), Untried: c.Untried})
+	db, err := call[admin.Accounts](ctx, c.dataFlags, admin.AccountsSet, admin.AccountsRequest{Setting: string(text), Untried: c.Untried})
 	if err != nil {
 		return err
 	}
 	if c.JSON {
-		return io.json(is)
+		return io.json(db)
 	}
-	fmt.Fprintln(io.out, "accounts come from the database, on all nodes")
+	fmt.Fprintln(io.out, "all nodes now look up accounts in the database")
 	return nil
 }
 
 type accountsRemoveCmd struct{ dataFlags }
 
-// Run removes the setting.
+// Run removes the database settings.
 func (c *accountsRemoveCmd) Run(ctx context.Context, io stdio) error {
 	_, err := call[admin.Accounts](ctx, c.dataFlags, admin.AccountsSet, admin.AccountsRequest{})
-	return done(io, c.dataFlags, err, "no database is asked any more; its accounts stay as they are")
+	return done(io, c.dataFlags, err, "the database is no longer used; its accounts are kept")
 }
 
 type accountsTryCmd struct {
 	dataFlags
-	Address string `arg:"" help:"An address, or @domain for a catch-all."`
-	From    string `help:"Try the setting in this file, which need not hold." placeholder:"FILE"`
+	Address string `arg:"" help:"Address to look up, or @DOMAIN for a catch-all."`
+	From    string `help:"Use the settings in this file instead of the saved ones." placeholder:"FILE"`
 }
 
-// Run prints what the database has.
+// Run looks the address up in the database and prints the result.
 func (c *accountsTryCmd) Run(ctx context.Context, io stdio) error {
 	req := admin.AccountsRequest{Address: c.Address}
 	if c.From != "" {
-		text, err := io.file(c.From, directory.MaxText+1)
+		text, err := io.readFile(c.From, directory.MaxText+1)
 		if err != nil {
 			return err
 		}
 		req.Setting = string(text)
 	}
-	is, err := call[admin.AccountsFound](ctx, c.dataFlags, admin.AccountsTry, req)
+	found, err := call[admin.AccountsFound](ctx, c.dataFlags, admin.AccountsTry, req)
 	switch {
 	case err != nil:
 		return err
 	case c.JSON:
-		return io.json(is)
+		return io.json(found)
 	}
-	fmt.Fprintln(io.out, foundText(is))
-	for _, note := range is.Notes {
+	fmt.Fprintln(io.out, foundText(found))
+	for _, note := range found.Notes {
 		io.warn("%s", note)
 	}
 	return nil
 }
 
-// foundText is a line about what a database has.
-func foundText(is admin.AccountsFound) string {
-	switch is.Kind {
+// foundText describes the result of a database lookup in one line.
+func foundText(found admin.AccountsFound) string {
+	switch found.Kind {
 	case "alias":
-		return is.Address + " is an alias for " + strings.Join(is.Targets, ", ")
+		return found.Address + " is an alias for " + strings.Join(found.Targets, ", ")
 	case "account":
 	default:
-		return "the database has no " + is.Address + " that is active"
+		return "the database has no active entry for " + found.Address + " that is active"
 	}
-	text := is.Address + " is an account, quota " + quotaText(is.Quota)
-	if is.Quota < 0 {
-		text = is.Address + " is an account with the quota of new accounts"
+	text := found.Address + " is an account, quota " + quotaText(found.Quota)
+	if found.Quota < 0 {
+		text = found.Address + " is an account with the default quota"
 	}
 	switch {
-	case is.Disabled:
-		text += ", which may not log in"
-	case !is.Password:
-		text += ", to which nobody can log in: it has no password"
+	case found.Disabled:
+		text += ", login disabled"
+	case !found.Password:
+		text += ", no password (login is not possible)"
 	}
 	return text
 }

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"runtime"
 	"slices"
 	"strconv"
@@ -17,16 +19,17 @@ import (
 
 type statusCmd struct{ dataFlags }
 
-// statusTime is what a node has to answer. It asks others, each for a second at most.
-const statusTime = 20 * time.Second
+// statusTimeout is how long to wait for the node. Its own requests to other nodes time out after a
+// second.
+const statusTimeout = 20 * time.Second
 
-// Run prints the node's state.
+// Run prints the status of the node and the cluster.
 func (c *statusCmd) Run(ctx context.Context, io stdio) error {
-	soon, cancel := context.WithTimeout(ctx, statusTime)
+	callCtx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	s, err := call[admin.Status](soon, c.dataFlags, admin.NodeStatus, admin.Empty{})
-	if errors.Is(soon.Err(), context.DeadlineExceeded) {
-		return fmt.Errorf("the node runs, and has not answered for %v: its process is halted, or its disk hangs", statusTime)
+	s, err := call[admin.Status](callCtx, c.dataFlags, admin.NodeStatus, admin.Empty{})
+	if errors.Is(callCtx.Err(), context.DeadlineExceeded) {
+		return fmt.Errorf("the node is running but has not responded for %v: the process may be suspended, or its disk may be hanging", statusTimeout)
 	}
 	if err != nil {
 		return err
@@ -34,11 +37,12 @@ func (c *statusCmd) Run(ctx context.Context, io stdio) error {
 	if c.JSON {
 		return io.json(s)
 	}
+	fmt.Fprintf(io.out, "%s\n\n", verdict(s))
 	fmt.Fprintf(io.out, "node %s (%s), covey %s, %s\n", s.Node, s.Hostname, s.Version, stateText(s))
-	fmt.Fprintf(io.out, "data %s: %s free, log %s in %s\n", s.Data, bytes64(s.DiskFree), bytes64(s.LogBytes), counted(s.Segments, "segment"))
-	fmt.Fprintf(io.out, "%s, %s\n", counted(s.Domains, "domain"), counted(s.Accounts, "account"))
+	fmt.Fprintf(io.out, "data %s: %s free, log %s in %s\n", s.Data, formatSize(s.DiskFree), formatSize(s.LogBytes), plural(s.Segments, "segment"))
+	fmt.Fprintf(io.out, "%s, %s\n", plural(s.Domains, "domain"), plural(s.Accounts, "account"))
 	if s.AccountsProblem != "" {
-		fmt.Fprintf(io.out, "%s; accounts that are known go on as they were\n", s.AccountsProblem)
+		fmt.Fprintf(io.out, "%s; known accounts continue to work with their cached data\n", s.AccountsProblem)
 	}
 	for _, p := range s.Problems {
 		fmt.Fprintln(io.out, p)
@@ -55,27 +59,86 @@ func (c *statusCmd) Run(ctx context.Context, io stdio) error {
 	if err := io.table("node address version state since role leads replicas clients free log name", peerRows(s.Peers)); err != nil {
 		return err
 	}
-	fmt.Fprintln(io.out, "\nShard 0 is the directory: accounts, aliases, domains and nodes. The others have the mail.")
+	fmt.Fprintln(io.out, "\nShard 0 is the directory (accounts, aliases, domains and nodes). The other shards hold mail.")
 	return io.table("shard leader term applied commit lag live queued state replicas", shardRows(s.Shards))
 }
 
-// stateText says how the node that was asked is.
+// verdict summarizes the cluster's health in one line. The rest of the output has the details.
+func verdict(s admin.Status) string {
+	var problems []string
+	if !s.Ready {
+		problems = append(problems, "this node is not ready")
+	}
+	for _, p := range s.Peers {
+		name := "node " + cmp.Or(p.Hostname, p.Node)
+		switch {
+		case p.State == "unknown":
+			problems = append(problems, name+" has not been seen")
+		case p.State == "left":
+			problems = append(problems, name+" is stopped")
+		case p.State != "alive":
+			problems = append(problems, name+" is "+p.State)
+		case p.DiskFull:
+			problems = append(problems, name+" is out of disk space")
+		}
+	}
+	shards := make(map[string]int)
+	for _, g := range s.Shards {
+		shards[shardProblem(g)]++
+	}
+	delete(shards, "")
+	for _, problem := range slices.Sorted(maps.Keys(shards)) {
+		problems = append(problems, plural(shards[problem], "shard")+" "+problem)
+	}
+	if s.AccountsProblem != "" {
+		problems = append(problems, "account database lookups are failing")
+	}
+	if len(s.Problems) > 0 {
+		problems = append(problems, plural(len(s.Problems), "warning")+" below")
+	}
+	if len(problems) > 0 {
+		return "NEEDS ATTENTION: " + strings.Join(problems, "; ")
+	}
+	return fmt.Sprintf("Healthy: %s up, all shards available", plural(len(s.Peers), "node"))
+}
+
+// shardProblem returns what is wrong with a shard, worded to follow "2 shards". It returns "" for a
+// shard that is ok or only moving.
+func shardProblem(g admin.Shard) string {
+	switch state := shardState(g); {
+	case state == "ok", state == "moving":
+		return ""
+	case g.Stopped != "":
+		return "with a stopped replica"
+	case len(g.Differ) > 0:
+		return "with replicas that differ"
+	case g.Leader == "":
+		return "without a leader"
+	case len(g.Restoring) > 0:
+		return "being restored"
+	case g.Unverified:
+		return "with an unresponsive leader"
+	}
+	return "degraded"
+}
+
+// stateText describes the state of the local node.
 func stateText(s admin.Status) string {
 	started := s.Started.Format(time.RFC3339)
 	switch {
 	case s.DiskFull && s.DiskFullSince == nil:
-		return fmt.Sprintf("disk full since before the start at %s: takes no new mail until space is freed in %s", started, s.Data)
+		return fmt.Sprintf("disk full since before the start at %s: not accepting mail until space is freed in %s", started, s.Data)
 	case s.DiskFull:
-		return fmt.Sprintf("disk full since %s: takes no new mail until space is freed in %s; started %s", s.DiskFullSince.Format(time.RFC3339), s.Data, started)
+		return fmt.Sprintf("disk full since %s: not accepting mail until space is freed in %s; started %s", s.DiskFullSince.Format(time.RFC3339), s.Data, started)
 	case !s.Ready:
 		return fmt.Sprintf("not ready (%s), started %s", s.Reason, started)
 	}
 	return "ready since " + started
 }
 
-// outgoingText is a line about mail that waits for other servers for long; empty if none does.
+// outgoingText returns a line about long-delayed outbound mail, or "" if there is none.
 func outgoingText(shards []admin.Shard, now time.Time) string {
-	const long = time.Hour // greylisting takes less
+	const long = time.Hour // greylisting delays are shorter
 	messages, age := 0, time.Duration(0)
 	for _, sh := range shards {
 		messages += sh.Outgoing
@@ -86,7 +149,7 @@ func outgoingText(shards []admin.Shard, now time.Time) string {
 	if age < long {
 		return ""
 	}
-	return fmt.Sprintf("waiting for other servers: %s, the oldest for %s: see covey queue list\n", counted(messages, "message"), ageText(age))
+	return fmt.Sprintf("outbound queue: %s, the oldest waiting for %s: see covey queue list\n", plural(messages, "message"), ageText(age))
 }
 
 func peerRows(peers []admin.Peer) [][]string {
@@ -94,7 +157,7 @@ func peerRows(peers []admin.Peer) [][]string {
 	for i, p := range peers {
 		rows[i] = []string{
 			p.Node, orDash(p.Address), p.Version, p.State, p.Since.Format(time.DateTime), p.Role,
-			strconv.Itoa(p.Leads), strconv.Itoa(p.Replicas), strconv.FormatInt(p.Connections, 10), bytes64(p.DiskFree), bytes64(p.LogBytes),
+			strconv.Itoa(p.Leads), strconv.Itoa(p.Replicas), strconv.FormatInt(p.Connections, 10), formatSize(p.DiskFree), formatSize(p.LogBytes),
 			orDash(p.Hostname),
 		}
 	}
@@ -111,13 +174,13 @@ func shardRows(shards []admin.Shard) [][]string {
 		rows[i] = []string{
 			strconv.FormatUint(uint64(g.ID), 10), orDash(g.Leader), strconv.FormatUint(g.Term, 10),
 			strconv.FormatUint(g.Applied, 10), strconv.FormatUint(g.Commit, 10), strconv.FormatUint(lag, 10),
-			bytes64(g.LiveData), queuedText(g), shardState(g), replicaList(g),
+			formatSize(g.LiveData), queuedText(g), shardState(g), replicaList(g),
 		}
 	}
 	return rows
 }
 
-// queuedText is how many deliveries wait in a shard, and since when.
+// queuedText returns the number of deliveries queued in a shard and the time of the oldest.
 func queuedText(g admin.Shard) string {
 	if g.Oldest == nil {
 		return strconv.Itoa(g.Queued)
@@ -125,13 +188,13 @@ func queuedText(g admin.Shard) string {
 	return fmt.Sprintf("%d since %s", g.Queued, g.Oldest.Local().Format(time.DateTime))
 }
 
-// shardState says in a few words how a shard is.
+// shardState summarizes the state of a shard.
 func shardState(g admin.Shard) string {
 	switch {
 	case g.Stopped != "":
 		return "stopped: " + g.Stopped
 	case len(g.Differ) > 0:
-		return "REPLICAS DIFFER on " + strings.Join(g.Differ, ", ") + ": see docs/troubleshooting.md, «Replicas differ»"
+		return "REPLICAS DIFFER on " + strings.Join(g.Differ, ", ") + ": see \"Replicas differ\" in docs/troubleshooting.md"
 	case len(g.Waiting) > 0:
 		return "no leader: waiting for " + strings.Join(g.Waiting, ", ")
 	case g.Leader == "":
@@ -139,8 +202,8 @@ func shardState(g admin.Shard) string {
 	case len(g.Restoring) > 0:
 		return "restoring on " + strings.Join(g.Restoring, ", ")
 	case g.Unverified:
-		return "unknown: the leader did not answer"
-	case awaits(g):
+		return "unknown: the leader did not respond"
+	case moveStalled(g):
 		return "degraded"
 	case moving(g):
 		return "moving"
@@ -150,12 +213,13 @@ func shardState(g admin.Shard) string {
 	return "ok"
 }
 
-// awaits reports whether a node that is to vote does not answer: nothing moves then.
-func awaits(g admin.Shard) bool {
+// moveStalled reports whether a learner that should become a voter is not responding, which blocks
+// the move.
+func moveStalled(g admin.Shard) bool {
 	return slices.ContainsFunc(g.Replicas, func(r admin.Replica) bool { return r.Learner && r.Silent && slices.Contains(g.Wanted, r.Node) })
 }
 
-// moving reports whether the voters of a shard are not yet those that are wanted.
+// moving reports whether a shard's voters differ from those in the shard map.
 func moving(g admin.Shard) bool {
 	var voters []string
 	for _, r := range g.Replicas {
@@ -169,7 +233,7 @@ func moving(g admin.Shard) bool {
 	return len(wanted) > 0 && !slices.Equal(voters, wanted)
 }
 
-// replicaList names the replicas of a shard, with what is special about each.
+// replicaList lists a shard's replicas, each with any unusual state.
 func replicaList(g admin.Shard) string {
 	var list []string
 	for _, r := range g.Replicas {
@@ -184,7 +248,7 @@ func replicaList(g admin.Shard) string {
 			marks = append(marks, "copying")
 		}
 		if r.Silent {
-			marks = append(marks, "silent")
+			marks = append(marks, "not responding")
 		}
 		if r.Behind != nil {
 			marks = append(marks, "behind since "+r.Behind.Local().Format(time.DateTime))
@@ -206,10 +270,10 @@ func (versionCmd) Run(io stdio) error {
 	return err
 }
 
-// versionFlag is --version, which is asked for as often as the command.
+// versionFlag implements --version, which users try as often as the version command.
 type versionFlag bool
 
-// BeforeReset implements kong's hook: it runs before anything is found missing.
+// BeforeReset is a kong hook. It runs before kong checks for a missing command.
 func (versionFlag) BeforeReset(app *kong.Kong, io stdio) error {
 	err := versionCmd{}.Run(io)
 	app.Exit(0)

@@ -29,12 +29,12 @@ func TestShardRows(t *testing.T) {
 		lag, state, all string
 	}{
 		{"as it should be", admin.Shard{Leader: a, Wanted: []string{c, b, a}, Replicas: of(a, b, c)}, "0", "ok", a + " " + b + " " + c},
-		{"one is silent", admin.Shard{Leader: a, Wanted: []string{a, b, c}, Replicas: silent}, "7", "degraded", a + " " + b + " " + c + " (silent)"},
+		{"one is silent", admin.Shard{Leader: a, Wanted: []string{a, b, c}, Replicas: silent}, "7", "degraded", a + " " + b + " " + c + " (not responding)"},
 		{"one is behind", admin.Shard{Leader: a, Wanted: []string{a, b, c}, Replicas: late}, "70", "degraded", a + " " + b + " (behind since 2026-01-02 15:04:05) " + c},
 		{"one comes", admin.Shard{Leader: a, Wanted: []string{a, b, d}, Replicas: append(of(a, b, c), admin.Replica{Node: d, Learner: true, Copying: true, Lag: 9})},
 			"9", "moving", a + " " + b + " " + c + " " + d + " (learner, copying)"},
 		{"one is awaited", admin.Shard{Leader: a, Wanted: []string{a, b, d}, Replicas: append(of(a, b), admin.Replica{Node: d, Learner: true, Silent: true, Lag: 9})},
-			"9", "degraded", a + " " + b + " " + d + " (learner, silent)"},
+			"9", "degraded", a + " " + b + " " + d + " (learner, not responding)"},
 		{"a learner stays", admin.Shard{Leader: a, Wanted: []string{a}, Replicas: append(of(a), admin.Replica{Node: d, Learner: true})}, "0", "ok", a + " " + d + " (learner)"},
 		{"no leader", admin.Shard{Wanted: []string{a}}, "0", "no leader", ""},
 		{"stopped", admin.Shard{Leader: a, Stopped: "broken", Replicas: of(a)}, "0", "stopped: broken", a},
@@ -63,5 +63,39 @@ func TestStateText(t *testing.T) {
 		if got := stateText(tt.s); !strings.HasPrefix(got, tt.want) {
 			t.Errorf("got %q, want %q", got, tt.want)
 		}
+	}
+}
+
+func TestVerdict(t *testing.T) {
+	good := admin.Shard{Leader: "a", Wanted: []string{"a"}, Replicas: []admin.Replica{{Node: "a"}}}
+	for want, change := range map[string]func(*admin.Status){
+		"Healthy: 2 nodes up, all shards available":                  func(s *admin.Status) { s.Shards[1].Wanted = []string{"b"} }, // a move is routine
+		"NEEDS ATTENTION: this node is not ready":                    func(s *admin.Status) { s.Ready = false },
+		"NEEDS ATTENTION: node mx1 is out of disk space":             func(s *admin.Status) { s.Peers[0].DiskFull = true },
+		"NEEDS ATTENTION: node b is stopped":                         func(s *admin.Status) { s.Peers[1].State = "left" },
+		"NEEDS ATTENTION: node b has not been seen":                  func(s *admin.Status) { s.Peers[1].State = "unknown" },
+		"NEEDS ATTENTION: 1 shard with a stopped replica":            func(s *admin.Status) { s.Shards[1].Stopped = "disk error" },
+		"NEEDS ATTENTION: 1 shard with replicas that differ":         func(s *admin.Status) { s.Shards[1].Differ = []string{"b"} },
+		"NEEDS ATTENTION: 1 shard being restored":                    func(s *admin.Status) { s.Shards[1].Restoring = []string{"b"} },
+		"NEEDS ATTENTION: 1 shard with an unresponsive leader":       func(s *admin.Status) { s.Shards[1].Unverified = true },
+		"NEEDS ATTENTION: 1 shard degraded":                          func(s *admin.Status) { s.Shards[1].Replicas = []admin.Replica{{Node: "a", Silent: true}} },
+		"NEEDS ATTENTION: account database lookups are failing":      func(s *admin.Status) { s.AccountsProblem = "timeout" },
+		"NEEDS ATTENTION: 1 warning below":                           func(s *admin.Status) { s.Problems = []string{"clocks differ"} },
+		"NEEDS ATTENTION: node b is dead; 2 shards without a leader": func(s *admin.Status) { s.Peers[1].State, s.Shards = "dead", make([]admin.Shard, 2) },
+	} {
+		s := admin.Status{
+			Ready: true, Shards: []admin.Shard{good, good},
+			Peers: []admin.Peer{{Node: "a", Hostname: "mx1", State: "alive"}, {Node: "b", State: "alive"}},
+		}
+		change(&s)
+		if got := verdict(s); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestStatusStartsWithVerdict(t *testing.T) {
+	if got, want := ok(t, "", "status", "--data", serve(t)), "Healthy: 1 node up, all shards available\n"; !strings.HasPrefix(got, want) {
+		t.Errorf("got\n%s\nwant it to start with %q", got, want)
 	}
 }

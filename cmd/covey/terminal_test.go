@@ -66,17 +66,17 @@ func TestUserRemoveAsks(t *testing.T) {
 		ok(t, "secret\n", "user", "add", name+"@example.org")
 	}
 	ok(t, "", "alias", "add", "info@example.org", "ann@example.org", "bea@example.org")
-	sure := "removes ann@example.org for good, with 0 messages, 0 B. Type yes to go on: "
-	if r := atTerminal(t, [][2]string{{sure, "no"}}, "user", "remove", "ann@example.org"); r.code != 1 || !strings.Contains(r.err, "nothing was done") {
+	sure := "permanently delete ann@example.org and its mail (0 messages, 0 B). Type yes to continue: "
+	if r := atTerminal(t, [][2]string{{sure, "no"}}, "user", "remove", "ann@example.org"); r.code != 1 || !strings.Contains(r.err, "canceled") {
 		t.Errorf("after a no: %+v", r)
 	}
 	ok(t, "", "user", "show", "ann@example.org")
-	r := atTerminal(t, [][2]string{{sure, "yes"}, {"lead there: info@example.org. Type yes to take it out", "yes"}}, "user", "remove", "ann@example.org")
+	r := atTerminal(t, [][2]string{{sure, "yes"}, {"point to the account: info@example.org. Type yes to remove it", "yes"}}, "user", "remove", "ann@example.org")
 	if list := decoded[[]admin.Alias](t, "", "alias", "list"); r.code != 0 || len(list) != 1 || len(list[0].Targets) != 1 {
 		t.Errorf("after a yes: %+v, aliases %+v", r, list)
 	}
-	r = atTerminal(t, [][2]string{{"Type yes to go on", "yes"}, {"Type yes to take it out", ""}}, "user", "remove", "bea@example.org")
-	if list := decoded[[]admin.Alias](t, "", "alias", "list"); r.code != 0 || len(list) != 1 || !strings.Contains(r.err, "still leads to bea@example.org") {
+	r = atTerminal(t, [][2]string{{"Type yes to continue", "yes"}, {"Type yes to remove it", ""}}, "user", "remove", "bea@example.org")
+	if list := decoded[[]admin.Alias](t, "", "alias", "list"); r.code != 0 || len(list) != 1 || !strings.Contains(r.err, "still points to the removed account bea@example.org") {
 		t.Errorf("with the alias left: %+v, aliases %+v", r, list)
 	}
 	if r := atTerminal(t, nil, "user", "remove", "kai@example.org", "--yes"); r.code != 0 || r.err != "" {
@@ -87,10 +87,10 @@ func TestUserRemoveAsks(t *testing.T) {
 func TestPasswordAtATerminal(t *testing.T) {
 	t.Setenv("COVEY_NODE_DATA", serve(t))
 	ok(t, "", "domain", "add", "example.org")
-	if r := atTerminal(t, [][2]string{{"Password of ann@example.org: ", "moon"}, {"Again: ", "sun"}}, "user", "add", "ann@example.org"); r.code != 1 || !strings.Contains(r.err, "differ") {
+	if r := atTerminal(t, [][2]string{{"Password for ann@example.org: ", "moon"}, {"Repeat password: ", "sun"}}, "user", "add", "ann@example.org"); r.code != 1 || !strings.Contains(r.err, "do not match") {
 		t.Errorf("two passwords: %+v", r)
 	}
-	if r := atTerminal(t, [][2]string{{"Password of ann@example.org: ", "moon"}, {"Again: ", "moon"}}, "user", "add", "ann@example.org"); r.code != 0 {
+	if r := atTerminal(t, [][2]string{{"Password for ann@example.org: ", "moon"}, {"Repeat password: ", "moon"}}, "user", "add", "ann@example.org"); r.code != 0 {
 		t.Errorf("one password: %+v", r)
 	}
 }
@@ -103,7 +103,7 @@ func TestInterruptAtAQuestion(t *testing.T) {
 		"password": func(ctx context.Context, io stdio) error { _, err := readPassword(ctx, io, "Password: "); return err },
 		"yes":      func(ctx context.Context, io stdio) error { return io.confirm(ctx, "All goes.") },
 	} {
-		was, err := unix.IoctlGetTermios(int(program.Fd()), unix.TCGETS)
+		removed, err := unix.IoctlGetTermios(int(program.Fd()), unix.TCGETS)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -121,8 +121,8 @@ func TestInterruptAtAQuestion(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 		is, err := unix.IoctlGetTermios(int(program.Fd()), unix.TCGETS)
-		if err != nil || is.Lflag != was.Lflag {
-			t.Errorf("%s: the terminal is left in mode %x, %v; it had %x", name, is.Lflag, err, was.Lflag)
+		if err != nil || is.Lflag != removed.Lflag {
+			t.Errorf("%s: the terminal is left in mode %x, %v; it had %x", name, is.Lflag, err, removed.Lflag)
 		}
 		if _, err := io.WriteString(person, "\n"); err != nil { // ends what still reads
 			t.Fatal(err)

@@ -14,13 +14,13 @@ import (
 
 type traceCmd struct {
 	dataFlags
-	Name  string `arg:"" optional:"" help:"Address of the sender or of a recipient, Message-ID, or the id that a reply named; without it, all mail."`
-	Since moment `help:"Only what happened since: an age such as 2h, or a time such as 2026-01-31T15:04." placeholder:"WHEN"`
-	Until moment `help:"Only what happened before." placeholder:"WHEN"`
-	Limit int    `help:"Show at most so many entries, the newest." default:"1000"`
+	Name  string  `arg:"" optional:"" help:"Sender or recipient address, Message-ID, or the ID from an SMTP reply (default: all mail)."`
+	Since timeArg `help:"Show only events since this time: an age such as 2h, or a time such as 2026-01-31T15:04." placeholder:"WHEN"`
+	Until timeArg `help:"Show only events before this time." placeholder:"WHEN"`
+	Limit int     `help:"Maximum number of entries to show; the newest are kept." default:"1000"`
 }
 
-// Run prints what the nodes have on record.
+// Run prints the matching mail log entries of all nodes.
 func (c *traceCmd) Run(ctx context.Context, io stdio) error {
 	now := time.Now()
 	a, err := call[admin.TraceAnswer](ctx, c.dataFlags, admin.Trace, admin.TraceRequest{
@@ -37,25 +37,25 @@ func (c *traceCmd) Run(ctx context.Context, io stdio) error {
 			return err
 		}
 	} else {
-		fmt.Fprintln(io.out, "nothing is on record")
+		fmt.Fprintln(io.out, "no matching entries")
 		if c.Name != "" && !strings.ContainsAny(c.Name, "@-") {
-			fmt.Fprintf(io.err, "%s is no whole address, Message-ID or id: see covey help trace\n", c.Name)
+			fmt.Fprintf(io.err, "%s is not a complete address, Message-ID or ID: see covey help trace\n", c.Name)
 		}
 	}
 	if a.More {
-		fmt.Fprintln(io.err, "there are older entries: see --limit and --until")
+		fmt.Fprintln(io.err, "older entries exist: use --limit or --until")
 	}
 	for _, s := range a.Silent {
-		fmt.Fprintf(io.err, "without the record of node %s (version %s): %s\n", s.Node, s.Version, s.Reason)
+		fmt.Fprintf(io.err, "entries from node %s (version %s) are missing: %s\n", s.Node, s.Version, s.Reason)
 	}
 	return nil
 }
 
 func traceRows(list []admin.Traced) [][]string {
 	rows := make([][]string, len(list))
-	left := make(map[string]bool) // deliveries that went on to other servers
+	outbound := make(map[string]bool) // deliveries with an outbound attempt
 	for _, e := range list {
-		left[e.Delivery] = left[e.Delivery] || e.Event == "outbound"
+		outbound[e.Delivery] = outbound[e.Delivery] || e.Event == "outbound"
 	}
 	for i, e := range list {
 		id, size := e.Transaction, "-"
@@ -65,23 +65,23 @@ func traceRows(list []admin.Traced) [][]string {
 		if e.Size > 0 {
 			size = strconv.FormatInt(e.Size, 10)
 		}
-		became := outcome(e)
-		if strings.HasPrefix(became, "delivered") && e.Code > 0 && left[e.Delivery] {
-			became = "taken"
+		result := outcome(e)
+		if strings.HasPrefix(result, "delivered") && e.Code > 0 && outbound[e.Delivery] {
+			result = "accepted"
 		}
 		rows[i] = []string{
-			e.Time.Local().Format("2006-01-02T15:04:05.000Z07:00"), e.Node, "<" + e.From + ">", recipients(e), became, size, id, cmp.Or(e.Reason, e.Reply),
+			e.Time.Local().Format("2006-01-02T15:04:05.000Z07:00"), e.Node, "<" + e.From + ">", recipients(e), result, size, id, cmp.Or(e.Reason, e.Reply),
 		}
 	}
 	return rows
 }
 
-// recipients names the first ones, with what became of the mail for them if that is not
-// what became of it for all.
+// recipients lists the first few recipients, each with its own outcome if that differs from the
+// message's.
 func recipients(e admin.Traced) string {
-	const most = 3
-	names := make([]string, 0, most)
-	for _, to := range e.To[:min(len(e.To), most)] {
+	const limit = 3
+	names := make([]string, 0, limit)
+	for _, to := range e.To[:min(len(e.To), limit)] {
 		name := "<" + to.Address + ">"
 		if to.Outcome != "" && to.Outcome != strconv.Itoa(e.Code) && to.Outcome != outcome(e) {
 			name += "=" + to.Outcome
@@ -93,67 +93,70 @@ func recipients(e admin.Traced) string {
 	case more <= 0:
 		return strings.Join(names, " ")
 	case len(names) == 0:
-		return counted(more, "recipient")
+		return plural(more, "recipient")
 	}
 	return fmt.Sprintf("%s +%d", strings.Join(names, " "), more)
 }
 
-// outcome says what happened to the message.
+// outcome describes what happened to the message.
 func outcome(e admin.Traced) string {
+	label := cmp.Or(outcomeLabels[e.Outcome], e.Outcome)
 	switch {
 	case e.Event == "operator":
-		return "operator: " + cmp.Or(changeWords[admin.OutgoingChange(e.Outcome)], e.Outcome)
+		return "operator: " + cmp.Or(changeCommands[admin.OutgoingChange(e.Outcome)], e.Outcome)
 	case e.Event == "report":
-		return fmt.Sprintf("told of %s: %s", counted(e.About, "recipient"), e.Outcome)
+		return fmt.Sprintf("sender notified about %s: %s", plural(e.About, "recipient"), e.Outcome)
 	case e.Until != nil:
-		return fmt.Sprintf("%s until %s (try %d)", e.Outcome, e.Until.Local().Format(time.DateTime), e.Try)
+		return fmt.Sprintf("%s until %s (attempt %d)", label, e.Until.Local().Format(time.DateTime), e.Try)
 	case e.Outcome != "":
-		return fmt.Sprintf("%s (try %d)", e.Outcome, e.Try)
+		return fmt.Sprintf("%s (attempt %d)", label, e.Try)
 	case e.Code == 0:
 		return e.Event
 	case e.Code < 300 && e.Queued > 0:
-		return fmt.Sprintf("taken, %d of it queued", e.Queued)
+		return fmt.Sprintf("accepted, %d queued", e.Queued)
 	case e.Code < 300 && e.Resent > 0:
-		return takenFor(e.To) + ", a resend"
+		return acceptedOutcome(e.To) + ", duplicate of an earlier message"
 	case e.Code < 300:
-		return takenFor(e.To)
+		return acceptedOutcome(e.To)
 	case e.Code < 500:
-		return fmt.Sprintf("put off (%d)", e.Code)
+		return fmt.Sprintf("deferred (%d)", e.Code)
 	}
-	return fmt.Sprintf("refused (%d)", e.Code)
+	return fmt.Sprintf("rejected (%d)", e.Code)
 }
 
-// changeWords name what an operator did as the commands do, where the two differ.
-var changeWords = map[admin.OutgoingChange]string{admin.BounceOutgoing: "remove", admin.DropOutgoing: "remove --no-report"}
+// outcomeLabels maps outcomes stored in the mail log to the usual SMTP terms.
+var outcomeLabels = map[string]string{"put off": "deferred", "refused": "rejected", "not begun": "not attempted"}
 
-// takenFor says what became of a message that was taken: what is for other servers is in
-// the queue first.
-func takenFor(to []admin.TracedRecipient) string {
-	waits := 0
+// changeCommands maps queue changes to the commands that cause them, where the names differ.
+var changeCommands = map[admin.OutgoingChange]string{admin.BounceOutgoing: "remove", admin.DropOutgoing: "remove --no-report"}
+
+// acceptedOutcome describes an accepted message. Mail for remote recipients is queued first.
+func acceptedOutcome(to []admin.TracedRecipient) string {
+	queued := 0
 	for _, r := range to {
 		if r.Outcome == "queued" {
-			waits++
+			queued++
 		}
 	}
-	switch waits {
+	switch queued {
 	case 0:
 		return "delivered"
 	case len(to):
 		return "queued"
 	}
-	return "taken"
+	return "accepted"
 }
 
-// A moment is a time, or how long ago.
-type moment struct {
+// A timeArg is an absolute time or an age, given on the command line.
+type timeArg struct {
 	time time.Time
 	ago  time.Duration
 }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
-func (m *moment) UnmarshalText(b []byte) (err error) {
+func (m *timeArg) UnmarshalText(b []byte) (err error) {
 	var ago node.Duration
-	if ago.UnmarshalText(b) == nil && strings.Trim(string(b), "0123456789") != "" { // a number alone may be a year
+	if ago.UnmarshalText(b) == nil && strings.Trim(string(b), "0123456789") != "" { // a bare number might be a year
 		m.ago = time.Duration(ago)
 		return nil
 	}
@@ -165,8 +168,8 @@ func (m *moment) UnmarshalText(b []byte) (err error) {
 	return fmt.Errorf("%q is neither an age such as 2h nor a time such as 2026-01-31T15:04", b)
 }
 
-// at returns the time that is meant, the zero Time if none was given.
-func (m moment) at(now time.Time) time.Time {
+// at returns the absolute time, or the zero Time if none was given.
+func (m timeArg) at(now time.Time) time.Time {
 	if m.time.IsZero() && m.ago > 0 {
 		return now.Add(-m.ago)
 	}

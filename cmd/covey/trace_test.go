@@ -13,17 +13,17 @@ func TestMoment(t *testing.T) {
 		"2h": now.Add(-2 * time.Hour), "2d": now.Add(-48 * time.Hour), "90s": now.Add(-90 * time.Second), "2026-01-31": time.Date(2026, 1, 31, 0, 0, 0, 0, time.Local),
 		"2026-01-31T15:04": now.Add(-5 * time.Second), "2026-01-31 15:04:05": now, "2026-01-31T15:04:05Z": time.Date(2026, 1, 31, 15, 4, 5, 0, time.UTC),
 	} {
-		var m moment
+		var m timeArg
 		if err := m.UnmarshalText([]byte(text)); err != nil || !m.at(now).Equal(want) {
 			t.Errorf("%s: got %v, %v; want %v", text, m.at(now), err, want)
 		}
 	}
 	for _, text := range []string{"", "2", "2026", "-2h", "yesterday", "2026-13-01"} {
-		if err := new(moment).UnmarshalText([]byte(text)); err == nil {
+		if err := new(timeArg).UnmarshalText([]byte(text)); err == nil {
 			t.Errorf("%q was taken", text)
 		}
 	}
-	if at := (moment{}).at(now); !at.IsZero() {
+	if at := (timeArg{}).at(now); !at.IsZero() {
 		t.Errorf("without a bound: %v", at)
 	}
 }
@@ -36,18 +36,18 @@ func TestTraceRows(t *testing.T) {
 		to, outcome string
 	}{
 		{admin.Traced{Code: 250, To: to[:1]}, "<a@x.example>", "delivered"},
-		{admin.Traced{Code: 250, To: to[:1], Resent: 1}, "<a@x.example>", "delivered, a resend"},
-		{admin.Traced{Code: 250, To: to[:2], Queued: 1}, "<a@x.example> <b@x.example>=queued", "taken, 1 of it queued"},
-		{admin.Traced{Code: 451, To: to}, "<a@x.example>=250 <b@x.example>=queued <c> +1", "put off (451)"},
-		{admin.Traced{Code: 550, Recipients: 2}, "2 recipients", "refused (550)"},
+		{admin.Traced{Code: 250, To: to[:1], Resent: 1}, "<a@x.example>", "delivered, duplicate of an earlier message"},
+		{admin.Traced{Code: 250, To: to[:2], Queued: 1}, "<a@x.example> <b@x.example>=queued", "accepted, 1 queued"},
+		{admin.Traced{Code: 451, To: to}, "<a@x.example>=250 <b@x.example>=queued <c> +1", "deferred (451)"},
+		{admin.Traced{Code: 550, Recipients: 2}, "2 recipients", "rejected (550)"},
 		{admin.Traced{Code: 250, To: to[1:2]}, "<b@x.example>", "queued"},
-		{admin.Traced{Code: 250, To: to[:2]}, "<a@x.example> <b@x.example>=queued", "taken"},
+		{admin.Traced{Code: 250, To: to[:2]}, "<a@x.example> <b@x.example>=queued", "accepted"},
 		{admin.Traced{Event: "operator", Recipients: 1, Outcome: "hold"}, "1 recipient", "operator: hold"},
 		{admin.Traced{Event: "operator", Recipients: 1, Outcome: "bounce"}, "1 recipient", "operator: remove"},
 		{admin.Traced{Event: "delivered from the queue"}, "", "delivered from the queue"},
-		{admin.Traced{Event: "outbound", To: to[2:3], Outcome: "sent", Try: 1}, "<c>", "sent (try 1)"},
-		{admin.Traced{Event: "outbound", To: to[2:3], Outcome: "put off", Try: 2, Until: &until}, "<c>", "put off until 2026-03-01 12:00:00 (try 2)"},
-		{admin.Traced{Event: "report", To: to[2:3], Outcome: "failed", About: 2}, "<c>", "told of 2 recipients: failed"},
+		{admin.Traced{Event: "outbound", To: to[2:3], Outcome: "sent", Try: 1}, "<c>", "sent (attempt 1)"},
+		{admin.Traced{Event: "outbound", To: to[2:3], Outcome: "put off", Try: 2, Until: &until}, "<c>", "deferred until 2026-03-01 12:00:00 (attempt 2)"},
+		{admin.Traced{Event: "report", To: to[2:3], Outcome: "failed", About: 2}, "<c>", "sender notified about 2 recipients: failed"},
 	} {
 		if got := recipients(tt.e); got != tt.to {
 			t.Errorf("recipients: got %q, want %q", got, tt.to)

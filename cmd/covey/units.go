@@ -7,7 +7,7 @@ import (
 	"github.com/covey-mail/covey/node"
 )
 
-// size is a number of bytes as people write it: 1048576, 512MiB, 2G. -1 is no size.
+// A size is a number of bytes with an optional unit: 1048576, 512MiB, 2G. -1 means unset.
 type size int64
 
 // UnmarshalText implements encoding.TextUnmarshaler.
@@ -21,7 +21,7 @@ func (s *size) UnmarshalText(b []byte) error {
 	return err
 }
 
-// quota is a size of which lists say "none" where there is no limit.
+// A quota is a size that also accepts "none", which listings print for no limit.
 type quota size
 
 // UnmarshalText implements encoding.TextUnmarshaler.
@@ -33,12 +33,11 @@ func (q *quota) UnmarshalText(b []byte) error {
 	return (*size)(q).UnmarshalText(b)
 }
 
-// period is a node.Duration that a file may give as a number too. As a struct it is
-// read from the text of the number, which has no unit: seconds.
+// A period is a node.Duration that a configuration file may also give as a number of seconds. It is
+// a struct so that the TOML decoder passes it the text of the number.
 type period struct{ node.Duration }
 
-// withUnits returns a type like t, a configuration, whose numbers of bytes and times
-// take units in a file.
+// withUnits returns a copy of the configuration type t in which sizes and durations accept units.
 func withUnits(t reflect.Type) reflect.Type {
 	switch {
 	case t == reflect.TypeFor[int64]():

@@ -1,7 +1,7 @@
 package main
 
-// A usageError is a command line that parses but makes no sense. Like one that does not parse, it
-// exits with status 2.
+// A usageError reports a command line that parses but is invalid. Like a parse error, it causes
+// exit status 2.
 type usageError string
 
 // Error implements error.

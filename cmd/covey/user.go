@@ -13,24 +13,24 @@ import (
 )
 
 type userCmd struct {
-	Add      userAddCmd      `cmd:"" help:"Make an account; the password is read from standard input or asked for."`
-	List     userListCmd     `cmd:"" help:"List the accounts."`
+	Add      userAddCmd      `cmd:"" help:"Create an account. The password is prompted for, or read from standard input."`
+	List     userListCmd     `cmd:"" help:"List accounts."`
 	Show     userShowCmd     `cmd:"" help:"Show one account."`
-	Set      userSetCmd      `cmd:"" help:"Change an account's quota or what is known of its user, or switch its log-in off and on."`
-	Sessions userSessionsCmd `cmd:"" help:"Show where an account is logged in, was, and who failed to."`
-	Logout   userLogoutCmd   `cmd:"" help:"End all sessions of an account, on all nodes."`
+	Set      userSetCmd      `cmd:"" help:"Change an account's quota or profile, or disable or enable login."`
+	Sessions userSessionsCmd `cmd:"" help:"Show an account's open sessions, past logins and failed logins."`
+	Logout   userLogoutCmd   `cmd:"" help:"Log an account out of all sessions on all nodes."`
 	Remove   userRemoveCmd   `cmd:"" help:"Remove an account and all its mail."`
-	Import   userImportCmd   `cmd:"" help:"Make accounts from a list: addresses with passwords or hashes, a passwd-file, a table of a spreadsheet."`
+	Import   userImportCmd   `cmd:"" help:"Create accounts from a list of addresses with passwords or hashes, a Dovecot passwd-file or a spreadsheet."`
 }
 
 type userAddCmd struct {
 	dataFlags
-	Address string `arg:"" help:"The account's address."`
-	Quota   quota  `help:"Most the account may hold, such as 2GiB or 500M; 0 for no limit, -1 for the default." default:"-1" placeholder:"SIZE"`
-	Hash    string `help:"Password hash with {SCHEME}, instead of a password." placeholder:"HASH"`
+	Address string `arg:"" help:"Account address."`
+	Quota   quota  `help:"Storage quota, such as 2GiB or 500M; 0 for no limit, -1 for the default." default:"-1" placeholder:"SIZE"`
+	Hash    string `help:"Set this password hash, with a {SCHEME} prefix, instead of a password." placeholder:"HASH"`
 }
 
-// Run makes the account.
+// Run creates the account.
 func (c *userAddCmd) Run(ctx context.Context, io stdio) error {
 	req := admin.UserRequest{Address: c.Address}
 	if c.Quota >= 0 {
@@ -40,10 +40,10 @@ func (c *userAddCmd) Run(ctx context.Context, io stdio) error {
 	if c.Hash != "" {
 		req.Hash = &c.Hash
 	} else {
-		if err := c.free(ctx); err != nil {
+		if err := c.checkAvailable(ctx); err != nil {
 			return err
 		}
-		password, err := readPassword(ctx, io, "Password of "+c.Address+": ")
+		password, err := readPassword(ctx, io, "Password for "+c.Address+": ")
 		if err != nil {
 			return err
 		}
@@ -53,49 +53,50 @@ func (c *userAddCmd) Run(ctx context.Context, io stdio) error {
 	if err == nil {
 		warnShortPassword(io, req)
 	}
-	what := "added"
+	result := "added"
 	if u.Messages > 0 {
-		what = "taken over, with its " + counted(u.Messages, "message")
+		result = "converted to a local account, keeping its " + plural(u.Messages, "message")
 	}
-	return done(io, c.dataFlags, err, "account "+c.Address+" "+what)
+	return done(io, c.dataFlags, err, "account "+c.Address+" "+result)
 }
 
-// free returns why there cannot be such an account, before a password is asked for:
-// it is no address, its domain is not here, or it exists. One from outside can be taken over.
-func (c *userAddCmd) free(ctx context.Context) error {
+// checkAvailable returns an error if the address is invalid, its domain is unknown or the account
+// exists. It runs before the password prompt. An account from an external database is available,
+// because it can be converted to a local one.
+func (c *userAddCmd) checkAvailable(ctx context.Context) error {
 	if _, err := call[admin.User](ctx, c.dataFlags, admin.UserShow, admin.Name{Name: c.Address}); admin.Invalid(err) {
 		return err
 	}
 	list, err := call[[]admin.User](ctx, c.dataFlags, admin.UserList, admin.Page{Prefix: c.Address, Limit: 1})
 	if err == nil && len(list) > 0 && strings.EqualFold(list[0].Address, c.Address) && list[0].Origin == "" {
-		err = fmt.Errorf("account %s exists already: `covey passwd` gives it another password", c.Address)
+		err = fmt.Errorf("account %s already exists: use `covey passwd` to change its password", c.Address)
 	}
 	return err
 }
 
 type userSetCmd struct {
 	dataFlags
-	Address string `arg:"" help:"The account's address."`
-	Quota   *quota `help:"Most the account may hold, such as 2GiB or 500M; 0 for no limit, -1 for the default." placeholder:"SIZE"`
-	Disable bool   `help:"Refuse log-in; mail is still taken." xor:"login"`
-	Enable  bool   `help:"Allow log-in again." xor:"login"`
+	Address string `arg:"" help:"Account address."`
+	Quota   *quota `help:"Storage quota, such as 2GiB or 500M; 0 for no limit, -1 for the default." placeholder:"SIZE"`
+	Disable bool   `help:"Disable login. The account still receives mail." xor:"login"`
+	Enable  bool   `help:"Enable login." xor:"login"`
 
-	Name   *string  `help:"Name of the user; as with the following, an empty one is removed." placeholder:"TEXT"`
-	Phone  *string  `help:"Telephone number." placeholder:"TEXT"`
+	Name   *string  `help:"User's full name. An empty value removes this or any other profile field." placeholder:"TEXT"`
+	Phone  *string  `help:"Phone number." placeholder:"TEXT"`
 	Postal *string  `name:"address" help:"Postal address." placeholder:"TEXT"`
-	Field  []string `help:"Anything else, such as room=7." placeholder:"KEY=VALUE" sep:"none"`
+	Field  []string `help:"Set a custom profile field, such as room=7." placeholder:"KEY=VALUE" sep:"none"`
 
-	NoSecondFactor bool `help:"Let the password alone log in again: for who has lost the device that makes codes."`
-	NoAppPasswords bool `help:"Remove the passwords that mail programs have of their own."`
+	NoSecondFactor bool `help:"Turn off two-factor authentication, for example after the user has lost their device."`
+	NoAppPasswords bool `help:"Remove all app passwords."`
 }
 
-// info returns the fields to set and to remove.
+// info returns the profile fields to change. An empty value removes a field.
 func (c *userSetCmd) info() (map[string]string, error) {
 	info := make(map[string]string)
 	for _, f := range c.Field {
 		key, value, ok := strings.Cut(f, "=")
 		if !ok || key == "" {
-			return nil, usageError("--field " + f + ": want KEY=VALUE, or KEY= to remove it")
+			return nil, usageError("--field " + f + ": expected KEY=VALUE, or KEY= to remove the field")
 		}
 		info[key] = value
 	}
@@ -120,7 +121,7 @@ func (c *userSetCmd) Run(ctx context.Context, io stdio) error {
 		req.Disabled = &c.Disable
 	}
 	if req.Quota == nil && req.Disabled == nil && len(info) == 0 && !c.NoSecondFactor && !c.NoAppPasswords {
-		return usageError("nothing to change: give --quota, --disable, --enable, --name, --phone, --address, --field, --no-second-factor or --no-app-passwords")
+		return usageError("nothing to change: use --quota, --disable, --enable, --name, --phone, --address, --field, --no-second-factor or --no-app-passwords")
 	}
 	warnQuota(io, c.Quota)
 	_, err = call[admin.User](ctx, c.dataFlags, admin.UserSet, req)
@@ -129,9 +130,9 @@ func (c *userSetCmd) Run(ctx context.Context, io stdio) error {
 
 type userRemoveCmd struct {
 	dataFlags
-	Address     string `arg:"" help:"The account's address."`
-	WithAliases bool   `help:"Take the account out of the aliases that lead to it, and remove those that lead to nobody else."`
-	Yes         bool   `help:"Do not ask. Nobody is asked either where the standard input is no terminal."`
+	Address     string `arg:"" help:"Account address."`
+	WithAliases bool   `help:"Also remove the account from aliases, and delete aliases that have no other target."`
+	Yes         bool   `help:"Do not ask for confirmation. Implied if standard input is not a terminal."`
 }
 
 // Run removes the account.
@@ -140,63 +141,63 @@ func (c *userRemoveCmd) Run(ctx context.Context, io stdio) error {
 	if err != nil && c.WithAliases {
 		return err
 	}
-	if !c.Yes && io.attended() {
+	if !c.Yes && io.interactive() {
 		if err := c.confirm(ctx, io, aliases); err != nil {
 			return err
 		}
 	}
-	was, err := call[admin.Removed](ctx, c.dataFlags, admin.UserRemove, admin.Name{Name: c.Address})
+	removed, err := call[admin.Removed](ctx, c.dataFlags, admin.UserRemove, admin.Name{Name: c.Address})
 	if err != nil {
 		return err
 	}
-	warnRemoved(io, was, c.Address)
+	warnRemoved(io, removed, c.Address)
 	for _, a := range aliases {
 		if !c.WithAliases {
-			io.warn("alias %s still leads to %s, which is gone: see `covey alias set` and `covey alias remove`", a.Address, c.Address)
-		} else if err := c.leave(ctx, io, a); err != nil {
-			return fmt.Errorf("the account is removed, alias %s is not changed: %w", a.Address, err)
+			io.warn("alias %s still points to the removed account %s: use `covey alias set` or `covey alias remove`", a.Address, c.Address)
+		} else if err := c.removeFromAlias(ctx, io, a); err != nil {
+			return fmt.Errorf("the account was removed, but alias %s could not be updated: %w", a.Address, err)
 		}
 	}
 	return done(io, c.dataFlags, nil, "account "+c.Address+" removed")
 }
 
-// warnRemoved says if what was removed comes back.
-func warnRemoved(io stdio, was admin.Removed, addr string) {
-	if was.Outside {
-		io.warn("the database of accounts still has %s: remove it there too, or it comes back when it is next used", addr)
+// warnRemoved warns if the removed address is still in the account database and will reappear.
+func warnRemoved(io stdio, removed admin.Removed, addr string) {
+	if removed.Outside {
+		io.warn("%s is still in the account database: remove it there too, or it will reappear when it is next used", addr)
 	}
 }
 
-// confirm has the operator say yes, and asks what is to become of the aliases.
+// confirm asks for confirmation, and whether to remove the account from its aliases too.
 func (c *userRemoveCmd) confirm(ctx context.Context, io stdio, aliases []admin.Alias) error {
 	u, err := call[admin.User](ctx, c.dataFlags, admin.UserShow, admin.Name{Name: c.Address})
 	if err != nil {
 		return err
 	}
-	mail := "its mail"
+	mail := ""
 	if u.Messages >= 0 {
-		mail = fmt.Sprintf("%s, %s", counted(u.Messages, "message"), bytes64(u.Bytes))
+		mail = fmt.Sprintf(" (%s, %s)", plural(u.Messages, "message"), formatSize(u.Bytes))
 	}
-	if err := io.confirm(ctx, fmt.Sprintf("This removes %s for good, with %s.", u.Address, mail)); err != nil || c.WithAliases || len(aliases) == 0 {
+	if err := io.confirm(ctx, fmt.Sprintf("This will permanently delete %s and its mail%s.", u.Address, mail)); err != nil || c.WithAliases || len(aliases) == 0 {
 		return err
 	}
 	var names []string
 	for _, a := range aliases {
 		names = append(names, a.Address)
 	}
-	answer, err := io.ask(ctx, fmt.Sprintf("Aliases lead there: %s. Type yes to take it out of them too: ", strings.Join(names, ", ")))
+	answer, err := io.ask(ctx, fmt.Sprintf("These aliases point to the account: %s. Type yes to remove it from them too: ", strings.Join(names, ", ")))
 	c.WithAliases = answer == "yes"
 	return err
 }
 
-// leave takes the account out of an alias.
-func (c *userRemoveCmd) leave(ctx context.Context, io stdio, a admin.Alias) error {
+// removeFromAlias removes the account from an alias, and deletes the alias if no target remains.
+func (c *userRemoveCmd) removeFromAlias(ctx context.Context, io stdio, a admin.Alias) error {
 	others := slices.DeleteFunc(a.Targets, func(t string) bool {
 		return strings.EqualFold(t, c.Address) || slices.Contains(a.Missing, t)
 	})
 	if len(others) == 0 {
-		was, err := call[admin.Removed](ctx, c.dataFlags, admin.AliasRemove, admin.Name{Name: a.Address})
-		warnRemoved(io, was, a.Address)
+		removed, err := call[admin.Removed](ctx, c.dataFlags, admin.AliasRemove, admin.Name{Name: a.Address})
+		warnRemoved(io, removed, a.Address)
 		return err
 	}
 	_, err := call[admin.Done](ctx, c.dataFlags, admin.AliasSet, admin.Alias{Address: a.Address, Targets: others})
@@ -205,14 +206,14 @@ func (c *userRemoveCmd) leave(ctx context.Context, io stdio, a admin.Alias) erro
 
 type userShowCmd struct {
 	dataFlags
-	Address string `arg:"" help:"The account's address."`
+	Address string `arg:"" help:"Account address."`
 }
 
 // Run prints the account.
 func (c *userShowCmd) Run(ctx context.Context, io stdio) error {
 	u, err := call[admin.User](ctx, c.dataFlags, admin.UserShow, admin.Name{Name: c.Address})
 	if admin.NotFound(err) {
-		if a, noAlias := call[admin.Alias](ctx, c.dataFlags, admin.AliasShow, admin.Name{Name: c.Address}); noAlias == nil {
+		if a, aliasErr := call[admin.Alias](ctx, c.dataFlags, admin.AliasShow, admin.Name{Name: c.Address}); aliasErr == nil {
 			return c.showAlias(io, a)
 		}
 	}
@@ -227,17 +228,17 @@ func (c *userShowCmd) Run(ctx context.Context, io stdio) error {
 	}
 	leader := "node " + u.Leader
 	if u.Leader == "" {
-		leader = "no leader that is known: it has no quorum, or is electing one"
+		leader = "unknown (no quorum, or an election is in progress)"
 	}
-	fmt.Fprintf(io.out, "\nshard %d: led by %s; replicas on %s\n", u.Shard, leader, strings.Join(u.Nodes, ", "))
+	fmt.Fprintf(io.out, "\nshard %d: leader %s; replicas on %s\n", u.Shard, leader, strings.Join(u.Nodes, ", "))
 	switch u.Origin {
 	case "outside":
-		fmt.Fprintln(io.out, "comes from outside: `covey user add` takes it over")
+		fmt.Fprintln(io.out, "managed by an external database: `covey user add` converts it to a local account")
 	case "withdrawn":
-		fmt.Fprintln(io.out, "withdrawn outside: it gets no mail; what it has stays until `covey user remove`")
+		fmt.Fprintln(io.out, "removed from the external database: it receives no mail, and its stored mail is kept until `covey user remove`")
 	}
 	if u.SecondFactor {
-		fmt.Fprintln(io.out, "second factor: on")
+		fmt.Fprintln(io.out, "two-factor authentication: on")
 	}
 	if len(u.AppPasswords) > 0 {
 		fmt.Fprintln(io.out, "app passwords:", strings.Join(u.AppPasswords, ", "))
@@ -249,7 +250,7 @@ func (c *userShowCmd) Run(ctx context.Context, io stdio) error {
 	return (&columns{out: io.out}).print(infoRows(u.Info))
 }
 
-// infoRows are what is known of a user, what everybody may have first.
+// infoRows formats a user's profile fields, the standard ones first.
 func infoRows(info map[string]string) (rows [][]string) {
 	first := []string{"name", "address", "phone"}
 	others := slices.DeleteFunc(slices.Sorted(maps.Keys(info)), func(key string) bool { return slices.Contains(first, key) })
@@ -261,9 +262,9 @@ func infoRows(info map[string]string) (rows [][]string) {
 	return rows
 }
 
-// showAlias prints an alias that was asked for as if it were an account.
+// showAlias prints an alias that was given to "user show".
 func (c *userShowCmd) showAlias(io stdio, a admin.Alias) error {
-	io.warn("%s is no account but an alias", a.Address)
+	io.warn("%s is an alias, not an account", a.Address)
 	if c.JSON {
 		return io.json(a)
 	}
@@ -272,8 +273,8 @@ func (c *userShowCmd) showAlias(io stdio, a admin.Alias) error {
 
 type userListCmd struct {
 	dataFlags
-	Prefix string `arg:"" optional:"" help:"Only addresses that begin so, or those of a domain."`
-	Sort   string `help:"address, or the largest first: size, messages." enum:"address,size,messages" default:"address"`
+	Prefix string `arg:"" optional:"" help:"Show only addresses with this prefix, or in this domain."`
+	Sort   string `help:"Sort by address, size or messages. Sizes and message counts sort largest first." enum:"address,size,messages" default:"address"`
 }
 
 // Run prints the accounts.
@@ -287,14 +288,14 @@ func (c *userListCmd) Run(ctx context.Context, io stdio) error {
 	}.print(ctx, io, c.dataFlags, c.Prefix)
 }
 
-const userColumns = "address shard messages size quota log-in node"
+const userColumns = "address shard messages size quota login node"
 
 func userRows(list []admin.User) [][]string {
 	rows := make([][]string, len(list))
 	for i, u := range list {
-		login, messages, bytes := "yes", "?", "?" // unknown while its shard cannot be asked
+		login, messages, bytes := "yes", "?", "?" // unknown while the shard is unreachable
 		if u.Messages >= 0 {
-			messages, bytes = strconv.FormatInt(u.Messages, 10), bytes64(u.Bytes)
+			messages, bytes = strconv.FormatInt(u.Messages, 10), formatSize(u.Bytes)
 		}
 		if u.Disabled {
 			login = "no"
@@ -310,18 +311,18 @@ func userRows(list []admin.User) [][]string {
 	return rows
 }
 
-// warnQuota tells of a quota that holds no mail: a unit was forgotten, most likely.
+// warnQuota warns about a tiny quota, which usually means that the unit was left out.
 func warnQuota(io stdio, quota *quota) {
-	const least = 1 << 20
-	if quota != nil && *quota > 0 && *quota < least {
-		io.warn("a quota of %d bytes holds next to no mail: more is written with a unit, as 500M or 2G", *quota)
+	const minQuota = 1 << 20
+	if quota != nil && *quota > 0 && *quota < minQuota {
+		io.warn("a quota of %d bytes is too small for most mail: did you forget a unit, as in 500M or 2G?", *quota)
 	}
 }
 
-// quotaText is a quota for people.
+// quotaText formats a quota.
 func quotaText(bytes int64) string {
 	if bytes <= 0 {
 		return "none"
 	}
-	return bytes64(bytes)
+	return formatSize(bytes)
 }

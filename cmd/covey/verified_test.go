@@ -21,11 +21,11 @@ func TestCheckFailsUnlessAllWereCompared(t *testing.T) {
 
 func TestShardIsOKOnlyIfVerified(t *testing.T) {
 	for want, sh := range map[string]admin.Shard{
-		"ok":                                 {Leader: "a"},
-		"no leader: waiting for b, c":        {Waiting: []string{"b", "c"}},
-		"restoring on b":                     {Leader: "a", Restoring: []string{"b"}},
-		"unknown: the leader did not answer": {Leader: "a", Unverified: true},
-		"degraded":                           {Leader: "a", Replicas: []admin.Replica{{Node: "b", Copying: true}}},
+		"ok":                                  {Leader: "a"},
+		"no leader: waiting for b, c":         {Waiting: []string{"b", "c"}},
+		"restoring on b":                      {Leader: "a", Restoring: []string{"b"}},
+		"unknown: the leader did not respond": {Leader: "a", Unverified: true},
+		"degraded":                            {Leader: "a", Replicas: []admin.Replica{{Node: "b", Copying: true}}},
 	} {
 		if got := shardState(sh); got != want {
 			t.Errorf("%+v: %q, want %q", sh, got, want)

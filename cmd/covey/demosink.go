@@ -16,8 +16,8 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 )
 
-// A sink stands for all other mail servers in a demo: it listens on loopback, takes what
-// comes, and shows it instead of delivering it.
+// A sink plays the part of all remote mail servers in the demo. It listens on loopback and prints a
+// summary of each message instead of delivering it.
 type sink struct {
 	out  io.Writer
 	l    net.Listener
@@ -25,7 +25,7 @@ type sink struct {
 	wg   sync.WaitGroup
 }
 
-// sinkNobody is the local part that does not exist anywhere, to try reports of failure.
+// sinkNobody is the local part that the sink rejects, so that users can try a bounce.
 const sinkNobody = "nobody"
 
 func openSink(out io.Writer) (*sink, error) {
@@ -38,13 +38,13 @@ func openSink(out io.Writer) (*sink, error) {
 	s.smtp.Domain, s.smtp.EnableSMTPUTF8 = "elsewhere."+demoDomain, true
 	s.smtp.ReadTimeout, s.smtp.WriteTimeout = time.Minute, time.Minute
 	s.smtp.ErrorLog = log.New(io.Discard, "", 0)
-	s.wg.Go(func() { _ = s.smtp.Serve(l) }) // until it is closed
+	s.wg.Go(func() { _ = s.smtp.Serve(l) }) // returns when the sink is closed
 	return s, nil
 }
 
 func (s *sink) address() string { return s.l.Addr().String() }
 
-// close ends the sessions and waits until they are over.
+// close stops the server and waits for its sessions to end.
 func (s *sink) close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
@@ -83,16 +83,16 @@ func (s *sinkSession) Rcpt(to string, _ *smtp.RcptOptions) error {
 
 // Data implements smtp.Session.
 func (s *sinkSession) Data(r io.Reader) error {
-	sum, err := message.Parse(r)
+	summary, err := message.Parse(r)
 	if err != nil {
 		return err
 	}
-	line := fmt.Sprintf("Sent elsewhere: from <%s> to %s: %s (%d bytes)", s.from, strings.Join(s.to, ", "), sum.Header.SubjectText(), sum.Size)
+	line := fmt.Sprintf("Outbound message from <%s> to %s: %s (%d bytes)", s.from, strings.Join(s.to, ", "), summary.Header.SubjectText(), summary.Size)
 	_, err = fmt.Fprintln(s.out, strings.Map(printable, line))
 	return err
 }
 
-// printable drops what could change a terminal.
+// printable drops characters that a terminal could interpret.
 func printable(r rune) rune {
 	if !unicode.IsPrint(r) {
 		return -1

@@ -9,6 +9,8 @@ import (
 
 	"github.com/alecthomas/kong"
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/covey-mail/covey/node/admin"
 )
 
 // quietly has serve listen on free ports of loopback, for itself.
@@ -32,9 +34,9 @@ func TestServeTellsOfANewNode(t *testing.T) {
 	for _, name := range []string{"covey", "cvoey"} {
 		out, errs, end := inBackground(t, "serve", "--data", filepath.Join(top, name))
 		out.await(t, "ready\n")
-		errs.await(t, "NEW NODE: there was none in "+filepath.Join(top, name))
+		errs.await(t, "NEW NODE: created in "+filepath.Join(top, name))
 		if name != "covey" {
-			errs.await(t, "If you meant the one in "+filepath.Join(top, "covey")+", stop this one")
+			errs.await(t, "If you meant the existing node in "+filepath.Join(top, "covey")+", stop this one")
 		}
 		if code := end(); code != 0 {
 			t.Fatalf("status %d\n%s", code, errs)
@@ -50,7 +52,7 @@ func TestServeTellsOfANewNode(t *testing.T) {
 	t.Setenv("COVEY_LISTEN_METRICS", "192.0.2.1:1")
 	dir := filepath.Join(top, "coveey")
 	for range 2 {
-		if r := covey(t, "", "serve", "--data", dir); r.code != 1 || !strings.Contains(r.err, "NEW NODE: there was none in "+dir) {
+		if r := covey(t, "", "serve", "--data", dir); r.code != 1 || !strings.Contains(r.err, "NEW NODE: created in "+dir) {
 			t.Errorf("a start that fails: %+v", r)
 		}
 	}
@@ -64,9 +66,9 @@ func TestServeTellsOfANodeThatStaysAlone(t *testing.T) {
 		out, errs, end := inBackground(t, append([]string{"serve", "--data", dir}, args...)...)
 		out.await(t, "ready\n")
 		if i == 1 {
-			errs.await(t, "ALONE: the node in "+dir)
+			errs.await(t, "NOT JOINED: the node in "+dir)
 		}
-		if end(); i != 1 && strings.Contains(errs.String(), "ALONE") {
+		if end(); i != 1 && strings.Contains(errs.String(), "NOT JOINED") {
 			t.Errorf("start %d:\n%s", i, errs)
 		}
 	}
@@ -75,7 +77,7 @@ func TestServeTellsOfANodeThatStaysAlone(t *testing.T) {
 // A shell leaves ~ as it is behind an equals sign.
 func TestHomeOfNobody(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if r := covey(t, "", "serve", "--data=~/mail"); r.code != 1 || !strings.Contains(r.err, "write --data ~/") || isThere("~") {
+	if r := covey(t, "", "serve", "--data=~/mail"); r.code != 1 || !strings.Contains(r.err, "write --data ~/") || exists("~") {
 		t.Errorf("got %+v", r)
 	}
 }
@@ -111,15 +113,15 @@ func TestHintHasTheFlags(t *testing.T) {
 // Every flag of serve is in the command that starts the node again.
 func TestAgain(t *testing.T) {
 	given := serveCmd{
-		Config: "/etc/c.toml", Data: "/data", PortOffset: 7, Join: []string{"a:1", "[::1]:2"}, SecretFile: "/a 'secret'", Init: true, Replicas: 3,
+		Config: "/etc/c.toml", Data: "/data", Hostname: "mx.example.org", PortOffset: 7, Join: []string{"a:1", "[::1]:2"}, SecretFile: "/a 'secret'", Init: true, Replicas: 3,
 	}
 	for i := range reflect.TypeOf(given).NumField() {
 		if reflect.ValueOf(given).Field(i).IsZero() {
 			t.Errorf("%s is not tried", reflect.TypeOf(given).Field(i).Name)
 		}
 	}
-	from := source{file: given.Config, data: given.Data, getenv: environment(nil)}
-	line := given.again(from, given.Data)
+	from := configSource{file: given.Config, data: given.Data, getenv: environment(nil)}
+	line := given.commandLine(from, given.Data)
 	var words []string
 	for i, part := range strings.Split(strings.ReplaceAll(line, `'\''`, "\x00"), "'") { // as a shell does
 		if part = strings.ReplaceAll(part, "\x00", "'"); i%2 == 1 {
@@ -154,11 +156,11 @@ func TestServeByRoot(t *testing.T) {
 	}
 	out, _, end := inBackground(t, "serve", "--data", dir)
 	out.await(t, "ready\n")
-	if err := withOwner(os.ErrPermission, dir); !strings.Contains(err.Error(), "chown -R") {
+	if err := withOwnerHint(os.ErrPermission, dir); !strings.Contains(err.Error(), "chown -R") {
 		t.Errorf("while it runs: %v", err)
 	}
 	end()
-	if err := withOwner(os.ErrPermission, dir); err != os.ErrPermission {
+	if err := withOwnerHint(os.ErrPermission, dir); err != os.ErrPermission {
 		t.Errorf("at the end: %v", err)
 	}
 }
@@ -166,11 +168,41 @@ func TestServeByRoot(t *testing.T) {
 // A service is started as one: by hand its files would come to belong to root.
 func TestHintOfAService(t *testing.T) {
 	dir, unit := t.TempDir(), configFile(t, "[Unit]")
-	usual := places{data: dir, units: []string{"/no/such/unit", unit}}
-	if got := (source{usual: usual, getenv: environment(nil)}).start(dir); got != "systemctl start covey" {
+	usual := installPaths{data: dir, units: []string{"/no/such/unit", unit}}
+	if got := (configSource{standard: usual, getenv: environment(nil)}).startHint(dir); got != "systemctl start covey" {
 		t.Errorf("the service: %s", got)
 	}
-	if got := (source{data: "/other", usual: usual, getenv: environment(nil)}).start("/other"); got != "covey serve --data /other (which makes a new node: there is none yet)" {
+	if got := (configSource{data: "/other", standard: usual, getenv: environment(nil)}).startHint("/other"); got != "covey serve --data /other (no node exists there yet, so this creates one)" {
 		t.Errorf("another node: %s", got)
+	}
+}
+
+func TestHostnameFlagOverridesEnvironmentAndFile(t *testing.T) {
+	quietly(t)
+	dir, file := t.TempDir(), configFile(t, "[node]\nhostname = \"file.example.org\"\n")
+	out, _, _ := inBackground(t, "serve", "--config", file, "--data", dir, "--hostname", "flag.example.org")
+	out.await(t, "ready\n")
+	if got := decoded[admin.Status](t, "", "status", "--data", dir).Hostname; got != "flag.example.org" {
+		t.Errorf("host name %q, want flag.example.org", got)
+	}
+	if got := fails(t, "", "serve", "--data", t.TempDir(), "--hostname", "not a name"); !strings.Contains(got, "hostname") {
+		t.Errorf("an invalid name: %q", got)
+	}
+}
+
+func TestFirstStartPrintsNextSteps(t *testing.T) {
+	quietly(t)
+	t.Setenv("COVEY_LISTEN_SMTP", "127.0.0.1:0")
+	dir := t.TempDir()
+	for _, first := range []bool{true, false} {
+		out, errs, end := inBackground(t, "serve", "--data", dir)
+		out.await(t, "ready\n")
+		end()
+		if got := strings.Contains(errs.String(), "covey domain add example.org --data "+dir+"\n"); got != first {
+			t.Errorf("first start: %v, but next steps printed: %v\n%s", first, got, errs)
+		}
+		if !strings.HasPrefix(out.String(), "listening ") {
+			t.Errorf("no listeners in %q", out)
+		}
 	}
 }

@@ -16,7 +16,7 @@ func TestSessionsOfAUser(t *testing.T) {
 	t.Setenv("COVEY_NODE_DATA", dir)
 	ok(t, "", "domain", "add", "example.org")
 	ok(t, "secret\n", "user", "add", "ann@example.org")
-	if got := ok(t, "", "user", "sessions", "ann@example.org"); !strings.HasPrefix(got, "nobody has logged in to ann@example.org") {
+	if got := ok(t, "", "user", "sessions", "ann@example.org"); !strings.HasPrefix(got, "no recent logins or login attempts for ann@example.org") {
 		t.Errorf("before any log-in: %q", got)
 	}
 	d, err := mailclient.Server{Network: "unix", Addr: socket}.Connect()
@@ -31,8 +31,8 @@ func TestSessionsOfAUser(t *testing.T) {
 		t.Fatal(err)
 	}
 	const when = `\d{4}-\d\d-\d\d \d\d:\d\d:\d\d`
-	want := regexp.MustCompile(`^WHAT .* REASON\nopen +` + when + ` +now +1 +pop3 +its host +no +mail.example.org *\n` +
-		`failed +` + when + ` +` + when + ` +1 +pop3 +its host +no +mail.example.org +wrong password\n$`)
+	want := regexp.MustCompile(`^TYPE .* REASON\nopen +` + when + ` +now +1 +pop3 +local +no +mail.example.org *\n` +
+		`failed +` + when + ` +` + when + ` +1 +pop3 +local +no +mail.example.org +wrong password\n$`)
 	if got := ok(t, "", "user", "sessions", "ann@example.org"); !want.MatchString(got) {
 		t.Errorf("with one open:\n%s", got)
 	}

@@ -11,11 +11,11 @@ func TestWhatWasMeant(t *testing.T) {
 		"user delete a@b.example": "did you mean covey user remove?", "user del a@b.example": "did you mean covey user remove?",
 		"user create a@b.example": "covey user add?", "add user a@b.example": "covey user add?", "delete account a@b.example": "covey user remove?",
 		"user passwd a@b.example": "covey passwd?", "password a@b.example": "covey passwd?", "users list": "covey user?", "start": "covey serve?",
-		"cluster status": "covey status?", "queue flush": "covey queue retry?", "user disable a@b.example": "it is covey user set ADDRESS --disable", "stop": "systemctl stop covey",
+		"cluster status": "covey status?", "queue flush": "covey queue retry?", "user disable a@b.example": "use covey user set ADDRESS --disable", "stop": "systemctl stop covey",
 		"list users": "covey user list?", "frobnicate": "unexpected argument frobnicate\n",
-		"user add a@b.example secret": "on the command line others could see them", "user add a@b.example --password x": "read from standard input",
-		"status --data": "--data wants a value behind it\n", "user set a@b.example --quota": "--quota wants a value behind it\n",
-		"cluster set --replicas x": `--replicas wants a whole number, and got "x"`,
+		"user add a@b.example secret": "other users could see it on the command line", "user add a@b.example --password x": "on standard input",
+		"status --data": "--data requires a value\n", "user set a@b.example --quota": "--quota requires a value\n",
+		"cluster set --replicas x": `--replicas requires an integer, got "x"`,
 		"status -v":                "unknown flag -v\n", "serve --port 1": `did you mean "--port-offset"?`,
 	} {
 		if r := covey(t, "", strings.Fields(line)...); r.code != 2 || !strings.Contains(r.err, want) {

@@ -1,0 +1,77 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/covey-mail/covey/node/admin"
+)
+
+type userSessionsCmd struct {
+	dataFlags
+	Address string `arg:"" help:"Account address."`
+	Limit   int    `help:"Maximum number of open sessions, past logins and failed logins to show, newest first." default:"100"`
+}
+
+// Run prints the account's open sessions, past logins and failed logins.
+func (c *userSessionsCmd) Run(ctx context.Context, io stdio) error {
+	a, err := call[admin.Sessions](ctx, c.dataFlags, admin.UserSessions, admin.SessionsRequest{Address: c.Address, Limit: c.Limit})
+	if err != nil {
+		return err
+	}
+	if c.JSON {
+		return io.json(a)
+	}
+	rows := append(append(loginRows("open", a.Open), loginRows("past", a.Past)...), loginRows("failed", a.Failed)...)
+	if len(rows) == 0 {
+		fmt.Fprintf(io.out, "no recent logins or login attempts for %s\n", a.Address)
+	} else if err := io.table("type first last count protocol from tls node reason", rows); err != nil {
+		return err
+	}
+	if a.More {
+		fmt.Fprintln(io.err, "more entries exist: raise --limit to see them")
+	}
+	for _, s := range a.Silent {
+		fmt.Fprintf(io.err, "logins on node %s (version %s) are missing: %s\n", s.Node, s.Version, s.Reason)
+	}
+	return nil
+}
+
+type userLogoutCmd struct {
+	dataFlags
+	Address string `arg:"" help:"Account address."`
+}
+
+// Run ends the account's sessions.
+func (c *userLogoutCmd) Run(ctx context.Context, io stdio) error {
+	if _, err := call[admin.Done](ctx, c.dataFlags, admin.UserLogout, admin.Name{Name: c.Address}); err != nil {
+		return err
+	}
+	io.warn("mail clients that have the password will log in again unless you change it (covey passwd %s) or disable the account (covey user set %s --disable)", c.Address, c.Address)
+	return done(io, c.dataFlags, nil, c.Address+" logged out of all sessions")
+}
+
+func loginRows(kind string, list []admin.Logon) [][]string {
+	rows := make([][]string, len(list))
+	for i, l := range list {
+		last, tls := "now", "no"
+		if !l.Last.IsZero() {
+			last = l.Last.Local().Format(time.DateTime)
+		}
+		if l.TLS {
+			tls = "yes"
+		}
+		note := l.Reason
+		if l.AppPassword != "" {
+			note = "app password " + l.AppPassword
+		}
+		rows[i] = []string{
+			kind, l.First.Local().Format(time.DateTime), last, strconv.Itoa(l.Times), l.Protocol, cmp.Or(l.Remote, "local"), tls,
+			cmp.Or(l.Host, l.Node), note,
+		}
+	}
+	return rows
+}

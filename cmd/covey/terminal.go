@@ -1,0 +1,132 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"syscall"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// A printer escapes control characters in command output. Names and errors can come from untrusted
+// mail, and a terminal would interpret them. Newlines and tabs are kept. The escapes (\u001b) are
+// valid JSON, so scripts read the original text. A character must not be split across writes.
+type printer struct {
+	w        io.Writer
+	onClosed func() // called when the reader has gone away; may be nil
+}
+
+// Write implements io.Writer.
+func (p printer) Write(b []byte) (int, error) {
+	escaped := b
+	if bytes.ContainsFunc(b, isControl) {
+		escaped = appendEscaped(nil, b)
+	}
+	if _, err := p.w.Write(escaped); err != nil {
+		if p.onClosed != nil && errors.Is(err, syscall.EPIPE) {
+			p.onClosed()
+		}
+		return 0, err
+	}
+	return len(b), nil
+}
+
+// cancelOnHangup is for commands that must stop servers and remove directories before they exit. It
+// returns a context that is canceled, as by an interrupt, when the output pipe (covey demo | head)
+// or the terminal is closed. Other commands are simply killed by the signal. Call stop after
+// cleaning up.
+func (s stdio) cancelOnHangup(ctx context.Context) (_ context.Context, _ stdio, stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	stopNotify := func() {}
+	if !signal.Ignored(syscall.SIGHUP) { // respect nohup
+		ctx, stopNotify = signal.NotifyContext(ctx, syscall.SIGHUP)
+	}
+	for _, w := range []*io.Writer{&s.out, &s.err} {
+		if p, ok := (*w).(printer); ok {
+			p.onClosed = cancel
+			*w = p
+		}
+	}
+	// Catching SIGPIPE turns it into a write error. The signal itself is not used, because sockets
+	// raise it too.
+	caught := make(chan os.Signal, 1)
+	signal.Notify(caught, syscall.SIGPIPE)
+	return ctx, s, func() { signal.Stop(caught); stopNotify(); cancel() }
+}
+
+// isControl reports whether a terminal might interpret r instead of displaying it. Bytes that are
+// not valid UTF-8 can be control codes on old terminals.
+func isControl(r rune) bool {
+	switch {
+	case r == '\n' || r == '\t':
+		return false
+	case r < utf8.RuneSelf:
+		return r < ' ' || r == 0x7f
+	}
+	return r == utf8.RuneError || unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) || r == '\u2028' || r == '\u2029'
+}
+
+func appendEscaped(to, b []byte) []byte {
+	for len(b) > 0 {
+		r, n := utf8.DecodeRune(b)
+		switch {
+		case r == utf8.RuneError && n == 1:
+			to = fmt.Appendf(to, `\x%02x`, b[0])
+		case r == utf8.RuneError, !isControl(r):
+			to = append(to, b[:n]...)
+		default:
+			for _, u := range utf16.Encode([]rune{r}) {
+				to = fmt.Appendf(to, `\u%04x`, u)
+			}
+		}
+		b = b[n:]
+	}
+	return to
+}
+
+// redraw replaces the current terminal line with text, escaping control characters.
+func (s stdio) redraw(text string) {
+	w := s.err
+	if p, ok := w.(printer); ok {
+		w = p.w
+	}
+	fmt.Fprintf(w, "\r\x1b[K%s", appendEscaped(nil, []byte(text)))
+}
+
+// warn prints a warning to standard error.
+func (s stdio) warn(format string, args ...any) {
+	fmt.Fprintf(s.err, "covey: "+format+"\n", args...)
+}
+
+// isTerminal reports whether w is a terminal, where a progress line can be redrawn.
+func isTerminal(w io.Writer) bool {
+	if p, ok := w.(printer); ok {
+		w = p.w
+	}
+	f, ok := w.(*os.File)
+	if !ok {
+		return false
+	}
+	st, err := f.Stat()
+	return err == nil && st.Mode()&os.ModeCharDevice != 0
+}
+
+// readFile returns up to limit bytes of the named file, or of standard input if name is "-".
+func (s stdio) readFile(name string, limit int64) ([]byte, error) {
+	in := s.in
+	if name != "-" {
+		f, err := os.Open(name)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		in = f
+	}
+	return io.ReadAll(io.LimitReader(in, limit))
+}

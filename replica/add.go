@@ -11,30 +11,27 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// Add brings a group to this node, before Run or while it goes on. The Host owns
-// sm from then on, and Run closes it; after an error it is still the caller's.
+// Add adds a group to this node, before or during Run. On success the Host owns sm and Run closes
+// it; after an error the caller still owns it.
 //
-// voters is the membership that a new group begins with, the same on each of
-// them, and matters only if the log holds nothing of the group. nil says that the
-// group exists elsewhere: this node knows no membership of it, and waits until a
-// leader that counts it as a member sends it a copy of the state, for which sm
-// must be a Snapshotter. sm must then be empty too: what a removal that was cut
-// short has left of it goes first, which is when seglog.Group.Empty is true and
-// the state is not new.
+// voters is the initial membership of a new group and must be the same on every voter. It is used
+// only if the log has no records of the group. nil means that the group already exists on other
+// nodes: the replica then waits for a snapshot from a leader that counts it as a member. In that
+// case sm must be an empty Snapshotter, so the caller first deletes any state left by an
+// interrupted removal (seglog.Group.Empty is true, but the state is not new).
 //
-// A log that does not reach what sm has applied, or does not connect to it, is
-// damage and refused with Corrupt: the node promised what it no longer has and
-// must be replaced.
+// Add returns Corrupt if the log ends before the index that sm has applied, or starts after it. The
+// node has then lost data that it acknowledged, and must be replaced.
 func (h *Host) Add(id covey.ShardID, sm StateMachine, voters []covey.NodeID) error {
 	return h.add(id, sm, voters, firstTerm)
 }
 
-// Found adds a group that starts again with this node alone, because all its replicas are
-// lost. term must be higher than any term of the lost replicas, or one that reappears could
-// count as newer. The log must hold nothing of the group.
+// Found recreates a group whose replicas are all lost, with this node as its only voter. term must
+// be higher than any term of the lost replicas, or one that reappears could count as newer. The log
+// must have no records of the group.
 func (h *Host) Found(id covey.ShardID, sm StateMachine, term uint64) error {
 	if !h.cfg.Log.Group(id).Empty() {
-		return covey.Errorf(covey.Exists, "found shard %d: there is a log of it here", id)
+		return covey.Errorf(covey.Exists, "recreate shard %d: this node still has its log", id)
 	}
 	return h.add(id, sm, []covey.NodeID{h.cfg.Node}, term)
 }
@@ -43,22 +40,22 @@ func (h *Host) add(id covey.ShardID, sm StateMachine, voters []covey.NodeID, ter
 	h.adding.Lock()
 	defer h.adding.Unlock()
 	if _, err := h.group(id); err == nil {
-		return covey.Errorf(covey.Exists, "add shard %d: it is there already", id)
+		return covey.Errorf(covey.Exists, "add shard %d: already present", id)
 	}
 	g := &group{
 		id: id, h: h, sm: sm,
-		log:        h.cfg.Log.Group(id),
-		work:       newQueue[work](),
-		out:        h.cfg.Logger.With("shard", uint32(id)),
-		waiting:    map[uint64]*proposal{},
-		lastAnswer: map[covey.NodeID]uint64{},
-		since:      map[covey.NodeID]uint64{},
-		forward:    slices.Contains(h.cfg.Forward, id),
+		log:          h.cfg.Log.Group(id),
+		tasks:        newQueue[task](),
+		logger:       h.cfg.Logger.With("shard", uint32(id)),
+		waiting:      map[uint64]*proposal{},
+		lastResponse: map[covey.NodeID]uint64{},
+		memberSince:  map[covey.NodeID]uint64{},
+		forward:      slices.Contains(h.cfg.Forward, id),
 	}
 	if err := g.open(voters, term); err != nil {
 		return fmt.Errorf("add shard %d: %w", id, err)
 	}
-	if !h.events.put(joined{g}) {
+	if !h.events.put(groupAdded{g}) {
 		return covey.Errorf(covey.Unavailable, "add shard %d: stopping", id)
 	}
 	h.mu.Lock()
@@ -68,15 +65,15 @@ func (h *Host) add(id covey.ShardID, sm StateMachine, voters []covey.NodeID, ter
 	return nil
 }
 
-// joined tells the loop of a group that was added.
-type joined struct{ group *group }
+// groupAdded notifies the loop of a new group.
+type groupAdded struct{ group *group }
 
-// handle sets the group's applier going.
-func (j joined) handle(l *loop) {
+// handle starts the group's applier.
+func (j groupAdded) handle(l *loop) {
 	g := j.group
 	l.groups = append(l.groups, g)
-	l.appliers.Go(g.applyAll)
-	g.dueAt = l.ticks + l.checkpointTicks()
+	l.appliers.Go(g.applyLoop)
+	g.checkpointDue = l.ticks + l.checkpointTicks()
 	g.log.SetSnapshots(nil)
 	if _, ok := g.sm.(Snapshotter); ok && l.h.cfg.Transport != nil {
 		g.log.SetSnapshots(func() (*raftpb.Snapshot, error) { return l.offerFor(g) })
@@ -85,10 +82,10 @@ func (j joined) handle(l *loop) {
 	l.mark(g)
 }
 
-// elect has a node that is the whole group elect itself at once: nobody can
-// object. The core refuses while a change of members is not applied.
+// elect starts an election immediately if this node is the only voter. The Raft core declines while
+// a membership change is still unapplied.
 func (l *loop) elect(g *group) {
-	if g.lead != 0 || !g.solo() || !g.mayCampaign(l.ticks) {
+	if g.leader != 0 || !g.solo() || !g.mayCampaign(l.ticks) {
 		return
 	}
 	l.guard(g, func() {
@@ -96,30 +93,30 @@ func (l *loop) elect(g *group) {
 			return
 		}
 		if err := g.rn.Campaign(); err != nil {
-			g.out.Warn("campaign", "error", err)
+			g.logger.Warn("campaign", "error", err)
 		}
 	})
 }
 
 // drop leaves the group to Run, which closes it.
-func (j joined) drop(l *loop) { l.groups = append(l.groups, j.group) }
+func (j groupAdded) drop(l *loop) { l.groups = append(l.groups, j.group) }
 
-// firstIndex is what a new group's log begins behind: a place that no entry ever
-// had. So a replica that begins with nothing, not even a membership, is never
-// within reach of a leader's log, and is sent a copy of the state.
+// A new group's log starts after firstIndex, a position that never holds an entry. An empty
+// replica, whose log ends at 0, is therefore always behind the start of the leader's log and
+// receives a snapshot, which includes the membership.
 const firstIndex, firstTerm = 1, 1
 
-// open checks the log against the state machine and makes the Raft core.
+// open checks the log against the state machine and creates the Raft core.
 func (g *group) open(voters []covey.NodeID, term uint64) error {
-	kept := recorded(g.sm)
+	kept := installedRecord(g.sm)
 	rec, err := parseRecord(kept)
 	if err != nil {
 		return err
 	}
-	if err := g.mend(rec); err != nil {
+	if err := g.repairSnapshotMark(rec); err != nil {
 		return err
 	}
-	if err := g.found(voters, term); err != nil {
+	if err := g.ensureMembership(voters, term); err != nil {
 		return err
 	}
 	applied := g.sm.Applied()
@@ -135,7 +132,7 @@ func (g *group) open(voters []covey.NodeID, term uint64) error {
 		return err
 	}
 	if g.log.Empty() {
-		g.former = last
+		g.previousLast = last
 	} else {
 		g.covered = covered(last.index, rec)
 	}
@@ -154,13 +151,13 @@ func (g *group) open(voters []covey.NodeID, term uint64) error {
 	g.publishMembers()
 	g.publish()
 	start := &logView{Group: g.log, applied: g.applied}
-	g.rn, err = newRawNode(g.id, g.h.cfg.raftConfig(start, g.applied, raftLogger{g.out}))
+	g.rn, err = newRawNode(g.id, g.h.cfg.raftConfig(start, g.applied, raftLogger{g.logger}))
 	return err
 }
 
-// found makes sure that the log has a membership, unless the group waits to hear
-// of one.
-func (g *group) found(voters []covey.NodeID, term uint64) error {
+// ensureMembership writes the initial membership to the log if there is none, unless the replica is
+// to receive it from a leader.
+func (g *group) ensureMembership(voters []covey.NodeID, term uint64) error {
 	last, err := g.log.LastIndex()
 	if err != nil {
 		return err
@@ -174,14 +171,14 @@ func (g *group) found(voters []covey.NodeID, term uint64) error {
 	case len(cs.GetVoters()) > 0 && last > 0:
 		return nil
 	case len(cs.GetVoters()) > 0 && applied == 0:
-		// Founded by a program that began logs at 0, and nothing happened since.
-		return g.begin(cs, hs, term)
+		// Created by an older version, whose logs started at 0, and never used.
+		return g.writeFirstMembership(cs, hs, term)
 	case !g.log.Empty() || applied != 0:
 		return covey.Errorf(covey.Corrupt, "the log ends at %d, with members %v, but %d was applied: records are lost", last, cs.GetVoters(), applied)
 	case voters == nil:
 		return nil
 	case !raft.IsEmptyHardState(hs) && hs.GetTerm() >= term:
-		return covey.Errorf(covey.Corrupt, "the log holds no membership but was at term %d: the group is no new one", hs.GetTerm())
+		return covey.Errorf(covey.Corrupt, "the log has no membership but reached term %d, so the group is not new", hs.GetTerm())
 	}
 	ids := make([]uint64, 0, len(voters))
 	for _, v := range voters {
@@ -189,16 +186,16 @@ func (g *group) found(voters []covey.NodeID, term uint64) error {
 	}
 	slices.Sort(ids)
 	if len(ids) == 0 || ids[0] == 0 || len(slices.Compact(slices.Clone(ids))) != len(ids) {
-		return covey.Errorf(covey.Invalid, "voters %v of a new group", voters)
+		return covey.Errorf(covey.Invalid, "invalid voters %v for a new group", voters)
 	}
-	return g.begin(&raftpb.ConfState{Voters: ids}, hs, term)
+	return g.writeFirstMembership(&raftpb.ConfState{Voters: ids}, hs, term)
 }
 
-// begin writes the first membership, of which nothing was voted, so that no
+// writeFirstMembership writes the initial membership. All voters are given the same one, so no log
 // entry is needed to agree on it.
-func (g *group) begin(cs *raftpb.ConfState, hs *raftpb.HardState, term uint64) error {
+func (g *group) writeFirstMembership(cs *raftpb.ConfState, hs *raftpb.HardState, term uint64) error {
 	vote := hs.GetVote()
-	if term > hs.GetTerm() { // nobody has asked for one in it
+	if term > hs.GetTerm() { // no vote has been cast in the new term
 		vote = 0
 	}
 	var b seglog.Batch
@@ -212,27 +209,27 @@ func (g *group) begin(cs *raftpb.ConfState, hs *raftpb.HardState, term uint64) e
 	return nil
 }
 
-// newRawNode turns the core's panics over a log that cannot be read into errors.
+// newRawNode creates the Raft core. The core panics if it cannot read the log; that becomes an
+// error.
 func newRawNode(id covey.ShardID, cfg *raft.Config) (rn *raft.RawNode, err error) {
 	defer func() {
 		if v := recover(); v != nil {
-			err = asFault(id, "start", v)
+			err = panicError(id, "start", v)
 		}
 	}()
 	return raft.NewRawNode(cfg)
 }
 
-// Connected checks that a log has all that a state still needs, and has lost
-// nothing that this node vouched for: Corrupt if not. The state has applied the
-// commands up to an index, and was last installed with what Snapshotter.Installed
-// returns, nil for none.
+// Connected returns Corrupt unless the log has every entry that the state machine still needs and
+// everything that this node acknowledged. applied is the state machine's applied index. installed
+// is the result of Snapshotter.Installed, or nil.
 func Connected(log *seglog.Group, applied uint64, installed []byte) error {
 	rec, err := parseRecord(installed)
 	if err != nil {
 		return err
 	}
-	if missing, err := rec.unmarked(log, applied); err != nil || missing {
-		return err // Add mends it
+	if missing, err := rec.markMissing(log, applied); err != nil || missing {
+		return err // Add repairs this
 	}
 	hs, _, err := log.InitialState()
 	if err != nil {
@@ -248,7 +245,7 @@ func Connected(log *seglog.Group, applied uint64, installed []byte) error {
 	}
 	if log.Empty() {
 		if applied > 0 {
-			return covey.Errorf(covey.Corrupt, "the log has nothing of the group, but %d was applied", applied)
+			return covey.Errorf(covey.Corrupt, "the log has no records of the group, but %d was applied", applied)
 		}
 		return nil
 	}
@@ -266,15 +263,14 @@ func Connected(log *seglog.Group, applied uint64, installed []byte) error {
 		return fmt.Errorf("term of entry %d: %w", last, err)
 	}
 	if term > hs.GetTerm() {
-		return covey.Errorf(covey.Corrupt, "the last entry is of term %d, but the hard state of term %d: records are lost", term, hs.GetTerm())
+		return covey.Errorf(covey.Corrupt, "the last entry has term %d, but the hard state has term %d: records are lost", term, hs.GetTerm())
 	}
 	return nil
 }
 
-// covered returns up to which index there is no command that the state could
-// lack, in a log that ends at last: a copy covers the entries behind its last
-// command too.
-func covered(last uint64, rec *record) uint64 {
+// covered returns the index up to which the state is known to be complete, given a log that ends at
+// last. A snapshot also covers the entries without a command that follow its last command.
+func covered(last uint64, rec *installRecord) uint64 {
 	index := min(last, firstIndex)
 	if rec != nil {
 		index = max(index, min(last, rec.meta.GetIndex()))
@@ -282,14 +278,14 @@ func covered(last uint64, rec *record) uint64 {
 	return index
 }
 
-// logView is the group's log as the core sees it.
+// logView adapts the group's log for the Raft core.
 type logView struct {
 	*seglog.Group
-	applied uint64 // when the core was made
+	applied uint64 // when the core was created
 }
 
-// InitialState says that what was applied is committed, even if the commit index
-// that says so never reached the disk.
+// InitialState reports applied entries as committed, even if that commit index never reached the
+// disk.
 func (v *logView) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	hs, cs, err := v.Group.InitialState()
 	if err == nil && v.applied > hs.GetCommit() {
@@ -298,9 +294,9 @@ func (v *logView) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	return hs, cs, err
 }
 
-// FirstIndex hides the first entry of a log that began at 0, which is a leader's
-// empty one, so that it is as one that begins behind firstIndex. A replica
-// without a membership has a log that begins at 0, whatever it had before.
+// FirstIndex makes a log that started at 0 look like one that starts after firstIndex, by hiding
+// its first entry (a leader's empty entry). The log of a replica without a membership always
+// appears to start at 0.
 func (v *logView) FirstIndex() (uint64, error) {
 	first, err := v.Group.FirstIndex()
 	switch {

@@ -11,21 +11,21 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// A work is something for the goroutine that owns a group's state machine:
-// committed entries, or one of the others.
-type work struct {
+// A task is one job for the applier, the goroutine that owns a group's state machine. It holds
+// either committed entries or one of the other requests.
+type task struct {
 	entries    []*raftpb.Entry
-	responses  []*raftpb.Message // for the core, once they are applied
-	checkpoint func(error)       // told the outcome
-	confIndex  uint64            // the entry that brought the membership: of entries, or that a copy is to have
-	conf       *raftpb.ConfState // with entries that changed it
-	offer      bool              // a copy for followers is wanted
-	close      *offer            // one that is not
+	responses  []*raftpb.Message // for the core, after the entries are applied
+	checkpoint func(error)       // make a checkpoint and call this with the result
+	confIndex  uint64            // index of the membership: set by entries, or required of a snapshot
+	conf       *raftpb.ConfState // the new membership, if entries changed it
+	offer      bool              // open a snapshot for followers
+	close      *offer            // close this snapshot
 	install    *installation
-	leave      bool // the group is gone: the last work
+	leave      bool // the group was removed; always the last task
 }
 
-// applied tells the loop that entries are applied.
+// applied notifies the loop that entries have been applied.
 type applied struct {
 	group     *group
 	responses []*raftpb.Message
@@ -41,12 +41,11 @@ func (a applied) handle(l *loop) {
 	l.elect(a.group)
 }
 
-// handToApply queues committed entries for the state machine. The core bounds
-// how many bytes can be under way. Entries behind a membership change wait until
-// that membership is on disk: a state ahead of it would have the change repeated
-// at the next start.
-func (l *loop) handToApply(g *group, m *raftpb.Message) {
-	w := work{entries: m.GetEntries(), responses: m.GetResponses()}
+// queueApply queues committed entries for the state machine. The core limits the bytes in flight.
+// Entries that follow a membership change wait until that membership is on disk; otherwise the
+// state could be ahead of it, and the change would be repeated after a restart.
+func (l *loop) queueApply(g *group, m *raftpb.Message) {
+	w := task{entries: m.GetEntries(), responses: m.GetResponses()}
 	last := w.entries[len(w.entries)-1]
 	g.lastCommitted = position{last.GetIndex(), last.GetTerm()}
 	changed := false
@@ -60,23 +59,22 @@ func (l *loop) handToApply(g *group, m *raftpb.Message) {
 		w.conf, w.confIndex = g.conf, g.confIndex
 	}
 	l.h.metrics.applyQueue.Add(float64(len(w.entries)))
-	if changed || g.holding > 0 {
-		g.holding++
-		l.gather.works = append(l.gather.works, heldWork{g, w})
+	if changed || g.heldTasks > 0 {
+		g.heldTasks++
+		l.pending.tasks = append(l.pending.tasks, heldTask{g, w})
 		return
 	}
-	g.work.put(w)
+	g.tasks.put(w)
 }
 
-// applyAll works off the group's queue until it is closed. It is the goroutine
-// that owns the state machine.
-func (g *group) applyAll() {
-	var items []work
+// applyLoop is the applier: it runs the group's tasks until the queue is closed.
+func (g *group) applyLoop() {
+	var items []task
 	for {
 		var open bool
-		items, open = g.work.take(items)
+		items, open = g.tasks.drain(items)
 		for _, w := range items {
-			g.do(w)
+			g.runTask(w)
 		}
 		if len(items) > 0 {
 			continue
@@ -84,25 +82,25 @@ func (g *group) applyAll() {
 		if !open {
 			return
 		}
-		<-g.work.wake
+		<-g.tasks.wake
 	}
 }
 
-func (g *group) do(w work) {
+func (g *group) runTask(w task) {
 	g.h.metrics.applyQueue.Sub(float64(len(w.entries)))
 	switch {
 	case w.leave:
 		g.leave()
 		return
 	case w.close != nil:
-		g.closeCopy(w.close)
+		g.closeSnapshot(w.close)
 		return
 	}
-	if err := g.fault(); err != nil {
+	if err := g.stopReason(); err != nil {
 		if w.checkpoint != nil {
 			w.checkpoint(covey.Errorf(covey.Unavailable, "shard %d has stopped: %w", g.id, err))
 		}
-		g.forgo(w, err)
+		g.abortTask(w, err)
 		return
 	}
 	switch {
@@ -128,25 +126,25 @@ func (g *group) do(w work) {
 	}
 }
 
-// forgo gives up a work of a group that has stopped.
-func (g *group) forgo(w work, reason error) {
+// abortTask releases the resources of a task whose group has stopped.
+func (g *group) abortTask(w task, reason error) {
 	switch {
 	case w.offer:
 		g.h.offers.open.Add(-1)
 		g.h.events.put(opened{g, nil, reason})
 	case w.install != nil:
 		if err := w.install.restorer.Abort(); err != nil {
-			g.out.Warn("abort copy", "error", err)
+			g.logger.Warn("abort snapshot", "error", err)
 		}
 	}
 }
 
-// apply applies committed entries and answers those who wait for them. The
-// group's mutex is not held while the state machine works.
+// apply applies committed entries and returns the results to waiting proposers. The group's mutex
+// is not held while the state machine runs.
 func (g *group) apply(entries []*raftpb.Entry) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
-			err = asFault(g.id, fmt.Sprintf("apply entries %d to %d", entries[0].GetIndex(), entries[len(entries)-1].GetIndex()), v)
+			err = panicError(g.id, fmt.Sprintf("apply entries %d to %d", entries[0].GetIndex(), entries[len(entries)-1].GetIndex()), v)
 		}
 	}()
 	began := time.Now()
@@ -156,7 +154,7 @@ func (g *group) apply(entries []*raftpb.Entry) (err error) {
 	}
 	results, err := g.run(commands)
 	if errors.Is(err, covey.DiskFull) {
-		results, err = g.recover(err, commands)
+		results, err = g.recoverFromDiskFull(err, commands)
 	}
 	if err != nil {
 		return err
@@ -168,7 +166,7 @@ func (g *group) apply(entries []*raftpb.Entry) (err error) {
 	defer g.mu.Unlock()
 	for i, nonce := range nonces {
 		if p := g.waiting[nonce]; p != nil && nonce != 0 {
-			g.answerLocked(p, results[i], nil)
+			g.finishLocked(p, results[i], nil)
 		}
 	}
 	last := entries[len(entries)-1]
@@ -178,7 +176,7 @@ func (g *group) apply(entries []*raftpb.Entry) (err error) {
 	return nil
 }
 
-// run has the state machine apply commands. An error it panics with is returned.
+// run passes commands to the state machine. If that panics with an error, run returns the error.
 func (g *group) run(commands []seglog.Command) (results []any, err error) {
 	if len(commands) == 0 {
 		return nil, nil
@@ -193,11 +191,11 @@ func (g *group) run(commands []seglog.Command) (results []any, err error) {
 	return g.sm.Apply(commands), nil
 }
 
-// recover has the state machine go on when it found no room on the disk: what
-// it had not made durable comes from the log again, then commands, whose results
-// are returned. Stopping the group instead would outlast the full disk.
-func (g *group) recover(cause error, commands []seglog.Command) (results []any, err error) {
-	g.out.Error("no room for the state: it goes on in memory", "error", cause)
+// recoverFromDiskFull keeps the state machine running after it ran out of disk space. It replays
+// from the log whatever was not durable, then applies commands and returns their results. Stopping
+// the group instead would leave it down after space is freed.
+func (g *group) recoverFromDiskFull(cause error, commands []seglog.Command) (results []any, err error) {
+	g.logger.Error("no disk space for the shard database; continuing in memory", "error", cause)
 	g.mu.Lock()
 	last := g.applied
 	g.mu.Unlock()
@@ -216,8 +214,8 @@ func (g *group) recover(cause error, commands []seglog.Command) (results []any, 
 	return results, nil
 }
 
-// replay applies the log's entries above after, up to last. They are all there:
-// the log keeps what is above the last checkpoint.
+// replay applies the log entries in (after, last]. The log keeps everything above the last
+// checkpoint, so none is missing.
 func (g *group) replay(after, last uint64, apply func([]seglog.Command) []any) error {
 	after = max(after, g.covered)
 	for after < last {
@@ -237,7 +235,8 @@ func (g *group) replay(after, last uint64, apply func([]seglog.Command) []any) e
 	return nil
 }
 
-// commands unwraps entries. The nonce is 0 where another node proposed.
+// commands extracts the commands and their nonces from entries. The nonce is 0 for a command that
+// another node proposed.
 func (g *group) commands(entries []*raftpb.Entry) ([]seglog.Command, []uint64, error) {
 	commands := make([]seglog.Command, 0, len(entries))
 	nonces := make([]uint64, 0, len(entries))
@@ -252,7 +251,7 @@ func (g *group) commands(entries []*raftpb.Entry) ([]seglog.Command, []uint64, e
 		}
 		place, err := g.h.cfg.Log.Place(g.id, e.GetIndex())
 		if err != nil {
-			return nil, nil, fmt.Errorf("place of entry %d: %w", e.GetIndex(), err)
+			return nil, nil, fmt.Errorf("locate entry %d: %w", e.GetIndex(), err)
 		}
 		place.Offset += frameSize
 		place.Length -= frameSize
@@ -268,11 +267,11 @@ func (g *group) commands(entries []*raftpb.Entry) ([]seglog.Command, []uint64, e
 	return commands, nonces, nil
 }
 
-// checkpoint makes the state durable and tells the log what it need not keep.
+// checkpoint makes the state durable and tells the log which entries it may discard.
 func (g *group) checkpoint() (err error) {
 	defer func() {
 		if v := recover(); v != nil {
-			err = asFault(g.id, "checkpoint", v)
+			err = panicError(g.id, "checkpoint", v)
 			g.fail(err)
 		}
 		outcome := "done"
@@ -284,10 +283,10 @@ func (g *group) checkpoint() (err error) {
 	g.sinceCheckpoint.Store(0)
 	index, err := g.sm.Checkpoint()
 	if err != nil {
-		// Due again, at the next turn of this group.
+		// Retry when this group's next checkpoint is due.
 		g.sinceCheckpoint.Add(1)
 		if errors.Is(err, covey.DiskFull) {
-			if _, rerr := g.recover(err, nil); rerr != nil {
+			if _, rerr := g.recoverFromDiskFull(err, nil); rerr != nil {
 				g.fail(rerr)
 			}
 		}
@@ -300,12 +299,12 @@ func (g *group) checkpoint() (err error) {
 func (g *group) closeMachine() (err error) {
 	defer func() {
 		if v := recover(); v != nil {
-			err = asFault(g.id, "close", v)
+			err = panicError(g.id, "close", v)
 		}
 	}()
 	g.closed = true
-	for len(g.copies) > 0 {
-		g.closeCopy(g.copies[0])
+	for len(g.snapshots) > 0 {
+		g.closeSnapshot(g.snapshots[0])
 	}
 	if err := g.sm.Close(); err != nil {
 		return fmt.Errorf("close shard %d: %w", g.id, err)

@@ -11,41 +11,40 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// A batch is what the groups want written together, and what may happen once it
-// is.
+// A batch is one log write shared by all groups, and the actions that must wait for it.
 type batch struct {
 	records   seglog.Batch
 	entries   int
 	bytes     int64             // of the entries' data; counted in Host.unwritten
-	sync      seglog.Durability // has to be on stable storage before anything in it is promised
-	responses []response        // to be delivered afterwards, in order
-	works     []heldWork        // to be applied afterwards, in order
+	sync      seglog.Durability // whether the write must be fsynced before it is acknowledged
+	responses []response        // delivered in order after the write
+	tasks     []heldTask        // queued in order after the write
 	err       error             // set by the writer
 }
 
-// A response is a message that the core wants delivered after a write.
+// A response is a message that may be delivered only after a write.
 type response struct {
 	group   *group
 	message *raftpb.Message
 }
 
-type heldWork struct {
+type heldTask struct {
 	group *group
-	work  work
+	task  task
 }
 
 func (b *batch) reset() {
 	b.records.Reset()
 	clear(b.responses)
-	clear(b.works)
-	b.entries, b.bytes, b.sync, b.responses, b.works, b.err = 0, 0, seglog.Buffered, b.responses[:0], b.works[:0], nil
+	clear(b.tasks)
+	b.entries, b.bytes, b.sync, b.responses, b.tasks, b.err = 0, 0, seglog.Buffered, b.responses[:0], b.tasks[:0], nil
 }
 
-// gatherAppend takes a message to the append thread into the batch. A hard state
-// that moves the commit index alone needs no write of its own: a replica that
-// forgets it learns it again from the leader, or by being elected.
-func (l *loop) gatherAppend(g *group, m *raftpb.Message, mustSync bool) {
-	b := l.gather
+// addToBatch adds a MsgStorageAppend to the pending batch. A hard state that only advances the
+// commit index does not force a write: a replica that loses it learns it again from the leader, or
+// by being elected.
+func (l *loop) addToBatch(g *group, m *raftpb.Message, mustSync bool) {
+	b := l.pending
 	if len(m.GetEntries()) > 0 {
 		b.records.Append(g.id, m.GetEntries())
 		b.entries += len(m.GetEntries())
@@ -67,20 +66,19 @@ func (l *loop) gatherAppend(g *group, m *raftpb.Message, mustSync bool) {
 	}
 }
 
-// submit gives the gathered batch to the writer if it is idle. A batch that
-// needs no write is delivered on the spot, and submit returns true: the groups
-// have to be looked at again.
+// submit hands the pending batch to the writer if that is idle. A batch that needs no write is
+// delivered immediately; submit then returns true, because groups may have new work.
 func (l *loop) submit() bool {
 	if l.writing {
 		return false
 	}
-	b := l.gather
+	b := l.pending
 	if !b.sync && !(len(l.hard) > 0 && l.ticks-l.flushed >= flushTicks) {
-		if len(b.responses) == 0 && len(b.works) == 0 {
+		if len(b.responses) == 0 && len(b.tasks) == 0 {
 			return false
 		}
-		// All they depend on was in earlier batches, which are written.
-		l.gather, l.spare = l.spare, l.gather
+		// These depend only on earlier batches, which are already written.
+		l.pending, l.spare = l.spare, l.pending
 		l.deliver(b)
 		b.reset()
 		return true
@@ -90,23 +88,23 @@ func (l *loop) submit() bool {
 		g.hardMarked = false
 	}
 	l.hard = l.hard[:0]
-	l.gather, l.spare = l.spare, nil
-	l.writing, l.since, l.flushed = true, l.ticks, l.ticks
+	l.pending, l.spare = l.spare, nil
+	l.writing, l.writeStart, l.flushed = true, l.ticks, l.ticks
 	l.jobs <- b
 	return false
 }
 
-// complete deals with a batch that is written.
+// complete handles a batch that has been written.
 func (l *loop) complete(b *batch) {
 	l.writing = false
 	l.h.unwritten.Add(-b.bytes)
-	l.release()
+	l.releaseDeferred()
 	l.deliver(b)
 	b.reset()
 	l.spare = b
 }
 
-// deliver does what had to wait for the batch.
+// deliver sends the responses and queues the tasks that waited for the batch.
 func (l *loop) deliver(b *batch) {
 	for _, r := range b.responses {
 		if r.group.dead {
@@ -118,17 +116,17 @@ func (l *loop) deliver(b *batch) {
 		}
 		l.step(r.group, r.message)
 	}
-	for _, w := range b.works {
-		w.group.holding--
-		w.group.work.put(w.work)
+	for _, w := range b.tasks {
+		w.group.heldTasks--
+		w.group.tasks.put(w.task)
 	}
 }
 
-// step hands a message to the core.
+// step passes a message to the Raft core.
 func (l *loop) step(g *group, m *raftpb.Message) {
 	l.guard(g, func() {
 		if err := g.rn.Step(m); err != nil && !errors.Is(err, raft.ErrProposalDropped) {
-			g.out.Debug("message ignored", "type", m.GetType().String(), "from", m.GetFrom(), "error", err)
+			g.logger.Debug("message ignored", "type", m.GetType().String(), "from", m.GetFrom(), "error", err)
 		}
 	})
 	l.mark(g)
@@ -139,8 +137,8 @@ const (
 	maxFullBackoff = 2 * time.Second
 )
 
-// writeAll writes batches until jobs is closed. It is the writer's goroutine.
-func (l *loop) writeAll(end <-chan struct{}) {
+// writeLoop is the writer goroutine: it writes batches until jobs is closed.
+func (l *loop) writeLoop(end <-chan struct{}) {
 	for b := range l.jobs {
 		m := l.h.metrics
 		m.batchEntries.Observe(float64(b.entries))
@@ -154,8 +152,8 @@ func (l *loop) writeAll(end <-chan struct{}) {
 	}
 }
 
-// write writes one batch. A full disk is waited out: nothing of the batch is
-// there, and new proposals are refused meanwhile.
+// write writes one batch. If the disk is full, nothing has been written, and write retries with
+// backoff. New proposals are rejected meanwhile.
 func (l *loop) write(b *batch, end <-chan struct{}) error {
 	log := l.h.cfg.Log
 	err := log.Write(&b.records, b.sync)
@@ -164,7 +162,7 @@ func (l *loop) write(b *batch, end <-chan struct{}) error {
 	}
 	l.h.full.Store(true)
 	defer l.h.full.Store(false)
-	l.h.cfg.Logger.Error("log has no room: waiting", "error", err)
+	l.h.cfg.Logger.Error("no disk space for the log; waiting", "error", err)
 	pause := time.NewTimer(fullBackoff)
 	defer pause.Stop()
 	for wait := fullBackoff; ; wait = min(2*wait, maxFullBackoff) {
@@ -175,7 +173,7 @@ func (l *loop) write(b *batch, end <-chan struct{}) error {
 			return err
 		}
 		if err = log.Write(&b.records, b.sync); err == nil {
-			l.h.cfg.Logger.Info("log has room again")
+			l.h.cfg.Logger.Info("disk space is available for the log again")
 			return nil
 		}
 		if covey.KindOf(err) != covey.DiskFull {

@@ -1,25 +1,25 @@
 package replica
 
-// On a node that takes in data as fast as it can, the loop and the readers of links may wait a
-// second for a CPU, and so may those of its leaders. An election would only add to the load, so
-// followers wait longer for a heartbeat then. A leader that is dead or frozen is still replaced
-// quickly, because its links break (Suspect).
+// On a node that receives data at full speed, the loop and the goroutines that read from peers can
+// wait a second for a CPU, and the same goes for its leaders. An election would only add load, so
+// followers on a busy node wait longer for a heartbeat. A dead or frozen leader is still replaced
+// quickly, because its connections break (see Suspect).
 
 const (
-	// busyBytes of entries within an election timeout make a node busy.
+	// busyBytes is the volume of entries per election timeout at which a node counts as busy.
 	busyBytes = 8 << 20
 
 	// busySlowdown multiplies a follower's election timeout on a busy node.
 	busySlowdown = 3
 )
 
-// A loadMeter finds out whether the node is busy. Owned by the loop.
+// A loadMeter detects whether the node is busy. It is owned by the loop.
 type loadMeter struct {
-	bytes     int64  // of entries since the current election timeout began
+	bytes     int64  // entry bytes in the current election timeout
 	busyUntil uint64 // tick
 }
 
-// noteLoad counts entries on their way into the log.
+// noteLoad counts the bytes of entries that are about to be written.
 func (l *loop) noteLoad(bytes int64) {
 	if l.load.bytes += bytes; l.load.bytes >= busyBytes {
 		l.load.busyUntil = l.ticks + busySlowdown*uint64(l.h.cfg.ElectionTicks)
@@ -34,5 +34,5 @@ func (l *loop) tickLoad() {
 
 // skipsTick reports whether the group's election clock skips this tick.
 func (l *loop) skipsTick(g *group) bool {
-	return l.ticks < l.load.busyUntil && g.lead != 0 && !g.leads && l.ticks%busySlowdown != 0
+	return l.ticks < l.load.busyUntil && g.leader != 0 && !g.isLeader && l.ticks%busySlowdown != 0
 }

@@ -467,7 +467,7 @@ func TestThreeNodes(t *testing.T) {
 				wantKind(c.t, "proposal at a follower", p.propose(0, time.Second, "x"), covey.Unavailable)
 			}
 		}
-		if got := metric(c.t, leader.host, "refusals_total", refusedElsewhere); got != 0 {
+		if got := metric(c.t, leader.host, "refusals_total", rejectedNotLeader); got != 0 {
 			c.t.Errorf("the leader refused %v", got)
 		}
 	})

@@ -14,96 +14,88 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// A StateMachine is what a group's commands are applied to. The host calls all
-// but Applied from one goroutine at a time.
+// A StateMachine applies a group's commands. Except for Applied, its methods are called from one
+// goroutine at a time.
 type StateMachine interface {
-	// Applied returns the index of the last command that is part of the state,
-	// 0 for none.
+	// Applied returns the index of the last applied command, or 0 if there is none.
 	Applied() uint64
 
-	// Apply applies commands in order and returns one result for each, as
-	// Propose hands it to the caller. Their indexes ascend and lie above
-	// Applied, not without gaps. Nothing need be durable: the log is. A state
-	// machine that cannot go on must panic; its group is then stopped.
+	// Apply applies commands in order and returns one result per command, which Propose returns to
+	// its caller. The indexes are ascending and above Applied, and may have gaps. The changes need
+	// not be durable, because the log is. A state machine that cannot continue must panic, which
+	// stops its group.
 	Apply(commands []seglog.Command) []any
 
-	// Checkpoint makes the state durable and returns the index up to which it
-	// is. After an error the host tries again later; the state must still be
-	// usable, after Recover if the error is DiskFull.
+	// Checkpoint makes the state durable and returns the last durable index. After an error the
+	// host retries later. The state must remain usable; if the error is DiskFull, Recover is called
+	// first.
 	Checkpoint() (uint64, error)
 
-	// Recover follows a panic of Apply or an error of Checkpoint that is
-	// DiskFull. It returns to what is durable, calls replay once with its index,
-	// and has apply, which is as Apply, take all commands that replay hands it.
-	// It needs no room on the disk, and nobody sees an older state than before
-	// meanwhile. An error, and a panic, stop the group.
+	// Recover is called after Apply panicked with DiskFull or Checkpoint returned it. It reverts to
+	// the durable state and calls replay once, with the durable index and a function that behaves
+	// like Apply. It must not need disk space, and readers must not see the older state meanwhile.
+	// An error or a panic stops the group.
 	Recover(replay Replay) error
 
-	// Close releases what the state machine holds. It is the last call.
+	// Close releases the state machine's resources. It is the last call.
 	Close() error
 }
 
-// A Replay hands apply the commands above an index, in order.
+// A Replay passes the commands above an index to apply, in order.
 type Replay = func(after uint64, apply func([]seglog.Command) []any) error
 
-// A Snapshotter is a StateMachine whose state can be copied to another node, for
-// a replica that needs entries which the log no longer has. Add looks whether a
-// StateMachine is one.
+// A Snapshotter is a StateMachine whose state can be copied to a replica that needs entries the log
+// no longer has. Add detects whether a StateMachine implements it.
 type Snapshotter interface {
-	// Snapshot opens a copy of the state as it is now, for another node to take
-	// in; later commands do not change it. Where an older copy is open already it
-	// may return that one: Index tells. It is called by the goroutine that calls
-	// Apply and should be quick. Several may be open at a time. The host closes
-	// them all before Close. DiskFull: Recover follows.
+	// Snapshot opens a snapshot of the current state; later commands do not affect it. It may
+	// instead return an older snapshot that is still open, as shown by its Index. It is called from
+	// the goroutine that calls Apply and should be fast. Several snapshots may be open at once, and
+	// the host closes them all before Close. If it returns DiskFull, Recover is called next.
 	Snapshot() (snapshot.Snapshot, error)
 
-	// Restore begins to take in the copy of another replica. The present state
-	// serves, and takes commands, until Install. What a crash left of an earlier
-	// one is gone by then. It is called by any goroutine, also beside Apply; at
-	// most one Restorer is open at a time.
+	// Restore starts receiving another replica's snapshot, and discards whatever a crash left of an
+	// earlier attempt. The current state keeps serving reads and commands until Install. Restore
+	// may be called from any goroutine, concurrently with Apply. At most one Restorer is open at a
+	// time.
 	Restore() (snapshot.Restorer, error)
 
-	// Install replaces the state by a staged copy, of which it takes possession.
-	// When it returns nil, the new state is durable, with meta: Applied is the
-	// index that Stage returned, and Installed is meta, also after a crash. A
-	// crash on the way leaves the old state or the new one, each with its own
-	// meta. It is called by the goroutine that calls Apply. DiskFull says that
-	// nothing has happened yet and it may be called again; after any other error
-	// the group is stopped. meta is at most snapshot.MetaSize bytes.
+	// Install replaces the state with a staged snapshot and takes ownership of r. When it returns
+	// nil, the new state and meta are durable: even after a crash, Applied returns the index that
+	// Stage returned and Installed returns meta. A crash during Install leaves either the old or
+	// the new state, each with its own meta. meta is at most snapshot.MetaSize bytes.
+	//
+	// Install is called from the goroutine that calls Apply. DiskFull means that nothing has
+	// changed and the call may be repeated; any other error stops the group.
 	Install(r snapshot.Restorer, meta []byte) error
 
-	// Installed returns what the last Install was given, for good: later commands
-	// and checkpoints do not change it. nil: there was none, or it was given to
-	// the replica that this state was copied from. It is asked once, in Add, which
-	// by it tells a log that was lost from one whose mark of the snapshot a crash
-	// prevented. The caller does not change it.
+	// Installed returns the meta of the last Install, which later commands and checkpoints do not
+	// change. It returns nil if there was no Install on this replica. Add calls it once, to
+	// distinguish a log that lost data from one whose snapshot record was prevented by a crash. The
+	// caller must not modify the result.
 	Installed() []byte
 }
 
-// A SnapshotRequest asks a leader for a chunk of the copy that it offers.
+// A SnapshotRequest asks a leader for one chunk of a snapshot that it offered.
 type SnapshotRequest struct {
 	Group covey.ShardID
-	ID    uint64 // of the copy
+	ID    uint64 // of the snapshot
 	Chunk uint64
 }
 
 // A Transport carries messages to the other nodes.
 type Transport interface {
-	// Send passes messages on in order, except that urgent ones (Message.Urgent)
-	// may overtake others, or drops some or all of them; it never
-	// blocks. It owns the slice from then on, not what the entries point to.
-	// It is called by one goroutine at a time.
+	// Send sends messages in order, except that urgent ones (Message.Urgent) may overtake others.
+	// It may drop any of them and never blocks. It takes ownership of the slice, but not of the
+	// data that the entries point to. It is called from one goroutine at a time.
 	Send(to covey.NodeID, messages []Message)
 
-	// Fetch has Host.ServeSnapshot called on another node and returns what that
-	// returned, kinds of error included. It blocks until then, or until ctx ends,
-	// and is called by several goroutines. Unavailable if the node cannot be
-	// reached. The bytes are the caller's.
+	// Fetch calls Host.ServeSnapshot on another node and returns its result, preserving the error
+	// kind. It blocks until then or until ctx ends, and may be called concurrently. It returns
+	// Unavailable if the node is unreachable. The caller owns the returned bytes.
 	Fetch(ctx context.Context, from covey.NodeID, req SnapshotRequest) ([]byte, error)
 }
 
-// Config is what a Host is made with. Node and Log must be set; the zero value
-// of everything else means its default.
+// Config configures a Host. Node and Log are required; other fields have defaults.
 type Config struct {
 	Node      covey.NodeID
 	Log       *seglog.Log
@@ -113,58 +105,61 @@ type Config struct {
 	ElectionTicks  int           // ticks without a leader before an election; 10
 	HeartbeatTicks int           // ticks between a leader's heartbeats; 1
 
-	// Forward has the groups whose members send proposals to the leader. In others
-	// only the leader takes them, and the refusal says who leads.
+	// Forward lists the groups whose followers forward proposals to the leader. In other groups a
+	// follower rejects them with an error that names the leader.
 	Forward []covey.ShardID
 
-	// What may wait, for each group. A leader refuses more with Unavailable.
-	MaxProposals     int   // proposals not yet answered; 8,192
-	MaxProposalBytes int64 // and their bytes; 64 MiB
-	MaxReads         int   // callers of ReadIndex; 16,384
-	MaxApplyBytes    int64 // committed entries not yet applied; beyond, the group waits; 16 MiB
+	// Limits per group. Beyond them, a leader rejects requests with Unavailable.
+	MaxProposals     int   // pending proposals; 8,192
+	MaxProposalBytes int64 // their total size; 64 MiB
+	MaxReads         int   // concurrent ReadIndex calls; 16,384
+	MaxApplyBytes    int64 // committed but unapplied entries, beyond which the group waits; 16 MiB
 
-	// MaxInflightBytes bounds the entries of a group that are on their way to one follower. 8 MiB.
+	// MaxInflightBytes limits a group's entries in flight to one follower. Default 8 MiB.
 	MaxInflightBytes int64
 
-	// MaxInboundBytes bounds, over all groups, the messages of peers that wait for the loop and
-	// the entries that wait for the disk. More entries are dropped, as a network may. 64 MiB.
+	// MaxInboundBytes limits, across all groups, the peer messages queued for the loop plus the
+	// entries waiting for the disk. Further entries are dropped, as a network might drop them.
+	// Default 64 MiB.
 	MaxInboundBytes int64
 
-	// MaxNodeProposalBytes is MaxProposalBytes for all groups together. 256 MiB.
+	// MaxNodeProposalBytes is like MaxProposalBytes, but across all groups. Default 256 MiB.
 	MaxNodeProposalBytes int64
 
-	// Checkpoints, one group after the other: a group is due when this long has
-	// passed and it applied something, or when it applied that many bytes.
+	// Groups make checkpoints one at a time. A group is due when it has applied CheckpointBytes, or
+	// when it has applied anything and CheckpointEvery has passed.
 	CheckpointEvery time.Duration // 60 s
 	CheckpointBytes int64         // 64 MiB
 
-	// Unknown is called when a message comes for a group that this node does not have. The
-	// node can find out whether it should, and Add the group. It is called for every such
-	// message, by the goroutine that calls Step, and must not block.
+	// Unknown is called for every message addressed to a group that this node does not have, so
+	// that the node can check whether it should Add the group. It runs on the goroutine that calls
+	// Step and must not block.
 	Unknown func(group covey.ShardID, from covey.NodeID)
 
-	// Yield reports whether another voter of a group is to lead it rather than this node. An
-	// election that this node would begin is then left to the others for two election timeouts.
-	// Hold reports whether this replica takes no entries for now because its disk has too little
-	// room, and the others do without it: it goes on to vote, and gets them later. Both are
-	// called by the loop, often, and must not block. nil: never.
+	// Yield reports whether another voter should lead a group instead of this node. If so, this
+	// node does not campaign for two election timeouts.
+	//
+	// Hold reports whether this replica should stop accepting entries because it is low on disk
+	// space and the group has a quorum without it. It keeps voting, and catches up later.
+	//
+	// The loop calls both often, so they must not block. nil means false.
 	Yield, Hold func(covey.ShardID) bool
 
-	// Refuse reports whether a node takes in no copy of a group's state for now, because its disk
-	// is full and the others do without it. The loop asks about this node, and about the followers
-	// of groups that it leads: a copy that is open for one takes room here, too. It is called as
-	// Hold is. nil: never.
+	// Refuse reports whether a node currently accepts no snapshot of a group, because its disk is
+	// full and the group has a quorum without it. The loop calls it for this node, and for the
+	// followers of groups that this node leads, since an open snapshot also uses disk space on the
+	// leader. It must not block. nil means false.
 	Refuse func(covey.ShardID, covey.NodeID) bool
 
-	// Led is called when this node learns that a group has another leader or term. It is
-	// called in order, by one goroutine, and must not block.
+	// Led is called when a group's leader or term changes. Calls come in order from one goroutine,
+	// and must not block.
 	Led func(Leadership)
 
-	Logger  *slog.Logger // nil: nothing is logged
-	Metrics *Metrics     // nil: counted, but for nobody
+	Logger  *slog.Logger // nil: no logging
+	Metrics *Metrics     // nil: metrics are not exported
 }
 
-// MaxCommand is the length in bytes of the longest command.
+// MaxCommand is the maximum size of a command in bytes.
 const MaxCommand = 4 << 20
 
 const (
@@ -173,7 +168,7 @@ const (
 	maxMessageBytes     = 1 << 20
 )
 
-func (c *Config) fill() error {
+func (c *Config) setDefaults() error {
 	if c.Node == 0 || raft.IsLocalMsgTarget(uint64(c.Node)) {
 		return covey.Errorf(covey.Invalid, "replica: node id %s cannot be used", c.Node)
 	}
@@ -198,9 +193,9 @@ func (c *Config) fill() error {
 	}
 	if c.MaxProposals < 0 || c.MaxProposalBytes < 0 || c.MaxReads < 0 || c.MaxApplyBytes < 0 || c.MaxInboundBytes < 0 ||
 		c.MaxInflightBytes < 0 || c.MaxNodeProposalBytes < 0 || c.CheckpointEvery < 0 || c.CheckpointBytes < 0 {
-		return covey.Errorf(covey.Invalid, "replica: a bound is negative")
+		return covey.Errorf(covey.Invalid, "replica: a limit is negative")
 	}
-	c.MaxInboundBytes = max(c.MaxInboundBytes, 2*MaxCommand) // the longest frame must fit
+	c.MaxInboundBytes = max(c.MaxInboundBytes, 2*MaxCommand) // the largest frame must fit
 	c.Forward = slices.Clone(c.Forward)
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -211,8 +206,8 @@ func (c *Config) fill() error {
 	return nil
 }
 
-// raftConfig is how every group runs. Proposals are not forwarded to the leader
-// by Raft: the sender could then not tell a lost one from one that is done.
+// raftConfig returns the Raft configuration of a group. The core's own proposal forwarding is off,
+// because the sender could not distinguish a lost proposal from a committed one.
 func (c *Config) raftConfig(log raft.Storage, applied uint64, logger raft.Logger) *raft.Config {
 	return &raft.Config{
 		ID:                        uint64(c.Node),

@@ -12,59 +12,58 @@ import (
 	"github.com/covey-mail/covey/internal/snapshot"
 )
 
-// A fetch is a copy of the state on its way from the leader. The message that
-// offers it is not shown to the core before the copy is whole, verified and
-// durable, so that all that the core then has to wait for is its installation.
-// One goroutine does the fetching; the loop holds at most one of a group.
+// A fetch is a snapshot being downloaded from the leader by its own goroutine. The core does not
+// see the offer until the snapshot is complete, verified and durable, so it only has to wait for
+// the installation. A group has at most one fetch.
 type fetch struct {
 	group  *group
 	from   covey.NodeID
 	id     uint64
-	index  uint64 // that the copy is as of
+	index  uint64 // of the snapshot
 	cancel context.CancelFunc
-	chunks uint64 // how many there are; once they all have come
+	chunks uint64 // number received so far
 
-	// Of the loop.
-	message   *raftpb.Message // the newest that offers the copy
+	// Owned by the loop.
+	message   *raftpb.Message // the latest offer of this snapshot
 	cancelled bool
-	whole     bool // all chunks are here, and the leader is not needed any more
+	complete  bool // all chunks have arrived; the leader is no longer needed
 
-	restorer snapshot.Restorer // once it is staged
-	verdict  chan bool         // holds one: the core took the copy
+	restorer snapshot.Restorer // set once the snapshot is staged
+	accepted chan bool         // buffered; receives whether the core accepted the snapshot
 }
 
 const (
-	chunkTimeout    = 30 * time.Second // for one chunk
-	fetchPause      = 100 * time.Millisecond
-	maxFetchPause   = 2 * time.Second
-	aliveEvery      = time.Second // that the leader hears of a follower that stages
-	fetchAfterFault = 5           // election timeouts between a fetch that failed and the next
-	fetchAfterFull  = 120         // the same, if there was no room: each try fills the disk; longer than copyIdle, or the leader would keep the copy for ever
+	chunkTimeout        = 30 * time.Second // per chunk
+	fetchBackoff        = 100 * time.Millisecond
+	maxFetchBackoff     = 2 * time.Second
+	keepAliveInterval   = time.Second // between requests to the leader while the snapshot is staged
+	fetchRetryDelay     = 5           // election timeouts before a failed fetch is retried
+	fetchRetryDelayFull = 120         // the same if the disk was full; exceeds snapshotIdleTimeout, so the leader can close its snapshot
 
-	quickFullRetries = 2 // fetches without space that are retried after fetchAfterFault
+	quickFullRetries = 2 // disk-full failures that are still retried after fetchRetryDelay
 
-	fetchWarnInterval = 60 // election timeouts between two warnings about failed fetches of a group
+	fetchWarnInterval = 60 // election timeouts between a group's warnings about failed fetches
 )
 
-// copyOffered takes in a leader's message that offers a copy.
-func (l *loop) copyOffered(g *group, from covey.NodeID, m *raftpb.Message) {
+// handleSnapshotOffer handles a MsgSnap from a leader.
+func (l *loop) handleSnapshotOffer(g *group, from covey.NodeID, m *raftpb.Message) {
 	_, can := g.sm.(Snapshotter)
 	meta := m.GetSnapshot().GetMetadata()
 	f := g.fetch
 	switch {
-	case g.dead || !can || l.h.cfg.Transport == nil || l.drainBy != 0 || m.GetTerm() < g.term || g.installing != nil || g.staged != nil:
-		// The leader offers it again.
-	case g.blank() && position{meta.GetIndex(), meta.GetTerm()}.behind(g.former):
-		// It was offered to a former life, which had more.
+	case g.dead || !can || l.h.cfg.Transport == nil || l.drainDeadline != 0 || m.GetTerm() < g.term || g.installing != nil || g.staged != nil:
+		// The leader will repeat the offer.
+	case g.blank() && position{meta.GetIndex(), meta.GetTerm()}.behind(g.previousLast):
+		// The offer was meant for an earlier incarnation of this replica, which had more entries.
 	case meta.GetIndex() <= g.committed:
-		l.step(g, m) // the core says how far this replica is
-	case f == nil && l.ticks >= g.fetchAfter && l.fetching < maxOffers && !l.refuses(g, l.h.cfg.Node):
+		l.step(g, m) // the core replies with this replica's position
+	case f == nil && l.ticks >= g.fetchAfter && l.fetching < maxOffers && !l.refusesSnapshots(g, l.h.cfg.Node):
 		l.startFetch(g, from, m)
 	case f == nil:
-	case f.from == from && f.id == copyID(m):
+	case f.from == from && f.id == snapshotID(m):
 		f.message = m
-	case f.from == from && f.whole:
-		// The leader has given up, but the copy is here.
+	case f.from == from && f.complete:
+		// The leader has withdrawn the old offer, but that snapshot is already downloaded.
 	default:
 		g.offered = m
 		f.stop()
@@ -79,24 +78,25 @@ func (f *fetch) stop() {
 func (l *loop) startFetch(g *group, from covey.NodeID, m *raftpb.Message) {
 	ctx, cancel := context.WithCancel(l.fetchCtx)
 	index := m.GetSnapshot().GetMetadata().GetIndex()
-	f := &fetch{group: g, from: from, id: copyID(m), index: index, cancel: cancel, message: m, verdict: make(chan bool, 1)}
+	f := &fetch{group: g, from: from, id: snapshotID(m), index: index, cancel: cancel, message: m, accepted: make(chan bool, 1)}
 	g.fetch = f
 	l.fetching++
-	g.out.Info("take in a copy of the state", "from", from.String(), "index", index)
+	g.logger.Info("fetching snapshot", "from", from.String(), "index", index)
 	g.publish()
-	g.taking.Add(1)
+	g.fetchDone.Add(1)
 	l.fetchers.Go(func() {
-		defer g.taking.Done()
+		defer g.fetchDone.Done()
 		defer cancel()
 		g.h.events.put(fetched{f, f.run(ctx)})
 	})
 }
 
-// run takes the copy in, and returns when the core took it or it is forgotten.
+// run downloads and stages the snapshot. It returns when the core has accepted it or it has been
+// discarded.
 func (f *fetch) run(ctx context.Context) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
-			err = asFault(f.group.id, "take in a copy", v)
+			err = panicError(f.group.id, "fetch snapshot", v)
 		}
 	}()
 	r, err := f.group.sm.(Snapshotter).Restore()
@@ -107,16 +107,16 @@ func (f *fetch) run(ctx context.Context) (err error) {
 		return errors.Join(err, r.Abort())
 	}
 	f.restorer = r
-	if !f.group.h.events.put(staged{f}) || !<-f.verdict {
-		return errors.Join(errNotTaken, r.Abort())
+	if !f.group.h.events.put(staged{f}) || !<-f.accepted {
+		return errors.Join(errSnapshotUnused, r.Abort())
 	}
 	return nil
 }
 
-// errNotTaken is no fault: the core does not need the copy any more.
-var errNotTaken = errors.New("the copy came too late")
+// errSnapshotUnused means that the core no longer needs the snapshot. It is not a failure.
+var errSnapshotUnused = errors.New("the snapshot is no longer needed")
 
-// stage fetches the chunks and makes the copy durable.
+// stage downloads all chunks and makes the snapshot durable.
 func (f *fetch) stage(ctx context.Context, r snapshot.Restorer) error {
 	for {
 		b, err := f.chunk(ctx)
@@ -132,7 +132,7 @@ func (f *fetch) stage(ctx context.Context, r snapshot.Restorer) error {
 		f.group.h.metrics.copyBytes.WithLabelValues("received").Add(float64(len(b)))
 		f.chunks++
 	}
-	f.group.h.events.put(whole{f})
+	f.group.h.events.put(downloaded{f})
 	alive := f.keepAlive(ctx)
 	index, err := r.Stage()
 	alive()
@@ -140,57 +140,56 @@ func (f *fetch) stage(ctx context.Context, r snapshot.Restorer) error {
 		return err
 	}
 	if index > f.index {
-		return covey.Errorf(covey.Corrupt, "the copy is of %d, and was offered as of %d", index, f.index)
+		return covey.Errorf(covey.Corrupt, "snapshot is at index %d, but was offered at index %d", index, f.index)
 	}
 	return nil
 }
 
-// chunk fetches the next chunk, again and again while the leader cannot be
-// reached. The leader keeps the copy for a while.
+// chunk downloads the next chunk. While the leader is unreachable it retries for as long as the
+// leader keeps an idle snapshot.
 func (f *fetch) chunk(ctx context.Context) ([]byte, error) {
 	g := f.group
-	began, pause := time.Now(), fetchPause
+	began, pause := time.Now(), fetchBackoff
 	for {
-		b, err := f.ask(ctx, chunkTimeout)
+		b, err := f.request(ctx, chunkTimeout)
 		switch {
 		case err == nil && len(b) > snapshot.ChunkSize:
-			return nil, covey.Errorf(covey.Corrupt, "a chunk of %d octets", len(b))
+			return nil, covey.Errorf(covey.Corrupt, "snapshot chunk of %d bytes is too large", len(b))
 		case err == nil:
 			return b, nil
-		case ctx.Err() != nil || errors.Is(err, covey.NotFound) || time.Since(began) > copyIdle:
+		case ctx.Err() != nil || errors.Is(err, covey.NotFound) || time.Since(began) > snapshotIdleTimeout:
 			return nil, err
 		}
-		g.out.Debug("fetch a chunk again", "from", f.from.String(), "chunk", f.chunks, "error", err)
-		if !wait(ctx, pause) {
+		g.logger.Debug("retrying snapshot chunk", "from", f.from.String(), "chunk", f.chunks, "error", err)
+		if !sleep(ctx, pause) {
 			return nil, ctx.Err()
 		}
-		pause = min(2*pause, maxFetchPause)
+		pause = min(2*pause, maxFetchBackoff)
 	}
 }
 
-func (f *fetch) ask(ctx context.Context, timeout time.Duration) ([]byte, error) {
+func (f *fetch) request(ctx context.Context, timeout time.Duration) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return f.group.h.cfg.Transport.Fetch(ctx, f.from, SnapshotRequest{Group: f.group.id, ID: f.id, Chunk: f.chunks})
 }
 
-// keepAlive goes on asking for what comes behind the last chunk, so that the
-// leader sees that this node is at work, until the function that it returns is
-// called.
+// keepAlive keeps requesting the chunk after the last one until stop is called, so that the leader
+// does not withdraw the snapshot while it is being staged.
 func (f *fetch) keepAlive(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	go func() { // stop waits for it
 		defer close(done)
-		for wait(ctx, aliveEvery) {
-			_, _ = f.ask(ctx, chunkTimeout) // what it says changes nothing
+		for sleep(ctx, keepAliveInterval) {
+			_, _ = f.request(ctx, chunkTimeout) // the reply does not matter
 		}
 	}()
 	return func() { cancel(); <-done }
 }
 
-// wait waits, and reports whether ctx did not end meanwhile.
-func wait(ctx context.Context, d time.Duration) bool {
+// sleep waits for d. It returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
@@ -201,42 +200,40 @@ func wait(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// whole tells the loop that all chunks of a copy are here.
-type whole struct{ fetch *fetch }
+// downloaded notifies the loop that all chunks of a snapshot have arrived.
+type downloaded struct{ fetch *fetch }
 
-func (e whole) handle(*loop) { e.fetch.whole = true }
-func (e whole) drop(*loop)   {}
+func (e downloaded) handle(*loop) { e.fetch.complete = true }
+func (e downloaded) drop(*loop)   {}
 
-// staged tells the loop that a copy is durable.
+// staged notifies the loop that a snapshot is durable.
 type staged struct{ fetch *fetch }
 
-// handle shows the core the message that offered the copy. What it comes up with
-// is seen in this turn.
+// handle passes the offer to the core, whose decision is processed in the same iteration.
 func (e staged) handle(l *loop) {
 	f, g := e.fetch, e.fetch.group
 	if g.dead || g.fetch != f || f.cancelled {
-		f.verdict <- false
+		f.accepted <- false
 		return
 	}
 	g.staged = f
 	l.step(g, f.message)
 }
 
-func (e staged) drop(*loop) { e.fetch.verdict <- false }
+func (e staged) drop(*loop) { e.fetch.accepted <- false }
 
-// settleCopy is called when the core has had its say about a copy that it was
-// shown, and drops it if it did not take it.
-func (g *group) settleCopy() {
+// dropUnusedSnapshot discards a staged snapshot that the core has seen and not accepted.
+func (g *group) dropUnusedSnapshot() {
 	if g.staged != nil {
-		g.staged.verdict <- false
+		g.staged.accepted <- false
 		g.staged = nil
 	}
 }
 
-// fetched tells the loop that a fetch is over.
+// fetched notifies the loop that a fetch has ended.
 type fetched struct {
 	fetch *fetch
-	err   error // nil: the core took the copy
+	err   error // nil if the core accepted the snapshot
 }
 
 func (e fetched) handle(l *loop) {
@@ -247,68 +244,67 @@ func (e fetched) handle(l *loop) {
 	}
 	switch {
 	case e.err == nil:
-	case f.cancelled || errors.Is(e.err, errNotTaken):
+	case f.cancelled || errors.Is(e.err, errSnapshotUnused):
 		l.h.metrics.copies.WithLabelValues("dropped").Inc()
-		g.out.Info("copy of the state dropped", "from", f.from.String(), "reason", e.err)
+		g.logger.Info("snapshot discarded", "from", f.from.String(), "reason", e.err)
 	default:
 		l.h.metrics.copies.WithLabelValues("failed").Inc()
-		g.fetchAfter = l.ticks + fetchAfterFault*uint64(l.h.cfg.ElectionTicks)
+		g.fetchAfter = l.ticks + fetchRetryDelay*uint64(l.h.cfg.ElectionTicks)
 		switch {
-		case errors.Is(e.err, covey.NotFound): // it is offered another
+		case errors.Is(e.err, covey.NotFound): // the leader will offer a new one
 			g.fetchAfter = 0
 		case errors.Is(e.err, covey.DiskFull):
 			l.delayFetchForSpace(g)
 		}
-		log := g.out.Debug
+		log := g.logger.Debug
 		if l.ticks >= g.fetchWarnAfter { // it can fail several times per second while the leader's disk is full
-			log, g.fetchWarnAfter = g.out.Warn, l.ticks+fetchWarnInterval*uint64(l.h.cfg.ElectionTicks)
+			log, g.fetchWarnAfter = g.logger.Warn, l.ticks+fetchWarnInterval*uint64(l.h.cfg.ElectionTicks)
 		}
-		log("copy of the state failed", "from", f.from.String(), "error", e.err)
+		log("snapshot fetch failed", "from", f.from.String(), "error", e.err)
 	}
 	g.publish()
 	if m := g.offered; m != nil {
 		g.offered = nil
-		l.copyOffered(g, covey.NodeID(m.GetFrom()), m)
+		l.handleSnapshotOffer(g, covey.NodeID(m.GetFrom()), m)
 	}
 }
 
 func (e fetched) drop(*loop) {}
 
-// dropOldCopy ends the fetch of a copy whose leader leads no more.
-func (g *group) dropOldCopy() {
+// cancelStaleFetch cancels a fetch from the leader of an earlier term.
+func (g *group) cancelStaleFetch() {
 	if f := g.fetch; f != nil && g.term > f.message.GetTerm() {
 		f.stop()
 	}
 }
 
-// endCopy ends whatever is under way when the group stops on this node.
-func (g *group) endCopy() {
-	g.settleCopy()
+// cancelSnapshot abandons any incoming snapshot when the group stops on this node.
+func (g *group) cancelSnapshot() {
+	g.dropUnusedSnapshot()
 	g.offered, g.installing = nil, nil
 	if g.fetch != nil {
 		g.fetch.stop()
 	}
 }
 
-// offersCopy reports whether a message offers a copy of the state that this node
-// could take in.
-func offersCopy(m *raftpb.Message, node covey.NodeID) bool {
+// validSnapshotOffer reports whether m is a well-formed snapshot offer that includes this node as a
+// member.
+func validSnapshotOffer(m *raftpb.Message, node covey.NodeID) bool {
 	s := m.GetSnapshot()
 	meta := s.GetMetadata()
 	cs := meta.GetConfState()
 	return m.GetTerm() != 0 && len(m.GetEntries()) == 0 && len(s.GetData()) == 8 &&
 		meta.GetIndex() > 0 && meta.GetIndex() < maxIndex && meta.GetTerm() > 0 && meta.GetTerm() <= m.GetTerm() &&
-		soundConf(cs) && slices.Contains(slices.Concat(cs.GetVoters(), cs.GetLearners(), cs.GetVotersOutgoing()), uint64(node))
+		validConf(cs) && slices.Contains(slices.Concat(cs.GetVoters(), cs.GetLearners(), cs.GetVotersOutgoing()), uint64(node))
 }
 
 const (
-	maxMembers = 1000    // of a group, that a peer tells of
-	maxIndex   = 1 << 62 // of an entry, as in the log
+	maxMembers = 1000    // per group, in a peer's message
+	maxIndex   = 1 << 62 // highest entry index, as in seglog
 )
 
-// soundConf reports whether a membership is one that the core does not panic
-// over.
-func soundConf(cs *raftpb.ConfState) bool {
+// validConf reports whether a membership is well-formed. The core panics if it is not.
+func validConf(cs *raftpb.ConfState) bool {
 	voters := slices.Concat(cs.GetVoters(), cs.GetVotersOutgoing())
 	if len(cs.GetVoters()) == 0 || len(members(cs)) > maxMembers || slices.Contains(members(cs), 0) {
 		return false

@@ -10,12 +10,12 @@ import (
 )
 
 // When a leader sends entries below a follower's commit index, the core acknowledges that commit
-// index without comparing anything, because in Raft a leader has all committed entries. A leader
-// elected by nodes that run on old backups does not. It would count the follower as holding its
-// new entries, and acknowledge mail that only one node has stored.
+// index without comparing anything, because a Raft leader always has all committed entries. That is
+// not true of a leader elected by nodes restored from old backups. Such a leader would count the
+// follower as holding its new entries, and acknowledge mail that only one node has stored.
 
-// interceptFork checks a leader's entries or snapshot against what this replica has committed,
-// and stops the group if they contradict it. It reports whether it has dealt with m.
+// interceptFork checks a leader's entries or snapshot against what this replica has committed, and
+// stops the group if they conflict. It reports whether it has handled m.
 func (l *loop) interceptFork(g *group, m *raftpb.Message) bool {
 	var start position
 	switch m.GetType() {
@@ -39,15 +39,16 @@ func (l *loop) interceptFork(g *group, m *raftpb.Message) bool {
 	if end >= c.index || g.installing != nil {
 		return false
 	}
-	if m.GetTerm() > g.term { // a heartbeat brings the term, and the leader then sends m again
+	if m.GetTerm() > g.term { // a heartbeat will bring the new term, and the leader then resends m
 		return true
 	}
-	// Acknowledge only what the leader has shown. It continues from there, so it either reaches
-	// the committed entry and is checked there, or its log is shorter, which a read finds out.
-	l.gather.responses = append(l.gather.responses, response{g, &raftpb.Message{
+	// Acknowledge only the entries that the leader has sent. It continues from there, and either
+	// reaches the committed entry, which is then checked, or has a shorter log, which a read
+	// detects.
+	l.pending.responses = append(l.pending.responses, response{g, &raftpb.Message{
 		Type: raftpb.MsgAppResp.Enum(), From: m.To, To: m.From, Term: m.Term, Index: &end,
 	}})
-	if len(m.GetEntries()) > 0 && len(g.reads.next)+len(g.reads.asked) == 0 {
+	if len(m.GetEntries()) > 0 && len(g.reads.next)+len(g.reads.inFlight) == 0 {
 		(&read{group: g, done: make(chan error, 1)}).handle(l)
 	}
 	return true
@@ -71,8 +72,8 @@ func (g *group) contradicted(start position, entries []*raftpb.Entry) bool {
 	if slices.ContainsFunc(entries, func(e *raftpb.Entry) bool { return c.excludes(position{e.GetIndex(), e.GetTerm()}) }) {
 		return true
 	}
-	// Two histories can use the same term, so compare the contents as far as the log has them.
-	// Until the mark of a snapshot is written, the log holds entries that the snapshot replaced.
+	// Two histories can use the same term, so also compare the contents that are still in the log.
+	// Until a snapshot record is written, the log holds entries that the snapshot replaced.
 	first, err := g.log.FirstIndex()
 	if term, termErr := g.log.Term(c.index); err != nil || termErr != nil || term != c.term {
 		return false
@@ -94,11 +95,11 @@ func (g *group) contradicted(start position, entries []*raftpb.Entry) bool {
 	return false
 }
 
-// stopForked stops the group on this node and leaves its state as it is: it may hold the only copy
-// of some mail.
+// stopForked stops the group on this node and leaves its state untouched, because it may hold the
+// only copy of some mail.
 func (l *loop) stopForked(g *group, leader covey.NodeID) {
 	g.fail(covey.Errorf(covey.Conflict,
 		"this replica has committed entries (up to index %d, term %d) that its leader %s does not have: the nodes run on disk copies of different ages; "+
-			"see docs/troubleshooting.md, «A replica is ahead of its leader»", g.lastCommitted.index, g.lastCommitted.term, leader))
-	l.bury(g)
+			"see docs/troubleshooting.md, \"A replica is ahead of its leader\"", g.lastCommitted.index, g.lastCommitted.term, leader))
+	l.retire(g)
 }

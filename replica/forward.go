@@ -8,93 +8,93 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Proposals of members that do not lead. The member sends the entry to the
-// leader, with the term that it leads, and again until it is answered; the leader
-// proposes it once, and remembers what it answered for as long as it may be asked
-// again. So an answer is final, and a message that is lost or comes twice changes
-// nothing. The result comes from the member's own state machine.
+// A follower forwards a proposal to the leader together with the leader's term, and resends it
+// until it gets an answer. The leader proposes it once and remembers its answer for as long as the
+// request may be repeated. Answers are therefore final, and lost or duplicated messages are
+// harmless. The result comes from the follower's own state machine.
 
-// maxSeen bounds how many proposals of others a leader remembers. A member asks again
-// for some seconds, and for half a minute where it settles.
-const maxSeen = 1 << 16
+// maxForwarded limits how many forwarded proposals a leader remembers. A follower resends for a few
+// seconds, or for half a minute with ProposeOnce.
+const maxForwarded = 1 << 16
 
-// oneLife is how far the nonces of one start of a node may lie apart. Those of two
-// starts lie further apart, but for one case in millions: each begins at random.
-const oneLife = 1 << 40
+// noncesPerRun is the largest distance between two nonces from one run of a node. Each run starts
+// at a random nonce, so nonces from different runs are further apart in all but one case in
+// millions.
+const noncesPerRun = 1 << 40
 
-// seen is what a leader did with the proposals of others in one term. Owned by
-// the loop.
-type seen struct {
-	term     uint64
-	verdicts map[origin]*verdict
-	order    []origin // of verdicts, the oldest first; a ring once it is full
-	next     int      // in order: the oldest
+// forwardedProposals records a leader's decisions on forwarded proposals in one term. It is owned
+// by the loop.
+type forwardedProposals struct {
+	term      uint64
+	decisions map[origin]*decision
+	order     []origin // keys of decisions, oldest first; a ring buffer once full
+	next      int      // index of the oldest in order
 
-	// forgotten is the newest proposal of each node of which nothing is known any
-	// more. Whether one as old was accepted cannot be told.
-	forgotten map[covey.NodeID]uint64
+	// evicted holds each node's newest nonce that was dropped from decisions. For that nonce and
+	// older ones, it is unknown whether the proposal was accepted.
+	evicted map[covey.NodeID]uint64
 }
 
-// An origin names a proposal.
+// An origin identifies a proposal.
 type origin struct {
 	node  covey.NodeID
 	nonce uint64
 }
 
-// A verdict is an answer, or a proposal that was accepted and has no place in the
-// log yet.
-type verdict struct {
+// A decision is the answer to a proposal. It is pending if the proposal was accepted but has no log
+// index yet.
+type decision struct {
 	Answer
 	pending bool
 }
 
-// reset forgets the proposals of earlier terms, which nobody accepts any more.
-func (s *seen) reset(term uint64) {
-	*s = seen{term: term, verdicts: map[origin]*verdict{}, forgotten: map[covey.NodeID]uint64{}}
+// reset discards the decisions of earlier terms, whose proposals can no longer be accepted.
+func (s *forwardedProposals) reset(term uint64) {
+	*s = forwardedProposals{term: term, decisions: map[origin]*decision{}, evicted: map[covey.NodeID]uint64{}}
 }
 
-func (s *seen) add(o origin, v *verdict) {
-	s.verdicts[o] = v
-	if len(s.order) < maxSeen {
+func (s *forwardedProposals) add(o origin, v *decision) {
+	s.decisions[o] = v
+	if len(s.order) < maxForwarded {
 		s.order = append(s.order, o)
 		return
 	}
 	oldest := s.order[s.next]
-	delete(s.verdicts, oldest)
-	if !s.forgot(oldest) {
-		s.forgotten[oldest.node] = oldest.nonce
+	delete(s.decisions, oldest)
+	if !s.mayBeEvicted(oldest) {
+		s.evicted[oldest.node] = oldest.nonce
 	}
 	s.order[s.next] = o
-	s.next = (s.next + 1) % maxSeen
+	s.next = (s.next + 1) % maxForwarded
 }
 
-// forgot reports whether a proposal may have been accepted, and been forgotten.
-func (s *seen) forgot(o origin) bool {
-	newest, ok := s.forgotten[o.node]
-	return ok && newest-o.nonce < oneLife
+// mayBeEvicted reports whether a proposal may have been accepted and then evicted.
+func (s *forwardedProposals) mayBeEvicted(o origin) bool {
+	newest, ok := s.evicted[o.node]
+	return ok && newest-o.nonce < noncesPerRun
 }
 
-// sendProposals sends what waits to the leader, and keeps it for another time. What
-// only this node may propose stays where it is.
+// sendProposals forwards queued proposals to the leader and keeps them for resending. Proposals
+// that may not be forwarded stay in the queue.
 func (l *loop) sendProposals(g *group) {
 	kept := g.proposals[:0]
 	for _, p := range g.proposals {
-		if !g.forward && !p.settle {
+		if !g.forward && !p.exactlyOnce {
 			kept = append(kept, p)
 			continue
 		}
 		g.mu.Lock()
 		waits := g.waiting[p.nonce] == p
 		if waits {
-			p.stepped, p.leader, p.term = true, g.lead, g.term
-			p.deadline, g.lost = l.ticks+4*uint64(l.h.cfg.ElectionTicks), true
+			p.stepped, p.leader, p.term = true, g.leader, g.term
+			p.deadline, g.hasDeadlines = l.ticks+4*uint64(l.h.cfg.ElectionTicks), true
 		}
 		g.mu.Unlock()
-		if !waits { // its caller has gone
+		if !waits { // the caller has given up
 			g.release([]*proposal{p})
 			continue
 		}
-		g.asked = append(g.asked, p)
+		g.sentToLeader = append(g.sentToLeader, p)
 		l.sendProposal(g, p)
 	}
 	clear(g.proposals[len(kept):])
@@ -106,10 +106,10 @@ func (l *loop) sendProposal(g *group, p *proposal) {
 	l.outbox[p.leader] = append(l.outbox[p.leader], Message{Group: g.id, Proposal: &Proposal{Term: p.term, Data: bytes.Clone(*p.data)}})
 }
 
-// tickForwarded asks again for what the leader has not answered.
+// tickForwarded resends proposals that the leader has not answered.
 func (l *loop) tickForwarded(g *group) {
-	kept := g.asked[:0]
-	for _, p := range g.asked {
+	kept := g.sentToLeader[:0]
+	for _, p := range g.sentToLeader {
 		g.mu.Lock()
 		waits := g.waiting[p.nonce] == p && p.index == 0
 		g.mu.Unlock()
@@ -122,39 +122,38 @@ func (l *loop) tickForwarded(g *group) {
 			l.sendProposal(g, p)
 		}
 	}
-	clear(g.asked[len(kept):])
-	g.asked = kept
+	clear(g.sentToLeader[len(kept):])
+	g.sentToLeader = kept
 }
 
-// leaderLost starts the clock for what was sent to a leader that leads no more,
-// or that is not heard.
+// leaderLost sets a deadline for proposals sent to a leader that has been replaced or is silent.
 func (g *group) leaderLost(deadline uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, p := range g.waiting {
-		if p.term != 0 && (p.term != g.term || g.lead == 0) && (p.deadline == 0 || p.deadline > deadline) {
+		if p.term != 0 && (p.term != g.term || g.leader == 0) && (p.deadline == 0 || p.deadline > deadline) {
 			p.deadline = deadline
-			g.lost = true
+			g.hasDeadlines = true
 		}
 	}
 }
 
-// proposed takes in a proposal of another member.
-func (l *loop) proposed(g *group, from covey.NodeID, p *Proposal) {
+// handleForwarded handles a proposal forwarded by a follower.
+func (l *loop) handleForwarded(g *group, from covey.NodeID, p *Proposal) {
 	node, nonce, _, err := splitFrame(p.Data)
-	if err != nil || node != from || p.Term != g.seen.term || g.dead {
-		// Not said to be refused: in a term of which nothing is remembered, it may
-		// have been accepted when it came for the first time.
+	if err != nil || node != from || p.Term != g.forwarded.term || g.dead {
+		// Do not send a rejection: the first copy of this request may have been accepted in a term
+		// whose decisions are gone.
 		return
 	}
 	o := origin{node, nonce}
-	v := g.seen.verdicts[o]
+	v := g.forwarded.decisions[o]
 	if v == nil {
-		if g.seen.forgot(o) {
-			return // likewise
+		if g.forwarded.mayBeEvicted(o) {
+			return // for the same reason
 		}
-		v = &verdict{Answer: Answer{Term: p.Term, Nonce: nonce}, pending: true}
-		g.seen.add(o, v)
+		v = &decision{Answer: Answer{Term: p.Term, Nonce: nonce}, pending: true}
+		g.forwarded.add(o, v)
 		if err := l.proposeFor(g, p); err != nil {
 			v.Kind, v.Text, v.pending = covey.KindOf(err), err.Error(), false
 		}
@@ -164,21 +163,21 @@ func (l *loop) proposed(g *group, from covey.NodeID, p *Proposal) {
 	}
 }
 
-// proposeFor hands another member's entry to the core.
+// proposeFor passes a forwarded entry to the core.
 func (l *loop) proposeFor(g *group, p *Proposal) (err error) {
 	switch {
-	case l.drainBy != 0:
-		return g.refuse(refusedStopping, "stopping")
+	case l.drainDeadline != 0:
+		return g.reject(rejectedStopping, "stopping")
 	case l.h.full.Load():
-		l.h.refused(refusedDiskFull)
-		return covey.Errorf(covey.DiskFull, "shard %d: the leader's log has no room", g.id)
-	case !g.leads:
-		return g.dropped()
+		l.h.countRejection(rejectedDiskFull)
+		return covey.Errorf(covey.DiskFull, "shard %d: the leader is out of disk space", g.id)
+	case !g.isLeader:
+		return g.dropReason()
 	}
 	l.guard(g, func() {
 		e := &raftpb.Entry{Type: raftpb.EntryNormal.Enum(), Data: p.Data}
 		if g.rn.Step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(uint64(l.h.cfg.Node)), Entries: []*raftpb.Entry{e}}) != nil {
-			err = g.dropped()
+			err = g.dropReason()
 			return
 		}
 		l.h.metrics.proposals.Inc()
@@ -187,9 +186,9 @@ func (l *loop) proposeFor(g *group, p *Proposal) (err error) {
 	return err
 }
 
-// noteForwarded answers a proposal of another member when it has a place.
+// noteForwarded answers a forwarded proposal once it has a log index.
 func (l *loop) noteForwarded(g *group, o origin, index uint64) {
-	if v := g.seen.verdicts[o]; v != nil && v.pending {
+	if v := g.forwarded.decisions[o]; v != nil && v.pending {
 		v.Index, v.pending = index, false
 		l.sendAnswer(g, o.node, v.Answer)
 	}
@@ -199,8 +198,8 @@ func (l *loop) sendAnswer(g *group, to covey.NodeID, a Answer) {
 	l.outbox[to] = append(l.outbox[to], Message{Group: g.id, Answer: &a})
 }
 
-// answered takes in what a leader says of a proposal.
-func (g *group) answered(from covey.NodeID, a *Answer) {
+// handleAnswer handles the leader's answer to a forwarded proposal.
+func (g *group) handleAnswer(from covey.NodeID, a *Answer) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	p := g.waiting[a.Nonce]
@@ -212,11 +211,11 @@ func (g *group) answered(from covey.NodeID, a *Answer) {
 		if a.Kind == covey.DiskFull {
 			kind = covey.DiskFull
 		}
-		g.answerLocked(p, nil, covey.Errorf(kind, "shard %d: node %s: %q", g.id, from, a.Text))
+		g.finishLocked(p, nil, covey.Errorf(kind, "shard %d: node %s: %q", g.id, from, a.Text))
 		return
 	}
 	p.index = a.Index
-	if p.term == g.term && p.leader == g.lead {
+	if p.term == g.term && p.leader == g.leader {
 		p.deadline = 0
 	}
 }

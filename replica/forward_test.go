@@ -306,13 +306,13 @@ func TestOneAnswerToAProposal(t *testing.T) {
 
 // What a leader remembers is bounded, and the oldest goes first.
 func TestSeenIsBounded(t *testing.T) {
-	var s seen
+	var s forwardedProposals
 	s.reset(1)
-	for nonce := range uint64(maxSeen + 10) {
-		s.add(origin{2, nonce}, &verdict{})
+	for nonce := range uint64(maxForwarded + 10) {
+		s.add(origin{2, nonce}, &decision{})
 	}
-	if len(s.verdicts) != maxSeen || s.verdicts[origin{2, 9}] != nil || s.verdicts[origin{2, 10}] == nil {
-		t.Errorf("%d are remembered", len(s.verdicts))
+	if len(s.decisions) != maxForwarded || s.decisions[origin{2, 9}] != nil || s.decisions[origin{2, 10}] == nil {
+		t.Errorf("%d are remembered", len(s.decisions))
 	}
 }
 
@@ -548,22 +548,22 @@ func TestAcceptedProposalWaits(t *testing.T) {
 
 // What a leader has forgotten is not proposed again: it may have been done.
 func TestForgottenProposals(t *testing.T) {
-	var s seen
+	var s forwardedProposals
 	s.reset(7)
 	first := ^uint64(9) // nonces go on at 0
-	for i := range uint64(maxSeen + 5) {
+	for i := range uint64(maxForwarded + 5) {
 		o := origin{3, first + i}
-		if s.forgot(o) {
+		if s.mayBeEvicted(o) {
 			t.Fatalf("proposal %d is forgotten before it came", i)
 		}
-		s.add(o, new(verdict))
+		s.add(o, new(decision))
 	}
-	for nonce, want := range map[uint64]bool{first - 1: true, first: true, first + 4: true, first + 5: false, first + maxSeen: false, 1 << 50: false} {
-		if got := s.forgot(origin{3, nonce}); got != want {
+	for nonce, want := range map[uint64]bool{first - 1: true, first: true, first + 4: true, first + 5: false, first + maxForwarded: false, 1 << 50: false} {
+		if got := s.mayBeEvicted(origin{3, nonce}); got != want {
 			t.Errorf("proposal %d after the first is forgotten: %v, want %v", nonce-first, got, want)
 		}
 	}
-	if s.forgot(origin{4, first}) {
+	if s.mayBeEvicted(origin{4, first}) {
 		t.Error("so is that of another node")
 	}
 }

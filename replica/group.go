@@ -15,143 +15,142 @@ import (
 
 // A group is one Raft group on this node.
 type group struct {
-	id   covey.ShardID
-	h    *Host
-	log  *seglog.Group
-	sm   StateMachine
-	work *queue[work]
-	out  *slog.Logger
+	id     covey.ShardID
+	h      *Host
+	log    *seglog.Group
+	sm     StateMachine
+	tasks  *queue[task]
+	logger *slog.Logger
 
-	forward bool // proposals go to the leader, whoever that is
+	forward bool // followers forward proposals to the leader
 
 	sinceCheckpoint atomic.Int64  // bytes applied since the last checkpoint
-	heard           atomic.Uint64 // last index that a leader said is committed; it may not be here. Set by the loop
-	voter           atomic.Bool   // this node can be elected. Set by the loop
-	covered         uint64        // the state lacks no command up to this index; of the applier
+	leaderCommit    atomic.Uint64 // highest commit index reported by a leader; set by the loop
+	voter           atomic.Bool   // this node can be elected; set by the loop
+	covered         uint64        // the state is complete up to this index; owned by the applier
 
-	taking sync.WaitGroup // the fetch of a copy
+	fetchDone sync.WaitGroup // waits for the fetch goroutine
 
-	// Of the applier: the membership as of what it has applied, and the copies that
-	// are open.
+	// Owned by the applier: the membership as of the applied index, and the open snapshots.
 	applyConf      *raftpb.ConfState
 	applyConfIndex uint64
-	copies         []*offer
+	snapshots      []*offer
 
-	closed bool // the state machine is; of the applier, and of Run after it
+	closed bool // the state machine is closed; owned by the applier, then by Run
 
 	// Owned by the loop.
-	rn             *raft.RawNode
-	conf           *raftpb.ConfState
-	confIndex      uint64 // of the entry that brought conf
-	confAt         uint64 // tick at which it did
-	dirty          bool   // is in loop.dirty
-	dead           bool   // takes no part any more
-	lead           covey.NodeID
-	leads          bool   // this node is the leader
-	leaderless     uint64 // tick since which no leader is known, if none is
-	held           bool   // takes no entries: see declines
-	answerAt       uint64 // tick from which a heartbeat is answered while held
-	announced      Leadership
-	term, vote     uint64 // of the hard state
-	committed      uint64
-	lastCommitted  position          // the last entry that is committed and on this node's disk
-	restore        *restore          // nil unless the group is being restored from a backup
-	restoredAt     uint64            // index of the entry with which the restore ended
-	termStart      uint64            // index of the first entry of the term this node leads, 0 if not known
-	hard           *raftpb.HardState // not yet in a batch
-	hardMarked     bool              // is in loop.hard
-	proposals      []*proposal       // waiting to be stepped
-	proposalBytes  int64             // theirs
-	asked          []*proposal       // sent to the leader, which has not answered
-	seen           seen
-	since          map[covey.NodeID]uint64 // while this node leads: index of the change that made a node a member in this term
-	life           life
-	former         position        // the last entry of this replica's former life here
-	offers         []*offer        // copies that followers may fetch; not empty for a leader only
-	opening        bool            // another is being opened
-	openAfter      uint64          // tick before which none is
-	fetch          *fetch          // the copy on its way here; nil: none
-	offered        *raftpb.Message // offers the next one
-	fetchAfter     uint64          // tick before which none is begun
-	fetchesFull    int             // fetches that found no disk space since the last installed copy
-	fetchWarnAfter uint64          // tick before which a failed fetch is logged at debug level only
-	staged         *fetch          // was shown to the core, which has not said what it does with it
-	installing     *install        // the copy that the core took
-	reads          readRounds
-	change         *change                 // the membership change under way
-	holding        int                     // works held until a membership is on disk
-	lostAt         uint64                  // tick at which leadership was lost last
-	dueAt          uint64                  // tick of the next checkpoint
-	lastAnswer     map[covey.NodeID]uint64 // tick at which a member last answered this leader
-	doubt          suspicion               // not zero: the leader is suspected
-	removal        *removal                // not nil: the group leaves this node
+	rn                 *raft.RawNode
+	conf               *raftpb.ConfState
+	confIndex          uint64 // index of the entry that set conf
+	confAt             uint64 // tick at which conf was set
+	dirty              bool   // listed in loop.dirty
+	dead               bool   // stopped or removed
+	leader             covey.NodeID
+	isLeader           bool   // this node is the leader
+	leaderlessSince    uint64 // tick of the last leader change
+	paused             bool   // not accepting entries; see declinesEntries
+	nextHeartbeatReply uint64 // while paused: tick from which a heartbeat is answered
+	announced          Leadership
+	term, vote         uint64 // from the hard state
+	committed          uint64
+	lastCommitted      position          // the last entry that is committed and on this node's disk
+	restore            *restore          // nil unless the group is being restored from a backup
+	restoredAt         uint64            // index at which the restore finished
+	termStart          uint64            // as leader: first index of this term, or 0 if unknown
+	hard               *raftpb.HardState // not yet in a batch
+	hardMarked         bool              // listed in loop.hard
+	proposals          []*proposal       // not yet passed to the core
+	proposalBytes      int64             // total size of proposals
+	sentToLeader       []*proposal       // forwarded and not yet answered
+	forwarded          forwardedProposals
+	memberSince        map[covey.NodeID]uint64 // as leader: index at which a node became a member in this term
+	incarnation        incarnation
+	previousLast       position        // last entry of this replica's previous incarnation
+	offers             []*offer        // snapshots that followers may fetch
+	opening            bool            // the applier is opening a snapshot
+	openAfter          uint64          // earliest tick for opening another
+	fetch              *fetch          // the incoming snapshot, or nil
+	offered            *raftpb.Message // an offer to handle after the current fetch ends
+	fetchAfter         uint64          // earliest tick for another fetch
+	fetchesFull        int             // disk-full fetch failures since the last installed snapshot
+	fetchWarnAfter     uint64          // earliest tick for another warning about a failed fetch
+	staged             *fetch          // passed to the core, which has not decided yet
+	installing         *install        // the snapshot that the core accepted
+	reads              readRounds
+	change             *change                 // the membership change in progress
+	heldTasks          int                     // number of tasks waiting for a batch to be written
+	lostAt             uint64                  // tick at which leadership was last lost
+	checkpointDue      uint64                  // tick of the next checkpoint
+	lastResponse       map[covey.NodeID]uint64 // as leader: tick of each member's last response
+	suspicion          suspicion               // nonzero while the leader is suspected
+	removal            *removal                // non-nil while the group is being removed
 
-	mu           sync.Mutex // guards the following; held for moments only
+	mu           sync.Mutex // guards the following; held only briefly
 	waiting      map[uint64]*proposal
 	waitingBytes int64
-	lost         bool    // some of waiting were stepped under a leadership that ended
-	readers      []*read // know their index, wait for it to be applied
+	hasDeadlines bool    // some waiting proposals have a deadline
+	readers      []*read // reads waiting for their index to be applied
 	numReads     int
 	applied      uint64
-	status       Status // Applied, Last and Fault are filled in when asked
-	restoredUpTo uint64 // restoredAt, for Status
-	err          error  // why the group stopped, or left
+	status       Status // Applied, Last and Fault are filled in on request
+	restoredUpTo uint64 // copy of restoredAt for Status
+	err          error  // why the group stopped or was removed
 }
 
-// solo reports whether this node alone is the quorum.
+// solo reports whether this node is the only voter.
 func (g *group) solo() bool {
 	v := g.conf.GetVoters()
 	return len(v) == 1 && v[0] == uint64(g.h.cfg.Node) && len(g.conf.GetVotersOutgoing()) == 0
 }
 
-// current reports whether this node leads and knows all that was committed
-// before its term.
-func (g *group) current() bool {
-	return g.leads && g.termStart != 0 && g.committed >= g.termStart
+// leadsAndIsCurrent reports whether this node is the leader and has committed an entry of its own
+// term, and so knows everything that was committed earlier.
+func (g *group) leadsAndIsCurrent() bool {
+	return g.isLeader && g.termStart != 0 && g.committed >= g.termStart
 }
 
-// fault returns why the group stopped, nil if it did not.
-func (g *group) fault() error {
+// stopReason returns why the group stopped, or nil if it is running.
+func (g *group) stopReason() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.err
 }
 
-// fail stops the group on this node: waiting callers get an error, later ones are refused,
-// and the loop forgets the group. The other groups go on.
+// fail stops the group on this node. Waiting callers get an error and later ones are rejected.
+// Other groups are not affected.
 func (g *group) fail(err error) {
-	// What was under way may be in the log, and may be applied once the fault is
-	// mended; but asking again now is no use.
+	// Proposals in flight may be in the log and may be applied after a repair, but retrying them
+	// now would not help.
 	if !g.halt(err, covey.Internal) {
 		return
 	}
 	g.h.metrics.stopped.Inc()
-	g.out.Error("group stopped", "error", err)
+	g.logger.Error("group stopped", "error", err)
 	g.h.events.put(failed{g})
 }
 
-// halt ends the group's service here, unless that has happened. Callers whose
-// proposals may yet be applied get an error of the kind given.
-func (g *group) halt(reason error, underWay covey.Kind) bool {
+// halt marks the group as stopped, and reports whether it was still running. Callers whose
+// proposals may still be applied get an error of kind inFlightKind.
+func (g *group) halt(reason error, inFlightKind covey.Kind) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.err != nil {
 		return false
 	}
 	g.err = reason
-	g.answerAllLocked(underWay, reason)
+	g.failAllLocked(inFlightKind, reason)
 	return true
 }
 
-// answerAllLocked answers all waiting callers. It does not wrap reason, whose kind says
-// nothing about their commands.
-func (g *group) answerAllLocked(underWay covey.Kind, reason error) {
+// failAllLocked fails all waiting callers. It does not wrap reason, whose kind does not describe
+// the outcome of their commands.
+func (g *group) failAllLocked(inFlightKind covey.Kind, reason error) {
 	for _, p := range g.waiting {
 		kind := covey.Unavailable
 		if p.stepped {
-			kind = underWay
+			kind = inFlightKind
 		}
-		g.answerLocked(p, nil, covey.Errorf(kind, "shard %d has stopped: %v", g.id, reason))
+		g.finishLocked(p, nil, covey.Errorf(kind, "shard %d has stopped: %v", g.id, reason))
 	}
 	for _, r := range g.readers {
 		r.done <- covey.Errorf(covey.Unavailable, "shard %d has stopped: %w", g.id, reason)
@@ -159,18 +158,18 @@ func (g *group) answerAllLocked(underWay covey.Kind, reason error) {
 	g.readers = nil
 }
 
-// failed tells the loop that a group is no more.
+// failed notifies the loop that a group has stopped.
 type failed struct{ group *group }
 
-func (f failed) handle(l *loop) { l.bury(f.group) }
+func (f failed) handle(l *loop) { l.retire(f.group) }
 func (failed) drop(*loop)       {}
 
-// errStopping is why a group takes no part any more when the host stops.
-var errStopping = errors.New("the node stops")
+// errStopping is the stop reason of all groups when the host shuts down.
+var errStopping = errors.New("the node is stopping")
 
-// abandon answers the callers that still wait when the host has stopped.
+// abandon fails the callers that are still waiting after the host has stopped.
 func (g *group) abandon() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.answerAllLocked(covey.Unknown, errStopping)
+	g.failAllLocked(covey.Unknown, errStopping)
 }

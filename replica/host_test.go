@@ -311,7 +311,7 @@ func TestBounds(t *testing.T) {
 				}
 				synctest.Wait()
 				wantKind(t, "one too many", s.propose(0, "p2"), covey.Unavailable)
-				if got := metric(t, s.host, "refusals_total", refusedQueue); got != 1 {
+				if got := metric(t, s.host, "refusals_total", rejectedQueue); got != 1 {
 					t.Errorf("%v refusals counted", got)
 				}
 				close(m.gate)

@@ -6,29 +6,28 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// inbound is what a peer sent.
+// inbound is a batch of messages from one peer.
 type inbound struct {
 	from     covey.NodeID
-	messages []arrival
+	messages []inboundMessage
 	bytes    int64
 }
 
-// An arrival is a message and whom it is for.
-type arrival struct {
+// An inboundMessage is a message and the group it is addressed to.
+type inboundMessage struct {
 	group *group
 	Message
 }
 
-// Step takes in messages that the node from sent to this one, and owns them from
-// then on. It never blocks: messages that make no sense, that are not from that
-// node, or that are too many, are dropped, and so are those to groups that are
-// not here, of which Config.Unknown is told. from must be authenticated.
+// Step accepts messages from the authenticated node from, and takes ownership of them. It never
+// blocks. It drops messages that are malformed, name another sender, or exceed the memory limit. It
+// also drops messages for groups that are not on this node, and reports those to Config.Unknown.
 func (h *Host) Step(from covey.NodeID, messages []Message) {
-	kept := make([]arrival, 0, len(messages))
+	kept := make([]inboundMessage, 0, len(messages))
 	size := int64(0)
 	for _, m := range messages {
 		g, err := h.group(m.Group)
-		if !h.acceptable(from, m) {
+		if !h.validMessage(from, m) {
 			err = covey.Invalid
 		} else if err != nil && h.cfg.Unknown != nil {
 			h.cfg.Unknown(m.Group, from)
@@ -37,7 +36,7 @@ func (h *Host) Step(from covey.NodeID, messages []Message) {
 			h.metrics.inboundDropped.Inc()
 			continue
 		}
-		kept = append(kept, arrival{g, m})
+		kept = append(kept, inboundMessage{g, m})
 		size += messageBytes(m)
 	}
 	if kept, size = h.shedInbound(kept, size); len(kept) == 0 {
@@ -54,40 +53,39 @@ func (h *Host) Step(from covey.NodeID, messages []Message) {
 func (i inbound) handle(l *loop) {
 	l.h.inbound.Add(-i.bytes)
 	for _, m := range i.messages {
-		l.arrived(m.group, i.from, m.Message)
+		l.receive(m.group, i.from, m.Message)
 	}
 }
 
-func (l *loop) arrived(g *group, from covey.NodeID, m Message) {
+func (l *loop) receive(g *group, from covey.NodeID, m Message) {
 	switch {
 	case m.Proposal != nil:
-		l.proposed(g, from, m.Proposal)
+		l.handleForwarded(g, from, m.Proposal)
 		return
 	case m.Answer != nil:
-		g.answered(from, m.Answer)
+		g.handleAnswer(from, m.Answer)
 		return
-	case !g.ofThisLife(from, m):
+	case !g.fromCurrentIncarnation(from, m):
 		l.h.metrics.inboundDropped.Inc()
 		return
 	}
-	g.markAnswer(from, m.Message, l.ticks)
+	g.noteResponse(from, m.Message, l.ticks)
 	switch {
-	case m.Message.GetType() == raftpb.MsgApp && l.declines(g, m.Message):
-		// Lost, as far as the core goes. The leader keeps it, and asks for more than that
-		// when this replica takes entries again.
+	case m.Message.GetType() == raftpb.MsgApp && l.declinesEntries(g, m.Message):
+		// To the core this is a lost message. The leader keeps the entries and resends them when
+		// this replica accepts entries again.
 	case l.intercepted(g, m.Message):
 	case g.blank() && (m.Message.GetType() == raftpb.MsgVote || m.Message.GetType() == raftpb.MsgPreVote):
-		// It does not vote.
-	case m.Message.GetType() == raftpb.MsgReadIndex && g.solo() && !g.current():
-		// The core would answer at once, with a commit index that may be older than
-		// what this node acknowledged before its last start. A learner asks again.
+		// A blank replica does not vote.
+	case m.Message.GetType() == raftpb.MsgReadIndex && g.solo() && !g.leadsAndIsCurrent():
+		// The core would answer immediately, with a commit index that may be older than what this
+		// node acknowledged before it restarted. The learner will retry.
 	case m.Message.GetType() == raftpb.MsgSnap:
-		g.hear(m.Message.GetTerm(), m.Message.GetSnapshot().GetMetadata().GetIndex())
-		l.copyOffered(g, from, m.Message)
+		g.noteLeaderCommit(m.Message.GetTerm(), m.Message.GetSnapshot().GetMetadata().GetIndex())
+		l.handleSnapshotOffer(g, from, m.Message)
 	case m.Message.GetType() == raftpb.MsgAppResp && m.Message.GetTerm() == g.term && m.Message.GetIndex() == 0 && !m.Message.GetReject():
-		// A follower's answer to what this node sent in an earlier term. The core
-		// would take it for an acknowledgement of nothing, and go back to the
-		// beginning of its log or, where that is gone, to a copy of the state.
+		// This is a reply to a message from an earlier term. The core would read it as
+		// acknowledging index 0, and resend its whole log or a snapshot.
 	default:
 		l.step(g, m.Message)
 		g.noteReplicated(m.Message)
@@ -96,7 +94,7 @@ func (l *loop) arrived(g *group, from covey.NodeID, m Message) {
 
 func (inbound) drop(*loop) {}
 
-// messageBytes is about what a message takes in memory.
+// messageBytes estimates the memory that a message uses.
 func messageBytes(m Message) int64 {
 	n := int64(128 + len(m.Message.GetContext()))
 	if m.Proposal != nil {
@@ -108,13 +106,13 @@ func messageBytes(m Message) int64 {
 	return n
 }
 
-// acceptable reports whether a message makes sense.
-func (h *Host) acceptable(from covey.NodeID, m Message) bool {
+// validMessage reports whether a message is well-formed.
+func (h *Host) validMessage(from covey.NodeID, m Message) bool {
 	switch {
 	case from == 0 || from == h.cfg.Node:
 		return false
 	case m.Message != nil:
-		return m.Proposal == nil && m.Answer == nil && h.steppable(from, m.Message)
+		return m.Proposal == nil && m.Answer == nil && h.validRaftMessage(from, m.Message)
 	case m.Proposal != nil:
 		n := len(m.Proposal.Data)
 		return m.Answer == nil && m.Proposal.Term != 0 && n > frameSize && n <= frameSize+MaxCommand
@@ -122,9 +120,9 @@ func (h *Host) acceptable(from covey.NodeID, m Message) bool {
 	return m.Answer != nil && m.Answer.Term != 0
 }
 
-// steppable reports whether a message may be shown to the Raft core, which
-// panics over some that no sound peer sends.
-func (h *Host) steppable(from covey.NodeID, m *raftpb.Message) bool {
+// validRaftMessage reports whether a message is safe to pass to the Raft core, which panics on some
+// that a correct peer never sends.
+func (h *Host) validRaftMessage(from covey.NodeID, m *raftpb.Message) bool {
 	if m.GetFrom() != uint64(from) || m.GetTo() != uint64(h.cfg.Node) {
 		return false
 	}
@@ -134,9 +132,9 @@ func (h *Host) steppable(from covey.NodeID, m *raftpb.Message) bool {
 	}
 	switch m.GetType() {
 	case raftpb.MsgSnap:
-		return offersCopy(m, h.cfg.Node)
+		return validSnapshotOffer(m, h.cfg.Node)
 	case raftpb.MsgApp:
-		return entriesConnect(m)
+		return entriesContiguous(m)
 	case raftpb.MsgHeartbeatResp:
 		return len(m.GetEntries()) == 0 && (len(m.GetContext()) == 0 || len(m.GetContext()) == 8)
 	case raftpb.MsgReadIndex, raftpb.MsgReadIndexResp:
@@ -145,14 +143,13 @@ func (h *Host) steppable(from covey.NodeID, m *raftpb.Message) bool {
 		raftpb.MsgPreVote, raftpb.MsgPreVoteResp, raftpb.MsgTimeoutNow:
 		return m.GetTerm() != 0 && len(m.GetEntries()) == 0
 	}
-	// Proposals are not forwarded by the core, and the rest is between a core and
-	// its own host.
+	// The core does not forward proposals here, and the other types are local to a node.
 	return false
 }
 
-// entriesConnect reports whether the entries of an append follow one another and
-// the entry they are said to follow.
-func entriesConnect(m *raftpb.Message) bool {
+// entriesContiguous reports whether the entries of a MsgApp are consecutive and directly follow the
+// message's previous index and term.
+func entriesContiguous(m *raftpb.Message) bool {
 	if m.GetTerm() == 0 {
 		return false
 	}

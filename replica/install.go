@@ -16,11 +16,11 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// An install is a copy that the core took and that becomes the state. Until it
-// is, nothing more is written for the group: what the core wants written waits.
+// An install is a snapshot that the core has accepted and that is replacing the state. Log writes
+// for the group are held until it is installed.
 type install struct {
 	meta *raftpb.SnapshotMetadata
-	held []heldAppend // the first has the snapshot
+	held []heldAppend // the first one carries the snapshot
 }
 
 type heldAppend struct {
@@ -28,13 +28,13 @@ type heldAppend struct {
 	mustSync bool
 }
 
-// An installation is an install as the applier sees it.
+// An installation is the applier's part of an install.
 type installation struct {
 	restorer snapshot.Restorer
 	meta     *raftpb.SnapshotMetadata
 }
 
-// append takes a message to the append thread.
+// append handles a MsgStorageAppend.
 func (l *loop) append(g *group, m *raftpb.Message, mustSync bool) {
 	switch {
 	case !raft.IsEmptySnap(m.GetSnapshot()):
@@ -42,20 +42,19 @@ func (l *loop) append(g *group, m *raftpb.Message, mustSync bool) {
 	case g.installing != nil:
 		g.installing.held = append(g.installing.held, heldAppend{m, mustSync})
 	default:
-		l.gatherAppend(g, m, mustSync)
+		l.addToBatch(g, m, mustSync)
 	}
 }
 
-// install has the applier replace the state by the copy that the core took. It
-// comes after all that was applied before, and after the log has all that this
-// group wants written so far: see record.
+// install asks the applier to replace the state with the accepted snapshot. The task runs after all
+// earlier tasks, and after the group's pending log writes; see installRecord.
 func (l *loop) install(g *group, m *raftpb.Message, mustSync bool) {
 	f := g.staged
 	if f == nil {
-		panic(covey.Errorf(covey.Internal, "a snapshot at %d that nobody fetched", m.GetSnapshot().GetMetadata().GetIndex()))
+		panic(covey.Errorf(covey.Internal, "snapshot at %d was never fetched", m.GetSnapshot().GetMetadata().GetIndex()))
 	}
 	g.staged, g.fetch = nil, nil
-	f.verdict <- true
+	f.accepted <- true
 	meta := m.GetSnapshot().GetMetadata()
 	g.installing = &install{meta: meta, held: []heldAppend{{m, mustSync}}}
 	g.conf, g.confIndex = meta.GetConfState(), meta.GetIndex()
@@ -63,14 +62,14 @@ func (l *loop) install(g *group, m *raftpb.Message, mustSync bool) {
 	g.lastCommitted = position{meta.GetIndex(), meta.GetTerm()}
 	g.publishMembers()
 	g.publish()
-	g.holding++
-	l.gather.works = append(l.gather.works, heldWork{g, work{install: &installation{f.restorer, meta}}})
+	g.heldTasks++
+	l.pending.tasks = append(l.pending.tasks, heldTask{g, task{install: &installation{f.restorer, meta}}})
 }
 
-// installed tells the loop that a copy is the state, and durable.
+// installed notifies the loop that a snapshot has durably replaced the state.
 type installed struct{ group *group }
 
-// handle has the log say so, in one batch with the hard state that came with it.
+// handle writes the snapshot record to the log, in one batch with its hard state.
 func (e installed) handle(l *loop) {
 	g := e.group
 	if g.dead || g.installing == nil {
@@ -79,11 +78,11 @@ func (e installed) handle(l *loop) {
 	in := g.installing
 	g.installing = nil
 	l.h.metrics.copies.WithLabelValues("installed").Inc()
-	g.out.Info("copy of the state installed", "index", in.meta.GetIndex())
-	l.gather.records.Snapshot(g.id, in.meta)
-	l.gather.sync = true
+	g.logger.Info("snapshot installed", "index", in.meta.GetIndex())
+	l.pending.records.Snapshot(g.id, in.meta)
+	l.pending.sync = true
 	for _, h := range in.held {
-		l.gatherAppend(g, h.message, h.mustSync)
+		l.addToBatch(g, h.message, h.mustSync)
 	}
 	g.publish()
 	l.mark(g)
@@ -91,11 +90,11 @@ func (e installed) handle(l *loop) {
 
 func (installed) drop(*loop) {}
 
-// install replaces the state by a copy.
+// install replaces the state with a snapshot.
 func (g *group) install(in *installation) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
-			err = asFault(g.id, "install copy", v)
+			err = panicError(g.id, "install snapshot", v)
 		}
 	}()
 	rec, err := g.record(in.meta)
@@ -108,9 +107,9 @@ func (g *group) install(in *installation) (err error) {
 			break
 		}
 		if !errors.Is(err, covey.DiskFull) {
-			return errors.Join(fmt.Errorf("install copy: %w", err), in.restorer.Abort())
+			return errors.Join(fmt.Errorf("install snapshot: %w", err), in.restorer.Abort())
 		}
-		g.out.Error("no room for the copy of the state: waiting", "error", err)
+		g.logger.Error("no disk space to install the snapshot; waiting", "error", err)
 		if !g.pause(wait) {
 			return errors.Join(errStopping, in.restorer.Abort())
 		}
@@ -121,7 +120,7 @@ func (g *group) install(in *installation) (err error) {
 	defer g.mu.Unlock()
 	for _, p := range g.waiting {
 		if p.stepped && p.index <= index {
-			g.answerLocked(p, nil, covey.Errorf(covey.Unknown, "shard %d: a copy of the state came, which may contain it", g.id))
+			g.finishLocked(p, nil, covey.Errorf(covey.Unknown, "shard %d: a snapshot that may contain the command was installed", g.id))
 		}
 	}
 	g.applied = index
@@ -129,34 +128,34 @@ func (g *group) install(in *installation) (err error) {
 	return nil
 }
 
-// pause waits, unless the group or the host stops.
+// pause waits for d. It returns false if the group or the host has stopped.
 func (g *group) pause(d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
 	case <-t.C:
-		return g.fault() == nil
+		return g.stopReason() == nil
 	case <-g.h.stopped:
 		return false
 	}
 }
 
-// A record is what a state machine keeps of the copy that it took in: which it
-// was, and how the group's log was then. A crash between the installation and the
-// log's mark of it leaves a log that is just so, and a state that is ahead of it;
-// Add then makes the mark. A log that is otherwise has lost something.
+// An installRecord is stored by the state machine with an installed snapshot. It describes the
+// snapshot and the state of the group's log just before. A crash between the installation and the
+// log's snapshot record leaves the log in exactly that state, and Add then writes the missing
+// record. A log in any other state has lost data.
 //
-// Its encoding: one octet version (1); last index, term, vote and length of the
-// rest as varints; the protocol buffer raftpb.SnapshotMetadata.
-type record struct {
-	last, term, vote uint64 // of the log, before
+// Encoding: a version byte (1); last index, term, vote and the length of the rest as varints; a
+// raftpb.SnapshotMetadata protocol buffer.
+type installRecord struct {
+	last, term, vote uint64 // of the log before the installation
 	meta             *raftpb.SnapshotMetadata
 }
 
 const recordVersion = 1
 
-// record returns the record of an installation that is about to be made. All that
-// the group had to write has been written.
+// record returns the encoded installRecord for a snapshot that is about to be installed. The group
+// must have no pending log writes.
 func (g *group) record(meta *raftpb.SnapshotMetadata) ([]byte, error) {
 	hs, _, err := g.log.InitialState()
 	if err != nil {
@@ -166,10 +165,10 @@ func (g *group) record(meta *raftpb.SnapshotMetadata) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return (&record{last: last, term: hs.GetTerm(), vote: hs.GetVote(), meta: meta}).encode()
+	return (&installRecord{last: last, term: hs.GetTerm(), vote: hs.GetVote(), meta: meta}).encode()
 }
 
-func (r *record) encode() ([]byte, error) {
+func (r *installRecord) encode() ([]byte, error) {
 	meta, err := proto.Marshal(r.meta)
 	if err != nil {
 		return nil, err
@@ -181,32 +180,32 @@ func (r *record) encode() ([]byte, error) {
 	return wire.AppendBytes(b, meta), nil
 }
 
-// parseRecord decodes a record; nil if there is none.
-func parseRecord(b []byte) (*record, error) {
+// parseRecord decodes an installRecord. It returns nil if b is empty.
+func parseRecord(b []byte) (*installRecord, error) {
 	if len(b) == 0 {
 		return nil, nil
 	}
 	r := wire.NewReader(b)
 	if v := r.Byte(); v != recordVersion {
-		return nil, covey.Errorf(covey.Corrupt, "record of a copy has version %d, this program reads version %d", v, recordVersion)
+		return nil, covey.Errorf(covey.Corrupt, "snapshot install record has version %d, but this binary reads version %d", v, recordVersion)
 	}
-	rec := &record{last: r.Uint(), term: r.Uint(), vote: r.Uint(), meta: &raftpb.SnapshotMetadata{}}
+	rec := &installRecord{last: r.Uint(), term: r.Uint(), vote: r.Uint(), meta: &raftpb.SnapshotMetadata{}}
 	meta := r.Bytes()
 	if err := r.End(); err != nil {
-		return nil, fmt.Errorf("record of a copy: %w", err)
+		return nil, fmt.Errorf("snapshot install record: %w", err)
 	}
 	if err := proto.Unmarshal(meta, rec.meta); err != nil {
-		return nil, covey.Errorf(covey.Corrupt, "record of a copy: %w", err)
+		return nil, covey.Errorf(covey.Corrupt, "snapshot install record: %w", err)
 	}
-	if rec.meta.GetIndex() == 0 || rec.meta.GetIndex() >= maxIndex || rec.meta.GetTerm() == 0 || !soundConf(rec.meta.GetConfState()) {
-		return nil, covey.Errorf(covey.Corrupt, "record of a copy: impossible membership or index %d", rec.meta.GetIndex())
+	if rec.meta.GetIndex() == 0 || rec.meta.GetIndex() >= maxIndex || rec.meta.GetTerm() == 0 || !validConf(rec.meta.GetConfState()) {
+		return nil, covey.Errorf(covey.Corrupt, "snapshot install record: invalid membership or index %d", rec.meta.GetIndex())
 	}
 	return rec, nil
 }
 
-// unmarked reports whether a log is as it was before the installation, and so
-// lacks the mark of it. The state has applied nothing since.
-func (r *record) unmarked(log *seglog.Group, applied uint64) (bool, error) {
+// markMissing reports whether the log is unchanged since before the installation, and so lacks its
+// snapshot record, while the state has applied nothing since.
+func (r *installRecord) markMissing(log *seglog.Group, applied uint64) (bool, error) {
 	if r == nil || applied > r.meta.GetIndex() {
 		return false, nil
 	}
@@ -232,29 +231,29 @@ func (r *record) unmarked(log *seglog.Group, applied uint64) (bool, error) {
 	return term != r.meta.GetTerm(), nil
 }
 
-// mend makes the mark of an installation that a crash prevented.
-func (g *group) mend(r *record) error {
-	missing, err := r.unmarked(g.log, g.sm.Applied())
+// repairSnapshotMark writes a snapshot record that a crash prevented.
+func (g *group) repairSnapshotMark(r *installRecord) error {
+	missing, err := r.markMissing(g.log, g.sm.Applied())
 	if err != nil || !missing {
 		return err
 	}
 	var b seglog.Batch
 	b.Snapshot(g.id, r.meta)
-	// The node voted in no later term than the log says.
+	// The node has not voted in any term later than the one in the log.
 	hs := &raftpb.HardState{Term: new(r.term), Vote: new(r.vote), Commit: r.meta.Index}
 	if r.meta.GetTerm() > r.term {
 		hs.Term, hs.Vote = r.meta.Term, nil
 	}
 	b.HardState(g.id, hs)
 	if err := g.h.cfg.Log.Write(&b, seglog.Synced); err != nil {
-		return fmt.Errorf("mark installed copy: %w", err)
+		return fmt.Errorf("write snapshot record: %w", err)
 	}
-	g.out.Info("marked the copy of the state that was installed before a crash", "index", r.meta.GetIndex())
+	g.logger.Info("recorded a snapshot that was installed before a crash", "index", r.meta.GetIndex())
 	return nil
 }
 
-// recorded returns what a state machine keeps of the copy that it took in.
-func recorded(sm StateMachine) []byte {
+// installedRecord returns a copy of the encoded installRecord that sm has stored, or nil.
+func installedRecord(sm StateMachine) []byte {
 	if s, ok := sm.(Snapshotter); ok {
 		return slices.Clone(s.Installed())
 	}

@@ -61,8 +61,8 @@ func TestCrashWhileACopyIsTakenIn(t *testing.T) {
 			t.Errorf("no crash left %s", want)
 		}
 	}
-	if log.count("marked the copy of the state that was installed before a crash") != crashes["copy without mark"] {
-		t.Errorf("%d marks were made afterwards, want %d", log.count("marked the copy of the state that was installed before a crash"), crashes["copy without mark"])
+	if log.count("recorded a snapshot that was installed before a crash") != crashes["copy without mark"] {
+		t.Errorf("%d marks were made afterwards, want %d", log.count("recorded a snapshot that was installed before a crash"), crashes["copy without mark"])
 	}
 }
 
@@ -83,19 +83,19 @@ func foundLog(p *peer, state *recorder) (string, error) {
 	if err != nil || rec == nil {
 		return "nothing", err
 	}
-	if missing, err := rec.unmarked(log.Group(0), state.Applied()); err != nil || missing {
+	if missing, err := rec.markMissing(log.Group(0), state.Applied()); err != nil || missing {
 		return "copy without mark", err
 	}
 	return "copy and mark", nil
 }
 
-func sampleRecord() *record {
-	return &record{last: 50, term: 5, vote: 2, meta: &raftpb.SnapshotMetadata{
+func sampleRecord() *installRecord {
+	return &installRecord{last: 50, term: 5, vote: 2, meta: &raftpb.SnapshotMetadata{
 		Index: new(uint64(100)), Term: new(uint64(6)), ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}},
 	}}
 }
 
-func mustEncode(t testing.TB, r *record) []byte {
+func mustEncode(t testing.TB, r *installRecord) []byte {
 	t.Helper()
 	b, err := r.encode()
 	if err != nil {
@@ -124,21 +124,21 @@ func TestUnmarkedInstallation(t *testing.T) {
 		name    string
 		applied uint64
 		write   []func(b *seglog.Batch)
-		change  func(r *record)
+		change  func(r *installRecord)
 		want    covey.Kind
 		first   uint64
 	}{
 		{name: "no mark", applied: 99, write: []func(*seglog.Batch){old}, want: fine, first: 101},
 		{name: "marked", applied: 99, write: []func(*seglog.Batch){old, mark}, want: fine, first: 101},
-		{name: "another vote", applied: 99, write: []func(*seglog.Batch){old}, change: func(r *record) { r.vote = 3 }, want: covey.Corrupt},
-		{name: "another term", applied: 99, write: []func(*seglog.Batch){old}, change: func(r *record) { r.term = 6 }, want: covey.Corrupt},
-		{name: "shorter log", applied: 99, write: []func(*seglog.Batch){old}, change: func(r *record) { r.last = 60 }, want: covey.Corrupt},
+		{name: "another vote", applied: 99, write: []func(*seglog.Batch){old}, change: func(r *installRecord) { r.vote = 3 }, want: covey.Corrupt},
+		{name: "another term", applied: 99, write: []func(*seglog.Batch){old}, change: func(r *installRecord) { r.term = 6 }, want: covey.Corrupt},
+		{name: "shorter log", applied: 99, write: []func(*seglog.Batch){old}, change: func(r *installRecord) { r.last = 60 }, want: covey.Corrupt},
 		{name: "more was applied", applied: 101, write: []func(*seglog.Batch){old}, want: covey.Corrupt},
 		{name: "nothing left", applied: 99, want: covey.Corrupt},
-		{name: "other entries up to there", applied: 45, write: []func(*seglog.Batch){old}, change: func(r *record) {
+		{name: "other entries up to there", applied: 45, write: []func(*seglog.Batch){old}, change: func(r *installRecord) {
 			r.meta.Index = new(uint64(48))
 		}, want: fine, first: 49},
-		{name: "the same entries", applied: 45, write: []func(*seglog.Batch){old}, change: func(r *record) {
+		{name: "the same entries", applied: 45, write: []func(*seglog.Batch){old}, change: func(r *installRecord) {
 			r.meta.Index, r.meta.Term = new(uint64(48)), new(uint64(5))
 		}, want: fine, first: 41},
 	} {
@@ -246,7 +246,7 @@ func TestSoundConf(t *testing.T) {
 		{&raftpb.ConfState{Voters: ids(1), AutoLeave: new(true)}, false},
 		{&raftpb.ConfState{Voters: many}, false},
 	} {
-		if got := soundConf(test.conf); got != test.want {
+		if got := validConf(test.conf); got != test.want {
 			t.Errorf("%d: %s: sound = %t", i, fmt.Sprint(test.conf), got)
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"log/slog"
 )
 
-// raftLogger passes on what the Raft core has to say. Its Info is about every
-// vote and probe, and becomes Debug.
+// raftLogger forwards the Raft core's log to slog. The core logs every vote and probe at Info, so
+// that level becomes Debug.
 type raftLogger struct{ log *slog.Logger }
 
 func (l raftLogger) print(level slog.Level, v []any) {
@@ -31,8 +31,7 @@ func (l raftLogger) Warningf(format string, v ...any) { l.printf(slog.LevelWarn,
 func (l raftLogger) Error(v ...any)                   { l.print(slog.LevelError, v) }
 func (l raftLogger) Errorf(format string, v ...any)   { l.printf(slog.LevelError, format, v) }
 
-// Fatal must not end the process from inside a library: like Panic, it ends in
-// the group's guard.
+// Fatal panics, as Panic does, because a library must not exit the process. loop.guard recovers.
 func (l raftLogger) Fatal(v ...any)                 { panic(fmt.Sprint(v...)) }
 func (l raftLogger) Fatalf(format string, v ...any) { panic(fmt.Sprintf(format, v...)) }
 func (l raftLogger) Panic(v ...any)                 { panic(fmt.Sprint(v...)) }

@@ -13,67 +13,65 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// flushTicks is how long a commit index that nothing else has to be written with
-// stays in memory.
+// flushTicks is how long a new commit index may wait for another write to carry it to disk.
 const flushTicks = 10
 
-// A loop is the one goroutine that steps every group of a Host. It never waits
-// for a disk that writes, nor for a state machine.
+// A loop is the single goroutine that drives all groups of a Host. It never waits for a disk write
+// or a state machine.
 type loop struct {
 	h     *Host
 	ticks uint64
-	inbox []event // of the last turn; reused
+	inbox []event // reused between iterations
 
-	groups   []*group       // in the order in which they came
-	appliers sync.WaitGroup // theirs
+	groups   []*group       // in the order they were added
+	appliers sync.WaitGroup // one goroutine per group
 
-	fetching int             // copies that are on their way here
-	fetchers sync.WaitGroup  // who take them in
-	fetchCtx context.Context // ends them
+	fetching int             // number of incoming snapshots
+	fetchers sync.WaitGroup  // their goroutines
+	fetchCtx context.Context // cancels them
 
-	dirty  []*group // may have something to do
-	hard   []*group // have a hard state that is in no batch yet
-	outbox map[covey.NodeID][]Message
-	late   map[covey.NodeID][]Message // for the outbox, once the log is written
+	dirty    []*group // groups that may have work
+	hard     []*group // groups whose hard state is not in a batch yet
+	outbox   map[covey.NodeID][]Message
+	deferred map[covey.NodeID][]Message // moved to outbox when the current write ends
 
-	// One batch is gathered while the other is written.
-	gather, spare *batch
-	jobs          chan *batch // to the writer; never more than one
-	written       chan *batch // back from it
-	writing       bool
-	since         uint64 // tick at which writing began
-	flushed       uint64 // tick of the last write
+	// One batch is filled while the other is written.
+	pending, spare *batch
+	jobs           chan *batch // to the writer; at most one at a time
+	written        chan *batch // back from the writer
+	writing        bool
+	writeStart     uint64 // tick at which the current write started
+	flushed        uint64 // tick of the last write
 
 	load          loadMeter
-	checkpointing *group // nil: none
-	drainBy       uint64 // tick at which the host stops whatever still waits; 0: not stopping
+	checkpointing *group // the group making a checkpoint, or nil
+	drainDeadline uint64 // tick at which shutdown stops waiting; 0 if not stopping
 }
 
 func newLoop(h *Host) *loop {
 	return &loop{
-		h: h, outbox: map[covey.NodeID][]Message{}, late: map[covey.NodeID][]Message{},
-		gather: &batch{}, spare: &batch{},
+		h: h, outbox: map[covey.NodeID][]Message{}, deferred: map[covey.NodeID][]Message{},
+		pending: &batch{}, spare: &batch{},
 		jobs: make(chan *batch, 1), written: make(chan *batch, 1),
 	}
 }
 
-// run turns until ctx ends and what was under way is done, or the log fails.
+// run iterates until the log fails, or until ctx ends and the work in flight has finished.
 func (l *loop) run(ctx context.Context) error {
 	ticker := time.NewTicker(l.h.cfg.Tick)
 	defer ticker.Stop()
-	l.turn() // the groups that came before Run
-	l.spread()
+	l.iterate() // start the groups added before Run
+	l.staggerCheckpoints()
 	stop := ctx.Done()
 	for {
-		l.turn()
+		l.iterate()
 		if l.drained() {
 			return nil
 		}
 		select {
 		case <-l.h.events.wake:
-			// Whoever woke us is seldom alone: to let the others put theirs first
-			// saves a quarter of the fsyncs under load (BenchmarkThreeNodes), and an
-			// idle node has nobody to wait for.
+			// Events usually come in bursts. Letting the other senders run first saves a quarter of
+			// the fsyncs under load (BenchmarkThreeNodes), and costs an idle node nothing.
 			runtime.Gosched()
 		case b := <-l.written:
 			if b.err != nil {
@@ -91,18 +89,17 @@ func (l *loop) run(ctx context.Context) error {
 	}
 }
 
-// spread spreads the checkpoints of the groups over their interval.
-func (l *loop) spread() {
+// staggerCheckpoints spreads the groups' checkpoints evenly over the checkpoint interval.
+func (l *loop) staggerCheckpoints() {
 	for i, g := range l.groups {
-		g.dueAt = l.checkpointTicks() * uint64(i+1) / uint64(len(l.groups))
+		g.checkpointDue = l.checkpointTicks() * uint64(i+1) / uint64(len(l.groups))
 	}
 }
 
-// turn takes in all that waits, lets the groups move, and sets the writer going
-// if it is idle. What arrives meanwhile is for the next turn, and the batch that
-// is gathered grows with it: that is the group commit.
-func (l *loop) turn() {
-	l.inbox, _ = l.h.events.take(l.inbox)
+// iterate handles all queued events, advances the groups, and starts a write if the writer is idle.
+// Events that arrive during a write accumulate in the next batch; this is the group commit.
+func (l *loop) iterate() {
+	l.inbox, _ = l.h.events.drain(l.inbox)
 	for _, e := range l.inbox {
 		e.handle(l)
 	}
@@ -115,7 +112,7 @@ func (l *loop) turn() {
 	}
 }
 
-// mark has the group looked at in this turn.
+// mark schedules the group to be advanced in this iteration.
 func (l *loop) mark(g *group) {
 	if !g.dirty && !g.dead {
 		g.dirty = true
@@ -123,39 +120,38 @@ func (l *loop) mark(g *group) {
 	}
 }
 
-// guard runs fn for a group that is alive. A panic in it, be it of the Raft core
-// over a log that cannot be read or a message that cannot be, stops that group
-// alone: the core's state is not to be trusted any more.
+// guard runs fn unless the group has stopped. A panic, such as the Raft core's on an unreadable log
+// or an impossible message, stops only that group, because its core can no longer be trusted.
 func (l *loop) guard(g *group, fn func()) {
 	if g.dead {
 		return
 	}
 	defer func() {
 		if v := recover(); v != nil {
-			g.fail(asFault(g.id, "raft", v))
-			l.bury(g)
+			g.fail(panicError(g.id, "raft", v))
+			l.retire(g)
 		}
 	}()
 	fn()
 }
 
-// bury forgets a group that has failed.
-func (l *loop) bury(g *group) {
+// retire cleans up after a group that has failed or is being removed.
+func (l *loop) retire(g *group) {
 	g.dead = true
-	err := covey.Errorf(covey.Unavailable, "shard %d has stopped: %w", g.id, g.fault())
+	err := covey.Errorf(covey.Unavailable, "shard %d has stopped: %w", g.id, g.stopReason())
 	g.failReads(err)
 	g.endChange(err)
-	g.proposals, g.asked = nil, nil // answered by fail
+	g.proposals, g.sentToLeader = nil, nil // fail has already answered them
 	for len(g.offers) > 0 {
 		l.withdraw(g, g.offers[0])
 	}
-	g.endCopy()
-	g.lead, g.leads = 0, false
+	g.cancelSnapshot()
+	g.leader, g.isLeader = 0, false
 	g.publish()
 	l.announce(g)
 }
 
-// advance lets every marked group move as far as it can.
+// advance processes every marked group until it has no more work.
 func (l *loop) advance() {
 	for len(l.dirty) > 0 {
 		g := l.dirty[len(l.dirty)-1]
@@ -166,39 +162,38 @@ func (l *loop) advance() {
 			g.startRead(l.ticks)
 			for !g.dead && g.rn.HasReady() {
 				l.process(g, g.rn.Ready())
-				// A leader may just have been found for what waits.
+				// A leader may just have been elected.
 				l.stepProposals(g)
 				g.startRead(l.ticks)
 			}
-			g.settleCopy()
+			g.dropUnusedSnapshot()
 			g.finishRestore()
 		})
 	}
 }
 
-// process deals with what a group has come up with. Messages in rd itself may
-// leave before anything is on disk; those that promise something are inside the
-// message to the append thread, and wait.
+// process handles a group's Ready. The messages in rd may be sent before anything is on disk. Those
+// that must wait for the disk are nested in the MsgStorageAppend.
 func (l *loop) process(g *group, rd raft.Ready) {
 	if rd.HardState != nil {
 		g.term, g.vote = rd.HardState.GetTerm(), rd.HardState.GetVote()
 		g.committed = max(g.committed, rd.HardState.GetCommit())
 	}
 	if rd.SoftState != nil {
-		l.led(g, rd.SoftState)
+		l.updateLeader(g, rd.SoftState)
 	}
-	if g.announced != (Leadership{g.id, g.lead, g.term}) {
+	if g.announced != (Leadership{g.id, g.leader, g.term}) {
 		g.leaderLost(l.ticks + 2*uint64(l.h.cfg.ElectionTicks))
 	}
-	g.dropOldCopy()
+	g.cancelStaleFetch()
 	l.noteEntries(g, rd.Entries)
 	g.changeLogged(rd.Entries)
-	// Before anything is handed out that could be acknowledged.
+	// Publish the status before anything can be acknowledged.
 	g.publish()
 	l.announce(g)
 	for _, s := range rd.ReadStates {
 		if !g.readConfirmed(s) {
-			l.stopForked(g, g.lead)
+			l.stopForked(g, g.leader)
 			return
 		}
 	}
@@ -207,9 +202,9 @@ func (l *loop) process(g *group, rd raft.Ready) {
 		case raft.LocalAppendThread:
 			l.append(g, m, rd.MustSync)
 		case raft.LocalApplyThread:
-			l.handToApply(g, m)
+			l.queueApply(g, m)
 		default:
-			if l.keepsQuiet(g, m) || m.GetType() == raftpb.MsgPreVote && !g.mayCampaign(l.ticks) {
+			if l.suppresses(g, m) || m.GetType() == raftpb.MsgPreVote && !g.mayCampaign(l.ticks) {
 				continue
 			}
 			if m.GetType() == raftpb.MsgSnap {
@@ -220,7 +215,7 @@ func (l *loop) process(g *group, rd raft.Ready) {
 	}
 }
 
-// nodeName is how a log line calls a node, 0 being none.
+// nodeName formats a node ID for the log.
 func nodeName(id covey.NodeID) string {
 	if id == 0 {
 		return "none"
@@ -228,102 +223,101 @@ func nodeName(id covey.NodeID) string {
 	return id.String()
 }
 
-// led takes note of who leads.
-func (l *loop) led(g *group, s *raft.SoftState) {
+// updateLeader records a change of leader.
+func (l *loop) updateLeader(g *group, s *raft.SoftState) {
 	lead, leads := covey.NodeID(s.Lead), s.RaftState == raft.StateLeader
-	if lead != g.lead {
+	if lead != g.leader {
 		l.h.metrics.leaderChanges.Inc()
-		g.out.Info("leader", "leader", nodeName(lead), "term", g.term)
-		g.leaderless = l.ticks
+		g.logger.Info("leader changed", "leader", nodeName(lead), "term", g.term)
+		g.leaderlessSince = l.ticks
 	}
-	if leads && !g.leads {
+	if leads && !g.isLeader {
 		g.termStart = 0
-		clear(g.lastAnswer)
-		clear(g.since)
-		g.seen.reset(g.term)
+		clear(g.lastResponse)
+		clear(g.memberSince)
+		g.forwarded.reset(g.term)
 	}
-	if !leads && g.leads {
+	if !leads && g.isLeader {
 		g.lostAt = l.ticks
 		g.leadershipLost(l.ticks + 2*uint64(l.h.cfg.ElectionTicks))
 		g.termStart = 0
 	}
-	g.lead, g.leads = lead, leads
+	g.leader, g.isLeader = lead, leads
 }
 
 func (l *loop) tick() {
 	l.ticks++
 	l.h.now.Store(l.ticks)
 	l.tickLoad()
-	l.release()
+	l.releaseDeferred()
 	for _, g := range l.groups {
 		l.guard(g, func() {
-			if !l.skipsTick(g) && (!g.solo() || g.leads || g.mayCampaign(l.ticks)) { // a sole voter would elect itself without any message
+			if !l.skipsTick(g) && (!g.solo() || g.isLeader || g.mayCampaign(l.ticks)) { // a sole voter would elect itself without sending a message
 				g.rn.Tick()
 			}
 			l.tickRestore(g)
-			g.tickDoubt(l.ticks)
+			g.tickSuspicion(l.ticks)
 			g.tickReads(l.ticks)
 			l.tickForwarded(g)
-			g.giveUp(l.ticks)
+			g.expireProposals(l.ticks)
 			g.tickChange(l.ticks)
 			l.tickFollowers(g)
-			l.tickCopy(g)
+			l.tickFetch(g)
 		})
 		l.mark(g)
 	}
-	l.handOverIfStalled()
+	l.transferIfStalled()
 	l.startCheckpoint()
 }
 
-// handOverIfStalled gives up leadership when the disk has not answered for two
-// election timeouts: followers whose disks work serve better, and the entries
-// that wait here can be committed without this node. Where they cannot, since others
-// are dead, nobody could be elected before this disk answers.
-func (l *loop) handOverIfStalled() {
-	if !l.writing || l.ticks-l.since <= 2*uint64(l.h.cfg.ElectionTicks) {
+// transferIfStalled transfers leadership when a write has hung for two election timeouts, so that
+// followers with working disks can commit the pending entries. It keeps groups that have no quorum
+// without this node, since they could not elect a leader before the write finishes.
+func (l *loop) transferIfStalled() {
+	if !l.writing || l.ticks-l.writeStart <= 2*uint64(l.h.cfg.ElectionTicks) {
 		return
 	}
 	for _, g := range l.groups {
 		l.guard(g, func() {
-			if g.spared(l.ticks) {
-				g.handOver()
+			if g.quorumWithoutSelf(l.ticks) {
+				g.transferLeadership()
 			}
 		})
 		l.mark(g)
 	}
 }
 
-// drain begins the end: no more proposals, and leadership to others.
+// drain starts the shutdown: it rejects new proposals and transfers leadership.
 func (l *loop) drain() {
 	l.h.stopping.Store(true)
-	l.drainBy = l.ticks + 2*uint64(l.h.cfg.ElectionTicks)
+	l.drainDeadline = l.ticks + 2*uint64(l.h.cfg.ElectionTicks)
 	for _, g := range l.groups {
-		l.guard(g, func() { g.handOver() })
+		l.guard(g, func() { g.transferLeadership() })
 		l.mark(g)
 	}
 }
 
-// drained reports whether the loop may end: told to, and nothing is under way
-// that someone waits for, or that took too long.
+// drained reports whether the loop may exit: shutdown has begun, and either no work is in flight or
+// the deadline has passed.
 func (l *loop) drained() bool {
-	if l.drainBy == 0 {
+	if l.drainDeadline == 0 {
 		return false
 	}
-	if l.ticks >= l.drainBy {
+	if l.ticks >= l.drainDeadline {
 		return true
 	}
 	if l.writing || l.h.events.depth() > 0 {
 		return false
 	}
 	for _, g := range l.groups {
-		if g.removal != nil || !g.dead && (g.busy() || g.leads && g.heir() != 0) {
+		if g.removal != nil || !g.dead && (g.busy() || g.isLeader && g.bestSuccessor() != 0) {
 			return false
 		}
 	}
 	return true
 }
 
-// busy reports whether a caller waits for the group.
+// busy reports whether the group has pending proposals.
 func (g *group) busy() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -334,22 +328,22 @@ func (l *loop) checkpointTicks() uint64 {
 	return max(1, uint64(l.h.cfg.CheckpointEvery/l.h.cfg.Tick))
 }
 
-// startCheckpoint has the first group that is due make a checkpoint, unless
-// another is at it: they share one disk.
+// startCheckpoint starts a checkpoint for the first group that is due. Only one runs at a time,
+// because the groups share a disk.
 func (l *loop) startCheckpoint() {
 	if l.checkpointing != nil {
 		return
 	}
 	for _, g := range l.groups {
 		bytes := g.sinceCheckpoint.Load()
-		if g.dead || bytes == 0 || (bytes < l.h.cfg.CheckpointBytes && l.ticks < g.dueAt) {
+		if g.dead || bytes == 0 || (bytes < l.h.cfg.CheckpointBytes && l.ticks < g.checkpointDue) {
 			continue
 		}
 		l.checkpointing = g
-		g.dueAt = l.ticks + l.checkpointTicks()
-		g.work.put(work{checkpoint: func(err error) {
+		g.checkpointDue = l.ticks + l.checkpointTicks()
+		g.tasks.put(task{checkpoint: func(err error) {
 			if err != nil {
-				g.out.Error("checkpoint", "error", err)
+				g.logger.Error("checkpoint", "error", err)
 			}
 			l.h.events.put(checkpointed{})
 		}})
@@ -357,7 +351,7 @@ func (l *loop) startCheckpoint() {
 	}
 }
 
-// checkpointed tells the loop that the checkpoint it asked for is over.
+// checkpointed notifies the loop that its checkpoint has ended.
 type checkpointed struct{}
 
 func (checkpointed) handle(l *loop) { l.checkpointing = nil }

@@ -12,13 +12,13 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A Role is what a node is to a group.
+// A Role is a node's role in a group.
 type Role uint8
 
 const (
-	Voter   Role = iota + 1 // counts for the quorum
-	Learner                 // gets all entries, does not count
-	Removed                 // gets nothing
+	Voter   Role = iota + 1 // counts toward the quorum
+	Learner                 // receives entries but does not vote
+	Removed                 // not a member
 )
 
 // A MemberChange gives a node a role.
@@ -30,14 +30,14 @@ type MemberChange struct {
 // A change is a membership change that a caller waits for.
 type change struct {
 	nonce    uint64
-	done     chan error // holds one
+	done     chan error // buffered
 	logged   bool
 	applied  bool
-	last     uint64 // entry with which it is complete, a joint configuration ended; 0: not yet
-	deadline uint64 // tick at which its outcome counts as unknown
+	last     uint64 // index of the entry that completes it, after any joint configuration; 0 until then
+	deadline uint64 // tick at which the outcome is reported as unknown
 }
 
-// A call is run by the loop, and sends on done when there is an outcome.
+// A call is a function that runs on the loop and sends its result on done.
 type call struct {
 	group *group
 	done  chan error
@@ -45,21 +45,19 @@ type call struct {
 }
 
 func (c call) handle(l *loop) { c.run(l) }
-func (c call) drop(*loop)     { c.done <- c.group.refuse(refusedStopping, "stopping") }
+func (c call) drop(*loop)     { c.done <- c.group.reject(rejectedStopping, "stopping") }
 
-// ChangeMembers gives nodes new roles, all at once: several changes go through a
-// joint configuration, in which both majorities must agree. It returns when the
-// last of it is applied and the next change may be made. A node that becomes a
-// member must hold the group, added without a membership if it is new there, and
-// gets from the leader what it lacks: entries, or a copy of the state.
+// ChangeMembers applies role changes atomically. Several changes use joint consensus, in which the
+// old and new majorities must both agree. It returns when the change is fully applied and another
+// may start. A new member must already have added the group, without a membership; the leader then
+// sends it the missing entries or a snapshot. Call ProbeVoters first if a voter is to leave.
 //
-// Unavailable: not done, among others because this node does not lead, or because
-// too few of those who would vote answer it and have a state: a node that comes
-// with nothing has to be a learner first. InUse: another change is under way.
-// Invalid: this node would lose its vote; hand over with TransferLeader first.
-// Unknown: it may yet be done.
-//
-// Call ProbeVoters first if a voter is to leave.
+// Errors:
+//   - Unavailable: nothing changed, for example because this node is not the leader, or too few of
+//     the future voters respond and have state. An empty node must be a learner first.
+//   - InUse: another change is in progress.
+//   - Invalid: this node would lose its vote. Call TransferLeader first.
+//   - Unknown: the change may still happen.
 func (h *Host) ChangeMembers(ctx context.Context, id covey.ShardID, changes []MemberChange) error {
 	g, err := h.group(id)
 	if err != nil {
@@ -71,7 +69,7 @@ func (h *Host) ChangeMembers(ctx context.Context, id covey.ShardID, changes []Me
 		return err
 	}
 	if !h.events.put(call{g, c.done, func(l *loop) { l.proposeChange(g, c, cc) }}) {
-		return g.refuse(refusedStopping, "stopping")
+		return g.reject(rejectedStopping, "stopping")
 	}
 	select {
 	case err := <-c.done:
@@ -101,46 +99,45 @@ func confChange(changes []MemberChange, nonce uint64) (*raftpb.ConfChangeV2, err
 		cc.Changes = append(cc.Changes, &raftpb.ConfChangeSingle{Type: typ.Enum(), NodeId: new(uint64(c.Node))})
 	}
 	if len(cc.Changes) == 0 {
-		return nil, covey.Errorf(covey.Invalid, "no change of members")
+		return nil, covey.Errorf(covey.Invalid, "empty membership change")
 	}
 	return cc, nil
 }
 
 func (l *loop) proposeChange(g *group, c *change, cc *raftpb.ConfChangeV2) {
 	switch {
-	case g.dead || l.drainBy != 0:
-		c.done <- g.refuse(refusedStopping, "stopping")
+	case g.dead || l.drainDeadline != 0:
+		c.done <- g.reject(rejectedStopping, "stopping")
 		return
-	case !g.leads:
-		c.done <- g.dropped()
+	case !g.isLeader:
+		c.done <- g.dropReason()
 		return
 	case !g.keepsVote(cc):
-		c.done <- covey.Errorf(covey.Invalid, "shard %d: the leader cannot take its own vote: hand over first", g.id)
+		c.done <- covey.Errorf(covey.Invalid, "shard %d: the leader cannot remove its own vote; transfer leadership first", g.id)
 		return
 	case g.change != nil:
-		c.done <- covey.Errorf(covey.InUse, "shard %d: another change of members is under way", g.id)
+		c.done <- covey.Errorf(covey.InUse, "shard %d: another membership change is in progress", g.id)
 		return
 	case !g.electable(cc, l.ticks):
-		c.done <- covey.Errorf(covey.Unavailable, "shard %d: too few of those who would vote answer and have a state", g.id)
+		c.done <- covey.Errorf(covey.Unavailable, "shard %d: too few of the future voters are responding and have a copy", g.id)
 		return
 	}
 	c.deadline = l.ticks + 10*uint64(l.h.cfg.ElectionTicks)
 	g.change = c
 	l.guard(g, func() {
 		if err := g.rn.ProposeConfChange(cc); err != nil {
-			g.endChange(g.dropped())
+			g.endChange(g.dropReason())
 		}
 	})
 	l.mark(g)
 }
 
-// keepsVote reports whether this node still votes after a change. A leader that
-// voted itself out would step down before the others know that they may go on
-// without it; of two voters, the other could then never be elected. It also
-// keeps a group from losing its last voter, which the core notices only once
-// that is committed.
+// keepsVote reports whether this node is still a voter after a change. A leader that removed its
+// own vote would step down before the others learn of the change, and in a group of two the other
+// voter could then never be elected. The check also protects the last voter, whose removal the core
+// detects only after committing it.
 func (g *group) keepsVote(cc *raftpb.ConfChangeV2) bool {
-	votes := g.votes(g.h.cfg.Node)
+	votes := g.isVoter(g.h.cfg.Node)
 	for _, c := range cc.GetChanges() {
 		if c.GetNodeId() == uint64(g.h.cfg.Node) {
 			votes = c.GetType() == raftpb.ConfChangeAddNode
@@ -149,16 +146,15 @@ func (g *group) keepsVote(cc *raftpb.ConfChangeV2) bool {
 	return votes
 }
 
-// electable reports whether, after a change, a majority of the voters would answer this node
-// and have a state. Otherwise, if the group lost its leader, it could stand still for ever: it
-// would wait for a node that is gone, or for one without a state, which does not vote and can
-// get a state only from a leader (found by the simulation). A node that has not answered for
-// half an election timeout may be gone, and does not count.
+// electable reports whether a majority of the voters after a change are responding and have state.
+// Otherwise the group could stall permanently if it lost its leader: a voter without state does not
+// vote, and can get state only from a leader. A node that has been silent for half an election
+// timeout may be dead, and does not count.
 func (g *group) electable(cc *raftpb.ConfChangeV2, now uint64) bool {
 	voters := g.votersAfter(cc)
 	self, able := uint64(g.h.cfg.Node), 0
 	g.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		if voters[id] && (id == self || pr.Match > 0 && g.answeredWithin(covey.NodeID(id), now, (g.h.cfg.ElectionTicks+1)/2)) {
+		if voters[id] && (id == self || pr.Match > 0 && g.respondedWithin(covey.NodeID(id), now, (g.h.cfg.ElectionTicks+1)/2)) {
 			able++
 		}
 	})
@@ -180,8 +176,8 @@ func (g *group) votersAfter(cc *raftpb.ConfChangeV2) map[uint64]bool {
 	return voters
 }
 
-// changeLogged learns whether the core took the change: one it does not allow
-// now leaves an empty entry in its place.
+// changeLogged checks whether the core accepted the change. The core replaces a change that it does
+// not currently allow with an empty entry.
 func (g *group) changeLogged(entries []*raftpb.Entry) {
 	if g.change == nil || g.change.logged {
 		return
@@ -201,7 +197,7 @@ func (c *change) matches(cc *raftpb.ConfChangeV2) bool {
 	return len(cc.GetContext()) == 8 && binary.LittleEndian.Uint64(cc.GetContext()) == c.nonce
 }
 
-// decodeChange returns the membership change in an entry, nil if there is none.
+// decodeChange returns the membership change in an entry, or nil.
 func decodeChange(e *raftpb.Entry) *raftpb.ConfChangeV2 {
 	switch e.GetType() {
 	case raftpb.EntryConfChange:
@@ -218,24 +214,24 @@ func decodeChange(e *raftpb.Entry) *raftpb.ConfChangeV2 {
 	return nil
 }
 
-// applyChange makes a committed membership change effective, unless the log's
-// membership is that new already, and has it written.
+// applyChange applies a committed membership change and queues it for writing, unless the log's
+// membership already includes it.
 func (l *loop) applyChange(g *group, e *raftpb.Entry) {
 	if e.GetIndex() <= g.confIndex {
 		return
 	}
 	cc := decodeChange(e)
 	if cc == nil {
-		panic(covey.Errorf(covey.Corrupt, "entry %d is no membership change", e.GetIndex()))
+		panic(covey.Errorf(covey.Corrupt, "entry %d is not a membership change", e.GetIndex()))
 	}
 	before := g.conf
 	g.conf = g.rn.ApplyConfChange(cc)
 	g.confIndex, g.confAt = e.GetIndex(), l.ticks
 	g.noteMembers(before)
-	l.gather.records.ConfState(g.id, g.conf, g.confIndex)
-	l.gather.sync = true
+	l.pending.records.ConfState(g.id, g.conf, g.confIndex)
+	l.pending.sync = true
 	g.publishMembers()
-	g.out.Info("members", "voters", nodeIDs(g.conf.GetVoters()), "learners", nodeIDs(g.conf.GetLearners()), "leaving", nodeIDs(g.conf.GetVotersOutgoing()), "index", g.confIndex)
+	g.logger.Info("membership changed", "voters", nodeIDs(g.conf.GetVoters()), "learners", nodeIDs(g.conf.GetLearners()), "leaving", nodeIDs(g.conf.GetVotersOutgoing()), "index", g.confIndex)
 	if c := g.change; c != nil {
 		c.applied = c.applied || c.matches(cc)
 		if c.applied && len(g.conf.GetVotersOutgoing()) == 0 {
@@ -245,15 +241,15 @@ func (l *loop) applyChange(g *group, e *raftpb.Entry) {
 	g.publish()
 }
 
-// changeApplied answers a change that is complete, once the core knows that its
-// entries are applied: until then it allows no other.
+// changeApplied completes a change once the core knows that its entries are applied. The core
+// allows no other change before that.
 func (g *group) changeApplied() {
 	if c := g.change; c != nil && c.last != 0 && g.rn.BasicStatus().Applied >= c.last {
 		g.endChange(nil)
 	}
 }
 
-// endChange answers the membership change under way, if there is one.
+// endChange returns err to the caller of the current membership change, if there is one.
 func (g *group) endChange(err error) {
 	if g.change != nil {
 		g.change.done <- err
@@ -263,16 +259,17 @@ func (g *group) endChange(err error) {
 
 func (g *group) tickChange(now uint64) {
 	if g.change != nil && now >= g.change.deadline {
-		g.endChange(covey.Errorf(covey.Unknown, "shard %d: the change of members takes too long", g.id))
+		g.endChange(covey.Errorf(covey.Unknown, "shard %d: the membership change timed out", g.id))
 	}
 }
 
-// TransferLeader asks the group's leader, if this node is it, to hand over to
-// another voter, and returns at once: Status tells when it has happened. New
-// proposals are refused meanwhile; if the other does not take over within an
-// election timeout, this node leads on. Unavailable if this node does not lead, or
-// if the members changed a moment ago: who has not heard yet that they have cannot
-// campaign. Invalid if the other is no voter.
+// TransferLeader starts transferring leadership from this node to another voter, and returns
+// immediately; Status shows when it is done. New proposals are rejected meanwhile. If the other
+// node does not take over within an election timeout, this node remains the leader.
+//
+// It returns Invalid if to is not a voter. It returns Unavailable if this node is not the leader,
+// or if the membership has just changed, because a node that has not seen the change cannot
+// campaign.
 func (h *Host) TransferLeader(ctx context.Context, id covey.ShardID, to covey.NodeID) error {
 	g, err := h.group(id)
 	if err != nil {
@@ -282,13 +279,13 @@ func (h *Host) TransferLeader(ctx context.Context, id covey.ShardID, to covey.No
 	ask := func(l *loop) {
 		switch {
 		case g.dead:
-			done <- g.refuse(refusedStopped, "stopped")
-		case !g.leads:
-			done <- g.dropped()
-		case !g.votes(to):
-			done <- covey.Errorf(covey.Invalid, "shard %d: node %s is no voter", id, to)
+			done <- g.reject(rejectedStopped, "stopped")
+		case !g.isLeader:
+			done <- g.dropReason()
+		case !g.isVoter(to):
+			done <- covey.Errorf(covey.Invalid, "shard %d: node %s is not a voter", id, to)
 		case l.ticks-g.confAt <= 2*uint64(h.cfg.HeartbeatTicks):
-			done <- covey.Errorf(covey.Unavailable, "shard %d: its members have changed just now", id)
+			done <- covey.Errorf(covey.Unavailable, "shard %d: its membership has just changed", id)
 		default:
 			l.guard(g, func() { g.rn.TransferLeader(uint64(to)) })
 			l.mark(g)
@@ -296,7 +293,7 @@ func (h *Host) TransferLeader(ctx context.Context, id covey.ShardID, to covey.No
 		}
 	}
 	if !h.events.put(call{g, done, ask}) {
-		return g.refuse(refusedStopping, "stopping")
+		return g.reject(rejectedStopping, "stopping")
 	}
 	select {
 	case err := <-done:
@@ -306,7 +303,7 @@ func (h *Host) TransferLeader(ctx context.Context, id covey.ShardID, to covey.No
 	}
 }
 
-func (g *group) votes(node covey.NodeID) bool {
+func (g *group) isVoter(node covey.NodeID) bool {
 	for _, v := range g.conf.GetVoters() {
 		if v == uint64(node) {
 			return true
@@ -315,33 +312,31 @@ func (g *group) votes(node covey.NodeID) bool {
 	return false
 }
 
-// handOver gives leadership to the voter that has most of the log, if there is
-// one that answers.
-func (g *group) handOver() {
-	if to := g.heir(); g.leads && to != 0 {
+// transferLeadership transfers leadership to the best successor, if there is one.
+func (g *group) transferLeadership() {
+	if to := g.bestSuccessor(); g.isLeader && to != 0 {
 		g.rn.TransferLeader(to)
 	}
 }
 
-// spared reports whether the voters that answer this leader are a majority without it.
-func (g *group) spared(now uint64) bool {
+// quorumWithoutSelf reports whether the other responding voters form a majority.
+func (g *group) quorumWithoutSelf(now uint64) bool {
 	n := 0
 	for _, v := range g.conf.GetVoters() {
-		if g.answeredWithin(covey.NodeID(v), now, 2*g.h.cfg.ElectionTicks) { // this node does not answer itself
+		if g.respondedWithin(covey.NodeID(v), now, 2*g.h.cfg.ElectionTicks) { // never true of this node
 			n++
 		}
 	}
 	return n > len(g.conf.GetVoters())/2
 }
 
-// heir returns the voter fittest to lead instead of this node, 0 if there is
-// none.
-func (g *group) heir() uint64 {
-	var heir, match uint64
+// bestSuccessor returns the responding voter with the longest log, or 0 if there is none.
+func (g *group) bestSuccessor() uint64 {
+	var best, match uint64
 	g.rn.WithProgress(func(id uint64, typ raft.ProgressType, pr tracker.Progress) {
 		if id != uint64(g.h.cfg.Node) && typ == raft.ProgressTypePeer && pr.RecentActive && pr.Match >= match {
-			heir, match = id, pr.Match
+			best, match = id, pr.Match
 		}
 	})
-	return heir
+	return best
 }

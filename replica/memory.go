@@ -10,17 +10,18 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Entries are in memory from their arrival until the log has them. Limits per group do not bound
-// that for the node, so the host also counts over all groups. When it is short of memory it first
-// delays new proposals, then drops entries from other leaders, which send them again. Heartbeats,
-// votes and small commands still pass, so leaders stay leaders and mail can still be deleted.
+// Entries stay in memory from their arrival until they are in the log. Per-group limits do not
+// bound the total, so the host also counts across all groups. When it is short of memory it first
+// delays new proposals, then drops entries from other leaders, which resend them. Heartbeats, votes
+// and small commands still pass, so leaders keep their leadership and mail can still be deleted.
 
 // smallCommand is the size up to which a command or message is exempt from the node-wide limits.
 const smallCommand = 4 << 10
 
-// bulky reports whether size bytes for the group count against the node-wide limits. The groups
-// of Config.Forward never do: the cluster is administered through them.
-func (g *group) bulky(size int64) bool {
+// countsAgainstLimits reports whether a command or message of this size is subject to the node-wide
+// limits. The groups in Config.Forward are exempt, because the cluster is administered through
+// them.
+func (g *group) countsAgainstLimits(size int64) bool {
 	return size > smallCommand && !slices.Contains(g.h.cfg.Forward, g.id)
 }
 
@@ -29,11 +30,12 @@ func (h *Host) canBuffer(size int64) bool {
 	return h.proposed.Load()+size <= h.cfg.MaxNodeProposalBytes && h.unwritten.Load() <= h.cfg.MaxInboundBytes/4*3
 }
 
-// awaitBuffer waits until the node has memory for a proposal, at most two election timeouts. The
-// buffers empty with each write of the log, and a rejected chunk would cost its whole message.
+// awaitBuffer waits up to two election timeouts until the node has memory for a proposal. Waiting
+// is worthwhile: every log write frees buffers, and one rejected chunk would fail its whole
+// message.
 func (g *group) awaitBuffer(ctx context.Context, size int64) error {
 	h := g.h
-	if !g.bulky(size) || h.canBuffer(size) {
+	if !g.countsAgainstLimits(size) || h.canBuffer(size) {
 		return nil
 	}
 	const checksPerTick = 10
@@ -41,7 +43,7 @@ func (g *group) awaitBuffer(ctx context.Context, size int64) error {
 	defer check.Stop()
 	for range 2 * h.cfg.ElectionTicks * checksPerTick {
 		select {
-		case <-ctx.Done(): // Unknown, as when the command had been taken: the caller tries again
+		case <-ctx.Done(): // Unknown, as for an accepted command, so that the caller retries
 			return covey.Errorf(covey.Unknown, "propose to shard %d: wait for replication buffers: %w", g.id, ctx.Err())
 		case <-check.C:
 		}
@@ -49,18 +51,18 @@ func (g *group) awaitBuffer(ctx context.Context, size int64) error {
 			return nil
 		}
 	}
-	return g.refuse(refusedQueue, "the node's replication buffers are full")
+	return g.reject(rejectedQueue, "the node's replication buffers are full")
 }
 
-// shedInbound drops the bulky messages from those of a peer if the node has no memory for all.
-// It returns the rest and their size.
-func (h *Host) shedInbound(messages []arrival, size int64) ([]arrival, int64) {
+// shedInbound drops a peer's large messages if the node lacks the memory for all of them. It
+// returns the remaining messages and their size.
+func (h *Host) shedInbound(messages []inboundMessage, size int64) ([]inboundMessage, int64) {
 	if h.inbound.Load()+h.unwritten.Load()+size <= h.cfg.MaxInboundBytes/8*7 {
 		return messages, size
 	}
-	messages = slices.DeleteFunc(messages, func(a arrival) bool {
+	messages = slices.DeleteFunc(messages, func(a inboundMessage) bool {
 		n := messageBytes(a.Message)
-		if !a.group.bulky(n) {
+		if !a.group.countsAgainstLimits(n) {
 			return false
 		}
 		size -= n

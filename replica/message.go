@@ -13,45 +13,43 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// A Message is one message of a group to the same group on another node: one of
-// Raft's, a command for the leader to propose, or what became of that.
+// A Message is sent between two replicas of a group. It is a Raft message, a forwarded proposal, or
+// the answer to one.
 type Message struct {
 	Group    covey.ShardID
-	Message  *raftpb.Message // shared with the log's cache: not to be changed; nil: one of the others
+	Message  *raftpb.Message // read-only, because it is shared with the log's cache
 	Proposal *Proposal
 	Answer   *Answer
 
-	// Since tells the lives of a replica apart: the index of the membership change
-	// in this term that made the follower a member, 0 for none. The leader says it,
-	// the follower repeats it.
+	// Since distinguishes the incarnations of a replica. It is the index of the membership change
+	// that added the follower in this term, or 0. The leader sets it and the follower echoes it.
 	Since uint64
 }
 
-// A Proposal asks the leader of a term to propose a command for another member.
+// A Proposal asks the leader of a term to propose a command on behalf of a follower.
 type Proposal struct {
 	Term uint64
-	Data []byte // of the entry, see the package comment
+	Data []byte // the entry's data; see the package comment
 }
 
-// An Answer tells what became of a Proposal.
+// An Answer is the leader's response to a Proposal.
 type Answer struct {
 	Term  uint64
 	Nonce uint64     // of the proposal's entry
-	Index uint64     // of that entry in the log; 0: refused
-	Kind  covey.Kind // why it was refused
-	Text  string     // the same, for the log and the operator
+	Index uint64     // log index of that entry, or 0 if it was rejected
+	Kind  covey.Kind // reason for a rejection
+	Text  string     // the reason as text, for logs
 }
 
-// The encoding of messages, version 1: one octet version; then for each message
-// one octet kind (1 Raft, 2 proposal, 3 answer), group, and
+// Message encoding, version 1: a version byte; then for each message a kind byte (1 Raft, 2
+// proposal, 3 answer), the group, and by kind:
 //
-//	1  since; length and octets of the protocol buffer raftpb.Message, without
-//	   its entries; how many those are; and for each its type, term, index, and
-//	   length and octets of its data
-//	2  term; length and octets of the data
-//	3  term; nonce, 8 octets; index; kind, one octet; length and octets of the text
+//	1  since; the length-prefixed raftpb.Message protocol buffer without its entries;
+//	   the number of entries; for each entry its type, term, index and length-prefixed data
+//	2  term; length-prefixed data
+//	3  term; nonce (8 bytes); index; error kind (1 byte); length-prefixed text
 //
-// with numbers as internal/wire writes them.
+// Numbers are encoded as in internal/wire.
 const (
 	messagesVersion = 1
 
@@ -61,20 +59,20 @@ const (
 
 	maxAnswerText = 512
 
-	// frameBytes is about how much goes into one frame. A frame may be longer by
-	// one message, of up to MaxCommand.
+	// frameBytes is the target size of a frame. A frame may exceed it by one message of up to
+	// MaxCommand bytes.
 	frameBytes = 1 << 20
 
-	// copyBelow is the length below which data is copied rather than referred to.
+	// copyBelow is the size below which data is copied instead of referenced.
 	copyBelow = 1 << 10
 )
 
-// An encoder puts parts together. What is long is not copied.
+// An encoder builds a frame as a list of parts, so that large data need not be copied.
 type encoder struct {
-	parts [][]byte
-	from  int    // of the next part in small
-	small []byte // what is not long
-	long  int    // octets of what is
+	parts      [][]byte
+	from       int    // offset in small at which the next part starts
+	small      []byte // headers and copied data
+	referenced int    // total size of the referenced data
 }
 
 func (e *encoder) data(p []byte) {
@@ -85,10 +83,10 @@ func (e *encoder) data(p []byte) {
 	}
 	e.cut()
 	e.parts = append(e.parts, p)
-	e.long += len(p)
+	e.referenced += len(p)
 }
 
-// cut ends a part.
+// cut ends the current part.
 func (e *encoder) cut() {
 	if n := len(e.small); n > e.from {
 		e.parts = append(e.parts, e.small[e.from:n:n])
@@ -96,14 +94,13 @@ func (e *encoder) cut() {
 	}
 }
 
-// EncodeMessages encodes messages, at least one and as many as make a frame of
-// sensible length, and returns the others. The parts of the frame are to be joined,
-// for ParseMessages. They refer to data of the messages, which must not be changed
-// any more.
+// EncodeMessages encodes at least one message, and as many as fit in a frame, and returns the rest.
+// The concatenated parts form the input for ParseMessages. They reference the messages' data, which
+// must not be modified afterwards.
 func EncodeMessages(messages []Message) (parts [][]byte, rest []Message, err error) {
 	e := encoder{small: append(make([]byte, 0, 512), messagesVersion)}
 	for i, m := range messages {
-		if i > 0 && e.long+len(e.small) >= frameBytes {
+		if i > 0 && e.referenced+len(e.small) >= frameBytes {
 			rest = messages[i:]
 			break
 		}
@@ -132,7 +129,7 @@ func (e *encoder) message(m Message) error {
 		b = binary.LittleEndian.AppendUint64(b, a.Nonce)
 		b = wire.AppendUint(b, a.Index)
 		b = append(b, byte(a.Kind))
-		e.small = wire.AppendBytes(b, cutText(a.Text))
+		e.small = wire.AppendBytes(b, truncateText(a.Text))
 	}
 	return nil
 }
@@ -160,16 +157,15 @@ func (e *encoder) raft(m *raftpb.Message) error {
 	return nil
 }
 
-// AppendSnapshotRequest appends the encoding of a request for
-// ParseSnapshotRequest: group, id in 8 octets, chunk.
+// AppendSnapshotRequest appends the encoding of req: group, ID (8 bytes) and chunk.
 func AppendSnapshotRequest(b []byte, req SnapshotRequest) []byte {
 	b = wire.AppendUint(b, uint64(req.Group))
 	b = binary.LittleEndian.AppendUint64(b, req.ID)
 	return wire.AppendUint(b, req.Chunk)
 }
 
-// ParseSnapshotRequest decodes what AppendSnapshotRequest made; Corrupt if it is
-// something else.
+// ParseSnapshotRequest decodes the output of AppendSnapshotRequest. It returns Corrupt for
+// malformed input.
 func ParseSnapshotRequest(b []byte) (SnapshotRequest, error) {
 	r := wire.NewReader(b)
 	id := r.Uint()
@@ -183,15 +179,15 @@ func ParseSnapshotRequest(b []byte) (SnapshotRequest, error) {
 	return req, nil
 }
 
-func cutText(s string) string { return s[:min(len(s), maxAnswerText)] }
+func truncateText(s string) string { return s[:min(len(s), maxAnswerText)] }
 
-// ParseMessages decodes what EncodeMessages made; Corrupt if it is something else.
-// The length of b bounds what it takes in memory: an entry has at least four
-// octets. The messages refer to b, which must not be changed any more.
+// ParseMessages decodes the output of EncodeMessages. It returns Corrupt for malformed input.
+// Memory use is proportional to len(b), because an entry takes at least four bytes. The messages
+// reference b, which must not be modified afterwards.
 func ParseMessages(b []byte) ([]Message, error) {
 	r := wire.NewReader(b)
 	if v := r.Byte(); v != messagesVersion {
-		return nil, covey.Errorf(covey.Corrupt, "messages of version %d, this program reads version %d", v, messagesVersion)
+		return nil, covey.Errorf(covey.Corrupt, "messages have version %d, but this binary reads version %d", v, messagesVersion)
 	}
 	var messages []Message
 	for r.Len() > 0 && r.Err() == nil {
@@ -222,9 +218,9 @@ func parseMessage(r *wire.Reader) (Message, error) {
 	case kindProposal:
 		m.Proposal = &Proposal{Term: r.Uint(), Data: r.Bytes()}
 	case kindAnswer:
-		m.Answer = &Answer{Term: r.Uint(), Nonce: r.Uint64(), Index: r.Uint(), Kind: covey.Kind(r.Byte()), Text: cutText(r.String())}
+		m.Answer = &Answer{Term: r.Uint(), Nonce: r.Uint64(), Index: r.Uint(), Kind: covey.Kind(r.Byte()), Text: truncateText(r.String())}
 	default:
-		r.Fail("kind of message")
+		r.Fail("message kind")
 	}
 	return m, r.Err()
 }
@@ -232,7 +228,7 @@ func parseMessage(r *wire.Reader) (Message, error) {
 func parseRaft(r *wire.Reader, m *Message) error {
 	head := r.Bytes()
 	if r.Err() != nil {
-		return nil // its caller sees it
+		return nil // the caller checks r.Err
 	}
 	m.Message = &raftpb.Message{}
 	if err := proto.Unmarshal(head, m.Message); err != nil {
@@ -240,7 +236,7 @@ func parseRaft(r *wire.Reader, m *Message) error {
 	}
 	n := r.Count(4)
 	if len(m.Message.GetEntries()) > 0 {
-		r.Fail("entries in the head of a message")
+		r.Fail("entries in a message header")
 	}
 	if n == 0 || r.Err() != nil {
 		return nil
@@ -252,23 +248,23 @@ func parseRaft(r *wire.Reader, m *Message) error {
 	return nil
 }
 
-// A wholeEntry is an entry in one piece of memory.
-type wholeEntry struct {
+// An entryStorage holds an entry and its pointer fields in one allocation.
+type entryStorage struct {
 	entry       raftpb.Entry
 	typ         raftpb.EntryType
 	term, index uint64
 }
 
-// parseEntry decodes an entry. Short data is copied: the log keeps entries for a
-// while, and would keep all of the frame with each.
+// parseEntry decodes an entry. Small data is copied, because the log caches entries and each would
+// otherwise keep the whole frame alive.
 func parseEntry(r *wire.Reader) *raftpb.Entry {
 	typ := r.Uint()
 	if typ > math.MaxInt32 {
-		r.Fail("type of entry")
+		r.Fail("entry type")
 	}
-	e := &wholeEntry{typ: raftpb.EntryType(typ), term: r.Uint(), index: r.Uint()}
+	e := &entryStorage{typ: raftpb.EntryType(typ), term: r.Uint(), index: r.Uint()}
 	e.entry.Term, e.entry.Index = &e.term, &e.index
-	if typ != 0 { // else it is a normal one, which need not be said
+	if typ != 0 { // EntryNormal is the default
 		e.entry.Type = &e.typ
 	}
 	if data := r.Bytes(); len(data) < copyBelow {

@@ -104,7 +104,7 @@ func TestMessagesRefused(t *testing.T) {
 		"no raftpb":      {1, kindRaft, 0, 0, 2, 0xff, 0xff},
 		"entries twice":  {1, kindRaft, 0, 0, 2, 0x3a, 0, 0},
 		"many entries":   {1, kindRaft, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f},
-		"type of entry":  {1, kindRaft, 0, 0, 0, 1, 0xff, 0xff, 0xff, 0xff, 0x0f, 1, 1, 0},
+		"entry type":     {1, kindRaft, 0, 0, 0, 1, 0xff, 0xff, 0xff, 0xff, 0x0f, 1, 1, 0},
 		"answer cut off": {1, kindAnswer, 0, 1, 1, 2, 3},
 	} {
 		_, err := ParseMessages(b)

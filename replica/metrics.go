@@ -2,10 +2,10 @@ package replica
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Metrics counts what a Host does. One belongs to one Host.
+// Metrics holds the metrics of one Host.
 type Metrics struct {
 	proposals      prometheus.Counter
-	refusals       *prometheus.CounterVec
+	rejections     *prometheus.CounterVec
 	batchEntries   prometheus.Histogram
 	batchBytes     prometheus.Histogram
 	syncSeconds    prometheus.Histogram
@@ -20,20 +20,20 @@ type Metrics struct {
 	copyBytes      *prometheus.CounterVec
 }
 
-// Why a proposal or a read was refused.
+// Reasons for rejecting a proposal or a read.
 const (
-	refusedQueue     = "queue"      // too many wait already
-	refusedBacklog   = "backlog"    // too much is in the log and not committed
-	refusedNoLeader  = "no_leader"  // the group has none
-	refusedElsewhere = "elsewhere"  // another node leads
-	refusedDiskFull  = "disk_full"  // the log has no room
-	refusedStopping  = "stopping"   // the host stops
-	refusedStopped   = "stopped"    // the group has stopped
-	refusedTimeout   = "no_quorum"  // nobody answered in time
-	refusedOverlaid  = "overridden" // another leader's entry took its place
+	rejectedQueue       = "queue"      // too many are pending
+	rejectedBacklog     = "backlog"    // too many uncommitted entries
+	rejectedNoLeader    = "no_leader"  // the group has no leader
+	rejectedNotLeader   = "elsewhere"  // another node is the leader
+	rejectedDiskFull    = "disk_full"  // the log is out of disk space
+	rejectedStopping    = "stopping"   // the host is stopping
+	rejectedStopped     = "stopped"    // the group has stopped
+	rejectedTimeout     = "no_quorum"  // no quorum responded in time
+	rejectedOverwritten = "overridden" // overwritten by another leader's entry
 )
 
-// NewMetrics makes collectors that count from zero.
+// NewMetrics returns a new set of metrics.
 func NewMetrics() *Metrics {
 	name := func(n, help string) prometheus.Opts {
 		return prometheus.Opts{Namespace: "covey", Subsystem: "replica", Name: n, Help: help}
@@ -51,35 +51,35 @@ func NewMetrics() *Metrics {
 		})
 	}
 	return &Metrics{
-		proposals: counter("proposals_total", "Commands handed to Raft by this node."),
-		refusals: prometheus.NewCounterVec(prometheus.CounterOpts(
-			name("refusals_total", "Proposals and reads that were refused, by reason.")), []string{"reason"}),
-		batchEntries: histogram("batch_entries", "Entries of all groups in one write of the log.",
+		proposals: counter("proposals_total", "Commands proposed to Raft by this node."),
+		rejections: prometheus.NewCounterVec(prometheus.CounterOpts(
+			name("refusals_total", "Rejected proposals and reads, by reason.")), []string{"reason"}),
+		batchEntries: histogram("batch_entries", "Entries per log write, across all groups.",
 			prometheus.ExponentialBuckets(1, 2, 12)),
-		batchBytes: histogram("batch_bytes", "Bytes in one write of the log.",
+		batchBytes: histogram("batch_bytes", "Bytes per log write.",
 			prometheus.ExponentialBuckets(256, 4, 10)),
-		syncSeconds: histogram("sync_seconds", "Duration of a write of the log with its fsync.",
+		syncSeconds: histogram("sync_seconds", "Duration of a log write, including fsync.",
 			prometheus.ExponentialBuckets(0.0001, 2, 16)),
-		applySeconds: histogram("apply_seconds", "Duration of applying what was committed at once.",
+		applySeconds: histogram("apply_seconds", "Time to apply one batch of committed entries.",
 			prometheus.ExponentialBuckets(0.00001, 4, 10)),
 		checkpoints: prometheus.NewCounterVec(prometheus.CounterOpts(
-			name("checkpoints_total", "Checkpoints of state machines, by outcome.")), []string{"outcome"}),
-		leaderChanges:  counter("leader_changes_total", "Changes of the leader as seen here, over all groups."),
-		applyQueue:     gauge("apply_queue_entries", "Entries committed and not yet applied, over all groups."),
-		waiting:        gauge("waiting_proposals", "Proposals not yet answered, over all groups."),
-		inboundDropped: counter("inbound_dropped_total", "Messages of peers that were dropped because too many waited or they made no sense."),
+			name("checkpoints_total", "State machine checkpoints, by outcome.")), []string{"outcome"}),
+		leaderChanges:  counter("leader_changes_total", "Leader changes seen by this node, across all groups."),
+		applyQueue:     gauge("apply_queue_entries", "Committed entries not yet applied, across all groups."),
+		waiting:        gauge("waiting_proposals", "Pending proposals, across all groups."),
+		inboundDropped: counter("inbound_dropped_total", "Peer messages dropped because they were invalid or the queue was full."),
 		copies: prometheus.NewCounterVec(prometheus.CounterOpts(
-			name("copies_total", "Copies of a state that were to come from a leader, by outcome.")), []string{"outcome"}),
+			name("copies_total", "Snapshots fetched from a leader, by outcome.")), []string{"outcome"}),
 		copyBytes: prometheus.NewCounterVec(prometheus.CounterOpts(
-			name("copy_bytes_total", "Bytes of such copies that were sent and received.")), []string{"direction"}),
-		stopped: gauge("stopped_groups", "Groups that take no part any more because of a fault."),
+			name("copy_bytes_total", "Snapshot bytes sent and received.")), []string{"direction"}),
+		stopped: gauge("stopped_groups", "Groups that have stopped on this node because of an error."),
 	}
 }
 
-// Collectors returns everything that is to be registered.
+// Collectors returns the collectors to register.
 func (m *Metrics) Collectors() []prometheus.Collector {
 	return []prometheus.Collector{
-		m.proposals, m.refusals, m.batchEntries, m.batchBytes, m.syncSeconds, m.applySeconds, m.checkpoints,
+		m.proposals, m.rejections, m.batchEntries, m.batchBytes, m.syncSeconds, m.applySeconds, m.checkpoints,
 		m.leaderChanges, m.applyQueue, m.waiting, m.inboundDropped, m.stopped, m.copies, m.copyBytes,
 	}
 }

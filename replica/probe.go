@@ -13,13 +13,14 @@ import (
 // errProbing tells ProbeVoters to check again in a moment.
 var errProbing = errors.New("waiting for the voters to respond")
 
-// ProbeVoters returns Unavailable if the changes would take the vote from a node that
-// responds while a voter that stays is silent. ChangeMembers allows that as long as a
-// majority is left, but the group would be one failure closer to losing its quorum.
+// ProbeVoters returns Unavailable if the changes would remove the vote of a responding node while a
+// remaining voter is silent. ChangeMembers allows that as long as a majority is left, but the group
+// would be one failure closer to losing its quorum.
 //
-// Only responses after the call count, because a node that died a moment ago has responded
-// recently. So the call takes about one heartbeat if a voter is to leave, and an election
-// timeout if one that stays is silent. It is also Unavailable if this node does not lead.
+// Only responses after the call count, because a node that died a moment ago has also responded
+// recently. The call therefore takes about one heartbeat if a voter is to leave, and an election
+// timeout if a remaining voter is silent. It also returns Unavailable if this node is not the
+// leader.
 func (h *Host) ProbeVoters(ctx context.Context, id covey.ShardID, changes []MemberChange) error {
 	g, err := h.group(id)
 	if err != nil {
@@ -53,15 +54,15 @@ func (h *Host) ProbeVoters(ctx context.Context, id covey.ShardID, changes []Memb
 			return covey.Errorf(covey.Unavailable, "probe voters of shard %d: %w", id, err)
 		}
 	}
-	return g.refuse(refusedStopping, "stopping")
+	return g.reject(rejectedStopping, "stopping")
 }
 
-// probeVoters judges a change by the responses since a tick.
+// probeVoters checks a change against the responses received since the tick from.
 func (g *group) probeVoters(cc *raftpb.ConfChangeV2, from, now uint64) error {
-	if g.dead || !g.leads {
+	if g.dead || !g.isLeader {
 		return covey.Errorf(covey.Unavailable, "shard %d: this node is not the leader", g.id)
 	}
-	responded := func(id uint64) bool { return id == uint64(g.h.cfg.Node) || g.lastAnswer[covey.NodeID(id)] >= from }
+	responded := func(id uint64) bool { return id == uint64(g.h.cfg.Node) || g.lastResponse[covey.NodeID(id)] >= from }
 	after := g.votersAfter(cc)
 	var silent, leaving covey.NodeID
 	for id := range after {

@@ -25,29 +25,29 @@ func appendFrame(b []byte, node covey.NodeID, nonce uint64, cmd []byte) []byte {
 // splitFrame is the inverse of appendFrame; cmd aliases data.
 func splitFrame(data []byte) (node covey.NodeID, nonce uint64, cmd []byte, err error) {
 	if len(data) <= frameSize {
-		return 0, 0, nil, covey.Errorf(covey.Corrupt, "entry of %d octets is no command", len(data))
+		return 0, 0, nil, covey.Errorf(covey.Corrupt, "entry of %d bytes is too short for a command", len(data))
 	}
 	return covey.NodeID(binary.LittleEndian.Uint64(data)), binary.LittleEndian.Uint64(data[8:]), data[frameSize:], nil
 }
 
-// A proposal is a command whose caller waits. Whoever takes it out of
-// group.waiting answers it, so it is answered once.
+// A proposal is a command with a waiting caller. The code that removes it from group.waiting sends
+// its result, so the caller gets exactly one.
 type proposal struct {
 	group *group
 	nonce uint64
-	terms              // on which it is proposed
-	size  int64        // of the entry's data
-	done  chan outcome // holds one
-	data  *[]byte      // the entry's, until the loop has stepped or dropped it; of Host.frames
+	proposalOptions
+	size int64        // of the entry's data
+	done chan outcome // buffered
+	data *[]byte      // entry data from Host.frames, until it is stepped or dropped
 
-	retryAt uint64 // tick at which the leader is asked again; of the loop
+	retryAt uint64 // tick at which it is forwarded again; owned by the loop
 
 	// Guarded by group.mu.
-	stepped  bool         // the core took it, or it was sent to the leader: from now on it may be committed
-	leader   covey.NodeID // that it was sent to; 0: to none
-	term     uint64       // in which it can be in the log, and no other; 0: not known yet
+	stepped  bool         // passed to the core or the leader, so it may be committed
+	leader   covey.NodeID // the node it was forwarded to, or 0
+	term     uint64       // the only term in which it can be logged; 0 if unknown
 	index    uint64       // of its entry, once known
-	deadline uint64       // tick at which its fate, with the leader lost or silent, counts as unknown; 0 for none
+	deadline uint64       // tick at which the outcome becomes Unknown if the leader is lost or silent; 0 for never
 }
 
 type outcome struct {
@@ -55,51 +55,47 @@ type outcome struct {
 	err   error
 }
 
-// terms say how a command is proposed.
-type terms struct {
-	only   uint64 // the term in which this node must lead; 0: any
-	settle bool   // it goes to the leader from any member, and waits until its fate is certain
+// proposalOptions control how a command is proposed.
+type proposalOptions struct {
+	requiredTerm uint64 // the term in which this node must be the leader; 0 for any
+	exactlyOnce  bool   // forward from any member, and wait until the outcome is certain
 }
 
-// Propose has cmd applied on every replica of the group and returns what this
-// node's state machine returned for it. It blocks until then, or until ctx ends.
-// cmd is the caller's again when it returns.
+// Propose replicates cmd to the group and returns the result from this node's state machine. It
+// blocks until then or until ctx ends, and does not retain cmd. In a group listed in
+// Config.Forward, a follower forwards the command to the leader.
 //
-// In a group of Config.Forward, a member that does not lead has the leader
-// propose the command, and returns the result when it is applied here.
-//
-// Of the errors, Unavailable and DiskFull say that the command was not and will
-// not be applied: another node leads or none does (ErrNotLeading), too much
-// waits already, the disk is full, the host stops. Unknown says that it may yet
-// be applied: ctx ended, or the leader was lost on the way, or a copy of the state
-// came from another node that may contain it. Internal: the group
-// stopped over a fault while the command was under way. NotFound: no such group
-// here. TooBig: longer than MaxCommand.
+// Errors:
+//   - Unavailable or DiskFull: the command was not applied and never will be. This node is not the
+//     leader (ErrNotLeading), too much is pending, the disk is full, or the host is stopping.
+//   - Unknown: the command may still be applied. ctx ended, the leader was lost, or a snapshot that
+//     may contain the command was installed.
+//   - Internal: the group failed while the command was in flight.
+//   - NotFound: the group is not on this node.
+//   - TooBig: cmd is longer than MaxCommand.
 func (h *Host) Propose(ctx context.Context, id covey.ShardID, cmd []byte) (any, error) {
-	return h.propose(ctx, id, cmd, terms{})
+	return h.propose(ctx, id, cmd, proposalOptions{})
 }
 
-// ProposeOnce proposes a command that must not be proposed again after an unknown outcome,
-// since it would then be done twice. Any member of any group takes it, as in the groups of
-// Config.Forward. If the leader is lost on the way, ProposeOnce waits until the command is
-// applied, or can never be: when an entry of a later term is applied, no older entry follows.
-// So Unknown is rare. It means that ctx ended, that the host stops, or that the state was
-// replaced by a copy.
+// ProposeOnce proposes a command that is not idempotent, and so cannot be retried after an unknown
+// outcome. Any member of any group accepts it and forwards it to the leader. If the leader is lost,
+// ProposeOnce waits until the command is applied or an entry of a later term is, after which the
+// command never can be. Unknown is therefore rare: it means that ctx ended, the host is stopping,
+// or a snapshot replaced the state.
 func (h *Host) ProposeOnce(ctx context.Context, id covey.ShardID, cmd []byte) (any, error) {
-	return h.propose(ctx, id, cmd, terms{settle: true})
+	return h.propose(ctx, id, cmd, proposalOptions{exactlyOnce: true})
 }
 
-// ProposeIn is Propose for what this node does as the leader of a term: it is
-// Unavailable, and nothing is proposed anywhere, unless the node leads the group in
-// that very term when its turn comes.
+// ProposeIn is like Propose, but fenced: unless this node is the leader in exactly the given term
+// when the command is processed, it proposes nothing and returns Unavailable.
 func (h *Host) ProposeIn(ctx context.Context, id covey.ShardID, term uint64, cmd []byte) (any, error) {
 	if term == 0 {
-		return nil, covey.Errorf(covey.Invalid, "propose to shard %d: in no term", id)
+		return nil, covey.Errorf(covey.Invalid, "propose to shard %d: term is 0", id)
 	}
-	return h.propose(ctx, id, cmd, terms{only: term})
+	return h.propose(ctx, id, cmd, proposalOptions{requiredTerm: term})
 }
 
-func (h *Host) propose(ctx context.Context, id covey.ShardID, cmd []byte, on terms) (any, error) {
+func (h *Host) propose(ctx context.Context, id covey.ShardID, cmd []byte, opts proposalOptions) (any, error) {
 	g, err := h.group(id)
 	if err != nil {
 		return nil, err
@@ -108,7 +104,7 @@ func (h *Host) propose(ctx context.Context, id covey.ShardID, cmd []byte, on ter
 		return nil, covey.Errorf(covey.Invalid, "propose to shard %d: empty command", id)
 	}
 	if len(cmd) > MaxCommand {
-		return nil, covey.Errorf(covey.TooBig, "propose to shard %d: %d octets, at most %d", id, len(cmd), MaxCommand)
+		return nil, covey.Errorf(covey.TooBig, "propose to shard %d: command of %d bytes exceeds the limit of %d", id, len(cmd), MaxCommand)
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, covey.Errorf(covey.Unavailable, "propose to shard %d: %w", id, err)
@@ -116,53 +112,53 @@ func (h *Host) propose(ctx context.Context, id covey.ShardID, cmd []byte, on ter
 	if err := g.awaitBuffer(ctx, int64(len(cmd))); err != nil {
 		return nil, err
 	}
-	p, err := g.admit(cmd, on)
+	p, err := g.admit(cmd, opts)
 	if err != nil {
 		return nil, err
 	}
 	if !h.events.put(p) {
-		g.answer(p, nil, g.refuse(refusedStopping, "stopping"))
+		g.finish(p, nil, g.reject(rejectedStopping, "stopping"))
 	}
 	select {
 	case o := <-p.done:
 		return o.value, o.err
 	case <-ctx.Done():
-		g.answer(p, nil, covey.Errorf(covey.Unknown, "propose to shard %d: %w", id, ctx.Err()))
+		g.finish(p, nil, covey.Errorf(covey.Unknown, "propose to shard %d: %w", id, ctx.Err()))
 		o := <-p.done
 		return o.value, o.err
 	}
 }
 
-// ErrNotLeading is wrapped in an error of kind Unavailable if another node leads the group, or
-// none does at the moment. The same command may succeed soon.
-var ErrNotLeading = errors.New("this node does not lead")
+// ErrNotLeading is wrapped in an Unavailable error if another node is the leader or there is no
+// leader. A retry may succeed soon.
+var ErrNotLeading = errors.New("this node is not the leader")
 
-// refuse counts a refusal and makes its error: nothing was done.
-func (g *group) refuse(reason, text string) error {
-	g.h.refused(reason)
+// reject counts a rejection and returns an Unavailable error.
+func (g *group) reject(reason, text string) error {
+	g.h.countRejection(reason)
 	return covey.Errorf(covey.Unavailable, "shard %d: %s", g.id, text)
 }
 
-// admit lets a proposal in if there is room.
-func (g *group) admit(cmd []byte, on terms) (*proposal, error) {
+// admit registers a proposal if the limits allow it.
+func (g *group) admit(cmd []byte, opts proposalOptions) (*proposal, error) {
 	switch {
 	case g.h.stopping.Load():
-		return nil, g.refuse(refusedStopping, "stopping")
+		return nil, g.reject(rejectedStopping, "stopping")
 	case g.h.full.Load():
-		g.h.refused(refusedDiskFull)
-		return nil, covey.Errorf(covey.DiskFull, "shard %d: the log has no room", g.id)
+		g.h.countRejection(rejectedDiskFull)
+		return nil, covey.Errorf(covey.DiskFull, "shard %d: no disk space for the log", g.id)
 	}
-	p := &proposal{group: g, nonce: g.h.nonce.Add(1), terms: on, done: make(chan outcome, 1), size: int64(frameSize + len(cmd))}
+	p := &proposal{group: g, nonce: g.h.nonce.Add(1), proposalOptions: opts, done: make(chan outcome, 1), size: int64(frameSize + len(cmd))}
 	p.data = g.h.frames.Get(int(p.size))
 	*p.data = appendFrame((*p.data)[:0], g.h.cfg.Node, p.nonce, cmd)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.err != nil {
-		g.h.refused(refusedStopped)
+		g.h.countRejection(rejectedStopped)
 		return nil, covey.Errorf(covey.Unavailable, "shard %d has stopped: %w", g.id, g.err)
 	}
 	if len(g.waiting) >= g.h.cfg.MaxProposals || g.waitingBytes+p.size > g.h.cfg.MaxProposalBytes {
-		return nil, g.refuse(refusedQueue, "too many proposals wait")
+		return nil, g.reject(rejectedQueue, "too many pending proposals")
 	}
 	g.waiting[p.nonce] = p
 	g.waitingBytes += p.size
@@ -171,14 +167,14 @@ func (g *group) admit(cmd []byte, on terms) (*proposal, error) {
 	return p, nil
 }
 
-// answer ends a proposal, unless it was answered before.
-func (g *group) answer(p *proposal, value any, err error) {
+// finish sends a proposal's result, unless it already has one.
+func (g *group) finish(p *proposal, value any, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.answerLocked(p, value, err)
+	g.finishLocked(p, value, err)
 }
 
-func (g *group) answerLocked(p *proposal, value any, err error) {
+func (g *group) finishLocked(p *proposal, value any, err error) {
 	if g.waiting[p.nonce] != p {
 		return
 	}
@@ -189,10 +185,10 @@ func (g *group) answerLocked(p *proposal, value any, err error) {
 	p.done <- outcome{value, err}
 }
 
-// drop leaves the caller to abandon.
+// drop does nothing; group.abandon fails the caller.
 func (p *proposal) drop(*loop) {}
 
-// handle queues the proposal until the loop has seen all that waits.
+// handle queues the proposal until the loop has handled all pending events.
 func (p *proposal) handle(l *loop) {
 	g := p.group
 	g.proposals = append(g.proposals, p)
@@ -200,18 +196,18 @@ func (p *proposal) handle(l *loop) {
 	l.mark(g)
 }
 
-// stepProposals hands what waits to the core, as many to a message as fit, so
-// that followers get them in one piece too.
+// stepProposals passes the queued proposals to the core in as few messages as possible, so that
+// followers also receive them together.
 func (l *loop) stepProposals(g *group) {
 	g.fence()
-	if !g.leads && g.lead != 0 {
+	if !g.isLeader && g.leader != 0 {
 		l.sendProposals(g)
 	}
 	switch {
-	case len(g.proposals) == 0, !g.leads && g.lead == 0 && g.solo():
-		// A group of one is about to elect itself: wait for it.
+	case len(g.proposals) == 0, !g.isLeader && g.leader == 0 && g.solo():
+		// A sole voter is about to elect itself, so wait.
 		return
-	case g.leads && l.holds() && g.proposalBytes < maxMessageBytes:
+	case g.isLeader && l.shouldDefer() && g.proposalBytes < maxMessageBytes:
 		return
 	}
 	g.proposalBytes = 0
@@ -221,7 +217,7 @@ func (l *loop) stepProposals(g *group) {
 			size += g.proposals[n].size
 			n++
 		}
-		g.stepSome(g.proposals[:n])
+		g.stepBatch(g.proposals[:n])
 		g.release(g.proposals[:n])
 		clear(g.proposals[:n])
 		g.proposals = g.proposals[n:]
@@ -229,31 +225,31 @@ func (l *loop) stepProposals(g *group) {
 	g.proposals = nil
 }
 
-// fence refuses what belongs to a term that this node does not lead.
+// fence rejects proposals that require a term in which this node is not the leader.
 func (g *group) fence() {
-	if !slices.ContainsFunc(g.proposals, func(p *proposal) bool { return p.only != 0 }) {
+	if !slices.ContainsFunc(g.proposals, func(p *proposal) bool { return p.requiredTerm != 0 }) {
 		return
 	}
-	now := g.rn.BasicStatus() // of the very state that the next step meets
+	now := g.rn.BasicStatus() // exactly the state that the next step will see
 	kept := g.proposals[:0]
 	for _, p := range g.proposals {
-		if p.only == 0 || p.only == now.GetTerm() && now.RaftState == raft.StateLeader {
+		if p.requiredTerm == 0 || p.requiredTerm == now.GetTerm() && now.RaftState == raft.StateLeader {
 			kept = append(kept, p)
 			continue
 		}
-		g.answer(p, nil, g.refuse(refusedElsewhere, fmt.Sprintf("not led by this node in term %d", p.only)))
+		g.finish(p, nil, g.reject(rejectedNotLeader, fmt.Sprintf("this node is not the leader in term %d", p.requiredTerm)))
 		g.release([]*proposal{p})
 	}
 	clear(g.proposals[len(kept):])
 	g.proposals = kept
 }
 
-func (g *group) stepSome(proposals []*proposal) {
+func (g *group) stepBatch(proposals []*proposal) {
 	entries := make([]*raftpb.Entry, 0, len(proposals))
 	stepped := make([]*proposal, 0, len(proposals))
 	g.mu.Lock()
 	for _, p := range proposals {
-		if g.waiting[p.nonce] == p { // else its caller has gone
+		if g.waiting[p.nonce] == p { // otherwise the caller has given up
 			p.stepped = true
 			stepped = append(stepped, p)
 			entries = append(entries, &raftpb.Entry{Type: raftpb.EntryNormal.Enum(), Data: *p.data})
@@ -269,12 +265,11 @@ func (g *group) stepSome(proposals []*proposal) {
 		return
 	}
 	for _, p := range stepped {
-		g.answer(p, nil, g.dropped())
+		g.finish(p, nil, g.dropReason())
 	}
 }
 
-// release gives back the memory of proposals that were stepped or never will be:
-// the core copies an entry's data.
+// release frees the buffers of proposals that were stepped or dropped. The core copies entry data.
 func (g *group) release(proposals []*proposal) {
 	for _, p := range proposals {
 		g.h.frames.Put(p.data)
@@ -282,29 +277,29 @@ func (g *group) release(proposals []*proposal) {
 	}
 }
 
-// dropped returns why the core refused a proposal.
-func (g *group) dropped() error {
-	now := g.rn.BasicStatus() // g.leads follows with the next Ready only
+// dropReason returns the error for a proposal that the core dropped.
+func (g *group) dropReason() error {
+	now := g.rn.BasicStatus() // g.isLeader is updated only by the next Ready
 	switch {
 	case now.RaftState == raft.StateLeader && now.LeadTransferee != 0:
-		return g.refuseToLead(refusedElsewhere, "leadership is handed over")
+		return g.rejectNotLeader(rejectedNotLeader, "leadership is being transferred")
 	case now.RaftState == raft.StateLeader:
-		return g.refuse(refusedBacklog, "too much waits to be committed")
-	case g.lead == 0:
-		return g.refuseToLead(refusedNoLeader, "no leader")
+		return g.reject(rejectedBacklog, "too many uncommitted entries")
+	case g.leader == 0:
+		return g.rejectNotLeader(rejectedNoLeader, "no leader")
 	}
-	return g.refuseToLead(refusedElsewhere, "led by node "+g.lead.String())
+	return g.rejectNotLeader(rejectedNotLeader, "the leader is node "+g.leader.String())
 }
 
-// refuseToLead is refuse for a command that another node may take.
-func (g *group) refuseToLead(reason, text string) error {
-	g.h.refused(reason)
+// rejectNotLeader is like reject, for a command that another node may accept.
+func (g *group) rejectNotLeader(reason, text string) error {
+	g.h.countRejection(reason)
 	return covey.Errorf(covey.Unavailable, "shard %d: %w: %s", g.id, ErrNotLeading, text)
 }
 
-// noteEntries remembers where the leader's own proposals went in the log.
+// noteEntries records the log indexes that the leader assigned to proposals.
 func (l *loop) noteEntries(g *group, entries []*raftpb.Entry) {
-	if !g.leads || len(entries) == 0 {
+	if !g.isLeader || len(entries) == 0 {
 		return
 	}
 	if g.termStart == 0 {
@@ -334,49 +329,48 @@ func (l *loop) noteEntries(g *group, entries []*raftpb.Entry) {
 	}
 }
 
-// leadershipLost starts the clock for proposals whose entries may now be
-// overwritten, or committed by the next leader.
+// leadershipLost sets a deadline for proposals that the next leader may either commit or overwrite.
 func (g *group) leadershipLost(deadline uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, p := range g.waiting {
 		if p.stepped && p.deadline == 0 {
 			p.deadline = deadline
-			g.lost = true
+			g.hasDeadlines = true
 		}
 	}
 }
 
-// giveUp answers the proposals whose time after a lost leadership is over.
-func (g *group) giveUp(now uint64) {
+// expireProposals fails proposals whose deadline has passed with Unknown.
+func (g *group) expireProposals(now uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if !g.lost {
+	if !g.hasDeadlines {
 		return
 	}
-	g.lost = false
+	g.hasDeadlines = false
 	for _, p := range g.waiting {
 		switch {
 		case p.deadline == 0:
-		case now >= p.deadline && !p.settle:
-			g.answerLocked(p, nil, covey.Errorf(covey.Unknown, "shard %d: the leader was lost on the way, or does not answer", g.id))
+		case now >= p.deadline && !p.exactlyOnce:
+			g.finishLocked(p, nil, covey.Errorf(covey.Unknown, "shard %d: the leader was lost or is not responding", g.id))
 		default:
-			g.lost = true
+			g.hasDeadlines = true
 		}
 	}
 }
 
-// appliedLocked is called when all up to an entry, of a term, is applied and
-// answered. What still waits and was proposed below it, or in an earlier term, can
-// never be applied: another entry took its place.
+// appliedLocked is called after the entries up to index are applied and their results sent. A
+// pending proposal with a lower index or an earlier term has been overwritten, and can never be
+// applied.
 func (g *group) appliedLocked(index, term uint64) {
 	g.applied = index
-	if !g.lost {
+	if !g.hasDeadlines {
 		return
 	}
 	for _, p := range g.waiting {
 		if p.index != 0 && p.index <= index || p.term != 0 && p.term < term {
-			g.answerLocked(p, nil, g.refuseToLead(refusedOverlaid, "another leader's entry took the place"))
+			g.finishLocked(p, nil, g.rejectNotLeader(rejectedOverwritten, "the entry was overwritten by another leader"))
 		}
 	}
 }

@@ -2,10 +2,10 @@ package replica
 
 import "sync"
 
-// A queue hands values of many goroutines to one, in order, and never blocks
-// those who give. What may wait in it is bounded by them.
+// A queue is an unbounded FIFO with many producers and one consumer. Producers never block, and
+// must limit what they queue.
 type queue[T any] struct {
-	wake chan struct{} // a token lies here when there may be something to take
+	wake chan struct{} // signaled when there may be items
 
 	mu     sync.Mutex // guards the following
 	items  []T
@@ -14,8 +14,7 @@ type queue[T any] struct {
 
 func newQueue[T any]() *queue[T] { return &queue[T]{wake: make(chan struct{}, 1)} }
 
-// put appends v and reports whether the queue is still open; if not, v is
-// dropped.
+// put appends v. If the queue is closed, it drops v and returns false.
 func (q *queue[T]) put(v T) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -34,18 +33,18 @@ func (q *queue[T]) signal() {
 	}
 }
 
-// take returns what waits, and whether the queue is open. spent is a slice
-// returned before, whose memory is used again.
-func (q *queue[T]) take(spent []T) ([]T, bool) {
-	clear(spent)
+// drain removes and returns all items, and reports whether the queue is open. It reuses the memory
+// of reuse, the result of an earlier call.
+func (q *queue[T]) drain(reuse []T) ([]T, bool) {
+	clear(reuse)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	items := q.items
-	q.items = spent[:0]
+	q.items = reuse[:0]
 	return items, !q.closed
 }
 
-// close refuses further values. What waits can still be taken.
+// close rejects further items. Queued items can still be drained.
 func (q *queue[T]) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -53,7 +52,7 @@ func (q *queue[T]) close() {
 	q.signal()
 }
 
-// depth returns how many values wait.
+// depth returns the number of queued items.
 func (q *queue[T]) depth() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()

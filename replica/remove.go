@@ -9,25 +9,25 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A removal is the end of a group on this node.
+// A removal is a request to remove a group from this node.
 type removal struct {
 	group *group
-	done  chan error // holds one
+	done  chan error // buffered
 }
 
-// Remove ends a group on this node: whoever waits is refused or told Unknown, the
-// state machine is closed without a checkpoint, and the log forgets the group but
-// for its last election and its last entry, which stay so that it can be added
-// again: see replica.blank. When it returns nil, this is on stable storage, a later start does not
-// see the group, and Add may be called for it; what the state machine has on the
-// disk is the caller's to delete.
+// Remove removes a group from this node. Waiting callers get Unavailable or Unknown, and the state
+// machine is closed without a checkpoint. The log keeps only the group's term, vote and last
+// position, so that the group can be added again safely (see group.blank). When Remove returns nil,
+// the removal is durable and Add may be called again. The caller deletes the state machine's files.
 //
-// The caller vouches that the members have agreed that this node is none of them.
-// A voter that forgets its log may cost the group what it acknowledged.
+// The caller must ensure that the group has already removed this node from its membership. A voter
+// that discards its log can cause the loss of acknowledged entries.
 //
-// Invalid: this node leads the group; hand over first. InUse: it is being removed
-// already. Unavailable: the host stops. Unknown: ctx ended, or the host stopped on
-// the way; the group is gone or will be at the next call.
+// Errors:
+//   - Invalid: this node is the leader. Call TransferLeader first.
+//   - InUse: a removal is already in progress.
+//   - Unavailable: the host is stopping.
+//   - Unknown: ctx ended or the host stopped. The group is gone, or will be after another call.
 func (h *Host) Remove(ctx context.Context, id covey.ShardID) error {
 	g, err := h.group(id)
 	if err != nil {
@@ -35,7 +35,7 @@ func (h *Host) Remove(ctx context.Context, id covey.ShardID) error {
 	}
 	r := &removal{group: g, done: make(chan error, 1)}
 	if !h.events.put(r) {
-		return g.refuse(refusedStopping, "stopping")
+		return g.reject(rejectedStopping, "stopping")
 	}
 	select {
 	case err := <-r.done:
@@ -51,11 +51,11 @@ func (r *removal) handle(l *loop) {
 	case g.removal != nil:
 		r.done <- covey.Errorf(covey.InUse, "shard %d is being removed", g.id)
 		return
-	case l.drainBy != 0:
-		r.done <- g.refuse(refusedStopping, "stopping")
+	case l.drainDeadline != 0:
+		r.done <- g.reject(rejectedStopping, "stopping")
 		return
-	case g.leads:
-		r.done <- covey.Errorf(covey.Invalid, "shard %d: this node leads it: hand over first", g.id)
+	case g.isLeader:
+		r.done <- covey.Errorf(covey.Invalid, "shard %d: this node is the leader; transfer leadership first", g.id)
 		return
 	}
 	last, err := g.lastEntry()
@@ -69,35 +69,34 @@ func (r *removal) handle(l *loop) {
 	}
 	g.removal = r
 	g.halt(covey.Errorf(covey.NotFound, "shard %d was removed from this node", g.id), covey.Unknown)
-	l.bury(g)
-	// What it had to say is not written any more.
+	l.retire(g)
+	// The removal record replaces any pending hard state.
 	l.hard = slices.DeleteFunc(l.hard, func(h *group) bool { return h == g })
 	g.hardMarked = false
-	l.gather.records.Leave(g.id, &raftpb.HardState{Term: new(g.term), Vote: new(g.vote)}, last.index, last.term)
-	l.gather.sync = true
-	g.holding++
-	l.gather.works = append(l.gather.works, heldWork{g, work{leave: true}})
-	g.out.Info("group leaves this node")
+	l.pending.records.Leave(g.id, &raftpb.HardState{Term: new(g.term), Vote: new(g.vote)}, last.index, last.term)
+	l.pending.sync = true
+	g.heldTasks++
+	l.pending.tasks = append(l.pending.tasks, heldTask{g, task{leave: true}})
+	g.logger.Info("removing replica from this node")
 }
 
-func (r *removal) drop(*loop) { r.done <- r.group.refuse(refusedStopping, "stopping") }
+func (r *removal) drop(*loop) { r.done <- r.group.reject(rejectedStopping, "stopping") }
 
-// leave closes the state machine of a group that the log has forgotten. It is the
-// applier's last act.
+// leave closes the state machine once the removal is in the log. It is the applier's last task.
 func (g *group) leave() {
-	g.taking.Wait() // it was told to end
+	g.fetchDone.Wait() // the fetch has been cancelled
 	err := g.closeMachine()
-	g.work.close()
-	g.h.events.put(left{g, err})
+	g.tasks.close()
+	g.h.events.put(groupRemoved{g, err})
 }
 
-// left tells the loop that nothing of a group is left.
-type left struct {
+// groupRemoved notifies the loop that a removal is complete.
+type groupRemoved struct {
 	group *group
-	err   error // of closing the state machine
+	err   error // from closing the state machine
 }
 
-func (e left) handle(l *loop) {
+func (e groupRemoved) handle(l *loop) {
 	l.groups = slices.DeleteFunc(l.groups, func(g *group) bool { return g == e.group })
 	h := l.h
 	h.mu.Lock()
@@ -107,11 +106,11 @@ func (e left) handle(l *loop) {
 	e.group.removal.done <- e.err
 }
 
-func (e left) drop(l *loop) { e.handle(l) }
+func (e groupRemoved) drop(l *loop) { e.handle(l) }
 
-// leftBehind is what Remove returns when the host stopped on the way. The state
-// machine is closed only once the log has forgotten the group.
-func (g *group) leftBehind() error {
+// removalResult returns the result of a Remove that was interrupted by shutdown. The state machine
+// is closed only after the removal is in the log.
+func (g *group) removalResult() error {
 	if g.closed {
 		return nil
 	}

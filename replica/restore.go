@@ -21,8 +21,8 @@ type Report struct {
 	Node covey.NodeID
 	Term uint64 // the replica's current term
 
-	// The last entry that the replica can pass on: a voter's last one, or else the last
-	// committed one, because a non-voter can only send a snapshot.
+	// The last entry that the replica can pass on. For a non-voter, which can only send a snapshot,
+	// that is its last committed entry.
 	LastTerm, LastIndex uint64
 
 	Voters []covey.NodeID
@@ -35,23 +35,23 @@ func (r Report) last() position { return position{r.LastIndex, r.LastTerm} }
 // highest index.
 func (r Report) Older(other Report) bool { return r.last().behind(other.last()) }
 
-// A Survey is what a node has found out about the other copies of a restoring group.
+// A Survey describes the other copies of a restoring group.
 type Survey struct {
-	Reports []Report       // of the other nodes that have a copy
-	Waiting []covey.NodeID // the group elects nobody until this is empty
+	Reports []Report       // from the other nodes that have a copy
+	Waiting []covey.NodeID // nodes whose reports are missing; no election until this is empty
 }
 
-// A restore is the state of a group that has not caught up with a leader since it was opened
-// from a backup. Owned by the loop.
+// A restore is the state of a group that has not caught up with a leader since it was opened from a
+// backup. It is owned by the loop.
 type restore struct {
 	survey     *Survey // nil until the first one arrives
 	quietUntil uint64  // tick before which this replica does not campaign
 	raised     bool    // its term was raised above those of all copies
 }
 
-// leaderGrace is how many election timeouts a restoring replica refrains from campaigning after
-// it has seen a leader. If that leader's group went on without this replica, the mail it has
-// accepted since must not be replaced by a backup that happens to have a higher term.
+// leaderGrace is how many election timeouts a restoring replica refrains from campaigning after it
+// has seen a leader. If the group kept running without this replica, the mail it has accepted since
+// must not be replaced by a backup that happens to have a higher term.
 const leaderGrace = 10
 
 // BeginRestore declares that the groups added so far may come from backups of different ages.
@@ -70,8 +70,8 @@ func (g *group) beginRestore(now uint64) {
 	g.publish()
 }
 
-// Report describes this node's copy of a group. NotFound: the group is not here. Unavailable:
-// it has stopped.
+// Report describes this node's copy of a group. It returns NotFound if the group is not on this
+// node, and Unavailable if it has stopped.
 func (h *Host) Report(id covey.ShardID) (Report, error) {
 	g, err := h.group(id)
 	if err != nil {
@@ -117,7 +117,7 @@ func (surveyed) drop(*loop) {}
 
 func (e surveyed) handle(l *loop) {
 	g := e.group
-	if g.restore == nil && g.blank() && g.lead == 0 {
+	if g.restore == nil && g.blank() && g.leader == 0 {
 		g.beginRestore(l.ticks)
 	}
 	if g.restore == nil || g.dead {
@@ -165,25 +165,25 @@ func (g *group) mayCampaign(now uint64) bool {
 	return wins && g.restore.raised
 }
 
-// tickRestore lets the newest copy of a group without a leader go ahead.
+// tickRestore lets the newest copy take over a group that has no leader.
 func (l *loop) tickRestore(g *group) {
-	if g.restore == nil || g.lead != 0 {
+	if g.restore == nil || g.leader != 0 {
 		return
 	}
 	own, wins := g.mayWin(l.ticks)
 	switch {
 	case !wins:
 	case !g.restore.raised:
-		// A node that was given up on, or a backup of an abandoned history, may have used the
-		// next terms for other entries, and Raft tells entries apart by term and index alone.
-		// The clock gives a term that none of them has reached.
+		// A node that the operator gave up on, or a backup of an abandoned history, may have used
+		// the next terms for other entries, and Raft identifies entries by term and index alone.
+		// The Unix time is a term that none of them has reached.
 		g.restore.raised = true
-		g.out.Info("restore: this node has the newest copy", "last_term", own.LastTerm, "last_index", own.LastIndex)
+		g.logger.Info("restore: this node has the newest copy", "last_term", own.LastTerm, "last_index", own.LastIndex)
 		l.raiseTerm(g, max(g.highestTerm()+1, uint64(max(time.Now().Unix(), 0))))
 	case g.voter.Load():
 		l.elect(g)
 	case l.ticks%uint64(l.h.cfg.ElectionTicks) == 0:
-		l.donate(g, own)
+		l.offerToVoters(g, own)
 	}
 }
 
@@ -204,7 +204,7 @@ func (g *group) recipients(now uint64) map[covey.NodeID]tracker.Progress {
 	}
 	if own, wins := g.mayWin(now); wins {
 		for _, r := range g.restore.survey.Reports {
-			if g.votes(r.Node) && r.Older(own) {
+			if g.isVoter(r.Node) && r.Older(own) {
 				nodes[r.Node] = tracker.Progress{}
 			}
 		}
@@ -212,13 +212,14 @@ func (g *group) recipients(now uint64) map[covey.NodeID]tracker.Progress {
 	return nodes
 }
 
-// donate offers the voters a snapshot, as a leader would. One of them is elected afterwards.
-func (l *loop) donate(g *group, own Report) {
+// offerToVoters offers the voters a snapshot, as a leader would. One of them is elected afterwards.
+func (l *loop) offerToVoters(g *group, own Report) {
 	to := g.recipients(l.ticks)
 	if len(to) == 0 || g.snapshotStatus().Applied < own.LastIndex {
 		return
 	}
-	// The first call has the applier open the snapshot, and tickOffers keeps it for the second.
+	// The first call makes the applier open the snapshot, and tickOffers keeps it open for the
+	// second.
 	snap, err := l.offerFor(g)
 	if err != nil {
 		return
@@ -232,7 +233,7 @@ func (l *loop) donate(g *group, own Report) {
 	}
 }
 
-// intercepted deals with a peer's message that the core must not see, because this replica was
+// intercepted handles a peer's message that the core must not see, because this replica was
 // restored or its history differs from the sender's. It reports whether m was such a message.
 func (l *loop) intercepted(g *group, m *raftpb.Message) bool {
 	return !g.dead && (g.restore != nil && l.interceptRestoring(g, m) || l.interceptFork(g, m))
@@ -241,9 +242,9 @@ func (l *loop) intercepted(g *group, m *raftpb.Message) bool {
 func (l *loop) interceptRestoring(g *group, m *raftpb.Message) bool {
 	switch m.GetType() {
 	case raftpb.MsgVote, raftpb.MsgPreVote:
-		// A blank replica votes too: the newest copy may count on nodes whose backups were
-		// taken before the group came to them.
-		if last := (position{m.GetIndex(), m.GetLogTerm()}); g.restore.isNewest(last) && !last.behind(g.former) {
+		// A blank replica votes too: the newest copy may need the votes of nodes whose backups were
+		// taken before they joined the group.
+		if last := (position{m.GetIndex(), m.GetLogTerm()}); g.restore.isNewest(last) && !last.behind(g.previousLast) {
 			l.step(g, m)
 		}
 		return true
@@ -255,8 +256,8 @@ func (l *loop) interceptRestoring(g *group, m *raftpb.Message) bool {
 		l.sawLeader(g)
 		last, err := (&logView{Group: g.log}).LastIndex()
 		if err == nil && m.GetTerm() >= g.term && m.GetCommit() > last {
-			// The leader counts on entries that this node acknowledged after its backup, and
-			// would never send them again. The leader of a new term starts afresh.
+			// The leader relies on entries that this node acknowledged after its backup, and would
+			// never resend them. In a new term the leader probes all followers again.
 			l.raiseTerm(g, m.GetTerm()+1)
 			return true
 		}
@@ -267,10 +268,10 @@ func (l *loop) interceptRestoring(g *group, m *raftpb.Message) bool {
 // finishRestore ends the restore once this replica has all that a leader has committed, including
 // an entry of that leader's term. From then on the ordinary rules protect the group's history.
 func (g *group) finishRestore() {
-	if g.restore == nil || g.lead == 0 || g.lastCommitted.term != g.term || g.lastCommitted.index < g.heard.Load() {
+	if g.restore == nil || g.leader == 0 || g.lastCommitted.term != g.term || g.lastCommitted.index < g.leaderCommit.Load() {
 		return
 	}
 	g.restore, g.restoredAt = nil, g.lastCommitted.index
-	g.out.Info("restore: caught up with the leader", "leader", g.lead.String(), "term", g.term)
+	g.logger.Info("restore: caught up with the leader", "leader", g.leader.String(), "term", g.term)
 	g.publish()
 }

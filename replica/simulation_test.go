@@ -49,11 +49,11 @@ func TestSimulation(t *testing.T) {
 	if want := 100 * int(last-first); done < want {
 		t.Errorf("only %d commands were done, want %d: nothing was tested", done, want)
 	}
-	for _, line := range []string{"copy of the state installed", "copy of the state dropped", "copy of the state failed"} {
+	for _, line := range []string{"snapshot installed", "snapshot discarded", "snapshot fetch failed"} {
 		n := log.count(line)
 		t.Logf("%d times: %s", n, line)
 		// Few seeds need not see what is rare.
-		if rare := line != "copy of the state installed"; n == 0 && (last-first > 100 || !rare && last-first > 20) {
+		if rare := line != "snapshot installed"; n == 0 && (last-first > 100 || !rare && last-first > 20) {
 			t.Errorf("never seen: %s", line)
 		}
 	}

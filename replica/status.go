@@ -11,24 +11,24 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Status tells how a group is doing, as seen from this node.
+// Status is the state of a group as seen from this node.
 type Status struct {
 	Group     covey.ShardID
-	Leader    covey.NodeID // 0 for none known
+	Leader    covey.NodeID // 0 if unknown
 	Term      uint64
 	Applied   uint64 // last index applied here
 	Committed uint64 // last index known to be committed
-	Heard     uint64 // last index that a leader said is committed, which may be more than is here
+	Heard     uint64 // highest commit index reported by a leader; may exceed Last
 	Last      uint64 // last index in the log here
 	Voters    []covey.NodeID
 	Learners  []covey.NodeID
-	Joint     bool       // between two memberships, of which both majorities must agree; Voters are those of the next
-	Followers []Follower // if this node leads: the other members, by node, as of the last tick
-	Receiving bool       // a copy of the state is on its way from the leader
-	Fault     error      // not nil: the group has stopped on this node, and why
+	Joint     bool       // in joint consensus; Voters is the new configuration
+	Followers []Follower // on the leader: the other members as of the last tick, sorted by node
+	Receiving bool       // a snapshot is being received
+	Fault     error      // why the group has stopped on this node, or nil
 
 	Restoring bool           // the replica comes from a backup and has not caught up with a leader yet
-	Waiting   []covey.NodeID // while it is restoring and has no leader: the nodes that it waits for
+	Waiting   []covey.NodeID // while restoring without a leader: the nodes that have not reported
 }
 
 // A Follower is another member of a group, as its leader sees it.
@@ -36,19 +36,19 @@ type Follower struct {
 	Node     covey.NodeID
 	Match    uint64 // last index that it is known to have
 	Learner  bool
-	Active   bool // heard within the last two election timeouts
-	Snapshot bool // it is sent a copy of the state, as the log does not have what it needs
+	Active   bool // responded within the last two election timeouts
+	Snapshot bool // needs a snapshot, because the log no longer has the entries it lacks
 }
 
-// A Leadership tells who leads a group, as seen from this node.
+// A Leadership identifies a group's leader and term, as seen from this node.
 type Leadership struct {
 	Group  covey.ShardID
-	Leader covey.NodeID // 0 for none known
+	Leader covey.NodeID // 0 if unknown
 	Term   uint64
 }
 
-// Status returns the state of every group in the order of Add. It does not
-// wait for the loop and may be a moment old.
+// Status returns the state of every group, in the order they were added. It does not wait for the
+// loop, so it may be slightly out of date.
 func (h *Host) Status() []Status {
 	h.mu.RLock()
 	order := slices.Clone(h.order)
@@ -68,7 +68,7 @@ func (g *group) snapshotStatus() Status {
 	s.Voters, s.Learners, s.Followers = slices.Clone(s.Voters), slices.Clone(s.Learners), slices.Clone(s.Followers)
 	s.Applied, s.Last, s.Fault = g.applied, last, g.err
 	s.Restoring, s.Waiting = s.Restoring || g.applied < g.restoredUpTo, slices.Clone(s.Waiting)
-	s.Heard = max(g.heard.Load(), s.Committed)
+	s.Heard = max(g.leaderCommit.Load(), s.Committed)
 	if s.Fault == nil {
 		s.Fault = err
 	}
@@ -80,16 +80,16 @@ func (g *group) publish() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.status.Group = g.id
-	g.status.Leader, g.status.Term, g.status.Committed = g.lead, g.term, g.committed
-	if !g.leads {
+	g.status.Leader, g.status.Term, g.status.Committed = g.leader, g.term, g.committed
+	if !g.isLeader {
 		g.status.Followers = nil
 	}
 	g.status.Receiving = g.fetch != nil || g.installing != nil
 	g.status.Restoring, g.status.Waiting, g.restoredUpTo = g.restore != nil, nil, g.restoredAt
-	if r := g.restore; r != nil && r.survey != nil && g.lead == 0 {
+	if r := g.restore; r != nil && r.survey != nil && g.leader == 0 {
 		g.status.Waiting = r.survey.Waiting
 	}
-	g.reads.local = g.solo() && g.current()
+	g.reads.local = g.solo() && g.leadsAndIsCurrent()
 }
 
 // publishMembers makes the membership visible to Status.
@@ -98,28 +98,28 @@ func (g *group) publishMembers() {
 	defer g.mu.Unlock()
 	g.status.Voters, g.status.Learners = nodeIDs(g.conf.GetVoters()), nodeIDs(g.conf.GetLearners())
 	g.status.Joint = len(g.conf.GetVotersOutgoing()) > 0
-	g.voter.Store(g.votes(g.h.cfg.Node) || slices.Contains(g.conf.GetVotersOutgoing(), uint64(g.h.cfg.Node)))
+	g.voter.Store(g.isVoter(g.h.cfg.Node) || slices.Contains(g.conf.GetVotersOutgoing(), uint64(g.h.cfg.Node)))
 }
 
 // announce calls Config.Led if the leader or the term has changed.
 func (l *loop) announce(g *group) {
-	news := Leadership{Group: g.id, Leader: g.lead, Term: g.term}
-	if news == g.announced {
+	current := Leadership{Group: g.id, Leader: g.leader, Term: g.term}
+	if current == g.announced {
 		return
 	}
-	g.announced = news
+	g.announced = current
 	if l.h.cfg.Led != nil {
-		l.h.cfg.Led(news)
+		l.h.cfg.Led(current)
 	}
 }
 
-// tickFollowers looks how the other members are doing.
+// tickFollowers updates the status of the followers and their snapshot offers.
 func (l *loop) tickFollowers(g *group) {
-	if (!g.leads || g.solo() && len(g.conf.GetLearners()) == 0) && len(g.offers) == 0 {
+	if (!g.isLeader || g.solo() && len(g.conf.GetLearners()) == 0) && len(g.offers) == 0 {
 		return
 	}
 	members := map[covey.NodeID]tracker.Progress{}
-	if g.leads {
+	if g.isLeader {
 		g.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 			if id != uint64(l.h.cfg.Node) {
 				members[covey.NodeID(id)] = pr
@@ -127,7 +127,7 @@ func (l *loop) tickFollowers(g *group) {
 		})
 	}
 	g.noteFollowers(members, l.ticks)
-	if !g.leads {
+	if !g.isLeader {
 		members = g.recipients(l.ticks)
 	}
 	l.tickOffers(g, members)
@@ -138,7 +138,7 @@ func (g *group) noteFollowers(members map[covey.NodeID]tracker.Progress, now uin
 	for node, pr := range members {
 		all = append(all, Follower{
 			Node: node, Match: pr.Match, Learner: pr.IsLearner,
-			Active:   g.answeredWithin(node, now, 2*g.h.cfg.ElectionTicks),
+			Active:   g.respondedWithin(node, now, 2*g.h.cfg.ElectionTicks),
 			Snapshot: pr.State == tracker.StateSnapshot,
 		})
 	}
@@ -148,20 +148,20 @@ func (g *group) noteFollowers(members map[covey.NodeID]tracker.Progress, now uin
 	g.status.Followers = all
 }
 
-// markAnswer notes that a member answers this leader. The core's own RecentActive does not
-// serve: it is true of new members, and for an election timeout of members that have gone.
-func (g *group) markAnswer(from covey.NodeID, m *raftpb.Message, now uint64) {
+// noteResponse records a member's response to this leader. The core's RecentActive is not precise
+// enough: it is true for new members, and stays true for an election timeout after a member dies.
+func (g *group) noteResponse(from covey.NodeID, m *raftpb.Message, now uint64) {
 	switch m.GetType() {
 	case raftpb.MsgAppResp, raftpb.MsgHeartbeatResp:
-		if g.leads && m.GetTerm() == g.term {
-			g.lastAnswer[from] = now
+		if g.isLeader && m.GetTerm() == g.term {
+			g.lastResponse[from] = now
 		}
 	}
 }
 
-// heardWithin reports whether a member answered this leader within so many ticks.
-func (g *group) answeredWithin(node covey.NodeID, now uint64, ticks int) bool {
-	at, heard := g.lastAnswer[node]
+// respondedWithin reports whether a member responded to this leader in the last ticks.
+func (g *group) respondedWithin(node covey.NodeID, now uint64, ticks int) bool {
+	at, heard := g.lastResponse[node]
 	return heard && now-at <= uint64(ticks)
 }
 

@@ -43,7 +43,7 @@ func TestJoin(t *testing.T) {
 		{"of other types", from(4, 3), ack(7, false), nil},
 		{"heartbeats", message(raftpb.MsgHeartbeat, nil), message(raftpb.MsgHeartbeat, nil), nil},
 	} {
-		if diff := cmp.Diff(test.want, join(test.a, test.b), protocmp.Transform()); diff != "" {
+		if diff := cmp.Diff(test.want, merge(test.a, test.b), protocmp.Transform()); diff != "" {
 			t.Errorf("%s (-want +got)\n%s", test.name, diff)
 		}
 	}
@@ -57,7 +57,7 @@ func TestPut(t *testing.T) {
 	beat := Message{Group: 2, Message: message(raftpb.MsgHeartbeatResp, nil)}
 	var list []Message
 	for _, m := range []Message{ack(1, 5, 0), ack(2, 5, 0), ack(1, 6, 0), {Group: 3, Answer: &Answer{Term: 1}}, ack(3, 1, 0), ack(2, 7, 9), ack(2, 8, 9), beat, ack(2, 9, 9)} {
-		list = put(list, m)
+		list = appendOrMerge(list, m)
 	}
 	var got []string
 	for _, m := range list {

@@ -10,22 +10,21 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A Batch collects what one Write puts into the log. It belongs to one goroutine,
-// which may use it again after Reset; the zero Batch is ready.
+// A Batch collects the records for one Write. The zero value is ready to use, and Reset allows
+// reuse. It is not safe for concurrent use.
 //
-// Calls for one group take effect in their order. Hard states and memberships
-// are written behind all entries of the batch, so that a batch that a crash cut
-// short never leaves a commit index without its entries.
+// Calls for one group take effect in order. Hard states and memberships are written after all
+// entries of the batch, so that a torn batch never has a commit index without its entries.
 type Batch struct {
-	buf     []byte   // the batch record, then the records; sums of headers are missing
-	changes []change // in the order of buf
-	late    []change // hard states and memberships, encoded by seal
-	fixed   int      // length of buf and number of changes …
-	fixedN  int      // … before seal added late; 0 while it has not
-	vote    [8]byte  // payload that seal is making
+	buf      []byte   // the batch record, then the others; header checksums are not set yet
+	changes  []change // in the order of buf
+	trailing []change // hard states and memberships, encoded by seal
+	fixed    int      // len(buf) before seal added trailing; 0 if not sealed
+	fixedN   int      // len(changes) at the same point
+	vote     [8]byte  // scratch space for seal
 }
 
-// A change is a record and what it means to its group.
+// A change is a record together with its decoded payload.
 type change struct {
 	record
 	at   int64 // offset in buf
@@ -34,9 +33,9 @@ type change struct {
 	conf *raftpb.ConfState
 }
 
-// Append adds entries, which have consecutive indexes. An index that the log
-// already has cuts off its old entries from there first. The data is copied; the
-// entries themselves may be kept to serve reads and must not be changed any more.
+// Append adds entries with consecutive indexes. If the log already has the first index, it is
+// truncated from there. The data is copied, but the entries may also be cached and must not be
+// modified afterwards.
 func (b *Batch) Append(g covey.ShardID, ents []*raftpb.Entry) {
 	for _, e := range ents {
 		data := e.GetData()
@@ -46,10 +45,9 @@ func (b *Batch) Append(g covey.ShardID, ents []*raftpb.Entry) {
 	}
 }
 
-// HardState sets the group's term, vote and commit index. The last call for a
-// group counts.
+// HardState sets the group's term, vote and commit index. The last call for a group wins.
 func (b *Batch) HardState(g covey.ShardID, hs *raftpb.HardState) {
-	b.late = append(b.late, change{vote: hs.GetVote(), record: record{
+	b.trailing = append(b.trailing, change{vote: hs.GetVote(), record: record{
 		kind: kindHardState, group: g, index: hs.GetCommit(), term: hs.GetTerm(),
 	}})
 }
@@ -57,14 +55,13 @@ func (b *Batch) HardState(g covey.ShardID, hs *raftpb.HardState) {
 // ConfState sets the group's membership as of the entry at index, which the
 // group's state machine has applied. cs is copied.
 func (b *Batch) ConfState(g covey.ShardID, cs *raftpb.ConfState, index uint64) {
-	b.late = append(b.late, change{conf: cloneConf(cs), record: record{
+	b.trailing = append(b.trailing, change{conf: cloneConf(cs), record: record{
 		kind: kindConfState, group: g, index: index,
 	}})
 }
 
-// Snapshot says that the state up to meta's index came from elsewhere and is on
-// stable storage: the group's log restarts, empty, behind that index, with the
-// snapshot's membership.
+// Snapshot records that a snapshot up to meta's index has been durably installed. The group's log
+// restarts empty after that index, with the snapshot's membership.
 func (b *Batch) Snapshot(g covey.ShardID, meta *raftpb.SnapshotMetadata) {
 	cs := cloneConf(raftpb.EnsureConfState(meta.GetConfState()))
 	b.add(change{conf: cs, record: record{
@@ -72,43 +69,42 @@ func (b *Batch) Snapshot(g covey.ShardID, meta *raftpb.SnapshotMetadata) {
 	}}, appendConf(nil, cs))
 }
 
-// Leave says that the group has left this node: it has no entries and no
-// membership. Of hs the term and the vote stay for good, and so do index and term
-// of the last entry: of a replica that comes back they tell where it must not
-// vote. It comes after all other calls for the group.
+// Leave records that the group has been removed from this node, so that it has no entries and no
+// membership. The term and vote of hs and the position of the last entry are kept permanently,
+// because they limit how the replica may vote if it returns. Leave must be the last call for the
+// group.
 func (b *Batch) Leave(g covey.ShardID, hs *raftpb.HardState, last, term uint64) {
 	b.add(change{conf: &raftpb.ConfState{}, record: record{kind: kindSnapshot, group: g, index: last, term: term}}, appendConf(nil, &raftpb.ConfState{}))
-	b.late = slices.DeleteFunc(b.late, func(c change) bool { return c.group == g })
+	b.trailing = slices.DeleteFunc(b.trailing, func(c change) bool { return c.group == g })
 	b.HardState(g, &raftpb.HardState{Term: hs.Term, Vote: hs.Vote})
 }
 
-// first notes that a group's entries up to p are not needed any more.
+// first records that a group's entries up to p are no longer needed.
 func (b *Batch) first(g covey.ShardID, p position) {
 	b.add(change{record: record{kind: kindFirst, group: g, index: p.index, term: p.term}}, nil)
 }
 
-// body adds a copy of bytes that lie at from.
+// body adds a copy of the bytes stored at from.
 func (b *Batch) body(from Extent, data []byte) {
 	b.add(change{record: record{kind: kindBodyCopy, index: from.Segment, term: uint64(from.Offset)}}, data)
 }
 
-// Reset empties the batch and keeps its memory, unless that is out of all
-// proportion.
+// Reset empties the batch. It keeps the buffer unless that is very large.
 func (b *Batch) Reset() {
-	clear(b.changes) // lets go of the entries
-	clear(b.late)
-	const most = 16 << 20
-	if cap(b.buf) > most {
+	clear(b.changes) // release the entries
+	clear(b.trailing)
+	const maxRetained = 16 << 20
+	if cap(b.buf) > maxRetained {
 		b.buf = nil
 	}
-	*b = Batch{buf: b.buf[:0], changes: b.changes[:0], late: b.late[:0]}
+	*b = Batch{buf: b.buf[:0], changes: b.changes[:0], trailing: b.trailing[:0]}
 }
 
 // Empty reports whether there is nothing to write.
-func (b *Batch) Empty() bool { return len(b.changes) == 0 && len(b.late) == 0 }
+func (b *Batch) Empty() bool { return len(b.changes) == 0 && len(b.trailing) == 0 }
 
-// Bytes returns about how many bytes Write will write.
-func (b *Batch) Bytes() int { return len(b.buf) + len(b.late)*(recordHeader+align) }
+// Bytes returns the approximate size of the batch on disk.
+func (b *Batch) Bytes() int { return len(b.buf) + len(b.trailing)*(recordHeader+align) }
 
 // add appends a record and its payload.
 func (b *Batch) add(c change, payload []byte) {
@@ -117,11 +113,11 @@ func (b *Batch) add(c change, payload []byte) {
 	}
 	b.unseal()
 	c.at, c.length = int64(len(b.buf)), uint32(min(len(payload), maxPayload+1))
-	c.sum = crc32.Checksum(payload, castagnoli)
+	c.checksum = crc32.Checksum(payload, castagnoli)
 	var head [recordHeader]byte
 	c.put(head[:])
 	if need := recordHeader + len(payload) + align; need > cap(b.buf)-len(b.buf) {
-		b.buf = slices.Grow(b.buf, max(need, len(b.buf))) // append's small steps would copy a large batch many times
+		b.buf = slices.Grow(b.buf, max(need, len(b.buf))) // append grows in small steps, copying a large batch many times
 	}
 	b.buf = append(append(b.buf, head[:]...), payload...)
 	var zeros [align]byte
@@ -129,12 +125,12 @@ func (b *Batch) add(c change, payload []byte) {
 	b.changes = append(b.changes, c)
 }
 
-// seal adds the late records and the batch's own. It may be called again after
-// Write refused the batch, and after more was added.
+// seal encodes the trailing records. It may be called again after a failed Write or after further
+// additions.
 func (b *Batch) seal() {
 	b.unseal()
 	fixed, fixedN := len(b.buf), len(b.changes)
-	for _, c := range b.late {
+	for _, c := range b.trailing {
 		payload := b.vote[:]
 		if c.kind == kindHardState {
 			binary.LittleEndian.PutUint64(payload, c.vote)
@@ -152,14 +148,14 @@ func (b *Batch) unseal() {
 	}
 }
 
-// sign completes the records for a place in a segment, whose bytes up to synced
-// are known to be on stable storage.
-func (b *Batch) sign(salt uint64, offset, synced int64) {
+// writeChecksums completes the record headers for a given offset in a segment. synced is the length
+// of the segment that is known to be on stable storage.
+func (b *Batch) writeChecksums(salt uint64, offset, synced int64) {
 	own := record{kind: kindBatch, index: uint64(synced), term: uint64(len(b.buf) - recordHeader)}
 	own.put(b.buf)
-	sign(b.buf, salt, offset)
+	putHeaderChecksum(b.buf, salt, offset)
 	for i := range b.changes {
 		at := b.changes[i].at
-		sign(b.buf[at:], salt, offset+at)
+		putHeaderChecksum(b.buf[at:], salt, offset+at)
 	}
 }

@@ -126,7 +126,7 @@ func TestOpenReadsLittle(t *testing.T) {
 	}
 	// Per group: 512 KiB of applied entries, 100 that are not applied, one batch,
 	// and what was applied since the newest segment's header told the first.
-	if most := 16 * (512 + 100 + 16 + 16); slots > most {
-		t.Errorf("%d entries in memory, want at most %d of %d", slots, most, 16*1600)
+	if maxRetained := 16 * (512 + 100 + 16 + 16); slots > maxRetained {
+		t.Errorf("%d entries in memory, want at most %d of %d", slots, maxRetained, 16*1600)
 	}
 }

@@ -2,12 +2,12 @@ package seglog
 
 import "go.etcd.io/raft/v3/raftpb"
 
-// A cache bounds the entries that groups keep in memory, oldest out first. It
-// belongs to the writer.
+// A cache limits the entries that groups keep in memory, evicting the oldest first. It is owned by
+// the writer.
 type cache struct {
 	limit int64
 	bytes int64
-	queue []cached // from head on
+	queue []cached // valid from head on
 	head  int
 }
 
@@ -17,26 +17,25 @@ type cached struct {
 	ent   *raftpb.Entry
 }
 
-// entryOverhead is about what an entry takes in memory beside its data.
+// entryOverhead is the approximate memory use of an entry, excluding its data.
 const entryOverhead = 160
 
 func entryBytes(e *raftpb.Entry) int64 { return int64(len(e.GetData())) + entryOverhead }
 
-// add remembers that g's slot for e holds e.
+// add records that e is cached in its slot in g.
 func (c *cache) add(g *Group, e *raftpb.Entry) {
 	c.queue = append(c.queue, cached{g, e.GetIndex(), e})
 	c.bytes += entryBytes(e)
 }
 
-// trim takes entries out of their groups until the limit is kept. No Group.mu
-// is held.
+// trim evicts entries until the cache is within its limit. The caller must not hold any Group.mu.
 func (c *cache) trim() {
 	for c.bytes > c.limit && c.head < len(c.queue) {
 		old := c.queue[c.head]
 		c.queue[c.head] = cached{}
 		c.head++
 		c.bytes -= entryBytes(old.ent)
-		old.group.forget(old.index, old.ent)
+		old.group.evict(old.index, old.ent)
 	}
 	if c.head > len(c.queue)/2 {
 		n := copy(c.queue, c.queue[c.head:])
@@ -45,8 +44,8 @@ func (c *cache) trim() {
 	}
 }
 
-// forget drops a cached entry, unless another took its place.
-func (g *Group) forget(index uint64, ent *raftpb.Entry) {
+// evict drops a cached entry, unless it has been overwritten.
+func (g *Group) evict(index uint64, ent *raftpb.Entry) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if s, err := g.slotLocked(index); err == nil && s.ent == ent {
@@ -54,7 +53,7 @@ func (g *Group) forget(index uint64, ent *raftpb.Entry) {
 	}
 }
 
-// publish shows a batch that was written to its groups' readers.
+// publish makes a written batch visible to readers.
 func (l *Log) publish(b *Batch) {
 	base := l.active.end - int64(len(b.buf))
 	var g *Group

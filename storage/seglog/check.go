@@ -10,9 +10,9 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 )
 
-// Check reads every record of every segment in cfg.Dir and returns each fault,
-// nil if there is none. It changes nothing. A torn tail of the newest segment is
-// no fault: Open cuts it off. The log should not be open for writing meanwhile.
+// Check reads every record of every segment in cfg.Dir and returns all errors it finds. It changes
+// nothing. A torn tail in the newest segment is not an error, because Open truncates it. The log
+// should not be open for writing.
 func Check(cfg Config) []error {
 	if err := cfg.validate(); err != nil {
 		return []error{err}
@@ -21,7 +21,7 @@ func Check(cfg Config) []error {
 	if err != nil {
 		return []error{fmt.Errorf("check log %s: %w", cfg.Dir, err)}
 	}
-	var faults []error
+	var errs []error
 	var prev *checker
 	for i, n := range numbers {
 		c := &checker{number: n, newest: i == len(numbers)-1}
@@ -29,12 +29,12 @@ func Check(cfg Config) []error {
 			c.report(covey.KindOf(err), "%w", err)
 		}
 		if prev != nil && prev.number == n-1 && prev.end > 0 && c.prevEnd > 0 && prev.end != c.prevEnd {
-			c.report(covey.Corrupt, "the segment before ends at %d, it ended at %d once", prev.end, c.prevEnd)
+			c.report(covey.Corrupt, "the previous segment ends at %d, but this header recorded %d", prev.end, c.prevEnd)
 		}
-		faults = append(faults, c.faults...)
+		errs = append(errs, c.errs...)
 		prev = c
 	}
-	return faults
+	return errs
 }
 
 // A checker reads one segment.
@@ -42,14 +42,14 @@ type checker struct {
 	number  uint64
 	newest  bool
 	prevEnd int64
-	end     int64 // of the records; 0: not found
+	end     int64 // end of the records; 0 if not found
 	items   []item
-	faults  []error
+	errs    []error
 }
 
 func (c *checker) report(kind covey.Kind, format string, args ...any) {
 	err := fmt.Errorf(format, args...)
-	c.faults = append(c.faults, covey.Errorf(kind, "segment %d: %w", c.number, err))
+	c.errs = append(c.errs, covey.Errorf(kind, "segment %d: %w", c.number, err))
 }
 
 func (c *checker) check(cfg Config) error {
@@ -77,24 +77,23 @@ func (c *checker) check(cfg Config) error {
 		return nil
 	}
 	if !c.newest {
-		c.report(covey.Corrupt, "damage at offset %d: %w", sc.off, cause)
+		c.report(covey.Corrupt, "corruption at offset %d: %w", sc.off, cause)
 		return nil
 	}
-	promised, _, err := sc.promised(sc.off)
-	if err == nil && promised > sc.off {
-		c.report(covey.Corrupt, "damage at offset %d: %w, though it was on stable storage up to %d", sc.off, cause, promised)
+	synced, _, err := sc.syncedBeyond(sc.off)
+	if err == nil && synced > sc.off {
+		c.report(covey.Corrupt, "corruption at offset %d: %w, though it was on stable storage up to %d", sc.off, cause, synced)
 	}
 	return err
 }
 
-// records reads to the footer, where it returns nil, or to what is no record. A
-// payload that does not match its checksum is reported and passed over if
-// another record follows it.
+// records reads up to the footer and returns nil, or returns the error for the first invalid
+// record. A payload with a bad checksum is reported and skipped if a valid record follows it.
 func (c *checker) records(sc *scanner) error {
 	for {
 		r, _, err := sc.next()
-		if errors.Is(err, errBody) {
-			if !c.pass(sc, r) {
+		if errors.Is(err, errPayloadChecksum) {
+			if !c.skipCorrupt(sc, r) {
 				return err
 			}
 			continue
@@ -113,14 +112,14 @@ func (c *checker) records(sc *scanner) error {
 	}
 }
 
-// pass skips a record with a damaged payload, if that is no torn tail and the
-// next record is good: its place in the footer still counts.
-func (c *checker) pass(sc *scanner, r record) bool {
+// skipCorrupt skips a record with a corrupt payload, unless it is part of a torn tail or the next
+// record is invalid too. The record is still expected in the footer.
+func (c *checker) skipCorrupt(sc *scanner, r record) bool {
 	off := sc.off
 	if r.kind == kindFooter {
 		return false
 	}
-	if promised, _, err := sc.promised(off); c.newest && (err != nil || promised <= off) {
+	if synced, _, err := sc.syncedBeyond(off); c.newest && (err != nil || synced <= off) {
 		return false
 	}
 	sc.off += r.size()
@@ -128,7 +127,7 @@ func (c *checker) pass(sc *scanner, r record) bool {
 		sc.off = off
 		return false
 	}
-	c.report(covey.Corrupt, "damage at offset %d: %w (record of type %d, group %d, index %d)", off, errBody, r.kind, r.group, r.index)
+	c.report(covey.Corrupt, "corruption at offset %d: %w (record of type %d, group %d, index %d)", off, errPayloadChecksum, r.kind, r.group, r.index)
 	if r.kind == kindEntry {
 		c.items = append(c.items, itemOf(&r, off))
 	}
@@ -140,13 +139,13 @@ func (c *checker) footer(f durable.File, s *segment) {
 	end, items, err := readFooter(f, s)
 	switch {
 	case err != nil && c.newest:
-		return // torn while it was sealed
+		return // a crash interrupted sealing
 	case err != nil:
 		c.report(covey.Corrupt, "footer: %w", err)
 		return
 	}
 	if end != c.end || len(items) != len(c.items) {
-		c.report(covey.Corrupt, "footer: %d entries up to %d, but the records are %d up to %d", len(items), end, len(c.items), c.end)
+		c.report(covey.Corrupt, "footer lists %d entries ending at %d, but the segment has %d ending at %d", len(items), end, len(c.items), c.end)
 		return
 	}
 	for i := range items {

@@ -6,15 +6,14 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// maxCopy is how much CopyBodies writes at a time, so that it does not hold up
-// other writers for long.
+// maxCopy limits how much CopyBodies writes at a time, so that it does not block other writers for
+// long.
 const maxCopy = 1 << 20
 
-// CopyBodies copies the bytes at each extent into the active segment and returns
-// their new places, in the same order and with the same sums, when they are on
-// stable storage. Bytes that do not match their Sum are covey.Corrupt; give one,
-// or damage is copied unseen. On an error the copies made so far are garbage in
-// the log, and the old places hold.
+// CopyBodies copies the bytes of each extent to the active segment and, once they are durable,
+// returns the new extents in the same order. It returns covey.Corrupt if the bytes do not match an
+// extent's Sum; without a Sum, corruption is copied undetected. After an error the old extents
+// remain valid, and any copies are garbage.
 func (l *Log) CopyBodies(from []Extent) ([]Extent, error) {
 	to := make([]Extent, 0, len(from))
 	var b Batch
@@ -39,7 +38,7 @@ func (l *Log) CopyBodies(from []Extent) ([]Extent, error) {
 	return to, nil
 }
 
-// readBodies fills b with the first of the extents, and says how many.
+// readBodies fills b from the leading extents, and returns how many it used.
 func (l *Log) readBodies(b *Batch, from []Extent) (int, error) {
 	b.Reset()
 	for i, e := range from {
@@ -58,7 +57,7 @@ func (l *Log) readBodies(b *Batch, from []Extent) (int, error) {
 	return len(from), nil
 }
 
-// writeBodies writes b and appends the places of its records to to.
+// writeBodies writes b and appends the extents of its records to to.
 func (l *Log) writeBodies(b *Batch, from, to []Extent) ([]Extent, error) {
 	l.write.Lock()
 	defer l.write.Unlock()

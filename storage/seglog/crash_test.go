@@ -256,8 +256,8 @@ func (r *rig) crash() error {
 		}
 		r.disk.Crash(r.rnd.Uint64N(100))
 	}
-	if faults := Check(r.cfg); faults != nil {
-		return fmt.Errorf("check after the crash: %w", errors.Join(faults...))
+	if errs := Check(r.cfg); errs != nil {
+		return fmt.Errorf("check after the crash: %w", errors.Join(errs...))
 	}
 	return r.open()
 }

@@ -191,8 +191,8 @@ func TestSealedSegment(t *testing.T) {
 		cfg.FS = d
 		d.Flip(name, off, 0x10)
 		l, err := Open(cfg)
-		faults := Check(cfg)
-		if len(faults) == 0 {
+		errs := Check(cfg)
+		if len(errs) == 0 {
 			t.Fatalf(" flip at %d of %d: Check finds nothing", off, size)
 		}
 		if err != nil {
@@ -338,8 +338,8 @@ func TestFullDisk(t *testing.T) {
 				t.Error("the disk never was full")
 			}
 			disk.Crash(0)
-			if faults := Check(cfg); faults != nil {
-				t.Error(faults)
+			if errs := Check(cfg); errs != nil {
+				t.Error(errs)
 			}
 			wantEntries(t, openTest(t, cfg), 1, want)
 		})

@@ -7,8 +7,8 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 )
 
-// readItems returns the entry records of a sealed segment, from its footer, or,
-// if that is damaged, from the records themselves.
+// readItems lists the entry records of a sealed segment. It reads the footer, or scans the records
+// if the footer is corrupt.
 func (l *Log) readItems(s *segment, next *header) ([]item, error) {
 	f, err := l.open(s)
 	if err != nil {
@@ -21,15 +21,15 @@ func (l *Log) readItems(s *segment, next *header) ([]item, error) {
 	if isDiskError(err) {
 		return nil, err
 	}
-	l.cfg.Logger.Warn("footer is damaged, reading the whole segment", "segment", s.number, "reason", err)
+	l.cfg.Logger.Warn("footer is corrupt; reading the whole segment", "segment", s.number, "reason", err)
 	if end == 0 && next != nil && next.number == s.number+1 {
 		end = next.prevEnd
 	}
 	return scanItems(f, s, end)
 }
 
-// readFooter reads a sealed segment's footer. The end of the records is 0 if
-// even the trailer is damaged.
+// readFooter reads a sealed segment's footer. end is the end of the records, or 0 if the trailer is
+// corrupt too.
 func readFooter(f durable.File, s *segment) (end int64, items []item, err error) {
 	sc, err := newScanner(f, s.salt, s.size-recordHeader)
 	if err != nil {
@@ -62,8 +62,8 @@ func readFooter(f durable.File, s *segment) (end int64, items []item, err error)
 	return end, items, err
 }
 
-// scanItems reads the headers of all records of a segment whose records end at
-// end; 0 if only the footer can tell.
+// scanItems lists a segment's entry records by reading all record headers up to end, or up to the
+// footer if end is 0.
 func scanItems(f durable.File, s *segment, end int64) ([]item, error) {
 	sc, err := newScanner(f, s.salt, s.start)
 	if err != nil {
@@ -78,8 +78,8 @@ func scanItems(f durable.File, s *segment, end int64) ([]item, error) {
 		case err == nil && r.kind == kindFooter && end == 0:
 			return items, nil
 		case err != nil || r.kind >= kindFooter:
-			return nil, covey.Errorf(covey.Corrupt, "damage at offset %d: %w, and the footer is damaged as well. "+
-				"Entries are lost: do not delete the file, replace this node (with one replica: restore from a backup)",
+			return nil, covey.Errorf(covey.Corrupt, "corruption at offset %d: %w, and the footer is corrupt too. "+
+				"Entries are lost: do not delete the file; replace this node, or restore from a backup if it has the only replica",
 				sc.off, errors.Join(err, errNoRecord("no record")))
 		case r.kind == kindEntry:
 			items = append(items, itemOf(&r, sc.off))

@@ -1,43 +1,40 @@
 package seglog
 
-// The format of a segment, version 1. All numbers are little endian; sums are
-// CRC32C (Castagnoli).
+// Segment format, version 1. Numbers are little endian, and checksums are CRC32C (Castagnoli).
 //
-// A segment is a file named by its number, sixteen hexadecimal digits and
-// ".log". Numbers ascend and are never used twice. It is made under the suffix
-// ".new" and renamed once its header is on stable storage, so that a ".log"
-// without a good header is damage and never the trace of a crash.
+// A segment file is named by its number as sixteen hexadecimal digits, followed by ".log". Numbers
+// increase and are never reused. A segment is created with the suffix ".new" and renamed once its
+// header is durable, so a ".log" file with a bad header means corruption, never a crash.
 //
 //	header   records …   zeros to the preallocated size        the active segment
 //	header   records …   footer   trailer                      a sealed segment
 //
-// Header. Its length is a multiple of 8.
+// The header's length is a multiple of 8:
 //
 //	 0  8  "CoveyLog"
 //	 8  4  version, 1
-//	12  4  length of the header, this included
-//	16  8  number of the segment
-//	24  8  salt, random: sums of records start from it, so that neither bytes of
-//	       a deleted file nor a message that imitates records can pass for one
-//	32  8  where the records of the segment before this one end; 0: there is none
+//	12  4  length of the whole header
+//	16  8  segment number
+//	24  8  random salt for record checksums, so that neither data from a deleted file
+//	       nor a message that imitates a record can pass as one
+//	32  8  end of the records in the previous segment; 0 if there is none
 //	40  4  number of groups
-//	44  4  sum of the header without this field
-//	48     for each group, in ascending order, as of the end of the segment before:
-//	       varints group; index and term of the entry before the first one kept;
-//	       index of the last entry; term, vote and commit of the hard state; index
-//	       of the membership, length and bytes of it (see conf; none if empty)
-//	       zeros up to a multiple of 8
+//	44  4  checksum of the header, excluding this field
+//	48     each group's state at the end of the previous segment, in ascending order,
+//	       as varints: group; index and term of the entry before the first one kept;
+//	       last index; term, vote and commit index; index of the membership; length
+//	       and bytes of the membership (see conf; length 0 if there is none)
+//	       zero padding to a multiple of 8
 //
-// Record. It begins at a multiple of 8 and is followed by zeros up to the next.
-// Forty octets of zero where a record could begin, or the end of the file, end
-// the records.
+// A record starts at a multiple of 8 and is padded with zeros to the next. The records end at the
+// end of the file, or at 40 zero bytes where a record would start.
 //
-//	 0  4  sum of octets 4 to 40, started from the upper half of
+//	 0  4  checksum of bytes 4 to 40, seeded with the upper half of
 //	       (salt xor offset) * 0x9E3779B97F4A7C15, modulo 2^64
-//	 4  4  sum of the payload
+//	 4  4  checksum of the payload
 //	 8  4  length of the payload
 //	12  1  type
-//	13  1  type of the Raft entry (kindEntry only)
+//	13  1  Raft entry type (kindEntry only)
 //	14  2  0x5EC0
 //	16  4  group
 //	20  4  0
@@ -45,36 +42,32 @@ package seglog
 //	32  8  term
 //	40     payload
 //
-//	type           index, term                    payload
-//	1 batch        offset known synced; length    none. Begins what one Write wrote:
-//	               of the batch after this record  all of it counts, or nothing
-//	2 entry        of the entry                   its data. An entry at an index that
-//	                                              is there cuts off the old ones from it
-//	3 hard state   commit, term                   vote, 8 octets
-//	4 membership   as of this index               conf
-//	5 first        of the last entry that is no   none
-//	               longer needed
-//	6 snapshot     of the state that came         conf. The group's log is empty behind
-//	               from elsewhere; of the last    it. A conf without voters: the group
-//	               entry of a group that left     has left
-//	7 body copy    segment and offset it was      the bytes
-//	               copied from; 0, 0: it came
-//	               from another node
-//	8 footer       number of items                the items, 32 octets each
-//	9 trailer      offset of the footer; 0        none. The last 40 octets of the file
+//	type          index, term                     payload
+//	1 batch       synced offset; length of the    none. Starts the records of one Write,
+//	              batch after this record         which count only if all are present
+//	2 entry       of the entry                    its data. An existing index truncates
+//	                                              the group's log from there
+//	3 hard state  commit index, term              vote, 8 bytes
+//	4 membership  index at which it was set       conf
+//	5 first       of the last discarded entry     none
+//	6 snapshot    of the snapshot, or of the      conf. The group's log restarts empty.
+//	              last entry of a removed group   A conf without voters means removal
+//	7 body copy   source segment and offset;      the bytes
+//	              0, 0 if from another node
+//	8 footer      number of items                 the items, 32 bytes each
+//	9 trailer     offset of the footer; 0         none. The last 40 bytes of the file
 //
-// Conf is a Raft membership: four lists (voters, learners, outgoing voters, next
-// learners), each a varint count and varints, then one octet 0 or 1 (leave the
-// joint membership by itself).
+// A conf is a Raft membership: four lists (voters, learners, outgoing voters, next learners), each
+// a varint count followed by varints, then the AutoLeave flag as one byte, 0 or 1.
 //
-// Footer item, one for each entry record in the order of the file:
+// The footer has one item per entry record, in file order:
 //
 //	 0  4  group      8  8  index     24  4  offset of the record
 //	 4  1  type       16 8  term      28  4  length of the payload
 //	 5  3  0
 //
-// A payload's own sum is not salted, so that it can be taken when the payload is
-// copied; the header's sum, which covers it, ties both to their place.
+// The payload checksum is not salted, so that it can be computed while the payload is copied. The
+// header checksum covers it and ties both to their position.
 
 import (
 	"encoding/binary"
@@ -103,15 +96,15 @@ const (
 // Limits that a reader enforces before it allocates.
 const (
 	maxHeader  = 16 << 20  // of a segment's header
-	maxGroups  = 1 << 16   // of a node
+	maxGroups  = 1 << 16   // per node
 	maxMembers = 1 << 10   // in each list of a membership
-	maxConf    = 16 << 10  // octets of a membership
+	maxConf    = 16 << 10  // bytes in a membership
 	maxPayload = 256 << 20 // of an entry or a body copy
 	maxSegment = 1 << 31   // of a segment: offsets and lengths are 32 bits
-	maxIndex   = 1 << 62   // of an entry, so that one more is never zero
+	maxIndex   = 1 << 62   // of an entry, so that index+1 cannot overflow
 )
 
-// A kind is the type of a record. The numbers are on disk.
+// A kind is the type of a record. The values are stored on disk.
 type kind uint8
 
 const (
@@ -129,27 +122,27 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// A record is a record's header.
+// A record is a decoded record header.
 type record struct {
-	kind   kind
-	entry  raftpb.EntryType
-	group  covey.ShardID
-	index  uint64
-	term   uint64
-	length uint32 // of the payload
-	sum    uint32 // of the payload
+	kind     kind
+	entry    raftpb.EntryType
+	group    covey.ShardID
+	index    uint64
+	term     uint64
+	length   uint32 // of the payload
+	checksum uint32 // of the payload
 }
 
-// size is how many octets the record takes, padding included.
+// size returns the record's size on disk, including padding.
 func (r *record) size() int64 { return recordHeader + pad(int64(r.length)) }
 
 func pad(n int64) int64 { return (n + align - 1) &^ (align - 1) }
 
-// put encodes r without the sum of its header, which sign adds when the place
-// is known. p has recordHeader octets.
+// put encodes r into the first recordHeader bytes of p. putHeaderChecksum completes it once the
+// offset is known.
 func (r *record) put(p []byte) {
 	le := binary.LittleEndian
-	le.PutUint32(p[4:], r.sum)
+	le.PutUint32(p[4:], r.checksum)
 	le.PutUint32(p[8:], r.length)
 	p[12], p[13] = byte(r.kind), byte(r.entry)
 	le.PutUint16(p[14:], recordMark)
@@ -159,28 +152,28 @@ func (r *record) put(p []byte) {
 	le.PutUint64(p[32:], r.term)
 }
 
-// sign fills in the header's sum for a record at offset in a segment with salt.
-func sign(p []byte, salt uint64, offset int64) {
-	binary.LittleEndian.PutUint32(p, headerSum(p, salt, offset))
+// putHeaderChecksum sets the header checksum of a record at offset in a segment with the given
+// salt.
+func putHeaderChecksum(p []byte, salt uint64, offset int64) {
+	binary.LittleEndian.PutUint32(p, headerChecksum(p, salt, offset))
 }
 
-func headerSum(p []byte, salt uint64, offset int64) uint32 {
-	// Not a sum of the two as octets: they would escape to the heap, once for
-	// each record.
+func headerChecksum(p []byte, salt uint64, offset int64) uint32 {
+	// Checksumming salt and offset as bytes would allocate once per record.
 	start := uint32((salt ^ uint64(offset)) * 0x9E3779B97F4A7C15 >> 32)
 	return crc32.Update(start, castagnoli, p[4:recordHeader])
 }
 
-// errNoRecord says why octets are not a record.
+// errNoRecord explains why some bytes are not a valid record.
 type errNoRecord string
 
 func (e errNoRecord) Error() string { return string(e) }
 
 const (
-	errShort  = errNoRecord("cut off")
-	errSum    = errNoRecord("header does not match its checksum")
-	errFields = errNoRecord("header has impossible fields")
-	errBody   = errNoRecord("payload does not match its checksum")
+	errShort           = errNoRecord("truncated")
+	errHeaderChecksum  = errNoRecord("header does not match its checksum")
+	errFields          = errNoRecord("header has invalid fields")
+	errPayloadChecksum = errNoRecord("payload does not match its checksum")
 )
 
 // parseRecord decodes the header at p, which was read at offset.
@@ -189,11 +182,11 @@ func parseRecord(p []byte, salt uint64, offset int64) (record, error) {
 		return record{}, errShort
 	}
 	le := binary.LittleEndian
-	if le.Uint16(p[14:]) != recordMark || le.Uint32(p) != headerSum(p, salt, offset) {
-		return record{}, errSum
+	if le.Uint16(p[14:]) != recordMark || le.Uint32(p) != headerChecksum(p, salt, offset) {
+		return record{}, errHeaderChecksum
 	}
 	r := record{
-		sum: le.Uint32(p[4:]), length: le.Uint32(p[8:]), kind: kind(p[12]), entry: raftpb.EntryType(p[13]),
+		checksum: le.Uint32(p[4:]), length: le.Uint32(p[8:]), kind: kind(p[12]), entry: raftpb.EntryType(p[13]),
 		group: covey.ShardID(le.Uint32(p[16:])), index: le.Uint64(p[24:]), term: le.Uint64(p[32:]),
 	}
 	if r.kind == 0 || r.kind >= numKinds || r.entry > raftpb.EntryType_EntryConfChangeV2 ||
@@ -217,23 +210,23 @@ func (k kind) maxPayload() uint32 {
 	return 0
 }
 
-// A groupState is what a segment's header says of a group.
+// A groupState is a group's state in a segment header.
 type groupState struct {
 	group     covey.ShardID
 	prev      position // the entry before the first one kept
 	last      uint64   // index of the last entry; prev.index if there is none
 	hard      hardState
-	conf      *raftpb.ConfState // nil: none was ever written
+	conf      *raftpb.ConfState // nil if none was ever written
 	confIndex uint64
 }
 
-// A hardState is raftpb.HardState; the zero value is none.
+// A hardState mirrors raftpb.HardState. The zero value means none.
 type hardState struct{ term, vote, commit uint64 }
 
 // A position is an entry's index and term.
 type position struct{ index, term uint64 }
 
-// A header begins a segment.
+// A header is a decoded segment header.
 type header struct {
 	number  uint64
 	salt    uint64
@@ -241,7 +234,7 @@ type header struct {
 	groups  []groupState // ascending
 }
 
-// encode returns the header's octets.
+// encode returns the encoded header.
 func (h *header) encode() []byte {
 	b := append(make([]byte, 0, headerFixed+64*len(h.groups)), magic...)
 	b = binary.LittleEndian.AppendUint32(b, version)
@@ -256,11 +249,11 @@ func (h *header) encode() []byte {
 	}
 	b = append(b, make([]byte, pad(int64(len(b)))-int64(len(b)))...)
 	binary.LittleEndian.PutUint32(b[12:], uint32(len(b)))
-	binary.LittleEndian.PutUint32(b[44:], fileHeaderSum(b))
+	binary.LittleEndian.PutUint32(b[44:], fileHeaderChecksum(b))
 	return b
 }
 
-func fileHeaderSum(b []byte) uint32 {
+func fileHeaderChecksum(b []byte) uint32 {
 	return crc32.Update(crc32.Checksum(b[:44], castagnoli), castagnoli, b[headerFixed:])
 }
 
@@ -279,17 +272,17 @@ func (g *groupState) append(b []byte) []byte {
 	return wire.AppendBytes(b, appendConf(nil, g.conf))
 }
 
-// headerLength reads how long the header that starts with p is.
+// headerLength returns the length of the header that starts with p.
 func headerLength(p []byte) (int, error) {
 	if len(p) < headerFixed || string(p[:8]) != magic {
-		return 0, covey.Errorf(covey.Corrupt, "not a segment of Covey's log")
+		return 0, covey.Errorf(covey.Corrupt, "not a Covey log segment")
 	}
 	if v := binary.LittleEndian.Uint32(p[8:]); v != version {
-		return 0, covey.Errorf(covey.Corrupt, "segment has version %d, this program reads version %d", v, version)
+		return 0, covey.Errorf(covey.Corrupt, "segment has version %d, but this binary reads version %d", v, version)
 	}
 	n := binary.LittleEndian.Uint32(p[12:])
 	if n < headerFixed || n > maxHeader || n%align != 0 {
-		return 0, covey.Errorf(covey.Corrupt, "segment header of %d octets", n)
+		return 0, covey.Errorf(covey.Corrupt, "invalid segment header length %d", n)
 	}
 	return int(n), nil
 }
@@ -300,7 +293,7 @@ func parseHeader(p []byte) (*header, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(p) != n || binary.LittleEndian.Uint32(p[44:]) != fileHeaderSum(p) {
+	if len(p) != n || binary.LittleEndian.Uint32(p[44:]) != fileHeaderChecksum(p) {
 		return nil, covey.Errorf(covey.Corrupt, "segment header does not match its checksum")
 	}
 	r := wire.NewReader(p[16:44])
@@ -321,7 +314,7 @@ func parseHeader(p []byte) (*header, error) {
 		return nil, fmt.Errorf("segment header: %w", r.Err())
 	}
 	if h.prevEnd < 0 || h.prevEnd > maxSegment || h.prevEnd%align != 0 {
-		return nil, covey.Errorf(covey.Corrupt, "segment header: impossible end of the segment before")
+		return nil, covey.Errorf(covey.Corrupt, "segment header: invalid end of the previous segment")
 	}
 	return h, nil
 }
@@ -333,7 +326,7 @@ func readGroup(r *wire.Reader) groupState {
 	}
 	g := groupState{group: covey.ShardID(id), prev: position{r.Uint(), r.Uint()}, last: r.Uint()}
 	if g.last < g.prev.index || g.last > maxIndex {
-		r.Fail("impossible last entry")
+		r.Fail("invalid last entry")
 	}
 	g.hard = hardState{term: r.Uint(), vote: r.Uint(), commit: r.Uint()}
 	g.confIndex = r.Uint()
@@ -381,7 +374,7 @@ func parseConf(p []byte) (*raftpb.ConfState, error) {
 	return cs, nil
 }
 
-// cloneConf returns a copy that shares nothing with cs; nil for nil.
+// cloneConf returns a deep copy of cs, or nil if cs is nil.
 func cloneConf(cs *raftpb.ConfState) *raftpb.ConfState {
 	if cs == nil {
 		return nil
@@ -393,7 +386,7 @@ func cloneConf(cs *raftpb.ConfState) *raftpb.ConfState {
 	}
 }
 
-// An item is a footer's note of an entry record.
+// An item describes an entry record in a footer.
 type item struct {
 	group  covey.ShardID
 	entry  raftpb.EntryType
@@ -403,7 +396,7 @@ type item struct {
 	length uint32 // of the payload
 }
 
-// itemOf is the note of the entry record r at offset.
+// itemOf returns the item for the entry record r at offset.
 func itemOf(r *record, offset int64) item {
 	return item{
 		group: r.group, entry: r.entry, index: r.index, term: r.term, offset: uint32(offset), length: r.length,
@@ -428,31 +421,29 @@ func parseItem(p []byte) item {
 	}
 }
 
-// encodeFooter returns footer and trailer for a segment whose records end at
-// offset.
+// encodeFooter returns the footer and trailer for a segment whose records end at offset.
 func encodeFooter(items []item, salt uint64, offset int64) []byte {
 	foot := record{kind: kindFooter, index: uint64(len(items)), length: uint32(len(items) * itemSize)}
 	b := make([]byte, foot.size()+recordHeader)
 	for i := range items {
 		items[i].put(b[recordHeader+i*itemSize:])
 	}
-	foot.sum = crc32.Checksum(b[recordHeader:recordHeader+int(foot.length)], castagnoli)
+	foot.checksum = crc32.Checksum(b[recordHeader:recordHeader+int(foot.length)], castagnoli)
 	foot.put(b)
-	sign(b, salt, offset)
+	putHeaderChecksum(b, salt, offset)
 	t := b[foot.size():]
 	(&record{kind: kindTrailer, index: uint64(offset)}).put(t)
-	sign(t, salt, offset+foot.size())
+	putHeaderChecksum(t, salt, offset+foot.size())
 	return b
 }
 
-// parseFooter decodes a footer's payload; r is its record. Records lie in
-// [from, to).
+// parseFooter decodes the payload p of the footer record r. All items must be within [from, to).
 func parseFooter(r record, p []byte, from, to int64) ([]item, error) {
 	if r.kind != kindFooter || r.length%itemSize != 0 || int(r.length) != len(p) || r.index != uint64(len(p)/itemSize) {
 		return nil, errFields
 	}
-	if crc32.Checksum(p, castagnoli) != r.sum {
-		return nil, errBody
+	if crc32.Checksum(p, castagnoli) != r.checksum {
+		return nil, errPayloadChecksum
 	}
 	items := make([]item, len(p)/itemSize)
 	for i := range items {

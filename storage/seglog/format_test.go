@@ -70,7 +70,7 @@ func sampleSegment() []byte {
 	data := h.encode()
 	b := sampleBatch()
 	start := int64(len(data))
-	b.sign(h.salt, start, start)
+	b.writeChecksums(h.salt, start, start)
 	data = append(data, b.buf...)
 	return append(data, encodeFooter(sampleItems(b, start), h.salt, int64(len(data)))...)
 }
@@ -89,7 +89,7 @@ func TestGolden(t *testing.T) {
 	golden(t, "header", sampleHeader().encode())
 	golden(t, "segment", sampleSegment())
 	b := sampleBatch()
-	b.sign(goldenSalt, 128, 128)
+	b.writeChecksums(goldenSalt, 128, 128)
 	seen := map[kind]bool{kindBatch: true}
 	golden(t, "record-1-batch", b.buf[:recordHeader])
 	names := map[kind]string{
@@ -107,7 +107,7 @@ func TestGolden(t *testing.T) {
 	var leave Batch
 	leave.Leave(4, &raftpb.HardState{Term: new(uint64(7)), Vote: new(uint64(3)), Commit: new(uint64(88))}, 90, 6)
 	leave.seal()
-	leave.sign(goldenSalt, 128, 128)
+	leave.writeChecksums(goldenSalt, 128, 128)
 	golden(t, "record-6-leave", leave.buf[recordHeader:])
 	foot := encodeFooter(sampleItems(b, 128), goldenSalt, 1024)
 	golden(t, "record-8-footer", foot[:len(foot)-recordHeader])
@@ -148,8 +148,8 @@ func TestGoldenOpens(t *testing.T) {
 	if _, err := Open(cfg); covey.KindOf(err) != covey.Corrupt {
 		t.Errorf("open without the segments before: %v, want covey.Corrupt", err)
 	}
-	if faults := Check(cfg); faults != nil {
-		t.Error(faults)
+	if errs := Check(cfg); errs != nil {
+		t.Error(errs)
 	}
 	size, _ := f.Size()
 	end, items, err := readFooter(f, &segment{number: 3, salt: h.salt, start: int64(headerLen(t, data)), size: size})
@@ -203,9 +203,9 @@ func describe(h *header) any {
 // A record is good only at its place, in its segment.
 func TestRecordIsTiedToItsPlace(t *testing.T) {
 	var p [recordHeader]byte
-	r := record{kind: kindEntry, group: 7, index: 1, term: 2, length: 3, sum: 4}
+	r := record{kind: kindEntry, group: 7, index: 1, term: 2, length: 3, checksum: 4}
 	r.put(p[:])
-	sign(p[:], goldenSalt, 4096)
+	putHeaderChecksum(p[:], goldenSalt, 4096)
 	for _, tt := range []struct {
 		name   string
 		salt   uint64
@@ -213,8 +213,8 @@ func TestRecordIsTiedToItsPlace(t *testing.T) {
 		want   error
 	}{
 		{"its place", goldenSalt, 4096, nil},
-		{"elsewhere", goldenSalt, 4104, errSum},
-		{"another segment", goldenSalt + 1, 4096, errSum},
+		{"elsewhere", goldenSalt, 4104, errHeaderChecksum},
+		{"another segment", goldenSalt + 1, 4096, errHeaderChecksum},
 	} {
 		got, err := parseRecord(p[:], tt.salt, tt.offset)
 		if err != tt.want || (err == nil && got != r) {
@@ -239,7 +239,7 @@ func TestRecordLimits(t *testing.T) {
 	} {
 		var p [recordHeader]byte
 		tt.r.put(p[:])
-		sign(p[:], 1, 2)
+		putHeaderChecksum(p[:], 1, 2)
 		if _, err := parseRecord(p[:], 1, 2); err != errFields {
 			t.Errorf("%s: %v", tt.name, err)
 		}
@@ -255,7 +255,7 @@ func FuzzHeader(f *testing.F) {
 		if len(p) >= headerFixed {
 			p = append(bytes.Clone(p), make([]byte, pad(int64(len(p)))-int64(len(p)))...)
 			binary.LittleEndian.PutUint32(p[12:], uint32(len(p)))
-			binary.LittleEndian.PutUint32(p[44:], fileHeaderSum(p))
+			binary.LittleEndian.PutUint32(p[44:], fileHeaderChecksum(p))
 		}
 		h, err := parseHeader(p)
 		if err != nil {
@@ -277,7 +277,7 @@ func FuzzFooter(f *testing.F) {
 	f.Add(foot[recordHeader:len(foot)-recordHeader], uint64(3))
 	f.Add([]byte{}, uint64(0))
 	f.Fuzz(func(t *testing.T, p []byte, n uint64) {
-		r := record{kind: kindFooter, index: n, length: uint32(len(p)), sum: crc32.Checksum(p, castagnoli)}
+		r := record{kind: kindFooter, index: n, length: uint32(len(p)), checksum: crc32.Checksum(p, castagnoli)}
 		items, err := parseFooter(r, p, 128, 1024)
 		if err != nil {
 			return
@@ -301,7 +301,7 @@ func FuzzScan(f *testing.F) {
 	b := sampleBatch()
 	head := (&header{number: 1, salt: goldenSalt}).encode()
 	start := int64(len(head))
-	b.sign(goldenSalt, start, start)
+	b.writeChecksums(goldenSalt, start, start)
 	f.Add(bytes.Clone(b.buf), byte(0))
 	f.Add(append(bytes.Clone(b.buf), encodeFooter(sampleItems(b, start), goldenSalt, start+int64(len(b.buf)))...), byte(0))
 	f.Add(append(make([]byte, 64), b.buf...), byte(1))
@@ -311,7 +311,7 @@ func FuzzScan(f *testing.F) {
 		if resign%2 == 1 {
 			for off := start; off+recordHeader <= int64(len(data)); {
 				r := data[off:]
-				sign(r, goldenSalt, off)
+				putHeaderChecksum(r, goldenSalt, off)
 				off += recordHeader + pad(int64(binary.LittleEndian.Uint32(r[8:])))
 			}
 		}

@@ -11,61 +11,61 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A Group is one Raft group's part of the log. It implements raft.Storage; its
-// methods may be called by any number of goroutines, also beside Write.
+// A Group is one Raft group's part of the log. It implements raft.Storage. Its methods may be
+// called concurrently, also with Write.
 type Group struct {
 	id  covey.ShardID
 	log *Log
 
-	plan struct { // guarded by Log.write: what the batch being checked leads to
-		turn       uint64
+	plan struct { // the state after the records checked so far; guarded by Log.write
+		generation uint64
 		prev, last uint64
 		empty      bool
 	}
 
 	replicated atomic.Uint64 // see SetReplicated
 
-	mu        sync.RWMutex // guards what follows
-	prev      position     // the entry before slots[0]
-	noted     position     // the prev that a restart would find
-	slots     []slot       // entry prev.index+1+i is slots[i]
-	applied   uint64       // as told by Log.Applied
-	kept      int64        // cost of the slots up to applied
-	hard      hardState
-	conf      *raftpb.ConfState // replaced, never changed; nil: none was written
-	confIndex uint64
-	snapshots func() (*raftpb.Snapshot, error)
+	mu            sync.RWMutex // guards the following
+	prev          position     // the entry before slots[0]
+	persistedPrev position     // the value of prev that a restart would find
+	slots         []slot       // entry prev.index+1+i is slots[i]
+	applied       uint64       // set by Log.Applied
+	kept          int64        // cost of the slots up to applied
+	hard          hardState
+	conf          *raftpb.ConfState // immutable; nil if none was written
+	confIndex     uint64
+	snapshots     func() (*raftpb.Snapshot, error)
 }
 
 var _ raft.Storage = (*Group)(nil)
 
-// A slot is what memory keeps of an entry: 40 bytes.
+// A slot is the in-memory index record of an entry. It takes 40 bytes.
 type slot struct {
 	term    uint64
 	segment uint64
 	offset  uint32 // of the record
 	length  uint32 // of the payload
 	entry   raftpb.EntryType
-	ent     *raftpb.Entry // nil: not cached
+	ent     *raftpb.Entry // nil if not cached
 }
 
-// cost is what an entry counts against Config.Keep. The floor bounds the slots
-// that a group of tiny entries holds.
+// cost returns the size that an entry counts against Config.Keep. The minimum limits the number of
+// slots in a group with tiny entries.
 func (s *slot) cost() int64 { return max(recordHeader+int64(s.length), 1<<10) }
 
 func (g *Group) last() uint64 { return g.prev.index + uint64(len(g.slots)) }
 
-// begin starts the check of a batch.
-func (g *Group) begin(turn uint64) {
-	if g.plan.turn == turn {
+// beginCheck prepares the group for checking a batch.
+func (g *Group) beginCheck(generation uint64) {
+	if g.plan.generation == generation {
 		return
 	}
 	g.mu.RLock()
 	defer g.mu.RUnlock()
-	g.plan.turn, g.plan.prev, g.plan.last, g.plan.empty = turn, g.prev.index, g.last(), g.emptyLocked()
+	g.plan.generation, g.plan.prev, g.plan.last, g.plan.empty = generation, g.prev.index, g.last(), g.emptyLocked()
 }
 
-// admit refuses a record that the group cannot take after those before it.
+// admit returns an error if a record cannot follow the group's earlier records.
 func (g *Group) admit(r *record) error {
 	p := &g.plan
 	switch r.kind {
@@ -83,11 +83,11 @@ func (g *Group) admit(r *record) error {
 	return nil
 }
 
-// applyLocked makes a record that was written visible.
+// applyLocked makes a written record visible.
 func (g *Group) applyLocked(c *change, segment uint64, offset uint32) {
 	switch c.kind {
 	case kindEntry:
-		g.cutLocked(c.index)
+		g.truncateLocked(c.index)
 		g.slots = append(g.slots, slot{
 			term: c.term, segment: segment, offset: offset, length: c.length, entry: c.entry,
 		})
@@ -96,16 +96,16 @@ func (g *Group) applyLocked(c *change, segment uint64, offset uint32) {
 	case kindConfState:
 		g.conf, g.confIndex = c.conf, c.index
 	case kindFirst:
-		g.noted = position{c.index, c.term}
+		g.persistedPrev = position{c.index, c.term}
 	case kindSnapshot:
 		g.prev, g.slots = position{c.index, c.term}, nil
-		g.noted = g.prev
+		g.persistedPrev = g.prev
 		g.applied, g.kept = c.index, 0
 		g.restartLocked(c)
 	}
 }
 
-// restartLocked takes the membership of a snapshot; none if the group left.
+// restartLocked sets the membership from a snapshot record, or clears it if the group was removed.
 func (g *Group) restartLocked(c *change) {
 	g.conf, g.confIndex = c.conf, c.index
 	if len(c.conf.GetVoters()) == 0 {
@@ -113,15 +113,15 @@ func (g *Group) restartLocked(c *change) {
 	}
 }
 
-// cutLocked drops the entries from index on.
-func (g *Group) cutLocked(index uint64) {
+// truncateLocked drops the entries from index on.
+func (g *Group) truncateLocked(index uint64) {
 	if index > g.last() {
 		return
 	}
 	keep := index - min(index, g.prev.index+1)
 	clear(g.slots[keep:])
 	g.slots = g.slots[:keep]
-	if g.applied > g.last() { // only of a log that the state machine outran
+	if g.applied > g.last() { // only if the state machine was ahead of the log
 		g.applied = g.last()
 		g.kept = 0
 		for i := range g.slots {
@@ -130,8 +130,8 @@ func (g *Group) cutLocked(index uint64) {
 	}
 }
 
-// dropLocked moves the first entry behind index, which is at most the last one.
-func (g *Group) dropLocked(index uint64) {
+// compactLocked drops the entries up to index, which must not exceed the last index.
+func (g *Group) compactLocked(index uint64) {
 	if index <= g.prev.index {
 		return
 	}
@@ -145,7 +145,7 @@ func (g *Group) dropLocked(index uint64) {
 	rest := g.slots[n:]
 	switch {
 	case uint64(len(rest)) > n:
-		clear(g.slots[:n]) // lets go of cached entries; append moves the others some day
+		clear(g.slots[:n]) // release cached entries; a later append reallocates the slice
 		g.slots = rest
 	case cap(g.slots) > 4*len(rest)+64:
 		g.slots = slices.Clone(rest)
@@ -167,9 +167,8 @@ func (g *Group) slotLocked(index uint64) (*slot, error) {
 	return &g.slots[index-g.prev.index-1], nil
 }
 
-// InitialState returns the hard state and the membership that were written last,
-// as they are: the commit index may be behind what a state machine has applied.
-// The hard state is nil if there is none.
+// InitialState returns the last hard state (nil if there is none) and membership that were written.
+// The commit index may be behind the state machine's applied index.
 func (g *Group) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
@@ -180,17 +179,17 @@ func (g *Group) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	return &raftpb.HardState{Term: new(g.hard.term), Vote: new(g.hard.vote), Commit: new(g.hard.commit)}, cs, nil
 }
 
-// ConfState returns the membership and the index that it is as of; nil if none
-// was ever written.
+// ConfState returns the membership, or nil if none was ever written, and the index at which it was
+// set.
 func (g *Group) ConfState() (*raftpb.ConfState, uint64) {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
 	return cloneConf(g.conf), g.confIndex
 }
 
-// Empty reports whether the log has neither entries nor a membership of the
-// group: it was never here, or it left, or it has not heard of its leader. A
-// term and a vote may be known, and the last entry before it left: LastIndex.
+// Empty reports whether the log has neither entries nor a membership for the group: the group was
+// never here, was removed, or has not heard from its leader yet. An empty group may still have a
+// term, a vote and, after a removal, a LastIndex.
 func (g *Group) Empty() bool {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
@@ -213,32 +212,31 @@ func (g *Group) Term(index uint64) (uint64, error) {
 	return s.term, nil
 }
 
-// FirstIndex implements raft.Storage. Applied and Remove move it.
+// FirstIndex implements raft.Storage. Applied and Remove advance it.
 func (g *Group) FirstIndex() (uint64, error) {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
 	return g.prev.index + 1, nil
 }
 
-// LastIndex implements raft.Storage. A state machine that has applied more than
-// this after Open belongs to a log that was damaged or replaced: the node must
-// be replaced.
+// LastIndex implements raft.Storage. If a state machine has applied more than this after Open, the
+// log is corrupt or was swapped, and the node must be replaced.
 func (g *Group) LastIndex() (uint64, error) {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
 	return g.last(), nil
 }
 
-// SetSnapshots sets where Snapshot takes its answer. It is called before the
-// group's Raft node is made.
+// SetSnapshots sets the function that Snapshot calls. Call it before the group's Raft node is
+// created.
 func (g *Group) SetSnapshots(source func() (*raftpb.Snapshot, error)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.snapshots = source
 }
 
-// Snapshot implements raft.Storage. Without a source it is temporarily
-// unavailable.
+// Snapshot implements raft.Storage. Without SetSnapshots it returns
+// raft.ErrSnapshotTemporarilyUnavailable.
 func (g *Group) Snapshot() (*raftpb.Snapshot, error) {
 	g.mu.RLock()
 	source := g.snapshots

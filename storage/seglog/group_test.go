@@ -295,7 +295,7 @@ func TestReadsAreMostlyTheGroupsOwn(t *testing.T) {
 		"too much at once":  {[]slot{at(kib, maxRead-2*kib), at(kib+maxRead, 2*kib)}, 1},
 		"longer than that":  {[]slot{at(kib, 2*maxRead), at(2*kib+2*maxRead, kib)}, 1},
 	} {
-		if got := run(tt.slots); got != tt.want {
+		if got := adjacentRun(tt.slots); got != tt.want {
 			t.Errorf("%s: %d in one read, want %d", name, got, tt.want)
 		}
 	}

@@ -6,17 +6,16 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A Hold keeps segments from being removed: those of bodies that somebody is
-// reading who will not look them up again, and those of bodies that nothing
-// refers to yet. It is for one goroutine at a time. What is held is forgotten
-// with the process.
+// A Hold prevents the removal of segments. It protects bodies that a reader will not look up again,
+// and new bodies that nothing references yet. A Hold exists only in memory, and is not safe for
+// concurrent use.
 type Hold struct {
 	log      *Log
-	segments map[uint64]bool // nil: released
+	segments map[uint64]bool // nil after Release
 }
 
-// Hold keeps segments from removal until Release. One that is gone already is
-// passed over: reading from it says so.
+// Hold prevents the removal of segments until Release. It ignores segments that are already gone;
+// reading from those returns an error.
 func (l *Log) Hold(segments ...uint64) *Hold {
 	h := &Hold{log: l, segments: map[uint64]bool{}}
 	l.mu.Lock()
@@ -36,7 +35,7 @@ func (h *Hold) keepLocked(number uint64) {
 	}
 }
 
-// Release lets the segments go. It may be called twice.
+// Release allows the segments to be removed. It is idempotent.
 func (h *Hold) Release() {
 	l := h.log
 	l.mu.Lock()
@@ -49,10 +48,9 @@ func (h *Hold) Release() {
 	h.segments = nil
 }
 
-// Append writes bodies that came from elsewhere and returns their places and
-// sums, in the same order. The segments they are in are held too. They are on
-// stable storage after the next Write that is Synced, be it of an empty Batch.
-// On an error some may be in the log, as garbage.
+// Append writes bodies received from another node, holds their segments, and returns their extents
+// in the same order. They become durable with the next Synced Write, even of an empty Batch. After
+// an error, some may remain in the log as garbage.
 func (h *Hold) Append(bodies [][]byte) ([]Extent, error) {
 	places := make([]Extent, 0, len(bodies))
 	var b Batch
@@ -69,7 +67,7 @@ func (h *Hold) Append(bodies [][]byte) ([]Extent, error) {
 	return places, nil
 }
 
-// fillBodies fills b with the first of the bodies, and says how many.
+// fillBodies fills b with the leading bodies, and returns how many it used.
 func fillBodies(b *Batch, bodies [][]byte) (int, error) {
 	b.Reset()
 	for i, p := range bodies {
@@ -77,15 +75,15 @@ func fillBodies(b *Batch, bodies [][]byte) (int, error) {
 			return i, nil
 		}
 		if len(p) > maxPayload {
-			return 0, covey.Errorf(covey.TooBig, "append bodies: %d bytes, at most %d are allowed", len(p), maxPayload)
+			return 0, covey.Errorf(covey.TooBig, "append bodies: %d bytes exceeds the limit of %d", len(p), maxPayload)
 		}
 		b.body(Extent{}, p)
 	}
 	return len(bodies), nil
 }
 
-// write writes b and appends the places of its bodies to places. The segment is
-// held before it can be sealed, and so before it can be removed.
+// write writes b and appends the extents of its bodies to places. The segment is held before it can
+// be sealed, and therefore before it can be removed.
 func (h *Hold) write(b *Batch, places []Extent) ([]Extent, error) {
 	l := h.log
 	l.write.Lock()
@@ -106,7 +104,7 @@ func (h *Hold) write(b *Batch, places []Extent) ([]Extent, error) {
 	for i := range b.changes {
 		c := &b.changes[i]
 		places = append(places, Extent{
-			Segment: l.active.number, Offset: uint32(base + c.at + recordHeader), Length: c.length, Sum: c.sum,
+			Segment: l.active.number, Offset: uint32(base + c.at + recordHeader), Length: c.length, Sum: c.checksum,
 		})
 	}
 	return places, nil

@@ -118,8 +118,8 @@ func TestAppendBodies(t *testing.T) {
 	defer l.Close()
 	bodies, places = bodies[len(bodies)-3:], places[len(places)-3:]
 	check()
-	if faults := Check(cfg); faults != nil {
-		t.Error(faults)
+	if errs := Check(cfg); errs != nil {
+		t.Error(errs)
 	}
 }
 

@@ -65,9 +65,9 @@ func (m model) apply(c *change) {
 
 // steps returns the changes of a batch in the order in which they are written.
 func steps(b *Batch) []change {
-	list := append(slices.Clone(b.changes[:len(b.changes):len(b.changes)]), b.late...)
+	list := append(slices.Clone(b.changes[:len(b.changes):len(b.changes)]), b.trailing...)
 	if b.fixed > 0 {
-		list = append(slices.Clone(b.changes[:b.fixedN]), b.late...)
+		list = append(slices.Clone(b.changes[:b.fixedN]), b.trailing...)
 	}
 	return list
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// maxRead bounds one read from the disk, unless a single entry is longer.
+// maxRead limits the size of one disk read, unless a single entry is larger.
 const maxRead = 1 << 20
 
-// Entries implements raft.Storage. What is not in memory is read from the disk
-// and checked; an entry that does not match its checksum is covey.Corrupt.
+// Entries implements raft.Storage. Entries that are not cached are read from disk and verified; a
+// checksum mismatch returns covey.Corrupt.
 func (g *Group) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	slots, err := g.copySlots(lo, hi, maxSize)
 	if err != nil {
@@ -30,7 +30,7 @@ func (g *Group) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 			i++
 			continue
 		}
-		n := run(slots[i:])
+		n := adjacentRun(slots[i:])
 		if err := g.load(ents[i:i+n], slots[i:i+n], lo+uint64(i)); err != nil {
 			return nil, err
 		}
@@ -39,8 +39,8 @@ func (g *Group) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	return ents, nil
 }
 
-// copySlots returns the slots of [lo, hi), cut so that their entries encode to
-// at most maxSize bytes, but at least one.
+// copySlots returns the slots in [lo, hi), limited to maxSize bytes of encoded entries. It returns
+// at least one.
 func (g *Group) copySlots(lo, hi, maxSize uint64) ([]slot, error) {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
@@ -64,7 +64,7 @@ func (g *Group) copySlots(lo, hi, maxSize uint64) ([]slot, error) {
 	return slices.Clone(from), nil
 }
 
-// encodedSize is the size of an entry as a protocol buffer, which is what Raft
+// encodedSize returns the size of an entry as a protocol buffer, which is the size that Raft
 // counts.
 func encodedSize(s *slot, index uint64) uint64 {
 	n := 2 + 1 + varintSize(s.term) + 1 + varintSize(index)
@@ -82,10 +82,10 @@ func varintSize(v uint64) uint64 {
 	return n
 }
 
-// run returns how many slots from the first lie close together on the disk and
-// are not in memory. At least half of what lies between them is theirs: the
-// entries keep all of it in memory, and other groups' may be most of a segment.
-func run(slots []slot) int {
+// adjacentRun returns how many leading slots are uncached and close enough on disk for one read.
+// They must fill at least half of the range, because the entries keep the whole read buffer alive,
+// including the records of other groups between them.
+func adjacentRun(slots []slot) int {
 	first := &slots[0]
 	own := int64(recordHeader) + int64(first.length)
 	for i := 1; i < len(slots); i++ {
@@ -99,7 +99,7 @@ func run(slots []slot) int {
 	return len(slots)
 }
 
-// load reads the entries of slots, which lie in one segment, with one read.
+// load reads the entries of slots, which are all in one segment, with one read.
 func (g *Group) load(ents []*raftpb.Entry, slots []slot, index uint64) error {
 	first, last := &slots[0], &slots[len(slots)-1]
 	s, err := g.log.segment(first.segment)
@@ -119,15 +119,15 @@ func (g *Group) load(ents []*raftpb.Entry, slots []slot, index uint64) error {
 	return nil
 }
 
-// entry checks the record at p and returns its entry, whose data is part of p.
+// entry verifies the record at p and returns its entry, whose data aliases p.
 func (g *Group) entry(s *segment, at *slot, index uint64, p []byte) (*raftpb.Entry, error) {
 	r, err := parseRecord(p, s.salt, int64(at.offset))
 	if err == nil {
 		err = matches(&r, at, g.id, index)
 	}
 	data := p[recordHeader:]
-	if err == nil && crc32.Checksum(data, castagnoli) != r.sum {
-		err = errBody
+	if err == nil && crc32.Checksum(data, castagnoli) != r.checksum {
+		err = errPayloadChecksum
 	}
 	if err != nil {
 		return nil, covey.Errorf(covey.Corrupt, "read entry %d of group %d in segment %d at %d: %w", index, g.id, s.number, at.offset, err)
@@ -146,9 +146,8 @@ func matches(r *record, at *slot, group covey.ShardID, index uint64) error {
 	return nil
 }
 
-// Verify reads the group's entries from index on and returns the first that does
-// not match its checksum, as covey.Corrupt. A start calls it with the first
-// entry that the state machine has not applied.
+// Verify reads the group's entries from the index from, and returns covey.Corrupt for the first
+// checksum mismatch. At startup it is called with the first unapplied index.
 func (l *Log) Verify(id covey.ShardID, from uint64) error {
 	g := l.Group(id)
 	last, _ := g.LastIndex() // never fails
@@ -158,10 +157,10 @@ func (l *Log) Verify(id covey.ShardID, from uint64) error {
 			return err
 		}
 		for i := range slots {
-			slots[i].ent = nil // what counts is what the disk has
+			slots[i].ent = nil // bypass the cache
 		}
 		for i := 0; i < len(slots); {
-			n := run(slots[i:])
+			n := adjacentRun(slots[i:])
 			if err := g.load(make([]*raftpb.Entry, n), slots[i:i+n], lo+uint64(i)); err != nil {
 				return err
 			}
@@ -172,9 +171,8 @@ func (l *Log) Verify(id covey.ShardID, from uint64) error {
 	return nil
 }
 
-// Place returns where the data of an entry lies; Sum is 0. The errors are those
-// of raft.Storage. The place holds until a body in it is copied forward and its
-// segment removed.
+// Place returns the location of an entry's data, with Sum 0. The errors are those of raft.Storage.
+// The location stays valid until its bodies are copied forward and the segment is removed.
 func (l *Log) Place(id covey.ShardID, index uint64) (Extent, error) {
 	g := l.Group(id)
 	g.mu.RLock()
@@ -186,9 +184,9 @@ func (l *Log) Place(id covey.ShardID, index uint64) (Extent, error) {
 	return Extent{Segment: s.segment, Offset: s.offset + recordHeader, Length: s.length}, nil
 }
 
-// Read fills p, which has e.Length bytes, with the bytes at e. If e.Sum is not 0
-// they must match it: covey.Corrupt if not. A segment that has been removed is
-// covey.NotFound: look the place up again.
+// Read reads the bytes at e into p, which must be e.Length bytes long. It returns covey.Corrupt if
+// e.Sum is set and does not match. covey.NotFound means that the segment has been removed, and the
+// caller should look up the location again.
 func (l *Log) Read(e Extent, p []byte) error {
 	if int64(len(p)) != int64(e.Length) {
 		return covey.Errorf(covey.Invalid, "read log: %d bytes into a buffer of %d", e.Length, len(p))
@@ -206,21 +204,21 @@ func (l *Log) Read(e Extent, p []byte) error {
 	return nil
 }
 
-// segment finds a segment by its number; covey.NotFound if it is gone.
+// segment returns a segment by number, or covey.NotFound.
 func (l *Log) segment(number uint64) (*segment, error) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	if s := l.find(number); s != nil {
 		return s, nil
 	}
-	return nil, errGone(number)
+	return nil, errNoSegment(number)
 }
 
-func errGone(number uint64) error {
-	return covey.Errorf(covey.NotFound, "read log: there is no segment %d", number)
+func errNoSegment(number uint64) error {
+	return covey.Errorf(covey.NotFound, "read log: segment %d does not exist", number)
 }
 
-// find returns a segment or nil. l.mu is held.
+// find returns a segment or nil. The caller holds l.mu.
 func (l *Log) find(number uint64) *segment {
 	i, ok := slices.BinarySearchFunc(l.segments, number, func(s *segment, n uint64) int {
 		switch {
@@ -237,15 +235,15 @@ func (l *Log) find(number uint64) *segment {
 	return l.segments[i]
 }
 
-// readAt fills p from a segment that was there a moment ago.
+// readAt fills p from a segment, which may be removed concurrently.
 func (l *Log) readAt(s *segment, p []byte, offset int64) error {
 	l.mu.RLock()
 	end := s.end
 	l.mu.RUnlock()
 	if offset+int64(len(p)) > end {
-		return covey.Errorf(covey.Corrupt, "read segment %d at %d: %d bytes reach beyond the end %d", s.number, offset, len(p), end)
+		return covey.Errorf(covey.Corrupt, "read segment %d at %d: %d bytes extend past the end at %d", s.number, offset, len(p), end)
 	}
-	const tries = 100 // the file may be closed, to open another, between open and read
+	const maxAttempts = 100 // the file may be evicted from the open set between open and read
 	for i := 1; ; i++ {
 		f, err := l.open(s)
 		if err == nil {
@@ -258,7 +256,7 @@ func (l *Log) readAt(s *segment, p []byte, offset int64) error {
 		if _, gone := l.segment(s.number); gone != nil && (closed || errors.Is(err, fs.ErrNotExist)) {
 			return gone
 		}
-		if !closed || i == tries {
+		if !closed || i == maxAttempts {
 			return fmt.Errorf("read segment %d at %d: %w", s.number, offset, err)
 		}
 	}

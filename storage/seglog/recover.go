@@ -14,21 +14,21 @@ import (
 // A recovery is the state of Open while it reads the segments.
 type recovery struct {
 	log    *Log
-	first  map[covey.ShardID]uint64 // index of each group's entry before the first one kept, in the end
-	events []event                  // of the newest segment
-	batch  struct{ from, to int64 } // where the batch lies that the scan of the newest segment is in
+	first  map[covey.ShardID]uint64 // each group's final index of the entry before the first one kept
+	events []event                  // from the newest segment
+	batch  struct{ from, to int64 } // range of the batch being scanned
 	h      *header                  // of the newest segment
 }
 
-// An event is a record of the newest segment that means something to a group.
+// An event is a record in the newest segment that affects a group.
 type event struct {
 	change
 	offset int64
 }
 
-// recover reads what is on the disk. The newest segment is read whole, for it
-// may end in a torn batch; of the others the footers of those that hold entries
-// still kept.
+// recover rebuilds the in-memory index from disk. It reads the newest segment in full, because it
+// may end in a torn batch. From older segments it reads the footer, and only if they hold entries
+// that are still kept.
 func (l *Log) recover() error {
 	if err := l.cfg.FS.MkdirAll(l.cfg.Dir, 0o700); err != nil {
 		return err
@@ -37,7 +37,7 @@ func (l *Log) recover() error {
 	if err != nil {
 		return err
 	}
-	// Names seen may not be on the disk yet if only the process was killed.
+	// If only the process was killed, the directory entries may not be durable yet.
 	if err := l.cfg.FS.SyncDir(l.cfg.Dir); err != nil {
 		return err
 	}
@@ -62,8 +62,8 @@ func (l *Log) recover() error {
 	return nil
 }
 
-// listSegments returns the numbers of the segments in dir, ascending. Files that
-// were not finished are given to discard, if that is not nil.
+// listSegments returns the numbers of the segments in dir in ascending order. It passes unfinished
+// segment files to discard, unless that is nil.
 func listSegments(fsys durable.FS, dir string, discard func(name string) error) ([]uint64, error) {
 	list, err := fsys.ReadDir(dir)
 	if err != nil {
@@ -86,8 +86,8 @@ func listSegments(fsys durable.FS, dir string, discard func(name string) error) 
 	return numbers, nil
 }
 
-// enter reads a segment's header and fills in what it says.
-func (r *recovery) enter(s *segment) (*header, durable.File, error) {
+// openSegment opens a segment and initializes it from its header.
+func (r *recovery) openSegment(s *segment) (*header, durable.File, error) {
 	f, err := r.log.open(s)
 	if err != nil {
 		return nil, nil, err
@@ -109,11 +109,11 @@ func parseVote(p []byte) (uint64, error) {
 	return vote, r.End()
 }
 
-// readNewest scans the newest segment, cuts a torn tail, and learns what each
-// group still keeps.
+// readNewest scans the newest segment, truncates a torn tail, and determines each group's first
+// index.
 func (r *recovery) readNewest() error {
 	s := r.log.newest
-	h, f, err := r.enter(s)
+	h, f, err := r.openSegment(s)
 	if err != nil {
 		return err
 	}
@@ -136,23 +136,23 @@ func (r *recovery) readNewest() error {
 			cause = err
 		case rec.kind == kindFooter && sealedAt(sc, off):
 			r.moveFirst()
-			return r.sealed(sc, off)
+			return r.acceptSealed(sc, off)
 		case rec.kind == kindFooter || rec.kind == kindTrailer:
 			sc.off, cause = off, errNoRecord("footer is not complete")
 		default:
-			if err := r.note(&rec, payload, off); err != nil {
+			if err := r.collect(&rec, payload, off); err != nil {
 				return err
 			}
 		}
 	}
-	if err := r.cut(sc, cause); err != nil {
+	if err := r.truncateTail(sc, cause); err != nil {
 		return err
 	}
 	r.moveFirst()
 	return nil
 }
 
-// moveFirst takes in what the newest segment says of groups' first entries.
+// moveFirst updates the groups' first indexes from the records of the newest segment.
 func (r *recovery) moveFirst() {
 	for i := range r.events {
 		switch e := &r.events[i]; e.kind {
@@ -164,23 +164,22 @@ func (r *recovery) moveFirst() {
 	}
 }
 
-// sealedAt reports whether a trailer for the footer at off follows, and then
-// nothing.
+// sealedAt reports whether the file ends with a trailer for the footer at off.
 func sealedAt(sc *scanner, off int64) bool {
 	r, err := sc.head()
 	return err == nil && r.kind == kindTrailer && r.index == uint64(off) && sc.off+r.size() == sc.size
 }
 
-// sealed takes a newest segment that was sealed before the next was begun.
-func (r *recovery) sealed(sc *scanner, end int64) error {
+// acceptSealed handles a newest segment that was sealed but has no successor yet.
+func (r *recovery) acceptSealed(sc *scanner, end int64) error {
 	s := r.log.newest
 	s.sealed, s.end = true, end
 	r.log.items = nil
 	return sc.file.Sync() // its footer may be in the page cache only
 }
 
-// note remembers what a record of the newest segment says.
-func (r *recovery) note(rec *record, payload []byte, off int64) error {
+// collect saves a record of the newest segment for replay.
+func (r *recovery) collect(rec *record, payload []byte, off int64) error {
 	e := event{change: change{record: *rec}, offset: off}
 	var err error
 	switch rec.kind {
@@ -203,42 +202,41 @@ func (r *recovery) note(rec *record, payload []byte, off int64) error {
 		return nil
 	}
 	if err != nil {
-		// Its checksum is right: this was written so.
+		// The checksum matches, so the record was written like this.
 		return covey.Errorf(covey.Corrupt, "record at %d: %w", off, err)
 	}
 	r.events = append(r.events, e)
 	return nil
 }
 
-// cut ends the newest segment where the scan stopped, or where the batch begins
-// that it stopped in, unless that is damage to bytes that were once known to be
-// on stable storage.
-func (r *recovery) cut(sc *scanner, cause error) error {
+// truncateTail truncates the newest segment where the scan stopped, or at the start of the batch it
+// stopped in. It returns Corrupt instead if those bytes were once known to be durable.
+func (r *recovery) truncateTail(sc *scanner, cause error) error {
 	l, s, off := r.log, r.log.newest, sc.off
-	promised, zeros, err := sc.promised(off)
+	synced, zeros, err := sc.syncedBeyond(off)
 	if err != nil {
 		return err
 	}
-	if promised > off {
-		return covey.Errorf(covey.Corrupt, "damage at offset %d: %w, though the segment was on stable storage up to %d. "+
-			"Entries are lost: do not delete the file, replace this node (with one replica: restore from a backup)", off, cause, promised)
+	if synced > off {
+		return covey.Errorf(covey.Corrupt, "corruption at offset %d: %w, though the segment was on stable storage up to %d. "+
+			"Entries are lost: do not delete the file; replace this node, or restore from a backup if it has the only replica", off, cause, synced)
 	}
 	if off < r.batch.to {
-		// Its hard states come last: an entry without the term it came in would
-		// look as if a vote were lost.
+		// Drop the whole batch. Its hard states come last, and an entry without its term would look
+		// like a lost vote.
 		off, zeros = r.batch.from, false
 		r.events = slices.DeleteFunc(r.events, func(e event) bool { return e.offset >= off })
 		l.items = slices.DeleteFunc(l.items, func(it item) bool { return int64(it.offset) >= off })
 	}
 	if !zeros {
-		l.cfg.Logger.Warn("cutting off a torn end of the log", "segment", s.number, "offset", off, "reason", cause)
+		l.cfg.Logger.Warn("truncating a torn write at the end of the log", "segment", s.number, "offset", off, "reason", cause)
 		if err := sc.file.Truncate(off); err != nil {
 			return err
 		}
 		s.size = off
 	}
 	if s.size < l.cfg.SegmentSize {
-		// Without room for it the log opens all the same, to read and to delete.
+		// On a full disk the log must still open, so that mail can be read and deleted.
 		switch err := sc.file.Allocate(l.cfg.SegmentSize); {
 		case err == nil:
 			s.size = l.cfg.SegmentSize
@@ -246,18 +244,18 @@ func (r *recovery) cut(sc *scanner, cause error) error {
 			return err
 		}
 	}
-	// What was read may be in the page cache only, and the cut must not come
-	// back behind new records.
+	// The data just read may be in the page cache only, and the truncated tail must not reappear
+	// after new records.
 	if err := sc.file.Sync(); err != nil {
 		return err
 	}
 	s.end = off
 	l.active, l.synced = s, off
-	l.files.keep(s)
+	l.files.pin(s)
 	return nil
 }
 
-// readOlder fills the groups with the entries of the segments before the newest.
+// readOlder loads the entries of all segments except the newest.
 func (r *recovery) readOlder() error {
 	l := r.log
 	for id, index := range r.first {
@@ -268,14 +266,14 @@ func (r *recovery) readOlder() error {
 	for i, s := range older {
 		if h == nil {
 			var err error
-			if h, _, err = r.enter(s); err != nil {
+			if h, _, err = r.openSegment(s); err != nil {
 				return fmt.Errorf("segment %d: %w", s.number, err)
 			}
 		}
 		next := r.h
 		if i+1 < len(older) {
 			var err error
-			if next, _, err = r.enter(older[i+1]); err != nil {
+			if next, _, err = r.openSegment(older[i+1]); err != nil {
 				return fmt.Errorf("segment %d: %w", older[i+1].number, err)
 			}
 		}
@@ -287,11 +285,10 @@ func (r *recovery) readOlder() error {
 	return nil
 }
 
-// load takes the entries of a sealed segment. next is the header of the segment
-// after it.
+// load loads the entries of a sealed segment. next is the header of the following segment.
 func (r *recovery) load(s *segment, h, next *header) error {
 	s.sealed, s.end = true, s.size
-	r.align(h)
+	r.truncateToHeader(h)
 	if !r.needed(next) {
 		return nil
 	}
@@ -303,16 +300,15 @@ func (r *recovery) load(s *segment, h, next *header) error {
 		it := &items[i]
 		g := r.log.groups[it.group]
 		if g == nil {
-			return covey.Errorf(covey.Corrupt, "entry of group %d, which later segments do not know", it.group)
+			return covey.Errorf(covey.Corrupt, "entry for group %d, which is missing from later segments", it.group)
 		}
 		g.restore(s.number, it)
 	}
 	return nil
 }
 
-// needed reports whether the segment before the one with header next can hold
-// an entry that is kept: an entry above a group's last one at that point was cut
-// off before it.
+// needed reports whether the segment before the one with header next can hold an entry that is
+// still kept. Entries above a group's last index in that header were already truncated.
 func (r *recovery) needed(next *header) bool {
 	for i := range next.groups {
 		if g := &next.groups[i]; g.last > r.first[g.group] {
@@ -322,21 +318,21 @@ func (r *recovery) needed(next *header) bool {
 	return false
 }
 
-// align cuts each group's log to what a header says of it. Without it entries
-// that were cut off by a segment removed since would come back.
-func (r *recovery) align(h *header) {
+// truncateToHeader truncates each group's log to its last index in h. Otherwise entries would
+// reappear if the segment that truncated them has been removed.
+func (r *recovery) truncateToHeader(h *header) {
 	for i := range h.groups {
 		if g := r.log.groups[h.groups[i].group]; g != nil {
-			g.cutLocked(h.groups[i].last + 1)
+			g.truncateLocked(h.groups[i].last + 1)
 		}
 	}
 }
 
-// restore adds an entry found in a segment. One that does not continue what is
-// there is passed over: a later one has cut it off, with those before it, whose
-// segment may have been removed. If not, replay finds entries missing in the end.
+// restore adds an entry found in a segment. It skips an entry that would leave a gap: such an entry
+// was truncated later, together with its predecessors, whose segment may have been removed. If that
+// is not the case, replay reports the missing entries.
 func (g *Group) restore(segment uint64, it *item) {
-	g.cutLocked(it.index)
+	g.truncateLocked(it.index)
 	if it.index > g.prev.index && it.index == g.last()+1 {
 		g.slots = append(g.slots, slot{term: it.term, segment: segment, offset: it.offset, length: it.length, entry: it.entry})
 	}
@@ -345,8 +341,8 @@ func (g *Group) restore(segment uint64, it *item) {
 // replay applies the newest segment: its header, then its records.
 func (r *recovery) replay() error {
 	l := r.log
-	r.align(r.h)
-	last := make(map[covey.ShardID]uint64) // of each group, by what was written
+	r.truncateToHeader(r.h)
+	last := make(map[covey.ShardID]uint64) // each group's last index according to the records
 	for i := range r.h.groups {
 		hg := &r.h.groups[i]
 		g := l.groups[hg.group]
@@ -367,7 +363,7 @@ func (r *recovery) replay() error {
 		if last[id] > g.last() {
 			return covey.Errorf(covey.Corrupt, "entries %d to %d of group %d are missing: a segment is gone. Replace this node", g.last()+1, last[id], id)
 		}
-		g.applied, g.noted = g.prev.index, g.prev
+		g.applied, g.persistedPrev = g.prev.index, g.prev
 	}
 	return nil
 }
@@ -388,7 +384,7 @@ func (r *recovery) apply(e *event) {
 			g.prev.term = e.term
 		}
 	case kindSnapshot:
-		// An older one of the group must not take its first entry back.
+		// An older snapshot record must not move the first index backwards.
 		g.slots = nil
 		g.restartLocked(&e.change)
 		if e.index == g.prev.index {

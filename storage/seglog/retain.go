@@ -11,20 +11,20 @@ import (
 // A SegmentInfo describes a segment.
 type SegmentInfo struct {
 	Number uint64
-	Size   int64 // bytes up to the end of its records; of a sealed segment, of the file
-	Sealed bool  // takes no more records
-	Needed bool  // holds an entry that a group still needs for its own start, or keeps for followers
-	Held   bool  // a Hold keeps it
+	Size   int64 // bytes up to the end of the records; the file size if sealed
+	Sealed bool  // accepts no more records
+	Needed bool  // holds an entry that a group needs for recovery or keeps for followers
+	Held   bool  // protected by a Hold
 
-	Lacked bool  // it is Needed for a member that lacks its entries; no checkpoint changes that
+	Lacked bool  // Needed for a member that lacks its entries, so a checkpoint will not free it
 	Header int64 // bytes of Size before the first record
 	Spare  int64 // bytes allocated beyond Size, if it is not sealed
 }
 
-// Applied tells that the group's database has an fsynced checkpoint that covers
-// the entries up to index. They are no longer needed, but for Config.Keep bytes
-// of them if the group has other members; FirstIndex moves accordingly. An index
-// that was told before, or is beyond the last entry, changes nothing beyond.
+// Applied records that the group's database has a durable checkpoint covering the entries up to
+// index. Those entries are discarded and FirstIndex advances, except that a group with other
+// members keeps Config.Keep bytes of them. The index is clamped to the last entry and never moves
+// backwards.
 func (l *Log) Applied(id covey.ShardID, index uint64) {
 	g := l.Group(id)
 	g.mu.Lock()
@@ -44,26 +44,26 @@ func (l *Log) Applied(id covey.ShardID, index uint64) {
 		kept -= g.slots[drop-g.prev.index].cost()
 		drop++
 	}
-	g.dropLocked(drop)
+	g.compactLocked(drop)
 }
 
-// SetReplicated records that every member of the group has stored the entries up to
-// index, so that no segment is kept for their sake. The index may decrease, for example
-// when a member is added. It is not stored, and is 0 after Open.
+// SetReplicated records that every member of the group has stored the entries up to index, so that
+// no segment is kept for followers because of them. The index may decrease, for example when a
+// member is added. It is not stored, and is 0 after Open.
 func (g *Group) SetReplicated(index uint64) { g.replicated.Store(index) }
 
 // Replicated returns the index of the last SetReplicated.
 func (g *Group) Replicated() uint64 { return g.replicated.Load() }
 
-// lacked reports whether another member may lack the entry at index.
-func (g *Group) lacked(index uint64) bool {
+// mayBeMissing reports whether another member may lack the entry at index.
+func (g *Group) mayBeMissing(index uint64) bool {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
 	return !g.aloneLocked() && index > g.replicated.Load()
 }
 
-// aloneLocked reports whether the group has a single member, so that nobody will
-// ask for old entries: one that comes later begins with a copy of the state.
+// aloneLocked reports whether the group has a single member. Old entries are then never requested,
+// because a new member starts from a snapshot.
 func (g *Group) aloneLocked() bool {
 	c := g.conf
 	return c != nil && len(c.GetVoters())+len(c.GetVotersOutgoing())+len(c.GetLearners())+len(c.GetLearnersNext()) == 1
@@ -83,15 +83,15 @@ func (l *Log) Segments() []SegmentInfo {
 	}
 	l.mu.RUnlock()
 	groups := l.Groups()
-	// A quiet group has entries in segments of all ages, which would stay for ever.
+	// Limit the age of kept segments, or an idle group would pin old ones forever.
 	keep := max(l.keep.Load(), 0) * int64(len(groups))
-	newer := int64(0) // bytes in the segments after it
+	newer := int64(0) // bytes in later segments
 	for i := len(infos) - 1; i >= 0; i-- {
 		info := &infos[i]
 		for _, id := range groups {
 			g := l.Group(id)
 			if from, to := g.within(info.Number); from < to {
-				info.Lacked = info.Lacked || newer < keep && g.lacked(to)
+				info.Lacked = info.Lacked || newer < keep && g.mayBeMissing(to)
 				info.Needed = info.Needed || info.Lacked || to > g.appliedTo()
 			}
 		}
@@ -100,8 +100,7 @@ func (l *Log) Segments() []SegmentInfo {
 	return infos
 }
 
-// Unapplied returns the groups that have entries in a segment which Applied does not
-// cover yet.
+// Unapplied returns the groups that have entries in a segment that Applied does not cover yet.
 func (l *Log) Unapplied(segment uint64) []covey.ShardID {
 	return slices.DeleteFunc(l.Groups(), func(id covey.ShardID) bool {
 		g := l.Group(id)
@@ -110,7 +109,7 @@ func (l *Log) Unapplied(segment uint64) []covey.ShardID {
 	})
 }
 
-// SetKeep changes Config.Keep, as when the disk is short of room: with 0 no segment stays for the sake of
+// SetKeep changes Config.Keep, for example when disk space is low. With 0, no segment is kept for
 // followers.
 func (l *Log) SetKeep(bytes int64) { l.keep.Store(bytes) }
 
@@ -120,8 +119,7 @@ func (g *Group) appliedTo() uint64 {
 	return g.applied
 }
 
-// within returns which of the group's entries lie in a segment: those from
-// (after) from up to to.
+// within returns the range (from, to] of the group's entries that are in a segment.
 func (g *Group) within(segment uint64) (from, to uint64) {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
@@ -131,13 +129,13 @@ func (g *Group) within(segment uint64) (from, to uint64) {
 	return g.prev.index + uint64(i), g.prev.index + uint64(j)
 }
 
-// Remove deletes a segment. The newest one, one with an entry above its group's
-// Applied, and one that a Hold keeps, is covey.InUse; entries that are only kept
-// for followers go with it. The caller vouches that no body in it is referred to. Reads under way
-// end as if it were there, or with covey.NotFound.
+// Remove deletes a segment, including entries that are only kept for followers. The caller must
+// ensure that no body in it is still referenced. Remove returns covey.InUse if the segment is the
+// newest, has an unapplied entry, or is protected by a Hold. Concurrent reads either succeed or
+// return covey.NotFound.
 //
-// When it returns nil, the segment will not come back; after an error it may be
-// there or not.
+// When Remove returns nil, the deletion is durable. After an error the segment may or may not
+// exist.
 func (l *Log) Remove(number uint64) error {
 	l.write.Lock()
 	defer l.write.Unlock()
@@ -151,13 +149,13 @@ func (l *Log) Remove(number uint64) error {
 	if s == l.newest {
 		return covey.Errorf(covey.InUse, "remove segment %d: it is the newest", number)
 	}
-	if err := l.unheld(number); err != nil {
+	if err := l.checkNotHeld(number); err != nil {
 		return err
 	}
 	if err := l.release(number); err != nil {
 		return err
 	}
-	if err := l.forget(s); err != nil {
+	if err := l.unlist(s); err != nil {
 		return err
 	}
 	l.files.drop(s)
@@ -170,34 +168,33 @@ func (l *Log) Remove(number uint64) error {
 	return nil
 }
 
-// unheld refuses a segment that is held. It is asked before entries are let go.
-func (l *Log) unheld(number uint64) error {
+// checkNotHeld returns InUse if a segment is held. Remove calls it before discarding entries.
+func (l *Log) checkNotHeld(number uint64) error {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return l.unheldLocked(number)
+	return l.checkNotHeldLocked(number)
 }
 
-func (l *Log) unheldLocked(number uint64) error {
+func (l *Log) checkNotHeldLocked(number uint64) error {
 	if n := l.held[number]; n > 0 {
-		return covey.Errorf(covey.InUse, "remove segment %d: it is held by %d", number, n)
+		return covey.Errorf(covey.InUse, "remove segment %d: it has %d holds", number, n)
 	}
 	return nil
 }
 
-// forget takes a segment off the list, unless it is held by now.
-func (l *Log) forget(s *segment) error {
+// unlist removes a segment from the list, unless it has been held in the meantime.
+func (l *Log) unlist(s *segment) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.unheldLocked(s.number); err != nil {
+	if err := l.checkNotHeldLocked(s.number); err != nil {
 		return err
 	}
 	l.segments = slices.DeleteFunc(l.segments, func(t *segment) bool { return t == s })
 	return nil
 }
 
-// release moves groups' first entries out of a segment, and puts on stable
-// storage where each group's log begins: without that the next start would miss
-// the entries that were in the segment.
+// release advances the groups' first indexes past a segment and makes them durable. Otherwise the
+// next Open would report the segment's entries as missing.
 func (l *Log) release(number uint64) error {
 	groups := l.Groups()
 	for _, id := range groups {
@@ -215,9 +212,9 @@ func (l *Log) release(number uint64) error {
 		from, to := g.within(number)
 		g.mu.Lock()
 		if from < to {
-			g.dropLocked(to)
+			g.compactLocked(to)
 		}
-		if g.prev != g.noted {
+		if g.prev != g.persistedPrev {
 			b.first(id, g.prev)
 		}
 		g.mu.Unlock()

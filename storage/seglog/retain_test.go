@@ -227,8 +227,8 @@ func TestRemove(t *testing.T) {
 	if _, err := disk.Stat("/log/" + segmentName(3)); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a removed segment came back: %v", err)
 	}
-	if faults := Check(cfg); faults != nil {
-		t.Error(faults)
+	if errs := Check(cfg); errs != nil {
+		t.Error(errs)
 	}
 }
 

@@ -10,11 +10,10 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 )
 
-// errEnd says that the records end where the scan is.
+// errEnd means that the scan has reached the end of the records.
 var errEnd = errors.New("end of records")
 
-// A scanner reads the records of a segment in order, through a window that moves
-// over the file.
+// A scanner reads a segment's records in order, through a sliding buffer.
 type scanner struct {
 	file   durable.File
 	salt   uint64
@@ -52,8 +51,8 @@ func (s *scanner) window(off int64, n int) ([]byte, error) {
 	return s.buf[off-s.bufOff:][:n], nil
 }
 
-// head decodes the header of the record at off without moving. It returns
-// errEnd, an errNoRecord, or an error of the disk.
+// head decodes the header of the next record without advancing. Its errors are errEnd, an
+// errNoRecord, or an I/O error.
 func (s *scanner) head() (record, error) {
 	p, err := s.window(s.off, recordHeader)
 	if err != nil {
@@ -72,9 +71,9 @@ func (s *scanner) head() (record, error) {
 	return r, nil
 }
 
-// next is head, checks the payload as well, and moves behind the record. The
-// payload of a small record other than an entry or a body copy is returned, nil
-// otherwise. With errBody the record is returned as well, and nothing moved.
+// next is like head, but also verifies the payload and advances past the record. It returns the
+// payload only for small records other than entries and body copies. With errPayloadChecksum it
+// returns the record too, and does not advance.
 func (s *scanner) next() (record, []byte, error) {
 	r, err := s.head()
 	if err != nil {
@@ -94,23 +93,23 @@ func (s *scanner) next() (record, []byte, error) {
 		at, left = at+int64(len(p)), left-int64(len(p))
 	}
 	if payload != nil {
-		payload = slices.Clone(payload) // what follows may move the window
+		payload = slices.Clone(payload) // the next read may move the window
 	}
 	filler, err := s.window(s.off+recordHeader+int64(r.length), int(r.size()-recordHeader-int64(r.length)))
 	if err != nil {
 		return record{}, nil, err
 	}
-	if sum != r.sum || !allZero(filler) {
-		return r, nil, errBody
+	if sum != r.checksum || !allZero(filler) {
+		return r, nil, errPayloadChecksum
 	}
 	s.off += r.size()
 	return r, payload, nil
 }
 
-// promised looks behind off, where a scan stopped, for a record which states
-// that bytes behind off were on stable storage. It returns the furthest such
-// offset, and whether there is nothing but zeros.
-func (s *scanner) promised(off int64) (furthest int64, zeros bool, err error) {
+// syncedBeyond searches the rest of the file after off, where a scan stopped, for records that
+// state how much of the segment was durable. It returns the highest such offset, and whether the
+// rest is all zeros.
+func (s *scanner) syncedBeyond(off int64) (furthest int64, zeros bool, err error) {
 	zeros = true
 	for at := off; at < s.size; {
 		p, err := s.window(at, scanWindow)
@@ -122,12 +121,12 @@ func (s *scanner) promised(off int64) (furthest int64, zeros bool, err error) {
 				continue
 			}
 			zeros = false
-			// Only the window's last records cannot be looked at whole; they are
-			// when the next window begins with them.
+			// A header that crosses the end of the window is checked in the next window, which
+			// overlaps this one.
 			if i+recordHeader > len(p) {
 				continue
 			}
-			furthest = max(furthest, s.promise(p[i:i+recordHeader], at+int64(i)))
+			furthest = max(furthest, s.syncedOffset(p[i:i+recordHeader], at+int64(i)))
 		}
 		if at+int64(len(p)) >= s.size {
 			break
@@ -137,8 +136,8 @@ func (s *scanner) promised(off int64) (furthest int64, zeros bool, err error) {
 	return furthest, zeros, nil
 }
 
-// promise returns up to where the record at p says that the segment was synced.
-func (s *scanner) promise(p []byte, off int64) int64 {
+// syncedOffset returns the offset up to which the record at p proves the segment durable, or 0.
+func (s *scanner) syncedOffset(p []byte, off int64) int64 {
 	if binary.LittleEndian.Uint16(p[14:]) != recordMark {
 		return 0
 	}
@@ -170,7 +169,7 @@ func allZero(p []byte) bool {
 	return true
 }
 
-// isDiskError reports whether err came from reading, and not from what was read.
+// isDiskError reports whether err is an I/O error, as opposed to invalid data.
 func isDiskError(err error) bool {
 	var bad errNoRecord
 	return err != nil && !errors.Is(err, errEnd) && !errors.As(err, &bad) && !errors.Is(err, io.ErrUnexpectedEOF)

@@ -1,14 +1,12 @@
-// Package seglog is a node's only log: append-only segment files that all its
-// Raft groups share, and in which the bodies of messages stay for as long as
-// they are referred to. The format is described in format.go, the reasons in
-// DESIGN.md.
+// Package seglog implements a node's log: append-only segment files shared by all its Raft groups.
+// Message bodies stay in the log for as long as they are referenced. format.go describes the
+// format, and DESIGN.md the design.
 //
-// A Log orders nothing and knows no mail. It gives each group a raft.Storage,
-// takes batches of changes of many groups, each written with one write and one
-// fsync, and says where an entry's bytes lie. What is needed no more goes by
-// whole segments: the caller moves live bodies forward with CopyBodies, tells by
-// Applied what its checkpoints cover, and calls Remove. A Hold keeps segments
-// that somebody reads, or fills with bodies of another node.
+// A Log knows nothing about consensus or mail. It provides a raft.Storage for each group, writes a
+// batch of changes for many groups with one write and one fsync, and reports where an entry's bytes
+// are stored. Space is reclaimed in whole segments: the caller moves live bodies forward with
+// CopyBodies, reports its checkpoints with Applied, and calls Remove. A Hold protects segments that
+// are being read, or filled with bodies from another node.
 //
 // Limits: 256 MiB per entry, 1 GiB per batch, 2 GiB per segment, 65,536 groups.
 package seglog
@@ -29,20 +27,23 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 )
 
-// A Config says where a log lies and how large it may grow. The zero value of
-// each field but Dir is usable.
+// A Config configures a Log. Only Dir is required.
+//
+// Keep is how many bytes of applied entries a group with several members keeps for lagging
+// followers. They are dropped earlier once the log has grown by Keep for every group. An entry
+// counts as at least 1 KiB, which limits the in-memory index to 40 bytes per KiB.
 type Config struct {
-	Dir         string       // folder, made if it is not there
-	FS          durable.FS   // nil: the real one
-	SegmentSize int64        // bytes at which a new segment begins, 4 KiB to 1 GiB; 0: 64 MiB
-	Keep        int64        // bytes of applied entries kept per group of several members, for those that lag, unless as much was written since for each group; 0: 256 MiB, negative: none. An entry counts as at least 1 KiB, which bounds the memory that knows of them to 40 bytes for each 1 KiB
-	CacheBytes  int64        // data of recent entries kept in memory, for all groups together; 0: 32 MiB, negative: none
-	Logger      *slog.Logger // nil: none
+	Dir         string       // created if missing
+	FS          durable.FS   // nil: the operating system's
+	SegmentSize int64        // 4 KiB to 1 GiB; 0: 64 MiB
+	Keep        int64        // see below; 0: 256 MiB, negative: none
+	CacheBytes  int64        // size of the cache of recent entries, across all groups; 0: 32 MiB, negative: none
+	Logger      *slog.Logger // nil: no logging
 }
 
 func (c *Config) validate() error {
 	if c.Dir == "" {
-		return covey.Errorf(covey.Invalid, "open log: no folder given")
+		return covey.Errorf(covey.Invalid, "open log: no directory given")
 	}
 	c.SegmentSize = cmp.Or(c.SegmentSize, 64<<20)
 	c.Keep = cmp.Or(c.Keep, 256<<20)
@@ -59,39 +60,38 @@ func (c *Config) validate() error {
 	return nil
 }
 
-// A Log is an open log. Its methods may be called by any number of goroutines at
-// once; those that write take turns.
+// A Log is an open log. It is safe for concurrent use; writes are serialized.
 //
-// Locks are taken in the order write, mu, Group.mu, files.mu.
+// Lock order: write, mu, Group.mu, files.mu.
 type Log struct {
 	cfg Config
 
-	write  sync.Mutex // serialises all that writes; guards the fields up to mu
-	active *segment   // takes the next batch; nil: one is made first
-	synced int64      // what of the active segment is known to be on stable storage
-	items  []item     // entry records of the active segment
-	newest *segment   // the active one, or the last that was
-	turn   uint64     // ascends with each check of a batch, see Group.plan
-	marks  Batch      // of Remove
-	cache  cache
-	files  files
-	keep   atomic.Int64 // see SetKeep
+	write      sync.Mutex // serializes writes; guards the fields up to mu
+	active     *segment   // receives the next batch; nil if one must be created first
+	synced     int64      // durable length of the active segment
+	items      []item     // entry records of the active segment
+	newest     *segment   // the active segment, or the last one sealed
+	generation uint64     // incremented for each batch checked; see Group.plan
+	marks      Batch      // reused by Remove
+	cache      cache
+	files      files
+	keep       atomic.Int64 // see SetKeep
 
-	mu       sync.RWMutex // guards what follows
+	mu       sync.RWMutex // guards the following
 	groups   map[covey.ShardID]*Group
 	segments []*segment     // ascending
-	held     map[uint64]int // segments that may not be removed: by how many Holds
-	err      error          // why the log is closed for good
+	held     map[uint64]int // number of Holds on each segment
+	err      error          // the error that permanently disabled writing
 	closed   bool
 
 	failed chan struct{} // closed when err is set
 }
 
-// Open opens the log in cfg.Dir, or makes one. A tail that a crash tore is cut
-// off; what Write had reported as durable is never part of it. Damage anywhere
-// else is covey.Corrupt, and the error says where and what to do.
+// Open opens or creates the log in cfg.Dir. It truncates a tail torn by a crash, which never
+// includes data that Write reported as durable. For corruption anywhere else it returns
+// covey.Corrupt, with the location and what to do about it.
 //
-// When it returns, all that Groups show is on stable storage.
+// When Open returns, everything visible through Group is on stable storage.
 func Open(cfg Config) (*Log, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -106,8 +106,8 @@ func Open(cfg Config) (*Log, error) {
 	return l, nil
 }
 
-// Group returns the part of the log that belongs to a Raft group, empty if
-// nothing was ever written for it. It is the same for every call.
+// Group returns a Raft group's part of the log, which is empty if nothing was written for it. It
+// returns the same value for every call with that ID.
 func (l *Log) Group(id covey.ShardID) *Group {
 	l.mu.RLock()
 	g := l.groups[id]
@@ -125,20 +125,19 @@ func (l *Log) Group(id covey.ShardID) *Group {
 	return g
 }
 
-// Groups returns the ids of all groups that were written or asked for, in
-// ascending order.
+// Groups returns the IDs of all groups that were written or requested, in ascending order.
 func (l *Log) Groups() []covey.ShardID {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return slices.Sorted(maps.Keys(l.groups))
 }
 
-// Failed is closed when the log has met an error after which nothing may be
-// written any more; Err tells which. Reading goes on.
+// Failed returns a channel that is closed when an error has permanently disabled writing. Err
+// returns that error. Reads still work.
 func (l *Log) Failed() <-chan struct{} { return l.failed }
 
-// Err returns why the log takes nothing any more: the fault that Failed
-// announced, covey.Unavailable after Close, or nil.
+// Err returns nil if the log accepts writes. Otherwise it returns the error announced by Failed, or
+// covey.Unavailable after Close.
 func (l *Log) Err() error {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -148,23 +147,21 @@ func (l *Log) Err() error {
 	return l.err
 }
 
-// fail closes the log for writing for good, and returns what Err returns from
-// now on.
+// fail permanently disables writing, and returns the error that Err returns from now on.
 func (l *Log) fail(err error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.err == nil {
-		// Not wrapped into another Kind by callers: it is a fault of this node,
-		// whatever the operation was.
-		l.err = covey.Errorf(covey.Internal, "log is closed after a fault of its disk: %w", err)
-		l.cfg.Logger.Error("log closed for good, nothing is acknowledged any more", "error", err)
+		// The kind is Internal whatever the operation was, because this node itself has failed.
+		l.err = covey.Errorf(covey.Internal, "log is read-only after a disk error: %w", err)
+		l.cfg.Logger.Error("log is read-only after a disk error; no more writes will be acknowledged", "error", err)
 		close(l.failed)
 	}
 	return l.err
 }
 
-// Close notes that all is on stable storage, and closes the files. Groups and
-// places must not be read any more. It may be called twice.
+// Close syncs the log, writes a sync marker, and closes the files. Groups and extents must not be
+// read afterwards. Close is idempotent.
 func (l *Log) Close() error {
 	l.write.Lock()
 	defer l.write.Unlock()
@@ -176,7 +173,7 @@ func (l *Log) Close() error {
 	}
 	var err error
 	if !failed {
-		err = l.mark()
+		err = l.writeSyncMarker()
 	}
 	l.mu.Lock()
 	l.closed = true

@@ -22,19 +22,19 @@ type segment struct {
 	start  int64 // where the records begin
 
 	// Guarded by Log.mu, and changed only under Log.write.
-	end    int64 // where the records end; of a sealed one, where the file ends
+	end    int64 // where the records end; after recovery of a sealed segment, where the file ends
 	size   int64 // of the file
 	sealed bool
 
-	marked int64 // a batch without content that ends here says that all was synced
+	marked int64 // end of the last sync marker
 
-	file durable.File // nil: not open; guarded by files.mu
+	file durable.File // nil if not open; guarded by files.mu
 }
 
-// files bounds how many segments are open at a time. The zero value is ready.
+// files limits how many segment files are open. The zero value is ready to use.
 type files struct {
-	mu     sync.Mutex // guards what follows, and segment.file
-	opened []*segment // sealed ones, in the order of their opening
+	mu     sync.Mutex // guards the following, and segment.file
+	opened []*segment // sealed segments, in the order they were opened
 	closed bool
 }
 
@@ -52,8 +52,8 @@ func parseSegmentName(name string) (uint64, bool) {
 	return n, err == nil && n > 0 && segmentName(n) == name
 }
 
-// open returns the segment's file. It may be closed, to make room for another,
-// while the caller reads from it: fs.ErrClosed then, and the caller asks again.
+// open returns the segment's file. The file may be closed at any time to make room for another; a
+// read then returns fs.ErrClosed, and the caller calls open again.
 func (l *Log) open(s *segment) (durable.File, error) {
 	l.files.mu.Lock()
 	defer l.files.mu.Unlock()
@@ -72,15 +72,14 @@ func (l *Log) open(s *segment) (durable.File, error) {
 	return f, nil
 }
 
-// keep takes a segment's file out of the bound: it is the one being written, and
-// must not be closed. s.file is open.
-func (fs *files) keep(s *segment) {
+// pin exempts the active segment's open file from the limit, so that it is not closed.
+func (fs *files) pin(s *segment) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	fs.opened = slices.DeleteFunc(fs.opened, func(t *segment) bool { return t == s })
 }
 
-// add puts a segment that was written under the bound.
+// add makes a newly sealed segment subject to the limit.
 func (fs *files) add(s *segment) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -97,7 +96,7 @@ func (fs *files) addLocked(s *segment) {
 
 // drop closes a segment's file.
 func (fs *files) drop(s *segment) {
-	fs.keep(s)
+	fs.pin(s)
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	fs.closeLocked(s)
@@ -105,7 +104,7 @@ func (fs *files) drop(s *segment) {
 
 func (fs *files) closeLocked(s *segment) {
 	if s.file != nil {
-		s.file.Close() // all that was promised of it is synced
+		s.file.Close() // all acknowledged data is already synced
 		s.file = nil
 	}
 }
@@ -125,7 +124,7 @@ func readHeader(f durable.File, number uint64) (*header, int64, error) {
 		return nil, 0, err
 	}
 	if int64(n) > size {
-		return nil, 0, covey.Errorf(covey.Corrupt, "segment header is cut off")
+		return nil, 0, covey.Errorf(covey.Corrupt, "segment header is truncated")
 	}
 	if n > len(p) {
 		p = make([]byte, n)
@@ -143,7 +142,7 @@ func readHeader(f durable.File, number uint64) (*header, int64, error) {
 	return h, int64(n), nil
 }
 
-// readFull fills p from offset. The end of the file is io.ErrUnexpectedEOF.
+// readFull fills p from offset. It returns io.ErrUnexpectedEOF if the file is too short.
 func readFull(f io.ReaderAt, p []byte, offset int64) error {
 	n, err := f.ReadAt(p, offset)
 	if n == len(p) {

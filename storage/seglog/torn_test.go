@@ -62,8 +62,8 @@ func TestTornBatchIsGoneAsAWhole(t *testing.T) {
 		if err := l.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if faults := Check(l.cfg); faults != nil {
-			t.Fatalf("cut at %d, then written on: %v", cut, faults)
+		if errs := Check(l.cfg); errs != nil {
+			t.Fatalf("cut at %d, then written on: %v", cut, errs)
 		}
 	}
 }

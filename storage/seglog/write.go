@@ -10,29 +10,27 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 )
 
-// maxBatch bounds what one Write takes, so that offsets stay within 32 bits.
+// maxBatch limits the size of one Write, so that offsets fit in 32 bits.
 const maxBatch = 1 << 30
 
-// A Durability says what a Write waits for.
+// A Durability specifies what a Write waits for.
 type Durability bool
 
 const (
-	Buffered Durability = false // the kernel has it
-	Synced   Durability = true  // stable storage has it
+	Buffered Durability = false // the data is in the page cache
+	Synced   Durability = true  // the data is on stable storage
 )
 
-// Write appends a batch with one write and, if it is to be Synced, one fsync (and a few
-// more when it begins a new segment). When it returns nil, Groups show the
-// batch; if Synced it and all written before are on stable storage.
+// Write appends a batch with one write and, if Synced, one fsync (a few more when it starts a new
+// segment). When it returns nil, the batch is visible through Group. If Synced, the batch and
+// everything before it are on stable storage, so an empty Synced batch flushes earlier Buffered
+// writes.
 //
-// On a full disk nothing of the batch is there, the error is covey.DiskFull, and
-// the same batch may be tried again. A batch that does not fit its groups (a gap
-// in the indexes, an entry below the first) is covey.Invalid or covey.TooBig,
-// and nothing of it is there. After any other error, a failed fsync above all,
-// the log is closed for good: this and all later calls return that error, of
-// kind covey.Internal.
-//
-// An empty batch that is to be Synced puts on stable storage what was written without.
+// On a full disk Write returns covey.DiskFull, and the same batch may be retried. For a batch that
+// does not fit its groups' logs (a gap in the indexes, an entry below the first) it returns
+// covey.Invalid or covey.TooBig. In these cases nothing is written. Any other error, above all a
+// failed fsync, permanently disables writing: this and all later calls return it, with kind
+// covey.Internal.
 func (l *Log) Write(b *Batch, sync Durability) error {
 	l.write.Lock()
 	defer l.write.Unlock()
@@ -64,25 +62,24 @@ func (l *Log) put(b *Batch, sync Durability) error {
 	return nil
 }
 
-// check refuses a batch that its groups cannot take, before anything of it is
-// written.
+// check validates a batch against its groups' logs before anything is written.
 func (l *Log) check(b *Batch) error {
 	if len(b.buf) > maxBatch {
-		return covey.Errorf(covey.TooBig, "write log: batch of %d bytes, at most %d are allowed", len(b.buf), maxBatch)
+		return covey.Errorf(covey.TooBig, "write log: batch of %d bytes exceeds the limit of %d", len(b.buf), maxBatch)
 	}
-	l.turn++
+	l.generation++
 	var g *Group
 	for i := range b.changes {
 		c := &b.changes[i]
 		if c.length > c.kind.maxPayload() {
-			return covey.Errorf(covey.TooBig, "write log: record of %d bytes, at most %d are allowed", c.length, c.kind.maxPayload())
+			return covey.Errorf(covey.TooBig, "write log: record of %d bytes exceeds the limit of %d", c.length, c.kind.maxPayload())
 		}
 		if c.kind == kindBodyCopy {
 			continue
 		}
 		if g == nil || g.id != c.group {
 			g = l.Group(c.group)
-			g.begin(l.turn)
+			g.beginCheck(l.generation)
 		}
 		if err := g.admit(&c.record); err != nil {
 			return err
@@ -91,14 +88,14 @@ func (l *Log) check(b *Batch) error {
 	return nil
 }
 
-// append writes a batch behind the active segment's records.
+// append writes a batch after the active segment's records.
 func (l *Log) append(b *Batch) error {
 	n := int64(len(b.buf))
-	if err := l.room(n); err != nil {
+	if err := l.reserve(n); err != nil {
 		return err
 	}
 	s := l.active
-	b.sign(s.salt, s.end, l.synced)
+	b.writeChecksums(s.salt, s.end, l.synced)
 	if _, err := s.file.WriteAt(b.buf, s.end); err != nil {
 		return l.rollBack(s, err)
 	}
@@ -113,21 +110,21 @@ func (l *Log) append(b *Batch) error {
 	return nil
 }
 
-// rollBack takes a write back that found no room, so that neither a later batch
-// nor a crash can bring parts of it to light.
+// rollBack undoes a write that ran out of disk space, so that neither a later batch nor a crash can
+// expose parts of it.
 func (l *Log) rollBack(s *segment, cause error) error {
 	if !durable.IsFull(cause) {
 		return l.fail(fmt.Errorf("write segment %d at %d: %w", s.number, s.end, cause))
 	}
 	if err := errors.Join(s.file.Truncate(s.end), s.file.Sync()); err != nil {
-		return l.fail(fmt.Errorf("take back a write to segment %d at %d: %w", s.number, s.end, err))
+		return l.fail(fmt.Errorf("roll back a write to segment %d at %d: %w", s.number, s.end, err))
 	}
 	l.setSize(s, s.end)
 	l.synced = s.end
 	return covey.Errorf(covey.DiskFull, "write segment %d: %w", s.number, cause)
 }
 
-// sync puts the active segment on stable storage.
+// sync flushes the active segment to stable storage.
 func (l *Log) sync() error {
 	s := l.active
 	if s == nil || l.synced == s.end {
@@ -140,9 +137,9 @@ func (l *Log) sync() error {
 	return nil
 }
 
-// mark syncs, and writes and syncs a batch without content, which states how far
-// the segment was synced: damage below is then told from a torn tail.
-func (l *Log) mark() error {
+// writeSyncMarker syncs the log, then writes and syncs an empty batch that records the durable
+// length. Recovery can then distinguish corruption before it from a torn tail.
+func (l *Log) writeSyncMarker() error {
 	if err := l.sync(); err != nil {
 		return err
 	}
@@ -157,15 +154,15 @@ func (l *Log) mark() error {
 	return l.sync()
 }
 
-// room makes sure that the active segment takes n more bytes.
-func (l *Log) room(n int64) error {
+// reserve ensures that the active segment has space for n more bytes.
+func (l *Log) reserve(n int64) error {
 	if s := l.active; s != nil && s.end > s.start && s.end+n > max(l.cfg.SegmentSize, s.size) {
 		if err := l.seal(); err != nil {
 			return err
 		}
 	}
 	if l.active == nil {
-		if err := l.begin(n); err != nil {
+		if err := l.startSegment(n); err != nil {
 			return err
 		}
 	}
@@ -190,8 +187,8 @@ func (l *Log) setSize(s *segment, size int64) {
 	s.size = size
 }
 
-// seal puts the active segment on stable storage with a footer. No segment is
-// begun before, so that only the newest one can have a torn tail.
+// seal writes the active segment's footer and syncs it. The next segment is created only
+// afterwards, so that only the newest segment can have a torn tail.
 func (l *Log) seal() error {
 	if err := l.sync(); err != nil {
 		return err
@@ -199,7 +196,7 @@ func (l *Log) seal() error {
 	s := l.active
 	foot := encodeFooter(l.items, s.salt, s.end)
 	size := s.end + int64(len(foot))
-	// Cut first: the trailer must be what the file ends with.
+	// Truncate first, because the file must end with the trailer.
 	if err := s.file.Truncate(s.end); err != nil {
 		return l.fail(fmt.Errorf("seal segment %d: %w", s.number, err))
 	}
@@ -218,9 +215,9 @@ func (l *Log) seal() error {
 	return nil
 }
 
-// begin makes the next segment, with room for n bytes. On a full disk nothing
-// has changed.
-func (l *Log) begin(n int64) error {
+// startSegment creates the next segment, with space for at least n bytes. If the disk is full, it
+// changes nothing.
+func (l *Log) startSegment(n int64) error {
 	states := l.states()
 	h := header{number: 1, groups: states}
 	if l.newest != nil {
@@ -228,19 +225,19 @@ func (l *Log) begin(n int64) error {
 	}
 	s, err := l.create(&h, l.cfg.SegmentSize)
 	if durable.IsFull(err) {
-		// Less than usual still lets messages be deleted.
+		// Even a small segment allows messages to be deleted.
 		s, err = l.create(&h, n)
 	}
 	switch {
 	case durable.IsFull(err):
-		return covey.Errorf(covey.DiskFull, "begin segment %d: %w", h.number, err)
+		return covey.Errorf(covey.DiskFull, "create segment %d: %w", h.number, err)
 	case err != nil:
-		return l.fail(fmt.Errorf("begin segment %d: %w", h.number, err))
+		return l.fail(fmt.Errorf("create segment %d: %w", h.number, err))
 	}
 	for _, st := range states {
 		g := l.Group(st.group)
 		g.mu.Lock()
-		g.noted = st.prev
+		g.persistedPrev = st.prev
 		g.mu.Unlock()
 	}
 	l.mu.Lock()
@@ -250,8 +247,7 @@ func (l *Log) begin(n int64) error {
 	return nil
 }
 
-// create makes the file of a segment with a new salt and size bytes behind its
-// header.
+// create creates a segment file with a new salt and size bytes allocated after the header.
 func (l *Log) create(h *header, size int64) (*segment, error) {
 	var err error
 	if h.salt, err = newSalt(); err != nil {
@@ -270,7 +266,7 @@ func (l *Log) create(h *header, size int64) (*segment, error) {
 	return &segment{number: h.number, salt: h.salt, start: n, end: n, size: n + size, file: f}, nil
 }
 
-// finish gives a new segment its blocks and its header, and then its name.
+// finish allocates a new segment's blocks, writes its header, and then renames it.
 func (l *Log) finish(f durable.File, name string, head []byte, size int64) error {
 	if err := f.Allocate(size); err != nil {
 		return err
@@ -287,7 +283,7 @@ func (l *Log) finish(f durable.File, name string, head []byte, size int64) error
 	return l.cfg.FS.SyncDir(l.cfg.Dir)
 }
 
-// discard removes an unfinished segment, which holds space that is short.
+// discard deletes a file if it exists.
 func (l *Log) discard(name string) error {
 	if err := l.cfg.FS.Remove(name); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -295,7 +291,7 @@ func (l *Log) discard(name string) error {
 	return nil
 }
 
-// states returns what the header of a new segment says of each group.
+// states returns the state of each group for the header of a new segment.
 func (l *Log) states() []groupState {
 	var list []groupState
 	for _, id := range l.Groups() {

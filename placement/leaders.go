@@ -9,16 +9,15 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Leaders returns which voter should lead each shard of m, so that each node
-// leads about as many as any other, with few differences from current. A node
-// that is draining leads only what has no voter that is up, and one whose disk is
-// short of room only what has no voter with more. A shard without a voter that is
-// alive is not in the result.
+// Leaders returns the voter that should lead each shard of m. It balances leaderships across nodes
+// with few changes from current. A draining node leads only shards that have no voter that is Up,
+// and a node that is low on disk space only shards that have no voter with more space. Shards
+// without a live voter are omitted.
 //
-// Users lose their sessions when a shard gets another leader, so those move first that
-// have had theirs longest: since says since when, and those that it lacks are the oldest.
+// A leader change ends users' sessions, so the shards that have had their leader longest move
+// first. since gives the time of each shard's last change; shards missing from it count as oldest.
 func Leaders(m Map, nodes []Node, current map[covey.ShardID]covey.NodeID, since map[covey.ShardID]time.Time) map[covey.ShardID]covey.NodeID {
-	l := &leading{fit: Map{}, load: map[covey.NodeID]int{}, want: map[covey.ShardID]covey.NodeID{}}
+	l := &leaderPlanner{candidates: Map{}, load: map[covey.NodeID]int{}, want: map[covey.ShardID]covey.NodeID{}}
 	ranks := map[covey.NodeID]int{}
 	for _, n := range nodes {
 		ranks[n.ID] = rank(n)
@@ -27,30 +26,30 @@ func Leaders(m Map, nodes []Node, current map[covey.ShardID]covey.NodeID, since 
 		return cmp.Or(since[a].Compare(since[b]), cmp.Compare(a, b))
 	})
 	for _, s := range shards {
-		l.fit[s] = fit(m[s], ranks)
-		if slices.Contains(l.fit[s], current[s]) {
-			l.give(s, current[s])
+		l.candidates[s] = bestCandidates(m[s], ranks)
+		if slices.Contains(l.candidates[s], current[s]) {
+			l.assign(s, current[s])
 		}
 	}
 	for _, s := range shards {
-		if l.want[s] == 0 && len(l.fit[s]) > 0 {
-			l.give(s, slices.MinFunc(l.fit[s], func(a, b covey.NodeID) int {
+		if l.want[s] == 0 && len(l.candidates[s]) > 0 {
+			l.assign(s, slices.MinFunc(l.candidates[s], func(a, b covey.NodeID) int {
 				return cmp.Or(cmp.Compare(l.load[a], l.load[b]), cmp.Compare(a, b))
 			}))
 		}
 	}
 	l.shards = shards
-	for l.levelOnce() {
+	for l.balanceOnce() {
 	}
 	return l.want
 }
 
-// fit returns the voters that are fittest to lead.
-func fit(voters Assignment, ranks map[covey.NodeID]int) (best Assignment) {
-	least := unfit
+// bestCandidates returns the voters with the best rank.
+func bestCandidates(voters Assignment, ranks map[covey.NodeID]int) (best Assignment) {
+	least := cannotLead
 	for _, id := range sorted(voters) {
 		r, known := ranks[id]
-		if !known || r > least || r == unfit {
+		if !known || r > least || r == cannotLead {
 			continue
 		}
 		if r < least {
@@ -61,15 +60,15 @@ func fit(voters Assignment, ranks map[covey.NodeID]int) (best Assignment) {
 	return best
 }
 
-// leading works out who leads.
-type leading struct {
-	shards []covey.ShardID      // those that move first come first
-	fit    Map                  // who may lead each shard
-	load   map[covey.NodeID]int // shards led in want
-	want   map[covey.ShardID]covey.NodeID
+// A leaderPlanner holds the state of one Leaders call.
+type leaderPlanner struct {
+	shards     []covey.ShardID      // in the order in which they should move
+	candidates Map                  // possible leaders of each shard
+	load       map[covey.NodeID]int // shards led in want
+	want       map[covey.ShardID]covey.NodeID
 }
 
-func (l *leading) give(s covey.ShardID, id covey.NodeID) {
+func (l *leaderPlanner) assign(s covey.ShardID, id covey.NodeID) {
 	if old := l.want[s]; old != 0 {
 		l.load[old]--
 	}
@@ -77,16 +76,16 @@ func (l *leading) give(s covey.ShardID, id covey.NodeID) {
 	l.load[id]++
 }
 
-// levelOnce brings two nodes closer together, by way of others if need be, and
-// reports whether it could.
-func (l *leading) levelOnce() bool {
+// balanceOnce reduces the imbalance between two nodes, through intermediate nodes if necessary. It
+// reports whether it changed anything.
+func (l *leaderPlanner) balanceOnce() bool {
 	from := slices.SortedFunc(maps.Keys(l.load), func(a, b covey.NodeID) int {
 		return cmp.Or(cmp.Compare(l.load[b], l.load[a]), cmp.Compare(a, b))
 	})
 	for _, x := range from {
-		for way := range ways(x, l.load, l.handOver) {
-			for _, t := range way {
-				l.give(t.shard, t.to)
+		for path := range paths(x, l.load, l.transfers) {
+			for _, t := range path {
+				l.assign(t.shard, t.to)
 			}
 			return true
 		}
@@ -94,16 +93,15 @@ func (l *leading) levelOnce() bool {
 	return false
 }
 
-// handOver returns for a node the steps by which others may lead in its place,
-// at most one to each.
-func (l *leading) handOver(x covey.NodeID) []step {
+// transfers returns the leadership transfers that x can make, at most one to each other node.
+func (l *leaderPlanner) transfers(x covey.NodeID) []step {
 	var steps []step
 	seen := map[covey.NodeID]bool{x: true}
 	for _, s := range l.shards {
 		if l.want[s] != x {
 			continue
 		}
-		for _, y := range l.fit[s] {
+		for _, y := range l.candidates[s] {
 			if !seen[y] {
 				seen[y] = true
 				steps = append(steps, step{s, x, y})

@@ -7,17 +7,17 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A Role is what a change makes of a node.
+// A Role is the role that a Change gives a node.
 type Role uint8
 
 const (
-	Voter   Role = iota + 1 // counts for the quorum
-	Learner                 // gets all entries, does not count
-	Removed                 // gets nothing
-	Leader                  // is handed the leadership by the group's leader
+	Voter   Role = iota + 1 // counts toward the quorum
+	Learner                 // receives entries but does not vote
+	Removed                 // not a member
+	Leader                  // receives the leadership from the current leader
 )
 
-// String returns what messages call the role.
+// String returns the role's name.
 func (r Role) String() string {
 	switch r {
 	case Voter:
@@ -38,67 +38,65 @@ type Change struct {
 	Role Role
 }
 
-// A Group is what a group is at present, as its leader sees it.
+// A Group is the current state of a Raft group, as seen by its leader.
 type Group struct {
 	Voters, Learners []covey.NodeID
 	Leader           covey.NodeID          // 0 if there is none
-	CaughtUp         map[covey.NodeID]bool // members that answer and have nearly all of the log
-	Steady           map[covey.NodeID]bool // those of them of whom that has been true for a while
-	Joint            bool                  // a change is under way
+	CaughtUp         map[covey.NodeID]bool // members that respond and have nearly the whole log
+	Steady           map[covey.NodeID]bool // members that have been caught up for a while
+	Joint            bool                  // a membership change is in progress
 }
 
-// Next returns what to do next, all at once, on the way from what a group is to
-// the voters and learners it should have: either roles of members, or one
-// hand-over of the leadership. Nil means that it is there, or that something must
-// happen first: a change end, a leader be elected, a member catch up or come
-// back.
+// Next returns the next step toward the wanted voters and learners: either a set of role changes to
+// apply atomically, or one leadership transfer. It returns nil if the group has reached the target
+// or must wait for a change to finish, a leader to be elected, or a member to catch up or return.
 //
-// Nodes that are new come in as learners. Once all that are to vote have caught
-// up, one change makes them voters and lets the others go. A group on the way from one
-// voter to three or more does not wait long for all: who is steady votes, so that what
-// is acknowledged is on two disks while the third is awaited. A leader is not asked
-// to take its own vote: it hands over first, to a node that stays or, if there is
-// none, to one that has been made a voter beside it. No change is made unless a
-// majority of the voters before it and of those after it have caught up.
+// New nodes join as learners. Once all future voters have caught up, one change promotes them and
+// removes the old voters. A group growing from one voter to three or more does not wait for all of
+// them: it promotes a steady node first, so that acknowledged mail is on two disks in the meantime.
+// A leader never removes its own vote. It first transfers leadership to a voter that stays,
+// promoting one if necessary. No change is made unless a majority of both the old and the new
+// voters have caught up.
 //
-// A voter that has caught up never loses its vote while another voter has not: the group
-// would then depend on a node that may be dead. Such voters are replaced first, if the
-// plan drops them; otherwise the move waits.
+// A voter that has caught up never loses its vote while another voter is behind, because the group
+// would then depend on a node that may be dead. Lagging voters are replaced first if the plan drops
+// them; otherwise the move waits.
 func Next(g Group, voters, learners Assignment) []Change {
 	if g.Joint || g.Leader == 0 || len(voters) == 0 {
 		return nil
 	}
 	m := move{g, sorted(voters), sorted(learners)}
-	if c := m.invite(); len(c) > 0 {
+	if c := m.learnerChanges(); len(c) > 0 {
 		return c
 	}
-	return m.vote()
+	return m.voterChanges()
 }
 
 type move struct {
 	Group
-	want, follow Assignment
+	want, learners Assignment
 }
 
-// invite returns the changes that take in as learners who is missing, and dismiss
-// learners that nobody wants.
-func (m *move) invite() []Change {
+// learnerChanges returns the changes that add missing nodes as learners and remove unwanted
+// learners.
+func (m *move) learnerChanges() []Change {
 	var c []Change
-	for _, id := range sorted(slices.Concat(m.want, m.follow)) {
+	for _, id := range sorted(slices.Concat(m.want, m.learners)) {
 		if !slices.Contains(m.Voters, id) && !slices.Contains(m.Learners, id) {
 			c = append(c, Change{id, Learner})
 		}
 	}
 	for _, id := range sorted(m.Learners) {
-		if !slices.Contains(m.want, id) && !slices.Contains(m.follow, id) {
+		if !slices.Contains(m.want, id) && !slices.Contains(m.learners, id) {
 			c = append(c, Change{id, Removed})
 		}
 	}
 	return c
 }
 
-// vote returns the changes of voters, or the hand-over that has to go before.
-func (m *move) vote() []Change {
+// voterChanges returns the changes to the voters, or the leadership transfer that must precede
+// them.
+func (m *move) voterChanges() []Change {
 	after := m.want
 	if !slices.Contains(m.want, m.Leader) {
 		for _, id := range m.want {
@@ -109,22 +107,22 @@ func (m *move) vote() []Change {
 		after = sorted(append(slices.Clone(m.want), m.Leader))
 	}
 	var c []Change
-	late := false
+	lagging := false
 	for _, id := range after {
 		switch {
 		case slices.Contains(m.Voters, id):
 		case m.ready(id):
 			c = append(c, Change{id, Voter})
 		default:
-			late = true
+			lagging = true
 		}
 	}
-	const enough = 3 // voters, for one to be awaited
-	growing := len(m.want) >= enough && len(m.Voters) < enough
+	const minVoters = 3 // smallest group that can tolerate a missing voter
+	growing := len(m.want) >= minVoters && len(m.Voters) < minVoters
 	switch {
-	case growing && (late || len(m.Voters)%2 == 0 && len(after)%2 == 0): // from two to four would be of no use
-		return m.some(c)
-	case late:
+	case growing && (lagging || len(m.Voters)%2 == 0 && len(after)%2 == 0): // four voters are no better than three
+		return m.addOneVoter(c)
+	case lagging:
 		return nil
 	}
 	if !m.quorum(m.Voters) {
@@ -143,9 +141,8 @@ func (m *move) vote() []Change {
 	return c
 }
 
-// replaceSilent returns the change that removes one silent voter of those that are
-// leaving, or nil if there is none. One of the promotions goes with it if that keeps the
-// number of voters odd.
+// replaceSilent returns the change that removes one silent voter among those leaving, or nil if
+// there is none. It includes one of the promotions if that keeps the number of voters odd.
 func (m *move) replaceSilent(leaving Assignment, promotions []Change) []Change {
 	i := slices.IndexFunc(leaving, m.silent)
 	switch {
@@ -157,18 +154,18 @@ func (m *move) replaceSilent(leaving Assignment, promotions []Change) []Change {
 	return []Change{m.demote(leaving[i])}
 }
 
-// demote returns the change that takes the vote from a node.
+// demote returns the change that removes a node's vote.
 func (m *move) demote(id covey.NodeID) Change {
-	if slices.Contains(m.follow, id) {
+	if slices.Contains(m.learners, id) {
 		return Change{id, Learner}
 	}
 	return Change{id, Removed}
 }
 
-// some returns the change with which a group of one or two voters grows when not all
-// that are to vote have caught up: one more votes. It must be steady, as two voters stop
-// when either dies, and one that died a moment ago still seems to be there.
-func (m *move) some(ready []Change) []Change {
+// addOneVoter promotes one node in a group of one or two voters whose future voters have not all
+// caught up. The node must be steady, because a group of two stops when either dies, and a node
+// that has just died still appears caught up.
+func (m *move) addOneVoter(ready []Change) []Change {
 	ready = slices.DeleteFunc(ready, func(c Change) bool { return !m.Steady[c.Node] })
 	if len(ready) == 0 || !m.quorum(m.Voters) {
 		return nil

@@ -1,14 +1,12 @@
-// Package placement decides where the replicas of each shard should be, which of
-// them should lead, and by which steps a group gets from what it is to what is
-// wanted.
+// Package placement decides where the replicas of each shard should be, which replica should lead,
+// and which steps take a group from its current state to that target. It only plans; changes take
+// effect through Raft.
 //
-// Everything here is a function of its arguments: no clock, no chance, no I/O.
-// The same arguments give the same result on every node, whatever their order.
-// What is decided here is a wish; Raft decides what is. Nothing that is passed in
-// is changed or kept.
+// All functions are pure: they use no clock, randomness or I/O, and neither modify nor retain their
+// arguments. The same arguments, in any order, give the same result on every node.
 //
-// It is made for up to some hundred nodes and some thousand shards. DESIGN.md
-// tells the rules and why.
+// The package is designed for up to a few hundred nodes and a few thousand shards. DESIGN.md
+// explains the rules.
 package placement
 
 import (
@@ -17,48 +15,47 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A State tells what may be put on a node.
+// A State determines what may be placed on a node.
 type State uint8
 
 const (
-	Up       State = iota + 1 // may hold and lead
-	Draining                  // alive; everything is to leave it
-	Down                      // dead, and expected back: keeps what it has, gets nothing
-	Lost                      // dead for too long: what it has is to be made elsewhere
+	Up       State = iota + 1 // may hold replicas and lead
+	Draining                  // alive; all replicas should move away
+	Down                      // dead but expected back: keeps its replicas and gets no new ones
+	Lost                      // dead for too long: its replicas should be rebuilt elsewhere
 	Gone                      // dead and being removed: loses its replicas even if no other node can take them
 )
 
-// A Node is what placement knows of a node.
+// A Node describes a node for placement.
 type Node struct {
 	ID    covey.NodeID
-	Zone  string // nodes of one zone may fail together; "" shares its fate with nobody
+	Zone  string // nodes in one zone may fail together; "" counts as a zone of its own
 	State State
-	Room  Room // on its disk
+	Room  Room // free disk space
 }
 
-// An Assignment is the voters that a group has or should have, in ascending
-// order.
+// An Assignment is the actual or wanted voters of a group, in ascending order.
 type Assignment []covey.NodeID
 
 // A Map gives the assignment of each shard.
 type Map map[covey.ShardID]Assignment
 
-// directoryVoters is how many nodes vote on the directory, if there are as many.
+// directoryVoters is the maximum number of voters in the directory's group.
 const directoryVoters = 5
 
 // Plan returns where the replicas of shards 1 to shards should be.
 //
-// Each shard gets replicas voters, or the greatest odd number of nodes there are
-// to hold them; in different zones if that is possible, and as evenly over the
-// nodes as zones allow, with few differences from current. A shard that has
-// replicas keeps its number when nodes die, and a shard whose live replicas are
-// no majority stays as it is, since nothing could change it. One with a replica that
-// is Down gives none away, neither for zones nor to make loads even. An unknown node in
-// current is one that was removed. A shard that nobody can hold is not in the
-// result. A node that is short of room on its disk gets a replica only if no other can.
+// Each shard gets replicas voters, or the largest odd number that the nodes allow. They are placed
+// in different zones if possible, and as evenly as zones allow, with few changes from current. A
+// node that is low on disk space gets a replica only if no other node can. An unknown node in
+// current counts as removed. Shards that no node can hold are omitted.
 //
-// A shard does shrink if a Gone node cannot be replaced. If that leaves two replicas, it
-// keeps both until a third node is Up.
+// A shard keeps its number of replicas when nodes die. If its live replicas are not a majority it
+// stays unchanged, since Raft could not change it. While one of its replicas is Down, the others
+// are not moved for zones or balance.
+//
+// A shard does shrink if a Gone node cannot be replaced. If that leaves two replicas, it keeps both
+// until a third node is Up.
 func Plan(nodes []Node, current Map, shards, replicas int) Map {
 	p := newPlanner(nodes)
 	p.keepPairs = true
@@ -69,14 +66,14 @@ func Plan(nodes []Node, current Map, shards, replicas int) Map {
 	return p.plan(ids, current, replicas)
 }
 
-// Directory returns who should vote on group 0, up to five nodes and an odd
-// number, and who should only follow: everybody else. The rules of Plan hold for
-// the voters, but for that about room: everybody has the directory, and it is small.
+// Directory returns the voters of group 0, an odd number up to five, and its learners, which are
+// all other nodes. The rules of Plan apply to the voters, except that disk space is ignored: the
+// directory is small and every node has it.
 func Directory(nodes []Node, current Assignment) (voters, learners Assignment) {
 	nodes = slices.Clone(nodes)
 	for i := range nodes {
 		nodes[i].Room = Ample
-		if nodes[i].State == Gone { // a vote here does not delay its removal
+		if nodes[i].State == Gone { // a directory vote does not delay the node's removal
 			nodes[i].State = Lost
 		}
 	}
@@ -92,11 +89,11 @@ func Directory(nodes []Node, current Assignment) (voters, learners Assignment) {
 	return voters, learners
 }
 
-// Removal returns what the cluster would lose if a node were removed now.
+// Removal returns the shards that would be harmed if a node were removed now.
 //
-// A shard is lost if no other node that may come back holds it. It is in
-// lostQuorum if others hold it, but those alive are no majority, or fewer nodes
-// than its replicas would be left to hold it.
+// A shard is in lost if no other node that is alive or expected back holds it. It is in lostQuorum
+// if other nodes hold it, but the live ones are not a majority, or too few nodes would remain for
+// its replicas.
 func Removal(nodes []Node, m Map, replicas int, id covey.NodeID) (lostQuorum, lost []covey.ShardID) {
 	state := make(map[covey.NodeID]State)
 	holders := 0
@@ -137,7 +134,7 @@ func Removal(nodes []Node, m Map, replicas int, id covey.NodeID) (lostQuorum, lo
 
 func majority(voters int) int { return voters/2 + 1 }
 
-// odd returns the greatest odd number up to n, 0 if there is none.
+// odd returns the largest odd number up to n, or 0 if there is none.
 func odd(n int) int {
 	if n <= 0 {
 		return 0

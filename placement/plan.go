@@ -8,17 +8,17 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A planner works out one plan.
+// A planner holds the state of one plan.
 type planner struct {
 	nodes map[covey.NodeID]Node
-	up    []covey.NodeID       // those that may be given replicas, ascending
-	down  []covey.NodeID       // those that are awaited, ascending
+	up    []covey.NodeID       // nodes that may get replicas, ascending
+	down  []covey.NodeID       // dead nodes that are expected back, ascending
 	load  map[covey.NodeID]int // replicas in want
 
 	keepPairs bool // a shard with two replicas does not shrink to one
 
-	shards []covey.ShardID // those that can be changed, ascending
-	have   Map             // their nodes at present, as far as known
+	shards []covey.ShardID // shards that can be changed, ascending
+	have   Map             // their current nodes, without removed ones
 	want   Map
 }
 
@@ -57,11 +57,11 @@ func (p *planner) plan(shards []covey.ShardID, current Map, replicas int) Map {
 		p.resize(s, size)
 	}
 	for _, s := range p.shards {
-		if !p.lacksOne(s) {
-			p.separate(s)
+		if !p.hasDownReplica(s) {
+			p.spreadZones(s)
 		}
 	}
-	p.level()
+	p.balance()
 	for s, a := range p.want {
 		slices.Sort(a)
 		if len(a) == 0 {
@@ -87,7 +87,7 @@ func (p *planner) put(s covey.ShardID, a Assignment) {
 	}
 }
 
-// keep returns those of a shard's nodes that nothing drives away.
+// keep returns the nodes in have that may keep their replica.
 func (p *planner) keep(have Assignment) Assignment {
 	return slices.DeleteFunc(slices.Clone(have), func(id covey.NodeID) bool {
 		s := p.nodes[id].State
@@ -95,20 +95,20 @@ func (p *planner) keep(have Assignment) Assignment {
 	})
 }
 
-// size returns how many replicas a shard should have. It grows only over nodes
-// that are fit, but does not shrink because some are not. Where two are fit and a third
-// is awaited it grows to three: two can vote meanwhile.
+// size returns how many replicas a shard should have. A shard grows only onto usable nodes, but
+// does not shrink because nodes are unusable. If two nodes are usable and a third is expected back,
+// it grows to three, and the two vote meanwhile.
 func (p *planner) size(have Assignment, replicas int) int {
-	fit := len(p.keep(have))
+	usable := len(p.keep(have))
 	for _, id := range p.up {
 		if !slices.Contains(have, id) {
-			fit++
+			usable++
 		}
 	}
-	if fit == 2 && slices.ContainsFunc(p.down, func(id covey.NodeID) bool { return !slices.Contains(have, id) }) {
-		fit++
+	if usable == 2 && slices.ContainsFunc(p.down, func(id covey.NodeID) bool { return !slices.Contains(have, id) }) {
+		usable++
 	}
-	return max(odd(min(replicas, fit)), odd(min(replicas, len(have))), 1)
+	return max(odd(min(replicas, usable)), odd(min(replicas, len(have))), 1)
 }
 
 // staysPair reports whether a shard has two replicas and no third node is Up. Shrinking
@@ -118,9 +118,8 @@ func (p *planner) staysPair(s covey.ShardID, current Assignment) bool {
 		!slices.ContainsFunc(current, func(id covey.NodeID) bool { return p.nodes[id].ID == 0 })
 }
 
-// resize drops replicas of s or adds some until there are size of them, as far
-// as there are nodes. Nodes that it should leave are taken again only if nothing
-// else is there.
+// resize removes or adds replicas of s until it has size of them, or no nodes are left. It reuses
+// draining or lost nodes only as a last resort.
 func (p *planner) resize(s covey.ShardID, size int) {
 	// A shard that shrinks drops its dead replicas first, even if draining ones leave too:
 	// the dead could otherwise become the majority.
@@ -136,7 +135,7 @@ func (p *planner) resize(s covey.ShardID, size int) {
 			return cmp.Or(
 				cmp.Compare(p.nodes[a].State, p.nodes[b].State),
 				cmp.Compare(p.nodes[a].Room, p.nodes[b].Room),
-				cmp.Compare(p.sharing(s, a, a), p.sharing(s, b, b)),
+				cmp.Compare(p.sameZone(s, a, a), p.sameZone(s, b, b)),
 				cmp.Compare(p.load[a], p.load[b]),
 				cmp.Compare(a, b))
 		}))
@@ -173,9 +172,8 @@ func (p *planner) drop(s covey.ShardID, id covey.NodeID) {
 	p.load[id]--
 }
 
-// sharing returns how many of the nodes of s, without one of them, are in the
-// zone of id.
-func (p *planner) sharing(s covey.ShardID, id, without covey.NodeID) (n int) {
+// sameZone returns how many nodes of s, other than without, are in the zone of id.
+func (p *planner) sameZone(s covey.ShardID, id, without covey.NodeID) (n int) {
 	zone := p.nodes[id].Zone
 	if zone == "" {
 		return 0
@@ -188,10 +186,10 @@ func (p *planner) sharing(s covey.ShardID, id, without covey.NodeID) (n int) {
 	return n
 }
 
-// best returns that candidate for s which has most room and, with a node of it gone,
-// shares its zone with the fewest and has the least load. Of equal ones it takes another
-// one for each shard, so that those who share shards with a node are many: they
-// share its work when it dies.
+// best returns the best candidate for a new replica of s, assuming that without is removed: the one
+// with the most disk space, then the fewest replicas of s in its zone, then the lowest load. Ties
+// are broken differently for each shard, so that a node shares shards with many others, which
+// divide its work when it dies.
 func (p *planner) best(s covey.ShardID, candidates []covey.NodeID, without covey.NodeID) (covey.NodeID, bool) {
 	var best covey.NodeID
 	for _, id := range candidates {
@@ -200,27 +198,27 @@ func (p *planner) best(s covey.ShardID, candidates []covey.NodeID, without covey
 		}
 		if best == 0 || cmp.Or(
 			cmp.Compare(p.nodes[id].Room, p.nodes[best].Room),
-			cmp.Compare(p.sharing(s, id, without), p.sharing(s, best, without)),
+			cmp.Compare(p.sameZone(s, id, without), p.sameZone(s, best, without)),
 			cmp.Compare(p.load[id], p.load[best]),
-			cmp.Compare(mix(s, id), mix(s, best))) < 0 {
+			cmp.Compare(tieBreaker(s, id), tieBreaker(s, best))) < 0 {
 			best = id
 		}
 	}
 	return best, best != 0
 }
 
-// mix makes a number of a shard and a node that looks like chance (the end of
-// splitmix64). Changing it moves replicas in every cluster.
-func mix(s covey.ShardID, id covey.NodeID) uint64 {
+// tieBreaker hashes a shard and a node with the splitmix64 finalizer. Changing it would move
+// replicas in every cluster.
+func tieBreaker(s covey.ShardID, id covey.NodeID) uint64 {
 	x := uint64(id) + uint64(s)*0x9e3779b97f4a7c15
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
 	x = (x ^ x>>27) * 0x94d049bb133111eb
 	return x ^ x>>31
 }
 
-// separate moves replicas of s to zones that it has fewer replicas in, as far as there is
-// room. Exchanging one replica at a time finds the best there is, since zones do not overlap.
-func (p *planner) separate(s covey.ShardID) {
+// spreadZones moves replicas of s to zones where it has fewer, if nodes there have disk space.
+// Moving one replica at a time finds the optimum, because zones do not overlap.
+func (p *planner) spreadZones(s covey.ShardID) {
 	for {
 		var from, to covey.NodeID
 		gain := 0
@@ -232,7 +230,7 @@ func (p *planner) separate(s covey.ShardID) {
 			if !ok || p.nodes[y].Room != Ample {
 				continue
 			}
-			g := p.sharing(s, x, x) - p.sharing(s, y, x)
+			g := p.sameZone(s, x, x) - p.sameZone(s, y, x)
 			if g > gain || g == gain && g > 0 && p.load[x] > p.load[from] {
 				from, to, gain = x, y, g
 			}
@@ -245,16 +243,15 @@ func (p *planner) separate(s covey.ShardID) {
 	}
 }
 
-// level moves replicas from nodes that have most to nodes that have fewest, as
-// long as somebody has two more than somebody else and zones are no worse for it.
-// Where zones forbid the direct way, a third node takes a replica and gives
-// another.
-func (p *planner) level() {
-	for p.levelOnce() {
+// balance moves replicas from the most to the least loaded nodes while two nodes differ by at least
+// two and the move does not worsen the zone spread. If zones forbid a direct move, a third node
+// receives one replica and gives up another.
+func (p *planner) balance() {
+	for p.balanceOnce() {
 	}
 }
 
-func (p *planner) levelOnce() bool {
+func (p *planner) balanceOnce() bool {
 	from := slices.Clone(p.up)
 	slices.SortFunc(from, func(a, b covey.NodeID) int {
 		return cmp.Or(cmp.Compare(p.load[b], p.load[a]), cmp.Compare(a, b))
@@ -263,8 +260,8 @@ func (p *planner) levelOnce() bool {
 		if p.load[x] < p.load[from[len(from)-1]]+2 {
 			return false
 		}
-		for way := range ways(x, p.load, p.shift) {
-			if p.walk(way) {
+		for path := range paths(x, p.load, p.moves) {
+			if p.applyPath(path) {
 				return true
 			}
 		}
@@ -272,19 +269,19 @@ func (p *planner) levelOnce() bool {
 	return false
 }
 
-// A step hands a shard on from one node to another.
+// A step moves a shard from one node to another.
 type step struct {
 	shard    covey.ShardID
 	from, to covey.NodeID
 }
 
-// shift returns for a node the steps by which it may give a replica away, at
-// most one to each other node, and best one that it does not have yet.
-func (p *planner) shift(x covey.NodeID) []step {
+// moves returns the replica moves that x can make, at most one to each other node. It prefers
+// replicas that are only planned for x, since those need not be copied again.
+func (p *planner) moves(x covey.NodeID) []step {
 	var fresh, old []covey.ShardID
 	for _, s := range p.shards {
 		switch {
-		case !slices.Contains(p.want[s], x), p.lacksOne(s):
+		case !slices.Contains(p.want[s], x), p.hasDownReplica(s):
 		case slices.Contains(p.have[s], x):
 			old = append(old, s)
 		default:
@@ -303,24 +300,24 @@ func (p *planner) shift(x covey.NodeID) []step {
 	return steps
 }
 
-// lacksOne reports whether a replica of a shard is on a node that is down: it needs
-// those that it has.
-func (p *planner) lacksOne(s covey.ShardID) bool {
+// hasDownReplica reports whether a replica of s is on a node that is Down. The shard then needs all
+// its other replicas.
+func (p *planner) hasDownReplica(s covey.ShardID) bool {
 	return slices.ContainsFunc(p.want[s], func(id covey.NodeID) bool { return p.nodes[id].State == Down })
 }
 
 func (p *planner) fits(t step) bool {
 	a := p.want[t.shard]
 	return slices.Contains(a, t.from) && !slices.Contains(a, t.to) && p.nodes[t.to].Room == Ample &&
-		p.sharing(t.shard, t.to, t.from) <= p.sharing(t.shard, t.from, t.from)
+		p.sameZone(t.shard, t.to, t.from) <= p.sameZone(t.shard, t.from, t.from)
 }
 
-// walk takes all steps of a way, or none if one is not possible after those
-// before it: two of them may be about the same shard.
-func (p *planner) walk(way []step) bool {
-	for i, t := range way {
+// applyPath applies all steps of a path, or none if one becomes impossible, which can happen when
+// two steps move the same shard.
+func (p *planner) applyPath(path []step) bool {
+	for i, t := range path {
 		if !p.fits(t) {
-			for _, t := range slices.Backward(way[:i]) {
+			for _, t := range slices.Backward(path[:i]) {
 				p.drop(t.shard, t.to)
 				p.add(t.shard, t.from)
 			}
@@ -332,24 +329,24 @@ func (p *planner) walk(way []step) bool {
 	return true
 }
 
-// ways yields, shortest first, one way from x to each node that has at least two
-// fewer than x and can be reached by the steps that nodes can make.
-func ways(x covey.NodeID, load map[covey.NodeID]int, steps func(covey.NodeID) []step) iter.Seq[[]step] {
+// paths yields one path of steps from x to each reachable node whose load is at least two lower,
+// shortest first.
+func paths(x covey.NodeID, load map[covey.NodeID]int, steps func(covey.NodeID) []step) iter.Seq[[]step] {
 	return func(yield func([]step) bool) {
-		came := map[covey.NodeID]step{x: {}}
+		via := map[covey.NodeID]step{x: {}}
 		for reached := []covey.NodeID{x}; len(reached) > 0; {
 			var next []covey.NodeID
 			for _, at := range reached {
 				for _, t := range steps(at) {
-					if _, seen := came[t.to]; !seen {
-						came[t.to] = t
+					if _, seen := via[t.to]; !seen {
+						via[t.to] = t
 						next = append(next, t.to)
 					}
 				}
 			}
 			slices.SortStableFunc(next, func(a, b covey.NodeID) int { return cmp.Compare(load[a], load[b]) })
 			for _, id := range next {
-				if load[id] <= load[x]-2 && !yield(way(came, id)) {
+				if load[id] <= load[x]-2 && !yield(pathTo(via, id)) {
 					return
 				}
 			}
@@ -358,12 +355,12 @@ func ways(x covey.NodeID, load map[covey.NodeID]int, steps func(covey.NodeID) []
 	}
 }
 
-// way returns the steps that led to a node.
-func way(came map[covey.NodeID]step, to covey.NodeID) []step {
-	var way []step
-	for t := came[to]; t.from != 0; t = came[t.from] {
-		way = append(way, t)
+// pathTo returns the steps that led to a node.
+func pathTo(via map[covey.NodeID]step, to covey.NodeID) []step {
+	var path []step
+	for t := via[to]; t.from != 0; t = via[t.from] {
+		path = append(path, t)
 	}
-	slices.Reverse(way)
-	return way
+	slices.Reverse(path)
+	return path
 }

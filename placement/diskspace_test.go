@@ -52,13 +52,13 @@ func TestHeirsStay(t *testing.T) {
 			})
 			g.Voters, g.CaughtUp[id] = append(g.Voters, id), true
 		}
-		heirs := Heirs(1, g, nodes)
-		if len(heirs) == 0 {
+		successors := Heirs(1, g, nodes)
+		if len(successors) == 0 {
 			return
 		}
-		g.Leader = heirs[0]
+		g.Leader = successors[0]
 		if again := Heirs(1, g, nodes); len(again) > 0 {
-			t.Errorf("%d took over and hands over to %v: %v", heirs[0], again, nodes)
+			t.Errorf("%d took over and hands over to %v: %v", successors[0], again, nodes)
 		}
 		if got := Leaders(Map{1: sorted(g.Voters)}, nodes, map[covey.ShardID]covey.NodeID{1: g.Leader}, nil); got[1] != g.Leader {
 			t.Errorf("%d took over, and %d should lead: %v", g.Leader, got[1], nodes)

@@ -10,58 +10,56 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Config is what a Gossip is made with. Self.ID, Self.Peer, Cluster, Keys and
-// either Bind or Transport must be set; the zero value of everything else means
-// its default.
+// Config configures a Gossip. Self.ID, Self.Peer, Cluster, Keys and either Bind or Transport are
+// required; other fields have defaults.
 type Config struct {
-	Self    Member          // what others are told; Gossip, State and Since are found out
-	Cluster covey.ClusterID // those of another one are not heard
-	Keys    [][]byte        // one or two of 32 octets: the first encrypts, all decrypt
+	Self    Member          // announced to other nodes; Gossip, State and Since are filled in
+	Cluster covey.ClusterID // traffic from other clusters is ignored
+	Keys    [][]byte        // one or two keys of 32 bytes; the first encrypts, both decrypt
 
 	Bind      string // ip:port, for UDP and TCP; port 0 lets the kernel choose
-	Advertise string // ip:port that others use; "": where it is bound, which must be one address then
+	Advertise string // ip:port announced to others; "": Bind, which must then be a specific address
 
-	// Seeds returns gossip addresses (host:port) of nodes that should be there, of
-	// this one too if that is easier. Those that no living member has are tried
-	// again and again. It is called by a goroutine of its own. nil: none.
+	// Seeds returns the gossip addresses (host:port) of the expected nodes, and may include this
+	// node. Addresses without a live member are retried periodically. Seeds is called from a
+	// separate goroutine, and may be nil.
 	Seeds func() []string
 
-	// Changed is called when another member is new, or has a new description or state, but
-	// not for a new load. LeaderChanged is called when Leaders returns another leader for a
-	// shard; Node is 0 if it has none any more. Both are called from one goroutine, in
-	// order, and changes that come together make one call. They must neither block nor
-	// call Close. nil: not called.
+	// Changed is called when another member joins or changes its state or metadata, except for its
+	// load. LeaderChanged is called when a shard's entry in Leaders changes; Node is 0 if the entry
+	// was removed. Both are called in order from one goroutine, and rapid changes may be coalesced.
+	// They must not block or call Close, and may be nil.
 	Changed       func(Member)
 	LeaderChanged func(Leader)
 
 	Timing    Timing
-	Transport Transport    // nil: the network
-	Logger    *slog.Logger // nil: nothing is logged
-	Metrics   *Metrics     // nil: ones that nobody reads
+	Transport Transport    // nil: UDP and TCP
+	Logger    *slog.Logger // nil: no logging
+	Metrics   *Metrics     // nil: metrics are not exported
 }
 
-// Timing is how often things are done. DESIGN.md says what follows from it; all
-// nodes of a cluster must have the same.
+// Timing holds the protocol intervals, which must be the same on all nodes. DESIGN.md derives the
+// failure detection time from them.
 type Timing struct {
-	Probe        time.Duration // from one probe of a node to that of another; 500 ms
-	ProbeTimeout time.Duration // for an answer, before others are asked to try; 200 ms
-	Rejoin       time.Duration // from one try to reach who is missing to the next; 10 s
+	Probe        time.Duration // interval between probes; 500 ms
+	ProbeTimeout time.Duration // wait for a reply before probing indirectly; 200 ms
+	Rejoin       time.Duration // interval between attempts to reach missing nodes; 10 s
 }
 
-// The rest of the settings, and the reasons: DESIGN.md.
+// DESIGN.md explains these settings.
 const (
 	suspicionMult    = 3
 	suspicionMaxMult = 3
 	awarenessMax     = 2
 	indirectChecks   = 3
-	gossipEvery      = 100 * time.Millisecond
+	gossipInterval   = 100 * time.Millisecond
 	gossipNodes      = 3
 	retransmitMult   = 8
-	syncEvery        = 10 * time.Second
+	syncInterval     = 10 * time.Second
 	streamTimeout    = 5 * time.Second
-	deadFor          = 30 * time.Second // that the dead are told that they are
-	lookEvery        = time.Second      // at load and health; the rest is told at once
-	loadEvery        = 5 * time.Second
+	gossipToDeadTime = 30 * time.Second // how long dead nodes still receive gossip
+	pollInterval     = time.Second      // for load and health; other changes are reported immediately
+	loadInterval     = 5 * time.Second
 )
 
 func (c *Config) validate() error {
@@ -81,7 +79,7 @@ func (c *Config) validate() error {
 		}
 	}
 	if t.ProbeTimeout*2 > t.Probe {
-		return covey.Errorf(covey.Invalid, "gossip: a probe of %s leaves no time for a second try after %s", t.Probe, t.ProbeTimeout)
+		return covey.Errorf(covey.Invalid, "gossip: probe interval %s is less than twice the probe timeout %s", t.Probe, t.ProbeTimeout)
 	}
 	if c.Seeds == nil {
 		c.Seeds = func() []string { return nil }
@@ -116,11 +114,11 @@ func (c *Config) memberlist(keys *memberlist.Keyring) *memberlist.Config {
 	m.SuspicionMaxTimeoutMult = suspicionMaxMult
 	m.AwarenessMaxMultiplier = awarenessMax
 	m.IndirectChecks = indirectChecks
-	m.GossipInterval = gossipEvery
+	m.GossipInterval = gossipInterval
 	m.GossipNodes = gossipNodes
 	m.RetransmitMult = retransmitMult
-	m.PushPullInterval = syncEvery
-	m.GossipToTheDeadTime = deadFor
+	m.PushPullInterval = syncInterval
+	m.GossipToTheDeadTime = gossipToDeadTime
 	m.DeadNodeReclaimTime = time.Millisecond // zero would mean never
 	return m
 }

@@ -124,7 +124,7 @@ func TestMissing(t *testing.T) {
 			5: {ID: 5, Gossip: at(5), State: Left},
 			6: {ID: 6, Gossip: at(6), State: Left},
 		},
-		log: newLogbook(slog.New(slog.DiscardHandler), NewMetrics()),
+		log: newRateLimitedLog(slog.New(slog.DiscardHandler), NewMetrics()),
 	}
 	g.cfg.Seeds = func() []string {
 		return []string{at(1), at(2), at(3), at(4), at(6), at(7), "[::ffff:10.0.0.2]:7946", "bad"}
@@ -135,25 +135,25 @@ func TestMissing(t *testing.T) {
 		}
 		return as
 	}
-	missing, there := g.missing(t.Context())
+	missing, alive := g.missing(t.Context())
 	slices.SortFunc(missing, netip.AddrPort.Compare)
-	slices.SortFunc(there, netip.AddrPort.Compare)
+	slices.SortFunc(alive, netip.AddrPort.Compare)
 	if want := addrs(4, 6, 7); !slices.Equal(missing, want) {
 		t.Errorf("missing are %v, want %v", missing, want)
 	}
-	if want := addrs(2, 3); !slices.Equal(there, want) {
-		t.Errorf("there are %v, want %v", there, want)
+	if want := addrs(2, 3); !slices.Equal(alive, want) {
+		t.Errorf("there are %v, want %v", alive, want)
 	}
 	g.left = true
-	if missing, there := g.missing(t.Context()); len(missing)+len(there) > 0 {
-		t.Errorf("having left it tries %v and %v", missing, there)
+	if missing, alive := g.missing(t.Context()); len(missing)+len(alive) > 0 {
+		t.Errorf("having left it tries %v and %v", missing, alive)
 	}
 }
 
 func TestLogbook(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := &lines{}
-		l := newLogbook(slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelDebug})), NewMetrics())
+		l := newRateLimitedLog(slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelDebug})), NewMetrics())
 		write := func(s string) { _, _ = l.Write([]byte(s + "\n")) }
 		for i := range 100 {
 			write(fmt.Sprintf("[ERR] memberlist: Conflicting address for %d. Mine: …", i))
@@ -162,7 +162,7 @@ func TestLogbook(t *testing.T) {
 		if a, b := out.count("Conflicting"), out.count("seed is gone"); a != 1 || b != 1 {
 			t.Errorf("logged %d and %d times", a, b)
 		}
-		<-time.After(logEvery)
+		<-time.After(logInterval)
 		write("[ERR] memberlist: Conflicting address for 7. Mine: …")
 		if out.count("more_of_it=99") != 1 {
 			t.Errorf("what was left out is not told: %s", out.String())
@@ -180,7 +180,7 @@ func TestLogbook(t *testing.T) {
 		}
 		l.close()
 		before := out.String()
-		<-time.After(2 * logEvery)
+		<-time.After(2 * logInterval)
 		write("[ERR] memberlist: Conflicting address for 8.")
 		write("[INFO] memberlist: more")
 		if out.String() != before {

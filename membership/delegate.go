@@ -9,8 +9,8 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// delegate is what memberlist asks and tells. It calls from many goroutines, some
-// of them holding its own locks: nothing here may block or call it back.
+// delegate implements memberlist's callbacks. memberlist calls them concurrently, sometimes with
+// its locks held, so they must not block or call into memberlist.
 type delegate struct{ *Gossip }
 
 // NodeMeta implements memberlist.Delegate.
@@ -20,10 +20,9 @@ func (d delegate) NodeMeta(int) []byte {
 	return encodeMeta(d.self)
 }
 
-// NotifyMsg implements memberlist.Delegate. News that came as gossip is passed
-// on.
+// NotifyMsg implements memberlist.Delegate. New leaders are rebroadcast.
 func (d delegate) NotifyMsg(b []byte) {
-	d.hear(b, func(Leader, Leader) bool { return true })
+	d.receiveLeaders(b, func(Leader, Leader) bool { return true })
 }
 
 // GetBroadcasts implements memberlist.Delegate.
@@ -34,43 +33,42 @@ func (d delegate) GetBroadcasts(overhead, limit int) [][]byte {
 // LocalState implements memberlist.Delegate.
 func (d delegate) LocalState(bool) []byte { return d.leaders.state() }
 
-// MergeRemoteState implements memberlist.Delegate. What is new to a node that
-// knew nothing is no news to the rest; what takes the place of something older
-// may be, as after a partition.
+// MergeRemoteState implements memberlist.Delegate. It rebroadcasts only leaders that replace an
+// older entry, as happens after a partition. A first entry means that this node is new, and the
+// others already have it.
 func (d delegate) MergeRemoteState(b []byte, _ bool) {
-	d.hear(b, func(_, old Leader) bool { return old.Term > 0 })
+	d.receiveLeaders(b, func(_, old Leader) bool { return old.Term > 0 })
 }
 
-func (d delegate) hear(b []byte, pass func(l, old Leader) bool) {
+func (d delegate) receiveLeaders(b []byte, rebroadcast func(l, old Leader) bool) {
 	ls, err := decodeLeaders(b)
 	if err != nil {
-		d.log.refuse(refusedLeaders, "leaders", err.Error())
+		d.log.reject(rejectedLeaders, "leaders", err.Error())
 		return
 	}
-	good := ls[:0]
-	nonsense := 0
+	valid := ls[:0]
+	invalid := 0
 	d.mu.Lock()
 	for _, l := range ls {
 		switch {
 		case !l.valid():
-			nonsense++
+			invalid++
 		case d.members[l.Node].ID != 0:
-			// Who is no member leads nothing; and a node that was forgotten
-			// would come back by way of those who have not forgotten it yet.
-			good = append(good, l)
+			// Accept only members as leaders. Otherwise a forgotten node would be reintroduced by
+			// nodes that have not forgotten it yet.
+			valid = append(valid, l)
 		}
 	}
 	d.mu.Unlock()
-	if nonsense > 0 {
-		d.log.refuse(refusedLeaders, "leaders", strconv.Itoa(nonsense)+" leaders that cannot be")
+	if invalid > 0 {
+		d.log.reject(rejectedLeaders, "leaders", strconv.Itoa(invalid)+" invalid leaders")
 	}
-	if d.leaders.merge(good, pass) {
-		d.poke()
+	if d.leaders.merge(valid, rebroadcast) {
+		d.signal()
 	}
 }
 
-// NotifyAlive implements memberlist.AliveDelegate: it decides who may be a member
-// at all.
+// NotifyAlive implements memberlist.AliveDelegate. It decides whether a node may be a member.
 func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	id, err := covey.ParseNodeID(n.Name)
 	if err != nil {
@@ -81,31 +79,31 @@ func (d delegate) NotifyAlive(n *memberlist.Node) error {
 		return err
 	}
 	if m.ID != id || id.String() != n.Name {
-		return covey.Errorf(covey.Invalid, "describes itself as %s", m.ID)
+		return covey.Errorf(covey.Invalid, "metadata has node ID %s", m.ID)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if _, known := d.members[id]; !known && len(d.members) >= maxMembers {
-		return covey.Errorf(covey.Limit, "there are %d members", maxMembers)
+		return covey.Errorf(covey.Limit, "the limit of %d members is reached", maxMembers)
 	}
 	return nil
 }
 
 // NotifyJoin implements memberlist.EventDelegate.
-func (d delegate) NotifyJoin(n *memberlist.Node) { d.note(n, Alive) }
+func (d delegate) NotifyJoin(n *memberlist.Node) { d.updateMember(n, Alive) }
 
 // NotifyLeave implements memberlist.EventDelegate.
-func (d delegate) NotifyLeave(n *memberlist.Node) { d.note(n, Dead) }
+func (d delegate) NotifyLeave(n *memberlist.Node) { d.updateMember(n, Dead) }
 
 // NotifyUpdate implements memberlist.EventDelegate.
-func (d delegate) NotifyUpdate(n *memberlist.Node) { d.note(n, Alive) }
+func (d delegate) NotifyUpdate(n *memberlist.Node) { d.updateMember(n, Alive) }
 
-// note takes in what became of a member. One that said that it leaves has left,
-// whatever else is true of it. memberlist changes n when this has returned.
-func (d delegate) note(n *memberlist.Node, s State) {
+// updateMember records a member's new state. A member that announced its departure is Left,
+// whatever s is. n must not be retained, because memberlist modifies it.
+func (d delegate) updateMember(n *memberlist.Node, s State) {
 	m, err := decodeMeta(n.Meta)
 	if err != nil {
-		return // NotifyAlive let none such in
+		return // NotifyAlive has already rejected it
 	}
 	if m.State != Left {
 		m.State = s
@@ -122,5 +120,5 @@ func (d delegate) note(n *memberlist.Node, s State) {
 		m.Since = time.Now()
 	}
 	d.members[m.ID] = m
-	d.poke()
+	d.signal()
 }

@@ -1,32 +1,28 @@
-// Package membership finds out, by gossip, which nodes of the cluster are alive and which
-// node leads each shard.
+// Package membership uses gossip to track which nodes are alive and which node leads each shard.
 //
-// It is SWIM as hashicorp/memberlist does it. Each node probes the others in turn. If a
-// node does not answer, other nodes are asked to probe it, and it is tried over TCP. If all
-// that fails it is suspect, and a suspect that does not object in time is dead. Everything
-// is encrypted (AES-256-GCM) and labelled with the cluster's id.
+// It runs the SWIM protocol from hashicorp/memberlist. Each node probes the others in turn. If a
+// node does not respond, it is probed through other nodes and over TCP. If that also fails it
+// becomes suspect, and a suspect that does not refute this in time is declared dead. All traffic is
+// encrypted (AES-256-GCM) and labeled with the cluster ID.
 //
-// Gossip is a hint. It decides which node is tried first, and which nobody waits for. It
-// never decides which node owns a shard, since any node with the key may say anything. It
-// knows nodes and shards, not users.
+// Gossip is only a hint. It determines which node is tried first and which nodes are not waited
+// for. It never decides who owns a shard, since any node with the key can claim anything. The
+// package knows about nodes and shards, not users.
 //
-// A node describes itself in at most 512 octets, its name being its id in
-// hexadecimal:
+// A node's name is its ID in hexadecimal. Its metadata is at most 512 bytes:
 //
-//	0  1  version, 1; what later versions append is ignored
-//	1  8  id of the node, little endian
-//	9     length and text of: address for peers, version, zone
-//	      varints: octets of disk used, octets free, connections, sessions
-//	   1  1 if the node leaves; older ones have and read nothing here
+//	0  1  version, 1; data appended by later versions is ignored
+//	1  8  node ID, little endian
+//	9     length-prefixed strings: peer address, version, zone
+//	      varints: disk bytes used, disk bytes free, connections, sessions
+//	   1  1 if the node is leaving; older versions neither write nor read this byte
 //
-// Leaders travel as messages of one and, when two nodes compare all they know,
-// of all:
+// A broadcast carries one leader, and a full state exchange carries all of them:
 //
-//	0  1  version, 1; others are ignored
-//	1     varint: number of
-//	      varints: shard, term; 8 octets node, little endian; 1 octet: 1 if it has its quorum
+//	0  1  version, 1; other versions are ignored
+//	1     varint count, then for each leader:
+//	      varints: shard, term; node ID, 8 bytes, little endian; 1 byte: 1 if it has a quorum
 //
-// Limits: 1,024 members, 65,536 shards, 64 streams at a time, 4 MiB in one; what is
-// beyond is refused and counted. DESIGN.md gives the reasons, and the arithmetic
-// of the time it takes to notice a death.
+// Limits: 1,024 members, 65,536 shards, 64 concurrent streams, 4 MiB per stream. Anything beyond is
+// rejected and counted. DESIGN.md explains the design and calculates the failure detection time.
 package membership

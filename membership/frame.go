@@ -10,88 +10,88 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// What lies open in front of memberlist's ciphertext. A packet is
+// memberlist puts a plaintext header before its ciphertext. A packet is:
 //
 //	0   1  244: a label follows
 //	1   1  length of the label
-//	2      the label: the cluster's id in hexadecimal
-//	       1 octet version of the encryption, 1; 12 octets nonce; ciphertext; 16 octets tag
+//	2      the label: the cluster ID in hexadecimal
+//	       encryption version, 1 byte (1); nonce, 12 bytes; ciphertext; tag, 16 bytes
 //
-// and a stream, after the same label (which only who dials sends),
+// A stream starts with the same label, which only the dialing side sends, followed by:
 //
-//	0   1  10: it is encrypted
+//	0   1  10: encrypted
 //	1   4  length of the rest, big endian
-//	5      as in a packet, from the version on
+//	5      as in a packet, from the encryption version on
 //
-// Version 0 of the encryption pads, and memberlist panics over bad padding; it
-// does too over a stream of no plaintext.
+// The header is checked first because memberlist panics on bad padding in encryption version 0, and
+// on a stream with empty plaintext.
 const (
-	labelMark   = 244
-	streamMark  = 10
-	cipher      = 1
-	cipherExtra = 1 + 12 + 16 // octets that encryption adds
-	streamHead  = 1 + 4 + 1   // mark, length, version of the encryption
-	maxState    = 4 << 20     // octets in one stream: 65,536 leaders and 1,024 members take 2 MiB
+	labelMark      = 244
+	streamMark     = 10
+	cipher         = 1
+	cipherOverhead = 1 + 12 + 16 // bytes added by encryption
+	streamHead     = 1 + 4 + 1   // mark, length, encryption version
+	maxState       = 4 << 20     // bytes per stream; 65,536 leaders and 1,024 members take 2 MiB
 )
 
-// A frame is what all of one cluster's gossip begins with.
+// A frame is the label prefix of all gossip in one cluster.
 type frame []byte
 
 func newFrame(label string) frame {
 	return append(frame{labelMark, byte(len(label))}, label...)
 }
 
-// checkPacket returns why a packet cannot be ours, "" if it may.
+// checkPacket returns the reason for rejecting a packet, or "" if its header is valid.
 func (f frame) checkPacket(b []byte) (reason string) {
 	rest, ok := bytes.CutPrefix(b, f)
 	switch {
 	case !ok:
-		return refusedLabel
-	case len(rest) <= cipherExtra || rest[0] != cipher:
-		return refusedForm
+		return rejectedLabel
+	case len(rest) <= cipherOverhead || rest[0] != cipher:
+		return rejectedForm
 	}
 	return ""
 }
 
-// inbound and reply return what checks the beginning of a stream that somebody
-// dialled, or of the answer on one that we did.
+// inbound and reply return the header check for an accepted stream and for the reply on a dialed
+// stream, respectively.
 func (f frame) inbound() *head { return &head{frame: f} }
 func (f frame) reply() *head   { return &head{} }
 
-// A head is the beginning of a stream, to be checked before anybody reads it.
+// A head describes the expected header of a stream.
 type head struct{ frame frame }
 
 func (h *head) size() int { return len(h.frame) + streamHead }
 
-// check returns why a stream that begins with b, of h.size octets, cannot be
-// ours, "" if it may.
+// check returns the reason for rejecting a stream that starts with the h.size bytes in b, or "" if
+// they are valid.
 func (h *head) check(b []byte) (reason string) {
 	rest, ok := bytes.CutPrefix(b, h.frame)
 	if !ok {
-		return refusedLabel
+		return rejectedLabel
 	}
 	n := binary.BigEndian.Uint32(rest[1:])
-	if rest[0] != streamMark || n <= cipherExtra || n > maxState || rest[5] != cipher {
-		return refusedForm
+	if rest[0] != streamMark || n <= cipherOverhead || n > maxState || rest[5] != cipher {
+		return rejectedForm
 	}
 	return ""
 }
 
-// A stream is a connection of which nothing is read before its head is known to
-// be good. Only one goroutine may read.
+// A stream is a connection that returns no data until its header has been validated. Only one
+// goroutine may read from it.
 type stream struct {
 	net.Conn
-	head   *head // nil: checked
-	refuse func(reason string)
-	rest   []byte // of the head, not read yet
-	err    error  // the head was not good
+	head   *head // nil once checked
+	reject func(reason string)
+	rest   []byte // header bytes not yet returned by Read
+	err    error  // set if the header was invalid
 
 	once   sync.Once
 	closed func() // called once, by Close
 }
 
-func newStream(c net.Conn, h *head, refuse func(string)) *stream {
-	return &stream{Conn: c, head: h, refuse: refuse, closed: func() {}}
+func newStream(c net.Conn, h *head, reject func(string)) *stream {
+	return &stream{Conn: c, head: h, reject: reject, closed: func() {}}
 }
 
 // Read implements net.Conn.
@@ -116,21 +116,21 @@ func (s *stream) readHead(h *head) error {
 	n, err := io.ReadFull(s.Conn, b)
 	if err != nil {
 		if n > 0 {
-			s.refuse(refusedForm)
+			s.reject(rejectedForm)
 		}
 		return err
 	}
 	if reason := h.check(b); reason != "" {
-		s.refuse(reason)
-		return errRefused
+		s.reject(reason)
+		return errRejected
 	}
 	s.rest = b
 	return nil
 }
 
-// errRefused is what memberlist is told of a stream that was refused, and
-// counted and logged, before it came there.
-var errRefused = covey.Errorf(covey.Invalid, "gossip stream refused")
+// errRejected is returned to memberlist for a stream that has already been rejected, counted and
+// logged.
+var errRejected = covey.Errorf(covey.Invalid, "gossip stream rejected")
 
 // Close implements net.Conn.
 func (s *stream) Close() error {

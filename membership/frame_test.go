@@ -21,13 +21,13 @@ func (reading) Close() error                 { return nil }
 // pieces it comes, and then all is given.
 func TestStreamHead(t *testing.T) {
 	f := newFrame("label")
-	good := append(bytes.Clone(f), streamMark, 0, 0, 0, 50, cipher)
-	good = append(good, bytes.Repeat([]byte("x"), 49)...)
+	valid := append(bytes.Clone(f), streamMark, 0, 0, 0, 50, cipher)
+	valid = append(valid, bytes.Repeat([]byte("x"), 49)...)
 	closes := 0
-	s := newStream(reading{Reader: iotest.OneByteReader(bytes.NewReader(good))}, f.inbound(), nil)
+	s := newStream(reading{Reader: iotest.OneByteReader(bytes.NewReader(valid))}, f.inbound(), nil)
 	s.closed = func() { closes++ }
 	got, err := io.ReadAll(s)
-	if err != nil || !bytes.Equal(got, good) {
+	if err != nil || !bytes.Equal(got, valid) {
 		t.Errorf("read %q, %v", got, err)
 	}
 	s.Close()
@@ -36,7 +36,7 @@ func TestStreamHead(t *testing.T) {
 		t.Errorf("closed is called %d times", closes)
 	}
 
-	bad := bytes.Clone(good)
+	bad := bytes.Clone(valid)
 	bad[len(f)+5] = 0
 	var reasons []string
 	s = newStream(reading{Reader: bytes.NewReader(bad)}, f.inbound(), func(r string) { reasons = append(reasons, r) })
@@ -45,7 +45,7 @@ func TestStreamHead(t *testing.T) {
 			t.Errorf("read %d octets of a bad stream, %v", n, err)
 		}
 	}
-	if len(reasons) != 1 || reasons[0] != refusedForm {
+	if len(reasons) != 1 || reasons[0] != rejectedForm {
 		t.Errorf("refused %v", reasons)
 	}
 }
@@ -57,7 +57,7 @@ func FuzzFrame(f *testing.F) {
 	f.Add(append(bytes.Clone(own), streamMark, 0, 0, 1, 0, cipher))
 	f.Add([]byte{streamMark, 0, 0, 1, 0, cipher})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if own.checkPacket(b) == "" && (!bytes.HasPrefix(b, own) || b[len(own)] != cipher || len(b) <= len(own)+cipherExtra) {
+		if own.checkPacket(b) == "" && (!bytes.HasPrefix(b, own) || b[len(own)] != cipher || len(b) <= len(own)+cipherOverhead) {
 			t.Errorf("packet %x passes", b)
 		}
 		for _, h := range []*head{own.inbound(), own.reply()} {

@@ -16,43 +16,41 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A Gossip is this node's part in the gossip of its cluster. Its methods may be
-// called from several goroutines.
+// A Gossip runs the gossip protocol for this node. It is safe for concurrent use.
 type Gossip struct {
 	cfg     Config
 	list    *memberlist.Memberlist
 	keys    *memberlist.Keyring
 	leaders *leaders
-	log     *logbook
+	log     *rateLimitedLog
 
-	wake    chan struct{} // a token lies here when run has something to look at
+	wake    chan struct{} // signals run that something has changed
 	stop    context.CancelFunc
 	running sync.WaitGroup // run
 	joining sync.WaitGroup // joinMissing
 
-	ends   sync.Mutex // held by Leave and Close; taken before mu
-	closed bool       // guarded by ends
+	lifecycle sync.Mutex // held by Leave and Close; acquired before mu
+	closed    bool       // guarded by lifecycle
 
-	mu      sync.Mutex // guards the following; never held over a call of memberlist
-	self    Member     // as others are told
-	stale   bool       // the load in self is newer than what others were told
-	left    bool
-	members map[covey.NodeID]Member
-	told    map[covey.NodeID]Member // members as Changed was last told of them
+	mu       sync.Mutex // guards the following; never held while calling memberlist
+	self     Member     // as announced to other nodes
+	stale    bool       // the load in self has not been announced yet
+	left     bool
+	members  map[covey.NodeID]Member
+	reported map[covey.NodeID]Member // members as last reported to Config.Changed
 }
 
-// Start opens the sockets and begins to gossip. It does not wait for anybody to
-// be reached.
+// Start opens the sockets and starts gossiping. It does not wait for other nodes.
 func Start(cfg Config) (*Gossip, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
 	g := &Gossip{
-		cfg: cfg, keys: &memberlist.Keyring{}, log: newLogbook(cfg.Logger, cfg.Metrics),
+		cfg: cfg, keys: &memberlist.Keyring{}, log: newRateLimitedLog(cfg.Logger, cfg.Metrics),
 		wake: make(chan struct{}, 1), self: cfg.Self,
 		members: map[covey.NodeID]Member{},
 	}
-	g.leaders = newLeaders(g.living)
+	g.leaders = newLeaders(g.aliveCount)
 	if err := install(g.keys, cfg.Keys); err != nil {
 		return nil, err
 	}
@@ -74,7 +72,7 @@ func (g *Gossip) transport() (Transport, error) {
 	if g.cfg.Transport != nil {
 		return g.cfg.Transport, nil
 	}
-	n, err := listen(g.cfg.Bind, g.cfg.Advertise, newFrame(g.cfg.label()), g.log.refuseFrom)
+	n, err := listen(g.cfg.Bind, g.cfg.Advertise, newFrame(g.cfg.label()), g.log.rejectFrom)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +80,7 @@ func (g *Gossip) transport() (Transport, error) {
 	return n, nil
 }
 
-// open makes memberlist over t, and this node the first member.
+// open creates the memberlist on t, with this node as its first member.
 func (g *Gossip) open(t Transport) error {
 	fail := func(err error) error { return covey.Errorf(covey.Unavailable, "start gossip: %w", err) }
 	ip, port, err := t.FinalAdvertiseAddr("", 0)
@@ -105,8 +103,8 @@ func (g *Gossip) open(t Transport) error {
 	return nil
 }
 
-// poke has run look at things.
-func (g *Gossip) poke() {
+// signal wakes run.
+func (g *Gossip) signal() {
 	select {
 	case g.wake <- struct{}{}:
 	default:
@@ -114,64 +112,62 @@ func (g *Gossip) poke() {
 }
 
 func (g *Gossip) run(ctx context.Context) {
-	look := time.NewTicker(lookEvery)
-	defer look.Stop()
-	var told time.Time // when others were last told the load
+	poll := time.NewTicker(pollInterval)
+	defer poll.Stop()
+	var lastSent time.Time // when the load was last announced
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-g.wake:
-		case <-look.C:
+		case <-poll.C:
 		}
-		for _, m := range g.news() {
+		for _, m := range g.changedMembers() {
 			g.cfg.Metrics.changes.WithLabelValues(m.State.String()).Inc()
-			g.cfg.Logger.Info("member", "member", m.ID, "state", m.State, "gossip", m.Gossip, "version", m.Version)
+			g.cfg.Logger.Info("member changed", "member", m.ID, "state", m.State, "gossip", m.Gossip, "version", m.Version)
 			g.cfg.Changed(m)
 		}
 		for _, l := range g.leaders.takeChanged() {
 			g.cfg.LeaderChanged(l)
 		}
 		g.cfg.Metrics.health.Set(float64(g.list.GetHealthScore()))
-		if time.Since(told) >= loadEvery && g.sendLoad() {
-			told = time.Now()
+		if time.Since(lastSent) >= loadInterval && g.sendLoad() {
+			lastSent = time.Now()
 		}
 	}
 }
 
-// news returns the members that others would want to know of since the last call, by
-// id.
-func (g *Gossip) news() (changed []Member) {
+// changedMembers returns the other members that have changed since the last call, sorted by ID.
+func (g *Gossip) changedMembers() (changed []Member) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for id, m := range g.members {
-		if id != g.self.ID && m.differs(g.told[id]) {
+		if id != g.self.ID && m.differs(g.reported[id]) {
 			changed = append(changed, m)
 		}
 	}
-	g.told = maps.Clone(g.members)
+	g.reported = maps.Clone(g.members)
 	slices.SortFunc(changed, byID)
 	return changed
 }
 
 func byID(a, b Member) int { return cmp.Compare(a.ID, b.ID) }
 
-// sendLoad sends the load to the other members if it has changed, and reports whether it
-// has.
+// sendLoad announces the load if it has changed, and reports whether it did.
 func (g *Gossip) sendLoad() bool {
 	g.mu.Lock()
 	stale := g.stale && !g.left
 	g.stale = false
 	g.mu.Unlock()
 	if stale {
-		// It goes out whether we wait for it or not.
+		// The update is broadcast even if this wait times out.
 		_ = g.list.UpdateNode(time.Millisecond)
 	}
 	return stale
 }
 
-// living returns how many members take part.
-func (g *Gossip) living() int {
+// aliveCount returns the number of live members.
+func (g *Gossip) aliveCount() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	n := 0
@@ -183,15 +179,15 @@ func (g *Gossip) living() int {
 	return n
 }
 
-// Members returns this node and all others that it knows, by id. Dead members, and those
-// that left, stay until Forget.
+// Members returns all known members, including this node, sorted by ID. Members that have died or
+// left are listed until Forget.
 func (g *Gossip) Members() []Member {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return slices.SortedFunc(maps.Values(g.members), byID)
 }
 
-// Member returns one of Members.
+// Member returns the member with the given ID.
 func (g *Gossip) Member(id covey.NodeID) (Member, bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -199,8 +195,8 @@ func (g *Gossip) Member(id covey.NodeID) (Member, bool) {
 	return m, ok
 }
 
-// Forget removes a member that is dead or has left, with its leaderships. It does nothing to
-// a living member. A node that comes back is a member again.
+// Forget removes a member that has died or left, along with its leaderships. It ignores live
+// members. A node that returns becomes a member again.
 func (g *Gossip) Forget(id covey.NodeID) {
 	g.mu.Lock()
 	m, ok := g.members[id]
@@ -211,17 +207,17 @@ func (g *Gossip) Forget(id covey.NodeID) {
 	g.mu.Unlock()
 	if drop {
 		g.leaders.forget(id)
-		g.poke()
+		g.signal()
 	}
 }
 
-// Announce sends leaders of shards to all members. The highest term of a shard counts, and
-// in the same term the loss of the quorum. Leaders that are known already are not sent
-// again; invalid ones are ignored: a shard above 65,535, no term, no node.
+// Announce broadcasts shard leaders. For each shard the highest term wins, and within a term, a
+// report that the quorum is lost. Leaders that are already known are not sent again. Invalid ones
+// (a shard above 65,535, term 0 or node 0) are ignored.
 func (g *Gossip) Announce(ls []Leader) {
-	good := slices.DeleteFunc(slices.Clone(ls), func(l Leader) bool { return !l.valid() })
-	if g.leaders.merge(good, func(Leader, Leader) bool { return true }) {
-		g.poke()
+	valid := slices.DeleteFunc(slices.Clone(ls), func(l Leader) bool { return !l.valid() })
+	if g.leaders.merge(valid, func(Leader, Leader) bool { return true }) {
+		g.signal()
 	}
 }
 
@@ -243,12 +239,12 @@ func (g *Gossip) SetLoad(l Load) {
 	}
 }
 
-// Leave announces that this node leaves, so that no other waits for it. It returns when some
-// members know, when ctx ends, or after five seconds. The node answers until Close, and can
-// only come back by a new Start.
+// Leave announces that this node is leaving, so that others do not wait for it. It returns when the
+// announcement has been sent, when ctx expires, or after five seconds. The node keeps responding
+// until Close, and can rejoin only with a new Start.
 func (g *Gossip) Leave(ctx context.Context) error {
-	g.ends.Lock()
-	defer g.ends.Unlock()
+	g.lifecycle.Lock()
+	defer g.lifecycle.Unlock()
 	if g.closed {
 		return covey.Errorf(covey.Unavailable, "gossip is closed")
 	}
@@ -257,26 +253,25 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	g.mu.Unlock()
 	wait := streamTimeout
 	if by, ok := ctx.Deadline(); ok {
-		wait = max(min(wait, time.Until(by)), time.Millisecond) // zero would mean for ever
+		wait = max(min(wait, time.Until(by)), time.Millisecond) // zero would mean no timeout
 	}
-	// The others are told in this way whether a node that is gone wanted to go. Some
-	// must know before it goes: they pass on only the latest that they heard of it.
-	tell := min(wait, 2*gossipEvery)
-	_ = g.list.UpdateNode(tell)
-	if err := g.list.Leave(max(wait-tell, time.Millisecond)); err != nil {
+	// The metadata lets others distinguish leaving from dying. It must be sent before the leave
+	// message, because nodes relay only their latest message about a member.
+	announceWait := min(wait, 2*gossipInterval)
+	_ = g.list.UpdateNode(announceWait)
+	if err := g.list.Leave(max(wait-announceWait, time.Millisecond)); err != nil {
 		return covey.Errorf(covey.Unavailable, "leave gossip: %w", err)
 	}
-	g.poke()
+	g.signal()
 	return nil
 }
 
-// Close ends gossip without a word; others will find this node dead, unless it
-// left. It waits for all that is under way, but for one of memberlist's
-// goroutines: it may wait for the answer to a last probe, for at most a second,
-// and says nothing more. Close may be called again.
+// Close stops gossiping without notice, so other nodes declare this one dead unless it called
+// Leave. It waits for all goroutines except one in memberlist, which may wait up to a second for a
+// probe reply and sends nothing more. Close is idempotent.
 func (g *Gossip) Close() error {
-	g.ends.Lock()
-	defer g.ends.Unlock()
+	g.lifecycle.Lock()
+	defer g.lifecycle.Unlock()
 	if g.closed {
 		return nil
 	}

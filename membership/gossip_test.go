@@ -70,7 +70,7 @@ func TestPartition(t *testing.T) {
 			}
 			w.net.Heal()
 			for by, n := range w.nodes {
-				w.within(15*time.Second, fmt.Sprintf("%s sees all", by), func() bool { return n.living() == 3 })
+				w.within(15*time.Second, fmt.Sprintf("%s sees all", by), func() bool { return n.aliveCount() == 3 })
 			}
 		})
 	}
@@ -90,7 +90,7 @@ func TestOneRoundIsEnough(t *testing.T) {
 		w.see(2, Dead)
 		w.net.Heal()
 		w.within(13*time.Second, "they are together", func() bool {
-			return w.nodes[1].living() == 2 && w.nodes[2].living() == 2
+			return w.nodes[1].aliveCount() == 2 && w.nodes[2].aliveCount() == 2
 		})
 	})
 }
@@ -335,7 +335,7 @@ func TestWhatIsPassedOn(t *testing.T) {
 		for _, b := range [][]byte{nil, {9}, []byte("nonsense")} {
 			d.NotifyMsg(b)
 		}
-		if got := refused(t, d.Gossip, refusedLeaders); got != 4 {
+		if got := refused(t, d.Gossip, rejectedLeaders); got != 4 {
 			t.Errorf("%d refused, want 4", got)
 		}
 	})
@@ -391,7 +391,7 @@ func TestStrangersHaveNoEffect(t *testing.T) {
 				defer stranger.Close()
 				w.pass(50 * time.Second)
 				for id, n := range w.nodes {
-					if len(n.Members()) != 3 || n.living() != 3 {
+					if len(n.Members()) != 3 || n.aliveCount() != 3 {
 						t.Errorf("%s has members %v", id, n.Members())
 					}
 					if got := n.log.count("level=WARN"); got > 1 {
@@ -403,7 +403,7 @@ func TestStrangersHaveNoEffect(t *testing.T) {
 				}
 				sum := 0
 				for _, n := range w.nodes {
-					sum += refused(t, n.Gossip, refusedLabel) + refused(t, n.Gossip, refusedDecrypt)
+					sum += refused(t, n.Gossip, rejectedLabel) + refused(t, n.Gossip, rejectedDecrypt)
 				}
 				if sum < 10 {
 					t.Errorf("%d refusals counted", sum)
@@ -433,7 +433,7 @@ func TestTakenName(t *testing.T) {
 			} else {
 				warned += got
 			}
-			counted += refused(t, n.Gossip, refusedConflict)
+			counted += refused(t, n.Gossip, rejectedConflict)
 		}
 		if warned == 0 || counted < warned {
 			t.Errorf("%d warnings, %d counted", warned, counted)
@@ -515,7 +515,7 @@ func TestFirstTogether(t *testing.T) {
 		w.pass(30 * time.Second)
 		w.start(3)
 		w.within(5*time.Second, "all are together", func() bool {
-			return w.nodes[1].living() == 3 && w.nodes[2].living() == 3 && w.nodes[3].living() == 3
+			return w.nodes[1].aliveCount() == 3 && w.nodes[2].aliveCount() == 3 && w.nodes[3].aliveCount() == 3
 		})
 	})
 }

@@ -209,7 +209,7 @@ func (l *lines) count(text string) (n int) {
 func refused(t *testing.T, g *Gossip, reason string) int {
 	t.Helper()
 	var m dto.Metric
-	if err := g.cfg.Metrics.refused.WithLabelValues(reason).Write(&m); err != nil {
+	if err := g.cfg.Metrics.rejected.WithLabelValues(reason).Write(&m); err != nil {
 		t.Fatal(err)
 	}
 	return int(m.GetCounter().GetValue())

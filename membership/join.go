@@ -10,34 +10,33 @@ import (
 )
 
 const (
-	joinTries   = 3           // addresses that are tried at a time
-	joinFirst   = time.Second // from one try to the next while nobody was ever reached
-	settling    = 15 * time.Second
-	settleEvery = 5 * time.Second
-	lookupLimit = 3 * time.Second
+	maxJoinAttempts     = 3           // addresses tried per round
+	firstJoinInterval   = time.Second // retry interval until the first node is reached
+	startupPeriod       = 15 * time.Second
+	startupJoinInterval = 5 * time.Second
+	lookupTimeout       = 3 * time.Second
 )
 
-// joinMissing tries to reach missing nodes, again and again until ctx ends: memberlist does
-// not look for lost nodes itself.
+// joinMissing keeps trying to reach missing nodes until ctx ends, because memberlist does not
+// reconnect to lost nodes.
 //
-// For a while after the start it joins living nodes again, too. If this node had another
-// address before, they may have refused it, and accept it only when they know that the old
-// address is dead.
+// During startupPeriod it also rejoins live nodes. If this node's address has changed, they reject
+// it until they have declared the old address dead.
 func (g *Gossip) joinMissing(ctx context.Context) {
 	start := time.Now()
 	joined := false
 	for {
-		missing, there := g.missing(ctx)
+		missing, alive := g.missing(ctx)
 		joined = g.join(ctx, missing) || joined
-		if time.Since(start) < settling {
-			joined = g.join(ctx, there) || joined
+		if time.Since(start) < startupPeriod {
+			joined = g.join(ctx, alive) || joined
 		}
 		wait := g.cfg.Timing.Rejoin*3/4 + rand.N(g.cfg.Timing.Rejoin/2)
 		switch {
 		case !joined && len(missing) > 0:
-			wait = min(wait, joinFirst)
-		case time.Since(start) < settling:
-			wait = min(wait, settleEvery)
+			wait = min(wait, firstJoinInterval)
+		case time.Since(start) < startupPeriod:
+			wait = min(wait, startupJoinInterval)
 		}
 		select {
 		case <-ctx.Done():
@@ -47,12 +46,12 @@ func (g *Gossip) joinMissing(ctx context.Context) {
 	}
 }
 
-// missing returns two lists of addresses in random order: those of dead members and of seeds
-// at which no member lives, and those of living members. Members that left are not looked
-// for, unless they are seeds: they will join by themselves.
-func (g *Gossip) missing(ctx context.Context) (missing, there []netip.AddrPort) {
+// missing returns two shuffled address lists: dead members plus seeds without a live member, and
+// live members. Members that left are omitted unless they are seeds, because they will rejoin on
+// their own.
+func (g *Gossip) missing(ctx context.Context) (missing, alive []netip.AddrPort) {
 	missing = g.resolve(ctx, g.cfg.Seeds())
-	lives := map[netip.AddrPort]bool{}
+	isAlive := map[netip.AddrPort]bool{}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.left {
@@ -63,26 +62,25 @@ func (g *Gossip) missing(ctx context.Context) (missing, there []netip.AddrPort) 
 		switch {
 		case err != nil:
 		case m.ID == g.self.ID:
-			lives[at] = true
+			isAlive[at] = true
 		case m.State == Alive:
-			lives[at] = true
-			there = append(there, at)
+			isAlive[at] = true
+			alive = append(alive, at)
 		case m.State == Dead:
 			missing = append(missing, at)
 		}
 	}
 	slices.SortFunc(missing, netip.AddrPort.Compare)
-	missing = slices.DeleteFunc(slices.Compact(missing), func(a netip.AddrPort) bool { return lives[a] })
-	for _, addrs := range [][]netip.AddrPort{missing, there} {
+	missing = slices.DeleteFunc(slices.Compact(missing), func(a netip.AddrPort) bool { return isAlive[a] })
+	for _, addrs := range [][]netip.AddrPort{missing, alive} {
 		rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
 	}
-	return missing, there
+	return missing, alive
 }
 
-// resolve looks up host names, which memberlist itself would do by a query for
-// ANY over TCP first.
+// resolve looks up host names. memberlist would otherwise start with an ANY query over TCP.
 func (g *Gossip) resolve(ctx context.Context, seeds []string) []netip.AddrPort {
-	ctx, cancel := context.WithTimeout(ctx, lookupLimit)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	var addrs []netip.AddrPort
 	for _, s := range seeds {
@@ -108,14 +106,14 @@ func (g *Gossip) resolve(ctx context.Context, seeds []string) []netip.AddrPort {
 	return addrs
 }
 
-// join exchanges all states with the first of a few addresses that answers, and
-// reports whether one did; from there the rest is gossip.
+// join exchanges full state with the first of a few addresses that responds, and reports whether
+// one did. Gossip then finds the other nodes.
 //
-// It does so twice with a member that is dead as far as this node knows. After a partition
-// each of the two holds the other for dead. From the first exchange each learns that it
-// must object; the second one carries the objections.
+// With a member that this node considers dead, it exchanges state twice. After a partition each
+// side considers the other dead: the first exchange tells both that they must refute this, and the
+// second carries the refutations.
 func (g *Gossip) join(ctx context.Context, addrs []netip.AddrPort) bool {
-	for _, at := range addrs[:min(len(addrs), joinTries)] {
+	for _, at := range addrs[:min(len(addrs), maxJoinAttempts)] {
 		if ctx.Err() != nil {
 			return false
 		}

@@ -17,15 +17,15 @@ func validateKeys(keys [][]byte) error {
 	}
 	for _, k := range keys {
 		if len(k) != keySize {
-			return covey.Errorf(covey.Invalid, "gossip: key of %d octets, want %d", len(k), keySize)
+			return covey.Errorf(covey.Invalid, "gossip: key of %d bytes, want %d", len(k), keySize)
 		}
 	}
 	return nil
 }
 
-// install makes keys the contents of ring. Keys are taken out from the end only:
-// memberlist decrypts with a list that RemoveKey overwrites in place otherwise.
-// For a moment the second key may be missing; a packet may be lost then.
+// install replaces the contents of ring with keys. It removes keys only from the end, because
+// RemoveKey otherwise overwrites a list that memberlist is using to decrypt. The second key may be
+// missing for a moment, which can lose a packet.
 func install(ring *memberlist.Keyring, keys [][]byte) error {
 	if err := validateKeys(keys); err != nil {
 		return err

@@ -14,13 +14,12 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// A Leader is the newest leadership of a shard that was announced: a term, and the node
-// that led in it.
+// A Leader is the latest announced leadership of a shard.
 type Leader struct {
 	Shard  covey.ShardID
 	Term   uint64
-	Node   covey.NodeID // 0: nobody is known to lead
-	Quorum bool         // false: a majority stopped answering this leader
+	Node   covey.NodeID // 0 if no leader is known
+	Quorum bool         // false if the leader has lost its quorum
 }
 
 // newerThan reports whether l is newer than old: it has a later term, or its node has lost
@@ -35,7 +34,7 @@ func (l Leader) newerThan(old Leader) bool {
 const (
 	maxShards      = 65536
 	leadersVersion = 1
-	leaderSize     = 11 // octets that a leader takes at least
+	leaderSize     = 11 // minimum encoded size in bytes
 )
 
 func encodeLeaders(ls []Leader) []byte {
@@ -49,16 +48,15 @@ func encodeLeaders(ls []Leader) []byte {
 	return b
 }
 
-// decodeLeaders is the inverse of encodeLeaders, of foreign bytes. Any leader it
-// returns may be nonsense.
+// decodeLeaders decodes untrusted output of encodeLeaders. The caller must validate each leader.
 func decodeLeaders(b []byte) ([]Leader, error) {
 	r := wire.NewReader(b)
 	if r.Byte() != leadersVersion {
-		r.Fail("version of leaders")
+		r.Fail("leader list version")
 	}
 	n := r.Count(leaderSize)
 	if n > maxShards {
-		return nil, covey.Errorf(covey.Limit, "%d leaders at once", n)
+		return nil, covey.Errorf(covey.Limit, "too many leaders: %d", n)
 	}
 	ls := make([]Leader, 0, n)
 	for range n {
@@ -73,15 +71,15 @@ func decodeLeaders(b []byte) ([]Leader, error) {
 // valid reports whether the fields of l are within their limits.
 func (l Leader) valid() bool { return l.Shard < maxShards && l.Term > 0 && l.Node != 0 }
 
-// leaders has the newest leader of each shard, and a queue of those that are still to be
-// sent to other nodes. Its methods may be called from several goroutines.
+// leaders holds the latest leader of each shard and the queue of broadcasts. It is safe for
+// concurrent use.
 type leaders struct {
 	queue memberlist.TransmitLimitedQueue
 
-	mu      sync.Mutex // guards the following; the queue's lock nests inside
+	mu      sync.Mutex // guards the following; acquired before the queue's lock
 	table   map[covey.ShardID]Leader
 	changed map[covey.ShardID]bool // shards for which LeaderChanged is still to be called
-	encoded []byte                 // the table; nil if it is to be encoded
+	encoded []byte                 // cached encoding of table, or nil
 }
 
 func newLeaders(members func() int) *leaders {
@@ -92,24 +90,24 @@ func newLeaders(members func() int) *leaders {
 	}
 }
 
-// merge adds newer leaders to the table and reports whether there were any. pass gets each
-// of them, with the one it replaces, and decides whether it is sent on to other nodes.
-func (t *leaders) merge(ls []Leader, pass func(l, old Leader) bool) bool {
+// merge adds newer leaders to the table and reports whether there were any. It calls rebroadcast
+// with each one and the entry it replaces, to decide whether to send it to other nodes.
+func (t *leaders) merge(ls []Leader, rebroadcast func(l, old Leader) bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	news := false
+	changed := false
 	for _, l := range ls {
 		old := t.table[l.Shard]
 		if !l.newerThan(old) {
 			continue
 		}
 		t.setLocked(l)
-		news = true
-		if pass(l, old) {
+		changed = true
+		if rebroadcast(l, old) {
 			t.queue.QueueBroadcast(announcement(l))
 		}
 	}
-	return news
+	return changed
 }
 
 func (t *leaders) setLocked(l Leader) {
@@ -133,7 +131,7 @@ func (t *leaders) forget(id covey.NodeID) {
 	}
 }
 
-// takeChanged returns the leaders that have changed since the last call, by shard.
+// takeChanged returns the leaders that have changed since the last call, sorted by shard.
 func (t *leaders) takeChanged() []Leader {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -154,7 +152,7 @@ func (t *leaders) all() map[covey.ShardID]Leader {
 	return maps.Clone(t.table)
 }
 
-// state returns the encoding of all leaders. It is not to be changed.
+// state returns the encoded table. The caller must not modify it.
 func (t *leaders) state() []byte {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -164,8 +162,7 @@ func (t *leaders) state() []byte {
 	return t.encoded
 }
 
-// announcement is a Leader in the queue of broadcasts. A newer one for the same
-// shard takes its place there.
+// An announcement is a Leader in the broadcast queue. A newer one for the same shard replaces it.
 type announcement Leader
 
 // Invalidates implements memberlist.Broadcast.

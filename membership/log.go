@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// A logbook limits how often warnings of one kind are logged: anybody who can send packets
-// to this node can cause them. memberlist writes to it.
-type logbook struct {
+// A rateLimitedLog limits how often each kind of warning is logged, because anyone who can send
+// packets to this node can trigger them. It also receives memberlist's log.
+type rateLimitedLog struct {
 	out     *slog.Logger
 	metrics *Metrics
 
@@ -25,28 +25,28 @@ type repeated struct {
 }
 
 const (
-	logEvery = time.Minute
-	maxKinds = 64
-	maxLine  = 300 // octets of foreign text
+	logInterval = time.Minute
+	maxKinds    = 64
+	maxLine     = 300 // bytes of untrusted text
 )
 
-func newLogbook(out *slog.Logger, m *Metrics) *logbook {
-	return &logbook{out: out, metrics: m, kinds: map[string]*repeated{}}
+func newRateLimitedLog(out *slog.Logger, m *Metrics) *rateLimitedLog {
+	return &rateLimitedLog{out: out, metrics: m, kinds: map[string]*repeated{}}
 }
 
-// refuse counts and logs something that came and was not taken.
-func (l *logbook) refuse(reason, kind, text string) {
-	l.metrics.refused.WithLabelValues(reason).Inc()
+// reject counts and logs rejected input.
+func (l *rateLimitedLog) reject(reason, kind, text string) {
+	l.metrics.rejected.WithLabelValues(reason).Inc()
 	l.warn(kind, text)
 }
 
-// refuseFrom is refuse for the network.
-func (l *logbook) refuseFrom(reason string, from net.Addr) {
-	l.refuse(reason, "network "+reason, "gossip refused, "+reason+", from "+from.String())
+// rejectFrom is like reject, for traffic from a network address.
+func (l *rateLimitedLog) rejectFrom(reason string, from net.Addr) {
+	l.reject(reason, "network "+reason, "gossip rejected ("+reason+") from "+from.String())
 }
 
-// warn logs a warning, unless one of its kind was logged in the last logEvery.
-func (l *logbook) warn(kind, text string) {
+// warn logs a warning, unless one of its kind was logged within logInterval.
+func (l *rateLimitedLog) warn(kind, text string) {
 	now := time.Now()
 	l.mu.Lock()
 	r := l.kinds[kind]
@@ -55,10 +55,10 @@ func (l *logbook) warn(kind, text string) {
 		r = l.kinds[kind]
 	}
 	if r == nil {
-		r = &repeated{last: now.Add(-logEvery)}
+		r = &repeated{last: now.Add(-logInterval)}
 		l.kinds[kind] = r
 	}
-	if l.closed || now.Sub(r.last) < logEvery {
+	if l.closed || now.Sub(r.last) < logInterval {
 		r.skipped++
 		l.mu.Unlock()
 		return
@@ -66,35 +66,34 @@ func (l *logbook) warn(kind, text string) {
 	skipped := r.skipped
 	r.last, r.skipped = now, 0
 	l.mu.Unlock()
-	l.out.Warn("gossip", "what", cut(text), "more_of_it", skipped)
+	l.out.Warn("gossip", "what", truncate(text), "more_of_it", skipped)
 }
 
-// close ends it: memberlist's last goroutine may have something to say for a
-// while after it has been shut down.
-func (l *logbook) close() {
+// close discards further messages. One of memberlist's goroutines may still log after shutdown.
+func (l *rateLimitedLog) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.closed = true
 }
 
-func cut(s string) string {
+func truncate(s string) string {
 	if len(s) > maxLine {
 		return s[:maxLine] + "…"
 	}
 	return s
 }
 
-// complaints are beginnings of memberlist's lines, and what they mean. An empty
-// reason: not worth more than Debug, since we log and count it ourselves or it is
-// what happens when nodes come and go.
-var complaints = []struct{ text, reason string }{
+// knownWarnings maps prefixes of memberlist's log lines to rejection reasons. An empty reason logs
+// the line at Debug level: either this package already logs and counts the event, or it is normal
+// when nodes join and leave.
+var knownWarnings = []struct{ text, reason string }{
 	{"failed to receive and remove the stream label header", ""},
-	{"discarding", refusedLabel},
-	{"Decrypt packet failed", refusedDecrypt},
-	{"failed to receive:", refusedDecrypt},
-	{"Conflicting address", refusedConflict},
-	{"ignoring alive message", refusedMember},
-	{"Ignoring an alive message", refusedMember},
+	{"discarding", rejectedLabel},
+	{"Decrypt packet failed", rejectedDecrypt},
+	{"failed to receive:", rejectedDecrypt},
+	{"Conflicting address", rejectedConflict},
+	{"ignoring alive message", rejectedMember},
+	{"Ignoring an alive message", rejectedMember},
 	{"Failed fallback TCP ping", ""},
 	{"Push/Pull with", ""},
 	{"Failed to send", ""},
@@ -102,15 +101,15 @@ var complaints = []struct{ text, reason string }{
 	{"Got ping for unexpected node", ""},
 }
 
-// Write takes one line of memberlist's. It implements io.Writer.
-func (l *logbook) Write(line []byte) (int, error) {
+// Write implements io.Writer for one line of memberlist's log.
+func (l *rateLimitedLog) Write(line []byte) (int, error) {
 	text := strings.TrimSuffix(string(line), "\n")
 	level, text, _ := strings.Cut(strings.TrimPrefix(text, "["), "] ")
 	text = strings.TrimPrefix(text, "memberlist: ")
 	reason := ""
 	if level != "DEBUG" && level != "INFO" {
-		reason = refusedOtherwise
-		for _, c := range complaints {
+		reason = rejectedOther
+		for _, c := range knownWarnings {
 			if strings.HasPrefix(text, c.text) {
 				reason = c.reason
 				break
@@ -118,20 +117,19 @@ func (l *logbook) Write(line []byte) (int, error) {
 		}
 	}
 	if reason != "" {
-		l.refuse(reason, "memberlist "+firstWords(text), text)
+		l.reject(reason, "memberlist "+firstWords(text), text)
 		return len(line), nil
 	}
 	l.mu.Lock()
 	closed := l.closed
 	l.mu.Unlock()
 	if !closed {
-		l.out.Debug("memberlist", "says", cut(text))
+		l.out.Debug("memberlist", "says", truncate(text))
 	}
 	return len(line), nil
 }
 
-// firstWords returns what tells memberlist's lines apart: the words before the
-// first name or number.
+// firstWords returns the first three words of a log line, which identify its kind.
 func firstWords(s string) string {
 	words := strings.Fields(s)
 	return strings.Join(words[:min(len(words), 3)], " ")

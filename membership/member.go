@@ -13,18 +13,18 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// A State is what a member is taken for.
+// A State is a member's state as seen by this node.
 type State uint8
 
 const (
-	Alive State = iota + 1 // answers probes, or may still object that it lives
-	Dead                   // did neither
-	Left                   // said that it goes
+	Alive State = iota + 1 // responds to probes, or is suspect and may still refute that
+	Dead                   // did not refute a suspicion in time
+	Left                   // announced that it is leaving
 )
 
 var stateNames = [...]string{"unknown", "alive", "dead", "left"}
 
-// String returns a lower-case word.
+// String returns the state's name in lower case.
 func (s State) String() string {
 	if int(s) >= len(stateNames) {
 		s = 0
@@ -32,33 +32,32 @@ func (s State) String() string {
 	return stateNames[s]
 }
 
-// A Load is a few figures that a node tells about itself, for operators to look
-// at. They may be seconds old.
+// A Load holds figures that a node reports about itself for operators. They may be a few seconds
+// old.
 type Load struct {
-	DiskUsed, DiskFree    uint64 // octets, of the file system with the data folder
+	DiskUsed, DiskFree    uint64 // bytes, on the file system of the data directory
 	Connections, Sessions uint64 // of clients
 }
 
 // A Member is a node as this node sees it.
 type Member struct {
 	ID      covey.NodeID
-	Peer    string // host:port where peers are answered
-	Gossip  string // ip:port where gossip is
-	Version string // of its software
+	Peer    string // host:port of its peer listener
+	Gossip  string // ip:port of its gossip listener
+	Version string // of its Covey binary
 	Zone    string // "" if it has none
 	State   State
 	Since   time.Time // when this node saw it enter State
 	Load    Load
 }
 
-// differs reports whether others would want to know of a change from m to n.
+// differs reports whether m and n differ in anything other than Load and Since.
 func (m Member) differs(n Member) bool {
 	m.Load, m.Since = n.Load, n.Since
 	return m != n
 }
 
-// Lengths of the texts in a description, so that it fits into what memberlist
-// allows.
+// These limits keep the metadata within memberlist's maximum size.
 const (
 	maxPeer    = 261 // a domain name, a colon, a port
 	maxText    = 64
@@ -68,7 +67,7 @@ const (
 	metaVersion = 1
 )
 
-// encodeMeta makes what a node tells about itself. The member must be valid.
+// encodeMeta encodes a valid member's metadata.
 func encodeMeta(m Member) []byte {
 	b := binary.LittleEndian.AppendUint64([]byte{metaVersion}, uint64(m.ID))
 	b = wire.AppendBytes(b, m.Peer)
@@ -84,14 +83,14 @@ func encodeMeta(m Member) []byte {
 	return b
 }
 
-// decodeMeta is the inverse of encodeMeta, of foreign bytes.
+// decodeMeta decodes and validates untrusted output of encodeMeta.
 func decodeMeta(b []byte) (Member, error) {
 	if len(b) > maxMeta {
-		return Member{}, covey.Errorf(covey.Limit, "description of %d octets", len(b))
+		return Member{}, covey.Errorf(covey.Limit, "metadata of %d bytes is too large", len(b))
 	}
 	r := wire.NewReader(b)
 	if r.Byte() != metaVersion {
-		r.Fail("version of a description")
+		r.Fail("metadata version")
 	}
 	m := Member{
 		ID:      covey.NodeID(r.Uint64()),
@@ -109,7 +108,7 @@ func decodeMeta(b []byte) (Member, error) {
 	return m, m.validate()
 }
 
-// validate reports whether a node may describe itself like this.
+// validate returns an error if m is not valid as metadata.
 func (m Member) validate() error {
 	if m.ID == 0 {
 		return covey.Errorf(covey.Invalid, "no node id")
@@ -119,7 +118,7 @@ func (m Member) validate() error {
 		return covey.Errorf(covey.Invalid, "peer address %.80q: want host:port", m.Peer)
 	}
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return covey.Errorf(covey.Invalid, "peer address %.80q: no such port", m.Peer)
+		return covey.Errorf(covey.Invalid, "peer address %.80q: invalid port", m.Peer)
 	}
 	for _, s := range []string{m.Version, m.Zone} {
 		if len(s) > maxText || !printable(s) {

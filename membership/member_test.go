@@ -52,9 +52,9 @@ func TestMetaGolden(t *testing.T) {
 }
 
 func TestMetaRefused(t *testing.T) {
-	good := Member{ID: 1, Peer: "10.0.0.1:7947"}
+	valid := Member{ID: 1, Peer: "10.0.0.1:7947"}
 	with := func(edit func(*Member)) []byte {
-		m := good
+		m := valid
 		edit(&m)
 		return encodeMeta(m)
 	}
@@ -63,8 +63,8 @@ func TestMetaRefused(t *testing.T) {
 		kind covey.Kind
 	}{
 		"nothing":            {nil, covey.Corrupt},
-		"another version":    {append([]byte{2}, encodeMeta(good)[1:]...), covey.Corrupt},
-		"cut off":            {encodeMeta(good)[:20], covey.Corrupt},
+		"another version":    {append([]byte{2}, encodeMeta(valid)[1:]...), covey.Corrupt},
+		"cut off":            {encodeMeta(valid)[:20], covey.Corrupt},
 		"too long":           {make([]byte, maxMeta+1), covey.Limit},
 		"no id":              {with(func(m *Member) { m.ID = 0 }), covey.Invalid},
 		"no port":            {with(func(m *Member) { m.Peer = "10.0.0.1" }), covey.Invalid},
@@ -112,16 +112,16 @@ func TestLeadersGolden(t *testing.T) {
 }
 
 func TestLeadersRefused(t *testing.T) {
-	good := encodeLeaders([]Leader{{1, 1, 1, true}})
+	valid := encodeLeaders([]Leader{{1, 1, 1, true}})
 	many := encodeLeaders(make([]Leader, maxShards+1))
 	tests := map[string][]byte{
 		"nothing":         nil,
-		"another version": append([]byte{2}, good[1:]...),
-		"cut off":         good[:len(good)-1],
-		"left over":       append(good[:len(good):len(good)], 0),
+		"another version": append([]byte{2}, valid[1:]...),
+		"cut off":         valid[:len(valid)-1],
+		"left over":       append(valid[:len(valid):len(valid)], 0),
 		"count too large": {leadersVersion, 200, 1, 1, 1},
 		"too many":        many,
-		"no boolean":      append(bytes.Clone(good[:len(good)-1]), 2),
+		"no boolean":      append(bytes.Clone(valid[:len(valid)-1]), 2),
 	}
 	for name, b := range tests {
 		if ls, err := decodeLeaders(b); err == nil {

@@ -2,41 +2,41 @@ package membership
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Metrics counts what gossip does. One belongs to one Gossip.
+// Metrics holds the metrics of one Gossip.
 type Metrics struct {
-	refused *prometheus.CounterVec
-	changes *prometheus.CounterVec
-	health  prometheus.Gauge
+	rejected *prometheus.CounterVec
+	changes  *prometheus.CounterVec
+	health   prometheus.Gauge
 }
 
-// Why something that came was refused.
+// Reasons for rejecting input.
 const (
-	refusedLabel     = "label"     // a packet or stream of another cluster, or no gossip at all
-	refusedForm      = "form"      // the right label on what no node of ours sends
-	refusedStreams   = "streams"   // more streams at a time than are allowed
-	refusedMember    = "member"    // a member whose description is wrong, or one too many
-	refusedLeaders   = "leaders"   // leaders that cannot be decoded or make no sense
-	refusedDecrypt   = "decrypt"   // nobody's key fits
-	refusedConflict  = "conflict"  // a living member's id from another address
-	refusedOtherwise = "otherwise" // what else memberlist complains of
+	rejectedLabel    = "label"     // traffic from another cluster, or not gossip at all
+	rejectedForm     = "form"      // correct label, but a malformed header
+	rejectedStreams  = "streams"   // too many concurrent streams
+	rejectedMember   = "member"    // invalid member metadata, or too many members
+	rejectedLeaders  = "leaders"   // malformed or invalid leaders
+	rejectedDecrypt  = "decrypt"   // no key decrypts it
+	rejectedConflict = "conflict"  // a live member's ID from another address
+	rejectedOther    = "otherwise" // any other memberlist warning
 )
 
-// NewMetrics makes collectors that count from zero.
+// NewMetrics returns a new set of metrics.
 func NewMetrics() *Metrics {
 	name := func(n, help string) prometheus.Opts {
 		return prometheus.Opts{Namespace: "covey", Subsystem: "gossip", Name: n, Help: help}
 	}
 	return &Metrics{
-		refused: prometheus.NewCounterVec(prometheus.CounterOpts(
-			name("refused_total", "Gossip that was refused or went wrong, by reason.")), []string{"reason"}),
+		rejected: prometheus.NewCounterVec(prometheus.CounterOpts(
+			name("refused_total", "Rejected gossip and gossip errors, by reason.")), []string{"reason"}),
 		changes: prometheus.NewCounterVec(prometheus.CounterOpts(
-			name("state_changes_total", "Changes of the state of members as seen here, by the state entered.")), []string{"state"}),
+			name("state_changes_total", "Member state changes seen by this node, by new state.")), []string{"state"}),
 		health: prometheus.NewGauge(prometheus.GaugeOpts(
-			name("health_score", "How badly this node keeps up with probing others; 0 is well."))),
+			name("health_score", "Local health score from probing other nodes; 0 is healthy, higher is worse."))),
 	}
 }
 
-// Collectors returns everything that is to be registered.
+// Collectors returns the collectors to register.
 func (m *Metrics) Collectors() []prometheus.Collector {
-	return []prometheus.Collector{m.refused, m.changes, m.health}
+	return []prometheus.Collector{m.rejected, m.changes, m.health}
 }

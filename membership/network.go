@@ -13,21 +13,20 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A Transport is how gossip reaches other nodes.
+// A Transport carries gossip to other nodes.
 type Transport = memberlist.Transport
 
 const (
 	maxStreams  = 64
 	maxDatagram = 64 << 10
-	socketQueue = 2 << 20 // octets of datagrams that wait in the kernel
+	socketQueue = 2 << 20 // size of the UDP receive buffer
 )
 
-// network is gossip over UDP and TCP on one port. Other than memberlist's own, it
-// looks at what lies open in front of the ciphertext before anything else does,
-// bounds the streams, and when shut down waits for all of them.
+// network is a Transport over UDP and TCP on one port. Unlike memberlist's own, it validates the
+// plaintext header first, limits concurrent streams, and waits for them on shutdown.
 type network struct {
 	frame     frame
-	refuse    func(reason string, from net.Addr)
+	reject    func(reason string, from net.Addr)
 	advertise netip.AddrPort
 	udp       *net.UDPConn
 	tcp       *net.TCPListener
@@ -45,9 +44,9 @@ type network struct {
 }
 
 // listen opens the sockets; nothing is read before start.
-func listen(bind, advertise string, f frame, refuse func(string, net.Addr)) (*network, error) {
+func listen(bind, advertise string, f frame, reject func(string, net.Addr)) (*network, error) {
 	n := &network{
-		frame: f, refuse: refuse,
+		frame: f, reject: reject,
 		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn),
 		open: map[*stream]bool{},
 	}
@@ -55,17 +54,17 @@ func listen(bind, advertise string, f frame, refuse func(string, net.Addr)) (*ne
 	if err != nil {
 		return nil, covey.Errorf(covey.Invalid, "gossip address: %w", err)
 	}
-	// The kernel chooses a port that is free for TCP, which it may not be for UDP.
-	for try := 0; ; try++ {
+	// A port that the kernel chooses for TCP may be in use for UDP.
+	for attempt := 0; ; attempt++ {
 		err = n.bind(*at)
 		if err == nil {
 			break
 		}
-		if at.Port != 0 || try == 10 {
+		if at.Port != 0 || attempt == 10 {
 			return nil, err
 		}
 	}
-	if n.advertise, err = n.choose(advertise); err != nil {
+	if n.advertise, err = n.advertiseAddr(advertise); err != nil {
 		n.udp.Close()
 		n.tcp.Close()
 		return nil, err
@@ -87,8 +86,8 @@ func (n *network) bind(at net.TCPAddr) (err error) {
 	return nil
 }
 
-// choose returns the address that others are told.
-func (n *network) choose(advertise string) (netip.AddrPort, error) {
+// advertiseAddr returns the address to announce to other nodes.
+func (n *network) advertiseAddr(advertise string) (netip.AddrPort, error) {
 	bound := n.tcp.Addr().(*net.TCPAddr).AddrPort()
 	at := bound
 	if advertise != "" {
@@ -103,7 +102,7 @@ func (n *network) choose(advertise string) (netip.AddrPort, error) {
 	}
 	at = netip.AddrPortFrom(at.Addr().Unmap(), at.Port())
 	if !at.Addr().IsValid() || at.Addr().IsUnspecified() {
-		return at, covey.Errorf(covey.Invalid, "gossip listens on all addresses: say which one to advertise")
+		return at, covey.Errorf(covey.Invalid, "gossip listens on all addresses: set the address to advertise")
 	}
 	return at, nil
 }
@@ -126,7 +125,7 @@ func (n *network) receive() {
 		}
 		addr := net.UDPAddrFromAddrPort(from)
 		if reason := n.frame.checkPacket(buf[:size]); reason != "" {
-			n.refuse(reason, addr)
+			n.reject(reason, addr)
 			continue
 		}
 		p := &memberlist.Packet{Buf: append([]byte(nil), buf[:size]...), From: addr, Timestamp: at}
@@ -149,11 +148,11 @@ func (n *network) accept() {
 			continue
 		}
 		wait = 0
-		n.serve(newStream(c, n.frame.inbound(), func(reason string) { n.refuse(reason, c.RemoteAddr()) }))
+		n.serve(newStream(c, n.frame.inbound(), func(reason string) { n.reject(reason, c.RemoteAddr()) }))
 	}
 }
 
-// pause waits, and reports false if the network is shut down meanwhile.
+// pause waits for d. It returns false if the network shuts down first.
 func (n *network) pause(d time.Duration) bool {
 	select {
 	case <-n.ctx.Done():
@@ -171,7 +170,7 @@ func (n *network) serve(s *stream) {
 		n.mu.Unlock()
 		s.Conn.Close()
 		if full {
-			n.refuse(refusedStreams, s.RemoteAddr())
+			n.reject(rejectedStreams, s.RemoteAddr())
 		}
 		return
 	}
@@ -218,7 +217,7 @@ func (n *network) DialTimeout(addr string, timeout time.Duration) (net.Conn, err
 	if err != nil {
 		return nil, err
 	}
-	s := newStream(c, n.frame.reply(), func(reason string) { n.refuse(reason, c.RemoteAddr()) })
+	s := newStream(c, n.frame.reply(), func(reason string) { n.reject(reason, c.RemoteAddr()) })
 	stop := context.AfterFunc(n.ctx, func() { c.Close() })
 	s.closed = func() { stop() }
 	return s, nil
@@ -227,8 +226,8 @@ func (n *network) DialTimeout(addr string, timeout time.Duration) (net.Conn, err
 // StreamCh implements memberlist.Transport.
 func (n *network) StreamCh() <-chan net.Conn { return n.streams }
 
-// Shutdown implements memberlist.Transport. It closes everything and waits for
-// whoever serves a stream.
+// Shutdown implements memberlist.Transport. It closes all sockets and waits until every stream is
+// released.
 func (n *network) Shutdown() error {
 	n.cancel()
 	n.udp.Close()
@@ -241,7 +240,7 @@ func (n *network) Shutdown() error {
 	}
 	n.mu.Unlock()
 	for _, s := range open {
-		s.Conn.Close() // whoever serves it closes s
+		s.Conn.Close() // its handler then closes s
 	}
 	n.running.Wait()
 	return nil

@@ -57,7 +57,7 @@ func TestOverSockets(t *testing.T) {
 	c := loopback(t, 3, known)
 	nodes := []*Gossip{a, b, c}
 	for _, g := range nodes {
-		eventually(t, "all are together", func() bool { return g.living() == 3 })
+		eventually(t, "all are together", func() bool { return g.aliveCount() == 3 })
 	}
 	a.Announce([]Leader{{1, 1, 1, true}})
 	for _, g := range nodes {
@@ -70,7 +70,7 @@ func TestOverSockets(t *testing.T) {
 	again := loopback(t, 3, known, func(cfg *Config) { cfg.Bind = addr(c) })
 	nodes[2] = again
 	for _, g := range nodes {
-		eventually(t, "it is back", func() bool { return g.living() == 3 })
+		eventually(t, "it is back", func() bool { return g.aliveCount() == 3 })
 	}
 	if err := b.Leave(t.Context()); err != nil {
 		t.Fatal(err)
@@ -89,16 +89,16 @@ func TestForeignPackets(t *testing.T) {
 		name, reason string
 		packet       []byte
 	}{
-		{"nothing of ours", refusedLabel, []byte("GET / HTTP/1.0\r\n\r\n")},
-		{"plaintext gossip", refusedLabel, []byte{0, 1, 2, 3}},
-		{"label cut off", refusedLabel, own[:20]},
-		{"another label", refusedLabel, append(newFrame("00000000000000000000000000000009"), make([]byte, 100)...)},
-		{"label and nothing", refusedForm, own},
-		{"too short for a tag", refusedForm, with(append([]byte{cipher}, make([]byte, 28)...)...)},
-		{"encryption that pads", refusedForm, with(make([]byte, 100)...)},
-		{"encryption of the future", refusedForm, with(append([]byte{2}, make([]byte, 100)...)...)},
-		{"no key fits", refusedDecrypt, with(append([]byte{cipher}, make([]byte, 1000)...)...)},
-		{"large", refusedDecrypt, with(append([]byte{cipher}, make([]byte, 60000)...)...)},
+		{"nothing of ours", rejectedLabel, []byte("GET / HTTP/1.0\r\n\r\n")},
+		{"plaintext gossip", rejectedLabel, []byte{0, 1, 2, 3}},
+		{"label cut off", rejectedLabel, own[:20]},
+		{"another label", rejectedLabel, append(newFrame("00000000000000000000000000000009"), make([]byte, 100)...)},
+		{"label and nothing", rejectedForm, own},
+		{"too short for a tag", rejectedForm, with(append([]byte{cipher}, make([]byte, 28)...)...)},
+		{"encryption that pads", rejectedForm, with(make([]byte, 100)...)},
+		{"encryption of the future", rejectedForm, with(append([]byte{2}, make([]byte, 100)...)...)},
+		{"no key fits", rejectedDecrypt, with(append([]byte{cipher}, make([]byte, 1000)...)...)},
+		{"large", rejectedDecrypt, with(append([]byte{cipher}, make([]byte, 60000)...)...)},
 	}
 	c, err := net.Dial("udp", addr(g))
 	if err != nil {
@@ -122,7 +122,7 @@ func TestForeignPackets(t *testing.T) {
 		t.Errorf("%d lines logged:\n%s", got, logged.String())
 	}
 	b := loopback(t, 2, func(c *Config) { c.Seeds = func() []string { return []string{addr(g)} } })
-	eventually(t, "gossip goes on", func() bool { return g.living() == 2 && b.living() == 2 })
+	eventually(t, "gossip goes on", func() bool { return g.aliveCount() == 2 && b.aliveCount() == 2 })
 }
 
 // TestForeignStreams is the same of streams.
@@ -137,14 +137,14 @@ func TestForeignStreams(t *testing.T) {
 		name, reason string
 		begin        []byte
 	}{
-		{"HTTP", refusedLabel, []byte("GET / HTTP/1.0\r\nHost: somewhere.example\r\n\r\n")},
-		{"another label", refusedLabel, append(newFrame("00000000000000000000000000000009"), make([]byte, 100)...)},
-		{"cut off", refusedForm, own[:20]},
-		{"not encrypted", refusedForm, with(6, 100, cipher)},
-		{"encryption that pads", refusedForm, with(streamMark, 100, 0)},
-		{"of no plaintext", refusedForm, with(streamMark, cipherExtra, cipher)},
-		{"20 MB", refusedForm, with(streamMark, 20<<20, cipher)},
-		{"no key fits", refusedDecrypt, append(with(streamMark, 100, cipher), make([]byte, 99)...)},
+		{"HTTP", rejectedLabel, []byte("GET / HTTP/1.0\r\nHost: somewhere.example\r\n\r\n")},
+		{"another label", rejectedLabel, append(newFrame("00000000000000000000000000000009"), make([]byte, 100)...)},
+		{"cut off", rejectedForm, own[:20]},
+		{"not encrypted", rejectedForm, with(6, 100, cipher)},
+		{"encryption that pads", rejectedForm, with(streamMark, 100, 0)},
+		{"of no plaintext", rejectedForm, with(streamMark, cipherOverhead, cipher)},
+		{"20 MB", rejectedForm, with(streamMark, 20<<20, cipher)},
+		{"no key fits", rejectedDecrypt, append(with(streamMark, 100, cipher), make([]byte, 99)...)},
 	}
 	for _, tt := range tests {
 		before := refused(t, g, tt.reason)
@@ -172,7 +172,7 @@ func TestHalfOpenStreams(t *testing.T) {
 		}
 		defer c.Close()
 	}
-	eventually(t, "the rest is refused", func() bool { return refused(t, g, refusedStreams) >= 10 })
+	eventually(t, "the rest is refused", func() bool { return refused(t, g, rejectedStreams) >= 10 })
 	g.SetLoad(Load{Sessions: 1})
 	eventually(t, "gossip goes on", func() bool { m, _ := g.Member(1); return m.Load.Sessions == 1 })
 }
@@ -197,13 +197,13 @@ func TestHostileReply(t *testing.T) {
 		}
 	}()
 	g := loopback(t, 1, func(c *Config) { c.Seeds = func() []string { return []string{l.Addr().String()} } })
-	eventually(t, "its reply is refused", func() bool { return refused(t, g, refusedForm) > 0 })
+	eventually(t, "its reply is refused", func() bool { return refused(t, g, rejectedForm) > 0 })
 	l.Close()
 	<-done
 }
 
 func TestAdvertise(t *testing.T) {
-	refuse := func(string, net.Addr) {}
+	reject := func(string, net.Addr) {}
 	tests := []struct{ bind, advertise, want string }{
 		{"127.0.0.1:0", "", "127.0.0.1"},
 		{"127.0.0.1:0", "192.0.2.1:77", "192.0.2.1:77"},
@@ -212,7 +212,7 @@ func TestAdvertise(t *testing.T) {
 		{"localhost:0", "", "127.0.0.1"},
 	}
 	for _, tt := range tests {
-		n, err := listen(tt.bind, tt.advertise, newFrame("x"), refuse)
+		n, err := listen(tt.bind, tt.advertise, newFrame("x"), reject)
 		if err != nil {
 			t.Errorf("%v: %v", tt, err)
 			continue
@@ -225,7 +225,7 @@ func TestAdvertise(t *testing.T) {
 	}
 	for _, tt := range tests[:3] {
 		for _, bad := range [][2]string{{":0", ""}, {"0.0.0.0:0", ""}, {tt.bind, "nonsense"}, {tt.bind, "0.0.0.0:1"}, {"nonsense", ""}} {
-			if _, err := listen(bad[0], bad[1], newFrame("x"), refuse); covey.KindOf(err) != covey.Invalid {
+			if _, err := listen(bad[0], bad[1], newFrame("x"), reject); covey.KindOf(err) != covey.Invalid {
 				t.Errorf("%v: %v, want Invalid", bad, err)
 			}
 		}

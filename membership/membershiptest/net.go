@@ -1,9 +1,8 @@
-// Package membershiptest is a network for the gossip of several nodes in one
-// process: packets as internal/world/simnet carries them, with its weather and cuts, and
-// streams that come about where no way is cut.
+// Package membershiptest simulates a gossip network for several nodes in one process. Packets go
+// through internal/world/simnet, with its delays, losses and partitions. Streams can be dialed
+// between any two connected hosts.
 //
-// Use it inside a testing/synctest bubble, in which minutes of gossip take
-// milliseconds.
+// Use it inside a testing/synctest bubble, where minutes of gossip take milliseconds.
 package membershiptest
 
 import (
@@ -23,8 +22,8 @@ import (
 	"github.com/covey-mail/covey/internal/world/simnet"
 )
 
-// A Net joins hosts. Cut, Split and Heal are about packets and about streams that
-// are dialled; streams that are there already are not cut.
+// A Net connects hosts. Cut, Split and Heal affect packets and new streams, but not established
+// streams.
 type Net struct {
 	*simnet.Net[packet]
 
@@ -39,7 +38,7 @@ type packet struct {
 	payload []byte
 }
 
-// New makes a network; nothing is carried before Run.
+// New returns a network. It delivers nothing until Run is called.
 func New(seed uint64, weather simnet.Weather) *Net {
 	return &Net{
 		Net: simnet.New[packet](seed, weather), hosts: map[string]*Host{},
@@ -47,7 +46,7 @@ func New(seed uint64, weather simnet.Weather) *Net {
 	}
 }
 
-// SetWeather changes the weather for what is sent or dialled from now on.
+// SetWeather sets the delay and loss for later packets and dials.
 func (n *Net) SetWeather(w simnet.Weather) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -55,8 +54,8 @@ func (n *Net) SetWeather(w simnet.Weather) {
 	n.Net.SetWeather(w)
 }
 
-// delay returns how long it takes until a stream is there and a question on it
-// answered: twice there and back, and a second more for each loss.
+// delay returns the time to open a stream and get a reply on it: two round trips, plus a second for
+// each lost packet.
 func (n *Net) delay() time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -73,11 +72,10 @@ func (n *Net) delay() time.Duration {
 	return d
 }
 
-// Run carries packets until ctx ends.
+// Run delivers packets until ctx ends.
 func (n *Net) Run(ctx context.Context) { n.Net.Run(ctx) }
 
-// A Host is one life of a process with a gossip address. It is the
-// membership.Transport of the node that lives there.
+// A Host is one run of a process with a gossip address. It implements membership.Transport.
 type Host struct {
 	net     *Net
 	id      covey.NodeID
@@ -90,8 +88,7 @@ type Host struct {
 	open []net.Conn
 }
 
-// Host starts a process for a node at an IP address, in place of one that may be
-// there still.
+// Host starts a host for a node at an IP address, killing any earlier host at that address.
 func (n *Net) Host(id covey.NodeID, ip string) *Host {
 	h := &Host{
 		net: n, id: id, addr: &net.UDPAddr{IP: net.ParseIP(ip).To4(), Port: 7946},
@@ -120,8 +117,8 @@ func (h *Host) receive(_ covey.NodeID, p packet) {
 	}
 }
 
-// Kill ends the process without a word: packets to it vanish, streams break, and
-// dialling it is refused at once. What runs on it is not stopped, but alone.
+// Kill simulates a crash: packets to the host vanish, its streams break, and dials are refused
+// immediately. The code using the host keeps running, but is isolated.
 func (h *Host) Kill() {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
@@ -146,8 +143,8 @@ func (h *Host) kill() {
 	}
 }
 
-// hold has Kill close a connection.
-func (h *Host) hold(c net.Conn) {
+// track registers a connection for Kill to close.
+func (h *Host) track(c net.Conn) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.open = append(h.open, c)
@@ -205,14 +202,14 @@ func (h *Host) DialTimeout(addr string, timeout time.Duration) (net.Conn, error)
 	} else {
 		time.Sleep(d)
 	}
-	here, there := net.Pipe()
-	h.hold(here)
-	to.hold(there)
-	if err := to.ingest(there); err != nil {
-		here.Close()
+	client, server := net.Pipe()
+	h.track(client)
+	to.track(server)
+	if err := to.ingest(server); err != nil {
+		client.Close()
 		return nil, fail(syscall.ECONNREFUSED)
 	}
-	return here, nil
+	return client, nil
 }
 
 func (h *Host) isDead() bool {
@@ -224,7 +221,7 @@ func (h *Host) isDead() bool {
 	}
 }
 
-// ingest has a stream that somebody dialled appear in StreamCh.
+// ingest delivers an incoming stream to StreamCh.
 func (h *Host) ingest(c net.Conn) error {
 	select {
 	case h.streams <- c:

@@ -13,7 +13,7 @@ import (
 )
 
 // Shards know accounts only by ID. If a restore leaves the directory older than a shard, the
-// directory would hand out IDs that already own mailboxes. So before a node creates its first
+// directory would assign IDs that already own mailboxes. So before a node creates its first
 // account, it compares the next ID with the highest one in every shard.
 
 // accountIDs is the state of that check.
@@ -30,7 +30,7 @@ func (n *Member) highestAccounts() map[covey.ShardID]covey.AccountID {
 			continue
 		}
 		id, err := storage.HighestAccount(st)
-		if err != nil { // another replica may do
+		if err != nil { // another replica may succeed
 			n.log.Debug("could not find the highest account ID", "shard", uint32(g.Group), "err", err)
 			continue
 		}
@@ -57,7 +57,7 @@ func (n *Member) checkAccountIDs(ctx context.Context) error {
 	shards := n.highestAccounts()
 	if len(shards) < n.folder.Self.Shards {
 		nodes := slices.DeleteFunc(n.links.known(), func(id covey.NodeID) bool { return !n.links.Connected(id) })
-		for _, theirs := range ask[map[covey.ShardID]covey.AccountID](ctx, n, MethodHighestAccounts, nodes) {
+		for _, theirs := range callAll[map[covey.ShardID]covey.AccountID](ctx, n, MethodHighestAccounts, nodes) {
 			for shard, id := range theirs {
 				shards[shard] = max(shards[shard], id)
 			}

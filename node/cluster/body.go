@@ -10,27 +10,27 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// Body returns a body of a shard that has no replica here, as another node has it. It is
-// read part by part, and only the last part is kept: a message may be large, and many leave
-// at a time. ctx bounds all reading.
+// Body returns a reader for a body stored on another node, for a shard that has no local replica.
+// It fetches one part at a time and caches only the last, because messages can be large and many
+// are sent concurrently. ctx applies to all reads.
 func (l *Links) Body(ctx context.Context, from covey.NodeID, id covey.ShardID, body covey.BodyID) io.ReaderAt {
-	return &remoteBody{ask: func(n int) ([]byte, error) {
-		ctx, cancel := context.WithTimeout(ctx, bodyTime)
+	return &remoteBody{fetch: func(n int) ([]byte, error) {
+		ctx, cancel := context.WithTimeout(ctx, partTimeout)
 		defer cancel()
 		return l.Call(ctx, from, MethodPart, partRequest{id, body, n}.encode())
 	}}
 }
 
-// A remoteBody is an io.ReaderAt of parts that another node has. How long they are shows as
-// they come.
+// A remoteBody is an io.ReaderAt over parts fetched from another node. It learns their lengths as
+// they arrive.
 type remoteBody struct {
-	ask func(n int) ([]byte, error)
+	fetch func(n int) ([]byte, error)
 
-	mu    sync.Mutex // guards what follows
-	ends  []int64    // of the parts that have come once
-	whole bool       // there are no more
-	n     int        // the part that is kept
-	part  []byte     // nil: none
+	mu       sync.Mutex // guards the following
+	ends     []int64    // end offsets of the parts seen so far
+	complete bool       // ends covers all parts
+	n        int        // number of the cached part
+	part     []byte     // nil if none is cached
 }
 
 // ReadAt implements io.ReaderAt.
@@ -47,12 +47,11 @@ func (b *remoteBody) ReadAt(p []byte, at int64) (read int, err error) {
 	return read, nil
 }
 
-// from returns the octets from one on to the end of its part, at least one. io.EOF: there
-// are none.
+// from returns the bytes from offset at to the end of its part, or io.EOF if there are none.
 func (b *remoteBody) from(at int64) ([]byte, error) {
 	for {
 		n, _ := slices.BinarySearch(b.ends, at+1)
-		if n == len(b.ends) && b.whole {
+		if n == len(b.ends) && b.complete {
 			return nil, io.EOF
 		}
 		if err := b.load(n); err != nil {
@@ -64,17 +63,17 @@ func (b *remoteBody) from(at int64) ([]byte, error) {
 	}
 }
 
-// load has a part be the one that is kept; of those that have not come yet, the next.
+// load caches part n, which must be a known part or the next one.
 func (b *remoteBody) load(n int) error {
 	if b.part != nil && b.n == n {
 		return nil
 	}
 	if n >= storage.MaxChunks {
-		return covey.Errorf(covey.Corrupt, "a body of more than %d parts", storage.MaxChunks)
+		return covey.Errorf(covey.Corrupt, "body has more than %d parts", storage.MaxChunks)
 	}
-	part, err := b.ask(n)
+	part, err := b.fetch(n)
 	if covey.KindOf(err) == covey.NotFound && n > 0 && n == len(b.ends) {
-		b.whole = true // that was the last one
+		b.complete = true // the previous part was the last
 		return nil
 	}
 	if err != nil {

@@ -15,43 +15,43 @@ import (
 	"github.com/covey-mail/covey/node/folder"
 )
 
-// compareEvery is the time between two comparisons of the replicas of a shard: each is
-// some small calls.
-const compareEvery = 10 * time.Second
+// compareInterval is the time between comparisons of a shard's replicas. Each takes a few small
+// calls.
+const compareInterval = 10 * time.Second
 
-// Differing returns the shards led here of which two replicas are not alike.
+// Differing returns the shards led by this node whose replicas differ.
 func (n *Member) Differing() map[covey.ShardID]compare.Result { return n.comparer.Differing() }
 
-// newComparer makes what compares the replicas of the shards led here.
+// newComparer returns the Comparer for the shards that this node leads.
 func (n *Member) newComparer() *compare.Comparer {
 	c := compare.New(compare.Config{
-		Led: n.ledMembers, Ask: n.AskHash, Every: compareEvery,
+		Led: n.ledMembers, Ask: n.AskHash, Every: compareInterval,
 		Differ: func(r compare.Result) {
-			n.log.Error("replicas of a shard differ: see docs/troubleshooting.md, «Replicas differ»",
+			n.log.Error("replicas of a shard differ: see docs/troubleshooting.md, \"Replicas differ\"",
 				"shard", uint32(r.Shard), "index", r.Index, "hashes", describe(r))
 		},
-		Alike: func(id covey.ShardID) { n.log.Info("replicas of a shard are alike again", "shard", uint32(id)) },
+		Alike: func(id covey.ShardID) { n.log.Info("replicas of a shard match again", "shard", uint32(id)) },
 	})
 	n.cfg.Metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "covey_shards_differing", Help: "Shards led by this node of which two replicas are not alike. Anything but 0 is an alarm.",
+		Name: "covey_shards_differing", Help: "Shards led by this node whose replicas differ. Alert if this is not 0.",
 	}, func() float64 { return float64(len(c.Differing())) }))
 	return c
 }
 
-// describe writes a result for the log.
+// describe formats a result for the log.
 func describe(r compare.Result) string {
-	var words []string
+	var parts []string
 	for _, p := range r.Replicas {
 		switch {
 		case p.Differs:
-			words = append(words, fmt.Sprintf("%s %016x differs", p.Node, p.Hash))
+			parts = append(parts, fmt.Sprintf("%s %016x differs", p.Node, p.Hash))
 		case p.Known:
-			words = append(words, fmt.Sprintf("%s %016x", p.Node, p.Hash))
+			parts = append(parts, fmt.Sprintf("%s %016x", p.Node, p.Hash))
 		default:
-			words = append(words, fmt.Sprintf("%s unknown", p.Node))
+			parts = append(parts, fmt.Sprintf("%s unknown", p.Node))
 		}
 	}
-	return strings.Join(words, ", ")
+	return strings.Join(parts, ", ")
 }
 
 // ledMembers returns the members of the groups that this node leads.
@@ -65,14 +65,14 @@ func (n *Member) ledMembers() map[covey.ShardID][]covey.NodeID {
 	return all
 }
 
-// A hashed state keeps a running hash.
+// hashed is a state machine with a running hash.
 type hashed interface {
 	Hash() (index, hash uint64)
 	HashAt(index uint64) (uint64, bool)
 }
 
-// hashHere answers for this node's replica of a shard, as compare.Ask says.
-func (n *Member) hashHere(id covey.ShardID, index uint64) (compare.Answer, error) {
+// localHash implements compare.Ask for this node's replica of a shard.
+func (n *Member) localHash(id covey.ShardID, index uint64) (compare.Answer, error) {
 	var st hashed = n.cfg.State
 	ok := id == covey.DirectoryShard
 	if !ok {
@@ -89,10 +89,10 @@ func (n *Member) hashHere(id covey.ShardID, index uint64) (compare.Answer, error
 	return a, nil
 }
 
-// AskHash is compare.Ask.
+// AskHash implements compare.Ask.
 func (n *Member) AskHash(ctx context.Context, to covey.NodeID, id covey.ShardID, index uint64) (compare.Answer, error) {
 	if to == n.folder.ID {
-		return n.hashHere(id, index)
+		return n.localHash(id, index)
 	}
 	b, err := n.links.Call(ctx, to, MethodHash, hashRequest{id, index}.encode())
 	if err != nil {
@@ -101,17 +101,17 @@ func (n *Member) AskHash(ctx context.Context, to covey.NodeID, id covey.ShardID,
 	return decodeAnswer(b)
 }
 
-// serveHash answers AskHash.
+// serveHash handles MethodHash.
 func (n *Member) serveHash(_ context.Context, _ covey.NodeID, b []byte) ([]byte, error) {
 	req, err := decodeHash(b)
 	if err != nil {
 		return nil, err
 	}
-	a, err := n.hashHere(req.shard, req.index)
+	a, err := n.localHash(req.shard, req.index)
 	return encodeAnswer(a), err
 }
 
-// A hashRequest asks for the running hash of a shard, as compare.Ask does.
+// A hashRequest requests the running hash of a shard at an index.
 type hashRequest struct {
 	shard covey.ShardID
 	index uint64

@@ -14,13 +14,13 @@ import (
 	"github.com/covey-mail/covey/membership"
 )
 
-// gossipAddr returns where other nodes reach this one's gossip, empty if that is
-// nowhere or not known yet. A name stays one: it may lead elsewhere after a restart.
+// gossipAddr returns this node's advertised gossip address, or "" if it has none or it is not known
+// yet. A host name is not resolved, because its address may change after a restart.
 func (l *Links) gossipAddr(toward string) string {
 	if len(l.cfg.Gossip) == 0 {
 		return ""
 	}
-	_, port, _ := hostport.Split(l.cfg.Gossip[0]) // checked with the configuration
+	_, port, _ := hostport.Split(l.cfg.Gossip[0]) // validated with the configuration
 	if g := l.gossip.Load(); g != nil {
 		if me, ok := g.Member(l.cfg.Folder.ID); ok {
 			if l.cfg.Advertise == "" {
@@ -32,82 +32,81 @@ func (l *Links) gossipAddr(toward string) string {
 	return l.advertised(port, l.cfg.Gossip, toward)
 }
 
-// Gossip is told to a node by gossip: that a member came, went or changed, and who leads
-// a shard. The functions must not block.
+// Gossip holds the callbacks for membership changes and for shard leaders learned by gossip. They
+// must not block.
 type Gossip struct {
 	Changed func()
 	Leader  func(membership.Leader)
 }
 
-// StartGossip begins to gossip, once the directory is here. A name of this node that
-// leads nowhere yet is waited for by KeepGossip, and nothing else waits for that.
-func (l *Links) StartGossip(ctx context.Context, news Gossip) error {
+// StartGossip starts gossiping. Call it once the directory is available. If the advertised name
+// does not resolve yet, it returns without waiting, and KeepGossip retries.
+func (l *Links) StartGossip(ctx context.Context, update Gossip) error {
 	if l.cfg.alone() {
 		return nil
 	}
-	l.news, l.gossipMetrics = news, membership.NewMetrics()
+	l.callbacks, l.gossipMetrics = update, membership.NewMetrics()
 	l.cfg.Metrics.MustRegister(l.gossipMetrics.Collectors()...)
 	at, err := l.ownAddr(ctx)
 	if err != nil {
-		l.log.Warn("[node] advertise leads nowhere yet: this node gossips once it does", "err", err)
+		l.log.Warn("[node] advertise does not resolve yet; gossip starts when it does", "err", err)
 		return nil
 	}
 	return l.gossipAt(at)
 }
 
-// followEvery is how often a node looks whether its machine has another address: names
-// may be looked up for that.
-const followEvery = 3 * time.Second
+// addrCheckInterval is how often a node checks whether its address has changed. The check may need
+// DNS lookups.
+const addrCheckInterval = 3 * time.Second
 
-// KeepGossip has this node gossip at the address that it has, until ctx ends: a
-// machine may get its network after the node has started, or another address while it
-// runs.
+// KeepGossip keeps gossip running on this node's current address until ctx ends. The network may
+// come up after the node has started, and the address may change while it runs.
 func (l *Links) KeepGossip(ctx context.Context) {
 	if l.cfg.alone() {
 		return
 	}
-	for wait := askEvery; l.gossip.Load() == nil || l.guessesAddr(); {
+	for wait := retryInterval; l.gossip.Load() == nil || l.detectsAddr(); {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(wait):
 		}
 		if g := l.gossip.Load(); g != nil {
-			wait = followEvery
+			wait = addrCheckInterval
 			me, _ := g.Member(l.cfg.Folder.ID)
-			if !moved(me.Gossip, l.Info().Peer) {
+			if !addrChanged(me.Gossip, l.Info().Peer) {
 				continue
 			}
-			l.log.Info("this node has another address", "peer", l.Info().Peer, "before", me.Peer)
+			l.log.Info("this node's address has changed", "peer", l.Info().Peer, "before", me.Peer)
 			l.gossip.Store(nil)
-			_ = g.Close() // the others find it again by its id
+			_ = g.Close() // other nodes recognize it by its ID
 		}
 		at, err := l.ownAddr(ctx)
 		if err != nil {
 			continue
 		}
 		if err := l.gossipAt(at); err != nil {
-			l.log.Error("cannot gossip", "err", err)
+			l.log.Error("cannot start gossip", "err", err)
 		}
 	}
 }
 
-// guessesAddr reports whether this node gossips where its machine is, whatever
-// address that has, and at no address that was configured.
-func (l *Links) guessesAddr() bool {
-	host, port, _ := hostport.Split(l.cfg.Gossip[0]) // checked with the configuration
+// detectsAddr reports whether the gossip address is detected from the machine's interfaces, as
+// opposed to configured.
+func (l *Links) detectsAddr() bool {
+	host, port, _ := hostport.Split(l.cfg.Gossip[0]) // validated with the configuration
 	ip, err := netip.ParseAddr(host)
 	return l.cfg.Transport == nil && l.cfg.Advertise == "" && port != 0 && (host == "" || err == nil && ip.IsUnspecified())
 }
 
-// ownAddr returns the IP address and port of this node's gossip for others.
+// ownAddr returns the advertised gossip address as ip:port.
 func (l *Links) ownAddr(ctx context.Context) (string, error) {
 	addr := l.Info().Gossip
 	host, port, err := net.SplitHostPort(addr)
 	if _, name := netip.ParseAddr(host); err != nil || name == nil {
-		return addr, nil // what is wrong with it, gossip says
+		return addr, nil // membership.Start reports any error
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookupTime)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	ips, err := l.cfg.Lookup(ctx, "ip", host)
 	if err != nil || len(ips) == 0 {
@@ -117,7 +116,7 @@ func (l *Links) ownAddr(ctx context.Context) (string, error) {
 	return net.JoinHostPort(ips[0].Unmap().String(), port), nil
 }
 
-// gossipAt begins to gossip, as the node at an address.
+// gossipAt starts gossiping with addr as the advertised address.
 func (l *Links) gossipAt(addr string) error {
 	id, err := l.cfg.Folder.Cluster()
 	if err != nil {
@@ -127,7 +126,7 @@ func (l *Links) gossipAt(addr string) error {
 	cfg := membership.Config{
 		Self:    membership.Member{ID: l.cfg.Folder.ID, Peer: info.Peer, Version: info.Version, Zone: info.Zone},
 		Cluster: id, Keys: gossipKeys(l.secrets.all()), Bind: l.cfg.Gossip[0], Advertise: addr,
-		Seeds: l.seeds, Changed: func(membership.Member) { l.news.Changed() }, LeaderChanged: l.news.Leader,
+		Seeds: l.seeds, Changed: func(membership.Member) { l.callbacks.Changed() }, LeaderChanged: l.callbacks.Leader,
 		Logger: l.cfg.Logger, Metrics: l.gossipMetrics,
 	}
 	if l.cfg.Transport != nil {
@@ -141,15 +140,15 @@ func (l *Links) gossipAt(addr string) error {
 	return nil
 }
 
-// seeds are the gossip addresses of the other members.
+// seeds returns the gossip addresses of the other members.
 func (l *Links) seeds() (addrs []string) {
 	for _, m := range l.directory.Load().Nodes() {
 		if m.ID == l.cfg.Folder.ID {
 			continue
 		}
 		at := m.Gossip
-		if met, ok := l.meetings.with(m.ID); ok && met.gossip != "" {
-			at = met.gossip
+		if seen, ok := l.discovery.recent(m.ID); ok && seen.gossip != "" {
+			at = seen.gossip
 		}
 		if at != "" {
 			addrs = append(addrs, at)
@@ -158,9 +157,9 @@ func (l *Links) seeds() (addrs []string) {
 	return addrs
 }
 
-// Dead implements reconcile.Gossip: it reports whether a node is taken for dead, and
-// since when. A node that gossip does not know counts as dead since this one started; one
-// whose disk was put back, since it was refused.
+// Dead implements reconcile.Gossip. It reports whether a node is considered dead, and since when. A
+// node unknown to gossip counts as dead since this node started. A node running on an outdated disk
+// copy counts as dead since it was first rejected.
 func (l *Links) Dead(id covey.NodeID) (since time.Time, dead bool) {
 	if since, refused := l.Refused(id); refused {
 		return since, true
@@ -188,7 +187,7 @@ func (l *Links) Leaders() map[covey.ShardID]covey.NodeID {
 	return all
 }
 
-// Gossiped returns what gossip has of a node, false if it has nothing.
+// Gossiped returns a node's gossip state, or false if gossip does not know the node.
 func (l *Links) Gossiped(id covey.NodeID) (membership.Member, bool) {
 	g := l.gossip.Load()
 	if g == nil {
@@ -197,49 +196,47 @@ func (l *Links) Gossiped(id covey.NodeID) (membership.Member, bool) {
 	return g.Member(id)
 }
 
-// OthersReach reports whether gossip takes a node for alive, which it asks others about
-// too. It still does for some seconds when one has died.
+// OthersReach reports whether gossip, which also probes through other nodes, considers a node
+// alive. That remains true for a few seconds after it dies.
 func (l *Links) OthersReach(id covey.NodeID) bool {
 	m, ok := l.Gossiped(id)
 	return ok && m.State == membership.Alive
 }
 
-// KnownDead reports whether gossip says that a node is dead or has left, so that a call
-// need not be tried.
+// KnownDead reports whether gossip considers a node dead or departed, so that calling it is
+// pointless.
 func (l *Links) KnownDead(id covey.NodeID) bool {
 	m, ok := l.Gossiped(id)
 	return ok && (m.State == membership.Dead || m.State == membership.Left)
 }
 
-// goneAfter is how long a node must have been dead for something to be given up
-// for it: also after a start, when nothing is known of any node yet.
-const goneAfter = 10 * time.Second
+// goneTimeout is how long a node must be dead before its data may be given up. It also applies
+// after startup, when nothing is known about any node yet.
+const goneTimeout = 10 * time.Second
 
-// Gone reports whether another node has been taken for dead for goneAfter.
+// Gone reports whether another node has been considered dead for goneTimeout.
 func (l *Links) Gone(id covey.NodeID) bool {
 	since, dead := l.Dead(id)
-	return dead && id != l.cfg.Folder.ID && time.Since(since) >= goneAfter
+	return dead && id != l.cfg.Folder.ID && time.Since(since) >= goneTimeout
 }
 
-// CheckGone returns nil only for a node that is gone by gossip and does not answer when it
-// is asked.
+// CheckGone returns nil only if a node is Gone and also does not respond to a ping.
 func (l *Links) CheckGone(ctx context.Context, id covey.NodeID) error {
 	answers := id == l.cfg.Folder.ID || l.Ping(ctx, id) == nil
 	switch {
 	case answers:
-		return covey.Errorf(covey.Denied, "node %s answers, and nothing need be lost: without --accept-loss what it has is moved away", id)
+		return covey.Errorf(covey.Denied, "node %s is responding, so no mail needs to be lost: run the command without --accept-loss to move its data to other nodes", id)
 	case !l.Gone(id):
-		return covey.Errorf(covey.Denied, "node %s has not been dead for %v yet: ask again if it stays so", id, goneAfter)
+		return covey.Errorf(covey.Denied, "node %s has been dead for less than %v: try again if it stays down", id, goneTimeout)
 	}
 	return nil
 }
 
-// pingTime bounds a question whether a node is there.
-const pingTime = time.Second
+const pingTimeout = time.Second
 
-// Ping asks a node for an answer at once.
+// Ping checks that a node responds.
 func (l *Links) Ping(ctx context.Context, id covey.NodeID) error {
-	ctx, cancel := context.WithTimeout(ctx, pingTime)
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
 	_, err := l.Call(ctx, id, MethodPing)
 	return err

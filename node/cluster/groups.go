@@ -16,9 +16,9 @@ import (
 	"github.com/covey-mail/covey/replica"
 )
 
-// tendGroups brings in the groups that the shard map wants here, and removes those
-// that it wants elsewhere and that are so.
-func (n *Member) tendGroups(ctx context.Context) {
+// syncReplicas adds the replicas that the shard map assigns to this node, and removes those that
+// have moved to other nodes.
+func (n *Member) syncReplicas(ctx context.Context) {
 	n.replicas.changing.Lock()
 	defer n.replicas.changing.Unlock()
 	wanted, epoch := n.directory.ShardMap()
@@ -33,46 +33,46 @@ func (n *Member) tendGroups(ctx context.Context) {
 		want := slices.Contains(voters, n.folder.ID)
 		switch {
 		case want && !here:
-			n.log.Info("shard comes to this node", "shard", uint32(id))
+			n.log.Info("adding a shard replica to this node", "shard", uint32(id))
 			if err := n.replicas.TakeIn(id); err != nil {
-				n.log.Error("could not take in a shard", "shard", uint32(id), "err", err)
+				n.log.Error("could not add a shard replica", "shard", uint32(id), "err", err)
 			}
 		case !want && here:
-			leader := n.dismissed(ctx, id, voters)
+			leader := n.confirmRemoval(ctx, id, voters)
 			if leader == 0 {
 				continue
 			}
-			n.log.Info("shard has left this node", "shard", uint32(id), "leader", leader.String())
+			n.log.Info("shard has moved away from this node", "shard", uint32(id), "leader", leader.String())
 			_, term := n.table.Known(id)
 			if err := n.replicas.drop(ctx, id); err != nil {
-				n.log.Error("could not remove a shard that is elsewhere now", "shard", uint32(id), "err", err)
+				n.log.Error("could not remove the replica of a shard that has moved", "shard", uint32(id), "err", err)
 			}
-			n.table.Learn(id, term, leader) // the group's last word was that it knows none
+			n.table.Learn(id, term, leader) // the removed group last reported no leader
 		}
 	}
 }
 
-// dismissed returns the leader of a shard if that counts this node as a member no
-// more, else 0. Besides the leader that this node knows it asks those who are to
-// vote: nobody tells one that was dismissed of the leaders that follow.
-func (n *Member) dismissed(ctx context.Context, id covey.ShardID, voters []covey.NodeID) covey.NodeID {
+// confirmRemoval returns the shard's leader if that confirms that this node is no longer a member,
+// and 0 otherwise. It queries the wanted voters as well as the last known leader, because a removed
+// member is not told about later leaders.
+func (n *Member) confirmRemoval(ctx context.Context, id covey.ShardID, voters []covey.NodeID) covey.NodeID {
 	known, _ := n.table.Known(id)
 	if known == n.folder.ID {
-		return 0 // it has to hand over first
+		return 0 // leadership must be transferred first
 	}
-	ask := slices.Clone(voters)
-	if known != 0 && !slices.Contains(ask, known) {
-		ask = append(ask, known)
+	nodes := slices.Clone(voters)
+	if known != 0 && !slices.Contains(nodes, known) {
+		nodes = append(nodes, known)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	var by atomic.Uint64
-	var asked sync.WaitGroup
-	for _, other := range ask {
-		asked.Go(func() {
-			members, err := n.askMembers(ctx, other, id)
+	var requests sync.WaitGroup
+	for _, other := range nodes {
+		requests.Go(func() {
+			members, err := n.fetchMembers(ctx, other, id)
 			if err != nil || len(members) == 0 {
-				return // it does not lead, or the next look finds it
+				return // not the leader, or retried on the next sync
 			}
 			if !slices.Contains(members, n.folder.ID) {
 				by.Store(uint64(other))
@@ -80,22 +80,21 @@ func (n *Member) dismissed(ctx context.Context, id covey.ShardID, voters []covey
 			cancel()
 		})
 	}
-	asked.Wait()
+	requests.Wait()
 	return covey.NodeID(by.Load())
 }
 
 // ledGroups implements reconcile.Groups.
 type ledGroups struct{ n *Member }
 
-// behind is how many entries a follower may lack to count as caught up: a second
-// or so of a busy shard.
-const behind = 4096
+// maxLagEntries is how far a follower may lag and still count as caught up: about a second on a
+// busy shard.
+const maxLagEntries = 4096
 
-// caughtUp reports whether a follower may take a vote. One that has nothing yet may
-// not, however short the log is: it would not vote, and get a state from a leader
-// alone.
+// caughtUp reports whether a follower can be promoted to voter. An empty follower cannot, however
+// short the log is: it does not vote, and can get a snapshot only from a leader.
 func caughtUp(f replica.Follower, committed uint64) bool {
-	return f.Active && !f.Snapshot && f.Match > 0 && f.Match+behind >= committed
+	return f.Active && !f.Snapshot && f.Match > 0 && f.Match+maxLagEntries >= committed
 }
 
 // Groups implements reconcile.Groups.
@@ -136,8 +135,8 @@ func (l ledGroups) TransferLeader(ctx context.Context, id covey.ShardID, to cove
 	return l.n.host.TransferLeader(ctx, id, to)
 }
 
-// askMembers asks the leader of a shard for its members.
-func (n *Member) askMembers(ctx context.Context, leader covey.NodeID, id covey.ShardID) ([]covey.NodeID, error) {
+// fetchMembers requests a shard's members from its leader.
+func (n *Member) fetchMembers(ctx context.Context, leader covey.NodeID, id covey.ShardID) ([]covey.NodeID, error) {
 	b, err := n.links.Call(ctx, leader, MethodMembers, wire.AppendUint(nil, uint64(id)))
 	if err != nil {
 		return nil, err
@@ -150,8 +149,8 @@ func (n *Member) askMembers(ctx context.Context, leader covey.NodeID, id covey.S
 	return members, r.End()
 }
 
-// serveMembers answers askMembers on the leader, once the voters have confirmed
-// that it is: who asks may be about to remove what it has.
+// serveMembers handles MethodMembers. It first confirms its leadership with a quorum, because the
+// caller may delete its replica based on the reply.
 func (n *Member) serveMembers(ctx context.Context, _ covey.NodeID, req []byte) ([]byte, error) {
 	r := wire.NewReader(req)
 	id := covey.ShardID(r.Uint())
@@ -172,21 +171,21 @@ func (n *Member) serveMembers(ctx context.Context, _ covey.NodeID, req []byte) (
 		}
 		return b, nil
 	}
-	return nil, covey.Errorf(covey.Unavailable, "node %s does not lead shard %d, or it is changing", n.folder.ID, id)
+	return nil, covey.Errorf(covey.Unavailable, "node %s does not lead shard %d, or its membership is changing", n.folder.ID, id)
 }
 
-// handOver transfers the leadership of every group that has a follower fit for it,
-// and waits a moment until that has happened. Those who lead least get most, as they
-// would in the end: a node that was restarted before this one, say.
-func (n *Member) handOver(ctx context.Context) {
-	const most, again, giveUp = 4 * time.Second, 20 * time.Millisecond, 1200 * time.Millisecond
-	ctx, cancel := context.WithTimeout(ctx, most)
+// transferLeaderships transfers the leadership of every group that has a suitable follower, and
+// waits briefly for the transfers. It prefers the nodes that lead the fewest shards, such as one
+// that was just restarted, since balancing would choose them anyway.
+func (n *Member) transferLeaderships(ctx context.Context) {
+	const timeout, retryInterval, transferTimeout = 4 * time.Second, 20 * time.Millisecond, 1200 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	type request struct {
-		at time.Time // of the latest
-		n  int       // how many
+		at time.Time // time of the latest attempt
+		n  int       // number of attempts
 	}
-	asked := make(map[covey.ShardID]request)
+	requests := make(map[covey.ShardID]request)
 	leads := make(map[covey.NodeID]int)
 	for _, leader := range n.links.Leaders() {
 		leads[leader]++
@@ -194,22 +193,22 @@ func (n *Member) handOver(ctx context.Context) {
 	for {
 		left := 0
 		for _, g := range (ledGroups{n}).Groups() {
-			heirs := slices.DeleteFunc(slices.Clone(g.Voters), func(id covey.NodeID) bool { return id == n.folder.ID || !g.CaughtUp[id] })
-			if len(heirs) == 0 {
+			successors := slices.DeleteFunc(slices.Clone(g.Voters), func(id covey.NodeID) bool { return id == n.folder.ID || !g.CaughtUp[id] })
+			if len(successors) == 0 {
 				continue
 			}
-			if ample := slices.DeleteFunc(slices.Clone(heirs), func(id covey.NodeID) bool { return n.links.Room(id) != placement.Ample }); len(ample) > 0 {
-				heirs = ample
+			if ample := slices.DeleteFunc(slices.Clone(successors), func(id covey.NodeID) bool { return n.links.Room(id) != placement.Ample }); len(ample) > 0 {
+				successors = ample
 			}
 			left++
-			a := asked[g.ID]
-			if time.Since(a.at) < giveUp { // the heir has as long to take over
+			a := requests[g.ID]
+			if time.Since(a.at) < transferTimeout { // the successor is still taking over
 				continue
 			}
-			slices.SortStableFunc(heirs, func(a, b covey.NodeID) int { return cmp.Compare(leads[a], leads[b]) })
-			if heir := heirs[a.n%len(heirs)]; n.host.TransferLeader(ctx, g.ID, heir) == nil {
-				asked[g.ID] = request{time.Now(), a.n + 1}
-				leads[heir]++
+			slices.SortStableFunc(successors, func(a, b covey.NodeID) int { return cmp.Compare(leads[a], leads[b]) })
+			if successor := successors[a.n%len(successors)]; n.host.TransferLeader(ctx, g.ID, successor) == nil {
+				requests[g.ID] = request{time.Now(), a.n + 1}
+				leads[successor]++
 			}
 		}
 		if left == 0 {
@@ -217,14 +216,14 @@ func (n *Member) handOver(ctx context.Context) {
 		}
 		select {
 		case <-ctx.Done():
-			n.log.Warn("some shards were not handed over", "shards", left)
+			n.log.Warn("could not transfer the leadership of some shards", "shards", left)
 			return
 		case <-n.cfg.Stopped:
 			return
-		case <-time.After(again):
+		case <-time.After(retryInterval):
 		}
 	}
-	if len(asked) > 0 {
-		n.log.Info("handed over", "shards", slices.Sorted(maps.Keys(asked)))
+	if len(requests) > 0 {
+		n.log.Info("leadership transferred", "shards", slices.Sorted(maps.Keys(requests)))
 	}
 }

@@ -15,8 +15,8 @@ func TestCaughtUp(t *testing.T) {
 		want      bool
 	}{
 		{"has all", replica.Follower{Match: 900, Active: true}, 900, true},
-		{"lacks little", replica.Follower{Match: 10_000 - behind, Active: true}, 10_000, true},
-		{"lacks much", replica.Follower{Match: 10_000 - behind - 1, Active: true}, 10_000, false},
+		{"lacks little", replica.Follower{Match: 10_000 - maxLagEntries, Active: true}, 10_000, true},
+		{"lacks much", replica.Follower{Match: 10_000 - maxLagEntries - 1, Active: true}, 10_000, false},
 		{"has nothing of little", replica.Follower{Active: true}, 900, false},
 		{"is silent", replica.Follower{Match: 900}, 900, false},
 		{"gets a copy", replica.Follower{Match: 900, Active: true, Snapshot: true}, 900, false},

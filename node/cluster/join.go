@@ -15,16 +15,16 @@ import (
 	"github.com/covey-mail/covey/node/folder"
 )
 
-// How often a node that waits for others asks again, and says so.
+// How often a node that is waiting for others retries, and logs that it is waiting.
 const (
-	askEvery = 500 * time.Millisecond
-	sayEvery = 10 * time.Second
+	retryInterval = 500 * time.Millisecond
+	logInterval   = 10 * time.Second
 )
 
-// Enter finds out which cluster this node is in (design section 9). A folder that
-// is in one stays there. A new one without anybody to join makes a cluster of its
-// own; one that is to join never does, except the first of those that are to make
-// one together, and only after every other has said that it has none.
+// Enter determines this node's cluster. A data directory that already belongs to a cluster stays in
+// it. A new node creates a cluster if it has no join addresses, and otherwise joins one. With
+// Config.Init, the first node in the list creates the cluster, but only after all the others have
+// reported that they have none.
 func (l *Links) Enter(ctx context.Context) error {
 	if l.cfg.Folder.Self.Cluster == "" {
 		var err error
@@ -44,32 +44,31 @@ func (l *Links) Enter(ctx context.Context) error {
 	return l.SetCluster(id)
 }
 
-// enter joins a cluster, or makes one if that is this node's part, and waits for
-// as long as neither can be.
+// enter retries until this node has joined or created a cluster.
 func (l *Links) enter(ctx context.Context) error {
-	var said time.Time
+	var lastLogged time.Time
 	for {
 		done, waiting, err := l.tryEnter(ctx)
 		if done || err != nil {
 			return err
 		}
-		if time.Since(said) >= sayEvery {
-			said = time.Now()
+		if time.Since(lastLogged) >= logInterval {
+			lastLogged = time.Now()
 			l.log.Info("waiting for other nodes", "for", strings.Join(waiting, "; "))
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(askEvery):
+		case <-time.After(retryInterval):
 		}
 	}
 }
 
-// tryEnter asks every address once. It returns what is still waited for.
+// tryEnter queries every join address once, and returns what it is still waiting for.
 func (l *Links) tryEnter(ctx context.Context) (done bool, waiting []string, err error) {
 	first, self := false, l.Info().Peer
 	for i, addr := range l.cfg.Join {
-		if addr == self { // by another name it is found out by asking
+		if addr == self { // under another name, the call below detects this
 			first = first || i == 0
 			continue
 		}
@@ -80,15 +79,15 @@ func (l *Links) tryEnter(ctx context.Context) (done bool, waiting []string, err 
 		case err != nil:
 			waiting = append(waiting, addr+": "+err.Error())
 		case len(reply) > 0:
-			err := l.joinBy(ctx, addr)
+			err := l.joinVia(ctx, addr)
 			if err == nil || errors.Is(err, covey.Denied) || errors.Is(err, covey.Limit) {
 				return err == nil, nil, err
 			}
 			waiting = append(waiting, addr+": "+err.Error())
 		case !l.cfg.Init:
-			waiting = append(waiting, addr+" is in no cluster yet")
+			waiting = append(waiting, addr+" is not in a cluster yet")
 		case i == 0:
-			waiting = append(waiting, addr+", the first in the list, to make the cluster")
+			waiting = append(waiting, addr+", the first in the list, to create the cluster")
 		}
 	}
 	if !l.cfg.Init || !first || len(waiting) > 0 {
@@ -97,8 +96,8 @@ func (l *Links) tryEnter(ctx context.Context) (done bool, waiting []string, err 
 	return true, nil, l.cfg.Folder.Found(l.cfg.Shards)
 }
 
-// joinBy has this node made a member by the node at an address.
-func (l *Links) joinBy(ctx context.Context, addr string) error {
+// joinVia joins the cluster through the node at addr.
+func (l *Links) joinVia(ctx context.Context, addr string) error {
 	b, from, err := l.CallAddr(ctx, addr, MethodJoin, encodeInfo(l.Info()))
 	if err != nil {
 		return err
@@ -114,20 +113,21 @@ func (l *Links) joinBy(ctx context.Context, addr string) error {
 			peers = append(peers, node.peer)
 		}
 	}
-	l.log.Info("joined", "cluster", reply.cluster.String(), "by", addr, "nodes", len(reply.nodes))
+	l.log.Info("joined the cluster", "cluster", reply.cluster.String(), "by", addr, "nodes", len(reply.nodes))
 	return l.cfg.Folder.Join(reply.cluster, int(reply.shards), peers)
 }
 
-// maxPeers bounds the addresses kept in node.toml.
+// maxPeers limits the addresses stored in node.toml.
 const maxPeers = 16
 
-// joinAddrs are where this node may find its cluster before it has the directory.
+// joinAddrs returns the addresses at which this node looks for its cluster before it has the
+// directory.
 func (l *Links) joinAddrs() []string {
 	return slices.Concat(l.cfg.Join, l.cfg.Folder.Self.Peers)
 }
 
-// rejoin asks for the members again when the directory has not come yet: the
-// joining of a node that was killed in between is repeated, which changes nothing.
+// rejoin repeats the join request, which is idempotent, to learn the members again. A node that was
+// killed after joining needs them until it receives the directory.
 func (l *Links) rejoin(ctx context.Context) {
 	for _, addr := range l.joinAddrs() {
 		b, from, err := l.CallAddr(ctx, addr, MethodJoin, encodeInfo(l.Info()))
@@ -141,7 +141,7 @@ func (l *Links) rejoin(ctx context.Context) {
 	}
 }
 
-// serveHello tells a node that joins whether there is a cluster here.
+// serveHello returns the cluster ID to a joining node, or nothing if this node has no cluster yet.
 func (l *Links) serveHello(context.Context, peer.Remote, []byte) ([]byte, error) {
 	d := l.directory.Load()
 	if d == nil {
@@ -154,7 +154,7 @@ func (l *Links) serveHello(context.Context, peer.Remote, []byte) ([]byte, error)
 	return id[:], nil
 }
 
-// serveJoin makes a node a member.
+// serveJoin adds a node to the cluster.
 func (l *Links) serveJoin(ctx context.Context, from peer.Remote, req []byte) ([]byte, error) {
 	d := l.directory.Load()
 	if d == nil {
@@ -171,11 +171,11 @@ func (l *Links) serveJoin(ctx context.Context, from peer.Remote, req []byte) ([]
 	if err := d.AddNode(ctx, from.Node, from.Key, info); err != nil {
 		return nil, err
 	}
-	l.log.Info("node joins", "id", from.Node.String(), "peer", info.Peer, "from", from.Addr)
+	l.log.Info("node joined", "id", from.Node.String(), "peer", info.Peer, "from", from.Addr)
 	return joinReply{id, shards, l.members(d)}.encode(), nil
 }
 
-// encodeInfo is the request of a join.
+// encodeInfo encodes a join request.
 func encodeInfo(i directory.NodeInfo) []byte {
 	b := wire.AppendBytes(wire.AppendBytes([]byte{joinVersion}, i.Peer), i.Gossip)
 	b = wire.AppendBytes(wire.AppendBytes(b, i.Zone), i.Version)
@@ -184,11 +184,11 @@ func encodeInfo(i directory.NodeInfo) []byte {
 
 const joinVersion = 1
 
-// decodeInfo is its inverse. The directory judges what it says.
+// decodeInfo decodes a join request. The directory validates its contents.
 func decodeInfo(b []byte) (directory.NodeInfo, error) {
 	r := wire.NewReader(b)
 	if r.Byte() != joinVersion {
-		r.Fail("unknown version of a join")
+		r.Fail("unknown join protocol version")
 	}
 	i := directory.NodeInfo{Peer: r.String(), Gossip: r.String(), Zone: r.String(), Version: r.String()}
 	level := r.Uint()
@@ -198,7 +198,7 @@ func decodeInfo(b []byte) (directory.NodeInfo, error) {
 	return i, r.End()
 }
 
-// A joinReply is what a node that joins needs until it has the directory.
+// A joinReply holds what a joining node needs until it has the directory.
 type joinReply struct {
 	cluster covey.ClusterID
 	shards  uint32
@@ -228,7 +228,7 @@ func appendNodes(b []byte, nodes []joinNode) []byte {
 func decodeJoin(b []byte) (j joinReply, err error) {
 	r := wire.NewReader(b)
 	if r.Byte() != joinVersion {
-		r.Fail("unknown version of a join")
+		r.Fail("unknown join protocol version")
 	}
 	copy(j.cluster[:], r.Raw(len(j.cluster)))
 	shards := r.Uint()
@@ -250,7 +250,7 @@ func readNodes(r *wire.Reader) (nodes []joinNode) {
 	for range count {
 		n := joinNode{id: covey.NodeID(r.Uint()), key: slices.Clone(ed25519.PublicKey(r.Bytes())), peer: r.String()}
 		if len(n.key) != ed25519.PublicKeySize {
-			r.Fail("key of a node")
+			r.Fail("node key")
 		}
 		nodes = append(nodes, n)
 	}

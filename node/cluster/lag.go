@@ -14,60 +14,60 @@ import (
 	"github.com/covey-mail/covey/replica"
 )
 
-// lagTime is how long a replica may lack what is committed before it counts as lagging.
-const lagTime = 10 * time.Second
+// lagThreshold is how long a replica may be missing committed entries before it counts as lagging.
+const lagThreshold = 10 * time.Second
 
-// lags tell which replicas lag, as far as this node can see: the followers of the groups that
-// it leads, and its own replicas of the others. The zero value knows of none.
+// lags tracks lagging replicas: the followers of groups that this node leads, and its own replicas
+// of other groups. The zero value is ready to use.
 type lags struct {
-	mu      sync.Mutex                 // guards what follows
-	commits map[covey.ShardID][]commit // the oldest first
-	silent  map[copyOf]time.Time       // since when a follower does not answer
-	behind  map[copyOf]time.Time       // since when a replica lags
+	mu      sync.Mutex                 // guards the following
+	commits map[covey.ShardID][]commit // oldest first
+	silent  map[replicaID]time.Time    // when each follower stopped responding
+	behind  map[replicaID]time.Time    // when each replica started lagging
 }
 
-// A copyOf is a node's replica of a group.
-type copyOf struct {
+// A replicaID identifies one node's replica of a group.
+type replicaID struct {
 	group covey.ShardID
 	node  covey.NodeID
 }
 
-// A commit is an index that was committed by some moment. Who has less lacks something since.
+// A commit records that index was committed by a given time.
 type commit struct {
 	index uint64
 	at    time.Time
 }
 
-// look takes in how far the replicas are now.
-func (l *lags) look(now time.Time, self covey.NodeID, groups []replica.Status) {
+// update records the current progress of the replicas.
+func (l *lags) update(now time.Time, self covey.NodeID, groups []replica.Status) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	commits, silent := make(map[covey.ShardID][]commit), make(map[copyOf]time.Time)
-	l.behind = make(map[copyOf]time.Time)
+	commits, silent := make(map[covey.ShardID][]commit), make(map[replicaID]time.Time)
+	l.behind = make(map[replicaID]time.Time)
 	for _, g := range groups {
-		list := remember(l.commits[g.Group], commit{g.Heard, now})
+		list := appendCommit(l.commits[g.Group], commit{g.Heard, now})
 		commits[g.Group] = list
 		if g.Leader != self {
-			if at, lacks := lackedSince(list, g.Applied); lacks && g.Leader != 0 && g.Fault == nil && now.Sub(at) >= lagTime {
-				l.behind[copyOf{g.Group, self}] = at
+			if at, lacks := missingSince(list, g.Applied); lacks && g.Leader != 0 && g.Fault == nil && now.Sub(at) >= lagThreshold {
+				l.behind[replicaID{g.Group, self}] = at
 			}
 			continue
 		}
 		for _, f := range g.Followers {
 			if f.Learner && g.Group != covey.DirectoryShard {
-				continue // it is on its way
+				continue // still being added
 			}
-			c := copyOf{g.Group, f.Node}
-			at, lacks := lackedSince(list, f.Match)
+			c := replicaID{g.Group, f.Node}
+			at, lacks := missingSince(list, f.Match)
 			if !f.Active {
 				if silent[c] = l.silent[c]; silent[c].IsZero() {
 					silent[c] = now
 				}
-				if !lacks || silent[c].Before(at) || f.Match == 0 { // a new leader does not know what a silent one has
+				if !lacks || silent[c].Before(at) || f.Match == 0 { // a new leader does not know a silent follower's position
 					at, lacks = silent[c], true
 				}
 			}
-			if lacks && now.Sub(at) >= lagTime {
+			if lacks && now.Sub(at) >= lagThreshold {
 				l.behind[c] = at
 			}
 		}
@@ -75,8 +75,8 @@ func (l *lags) look(now time.Time, self covey.NodeID, groups []replica.Status) {
 	l.commits, l.silent = commits, silent
 }
 
-// lackedSince returns the first moment known by which more was committed than a replica has.
-func lackedSince(list []commit, has uint64) (time.Time, bool) {
+// missingSince returns the earliest recorded time at which the commit index was above has.
+func missingSince(list []commit, has uint64) (time.Time, bool) {
 	i, _ := slices.BinarySearchFunc(list, has+1, func(c commit, index uint64) int { return cmp.Compare(c.index, index) })
 	if i == len(list) {
 		return time.Time{}, false
@@ -85,44 +85,44 @@ func lackedSince(list []commit, has uint64) (time.Time, bool) {
 }
 
 const (
-	// mostCommits is from how many on a list is thinned.
-	mostCommits = 256
-	// finest is how much finer than their age the moments in a list are kept.
-	finest = 16
+	// maxCommits is the length at which a list of commits is thinned.
+	maxCommits = 256
+	// resolution sets the spacing of the commits kept: about 1/resolution of their age.
+	resolution = 16
 )
 
-// remember adds a commit to a list if it is news. The older the moments are, the fewer are kept.
-func remember(list []commit, c commit) []commit {
+// appendCommit appends c if its index is new. It keeps old commits more sparsely than recent ones.
+func appendCommit(list []commit, c commit) []commit {
 	if len(list) > 0 && c.index <= list[len(list)-1].index {
 		return list
 	}
 	list = append(list, c)
-	if len(list) <= mostCommits {
+	if len(list) <= maxCommits {
 		return list
 	}
 	kept := list[:1]
 	for i := 1; i < len(list)-1; i++ {
-		if list[i+1].at.Sub(kept[len(kept)-1].at) > c.at.Sub(list[i].at)/finest {
+		if list[i+1].at.Sub(kept[len(kept)-1].at) > c.at.Sub(list[i].at)/resolution {
 			kept = append(kept, list[i])
 		}
 	}
 	return append(kept, c)
 }
 
-// since returns since when a replica lags, false if it does not.
+// since returns when a replica started lagging, or false if it is not lagging.
 func (l *lags) since(id covey.ShardID, node covey.NodeID) (time.Time, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	at, lacks := l.behind[copyOf{id, node}]
+	at, lacks := l.behind[replicaID{id, node}]
 	return at, lacks
 }
 
-// A Lag tells of shards whose replicas on one node have lacked for a while what is committed
-// there: until they have it, these shards have a copy less.
+// A Lag lists the shards whose replicas on one node have been missing committed entries for a
+// while. These shards have one copy fewer until the node catches up.
 type Lag struct {
 	Node   covey.NodeID
 	Shards []covey.ShardID
-	Since  time.Time // as far as is known; of several shards the first
+	Since  time.Time // earliest known start among the shards
 }
 
 // Add adds a shard.
@@ -133,26 +133,26 @@ func (l *Lag) Add(id covey.ShardID, since time.Time) {
 	}
 }
 
-// Behind returns since when a replica of a group lags that this node leads, or its own; false
-// if it does not, as far as this node can see.
+// Behind returns when a replica started lagging, or false if it is not known to lag. This node
+// knows about its own replicas and those of the groups it leads.
 func (n *Member) Behind(id covey.ShardID, node covey.NodeID) (time.Time, bool) {
 	return n.lags.since(id, node)
 }
 
-// Stale reports whether this node's replica of a group is known to lack what others have: it lags,
-// or has not caught up since the start.
+// Stale reports whether this node's replica of a group is known to be out of date: it lags, or has
+// not caught up since startup.
 func (n *Member) Stale(id covey.ShardID) bool {
 	_, behind := n.Behind(id, n.folder.ID)
-	return behind || n.fitness.isBehind(id)
+	return behind || n.readiness.isBehind(id)
 }
 
-// countLags has monitoring see how many replicas lag.
-func (n *Member) countLags() {
+// registerLagMetric exports the number of lagging replicas.
+func (n *Member) registerLagMetric() {
 	n.cfg.Metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "covey_replicas_behind", Help: "Replicas of shards led by this node that have lacked for some seconds what is committed, or do not answer.",
+		Name: "covey_replicas_behind", Help: "Replicas of shards led by this node that have been lagging or unresponsive for at least 10 seconds.",
 	}, func() (sum float64) {
 		for _, l := range n.Lags() {
-			if l.Node != n.folder.ID { // those are counted by who leads them
+			if l.Node != n.folder.ID { // their leaders count those
 				sum += float64(len(l.Shards))
 			}
 		}
@@ -160,7 +160,7 @@ func (n *Member) countLags() {
 	}))
 }
 
-// Lags returns the nodes with replicas that lag, as far as this node can see, by their ids.
+// Lags returns the nodes known to have lagging replicas, sorted by ID.
 func (n *Member) Lags() []Lag {
 	n.lags.mu.Lock()
 	defer n.lags.mu.Unlock()
@@ -179,14 +179,14 @@ func (n *Member) Lags() []Lag {
 	return list
 }
 
-// Explain says in a line what a lag is, and what an operator can do.
+// Explain describes a lag and its remedy in one line.
 func (n *Member) Explain(l Lag) string {
 	what := fmt.Sprintf("%s: no up-to-date copy on node %s since %s: ", ShardList(l.Shards), l.Node, l.Since.Format(time.DateTime))
 	switch {
 	case !n.links.Connected(l.Node):
-		return what + "it does not answer; start it, or see docs/troubleshooting.md, «A node is gone»"
+		return what + "it is not responding; start it, or see docs/troubleshooting.md, \"A node is gone\""
 	case n.links.DiskFull(l.Node):
 		return what + "its disk is full; free space there, or give it a larger disk"
 	}
-	return what + "its disk or the way to it is slow, or it gets a new copy; if that lasts, see its log"
+	return what + "its disk or network is slow, or it is receiving a snapshot; if this persists, check its log"
 }

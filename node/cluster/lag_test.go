@@ -31,7 +31,7 @@ func TestLags(t *testing.T) {
 		var led, followed lags
 		for i, s := range steps {
 			now := began.Add(s.after)
-			led.look(now, self, []replica.Status{{Group: 3, Leader: self, Heard: s.committed, Followers: []replica.Follower{{Node: other, Match: s.has, Active: !s.silent}}}})
+			led.update(now, self, []replica.Status{{Group: 3, Leader: self, Heard: s.committed, Followers: []replica.Follower{{Node: other, Match: s.has, Active: !s.silent}}}})
 			check := func(what string, l *lags, node covey.NodeID) {
 				t.Helper()
 				since, lacks := l.since(3, node)
@@ -41,7 +41,7 @@ func TestLags(t *testing.T) {
 			}
 			check("a follower", &led, other)
 			if !s.silent {
-				followed.look(now, self, []replica.Status{{Group: 3, Leader: other, Applied: s.has, Heard: s.committed}})
+				followed.update(now, self, []replica.Status{{Group: 3, Leader: other, Applied: s.has, Heard: s.committed}})
 				check("this node", &followed, self)
 			}
 		}
@@ -53,14 +53,14 @@ func TestLagsOfMembers(t *testing.T) {
 	var l lags
 	began := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	look := func(after time.Duration, followers ...replica.Follower) {
-		l.look(began.Add(after), 1, []replica.Status{
+		l.update(began.Add(after), 1, []replica.Status{
 			{Group: 0, Leader: 1, Heard: 9, Followers: followers}, {Group: 4, Leader: 1, Heard: 9, Followers: followers},
 		})
 	}
 	comes, stays := replica.Follower{Node: 2, Learner: true, Active: true}, replica.Follower{Node: 3, Active: true}
 	look(0, comes, stays)
 	look(time.Minute, comes, stays)
-	for c, want := range map[copyOf]bool{{0, 2}: true, {0, 3}: true, {4, 2}: false, {4, 3}: true} {
+	for c, want := range map[replicaID]bool{{0, 2}: true, {0, 3}: true, {4, 2}: false, {4, 3}: true} {
 		if _, lacks := l.since(c.group, c.node); lacks != want {
 			t.Errorf("%+v lags: %v", c, lacks)
 		}
@@ -76,9 +76,9 @@ func TestLagsOfMembers(t *testing.T) {
 func TestLagOfTheLeaderBefore(t *testing.T) {
 	var l lags
 	began := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
-	l.look(began, 1, []replica.Status{{Group: 3, Leader: 2, Applied: 9, Heard: 9}})
-	for _, after := range []time.Duration{time.Hour, time.Hour + lagTime} {
-		l.look(began.Add(after), 1, []replica.Status{{Group: 3, Leader: 1, Heard: 9, Followers: []replica.Follower{{Node: 2}}}})
+	l.update(began, 1, []replica.Status{{Group: 3, Leader: 2, Applied: 9, Heard: 9}})
+	for _, after := range []time.Duration{time.Hour, time.Hour + lagThreshold} {
+		l.update(began.Add(after), 1, []replica.Status{{Group: 3, Leader: 1, Heard: 9, Followers: []replica.Follower{{Node: 2}}}})
 	}
 	if since, lacks := l.since(3, 2); !lacks || !since.Equal(began.Add(time.Hour)) {
 		t.Errorf("since %v, %v; want one hour", since.Sub(began), lacks)
@@ -92,14 +92,14 @@ func TestRemember(t *testing.T) {
 	var list []commit
 	const looks = 100_000
 	for i := range uint64(looks) {
-		list = remember(list, commit{i + 1, began.Add(time.Duration(i) * time.Second)})
+		list = appendCommit(list, commit{i + 1, began.Add(time.Duration(i) * time.Second)})
 	}
-	if len(list) > mostCommits {
+	if len(list) > maxCommits {
 		t.Errorf("%d moments are kept", len(list))
 	}
 	now := began.Add(looks * time.Second)
 	for _, lacked := range []uint64{1, looks / 2, looks - 5000, looks - 50} { // the first that a replica has not
-		at, lacks := lackedSince(list, lacked-1)
+		at, lacks := missingSince(list, lacked-1)
 		since := began.Add(time.Duration(lacked-1) * time.Second)
 		if off := at.Sub(since); !lacks || off < 0 || off > now.Sub(since)/8 {
 			t.Errorf("lacked for %v: off by %v", now.Sub(since), off)

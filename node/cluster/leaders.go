@@ -12,31 +12,30 @@ import (
 	"github.com/covey-mail/covey/replica"
 )
 
-// leaders gathers changes of leadership for the goroutine that tells of them: who
-// changes them must not wait.
-type leaders struct {
-	mu   sync.Mutex
-	news map[covey.ShardID]replica.Leadership
-	here map[covey.ShardID]covey.NodeID // as this node's own groups say
-	wake chan struct{}
+// leaderUpdates buffers leadership changes for followLeaders, so that the Raft loop never blocks.
+type leaderUpdates struct {
+	mu      sync.Mutex
+	pending map[covey.ShardID]replica.Leadership
+	local   map[covey.ShardID]covey.NodeID // according to this node's own replicas
+	wake    chan struct{}
 }
 
-func newLeaders() *leaders {
-	return &leaders{
-		news: make(map[covey.ShardID]replica.Leadership), here: make(map[covey.ShardID]covey.NodeID), wake: make(chan struct{}, 1),
+func newLeaderUpdates() *leaderUpdates {
+	return &leaderUpdates{
+		pending: make(map[covey.ShardID]replica.Leadership), local: make(map[covey.ShardID]covey.NodeID), wake: make(chan struct{}, 1),
 	}
 }
 
-// known reports whether a group of this node knows its leader.
-func (l *leaders) known(id covey.ShardID) bool {
+// known reports whether this node's replica of a group knows its leader.
+func (l *leaderUpdates) known(id covey.ShardID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.here[id] != 0
+	return l.local[id] != 0
 }
 
-func (l *leaders) put(news replica.Leadership) {
+func (l *leaderUpdates) put(update replica.Leadership) {
 	l.mu.Lock()
-	l.news[news.Group], l.here[news.Group] = news, news.Leader
+	l.pending[update.Group], l.local[update.Group] = update, update.Leader
 	l.mu.Unlock()
 	select {
 	case l.wake <- struct{}{}:
@@ -44,21 +43,21 @@ func (l *leaders) put(news replica.Leadership) {
 	}
 }
 
-func (l *leaders) take() map[covey.ShardID]replica.Leadership {
+func (l *leaderUpdates) take() map[covey.ShardID]replica.Leadership {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	news := l.news
-	l.news = make(map[covey.ShardID]replica.Leadership)
-	return news
+	update := l.pending
+	l.pending = make(map[covey.ShardID]replica.Leadership)
+	return update
 }
 
-// Led is replica.Config.Led.
-func (n *Member) Led(news replica.Leadership) {
-	n.table.Learn(news.Group, news.Term, news.Leader)
-	n.leaders.put(news)
+// Led implements replica.Config.Led.
+func (n *Member) Led(update replica.Leadership) {
+	n.table.Learn(update.Group, update.Term, update.Leader)
+	n.leaders.put(update)
 }
 
-// followLeaders passes on who leads: to the node, to the others, and to the reconciler.
+// followLeaders reports leadership changes to the node, to gossip and to the reconciler.
 func (n *Member) followLeaders(ctx context.Context) {
 	for {
 		select {
@@ -80,10 +79,9 @@ func (n *Member) followLeaders(ctx context.Context) {
 	}
 }
 
-// seekLeaders asks the other nodes who leads, if there are shards of which this
-// node reaches no leader. Gossip tells as well, and sooner; but it may be blocked
-// where the links are not, and what it says is only a hint.
-func (n *Member) seekLeaders(ctx context.Context) {
+// queryLeaders asks the other nodes for the leaders if some shard has no reachable leader. Gossip
+// is usually faster, but it is only a hint, and may be blocked while the peer links work.
+func (n *Member) queryLeaders(ctx context.Context) {
 	wanted, _ := n.directory.ShardMap()
 	missing := false
 	for id := range wanted {
@@ -94,19 +92,19 @@ func (n *Member) seekLeaders(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	var asked sync.WaitGroup
+	var requests sync.WaitGroup
 	for _, m := range n.directory.Nodes() {
 		if m.ID == n.folder.ID {
 			continue
 		}
-		asked.Go(func() {
+		requests.Go(func() {
 			b, err := n.links.Call(ctx, m.ID, MethodLeaders)
 			if err != nil {
-				return // another may know
+				return // another node may know
 			}
 			list, err := decodeLeaders(b)
 			if err != nil {
-				n.log.Warn("a node's word of leaders makes no sense", "from", m.ID.String(), "err", err)
+				n.log.Warn("invalid leader list from a peer", "from", m.ID.String(), "err", err)
 				return
 			}
 			for _, l := range list {
@@ -114,17 +112,17 @@ func (n *Member) seekLeaders(ctx context.Context) {
 			}
 		})
 	}
-	asked.Wait()
+	requests.Wait()
 }
 
-// A ledShard is a shard with its leader as a member of its group knows it.
+// A ledShard is a shard's leader as reported by one of its members.
 type ledShard struct {
 	shard covey.ShardID
 	term  uint64
 	node  covey.NodeID
 }
 
-// serveLeaders tells who leads the groups that this node is a member of.
+// serveLeaders returns the leaders of the groups that have a replica on this node.
 func (n *Member) serveLeaders(context.Context, covey.NodeID, []byte) ([]byte, error) {
 	var list []ledShard
 	for _, g := range n.host.Status() {
@@ -152,7 +150,7 @@ func decodeLeaders(b []byte) ([]ledShard, error) {
 		shard := r.Uint()
 		list[i] = ledShard{covey.ShardID(shard), r.Uint(), covey.NodeID(r.Uint())}
 		if shard > folder.MaxShards || list[i].node == 0 {
-			r.Fail("leader of a shard")
+			r.Fail("shard leader")
 		}
 	}
 	return list, r.End()

@@ -15,8 +15,8 @@ func FuzzLeaders(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, err := decodeLeaders(encodeLeaders(list))
-		if d := cmp.Diff(list, again, cmp.AllowUnexported(ledShard{})); d != "" || err != nil {
+		retryInterval, err := decodeLeaders(encodeLeaders(list))
+		if d := cmp.Diff(list, retryInterval, cmp.AllowUnexported(ledShard{})); d != "" || err != nil {
 			t.Errorf("(-want +got), error %v:\n%s", err, d)
 		}
 	})

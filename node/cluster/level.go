@@ -9,8 +9,8 @@ import (
 	"github.com/covey-mail/covey/directory"
 )
 
-// raiseLevel lets the cluster use what all its members understand, if this node
-// leads the directory.
+// raiseLevel raises the cluster level to the highest that all members support, if this node leads
+// the directory.
 func (n *Member) raiseLevel(ctx context.Context) {
 	if leader, _ := n.table.Known(covey.DirectoryShard); leader != n.folder.ID || n.directory.Level() >= directory.Level {
 		return
@@ -19,6 +19,6 @@ func (n *Member) raiseLevel(ctx context.Context) {
 	defer cancel()
 	err := n.directory.RaiseLevel(ctx)
 	if err != nil && !errors.Is(err, covey.Unavailable) && ctx.Err() == nil {
-		n.log.Warn("could not raise the level of the cluster", "err", err)
+		n.log.Warn("could not raise the cluster level", "err", err)
 	}
 }

@@ -25,41 +25,41 @@ import (
 	"github.com/covey-mail/covey/node/route"
 )
 
-// A Config says who a node is for the others, and how it finds them. All but the lists
-// of addresses, and what has a meaning when it is empty, is required.
+// A Config describes this node to its peers and specifies how to find them. Fields are required
+// unless they are address lists or document a meaning for the zero value.
 type Config struct {
 	Folder *folder.Folder
-	Table  *route.Table // who leads, as far as known
+	Table  *route.Table // the known leaders
 
-	Version   string // of the program
-	Level     uint32 // what the program understands: see directory.Level
+	Version   string // of the binary
+	Level     uint32 // highest cluster level supported; see directory.Level
 	Zone      string
-	Advertise string // the host at which others reach this one; empty: found out
+	Advertise string // host at which other nodes reach this one; empty: detected
 
-	// Addresses to listen on. A node without them has no links and stays alone.
+	// Listen addresses. Without them the node is standalone.
 	Peer, Gossip []string
 
-	SecretFile       string   // empty: in the folder
-	Join             []string // peer addresses of nodes
-	Init             bool     // make the cluster with the nodes in Join, if this is the first of them
-	Shards           int      // of a cluster that this node makes
+	SecretFile       string   // empty: in the data directory
+	Join             []string // peer addresses of other nodes
+	Init             bool     // create the cluster if this node is the first in Join
+	Shards           int      // number of shards if this node creates the cluster
 	AcceptOlderDisks bool
 
-	// The network; Dial and Transport may be nil for the real one.
+	// Network access. Dial and Transport may be nil to use the real network.
 	Dial      func(ctx context.Context, addr string) (net.Conn, error)
 	Transport func(covey.NodeID) membership.Transport // for gossip
 	Lookup    func(ctx context.Context, network, host string) ([]netip.Addr, error)
-	Outbound  func(toward string) string // this node's address for another, or for the world
+	Outbound  func(toward string) string // returns the local address used to reach a host, or the Internet
 
 	Logger  *slog.Logger
 	Metrics *prometheus.Registry
 }
 
-// alone reports whether the node has no links to others.
+// alone reports whether the node is standalone.
 func (c *Config) alone() bool { return len(c.Peer) == 0 }
 
-// Links are what a node knows of the others, and its connections to them. Those of a
-// node alone lead nowhere: nobody is a member, and nobody is called.
+// Links holds a node's connections to its peers and what it knows about them. On a standalone node
+// it has no peers and makes no calls.
 type Links struct {
 	*peer.Net
 	cfg           Config
@@ -70,18 +70,18 @@ type Links struct {
 	listeners     []net.Listener
 	serving       sync.WaitGroup
 	directory     atomic.Pointer[directory.Service] // nil until SetDirectory
-	gossip        atomic.Pointer[membership.Gossip] // nil while this node does not gossip
-	news          Gossip                            // set by StartGossip, as is the next
+	gossip        atomic.Pointer[membership.Gossip] // nil while gossip is not running
+	callbacks     Gossip                            // set by StartGossip, like gossipMetrics
 	gossipMetrics *membership.Metrics
-	meetings      *meetings
+	discovery     *discovery
 	leaving       chan struct{} // closed by Leave
-	removal       atomic.Bool   // a member said that this node is none any more
+	removal       atomic.Bool   // a member reported that this node was removed
 	restoring     atomic.Bool   // this node's copy of the directory is being restored
-	rooms         rooms
+	diskStates    diskStates
 
-	mu      sync.Mutex                  // guards what follows
-	boot    map[covey.NodeID]bootNode   // named by a member, for as long as the directory here does not know them
-	putBack map[covey.NodeID]staleStamp // nodes whose last connection showed an outdated stamp
+	mu          sync.Mutex                  // guards the following
+	boot        map[covey.NodeID]bootNode   // members reported by peers and not yet in the local directory
+	staleStamps map[covey.NodeID]staleStamp // nodes whose last connection showed an outdated stamp
 }
 
 type bootNode struct {
@@ -89,16 +89,16 @@ type bootNode struct {
 	addr string
 }
 
-// Open opens the peer port and begins to answer there. A node that is in no cluster yet
-// answers only what others ask to find out.
+// Open opens the peer port and starts serving it. Until the node belongs to a cluster, it answers
+// only discovery and join requests.
 func Open(cfg Config) (l *Links, err error) {
 	l = &Links{
-		cfg: cfg, log: cfg.Logger.With("component", "node"), started: time.Now(), meetings: newMeetings(), leaving: make(chan struct{}),
-		boot: make(map[covey.NodeID]bootNode), putBack: make(map[covey.NodeID]staleStamp),
+		cfg: cfg, log: cfg.Logger.With("component", "node"), started: time.Now(), discovery: newDiscovery(), leaving: make(chan struct{}),
+		boot: make(map[covey.NodeID]bootNode), staleStamps: make(map[covey.NodeID]staleStamp),
 	}
 	if cfg.AcceptOlderDisks {
-		// A restored node would otherwise count its starts again, and reuse delivery IDs that
-		// newer copies of the shards remember: they would take new mail for duplicates.
+		// A restored node would otherwise repeat boot numbers, and so reuse delivery IDs that newer
+		// copies of the shards remember. They would drop new mail as duplicates.
 		if err := cfg.Folder.AdvanceBoot(uint64(max(time.Now().UnixMilli(), 0))); err != nil {
 			return nil, err
 		}
@@ -113,7 +113,7 @@ func Open(cfg Config) (l *Links, err error) {
 	m := peer.NewMetrics()
 	cfg.Metrics.MustRegister(m.Collectors()...)
 	l.Net, err = peer.New(peer.Config{
-		Node: cfg.Folder.ID, Key: l.key, Secrets: secrets, Pin: l.pin, Addr: l.addr, Stamp: cfg.Folder.Stamp(), Believe: l.believe,
+		Node: cfg.Folder.ID, Key: l.key, Secrets: secrets, Pin: l.pin, Addr: l.addr, Stamp: cfg.Folder.Stamp(), Believe: l.verifyStamp,
 		Dial: cfg.Dial, Logger: cfg.Logger, Metrics: m,
 	})
 	if err != nil {
@@ -142,20 +142,20 @@ func (l *Links) listen() error {
 	for _, ln := range l.listeners {
 		l.serving.Go(func() {
 			if err := l.Serve(ln); err != nil {
-				l.log.Error("listener ended", "service", "peer", "address", ln.Addr().String(), "err", err)
+				l.log.Error("listener stopped", "service", "peer", "address", ln.Addr().String(), "err", err)
 			}
 		})
 	}
 	return nil
 }
 
-// SetDirectory says where the members of the cluster are known from now on.
+// SetDirectory sets the directory in which cluster members are looked up.
 func (l *Links) SetDirectory(d *directory.Service) { l.directory.Store(d) }
 
-// Key returns the key by which others know this node.
+// Key returns this node's public key.
 func (l *Links) Key() ed25519.PublicKey { return l.key.Public().(ed25519.PublicKey) }
 
-// port returns the port that other nodes dial, 0 if none can.
+// port returns the peer port, or 0 on a standalone node.
 func (l *Links) port() int {
 	if len(l.listeners) == 0 {
 		return 0
@@ -163,7 +163,7 @@ func (l *Links) port() int {
 	return l.listeners[0].Addr().(*net.TCPAddr).Port
 }
 
-// pin is peer.Config.Pin.
+// pin implements peer.Config.Pin.
 func (l *Links) pin(id covey.NodeID) (ed25519.PublicKey, bool) {
 	if l.cfg.alone() {
 		return nil, false
@@ -182,8 +182,9 @@ func (l *Links) pin(id covey.NodeID) (ed25519.PublicKey, bool) {
 	return b.key, ok
 }
 
-// pending reports whether a node that pin does not know may still be a member: the
-// directory here is not open yet, or may be behind. A removed node is known to it.
+// pending reports whether a node unknown to pin may still be a member, because the local directory
+// is not open yet or may be behind. The directory remembers removed nodes, so those are not
+// pending.
 func (l *Links) pending(id covey.NodeID) bool {
 	d := l.directory.Load()
 	if d == nil {
@@ -193,17 +194,16 @@ func (l *Links) pending(id covey.NodeID) bool {
 	return !known && !l.cfg.alone()
 }
 
-// isMember reports whether whoever answered at an address, or called from one, is the
-// member of this cluster that it says.
+// isMember reports whether a remote node is a member and has that member's key.
 func (l *Links) isMember(r peer.Remote) bool {
 	key, ok := l.pin(r.Node)
 	return ok && key.Equal(r.Key)
 }
 
-// addr is peer.Config.Addr. Where a node was met a moment ago is surest; what a living
-// one gossips is newer than what the directory has.
+// addr implements peer.Config.Addr. It prefers a recently discovered address, then the one gossiped
+// by a live node, then the directory's.
 func (l *Links) addr(id covey.NodeID) (string, bool) {
-	if at, ok := l.meetings.with(id); ok {
+	if at, ok := l.discovery.recent(id); ok {
 		return at.peer, true
 	}
 	if g := l.gossip.Load(); g != nil {
@@ -222,7 +222,7 @@ func (l *Links) addr(id covey.NodeID) (string, bool) {
 	return b.addr, ok
 }
 
-// members returns the members of the cluster, each with its address as far as known.
+// members returns the cluster's members with their best known addresses.
 func (l *Links) members(d *directory.Service) (nodes []joinNode) {
 	for _, m := range d.Nodes() {
 		at, _ := l.addr(m.ID)
@@ -231,8 +231,8 @@ func (l *Links) members(d *directory.Service) (nodes []joinNode) {
 	return nodes
 }
 
-// learn takes in nodes that a member told of. They count until the directory here
-// knows them: it may have been away when they joined, and one of them may lead it now.
+// learn records members reported by a peer, for use until the local directory has them. They may
+// have joined while this node was down, and one of them may now lead the directory.
 func (l *Links) learn(nodes []joinNode) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -241,39 +241,38 @@ func (l *Links) learn(nodes []joinNode) {
 	}
 }
 
-// learnFrom takes in what the member said that let this node join. It is reached where
-// it answered, whatever address it says that it has.
+// learnFrom records the members listed in a join reply. The replying node is contacted at the
+// address where it answered, whatever address it advertises.
 func (l *Links) learnFrom(by peer.Remote, nodes []joinNode) {
 	l.learn(nodes)
 	if l.isMember(by) {
-		l.meetings.note(by.Node, meeting{peer: by.Addr, at: time.Now()})
+		l.discovery.record(by.Node, sighting{peer: by.Addr, at: time.Now()})
 	}
 }
 
-// Leave tells the others that this node goes, so that nobody waits for it. It is called
-// once.
+// Leave announces that this node is shutting down, so that others do not wait for it. It may be
+// called only once.
 func (l *Links) Leave(ctx context.Context) {
 	close(l.leaving)
 	if g := l.gossip.Load(); g != nil {
-		_ = g.Leave(ctx) // they find out by themselves
+		_ = g.Leave(ctx) // on failure, the others detect it themselves
 	}
 }
 
-// Close breaks all connections and waits for what runs on them. It may be called again.
+// Close closes all connections and waits for their handlers. It is idempotent.
 func (l *Links) Close() {
 	if g := l.gossip.Load(); g != nil {
-		_ = g.Close() // nothing is left to say
+		_ = g.Close()
 	}
 	l.Net.Close()
 	for _, ln := range l.listeners {
-		_ = ln.Close() // Serve may not have begun
+		_ = ln.Close() // Serve may not have started
 	}
 	l.serving.Wait()
 }
 
-// advertised returns the host:port at which other nodes reach a port of this one.
-// toward is the address of a node that is to, if one is known: the interface that
-// leads there is a good guess.
+// advertised returns the host:port at which other nodes reach a local port. If no host is
+// configured, it uses the interface that routes to toward, the address of a peer if one is known.
 func (l *Links) advertised(port int, listen []string, toward string) string {
 	if port == 0 {
 		return ""
@@ -292,7 +291,7 @@ func (l *Links) advertised(port int, listen []string, toward string) string {
 	return net.JoinHostPort(host, strconv.Itoa(port))
 }
 
-// Info is what this node says of itself to the directory.
+// Info returns this node's entry for the directory.
 func (l *Links) Info() directory.NodeInfo {
 	toward := ""
 	if i := slices.IndexFunc(l.joinAddrs(), func(a string) bool { return a != "" }); i >= 0 {
@@ -305,11 +304,11 @@ func (l *Links) Info() directory.NodeInfo {
 	}
 }
 
-// clipVersion bounds a version to what the directory takes.
+// clipVersion truncates a version to the length that the directory accepts.
 func clipVersion(v string) string { return v[:min(len(v), 64)] }
 
-// believe is peer.Config.Believe.
-func (l *Links) believe(id covey.NodeID, has covey.DiskStamp) error {
+// verifyStamp implements peer.Config.Believe.
+func (l *Links) verifyStamp(id covey.NodeID, has covey.DiskStamp) error {
 	d := l.directory.Load()
 	if d == nil || l.cfg.AcceptOlderDisks {
 		return nil
@@ -318,26 +317,26 @@ func (l *Links) believe(id covey.NodeID, has covey.DiskStamp) error {
 	if err == nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		delete(l.putBack, id)
+		delete(l.staleStamps, id)
 		return nil
 	}
-	if m, _ := d.Node(id); !l.judgeStale(id, has, m.Stamp, time.Now()) {
-		return covey.Errorf(covey.Unavailable, "node %s showed the previous stamp of its disk, which may have changed during the handshake: connect again", id)
+	if m, _ := d.Node(id); !l.recordStaleStamp(id, has, m.Stamp, time.Now()) {
+		return covey.Errorf(covey.Unavailable, "node %s presented its previous disk stamp, which may have changed during the handshake: connect again", id)
 	}
 	return err
 }
 
-// Refused reports since when a node is not believed because its disk was put back.
+// Refused reports whether a node is rejected for running on an outdated disk copy, and since when.
 func (l *Links) Refused(id covey.NodeID) (since time.Time, refused bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if s := l.putBack[id]; s.refused {
+	if s := l.staleStamps[id]; s.refused {
 		return s.since, true
 	}
 	return time.Time{}, false
 }
 
-// known returns the members of the cluster, and the nodes that others have named as members.
+// known returns the members in the directory and those reported by peers.
 func (l *Links) known() (ids []covey.NodeID) {
 	for _, m := range l.directory.Load().Nodes() {
 		ids = append(ids, m.ID)

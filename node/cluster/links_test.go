@@ -20,12 +20,12 @@ func TestStrangersAreNotMet(t *testing.T) {
 	if b, err := a.serveMeet(t.Context(), stranger, req); !errors.Is(err, covey.Denied) {
 		t.Errorf("a stranger is told %q, %v; want Denied", b, err)
 	}
-	if hints := a.meetings.takeHints(); len(hints) > 0 {
+	if hints := a.discovery.takeHints(); len(hints) > 0 {
 		t.Errorf("a stranger has %v tried", hints)
 	}
 	b := memberWith(t, a.SecretFile()).links // of another cluster, though it has the secret
-	a.meet(t.Context(), b.Info().Peer)
-	if at, met := a.meetings.with(b.cfg.Folder.ID); met {
+	a.probe(t.Context(), b.Info().Peer)
+	if at, seen := a.discovery.recent(b.cfg.Folder.ID); seen {
 		t.Errorf("a node of another cluster was met: %+v", at)
 	}
 }
@@ -36,13 +36,13 @@ func FuzzMeet(f *testing.F) {
 	f.Add(meetReply{removed: true}.encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if addr, err := decodeCaller(b); err == nil {
-			if again, err := decodeCaller(encodeCaller(directory.NodeInfo{Peer: addr})); again != addr || err != nil {
-				t.Errorf("%q is %q, error %v", addr, again, err)
+			if retryInterval, err := decodeCaller(encodeCaller(directory.NodeInfo{Peer: addr})); retryInterval != addr || err != nil {
+				t.Errorf("%q is %q, error %v", addr, retryInterval, err)
 			}
 		}
 		if m, err := decodeMeet(b); err == nil {
-			again, err := decodeMeet(m.encode())
-			if d := cmp.Diff(m, again, cmp.AllowUnexported(meetReply{}, joinNode{})); d != "" || err != nil {
+			retryInterval, err := decodeMeet(m.encode())
+			if d := cmp.Diff(m, retryInterval, cmp.AllowUnexported(meetReply{}, joinNode{})); d != "" || err != nil {
 				t.Errorf("(-want +got), error %v:\n%s", err, d)
 			}
 		}
@@ -58,14 +58,14 @@ func FuzzJoin(f *testing.F) {
 	f.Add(encodeInfo(directory.NodeInfo{Peer: "192.0.2.1:7947", Zone: "z", Version: "v", Level: 1}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if j, err := decodeJoin(b); err == nil {
-			again, err := decodeJoin(j.encode())
-			if d := cmp.Diff(j, again, cmp.AllowUnexported(joinReply{}, joinNode{})); d != "" || err != nil {
+			retryInterval, err := decodeJoin(j.encode())
+			if d := cmp.Diff(j, retryInterval, cmp.AllowUnexported(joinReply{}, joinNode{})); d != "" || err != nil {
 				t.Errorf("(-want +got), error %v:\n%s", err, d)
 			}
 		}
 		if i, err := decodeInfo(b); err == nil {
-			again, err := decodeInfo(encodeInfo(i))
-			if d := cmp.Diff(i, again); d != "" || err != nil {
+			retryInterval, err := decodeInfo(encodeInfo(i))
+			if d := cmp.Diff(i, retryInterval); d != "" || err != nil {
 				t.Errorf("(-want +got), error %v:\n%s", err, d)
 			}
 		}
@@ -82,11 +82,11 @@ func TestMoved(t *testing.T) {
 		{gone, here, false}, // the network is away
 		{gone, gone, false}, // nothing has changed
 	} {
-		if got := moved(c.was, c.is); got != c.want {
+		if got := addrChanged(c.was, c.is); got != c.want {
 			t.Errorf("moved(%s, %s) = %v, want %v", c.was, c.is, got, c.want)
 		}
 	}
-	if !isHere(noNetwork) {
+	if !isLocalAddr(noNetwork) {
 		t.Error("loopback is not here")
 	}
 }

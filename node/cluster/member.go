@@ -1,9 +1,9 @@
-// Package cluster makes a node part of a cluster: it finds the others and is found
-// (Links), keeps the replicas that the shard map wants here (Replicas), and takes its part
-// in leading, watching and moving shards (Member). What must be right is in Raft's log and
-// in the directory; what nodes tell each other beside that is a hint.
+// Package cluster connects a node to its cluster. Links finds and talks to the other nodes,
+// Replicas holds the replicas that the shard map assigns to this node, and Member does this node's
+// share of leading, monitoring and moving shards. The Raft logs and the directory are
+// authoritative; anything else that nodes tell each other is a hint.
 //
-// A node alone has the same parts. Its links lead nowhere.
+// A standalone node uses the same components, without peers.
 package cluster
 
 import (
@@ -26,7 +26,7 @@ import (
 	"github.com/covey-mail/covey/replica"
 )
 
-// A MemberConfig is what a Member works with. All of it is required.
+// A MemberConfig holds a Member's dependencies. All fields are required.
 type MemberConfig struct {
 	Folder    *folder.Folder
 	Links     *Links
@@ -37,18 +37,17 @@ type MemberConfig struct {
 	Table     *route.Table
 	Quota     *quota.Board
 
-	Load    func() membership.Load // of this node, for the others to know
+	Load    func() membership.Load // this node's load, for gossip
 	Stopped <-chan struct{}        // closed when Host has stopped
 
-	// LeaderChanged is called when a shard has another leader, or the same in another
-	// term. One call ends before the next.
+	// LeaderChanged is called when a shard's leader or term changes. Calls do not overlap.
 	LeaderChanged func(replica.Leadership)
 
 	Logger  *slog.Logger
 	Metrics *prometheus.Registry
 }
 
-// A Member is this node's part in the running of its cluster.
+// A Member runs this node's background work for the cluster.
 type Member struct {
 	cfg       MemberConfig
 	log       *slog.Logger
@@ -59,48 +58,48 @@ type Member struct {
 	directory *directory.Service
 	table     *route.Table
 
-	leaders    *leaders
+	leaders    *leaderUpdates
 	reconciler *reconcile.Reconciler
 	comparer   *compare.Comparer
-	fitness    fitness
+	readiness  readiness
 	lags       lags
 	pings      pings
-	lookSoon   chan struct{}
+	wake       chan struct{}
 	stamps     stamps
-	founder    bool // this start creates the cluster
+	founder    bool // this run creates the cluster
 	givenUp    givenUp
 	accountIDs accountIDs
 
-	work sync.WaitGroup
-	ctx  context.Context // ends work
-	end  context.CancelFunc
+	work   sync.WaitGroup
+	ctx    context.Context // cancels work
+	cancel context.CancelFunc
 }
 
-// NewMember returns a Member that does nothing yet. It is called before the host runs.
+// NewMember returns a Member without starting it. Call it before the host runs.
 func NewMember(cfg MemberConfig) *Member {
 	n := &Member{
 		cfg: cfg, log: cfg.Logger.With("component", "node"), folder: cfg.Folder, links: cfg.Links, host: cfg.Host, replicas: cfg.Replicas,
-		directory: cfg.Directory, table: cfg.Table, leaders: newLeaders(), lookSoon: make(chan struct{}, 1),
+		directory: cfg.Directory, table: cfg.Table, leaders: newLeaderUpdates(), wake: make(chan struct{}, 1),
 	}
-	n.ctx, n.end = context.WithCancel(context.Background())
+	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.founder = n.folder.Self.Founding
 	n.stamps.own.Store(new(n.folder.Stamp()))
 	if n.restores() {
 		n.host.BeginRestore()
 	}
-	if !n.links.cfg.alone() { // otherwise the directory and the shards are always of the same moment
+	if !n.links.cfg.alone() { // on a standalone node the directory and shards always have the same age
 		n.directory.BeforeNewAccounts(n.checkAccountIDs)
 	}
 	n.comparer = n.newComparer()
-	n.countLags()
+	n.registerLagMetric()
 	n.reconciler = reconcile.New(reconcile.Config{
 		Self: n.folder.ID, Directory: n.directory, Groups: ledGroups{n}, Gossip: n.links, Logger: cfg.Logger,
 	})
 	return n
 }
 
-// Answer begins to answer the other nodes. What they say reaches the host, and what that
-// calls may need the Member already.
+// Answer registers the handlers for peer requests. It is separate from NewMember because peer
+// messages reach the host, whose callbacks need the Member.
 func (n *Member) Answer() {
 	n.links.HandlePost(KindRaft, n.receive)
 	n.links.Handle(MethodFetch, n.serveFetch)
@@ -117,8 +116,8 @@ func (n *Member) Answer() {
 	n.links.Handle(MethodHighestAccounts, n.serveHighestAccounts)
 }
 
-// Seek begins to look for nodes that are not where they were, which may be all others: an
-// election waits for them. In a restore it also waits for their reports.
+// Seek starts looking for peers whose addresses have changed, since elections need them. During a
+// restore it also starts collecting their reports.
 func (n *Member) Seek() {
 	n.work.Go(func() { n.links.Seek(n.ctx) })
 	if n.restores() {
@@ -126,7 +125,7 @@ func (n *Member) Seek() {
 	}
 }
 
-// StartGossip begins to gossip.
+// StartGossip starts gossiping.
 func (n *Member) StartGossip(ctx context.Context) error {
 	err := n.links.StartGossip(ctx, Gossip{Changed: n.LookSoon, Leader: n.gossipedLeader})
 	if err == nil {
@@ -135,8 +134,7 @@ func (n *Member) StartGossip(ctx context.Context) error {
 	return err
 }
 
-// Start begins to take part in the running of the cluster. ctx bounds the first look at
-// whether clients may be sent here.
+// Start starts the background work. ctx limits the first readiness check.
 func (n *Member) Start(ctx context.Context) {
 	n.work.Go(func() { n.followLeaders(n.ctx) })
 	n.work.Go(func() { n.reconciler.Run(n.ctx) })
@@ -144,62 +142,60 @@ func (n *Member) Start(ctx context.Context) {
 	n.work.Go(func() { n.cfg.Quota.Run(n.ctx) })
 	n.work.Go(func() { n.links.WatchSecrets(n.ctx) })
 	n.directory.Watch(func(directory.Event) { n.LookSoon() })
-	n.work.Go(func() { n.tend(n.ctx) })
-	n.startFitness(ctx)
+	n.work.Go(func() { n.syncLoop(n.ctx) })
+	n.startReadiness(ctx)
 }
 
-// Leave hands over what this node leads and has the others know that it goes, so that
-// nobody waits for it.
+// Leave announces that this node is shutting down and transfers its leaderships.
 func (n *Member) Leave(ctx context.Context) {
 	n.links.Leave(ctx)
 	n.Stop()
-	n.handOver(ctx)
+	n.transferLeaderships(ctx)
 }
 
-// Stop ends what the Member does by itself.
+// Stop stops the background work and waits for it.
 func (n *Member) Stop() {
-	n.end()
+	n.cancel()
 	n.work.Wait()
 }
 
-// tendEvery is how often a node looks whether it is as the directory wants it,
-// when nothing tells it to.
-const tendEvery = time.Second
+// syncInterval is how often a node compares itself with the directory when there are no events.
+const syncInterval = time.Second
 
-// LookSoon asks for a look soon. It does not block.
+// LookSoon triggers a sync with the directory. It does not block.
 func (n *Member) LookSoon() {
 	select {
-	case n.lookSoon <- struct{}{}:
+	case n.wake <- struct{}{}:
 	default:
 	}
 }
 
-// tend keeps this node as the directory wants it, until ctx ends.
-func (n *Member) tend(ctx context.Context) {
+// syncLoop keeps this node in line with the directory until ctx ends.
+func (n *Member) syncLoop(ctx context.Context) {
 	w := newWatchers(n)
-	defer w.done.Wait() // they end with ctx
-	tick := time.NewTicker(tendEvery)
+	defer w.done.Wait() // the watchers exit when ctx ends
+	tick := time.NewTicker(syncInterval)
 	defer tick.Stop()
 	for {
-		n.tendOnce(ctx, w)
+		n.syncOnce(ctx, w)
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-		case <-n.lookSoon:
+		case <-n.wake:
 		}
 	}
 }
 
-func (n *Member) tendOnce(ctx context.Context, w *watchers) {
+func (n *Member) syncOnce(ctx context.Context, w *watchers) {
 	wanted, _ := n.directory.ShardMap()
 	for id, voters := range wanted {
 		n.table.SetVoters(id, voters)
 	}
-	n.introduce(ctx)
+	n.updateNodeInfo(ctx)
 	n.raiseLevel(ctx)
 	n.stampDisk(ctx)
-	n.tendGroups(ctx)
+	n.syncReplicas(ctx)
 	n.links.Recheck()
 	members := n.directory.Nodes()
 	ids := make([]covey.NodeID, len(members))
@@ -207,19 +203,19 @@ func (n *Member) tendOnce(ctx context.Context, w *watchers) {
 		ids[i] = m.ID
 	}
 	w.watch(ctx, ids)
-	n.seekLeaders(ctx)
+	n.queryLeaders(ctx)
 	if g := n.links.gossip.Load(); g != nil {
-		n.relearn(g.Leaders())
+		n.refreshLeaders(g.Leaders())
 		g.SetLoad(n.cfg.Load())
-		w.forgetStrangers(g, ids)
+		w.forgetNonMembers(g, ids)
 	}
 	n.reconciler.Kick()
 }
 
-// relearn takes from this node's own groups, and from gossip, who leads: both tell
-// what is new, and that may have come when the directory did not have the leader yet,
-// or a group here was still believed to know better.
-func (n *Member) relearn(gossiped map[covey.ShardID]membership.Leader) {
+// refreshLeaders reloads the leaders from this node's groups and from gossip. Both report only
+// changes, and a change may have been ignored because the directory did not know the leader yet, or
+// because a local group took precedence.
+func (n *Member) refreshLeaders(gossiped map[covey.ShardID]membership.Leader) {
 	for _, g := range n.host.Status() {
 		if g.Leader != 0 {
 			n.table.Learn(g.Group, g.Term, g.Leader)
@@ -230,8 +226,8 @@ func (n *Member) relearn(gossiped map[covey.ShardID]membership.Leader) {
 	}
 }
 
-// gossipedLeader takes in what gossip says of a leader. Of its own groups a node knows
-// better, and a node that is no member of the cluster leads nothing.
+// gossipedLeader handles a leader learned by gossip. It ignores non-members, and shards whose local
+// replica already knows its leader.
 func (n *Member) gossipedLeader(l membership.Leader) {
 	if l.Node == n.folder.ID || !l.Quorum || n.leaders.known(l.Shard) {
 		return
@@ -241,9 +237,8 @@ func (n *Member) gossipedLeader(l membership.Leader) {
 	}
 }
 
-// introduce tells the directory what this node says of itself, if it says
-// something else than the directory has.
-func (n *Member) introduce(ctx context.Context) {
+// updateNodeInfo updates this node's directory entry if it has changed.
+func (n *Member) updateNodeInfo(ctx context.Context) {
 	me, ok := n.directory.Node(n.folder.ID)
 	info := n.links.Info()
 	if !ok || me.State == directory.Removed || me.NodeInfo == info {
@@ -252,6 +247,6 @@ func (n *Member) introduce(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	if err := n.directory.UpdateNode(ctx, n.folder.ID, info); err != nil && !errors.Is(err, covey.Unavailable) && ctx.Err() == nil {
-		n.log.Warn("could not tell the cluster of this node's address", "err", err)
+		n.log.Warn("could not update this node's address in the directory", "err", err)
 	}
 }

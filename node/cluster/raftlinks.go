@@ -9,19 +9,19 @@ import (
 	"github.com/covey-mail/covey/replica"
 )
 
-// raftLinks carries the messages of this node's groups: one frame a peer for all
-// groups, or a few where there is much.
+// raftLinks implements replica.Transport. It sends the messages of all groups to a peer in as few
+// frames as possible.
 type raftLinks struct{ net *peer.Net }
 
-// Raft returns what carries the messages of this node's groups.
+// Raft returns the transport for this node's Raft groups.
 func (l *Links) Raft() replica.Transport { return raftLinks{l.Net} }
 
-// Propose brings a command to the leader of a shard: see route.Config.Call.
+// Propose sends a command to a shard's leader; see route.Config.Call.
 func (l *Links) Propose(ctx context.Context, to covey.NodeID, request ...[]byte) ([]byte, error) {
 	return l.Call(ctx, to, MethodPropose, request...)
 }
 
-// Send implements replica.Transport. What cannot be sent is lost, as on a network.
+// Send implements replica.Transport. Messages that cannot be sent are dropped.
 func (r raftLinks) Send(to covey.NodeID, messages []replica.Message) {
 	var urgent []replica.Message
 	messages = slices.DeleteFunc(messages, func(m replica.Message) bool {
@@ -50,7 +50,7 @@ func (r raftLinks) Fetch(ctx context.Context, from covey.NodeID, req replica.Sna
 	return r.net.Call(ctx, from, MethodFetch, replica.AppendSnapshotRequest(nil, req))
 }
 
-// serveFetch answers Fetch on the node that offers the copy.
+// serveFetch handles MethodFetch on the node that offered the snapshot.
 func (n *Member) serveFetch(_ context.Context, from covey.NodeID, request []byte) ([]byte, error) {
 	req, err := replica.ParseSnapshotRequest(request)
 	if err != nil {
@@ -59,13 +59,12 @@ func (n *Member) serveFetch(_ context.Context, from covey.NodeID, request []byte
 	return n.host.ServeSnapshot(from, req)
 }
 
-// receive hands the messages of a frame to the host. What makes no sense is
-// dropped; the peer has proved who it is, so it is a fault of a program and not an
-// attack.
+// receive passes a frame's messages to the host. It drops a malformed frame: the peer is
+// authenticated, so this is a bug and not an attack.
 func (n *Member) receive(from covey.NodeID, frame []byte) {
 	messages, err := replica.ParseMessages(frame)
 	if err != nil {
-		n.log.Warn("messages of Raft make no sense", "from", from.String(), "err", err)
+		n.log.Warn("invalid Raft messages from a peer", "from", from.String(), "err", err)
 		return
 	}
 	n.host.Step(from, messages)

@@ -12,34 +12,32 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// FetchPart gets a part of a body from the first of the other replicas that has it
-// whole.
+// FetchPart fetches part of a body from the first other replica that has an intact copy.
 func (n *Member) FetchPart(ctx context.Context, id covey.ShardID, p storage.Part) ([]byte, error) {
-	why := errors.New("it has none")
+	lastErr := errors.New("there are no other replicas")
 	for _, from := range n.otherReplicas(id) {
-		b, err := n.askPart(ctx, from, partRequest{id, p.Body, p.N})
+		b, err := n.fetchPart(ctx, from, partRequest{id, p.Body, p.N})
 		if err == nil && p.Matches(b) {
 			return b, nil
 		}
 		if err == nil {
-			err = covey.Errorf(covey.Corrupt, "node %s sent %d octets that do not match", from, len(b))
+			err = covey.Errorf(covey.Corrupt, "node %s sent %d bytes with the wrong checksum", from, len(b))
 		}
-		why = err
+		lastErr = err
 	}
-	return nil, covey.Errorf(covey.Unavailable, "no other replica of shard %d has it: %v", id, why)
+	return nil, covey.Errorf(covey.Unavailable, "no other replica of shard %d has an intact copy: %v", id, lastErr)
 }
 
-// bodyTime bounds the question to one replica.
-const bodyTime = 5 * time.Second
+// partTimeout limits the request to one replica.
+const partTimeout = 5 * time.Second
 
-func (n *Member) askPart(ctx context.Context, from covey.NodeID, req partRequest) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, bodyTime)
+func (n *Member) fetchPart(ctx context.Context, from covey.NodeID, req partRequest) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, partTimeout)
 	defer cancel()
 	return n.links.Call(ctx, from, MethodPart, req.encode())
 }
 
-// otherReplicas returns the nodes that have a replica of a shard, beside this one,
-// the leader first.
+// otherReplicas returns the other nodes that have a replica of a shard, leader first.
 func (n *Member) otherReplicas(id covey.ShardID) []covey.NodeID {
 	for _, g := range n.host.Status() {
 		if g.Group != id {
@@ -53,7 +51,7 @@ func (n *Member) otherReplicas(id covey.ShardID) []covey.NodeID {
 	return nil
 }
 
-// A partRequest asks a node for part of a body as it has it.
+// A partRequest requests one part of a body from a node's local replica.
 type partRequest struct {
 	shard covey.ShardID
 	body  covey.BodyID
@@ -70,12 +68,12 @@ func decodePart(b []byte) (partRequest, error) {
 	r := wire.NewReader(b)
 	shard, body, n := r.Uint(), r.Uint(), r.Uint()
 	if shard > folder.MaxShards || n >= storage.MaxChunks {
-		r.Fail("part of a body")
+		r.Fail("body part")
 	}
 	return partRequest{covey.ShardID(shard), covey.BodyID(body), int(n)}, r.End()
 }
 
-// servePart answers askPart.
+// servePart handles MethodPart.
 func (n *Member) servePart(_ context.Context, _ covey.NodeID, b []byte) ([]byte, error) {
 	p, err := decodePart(b)
 	if err != nil {

@@ -17,12 +17,12 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// A ReplicasConfig is what Replicas need. All of it is required, but for VFS and Fits.
+// A ReplicasConfig configures Replicas. VFS, Fits and the cache sizes are optional.
 type ReplicasConfig struct {
 	Folder  *folder.Folder
 	Log     *seglog.Log
 	Host    *replica.Host
-	VFS     string // SQLite's name for the folder's file system
+	VFS     string // SQLite VFS name for the data directory's file system
 	Changed func(covey.ShardID, covey.AccountID, covey.MailboxID)
 	Fits    func(bytes int64) bool // storage.Config.Fits
 	Logger  *slog.Logger
@@ -32,8 +32,8 @@ type ReplicasConfig struct {
 	Mailboxes  int
 }
 
-// Replicas are the mailbox shards that have a replica on this node. They come and go
-// while it runs; looking one up takes no lock.
+// Replicas holds the mailbox shards that have a replica on this node. The set changes at run time;
+// lookups are lock-free.
 type Replicas struct {
 	cfg      ReplicasConfig
 	changing sync.Mutex // held while a replica is opened or removed
@@ -42,7 +42,7 @@ type Replicas struct {
 	all atomic.Pointer[map[covey.ShardID]storage.State]
 }
 
-// NewReplicas returns Replicas without any. It does no I/O.
+// NewReplicas returns an empty set of replicas. It does no I/O.
 func NewReplicas(cfg ReplicasConfig) *Replicas {
 	s := &Replicas{cfg: cfg}
 	s.all.Store(&map[covey.ShardID]storage.State{})
@@ -57,38 +57,38 @@ func (s *Replicas) config(id covey.ShardID) storage.Config {
 	}
 }
 
-// Open opens the groups that this node has: those that the log knows and,
-// if it makes the cluster, all.
+// Open opens the shards that have records in the log, or all shards if this node is creating the
+// cluster.
 func (s *Replicas) Open() error {
-	folder, err := s.cfg.Folder.FS.ReadDir(s.cfg.Folder.Path("shards"))
+	entries, err := s.cfg.Folder.FS.ReadDir(s.cfg.Folder.Path("shards"))
 	if err != nil {
 		return fmt.Errorf("list shards: %w", err)
 	}
-	folder = append(make([]os.DirEntry, 0, len(folder)), folder...) // not nil: there may be none yet
+	entries = append(make([]os.DirEntry, 0, len(entries)), entries...) // must be non-nil even if empty
 	for id := covey.ShardID(1); id <= covey.ShardID(s.cfg.Folder.Self.Shards); id++ {
 		if !s.cfg.Folder.Self.Founding && s.cfg.Log.Group(id).Empty() {
-			if err := s.removeState(id); err != nil { // of a removal that was cut short
+			if err := s.removeState(id); err != nil { // left by an interrupted removal
 				return err
 			}
 			continue
 		}
-		if err := s.open(id, s.cfg.Folder.Founders(), folder); err != nil {
+		if err := s.open(id, s.cfg.Folder.Founders(), entries); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// open opens the state of a shard and brings it to the host. folder is
+// open opens a shard's state and adds its group to the host. entries is passed as
 // storage.Config.Folder.
-func (s *Replicas) open(id covey.ShardID, voters []covey.NodeID, folder []os.DirEntry) error {
+func (s *Replicas) open(id covey.ShardID, voters []covey.NodeID, entries []os.DirEntry) error {
 	cfg := s.config(id)
-	cfg.Folder = folder
+	cfg.Folder = entries
 	st, err := storage.Open(cfg)
 	if err != nil {
 		return err
 	}
-	// Before the group, so that whoever hears of its leader finds its state.
+	// Register the state first, so that it can be found as soon as the group has a leader.
 	s.add(id, st)
 	if err := s.cfg.Host.Add(id, st, voters); err != nil {
 		s.remove(id)
@@ -102,21 +102,21 @@ func (s *Replicas) removeState(id covey.ShardID) error {
 	for _, suffix := range []string{"", "-wal", "-shm"} {
 		err := s.cfg.Folder.FS.Remove(s.cfg.Folder.ShardPath(id) + suffix)
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
-			return fmt.Errorf("remove what is left of shard %d: %w", id, err)
+			return fmt.Errorf("remove the database of shard %d: %w", id, err)
 		}
 	}
 	return nil
 }
 
-// TakeIn opens a replica that comes to this node: others have the shard.
+// TakeIn opens an empty replica of a shard that exists on other nodes.
 func (s *Replicas) TakeIn(id covey.ShardID) error { return s.open(id, nil, nil) }
 
-// drop removes a shard from this node. After an error it is to be called again.
+// drop removes a shard from this node. After an error it must be called again.
 func (s *Replicas) drop(ctx context.Context, id covey.ShardID) error {
 	st, here := s.Get(id)
 	s.remove(id)
 	if err := s.cfg.Host.Remove(ctx, id); err != nil && !errors.Is(err, covey.NotFound) {
-		if here { // or its bodies would be nobody's, and its files would stay
+		if here { // otherwise compaction would discard its bodies, and its files would never be deleted
 			s.add(id, st)
 		}
 		return err
@@ -124,7 +124,7 @@ func (s *Replicas) drop(ctx context.Context, id covey.ShardID) error {
 	return s.removeState(id)
 }
 
-// found opens a new state for a shard and begins its group.
+// found creates a new state and group for a lost shard.
 func (s *Replicas) found(id covey.ShardID, term uint64) error {
 	st, err := storage.Open(s.config(id))
 	if err != nil {
@@ -144,10 +144,10 @@ func (s *Replicas) Get(id covey.ShardID) (storage.State, bool) {
 	return st, ok
 }
 
-// Reader is Get for those who only read.
+// Reader is like Get, but returns a read-only view.
 func (s *Replicas) Reader(id covey.ShardID) (storage.Reader, bool) { return s.Get(id) }
 
-// Placers returns those whose bodies the compactor must know of.
+// Placers returns the shards whose bodies the compactor must track.
 func (s *Replicas) Placers() map[covey.ShardID]storage.Placer {
 	all := make(map[covey.ShardID]storage.Placer)
 	for id, st := range *s.all.Load() {
@@ -156,7 +156,7 @@ func (s *Replicas) Placers() map[covey.ShardID]storage.Placer {
 	return all
 }
 
-// Copy returns all, for a caller who may change the map.
+// Copy returns all replicas in a new map that the caller may modify.
 func (s *Replicas) Copy() map[covey.ShardID]storage.State { return maps.Clone(*s.all.Load()) }
 
 func (s *Replicas) add(id covey.ShardID, st storage.State) {

@@ -62,18 +62,18 @@ func FuzzPeerRequests(f *testing.F) {
 	f.Add(encodeAnswer(compare.Answer{Applied: 5, Known: true, Hash: 1<<64 - 1}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if p, err := decodePart(b); err == nil {
-			if again, err := decodePart(p.encode()); again != p || err != nil || p.n >= storage.MaxChunks {
-				t.Errorf("%+v is %+v, error %v", p, again, err)
+			if retryInterval, err := decodePart(p.encode()); retryInterval != p || err != nil || p.n >= storage.MaxChunks {
+				t.Errorf("%+v is %+v, error %v", p, retryInterval, err)
 			}
 		}
 		if h, err := decodeHash(b); err == nil {
-			if again, err := decodeHash(h.encode()); again != h || err != nil {
-				t.Errorf("%+v is %+v, error %v", h, again, err)
+			if retryInterval, err := decodeHash(h.encode()); retryInterval != h || err != nil {
+				t.Errorf("%+v is %+v, error %v", h, retryInterval, err)
 			}
 		}
 		if a, err := decodeAnswer(b); err == nil {
-			again, err := decodeAnswer(encodeAnswer(a))
-			if d := cmp.Diff(a, again); d != "" || err != nil {
+			retryInterval, err := decodeAnswer(encodeAnswer(a))
+			if d := cmp.Diff(a, retryInterval); d != "" || err != nil {
 				t.Errorf("(-want +got), error %v:\n%s", err, d)
 			}
 		}
@@ -88,14 +88,14 @@ func TestGossipIsLookedAtAgain(t *testing.T) {
 	other := n.folder.ID + 1
 	n.table.Learn(elsewhere, 7, other+1)
 	told := map[covey.ShardID]membership.Leader{elsewhere: {Shard: elsewhere, Term: 8, Node: other, Quorum: true}}
-	n.relearn(told)
+	n.refreshLeaders(told)
 	if leader, _ := n.table.Known(elsewhere); leader != other+1 {
 		t.Errorf("node %s leads by the word of a stranger", leader)
 	}
 	if err := n.directory.AddNode(t.Context(), other, make([]byte, 32), directory.NodeInfo{Peer: "127.0.0.1:1", Level: directory.Level}); err != nil {
 		t.Fatal(err)
 	}
-	n.relearn(told)
+	n.refreshLeaders(told)
 	if leader, _ := n.table.Known(elsewhere); leader != other {
 		t.Errorf("node %s leads, want %s", leader, other)
 	}

@@ -11,24 +11,24 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// AskAgain is delivery.Config.AskNode. A node of an earlier release does not know the
-// question, and refuses it like one that has no time for it: it is asked what such
-// nodes know, whose senders are there.
+// AskAgain implements delivery.Config.AskNode. An older node rejects MethodAgain with the same
+// error as an overloaded one, so on any error AskAgain falls back to MethodApart, which lists the
+// deliveries whose senders are still connected.
 func (l *Links) AskAgain(ctx context.Context, node covey.NodeID, d delivery.ResendQuestion) ([]covey.DeliveryID, error) {
 	about := wire.AppendUint(d.Hash[:], uint64(d.Shard))
 	req := storage.AppendDeliveryIDs(wire.AppendBool(about[:len(about):len(about)], d.HasMessageID), d.IDs)
-	if again, err := l.askIDs(ctx, node, MethodAgain, req); err == nil {
-		return again, nil
+	if retryInterval, err := l.queryIDs(ctx, node, MethodAgain, req); err == nil {
+		return retryInterval, nil
 	}
-	apart, err := l.askIDs(ctx, node, MethodApart, about)
+	apart, err := l.queryIDs(ctx, node, MethodApart, about)
 	if err != nil || !d.HasMessageID {
 		return nil, err
 	}
 	return slices.DeleteFunc(slices.Clone(d.IDs), func(id covey.DeliveryID) bool { return slices.Contains(apart, id) }), nil
 }
 
-// askIDs asks a node for deliveries.
-func (l *Links) askIDs(ctx context.Context, node covey.NodeID, m peer.Method, req []byte) ([]covey.DeliveryID, error) {
+// queryIDs calls a method that returns delivery IDs.
+func (l *Links) queryIDs(ctx context.Context, node covey.NodeID, m peer.Method, req []byte) ([]covey.DeliveryID, error) {
 	b, err := l.Call(ctx, node, m, req)
 	if err != nil {
 		return nil, err
@@ -38,13 +38,13 @@ func (l *Links) askIDs(ctx context.Context, node covey.NodeID, m peer.Method, re
 	return ids, r.End()
 }
 
-// ServeDelivery answers what other nodes ask about deliveries that this one took.
+// ServeDelivery handles other nodes' queries about deliveries that this node accepted.
 func (l *Links) ServeDelivery(d *delivery.Service) {
 	l.Handle(MethodAgain, func(_ context.Context, _ covey.NodeID, req []byte) ([]byte, error) { return serveAgain(d, req) })
 	l.Handle(MethodApart, func(_ context.Context, _ covey.NodeID, req []byte) ([]byte, error) { return serveApart(d, req) })
 }
 
-// serveAgain answers AskAgain.
+// serveAgain handles MethodAgain.
 func serveAgain(from *delivery.Service, req []byte) ([]byte, error) {
 	r := wire.NewReader(req)
 	var d delivery.ResendQuestion
@@ -56,7 +56,7 @@ func serveAgain(from *delivery.Service, req []byte) ([]byte, error) {
 	return storage.AppendDeliveryIDs(nil, from.MayBeResendOf(d)), nil
 }
 
-// serveApart answers the nodes of earlier releases.
+// serveApart handles MethodApart, which older versions use.
 func serveApart(from *delivery.Service, req []byte) ([]byte, error) {
 	r := wire.NewReader(req)
 	var hash [16]byte

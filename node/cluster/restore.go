@@ -15,21 +15,21 @@ import (
 )
 
 // A node started with accept_older_disks asks all other nodes what their copies hold, and passes
-// the answers to its groups, which elect the newest copy (replica/DESIGN.md, "Restoring from
+// the replies to its groups, which elect the newest copy (see replica/DESIGN.md, "Restoring from
 // backups"). None of this needs a leader, because the directory itself may be waiting. Nothing is
-// stored either: a node that restarts in the middle of a restore asks again.
+// stored, so a node that restarts during a restore asks again.
 
 const (
 	surveyInterval = 250 * time.Millisecond
-	surveyTimeout  = 2 * time.Second // for one node's answer
+	surveyTimeout  = 2 * time.Second // for one node's reply
 
 	accountCheckInterval = time.Second // longer, because each attempt reads the outbound queues
 )
 
-// A nodeReport is a node's answer to MethodCopies.
+// A nodeReport is the reply to MethodCopies.
 type nodeReport struct {
 	Groups  map[covey.ShardID]replica.Report `json:"groups"`
-	Stopped []covey.ShardID                  `json:"stopped"` // groups that it has and cannot describe
+	Stopped []covey.ShardID                  `json:"stopped"` // groups that have failed on the node
 
 	// According to its copy of the directory.
 	Members []covey.NodeID `json:"members"`
@@ -55,7 +55,7 @@ func (g *givenUp) add(ids ...covey.NodeID) {
 	}
 }
 
-// list returns the set, after dropping the nodes that are back: the next restore must wait for
+// list returns the set, after dropping nodes that have returned, so that the next restore waits for
 // them again.
 func (g *givenUp) list(back func(covey.NodeID) bool) []covey.NodeID {
 	g.mu.Lock()
@@ -64,7 +64,7 @@ func (g *givenUp) list(back func(covey.NodeID) bool) []covey.NodeID {
 	return slices.Sorted(maps.Keys(g.nodes))
 }
 
-// restores reports whether this node was told that disks may be older than the cluster remembers.
+// restores reports whether this node was started to restore from disk copies.
 func (n *Member) restores() bool {
 	return n.links.cfg.AcceptOlderDisks && !n.links.cfg.alone() && !n.founder
 }
@@ -78,13 +78,14 @@ func (n *Member) Restoring(g replica.Status) bool {
 	return n.CheckOwnDisk() != nil || !n.accountIDs.checked.Load()
 }
 
-// GiveUp has the restore continue without a node. The other nodes learn of it from this one.
+// GiveUp lets the restore continue without a node. The other nodes learn of this from this node's
+// report.
 func (n *Member) GiveUp(ctx context.Context, id covey.NodeID) error {
 	if !n.restores() {
 		return covey.Errorf(covey.Denied, "this node was not started with accept_older_disks, so it is not waiting for any node")
 	}
 	// A node that runs but cannot report, such as one of an older version, may be given up on.
-	if _, answers := ask[nodeReport](ctx, n, MethodCopies, []covey.NodeID{id})[id]; answers || id == n.folder.ID {
+	if _, answers := callAll[nodeReport](ctx, n, MethodCopies, []covey.NodeID{id})[id]; answers || id == n.folder.ID {
 		return covey.Errorf(covey.Denied, "node %s is running and takes part in the restore: stop it first if its copy must not be used", id)
 	}
 	n.log.Warn("restore: giving up on a node; mail that only its copy holds is lost", "id", id.String())
@@ -121,8 +122,8 @@ func (n *Member) serveCopies(context.Context, covey.NodeID, []byte) ([]byte, err
 	return json.Marshal(n.ownReport())
 }
 
-// ask calls a method on other nodes concurrently and returns the JSON replies of those that answer.
-func ask[Reply any](ctx context.Context, n *Member, method peer.Method, nodes []covey.NodeID) map[covey.NodeID]Reply {
+// callAll calls a method on other nodes concurrently, and returns the JSON replies it receives.
+func callAll[Reply any](ctx context.Context, n *Member, method peer.Method, nodes []covey.NodeID) map[covey.NodeID]Reply {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	var mu sync.Mutex
@@ -148,7 +149,7 @@ func ask[Reply any](ctx context.Context, n *Member, method peer.Method, nodes []
 
 // runRestore surveys the other nodes whenever a group needs it, until ctx ends.
 func (n *Member) runRestore(ctx context.Context) {
-	c := census{self: n.folder.ID, reports: make(map[covey.NodeID]nodeReport)}
+	c := reportSet{self: n.folder.ID, reports: make(map[covey.NodeID]nodeReport)}
 	tick := time.NewTicker(surveyInterval)
 	defer tick.Stop()
 	var logged []covey.NodeID
@@ -166,7 +167,7 @@ func (n *Member) runRestore(ctx context.Context) {
 		}
 		n.links.restoring.Store(groups[0].Restoring) // the directory is added first
 		if !groups[0].Restoring && time.Since(checkedAt) >= accountCheckInterval {
-			_ = n.checkAccountIDs(ctx) // tried again later, and reported to whoever creates an account
+			_ = n.checkAccountIDs(ctx) // retried later; creating an account reports the error
 			checkedAt = time.Now()
 		}
 		select {
@@ -182,8 +183,8 @@ func needsSurvey(g replica.Status) bool {
 }
 
 // survey asks all known nodes once, updates the groups, and returns the nodes that they wait for.
-func (n *Member) survey(ctx context.Context, c *census) (waiting []covey.NodeID) {
-	fresh := ask[nodeReport](ctx, n, MethodCopies, n.links.known())
+func (n *Member) survey(ctx context.Context, c *reportSet) (waiting []covey.NodeID) {
+	fresh := callAll[nodeReport](ctx, n, MethodCopies, n.links.known())
 	for _, r := range fresh {
 		n.givenUp.add(r.GivenUp...)
 	}
@@ -191,7 +192,7 @@ func (n *Member) survey(ctx context.Context, c *census) (waiting []covey.NodeID)
 	c.update(fresh, fresh[n.folder.ID].GivenUp)
 	for id := covey.ShardID(0); id <= covey.ShardID(n.folder.Self.Shards); id++ {
 		if newest, _ := c.newest(id); id != covey.DirectoryShard && slices.Contains(newest.Voters, n.folder.ID) {
-			n.takeInToVote(id, c)
+			n.openToVote(id, c)
 		}
 		s := c.survey(id)
 		waiting = append(waiting, s.Waiting...)
@@ -201,9 +202,10 @@ func (n *Member) survey(ctx context.Context, c *census) (waiting []covey.NodeID)
 	return slices.Compact(waiting)
 }
 
-// takeInToVote opens an empty replica of a shard that came to this node after its backup, because
-// the newest copy may need this node's vote. Once the shard has a leader, the shard map decides.
-func (n *Member) takeInToVote(id covey.ShardID, c *census) {
+// openToVote opens an empty replica of a shard that was assigned to this node after its backup,
+// because the newest copy may need this node's vote. Once the shard has a leader, the shard map
+// decides whether it stays.
+func (n *Member) openToVote(id covey.ShardID, c *reportSet) {
 	n.replicas.changing.Lock()
 	defer n.replicas.changing.Unlock()
 	if _, here := n.replicas.Get(id); here || c.led(id) {
@@ -214,15 +216,15 @@ func (n *Member) takeInToVote(id covey.ShardID, c *census) {
 	}
 }
 
-// A census holds the latest report of each node, including this one.
-type census struct {
+// A reportSet holds the latest report of each node, including this one.
+type reportSet struct {
 	self    covey.NodeID
 	reports map[covey.NodeID]nodeReport
-	silent  []covey.NodeID // have reported before, but not in the last round
-	givenUp []covey.NodeID // and have not reported in the last round
+	silent  []covey.NodeID // nodes that reported earlier, but not in the last round
+	givenUp []covey.NodeID // nodes given up on that did not report in the last round
 }
 
-func (c *census) update(fresh map[covey.NodeID]nodeReport, givenUp []covey.NodeID) {
+func (c *reportSet) update(fresh map[covey.NodeID]nodeReport, givenUp []covey.NodeID) {
 	answered := func(id covey.NodeID) bool { _, ok := fresh[id]; return ok }
 	c.givenUp = slices.DeleteFunc(slices.Clone(givenUp), answered)
 	maps.Copy(c.reports, fresh)
@@ -233,7 +235,7 @@ func (c *census) update(fresh map[covey.NodeID]nodeReport, givenUp []covey.NodeI
 }
 
 // newest returns the newest reported copy of a group. Among equals it prefers a node that answers.
-func (c *census) newest(id covey.ShardID) (newest replica.Report, found bool) {
+func (c *reportSet) newest(id covey.ShardID) (newest replica.Report, found bool) {
 	for _, node := range slices.Sorted(maps.Keys(c.reports)) {
 		r, has := c.reports[node].Groups[id]
 		if has && (!found || newest.Older(r) || !r.Older(newest) && slices.Contains(c.silent, newest.Node)) {
@@ -243,7 +245,7 @@ func (c *census) newest(id covey.ShardID) (newest replica.Report, found bool) {
 	return newest, found
 }
 
-func (c *census) led(id covey.ShardID) bool {
+func (c *reportSet) led(id covey.ShardID) bool {
 	for node, r := range c.reports {
 		if r.Groups[id].Leads && !slices.Contains(c.silent, node) {
 			return true
@@ -252,11 +254,11 @@ func (c *census) led(id covey.ShardID) bool {
 	return false
 }
 
-// survey returns what a group needs to know. It waits for every member of the cluster, not only
-// for its own voters: the shard may have moved between two backups, and only the node that it
-// moved to can tell. The newest copy of the directory says who the members are, so a node that was
-// removed between two backups is not waited for.
-func (c *census) survey(id covey.ShardID) (s replica.Survey) {
+// survey returns the Survey for a group. The group waits for every member of the cluster, not only
+// for its own voters, because the shard may have moved between two backups and only its new node
+// knows that. The member list comes from the newest copy of the directory, so a node removed
+// between two backups is not waited for.
+func (c *reportSet) survey(id covey.ShardID) (s replica.Survey) {
 	dir, _ := c.newest(covey.DirectoryShard)
 	members := c.reports[dir.Node]
 	newest, _ := c.newest(id)

@@ -36,7 +36,7 @@ func TestCensusWaitsFor(t *testing.T) {
 		"newest copy dies":           {rounds: []reports{{1: old, 2: newer, 3: newest}, {1: old, 2: newer}}, want: nodes{3}},
 		"newest dies, given up":      {rounds: []reports{{1: old, 2: newer, 3: newest}, {1: old, 2: newer}}, givenUp: nodes{3}},
 	} {
-		c := census{self: 1, reports: reports{}}
+		c := reportSet{self: 1, reports: reports{}}
 		for _, fresh := range tc.rounds {
 			c.update(fresh, tc.givenUp)
 		}
@@ -52,18 +52,18 @@ func TestCensusWaitsFor(t *testing.T) {
 
 // A handshake that began just before a node renewed its stamp is no evidence of an older disk.
 func TestJudgeStale(t *testing.T) {
-	l := &Links{putBack: make(map[covey.NodeID]staleStamp)}
+	l := &Links{staleStamps: make(map[covey.NodeID]staleStamp)}
 	known, previous, now := covey.DiskStamp{Count: 5, Mark: 1}, covey.DiskStamp{Count: 4, Mark: 1}, time.Now()
-	if l.judgeStale(1, previous, known, now) || l.judgeStale(1, previous, known, now.Add(time.Second)) {
+	if l.recordStaleStamp(1, previous, known, now) || l.recordStaleStamp(1, previous, known, now.Add(time.Second)) {
 		t.Error("the previous stamp is rejected as an older disk at once")
 	}
 	if _, refused := l.Refused(1); refused {
 		t.Error("status would show the node as refused")
 	}
-	if !l.judgeStale(1, previous, known, now.Add(2*maxHandshake)) {
+	if !l.recordStaleStamp(1, previous, known, now.Add(2*maxHandshake)) {
 		t.Error("a node that keeps showing the previous stamp is not refused")
 	}
-	if !l.judgeStale(2, covey.DiskStamp{Count: 3}, known, now) || !l.judgeStale(3, covey.DiskStamp{Count: 5, Mark: 2}, known, now) {
+	if !l.recordStaleStamp(2, covey.DiskStamp{Count: 3}, known, now) || !l.recordStaleStamp(3, covey.DiskStamp{Count: 5, Mark: 2}, known, now) {
 		t.Error("a stamp that no race explains is not refused at once")
 	}
 }

@@ -12,41 +12,39 @@ import (
 )
 
 const (
-	// secretPatience is how long one node has for one step: its links are being
-	// replaced while it is asked.
-	secretPatience = 15 * time.Second
-	// settleTime is the time that links have to be made anew under the new secret
-	// before those of the old one are cut. Calls have 10 s to end.
-	settleTime = 12 * time.Second
+	// secretStepTimeout is the time a node has for one rotation step, during which its links are
+	// being replaced.
+	secretStepTimeout = 15 * time.Second
+	// reconnectDelay is the time allowed for links to reconnect with the new secret before those
+	// using the old one are closed. Calls in flight have 10 s to finish.
+	reconnectDelay = 12 * time.Second
 )
 
-// Secrets are those that a node uses, as their fingerprints.
+// Secrets lists the fingerprints of the secrets that a node uses.
 type Secrets struct {
 	Node         covey.NodeID
 	Fingerprints []string
-	Err          error // why they are not known
+	Err          error // set if the node could not be queried
 }
 
 // Secrets asks each member which secrets it uses.
 func (l *Links) Secrets(ctx context.Context) (list []Secrets) {
 	for _, m := range l.directory.Load().Nodes() {
-		is, err := l.askSecrets(ctx, m.ID, nil)
-		list = append(list, Secrets{m.ID, fingerprints(is), err})
+		current, err := l.exchangeSecrets(ctx, m.ID, nil)
+		list = append(list, Secrets{m.ID, fingerprints(current), err})
 	}
 	return list
 }
 
-// RotateSecret replaces the secret on all nodes while they run, and returns the new one's
-// fingerprint. A rotation that
-// was broken off somewhere is ended first, whichever way is safe, and then a new
-// one is made: that costs nothing, and what step it had reached cannot be told
-// from what the nodes have. Going on could lead back to the old secret, which may be
-// the stolen one.
+// RotateSecret replaces the cluster secret on all running nodes, and returns the new fingerprint.
+// It calls reseal before a secret is dropped, to re-encrypt data sealed with it.
 //
-// reseal is called before a secret goes, to seal with the other one what is sealed with it.
+// If an earlier rotation was interrupted, RotateSecret first brings all nodes back to a single
+// secret and then starts a new rotation. The nodes' state does not reveal which step was reached,
+// so resuming could end on the old, possibly stolen, secret.
 func (l *Links) RotateSecret(ctx context.Context, reseal func(context.Context) error) (fingerprint string, err error) {
 	if l.cfg.alone() {
-		return "", covey.Errorf(covey.Invalid, "this node has no links to others: it uses no secret")
+		return "", covey.Errorf(covey.Invalid, "this node is standalone (no peer listener), so it has no cluster secret to rotate")
 	}
 	if err := l.endRotation(ctx, reseal); err != nil {
 		return "", err
@@ -57,28 +55,28 @@ func (l *Links) RotateSecret(ctx context.Context, reseal func(context.Context) e
 		return "", err
 	}
 	for _, step := range [][]peer.Secret{{old, next}, {next, old}} {
-		if err := l.secretsEverywhere(ctx, step); err != nil {
+		if err := l.setSecretsOnAll(ctx, step); err != nil {
 			return "", err
 		}
 	}
-	if err := l.settle(ctx); err != nil {
+	if err := l.awaitReconnect(ctx); err != nil {
 		return "", err
 	}
-	// A node that joined by the old secret meanwhile has to know the new one.
-	if err := l.secretsEverywhere(ctx, []peer.Secret{next, old}); err != nil {
+	// A node that joined with the old secret in the meantime also needs the new one.
+	if err := l.setSecretsOnAll(ctx, []peer.Secret{next, old}); err != nil {
 		return "", err
 	}
 	if err := reseal(ctx); err != nil {
 		return "", err
 	}
-	if err := l.secretsEverywhere(ctx, []peer.Secret{next}); err != nil {
+	if err := l.setSecretsOnAll(ctx, []peer.Secret{next}); err != nil {
 		return "", err
 	}
-	l.log.Info("secret of the cluster replaced", "old", old.Fingerprint(), "new", next.Fingerprint())
+	l.log.Info("cluster secret rotated", "old", old.Fingerprint(), "new", next.Fingerprint())
 	return next.Fingerprint(), nil
 }
 
-func (l *Links) settle(ctx context.Context) error {
+func (l *Links) awaitReconnect(ctx context.Context) error {
 	if len(l.directory.Load().Nodes()) == 1 {
 		return nil
 	}
@@ -87,18 +85,18 @@ func (l *Links) settle(ctx context.Context) error {
 		return ctx.Err()
 	case <-l.leaving:
 		return covey.Errorf(covey.Unavailable, "the node is stopping")
-	case <-time.After(settleTime):
+	case <-time.After(reconnectDelay):
 		return nil
 	}
 }
 
-// endRotation has all nodes use the one secret that this node uses first. While it
-// asks every node believes in that: else it could not be asked.
+// endRotation makes all nodes use only this node's first secret. Every node accepts that secret, or
+// it could not be queried.
 func (l *Links) endRotation(ctx context.Context, reseal func(context.Context) error) error {
-	mine := l.secrets.all()
-	used := slices.Clone(mine)
+	own := l.secrets.all()
+	used := slices.Clone(own)
 	for _, m := range l.directory.Load().Nodes() {
-		list, err := l.askSecrets(ctx, m.ID, nil)
+		list, err := l.exchangeSecrets(ctx, m.ID, nil)
 		if err != nil {
 			return Unreached(m.ID, err)
 		}
@@ -112,32 +110,32 @@ func (l *Links) endRotation(ctx context.Context, reseal func(context.Context) er
 	case len(used) == 1:
 		return nil
 	case len(used) > 2:
-		return covey.Errorf(covey.Denied, "the nodes use more than two secrets, %s: see `covey secret list`, and give them the same file by hand", fingerprints(used))
+		return covey.Errorf(covey.Denied, "the nodes use more than two secrets, %s: see `covey secret list`, and copy the same secret file to every node", fingerprints(used))
 	}
-	keep, other := mine[0], used[0]
+	keep, other := own[0], used[0]
 	if other == keep {
 		other = used[1]
 	}
-	l.log.Info("ending a rotation of the secret that was broken off", "keep", keep.Fingerprint(), "drop", other.Fingerprint())
-	if err := l.secretsEverywhere(ctx, []peer.Secret{keep, other}); err != nil {
+	l.log.Info("cleaning up an interrupted secret rotation", "keep", keep.Fingerprint(), "drop", other.Fingerprint())
+	if err := l.setSecretsOnAll(ctx, []peer.Secret{keep, other}); err != nil {
 		return err
 	}
-	if err := l.settle(ctx); err != nil {
+	if err := l.awaitReconnect(ctx); err != nil {
 		return err
 	}
 	if err := reseal(ctx); err != nil {
 		return err
 	}
-	return l.secretsEverywhere(ctx, []peer.Secret{keep})
+	return l.setSecretsOnAll(ctx, []peer.Secret{keep})
 }
 
-// secretsEverywhere has all members use list, one after the other: several on one
-// host may share the file.
-func (l *Links) secretsEverywhere(ctx context.Context, list []peer.Secret) error {
+// setSecretsOnAll sets the secrets on all members, one at a time, because nodes on one host may
+// share the file.
+func (l *Links) setSecretsOnAll(ctx context.Context, list []peer.Secret) error {
 	for _, m := range l.directory.Load().Nodes() {
-		is, err := l.askSecrets(ctx, m.ID, list)
-		if err == nil && !slices.Equal(is, list) {
-			err = covey.Errorf(covey.Conflict, "it uses %s, not %s: somebody else is changing them", fingerprints(is), fingerprints(list))
+		current, err := l.exchangeSecrets(ctx, m.ID, list)
+		if err == nil && !slices.Equal(current, list) {
+			err = covey.Errorf(covey.Conflict, "it uses %s, not %s: another change of secrets is in progress", fingerprints(current), fingerprints(list))
 		}
 		if err != nil {
 			return Unreached(m.ID, err)
@@ -146,9 +144,9 @@ func (l *Links) secretsEverywhere(ctx context.Context, list []peer.Secret) error
 	return nil
 }
 
-// askSecrets has a node use list, if there is one, and returns what it uses. Both
-// may be asked for again.
-func (l *Links) askSecrets(ctx context.Context, id covey.NodeID, list []peer.Secret) ([]peer.Secret, error) {
+// exchangeSecrets sets a node's secrets if list is not empty, and returns those it uses. It is
+// idempotent.
+func (l *Links) exchangeSecrets(ctx context.Context, id covey.NodeID, list []peer.Secret) ([]peer.Secret, error) {
 	if id == l.cfg.Folder.ID {
 		if len(list) > 0 {
 			if err := l.setSecrets(list); err != nil {
@@ -158,9 +156,9 @@ func (l *Links) askSecrets(ctx context.Context, id covey.NodeID, list []peer.Sec
 		return l.secrets.all(), nil
 	}
 	if l.KnownDead(id) && len(list) == 0 {
-		return nil, covey.Errorf(covey.Unavailable, "it is dead")
+		return nil, covey.Errorf(covey.Unavailable, "the node is down")
 	}
-	ctx, cancel := context.WithTimeout(ctx, secretPatience)
+	ctx, cancel := context.WithTimeout(ctx, secretStepTimeout)
 	defer cancel()
 	for {
 		b, err := l.Call(ctx, id, MethodSecrets, encodeSecrets(list))
@@ -174,7 +172,7 @@ func (l *Links) askSecrets(ctx context.Context, id covey.NodeID, list []peer.Sec
 		select {
 		case <-ctx.Done():
 			return nil, err
-		case <-time.After(askEvery):
+		case <-time.After(retryInterval):
 		}
 	}
 }

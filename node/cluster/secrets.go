@@ -16,18 +16,17 @@ import (
 	"github.com/covey-mail/covey/internal/peer"
 )
 
-// secrets are those of the cluster that this node uses, the first for what it
-// sends, and seals. A node that stays alone has one for what it seals.
+// secrets holds the cluster secrets in use. The first is used for sending and sealing. A standalone
+// node has one secret, for sealing.
 //
-// A secret is replaced in three steps, each of them everywhere before the next:
-// {old, new}, {new, old}, {new}. So at each moment what any node shows or sends is
-// known to all.
+// A rotation has three steps, each completed on all nodes before the next: {old, new}, {new, old},
+// {new}. Every node can therefore always verify what any other sends.
 type secrets struct {
-	mu   sync.Mutex // held while they change; guards list
+	mu   sync.Mutex // guards list; held during a change
 	list []peer.Secret
 }
 
-// OwnSecrets returns the secrets that this node uses, the first for what it makes.
+// OwnSecrets returns the secrets that this node uses, with the active one first.
 func (l *Links) OwnSecrets() []peer.Secret { return l.secrets.all() }
 
 func (s *secrets) all() []peer.Secret {
@@ -36,7 +35,7 @@ func (s *secrets) all() []peer.Secret {
 	return slices.Clone(s.list)
 }
 
-// SecretFile is where the cluster's secret is.
+// SecretFile returns the path of the cluster secret file.
 func (l *Links) SecretFile() string {
 	if l.cfg.SecretFile != "" {
 		return l.cfg.SecretFile
@@ -46,8 +45,8 @@ func (l *Links) SecretFile() string {
 
 const secretName = "cluster.secret"
 
-// openSecrets reads the cluster's secret, or makes one for a new node that joins
-// nobody.
+// openSecrets reads the cluster secret, or creates one for a new node that is not joining a
+// cluster.
 func (l *Links) openSecrets() ([]peer.Secret, error) {
 	path := l.SecretFile()
 	list, err := peer.ReadSecrets(l.cfg.Folder.FS, path)
@@ -56,15 +55,15 @@ func (l *Links) openSecrets() ([]peer.Secret, error) {
 	case !errors.Is(err, os.ErrNotExist):
 		return nil, err
 	case l.cfg.alone():
-		if list, err = l.loneSecret(); err != nil {
+		if list, err = l.standaloneSecret(); err != nil {
 			return nil, err
 		}
 	case len(l.cfg.Join) > 0 || l.cfg.SecretFile != "":
-		return nil, covey.Errorf(covey.Invalid, "there is no secret in %s: copy it from a node of the cluster (DIR/cluster.secret), or make one for a new cluster with `covey secret new %s`, the same file on every node", path, path)
-	case l.cfg.Folder.Stamp().Count > 0: // it has run with one, which was elsewhere or is lost
-		return nil, covey.Errorf(covey.Invalid, "the secret of cluster %s, which this node is in, is not in %s: name its file with --secret-file or [cluster] secret_file, or copy it from another node; if there is no other node, make one with `covey secret new %s`", l.cfg.Folder.Self.Cluster, path, path)
+		return nil, covey.Errorf(covey.Invalid, "secret file %s does not exist: copy it from a node of the cluster (DIR/cluster.secret), or for a new cluster create it with `covey secret new %s` and use the same file on every node", path, path)
+	case l.cfg.Folder.Stamp().Count > 0: // the node has run before, so its secret is lost or stored elsewhere
+		return nil, covey.Errorf(covey.Invalid, "this node belongs to cluster %s, but its secret file %s does not exist: set the path with --secret-file or [cluster] secret_file, or copy the file from another node; if there is no other node, create one with `covey secret new %s`", l.cfg.Folder.Self.Cluster, path, path)
 	default:
-		if list, err = l.makeSecret(path); err != nil {
+		if list, err = l.createSecret(path); err != nil {
 			return nil, err
 		}
 	}
@@ -72,18 +71,18 @@ func (l *Links) openSecrets() ([]peer.Secret, error) {
 	return list, nil
 }
 
-// loneSecret reads or makes the secret of a node alone, in its folder: it needs no other
-// file, whatever it was told.
-func (l *Links) loneSecret() ([]peer.Secret, error) {
+// standaloneSecret reads or creates the secret of a standalone node. It always uses the data
+// directory, whatever file is configured.
+func (l *Links) standaloneSecret() ([]peer.Secret, error) {
 	path := l.cfg.Folder.Path(secretName)
 	list, err := peer.ReadSecrets(l.cfg.Folder.FS, path)
 	if errors.Is(err, os.ErrNotExist) {
-		return l.makeSecret(path)
+		return l.createSecret(path)
 	}
 	return list, err
 }
 
-func (l *Links) makeSecret(path string) ([]peer.Secret, error) {
+func (l *Links) createSecret(path string) ([]peer.Secret, error) {
 	s, err := peer.NewSecret(rand.Reader)
 	if err != nil {
 		return nil, err
@@ -91,7 +90,7 @@ func (l *Links) makeSecret(path string) ([]peer.Secret, error) {
 	return []peer.Secret{s}, peer.WriteSecrets(l.cfg.Folder.FS, path, []peer.Secret{s})
 }
 
-// gossipKeys are what gossip encrypts with.
+// gossipKeys derives the gossip encryption keys from the secrets.
 func gossipKeys(list []peer.Secret) [][]byte {
 	keys := make([][]byte, len(list))
 	for i, s := range list {
@@ -100,8 +99,8 @@ func gossipKeys(list []peer.Secret) [][]byte {
 	return keys
 }
 
-// SaltKey makes the salts that SCRAM shows for users who do not exist the same on
-// all nodes. It changes with the secret.
+// SaltKey returns the key from which SCRAM salts for unknown users are derived, so that all nodes
+// return the same salt. It changes with the secret.
 func (l *Links) SaltKey() []byte {
 	list := l.secrets.all()
 	if len(list) == 0 {
@@ -114,8 +113,8 @@ func (l *Links) SaltKey() []byte {
 	return key
 }
 
-// useSecrets makes list the secrets in use. One that has nothing in common with
-// those before would cut this node off, and is refused.
+// useSecrets switches to list. It rejects a list that shares no secret with the current one,
+// because that would disconnect this node.
 func (l *Links) useSecrets(list []peer.Secret) error {
 	l.secrets.mu.Lock()
 	defer l.secrets.mu.Unlock()
@@ -123,7 +122,7 @@ func (l *Links) useSecrets(list []peer.Secret) error {
 		return nil
 	}
 	if !slices.ContainsFunc(list, func(s peer.Secret) bool { return slices.Contains(l.secrets.list, s) }) {
-		return covey.Errorf(covey.Denied, "the secrets %s have none in common with those in use, %s: other nodes would not be reached any more; see docs/cluster.md, «The secret»",
+		return covey.Errorf(covey.Denied, "the new secrets %s include none of those in use, %s, so this node would lose contact with the others; see docs/cluster.md, \"The secret\"",
 			fingerprints(list), fingerprints(l.secrets.list))
 	}
 	if err := l.SetSecrets(list); err != nil {
@@ -135,11 +134,11 @@ func (l *Links) useSecrets(list []peer.Secret) error {
 		}
 	}
 	l.secrets.list = list
-	l.log.Info("secrets of the cluster changed", "in_use", fingerprints(list))
+	l.log.Info("cluster secrets changed", "in_use", fingerprints(list))
 	return nil
 }
 
-// fingerprints tell secrets apart for people.
+// fingerprints returns the printable fingerprints of the secrets.
 func fingerprints(list []peer.Secret) []string {
 	names := make([]string, len(list))
 	for i, s := range list {
@@ -148,18 +147,18 @@ func fingerprints(list []peer.Secret) []string {
 	return names
 }
 
-// lookEvery is how often the file of the secret is looked at.
-const lookEvery = 5 * time.Second
+// secretPollInterval is how often the secret file is checked for changes.
+const secretPollInterval = 5 * time.Second
 
-// WatchSecrets follows changes that somebody makes in the file: where it is not
-// this node's to write, that is how a secret is replaced.
+// WatchSecrets applies external changes to the secret file until ctx ends. This is how the secret
+// is rotated when the node cannot write the file.
 func (l *Links) WatchSecrets(ctx context.Context) {
 	if l.cfg.alone() {
 		return
 	}
-	tick := time.NewTicker(lookEvery)
+	tick := time.NewTicker(secretPollInterval)
 	defer tick.Stop()
-	said := ""
+	lastLogged := ""
 	for {
 		select {
 		case <-ctx.Done():
@@ -172,35 +171,34 @@ func (l *Links) WatchSecrets(ctx context.Context) {
 		}
 		switch {
 		case err == nil:
-			said = ""
-		case err.Error() != said: // once is enough
-			said = err.Error()
-			l.log.Error("the file of the secret is not as it should be; what was in use stays", "err", err)
+			lastLogged = ""
+		case err.Error() != lastLogged: // log each error once
+			lastLogged = err.Error()
+			l.log.Error("invalid secret file; keeping the current secrets", "err", err)
 		}
 	}
 }
 
-// setSecrets writes the file and uses what is in it.
+// setSecrets writes list to the secret file and starts using it.
 func (l *Links) setSecrets(list []peer.Secret) error {
 	path := l.SecretFile()
-	if is, err := peer.ReadSecrets(l.cfg.Folder.FS, path); err != nil || !slices.Equal(is, list) {
+	if current, err := peer.ReadSecrets(l.cfg.Folder.FS, path); err != nil || !slices.Equal(current, list) {
 		if err := peer.WriteSecrets(l.cfg.Folder.FS, path, list); err != nil {
-			return covey.Errorf(covey.Denied, "%w: where the file is not the node's to write, change it by hand, in three steps: see docs/cluster.md, «The secret»", err)
+			return covey.Errorf(covey.Denied, "%w: if the node cannot write the file, change it by hand in three steps; see docs/cluster.md, \"The secret\"", err)
 		}
 	}
 	return l.useSecrets(list)
 }
 
-// serveSecrets tells another member which secrets this node uses, after setting
-// those that it sends, if it sends any. A member may know: whoever is one has the
-// secret, or had it.
+// serveSecrets sets the secrets sent by another member, if any, and returns those in use. Revealing
+// them is safe, because a member has or had the secret anyway.
 func (l *Links) serveSecrets(_ context.Context, from covey.NodeID, req []byte) ([]byte, error) {
 	list, err := decodeSecrets(req)
 	if err != nil {
 		return nil, err
 	}
 	if len(list) > 0 {
-		l.log.Info("another node changes the secrets", "by", from.String(), "to", fingerprints(list))
+		l.log.Info("another node is changing the cluster secrets", "by", from.String(), "to", fingerprints(list))
 		if err := l.setSecrets(list); err != nil {
 			return nil, err
 		}
@@ -216,22 +214,21 @@ func encodeSecrets(list []peer.Secret) []byte {
 	return b
 }
 
-// decodeSecrets is the inverse of encodeSecrets. How many there may be, and that
-// they differ, is judged where they are used.
+// decodeSecrets is the inverse of encodeSecrets. Further validation happens where the secrets are
+// used.
 func decodeSecrets(b []byte) ([]peer.Secret, error) {
-	const most = 2
+	const maxSecrets = 2
 	var list []peer.Secret
 	for size := len(peer.Secret{}); len(b) > 0; b = b[size:] {
-		if len(b) < size || len(list) == most {
-			return nil, covey.Errorf(covey.Invalid, "secrets that make no sense")
+		if len(b) < size || len(list) == maxSecrets {
+			return nil, covey.Errorf(covey.Invalid, "malformed list of secrets")
 		}
 		list = append(list, peer.Secret(b[:size]))
 	}
 	return list, nil
 }
 
-// Unreached says that a node has to be there for something to be done with the
-// secrets of all.
+// Unreached returns the error for a node that could not take part in a change of secrets.
 func Unreached(id covey.NodeID, err error) error {
-	return fmt.Errorf("node %s: %w: every node has to be there; bring it back, or remove it first with `covey node remove %s`", id, err, id)
+	return fmt.Errorf("node %s: %w: all nodes must be reachable; bring it back, or remove it first with `covey node remove %s`", id, err, id)
 }

@@ -61,14 +61,14 @@ func TestSecretsFollowTheFile(t *testing.T) {
 		{[]peer.Secret{next}, nil},
 		{[]peer.Secret{old}, covey.Denied},
 	} {
-		was := n.links.secrets.all()
+		previous := n.links.secrets.all()
 		if err := n.links.useSecrets(tt.list); !errors.Is(err, tt.want) {
 			t.Errorf("%v: %v, want %v", fingerprints(tt.list), err, tt.want)
 		}
 		if tt.want == nil {
-			was = tt.list
+			previous = tt.list
 		}
-		if d := cmp.Diff(fingerprints(was), fingerprints(n.links.secrets.all())); d != "" {
+		if d := cmp.Diff(fingerprints(previous), fingerprints(n.links.secrets.all())); d != "" {
 			t.Errorf("after %v (-want +got):\n%s", fingerprints(tt.list), d)
 		}
 	}

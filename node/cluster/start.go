@@ -10,14 +10,13 @@ import (
 	"github.com/covey-mail/covey/directory"
 )
 
-// electTimeout bounds the wait for a leader of every group without any progress.
-const electTimeout = 30 * time.Second
+// electionWait is how long startup waits for a leader while no group makes progress.
+const electionWait = 30 * time.Second
 
-// Elect waits until this node leads every group of which it is the only voter, and
-// has applied what was committed there, and until there is a directory. Groups
-// that need others get a moment too, so that who restarts one node after the other
-// does not stop the next before this one counts again; they may also get a leader
-// later, and their users are told to come back until then.
+// Elect waits until this node has the directory, and leads and has caught up with every group in
+// which it is the only voter. It also waits briefly for the other groups, so that in a rolling
+// restart this node is back in service before the next one stops. If those groups get a leader only
+// later, their users see temporary errors until then.
 func (n *Member) Elect(ctx context.Context) error {
 	for _, g := range n.host.Status() {
 		// In a restore, another node may have a newer copy even of such a group.
@@ -34,18 +33,18 @@ func (n *Member) Elect(ctx context.Context) error {
 	if err := n.awaitDirectory(ctx); err != nil {
 		return err
 	}
-	return n.awaitPart(ctx)
+	return n.awaitOtherLeaders(ctx)
 }
 
-// partTime bounds how long a start waits for groups that need other nodes.
-const partTime = 5 * time.Second
+// startupWait limits how long startup waits for groups that need other nodes.
+const startupWait = 5 * time.Second
 
-// awaitPart waits until each group of this node knows who leads it and has applied
-// what was committed when it learned that, for at most partTime.
-func (n *Member) awaitPart(ctx context.Context) error {
-	const again = 20 * time.Millisecond
+// awaitOtherLeaders waits up to startupWait until each local group knows its leader and has applied
+// what was committed at that point.
+func (n *Member) awaitOtherLeaders(ctx context.Context) error {
+	const retryInterval = 20 * time.Millisecond
 	target := make(map[covey.ShardID]uint64)
-	for end := time.Now().Add(partTime); time.Now().Before(end); {
+	for end := time.Now().Add(startupWait); time.Now().Before(end); {
 		left := 0
 		for _, g := range n.host.Status() {
 			if g.Leader != 0 && target[g.Group] == 0 {
@@ -62,18 +61,17 @@ func (n *Member) awaitPart(ctx context.Context) error {
 		case <-ctx.Done():
 			return fmt.Errorf("wait for the leaders of %d shards: %w", left, ctx.Err())
 		case <-n.cfg.Stopped:
-			return errors.New("the engine stopped during the start") // Stop adds why
-		case <-time.After(again):
+			return errors.New("replication stopped during startup") // Stop adds the cause
+		case <-time.After(retryInterval):
 		}
 	}
-	n.log.Warn("some shards have no leader yet: too few of their nodes are there")
+	n.log.Warn("some shards have no leader yet: too few of their nodes are reachable")
 	return nil
 }
 
-// awaitDirectory waits for the first copy of the directory of a node that has
-// joined.
+// awaitDirectory waits until a node that has joined receives the directory.
 func (n *Member) awaitDirectory(ctx context.Context) error {
-	said := time.Now()
+	lastLogged := time.Now()
 	for again := false; ; again = true {
 		if _, shards := n.directory.Cluster(); shards > 0 {
 			return nil
@@ -81,53 +79,53 @@ func (n *Member) awaitDirectory(ctx context.Context) error {
 		if again {
 			n.links.rejoin(ctx)
 		}
-		if time.Since(said) >= sayEvery {
-			said = time.Now()
-			n.log.Info("waiting for the directory: a majority of the cluster's nodes must be there")
+		if time.Since(lastLogged) >= logInterval {
+			lastLogged = time.Now()
+			n.log.Info("waiting for the directory: a majority of the cluster's nodes must be running")
 		}
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("wait for the directory: %w", ctx.Err())
 		case <-n.cfg.Stopped:
-			return errors.New("the engine stopped during the start") // Stop adds why
-		case <-time.After(askEvery):
+			return errors.New("replication stopped during startup") // Stop adds the cause
+		case <-time.After(retryInterval):
 		}
 	}
 }
 
-// awaitLeader waits for one group. After a crash there may be much to apply
-// first: the wait ends when nothing moves, not at a time.
+// awaitLeader waits for one group's leader. There may be many entries to replay after a crash, so
+// it times out only when no progress is made.
 func (n *Member) awaitLeader(ctx context.Context, id covey.ShardID) error {
-	const each, again = time.Second, 5 * time.Millisecond
+	const attemptTimeout, retryInterval = time.Second, 5 * time.Millisecond
 	applied, moved := n.applied(), time.Now()
 	for {
-		try, cancel := context.WithTimeout(ctx, each)
-		err := n.host.ReadIndex(try, id)
+		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
+		err := n.host.ReadIndex(attempt, id)
 		cancel()
 		if err == nil {
 			return nil
 		}
 		for _, g := range n.host.Status() {
-			if g.Group == id && g.Fault != nil { // it will never have one
+			if g.Group == id && g.Fault != nil { // it will never get a leader
 				return fmt.Errorf("%w", g.Fault)
 			}
 		}
 		if now := n.applied(); now != applied {
 			applied, moved = now, time.Now()
-		} else if time.Since(moved) > electTimeout {
-			return fmt.Errorf("shard %d has no leader for %v: %w", id, electTimeout, err)
+		} else if time.Since(moved) > electionWait {
+			return fmt.Errorf("shard %d has had no leader for %v: %w", id, electionWait, err)
 		}
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("wait for a leader of shard %d: %w", id, ctx.Err())
 		case <-n.cfg.Stopped:
-			return errors.New("the engine stopped during the start") // Stop adds why
-		case <-time.After(again):
+			return errors.New("replication stopped during startup") // Stop adds the cause
+		case <-time.After(retryInterval):
 		}
 	}
 }
 
-// applied is how far all groups together have come.
+// applied returns the sum of all groups' applied indexes.
 func (n *Member) applied() (sum uint64) {
 	for _, g := range n.host.Status() {
 		sum += g.Applied
@@ -135,7 +133,8 @@ func (n *Member) applied() (sum uint64) {
 	return sum
 }
 
-// Found makes the cluster in a new directory, and checks that an old one is ours.
+// Found initializes a new directory with the cluster, or checks that an existing one belongs to
+// this node's cluster.
 func (n *Member) Found(ctx context.Context) error {
 	want, err := n.folder.Cluster()
 	if err != nil {
@@ -150,7 +149,7 @@ func (n *Member) Found(ctx context.Context) error {
 		id, shards = n.directory.Cluster()
 	}
 	if id != want || int(shards) != n.folder.Self.Shards {
-		return covey.Errorf(covey.Corrupt, "the directory belongs to another cluster than %s says: a file of another node was copied here", n.folder.Path("node.toml"))
+		return covey.Errorf(covey.Corrupt, "the directory belongs to a different cluster than the one in %s: a file from another cluster was copied here", n.folder.Path("node.toml"))
 	}
 	return nil
 }

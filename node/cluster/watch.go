@@ -14,35 +14,34 @@ import (
 )
 
 const (
-	// holdTime is how long a watch is held by the other side before it is asked
-	// for again. It is less than the 10 s that calls have to end on a link that is
-	// replaced, as when the secret is: nobody is lost then.
-	holdTime = 8 * time.Second
-	// retryPeer is the time between tries to reach a peer that is lost.
-	retryPeer = 200 * time.Millisecond
+	// longPollTime is how long a peer holds a MethodWatch call. It is below the 10 s that calls get
+	// to finish when a link is replaced, so a secret rotation does not look like a lost peer.
+	longPollTime = 8 * time.Second
+	// peerRetryInterval is the time between attempts to reach a lost peer.
+	peerRetryInterval = 200 * time.Millisecond
 )
 
-// watchers tell the routes which nodes can be reached: one call to each is always
-// under way, and fails at the moment its link breaks. That is within a second when
-// the peer's kernel says so, and within two or so when it falls silent; gossip
-// takes longer. Groups that the node leads look for another leader at once.
+// watchers reports reachability to the routing table. It keeps one long poll open to each peer,
+// which fails as soon as the link breaks: within a second if the peer's kernel resets the
+// connection, and within about two if the peer goes silent. Gossip takes longer. Groups led by a
+// lost peer start an election immediately.
 type watchers struct {
-	n    *Member
-	mu   sync.Mutex
-	ends map[covey.NodeID]context.CancelFunc
-	done sync.WaitGroup
+	n       *Member
+	mu      sync.Mutex
+	cancels map[covey.NodeID]context.CancelFunc
+	done    sync.WaitGroup
 
-	strangers map[covey.NodeID]bool // that were warned of; of forgetStrangers
-	apart     map[covey.NodeID]bool // who was not reached yet since this node started; see matesOf
+	warned        map[covey.NodeID]bool // non-members that forgetNonMembers has logged
+	notYetReached map[covey.NodeID]bool // see replicaPeers; removed once a watcher starts
 }
 
-// pings wake those who wait for a node that is lost: it has come to us.
+// pings wakes the watcher of a lost peer when that peer pings this node.
 type pings struct {
 	mu    sync.Mutex
 	wakes map[covey.NodeID]chan struct{}
 }
 
-// from returns the channel that gets something when a node pings this one.
+// from returns the channel that is signaled when a node pings this one.
 func (p *pings) from(id covey.NodeID) chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -59,45 +58,46 @@ func (p *pings) from(id covey.NodeID) chan struct{} {
 
 func newWatchers(n *Member) *watchers {
 	return &watchers{
-		n: n, ends: make(map[covey.NodeID]context.CancelFunc), strangers: make(map[covey.NodeID]bool), apart: matesOf(n.host.Status()),
+		n: n, cancels: make(map[covey.NodeID]context.CancelFunc), warned: make(map[covey.NodeID]bool), notYetReached: replicaPeers(n.host.Status()),
 	}
 }
 
-// matesOf returns the nodes with which this one had shards before it started: when they meet, one
-// of them has come back. A node that joins has a copy of the directory and no shard.
-func matesOf(groups []replica.Status) map[covey.NodeID]bool {
-	mates := make(map[covey.NodeID]bool)
+// replicaPeers returns the nodes that shared a shard with this node before it started. First
+// contact with one of them means that one side has returned from an outage. A newly joined node has
+// no shards, only the directory.
+func replicaPeers(groups []replica.Status) map[covey.NodeID]bool {
+	peers := make(map[covey.NodeID]bool)
 	for _, g := range groups {
 		if g.Group == covey.DirectoryShard {
 			continue
 		}
 		for _, id := range g.Voters {
-			mates[id] = true
+			peers[id] = true
 		}
 	}
-	return mates
+	return peers
 }
 
-// maxStrangers bounds how many are warned of one by one.
-const maxStrangers = 64
+// maxWarned limits how many non-members are logged.
+const maxWarned = 64
 
-// forgetStrangers has gossip forget who is no member of the cluster: a node that
-// was removed, or somebody who has come by the key.
-func (w *watchers) forgetStrangers(g *membership.Gossip, members []covey.NodeID) {
+// forgetNonMembers removes non-members from gossip: removed nodes, or outsiders that have obtained
+// the key.
+func (w *watchers) forgetNonMembers(g *membership.Gossip, members []covey.NodeID) {
 	for _, m := range g.Members() {
 		if m.ID == w.n.folder.ID || slices.Contains(members, m.ID) {
 			continue
 		}
-		if !w.strangers[m.ID] && len(w.strangers) < maxStrangers {
-			w.strangers[m.ID] = true
-			w.n.log.Warn("somebody gossips who is no member of the cluster: a node that was removed and still runs, or one that has the key and should not",
+		if !w.warned[m.ID] && len(w.warned) < maxWarned {
+			w.warned[m.ID] = true
+			w.n.log.Warn("gossip from a node that is not a cluster member: either a removed node is still running, or the cluster secret has leaked",
 				"id", m.ID.String(), "gossip", m.Gossip, "state", m.State.String())
 		}
 		g.Forget(m.ID)
 	}
 }
 
-// watch makes one watcher for each of the nodes and ends the others.
+// watch ensures that exactly the given nodes are watched.
 func (w *watchers) watch(ctx context.Context, nodes []covey.NodeID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -107,29 +107,30 @@ func (w *watchers) watch(ctx context.Context, nodes []covey.NodeID) {
 			continue
 		}
 		want[id] = true
-		if w.ends[id] != nil {
+		if w.cancels[id] != nil {
 			continue
 		}
 		ctx, end := context.WithCancel(ctx)
-		w.ends[id] = end
-		lost := w.apart[id]
-		delete(w.apart, id)
+		w.cancels[id] = end
+		lost := w.notYetReached[id]
+		delete(w.notYetReached, id)
 		w.done.Go(func() { w.follow(ctx, id, lost) })
 		w.done.Go(func() { w.n.watchQuota(ctx, id) })
 	}
-	for id, end := range w.ends {
+	for id, end := range w.cancels {
 		if !want[id] {
 			end()
-			delete(w.ends, id)
+			delete(w.cancels, id)
 		}
 	}
 }
 
-// follow watches one node until ctx ends. If it was lost, it comes back when it is reached.
+// follow watches one node until ctx ends. If lost is set, first contact counts as the node's
+// return.
 func (w *watchers) follow(ctx context.Context, id covey.NodeID, lost bool) {
 	defer func() {
-		if w.n.ctx.Err() == nil { // it is no member any more; a node that stops hands over by what it knows
-			w.n.links.rooms.lost(id)
+		if w.n.ctx.Err() == nil { // the peer was removed; on shutdown its state is still needed to transfer leadership
+			w.n.links.diskStates.lost(id)
 		}
 	}()
 	for ctx.Err() == nil {
@@ -138,17 +139,17 @@ func (w *watchers) follow(ctx context.Context, id covey.NodeID, lost bool) {
 				w.n.reconciler.Disturb()
 			}
 			w.n.table.Back(id)
-			w.n.links.rooms.reached(id)
+			w.n.links.diskStates.reached(id)
 			w.n.log.Debug("peer reached", "peer", id.String())
-			err := w.hold(ctx, id)
+			err := w.longPoll(ctx, id)
 			for err == nil {
-				err = w.hold(ctx, id)
+				err = w.longPoll(ctx, id)
 			}
 			if ctx.Err() == nil {
 				w.n.log.Info("peer lost", "peer", id.String(), "err", err)
 				lost = true
 				w.n.reconciler.Disturb()
-				if errors.Is(err, covey.Unknown) { // else it said that it stops, and hands over what it leads
+				if errors.Is(err, covey.Unknown) { // otherwise it is shutting down, and transfers its leaderships itself
 					w.n.host.Suspect(id)
 				}
 			}
@@ -157,28 +158,28 @@ func (w *watchers) follow(ctx context.Context, id covey.NodeID, lost bool) {
 			return
 		}
 		w.n.table.Lost(id)
-		w.n.links.rooms.lost(id)
+		w.n.links.diskStates.lost(id)
 		select {
 		case <-ctx.Done():
-		case <-w.n.pings.from(id): // or other nodes would believe it to be there before we do
-		case <-time.After(retryPeer):
+		case <-w.n.pings.from(id): // retry now, so that this node does not learn of its return last
+		case <-time.After(peerRetryInterval):
 		}
 	}
 }
 
-// hold asks it for an answer after a while, or when its disk has more or less room than this
-// node knows of.
-func (w *watchers) hold(ctx context.Context, id covey.NodeID) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*holdTime)
+// longPoll calls MethodWatch, which returns after longPollTime or when the peer's disk state
+// changes.
+func (w *watchers) longPoll(ctx context.Context, id covey.NodeID) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*longPollTime)
 	defer cancel()
-	answer, err := w.n.links.Call(ctx, id, MethodWatch, w.n.links.rooms.question(id))
-	if err == nil && w.n.links.rooms.hear(id, answer) {
+	answer, err := w.n.links.Call(ctx, id, MethodWatch, w.n.links.diskStates.request(id))
+	if err == nil && w.n.links.diskStates.update(id, answer) {
 		w.n.reconciler.Kick()
 	}
 	return err
 }
 
-// servePing answers at once. Of a node that stops nobody expects anything more.
+// servePing handles MethodPing. A node that is shutting down returns Unavailable.
 func (n *Member) servePing(_ context.Context, from covey.NodeID, _ []byte) ([]byte, error) {
 	select {
 	case n.pings.from(from) <- struct{}{}:
@@ -192,14 +193,14 @@ func (n *Member) servePing(_ context.Context, from covey.NodeID, _ []byte) ([]by
 	}
 }
 
-// serveWatch answers after a while, or when this node's disk has other room than the caller
-// knows of. A node that stops does not wait for it.
+// serveWatch returns this node's disk state after longPollTime, or as soon as it differs from the
+// caller's value. It returns early with an error on shutdown.
 func (n *Member) serveWatch(ctx context.Context, _ covey.NodeID, known []byte) ([]byte, error) {
-	timer := time.NewTimer(holdTime)
+	timer := time.NewTimer(longPollTime)
 	defer timer.Stop()
 	for {
-		answer, news, changed := n.links.rooms.answer(known)
-		if news {
+		answer, update, changed := n.links.diskStates.reply(known)
+		if update {
 			return answer, nil
 		}
 		select {
@@ -214,23 +215,23 @@ func (n *Member) serveWatch(ctx context.Context, _ covey.NodeID, known []byte) (
 	}
 }
 
-// shortAnswer is the length in octets up to which an answer may stand before a heartbeat.
-const shortAnswer = 16 << 10
+// maxShortReply is the largest reply, in bytes, that may delay a heartbeat on the control link.
+const maxShortReply = 16 << 10
 
-// serveOver answers MethodOver.
+// serveOver handles MethodOver.
 func (n *Member) serveOver(ctx context.Context, from covey.NodeID, request []byte) ([]byte, error) {
 	reply, err := n.cfg.Quota.Serve(ctx, from, request)
-	if len(reply) > shortAnswer {
-		return nil, covey.Errorf(covey.TooBig, "accounts over quota: %d octets", len(reply))
+	if len(reply) > maxShortReply {
+		return nil, covey.Errorf(covey.TooBig, "the list of accounts over quota is too long: %d bytes", len(reply))
 	}
 	return reply, err
 }
 
-// watchQuota follows which accounts another node tells are over, until ctx ends. While they are few
-// it asks on the control link. A bulk link for this alone would have to be kept alive, and that is
-// most of what nodes do that are idle.
+// watchQuota tracks the over-quota accounts reported by another node until ctx ends. While the list
+// is short it uses the control link, because keeping a bulk link alive just for this would be most
+// of an idle node's work.
 func (n *Member) watchQuota(ctx context.Context, id covey.NodeID) {
-	long := false // the last answer was
+	long := false // the last reply exceeded maxShortReply
 	for {
 		err := n.cfg.Quota.Watch(ctx, id, func(ctx context.Context, request []byte) ([]byte, error) {
 			if node, ok := n.directory.Node(id); !long && ok && node.Level >= directory.LevelOver {
@@ -240,15 +241,15 @@ func (n *Member) watchQuota(ctx context.Context, id covey.NodeID) {
 				}
 			}
 			reply, err := n.links.Call(ctx, id, MethodQuota, request)
-			long = len(reply) > shortAnswer
+			long = len(reply) > maxShortReply
 			return reply, err
 		})
 		select {
 		case <-ctx.Done():
-			n.cfg.Quota.Forget(id) // it is no member any more, or this node stops
+			n.cfg.Quota.Forget(id) // the peer was removed, or this node is stopping
 			return
 		case <-time.After(time.Second):
-			n.log.Debug("accounts over quota are not told", "by", id.String(), "err", err)
+			n.log.Debug("could not fetch the accounts over quota", "by", id.String(), "err", err)
 		}
 	}
 }

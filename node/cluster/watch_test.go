@@ -20,7 +20,7 @@ func TestMates(t *testing.T) {
 		"joins":       {[]replica.Status{directory}, map[covey.NodeID]bool{}},
 		"starts anew": {[]replica.Status{directory, {Group: 1, Voters: []covey.NodeID{1, 2, 3}}}, map[covey.NodeID]bool{1: true, 2: true, 3: true}},
 	} {
-		if d := cmp.Diff(tt.want, matesOf(tt.groups)); d != "" {
+		if d := cmp.Diff(tt.want, replicaPeers(tt.groups)); d != "" {
 			t.Errorf("%s (-want +got):\n%s", name, d)
 		}
 	}

@@ -10,21 +10,21 @@ import (
 	"github.com/covey-mail/covey/internal/relay"
 )
 
-// Homes implements relay.Homes: a session runs on the node that leads its account's shard.
+// Homes returns a relay.Homes that runs each session on the leader of its account's shard.
 func (l *Links) Homes() relay.Homes { return homes{l} }
 
 type homes struct{ *Links }
 
-// homeTime bounds how long a log-in waits for its home node; the routes give up
-// on a shard without a leader sooner.
-const homeTime = 5 * time.Second
+// homeTimeout limits how long a login waits for the leader. For a shard without a leader, the
+// routing table gives up sooner.
+const homeTimeout = 5 * time.Second
 
 // Home implements relay.Homes.
 func (h homes) Home(ctx context.Context, service string, l relay.Login) (net.Conn, error) {
 	if leader, _ := h.cfg.Table.Known(l.Shard); leader == h.cfg.Folder.ID {
-		return nil, nil // nothing to wait for
+		return nil, nil // this node is the leader
 	}
-	ctx, cancel := context.WithTimeout(ctx, homeTime)
+	ctx, cancel := context.WithTimeout(ctx, homeTimeout)
 	defer cancel()
 	leader, err := h.cfg.Table.Leader(ctx, l.Shard)
 	if err != nil || leader == h.cfg.Folder.ID {
@@ -37,22 +37,23 @@ func (h homes) Home(ctx context.Context, service string, l relay.Login) (net.Con
 	return c, relay.Await(ctx, c)
 }
 
-// ServeSessions has sessions of a service that other nodes let in run here.
+// ServeSessions accepts sessions of a service that were authenticated on other nodes, and passes
+// them to resume.
 func (l *Links) ServeSessions(service string, resume func(net.Conn, relay.Login)) {
 	l.HandleConn(service, l.session(resume))
 }
 
-// ServeConns has connections that other nodes open to a service served here.
+// ServeConns passes connections that other nodes open to a service to accept.
 func (l *Links) ServeConns(service string, accept func(net.Conn)) {
 	l.HandleConn(service, func(_ covey.NodeID, _ []byte, c net.Conn) {
-		held := &held{Conn: c, closed: make(chan struct{})}
-		accept(held)
-		<-held.closed
+		conn := &notifyingConn{Conn: c, closed: make(chan struct{})}
+		accept(conn)
+		<-conn.closed
 	})
 }
 
-// session is the handler of one service. It holds the stream until the session
-// has closed it.
+// session returns the stream handler for one service. The handler blocks until the session closes
+// the stream.
 func (l *Links) session(resume func(net.Conn, relay.Login)) func(covey.NodeID, []byte, net.Conn) {
 	return func(_ covey.NodeID, header []byte, c net.Conn) {
 		login, err := relay.Decode(header)
@@ -62,24 +63,24 @@ func (l *Links) session(resume func(net.Conn, relay.Login)) func(covey.NodeID, [
 			}
 		}
 		if err != nil {
-			_ = relay.Refuse(c, err) // the front may be gone
+			_ = relay.Refuse(c, err) // the relaying node may be gone
 			return
 		}
-		held := &held{Conn: c, closed: make(chan struct{})}
-		resume(held, login)
-		<-held.closed
+		conn := &notifyingConn{Conn: c, closed: make(chan struct{})}
+		resume(conn, login)
+		<-conn.closed
 	}
 }
 
-// held is a connection that tells when it is closed.
-type held struct {
+// A notifyingConn signals when it is closed.
+type notifyingConn struct {
 	net.Conn
 	once   sync.Once
 	closed chan struct{}
 }
 
 // Close implements net.Conn.
-func (h *held) Close() error {
+func (h *notifyingConn) Close() error {
 	err := h.Conn.Close()
 	h.once.Do(func() { close(h.closed) })
 	return err

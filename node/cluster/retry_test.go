@@ -34,9 +34,9 @@ func (n notYet) ReadIndex(ctx context.Context, id covey.ShardID) error {
 // What was not done for want of a leader is tried again for as long as the table
 // says that one may come.
 func TestPatient(t *testing.T) {
-	const again = 10 * time.Millisecond
+	const retryInterval = 10 * time.Millisecond
 	moving := covey.Errorf(covey.Unavailable, "no leader: %w", replica.ErrNotLeading)
-	forwarded := covey.Errorf(covey.Unavailable, "node 2: leadership is handed over")
+	forwarded := covey.Errorf(covey.Unavailable, "node 2: leadership is being transferred")
 	unknown := covey.Errorf(covey.Unknown, "it may be done")
 	for _, tt := range []struct {
 		after, known time.Duration // when the group has a leader, and when the table
@@ -45,22 +45,22 @@ func TestPatient(t *testing.T) {
 		waits        time.Duration // at most
 	}{
 		{0, 0, moving, nil, 0},
-		{time.Second, time.Second, moving, nil, time.Second + again},
-		{time.Second, 0, moving, nil, time.Second + again},
-		{time.Second, 0, forwarded, nil, time.Second + again},
-		{time.Minute, 0, moving, moving, route.Patience + again},
+		{time.Second, time.Second, moving, nil, time.Second + retryInterval},
+		{time.Second, 0, moving, nil, time.Second + retryInterval},
+		{time.Second, 0, forwarded, nil, time.Second + retryInterval},
+		{time.Minute, 0, moving, moving, route.Patience + retryInterval},
 		{time.Minute, time.Minute, moving, moving, route.Patience},
 		{time.Second, 0, unknown, unknown, 0}, // twice would be twice
 	} {
-		for name, try := range map[string]func(context.Context, patient) error{
-			"propose": func(ctx context.Context, p patient) error { _, err := p.Propose(ctx, 0, nil); return err },
-			"read":    func(ctx context.Context, p patient) error { return p.ReadIndex(ctx, 0) },
+		for name, attempt := range map[string]func(context.Context, retryingProposer) error{
+			"propose": func(ctx context.Context, p retryingProposer) error { _, err := p.Propose(ctx, 0, nil); return err },
+			"read":    func(ctx context.Context, p retryingProposer) error { return p.ReadIndex(ctx, 0) },
 		} {
 			synctest.Test(t, func(t *testing.T) {
 				began, table := time.Now(), route.NewTable()
 				learn := time.AfterFunc(tt.known, func() { table.Learn(0, 1, 1) })
 				defer learn.Stop()
-				err := try(t.Context(), patient{notYet{began.Add(tt.after), tt.err}, table.Leader})
+				err := attempt(t.Context(), retryingProposer{notYet{began.Add(tt.after), tt.err}, table.Leader})
 				if took := time.Since(began); !errors.Is(err, tt.want) || took > tt.waits {
 					t.Errorf("%s, a leader after %v, known after %v: %v in %v, want %v within %v", name, tt.after, tt.known, err, took, tt.want, tt.waits)
 				}
@@ -77,7 +77,7 @@ func TestPatienceNeedsAQuorum(t *testing.T) {
 		table.SetVoters(0, []covey.NodeID{1, 2, 3})
 		table.Lost(2)
 		table.Lost(3)
-		p := patient{notYet{began.Add(time.Minute), moving}, table.Leader}
+		p := retryingProposer{notYet{began.Add(time.Minute), moving}, table.Leader}
 		if err := p.ReadIndex(t.Context(), 0); !errors.Is(err, moving) || time.Since(began) > 0 {
 			t.Errorf("%v in %v, want no wait", err, time.Since(began))
 		}

@@ -7,21 +7,21 @@ import (
 	"time"
 )
 
-// lookupTime bounds how long a name is looked up for what cannot wait.
-const lookupTime = time.Second
+// lookupTimeout limits DNS lookups that must not block for long.
+const lookupTimeout = time.Second
 
-// noNetwork is the address of a machine that has no other.
+// noNetwork is the fallback address of a machine without a network.
 var noNetwork = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 
-// Outbound returns the address of the interface that leads to another host, or to
-// the world. A network may have no way to the world: then it is the first address
-// that others could have a way to. Nothing is sent.
+// Outbound returns the address of the interface that routes to the host toward, or else to the
+// Internet. If there is no such route, it returns the first address that other hosts might reach.
+// It sends no packets.
 func Outbound(toward string) string {
 	for _, to := range []string{toward, "192.0.2.1:9", "[2001:db8::1]:9"} {
 		if to == "" {
 			continue
 		}
-		c, err := net.DialTimeout("udp", to, lookupTime)
+		c, err := net.DialTimeout("udp", to, lookupTimeout)
 		if err != nil {
 			continue
 		}
@@ -41,8 +41,7 @@ func Outbound(toward string) string {
 	return noNetwork.String()
 }
 
-// addrOf returns an address of an interface at which other hosts may reach this one,
-// of IPv4 if there is one.
+// addrOf returns an interface address that other hosts might reach, preferring IPv4.
 func addrOf(i net.Interface) (best netip.Addr, ok bool) {
 	if i.Flags&net.FlagRunning == 0 {
 		return best, false
@@ -60,19 +59,21 @@ func addrOf(i net.Interface) (best netip.Addr, ok bool) {
 	return best, ok
 }
 
-// moved reports whether the machine lost the address of was, and has that of is. One
-// that has only loopback waits for its network, which may come back as it was.
-func moved(was, is string) bool {
-	old, err := netip.ParseAddrPort(was)
-	now, errNow := netip.ParseAddrPort(is)
+// addrChanged reports whether the machine has lost its previous address and now has the current
+// one. It is false while the machine has only loopback, because the network may return with the
+// same address.
+func addrChanged(previous, current string) bool {
+	old, err := netip.ParseAddrPort(previous)
+	now, errNow := netip.ParseAddrPort(current)
 	if err != nil || errNow != nil || now.Addr() == noNetwork || now.Addr() == old.Addr() {
 		return false
 	}
-	return old.Addr() == noNetwork || !isHere(old.Addr())
+	return old.Addr() == noNetwork || !isLocalAddr(old.Addr())
 }
 
-// isHere reports whether an address is one of this machine, or that cannot be told.
-func isHere(addr netip.Addr) bool {
+// isLocalAddr reports whether addr belongs to this machine. It returns true if that cannot be
+// determined.
+func isLocalAddr(addr netip.Addr) bool {
 	addrs, err := net.InterfaceAddrs()
 	return err != nil || slices.ContainsFunc(addrs, func(a net.Addr) bool {
 		p, err := netip.ParsePrefix(a.String())

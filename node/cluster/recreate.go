@@ -7,18 +7,18 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// ServeFound begins a shard anew whose replicas are lost, or with term 0 only removes what
-// this node has of it, after looking for itself that no node that is there has a vote in
-// it. The request is the number of the shard and the term.
+// ServeFound recreates a shard whose replicas are all lost. The request holds the shard number and
+// the new term; with term 0, it only removes this node's replica. It first verifies that all voters
+// of the shard are gone.
 func (n *Member) ServeFound(ctx context.Context, from covey.NodeID, req []byte) ([]byte, error) {
 	r := wire.NewReader(req)
 	number, term := r.Uint(), r.Uint()
 	id := covey.ShardID(number)
 	if number == 0 || number > uint64(n.folder.Self.Shards) {
-		r.Fail("number of a shard")
+		r.Fail("shard number")
 	}
 	if err := r.End(); err != nil {
-		return nil, covey.Errorf(covey.Invalid, "found a shard: %w", err)
+		return nil, covey.Errorf(covey.Invalid, "recreate shard: %w", err)
 	}
 	n.replicas.changing.Lock()
 	defer n.replicas.changing.Unlock()
@@ -34,7 +34,7 @@ func (n *Member) ServeFound(ctx context.Context, from covey.NodeID, req []byte) 
 				}
 			}
 		}
-		n.log.Warn("what this node has of a lost shard is removed", "shard", uint32(id), "asked_by", from.String())
+		n.log.Warn("removing this node's replica of a lost shard", "shard", uint32(id), "asked_by", from.String())
 		if err := n.replicas.drop(ctx, id); err != nil {
 			return nil, err
 		}
@@ -42,6 +42,6 @@ func (n *Member) ServeFound(ctx context.Context, from covey.NodeID, req []byte) 
 	if term == 0 {
 		return nil, nil
 	}
-	n.log.Warn("a lost shard begins anew on this node", "shard", uint32(id), "asked_by", from.String())
+	n.log.Warn("recreating a lost shard on this node, empty", "shard", uint32(id), "asked_by", from.String())
 	return nil, n.replicas.found(id, term)
 }

@@ -47,6 +47,7 @@ type group struct {
 	dead               bool   // stopped or removed
 	leader             covey.NodeID
 	isLeader           bool   // this node is the leader
+	hadLeader          bool   // a leader has been known since the group was added
 	leaderlessSince    uint64 // tick of the last leader change
 	paused             bool   // not accepting entries; see declinesEntries
 	nextHeartbeatReply uint64 // while paused: tick from which a heartbeat is answered

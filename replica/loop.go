@@ -228,7 +228,11 @@ func (l *loop) updateLeader(g *group, s *raft.SoftState) {
 	lead, leads := covey.NodeID(s.Lead), s.RaftState == raft.StateLeader
 	if lead != g.leader {
 		l.h.metrics.leaderChanges.Inc()
-		g.logger.Info("leader changed", "leader", nodeName(lead), "term", g.term)
+		log := g.logger.Info
+		if !g.hadLeader { // every group elects one at startup, which is not news
+			log, g.hadLeader = g.logger.Debug, true
+		}
+		log("leader changed", "leader", nodeName(lead), "term", g.term)
 		g.leaderlessSince = l.ticks
 	}
 	if leads && !g.isLeader {

@@ -7,6 +7,9 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/rules"
 	"github.com/covey-mail/covey/storage"
 )
@@ -57,6 +60,72 @@ func (u *User) RenameFilterFolder(ctx context.Context, from, to string) error {
 			return err
 		}
 	}
+}
+
+// maxFiltered is the number of most recent Inbox messages that ApplyFilters examines.
+const maxFiltered = 10_000
+
+// ApplyFilters runs filters on the 10,000 most recent messages in the Inbox, and returns how many of
+// them matched. A message whose target folder does not exist stays in the Inbox.
+func (u *User) ApplyFilters(ctx context.Context, set rules.Set) (matched int, err error) {
+	view, err := u.mail.Open(ctx, storage.Inbox)
+	if err != nil {
+		return 0, err
+	}
+	defer view.Close()
+	if view.Len() == 0 {
+		return 0, nil
+	}
+	recent := view.Within(uidset.From(view.UID(view.Len() - min(view.Len(), maxFiltered) + 1)))
+	flags, folders := make(map[covey.SystemFlags][]storage.UIDRange), make(map[string][]storage.UIDRange)
+	err = view.Messages(ctx, storage.Query{UIDs: recent, Summary: true, Heading: true}, func(m *storage.Message) error {
+		mail, err := FilterInput(m)
+		if err != nil {
+			return nil // skip a corrupt message
+		}
+		out := set.Apply(mail)
+		if out.Rules > 0 {
+			matched++
+		}
+		uid := storage.UIDRange{First: m.UID, Last: m.UID}
+		if added := out.Flags &^ m.Flags.System; added != 0 {
+			flags[added] = append(flags[added], uid)
+		}
+		if out.Folder != "" {
+			folders[out.Folder] = append(folders[out.Folder], uid)
+		}
+		return nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	for f, uids := range flags {
+		if _, err := view.Store(ctx, mailbox.Flags{UIDs: uidset.Normalize(uids), Op: storage.AddFlags, Flags: covey.Flags{System: f}}); err != nil {
+			return 0, err
+		}
+	}
+	for to, uids := range folders {
+		if _, err := view.Move(ctx, uidset.Normalize(uids), to); err != nil && !errors.Is(err, covey.NotFound) {
+			return 0, err
+		}
+	}
+	return matched, nil
+}
+
+// FilterInput returns the header fields that filters test. m must have been loaded with its summary
+// and heading.
+func FilterInput(m *storage.Message) (rules.Mail, error) {
+	sum, err := message.Decode(m.Summary)
+	if err != nil {
+		return rules.Mail{}, err
+	}
+	h := message.HeadingOf(sum)
+	if len(m.Heading) > 0 {
+		if h, err = message.DecodeHeading(m.Heading); err != nil {
+			return rules.Mail{}, err
+		}
+	}
+	return rules.Mail{Header: &sum.Header, Heading: &h}, nil
 }
 
 // Vacation returns the vacation reply, or the zero value if none is stored.

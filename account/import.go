@@ -78,7 +78,7 @@ func (in *Import) index(i int) {
 	}
 }
 
-// trim is contact.trim, and notes what is lost by it.
+// trim sanitizes c and records in BadAddress and Shortened what that removed.
 func (in *Import) trim(c *Contact) {
 	long := utf8.RuneCountInString(c.Name) > addrlist.MaxName || len(c.Phone) > maxPhones || len(c.Note) > maxContactNote
 	all := c.Addresses
@@ -91,19 +91,19 @@ func (in *Import) trim(c *Contact) {
 	if long && len(c.Addresses) > 0 {
 		in.Shortened = cmp.Or(in.Shortened, textclean.Line(c.Label(), 100))
 	}
-	// Do not let 1,000 short texts keep the long lines alive that they were cut from.
+	// Copy the fields, so that up to 1,000 substrings do not keep long input lines in memory.
 	c.Name, c.Phone, c.Note = strings.Clone(c.Name), strings.Clone(c.Phone), strings.Clone(c.Note)
 }
 
-// find returns the index of the contact that is the same person as c, or -1. A shared address is not
-// enough, since families and offices have one: the names must agree too. A missing name, or a given
-// name alone, agrees if no contact has the same name.
+// find returns the index of the contact that is the same person as c, or -1. A shared address is
+// not enough, since families and offices share one, so the names must match too. If no name matches
+// exactly, a missing name or a matching first name alone is accepted.
 func (in *Import) find(c *Contact) int {
 	found, name := -1, c.nameWords()
 	for _, a := range c.Addresses {
 		for _, i := range in.byAddress[strings.ToLower(a)] {
 			other := in.list[i].nameWords()
-			if slices.Equal(slices.Sorted(slices.Values(name)), slices.Sorted(slices.Values(other))) { // "Lee, Ann" is "Ann Lee"
+			if slices.Equal(slices.Sorted(slices.Values(name)), slices.Sorted(slices.Values(other))) { // "Lee, Ann" matches "Ann Lee"
 				return i
 			}
 			if n := min(len(name), len(other)); found < 0 && (n == 0 || n == 1 && name[0] == other[0]) {
@@ -114,7 +114,8 @@ func (in *Import) find(c *Contact) int {
 	return found
 }
 
-// nameWords returns the words of a contact's name in lower case. An address is not a name.
+// nameWords returns the words of a contact's name in lowercase, or nil if the name is just an
+// address.
 func (c *Contact) nameWords() []string {
 	if slices.ContainsFunc(c.Addresses, func(a string) bool { return strings.EqualFold(a, c.Name) }) {
 		return nil
@@ -122,7 +123,7 @@ func (c *Contact) nameWords() []string {
 	return strings.FieldsFunc(strings.ToLower(c.Name), func(r rune) bool { return unicode.IsSpace(r) || r == ',' || r == '.' })
 }
 
-// merge adds to a contact what it lacks of another, and reports whether that changed it.
+// merge copies into to whatever it lacks compared with from, and reports whether to changed.
 func (in *Import) merge(to, from *Contact) bool {
 	before := string(to.encode())
 	if len(from.nameWords()) > len(to.nameWords()) {

@@ -17,9 +17,9 @@ import (
 //go:embed assets
 var assets embed.FS
 
-// assetPath is where pages have their files, each with the sum of what is in it as query. A program that
-// does not know this path, or the sum, asks the node that has the mail, and has made the page. So a page
-// has its own files also while a cluster is being upgraded.
+// assetPath is the URL prefix of static files. Each URL has the hash of the file's content as its
+// query. A node that does not recognize the hash forwards the request to the leader node, which
+// rendered the page. This way a page gets matching files even during a rolling upgrade.
 const assetPath = "/static/"
 
 func (s *Server) serveAsset(w http.ResponseWriter, r *http.Request) {
@@ -30,20 +30,20 @@ func (s *Server) serveAsset(w http.ResponseWriter, r *http.Request) {
 	s.serveLocalAsset(w, r)
 }
 
-// serveLocalAsset answers with a file of this program. Browsers may keep it under its own sum alone: what they
-// have under another would last longer than the upgrade.
+// serveLocalAsset serves a static file from this binary. The response is cacheable only if the URL
+// has the right hash. Otherwise the browser would keep the wrong version after the upgrade.
 func (s *Server) serveLocalAsset(w http.ResponseWriter, r *http.Request) {
-	keep := "no-store"
+	cacheControl := "no-store"
 	if s.renderer.hasAsset(r.URL) {
-		keep = "public, max-age=31536000, immutable"
+		cacheControl = "public, max-age=31536000, immutable"
 	}
-	w.Header().Set("Cache-Control", keep)
+	w.Header().Set("Cache-Control", cacheControl)
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Vary", "Accept-Encoding")
 	name := path.Base(r.URL.Path)
-	if small, ok := s.gzippedAssets[name]; ok && acceptsGzip(r) {
+	if gzipped, ok := s.gzippedAssets[name]; ok && acceptsGzip(r) {
 		w.Header().Set("Content-Encoding", "gzip")
-		http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(small))
+		http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(gzipped))
 		return
 	}
 	http.ServeFileFS(w, r, assets, "assets/"+name)
@@ -53,9 +53,10 @@ func acceptsGzip(r *http.Request) bool {
 	return strings.Contains(r.Header.Get("Accept-Encoding"), "gzip")
 }
 
-// gzipAssets returns the files of pages as most browsers get them, by their names: compressed, once and well.
+// gzipAssets compresses each static file once, at the highest level, and returns the results by
+// name.
 func gzipAssets() (map[string][]byte, error) {
-	packed := make(map[string][]byte)
+	gzipped := make(map[string][]byte)
 	list, err := fs.Glob(assets, "assets/*")
 	for _, file := range list {
 		b, rerr := assets.ReadFile(file)
@@ -63,16 +64,16 @@ func gzipAssets() (map[string][]byte, error) {
 			return nil, rerr
 		}
 		var out bytes.Buffer
-		z, _ := gzip.NewWriterLevel(&out, gzip.BestCompression) // a level that there is
-		_, _ = z.Write(b)                                       // into memory, as Close does
+		z, _ := gzip.NewWriterLevel(&out, gzip.BestCompression) // the level is valid
+		_, _ = z.Write(b)                                       // writing to a buffer cannot fail
 		_ = z.Close()
-		packed[path.Base(file)] = out.Bytes()
+		gzipped[path.Base(file)] = out.Bytes()
 	}
-	return packed, err
+	return gzipped, err
 }
 
-// hasAsset reports whether a URL names a file with what this program has in it.
-func (l *renderer) hasAsset(u *url.URL) bool {
-	sum, ok := l.assetHashes[path.Base(u.Path)]
-	return ok && sum == u.RawQuery
+// hasAsset reports whether the file name and hash in u match a file in this binary.
+func (rd *renderer) hasAsset(u *url.URL) bool {
+	hash, ok := rd.assetHashes[path.Base(u.Path)]
+	return ok && hash == u.RawQuery
 }

@@ -7,19 +7,23 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/webmail/vcard"
 )
 
-// importContacts imports files of vCards or CSV. A contact that exists already gets what is new, so a
-// file can be imported again. Nothing is stored unless all files can be read and all contacts fit.
+// importTimeout limits how long storing imported contacts may take.
+const importTimeout = time.Minute
+
+// importContacts imports vCard or CSV files; see account.Import. Nothing is stored unless every
+// file can be read and all contacts fit within the limit.
 func (v contactsHandler) importContacts() error {
 	v.limitBody(v.s.cfg.MaxMessageBytes)
 	parts, err := v.r.MultipartReader()
 	if err != nil {
-		return covey.Errorf(covey.Invalid, "address book: %w", err)
+		return covey.Errorf(covey.Invalid, "import contacts: %w", err)
 	}
 	list, err := v.user().Contacts(v.r.Context())
 	if err != nil {
@@ -41,8 +45,8 @@ func (v contactsHandler) importContacts() error {
 	if in.cards == 0 {
 		return importError(vcard.FormatError("The file has no contacts."))
 	}
-	// The import is finished even if the user closes the window now.
-	ctx, cancel := context.WithTimeout(v.s.baseCtx, sendTimeout)
+	// Finish the import even if the user closes the window now.
+	ctx, cancel := context.WithTimeout(v.s.baseCtx, importTimeout)
 	defer cancel()
 	changed := in.Changed()
 	stored, err := v.user().PutContacts(ctx, changed)
@@ -94,7 +98,7 @@ func (in *contactImport) add(card vcard.Card) error {
 	return in.Add(account.Contact{ID: newID(), Name: card.Name, Addresses: card.Addresses, Phone: strings.Join(card.Phones, account.PhoneSeparator), Note: card.Note})
 }
 
-// String says what became of every card.
+// String summarizes the import for the user.
 func (in *contactImport) String() string {
 	text := contactCount(in.Added) + " added"
 	count := func(format string, n int) {
@@ -102,11 +106,11 @@ func (in *contactImport) String() string {
 			text += fmt.Sprintf(format, n)
 		}
 	}
-	count(", %d completed", in.Updated)
-	count(", %d without an address left out", in.NoAddress)
-	count(", %d with an invalid address left out", in.Invalid)
+	count(", %d updated", in.Updated)
+	count(", %d skipped (no email address)", in.NoAddress)
+	count(", %d skipped (invalid address)", in.Invalid)
 	text += "."
-	count(" %d already in the address book.", in.Unchanged)
+	count(" %d already in your contacts.", in.Unchanged)
 	if in.BadAddress != "" {
 		text += fmt.Sprintf(" Invalid addresses were skipped, such as “%s”.", in.BadAddress)
 	}

@@ -28,8 +28,8 @@ Typo,typo.example,
 `
 	var list []account.Contact
 	for _, want := range []string{
-		"4 contacts added, 1 completed, 1 without an address left out, 1 with an invalid address left out. 1 already in the address book.",
-		"0 contacts added, 1 without an address left out, 1 with an invalid address left out. 6 already in the address book.",
+		"4 contacts added, 1 updated, 1 skipped (no email address), 1 skipped (invalid address). 1 already in your contacts.",
+		"0 contacts added, 1 skipped (no email address), 1 skipped (invalid address). 6 already in your contacts.",
 	} {
 		in := newContactImport(list)
 		if err := in.read(strings.NewReader(file)); err != nil {

@@ -17,16 +17,16 @@ import (
 // A contactsHandler serves the contacts page and address suggestions.
 type contactsHandler struct{ *request }
 
-// A contactsPage is what the page of the address book shows.
+// A contactsPage is the data for the contacts page.
 type contactsPage struct {
 	Contacts []account.Contact
 	Total    int
-	Find     string // only contacts with this are shown
+	Find     string // the search text
 	Edit     account.Contact
-	Bad      string // what is wrong with it
+	Problem  string // why Edit was not saved
 }
 
-// showContacts shows the address book, and a form for one contact or a new one.
+// showContacts lists the contacts, with a form for editing one or adding a new one.
 func (v contactsHandler) showContacts() error {
 	list, err := v.user().Contacts(v.r.Context())
 	if err != nil {
@@ -56,10 +56,10 @@ func (v contactsHandler) renderContacts(page *contactsPage, list []account.Conta
 	page.Contacts = slices.DeleteFunc(list, func(c account.Contact) bool {
 		return !strings.Contains(textclean.Fold(c.Name+"\n"+strings.Join(c.Addresses, "\n")+"\n"+c.Phone+"\n"+c.Note), want)
 	})
-	return v.show("contacts", "Address book", "", *page)
+	return v.show("contacts", "Contacts", "", *page)
 }
 
-// changeContact stores a contact, or deletes it. Done twice, it has the same effect.
+// changeContact saves or deletes a contact.
 func (v contactsHandler) changeContact() error {
 	if err := v.parseForm(); err != nil {
 		return err
@@ -69,23 +69,23 @@ func (v contactsHandler) changeContact() error {
 		ID: form.Get("id"), Name: form.Get("name"), Addresses: addrlist.Split(textclean.Lines(form.Get("addresses"))), Phone: form.Get("phone"), Note: form.Get("note"),
 	}
 	if !isID(c.ID) {
-		return covey.Errorf(covey.Invalid, "contact without an id")
+		return covey.Errorf(covey.Invalid, "missing contact ID")
 	}
 	if form.Get("do") == "delete" {
 		err := v.user().DeleteContact(v.r.Context(), c.ID)
 		if err == nil {
-			v.flash(notice{Text: "The contact was deleted."})
+			v.flash(notice{Text: "Contact deleted."})
 			v.redirect("/contacts")
 		}
 		return err
 	}
-	typed := c.Addresses
+	entered := c.Addresses
 	bad := c.Sanitize()
 	if bad != "" || c.Label() == "" {
-		page := contactsPage{Edit: c, Bad: "A contact needs a name or an address."}
+		page := contactsPage{Edit: c, Problem: "Enter a name or an email address."}
 		if bad != "" {
-			page.Edit.Addresses = typed // others may be wrong, too
-			page.Bad = fmt.Sprintf("“%s” is not an address.", bad)
+			page.Edit.Addresses = entered // show them all again, including the invalid ones
+			page.Problem = fmt.Sprintf("“%s” is not a valid email address.", bad)
 		}
 		list, err := v.user().Contacts(v.r.Context())
 		if err != nil {
@@ -97,12 +97,12 @@ func (v contactsHandler) changeContact() error {
 	if err := v.user().SaveContact(v.r.Context(), c); err != nil {
 		return err
 	}
-	v.flash(notice{Text: c.Label() + " is in the address book."})
+	v.flash(notice{Text: c.Label() + " was saved to your contacts."})
 	v.redirect("/contacts")
 	return nil
 }
 
-// exportContacts answers with the address book as vCards.
+// exportContacts sends all contacts as a vCard file.
 func (v contactsHandler) exportContacts() error {
 	list, err := v.user().Contacts(v.r.Context())
 	if err != nil {
@@ -119,7 +119,7 @@ func (v contactsHandler) exportContacts() error {
 			card.Phones = strings.Split(c.Phone, account.PhoneSeparator)
 		}
 		if err := vcard.Write(v.w, card); err != nil {
-			panic(http.ErrAbortHandler) // a part of it may be there
+			panic(http.ErrAbortHandler) // a truncated file must not look complete
 		}
 	}
 	return nil

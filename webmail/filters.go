@@ -8,9 +8,8 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/internal/textclean"
-	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/rules"
 	"github.com/covey-mail/covey/storage"
 )
@@ -18,41 +17,38 @@ import (
 // A filtersHandler serves the filter settings.
 type filtersHandler struct{ *request }
 
-// maxFiltered is how many messages of the Inbox are filtered when that is asked for: the latest.
-const maxFiltered = 10_000
-
-// A filtersPage lists the filters of the user.
+// A filtersPage is the data for the list of filters.
 type filtersPage struct {
-	Version uint64 // of the record that has them
+	Version uint64 // version of the stored filters, to detect concurrent edits
 	List    []filterRow
-	Most    int
+	Max     int
 }
 
-// A filterRow is a filter in words.
+// A filterRow describes one filter in the list.
 type filterRow struct {
-	N    int // its place, from 1
-	When string
-	Do   string
-	Off  bool
-	Lost string // the folder that it names is gone
+	N             int // position, starting at 1
+	Conditions    string
+	Actions       string
+	Off           bool
+	MissingFolder string // the target folder, if it no longer exists
 }
 
-// A filterPage is the form of one filter.
+// A filterPage is the data for the form that edits a filter.
 type filterPage struct {
 	Version uint64
-	N       int // 0: it is new
+	N       int // position, or 0 for a new filter
 	Rule    rules.Rule
-	Rows    []rules.Condition // those of the rule, and some that are empty
+	Rows    []rules.Condition // the rule's conditions, followed by some blank rows
 	Problem string
 	Folders []folderChoice
 	Parts   []partName
-	Longest int
+	MaxText int
 }
 
-// A folderChoice is a folder that mail may go to.
+// A folderChoice is an option in the "Move to" menu.
 type folderChoice struct{ Name, Label string }
 
-// A partName is what a part of a message is called on a page.
+// A partName is the label for a header field that a condition can test.
 type partName struct {
 	Part rules.Part
 	Name string
@@ -60,7 +56,8 @@ type partName struct {
 
 var partNames = []partName{{rules.From, "From"}, {rules.To, "To or Cc"}, {rules.Subject, "Subject"}, {rules.List, "Mailing list"}}
 
-// showFilters lists the filters, or shows the form of one: that with the number edit, or a new one.
+// showFilters lists the filters. With the parameter edit, it shows the form for that filter
+// instead, or for a new one if edit is 0.
 func (v filtersHandler) showFilters() error {
 	set, version, err := v.user().Filters(v.r.Context())
 	if err != nil {
@@ -86,14 +83,15 @@ func (v filtersHandler) showFilters() error {
 	if err != nil {
 		return err
 	}
-	page := filtersPage{Version: version, Most: rules.MaxRules}
+	page := filtersPage{Version: version, Max: rules.MaxRules}
 	for i := range set {
 		page.List = append(page.List, describeRule(i+1, &set[i], choices))
 	}
 	return v.showSettings("filters", page)
 }
 
-// filterFromMessage returns a new filter: for mail like a message, if the request names one.
+// filterFromMessage returns a new filter. If the request names a message, the filter matches its
+// mailing list or sender.
 func (v filtersHandler) filterFromMessage() (r rules.Rule, err error) {
 	uid, err := v.uidParam("uid")
 	if err != nil || uid == 0 {
@@ -106,7 +104,7 @@ func (v filtersHandler) filterFromMessage() (r rules.Rule, err error) {
 	defer view.Close()
 	q := storage.Query{UIDs: []storage.UIDRange{{First: uid, Last: uid}}, Summary: true, Heading: true}
 	err = view.Messages(v.r.Context(), q, func(m *storage.Message) error {
-		mail, err := filterInput(m)
+		mail, err := account.FilterInput(m)
 		if err != nil {
 			return err
 		}
@@ -120,27 +118,12 @@ func (v filtersHandler) filterFromMessage() (r rules.Rule, err error) {
 	return r, err
 }
 
-// filterInput returns what filters look at, of a message with its summary and its heading.
-func filterInput(m *storage.Message) (rules.Mail, error) {
-	sum, err := message.Decode(m.Summary)
-	if err != nil {
-		return rules.Mail{}, err
-	}
-	h := message.HeadingOf(sum)
-	if len(m.Heading) > 0 {
-		if h, err = message.DecodeHeading(m.Heading); err != nil {
-			return rules.Mail{}, err
-		}
-	}
-	return rules.Mail{Header: &sum.Header, Heading: &h}, nil
-}
-
-// filterForm shows the form of a filter.
+// filterForm renders the form for one filter.
 func (v filtersHandler) filterForm(page filterPage) (err error) {
 	if page.Folders, err = v.folderChoices(); err != nil {
 		return err
 	}
-	page.Parts, page.Longest = partNames, rules.MaxText
+	page.Parts, page.MaxText = partNames, rules.MaxText
 	page.Rows = slices.Clone(page.Rule.When)
 	for n := 0; len(page.Rows) < rules.MaxConditions && (n < 2 || len(page.Rows) < 3); n++ {
 		page.Rows = append(page.Rows, rules.Condition{})
@@ -163,52 +146,53 @@ func (v filtersHandler) folderChoices() (list []folderChoice, err error) {
 	return list, err
 }
 
-// describeRule returns a filter in words.
+// describeRule describes a filter for the list.
 func describeRule(n int, r *rules.Rule, folders []folderChoice) filterRow {
 	row := filterRow{N: n, Off: r.Off}
-	var when, do []string
+	var conditions, actions []string
 	for _, c := range r.When {
 		i := slices.IndexFunc(partNames, func(p partName) bool { return p.Part == c.Part })
 		verb := " contains “"
 		if c.Is {
 			verb = " is “"
 		}
-		when = append(when, partNames[i].Name+verb+c.Text+"”")
+		conditions = append(conditions, partNames[i].Name+verb+c.Text+"”")
 	}
-	between := " and "
+	separator := " and "
 	if r.Any {
-		between = " or "
+		separator = " or "
 	}
-	row.When = strings.Join(when, between)
+	row.Conditions = strings.Join(conditions, separator)
 	if r.Folder != "" {
-		do = append(do, "move to "+labelOf(r.Folder))
+		actions = append(actions, "move to "+labelOf(r.Folder))
 		if !slices.ContainsFunc(folders, func(f folderChoice) bool { return f.Name == r.Folder }) && !isDefaultFolder(r.Folder) {
-			row.Lost = r.Folder
+			row.MissingFolder = r.Folder
 		}
 	}
 	if r.Star {
-		do = append(do, "star")
+		actions = append(actions, "star")
 	}
 	if r.Read {
-		do = append(do, "mark as read")
+		actions = append(actions, "mark as read")
 	}
-	if len(do) == 0 {
-		do = append(do, "keep in the Inbox")
+	if len(actions) == 0 {
+		actions = append(actions, "keep in Inbox")
 	}
 	if r.GoOn {
-		do = append(do, "go on with the next filter")
+		actions = append(actions, "continue with the next filter")
 	}
-	row.Do = strings.Join(do, ", ")
+	row.Actions = strings.Join(actions, ", ")
 	return row
 }
 
-// isDefaultFolder reports whether mail for a folder that is gone makes it anew.
+// isDefaultFolder reports whether name is a default folder, which delivery recreates if it is
+// missing.
 func isDefaultFolder(name string) bool {
 	return slices.ContainsFunc(storage.DefaultFolders(), func(f storage.DefaultFolder) bool { return f.Name == name })
 }
 
-// changeFilters does what a form asks for: save one filter, delete it, move it up or down, turn it
-// on or off, or apply all to the Inbox.
+// changeFilters saves, deletes, reorders, enables or disables a filter, or applies all filters to
+// the Inbox.
 func (v filtersHandler) changeFilters() error {
 	if err := v.parseForm(); err != nil {
 		return err
@@ -220,25 +204,25 @@ func (v filtersHandler) changeFilters() error {
 	}
 	n, nerr := strconv.Atoi(form.Get("n"))
 	if nerr != nil || n < 0 {
-		return covey.Errorf(covey.Invalid, "number of a filter")
+		return covey.Errorf(covey.Invalid, "invalid filter number")
 	}
 	do := form.Get("do")
 	if do == "apply" {
-		return v.applyFilters(set, "The filters were applied: ")
+		return v.applyFilters(set, "Filters applied: ")
 	}
 	if form.Get("version") != strconv.FormatUint(version, 10) || n > len(set) {
-		return covey.Errorf(covey.Conflict, "the filters have version %d", version)
+		return covey.Errorf(covey.Conflict, "the filters have changed and are now at version %d", version)
 	}
 	if do == "save" {
 		return v.saveFilter(set, version, n)
 	}
 	if n == 0 {
-		return covey.Errorf(covey.Invalid, "no filter is named")
+		return covey.Errorf(covey.Invalid, "no filter specified")
 	}
 	done, i := "", n-1
 	switch do {
 	case "delete":
-		set, done = slices.Delete(set, i, n), "The filter was deleted."
+		set, done = slices.Delete(set, i, n), "Filter deleted."
 	case "up":
 		if i > 0 {
 			set[i-1], set[i] = set[i], set[i-1]
@@ -262,7 +246,7 @@ func (v filtersHandler) changeFilters() error {
 	return nil
 }
 
-// saveFilter stores the filter of the form as number n, or at the end if that is 0.
+// saveFilter stores the submitted filter at position n, or appends it if n is 0.
 func (v filtersHandler) saveFilter(set rules.Set, version uint64, n int) error {
 	r, err := v.parseRule()
 	if err != nil {
@@ -282,24 +266,24 @@ func (v filtersHandler) saveFilter(set rules.Set, version uint64, n int) error {
 	}
 	if v.r.PostForm.Get("here") != "" {
 		r.Off = false
-		return v.applyFilters(rules.Set{r}, "The filter is saved, and was applied: ")
+		return v.applyFilters(rules.Set{r}, "Filter saved and applied: ")
 	}
-	v.flash(notice{Text: "The filter is saved."})
+	v.flash(notice{Text: "Filter saved."})
 	v.redirect("/settings/filters")
 	return nil
 }
 
-// parseRule reads a filter. Conditions without a text are left out.
+// parseRule reads a filter from the form, skipping blank conditions.
 func (v filtersHandler) parseRule() (r rules.Rule, err error) {
 	form := v.r.PostForm
 	parts, how, texts := form["part"], form["how"], form["text"]
 	if len(parts) != len(texts) || len(how) != len(texts) {
-		return r, covey.Errorf(covey.Invalid, "conditions of a filter")
+		return r, covey.Errorf(covey.Invalid, "incomplete filter conditions")
 	}
 	for i, text := range texts {
 		part, err := strconv.ParseUint(parts[i], 10, 8)
 		if err != nil || !slices.ContainsFunc(partNames, func(p partName) bool { return p.Part == rules.Part(part) }) {
-			return r, covey.Errorf(covey.Invalid, "part of a message")
+			return r, covey.Errorf(covey.Invalid, "unknown field in a filter condition")
 		}
 		if text = textclean.Line(text, maxForm); text != "" {
 			r.When = append(r.When, rules.Condition{Part: rules.Part(part), Is: how[i] == "is", Text: text})
@@ -316,48 +300,13 @@ func (v filtersHandler) parseRule() (r rules.Rule, err error) {
 	return r, err
 }
 
-// applyFilters does with the latest messages of the Inbox what filters would have done.
+// applyFilters runs filters on the Inbox and reports the result, prefixed with done.
 func (v filtersHandler) applyFilters(set rules.Set, done string) error {
-	view, err := v.mail.Open(v.r.Context(), storage.Inbox)
+	matched, err := v.user().ApplyFilters(v.r.Context(), set)
 	if err != nil {
 		return err
 	}
-	defer view.Close()
-	uids := lastUIDs(view.Within([]storage.UIDRange{{First: 1, Last: 1<<32 - 1}}), maxFiltered)
-	flags, folders := make(map[covey.SystemFlags][]storage.UIDRange), make(map[string][]storage.UIDRange)
-	found := 0
-	err = view.Messages(v.r.Context(), storage.Query{UIDs: uids, Summary: true, Heading: true}, func(m *storage.Message) error {
-		mail, err := filterInput(m)
-		if err != nil {
-			return nil // it cannot be told
-		}
-		out := set.Apply(mail)
-		if out.Rules > 0 {
-			found++
-		}
-		one := storage.UIDRange{First: m.UID, Last: m.UID}
-		if more := out.Flags &^ m.Flags.System; more != 0 {
-			flags[more] = append(flags[more], one)
-		}
-		if out.Folder != "" {
-			folders[out.Folder] = append(folders[out.Folder], one)
-		}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	for f, list := range flags {
-		if _, err := view.Store(v.r.Context(), mailbox.Flags{UIDs: mergeRanges(list), Op: storage.AddFlags, Flags: covey.Flags{System: f}}); err != nil {
-			return err
-		}
-	}
-	for to, list := range folders {
-		if _, err := view.Move(v.r.Context(), mergeRanges(list), to); err != nil && !errors.Is(err, covey.NotFound) { // without their folder they stay
-			return err
-		}
-	}
-	v.flash(notice{Text: done + messageCount(found) + " in the Inbox."})
+	v.flash(notice{Text: done + messageCount(matched) + " in the Inbox matched."})
 	v.redirect("/settings/filters")
 	return nil
 }

@@ -26,14 +26,14 @@ func TestFiltersWithoutTheirFolder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.shows("/settings/filters", "-any more")
+	s.shows("/settings/filters", "-no longer exists")
 	if err := s.account().Rename(t.Context(), "Work", "Jobs"); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.account().Delete(t.Context(), "Archive"); err != nil { // comes back with the next mail for it
 		t.Fatal(err)
 	}
-	s.shows("/settings/filters", "There is no folder Work any more: this mail stays in the Inbox.", `href="/settings/filters?edit=1">Choose another folder`, "-no folder Archive")
+	s.shows("/settings/filters", "The folder Work no longer exists, so matching mail stays in the Inbox.", `href="/settings/filters?edit=1">Choose another folder`, "-The folder Archive")
 }
 
 // Filters go on filling a folder that gets another name, or is below one that does; but not one that is

@@ -10,21 +10,21 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// limitBody bounds the body of the request.
+// limitBody limits the request body to limit bytes.
 func (v *request) limitBody(limit int64) {
 	v.r.Body = http.MaxBytesReader(v.w, v.r.Body, limit)
 }
 
-// bodyError returns the error of a body that could not be read.
+// bodyError converts an error from reading the request body to covey.TooBig or covey.Invalid.
 func bodyError(err error) error {
 	var big *http.MaxBytesError
 	if errors.As(err, &big) {
-		return covey.Errorf(covey.TooBig, "%w", covey.Boundf("too large, at most %s", limitSize(big.Limit)))
+		return covey.Errorf(covey.TooBig, "%w", covey.Boundf("The request is too large. The limit is %s.", limitSize(big.Limit)))
 	}
 	return covey.Errorf(covey.Invalid, "form: %w", err)
 }
 
-// limitSize writes a limit as the documentation does, in units of 1,024.
+// limitSize formats a limit in units of 1,024, as the documentation does.
 func limitSize(n int64) string {
 	switch {
 	case n%(1<<20) == 0:
@@ -35,7 +35,7 @@ func limitSize(n int64) string {
 	return formatSize(n)
 }
 
-// parseForm reads a form without files.
+// parseForm parses a form that has no file uploads.
 func (v *request) parseForm() error {
 	v.limitBody(maxForm)
 	if err := v.r.ParseForm(); err != nil {
@@ -44,8 +44,8 @@ func (v *request) parseForm() error {
 	return nil
 }
 
-// href returns a path with parameters, given as name, value, name, value …; empty ones are
-// left out.
+// href builds a URL from a path and alternating parameter names and values. It omits parameters
+// whose value is "" or "0".
 func href(path string, params ...string) string {
 	q := make(url.Values)
 	for i := 0; i < len(params); i += 2 {
@@ -59,7 +59,7 @@ func href(path string, params ...string) string {
 	return path + "?" + q.Encode()
 }
 
-// uidParam reads a UID; 0 if there is none.
+// uidParam returns the UID in a request parameter, or 0 if the parameter is missing.
 func (v *request) uidParam(name string) (covey.UID, error) {
 	text := v.r.FormValue(name)
 	if text == "" {

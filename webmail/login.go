@@ -44,21 +44,21 @@ func (s *Server) logIn(w http.ResponseWriter, r *http.Request) {
 // showLoginError shows the login form again with an error, or asks for the two-factor code.
 func (s *Server) showLoginError(w http.ResponseWriter, r *http.Request, page loginPage, err error) {
 	status := http.StatusForbidden
-	var half *logon.NeedsCode
+	var needsCode *logon.NeedsCode
 	switch kind := covey.KindOf(err); {
-	case errors.As(err, &half):
-		status, page.Proof = http.StatusOK, half.Proof
+	case errors.As(err, &needsCode):
+		status, page.Proof = http.StatusOK, needsCode.Proof
 	case kind == covey.Denied && page.Proof != "":
-		page.Reason = "That code is wrong, or it was used before."
+		page.Reason = "That code is incorrect or has already been used."
 	case kind == covey.Denied:
-		page.Reason = "The address or the password is wrong."
+		page.Reason = "Incorrect email address or password."
 	case kind == covey.Limit:
-		status, page.Reason = http.StatusTooManyRequests, "Too many tries. Wait a minute."
+		status, page.Reason = http.StatusTooManyRequests, "Too many attempts. Try again in a minute."
 	case kind == covey.Conflict:
-		page.Proof, page.Reason = "", "That took too long. Log in again."
+		page.Proof, page.Reason = "", "Your login timed out. Please log in again."
 	default:
-		status, page.Reason = http.StatusServiceUnavailable, "That cannot be done at the moment. Try again soon."
-		s.log.Warn("log-in could not be answered", "err", err)
+		status, page.Reason = http.StatusServiceUnavailable, "Login is temporarily unavailable. Try again shortly."
+		s.log.Warn("cannot process login", "err", err)
 	}
 	name := "login"
 	if page.Proof != "" {
@@ -69,7 +69,7 @@ func (s *Server) showLoginError(w http.ResponseWriter, r *http.Request, page log
 
 func (s *Server) authenticate(w http.ResponseWriter, r *http.Request, page *loginPage) error {
 	if !s.cfg.Ready() {
-		return covey.Errorf(covey.Unavailable, "not all nodes understand sessions in browsers yet")
+		return covey.Errorf(covey.Unavailable, "some nodes do not support browser sessions yet")
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), time.Minute)
 	defer cancel()
@@ -104,9 +104,9 @@ func (s *Server) redirectToLogin(w http.ResponseWriter, r *http.Request) {
 		to += "?next=" + url.QueryEscape(next)
 	}
 	if r.Method == http.MethodPost && r.URL.Path != "/logout" {
-		text := "You are not logged in any more, and nothing was done. Log in in another tab, then reload this page: what you wrote comes with it."
+		text := "Your session has expired, so nothing was changed. Log in from another tab, then reload this page to resubmit what you entered."
 		if strings.HasPrefix(r.URL.Path, "/settings/password") || r.URL.Path == "/settings/logins" { // these end sessions, so this may be the retry of a request that succeeded
-			text = "You are not logged in any more. Your change may have been made: log in in another tab, by a new password if you chose one, and look there."
+			text = "Your session has ended, but your change may have been saved. To check, log in from another tab. If you set a new password, use that one."
 		}
 		s.renderer.renderError(w, r, userError{Status: http.StatusForbidden, LogIn: true, Text: text})
 		return

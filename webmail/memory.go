@@ -20,8 +20,8 @@ const (
 	summaryFactor = 24 // a summary is decoded into a tree of parts
 	textFactor    = 6  // a text part is read, converted to UTF-8 and tokenized
 
-	// An account runs one GET request at a time that needs more than this. A response that is
-	// streamed to a slow client keeps its memory, and one user must not hold the whole budget.
+	// largeRequest is the size above which an account's GET requests run one at a time. A response
+	// that is streamed to a slow client keeps its memory, and one user must not use up the budget.
 	largeRequest = 8 << 20
 
 	retryAfter = "5" // seconds
@@ -33,7 +33,7 @@ type routeCost struct {
 	readsTexts bool // the route converts the text of the messages that it opens
 }
 
-// costOf returns the cost of a key of routes.
+// costOf returns the memory estimate for an entry in routes.
 func costOf(route string) routeCost {
 	switch route {
 	case "GET /alive", "POST /logout":
@@ -53,14 +53,14 @@ func costOf(route string) routeCost {
 	return routeCost{base: pageMemory}
 }
 
-// An allowance is the share of the node's memory budget that one request holds. The zero value
-// stands for a node without a budget.
+// An allowance is the share of the node's memory budget that one request holds. The zero value is
+// used on a node without a budget.
 type allowance struct {
 	routeCost
-	reservation *memory.Reservation
-	body        int64  // the part of held that is for the request's body
-	held        int64  // bytes
-	leaveLarge  func() // ends the account's turn for a large request; nil if it has none
+	reservation  *memory.Reservation
+	body         int64  // the part of held that is for the request's body
+	held         int64  // bytes
+	releaseLarge func() // releases the account's slot in largeLimiter; nil if not held
 }
 
 // allowanceKey is the context key of a request's *allowance.
@@ -83,20 +83,20 @@ func (v *request) admit(route string) error {
 	return nil
 }
 
-// reserve makes sure that the request holds n bytes in addition to what admit reserved. Calls do
-// not add up: they are for work that is done in sequence.
+// reserve ensures that the request holds n bytes in addition to what admit reserved. Calls are not
+// cumulative, because each step frees its memory before the next one starts.
 func (v *request) reserve(n int64) error {
 	m := &v.memory
 	want := m.base + m.body + n
 	if m.reservation == nil || want <= m.held {
 		return nil
 	}
-	if n > largeRequest && m.leaveLarge == nil && v.r.Method != http.MethodPost {
+	if n > largeRequest && m.releaseLarge == nil && v.r.Method != http.MethodPost {
 		release, ok := v.s.largeLimiter.acquire(v.r.Context(), v.account.ID)
 		if !ok {
 			return memory.ErrExhausted
 		}
-		m.leaveLarge = release
+		m.releaseLarge = release
 	}
 	if err := m.reservation.Grow(v.r.Context(), want-m.held); err != nil {
 		return err
@@ -124,8 +124,8 @@ func (v *request) reserveMessage(sum *message.Summary, encoded int) error {
 	return v.reserve(n)
 }
 
-// structureMemory estimates the memory for the parts of a message whose summary has the given encoded
-// size. Header text triples at most in UTF-8.
+// structureMemory estimates the memory for the MIME tree of a message whose summary has the given
+// encoded size. Converting header text to UTF-8 can triple its size.
 func structureMemory(sum *message.Summary, encoded int) int64 {
 	return summaryFactor*int64(encoded) + 3*restoredSize(sum)
 }
@@ -135,7 +135,7 @@ func restoredSize(sum *message.Summary) int64 {
 	if sum.Flags&message.Truncated == 0 {
 		return 0
 	}
-	return min(headerSizes(sum.Root), 8<<20) // package message reads no more
+	return min(headerSizes(sum.Root), 8<<20) // the limit in package message
 }
 
 func headerSizes(p *message.Part) int64 {
@@ -153,9 +153,9 @@ func headerSizes(p *message.Part) int64 {
 func (m *allowance) shrinkTo(n int64) {
 	m.held = min(m.held, n)
 	m.reservation.ShrinkTo(n)
-	if m.leaveLarge != nil && n <= largeRequest {
-		m.leaveLarge()
-		m.leaveLarge = nil
+	if m.releaseLarge != nil && n <= largeRequest {
+		m.releaseLarge()
+		m.releaseLarge = nil
 	}
 }
 

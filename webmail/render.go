@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"compress/gzip"
 	"embed"
-	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"hash/fnv"
@@ -24,39 +23,39 @@ import (
 //go:embed pages
 var pages embed.FS
 
-// renderer make pages. They are not changed once they are made.
+// A renderer executes the page templates for one time zone. It is safe for concurrent use.
 type renderer struct {
 	pages       map[string]*template.Template
 	assetHashes map[string]string // see hashAssets
 	zone        *time.Location
 	now         func() time.Time
-	gzipPool    sync.Pool // of *gzip.Writer: each takes a MiB, far more than a page
+	gzipPool    sync.Pool // of *gzip.Writer; each needs about 1 MiB, far more than a page
 }
 
-// A pageData is what a page shows, by the template of its name.
+// pageData is the input to the template called name.
 type pageData struct {
 	name  string
 	Title string
-	Page  any // of that template
+	Page  any // the data specific to that template
 
-	// Of somebody who is logged in.
+	// The remaining fields are set only for a logged-in user.
 	User    string
-	Session string // tells log-ins apart, and is no secret; empty on a page without folders
-	Account string // tells users apart, likewise
+	Session string // identifies the session to scripts; not secret, and empty on error pages
+	Account string // identifies the account in the same way
 	Folders []folder
-	Query   string // what is searched for
+	Query   string // the text in the search box
 	Note    *notice
-	Quota   *quota // nil: there is none
+	Quota   *quota // nil if the account has no quota
 
-	Zone     string // see preferences
-	Language string // so too
-	Settings []tab  // the pages of the settings, if this is one
-	Later    int    // letters that wait for their time
+	Zone     string // from account.Preferences
+	Language string // from account.Preferences
+	Settings []tab  // set on settings pages
+	Later    int    // the number of scheduled messages
 
-	partial bool // for a page that is open: only what may have changed
+	partial bool // render only the parts that a live update replaces
 }
 
-// Unread returns how many messages in the Inbox are.
+// Unread returns the number of unread messages in the Inbox.
 func (v pageData) Unread() uint32 {
 	for i := range v.Folders {
 		if v.Folders[i].Name == storage.Inbox {
@@ -66,61 +65,62 @@ func (v pageData) Unread() uint32 {
 	return 0
 }
 
-// Undone returns where Undo leads: to the search that is shown, or to the folder that has its messages again.
-func (v pageData) Undone() string {
+// UndoURL returns the page to show after Undo: the current search, or the folder that the messages
+// return to.
+func (v pageData) UndoURL() string {
 	if v.Query != "" {
 		return href("/search", "q", v.Query)
 	}
 	return href("/", "folder", v.Note.Undo[0].To)
 }
 
-// A userError is why there is no page. It is an error, too, for those who know the words.
+// A userError is an error with a status code and a message for the user. It is also the data for
+// the error page.
 type userError struct {
 	Status int
 	Text   string
-	User   string // who is logged in; empty: nobody
-	LogIn  bool   // that would help
+	User   string // the logged-in user, if any
+	LogIn  bool   // offer a link to the login page
 }
 
 // Error implements error.
 func (p userError) Error() string { return p.Text }
 
 func newRenderer(zone *time.Location, now func() time.Time) (*renderer, error) {
-	l := &renderer{pages: make(map[string]*template.Template), zone: zone, now: now}
-	sums, err := hashAssets()
+	rd := &renderer{pages: make(map[string]*template.Template), zone: zone, now: now}
+	hashes, err := hashAssets()
 	if err != nil {
 		return nil, err
 	}
-	l.assetHashes = sums
+	rd.assetHashes = hashes
 	base, err := template.New("").Funcs(template.FuncMap{
-		"asset": func(name string) string { return assetPath + name + "?" + sums[name] },
-		"icon":  icon, "when": l.shortTime, "date": l.longTime, "size": formatSize, "newID": newID, "iso": func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
+		"asset": func(name string) string { return assetPath + name + "?" + hashes[name] },
+		"icon":  icon, "when": rd.shortTime, "date": rd.longTime, "size": formatSize, "newID": newID, "iso": func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
 		"selection": selectionText, "part": partText,
 	}).ParseFS(pages, "pages/base.html", "pages/fresh.html", "pages/icons.html")
 	if err != nil {
-		return nil, fmt.Errorf("read the frame of pages: %w", err)
+		return nil, fmt.Errorf("parse shared templates: %w", err)
 	}
 	files, err := fs.Glob(pages, "pages/*.html")
 	if err != nil {
 		return nil, err
 	}
-	for _, path := range files { // base.html, fresh.html and icons.html stand for themselves, and are never asked for
+	for _, path := range files { // also matches the three shared templates, which is harmless
 		t, err := base.Clone()
 		if err == nil {
 			t, err = t.ParseFS(pages, path)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("read page %s: %w", path, err)
+			return nil, fmt.Errorf("parse template %s: %w", path, err)
 		}
-		l.pages[strings.TrimSuffix(strings.TrimPrefix(path, "pages/"), ".html")] = t
+		rd.pages[strings.TrimSuffix(strings.TrimPrefix(path, "pages/"), ".html")] = t
 	}
-	return l, nil
+	return rd, nil
 }
 
-// hashAssets returns a short sum of each file that pages refer to, for browsers to tell
-// versions apart.
+// hashAssets returns a short hash of each static file, for use in cache-busting URLs.
 func hashAssets() (map[string]string, error) {
-	sums := make(map[string]string)
+	hashes := make(map[string]string)
 	list, err := fs.Glob(assets, "assets/*")
 	for _, path := range list {
 		b, rerr := assets.ReadFile(path)
@@ -129,32 +129,32 @@ func hashAssets() (map[string]string, error) {
 		}
 		h := fnv.New64a()
 		_, _ = h.Write(b) // never fails
-		sums[strings.TrimPrefix(path, "assets/")] = fmt.Sprintf("%x", h.Sum64())
+		hashes[strings.TrimPrefix(path, "assets/")] = fmt.Sprintf("%x", h.Sum64())
 	}
-	return sums, err
+	return hashes, err
 }
 
-// render answers with a page. The browser gets all of it or an error.
-func (l *renderer) render(w http.ResponseWriter, r *http.Request, status int, v pageData) {
+// render writes a page. It buffers the output, so a template error never results in a partial page.
+func (rd *renderer) render(w http.ResponseWriter, r *http.Request, status int, v pageData) {
 	var b bytes.Buffer
-	whole := "base"
+	layout := "base"
 	if v.partial {
-		whole = "fresh"
+		layout = "fresh"
 	}
-	if err := l.pages[v.name].ExecuteTemplate(&b, whole, v); err != nil {
-		http.Error(w, "the page could not be made", http.StatusInternalServerError)
+	if err := rd.pages[v.name].ExecuteTemplate(&b, layout, v); err != nil {
+		http.Error(w, "cannot render the page", http.StatusInternalServerError)
 		return
 	}
 	display.Page(w.Header())
-	l.reply(w, r, status, &b)
+	rd.reply(w, r, status, &b)
 }
 
-// reply answers with a text, compressed if that is worth it.
-func (l *renderer) reply(w http.ResponseWriter, r *http.Request, status int, b *bytes.Buffer) {
+// reply writes a buffered response, compressed if it is larger than one packet.
+func (rd *renderer) reply(w http.ResponseWriter, r *http.Request, status int, b *bytes.Buffer) {
 	h := w.Header()
 	h.Set("Vary", "Accept-Encoding")
 	if b.Len() > 1400 && acceptsGzip(r) {
-		b = l.compress(b)
+		b = rd.compress(b)
 		h.Set("Content-Encoding", "gzip")
 	}
 	if status == http.StatusServiceUnavailable {
@@ -162,14 +162,14 @@ func (l *renderer) reply(w http.ResponseWriter, r *http.Request, status int, b *
 	}
 	shrinkReservation(r, b.Cap())
 	w.WriteHeader(status)
-	_, _ = w.Write(b.Bytes()) // the browser may be gone
+	_, _ = w.Write(b.Bytes()) // the browser may have disconnected
 }
 
-// writeJSON answers a script.
+// writeJSON writes value as a JSON response.
 func (v *request) writeJSON(status int, value any) {
 	var b bytes.Buffer
 	if err := json.NewEncoder(&b).Encode(value); err != nil {
-		panic(err) // a value that JSON does not have
+		panic(err) // a bug: the type cannot be encoded
 	}
 	h := v.w.Header()
 	h.Set("Content-Type", "application/json")
@@ -178,31 +178,31 @@ func (v *request) writeJSON(status int, value any) {
 	v.s.renderer.reply(v.w, v.r, status, &b)
 }
 
-func (l *renderer) compress(b *bytes.Buffer) *bytes.Buffer {
-	z, ok := l.gzipPool.Get().(*gzip.Writer)
+func (rd *renderer) compress(b *bytes.Buffer) *bytes.Buffer {
+	z, ok := rd.gzipPool.Get().(*gzip.Writer)
 	if !ok {
-		z, _ = gzip.NewWriterLevel(nil, gzip.BestSpeed) // a level that there is
+		z, _ = gzip.NewWriterLevel(nil, gzip.BestSpeed) // the level is valid
 	}
-	defer l.gzipPool.Put(z)
+	defer rd.gzipPool.Put(z)
 	out := new(bytes.Buffer)
 	z.Reset(out)
-	_, _ = z.Write(b.Bytes()) // into memory, as Close does
+	_, _ = z.Write(b.Bytes()) // writing to a buffer cannot fail
 	_ = z.Close()
 	return out
 }
 
-func (l *renderer) renderError(w http.ResponseWriter, r *http.Request, p userError) {
-	l.render(w, r, p.Status, pageData{name: "error", Title: http.StatusText(p.Status), User: p.User, Page: p})
+func (rd *renderer) renderError(w http.ResponseWriter, r *http.Request, p userError) {
+	rd.render(w, r, p.Status, pageData{name: "error", Title: http.StatusText(p.Status), User: p.User, Page: p})
 }
 
-// icon refers to a picture of pages/icons.html.
+// icon returns the markup for a symbol in pages/icons.html.
 func icon(name string) template.HTML {
 	return template.HTML(`<svg class="icon" aria-hidden="true"><use href="#i-` + template.HTMLEscapeString(name) + `"/></svg>`)
 }
 
-// shortTime returns a time as a list has it: as short as it is clear.
-func (l *renderer) shortTime(t time.Time) string {
-	t, now := t.In(l.zone), l.now().In(l.zone)
+// shortTime formats t for a message list: the time of day for today, and otherwise the date.
+func (rd *renderer) shortTime(t time.Time) string {
+	t, now := t.In(rd.zone), rd.now().In(rd.zone)
 	switch {
 	case t.Format(time.DateOnly) == now.Format(time.DateOnly):
 		return t.Format("15:04")
@@ -212,12 +212,12 @@ func (l *renderer) shortTime(t time.Time) string {
 	return t.Format("2 Jan 2006")
 }
 
-// longTime returns a time in full.
-func (l *renderer) longTime(t time.Time) string {
-	return t.In(l.zone).Format("Monday, 2 January 2006, 15:04")
+// longTime formats t with the weekday, date and time.
+func (rd *renderer) longTime(t time.Time) string {
+	return t.In(rd.zone).Format("Monday, 2 January 2006, 15:04")
 }
 
-// formatSize returns a number of octets as people read it.
+// formatSize formats a number of bytes in decimal units.
 func formatSize(n int64) string {
 	switch {
 	case n < 1000:
@@ -228,98 +228,29 @@ func formatSize(n int64) string {
 	return fmt.Sprintf("%.1f MB", float64(n)/1e6)
 }
 
-// A notice tells on the next page what was done, and how to undo it.
-type notice struct {
-	Text string
-	Undo []undoMove `json:",omitempty"`
-	Sent *undoOffer `json:",omitempty"` // a letter that can be taken back
+// userCookie tells scripts which account is logged in.
+const userCookie = "covey_user"
 
-	Renamed *folderRename `json:",omitempty"` // a folder, which Undo would give its name back
+// show renders a page with the folder sidebar. The folder named current is highlighted.
+func (v *request) show(name, title, current string, page any) error {
+	return v.render(200, current, pageData{name: name, Title: title, Page: page})
 }
 
-// A folderRename is a folder with another name.
-type folderRename struct{ From, To string }
-
-// A undoMove names messages of a folder, and where they go.
-type undoMove struct {
-	Box  uint64 // the folder's id: another of its name has other messages
-	UIDs []storage.UIDRange
-	To   string
-}
-
-const (
-	userCookie      = "covey_user" // tells scripts which account is logged in
-	noticeCookie    = "covey_note"
-	maxNoticeCookie = 3500 // octets: browsers keep 4,096 of a cookie
-)
-
-// flash keeps a note for the next page, in the browser. One with too much to undo has none.
-func (v *request) flash(n notice) {
-	b, err := json.Marshal(n)
-	if err == nil && len(b) > maxNoticeCookie/4*3 {
-		b, err = json.Marshal(notice{Text: n.Text})
-	}
-	if err != nil {
-		return
-	}
-	v.setNoticeCookie(base64.RawURLEncoding.EncodeToString(b), 60)
-}
-
-// setNoticeCookie has the browser keep a note for some seconds; with -1 it forgets the one it has.
-func (v *request) setNoticeCookie(value string, seconds int) {
-	http.SetCookie(v.w, &http.Cookie{
-		Name: noticeCookie, Value: value, Path: "/", MaxAge: seconds, HttpOnly: true, Secure: v.client.TLS, SameSite: http.SameSiteStrictMode,
-	})
-}
-
-// takeNotice returns the note for this page, once; but that of a letter that was just sent is on each page for as long as it can be taken back, for people
-// look at other folders meanwhile. It comes from the browser and may say anything.
-func (v *request) takeNotice() *notice {
-	if v.warning != nil {
-		return v.warning
-	}
-	c, err := v.r.Cookie(noticeCookie)
-	if err != nil || len(c.Value) > maxNoticeCookie {
-		return nil
-	}
-	n := new(notice)
-	b, err := base64.RawURLEncoding.DecodeString(c.Value)
-	if err != nil || json.Unmarshal(b, n) != nil || n.Text == "" {
-		n = nil
-	}
-	if n != nil && n.Sent != nil {
-		left := n.Sent.Until - v.s.cfg.Now().Unix()
-		if n.Sent.Seconds = int(min(left, int64(maxUndoDelay/time.Second))); left <= 0 {
-			n.Sent = nil
-		} else if n.Sent.Stays {
-			v.setNoticeCookie(c.Value, n.Sent.Seconds)
-			return n
-		}
-	}
-	v.setNoticeCookie("", -1)
-	return n
-}
-
-// show answers with a page that has the folders beside it.
-func (v *request) show(name, title, here string, page any) error {
-	return v.render(200, here, pageData{name: name, Title: title, Page: page})
-}
-
-// render is show for a page with more to it, and with a status.
-func (v *request) render(status int, here string, p pageData) error {
-	list, err := v.sidebar(here)
+// render is like show, but takes a status code and a partly filled pageData.
+func (v *request) render(status int, current string, p pageData) error {
+	list, err := v.sidebar(current)
 	if err != nil {
 		return err
 	}
-	chosen := v.preferences()
+	prefs := v.preferences()
 	p.User, p.Folders, p.Query = v.account.Address.String(), list, v.r.FormValue("q")
 	p.Session, p.Account = v.session.Key()[:8], strconv.FormatUint(uint64(v.account.ID), 36)
-	// By this cookie a page that is open sees that somebody else has logged in from another tab.
+	// This cookie lets an open page notice that a different user has logged in from another tab.
 	if c, err := v.r.Cookie(userCookie); err != nil || c.Value != p.Account {
 		http.SetCookie(v.w, &http.Cookie{Name: userCookie, Value: p.Account, Path: "/", Secure: v.client.TLS, SameSite: http.SameSiteLaxMode, MaxAge: int(httpd.SessionTTL / time.Second)})
 	}
 	p.Later = len(v.scheduler().scheduledMessages())
-	p.Zone, p.Language = chosen.Zone, chosen.Language
+	p.Zone, p.Language = prefs.Zone, prefs.Language
 	if p.Quota, err = v.quota(); err != nil {
 		return err
 	}
@@ -330,19 +261,19 @@ func (v *request) render(status int, here string, p pageData) error {
 	return nil
 }
 
-// A quota is how much an account holds of what it may.
-type quota struct{ Used, Of int64 }
+// A quota holds an account's usage and limit in bytes.
+type quota struct{ Used, Limit int64 }
 
-// Percent returns how full the account is.
-func (q *quota) Percent() int64 { return min(q.Used/max(q.Of/100, 1), 100) }
+// Percent returns the usage as a percentage, at most 100.
+func (q *quota) Percent() int64 { return min(q.Used/max(q.Limit/100, 1), 100) }
 
-// High returns from where on the user should know without asking.
-func (q *quota) High() int64 { return q.Of / 5 * 4 }
+// High returns the usage above which pages show a warning.
+func (q *quota) High() int64 { return q.Limit / 5 * 4 }
 
-// Near reports whether that much is used.
+// Near reports whether the usage is above High.
 func (q *quota) Near() bool { return q.Used > q.High() }
 
-// quota returns that of the account, nil if it has none.
+// quota returns the account's quota, or nil if it is unlimited.
 func (v *request) quota() (*quota, error) {
 	if v.mail.Quota() == 0 {
 		return nil, nil

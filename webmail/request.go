@@ -1,12 +1,10 @@
 package webmail
 
 import (
-	"context"
 	"errors"
 	"io"
 	"net/http"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/covey-mail/covey"
@@ -17,7 +15,8 @@ import (
 	"github.com/covey-mail/covey/mailbox"
 )
 
-// A request is one request of somebody who is logged in, on the node that has the mail.
+// A request holds the state that all handlers share while they serve one request from a logged-in
+// user on the leader node.
 type request struct {
 	s       *Server
 	w       http.ResponseWriter
@@ -27,27 +26,27 @@ type request struct {
 	account directory.Account
 	mail    *mailbox.Account
 
-	folderCache []mailbox.Folder // see boxes
+	folderCache []mailbox.Folder // see mailboxes
 	userCache   *account.User    // see user
-	wantsJSON   bool             // a script asks, and not a person: errors are JSON
+	wantsJSON   bool             // report errors as JSON, because a script made the request
 	warning     *notice
 	memory      allowance
 }
 
-// serveAccount answers a request for an account. An error means that nothing was done or answered,
-// and that another node may do it.
+// serveAccount implements httpd.Route.Leader. It applies the per-account limits, verifies the
+// session and calls the handler from routes.
 func (s *Server) serveAccount(w http.ResponseWriter, r *http.Request, claim *httpd.Claim) error {
 	if strings.HasPrefix(r.URL.Path, assetPath) {
 		s.serveLocalAsset(w, r)
 		return nil
 	}
 	limiter := s.pageLimiter
-	if r.URL.Path == "/file" || r.URL.Path == "/picture" { // a page may have many pictures, and a slow line: others do not wait for them
+	if r.URL.Path == "/file" || r.URL.Path == "/picture" { // many images on a slow link must not block pages
 		limiter = s.downloadLimiter
 	}
 	release, ok := limiter.acquire(r.Context(), claim.AccountID())
 	if !ok {
-		s.renderer.renderError(w, r, userError{Status: http.StatusTooManyRequests, Text: "Too much at a time. Wait a moment."})
+		s.renderer.renderError(w, r, userError{Status: http.StatusTooManyRequests, Text: "Too many requests at the same time. Wait a moment and try again."})
 		return nil
 	}
 	defer release()
@@ -61,9 +60,9 @@ func (s *Server) serveAccount(w http.ResponseWriter, r *http.Request, claim *htt
 		method = http.MethodGet
 	}
 	route := method + " " + r.URL.Path
-	do, ok := routes[route]
+	handle, ok := routes[route]
 	if !ok {
-		v.showError(http.StatusNotFound, "There is no such page.")
+		v.showError(http.StatusNotFound, "Page not found.")
 		return nil
 	}
 	if err := v.admit(route); err != nil {
@@ -71,16 +70,17 @@ func (s *Server) serveAccount(w http.ResponseWriter, r *http.Request, claim *htt
 		return nil
 	}
 	defer v.memory.release()
-	if err := do(v); err != nil {
+	if err := handle(v); err != nil {
 		v.fail(err)
 	}
 	return nil
 }
 
-// fail tells the user of an error, which is made into words here alone.
+// fail responds with an error page. It is the one place where error kinds are mapped to status
+// codes and default messages.
 func (v *request) fail(err error) {
 	if v.r.Context().Err() != nil {
-		return // nobody listens
+		return // the browser disconnected
 	}
 	var p userError
 	if errors.As(err, &p) {
@@ -95,30 +95,30 @@ func (v *request) fail(err error) {
 		v.showError(http.StatusServiceUnavailable, "The server is busy. Try again in a few seconds.")
 		return
 	}
-	status, text := http.StatusInternalServerError, "Something went wrong here. It was noted; try again."
+	status, text := http.StatusInternalServerError, "Something went wrong. The error has been logged. Please try again."
 	switch covey.KindOf(err) {
 	case covey.NotFound:
-		status, text = http.StatusNotFound, "That is not there any more. It may have been moved or deleted by another program."
+		status, text = http.StatusNotFound, "This item no longer exists. It may have been moved or deleted in another mail client."
 	case covey.Invalid:
-		status, text = http.StatusBadRequest, covey.BoundOf(err, "That request makes no sense.")
+		status, text = http.StatusBadRequest, covey.BoundOf(err, "The request is not valid.")
 	case covey.Exists:
-		status, text = http.StatusConflict, "There is one with that name already."
+		status, text = http.StatusConflict, "That name is already in use."
 	case covey.Denied:
-		status, text = http.StatusForbidden, "You may not do that."
+		status, text = http.StatusForbidden, "You do not have permission to do that."
 	case covey.OverQuota:
-		status, text = http.StatusInsufficientStorage, "Your mailbox is full. Delete something, and empty the Trash."
+		status, text = http.StatusInsufficientStorage, "Your mailbox is full. Delete some messages and empty the Trash."
 	case covey.TooBig:
-		status, text = http.StatusRequestEntityTooLarge, covey.BoundOf(err, "That is too large.")
+		status, text = http.StatusRequestEntityTooLarge, covey.BoundOf(err, "The request is too large.")
 	case covey.Limit:
-		status, text = http.StatusTooManyRequests, covey.BoundOf(err, "That is too much.")
+		status, text = http.StatusTooManyRequests, covey.BoundOf(err, "You have reached a limit.")
 	case covey.Conflict:
-		status, text = http.StatusConflict, "That was changed meanwhile. Look again."
+		status, text = http.StatusConflict, "This item was changed in another tab or mail client. Reload the page and try again."
 	case covey.Unavailable, covey.InUse:
-		status, text = http.StatusServiceUnavailable, "That was not done: your mail cannot be reached at the moment. Try again."
+		status, text = http.StatusServiceUnavailable, "Your mailbox is temporarily unavailable, so nothing was changed. Please try again."
 	case covey.Unknown:
-		status, text = http.StatusServiceUnavailable, "It is not known whether that was done. Try again: nothing is done twice."
+		status, text = http.StatusServiceUnavailable, "The server could not confirm whether this action succeeded. It is safe to try again."
 	case covey.DiskFull:
-		status, text = http.StatusInsufficientStorage, "The server has no room. Reading and deleting work."
+		status, text = http.StatusInsufficientStorage, "The server is out of disk space. You can still read and delete mail."
 	}
 	if status == http.StatusInternalServerError || covey.KindOf(err) == covey.Corrupt {
 		v.s.log.Error("request failed", "account", v.account.Address.String(), "path", v.r.URL.Path, "err", err)
@@ -134,62 +134,17 @@ func (v *request) showError(status int, text string) {
 	v.s.renderer.renderError(v.w, v.r, userError{Status: status, Text: text, User: v.account.Address.String()})
 }
 
-// redirect has the browser go on to another page, after a change.
+// redirect sends the browser to another page after a POST.
 func (v *request) redirect(path string) { http.Redirect(v.w, v.r, path, http.StatusSeeOther) }
 
 const (
-	maxAccountRequests   = 8                // requests of an account at a time, and as many for files
-	requestQueueTimeout  = 15 * time.Second // for which another one waits
-	downloadQueueTimeout = time.Minute      // likewise for a file
+	maxAccountRequests   = 8                // concurrent page requests per account; downloads are counted separately
+	requestQueueTimeout  = 15 * time.Second // how long a page request waits for a slot
+	downloadQueueTimeout = time.Minute      // how long a download waits for a slot
 )
 
-// keyedLimiter bound what is done at a time for one of many, such as an account.
-type keyedLimiter[K comparable] struct {
-	limit   int
-	timeout time.Duration // for one
-	mu      sync.Mutex    // guards open
-	entries map[K]*limiterEntry
-}
-
-func newKeyedLimiter[K comparable](limit int, wait time.Duration) *keyedLimiter[K] {
-	return &keyedLimiter[K]{limit: limit, timeout: wait, entries: make(map[K]*limiterEntry)}
-}
-
-type limiterEntry struct {
-	slots chan struct{} // a token for each request under way
-	refs  int           // and those that wait; turns.mu guards it
-}
-
-// acquire waits for a turn. The caller says when it is over.
-func (t *keyedLimiter[K]) acquire(ctx context.Context, id K) (release func(), ok bool) {
-	t.mu.Lock()
-	one := t.entries[id]
-	if one == nil {
-		one = &limiterEntry{slots: make(chan struct{}, t.limit)}
-		t.entries[id] = one
-	}
-	one.refs++
-	t.mu.Unlock()
-	forget := func() {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		if one.refs--; one.refs == 0 {
-			delete(t.entries, id)
-		}
-	}
-	timer := time.NewTimer(t.timeout)
-	defer timer.Stop()
-	select {
-	case one.slots <- struct{}{}:
-		return func() { <-one.slots; forget() }, true
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-	forget()
-	return nil, false
-}
-
-// stream answers with what r has. When it breaks off, the browser is to notice.
+// stream copies r to the response. On error it aborts the response, so that the browser does not
+// take it as complete.
 func (v *request) stream(r io.Reader) error {
 	if _, err := io.Copy(v.w, r); err != nil {
 		panic(http.ErrAbortHandler)

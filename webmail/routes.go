@@ -1,6 +1,6 @@
 package webmail
 
-// routes are what a visit can be for.
+// routes maps the method and path of a logged-in user's request to its handler.
 var routes = map[string]func(*request) error{
 	"GET /":         on(listHandler.showList),
 	"GET /search":   on(searchHandler.showSearch),

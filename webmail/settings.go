@@ -11,13 +11,13 @@ import (
 // A settingsHandler serves the profile, mail and vacation settings.
 type settingsHandler struct{ *request }
 
-// A tab leads to one page of the settings.
+// A tab is a link to one settings page.
 type tab struct {
 	URL, Label string
-	Here       bool // it is shown
+	Current    bool // it is the current page
 }
 
-// tabs are the pages of the settings, in the order in which they are shown.
+// tabs returns the settings pages in display order.
 func tabs() []tab {
 	return []tab{
 		{URL: "/settings", Label: "Profile"},
@@ -25,41 +25,41 @@ func tabs() []tab {
 		{URL: "/settings/filters", Label: "Filters"},
 		{URL: "/settings/vacation", Label: "Vacation"},
 		{URL: "/settings/password", Label: "Password"},
-		{URL: "/settings/logins", Label: "Log-ins"},
+		{URL: "/settings/logins", Label: "Sessions"},
 	}
 }
 
-// showSettings answers with a page of the settings: that of the request's path, by the template of a
-// name.
+// showSettings renders the named template as a settings page. The request path selects the current
+// tab.
 func (v *request) showSettings(name string, page any) error { return v.renderSettings(200, name, page) }
 
-// renderSettings is settings for a form that was not taken as it is.
+// renderSettings is like showSettings with a status code, for showing a rejected form again.
 func (v *request) renderSettings(status int, name string, page any) error {
 	all := tabs()
 	title := "Settings"
 	for i := range all {
 		below := i > 0 && strings.HasPrefix(v.r.URL.Path, all[i].URL+"/")
 		if all[i].URL == v.r.URL.Path || below {
-			all[i].Here, title = true, all[i].Label+" – Settings"
+			all[i].Current, title = true, all[i].Label+" – Settings"
 		}
 	}
 	return v.render(status, "", pageData{name: name, Title: title, Page: page, Settings: all})
 }
 
-// saved goes back to the page of a form whose content is stored.
+// saved redirects back to the form with a confirmation.
 func (v *request) saved(text string) error {
 	v.flash(notice{Text: text})
 	v.redirect(v.r.URL.Path)
 	return nil
 }
 
-// A profilePage shows what is known of the user.
+// A profilePage is the data for the profile form.
 type profilePage struct {
 	Name, Phone, Postal string
-	More                []directory.Field // what else operators have noted, to be read
-	Addresses           []covey.Address   // the account's own first
-	Detail              string            // an address with one
-	Limit               int               // octets of a field
+	More                []directory.Field // read-only fields set by an administrator
+	Addresses           []covey.Address   // the primary address comes first
+	Subaddress          string            // an example of a subaddress
+	Limit               int               // maximum bytes per field
 }
 
 func (v settingsHandler) showProfile() error {
@@ -83,7 +83,7 @@ func (v settingsHandler) showProfile() error {
 	if page.Addresses, err = v.user().Addresses(v.r.Context()); err != nil {
 		return err
 	}
-	page.Detail = v.account.Address.Local + "+shop@" + v.account.Address.Domain
+	page.Subaddress = v.account.Address.Local + "+shop@" + v.account.Address.Domain
 	return v.showSettings("settings", page)
 }
 
@@ -100,5 +100,5 @@ func (v settingsHandler) saveProfile() error {
 	if err := v.s.cfg.Directory.SetInfo(v.r.Context(), v.account.Address, fields...); err != nil {
 		return err
 	}
-	return v.saved("Your profile is saved.")
+	return v.saved("Profile saved.")
 }

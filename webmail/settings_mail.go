@@ -9,13 +9,13 @@ import (
 	"github.com/covey-mail/covey/account"
 )
 
-// A mailPage shows the preferences.
+// A mailPage is the data for the mail settings form.
 type mailPage struct {
 	account.Preferences
-	Profile   string // the name that others see if none is chosen
-	Undos     []int
-	Languages []account.Language
-	Problem   string // why what was typed is not stored; empty: it is, or nothing was
+	Profile     string // the default display name
+	UndoChoices []int
+	Languages   []account.Language
+	Problem     string // why the form was not saved
 }
 
 func (v settingsHandler) showMailSettings() error {
@@ -23,14 +23,14 @@ func (v settingsHandler) showMailSettings() error {
 }
 
 func (v settingsHandler) mailForm(status int, page mailPage) error {
-	page.Undos, page.Languages = []int{0, 5, 10, 20, 30, 60}, account.Languages()
+	page.UndoChoices, page.Languages = []int{0, 5, 10, 20, 30, 60}, account.Languages()
 	var err error
 	if page.Profile, err = v.user().ProfileName(); err != nil {
 		return err
 	}
-	if !slices.Contains(page.Undos, page.Undo) {
-		page.Undos = append(page.Undos, page.Undo)
-		slices.Sort(page.Undos)
+	if !slices.Contains(page.UndoChoices, page.Undo) {
+		page.UndoChoices = append(page.UndoChoices, page.Undo)
+		slices.Sort(page.UndoChoices)
 	}
 	return v.renderSettings(status, "settings-mail", page)
 }
@@ -44,20 +44,20 @@ func (v settingsHandler) saveMailSettings() error {
 	if err != nil {
 		return covey.Errorf(covey.Invalid, "undo: %w", err)
 	}
-	var typed account.Preferences
+	var entered account.Preferences
 	err = v.user().UpdatePreferences(v.r.Context(), func(p *account.Preferences) {
 		p.Name, p.Signature, p.Language, p.Zone = f.Get("name"), f.Get("signature"), f.Get("language"), f.Get("zone")
 		p.Conversations, p.Undo = f.Get("conversations") != "", undo
-		typed = *p
+		entered = *p
 	})
 	switch covey.KindOf(err) {
 	case covey.Invalid:
-		return v.mailForm(http.StatusBadRequest, mailPage{Preferences: typed, Problem: covey.BoundOf(err, "These settings are not valid.")})
+		return v.mailForm(http.StatusBadRequest, mailPage{Preferences: entered, Problem: covey.BoundOf(err, "These settings are not valid.")})
 	case covey.TooBig:
-		return v.mailForm(http.StatusRequestEntityTooLarge, mailPage{Preferences: typed, Problem: covey.BoundOf(err, "These settings are too large.")})
+		return v.mailForm(http.StatusRequestEntityTooLarge, mailPage{Preferences: entered, Problem: covey.BoundOf(err, "These settings are too large.")})
 	}
 	if err != nil {
 		return err
 	}
-	return v.saved("Your settings are saved.")
+	return v.saved("Settings saved.")
 }

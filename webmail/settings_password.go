@@ -17,38 +17,39 @@ import (
 // A securityHandler serves the password, two-factor and session settings.
 type securityHandler struct{ *request }
 
-// minPasswordLength is how many characters a password has that a user chooses here.
+// minPasswordLength is the minimum length of a password set in webmail, in characters.
 const minPasswordLength = 8
 
-// A passwordPage shows by what one logs in.
+// A passwordPage is the data for the page with the password, two-factor authentication and app
+// passwords.
 type passwordPage struct {
-	Outside  bool // the password is changed elsewhere
-	Least    int
-	Factor   bool // there is a second factor
-	Recovery int  // codes that are left
-	Apps     []appPassword
-	NewApps  []choice // protocols to choose from
+	External  bool // the password is managed by an external system
+	MinLength int
+	TwoFactor bool // two-factor authentication is on
+	Recovery  int  // unused recovery codes
+	Apps      []appPassword
+	Protocols []choice // the protocols offered for a new app password
 
-	At     string // the form that was not taken, and why
-	Reason string
-	Name   string // of the app password that was typed
-	Secret string // of the one that was just made
+	FailedForm string // the form that was rejected, if any; Reason says why
+	Reason     string
+	Name       string // the name entered for a new app password
+	Secret     string // the app password that was just created
 }
 
-// An appPassword is one line of a list.
+// An appPassword is a row in the list of app passwords.
 type appPassword struct {
-	Name, For string
-	Made      time.Time
-	Used      time.Time // zero: not yet, as far as it is known
+	Name, Protocols string
+	Created         time.Time
+	Used            time.Time // zero if the login history shows no use
 }
 
-// A choice is a box to tick.
+// A choice is a checkbox.
 type choice struct {
 	Value, Label string
 	On           bool
 }
 
-// protocolName is what people call a protocol.
+// protocolName returns the label for a protocol.
 func protocolName(protocol string) string {
 	switch protocol {
 	case "imap":
@@ -56,7 +57,7 @@ func protocolName(protocol string) string {
 	case "pop3":
 		return "POP3"
 	case "submission":
-		return "Sending"
+		return "SMTP"
 	case Service:
 		return "Browser"
 	}
@@ -65,12 +66,12 @@ func protocolName(protocol string) string {
 
 func (v securityHandler) showPasswords() error { return v.renderPasswords(200, passwordPage{}) }
 
-// renderPasswords shows the page with what is in page of a form.
+// renderPasswords fills in the account's current state and renders page.
 func (v securityHandler) renderPasswords(status int, page passwordPage) error {
 	ctx := v.r.Context()
 	var err error
-	page.Outside, page.Least = v.account.Origin != directory.FromCovey, minPasswordLength
-	if page.Recovery, page.Factor, err = v.s.cfg.Logon.SecondFactor(ctx, v.account); err != nil {
+	page.External, page.MinLength = v.account.Origin != directory.FromCovey, minPasswordLength
+	if page.Recovery, page.TwoFactor, err = v.s.cfg.Logon.SecondFactor(ctx, v.account); err != nil {
 		return err
 	}
 	list, err := v.s.cfg.Logon.AppPasswords(ctx, v.account)
@@ -80,35 +81,35 @@ func (v securityHandler) renderPasswords(status int, page passwordPage) error {
 	if len(list) > 0 {
 		used := v.appPasswordUse()
 		for _, p := range list {
-			one := appPassword{Name: p.Name, Made: p.Made}
-			if last := used[p.Name]; !last.Before(p.Made) { // else it was another of that name
-				one.Used = last
+			row := appPassword{Name: p.Name, Created: p.Made}
+			if last := used[p.Name]; !last.Before(p.Made) { // an earlier use was of a deleted password with the same name
+				row.Used = last
 			}
 			var names []string
 			for _, protocol := range p.Protocols {
 				names = append(names, protocolName(protocol))
 			}
-			one.For = strings.Join(names, ", ")
-			page.Apps = append(page.Apps, one)
+			row.Protocols = strings.Join(names, ", ")
+			page.Apps = append(page.Apps, row)
 		}
 	}
-	if page.NewApps == nil {
+	if page.Protocols == nil {
 		for _, protocol := range logon.AppProtocols() {
-			page.NewApps = append(page.NewApps, choice{protocol, protocolName(protocol), protocol != "pop3"})
+			page.Protocols = append(page.Protocols, choice{protocol, protocolName(protocol), protocol != "pop3"})
 		}
 	}
 	return v.renderSettings(status, "settings-password", page)
 }
 
-// appPasswordUse returns when each app password was last seen.
+// appPasswordUse returns the time of last use for each app password name.
 func (v securityHandler) appPasswordUse() map[string]time.Time {
 	last := make(map[string]time.Time)
 	nodes, _ := v.s.cfg.Logins.Logins(v.r.Context(), v.account.ID)
-	for _, known := range nodes {
-		for _, l := range known.Open {
+	for _, logons := range nodes {
+		for _, l := range logons.Open {
 			last[l.AppPassword] = v.s.cfg.Now()
 		}
-		for _, l := range known.Past {
+		for _, l := range logons.Past {
 			if l.Last.After(last[l.AppPassword]) {
 				last[l.AppPassword] = l.Last
 			}
@@ -117,7 +118,7 @@ func (v securityHandler) appPasswordUse() map[string]time.Time {
 	return last
 }
 
-// changePasswords does what one of the forms of the page asks for.
+// changePasswords handles all of the forms on the password page.
 func (v securityHandler) changePasswords() error {
 	if err := v.parseForm(); err != nil {
 		return err
@@ -131,60 +132,61 @@ func (v securityHandler) changePasswords() error {
 		if err := v.s.cfg.Logon.RemoveAppPassword(v.r.Context(), v.account, v.r.PostForm.Get("name")); err != nil {
 			return err
 		}
-		return v.saved("The app password works no more.")
+		return v.saved("App password revoked.")
 	case "off":
-		if why, err := v.confirmPassword(); why != "" || err != nil {
-			return v.rejectForm(do, why, err)
+		if reason, err := v.confirmPassword(); reason != "" || err != nil {
+			return v.rejectForm(do, reason, err)
 		}
 		if err := v.s.cfg.Logon.RemoveSecondFactor(v.r.Context(), v.account); err != nil {
 			return err
 		}
-		return v.saved("Your password alone logs you in again.")
+		return v.saved("Two-factor authentication is off.")
 	}
 	return covey.Errorf(covey.Invalid, "unknown action")
 }
 
-// confirmPassword asks for the password once more, in the field old: somebody else may sit there.
-func (v securityHandler) confirmPassword() (why string, err error) {
+// confirmPassword verifies the current password in the field "old", in case someone else is using
+// an unattended browser. If the password is not accepted, it returns the reason to show.
+func (v securityHandler) confirmPassword() (reason string, err error) {
 	err = v.s.cfg.Logon.Confirm(v.r.Context(), v.s.http.LogonConn(v.client), v.account, v.r.PostForm.Get("old"))
 	switch covey.KindOf(err) {
 	case covey.Denied:
-		return "The password is wrong.", nil
+		return "Incorrect password.", nil
 	case covey.Limit:
-		return "Too many wrong passwords. Wait a minute.", nil
+		return "Too many incorrect passwords. Try again in a minute.", nil
 	}
 	return "", err
 }
 
 func (v securityHandler) changePassword() error {
 	f := v.r.PostForm
-	next := f.Get("new")
-	why := ""
+	newPassword := f.Get("new")
+	reason := ""
 	switch {
-	case utf8.RuneCountInString(next) < minPasswordLength:
-		why = "The new password is too short."
-	case next != f.Get("again"):
-		why = "The two new passwords differ."
-	case !utf8.ValidString(next) || password.Acceptable(next) != nil:
-		why = "That cannot be a password. It may be too long."
+	case utf8.RuneCountInString(newPassword) < minPasswordLength:
+		reason = "The new password is too short."
+	case newPassword != f.Get("again"):
+		reason = "The new passwords do not match."
+	case !utf8.ValidString(newPassword) || password.Acceptable(newPassword) != nil:
+		reason = "That password is too long or contains invalid characters."
 	}
 	var err error
-	if why == "" {
-		why, err = v.confirmPassword()
+	if reason == "" {
+		reason, err = v.confirmPassword()
 	}
-	if why != "" || err != nil {
-		return v.rejectForm("password", why, err)
+	if reason != "" || err != nil {
+		return v.rejectForm("password", reason, err)
 	}
 	ctx := v.r.Context()
-	if err := v.s.cfg.Directory.SetPassword(ctx, v.account.Address, "{PLAIN}"+next); err != nil {
+	if err := v.s.cfg.Directory.SetPassword(ctx, v.account.Address, "{PLAIN}"+newPassword); err != nil {
 		return err
 	}
-	// All sessions are over, this one too: the browser gets another.
+	// The change has invalidated every session, so this browser needs a new one.
 	if err := v.session.Reset(v.w, v.r); err != nil {
-		v.s.log.Warn("no new session after another password", "account", v.account.Address.String(), "err", err)
-		return userError{Status: 503, Text: "Your password is changed. Log in again with the new one."}
+		v.s.log.Warn("cannot start a new session after a password change", "account", v.account.Address.String(), "err", err)
+		return userError{Status: 503, Text: "Your password has been changed. Log in again with the new password."}
 	}
-	return v.saved("Your password is changed. Give it to your mail programs, too.")
+	return v.saved("Your password has been changed. Remember to update it in your mail clients.")
 }
 
 func (v securityHandler) addAppPassword() error {
@@ -192,16 +194,16 @@ func (v securityHandler) addAppPassword() error {
 		return err
 	}
 	f := v.r.PostForm
-	page := passwordPage{At: "add", Name: textclean.Line(f.Get("name"), directory.MaxAuthenticatorName)}
+	page := passwordPage{FailedForm: "add", Name: textclean.Line(f.Get("name"), directory.MaxAuthenticatorName)}
 	for _, protocol := range logon.AppProtocols() {
-		page.NewApps = append(page.NewApps, choice{protocol, protocolName(protocol), slices.Contains(f["for"], protocol)})
+		page.Protocols = append(page.Protocols, choice{protocol, protocolName(protocol), slices.Contains(f["for"], protocol)})
 	}
 	var err error
 	switch {
 	case page.Name == "":
-		page.Reason = "Give it a name, such as that of the device."
+		page.Reason = "Enter a name, such as the name of the device."
 	case len(f["for"]) == 0:
-		page.Reason = "Choose what it is for."
+		page.Reason = "Select at least one protocol."
 	default:
 		page.Reason, err = v.confirmPassword()
 	}
@@ -214,10 +216,10 @@ func (v securityHandler) addAppPassword() error {
 	secret, err := v.s.cfg.Logon.AddAppPassword(v.r.Context(), v.account, page.Name, f["for"])
 	switch {
 	case errors.Is(err, covey.Exists):
-		page.Reason = "There is one with that name already. If you never got to see it, remove it first."
+		page.Reason = "An app password with that name already exists. To replace it, revoke it first."
 		return v.renderPasswords(409, page)
 	case errors.Is(err, covey.Limit):
-		page.Reason = "There are too many. Remove one first."
+		page.Reason = "You have reached the limit of app passwords. Revoke one first."
 		return v.renderPasswords(429, page)
 	case err != nil:
 		return err
@@ -225,10 +227,11 @@ func (v securityHandler) addAppPassword() error {
 	return v.renderPasswords(200, passwordPage{Name: page.Name, Secret: secret})
 }
 
-// rejectForm shows the page with why a form was not taken, or returns the error.
-func (v securityHandler) rejectForm(form, why string, err error) error {
+// rejectForm returns err if it is not nil, and otherwise shows the page again with reason above the
+// named form.
+func (v securityHandler) rejectForm(form, reason string, err error) error {
 	if err != nil {
 		return err
 	}
-	return v.renderPasswords(403, passwordPage{At: form, Reason: why})
+	return v.renderPasswords(403, passwordPage{FailedForm: form, Reason: reason})
 }

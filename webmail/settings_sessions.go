@@ -14,25 +14,25 @@ import (
 	"github.com/covey-mail/covey/logon/history"
 )
 
-// maxLoginRows is how many log-ins of a kind a page has.
+// maxLoginRows limits the rows in each list on the sessions page.
 const maxLoginRows = 50
 
-// A loginsPage shows where the account is logged in, and was.
+// A loginsPage is the data for the page of active sessions and login history.
 type loginsPage struct {
 	Open, Past, Failed []login
-	Silent             bool // some nodes did not tell
+	Incomplete         bool // some nodes did not respond
 }
 
-// A login is a session, or log-ins or failures of one kind from one place.
+// A login is an active session, or a group of similar logins or failures from one address.
 type login struct {
-	What        string // the browser, or the protocol
-	By          string // name of the app password
+	Client      string // the browser or protocol
+	AppPassword string // the name of the app password, if one was used
 	From        string
 	First, Last time.Time
 	Times       int
 	Reason      string
-	Here        bool   // it is this browser
-	End         string // names the session for endSessions
+	Current     bool   // it is the current session
+	Session     string // identifies the session for endSessions; empty if it cannot be ended
 }
 
 func (v securityHandler) showLogins() error {
@@ -40,39 +40,39 @@ func (v securityHandler) showLogins() error {
 	if err != nil {
 		return err
 	}
-	nodes, silent := v.s.cfg.Logins.Logins(v.r.Context(), v.account.ID)
-	page.Silent = silent > 0
+	nodes, unreachable := v.s.cfg.Logins.Logins(v.r.Context(), v.account.ID)
+	page.Incomplete = unreachable > 0
 	past, failed := make(map[login]login), make(map[login]login)
 	browsers := slices.Clone(page.Open)
-	for node, known := range nodes {
-		for i := range known.Open {
-			one := loginOf(&known.Open[i])
-			if n := known.Open[i].Session; n != 0 { // an earlier program does not end single ones
-				one.End = node.String() + " " + strconv.FormatUint(n, 10)
+	for node, logons := range nodes {
+		for i := range logons.Open {
+			row := loginOf(&logons.Open[i])
+			if n := logons.Open[i].Session; n != 0 { // older versions cannot end a single session
+				row.Session = node.String() + " " + strconv.FormatUint(n, 10)
 			}
-			page.Open = append(page.Open, one)
+			page.Open = append(page.Open, row)
 		}
-		mergeLogins(past, known.Past)
-		mergeLogins(failed, known.Failed)
+		mergeLogins(past, logons.Past)
+		mergeLogins(failed, logons.Failed)
 	}
-	for _, one := range browsers { // what is open is not in the past, though its log-in is
-		kind := login{What: protocolName(Service), From: one.From}
-		if was, ok := past[kind]; ok {
-			if was.Times--; was.Times > 0 {
-				past[kind] = was
+	for _, row := range browsers { // do not list the login of an active session as a past one
+		kind := login{Client: protocolName(Service), From: row.From}
+		if group, ok := past[kind]; ok {
+			if group.Times--; group.Times > 0 {
+				past[kind] = group
 			} else {
 				delete(past, kind)
 			}
 		}
 	}
 	for to, all := range map[*[]login]map[login]login{&page.Past: past, &page.Failed: failed} {
-		for _, one := range all {
-			*to = append(*to, one)
+		for _, row := range all {
+			*to = append(*to, row)
 		}
 	}
 	for _, list := range []*[]login{&page.Open, &page.Past, &page.Failed} {
 		slices.SortFunc(*list, func(a, b login) int {
-			return cmp.Or(compareBool(b.Here, a.Here), b.Last.Compare(a.Last), b.First.Compare(a.First), cmp.Compare(a.What+a.From, b.What+b.From))
+			return cmp.Or(compareBool(b.Current, a.Current), b.Last.Compare(a.Last), b.First.Compare(a.First), cmp.Compare(a.Client+a.From, b.Client+b.From))
 		})
 		*list = (*list)[:min(len(*list), maxLoginRows)]
 	}
@@ -89,33 +89,34 @@ func compareBool(a, b bool) int {
 	return 1
 }
 
-// mergeLogins adds what one node tells to what others did of the same kind and place.
+// mergeLogins adds one node's history to all, combining entries of the same kind from the same
+// address.
 func mergeLogins(all map[login]login, list []history.Logon) {
 	for i := range list {
-		one := loginOf(&list[i])
-		kind := login{What: one.What, By: one.By, From: one.From, Reason: one.Reason}
-		if have, ok := all[kind]; ok {
-			one.Times += have.Times
-			if have.First.Before(one.First) {
-				one.First = have.First
+		row := loginOf(&list[i])
+		kind := login{Client: row.Client, AppPassword: row.AppPassword, From: row.From, Reason: row.Reason}
+		if prev, ok := all[kind]; ok {
+			row.Times += prev.Times
+			if prev.First.Before(row.First) {
+				row.First = prev.First
 			}
-			if have.Last.After(one.Last) {
-				one.Last = have.Last
+			if prev.Last.After(row.Last) {
+				row.Last = prev.Last
 			}
 		}
-		all[kind] = one
+		all[kind] = row
 	}
 }
 
 func loginOf(l *history.Logon) login {
-	one := login{What: protocolName(l.Protocol), By: l.AppPassword, From: remoteName(l.Remote), First: l.First, Last: l.Last, Times: l.Times, Reason: l.Reason}
-	if strings.HasPrefix(one.Reason, "wrong") && !strings.HasSuffix(one.Reason, "code") {
-		one.Reason = "wrong password"
+	row := login{Client: protocolName(l.Protocol), AppPassword: l.AppPassword, From: remoteName(l.Remote), First: l.First, Last: l.Last, Times: l.Times, Reason: l.Reason}
+	if strings.HasPrefix(row.Reason, "wrong") && !strings.HasSuffix(row.Reason, "code") {
+		row.Reason = "wrong password"
 	}
-	return one
+	return row
 }
 
-// remoteName returns what a page has of an address.
+// remoteName formats a client address. The zero value stands for a Unix socket.
 func remoteName(a netip.Addr) string {
 	if !a.IsValid() {
 		return "the server itself"
@@ -123,20 +124,20 @@ func remoteName(a netip.Addr) string {
 	return a.String()
 }
 
-// browserSessions returns the sessions that are open in browsers.
+// browserSessions returns a page that lists the account's browser sessions.
 func (v securityHandler) browserSessions() (page loginsPage, err error) {
 	sessions, err := v.session.List(v.r.Context())
 	for _, s := range sessions {
-		one := login{What: browserName(s.UserAgent), From: remoteName(s.Remote), First: s.Started, Last: s.Renewed, Times: 1, End: s.Key}
-		if one.Here = s.Key == v.session.Key(); one.Here {
-			one.Last, one.End = v.s.cfg.Now(), ""
+		row := login{Client: browserName(s.UserAgent), From: remoteName(s.Remote), First: s.Started, Last: s.Renewed, Times: 1, Session: s.Key}
+		if row.Current = s.Key == v.session.Key(); row.Current {
+			row.Last, row.Session = v.s.cfg.Now(), ""
 		}
-		page.Open = append(page.Open, one)
+		page.Open = append(page.Open, row)
 	}
 	return page, err
 }
 
-// browserName makes a few words of what a browser calls itself.
+// browserName shortens a User-Agent to a name such as "Firefox on Linux".
 func browserName(agent string) string {
 	pick := func(names ...string) string {
 		for i := 0; i < len(names); i += 2 {
@@ -146,7 +147,7 @@ func browserName(agent string) string {
 		}
 		return ""
 	}
-	// Most call themselves by others' names too, so that the order matters.
+	// The order matters, because most browsers also mention the names of others.
 	name := pick("Edg", "Edge", "OPR/", "Opera", "Firefox/", "Firefox", "FxiOS", "Firefox", "Chrom", "Chrome", "CriOS", "Chrome", "Safari/", "Safari")
 	system := pick("Windows", "Windows", "Android", "Android", "iPhone", "iPhone", "iPad", "iPad", "Mac OS", "macOS", "CrOS", "ChromeOS", "Linux", "Linux")
 	switch {
@@ -158,7 +159,7 @@ func browserName(agent string) string {
 	return name + " on " + system
 }
 
-// endSessions ends a session, or all but this one.
+// endSessions ends one session, or all except the current one.
 func (v securityHandler) endSessions() error {
 	if err := v.parseForm(); err != nil {
 		return err
@@ -171,22 +172,22 @@ func (v securityHandler) endSessions() error {
 		if err := v.s.cfg.Directory.EndLogons(ctx, v.account.Address); err != nil {
 			return err
 		}
-		return v.saved("All other sessions have ended. Mail programs that know a password log in again.")
+		return v.saved("All other sessions have been logged out. Mail clients with a saved password will log in again.")
 	}
-	id, number, program := strings.Cut(session, " ")
-	if !program {
+	id, number, isMailClient := strings.Cut(session, " ")
+	if !isMailClient {
 		if err := v.session.Revoke(ctx, session); err != nil {
 			return err
 		}
-		return v.saved("That session has ended.")
+		return v.saved("The session has been logged out.")
 	}
 	node, err := covey.ParseNodeID(id)
 	n, nerr := strconv.ParseUint(number, 10, 64)
 	if err != nil || nerr != nil {
-		return covey.Errorf(covey.Invalid, "session %.50q", session)
+		return covey.Errorf(covey.Invalid, "invalid session %.50q", session)
 	}
 	if err := v.s.cfg.Logins.EndSession(ctx, node, v.account.ID, n); err != nil && !errors.Is(err, covey.NotFound) {
 		return err
 	}
-	return v.saved("That session has ended. The program may log in again: to keep it out, change the password that it has.")
+	return v.saved("The session has been logged out. To stop that mail client from logging in again, change or revoke the password it uses.")
 }

@@ -12,32 +12,34 @@ import (
 	"github.com/covey-mail/covey/logon"
 )
 
-// A twoFactorPage shows how to set up a device that makes codes, and then the recovery codes.
+// A twoFactorPage is the data for setting up an authenticator app, and then for showing the
+// recovery codes.
 type twoFactorPage struct {
-	Secret string // in groups, to be typed
-	Whole  int    // size of the picture in squares, with four of white around it
-	Path   string // of its dark squares, as SVG has it
-	Reason string // why the last try did not work
+	Secret string // in groups of four, for manual entry
+	Size   int    // width of the QR code in modules, including a margin of four on each side
+	Path   string // SVG path of the dark modules
+	Reason string // why the last attempt failed
 
-	Recovery []string // not empty: it is done
+	Recovery []string // set once setup is complete
 }
 
 func (v securityHandler) showTwoFactor() error {
 	return v.renderTwoFactor(200, logon.NewFactorSecret(), "")
 }
 
-// renderTwoFactor shows a secret. It is stored nowhere until a code has shown that the device has it.
+// renderTwoFactor shows the setup form. The secret is not stored until the user has entered a valid
+// code for it.
 func (v securityHandler) renderTwoFactor(status int, secret, reason string) error {
 	code, err := qr.Encode(logon.FactorURL(v.account.Address, secret), qr.M)
 	if err != nil {
-		return fmt.Errorf("make a QR code: %w", err)
+		return fmt.Errorf("generate QR code: %w", err)
 	}
-	page := twoFactorPage{Whole: code.Size + 8, Reason: reason}
+	page := twoFactorPage{Size: code.Size + 8, Reason: reason}
 	var path strings.Builder
 	for y := range code.Size {
 		for x := 0; x < code.Size; x++ {
 			from := x
-			for code.Black(x, y) { // false outside
+			for code.Black(x, y) { // false beyond the edge
 				x++
 			}
 			if x > from {
@@ -61,24 +63,24 @@ func (v securityHandler) enableTwoFactor() error {
 		return err
 	}
 	secret := strings.ReplaceAll(v.r.PostForm.Get("secret"), " ", "")
-	why, err := v.confirmPassword()
+	reason, err := v.confirmPassword()
 	if err != nil {
 		return err
 	}
-	if why != "" {
-		return v.renderTwoFactor(403, secret, why)
+	if reason != "" {
+		return v.renderTwoFactor(403, secret, reason)
 	}
 	recovery, err := v.s.cfg.Logon.AddSecondFactor(v.r.Context(), v.account, secret, v.r.PostForm.Get("code"))
 	switch {
 	case errors.Is(err, covey.Denied):
-		return v.renderTwoFactor(403, secret, "That is not the code for this picture. Is the clock of your device right?")
+		return v.renderTwoFactor(403, secret, "That code is incorrect. Check that the clock on your device is set correctly.")
 	case err != nil:
 		return err
 	}
-	page := twoFactorPage{Recovery: recovery}         // whatever happens now: nobody can tell them later
-	if err := v.session.Reset(v.w, v.r); err != nil { // others had the password alone
-		v.s.log.Warn("sessions go on that had no second factor", "account", v.account.Address.String(), "err", err)
-		page.Reason = "Other browsers may still be logged in: end their sessions under Log-ins."
+	page := twoFactorPage{Recovery: recovery}         // show them even after an error: this is the only chance
+	if err := v.session.Reset(v.w, v.r); err != nil { // the other sessions were started without a code
+		v.s.log.Warn("cannot end other sessions after enabling two-factor authentication", "account", v.account.Address.String(), "err", err)
+		page.Reason = "Other browsers may still be logged in. You can log them out on the Sessions tab."
 	}
 	return v.showSettings("settings-twofactor", page)
 }

@@ -122,7 +122,7 @@ func TestPasswordsWhileTheShardFails(t *testing.T) {
 		t.Errorf("the second factor: status %d, %s", w.Code, text)
 	}
 	w = s.do("/settings/password", url.Values{"do": {"password"}, "old": {"secret"}, "new": {"another one"}, "again": {"another one"}})
-	if text := w.Body.String(); !strings.Contains(text, "Your password is changed.") {
+	if text := w.Body.String(); !strings.Contains(text, "Your password has been changed.") {
 		t.Errorf("another password: status %d, %s", w.Code, text)
 	}
 }
@@ -134,7 +134,7 @@ func TestPasswordChangeComesTwice(t *testing.T) {
 	if w := s.do("/settings/password", f); w.Code != http.StatusSeeOther {
 		t.Fatalf("status %d: %s", w.Code, w.Body)
 	}
-	if text := s.do("/settings/password", f).Body.String(); !strings.Contains(text, "may have been made") || strings.Contains(text, "nothing was done") {
+	if text := s.do("/settings/password", f).Body.String(); !strings.Contains(text, "may have been saved") || strings.Contains(text, "nothing was changed") {
 		t.Error(text)
 	}
 }

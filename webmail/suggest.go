@@ -14,24 +14,23 @@ import (
 )
 
 const (
-	maxSentScan         = 1000 // messages of Sent, the latest, whose recipients are suggested
+	maxSentScan         = 1000 // most recent sent messages whose recipients are suggested
 	maxSuggestions      = 3000 // addresses
-	maxExtraSentFolders = 3    // folders beside Sent with sent mail
+	maxExtraSentFolders = 3    // other folders that look like Sent
 )
 
-// A suggestion is somebody that the user may want to write to.
+// A suggestion is a possible recipient.
 type suggestion struct {
 	name, address string
 	weight        float64
 }
 
-// suggest answers a script with whom the user may want to write to, as addresses are typed: the
-// people of the address book and those written to, who may have been written to by any program.
-// Those written to often and lately come first. A page asks once and looks for itself while
-// somebody types.
+// suggest returns the autocomplete list for address fields as JSON. It combines the contacts with
+// the recipients of sent mail, including mail sent from other clients. Frequent and recent
+// recipients come first. The compose page fetches the list once and filters it as the user types.
 func (v contactsHandler) suggest() error {
 	v.wantsJSON = true
-	book, err := v.user().Contacts(v.r.Context())
+	contacts, err := v.user().Contacts(v.r.Context())
 	if err != nil {
 		return err
 	}
@@ -39,14 +38,14 @@ func (v contactsHandler) suggest() error {
 	if err := v.collectRecipients(found); err != nil {
 		return err
 	}
-	for _, p := range book {
+	for _, p := range contacts {
 		for _, address := range p.Addresses {
 			k := found[strings.ToLower(address)]
 			if k == nil {
 				k = &suggestion{address: address}
 				found[strings.ToLower(address)] = k
 			}
-			if p.Name != "" { // as the user calls them
+			if p.Name != "" { // prefer the name in the contacts
 				k.name = p.Name
 			}
 		}
@@ -63,8 +62,8 @@ func (v contactsHandler) suggest() error {
 	return nil
 }
 
-// collectRecipients finds to whom the latest messages went that were sent, by their addresses in lower case. Other programs may have put
-// some into folders of their own.
+// collectRecipients adds the recipients of recently sent messages to found, keyed by lowercase
+// address. It also checks folders that other mail clients may use for sent mail.
 func (v contactsHandler) collectRecipients(found map[string]*suggestion) error {
 	name, view, err := v.openSpecialFolder(storage.Sent)
 	if err != nil {
@@ -92,10 +91,10 @@ func (v contactsHandler) collectRecipients(found map[string]*suggestion) error {
 			return err
 		}
 	}
-	return v.collectRecipientsFrom(view, found) // last: its names count
+	return v.collectRecipientsFrom(view, found) // last, so that its display names win
 }
 
-// collectRecipientsFrom is recall for one folder.
+// collectRecipientsFrom is like collectRecipients for a single folder.
 func (v contactsHandler) collectRecipientsFrom(view *mailbox.View, found map[string]*suggestion) error {
 	uids := lastUIDs(view.Within([]storage.UIDRange{{First: 1, Last: 1<<32 - 1}}), maxSentScan)
 	if len(uids) == 0 {
@@ -106,7 +105,7 @@ func (v contactsHandler) collectRecipientsFrom(view *mailbox.View, found map[str
 		n--
 		sum, err := message.Decode(m.Summary)
 		if err != nil {
-			return nil // the others are worth having
+			return nil // skip a corrupt message
 		}
 		for _, p := range people(slices.Concat(sum.Header.To, sum.Header.Cc, sum.Header.Bcc)) {
 			if p.Address == "" {
@@ -118,7 +117,7 @@ func (v contactsHandler) collectRecipientsFrom(view *mailbox.View, found map[str
 				k = &suggestion{address: p.Address}
 				found[key] = k
 			}
-			if addrlist.Format(p.Name, p.Address) != p.Address { // the latest comes last
+			if addrlist.Format(p.Name, p.Address) != p.Address { // the newest name wins
 				k.name = p.Name
 			}
 			k.weight += 20 / float64(20+n)

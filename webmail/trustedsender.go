@@ -8,8 +8,8 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// trusts reports whether pictures of a sender are always shown. In Spam and in mail with a forged sender
-// they are not: anybody can write that address.
+// trusts reports whether remote images from a sender are always shown. They never are in Spam or if
+// the sender is forged, because anyone can use a trusted address in From.
 func (b *bodyRenderer) trusts(address string) (bool, error) {
 	if b.use(b.Mailbox) == storage.Junk || b.out.Origin.Forged {
 		return false, nil
@@ -23,7 +23,7 @@ func (b *bodyRenderer) trusts(address string) (bool, error) {
 	return account.TrustedSenders(b.trusted).Has(address), nil
 }
 
-// trustSender has pictures of a message's sender shown always, or only when they are asked for.
+// trustSender adds a message's sender to the trusted senders, or removes it.
 func (v readHandler) trustSender() error {
 	if err := v.parseForm(); err != nil {
 		return err

@@ -11,18 +11,17 @@ import (
 	"github.com/covey-mail/covey/rules"
 )
 
-// A vacationPage is the form of the vacation reply.
+// A vacationPage is the data for the vacation reply form.
 type vacationPage struct {
 	On            bool
-	First, Last   string    // days such as 2025-12-31; empty: no such bound
-	Begin, End    time.Time // moments of those days, for a script that knows the reader's time zone; zero: they were just typed
+	First, Last   string    // dates such as 2025-12-31; empty if open-ended
+	Begin, End    time.Time // instants on those dates, for a script to show in the browser's zone; zero after a validation error
 	Subject, Text string
 	Problem       string
 
-	MostSubject, MostText int
+	MaxSubject, MaxText int
 }
 
-// showVacation shows the vacation reply.
 func (v settingsHandler) showVacation() error {
 	reply, err := v.user().Vacation(v.r.Context())
 	if err != nil {
@@ -41,7 +40,7 @@ func (v settingsHandler) showVacation() error {
 }
 
 func (v settingsHandler) vacationForm(page vacationPage) error {
-	page.MostSubject, page.MostText = rules.MaxReplySubject, rules.MaxReplyText
+	page.MaxSubject, page.MaxText = rules.MaxReplySubject, rules.MaxReplyText
 	status := http.StatusOK
 	if page.Problem != "" {
 		status = http.StatusBadRequest
@@ -49,7 +48,7 @@ func (v settingsHandler) vacationForm(page vacationPage) error {
 	return v.renderSettings(status, "vacation", page)
 }
 
-// saveVacation stores the vacation reply. Who had one before gets the next a week after it.
+// saveVacation validates and stores the vacation reply.
 func (v settingsHandler) saveVacation() error {
 	if err := v.parseForm(); err != nil {
 		return err
@@ -65,14 +64,14 @@ func (v settingsHandler) saveVacation() error {
 	reply.From, first = parseDay(page.First, zone)
 	reply.Until, last = parseDay(page.Last, zone)
 	if last {
-		reply.Until = reply.Until.AddDate(0, 0, 1) // until the end of that day
+		reply.Until = reply.Until.AddDate(0, 0, 1) // the last day is included
 	}
 	if page.First != "" && !first || page.Last != "" && !last {
-		page.Problem = "A day is written as 2024-12-31."
+		page.Problem = "Enter dates in the format 2024-12-31."
 		return v.vacationForm(page)
 	}
 	if reply.On && last && !reply.Until.After(v.s.cfg.Now()) {
-		page.Problem = "The last day is over."
+		page.Problem = "The last day is in the past."
 		return v.vacationForm(page)
 	}
 	if _, err := reply.Encode(); errors.As(err, new(covey.Bound)) {

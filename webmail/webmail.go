@@ -1,26 +1,20 @@
-// Package webmail serves mail to browsers: log-in, folders, messages, search, and writing.
+// Package webmail is Covey's web mail client: the pages and forms for reading, searching and
+// writing mail, and for settings.
 //
-// Every node answers browsers, and ends their TLS. What a user asks for is done by the node
-// that leads the shard of the account, where the mail is: the front passes each request on
-// by a connection between nodes, or does it here if that is this node. Both are in each
-// Server. Of a session nothing is in a node's memory. The cookie has the account's id and a
-// secret; the account's shard has a record with the hash of the secret. So sessions outlast
-// nodes.
+// It contains handlers and templates. Package httpd provides connections, sessions and forwarding
+// to the leader node. The mail logic is in packages submission, account, mailbox/search and
+// mailbox/conversation. See DESIGN.md for an overview.
 //
-// A request may reach the home node twice: the front repeats it when that node dies, and people
-// press a button again. Every change is made so that this does no harm: flags and places
-// of messages are set and not switched, and a message that is written has its Message-ID from
-// the first draft on, by which later drafts replace it and a second sending is recognised.
+// A request can arrive twice, because httpd retries it when the leader node fails and because users
+// click twice. Every change is therefore idempotent.
 //
-// Pages are made here and work without scripts. They load nothing from elsewhere, and their
-// headers forbid it; foreign HTML is shown in a frame of its own, as package display makes it.
+// Pages are rendered on the server and work without JavaScript. They load nothing from other sites,
+// and their Content-Security-Policy enforces that. HTML mail is sanitized by package display and
+// shown in a sandboxed frame.
 //
-// A page that is open hears of changes by a stream of events. They say that there is something new,
-// and not what: the page then asks for itself, and takes over what is different.
-//
-// Limits: 64 KiB of headers, 2 MiB of text fields in a form, and the server's largest
-// message for what is attached; 8 requests of an account at a time, and 8 for files. Each request
-// reserves an estimate of its memory from Config.Memory, and is answered with 503 if there is none.
+// The text fields of a form are limited to 2 MiB, and attachments to Config.MaxMessageBytes. An
+// account can run 8 page requests and 8 downloads at a time. Each request reserves its estimated
+// memory from Config.Memory, and gets status 503 if the budget is exhausted.
 package webmail
 
 import (
@@ -56,51 +50,51 @@ func NewMetrics() *Metrics { return httpd.NewMetrics() }
 // Refusal returns the raw HTTP response for a connection that exceeds a connection limit.
 func Refusal(reason string) string { return httpd.Refusal(reason) }
 
-// MostLogins is how many log-ins of a kind a page shows of each node.
+// MostLogins is the maximum number of login history entries of each kind to request from a node.
 const MostLogins = 100
 
-// Logins knows where accounts are logged in, as all nodes tell. What browsers have open is in records
-// of the account instead.
+// Logins gives access to the login history and open mail client sessions on all nodes. Browser
+// sessions are stored with the account instead.
 type Logins interface {
-	// Logins returns what each node knows of an account, at most MostLogins of a kind, and how many
-	// nodes did not answer.
+	// Logins returns each node's history for an account, with at most MostLogins entries of each
+	// kind, and the number of nodes that did not respond.
 	Logins(ctx context.Context, id covey.AccountID) (known map[covey.NodeID]history.Logons, silent int)
 
-	// EndSession ends a session that a node has let in. NotFound if it is over.
+	// EndSession disconnects a session on a node. It returns covey.NotFound if the session has
+	// already ended.
 	EndSession(ctx context.Context, node covey.NodeID, id covey.AccountID, session uint64) error
 }
 
-// A Config says what a Server works with. The first four are required.
+// Config configures a Server. Logon, Directory, Mailboxes and Delivery are required.
 type Config struct {
 	Logon     *logon.Service
 	Directory *directory.Service
 	Mailboxes *mailbox.Service
 	Delivery  *delivery.Service
 
-	Nodes  Nodes       // nil: there is only this one
-	Logins Logins      // nil: nobody knows them
-	Ready  func() bool // whether all nodes understand sessions; nil: they do
+	Nodes  Nodes       // nil means a single node
+	Logins Logins      // nil means no login history
+	Ready  func() bool // reports whether every node supports browser sessions; nil means yes
 
-	Hostname  string          // in ids of messages; empty: localhost
-	ClearText logon.ClearText // from where one may log in without TLS
-	HTTPS     int             // the port to which others are sent; 0: none
+	Hostname  string          // used in Received fields; defaults to localhost
+	ClearText logon.ClearText // which clients may log in without TLS
+	HTTPS     int             // port that other clients are redirected to; 0 rejects them
 
-	// Proxies are the networks whose word counts on where a request comes from, by the headers
-	// X-Forwarded-For and X-Forwarded-Proto.
+	// Proxies lists the networks that are trusted to set X-Forwarded-For and X-Forwarded-Proto.
 	Proxies []netip.Prefix
 
-	MaxMessageBytes int64 // 0: 50 MiB
-	MaxRecipients   int   // of one message; 0: 100
+	MaxMessageBytes int64 // defaults to 50 MiB
+	MaxRecipients   int   // per message; defaults to 100
 
-	Memory *memory.Budget // that requests draw on; nil: unlimited
+	Memory *memory.Budget // memory budget for requests; nil means unlimited
 
-	Undo time.Duration // for which a letter can be taken back after Send; 0: not at all
+	Undo time.Duration // default undo-send period; 0 turns it off
 
-	Zone   *time.Location   // of the times that are shown; nil: that of this host
-	Now    func() time.Time // nil: time.Now
-	Logger *slog.Logger     // nil: silent
+	Zone   *time.Location   // default time zone for pages; nil means the host's
+	Now    func() time.Time // defaults to time.Now
+	Logger *slog.Logger     // nil discards logs
 
-	Metrics *Metrics // nil: nobody reads them
+	Metrics *Metrics // optional
 }
 
 func (c *Config) setDefaults() {
@@ -130,7 +124,7 @@ func (c *Config) setDefaults() {
 	}
 }
 
-// noLogins is Logins that nobody knows.
+// noLogins implements Logins with an empty history.
 type noLogins struct{}
 
 func (noLogins) Logins(context.Context, covey.AccountID) (map[covey.NodeID]history.Logons, int) {

@@ -7,22 +7,23 @@ import (
 	"github.com/covey-mail/covey/internal/recent"
 )
 
-// maxCachedZones bounds how many time zones have looks at a time. Those of one are about 1 MB; to make them takes
-// some milliseconds.
+// maxCachedZones limits the number of cached renderers. Each uses about 1 MB and takes a few
+// milliseconds to create.
 const maxCachedZones = 8
 
-// rendererCache have looks for the time zones that users have chosen. The zero value is empty.
+// A rendererCache holds a renderer for each recently used time zone. The zero value is ready to
+// use.
 type rendererCache struct {
-	mu    sync.Mutex // guards looks
+	mu    sync.Mutex // guards cache
 	cache *recent.Map[string, *renderer]
 }
 
-// renderer returns what makes pages for the user: with times of the zone that was chosen, for
-// browsers without scripts, else of the server's.
+// renderer returns the renderer for the user's time zone, or for the server's if the user has not
+// chosen one. This matters in browsers without JavaScript, which cannot convert times themselves.
 func (v *request) renderer() *renderer {
 	p := v.preferences()
 	zone, err := p.Location()
-	if zone == nil || err != nil { // one that this program does not know any more
+	if zone == nil || err != nil { // err: the zone is no longer in the time zone database
 		return v.s.renderer
 	}
 	z := &v.s.zoneRenderers
@@ -41,8 +42,8 @@ func (v *request) renderer() *renderer {
 	return l
 }
 
-// zone returns the reader's time zone: the one that was chosen, or that a script told, or that of
-// the server.
+// zone returns the user's time zone. In order of preference, that is the one in the settings, the
+// one that the browser reported as name, or the server's.
 func (v *request) zone(name string) *time.Location {
 	p := v.preferences()
 	if zone, err := p.Location(); zone != nil && err == nil {

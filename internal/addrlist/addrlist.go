@@ -17,86 +17,87 @@ const (
 	MaxAddress = 400 // bytes in an address; valid ones are shorter
 )
 
-// A Entry is a person that a letter goes to.
+// An Entry is an address with an optional display name.
 type Entry struct {
 	Name    string
 	Address covey.Address
 }
 
-// ErrTooMany says that a field with addresses is too long.
-var ErrTooMany = covey.Errorf(covey.Limit, "%w", covey.Boundf("these are too many addresses: write to some of them at a time"))
+// ErrTooMany means that an address list is too long.
+var ErrTooMany = covey.Errorf(covey.Limit, "%w", covey.Boundf("the message has too many addresses; split them across several messages"))
 
-// TruncatedMark ends a field with addresses that was cut: half an address may be that of a stranger.
+// TruncatedMark ends an address list that was truncated. Parse rejects such a list, because a
+// partial address might belong to someone else.
 const TruncatedMark = " …"
 
-// Parse reads addresses as people type them: with names or without, and with commas,
-// semicolons or line ends between. The error says which one is none.
+// Parse parses a list of addresses, with or without display names, separated by commas, semicolons
+// or newlines. The error names the first invalid address.
 func Parse(text string) ([]Entry, error) {
 	if strings.HasSuffix(text, TruncatedMark) {
 		return nil, ErrTooMany
 	}
 	var list []Entry
-	for _, one := range Split(text) {
-		if words := strings.Fields(one); len(words) > 1 && !slices.ContainsFunc(words, func(w string) bool { return strings.IndexByte(w, '@') < 1 || strings.ContainsAny(w, `"<>(`) }) {
-			some, err := Parse(strings.Join(words, ",")) // addresses alone need no commas
+	for _, item := range Split(text) {
+		if words := strings.Fields(item); len(words) > 1 && !slices.ContainsFunc(words, func(w string) bool { return strings.IndexByte(w, '@') < 1 || strings.ContainsAny(w, `"<>(`) }) {
+			entries, err := Parse(strings.Join(words, ",")) // bare addresses may be separated by spaces
 			if err != nil {
 				return nil, err
 			}
-			list = append(list, some...)
+			list = append(list, entries...)
 			continue
 		}
-		a, err := parseAddress(one)
+		a, err := parseAddress(item)
 		at := -1
 		if err == nil {
 			at = strings.LastIndexByte(a.Address, '@')
 		}
 		if at < 1 {
-			return nil, covey.Errorf(covey.Invalid, "%w", covey.Boundf("“%s” is not an address", textclean.Line(one, 100)))
+			return nil, covey.Errorf(covey.Invalid, "%w", covey.Boundf("“%s” is not a valid email address", textclean.Line(item, 100)))
 		}
 		domain, err := covey.ParseDomain(a.Address[at+1:])
 		to := covey.Address{Local: a.Address[:at], Domain: domain}
-		if err != nil || len(to.String()) > MaxAddress { // shared calendars and mailing lists have longer ones than RFC 5321
-			return nil, covey.Errorf(covey.Invalid, "%w", covey.Boundf("“%s” is not an address", textclean.Line(one, 100)))
+		if err != nil || len(to.String()) > MaxAddress { // shared calendars and mailing lists exceed the limits in RFC 5321
+			return nil, covey.Errorf(covey.Invalid, "%w", covey.Boundf("“%s” is not a valid email address", textclean.Line(item, 100)))
 		}
 		list = append(list, Entry{textclean.LineChars(a.Name, MaxName), to})
 	}
 	return list, nil
 }
 
-// parseAddress reads one address. Its name may lack the quotes that it should have, as when it is copied from a page or
-// a mail program: Ann [Sales] <ann@example.org>.
+// parseAddress parses one address. It accepts a display name that should have been quoted, as is
+// common in pasted text: Ann [Sales] <ann@example.org>.
 func parseAddress(text string) (*mail.Address, error) {
-	whole, err := mail.ParseAddress(text)
+	parsed, err := mail.ParseAddress(text)
 	i := strings.LastIndexByte(text, '<')
 	if err == nil || i < 1 {
-		return whole, err
+		return parsed, err
 	}
 	name := strings.TrimSpace(strings.ReplaceAll(text[:i], `"`, ""))
-	a, wrong := mail.ParseAddress(text[i:])
-	if wrong != nil || strings.Contains(name, "@") && !strings.EqualFold(name, a.Address) { // the comma between two is missing
+	a, addrErr := mail.ParseAddress(text[i:])
+	if addrErr != nil || strings.Contains(name, "@") && !strings.EqualFold(name, a.Address) { // two addresses without a comma
 		return nil, err
 	}
 	a.Name = name
 	return a, nil
 }
 
-// Split splits a list at its separators, except inside quotes and brackets. Words without an @ that a comma separates from a
-// name with an address belong to that name: Lee, Ann <ann@example.org>.
+// Split splits a list at its separators, except inside quotes and angle brackets. It keeps an
+// unquoted name that contains a comma in one piece, as in: Lee, Ann <ann@example.org>.
 func Split(text string) (list []string) {
 	quoted, bracket, from := false, false, 0
-	names, namesFrom := 0, 0 // the last elements of list that may begin a name, and where in text
+	names, namesFrom := 0, 0 // how many trailing elements of list may be part of a name, and their offset in text
 	cut := func(to int) {
-		one := strings.TrimSpace(text[from:to])
-		if name, _, ok := strings.Cut(one, "<"); ok && names > 0 && name != "" && !strings.Contains(name, "@") {
-			list, one = list[:len(list)-names], strings.TrimSpace(text[namesFrom:to])
+		item := strings.TrimSpace(text[from:to])
+		if name, _, ok := strings.Cut(item, "<"); ok && names > 0 && name != "" && !strings.Contains(name, "@") {
+			list, item = list[:len(list)-names], strings.TrimSpace(text[namesFrom:to])
 		}
-		if one != "" {
-			list = append(list, one)
+		if item != "" {
+			list = append(list, item)
 		}
 		if names == 0 {
 			namesFrom = from
 		}
-		if names++; one == "" || strings.ContainsAny(one, "@<") || to == len(text) || text[to] != ',' {
+		if names++; item == "" || strings.ContainsAny(item, "@<") || to == len(text) || text[to] != ',' {
 			names = 0
 		}
 		from = min(to+1, len(text))
@@ -120,7 +121,8 @@ func Split(text string) (list []string) {
 	return list
 }
 
-// Format returns an address as somebody would type it, with a name that says more than it does.
+// Format formats an address as a user would type it. It omits a name that only repeats the address
+// or its local part.
 func Format(name, address string) string {
 	if name == "" || name == address || strings.HasPrefix(address, name+"@") {
 		return address
@@ -128,7 +130,7 @@ func Format(name, address string) string {
 	return QuoteName(name) + " <" + address + ">"
 }
 
-// QuoteName puts quotes around a name that a list could not hold otherwise.
+// QuoteName quotes a display name if it contains special characters.
 func QuoteName(name string) string {
 	if !strings.ContainsAny(name, `()<>[]:;@\,."`) {
 		return name

@@ -9,7 +9,8 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 )
 
-// Line makes foreign text one line of printable characters, at most most octets.
+// Line returns s as a single trimmed line of at most limit bytes. It replaces white space with
+// spaces, and removes control characters, bidirectional controls and invalid UTF-8.
 func Line(s string, limit int) string {
 	s = strings.Map(func(c rune) rune {
 		switch {
@@ -30,7 +31,7 @@ func Line(s string, limit int) string {
 	return strings.TrimSpace(s[:limit])
 }
 
-// LineChars is clean with a limit in characters, as form fields count.
+// LineChars is like Line, but the limit is in characters, as in a form field.
 func LineChars(s string, limit int) string {
 	s = Line(s, limit*utf8.UTFMax)
 	for i := range s {
@@ -41,7 +42,8 @@ func LineChars(s string, limit int) string {
 	return s
 }
 
-// Lines makes all line ends line feeds, and drops what no text has.
+// Lines converts all line endings to LF, and removes invalid UTF-8 and ASCII control characters
+// other than tab.
 func Lines(text string) string {
 	text = strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n")
 	return strings.Map(func(c rune) rune {
@@ -52,7 +54,7 @@ func Lines(text string) string {
 	}, text)
 }
 
-// Fold returns a text as people look for it, and sort by it: case and accents make no difference.
+// Fold returns s in a form for searching and sorting that ignores case and accents.
 func Fold(s string) string {
 	for i := range len(s) {
 		if s[i] >= utf8.RuneSelf {

@@ -1,0 +1,84 @@
+package webmail
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"net/http"
+	"time"
+
+	"github.com/covey-mail/covey/storage"
+)
+
+// A notice is a flash message. It tells the user on the next page what was done, and may offer
+// Undo.
+type notice struct {
+	Text string
+	Undo []undoMove `json:",omitempty"`
+	Sent *undoOffer `json:",omitempty"` // Undo cancels this message
+
+	Renamed *folderRename `json:",omitempty"` // Undo performs this rename
+}
+
+// A folderRename holds the current and the new name of a folder.
+type folderRename struct{ From, To string }
+
+// An undoMove describes the move that puts messages back in their original folder.
+type undoMove struct {
+	Box  uint64 // ID of the current folder; a name might be reused
+	UIDs []storage.UIDRange
+	To   string
+}
+
+const (
+	noticeCookie    = "covey_note"
+	maxNoticeCookie = 3500 // bytes; browsers store at most 4,096 per cookie
+)
+
+// flash stores a notice for the next page in a cookie. If the notice is too large, Undo is left
+// out.
+func (v *request) flash(n notice) {
+	b, err := json.Marshal(n)
+	if err == nil && len(b) > maxNoticeCookie/4*3 {
+		b, err = json.Marshal(notice{Text: n.Text})
+	}
+	if err != nil {
+		return
+	}
+	v.setNoticeCookie(base64.RawURLEncoding.EncodeToString(b), 60)
+}
+
+// setNoticeCookie sets the notice cookie. A lifetime of -1 seconds deletes it.
+func (v *request) setNoticeCookie(value string, seconds int) {
+	http.SetCookie(v.w, &http.Cookie{
+		Name: noticeCookie, Value: value, Path: "/", MaxAge: seconds, HttpOnly: true, Secure: v.client.TLS, SameSite: http.SameSiteStrictMode,
+	})
+}
+
+// takeNotice returns the notice to show, if any, and deletes its cookie. An undo-send notice stays
+// until the undo period ends, because the user may open other pages during that time. The cookie
+// comes from the browser and is untrusted.
+func (v *request) takeNotice() *notice {
+	if v.warning != nil {
+		return v.warning
+	}
+	c, err := v.r.Cookie(noticeCookie)
+	if err != nil || len(c.Value) > maxNoticeCookie {
+		return nil
+	}
+	n := new(notice)
+	b, err := base64.RawURLEncoding.DecodeString(c.Value)
+	if err != nil || json.Unmarshal(b, n) != nil || n.Text == "" {
+		n = nil
+	}
+	if n != nil && n.Sent != nil {
+		left := n.Sent.Until - v.s.cfg.Now().Unix()
+		if n.Sent.Seconds = int(min(left, int64(maxUndoDelay/time.Second))); left <= 0 {
+			n.Sent = nil
+		} else if n.Sent.Stays {
+			v.setNoticeCookie(c.Value, n.Sent.Seconds)
+			return n
+		}
+	}
+	v.setNoticeCookie("", -1)
+	return n
+}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/control"
 )
 
 type nodeCmd struct {
@@ -95,44 +96,32 @@ func (c *nodeReplaceCmd) Run(ctx context.Context, io stdio) error {
 	return c.move(ctx, io, admin.NodeReplace, admin.NodeRequest{Node: c.Old, By: c.New}, "node "+c.Old+" replaced by "+c.New)
 }
 
-// move asks for an operation until it is done, and tells how far it is.
-func (f moveFlags) move(ctx context.Context, io stdio, op string, req admin.NodeRequest, text string) error {
-	var last admin.NodeMove
-	var reported string
-	for left := -1; ; {
-		m, err := call[admin.NodeMove](ctx, f.dataFlags, op, req)
-		if left >= 0 && ctx.Err() == nil && admin.Temporary(err) {
-			m, err = last, nil // it has begun: on with it when it can be
-		}
-		if err != nil {
-			return err
-		}
-		// A reason that is gone by the next request is not worth the operator's attention.
-		if m.Waiting != "" && m.Waiting == last.Waiting && m.Waiting != reported {
-			reported = m.Waiting
-			fmt.Fprintln(io.err, reported)
-		}
-		last = m
-		req.AcceptLoss = false // what was to be given up has begun anew
-		if m.Warning != "" {
-			io.warn("%s", m.Warning)
-		}
-		if m.Done {
-			return done(io, f.dataFlags, nil, text)
-		}
-		if f.NoWait {
-			return done(io, f.dataFlags, nil, "started moving "+plural(len(m.Shards), "shard"))
-		}
-		if len(m.Shards) != left {
-			left = len(m.Shards)
-			fmt.Fprintln(io.err, "left to move:", plural(left, "shard"))
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(time.Second):
-		}
+// move runs an operation that moves replicas. Unless --no-wait is given, it prints the progress until
+// the move is done.
+func (f moveFlags) move(ctx context.Context, io stdio, op string, req admin.NodeRequest, text string) (err error) {
+	step := func(ctx context.Context, req admin.NodeRequest) (admin.NodeMove, error) {
+		return call[admin.NodeMove](ctx, f.dataFlags, op, req)
 	}
+	var m admin.NodeMove
+	if f.NoWait {
+		m, err = step(ctx, req)
+	} else {
+		m, err = control.WaitForMove(ctx, step, req, func(u control.MoveUpdate) {
+			if u.Waiting != "" {
+				fmt.Fprintln(io.err, u.Waiting)
+			}
+			if u.Left > 0 {
+				fmt.Fprintln(io.err, "left to move:", plural(u.Left, "shard"))
+			}
+		})
+	}
+	if m.Warning != "" {
+		io.warn("%s", m.Warning)
+	}
+	if !m.Done {
+		text = "started moving " + plural(len(m.Shards), "shard")
+	}
+	return done(io, f.dataFlags, err, text)
 }
 
 type nodeListCmd struct{ dataFlags }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/control"
 )
 
 type queueCmd struct {
@@ -71,34 +72,14 @@ func (c *queueListCmd) Run(ctx context.Context, io stdio) error {
 
 // addOutgoing adds the outbound queue to the listing.
 func (c *queueListCmd) addOutgoing(ctx context.Context, a *queueListing) error {
-	w, err := walkOutgoing(ctx, c.dataFlags, c.request(""))
-	if err != nil {
+	return c.withQueue(ctx, func(q control.OutboundQueue) error {
+		list, err := q.List(ctx, c.request(""), cmp.Or(c.Limit, 1000))
+		a.Outgoing, a.OutgoingMore = list.Messages, list.More
+		a.Silent = append(a.Silent, list.Unavailable...)
+		slices.Sort(a.Silent)
+		a.Silent = slices.Compact(a.Silent)
 		return err
-	}
-	defer w.client.Close()
-	a.Outgoing = []admin.Outgoing{}
-	limit := cmp.Or(c.Limit, 1000)
-	for {
-		m, err := w.oldest(ctx)
-		if err != nil {
-			return err
-		}
-		if m == nil {
-			break
-		}
-		if a.OutgoingMore = len(a.Outgoing) >= limit; a.OutgoingMore {
-			break
-		}
-		a.Outgoing = append(a.Outgoing, *m)
-	}
-	for _, sh := range w.shards {
-		if sh.err != nil {
-			a.Silent = append(a.Silent, sh.req.Shard)
-		}
-	}
-	slices.Sort(a.Silent)
-	a.Silent = slices.Compact(a.Silent)
-	return nil
+	})
 }
 
 // queueRows formats queued local deliveries. Each recipient is followed by its shard.
@@ -202,17 +183,13 @@ type queueShowCmd struct {
 
 // Run prints a message with all its recipients.
 func (c *queueShowCmd) Run(ctx context.Context, io stdio) error {
-	w, err := walkOutgoing(ctx, c.dataFlags, admin.OutgoingRequest{Deliveries: []string{c.ID}, All: true})
+	var m admin.Outgoing
+	err := c.withQueue(ctx, func(q control.OutboundQueue) (err error) {
+		m, err = q.Message(ctx, c.ID)
+		return err
+	})
 	if err != nil {
 		return err
-	}
-	defer w.client.Close()
-	m, err := w.oldest(ctx)
-	if err != nil {
-		return err
-	}
-	if m == nil {
-		return cmp.Or(w.incomplete("searched"), fmt.Errorf("delivery %s is not in the outbound queue: run covey trace %s to see what happened to it", c.ID, c.ID))
 	}
 	if c.JSON {
 		return io.json(m)

@@ -1,16 +1,14 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"math"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/control"
 )
 
 // queueChange holds the flags of the commands that modify the outbound queue.
@@ -72,21 +70,17 @@ func (c *queueRemoveCmd) Run(ctx context.Context, io stdio) error {
 // confirm asks for confirmation if more than one message is selected.
 func (c *queueRemoveCmd) confirm(ctx context.Context, io stdio, req admin.OutgoingRequest) error {
 	const limit = 100_000 // stop counting here
-	req.Change = ""
-	w, err := walkOutgoing(ctx, c.dataFlags, req)
-	if err != nil {
-		return err
-	}
-	defer w.client.Close()
-	t, err := w.count(ctx, limit, func(*admin.Outgoing) {})
-	if err != nil || t.messages <= 1 {
-		return err
-	}
-	count := t.String()
-	if t.messages > limit {
-		count = "more than " + count
-	}
-	return io.confirm(ctx, "This will remove "+count+".")
+	return c.withQueue(ctx, func(q control.OutboundQueue) error {
+		t, err := q.Count(ctx, req, limit)
+		if err != nil || t.Messages <= 1 {
+			return err
+		}
+		count := tallyText(t)
+		if t.Messages > limit {
+			count = "more than " + count
+		}
+		return io.confirm(ctx, "This will remove "+count+".")
+	})
 }
 
 // check requires either a filter or --all, but not both.
@@ -102,31 +96,22 @@ func (c *queueChange) change(ctx context.Context, io stdio, req admin.OutgoingRe
 	if err := c.check(); err != nil {
 		return err
 	}
-	w, err := walkOutgoing(ctx, c.dataFlags, req)
-	if err != nil {
-		return err
-	}
-	defer w.client.Close()
-	unchanged, warned := slices.Clone(c.IDs), false
-	t, err := w.count(ctx, math.MaxInt, func(m *admin.Outgoing) {
-		unchanged = slices.DeleteFunc(unchanged, func(id string) bool { return id == m.Delivery })
-		// A retry reports a recipient that was being sent to only if it overrode a dead node's claim.
-		i := slices.IndexFunc(m.Recipients, func(r admin.OutgoingRecipient) bool { return r.State == "sending" })
-		if req.Change == admin.RetryOutgoing && i >= 0 && !warned {
-			warned = true
-			fmt.Fprintf(io.err, "warning: node %s stopped responding while it was sending; recipients may get duplicates of those messages\n", m.Recipients[i].Node)
+	return c.withQueue(ctx, func(q control.OutboundQueue) error {
+		res, err := q.Change(ctx, req)
+		if res.StalledNode != "" {
+			fmt.Fprintf(io.err, "warning: node %s stopped responding while it was sending; recipients may get duplicates of those messages\n", res.StalledNode)
 		}
+		if res.Messages == 0 {
+			text = "no messages " + strings.TrimSuffix(text, " and bounced")
+		} else {
+			text = tallyText(res.Tally) + " " + text
+		}
+		if err != nil {
+			return fmt.Errorf("%s; %w", text, err)
+		}
+		if len(res.Unchanged) > 0 {
+			return fmt.Errorf("%s; nothing to change in %s: see covey queue show", text, strings.Join(res.Unchanged, ", "))
+		}
+		return done(io, c.dataFlags, nil, text)
 	})
-	if t.messages == 0 {
-		text = "no messages " + strings.TrimSuffix(text, " and bounced")
-	} else {
-		text = t.String() + " " + text
-	}
-	if err := cmp.Or(err, w.incomplete("changed")); err != nil {
-		return fmt.Errorf("%s; %w", text, err)
-	}
-	if len(unchanged) > 0 {
-		return fmt.Errorf("%s; nothing to change in %s: see covey queue show", text, strings.Join(unchanged, ", "))
-	}
-	return done(io, c.dataFlags, nil, text)
 }

@@ -1,10 +1,10 @@
-// Package admin is how operator commands reach a running node: HTTP with JSON
-// bodies over a Unix socket in the data folder, which only the node's own user
-// and root can open. There is no other authentication.
+// Package admin defines the protocol between the covey command and a running node: HTTP with JSON
+// bodies over a Unix socket in the data directory. Only the node's user and root can open the
+// socket. There is no other authentication.
 //
-// An operation is a POST to /v1/NAME with a request object; the answer is the
-// response object, or an Error with a status other than 200. Request bodies are
-// at most MaxRequest bytes.
+// An operation is a POST to /v1/NAME with a request object. The response is the operation's
+// response object, or an Error with a status other than 200. Request bodies are limited to
+// MaxRequest bytes.
 package admin
 
 import (
@@ -23,20 +23,20 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// MaxRequest bounds a request body in bytes.
+// MaxRequest is the size limit of a request body, in bytes.
 const MaxRequest = 8 << 20
 
-// SocketName is the socket's name in the data folder.
+// SocketName is the name of the socket in the data directory.
 const SocketName = "admin.sock"
 
-// An Error is the body of an answer that says no.
+// An Error is the response body of a failed operation.
 type Error struct {
 	Kind    covey.Kind `json:"kind"`
 	Message string     `json:"message"`
 }
 
-// Handle adds an operation to mux. fn's error is sent to the caller as it is:
-// whoever reaches the socket is an operator.
+// Handle adds an operation to mux. Errors from fn are sent to the caller unfiltered, because only
+// operators can open the socket.
 func Handle[Req, Resp any](mux *http.ServeMux, name string, fn func(context.Context, Req) (Resp, error)) {
 	mux.HandleFunc("POST /v1/"+name, func(w http.ResponseWriter, r *http.Request) {
 		var req Req
@@ -47,11 +47,11 @@ func Handle[Req, Resp any](mux *http.ServeMux, name string, fn func(context.Cont
 			if errors.As(err, new(*http.MaxBytesError)) {
 				status, kind = http.StatusRequestEntityTooLarge, covey.TooBig
 			}
-			reply(w, status, Error{kind, fmt.Sprintf("request of %s: %v", name, err)})
+			reply(w, status, Error{kind, fmt.Sprintf("decode %s request: %v", name, err)})
 			return
 		}
-		// The time that a request may take to come is not how long it may be worked on;
-		// where the server has one, the end of that would end the context.
+		// Clear the server's read deadline. It is meant for receiving the request, but would also
+		// cancel the context of a long operation.
 		_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
 		resp, err := fn(r.Context(), req)
 		if err != nil {
@@ -65,25 +65,24 @@ func Handle[Req, Resp any](mux *http.ServeMux, name string, fn func(context.Cont
 func reply(w http.ResponseWriter, status int, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	// The peer may be gone; there is no one else to tell.
+	// If the client has disconnected, there is nowhere to report the error.
 	_ = json.NewEncoder(w).Encode(v)
 }
 
-// A Client speaks to the node that runs on a data folder. It is safe for
-// concurrent use.
+// A Client sends operations to the node running on a data directory. It is safe for concurrent use.
 type Client struct {
-	// Start is the command that starts the node, for people who find it stopped. It may be
-	// changed before the first call; by default it names the data folder.
+	// Start is the command suggested in errors when the node is not running. It may be changed
+	// before the first call. The default is "covey serve" with the data directory.
 	Start string
-	// Runs reports whether a process has the data folder open, which a node does before
-	// and after it answers here. It may be set before the first call; nil: not known.
+	// Runs reports whether a process has the data directory open, as a node does while it starts or
+	// stops. It is optional, and must be set before the first call.
 	Runs func() bool
 
 	data string
 	http http.Client
 }
 
-// NewClient returns a client; it connects with the first call.
+// NewClient returns a client for the node in the data directory. It connects on the first call.
 func NewClient(data string) *Client {
 	c := &Client{data: data, Start: "covey serve --data " + data}
 	c.http.Transport = &http.Transport{
@@ -95,72 +94,71 @@ func NewClient(data string) *Client {
 	return c
 }
 
-// Close drops idle connections.
+// Close closes idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// Call runs an operation on the node. The error of the operation keeps its Kind;
-// one without a node to speak to says how to start it.
+// Call runs an operation on the node. An error from the operation keeps its Kind. If the node is
+// not running, the error explains how to start it.
 func Call[Resp any](ctx context.Context, c *Client, name string, req any) (Resp, error) {
 	var resp Resp
 	body, err := json.Marshal(req)
 	if err != nil {
-		return resp, fmt.Errorf("encode request of %s: %w", name, err)
+		return resp, fmt.Errorf("encode %s request: %w", name, err)
 	}
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://covey/v1/"+name, bytes.NewReader(body))
 	if err != nil {
-		return resp, fmt.Errorf("make request of %s: %w", name, err)
+		return resp, fmt.Errorf("create %s request: %w", name, err)
 	}
 	r.Header.Set("Content-Type", "application/json")
-	answer, err := c.http.Do(r)
+	httpResp, err := c.http.Do(r)
 	if err != nil {
 		return resp, c.explain(err)
 	}
-	defer answer.Body.Close()
-	return resp, decode(answer, &resp)
+	defer httpResp.Body.Close()
+	return resp, decode(httpResp, &resp)
 }
 
-func decode(answer *http.Response, into any) error {
-	const maxAnswer = 256 << 20
-	dec := json.NewDecoder(io.LimitReader(answer.Body, maxAnswer))
-	if answer.StatusCode == http.StatusOK {
+func decode(resp *http.Response, into any) error {
+	const maxResponse = 256 << 20
+	dec := json.NewDecoder(io.LimitReader(resp.Body, maxResponse))
+	if resp.StatusCode == http.StatusOK {
 		if err := dec.Decode(into); err != nil {
-			return fmt.Errorf("read the node's answer: %w", err)
+			return fmt.Errorf("read the node's response: %w", err)
 		}
 		return nil
 	}
 	var e Error
 	if err := dec.Decode(&e); err != nil || e.Message == "" {
-		return covey.Errorf(covey.Internal, "the node answered %s: it may be of another version", answer.Status)
+		return covey.Errorf(covey.Internal, "the node responded with %s: it may be running a different version", resp.Status)
 	}
 	return covey.Errorf(e.Kind, "%s", e.Message)
 }
 
-// Temporary reports whether an operation that failed may be asked for again a
-// moment later.
+// Temporary reports whether a failed operation can be retried shortly.
 func Temporary(err error) bool {
 	return errors.Is(err, covey.Unavailable) || errors.Is(err, covey.Unknown)
 }
 
-// NotFound reports whether an operation failed because what it names is not there.
+// NotFound reports whether an operation failed because its subject does not exist.
 func NotFound(err error) bool { return errors.Is(err, covey.NotFound) }
 
-// Invalid reports whether an operation failed because the request makes no sense.
+// Invalid reports whether an operation failed because the request is invalid.
 func Invalid(err error) bool { return errors.Is(err, covey.Invalid) }
 
-// explain turns a failed connection into what to do about it.
+// explain converts a connection error into advice for the operator.
 func (c *Client) explain(err error) error {
-	silent := errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED)
+	notListening := errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED)
 	switch {
-	case silent && c.Runs != nil && c.Runs():
-		return covey.Errorf(covey.Unavailable, "the node of %s is starting or stopping: try again in a moment; its log says what it waits for", c.data)
+	case notListening && c.Runs != nil && c.Runs():
+		return covey.Errorf(covey.Unavailable, "the node in %s is starting or stopping: try again shortly; its log shows what it is waiting for", c.data)
 	case errors.Is(err, os.ErrNotExist):
-		return covey.Errorf(covey.Unavailable, "no node runs on %s: start it with: %s", c.data, c.Start)
+		return covey.Errorf(covey.Unavailable, "no node is running in %s: start it with: %s", c.data, c.Start)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return covey.Errorf(covey.Unavailable, "the node of %s is not running (its socket is left over): start it again, with the flags that it had: %s", c.data, c.Start)
+		return covey.Errorf(covey.Unavailable, "the node in %s is not running (its socket is stale): start it again with: %s", c.data, c.Start)
 	case errors.Is(err, syscall.ENOTDIR):
-		return covey.Errorf(covey.Invalid, "%s is a file, not the data folder of a node", c.data)
+		return covey.Errorf(covey.Invalid, "%s is a file, not a data directory", c.data)
 	case errors.Is(err, os.ErrPermission):
-		return covey.Errorf(covey.Denied, "may not open %s/%s: run this as the user that runs the node, or as root", c.data, SocketName)
+		return covey.Errorf(covey.Denied, "permission denied on %s/%s: run this command as the node's user or as root", c.data, SocketName)
 	}
-	return fmt.Errorf("reach the node of %s: %w", c.data, err)
+	return fmt.Errorf("connect to the node in %s: %w", c.data, err)
 }

@@ -2,41 +2,41 @@ package admin
 
 import "time"
 
-// A Key signs mail from a domain (DKIM).
+// A Key is a DKIM signing key of a domain.
 type Key struct {
 	Domain   string     `json:"domain"`
 	Selector string     `json:"selector"`
 	State    KeyState   `json:"state"`
 	Made     time.Time  `json:"made"`
-	Signs    time.Time  `json:"signs"`           // since when, or from when on at the latest
-	Ended    *time.Time `json:"ended,omitempty"` // when another took its place
+	Signs    time.Time  `json:"signs"`           // when it began signing, or will at the latest
+	Ended    *time.Time `json:"ended,omitempty"` // when a newer key replaced it
 }
 
-// A KeyState says what a key does.
+// A KeyState is the stage of a key's life cycle.
 type KeyState string
 
 // The states of a key.
 const (
 	KeySigns  KeyState = "signs"
-	KeyWaits  KeyState = "waits"  // for its record to be published
-	KeyOld    KeyState = "old"    // it does not sign any more; what it signed is still on its way
-	KeyClosed KeyState = "closed" // it is sealed with a secret that is gone
+	KeyWaits  KeyState = "waits"  // waiting for its DNS record to be published
+	KeyOld    KeyState = "old"    // no longer signs, but mail signed with it may be in transit
+	KeyClosed KeyState = "closed" // unusable: encrypted with a cluster secret that is gone
 )
 
-// KeyRequest brings a key that another program made, or names one to remove.
+// A KeyRequest imports an existing key, or names a key to remove.
 type KeyRequest struct {
 	Domain   string `json:"domain"`
-	Selector string `json:"selector,omitempty"` // empty: a new one
-	PEM      string `json:"pem"`                // of one that is brought
+	Selector string `json:"selector,omitempty"` // if empty, one is generated
+	PEM      string `json:"pem"`                // private key to import
 }
 
-// DNSRequest asks for the records that a domain needs.
+// A DNSRequest requests the DNS records that a domain needs.
 type DNSRequest struct {
 	Domain string `json:"domain"`
-	Check  bool   `json:"check,omitempty"` // and what DNS has of them
+	Check  bool   `json:"check,omitempty"` // also compare them with the published records
 }
 
-// DNSAnswer has the records, and what else is to be known of them.
+// A DNSAnswer holds the records and notes for the operator.
 type DNSAnswer struct {
 	Records []DNSRecord `json:"records"`
 	Notes   []string    `json:"notes"`
@@ -47,8 +47,8 @@ type DNSRecord struct {
 	Purpose string `json:"purpose"` // MX, address, SPF, DKIM, DMARC or PTR
 	Name    string `json:"name"`
 	Type    string `json:"type"`
-	Data    string `json:"data"`              // as a zone file has it
-	OK      *bool  `json:"ok,omitempty"`      // whether what DNS has will do, if that was asked
-	ToDo    string `json:"todo,omitempty"`    // what to do if not, in words
-	Unknown bool   `json:"unknown,omitempty"` // DNS could not be asked: OK is false, and ToDo says why
+	Data    string `json:"data"`              // in zone file syntax
+	OK      *bool  `json:"ok,omitempty"`      // whether the published record is adequate; nil without Check
+	ToDo    string `json:"todo,omitempty"`    // how to fix it
+	Unknown bool   `json:"unknown,omitempty"` // the lookup failed; OK is false and ToDo has the reason
 }

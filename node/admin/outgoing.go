@@ -6,72 +6,72 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// OutgoingRequest asks for the mail to other servers that waits in a shard, a page at a
-// time, and has something done with it. Without any of the filters all of it is meant.
+// An OutgoingRequest lists or changes one page of a shard's outbound queue. Without filters it
+// selects all messages.
 type OutgoingRequest struct {
 	Shard covey.ShardID `json:"shard"`
-	After uint64        `json:"after,omitempty"` // Next of the page before
-	Limit int           `json:"limit,omitempty"` // messages; 0: 200, at most 1,000
+	After uint64        `json:"after,omitempty"` // Next from the previous page
+	Limit int           `json:"limit,omitempty"` // messages; default 200, at most 1,000
 
-	Deliveries []string  `json:"deliveries,omitempty"` // their ids; at most 1,000
-	To         string    `json:"to,omitempty"`         // address or domain of recipients: the others of a message are not meant
-	From       string    `json:"from,omitempty"`       // address or domain of the sender, or <>
-	Since      time.Time `json:"since,omitzero"`       // not before
-	Until      time.Time `json:"until,omitzero"`       // before
+	Deliveries []string  `json:"deliveries,omitempty"` // delivery IDs; at most 1,000
+	To         string    `json:"to,omitempty"`         // recipient address or domain; selects only those recipients
+	From       string    `json:"from,omitempty"`       // sender address or domain, or <>
+	Since      time.Time `json:"since,omitzero"`       // queued at or after this time
+	Until      time.Time `json:"until,omitzero"`       // queued before this time
 
-	Change OutgoingChange `json:"change,omitempty"` // empty: nothing
-	All    bool           `json:"all,omitempty"`    // every recipient, those too who have the message; not with a change
+	Change OutgoingChange `json:"change,omitempty"` // if empty, only list
+	All    bool           `json:"all,omitempty"`    // include finished recipients; not allowed with Change
 }
 
-// An OutgoingChange is what can be done with mail to other servers.
+// An OutgoingChange is an action on queued outbound messages.
 type OutgoingChange string
 
-// The changes.
+// The actions.
 const (
-	RetryOutgoing   OutgoingChange = "retry"   // it is sent now
-	HoldOutgoing    OutgoingChange = "hold"    // it is not sent before it is released
-	ReleaseOutgoing OutgoingChange = "release" // the end of that
-	BounceOutgoing  OutgoingChange = "bounce"  // it is given up, and its senders are told
-	DropOutgoing    OutgoingChange = "drop"    // it is given up, and nobody is told
+	RetryOutgoing   OutgoingChange = "retry"   // attempt delivery now
+	HoldOutgoing    OutgoingChange = "hold"    // do not send until released
+	ReleaseOutgoing OutgoingChange = "release" // undo a hold
+	BounceOutgoing  OutgoingChange = "bounce"  // remove and bounce to the sender
+	DropOutgoing    OutgoingChange = "drop"    // remove without a bounce
 
-	// WithdrawOutgoing takes messages back into their senders' Drafts, with all their
-	// recipients; those of which it was tried to send anything stay.
+	// WithdrawOutgoing moves whole messages back to their senders' Drafts. Messages for which any
+	// delivery has been attempted stay queued.
 	WithdrawOutgoing OutgoingChange = "withdraw"
 )
 
-// An OutgoingPage is what was asked for, the oldest first; of a change what it changed, as
-// that was before.
+// An OutgoingPage holds the selected messages, oldest first. After a change, it holds the changed
+// messages in their previous state.
 type OutgoingPage struct {
-	Messages []Outgoing `json:"messages"` // may be none, with more to come
-	Next     uint64     `json:"next"`     // After for the next page; 0: there is none
+	Messages []Outgoing `json:"messages"` // may be empty even if more pages follow
+	Next     uint64     `json:"next"`     // After for the next page; 0 on the last page
 }
 
-// Outgoing is a message to other servers.
+// Outgoing is a message in the outbound queue.
 type Outgoing struct {
 	Shard      covey.ShardID       `json:"shard"`
 	Delivery   string              `json:"delivery"`
-	Sender     string              `json:"sender"` // empty: <>
+	Sender     string              `json:"sender"` // empty for <>
 	Since      time.Time           `json:"since"`
-	Expires    time.Time           `json:"expires"` // when it is given up
-	Left       int                 `json:"left"`    // recipients that are meant
+	Expires    time.Time           `json:"expires"` // when it will bounce
+	Left       int                 `json:"left"`    // number of selected recipients
 	Recipients []OutgoingRecipient `json:"recipients"`
 }
 
-// An OutgoingRecipient is one of them; of very many only the first are told, unless all
-// are asked for.
+// An OutgoingRecipient is a recipient of an outbound message. Long recipient lists are truncated
+// unless the request sets All.
 type OutgoingRecipient struct {
 	Address string     `json:"address"`
 	Domain  string     `json:"domain"` // in ASCII
 	State   string     `json:"state"`  // waiting, held, sending, sent or failed
 	Tries   int        `json:"tries"`
-	Next    *time.Time `json:"next,omitempty"`  // the next try, if it waits
-	Node    string     `json:"node,omitempty"`  // that is sending
-	Reply   string     `json:"reply,omitempty"` // the other server's last words, or why there are none
+	Next    *time.Time `json:"next,omitempty"`  // time of the next attempt, if waiting
+	Node    string     `json:"node,omitempty"`  // node that is sending
+	Reply   string     `json:"reply,omitempty"` // last reply from the remote server, or the local error
 }
 
-// Replies say what the refusals of other servers mean, as text: a line for each rule. See
+// Replies holds the rules that classify error replies from remote servers, one rule per line. See
 // package outbound/replies.
 type Replies struct {
-	Own   *string `json:"own"`             // the cluster's; in a request: nil leaves it, and an empty one removes it
-	Known string  `json:"known,omitempty"` // the program's, which come after these
+	Own   *string `json:"own"`             // custom rules; in a request, nil keeps them and "" removes them
+	Known string  `json:"known,omitempty"` // built-in rules, applied after the custom ones
 }

@@ -1,32 +1,32 @@
 package admin
 
-// The operations for accounts from an SQL database.
+// Operations on the SQL account database.
 const (
 	AccountsShow = "accounts.show" // Empty → Accounts
 	AccountsSet  = "accounts.set"  // AccountsRequest → Accounts
 	AccountsTry  = "accounts.try"  // AccountsRequest → AccountsFound
 )
 
-// Accounts are the setting that says which database has the accounts, and how that goes.
+// Accounts holds the settings and status of the account database.
 type Accounts struct {
-	Setting string `json:"setting"`           // as package sqluser reads it, without the password; empty: there is none
-	Problem string `json:"problem,omitempty"` // why the database does not serve, as this node sees it
+	Setting string `json:"setting"`           // in package sqluser's format, without the password; empty if not configured
+	Problem string `json:"problem,omitempty"` // why this node cannot use the database
 }
 
-// AccountsRequest brings a setting, or asks for an address.
+// An AccountsRequest changes the database settings or looks up an address.
 type AccountsRequest struct {
-	Setting string `json:"setting,omitempty"` // to set, empty: none; to try, empty: the one that holds
-	Untried bool   `json:"untried,omitempty"` // it is set even if the database does not answer
-	Address string `json:"address,omitempty"` // to try; @domain is a catch-all
+	Setting string `json:"setting,omitempty"` // if empty, AccountsSet removes the settings and AccountsTry uses the saved ones
+	Untried bool   `json:"untried,omitempty"` // save the settings without testing them
+	Address string `json:"address,omitempty"` // address to look up; @domain is a catch-all
 }
 
-// AccountsFound is what the database has under an address.
+// AccountsFound is the result of a database lookup.
 type AccountsFound struct {
 	Address  string   `json:"address"`
 	Kind     string   `json:"kind"`               // account, alias or nothing
-	Quota    int64    `json:"quota,omitempty"`    // of an account, in bytes; 0: none, -1: that of new accounts
-	Disabled bool     `json:"disabled,omitempty"` // it may not log in
-	Password bool     `json:"password,omitempty"` // it has one that can be verified
-	Targets  []string `json:"targets,omitempty"`  // of an alias
-	Notes    []string `json:"notes,omitempty"`    // what cannot be as it is there
+	Quota    int64    `json:"quota,omitempty"`    // bytes; 0 for no limit, -1 for the default
+	Disabled bool     `json:"disabled,omitempty"` // login is disabled
+	Password bool     `json:"password,omitempty"` // it has a password that Covey can verify
+	Targets  []string `json:"targets,omitempty"`  // for an alias
+	Notes    []string `json:"notes,omitempty"`    // values in the database that cannot be used as they are
 }

@@ -2,22 +2,22 @@ package admin
 
 import "time"
 
-// TraceRequest asks what became of mail. Without Name all of it.
+// A TraceRequest searches the mail log. Without Name it matches all mail.
 type TraceRequest struct {
-	Name  string    `json:"name,omitempty"`  // address, Message-ID, id of a transaction or of a delivery
-	Since time.Time `json:"since,omitzero"`  // not before
-	Until time.Time `json:"until,omitzero"`  // before
-	Limit int       `json:"limit,omitempty"` // the newest so many entries; 0: 1,000
+	Name  string    `json:"name,omitempty"`  // address, Message-ID, transaction ID or delivery ID
+	Since time.Time `json:"since,omitzero"`  // at or after this time
+	Until time.Time `json:"until,omitzero"`  // before this time
+	Limit int       `json:"limit,omitempty"` // keep this many of the newest entries; default 1,000
 }
 
-// TraceAnswer is what the nodes have on record, in the order of time.
+// A TraceAnswer holds the matching entries of all nodes, in time order.
 type TraceAnswer struct {
 	Entries []Traced     `json:"entries"`
-	More    bool         `json:"more"`   // there are older ones, beyond the limit
-	Silent  []SilentNode `json:"silent"` // whose record is missing here
+	More    bool         `json:"more"`   // older entries exist beyond the limit
+	Silent  []SilentNode `json:"silent"` // nodes whose entries are missing
 }
 
-// Traced is one thing that happened to a message.
+// Traced is one event in the history of a message.
 type Traced struct {
 	Time        time.Time         `json:"time"`
 	Node        string            `json:"node"`
@@ -27,34 +27,34 @@ type Traced struct {
 	MessageID   string            `json:"message_id,omitempty"`
 	Listener    string            `json:"listener,omitempty"`
 	Remote      string            `json:"remote,omitempty"`
-	From        string            `json:"from"` // empty: <>, or not known
+	From        string            `json:"from"` // empty for <>, or if unknown
 	To          []TracedRecipient `json:"to"`
 	Recipients  int               `json:"recipients,omitempty"`
 	Size        int64             `json:"size,omitempty"`
-	Code        int               `json:"code,omitempty"`   // of the reply
-	Queued      int               `json:"queued,omitempty"` // accounts that were to get it later
-	Resent      int               `json:"resent,omitempty"` // shards that knew the message from before, and kept it once
-	Reason      string            `json:"reason,omitempty"` // why not
+	Code        int               `json:"code,omitempty"`   // SMTP reply code
+	Queued      int               `json:"queued,omitempty"` // accounts for which it was queued
+	Resent      int               `json:"resent,omitempty"` // shards that recognized it as a duplicate
+	Reason      string            `json:"reason,omitempty"` // why it was not accepted
 
-	// Of a try to send it to another server, whose event is "outbound", of a report to its
-	// sender, "report", and of what an operator did with it, "operator".
-	Outcome string     `json:"outcome,omitempty"` // sent, put off, refused …; failed, delayed …; an OutgoingChange
-	Try     int        `json:"try,omitempty"`     // the first is 1
-	Until   *time.Time `json:"until,omitempty"`   // no other try before
-	Reply   string     `json:"reply,omitempty"`   // the other server's words, or why there are none
-	About   int        `json:"about,omitempty"`   // recipients of whom a report tells
+	// These fields apply to the events "outbound" (a delivery attempt), "report" (a delivery status
+	// notification) and "operator" (a queue change).
+	Outcome string     `json:"outcome,omitempty"` // such as sent, put off (deferred), refused (rejected), failed, delayed, or an OutgoingChange
+	Try     int        `json:"try,omitempty"`     // attempt number, from 1
+	Until   *time.Time `json:"until,omitempty"`   // earliest time of the next attempt
+	Reply   string     `json:"reply,omitempty"`   // the remote server's reply, or the local error
+	About   int        `json:"about,omitempty"`   // number of recipients in a notification
 }
 
-// A TracedRecipient is a recipient, and what became of the message for them: the code of
-// the reply, "queued" if they were to get it later, or empty if only Code tells.
+// A TracedRecipient is a recipient and its outcome: an SMTP reply code, "queued" if delivery was
+// delayed, or empty if Traced.Code applies.
 type TracedRecipient struct {
 	Address string `json:"address"`
 	Outcome string `json:"outcome,omitempty"`
 }
 
-// A SilentNode is a member that did not answer a question.
+// A SilentNode is a member that did not respond to a query.
 type SilentNode struct {
 	Node    string `json:"node"`
-	Version string `json:"version"` // of its program
+	Version string `json:"version"` // its Covey version
 	Reason  string `json:"reason"`
 }

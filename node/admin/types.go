@@ -7,16 +7,16 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Names of the operations; beside each its request and response.
+// Operation names, each with its request and response type.
 const (
 	DomainAdd    = "domain.add"    // Name → Done
 	DomainRemove = "domain.remove" // Name → Done
 	DomainList   = "domain.list"   // Empty → []Domain
 	DomainDNS    = "domain.dns"    // DNSRequest → DNSAnswer
-	KeyList      = "key.list"      // Name → []Key; of all domains without a name
+	KeyList      = "key.list"      // Name → []Key; an empty name selects all domains
 	KeyImport    = "key.import"    // KeyRequest → Key
 	KeyRotate    = "key.rotate"    // Name → Key
-	KeyRemove    = "key.remove"    // KeyRequest → Key: the one that signs then, if there is one
+	KeyRemove    = "key.remove"    // KeyRequest → Key: the key that now signs, if any
 	UserAdd      = "user.add"      // UserRequest → User
 	UserSet      = "user.set"      // UserRequest → User
 	UserRemove   = "user.remove"   // Name → Removed
@@ -28,7 +28,7 @@ const (
 	AliasRemove  = "alias.remove"  // Name → Removed
 	AliasList    = "alias.list"    // Page → []Alias
 	AliasShow    = "alias.show"    // Name → Alias
-	AliasesTo    = "alias.to"      // Name → []Alias that lead there
+	AliasesTo    = "alias.to"      // Name → []Alias with that target
 	NodeStatus   = "status"        // Empty → Status
 	NodeDrain    = "node.drain"    // NodeRequest → NodeMove
 	NodeRemove   = "node.remove"   // NodeRequest → NodeMove
@@ -51,180 +51,179 @@ const (
 // Empty is a request without fields.
 type Empty struct{}
 
-// Done is a response that says only that it was done.
+// Done is a response without fields.
 type Done struct{}
 
-// Removed says whether what was removed may come back.
+// Removed reports whether a removed account or alias may reappear.
 type Removed struct {
-	Outside bool `json:"outside,omitempty"` // the database of accounts has it
+	Outside bool `json:"outside,omitempty"` // it is still in the account database
 }
 
-// Name names a domain, an address or an alias.
+// Name is a request that names a domain, an account or an alias.
 type Name struct {
 	Name string `json:"name"`
 }
 
-// A Domain is a domain that Covey takes mail for.
+// A Domain is a domain that Covey accepts mail for.
 type Domain struct {
 	Name     string `json:"name"`
 	Accounts int    `json:"accounts"`
 	Aliases  int    `json:"aliases"`
 }
 
-// UserRequest makes or changes an account. Nil fields are left as they are.
+// A UserRequest creates or changes an account. Nil fields are left unchanged.
 type UserRequest struct {
 	Address  string  `json:"address"`
-	Password *string `json:"password,omitempty"` // in clear
-	Hash     *string `json:"hash,omitempty"`     // with {SCHEME} in front; instead of Password
-	Quota    *int64  `json:"quota,omitempty"`    // bytes; 0: none, -1: the default
+	Password *string `json:"password,omitempty"` // plain text
+	Hash     *string `json:"hash,omitempty"`     // with a {SCHEME} prefix; alternative to Password
+	Quota    *int64  `json:"quota,omitempty"`    // bytes; 0 for no limit, -1 for the default
 	Disabled *bool   `json:"disabled,omitempty"`
 
-	// Info is what is known of whoever has the account, as name, address, phone and any
-	// other field. An empty one is removed, and others stay. Only to change an account.
+	// Info holds profile fields such as name, address and phone. An empty value removes a field,
+	// and fields not listed are kept. It is ignored when creating an account.
 	Info map[string]string `json:"info,omitempty"`
 
-	// Only to change an account, too: for who has lost the device, and for who was robbed.
-	NoSecondFactor bool `json:"noSecondFactor,omitempty"` // the password alone logs in again
-	NoAppPasswords bool `json:"noAppPasswords,omitempty"` // those of its mail programs are removed
+	// For recovering from a lost or stolen device. Ignored when creating an account.
+	NoSecondFactor bool `json:"noSecondFactor,omitempty"` // turn off two-factor authentication
+	NoAppPasswords bool `json:"noAppPasswords,omitempty"` // remove all app passwords
 }
 
-// A User is an account as the directory and its shard know it.
+// A User describes an account.
 type User struct {
 	Address  string          `json:"address"`
 	ID       covey.AccountID `json:"id"`
 	Shard    covey.ShardID   `json:"shard"`
-	Quota    int64           `json:"quota"` // bytes, 0: none
+	Quota    int64           `json:"quota"` // bytes; 0 for no limit
 	Disabled bool            `json:"disabled"`
 	Created  time.Time       `json:"created"`
-	Bytes    int64           `json:"bytes"`    // -1: the shard cannot be asked now
-	Messages int64           `json:"messages"` // so too
-	Nodes    []string        `json:"nodes"`    // that have a replica of the shard
-	Leader   string          `json:"leader"`   // of them, where sessions run; empty: none known
-	Host     string          `json:"host"`     // the leader's host name; empty: not known
+	Bytes    int64           `json:"bytes"`    // -1 if the shard is unreachable
+	Messages int64           `json:"messages"` // -1 if the shard is unreachable
+	Nodes    []string        `json:"nodes"`    // nodes with a replica of the shard
+	Leader   string          `json:"leader"`   // leader node, which runs the sessions; empty if unknown
+	Host     string          `json:"host"`     // the leader's host name; empty if unknown
 
-	Origin string            `json:"origin,omitempty"` // outside: not made by covey; withdrawn: so too, and gone there
-	Info   map[string]string `json:"info,omitempty"`   // see UserRequest; not in lists
+	Origin string            `json:"origin,omitempty"` // "outside" if from the account database, "withdrawn" if since removed there
+	Info   map[string]string `json:"info,omitempty"`   // see UserRequest; omitted in lists
 
-	SecondFactor bool     `json:"secondFactor,omitempty"` // so too, as the following
-	AppPasswords []string `json:"appPasswords,omitempty"` // their names
+	SecondFactor bool     `json:"secondFactor,omitempty"` // two-factor authentication is on; omitted in lists
+	AppPasswords []string `json:"appPasswords,omitempty"` // names only; omitted in lists
 }
 
-// A Page asks for part of a list in the order of names.
+// A Page requests part of a list that is sorted by name.
 type Page struct {
 	Prefix string `json:"prefix,omitempty"`
-	After  string `json:"after,omitempty"` // the last name of the page before
-	Limit  int    `json:"limit,omitempty"` // 0: 1,000
+	After  string `json:"after,omitempty"` // last name of the previous page
+	Limit  int    `json:"limit,omitempty"` // default 1,000
 }
 
-// An Alias is an address that leads to others. Local part "" is the domain's
-// catch-all, written @domain.
+// An Alias is an address whose mail is delivered to other addresses. An empty local part, written
+// @domain, is the domain's catch-all.
 type Alias struct {
 	Address string   `json:"address"`
 	Targets []string `json:"targets"`
-	Problem string   `json:"problem,omitempty"` // in a list: why mail for it does not come to all of them
-	Missing []string `json:"missing,omitempty"` // those of them that do not exist any more
-	Origin  string   `json:"origin,omitempty"`  // outside: not made by covey
+	Problem string   `json:"problem,omitempty"` // in responses: why some targets do not receive its mail
+	Missing []string `json:"missing,omitempty"` // targets that no longer exist
+	Origin  string   `json:"origin,omitempty"`  // "outside" if from the account database
 }
 
-// ImportRequest brings lines of an import file.
+// An ImportRequest holds a batch of lines from an import file.
 type ImportRequest struct {
 	First  int      `json:"first"` // line number of Lines[0]
 	Lines  []string `json:"lines"`
-	Quotas []int64  `json:"quotas,omitempty"` // of new accounts, for each line, in bytes; 0: none, -1: the default. Nil: the default for all
+	Quotas []int64  `json:"quotas,omitempty"` // per line, for new accounts: bytes, 0 for no limit, -1 or nil for the default
 }
 
-// ImportResult counts what an import did.
+// An ImportResult counts the outcomes of an import.
 type ImportResult struct {
 	Added   int      `json:"added"`
 	Updated int      `json:"updated"`
 	Same    int      `json:"unchanged"`
-	Errors  []string `json:"errors,omitempty"` // each with its line number; at most 100 a request
+	Errors  []string `json:"errors,omitempty"` // with line numbers; at most 100 per request
 	Failed  int      `json:"failed"`
 }
 
-// Health is whether a node serves.
+// Health reports whether a node is ready.
 type Health struct {
 	Reason string `json:"reason"` // why it is not ready; empty if it is
 }
 
-// NodeRequest names a node of the cluster, by its id, the beginning of that, or its
-// host name.
+// A NodeRequest names a node by its ID, an ID prefix or its host name.
 type NodeRequest struct {
 	Node string `json:"node"`
-	By   string `json:"by,omitempty"`   // to replace: the successor
-	Undo bool   `json:"undo,omitempty"` // to drain: give it replicas again
+	By   string `json:"by,omitempty"`   // for NodeReplace: the replacement
+	Undo bool   `json:"undo,omitempty"` // for NodeDrain: let the node hold replicas again
 
-	// AcceptLoss has the shards begin anew, empty, of which the node to remove has
-	// the only replica and cannot be reached.
+	// AcceptLoss, for NodeRemove, recreates as empty shards those whose only replica is on the
+	// unreachable node.
 	AcceptLoss bool `json:"accept_loss,omitempty"`
 }
 
-// Loss tells the shards whose mail is lost if a node is removed with AcceptLoss.
+// Loss lists the shards whose mail is lost if a node is removed with AcceptLoss.
 type Loss struct {
 	Shards []covey.ShardID `json:"shards"`
 }
 
-// A ShardPage asks for accounts of a shard, in the order of their ids.
+// A ShardPage requests part of a shard's accounts, ordered by ID.
 type ShardPage struct {
 	Shard covey.ShardID   `json:"shard"`
-	After covey.AccountID `json:"after,omitempty"` // the last of the page before
+	After covey.AccountID `json:"after,omitempty"` // last ID of the previous page
 }
 
-// NodeMove says how far the replicas of a node have moved. The operation is to be
-// asked for again until Done.
+// A NodeMove reports the progress of moving replicas off a node. The caller repeats the operation
+// until Done is true.
 type NodeMove struct {
 	Done   bool            `json:"done"`
-	Shards []covey.ShardID `json:"shards"` // that still have a replica there
+	Shards []covey.ShardID `json:"shards"` // shards that still have a replica on the node
 	// Waiting says what an unfinished move is waiting for and what the operator can do.
 	Waiting string `json:"waiting,omitempty"`
 	// Warning says which shards a finished move leaves with fewer replicas than configured.
 	Warning string `json:"warning,omitempty"`
 }
 
-// Settings hold for the whole cluster. Nil fields are left as they are.
+// Settings are the cluster-wide settings. In a request, nil fields are left unchanged.
 type Settings struct {
-	Quota        *int64 `json:"quota,omitempty"`         // bytes, of accounts made without a quota of their own; 0: none
+	Quota        *int64 `json:"quota,omitempty"`         // default for new accounts, in bytes; 0 for no limit
 	Replicas     *int   `json:"replicas,omitempty"`      // 1, 3 or 5
 	RebuildAfter *int64 `json:"rebuild_after,omitempty"` // seconds
 }
 
-// Secrets are those that a node uses, the first for what it sends.
+// Secrets lists the cluster secrets that a node accepts. It uses the first one for sending.
 type Secrets struct {
 	Node    string   `json:"node"`
 	Secrets []string `json:"secrets"`         // fingerprints
-	Error   string   `json:"error,omitempty"` // why they are not known
+	Error   string   `json:"error,omitempty"` // why the node's secrets are unknown
 }
 
-// Peer is one node of the cluster, as the node that was asked sees it.
+// A Peer is a cluster member, as seen by the responding node.
 type Peer struct {
 	Node     string    `json:"node"`
-	Hostname string    `json:"hostname"` // empty: not known
-	Address  string    `json:"address"`  // of its peer listener
+	Hostname string    `json:"hostname"` // empty if unknown
+	Address  string    `json:"address"`  // address of its peer listener
 	Zone     string    `json:"zone,omitempty"`
 	Version  string    `json:"version"`
-	State    string    `json:"state"` // alive, dead, left, refused (its disk was put back), removed (only of itself), or unknown
-	Since    time.Time `json:"since"` // when this node saw that
+	State    string    `json:"state"` // alive, dead, left, refused (its disk was rolled back), removed (only for the responding node) or unknown
+	Since    time.Time `json:"since"` // when the responding node saw this state begin
 	Role     string    `json:"role"`  // active or draining
-	Leads    int       `json:"leads"` // shards, group 0 among them
+	Leads    int       `json:"leads"` // number of shards that it leads, including the directory
 	Replicas int       `json:"replicas"`
 	DiskFree int64     `json:"disk_free"`
 	LogBytes int64     `json:"log_bytes"`
 
-	Connections int64 `json:"connections"`         // of clients
-	DiskFull    bool  `json:"disk_full,omitempty"` // it takes no mail, and others lead
+	Connections int64 `json:"connections"`         // client connections
+	DiskFull    bool  `json:"disk_full,omitempty"` // it accepts no mail, and other nodes lead its shards
 }
 
 // Replica is one member of a Raft group.
 type Replica struct {
 	Node    string `json:"node"`
 	Learner bool   `json:"learner,omitempty"`
-	Lag     uint64 `json:"lag"`               // entries committed that it lacks, as its leader sees it
-	Silent  bool   `json:"silent,omitempty"`  // its leader does not hear it
-	Copying bool   `json:"copying,omitempty"` // is sent a copy of the state
+	Lag     uint64 `json:"lag"`               // committed entries that it lacks, according to the leader
+	Silent  bool   `json:"silent,omitempty"`  // not responding to the leader
+	Copying bool   `json:"copying,omitempty"` // receiving a snapshot
 	Stopped bool   `json:"stopped,omitempty"` // the group no longer runs on that node: see Shard.Stopped
 
-	// Behind is since when it lacks something that was committed, if it has for some seconds,
-	// as far as its leader knows.
+	// Behind is when the replica began to lack committed entries, according to the leader. It is
+	// set only after the lag has lasted several seconds.
 	Behind *time.Time `json:"behind_since,omitempty"`
 }
 
@@ -248,10 +247,10 @@ type Status struct {
 	Peers    []Peer    `json:"nodes"`
 	Shards   []Shard   `json:"shards"`
 
-	AccountsProblem string `json:"accounts_problem,omitempty"` // why the database of accounts does not serve
+	AccountsProblem string `json:"accounts_problem,omitempty"` // why the account database cannot be used
 
-	DiskFullSince *time.Time `json:"disk_full_since,omitempty"` // while it is; not there if it was full at the start
-	Problems      []string   `json:"problems,omitempty"`        // replicas that lag, each node in a line with what to do
+	DiskFullSince *time.Time `json:"disk_full_since,omitempty"` // omitted if the disk is not full, or was already full at startup
+	Problems      []string   `json:"problems,omitempty"`        // warnings such as lagging replicas, one line each with advice
 }
 
 // Listen is one listener.
@@ -260,80 +259,79 @@ type Listen struct {
 	Address string `json:"address"`
 }
 
-// Shard is one Raft group, as its leader sees it or, if that cannot be asked, the
-// node that was.
+// A Shard is one Raft group, as seen by its leader or, if the leader does not respond, by another
+// node.
 type Shard struct {
 	ID       covey.ShardID `json:"id"`
-	Leader   string        `json:"leader"` // node id, empty: none known
+	Leader   string        `json:"leader"` // node ID; empty if unknown
 	Term     uint64        `json:"term"`
 	Applied  uint64        `json:"applied"`
 	Commit   uint64        `json:"commit"`
 	Stopped  string        `json:"stopped,omitempty"` // why the group no longer runs, and on which nodes
-	Differ   []string      `json:"differ,omitempty"`  // nodes whose replica is not like the others
+	Differ   []string      `json:"differ,omitempty"`  // nodes whose replica differs from the others
 	LiveData int64         `json:"live_bytes"`
-	Queued   int           `json:"queued"`                 // deliveries that wait for other shards
-	Oldest   *time.Time    `json:"queued_since,omitempty"` // the oldest of them
+	Queued   int           `json:"queued"`                 // deliveries waiting for other shards
+	Oldest   *time.Time    `json:"queued_since,omitempty"` // when the oldest of them was queued
 	Wanted   []string      `json:"wanted"`                 // nodes that should have a replica
 	Replicas []Replica     `json:"replicas"`
 
-	Outgoing       int        `json:"outgoing"`                 // messages that wait for other servers
-	OldestOutgoing *time.Time `json:"outgoing_since,omitempty"` // the oldest of them
+	Outgoing       int        `json:"outgoing"`                 // messages in the outbound queue
+	OldestOutgoing *time.Time `json:"outgoing_since,omitempty"` // when the oldest of them became due
 
 	Waiting    []string `json:"waiting_for,omitempty"` // nodes that must report before a restore elects a leader
 	Restoring  []string `json:"restoring,omitempty"`   // nodes whose replica has not finished a restore
-	Unverified bool     `json:"unverified,omitempty"`  // the leader did not answer, so the state of the replicas is unknown
+	Unverified bool     `json:"unverified,omitempty"`  // the leader did not respond, so the state of the replicas is unknown
 }
 
-// QueueRequest asks for what waits in queues.
+// A QueueRequest requests the queued local deliveries.
 type QueueRequest struct {
-	Limit int `json:"limit,omitempty"` // deliveries; 0: 1,000
+	Limit int `json:"limit,omitempty"` // deliveries; default 1,000
 }
 
-// QueueAnswer is what waits in the queues of all shards whose leader answers, those
-// that wait longest first.
+// A QueueAnswer lists the queued local deliveries of all shards whose leader responded, oldest
+// first.
 type QueueAnswer struct {
 	Total      int             `json:"total"`
 	Deliveries []Queued        `json:"deliveries"`
-	Silent     []covey.ShardID `json:"silent"` // shards of whose queue nothing can be told now
+	Silent     []covey.ShardID `json:"silent"` // shards whose leader did not respond
 }
 
-// Queued is a delivery that waits in the queue of a shard, because the shards of
-// some of its recipients have not taken it.
+// Queued is a local delivery that is waiting in one shard's queue because the shards of some
+// recipients have not stored it yet.
 type Queued struct {
 	Shard      covey.ShardID     `json:"shard"`
 	Delivery   string            `json:"delivery"`
-	Sender     string            `json:"sender"` // empty: <>
+	Sender     string            `json:"sender"` // empty for <>
 	Since      time.Time         `json:"since"`
-	Left       int               `json:"left"` // recipients who have not got it
+	Left       int               `json:"left"` // recipients still waiting
 	Recipients []QueuedRecipient `json:"recipients"`
-	Tries      int               `json:"tries"` // in vain, of the shard's present leader
+	Tries      int               `json:"tries"` // failed attempts under the shard's current leader
 	Next       *time.Time        `json:"next,omitempty"`
-	Error      string            `json:"error,omitempty"` // of the last try
+	Error      string            `json:"error,omitempty"` // error of the last attempt
 }
 
-// QueuedRecipient is one of them; of very many only the first are told.
+// A QueuedRecipient is a recipient of a queued delivery. Long recipient lists are truncated.
 type QueuedRecipient struct {
 	Address string        `json:"address"`
 	Shard   covey.ShardID `json:"shard"`
 }
 
-// CheckResult is what a check found.
+// A CheckResult is the result of an integrity check.
 type CheckResult struct {
 	Shards    int      `json:"shards"`
-	LiveBytes int64    `json:"live_bytes"` // of messages, all of them read and compared with their checksums
+	LiveBytes int64    `json:"live_bytes"` // bytes of messages read and verified against their checksums
 	Problems  []string `json:"problems"`
 }
 
-// A Comparison is one of the replicas of a shard by their running hashes at an
-// index.
+// A Comparison compares the running state hashes of a shard's replicas at one log index.
 type Comparison struct {
 	Shard    covey.ShardID     `json:"shard"`
-	Index    uint64            `json:"index"` // 0: no replica answered
+	Index    uint64            `json:"index"` // 0 if no replica responded
 	Differ   bool              `json:"differ"`
 	Replicas []ComparedReplica `json:"replicas"`
 }
 
-// A ComparedReplica is one of them.
+// A ComparedReplica is one replica in a Comparison.
 type ComparedReplica struct {
 	Node    string `json:"node"`
 	Hash    string `json:"hash,omitempty"` // in hex
@@ -341,15 +339,15 @@ type ComparedReplica struct {
 	Error   string `json:"error,omitempty"` // why it was not compared
 }
 
-// Secret returns what the directory stores a password from: the hash, or the
-// password marked as one in clear, so that no password is taken for a hash.
+// Secret returns the password in the form that the directory accepts: either the hash, or the
+// password with a {PLAIN} prefix so that it cannot be mistaken for a hash.
 func (r UserRequest) Secret() (string, error) {
 	switch {
 	case r.Hash != nil && r.Password != nil:
-		return "", covey.Errorf(covey.Invalid, "give a password or a hash, not both")
+		return "", covey.Errorf(covey.Invalid, "specify a password or a hash, not both")
 	case r.Hash != nil:
 		if !strings.HasPrefix(*r.Hash, "{") {
-			return "", covey.Errorf(covey.Invalid, "a hash needs its {SCHEME} in front, as Dovecot writes it: {ARGON2ID}$argon2id$…")
+			return "", covey.Errorf(covey.Invalid, "a hash needs a {SCHEME} prefix, as in Dovecot: {ARGON2ID}$argon2id$…")
 		}
 		return *r.Hash, nil
 	case r.Password != nil && *r.Password != "":

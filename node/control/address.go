@@ -7,8 +7,7 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-// cutAddress splits what an operator typed at the last @; ok is false without
-// one.
+// cutAddress splits s at the last @. ok is false if there is no @.
 func cutAddress(s string) (local, domain string, ok bool) {
 	i := strings.LastIndexByte(s, '@')
 	if i < 0 {
@@ -24,7 +23,7 @@ func aliasAddress(s string) (covey.Address, error) {
 		return covey.Address{Domain: d}, err
 	}
 	if domain, ok := strings.CutPrefix(s, "*@"); ok {
-		return covey.Address{}, covey.Errorf(covey.Invalid, "an alias for all that is not known in %s is written @%s", domain, domain)
+		return covey.Address{}, covey.Errorf(covey.Invalid, "write the catch-all alias for %s as @%s", domain, domain)
 	}
 	return covey.ParseAddress(s)
 }

@@ -8,51 +8,42 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/node/admin"
-	"github.com/covey-mail/covey/sqluser"
 )
 
-func (s *Server) aliasAdd(ctx context.Context, r admin.Alias) (admin.Done, error) {
+// AddAlias creates an alias. An address of the form @domain is a catch-all.
+func (s *Server) AddAlias(ctx context.Context, r admin.Alias) error {
 	addr, targets, err := parseAlias(r)
 	if err != nil {
-		return admin.Done{}, err
+		return err
 	}
-	return admin.Done{}, s.cfg.Directory.AddAlias(ctx, addr, targets...)
+	return s.cfg.Directory.AddAlias(ctx, addr, targets...)
 }
 
-func (s *Server) aliasSet(ctx context.Context, r admin.Alias) (admin.Done, error) {
+// SetAlias replaces the targets of an alias.
+func (s *Server) SetAlias(ctx context.Context, r admin.Alias) error {
 	addr, targets, err := parseAlias(r)
 	if err != nil {
-		return admin.Done{}, err
+		return err
 	}
-	return admin.Done{}, s.cfg.Directory.SetAlias(ctx, addr, targets...)
+	return s.cfg.Directory.SetAlias(ctx, addr, targets...)
 }
 
-func (s *Server) aliasRemove(ctx context.Context, r admin.Name) (admin.Removed, error) {
-	addr, err := aliasAddress(r.Name)
+// RemoveAlias removes an alias.
+func (s *Server) RemoveAlias(ctx context.Context, name string) (admin.Removed, error) {
+	addr, err := aliasAddress(name)
 	if err != nil {
 		return admin.Removed{}, err
 	}
 	if err := s.cfg.Directory.RemoveAlias(ctx, addr); err != nil {
 		return admin.Removed{}, err
 	}
-	is := s.outside(ctx, addr)
-	return admin.Removed{Outside: is.There && len(is.Targets) > 0}, nil
+	external := s.lookupExternal(ctx, addr)
+	return admin.Removed{Outside: external.There && len(external.Targets) > 0}, nil
 }
 
-// outside returns what the database of accounts has under an address; nothing if it does not answer soon, or
-// there is none.
-func (s *Server) outside(ctx context.Context, addr covey.Address) sqluser.Tried {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
-	defer cancel()
-	is, err := s.cfg.Accounts.Try(ctx, "", addr)
-	if err != nil {
-		return sqluser.Tried{}
-	}
-	return is
-}
-
-func (s *Server) aliasShow(_ context.Context, r admin.Name) (admin.Alias, error) {
-	addr, err := aliasAddress(r.Name)
+// Alias returns one alias.
+func (s *Server) Alias(_ context.Context, name string) (admin.Alias, error) {
+	addr, err := aliasAddress(name)
 	if err != nil {
 		return admin.Alias{}, err
 	}
@@ -60,12 +51,12 @@ func (s *Server) aliasShow(_ context.Context, r admin.Name) (admin.Alias, error)
 	if err != nil {
 		return admin.Alias{}, err
 	}
-	return s.alias(a), nil
+	return s.describeAlias(a), nil
 }
 
-// aliasList returns a page of aliases. The directory's own pages take no heed of a
-// prefix; those that have it are picked here.
-func (s *Server) aliasList(ctx context.Context, p admin.Page) ([]admin.Alias, error) {
+// Aliases returns a page of aliases. It filters by prefix itself, because the directory ignores the
+// prefix for aliases.
+func (s *Server) Aliases(ctx context.Context, p admin.Page) ([]admin.Alias, error) {
 	page, err := s.directoryPage(p)
 	if err != nil {
 		return nil, err
@@ -74,31 +65,30 @@ func (s *Server) aliasList(ctx context.Context, p admin.Page) ([]admin.Alias, er
 	prefix := covey.Address{Local: page.Prefix}.Key().Local
 	err = s.eachAlias(ctx, page, func(a directory.Alias) bool {
 		if strings.HasPrefix(a.Address.Local, prefix) {
-			list = append(list, s.alias(a))
+			list = append(list, s.describeAlias(a))
 		}
 		return len(list) < limit
 	})
 	return list, err
 }
 
-// aliasesTo returns the aliases that lead to an address.
-func (s *Server) aliasesTo(ctx context.Context, r admin.Name) ([]admin.Alias, error) {
-	to, err := covey.ParseAddress(r.Name)
+// AliasesTo returns the aliases that have the address as a target.
+func (s *Server) AliasesTo(ctx context.Context, name string) ([]admin.Alias, error) {
+	to, err := covey.ParseAddress(name)
 	if err != nil {
 		return nil, err
 	}
 	list := []admin.Alias{}
 	err = s.eachAlias(ctx, directory.Page{}, func(a directory.Alias) bool {
 		if slices.Contains(a.Targets, to.Key()) {
-			list = append(list, s.alias(a))
+			list = append(list, s.describeAlias(a))
 		}
 		return true
 	})
 	return list, err
 }
 
-// eachAlias calls fn for the aliases of a page and of those after it, until fn wants
-// no more.
+// eachAlias calls fn for each alias from the start of page onward, until fn returns false.
 func (s *Server) eachAlias(ctx context.Context, page directory.Page, fn func(directory.Alias) bool) error {
 	if page.Limit == 0 {
 		page.Limit = directory.MaxPage
@@ -121,23 +111,23 @@ func (s *Server) eachAlias(ctx context.Context, page directory.Page, fn func(dir
 	return ctx.Err()
 }
 
-// alias describes an alias, and says which of its targets are gone.
-func (s *Server) alias(a directory.Alias) admin.Alias {
-	is := admin.Alias{Address: aliasName(a.Address), Origin: originName(a.Origin)}
+// describeAlias converts an alias to an admin.Alias and marks its missing targets.
+func (s *Server) describeAlias(a directory.Alias) admin.Alias {
+	alias := admin.Alias{Address: aliasName(a.Address), Origin: originName(a.Origin)}
 	for _, t := range a.Targets {
-		is.Targets = append(is.Targets, t.String())
+		alias.Targets = append(alias.Targets, t.String())
 		if !s.exists(t) {
-			is.Missing = append(is.Missing, t.String())
+			alias.Missing = append(alias.Missing, t.String())
 		}
 	}
 	if err := s.cfg.Directory.CheckAlias(a); err != nil {
-		is.Problem = err.Error()
+		alias.Problem = err.Error()
 	}
-	return is
+	return alias
 }
 
-// exists reports whether an alias may lead to an address: an account, another alias,
-// or one of them with a detail behind a plus sign. What cannot be told exists.
+// exists reports whether an address is a valid alias target: an account or another alias, with or
+// without a +detail. If a lookup fails, the address is assumed to exist.
 func (s *Server) exists(to covey.Address) bool {
 	base, _ := to.Base()
 	for _, addr := range []covey.Address{to, base} {

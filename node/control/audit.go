@@ -1,19 +1,18 @@
 package control
 
 import (
-	"bytes"
+	"context"
 	"encoding/json"
-	"io"
 	"log/slog"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 
+	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/node/admin"
 )
 
-// maxAuditValue bounds one value in the log, in bytes.
+// maxAuditValue limits the length of a logged value, in bytes.
 const maxAuditValue = 512
 
 // isReadOnly reports whether an operation is left out of the audit log. The list names the
@@ -32,8 +31,8 @@ func isReadOnly(operation string, request map[string]json.RawMessage) bool {
 	return false
 }
 
-// isLoggable reports whether the value of a request's field may be logged. Of other fields, such
-// as passwords, keys and personal data, only the name is.
+// isLoggable reports whether the value of a request's field may be logged. For other fields, such
+// as passwords, keys and personal data, only the field name is logged.
 func isLoggable(field string) bool {
 	switch field {
 	case "name", "address", "targets", "domain", "selector", "node", "by", "undo", "accept_loss", "quota", "disabled",
@@ -43,64 +42,37 @@ func isLoggable(field string) bool {
 	return false
 }
 
-// audited logs each operation that changes something, with its outcome.
-func (s *Server) audited(h http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var body bytes.Buffer // bounded by admin.MaxRequest, beyond which h does not read
-		r.Body = struct {
-			io.Reader
-			io.Closer
-		}{io.TeeReader(r.Body, &body), r.Body}
-		reply := &auditedReply{ResponseWriter: w}
-		h.ServeHTTP(reply, r)
-
-		operation := strings.TrimPrefix(r.URL.Path, "/v1/")
-		var request map[string]json.RawMessage
-		if json.NewDecoder(&body).Decode(&request) != nil || isReadOnly(operation, request) {
-			return // a request that cannot be decoded was not run
+// Audited wraps op so that each call that changes something is logged with its outcome. name is the
+// operation's name in node/admin, and Req must be its request type.
+func Audited[Req, Resp any](s *Server, name string, op Operation[Req, Resp]) Operation[Req, Resp] {
+	return func(ctx context.Context, req Req) (Resp, error) {
+		var fields map[string]json.RawMessage
+		if b, err := json.Marshal(req); err == nil {
+			_ = json.Unmarshal(b, &fields) // on error, log the operation without its fields
 		}
-		attrs := []slog.Attr{slog.String("operation", operation), slog.String("outcome", reply.outcome())}
-		for _, field := range slices.Sorted(maps.Keys(request)) {
-			value := "(not logged)"
-			if isLoggable(field) {
-				value = strings.Trim(string(request[field]), `"`)
-			}
-			if string(request[field]) != "null" {
-				attrs = append(attrs, slog.String("request."+field, value[:min(len(value), maxAuditValue)]))
-			}
+		resp, err := op(ctx, req)
+		if !isReadOnly(name, fields) {
+			s.audit(ctx, name, fields, err)
 		}
-		s.log.LogAttrs(r.Context(), slog.LevelInfo, "admin command", attrs...)
-	})
-}
-
-// An auditedReply records how an operation ended.
-type auditedReply struct {
-	http.ResponseWriter
-	failed bool
-	err    admin.Error
-}
-
-// WriteHeader implements http.ResponseWriter.
-func (r *auditedReply) WriteHeader(status int) {
-	r.failed = status != http.StatusOK
-	r.ResponseWriter.WriteHeader(status)
-}
-
-// Write implements http.ResponseWriter.
-func (r *auditedReply) Write(p []byte) (int, error) {
-	if r.failed {
-		_ = json.Unmarshal(p, &r.err) // an error is written in one call
+		return resp, err
 	}
-	return r.ResponseWriter.Write(p)
 }
 
-// Unwrap lets http.ResponseController reach the connection.
-func (r *auditedReply) Unwrap() http.ResponseWriter { return r.ResponseWriter }
-
-// outcome gives only the kind of an error: its text may quote the request.
-func (r *auditedReply) outcome() string {
-	if r.failed {
-		return "failed: " + r.err.Kind.String()
+// audit logs an operation. It logs only the kind of an error, because the text may quote the request.
+func (s *Server) audit(ctx context.Context, operation string, request map[string]json.RawMessage, err error) {
+	outcome := "ok"
+	if err != nil {
+		outcome = "failed: " + covey.KindOf(err).String()
 	}
-	return "ok"
+	attrs := []slog.Attr{slog.String("operation", operation), slog.String("outcome", outcome)}
+	for _, field := range slices.Sorted(maps.Keys(request)) {
+		value := "(not logged)"
+		if isLoggable(field) {
+			value = strings.Trim(string(request[field]), `"`)
+		}
+		if string(request[field]) != "null" {
+			attrs = append(attrs, slog.String("request."+field, value[:min(len(value), maxAuditValue)]))
+		}
+	}
+	s.log.LogAttrs(ctx, slog.LevelInfo, "admin command", attrs...)
 }

@@ -14,30 +14,30 @@ import (
 )
 
 const (
-	// clocksEvery is how often the clocks of the nodes are compared.
-	clocksEvery = time.Minute
+	// clockInterval is how often the nodes' clocks are compared.
+	clockInterval = time.Minute
 
-	// clockOff is from where on people are told. It is the step of one-time codes, which are
-	// what suffers first.
-	clockOff = 30 * time.Second
+	// maxClockSkew is the difference at which the operator is warned. It equals the time step of
+	// one-time codes, which are the first thing to break.
+	maxClockSkew = 30 * time.Second
 )
 
-// clocks has what was last found wrong with them.
+// clocks holds the warnings from the last comparison.
 type clocks struct {
 	mu    sync.Mutex // guards notes
 	notes []string
 }
 
-// Clocks says which nodes have another time than this one, a line each.
+// Clocks returns one warning for each node whose clock differs from this node's.
 func (s *Server) Clocks() []string {
 	s.clocks.mu.Lock()
 	defer s.clocks.mu.Unlock()
 	return s.clocks.notes
 }
 
-// WatchClocks compares them until ctx ends.
+// WatchClocks compares the nodes' clocks periodically until ctx is canceled.
 func (s *Server) WatchClocks(ctx context.Context) {
-	tick := time.NewTicker(clocksEvery)
+	tick := time.NewTicker(clockInterval)
 	defer tick.Stop()
 	for {
 		s.compareClocks(ctx)
@@ -49,27 +49,27 @@ func (s *Server) WatchClocks(ctx context.Context) {
 	}
 }
 
-// serveClock answers with this node's time.
+// serveClock returns this node's time to another node.
 func (s *Server) serveClock(context.Context, covey.NodeID, []byte) ([]byte, error) {
 	return binary.BigEndian.AppendUint64(nil, uint64(time.Now().UnixNano())), nil
 }
 
-// compareClocks asks the nodes that are there for their time.
+// compareClocks queries the connected nodes for their time and updates the warnings.
 func (s *Server) compareClocks(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	var asked sync.WaitGroup
+	var wg sync.WaitGroup
 	var mu sync.Mutex // guards ahead
 	ahead := make(map[string]time.Duration)
 	for _, m := range s.cfg.Directory.Nodes() {
 		if m.ID == s.cfg.Folder.ID || !s.cfg.Links.Connected(m.ID) {
 			continue
 		}
-		asked.Go(func() {
+		wg.Go(func() {
 			began := time.Now()
 			b, err := s.cfg.Links.Call(ctx, m.ID, cluster.MethodClock)
 			if err != nil || len(b) != 8 {
-				return // a program of an earlier version does not answer
+				return // older versions do not support this request
 			}
 			half := time.Since(began) / 2
 			mu.Lock()
@@ -77,30 +77,30 @@ func (s *Server) compareClocks(ctx context.Context) {
 			ahead[m.ID.String()] = time.Unix(0, int64(binary.BigEndian.Uint64(b))).Sub(began.Add(half))
 		})
 	}
-	asked.Wait()
+	wg.Wait()
 	notes := clockNotes(ahead)
 	s.clocks.mu.Lock()
 	defer s.clocks.mu.Unlock()
 	if len(notes) > 0 && len(s.clocks.notes) == 0 {
-		s.log.Warn("clocks differ: mail gets wrong dates, and one-time codes are refused", "notes", notes)
+		s.log.Warn("node clocks differ: mail may get wrong dates and one-time codes may be rejected", "notes", notes)
 	}
 	s.clocks.notes = notes
 }
 
-// clockNotes says what is wrong, given how far other nodes are ahead of this one.
+// clockNotes returns the warnings, given how far each other node's clock is ahead of this one's.
 func clockNotes(ahead map[string]time.Duration) (notes []string) {
 	for _, node := range slices.Sorted(maps.Keys(ahead)) {
-		off, how := ahead[node].Round(time.Second), "ahead of"
-		if off.Abs() < clockOff {
+		skew, direction := ahead[node].Round(time.Second), "ahead of"
+		if skew.Abs() < maxClockSkew {
 			continue
 		}
-		if off < 0 {
-			how = "behind"
+		if skew < 0 {
+			direction = "behind"
 		}
-		notes = append(notes, fmt.Sprintf("the clock of node %s is %v %s this node's: have NTP set both", node, off.Abs(), how))
+		notes = append(notes, fmt.Sprintf("the clock of node %s is %v %s this node's: synchronize both with NTP", node, skew.Abs(), direction))
 	}
 	if len(notes) > 1 && len(notes) == len(ahead) {
-		return []string{fmt.Sprintf("the clock of this node is %v off those of all others: have NTP set it", ahead[slices.Min(slices.Collect(maps.Keys(ahead)))].Round(time.Second).Abs())}
+		return []string{fmt.Sprintf("the clock of this node differs from all others by %v: synchronize it with NTP", ahead[slices.Min(slices.Collect(maps.Keys(ahead)))].Round(time.Second).Abs())}
 	}
 	return notes
 }

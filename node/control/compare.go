@@ -13,30 +13,30 @@ import (
 )
 
 const (
-	// compareTime bounds a comparison of all shards that an operator asks for, and
-	// compareAtOnce how many are compared at a time.
-	compareTime   = 20 * time.Second
-	compareAtOnce = 16
+	// compareTimeout limits CompareReplicas. compareConcurrency is the number of shards that it
+	// compares at the same time.
+	compareTimeout     = 20 * time.Second
+	compareConcurrency = 16
 )
 
-// compareAll compares the replicas of every shard.
-func (s *Server) compareAll(ctx context.Context, _ admin.Empty) ([]admin.Comparison, error) {
-	ctx, cancel := context.WithTimeout(ctx, compareTime)
+// CompareReplicas compares the state hashes of the replicas of every shard.
+func (s *Server) CompareReplicas(ctx context.Context) []admin.Comparison {
+	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
 	shards := s.allShards(ctx)
 	list := make([]admin.Comparison, len(shards))
-	slots := make(chan struct{}, compareAtOnce)
-	var all sync.WaitGroup
+	slots := make(chan struct{}, compareConcurrency)
+	var wg sync.WaitGroup
 	for i, sh := range shards {
 		slots <- struct{}{}
-		all.Go(func() {
+		wg.Go(func() {
 			defer func() { <-slots }()
 			list[i] = comparison(compare.Shard(ctx, s.cfg.Member.AskHash, sh.ID, members(sh)))
 			markStopped(&list[i], sh)
 		})
 	}
-	all.Wait()
-	return list, nil
+	wg.Wait()
+	return list
 }
 
 // markStopped marks replicas that have stopped as not compared: they may match the others now, but
@@ -49,8 +49,8 @@ func markStopped(c *admin.Comparison, sh admin.Shard) {
 	}
 }
 
-// members returns the nodes that have a replica of a shard, or, if nobody told,
-// those that should.
+// members returns the nodes that have a replica of the shard. If no node reported the replicas, it
+// returns the nodes in the shard map.
 func members(sh admin.Shard) (ids []covey.NodeID) {
 	names := sh.Wanted
 	if len(sh.Replicas) > 0 {
@@ -60,7 +60,7 @@ func members(sh admin.Shard) (ids []covey.NodeID) {
 		}
 	}
 	for _, name := range names {
-		if id, err := covey.ParseNodeID(name); err == nil { // a peer made it
+		if id, err := covey.ParseNodeID(name); err == nil { // the name came from a peer
 			ids = append(ids, id)
 		}
 	}
@@ -70,14 +70,14 @@ func members(sh admin.Shard) (ids []covey.NodeID) {
 func comparison(r compare.Result) admin.Comparison {
 	c := admin.Comparison{Shard: r.Shard, Index: r.Index, Differ: r.Differ(), Replicas: []admin.ComparedReplica{}}
 	for _, p := range r.Replicas {
-		one := admin.ComparedReplica{Node: p.Node.String(), Differs: p.Differs}
+		replica := admin.ComparedReplica{Node: p.Node.String(), Differs: p.Differs}
 		if p.Known {
-			one.Hash = fmt.Sprintf("%016x", p.Hash)
+			replica.Hash = fmt.Sprintf("%016x", p.Hash)
 		}
 		if p.Err != nil {
-			one.Error = p.Err.Error()
+			replica.Error = p.Err.Error()
 		}
-		c.Replicas = append(c.Replicas, one)
+		c.Replicas = append(c.Replicas, replica)
 	}
 	return c
 }

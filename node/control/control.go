@@ -1,12 +1,18 @@
-// Package control does what an operator asks for: it answers the admin socket, whose
-// operations and types are in node/admin, on any node for the whole cluster. Other nodes
-// are asked for what only they know.
+// Package control implements the administrative operations of a cluster. Each operation is a method
+// of Server that any front end can call, using the types in node/admin. It works on any node and
+// applies to the whole cluster; the Server queries other nodes where necessary.
+//
+// The methods do not authenticate or log their caller. Handler exposes them on the admin socket,
+// and other front ends use Audited to get the same audit log.
+//
+// OutboundQueue and WaitForMove combine many short requests into one long operation. They run in
+// the caller, either directly on a Server or over the admin socket, so the command line tool also
+// works with nodes of other versions.
 package control
 
 import (
 	"context"
 	"log/slog"
-	"net/http"
 	"net/netip"
 	"time"
 
@@ -31,7 +37,7 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// A Config is what a Server works with. All of it is required.
+// A Config holds the dependencies of a Server. All fields are required.
 type Config struct {
 	Folder    *folder.Folder
 	Links     *cluster.Links
@@ -50,29 +56,30 @@ type Config struct {
 	Keys      *keys.Keeper
 	Accounts  *sqluser.Service
 
-	// Reopen has mail for domains sent even if their servers could not be reached a moment ago.
+	// Reopen resets the backoff for the domains, so that delivery is attempted even if their
+	// servers were unreachable a moment ago.
 	Reopen func(ctx context.Context, domains []string)
 
 	// ReleaseStalled is outbound.Service.ReleaseStalled.
 	ReleaseStalled func(ctx context.Context, id covey.ShardID, list []storage.OutgoingMessage) ([]storage.Selection, error)
 
-	// Of this node, for people.
+	// Information about this node, for status output.
 	Version, Hostname string
 	Started           time.Time
 	Load              func() membership.Load
-	Full              func() (since time.Time, full bool) // the disk has no room for mail; zero: since before the start
+	Full              func() (since time.Time, full bool) // whether the disk is full; since is zero if it was full at startup
 	Listening         func() []admin.Listen
-	Ready             func() error // why clients should go elsewhere
+	Ready             func() error // nil if the node is ready, else the reason
 	Check             func(context.Context) admin.CheckResult
 
-	Sources   func(context.Context) []netip.Addr // from which this node sends mail
-	Resolver  func() (*mx.Resolver, error)       // one that remembers nothing yet
-	Smarthost string                             // by which all mail leaves; may be empty
+	Sources   func(context.Context) []netip.Addr // source addresses of outbound mail
+	Resolver  func() (*mx.Resolver, error)       // returns a resolver with an empty cache
+	Smarthost string                             // may be empty
 
 	Logger *slog.Logger
 }
 
-// A Server does what operators ask for. It is safe for concurrent use.
+// A Server carries out administrative operations. It is safe for concurrent use.
 type Server struct {
 	cfg    Config
 	log    *slog.Logger
@@ -80,7 +87,7 @@ type Server struct {
 	clocks clocks
 }
 
-// New returns a Server, which answers the other nodes' questions from now on.
+// New returns a Server and registers its handlers for requests from other nodes.
 func New(cfg Config) *Server {
 	s := &Server{cfg: cfg, log: cfg.Logger.With("component", "node")}
 	for m, f := range map[peer.Method]func(context.Context, covey.NodeID, []byte) ([]byte, error){
@@ -94,52 +101,5 @@ func New(cfg Config) *Server {
 	return s
 }
 
-// Handler returns the operations of the admin socket.
-func (s *Server) Handler() http.Handler {
-	mux := http.NewServeMux()
-	admin.Handle(mux, admin.DomainAdd, s.domainAdd)
-	admin.Handle(mux, admin.DomainRemove, s.domainRemove)
-	admin.Handle(mux, admin.DomainList, s.domainList)
-	admin.Handle(mux, admin.DomainDNS, s.domainDNS)
-	admin.Handle(mux, admin.KeyList, s.keyList)
-	admin.Handle(mux, admin.KeyImport, s.keyImport)
-	admin.Handle(mux, admin.KeyRotate, s.keyRotate)
-	admin.Handle(mux, admin.KeyRemove, s.keyRemove)
-	admin.Handle(mux, admin.UserAdd, s.userAdd)
-	admin.Handle(mux, admin.UserSet, s.userSet)
-	admin.Handle(mux, admin.UserRemove, s.userRemove)
-	admin.Handle(mux, admin.UserShow, s.userShow)
-	admin.Handle(mux, admin.UserList, s.userList)
-	admin.Handle(mux, admin.UserImport, s.userImport)
-	admin.Handle(mux, admin.UserSessions, s.userSessions)
-	admin.Handle(mux, admin.UserLogout, s.userLogout)
-	admin.Handle(mux, admin.AliasAdd, s.aliasAdd)
-	admin.Handle(mux, admin.AliasSet, s.aliasSet)
-	admin.Handle(mux, admin.AliasRemove, s.aliasRemove)
-	admin.Handle(mux, admin.AliasList, s.aliasList)
-	admin.Handle(mux, admin.AliasShow, s.aliasShow)
-	admin.Handle(mux, admin.AliasesTo, s.aliasesTo)
-	admin.Handle(mux, admin.NodeStatus, s.Status)
-	admin.Handle(mux, admin.NodeHealth, s.health)
-	admin.Handle(mux, admin.NodeDrain, s.nodeDrain)
-	admin.Handle(mux, admin.NodeRemove, s.nodeRemove)
-	admin.Handle(mux, admin.NodeReplace, s.nodeReplace)
-	admin.Handle(mux, admin.NodeGiveUp, s.nodeGiveUp)
-	admin.Handle(mux, admin.NodeLoss, s.nodeLoss)
-	admin.Handle(mux, admin.UserInShard, s.userInShard)
-	admin.Handle(mux, admin.ClusterSet, s.clusterSet)
-	admin.Handle(mux, admin.QueueList, s.queueList)
-	admin.Handle(mux, admin.QueueReplies, s.queueReplies)
-	admin.Handle(mux, admin.OutgoingMail, s.outgoing)
-	admin.Handle(mux, admin.AccountsShow, s.accountsShow)
-	admin.Handle(mux, admin.AccountsSet, s.accountsSet)
-	admin.Handle(mux, admin.AccountsTry, s.accountsTry)
-	admin.Handle(mux, admin.Trace, s.trace)
-	admin.Handle(mux, admin.SecretList, s.secretList)
-	admin.Handle(mux, admin.SecretRotate, s.secretRotate)
-	admin.Handle(mux, admin.Compare, s.compareAll)
-	admin.Handle(mux, admin.NodeCheck, func(ctx context.Context, _ admin.Empty) (admin.CheckResult, error) {
-		return s.cfg.Check(ctx), nil
-	})
-	return s.audited(mux)
-}
+// An Operation is a method of Server, or a call of that method over the admin socket.
+type Operation[Req, Resp any] = func(context.Context, Req) (Resp, error)

@@ -18,14 +18,15 @@ import (
 	"github.com/covey-mail/covey/outbound/publish"
 )
 
-// maxSources bounds what a node says of its addresses, in octets.
+// maxSources limits the size of a node's list of source addresses, in bytes.
 const maxSources = 4096
 
-// domainDNS tells which records a domain needs, and what DNS has of them.
-func (s *Server) domainDNS(ctx context.Context, r admin.DNSRequest) (a admin.DNSAnswer, err error) {
+// DomainDNS returns the DNS records that a domain needs. With r.Check, it also compares them with
+// the published records.
+func (s *Server) DomainDNS(ctx context.Context, r admin.DNSRequest) (a admin.DNSAnswer, err error) {
 	a = admin.DNSAnswer{Records: []admin.DNSRecord{}, Notes: []string{}}
 	if !s.cfg.Directory.Local(r.Domain) {
-		return a, noDomain(r.Domain)
+		return a, errUnknownDomain(r.Domain)
 	}
 	p := publish.Plan{Smarthost: s.cfg.Smarthost}
 	if p.Domain, err = mx.ASCII(r.Domain); err != nil {
@@ -41,37 +42,33 @@ func (s *Server) domainDNS(ctx context.Context, r admin.DNSRequest) (a admin.DNS
 		p.Keys = append(p.Keys, k)
 	}
 	if len(p.Keys) == 0 {
-		a.Notes = append(a.Notes, "the domain has no DKIM key yet: it gets one within seconds, once all nodes run a version that signs mail")
+		a.Notes = append(a.Notes, "the domain has no DKIM key yet: one is created within seconds once all nodes run a version that supports DKIM")
 	}
 	if p.Smarthost != "" {
-		a.Notes = append(a.Notes, fmt.Sprintf("mail leaves by %s: its provider says what the SPF record has to have for it, mostly include: and a name", p.Smarthost))
+		a.Notes = append(a.Notes, fmt.Sprintf("outbound mail is relayed through %s: ask its provider what to add to the SPF record, usually an include: term", p.Smarthost))
 	}
 	records := publish.Records(p)
-	var todo []publish.Advice
+	var advice []publish.Advice
 	if r.Check {
 		dns, err := s.cfg.Resolver()
 		if err != nil {
 			return a, err
 		}
-		todo = publish.Check(ctx, dns, p, records)
+		advice = publish.Check(ctx, dns, p, records)
 	}
-	for i, is := range records {
-		one := admin.DNSRecord{Purpose: string(is.Purpose), Name: is.Name, Type: is.Type, Data: is.Data}
+	for i, record := range records {
+		out := admin.DNSRecord{Purpose: string(record.Purpose), Name: record.Name, Type: record.Type, Data: record.Data}
 		if r.Check {
-			ok := todo[i].Text == ""
-			one.OK, one.ToDo, one.Unknown = &ok, todo[i].Text, todo[i].Unknown
+			ok := advice[i].Text == ""
+			out.OK, out.ToDo, out.Unknown = &ok, advice[i].Text, advice[i].Unknown
 		}
-		a.Records = append(a.Records, one)
+		a.Records = append(a.Records, out)
 	}
 	return a, nil
 }
 
-func noDomain(name string) error {
-	return covey.Errorf(covey.NotFound, "there is no domain %s: see `covey domain list`", name)
-}
-
-// hosts returns the nodes as others see them, in the order of their names, and notes what
-// is not known of them.
+// hosts returns the nodes' public names and addresses, sorted by name. It appends a note for each
+// missing or unsuitable one.
 func (s *Server) hosts(ctx context.Context, notes []string) ([]publish.Host, []string) {
 	names, sources := s.hostnames(ctx), s.sources(ctx)
 	var list []publish.Host
@@ -82,10 +79,10 @@ func (s *Server) hosts(ctx context.Context, notes []string) ([]publish.Host, []s
 			continue
 		}
 		if !isPublicName(name) {
-			notes = append(notes, fmt.Sprintf("node %s calls itself %s, which is not a public DNS name, so other servers cannot use it as an MX: set [node] hostname", m.ID, name))
+			notes = append(notes, fmt.Sprintf("node %s has the host name %s, which is not a public DNS name, so other servers cannot use it as an MX: set --hostname or [node] hostname", m.ID, name))
 		}
 		if len(addrs) == 0 && s.cfg.Smarthost == "" {
-			notes = append(notes, fmt.Sprintf("it is not known from which address %s sends: that needs a PTR record to this name, and an address record back", name))
+			notes = append(notes, fmt.Sprintf("the public IP address of %s is unknown: it needs a PTR record for this name, and a matching A or AAAA record", name))
 		}
 		if i := slices.IndexFunc(list, func(h publish.Host) bool { return h.Name == name }); i >= 0 {
 			list[i].Addrs = append(list[i].Addrs, addrs...)
@@ -105,7 +102,7 @@ func unnamedNote(m directory.Node, alive bool) string {
 	case alive:
 		return fmt.Sprintf("node %s did not respond in time, so its records are missing: run this command again", m.ID)
 	}
-	return fmt.Sprintf("node %s is away, so its records are missing: run this command again when it is back", m.ID)
+	return fmt.Sprintf("node %s is down, so its records are missing: run this command again when it is back", m.ID)
 }
 
 // isPublicName reports whether a host name is below a top-level domain of the Internet, or below
@@ -119,21 +116,21 @@ func isPublicName(name string) bool {
 	return i > 0 && tld != "arpa" && (icann || listed || tld == "test" || tld == "example")
 }
 
-// sources asks the members that are there from which addresses they send.
+// sources queries the live members for the addresses that they send mail from.
 func (s *Server) sources(ctx context.Context) map[covey.NodeID][]netip.Addr {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	var mu sync.Mutex // guards all
 	all := make(map[covey.NodeID][]netip.Addr)
-	var asked sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, m := range s.cfg.Directory.Nodes() {
 		if m.ID == s.cfg.Folder.ID || m.Level < directory.LevelKeys || s.cfg.Links.KnownDead(m.ID) {
 			continue
 		}
-		asked.Go(func() {
+		wg.Go(func() {
 			b, err := s.cfg.Links.Call(ctx, m.ID, cluster.MethodSources)
 			if err != nil || len(b) > maxSources {
-				return // it is noted that they are not known
+				return // hosts adds a note about it
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -141,12 +138,12 @@ func (s *Server) sources(ctx context.Context) map[covey.NodeID][]netip.Addr {
 		})
 	}
 	own := s.cfg.Sources(ctx)
-	asked.Wait()
+	wg.Wait()
 	all[s.cfg.Folder.ID] = own
 	return all
 }
 
-// serveSources answers sources: addresses with blanks between.
+// serveSources returns this node's source addresses, separated by spaces.
 func (s *Server) serveSources(ctx context.Context, _ covey.NodeID, _ []byte) ([]byte, error) {
 	var b []byte
 	for _, a := range s.cfg.Sources(ctx) {
@@ -155,7 +152,7 @@ func (s *Server) serveSources(ctx context.Context, _ covey.NodeID, _ []byte) ([]
 	return b, nil
 }
 
-// parseAddrs reads addresses with blanks between; what is none is left out.
+// parseAddrs parses space-separated IP addresses and skips invalid ones.
 func parseAddrs(text string) (list []netip.Addr) {
 	for word := range strings.FieldsSeq(text) {
 		if a, err := netip.ParseAddr(word); err == nil {

@@ -22,10 +22,10 @@ func TestPublicHostNames(t *testing.T) {
 
 func TestLiveNodeIsNotCalledAway(t *testing.T) {
 	old := directory.Node{NodeInfo: directory.NodeInfo{Level: 1}}
-	if note := unnamedNote(old, true); strings.Contains(note, "away") || !strings.Contains(note, "earlier version") {
+	if note := unnamedNote(old, true); strings.Contains(note, "is down") || !strings.Contains(note, "earlier version") {
 		t.Errorf("a live node: %s", note)
 	}
-	if note := unnamedNote(old, false); !strings.Contains(note, "away") {
+	if note := unnamedNote(old, false); !strings.Contains(note, "is down") {
 		t.Errorf("a dead node: %s", note)
 	}
 }

@@ -12,15 +12,17 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-// Bounds of one import request; a file comes in several.
+// Limits of one import request. A large file is sent in several requests.
 const (
 	maxImportLines  = 10000
 	maxImportErrors = 100
 )
 
-func (s *Server) userImport(ctx context.Context, r admin.ImportRequest) (admin.ImportResult, error) {
+// ImportUsers creates or updates accounts from a batch of lines. An invalid line is counted in the
+// result and does not stop the others.
+func (s *Server) ImportUsers(ctx context.Context, r admin.ImportRequest) (admin.ImportResult, error) {
 	if len(r.Lines) > maxImportLines {
-		return admin.ImportResult{}, covey.Errorf(covey.TooBig, "import of %d lines at once: at most %d", len(r.Lines), maxImportLines)
+		return admin.ImportResult{}, covey.Errorf(covey.TooBig, "cannot import %d lines in one request: the limit is %d", len(r.Lines), maxImportLines)
 	}
 	if len(r.Quotas) != 0 && len(r.Quotas) != len(r.Lines) {
 		return admin.ImportResult{}, covey.Errorf(covey.Invalid, "import of %d lines with %d quotas", len(r.Lines), len(r.Quotas))
@@ -45,13 +47,13 @@ func (s *Server) userImport(ctx context.Context, r admin.ImportRequest) (admin.I
 	return res, nil
 }
 
-// byQuota returns the lines of each quota, with empty ones in place of the others so
-// that they keep their numbers.
+// byQuota groups the lines by quota. Lines of other groups are replaced by empty ones, to preserve
+// the line numbers.
 func byQuota(r admin.ImportRequest) map[int64][]string {
 	if len(r.Quotas) == 0 {
 		return map[int64][]string{directory.DefaultQuota: r.Lines}
 	}
-	of := make(map[int64][]string)
+	groups := make(map[int64][]string)
 	for i, quota := range r.Quotas {
 		if quota < 0 {
 			quota = directory.DefaultQuota
@@ -59,10 +61,10 @@ func byQuota(r admin.ImportRequest) map[int64][]string {
 		if r.Lines[i] == "" {
 			continue
 		}
-		for len(of[quota]) < i {
-			of[quota] = append(of[quota], "")
+		for len(groups[quota]) < i {
+			groups[quota] = append(groups[quota], "")
 		}
-		of[quota] = append(of[quota], r.Lines[i])
+		groups[quota] = append(groups[quota], r.Lines[i])
 	}
-	return of
+	return groups
 }

@@ -8,14 +8,14 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-// keyList tells of the keys of a domain, or of all.
-func (s *Server) keyList(_ context.Context, r admin.Name) ([]admin.Key, error) {
+// Keys returns the DKIM keys of a domain, or of all domains if name is empty.
+func (s *Server) Keys(_ context.Context, name string) ([]admin.Key, error) {
 	list := []admin.Key{}
-	if r.Name != "" {
-		if !s.cfg.Directory.Local(r.Name) {
-			return nil, noDomain(r.Name)
+	if name != "" {
+		if !s.cfg.Directory.Local(name) {
+			return nil, errUnknownDomain(name)
 		}
-		return append(list, s.keysOf(r.Name)...), nil
+		return append(list, s.keysOf(name)...), nil
 	}
 	for _, d := range s.cfg.Directory.Domains() {
 		list = append(list, s.keysOf(d.Name)...)
@@ -23,51 +23,52 @@ func (s *Server) keyList(_ context.Context, r admin.Name) ([]admin.Key, error) {
 	return list, nil
 }
 
-// keysOf describes the keys of a domain, in the order in which they sign.
+// keysOf describes the keys of a domain, in the order in which they take effect.
 func (s *Server) keysOf(domain string) (list []admin.Key) {
 	now, keys := time.Now(), s.cfg.Directory.Keys(domain)
 	signing, _ := directory.Signing(keys, now)
 	for i, k := range keys {
-		one := admin.Key{Domain: k.Domain, Selector: k.Selector, State: admin.KeyOld, Made: k.Made, Signs: k.Signs}
+		key := admin.Key{Domain: k.Domain, Selector: k.Selector, State: admin.KeyOld, Made: k.Made, Signs: k.Signs}
 		switch {
 		case k.Signs.After(now):
-			one.State = admin.KeyWaits
+			key.State = admin.KeyWaits
 		case k == signing:
-			one.State = admin.KeySigns
+			key.State = admin.KeySigns
 		default:
-			one.Ended = &keys[i+1].Signs
+			key.Ended = &keys[i+1].Signs
 		}
 		if !s.cfg.Keys.Usable(k) {
-			one.State = admin.KeyClosed
+			key.State = admin.KeyClosed
 		}
-		list = append(list, one)
+		list = append(list, key)
 	}
 	return list
 }
 
-// keyImport gives a domain a key that another program made.
-func (s *Server) keyImport(ctx context.Context, r admin.KeyRequest) (admin.Key, error) {
+// ImportKey adds an existing private key to a domain.
+func (s *Server) ImportKey(ctx context.Context, r admin.KeyRequest) (admin.Key, error) {
 	k, err := s.cfg.Keys.Import(ctx, r.Domain, r.Selector, []byte(r.PEM))
-	return s.added(k), err
+	return s.describeKey(k), err
 }
 
-// keyRotate gives a domain a new key.
-func (s *Server) keyRotate(ctx context.Context, r admin.Name) (admin.Key, error) {
-	k, err := s.cfg.Keys.Rotate(ctx, r.Name)
-	return s.added(k), err
+// RotateKey generates a new key for a domain.
+func (s *Server) RotateKey(ctx context.Context, name string) (admin.Key, error) {
+	k, err := s.cfg.Keys.Rotate(ctx, name)
+	return s.describeKey(k), err
 }
 
-// keyRemove removes a key of a domain.
-func (s *Server) keyRemove(ctx context.Context, r admin.KeyRequest) (admin.Key, error) {
+// RemoveKey removes a key and returns the key that now signs for the domain, if any.
+func (s *Server) RemoveKey(ctx context.Context, r admin.KeyRequest) (admin.Key, error) {
 	k, err := s.cfg.Keys.Remove(ctx, r.Domain, r.Selector)
-	return s.added(k), err
+	return s.describeKey(k), err
 }
 
-// added describes a key by its name.
-func (s *Server) added(k directory.Key) admin.Key {
-	for _, one := range s.keysOf(k.Domain) {
-		if one.Selector == k.Selector {
-			return one
+// describeKey converts a key to an admin.Key. It returns the zero value if the domain has no such
+// key.
+func (s *Server) describeKey(k directory.Key) admin.Key {
+	for _, key := range s.keysOf(k.Domain) {
+		if key.Selector == k.Selector {
+			return key
 		}
 	}
 	return admin.Key{}

@@ -13,13 +13,13 @@ import (
 	"github.com/covey-mail/covey/node/cluster"
 )
 
-// termsAhead is how far above the last term that is known a shard begins anew
-// whose replicas are lost: one that was alone counts one more at each start.
+// termsAhead is added to the last known Raft term when a lost shard is recreated. The lost
+// replica's term may be higher than any other node knows, because a single replica increments it at
+// every start.
 const termsAhead = 1_000_000
 
-// nodeLoss tells the shards that are lost if a node is removed that cannot be
-// reached.
-func (s *Server) nodeLoss(ctx context.Context, r admin.NodeRequest) (admin.Loss, error) {
+// NodeLoss returns the shards whose mail would be lost by removing an unreachable node.
+func (s *Server) NodeLoss(ctx context.Context, r admin.NodeRequest) (admin.Loss, error) {
 	m, err := s.member(ctx, r.Node)
 	if err != nil {
 		return admin.Loss{}, err
@@ -38,31 +38,31 @@ func (s *Server) nodeLoss(ctx context.Context, r admin.NodeRequest) (admin.Loss,
 	return loss, nil
 }
 
-// userInShard lists the accounts of a shard by their ids.
-func (s *Server) userInShard(ctx context.Context, r admin.ShardPage) ([]admin.User, error) {
-	const most = 1000
-	list, err := s.cfg.Directory.InShard(r.Shard, r.After, most)
+// UsersInShard returns a page of a shard's accounts, ordered by ID.
+func (s *Server) UsersInShard(ctx context.Context, r admin.ShardPage) ([]admin.User, error) {
+	const pageSize = 1000
+	list, err := s.cfg.Directory.InShard(r.Shard, r.After, pageSize)
 	if err != nil {
 		return nil, err
 	}
-	return s.users(ctx, list)
+	return s.describeUsers(ctx, list)
 }
 
-// decideTime bounds questions to all nodes without whose answer nothing is given up.
-const decideTime = 10 * time.Second
+// lossTimeout limits the queries that all nodes must answer before a shard is declared lost.
+const lossTimeout = 10 * time.Second
 
-// A lostShard is one that nobody votes in who is there.
+// A lostShard is a shard with no surviving voter.
 type lostShard struct {
-	id   covey.ShardID
-	rest []covey.NodeID // who have something of it, which is of no use any more
+	id        covey.ShardID
+	leftovers []covey.NodeID // nodes with an incomplete copy, which is now useless
 }
 
-// lostWith returns the shards that are lost with a dead node: it led them, or is to
-// hold them alone, and none of the others has a vote there. A copy that is not
-// complete, as of a move that the death broke off, saves nothing.
+// lostWith returns the shards that are lost with a dead node: it was their leader, a voter or their
+// only assigned node, and no other node is a voter. An incomplete copy, such as one from an
+// interrupted move, does not save a shard.
 //
-// The live members suffice to show that nothing is lost. To declare a shard lost, every
-// other member must respond, because a dead one may hold it.
+// The live members suffice to show that nothing is lost. To declare a shard lost, every other
+// member must respond, because a dead one may hold it.
 func (s *Server) lostWith(ctx context.Context, id covey.NodeID) ([]lostShard, error) {
 	lost, err := s.lostAmong(ctx, id, s.liveMembers())
 	if err != nil || len(lost) == 0 {
@@ -78,10 +78,10 @@ func (s *Server) liveMembers() []directory.Node {
 
 // lostAmong is lostWith according to the given members, which must all respond.
 func (s *Server) lostAmong(ctx context.Context, id covey.NodeID, members []directory.Node) ([]lostShard, error) {
-	ctx, cancel := context.WithTimeout(ctx, decideTime)
+	ctx, cancel := context.WithTimeout(ctx, lossTimeout)
 	defer cancel()
-	held, voted := make(map[covey.ShardID]bool), make(map[covey.ShardID]bool)
-	rest := make(map[covey.ShardID][]covey.NodeID)
+	hasVoter, deadVotes := make(map[covey.ShardID]bool), make(map[covey.ShardID]bool)
+	leftovers := make(map[covey.ShardID][]covey.NodeID)
 	for _, m := range members {
 		if m.ID == id {
 			continue
@@ -91,26 +91,26 @@ func (s *Server) lostAmong(ctx context.Context, id covey.NodeID, members []direc
 			return nil, cluster.Unreached(m.ID, err)
 		}
 		for _, sh := range here {
-			rest[sh.ID] = append(rest[sh.ID], m.ID)
+			leftovers[sh.ID] = append(leftovers[sh.ID], m.ID)
 			votes := func(of covey.NodeID) bool {
 				return slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool { return !r.Learner && r.Node == of.String() })
 			}
-			held[sh.ID] = held[sh.ID] || votes(m.ID)
-			voted[sh.ID] = voted[sh.ID] || votes(id)
+			hasVoter[sh.ID] = hasVoter[sh.ID] || votes(m.ID)
+			deadVotes[sh.ID] = deadVotes[sh.ID] || votes(id)
 		}
 	}
 	var lost []lostShard
 	for shard := covey.ShardID(1); shard <= covey.ShardID(s.cfg.Folder.Self.Shards); shard++ {
 		leader, _ := s.cfg.Table.Known(shard)
 		alone := slices.Equal(s.cfg.Directory.Voters(shard), []covey.NodeID{id})
-		if !held[shard] && (alone || leader == id || voted[shard]) {
-			lost = append(lost, lostShard{shard, rest[shard]})
+		if !hasVoter[shard] && (alone || leader == id || deadVotes[shard]) {
+			lost = append(lost, lostShard{shard, leftovers[shard]})
 		}
 	}
 	return lost, nil
 }
 
-// shardsAt asks a node, perhaps this one, what it has.
+// shardsAt returns the shards that have a replica on a node, which may be this one.
 func (s *Server) shardsAt(ctx context.Context, id covey.NodeID) (list []admin.Shard, err error) {
 	if id == s.cfg.Folder.ID {
 		return s.shardsHere(), nil
@@ -122,9 +122,8 @@ func (s *Server) shardsAt(ctx context.Context, id covey.NodeID) (list []admin.Sh
 	return list, err
 }
 
-// acceptLoss has the shards begin once more, empty, that are lost with a dead node.
-// Their accounts stay. It may be done again when it was broken off: a shard that
-// has begun somewhere is not lost any more.
+// acceptLoss recreates, empty, the shards that are lost with a dead node. Their accounts are kept.
+// It is safe to repeat after an interruption, because a recreated shard no longer counts as lost.
 func (s *Server) acceptLoss(ctx context.Context, id covey.NodeID) error {
 	if err := s.cfg.Links.CheckGone(ctx, id); err != nil {
 		return err
@@ -133,30 +132,30 @@ func (s *Server) acceptLoss(ctx context.Context, id covey.NodeID) error {
 	if err != nil {
 		return err
 	}
-	heirs := s.heirs(id)
-	if len(heirs) == 0 && len(lost) > 0 {
-		return covey.Errorf(covey.Denied, "no node is there that could hold what node %s had", id)
+	candidates := s.candidates(id)
+	if len(candidates) == 0 && len(lost) > 0 {
+		return covey.Errorf(covey.Denied, "no active node is available to take over the shards of node %s", id)
 	}
 	for i, l := range lost {
-		to := heirs[i%len(heirs)]
-		s.log.Warn("a shard begins anew: all that it held is lost", "shard", uint32(l.id), "lost_with", id.String(), "at", to.String())
-		for _, leftover := range l.rest {
-			if err := s.askFound(ctx, leftover, l.id, 0); err != nil {
+		to := candidates[i%len(candidates)]
+		s.log.Warn("recreating a lost shard: all its mail is gone", "shard", uint32(l.id), "lost_with", id.String(), "at", to.String())
+		for _, leftover := range l.leftovers {
+			if err := s.recreateShard(ctx, leftover, l.id, 0); err != nil {
 				return err
 			}
 		}
 		_, term := s.cfg.Table.Known(l.id)
-		if err := s.askFound(ctx, to, l.id, term+termsAhead); err != nil {
+		if err := s.recreateShard(ctx, to, l.id, term+termsAhead); err != nil {
 			return err
 		}
 	}
-	return s.mapWithout(ctx, id)
+	return s.removeFromMap(ctx, id)
 }
 
-// mapWithout takes a dead node out of the shard map where a shard has begun anew
-// elsewhere.
-func (s *Server) mapWithout(ctx context.Context, id covey.NodeID) error {
-	ctx, cancel := context.WithTimeout(ctx, decideTime)
+// removeFromMap removes a dead node from the shard map for each shard that has been recreated on
+// another node.
+func (s *Server) removeFromMap(ctx context.Context, id covey.NodeID) error {
+	ctx, cancel := context.WithTimeout(ctx, lossTimeout)
 	defer cancel()
 	wanted, epoch := s.cfg.Directory.ShardMap()
 	changes := make(map[covey.ShardID][]covey.NodeID)
@@ -169,7 +168,7 @@ func (s *Server) mapWithout(ctx context.Context, id covey.NodeID) error {
 			return cluster.Unreached(m.ID, err)
 		}
 		for _, sh := range here {
-			// Its leader may have taken the dead one for a learner, as the map wants it.
+			// The new leader may have added the dead node as a learner, following the map.
 			voted := slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool { return !r.Learner && r.Node == id.String() })
 			if sh.ID != covey.DirectoryShard && sh.Leader == m.ID.String() && !voted && slices.Equal(wanted[sh.ID], []covey.NodeID{id}) {
 				changes[sh.ID] = []covey.NodeID{m.ID}
@@ -183,8 +182,8 @@ func (s *Server) mapWithout(ctx context.Context, id covey.NodeID) error {
 	return err
 }
 
-// heirs are the nodes that shards may begin anew on.
-func (s *Server) heirs(without covey.NodeID) (ids []covey.NodeID) {
+// candidates returns the live, active nodes other than the given one. These can receive its shards.
+func (s *Server) candidates(without covey.NodeID) (ids []covey.NodeID) {
 	for _, m := range s.cfg.Directory.Nodes() {
 		if m.ID != without && m.State == directory.Active && !s.dead(m.ID) {
 			ids = append(ids, m.ID)
@@ -193,9 +192,9 @@ func (s *Server) heirs(without covey.NodeID) (ids []covey.NodeID) {
 	return ids
 }
 
-// askFound has a node found a shard in a term; with term 0, only remove what it has
-// of one that is lost.
-func (s *Server) askFound(ctx context.Context, to covey.NodeID, id covey.ShardID, term uint64) error {
+// recreateShard makes a node create an empty shard starting at the given term. With term 0, the
+// node only deletes its leftover copy.
+func (s *Server) recreateShard(ctx context.Context, to covey.NodeID, id covey.ShardID, term uint64) error {
 	req := wire.AppendUint(wire.AppendUint(nil, uint64(id)), term)
 	if to == s.cfg.Folder.ID {
 		_, err := s.cfg.Member.ServeFound(ctx, to, req)
@@ -205,7 +204,7 @@ func (s *Server) askFound(ctx context.Context, to covey.NodeID, id covey.ShardID
 	return err
 }
 
-// dead reports whether gossip takes another node for dead.
+// dead reports whether gossip considers another node dead.
 func (s *Server) dead(id covey.NodeID) bool {
 	_, dead := s.cfg.Links.Dead(id)
 	return dead && id != s.cfg.Folder.ID

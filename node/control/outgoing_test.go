@@ -68,7 +68,7 @@ func TestWhichMailIsMeant(t *testing.T) {
 		{"in between", admin.OutgoingRequest{Since: noon, Until: noon.Add(1)}, m, []uint32{0, 2}},
 	} {
 		var got []uint32
-		for _, one := range meant(&tt.r, &tt.m) {
+		for _, one := range matchingRecipients(&tt.r, &tt.m) {
 			got = append(got, one.Number)
 		}
 		if d := cmp.Diff(tt.want, got); d != "" {
@@ -85,8 +85,8 @@ type letters struct {
 }
 
 // OutgoingAfter implements storage.OutgoingReader.
-func (l letters) OutgoingAfter(after uint64, most int) (list []storage.OutgoingMessage, err error) {
-	for n := after + 1; n <= l.count && len(list)*3 < most; n++ {
+func (l letters) OutgoingAfter(after uint64, pageSize int) (list []storage.OutgoingMessage, err error) {
+	for n := after + 1; n <= l.count && len(list)*3 < pageSize; n++ {
 		m := letter(n)
 		if n <= l.later {
 			m.NotBefore = noon.Add(48 * time.Hour)
@@ -98,15 +98,15 @@ func (l letters) OutgoingAfter(after uint64, most int) (list []storage.OutgoingM
 
 // Pages are bounded by what they have, and by what was looked at for it.
 func TestPagesOfOutgoingMail(t *testing.T) {
-	from := letters{count: 3*outgoingLook + 7}
+	from := letters{count: 3*maxOutgoingScan + 7}
 	for _, tt := range []struct {
 		name  string
 		r     admin.OutgoingRequest
 		pages int
 		found int
 	}{
-		{"all", admin.OutgoingRequest{Limit: outgoingMost}, 16, 3*outgoingLook + 7},
-		{"none", admin.OutgoingRequest{Limit: outgoingMost, To: "nowhere.example"}, 3, 0},
+		{"all", admin.OutgoingRequest{Limit: maxOutgoing}, 16, 3*maxOutgoingScan + 7},
+		{"none", admin.OutgoingRequest{Limit: maxOutgoing, To: "nowhere.example"}, 3, 0},
 		{"the last", admin.OutgoingRequest{Limit: 1, Deliveries: []string{letter(from.count).ID.String()}}, 4, 1},
 	} {
 		pages, found, last := 0, 0, uint64(0)
@@ -133,7 +133,7 @@ func TestPagesOfOutgoingMail(t *testing.T) {
 func TestWaitsSince(t *testing.T) {
 	from := letters{count: 3, later: 2}
 	for hour, want := range map[int]int{2: 0, 3: 3, 9: 3} {
-		got := waitsSince(from, noon.Add(time.Duration(hour)*time.Hour))
+		got := oldestDue(from, noon.Add(time.Duration(hour)*time.Hour))
 		if want == 0 && got != nil || want > 0 && (got == nil || !got.Equal(noon.Add(time.Duration(want)*time.Hour))) {
 			t.Errorf("after %d hours: got %v, want %d hours", hour, got, want)
 		}
@@ -142,7 +142,7 @@ func TestWaitsSince(t *testing.T) {
 
 func TestRequestsThatMakeNoSense(t *testing.T) {
 	for _, r := range []admin.OutgoingRequest{
-		{Limit: -1}, {Limit: outgoingMost + 1}, {Deliveries: make([]string, outgoingMost+1)}, {Change: "burn"}, {Change: admin.HoldOutgoing, All: true},
+		{Limit: -1}, {Limit: maxOutgoing + 1}, {Deliveries: make([]string, maxOutgoing+1)}, {Change: "burn"}, {Change: admin.HoldOutgoing, All: true},
 	} {
 		if err := checkOutgoing(&r); !errors.Is(err, covey.Invalid) {
 			t.Errorf("%+.200v: got %v", r, err)

@@ -84,9 +84,9 @@ func (s *Server) underReplicated() string {
 		cluster.ShardList(short), fewest, replicas, risk)
 }
 
-// waitingFor says why the pending shards have not left a node yet and what the operator
-// can do. heirs are the live, active nodes. It returns "" if the next step needs nobody.
-func waitingFor(id covey.NodeID, pending []admin.Shard, heirs []covey.NodeID) string {
+// waitingFor explains why the pending shards have not left a node yet and what the operator can do.
+// candidates are the live, active nodes. It returns "" if the move is not waiting for any node.
+func waitingFor(id covey.NodeID, pending []admin.Shard, candidates []covey.NodeID) string {
 	var leaderless, silent, unplaced, copying, kept finding
 	for _, sh := range pending {
 		var silentVoters, learners []string
@@ -101,7 +101,7 @@ func waitingFor(id covey.NodeID, pending []admin.Shard, heirs []covey.NodeID) st
 				silentVoters = append(silentVoters, r.Node)
 			}
 		}
-		hasHeir := slices.ContainsFunc(heirs, func(h covey.NodeID) bool { return !slices.Contains(sh.Wanted, h.String()) })
+		hasCandidate := slices.ContainsFunc(candidates, func(h covey.NodeID) bool { return !slices.Contains(sh.Wanted, h.String()) })
 		switch {
 		case sh.Leader == "":
 			leaderless.add(sh.ID, nil)
@@ -109,9 +109,9 @@ func waitingFor(id covey.NodeID, pending []admin.Shard, heirs []covey.NodeID) st
 			silent.add(sh.ID, silentVoters)
 		case len(learners) > 0:
 			copying.add(sh.ID, learners)
-		case responds && !hasHeir && slices.Contains(sh.Wanted, id.String()):
+		case responds && !hasCandidate && slices.Contains(sh.Wanted, id.String()):
 			unplaced.add(sh.ID, nil)
-		case !hasHeir && slices.Contains(sh.Wanted, id.String()):
+		case !hasCandidate && slices.Contains(sh.Wanted, id.String()):
 			kept.add(sh.ID, nil)
 		}
 	}

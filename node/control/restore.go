@@ -12,23 +12,23 @@ import (
 	"github.com/covey-mail/covey/node/cluster"
 )
 
-// nodeGiveUp has a restore continue without a node that will not return.
-func (s *Server) nodeGiveUp(ctx context.Context, r admin.NodeRequest) (admin.Done, error) {
-	// This node's copy of the directory may be older than a node that the groups wait for.
+// GiveUpNode lets a restore continue without a node that will not return.
+func (s *Server) GiveUpNode(ctx context.Context, r admin.NodeRequest) error {
+	// This node's copy of the directory may predate the node that the groups are waiting for.
 	for _, g := range s.cfg.Host.Status() {
 		if i := slices.Index(nodeNames(g.Waiting), r.Node); i >= 0 {
-			return admin.Done{}, s.cfg.Member.GiveUp(ctx, g.Waiting[i])
+			return s.cfg.Member.GiveUp(ctx, g.Waiting[i])
 		}
 	}
 	m, err := s.member(ctx, r.Node)
 	if err != nil {
-		return admin.Done{}, err
+		return err
 	}
-	return admin.Done{}, s.cfg.Member.GiveUp(ctx, m.ID)
+	return s.cfg.Member.GiveUp(ctx, m.ID)
 }
 
-// addReplicaStates adds to a shard's description what only each replica knows of itself: that it
-// has stopped, is being restored, or waits for other nodes.
+// addReplicaStates adds the states that only each replica can report: stopped, being restored, or
+// waiting for other nodes.
 func addReplicaStates(sh *admin.Shard, views map[covey.NodeID]admin.Shard) {
 	var stopped, waiting, restoring []string
 	for _, node := range slices.Sorted(maps.Keys(views)) {

@@ -6,24 +6,32 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-// secretList tells which secrets each node uses.
-func (s *Server) secretList(ctx context.Context, _ admin.Empty) ([]admin.Secrets, error) {
+// Secrets returns the fingerprints of the cluster secrets that each node uses.
+func (s *Server) Secrets(ctx context.Context) []admin.Secrets {
 	list := []admin.Secrets{}
-	for _, is := range s.cfg.Links.Secrets(ctx) {
-		one := admin.Secrets{Node: is.Node.String(), Secrets: is.Fingerprints}
-		if is.Err != nil {
-			one.Error = is.Err.Error()
+	for _, node := range s.cfg.Links.Secrets(ctx) {
+		secrets := admin.Secrets{Node: node.Node.String(), Secrets: node.Fingerprints}
+		if node.Err != nil {
+			secrets.Error = node.Err.Error()
 		}
-		list = append(list, one)
+		list = append(list, secrets)
 	}
-	return list, nil
+	return list
 }
 
-// secretRotate replaces the secret on all nodes.
-func (s *Server) secretRotate(ctx context.Context, _ admin.Empty) (admin.Secrets, error) {
+// RotateSecret replaces the cluster secret on all nodes and returns the new fingerprint.
+func (s *Server) RotateSecret(ctx context.Context) (admin.Secrets, error) {
 	next, err := s.cfg.Links.RotateSecret(ctx, s.reseal)
 	if err != nil {
 		return admin.Secrets{}, err
 	}
 	return admin.Secrets{Node: s.cfg.Folder.ID.String(), Secrets: []string{next}}, nil
+}
+
+// reseal re-encrypts the stored DKIM keys and database settings with this node's primary secret.
+func (s *Server) reseal(ctx context.Context) error {
+	if err := s.cfg.Keys.Reseal(ctx); err != nil {
+		return err
+	}
+	return s.cfg.Accounts.Reseal(ctx)
 }

@@ -5,15 +5,17 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/sqluser"
 )
 
-// accountsShow tells which database has the accounts.
-func (s *Server) accountsShow(context.Context, admin.Empty) (admin.Accounts, error) {
-	return admin.Accounts{Setting: s.cfg.Accounts.Text(), Problem: s.cfg.Accounts.Problem()}, nil
+// AccountDB returns the settings of the SQL account database and any problem with it.
+func (s *Server) AccountDB(context.Context) admin.Accounts {
+	return admin.Accounts{Setting: s.cfg.Accounts.Text(), Problem: s.cfg.Accounts.Problem()}
 }
 
-// accountsSet sets it, if it answers this node as it should.
-func (s *Server) accountsSet(ctx context.Context, r admin.AccountsRequest) (admin.Accounts, error) {
+// SetAccountDB saves the account database settings. Unless r.Untried is set, it first tests them
+// from this node. Empty settings turn the database off.
+func (s *Server) SetAccountDB(ctx context.Context, r admin.AccountsRequest) (admin.Accounts, error) {
 	if r.Setting != "" && !r.Untried {
 		if _, err := s.cfg.Accounts.Try(ctx, r.Setting, covey.Address{}); err != nil {
 			return admin.Accounts{}, err
@@ -25,33 +27,37 @@ func (s *Server) accountsSet(ctx context.Context, r admin.AccountsRequest) (admi
 	return admin.Accounts{Setting: s.cfg.Accounts.Text()}, nil
 }
 
-// accountsTry tells what the database has under an address, and changes nothing.
-func (s *Server) accountsTry(ctx context.Context, r admin.AccountsRequest) (admin.AccountsFound, error) {
+// TryAccountDB looks an address up in the account database without changing anything.
+func (s *Server) TryAccountDB(ctx context.Context, r admin.AccountsRequest) (admin.AccountsFound, error) {
 	addr, err := aliasAddress(r.Address)
 	if err != nil {
 		return admin.AccountsFound{}, err
 	}
-	is, err := s.cfg.Accounts.Try(ctx, r.Setting, addr)
+	entry, err := s.cfg.Accounts.Try(ctx, r.Setting, addr)
 	if err != nil {
 		return admin.AccountsFound{}, err
 	}
-	found := admin.AccountsFound{Address: r.Address, Kind: "nothing", Notes: is.Notes}
-	for _, t := range is.Targets {
+	found := admin.AccountsFound{Address: r.Address, Kind: "nothing", Notes: entry.Notes}
+	for _, t := range entry.Targets {
 		found.Targets = append(found.Targets, t.String())
 	}
 	switch {
-	case len(is.Targets) > 0:
+	case len(entry.Targets) > 0:
 		found.Kind = "alias"
-	case is.There:
-		found.Kind, found.Quota, found.Disabled, found.Password = "account", is.Quota, is.Disabled, is.Password
+	case entry.There:
+		found.Kind, found.Quota, found.Disabled, found.Password = "account", entry.Quota, entry.Disabled, entry.Password
 	}
 	return found, nil
 }
 
-// reseal seals with the secret that this node uses first what is sealed with another one.
-func (s *Server) reseal(ctx context.Context) error {
-	if err := s.cfg.Keys.Reseal(ctx); err != nil {
-		return err
+// lookupExternal looks addr up in the account database. It returns the zero value if no database is
+// configured or the lookup fails or times out.
+func (s *Server) lookupExternal(ctx context.Context, addr covey.Address) sqluser.Tried {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	found, err := s.cfg.Accounts.Try(ctx, "", addr)
+	if err != nil {
+		return sqluser.Tried{}
 	}
-	return s.cfg.Accounts.Reseal(ctx)
+	return found
 }

@@ -10,34 +10,32 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/maillog"
 )
 
-// Bounds on what is told of mail.
+// Limits of a trace query.
 const (
-	traceLimit = 1000 // entries, unless a limit is given
-	traceMost  = 10_000
-	traceTime  = 20 * time.Second // for all nodes to look
+	defaultTraceEntries = 1000 // entries
+	maxTraceEntries     = 10_000
+	traceTimeout        = 20 * time.Second // for all nodes to search their logs
 )
 
-// trace tells what became of mail, as all nodes have it on record.
-func (s *Server) trace(ctx context.Context, r admin.TraceRequest) (admin.TraceAnswer, error) {
-	if r.Limit < 0 || r.Limit > traceMost {
-		return admin.TraceAnswer{}, covey.Errorf(covey.Invalid, "limit %d: want at most %d", r.Limit, traceMost)
+// Trace searches the mail logs of all nodes and returns the matching entries in time order.
+func (s *Server) Trace(ctx context.Context, r admin.TraceRequest) (admin.TraceAnswer, error) {
+	if r.Limit < 0 || r.Limit > maxTraceEntries {
+		return admin.TraceAnswer{}, covey.Errorf(covey.Invalid, "limit %d is out of range: the maximum is %d", r.Limit, maxTraceEntries)
 	}
 	if r.Limit == 0 {
-		r.Limit = traceLimit
+		r.Limit = defaultTraceEntries
 	}
-	ctx, cancel := context.WithTimeout(ctx, traceTime)
+	ctx, cancel := context.WithTimeout(ctx, traceTimeout)
 	defer cancel()
 	q := maillog.Query{Name: r.Name, Also: s.leadingTo(r.Name), Since: r.Since, Until: r.Until, Limit: r.Limit}
-	all := s.askRecords(ctx, q)
-	if q.Deliveries = all.taken(); r.Name != "" && len(q.Deliveries) > 0 {
-		later := s.askRecords(ctx, q)
+	all := s.searchLogs(ctx, q)
+	if q.Deliveries = all.accepted(); r.Name != "" && len(q.Deliveries) > 0 {
+		later := s.searchLogs(ctx, q)
 		all.Entries = append(all.Entries, withoutOthers(later.Entries, all.Entries, append([]string{r.Name}, q.Also...))...)
 		all.More = all.More || later.More
 	}
@@ -48,17 +46,17 @@ func (s *Server) trace(ctx context.Context, r admin.TraceRequest) (admin.TraceAn
 	return all.TraceAnswer, nil
 }
 
-// mostAliases bounds the names under which mail for an address is looked for.
-const mostAliases = 1000
+// maxTraceAliases limits the aliases that a trace of an address also searches for.
+const maxTraceAliases = 1000
 
-// leadingTo returns the aliases by which mail comes to an address today.
+// leadingTo returns the aliases that currently deliver to an address.
 func (s *Server) leadingTo(name string) (names []string) {
 	to, err := covey.ParseAddress(strings.Trim(name, "<> "))
 	if err != nil || !s.cfg.Directory.Local(to.Domain) {
 		return nil
 	}
-	list, _ := s.cfg.Directory.LeadingTo(to) // what is not found is missed only
-	for _, a := range list[:min(len(list), mostAliases)] {
+	list, _ := s.cfg.Directory.LeadingTo(to) // on error, search without aliases
+	for _, a := range list[:min(len(list), maxTraceAliases)] {
 		if a.Local != "" {
 			names = append(names, a.String())
 		}
@@ -66,25 +64,25 @@ func (s *Server) leadingTo(name string) (names []string) {
 	return names
 }
 
-// records is an answer that is being put together.
-type records struct {
+// A traceResult collects the entries from all nodes.
+type traceResult struct {
 	admin.TraceAnswer
-	mu sync.Mutex // guards TraceAnswer while nodes are asked
+	mu sync.Mutex // guards TraceAnswer during the queries
 }
 
-// add takes in what a node has on record.
-func (r *records) add(id covey.NodeID, t traced) {
+// add adds one node's entries.
+func (r *traceResult) add(id covey.NodeID, t traceReply) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.More = r.More || t.More
 	for i := range t.Entries {
-		r.Entries = append(r.Entries, tracedBy(id, &t.Entries[i]))
+		r.Entries = append(r.Entries, describeEntry(id, &t.Entries[i]))
 	}
 }
 
-// taken returns the deliveries that may have gone on: to the queue of a shard, whose lines
-// have no names of recipients, or to other servers.
-func (r *records) taken() (ids []string) {
+// accepted returns the IDs of deliveries that may have later entries, either from a shard's queue
+// (whose entries do not name recipients) or from outbound attempts.
+func (r *traceResult) accepted() (ids []string) {
 	for _, e := range r.Entries {
 		if e.Transaction != "" && e.Delivery != "" && (e.Queued > 0 || e.Code < 300) {
 			ids = append(ids, e.Delivery)
@@ -94,13 +92,13 @@ func (r *records) taken() (ids []string) {
 	return slices.Compact(ids)
 }
 
-// withoutOthers returns the later entries without tries to send to others than the one
-// who was asked for, where one of the names is that of a recipient.
+// withoutOthers drops the outbound attempts from later if the trace is for a recipient of the
+// delivery, because those attempts concern its other recipients.
 func withoutOthers(later, first []admin.Traced, names []string) []admin.Traced {
 	for i, name := range names {
 		names[i] = maillog.Fold(name)
 	}
-	others := make(map[string]bool) // deliveries that have such a recipient
+	others := make(map[string]bool) // deliveries with a recipient in names
 	for _, e := range first {
 		if slices.ContainsFunc(e.To, func(r admin.TracedRecipient) bool { return slices.Contains(names, maillog.Fold(r.Address)) }) {
 			others[e.Delivery] = true
@@ -109,7 +107,7 @@ func withoutOthers(later, first []admin.Traced, names []string) []admin.Traced {
 	return slices.DeleteFunc(later, func(e admin.Traced) bool { return e.Event == "outbound" && others[e.Delivery] })
 }
 
-func tracedBy(id covey.NodeID, e *maillog.Entry) admin.Traced {
+func describeEntry(id covey.NodeID, e *maillog.Entry) admin.Traced {
 	to := make([]admin.TracedRecipient, len(e.To))
 	for i, r := range e.To {
 		to[i] = admin.TracedRecipient(r)
@@ -125,11 +123,11 @@ func tracedBy(id covey.NodeID, e *maillog.Entry) admin.Traced {
 	return t
 }
 
-// askRecords looks into the record of every node.
-func (s *Server) askRecords(ctx context.Context, q maillog.Query) *records {
-	all := &records{TraceAnswer: admin.TraceAnswer{Entries: []admin.Traced{}}}
-	all.Silent = s.askAll(func(id covey.NodeID) error {
-		t, err := s.askRecord(ctx, id, q)
+// searchLogs searches the mail log of every node.
+func (s *Server) searchLogs(ctx context.Context, q maillog.Query) *traceResult {
+	all := &traceResult{TraceAnswer: admin.TraceAnswer{Entries: []admin.Traced{}}}
+	all.Silent = s.queryAll(func(id covey.NodeID) error {
+		t, err := s.searchLog(ctx, id, q)
 		if err == nil {
 			all.add(id, t)
 		}
@@ -138,67 +136,31 @@ func (s *Server) askRecords(ctx context.Context, q maillog.Query) *records {
 	return all
 }
 
-// askAll asks each member of the cluster and this node, at the same time, and returns those
-// that did not answer.
-func (s *Server) askAll(ask func(covey.NodeID) error) []admin.SilentNode {
-	members := s.cfg.Directory.Nodes()
-	if !slices.ContainsFunc(members, func(m directory.Node) bool { return m.ID == s.cfg.Folder.ID }) {
-		members = append(members, directory.Node{ID: s.cfg.Folder.ID}) // what it knows is there all the same
-	}
-	silent := []admin.SilentNode{}
-	var mu sync.Mutex // guards silent
-	var asked sync.WaitGroup
-	for _, m := range members {
-		asked.Go(func() {
-			if err := ask(m.ID); err != nil {
-				mu.Lock()
-				defer mu.Unlock()
-				silent = append(silent, admin.SilentNode{Node: m.ID.String(), Version: m.Version, Reason: err.Error()})
-			}
-		})
-	}
-	asked.Wait()
-	return silent
-}
-
-// traced is what one node has on record.
-type traced struct {
+// A traceReply holds one node's matching entries.
+type traceReply struct {
 	Entries []maillog.Entry `json:"entries"`
 	More    bool            `json:"more"`
 }
 
-func (s *Server) askRecord(ctx context.Context, id covey.NodeID, q maillog.Query) (t traced, err error) {
+func (s *Server) searchLog(ctx context.Context, id covey.NodeID, q maillog.Query) (t traceReply, err error) {
 	if id == s.cfg.Folder.ID {
 		t.Entries, t.More, err = s.cfg.Record.Search(ctx, q)
 		return t, err
 	}
-	err = s.ask(ctx, id, cluster.MethodTrace, q, &t)
+	err = s.callJSON(ctx, id, cluster.MethodTrace, q, &t)
 	return t, err
 }
 
-// ask has another node answer a question; both are JSON.
-func (s *Server) ask(ctx context.Context, node covey.NodeID, method peer.Method, question, answer any) error {
-	req, err := json.Marshal(question)
-	if err != nil {
-		return err
-	}
-	b, err := s.cfg.Links.Call(ctx, node, method, req)
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(b, answer)
-}
-
-// serveTrace answers askRecord.
+// serveTrace handles the request that searchLog sends.
 func (s *Server) serveTrace(ctx context.Context, _ covey.NodeID, req []byte) ([]byte, error) {
 	var q maillog.Query
 	if err := json.Unmarshal(req, &q); err != nil {
-		return nil, covey.Errorf(covey.Invalid, "question about mail: %w", err)
+		return nil, covey.Errorf(covey.Invalid, "decode trace request: %w", err)
 	}
-	q.Limit = max(0, min(q.Limit, traceMost))
+	q.Limit = max(0, min(q.Limit, maxTraceEntries))
 	entries, more, err := s.cfg.Record.Search(ctx, q)
 	if err != nil {
 		return nil, err
 	}
-	return json.Marshal(traced{entries, more})
+	return json.Marshal(traceReply{entries, more})
 }

@@ -2,7 +2,6 @@ package control
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 
@@ -11,27 +10,8 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-func (s *Server) domainAdd(ctx context.Context, r admin.Name) (admin.Done, error) {
-	return admin.Done{}, s.cfg.Directory.AddDomain(ctx, r.Name)
-}
-
-func (s *Server) domainRemove(ctx context.Context, r admin.Name) (admin.Done, error) {
-	err := s.cfg.Directory.RemoveDomain(ctx, r.Name)
-	if errors.Is(err, covey.NotFound) {
-		err = noDomain(r.Name)
-	}
-	return admin.Done{}, err
-}
-
-func (s *Server) domainList(context.Context, admin.Empty) ([]admin.Domain, error) {
-	list := []admin.Domain{}
-	for _, d := range s.cfg.Directory.Domains() {
-		list = append(list, admin.Domain{Name: d.Name, Accounts: int(d.Accounts), Aliases: int(d.Aliases)})
-	}
-	return list, nil
-}
-
-func (s *Server) userAdd(ctx context.Context, r admin.UserRequest) (admin.User, error) {
+// AddUser creates an account, or converts one from the account database to a local account.
+func (s *Server) AddUser(ctx context.Context, r admin.UserRequest) (admin.User, error) {
 	addr, err := covey.ParseAddress(r.Address)
 	if err != nil {
 		return admin.User{}, err
@@ -54,10 +34,12 @@ func (s *Server) userAdd(ctx context.Context, r admin.UserRequest) (admin.User, 
 		}
 		a.Disabled = *r.Disabled
 	}
-	return s.user(ctx, a)
+	return s.describeUser(ctx, a)
 }
 
-func (s *Server) userSet(ctx context.Context, r admin.UserRequest) (admin.User, error) {
+// UpdateUser applies the fields that are set in r and returns the account. The changes are applied
+// one by one, so after an error some may have taken effect.
+func (s *Server) UpdateUser(ctx context.Context, r admin.UserRequest) (admin.User, error) {
 	addr, err := covey.ParseAddress(r.Address)
 	if err != nil {
 		return admin.User{}, err
@@ -84,8 +66,8 @@ func (s *Server) userSet(ctx context.Context, r admin.UserRequest) (admin.User, 
 			return admin.User{}, err
 		}
 		if r.Disabled != nil && *r.Disabled {
-			if err := s.endBrowsers(ctx, addr); err != nil { // they count again only once it is enabled
-				s.log.Warn("sessions of a disabled account are kept", "account", addr.String(), "err", err)
+			if err := s.endBrowserSessions(ctx, addr); err != nil { // not fatal: they are invalid while the account is disabled
+				s.log.Warn("could not delete the webmail sessions of a disabled account", "account", addr.String(), "err", err)
 			}
 		}
 	}
@@ -103,7 +85,7 @@ func (s *Server) userSet(ctx context.Context, r admin.UserRequest) (admin.User, 
 			return admin.User{}, err
 		}
 	}
-	return s.userShow(ctx, admin.Name{Name: r.Address})
+	return s.User(ctx, r.Address)
 }
 
 // setPassword also deletes the browser sessions that the change ends: they are tied to the
@@ -113,9 +95,9 @@ func (s *Server) setPassword(ctx context.Context, addr covey.Address, secret str
 	if err := s.cfg.Directory.SetPassword(ctx, addr, secret); err != nil || before.Hash == secret {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, sessionsTime)
+	ctx, cancel := context.WithTimeout(ctx, sessionsTimeout)
 	defer cancel()
-	if err := s.endBrowsers(ctx, addr); err != nil {
+	if err := s.endBrowserSessions(ctx, addr); err != nil {
 		s.log.Warn("could not delete ended browser sessions", "account", addr.String(), "err", err)
 	}
 	return nil
@@ -130,10 +112,10 @@ func (s *Server) keepSessionsEnded(ctx context.Context, addr covey.Address, r ad
 	if a, err := s.cfg.Directory.Lookup(ctx, addr); err != nil || !a.Disabled {
 		return nil // SetAccount reports the error
 	}
-	return s.endBrowsers(ctx, addr)
+	return s.endBrowserSessions(ctx, addr)
 }
 
-// dropAuthenticators removes what else than its password an account is logged in to by, as r says.
+// dropAuthenticators turns off two-factor authentication and removes app passwords, as r specifies.
 func (s *Server) dropAuthenticators(ctx context.Context, addr covey.Address, r admin.UserRequest) error {
 	a, err := s.cfg.Directory.Lookup(ctx, addr)
 	if err == nil && r.NoSecondFactor {
@@ -151,8 +133,9 @@ func (s *Server) dropAuthenticators(ctx context.Context, addr covey.Address, r a
 	return err
 }
 
-func (s *Server) userRemove(ctx context.Context, r admin.Name) (admin.Removed, error) {
-	addr, err := covey.ParseAddress(r.Name)
+// RemoveUser removes an account and its mail. If the shard is unreachable, Run deletes the mail later.
+func (s *Server) RemoveUser(ctx context.Context, name string) (admin.Removed, error) {
+	addr, err := covey.ParseAddress(name)
 	if err != nil {
 		return admin.Removed{}, err
 	}
@@ -161,22 +144,23 @@ func (s *Server) userRemove(ctx context.Context, r admin.Name) (admin.Removed, e
 		return admin.Removed{}, err
 	}
 	if err := s.drop(ctx, d); err != nil {
-		s.log.Warn("account removed; its mail goes when its shard can be reached", "address", r.Name, "err", err)
+		s.log.Warn("account removed; its mail will be deleted when its shard is reachable", "address", name, "err", err)
 	}
-	is := s.outside(ctx, addr) // an alias of that address has waited for this
-	return admin.Removed{Outside: is.There && len(is.Targets) == 0}, nil
+	external := s.lookupExternal(ctx, addr) // the database may also have an alias with this address
+	return admin.Removed{Outside: external.There && len(external.Targets) == 0}, nil
 }
 
-func (s *Server) userShow(ctx context.Context, r admin.Name) (admin.User, error) {
-	addr, err := covey.ParseAddress(r.Name)
+// User returns one account, including its profile and authenticators.
+func (s *Server) User(ctx context.Context, name string) (admin.User, error) {
+	addr, err := covey.ParseAddress(name)
 	if err != nil {
 		return admin.User{}, err
 	}
-	a, err := s.cfg.Directory.Credentials(ctx, addr) // which also finds who is known outside only
+	a, err := s.cfg.Directory.Credentials(ctx, addr) // also finds accounts that so far exist only in the account database
 	if err != nil {
 		return admin.User{}, err
 	}
-	u, err := s.user(ctx, a.Account)
+	u, err := s.describeUser(ctx, a.Account)
 	if err != nil {
 		return admin.User{}, err
 	}
@@ -198,7 +182,8 @@ func (s *Server) userShow(ctx context.Context, r admin.Name) (admin.User, error)
 	return u, err
 }
 
-func (s *Server) userList(ctx context.Context, p admin.Page) ([]admin.User, error) {
+// Users returns a page of accounts, sorted by address.
+func (s *Server) Users(ctx context.Context, p admin.Page) ([]admin.User, error) {
 	page, err := s.directoryPage(p)
 	if err != nil {
 		return nil, err
@@ -207,27 +192,71 @@ func (s *Server) userList(ctx context.Context, p admin.Page) ([]admin.User, erro
 	if err != nil {
 		return nil, err
 	}
-	return s.users(ctx, accounts)
+	return s.describeUsers(ctx, accounts)
 }
 
-// directoryPage reads a page whose names are addresses. A prefix with an @ names the domain
-// too, and one that is a domain of ours means that.
+// directoryPage converts a page request for addresses. A prefix that contains an @ also selects the
+// domain, and a prefix that is a local domain selects that domain.
 func (s *Server) directoryPage(p admin.Page) (directory.Page, error) {
-	const most = 1000
+	const pageSize = 1000
 	local, domain, _ := cutAddress(p.Prefix)
 	if domain == "" && s.cfg.Directory.Local(local) {
 		local, domain = "", local
 	}
-	page := directory.Page{Domain: domain, Prefix: local, Limit: most}
+	page := directory.Page{Domain: domain, Prefix: local, Limit: pageSize}
 	if p.Limit > 0 {
-		page.Limit = min(p.Limit, most)
+		page.Limit = min(p.Limit, pageSize)
 	}
 	if p.After != "" {
 		local, domain, ok := cutAddress(p.After)
 		if !ok {
-			return page, covey.Errorf(covey.Invalid, "page after %q: want an address", p.After)
+			return page, covey.Errorf(covey.Invalid, "invalid page cursor %q: expected an address", p.After)
 		}
 		page.After = covey.Address{Local: local, Domain: domain}
 	}
 	return page, nil
+}
+
+// describeUsers converts accounts to admin.Users. It queries other nodes for usage and host names
+// if necessary.
+func (s *Server) describeUsers(ctx context.Context, accounts []directory.Account) ([]admin.User, error) {
+	used, err := s.usages(ctx, accounts)
+	if err != nil {
+		return nil, err
+	}
+	names := s.names.all()
+	if slices.ContainsFunc(accounts, func(a directory.Account) bool {
+		leader, _ := s.cfg.Table.Known(a.Shard)
+		return leader != 0 && names[leader] == ""
+	}) {
+		names = s.hostnames(ctx)
+	}
+	list := make([]admin.User, len(accounts))
+	for i, a := range accounts {
+		leader, _ := s.cfg.Table.Known(a.Shard)
+		list[i] = admin.User{
+			Address: a.Address.String(), ID: a.ID, Shard: a.Shard, Quota: a.Quota, Disabled: a.Disabled, Created: a.Created,
+			Bytes: used[i].bytes, Messages: used[i].messages,
+			Nodes: nodeNames(s.cfg.Directory.Voters(a.Shard)), Leader: nodeName(leader), Host: names[leader],
+			Origin: originName(a.Origin),
+		}
+	}
+	return list, nil
+}
+
+// describeUser is describeUsers for one account.
+func (s *Server) describeUser(ctx context.Context, a directory.Account) (admin.User, error) {
+	list, err := s.describeUsers(ctx, []directory.Account{a})
+	if err != nil {
+		return admin.User{}, err
+	}
+	return list[0], nil
+}
+
+// originName returns the origin of an account or alias, or "" if it was created in Covey.
+func originName(o directory.Origin) string {
+	if o == directory.FromCovey {
+		return ""
+	}
+	return o.String()
 }

@@ -13,21 +13,20 @@ import (
 	"github.com/covey-mail/covey/node/cluster"
 )
 
-// hostnames are what the nodes call themselves, for operators. What was heard of a
-// node stays known while it is away, also to nodes that start meanwhile: Names and
-// Remember are for a file.
+// hostnames caches the nodes' host names for display. A name stays cached while its node is down.
+// Names and Remember let the cache be saved across restarts.
 type hostnames struct {
-	mu sync.Mutex // guards of
-	of map[covey.NodeID]string
+	mu     sync.Mutex // guards byNode
+	byNode map[covey.NodeID]string
 }
 
-// A Named is a node and what it calls itself.
+// A Named is a node and its host name.
 type Named struct {
 	Node covey.NodeID `json:"node"`
 	Name string       `json:"name"`
 }
 
-// Names returns the members whose names are known, in the order of their ids.
+// Names returns the members whose host names are known, ordered by ID.
 func (s *Server) Names(ctx context.Context) (list []Named) {
 	names := s.hostnames(ctx)
 	for _, m := range s.cfg.Directory.Nodes() {
@@ -39,38 +38,38 @@ func (s *Server) Names(ctx context.Context) (list []Named) {
 	return list
 }
 
-// Remember takes in what Names returned before this start.
+// Remember restores the names that Names returned before a restart.
 func (s *Server) Remember(list []Named) {
 	for _, n := range list {
 		s.names.set(n.Node, n.Name)
 	}
 }
 
-// maxHostname bounds what a node says of itself, in octets.
+// maxHostname limits the length of a name reported by another node, in bytes.
 const maxHostname = covey.MaxDomain
 
-// serveHostname answers with [node] hostname.
+// serveHostname returns this node's host name to another node.
 func (s *Server) serveHostname(context.Context, covey.NodeID, []byte) ([]byte, error) {
 	return []byte(s.cfg.Hostname), nil
 }
 
-// hostnames asks the members that are there for their names, and returns those of
-// all that ever answered. A program of an earlier version does not answer.
+// hostnames queries the live members for their host names and returns all cached names. Older
+// versions do not support the request.
 func (s *Server) hostnames(ctx context.Context) map[covey.NodeID]string {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	var asked sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, m := range s.cfg.Directory.Nodes() {
 		if m.ID == s.cfg.Folder.ID || s.cfg.Links.KnownDead(m.ID) {
 			continue
 		}
-		asked.Go(func() {
+		wg.Go(func() {
 			if b, err := s.cfg.Links.Call(ctx, m.ID, cluster.MethodHostname); err == nil && len(b) <= maxHostname {
 				s.names.set(m.ID, string(b))
 			}
 		})
 	}
-	asked.Wait()
+	wg.Wait()
 	s.names.set(s.cfg.Folder.ID, s.cfg.Hostname)
 	return s.names.all()
 }
@@ -78,49 +77,49 @@ func (s *Server) hostnames(ctx context.Context) map[covey.NodeID]string {
 func (h *hostnames) set(id covey.NodeID, name string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.of == nil {
-		h.of = make(map[covey.NodeID]string)
+	if h.byNode == nil {
+		h.byNode = make(map[covey.NodeID]string)
 	}
-	h.of[id] = name
+	h.byNode[id] = name
 }
 
 func (h *hostnames) all() map[covey.NodeID]string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return maps.Clone(h.of)
+	return maps.Clone(h.byNode)
 }
 
-// member returns the member of the cluster that an operator names: by its id, the
-// beginning of that, its host name, or the first part of that.
+// member finds a cluster member by its ID, an ID prefix, its host name or the first label of its
+// host name.
 func (s *Server) member(ctx context.Context, name string) (directory.Node, error) {
-	var meant []directory.Node
+	var matches []directory.Node
 	if id, err := covey.ParseNodeID(name); err == nil {
 		if m, ok := s.cfg.Directory.Node(id); ok && m.State != directory.Removed {
-			meant = append(meant, m)
+			matches = append(matches, m)
 		}
 	} else if name != "" {
 		names := s.hostnames(ctx)
 		for _, m := range s.cfg.Directory.Nodes() {
-			if called(m.ID, names[m.ID], name) {
-				meant = append(meant, m)
+			if matchesNode(m.ID, names[m.ID], name) {
+				matches = append(matches, m)
 			}
 		}
 	}
-	switch len(meant) {
+	switch len(matches) {
 	case 0:
-		return directory.Node{}, covey.Errorf(covey.NotFound, "there is no node %s in the cluster: see `covey node list`", name)
+		return directory.Node{}, covey.Errorf(covey.NotFound, "unknown node %s: see `covey node list`", name)
 	case 1:
-		return meant[0], nil
+		return matches[0], nil
 	}
 	var ids []string
-	for _, m := range meant {
+	for _, m := range matches {
 		ids = append(ids, m.ID.String())
 	}
-	return directory.Node{}, covey.Errorf(covey.Invalid, "%s may be any of the nodes %s: give more of the id", name, strings.Join(ids, ", "))
+	return directory.Node{}, covey.Errorf(covey.Invalid, "%s matches several nodes (%s): use a longer ID prefix", name, strings.Join(ids, ", "))
 }
 
-// called reports whether an operator who says name may mean a node.
-func called(id covey.NodeID, hostname, name string) bool {
+// matchesNode reports whether name refers to the node with this ID and host name.
+func matchesNode(id covey.NodeID, hostname, name string) bool {
 	first, _, _ := strings.Cut(hostname, ".")
 	return strings.HasPrefix(id.String(), strings.ToLower(name)) || strings.EqualFold(name, hostname) || strings.EqualFold(name, first)
 }

@@ -12,19 +12,19 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// dropEvery is how often removed accounts are looked for.
-const dropEvery = 5 * time.Second
+// dropInterval is how often Run looks for removed accounts.
+const dropInterval = 5 * time.Second
 
-// Run deletes the mail of removed accounts. An account is removed in the
-// directory first; the shard's part is done here, and again after a crash, until
-// the directory knows that it is done.
+// Run deletes the mail of removed accounts until ctx is canceled. An account is first removed from
+// the directory. Its mail is deleted afterwards, and the deletion is retried, even after a crash,
+// until the directory records it as complete.
 func (s *Server) Run(ctx context.Context) {
-	tick := time.NewTicker(dropEvery)
+	tick := time.NewTicker(dropInterval)
 	defer tick.Stop()
 	for {
 		if leader, _ := s.cfg.Table.Known(covey.DirectoryShard); leader == s.cfg.Folder.ID { // one node is enough
 			if err := s.dropOnce(ctx); err != nil && ctx.Err() == nil {
-				s.log.Warn("mail of removed accounts is still there; trying again", "err", err)
+				s.log.Warn("cannot delete the mail of removed accounts; will retry", "err", err)
 			}
 		}
 		select {
@@ -36,8 +36,8 @@ func (s *Server) Run(ctx context.Context) {
 }
 
 func (s *Server) dropOnce(ctx context.Context) error {
-	const atOnce = 100
-	drops, err := s.cfg.Directory.Drops(atOnce)
+	const batch = 100
+	drops, err := s.cfg.Directory.Drops(batch)
 	if err != nil {
 		return err
 	}
@@ -56,8 +56,9 @@ func (s *Server) drop(ctx context.Context, d directory.Drop) error {
 	return s.cfg.Directory.Dropped(ctx, d.Account)
 }
 
-// dropMail removes what a removed account holds, a part at a time, so that the others
-// of its shard go on meanwhile. That needs a replica of the shard; its leader has one.
+// dropMail deletes a removed account's mail in batches, so that the other accounts in the shard are
+// not blocked. This requires a replica of the shard, so it is forwarded to the leader if this node
+// has none.
 func (s *Server) dropMail(ctx context.Context, d directory.Drop) error {
 	if _, here := s.cfg.Replicas.Reader(d.Shard); here {
 		return s.cfg.Mailboxes.Account(d.Account, d.Shard, 0).Drop(ctx)
@@ -69,24 +70,24 @@ func (s *Server) dropMail(ctx context.Context, d directory.Drop) error {
 	req := wire.AppendUint(wire.AppendUint(nil, uint64(d.Shard)), uint64(d.Account))
 	_, err = s.cfg.Links.Call(ctx, leader, cluster.MethodDrop, req)
 	if errors.Is(err, covey.Unavailable) {
-		// Not handled: a node of an earlier program has one command for all.
+		// An older leader does not support the request. Delete everything with one command.
 		_, err = s.cfg.Shards.Propose(ctx, d.Shard, storage.DropAccount{Account: d.Account})
 	}
 	return err
 }
 
-// serveDrop does dropMail for a node without a replica of the shard.
+// serveDrop handles the request that dropMail forwards.
 func (s *Server) serveDrop(ctx context.Context, _ covey.NodeID, req []byte) ([]byte, error) {
 	r := wire.NewReader(req)
 	shard, account := r.Uint(), covey.AccountID(r.Uint())
 	if shard != uint64(covey.ShardID(shard)) {
-		r.Fail("number of a shard")
+		r.Fail("shard number")
 	}
 	if err := r.End(); err != nil {
 		return nil, err
 	}
 	if err := s.cfg.Mailboxes.Account(account, covey.ShardID(shard), 0).Drop(ctx); err != nil {
-		return nil, covey.Errorf(covey.Unknown, "drop account %d: %w", account, err) // of any other kind it would not have been handled
+		return nil, covey.Errorf(covey.Unknown, "drop account %d: %w", account, err) // Unavailable would mean "not supported" to the caller
 	}
 	return nil, nil
 }

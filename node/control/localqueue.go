@@ -1,0 +1,160 @@
+package control
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"sync"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/delivery"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/wire"
+	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/cluster"
+)
+
+// Limits of a queue listing. maxQueueBytes is well below the size limit of a frame between nodes.
+const (
+	defaultQueued      = 1000 // deliveries
+	maxQueued          = 10_000
+	maxRecipientsShown = 100 // per delivery
+	maxQueueBytes      = 4 << 20
+	maxErrorText       = 500 // bytes of an error message
+)
+
+// LocalQueue returns the local deliveries that are waiting for an unavailable shard, from the
+// queues of all shards.
+func (s *Server) LocalQueue(ctx context.Context, r admin.QueueRequest) (admin.QueueAnswer, error) {
+	if r.Limit < 0 || r.Limit > maxQueued {
+		return admin.QueueAnswer{}, covey.Errorf(covey.Invalid, "limit %d is out of range: the maximum is %d", r.Limit, maxQueued)
+	}
+	if r.Limit == 0 {
+		r.Limit = defaultQueued
+	}
+	all := admin.QueueAnswer{Deliveries: []admin.Queued{}, Silent: []covey.ShardID{}}
+	reported := make(map[covey.ShardID]bool)
+	for _, report := range append([]queueReport{s.queuesHere(r.Limit)}, s.fetchQueues(ctx, r.Limit)...) {
+		all.Deliveries = append(all.Deliveries, slices.DeleteFunc(report.Deliveries, func(q admin.Queued) bool { return reported[q.Shard] })...)
+		for _, t := range report.Totals {
+			if !reported[t.Shard] { // two nodes may report a shard while leadership moves
+				all.Total += t.Deliveries
+			}
+			reported[t.Shard] = true
+		}
+	}
+	for id := covey.ShardID(1); id <= covey.ShardID(s.cfg.Folder.Self.Shards); id++ {
+		if !reported[id] {
+			all.Silent = append(all.Silent, id)
+		}
+	}
+	all.Deliveries = oldest(all.Deliveries, r.Limit)
+	return all, nil
+}
+
+// oldest returns up to limit deliveries, oldest first.
+func oldest(list []admin.Queued, limit int) []admin.Queued {
+	slices.SortStableFunc(list, func(a, b admin.Queued) int { return a.Since.Compare(b.Since) })
+	return list[:min(len(list), limit)]
+}
+
+// A queueReport describes the queues of the shards that one node leads.
+type queueReport struct {
+	Totals     []queueTotal   `json:"totals"`     // one per shard
+	Deliveries []admin.Queued `json:"deliveries"` // the oldest deliveries
+}
+
+type queueTotal struct {
+	Shard      covey.ShardID `json:"shard"`
+	Deliveries int           `json:"deliveries"`
+}
+
+// queuesHere reports on the queues of the shards that this node leads.
+func (s *Server) queuesHere(limit int) (all queueReport) {
+	q := s.cfg.Queue
+	if q == nil {
+		return all
+	}
+	for id := covey.ShardID(1); id <= covey.ShardID(s.cfg.Folder.Self.Shards); id++ {
+		st, here := s.cfg.Replicas.Get(id)
+		waiting, err := q.List(id, limit)
+		if !here || err != nil {
+			continue // another node reports this shard
+		}
+		total, _, err := st.QueueLength()
+		if err != nil {
+			continue
+		}
+		all.Totals = append(all.Totals, queueTotal{id, total})
+		for i := range waiting {
+			all.Deliveries = append(all.Deliveries, describeQueued(id, &waiting[i]))
+		}
+	}
+	all.Deliveries = oldest(all.Deliveries, limit)
+	size := 0
+	for i := range all.Deliveries {
+		if size += queuedSize(&all.Deliveries[i]); size > maxQueueBytes {
+			all.Deliveries = all.Deliveries[:i]
+			break
+		}
+	}
+	return all
+}
+
+// queuedSize estimates the size of a delivery in a response, in bytes.
+func queuedSize(q *admin.Queued) int {
+	n := 400 + len(q.Sender) + len(q.Error)
+	for _, r := range q.Recipients {
+		n += 40 + len(r.Address)
+	}
+	return n
+}
+
+func describeQueued(id covey.ShardID, w *delivery.Waiting) admin.Queued {
+	q := admin.Queued{
+		Shard: id, Delivery: w.ID.String(), Sender: w.Sender, Since: w.Time, Left: len(w.Rest), Recipients: []admin.QueuedRecipient{}, Tries: w.Tries,
+	}
+	for _, r := range w.Rest[:min(len(w.Rest), maxRecipientsShown)] {
+		q.Recipients = append(q.Recipients, admin.QueuedRecipient{Address: r.Address, Shard: r.Shard})
+	}
+	if w.Err != nil {
+		text := w.Err.Error()
+		q.Error, q.Next = text[:min(len(text), maxErrorText)], &w.Next
+	}
+	return q
+}
+
+// fetchQueues queries every other node for the queues of the shards that it leads.
+func (s *Server) fetchQueues(ctx context.Context, limit int) (all []queueReport) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	var mu sync.Mutex // guards all
+	var wg sync.WaitGroup
+	for _, m := range s.cfg.Directory.Nodes() {
+		if m.ID == s.cfg.Folder.ID || m.Level < directory.LevelQueues {
+			continue
+		}
+		wg.Go(func() {
+			b, err := s.cfg.Links.Call(ctx, m.ID, cluster.MethodQueue, wire.AppendUint(nil, uint64(limit)))
+			var report queueReport
+			if err != nil || json.Unmarshal(b, &report) != nil {
+				return // its shards are listed as Silent
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			all = append(all, report)
+		})
+	}
+	wg.Wait()
+	return all
+}
+
+// serveQueue handles the request that fetchQueues sends.
+func (s *Server) serveQueue(_ context.Context, _ covey.NodeID, req []byte) ([]byte, error) {
+	r := wire.NewReader(req)
+	limit := r.Uint()
+	if err := r.End(); err != nil {
+		return nil, err
+	}
+	return json.Marshal(s.queuesHere(int(min(limit, maxQueued))))
+}

@@ -1,0 +1,189 @@
+package control
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/logon/history"
+	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/cluster"
+	"github.com/covey-mail/covey/storage"
+)
+
+// Limits of a login history query.
+const (
+	defaultSessions = 100 // per list
+	maxSessions     = 10_000
+	sessionsTimeout = 5 * time.Second // for all nodes to respond
+)
+
+// A sessionsQuery requests an account's logins from another node, which responds with a
+// history.Logons.
+type sessionsQuery struct {
+	Account covey.AccountID `json:"account"`
+	Limit   int             `json:"limit"`
+}
+
+// Sessions returns an account's open sessions, past logins and failed logins from all nodes.
+func (s *Server) Sessions(ctx context.Context, r admin.SessionsRequest) (admin.Sessions, error) {
+	if r.Limit < 0 || r.Limit > maxSessions {
+		return admin.Sessions{}, covey.Errorf(covey.Invalid, "limit %d is out of range: the maximum is %d", r.Limit, maxSessions)
+	}
+	limit := cmp.Or(r.Limit, defaultSessions)
+	addr, err := covey.ParseAddress(r.Address)
+	if err != nil {
+		return admin.Sessions{}, err
+	}
+	a, err := s.cfg.Directory.Lookup(ctx, addr)
+	if err != nil {
+		return admin.Sessions{}, s.explainNoAccount(addr, err)
+	}
+	names := s.hostnames(ctx)
+	all := admin.Sessions{Address: a.Address.String(), Open: []admin.Logon{}, Past: []admin.Logon{}, Failed: []admin.Logon{}}
+	nodes, silent := s.Logons(ctx, a.ID, limit)
+	all.Silent = silent
+	for id, logins := range nodes {
+		all.More = all.More || logins.More
+		for to, list := range map[*[]admin.Logon][]history.Logon{&all.Open: logins.Open, &all.Past: logins.Past, &all.Failed: logins.Failed} {
+			for i := range list {
+				*to = append(*to, describeLogin(id, names[id], &list[i]))
+			}
+		}
+	}
+	for _, list := range []*[]admin.Logon{&all.Open, &all.Past, &all.Failed} {
+		slices.SortFunc(*list, func(a, b admin.Logon) int { return cmp.Or(b.Last.Compare(a.Last), b.First.Compare(a.First)) })
+		if len(*list) > limit {
+			*list, all.More = (*list)[:limit], true
+		}
+	}
+	return all, nil
+}
+
+// Logons returns each node's login history for an account, with at most limit entries per list, and
+// the nodes that did not respond.
+func (s *Server) Logons(ctx context.Context, id covey.AccountID, limit int) (map[covey.NodeID]history.Logons, []admin.SilentNode) {
+	ctx, cancel := context.WithTimeout(ctx, sessionsTimeout)
+	defer cancel()
+	var mu sync.Mutex // guards all
+	all := make(map[covey.NodeID]history.Logons)
+	silent := s.queryAll(func(node covey.NodeID) error {
+		logins, err := s.fetchSessions(ctx, node, sessionsQuery{Account: id, Limit: limit})
+		if err != nil {
+			return err
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		all[node] = logins
+		return nil
+	})
+	return all, silent
+}
+
+// A sessionRef identifies a session on the node that authenticated it.
+type sessionRef struct {
+	Account covey.AccountID `json:"account"`
+	Session uint64          `json:"session"`
+}
+
+// EndSession ends one session of an account, identified by its node and the ID in history.Logon. It
+// returns a NotFound error if the session has already ended.
+func (s *Server) EndSession(ctx context.Context, node covey.NodeID, id covey.AccountID, session uint64) error {
+	if node == s.cfg.Folder.ID {
+		return s.cfg.Logon.EndSession(id, session)
+	}
+	ctx, cancel := context.WithTimeout(ctx, sessionsTimeout)
+	defer cancel()
+	return s.callJSON(ctx, node, cluster.MethodEndSession, sessionRef{id, session}, new(admin.Done))
+}
+
+// serveEndSession handles the request that EndSession sends.
+func (s *Server) serveEndSession(_ context.Context, _ covey.NodeID, req []byte) ([]byte, error) {
+	var ref sessionRef
+	if err := json.Unmarshal(req, &ref); err != nil {
+		return nil, covey.Errorf(covey.Invalid, "decode end-session request: %w", err)
+	}
+	if err := s.cfg.Logon.EndSession(ref.Account, ref.Session); err != nil {
+		return nil, err
+	}
+	return json.Marshal(admin.Done{})
+}
+
+// Logout ends all sessions of an account on all nodes.
+func (s *Server) Logout(ctx context.Context, name string) error {
+	addr, err := covey.ParseAddress(name)
+	if err != nil {
+		return err
+	}
+	if err := s.cfg.Directory.EndLogons(ctx, addr); err != nil {
+		return s.explainNoAccount(addr, err)
+	}
+	return s.endBrowserSessions(ctx, addr)
+}
+
+// endBrowserSessions deletes an account's webmail sessions. They are stored in its shard, so unlike
+// other sessions they survive a node restart.
+func (s *Server) endBrowserSessions(ctx context.Context, addr covey.Address) error {
+	if s.cfg.Directory.Level() < directory.LevelRecords {
+		return nil // this cluster level has no stored sessions
+	}
+	a, err := s.cfg.Directory.Lookup(ctx, addr)
+	if err != nil {
+		return err
+	}
+	all := storage.RecordChange{Op: storage.DropRecords, Kind: storage.SessionRecord}
+	if err := s.cfg.Mailboxes.Account(a.ID, a.Shard, 0).PutRecords(ctx, all); err != nil {
+		return fmt.Errorf("webmail sessions could not be ended, try again: %w", err)
+	}
+	return nil
+}
+
+// explainNoAccount improves a NotFound error if addr is an alias.
+func (s *Server) explainNoAccount(addr covey.Address, err error) error {
+	if !errors.Is(err, covey.NotFound) {
+		return err
+	}
+	if _, aliasErr := s.cfg.Directory.Alias(addr); aliasErr == nil {
+		return covey.Errorf(covey.NotFound, "%s is an alias and has no sessions: see `covey user show %s`", addr, addr)
+	}
+	return err
+}
+
+func describeLogin(id covey.NodeID, host string, l *history.Logon) admin.Logon {
+	login := admin.Logon{
+		Protocol: l.Protocol, TLS: l.TLS, First: l.First, Last: l.Last, Times: l.Times, Node: id.String(), Host: host, Reason: l.Reason,
+		AppPassword: l.AppPassword,
+	}
+	if l.Remote.IsValid() {
+		login.Remote = l.Remote.String()
+	}
+	return login
+}
+
+func (s *Server) fetchSessions(ctx context.Context, id covey.NodeID, q sessionsQuery) (logins history.Logons, err error) {
+	if id == s.cfg.Folder.ID {
+		return s.cfg.History.Of(q.Account, q.Limit)
+	}
+	err = s.callJSON(ctx, id, cluster.MethodSessions, q, &logins)
+	return logins, err
+}
+
+// serveSessions handles the request that fetchSessions sends.
+func (s *Server) serveSessions(_ context.Context, _ covey.NodeID, req []byte) ([]byte, error) {
+	var q sessionsQuery
+	if err := json.Unmarshal(req, &q); err != nil {
+		return nil, covey.Errorf(covey.Invalid, "decode login history request: %w", err)
+	}
+	logins, err := s.cfg.History.Of(q.Account, max(0, min(q.Limit, maxSessions)))
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(logins)
+}

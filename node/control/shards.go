@@ -1,0 +1,163 @@
+package control
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/cluster"
+	"github.com/covey-mail/covey/storage"
+)
+
+// shardsHere describes this node's Raft groups.
+func (s *Server) shardsHere() []admin.Shard {
+	shards := []admin.Shard{}
+	differing := s.cfg.Member.Differing()
+	for _, g := range s.cfg.Host.Status() {
+		sh := admin.Shard{ID: g.Group, Term: g.Term, Applied: g.Applied, Commit: g.Committed, Leader: nodeName(g.Leader)}
+		if g.Fault != nil {
+			sh.Stopped = g.Fault.Error()
+		}
+		if len(g.Waiting) > 0 {
+			sh.Waiting = nodeNames(g.Waiting)
+		}
+		if s.cfg.Member.Restoring(g) {
+			sh.Restoring = []string{s.cfg.Folder.ID.String()}
+		}
+		for _, p := range differing[g.Group].Replicas {
+			if p.Differs {
+				sh.Differ = append(sh.Differ, p.Node.String())
+			}
+		}
+		if st, ok := s.cfg.Replicas.Get(g.Group); ok {
+			live, err := st.Live()
+			if err != nil && sh.Stopped == "" { // report the other fields anyway
+				sh.Stopped = err.Error()
+			}
+			for _, bytes := range live {
+				sh.LiveData += bytes.Bytes
+			}
+			if waiting, oldest, err := st.QueueLength(); err == nil && waiting > 0 {
+				sh.Queued, sh.Oldest = waiting, &oldest
+			}
+			if messages, _, _, err := st.OutgoingLength(); err == nil && messages > 0 {
+				sh.Outgoing, sh.OldestOutgoing = messages, oldestDue(st, time.Now())
+			}
+		}
+		for _, v := range g.Voters {
+			sh.Replicas = append(sh.Replicas, admin.Replica{Node: v.String()})
+		}
+		for _, l := range g.Learners {
+			sh.Replicas = append(sh.Replicas, admin.Replica{Node: l.String(), Learner: true})
+		}
+		for _, f := range g.Followers {
+			i := slices.IndexFunc(sh.Replicas, func(r admin.Replica) bool { return r.Node == f.Node.String() })
+			if i >= 0 {
+				r := &sh.Replicas[i]
+				r.Lag, r.Silent, r.Copying = g.Committed-min(f.Match, g.Committed), !f.Active, f.Snapshot
+			}
+		}
+		for i := range sh.Replicas {
+			id, _ := covey.ParseNodeID(sh.Replicas[i].Node) // formatted above, so it parses
+			if since, behind := s.cfg.Member.Behind(g.Group, id); behind {
+				sh.Replicas[i].Behind = &since
+			}
+		}
+		shards = append(shards, sh)
+	}
+	return shards
+}
+
+// allShards describes every shard from its leader's point of view, or from another replica's if the
+// leader does not respond.
+func (s *Server) allShards(ctx context.Context) []admin.Shard {
+	reports := s.fetchShards(ctx)
+	reports[s.cfg.Folder.ID] = s.shardsHere()
+	views := make(map[covey.ShardID]map[covey.NodeID]admin.Shard)
+	for from, list := range reports {
+		for _, sh := range list {
+			if views[sh.ID] == nil {
+				views[sh.ID] = make(map[covey.NodeID]admin.Shard)
+			}
+			views[sh.ID][from] = sh
+		}
+	}
+	shards := []admin.Shard{}
+	for id := covey.ShardID(0); id <= covey.ShardID(s.cfg.Folder.Self.Shards); id++ {
+		sh, from := bestView(views[id], s.cfg.Folder.ID)
+		if from == 0 {
+			leader, term := s.cfg.Table.Known(id)
+			sh = admin.Shard{ID: id, Leader: nodeName(leader), Term: term}
+		}
+		if leader, err := covey.ParseNodeID(sh.Leader); err == nil && reports[leader] == nil && !s.cfg.Links.Connected(leader) && !s.cfg.Links.OthersReach(leader) {
+			sh.Leader = "" // unreachable; its followers have not noticed yet, or cannot elect another
+		}
+		sh.Unverified = sh.Leader != "" && sh.Leader != nodeName(from)
+		addReplicaStates(&sh, views[id])
+		sh.Wanted = nodeNames(s.cfg.Directory.Voters(id))
+		shards = append(shards, sh)
+	}
+	return shards
+}
+
+// bestView picks the view of the leader with the highest term, or else this node's, or else any.
+// from is 0 if there is none.
+func bestView(views map[covey.NodeID]admin.Shard, self covey.NodeID) (best admin.Shard, from covey.NodeID) {
+	for node, sh := range views {
+		leads, bestLeads := sh.Leader == node.String(), from != 0 && best.Leader == from.String()
+		if from == 0 || leads && (!bestLeads || sh.Term > best.Term) || !bestLeads && node == self {
+			best, from = sh, node
+		}
+	}
+	return best, from
+}
+
+// fetchShards queries every other node for its replicas.
+func (s *Server) fetchShards(ctx context.Context) map[covey.NodeID][]admin.Shard {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	all := make(map[covey.NodeID][]admin.Shard)
+	for _, m := range s.cfg.Directory.Nodes() {
+		if m.ID == s.cfg.Folder.ID {
+			continue
+		}
+		wg.Go(func() {
+			b, err := s.cfg.Links.Call(ctx, m.ID, cluster.MethodShards)
+			var list []admin.Shard
+			if err != nil || json.Unmarshal(b, &list) != nil {
+				return // rely on the other nodes' views
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			all[m.ID] = list
+		})
+	}
+	wg.Wait()
+	return all
+}
+
+func (s *Server) serveShards(context.Context, covey.NodeID, []byte) ([]byte, error) {
+	return json.Marshal(s.shardsHere())
+}
+
+// oldestDue returns when the first message that is due began to wait. It returns nil if all
+// messages at the head of the queue are scheduled for later.
+func oldestDue(from storage.OutgoingReader, now time.Time) *time.Time {
+	list, _ := from.OutgoingAfter(0, outgoingBatch) // other queries report the error
+	for i := range list {
+		since := list[i].Time
+		if list[i].NotBefore.After(since) {
+			since = list[i].NotBefore
+		}
+		if !since.After(now) {
+			return &since
+		}
+	}
+	return nil
+}

@@ -12,20 +12,20 @@ const (
 	MaxDomain    = 255
 )
 
-// An Address is a mailbox address, local part and domain, unquoted. The local
-// part is kept as the peer wrote it; Key folds it for look-up.
+// An Address is a mailbox address: an unquoted local part and a domain. The local part keeps its
+// original case; Key folds it for lookups.
 type Address struct {
 	Local  string
 	Domain string // lower case; a name or an address literal in brackets
 }
 
-// ParseAddress parses local@domain as typed by people and configuration: a
-// dot-atom or quoted local part (RFC 5321 section 4.1.2, RFC 6531 for UTF-8) and
-// a domain. Source routes, comments and angle brackets are refused.
+// ParseAddress parses local@domain as it appears in user input and configuration: a dot-atom or
+// quoted local part (RFC 5321 section 4.1.2, RFC 6531 for UTF-8) and a domain. It rejects source
+// routes, comments and angle brackets.
 func ParseAddress(s string) (Address, error) {
 	at := strings.LastIndexByte(s, '@')
 	if at < 1 || len(s) > MaxLocalPart+MaxDomain+3 {
-		return Address{}, Errorf(Invalid, "address %q: want local@domain", clip(s))
+		return Address{}, Errorf(Invalid, "address %q: expected local@domain", truncate(s))
 	}
 	local, err := parseLocal(s[:at])
 	if err != nil {
@@ -38,9 +38,9 @@ func ParseAddress(s string) (Address, error) {
 	return Address{Local: local, Domain: domain}, nil
 }
 
-// ParseSender parses the address of a sender elsewhere like ParseAddress, but takes
-// what mail programs use beyond RFC 5321: local parts of any length, as mailing lists
-// and forwarders make them (VERP, SRS), and dots anywhere in them.
+// ParseSender is like ParseAddress but more lenient, for the addresses of external senders. Beyond
+// RFC 5321, it accepts dots anywhere in the local part, and local parts of any length, which
+// mailing lists and forwarders generate (VERP, SRS).
 func ParseSender(s string) (Address, error) {
 	at := strings.LastIndexByte(s, '@')
 	if at < 1 || strings.HasPrefix(s, `"`) || !isAtoms(s[:at]) {
@@ -53,31 +53,30 @@ func ParseSender(s string) (Address, error) {
 	return Address{Local: s[:at], Domain: domain}, nil
 }
 
-// ParseDomain folds a domain name to lower case and checks its form: letters,
-// digits, hyphens, underscores and UTF-8 in labels of 1 to 63 octets, or an
-// address literal.
+// ParseDomain validates a domain name and folds it to lower case. It accepts an address literal, or
+// labels of 1 to 63 bytes that consist of letters, digits, hyphens, underscores and UTF-8.
 func ParseDomain(s string) (string, error) {
 	if strings.HasPrefix(s, "[") {
 		return parseLiteral(s)
 	}
 	if s == "" || len(s) > MaxDomain || !utf8.ValidString(s) {
-		return "", Errorf(Invalid, "domain %q: want 1 to %d octets", clip(s), MaxDomain)
+		return "", Errorf(Invalid, "domain %q: must be 1 to %d bytes long", truncate(s), MaxDomain)
 	}
 	for label := range strings.SplitSeq(s, ".") {
 		if label == "" || len(label) > 63 || label[0] == '-' || label[len(label)-1] == '-' {
-			return "", Errorf(Invalid, "domain %q: bad label %q", clip(s), clip(label))
+			return "", Errorf(Invalid, "domain %q: bad label %q", truncate(s), truncate(label))
 		}
 		for i := 0; i < len(label); i++ {
 			if c := label[i]; c < utf8.RuneSelf && !isAlnum(c) && c != '-' && c != '_' {
-				return "", Errorf(Invalid, "domain %q: bad character %q", clip(s), c)
+				return "", Errorf(Invalid, "domain %q: bad character %q", truncate(s), c)
 			}
 		}
 	}
 	return strings.ToLower(s), nil
 }
 
-// parseLiteral checks an address literal (RFC 5321 section 4.1.3). A zone, which
-// may be any text, is no part of one.
+// parseLiteral validates an address literal (RFC 5321 section 4.1.3). It rejects an IPv6 zone,
+// which could contain arbitrary text.
 func parseLiteral(s string) (string, error) {
 	inner, ok := strings.CutSuffix(s[1:], "]")
 	ip := inner
@@ -85,15 +84,15 @@ func parseLiteral(s string) (string, error) {
 		ip = ip[5:]
 	}
 	if a, err := netip.ParseAddr(ip); !ok || err != nil || a.Zone() != "" {
-		return "", Errorf(Invalid, "domain %q: bad address literal", clip(s))
+		return "", Errorf(Invalid, "domain %q: bad address literal", truncate(s))
 	}
 	return strings.ToLower(s), nil
 }
 
 // parseLocal unquotes and checks a local part.
 func parseLocal(s string) (string, error) {
-	bad := func() error { // built only when needed: this is on the path of every message
-		return Errorf(Invalid, "local part %q is not a dot-atom or quoted string of at most %d octets", clip(s), MaxLocalPart)
+	bad := func() error { // built lazily: this runs for every message
+		return Errorf(Invalid, "local part %q is not a dot-atom or quoted string of at most %d bytes", truncate(s), MaxLocalPart)
 	}
 	if strings.HasPrefix(s, `"`) {
 		var ok bool
@@ -113,7 +112,7 @@ func isDotAtom(s string) bool {
 	return s != "" && s[0] != '.' && s[len(s)-1] != '.' && !strings.Contains(s, "..") && isAtoms(s)
 }
 
-// isAtoms reports whether s is UTF-8 of nothing but dots and what atoms consist of.
+// isAtoms reports whether s is valid UTF-8 and contains only dots and atom characters.
 func isAtoms(s string) bool {
 	for i := 0; i < len(s); i++ {
 		if c := s[i]; c < utf8.RuneSelf && !isAlnum(c) && strings.IndexByte(".!#$%&'*+-/=?^_`{|}~", c) < 0 {
@@ -123,7 +122,7 @@ func isAtoms(s string) bool {
 	return utf8.ValidString(s)
 }
 
-// unquote undoes a Quoted-string; ok is false where s is not a whole one of
+// unquote decodes a Quoted-string. It returns false unless s is a complete quoted string of
 // printable characters.
 func unquote(s string) (string, bool) {
 	if len(s) < 2 || s[len(s)-1] != '"' || !utf8.ValidString(s) {
@@ -157,8 +156,8 @@ func isAlnum(c byte) bool {
 // IsZero reports whether a is the null reverse-path <>.
 func (a Address) IsZero() bool { return a == Address{} }
 
-// String returns the address as it is written in a path, quoting the local part
-// where it must be. The null address is empty.
+// String returns the address as it is written in an SMTP path, quoting the local part if necessary.
+// It returns "" for the null address.
 func (a Address) String() string {
 	if a.IsZero() {
 		return ""
@@ -170,14 +169,13 @@ func (a Address) String() string {
 	return `"` + quoted + `"@` + a.Domain
 }
 
-// Key returns the form under which accounts and aliases are looked up: both
-// parts in lower case.
+// Key returns the address in lower case, which is the form used to look up accounts and aliases.
 func (a Address) Key() Address {
 	return Address{Local: strings.ToLower(a.Local), Domain: strings.ToLower(a.Domain)}
 }
 
-// Base splits off the detail of a subaddress (RFC 5233): user+detail becomes
-// user and "detail". Without a plus, or with one at the start, detail is empty.
+// Base splits a subaddress (RFC 5233): user+detail becomes user and "detail". detail is empty if
+// the local part has no plus sign or starts with one.
 func (a Address) Base() (base Address, detail string) {
 	if i := strings.IndexByte(a.Local, '+'); i > 0 {
 		return Address{Local: a.Local[:i], Domain: a.Domain}, a.Local[i+1:]

@@ -7,26 +7,26 @@ import (
 	"unicode/utf8"
 )
 
-// A Kind classifies an error. The numbers travel between nodes: do not reorder
-// or remove, add at the end.
+// A Kind classifies an error. The numbers are sent between nodes, so do not reorder or remove
+// kinds. Add new ones at the end.
 type Kind uint8
 
 const (
-	Internal    Kind = iota // a fault of ours; never shown to a peer in detail
-	Invalid                 // the request itself is malformed
-	NotFound                // what the request names does not exist
-	Exists                  // what the request would create exists
-	Denied                  // the caller may not do this
-	OverQuota               // the account's quota forbids it
-	TooBig                  // larger than a limit allows
-	Limit                   // too many, too fast or too deep
+	Internal    Kind = iota // a bug or server failure; details are never shown to clients
+	Invalid                 // the request is malformed
+	NotFound                // the requested object does not exist
+	Exists                  // the object to be created already exists
+	Denied                  // the caller is not allowed to do this
+	OverQuota               // the account's quota would be exceeded
+	TooBig                  // a size limit would be exceeded
+	Limit                   // a limit on count, rate or depth would be exceeded
 	InUse                   // held by another session
-	Unavailable             // definitely not done; may work later (no quorum, stopping)
-	Unknown                 // may or may not have been done; ask again under the same id
-	DiskFull                // no room for new data; reading and deleting work
+	Unavailable             // definitely not done; may succeed later (no quorum, shutting down)
+	Unknown                 // may or may not have been done; retry with the same ID
+	DiskFull                // no disk space for new data; reading and deleting still work
 	Corrupt                 // stored bytes do not match their checksum
-	Conflict                // changed meanwhile (UNCHANGEDSINCE and the like)
-	Loop                    // the message has been here before
+	Conflict                // modified concurrently (UNCHANGEDSINCE, for example)
+	Loop                    // the message is in a mail loop
 	numKinds
 )
 
@@ -44,8 +44,7 @@ func (k Kind) String() string {
 	return kindNames[k]
 }
 
-// Temporary reports whether the same request may succeed later without anyone
-// changing it.
+// Temporary reports whether the same request may succeed if it is retried later.
 func (k Kind) Temporary() bool {
 	switch k {
 	case Internal, OverQuota, Limit, InUse, Unavailable, Unknown, DiskFull, Corrupt:
@@ -54,15 +53,15 @@ func (k Kind) Temporary() bool {
 	return false
 }
 
-// Error implements error, so that a Kind serves as the target of errors.Is:
-// errors.Is(err, covey.NotFound).
+// Error implements error, which lets a Kind be the target of errors.Is, as in errors.Is(err,
+// covey.NotFound).
 func (k Kind) Error() string { return k.String() }
 
-// An Error carries a Kind. Its text is for operators and logs; front ends map
-// the Kind, not the text, to a reply.
+// An Error is an error with a Kind. Its text is for operators and logs. Protocol servers choose
+// their reply from the Kind, never from the text.
 type Error struct {
 	Kind Kind
-	Err  error // what went wrong; not nil
+	Err  error // the cause; never nil
 }
 
 // Error implements error.
@@ -77,13 +76,12 @@ func (e *Error) Is(target error) bool {
 	return ok && k == e.Kind
 }
 
-// Errorf makes an Error of kind k; %w wraps as in fmt.Errorf.
+// Errorf returns an Error of kind k. The %w verb wraps an error as in fmt.Errorf.
 func Errorf(k Kind, format string, args ...any) error {
 	return &Error{Kind: k, Err: fmt.Errorf(format, args...)}
 }
 
-// KindOf returns the Kind that err carries, Internal if it carries none. err
-// must not be nil.
+// KindOf returns the Kind of err, or Internal if it has no Kind. err must not be nil.
 func KindOf(err error) Kind {
 	var e *Error
 	if errors.As(err, &e) {
@@ -96,18 +94,18 @@ func KindOf(err error) Kind {
 	return Internal
 }
 
-// A Bound is the text of an error that names a limit: what there is too much of, and how
-// much there may be. Unlike other texts of errors it may be told to whoever went beyond.
+// A Bound is an error message that describes an exceeded limit: what is limited, and the maximum.
+// Unlike other error messages, it may be shown to the client.
 type Bound string
 
-// Boundf makes a Bound as fmt.Sprintf does, to be wrapped by Errorf with a Kind.
+// Boundf formats a Bound like fmt.Sprintf. Wrap the result with Errorf to give it a Kind.
 func Boundf(format string, args ...any) Bound { return Bound(fmt.Sprintf(format, args...)) }
 
 // Error implements error.
 func (b Bound) Error() string { return string(b) }
 
-// BoundOf returns the Bound that err carries as a sentence for a reply, or text if it
-// carries none.
+// BoundOf returns the Bound wrapped in err, capitalized for use in a reply. If err has no Bound, it
+// returns text.
 func BoundOf(err error, text string) string {
 	var b Bound
 	if !errors.As(err, &b) || b == "" {

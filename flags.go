@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// Limits on keywords, checked wherever flags enter (RFC 9051 section 2.3.2).
+// Limits on keywords (RFC 9051 section 2.3.2), checked wherever flags are accepted as input.
 const (
-	MaxKeywords      = 64  // on one message
-	MaxKeywordLength = 100 // octets
+	MaxKeywords      = 64  // per message
+	MaxKeywordLength = 100 // bytes
 )
 
 // A SystemFlags is a set of the system flags of RFC 9051 section 2.3.2. The bits
@@ -26,11 +26,11 @@ const (
 // Flags are the permanent flags of one message.
 type Flags struct {
 	System   SystemFlags
-	Keywords []string // as first written; sorted without regard to case, no two equal so; nil for none
+	Keywords []string // in their original case; sorted and unique ignoring case; nil if empty
 }
 
-// NewFlags returns the set of system flags and keywords, sorted, each once.
-// It keeps no reference to keywords.
+// NewFlags returns a Flags with the given system flags and keywords. It sorts the keywords, removes
+// duplicates and does not retain the slice.
 func NewFlags(system SystemFlags, keywords ...string) Flags {
 	f := Flags{System: system}
 	for _, k := range keywords {
@@ -50,7 +50,7 @@ func compareFold(a, b string) int {
 	return strings.Compare(strings.ToLower(a), strings.ToLower(b))
 }
 
-// Has reports whether f holds keyword k, whatever its case.
+// Has reports whether f contains keyword k, ignoring case.
 func (f Flags) Has(k string) bool {
 	_, found := slices.BinarySearchFunc(f.Keywords, k, compareFold)
 	return found
@@ -61,7 +61,7 @@ func (f Flags) Equal(g Flags) bool {
 	return f.System == g.System && slices.EqualFunc(f.Keywords, g.Keywords, strings.EqualFold)
 }
 
-// With returns f and g together. Neither is changed.
+// With returns the union of f and g. It modifies neither.
 func (f Flags) With(g Flags) Flags {
 	out := Flags{System: f.System | g.System, Keywords: slices.Clone(f.Keywords)}
 	for _, k := range g.Keywords {
@@ -70,7 +70,7 @@ func (f Flags) With(g Flags) Flags {
 	return out
 }
 
-// Without returns f less g. Neither is changed.
+// Without returns the flags of f that are not in g. It modifies neither.
 func (f Flags) Without(g Flags) Flags {
 	out := Flags{System: f.System &^ g.System}
 	for _, k := range f.Keywords {

@@ -16,28 +16,30 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// An AppPassword is a password for one mail program. Its secret is made here, with 128 random
-// bits: nobody can guess it from a sum, so that verifying it takes one SHA-256 and no slow hash.
-// It lies in the directory, which every node has: log-ins need no shard, and one that is removed
-// works nowhere any more. When it was used last is in the log-on information (package history).
+// An AppPassword is a separate password for one mail client. Its secret has 128 random bits and
+// cannot be guessed from its hash, so a single SHA-256 replaces a slow password hash.
+//
+// App passwords are stored in the directory, which every node has. A login therefore needs no
+// mailbox shard, and a removed app password stops working on all nodes. Package history records
+// when each one was last used.
 type AppPassword struct {
 	Name      string
-	Protocols []string // that it is for, some of AppProtocols
+	Protocols []string // a subset of AppProtocols
 	Made      time.Time
 
-	sum      [sha256.Size]byte // of the secret, as bare returns it
-	verifier string            // for SCRAM, of the secret as it is shown
+	hash     [sha256.Size]byte // of the normalized secret
+	verifier string            // SCRAM verifier of the secret as displayed
 }
 
-// AppProtocols returns the protocols that an AppPassword can be for, as in Conn.
+// AppProtocols returns the values of Conn.Protocol for which an AppPassword can be used.
 func AppProtocols() []string { return []string{"imap", "pop3", "submission"} }
 
 const appVersion = 1
 
-// encode returns the value of the authenticator: an octet version, the sum, a set of bits for the
-// protocols, when it was made in Unix seconds, the SCRAM verifier.
+// encode returns the stored authenticator value: a version byte, the hash, a bit set of protocols,
+// the creation time in Unix seconds, and the SCRAM verifier.
 func (p *AppPassword) encode() []byte {
-	b := append([]byte{appVersion}, p.sum[:]...)
+	b := append([]byte{appVersion}, p.hash[:]...)
 	set := uint64(0)
 	for i, name := range AppProtocols() {
 		if slices.Contains(p.Protocols, name) {
@@ -50,10 +52,10 @@ func (p *AppPassword) encode() []byte {
 func decodeApp(a directory.Authenticator) (AppPassword, error) {
 	r := wire.NewReader(a.Value)
 	if r.Byte() != appVersion {
-		r.Fail("unknown version of an app password")
+		r.Fail("unknown app password version")
 	}
 	p := AppPassword{Name: a.Name}
-	copy(p.sum[:], r.Raw(len(p.sum)))
+	copy(p.hash[:], r.Raw(len(p.hash)))
 	set := r.Uint()
 	for i, name := range AppProtocols() {
 		if set&(1<<i) != 0 {
@@ -64,17 +66,19 @@ func decodeApp(a directory.Authenticator) (AppPassword, error) {
 	return p, r.End()
 }
 
-// appLength is how many letters a secret has without its hyphens.
+// appLength is the length of a secret without its hyphens.
 const appLength = 26
 
-// newAppSecret returns a secret as it is shown: five groups of small letters and the digits 2 to 7.
+// newAppSecret returns a new secret in display form: five groups of lowercase letters and the
+// digits 2 to 7.
 func newAppSecret() string {
 	s := strings.ToLower(rand.Text())
 	return strings.Join([]string{s[:5], s[5:10], s[10:15], s[15:20], s[20:]}, "-")
 }
 
-// bare returns a secret without what people put between its letters, and false for what is none.
-func bare(pass string) (string, bool) {
+// normalizeAppSecret removes hyphens and spaces from pass and folds it to lower case. It returns
+// false if pass does not have the form of an app password.
+func normalizeAppSecret(pass string) (string, bool) {
 	if len(pass) < appLength || len(pass) > 2*appLength {
 		return "", false
 	}
@@ -91,12 +95,12 @@ func bare(pass string) (string, bool) {
 	return s, ok
 }
 
-// app finds the app password of an account that somebody gives.
-func (f found) app(pass string) (p AppPassword, ok bool) {
+// matchAppPassword returns the account's app password that matches pass.
+func (f userRecord) matchAppPassword(pass string) (p AppPassword, ok bool) {
 	if len(f.Authenticators) == 0 {
 		return p, false
 	}
-	secret, ok := bare(pass)
+	secret, ok := normalizeAppSecret(pass)
 	if !ok {
 		return p, false
 	}
@@ -110,10 +114,11 @@ func (f found) app(pass string) (p AppPassword, ok bool) {
 	return p, false
 }
 
-// by logs a user in by an app password, or returns why not.
-func (f found) by(p AppPassword, c Conn) (directory.Account, string, error) {
+// loginWithAppPassword returns the account for a login with p, or the reason why p may not be used
+// on c.
+func (f userRecord) loginWithAppPassword(p AppPassword, c Conn) (directory.Account, string, error) {
 	if !slices.Contains(p.Protocols, c.Protocol) {
-		return directory.Account{}, fmt.Sprintf("app password %q is not for this", p.Name), nil
+		return directory.Account{}, fmt.Sprintf("app password %q is not valid for this protocol", p.Name), nil
 	}
 	if f.denies(c.Protocol) {
 		return directory.Account{}, protocolDenied, nil
@@ -123,8 +128,8 @@ func (f found) by(p AppPassword, c Conn) (directory.Account, string, error) {
 	return a, "", nil
 }
 
-// apps returns all of them.
-func (f found) apps() (list []AppPassword, err error) {
+// appPasswords returns all of the account's app passwords.
+func (f userRecord) appPasswords() (list []AppPassword, err error) {
 	for _, a := range f.Authenticators {
 		if a.Kind != directory.AppPassword {
 			continue
@@ -138,69 +143,70 @@ func (f found) apps() (list []AppPassword, err error) {
 	return list, nil
 }
 
-// AppPasswords returns the app passwords of an account in the order of their names.
+// AppPasswords returns an account's app passwords, sorted by name.
 func (s *Service) AppPasswords(ctx context.Context, a directory.Account) ([]AppPassword, error) {
 	c, err := s.dir.Credentials(ctx, a.Address)
 	if err != nil {
 		return nil, err
 	}
-	return found{c, true}.apps()
+	return userRecord{c, true}.appPasswords()
 }
 
-// AddAppPassword makes an app password and returns its secret, which nobody can tell later. Exists if
-// the account has one of that name.
+// AddAppPassword creates an app password and returns its secret, which cannot be retrieved later.
+// It returns Exists if the account already has an app password with that name.
 func (s *Service) AddAppPassword(ctx context.Context, a directory.Account, name string, protocols []string) (secret string, err error) {
 	if name == "" || len(protocols) == 0 || slices.ContainsFunc(protocols, func(p string) bool { return !slices.Contains(AppProtocols(), p) }) {
-		return "", covey.Errorf(covey.Invalid, "an app password needs a name, and protocols among %s", strings.Join(AppProtocols(), ", "))
+		return "", covey.Errorf(covey.Invalid, "an app password needs a name and at least one of these protocols: %s", strings.Join(AppProtocols(), ", "))
 	}
 	c, err := s.dir.Credentials(ctx, a.Address)
 	if err != nil {
 		return "", err
 	}
 	secret = newAppSecret()
-	plain, _ := bare(secret)
-	p := AppPassword{Name: name, Protocols: protocols, Made: s.cfg.Now(), sum: sha256.Sum256([]byte(plain))}
-	if p.verifier, err = s.dir.Hasher().ScramLike(ctx, secret, found{c, true}.salted()); err != nil {
+	plain, _ := normalizeAppSecret(secret)
+	p := AppPassword{Name: name, Protocols: protocols, Made: s.cfg.Now(), hash: sha256.Sum256([]byte(plain))}
+	if p.verifier, err = s.dir.Hasher().ScramLike(ctx, secret, userRecord{c, true}.saltTemplate()); err != nil {
 		return "", err
 	}
 	err = s.dir.SetAuthenticator(ctx, directory.SetAuthenticator{
 		Account: c.ID, Authenticator: directory.Authenticator{Kind: directory.AppPassword, Name: name, Value: p.encode()},
 	})
 	if covey.KindOf(err) == covey.Conflict {
-		err = covey.Errorf(covey.Exists, "account %s has an app password of that name", a.Address)
+		err = covey.Errorf(covey.Exists, "account %s already has an app password with that name", a.Address)
 	}
 	return secret, err
 }
 
-// salted returns a verifier with the salt that all of the account's should have; empty: any will do.
-// That of app passwords comes first: nobody can make them again.
-func (f found) salted() string {
-	if list, err := f.apps(); err == nil && len(list) > 0 {
+// saltTemplate returns a verifier whose salt all of the account's verifiers should share, or "" if
+// any salt will do. It prefers an app password's verifier, because those cannot be recomputed.
+func (f userRecord) saltTemplate() string {
+	if list, err := f.appPasswords(); err == nil && len(list) > 0 {
 		return list[0].verifier
 	}
 	return f.Verifier
 }
 
-// alike reports whether the account's own verifier has that salt, or there is none to have. It was made
-// with another if the password came as a hash, or was taken away, before it was set again.
-func (f found) alike() bool {
-	like, err := password.ParseScram(f.salted())
-	if err != nil || like.Iterations < password.ScramIterations {
+// hasSharedSalt reports whether the account's main verifier has the salt of saltTemplate, or no
+// particular salt is required. The salts can differ if the password was imported as a hash, or
+// removed, before it was set again.
+func (f userRecord) hasSharedSalt() bool {
+	template, err := password.ParseScram(f.saltTemplate())
+	if err != nil || template.Iterations < password.ScramIterations {
 		return true
 	}
 	own, err := password.ParseScram(f.Verifier)
-	return err == nil && bytes.Equal(own.Salt, like.Salt)
+	return err == nil && bytes.Equal(own.Salt, template.Salt)
 }
 
-// RemoveAppPassword removes an app password, if it is there. All log-ins to the account end: who
-// has another password logs in again.
+// RemoveAppPassword removes an app password if it exists. This ends all of the account's sessions;
+// clients that use another password can log in again.
 func (s *Service) RemoveAppPassword(ctx context.Context, a directory.Account, name string) error {
 	return s.removeAuthenticator(ctx, a, directory.AppPassword, name)
 }
 
-// removeAuthenticator removes what may be there, and ends the log-ins.
+// removeAuthenticator removes an authenticator if it exists, and ends the account's sessions.
 func (s *Service) removeAuthenticator(ctx context.Context, a directory.Account, kind directory.AuthenticatorKind, name string) error {
-	for tries := 1; ; tries++ {
+	for attempt := 1; ; attempt++ {
 		c, err := s.dir.Credentials(ctx, a.Address)
 		if err != nil {
 			return err
@@ -212,7 +218,7 @@ func (s *Service) removeAuthenticator(ctx context.Context, a directory.Account, 
 		err = s.dir.SetAuthenticator(ctx, directory.SetAuthenticator{
 			Account: c.ID, Authenticator: directory.Authenticator{Kind: kind, Name: name}, Was: c.Authenticators[i].Value, End: true,
 		})
-		if covey.KindOf(err) != covey.Conflict || tries == 3 {
+		if covey.KindOf(err) != covey.Conflict || attempt == 3 {
 			return err
 		}
 	}

@@ -37,22 +37,22 @@ func TestAppPasswords(t *testing.T) {
 		t.Fatal(err)
 	}
 	bob := directorytest.Add(t, dir, "bob@example.org", secretHash)
-	tries := func(protocol, user, pass, want string) {
+	attempt := func(protocol, user, pass, want string) {
 		t.Helper()
 		a, err := s.Password(ctx, by(protocol), user, pass)
 		if (err == nil) != (want != "no") || err == nil && a.AppPassword != want || err != nil && !errors.Is(err, covey.Denied) {
 			t.Errorf("%s, %s, %q: by %q, error %v; want %q", protocol, user, pass, a.AppPassword, err, want)
 		}
 	}
-	tries("imap", "alice", phone, "Phone")
-	tries("submission", "alice", strings.ToUpper(strings.ReplaceAll(phone, "-", " ")), "Phone")
-	tries("pop3", "alice", phone, "no")
-	tries("web", "alice", phone, "no")
-	tries("pop3", "alice", robot, "Robot")
-	tries("imap", "alice", robot, "no")
-	tries("imap", "bob", phone, "no")
-	tries("imap", "alice", phone[1:]+"a", "no")
-	tries("imap", "alice", "secret", "")
+	attempt("imap", "alice", phone, "Phone")
+	attempt("submission", "alice", strings.ToUpper(strings.ReplaceAll(phone, "-", " ")), "Phone")
+	attempt("pop3", "alice", phone, "no")
+	attempt("web", "alice", phone, "no")
+	attempt("pop3", "alice", robot, "Robot")
+	attempt("imap", "alice", robot, "no")
+	attempt("imap", "bob", phone, "no")
+	attempt("imap", "alice", phone[1:]+"a", "no")
+	attempt("imap", "alice", "secret", "")
 	list, err := s.AppPasswords(ctx, alice)
 	if err != nil || len(list) != 2 || list[0].Name != "Phone" || !cmp.Equal(list[0].Protocols, []string{"imap", "submission"}) || list[0].Made.IsZero() {
 		t.Errorf("list %+v, error %v", list, err)
@@ -80,16 +80,16 @@ func TestAppPasswords(t *testing.T) {
 	if err := s.Allowed(ctx, a); !errors.Is(err, covey.Denied) {
 		t.Errorf("who was logged in by it: %v", err)
 	}
-	tries("imap", "alice", phone, "no")
-	tries("pop3", "alice", robot, "Robot")
+	attempt("imap", "alice", phone, "no")
+	attempt("pop3", "alice", robot, "Robot")
 	if _, err := dir.RemoveAccount(ctx, alice.Address); err != nil {
 		t.Fatal(err)
 	}
-	tries("pop3", "alice", robot, "no")
+	attempt("pop3", "alice", robot, "no")
 	directorytest.Add(t, dir, "alice@example.org", secretHash)
-	tries("pop3", "alice", robot, "no")
-	if left, err := s.AppPasswords(ctx, bob); len(left) != 0 || err != nil {
-		t.Errorf("bob has %v, error %v", left, err)
+	attempt("pop3", "alice", robot, "no")
+	if updated, err := s.AppPasswords(ctx, bob); len(updated) != 0 || err != nil {
+		t.Errorf("bob has %v, error %v", updated, err)
 	}
 }
 
@@ -107,7 +107,7 @@ func TestAppPasswordsByScram(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	tries := func(pass string, want error, name string) {
+	attempt := func(pass string, want error, name string) {
 		t.Helper()
 		a, err := run(t, s, "SCRAM-SHA-256", newScramClient(t, "alice@example.org", pass, ""))
 		if !errors.Is(err, want) || a.AppPassword != name {
@@ -116,10 +116,10 @@ func TestAppPasswordsByScram(t *testing.T) {
 	}
 	all := func(main string) {
 		t.Helper()
-		tries(main, nil, "")
-		tries(secrets["Phone"], nil, "Phone")
-		tries(secrets["Robot"], covey.Denied, "") // for POP3
-		tries("wrong", covey.Denied, "")
+		attempt(main, nil, "")
+		attempt(secrets["Phone"], nil, "Phone")
+		attempt(secrets["Robot"], covey.Denied, "") // for POP3
+		attempt("wrong", covey.Denied, "")
 	}
 	all("secret")
 	if err := dir.SetPassword(ctx, alice.Address, "other"); err != nil {
@@ -146,8 +146,8 @@ func TestAppPasswordsByScram(t *testing.T) {
 	if _, err := s.AddSecondFactor(ctx, alice, secret, codeNow(t, secret)); err != nil {
 		t.Fatal(err)
 	}
-	tries("third", covey.Denied, "")
-	tries(secrets["Phone"], nil, "Phone")
+	attempt("third", covey.Denied, "")
+	attempt(secrets["Phone"], nil, "Phone")
 }
 
 func FuzzAppPassword(f *testing.F) {

@@ -2,31 +2,30 @@ package logon
 
 import "net"
 
-// A ClearText says from where a peer may log in without TLS. The zero value is
-// from this host.
+// A ClearText is a policy that specifies which clients may log in without TLS. The zero value
+// allows clients on this host.
 type ClearText uint8
 
-// The policies.
+// The ClearText policies.
 const (
-	ClearTextLoopback ClearText = iota // as Dovecot: what never leaves the host needs no TLS
+	ClearTextLoopback ClearText = iota // as in Dovecot: local connections need no TLS
 	ClearTextNever
 	ClearTextAlways
 )
 
-// Allows reports whether credentials of a peer at that address may travel without
-// TLS.
+// Allows reports whether a client at the given address may send credentials without TLS.
 func (p ClearText) Allows(peer net.Addr) bool {
 	switch p {
 	case ClearTextAlways:
 		return true
 	case ClearTextLoopback:
-		return local(peer)
+		return isLocal(peer)
 	}
 	return false
 }
 
-// local reports whether a peer is on this host.
-func local(peer net.Addr) bool {
+// isLocal reports whether peer is on this host.
+func isLocal(peer net.Addr) bool {
 	switch a := peer.(type) {
 	case *net.TCPAddr:
 		return a.IP.IsLoopback()

@@ -13,91 +13,93 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// proofTime is how long somebody may look for a code.
-const proofTime = 10 * time.Minute
+// proofTTL is how long a user has to enter a code after the password.
+const proofTTL = 10 * time.Minute
 
-// web is the protocol that can ask for a code. With others the password of an account with a second
-// factor does not log in: their programs have app passwords.
-const web = "web"
+// protocolWeb is the only protocol that can prompt for a code. With two-factor authentication on,
+// the other protocols require an app password.
+const protocolWeb = "web"
 
-// NeedsCode is the error of a password that is right, for an account with a second factor. Nobody is
-// logged in yet: that takes a code, and Proof, which says that the password was there. Every node of
-// the cluster knows it.
+// NeedsCode is the error returned for a correct password when the account uses two-factor
+// authentication. The user is not logged in yet. To complete the login, call Service.Code with a
+// code and Proof, a token showing that the password was verified. Every node of the cluster accepts
+// the token.
 type NeedsCode struct{ Proof string }
 
 // Error implements error.
-func (*NeedsCode) Error() string { return "a code is needed, too" }
+func (*NeedsCode) Error() string { return "two-factor code required" }
 
-// prove returns the Proof of an account. It ends with the password.
-func (s *Service) prove(c directory.Credentials, until time.Time) string {
+// newProof returns a Proof for an account. Changing the password invalidates it.
+func (s *Service) newProof(c directory.Credentials, until time.Time) string {
 	b := wire.AppendInt(wire.AppendUint(nil, uint64(c.ID)), until.Unix())
-	return base64.RawURLEncoding.EncodeToString(append(b, s.proofSum(b, c)...))
+	return base64.RawURLEncoding.EncodeToString(append(b, s.proofMAC(b, c)...))
 }
 
-func (s *Service) proofSum(claim []byte, c directory.Credentials) []byte {
+func (s *Service) proofMAC(claim []byte, c directory.Credentials) []byte {
 	mac := hmac.New(sha256.New, s.cfg.SaltKey())
 	mac.Write([]byte("password was right\x00"))
 	mac.Write(wire.AppendBytes(wire.AppendBytes(nil, claim), c.Hash))
 	return mac.Sum(nil)
 }
 
-// errProof is the error of a Proof that does not count.
-var errProof = covey.Errorf(covey.Conflict, "the password has to be given again")
+// errInvalidProof is returned for an invalid or expired Proof.
+var errInvalidProof = covey.Errorf(covey.Conflict, "login expired; enter the password again")
 
-// proven returns whose password was right.
-func (s *Service) proven(ctx context.Context, proof string) (directory.Credentials, error) {
+// verifyProof checks a Proof and returns the credentials of its account.
+func (s *Service) verifyProof(ctx context.Context, proof string) (directory.Credentials, error) {
 	b, err := base64.RawURLEncoding.DecodeString(proof)
 	if err != nil || len(b) < sha256.Size {
-		return directory.Credentials{}, errProof
+		return directory.Credentials{}, errInvalidProof
 	}
-	claim, sum := b[:len(b)-sha256.Size], b[len(b)-sha256.Size:]
+	claim, mac := b[:len(b)-sha256.Size], b[len(b)-sha256.Size:]
 	r := wire.NewReader(claim)
 	id, until := covey.AccountID(r.Uint()), time.Unix(r.Int(), 0)
 	if r.End() != nil || !s.cfg.Now().Before(until) {
-		return directory.Credentials{}, errProof
+		return directory.Credentials{}, errInvalidProof
 	}
 	a, err := s.dir.ByID(ctx, id)
 	if covey.KindOf(err) == covey.NotFound {
-		return directory.Credentials{}, errProof
+		return directory.Credentials{}, errInvalidProof
 	} else if err != nil {
 		return directory.Credentials{}, err
 	}
 	c, err := s.dir.Credentials(ctx, a.Address)
-	if err == nil && !hmac.Equal(sum, s.proofSum(claim, c)) {
-		err = errProof
+	if err == nil && !hmac.Equal(mac, s.proofMAC(claim, c)) {
+		err = errInvalidProof
 	}
 	return c, err
 }
 
-// Code ends a log-in that Password answered with NeedsCode: code is one of the device, or a recovery
-// code. Each works once. It fails like Password; Conflict: proof is too old, and the log-in begins
-// again.
+// Code completes a login for which Password returned NeedsCode. code is a TOTP code or a recovery
+// code, and can be used only once. Code returns the same errors as Password, or Conflict if proof
+// has expired and the login must start over.
 func (s *Service) Code(ctx context.Context, c Conn, proof, code string) (directory.Account, error) {
-	who, err := s.proven(ctx, proof)
+	creds, err := s.verifyProof(ctx, proof)
 	if err != nil {
 		return directory.Account{}, err
 	}
-	n := s.parseName(who.Address.String())
-	return s.enter(ctx, c, n, "", func() (directory.Account, string, error) { // each guess counts, also the same again
+	n := s.parseName(creds.Address.String())
+	return s.logIn(ctx, c, n, "", func() (directory.Account, string, error) { // repeated guesses count too
 		reason, err := s.useCode(ctx, n, code)
-		return who.Account, reason, err
+		return creds.Account, reason, err
 	})
 }
 
-// useCode returns why a code does not log in to an account.
-func (s *Service) useCode(ctx context.Context, n name, code string) (reason string, err error) {
-	for tries := 1; ; tries++ {
+// useCode verifies a code and marks it as used. If the login must be rejected, it returns the
+// reason.
+func (s *Service) useCode(ctx context.Context, n loginName, code string) (reason string, err error) {
+	for attempt := 1; ; attempt++ {
 		user, err := s.find(ctx, n)
 		if err != nil {
 			return "", err
 		}
-		if reason := user.obstacle(); reason != "" {
+		if reason := user.loginBlocker(); reason != "" {
 			return reason, nil
 		}
-		if user.denies(web) {
+		if user.denies(protocolWeb) {
 			return protocolDenied, nil
 		}
-		if !user.needsFactor() { // it was switched off meanwhile
+		if !user.needsFactor() { // turned off since the password was verified
 			return "", nil
 		}
 		spend, err := s.spendCode(user, code)
@@ -108,49 +110,51 @@ func (s *Service) useCode(ctx context.Context, n name, code string) (reason stri
 			return "wrong code", nil
 		}
 		err = s.dir.SetAuthenticator(ctx, *spend)
-		if covey.KindOf(err) != covey.Conflict || tries == 3 {
+		if covey.KindOf(err) != covey.Conflict || attempt == 3 {
 			return "", err
 		}
 	}
 }
 
-func (f found) hasFactor() bool {
+func (f userRecord) hasFactor() bool {
 	return slices.ContainsFunc(f.Authenticators, func(a directory.Authenticator) bool { return a.Kind == directory.SecondFactor })
 }
 
-// factor returns the second factor of a user, nil if there is none, and how it is stored.
-func (f found) factor() (*factor, []byte, error) {
+// factor returns the user's second factor and its stored value, or nil if the user has no second
+// factor.
+func (f userRecord) factor() (*factor, []byte, error) {
 	i := slices.IndexFunc(f.Authenticators, func(a directory.Authenticator) bool { return a.Kind == directory.SecondFactor })
 	if i < 0 {
 		return nil, nil, nil
 	}
 	value := f.Authenticators[i].Value
-	is, err := decodeFactor(value)
-	return is, value, err
+	parsed, err := decodeFactor(value)
+	return parsed, value, err
 }
 
-// SecondFactor reports whether an account has a second factor, and how many of its recovery codes are
-// left.
+// SecondFactor reports whether an account has two-factor authentication turned on, and how many
+// recovery codes remain.
 func (s *Service) SecondFactor(ctx context.Context, a directory.Account) (recovery int, on bool, err error) {
 	c, err := s.dir.Credentials(ctx, a.Address)
 	if err != nil {
 		return 0, false, err
 	}
-	f, _, err := found{c, true}.factor()
+	f, _, err := userRecord{c, true}.factor()
 	if f == nil || err != nil {
 		return 0, false, err
 	}
 	return len(f.recovery), true, nil
 }
 
-// AddSecondFactor gives an account a second factor, once its user has shown by a code that the device
-// has the secret, which NewFactorSecret has made. It returns recovery codes, which nobody can tell
-// later. Log-ins end where the password is not enough any more. Denied: the code is wrong.
-// Conflict: there is a second factor.
+// AddSecondFactor turns on two-factor authentication. secret comes from NewFactorSecret, and code
+// proves that the user's device has that secret. AddSecondFactor returns recovery codes, which
+// cannot be retrieved later, and ends the sessions that were opened with the password alone.
+//
+// It returns Denied if the code is wrong, and Conflict if the account already has a second factor.
 func (s *Service) AddSecondFactor(ctx context.Context, a directory.Account, secret, code string) (recovery []string, err error) {
-	key, err := secretText().DecodeString(secret)
-	if err != nil || len(key) != factorSecret {
-		return nil, covey.Errorf(covey.Invalid, "secret of a second factor")
+	key, err := secretEncoding().DecodeString(secret)
+	if err != nil || len(key) != factorSecretSize {
+		return nil, covey.Errorf(covey.Invalid, "invalid two-factor secret")
 	}
 	f := (&factor{secret: key}).use(code, s.cfg.Now())
 	if f == nil {
@@ -162,16 +166,16 @@ func (s *Service) AddSecondFactor(ctx context.Context, a directory.Account, secr
 	})
 }
 
-// RemoveSecondFactor has the password alone log in again.
+// RemoveSecondFactor turns off two-factor authentication.
 func (s *Service) RemoveSecondFactor(ctx context.Context, a directory.Account) error {
 	return s.removeAuthenticator(ctx, a, directory.SecondFactor, "")
 }
 
-// Confirm verifies the password of somebody who is logged in, before something that matters. It
-// fails like Password. An app password does not count.
+// Confirm verifies the password of a logged-in user before a sensitive change. It does not accept
+// app passwords. It returns the same errors as Password.
 func (s *Service) Confirm(ctx context.Context, c Conn, a directory.Account, pass string) error {
 	n := s.parseName(a.Address.String())
-	_, err := s.try(ctx, c, n, pass, func() (directory.Account, string, error) {
+	_, err := s.runAttempt(ctx, c, n, pass, func() (directory.Account, string, error) {
 		user, err := s.find(ctx, n)
 		if err != nil {
 			return directory.Account{}, "", err

@@ -16,7 +16,7 @@ import (
 // codeNow returns the present code of a secret.
 func codeNow(t *testing.T, secret string) string {
 	t.Helper()
-	key, err := secretText().DecodeString(secret)
+	key, err := secretEncoding().DecodeString(secret)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +28,7 @@ func TestSecondFactor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, dir, _ := open(t, Config{Delay: -1})
 		ctx := t.Context()
-		alice, err := s.Password(ctx, by(web), "alice", "secret")
+		alice, err := s.Password(ctx, by(protocolWeb), "alice", "secret")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -54,38 +54,38 @@ func TestSecondFactor(t *testing.T) {
 		proof := func() string {
 			t.Helper()
 			var half *NeedsCode
-			if _, err := s.Password(ctx, by(web), "alice", "secret"); !errors.As(err, &half) {
+			if _, err := s.Password(ctx, by(protocolWeb), "alice", "secret"); !errors.As(err, &half) {
 				t.Fatalf("the password: %v", err)
 			}
 			return half.Proof
 		}
-		tries := func(name, proof, code string, want error) {
+		attempt := func(name, proof, code string, want error) {
 			t.Helper()
-			if a, err := s.Code(ctx, by(web), proof, code); !errors.Is(err, want) || err == nil && a.ID != alice.ID {
+			if a, err := s.Code(ctx, by(protocolWeb), proof, code); !errors.Is(err, want) || err == nil && a.ID != alice.ID {
 				t.Errorf("%s: %+v, error %v; want %v", name, a, err, want)
 			}
 		}
-		if _, err := s.Password(ctx, by(web), "alice", "wrong"); !errors.Is(err, covey.Denied) {
+		if _, err := s.Password(ctx, by(protocolWeb), "alice", "wrong"); !errors.Is(err, covey.Denied) {
 			t.Errorf("a wrong password: %v", err)
 		}
-		tries("the code that set it up", proof(), codeNow(t, secret), covey.Denied)
-		wait(codeTime)
-		tries("a code", proof(), codeNow(t, secret), nil)
-		tries("the same again", proof(), codeNow(t, secret), covey.Denied)
-		tries("a recovery code", proof(), recovery[0], nil)
-		tries("the same again", proof(), recovery[0], covey.Denied)
-		tries("no proof", "", recovery[1], covey.Conflict)
-		tries("a forged one", "AQ"+proof()[2:], recovery[1], covey.Conflict)
+		attempt("the code that set it up", proof(), codeNow(t, secret), covey.Denied)
+		wait(codePeriod)
+		attempt("a code", proof(), codeNow(t, secret), nil)
+		attempt("the same again", proof(), codeNow(t, secret), covey.Denied)
+		attempt("a recovery code", proof(), recovery[0], nil)
+		attempt("the same again", proof(), recovery[0], covey.Denied)
+		attempt("no proof", "", recovery[1], covey.Conflict)
+		attempt("a forged one", "AQ"+proof()[2:], recovery[1], covey.Conflict)
 		old := proof()
-		wait(proofTime)
-		tries("an old one", old, recovery[1], covey.Conflict)
+		wait(proofTTL)
+		attempt("an old one", old, recovery[1], covey.Conflict)
 		old = proof()
 		if err := dir.SetPassword(ctx, alice.Address, "other"); err != nil {
 			t.Fatal(err)
 		}
-		tries("of another password", old, recovery[1], covey.Conflict)
-		if left, on, err := s.SecondFactor(ctx, alice); left != mostRecovery-1 || !on || err != nil {
-			t.Errorf("%d recovery codes are left, on: %v, error %v", left, on, err)
+		attempt("of another password", old, recovery[1], covey.Conflict)
+		if updated, on, err := s.SecondFactor(ctx, alice); updated != numRecoveryCodes-1 || !on || err != nil {
+			t.Errorf("%d recovery codes are left, on: %v, error %v", updated, on, err)
 		}
 		if err := s.RemoveSecondFactor(ctx, alice); err != nil {
 			t.Fatal(err)
@@ -99,7 +99,7 @@ func TestSecondFactor(t *testing.T) {
 // Who knows the password guesses no more codes than passwords, and the owner gets in all the same.
 func TestCodesAreNotGuessed(t *testing.T) {
 	s, _, _ := open(t, Config{Delay: -1, PerDay: 7})
-	ctx, home := t.Context(), by(web)
+	ctx, home := t.Context(), by(protocolWeb)
 	alice, err := s.Password(ctx, home, "alice", "secret")
 	if err != nil {
 		t.Fatal(err)
@@ -111,7 +111,7 @@ func TestCodesAreNotGuessed(t *testing.T) {
 	}
 	guesses := 0
 	for i := range 20 {
-		thief := by(web)
+		thief := by(protocolWeb)
 		thief.Remote = netip.AddrFrom4([4]byte{203, 0, 113, byte(i)})
 		var half *NeedsCode
 		if _, err := s.Password(ctx, thief, "alice", "secret"); !errors.As(err, &half) {
@@ -137,7 +137,7 @@ func TestCodesAreNotGuessed(t *testing.T) {
 func TestForgottenProgramsLockNobodyOut(t *testing.T) {
 	s, _, _ := open(t, Config{Delay: -1, PerAddr: 3, PerDay: 3})
 	ctx, away := t.Context(), from("203.0.113.1")
-	alice, err := s.Password(ctx, by(web), "alice", "secret")
+	alice, err := s.Password(ctx, by(protocolWeb), "alice", "secret")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -173,7 +173,7 @@ func TestForgottenProgramsLockNobodyOut(t *testing.T) {
 func TestConfirm(t *testing.T) {
 	s, _, _ := open(t, Config{Delay: -1})
 	ctx := t.Context()
-	alice, err := s.Password(ctx, by(web), "alice", "secret")
+	alice, err := s.Password(ctx, by(protocolWeb), "alice", "secret")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -182,7 +182,7 @@ func TestConfirm(t *testing.T) {
 		t.Fatal(err)
 	}
 	for pass, want := range map[string]error{"secret": nil, "wrong": covey.Denied, "": covey.Denied, app: covey.Denied} {
-		if err := s.Confirm(ctx, by(web), alice, pass); !errors.Is(err, want) {
+		if err := s.Confirm(ctx, by(protocolWeb), alice, pass); !errors.Is(err, want) {
 			t.Errorf("%q: %v, want %v", pass, err, want)
 		}
 	}
@@ -249,7 +249,7 @@ func TestEndSession(t *testing.T) {
 	if err := s.EndSession(one.ID, one.Session); !errors.Is(err, covey.NotFound) {
 		t.Errorf("once it is over: %v", err)
 	}
-	if s.sessions.some.Load() {
+	if s.sessions.anyEnded.Load() {
 		t.Error("a session that is closed is remembered")
 	}
 }

@@ -11,22 +11,22 @@ import (
 )
 
 const (
-	maxName   = covey.MaxLocalPart + covey.MaxDomain + 3 // octets of a user name
-	maxQuoted = 64                                       // of them in a log line
+	maxName   = covey.MaxLocalPart + covey.MaxDomain + 3 // maximum user name, in bytes
+	maxQuoted = 64                                       // bytes of a user name that are logged
 )
 
-// A name is a user's name as it was given.
-type name struct {
-	addr   covey.Address // folded and completed; zero if it cannot be anybody's
-	key    string        // what failures are counted under
+// A loginName is a parsed user name from a login attempt.
+type loginName struct {
+	addr   covey.Address // lower case, with a domain; zero if the name is not a valid address
+	key    string        // the rate limiter's key
 	quoted string        // for log lines
 }
 
-// parseName folds a name and completes a local part where there is one domain. A
-// name that is none becomes that of nobody.
-func (s *Service) parseName(user string) name {
-	n := name{quoted: strconv.QuoteToASCII(user[:min(len(user), maxQuoted)])}
-	user = strings.TrimSpace(user) // keyboards of telephones put a blank behind a name that they complete
+// parseName folds a user name to lower case. If the name has no domain and the cluster has only
+// one, parseName appends it. An invalid name matches no account.
+func (s *Service) parseName(user string) loginName {
+	n := loginName{quoted: strconv.QuoteToASCII(user[:min(len(user), maxQuoted)])}
+	user = strings.TrimSpace(user) // phone keyboards append a space when they autocomplete
 	if len(user) > maxName {
 		n.key = n.quoted
 		return n
@@ -47,14 +47,14 @@ func (s *Service) parseName(user string) name {
 	return n
 }
 
-// A found is a user who may or may not exist.
-type found struct {
+// A userRecord is the result of looking up a user, who may not exist.
+type userRecord struct {
 	directory.Credentials
 	exists bool
 }
 
-// obstacle returns why the account cannot be logged in to, empty if it can.
-func (f found) obstacle() string {
+// loginBlocker returns the reason why the account cannot log in, or "" if it can.
+func (f userRecord) loginBlocker() string {
 	switch {
 	case !f.exists:
 		return "no such account"
@@ -66,17 +66,17 @@ func (f found) obstacle() string {
 	return ""
 }
 
-// find looks a user up. One who does not exist is no error.
-func (s *Service) find(ctx context.Context, n name) (found, error) {
+// find looks up a user. It is not an error if the user does not exist.
+func (s *Service) find(ctx context.Context, n loginName) (userRecord, error) {
 	if n.addr.IsZero() {
-		return found{}, nil
+		return userRecord{}, nil
 	}
 	c, err := s.dir.Credentials(ctx, n.addr)
 	switch {
 	case errors.Is(err, covey.NotFound):
-		return found{}, nil
+		return userRecord{}, nil
 	case err != nil:
-		return found{}, err
+		return userRecord{}, err
 	}
-	return found{c, true}, nil
+	return userRecord{c, true}, nil
 }

@@ -9,32 +9,34 @@ import (
 	"github.com/covey-mail/covey/logon/history"
 )
 
-// A LoginOutcome is the outcome of one try to log in. Nodes send them to each other: so
-// somebody who guesses passwords at several nodes has no more tries than at one, and an
-// address that is known at one node is known at all.
+// A LoginOutcome is the result of one login attempt. Nodes exchange outcomes so that an attacker
+// gains no guesses by spreading them over several nodes, and so that an address known to one node
+// is known to all.
 type LoginOutcome struct {
-	From    netip.Prefix // the address of IPv4, the /64 of IPv6; invalid: none was known
-	User    string       // as failures are counted; at most MaxOutcomeUser octets
-	Success bool         // the password was right: From is a known address of User from now on
+	From    netip.Prefix // an IPv4 address or IPv6 /64; invalid if the address is unknown
+	User    string       // the rate limiter's key; at most MaxOutcomeUser bytes
+	Success bool         // the password was correct, so From is now a known address of User
 }
 
-// MaxOutcomeUser is the maximum length of LoginOutcome.User, in octets. No user has a
-// longer name; such names are cut.
-const MaxOutcomeUser = 4 * maxName // a name that is quoted grows
+// MaxOutcomeUser is the maximum length of LoginOutcome.User, in bytes. Longer names belong to no
+// account and are truncated.
+const MaxOutcomeUser = 4 * maxName // quoting can make a name longer
 
 // MaxOutcomes is the maximum number of outcomes in one message.
 const MaxOutcomes = 4096
 
 const outcomesVersion = 1
 
-// AppendOutcomes appends a message with at most MaxOutcomes outcomes to b.
+// AppendOutcomes appends a message with at most MaxOutcomes outcomes to b. The format is:
 //
-//	0  1  version, 1
-//	1     varint: number of
-//	      1 octet: 1 if the try was right; byte strings: address (netip.Addr, 0, 4 or 16 octets), user
-func AppendOutcomes(b []byte, news []LoginOutcome) []byte {
-	b = wire.AppendUint(append(b, outcomesVersion), uint64(len(news)))
-	for _, n := range news {
+//	1 byte   version, 1
+//	varint   number of outcomes, each consisting of:
+//	1 byte   1 if the attempt succeeded
+//	string   address (netip.Addr: 0, 4 or 16 bytes)
+//	string   user
+func AppendOutcomes(b []byte, outcomes []LoginOutcome) []byte {
+	b = wire.AppendUint(append(b, outcomesVersion), uint64(len(outcomes)))
+	for _, n := range outcomes {
 		var addr []byte
 		if n.From.IsValid() {
 			addr = n.From.Addr().AsSlice()
@@ -49,13 +51,13 @@ func AppendOutcomes(b []byte, news []LoginOutcome) []byte {
 func ParseOutcomes(b []byte) ([]LoginOutcome, error) {
 	r := wire.NewReader(b)
 	if r.Byte() != outcomesVersion {
-		r.Fail("unknown version of news")
+		r.Fail("unknown version")
 	}
 	count := r.Count(3)
 	if count > MaxOutcomes {
-		r.Fail("number of news")
+		r.Fail("too many outcomes")
 	}
-	var news []LoginOutcome
+	var outcomes []LoginOutcome
 	for range count {
 		n := LoginOutcome{Success: r.Bool()}
 		addr := r.Bytes()
@@ -66,47 +68,47 @@ func ParseOutcomes(b []byte) ([]LoginOutcome, error) {
 		if len(addr) > 0 {
 			a, ok := netip.AddrFromSlice(addr)
 			if !ok {
-				r.Fail("address of news")
+				r.Fail("invalid address")
 			}
 			n.From = history.Place(a)
 		}
 		if len(n.User) > MaxOutcomeUser {
-			r.Fail("user of news")
+			r.Fail("user name too long")
 		}
-		news = append(news, n)
+		outcomes = append(outcomes, n)
 	}
 	if err := r.End(); err != nil {
-		return nil, covey.Errorf(covey.Invalid, "news of log-ins: %w", err)
+		return nil, covey.Errorf(covey.Invalid, "parse login outcomes: %w", err)
 	}
-	return news, nil
+	return outcomes, nil
 }
 
-// CountOutcomes counts tries to log in at another node as if they had been made here, now.
-// It does not send them on.
-func (s *Service) CountOutcomes(news []LoginOutcome) {
+// CountOutcomes counts login attempts reported by another node as if they had just been made on
+// this node. It does not forward them.
+func (s *Service) CountOutcomes(outcomes []LoginOutcome) {
 	now := s.cfg.Now()
-	for _, n := range news {
-		s.limits.countRemote(pair{n.From, n.User}, n.Success, now)
+	for _, n := range outcomes {
+		s.limiter.countRemote(pair{n.From, n.User}, n.Success, now)
 	}
 }
 
 // share sends an outcome to the other nodes.
-func (s *Service) share(p pair, right bool) {
+func (s *Service) share(p pair, success bool) {
 	if s.cfg.Share != nil {
-		s.cfg.Share(LoginOutcome{From: p.from, User: p.user, Success: right})
+		s.cfg.Share(LoginOutcome{From: p.from, User: p.user, Success: success})
 	}
 }
 
-// countRemote counts a try to log in at another node.
-func (l *limits) countRemote(p pair, right bool, now time.Time) {
+// countRemote counts a login attempt made on another node.
+func (l *rateLimiter) countRemote(p pair, success bool, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if right {
-		w := load(l.known, p, l.knownWindow())
-		w.shared = now
+	if success {
+		w := loadOrCreate(l.known, p, l.knownWindow())
+		w.sharedAt = now
 		return
 	}
-	t := l.open(p)
+	t := l.newAttempt(p)
 	t.count(now)
 	if t.known != nil {
 		t.known.spend(now)

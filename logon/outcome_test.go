@@ -99,7 +99,7 @@ func TestKnownIsToldAgain(t *testing.T) {
 		for _, step := range []struct {
 			after time.Duration
 			told  int
-		}{{0, 1}, {time.Minute, 1}, {shareAgain - time.Minute, 2}, {time.Second, 2}} {
+		}{{0, 1}, {time.Minute, 1}, {reshareInterval - time.Minute, 2}, {time.Second, 2}} {
 			wait(step.after)
 			if _, err := s.Password(t.Context(), from("192.0.2.1"), "alice", "secret"); err != nil {
 				t.Fatal(err)
@@ -164,7 +164,7 @@ func TestGuessesFromAKnownAddress(t *testing.T) {
 		if _, err := nodes[1].Password(t.Context(), from("192.0.2.1"), "alice", "secret"); err != nil {
 			t.Errorf("from another address: %v", err)
 		}
-		wait(guessEvery)
+		wait(guessInterval)
 		if _, err := nodes[2].Password(t.Context(), here, "alice", "secret"); err != nil {
 			t.Errorf("after the guessing: %v", err)
 		}

@@ -2,25 +2,25 @@ package logon
 
 import "github.com/covey-mail/covey/directory"
 
-// A Register knows which sessions are open. *Service is one.
+// A Register tracks open sessions. *Service implements it.
 type Register interface {
-	// Begin says that a session has begun for an account that logged in over c. The caller
-	// says by ended, once, that it is over. A session that another node let in is that
-	// node's to tell of. Neither call waits.
+	// Begin records a new session for an account that logged in over c. The caller must call ended
+	// once when the session ends. A session authenticated by another node is recorded by that node
+	// instead. Neither call blocks.
 	Begin(c Conn, a directory.Account) (ended func())
 }
 
-// NoRegister is a Register that forgets.
+// NoRegister is a Register that records nothing.
 type NoRegister struct{}
 
 // Begin implements Register.
 func (NoRegister) Begin(Conn, directory.Account) (ended func()) { return func() {} }
 
-// Begin implements Register: the session is in Config.History.
+// Begin implements Register by recording the session in Config.History.
 func (s *Service) Begin(c Conn, a directory.Account) (ended func()) {
-	over := s.cfg.History.Begin(a.ID, c.client(a), a.Session)
+	end := s.cfg.History.Begin(a.ID, c.client(a), a.Session)
 	return func() {
-		over()
+		end()
 		s.sessions.forget(a.Session)
 	}
 }

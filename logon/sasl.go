@@ -18,13 +18,15 @@ const (
 	mechScram = "SCRAM-SHA-256" // RFC 7677
 )
 
-// maxResponse bounds one response of a client, in octets.
+// maxResponse is the maximum size of a client response, in bytes.
 const maxResponse = 4096
 
-// Mechanisms returns the names of the mechanisms to offer on a connection, none
-// where a password would travel in clear. LOGIN is for submission only. SCRAM is
-// offered once every account can use it, as clients that know it try nothing else.
-// That cannot be known while accounts come from an SQL database: a row may never have been read.
+// Mechanisms returns the SASL mechanisms to offer on a connection, or nil if the connection is not
+// secure. LOGIN is offered only for submission.
+//
+// SCRAM is offered only when every account can use it, because clients that support SCRAM do not
+// fall back to another mechanism. That cannot be determined while accounts come from an SQL
+// database, which may have rows that have never been read.
 func (s *Service) Mechanisms(c Conn) []string {
 	if !c.Secure {
 		return nil
@@ -39,15 +41,14 @@ func (s *Service) Mechanisms(c Conn) []string {
 	return list
 }
 
-// SASL returns a server for one exchange by a mechanism, whose name may be in any
-// case. NotFound: it is not offered. Denied: the connection is in clear.
+// SASL returns a server for one exchange. The mechanism name is case-insensitive. SASL returns
+// NotFound if the mechanism is not offered, and Denied if the connection is not secure.
 //
-// The server's Next fails like Password, and with Invalid for what is malformed.
-// done is called once, by Next, before it reports success. ctx bounds the whole
-// exchange.
+// The server's Next method returns the same errors as Password, or Invalid for a malformed
+// response. Next calls done once before it reports success. ctx applies to the whole exchange.
 func (s *Service) SASL(ctx context.Context, c Conn, mech string, done func(directory.Account)) (sasl.Server, error) {
 	if !c.Secure {
-		return nil, covey.Errorf(covey.Denied, "logging in needs TLS")
+		return nil, covey.Errorf(covey.Denied, "login requires TLS")
 	}
 	mech = strings.ToUpper(mech)
 	if !slices.Contains(s.Mechanisms(c), mech) {
@@ -63,27 +64,27 @@ func (s *Service) SASL(ctx context.Context, c Conn, mech string, done func(direc
 	return newScram(x)
 }
 
-// An exchange is what the servers of all mechanisms have.
+// An exchange holds the state common to all mechanisms.
 type exchange struct {
-	ctx     context.Context // of the exchange; a sasl.Server is given none per step
-	service *Service
-	conn    Conn
-	done    func(directory.Account)
-	over    bool // succeeded or failed
+	ctx      context.Context // stored because sasl.Server.Next has no context parameter
+	service  *Service
+	conn     Conn
+	done     func(directory.Account)
+	finished bool // succeeded or failed
 }
 
-// check refuses a response that is too long or comes after the end.
+// check rejects a response that is too long or arrives after the exchange has finished.
 func (x *exchange) check(response []byte) error {
-	if x.over || len(response) > maxResponse {
-		x.over = true
-		return covey.Errorf(covey.Invalid, "unexpected SASL response of %d octets", len(response))
+	if x.finished || len(response) > maxResponse {
+		x.finished = true
+		return covey.Errorf(covey.Invalid, "unexpected SASL response of %d bytes", len(response))
 	}
 	return nil
 }
 
 // finish verifies a password and ends the exchange.
-func (x *exchange) finish(n name, pass string) ([]byte, bool, error) {
-	x.over = true
+func (x *exchange) finish(n loginName, pass string) ([]byte, bool, error) {
+	x.finished = true
 	account, err := x.service.password(x.ctx, x.conn, n, pass)
 	if err != nil {
 		return nil, false, err
@@ -104,43 +105,43 @@ func (p *plain) Next(response []byte) ([]byte, bool, error) {
 	}
 	f := strings.Split(string(response), "\x00")
 	if len(f) != 3 || f[1] == "" {
-		p.over = true
-		return nil, false, covey.Errorf(covey.Invalid, "PLAIN: want authzid NUL authcid NUL password")
+		p.finished = true
+		return nil, false, covey.Errorf(covey.Invalid, "PLAIN: expected authzid NUL authcid NUL password")
 	}
 	n := p.service.parseName(f[1])
 	if f[0] != "" && p.service.parseName(f[0]).key != n.key {
-		p.over = true
+		p.finished = true
 		return nil, false, p.service.denyIdentity(p.ctx, p.conn, n)
 	}
 	return p.finish(n, f[2])
 }
 
-// denyIdentity refuses to let one user act as another, as a wrong password is
-// refused.
-func (s *Service) denyIdentity(ctx context.Context, c Conn, n name) error {
-	_, err := s.try(ctx, c, n, "", func() (directory.Account, string, error) {
-		return directory.Account{}, "asked for another identity", nil
+// denyIdentity rejects a request to act as another user. The client sees the same result as for a
+// wrong password.
+func (s *Service) denyIdentity(ctx context.Context, c Conn, n loginName) error {
+	_, err := s.runAttempt(ctx, c, n, "", func() (directory.Account, string, error) {
+		return directory.Account{}, "not allowed to log in as another user", nil
 	})
 	return err
 }
 
 type login struct {
 	exchange
-	asked int // prompts sent
-	user  name
+	prompts int // number of prompts sent
+	user    loginName
 }
 
-// Next implements sasl.Server. An initial response is the user's name.
+// Next implements sasl.Server. An initial response is treated as the user name.
 func (l *login) Next(response []byte) ([]byte, bool, error) {
 	if err := l.check(response); err != nil {
 		return nil, false, err
 	}
-	if response == nil && l.asked == 0 {
-		l.asked = 1
+	if response == nil && l.prompts == 0 {
+		l.prompts = 1
 		return []byte("Username:"), false, nil
 	}
-	if l.asked < 2 {
-		l.user, l.asked = l.service.parseName(string(response)), 2
+	if l.prompts < 2 {
+		l.user, l.prompts = l.service.parseName(string(response)), 2
 		return []byte("Password:"), false, nil
 	}
 	return l.finish(l.user, string(response))

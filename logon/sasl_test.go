@@ -293,7 +293,7 @@ func TestOldVerifiers(t *testing.T) {
 	}
 	seemOld := func() (old int) {
 		t.Helper()
-		share := s.oldShare()
+		share := s.legacyShare()
 		for i := range 400 {
 			if s.fakeScram(s.parseName(fmt.Sprint("nobody", i)), share).Iterations == password.OldIterations {
 				old++
@@ -301,7 +301,7 @@ func TestOldVerifiers(t *testing.T) {
 		}
 		return old
 	}
-	renewed := s.fakeScram(name{}, 0).String()
+	renewed := s.fakeScram(loginName{}, 0).String()
 	for _, tt := range []struct {
 		verifiers []string
 		from, to  int

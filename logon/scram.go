@@ -16,65 +16,66 @@ import (
 	"github.com/covey-mail/covey/directory/password"
 )
 
-// A scramServer drives one SCRAM-SHA-256 exchange: client-first, client-final, and
-// the empty response that takes note of the server's signature. Only the second
-// is a guess, and counted as a try.
+// A scramServer runs one SCRAM-SHA-256 exchange: client-first, client-final, and the empty response
+// that acknowledges the server's signature. Only client-final contains a guess and counts as a
+// login attempt.
 //
-// The client does not say which password it has, the account's own or an app password. So all of them
-// have the same salt, and the proof is compared with each: the conversation is played again with
-// another key, and the same nonce.
+// The client does not specify whether it is using the main password or an app password. All of an
+// account's verifiers therefore share one salt, and the server checks the proof against each by
+// replaying the conversation with that key and the same nonce.
 type scramServer struct {
 	exchange
-	nonce   string // the server's part
-	first   string // what the client said first
+	nonce   string // the server's part of the nonce
+	first   string // the client-first message
 	step    int
-	name    name
-	user    found
-	keys    []scramKey        // of the user, at least one
-	account directory.Account // once proven
+	name    loginName
+	user    userRecord
+	keys    []scramKey        // the user's keys; at least one
+	account directory.Account // set once the proof is verified
 }
 
-// A scramKey is what one password is verified against.
+// A scramKey is the SCRAM verifier of one password.
 type scramKey struct {
 	password.Scram
-	app    string // name of an app password
-	reason string // why the password does not log in even if it is right
+	app    string // the app password's name; empty for the main password
+	reason string // if not empty, why the login is rejected even with a correct proof
 }
 
 func newScram(x exchange) (*scramServer, error) {
 	return &scramServer{exchange: x, nonce: rand.Text()}, nil
 }
 
-// converse returns the server's answer to the last of some messages of the client.
-func (s *scramServer) converse(lookup scram.CredentialLookup, messages ...string) (answer string, conv *scram.ServerConversation, err error) {
+// replay runs a new conversation with the given client messages and returns the server's reply to
+// the last one.
+func (s *scramServer) replay(lookup scram.CredentialLookup, messages ...string) (reply string, conv *scram.ServerConversation, err error) {
 	server, err := scram.SHA256.NewServer(lookup)
 	if err != nil {
-		return "", nil, fmt.Errorf("make a SCRAM server: %w", err)
+		return "", nil, fmt.Errorf("create SCRAM server: %w", err)
 	}
 	conv = server.WithNonceGenerator(func() string { return s.nonce }).NewConversation()
 	for _, m := range messages {
-		if answer, err = conv.Step(m); err != nil {
+		if reply, err = conv.Step(m); err != nil {
 			break
 		}
 	}
-	return answer, conv, err
+	return reply, conv, err
 }
 
-// lookup gives the conversation a user's keys. A user who has none gets a salt
-// that is always the same, and keys that nothing matches.
+// lookup returns a user's stored credentials for the conversation. For a user without a verifier it
+// returns a stable fake salt and keys that match no password.
 func (s *scramServer) lookup(user string) (scram.StoredCredentials, error) {
 	s.name = s.service.parseName(user)
 	var err error
 	if s.user, err = s.service.find(s.ctx, s.name); err != nil {
 		return scram.StoredCredentials{}, err
 	}
-	share := s.service.oldShare() // for whomever, as it may take a moment
+	share := s.service.legacyShare() // called for every user, so that its cost reveals nothing
 	if s.keys, err = s.user.scramKeys(s.conn.Protocol); err != nil {
 		return scram.StoredCredentials{}, err
 	}
 	if len(s.keys) == 0 {
 		s.keys = []scramKey{{Scram: s.service.fakeScram(s.name, share)}}
-		s.user = found{}
+		s.user = userRecord{}
 	}
 	return s.keys[0].stored(), nil
 }
@@ -85,16 +86,16 @@ func (k *scramKey) stored() scram.StoredCredentials {
 	}
 }
 
-// scramKeys returns the keys of a user's passwords that have the same salt.
-func (f found) scramKeys(protocol string) ([]scramKey, error) {
-	apps, err := f.apps()
+// scramKeys returns the keys of those of the user's passwords that share a salt.
+func (f userRecord) scramKeys(protocol string) ([]scramKey, error) {
+	apps, err := f.appPasswords()
 	if err != nil {
 		return nil, err
 	}
 	var list []scramKey
 	add := func(verifier string, k scramKey) {
 		if k.Scram, err = password.ParseScram(verifier); err != nil {
-			return // not made yet
+			return // the verifier has not been computed yet
 		}
 		if len(list) == 0 || k.Iterations == list[0].Iterations && bytes.Equal(k.Salt, list[0].Salt) {
 			list = append(list, k)
@@ -108,19 +109,19 @@ func (f found) scramKeys(protocol string) ([]scramKey, error) {
 		add(f.Verifier, main)
 	}
 	for _, p := range apps {
-		_, reason, _ := f.by(p, Conn{Protocol: protocol}) // never fails
+		_, reason, _ := f.loginWithAppPassword(p, Conn{Protocol: protocol}) // never fails
 		add(p.verifier, scramKey{app: p.Name, reason: reason})
 	}
 	if f.needsFactor() {
-		add(f.Verifier, scramKey{reason: needsApp})
+		add(f.Verifier, scramKey{reason: needsAppPassword})
 	}
 	return list, nil
 }
 
-// fakeScram returns the verifier of a user who has none. Of such users as many have
-// an old one as of the others: share, of 256. It is replaced in time, as theirs are,
-// and then has another salt.
-func (s *Service) fakeScram(n name, share int) password.Scram {
+// fakeScram returns a fake verifier for a user who has no real one. To be indistinguishable from
+// real verifiers, the same fraction of fake ones (share/256) use the legacy iteration count. As
+// real legacy verifiers are replaced, fake ones are too, and their salt changes.
+func (s *Service) fakeScram(n loginName, share int) password.Scram {
 	derive := func(use string) []byte {
 		mac := hmac.New(sha256.New, s.cfg.SaltKey())
 		mac.Write([]byte(use + "\x00" + n.key))
@@ -138,16 +139,17 @@ func (s *Service) fakeScram(n name, share int) password.Scram {
 	}
 }
 
-// oldVerifiers knows how many SCRAM verifiers are old.
-type oldVerifiers struct {
-	mu    sync.Mutex // guards what follows
-	share int        // of 256
-	next  time.Time  // no look before
+// legacyVerifiers caches the fraction of SCRAM verifiers that are due for replacement.
+type legacyVerifiers struct {
+	mu    sync.Mutex // guards the fields below
+	share int        // in 256ths
+	next  time.Time  // when share expires
 }
 
-// oldShare returns how many of 256 SCRAM verifiers are old, as of the last minute.
-func (s *Service) oldShare() int {
-	o := &s.old
+// legacyShare returns the fraction of legacy SCRAM verifiers, in 256ths. The result is cached for a
+// minute.
+func (s *Service) legacyShare() int {
+	o := &s.legacy
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	now := s.cfg.Now()
@@ -184,9 +186,9 @@ func (s *scramServer) Next(response []byte) ([]byte, bool, error) {
 	case 2:
 		return s.final(response)
 	}
-	s.over = true
+	s.finished = true
 	if len(response) > 0 {
-		return nil, false, covey.Errorf(covey.Invalid, "SCRAM: response after the end")
+		return nil, false, covey.Errorf(covey.Invalid, "SCRAM: unexpected data after the final message")
 	}
 	s.done(s.account)
 	return nil, true, nil
@@ -194,11 +196,11 @@ func (s *scramServer) Next(response []byte) ([]byte, bool, error) {
 
 func (s *scramServer) begin(response []byte) ([]byte, bool, error) {
 	s.first = string(response)
-	challenge, _, err := s.converse(s.lookup, s.first)
+	challenge, _, err := s.replay(s.lookup, s.first)
 	if err != nil {
-		s.over = true
+		s.finished = true
 		if kind := covey.KindOf(err); kind != covey.Internal {
-			return nil, false, err // of the look-up
+			return nil, false, err // the lookup failed
 		}
 		return nil, false, covey.Errorf(covey.Invalid, "SCRAM: %w", err)
 	}
@@ -207,30 +209,30 @@ func (s *scramServer) begin(response []byte) ([]byte, bool, error) {
 
 func (s *scramServer) final(response []byte) ([]byte, bool, error) {
 	var signature string
-	account, err := s.service.enter(s.ctx, s.conn, s.name, "", func() (a directory.Account, reason string, err error) {
+	account, err := s.service.logIn(s.ctx, s.conn, s.name, "", func() (a directory.Account, reason string, err error) {
 		a, signature, reason = s.verify(string(response))
 		return a, reason, nil
 	})
 	if err != nil {
-		s.over = true
+		s.finished = true
 		return nil, false, err
 	}
 	s.account = account
 	return []byte(signature), false, nil
 }
 
-// verify finds the password that the client has proven to know.
+// verify checks the client's proof against each of the user's keys.
 func (s *scramServer) verify(proof string) (a directory.Account, signature, reason string) {
-	if reason := s.user.obstacle(); reason != "" {
+	if reason := s.user.loginBlocker(); reason != "" {
 		return a, "", reason
 	}
 	for _, k := range s.keys {
-		signature, conv, err := s.converse(func(string) (scram.StoredCredentials, error) { return k.stored(), nil }, s.first, proof)
+		signature, conv, err := s.replay(func(string) (scram.StoredCredentials, error) { return k.stored(), nil }, s.first, proof)
 		switch {
 		case err != nil || !conv.Valid():
 			continue
 		case conv.AuthzID() != "" && s.service.parseName(conv.AuthzID()).key != s.name.key:
-			return a, "", "asked for another identity"
+			return a, "", "not allowed to log in as another user"
 		case k.reason != "":
 			return a, "", k.reason
 		}

@@ -1,25 +1,26 @@
-// Package logon decides who may log in: it verifies passwords and SASL exchanges
-// against the directory, remembers for ten minutes which ones were right, and
-// slows down and stops those who guess.
+// Package logon authenticates users. It verifies passwords and SASL exchanges against the
+// directory, caches correct passwords for ten minutes, and rate-limits password guessing.
 //
-// An account can have app passwords, each for one mail program, and a second factor: codes of a
-// device, which browsers ask for after the password. Then mail programs need app passwords.
+// An account can have app passwords, one per mail client, and two-factor authentication with TOTP
+// codes, which webmail prompts for after the password. With two-factor authentication on, mail
+// clients must use app passwords.
 //
-// Front ends call Password or drive a server from SASL; both wait out the delay
-// of a failure themselves. Whatever is wrong with a try — no such user, a wrong
-// password, an account that is disabled, an identity that may not be assumed — the
-// answer is the same error, at the same time after the try began: the delay is
-// counted from there, so that what a hash costs does not show.
+// Protocol servers call Password, or run a server returned by SASL. Both delay their return after a
+// failure. An unknown user, a wrong password, a disabled account and a forbidden authorization
+// identity all produce the same error after the same delay. The delay is measured from the start of
+// the attempt, which hides the time spent hashing.
 //
-// An address (of IPv6, a /64) may fail ten times a minute, and addresses that never
-// logged in to an account may fail a hundred times a day there. Neither stops an
-// address from logging in where it did so before: that pair has ten failures a
-// minute of its own, and some hundred different passwords a day (guessBurst). All tables are bounded,
-// and forget what was not used lately; package history still knows from where there were log-ins.
+// # Rate limits
 //
-// The nodes of a cluster tell each other of failures, and of addresses that became
-// known, a moment later (News): who guesses at several of them is counted as one,
-// but for what is under way at the same moment.
+// An IPv4 address or IPv6 /64 may fail ten times per minute. Each account allows a total of 100
+// failures per day from addresses that have never logged in to it. Neither limit applies to a known
+// address, meaning one that has logged in to the account before. Such a pair has its own limit of
+// ten failures per minute and a few hundred different passwords per day (see guessBurst). All
+// tables are bounded and evict entries that have not been used recently. An evicted known address
+// is restored from package history.
+//
+// Nodes notify each other of failures and newly known addresses after a short delay (see
+// LoginOutcome). The limits therefore apply to the whole cluster, except for simultaneous attempts.
 package logon
 
 import (
@@ -38,34 +39,34 @@ import (
 	"github.com/covey-mail/covey/logon/history"
 )
 
-// A Config says what a Service works with. Directory must be set.
+// Config configures a Service. Directory is required.
 type Config struct {
 	Directory *directory.Service
-	Logger    *slog.Logger // nil: silent
+	Logger    *slog.Logger // nil discards logs
 
-	Delay    time.Duration // of the first failure; each further one within a minute adds half of it. 0: 1 s; negative: none
-	MaxDelay time.Duration // of any failure. 0: 5 s
-	PerAddr  int           // failures of one address in a minute. 0: 10
-	PerDay   int           // failures of strangers on one account in a day. 0: 100
-	Entries  int           // in each table. 0: 65,536
+	Delay    time.Duration // after a failure; grows by half per further failure within a minute. Default 1 s; negative disables it
+	MaxDelay time.Duration // upper limit of the delay; default 5 s
+	PerAddr  int           // failures per address per minute; default 10
+	PerDay   int           // failures per account per day from unknown addresses; default 100
+	Entries  int           // size of each table; default 65,536
 
-	// Tell passes what happened here on to the other nodes of the cluster, whose
-	// Hear it reaches. It must not block. nil: there are none.
+	// Share sends an outcome to the other nodes, which pass it to CountOutcomes. It must not block.
+	// It may be nil.
 	Share func(LoginOutcome)
 
-	// Ended is called when log-ins may have ended that were right (see Allowed), so
-	// that who holds sessions looks at them again. It must not block. nil: nobody does.
+	// Ended is called when existing logins may have been revoked, so that protocol servers can
+	// recheck their sessions with Allowed. It must not block. It may be nil.
 	Ended func()
 
-	// History keeps who logged in, and failed to. nil: nobody does.
+	// History records successful and failed logins. It may be nil.
 	History *history.Log
 
-	// SaltKey makes the salts that SCRAM shows for users who do not exist. Nodes of
-	// a cluster should share it, else the differing salts tell such users apart. nil,
-	// or no key: random.
+	// SaltKey returns the key from which fake SCRAM salts for unknown users are derived. All nodes
+	// of a cluster should use the same key, or differing salts would reveal which users do not
+	// exist. If SaltKey is nil or returns no key, a random key is used.
 	SaltKey func() []byte
 
-	Now func() time.Time // nil: time.Now
+	Now func() time.Time // nil means time.Now
 }
 
 func (c *Config) setDefaults() {
@@ -102,55 +103,53 @@ func newKey() []byte {
 	return key
 }
 
-// A Conn is what a front end knows of the connection that a try comes from.
+// A Conn describes the connection on which a login is attempted.
 type Conn struct {
 	Remote   netip.Addr
-	Protocol string // imap, pop3, submission; a label of metrics, so never from the peer
-	Session  string // id in log lines
-	Secure   bool   // TLS, or in clear where that is allowed
+	Protocol string // imap, pop3, submission or web; a metric label, so never client input
+	Session  string // session ID for log lines
+	Secure   bool   // the connection uses TLS, or cleartext logins are allowed
 	TLS      bool
 }
 
-// client returns what the log-on information has of a connection; a is who logged in, if anybody
-// did.
+// client returns the login history's description of c, for a login to a.
 func (c Conn) client(a directory.Account) history.Client {
 	return history.Client{Protocol: c.Protocol, Remote: c.Remote, TLS: c.TLS, AppPassword: a.AppPassword}
 }
 
-// A Service verifies log-ins. Its methods may be called by any number of
-// goroutines.
+// A Service verifies logins. It is safe for concurrent use.
 type Service struct {
-	cfg      Config
-	dir      *directory.Service
-	log      *slog.Logger
-	limits   *limits
-	verified *verified
-	standing standing
-	endings  *endings
-	sessions *sessions
-	renewing sync.Mutex // held while a SCRAM verifier is replaced
-	old      oldVerifiers
-	metrics  *Metrics
+	cfg         Config
+	dir         *directory.Service
+	log         *slog.Logger
+	limiter     *rateLimiter
+	verified    *passwordCache
+	enabled     accountCache
+	revocations *revocations
+	sessions    *sessions
+	renewing    sync.Mutex // held while a SCRAM verifier is replaced
+	legacy      legacyVerifiers
+	metrics     *Metrics
 }
 
 // New returns a Service. It does no I/O and starts nothing.
 func New(cfg Config) (*Service, error) {
 	if cfg.Directory == nil {
-		return nil, covey.Errorf(covey.Invalid, "logon: Directory is needed")
+		return nil, covey.Errorf(covey.Invalid, "logon: Directory is required")
 	}
 	cfg.setDefaults()
 	s := &Service{
-		cfg:      cfg,
-		dir:      cfg.Directory,
-		log:      cfg.Logger.With("component", "logon"),
-		limits:   newLimits(cfg.PerAddr, cfg.PerDay, cfg.Entries),
-		verified: newVerified(cfg.Entries),
-		endings:  newEndings(cfg.Entries),
-		sessions: newSessions(),
-		metrics:  newMetrics(),
+		cfg:         cfg,
+		dir:         cfg.Directory,
+		log:         cfg.Logger.With("component", "logon"),
+		limiter:     newRateLimiter(cfg.PerAddr, cfg.PerDay, cfg.Entries),
+		verified:    newPasswordCache(cfg.Entries),
+		revocations: newRevocations(cfg.Entries),
+		sessions:    newSessions(),
+		metrics:     newMetrics(),
 	}
 	s.dir.WatchEndings(func(e directory.Ending) {
-		s.endings.add(e)
+		s.revocations.add(e)
 		if cfg.Ended != nil {
 			cfg.Ended()
 		}
@@ -158,28 +157,28 @@ func New(cfg Config) (*Service, error) {
 	return s, nil
 }
 
-// Metrics returns the collectors of this Service, to be registered once.
+// Metrics returns the Service's metrics for the caller to register.
 func (s *Service) Metrics() *Metrics { return s.metrics }
 
-// Password verifies a user's name and password, which nothing is kept of. The name
-// is an address in any case, or its local part if there is one domain only.
+// Password verifies a user name and password. It does not retain the password. The name is a
+// case-insensitive address, or just the local part if the cluster has one domain.
 //
-// Denied: they are not right, for whatever reason. Limit: there were too many
-// failures, and the connection should be closed. Unavailable: this node cannot tell
-// now. A failure returns after its delay, or when ctx ends.
+// It returns Denied if the login is rejected for any reason, and Unavailable if this node cannot
+// verify it now. It returns Limit after too many failures, and the caller should then close the
+// connection. After a failure, Password returns only when the delay has passed or ctx is done.
 func (s *Service) Password(ctx context.Context, c Conn, user, pass string) (directory.Account, error) {
 	return s.password(ctx, c, s.parseName(user), pass)
 }
 
-func (s *Service) password(ctx context.Context, c Conn, n name, pass string) (directory.Account, error) {
-	return s.enter(ctx, c, n, pass, func() (directory.Account, string, error) {
+func (s *Service) password(ctx context.Context, c Conn, n loginName, pass string) (directory.Account, error) {
+	return s.logIn(ctx, c, n, pass, func() (directory.Account, string, error) {
 		return s.verifyPassword(ctx, c, n, pass)
 	})
 }
 
-// enter is try for who wants to be logged in, not only to show a password.
-func (s *Service) enter(ctx context.Context, c Conn, n name, pass string, verify func() (directory.Account, string, error)) (directory.Account, error) {
-	a, err := s.try(ctx, c, n, pass, verify)
+// logIn calls runAttempt and, on success, assigns a session number and records the login.
+func (s *Service) logIn(ctx context.Context, c Conn, n loginName, pass string, verify func() (directory.Account, string, error)) (directory.Account, error) {
+	a, err := s.runAttempt(ctx, c, n, pass, verify)
 	if err != nil {
 		return directory.Account{}, err
 	}
@@ -188,118 +187,121 @@ func (s *Service) enter(ctx context.Context, c Conn, n name, pass string, verify
 	return a, nil
 }
 
-// Allowed returns Denied once an account that has logged in is removed, disabled or
-// given another password, also if it was enabled again since, and once EndSession was
-// called; Unavailable if this node cannot tell. Where a session runs for a node that
-// let it in, only that node knows of the password, and of what was taken back. A
-// session asks before each command: it costs a look into memory.
+// Allowed reports whether an existing session may continue. Protocol servers call it before each
+// command; it only reads memory.
+//
+// It returns Denied if the account has been removed or disabled or its password has changed since
+// the login, even if the account was enabled again, or if EndSession was called. It returns
+// Unavailable if this node cannot check. For a session proxied from another node, only the node
+// that authenticated it detects password changes and revocations.
 func (s *Service) Allowed(ctx context.Context, a directory.Account) error {
-	if s.sessions.over(a.Session) {
+	if s.sessions.isEnded(a.Session) {
 		return covey.Errorf(covey.Denied, "the session of account %s was ended", a.Address)
 	}
-	if s.endings.have(a) {
-		return covey.Errorf(covey.Denied, "account %s was removed or disabled, or has another password", a.Address)
+	if s.revocations.revoked(a) {
+		return covey.Errorf(covey.Denied, "account %s was removed or disabled, or its password changed", a.Address)
 	}
-	version := s.dir.Applied() // before the look-up, which may know more
-	if s.standing.holds(a, version) {
+	version := s.dir.Applied() // read before the lookup, which may see a later version
+	if s.enabled.has(a, version) {
 		return nil
 	}
-	now, err := s.dir.Lookup(ctx, a.Address)
+	current, err := s.dir.Lookup(ctx, a.Address)
 	switch {
 	case errors.Is(err, covey.NotFound):
 	case err != nil:
-		return fmt.Errorf("look up who is logged in: %w", err)
-	case now.ID == a.ID && !now.Disabled:
-		s.standing.note(a, version)
+		return fmt.Errorf("look up logged-in account: %w", err)
+	case current.ID == a.ID && !current.Disabled:
+		s.enabled.add(a, version)
 		return nil
 	}
 	return covey.Errorf(covey.Denied, "account %s was removed or disabled", a.Address)
 }
 
-// denied is the one answer to everything that is not right.
-func denied() error { return covey.Errorf(covey.Denied, "user name or password is wrong") }
+// denied returns the single error used for every rejected login.
+func denied() error { return covey.Errorf(covey.Denied, "incorrect user name or password") }
 
-// try runs one try to log in: verify, between the limits that count it and the
-// delay that follows a failure. verify returns why a try is not right, or an error
-// if it cannot tell. pass is empty where it does not show.
-func (s *Service) try(ctx context.Context, c Conn, n name, pass string, verify func() (directory.Account, string, error)) (directory.Account, error) {
+// runAttempt runs one login attempt: it applies the rate limits, calls verify, and delays after a
+// failure. verify returns the reason for a rejection, or an error if it cannot decide. pass is
+// empty if the mechanism does not reveal the password.
+func (s *Service) runAttempt(ctx context.Context, c Conn, n loginName, pass string, verify func() (directory.Account, string, error)) (directory.Account, error) {
 	start := s.cfg.Now()
 	if !c.Secure {
-		return directory.Account{}, covey.Errorf(covey.Denied, "logging in needs TLS")
+		return directory.Account{}, covey.Errorf(covey.Denied, "login requires TLS")
 	}
 	if err := s.dir.Confirm(ctx); err != nil {
-		s.metrics.tries.WithLabelValues(c.Protocol, "unavailable").Inc()
+		s.metrics.attempts.WithLabelValues(c.Protocol, "unavailable").Inc()
 		return directory.Account{}, err
 	}
-	t, err := s.limits.begin(ctx, c.Remote, n.key, s.cfg.Now)
-	if errors.Is(err, covey.Limit) && s.remember(ctx, c, n) {
-		t, err = s.limits.begin(ctx, c.Remote, n.key, s.cfg.Now)
+	t, err := s.limiter.begin(ctx, c.Remote, n.key, s.cfg.Now)
+	if errors.Is(err, covey.Limit) && s.restoreKnownAddress(ctx, c, n) {
+		t, err = s.limiter.begin(ctx, c.Remote, n.key, s.cfg.Now)
 	}
 	if err != nil {
-		return directory.Account{}, s.refuse(ctx, c, n, start, err)
+		return directory.Account{}, s.rejectUnverified(ctx, c, n, start, err)
 	}
 	account, reason, err := verify()
-	var half *NeedsCode
+	var needsCode *NeedsCode
 	switch {
-	case errors.As(err, &half): // the address is not known by that, nor has anything failed
-		s.limits.cancel(t)
-		s.metrics.tries.WithLabelValues(c.Protocol, "code").Inc()
-		return directory.Account{}, half
+	case errors.As(err, &needsCode): // neither a success nor a failure yet
+		s.limiter.cancel(t)
+		s.metrics.attempts.WithLabelValues(c.Protocol, "code").Inc()
+		return directory.Account{}, needsCode
 	case err != nil:
-		s.limits.cancel(t)
-		s.metrics.tries.WithLabelValues(c.Protocol, "unavailable").Inc()
-		return directory.Account{}, fmt.Errorf("verify log-in: %w", err)
+		s.limiter.cancel(t)
+		s.metrics.attempts.WithLabelValues(c.Protocol, "unavailable").Inc()
+		return directory.Account{}, fmt.Errorf("verify login: %w", err)
 	case reason != "" && !isGuess(reason):
-		s.limits.cancel(t)
+		s.limiter.cancel(t)
 		s.report(ctx, c, n, "denied", reason)
-		s.wait(ctx, start, 1)
+		s.delayFailure(ctx, start, 1)
 		return directory.Account{}, denied()
 	case reason != "":
-		failures, news := s.limits.fail(t, s.verified.guess(pass), s.cfg.Now())
-		if news {
+		failures, share := s.limiter.fail(t, s.verified.fingerprint(pass), s.cfg.Now())
+		if share {
 			s.share(t.pair, false)
 		}
 		s.report(ctx, c, n, "denied", reason)
-		s.wait(ctx, start, failures)
+		s.delayFailure(ctx, start, failures)
 		return directory.Account{}, denied()
 	}
-	if s.limits.succeed(t, s.cfg.Now()) {
+	if s.limiter.succeed(t, s.cfg.Now()) {
 		s.share(t.pair, true)
 	}
-	s.metrics.tries.WithLabelValues(c.Protocol, "ok").Inc()
+	s.metrics.attempts.WithLabelValues(c.Protocol, "ok").Inc()
 	return account, nil
 }
 
-// remember makes an address known to an account if it was so before this process began: else strangers
-// could lock the owner out by a restart. It reports whether that is new.
-func (s *Service) remember(ctx context.Context, c Conn, n name) bool {
-	if n.addr.IsZero() || s.limits.knows(c.Remote, n.key) {
+// restoreKnownAddress marks the client's address as known if the login history shows an earlier
+// login from it. Without this, attackers could lock out the owner after a restart. It reports
+// whether the address became known.
+func (s *Service) restoreKnownAddress(ctx context.Context, c Conn, n loginName) bool {
+	if n.addr.IsZero() || s.limiter.isKnown(c.Remote, n.key) {
 		return false
 	}
 	a, err := s.dir.Lookup(ctx, n.addr)
 	if err != nil || !s.cfg.History.Knows(a.ID, c.Remote) {
 		return false
 	}
-	s.limits.learn(c.Remote, n.key)
+	s.limiter.markKnown(c.Remote, n.key)
 	return true
 }
 
-// refuse answers a try that is not looked at.
-func (s *Service) refuse(ctx context.Context, c Conn, n name, start time.Time, err error) error {
+// rejectUnverified handles an attempt that the rate limiter did not admit.
+func (s *Service) rejectUnverified(ctx context.Context, c Conn, n loginName, start time.Time, err error) error {
 	if covey.KindOf(err) != covey.Limit {
-		s.metrics.tries.WithLabelValues(c.Protocol, "unavailable").Inc()
+		s.metrics.attempts.WithLabelValues(c.Protocol, "unavailable").Inc()
 		return err
 	}
 	s.report(ctx, c, n, "limited", err.Error())
-	s.wait(ctx, start, 1)
+	s.delayFailure(ctx, start, 1)
 	return err
 }
 
-// report counts and logs one failure, and keeps it if there is such an account. The password
-// is not at hand here.
-func (s *Service) report(ctx context.Context, c Conn, n name, outcome, reason string) {
-	s.metrics.tries.WithLabelValues(c.Protocol, outcome).Inc()
-	s.log.Info("log-in refused", "outcome", outcome, "reason", reason, "user", n.quoted,
+// report counts and logs a failure, and adds it to the login history if the account exists. It
+// never sees the password.
+func (s *Service) report(ctx context.Context, c Conn, n loginName, outcome, reason string) {
+	s.metrics.attempts.WithLabelValues(c.Protocol, outcome).Inc()
+	s.log.Info("login rejected", "outcome", outcome, "reason", reason, "user", n.quoted,
 		"remote", c.Remote, "protocol", c.Protocol, "session", c.Session)
 	if n.addr.IsZero() {
 		return
@@ -309,8 +311,8 @@ func (s *Service) report(ctx context.Context, c Conn, n name, outcome, reason st
 	}
 }
 
-// wait returns when a failure that began at start may be told, or when ctx ends.
-func (s *Service) wait(ctx context.Context, start time.Time, failures int) {
+// delayFailure sleeps until the failure delay, measured from start, has passed or ctx is done.
+func (s *Service) delayFailure(ctx context.Context, start time.Time, failures int) {
 	if s.cfg.Delay < 0 {
 		return
 	}
@@ -323,14 +325,15 @@ func (s *Service) wait(ctx context.Context, start time.Time, failures int) {
 	}
 }
 
-// verifyPassword finds the account, and which of its passwords this is.
-func (s *Service) verifyPassword(ctx context.Context, c Conn, n name, pass string) (directory.Account, string, error) {
+// verifyPassword looks up the account and checks pass against its app passwords and its main
+// password.
+func (s *Service) verifyPassword(ctx context.Context, c Conn, n loginName, pass string) (directory.Account, string, error) {
 	user, err := s.find(ctx, n)
 	if err != nil {
 		return directory.Account{}, "", err
 	}
-	if p, ok := user.app(pass); ok && user.obstacle() == "" {
-		return user.by(p, c)
+	if p, ok := user.matchAppPassword(pass); ok && user.loginBlocker() == "" {
+		return user.loginWithAppPassword(p, c)
 	}
 	a, reason, err := s.verifyMain(ctx, user, pass)
 	switch {
@@ -340,25 +343,26 @@ func (s *Service) verifyPassword(ctx context.Context, c Conn, n name, pass strin
 		return directory.Account{}, protocolDenied, nil
 	case !user.needsFactor():
 		return a, "", nil
-	case c.Protocol != web:
-		return directory.Account{}, needsApp, nil
+	case c.Protocol != protocolWeb:
+		return directory.Account{}, needsAppPassword, nil
 	case !user.hasFactor() && len(user.Policy().TOTP) == 0:
 		return directory.Account{}, noUsableFactor, nil
 	}
-	return directory.Account{}, "", &NeedsCode{s.prove(user.Credentials, s.cfg.Now().Add(proofTime))}
+	return directory.Account{}, "", &NeedsCode{s.newProof(user.Credentials, s.cfg.Now().Add(proofTTL))}
 }
 
-// needsApp is why the password of an account with a second factor does not log a mail program in. It
-// was right, so that nobody guesses: the program of an owner who has forgotten it there may go on for ever.
-const needsApp = "with a second factor, mail programs need an app password"
+// needsAppPassword is the reason for rejecting the main password from a mail client when two-factor
+// authentication is on. The password was correct, so it does not count as a guess, and a client
+// that the owner forgot to reconfigure cannot cause a lockout.
+const needsAppPassword = "two-factor authentication is on, so mail clients need an app password"
 
-// verifyMain compares with the account's password. A user who does not exist costs as much as one who
-// does.
-func (s *Service) verifyMain(ctx context.Context, creds found, pass string) (directory.Account, string, error) {
+// verifyMain checks pass against the account's main password. It takes the same time whether or not
+// the user exists.
+func (s *Service) verifyMain(ctx context.Context, creds userRecord, pass string) (directory.Account, string, error) {
 	if err := password.Acceptable(pass); err != nil {
 		return directory.Account{}, err.Error(), nil
 	}
-	reason, hash := creds.obstacle(), creds.Hash
+	reason, hash := creds.loginBlocker(), creds.Hash
 	if hash == "" {
 		hash = password.Nobody()
 	}
@@ -377,16 +381,18 @@ func (s *Service) verifyMain(ctx context.Context, creds found, pass string) (dir
 		return directory.Account{}, "wrong password", nil
 	}
 	s.verified.add(key, s.cfg.Now())
-	s.keepVerifier(ctx, creds, pass)
+	s.updateVerifier(ctx, creds, pass)
 	return creds.Account, "", nil
 }
 
-// keepVerifier makes the SCRAM verifier of an imported account, now that its
-// password is at hand, or replaces one that is too cheap to guess at, or has another salt
-// than the account's app passwords. If that does not work, the next log-in tries again. One is replaced at a time: when all users of an
-// older cluster come at once, the others log in as fast as ever.
-func (s *Service) keepVerifier(ctx context.Context, creds found, pass string) {
-	if !password.Renewable(creds.Verifier) && creds.alike() {
+// updateVerifier computes the account's SCRAM verifier while the password is available. It does so
+// if the verifier is missing (an imported account), has too few iterations, or has a different salt
+// from the app passwords. After an error, the next login retries.
+//
+// Only one existing verifier is replaced at a time, so that logins do not slow down when all users
+// reconnect after an upgrade.
+func (s *Service) updateVerifier(ctx context.Context, creds userRecord, pass string) {
+	if !password.Renewable(creds.Verifier) && creds.hasSharedSalt() {
 		return
 	}
 	if creds.Verifier != "" {
@@ -397,11 +403,11 @@ func (s *Service) keepVerifier(ctx context.Context, creds found, pass string) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	verifier, err := s.dir.Hasher().ScramLike(ctx, pass, creds.salted())
+	verifier, err := s.dir.Hasher().ScramLike(ctx, pass, creds.saltTemplate())
 	if err == nil {
 		err = s.dir.SetVerifier(ctx, creds.Credentials, verifier)
 	}
 	if err != nil {
-		s.log.Info("SCRAM verifier not kept", "account", creds.Address, "error", err)
+		s.log.Info("cannot store SCRAM verifier", "account", creds.Address, "error", err)
 	}
 }

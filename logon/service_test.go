@@ -140,7 +140,7 @@ func TestVerifiedCredentials(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, dir, _ := open(t, Config{Delay: -1})
 		alice := covey.Address{Local: "alice", Domain: "example.org"}
-		tries := func(pass string, want error, cached float64) {
+		attempt := func(pass string, want error, cached float64) {
 			t.Helper()
 			before := fromMemory(t, s)
 			if _, err := s.Password(t.Context(), from("192.0.2.1"), "alice", pass); !errors.Is(err, want) {
@@ -150,24 +150,24 @@ func TestVerifiedCredentials(t *testing.T) {
 				t.Errorf("password %q: %v from memory, want %v", pass, got, cached)
 			}
 		}
-		tries("secret", nil, 0)
-		tries("secret", nil, 1)
-		tries("wrong", covey.Denied, 0)
-		wait(verifiedFor - 1)
-		tries("secret", nil, 1)
+		attempt("secret", nil, 0)
+		attempt("secret", nil, 1)
+		attempt("wrong", covey.Denied, 0)
+		wait(passwordCacheTTL - 1)
+		attempt("secret", nil, 1)
 		wait(1)
-		tries("secret", nil, 0)
+		attempt("secret", nil, 0)
 		if err := dir.SetPassword(t.Context(), alice, "other"); err != nil {
 			t.Fatal(err)
 		}
-		tries("secret", covey.Denied, 0)
-		tries("other", nil, 0)
-		tries("other", nil, 1)
+		attempt("secret", covey.Denied, 0)
+		attempt("other", nil, 0)
+		attempt("other", nil, 1)
 		disabled := true
 		if err := dir.SetAccount(t.Context(), alice, nil, &disabled); err != nil {
 			t.Fatal(err)
 		}
-		tries("other", covey.Denied, 0)
+		attempt("other", covey.Denied, 0)
 	})
 }
 

@@ -18,16 +18,16 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// What all programs for such codes know (RFC 6238 with its defaults): SHA-1, six digits, and another
-// one every 30 seconds.
+// The TOTP parameters are the defaults of RFC 6238, which all authenticator apps support: SHA-1,
+// six digits, and a new code every 30 seconds.
 const (
-	codeTime     = 30 * time.Second
-	codeDigits   = 6
-	factorSecret = 20 // octets
-	mostRecovery = 10 // codes that are made at a time
+	codePeriod       = 30 * time.Second
+	codeDigits       = 6
+	factorSecretSize = 20 // bytes
+	numRecoveryCodes = 10
 )
 
-// codeAt returns the code of a step of time (RFC 4226 section 5.3).
+// codeAt returns the code for a time step (RFC 4226 section 5.3).
 func codeAt(secret []byte, step uint64) string {
 	mac := hmac.New(sha1.New, secret)
 	mac.Write(binary.BigEndian.AppendUint64(nil, step))
@@ -36,20 +36,20 @@ func codeAt(secret []byte, step uint64) string {
 	return fmt.Sprintf("%0*d", codeDigits, n%1_000_000)
 }
 
-// A factor is the second factor of an account: what makes codes, and codes on paper for who has
-// lost the device. Each code works once.
+// A factor is an account's second factor: a TOTP secret, and recovery codes in case the device is
+// lost. Each code can be used once.
 type factor struct {
 	secret   []byte
-	used     uint64              // the step of the latest code that was used
-	recovery [][sha256.Size]byte // sums of those that were not
+	lastStep uint64              // time step of the last accepted code
+	recovery [][sha256.Size]byte // hashes of the unused recovery codes
 }
 
 const factorVersion = 1
 
-// encode returns the value of the authenticator: an octet version, the secret, the step, how many
-// sums there are, the sums.
+// encode returns the stored authenticator value: a version byte, the secret, the last time step,
+// the number of hashes, and the hashes.
 func (f *factor) encode() []byte {
-	b := wire.AppendUint(wire.AppendBytes([]byte{factorVersion}, f.secret), f.used)
+	b := wire.AppendUint(wire.AppendBytes([]byte{factorVersion}, f.secret), f.lastStep)
 	b = wire.AppendUint(b, uint64(len(f.recovery)))
 	for _, sum := range f.recovery {
 		b = append(b, sum[:]...)
@@ -60,9 +60,9 @@ func (f *factor) encode() []byte {
 func decodeFactor(b []byte) (*factor, error) {
 	r := wire.NewReader(b)
 	if r.Byte() != factorVersion {
-		r.Fail("unknown version of a second factor")
+		r.Fail("unknown second factor version")
 	}
-	f := &factor{secret: slices.Clone(r.Bytes()), used: r.Uint()}
+	f := &factor{secret: slices.Clone(r.Bytes()), lastStep: r.Uint()}
 	f.recovery = make([][sha256.Size]byte, r.Count(sha256.Size))
 	for i := range f.recovery {
 		copy(f.recovery[i][:], r.Raw(sha256.Size))
@@ -73,17 +73,17 @@ func decodeFactor(b []byte) (*factor, error) {
 	return f, nil
 }
 
-// use returns what is left of f once a code was used, nil if it is none. A clock may be a step fast
-// or slow.
+// use returns a copy of f with code marked as used, or nil if the code is invalid. It tolerates a
+// clock skew of one time step.
 func (f *factor) use(code string, now time.Time) *factor {
 	code = strings.ToLower(strings.Join(strings.FieldsFunc(code, func(c rune) bool { return c == ' ' || c == '-' }), ""))
-	left := *f
+	updated := *f
 	if len(code) == codeDigits {
-		at := uint64(now.Unix()) / uint64(codeTime/time.Second)
-		for step := max(at-1, f.used+1); step <= at+1; step++ {
+		at := uint64(now.Unix()) / uint64(codePeriod/time.Second)
+		for step := max(at-1, f.lastStep+1); step <= at+1; step++ {
 			if subtle.ConstantTimeCompare([]byte(codeAt(f.secret, step)), []byte(code)) == 1 {
-				left.used = step
-				return &left
+				updated.lastStep = step
+				return &updated
 			}
 		}
 		return nil
@@ -92,30 +92,31 @@ func (f *factor) use(code string, now time.Time) *factor {
 	if i < 0 {
 		return nil
 	}
-	left.recovery = slices.Delete(slices.Clone(f.recovery), i, i+1)
-	return &left
+	updated.recovery = slices.Delete(slices.Clone(f.recovery), i, i+1)
+	return &updated
 }
 
-// newRecovery makes recovery codes of 80 random bits, as they are shown and as they are kept.
-func newRecovery() (codes []string, sums [][sha256.Size]byte) {
-	for range mostRecovery {
+// newRecovery returns new recovery codes of 80 random bits in display form, and their hashes.
+func newRecovery() (codes []string, hashes [][sha256.Size]byte) {
+	for range numRecoveryCodes {
 		code := strings.ToLower(rand.Text()[:16])
-		sums = append(sums, sha256.Sum256([]byte(code)))
+		hashes = append(hashes, sha256.Sum256([]byte(code)))
 		codes = append(codes, code[:4]+"-"+code[4:8]+"-"+code[8:12]+"-"+code[12:])
 	}
-	return codes, sums
+	return codes, hashes
 }
 
-func secretText() *base32.Encoding { return base32.StdEncoding.WithPadding(base32.NoPadding) }
+func secretEncoding() *base32.Encoding { return base32.StdEncoding.WithPadding(base32.NoPadding) }
 
-// NewFactorSecret makes a secret for a second factor, as people type it into a program for codes.
+// NewFactorSecret returns a new TOTP secret in base32, the form that users enter into an
+// authenticator app.
 func NewFactorSecret() string {
-	b := make([]byte, factorSecret)
+	b := make([]byte, factorSecretSize)
 	rand.Read(b)
-	return secretText().EncodeToString(b)
+	return secretEncoding().EncodeToString(b)
 }
 
-// FactorURL returns what such a program reads from a picture.
+// FactorURL returns the otpauth URL to show as a QR code for an authenticator app.
 func FactorURL(addr covey.Address, secret string) string {
 	label := url.PathEscape(addr.Domain + ":" + addr.String())
 	return "otpauth://totp/" + label + "?" + url.Values{"secret": {secret}, "issuer": {addr.Domain}}.Encode()

@@ -42,15 +42,15 @@ func TestCodesWorkOnce(t *testing.T) {
 		{"another one, typed", " " + codes[9][:9] + codes[9][10:], true},
 		{"a hash of one", string(sums[0][:]), false},
 	} {
-		left := f.use(tt.code, now)
-		if (left != nil) != tt.want {
-			t.Errorf("%s: %v, want %v", tt.name, left != nil, tt.want)
+		updated := f.use(tt.code, now)
+		if (updated != nil) != tt.want {
+			t.Errorf("%s: %v, want %v", tt.name, updated != nil, tt.want)
 		}
-		if left != nil {
-			f = left
+		if updated != nil {
+			f = updated
 		}
 	}
-	if len(f.recovery) != mostRecovery-2 {
+	if len(f.recovery) != numRecoveryCodes-2 {
 		t.Errorf("%d recovery codes are left", len(f.recovery))
 	}
 }
@@ -67,7 +67,7 @@ func TestFactorURL(t *testing.T) {
 
 func FuzzFactor(f *testing.F) {
 	_, sums := newRecovery()
-	f.Add((&factor{secret: []byte("secret"), used: 300, recovery: sums}).encode())
+	f.Add((&factor{secret: []byte("secret"), lastStep: 300, recovery: sums}).encode())
 	f.Add([]byte{1, 0, 0, 255, 255, 255, 127})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		is, err := decodeFactor(b)

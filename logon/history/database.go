@@ -19,8 +19,8 @@ import (
 // format is SQLite's user_version of a database with this schema.
 const format = 1
 
-// schema has the rows of an account lie together. Addresses are text, empty if there is none;
-// times are in Unix milliseconds.
+// schema clusters the rows by account. Addresses are stored as text, which is empty if the address
+// is unknown. Times are in Unix milliseconds.
 const schema = `
 CREATE TABLE logon (
 	account INTEGER NOT NULL,
@@ -38,31 +38,31 @@ CREATE TABLE logon (
 ) WITHOUT ROWID;
 `
 
-// A database has the rows. One goroutine at a time may use it.
+// A database stores the login history. It is not safe for concurrent use.
 type database struct {
 	conn    *sqlite.Conn
 	perKind int
-	rows    int // in all
+	rows    int // total number of rows
 }
 
-// openDatabase opens the file, or makes it. One that is damaged is begun anew.
+// openDatabase opens or creates the database file. It replaces a corrupt file with an empty one.
 func openDatabase(cfg *Config) (*database, error) {
-	db, err := tryDatabase(cfg)
+	db, err := openOrCreate(cfg)
 	switch sqlite.ErrCode(err).ToPrimary() {
 	case sqlite.ResultCorrupt, sqlite.ResultNotADB:
 	default:
 		return db, err
 	}
-	cfg.Logger.Warn("log-on information is damaged, and begun anew", "path", cfg.Path, "err", err)
+	cfg.Logger.Warn("login history is corrupt; starting a new one", "path", cfg.Path, "err", err)
 	for _, name := range []string{cfg.Path + "-wal", cfg.Path} {
 		if err := cfg.FS.Remove(name); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, err
 		}
 	}
-	return tryDatabase(cfg)
+	return openOrCreate(cfg)
 }
 
-func tryDatabase(cfg *Config) (*database, error) {
+func openOrCreate(cfg *Config) (*database, error) {
 	if err := sqlitefile.Create(cfg.FS, cfg.Path); err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ func (db *database) prepare() error {
 	for _, pragma := range []string{
 		"PRAGMA locking_mode=EXCLUSIVE", // before the first access, so that WAL needs no shared memory
 		"PRAGMA journal_mode=WAL",
-		"PRAGMA synchronous=NORMAL", // a power cut costs the latest rows, never the database
+		"PRAGMA synchronous=NORMAL", // a power failure can lose the latest rows but not the database
 		"PRAGMA cache_size=-2048",
 		"PRAGMA trusted_schema=OFF",
 		"PRAGMA cell_size_check=ON",
@@ -96,21 +96,21 @@ func (db *database) prepare() error {
 			return fmt.Errorf("%s: %w", pragma, err)
 		}
 	}
-	found, err := db.number("PRAGMA user_version")
+	found, err := db.queryInt("PRAGMA user_version")
 	if err == nil && found == 0 {
 		err = sqlitex.ExecuteScript(db.conn, fmt.Sprintf("%s PRAGMA user_version = %d;", schema, format), nil)
 	} else if err == nil && found != format {
-		err = covey.Errorf(covey.Invalid, "%d is the format of a later program", found)
+		err = covey.Errorf(covey.Invalid, "database format %d requires a newer version of Covey", found)
 	}
 	if err != nil {
 		return err
 	}
-	rows, err := db.number("SELECT count(*) FROM logon")
+	rows, err := db.queryInt("SELECT count(*) FROM logon")
 	db.rows = int(rows)
 	return err
 }
 
-// write adds changes to their rows, in one transaction and in the order in which these lie.
+// write applies changes to their rows in one transaction, in account order for locality.
 func (db *database) write(changes map[row]*change) (err error) {
 	end, err := sqlitex.ImmediateTransaction(db.conn)
 	if err != nil {
@@ -127,25 +127,26 @@ func (db *database) write(changes map[row]*change) (err error) {
 
 func byAccount(a, b row) int { return cmp.Compare(a.account, b.account) }
 
-// isRow finds a row. With a bare parameter SQLite as modernc builds it parses the statement
-// again at every step: see package storage.
-const isRow = ` account = ?1+0 AND failed = ?2+0 AND protocol = ?3||'' AND tls = ?4+0 AND place = ?5||'' AND detail = ?6||''`
+// rowKeyClause selects a row by its primary key. The +0 and ||” are needed because modernc's build
+// of SQLite reparses a statement with bare parameters on every step. See package storage.
+const rowKeyClause = ` account = ?1+0 AND failed = ?2+0 AND protocol = ?3||'' AND tls = ?4+0 AND place = ?5||'' AND detail = ?6||''`
 
-// add adds a change to its row. A new row may push out the oldest of its kind.
+// add applies a change to its row. Inserting a row may evict the account's oldest row of the same
+// kind (login or failure).
 func (db *database) add(r row, c change) error {
 	err := db.exec(`UPDATE logon SET remote = ?7, first = min(first, ?8), last = max(last, ?9), ended = max(ended, ?10), times = times + ?11
-		WHERE`+isRow, r, c)
+		WHERE`+rowKeyClause, r, c)
 	if err != nil || db.conn.Changes() > 0 {
 		return err
 	}
 	if err := db.exec(`INSERT INTO logon (account, failed, protocol, tls, place, detail, remote, first, last, ended, times)
-		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)`, r, c.begun()); err != nil {
+		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)`, r, c.asNewRow()); err != nil {
 		return err
 	}
 	db.rows++
 	return db.remove(`DELETE FROM logon WHERE (account, failed, protocol, tls, place, detail) IN (
 		SELECT account, failed, protocol, tls, place, detail FROM logon WHERE account = ?1+0 AND failed = ?2+0
-		ORDER BY max(last, ended) DESC LIMIT -1 OFFSET ?3)`, int64(r.account), number(r.failed), int64(db.perKind))
+		ORDER BY max(last, ended) DESC LIMIT -1 OFFSET ?3)`, int64(r.account), boolToInt(r.failed), int64(db.perKind))
 }
 
 // exec runs a statement with the parameters of a row and a change.
@@ -155,9 +156,9 @@ func (db *database) exec(query string, r row, c change) error {
 		return err
 	}
 	s.BindInt64(1, int64(r.account))
-	s.BindInt64(2, number(r.failed))
+	s.BindInt64(2, boolToInt(r.failed))
 	s.BindText(3, r.protocol)
-	s.BindInt64(4, number(r.tls))
+	s.BindInt64(4, boolToInt(r.tls))
 	s.BindText(5, placeText(r.place))
 	s.BindText(6, r.detail)
 	s.BindText(7, addressText(c.remote))
@@ -169,15 +170,15 @@ func (db *database) exec(query string, r row, c change) error {
 	return errors.Join(err, s.Reset())
 }
 
-func number(b bool) int64 {
+func boolToInt(b bool) int64 {
 	if b {
 		return 1
 	}
 	return 0
 }
 
-// number returns the one number that a query finds.
-func (db *database) number(query string, args ...any) (n int64, err error) {
+// queryInt runs a query that returns a single integer.
+func (db *database) queryInt(query string, args ...any) (n int64, err error) {
 	err = sqlitex.Execute(db.conn, query, &sqlitex.ExecOptions{Args: args, ResultFunc: func(s *sqlite.Stmt) error {
 		n = s.ColumnInt64(0)
 		return nil
@@ -194,27 +195,27 @@ func (db *database) remove(query string, args ...any) error {
 	return err
 }
 
-// removeBefore removes the rows of which nothing was seen since a time.
+// removeBefore deletes the rows whose last activity was before the given time.
 func (db *database) removeBefore(time int64) error {
 	return db.remove("DELETE FROM logon WHERE max(last, ended) < ?1+0", time)
 }
 
-// removeOldest removes so many rows, and those that are as old as the last of them.
+// removeOldest deletes the count oldest rows, plus any rows tied with the last of them.
 func (db *database) removeOldest(count int) error {
-	last, err := db.number("SELECT max(last, ended) FROM logon ORDER BY 1 LIMIT 1 OFFSET ?1", int64(count-1))
+	last, err := db.queryInt("SELECT max(last, ended) FROM logon ORDER BY 1 LIMIT 1 OFFSET ?1", int64(count-1))
 	if err != nil {
 		return err
 	}
 	return db.removeBefore(last + 1)
 }
 
-// read adds the rows of an account.
+// read adds an account's stored rows to rows.
 func (db *database) read(id covey.AccountID, rows map[row]change) error {
 	return sqlitex.Execute(db.conn, `SELECT failed, protocol, tls, place, detail, remote, first, last, ended, times
 		FROM logon WHERE account = ?1+0`, &sqlitex.ExecOptions{Args: []any{int64(id)}, ResultFunc: func(s *sqlite.Stmt) error {
-		r := row{account: id, failed: s.ColumnBool(0), protocol: s.ColumnText(1), tls: s.ColumnBool(2), place: place(s.ColumnText(3)), detail: s.ColumnText(4)}
+		r := row{account: id, failed: s.ColumnBool(0), protocol: s.ColumnText(1), tls: s.ColumnBool(2), place: parsePlace(s.ColumnText(3)), detail: s.ColumnText(4)}
 		rows[r] = change{
-			remote: address(s.ColumnText(5)), first: s.ColumnInt64(6), last: s.ColumnInt64(7), ended: s.ColumnInt64(8), times: s.ColumnInt64(9),
+			remote: parseAddress(s.ColumnText(5)), first: s.ColumnInt64(6), last: s.ColumnInt64(7), ended: s.ColumnInt64(8), times: s.ColumnInt64(9),
 		}
 		return nil
 	}})
@@ -234,14 +235,14 @@ func addressText(a netip.Addr) string {
 	return a.String()
 }
 
-// place is the inverse of placeText. What is no place becomes none.
-func place(text string) netip.Prefix {
+// parsePlace is the inverse of placeText. It returns the zero Prefix for invalid text.
+func parsePlace(text string) netip.Prefix {
 	p, _ := netip.ParsePrefix(text)
 	return p
 }
 
-// address is the inverse of addressText.
-func address(text string) netip.Addr {
+// parseAddress is the inverse of addressText.
+func parseAddress(text string) netip.Addr {
 	a, _ := netip.ParseAddr(text)
 	return a
 }

@@ -1,17 +1,17 @@
-// Package history keeps log-on information for one node: which sessions of an account it
-// let in are open, from where the account was logged in to before, and which tries failed.
+// Package history records the login history of one node: each account's open sessions, past logins
+// and failed attempts.
 //
-// Open sessions are in memory. What was is in a database of its own, logons.db, and not in
-// the record of mail (node/maillog), because of mail programs that log in every minute. Their
-// lines would push out mail, and the one log-in from a strange place that somebody looks
-// for. So repetitions are folded: log-ins by the same protocol from the same place are one
-// row, with the first, the last and how many. A log cannot do that, and has to be read whole
-// to find an account.
+// Open sessions are kept in memory. Past logins and failures are stored in a separate database,
+// logons.db, rather than in the mail log (node/maillog). Some mail clients log in every minute, and
+// their entries would push out both mail records and the one unusual login that an administrator is
+// looking for. Instead, logins with the same protocol from the same place are merged into one row
+// with a first time, a last time and a count. An append-only log could not do that, and would have
+// to be read in full to find one account.
 //
-// Nobody waits for the disk. What happens gathers in memory, folded already, and is written
-// once a minute; a crash loses what is younger. Of an account there are at most 100 places
-// and 100 kinds of failures, and 1,000,000 rows in all: the oldest go, and what is older than
-// 30 days. The database may be deleted while the node is stopped.
+// Logins never wait for the disk. Changes are merged in memory and written once a minute, so a
+// crash loses up to a minute of history. The database holds at most 100 login rows and 100 failure
+// rows per account, and 1,000,000 rows in total. The oldest rows are evicted first, and rows expire
+// after 30 days. The database may be deleted while the node is stopped.
 package history
 
 import (
@@ -32,52 +32,52 @@ import (
 )
 
 const (
-	mostWaiting = 32_768 // rows that are yet to be written
-	writeEvery  = time.Minute
-	keep        = 30 * 24 * time.Hour
-	sweepEvery  = 24 * time.Hour
-	mostDetail  = 200 // octets
+	maxPending    = 32_768 // rows waiting to be written
+	flushInterval = time.Minute
+	retention     = 30 * 24 * time.Hour
+	sweepInterval = 24 * time.Hour
+	maxDetail     = 200 // bytes
 )
 
-// A Client says how and from where somebody logs in.
+// A Client describes how and from where a user logs in.
 type Client struct {
-	Protocol string     `json:"protocol"` // imap, pop3, submission
-	Remote   netip.Addr `json:"remote"`   // not valid: on this host, by a Unix socket
+	Protocol string     `json:"protocol"` // imap, pop3, submission or web
+	Remote   netip.Addr `json:"remote"`   // invalid for a Unix socket
 	TLS      bool       `json:"tls"`
 
-	AppPassword string `json:"appPassword,omitempty"` // name of the one that was used; empty: the account's password
+	AppPassword string `json:"appPassword,omitempty"` // name of the app password; empty for the main password
 }
 
-// A Logon is an open session, or log-ins or failures of one kind from one place.
+// A Logon is either an open session or a summary of similar logins or failures from one place.
 type Logon struct {
 	Client           // Remote is the latest address
-	First  time.Time `json:"first"`         // when the session, or the first of them, began
-	Last   time.Time `json:"last,omitzero"` // when somebody was last seen there; zero for an open session
+	First  time.Time `json:"first"`         // start of the session, or time of the first login or failure
+	Last   time.Time `json:"last,omitzero"` // last activity; zero for an open session
 	Times  int       `json:"times"`
-	Reason string    `json:"reason,omitempty"` // of failures
+	Reason string    `json:"reason,omitempty"` // set for failures
 
-	Session uint64 `json:"session,omitempty"` // number of an open session at the node
+	Session uint64 `json:"session,omitempty"` // an open session's number on its node
 }
 
-// Logons are those of an account, each list with the newest first. Nodes send them to each
-// other, as JSON.
+// Logons is an account's login history. Each list is sorted newest first. Nodes exchange it as
+// JSON.
 type Logons struct {
 	Open   []Logon `json:"open"`
 	Past   []Logon `json:"past"`
 	Failed []Logon `json:"failed"`
-	More   bool    `json:"more"` // there are others, beyond the limit
+	More   bool    `json:"more"` // a list was truncated at the limit
 }
 
-// Config says where a Log is kept.
+// Config configures a Log.
 type Config struct {
-	Path    string       // of the database; its folder exists
-	FS      durable.FS   // that it is on
-	VFS     string       // SQLite's name for FS; empty: the operating system's
-	Room    func() error // nothing is written while it returns an error; nil: there is always room
-	Logger  *slog.Logger // nil: silent
+	Path    string       // database file; its directory must exist
+	FS      durable.FS   // the file system that holds Path
+	VFS     string       // SQLite's name for FS; empty for the operating system's
+	Room    func() error // optional disk space check; nothing is written while it fails
+	Logger  *slog.Logger // nil discards logs
 	Now     func() time.Time
-	PerKind int // rows of an account, of log-ins and of failures; 0: 100
-	Rows    int // in all; 0: 1,000,000
+	PerKind int // maximum login rows, and failure rows, per account; default 100
+	Rows    int // maximum rows in total; default 1,000,000
 }
 
 func (c *Config) setDefaults() {
@@ -94,40 +94,39 @@ func (c *Config) setDefaults() {
 	c.Rows = cmp.Or(c.Rows, 1_000_000)
 }
 
-// A Log is a node's log-on information. It is safe for concurrent use. A nil Log keeps
-// nothing.
+// A Log is a node's login history. It is safe for concurrent use. A nil Log records nothing.
 type Log struct {
 	cfg     Config
-	full    chan struct{} // much waits to be written
+	full    chan struct{} // requests an early flush
 	dropped prometheus.Counter
 
-	// writing guards what follows. Lock order: writing, mu.
-	writing sync.Mutex
-	db      *database // nil: to be opened
+	// dbMu guards db, swept and failing. Lock order: dbMu, then mu.
+	dbMu    sync.Mutex
+	db      *database // nil until opened
 	swept   time.Time // when old rows were last removed
 	failing bool      // the last write failed
 
-	mu      sync.Mutex // guards what follows; never held while the disk works
-	waiting map[row]*change
+	mu      sync.Mutex // guards the fields below; never held during disk I/O
+	pending map[row]*change
 	open    map[covey.AccountID][]*session
 }
 
-// A row is what log-ins have in common that are folded into one.
+// A row is the key under which logins are merged.
 type row struct {
 	account  covey.AccountID
 	failed   bool
 	protocol string
 	tls      bool
 	place    netip.Prefix
-	detail   string // of failures the reason, of log-ins the name of the app password
+	detail   string // the reason for a failure, or the app password's name for a login
 }
 
-// A change is what is to be added to a row, and also what a row has. Times are in Unix
+// A change holds the values of a row, or an update to be merged into them. Times are in Unix
 // milliseconds.
 type change struct {
 	remote      netip.Addr
 	first, last int64
-	ended       int64 // when the latest session ended; 0: none has
+	ended       int64 // when the latest session ended; 0 if no session has ended
 	times       int64
 }
 
@@ -137,7 +136,6 @@ func (c *change) add(d change) {
 	c.remote = d.remote
 }
 
-// A session is open.
 type session struct {
 	number uint64
 	row    row
@@ -149,18 +147,18 @@ type session struct {
 func New(cfg Config) *Log {
 	cfg.setDefaults()
 	return &Log{
-		cfg: cfg, full: make(chan struct{}, 1), waiting: make(map[row]*change), open: make(map[covey.AccountID][]*session),
+		cfg: cfg, full: make(chan struct{}, 1), pending: make(map[row]*change), open: make(map[covey.AccountID][]*session),
 		dropped: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "covey_logon_forgotten_total", Help: "Log-ins and failures that covey user sessions does not know of, because the disk was full or slow.",
+			Name: "covey_logon_forgotten_total", Help: "Logins and failed attempts dropped from the login history because the disk was full or slow.",
 		}),
 	}
 }
 
-// Collectors returns what is to be registered once.
+// Collectors returns the Log's metrics for the caller to register.
 func (l *Log) Collectors() []prometheus.Collector { return []prometheus.Collector{l.dropped} }
 
-// Place returns what is one place: an IPv4 address, or the /64 that a site or a phone has. It
-// is not valid if a is not.
+// Place returns the network by which logins from a are grouped: the address itself for IPv4, or its
+// /64 for IPv6, which is what one site or phone is assigned. The result is invalid if a is invalid.
 func Place(a netip.Addr) netip.Prefix {
 	a = a.Unmap().WithZone("")
 	bits := a.BitLen()
@@ -174,27 +172,26 @@ func Place(a netip.Addr) netip.Prefix {
 	return p
 }
 
-// LoggedIn notes that somebody gave the right password. If a session comes of it, Begin
-// follows.
+// LoggedIn records a successful login. If the login opens a session, call Begin next.
 func (l *Log) LoggedIn(id covey.AccountID, c Client) {
 	if l != nil {
 		now := l.cfg.Now().UnixMilli()
-		l.note(rowOf(id, c), change{remote: c.Remote, first: now, last: now, times: 1})
+		l.record(rowOf(id, c), change{remote: c.Remote, first: now, last: now, times: 1})
 	}
 }
 
-// Failed notes a try that was refused, and why.
+// Failed records a rejected login attempt and the reason.
 func (l *Log) Failed(id covey.AccountID, c Client, reason string) {
 	if l != nil {
 		now := l.cfg.Now().UnixMilli()
 		r := rowOf(id, c)
-		r.failed, r.detail = true, reason[:min(len(reason), mostDetail)]
-		l.note(r, change{remote: c.Remote, first: now, last: now, times: 1})
+		r.failed, r.detail = true, reason[:min(len(reason), maxDetail)]
+		l.record(r, change{remote: c.Remote, first: now, last: now, times: 1})
 	}
 }
 
-// Begin notes that a session is open after LoggedIn, until ended is called, once. number tells it
-// from others at this node.
+// Begin records an open session, after LoggedIn. number identifies the session on this node. The
+// caller must call ended once when the session ends.
 func (l *Log) Begin(id covey.AccountID, c Client, number uint64) (ended func()) {
 	if l == nil {
 		return func() {}
@@ -216,7 +213,7 @@ func (l *Log) IsOpen(id covey.AccountID, number uint64) bool {
 	return slices.ContainsFunc(l.open[id], func(s *session) bool { return s.number == number })
 }
 
-// Online returns the accounts that have sessions at this node, in no order.
+// Online returns the accounts that have sessions on this node, in no particular order.
 func (l *Log) Online() []covey.AccountID {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -225,7 +222,7 @@ func (l *Log) Online() []covey.AccountID {
 
 func (l *Log) end(s *session) {
 	since, now := s.since.UnixMilli(), l.cfg.Now().UnixMilli()
-	l.note(s.row, change{remote: s.remote, first: since, last: since, ended: now})
+	l.record(s.row, change{remote: s.remote, first: since, last: since, ended: now})
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	id := s.row.account
@@ -239,20 +236,20 @@ func rowOf(id covey.AccountID, c Client) row {
 	return row{account: id, protocol: c.Protocol, tls: c.TLS, place: Place(c.Remote), detail: c.AppPassword}
 }
 
-// note has a change written, some time.
-func (l *Log) note(r row, c change) {
+// record queues a change for the next flush.
+func (l *Log) record(r row, c change) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if w := l.waiting[r]; w != nil {
+	if w := l.pending[r]; w != nil {
 		w.add(c)
 		return
 	}
-	if len(l.waiting) >= mostWaiting {
+	if len(l.pending) >= maxPending {
 		l.dropped.Inc()
 		return
 	}
-	l.waiting[r] = &c
-	if len(l.waiting) == mostWaiting/2 {
+	l.pending[r] = &c
+	if len(l.pending) == maxPending/2 {
 		select {
 		case l.full <- struct{}{}:
 		default:
@@ -260,9 +257,9 @@ func (l *Log) note(r row, c change) {
 	}
 }
 
-// Run writes to the disk until ctx ends.
+// Run periodically flushes changes to disk until ctx is done.
 func (l *Log) Run(ctx context.Context) {
-	tick := time.NewTicker(writeEvery)
+	tick := time.NewTicker(flushInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -275,37 +272,37 @@ func (l *Log) Run(ctx context.Context) {
 	}
 }
 
-// Close writes what waits and closes the database.
+// Close flushes pending changes and closes the database.
 func (l *Log) Close() {
 	if l == nil {
 		return
 	}
 	l.flush()
-	l.writing.Lock()
-	defer l.writing.Unlock()
+	l.dbMu.Lock()
+	defer l.dbMu.Unlock()
 	if l.db != nil {
-		_ = l.db.close() // nothing hangs on it
+		_ = l.db.close() // the history is best effort
 		l.db = nil
 	}
 }
 
-// flush writes what waits, unless there is no room.
+// flush writes the pending changes, unless the disk is full.
 func (l *Log) flush() {
-	l.writing.Lock()
-	defer l.writing.Unlock()
+	l.dbMu.Lock()
+	defer l.dbMu.Unlock()
 	if l.cfg.Room() != nil {
 		return
 	}
 	l.mu.Lock()
-	changes := l.waiting
+	changes := l.pending
 	if len(changes) > 0 {
-		l.waiting = make(map[row]*change)
+		l.pending = make(map[row]*change)
 	}
 	l.mu.Unlock()
 	if len(changes) == 0 {
 		return
 	}
-	err := l.use(func(db *database) error {
+	err := l.withDB(func(db *database) error {
 		if err := db.write(changes); err != nil {
 			return err
 		}
@@ -315,13 +312,14 @@ func (l *Log) flush() {
 		l.dropped.Add(float64(len(changes)))
 	}
 	if err != nil && !l.failing {
-		l.cfg.Logger.Warn("log-on information cannot be written, and is lost until it can", "path", l.cfg.Path, "err", err)
+		l.cfg.Logger.Warn("cannot write login history; entries are being dropped", "path", l.cfg.Path, "err", err)
 	}
 	l.failing = err != nil
 }
 
-// use calls f with the database, which is opened again after an error. writing is held.
-func (l *Log) use(f func(*database) error) (err error) {
+// withDB calls f with the database, opening it if necessary. After an error it closes the database,
+// and the next call reopens it. The caller must hold dbMu.
+func (l *Log) withDB(f func(*database) error) (err error) {
 	if l.db == nil {
 		if l.db, err = openDatabase(&l.cfg); err != nil {
 			l.db = nil
@@ -336,11 +334,12 @@ func (l *Log) use(f func(*database) error) (err error) {
 	return err
 }
 
-// sweep removes what is old, once a day, and what is too much.
+// sweep deletes expired rows once a day, and the oldest rows whenever the database exceeds its size
+// limit.
 func (l *Log) sweep(db *database) error {
 	now := l.cfg.Now()
-	if now.Sub(l.swept) >= sweepEvery {
-		if err := db.removeBefore(now.Add(-keep).UnixMilli()); err != nil {
+	if now.Sub(l.swept) >= sweepInterval {
+		if err := db.removeBefore(now.Add(-retention).UnixMilli()); err != nil {
 			return err
 		}
 		l.swept = now
@@ -351,16 +350,16 @@ func (l *Log) sweep(db *database) error {
 	return db.removeOldest(db.rows - l.cfg.Rows*9/10)
 }
 
-// Of returns what is known of an account, at most limit of each kind.
+// Of returns an account's login history, with at most limit entries per list.
 func (l *Log) Of(id covey.AccountID, limit int) (all Logons, err error) {
-	l.writing.Lock()
-	defer l.writing.Unlock()
+	l.dbMu.Lock()
+	defer l.dbMu.Unlock()
 	rows := make(map[row]change)
-	err = l.use(func(db *database) error { return db.read(id, rows) })
+	err = l.withDB(func(db *database) error { return db.read(id, rows) })
 	if err != nil {
 		return all, err
 	}
-	sessions := l.addWaiting(id, rows)
+	sessions := l.mergePending(id, rows)
 	open := make(map[row]int64)
 	for _, s := range sessions {
 		open[s.row]++
@@ -376,7 +375,7 @@ func (l *Log) Of(id covey.AccountID, limit int) (all Logons, err error) {
 		}
 	}
 	for _, list := range []*[]Logon{&all.Open, &all.Past, &all.Failed} {
-		slices.SortFunc(*list, newer)
+		slices.SortFunc(*list, newestFirst)
 		if len(*list) > limit {
 			*list, all.More = (*list)[:limit], true
 		}
@@ -384,19 +383,19 @@ func (l *Log) Of(id covey.AccountID, limit int) (all Logons, err error) {
 	return all, nil
 }
 
-// Knows reports whether an account was logged in to from the place of an address, as far as this node
-// remembers.
+// Knows reports whether this node's history has a successful login to the account from
+// Place(remote).
 func (l *Log) Knows(id covey.AccountID, remote netip.Addr) bool {
 	if l == nil {
 		return false
 	}
-	l.writing.Lock()
-	defer l.writing.Unlock()
+	l.dbMu.Lock()
+	defer l.dbMu.Unlock()
 	rows := make(map[row]change)
-	if err := l.use(func(db *database) error { return db.read(id, rows) }); err != nil {
+	if err := l.withDB(func(db *database) error { return db.read(id, rows) }); err != nil {
 		return false
 	}
-	l.addWaiting(id, rows)
+	l.mergePending(id, rows)
 	place := Place(remote)
 	for r := range rows {
 		if !r.failed && r.place == place {
@@ -406,11 +405,11 @@ func (l *Log) Knows(id covey.AccountID, remote netip.Addr) bool {
 	return false
 }
 
-// addWaiting adds to rows what is not written yet, and returns the sessions of the account.
-func (l *Log) addWaiting(id covey.AccountID, rows map[row]change) []*session {
+// mergePending merges the account's unwritten changes into rows and returns its open sessions.
+func (l *Log) mergePending(id covey.AccountID, rows map[row]change) []*session {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for r, w := range l.waiting {
+	for r, w := range l.pending {
 		if r.account != id {
 			continue
 		}
@@ -418,19 +417,20 @@ func (l *Log) addWaiting(id covey.AccountID, rows map[row]change) []*session {
 			c.add(*w)
 			rows[r] = c
 		} else {
-			rows[r] = w.begun()
+			rows[r] = w.asNewRow()
 		}
 	}
 	return slices.Clone(l.open[id])
 }
 
-// begun is what a new row has: one of which only the end is known began some time.
-func (c change) begun() change {
+// asNewRow returns c as the values of a new row. A change that records only the end of a session
+// implies one login.
+func (c change) asNewRow() change {
 	c.times = max(c.times, 1)
 	return c
 }
 
-func newer(a, b Logon) int { return cmp.Or(b.Last.Compare(a.Last), b.First.Compare(a.First)) }
+func newestFirst(a, b Logon) int { return cmp.Or(b.Last.Compare(a.Last), b.First.Compare(a.First)) }
 
 func (r row) client(remote netip.Addr) Client {
 	c := Client{Protocol: r.protocol, Remote: remote, TLS: r.tls}
@@ -440,7 +440,8 @@ func (r row) client(remote netip.Addr) Client {
 	return c
 }
 
-// logon returns a row for others. The latest log-in may be that of a session which is open.
+// logon converts a row to a Logon. If open is true, the latest login may belong to a session that
+// is still open, and is not used for Last.
 func (r row) logon(c change, open bool) Logon {
 	last := max(c.first, c.ended)
 	if !open {

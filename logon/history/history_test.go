@@ -125,7 +125,7 @@ func TestEndWithoutBeginning(t *testing.T) {
 	l.LoggedIn(7, who)
 	ended := l.Begin(7, who, 0)
 	l.flush()
-	c.add(keep + time.Hour)
+	c.add(retention + time.Hour)
 	l.LoggedIn(8, who)
 	l.flush() // the old row goes
 	ended()
@@ -156,7 +156,7 @@ func TestBoundsOfAnAccount(t *testing.T) {
 	if d := cmp.Diff(want, from); d != "" || len(got.Past) != 1 {
 		t.Errorf("log-ins %+v; failures (-want +got):\n%s", got.Past, d)
 	}
-	if f := of(t, l, 8).Failed; len(f) != 1 || f[0].Times != 10 || len(f[0].Reason) != mostDetail {
+	if f := of(t, l, 8).Failed; len(f) != 1 || f[0].Times != 10 || len(f[0].Reason) != maxDetail {
 		t.Errorf("of one address: %+v", f)
 	}
 	some, err := l.Of(7, 2)
@@ -184,7 +184,7 @@ func TestBoundsOfAll(t *testing.T) {
 	if n := known(); n != 19 || len(of(t, l, 24).Past) != 1 || len(of(t, l, 0).Past) != 0 {
 		t.Errorf("%d rows, want the latest 19", n)
 	}
-	c.add(keep)
+	c.add(retention)
 	l.LoggedIn(28, client("imap", "192.0.2.1"))
 	l.flush()
 	if n := known(); n != 2 { // the latest is as old as may be
@@ -204,11 +204,11 @@ func TestFullDisk(t *testing.T) {
 	if n := len(of(t, l, 7).Past); n != 1 {
 		t.Errorf("%d log-ins are known while the disk is full, want 1", n)
 	}
-	for i := range covey.AccountID(mostWaiting) {
+	for i := range covey.AccountID(maxPending) {
 		l.LoggedIn(100+i, client("imap", "192.0.2.1"))
 	}
-	if len(l.waiting) != mostWaiting {
-		t.Errorf("%d rows wait, want %d", len(l.waiting), mostWaiting)
+	if len(l.pending) != maxPending {
+		t.Errorf("%d rows wait, want %d", len(l.pending), maxPending)
 	}
 	full = nil
 	l.Close()
@@ -230,14 +230,14 @@ func TestStrangeFiles(t *testing.T) {
 	if n := len(of(t, l, 7).Past); n != 1 {
 		t.Errorf("%d log-ins in place of the damaged file, want 1", n)
 	}
-	if _, err := l.db.number(fmt.Sprintf("PRAGMA user_version = %d", format+1)); err != nil {
+	if _, err := l.db.queryInt(fmt.Sprintf("PRAGMA user_version = %d", format+1)); err != nil {
 		t.Fatal(err)
 	}
 	l.Close()
 	l = opened(t, dir, c, nil)
 	l.LoggedIn(7, client("imap", "192.0.2.1"))
 	l.flush()
-	if _, err := l.Of(7, 10); err == nil || !strings.Contains(err.Error(), "later program") {
+	if _, err := l.Of(7, 10); err == nil || !strings.Contains(err.Error(), "newer version") {
 		t.Errorf("the file of a later program: %v", err)
 	}
 	if st, err := os.Stat(path); err != nil || st.Size() == 0 || st.Mode().Perm() != 0o600 {

@@ -153,7 +153,7 @@ func TestManyAtOnce(t *testing.T) {
 	if got := all("secret"); got[covey.Exists] != len(users) {
 		t.Errorf("40 right log-ins at once: %v", got)
 	}
-	s.limits = newLimits(10, 100, 1000)
+	s.limiter = newRateLimiter(10, 100, 1000)
 	if got := all("wrong"); got[covey.Denied] != 10 || got[covey.Limit] != 30 {
 		t.Errorf("40 guesses at once: %v, want 10 denied and 30 refused", got)
 	}
@@ -162,7 +162,7 @@ func TestManyAtOnce(t *testing.T) {
 // A wait for others ends with its context, and so does a delay.
 func TestWaitsEndWithContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLimits(1, 100, 10)
+		l := newRateLimiter(1, 100, 10)
 		addr := netip.MustParseAddr("192.0.2.1")
 		first, err := l.begin(t.Context(), addr, "alice", time.Now)
 		if err != nil {
@@ -189,7 +189,7 @@ func TestWaitsEndWithContext(t *testing.T) {
 
 func TestTablesAreBounded(t *testing.T) {
 	const entries = 100
-	l := newLimits(10, 100, entries)
+	l := newRateLimiter(10, 100, entries)
 	for i := range 1000 {
 		addr := netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)})
 		x, err := l.begin(t.Context(), addr, fmt.Sprint(i), time.Now)
@@ -209,7 +209,7 @@ func TestTablesAreBounded(t *testing.T) {
 
 // The log says which of the limits refused a try.
 func TestRefusalNamesTheLimit(t *testing.T) {
-	l, now := newLimits(1, 2, 10), time.Now()
+	l, now := newRateLimiter(1, 2, 10), time.Now()
 	try := func(addr, user string) error {
 		got, err := l.begin(t.Context(), netip.MustParseAddr(addr), user, func() time.Time { return now })
 		if err == nil {
@@ -219,9 +219,9 @@ func TestRefusalNamesTheLimit(t *testing.T) {
 	}
 	for _, x := range []struct{ addr, user, want string }{
 		{"192.0.2.1", "alice", ""},
-		{"192.0.2.1", "bob", "from the address, at most 1 a minute"},
+		{"192.0.2.1", "bob", "from this address (limit 1 per minute)"},
 		{"192.0.2.2", "alice", ""},
-		{"192.0.2.3", "alice", "to the account, at most 2 a day"},
+		{"192.0.2.3", "alice", "to this account from unknown addresses (limit 2 per day)"},
 	} {
 		if err := try(x.addr, x.user); x.want == "" && err != nil || x.want != "" && (err == nil || !strings.HasSuffix(err.Error(), x.want)) {
 			t.Errorf("%s at %s: got %v, want %q", x.user, x.addr, err, x.want)

@@ -1,0 +1,62 @@
+package logon
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/binary"
+	"sync"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/recent"
+	"github.com/covey-mail/covey/internal/wire"
+)
+
+// passwordCacheTTL is how long a correct password is accepted without hashing it again.
+const passwordCacheTTL = 10 * time.Minute
+
+// A passwordCache caches correct credentials. It stores no passwords, only an HMAC of the account
+// ID, stored hash and password, under a random key that exists only in this process. A password
+// change alters the stored hash, which invalidates the entry.
+type passwordCache struct {
+	secret []byte
+
+	mu      sync.Mutex // guards expires
+	expires *recent.Map[[sha256.Size]byte, time.Time]
+}
+
+func newPasswordCache(entries int) *passwordCache {
+	return &passwordCache{secret: newKey(), expires: recent.New[[sha256.Size]byte, time.Time](entries)}
+}
+
+func (v *passwordCache) key(id covey.AccountID, hash, pass string) (key [sha256.Size]byte) {
+	mac := hmac.New(sha256.New, v.secret)
+	mac.Write(wire.AppendBytes(wire.AppendUint(nil, uint64(id)), hash))
+	mac.Write([]byte(pass))
+	mac.Sum(key[:0])
+	return key
+}
+
+// fingerprint returns a number that distinguishes wrong passwords for the lifetime of the process.
+// It returns 0 for an empty password.
+func (v *passwordCache) fingerprint(pass string) uint64 {
+	if pass == "" {
+		return 0
+	}
+	mac := hmac.New(sha256.New, v.secret)
+	mac.Write([]byte(pass))
+	return binary.LittleEndian.Uint64(mac.Sum(nil)) | 1
+}
+
+func (v *passwordCache) add(key [sha256.Size]byte, now time.Time) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.expires.Store(key, now.Add(passwordCacheTTL))
+}
+
+func (v *passwordCache) has(key [sha256.Size]byte, now time.Time) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	until, ok := v.expires.Load(key)
+	return ok && now.Before(until)
+}

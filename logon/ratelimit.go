@@ -1,0 +1,264 @@
+package logon
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/recent"
+	"github.com/covey-mail/covey/logon/history"
+)
+
+// A rateLimiter limits failed logins. An attempt in progress counts as a failure until it
+// completes, so concurrent attempts allow no more guesses than sequential ones. Attempts beyond
+// that allowance wait for earlier ones to complete.
+type rateLimiter struct {
+	perAddr int
+	perDay  int
+
+	mu       sync.Mutex // guards the fields below and all windows
+	addrs    *recent.Map[netip.Prefix, *window]
+	accounts *recent.Map[string, *window] // failures from addresses that are not known to the account
+	known    *recent.Map[pair, *window]   // failures from addresses that have logged in to the account before
+}
+
+// A pair is a client address and the account that it is logging in to.
+type pair struct {
+	from netip.Prefix // clients without an IP address share the zero value
+	user string
+}
+
+// A window is a sliding window of failures for one address, account or pair.
+type window struct {
+	span     time.Duration
+	limit    int
+	failures []time.Time // oldest first; at most limit entries
+	pending  int
+	done     chan struct{} // closed when a pending attempt ends; nil if there are no waiters
+
+	// The remaining fields are used only for known pairs.
+	sharedAt      time.Time // when a node last announced the pair to the others
+	refilledAt    time.Time // when the token bucket of guesses will be full again
+	recentGuesses [4]uint64 // fingerprints of wrong passwords, newest first
+}
+
+// Guesses from a known address are limited by a token bucket that holds guessBurst wrong passwords
+// and gains one per guessInterval. That allows 480 per day, and 730 on the first day. The
+// per-minute limit alone would allow 14,400 per day.
+//
+// The failures may come from the owner's mail client retrying an old password, so repeats of the
+// same wrong password count once. With SCRAM the server cannot detect repeats, but a client that
+// retries every three minutes never empties the bucket. If a faster client does empty it, the owner
+// can log in three minutes after stopping that client.
+const (
+	guessBurst    = 250
+	guessInterval = 3 * time.Minute
+)
+
+// isRepeat reports whether guess is one of a known pair's recent guesses, and records it if not.
+// Zero means that the password is unknown, which never counts as a repeat.
+func (w *window) isRepeat(guess uint64) bool {
+	i := slices.Index(w.recentGuesses[:], guess)
+	if guess == 0 || i >= 0 {
+		return guess != 0
+	}
+	copy(w.recentGuesses[1:], w.recentGuesses[:])
+	w.recentGuesses[0] = guess
+	return false
+}
+
+// limitError returns an error that describes the limit that was reached. Its text is for the log,
+// not for the client.
+func (w *window) limitError(now time.Time) error {
+	switch {
+	case w.exhausted(now):
+		return covey.Errorf(covey.Limit, "too many wrong passwords from a known address (limit %d, then one every %v)", guessBurst, guessInterval)
+	case w.span > time.Minute:
+		return covey.Errorf(covey.Limit, "too many failed logins to this account from unknown addresses (limit %d per day)", w.limit)
+	}
+	return covey.Errorf(covey.Limit, "too many failed logins from this address (limit %d per minute)", w.limit)
+}
+
+// spend takes one token from a known pair's bucket.
+func (w *window) spend(now time.Time) {
+	if w.refilledAt.Before(now) {
+		w.refilledAt = now
+	}
+	w.refilledAt = w.refilledAt.Add(guessInterval)
+}
+
+// exhausted reports whether a known pair's bucket is empty.
+func (w *window) exhausted(now time.Time) bool {
+	return w.refilledAt.Sub(now) > (guessBurst-1)*guessInterval
+}
+
+// reshareInterval is how often a known pair is announced again, for the benefit of nodes that have
+// started since the last announcement.
+const reshareInterval = 10 * time.Minute
+
+// knownWindow returns the window of a pair that has just become known.
+func (l *rateLimiter) knownWindow() window { return window{span: time.Minute, limit: l.perAddr} }
+
+// An attempt is a login in progress. It counts in the window of its address. It also counts in the
+// pair's window if the address is known to the account, and in the account's window otherwise.
+type attempt struct {
+	pair     pair
+	known    *window // the pair's window; nil if the address is not known to the account
+	windows  []*window
+	enforced []*window // the subset of windows that can reject the attempt
+}
+
+func newRateLimiter(perAddr, perDay, entries int) *rateLimiter {
+	return &rateLimiter{
+		perAddr: perAddr, perDay: perDay,
+		addrs:    recent.New[netip.Prefix, *window](entries),
+		accounts: recent.New[string, *window](entries),
+		known:    recent.New[pair, *window](entries),
+	}
+}
+
+// begin starts an attempt, waiting while pending attempts could use up the remaining allowance. It
+// returns Limit if there have been too many failures, and Unavailable if ctx is done first. The
+// caller must end the attempt with fail, succeed or cancel.
+func (l *rateLimiter) begin(ctx context.Context, from netip.Addr, user string, now func() time.Time) (*attempt, error) {
+	for {
+		t, wait, err := l.admit(pair{history.Place(from), user}, now())
+		if t != nil || err != nil {
+			return t, err
+		}
+		select {
+		case <-wait:
+		case <-ctx.Done():
+			return nil, covey.Errorf(covey.Unavailable, "wait to log in: %w", ctx.Err())
+		}
+	}
+}
+
+// admit returns a new attempt, a channel to wait on before calling again, or a Limit error.
+func (l *rateLimiter) admit(p pair, now time.Time) (*attempt, <-chan struct{}, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t := l.newAttempt(p)
+	for _, w := range t.enforced {
+		if w.full(now) || w.exhausted(now) {
+			return nil, nil, w.limitError(now)
+		}
+	}
+	for _, w := range t.enforced {
+		if len(w.failures)+w.pending >= w.limit {
+			if w.done == nil {
+				w.done = make(chan struct{})
+			}
+			return nil, w.done, nil
+		}
+	}
+	for _, w := range t.windows {
+		w.pending++
+	}
+	return t, nil, nil
+}
+
+// newAttempt returns an attempt for p, creating its windows if necessary.
+func (l *rateLimiter) newAttempt(p pair) *attempt {
+	addr := loadOrCreate(l.addrs, p.from, window{span: time.Minute, limit: l.perAddr})
+	if w, ok := l.known.Load(p); ok {
+		return &attempt{pair: p, known: w, windows: []*window{addr, w}, enforced: []*window{w}}
+	}
+	account := loadOrCreate(l.accounts, p.user, window{span: 24 * time.Hour, limit: l.perDay})
+	both := []*window{addr, account}
+	return &attempt{pair: p, windows: both, enforced: both}
+}
+
+// isKnown reports whether an address has logged in to an account before.
+func (l *rateLimiter) isKnown(from netip.Addr, user string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, ok := l.known.Load(pair{history.Place(from), user})
+	return ok
+}
+
+// markKnown records that an address has logged in to an account.
+func (l *rateLimiter) markKnown(from netip.Addr, user string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	loadOrCreate(l.known, pair{history.Place(from), user}, l.knownWindow())
+}
+
+func loadOrCreate[K comparable](m *recent.Map[K, *window], k K, initial window) *window {
+	w, ok := m.Load(k)
+	if !ok {
+		created := initial // copied here so that a hit does not allocate
+		w = &created
+		m.Store(k, w)
+	}
+	return w
+}
+
+// full drops expired failures and reports whether the window has reached its limit.
+func (w *window) full(now time.Time) bool {
+	old := 0
+	for old < len(w.failures) && now.Sub(w.failures[old]) >= w.span {
+		old++
+	}
+	w.failures = append(w.failures[:0], w.failures[old:]...)
+	return len(w.failures) >= w.limit
+}
+
+// end removes the attempt from the pending counts and wakes the waiting attempts.
+func (t *attempt) end() {
+	for _, w := range t.windows {
+		w.pending--
+		if w.done != nil {
+			close(w.done)
+			w.done = nil
+		}
+	}
+}
+
+// fail ends an attempt that failed. It returns the address's failures in the last minute, and
+// whether to notify the other nodes. guess is the password's fingerprint, or 0 if the password is
+// unknown.
+func (l *rateLimiter) fail(t *attempt, guess uint64, now time.Time) (failures int, share bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t.end()
+	repeat := t.known != nil && t.known.isRepeat(guess)
+	t.count(now)
+	if t.known != nil && !repeat {
+		t.known.spend(now)
+	}
+	return len(t.windows[0].failures), !repeat
+}
+
+// count records a failure in each of the attempt's windows that is not full.
+func (t *attempt) count(now time.Time) {
+	for _, w := range t.windows {
+		if !w.full(now) {
+			w.failures = append(w.failures, now)
+		}
+	}
+}
+
+// succeed ends a successful attempt and marks its address as known to the account. It reports
+// whether to notify the other nodes.
+func (l *rateLimiter) succeed(t *attempt, now time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t.end()
+	w := loadOrCreate(l.known, t.pair, l.knownWindow())
+	if !w.sharedAt.IsZero() && now.Sub(w.sharedAt) < reshareInterval {
+		return false
+	}
+	w.sharedAt = now
+	return true
+}
+
+// cancel ends an attempt without counting it as a success or a failure.
+func (l *rateLimiter) cancel(t *attempt) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t.end()
+}

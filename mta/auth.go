@@ -26,15 +26,15 @@ import (
 )
 
 const (
-	maxLine = 16 << 10 // octets of a line, as Dovecot has it
-	// maxExchanges bounds the log-ins under way on a connection. MTAs have one, and say
-	// nothing when its user goes away.
+	maxLine = 16 << 10 // bytes; the same limit as Dovecot's
+	// maxExchanges limits the logins in progress on one connection. An MTA runs one at a time, but
+	// does not cancel it when its client disconnects.
 	maxExchanges = 16
-	// stepTime bounds how long one step of a log-in takes: Postfix gives up after 10 s.
-	stepTime = 8 * time.Second
+	// stepTimeout limits one step of a login. Postfix times out after 10 s.
+	stepTimeout = 8 * time.Second
 )
 
-// Logon decides who may log in; *logon.Service does.
+// Logon authenticates users. *logon.Service implements it.
 type Logon interface {
 	// Mechanisms returns the names of the SASL mechanisms for a connection.
 	Mechanisms(logon.Conn) []string
@@ -42,54 +42,54 @@ type Logon interface {
 	SASL(ctx context.Context, c logon.Conn, mech string, done func(directory.Account)) (sasl.Server, error)
 }
 
-// ServeAuth answers Dovecot's authentication protocol on a listener, which it owns from then
-// on, until Shutdown; then it returns nil.
+// ServeAuth serves Dovecot's authentication protocol on l and takes ownership of it. It returns nil
+// after Shutdown.
 func (s *Server) ServeAuth(l net.Listener) error {
 	if s.cfg.Logon == nil {
-		return errors.Join(covey.Errorf(covey.Invalid, "serve auth: no logon"), l.Close())
+		return errors.Join(covey.Errorf(covey.Invalid, "serve auth: Config.Logon is required"), l.Close())
 	}
 	return s.serve("auth", l, func(c *serve.Conn) {
 		a := authConn{srv: s, out: c, peer: c.RemoteAddr(), id: randomHex(8)}
 		defer a.end()
 		if err := a.run(c); !errors.Is(err, io.EOF) && !errors.Is(err, os.ErrDeadlineExceeded) {
-			s.log.Warn("connection for log-ins ended", "session", a.id, "remote", c.Remote(), "err", err)
+			s.log.Warn("authentication connection failed", "session", a.id, "remote", c.Remote(), "err", err)
 		}
 	})
 }
 
-func randomHex(octets int) string {
-	b := make([]byte, octets)
+func randomHex(size int) string {
+	b := make([]byte, size)
 	rand.Read(b)
 	return hex.EncodeToString(b)
 }
 
-// An authConn is the connection of an MTA that has its users log in here. What it asks is
-// worked on in its order.
+// An authConn is a connection on which an MTA authenticates its users. Requests are handled in
+// order.
 type authConn struct {
 	srv  *Server
 	out  io.Writer
 	peer net.Addr
 	id   string
-	open []*exchange // the oldest first
+	open []*exchange // oldest first
 }
 
-// An exchange is one log-in under way.
+// An exchange is one login in progress.
 type exchange struct {
-	id       string
-	service  string
-	mech     string
-	sasl     sasl.Server
-	answered bool   // the user has responded
-	tried    string // the name that the user gave, as far as it may stand in a log
-	user     string // once logged in
-	cancel   context.CancelFunc
+	id        string
+	service   string
+	mech      string
+	sasl      sasl.Server
+	responded bool   // the client has sent its first response
+	givenName string // the user name from the client, if it is safe to log
+	user      string // the account's address, after a successful login
+	cancel    context.CancelFunc
 }
 
-// errLater ends a connection in place of an answer: see the package comment.
-var errLater = covey.Errorf(covey.Unavailable, "a log-in cannot be decided now")
+// errTempFail closes the connection instead of sending a reply. See the package comment.
+var errTempFail = covey.Errorf(covey.Unavailable, "login cannot be verified at the moment")
 
-// run greets, and answers lines until the connection ends. It returns why it does, io.EOF if
-// the peer has said all.
+// run sends the greeting and handles requests until the connection ends. It returns the cause,
+// which is io.EOF if the MTA closed the connection.
 func (a *authConn) run(in io.Reader) error {
 	if _, err := io.WriteString(a.out, a.greeting()); err != nil {
 		return err
@@ -98,7 +98,7 @@ func (a *authConn) run(in io.Reader) error {
 	for {
 		line, err := r.ReadSlice('\n')
 		if err == bufio.ErrBufferFull {
-			return covey.Errorf(covey.Invalid, "line of more than %d octets", maxLine)
+			return covey.Errorf(covey.Invalid, "line longer than %d bytes", maxLine)
 		}
 		if err != nil {
 			return err
@@ -107,14 +107,14 @@ func (a *authConn) run(in io.Reader) error {
 		if err != nil {
 			return err
 		}
-		if err := a.answer(q); err != nil {
+		if err := a.handle(q); err != nil {
 			return err
 		}
 	}
 }
 
-// greeting is what a server says first. The mechanisms come before SPID: by that MTAs tell
-// this socket from one for masters.
+// greeting returns the server's handshake. The mechanisms must precede SPID, because MTAs use that
+// order to distinguish a client socket from a master socket.
 func (a *authConn) greeting() string {
 	var b strings.Builder
 	b.WriteString("VERSION\t1\t2\n")
@@ -129,9 +129,9 @@ func (a *authConn) greeting() string {
 	return b.String()
 }
 
-// answer does what a line asks for. An error ends the connection.
-func (a *authConn) answer(q request) error {
-	if q.broken {
+// handle executes one request. An error closes the connection.
+func (a *authConn) handle(q request) error {
+	if q.badBase64 {
 		a.drop(q.id)
 		return a.fail(&exchange{id: q.id}, covey.Errorf(covey.Invalid, "response is not base64"))
 	}
@@ -152,7 +152,7 @@ func (a *authConn) answer(q request) error {
 	return nil
 }
 
-// begin begins an exchange.
+// begin starts an exchange.
 func (a *authConn) begin(q request) error {
 	x := &exchange{id: q.id, service: q.service, mech: q.mech}
 	from := a.peer
@@ -164,14 +164,14 @@ func (a *authConn) begin(q request) error {
 		TLS: q.secured, Secure: q.secured || a.srv.cfg.ClearText.Allows(from),
 	}
 	if !conn.Secure {
-		return a.say("FAIL", x.id, "reason=Encryption required")
+		return a.reply("FAIL", x.id, "reason=Encryption required")
 	}
 	ctx, cancel := context.WithCancel(a.srv.ctx)
 	x.cancel = cancel
 	var err error
 	x.sasl, err = a.srv.cfg.Logon.SASL(ctx, conn, q.mech, func(acct directory.Account) {
 		x.user = acct.Address.String()
-		a.srv.cfg.Register.Begin(conn, acct)() // over at once, as far as we know
+		a.srv.cfg.Register.Begin(conn, acct)() // ended immediately: the MTA does not report logouts
 	})
 	if err != nil {
 		cancel()
@@ -184,12 +184,13 @@ func (a *authConn) begin(q request) error {
 	return a.step(x, q.response)
 }
 
-// step hands a response on, nil if there is none yet, and answers with what comes of it.
+// step passes a client response to the SASL server and sends the result. response is nil if the
+// client has not sent one yet.
 func (a *authConn) step(x *exchange, response []byte) error {
-	if response != nil && !x.answered { // a later one has the password
-		x.answered, x.tried = true, named(x.mech, response)
+	if response != nil && !x.responded { // later responses contain the password
+		x.responded, x.givenName = true, userFromResponse(x.mech, response)
 	}
-	timer := time.AfterFunc(stepTime, x.cancel)
+	timer := time.AfterFunc(stepTimeout, x.cancel)
 	challenge, done, err := x.sasl.Next(response)
 	timer.Stop()
 	switch {
@@ -198,14 +199,14 @@ func (a *authConn) step(x *exchange, response []byte) error {
 		return a.fail(x, err)
 	case done:
 		a.drop(x.id)
-		return a.say("OK", x.id, "user="+x.user)
+		return a.reply("OK", x.id, "user="+x.user)
 	}
-	return a.say("CONT", x.id, base64.StdEncoding.EncodeToString(challenge))
+	return a.reply("CONT", x.id, base64.StdEncoding.EncodeToString(challenge))
 }
 
-// named returns the name in the first response to a mechanism; empty where that has none, or
-// nothing that fits into a line.
-func named(mech string, response []byte) string {
+// userFromResponse extracts the user name from a mechanism's first response. It returns "" if there
+// is no name or the name is not safe to include in a protocol line.
+func userFromResponse(mech string, response []byte) string {
 	switch strings.ToUpper(mech) {
 	case "PLAIN":
 		parts := bytes.Split(response, []byte{0})
@@ -217,26 +218,26 @@ func named(mech string, response []byte) string {
 	default:
 		return ""
 	}
-	const most = covey.MaxLocalPart + 1 + covey.MaxDomain
-	if len(response) > most || !utf8.Valid(response) || bytes.ContainsFunc(response, unicode.IsControl) {
+	const maxLen = covey.MaxLocalPart + 1 + covey.MaxDomain
+	if len(response) > maxLen || !utf8.Valid(response) || bytes.ContainsFunc(response, unicode.IsControl) {
 		return ""
 	}
 	return string(response)
 }
 
-// fail tells that a log-in has failed: by the kind of the error, never its text. MTAs log the
-// name.
+// fail reports a failed login. The reply depends on the error's kind and never includes its text.
+// It includes the user name for the MTA's log.
 func (a *authConn) fail(x *exchange, err error) error {
 	failed := []string{"FAIL", x.id}
-	if x.tried != "" {
-		failed = append(failed, "user="+x.tried)
+	if x.givenName != "" {
+		failed = append(failed, "user="+x.givenName)
 	}
 	reason := ""
 	switch covey.KindOf(err) {
 	case covey.Denied:
-		reason = "Wrong name or password"
+		reason = "Incorrect user name or password"
 	case covey.Limit:
-		reason = "Too many failed log-ins"
+		reason = "Too many failed logins"
 	case covey.NotFound:
 		reason = "Mechanism not offered"
 	case covey.Invalid:
@@ -247,19 +248,19 @@ func (a *authConn) fail(x *exchange, err error) error {
 			break
 		}
 		if x.service == "smtp" {
-			return errLater
+			return errTempFail
 		}
-		return a.say(append(failed, "temp", "code=temp_fail", "reason=Cannot log you in now")...)
+		return a.reply(append(failed, "temp", "code=temp_fail", "reason=Temporary authentication failure")...)
 	}
-	return a.say(append(failed, "reason="+reason)...)
+	return a.reply(append(failed, "reason="+reason)...)
 }
 
-func (a *authConn) say(words ...string) error {
-	_, err := io.WriteString(a.out, strings.Join(words, "\t")+"\n")
+func (a *authConn) reply(fields ...string) error {
+	_, err := io.WriteString(a.out, strings.Join(fields, "\t")+"\n")
 	return err
 }
 
-// drop forgets an exchange, if it is there.
+// drop cancels and removes an exchange if it exists.
 func (a *authConn) drop(id string) {
 	for i, x := range a.open {
 		if x.id == id {

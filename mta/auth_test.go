@@ -124,7 +124,7 @@ func TestGreeting(t *testing.T) {
 func TestLogIn(t *testing.T) {
 	c := dialAuth(t, newRig(t, withLogon(t, logon.Config{Delay: -1, PerAddr: 100})))
 	c.greeted()
-	const ok, wrong = "\tuser=alice@example.org", "\treason=Wrong name or password"
+	const ok, wrong = "\tuser=alice@example.org", "\treason=Incorrect user name or password"
 	c.run(
 		"AUTH\t1\tPLAIN"+postfix+"\tresp="+plain("Alice@example.org", "secret"), "OK\t1"+ok,
 		"AUTH\t2\tPLAIN"+postfix, "CONT\t2\t",
@@ -190,10 +190,10 @@ func TestGuessingIsLimited(t *testing.T) {
 	const failed = "FAIL\t1\tuser=alice@example.org\treason="
 	guess := "AUTH\t1\tPLAIN" + postfix + "\tresp=" + plain("alice@example.org", "guess")
 	c.run(
-		guess, failed+"Wrong name or password",
-		guess, failed+"Wrong name or password",
-		guess, failed+"Too many failed log-ins",
-		strings.Replace(guess, "192.0.2.9", "192.0.2.10", 1), failed+"Wrong name or password",
+		guess, failed+"Incorrect user name or password",
+		guess, failed+"Incorrect user name or password",
+		guess, failed+"Too many failed logins",
+		strings.Replace(guess, "192.0.2.9", "192.0.2.10", 1), failed+"Incorrect user name or password",
 	)
 }
 
@@ -204,7 +204,7 @@ func TestLogInWithoutALeader(t *testing.T) {
 	c.greeted()
 	r.proposer.Fail(covey.Errorf(covey.Unavailable, "no leader"))
 	in := "\tPLAIN\tsecured\tservice=imap\tresp=" + plain("alice@example.org", "secret")
-	c.run("AUTH\t1"+in, "FAIL\t1\tuser=alice@example.org\ttemp\tcode=temp_fail\treason=Cannot log you in now")
+	c.run("AUTH\t1"+in, "FAIL\t1\tuser=alice@example.org\ttemp\tcode=temp_fail\treason=Temporary authentication failure")
 	c.run("AUTH\t2"+strings.Replace(in, "imap", "smtp", 1), "EOF")
 }
 

@@ -11,31 +11,31 @@ import (
 	"github.com/covey-mail/covey/internal/socketmap"
 )
 
-// A question is what an MTA looks up.
-type question struct {
+// A query is one table lookup by an MTA.
+type query struct {
 	name, key string
 	local     bool // the MTA is on this host
 }
 
-// lookups answers the questions of one connection.
-func (s *Server) lookups(c *serve.Conn) {
+// serveLookups answers the queries on one connection.
+func (s *Server) serveLookups(c *serve.Conn) {
 	c.Eager()
 	err := socketmap.Serve(s.ctx, c, func(ctx context.Context, name, key string) (string, error) {
-		return s.lookup(ctx, question{name, key, c.Local()})
+		return s.lookup(ctx, query{name, key, c.Local()})
 	})
 	if errors.Is(err, covey.Invalid) {
-		s.log.Warn("somebody does not speak the socketmap protocol", "remote", c.Remote(), "err", err)
+		s.log.Warn("invalid socketmap request", "remote", c.Remote(), "err", err)
 	}
 }
 
-// lookup answers one question, and counts it.
-func (s *Server) lookup(ctx context.Context, q question) (value string, err error) {
+// lookup answers one query and updates the metrics.
+func (s *Server) lookup(ctx context.Context, q query) (value string, err error) {
 	name := q.name
 	switch name {
 	case "transport":
 		value, err = s.transport(ctx, q)
 	case "mailbox":
-		if err = s.blank(); err == nil {
+		if err = s.checkHasDomains(); err == nil {
 			value, err = s.mailbox(ctx, q.key)
 		}
 	case "alias":
@@ -43,22 +43,22 @@ func (s *Server) lookup(ctx context.Context, q question) (value string, err erro
 	case "senders":
 		value, err = s.senders(ctx, q.key)
 	case "domain":
-		if err = s.blank(); err == nil {
+		if err = s.checkHasDomains(); err == nil {
 			value, err = s.domain(ctx, q.key)
 		}
 	default:
-		name, err = "other", covey.Errorf(covey.Invalid, "there is no map %.64q", q.name)
+		name, err = "other", covey.Errorf(covey.Invalid, "unknown map %.64q", q.name)
 	}
 	s.metrics.count(name, err)
 	if err != nil && covey.KindOf(err) == covey.Internal {
-		s.log.Error("look-up went wrong", "map", name, "err", err)
+		s.log.Error("lookup failed", "map", name, "err", err)
 	}
 	return value, err
 }
 
-// address reads a key that is an address: as it is written in a path, or with a local part
-// that was unquoted. NotFound if it is none.
-func address(key string) (covey.Address, error) {
+// parseKey parses a lookup key as an address, whose local part may be quoted or already unquoted.
+// It returns NotFound if the key is not an address.
+func parseKey(key string) (covey.Address, error) {
 	a, err := covey.ParseAddress(key)
 	if err == nil {
 		return a, nil
@@ -74,40 +74,42 @@ func address(key string) (covey.Address, error) {
 	return covey.Address{Local: key[:at], Domain: domain}, nil
 }
 
-// blank returns Unavailable if this node has no domain at all: it may have begun on an empty disk, and an MTA
-// that is told that a mailbox or a domain is not here would send back what waits for its users.
-func (s *Server) blank() error {
+// checkHasDomains returns Unavailable if this node has no domains. Such a node may have started on
+// an empty disk, and answering "not found" for a mailbox or domain would make the MTA bounce its
+// queued mail.
+func (s *Server) checkHasDomains() error {
 	if _, err := s.cfg.Directory.Known(covey.Address{}); errors.Is(err, directory.ErrNoDomain) {
 		return err
 	}
 	return nil
 }
 
-// local returns nil for a domain of ours, and NotFound for one of others, which needs no
-// confirmation; Unavailable if this node has no domain at all, and cannot find out whether
-// there are any.
-func (s *Server) local(ctx context.Context, domain string) error {
+// checkLocal returns nil for a local domain and NotFound for any other, normally without confirming
+// that the directory is current. If this node has no domains it does confirm, and returns
+// Unavailable if it cannot.
+func (s *Server) checkLocal(ctx context.Context, domain string) error {
 	if s.cfg.Directory.Local(domain) {
 		return nil
 	}
-	if s.blank() != nil {
+	if s.checkHasDomains() != nil {
 		if err := s.cfg.Directory.Confirm(ctx); err != nil {
 			return err
 		}
 	}
-	if s.cfg.Directory.Local(domain) { // it may have come meanwhile
+	if s.cfg.Directory.Local(domain) { // it may have been added during Confirm
 		return nil
 	}
 	return covey.Errorf(covey.NotFound, "domain %s is not local", domain)
 }
 
-// accounts returns an address with who gets mail for it. NotFound: nobody here.
+// accounts parses key and returns the accounts that receive its mail, or NotFound if there are no
+// such accounts.
 func (s *Server) accounts(ctx context.Context, key string) (covey.Address, []directory.Account, error) {
-	a, err := address(key)
+	a, err := parseKey(key)
 	if err != nil {
 		return a, nil, err
 	}
-	if err := s.local(ctx, a.Domain); err != nil {
+	if err := s.checkLocal(ctx, a.Domain); err != nil {
 		return a, nil, err
 	}
 	list, err := s.cfg.Directory.Resolve(ctx, a)
@@ -132,7 +134,7 @@ func (s *Server) alias(ctx context.Context, key string) (string, error) {
 	if first := list[0].Address; len(list) == 1 && (first == to.Key() || first == base) {
 		return "", covey.Errorf(covey.NotFound, "%s is an account", first)
 	}
-	return join(list), nil
+	return joinAddresses(list), nil
 }
 
 func (s *Server) senders(ctx context.Context, key string) (string, error) {
@@ -140,10 +142,10 @@ func (s *Server) senders(ctx context.Context, key string) (string, error) {
 	if errors.Is(err, directory.ErrReplaced) {
 		list, err = s.cfg.Directory.Owners(ctx, from)
 	}
-	return join(list), err
+	return joinAddresses(list), err
 }
 
-func join(list []directory.Account) string {
+func joinAddresses(list []directory.Account) string {
 	all := make([]string, len(list))
 	for i, a := range list {
 		all[i] = a.Address.String()
@@ -156,48 +158,49 @@ func (s *Server) domain(ctx context.Context, key string) (string, error) {
 	if err != nil {
 		return "", covey.Errorf(covey.NotFound, "%w", err)
 	}
-	return name, s.local(ctx, name)
+	return name, s.checkLocal(ctx, name)
 }
 
-// transport names the node that leads the account's shard, or this one. Of an alias that leads
-// to accounts on several nodes it is the first, if this node has none of them.
-func (s *Server) transport(ctx context.Context, q question) (string, error) {
-	a, err := address(q.key)
-	if err != nil { // perhaps a domain alone
+// transport returns the LMTP endpoint of the account's leader node, or of this node. For an alias
+// with accounts on several nodes, it prefers this node and otherwise picks the first account's
+// node.
+func (s *Server) transport(ctx context.Context, q query) (string, error) {
+	a, err := parseKey(q.key)
+	if err != nil { // the key may be a bare domain
 		if a.Domain, err = s.domain(ctx, q.key); err != nil {
 			return "", err
 		}
-		return s.here(q)
+		return s.ownEndpoint(q)
 	}
-	if err := s.local(ctx, a.Domain); err != nil {
+	if err := s.checkLocal(ctx, a.Domain); err != nil {
 		return "", err
 	}
-	list, _ := s.cfg.Directory.Known(a) // what stands against the address, LMTP says
+	list, _ := s.cfg.Directory.Known(a) // LMTP reports any problem with the address
 	var to socketmap.LMTP
 	for _, account := range list {
 		owner, ok := s.cfg.Owner(account.Shard)
 		if !ok {
-			return s.here(q)
+			return s.ownEndpoint(q)
 		}
 		if to == (socketmap.LMTP{}) {
 			to = owner
 		}
 	}
 	if to == (socketmap.LMTP{}) {
-		return s.here(q)
+		return s.ownEndpoint(q)
 	}
 	return to.String(), nil
 }
 
-// here names this node, as the MTA reaches it.
-func (s *Server) here(q question) (string, error) {
-	place := s.cfg.Outside
+// ownEndpoint returns the LMTP endpoint at which the MTA can reach this node.
+func (s *Server) ownEndpoint(q query) (string, error) {
+	endpoint := s.cfg.Outside
 	if q.local {
-		place = s.cfg.Here
+		endpoint = s.cfg.Here
 	}
-	p := place()
+	p := endpoint()
 	if p == (socketmap.LMTP{}) {
-		return "", covey.Errorf(covey.Unavailable, "this node takes no LMTP from there: [listen] lmtp")
+		return "", covey.Errorf(covey.Unavailable, "this node has no LMTP listener that the MTA can reach; check [listen] lmtp")
 	}
 	return p.String(), nil
 }

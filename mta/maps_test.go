@@ -68,7 +68,7 @@ func newRig(t *testing.T, change func(*Config)) *rig {
 
 // ask returns the value, or the kind of the error.
 func (r *rig) ask(name, key string) string {
-	value, err := r.lookup(context.Background(), question{name, key, true})
+	value, err := r.lookup(context.Background(), query{name, key, true})
 	if err != nil {
 		return covey.KindOf(err).String()
 	}
@@ -169,12 +169,12 @@ func TestTransportIsTheOwner(t *testing.T) {
 // An MTA on another host cannot use loopback.
 func TestTransportForOtherHosts(t *testing.T) {
 	r := newRig(t, nil)
-	got, err := r.lookup(t.Context(), question{"transport", "alice@example.org", false})
+	got, err := r.lookup(t.Context(), query{"transport", "alice@example.org", false})
 	if got != "lmtp:inet:[192.0.2.1]:24" || err != nil {
 		t.Errorf("got %s, %v", got, err)
 	}
 	r = newRig(t, func(c *Config) { c.Outside = nil })
-	if got, err := r.lookup(t.Context(), question{"transport", "alice@example.org", false}); !errors.Is(err, covey.Unavailable) {
+	if got, err := r.lookup(t.Context(), query{"transport", "alice@example.org", false}); !errors.Is(err, covey.Unavailable) {
 		t.Errorf("without a listener for others: %s, %v; want Unavailable", got, err)
 	}
 }

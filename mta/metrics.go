@@ -16,7 +16,7 @@ func newMetrics() metrics {
 	return metrics{
 		lookups: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "covey_mta_lookups_total",
-			Help: "Look-ups of an MTA, by map and outcome: found, nothing, later (it is to ask again), refused.",
+			Help: "MTA table lookups by map and outcome: found, nothing (not found), later (temporary failure), refused (invalid request).",
 		}, []string{"map", "outcome"}),
 		sidecarFailures: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "covey_mta_sidecar_failures_total",

@@ -1,67 +1,69 @@
-// Package mta answers what a mail transfer agent in front of Covey has to know: where the
-// mailbox of a recipient is, which recipients exist, who may send as whom. Postfix and
-// sendmail ask for it as for any table, by the socketmap protocol (internal/socketmap):
+// Package mta serves lookups and authentication to a mail transfer agent that runs in front of
+// Covey. The MTA can look up which recipients exist, which node has a mailbox, and who may send as
+// which address. Postfix and sendmail query these tables with the socketmap protocol
+// (internal/socketmap):
 //
 //	transport_maps = socketmap:unix:/run/covey/socketmap.sock:transport       Postfix
 //	Ktransport socket -T<TMPF> unix:/run/covey/socketmap.sock                 sendmail
 //
-// Exim gets the same by ${readsocket{/run/covey/socketmap.sock}{27:transport alice@example.org,}}:
-// a netstring, whose length ${strlen:…} gives; the answer is one too. A connection whose
-// peer has said all is answered to the end, and closed.
+// Exim uses ${readsocket{/run/covey/socketmap.sock}{27:transport alice@example.org,}}. Both request
+// and reply are netstrings, and ${strlen:…} computes the length. If the client half-closes the
+// connection, the server answers the remaining requests and then closes it.
 //
 // # Maps
 //
-//	transport    address or local domain → where to bring mail for it by LMTP:
-//	             lmtp:inet:[192.0.2.7]:24, lmtp:inet:[ipv6:2001:db8::7]:24 or
-//	             lmtp:unix:/run/covey/lmtp.sock. That is the node that leads the account's
-//	             shard; if that has no leader, or its node takes no LMTP from here, the node
-//	             that was asked. So it is for addresses that nobody has, which that node
-//	             refuses. It is answered from memory, and never TEMP where there is a domain.
-//	mailbox      address that somebody here gets mail for → example.org/alice/, the account;
-//	             of an alias the first one. For virtual_mailbox_maps, relay_recipient_maps.
-//	alias        address of an alias → the accounts it leads to in the end, "a@example.org,
-//	             b@example.org". Nothing for an account's own address, with detail or not, nor
-//	             for what the answer consists of: who looks that up again is at the end. For
-//	             virtual_alias_maps and sendmail's aliases. It can be left out: LMTP knows
-//	             aliases too. With it each recipient gets to their own node.
-//	senders      address → the log-in names that may send as it, with commas between: those who
-//	             get mail for it. For smtpd_sender_login_maps.
-//	domain       local domain → itself. For virtual_mailbox_domains, relay_domains.
+//	transport    Address or local domain → its LMTP endpoint: lmtp:inet:[192.0.2.7]:24,
+//	             lmtp:inet:[ipv6:2001:db8::7]:24 or lmtp:unix:/run/covey/lmtp.sock. This is the
+//	             leader node of the account's shard. It is the queried node if the shard has
+//	             no leader, if the leader does not accept LMTP from this host, or if the
+//	             address is unknown (LMTP then rejects it). The answer comes from memory, and
+//	             is never TEMP once the node has a domain.
+//	mailbox      Deliverable address → its account, as example.org/alice/. For an alias, the
+//	             first account. Use it for virtual_mailbox_maps and relay_recipient_maps.
+//	alias        Alias → its fully expanded accounts, as "a@example.org, b@example.org". An
+//	             account's own address, with or without +detail, is not found, so recursive
+//	             expansion ends. Use it for virtual_alias_maps and sendmail's aliases. It is
+//	             optional, since LMTP also expands aliases, but lets the MTA route each
+//	             recipient to the right node.
+//	senders      Address → the comma-separated login names that may send as it, which are the
+//	             accounts that receive its mail. Use it for smtpd_sender_login_maps.
+//	domain       Local domain → itself. Use it for virtual_mailbox_domains and relay_domains.
 //
-// sendmail needs no virtusertable, mailertable or access entries for these domains: rules ask
-// mailbox and transport.
+// sendmail needs no virtusertable, mailertable or access entries for these domains, because its
+// rules query mailbox and transport.
 //
-// Catch-alls, postmaster and user+detail are followed where the whole address is looked up. So
-// there is nothing under the parts that MTAs try afterwards, user, user+detail or @domain:
-// a catch-all that was found there would take the mail of every account. Nor is there under
-// what is no address, such as the * of transport tables.
+// Catch-alls, postmaster and user+detail are resolved when the full address is looked up. The
+// partial keys that MTAs try afterwards (user, user+detail, @domain) are never found, because a
+// catch-all returned for them would capture every account's mail. Keys that are not addresses, such
+// as the * of transport tables, are not found either.
 //
-// That there is no such user is said only when the directory has just confirmed it; until
-// then the answer is TEMP, ask again later. Other domains are always NOTFOUND, for all mail
-// that leaves asks too. A node that has no domain at all may have lost its disk: it answers
-// TEMP for mailbox and domain, by which MTAs send mail back, and for the other maps as long as
-// it cannot find out whether there are any domains.
+// A user is reported as unknown only if the directory was recently confirmed to be current.
+// Otherwise the answer is TEMP. Remote domains are always NOTFOUND, because the MTA also looks up
+// all outbound mail. A node without any domain may have lost its disk, so it answers TEMP for
+// mailbox and domain, where NOTFOUND would bounce mail. For the other maps it answers TEMP only
+// while it cannot confirm that the cluster has no domains.
 //
-// A node takes LMTP from another's host if it listens on more than loopback, and has that host in
-// [limits] lmtp_peers or a file of authorities in [tls] lmtp_clients: then the MTAs need a
-// certificate of theirs. Nodes that reach each other on loopback share a host.
+// A node accepts LMTP from another node's host if it listens on a non-loopback address, and either
+// lists that host in [limits] lmtp_peers or has a CA file in [tls] lmtp_clients. In the latter case
+// the MTA needs a client certificate from one of those CAs. Nodes that connect to each other over
+// loopback are treated as being on the same host.
 //
-// # Log-ins
+// # Authentication
 //
-// An MTA that takes mail from users has them log in by Dovecot's authentication protocol
-// (doc/auth-protocol.txt there, version 1.2, the part for clients): smtpd_sasl_type = dovecot
-// and smtpd_sasl_path = unix:/run/covey/auth.sock in Postfix, driver = dovecot and
-// server_socket = /run/covey/auth.sock in Exim. The user's name comes back as the address
-// of the account, as the map senders has it.
+// An MTA that accepts submissions authenticates users with the client part of Dovecot's
+// authentication protocol, version 1.2 (doc/auth-protocol.txt in Dovecot). In Postfix, set
+// smtpd_sasl_type = dovecot and smtpd_sasl_path = unix:/run/covey/auth.sock. In Exim, set driver =
+// dovecot and server_socket = /run/covey/auth.sock. The returned user name is the account's
+// address, as in the senders map.
 //
-// Failures count by the address that the MTA names (rip), as those of Covey's own log-ins; who
-// comes without one shares the count with all such. Without TLS (secured) a user may log in
-// where they may without an MTA. A client that names no address is no MTA, and counts as the user:
-// other programs on this host have passwords checked so.
+// Failures count against the client address reported by the MTA (rip), like those of direct logins.
+// All requests without an address share one counter. Logins without TLS (secured) follow the same
+// policy as direct logins. If a request has no address, the connecting program is treated as the
+// user, which lets other local programs verify passwords.
 //
-// If a log-in cannot be decided now, a client with service=smtp finds the connection closed:
-// Postfix and Exim take every FAIL for a wrong password, and this for what it is. Others get
-// FAIL with temp and code=temp_fail.
+// If a login cannot be verified at the moment and the request has service=smtp, the server closes
+// the connection. Postfix and Exim treat every FAIL as a wrong password, but a closed connection as
+// a temporary error. Other clients receive FAIL with temp and code=temp_fail.
 package mta
 
 import (
@@ -84,29 +86,31 @@ import (
 	"github.com/covey-mail/covey/logon"
 )
 
-// A Config says what a Server works with.
+// Config configures a Server.
 type Config struct {
 	Directory *directory.Service // required
 
-	// Owner returns where the node that leads a shard takes LMTP from other hosts. False: this
-	// node leads it, or that is not known, or it takes none. It does not block. Nil: false.
+	// Owner returns the endpoint at which a shard's leader node accepts LMTP from other hosts. It
+	// returns false if this node is the leader, the leader is unknown, or the leader has no such
+	// endpoint. It must not block. A nil Owner always returns false.
 	Owner func(covey.ShardID) (socketmap.LMTP, bool)
 
-	// Here returns where this node takes LMTP from its own host, Outside from others. They do
-	// not block. The zero value, and nil: nowhere.
+	// Here and Outside return this node's LMTP endpoints for local and remote clients,
+	// respectively. They must not block. A nil function or a zero result means that there is no
+	// such endpoint.
 	Here, Outside func() socketmap.LMTP
 
 	Logon     Logon           // required for ServeAuth
-	Register  logon.Register  // of users' sessions: the MTA does not say how long theirs last; nil: none
-	ClearText logon.ClearText // from where users may log in to the MTA without TLS
+	Register  logon.Register  // records logins, without their duration; may be nil
+	ClearText logon.ClearText // which of the MTA's clients may log in without TLS
 
-	// Trusted are the networks beside loopback that may connect.
+	// Trusted lists the networks that may connect, in addition to loopback.
 	Trusted []netip.Prefix
 
-	Conns        int            // of each listener; 0: as package serve has it
-	ServeMetrics *serve.Metrics // nil: none
+	Conns        int            // maximum connections per listener; 0 uses package serve's default
+	ServeMetrics *serve.Metrics // may be nil
 
-	Logger *slog.Logger // nil discards
+	Logger *slog.Logger // nil discards logs
 
 	// Sidecar is never called.
 	//
@@ -114,28 +118,27 @@ type Config struct {
 	Sidecar func() *exec.Cmd
 }
 
-// A Server answers on any number of listeners. Its methods may be called by several
-// goroutines.
+// A Server serves any number of listeners. It is safe for concurrent use.
 type Server struct {
 	cfg    Config
 	log    *slog.Logger
-	ctx    context.Context // of all questions
+	ctx    context.Context // parent of all requests
 	cancel context.CancelFunc
-	served atomic.Uint32 // connections for log-ins so far
+	served atomic.Uint32 // number of authentication connections so far
 
 	metrics metrics
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	closed    bool
 	listeners []net.Listener
 	conns     map[*serve.Conn]struct{}
-	running   sync.WaitGroup // connections; added to under mu before closed
+	running   sync.WaitGroup // counts connections; incremented under mu while !closed
 }
 
 // New returns a Server. It does no I/O.
 func New(cfg Config) (*Server, error) {
 	if cfg.Directory == nil {
-		return nil, covey.Errorf(covey.Invalid, "mta: Directory is needed")
+		return nil, covey.Errorf(covey.Invalid, "mta: Directory is required")
 	}
 	if cfg.Register == nil {
 		cfg.Register = logon.NoRegister{}
@@ -156,18 +159,17 @@ func New(cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// ServeMaps answers look-ups on a listener, which it owns from then on, until Shutdown; then
-// it returns nil.
-func (s *Server) ServeMaps(l net.Listener) error { return s.serve("socketmap", l, s.lookups) }
+// ServeMaps serves socketmap lookups on l and takes ownership of it. It returns nil after Shutdown.
+func (s *Server) ServeMaps(l net.Listener) error { return s.serve("socketmap", l, s.serveLookups) }
 
-// serve has every connection of a listener handled. An MTA keeps one open for as long as one
-// of its processes lives, and has many of them.
+// serve calls handle for each connection on a listener. There is no per-address limit, because an
+// MTA has many processes and each keeps a connection open for its lifetime.
 func (s *Server) serve(name string, inner net.Listener, handle func(*serve.Conn)) error {
 	l := serve.Wrap(inner, serve.Config{
 		Name: name, Conns: s.cfg.Conns, PerAddr: -1, Limits: serve.Limits{Idle: time.Hour, Write: 30 * time.Second},
 		Logger: s.cfg.Logger, Metrics: s.cfg.ServeMetrics,
 	})
-	if !s.listen(l) {
+	if !s.addListener(l) {
 		return errors.Join(net.ErrClosed, l.Close())
 	}
 	for {
@@ -180,18 +182,18 @@ func (s *Server) serve(name string, inner net.Listener, handle func(*serve.Conn)
 			}
 			return fmt.Errorf("serve %s: %w", name, err)
 		}
-		if conn := serve.From(c); !s.enter(conn) {
+		if conn := serve.From(c); !s.admit(conn) {
 			_ = c.Close()
 		} else {
-			go func() { // running waits for it
-				defer s.leave(conn)
+			go func() { // tracked by s.running
+				defer s.release(conn)
 				handle(conn)
 			}()
 		}
 	}
 }
 
-func (s *Server) listen(l net.Listener) bool {
+func (s *Server) addListener(l net.Listener) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.closed {
@@ -200,10 +202,11 @@ func (s *Server) listen(l net.Listener) bool {
 	return !s.closed
 }
 
-// enter takes a connection in, if its peer may ask.
-func (s *Server) enter(c *serve.Conn) bool {
+// admit registers a connection. It returns false if the client is not trusted or the Server is
+// closed.
+func (s *Server) admit(c *serve.Conn) bool {
 	if !serve.Trusts(s.cfg.Trusted, c.Remote()) {
-		s.log.Warn("somebody connects who may not: [limits] lmtp_peers", "remote", c.Remote(), "listener", c.LocalAddr().String())
+		s.log.Warn("connection rejected: client is not in [limits] lmtp_peers", "remote", c.Remote(), "listener", c.LocalAddr().String())
 		return false
 	}
 	s.mu.Lock()
@@ -216,10 +219,10 @@ func (s *Server) enter(c *serve.Conn) bool {
 	return true
 }
 
-// leave ends a connection, also one that panicked.
-func (s *Server) leave(c *serve.Conn) {
+// release closes and unregisters a connection, and recovers from a panic in its handler.
+func (s *Server) release(c *serve.Conn) {
 	if v := recover(); v != nil {
-		s.log.Error("panic in a connection of an MTA", "remote", c.Remote(), "panic", v, "stack", string(debug.Stack()))
+		s.log.Error("panic in MTA connection", "remote", c.Remote(), "panic", v, "stack", string(debug.Stack()))
 	}
 	_ = c.Close()
 	s.mu.Lock()
@@ -228,9 +231,9 @@ func (s *Server) leave(c *serve.Conn) {
 	s.running.Done()
 }
 
-// Shutdown stops accepting, and ends each connection when what it asks is answered; when ctx
-// ends, at once, and returns its error. It returns when nothing of the Server runs any more,
-// and may be called again.
+// Shutdown stops accepting connections and closes each open one after its current request. If ctx
+// is done first, Shutdown closes them immediately and returns ctx's error. It waits for all of the
+// Server's goroutines, and may be called more than once.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.mu.Lock()
 	first := !s.closed
@@ -238,11 +241,11 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	s.mu.Unlock()
 	var err error
 	if first {
-		for _, l := range s.listeners { // not appended to any more
+		for _, l := range s.listeners { // no longer modified once closed is set
 			err = errors.Join(err, l.Close())
 		}
 	}
-	s.each(func(c *serve.Conn) { _ = c.SetReadDeadline(time.Unix(1, 0)) })
+	s.eachConn(func(c *serve.Conn) { _ = c.SetReadDeadline(time.Unix(1, 0)) })
 	done := make(chan struct{})
 	go func() { // waited for below
 		s.running.Wait()
@@ -253,14 +256,14 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	case <-ctx.Done():
 		err = ctx.Err()
 		s.cancel()
-		s.each(func(c *serve.Conn) { _ = c.Close() })
+		s.eachConn(func(c *serve.Conn) { _ = c.Close() })
 		<-done
 	}
 	s.cancel()
 	return err
 }
 
-func (s *Server) each(f func(*serve.Conn)) {
+func (s *Server) eachConn(f func(*serve.Conn)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.conns {

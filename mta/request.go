@@ -9,59 +9,60 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A request is a line of an MTA that has its users log in here.
+// A request is one line of the authentication protocol, sent by the MTA.
 type request struct {
-	verb     string // VERSION, AUTH, CONT, CANCEL; others mean nothing to us
-	id       string // of the exchange
-	response []byte // nil: none yet
-	broken   bool   // response is not base64
+	verb      string // VERSION, AUTH, CONT or CANCEL; others are ignored
+	id        string // identifies the exchange
+	response  []byte // nil if absent
+	badBase64 bool   // the response could not be decoded
 
-	// Of AUTH.
+	// The remaining fields are set only for AUTH.
 	mech    string
-	service string     // smtp
-	remote  netip.Addr // the user's; the zero Addr: it was not told
-	secured bool       // by TLS, or because the user is on the MTA's own host
+	service string     // for example, smtp
+	remote  netip.Addr // the user's address; zero if the MTA did not send it
+	secured bool       // the user is on TLS or on the MTA's own host
 }
 
-// parseRequest reads a line: words with tabs between. Those after the mechanism are names,
-// mostly with a value; who does not know one passes it over.
+// parseRequest parses a line of tab-separated fields. The fields after the mechanism are
+// parameters, usually name=value. Unknown parameters are ignored.
 func parseRequest(line string) (q request, err error) {
-	words := strings.Split(line, "\t")
-	q.verb = words[0]
+	fields := strings.Split(line, "\t")
+	q.verb = fields[0]
 	switch q.verb {
 	case "VERSION":
-		if len(words) < 2 || words[1] != "1" {
-			return q, covey.Errorf(covey.Invalid, "version %.20q of the protocol, want 1", words[1:])
+		if len(fields) < 2 || fields[1] != "1" {
+			return q, covey.Errorf(covey.Invalid, "unsupported protocol version %.20q, expected 1", fields[1:])
 		}
 		return q, nil
 	case "AUTH", "CONT", "CANCEL":
 	default:
 		return q, nil
 	}
-	if len(words) < 2 {
+	if len(fields) < 2 {
 		return q, covey.Errorf(covey.Invalid, "%s without an id", q.verb)
 	}
-	if _, err := strconv.ParseUint(words[1], 10, 32); err != nil {
-		return q, covey.Errorf(covey.Invalid, "%s: the id %.20q is no number of 32 bits", q.verb, words[1])
+	if _, err := strconv.ParseUint(fields[1], 10, 32); err != nil {
+		return q, covey.Errorf(covey.Invalid, "%s: id %.20q is not a 32-bit number", q.verb, fields[1])
 	}
-	q.id = words[1]
+	q.id = fields[1]
 	switch {
 	case q.verb == "CANCEL":
-	case len(words) < 3:
-		return q, covey.Errorf(covey.Invalid, "%s has %d words", q.verb, len(words))
+	case len(fields) < 3:
+		return q, covey.Errorf(covey.Invalid, "%s has only %d fields", q.verb, len(fields))
 	case q.verb == "CONT":
-		q.decode(words[2])
+		q.decode(fields[2])
 	default:
-		q.mech = words[2]
-		q.parameters(words[3:])
+		q.mech = fields[2]
+		q.parameters(fields[3:])
 	}
 	return q, nil
 }
 
-// parameters reads those of AUTH. resp ends them: what follows may be the user's.
-func (q *request) parameters(words []string) {
-	for _, word := range words {
-		name, value, _ := strings.Cut(word, "=")
+// parameters parses the parameters of AUTH. It stops at resp, because anything after that may have
+// been injected by the user.
+func (q *request) parameters(fields []string) {
+	for _, field := range fields {
+		name, value, _ := strings.Cut(field, "=")
 		switch name {
 		case "service":
 			q.service = value
@@ -72,7 +73,7 @@ func (q *request) parameters(words []string) {
 		case "secured":
 			q.secured = true
 		case "resp":
-			if value != "" { // Exim sends it also when there is none; = is an empty one
+			if value != "" { // Exim sends resp= for no response; an empty response is "="
 				q.decode(value)
 			}
 			return
@@ -80,12 +81,12 @@ func (q *request) parameters(words []string) {
 	}
 }
 
-// decode reads a response in base64.
+// decode decodes a base64 response.
 func (q *request) decode(text string) {
 	if text == "=" {
 		text = ""
 	}
 	var err error
 	q.response, err = base64.StdEncoding.DecodeString(text)
-	q.broken = err != nil
+	q.badBase64 = err != nil
 }

@@ -40,13 +40,13 @@ func TestAliasNeverFallsThroughToCatchAll(t *testing.T) {
 	}
 
 	s.exec("ALTER TABLE alias RENAME TO hidden")
-	s.pass(serveFor + time.Second)
+	s.pass(cacheTTL + time.Second)
 	s.expect("away@example.org", "unavailable")
 	s.exec("ALTER TABLE hidden RENAME TO alias")
 
 	s.exec("DELETE FROM alias WHERE address = 'away@example.org'; UPDATE mailbox SET active = 1")
 	s.wait(func() bool {
-		s.pass(serveFor + time.Second)
+		s.pass(cacheTTL + time.Second)
 		return s.mail("away@example.org") == "bob@example.org" && s.mail("off@example.org") == "off@example.org"
 	})
 }
@@ -69,7 +69,7 @@ INSERT INTO alias (address, goto, domain) VALUES ('@old.example', '@Example.org'
 		t.Errorf("notes about an alias for an external domain: %q", got)
 	}
 	s.exec("INSERT INTO alias VALUES ('@example.org', 'bob@example.org', 'example.org', 1)")
-	s.pass(serveFor + time.Second)
+	s.pass(cacheTTL + time.Second)
 	s.expect("nobody@older.example", "bob@example.org")
 	s.expect("away@old.example", "not found")
 }
@@ -118,8 +118,8 @@ func TestAddressOutsideTheCharacterSet(t *testing.T) {
 	} {
 		db.pool = sql.OpenDB(failingConnector{err: tt.err})
 		f, err := db.findIn(t.Context(), directorytest.Address(t, tt.local+"@example.org"))
-		if f.there || isFault(err) != tt.fault || (err != nil) != tt.fault {
-			t.Errorf("%v for %s: found %v, error %v", tt.err, tt.local, f.there, err)
+		if f.exists || isQueryError(err) != tt.fault || (err != nil) != tt.fault {
+			t.Errorf("%v for %s: found %v, error %v", tt.err, tt.local, f.exists, err)
 		}
 		db.pool.Close()
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A parameter of a query is a part of the address that is asked for.
+// A parameter is a part of the looked-up address that a query can refer to.
 type parameter int
 
 const (
@@ -16,7 +16,7 @@ const (
 	byDomain
 )
 
-// value returns what a parameter stands for.
+// value returns the parameter's value for an address.
 func (p parameter) value(a covey.Address) any {
 	switch p {
 	case byLocal:
@@ -24,17 +24,17 @@ func (p parameter) value(a covey.Address) any {
 	case byDomain:
 		return a.Domain
 	}
-	return a.Local + "@" + a.Domain // as databases have it: unquoted, and a catch-all as @domain
+	return a.Local + "@" + a.Domain // as stored in databases: unquoted, and @domain for a catch-all
 }
 
-// A statement is a query as a database takes it.
+// A statement is a query rewritten with the driver's placeholders.
 type statement struct {
 	sql  string
 	args []parameter
 }
 
-// bind puts a database's placeholders where a query has :address, :local or :domain outside of
-// texts, names and comments.
+// bind replaces :address, :local and :domain in a query with the dialect's placeholders. It skips
+// string literals, quoted identifiers and comments.
 func bind(query string, d dialect) (statement, error) {
 	var s statement
 	var b strings.Builder
@@ -49,14 +49,14 @@ func bind(query string, d dialect) (statement, error) {
 			n++
 		}
 		word := query[i : i+n]
-		if query[i] != ':' || n == 1 || word[1] >= '0' && word[1] <= '9' { // a[1:2] is no parameter
+		if query[i] != ':' || n == 1 || word[1] >= '0' && word[1] <= '9' { // a[1:2] is not a parameter
 			b.WriteByte(query[i])
 			i++
 			continue
 		}
 		p, ok := map[string]parameter{":address": byAddress, ":local": byLocal, ":domain": byDomain}[strings.ToLower(word)]
 		if !ok {
-			return s, covey.Errorf(covey.Invalid, "there is no parameter %.40s: want :address, :local or :domain", word)
+			return s, covey.Errorf(covey.Invalid, "unknown parameter %.40s: expected :address, :local or :domain", word)
 		}
 		s.add(&b, p, d)
 		i += n
@@ -65,7 +65,7 @@ func bind(query string, d dialect) (statement, error) {
 	return s, nil
 }
 
-// add writes the placeholder of a parameter.
+// add writes the placeholder for a parameter.
 func (s *statement) add(b *strings.Builder, p parameter, d dialect) {
 	if d != postgres {
 		s.args = append(s.args, p)
@@ -73,7 +73,7 @@ func (s *statement) add(b *strings.Builder, p parameter, d dialect) {
 		return
 	}
 	at := len(s.args)
-	for i, has := range s.args { // one that is there twice has one number, or its type may differ
+	for i, has := range s.args { // reuse a repeated parameter's number, so that it has a single type
 		if has == p {
 			at = i
 		}
@@ -88,8 +88,8 @@ func isWord(c byte) bool {
 	return c == '_' || c >= '0' && c <= '9' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'
 }
 
-// skip returns the length of what begins a query and has no parameters in it: a text or name in
-// quotation marks, a comment, or a cast of PostgreSQL (::text). 0: there is none.
+// skip returns the length of the string literal, quoted identifier, comment or PostgreSQL cast
+// operator (::) at the start of q, or 0 if q starts with anything else.
 func skip(q string, d dialect) int {
 	until := func(end string) int {
 		if i := strings.Index(q[2:], end); i >= 0 {
@@ -107,7 +107,7 @@ func skip(q string, d dialect) int {
 	case q[0] != '\'' && q[0] != '"' && q[0] != '`':
 		return 0
 	}
-	for i := 1; i < len(q); i++ { // a doubled mark ends one text and begins the next
+	for i := 1; i < len(q); i++ { // a doubled quote is handled as two adjacent literals
 		switch {
 		case q[i] == '\\' && d == mysql:
 			i++

@@ -1,16 +1,15 @@
-// Package sqluser has accounts, aliases and domains come from an SQL database that other
-// programs look after: postfixadmin, mailcow, or one of the site's own.
+// Package sqluser reads accounts, aliases and domains from an SQL database managed by other
+// software, such as postfixadmin, mailcow or a site's own tools.
 //
-// The replicated directory stays the register. It asks a Service before it looks at an
-// address (directory.Outside); the Service asks the database, and makes the directory's copy
-// what the row says. An answer serves for a minute, a "there is none" for a quarter of that.
-// Who is in the directory already is never kept waiting for long, nor refused, by a database
-// that is slow, away or set up wrongly: the last answer holds. Who is not there has to wait
-// until the database answers.
+// The replicated directory remains the source for all lookups. Before it looks up an address, it
+// calls the Service (see directory.Outside), which queries the database and updates the directory's
+// copy. Results are cached for a minute, and negative results for 15 seconds. If the database is
+// slow, down or misconfigured, addresses already in the directory keep their last known values with
+// little delay. Lookups of other addresses fail temporarily until the database responds.
 //
-// The setting is a text of the cluster's configuration (Parse). The database's password is not
-// readable in it: it is sealed with the cluster's secret.
+// The settings are stored as a text in the cluster configuration (see Parse). The database password
+// in it is encrypted with the cluster secret.
 //
-// Limits: 8 connections and 256 questions at a time, 5 s for each question; 65,536 answers are
-// remembered; 100,000 domains; 100 targets of an alias.
+// Limits: 8 connections, 256 concurrent lookups, 5 s per lookup, 65,536 cached results, 100,000
+// domains and 100 targets per alias.
 package sqluser

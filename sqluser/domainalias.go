@@ -8,34 +8,34 @@ import (
 	"github.com/covey-mail/covey/directory"
 )
 
-// maxAliasDomains bounds the domains that one lookup visits by following domain aliases.
+// maxAliasDomains limits the domains that one lookup visits by following domain aliases.
 const maxAliasDomains = 8
 
 // A lookup follows domain aliases for one address.
 type lookup struct {
 	db      *database
-	visited []string // domains, so that a cycle ends
+	visited []string // domains seen so far, to detect cycles
 }
 
-// find returns what the database has for an address: an account, else an alias, else what a domain
-// alias makes of it. A domain alias is a row of the alias_domain query, or a catch-all whose target
-// is @domain. As in Postfix, the former comes first.
-func (d *database) find(ctx context.Context, addr covey.Address) (found, error) {
+// find returns the database's record for an address. It tries an account, an alias and a domain
+// alias, in that order. A domain alias is either a row of the alias_domain query or a catch-all
+// whose target is @domain. As in Postfix, the former takes precedence.
+func (d *database) find(ctx context.Context, addr covey.Address) (record, error) {
 	return (&lookup{db: d}).find(ctx, addr)
 }
 
-func (l *lookup) find(ctx context.Context, addr covey.Address) (found, error) {
+func (l *lookup) find(ctx context.Context, addr covey.Address) (record, error) {
 	l.visited = append(l.visited, addr.Domain)
 	f, err := l.db.findIn(ctx, addr)
-	if err != nil || f.there && len(f.aliasDomains) == 0 {
+	if err != nil || f.exists && len(f.aliasDomains) == 0 {
 		return f, err
 	}
-	if !f.there {
+	if !f.exists {
 		domains, err := l.db.aliasDomain(ctx, addr)
 		if err == nil {
 			err = l.follow(ctx, &f, domains)
 		}
-		if err != nil || f.there {
+		if err != nil || f.exists {
 			return f, err
 		}
 	}
@@ -48,63 +48,63 @@ func (l *lookup) find(ctx context.Context, addr covey.Address) (found, error) {
 	}
 	catchAll, err := l.db.alias(ctx, covey.Address{Domain: addr.Domain})
 	if err != nil {
-		if !isFault(err) { // reported when the catch-all itself is looked up
+		if !isQueryError(err) { // reported when the catch-all itself is looked up
 			err = nil
 		}
 		return f, err
 	}
-	if err = l.follow(ctx, &f, catchAll.aliasDomains); f.there {
+	if err = l.follow(ctx, &f, catchAll.aliasDomains); f.exists {
 		f.Targets = append(f.Targets, catchAll.Targets...)
 	}
 	return f, err
 }
 
-// follow makes f an alias for the address with the same local part in each of the domains that has it.
-func (l *lookup) follow(ctx context.Context, f *found, domains []string) error {
+// follow adds a target to f for each of the domains in which f's local part exists.
+func (l *lookup) follow(ctx context.Context, f *record, domains []string) error {
 	for _, domain := range domains {
 		if slices.Contains(l.visited, domain) {
 			continue
 		}
 		if len(l.visited) >= maxAliasDomains {
-			return covey.Errorf(covey.Limit, "domain aliases lead through more than %d domains", maxAliasDomains)
+			return covey.Errorf(covey.Limit, "domain alias chain has more than %d domains", maxAliasDomains)
 		}
 		to := covey.Address{Local: f.Address.Local, Domain: domain}
 		target, err := l.find(ctx, to)
 		switch {
 		case err != nil:
 			return err
-		case to.Local == "": // an alias leads to addresses, not to another catch-all
+		case to.Local == "": // targets must be addresses, so expand the other catch-all
 			f.Targets, f.notes = append(f.Targets, target.Targets...), append(f.notes, target.notes...)
 			if !l.db.dir.Local(domain) {
-				f.notes = append(f.notes, "it is a domain alias for "+domain+", which is not a domain of this cluster")
+				f.notes = append(f.notes, "this is a domain alias for "+domain+", which is not a domain of this cluster")
 			}
-		case target.there || target.reserved || l.db.inDirectory(ctx, to):
+		case target.exists || target.reserved || l.db.inDirectory(ctx, to):
 			f.Targets, f.reserved = append(f.Targets, to), true
 		}
 	}
-	f.there = len(f.Targets) > 0
+	f.exists = len(f.Targets) > 0
 	return nil
 }
 
-// aliasDomain returns the domain that the alias_domain query names for an address, if any.
+// aliasDomain returns the target domain from the alias_domain query for an address, if any.
 func (d *database) aliasDomain(ctx context.Context, addr covey.Address) ([]string, error) {
 	a, err := d.query(ctx, "alias_domain", addr, 1)
 	if err == nil {
-		err = a.needs("alias_domain", "target")
+		err = a.requireColumn("alias_domain", "target")
 	}
 	if err != nil || len(a.rows) == 0 {
 		return nil, err
 	}
-	on, err := a.rows[0].yes("active", true)
-	domain, wrong := covey.ParseDomain(a.rows[0]["target"])
-	if err != nil || !on || wrong != nil {
+	active, err := a.rows[0].boolean("active", true)
+	domain, parseErr := covey.ParseDomain(a.rows[0]["target"])
+	if err != nil || !active || parseErr != nil {
 		return nil, err
 	}
 	return []string{domain}, nil
 }
 
-// inDirectory reports whether the directory answers for an address that has no row: with an account,
-// which may be withdrawn, or with an alias created by `covey`.
+// inDirectory reports whether the directory has an entry for an address that has no row: an
+// account, possibly withdrawn, or an alias created with the covey command.
 func (d *database) inDirectory(ctx context.Context, addr covey.Address) bool {
 	if _, err := d.dir.Lookup(ctx, addr); err == nil {
 		return true

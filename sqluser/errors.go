@@ -20,7 +20,7 @@ func isCharsetError(err error) bool {
 
 // isMissingTable reports whether a query names a table that does not exist.
 func isMissingTable(err error) bool {
-	if file := (*sqlite.Error)(nil); errors.As(err, &file) { // SQLite has no code of its own for this
+	if file := (*sqlite.Error)(nil); errors.As(err, &file) { // SQLite has no specific code for this
 		return strings.Contains(file.Error(), "no such table")
 	}
 	return hasCode(err, []uint16{1146}, []string{"42P01"})

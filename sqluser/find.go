@@ -9,13 +9,13 @@ import (
 	"github.com/covey-mail/covey/directory"
 )
 
-// Limits of answers.
+// Limits on query results.
 const (
-	maxRows = 1000 // of an alias
+	maxRows = 1000 // per address
 	maxGoto = 64 << 10
 )
 
-// A database is one that has been set, with its queries as it takes them.
+// A database is a connection pool together with the configured queries.
 type database struct {
 	pool       *sql.DB
 	settings   Settings
@@ -23,8 +23,8 @@ type database struct {
 	dir        *directory.Service
 }
 
-// openDatabase makes a database of checked settings, and connects to nothing. password is that
-// which stands Hidden in them.
+// openDatabase returns a database for validated settings, without connecting to it. password is the
+// value that Hidden stands for in the settings.
 func openDatabase(s Settings, password string, dir *directory.Service) (*database, error) {
 	t, err := parseURL(s.URL)
 	if err != nil {
@@ -45,11 +45,11 @@ func openDatabase(s Settings, password string, dir *directory.Service) (*databas
 	return d, err
 }
 
-// A found is what the database has under an address.
-type found struct {
+// A record is the database's entry for an address.
+type record struct {
 	directory.External
-	there bool
-	notes []string // what of it cannot be as it is there, for people
+	exists bool
+	notes  []string // warnings for the operator about values that cannot be used
 
 	// reserved means that the address has a row but no destination: an inactive mailbox, or an
 	// alias with no usable target. Its mail must not go to the catch-all.
@@ -60,7 +60,7 @@ type found struct {
 }
 
 // findIn looks for an account and then for an alias, without following domain aliases.
-func (d *database) findIn(ctx context.Context, addr covey.Address) (found, error) {
+func (d *database) findIn(ctx context.Context, addr covey.Address) (record, error) {
 	if addr.Local == "" {
 		return d.alias(ctx, addr)
 	}
@@ -69,49 +69,49 @@ func (d *database) findIn(ctx context.Context, addr covey.Address) (found, error
 		return account, err
 	}
 	alias, err := d.alias(ctx, addr)
-	if !account.there {
+	if !account.exists {
 		alias.reserved = alias.reserved || account.reserved
 		return alias, err
 	}
-	if isFault(err) {
+	if isQueryError(err) {
 		return account, err
 	}
 	for _, to := range alias.Targets {
-		account.notes = append(account.notes, "mail is not forwarded to "+to.String()+": an alias with the name of a mailbox is not followed")
+		account.notes = append(account.notes, "mail is not forwarded to "+to.String()+": an alias with the same address as a mailbox is ignored")
 	}
 	account.notes = append(account.notes, alias.notes...)
 	return account, nil
 }
 
-func (d *database) account(ctx context.Context, addr covey.Address) (f found, err error) {
+func (d *database) account(ctx context.Context, addr covey.Address) (f record, err error) {
 	f.Address = addr
 	a, err := d.query(ctx, "account", addr, maxRows)
 	if err == nil {
-		err = a.needs("account", "password")
+		err = a.requireColumn("account", "password")
 	}
 	if err != nil {
 		return f, err
 	}
 	for _, r := range a.rows {
-		on, err := r.active(addr)
+		active, err := r.active(addr)
 		switch {
 		case err != nil:
 			return f, err
-		case !on:
+		case !active:
 			f.reserved = f.reserved || r.isFor(addr)
 			continue
-		case f.there:
-			return f, covey.Errorf(covey.Invalid, "there are several accounts %s", addr)
+		case f.exists:
+			return f, covey.Errorf(covey.Invalid, "more than one account matches %s", addr)
 		}
-		f.there = true
+		f.exists = true
 		if f.Quota, err = r.quota(); err != nil {
 			return f, err
 		}
-		if f.Disabled, err = r.yes("disabled", false); err != nil {
+		if f.Disabled, err = r.boolean("disabled", false); err != nil {
 			return f, err
 		}
 		if f.Secret, err = verifiableSecret(r["password"], d.settings.Scheme); err != nil {
-			f.notes = append(f.notes, "nobody can log in: "+err.Error())
+			f.notes = append(f.notes, "the user cannot log in: "+err.Error())
 		}
 		if err := d.readPolicy(ctx, r, &f); err != nil {
 			return f, err
@@ -120,38 +120,38 @@ func (d *database) account(ctx context.Context, addr covey.Address) (f found, er
 	return f, nil
 }
 
-func (d *database) alias(ctx context.Context, addr covey.Address) (f found, err error) {
+func (d *database) alias(ctx context.Context, addr covey.Address) (f record, err error) {
 	f.Address = addr
 	a, err := d.query(ctx, "alias", addr, maxRows)
 	if err == nil {
-		err = a.needs("alias", "goto")
+		err = a.requireColumn("alias", "goto")
 	}
 	if err != nil {
 		return f, err
 	}
-	var wrong error // with the last target that is no address
+	var targetErr error // from the last invalid target
 	for _, r := range a.rows {
-		on, err := r.active(addr)
+		active, err := r.active(addr)
 		if err != nil {
 			return f, err
 		}
-		if !on {
+		if !active {
 			continue
 		}
 		if len(r["goto"]) > maxGoto {
-			return f, covey.Errorf(covey.TooBig, "where alias %s leads is longer than %d octets", addr, maxGoto)
+			return f, covey.Errorf(covey.TooBig, "the target list of alias %s is longer than %d bytes", addr, maxGoto)
 		}
 		// Some queries return a row of NULLs or empty strings for an address that has no alias.
 		f.reserved = f.reserved || r["goto"] != "" || r["address"] != ""
 		for _, to := range strings.FieldsFunc(r["goto"], func(c rune) bool { return strings.ContainsRune(",; \t\r\n", c) }) {
-			t, err := parseTarget(bare(to), addr)
+			t, err := parseTarget(unquote(to), addr)
 			if err != nil {
-				wrong = covey.Errorf(covey.Invalid, "it does not lead to %.80q: %w", to, err)
-				f.notes = append(f.notes, wrong.Error())
+				targetErr = covey.Errorf(covey.Invalid, "invalid target %.80q: %w", to, err)
+				f.notes = append(f.notes, targetErr.Error())
 				continue
 			}
 			switch t = t.Key(); {
-			case t == addr: // as postfixadmin has it beside each mailbox
+			case t == addr: // postfixadmin creates a self-alias for each mailbox
 			case t.Local == "":
 				f.aliasDomains = append(f.aliasDomains, t.Domain)
 			default:
@@ -159,14 +159,14 @@ func (d *database) alias(ctx context.Context, addr covey.Address) (f found, err 
 			}
 		}
 	}
-	if f.there = len(f.Targets) > 0; !f.there && len(f.aliasDomains) == 0 {
-		return f, wrong // nobody is unknown for a slip of the pen
+	if f.exists = len(f.Targets) > 0; !f.exists && len(f.aliasDomains) == 0 {
+		return f, targetErr // a typo must not make the address unknown
 	}
 	return f, nil
 }
 
-// parseTarget reads one target of an alias. As in Postfix's virtual(5), @domain stands for the same
-// local part in that domain.
+// parseTarget parses one target of an alias. As in Postfix's virtual(5), @domain stands for the
+// same local part in that domain.
 func parseTarget(text string, alias covey.Address) (covey.Address, error) {
 	name, ok := strings.CutPrefix(text, "@")
 	if !ok {
@@ -176,8 +176,8 @@ func parseTarget(text string, alias covey.Address) (covey.Address, error) {
 	return covey.Address{Local: alias.Local, Domain: domain}, err
 }
 
-// bare returns an address without the brackets or quotes that people put around it.
-func bare(s string) string {
+// unquote strips quotes and angle brackets from around an address.
+func unquote(s string) string {
 	for _, around := range []string{`""`, "''", "<>"} {
 		if len(s) > 2 && s[0] == around[0] && s[len(s)-1] == around[1] {
 			s = s[1 : len(s)-1]
@@ -186,25 +186,25 @@ func bare(s string) string {
 	return s
 }
 
-// domains returns all that mail is taken for.
+// domains returns the domains for which the database says to accept mail.
 func (d *database) domains(ctx context.Context) (list []string, err error) {
 	a, err := d.query(ctx, "domains", covey.Address{}, directory.MaxDomains)
 	if err == nil {
-		err = a.needs("domains", "domain")
+		err = a.requireColumn("domains", "domain")
 	}
 	if err != nil {
 		return nil, err
 	}
 	for _, r := range a.rows {
-		on, err := r.yes("active", true)
+		active, err := r.boolean("active", true)
 		if err != nil {
 			return nil, err
 		}
-		relayed, err := r.yes("relayed", false)
+		relayed, err := r.boolean("relayed", false)
 		if err != nil {
 			return nil, err
 		}
-		if name, wrong := covey.ParseDomain(r["domain"]); on && !relayed && wrong == nil {
+		if name, parseErr := covey.ParseDomain(r["domain"]); active && !relayed && parseErr == nil {
 			list = append(list, name)
 		}
 	}

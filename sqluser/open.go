@@ -21,15 +21,15 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Limits of what is asked at a time.
+// Connection pool limits and timeouts.
 const (
-	maxConns   = 8
-	idleConns  = 4
-	connFor    = time.Minute     // then another server may have the name
-	answerTime = 5 * time.Second // of one question, and for a connection to be made
+	maxConns     = 8
+	idleConns    = 4
+	connLifetime = time.Minute     // the host name may move to another server
+	queryTimeout = 5 * time.Second // per lookup, and for connecting
 )
 
-// A dialect is how a database wants to be spoken to.
+// A dialect is a kind of SQL database.
 type dialect int
 
 const (
@@ -38,18 +38,18 @@ const (
 	sqlite3
 )
 
-// A target is where a database is.
+// A target is a parsed database URL.
 type target struct {
 	dialect  dialect
-	password string // that is in the URL
-	shown    string // the URL with Hidden in the place of that
+	password string // from the URL
+	redacted string // the URL with its password replaced by Hidden
 	connect  func(password string) (driver.Connector, error)
 }
 
-// errURL says which databases there are.
-var errURL = errors.New(`want "postgres://user@host/database", "mysql://user@host/database" or "sqlite:/path/to/file"`)
+// errURL lists the supported forms of URL.
+var errURL = errors.New(`expected "postgres://user@host/database", "mysql://user@host/database" or "sqlite:/path/to/file"`)
 
-// parseURL reads where a database is. It connects to nothing, and no error has the password.
+// parseURL parses a database URL without connecting. Its errors never contain the password.
 func parseURL(text string) (target, error) {
 	scheme, rest, ok := strings.Cut(text, ":")
 	switch strings.ToLower(scheme) {
@@ -70,7 +70,7 @@ func parseURL(text string) (target, error) {
 	return target{}, errURL
 }
 
-// cutLast is strings.Cut at the last place.
+// cutLast is like strings.Cut but cuts at the last occurrence.
 func cutLast(s, at string) (before, after string, ok bool) {
 	i := strings.LastIndex(s, at)
 	if i < 0 {
@@ -81,45 +81,45 @@ func cutLast(s, at string) (before, after string, ok bool) {
 
 func parseSQLite(path string) (target, error) {
 	if !strings.HasPrefix(path, "/") {
-		return target{}, errors.New("want the whole path of the file, such as sqlite:/var/lib/mail/users.db")
+		return target{}, errors.New("expected an absolute path, such as sqlite:/var/lib/mail/users.db")
 	}
-	t := target{dialect: sqlite3, shown: "sqlite:" + path}
+	t := target{dialect: sqlite3, redacted: "sqlite:" + path}
 	t.connect = func(string) (driver.Connector, error) {
 		name := url.URL{Scheme: "file", Path: path, RawQuery: "mode=ro&_busy_timeout=2000"}
 		c, err := sqlite.NewConnector(name.String())
-		return file{c, path}, err
+		return sqliteConnector{c, path}, err
 	}
 	return t, nil
 }
 
-// A file connects to SQLite, and says in plain words if there is nothing.
-type file struct {
+// A sqliteConnector connects to an SQLite file, and returns a clear error if the file is missing.
+type sqliteConnector struct {
 	driver.Connector
 	path string
 }
 
 // Connect implements driver.Connector.
-func (f file) Connect(ctx context.Context) (driver.Conn, error) {
+func (f sqliteConnector) Connect(ctx context.Context) (driver.Conn, error) {
 	if _, err := os.Stat(f.path); err != nil {
 		return nil, err
 	}
 	return f.Connector.Connect(ctx)
 }
 
-// splitURL takes a URL apart, and the password out of it.
+// splitURL parses a URL and extracts its password.
 func splitURL(text string) (u *url.URL, t target, err error) {
 	u, err = url.Parse(text)
-	if err != nil { // its error has the URL
-		return nil, t, errors.New("it is no URL: write the password as password = \"…\" in a line of its own if it has special characters")
+	if err != nil { // not wrapped: the error quotes the URL
+		return nil, t, errors.New("invalid URL: if the password has special characters, put it on a separate line as password = \"…\"")
 	}
 	if u.Query().Has("password") || u.Query().Has("passwd") {
-		return nil, t, errors.New("write the password as password = \"…\" in a line of its own")
+		return nil, t, errors.New("put the password on a separate line as password = \"…\"")
 	}
 	t.password, _ = u.User.Password()
-	t.shown = text
+	t.redacted = text
 	if t.password != "" {
 		u.User = url.UserPassword(u.User.Username(), Hidden)
-		t.shown = u.String()
+		t.redacted = u.String()
 	}
 	return u, t, nil
 }
@@ -131,18 +131,18 @@ func parsePostgres(text string) (target, error) {
 	}
 	t.dialect = postgres
 	t.connect = func(password string) (driver.Connector, error) {
-		cfg, err := pgx.ParseConfig(t.shown)
+		cfg, err := pgx.ParseConfig(t.redacted)
 		if err != nil {
 			return nil, err
 		}
-		cfg.Password, cfg.ConnectTimeout = password, answerTime
+		cfg.Password, cfg.ConnectTimeout = password, queryTimeout
 		return stdlib.GetConnector(*cfg), nil
 	}
 	return t, nil
 }
 
-// parseMySQL reads a URL: mysql://user@host:port/database?tls=true, with socket=PATH instead of
-// a host, and ca=PATH for who signed the server's certificate.
+// parseMySQL parses a URL of the form mysql://user@host:port/database?tls=true. The parameter
+// socket=PATH replaces the host, and ca=PATH names the CA file for the server's certificate.
 func parseMySQL(text string) (target, error) {
 	u, t, err := splitURL(text)
 	if err != nil {
@@ -166,7 +166,7 @@ func parseMySQL(text string) (target, error) {
 			cfg.Net, cfg.Addr = "unix", socket
 		}
 		if ca != "" {
-			if cfg.TLS, err = trusting(ca); err != nil {
+			if cfg.TLS, err = tlsConfigWithCA(ca); err != nil {
 				return nil, err
 			}
 		}
@@ -178,29 +178,30 @@ func parseMySQL(text string) (target, error) {
 	return t, nil
 }
 
-// trusting returns a configuration that trusts the certificates of a file.
-func trusting(path string) (*tls.Config, error) {
+// tlsConfigWithCA returns a TLS configuration that trusts the certificates in a PEM file.
+func tlsConfigWithCA(path string) (*tls.Config, error) {
 	pem, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(pem) {
-		return nil, covey.Errorf(covey.Invalid, "%s has no certificate in PEM", path)
+		return nil, covey.Errorf(covey.Invalid, "%s contains no PEM certificate", path)
 	}
 	return &tls.Config{RootCAs: roots}, nil
 }
 
-// parseDSN reads the driver's own form: user:password@unix(/run/mysqld/mysqld.sock)/database.
+// parseDSN parses the MySQL driver's native form:
+// user:password@unix(/run/mysqld/mysqld.sock)/database.
 func parseDSN(dsn, prefix string) (target, error) {
 	cfg, err := mysqldriver.ParseDSN(dsn)
 	if err != nil {
-		return target{}, errors.New("want user@tcp(host:3306)/database or user@unix(/path/to/socket)/database")
+		return target{}, errors.New("expected user@tcp(host:3306)/database or user@unix(/path/to/socket)/database")
 	}
-	t := target{dialect: mysql, password: cfg.Passwd, shown: prefix + dsn}
+	t := target{dialect: mysql, password: cfg.Passwd, redacted: prefix + dsn}
 	if cfg.Passwd != "" {
 		_, host, _ := cutLast(dsn, "@")
-		t.shown = prefix + cfg.User + ":" + Hidden + "@" + host
+		t.redacted = prefix + cfg.User + ":" + Hidden + "@" + host
 	}
 	t.connect = func(password string) (driver.Connector, error) { return connectMySQL(cfg.Clone(), password) }
 	return t, nil
@@ -208,14 +209,14 @@ func parseDSN(dsn, prefix string) (target, error) {
 
 func connectMySQL(cfg *mysqldriver.Config, password string) (driver.Connector, error) {
 	cfg.Passwd = password
-	const late = 2 * answerTime // the context ends before, and says what was waited for
-	cfg.Timeout, cfg.ReadTimeout, cfg.WriteTimeout = late, late, late
-	cfg.InterpolateParams = true // one round trip a question, not three
+	const timeout = 2 * queryTimeout // let the context expire first, which gives a clearer error
+	cfg.Timeout, cfg.ReadTimeout, cfg.WriteTimeout = timeout, timeout, timeout
+	cfg.InterpolateParams = true // one round trip per query instead of three
 	cfg.Logger = new(mysqldriver.NopLogger)
 	return mysqldriver.NewConnector(cfg)
 }
 
-// open returns a pool of connections to a database, and makes none yet.
+// open returns a connection pool. It does not connect yet.
 func (t target) open(password string) (*sql.DB, error) {
 	if t.password != "" && t.password != Hidden {
 		password = t.password
@@ -227,9 +228,9 @@ func (t target) open(password string) (*sql.DB, error) {
 	db := sql.OpenDB(c)
 	db.SetMaxOpenConns(maxConns)
 	db.SetMaxIdleConns(idleConns)
-	db.SetConnMaxLifetime(connFor)
+	db.SetConnMaxLifetime(connLifetime)
 	if t.dialect == sqlite3 {
-		db.SetMaxIdleConns(-1) // one that stays open reads on in a file that another has taken the place of
+		db.SetMaxIdleConns(-1) // an idle connection would keep reading a file that has been replaced
 	}
 	return db, nil
 }

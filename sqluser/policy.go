@@ -27,11 +27,11 @@ func accessColumns() []accessColumn {
 	}
 }
 
-// readPolicy sets f.Policy from the account's row and its second factors. A value that cannot be
-// read restricts the account, and is noted.
-func (d *database) readPolicy(ctx context.Context, account row, f *found) error {
+// readPolicy sets f.Policy from the account's row and its second factors. An unparsable value
+// restricts the account and adds a warning.
+func (d *database) readPolicy(ctx context.Context, account row, f *record) error {
 	for _, c := range accessColumns() {
-		allowed, err := account.yes(c.name, true)
+		allowed, err := account.boolean(c.name, true)
 		if err != nil {
 			f.notes = append(f.notes, c.label+" is switched off: "+err.Error())
 		}
@@ -45,7 +45,7 @@ func (d *database) readPolicy(ctx context.Context, account row, f *found) error 
 	}
 	p := &f.Policy
 	for _, r := range append(factors, account) {
-		required, err := r.yes("two_factor", false)
+		required, err := r.boolean("two_factor", false)
 		p.TwoFactor = p.TwoFactor || required || err != nil || r["totp_secret"] != ""
 		if secret, ok := parseTOTPSecret(r["totp_secret"]); ok && len(p.TOTP) < directory.MaxTOTPSecrets {
 			p.TOTP = append(p.TOTP, secret)
@@ -57,8 +57,9 @@ func (d *database) readPolicy(ctx context.Context, account row, f *found) error 
 	return nil
 }
 
-// secondFactors returns the rows of the schema's two-factor query. A database that lacks the
-// table has none. Any other error counts, including a missing privilege: it may hide a factor.
+// secondFactors returns the rows of the schema's two-factor query. A missing table yields no rows.
+// Any other error, including a missing privilege, is returned, because it could be hiding a second
+// factor.
 func (d *database) secondFactors(ctx context.Context, addr covey.Address) ([]row, error) {
 	a, err := d.query(ctx, "two_factor", addr, maxRows)
 	if isMissingTable(err) {

@@ -34,7 +34,7 @@ func (s *site) logon() *logon.Service {
 func (s *site) change(query string) directory.Credentials {
 	s.t.Helper()
 	s.exec(query)
-	s.pass(serveFor + time.Second)
+	s.pass(cacheTTL + time.Second)
 	s.answered(aliceAddress)
 	c, err := s.dir.Credentials(s.t.Context(), directorytest.Address(s.t, aliceAddress))
 	if err != nil {

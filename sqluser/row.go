@@ -16,34 +16,34 @@ import (
 	"github.com/covey-mail/covey/directory/password"
 )
 
-// A row has texts by the names of their columns, in lower case. What is NULL is not there.
+// A row maps lowercase column names to values. NULL columns are omitted.
 type row map[string]string
 
-// An answer is what a query gave.
-type answer struct {
+// A result holds the columns and rows returned by a query.
+type result struct {
 	columns map[string]bool
 	rows    []row
 }
 
-// Result codes of SQLite (sqlite3.h), without what the higher bits add.
+// SQLite's primary result codes (sqlite3.h).
 const (
 	sqliteReadOnly   = 8
 	sqliteCannotOpen = 14
 )
 
-// A queryError is the fault of a query or of the database, and not of one row.
+// A queryError is a failure of a query or of the database, as opposed to a problem with one row.
 type queryError struct {
-	name string // of the query
+	name string // name of the query
 	err  error
 }
 
 func (e *queryError) Error() string {
 	if errors.Is(e.err, context.DeadlineExceeded) {
-		return fmt.Sprintf("the database does not answer within %v", answerTime)
+		return fmt.Sprintf("the database did not respond within %v", queryTimeout)
 	}
 	var file *sqlite.Error
 	if errors.As(e.err, &file) && (file.Code()&0xff == sqliteReadOnly || file.Code()&0xff == sqliteCannotOpen) {
-		return fmt.Sprintf("query %s: %v: this node's user has to read the file, and one in WAL mode opens only where that user may write beside it: PRAGMA journal_mode = DELETE ends that", e.name, e.err)
+		return fmt.Sprintf("query %s: %v: the user that runs Covey needs read access to the file; WAL mode also needs write access to its directory, so turn it off with PRAGMA journal_mode = DELETE", e.name, e.err)
 	}
 	return fmt.Sprintf("query %s: %v", e.name, e.err)
 }
@@ -51,20 +51,20 @@ func (e *queryError) Error() string {
 // Unwrap returns the driver's error.
 func (e *queryError) Unwrap() error { return e.err }
 
-// query runs a named query. More than most rows are an error. An address that the database's
-// character set cannot represent matches no row.
-func (d *database) query(ctx context.Context, name string, addr covey.Address, most int) (answer, error) {
-	a, err := d.run(ctx, name, addr, most)
+// query runs a named query. It fails if the query returns more than limit rows. An address that the
+// database's character set cannot represent matches no row.
+func (d *database) query(ctx context.Context, name string, addr covey.Address, limit int) (result, error) {
+	a, err := d.run(ctx, name, addr, limit)
 	// For an ASCII address the same error codes mean that the query itself is wrong. Reporting
 	// "no such row" then would withdraw every account.
 	if isCharsetError(err) && !isASCII(addr.Local+addr.Domain) {
-		return answer{}, nil
+		return result{}, nil
 	}
 	return a, err
 }
 
-func (d *database) run(ctx context.Context, name string, addr covey.Address, most int) (answer, error) {
-	a := answer{columns: make(map[string]bool)}
+func (d *database) run(ctx context.Context, name string, addr covey.Address, limit int) (result, error) {
+	a := result{columns: make(map[string]bool)}
 	s := d.statements[name]
 	if s.sql == "" {
 		return a, nil
@@ -88,8 +88,8 @@ func (d *database) run(ctx context.Context, name string, addr covey.Address, mos
 		a.columns[columns[i]] = true
 	}
 	for rows.Next() {
-		if len(a.rows) == most {
-			return a, covey.Errorf(covey.Limit, "query %s gives more than %d rows", name, most)
+		if len(a.rows) == limit {
+			return a, covey.Errorf(covey.Limit, "query %s returned more than %d rows", name, limit)
 		}
 		if err := rows.Scan(into...); err != nil {
 			return a, &queryError{name, err}
@@ -98,7 +98,7 @@ func (d *database) run(ctx context.Context, name string, addr covey.Address, mos
 		for i, v := range values {
 			if v != nil {
 				r[columns[i]] = text(v)
-				if columns[i] != "password" { // columns of fixed length end with blanks, imported files with a line end
+				if columns[i] != "password" { // CHAR columns are padded, and imported values may end in a newline
 					r[columns[i]] = strings.TrimSpace(r[columns[i]])
 				}
 			}
@@ -111,15 +111,15 @@ func (d *database) run(ctx context.Context, name string, addr covey.Address, mos
 	return a, nil
 }
 
-// needs returns what is wrong with a query that lacks a column.
-func (a answer) needs(name, column string) error {
+// requireColumn returns an error if the result of the named query lacks a column.
+func (a result) requireColumn(name, column string) error {
 	if len(a.columns) == 0 || a.columns[column] {
 		return nil
 	}
-	return &queryError{name, covey.Errorf(covey.Invalid, "no column is named %s: write SELECT … AS %s", column, column)}
+	return &queryError{name, covey.Errorf(covey.Invalid, "missing column %s: use SELECT … AS %s", column, column)}
 }
 
-// text returns a value as drivers give it as text.
+// text converts a driver value to a string.
 func text(v any) string {
 	switch v := v.(type) {
 	case string:
@@ -132,11 +132,12 @@ func text(v any) string {
 	return fmt.Sprint(v)
 }
 
-// yes returns the truth of a column, as databases write it. What is not there is otherwise.
-func (r row) yes(column string, otherwise bool) (bool, error) {
+// boolean parses a column as a boolean in any of the usual SQL notations. It returns fallback if
+// the column is missing or NULL.
+func (r row) boolean(column string, fallback bool) (bool, error) {
 	v, ok := r[column]
 	if !ok {
-		return otherwise, nil
+		return fallback, nil
 	}
 	switch strings.ToLower(strings.TrimSpace(v)) {
 	case "1", "t", "true", "y", "yes", "on", "\x01":
@@ -147,16 +148,16 @@ func (r row) yes(column string, otherwise bool) (bool, error) {
 	if n, err := strconv.ParseFloat(v, 64); err == nil {
 		return n != 0, nil
 	}
-	return false, covey.Errorf(covey.Invalid, "%s is %.40q: want true or false, or a number", column, v)
+	return false, covey.Errorf(covey.Invalid, "%s is %.40q: expected true, false or a number", column, v)
 }
 
-// isFor reports whether a row belongs to the address that was looked up. A database that compares
-// loosely may return the rows of others.
+// isFor reports whether a row belongs to the address that was looked up. A database with a loose
+// collation may return rows for other addresses.
 func (r row) isFor(addr covey.Address) bool {
 	for _, c := range []struct{ column, want string }{
 		{"address", byAddress.value(addr).(string)}, {"local", addr.Local}, {"domain", addr.Domain},
 	} {
-		if is, ok := r[c.column]; ok && (covey.Address{Local: is}).Key().Local != c.want {
+		if got, ok := r[c.column]; ok && (covey.Address{Local: got}).Key().Local != c.want {
 			return false
 		}
 	}
@@ -169,14 +170,15 @@ func (r row) active(addr covey.Address) (bool, error) {
 		return false, nil
 	}
 	for _, column := range []string{"active", "domain_active"} {
-		if on, err := r.yes(column, true); err != nil || !on {
+		if active, err := r.boolean(column, true); err != nil || !active {
 			return false, err
 		}
 	}
 	return true, nil
 }
 
-// quota returns the account's quota in bytes. One below zero is none, as those programs have it.
+// quota returns the account's quota in bytes. A negative value means unlimited, as it does in
+// postfixadmin and mailcow.
 func (r row) quota() (int64, error) {
 	v := r["quota"]
 	if v == "" {
@@ -185,14 +187,14 @@ func (r row) quota() (int64, error) {
 	if n, err := strconv.ParseInt(v, 10, 64); err == nil {
 		return max(n, 0), nil
 	}
-	n, err := strconv.ParseFloat(v, 64) // 1073741824.00
+	n, err := strconv.ParseFloat(v, 64) // for example, 1073741824.00
 	if err != nil || math.IsNaN(n) || n >= math.MaxInt64 {
-		return 0, covey.Errorf(covey.Invalid, "quota is %.40q: want a number of octets", v)
+		return 0, covey.Errorf(covey.Invalid, "quota is %.40q: expected a number of bytes", v)
 	}
 	return int64(max(n, 0)), nil
 }
 
-// verifiableSecret is secret, but returns an error for a malformed hash.
+// verifiableSecret is like secret, but returns an error for a malformed hash.
 func verifiableSecret(value, scheme string) (string, error) {
 	s, err := secret(value, scheme)
 	if _, _, clear := password.Split(s); err != nil || clear {
@@ -204,19 +206,19 @@ func verifiableSecret(value, scheme string) (string, error) {
 	return s, nil
 }
 
-// secret returns what a password is verified against as the directory takes it. Blanks around
-// it are part of one in clear alone, and a line end of none.
+// secret converts a password column to the directory's {SCHEME}value form. It always strips a
+// trailing newline, and strips surrounding spaces unless the password is in clear text.
 func secret(value, scheme string) (string, error) {
-	s, err := scheming(strings.TrimSpace(value), scheme)
+	s, err := withScheme(strings.TrimSpace(value), scheme)
 	if _, _, clear := password.Split(s); clear {
-		return scheming(strings.TrimRight(value, "\r\n"), scheme)
+		return withScheme(strings.TrimRight(value, "\r\n"), scheme)
 	}
 	return s, err
 }
 
-// scheming returns a password with {SCHEME} in front. Without one it is of the setting's scheme,
-// or a hash that says itself what it is.
-func scheming(value, scheme string) (string, error) {
+// withScheme returns value with a {SCHEME} prefix. If value has no prefix, withScheme uses the
+// configured scheme, or infers one from the format of the hash.
+func withScheme(value, scheme string) (string, error) {
 	if value == "" {
 		return "", nil
 	}
@@ -241,5 +243,5 @@ func scheming(value, scheme string) (string, error) {
 	case scheme != "":
 		return "", password.Check("{" + scheme + "}" + value)
 	}
-	return "", covey.Errorf(covey.Invalid, `the password does not say how it was hashed: set scheme = "…" to what the other programs have as their default`)
+	return "", covey.Errorf(covey.Invalid, `the password has no {SCHEME} prefix: set scheme = "…" to the default scheme of the software that manages the database`)
 }

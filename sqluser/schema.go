@@ -6,12 +6,13 @@ import (
 	"strings"
 )
 
-// schemas returns the queries for databases that other programs look after. What is not
-// active is left to the columns, as each database has its own way to write truth.
+// schemas returns the built-in queries for other software's databases. The queries return the
+// active columns instead of filtering on them, because each database has its own notation for
+// booleans.
 func schemas() map[string]Settings {
 	return map[string]Settings{
-		// public/upgrade.php, version 4. Its domain table has a row for all. Version 3 has no
-		// smtp_active: the name then refers to the column of the outer query.
+		// Source: public/upgrade.php, version 4. The domain table has a pseudo-domain ALL. Version
+		// 3 has no smtp_active column, so the name then resolves to the default in the outer query.
 		"postfixadmin": {
 			Account: `SELECT m.username AS address, m.password, m.quota, m.active, d.active AS domain_active,
 	(SELECT smtp_active FROM mailbox x WHERE x.username = m.username) AS smtp_active
@@ -21,10 +22,11 @@ FROM alias a JOIN domain d ON d.domain = a.domain WHERE a.address = :address`,
 			AliasDomain: `SELECT target_domain AS target, active FROM alias_domain WHERE alias_domain = :domain`,
 			Domains:     `SELECT domain, active, backupmx AS relayed FROM domain WHERE domain <> 'ALL'`,
 		},
-		// data/web/inc/init_db.inc.php, schema 10092026_1200. 2 in active: no log-in, but mail; so
-		// have mailboxes that are shared, or whose users log in elsewhere: functions.auth.inc.php.
-		// spamalias has the temporary aliases, which users make. Columns that an older schema
-		// has not got, such as permanent there, are those of the outer query then.
+		// Source: data/web/inc/init_db.inc.php, schema 10092026_1200. A mailbox receives mail but
+		// cannot log in if active is 2, if it is shared, or if it uses an external identity
+		// provider (functions.auth.inc.php). spamalias holds the temporary aliases that users
+		// create. Columns missing from older schemas, such as spamalias.permanent, resolve to the
+		// defaults in the outer query.
 		"mailcow": {
 			Account: `SELECT m.username AS address, m.password, m.quota, m.active, d.active AS domain_active,
 	(SELECT x.active = 2 OR authsource <> 'mailcow' OR COALESCE(JSON_UNQUOTE(JSON_VALUE(attributes, '$.shared')), '0') = '1'
@@ -43,7 +45,7 @@ FROM (SELECT 0 AS permanent) older`,
 			Domains: `SELECT domain, active, backupmx AS relayed FROM domain
 UNION SELECT alias_domain, active, 0 FROM alias_domain`,
 		},
-		// The example of Dovecot's manual, core/config/auth/databases/sql.
+		// Source: the example in Dovecot's manual, core/config/auth/databases/sql.
 		"dovecot": {
 			Account: `SELECT userid AS local, domain, password FROM users WHERE userid = :local AND domain = :domain`,
 		},
@@ -59,13 +61,13 @@ func mailcowAccess(attribute, name string) string {
 	FROM mailbox x WHERE x.username = m.username) AS ` + name + `_access`
 }
 
-// twoFactorQuery returns the query for a schema's two-factor settings, or nothing. It is separate
-// from the account query so that it also applies when the site has replaced that one.
+// twoFactorQuery returns the query for a schema's two-factor settings, or "". It is separate from
+// the account query so that it still applies when the site overrides that query.
 func twoFactorQuery(schema string) string {
 	switch schema {
 	case "postfixadmin": // model/TotpPf.php; the column is new in schema 1849
 		return `SELECT (SELECT totp_secret FROM mailbox WHERE username = :address) AS totp_secret FROM (SELECT '' AS totp_secret) older`
-	case "mailcow": // the secret column of the other mechanisms holds something else
+	case "mailcow": // other mechanisms use the secret column for something else
 		return `SELECT 1 AS two_factor, CASE WHEN authmech = 'totp' THEN secret END AS totp_secret
 FROM tfa WHERE username = :address AND active = 1 ORDER BY totp_secret`
 	}
@@ -77,13 +79,13 @@ func schemaNames() string {
 	return `"` + strings.Join(names, `", "`) + `"`
 }
 
-// under returns s with the queries of a schema where it has none of its own.
-func (q Settings) under(s Settings) Settings {
-	for _, one := range []struct{ own, schemas *string }{
+// fillIn returns s with its missing queries taken from the schema q.
+func (q Settings) fillIn(s Settings) Settings {
+	for _, field := range []struct{ own, builtin *string }{
 		{&s.Account, &q.Account}, {&s.Alias, &q.Alias}, {&s.AliasDomain, &q.AliasDomain}, {&s.Domains, &q.Domains},
 	} {
-		if *one.own == "" {
-			*one.own = *one.schemas
+		if *field.own == "" {
+			*field.own = *field.builtin
 		}
 	}
 	return s

@@ -9,32 +9,33 @@ import (
 	"github.com/covey-mail/covey/internal/peer"
 )
 
-// A stored setting is its text as people see it, below a line with the password that stands
-// Hidden in it: sealed with the cluster's secret of that fingerprint, in base64.
+// The stored settings are the redacted text, preceded by a line that holds the password. That line
+// has the fingerprint of a cluster secret, and the password encrypted with that secret, in base64:
 //
 //	#password 0123abcd c2VhbGVk…
 //	url = "postgres://covey:HIDDEN@db.example.org/mail"
 const sealedMark = "#password "
 
-// sealedFor is what a password is sealed for: it opens as nothing else.
+// sealedFor is the encryption label that binds the password to this purpose. It is part of the
+// stored format.
 const sealedFor = "the database of accounts"
 
-// store returns a setting as the directory keeps it.
-func store(text, password string, secrets []peer.Secret) (string, error) {
+// seal returns the stored form of a redacted text and its password.
+func seal(text, password string, secrets []peer.Secret) (string, error) {
 	if password == "" {
 		return text, nil
 	}
 	if len(secrets) == 0 {
-		return "", covey.Errorf(covey.Unavailable, "this node uses no secret of the cluster yet")
+		return "", covey.Errorf(covey.Unavailable, "this node has no cluster secret yet")
 	}
 	sealed := secrets[0].Seal([]byte(password), sealedFor)
 	return sealedMark + secrets[0].Fingerprint() + " " + base64.StdEncoding.EncodeToString(sealed) + "\n" + text, nil
 }
 
-// unstore is the inverse of store. The fingerprint is that of the secret, empty without a
-// password. Denied if it is sealed with a secret that is not among secrets: the text is there
-// all the same.
-func unstore(stored string, secrets []peer.Secret) (text, password, fingerprint string, err error) {
+// unseal is the inverse of seal. fingerprint identifies the secret that was used, and is empty if
+// there is no password. If that secret is not in secrets, unseal returns Denied, but still returns
+// the text.
+func unseal(stored string, secrets []peer.Secret) (text, password, fingerprint string, err error) {
 	line, rest, _ := strings.Cut(stored, "\n")
 	fields := strings.Fields(strings.TrimPrefix(line, sealedMark))
 	if !strings.HasPrefix(line, sealedMark) || len(fields) != 2 {
@@ -42,11 +43,11 @@ func unstore(stored string, secrets []peer.Secret) (text, password, fingerprint 
 	}
 	i := slices.IndexFunc(secrets, func(s peer.Secret) bool { return s.Fingerprint() == fields[0] })
 	if i < 0 {
-		return rest, "", fields[0], covey.Errorf(covey.Denied, "the database's password is sealed with the cluster's secret %.8s, which this node does not use: set it again with `covey cluster accounts set`", fields[0])
+		return rest, "", fields[0], covey.Errorf(covey.Denied, "the database password is encrypted with cluster secret %.8s, which this node does not have: set the password again with `covey cluster accounts set`", fields[0])
 	}
 	sealed, err := base64.StdEncoding.DecodeString(fields[1])
 	if err != nil {
-		return rest, "", fields[0], covey.Errorf(covey.Corrupt, "the database's password: %w", err)
+		return rest, "", fields[0], covey.Errorf(covey.Corrupt, "decode database password: %w", err)
 	}
 	plain, err := secrets[i].Open(sealed, sealedFor)
 	return rest, string(plain), fields[0], err

@@ -17,65 +17,66 @@ import (
 	"github.com/covey-mail/covey/internal/recent"
 )
 
-// A Config is what a Service works with.
+// Config configures a Service.
 type Config struct {
-	Secrets func() []peer.Secret     // of the cluster that this node uses, the first for what it seals
-	Leads   func() bool              // whether this node leads the directory: it looks for new domains
-	Online  func() []covey.AccountID // who has a session at this node: they are asked for with each tick, so that it ends with the row. nil: nobody
+	Secrets func() []peer.Secret     // the cluster secrets in use; the first one encrypts
+	Leads   func() bool              // reports whether this node is the directory leader, which imports domains
+	Online  func() []covey.AccountID // accounts with sessions here, refreshed each tick so that removing a row ends them; may be nil
 	Logger  *slog.Logger
-	Now     func() time.Time // nil: time.Now
+	Now     func() time.Time // nil means time.Now
 }
 
-// A Service is the directory's Outside. It is safe for concurrent use.
+// A Service implements directory.Outside. It is safe for concurrent use.
 type Service struct {
-	cfg       Config
-	log       *slog.Logger
-	questions *prometheus.CounterVec
-	dir       *directory.Service // from Open
-	kick      chan struct{}      // the setting may be another one
+	cfg     Config
+	log     *slog.Logger
+	lookups *prometheus.CounterVec
+	dir     *directory.Service // set by Open
+	reload  chan struct{}      // signals that the settings may have changed
 
-	asker atomic.Pointer[asker] // nil: there is no setting, or none that can be used
-	void  atomic.Pointer[error] // why there is none that can be used
+	resolver atomic.Pointer[resolver] // nil if the settings are absent or unusable
+	setupErr atomic.Pointer[error]    // why the settings are unusable
 
-	mu       sync.Mutex // guards what follows
-	loaded   string     // the setting as the directory had it
-	problems [2]string  // what people are told of the database
+	mu       sync.Mutex // guards the fields below
+	loaded   string     // the stored settings that were last loaded
+	problems [2]string  // the current error message of each task
 }
 
-// A part of the work that can fail by itself.
-type part int
+// A task is a part of the Service's work that can fail independently.
+type task int
 
 const (
-	ofAccounts part = iota
-	ofDomains
+	accountsTask task = iota
+	domainsTask
 )
 
-// tendAgain is when it is tried again to look for domains.
-const tendAgain = 5 * time.Second
+// domainRetryInterval is the delay before retrying a failed domain import.
+const domainRetryInterval = 5 * time.Second
 
-// New returns a Service that can tell of nobody until Open.
+// New returns a Service. Its lookups fail temporarily until Open is called.
 func New(cfg Config) *Service {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
 	s := &Service{
-		cfg: cfg, log: cfg.Logger.With("component", "sqluser"), kick: make(chan struct{}, 1),
-		questions: prometheus.NewCounterVec(prometheus.CounterOpts{
+		cfg: cfg, log: cfg.Logger.With("component", "sqluser"), reload: make(chan struct{}, 1),
+		lookups: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "covey_sqluser_questions_total",
-			Help: "Questions to the database of accounts, by outcome: found, none, useless, failed, refused.",
+			Help: "Account database lookups by outcome: found, none (not found), useless (unusable row), failed, refused (too many in progress).",
 		}, []string{"outcome"}),
 	}
-	s.void.Store(&errNotYet)
+	s.setupErr.Store(&errNotReady)
 	return s
 }
 
-// errNotYet is Ask's error until it is known which database to ask, if any.
-var errNotYet = covey.Errorf(covey.Unavailable, "the database of accounts is not asked yet")
+// errNotReady is returned by Ask until the settings have been loaded.
+var errNotReady = covey.Errorf(covey.Unavailable, "the account database settings have not been loaded yet")
 
-// Collectors returns what the Service counts.
-func (s *Service) Collectors() []prometheus.Collector { return []prometheus.Collector{s.questions} }
+// Collectors returns the Service's metrics for the caller to register.
+func (s *Service) Collectors() []prometheus.Collector { return []prometheus.Collector{s.lookups} }
 
-// Open begins to answer, as the setting in dir has it, which calls Ask. Run must follow.
+// Open loads the settings from dir, the directory that calls Ask, and starts answering lookups. The
+// caller must then call Run.
 func (s *Service) Open(dir *directory.Service) {
 	s.dir = dir
 	dir.Watch(func(e directory.Event) {
@@ -83,77 +84,78 @@ func (s *Service) Open(dir *directory.Service) {
 			return
 		}
 		select {
-		case s.kick <- struct{}{}:
-		default: // it is yet to look
+		case s.reload <- struct{}{}:
+		default: // a reload is already pending
 		}
 	})
 	s.load()
 }
 
-// Run follows changes of the setting, and with each tick looks for new domains where this node
-// leads the directory. It returns when ctx ends, and all questions with it.
+// Run applies changes to the settings. On each tick it refreshes logged-in accounts and, if this
+// node is the directory leader, imports new domains. When ctx is done, it cancels all lookups and
+// returns.
 func (s *Service) Run(ctx context.Context, tick <-chan time.Time) {
 	defer func() {
-		if a := s.asker.Load(); a != nil {
-			over := covey.Errorf(covey.Unavailable, "the node is stopping")
-			s.void.Store(&over) // before there is nothing to ask: nobody is unknown for that
-			s.asker.Store(nil)
+		if a := s.resolver.Load(); a != nil {
+			stopping := covey.Errorf(covey.Unavailable, "the node is stopping")
+			s.setupErr.Store(&stopping) // set first, so that Ask never reports an address as unknown
+			s.resolver.Store(nil)
 			a.close()
 		}
 	}()
 	for {
-		err := s.tend(ctx)
+		err := s.runLeaderTasks(ctx)
 		if ctx.Err() == nil {
-			s.report(ofDomains, err)
+			s.report(domainsTask, err)
 		}
-		var again <-chan time.Time
+		var retry <-chan time.Time
 		if err != nil {
-			again = time.After(tendAgain)
+			retry = time.After(domainRetryInterval)
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-again:
+		case <-retry:
 		case <-tick:
 			s.load()
-			s.askOnline(ctx)
-		case <-s.kick:
+			s.refreshOnline(ctx)
+		case <-s.reload:
 			s.load()
 		}
 	}
 }
 
-// load has the directory's setting hold from now on.
+// load applies the settings stored in the directory.
 func (s *Service) load() {
 	text := s.dir.Text(Name)
 	s.mu.Lock()
-	same := text == s.loaded && s.void.Load() == nil // a secret that was not there may have come
+	same := text == s.loaded && s.setupErr.Load() == nil // retry after an error: a missing secret may have arrived
 	s.loaded = text
 	s.mu.Unlock()
 	if same {
 		return
 	}
-	next, err := s.newAsker(text)
+	next, err := s.newResolver(text)
 	if err != nil {
 		err = unavailable(err)
-		s.void.Store(&err)
+		s.setupErr.Store(&err)
 	}
-	old := s.asker.Swap(next)
+	old := s.resolver.Swap(next)
 	if err == nil {
-		s.void.Store(nil)
+		s.setupErr.Store(nil)
 	}
-	s.report(ofAccounts, err)
+	s.report(accountsTask, err)
 	if old != nil {
 		old.close()
 	}
 }
 
-// newAsker returns what asks the database of a stored setting; nil if there is none.
-func (s *Service) newAsker(stored string) (*asker, error) {
+// newResolver returns a resolver for the stored settings, or nil if they are empty.
+func (s *Service) newResolver(stored string) (*resolver, error) {
 	if stored == "" {
 		return nil, nil
 	}
-	text, password, _, err := unstore(stored, s.cfg.Secrets())
+	text, password, _, err := unseal(stored, s.cfg.Secrets())
 	if err != nil {
 		return nil, err
 	}
@@ -165,24 +167,24 @@ func (s *Service) newAsker(stored string) (*asker, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &asker{
+	a := &resolver{
 		db: db, dir: s.dir, now: s.cfg.Now, seed: maphash.MakeSeed(),
-		report: func(err error) { s.report(ofAccounts, err) },
-		count:  func(outcome string) { s.questions.WithLabelValues(outcome).Inc() },
+		report: func(err error) { s.report(accountsTask, err) },
+		count:  func(outcome string) { s.lookups.WithLabelValues(outcome).Inc() },
 		note: func(addr covey.Address, text string) {
-			s.log.Warn("an address of the database", "address", addr, "note", text)
+			s.log.Warn("problem with an address in the account database", "address", addr, "note", text)
 		},
-		answers: recent.New[covey.Address, remembered](maxAnswers), nobody: recent.New[covey.Address, remembered](maxAnswers), open: make(map[covey.Address]*question),
+		cache: recent.New[covey.Address, cacheEntry](maxCacheEntries), negativeCache: recent.New[covey.Address, cacheEntry](maxCacheEntries), inFlight: make(map[covey.Address]*pendingLookup),
 	}
-	a.ctx, a.end = context.WithCancel(context.Background())
+	a.ctx, a.cancel = context.WithCancel(context.Background())
 	return a, nil
 }
 
-// askOnline asks for everybody who has a session here. An answer that still serves is not asked
-// for again.
-func (s *Service) askOnline(ctx context.Context) {
-	asker := s.asker.Load()
-	if s.cfg.Online == nil || asker == nil {
+// refreshOnline refreshes every account that has a session on this node. Cached results are not
+// queried again.
+func (s *Service) refreshOnline(ctx context.Context) {
+	r := s.resolver.Load()
+	if s.cfg.Online == nil || r == nil {
 		return
 	}
 	for _, id := range s.cfg.Online() {
@@ -190,70 +192,70 @@ func (s *Service) askOnline(ctx context.Context) {
 		if err != nil || a.Origin != directory.FromOutside {
 			continue
 		}
-		if err := asker.ask(ctx, a.Address); ctx.Err() != nil || err != nil && asker.isSlow() {
-			return // the others are asked for with the next tick
+		if err := r.refresh(ctx, a.Address); ctx.Err() != nil || err != nil && r.isSlow() {
+			return // the next tick refreshes the rest
 		}
 	}
 }
 
 // Ask implements directory.Outside.
 func (s *Service) Ask(ctx context.Context, addr covey.Address) error {
-	if a := s.asker.Load(); a != nil {
-		return a.ask(ctx, addr)
+	if a := s.resolver.Load(); a != nil {
+		return a.refresh(ctx, addr)
 	}
-	if err := s.void.Load(); err != nil {
+	if err := s.setupErr.Load(); err != nil {
 		return *err
 	}
-	if s.dir.Text(Name) != "" { // it has just come, and Run is about to see it
-		return errNotYet
+	if s.dir.Text(Name) != "" { // just configured; Run has not loaded it yet
+		return errNotReady
 	}
 	return nil
 }
 
 // InUse reports whether a database is configured. See directory.Service.OutsideInUse.
 func (s *Service) InUse() bool {
-	return s.asker.Load() != nil || s.void.Load() != nil || s.dir.Text(Name) != ""
+	return s.resolver.Load() != nil || s.setupErr.Load() != nil || s.dir.Text(Name) != ""
 }
 
-// Problem returns why the database of accounts cannot be asked, in words for people; empty if
-// it can, or there is none.
+// Problem returns a message for the operator that explains why the database cannot be queried. It
+// returns "" if the database is working or not configured.
 func (s *Service) Problem() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return cmp.Or(s.problems[:]...)
 }
 
-// report takes down how a part of the work goes, and logs what is new of it.
-func (s *Service) report(p part, err error) {
+// report records the result of a task, and logs when the task starts failing or recovers.
+func (s *Service) report(p task, err error) {
 	text := ""
 	if err != nil {
 		text = err.Error()
 	}
 	s.mu.Lock()
-	was := s.problems[p]
+	previous := s.problems[p]
 	s.problems[p] = text
 	s.mu.Unlock()
 	switch {
-	case text == "" && was != "":
-		s.log.Info("the database of accounts serves again")
-	case text != "" && was == "": // one that changes its words is still away
-		s.log.Warn("the database of accounts does not serve: accounts that are known go on as they were", "err", text)
+	case text == "" && previous != "":
+		s.log.Info("account database is available again")
+	case text != "" && previous == "": // logged once, even if the error message changes
+		s.log.Warn("account database is unavailable; known accounts keep their last values", "err", text)
 	}
 }
 
-// tend does what is to be done once for the cluster: it makes the domains local that the
-// database has, and seals the password with the secret that is used now.
-func (s *Service) tend(ctx context.Context) error {
-	a := s.asker.Load()
+// runLeaderTasks does the work that only the directory leader performs: it re-encrypts the password
+// with the current secret and adds the database's domains to the cluster.
+func (s *Service) runLeaderTasks(ctx context.Context) error {
+	a := s.resolver.Load()
 	if a == nil || !s.cfg.Leads() {
 		return nil
 	}
 	if err := s.Reseal(ctx); err != nil {
 		return err
 	}
-	soon, cancel := context.WithTimeout(ctx, answerTime)
+	queryCtx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	list, err := a.db.domains(soon)
+	list, err := a.db.domains(queryCtx)
 	if err != nil {
 		return unavailable(err)
 	}
@@ -261,26 +263,26 @@ func (s *Service) tend(ctx context.Context) error {
 		if s.dir.Local(name) {
 			continue
 		}
-		if wrong := s.dir.AddDomain(ctx, name); wrong != nil { // the others may do
-			err = wrong
+		if addErr := s.dir.AddDomain(ctx, name); addErr != nil { // continue with the other domains
+			err = addErr
 			continue
 		}
-		s.log.Info("a domain of the database is local now", "domain", name)
+		s.log.Info("added domain from the account database", "domain", name)
 	}
 	return err
 }
 
-// Reseal seals the database's password with the secret that this node uses first, if it is
-// sealed with another one that it uses.
+// Reseal re-encrypts the database password with this node's first secret, if it is currently
+// encrypted with one of the others.
 func (s *Service) Reseal(ctx context.Context) error {
 	secrets, stored := s.cfg.Secrets(), s.dir.Text(Name)
-	text, password, fingerprint, err := unstore(stored, secrets)
+	text, password, fingerprint, err := unseal(stored, secrets)
 	if err != nil || password == "" || fingerprint == secrets[0].Fingerprint() {
-		return nil // or it cannot be opened any more, which is told elsewhere
+		return nil // load reports a password that cannot be decrypted
 	}
-	again, err := store(text, password, secrets)
+	resealed, err := seal(text, password, secrets)
 	if err != nil {
 		return err
 	}
-	return s.dir.SetText(ctx, Name, again)
+	return s.dir.SetText(ctx, Name, resealed)
 }

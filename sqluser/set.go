@@ -8,69 +8,72 @@ import (
 	"github.com/covey-mail/covey/directory"
 )
 
-// Text returns the setting, with Hidden for the database's password; empty if there is none.
+// Text returns the settings with the password replaced by Hidden, or "" if no database is
+// configured.
 func (s *Service) Text() string {
-	text, _, _, _ := unstore(s.dir.Text(Name), nil)
+	text, _, _, _ := unseal(s.dir.Text(Name), nil)
 	return text
 }
 
-// Set replaces the setting, an empty one by none: the accounts stay as they are then, and
-// are asked for no more. It is checked first, but whether the database answers: see Try.
+// Set validates and stores new settings. It does not connect to the database; use Try for that. An
+// empty text removes the settings. Existing accounts are then kept but no longer refreshed.
 func (s *Service) Set(ctx context.Context, text string) error {
 	if text == "" {
 		return s.dir.SetText(ctx, Name, "")
 	}
 	if s.dir.Level() < directory.LevelOutside {
-		return covey.Errorf(covey.Unavailable, "some nodes have an older program: install this one there first")
+		return covey.Errorf(covey.Unavailable, "some nodes run an older version: upgrade them first")
 	}
-	_, shown, password, err := s.read(text)
+	_, redacted, password, err := s.parseInput(text)
 	if err != nil {
 		return err
 	}
-	stored, err := store(shown, password, s.cfg.Secrets())
+	stored, err := seal(redacted, password, s.cfg.Secrets())
 	if err != nil {
 		return err
 	}
 	return s.dir.SetText(ctx, Name, stored)
 }
 
-// read checks a setting that somebody gives. Hidden stands for the password that is set.
-func (s *Service) read(text string) (is Settings, shown, password string, err error) {
+// parseInput validates settings supplied by the operator. Hidden stands for the currently stored
+// password.
+func (s *Service) parseInput(text string) (settings Settings, redacted, password string, err error) {
 	if _, err = Parse(text); err != nil {
-		return is, "", "", err
+		return settings, "", "", err
 	}
-	if shown, password, err = hide(text); err != nil {
-		return is, "", "", err
+	if redacted, password, err = redact(text); err != nil {
+		return settings, "", "", err
 	}
 	if password == Hidden {
-		if _, password, _, err = unstore(s.dir.Text(Name), s.cfg.Secrets()); err == nil && password == "" {
-			err = covey.Errorf(covey.Invalid, "no password is set that %s could stand for: write the password", Hidden)
+		if _, password, _, err = unseal(s.dir.Text(Name), s.cfg.Secrets()); err == nil && password == "" {
+			err = covey.Errorf(covey.Invalid, "there is no stored password for %s to stand for: enter the actual password", Hidden)
 		}
 		if err != nil {
-			return is, "", "", err
+			return settings, "", "", err
 		}
 	}
-	is, err = Parse(shown)
-	return is, shown, password, err
+	settings, err = Parse(redacted)
+	return settings, redacted, password, err
 }
 
-// A Tried is what the database has under an address.
+// A Tried is the result of Try: the database's entry for an address.
 type Tried struct {
-	directory.External // without the Secret and the TOTP secrets
+	directory.External // with the password and TOTP secrets removed
 	There              bool
-	Password           bool     // there is one that can be verified
-	Notes              []string // what cannot be as it is there
+	Password           bool     // the account has a password that Covey can verify
+	Notes              []string // warnings for the operator
 }
 
-// Try asks the database for an address, and changes nothing. text is a setting to try; empty:
-// the one that holds. Of a zero address, it tries all queries. Errors say what to do.
+// Try looks up an address in the database without changing anything. text holds the settings to
+// test, or is empty to use the current ones. If addr is zero, Try tests every query. Its errors are
+// written for the operator.
 func (s *Service) Try(ctx context.Context, text string, addr covey.Address) (Tried, error) {
 	if text == "" {
 		if text = s.Text(); text == "" {
-			return Tried{}, covey.Errorf(covey.NotFound, "there is no database of accounts: see `covey cluster accounts set`")
+			return Tried{}, covey.Errorf(covey.NotFound, "no account database is configured: see `covey cluster accounts set`")
 		}
 	}
-	settings, _, password, err := s.read(text)
+	settings, _, password, err := s.parseInput(text)
 	if err != nil {
 		return Tried{}, err
 	}
@@ -79,7 +82,7 @@ func (s *Service) Try(ctx context.Context, text string, addr covey.Address) (Tri
 		return Tried{}, err
 	}
 	defer db.pool.Close()
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	if err := db.pool.PingContext(ctx); err != nil {
 		return Tried{}, covey.Errorf(covey.Unavailable, "this node cannot reach the database: %w", err)
@@ -88,50 +91,51 @@ func (s *Service) Try(ctx context.Context, text string, addr covey.Address) (Tri
 		return Tried{}, db.check(ctx)
 	}
 	f, err := db.find(ctx, addr.Key())
-	t := Tried{External: f.External, There: f.there, Password: f.Secret != "", Notes: f.notes}
+	t := Tried{External: f.External, There: f.exists, Password: f.Secret != "", Notes: f.notes}
 	t.Secret, t.Policy.TOTP = "", nil
 	t.Notes = append(t.Notes, describePolicy(f.Policy)...)
 	if err != nil {
 		return t, err
 	}
-	if own := s.own(ctx, addr); own != "" {
-		t.Notes = append(t.Notes, "this is not used: "+own+" was made by `covey`, and comes first")
+	if own := s.describeOverride(ctx, addr); own != "" {
+		t.Notes = append(t.Notes, "this row is ignored: "+own+" was created with `covey` and takes precedence")
 	}
-	comes, err := db.domains(ctx) // of which some may not be local yet
-	local := func(name string) bool { return s.dir.Local(name) || slices.Contains(comes, name) }
+	dbDomains, err := db.domains(ctx) // some may not have been imported yet
+	local := func(name string) bool { return s.dir.Local(name) || slices.Contains(dbDomains, name) }
 	for _, to := range f.Targets {
 		if !local(to.Domain) {
-			t.Notes = append(t.Notes, away(to))
+			t.Notes = append(t.Notes, externalTargetNote(to))
 		}
 	}
-	if f.reserved && !f.there && addr.Local != "" {
+	if f.reserved && !f.exists && addr.Local != "" {
 		t.Notes = append(t.Notes, "the address has a row but no destination: its mail does not go to the catch-all")
 	}
 	if !local(addr.Domain) {
-		t.Notes = append(t.Notes, "no mail is taken for "+addr.Domain+": `covey domain add "+addr.Domain+"`, or see the query domains")
+		t.Notes = append(t.Notes, "mail for "+addr.Domain+" is not accepted: run `covey domain add "+addr.Domain+"`, or check the domains query")
 	}
 	return t, err
 }
 
-// check runs every query, for an address that nobody has.
+// check runs every query with a nonexistent address.
 func (d *database) check(ctx context.Context) error {
 	nobody := covey.Address{Local: "nobody", Domain: "covey.invalid"}
-	for _, ask := range []func() error{
+	for _, query := range []func() error{
 		func() error { _, err := d.account(ctx, nobody); return err },
 		func() error { _, err := d.secondFactors(ctx, nobody); return err },
 		func() error { _, err := d.alias(ctx, nobody); return err },
-		func() error { _, err := d.find(ctx, nobody); return err }, // alias_domain too
+		func() error { _, err := d.find(ctx, nobody); return err }, // covers alias_domain
 		func() error { _, err := d.domains(ctx); return err },
 	} {
-		if err := ask(); err != nil {
+		if err := query(); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// own says what `covey` has made under an address; empty: nothing.
-func (s *Service) own(ctx context.Context, addr covey.Address) string {
+// describeOverride describes the account or alias created with the covey command at addr, or
+// returns "".
+func (s *Service) describeOverride(ctx context.Context, addr covey.Address) string {
 	if a, err := s.dir.Lookup(ctx, addr); err == nil && a.Origin == directory.FromCovey {
 		return "account " + addr.String()
 	}

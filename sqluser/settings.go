@@ -11,32 +11,33 @@ import (
 	"github.com/covey-mail/covey/directory/password"
 )
 
-// Name is that of the setting among the texts of the cluster's configuration.
+// Name is the key of the settings among the texts of the cluster configuration.
 const Name = "accounts"
 
-// Hidden stands for the database's password where a setting is shown. In a new setting it
-// stands for the password that is set.
+// Hidden replaces the database password when the settings are displayed. In new settings, it means
+// "keep the current password".
 const Hidden = "HIDDEN"
 
-// maxSetting bounds the text of a setting, in octets; the password comes to that.
+// maxSetting is the maximum size of the settings in bytes. It leaves space for the encrypted
+// password.
 const maxSetting = directory.MaxText - 8<<10
 
-// Settings say which database has the accounts, and how it is asked. The queries are SQL with
-// the parameters :address, :local and :domain, and tell what a column is by its name.
+// Settings specify the account database and how to query it. The queries are SQL with the
+// parameters :address, :local and :domain. Result columns are identified by name.
 type Settings struct {
 	URL      string `toml:"url,omitempty"`
-	Password string `toml:"password,omitempty"` // of the database; it may be in the URL as well
-	Schema   string `toml:"schema,omitempty"`   // whose queries hold where there are no own ones
-	Scheme   string `toml:"scheme,omitempty"`   // of passwords without {SCHEME} in front
+	Password string `toml:"password,omitempty"` // the database password; it may be in the URL instead
+	Schema   string `toml:"schema,omitempty"`   // selects the default queries
+	Scheme   string `toml:"scheme,omitempty"`   // of passwords that have no {SCHEME} prefix
 
-	Account     string `toml:"account,omitempty"`      // gives password; quota, active, disabled, and the columns of the login policy
-	Alias       string `toml:"alias,omitempty"`        // gives goto; active
-	AliasDomain string `toml:"alias_domain,omitempty"` // gives target: the domain that has the addresses of another
-	Domains     string `toml:"domains,omitempty"`      // gives domain: all that mail is taken for
+	Account     string `toml:"account,omitempty"`      // returns password, and optionally quota, active, disabled and the login policy
+	Alias       string `toml:"alias,omitempty"`        // returns goto, and optionally active
+	AliasDomain string `toml:"alias_domain,omitempty"` // returns target, the domain that :domain is an alias for
+	Domains     string `toml:"domains,omitempty"`      // returns domain, one row per local domain
 }
 
-// Parse reads a setting, which is TOML, and fills in the queries of its schema. An error says
-// what to do, with the line where there is one.
+// Parse parses settings in TOML and fills in the schema's default queries. Its errors are written
+// for the operator, and include the line number if possible.
 func Parse(text string) (Settings, error) {
 	s, err := decode(text)
 	if err != nil {
@@ -45,12 +46,12 @@ func Parse(text string) (Settings, error) {
 	if s.Schema != "" {
 		q, ok := schemas()[s.Schema]
 		if !ok {
-			return Settings{}, invalid(text, "schema", "want %s, or no schema and queries of your own", schemaNames())
+			return Settings{}, invalid(text, "schema", "expected %s, or omit schema and write your own queries", schemaNames())
 		}
-		s = q.under(s)
+		s = q.fillIn(s)
 	}
 	if s.Account == "" {
-		return Settings{}, covey.Errorf(covey.Invalid, "nothing says how to ask for an account: want schema = %s, or a query, account = \"SELECT …\"", schemaNames())
+		return Settings{}, covey.Errorf(covey.Invalid, "no account query: set schema = %s, or account = \"SELECT …\"", schemaNames())
 	}
 	if s.Scheme = strings.ToUpper(strings.Trim(s.Scheme, "{}")); s.Scheme != "" && !password.Knows(s.Scheme) {
 		return Settings{}, invalid(text, "scheme", "%w", password.Check("{"+s.Scheme+"}"))
@@ -67,31 +68,31 @@ func Parse(text string) (Settings, error) {
 	return s, nil
 }
 
-// decode reads the keys of a setting.
+// decode decodes the TOML without validating the values.
 func decode(text string) (s Settings, err error) {
 	if len(text) > maxSetting {
-		return s, covey.Errorf(covey.TooBig, "the setting is longer than %d octets", maxSetting)
+		return s, covey.Errorf(covey.TooBig, "the settings are longer than %d bytes", maxSetting)
 	}
 	text = strings.TrimPrefix(text, "\ufeff")
 	dec := toml.NewDecoder(strings.NewReader(text)).DisallowUnknownFields()
 	err = dec.Decode(&s)
 	var strict *toml.StrictMissingError
-	var wrong *toml.DecodeError
+	var decodeErr *toml.DecodeError
 	switch {
 	case errors.As(err, &strict) && len(strict.Errors) > 0:
 		line, _ := strict.Errors[0].Position()
-		return s, covey.Errorf(covey.Invalid, "line %d: unknown key %q: there are url, password, schema, scheme, account, alias, alias_domain and domains",
+		return s, covey.Errorf(covey.Invalid, "line %d: unknown key %q: valid keys are url, password, schema, scheme, account, alias, alias_domain and domains",
 			line, strings.Join(strict.Errors[0].Key(), "."))
-	case errors.As(err, &wrong):
-		line, _ := wrong.Position()
-		return s, covey.Errorf(covey.Invalid, "line %d: want key = \"value\" (%s)", line, strings.TrimPrefix(wrong.Error(), "toml: "))
+	case errors.As(err, &decodeErr):
+		line, _ := decodeErr.Position()
+		return s, covey.Errorf(covey.Invalid, "line %d: expected key = \"value\" (%s)", line, strings.TrimPrefix(decodeErr.Error(), "toml: "))
 	case err != nil:
 		return s, covey.Errorf(covey.Invalid, "%w", err)
 	}
 	return s, nil
 }
 
-// invalid is the error of a key's value.
+// invalid returns an error about the value of a key.
 func invalid(text, key, format string, args ...any) error {
 	if line := lineOf(text, key); line > 0 {
 		return covey.Errorf(covey.Invalid, "line %d: %s: "+format, append([]any{line, key}, args...)...)
@@ -99,7 +100,8 @@ func invalid(text, key, format string, args ...any) error {
 	return covey.Errorf(covey.Invalid, "%s: "+format, append([]any{key}, args...)...)
 }
 
-// lineOf returns the first line that sets a key, from 1; 0 if none does.
+// lineOf returns the number of the first line that sets key, counting from 1, or 0 if no line sets
+// it.
 func lineOf(text, key string) int {
 	n := 0
 	for line := range strings.Lines(text) {
@@ -111,7 +113,7 @@ func lineOf(text, key string) int {
 	return 0
 }
 
-// keyOf returns the key that a line sets, if it sets one.
+// keyOf returns the key that a line sets, or "".
 func keyOf(line string) string {
 	key, _, ok := strings.Cut(line, "=")
 	if !ok {
@@ -120,9 +122,9 @@ func keyOf(line string) string {
 	return strings.Trim(strings.TrimSpace(key), `"'`)
 }
 
-// hide returns a setting's text without the password of the database, and that password.
-func hide(text string) (shown, pass string, err error) {
-	text = strings.ReplaceAll(strings.TrimPrefix(text, "\ufeff"), "\r\n", "\n") // it is shown, and set again
+// redact returns the settings with the database password replaced by Hidden, and the password.
+func redact(text string) (redacted, pass string, err error) {
+	text = strings.ReplaceAll(strings.TrimPrefix(text, "\ufeff"), "\r\n", "\n") // the text is displayed and may be submitted again
 	s, err := decode(text)
 	if err != nil {
 		return "", "", err
@@ -139,7 +141,7 @@ func hide(text string) (shown, pass string, err error) {
 		return text, pass, nil
 	}
 	without := s
-	without.URL = t.shown
+	without.URL = t.redacted
 	if s.Password != "" {
 		without.Password = Hidden
 	}
@@ -153,18 +155,19 @@ func hide(text string) (shown, pass string, err error) {
 		}
 		b.WriteString(line)
 	}
-	if again, err := decode(b.String()); err == nil && again == without && !strings.Contains(b.String(), pass) {
+	if decoded, err := decode(b.String()); err == nil && decoded == without && !strings.Contains(b.String(), pass) {
 		return b.String(), pass, nil
 	}
-	// The text is written in a way that lines do not tell, or has the password elsewhere too.
+	// Line-by-line replacement failed, because the layout is unusual or the password also appears
+	// elsewhere. Regenerate the text.
 	out, err := toml.Marshal(without)
 	return string(out), pass, err
 }
 
-// quoted returns a line that sets a key.
+// quoted returns a TOML line that sets key to value.
 func quoted(key, value string) string {
 	out, err := toml.Marshal(map[string]string{key: value})
-	if err != nil { // texts can always be written
+	if err != nil { // marshaling strings cannot fail
 		panic(err)
 	}
 	return string(out)

@@ -13,17 +13,17 @@ import (
 func TestParseSaysWhatToDo(t *testing.T) {
 	const db = "url = \"sqlite:/db\"\n"
 	for _, tt := range []struct{ name, text, want string }{
-		{"nothing", "", "nothing says how to ask"},
-		{"no TOML", "# ours\nurl: postgres://x", "line 2: want key"},
+		{"nothing", "", "no account query"},
+		{"no TOML", "# ours\nurl: postgres://x", "line 2: expected key"},
 		{"unknown key", db + "\nquery = \"SELECT 1\"", `line 3: unknown key "query"`},
-		{"unknown schema", db + `schema = "exim"`, `line 2: schema: want "dovecot", "mailcow", "postfixadmin"`},
-		{"no URL", `schema = "dovecot"`, `url: want "postgres://`},
-		{"other database", "schema = \"dovecot\"\nurl = \"oracle://x/y\"", `line 2: url: want "postgres://`},
-		{"relative path", "schema = \"dovecot\"\nurl = \"sqlite:users.db\"", "whole path"},
+		{"unknown schema", db + `schema = "exim"`, `line 2: schema: expected "dovecot", "mailcow", "postfixadmin"`},
+		{"no URL", `schema = "dovecot"`, `url: expected "postgres://`},
+		{"other database", "schema = \"dovecot\"\nurl = \"oracle://x/y\"", `line 2: url: expected "postgres://`},
+		{"relative path", "schema = \"dovecot\"\nurl = \"sqlite:users.db\"", "absolute path"},
 		{"unknown scheme", db + "schema = \"dovecot\"\nscheme = \"NTLM\"", "line 3: scheme: password scheme \"NTLM\" is not one of"},
-		{"unknown parameter", db + "account = \"SELECT password FROM u WHERE a = :email\"", "line 2: account: there is no parameter :email"},
-		{"password that is no URL", "schema = \"dovecot\"\nurl = \"postgres://u:p#se/cret@h/db\"", "line 2: url: it is no URL: write the password"},
-		{"password as parameter", "schema = \"dovecot\"\nurl = \"postgres://u@h/db?password=secret\"", "line 2: url: write the password"},
+		{"unknown parameter", db + "account = \"SELECT password FROM u WHERE a = :email\"", "line 2: account: unknown parameter :email"},
+		{"password that is no URL", "schema = \"dovecot\"\nurl = \"postgres://u:p#se/cret@h/db\"", "line 2: url: invalid URL: if the password"},
+		{"password as parameter", "schema = \"dovecot\"\nurl = \"postgres://u@h/db?password=secret\"", "line 2: url: put the password"},
 		{"too long", "#" + strings.Repeat("x", maxSetting), "longer than"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -63,8 +63,8 @@ func TestHideShowsNoPassword(t *testing.T) {
 		{"in a comment too", "# s:cret\nurl = \"mysql://db/mail\"\npassword = \"s:cret\"\n", "url = 'mysql://db/mail'\npassword = 'HIDDEN'\n", "s:cret"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			shown, password, err := hide(tt.text)
-			if d := cmp.Diff(tt.shown, shown); err != nil || d != "" || password != tt.password {
+			redacted, password, err := redact(tt.text)
+			if d := cmp.Diff(tt.shown, redacted); err != nil || d != "" || password != tt.password {
 				t.Errorf("password %q, %v; -want +got:\n%s", password, err, d)
 			}
 		})
@@ -84,13 +84,13 @@ func FuzzSetting(f *testing.F) {
 		if err != nil && !errors.Is(err, covey.Invalid) && !errors.Is(err, covey.TooBig) {
 			t.Errorf("error is %v", covey.KindOf(err))
 		}
-		shown, password, err := hide(text)
+		redacted, password, err := redact(text)
 		if err != nil || password == "" {
 			return
 		}
-		_, again, err := hide(shown)
+		_, again, err := redact(redacted)
 		if err != nil || again != Hidden {
-			t.Errorf("%q is shown as %q, with password %q, %v", text, shown, again, err)
+			t.Errorf("%q is shown as %q, with password %q, %v", text, redacted, again, err)
 		}
 	})
 }

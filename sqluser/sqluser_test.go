@@ -92,7 +92,7 @@ func (s *site) set(text string) {
 	if err := s.sql.Set(s.t.Context(), "url = \"sqlite:"+s.path+"\"\n"+text); err != nil {
 		s.t.Fatal(err)
 	}
-	s.wait(func() bool { return s.sql.asker.Load() != nil })
+	s.wait(func() bool { return s.sql.resolver.Load() != nil })
 	s.round()
 }
 
@@ -140,7 +140,7 @@ func (s *site) expect(to, want string) {
 // answered has the database asked for an address, if that is due, and waits for it longer than a look-up would.
 func (s *site) answered(addr string) {
 	s.t.Helper()
-	if q, _ := s.sql.asker.Load().begin(directorytest.Address(s.t, addr), true); q != nil {
+	if q, _ := s.sql.resolver.Load().begin(directorytest.Address(s.t, addr), true); q != nil {
 		<-q.done
 	}
 }
@@ -203,13 +203,13 @@ func TestRowsAreFollowed(t *testing.T) {
 	s.exec("DELETE FROM mailbox WHERE username = 'alice@example.org'")
 	s.exec("INSERT INTO mailbox VALUES ('new@example.org', 'x', 0, 'example.org', 1)")
 	s.expect("alice@example.org", "alice@example.org") // within the minute
-	s.pass(serveFor + time.Second)
+	s.pass(cacheTTL + time.Second)
 	s.expect("alice@example.org", "not found")
 	if s.logsIn("alice@example.org", "secret") {
 		t.Error("who is gone logs in")
 	}
 	s.exec("INSERT INTO mailbox VALUES ('alice@example.org', '{SSHA256}azdLE81dqBIFP+cvaL56txSIxt5VFtk5m0JTYguLyglzYWx0', 5, 'example.org', 1)")
-	s.pass(serveNoneFor + time.Second)
+	s.pass(negativeCacheTTL + time.Second)
 	s.expect("alice@example.org", "alice@example.org")
 	if !s.logsIn("alice@example.org", "other") || s.logsIn("alice@example.org", "secret") {
 		t.Error("the password is not the new one")
@@ -220,7 +220,7 @@ func TestRowsAreFollowed(t *testing.T) {
 	}
 	applied := s.dir.Applied()
 	for range 3 {
-		s.pass(serveFor + time.Second)
+		s.pass(cacheTTL + time.Second)
 		s.expect("alice@example.org", "alice@example.org")
 	}
 	if now := s.dir.Applied(); now != applied {
@@ -251,7 +251,7 @@ func TestAccountBecomesAnAlias(t *testing.T) {
 	s.expect("list@example.org", "alice@example.org bob@example.org")
 	s.exec("DELETE FROM mailbox WHERE username = 'alice@example.org'")
 	s.exec("UPDATE alias SET goto = 'bob@example.org' WHERE address = 'alice@example.org'")
-	s.pass(serveFor + time.Second)
+	s.pass(cacheTTL + time.Second)
 	s.answered("alice@example.org")
 	for range 2 {
 		s.expect("alice@example.org", "unavailable")
@@ -263,12 +263,12 @@ func TestAccountBecomesAnAlias(t *testing.T) {
 		if s.logsIn("alice@example.org", "secret") {
 			t.Error("who is gone logs in")
 		}
-		s.pass(retryEvery + time.Second)
+		s.pass(retryInterval + time.Second)
 	}
 	if _, err := s.dir.RemoveAccount(t.Context(), directorytest.Address(t, "alice@example.org")); err != nil {
 		t.Fatal(err)
 	}
-	s.pass(retryEvery + time.Second)
+	s.pass(retryInterval + time.Second)
 	s.expect("alice@example.org", "bob@example.org")
 	s.expect("list@example.org", "bob@example.org")
 }
@@ -305,10 +305,10 @@ func TestSessionsBesideUselessRows(t *testing.T) {
 	}
 	s.exec("UPDATE mailbox SET quota = 'much' WHERE username = 'alice@example.org'")
 	s.exec("DELETE FROM mailbox WHERE username = 'bob@example.org'")
-	s.pass(serveFor + time.Second)
+	s.pass(cacheTTL + time.Second)
 	s.answered("alice@example.org") // an answer that is late ends the round
 	sessions.Store(online)
-	s.sql.askOnline(t.Context())
+	s.sql.refreshOnline(t.Context())
 	s.wait(func() bool {
 		a, err := s.dir.Lookup(t.Context(), directorytest.Address(t, "bob@example.org"))
 		return err == nil && a.Origin == directory.Withdrawn
@@ -345,7 +345,7 @@ func TestDatabaseAway(t *testing.T) {
 	s.set(`schema = "postfixadmin"`)
 	s.expect("alice@example.org", "alice@example.org")
 	s.exec("ALTER TABLE mailbox RENAME TO hidden")
-	s.pass(serveFor + time.Second)
+	s.pass(cacheTTL + time.Second)
 	for range 2 {
 		s.expect("alice@example.org", "alice@example.org")
 		s.expect("bob@example.org", "unavailable")
@@ -358,7 +358,7 @@ func TestDatabaseAway(t *testing.T) {
 		t.Errorf("the problem is told as %q", got)
 	}
 	s.exec("ALTER TABLE hidden RENAME TO mailbox")
-	s.pass(retryEvery + time.Second)
+	s.pass(retryInterval + time.Second)
 	s.expect("bob@example.org", "bob@example.org")
 	s.wait(func() bool { return s.mail("nobody@example.org") == "not found" }) // bob is there a moment before his question is over
 	if got := s.sql.Problem(); got != "" {
@@ -382,7 +382,7 @@ func TestFileIsReplaced(t *testing.T) {
 	if err := os.Rename(next.path, s.path); err != nil {
 		t.Fatal(err)
 	}
-	s.pass(retryEvery + time.Second)
+	s.pass(retryInterval + time.Second)
 	s.expect("new@example.org", "new@example.org")
 }
 
@@ -434,7 +434,7 @@ func TestGuessesAreRemembered(t *testing.T) {
 	s.expect("guess@example.org", "not found")
 	s.exec("INSERT INTO mailbox VALUES ('guess@example.org', '', 0, 'example.org', 1)")
 	s.expect("guess@example.org", "not found")
-	s.pass(serveNoneFor + time.Second)
+	s.pass(negativeCacheTTL + time.Second)
 	s.expect("guess@example.org", "guess@example.org")
 }
 
@@ -457,13 +457,13 @@ INSERT INTO u VALUES ('null@example.org', NULL, NULL, NULL, NULL), ('odd@example
 		t.Errorf("rows are taken for a fault of the database: %s", got)
 	}
 	s.wait(func() bool { // it takes a hash
-		s.pass(retryEvery + time.Second)
+		s.pass(retryInterval + time.Second)
 		return s.logsIn("clear@example.org", "{braces}")
 	})
 	if s.logsIn("odd@example.org", "0123") || s.logsIn("upper@example.org", "secret") {
 		t.Error("log-ins are not as the rows have them")
 	}
-	for addr, want := range map[string]string{"odd@example.org": "PLAIN-MD5", "bare@example.org": "set scheme = ", "twice@example.org": "several"} {
+	for addr, want := range map[string]string{"odd@example.org": "PLAIN-MD5", "bare@example.org": "set scheme = ", "twice@example.org": "more than one"} {
 		got, err := s.sql.Try(t.Context(), "", directorytest.Address(t, addr))
 		if text := strings.Join(got.Notes, " "); !strings.Contains(text, want) && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("try %s: %+v, %v; want %s", addr, got, err, want)
@@ -471,7 +471,7 @@ INSERT INTO u VALUES ('null@example.org', NULL, NULL, NULL, NULL), ('odd@example
 	}
 }
 
-// Who tries an address learns that another of that name comes first.
+// Try reports when an account or alias created with covey overrides the database's row.
 func TestTryNamesWhatComesFirst(t *testing.T) {
 	s := newSite(t, postfixadmin)
 	s.set(`schema = "postfixadmin"`)
@@ -479,7 +479,7 @@ func TestTryNamesWhatComesFirst(t *testing.T) {
 	for want := range 2 {
 		for _, addr := range []covey.Address{alice, list} {
 			got, err := s.sql.Try(t.Context(), "", addr)
-			if text := strings.Join(got.Notes, " "); err != nil || strings.Contains(text, "comes first") != (want == 1) {
+			if text := strings.Join(got.Notes, " "); err != nil || strings.Contains(text, "takes precedence") != (want == 1) {
 				t.Errorf("try %s: %q, %v", addr, text, err)
 			}
 		}
@@ -507,7 +507,7 @@ func TestPasswordIsSealed(t *testing.T) {
 		if strings.Contains(s.dir.Text(Name), "s3same") || strings.Contains(s.sql.Text(), "s3same") {
 			t.Error("the password can be read")
 		}
-		_, password, fingerprint, err := unstore(s.dir.Text(Name), *s.secrets.Load())
+		_, password, fingerprint, err := unseal(s.dir.Text(Name), *s.secrets.Load())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -531,7 +531,7 @@ func TestPasswordIsSealed(t *testing.T) {
 	if password, fingerprint := stored(); password != "s3same" || fingerprint != next.Fingerprint() {
 		t.Errorf("after another secret the password is %q, sealed with %s", password, fingerprint)
 	}
-	if _, _, _, err := unstore(s.dir.Text(Name), []peer.Secret{old}); !errors.Is(err, covey.Denied) {
+	if _, _, _, err := unseal(s.dir.Text(Name), []peer.Secret{old}); !errors.Is(err, covey.Denied) {
 		t.Errorf("opened with the old secret: %v", err)
 	}
 }

@@ -1,5 +1,5 @@
-# One node of Covey. BUILDER is an image with Go; where no registry can be
-# reached, any local one with a shell and the toolchain will do.
+# Builds the image for one Covey node. BUILDER is an image with Go. Without access to a
+# registry, use any local image that has a shell and the Go toolchain.
 ARG BUILDER=golang:1.26
 FROM ${BUILDER} AS build
 ARG VERSION=dev
@@ -14,18 +14,18 @@ RUN mkdir /out/certs && if [ -f /etc/ssl/certs/ca-certificates.crt ]; then cp /e
 FROM scratch
 COPY --from=build /out/covey /covey
 COPY --from=build /out/certs /etc/ssl/certs
-# For an MTA, whose image may copy it: it needs nothing else.
+# The delivery agent is a static binary that can be copied into an MTA's image.
 COPY --from=build /out/covey-deliver /covey-deliver
 COPY --from=build --chown=65532:65532 /out/data /var/lib/covey
-# Where a volume with the cluster's secret may go.
+# Mount point for the cluster secret.
 COPY --from=build --chown=65532:65532 /out/data /secret
-# There is no /tmp here; SQLite keeps what it spills beside the data.
+# The image has no /tmp, so SQLite puts its temporary files in the data directory.
 ENV SQLITE_TMPDIR=/var/lib/covey COVEY_NODE_DATA=/var/lib/covey
 USER 65532:65532
 VOLUME /var/lib/covey
-# Mail, metrics, gossip and the links between nodes.
+# Mail, metrics, gossip and traffic between nodes.
 EXPOSE 25 587 465 143 993 110 995 443 24 9925 7946 7946/udp 7947
-# A node that waits for others is not ready, and not to be started again for it.
+# Check liveness, not readiness: a node that is waiting for its peers must not be restarted.
 HEALTHCHECK --interval=5s --timeout=5s --start-period=60s --retries=3 CMD ["/covey", "health", "--alive"]
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["/covey"]

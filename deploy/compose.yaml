@@ -1,23 +1,23 @@
-# Three nodes that make a cluster by themselves:
+# Three nodes that form a cluster automatically:
 #
 #   docker compose -f deploy/compose.yaml up -d --build
 #   docker compose -f deploy/compose.yaml exec node1 /covey status
 #
-# docs/cluster.md has the rest. The first service makes the secret that the nodes
-# share, once; where there is a secret store, give each node a file from there
-# instead ([cluster] secret_file), mode 0440, group 65532.
+# See docs/cluster.md for details. The "secret" service generates the cluster secret on
+# the first run. If you have a secret store, mount a file from it on each node instead
+# ([cluster] secret_file), with mode 0440 and group 65532.
 version: "3.8"
 
 x-node: &node
   image: covey
   restart: unless-stopped
-  stop_grace_period: 30s # a node takes 20 s at most
+  stop_grace_period: 30s # shutdown takes at most 20 s
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   depends_on:
     secret: {condition: service_completed_successfully}
-  # Names, which stay when the containers come back with other addresses.
+  # Use host names, because a restarted container may get a different IP address.
   environment: &environment
     COVEY_CLUSTER_INIT: "true"
     COVEY_CLUSTER_JOIN: node1:7947,node2:7947,node3:7947

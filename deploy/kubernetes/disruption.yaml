@@ -1,4 +1,4 @@
-# Of three replicas two have to be there: hosts are drained one after the other.
+# A quorum needs two of three replicas, so drain only one host at a time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

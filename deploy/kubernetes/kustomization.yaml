@@ -1,10 +1,10 @@
-# Three nodes of Covey:
+# A three-node Covey cluster:
 #
 #   covey secret new deploy/kubernetes/cluster.secret
 #   kubectl apply -k deploy/kubernetes
 #   kubectl exec covey-0 -- /covey status
 #
-# docs/cluster.md has the rest. Set images below to where you pushed yours.
+# See docs/cluster.md for details. Set "images" below to the image that you pushed.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
@@ -20,6 +20,6 @@ secretGenerator:
   - name: covey
     files: [cluster.secret]
 generatorOptions:
-  # Nodes follow changes of the file: a secret is replaced without a restart
+  # Nodes reload the file when it changes, so the secret can be rotated without a restart
   # (docs/cluster.md, The secret).
   disableNameSuffixHash: true

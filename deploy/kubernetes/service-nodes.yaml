@@ -1,4 +1,4 @@
-# The nodes by name, for each other, also while they are not ready.
+# Headless Service that lets the nodes resolve each other, even before they are ready.
 apiVersion: v1
 kind: Service
 metadata:

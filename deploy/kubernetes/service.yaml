@@ -1,4 +1,4 @@
-# What clients and other mail servers reach: any node that is ready.
+# The public Service. It routes mail clients and other mail servers to any ready node.
 apiVersion: v1
 kind: Service
 metadata:
@@ -6,8 +6,8 @@ metadata:
   labels: {app.kubernetes.io/name: covey}
 spec:
   type: LoadBalancer
-  # Else every client has the address of a host of the cluster, and guessing
-  # passwords at one locks out all.
+  # Preserve client IP addresses. Otherwise all clients appear to come from the cluster's
+  # hosts, and one password-guessing attack locks out everyone.
   externalTrafficPolicy: Local
   selector: {app.kubernetes.io/name: covey}
   ports:

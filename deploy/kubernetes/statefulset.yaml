@@ -6,10 +6,10 @@ metadata:
 spec:
   serviceName: covey-nodes
   replicas: 3
-  # All at once: the first makes the cluster only when the others have answered
-  # that they have none.
+  # Start all pods together. A node creates the cluster only after the others have
+  # confirmed that they do not already belong to one.
   podManagementPolicy: Parallel
-  # A node that is ready has caught up; leaders come back to it a little later.
+  # A ready node has caught up, but leadership moves back to it slightly later.
   minReadySeconds: 15
   selector:
     matchLabels: {app.kubernetes.io/name: covey}
@@ -17,7 +17,7 @@ spec:
     metadata:
       labels: {app.kubernetes.io/name: covey}
     spec:
-      terminationGracePeriodSeconds: 35 # a node takes 20 s at most, after the 5 s of COVEY_NODE_DRAIN
+      terminationGracePeriodSeconds: 35 # 5 s of COVEY_NODE_DRAIN, then at most 20 s to shut down
       enableServiceLinks: false
       automountServiceAccountToken: false
       securityContext:
@@ -49,16 +49,16 @@ spec:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - {name: COVEY_NODE_HOSTNAME, value: $(POD).covey-nodes}
-            # A name, which stays when the pod comes back with another address.
+            # Use a host name, because a restarted pod may get a different IP address.
             - {name: COVEY_NODE_ADVERTISE, value: $(POD).covey-nodes}
-            # Until the service sends nobody here any more.
+            # Keep serving until the Service has stopped routing clients to this pod.
             - {name: COVEY_NODE_DRAIN, value: 5s}
             - {name: COVEY_CLUSTER_INIT, value: "true"}
-            # The first three: a fourth finds the cluster by them too, and all find
-            # each other again when every pod has another address.
+            # Additional pods also join through the first three. These names let the nodes
+            # find each other even if every pod's address changes.
             - {name: COVEY_CLUSTER_JOIN, value: "covey-0.covey-nodes:7947,covey-1.covey-nodes:7947,covey-2.covey-nodes:7947"}
             - {name: COVEY_CLUSTER_SECRET_FILE, value: /secret/cluster.secret}
-            # For probes, from outside the pod.
+            # The probes connect from outside the pod.
             - {name: COVEY_LISTEN_METRICS, value: ":9925"}
             # Webmail.
             - {name: COVEY_LISTEN_HTTPS, value: ":443"}
@@ -75,8 +75,8 @@ spec:
             - {name: gossip-tcp, containerPort: 7946}
             - {name: gossip-udp, containerPort: 7946, protocol: UDP}
             - {name: peer, containerPort: 7947}
-          # A node that waits for the others, or that has much to read after a
-          # crash, is not to be killed for it: half an hour.
+          # Allow half an hour to start: a node may be waiting for its peers or
+          # recovering a large log after a crash.
           startupProbe:
             httpGet: {path: /healthz, port: metrics}
             periodSeconds: 5

@@ -1,4 +1,4 @@
-# What the .deb and the .rpm have in them: see build, beside this file.
+# Contents of the .deb and .rpm packages. Used by the build script in this directory.
 name: covey
 arch: ${ARCH}
 platform: linux
@@ -10,8 +10,8 @@ maintainer: Covey maintainers <covey-mail@users.noreply.github.com>
 homepage: https://github.com/covey-mail/covey
 description: |
   Clustered mail server
-  SMTP, LMTP, IMAP and POP3 on any number of hosts, which keep each mailbox
-  on several of them.
+  SMTP, LMTP, IMAP and POP3 on any number of hosts, with each mailbox
+  replicated across several of them.
 contents:
   - {src: covey, dst: /usr/bin/covey, file_info: {mode: 0755}}
   - {src: covey-deliver, dst: /usr/bin/covey-deliver, file_info: {mode: 0755}}

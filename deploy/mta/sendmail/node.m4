@@ -1,18 +1,18 @@
-dnl Covey's users, by way of the node on this machine, which hands on what is for users of
-dnl others. Include this, or owner.m4 instead, at the end of sendmail.mc.
+dnl Deliver to the Covey node on this host, which forwards mail to other nodes as needed.
+dnl Include either this file or owner.m4 at the end of sendmail.mc.
 LOCAL_CONFIG
-# The domains. Mail for them is taken from anybody (R), without a look into DNS (P).
+# Covey's domains. Accept their mail from any client (R), without a DNS lookup (P).
 C{Covey} example.org
 CR example.org
 CP example.org
 Kmailbox socket -T<TMPF> unix:/run/covey/socketmap.sock
 
 LOCAL_RULE_0
-# A sender need not have a mailbox: scripts and shops have none.
+# Do not require senders to have a mailbox; scripts and web applications often do not.
 R$+ < @ $={Covey} . >	$: <$&{addr_type}> $1 < @ $2 . >
 R<e s> $+		$#covey $@ localhost $: $1
-# Mail to nobody is refused, instead of taken and sent back. If the node does not answer, it
-# is taken, and waits.
+# Reject unknown recipients instead of accepting and bouncing. If the node does not
+# respond, accept and queue the message.
 R<$*> $+ < @ $={Covey} . >	$: $2 < @ $3 . > $| $( mailbox $2 @ $3 $: <NONE> $)
 R$* $| <NONE>		$#error $@ 5.1.1 $: "550 No such user here"
 R$+ $| $*		$#covey $@ localhost $: $1

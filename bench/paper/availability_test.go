@@ -79,17 +79,17 @@ func TestRecoveryIsOfTheOtherNodesUsers(t *testing.T) {
 		{"the failed node's mail is refused", false, [4]int{25, 25, 25, 0}, 75, 0},
 		{"the failed node's mail stays in queues", true, [4]int{25, 25, 25, 25}, 75, 0},
 	} {
-		m, left := &meter{failing: 3, queues: tt.queues, others: make([]Moment, 30)}, 0
+		m, queued := &meter{failing: 3, queues: tt.queues, others: make([]Moment, 30)}, 0
 		for i := range m.others {
 			for node, n := range tt.taken {
 				for range n {
-					m.take(node)
+					m.accept(node)
 				}
 			}
 			if tt.queues {
-				left += tt.taken[3]
+				queued += tt.taken[3]
 			}
-			if got := m.second(i, left); got != tt.delivered {
+			if got := m.endSecond(i, queued); got != tt.delivered {
 				t.Fatalf("%s: %d delivered in second %d, want %d", tt.name, got, i, tt.delivered)
 			}
 		}

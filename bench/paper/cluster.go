@@ -15,38 +15,38 @@ import (
 	"time"
 )
 
-// A cluster is a system that runs, as the lab sees it.
+// A cluster is the lab's handle for a running system.
 type cluster struct {
 	lab      *lab
 	system   *system
-	dir      string // of its data
+	dir      string // data directory
 	hosts    []*host
 	programs string
 }
 
-// A host is one of its nodes.
+// A host is one node of a cluster.
 type host struct {
 	ip    string
-	dir   string // of its data, in which the node's process has the same path
+	dir   string // data directory; the path is the same inside the node
 	group string
-	cable string // its end in the lab
+	veth  string // the lab's end of the veth pair
 	cmd   *exec.Cmd
-	in    io.Closer // which the node reads; it is told nothing after the start
+	in    io.Closer // the node's stdin; unused after startup
 
-	network *os.File // keeps the network of a node whose processes were killed; nil: none
+	network *os.File // if not nil, keeps the network namespace of a killed node alive
 }
 
-// startTime bounds how long a node may take.
-const startTime = time.Minute
+// startTimeout limits the startup time of a node.
+const startTimeout = time.Minute
 
-// begin is what the first process of a node waits for. It is in the node's control group then, and so is
-// all that it starts: a process that was there before would stay outside, with no cap and no clock.
-const begin = "\n"
+// startSignal is sent to a node's first process once that process is in the node's control group.
+// Until then it must not start children, which would escape the CPU limit and accounting.
+const startSignal = "\n"
 
-// startHost starts a node, and waits until its servers listen. With an error there may be a host to
-// be killed.
+// startHost starts a node and waits until its servers are listening. It may return a host along
+// with an error, and the caller must then kill it.
 func (c *cluster) startHost(ctx context.Context, i, nodes int) (*host, error) {
-	h := &host{ip: nodeIP(i), dir: filepath.Join(c.dir, nodeName(i)), group: fmt.Sprintf("%d-%s", c.lab.count, nodeName(i)), cable: fmt.Sprint("c", c.lab.count, "n", i)}
+	h := &host{ip: nodeIP(i), dir: filepath.Join(c.dir, nodeName(i)), group: fmt.Sprintf("%d-%s", c.lab.count, nodeName(i)), veth: fmt.Sprint("c", c.lab.count, "n", i)}
 	if err := os.Mkdir(h.dir, 0o755); err != nil {
 		return nil, err
 	}
@@ -54,7 +54,7 @@ func (c *cluster) startHost(ctx context.Context, i, nodes int) (*host, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer log.Close() // the node has its own
+	defer log.Close() // the node has its own descriptor
 	cmd := exec.Command(binaryPath, "bench", PartCommand, "init")
 	isolate(cmd)
 	cmd.Stderr = log
@@ -71,24 +71,24 @@ func (c *cluster) startHost(ctx context.Context, i, nodes int) (*host, error) {
 	}
 	h.cmd, h.in = cmd, in
 	spec := nodeSpec{System: c.system.name, Index: i, Nodes: nodes, Users: c.lab.Users, Dir: h.dir, First: filepath.Join(c.dir, nodeName(0)), Agent: c.lab.agent()}
-	if err := errors.Join(c.lab.groups.add(h.group, cmd.Process.Pid), layCable(h.cable, i, cmd.Process.Pid)); err != nil {
+	if err := errors.Join(c.lab.groups.add(h.group, cmd.Process.Pid), createVeth(h.veth, i, cmd.Process.Pid)); err != nil {
 		return h, err
 	}
-	_, err = io.WriteString(in, begin)
+	_, err = io.WriteString(in, startSignal)
 	if err = errors.Join(err, json.NewEncoder(in).Encode(spec)); err != nil {
 		return h, err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = cmd.Process.Kill() })
 	defer stop()
-	late := time.AfterFunc(startTime, func() { _ = cmd.Process.Kill() })
-	defer late.Stop()
+	timer := time.AfterFunc(startTimeout, func() { _ = cmd.Process.Kill() })
+	defer timer.Stop()
 	var ready nodeReady
 	if err := json.NewDecoder(out).Decode(&ready); err != nil {
 		within := ""
-		if !late.Stop() {
-			within = fmt.Sprint(" within ", startTime)
+		if !timer.Stop() {
+			within = fmt.Sprint(" within ", startTimeout)
 		}
-		return h, fmt.Errorf("it did not start%s: %s", within, h.lastWords())
+		return h, fmt.Errorf("did not start%s: %s", within, h.logTail())
 	}
 	c.programs = ready.Programs
 	return h, nil
@@ -96,17 +96,17 @@ func (c *cluster) startHost(ctx context.Context, i, nodes int) (*host, error) {
 
 func (h *host) log() string { return filepath.Join(h.dir, "node.log") }
 
-// lastWords is the end of the node's log.
-func (h *host) lastWords() string {
+// logTail returns the end of the node's log.
+func (h *host) logTail() string {
 	text, err := os.ReadFile(h.log())
 	if err != nil {
 		return err.Error()
 	}
-	const most = 2000
-	return string(bytes.TrimSpace(text[max(0, len(text)-most):]))
+	const maxLen = 2000
+	return string(bytes.TrimSpace(text[max(0, len(text)-maxLen):]))
 }
 
-// kill ends all nodes with everything that they started, and removes their data.
+// kill kills all nodes and their child processes, and removes their data.
 func (c *cluster) kill() {
 	for _, h := range c.hosts {
 		_ = h.cmd.Process.Kill()
@@ -114,13 +114,13 @@ func (c *cluster) kill() {
 	for _, h := range c.hosts {
 		_ = h.cmd.Wait()
 		_ = h.in.Close()
-		_ = h.network.Close() // nil is an error, and no more
+		_ = h.network.Close() // safe on a nil file
 	}
 	_ = c.lab.groups.remove()
-	_ = os.RemoveAll(c.dir) // what stays goes with the folder of the whole comparison
+	_ = os.RemoveAll(c.dir) // leftovers are removed with the comparison's directory
 }
 
-// addrs are the nodes' addresses.
+// addrs returns the IP addresses of the nodes.
 func (c *cluster) addrs() (list []string) {
 	for _, h := range c.hosts {
 		list = append(list, h.ip)
@@ -128,10 +128,10 @@ func (c *cluster) addrs() (list []string) {
 	return list
 }
 
-// used is the time of processors that all nodes have had.
-func (c *cluster) used() (sum time.Duration, err error) {
+// cpuTime returns the total CPU time used by all nodes.
+func (c *cluster) cpuTime() (sum time.Duration, err error) {
 	for _, h := range c.hosts {
-		t, err := c.lab.groups.used(h.group)
+		t, err := c.lab.groups.cpuTime(h.group)
 		if err != nil {
 			return 0, err
 		}
@@ -140,22 +140,22 @@ func (c *cluster) used() (sum time.Duration, err error) {
 	return sum, nil
 }
 
-// idle is how many processors the nodes use together while nothing comes in.
-func (c *cluster) idle(ctx context.Context, during time.Duration) (float64, error) {
-	before, err := c.used()
+// idle measures how many CPUs the nodes use in total while there is no load.
+func (c *cluster) idle(ctx context.Context, d time.Duration) (float64, error) {
+	before, err := c.cpuTime()
 	if err != nil {
 		return 0, err
 	}
 	begin := time.Now()
-	if !sleep(ctx, during) {
+	if !sleep(ctx, d) {
 		return 0, context.Cause(ctx)
 	}
-	after, err := c.used()
+	after, err := c.cpuTime()
 	return (after - before).Seconds() / time.Since(begin).Seconds(), err
 }
 
-// waiting counts the messages that the MTAs have taken and not delivered.
-func (c *cluster) waiting() (count int, err error) {
+// queueLength returns the number of messages that the MTAs have accepted but not delivered.
+func (c *cluster) queueLength() (count int, err error) {
 	for _, h := range c.hosts {
 		ids := make(map[string]bool)
 		for _, queue := range c.system.queues {
@@ -168,17 +168,17 @@ func (c *cluster) waiting() (count int, err error) {
 	return count, nil
 }
 
-// reason is why an MTA has not delivered a message, as it notes for people who look at its queue; empty: it says
-// nothing. Postfix has a file for it beside the queue, sendmail a line in that of the message.
-func (c *cluster) reason() string {
+// deferReason returns an MTA's explanation for a deferred message, or "" if there is none. Postfix
+// stores it in a separate defer file, sendmail in a line of the queue file.
+func (c *cluster) deferReason() string {
 	for _, h := range c.hosts {
 		for pattern, mark := range map[string]string{"postfix/queue/defer/*/*": "reason=", "sendmail/queue/qf*": "M"} {
-			files, _ := filepath.Glob(filepath.Join(h.dir, pattern)) // the patterns are right
+			files, _ := filepath.Glob(filepath.Join(h.dir, pattern)) // the patterns are valid
 			for _, name := range files {
-				text, _ := os.ReadFile(name) // it may be delivered by now
+				text, _ := os.ReadFile(name) // it may have been delivered by now
 				for line := range strings.Lines(string(text)) {
-					if said, ok := strings.CutPrefix(line, mark); ok {
-						return strings.TrimSpace(said)
+					if reason, ok := strings.CutPrefix(line, mark); ok {
+						return strings.TrimSpace(reason)
 					}
 				}
 			}
@@ -187,8 +187,8 @@ func (c *cluster) reason() string {
 	return ""
 }
 
-// queued notes the messages in a queue's folder, while others come and go. Postfix has one file for
-// each; sendmail has some that differ in their first two letters: qf…, df….
+// queued adds the IDs of the messages in a live queue directory to ids. Postfix has one file per
+// message. Sendmail has several, which differ in their first two letters (qf…, df…).
 func queued(dir string, ids map[string]bool) error {
 	return filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {
@@ -196,7 +196,7 @@ func queued(dir string, ids map[string]bool) error {
 		}
 		if err == nil && !d.IsDir() {
 			id := d.Name()
-			if len(id) > 2 && id[1] == 'f' { // Postfix's names have capitals
+			if len(id) > 2 && id[1] == 'f' { // Postfix queue IDs are upper case
 				id = id[2:]
 			}
 			ids[id] = true
@@ -205,7 +205,7 @@ func queued(dir string, ids map[string]bool) error {
 	})
 }
 
-// limit bounds the processors that each node uses; 0: it may have all.
+// limit sets the CPU limit of each node. 0 means no limit.
 func (c *cluster) limit(cpus float64) error {
 	for _, h := range c.hosts {
 		if err := c.lab.groups.limit(h.group, cpus); err != nil {
@@ -215,7 +215,7 @@ func (c *cluster) limit(cpus float64) error {
 	return nil
 }
 
-// owners are the nodes that have the users' mailboxes.
+// owners returns, for each user, the node that holds the mailbox.
 func (c *cluster) owners(ctx context.Context) ([]int, error) {
 	if c.system.owners != nil {
 		return c.system.owners(ctx, c)
@@ -227,8 +227,8 @@ func (c *cluster) owners(ctx context.Context) ([]int, error) {
 	return list, nil
 }
 
-// read counts the messages in all mailboxes, and empties them. That is no part of the load: the
-// nodes may use all processors for it, and have their caps again afterwards.
+// read counts the messages in all mailboxes and deletes them. This is not part of the load, so the
+// CPU limits are lifted while it runs.
 func (c *cluster) read(ctx context.Context, t *tally) error {
 	if err := c.limit(0); err != nil {
 		return err

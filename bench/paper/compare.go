@@ -16,8 +16,9 @@ import (
 	"github.com/covey-mail/covey/internal/others"
 )
 
-// Compare compares the systems. It says what is missing before it starts anything (see [ErrMissing]). When
-// ctx ends, all that was started ends at once, and the result has the loads that were over by then.
+// Compare runs the comparison. It first checks for missing prerequisites (see [ErrMissing]). When
+// ctx ends, all processes are killed immediately, and the result contains the loads completed so
+// far.
 func Compare(ctx context.Context, cfg Config) (*Result, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -38,30 +39,31 @@ func Compare(ctx context.Context, cfg Config) (*Result, error) {
 	if _, more := cfg.next(res.Runs); !more {
 		return res, nil
 	}
-	if err := missing(ctx, &cfg); err != nil {
+	if err := checkPrerequisites(ctx, &cfg); err != nil {
 		return nil, err
 	}
 	if cfg.Agent == "" && res.Measures {
-		cfg.Say("covey-paper-agent, which make build makes, is not beside covey. So covey stands in, and a message costs systems with a local agent about twice the processor time")
+		cfg.Say("covey-paper-agent (built by make build) was not found next to covey. Using covey instead, which roughly doubles the CPU time per message for systems with a local agent")
 	}
-	return res, cfg.inLab(ctx, res)
+	return res, cfg.runInLab(ctx, res)
 }
 
-// inLab does what is left, in a lab with a folder of its own, and removes what outlives that.
-func (c *Config) inLab(ctx context.Context, res *Result) (err error) {
+// runInLab runs the remaining loads in a lab with a temporary directory, and then removes the
+// directory and the control groups.
+func (c *Config) runInLab(ctx context.Context, res *Result) (err error) {
 	dir, err := os.MkdirTemp(c.Dir, fmt.Sprintf("covey-paper-%d-", os.Getpid()))
 	if err != nil {
 		return err
 	}
 	setup := labSetup{Data: dir, Binary: c.Binary, Agent: c.Agent, Cache: c.Cache, Groups: filepath.Base(dir), Users: c.Users, Size: c.Size, CPUs: c.CPUs, Outage: c.Outage, Warm: res.Measures, Idle: c.idle()}
 	defer func() {
-		g := &groups{root: groupRoot, name: setup.Groups}
+		g := &cgroups{root: groupRoot, name: setup.Groups}
 		err = errors.Join(err, g.remove(), os.RemoveAll(dir))
 	}()
-	if err := os.Chmod(dir, 0o755); err != nil { // servers have users of their own
+	if err := os.Chmod(dir, 0o755); err != nil { // the servers run as other users
 		return err
 	}
-	runtime.LockOSThread() // the lab ends with the thread that began it
+	runtime.LockOSThread() // the lab is killed when the thread that started it exits
 	defer runtime.UnlockOSThread()
 	cmd := exec.CommandContext(ctx, c.Binary, "bench", PartCommand, "lab")
 	isolate(cmd)
@@ -77,20 +79,20 @@ func (c *Config) inLab(ctx context.Context, res *Result) (err error) {
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start the lab: %w", err)
 	}
-	err = c.steps(res, json.NewDecoder(out), json.NewEncoder(in), setup)
+	err = c.runSteps(res, json.NewDecoder(out), json.NewEncoder(in), setup)
 	if err != nil {
 		_ = cmd.Process.Kill()
 	}
 	_ = in.Close()
-	ended := cmd.Wait()
+	waitErr := cmd.Wait()
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return errors.Join(err, ended)
+	return errors.Join(err, waitErr)
 }
 
-// steps has the lab do one load after another.
-func (c *Config) steps(res *Result, from *json.Decoder, to *json.Encoder, setup labSetup) error {
+// runSteps sends the loads to the lab one at a time and collects the results.
+func (c *Config) runSteps(res *Result, from *json.Decoder, to *json.Encoder, setup labSetup) error {
 	if err := to.Encode(setup); err != nil {
 		return fmt.Errorf("the lab did not start: %w", err)
 	}
@@ -100,12 +102,12 @@ func (c *Config) steps(res *Result, from *json.Decoder, to *json.Encoder, setup 
 			return nil
 		}
 		if err := to.Encode(step); err != nil {
-			return fmt.Errorf("the lab ended: %w", err)
+			return fmt.Errorf("the lab exited: %w", err)
 		}
 		for done := false; !done; {
 			var r labReply
 			if err := from.Decode(&r); err != nil {
-				return fmt.Errorf("the lab ended: %w", err)
+				return fmt.Errorf("the lab exited: %w", err)
 			}
 			switch {
 			case r.Say != "":
@@ -128,16 +130,17 @@ func (c *Config) steps(res *Result, from *json.Decoder, to *json.Encoder, setup 
 	}
 }
 
-// machine says what the figures are worth nothing without.
+// machine describes the machine on which the comparison runs.
 func machine() string {
-	return fmt.Sprintf("%d processors, %s/%s, Linux %s, %s", runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, others.Version("uname", "-r"), runtime.Version())
+	return fmt.Sprintf("%d CPUs, %s/%s, Linux %s, %s", runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, others.Version("uname", "-r"), runtime.Version())
 }
 
-// setPrograms notes the versions of a system's programs. Loads of an earlier run must have had the same.
+// setPrograms records the versions of a system's programs. They must match those of any loads taken
+// from an earlier run.
 func (r *Result) setPrograms(system, versions string) error {
 	earlier := r.Programs[system]
 	if earlier != "" && earlier != versions && slices.ContainsFunc(r.Runs, func(run Run) bool { return run.System == system }) {
-		return covey.Errorf(covey.Invalid, "the earlier run had %s for %s, and this has %s, so it needs another folder", earlier, system, versions)
+		return covey.Errorf(covey.Invalid, "the earlier run used %s for %s, but this one uses %s: choose a different directory", earlier, system, versions)
 	}
 	r.Programs[system] = versions
 	return nil

@@ -26,7 +26,7 @@ func TestResumeNeedsTheSamePrograms(t *testing.T) {
 		if tt.done == nil {
 			replies = strings.Replace(replies, `"nodes":2`, `"nodes":1`, 1) + replies
 		}
-		err := c.steps(res, json.NewDecoder(strings.NewReader(replies)), json.NewEncoder(io.Discard), labSetup{})
+		err := c.runSteps(res, json.NewDecoder(strings.NewReader(replies)), json.NewEncoder(io.Discard), labSetup{})
 		want := "Dovecot 2"
 		if tt.refused {
 			want = tt.earlier

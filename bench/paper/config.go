@@ -11,45 +11,46 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Config says what is compared. Binary and Cache must be set.
+// Config describes a comparison. Binary and Cache are required.
 type Config struct {
-	Systems []string      // by their names in Systems; all that the greatest of Nodes is enough for
-	Nodes   []int         // how many nodes each has, one size after another; 1, 2, 4
-	Rate    float64       // messages a second; 0: the peak is looked for
-	Time    time.Duration // of a load; 10s
-	Confirm time.Duration // of each of the three loads that confirm a peak; 60s
-	Latency bool          // also time single messages, to mailboxes on the node that takes them and on another
-	Faults  bool          // also have a node of the greatest number fail under half of that load, in three ways
-	Outage  time.Duration // that the load goes on for then; 20s
-	Users   int           // accounts, spread evenly over the nodes; 1,000
-	Size    int           // bytes of a message; 8 KiB
-	CPUs    float64       // that each node may use; as many as leave half a core free with the greatest number of nodes
+	Systems []string      // names from Systems; default is all that can run on the largest cluster size
+	Nodes   []int         // cluster sizes to test; default 1, 2, 4
+	Rate    float64       // messages per second; 0 searches for the peak rate
+	Time    time.Duration // duration of a load; default 10s
+	Confirm time.Duration // duration of each of the three loads that confirm a peak; default 60s
+	Latency bool          // also measure the latency of single messages to local and remote mailboxes
+	Faults  bool          // also inject three kinds of node failure into the largest cluster, at half its throughput
+	Outage  time.Duration // how long the load continues after a fault; default 20s
+	Users   int           // accounts, spread evenly over the nodes; default 1,000
+	Size    int           // message size in bytes; default 8 KiB
+	CPUs    float64       // CPU limit per node; the default leaves half a core free at the largest size
 
-	Binary  string // the covey program, whose hidden commands Part serves
-	Agent   string // the program covey-paper-agent; empty: Binary stands in, and costs each message more
-	Cache   string // folder that Debian's packages are unpacked in
-	Dir     string // for the nodes' data, on a real disk; a temporary folder
-	Version string // of the program that calls
+	Binary  string // path of the covey binary, whose hidden command calls Part
+	Agent   string // path of covey-paper-agent; if empty, Binary is used, at a higher cost per message
+	Cache   string // directory in which Debian packages are unpacked
+	Dir     string // directory for node data, on a real disk; default is the temporary directory
+	Version string // version of the calling program
 
-	Earlier *Result             // of a run that was broken off, with the same settings: what it has done is not done again; nil: none
-	Done    func(*Result) error // told after each load; an error ends the run. nil: nobody
-	Say     func(string)        // told what is being done; nil: nobody
+	Earlier *Result             // if set, an interrupted run with the same settings; its completed loads are not repeated
+	Done    func(*Result) error // if set, called after each load; an error ends the run
+	Say     func(string)        // if set, receives progress messages
 }
 
-// Quick is a configuration that shows in less than a minute whether all works, and measures nothing.
+// Quick returns a configuration for a smoke test. It takes less than a minute and gives no
+// meaningful measurements.
 func Quick() Config {
 	return Config{
 		Systems: []string{"covey", "postfix-dovecot", "version2-postfix"}, Nodes: []int{1, 2}, Rate: 10, Time: 5 * time.Second, Users: 40,
 	}
 }
 
-// Bounds of what is compared.
+// Limits and defaults for a Config.
 const (
 	maxNodes = 16
 	maxUsers = 100_000
 	maxRate  = 100_000
-	leastCPU = 0.05 // a node's share in groupPeriod is a millisecond then, the least that Linux takes
-	spare    = 0.5  // of a core, which the caps leave for the generator
+	minCPU   = 0.05 // one millisecond per groupPeriod, the minimum that Linux accepts
+	spareCPU = 0.5  // cores reserved for the load generator
 
 	defaultOutage = 20 * time.Second
 	maxOutage     = time.Hour
@@ -61,7 +62,7 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if len(c.Systems) == 0 {
 		for _, s := range systems {
-			if s.least <= slices.Max(c.Nodes) {
+			if s.minNodes <= slices.Max(c.Nodes) {
 				c.Systems = append(c.Systems, s.name)
 			}
 		}
@@ -72,7 +73,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.Users = cmp.Or(c.Users, 1000)
 	c.Size = cmp.Or(c.Size, 8<<10)
 	if c.CPUs == 0 {
-		c.CPUs = (float64(runtime.NumCPU()) - spare) / float64(slices.Max(c.Nodes))
+		c.CPUs = (float64(runtime.NumCPU()) - spareCPU) / float64(slices.Max(c.Nodes))
 	}
 	if c.Say == nil {
 		c.Say = func(string) {}
@@ -81,41 +82,42 @@ func (c Config) withDefaults() (Config, error) {
 }
 
 func (c *Config) validate() error {
-	most := slices.Max(c.Nodes)
+	largest := slices.Max(c.Nodes)
 	for _, name := range c.Systems {
 		switch s := systemOf(name); {
 		case s == nil:
-			return covey.Errorf(covey.Invalid, "there is no system %q: take some of %s", name, strings.Join(Systems(), ", "))
-		case s.least > most:
-			return covey.Errorf(covey.Invalid, "%s needs %d nodes or more", name, s.least)
+			return covey.Errorf(covey.Invalid, "unknown system %q: choose from %s", name, strings.Join(Systems(), ", "))
+		case s.minNodes > largest:
+			return covey.Errorf(covey.Invalid, "%s needs at least %d nodes", name, s.minNodes)
 		}
 	}
 	for _, check := range []struct {
 		bad  bool
 		text string
 	}{
-		{slices.Min(c.Nodes) < 1 || most > maxNodes, "nodes: 1 to 16"},
-		{c.Users < most || c.Users > maxUsers, "users: at least one a node, at most 100,000"},
-		{!(c.Rate >= 0 && c.Rate <= maxRate), "rate: at most 100,000 messages a second"},
-		{c.Time < time.Second || c.Confirm < time.Second, "a load lasts a second or more"},
-		{c.Outage < time.Second || c.Outage > maxOutage, "a node fails for a second to an hour"},
-		// Loads that confirm a peak are known by their length.
-		{c.Rate == 0 && c.Confirm <= c.Time, fmt.Sprintf("the loads that confirm a peak (%v) must last longer than those that look for it (%v)", c.Confirm, c.Time)},
-		{c.Size < minSize || c.Size > 16<<20, "size: 512 bytes to 16 MiB"},
-		{!(c.CPUs >= leastCPU), fmt.Sprintf("processors of a node: %.3f is less than %g, the least that Linux can bound it to", c.CPUs, leastCPU)},
+		{slices.Min(c.Nodes) < 1 || largest > maxNodes, "nodes must be between 1 and 16"},
+		{c.Users < largest || c.Users > maxUsers, "users must be at least one per node and at most 100,000"},
+		{!(c.Rate >= 0 && c.Rate <= maxRate), "rate must be between 0 and 100,000 messages per second"},
+		{c.Time < time.Second || c.Confirm < time.Second, "a load must last at least one second"},
+		{c.Outage < time.Second || c.Outage > maxOutage, "an outage must last between one second and one hour"},
+		// Confirmation loads are identified by their duration.
+		{c.Rate == 0 && c.Confirm <= c.Time, fmt.Sprintf("the loads that confirm a peak (%v) must last longer than those that search for it (%v)", c.Confirm, c.Time)},
+		{c.Size < minSize || c.Size > 16<<20, "size must be between 512 bytes and 16 MiB"},
+		{!(c.CPUs >= minCPU), fmt.Sprintf("%.3f CPUs per node is below %g, the lowest limit that Linux supports", c.CPUs, minCPU)},
 	} {
 		if check.bad {
 			return covey.Errorf(covey.Invalid, "%s", check.text)
 		}
 	}
-	if free := float64(runtime.NumCPU()) - c.CPUs*float64(most); free < spare-1e-9 {
-		return covey.Errorf(covey.Invalid, "%d nodes with %.2f processors each leave %.2f of %d for the load, which needs %.1f", most, c.CPUs, free, runtime.NumCPU(), spare)
+	if free := float64(runtime.NumCPU()) - c.CPUs*float64(largest); free < spareCPU-1e-9 {
+		return covey.Errorf(covey.Invalid, "%d nodes with %.2f CPUs each leave %.2f of %d CPUs for the load generator, which needs %.1f", largest, c.CPUs, free, runtime.NumCPU(), spareCPU)
 	}
 	return nil
 }
 
-// idle is the part of a load's time for which idle nodes are watched before it. In a search there are many loads,
-// and the least counts. One load alone needs a longer look: many nodes use more when idle than for some messages.
+// idle returns how long to measure idle CPU usage before a load, as a fraction of the load's
+// duration. A peak search uses the minimum of many short samples. A single load needs a longer
+// sample, because on a large cluster idle usage can exceed the cost of the messages.
 func (c *Config) idle() float64 {
 	if c.Rate > 0 && c.measures() {
 		return 0.5
@@ -123,19 +125,19 @@ func (c *Config) idle() float64 {
 	return 0.1
 }
 
-// measures reports whether loads are long enough for figures that mean something.
+// measures reports whether the loads are long enough to give meaningful results.
 func (c *Config) measures() bool { return c.Time >= 10*time.Second }
 
-// settings are what two runs must have in common for one to go on from the other.
+// settings describes the settings that must match for a run to be resumed.
 func (c *Config) settings() string {
-	agents := "agents of their own"
+	agents := "covey-paper-agent"
 	if c.Agent == "" {
-		agents = "covey as their agent"
+		agents = "covey as the agent"
 	}
 	faults := fmt.Sprint(c.Faults)
 	if c.Faults && c.Outage != defaultOutage {
-		faults = fmt.Sprintf("of %v", c.Outage)
+		faults = fmt.Sprintf("lasting %v", c.Outage)
 	}
-	return fmt.Sprintf("systems %s, with %s; nodes %v; rate %g; loads of %v, confirmed by %v; latency %v; faults %s; %d users; messages of %d bytes; %.3f CPUs a node",
+	return fmt.Sprintf("systems %s, with %s; nodes %v; rate %g; loads of %v, confirmed by %v; latency %v; faults %s; %d users; messages of %d bytes; %.3f CPUs per node",
 		strings.Join(c.Systems, ", "), agents, c.Nodes, c.Rate, c.Time, c.Confirm, c.Latency, faults, c.Users, c.Size, c.CPUs)
 }

@@ -20,10 +20,11 @@ import (
 	"github.com/covey-mail/covey/internal/others"
 )
 
-// startCovey is a node with its own SMTP listener and so many replicas of each mailbox.
+// startCovey returns a function that starts a Covey node with its own SMTP listener and the given
+// number of replicas.
 func startCovey(replicas int) func(context.Context, *nodeSpec) (string, error) {
 	return func(_ context.Context, n *nodeSpec) (string, error) {
-		cmd := exec.Command(binaryPath, "serve", "--data", n.at("covey"))
+		cmd := exec.Command(binaryPath, "serve", "--data", n.path("covey"))
 		cmd.Env = coveyEnviron(os.Environ(), n, replicas)
 		cmd.Stderr = os.Stderr
 		out, err := cmd.StdoutPipe()
@@ -36,18 +37,19 @@ func startCovey(replicas int) func(context.Context, *nodeSpec) (string, error) {
 		lines := bufio.NewScanner(out)
 		for lines.Scan() {
 			if lines.Text() == "ready" {
-				go func() { // it ends with the node
+				go func() { // exits with the node
 					for lines.Scan() {
 					}
 				}()
 				return others.Version(binaryPath, "version"), nil
 			}
 		}
-		return "", fmt.Errorf("covey serve ended before it was ready: %w", cmd.Wait())
+		return "", fmt.Errorf("covey serve exited before it was ready: %w", cmd.Wait())
 	}
 }
 
-// coveyEnviron has a node as it is by default, but for what the comparison asks for.
+// coveyEnviron returns the environment for a node. Settings that the comparison does not need keep
+// their defaults.
 func coveyEnviron(environ []string, n *nodeSpec, replicas int) []string {
 	env := []string{
 		"COVEY_NODE_HOSTNAME=" + n.hostname(), "COVEY_OUTBOUND_DISABLED=true", "COVEY_LIMITS_PER_ADDRESS=4000",
@@ -70,7 +72,7 @@ func coveyEnviron(environ []string, n *nodeSpec, replicas int) []string {
 	return env
 }
 
-// settleCovey makes the accounts, and waits until every node leads its part of the shards.
+// settleCovey creates the accounts and waits until shard leadership is balanced across the nodes.
 func settleCovey(ctx context.Context, c *cluster) error {
 	if _, err := c.covey(ctx, "", "domain", "add", others.Domain); err != nil {
 		return err
@@ -78,38 +80,39 @@ func settleCovey(ctx context.Context, c *cluster) error {
 	if _, err := c.covey(ctx, others.Lines(others.Accounts(accountPrefix, c.lab.Users)), "user", "import", "-"); err != nil {
 		return err
 	}
-	limited, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	timeoutCtx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
-	lacking := "it has not said what it lacks"
+	problem := "covey status did not respond"
 	for {
-		text, err := c.covey(limited, "", "status", "--json")
-		if limited.Err() != nil {
-			return fmt.Errorf("the cluster is not whole: %s", lacking)
+		text, err := c.covey(timeoutCtx, "", "status", "--json")
+		if timeoutCtx.Err() != nil {
+			return fmt.Errorf("the cluster is not ready: %s", problem)
 		}
 		if err != nil {
 			return err
 		}
-		if lacking, err = unsettled(text, len(c.hosts)); err != nil || lacking == "" {
+		if problem, err = unsettled(text, len(c.hosts)); err != nil || problem == "" {
 			return err
 		}
-		sleep(limited, 100*time.Millisecond)
+		sleep(timeoutCtx, 100*time.Millisecond)
 	}
 }
 
-// covey runs a command on the first node.
+// covey runs a covey command on the first node.
 func (c *cluster) covey(ctx context.Context, in string, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, binaryPath, append(args, "--data", filepath.Join(c.hosts[0].dir, "covey"))...)
 	cmd.Stdin = strings.NewReader(in)
-	var problems bytes.Buffer
-	cmd.Stderr = &problems
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		err = fmt.Errorf("covey %s: %w: %s", strings.Join(args, " "), err, bytes.TrimSpace(problems.Bytes()))
+		err = fmt.Errorf("covey %s: %w: %s", strings.Join(args, " "), err, bytes.TrimSpace(stderr.Bytes()))
 	}
 	return out, err
 }
 
-// unsettled says what a cluster's status lacks until the nodes share the work, empty if nothing.
+// unsettled parses the output of covey status and describes why the cluster is not yet balanced, or
+// returns "" if it is.
 func unsettled(status []byte, nodes int) (string, error) {
 	var s struct {
 		Shards []struct {
@@ -124,9 +127,9 @@ func unsettled(status []byte, nodes int) (string, error) {
 	}
 	leads := make(map[string]int)
 	for _, shard := range s.Shards {
-		// The directory has learners, too.
+		// The directory (shard 0) also has learners.
 		if shard.Leader == "" || shard.ID > 0 && len(shard.Replicas) != len(shard.Wanted) {
-			return fmt.Sprintf("shard %d has leader %q and %d replicas of %d", shard.ID, shard.Leader, len(shard.Replicas), len(shard.Wanted)), nil
+			return fmt.Sprintf("shard %d has leader %q and %d of %d replicas", shard.ID, shard.Leader, len(shard.Replicas), len(shard.Wanted)), nil
 		}
 		leads[shard.Leader]++
 	}
@@ -135,13 +138,13 @@ func unsettled(status []byte, nodes int) (string, error) {
 			return fmt.Sprintf("a node leads %d of %d shards", n, len(s.Shards)), nil
 		}
 	}
-	if len(s.Shards) < 2 { // with the directory
+	if len(s.Shards) < 2 { // the count includes the directory
 		return "no shards", nil
 	}
 	return "", nil
 }
 
-// coveyOwners asks which node leads the shard of each user's mailbox.
+// coveyOwners returns the leader node of each user's shard.
 func coveyOwners(ctx context.Context, c *cluster) ([]int, error) {
 	text, err := c.covey(ctx, "", "user", "list", "--json")
 	if err != nil {
@@ -150,7 +153,8 @@ func coveyOwners(ctx context.Context, c *cluster) ([]int, error) {
 	return parseOwners(text, c.lab.Users, len(c.hosts))
 }
 
-// parseOwners reads a list of accounts with the host names of the nodes that lead their shards.
+// parseOwners parses the output of covey user list and returns the index of each user's leader
+// node.
 func parseOwners(list []byte, users, nodes int) ([]int, error) {
 	var accounts []struct {
 		Address string `json:"address"`
@@ -165,31 +169,31 @@ func parseOwners(list []byte, users, nodes int) ([]int, error) {
 	}
 	owners, found := make([]int, users), 0
 	for _, a := range accounts {
-		user, ours := userNumber(a.Address)
+		user, valid := userNumber(a.Address)
 		node, known := hosts[a.Host]
-		if ours && user < users && known {
+		if valid && user < users && known {
 			owners[user] = node
 			found++
 		}
 	}
 	if found != users {
-		return nil, fmt.Errorf("of %d accounts %d have a node that leads their shards", users, found)
+		return nil, fmt.Errorf("of %d accounts, only %d are on a shard with a leader", users, found)
 	}
 	return owners, nil
 }
 
-// readers is how many mailboxes are read at a time.
+// readers is the number of mailboxes read concurrently.
 const readers = 16
 
-// readCovey counts what users find by POP3, and has them delete it.
+// readCovey counts and deletes the messages in the mailboxes via POP3.
 func readCovey(ctx context.Context, c *cluster, t *tally) error {
 	users := make(chan int)
 	errs := make(chan error, readers)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var reading sync.WaitGroup
+	var wg sync.WaitGroup
 	for range readers {
-		reading.Go(func() {
+		wg.Go(func() {
 			for user := range users {
 				if err := readMaildrop(ctx, net.JoinHostPort(c.hosts[user%len(c.hosts)].ip, "995"), user, t); err != nil {
 					errs <- fmt.Errorf("%s: %w", userAddress(user), err)
@@ -210,7 +214,7 @@ func readCovey(ctx context.Context, c *cluster, t *tally) error {
 		}
 	}
 	close(users)
-	reading.Wait()
+	wg.Wait()
 	close(errs)
 	var all []error
 	for err := range errs {
@@ -219,16 +223,16 @@ func readCovey(ctx context.Context, c *cluster, t *tally) error {
 	return errors.Join(all...)
 }
 
-// errLater is the reply to a log-in for which the node has no time, just after a load that was too much.
-var errLater = errors.New("[SYS/TEMP]") // RFC 3206
+// errTemporary marks a login that failed temporarily, typically just after an overload.
+var errTemporary = errors.New("[SYS/TEMP]") // RFC 3206
 
-// readMaildrop is readPOP3 for a node that may want to be asked again.
+// readMaildrop calls readPOP3 and retries after temporary login failures.
 func readMaildrop(ctx context.Context, addr string, user int, t *tally) error {
-	ctx, cancel := context.WithTimeout(ctx, talkTime)
+	ctx, cancel := context.WithTimeout(ctx, messageTimeout)
 	defer cancel()
 	for {
 		err := readPOP3(ctx, addr, user, t)
-		if !errors.Is(err, errLater) || !sleep(ctx, time.Second) {
+		if !errors.Is(err, errTemporary) || !sleep(ctx, time.Second) {
 			return err
 		}
 	}
@@ -236,12 +240,12 @@ func readMaildrop(ctx context.Context, addr string, user int, t *tally) error {
 
 // readPOP3 reads the headers of a user's messages and deletes them.
 func readPOP3(ctx context.Context, addr string, user int, t *tally) error {
-	d := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}} // the node has made its certificate itself
+	d := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}} // the node's certificate is self-signed
 	raw, err := d.DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return err
 	}
-	if err := raw.SetDeadline(time.Now().Add(talkTime)); err != nil {
+	if err := raw.SetDeadline(time.Now().Add(messageTimeout)); err != nil {
 		return err
 	}
 	c := textproto.NewConn(raw)
@@ -251,8 +255,8 @@ func readPOP3(ctx context.Context, addr string, user int, t *tally) error {
 	}
 	for _, line := range []string{"USER " + userAddress(user), "PASS " + userName(user)} {
 		if _, err := pop3Line(c, line); err != nil {
-			if strings.Contains(err.Error(), errLater.Error()) {
-				return fmt.Errorf("%w: %w", errLater, err)
+			if strings.Contains(err.Error(), errTemporary.Error()) {
+				return fmt.Errorf("%w: %w", errTemporary, err)
 			}
 			return err
 		}
@@ -282,7 +286,7 @@ func readPOP3(ctx context.Context, addr string, user int, t *tally) error {
 	return err
 }
 
-// pop3Line sends a command, or nothing if it is empty, and returns the reply without its +OK.
+// pop3Line sends line, unless it is empty, and returns the reply without the +OK.
 func pop3Line(c *textproto.Conn, line string) (string, error) {
 	if line != "" {
 		if err := c.PrintfLine("%s", line); err != nil {

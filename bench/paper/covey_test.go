@@ -9,7 +9,7 @@ func TestUnsettled(t *testing.T) {
 	for status, want := range map[string]string{
 		`{"shards":[{"id":0,"leader":"a"},{"id":1,"leader":"a","wanted":["a"],"replicas":[{}]},{"id":2,"leader":"b","wanted":["b"],"replicas":[{}]}]}`:    "",
 		`{"shards":[{"id":0,"leader":"a"},{"id":1,"leader":"a","wanted":["a"],"replicas":[{}]},{"id":2,"leader":"a","wanted":["a"],"replicas":[{}]}]}`:    "a node leads 3 of 3 shards",
-		`{"shards":[{"id":0,"leader":"a"},{"id":1,"leader":"a","wanted":["a"],"replicas":[{}]},{"id":2,"leader":"b","wanted":["b"],"replicas":[{},{}]}]}`: `shard 2 has leader "b" and 2 replicas of 1`,
+		`{"shards":[{"id":0,"leader":"a"},{"id":1,"leader":"a","wanted":["a"],"replicas":[{}]},{"id":2,"leader":"b","wanted":["b"],"replicas":[{},{}]}]}`: `shard 2 has leader "b" and 2 of 1 replicas`,
 		`{"shards":[{"id":0,"leader":"a"}]}`: "no shards",
 	} {
 		if got, err := unsettled([]byte(status), 2); err != nil || got != want {

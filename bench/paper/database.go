@@ -3,7 +3,6 @@ package paper
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
 	"net"
 	"strings"
@@ -13,8 +12,8 @@ import (
 	"github.com/covey-mail/covey/internal/others"
 )
 
-// A database has the accounts of the paper's systems. Like the paper's it is on a machine of its
-// own, which nothing bounds.
+// A database holds the accounts of the paper's systems. As in the paper, it runs outside the nodes
+// and has no CPU limit.
 type database struct {
 	db     *sql.DB
 	server *others.Server
@@ -37,12 +36,12 @@ func startDatabase(ctx context.Context, dir string) (*database, error) {
 	}
 	if err != nil {
 		s.Stop()
-		return nil, fmt.Errorf("database of accounts: %w", err)
+		return nil, fmt.Errorf("account database: %w", err)
 	}
 	return &database{db, s}, nil
 }
 
-// fill makes the accounts anew, spread over the nodes.
+// fill recreates the accounts, spread over the nodes.
 func (d *database) fill(ctx context.Context, users, nodes int) error {
 	var rows strings.Builder
 	for i := range users {
@@ -51,27 +50,27 @@ func (d *database) fill(ctx context.Context, users, nodes int) error {
 		}
 		fmt.Fprintf(&rows, "('%s',%d,%d)", userName(i), i, nodeOf(i, nodes))
 	}
-	conn, err := d.db.Conn(ctx) // USE is of one connection
+	conn, err := d.db.Conn(ctx) // USE applies to one connection
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	for _, line := range []string{"USE mail", "DROP TABLE IF EXISTS accounts", schema, "INSERT INTO accounts VALUES " + rows.String()} {
 		if _, err := conn.ExecContext(ctx, line); err != nil {
-			return errors.Join(fmt.Errorf("database of accounts: %.40s: %w", line, err))
+			return fmt.Errorf("account database: %.40s: %w", line, err)
 		}
 	}
 	return nil
 }
 
-// schema makes the table of accounts.
+// schema creates the accounts table.
 const schema = `CREATE TABLE accounts (name VARCHAR(64) PRIMARY KEY, serial INT NOT NULL, node INT NOT NULL)`
 
-// loadAccounts reads the whole table, which the interface modules hold in memory.
+// loadAccounts reads the whole table, which the interface modules keep in memory.
 func loadAccounts(ctx context.Context) (module.Accounts, error) {
 	db, err := sql.Open("mysql", agent.Source(databaseAddr))
 	if err != nil {
-		return nil, fmt.Errorf("database of accounts: %w", err)
+		return nil, fmt.Errorf("account database: %w", err)
 	}
 	defer db.Close()
 	rows, err := db.QueryContext(ctx, `SELECT name, serial, node FROM accounts`)

@@ -1,23 +1,24 @@
-// Package paper puts the mail systems that the paper compares, and what an operator would build
-// today, beside Covey: each from real programs, on several nodes of one machine, under the same load.
+// Package paper compares Covey with the mail systems in the paper (Jeun, Kee, Kim and Ha, PaCT
+// 2003) and with a typical Postfix and Dovecot setup. Each system is built from real programs, runs
+// as several nodes on one machine, and receives the same load.
 //
-// # What runs where
+// # Processes
 //
-//	covey bench paper      plans the loads, keeps and prints the results, removes what outlives the rest
-//	└ lab                  has network, mounts and processes of its own, and with them the load
-//	                       generator, the DNS server and the database of accounts
-//	  └ init, node         one pair a node, again with network, mounts and processes of its own, and
-//	                       with a share of the processors at most
+//	covey bench paper      plans the loads, saves and prints the results, and cleans up
+//	└ lab                  has its own network, mount and PID namespaces; runs the load
+//	                       generator, the DNS server and the account database
+//	  └ init, node         one pair per node, in separate namespaces and with a CPU limit
 //	    └ MTA, servers, agents
 //
-// These are processes of one program, which [Part] tells apart. The lab ends with the command and
-// everything else with the lab, for the kernel ends all processes of a namespace with its first.
-// Only a folder and the control groups are left then, which [Compare] removes.
+// The lab, init and node processes run the same binary, and [Part] selects the role. The lab is
+// killed when the command exits. The kernel then kills everything else, because the lab is the
+// first process of its PID namespace. Only a directory and the control groups remain, and [Compare]
+// removes them.
 //
-// # A load
+// # Loads
 //
-// Messages of one size come at a constant rate, one a connection, each to the next address that DNS
-// gives for the domain and to a mailbox drawn by chance. One that is refused is tried again. When no
-// MTA has any left, the time is taken, and the mailboxes are read: a token in each message's subject
-// shows whether one is lost, doubled or in a wrong place. If so, there is no figure.
+// Messages of a fixed size are sent at a constant rate, one per connection. Each goes to the next
+// address from round-robin DNS and to a random mailbox. Deferred messages are retried. The clock
+// stops when all MTA queues are empty. The mailboxes are then read, and a token in each subject
+// shows whether any message was lost, duplicated or misplaced. If so, the load has no result.
 package paper

@@ -15,73 +15,74 @@ import (
 	"time"
 )
 
-// Where the lab and its nodes see what they need.
+// Paths inside the lab and its nodes.
 const (
-	ourRun       = "/run/paper"
-	dataPath     = ourRun + "/data"
-	packagesPath = ourRun + "/packages"
-	binaryPath   = ourRun + "/covey"
-	agentPath    = ourRun + "/agent"
+	runDir       = "/run/paper"
+	dataPath     = runDir + "/data"
+	packagesPath = runDir + "/packages"
+	binaryPath   = runDir + "/covey"
+	agentPath    = runDir + "/agent"
 )
 
-// A labSetup is what the lab is told first; after that it gets a Step at a time.
+// A labSetup is the first message sent to the lab. Each later message is a Step.
 type labSetup struct {
 	Data   string        `json:"data"`
 	Binary string        `json:"binary"`
-	Agent  string        `json:"agent"` // empty: Binary stands in
+	Agent  string        `json:"agent"` // if empty, Binary is used
 	Cache  string        `json:"cache"`
-	Groups string        `json:"groups"` // with what the names of control groups begin
+	Groups string        `json:"groups"` // prefix of the control group names
 	Users  int           `json:"users"`
 	Size   int           `json:"size"`
 	CPUs   float64       `json:"cpus"`
 	Outage time.Duration `json:"outage"`
-	Warm   bool          `json:"warm"` // programs and caches are to be warm when the first load comes
-	Idle   float64       `json:"idle"` // before each load the nodes are watched for this part of its time
+	Warm   bool          `json:"warm"` // warm up the system before the first load
+	Idle   float64       `json:"idle"` // idle measurement before each load, as a fraction of its duration
 }
 
-// A labReply is news of the lab: of what it does, or of a load that is over.
+// A labReply is a message from the lab: a progress report, version information or the result of a
+// load.
 type labReply struct {
 	Say      string `json:"say,omitempty"`
-	Programs string `json:"programs,omitempty"` // of the system, with their versions
+	Programs string `json:"programs,omitempty"` // the system's programs and their versions
 	Run      *Run   `json:"run,omitempty"`
 }
 
-// A lab puts loads on systems that it starts.
+// A lab starts systems and runs loads against them.
 type lab struct {
 	labSetup
 	out      *json.Encoder
-	groups   *groups
-	names    *names
-	resolver *resolver // that asks names
-	base     *database // nil until a system needs it
-	cluster  *cluster  // that ran last; nil: none
-	count    int       // of clusters so far
+	groups   *cgroups
+	dns      *dnsServer
+	resolver *resolver // queries dns
+	db       *database // nil until a system needs it
+	cluster  *cluster  // the running cluster, or nil
+	count    int       // number of clusters started
 }
 
-// runLab does the loads that come in, until there is no more to read.
+// runLab runs the loads that it reads from p.In until EOF.
 func runLab(ctx context.Context, p Process) (err error) {
 	in := json.NewDecoder(p.In)
 	l := &lab{out: json.NewEncoder(p.Out)}
 	if err := in.Decode(&l.labSetup); err != nil {
 		return err
 	}
-	if err := errors.Join(ownMounts(), layPaths(l.labSetup)); err != nil {
+	if err := errors.Join(privateMounts(), mountPaths(l.labSetup)); err != nil {
 		return err
 	}
-	if err := layBridge(); err != nil {
+	if err := createBridge(); err != nil {
 		return err
 	}
 	if l.groups, err = findGroups(groupRoot, l.Groups); err != nil {
 		return err
 	}
 	server := net.JoinHostPort(labHost, "53")
-	if l.names, err = serveNames(server); err != nil {
+	if l.dns, err = startDNS(server); err != nil {
 		return err
 	}
-	defer l.names.close()
+	defer l.dns.close()
 	l.resolver = newResolver(server)
 	defer l.resolver.close()
-	defer l.end()
+	defer l.stopCluster()
 	for {
 		var s Step
 		if err := in.Decode(&s); errors.Is(err, io.EOF) {
@@ -92,7 +93,7 @@ func runLab(ctx context.Context, p Process) (err error) {
 		run := Run{Step: s}
 		if err := l.do(ctx, &run); err != nil {
 			run.Wrong = err.Error()
-			l.end() // whatever is wrong with it
+			l.stopCluster() // the cluster may be broken
 		}
 		if err := l.out.Encode(labReply{Run: &run}); err != nil {
 			return err
@@ -100,7 +101,7 @@ func runLab(ctx context.Context, p Process) (err error) {
 	}
 }
 
-// agent is the program of the local agents, with its first arguments.
+// agent returns the command and leading arguments of the local delivery agent.
 func (l *lab) agent() []string {
 	if l.Agent == "" {
 		return []string{binaryPath, "bench", PartCommand}
@@ -108,89 +109,89 @@ func (l *lab) agent() []string {
 	return []string{agentPath}
 }
 
-func (l *lab) say(format string, args ...any) {
-	_ = l.out.Encode(labReply{Say: fmt.Sprintf(format, args...)}) // nobody may listen any more
+func (l *lab) report(format string, args ...any) {
+	_ = l.out.Encode(labReply{Say: fmt.Sprintf(format, args...)}) // the parent may have exited
 }
 
-// end stops the cluster and removes its data.
-func (l *lab) end() {
+// stopCluster stops the cluster and removes its data.
+func (l *lab) stopCluster() {
 	if l.cluster != nil {
 		l.cluster.kill()
 		l.cluster = nil
 	}
 }
 
-// do starts the system if it is another one than before, and puts the load on it.
+// do runs one load, first starting the system if a different one is running.
 func (l *lab) do(ctx context.Context, run *Run) error {
 	if c := l.cluster; c == nil || c.system.name != run.System || len(c.hosts) != run.Nodes {
-		l.end()
-		l.say("%s, %s: starting", run.System, nodesOf(run.Nodes))
+		l.stopCluster()
+		l.report("%s, %s: starting", run.System, formatNodes(run.Nodes))
 		c, err := l.start(ctx, systemOf(run.System), run.Nodes)
 		if err != nil {
 			return fmt.Errorf("start: %w", err)
 		}
 		l.cluster = c
 		if c.system.database {
-			c.programs += ", MariaDB " + l.base.server.Version
+			c.programs += ", MariaDB " + l.db.server.Version
 		}
 		if err := l.out.Encode(labReply{Programs: c.programs}); err != nil {
 			return err
 		}
 	}
-	l.say("%s, %s: %s", run.System, nodesOf(run.Nodes), run.load())
+	l.report("%s, %s: %s", run.System, formatNodes(run.Nodes), run.describe())
 	switch {
 	case run.To != "":
 		return l.latency(ctx, l.cluster, run)
 	case run.Fault != "":
-		defer l.end() // a node is missing
+		defer l.stopCluster() // the cluster has lost a node
 		return l.availability(ctx, l.cluster, run)
 	}
 	return l.load(ctx, l.cluster, run)
 }
 
-// look is how often it is asked whether an MTA has mail left.
-const look = 20 * time.Millisecond
+// queuePollInterval is how often the MTA queues are checked.
+const queuePollInterval = 20 * time.Millisecond
 
-// load puts one load on a system and fills in what came of it.
+// load runs a constant-rate load and stores the results in run.
 func (l *lab) load(ctx context.Context, c *cluster, run *Run) error {
 	idle, err := c.idle(ctx, time.Duration(l.Idle*run.Seconds*float64(time.Second)))
 	if err != nil {
 		return err
 	}
 	run.Idle, run.Spare = idle, float64(runtime.NumCPU())-l.CPUs*float64(len(c.hosts))
-	before, err := c.used()
+	before, err := c.cpuTime()
 	if err != nil {
 		return err
 	}
 	s := newSender(l.resolver, max(1, int(run.Rate*run.Seconds)), l.Users, l.Size)
 	self, begin := ownCPU(), time.Now()
-	// What it takes ten times as long for, and a minute more, is no throughput to speak of.
-	limited, cancel := context.WithTimeout(ctx, time.Duration(10*run.Seconds+60)*time.Second)
+	// Give up after ten times the planned duration plus a minute.
+	timeoutCtx, cancel := context.WithTimeout(ctx, time.Duration(10*run.Seconds+60)*time.Second)
 	defer cancel()
-	err = s.run(limited, run.Rate, l.Size)
+	err = s.run(timeoutCtx, run.Rate, l.Size)
 	run.Refusals = int(s.refusals.Load())
 	if err != nil {
-		return fmt.Errorf("%d of %d messages were taken: %w", s.taken.Load(), len(s.to), err)
+		return fmt.Errorf("%d of %d messages were accepted: %w", s.accepted.Load(), len(s.to), err)
 	}
 	for {
-		left, err := c.waiting()
+		queued, err := c.queueLength()
 		if err != nil {
 			return err
 		}
-		if left == 0 {
+		if queued == 0 {
 			break
 		}
-		if !sleep(limited, look) {
-			return fmt.Errorf("%d messages still wait after %v: %s", left, time.Since(begin).Round(time.Second), cmp.Or(c.reason(), "the MTA notes no reason"))
+		if !sleep(timeoutCtx, queuePollInterval) {
+			return fmt.Errorf("%d messages are still queued after %v: %s", queued, time.Since(begin).Round(time.Second), cmp.Or(c.deferReason(), "the MTA recorded no reason"))
 		}
 	}
-	took := time.Since(begin)
-	run.Generator = (ownCPU() - self).Seconds() / took.Seconds()
-	after, err := c.used()
+	elapsed := time.Since(begin)
+	run.Generator = (ownCPU() - self).Seconds() / elapsed.Seconds()
+	after, err := c.cpuTime()
 	if err != nil {
 		return err
 	}
-	run.Sent, run.Took = len(s.to), max(took.Seconds(), run.Seconds) // the last message comes a little before the end
+	run.Sent, run.Took = len(s.to), max(elapsed.Seconds(), run.Seconds) // the last message is sent slightly before the end
 	if err := countMail(ctx, c, newTally(s.token, s.to), run); err != nil {
 		return err
 	}
@@ -199,7 +200,7 @@ func (l *lab) load(ctx context.Context, c *cluster, run *Run) error {
 	return nil
 }
 
-// ownCPU is the time of processors that this process has had, which is the generator and the DNS server.
+// ownCPU returns the CPU time used by this process, which runs the generator and the DNS server.
 func ownCPU() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
@@ -221,12 +222,12 @@ func (l *lab) start(ctx context.Context, s *system, nodes int) (_ *cluster, err 
 		return nil, err
 	}
 	if s.database {
-		if l.base == nil {
-			if l.base, err = startDatabase(ctx, filepath.Join(dataPath, "accounts")); err != nil {
+		if l.db == nil {
+			if l.db, err = startDatabase(ctx, filepath.Join(dataPath, "accounts")); err != nil {
 				return nil, err
 			}
 		}
-		if err := l.base.fill(ctx, l.Users, nodes); err != nil {
+		if err := l.db.fill(ctx, l.Users, nodes); err != nil {
 			return nil, err
 		}
 	}
@@ -244,7 +245,7 @@ func (l *lab) start(ctx context.Context, s *system, nodes int) (_ *cluster, err 
 			return nil, err
 		}
 	}
-	l.names.set(c.addrs())
+	l.dns.set(c.addrs())
 	if l.Warm {
 		if err := l.warm(ctx, c); err != nil {
 			return nil, err
@@ -253,24 +254,26 @@ func (l *lab) start(ctx context.Context, s *system, nodes int) (_ *cluster, err 
 	return c, c.limit(l.CPUs)
 }
 
-// warm has every node deliver some messages that nobody counts, before it has its cap: a small share of a processor
-// would take minutes. A system that refuses them all, for its disk is full, say, is not waited for.
+// warm sends some unmeasured messages to every node. It runs before the CPU limits are set, because
+// it would take minutes with a small limit. It times out if the system accepts nothing, for example
+// because the disk is full.
 func (l *lab) warm(ctx context.Context, c *cluster) error {
 	const each = 10
-	rate := min(10, 20*l.CPUs) // more than sendmail takes is left in its queue until it looks there again
-	ctx, cancel := context.WithTimeout(ctx, talkTime)
+	rate := min(10, 20*l.CPUs) // any faster, and sendmail defers mail until its next queue run
+	ctx, cancel := context.WithTimeout(ctx, messageTimeout)
 	defer cancel()
 	s := newSender(l.resolver, each*len(c.hosts), l.Users, l.Size)
 	if err := s.run(ctx, rate*float64(len(c.hosts)), l.Size); err != nil {
 		return err
 	}
-	if _, err := c.delivered(ctx); err != nil {
+	if _, err := c.waitDelivered(ctx); err != nil {
 		return err
 	}
 	return c.read(ctx, newTally(s.token, s.to))
 }
 
-// countMail reads the mailboxes after a load, and returns an error unless each message is there once.
+// countMail reads the mailboxes after a load and returns an error unless every message was
+// delivered exactly once.
 func countMail(ctx context.Context, c *cluster, t *tally, run *Run) error {
 	if err := c.read(ctx, t); err != nil {
 		return fmt.Errorf("read the mailboxes: %w", err)

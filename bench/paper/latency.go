@@ -14,29 +14,30 @@ import (
 	"github.com/covey-mail/covey/bench/paper/module"
 )
 
-// Where the mailbox of a message is whose latency is measured: on the node that takes it, or on
-// another.
+// Mailbox locations for the latency test: on the node that receives the message, or on another
+// node.
 const (
-	toHere      = "local"
-	toElsewhere = "remote"
+	toLocal  = "local"
+	toRemote = "remote"
 )
 
-// latencies is how many messages are sent, one after another.
-const latencies = 100
+// latencySamples is the number of messages in a latency test.
+const latencySamples = 100
 
-// Sections are the mean times of a delivery in milliseconds, from the connection of the sender on. The
-// slowest and the fastest tenth are left out. Systems without an agent have the whole alone.
+// Sections are the mean durations of the phases of a delivery, in milliseconds, starting when the
+// sender connects. The slowest and fastest 10% of deliveries are excluded. For systems without a
+// local agent, only Whole is set.
 type Sections struct {
-	MTA      float64 `json:"mta_ms"`      // until the agent begins
-	Setup    float64 `json:"setup_ms"`    // until it knows where to go
-	Store    float64 `json:"store_ms"`    // until it has the message whole
-	Transfer float64 `json:"transfer_ms"` // until that is saved in the mailbox
+	MTA      float64 `json:"mta_ms"`      // until the agent starts
+	Setup    float64 `json:"setup_ms"`    // until the agent has located the mailbox
+	Store    float64 `json:"store_ms"`    // until the agent has read the whole message
+	Transfer float64 `json:"transfer_ms"` // until the message is saved in the mailbox
 	Whole    float64 `json:"whole_ms"`
 }
 
-// latency sends one message at a time to the first node. Nodes may use all processors meanwhile, which one
-// message cannot: a program that has used up its share would wait for the next, wherever it is just then, and
-// that wait would be most of what is measured.
+// latency sends one message at a time to the first node. The CPU limits are lifted during the test.
+// A single message cannot saturate a CPU, and otherwise waiting for the next quota period would
+// dominate the measurement.
 func (l *lab) latency(ctx context.Context, c *cluster, run *Run) error {
 	user, err := c.userAt(ctx, run.To)
 	if err != nil {
@@ -50,58 +51,58 @@ func (l *lab) latency(ctx context.Context, c *cluster, run *Run) error {
 		return err
 	}
 	defer os.Remove(times)
-	l.names.set([]string{c.hosts[0].ip})
-	defer l.names.set(c.addrs())
-	s := newSender(l.resolver, latencies, l.Users, l.Size)
+	l.dns.set([]string{c.hosts[0].ip})
+	defer l.dns.set(c.addrs())
+	s := newSender(l.resolver, latencySamples, l.Users, l.Size)
 	for i := range s.to {
 		s.to[i] = user
 	}
-	var took []Sections
+	var elapsed []Sections
 	for i := range s.to {
 		begin := time.Now()
 		accepted, err := s.attempt(ctx, i, l.Size)
 		if err != nil {
 			return err
 		}
-		end, err := c.delivered(ctx)
+		end, err := c.waitDelivered(ctx)
 		if err != nil {
 			return err
 		}
-		if len(c.system.queues) == 0 { // it is in the mailbox when it is taken
+		if len(c.system.queues) == 0 { // without a queue, acceptance means delivery
 			end = accepted
 		}
 		text, err := os.ReadFile(times)
 		if err != nil {
 			return err
 		}
-		one, err := sections(text, i, begin, end)
+		sample, err := sections(text, i, begin, end)
 		if err != nil {
 			return err
 		}
-		took = append(took, one)
+		elapsed = append(elapsed, sample)
 	}
-	run.Sent, run.Sections = len(took), middle(took)
+	run.Sent, run.Sections = len(elapsed), trimmedMean(elapsed)
 	t := newTally(s.token, s.to)
 	return countMail(ctx, c, t, run)
 }
 
-// delivered waits until no MTA has mail left, and returns when that was.
-func (c *cluster) delivered(ctx context.Context) (time.Time, error) {
-	ctx, cancel := context.WithTimeout(ctx, talkTime)
+// waitDelivered waits until all MTA queues are empty and returns the time at which they were.
+func (c *cluster) waitDelivered(ctx context.Context) (time.Time, error) {
+	ctx, cancel := context.WithTimeout(ctx, messageTimeout)
 	defer cancel()
 	for {
-		left, err := c.waiting()
-		if err != nil || left == 0 {
+		queued, err := c.queueLength()
+		if err != nil || queued == 0 {
 			return time.Now(), err
 		}
 		if !sleep(ctx, time.Millisecond/2) {
-			return time.Time{}, fmt.Errorf("a message still waits after %v: %s", talkTime, cmp.Or(c.reason(), "the MTA notes no reason"))
+			return time.Time{}, fmt.Errorf("a message is still queued after %v: %s", messageTimeout, cmp.Or(c.deferReason(), "the MTA recorded no reason"))
 		}
 	}
 }
 
-// sections takes the times of message i, counted from 0, from what agents have written. Where that
-// is nothing there is no agent.
+// sections returns the timings of message i (zero-based) from the agents' log. An empty log means
+// that the system has no agent.
 func sections(times []byte, i int, begin, end time.Time) (Sections, error) {
 	ms := func(from, to int64) float64 { return float64(to-from) / 1000 }
 	if len(times) == 0 {
@@ -109,11 +110,11 @@ func sections(times []byte, i int, begin, end time.Time) (Sections, error) {
 	}
 	lines := bytes.Split(bytes.TrimSpace(times), []byte("\n"))
 	if len(lines) != i+1 {
-		return Sections{}, fmt.Errorf("agents have written %d lines for %d messages", len(lines), i+1)
+		return Sections{}, fmt.Errorf("the agents logged %d lines for %d messages", len(lines), i+1)
 	}
 	var at [4]int64
 	if _, err := fmt.Sscan(string(lines[i]), &at[0], &at[1], &at[2], &at[3]); err != nil {
-		return Sections{}, fmt.Errorf("times of an agent: %q: %w", lines[i], err)
+		return Sections{}, fmt.Errorf("agent timings: %q: %w", lines[i], err)
 	}
 	return Sections{
 		MTA: ms(begin.UnixMicro(), at[0]), Setup: ms(at[0], at[1]), Store: ms(at[1], at[2]), Transfer: ms(at[2], at[3]),
@@ -121,9 +122,9 @@ func sections(times []byte, i int, begin, end time.Time) (Sections, error) {
 	}, nil
 }
 
-// middle is the mean without the slowest and the fastest tenth.
-func middle(took []Sections) *Sections {
-	slices.SortFunc(took, func(a, b Sections) int {
+// trimmedMean returns the mean without the slowest and fastest 10%.
+func trimmedMean(elapsed []Sections) *Sections {
+	slices.SortFunc(elapsed, func(a, b Sections) int {
 		switch {
 		case a.Whole < b.Whole:
 			return -1
@@ -132,25 +133,25 @@ func middle(took []Sections) *Sections {
 		}
 		return 0
 	})
-	tenth := len(took) / 10
-	took = took[tenth : len(took)-tenth]
+	tenth := len(elapsed) / 10
+	elapsed = elapsed[tenth : len(elapsed)-tenth]
 	var sum Sections
-	for _, s := range took {
+	for _, s := range elapsed {
 		sum.MTA, sum.Setup, sum.Store, sum.Transfer, sum.Whole = sum.MTA+s.MTA, sum.Setup+s.Setup, sum.Store+s.Store, sum.Transfer+s.Transfer, sum.Whole+s.Whole
 	}
-	n := float64(len(took))
+	n := float64(len(elapsed))
 	return &Sections{sum.MTA / n, sum.Setup / n, sum.Store / n, sum.Transfer / n, sum.Whole / n}
 }
 
-// userAt returns a user whose mailbox is on the first node, or on another.
+// userAt returns a user whose mailbox is on the first node (toLocal) or on another node (toRemote).
 func (c *cluster) userAt(ctx context.Context, where string) (int, error) {
 	owners, err := c.owners(ctx)
 	if err != nil {
 		return 0, err
 	}
-	user := slices.IndexFunc(owners, func(node int) bool { return (node == 0) == (where == toHere) })
+	user := slices.IndexFunc(owners, func(node int) bool { return (node == 0) == (where == toLocal) })
 	if user < 0 {
-		return 0, fmt.Errorf("no user has a %s mailbox: take more users", where)
+		return 0, fmt.Errorf("no user has a %s mailbox: use more users", where)
 	}
 	return user, nil
 }

@@ -23,14 +23,14 @@ func TestSections(t *testing.T) {
 }
 
 func TestMiddleLeavesTheEndsOut(t *testing.T) {
-	var took []Sections
+	var elapsed []Sections
 	for i := range 20 {
-		took = append(took, Sections{Whole: 10, MTA: 1})
+		elapsed = append(elapsed, Sections{Whole: 10, MTA: 1})
 		if i < 2 {
-			took[i].Whole = 1e6
+			elapsed[i].Whole = 1e6
 		}
 	}
-	if got := middle(took); math.Abs(got.Whole-10) > 1e-9 || math.Abs(got.MTA-1) > 1e-9 {
+	if got := trimmedMean(elapsed); math.Abs(got.Whole-10) > 1e-9 || math.Abs(got.MTA-1) > 1e-9 {
 		t.Errorf("%+v", got)
 	}
 }

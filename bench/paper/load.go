@@ -13,41 +13,42 @@ import (
 	"time"
 )
 
-// minSize holds the header of a message.
+// minSize is the smallest message size, which leaves space for the header.
 const minSize = 512
 
-// Bounds of sending.
+// Limits and timeouts for sending.
 const (
-	atATime  = 1000            // messages under way at most; more than that wait for their turn
-	redial   = time.Second     // after a refusal
-	dialTime = 2 * time.Second // for a connection; then the next address is tried
-	talkTime = 2 * time.Minute // for a message
+	maxInFlight    = 1000            // concurrent messages; further ones wait
+	retryInterval  = time.Second     // pause after a failed attempt
+	dialTimeout    = 2 * time.Second // per address; then the next one is tried
+	messageTimeout = 2 * time.Minute // per message
 )
 
-// A sender sends the messages of a load, each by a connection of its own.
+// A sender sends the messages of a load, each on its own connection.
 type sender struct {
-	names *resolver
-	port  string // of SMTP
-	token string
-	to    []int // the recipient of each
-	body  []byte
+	resolver *resolver
+	port     string // SMTP port
+	token    string
+	to       []int // recipient of each message
+	body     []byte
 
 	refusals atomic.Int64
-	taken    atomic.Int64
+	accepted atomic.Int64
 }
 
-// newSender draws the recipients; the same seed draws the same.
-func newSender(names *resolver, count, users, size int) *sender {
+// newSender returns a sender with pseudo-random recipients, which are the same for the same count
+// and users.
+func newSender(res *resolver, count, users, size int) *sender {
 	r := rand.New(rand.NewPCG(1, uint64(count)))
-	s := &sender{names: names, port: "25", token: newToken(), to: make([]int, count)}
+	s := &sender{resolver: res, port: "25", token: newToken(), to: make([]int, count)}
 	for i := range s.to {
 		s.to[i] = r.IntN(users)
 	}
-	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
+	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 	var b bytes.Buffer
 	for b.Len() < size {
 		for range 76 {
-			b.WriteByte(letters[r.IntN(len(letters))])
+			b.WriteByte(alphabet[r.IntN(len(alphabet))])
 		}
 		b.WriteString("\r\n")
 	}
@@ -55,7 +56,7 @@ func newSender(names *resolver, count, users, size int) *sender {
 	return s
 }
 
-// message returns the text of message n, of just the size that the body was made for.
+// message returns the text of message n. size must be the size that was passed to newSender.
 func (s *sender) message(n, size int) []byte {
 	b := make([]byte, 0, size+128)
 	b = fmt.Appendf(b, "From: Load <load@example.net>\r\nTo: <%s>\r\nDate: %s\r\nSubject: %s%d.\r\n\r\n",
@@ -64,66 +65,66 @@ func (s *sender) message(n, size int) []byte {
 	return append(bytes.TrimSuffix(b, []byte("\r")), "\r\n"...)
 }
 
-// run begins the messages at a constant rate, and returns when an MTA has taken every one. The error says
-// why one was not taken.
+// run sends the messages at a constant rate and returns when all have been accepted, or with the
+// first error.
 func (s *sender) run(ctx context.Context, rate float64, size int) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	var sending sync.WaitGroup
-	var refused error // the first
+	var wg sync.WaitGroup
+	var firstErr error
 	var once sync.Once
-	places := make(chan struct{}, atATime)
+	slots := make(chan struct{}, maxInFlight)
 	begin := time.Now()
 	for n := range s.to {
 		if !sleep(ctx, time.Until(begin.Add(time.Duration(float64(n)/rate*float64(time.Second))))) {
 			break
 		}
 		select {
-		case places <- struct{}{}:
+		case slots <- struct{}{}:
 		case <-ctx.Done():
-			continue // to the end, without a place that could be given back
+			continue // no slot was acquired; the next sleep ends the loop
 		}
-		sending.Go(func() {
-			defer func() { <-places }()
+		wg.Go(func() {
+			defer func() { <-slots }()
 			if err := s.send(ctx, n, size); err != nil {
-				once.Do(func() { refused = err })
+				once.Do(func() { firstErr = err })
 				cancel(err)
 			}
 		})
 	}
-	sending.Wait()
-	if refused != nil {
-		return refused
+	wg.Wait()
+	if firstErr != nil {
+		return firstErr
 	}
 	return context.Cause(ctx)
 }
 
-// send tries until an MTA takes the message, as every MTA that has one does.
+// send retries until the message is accepted or permanently rejected, as a sending MTA would.
 func (s *sender) send(ctx context.Context, n, size int) error {
 	for {
 		_, err := s.attempt(ctx, n, size)
 		if err == nil {
-			s.taken.Add(1)
+			s.accepted.Add(1)
 			return nil
 		}
 		s.refusals.Add(1)
 		var reply *textproto.Error
 		if errors.As(err, &reply) && reply.Code/100 == 5 {
-			return fmt.Errorf("message to %s was refused for good: %w", userAddress(s.to[n]), err)
+			return fmt.Errorf("message to %s was rejected permanently: %w", userAddress(s.to[n]), err)
 		}
-		if !sleep(ctx, redial) {
-			return fmt.Errorf("message to %s is not taken (%w): %w", userAddress(s.to[n]), context.Cause(ctx), err)
+		if !sleep(ctx, retryInterval) {
+			return fmt.Errorf("message to %s was not accepted (%w): %w", userAddress(s.to[n]), context.Cause(ctx), err)
 		}
 	}
 }
 
-// connect connects to the next node that lets it.
+// connect connects to the first reachable node in the DNS response.
 func (s *sender) connect(ctx context.Context) (c net.Conn, err error) {
-	addrs, err := s.names.lookUp(ctx)
+	addrs, err := s.resolver.lookUp(ctx)
 	if err != nil {
 		return nil, err
 	}
-	d := net.Dialer{Timeout: dialTime, KeepAlive: -1} // no connection is idle for long
+	d := net.Dialer{Timeout: dialTimeout, KeepAlive: -1} // no keep-alive: connections are never idle for long
 	for _, addr := range addrs {
 		if c, err = d.DialContext(ctx, "tcp", net.JoinHostPort(addr, s.port)); err == nil {
 			return c, nil
@@ -132,20 +133,20 @@ func (s *sender) connect(ctx context.Context) (c net.Conn, err error) {
 	return nil, err
 }
 
-// attempt offers the message to a node, and returns when that took it.
-func (s *sender) attempt(ctx context.Context, n, size int) (taken time.Time, err error) {
+// attempt makes one delivery attempt and returns the time at which the message was accepted.
+func (s *sender) attempt(ctx context.Context, n, size int) (accepted time.Time, err error) {
 	raw, err := s.connect(ctx)
 	if err != nil {
-		return taken, err
+		return accepted, err
 	}
 	defer context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Now()) })()
-	if err := raw.SetDeadline(time.Now().Add(talkTime)); err != nil {
-		return taken, err
+	if err := raw.SetDeadline(time.Now().Add(messageTimeout)); err != nil {
+		return accepted, err
 	}
 	c := textproto.NewConn(raw)
 	defer c.Close()
 	if _, _, err := c.ReadResponse(2); err != nil {
-		return taken, fmt.Errorf("greeting: %w", err)
+		return accepted, fmt.Errorf("greeting: %w", err)
 	}
 	for _, step := range []struct {
 		line string
@@ -153,28 +154,28 @@ func (s *sender) attempt(ctx context.Context, n, size int) (taken time.Time, err
 	}{
 		{"EHLO " + loadHost, 2}, {"MAIL FROM:<load@example.net>", 2}, {"RCPT TO:<" + userAddress(s.to[n]) + ">", 2}, {"DATA", 3},
 	} {
-		if err := talk(c, step.line, step.want); err != nil {
-			return taken, err
+		if err := command(c, step.line, step.want); err != nil {
+			return accepted, err
 		}
 	}
 	if _, err := c.W.Write(append(s.message(n, size), ".\r\n"...)); err != nil {
-		return taken, err
+		return accepted, err
 	}
 	if err := c.W.Flush(); err != nil {
-		return taken, err
+		return accepted, err
 	}
 	if _, _, err := c.ReadResponse(2); err != nil {
-		return taken, fmt.Errorf("end of data: %w", err)
+		return accepted, fmt.Errorf("end of data: %w", err)
 	}
-	taken = time.Now() // whatever comes now
-	// The server closes, so that its port is the one to rest.
-	if talk(c, "QUIT", 2) == nil {
+	accepted = time.Now() // later errors do not matter
+	// Let the server close first, so that TIME_WAIT is on its side.
+	if command(c, "QUIT", 2) == nil {
 		_, _ = c.R.ReadByte()
 	}
-	return taken, nil
+	return accepted, nil
 }
 
-func talk(c *textproto.Conn, line string, want int) error {
+func command(c *textproto.Conn, line string, want int) error {
 	if err := c.PrintfLine("%s", line); err != nil {
 		return err
 	}
@@ -184,7 +185,7 @@ func talk(c *textproto.Conn, line string, want int) error {
 	return nil
 }
 
-// sleep waits, and reports whether ctx goes on.
+// sleep pauses for d. It returns false if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	if d <= 0 {
 		return ctx.Err() == nil

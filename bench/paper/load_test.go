@@ -78,7 +78,7 @@ func (t *taker) open(test *testing.T, count int) *sender {
 		_ = server.Close()
 		<-served
 	})
-	n, err := serveNames("127.0.0.1:0")
+	n, err := startDNS("127.0.0.1:0")
 	if err != nil {
 		test.Fatal(err)
 	}
@@ -97,8 +97,8 @@ func TestSenderTriesAgainUntilAllIsTaken(t *testing.T) {
 	if err := s.run(t.Context(), 1000, 2048); err != nil {
 		t.Fatal(err)
 	}
-	if s.refusals.Load() != 1 || s.taken.Load() != 5 || len(server.got) != 5 {
-		t.Fatalf("%d refusals, %d taken, %d there", s.refusals.Load(), s.taken.Load(), len(server.got))
+	if s.refusals.Load() != 1 || s.accepted.Load() != 5 || len(server.got) != 5 {
+		t.Fatalf("%d refusals, %d taken, %d there", s.refusals.Load(), s.accepted.Load(), len(server.got))
 	}
 	c := newTally(s.token, s.to)
 	for _, m := range server.got {
@@ -140,13 +140,13 @@ func TestSenderSaysWhyMailIsNotTaken(t *testing.T) {
 }
 
 func TestSenderStopsWhenAllPlacesAreTaken(t *testing.T) {
-	s := newSender(newResolver("nowhere"), atATime+1, 3, 2048) // each try fails at once, and the next is a second later
+	s := newSender(newResolver("nowhere"), maxInFlight+1, 3, 2048) // each try fails at once, and the next is a second later
 	ctx, cancel := context.WithCancel(t.Context())
 	var waiting sync.WaitGroup
 	defer waiting.Wait()
 	defer cancel()
 	waiting.Go(func() {
-		for s.refusals.Load() < atATime && sleep(ctx, time.Millisecond) {
+		for s.refusals.Load() < maxInFlight && sleep(ctx, time.Millisecond) {
 		}
 		cancel()
 	})

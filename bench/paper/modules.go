@@ -13,17 +13,17 @@ import (
 	"github.com/covey-mail/covey/bench/paper/module"
 )
 
-// modulePort is where the paper's interface modules listen for each other.
+// modulePort is the port on which the paper's interface modules talk to each other.
 const modulePort = "1999"
 
-// startModule runs the paper's interface module in the node's process, for as long as that lasts.
+// startModule runs the paper's interface module inside the node's process.
 func startModule(ctx context.Context, n *nodeSpec, version int) (*module.Module, module.Accounts, error) {
 	accounts, err := loadAccounts(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	cfg := module.Config{
-		Version: version, Node: n.Index, Dir: n.Dir, Home: n.at(agent.Home), Accounts: accounts,
+		Version: version, Node: n.Index, Dir: n.Dir, Home: n.path(agent.Home), Accounts: accounts,
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 	}
 	for i := range n.Nodes {
@@ -37,25 +37,27 @@ func startModule(ctx context.Context, n *nodeSpec, version int) (*module.Module,
 	return m, accounts, nil
 }
 
-// agentArgs are those of the local agent, without the envelope.
+// agentArgs returns the arguments for the local agent, without the envelope.
 func agentArgs(n *nodeSpec, version int) string { return fmt.Sprintf("module %d %s", version, n.Dir) }
 
-// startPostfixModule is version 2 behind Postfix, which has the agent as mailbox_command.
+// startPostfixModule starts version 2 of the module behind Postfix, with the agent as
+// mailbox_command.
 func startPostfixModule(ctx context.Context, n *nodeSpec) (string, error) {
 	if _, _, err := startModule(ctx, n, 2); err != nil {
 		return "", err
 	}
-	if err := os.Mkdir(n.at("postfix"), 0o755); err != nil {
+	if err := os.Mkdir(n.path("postfix"), 0o755); err != nil {
 		return "", err
 	}
-	postfix, err := startPostfix(ctx, n, postfixWay{Agent: strings.Join(n.Agent, " ") + " " + agentArgs(n, 2)})
+	postfix, err := startPostfix(ctx, n, postfixDelivery{Agent: strings.Join(n.Agent, " ") + " " + agentArgs(n, 2)})
 	if err != nil {
 		return "", err
 	}
 	return "Postfix " + postfix.Version, nil
 }
 
-// startSendmailModule is a version of the module behind sendmail, whose local mailer is the agent.
+// startSendmailModule returns a function that starts the module behind sendmail, with the agent as
+// local mailer.
 func startSendmailModule(version int) func(context.Context, *nodeSpec) (string, error) {
 	return func(ctx context.Context, n *nodeSpec) (string, error) {
 		if _, _, err := startModule(ctx, n, version); err != nil {
@@ -65,7 +67,7 @@ func startSendmailModule(version int) func(context.Context, *nodeSpec) (string, 
 	}
 }
 
-// readMboxes counts what is in the mailboxes of the interface modules.
+// readMboxes counts and deletes the messages in the nodes' mbox files.
 func readMboxes(_ context.Context, c *cluster, t *tally) error {
 	for _, h := range c.hosts {
 		list, err := filepath.Glob(filepath.Join(h.dir, "home/*/*/*/mbox"))

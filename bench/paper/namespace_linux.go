@@ -12,20 +12,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// isolate has a process begin with a network, mounts, a host name and processes of its own, and end
-// with this one.
+// isolate configures cmd to run in new network, mount, PID, UTS and IPC namespaces, and to be
+// killed when this process exits.
 func isolate(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags: unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWPID | unix.CLONE_NEWUTS | unix.CLONE_NEWIPC,
 		Pdeathsig:  syscall.SIGKILL,
-		Setpgid:    true, // an interrupt from the terminal is for covey bench paper, which ends the others
+		Setpgid:    true, // only covey bench paper receives Ctrl-C; it then stops the others
 	}
 }
 
-// ownMounts keeps what is mounted from now on to this process and its children.
-func ownMounts() error {
+// privateMounts makes subsequent mounts visible only to this process and its children, and mounts a
+// new /proc.
+func privateMounts() error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
-		return fmt.Errorf("mounts of its own: %w", err)
+		return fmt.Errorf("make mounts private: %w", err)
 	}
 	if err := unix.Mount("proc", "/proc", "proc", 0, ""); err != nil {
 		return fmt.Errorf("mount /proc: %w", err)
@@ -33,10 +34,10 @@ func ownMounts() error {
 	return nil
 }
 
-// layPaths gives data, programs and packages short paths that every user may reach, wherever they
-// are. It hides the machine's /run.
-func layPaths(l labSetup) error {
-	unix.Umask(0o022) // whatever the caller's is: servers have users of their own
+// mountPaths bind-mounts the data, programs and packages at short paths that every user can access.
+// It hides the host's /run.
+func mountPaths(l labSetup) error {
+	unix.Umask(0o022) // the servers run as other users
 	run := filepath.Join(l.Data, "run")
 	if err := os.Mkdir(run, 0o755); err != nil {
 		return err
@@ -44,7 +45,7 @@ func layPaths(l labSetup) error {
 	if err := unix.Mount("tmpfs", run, "tmpfs", 0, "mode=755"); err != nil {
 		return fmt.Errorf("mount tmpfs: %w", err)
 	}
-	base := filepath.Join(run, filepath.Base(ourRun))
+	base := filepath.Join(run, filepath.Base(runDir))
 	if err := os.Mkdir(base, 0o755); err != nil {
 		return err
 	}
@@ -74,10 +75,11 @@ func layPaths(l labSetup) error {
 	return nil
 }
 
-// replace has this process and its children see another text in a file of the machine.
-func replace(name, text, dir string) error {
+// overrideFile bind-mounts a file containing text over name, for this process and its children. The
+// file is created in dir.
+func overrideFile(name, text, dir string) error {
 	real, err := filepath.EvalSymlinks(name)
-	if errors.Is(err, os.ErrNotExist) { // it leads to what was in /run
+	if errors.Is(err, os.ErrNotExist) { // a symlink into the hidden /run
 		if real, err = os.Readlink(name); err == nil {
 			if !filepath.IsAbs(real) {
 				real = filepath.Join(filepath.Dir(name), real)
@@ -100,11 +102,11 @@ func replace(name, text, dir string) error {
 
 func setHostname(name string) error { return unix.Sethostname([]byte(name)) }
 
-// runInit is the first process of a node. It starts the second, which does all the work, and buries
-// what others leave behind, as sendmail does for each message: only a process that has no other
-// children to wait for can. The second reads what comes in after begin.
+// runInit is PID 1 of a node. It starts the node process, which does all the work, and reaps
+// orphans; sendmail leaves one for each message. Only a process with no other children to wait for
+// can do that safely. The node process reads the input that follows startSignal.
 func runInit(in io.Reader) error {
-	if _, err := io.ReadFull(in, make([]byte, len(begin))); err != nil {
+	if _, err := io.ReadFull(in, make([]byte, len(startSignal))); err != nil {
 		return fmt.Errorf("wait for the control group: %w", err)
 	}
 	node, err := os.StartProcess("/proc/self/exe", []string{"covey", "bench", PartCommand, "node"}, &os.ProcAttr{
@@ -114,14 +116,14 @@ func runInit(in io.Reader) error {
 		return err
 	}
 	for {
-		var how syscall.WaitStatus
-		pid, err := syscall.Wait4(-1, &how, 0, nil)
+		var status syscall.WaitStatus
+		pid, err := syscall.Wait4(-1, &status, 0, nil)
 		switch {
 		case errors.Is(err, syscall.EINTR):
 		case err != nil:
 			return err
 		case pid == node.Pid:
-			return fmt.Errorf("the node ended (%v)", how)
+			return fmt.Errorf("the node exited (%v)", status)
 		}
 	}
 }

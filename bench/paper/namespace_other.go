@@ -8,15 +8,15 @@ import (
 	"os/exec"
 )
 
-var errLinux = errors.New("nodes of one machine need Linux")
+var errLinux = errors.New("running several nodes on one machine requires Linux")
 
 func isolate(*exec.Cmd) {}
 
-func ownMounts() error { return errLinux }
+func privateMounts() error { return errLinux }
 
-func layPaths(labSetup) error { return errLinux }
+func mountPaths(labSetup) error { return errLinux }
 
-func replace(_, _, _ string) error { return errLinux }
+func overrideFile(_, _, _ string) error { return errLinux }
 
 func setHostname(string) error { return errLinux }
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// The subnet is known inside the lab only. Nodes are .1, .2, …
+// The subnet exists only inside the lab. Nodes have the addresses .1, .2 and so on.
 const (
 	subnet   = "10.77.0."
 	labHost  = subnet + "254"
@@ -22,9 +22,10 @@ func nodeName(i int) string { return fmt.Sprintf("node%d", i+1) }
 
 func hostName(i int) string { return nodeName(i) + ".example.org" }
 
-// layBridge makes the switch that all nodes hang on, with the lab itself at one of its ports.
-func layBridge() error {
-	// One message a connection takes many ports. The database's is not among them: it would be taken at times.
+// createBridge creates the bridge that connects the nodes and the lab.
+func createBridge() error {
+	// One connection per message needs many ephemeral ports. The range excludes the database port,
+	// to avoid collisions.
 	for name, value := range map[string]string{"ip_local_port_range": "10000 65535", "tcp_tw_reuse": "1"} {
 		if err := os.WriteFile("/proc/sys/net/ipv4/"+name, []byte(value), 0o644); err != nil {
 			return err
@@ -33,18 +34,18 @@ func layBridge() error {
 	return ip("link set lo up", "link add br0 type bridge", "addr add "+labHost+"/24 dev br0", "link set br0 up")
 }
 
-// layCable connects node i, whose first process that is. The hardware address goes with the other, so
-// that nobody has an older one in mind.
-func layCable(name string, i, pid int) error {
+// createVeth connects node i, whose first process is pid, to the bridge. The MAC address is tied to
+// the IP address, so ARP entries from an earlier cluster remain valid.
+func createVeth(name string, i, pid int) error {
 	return ip(fmt.Sprintf("link add %s type veth peer name eth0 address 02:00:00:00:00:%02x netns %d", name, i+1, pid), "link set "+name+" master br0 up")
 }
 
-// useCable is the node's part of it.
-func useCable(addr string) error {
+// configureVeth configures the node's end of the veth pair.
+func configureVeth(addr string) error {
 	return ip("link set lo up", "addr add "+addr+"/24 dev eth0", "link set eth0 up")
 }
 
-// ip runs the command of that name, once for each line of words without quotes.
+// ip runs the ip command once for each line. Lines are split at white space, without quoting.
 func ip(lines ...string) error {
 	for _, l := range lines {
 		if out, err := exec.Command("ip", strings.Fields(l)...).CombinedOutput(); err != nil {
@@ -54,7 +55,7 @@ func ip(lines ...string) error {
 	return nil
 }
 
-// hosts is the nodes' /etc/hosts, so that no MTA waits for an answer about a name.
+// hosts returns the contents of the nodes' /etc/hosts, which keeps MTAs from waiting for DNS.
 func hosts() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "127.0.0.1 localhost\n%s %s\n", labHost, loadHost)

@@ -11,31 +11,31 @@ import (
 	"github.com/covey-mail/covey/bench/paper/agent"
 )
 
-// A nodeSpec is what a node is told.
+// A nodeSpec is the configuration that the lab sends to a node.
 type nodeSpec struct {
 	System string `json:"system"`
 	Index  int    `json:"index"`
 	Nodes  int    `json:"nodes"`
 	Users  int    `json:"users"`
 	Dir    string `json:"dir"`
-	First  string `json:"first"` // the folder of the first node
+	First  string `json:"first"` // data directory of the first node
 
-	Agent []string `json:"agent"` // the program of the local agents, with its first arguments
+	Agent []string `json:"agent"` // command and leading arguments of the local agent
 }
 
 func (n *nodeSpec) ip() string { return nodeIP(n.Index) }
 
 func (n *nodeSpec) hostname() string { return hostName(n.Index) }
 
-// at is a path below the node's folder.
-func (n *nodeSpec) at(name string) string { return filepath.Join(n.Dir, name) }
+// path returns the path of name in the node's directory.
+func (n *nodeSpec) path(name string) string { return filepath.Join(n.Dir, name) }
 
-// A nodeReady is what a node says when its servers listen.
+// A nodeReady is the message that a node sends once its servers are listening.
 type nodeReady struct {
 	Programs string `json:"programs"`
 }
 
-// runNode starts the servers of a node and lasts until it is killed.
+// runNode starts the servers of a node and blocks until the process is killed.
 func runNode(ctx context.Context, p Process) error {
 	n := new(nodeSpec)
 	if err := json.NewDecoder(p.In).Decode(n); err != nil {
@@ -43,9 +43,9 @@ func runNode(ctx context.Context, p Process) error {
 	}
 	s := systemOf(n.System)
 	if s == nil {
-		return fmt.Errorf("there is no system %q", n.System)
+		return fmt.Errorf("unknown system %q", n.System)
 	}
-	if err := errors.Join(ownMounts(), setHostname(n.hostname()), useCable(n.ip())); err != nil {
+	if err := errors.Join(privateMounts(), setHostname(n.hostname()), configureVeth(n.ip())); err != nil {
 		return err
 	}
 	passwd, err := os.ReadFile("/etc/passwd")
@@ -55,12 +55,12 @@ func runNode(ctx context.Context, p Process) error {
 	if s.accounts {
 		passwd = append(passwd, unixAccounts(n.Users)...)
 	}
-	if err := errors.Join(os.Mkdir(n.at(agent.Waiting), 0o777), os.Chmod(n.at(agent.Waiting), 0o777), replace("/proc/loadavg", loadAverage{}.text(0, 1), n.Dir),
-		replace("/etc/hosts", hosts(), n.Dir), replace("/etc/resolv.conf", "nameserver "+labHost+"\n", n.Dir),
-		replace("/etc/passwd", string(passwd), n.Dir)); err != nil {
+	if err := errors.Join(os.Mkdir(n.path(agent.Waiting), 0o777), os.Chmod(n.path(agent.Waiting), 0o777), overrideFile("/proc/loadavg", loadAverage{}.text(0, 1), n.Dir),
+		overrideFile("/etc/hosts", hosts(), n.Dir), overrideFile("/etc/resolv.conf", "nameserver "+labHost+"\n", n.Dir),
+		overrideFile("/etc/passwd", string(passwd), n.Dir)); err != nil {
 		return err
 	}
-	go keepLoadAverage(ctx, n.at("loadavg"), n.at(agent.Waiting))
+	go updateLoadAverage(ctx, n.path("loadavg"), n.path(agent.Waiting))
 	programs, err := s.start(ctx, n)
 	if err != nil {
 		return err
@@ -72,8 +72,9 @@ func runNode(ctx context.Context, p Process) error {
 	return nil
 }
 
-// unixAccounts are lines of /etc/passwd: Postfix delivers to accounts of the machine only. All are
-// the user mail, and none has a home to look for a .forward in.
+// unixAccounts returns /etc/passwd lines for the users, because Postfix local delivery requires
+// system accounts. All share the UID of the mail user, and have no home directory to search for a
+// .forward file.
 func unixAccounts(users int) (text []byte) {
 	for i := range users {
 		text = fmt.Appendf(text, "%s:x:8:8::/nonexistent:/usr/sbin/nologin\n", userName(i))

@@ -9,20 +9,20 @@ import (
 	"github.com/covey-mail/covey/bench/paper/agent"
 )
 
-// PartCommand is the hidden command, below covey bench, that must call Part with what follows it.
+// PartCommand is the hidden subcommand of covey bench that must call Part with its arguments.
 const PartCommand = "paper-part"
 
-// A Process is what a part of the comparison has of its own process.
+// A Process holds the arguments, environment and standard streams for Part.
 type Process struct {
-	Args   []string // after PartCommand
+	Args   []string // the arguments after PartCommand
 	Getenv func(string) string
 	In     io.Reader
 	Out    io.Writer
 	Err    io.Writer
 }
 
-// Part runs one of the processes that this package starts, or has MTAs start. It returns the exit
-// status.
+// Part runs one of the comparison's subprocesses: the lab, a node, or a local agent started by an
+// MTA. It returns the exit status.
 func Part(ctx context.Context, p Process) int {
 	if len(p.Args) == 0 {
 		p.Args = []string{""}
@@ -38,7 +38,7 @@ func Part(ctx context.Context, p Process) int {
 	case name == "node":
 		err = runNode(ctx, p)
 	default:
-		err = errors.New("this is for covey bench paper alone")
+		err = errors.New("this command is for internal use by covey bench paper")
 	}
 	if err != nil {
 		fmt.Fprintln(p.Err, err)

@@ -7,46 +7,46 @@ import (
 	"time"
 )
 
-// A Step is one load on one system: messages at a constant rate, or one at a time to see how long each
-// takes.
+// A Step is one load on one system: either messages at a constant rate, or one message at a time to
+// measure latency.
 type Step struct {
 	System  string  `json:"system"`
 	Nodes   int     `json:"nodes"`
-	Rate    float64 `json:"rate,omitempty"`    // messages a second
-	Seconds float64 `json:"seconds,omitempty"` // for which they come
-	To      string  `json:"to,omitempty"`      // one at a time: to a mailbox that is local or remote
-	Fault   string  `json:"fault,omitempty"`   // of the last node, in the middle
+	Rate    float64 `json:"rate,omitempty"`    // messages per second
+	Seconds float64 `json:"seconds,omitempty"` // duration
+	To      string  `json:"to,omitempty"`      // latency test: the mailbox location, local or remote
+	Fault   string  `json:"fault,omitempty"`   // fault to inject into the last node
 }
 
-// load says in words what a system has to bear.
-func (s Step) load() string {
+// describe returns a description of the load.
+func (s Step) describe() string {
 	switch {
 	case s.To != "":
 		return fmt.Sprintf("one message at a time to a %s mailbox", s.To)
 	case s.Fault != "":
-		return fmt.Sprintf("%.4g messages a second, and one node is %s", s.Rate, s.Fault)
+		return fmt.Sprintf("%.4g messages per second with one node %s", s.Rate, s.Fault)
 	}
-	return fmt.Sprintf("%.4g messages a second for %g s", s.Rate, s.Seconds)
+	return fmt.Sprintf("%.4g messages per second for %g s", s.Rate, s.Seconds)
 }
 
-// Bounds of the search for a peak.
+// Parameters of the peak search.
 const (
-	firstRate = 16
-	leastRate = 0.5
-	keepsUp   = 0.9  // of the rate: a system that does as much is not at its limit
-	closeBy   = 1.15 // between a rate that is kept up with and one that is not, at the end
-	stepDown  = 1.1  // from a rate that was not confirmed to the next
-	confirms  = 3
+	firstRate       = 16
+	minRate         = 0.5
+	keepUpRatio     = 0.9  // a system keeps up if its throughput is at least this fraction of the rate
+	searchPrecision = 1.15 // final ratio between the failing and the sustained rate
+	stepDown        = 1.1  // divisor applied to a rate that failed confirmation
+	confirmations   = 3
 )
 
-// next returns the load that comes after those that are done; false at the end.
+// next returns the load that follows the completed ones, or false if there is none.
 func (c *Config) next(done []Run) (Step, bool) {
 	for _, system := range c.Systems {
 		for _, nodes := range c.Nodes {
-			if s := systemOf(system); s != nil && nodes < s.least {
+			if s := systemOf(system); s != nil && nodes < s.minNodes {
 				continue
 			}
-			if s, more := c.nextOf(nodes, only(done, system, nodes)); more {
+			if s, more := c.nextOf(nodes, runsOf(done, system, nodes)); more {
 				s.System, s.Nodes = system, nodes
 				return s, true
 			}
@@ -55,8 +55,8 @@ func (c *Config) next(done []Run) (Step, bool) {
 	return Step{}, false
 }
 
-// only returns the loads on one system of one size.
-func only(done []Run, system string, nodes int) (list []Run) {
+// runsOf returns the runs of one system at one cluster size.
+func runsOf(done []Run, system string, nodes int) (list []Run) {
 	for _, r := range done {
 		if r.System == system && r.Nodes == nodes {
 			list = append(list, r)
@@ -65,19 +65,19 @@ func only(done []Run, system string, nodes int) (list []Run) {
 	return list
 }
 
-// nextOf is next for one system of one size. A load that came to nothing ends it: the reason will
-// be there again.
+// nextOf returns the next load for one system and cluster size. A failed load ends the series,
+// because the failure would probably recur.
 func (c *Config) nextOf(nodes int, done []Run) (Step, bool) {
 	var loads []Run
-	timed, broken := 0, 0
+	latencyRuns, faultRuns := 0, 0
 	for _, r := range done {
 		switch {
 		case r.Wrong != "":
 			return Step{}, false
 		case r.To != "":
-			timed++
+			latencyRuns++
 		case r.Fault != "":
-			broken++
+			faultRuns++
 		default:
 			loads = append(loads, r)
 		}
@@ -85,19 +85,19 @@ func (c *Config) nextOf(nodes int, done []Run) (Step, bool) {
 	if s, more := c.nextLoad(loads); more {
 		return s, true
 	}
-	places := []string{toHere, toElsewhere}[:min(nodes, 2)]
+	places := []string{toLocal, toRemote}[:min(nodes, 2)]
 	switch {
-	case c.Latency && timed < len(places):
-		return Step{To: places[timed]}, true
-	case c.Faults && nodes > 1 && nodes == slices.Max(c.Nodes) && broken < len(faults):
-		// What the others can do without the one that fails, with something to spare.
+	case c.Latency && latencyRuns < len(places):
+		return Step{To: places[latencyRuns]}, true
+	case c.Faults && nodes > 1 && nodes == slices.Max(c.Nodes) && faultRuns < len(faults):
+		// Use a rate that the surviving nodes can handle comfortably.
 		rate := math.Ceil(figure(loads).PerSecond / 2)
-		return Step{Rate: rate, Fault: faults[broken]}, rate > 0
+		return Step{Rate: rate, Fault: faults[faultRuns]}, rate > 0
 	}
 	return Step{}, false
 }
 
-// nextLoad is nextOf for loads at a rate.
+// nextLoad returns the next constant-rate load.
 func (c *Config) nextLoad(done []Run) (Step, bool) {
 	if c.Rate > 0 {
 		return step(c.Rate, c.Time), len(done) == 0
@@ -107,7 +107,7 @@ func (c *Config) nextLoad(done []Run) (Step, bool) {
 	}
 	peak := 0.0
 	for _, r := range done {
-		if r.Seconds != c.Confirm.Seconds() && keeps(r) {
+		if r.Seconds != c.Confirm.Seconds() && keptUp(r) {
 			peak = max(peak, r.Rate)
 		}
 	}
@@ -115,19 +115,19 @@ func (c *Config) nextLoad(done []Run) (Step, bool) {
 	return step(rate, c.Confirm), rate > 0
 }
 
-// keeps reports whether a system kept up with a load.
-func keeps(r Run) bool { return r.PerSecond >= keepsUp*r.Rate }
+// keptUp reports whether the system kept up with a load.
+func keptUp(r Run) bool { return r.PerSecond >= keepUpRatio*r.Rate }
 
-// confirm returns the rate for the next load of those that confirm a peak; 0: that is done. Under more than a system
-// can do queues grow, and some do less and less then: so each of these loads must be kept up with, else the rate was
-// too great for so long a time.
+// confirm returns the rate for the next confirmation load, or 0 if confirmation is complete. Under
+// overload, queues grow and some systems get steadily slower. The system must therefore keep up
+// with every confirmation load, or the rate is lowered.
 func confirm(done []Run, rate, seconds float64) float64 {
-	for ; rate >= leastRate; rate /= stepDown {
-		tries := slices.DeleteFunc(slices.Clone(done), func(r Run) bool { return r.Seconds != seconds || r.Rate != rate })
-		if slices.ContainsFunc(tries, func(r Run) bool { return !keeps(r) }) {
+	for ; rate >= minRate; rate /= stepDown {
+		attempts := slices.DeleteFunc(slices.Clone(done), func(r Run) bool { return r.Seconds != seconds || r.Rate != rate })
+		if slices.ContainsFunc(attempts, func(r Run) bool { return !keptUp(r) }) {
 			continue
 		}
-		if len(tries) < confirms {
+		if len(attempts) < confirmations {
 			return rate
 		}
 		break
@@ -135,39 +135,40 @@ func confirm(done []Run, rate, seconds float64) float64 {
 	return 0
 }
 
-func step(rate float64, lasting time.Duration) Step {
-	return Step{Rate: rate, Seconds: lasting.Seconds()}
+func step(rate float64, d time.Duration) Step {
+	return Step{Rate: rate, Seconds: d.Seconds()}
 }
 
-// search returns the rate to try after the loads of the given length; false when the peak is known. The least rate that is
-// too much is tried twice: a system may have had to start processes for it the first time.
+// search returns the next rate to try, given the completed loads of the given duration, or false
+// once the peak is known. The lowest failing rate is tried twice, because the system may have had
+// to start processes the first time.
 func search(done []Run, seconds float64) (float64, bool) {
-	kept := 0.0
+	sustained := 0.0
 	for _, r := range done {
-		if r.Seconds == seconds && keeps(r) {
-			kept = max(kept, r.Rate)
+		if r.Seconds == seconds && keptUp(r) {
+			sustained = max(sustained, r.Rate)
 		}
 	}
-	lagged, tries := math.Inf(1), 0
+	failing, attempts := math.Inf(1), 0
 	for _, r := range done {
 		switch {
-		case r.Seconds != seconds || r.Rate <= kept || r.Rate > lagged:
-		case r.Rate < lagged:
-			lagged, tries = r.Rate, 1
+		case r.Seconds != seconds || r.Rate <= sustained || r.Rate > failing:
+		case r.Rate < failing:
+			failing, attempts = r.Rate, 1
 		default:
-			tries++
+			attempts++
 		}
 	}
 	switch {
-	case kept == 0 && math.IsInf(lagged, 1):
+	case sustained == 0 && math.IsInf(failing, 1):
 		return firstRate, true
-	case math.IsInf(lagged, 1):
-		return 2 * kept, 2*kept <= maxRate
-	case kept == 0:
-		return lagged / 2, lagged/2 >= leastRate
+	case math.IsInf(failing, 1):
+		return 2 * sustained, 2*sustained <= maxRate
+	case sustained == 0:
+		return failing / 2, failing/2 >= minRate
 	}
-	if lagged > closeBy*kept {
-		return math.Sqrt(kept * lagged), true
+	if failing > searchPrecision*sustained {
+		return math.Sqrt(sustained * failing), true
 	}
-	return lagged, tries < 2
+	return failing, attempts < 2
 }

@@ -37,7 +37,7 @@ func TestPlanFindsThePeak(t *testing.T) {
 	res := Result{Runs: done}
 	for _, f := range res.Figures() {
 		confirmed := 0
-		for _, r := range only(done, f.System, f.Nodes) {
+		for _, r := range runsOf(done, f.System, f.Nodes) {
 			if r.Seconds == 60 {
 				confirmed++
 			}
@@ -83,7 +83,7 @@ func TestPlanTriesAgainWhatLagged(t *testing.T) {
 		}
 		return min(s.Rate, 50)
 	})
-	if got > 50 || got < 50/closeBy {
+	if got > 50 || got < 50/searchPrecision {
 		t.Errorf("%g a second, want about 50", got)
 	}
 }
@@ -100,7 +100,7 @@ func TestPlanConfirmsWhatLasts(t *testing.T) {
 		}
 		return s.Rate
 	})
-	if got > 40 || got < 40/closeBy {
+	if got > 40 || got < 40/searchPrecision {
 		t.Errorf("%g a second, want about 40", got)
 	}
 }
@@ -190,7 +190,7 @@ func TestPlanWithoutAPeakHasNoFigure(t *testing.T) {
 		var res Result
 		for s, more := c.next(nil); more; s, more = c.next(res.Runs) {
 			if s.Fault != "" || len(res.Runs) > 100 {
-				t.Fatalf("%s: %s after %d loads", name, s.load(), len(res.Runs))
+				t.Fatalf("%s: %s after %d loads", name, s.describe(), len(res.Runs))
 			}
 			r := Run{Step: s, PerSecond: min(s.Rate, 20)}
 			if s.Seconds >= lagsFrom {
@@ -198,8 +198,8 @@ func TestPlanWithoutAPeakHasNoFigure(t *testing.T) {
 			}
 			res.Runs = append(res.Runs, r)
 		}
-		if f := figure(res.Runs); f.PerSecond != 0 || f.Wrong == "" || len(res.doubts()) != 1 {
-			t.Errorf("%s: %+v, doubts %q; want no figure, and why", name, f, res.doubts())
+		if f := figure(res.Runs); f.PerSecond != 0 || f.Wrong == "" || len(res.warnings()) != 1 {
+			t.Errorf("%s: %+v, doubts %q; want no figure, and why", name, f, res.warnings())
 		}
 	}
 }

@@ -15,22 +15,23 @@ import (
 //go:embed postfix.cf
 var postfixMain string
 
-// postfixQueues are Postfix's folders with mail that is not delivered, in the order in which a message goes through
-// them: whoever looks into one after another misses none on its way. From the last it may come back to active.
+// postfixQueues lists the Postfix queue directories in the order in which a message passes through
+// them, so that a scan does not miss a message that is moving. A deferred message returns to the
+// active queue.
 var postfixQueues = []string{"postfix/queue/incoming", "postfix/queue/active", "postfix/queue/deferred", "postfix/queue/active"}
 
-// A postfixWay is how Postfix delivers: by a local agent, or to where a table says.
-type postfixWay struct{ Agent, Table string }
+// A postfixDelivery selects how Postfix delivers: via a local agent or a transport table.
+type postfixDelivery struct{ Agent, Table string }
 
-func startPostfix(ctx context.Context, n *nodeSpec, way postfixWay) (*others.Server, error) {
+func startPostfix(ctx context.Context, n *nodeSpec, delivery postfixDelivery) (*others.Server, error) {
 	return others.RunPostfix(ctx, others.PostfixSetup{
-		Prefix: packagesPath, Dir: n.at("postfix"), Addr: n.ip() + ":25", Main: postfixMain,
-		Settings: map[string]any{"Host": n.hostname(), "IP": n.ip(), "Network": subnet + "0/24", "Domain": others.Domain, "Agent": way.Agent, "Table": way.Table},
+		Prefix: packagesPath, Dir: n.path("postfix"), Addr: n.ip() + ":25", Main: postfixMain,
+		Settings: map[string]any{"Host": n.hostname(), "IP": n.ip(), "Network": subnet + "0/24", "Domain": others.Domain, "Agent": delivery.Agent, "Table": delivery.Table},
 	})
 }
 
-// startPostfixDovecot is what an operator builds today: each node has Postfix and Dovecot, and a table
-// of which user is where.
+// startPostfixDovecot starts a typical modern setup: Postfix and Dovecot on each node, with a
+// transport table that maps users to nodes.
 func startPostfixDovecot(ctx context.Context, n *nodeSpec) (string, error) {
 	var own []others.Account
 	var table strings.Builder
@@ -41,21 +42,21 @@ func startPostfixDovecot(ctx context.Context, n *nodeSpec) (string, error) {
 		}
 		fmt.Fprintf(&table, "%s lmtp:inet:%s:24\n", a.Address, nodeIP(owner))
 	}
-	dovecot, err := others.RunDovecot(ctx, n.at("dovecot"), map[string]string{"imap": n.ip() + ":143", "pop3": n.ip() + ":110", "lmtp": n.ip() + ":24"}, own)
+	dovecot, err := others.RunDovecot(ctx, n.path("dovecot"), map[string]string{"imap": n.ip() + ":143", "pop3": n.ip() + ":110", "lmtp": n.ip() + ":24"}, own)
 	if err != nil {
 		return "", err
 	}
-	if err := errors.Join(os.Mkdir(n.at("postfix"), 0o755), os.WriteFile(n.at("postfix/transport"), []byte(table.String()), 0o644)); err != nil {
+	if err := errors.Join(os.Mkdir(n.path("postfix"), 0o755), os.WriteFile(n.path("postfix/transport"), []byte(table.String()), 0o644)); err != nil {
 		return "", err
 	}
-	postfix, err := startPostfix(ctx, n, postfixWay{Table: "texthash:" + n.at("postfix/transport")})
+	postfix, err := startPostfix(ctx, n, postfixDelivery{Table: "texthash:" + n.path("postfix/transport")})
 	if err != nil {
 		return "", err
 	}
 	return "Postfix " + postfix.Version + ", Dovecot " + dovecot.Version, nil
 }
 
-// readMaildirs counts what is in Dovecot's mailboxes.
+// readMaildirs counts and deletes the messages in Dovecot's mailboxes.
 func readMaildirs(_ context.Context, c *cluster, t *tally) error {
 	for _, h := range c.hosts {
 		list, err := filepath.Glob(filepath.Join(h.dir, "dovecot/mail/*/Maildir/new/*"))
@@ -75,11 +76,11 @@ func readMaildirs(_ context.Context, c *cluster, t *tally) error {
 	return nil
 }
 
-// scanFile counts the messages of a file in a user's mailbox.
+// scanFile counts the messages in a file that belongs to the user's mailbox.
 func scanFile(t *tally, user, name string) error {
 	n, ok := userNumber(user)
 	if !ok {
-		return fmt.Errorf("%s is no user's", name)
+		return fmt.Errorf("%s does not belong to a benchmark user", name)
 	}
 	text, err := os.ReadFile(name)
 	if err == nil {

@@ -16,21 +16,21 @@ import (
 	"github.com/covey-mail/covey/internal/socketmap"
 )
 
-// Where a module of version 2 serves Postfix without an agent: it answers where a mailbox is, and
-// takes messages by LMTP.
+// Ports on which a version 2 module serves Postfix without an agent: it answers location queries
+// and accepts mail via LMTP.
 const (
-	questionPort = "2479"
-	lmtpPort     = "24"
+	queryPort = "2479"
+	lmtpPort  = "24"
 )
 
-// startPostfixQuery is version 2 behind Postfix, which asks the location query thread itself and hands
-// the message straight to the owner's module.
+// startPostfixQuery starts version 2 of the module behind Postfix. Postfix queries the mailbox
+// location itself and delivers directly to the module on that node.
 func startPostfixQuery(ctx context.Context, n *nodeSpec) (string, error) {
 	m, accounts, err := startModule(ctx, n, 2)
 	if err != nil {
 		return "", err
 	}
-	questions, err := net.Listen("tcp", net.JoinHostPort(n.ip(), questionPort))
+	queries, err := net.Listen("tcp", net.JoinHostPort(n.ip(), queryPort))
 	if err != nil {
 		return "", err
 	}
@@ -38,39 +38,39 @@ func startPostfixQuery(ctx context.Context, n *nodeSpec) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	go answerQuestions(ctx, questions, accounts)
-	go func() { // for as long as the node lasts
+	go serveQueries(ctx, queries, accounts)
+	go func() { // exits with the node
 		fmt.Fprintln(os.Stderr, "LMTP:", lmtpServer(m).Serve(mail))
 	}()
-	if err := os.Mkdir(n.at("postfix"), 0o755); err != nil {
+	if err := os.Mkdir(n.path("postfix"), 0o755); err != nil {
 		return "", err
 	}
-	postfix, err := startPostfix(ctx, n, postfixWay{Table: "socketmap:inet:" + questions.Addr().String() + ":location"})
+	postfix, err := startPostfix(ctx, n, postfixDelivery{Table: "socketmap:inet:" + queries.Addr().String() + ":location"})
 	if err != nil {
 		return "", err
 	}
 	return "Postfix " + postfix.Version, nil
 }
 
-// answerQuestions tells Postfix where mailboxes are until the listener is closed.
-func answerQuestions(ctx context.Context, l net.Listener, accounts module.Accounts) {
+// serveQueries answers Postfix's location queries until the listener is closed.
+func serveQueries(ctx context.Context, l net.Listener, accounts module.Accounts) {
 	for {
 		c, err := l.Accept()
 		if err != nil {
 			return
 		}
-		go func() { // until Postfix ends the connection
+		go func() { // runs until Postfix closes the connection
 			defer c.Close()
 			_ = socketmap.Serve(ctx, c, func(_ context.Context, _, key string) (string, error) { return locate(accounts, key) })
 		}()
 	}
 }
 
-// locate is what a transport table has for an address.
+// locate returns the transport table entry for an address.
 func locate(accounts module.Accounts, address string) (string, error) {
 	a, err := covey.ParseAddress(address)
 	if err != nil || a.Domain != others.Domain {
-		return "", covey.Errorf(covey.NotFound, "no address of ours")
+		return "", covey.Errorf(covey.NotFound, "not a local address")
 	}
 	account, ok := accounts[a.Local]
 	if !ok {
@@ -79,7 +79,7 @@ func locate(accounts module.Accounts, address string) (string, error) {
 	return socketmap.LMTP{Network: "tcp", Address: net.JoinHostPort(nodeIP(account.Node), lmtpPort)}.String(), nil
 }
 
-// lmtpServer has a module take messages by LMTP.
+// lmtpServer returns an LMTP server that delivers to m.
 func lmtpServer(m *module.Module) *smtp.Server {
 	s := smtp.NewServer(smtp.BackendFunc(func(c *smtp.Conn) (smtp.Session, error) {
 		return &lmtpSession{module: m, peer: c.Conn().RemoteAddr()}, nil
@@ -90,7 +90,7 @@ func lmtpServer(m *module.Module) *smtp.Server {
 	return s
 }
 
-// An lmtpSession takes messages from one Postfix.
+// An lmtpSession is one LMTP connection from Postfix.
 type lmtpSession struct {
 	module *module.Module
 	peer   net.Addr
@@ -110,7 +110,7 @@ func (s *lmtpSession) Rcpt(to string, _ *smtp.RcptOptions) error {
 	return nil
 }
 
-// Data implements smtp.Session; with LMTP the server calls LMTPData.
+// Data implements smtp.Session. It is unused, because an LMTP server calls LMTPData.
 func (s *lmtpSession) Data(io.Reader) error { return smtp.ErrDataReset }
 
 // LMTPData implements smtp.LMTPSession.
@@ -130,7 +130,7 @@ func (s *lmtpSession) LMTPData(r io.Reader, status smtp.StatusCollector) error {
 	return nil
 }
 
-// lmtpReply is the reply that says what an exit code does; nil is a 250.
+// lmtpReply converts an exit code to an LMTP reply. nil means 250.
 func lmtpReply(code int) error {
 	switch code {
 	case module.Delivered:

@@ -9,19 +9,19 @@ import (
 //go:embed report.html
 var reportPage string
 
-// WriteHTML writes the result as one page that needs no other file. Errors are those of w.
+// WriteHTML writes the result to w as a self-contained HTML page.
 func (r *Result) WriteHTML(w io.Writer) error {
-	page, err := template.New("report").Funcs(template.FuncMap{"nodes": nodesOf, "ms": msText, "title": titleOf, "load": func(r Run) string { return r.load() }}).Parse(reportPage)
+	page, err := template.New("report").Funcs(template.FuncMap{"nodes": formatNodes, "ms": msText, "title": titleOf, "load": func(r Run) string { return r.describe() }}).Parse(reportPage)
 	if err != nil {
 		return err
 	}
 	rows, sizes := r.rows()
 	return page.Execute(w, map[string]any{
-		"Result": r, "Note": r.note(), "Doubts": r.doubts(), "Rows": rows, "Sizes": sizes, "Charts": charts(rows, sizes), "Timed": r.timed(), "Broken": timelines(r.broken()),
+		"Result": r, "Note": r.note(), "Warnings": r.warnings(), "Rows": rows, "Sizes": sizes, "Charts": charts(rows, sizes), "Latency": r.latencyRuns(), "Faults": timelines(r.faultRuns()),
 	})
 }
 
-// A chart has a bar for each system, all of one size.
+// A chart has one bar per system, for one cluster size.
 type chart struct {
 	Nodes  int
 	Bars   []bar
@@ -31,7 +31,7 @@ type chart struct {
 type bar struct {
 	Name  string
 	Y     int
-	Width float64 // of 500, which is the longest
+	Width float64 // the longest bar is 500
 	Text  string
 }
 
@@ -40,16 +40,16 @@ const barHeight = 28
 func charts(rows []row, sizes []int) (list []chart) {
 	for i, size := range sizes {
 		c := chart{Nodes: size}
-		most := 0.0
+		peak := 0.0
 		for _, r := range rows {
-			most = max(most, r.Cells[i].PerSecond)
+			peak = max(peak, r.Cells[i].PerSecond)
 		}
-		if most == 0 {
+		if peak == 0 {
 			continue
 		}
 		for _, r := range rows {
 			if f := r.Cells[i]; f.Text != "" {
-				c.Bars = append(c.Bars, bar{r.Name, len(c.Bars) * barHeight, 500 * f.PerSecond / most, f.Text})
+				c.Bars = append(c.Bars, bar{r.Name, len(c.Bars) * barHeight, 500 * f.PerSecond / peak, f.Text})
 			}
 		}
 		c.Height = len(c.Bars) * barHeight
@@ -58,28 +58,28 @@ func charts(rows []row, sizes []int) (list []chart) {
 	return list
 }
 
-// A timeline shows a load with a fault.
+// A timeline is the chart of a load with a fault.
 type timeline struct {
 	Run
 	After  string
-	Failed float64 // where in the chart the node fails
+	Failed float64 // x coordinate of the fault
 	Bars   []block
 }
 
-// A block is a part of a second's bar.
+// A block is one segment of the stacked bar for a second.
 type block struct {
 	Kind                string
 	X, Width, Y, Height float64
 }
 
 func timelines(runs []Run) (list []timeline) {
-	const full = 120.0 // high
+	const full = 120.0 // chart height
 	for _, run := range runs {
-		second := 1000 / float64(max(len(run.Timeline), 1)) // wide
-		t := timeline{Run: run, After: run.after(), Failed: faultAfter.Seconds() * second}
-		most := 1
+		second := 1000 / float64(max(len(run.Timeline), 1)) // width of one second
+		t := timeline{Run: run, After: run.recovery(), Failed: faultAfter.Seconds() * second}
+		peak := 1
 		for _, m := range run.Timeline {
-			most = max(most, m.Accepted+m.Refused+m.Hanging, m.Delivered)
+			peak = max(peak, m.Accepted+m.Refused+m.Hanging, m.Delivered)
 		}
 		for i, m := range run.Timeline {
 			top := full
@@ -87,11 +87,11 @@ func timelines(runs []Run) (list []timeline) {
 				kind  string
 				count int
 			}{{"accepted", m.Accepted}, {"refused", m.Refused}, {"hanging", m.Hanging}} {
-				height := full * float64(part.count) / float64(most)
+				height := full * float64(part.count) / float64(peak)
 				top -= height
 				t.Bars = append(t.Bars, block{part.kind, float64(i) * second, 0.6 * second, top, height})
 			}
-			height := full * float64(max(m.Delivered, 0)) / float64(most)
+			height := full * float64(max(m.Delivered, 0)) / float64(peak)
 			t.Bars = append(t.Bars, block{"delivered", (float64(i) + 0.66) * second, 0.2 * second, full - height, height})
 		}
 		list = append(list, t)

@@ -14,10 +14,10 @@ func TestReports(t *testing.T) {
 			{Step: load("covey", 1), Sent: 1000, PerSecond: 99.5, CPU: 1.5, Generator: 0.6, Spare: 0.5},
 			{Step: load("version2-postfix", 1), Sent: 100, PerSecond: 9.5, CPU: 20},
 			{Step: load("version2-postfix", 2), Wrong: "of 100 messages 1 are lost"},
-			{Step: Step{System: "covey", Nodes: 2, To: toElsewhere}, Sections: &Sections{Whole: 3.25}},
+			{Step: Step{System: "covey", Nodes: 2, To: toRemote}, Sections: &Sections{Whole: 3.25}},
 			{Step: Step{System: "covey", Nodes: 2, Rate: 50, Fault: unplugged}, Timeline: make([]Moment, 30), Recovered: 3},
 			{Step: Step{System: "covey", Nodes: 2, Rate: 50, Fault: stopped}, Timeline: make([]Moment, 30), Recovered: -1},
-			{Step: Step{System: "earthlink", Nodes: 2, To: toHere}, Wrong: "agents have written nothing"},
+			{Step: Step{System: "earthlink", Nodes: 2, To: toLocal}, Wrong: "agents have written nothing"},
 		},
 	}
 	var table, page bytes.Buffer
@@ -29,8 +29,8 @@ func TestReports(t *testing.T) {
 	}
 	for _, want := range []string{
 		"99.5/s, 1.5 ms", "9.5/s, 20 ms", "paper 10.8/s", "of 100 messages 1 are lost", "some settings", "remote", "unplugged",
-		"came as before after 3 s", "did not come as before within 20 s", "too short to measure",
-		"agents have written nothing", "one message at a time to a local mailbox", "covey, 1 node: the generator used 0.60 processors",
+		"recovered after 3 s", "did not recover within 20 s", "too short for meaningful results",
+		"agents have written nothing", "one message at a time to a local mailbox", "covey, 1 node: the generator used 0.60 CPUs",
 	} {
 		if !strings.Contains(table.String(), want) {
 			t.Errorf("the table lacks %q:\n%s", want, &table)

@@ -10,83 +10,84 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A Result is what came of a comparison, as far as it is done.
+// A Result holds the results of a comparison, which may be incomplete.
 type Result struct {
 	Began    time.Time         `json:"began"`
-	Version  string            `json:"version"` // of Covey
+	Version  string            `json:"version"` // Covey version
 	Machine  string            `json:"machine"`
 	Settings string            `json:"settings"`
-	Programs map[string]string `json:"programs"` // versions, by system
+	Programs map[string]string `json:"programs"` // program versions by system
 	Runs     []Run             `json:"runs"`
-	Peaks    []Figure          `json:"figures,omitempty"` // what Figures returns, for readers of the JSON
+	Peaks    []Figure          `json:"figures,omitempty"` // the value of Figures, for JSON consumers
 
-	Unfinished bool `json:"unfinished,omitempty"` // it was broken off: loads are missing
+	Unfinished bool `json:"unfinished,omitempty"` // the comparison was interrupted and some loads are missing
 
-	Measures bool `json:"measures"` // false: it shows that all works, and its figures mean nothing
+	Measures bool `json:"measures"` // false for a smoke test, whose figures are not meaningful
 }
 
-// A Run is what came of one load.
+// A Run is the result of one load.
 type Run struct {
 	Step
-	Sent      int     `json:"sent"`         // messages that an MTA took
-	Refusals  int     `json:"refusals"`     // before that; each is tried again
-	Took      float64 `json:"took_seconds"` // until all were in their mailboxes
-	PerSecond float64 `json:"per_second"`   // Sent over Took
-	CPU       float64 `json:"cpu_ms"`       // of all nodes, for each message
-	Idle      float64 `json:"idle_cpu"`     // processors that the nodes used together just before
+	Sent      int     `json:"sent"`         // messages accepted by an MTA
+	Refusals  int     `json:"refusals"`     // failed attempts, which were retried
+	Took      float64 `json:"took_seconds"` // time until all messages were delivered
+	PerSecond float64 `json:"per_second"`   // Sent divided by Took
+	CPU       float64 `json:"cpu_ms"`       // CPU time per message, summed over all nodes
+	Idle      float64 `json:"idle_cpu"`     // CPUs used by the idle nodes just before the load
 	Wrong     string  `json:"wrong,omitempty"`
 
-	Miscounted bool `json:"miscounted,omitempty"` // what is wrong: mail was lost, doubled or misplaced
+	Miscounted bool `json:"miscounted,omitempty"` // Wrong reports lost, duplicated or misplaced mail
 
-	Generator float64 `json:"generator_cpu,omitempty"` // processors that the generator used
-	Spare     float64 `json:"spare_cpu,omitempty"`     // processors that the caps leave for it
+	Generator float64 `json:"generator_cpu,omitempty"` // CPUs used by the generator
+	Spare     float64 `json:"spare_cpu,omitempty"`     // CPUs left for the generator by the node limits
 
-	Sections *Sections `json:"sections,omitempty"` // of messages that were sent one at a time; they have no rate
-	Timeline []Moment  `json:"timeline,omitempty"` // of a load with a fault, by second
+	Sections *Sections `json:"sections,omitempty"` // set for a latency test, which has no rate
+	Timeline []Moment  `json:"timeline,omitempty"` // set for a load with a fault; one entry per second
 
-	// Recovered is how many seconds after the fault the mail of the other nodes' users came as before;
-	// -1: not until the end.
+	// Recovered is the number of seconds after the fault until delivery to the users of the other
+	// nodes returned to normal, or -1 if it never did.
 	Recovered int `json:"recovered_after,omitempty"`
 }
 
-// outcome says in words what came of the load.
+// outcome describes the result of the load.
 func (r *Run) outcome() string {
 	switch {
 	case r.Wrong != "":
-		return "no figure: " + r.Wrong
+		return "no result: " + r.Wrong
 	case r.Sections != nil:
 		return fmt.Sprintf("%.1f ms each", r.Sections.Whole)
 	case r.Timeline != nil:
-		return "mail of the other nodes' users " + r.after()
+		return "delivery to users of the other nodes " + r.recovery()
 	}
-	return fmt.Sprintf("%.1f a second, %.3g ms of processor time each", r.PerSecond, r.CPU)
+	return fmt.Sprintf("%.1f per second, %.3g ms of CPU time each", r.PerSecond, r.CPU)
 }
 
-// after says when the mail of the other nodes' users came as before a fault.
-func (r *Run) after() string {
+// recovery describes how soon delivery recovered after the fault.
+func (r *Run) recovery() string {
 	switch {
 	case r.Recovered < 0:
-		return fmt.Sprintf("did not come as before within %d s", len(r.Timeline)-int(faultAfter/time.Second))
+		return fmt.Sprintf("did not recover within %d s", len(r.Timeline)-int(faultAfter/time.Second))
 	case r.Recovered == 0:
-		return "came as before within a second"
+		return "recovered within a second"
 	}
-	return fmt.Sprintf("came as before after %d s", r.Recovered)
+	return fmt.Sprintf("recovered after %d s", r.Recovered)
 }
 
-// resume takes over what an earlier run has done, but not loads that came to nothing: they are
-// tried again, for the disk may have been full, or the machine busy. That mail was lost is a result, though, and stays.
+// resume copies the completed loads of an earlier run. Failed loads are dropped so that they are
+// retried, because the disk may have been full or the machine busy. Loads that lost, duplicated or
+// misplaced mail are kept, because that is a result.
 func (r *Result) resume(earlier *Result) error {
 	if earlier == nil {
 		return nil
 	}
 	if earlier.Settings != r.Settings {
-		return covey.Errorf(covey.Invalid, "the earlier run had other settings, so this one needs another folder: %s", earlier.Settings)
+		return covey.Errorf(covey.Invalid, "the earlier run had different settings (%s): choose a different directory", earlier.Settings)
 	}
 	if earlier.Machine != r.Machine {
-		return covey.Errorf(covey.Invalid, "the earlier run was on another machine: %s", earlier.Machine)
+		return covey.Errorf(covey.Invalid, "the earlier run was on a different machine: %s", earlier.Machine)
 	}
 	if earlier.Version != r.Version {
-		return covey.Errorf(covey.Invalid, "the earlier run was of Covey %s, and this is %s", earlier.Version, r.Version)
+		return covey.Errorf(covey.Invalid, "the earlier run used Covey %s, but this is %s", earlier.Version, r.Version)
 	}
 	r.Began = earlier.Began
 	for _, run := range earlier.Runs {
@@ -100,46 +101,46 @@ func (r *Result) resume(earlier *Result) error {
 	return nil
 }
 
-// sort has the loads of each system and size together, where some were tried again later.
+// sort groups the runs by system and cluster size. Retries can leave them out of order.
 func (r *Result) sort() {
 	slices.SortStableFunc(r.Runs, func(a, b Run) int {
-		place := func(name string) int {
+		index := func(name string) int {
 			return slices.IndexFunc(systems, func(s system) bool { return s.name == name })
 		}
-		return cmp.Or(cmp.Compare(place(a.System), place(b.System)), cmp.Compare(a.Nodes, b.Nodes))
+		return cmp.Or(cmp.Compare(index(a.System), index(b.System)), cmp.Compare(a.Nodes, b.Nodes))
 	})
 }
 
-// Err says what went wrong in loads, nil if nothing did.
+// Err returns the error of the first failed load, or nil.
 func (r *Result) Err() error {
 	for _, run := range r.Runs {
 		if run.Wrong != "" {
-			return fmt.Errorf("%s, %s, %s: %s", run.System, nodesOf(run.Nodes), run.load(), run.Wrong)
+			return fmt.Errorf("%s, %s, %s: %s", run.System, formatNodes(run.Nodes), run.describe(), run.Wrong)
 		}
 	}
 	return nil
 }
 
-// noPeak is why a search has no figure although nothing went wrong in its loads.
+// noPeak explains a search that has no result although none of its loads had an error.
 const noPeak = "the search ended with a load that the system did not keep up with"
 
-// A Figure is the throughput of a system of one size: the mean of the loads that confirm its peak,
-// or of the only one.
+// A Figure is the throughput of one system at one cluster size: the mean of the loads that confirm
+// its peak, or the result of the only load.
 type Figure struct {
 	System    string  `json:"system"`
 	Nodes     int     `json:"nodes"`
-	PerSecond float64 `json:"per_second"` // 0: there is none
-	CPU       float64 `json:"cpu_ms"`     // each message, without what idle nodes use
+	PerSecond float64 `json:"per_second"` // 0 if there is no result
+	CPU       float64 `json:"cpu_ms"`     // per message, excluding idle usage
 	Wrong     string  `json:"wrong,omitempty"`
-	Generator float64 `json:"generator_cpu"` // processors that it used
-	Spare     float64 `json:"spare_cpu"`     // processors that the caps leave for it
+	Generator float64 `json:"generator_cpu"` // CPUs used by the generator
+	Spare     float64 `json:"spare_cpu"`     // CPUs left for the generator by the node limits
 }
 
-// Figures are those of all systems and sizes that were tried, in the order of the loads.
+// Figures returns a Figure for each system and cluster size tested, in the order of the runs.
 func (r *Result) Figures() (list []Figure) {
 	for i, run := range r.Runs {
-		if len(only(r.Runs[:i], run.System, run.Nodes)) == 0 {
-			list = append(list, figure(only(r.Runs, run.System, run.Nodes)))
+		if len(runsOf(r.Runs[:i], run.System, run.Nodes)) == 0 {
+			list = append(list, figure(runsOf(r.Runs, run.System, run.Nodes)))
 		}
 	}
 	return list
@@ -148,7 +149,7 @@ func (r *Result) Figures() (list []Figure) {
 func figure(runs []Run) Figure {
 	f := Figure{System: runs[0].System, Nodes: runs[0].Nodes}
 	f.Spare = runs[0].Spare
-	var last Run // of the longest loads: those that confirm the peak
+	var last Run // the last of the longest loads, which confirm the peak
 	loads, n, idle := 0, 0.0, math.Inf(1)
 	for _, r := range runs {
 		if r.Seconds >= last.Seconds && r.Seconds > 0 {
@@ -156,17 +157,17 @@ func figure(runs []Run) Figure {
 		}
 		if r.Seconds > 0 {
 			loads++
-			idle = min(idle, r.Idle) // more than that is work left from before
+			idle = min(idle, r.Idle) // higher values include work left from an earlier load
 		}
-		if r.Wrong != "" && r.Seconds > 0 { // the others are no loads of this kind
+		if r.Wrong != "" && r.Seconds > 0 { // ignore latency and fault tests
 			f.Wrong = r.Wrong
 			return f
 		}
 	}
-	if loads == 0 { // they failed, and were not tried again yet
+	if loads == 0 { // they failed and have not been retried yet
 		return f
 	}
-	if loads > 1 && !keeps(last) {
+	if loads > 1 && !keptUp(last) {
 		f.Wrong = noPeak
 		return f
 	}
@@ -182,14 +183,15 @@ func figure(runs []Run) Figure {
 	return f
 }
 
-// doubts are figures that may say more of the generator than of the system, and those that a search did not find.
-func (r *Result) doubts() (list []string) {
+// warnings lists the searches that found no peak and the figures that the generator may have
+// limited.
+func (r *Result) warnings() (list []string) {
 	for _, f := range r.Figures() {
 		if f.Wrong == noPeak {
-			list = append(list, fmt.Sprintf("%s, %s: no figure: %s", f.System, nodesOf(f.Nodes), noPeak))
+			list = append(list, fmt.Sprintf("%s, %s: no result: %s", f.System, formatNodes(f.Nodes), noPeak))
 		}
 		if f.Spare > 0 && f.Generator > 0.9*f.Spare {
-			list = append(list, fmt.Sprintf("%s, %s: the generator used %.2f processors, and can count on %.1f: the system may be able to do more", f.System, nodesOf(f.Nodes), f.Generator, f.Spare))
+			list = append(list, fmt.Sprintf("%s, %s: the generator used %.2f CPUs and only %.1f are reserved for it: the system's real throughput may be higher", f.System, formatNodes(f.Nodes), f.Generator, f.Spare))
 		}
 	}
 	return list

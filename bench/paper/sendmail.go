@@ -14,21 +14,21 @@ import (
 
 const nfsPort = "2049"
 
-// startEarthLink is EarthLink's system: sendmail, whose agents write the mailboxes by NFS.
+// startEarthLink starts EarthLink's system: sendmail, with agents that write to mailboxes over NFS.
 func startEarthLink(ctx context.Context, n *nodeSpec) (string, error) {
 	accounts, err := loadAccounts(ctx)
 	if err != nil {
 		return "", err
 	}
-	if err := nfsd.Prepare(n.at(agent.Home), accounts, n.Index); err != nil {
+	if err := nfsd.Prepare(n.path(agent.Home), accounts, n.Index); err != nil {
 		return "", err
 	}
 	l, err := net.Listen("tcp", net.JoinHostPort(n.ip(), nfsPort))
 	if err != nil {
 		return "", err
 	}
-	go func() { // for as long as the node lasts
-		fmt.Fprintln(os.Stderr, "NFS:", nfsd.Serve(l, n.at(agent.Home)))
+	go func() { // exits with the node
+		fmt.Fprintln(os.Stderr, "NFS:", nfsd.Serve(l, n.path(agent.Home)))
 	}()
 	var servers []string
 	for i := range n.Nodes {
@@ -37,18 +37,18 @@ func startEarthLink(ctx context.Context, n *nodeSpec) (string, error) {
 	return startSendmail(ctx, n, fmt.Sprintf("earthlink %s %s %d %s", databaseAddr, n.Dir, n.Index, strings.Join(servers, "/")))
 }
 
-// sendmailQueues is sendmail's folder with mail that is not delivered.
+// sendmailQueues lists sendmail's queue directories.
 var sendmailQueues = []string{"sendmail/queue"}
 
-// startSendmail starts sendmail on a node, with a local agent whose command line ends with the envelope.
+// startSendmail starts sendmail on a node. The envelope is appended to args for the local agent.
 func startSendmail(ctx context.Context, n *nodeSpec, args string) (string, error) {
 	prefix, err := others.FetchSendmail(ctx, packagesPath)
 	if err != nil {
 		return "", err
 	}
 	s, err := others.StartSendmail(ctx, others.Sendmail{
-		Prefix: prefix, Dir: n.at("sendmail"), Addr: n.ip() + ":25", Host: n.hostname(), Agent: n.Agent[0], Args: strings.Join(n.Agent, " ") + " " + args + " $g $u",
-		QueueLA: 46, RefuseLA: 50, // the paper's
+		Prefix: prefix, Dir: n.path("sendmail"), Addr: n.ip() + ":25", Host: n.hostname(), Agent: n.Agent[0], Args: strings.Join(n.Agent, " ") + " " + args + " $g $u",
+		QueueLA: 46, RefuseLA: 50, // as in the paper
 	})
 	if err != nil {
 		return "", err

@@ -6,20 +6,20 @@ import (
 	"github.com/covey-mail/covey/internal/others"
 )
 
-// A system is one of those that are compared.
+// A system is one of the mail systems being compared.
 type system struct {
-	name  string // on the command line and in results
-	title string // for people
+	name  string // used on the command line and in results
+	title string // display name
 
-	least    int  // nodes that it needs; with fewer it would be another system
-	database bool // it has its accounts in SQL
-	accounts bool // its MTA wants users of the machine
+	minNodes int  // smallest meaningful cluster size
+	database bool // accounts are stored in SQL
+	accounts bool // the MTA requires system accounts
 
-	fetch  func(ctx context.Context, cache string) error          // gets what it needs, or says how to; before all else, with the machine's network
-	start  func(ctx context.Context, n *nodeSpec) (string, error) // starts a node's servers, in the node; returns the programs with their versions
-	settle func(ctx context.Context, c *cluster) error            // finishes in the lab what needs all nodes; nil: nothing
-	queues []string                                               // folders of a node in which the MTA keeps what is not delivered
-	owners func(ctx context.Context, c *cluster) ([]int, error)   // the node that has each user's mailbox; nil: nodeOf
+	fetch  func(ctx context.Context, cache string) error          // downloads prerequisites or explains how to get them; runs first, on the host's network
+	start  func(ctx context.Context, n *nodeSpec) (string, error) // runs inside a node; starts its servers and returns their versions
+	settle func(ctx context.Context, c *cluster) error            // optional; runs in the lab after all nodes have started
+	queues []string                                               // the MTA's queue directories, relative to the node's directory
+	owners func(ctx context.Context, c *cluster) ([]int, error)   // returns the node that holds each user's mailbox; if nil, nodeOf is used
 	read   func(ctx context.Context, c *cluster, t *tally) error  // counts the messages in the mailboxes and deletes them
 }
 
@@ -45,14 +45,14 @@ var systems = []system{
 		fetch: fetchAll(others.FetchPostfix, fetchDatabase), start: startPostfixQuery, queues: postfixQueues, read: readMboxes,
 	},
 	{
-		name: "postfix-dovecot", title: "Postfix into Dovecot, users split by hand",
+		name: "postfix-dovecot", title: "Postfix into Dovecot, users assigned manually",
 		fetch: fetchAll(others.FetchPostfix, fetchDovecot), start: startPostfixDovecot, queues: postfixQueues, read: readMaildirs,
 	},
 	{name: "covey", title: "Covey", fetch: fetchAll(), start: startCovey(1), settle: settleCovey, owners: coveyOwners, read: readCovey},
-	{name: "covey-3", title: "Covey, three replicas", least: 3, fetch: fetchAll(), start: startCovey(3), settle: settleCovey, owners: coveyOwners, read: readCovey},
+	{name: "covey-3", title: "Covey, three replicas", minNodes: 3, fetch: fetchAll(), start: startCovey(3), settle: settleCovey, owners: coveyOwners, read: readCovey},
 }
 
-// Systems are the names of all systems, in the order in which they are measured.
+// Systems returns the names of all systems in the order in which they are measured.
 func Systems() (names []string) {
 	for _, s := range systems {
 		names = append(names, s.name)
@@ -69,7 +69,7 @@ func systemOf(name string) *system {
 	return nil
 }
 
-// fetchAll does several, and stops at the first that fails.
+// fetchAll returns a function that calls each fetch function in order and stops at the first error.
 func fetchAll(fetch ...func(ctx context.Context, cache string) error) func(ctx context.Context, cache string) error {
 	return func(ctx context.Context, cache string) error {
 		for _, f := range fetch {

@@ -8,15 +8,16 @@ import (
 	"text/tabwriter"
 )
 
-// titleOf is what a system is called for people.
+// titleOf returns the display name of a system.
 func titleOf(name string) string {
 	if s := systemOf(name); s != nil {
 		return s.title
 	}
-	return name // of an earlier Covey
+	return name // a system from an earlier version of Covey
 }
 
-// published are the paper's figures, in messages a second by number of nodes: its tables 3 and 4.
+// published holds the figures from tables 3 and 4 of the paper, in messages per second by number of
+// nodes.
 var published = map[string][2]map[int]float64{
 	"earthlink":         {{1: 7.8, 2: 16.9, 4: 30.9}, {1: 9.8, 2: 19.9, 4: 37.6, 8: 80.4, 16: 178.1}},
 	"version1-sendmail": {{1: 9.0, 2: 17.7, 4: 33.6}, {1: 11.5, 2: 19.2, 4: 42.5, 8: 79.5, 16: 175.0}},
@@ -24,20 +25,20 @@ var published = map[string][2]map[int]float64{
 	"version2-postfix":  {{1: 10.8, 2: 21.4, 4: 30.1}},
 }
 
-// note is what a reader must know of all figures.
+// note returns the caveat that applies to all figures.
 func (r *Result) note() string {
 	switch {
 	case r.Unfinished:
-		return "The comparison was broken off: loads are missing, and a greatest throughput may not be the greatest."
+		return "The comparison was interrupted: some loads are missing, and the peak throughput may be understated."
 	case !r.Measures && r.Err() != nil:
-		return "The loads were too short to measure anything, and not all went well."
+		return "The loads were too short for meaningful results, and some of them failed."
 	case r.Measures:
-		return "Nodes share one machine and its disk; compare them with each other, not with other machines."
+		return "All nodes share one machine and one disk. Compare the systems with each other, not with results from other machines."
 	}
-	return "The loads were too short to measure anything: this shows that all works."
+	return "The loads were too short for meaningful results: this run only shows that everything works."
 }
 
-// A row of the table is a system, with a cell for each size.
+// A row holds the results for one system, with one cell per cluster size.
 type row struct {
 	Name  string
 	Cells []cell
@@ -45,11 +46,11 @@ type row struct {
 
 type cell struct {
 	Figure
-	Paper float64 // the paper's figure of table 3, or else 4; 0: it has none
+	Paper float64 // the paper's figure from table 3, or else table 4; 0 if neither has one
 	Text  string
 }
 
-// rows are the figures by system, and the sizes that the columns are of.
+// rows returns the table rows and the cluster size of each column.
 func (r *Result) rows() (rows []row, sizes []int) {
 	figures := r.Figures()
 	for _, f := range figures {
@@ -84,20 +85,20 @@ func (f Figure) text() string {
 	switch {
 	case f.Wrong != "":
 		return "none"
-	case f.PerSecond == 0: // it had no load at a rate
+	case f.PerSecond == 0: // no constant-rate load was run
 		return ""
 	}
 	return fmt.Sprintf("%.1f/s, %.3g ms", f.PerSecond, f.CPU)
 }
 
-// WriteTable writes the result for people. Errors are those of w.
+// WriteTable writes the result to w as a human-readable table.
 func (r *Result) WriteTable(w io.Writer) error {
 	rows, sizes := r.rows()
 	fmt.Fprintf(w, "%s\n%s\n%s\n\n", r.Machine, r.Settings, r.note())
 	t := tabwriter.NewWriter(w, 0, 8, 2, ' ', 0)
-	fmt.Fprint(t, "MESSAGES A SECOND, CPU TIME OF ONE")
+	fmt.Fprint(t, "MESSAGES PER SECOND, CPU PER MESSAGE")
 	for _, n := range sizes {
-		fmt.Fprintf(t, "\t%s", nodesOf(n))
+		fmt.Fprintf(t, "\t%s", formatNodes(n))
 	}
 	fmt.Fprintln(t)
 	for _, row := range rows {
@@ -120,16 +121,16 @@ func (r *Result) WriteTable(w io.Writer) error {
 	if err := r.writeLatency(w); err != nil {
 		return err
 	}
-	for _, run := range r.broken() {
-		fmt.Fprintf(w, "\n%s, %s, %s: %s\n", run.System, nodesOf(run.Nodes), run.load(), run.outcome())
+	for _, run := range r.faultRuns() {
+		fmt.Fprintf(w, "\n%s, %s, %s: %s\n", run.System, formatNodes(run.Nodes), run.describe(), run.outcome())
 	}
 	for _, run := range r.Runs {
 		if run.Wrong != "" {
-			fmt.Fprintf(w, "\n%s, %s, %s: %s\n", run.System, nodesOf(run.Nodes), run.load(), run.outcome())
+			fmt.Fprintf(w, "\n%s, %s, %s: %s\n", run.System, formatNodes(run.Nodes), run.describe(), run.outcome())
 		}
 	}
-	for _, doubt := range r.doubts() {
-		fmt.Fprintf(w, "\n%s\n", doubt)
+	for _, warning := range r.warnings() {
+		fmt.Fprintf(w, "\n%s\n", warning)
 	}
 	var programs []string
 	for name, version := range r.Programs {
@@ -140,8 +141,8 @@ func (r *Result) WriteTable(w io.Writer) error {
 	return err
 }
 
-// timed are the loads that sent one message at a time.
-func (r *Result) timed() (list []Run) {
+// latencyRuns returns the latency tests.
+func (r *Result) latencyRuns() (list []Run) {
 	for _, run := range r.Runs {
 		if run.Sections != nil {
 			list = append(list, run)
@@ -150,8 +151,8 @@ func (r *Result) timed() (list []Run) {
 	return list
 }
 
-// broken are the loads with a fault.
-func (r *Result) broken() (list []Run) {
+// faultRuns returns the loads with a fault.
+func (r *Result) faultRuns() (list []Run) {
 	for _, run := range r.Runs {
 		if run.Timeline != nil {
 			list = append(list, run)
@@ -160,7 +161,7 @@ func (r *Result) broken() (list []Run) {
 	return list
 }
 
-// msText is a section's time; one that was not measured is a dash.
+// msText formats the duration of a phase, or returns a dash if it was not measured.
 func msText(ms float64) string {
 	if ms == 0 {
 		return "-"
@@ -169,12 +170,12 @@ func msText(ms float64) string {
 }
 
 func (r *Result) writeLatency(w io.Writer) error {
-	list := r.timed()
+	list := r.latencyRuns()
 	if len(list) == 0 {
 		return nil
 	}
 	t := tabwriter.NewWriter(w, 0, 8, 2, ' ', 0)
-	fmt.Fprintln(t, "\nONE MESSAGE, MS\tNODES\tMAILBOX\tMTA\tSET-UP\tSTORE\tTRANSFER\tWHOLE")
+	fmt.Fprintln(t, "\nLATENCY, MS\tNODES\tMAILBOX\tMTA\tSETUP\tSTORE\tTRANSFER\tTOTAL")
 	for _, run := range list {
 		s := run.Sections
 		fmt.Fprintf(t, "%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\n", run.System, run.Nodes, run.To, msText(s.MTA), msText(s.Setup), msText(s.Store), msText(s.Transfer), msText(s.Whole))
@@ -182,7 +183,7 @@ func (r *Result) writeLatency(w io.Writer) error {
 	return t.Flush()
 }
 
-func nodesOf(n int) string {
+func formatNodes(n int) string {
 	if n == 1 {
 		return "1 node"
 	}

@@ -1,11 +1,12 @@
-// Package agent is the command line of the local agents that the paper's mail systems have their MTAs
-// run for each message. It is apart from package paper since a message waits for the start of the
-// program, which is the slower the more is in it.
+// Package agent is the command line of the local delivery agents that the MTAs in the paper's
+// systems run for each message. It is separate from package paper to keep the binary small, because
+// every delivery pays for the program's startup time.
 //
 //	module VERSION DIR [SENDER RECIPIENT]
 //	earthlink DATABASE DIR NODE SERVER/… SENDER RECIPIENT
 //
-// DIR is the node's folder. Postfix names the envelope in the environment instead.
+// DIR is the node's directory. Postfix passes the envelope in the environment instead of in
+// arguments.
 package agent
 
 import (
@@ -20,7 +21,7 @@ import (
 	"github.com/covey-mail/covey/bench/paper/module"
 )
 
-// A Call is one run.
+// A Call is one invocation of an agent.
 type Call struct {
 	Args   []string
 	Getenv func(string) string
@@ -28,18 +29,18 @@ type Call struct {
 	Err    io.Writer
 }
 
-// Waiting is the folder, in that of a node, which has a file for each agent that waits for NFS, and
-// Home the one with the mailboxes.
+// Subdirectories of a node's directory. Waiting has one file for each agent that is blocked on NFS.
+// Home holds the mailboxes.
 const (
 	Waiting = "waiting"
 	Home    = "home"
 )
 
-// Source names the accounts of a database as its driver wants it. A question is one round trip, as it
-// is for an agent in C, and not three.
+// Source returns the data source name for the account database at addr. Parameters are
+// interpolated, so a query takes one round trip, as in an agent written in C, rather than three.
 func Source(addr string) string { return "root@tcp(" + addr + ")/mail?interpolateParams=true" }
 
-// Knows reports whether there is an agent of that name.
+// Knows reports whether name is the name of an agent.
 func Knows(name string) bool { return name == "module" || name == "earthlink" }
 
 // Run delivers the message and returns the exit code for the MTA (sysexits.h).
@@ -73,5 +74,5 @@ func (c Call) run(ctx context.Context) (int, error) {
 			From: a[5], To: a[6],
 		}.Deliver(ctx, c.In)
 	}
-	return module.TryAgain, fmt.Errorf("no agent has the arguments %q", c.Args)
+	return module.TryAgain, fmt.Errorf("invalid agent arguments %q", c.Args)
 }

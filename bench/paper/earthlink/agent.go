@@ -1,10 +1,11 @@
-// Package earthlink is the local agent of EarthLink's mail system (Christenson, Bosserman and
-// Beckemeyer, 1997) as the paper measures it: it asks an SQL database whose mailbox it is, and
-// writes that by NFS where it is on another node. Like a hard mount it then waits for as long as
-// the other does not answer.
+// Package earthlink is the local delivery agent of EarthLink's mail system (Christenson, Bosserman
+// and Beckemeyer, 1997), as measured in the paper. It looks up the mailbox in an SQL database and,
+// if the mailbox is on another node, writes to it over NFS. Like a hard mount, it waits
+// indefinitely for an unresponsive server.
 //
-// It speaks NFSv3 itself, for a machine's kernel may have no client; package nfsd is the other side. A
-// mailbox is locked in the database, since user-space servers make no file or folder as one step.
+// It uses a user-space NFSv3 client, because the kernel may not have one. Package nfsd is the
+// server. Mailboxes are locked in the database, because user-space NFS servers cannot create a file
+// or directory atomically.
 package earthlink
 
 import (
@@ -26,24 +27,25 @@ import (
 	"github.com/covey-mail/covey/bench/paper/module"
 )
 
-// An Agent is one run of it.
+// An Agent delivers one message.
 type Agent struct {
-	Source  string   // the accounts' database, as the driver names it
-	Node    int      // the one that it runs on
-	Nodes   []string // where the nodes' NFS servers listen, host:port
-	Dir     string   // of this node: module.TimesFile is there, if anybody measures
-	Home    string   // of this node's mailboxes
-	Waiting string   // folder that has a file for each agent in NFS: a kernel would count it in the load average
+	Source  string   // data source name of the account database
+	Node    int      // index of the local node
+	Nodes   []string // host:port of each node's NFS server
+	Dir     string   // the node's directory, which holds module.TimesFile during a latency test
+	Home    string   // directory of the node's mailboxes
+	Waiting string   // directory with one file per agent blocked on NFS, for the load average
 	From    string
-	To      string // with or without its domain
+	To      string // recipient, with or without the domain
 }
 
-// Deliver writes the message into its mailbox and returns the exit code for the MTA; the error says
-// why it is not 0.
+// Deliver writes the message to its mailbox and returns the exit code for the MTA. The error
+// explains a nonzero code.
 func (a Agent) Deliver(ctx context.Context, message io.Reader) (int, error) {
 	times := module.Times{time.Now()}
-	// As a mount by TCP has it (nfs(5)). The client asks again after 5 s, which a busy node may take to answer; it
-	// can then block on the first answer, and hear no other for minutes.
+	// Use the default timeout of NFS over TCP (nfs(5)). Otherwise the client retransmits after 5 s,
+	// which a busy node can exceed. It can then block on the first reply and miss all others for
+	// minutes.
 	rpc.DefaultReadTimeout = time.Minute
 	user, _, _ := strings.Cut(a.To, "@")
 	db, err := sql.Open("mysql", a.Source)
@@ -51,9 +53,9 @@ func (a Agent) Deliver(ctx context.Context, message io.Reader) (int, error) {
 		return module.TryAgain, err
 	}
 	defer db.Close()
-	conn, err := db.Conn(ctx) // the lock is the connection's
+	conn, err := db.Conn(ctx) // the lock belongs to this connection
 	if err != nil {
-		return module.TryAgain, fmt.Errorf("database of accounts: %w", err)
+		return module.TryAgain, fmt.Errorf("account database: %w", err)
 	}
 	defer conn.Close()
 	account := module.Account{Name: user}
@@ -61,16 +63,16 @@ func (a Agent) Deliver(ctx context.Context, message io.Reader) (int, error) {
 	case errors.Is(err, sql.ErrNoRows):
 		return module.NoUser, fmt.Errorf("no user %q", user)
 	case err != nil:
-		return module.TryAgain, fmt.Errorf("database of accounts: %w", err)
+		return module.TryAgain, fmt.Errorf("account database: %w", err)
 	case account.Node < 0 || account.Node >= len(a.Nodes):
 		return module.TryAgain, fmt.Errorf("%s is on node %d of %d", user, account.Node, len(a.Nodes))
 	}
-	unlock, err := a.hold(account.Node, func() error {
+	unlock, err := a.lockMailbox(account.Node, func() error {
 		const day = 24 * 60 * 60
 		var locked int
 		err := conn.QueryRowContext(ctx, "SELECT GET_LOCK(?, ?)", user, day).Scan(&locked)
 		if err == nil && locked != 1 {
-			err = errors.New("it has been locked for a day")
+			err = errors.New("timed out after one day")
 		}
 		return err
 	})
@@ -89,7 +91,7 @@ func (a Agent) Deliver(ctx context.Context, message io.Reader) (int, error) {
 	if account.Node == a.Node {
 		err = module.AppendTo(filepath.Join(a.Home, mbox), text)
 	} else {
-		err = remote(ctx, a.Nodes[account.Node], mbox, text)
+		err = appendRemote(ctx, a.Nodes[account.Node], mbox, text)
 	}
 	if err != nil {
 		return module.TryAgain, err
@@ -99,11 +101,12 @@ func (a Agent) Deliver(ctx context.Context, message io.Reader) (int, error) {
 	return module.Delivered, nil
 }
 
-// hold takes the lock of a mailbox on a node. If that is another one, this agent counts as waiting for NFS
-// from before the lock until unlock is called: mail.local locks by a file beside the mailbox, so that all
-// who have mail for a node that is down sleep in the kernel, and not only the first for each mailbox.
-func (a Agent) hold(node int, lock func() error) (unlock func(), err error) {
-	unlock = func() {} // the end of the database's connection does
+// lockMailbox locks a mailbox on the given node. If that node is remote, the agent counts as
+// blocked on NFS from before it takes the lock until unlock is called. This models mail.local,
+// which uses a lock file next to the mailbox: every agent with mail for a failed node sleeps in the
+// kernel, not only the first one for each mailbox.
+func (a Agent) lockMailbox(node int, lock func() error) (unlock func(), err error) {
+	unlock = func() {} // closing the database connection releases the lock
 	if node != a.Node {
 		mark, err := os.CreateTemp(a.Waiting, "")
 		if err != nil {
@@ -121,12 +124,12 @@ func (a Agent) hold(node int, lock func() error) (unlock func(), err error) {
 	return unlock, nil
 }
 
-// again is the pause before an NFS server is tried again that did not answer.
-const again = time.Second
+// retryInterval is the pause before retrying an unresponsive NFS server.
+const retryInterval = time.Second
 
-// remote appends by NFS, however long that takes.
-func remote(ctx context.Context, server, mbox string, text []byte) error {
-	at := int64(-1) // where the text begins: writing it there again does no harm
+// appendRemote appends text to a mailbox over NFS, retrying until ctx ends.
+func appendRemote(ctx context.Context, server, mbox string, text []byte) error {
+	at := int64(-1) // offset of the text; reusing it makes retries idempotent
 	for {
 		err := write(server, mbox, text, &at)
 		if err == nil {
@@ -134,13 +137,14 @@ func remote(ctx context.Context, server, mbox string, text []byte) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("write by NFS: %w", err)
-		case <-time.After(again):
+			return fmt.Errorf("write over NFS: %w", err)
+		case <-time.After(retryInterval):
 		}
 	}
 }
 
-// write writes text to a mailbox of another node, at its end if at is below 0, which it sets then.
+// write writes text to a remote mailbox at offset *at. If *at is negative, it is first set to the
+// size of the file.
 func write(server, mbox string, text []byte, at *int64) error {
 	client, err := dial(server)
 	if err != nil {
@@ -172,8 +176,9 @@ func write(server, mbox string, text []byte, at *int64) error {
 	return f.Close()
 }
 
-// dial connects to an NFS server. The client draws its port by lot, and one in ten may still be taken by a
-// connection that is over: that is no reason to wait as for a server that is down.
+// dial connects to an NFS server. The client picks a random source port, and up to one in ten may
+// still be held by a closed connection. dial retries such failures immediately, because they do not
+// mean that the server is down.
 func dial(server string) (client *rpc.Client, err error) {
 	for range 100 {
 		if client, err = rpc.DialTCP("tcp", server, false); !errors.Is(err, syscall.EADDRINUSE) {

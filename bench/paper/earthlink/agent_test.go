@@ -35,7 +35,7 @@ func serveHome(t *testing.T, addr string) (home, mbox, server string) {
 func TestAppendsByNFS(t *testing.T) {
 	home, mbox, server := serveHome(t, "127.0.0.1:0")
 	for _, text := range []string{"one\n", "two\n"} {
-		if err := remote(t.Context(), server, mbox, []byte(text)); err != nil {
+		if err := appendRemote(t.Context(), server, mbox, []byte(text)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -81,7 +81,7 @@ func TestCountsAsWaitingFromTheLockOn(t *testing.T) {
 			return len(list)
 		}
 		during := -1
-		unlock, err := a.hold(node, func() error { during = count(); return nil })
+		unlock, err := a.lockMailbox(node, func() error { during = count(); return nil })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -89,7 +89,7 @@ func TestCountsAsWaitingFromTheLockOn(t *testing.T) {
 			t.Errorf("mailbox on node %d: %d wait during the lock, %d after it, want %d", node, during, after, want)
 		}
 		unlock()
-		if _, err := a.hold(node, func() error { return context.Canceled }); !errors.Is(err, context.Canceled) || count() != 0 {
+		if _, err := a.lockMailbox(node, func() error { return context.Canceled }); !errors.Is(err, context.Canceled) || count() != 0 {
 			t.Errorf("mailbox on node %d: %v, and %d still wait", node, err, count())
 		}
 	}
@@ -110,11 +110,11 @@ func TestWaitsForAServer(t *testing.T) {
 	ended := make(chan error, 1)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	go func() { ended <- remote(ctx, addr, "00/1/s0000001/mbox", []byte("late\n")) }()
+	go func() { ended <- appendRemote(ctx, addr, "00/1/s0000001/mbox", []byte("late\n")) }()
 	select {
 	case err := <-ended:
 		t.Fatalf("it did not wait: %v", err)
-	case <-time.After(again / 10): // it has tried by then, or will: nothing depends on that
+	case <-time.After(retryInterval / 10): // it has tried by then, or will: nothing depends on that
 	}
 	home, mbox, _ := serveHome(t, addr)
 	if err := <-ended; err != nil {

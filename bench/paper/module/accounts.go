@@ -6,20 +6,20 @@ import (
 	"strconv"
 )
 
-// An Account says whose mailbox it is, and where.
+// An Account identifies a user and the node that holds the user's mailbox.
 type Account struct {
 	Name   string
 	Serial int
 	Node   int
 }
 
-// folders is how many each node has for its users' folders.
-const folders = 300
+// buckets is the number of directories over which a node spreads its users.
+const buckets = 300
 
-// Dir is the folder of the mailbox below a node's home.
+// Dir returns the mailbox directory, relative to the node's home directory.
 func (a Account) Dir() string {
-	return filepath.Join(fmt.Sprintf("%02d", a.Node), strconv.Itoa(a.Serial%folders), a.Name)
+	return filepath.Join(fmt.Sprintf("%02d", a.Node), strconv.Itoa(a.Serial%buckets), a.Name)
 }
 
-// Accounts is the auth subsystem's table of users, held in memory.
+// Accounts is the authentication subsystem's in-memory user table.
 type Accounts map[string]Account

@@ -11,92 +11,93 @@ import (
 	"time"
 )
 
-// An Agent is the local agent that an MTA runs for a message.
+// An Agent is the local delivery agent that an MTA runs for each message.
 type Agent struct {
 	Version int
-	Dir     string // of the module's sockets
+	Dir     string // directory of the module's sockets
 	From    string
-	To      string // with or without its domain
+	To      string // recipient, with or without the domain
 }
 
-// TimesFile is where agents write how long they took, if it is there: a line for each message, with
-// the times at which the agent began, knew where to go, had the message whole, and was told that it
-// is saved, in microseconds since 1970.
+// TimesFile is the file to which agents append their timings, if it exists. Each line has four Unix
+// times in microseconds: when the agent started, located the mailbox, finished reading the message,
+// and received confirmation that it was saved.
 const TimesFile = "times"
 
-// Times are those of one agent, in that order. The paper measured so too.
+// Times holds the four timestamps of one delivery, as described at TimesFile. The paper measured
+// the same points.
 type Times [4]time.Time
 
-// Note writes the line into the file of a node's folder.
+// Note appends the timestamps to TimesFile in dir.
 func (at Times) Note(dir string) {
 	f, err := os.OpenFile(filepath.Join(dir, TimesFile), os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
-		return // nobody measures
+		return // no latency test is running
 	}
 	defer f.Close()
-	_, _ = fmt.Fprintf(f, "%d %d %d %d\n", at[0].UnixMicro(), at[1].UnixMicro(), at[2].UnixMicro(), at[3].UnixMicro()) // whoever measures misses it
+	_, _ = fmt.Fprintf(f, "%d %d %d %d\n", at[0].UnixMicro(), at[1].UnixMicro(), at[2].UnixMicro(), at[3].UnixMicro()) // the latency test detects a missing line
 }
 
-// Deliver hands the message to the module and returns the exit code for the MTA; the error says why
-// it is not 0.
+// Deliver passes the message to the module and returns the exit code for the MTA. The error
+// explains a nonzero code.
 func (a Agent) Deliver(ctx context.Context, message io.Reader) (int, error) {
 	times := Times{time.Now()}
 	user, _, _ := strings.Cut(a.To, "@")
-	at := place{"unix", filepath.Join(a.Dir, mailSocket)}
+	at := location{"unix", filepath.Join(a.Dir, mailSocket)}
 	if a.Version == 2 {
-		p, known, err := a.ask(ctx, user)
+		p, known, err := a.locate(ctx, user)
 		switch {
 		case err != nil:
-			return TryAgain, fmt.Errorf("where is the mailbox: %w", err)
+			return TryAgain, fmt.Errorf("locate the mailbox: %w", err)
 		case !known:
 			return NoUser, fmt.Errorf("no user %q", user)
 		}
 		at = p
 	}
 	times[1] = time.Now()
-	f, size, err := keep(message)
+	f, size, err := spool(message)
 	if err != nil {
-		return TryAgain, fmt.Errorf("keep the message: %w", err)
+		return TryAgain, fmt.Errorf("spool the message: %w", err)
 	}
 	defer f.Close()
 	times[2] = time.Now()
 	code, err := send(ctx, at, &Entry{From: a.From, User: user}, f, size)
 	switch {
 	case err != nil:
-		return TryAgain, fmt.Errorf("hand over the message: %w", err)
+		return TryAgain, fmt.Errorf("send the message to the module: %w", err)
 	case code != Delivered:
-		return code, fmt.Errorf("the module answers %d for %q", code, user)
+		return code, fmt.Errorf("the module returned %d for %q", code, user)
 	}
 	times[3] = time.Now()
 	times.Note(a.Dir)
 	return Delivered, nil
 }
 
-// ask asks the location query thread.
-func (a Agent) ask(ctx context.Context, user string) (place, bool, error) {
-	c, err := dial(ctx, place{"unix", filepath.Join(a.Dir, locationSocket)})
+// locate asks the location query thread where the user's mailbox is.
+func (a Agent) locate(ctx context.Context, user string) (location, bool, error) {
+	c, err := dial(ctx, location{"unix", filepath.Join(a.Dir, locationSocket)})
 	if err != nil {
-		return place{}, false, err
+		return location{}, false, err
 	}
 	defer c.Close()
 	if _, err := io.WriteString(c, user+"\n"); err != nil {
-		return place{}, false, err
+		return location{}, false, err
 	}
 	line, err := readLine(c)
 	if err != nil {
-		return place{}, false, err
+		return location{}, false, err
 	}
-	return parsePlace(line)
+	return parseLocation(line)
 }
 
-// keep copies the message into a temporary file, as mail.local does before anything else: only then
-// is it known to be whole.
-func keep(message io.Reader) (*os.File, int64, error) {
+// spool copies the message to a temporary file. mail.local also does this first, to be sure that
+// the message is complete.
+func spool(message io.Reader) (*os.File, int64, error) {
 	f, err := os.CreateTemp("", "covey-paper-")
 	if err != nil {
 		return nil, 0, err
 	}
-	_ = os.Remove(f.Name()) // it lasts as long as it is open
+	_ = os.Remove(f.Name()) // the data remains while the file is open
 	size, err := io.Copy(f, message)
 	if err == nil {
 		_, err = f.Seek(0, io.SeekStart)
@@ -108,16 +109,16 @@ func keep(message io.Reader) (*os.File, int64, error) {
 	return f, size, nil
 }
 
-func dial(ctx context.Context, p place) (net.Conn, error) {
-	d := net.Dialer{Timeout: patience}
+func dial(ctx context.Context, p location) (net.Conn, error) {
+	d := net.Dialer{Timeout: shortTimeout}
 	c, err := d.DialContext(ctx, p.network, p.addr)
 	if err == nil {
-		err = c.SetDeadline(time.Now().Add(silence))
+		err = c.SetDeadline(time.Now().Add(messageTimeout))
 	}
 	return c, err
 }
 
-func send(ctx context.Context, to place, e *Entry, data io.Reader, size int64) (int, error) {
+func send(ctx context.Context, to location, e *Entry, data io.Reader, size int64) (int, error) {
 	c, err := dial(ctx, to)
 	if err != nil {
 		return 0, err
@@ -129,6 +130,6 @@ func send(ctx context.Context, to place, e *Entry, data io.Reader, size int64) (
 	if _, err := io.Copy(c, io.LimitReader(data, size)); err != nil {
 		return 0, err
 	}
-	_, code, err := readAnswer(c)
+	_, code, err := readReply(c)
 	return code, err
 }

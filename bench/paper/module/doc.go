@@ -1,24 +1,25 @@
-// Package module is the interface module of the paper's mail system, and the local agent that an
-// MTA runs for each message, in both versions that the paper describes and measures. It is there
-// to be compared with; nobody should keep mail in it.
+// Package module implements both versions of the interface module that the paper describes and
+// measures, and the local delivery agent that an MTA runs for each message. It exists only for the
+// comparison. Do not store real mail in it.
 //
-// Each node has a module, and each mailbox is a file of one node:
-// HOME/NN/{serial mod 300}/userID/mbox, with a summary of each message beside it.
+// Each node runs a module. Each mailbox is a file on one node, HOME/NN/{serial mod
+// 300}/userID/mbox, with a file of message summaries next to it.
 //
-// In version 1 the agent hands the message to its node's module. A node thread for each peer, and
-// one for the agents, puts what comes in on a work list. Operation threads, of which there is a
-// fixed number, take from it: they ask the accounts whose mailbox it is, and store the message or
-// send it to the owner's module, which answers when it is saved. A user has one operation at a time.
-// The paper's data and auth threads are left out: they serve web mail, POP and IMAP, and no MTA.
+// In version 1, the agent passes the message to the module on its own node. One node thread per
+// peer, and one for the agents, adds incoming messages to a work list. A fixed number of operation
+// threads process the list. They look up the account and either store the message or forward it to
+// the module on the mailbox's node, which replies once it is saved. Operations on one mailbox are
+// serialized. The paper's data and auth threads are omitted, because they serve webmail, POP and
+// IMAP rather than the MTA.
 //
-// In version 2 the agent asks the location query thread of its node where the mailbox is, and
-// brings the message there itself. The node thread of the node that it comes from takes and stores
-// it, one after another. There is no work list and no copy on the way.
+// In version 2, the agent asks its node's location query thread where the mailbox is, and sends the
+// message directly to that node. There, the node thread for the sending node receives and stores
+// messages one at a time. There is no work list and no intermediate copy.
 //
-// # On the wire
+// # Wire format
 //
-// A message is: length of the data (4 octets, big endian), id (8), lengths of sender and user (2
-// each), then sender, user and data. The answer is the id (8) and an exit code of sysexits.h (1). A
-// question for a location is the user's name and LF; the answer is network, blank, address and LF,
-// or LF alone if there is no such user.
+// A message consists of the data length (4 bytes, big endian), an ID (8), the lengths of the sender
+// and user (2 each), and then the sender, user and data. The reply is the ID (8) and an exit code
+// from sysexits.h (1). A location query is the user name followed by LF. The reply is the network,
+// a space, the address and LF, or only LF if the user does not exist.
 package module

@@ -12,46 +12,46 @@ import (
 	"time"
 )
 
-// Config is that of a node's module.
+// Config configures one node's module.
 type Config struct {
 	Version  int      // 1 or 2
-	Node     int      // which of Nodes this is
-	Nodes    []string // where the nodes' modules listen, host:port
-	Dir      string   // of the sockets for agents
-	Home     string   // of the mailboxes
+	Node     int      // index of this node in Nodes
+	Nodes    []string // host:port of each node's module
+	Dir      string   // directory of the sockets for agents
+	Home     string   // directory of the mailboxes
 	Accounts Accounts
-	Workers  int // operation threads of version 1; 8
+	Workers  int // number of operation threads in version 1; default 8
 	Logger   *slog.Logger
 }
 
-// Sockets below Config.Dir.
+// Socket names in Config.Dir.
 const (
 	mailSocket     = "module.sock"
 	locationSocket = "location.sock"
 )
 
-// Bounds of what may be under way.
+// Limits and timeouts.
 const (
-	usualWorkers = 8
-	workList     = 1024
-	backlog      = 4096            // connections that wait for their node thread
-	patience     = 5 * time.Second // for a connection to another node
-	silence      = time.Minute     // for a message, or its answer
+	defaultWorkers = 8
+	workListSize   = 1024
+	backlog        = 4096            // connections waiting for their node thread
+	shortTimeout   = 5 * time.Second // for connecting and for short exchanges
+	messageTimeout = time.Minute     // for a message or its reply
 )
 
 // A Module is the interface module of one node.
 type Module struct {
-	cfg   Config
-	store *store
-	local net.Listener // for agents
-	peers net.Listener // for agents of other nodes, or their modules
-	asked net.Listener // for questions where a mailbox is; nil in version 1
+	cfg     Config
+	store   *store
+	local   net.Listener // for local agents
+	peers   net.Listener // for agents or modules on other nodes
+	queries net.Listener // for location queries; nil in version 1
 
 	work  chan operation // version 1
 	links []*link
 
-	wg    sync.WaitGroup
-	turns []sync.Mutex // of Save, one for each node
+	wg        sync.WaitGroup
+	saveLocks []sync.Mutex // serializes Save for each sending node
 
 	mu    sync.Mutex // guards conns
 	conns map[net.Conn]bool
@@ -61,17 +61,17 @@ type Module struct {
 func Listen(cfg Config) (*Module, error) {
 	switch {
 	case cfg.Version != 1 && cfg.Version != 2:
-		return nil, fmt.Errorf("there is no version %d of the module", cfg.Version)
+		return nil, fmt.Errorf("unknown module version %d", cfg.Version)
 	case cfg.Node < 0 || cfg.Node >= len(cfg.Nodes):
 		return nil, fmt.Errorf("node %d of %d", cfg.Node, len(cfg.Nodes))
 	}
 	if cfg.Workers == 0 {
-		cfg.Workers = usualWorkers
+		cfg.Workers = defaultWorkers
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	m := &Module{cfg: cfg, store: newStore(cfg.Home), work: make(chan operation, workList), conns: make(map[net.Conn]bool), turns: make([]sync.Mutex, len(cfg.Nodes))}
+	m := &Module{cfg: cfg, store: newStore(cfg.Home), work: make(chan operation, workListSize), conns: make(map[net.Conn]bool), saveLocks: make([]sync.Mutex, len(cfg.Nodes))}
 	for _, addr := range cfg.Nodes {
 		m.links = append(m.links, &link{module: m, addr: addr})
 	}
@@ -80,7 +80,7 @@ func Listen(cfg Config) (*Module, error) {
 		return nil, err
 	}
 	if m.peers, err = net.Listen("tcp", cfg.Nodes[cfg.Node]); err == nil && cfg.Version == 2 {
-		m.asked, err = listenUnix(filepath.Join(cfg.Dir, locationSocket))
+		m.queries, err = listenUnix(filepath.Join(cfg.Dir, locationSocket))
 	}
 	if err != nil {
 		m.close()
@@ -89,7 +89,7 @@ func Listen(cfg Config) (*Module, error) {
 	return m, nil
 }
 
-// listenUnix listens where agents of every user may connect.
+// listenUnix listens on a Unix socket to which every user can connect.
 func listenUnix(path string) (net.Listener, error) {
 	l, err := net.Listen("unix", path)
 	if err != nil {
@@ -102,14 +102,14 @@ func listenUnix(path string) (net.Listener, error) {
 }
 
 func (m *Module) close() {
-	for _, l := range []net.Listener{m.local, m.peers, m.asked} {
+	for _, l := range []net.Listener{m.local, m.peers, m.queries} {
 		if l != nil {
 			_ = l.Close()
 		}
 	}
 }
 
-// Run serves until ctx ends, and returns when nothing is under way any more.
+// Run serves until ctx ends and then waits for all of its goroutines.
 func (m *Module) Run(ctx context.Context) {
 	defer m.wg.Wait()
 	stop := context.AfterFunc(ctx, func() {
@@ -128,8 +128,8 @@ func (m *Module) Run(ctx context.Context) {
 	m.version2(ctx)
 }
 
-// accept passes connections on until ctx ends, which closes the listener.
-func (m *Module) accept(ctx context.Context, l net.Listener, take func(net.Conn)) {
+// accept passes connections to handle until ctx ends, which closes the listener.
+func (m *Module) accept(ctx context.Context, l net.Listener, handle func(net.Conn)) {
 	for {
 		c, err := l.Accept()
 		switch {
@@ -138,35 +138,35 @@ func (m *Module) accept(ctx context.Context, l net.Listener, take func(net.Conn)
 				_ = c.Close()
 			}
 			return
-		case err != nil: // too many files, say: those that are open will be closed
+		case err != nil: // temporary, such as running out of file descriptors
 			m.cfg.Logger.Warn("accept", "err", err)
 			select {
 			case <-ctx.Done():
 			case <-time.After(10 * time.Millisecond):
 			}
 		default:
-			take(c)
+			handle(c)
 		}
 	}
 }
 
-// An operation is a message to be saved, with the way back for its answer.
+// An operation is a message to save and a function that sends the reply.
 type operation struct {
-	entry  *Entry
-	answer func(code int)
+	entry *Entry
+	reply func(code int)
 }
 
-// queue has a connection wait for its node thread.
+// queue queues a connection for its node thread.
 func queue(c net.Conn, thread chan<- net.Conn) {
 	select {
 	case thread <- c:
-	default: // the agent tells its MTA to try again
+	default: // queue full: the agent reports a temporary failure to its MTA
 		_ = c.Close()
 	}
 }
 
-// nodeThread receives messages from the agents of a node, one after another. do has each answered,
-// at once or later.
+// nodeThread receives messages from one node's agents, one at a time. do must send the reply,
+// either immediately or later.
 func (m *Module) nodeThread(ctx context.Context, from <-chan net.Conn, do func(operation)) {
 	for {
 		select {
@@ -174,21 +174,21 @@ func (m *Module) nodeThread(ctx context.Context, from <-chan net.Conn, do func(o
 			return
 		case c := <-from:
 			m.track(ctx, c)
-			_ = c.SetDeadline(time.Now().Add(silence))
+			_ = c.SetDeadline(time.Now().Add(messageTimeout))
 			e, err := readEntry(c)
 			if err != nil {
 				m.forget(c)
 				continue
 			}
 			do(operation{e, func(code int) {
-				_ = writeAnswer(c, e.ID, code) // an agent that has gone has said so to its MTA
+				_ = writeReply(c, e.ID, code) // if the agent has exited, it has already reported a failure
 				m.forget(c)
 			}})
 		}
 	}
 }
 
-// track has Run close the connection at its end; forget closes it now.
+// track registers a connection for Run to close on shutdown. forget closes and unregisters it.
 func (m *Module) track(ctx context.Context, c net.Conn) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -205,10 +205,10 @@ func (m *Module) forget(c net.Conn) {
 	_ = c.Close()
 }
 
-// from is the node that a connection comes from, which its address tells; this one for agents here
-// and for what is no node.
-func (m *Module) from(peer net.Addr) int {
-	host, _, _ := net.SplitHostPort(peer.String()) // a Unix socket has none
+// nodeOf returns the index of the node with the peer's IP address. For local agents and unknown
+// addresses it returns this node.
+func (m *Module) nodeOf(peer net.Addr) int {
+	host, _, _ := net.SplitHostPort(peer.String()) // a Unix socket has no host
 	for i, addr := range m.cfg.Nodes {
 		if h, _, _ := net.SplitHostPort(addr); h == host && host != "" {
 			return i
@@ -217,22 +217,22 @@ func (m *Module) from(peer net.Addr) int {
 	return m.cfg.Node
 }
 
-// Save stores a message that came from peer by another protocol than the module's own, and returns
-// the answer. Like that of a node thread, the work for one node is done in sequence.
+// Save stores a message that arrived from peer via another protocol, and returns the exit code. As
+// in a node thread, messages from one node are processed in sequence.
 func (m *Module) Save(peer net.Addr, e *Entry) int {
-	turn := &m.turns[m.from(peer)]
-	turn.Lock()
-	defer turn.Unlock()
+	mu := &m.saveLocks[m.nodeOf(peer)]
+	mu.Lock()
+	defer mu.Unlock()
 	return m.put(e)
 }
 
-// put stores a message of this node's users and returns the answer.
+// put stores a message for a local user and returns the exit code.
 func (m *Module) put(e *Entry) int {
 	a, ok := m.cfg.Accounts[e.User]
 	switch {
 	case !ok:
 		return NoUser
-	case a.Node != m.cfg.Node: // whoever sent it here has other accounts
+	case a.Node != m.cfg.Node: // the sender has a different account table
 		return TryAgain
 	}
 	if err := m.store.save(a, e); err != nil {

@@ -181,7 +181,7 @@ func FuzzReadLocation(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if p, known, err := parsePlace(line); err == nil && known && p.network+" "+p.addr != line {
+		if p, known, err := parseLocation(line); err == nil && known && p.network+" "+p.addr != line {
 			t.Errorf("%q was read as %+v", line, p)
 		}
 	})

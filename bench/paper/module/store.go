@@ -11,11 +11,11 @@ import (
 	"time"
 )
 
-// A store has the mailboxes of one node. A user has one operation at a time.
+// A store holds the mailboxes of one node. Operations on one mailbox are serialized.
 type store struct {
 	home string
 
-	mu    sync.Mutex // guards users; held for no operation
+	mu    sync.Mutex // guards users; not held during operations
 	users map[string]*sync.Mutex
 }
 
@@ -24,17 +24,17 @@ func newStore(home string) *store { return &store{home: home, users: make(map[st
 func (s *store) lock(user string) *sync.Mutex {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.users[user] == nil { // only of accounts that exist
+	if s.users[user] == nil { // bounded by the number of accounts
 		s.users[user] = new(sync.Mutex)
 	}
 	return s.users[user]
 }
 
-// save appends a message to its mailbox and returns when it is on the disk, as mail.local does.
+// save appends a message to its mailbox and syncs it to disk, as mail.local does.
 func (s *store) save(a Account, e *Entry) error {
-	one := s.lock(a.Name)
-	one.Lock()
-	defer one.Unlock()
+	mu := s.lock(a.Name)
+	mu.Lock()
+	defer mu.Unlock()
 	dir := filepath.Join(s.home, a.Dir())
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -46,8 +46,8 @@ func (s *store) save(a Account, e *Entry) error {
 	return summarize(filepath.Join(dir, "summary"), e, now)
 }
 
-// MboxText is the message as it stands in an mbox (RFC 4155): with LF, and no other line that
-// begins with "From ".
+// MboxText returns the message in mbox format (RFC 4155), with LF line endings and with lines that
+// start with "From " escaped.
 func MboxText(e *Entry, now time.Time) []byte {
 	from := e.From
 	if from == "" || strings.ContainsAny(from, " \r\n") {
@@ -66,7 +66,8 @@ func MboxText(e *Entry, now time.Time) []byte {
 	return append(b, '\n')
 }
 
-// AppendTo appends text and has it on the disk, or leaves the file as it was.
+// AppendTo appends text to the named file and syncs it. On failure, it restores the file's original
+// size.
 func AppendTo(name string, text []byte) error {
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
@@ -85,8 +86,8 @@ func AppendTo(name string, text []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// summarize adds the line that web mail lists a message by: sender, date and size. It can be made
-// again from the mailbox, so nobody waits until it is on the disk.
+// summarize appends the sender, date and size of a message, which webmail would list. The file is
+// not synced, because it can be rebuilt from the mailbox.
 func summarize(name string, e *Entry, now time.Time) error {
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {

@@ -7,46 +7,46 @@ import (
 	"time"
 )
 
-// version1 has a node thread for the agents and one for each peer, and operation threads.
+// version1 runs the operation threads, one node thread for the agents and one for each peer.
 func (m *Module) version1(ctx context.Context) {
 	for range m.cfg.Workers {
 		m.wg.Go(func() { m.operationThread(ctx) })
 	}
 	agents := make(chan net.Conn, backlog)
-	m.wg.Go(func() { m.nodeThread(ctx, agents, func(op operation) { m.enlist(ctx, op) }) })
+	m.wg.Go(func() { m.nodeThread(ctx, agents, func(op operation) { m.enqueue(ctx, op) }) })
 	m.wg.Go(func() { m.accept(ctx, m.local, func(c net.Conn) { queue(c, agents) }) })
 	m.accept(ctx, m.peers, func(c net.Conn) { m.wg.Go(func() { m.peerThread(ctx, c) }) })
 }
 
-// peerThread receives messages from the module of another node, as long as the connection lasts.
+// peerThread receives messages from another node's module until the connection closes.
 func (m *Module) peerThread(ctx context.Context, c net.Conn) {
 	m.track(ctx, c)
 	defer m.forget(c)
-	var mu sync.Mutex // one answer at a time
+	var mu sync.Mutex // serializes replies
 	for {
 		e, err := readEntry(c)
 		if err != nil {
 			return
 		}
-		m.enlist(ctx, operation{e, func(code int) {
+		m.enqueue(ctx, operation{e, func(code int) {
 			mu.Lock()
 			defer mu.Unlock()
-			_ = c.SetWriteDeadline(time.Now().Add(patience))
-			_ = writeAnswer(c, e.ID, code) // the other node sees a connection that broke as well
+			_ = c.SetWriteDeadline(time.Now().Add(shortTimeout))
+			_ = writeReply(c, e.ID, code) // the peer also notices a broken connection
 		}})
 	}
 }
 
-// enlist puts an operation on the work list; when that is full, its node thread waits.
-func (m *Module) enlist(ctx context.Context, op operation) {
+// enqueue adds an operation to the work list. It blocks if the list is full.
+func (m *Module) enqueue(ctx context.Context, op operation) {
 	select {
 	case m.work <- op:
 	case <-ctx.Done():
-		op.answer(TryAgain)
+		op.reply(TryAgain)
 	}
 }
 
-// operationThread stores messages, or sends them where their mailboxes are.
+// operationThread stores messages or forwards them to the mailbox's node.
 func (m *Module) operationThread(ctx context.Context) {
 	for {
 		select {
@@ -56,9 +56,9 @@ func (m *Module) operationThread(ctx context.Context) {
 			a, ok := m.cfg.Accounts[op.entry.User]
 			switch {
 			case !ok:
-				op.answer(NoUser)
+				op.reply(NoUser)
 			case a.Node == m.cfg.Node:
-				op.answer(m.put(op.entry))
+				op.reply(m.put(op.entry))
 			default:
 				m.links[a.Node].send(ctx, op)
 			}
@@ -66,65 +66,66 @@ func (m *Module) operationThread(ctx context.Context) {
 	}
 }
 
-// A link is the connection to the module of another node. The answer to what is sent comes later:
-// threads that waited for each other's nodes would wait for ever.
+// A link is the connection to another node's module. Replies are asynchronous, because threads on
+// two nodes that waited for each other would deadlock.
 type link struct {
 	module *Module
 	addr   string
 
-	mu      sync.Mutex // guards the following fields, and orders what is written
+	mu      sync.Mutex // guards the following fields and serializes writes
 	conn    net.Conn
 	next    uint64
-	waiting map[uint64]func(code int)
+	pending map[uint64]func(code int)
 }
 
 func (l *link) send(ctx context.Context, op operation) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.conn == nil {
-		d := net.Dialer{Timeout: patience}
+		d := net.Dialer{Timeout: shortTimeout}
 		c, err := d.DialContext(ctx, "tcp", l.addr)
 		if err != nil {
-			op.answer(TryAgain)
+			op.reply(TryAgain)
 			return
 		}
-		l.conn, l.waiting = c, make(map[uint64]func(int))
+		l.conn, l.pending = c, make(map[uint64]func(int))
 		l.module.track(ctx, c)
-		l.module.wg.Go(func() { l.answers(c) })
+		l.module.wg.Go(func() { l.readReplies(c) })
 	}
 	l.next++
-	l.waiting[l.next] = op.answer
+	l.pending[l.next] = op.reply
 	e := *op.entry
 	e.ID = l.next
-	_ = l.conn.SetWriteDeadline(time.Now().Add(patience))
+	_ = l.conn.SetWriteDeadline(time.Now().Add(shortTimeout))
 	err := writeHead(l.conn, &e, int64(len(e.Data)))
 	if err == nil {
 		_, err = l.conn.Write(e.Data)
 	}
 	if err != nil {
-		_ = l.conn.Close() // answers sees it, and tells all who wait
+		_ = l.conn.Close() // readReplies then fails all pending operations
 	}
 }
 
-// answers passes answers on until the connection breaks; then nobody knows of the others.
-func (l *link) answers(c net.Conn) {
+// readReplies dispatches replies until the connection breaks, and then fails all pending operations
+// with TryAgain.
+func (l *link) readReplies(c net.Conn) {
 	for {
-		id, code, err := readAnswer(c)
+		id, code, err := readReply(c)
 		l.mu.Lock()
 		if err != nil {
-			for _, answer := range l.waiting {
-				answer(TryAgain)
+			for _, reply := range l.pending {
+				reply(TryAgain)
 			}
-			l.conn, l.waiting = nil, nil
+			l.conn, l.pending = nil, nil
 			l.mu.Unlock()
 			l.module.forget(c)
 			return
 		}
-		answer := l.waiting[id]
-		delete(l.waiting, id)
+		reply := l.pending[id]
+		delete(l.pending, id)
 		l.mu.Unlock()
-		if answer != nil {
-			answer(code)
+		if reply != nil {
+			reply(code)
 		}
 	}
 }

@@ -6,23 +6,23 @@ import (
 	"time"
 )
 
-// version2 has a node thread for each node, and the location query thread.
+// version2 runs one node thread per node and the location query thread.
 func (m *Module) version2(ctx context.Context) {
 	threads := make([]chan net.Conn, len(m.cfg.Nodes))
 	for i := range threads {
 		threads[i] = make(chan net.Conn, backlog)
-		m.wg.Go(func() { m.nodeThread(ctx, threads[i], func(op operation) { op.answer(m.put(op.entry)) }) })
+		m.wg.Go(func() { m.nodeThread(ctx, threads[i], func(op operation) { op.reply(m.put(op.entry)) }) })
 	}
-	take := func(c net.Conn) { queue(c, threads[m.from(c.RemoteAddr())]) }
-	m.wg.Go(func() { m.accept(ctx, m.local, take) })
-	m.wg.Go(func() { m.accept(ctx, m.asked, m.locate) })
-	m.accept(ctx, m.peers, take)
+	handle := func(c net.Conn) { queue(c, threads[m.nodeOf(c.RemoteAddr())]) }
+	m.wg.Go(func() { m.accept(ctx, m.local, handle) })
+	m.wg.Go(func() { m.accept(ctx, m.queries, m.locate) })
+	m.accept(ctx, m.peers, handle)
 }
 
-// locate answers one question where a mailbox is.
+// locate answers one location query.
 func (m *Module) locate(c net.Conn) {
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(patience))
+	_ = c.SetDeadline(time.Now().Add(shortTimeout))
 	user, err := readLine(c)
 	if err != nil {
 		return
@@ -33,5 +33,5 @@ func (m *Module) locate(c net.Conn) {
 	} else if ok {
 		line = "tcp " + m.cfg.Nodes[a.Node] + "\n"
 	}
-	_, _ = c.Write([]byte(line)) // an agent that has gone has said so to its MTA
+	_, _ = c.Write([]byte(line)) // if the agent has exited, it has already reported a failure
 }

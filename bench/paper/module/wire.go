@@ -9,32 +9,32 @@ import (
 	"strings"
 )
 
-// Bounds of what is read.
+// Size limits for input.
 const (
 	maxData = 64 << 20
 	maxName = 512
 )
 
-// Answers, as an agent exits with them (sysexits.h).
+// Reply codes, which are also the agent's exit codes (sysexits.h).
 const (
 	Delivered = 0
 	NoUser    = 67
 	TryAgain  = 75
 )
 
-// An Entry is a message on its way to a mailbox.
+// An Entry is a message in transit to a mailbox.
 type Entry struct {
-	ID   uint64 // of whoever sent it, to tell the answers apart
-	From string // the envelope's sender, empty for none
-	User string // the name before the @
+	ID   uint64 // chosen by the sender, to match replies to messages
+	From string // envelope sender; empty for the null sender
+	User string // local part of the recipient
 	Data []byte
 }
 
 const headSize = 4 + 8 + 2 + 2
 
-var errTooLong = errors.New("longer than allowed")
+var errTooLong = errors.New("message or name too long")
 
-// writeHead writes what stands before the data.
+// writeHead writes everything that precedes the data.
 func writeHead(w io.Writer, e *Entry, size int64) error {
 	if size > maxData || len(e.From) > maxName || len(e.User) > maxName {
 		return errTooLong
@@ -49,7 +49,7 @@ func writeHead(w io.Writer, e *Entry, size int64) error {
 	return err
 }
 
-// readEntry reads a message. Memory for its data is taken as it comes in.
+// readEntry reads a message. It allocates memory as the data arrives.
 func readEntry(r io.Reader) (*Entry, error) {
 	var head [headSize]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -62,7 +62,7 @@ func readEntry(r io.Reader) (*Entry, error) {
 	}
 	names := make([]byte, from+user)
 	if _, err := io.ReadFull(r, names); err != nil {
-		return nil, noEnd(err)
+		return nil, unexpectedEOF(err)
 	}
 	data, err := io.ReadAll(io.LimitReader(r, int64(size)))
 	if err != nil {
@@ -74,20 +74,20 @@ func readEntry(r io.Reader) (*Entry, error) {
 	return &Entry{ID: binary.BigEndian.Uint64(head[4:]), From: string(names[:from]), User: string(names[from:]), Data: data}, nil
 }
 
-// noEnd makes an end in the middle of something what it is.
-func noEnd(err error) error {
+// unexpectedEOF converts io.EOF to io.ErrUnexpectedEOF.
+func unexpectedEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}
 	return err
 }
 
-func writeAnswer(w io.Writer, id uint64, code int) error {
+func writeReply(w io.Writer, id uint64, code int) error {
 	_, err := w.Write(append(binary.BigEndian.AppendUint64(nil, id), byte(code)))
 	return err
 }
 
-func readAnswer(r io.Reader) (id uint64, code int, err error) {
+func readReply(r io.Reader) (id uint64, code int, err error) {
 	var b [9]byte
 	if _, err := io.ReadFull(r, b[:]); err != nil {
 		return 0, 0, err
@@ -95,26 +95,26 @@ func readAnswer(r io.Reader) (id uint64, code int, err error) {
 	return binary.BigEndian.Uint64(b[:]), int(b[8]), nil
 }
 
-// readLine reads a line of a question for a location, or of its answer.
+// readLine reads a location query or its reply.
 func readLine(r io.Reader) (string, error) {
 	line, err := bufio.NewReaderSize(io.LimitReader(r, 2*maxName), 2*maxName).ReadString('\n')
 	if err != nil {
-		return "", noEnd(err)
+		return "", unexpectedEOF(err)
 	}
 	return strings.TrimSuffix(line, "\n"), nil
 }
 
-// A place is where a mailbox's module takes mail, as package net names it.
-type place struct{ network, addr string }
+// A location is the network address of the module that holds a mailbox.
+type location struct{ network, addr string }
 
-// parsePlace reads the answer to a question for a location; false: there is no such user.
-func parsePlace(line string) (p place, known bool, err error) {
+// parseLocation parses the reply to a location query. known is false if the user does not exist.
+func parseLocation(line string) (p location, known bool, err error) {
 	if line == "" {
-		return place{}, false, nil
+		return location{}, false, nil
 	}
 	network, addr, ok := strings.Cut(line, " ")
 	if !ok || addr == "" || network != "unix" && network != "tcp" {
-		return place{}, false, fmt.Errorf("no location: %q", line)
+		return location{}, false, fmt.Errorf("invalid location %q", line)
 	}
-	return place{network, addr}, true, nil
+	return location{network, addr}, true, nil
 }

@@ -1,5 +1,5 @@
-// Package nfsd is the NFS server of a node of EarthLink's system: package earthlink is the other side. It
-// serves a folder in user space, to anybody.
+// Package nfsd is the user-space NFS server for a node of EarthLink's system. Package earthlink is
+// the client. The server exports one directory and has no authentication.
 package nfsd
 
 import (
@@ -15,10 +15,10 @@ import (
 	"github.com/covey-mail/covey/bench/paper/module"
 )
 
-// handles is how many files the server tells apart: mailboxes and their folders.
+// handles is the size of the file handle cache, which holds mailboxes and their directories.
 const handles = 1 << 20
 
-// Prepare makes the empty mailboxes of a node below home, so that an agent only has to append.
+// Prepare creates a node's empty mailboxes under home, so that agents only need to append.
 func Prepare(home string, accounts module.Accounts, node int) error {
 	for _, a := range accounts {
 		if a.Node != node {
@@ -32,8 +32,8 @@ func Prepare(home string, accounts module.Accounts, node int) error {
 	return nil
 }
 
-// Serve offers home by NFSv3 until the listener is closed. It syncs nothing, as the paper's servers,
-// which were mounted with async.
+// Serve exports home via NFSv3 until the listener is closed. It never syncs, like the paper's
+// servers, which were mounted with async.
 func Serve(l net.Listener, home string) error {
 	return nfs.Serve(l, helpers.NewCachingHandler(helpers.NewNullAuthHandler(osfs.New(home)), handles))
 }

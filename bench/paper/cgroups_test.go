@@ -60,7 +60,7 @@ func TestGroupsOfBothVersions(t *testing.T) {
 				t.Errorf("%v, all processors are %q", err, text(t, filepath.Join(root, tt.cap)))
 			}
 			write(t, filepath.Join(root, tt.clock), tt.usage)
-			if used, err := g.used("a"); err != nil || used != 1500*time.Millisecond {
+			if used, err := g.cpuTime("a"); err != nil || used != 1500*time.Millisecond {
 				t.Errorf("used %v, %v", used, err)
 			}
 		})

@@ -18,7 +18,7 @@ func TestAgentMustBeOpenToAll(t *testing.T) {
 		if err := os.Chmod(program, tt.mode); err != nil {
 			t.Fatal(err)
 		}
-		if got := (&Config{Systems: []string{tt.system}, Agent: program}).lacksOfAgent(); len(got) != tt.want {
+		if got := (&Config{Systems: []string{tt.system}, Agent: program}).missingAgent(); len(got) != tt.want {
 			t.Errorf("%s with mode %o: %q", tt.system, tt.mode, got)
 		}
 	}

@@ -14,9 +14,9 @@ func TestTally(t *testing.T) {
 		want  string // part of the error; empty: none
 	}{
 		{"all there", map[int]string{0: subject(0) + subject(1), 1: subject(2)}, ""},
-		{"lost", map[int]string{0: subject(0), 1: subject(2)}, "1 are lost, 0 doubled, 0 misplaced"},
-		{"doubled", map[int]string{0: subject(0) + subject(1) + subject(1), 1: subject(2)}, "0 are lost, 1 doubled, 0 misplaced"},
-		{"misplaced", map[int]string{0: subject(0) + subject(1) + subject(2)}, "0 are lost, 0 doubled, 1 misplaced"},
+		{"lost", map[int]string{0: subject(0), 1: subject(2)}, "1 were lost, 0 duplicated and 0 misplaced"},
+		{"doubled", map[int]string{0: subject(0) + subject(1) + subject(1), 1: subject(2)}, "0 were lost, 1 duplicated and 0 misplaced"},
+		{"misplaced", map[int]string{0: subject(0) + subject(1) + subject(2)}, "0 were lost, 0 duplicated and 1 misplaced"},
 		{"of another run", map[int]string{0: subject(0) + subject(1) + "covey-paper-2-1.", 1: subject(2) + subject(77) + "covey-paper-1-"}, ""},
 	} {
 		c := newTally("covey-paper-1-", []int{0, 0, 1})

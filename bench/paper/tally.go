@@ -12,32 +12,35 @@ import (
 	"github.com/covey-mail/covey/internal/others"
 )
 
-// accountPrefix makes the paper's names of others.Accounts: s0003123.
+// accountPrefix makes others.Accounts generate names like those in the paper, such as s0003123.
 const accountPrefix = "s00"
 
 func userName(i int) string { return fmt.Sprintf("%s%05d", accountPrefix, i) }
 
 func userAddress(i int) string { return userName(i) + "@" + others.Domain }
 
-// userNumber is the account of a name or address; false if it is none of ours.
+// userNumber returns the account number in a user name or address, or false if it is not a
+// benchmark account.
 func userNumber(name string) (int, bool) {
 	name, _, _ = strings.Cut(name, "@")
-	digits, ours := strings.CutPrefix(name, "s")
+	digits, valid := strings.CutPrefix(name, "s")
 	n, err := strconv.Atoi(digits)
-	return n, ours && err == nil && n >= 0
+	return n, valid && err == nil && n >= 0
 }
 
-// nodeOf is where a user's mailbox is: as many on each node, and drawn by chance since recipients are.
+// nodeOf returns the node that holds a user's mailbox. Users are spread evenly; since recipients
+// are random, so are the nodes.
 func nodeOf(user, nodes int) int { return user % nodes }
 
-// newToken returns what the subjects of a load's messages begin with; number and a dot follow.
+// newToken returns a random subject prefix for one load. The message number and a dot follow it.
 func newToken() string {
 	var b [8]byte
-	_, _ = rand.Read(b[:]) // it never fails: crypto/rand says so
+	_, _ = rand.Read(b[:]) // documented never to fail
 	return "covey-paper-" + hex.EncodeToString(b[:]) + "-"
 }
 
-// A tally counts the messages of a load back from the mailboxes. Safe for concurrent use.
+// A tally counts the messages of a load that are found in the mailboxes. It is safe for concurrent
+// use.
 type tally struct {
 	token string
 	to    []int // the recipient of each message
@@ -51,8 +54,8 @@ func newTally(token string, to []int) *tally {
 	return &tally{token: token, to: to, seen: make([]int, len(to))}
 }
 
-// scan finds the messages in the text of a user's mailbox, or of a part of it that has every
-// subject once.
+// scan counts the tokens in text from a user's mailbox. text must contain each message's subject
+// only once.
 func (t *tally) scan(user int, text []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -74,21 +77,21 @@ func (t *tally) scan(user int, text []byte) {
 	}
 }
 
-// err says what is wrong, nil if each message is there once.
+// err returns an error unless every message was found exactly once, in the right mailbox.
 func (t *tally) err() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	lost, doubled := 0, 0
+	lost, duplicated := 0, 0
 	for _, n := range t.seen {
 		switch {
 		case n == 0:
 			lost++
 		case n > 1:
-			doubled++
+			duplicated++
 		}
 	}
-	if lost+doubled+t.misplaced > 0 {
-		return fmt.Errorf("of %d messages %d are lost, %d doubled, %d misplaced", len(t.seen), lost, doubled, t.misplaced)
+	if lost+duplicated+t.misplaced > 0 {
+		return fmt.Errorf("of %d messages, %d were lost, %d duplicated and %d misplaced", len(t.seen), lost, duplicated, t.misplaced)
 	}
 	return nil
 }

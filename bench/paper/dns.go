@@ -10,9 +10,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// names is a DNS server that gives the nodes' addresses for one name, each time beginning with the
-// next: round robin.
-type names struct {
+// A dnsServer serves the nodes' addresses for mailHost in round-robin order.
+type dnsServer struct {
 	mu    sync.Mutex // guards the following fields
 	addrs []string
 	next  int
@@ -21,31 +20,31 @@ type names struct {
 	done   chan error
 }
 
-// serveNames answers on the address until close.
-func serveNames(addr string) (*names, error) {
+// startDNS serves DNS on addr until close is called.
+func startDNS(addr string) (*dnsServer, error) {
 	c, err := net.ListenPacket("udp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("DNS: %w", err)
 	}
-	n := &names{done: make(chan error, 1)}
+	n := &dnsServer{done: make(chan error, 1)}
 	n.server = &dns.Server{PacketConn: c, Handler: n}
 	go func() { n.done <- n.server.ActivateAndServe() }()
 	return n, nil
 }
 
-func (n *names) close() {
+func (n *dnsServer) close() {
 	_ = n.server.PacketConn.Close()
-	<-n.done // says that the connection was closed
+	<-n.done // the error only reports the closed connection
 }
 
-func (n *names) set(addrs []string) {
+func (n *dnsServer) set(addrs []string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.addrs, n.next = addrs, 0
 }
 
-// turn returns the addresses, the next one first.
-func (n *names) turn() []string {
+// rotate returns the addresses and advances the round robin.
+func (n *dnsServer) rotate() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if len(n.addrs) == 0 {
@@ -57,26 +56,26 @@ func (n *names) turn() []string {
 }
 
 // ServeDNS implements dns.Handler.
-func (n *names) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
+func (n *dnsServer) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
 	a := new(dns.Msg)
 	a.SetReply(q)
 	a.Authoritative = true
-	a.Compress = true // sixteen addresses fit into 512 octets
+	a.Compress = true // so that sixteen addresses fit into 512 bytes
 	switch {
 	case len(q.Question) != 1 || q.Question[0].Name != dns.Fqdn(mailHost):
 		a.Rcode = dns.RcodeNameError
 	case q.Question[0].Qtype == dns.TypeA:
-		for _, addr := range n.turn() {
+		for _, addr := range n.rotate() {
 			a.Answer = append(a.Answer, &dns.A{
 				Hdr: dns.RR_Header{Name: q.Question[0].Name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: net.ParseIP(addr),
 			})
 		}
 	}
-	_ = w.WriteMsg(a) // a client without an answer asks again
+	_ = w.WriteMsg(a) // the client retries
 }
 
-// A resolver asks a DNS server for the mail host. It keeps its connections, for a new one would cost about as much
-// as a tenth of a message. Safe for concurrent use.
+// A resolver looks up mailHost. It reuses connections, because opening one costs about a tenth as
+// much as sending a message. It is safe for concurrent use.
 type resolver struct {
 	server string
 	idle   chan *dns.Conn
@@ -84,7 +83,7 @@ type resolver struct {
 
 func newResolver(server string) *resolver { return &resolver{server, make(chan *dns.Conn, 16)} }
 
-// close closes the connections that nobody uses.
+// close closes the idle connections.
 func (r *resolver) close() {
 	for {
 		select {
@@ -96,11 +95,11 @@ func (r *resolver) close() {
 	}
 }
 
-// lookUp returns the addresses of the mail host.
+// lookUp returns the addresses of mailHost.
 func (r *resolver) lookUp(ctx context.Context) ([]string, error) {
 	q := new(dns.Msg)
 	q.SetQuestion(dns.Fqdn(mailHost), dns.TypeA)
-	a, err := r.ask(ctx, q)
+	a, err := r.exchange(ctx, q)
 	if err != nil {
 		return nil, fmt.Errorf("look up %s: %w", mailHost, err)
 	}
@@ -116,7 +115,7 @@ func (r *resolver) lookUp(ctx context.Context) ([]string, error) {
 	return addrs, nil
 }
 
-func (r *resolver) ask(ctx context.Context, q *dns.Msg) (a *dns.Msg, err error) {
+func (r *resolver) exchange(ctx context.Context, q *dns.Msg) (a *dns.Msg, err error) {
 	var c *dns.Conn
 	client := new(dns.Client)
 	select {

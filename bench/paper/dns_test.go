@@ -7,7 +7,7 @@ import (
 
 // Even sixteen nodes fit into one answer, each time beginning with the next.
 func TestNames(t *testing.T) {
-	n, err := serveNames("127.0.0.1:0")
+	n, err := startDNS("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -75,24 +75,24 @@ func TestBadServers(t *testing.T) {
 	}{
 		"smtp silent":            {SMTP, []string{"silence"}, "greeting: timeout"},
 		"smtp closes":            {SMTP, []string{"close"}, "greeting: the server closed the connection"},
-		"smtp garbage":           {SMTP, []string{"HTTP/1.1 400 Bad Request\r\n"}, "greeting: not a reply"},
+		"smtp garbage":           {SMTP, []string{"HTTP/1.1 400 Bad Request\r\n"}, "greeting: malformed reply"},
 		"smtp refuses":           {SMTP, []string{"554 go away\r\n"}, "greeting: 554 go away"},
 		"smtp busy":              {SMTP, []string{hello, mail, "421 4.3.2 too many connections\r\n"}, "MAIL: 421 4.3.2 too many connections"},
 		"smtp no user":           {SMTP, []string{hello, mail, mail, "550 5.1.1 no such user\r\n", mail}, "RCPT: 550 5.1.1 no such user"},
 		"smtp endless line":      {SMTP, []string{strings.Repeat("2", readBuffer+1)}, "greeting: line too long"},
 		"smtp endless lines":     {SMTP, []string{strings.Repeat("220-x\r\n", maxReplyLines+1)}, "greeting: line too long"},
-		"smtp 354 too soon":      {SMTP, []string{hello, mail, "354 go\r\n"}, "MAIL: not a reply: code 354"},
-		"smtp 250 to DATA":       {SMTP, []string{hello, mail, mail, mail, mail}, "DATA: not a reply: code 250"},
+		"smtp 354 too soon":      {SMTP, []string{hello, mail, "354 go\r\n"}, "MAIL: malformed reply: code 354"},
+		"smtp 250 to DATA":       {SMTP, []string{hello, mail, mail, mail, mail}, "DATA: malformed reply: code 250"},
 		"smtp silent after DATA": {SMTP, []string{hello, mail, mail, mail, "354 go\r\n", "silence"}, "end of DATA: timeout"},
 		"smtp closes after DATA": {SMTP, []string{hello, mail, mail, mail, "354 go\r\n", "close"}, "end of DATA: the server"},
-		"pop3 garbage":           {POP3, []string{"220 smtp here\r\n"}, "greeting: not a reply"},
+		"pop3 garbage":           {POP3, []string{"220 smtp here\r\n"}, "greeting: malformed reply"},
 		"pop3 password":          {POP3, []string{"+OK\r\n", "+OK\r\n", "-ERR [AUTH] no\r\n"}, "login: -ERR [AUTH] no"},
-		"pop3 no count":          {POP3, []string{"+OK\r\n", "+OK\r\n", "+OK\r\n", "+OK x y\r\n"}, "STAT: not a reply"},
+		"pop3 no count":          {POP3, []string{"+OK\r\n", "+OK\r\n", "+OK\r\n", "+OK x y\r\n"}, "STAT: malformed reply"},
 		"pop3 half a body":       {POP3, []string{"+OK\r\n", "+OK\r\n", "+OK\r\n", "+OK 1 9\r\n", "+OK\r\nSubject: x\r\n"}, "RETR: timeout"},
 		"imap bye":               {IMAP, []string{"* BYE too busy\r\n"}, "greeting: * BYE too busy"},
-		"imap garbage":           {IMAP, []string{"+OK pop3\r\n"}, "greeting: not a reply"},
+		"imap garbage":           {IMAP, []string{"+OK pop3\r\n"}, "greeting: malformed reply"},
 		"imap password":          {IMAP, []string{"* OK\r\n", "b1 NO [AUTHENTICATIONFAILED] wrong\r\n"}, "login: NO [AUTHENTICATIONFAILED] wrong"},
-		"imap other tag":         {IMAP, []string{"* OK\r\n", "b9 OK\r\n"}, "login: not a reply"},
+		"imap other tag":         {IMAP, []string{"* OK\r\n", "b9 OK\r\n"}, "login: malformed reply"},
 		"imap half a literal":    {IMAP, []string{"* OK\r\n", "b1 OK in\r\n", "* 1 EXISTS\r\nb2 OK\r\n", "* 1 FETCH ({10}\r\nhalf"}, "FETCH envelopes: timeout"},
 		"imap huge literal":      {IMAP, []string{"* OK\r\n", "* {9999999999999}\r\n"}, "login: line too long"},
 	} {
@@ -150,7 +150,7 @@ func TestAuthenticatedSession(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := factory(cfg, "run")(0).(*smtpSession)
+	s := sessionFactory(cfg, "run")(0).(*smtpSession)
 	s.c = &conn{r: bufio.NewReader(strings.NewReader(in)), w: bufio.NewWriter(&sent)}
 	if err := s.greet(7); err != nil {
 		t.Fatal(err)
@@ -175,7 +175,7 @@ func TestPipelinedDataWithoutRecipient(t *testing.T) {
 		c:   &conn{r: bufio.NewReader(strings.NewReader(in)), w: bufio.NewWriter(&sent)},
 	}
 	err := s.envelope("user@example.org")
-	if err == nil || err.Error() != "RCPT: 550 no" || lost(err) {
+	if err == nil || err.Error() != "RCPT: 550 no" || connLost(err) {
 		t.Errorf("error %v, want the recipient's", err)
 	}
 	if !strings.HasSuffix(sent.String(), "DATA\r\n.\r\n") {
@@ -187,15 +187,15 @@ func TestPipelinedDataWithoutRecipient(t *testing.T) {
 func TestHints(t *testing.T) {
 	for class, want := range map[string]string{
 		"login: -ERR no": "--user-pattern",
-		"login: the server closed the connection":           "see its log",
-		"login: the server reset the connection":            "see its log",
-		"greeting: the server closed the connection":        "does this port speak",
+		"login: the server closed the connection":           "check its log",
+		"login: the server reset the connection":            "check its log",
+		"greeting: the server closed the connection":        "match this port",
 		"login: -ERR [LOGIN-DELAY] too many failed log-ins": "--user-pattern",
 		"MAIL: 530 5.7.0 Log in first":                      "--auth",
 		"RCPT: 554 5.7.1 <a@b>: Relay access denied":        "--auth",
-		"RCPT: 550 5.1.1 no such user":                      "accounts that exist",
+		"RCPT: 550 5.1.1 no such user":                      "existing accounts",
 		"end of DATA: 451 later":                            "",
-		errAllOpen.Error():                                  "more --users",
+		errAllOpen.Error():                                  "raise --users",
 	} {
 		if got := hint(class); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: %q, want %q", class, got, want)

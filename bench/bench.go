@@ -1,29 +1,27 @@
-// Package bench drives load at any mail server, ours or another, over SMTP, LMTP,
-// POP3 and IMAP, and measures what comes back.
+// Package bench is a load generator for any mail server. It speaks SMTP, LMTP, POP3 and IMAP, and
+// measures throughput and latency.
 //
-// An operation is one message (SMTP, LMTP) or one session (POP3, IMAP; of the
-// latter also a part, see Keep). In a
-// closed loop a fixed number of workers, each with at most one connection, do one
-// operation after another. In an open loop operations start at planned moments
-// whatever the server does, and their latency counts from the plan: a stall shows
-// in every operation that should have run meanwhile. Operations that find all
-// workers busy wait in a bounded queue; those that find it full are counted.
+// An operation is one message (SMTP, LMTP) or one session (POP3, IMAP; see Keep for partial IMAP
+// sessions). In a closed loop, a fixed number of workers, each with at most one connection, run
+// operations back to back. In an open loop, operations start on a fixed schedule regardless of the
+// server, and latency is measured from the scheduled time, so a stall affects every operation that
+// should have run during it. If all workers are busy, operations wait in a bounded queue; overflows
+// are counted.
 //
-// A cluster has several addresses. Workers begin with one each, in turn, and make
-// every further connection to the next, passing over those that refuse: what breaks
-// goes on elsewhere, and stays there. What groups of users see, such as those of
-// one shard, can be told apart: second by second, and how long nothing was done for
-// them. In a closed loop operations that hang keep workers from the other groups;
-// gaps are measured in an open one, with connections to spare.
+// A cluster has several addresses. Workers are assigned to them round-robin, and each new
+// connection goes to the next address that accepts it, so a worker whose connection breaks fails
+// over to another node and stays there. Results can be broken down by group of users, such as the
+// users of one shard: per second, and by the longest gap between successes. Measure gaps in an open
+// loop with spare connections, because in a closed loop hung operations starve the other groups of
+// workers.
 //
-// Mix is another load: what all users of a server do in the busiest hour of a day,
-// side by side, and whether it was quick enough for them.
+// Mix runs a different workload: it simulates all users of a server during the peak hour and checks
+// the response times against limits.
 //
-// The clients are small on purpose: what they cost is taken from the same
-// machine as the server's work. Run can measure that cost first, against a sink
-// in this process that throws everything away, and says when the generator was
-// the limit. Certificates are not verified. Every operation has one deadline for
-// all its reads and writes, every line, reply and literal has a bound.
+// The clients are deliberately minimal, because they compete with the server for the same machine.
+// Run can first measure their maximum rate against an in-process sink that discards everything, and
+// reports when the generator was the bottleneck. Certificates are not verified. Each operation has
+// one deadline for all its reads and writes, and every line, reply and literal has a size limit.
 package bench
 
 import (
@@ -37,10 +35,10 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A Protocol is what the server speaks.
+// A Protocol is the protocol to test.
 type Protocol string
 
-// The protocols.
+// The supported protocols.
 const (
 	SMTP Protocol = "smtp"
 	LMTP Protocol = "lmtp"
@@ -48,97 +46,96 @@ const (
 	IMAP Protocol = "imap"
 )
 
-// Security says when a connection is encrypted.
+// Security is the TLS mode of a connection.
 type Security string
 
-// The kinds of Security. The zero value means None.
+// The TLS modes. The zero value means None.
 const (
 	None     Security = "none"
 	StartTLS Security = "starttls"
 	Implicit Security = "implicit"
 )
 
-// A Keep says how far an IMAP session goes once. An operation is what comes after
-// that, and is done again and again by the user of the session's first one;
-// nothing is marked as seen, since the same messages are read over again.
+// Keep specifies how much of an IMAP session is reused between operations. An operation is the rest
+// of the session, repeated as the user of the first operation. If anything is reused, messages are
+// not marked as seen, because the same ones are read repeatedly.
 type Keep string
 
-// The kinds of Keep. The zero value means KeepNothing.
+// The values of Keep. The zero value means KeepNothing.
 const (
-	KeepNothing Keep = "nothing" // an operation is a session, from connecting to LOGOUT
-	KeepLogin   Keep = "login"   // the connection stays, an operation begins with SELECT
+	KeepNothing Keep = "nothing" // an operation is a whole session, from connect to LOGOUT
+	KeepLogin   Keep = "login"   // stay logged in; an operation starts with SELECT
 	KeepMailbox Keep = "mailbox" // the mailbox stays selected
 )
 
-// Config describes a run. Only Protocol, Addr and one of Duration and Count must
-// be set.
+// Config describes a run. Only Protocol, Addr and one of Duration and Count are required.
 type Config struct {
 	Protocol Protocol
-	Addr     string   // host:port, or unix:/path; several with commas between: connections go to them in turn
-	TLS      Security // None
+	Addr     string   // host:port or unix:/path; a comma-separated list is used round-robin
+	TLS      Security // default None
 
-	Conns    int           // connections at most; 64, in an open loop 1,000
-	Rate     float64       // operations started a second; 0: closed loop
-	Duration time.Duration // no operation starts later; 0: Count ends the run
-	Count    int64         // operations started at most; 0: Duration ends the run
-	Timeout  time.Duration // for one operation, connecting included; 60s
-	Seed     uint64        // of users and bodies: the same seed, the same order
+	Conns    int           // maximum connections; default 64, or 1,000 in an open loop
+	Rate     float64       // operations started per second; 0 means a closed loop
+	Duration time.Duration // how long to start operations; 0 means no limit
+	Count    int64         // maximum number of operations; 0 means no limit
+	Timeout  time.Duration // per operation, including connecting; default 60s
+	Seed     uint64        // determines the order of users and the message bodies
 
-	Users       int    // 1
-	UserPattern string // with one %d, such as the default, user%05d@example.org
-	Password    string // fixed, or with one %d; empty: the user's local part
+	Users       int    // default 1
+	UserPattern string // contains one %d; default user%05d@example.org
+	Password    string // may contain one %d; default is the user's local part
 
-	From       string // sender; bench@example.net; with Auth the user
-	Auth       bool   // SMTP: each connection logs in as the user of its first message and sends as him
-	Size       int    // bytes of a message with its header; 8 KiB
-	PerSession int    // messages a connection carries; 0: as many as it will
-	Pipeline   bool   // MAIL, RCPT and DATA in one write (RFC 2920)
+	From       string // sender; default bench@example.net; with Auth, the user's address
+	Auth       bool   // SMTP: each connection logs in and sends as the user of its first message
+	Size       int    // message size in bytes, including the header; default 8 KiB
+	PerSession int    // messages per connection; 0 means no limit
+	Pipeline   bool   // send MAIL, RCPT and DATA in one write (RFC 2920)
 
-	Retrieve  int  // bodies a POP3 or IMAP session reads; 4, negative: none
-	Envelopes int  // envelopes an IMAP session reads; 20, negative: none
-	Delete    bool // POP3 deletes what it has read
-	Discard   int  // messages a POP3 session deletes without reading them, after those
-	Keep      Keep // of an IMAP session; KeepNothing
+	Retrieve  int  // bodies read per POP3 or IMAP session; default 4, negative for none
+	Envelopes int  // envelopes read per IMAP session; default 20, negative for none
+	Delete    bool // POP3: delete messages after reading them
+	Discard   int  // POP3: additional messages to delete without reading them
+	Keep      Keep // IMAP: default KeepNothing
 
-	Groups   map[string]string // labels of users by address: gaps and the time line are also told for each; nil: none
-	Only     []string          // labels of the users that operations go to; nil: all users
-	Timeline func(Moment)      // told each second, from one goroutine, soon after it is over; the Result has them all. nil: no time line
+	Groups   map[string]string // group label by user address; gaps and the timeline are also reported per group
+	Only     []string          // restricts the run to users with these labels; nil means all users
+	Timeline func(Moment)      // if set, called from one goroutine shortly after each second ends; enables Result.Timeline
 
-	PID     int           // server process to account for, with all its children; 0: none
-	Verify  string        // pop3, pop3s, imap or imaps://host:port: count the messages sent back from there
-	Wait    time.Duration // how long Verify waits for messages that a server still has in a queue; 0
-	Ceiling time.Duration // how long the generator's own ceiling is measured before the run; 0: not at all
+	PID     int           // if set, the server process whose resource usage is measured, including its children
+	Verify  string        // if set, the pop3, pop3s, imap or imaps://host:port URL at which to check that the messages arrived
+	Wait    time.Duration // how long Verify waits for messages still in the server's queue
+	Ceiling time.Duration // if set, how long to measure the generator's maximum rate before the run
 
-	Pace func(context.Context) error // called before each operation of a closed loop: it may block until ctx ends, an error ends the worker; nil: no pause
+	Pace func(context.Context) error // if set, called before each closed-loop operation; may block until ctx ends; an error stops the worker
 
-	Progress      func(Progress) // told how far the run is, from one goroutine; nil: nobody
-	ProgressEvery time.Duration  // 1s
+	Progress      func(Progress) // if set, called periodically from one goroutine
+	ProgressEvery time.Duration  // default 1s
 }
 
-// Progress is how far a run is.
+// Progress is a progress report for a run.
 type Progress struct {
 	Phase   string // "ceiling", "load" or "verify"
 	Elapsed time.Duration
-	Whole   time.Duration // how long the phase will take; 0: not known
+	Whole   time.Duration // expected duration of the phase; 0 if unknown
 	Done    int64
 	Failed  int64
-	Rate    float64 // done a second since the last call
+	Rate    float64 // operations completed per second since the last report
 }
 
-// Bounds of what a command line may ask for.
+// Limits on the configuration.
 const (
 	maxConns   = 100_000
 	maxUsers   = 10_000_000
 	maxSize    = 1 << 30
 	maxRate    = 1_000_000
-	queueLimit = 1 << 16 // arrivals that wait for a worker
+	queueLimit = 1 << 16 // operations waiting for a worker
 )
 
-// verb is the number in a pattern. Padding with spaces is never meant.
+// verb matches the number in a pattern. Padding with spaces is not allowed.
 var verb = regexp.MustCompile(`%(0[1-9])?d`)
 
-// withDefaults returns a copy with what was left open filled in, or what is wrong
-// with it, of Kind Invalid.
+// withDefaults returns a copy of c with defaults applied. If c is invalid, the error has Kind
+// Invalid.
 func (c Config) withDefaults() (Config, error) {
 	c.TLS = cmp.Or(c.TLS, None)
 	c.Keep = cmp.Or(c.Keep, KeepNothing)
@@ -167,28 +164,28 @@ func (c *Config) validate() error {
 	}{
 		{c.Protocol != SMTP && c.Protocol != LMTP && c.Protocol != POP3 && c.Protocol != IMAP, "the protocol must be smtp, lmtp, pop3 or imap"},
 		{c.TLS != None && c.TLS != StartTLS && c.TLS != Implicit, "TLS must be none, starttls or implicit"},
-		{c.Keep != KeepNothing && c.Keep != KeepLogin && c.Keep != KeepMailbox, "what is kept must be nothing, login or mailbox"},
-		{c.Addr == "", "say where the server is: host:port or unix:/path"},
+		{c.Keep != KeepNothing && c.Keep != KeepLogin && c.Keep != KeepMailbox, "keep must be nothing, login or mailbox"},
+		{c.Addr == "", "a server address is required: host:port or unix:/path"},
 		{slices.Contains(c.addrs(), ""), "an address in the list is empty"},
-		{c.Duration <= 0 && c.Count <= 0, "say when to end: give a duration or a count"},
+		{c.Duration <= 0 && c.Count <= 0, "a duration or a count is required"},
 		{c.Duration < 0 || c.Count < 0 || c.Timeout < 0 || c.Wait < 0, "durations and counts cannot be negative"},
-		{c.Conns < 1 || c.Conns > maxConns, "connections: 1 to 100,000"},
-		{!(c.Rate >= 0 && c.Rate <= maxRate), "rate: 0 to 1,000,000 a second"},
-		{c.Users < 1 || c.Users > maxUsers, "users: 1 to 10,000,000"},
-		{c.Size < 1 || c.Size > maxSize, "size: 1 byte to 1 GiB"},
-		{c.Auth && c.Protocol != SMTP, "only smtp logs in to send"},
-		{c.PerSession < 0, "messages a connection cannot be negative"},
-		{c.Verify != "" && c.Protocol != SMTP && c.Protocol != LMTP, "only what smtp and lmtp send can be verified"},
+		{c.Conns < 1 || c.Conns > maxConns, "connections must be between 1 and 100,000"},
+		{!(c.Rate >= 0 && c.Rate <= maxRate), "rate must be between 0 and 1,000,000 per second"},
+		{c.Users < 1 || c.Users > maxUsers, "users must be between 1 and 10,000,000"},
+		{c.Size < 1 || c.Size > maxSize, "size must be between 1 byte and 1 GiB"},
+		{c.Auth && c.Protocol != SMTP, "--auth is only supported for smtp"},
+		{c.PerSession < 0, "messages per connection cannot be negative"},
+		{c.Verify != "" && c.Protocol != SMTP && c.Protocol != LMTP, "--verify is only supported for smtp and lmtp"},
 		{!patternOK(c.UserPattern, c.Users > 1), "the user pattern needs one %d, such as user%05d@example.org, and no spaces"},
-		{!patternOK(c.Password, false), "the password is plain, or has one %d"},
-		{!patternOK(c.From, false) || verb.MatchString(c.From), "the sender is one address"},
+		{!patternOK(c.Password, false), "the password must be plain text, with at most one %d"},
+		{!patternOK(c.From, false) || verb.MatchString(c.From), "the sender must be a single address"},
 	} {
 		if check.bad {
 			return covey.Errorf(covey.Invalid, "%s", check.text)
 		}
 	}
 	if c.Verify != "" {
-		if _, err := splitVerify(c.Verify); err != nil {
+		if _, err := parseVerifyURL(c.Verify); err != nil {
 			return err
 		}
 	}
@@ -197,18 +194,18 @@ func (c *Config) validate() error {
 
 func (c *Config) addrs() []string { return strings.Split(c.Addr, ",") }
 
-// patternOK reports whether s may go into a command line as it is, once its one
-// number is filled in.
+// patternOK reports whether s is safe to use in a protocol command after its %d is expanded. If
+// numbered is set, the %d is required.
 func patternOK(s string, numbered bool) bool {
 	n := len(verb.FindAllString(s, -1))
 	return n == strings.Count(s, "%") && n <= 1 && (n == 1 || !numbered) &&
 		!strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r == 0x7f || r == '<' || r == '>' })
 }
 
-// Run does what cfg says and blocks until the last operation has ended. When ctx
-// ends, no more operations start, those under way get two seconds, and the Result
-// covers what was done. An error is one of cfg, of Kind Invalid, or says that
-// the process cfg.PID cannot be read; what the server does is in the Result.
+// Run runs the benchmark and blocks until the last operation has ended. When ctx ends, no new
+// operations start, those in flight get two seconds to finish, and the Result covers what was
+// completed. Run returns an error if cfg is invalid (Kind Invalid) or the process cfg.PID cannot be
+// read. Server failures are reported in the Result.
 func Run(ctx context.Context, cfg Config) (*Result, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -225,28 +222,28 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 		sent = newLedger(cfg.Users)
 	}
 	run := newRunID()
-	t := trial{cfg: cfg, phase: "load", rec: newRecorder(sent, newTimeline(cfg)), open: factory(cfg, run)}
+	t := trial{cfg: cfg, phase: "load", rec: newRecorder(sent, newTimeline(cfg)), open: sessionFactory(cfg, run)}
 	if err := t.measure(ctx, res); err != nil {
 		return nil, err
 	}
 	if sent != nil {
-		// Also what an interrupted run has sent is counted.
+		// Verify even if the run was interrupted.
 		res.Verify = verify(context.WithoutCancel(ctx), cfg, run, sent)
 	}
 	return res, nil
 }
 
-// factory returns what opens the session of a worker.
-func factory(cfg Config, run string) func(worker int) session {
-	who := newUsers(cfg)
+// sessionFactory returns a function that creates a worker's session.
+func sessionFactory(cfg Config, run string) func(worker int) session {
+	users := newUsers(cfg)
 	switch cfg.Protocol {
 	case POP3:
-		return func(worker int) session { return &pop3Session{cfg: cfg, who: who, to: newTarget(cfg, worker)} }
+		return func(worker int) session { return &pop3Session{cfg: cfg, users: users, to: newTarget(cfg, worker)} }
 	case IMAP:
-		return func(worker int) session { return &imapSession{cfg: cfg, who: who, to: newTarget(cfg, worker)} }
+		return func(worker int) session { return &imapSession{cfg: cfg, users: users, to: newTarget(cfg, worker)} }
 	}
 	text := newTemplate(cfg.Seed)
 	return func(worker int) session {
-		return &smtpSession{cfg: cfg, who: who, to: newTarget(cfg, worker), compose: newComposer(cfg, text, run, worker)}
+		return &smtpSession{cfg: cfg, users: users, to: newTarget(cfg, worker), compose: newComposer(cfg, text, run, worker)}
 	}
 }

@@ -149,7 +149,7 @@ func TestConfigRefusesNonsense(t *testing.T) {
 
 func TestNothingDoneIsAnError(t *testing.T) {
 	res := mustRun(t, Config{Protocol: SMTP, Addr: servertest.Address(t), Conns: 1, Count: 2})
-	if err := res.Err(); err == nil || !strings.Contains(err.Error(), "connection refused: does the server run") {
+	if err := res.Err(); err == nil || !strings.Contains(err.Error(), "connection refused: is the server running") {
 		t.Errorf("error %v, want what to do about a refused connection", err)
 	}
 }
@@ -181,9 +181,9 @@ func TestTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"open loop, 500/s planned", "3 × RCPT: 550 no", "do something", "p99.9 4.00", "end of DATA to reply  p50 0.50", "100.0 µs an operation", "not known: /proc/PID/io",
-		"600.0/s against a discarding sink", "the generator was the limit: because", "1 lost", "2 mailboxes could not be read: closed",
-		"4 operations for a free connection", "5 operations never began", "6 sessions found fewer",
+		"open loop, 500/s scheduled", "3 × RCPT: 550 no", "do something", "p99.9 4.00", "end of DATA to reply  p50 0.50", "100.0 µs per operation", "can read /proc/PID/io",
+		"600.0/s against a discarding sink", "the generator was the bottleneck: because", "1 lost", "2 mailboxes could not be read: closed",
+		"4 operations waited for a free connection", "5 operations never started", "6 sessions found fewer",
 	} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("the table lacks %q:\n%s", want, b.String())

@@ -10,10 +10,9 @@ import (
 	"time"
 )
 
-// Lines of a body: 76 octets and CRLF. One in varyEvery has octets that no other
-// message has; the rest come from a template, beginning at a line that changes
-// from message to message. A filesystem or a server that stores equal blocks
-// once gains nothing, and a message costs little more than a copy.
+// A body line is 76 bytes plus CRLF. One line in varyEvery contains bytes unique to the message.
+// The rest are copied from a template, starting at a random line. This defeats block deduplication
+// in the file system or server, while generating a message costs little more than a copy.
 const (
 	lineSize      = 78
 	varyEvery     = 13
@@ -21,19 +20,19 @@ const (
 	alphabet      = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 )
 
-// tokenPrefix begins every token; the run and the message's number follow.
+// tokenPrefix starts every token. It is followed by the run ID and the message number.
 const tokenPrefix = "covey-bench-"
 
-// newRunID returns what tells the messages of this run from those of all others,
-// also from one with the same seed.
+// newRunID returns a random ID that distinguishes this run's messages from those of other runs,
+// even with the same seed.
 func newRunID() string {
 	var b [8]byte
-	_, _ = rand.Read(b[:]) // it never fails: crypto/rand says so
+	_, _ = rand.Read(b[:]) // documented never to fail
 	return hex.EncodeToString(b[:])
 }
 
-// newTemplate returns templateLines lines and again the first varyEvery, so that
-// a run of lines that starts anywhere is contiguous.
+// newTemplate returns templateLines random lines followed by a copy of the first varyEvery, so that
+// a range of lines never wraps around.
 func newTemplate(seed uint64) []byte {
 	r := mrand.New(mrand.NewPCG(seed, 2))
 	b := make([]byte, 0, (templateLines+varyEvery)*lineSize)
@@ -46,7 +45,7 @@ func newTemplate(seed uint64) []byte {
 	return append(b, b[:varyEvery*lineSize]...)
 }
 
-// A composer writes the messages of one worker. Not for concurrent use.
+// A composer generates the messages of one worker. It is not safe for concurrent use.
 type composer struct {
 	size     int
 	template []byte // shared with all composers
@@ -60,15 +59,15 @@ type composer struct {
 
 func newComposer(cfg Config, template []byte, run string, worker int) *composer {
 	c := &composer{size: cfg.Size, template: template, run: run, rng: mrand.NewPCG(cfg.Seed, uint64(worker)+3)}
-	c.sender(cfg.From)
+	c.setSender(cfg.From)
 	c.middle = ">\r\nDate: " + time.Now().Format(time.RFC1123Z) +
 		"\r\nMIME-Version: 1.0\r\nContent-Type: text/plain; charset=us-ascii\r\nSubject: " + tokenPrefix
 	copy(c.line[:], template[:lineSize])
 	return c
 }
 
-// sender sets whom the following messages are from.
-func (c *composer) sender(from string) { c.top = "From: Bench <" + from + ">\r\nTo: <" }
+// setSender sets the From address of subsequent messages.
+func (c *composer) setSender(from string) { c.top = "From: Bench <" + from + ">\r\nTo: <" }
 
 // write writes message n to the recipient, without the final dot, and returns
 // its size. No line begins with a dot.
@@ -112,7 +111,7 @@ func (c *composer) header(n int64, to string) {
 	c.head = append(h, "@bench.invalid>\r\n\r\n"...)
 }
 
-// vary puts 32 fresh octets at the start of the line.
+// vary overwrites the first 32 bytes of c.line with random ones.
 func (c *composer) vary() {
 	for i := 0; i < 32; i += 8 {
 		v := c.rng.Uint64()
@@ -126,10 +125,10 @@ func appendToken(b []byte, run string, n int64) []byte {
 	b = append(b, run...)
 	b = append(b, '-')
 	b = strconv.AppendInt(b, n, 10)
-	return append(b, '.') // so that message 1 is not found in message 12
+	return append(b, '.') // so that token 1 is not a prefix of token 12
 }
 
-// findToken returns the number of the message of this run whose token is in text.
+// findToken searches text for a token of the given run and returns its message number.
 func findToken(text, run string) (n int64, ok bool) {
 	_, rest, ok := strings.Cut(text, tokenPrefix+run+"-")
 	if !ok {

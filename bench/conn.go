@@ -10,53 +10,53 @@ import (
 	"time"
 )
 
-// Buffers of a connection. What is written leaves at a flush, so that an 8 KiB
-// message and its final dot are one write, and one read where a server sends it. A
-// line longer than the read buffer is refused where a protocol has no longer ones.
+// Buffer sizes of a connection. An 8 KiB message and its final dot fit into one write or one read.
+// Lines longer than the read buffer are rejected, except where the protocol allows them.
 const (
 	readBuffer  = 16 << 10
 	writeBuffer = 16 << 10
 )
 
-// hurry is what operations under way get when the run is interrupted.
-const hurry = 2 * time.Second
+// gracePeriod is how long in-flight operations may continue after an interrupt.
+const gracePeriod = 2 * time.Second
 
-// A conn is a connection with one deadline for each operation. Its owner uses it
-// from one goroutine; only the deadline is moved from others.
+// A conn is a connection with one deadline per operation. It is used from one goroutine; other
+// goroutines only change the deadline.
 type conn struct {
 	net  net.Conn
-	addr string // that it leads to
+	addr string // server address
 	r    *bufio.Reader
 	w    *bufio.Writer
 
 	release func() bool // stops watching the run's context
 
-	mu      sync.Mutex // guards hurried, and orders deadlines
-	hurried bool
+	mu          sync.Mutex // guards interrupted and serializes deadline changes
+	interrupted bool
 }
 
-// A target is where the connections of one worker go: to the addresses in turn.
+// A target chooses the server address for each connection of one worker, round-robin.
 type target struct {
-	addrs  []string
-	next   int               // the address of the next connection
-	missed func(addr string) // told of each that did not take a connection while there are others; nil: nobody
+	addrs     []string
+	next      int               // index of the address for the next connection
+	onFailure func(addr string) // if set and there are several addresses, called for each failed connection attempt
 }
 
-// newTarget has each worker begin with another address.
+// newTarget returns a target whose first address depends on the worker.
 func newTarget(cfg Config, worker int) *target {
 	addrs := cfg.addrs()
 	return &target{addrs: addrs, next: worker % len(addrs)}
 }
 
-// patience is how long an address is waited for where there are others.
-const patience = 2 * time.Second
+// failoverTimeout is the connect timeout if there are other addresses to try.
+const failoverTimeout = 2 * time.Second
 
-// connect connects to the next address that lets it, and fails if none does.
+// connect tries each address once, starting with the next, and returns the first connection that
+// succeeds.
 func (t *target) connect(ctx context.Context, timeout time.Duration) (n net.Conn, addr string, err error) {
 	if len(t.addrs) > 1 {
-		timeout = min(timeout, patience)
+		timeout = min(timeout, failoverTimeout)
 	}
-	d := net.Dialer{Timeout: timeout, KeepAlive: -1} // every operation has its deadline
+	d := net.Dialer{Timeout: timeout, KeepAlive: -1} // no keep-alive: every operation has a deadline
 	for range t.addrs {
 		network := "tcp"
 		addr = t.addrs[t.next]
@@ -67,8 +67,8 @@ func (t *target) connect(ctx context.Context, timeout time.Duration) (n net.Conn
 		if n, err = d.DialContext(ctx, network, addr); err == nil || ctx.Err() != nil {
 			break
 		}
-		if t.missed != nil && len(t.addrs) > 1 && !unbegun(err) {
-			t.missed(addr)
+		if t.onFailure != nil && len(t.addrs) > 1 && !notStarted(err) {
+			t.onFailure(addr)
 		}
 	}
 	if err != nil {
@@ -77,17 +77,17 @@ func (t *target) connect(ctx context.Context, timeout time.Duration) (n net.Conn
 	return n, addr, nil
 }
 
-// dial opens a connection, with TLS from the start if cfg says so. The operation
-// that needs it has cfg.Timeout from now on.
+// dial opens a connection, with implicit TLS if configured, and sets its deadline to cfg.Timeout
+// from now.
 func dial(ctx context.Context, cfg *Config, to *target) (*conn, error) {
 	n, addr, err := to.connect(ctx, cfg.Timeout)
 	if err != nil {
-		return nil, broken("connect", err)
+		return nil, connFailure("connect", err)
 	}
 	c := &conn{net: n, addr: addr}
 	c.use(n)
 	c.release = context.AfterFunc(ctx, c.interrupt)
-	c.arm(cfg.Timeout)
+	c.setTimeout(cfg.Timeout)
 	if cfg.TLS == Implicit {
 		if err := c.startTLS(); err != nil {
 			c.close()
@@ -97,8 +97,7 @@ func dial(ctx context.Context, cfg *Config, to *target) (*conn, error) {
 	return c, nil
 }
 
-// Buffers outlive connections: what a session costs the generator comes off what
-// the server has left.
+// Buffers are pooled, because CPU time used by the generator is not available to the server.
 var (
 	readers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, readBuffer) }}
 	writers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, writeBuffer) }}
@@ -112,13 +111,12 @@ func (c *conn) use(n net.Conn) {
 	c.w.Reset(n)
 }
 
-// startTLS encrypts the connection. What was read ahead in the clear is lost, as
-// it must be.
+// startTLS performs the TLS handshake. It discards any buffered plaintext, as STARTTLS requires.
 func (c *conn) startTLS() error {
 	host, _, _ := net.SplitHostPort(c.addr)
 	t := tls.Client(c.net, &tls.Config{ServerName: host, InsecureSkipVerify: true})
 	if err := t.Handshake(); err != nil {
-		return broken("TLS handshake", err)
+		return connFailure("TLS handshake", err)
 	}
 	c.mu.Lock()
 	c.net = t
@@ -127,24 +125,23 @@ func (c *conn) startTLS() error {
 	return nil
 }
 
-// arm gives the next operation its time.
-func (c *conn) arm(timeout time.Duration) {
+// setTimeout sets the deadline for the next operation, unless the run was interrupted.
+func (c *conn) setTimeout(timeout time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.hurried {
-		_ = c.net.SetDeadline(time.Now().Add(timeout)) // a closed connection says so at the next read
+	if !c.interrupted {
+		_ = c.net.SetDeadline(time.Now().Add(timeout)) // if the connection is closed, the next read fails
 	}
 }
 
 func (c *conn) interrupt() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.hurried = true
-	_ = c.net.SetDeadline(time.Now().Add(hurry))
+	c.interrupted = true
+	_ = c.net.SetDeadline(time.Now().Add(gracePeriod))
 }
 
-// close closes the connection at once. Nothing that was read from it may be looked
-// at afterwards.
+// close closes the connection immediately. Slices returned by earlier reads become invalid.
 func (c *conn) close() {
 	c.release()
 	_ = c.net.Close()
@@ -155,8 +152,7 @@ func (c *conn) close() {
 	c.r, c.w = nil, nil
 }
 
-// send writes the parts and flushes. Errors of the buffer stick, so the flush
-// reports them all.
+// send writes the parts and flushes. Write errors are sticky, so Flush reports them.
 func (c *conn) send(parts ...string) error {
 	for _, p := range parts {
 		_, _ = c.w.WriteString(p)

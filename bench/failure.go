@@ -13,12 +13,12 @@ import (
 	"time"
 )
 
-// A failure is why an operation was not done.
+// A failure is the error of a failed operation.
 type failure struct {
-	step   string // what was being done, such as "connect" or "RCPT"
-	reply  string // what the server said, empty if it said nothing
-	err    error  // why there was no reply; nil if there was
-	closed bool   // the connection is of no more use
+	step   string // the step that failed, such as "connect" or "RCPT"
+	reply  string // the server's reply, if any
+	err    error  // the cause, if there was no reply
+	closed bool   // the connection is no longer usable
 }
 
 // Error implements error.
@@ -27,21 +27,23 @@ func (f *failure) Error() string { return f.class() }
 // Unwrap returns the cause.
 func (f *failure) Unwrap() error { return f.err }
 
-// refused is a failure by the server's word.
-func refused(step, reply string) *failure { return &failure{step: step, reply: reply} }
+// rejected returns a failure for a negative reply.
+func rejected(step, reply string) *failure { return &failure{step: step, reply: reply} }
 
-// broken is a failure of the connection.
-func broken(step string, err error) *failure { return &failure{step: step, err: err, closed: true} }
+// connFailure returns a failure for a connection or protocol error.
+func connFailure(step string, err error) *failure {
+	return &failure{step: step, err: err, closed: true}
+}
 
-// lost reports whether the connection is of no more use after err: it broke, or
-// the server took leave with 421 (RFC 5321, section 3.8).
-func lost(err error) bool {
+// connLost reports whether err leaves the connection unusable: it broke, or the server closed it
+// with 421 (RFC 5321, section 3.8).
+func connLost(err error) bool {
 	f, ok := errors.AsType[*failure](err)
 	return ok && (f.closed || strings.HasPrefix(f.reply, "421"))
 }
 
-// class is what failures are counted by: the step and the beginning of the reply.
-// Words are few, since servers put queue numbers and names at the end.
+// class returns the key under which the failure is counted: the step and the first words of the
+// reply. The rest is dropped because servers append queue IDs and names.
 func (f *failure) class() string {
 	if f.err == nil {
 		words := strings.Fields(f.reply)
@@ -69,34 +71,34 @@ func cause(err error) string {
 	}
 	var op *net.OpError
 	if errors.As(err, &op) {
-		err = op.Err // without addresses, which differ
+		err = op.Err // drop the addresses, which vary
 	}
 	return printable(err.Error())
 }
 
-// printable makes foreign text fit for a terminal and a table.
+// printable truncates untrusted text and replaces everything but printable ASCII.
 func printable(s string) string {
-	const most = 80
+	const maxLen = 80
 	s = strings.Map(func(r rune) rune {
 		if r < ' ' || r > '~' {
 			return '?'
 		}
 		return r
-	}, s[:min(len(s), most)])
+	}, s[:min(len(s), maxLen)])
 	return s
 }
 
-// maxClasses bounds how many kinds of failure are told apart.
+// maxClasses limits the number of distinct failure classes.
 const maxClasses = 20
 
 const otherClass = "other"
 
-// classes counts failures.
+// classes counts failures by class.
 type classes map[string]class
 
 type class struct {
 	count int64
-	max   time.Duration // that an operation took to fail so
+	max   time.Duration // longest time until failure
 }
 
 func (c classes) add(err error, took time.Duration) {
@@ -115,8 +117,8 @@ func (c classes) add(err error, took time.Duration) {
 // list returns the classes, the most frequent first.
 func (c classes) list() []FailureClass {
 	out := make([]FailureClass, 0, len(c))
-	for key, of := range c {
-		out = append(out, FailureClass{What: key, Count: of.count, MaxMS: of.max.Seconds() * 1000, Hint: hint(key)})
+	for key, entry := range c {
+		out = append(out, FailureClass{What: key, Count: entry.count, MaxMS: entry.max.Seconds() * 1000, Hint: hint(key)})
 	}
 	slices.SortFunc(out, func(a, b FailureClass) int {
 		if a.Count != b.Count {
@@ -127,27 +129,27 @@ func (c classes) list() []FailureClass {
 	return out
 }
 
-// hint says what to do about a class of failures, empty if it is not known.
+// hint returns advice for a class of failures, or "" if it has none.
 func hint(class string) string {
 	for _, h := range []struct{ part, text string }{
-		{"all mailboxes are open", "if replies were quick, this is not the server's limit: give more --users, and a lower --compression"},
-		{"all --sessions are", "if replies were quick, this is not the server's limit: allow more --sessions"},
-		{"connection refused", "does the server run, and listen on this address and port?"},
+		{"all mailboxes are open", "if replies were fast, the server is not the bottleneck: raise --users and lower --compression"},
+		{"all --sessions are", "if replies were fast, the server is not the bottleneck: raise --sessions"},
+		{"connection refused", "is the server running and listening on this address and port?"},
 		{"too many open files", "raise the limit: ulimit -n 65536"},
 		{"no free local port", "use --per-session 0, or fewer connections"},
-		{"greeting", "does this port speak this protocol, and TLS as --tls says?"},
-		{"timeout", "the server did not answer in time: see its log, or raise --timeout"},
-		{"failed log-ins", "the server keeps wrong log-ins waiting: wait a minute; --user-pattern, --users and --password must name accounts that can log in"},
-		{"421", "the server limits connections: in Covey raise [limits] per_address and connections"},
-		{"too many", "the server limits connections: in Covey raise [limits] per_address and connections"},
-		{"the server closed the connection", "the server ended, or wants no more of this client: see its log"},
-		{"the server reset the connection", "the server ended, or wants no more of this client: see its log"},
-		{"login", "--user-pattern, --users and --password must name accounts that can log in"},
-		{"MAIL: 530", "users have to log in to send: --auth"},
-		{"relay", "the server hands on nothing for this client: --auth, or have it trust this host"},
-		{"RCPT: 55", "--user-pattern and --users must name accounts that exist: covey user import makes many"},
-		{"MAIL: 55", "the server refuses the sender: change --from"},
-		{"TLS", "does this port speak TLS as --tls says?"},
+		{"greeting", "check that the protocol and --tls match this port"},
+		{"timeout", "the server did not respond in time: check its log or raise --timeout"},
+		{"failed log", "the server is throttling failed logins: wait a minute; --user-pattern, --users and --password must match valid accounts"},
+		{"421", "the server limits connections: in Covey, raise [limits] per_address and connections"},
+		{"too many", "the server limits connections: in Covey, raise [limits] per_address and connections"},
+		{"the server closed the connection", "the server exited or dropped this client: check its log"},
+		{"the server reset the connection", "the server exited or dropped this client: check its log"},
+		{"login", "--user-pattern, --users and --password must match valid accounts"},
+		{"MAIL: 530", "the server requires authentication: use --auth"},
+		{"relay", "the server does not relay for this client: use --auth, or configure it to trust this host"},
+		{"RCPT: 55", "--user-pattern and --users must match existing accounts: create them with covey user import"},
+		{"MAIL: 55", "the server rejects the sender: change --from"},
+		{"TLS", "check that --tls matches this port"},
 	} {
 		if strings.Contains(strings.ToLower(class), strings.ToLower(h.part)) {
 			return h.text
@@ -156,10 +158,12 @@ func hint(class string) string {
 	return ""
 }
 
-// errTooLong and errGarbage are replies that no server of the protocol sends.
+// Errors for malformed replies.
 var (
-	errTooLong = errors.New("line too long")
-	errGarbage = errors.New("not a reply")
+	errTooLong   = errors.New("line too long")
+	errMalformed = errors.New("malformed reply")
 )
 
-func garbage(line []byte) error { return fmt.Errorf("%w: %q", errGarbage, line[:min(len(line), 30)]) }
+func malformed(line []byte) error {
+	return fmt.Errorf("%w: %q", errMalformed, line[:min(len(line), 30)])
+}

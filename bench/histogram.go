@@ -6,10 +6,9 @@ import (
 	"time"
 )
 
-// A histogram counts latencies in fixed memory. Buckets grow with the value, 128
-// to each doubling, so that a quantile is at most 1 % above the exact one, from a
-// nanosecond to an hour; what is longer counts as the longest. The zero value is
-// empty. Not for concurrent use.
+// A histogram counts latencies in fixed memory. It has 128 buckets per doubling, so a quantile is
+// at most 1% too high for values from a nanosecond to an hour. Larger values go into the last
+// bucket. The zero value is empty. It is not safe for concurrent use.
 type histogram struct {
 	counts [buckets]int64
 	n      int64
@@ -19,12 +18,12 @@ type histogram struct {
 const (
 	subBits = 7
 	sub     = 1 << subBits
-	maxBits = 42 // of the longest latency in nanoseconds, 73 minutes
+	maxBits = 42 // the largest latency is 2^42 ns, or 73 minutes
 	buckets = (maxBits-subBits-1)*sub + 2*sub
 )
 
-// bucket returns where v counts: below 2*sub a bucket for each value, then sub
-// buckets for each doubling.
+// bucket returns the index of the bucket for v. Values below 2*sub have a bucket each; above that
+// there are sub buckets per doubling.
 func bucket(v time.Duration) int {
 	u := min(uint64(max(v, 0)), 1<<maxBits-1)
 	if u < 2*sub {
@@ -34,7 +33,7 @@ func bucket(v time.Duration) int {
 	return shift*sub + int(u>>shift)
 }
 
-// highest returns the largest value that counts in bucket i.
+// highest returns the largest value in bucket i.
 func highest(i int) time.Duration {
 	if i < 2*sub {
 		return time.Duration(i)
@@ -49,11 +48,10 @@ func (h *histogram) add(v time.Duration) {
 	h.max = max(h.max, v)
 }
 
-// quantile returns a value that the share q of all values does not exceed, 0 for
-// an empty histogram.
+// quantile returns the q-quantile, rounded up, or 0 if the histogram is empty.
 func (h *histogram) quantile(q float64) time.Duration {
-	const dust = 1e-9 // of the product: 0.999 of 1,000 values are 999
-	rank := int64(math.Ceil(q * float64(h.n) * (1 - dust)))
+	const epsilon = 1e-9 // absorbs rounding error: 0.999 × 1,000 must be 999
+	rank := int64(math.Ceil(q * float64(h.n) * (1 - epsilon)))
 	rank = min(max(rank, 1), h.n)
 	var seen int64
 	for i, c := range h.counts {

@@ -9,18 +9,18 @@ import (
 	"time"
 )
 
-// An imapSession logs in, looks at the newest messages, reads and marks a few, and
-// leaves; or stays, see Keep.
+// An imapSession logs in, lists the newest messages, reads and flags a few, and logs out. See Keep
+// for sessions that stay open.
 type imapSession struct {
-	cfg Config
-	who *users
-	to  *target
-	c   *conn
-	r   imapReader
-	tag int
+	cfg   Config
+	users *users
+	to    *target
+	c     *conn
+	r     imapReader
+	tag   int
 
-	count int  // messages of INBOX, as of the last SELECT
-	news  bool // of a browser: the server has told of messages that were not read yet
+	count   int  // messages in INBOX at the last SELECT
+	newMail bool // used by imapClient: the server has announced messages that have not been fetched
 }
 
 func (s *imapSession) do(ctx context.Context, op *operation) error {
@@ -34,8 +34,7 @@ func (s *imapSession) do(ctx context.Context, op *operation) error {
 	return err
 }
 
-// operate does what a session has to do up to LOGOUT, or what is left of it if it
-// is kept.
+// operate runs one operation, excluding LOGOUT.
 func (s *imapSession) operate(ctx context.Context, op *operation) error {
 	if err := s.begin(ctx, op); err != nil {
 		return err
@@ -61,11 +60,11 @@ func (s *imapSession) operate(ctx context.Context, op *operation) error {
 	return s.command("STORE", "STORE "+newest(s.count, n)+` +FLAGS (\Seen)`, nil)
 }
 
-// begin logs in if the session does not go on. What is kept of a session is not
-// in its first operation's latency, unless that waited for its turn.
+// begin logs in unless the session is already open. In a closed loop, the setup of a reused session
+// is excluded from the first operation's latency.
 func (s *imapSession) begin(ctx context.Context, op *operation) error {
 	if s.c != nil {
-		s.c.arm(s.cfg.Timeout)
+		s.c.setTimeout(s.cfg.Timeout)
 		return nil
 	}
 	if err := s.login(ctx, op.user); err != nil {
@@ -82,7 +81,7 @@ func (s *imapSession) begin(ctx context.Context, op *operation) error {
 	return nil
 }
 
-// newest is the sequence set of the last n of count messages.
+// newest returns the sequence set of the last n of count messages.
 func newest(count, n int) string { return strconv.Itoa(count-n+1) + ":" + strconv.Itoa(count) }
 
 // login connects and authenticates.
@@ -93,7 +92,7 @@ func (s *imapSession) login(ctx context.Context, user int) error {
 	return s.authenticate(user)
 }
 
-// connect returns when the server has greeted.
+// connect connects and reads the greeting.
 func (s *imapSession) connect(ctx context.Context) error {
 	c, err := dial(ctx, &s.cfg, s.to)
 	if err != nil {
@@ -105,7 +104,7 @@ func (s *imapSession) connect(ctx context.Context) error {
 
 func (s *imapSession) use(c *conn) { s.c, s.r.r, s.tag = c, c.r, 0 }
 
-// authenticate logs in, once the server has greeted.
+// authenticate logs in on a new connection.
 func (s *imapSession) authenticate(user int) error {
 	if s.cfg.TLS == StartTLS {
 		if err := s.command("STARTTLS", "STARTTLS", nil); err != nil {
@@ -115,19 +114,19 @@ func (s *imapSession) authenticate(user int) error {
 			return err
 		}
 	}
-	name, password := s.who.login(user)
+	name, password := s.users.login(user)
 	return s.command("login", "LOGIN "+quote(name)+" "+quote(password), nil)
 }
 
 func (s *imapSession) greeting() error {
 	if err := s.r.next(); err != nil {
-		return broken("greeting", err)
+		return connFailure("greeting", err)
 	}
 	if bytes.HasPrefix(s.r.text, []byte("* BYE")) {
-		return broken("greeting", fmt.Errorf("%s", printable(string(s.r.text))))
+		return connFailure("greeting", fmt.Errorf("%s", printable(string(s.r.text))))
 	}
 	if !bytes.HasPrefix(s.r.text, []byte("* OK")) {
-		return broken("greeting", garbage(s.r.text))
+		return connFailure("greeting", malformed(s.r.text))
 	}
 	return nil
 }
@@ -147,7 +146,7 @@ func (s *imapSession) envelopes(set string) error {
 	return s.command("FETCH envelopes", "FETCH "+set+" (UID FLAGS INTERNALDATE RFC822.SIZE ENVELOPE)", nil)
 }
 
-// read fetches the bodies of the last n messages one by one, as a reader would.
+// read fetches the bodies of the last n messages one at a time, as a mail client would.
 func (s *imapSession) read(n int, op *operation) error {
 	for i := s.count - n + 1; i <= s.count; i++ {
 		err := s.command("FETCH body", "FETCH "+strconv.Itoa(i)+" BODY.PEEK[]", func() { op.bytes += s.r.literal })
@@ -158,17 +157,17 @@ func (s *imapSession) read(n int, op *operation) error {
 	return nil
 }
 
-// command sends a command and reads its responses; untagged, unless nil, sees
-// each untagged one in s.r.
+// command sends a command and reads its responses. If untagged is not nil, it is called for each
+// untagged response, which is in s.r.
 func (s *imapSession) command(step, text string, untagged func()) error {
 	s.tag++
 	tag := "b" + strconv.Itoa(s.tag)
 	if err := s.c.send(tag, " ", text, "\r\n"); err != nil {
-		return broken(step, err)
+		return connFailure(step, err)
 	}
 	for {
 		if err := s.r.next(); err != nil {
-			return broken(step, err)
+			return connFailure(step, err)
 		}
 		line := s.r.text
 		switch {
@@ -179,7 +178,7 @@ func (s *imapSession) command(step, text string, untagged func()) error {
 		case len(line) > len(tag) && string(line[:len(tag)]) == tag && line[len(tag)] == ' ':
 			return status(step, line[len(tag)+1:])
 		default:
-			return broken(step, garbage(line))
+			return connFailure(step, malformed(line))
 		}
 	}
 }
@@ -189,17 +188,17 @@ func status(step string, line []byte) error {
 	case "OK":
 		return nil
 	case "NO", "BAD":
-		return refused(step, string(line))
+		return rejected(step, string(line))
 	}
-	return broken(step, garbage(line))
+	return connFailure(step, malformed(line))
 }
 
-// quote makes a quoted string (RFC 9051, section 4.3) of text without line ends.
+// quote returns s as a quoted string (RFC 9051, section 4.3). s must not contain line breaks.
 func quote(s string) string { return `"` + escapes.Replace(s) + `"` }
 
 var escapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
 
-func (s *imapSession) rest() {}
+func (s *imapSession) finish() {}
 
 func (s *imapSession) close() {
 	if s.c != nil {

@@ -1,33 +1,33 @@
 package bench
 
-// A ledger knows what became of each message of a run, by number: five octets a
-// message. Not for concurrent use.
+// A ledger records the outcome of each message of a run, indexed by message number. It uses five
+// bytes per message and is not safe for concurrent use.
 type ledger struct {
-	users int
-	fates []fate
-	user  []uint32
-	count int64 // acknowledged
+	users    int
+	outcomes []outcome
+	user     []uint32
+	count    int64 // number of acknowledged messages
 }
 
 func newLedger(users int) *ledger { return &ledger{users: users} }
 
-// mark enters what the sender of a message was told.
+// mark records the outcome of op.
 func (l *ledger) mark(op *operation) {
-	if grow := int(op.n) + 1 - len(l.fates); grow > 0 {
-		l.fates = append(l.fates, make([]fate, grow)...)
+	if grow := int(op.n) + 1 - len(l.outcomes); grow > 0 {
+		l.outcomes = append(l.outcomes, make([]outcome, grow)...)
 		l.user = append(l.user, make([]uint32, grow)...)
 	}
-	l.fates[op.n], l.user[op.n] = op.fate, uint32(op.user)
-	if op.fate == fateAcknowledged {
+	l.outcomes[op.n], l.user[op.n] = op.outcome, uint32(op.user)
+	if op.outcome == outcomeAccepted {
 		l.count++
 	}
 }
 
-// recipients returns the users who were sent anything.
+// recipients returns the users to whom at least one message was sent.
 func (l *ledger) recipients() []int {
 	sent := make([]bool, l.users)
-	for n, f := range l.fates {
-		if f != fateNone {
+	for n, f := range l.outcomes {
+		if f != outcomeUnsent {
 			sent[l.user[n]] = true
 		}
 	}
@@ -40,27 +40,27 @@ func (l *ledger) recipients() []int {
 	return list
 }
 
-// A tally counts the messages of a run as they are found.
+// A tally counts the messages found during verification.
 type tally struct {
-	found   []uint8 // by number, up to 255
-	foreign int64   // in another user's mailbox, or never sent
+	found     []uint8 // copies found, by message number; saturates at 255
+	misplaced int64   // messages in the wrong mailbox, or never sent
 }
 
 func (t *tally) add(l *ledger, n int64, user int) {
-	if n >= int64(len(l.fates)) || l.user[n] != uint32(user) {
-		t.foreign++
+	if n >= int64(len(l.outcomes)) || l.user[n] != uint32(user) {
+		t.misplaced++
 		return
 	}
-	if len(t.found) < len(l.fates) {
-		t.found = append(t.found, make([]uint8, len(l.fates)-len(t.found))...)
+	if len(t.found) < len(l.outcomes) {
+		t.found = append(t.found, make([]uint8, len(l.outcomes)-len(t.found))...)
 	}
 	t.found[n] = min(t.found[n], 254) + 1
 }
 
-// compare lays what was found beside what was sent.
+// compare compares the messages found with those sent.
 func (l *ledger) compare(t *tally) *Verified {
-	v := &Verified{Acknowledged: l.count, Misplaced: t.foreign}
-	for n, f := range l.fates {
+	v := &Verified{Acknowledged: l.count, Misplaced: t.misplaced}
+	for n, f := range l.outcomes {
 		var times uint8
 		if n < len(t.found) {
 			times = t.found[n]
@@ -71,11 +71,11 @@ func (l *ledger) compare(t *tally) *Verified {
 		switch {
 		case times > 1:
 			v.Doubled++
-		case times == 0 && f == fateAcknowledged:
+		case times == 0 && f == outcomeAccepted:
 			v.Lost++
-		case times == 1 && f == fateUnknown:
+		case times == 1 && f == outcomeUnknown:
 			v.Unconfirmed++
-		case times == 1 && f == fateRefused:
+		case times == 1 && f == outcomeRejected:
 			v.Refused++
 		}
 	}

@@ -7,57 +7,57 @@ import (
 	"time"
 )
 
-// fate is what became of a message, as far as its sender knows.
-type fate uint8
+// An outcome is the result of sending a message, as seen by the sender.
+type outcome uint8
 
 const (
-	fateNone         fate = iota // never sent to its end
-	fateRefused                  // the server said that it does not take it
-	fateUnknown                  // sent, and no reply
-	fateAcknowledged             // taken
+	outcomeUnsent   outcome = iota // the content was never sent
+	outcomeRejected                // the server rejected or deferred it
+	outcomeUnknown                 // sent, but no reply was received
+	outcomeAccepted                // the server accepted it
 )
 
-// An operation is one of those a run consists of.
+// An operation is one unit of work in a run.
 type operation struct {
 	n       int64
 	user    int
-	planned time.Time // its latency counts from here
+	planned time.Time // latency is measured from this time
 
-	handed time.Time // when the end of a message was given to the server
-	ended  time.Time // set by done; zero: when do returns
-	fate   fate
-	bytes  int64 // of messages sent or read
-	short  bool  // the mailbox had fewer messages than were to be read
+	submitted time.Time // when the final dot of the message was sent
+	ended     time.Time // set by done, at the latest when do returns
+	outcome   outcome
+	bytes     int64 // message bytes sent or read
+	short     bool  // the mailbox had fewer messages than requested
 }
 
-// done marks the end of what counts as latency.
+// done ends the latency measurement.
 func (o *operation) done() { o.ended = time.Now() }
 
-// drain is how long arrivals that wait when the time is over may still take.
-const drain = 10 * time.Second
+// drainTimeout is how long queued operations may continue after the run's duration has elapsed.
+const drainTimeout = 10 * time.Second
 
-// A load starts operations. run may be called once.
+// A load schedules operations. Its run method may be called only once.
 type load struct {
 	conns    int
-	rate     float64 // 0: closed loop
+	rate     float64 // 0 means a closed loop
 	duration time.Duration
 	count    int64
 	users    *users
-	pace     func(context.Context) error // of a closed loop; nil: none
+	pace     func(context.Context) error // optional; closed loop only
 	open     func(worker int) session
 	rec      *recorder
 
 	next    atomic.Int64 // number of the next operation
-	pending atomic.Int64 // open loop: arrivals waiting or being worked on
+	pending atomic.Int64 // open loop: operations queued or running
 	workers sync.WaitGroup
 }
 
 // run blocks until the last operation has ended.
 func (l *load) run(ctx context.Context) {
-	start := ctx // ends when no more may start
+	start := ctx // ends when no more operations may start
 	if l.duration > 0 {
 		var cancel, cancelStart context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, l.duration+drain)
+		ctx, cancel = context.WithTimeout(ctx, l.duration+drainTimeout)
 		defer cancel()
 		start, cancelStart = context.WithTimeout(ctx, l.duration)
 		defer cancelStart()
@@ -88,24 +88,24 @@ func (l *load) closedWorker(ctx, start context.Context, worker int) {
 	}
 }
 
-// do does operation n and records it.
+// do runs operation n and records the result.
 func (l *load) do(ctx context.Context, s session, n int64, planned time.Time) error {
-	op := operation{n: n, user: l.users.of(n), planned: planned}
+	op := operation{n: n, user: l.users.forOperation(n), planned: planned}
 	err := s.do(ctx, &op)
 	if op.ended.IsZero() {
 		op.done()
 	}
 	l.rec.record(&op, err)
-	s.rest()
+	s.finish()
 	return err
 }
 
-// A backoff keeps a worker whose connection breaks at once from filling the run
-// with failures and the machine with connections.
+// A backoff delays a worker after a lost connection, so that it does not flood the results with
+// failures and the machine with connections.
 type backoff struct{ wait time.Duration }
 
 func (b *backoff) after(ctx context.Context, err error) {
-	if !lost(err) {
+	if !connLost(err) {
 		b.wait = 0
 		return
 	}
@@ -116,14 +116,14 @@ func (b *backoff) after(ctx context.Context, err error) {
 	}
 }
 
-// An arrival is an operation of an open loop, at its moment.
+// An arrival is a scheduled operation in an open loop.
 type arrival struct {
 	n       int64
 	planned time.Time
 }
 
-// openLoop starts an operation every 1/rate seconds. Workers are made as they are
-// needed, so that an arrival waits only when all conns are at work.
+// openLoop starts an operation every 1/rate seconds. Workers are started on demand, so an operation
+// waits only if all connections are busy.
 func (l *load) openLoop(ctx, start context.Context) {
 	queue := make(chan arrival, queueLimit)
 	defer close(queue)
@@ -168,10 +168,10 @@ func (l *load) openWorker(ctx context.Context, queue <-chan arrival, worker int)
 	defer s.close()
 	for a := range queue {
 		if ctx.Err() != nil {
-			l.rec.overflowed() // the run is over and this one never began
+			l.rec.overflowed() // the run ended before this operation started
 			continue
 		}
-		_ = l.do(ctx, s, a.n, a.planned) // recorded; the plan paces what follows
+		_ = l.do(ctx, s, a.n, a.planned) // already recorded; an open loop needs no backoff
 		l.pending.Add(-1)
 	}
 }

@@ -16,7 +16,7 @@ type fakeSession struct {
 }
 
 func (s fakeSession) do(ctx context.Context, op *operation) error { return s.operate(ctx, op) }
-func (fakeSession) rest()                                         {}
+func (fakeSession) finish()                                       {}
 func (fakeSession) close()                                        {}
 
 func fakeLoad(operate func(ctx context.Context, op *operation) error) *load {
@@ -84,7 +84,7 @@ func TestPaceHoldsAClosedLoop(t *testing.T) {
 // A worker whose connections break must not fill the run with failures.
 func TestClosedLoopBacksOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := fakeLoad(func(context.Context, *operation) error { return broken("connect", io.EOF) })
+		l := fakeLoad(func(context.Context, *operation) error { return connFailure("connect", io.EOF) })
 		l.conns, l.duration = 1, 10*time.Second
 		l.run(t.Context())
 		if _, failed := l.rec.counts(); failed < 5 || failed > 30 {
@@ -127,14 +127,14 @@ func TestAcceptLatencyCountsFromTheEndOfTheMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := fakeLoad(func(_ context.Context, op *operation) error {
 			<-time.After(300 * time.Millisecond)
-			op.handed = time.Now()
+			op.submitted = time.Now()
 			<-time.After(20 * time.Millisecond)
 			return nil
 		})
 		l.conns, l.count = 2, 10
 		l.run(t.Context())
 		var res Result
-		res.take(l.rec, time.Second)
+		res.collect(l.rec, time.Second)
 		if res.Latency.P50 != 320 || res.Accept.P50 != 20 || res.Accept.Max != 20 {
 			t.Errorf("latency %+v, from the end of the message %+v; want 320 and 20 ms", res.Latency, res.Accept)
 		}
@@ -165,7 +165,7 @@ func TestOpenLoopOverflows(t *testing.T) {
 		l.conns, l.rate, l.duration = 2, 100_000, time.Second
 		begin := time.Now()
 		l.run(t.Context())
-		if took := time.Since(begin); took != time.Second+drain {
+		if took := time.Since(begin); took != time.Second+drainTimeout {
 			t.Errorf("the run took %v", took)
 		}
 		done, failed := l.rec.counts()
@@ -201,7 +201,7 @@ func TestProgress(t *testing.T) {
 		var told []Progress
 		cfg := Config{ProgressEvery: time.Second, Duration: 5 * time.Second, Progress: func(p Progress) { told = append(told, p) }}
 		done := int64(0)
-		w := startWatch(cfg, "load", func() (int64, int64) { done += 10; return done, 1 })
+		w := startProgressReporter(cfg, "load", func() (int64, int64) { done += 10; return done, 1 })
 		time.AfterFunc(3500*time.Millisecond, w.stop)
 		w.done.Wait()
 		if len(told) != 3 {
@@ -220,7 +220,7 @@ func TestUsersComeInTurn(t *testing.T) {
 		for round := range int64(2) {
 			seen := make(map[int]bool)
 			for n := range int64(count) {
-				seen[u.of(round*int64(count)+n)] = true
+				seen[u.forOperation(round*int64(count)+n)] = true
 			}
 			if len(seen) != count {
 				t.Errorf("round of %d users met %d", count, len(seen))
@@ -229,7 +229,7 @@ func TestUsersComeInTurn(t *testing.T) {
 	}
 	a, b := newUsers(Config{Users: 1000, Seed: 1}), newUsers(Config{Users: 1000, Seed: 1})
 	for n := range int64(10) {
-		if a.of(n) != b.of(n) {
+		if a.forOperation(n) != b.forOperation(n) {
 			t.Error("the same seed gives another order")
 		}
 	}
@@ -247,9 +247,9 @@ func TestLogins(t *testing.T) {
 
 func TestFailureClasses(t *testing.T) {
 	c := make(classes)
-	c.add(refused("RCPT", "550 5.1.1 no such user here queue 1"), time.Millisecond)
-	c.add(refused("RCPT", "550 5.1.1 no such user here queue 2"), 3*time.Millisecond)
-	c.add(broken("connect", context.DeadlineExceeded), time.Second)
+	c.add(rejected("RCPT", "550 5.1.1 no such user here queue 1"), time.Millisecond)
+	c.add(rejected("RCPT", "550 5.1.1 no such user here queue 2"), 3*time.Millisecond)
+	c.add(connFailure("connect", context.DeadlineExceeded), time.Second)
 	c.add(errors.New("odd\x1b[31m"), 0)
 	want := []FailureClass{
 		{"RCPT: 550 5.1.1 no such user here", 2, 3, hint("RCPT: 55")},
@@ -266,7 +266,7 @@ func TestFailureClasses(t *testing.T) {
 		}
 	}
 	for i := range 100 {
-		c.add(refused("DATA", "451 "+string(rune('a'+i%26))+string(rune('a'+i/26))), 0)
+		c.add(rejected("DATA", "451 "+string(rune('a'+i%26))+string(rune('a'+i/26))), 0)
 	}
 	if len(c) > maxClasses+1 || c[otherClass].count == 0 {
 		t.Errorf("%d classes, %d others; want at most %d and some", len(c), c[otherClass].count, maxClasses+1)

@@ -14,48 +14,48 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// MixConfig describes a day of users: where the server is, how many users it has and
-// how long they are watched. The addresses that the profile needs, Sink and Users must
-// be set.
+// MixConfig describes a mixed workload: the server's addresses, the number of users and the
+// duration of each phase. Sink, Users and the addresses that the profile uses are required.
 type MixConfig struct {
-	Profile    string // sm01, imap or today; sm01
-	SMTP       string // host:port where mail from other servers comes in; several with commas between are taken in turn, here and below
-	Submission string // where users send
-	POP3       string // where they read, with sm01
-	IMAP       string // and with the other profiles
-	Auth       bool   // users log in to send
+	Profile    string // sm01 (default), imap or today
+	SMTP       string // host:port for inbound mail; this and the next three may be comma-separated lists, used round-robin
+	Submission string // host:port for mail submission
+	POP3       string // host:port for POP3, used by sm01
+	IMAP       string // host:port for IMAP, used by the other profiles
+	Auth       bool   // users authenticate before sending
 	TLS        Security
 
-	Sink   net.Listener // where the server hands on all mail for Remote; Mix closes it
-	Remote string       // the domain of everybody elsewhere; elsewhere.invalid
+	Sink   net.Listener // receives the mail that the server relays to Remote; Mix closes it
+	Remote string       // domain of all remote addresses; default elsewhere.invalid
 
 	Users       int
 	UserPattern string // as in Config
 	Password    string // as in Config
-	Empty       bool   // delete all mail of these users first
+	Empty       bool   // delete all of these users' mail first
 
-	Compression float64       // how many times as much happens as in a real hour; 1
-	Loads       []float64     // shares of the profile's load, one after another; 0.8, 1, 1.2
-	Capacity    bool          // look for the greatest load that passes, to within a tenth, from the first of Loads on; 1
-	Warmup      time.Duration // of each load, before what is measured; 10m
-	Measure     time.Duration // 1h
-	Cooldown    time.Duration // after that, while what was measured comes to its end under the same load; 10m
-	Probes      float64       // share of messages that are looked for where they go; 0.01
-	Sessions    int           // at a time at most; 10,000
+	Compression float64       // time compression: the speed-up relative to real time; default 1
+	Loads       []float64     // loads to run in order, as multiples of the profile's load; default 0.8, 1, 1.2
+	Capacity    bool          // search for the highest passing load, to within 10%, starting at Loads[0] (default 1)
+	Warmup      time.Duration // unmeasured time at the start of each load; default 10m
+	Measure     time.Duration // default 1h
+	Cooldown    time.Duration // time under the same load after Measure, for measured sessions to finish; default 10m
+	Probes      float64       // fraction of messages whose delivery time is measured; default 0.01
+	Sessions    int           // maximum concurrent sessions; default 10,000
 	Seed        uint64
 
-	About   string // what the server is, with its version
-	Version string // of the program that calls
+	About   string // name and version of the server
+	Version string // version of the calling program
 
-	Earlier *MixResult // of a run that was broken off, with the same settings: what it has done is not done again; nil: none
-	Fresh   bool       // the server was started for this run: it is that of Earlier though its addresses are others
-	// Restart starts the server anew with its data, once the mailboxes are filled, and returns its
-	// processes: the first load then finds nothing in memory. nil: it runs on.
+	Earlier *MixResult // if set, an interrupted run with the same settings; its completed loads are not repeated
+	Fresh   bool       // the server was started for this run, so its addresses may differ from those in Earlier
+	// Restart, if set, is called after the mailboxes are filled. It restarts the server with its
+	// existing data and returns the new process IDs, so that the first load starts with cold
+	// caches.
 	Restart func(context.Context) (pids []int, err error)
-	Done    func(*MixResult) error // told after each load, which a later run can go on from; an error ends the run. nil: nobody
+	Done    func(*MixResult) error // if set, called after each load with a result that can be resumed; an error ends the run
 
 	PID      int            // as in Config
-	MorePIDs []int          // of a server that is several programs
+	MorePIDs []int          // additional processes, if the server consists of several
 	Progress func(Progress) // as in Config
 }
 
@@ -77,14 +77,14 @@ func (c MixConfig) withDefaults() (MixConfig, error) {
 	return c, c.validate()
 }
 
-// Bounds of a mix.
+// Limits on a MixConfig.
 const (
-	minMixUsers = 20 // as many as a message may go to
+	minMixUsers = 20 // the maximum number of recipients of a message
 	maxLoads    = 100
 	maxLoad     = 1000
 )
 
-// profile returns the one of that name, nil if there is none.
+// profile returns the configured profile, or nil if the name is unknown.
 func (c *MixConfig) profile() *profile {
 	for _, p := range profiles {
 		if p.name == c.Profile {
@@ -100,34 +100,34 @@ func (c *MixConfig) validate() error {
 		text string
 	}{
 		{c.profile() == nil, "the profile must be sm01, imap or today"},
-		{c.Sink == nil, "say where mail to others is taken"},
-		{c.Users < minMixUsers, "users: 20 or more"},
-		{!(c.Compression > 0 && c.Compression <= maxRate), "time compression: more than 0, at most 1,000,000"},
+		{c.Sink == nil, "a sink for outbound mail is required"},
+		{c.Users < minMixUsers, "at least 20 users are required"},
+		{!(c.Compression > 0 && c.Compression <= maxRate), "time compression must be greater than 0 and at most 1,000,000"},
 		{c.Warmup < 0 || c.Measure < 0 || c.Cooldown < 0, "durations cannot be negative"},
-		{!(c.Probes >= 0 && c.Probes <= 1), "probes: a share from 0 to 1"},
-		{c.Sessions < 1 || c.Sessions > maxConns, "sessions: 1 to 100,000"},
-		{len(c.Loads) > maxLoads, "loads: 100 at most"},
-		{!patternOK("x@"+c.Remote, false) || verb.MatchString(c.Remote), "the remote domain is one name"},
+		{!(c.Probes >= 0 && c.Probes <= 1), "probes must be a fraction between 0 and 1"},
+		{c.Sessions < 1 || c.Sessions > maxConns, "sessions must be between 1 and 100,000"},
+		{len(c.Loads) > maxLoads, "at most 100 loads are allowed"},
+		{!patternOK("x@"+c.Remote, false) || verb.MatchString(c.Remote), "the remote domain must be a single domain name"},
 	} {
 		if check.bad {
 			return covey.Errorf(covey.Invalid, "%s", check.text)
 		}
 	}
-	if many := int(float64(c.Users) * c.profile().idle); many > c.Sessions {
-		return covey.Errorf(covey.Invalid, "%d users wait in IDLE all the time: so many sessions must be allowed, and those of the others", many)
+	if count := int(float64(c.Users) * c.profile().idleShare); count > c.Sessions {
+		return covey.Errorf(covey.Invalid, "%d users stay in IDLE: --sessions must allow for them in addition to the other sessions", count)
 	}
 	for _, load := range c.Loads {
 		if !(load > 0 && load <= maxLoad) {
-			return covey.Errorf(covey.Invalid, "a load is a share of the profile's: more than 0, at most 1,000")
+			return covey.Errorf(covey.Invalid, "a load must be greater than 0 and at most 1,000 times the profile's load")
 		}
 		if rate := c.profile().rate(c.Users, load*c.Compression); rate > maxRate {
-			return covey.Errorf(covey.Invalid, "%.0f sessions a second are too many: at most 1,000,000", rate)
+			return covey.Errorf(covey.Invalid, "too many sessions per second: %.0f (the maximum is 1,000,000)", rate)
 		}
 	}
 	return nil
 }
 
-// service returns the configuration of the sessions with one service.
+// service returns the Config for sessions with one of the server's services.
 func (c *MixConfig) service(p Protocol, addr string) (Config, error) {
 	return Config{
 		Protocol: p, Addr: addr, TLS: c.TLS, Count: 1, Users: c.Users, UserPattern: c.UserPattern, Password: c.Password,
@@ -135,59 +135,59 @@ func (c *MixConfig) service(p Protocol, addr string) (Config, error) {
 	}.withDefaults()
 }
 
-// A mix is a server under the load of users.
+// A mix holds the state of one call to Mix.
 type mix struct {
-	cfg       MixConfig
-	profile   *profile
-	incoming  Config // of mail from elsewhere
-	outgoing  Config // of mail from users
-	reading   Config
-	names     *users
-	elsewhere *elsewhere
-	held      []int  // messages in each mailbox, when they were last counted
-	text      []byte // of messages
-	id        string // in all messages
-	number    atomic.Int64
-	settle    time.Duration // what mail that the server has taken may need to get where it goes, before the loads
-	logins    mixRecorder   // those before the loads
-	first     Latency       // of each user's first
-	begun     bool          // the first load has
+	cfg           MixConfig
+	profile       *profile
+	incoming      Config // for mail from remote servers
+	outgoing      Config // for mail from users
+	reading       Config
+	names         *users
+	remote        *remoteSink
+	held          []int  // messages in each mailbox at the last count
+	text          []byte // template for message bodies
+	id            string // run ID, included in every message
+	number        atomic.Int64
+	settleTimeout time.Duration // how long to wait for accepted mail to be delivered
+	logins        mixRecorder   // logins made while counting mail
+	firstLogins   Latency       // latency of each user's first login
+	started       bool          // the first load has started
 }
 
 func newMix(cfg MixConfig) (*mix, error) {
-	m := &mix{cfg: cfg, profile: cfg.profile(), text: newTemplate(cfg.Seed), id: newRunID(), settle: settle}
+	m := &mix{cfg: cfg, profile: cfg.profile(), text: newTemplate(cfg.Seed), id: newRunID(), settleTimeout: settleTimeout}
 	var err error
 	if m.incoming, err = cfg.service(SMTP, cfg.SMTP); err != nil {
 		return nil, fmt.Errorf("mail from other servers: %w", err)
 	}
-	m.incoming.TLS = None // as most of it comes
+	m.incoming.TLS = None // like most inbound mail
 	if m.outgoing, err = cfg.service(SMTP, cfg.Submission); err != nil {
 		return nil, fmt.Errorf("mail from users: %w", err)
 	}
 	m.outgoing.Auth = cfg.Auth
 	addr := cfg.POP3
-	if m.profile.reads == IMAP {
+	if m.profile.protocol == IMAP {
 		addr = cfg.IMAP
 	}
-	if m.reading, err = cfg.service(m.profile.reads, addr); err != nil {
-		return nil, fmt.Errorf("%s: %w", m.profile.reads, err)
+	if m.reading, err = cfg.service(m.profile.protocol, addr); err != nil {
+		return nil, fmt.Errorf("%s: %w", m.profile.protocol, err)
 	}
 	m.names = newNames(m.reading)
 	return m, nil
 }
 
-// reachable returns an error unless every one of several addresses takes connections: three nodes
-// of which one is passed over are two.
-func (m *mix) reachable(ctx context.Context) error {
+// checkReachable checks that every address in an address list accepts connections. Otherwise
+// failover would silently turn a three-node test into a two-node test.
+func (m *mix) checkReachable(ctx context.Context) error {
 	for _, cfg := range []Config{m.incoming, m.outgoing, m.reading} {
 		addrs := cfg.addrs()
 		if len(addrs) == 1 {
-			continue // it is asked soon, and says more then
+			continue // its first use follows shortly and gives a better error
 		}
 		for _, cfg.Addr = range addrs {
 			c, err := dial(ctx, &cfg, newTarget(cfg, 0))
 			if err != nil {
-				return fmt.Errorf("%s at %s: %w", cfg.Protocol, cfg.Addr, hinted(err))
+				return fmt.Errorf("%s at %s: %w", cfg.Protocol, cfg.Addr, withHint(err))
 			}
 			c.close()
 		}
@@ -195,20 +195,18 @@ func (m *mix) reachable(ctx context.Context) error {
 	return nil
 }
 
-// Mix puts the load of a day's busiest hour on a server: users send, their mail comes
-// from and goes to other servers, and they read it. Profile sm01 has the customers of an
-// Internet provider as SPECmail2001 knew them, who empty their mailboxes by POP3. Sessions
-// begin when they are due, whatever the server does. Empty mailboxes are filled first,
-// to what the load itself keeps them at. After each load the server gets the time to bring all
-// mail where it goes, which is counted, and where mailboxes hold more or less than that, they
-// are filled anew.
+// Mix simulates a server's peak hour: users send mail, exchange mail with remote servers, and read
+// it. The sm01 profile models ISP customers as defined by SPECmail2001, who empty their mailboxes
+// via POP3. Sessions start on schedule regardless of the server. Mailboxes are first filled to the
+// steady state of the workload. After each load, Mix waits for the server to deliver all mail,
+// counts it, and refills the mailboxes if they are no longer at the steady state.
 //
-// Sessions that are under way when a load ends go on to their end, with modems as quick as they
-// can be from then on; what is not done a minute later has failed.
+// Sessions in progress when a load ends run to completion without the modem speed limit. Those that
+// have not finished a minute later count as failed.
 //
-// When ctx ends, sessions get two seconds, and the result covers what was measured. An
-// error is one of cfg, of Kind Invalid, or says why the server is not fit for the load; if
-// that came out in the middle, there is a result too.
+// When ctx ends, sessions get two seconds to finish, and the result covers what was measured. Mix
+// returns an error if cfg is invalid (Kind Invalid) or the server cannot run the workload. If the
+// error occurs during the loads, a partial result is returned with it.
 func Mix(ctx context.Context, cfg MixConfig) (*MixResult, error) {
 	if cfg.Sink != nil {
 		defer cfg.Sink.Close()
@@ -221,8 +219,8 @@ func Mix(ctx context.Context, cfg MixConfig) (*MixResult, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.elsewhere = newElsewhere(cfg.Sink, cfg.Remote)
-	defer m.elsewhere.close()
+	m.remote = newRemoteSink(cfg.Sink, cfg.Remote)
+	defer m.remote.close()
 	res := m.result()
 	if err := res.resume(&cfg); err != nil {
 		return nil, err
@@ -235,40 +233,40 @@ func Mix(ctx context.Context, cfg MixConfig) (*MixResult, error) {
 		if filled > 0 {
 			res.Filled = filled
 		}
-		if cfg.Earlier == nil { // later ones are not the first
-			res.FirstLogins = m.first
+		if cfg.Earlier == nil { // a resumed run does not see first logins
+			res.FirstLogins = m.firstLogins
 		}
 		if cfg.Restart != nil {
 			m.cfg.PID = 0
 			if m.cfg.MorePIDs, err = cfg.Restart(ctx); err != nil {
-				return nil, fmt.Errorf("start the server anew: %w", err)
+				return nil, fmt.Errorf("restart the server: %w", err)
 			}
 		}
 	}
-	err = m.loads(ctx, res)
+	err = m.runLoads(ctx, res)
 	if err != nil {
 		res.Broken = err.Error()
 	}
 	return res, err
 }
 
-// loads puts one load after another on the server, until the last or the end of ctx.
-func (m *mix) loads(ctx context.Context, res *MixResult) error {
-	m.begun = true
+// runLoads runs the remaining loads in order, until they are done or ctx ends.
+func (m *mix) runLoads(ctx context.Context, res *MixResult) error {
+	m.started = true
 	for first := true; ; first = false {
 		load, more := m.cfg.next(res.Loads)
 		if !more {
 			break
 		}
 		if !first {
-			if err := m.ready(ctx); err != nil && ctx.Err() == nil {
+			if err := m.resetMailboxes(ctx); err != nil && ctx.Err() == nil {
 				return fmt.Errorf("after a load: %w", err)
 			}
 		}
 		r := rand.New(rand.NewPCG(m.cfg.Seed, uint64(len(res.Loads))))
 		p := &period{
 			mix: m, load: load,
-			boxes: newBoxes(m.cfg.Users, m.profile, m.again(load), r), books: books{grown: make([]atomic.Int64, m.cfg.Users)},
+			mailboxes: newMailboxPool(m.cfg.Users, m.profile, m.recheckInterval(load), r), mail: mailCounts{growth: make([]atomic.Int64, m.cfg.Users)},
 		}
 		done, err := p.run(ctx, r)
 		if done == nil {
@@ -294,22 +292,23 @@ func (m *mix) loads(ctx context.Context, res *MixResult) error {
 	return nil
 }
 
-// greatestLoad is that of SPECmail2001, which has mailboxes for a load of 1.
-const greatestLoad = 1.2
+// specMaxLoad is the highest load in SPECmail2001, whose number of mailboxes is sized for a load of
+// 1.
+const specMaxLoad = 1.2
 
-// again is how long a load leaves a mailbox of the retry pool alone. More than the greatest load
-// is like time that goes faster still: there are no more mailboxes to look into, and the checks
-// that are to find them empty must not go to others.
-func (m *mix) again(load float64) time.Duration {
-	return m.compressed(m.profile.again / max(load/greatestLoad, 1))
+// recheckInterval returns the minimum time between checks of a mailbox in the retry pool. Above
+// specMaxLoad the interval shrinks in proportion to the load. The pool does not grow, and checks
+// that should find an empty mailbox must not spill over to other mailboxes.
+func (m *mix) recheckInterval(load float64) time.Duration {
+	return m.compressed(m.profile.recheckSeconds / max(load/specMaxLoad, 1))
 }
 
-// compressed is so many seconds of a real day.
+// compressed converts seconds of real time to a duration in compressed time.
 func (m *mix) compressed(seconds float64) time.Duration {
 	return time.Duration(seconds / m.cfg.Compression * float64(time.Second))
 }
 
-// rate is how many sessions users begin a second.
+// rate returns the number of sessions started per second.
 func (p *profile) rate(users int, load float64) (sum float64) {
 	for _, r := range p.rates {
 		sum += r * float64(users) * load
@@ -317,86 +316,86 @@ func (p *profile) rate(users int, load float64) (sum float64) {
 	return sum
 }
 
-// A period is one load, from its first session to its last.
+// A period is the execution of one load, from its first session to its last.
 type period struct {
 	*mix
-	load   float64
-	begin  time.Time
-	whole  context.Context // of the run: mail that the server has taken is still looked for when the load is over
-	during context.Context // of the load: no session begins after it
-	boxes  *boxes
-	books  books
-	lostOf []string // the first ten mailboxes that lack messages in the end
-	rec    *mixRecorder
-	open   atomic.Int64 // sessions
-	work   sync.WaitGroup
+	load      float64
+	begin     time.Time
+	runCtx    context.Context // ends with the run; delivery probes outlive the load
+	loadCtx   context.Context // ends with the load; no session starts afterwards
+	mailboxes *mailboxPool
+	mail      mailCounts
+	lostFrom  []string // the first ten mailboxes with missing messages
+	rec       *mixRecorder
+	open      atomic.Int64 // number of open sessions
+	work      sync.WaitGroup
 }
 
-// target is where a session connects to.
+// target returns a target that records failed connection attempts.
 func (p *period) target(cfg Config, worker int) *target {
 	t := newTarget(cfg, worker)
-	t.missed = p.rec.miss
+	t.onFailure = p.rec.addMissed
 	return t
 }
 
-// run returns what was measured also where the server's process ended meanwhile, which is
-// an error unless ctx ended too.
+// run runs the load. If the server process exits during the load, run returns the measurements
+// along with an error, or without one if ctx has also ended.
 func (p *period) run(ctx context.Context, r *rand.Rand) (*MixLoad, error) {
-	p.elsewhere.begin()
+	p.remote.begin()
 	before, err := p.cfg.serverUsage()
 	if err != nil && ctx.Err() == nil {
 		return nil, err
 	}
 	flushes := diskFlushes(procFS())
 	self, begin := ownCPU(), time.Now()
-	p.begin, p.whole = begin, ctx
-	whole := p.cfg.Warmup + p.cfg.Measure + p.cfg.Cooldown
-	p.rec = newMixRecorder(begin, whole)
-	watched := p.reading
-	watched.Duration = whole
-	watch := startWatch(watched, fmt.Sprintf("load %.0f %%", p.load*100), p.rec.counts)
-	var over context.CancelFunc
-	p.during, over = context.WithDeadline(ctx, begin.Add(whole))
-	defer over()
-	sessions, give := context.WithCancelCause(ctx)
-	defer give(nil)
+	p.begin, p.runCtx = begin, ctx
+	duration := p.cfg.Warmup + p.cfg.Measure + p.cfg.Cooldown
+	p.rec = newMixRecorder(begin, duration)
+	progressCfg := p.reading
+	progressCfg.Duration = duration
+	progress := startProgressReporter(progressCfg, fmt.Sprintf("load %.0f %%", p.load*100), p.rec.counts)
+	var cancelLoad context.CancelFunc
+	p.loadCtx, cancelLoad = context.WithDeadline(ctx, begin.Add(duration))
+	defer cancelLoad()
+	sessions, cancelSessions := context.WithCancelCause(ctx)
+	defer cancelSessions(nil)
 	for s := range streams {
 		rng := rand.New(rand.NewPCG(r.Uint64(), uint64(s)))
 		p.work.Go(func() { p.arrivals(sessions, s, rng) })
 	}
-	if p.profile.idle > 0 {
-		p.standing(p.during, r)
+	if p.profile.idleShare > 0 {
+		p.startIdleSessions(p.loadCtx, r)
 	}
-	<-p.during.Done()
-	p.elsewhere.end()
-	elapsed, used := time.Since(begin), ownCPU()-self // what comes now is no load
-	after, gone := p.cfg.serverUsage()
+	<-p.loadCtx.Done()
+	p.remote.end()
+	elapsed, used := time.Since(begin), ownCPU()-self // the rest is not part of the load
+	after, usageErr := p.cfg.serverUsage()
 	flushes = diskFlushes(procFS()) - flushes
-	patience := time.AfterFunc(p.reading.Timeout, func() { give(errNotDone) })
-	defer patience.Stop()
+	timer := time.AfterFunc(p.reading.Timeout, func() { cancelSessions(errNotDone) })
+	defer timer.Stop()
 	p.work.Wait()
-	watch.stop()
+	progress.stop()
 	lost := int64(uncounted)
-	if gone == nil && ctx.Err() == nil {
-		lost, err = p.close(ctx)
+	if usageErr == nil && ctx.Err() == nil {
+		lost, err = p.countLost(ctx)
 	}
 	done := p.result(lost)
-	done.generated(float64(used) / float64(elapsed) / float64(runtime.NumCPU()))
+	done.setGeneratorCPU(float64(used) / float64(elapsed) / float64(runtime.NumCPU()))
 	switch {
-	case len(p.cfg.pids()) == 0 || gone != nil && ctx.Err() != nil: // an interrupt from the terminal ends the server too
-	case gone != nil:
-		return done, fmt.Errorf("the server ended during the load: %w", gone)
+	case len(p.cfg.pids()) == 0 || usageErr != nil && ctx.Err() != nil: // Ctrl-C also stops the server
+	case usageErr != nil:
+		return done, fmt.Errorf("the server exited during the load: %w", usageErr)
 	default:
 		done.Server = serverUse(before, after, p.rec.all, elapsed)
-		done.Flushes = float64(flushes) / float64(max(p.books.messages.Load(), 1))
+		done.Flushes = float64(flushes) / float64(max(p.mail.messages.Load(), 1))
 	}
 	if ctx.Err() != nil {
-		err = nil // it is no failure
+		err = nil // an interrupt is not a failure
 	}
 	return done, err
 }
 
-// pids are those of the server's processes, as far as they are known.
+// pids returns the server's known process IDs.
 func (c *MixConfig) pids() []int {
 	if c.PID == 0 {
 		return c.MorePIDs
@@ -404,26 +403,26 @@ func (c *MixConfig) pids() []int {
 	return append([]int{c.PID}, c.MorePIDs...)
 }
 
-// serverUsage is what the server's processes have used so far, nothing if they are not known.
+// serverUsage returns the total resource usage of the server's known processes.
 func (c *MixConfig) serverUsage() (all usage, err error) {
 	for _, pid := range c.pids() {
-		one, err := readUsage(procFS(), pid)
+		u, err := readUsage(procFS(), pid)
 		if err != nil {
 			return usage{}, err
 		}
-		all.add(one)
+		all.add(u)
 	}
 	return all, nil
 }
 
-// measured reports whether what is due at that time counts.
+// measured reports whether at is within the measurement window.
 func (p *period) measured(at time.Time) bool {
 	since := at.Sub(p.begin) - p.cfg.Warmup
 	return since >= 0 && since < p.cfg.Measure
 }
 
-// arrivals begins the sessions of a stream when they are due, until the load is over; ctx is
-// theirs. They come independently of each other, so that the times between them are exponential.
+// arrivals starts the sessions of one stream until the load ends, and passes ctx to them. Arrivals
+// are a Poisson process.
 func (p *period) arrivals(ctx context.Context, s stream, r *rand.Rand) {
 	rate := p.profile.rates[s] * float64(p.cfg.Users) * p.load * p.cfg.Compression
 	if rate == 0 {
@@ -431,13 +430,13 @@ func (p *period) arrivals(ctx context.Context, s stream, r *rand.Rand) {
 	}
 	for at := p.begin; ; {
 		at = at.Add(time.Duration(r.ExpFloat64() / rate * float64(time.Second)))
-		if !wait(p.during, time.Until(at)) {
+		if !sleep(p.loadCtx, time.Until(at)) {
 			return
 		}
-		v := &visit{period: p, stream: s, planned: at, counts: p.measured(at), rng: rand.New(rand.NewPCG(r.Uint64(), r.Uint64()))}
+		v := &mixSession{period: p, stream: s, planned: at, inWindow: p.measured(at), rng: rand.New(rand.NewPCG(r.Uint64(), r.Uint64()))}
 		if p.open.Add(1) > int64(p.cfg.Sessions) {
 			p.open.Add(-1)
-			p.rec.session(v.counts, 0, errAllUnderWay)
+			p.rec.session(v.inWindow, 0, errSessionLimit)
 			continue
 		}
 		p.work.Go(func() {

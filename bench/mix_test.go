@@ -76,8 +76,8 @@ func readyMix(t *testing.T, cfg MixConfig) *mix {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.elsewhere = newElsewhere(cfg.Sink, cfg.Remote)
-	t.Cleanup(m.elsewhere.close)
+	m.remote = newRemoteSink(cfg.Sink, cfg.Remote)
+	t.Cleanup(m.remote.close)
 	return m
 }
 
@@ -85,14 +85,14 @@ func readyMix(t *testing.T, cfg MixConfig) *mix {
 func TestMixWithoutTheWayOut(t *testing.T) {
 	server, smtp, pop3 := serveMail(t, "")
 	for want, submission := range map[string]string{
-		"must hand it on there":                   smtp,
+		"configure the sink as its smarthost":     smtp,
 		"mail from users: MAIL: 530 Log in first": serveScript(t, "220 here\r\n", "250 here\r\n", "530 Log in first\r\n", "221 bye\r\n"),
-		"does the server run":                     "127.0.0.1:1",
+		"is the server running":                   "127.0.0.1:1",
 	} {
 		cfg := shortMix(t, smtp, pop3)
 		cfg.Submission = submission
 		m := readyMix(t, cfg)
-		m.settle = time.Millisecond
+		m.settleTimeout = time.Millisecond
 		if _, err := m.prepare(t.Context()); err == nil || !strings.Contains(err.Error(), want) || server.count() != 0 {
 			t.Errorf("error %v, want %q; mailboxes hold %d messages", err, want, server.count())
 		}
@@ -109,7 +109,7 @@ func TestMixWithoutTheWayIn(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, addr := range map[string]string{
-		"connection refused: does the server run": "127.0.0.1:1",
+		"connection refused: is the server running": "127.0.0.1:1",
 		"missing port":         "127.0.0.1",
 		"RCPT: 450 Come later": serveScript(t, "220 here\r\n", "250 here\r\n", "250 ok\r\n", "450 Come later\r\n"),
 	} {
@@ -168,14 +168,14 @@ func TestMixRestsBetweenLoads(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	x.settle = time.Second
+	x.settleTimeout = time.Second
 	for _, queue := range []int{10, 2500} { // few change nothing, many have the mailboxes filled anew
 		m.mu.Lock()
 		m.queue = queue
 		m.mu.Unlock()
-		x.held, err = x.rest(t.Context(), nil)
+		x.held, err = x.waitQuiet(t.Context(), nil)
 		if err == nil {
-			err = x.ready(t.Context())
+			err = x.resetMailboxes(t.Context())
 		}
 		m.mu.Lock()
 		left := m.queue
@@ -197,11 +197,11 @@ func TestMixRestsBetweenLoads(t *testing.T) {
 		for range 3000 {
 			m.deliver([]string{"user00001@example.org"}, "x\r\n")
 		}
-		x.held, err = x.rest(t.Context(), nil) // as if the load had left them
+		x.held, err = x.waitQuiet(t.Context(), nil) // as if the load had left them
 		return err
 	}
 	res := x.result()
-	if err := x.loads(t.Context(), res); err != nil || len(res.Loads) != 2 {
+	if err := x.runLoads(t.Context(), res); err != nil || len(res.Loads) != 2 {
 		t.Errorf("%v, %+v", err, res)
 	}
 }
@@ -215,7 +215,7 @@ func TestMixEmptiesByIMAP(t *testing.T) {
 		"":                      {"* OK\r\n", "b1 OK\r\n", "* 0 EXISTS\r\nb2 OK\r\n", "b3 OK\r\n"},
 	} {
 		cfg.IMAP = serveScript(t, script...)
-		_, err := readyMix(t, cfg).look(t.Context(), "empty mailboxes", mailboxReader.empty)
+		_, err := readyMix(t, cfg).scan(t.Context(), "empty mailboxes", mailboxReader.empty)
 		if (err != nil) != (want != "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("error %v, want %q", err, want)
 		}
@@ -233,7 +233,7 @@ func TestMixWithTooFewSessions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if load := res.Loads[0]; load.Failed == 0 || load.Failures[0].What != "start: all --sessions are under way" || !strings.Contains(load.Failures[0].Hint, "not the server's limit") || rowOf(t, &load, errorsRow).Pass {
+	if load := res.Loads[0]; load.Failed == 0 || load.Failures[0].What != "start: all --sessions are in use" || !strings.Contains(load.Failures[0].Hint, "not the bottleneck") || rowOf(t, &load, errorsRow).Pass {
 		t.Errorf("%d failed: %+v", load.Failed, load.Failures)
 	}
 }
@@ -290,13 +290,13 @@ func TestMixOfAServerThatDies(t *testing.T) {
 	cfg.Loads, cfg.Measure = []float64{1, 2}, 2*time.Second
 	endInLoad(t, &cfg, func() {})
 	res, err := Mix(t.Context(), cfg)
-	if err == nil || !strings.Contains(err.Error(), "ended during the load") {
+	if err == nil || !strings.Contains(err.Error(), "exited during the load") {
 		t.Fatalf("error %v", err)
 	}
-	if len(res.Loads) != 1 || res.Loads[0].Pass || res.Loads[0].Sessions == 0 || !res.Interrupted || !strings.Contains(res.verdict(), "ended during the load") {
+	if len(res.Loads) != 1 || res.Loads[0].Pass || res.Loads[0].Sessions == 0 || !res.Interrupted || !strings.Contains(res.verdict(), "exited during the load") {
 		t.Fatalf("%+v", res)
 	}
-	if row := rowOf(t, &res.Loads[0], stayingRow); row.Count != 0 {
+	if row := rowOf(t, &res.Loads[0], localRow); row.Count != 0 {
 		t.Errorf("nobody looked into the mailboxes, and yet %+v", row)
 	}
 }
@@ -364,9 +364,9 @@ func TestMixGoesOn(t *testing.T) {
 		t.Errorf("asked a server though nothing is left to do: %v", err)
 	}
 	for want, change := range map[string]func(*MixConfig){
-		"other settings: seed was 1, now 7": func(c *MixConfig) { c.Seed = 7 },
-		"which does not come now":           func(c *MixConfig) { c.Loads = []float64{1, 0.5} },
-		"with another server":               func(c *MixConfig) { c.POP3 = "127.0.0.1:1" },
+		"different settings: seed was 1, now 7": func(c *MixConfig) { c.Seed = 7 },
+		"which is not part of this run":         func(c *MixConfig) { c.Loads = []float64{1, 0.5} },
+		"a different server":                    func(c *MixConfig) { c.POP3 = "127.0.0.1:1" },
 	} {
 		other := again
 		change(&other)
@@ -379,7 +379,7 @@ func TestMixGoesOn(t *testing.T) {
 // A mailbox that moves to another node is looked into again.
 func TestMixWaitsForMailboxes(t *testing.T) {
 	var asked atomic.Int64
-	pop3 := serveTalk(t, func(d *dialogue) {
+	pop3 := serveTalk(t, func(d *sinkConn) {
 		d.reply("+OK\r\n")
 		for {
 			verb, ok := d.next()
@@ -395,7 +395,7 @@ func TestMixWaitsForMailboxes(t *testing.T) {
 			}
 		}
 	})
-	held, err := readyMix(t, shortMix(t, "127.0.0.1:1", pop3)).look(t.Context(), "count mail", mailboxReader.messages)
+	held, err := readyMix(t, shortMix(t, "127.0.0.1:1", pop3)).scan(t.Context(), "count mail", mailboxReader.messages)
 	if err != nil || sum(held) != int64(3*len(held)) || asked.Load() != int64(len(held))+1 {
 		t.Errorf("%d messages, asked %d times: %v", sum(held), asked.Load(), err)
 	}
@@ -403,32 +403,32 @@ func TestMixWaitsForMailboxes(t *testing.T) {
 
 // The number of a user is no reply.
 func TestHintsLookAtRepliesAlone(t *testing.T) {
-	err := hinted(fmt.Errorf("user00421@example.org: %w", refused("login", "-ERR no")))
-	if !strings.Contains(err.Error(), "accounts that can log in") {
+	err := withHint(fmt.Errorf("user00421@example.org: %w", rejected("login", "-ERR no")))
+	if !strings.Contains(err.Error(), "valid accounts") {
 		t.Error(err)
 	}
 }
 
 func TestMixSaysWhichAccountsItNeeds(t *testing.T) {
 	pop3 := serveScript(t, "+OK\r\n", "+OK\r\n", "-ERR [AUTH] no\r\n")
-	if _, err := Mix(t.Context(), shortMix(t, "127.0.0.1:1", pop3)); err == nil || !strings.Contains(err.Error(), "must name accounts that can log in") {
+	if _, err := Mix(t.Context(), shortMix(t, "127.0.0.1:1", pop3)); err == nil || !strings.Contains(err.Error(), "must match valid accounts") {
 		t.Errorf("error %v", err)
 	}
 }
 
 func TestMixRefusesWhatMakesNoSense(t *testing.T) {
 	for want, change := range map[string]func(*MixConfig){
-		"where mail to others is taken": func(c *MixConfig) { c.Sink = nil },
-		"sm01, imap or today":           func(c *MixConfig) { c.Profile = "sm02" },
-		"wait in IDLE":                  func(c *MixConfig) { c.Profile, c.Sessions = "today", 10 },
-		"imap: say where":               func(c *MixConfig) { c.Profile = "imap" },
-		"20 or more":                    func(c *MixConfig) { c.Users = 1 },
-		"time compression":              func(c *MixConfig) { c.Compression = -1 },
-		"a load is a share":             func(c *MixConfig) { c.Loads = []float64{0} },
-		"are too many":                  func(c *MixConfig) { c.Users, c.Compression = maxUsers, 1e5 },
-		"mail from users: say where":    func(c *MixConfig) { c.Submission = "" },
-		"pop3: say where":               func(c *MixConfig) { c.POP3 = "" },
-		"the remote domain":             func(c *MixConfig) { c.Remote = "a b" },
+		"a sink for outbound mail":          func(c *MixConfig) { c.Sink = nil },
+		"sm01, imap or today":               func(c *MixConfig) { c.Profile = "sm02" },
+		"stay in IDLE":                      func(c *MixConfig) { c.Profile, c.Sessions = "today", 10 },
+		"imap: a server address":            func(c *MixConfig) { c.Profile = "imap" },
+		"at least 20":                       func(c *MixConfig) { c.Users = 1 },
+		"time compression":                  func(c *MixConfig) { c.Compression = -1 },
+		"a load must be":                    func(c *MixConfig) { c.Loads = []float64{0} },
+		"too many sessions":                 func(c *MixConfig) { c.Users, c.Compression = maxUsers, 1e5 },
+		"mail from users: a server address": func(c *MixConfig) { c.Submission = "" },
+		"pop3: a server address":            func(c *MixConfig) { c.POP3 = "" },
+		"the remote domain":                 func(c *MixConfig) { c.Remote = "a b" },
 	} {
 		cfg := shortMix(t, "127.0.0.1:1", "127.0.0.1:1")
 		change(&cfg)
@@ -441,7 +441,7 @@ func TestMixRefusesWhatMakesNoSense(t *testing.T) {
 // A client that was refused something takes leave all the same.
 func TestMixTakesLeave(t *testing.T) {
 	said := make(chan string, 10)
-	cfg := shortMix(t, serveTalk(t, func(d *dialogue) {
+	cfg := shortMix(t, serveTalk(t, func(d *sinkConn) {
 		defer close(said)
 		d.reply("220 here\r\n")
 		for verb, ok := d.next(); ok; verb, ok = d.next() {
@@ -449,8 +449,8 @@ func TestMixTakesLeave(t *testing.T) {
 			d.reply(map[bool]string{true: "452 full\r\n", false: "250 ok\r\n"}[verb == "MAIL"])
 		}
 	}), "127.0.0.1:1")
-	p := &period{mix: readyMix(t, cfg), rec: newMixRecorder(time.Now(), 0), begin: time.Now(), during: t.Context()}
-	v := &visit{period: p, stream: fromElsewhere, rng: rand.New(rand.NewPCG(1, 1))}
+	p := &period{mix: readyMix(t, cfg), rec: newMixRecorder(time.Now(), 0), begin: time.Now(), loadCtx: t.Context()}
+	v := &mixSession{period: p, stream: fromRemote, rng: rand.New(rand.NewPCG(1, 1))}
 	if err := v.send(t.Context()); err == nil || !strings.Contains(err.Error(), "452") {
 		t.Errorf("error %v", err)
 	}
@@ -483,7 +483,7 @@ func TestElsewhereGoesOn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := newElsewhere(&fullListener{Listener: l}, "far.invalid")
+	e := newRemoteSink(&fullListener{Listener: l}, "far.invalid")
 	defer e.close()
 	c, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
@@ -501,7 +501,7 @@ func TestElsewhereCountsRecipientsOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := newElsewhere(l, "far.invalid")
+	e := newRemoteSink(l, "far.invalid")
 	defer e.close()
 	e.begin()
 	before := e.address()
@@ -510,15 +510,15 @@ func TestElsewhereCountsRecipientsOnce(t *testing.T) {
 	for range 130 {
 		all = append(all, e.address())
 	}
-	e.sent(all[:120])
-	e.take(all[:100])
-	e.take(all[99:110])
-	e.take(all[120:]) // its sender was not told that the server has it
+	e.markAccepted(all[:120])
+	e.markReceived(all[:100])
+	e.markReceived(all[99:110])
+	e.markReceived(all[120:]) // its sender was not told that the server has it
 	earlier := "0123456789abcdef-2-115@far.invalid"
-	e.take([]string{before, e.other(), earlier, e.run + "-2-130@far.invalid", e.run + "-2--1@far.invalid", e.run + "-2-99999999999999999999@far.invalid"})
+	e.markReceived([]string{before, e.unmeasuredAddress(), earlier, e.run + "-2-130@far.invalid", e.run + "-2--1@far.invalid", e.run + "-2-99999999999999999999@far.invalid"})
 	e.end()
-	e.take(all[110:])
-	if one := e.other(); one == e.other() {
+	e.markReceived(all[110:])
+	if one := e.unmeasuredAddress(); one == e.unmeasuredAddress() {
 		t.Error("two recipients who do not count are one")
 	}
 	if taken, arrived := e.counts(); taken != 120 || arrived != 110 {
@@ -535,7 +535,7 @@ func FuzzNumbered(f *testing.F) {
 		if !bytes.Contains(line, []byte(address)) {
 			t.Errorf("%q is not in %q", address, line)
 		}
-		if run, period, n, ok := numbered(address); ok && (period < 0 || n < 0 || !strings.HasPrefix(address, run)) {
+		if run, period, n, ok := parseAddress(address); ok && (period < 0 || n < 0 || !strings.HasPrefix(address, run)) {
 			t.Errorf("%q: %q, %d, %d", address, run, period, n)
 		}
 	})
@@ -544,7 +544,7 @@ func FuzzNumbered(f *testing.F) {
 // Who waits in IDLE reads all that comes, also what comes while he reads.
 func TestIdlersReadWhatComes(t *testing.T) {
 	asked := make(chan string, 10)
-	server := serveTalk(t, func(d *dialogue) {
+	server := serveTalk(t, func(d *sinkConn) {
 		d.reply("* OK here\r\n")
 		for idling, reads := "", 0; ; {
 			tag, ok := d.next()
@@ -578,9 +578,9 @@ func TestIdlersReadWhatComes(t *testing.T) {
 	})
 	cfg := shortMix(t, "127.0.0.1:1", "")
 	cfg.Profile, cfg.IMAP = "today", server
-	p := &period{mix: readyMix(t, cfg), rec: newMixRecorder(time.Now(), 0), begin: time.Now(), during: t.Context()}
-	v := &visit{period: p, rng: rand.New(rand.NewPCG(1, 1))}
-	if err := v.browser(0).attend(t.Context()); !strings.Contains(err.Error(), "IDLE: the server closed") {
+	p := &period{mix: readyMix(t, cfg), rec: newMixRecorder(time.Now(), 0), begin: time.Now(), loadCtx: t.Context()}
+	v := &mixSession{period: p, rng: rand.New(rand.NewPCG(1, 1))}
+	if err := v.newIMAPClient(0).stayIdle(t.Context()); !strings.Contains(err.Error(), "IDLE: the server closed") {
 		t.Error(err)
 	}
 	close(asked)

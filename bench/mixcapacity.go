@@ -2,16 +2,15 @@ package bench
 
 import "math"
 
-// Bounds of a search for the capacity, as shares of the profile's load.
+// Limits of the capacity search.
 const (
-	leastLoad = 0.01
-	closeBy   = 1.1 // between a load that passes and one that fails, at the end
+	minLoad         = 0.01
+	searchPrecision = 1.1 // final ratio between the failing and the passing load
 )
 
-// around returns the greatest load that passed below all that failed, and the least that
-// failed; 0 where there is none. A server is not called able of what it does by luck
-// above a load that it failed.
-func around(done []MixLoad) (passed, failed float64) {
+// bracket returns the lowest load that failed and the highest load below it that passed, or 0 if
+// there is no such load. A pass above a failed load is treated as luck and ignored.
+func bracket(done []MixLoad) (passed, failed float64) {
 	for _, l := range done {
 		if !l.Pass && (failed == 0 || l.Load < failed) {
 			failed = l.Load
@@ -25,22 +24,22 @@ func around(done []MixLoad) (passed, failed float64) {
 	return passed, failed
 }
 
-// search returns the load to try after those that were, first at first, none above most;
-// false when the capacity is known.
-func search(done []MixLoad, first, most float64) (load float64, more bool) {
-	passed, failed := around(done)
+// search returns the next load to try. It starts at first and never exceeds limit. more is false
+// once the capacity is known.
+func search(done []MixLoad, first, limit float64) (load float64, more bool) {
+	passed, failed := bracket(done)
 	switch {
 	case len(done) == 0:
-		return min(first, most), true
+		return min(first, limit), true
 	case failed == 0:
-		return min(2*passed, most), passed < most
+		return min(2*passed, limit), passed < limit
 	case passed == 0:
-		return failed / 2, failed/2 >= leastLoad
+		return failed / 2, failed/2 >= minLoad
 	}
-	return math.Sqrt(passed * failed), failed > closeBy*passed
+	return math.Sqrt(passed * failed), failed > searchPrecision*passed
 }
 
-// next returns the load that comes after those that are done.
+// next returns the load that follows the completed ones.
 func (c *MixConfig) next(done []MixLoad) (load float64, more bool) {
 	if c.Capacity {
 		return search(done, c.Loads[0], min(maxLoad, maxRate/c.profile().rate(c.Users, c.Compression)))
@@ -51,10 +50,10 @@ func (c *MixConfig) next(done []MixLoad) (load float64, more bool) {
 	return c.Loads[len(done)], true
 }
 
-// mayDoMore reports whether a server may be able of more than the capacity that was found: it passed
-// all that was asked of it, or failed only by the generator's limits.
+// mayDoMore reports whether the measured capacity is only a lower bound: the server passed every
+// load, or failed only because of the generator's limits.
 func mayDoMore(done []MixLoad) bool {
-	_, failed := around(done)
+	_, failed := bracket(done)
 	for _, l := range done {
 		if l.Load == failed && !l.Pass && !l.Own {
 			return false
@@ -63,9 +62,9 @@ func mayDoMore(done []MixLoad) bool {
 	return true
 }
 
-// capacity returns the greatest load that passed, nil if there is none.
+// capacity returns the highest passing load as defined by bracket, or nil.
 func capacity(done []MixLoad) *MixLoad {
-	passed, _ := around(done)
+	passed, _ := bracket(done)
 	for i := range done {
 		if done[i].Pass && done[i].Load == passed {
 			return &done[i]

@@ -26,7 +26,7 @@ func TestSearchForTheCapacity(t *testing.T) {
 			if best := capacity(done); best != nil {
 				got = best.Load
 			}
-			if got > tt.want || got < tt.want/closeBy {
+			if got > tt.want || got < tt.want/searchPrecision {
 				t.Errorf("%s from %g on: %g, want %g, after %d loads", name, first, got, tt.want, len(done))
 			}
 		}

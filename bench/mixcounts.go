@@ -7,63 +7,64 @@ import (
 	"sync/atomic"
 )
 
-// books are what a load does to the mail in mailboxes. Safe for concurrent use.
-type books struct {
-	messages atomic.Int64   // that the server has taken, for whomever
-	taken    atomic.Int64   // for each mailbox that one of them is for
-	unsure   atomic.Int64   // taken or not, or deleted or not: the server did not say
-	grown    []atomic.Int64 // by how many messages each mailbox has at least, if none is lost
+// mailCounts tracks how a load changes the number of messages in the mailboxes. It is safe for
+// concurrent use.
+type mailCounts struct {
+	messages    atomic.Int64   // messages accepted by the server
+	recipients  atomic.Int64   // local recipients of those messages
+	unconfirmed atomic.Int64   // deliveries and deletions that the server did not confirm
+	growth      []atomic.Int64 // minimum net growth of each mailbox if no mail is lost
 }
 
-// endOfData is the step at which a message may have been taken though no reply came.
+// endOfData is the step at which a message may have been accepted even though no reply arrived.
 const endOfData = "end of DATA"
 
-// came counts a message that the server has taken for these users, or may have: err is why it did
-// not say so.
-func (b *books) came(users []int, err error) {
+// addSent records a message sent to the given users. err is the result of the transaction.
+func (b *mailCounts) addSent(users []int, err error) {
 	if err != nil {
 		if f, ok := errors.AsType[*failure](err); ok && f.closed && f.step == endOfData {
-			b.unsure.Add(int64(len(users)))
+			b.unconfirmed.Add(int64(len(users)))
 		}
 		return
 	}
 	b.messages.Add(1)
-	b.taken.Add(int64(len(users)))
+	b.recipients.Add(int64(len(users)))
 	for _, user := range users {
-		b.grown[user].Add(1)
+		b.growth[user].Add(1)
 	}
 }
 
-// gone counts messages that a session has deleted; err is what the server said to that.
-func (b *books) gone(user, messages int, err error) {
-	b.grown[user].Add(-int64(messages))
+// addDeleted records messages deleted by a session. err is the result of the deletion.
+func (b *mailCounts) addDeleted(user, messages int, err error) {
+	b.growth[user].Add(-int64(messages))
 	if err != nil {
-		b.unsure.Add(int64(messages))
+		b.unconfirmed.Add(int64(messages))
 	}
 }
 
-// close waits for what is still under way, once no session is left, and returns how many messages
-// came into no mailbox that the server had taken for one. Mail of others in the same mailbox can
-// hide some, and so can what is unsure.
-func (p *period) close(ctx context.Context) (lost int64, err error) {
+// countLost waits for pending deliveries and returns the number of accepted messages that are
+// missing from their mailboxes. All sessions must have ended. Unrelated mail in the same mailbox
+// and unconfirmed operations can mask losses.
+func (p *period) countLost(ctx context.Context) (lost int64, err error) {
 	want := make([]int, len(p.held))
 	for user := range want {
-		want[user] = p.held[user] + int(p.books.grown[user].Load())
+		want[user] = p.held[user] + int(p.mail.growth[user].Load())
 	}
-	held, err := p.rest(ctx, want)
+	held, err := p.waitQuiet(ctx, want)
 	if err != nil {
 		return uncounted, fmt.Errorf("after a load: %w", err)
 	}
 	p.held = held
 	for user := range want {
-		if held[user] < want[user] && len(p.lostOf) < 10 {
-			p.lostOf = append(p.lostOf, p.names.address(user))
+		if held[user] < want[user] && len(p.lostFrom) < 10 {
+			p.lostFrom = append(p.lostFrom, p.names.address(user))
 		}
 	}
 	return missing(want, held), nil
 }
 
-// missing returns how many messages mailboxes hold less than they should, whatever others hold more.
+// missing returns the total shortfall of held relative to want. A surplus in one mailbox does not
+// offset a shortfall in another.
 func missing(want, held []int) (n int64) {
 	for user := range want {
 		n += int64(max(want[user]-held[user], 0))

@@ -16,50 +16,50 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// settle is how long mail may be on its way that a server has taken, while none comes into
-// mailboxes: a server with a queue takes mail much faster than it delivers it.
-const settle = time.Minute
+// settleTimeout is how long to wait for accepted mail while no deliveries are observed. A server
+// with a queue accepts mail much faster than it delivers it.
+const settleTimeout = time.Minute
 
-// prepare sees to it that the mailboxes hold what the load itself keeps them at, and
-// returns how many messages it sent for that. Where it was broken off, it goes on.
+// prepare fills the mailboxes to the steady state of the workload and returns the number of
+// messages sent. It resumes an interrupted fill.
 func (m *mix) prepare(ctx context.Context) (filled int64, err error) {
-	if err := m.reachable(ctx); err != nil {
+	if err := m.checkReachable(ctx); err != nil {
 		return 0, err
 	}
-	look, phase := mailboxReader.messages, "count mail"
+	action, phase := mailboxReader.messages, "count mail"
 	if m.cfg.Empty {
-		look, phase = mailboxReader.empty, "empty mailboxes"
+		action, phase = mailboxReader.empty, "empty mailboxes"
 	}
-	held, err := m.look(ctx, phase, look)
+	held, err := m.scan(ctx, phase, action)
 	if err != nil {
 		return 0, err
 	}
-	m.first = m.logins.seen[login].took.latency()
-	if err := m.tryWayIn(ctx); err != nil {
-		return 0, fmt.Errorf("mail from other servers: %w", hinted(err))
+	m.firstLogins = m.logins.seen[login].took.latency()
+	if err := m.checkInbound(ctx); err != nil {
+		return 0, fmt.Errorf("mail from other servers: %w", withHint(err))
 	}
-	if err := m.tryWayOut(ctx); err != nil {
+	if err := m.checkOutbound(ctx); err != nil {
 		return 0, err
 	}
 	m.held = held
 	plan, missing := m.plan(), make([]int, m.cfg.Users)
 	for i := range plan {
-		if missing[i] = plan[i] - held[i]; missing[i] < 0 { // an earlier load went on from there
-			return 0, m.steady(held)
+		if missing[i] = plan[i] - held[i]; missing[i] < 0 { // a load has already run on these mailboxes
+			return 0, m.checkSteady(held)
 		}
 	}
 	if err := m.fill(ctx, missing); err != nil {
 		return 0, err
 	}
 	m.held = plan
-	return sum(missing), m.settled(ctx, plan)
+	return sum(missing), m.waitFilled(ctx, plan)
 }
 
-// tryWayIn asks each address where mail from other servers comes in whether it would take some:
-// full mailboxes get none before the load.
-func (m *mix) tryWayIn(ctx context.Context) error {
+// checkInbound checks that each inbound SMTP address accepts a recipient. If the mailboxes are
+// already filled, nothing else would test this before the load.
+func (m *mix) checkInbound(ctx context.Context) error {
 	for worker := range m.incoming.addrs() {
-		s := &smtpSession{cfg: m.incoming, who: m.names, to: newTarget(m.incoming, worker)}
+		s := &smtpSession{cfg: m.incoming, users: m.names, to: newTarget(m.incoming, worker)}
 		err := s.open(ctx, 0)
 		if err == nil {
 			_, err = s.command("MAIL", "MAIL FROM:<", s.from, ">\r\n")
@@ -78,58 +78,58 @@ func (m *mix) tryWayIn(ctx context.Context) error {
 	return nil
 }
 
-// tryWayOut has a user write to somebody elsewhere through each address, and waits for that
-// mail: a load without it would take hours to say no more.
-func (m *mix) tryWayOut(ctx context.Context) error {
-	m.elsewhere.begin()
+// checkOutbound sends a message to a remote recipient via each submission address and waits for it
+// to reach the sink. This finds a relay problem in seconds instead of after hours of load.
+func (m *mix) checkOutbound(ctx context.Context) error {
+	m.remote.begin()
 	for worker := range m.outgoing.addrs() {
-		if err := m.writeAway(ctx, worker); err != nil {
+		if err := m.sendOutbound(ctx, worker); err != nil {
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
-			return fmt.Errorf("mail from users: %w", hinted(err))
+			return fmt.Errorf("mail from users: %w", withHint(err))
 		}
 	}
 	for begin := time.Now(); ; {
-		taken, arrived := m.elsewhere.counts()
-		if arrived == taken {
+		accepted, arrived := m.remote.counts()
+		if arrived == accepted {
 			return nil
 		}
-		if time.Since(begin) > m.settle {
-			return covey.Errorf(covey.Unavailable, "the server took mail for %s, and did not bring it to --sink within %v: "+
-				"it must hand it on there, as to a smarthost; if it does, it may still be waiting since the sink was last closed", m.cfg.Remote, m.settle)
+		if time.Since(begin) > m.settleTimeout {
+			return covey.Errorf(covey.Unavailable, "the server accepted mail for %s but did not deliver it to --sink within %v: "+
+				"configure the sink as its smarthost; if it already is, the server may be backing off because the sink was down", m.cfg.Remote, m.settleTimeout)
 		}
-		if !wait(ctx, again) {
+		if !sleep(ctx, pollInterval) {
 			return context.Cause(ctx)
 		}
 	}
 }
 
-// writeAway sends a message as a user.
-func (m *mix) writeAway(ctx context.Context, worker int) error {
-	v := &visit{period: &period{mix: m, during: ctx}, stream: fromElsewhere} // at full speed
+// sendOutbound sends a message from a user to a remote recipient.
+func (m *mix) sendOutbound(ctx context.Context, worker int) error {
+	v := &mixSession{period: &period{mix: m, loadCtx: ctx}, stream: fromRemote} // no modem speed limit
 	number := m.number.Add(1)
-	s := &smtpSession{cfg: m.outgoing, who: m.names, to: newTarget(m.outgoing, worker), compose: newComposer(m.outgoing, m.text, m.id, int(number))}
+	s := &smtpSession{cfg: m.outgoing, users: m.names, to: newTarget(m.outgoing, worker), compose: newComposer(m.outgoing, m.text, m.id, int(number))}
 	defer s.close()
 	s.cfg.From = m.names.address(0)
 	s.compose.size = 1000
 	if err := v.open(ctx, s, 0); err != nil {
-		return s.leave(err)
+		return s.quitAfter(err)
 	}
-	to := []string{m.elsewhere.address()}
+	to := []string{m.remote.address()}
 	if err := v.message(ctx, s, to, number); err != nil {
-		return s.leave(err)
+		return s.quitAfter(err)
 	}
-	m.elsewhere.sent(to)
+	m.remote.markAccepted(to)
 	_, err := s.command("QUIT", "QUIT\r\n")
 	return err
 }
 
-// hinted adds what to do about a failure, where that is known.
-func hinted(err error) error {
+// withHint appends advice to err, if any is known.
+func withHint(err error) error {
 	text := err.Error()
 	if f, ok := errors.AsType[*failure](err); ok {
-		text = f.class() // digits of a user or an address are no reply
+		text = f.class() // do not mistake digits in a user name or address for a reply code
 	}
 	if h := hint(text); h != "" {
 		return fmt.Errorf("%w: %s", err, h)
@@ -137,11 +137,11 @@ func hinted(err error) error {
 	return err
 }
 
-// settled waits until the mailboxes hold what was planned.
-func (m *mix) settled(ctx context.Context, plan []int) error {
+// waitFilled waits until the mailboxes hold the planned numbers of messages.
+func (m *mix) waitFilled(ctx context.Context, plan []int) error {
 	arrived := int64(-1)
 	for begin := time.Now(); ; {
-		held, err := m.look(ctx, "count mail", mailboxReader.messages)
+		held, err := m.scan(ctx, "count mail", mailboxReader.messages)
 		if err != nil {
 			return err
 		}
@@ -157,10 +157,10 @@ func (m *mix) settled(ctx context.Context, plan []int) error {
 		if wrong == 0 {
 			return nil
 		}
-		if time.Since(begin) > m.settle {
-			return covey.Errorf(covey.Unavailable, "%d mailboxes hold other numbers of messages than were sent to them, and for %v nothing has come", wrong, m.settle)
+		if time.Since(begin) > m.settleTimeout {
+			return covey.Errorf(covey.Unavailable, "%d mailboxes have the wrong number of messages, and no mail has arrived for %v", wrong, m.settleTimeout)
 		}
-		wait(ctx, again)
+		sleep(ctx, pollInterval)
 	}
 }
 
@@ -171,33 +171,34 @@ func sum(list []int) (n int64) {
 	return n
 }
 
-// steady returns an error unless the mailboxes are as the load leaves them.
-func (m *mix) steady(held []int) error {
+// checkSteady returns an error unless the message counts match the steady state of the workload.
+func (m *mix) checkSteady(held []int) error {
 	want, users := m.profile.filled, float64(len(held))
 	mean := float64(sum(held)) / users
-	// Four standard errors, and what loads that end at any moment make of it.
+	// Allow four standard errors, plus a margin because a load can end at any moment.
 	if allowed := 4*want.deviation()/math.Sqrt(users) + 0.2*want.mean(); math.Abs(mean-want.mean()) > allowed {
-		return covey.Errorf(covey.Invalid, "the mailboxes hold %.2f messages on average, this load keeps them at %.2f: if no mail in them is needed, --empty deletes it, and they are filled anew", mean, want.mean())
+		return covey.Errorf(covey.Invalid, "the mailboxes hold %.2f messages on average, but this workload needs %.2f: use --empty to delete all their mail and refill them", mean, want.mean())
 	}
-	if len(want) == 1 { // mail comes on top of what users keep, until they look again
+	if len(want) == 1 { // IMAP profiles: new mail accumulates until the user's next session
 		return nil
 	}
-	if n, is, should := want.farthest(held); math.Abs(is-should) > 2/math.Sqrt(users)+0.15 {
-		return covey.Errorf(covey.Invalid, "%.0f %% of the mailboxes hold %d messages at most, this load has %.0f %% of them do so: if no mail in them is needed, --empty deletes it, and they are filled anew", 100*is, n, 100*should)
+	if n, got, expected := want.maxGap(held); math.Abs(got-expected) > 2/math.Sqrt(users)+0.15 {
+		return covey.Errorf(covey.Invalid, "%.0f %% of the mailboxes hold at most %d messages, but this workload needs %.0f %%: use --empty to delete all their mail and refill them", 100*got, n, 100*expected)
 	}
 	return nil
 }
 
-// prepareConns is how many sessions fill and count mailboxes.
+// prepareConns is the number of concurrent sessions used to fill and count mailboxes.
 const prepareConns = 16
 
-// each has work done for every user, by several workers, until one fails.
-func (m *mix) each(ctx context.Context, phase string, work func(ctx context.Context, worker int) (do func(user int) error, end func())) error {
+// forEachUser processes all users concurrently and stops at the first error. work is called once
+// per worker.
+func (m *mix) forEachUser(ctx context.Context, phase string, work func(ctx context.Context, worker int) (do func(user int) error, end func())) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var next, done atomic.Int64
 	var workers sync.WaitGroup
-	watch := startWatch(m.reading, fmt.Sprintf("%s of %d users", phase, m.cfg.Users), func() (int64, int64) { return done.Load(), 0 })
+	progress := startProgressReporter(m.reading, fmt.Sprintf("%s of %d users", phase, m.cfg.Users), func() (int64, int64) { return done.Load(), 0 })
 	for i := range prepareConns {
 		workers.Go(func() {
 			do, end := work(ctx, i)
@@ -208,7 +209,7 @@ func (m *mix) each(ctx context.Context, phase string, work func(ctx context.Cont
 					return
 				}
 				if err := do(user); err != nil {
-					cancel(hinted(fmt.Errorf("%s, %s: %w", phase, m.names.address(user), err)))
+					cancel(withHint(fmt.Errorf("%s, %s: %w", phase, m.names.address(user), err)))
 					return
 				}
 				done.Add(1)
@@ -216,26 +217,26 @@ func (m *mix) each(ctx context.Context, phase string, work func(ctx context.Cont
 		})
 	}
 	workers.Wait()
-	watch.stop()
+	progress.stop()
 	return context.Cause(ctx)
 }
 
-// A mailboxReader looks into mailboxes.
+// A mailboxReader counts or deletes the messages in a mailbox.
 type mailboxReader interface {
 	reader
 	connect(ctx context.Context) error
 	authenticate(user int) error
-	// messages returns how many there are, and takes leave.
+	// messages returns the number of messages and logs out.
 	messages() (int, error)
-	// empty deletes them all, and takes leave; none is left.
+	// empty deletes all messages, logs out and returns 0.
 	empty() (int, error)
 }
 
 func (m *mix) reader(to *target) mailboxReader {
-	if m.profile.reads == IMAP {
-		return &imapSession{cfg: m.reading, who: m.names, to: to}
+	if m.profile.protocol == IMAP {
+		return &imapSession{cfg: m.reading, users: m.names, to: to}
 	}
-	return &pop3Session{cfg: m.reading, who: m.names, to: to}
+	return &pop3Session{cfg: m.reading, users: m.names, to: to}
 }
 
 func (s *pop3Session) messages() (int, error) {
@@ -256,7 +257,7 @@ func (s *imapSession) messages() (int, error) {
 func (s *pop3Session) empty() (left int, err error) {
 	n, err := s.stat()
 	for i := 1; i <= n && err == nil; i++ {
-		s.c.arm(s.cfg.Timeout)
+		s.c.setTimeout(s.cfg.Timeout)
 		_, err = s.command("DELE", "DELE ", strconv.Itoa(i), "\r\n")
 	}
 	if err == nil {
@@ -272,7 +273,7 @@ func (s *imapSession) empty() (left int, err error) {
 	if s.count > 0 {
 		for _, text := range []string{`STORE 1:* +FLAGS.SILENT (\Deleted)`, "EXPUNGE"} {
 			step, _, _ := strings.Cut(text, " ")
-			s.c.arm(s.cfg.Timeout)
+			s.c.setTimeout(s.cfg.Timeout)
 			if err := s.command(step, text, nil); err != nil {
 				return 0, err
 			}
@@ -281,11 +282,11 @@ func (s *imapSession) empty() (left int, err error) {
 	return 0, s.command("LOGOUT", "LOGOUT", nil)
 }
 
-// look has a session with each mailbox, and returns how many messages each holds at its
-// end. Once a load has begun, a node that hangs is passed over: the others have its mailboxes too.
-func (m *mix) look(ctx context.Context, phase string, end func(mailboxReader) (int, error)) ([]int, error) {
+// scan logs in to each mailbox, calls end and returns the resulting message counts. Once a load has
+// started, scan skips a node that hangs, because the other nodes serve the same mailboxes.
+func (m *mix) scan(ctx context.Context, phase string, end func(mailboxReader) (int, error)) ([]int, error) {
 	held := make([]int, m.cfg.Users)
-	err := m.each(ctx, phase, func(ctx context.Context, worker int) (func(int) error, func()) {
+	err := m.forEachUser(ctx, phase, func(ctx context.Context, worker int) (func(int) error, func()) {
 		to := newTarget(m.reading, worker)
 		s := m.reader(to)
 		once := func(user int) (err error) {
@@ -302,16 +303,16 @@ func (m *mix) look(ctx context.Context, phase string, end func(mailboxReader) (i
 			return err
 		}
 		return func(user int) error {
-			const tries = 20
+			const maxAttempts = 20
 			err := once(user)
-			for range tries {
-				if !passing(err) || !wait(ctx, again) {
+			for range maxAttempts {
+				if !temporary(err) || !sleep(ctx, pollInterval) {
 					break
 				}
 				err = once(user)
 			}
-			for m.begun && lost(err) && ctx.Err() == nil && len(to.addrs) > 1 {
-				to.leave()
+			for m.started && connLost(err) && ctx.Err() == nil && len(to.addrs) > 1 {
+				to.dropLast()
 				err = once(user)
 			}
 			if err != nil {
@@ -323,28 +324,28 @@ func (m *mix) look(ctx context.Context, phase string, end func(mailboxReader) (i
 	return held, err
 }
 
-// last is the address of the last connection.
+// last returns the address of the most recent connection.
 func (t *target) last() string { return t.addrs[(t.next+len(t.addrs)-1)%len(t.addrs)] }
 
-// leave goes to that address no more.
-func (t *target) leave() {
+// dropLast removes the address of the most recent connection from the rotation.
+func (t *target) dropLast() {
 	t.next = (t.next + len(t.addrs) - 1) % len(t.addrs)
 	t.addrs = slices.Delete(t.addrs, t.next, t.next+1)
 	t.next %= len(t.addrs)
 }
 
-// passing reports whether a server says that a mailbox can be had soon, such as one that moves to
+// temporary reports whether err is a temporary failure, such as for a mailbox that is moving to
 // another node (RFC 3206, RFC 5530).
-func passing(err error) bool {
+func temporary(err error) bool {
 	f, ok := errors.AsType[*failure](err)
 	return ok && (strings.Contains(f.reply, "[SYS/TEMP]") || strings.Contains(f.reply, "[UNAVAILABLE]"))
 }
 
-// fill sends each user so many messages.
+// fill sends plan[user] messages to each user.
 func (m *mix) fill(ctx context.Context, plan []int) error {
-	return m.each(ctx, "fill mailboxes", func(ctx context.Context, worker int) (func(int) error, func()) {
+	return m.forEachUser(ctx, "fill mailboxes", func(ctx context.Context, worker int) (func(int) error, func()) {
 		s := &smtpSession{
-			cfg: m.incoming, who: m.names, to: newTarget(m.incoming, worker), compose: newComposer(m.incoming, m.text, m.id, -1-worker),
+			cfg: m.incoming, users: m.names, to: newTarget(m.incoming, worker), compose: newComposer(m.incoming, m.text, m.id, -1-worker),
 		}
 		r := rand.New(rand.NewPCG(m.cfg.Seed, uint64(worker)+5))
 		return func(user int) error {

@@ -11,12 +11,11 @@ import (
 	"time"
 )
 
-// An act is one thing that a mail program does while its user reads.
-type act int
+// An action is one step that a mail client performs while its user reads mail.
+type action int
 
-// The acts.
 const (
-	actStatus act = iota
+	actStatus action = iota
 	actIdle
 	actQuota
 	actHeaders
@@ -27,64 +26,64 @@ const (
 	actSelect
 	actSeen
 	actList
-	actAgain
+	actReselect
 	actCheck
 	actExpunge
 )
 
-// acts are how often each comes in James Gatling's scenario that behaves like
-// Thunderbird. APPEND is not among them: it stands for delivery there.
-var acts = shares{
+// actionWeights are the frequencies in James Gatling's Thunderbird scenario. APPEND is omitted
+// because that scenario uses it to simulate delivery.
+var actionWeights = distribution{
 	{int(actStatus), 30}, {int(actIdle), 15}, {int(actQuota), 9}, {int(actHeaders), 9}, {int(actBody), 9}, {int(actNoop), 8},
-	{int(actUnseen), 2}, {int(actDeleted), 2}, {int(actSelect), 2}, {int(actSeen), 2}, {int(actList), 1}, {int(actAgain), 1},
+	{int(actUnseen), 2}, {int(actDeleted), 2}, {int(actSelect), 2}, {int(actSeen), 2}, {int(actList), 1}, {int(actReselect), 1},
 	{int(actCheck), 1}, {int(actExpunge), 1},
 }
 
-// A browser is a mail program in one IMAP session.
-type browser struct {
-	*visit
-	s     *imapSession
-	user  int
-	offer string   // capabilities of the server
-	uids  []string // of the mailbox, as it was first seen
-	last  uint64   // the greatest UID that the server has told
+// An imapClient simulates a mail client for one IMAP session.
+type imapClient struct {
+	*mixSession
+	s    *imapSession
+	user int
+	caps string   // server capabilities
+	uids []string // UIDs in the mailbox when it was selected
+	last uint64   // highest UID seen so far
 }
 
-// maxUIDs is how many messages of a mailbox a browser knows.
+// maxUIDs limits the number of UIDs that an imapClient tracks.
 const maxUIDs = 10_000
 
-// browse reads a mailbox as mail programs do that leave the mail on the server.
-func (v *visit) browse(ctx context.Context) error {
-	user, back, ok := v.boxes.take(v.stream, v.rng)
+// browse runs the IMAP session of a mail client that leaves mail on the server.
+func (v *mixSession) browse(ctx context.Context) error {
+	user, release, ok := v.mailboxes.acquire(v.stream, v.rng)
 	if !ok {
 		return errAllOpen
 	}
-	defer back()
-	b := v.browser(user)
+	defer release()
+	b := v.newIMAPClient(user)
 	defer b.s.close()
 	if err := b.begin(ctx, v.planned); err != nil {
 		return err
 	}
-	if err := b.tidy(ctx); err != nil {
+	if err := b.trimMailbox(ctx); err != nil {
 		return err
 	}
-	for range v.profile.acts {
-		if !wait(v.during, v.compressed(2+16*v.rng.Float64())) {
+	for range v.profile.actions {
+		if !sleep(v.loadCtx, v.compressed(2+16*v.rng.Float64())) {
 			break // the load is over
 		}
-		if err := b.act(ctx, act(acts.draw(v.rng))); err != nil {
+		if err := b.perform(ctx, action(actionWeights.draw(v.rng))); err != nil {
 			return err
 		}
 	}
-	return b.inTurn(ctx, "CLOSE", "LOGOUT")
+	return b.doAll(ctx, "CLOSE", "LOGOUT")
 }
 
-func (v *visit) browser(user int) *browser {
-	return &browser{visit: v, user: user, s: &imapSession{cfg: v.reading, who: v.names, to: v.target(v.reading, int(v.number.Add(1)))}}
+func (v *mixSession) newIMAPClient(user int) *imapClient {
+	return &imapClient{mixSession: v, user: user, s: &imapSession{cfg: v.reading, users: v.names, to: v.target(v.reading, int(v.number.Add(1)))}}
 }
 
-// wait reports whether ctx goes on for so long.
-func wait(ctx context.Context, d time.Duration) bool {
+// sleep pauses for d. It returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
@@ -95,13 +94,13 @@ func wait(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// begin connects and does what mail programs do first.
-func (b *browser) begin(ctx context.Context, planned time.Time) error {
+// begin connects, logs in and sends the commands that mail clients send at startup.
+func (b *imapClient) begin(ctx context.Context, planned time.Time) error {
 	c, err := dial(ctx, &b.s.cfg, b.s.to)
 	if err == nil {
 		b.s.use(c)
 		b.addr = c.addr
-		c.through(b.during, b.pace(), b.s.cfg.Timeout)
+		c.throttle(b.loadCtx, b.lineRate(), b.s.cfg.Timeout)
 		err = b.s.greeting()
 	}
 	b.observe(ctx, imapConnect, planned, 0, err)
@@ -117,7 +116,7 @@ func (b *browser) begin(ctx context.Context, planned time.Time) error {
 	if err != nil {
 		return err
 	}
-	if err = b.capabilities(ctx); err != nil { // others than before
+	if err = b.capabilities(ctx); err != nil { // they change after login
 		return err
 	}
 	var commands []string
@@ -131,7 +130,7 @@ func (b *browser) begin(ctx context.Context, planned time.Time) error {
 	if b.offers("ACL") {
 		commands = append(commands, "MYRIGHTS INBOX")
 	}
-	if err = b.inTurn(ctx, append(commands, "SELECT INBOX")...); err != nil {
+	if err = b.doAll(ctx, append(commands, "SELECT INBOX")...); err != nil {
 		return err
 	}
 	b.uids, b.last = b.uids[:0], 0
@@ -140,25 +139,25 @@ func (b *browser) begin(ctx context.Context, planned time.Time) error {
 			b.uids = append(b.uids, uid)
 		}
 	})
-	b.s.news = false
+	b.s.newMail = false
 	return err
 }
 
-// capabilities asks for what the server offers now.
-func (b *browser) capabilities(ctx context.Context) error {
+// capabilities refreshes the server's capabilities.
+func (b *imapClient) capabilities(ctx context.Context) error {
 	return b.do(ctx, "CAPABILITY", "CAPABILITY", func() {
 		if rest, ok := bytes.CutPrefix(b.s.r.text, []byte("* CAPABILITY ")); ok {
-			b.offer = " " + strings.ToUpper(string(rest)) + " "
+			b.caps = " " + strings.ToUpper(string(rest)) + " "
 		}
 	})
 }
 
-func (b *browser) offers(capability string) bool {
-	return strings.Contains(b.offer, " "+capability+" ")
+func (b *imapClient) offers(capability string) bool {
+	return strings.Contains(b.caps, " "+capability+" ")
 }
 
-// do does a command and counts how long it took.
-func (b *browser) do(ctx context.Context, step, text string, untagged ...func()) error {
+// do runs a command and records its latency.
+func (b *imapClient) do(ctx context.Context, step, text string, untagged ...func()) error {
 	f, size := imapCommand, int64(0)
 	if step == "FETCH body" {
 		f = imapFetch
@@ -166,9 +165,9 @@ func (b *browser) do(ctx context.Context, step, text string, untagged ...func())
 	began := time.Now()
 	err := b.s.command(step, text, func() {
 		size += b.s.r.literal
-		b.s.notice()
+		b.s.noteExists()
 		if uid, ok := uidOf(b.s.r.text); ok {
-			n, _ := strconv.ParseUint(uid, 10, 32) // uidOf has seen to it
+			n, _ := strconv.ParseUint(uid, 10, 32) // validated by uidOf
 			b.last = max(b.last, n)
 		}
 		for _, fn := range untagged {
@@ -179,8 +178,9 @@ func (b *browser) do(ctx context.Context, step, text string, untagged ...func())
 	return err
 }
 
-// inTurn does one command after another, until one fails: the others would fail, and count, for the same reason.
-func (b *browser) inTurn(ctx context.Context, commands ...string) error {
+// doAll runs commands in order. It stops at the first failure, so that one cause is not counted
+// several times.
+func (b *imapClient) doAll(ctx context.Context, commands ...string) error {
 	for _, text := range commands {
 		step, _, _ := strings.Cut(text, " ")
 		if err := b.do(ctx, step, text); err != nil {
@@ -190,25 +190,25 @@ func (b *browser) inTurn(ctx context.Context, commands ...string) error {
 	return nil
 }
 
-// tidy deletes the oldest messages beyond those that a user keeps, so that mailboxes
-// stay as large as they are.
-func (b *browser) tidy(ctx context.Context) error {
-	more := len(b.uids) - b.profile.keeps
-	if more <= 0 {
+// trimMailbox deletes the oldest messages in excess of the number that a user keeps, so that
+// mailboxes do not grow.
+func (b *imapClient) trimMailbox(ctx context.Context) error {
+	excess := len(b.uids) - b.profile.keeps
+	if excess <= 0 {
 		return nil
 	}
-	old := b.uids[0] + ":" + b.uids[more-1]
-	b.uids = b.uids[more:]
+	old := b.uids[0] + ":" + b.uids[excess-1]
+	b.uids = b.uids[excess:]
 	err := b.do(ctx, "STORE", "UID STORE "+old+` +FLAGS.SILENT (\Deleted)`)
 	if err == nil {
 		err = b.do(ctx, "EXPUNGE", "EXPUNGE")
 	}
-	b.books.gone(b.user, more, err)
+	b.mail.addDeleted(b.user, excess, err)
 	return err
 }
 
-// act does one of the things that a mail program does.
-func (b *browser) act(ctx context.Context, a act) error {
+// perform performs one action.
+func (b *imapClient) perform(ctx context.Context, a action) error {
 	uid := "1"
 	if len(b.uids) > 0 {
 		uid = b.uids[b.rng.IntN(len(b.uids))]
@@ -237,9 +237,9 @@ func (b *browser) act(ctx context.Context, a act) error {
 		return b.do(ctx, "STORE", "UID STORE "+uid+` +FLAGS (\Seen)`)
 	case actList:
 		return b.do(ctx, "LIST", `LIST "" *`)
-	case actAgain:
+	case actReselect:
 		if b.offers("UNSELECT") {
-			return b.inTurn(ctx, "UNSELECT", "SELECT INBOX")
+			return b.doAll(ctx, "UNSELECT", "SELECT INBOX")
 		}
 		return nil
 	case actCheck:
@@ -251,7 +251,7 @@ func (b *browser) act(ctx context.Context, a act) error {
 }
 
 // idle waits in IDLE (RFC 2177).
-func (b *browser) idle(ctx context.Context, d time.Duration) error {
+func (b *imapClient) idle(ctx context.Context, d time.Duration) error {
 	if !b.offers("IDLE") {
 		return nil
 	}
@@ -261,41 +261,41 @@ func (b *browser) idle(ctx context.Context, d time.Duration) error {
 	if err != nil {
 		return err
 	}
-	wait(b.during, d)
+	sleep(b.loadCtx, d)
 	return b.endIdle(ctx)
 }
 
-func (b *browser) endIdle(ctx context.Context) error {
+func (b *imapClient) endIdle(ctx context.Context) error {
 	began := time.Now()
 	err := b.s.endIdle()
 	b.observe(ctx, imapCommand, began, 0, err)
 	return err
 }
 
-// attend keeps a session in IDLE for as long as the load lasts, as phones and open mail
-// programs do, and reads what comes as it comes.
-func (b *browser) attend(ctx context.Context) error {
+// stayIdle keeps a session in IDLE until the load ends and fetches new mail as it arrives, like a
+// phone or an open mail client.
+func (b *imapClient) stayIdle(ctx context.Context) error {
 	defer b.s.close()
 	if err := b.begin(ctx, time.Now()); err != nil {
 		return err
 	}
 	if !b.offers("IDLE") {
-		return refused("IDLE", "the server does not offer it")
+		return rejected("IDLE", "not supported by the server")
 	}
 	for {
-		b.counts = b.measured(time.Now())
+		b.inWindow = b.measured(time.Now())
 		if err := b.s.startIdle(); err != nil {
 			return err
 		}
-		if err := b.s.awaitNews(); err != nil {
+		if err := b.s.waitForMail(); err != nil {
 			return err
 		}
-		b.counts = b.measured(time.Now())
+		b.inWindow = b.measured(time.Now())
 		if err := b.endIdle(ctx); err != nil {
 			return err
 		}
-		for b.s.news { // more may come meanwhile, of which no IDLE tells again
-			b.s.news = false
+		for b.s.newMail { // mail announced during a FETCH is not announced again in IDLE
+			b.s.newMail = false
 			if err := b.do(ctx, "FETCH body", "UID FETCH "+strconv.FormatUint(b.last+1, 10)+":* (UID FLAGS BODY.PEEK[])"); err != nil {
 				return err
 			}
@@ -303,21 +303,21 @@ func (b *browser) attend(ctx context.Context) error {
 	}
 }
 
-// standing keeps the sessions in IDLE until ctx ends. They begin one after another while the
-// load warms up; one that fails begins anew.
-func (p *period) standing(ctx context.Context, r *rand.Rand) {
-	many := int(float64(p.cfg.Users) * p.profile.idle)
-	for user := range many {
+// startIdleSessions maintains the long-lived IDLE sessions until ctx ends. Their starts are spread
+// over the warm-up, and failed sessions reconnect.
+func (p *period) startIdleSessions(ctx context.Context, r *rand.Rand) {
+	count := int(float64(p.cfg.Users) * p.profile.idleShare)
+	for user := range count {
 		rng := rand.New(rand.NewPCG(r.Uint64(), r.Uint64()))
 		p.work.Go(func() {
 			p.open.Add(1)
 			defer p.open.Add(-1)
-			at := p.begin.Add(p.cfg.Warmup * time.Duration(user) / time.Duration(many))
-			for wait(ctx, time.Until(at)) {
-				v := &visit{period: p, planned: at, rng: rng, counts: p.measured(at)}
-				err := v.browser(user).attend(ctx)
+			at := p.begin.Add(p.cfg.Warmup * time.Duration(user) / time.Duration(count))
+			for sleep(ctx, time.Until(at)) {
+				v := &mixSession{period: p, planned: at, rng: rng, inWindow: p.measured(at)}
+				err := v.newIMAPClient(user).stayIdle(ctx)
 				if ctx.Err() != nil {
-					err = nil // it lasted until the end
+					err = nil // the session lasted until the end of the load
 				}
 				v.end(err == nil || p.measured(time.Now()), err)
 				at = time.Now().Add(time.Second)
@@ -342,57 +342,59 @@ func uidOf(line []byte) (uid string, ok bool) {
 	return string(rest[:n]), true
 }
 
-// startIdle returns when the server has begun to wait.
+// startIdle sends IDLE and waits for the continuation request.
 func (s *imapSession) startIdle() error {
 	s.tag++
 	if err := s.c.send("b", strconv.Itoa(s.tag), " IDLE\r\n"); err != nil {
-		return broken("IDLE", err)
+		return connFailure("IDLE", err)
 	}
 	for {
 		if err := s.r.next(); err != nil {
-			return broken("IDLE", err)
+			return connFailure("IDLE", err)
 		}
 		switch {
 		case bytes.HasPrefix(s.r.text, []byte("+")):
 			return nil
 		case !bytes.HasPrefix(s.r.text, []byte("* ")):
-			return refused("IDLE", string(s.r.text))
+			return rejected("IDLE", string(s.r.text))
 		}
-		s.notice()
+		s.noteExists()
 	}
 }
 
-// notice looks at an untagged response for messages that have come.
-func (s *imapSession) notice() { s.news = s.news || bytes.HasSuffix(s.r.text, []byte(" EXISTS")) }
+// noteExists sets newMail if the last response was EXISTS.
+func (s *imapSession) noteExists() {
+	s.newMail = s.newMail || bytes.HasSuffix(s.r.text, []byte(" EXISTS"))
+}
 
-// awaitNews waits for the server to tell of messages, as long as the connection waits.
-func (s *imapSession) awaitNews() error {
-	for !s.news {
+// waitForMail waits until the server announces new mail or the connection's deadline expires.
+func (s *imapSession) waitForMail() error {
+	for !s.newMail {
 		err := s.r.next()
 		switch {
-		case errors.Is(err, os.ErrDeadlineExceeded) && len(s.r.text) == 0: // not within a response
+		case errors.Is(err, os.ErrDeadlineExceeded) && len(s.r.text) == 0: // timed out between responses
 			return nil
 		case err != nil:
-			return broken("IDLE", err)
+			return connFailure("IDLE", err)
 		}
-		s.notice()
+		s.noteExists()
 	}
 	return nil
 }
 
-// endIdle ends what startIdle began.
+// endIdle sends DONE and waits for the tagged response.
 func (s *imapSession) endIdle() error {
 	if err := s.c.send("DONE\r\n"); err != nil {
-		return broken("IDLE", err)
+		return connFailure("IDLE", err)
 	}
 	tag := []byte("b" + strconv.Itoa(s.tag) + " ")
 	for {
 		if err := s.r.next(); err != nil {
-			return broken("IDLE", err)
+			return connFailure("IDLE", err)
 		}
 		if rest, ok := bytes.CutPrefix(s.r.text, tag); ok {
 			return status("IDLE", rest)
 		}
-		s.notice()
+		s.noteExists()
 	}
 }

@@ -8,27 +8,27 @@ import (
 	"time"
 )
 
-// boxes are the mailboxes of a mix. A POP3 mailbox has one session at a time: what
-// the generator has open itself it does not open again. Safe for concurrent use.
-type boxes struct {
-	again time.Duration // until one of the retry pool may be looked into again
+// A mailboxPool hands out mailboxes to sessions. POP3 allows one session per mailbox, so the
+// generator never opens a mailbox that it already has open. It is safe for concurrent use.
+type mailboxPool struct {
+	interval time.Duration // minimum time between checks of a mailbox in the retry pool
 
-	mu    sync.Mutex // guards the following fields
-	busy  []bool
-	often []int     // the random pool: users
-	retry []checked // the retry pool without those that are open, the longest unchecked first
+	mu     sync.Mutex // guards the following fields
+	busy   []bool
+	random []int       // users in the random pool
+	retry  []lastCheck // users in the retry pool, least recently checked first; excludes those being checked
 }
 
-// Why a session could not begin: take had no mailbox for it, or too many are under way.
+// Reasons why the generator could not start a session.
 var (
-	errAllOpen     = refused("start", "all mailboxes are open")
-	errAllUnderWay = refused("start", "all --sessions are under way")
+	errAllOpen      = rejected("start", "all mailboxes are open")
+	errSessionLimit = rejected("start", "all --sessions are in use")
 )
 
-// unbegun reports whether a session failed since this program did not begin it, or could not: it
-// has no more ports or files.
-func unbegun(err error) bool {
-	for _, own := range []error{errAllOpen, errAllUnderWay, syscall.EADDRNOTAVAIL, syscall.EMFILE, syscall.ENFILE} {
+// notStarted reports whether err is caused by the generator's own limits on mailboxes, sessions,
+// ports or file descriptors.
+func notStarted(err error) bool {
+	for _, own := range []error{errAllOpen, errSessionLimit, syscall.EADDRNOTAVAIL, syscall.EMFILE, syscall.ENFILE} {
 		if errors.Is(err, own) {
 			return true
 		}
@@ -36,37 +36,38 @@ func unbegun(err error) bool {
 	return false
 }
 
-type checked struct {
+type lastCheck struct {
 	user int
 	last time.Time
 }
 
-// newBoxes divides the users into the two pools.
-func newBoxes(users int, p *profile, again time.Duration, r *rand.Rand) *boxes {
+// newMailboxPool divides the users between the random pool and the retry pool.
+func newMailboxPool(users int, p *profile, interval time.Duration, r *rand.Rand) *mailboxPool {
 	order := r.Perm(users)
-	n := int(float64(users) * p.retry)
-	b := &boxes{again: again, busy: make([]bool, users), often: order[n:]}
+	n := int(float64(users) * p.retryShare)
+	b := &mailboxPool{interval: interval, busy: make([]bool, users), random: order[n:]}
 	for _, user := range order[:n] {
-		b.retry = append(b.retry, checked{user: user})
+		b.retry = append(b.retry, lastCheck{user: user})
 	}
 	return b
 }
 
-// take opens a mailbox for a check; false if too many are open. back gives it back.
-func (b *boxes) take(s stream, r *rand.Rand) (user int, back func(), ok bool) {
+// acquire picks a free mailbox and returns a function that releases it. ok is false if too many
+// mailboxes are open.
+func (b *mailboxPool) acquire(s stream, r *rand.Rand) (user int, release func(), ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	// Where none may be looked into again yet, an arrival goes to any other: it has to
-	// happen when it is due.
+	// If no mailbox in the retry pool is due, fall back to the random pool, because the session
+	// must start on schedule.
 	if s == nextCheck {
 		if user, ok := b.dueLocked(); ok {
 			b.busy[user] = true
 			return user, func() { b.put(user) }, true
 		}
 	}
-	const tries = 100
-	for range tries {
-		if user := b.often[r.IntN(len(b.often))]; !b.busy[user] {
+	const maxAttempts = 100
+	for range maxAttempts {
+		if user := b.random[r.IntN(len(b.random))]; !b.busy[user] {
 			b.busy[user] = true
 			return user, func() { b.free(user) }, true
 		}
@@ -74,12 +75,11 @@ func (b *boxes) take(s stream, r *rand.Rand) (user int, back func(), ok bool) {
 	return 0, nil, false
 }
 
-// dueLocked takes out of the retry pool whom it is the longest ago that somebody looked for,
-// false if that is too short for all. What is reserved stays: it may be for minutes, and the
-// others do not wait for it.
-func (b *boxes) dueLocked() (user int, ok bool) {
+// dueLocked removes and returns the least recently checked user in the retry pool. ok is false if
+// no user is due. Reserved mailboxes are skipped, because a reservation can last for minutes.
+func (b *mailboxPool) dueLocked() (user int, ok bool) {
 	for i, c := range b.retry {
-		if time.Since(c.last) < b.again {
+		if time.Since(c.last) < b.interval {
 			break
 		}
 		if !b.busy[c.user] {
@@ -91,16 +91,17 @@ func (b *boxes) dueLocked() (user int, ok bool) {
 	return 0, false
 }
 
-// put gives back one of the retry pool.
-func (b *boxes) put(user int) {
+// put returns a mailbox to the retry pool.
+func (b *mailboxPool) put(user int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.busy[user] = false
-	b.retry = append(b.retry, checked{user, time.Now()})
+	b.retry = append(b.retry, lastCheck{user, time.Now()})
 }
 
-// reserve keeps checks away from a mailbox until free; false if it is open.
-func (b *boxes) reserve(user int) bool {
+// reserve excludes a mailbox from checks until free is called. It returns false if the mailbox is
+// in use.
+func (b *mailboxPool) reserve(user int) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.busy[user] {
@@ -110,7 +111,7 @@ func (b *boxes) reserve(user int) bool {
 	return true
 }
 
-func (b *boxes) free(user int) {
+func (b *mailboxPool) free(user int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.busy[user] = false

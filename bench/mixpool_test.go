@@ -11,37 +11,37 @@ func TestBoxesHaveOneSession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := rand.New(rand.NewPCG(1, 1))
 		const users = 40 // 3 of them in the retry pool
-		b := newBoxes(users, &sm01, time.Minute, r)
+		b := newMailboxPool(users, &sm01, time.Minute, r)
 		open := make(map[int]func())
 		for range 3 {
-			user, back, ok := b.take(nextCheck, r)
+			user, release, ok := b.acquire(nextCheck, r)
 			if !ok || open[user] != nil {
 				t.Fatalf("mailbox %d twice", user)
 			}
-			open[user] = back
+			open[user] = release
 		}
 		for range 10 {
-			if user, back, ok := b.take(nextCheck, r); ok && open[user] != nil {
+			if user, release, ok := b.acquire(nextCheck, r); ok && open[user] != nil {
 				t.Fatalf("mailbox %d twice", user)
 			} else if ok {
-				open[user] = back
+				open[user] = release
 			}
 		}
 		retry := make(map[int]bool)
-		for _, user := range b.often {
+		for _, user := range b.random {
 			retry[user] = true
 		}
-		for user, back := range open {
+		for user, release := range open {
 			if b.reserve(user) {
 				t.Errorf("mailbox %d is open and was reserved", user)
 			}
-			back()
+			release()
 		}
-		if user, _, _ := b.take(nextCheck, r); !retry[user] {
+		if user, _, _ := b.acquire(nextCheck, r); !retry[user] {
 			t.Errorf("mailbox %d again at once", user)
 		}
 		<-time.After(time.Minute)
-		if user, _, _ := b.take(nextCheck, r); retry[user] {
+		if user, _, _ := b.acquire(nextCheck, r); retry[user] {
 			t.Errorf("mailbox %d, which is not due", user)
 		}
 	})
@@ -54,7 +54,7 @@ func TestChecksOfTheRetryPool(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(1, 1))
 			m := &mix{cfg: MixConfig{Users: 2000, Compression: 50}, profile: &sm01}
-			b := newBoxes(m.cfg.Users, m.profile, m.again(load), r)
+			b := newMailboxPool(m.cfg.Users, m.profile, m.recheckInterval(load), r)
 			pool := make(map[int]bool)
 			for _, c := range b.retry {
 				pool[c.user] = true
@@ -66,14 +66,14 @@ func TestChecksOfTheRetryPool(t *testing.T) {
 			there := 0
 			for range checks {
 				<-time.After(time.Duration(r.ExpFloat64() / rate * float64(time.Second)))
-				user, back, ok := b.take(nextCheck, r)
+				user, release, ok := b.acquire(nextCheck, r)
 				if !ok || user == reserved {
 					t.Fatalf("mailbox %d, %v", user, ok)
 				}
 				if pool[user] {
 					there++
 				}
-				back()
+				release()
 			}
 			if there < checks*95/100 || len(b.retry) != len(pool) {
 				t.Errorf("at load %g, %d of %d checks went to the retry pool, which has %d mailboxes, first %d", load, there, checks, len(b.retry), len(pool))

@@ -6,175 +6,174 @@ import (
 	"time"
 )
 
-// A profile is what users do in the busiest hour of a day, and with what.
+// A profile describes user behavior during the peak hour.
 type profile struct {
-	name       string
-	label      string // what a result of it may be called
-	rates      [streams]float64
-	sizes      shares // of messages, in octets
-	recipients shares // of a message
-	filled     shares // messages in a mailbox, as the load itself leaves them
-	elsewhere  float64
-	slow       float64 // share of users behind a modem
-	retry      float64 // share of mailboxes that are looked into again and again
-	again      float64 // seconds until such a one may be looked into again
+	name           string
+	label          string // title of the results
+	rates          [streams]float64
+	sizes          distribution // message sizes in bytes
+	recipients     distribution // recipients per message
+	filled         distribution // messages per mailbox in the steady state
+	remoteShare    float64
+	modemShare     float64 // fraction of users on a modem
+	retryShare     float64 // fraction of mailboxes that are polled repeatedly
+	recheckSeconds float64 // minimum seconds between checks of such a mailbox
 
-	reads Protocol // POP3 or IMAP
-	acts  int      // of an IMAP session, besides those at its beginning
-	keeps int      // messages that users leave in a mailbox
-	idle  float64  // share of users who have a session in IDLE all the time
+	protocol  Protocol // POP3 or IMAP
+	actions   int      // actions per IMAP session, excluding startup commands
+	keeps     int      // messages that users leave in a mailbox
+	idleShare float64  // fraction of users with a permanent IDLE session
 }
 
-// profiles are those that MixConfig can name.
+// profiles lists the valid values of MixConfig.Profile.
 var profiles = []*profile{&sm01, &imapProfile, &today}
 
-// imapProfile is that of users who leave their mail on the server. SPECmail2009 had 4.8
-// sessions an hour for each; what it did in them was not published. So they do what James
-// Gatling's scenario does, every ten seconds for two minutes, as long as Domino's users
-// read. Mail comes and goes as in SM01, over a LAN, to mailboxes of 30 messages as
-// Dovecot's imaptest has them.
+// imapProfile models users who leave their mail on the server. SPECmail2009 had 4.8 sessions per
+// user per hour, but did not publish their content. Sessions therefore follow James Gatling's
+// scenario, with one action every ten seconds for two minutes, the reading time of Domino users.
+// Mail is sent and received as in SM01, but over a LAN. Mailboxes hold 30 messages, as in Dovecot's
+// imaptest.
 var imapProfile = profile{
-	name:       "imap",
-	label:      "SM01-profile mail read by IMAP, not a SPECmail result",
-	rates:      [streams]float64{fromUsers: sm01.rates[fromUsers], fromElsewhere: sm01.rates[fromElsewhere], firstCheck: 4.8 / 3600},
-	sizes:      sm01.sizes,
-	recipients: sm01.recipients,
-	filled:     shares{{30, 100}},
-	elsewhere:  sm01.elsewhere,
-	reads:      IMAP, acts: 12, keeps: 30,
+	name:        "imap",
+	label:       "SM01-profile mail read via IMAP, not a SPECmail result",
+	rates:       [streams]float64{fromUsers: sm01.rates[fromUsers], fromRemote: sm01.rates[fromRemote], firstCheck: 4.8 / 3600},
+	sizes:       sm01.sizes,
+	recipients:  sm01.recipients,
+	filled:      distribution{{30, 100}},
+	remoteShare: sm01.remoteShare,
+	protocol:    IMAP, actions: 12, keeps: 30,
 }
 
-// today is imapProfile with the sizes that Deutsche Telekom found in a thousand million
-// messages in 2017: each stands for the range around it, and the last has the mean come
-// to 194 kB, as all their mail had. Every other user has a phone or a program that waits
-// in IDLE. No later figures of how many messages users get were published with it.
+// today is imapProfile with the message sizes that Deutsche Telekom measured on a billion messages
+// in 2017. Each size represents a range, and the last is chosen to match the published mean of 194
+// kB. Half of the users have a phone or mail client in IDLE. The study did not include message
+// rates, so those are unchanged.
 var today = profile{
 	name:  "today",
-	label: "mail of 2017's sizes read by IMAP, not a SPECmail result",
+	label: "2017 message sizes, read via IMAP, not a SPECmail result",
 	rates: imapProfile.rates,
-	sizes: shares{
+	sizes: distribution{
 		{700, 0.9}, {2500, 22.4}, {7000, 7.9}, {22_000, 35.1}, {70_000, 15.6}, {220_000, 13.8}, {700_000, 1.6}, {4_750_000, 2.8},
 	},
-	recipients: sm01.recipients,
-	filled:     shares{{30, 100}},
-	elsewhere:  sm01.elsewhere,
-	reads:      IMAP, acts: 12, keeps: 30, idle: 0.5,
+	recipients:  sm01.recipients,
+	filled:      distribution{{30, 100}},
+	remoteShare: sm01.remoteShare,
+	protocol:    IMAP, actions: 12, keeps: 30, idleShare: 0.5,
 }
 
-// A stream is one kind of session, which come independently of all others.
+// A stream is one kind of session. Sessions arrive independently of each other.
 type stream int
 
-// The streams.
 const (
-	fromUsers     stream = iota // a user sends a message
-	fromElsewhere               // a message comes from another server
-	firstCheck                  // a user reads what has come
-	nextCheck                   // he looks again soon, mostly for nothing
+	fromUsers  stream = iota // a user sends a message
+	fromRemote               // a remote server delivers a message
+	firstCheck               // a user reads new mail
+	nextCheck                // a user checks again soon afterwards, usually finding nothing
 	streams
 )
 
-// modemRate is what a modem of 56 kbit/s carries in a second, in octets.
+// modemRate is the throughput of a 56 kbit/s modem in bytes per second.
 const modemRate = 6000
 
-// sm01 is the profile of an Internet provider's customers that SPECmail2001 had: a
-// day of 2 messages sent, 4 received and 4 checks, 3 of them of an empty mailbox, and
-// 15 % of that in the busiest hour. A KB is 1,000 octets.
+// sm01 is the ISP customer profile of SPECmail2001. Each day a user sends 2 messages, receives 4,
+// and checks mail 4 times, of which 3 find an empty mailbox. The peak hour carries 15% of this. A
+// KB is 1,000 bytes.
 var sm01 = profile{
 	name:  "sm01",
 	label: "SM01-profile load, not a SPECmail result",
 	rates: [streams]float64{
-		fromUsers: 2 * 0.15 / 3600, fromElsewhere: 2 * 0.9 * 0.15 / 3600,
+		fromUsers: 2 * 0.15 / 3600, fromRemote: 2 * 0.9 * 0.15 / 3600,
 		firstCheck: 1 * 0.15 / 3600, nextCheck: 3 * 0.15 / 3600,
 	},
-	sizes: shares{
+	sizes: distribution{
 		{1000, 10.20}, {2000, 30.71}, {3000, 20.59}, {4000, 10.78}, {5000, 5.88}, {6000, 3.74}, {10_000, 7.44},
 		{100_000, 9.79}, {1000_000, 0.69}, {2675_000, 0.18},
 	},
-	recipients: shares{
+	recipients: distribution{
 		{1, 85.73}, {2, 1.66}, {3, 1.49}, {4, 1.34}, {5, 1.20}, {6, 1.08}, {7, 0.97}, {8, 0.88}, {9, 0.79}, {10, 0.71},
 		{11, 0.64}, {12, 0.58}, {13, 0.52}, {14, 0.47}, {15, 0.42}, {16, 0.38}, {17, 0.34}, {18, 0.31}, {19, 0.28}, {20, 0.21},
 	},
-	filled:    steady(0.925, 3.7, 1, 0.3, 3),
-	elsewhere: 0.9,
-	slow:      0.9,
-	retry:     0.075,
-	again:     300,
-	reads:     POP3,
+	filled:         steadyState(0.925, 3.7, 1, 0.3, 3),
+	remoteShare:    0.9,
+	modemShare:     0.9,
+	retryShare:     0.075,
+	recheckSeconds: 300,
+	protocol:       POP3,
 }
 
-// longest is how long a modem takes for the largest message.
-func (p *profile) longest() time.Duration {
+// longestTransfer returns the time a modem needs for the largest message.
+func (p *profile) longestTransfer() time.Duration {
 	return time.Duration(p.sizes[len(p.sizes)-1].value) * time.Second / modemRate
 }
 
-// steady returns how many messages mailboxes hold once mail that comes and checks
-// that empty them have gone on for long. Of all mailboxes the share often gets
-// arrivals and checks in the first two proportions, the rest in the others.
-func steady(often, comes, checked, restComes, restChecked float64) shares {
-	const most = 29
-	r, q := comes/(comes+checked), restComes/(restComes+restChecked)
-	list := make(shares, most+1)
+// steadyState returns the long-run distribution of messages per mailbox. A fraction of the
+// mailboxes sees arrivals and checks in the ratio arrivals:checks, and the rest in the ratio
+// restArrivals:restChecks.
+func steadyState(fraction, arrivals, checks, restArrivals, restChecks float64) distribution {
+	const maxMessages = 29
+	r, q := arrivals/(arrivals+checks), restArrivals/(restArrivals+restChecks)
+	list := make(distribution, maxMessages+1)
 	for n := range list {
-		list[n] = share{n, 100 * (often*(1-r)*math.Pow(r, float64(n)) + (1-often)*(1-q)*math.Pow(q, float64(n)))}
+		list[n] = weighted{n, 100 * (fraction*(1-r)*math.Pow(r, float64(n)) + (1-fraction)*(1-q)*math.Pow(q, float64(n)))}
 	}
 	return list
 }
 
-// shares are values and how often each comes; together they need not be 100.
-type shares []share
+// A distribution is a list of weighted values. The weights need not add up to 100.
+type distribution []weighted
 
-type share struct {
-	value int
-	often float64
+type weighted struct {
+	value  int
+	weight float64
 }
 
-func (s shares) sum() (sum float64) {
+func (s distribution) sum() (sum float64) {
 	for _, e := range s {
-		sum += e.often
+		sum += e.weight
 	}
 	return sum
 }
 
-func (s shares) mean() (mean float64) {
+func (s distribution) mean() (mean float64) {
 	for _, e := range s {
-		mean += float64(e.value) * e.often
+		mean += float64(e.value) * e.weight
 	}
 	return mean / s.sum()
 }
 
-// deviation is the standard deviation.
-func (s shares) deviation() float64 {
+// deviation returns the standard deviation.
+func (s distribution) deviation() float64 {
 	mean, sum := s.mean(), 0.0
 	for _, e := range s {
-		sum += (float64(e.value) - mean) * (float64(e.value) - mean) * e.often
+		sum += (float64(e.value) - mean) * (float64(e.value) - mean) * e.weight
 	}
 	return math.Sqrt(sum / s.sum())
 }
 
-// farthest returns the value up to which the share of held is farthest from what it should be,
-// and both shares. The values are 0, 1, 2 and so on.
-func (s shares) farthest(held []int) (value int, is, should float64) {
+// maxGap returns the value at which the cumulative distribution of held differs most from s, and
+// both cumulative fractions at that value. The values of s must be 0, 1, 2 and so on.
+func (s distribution) maxGap(held []int) (value int, got, expected float64) {
 	have := make([]float64, len(s))
 	for _, n := range held {
 		if n < len(s) {
 			have[n] += 1 / float64(len(held))
 		}
 	}
-	whole, far, sum, want := s.sum(), -1.0, 0.0, 0.0
+	total, gap, sum, want := s.sum(), -1.0, 0.0, 0.0
 	for n, e := range s {
-		sum, want = sum+have[n], want+e.often/whole
-		if d := math.Abs(sum - want); d > far {
-			value, is, should, far = n, sum, want, d
+		sum, want = sum+have[n], want+e.weight/total
+		if d := math.Abs(sum - want); d > gap {
+			value, got, expected, gap = n, sum, want, d
 		}
 	}
-	return value, is, should
+	return value, got, expected
 }
 
-// draw returns one of the values.
-func (s shares) draw(r *rand.Rand) int {
+// draw returns a random value from the distribution.
+func (s distribution) draw(r *rand.Rand) int {
 	at := r.Float64() * s.sum()
 	for _, e := range s {
-		if at -= e.often; at < 0 {
+		if at -= e.weight; at < 0 {
 			return e.value
 		}
 	}

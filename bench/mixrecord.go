@@ -7,10 +7,9 @@ import (
 	"time"
 )
 
-// A function is what users wait for, each with a limit of its own.
+// A function is a kind of request with its own response time limit.
 type function int
 
-// The functions.
 const (
 	smtpConnect function = iota
 	smtpData
@@ -26,36 +25,36 @@ const (
 	functions
 )
 
-// The limits: what moves octets gets time for them, half as fast as a modem would.
+// Response time limits. Data transfers get extra time, assuming half of the modem speed.
 const (
 	replyLimit    = 5 * time.Second
 	deliveryLimit = time.Minute
-	moveRate      = modemRate / 2
+	transferRate  = modemRate / 2
 )
 
 const (
-	replyWithin = "5 s"
-	moveWithin  = "5 s + size at 3 kB/s"
+	replyWithin    = "5 s"
+	transferWithin = "5 s + size at 3 kB/s"
 )
 
-// functionRows are the rows of a result, in their order. Those of a protocol are for
-// loads that read by it. No profile demands anything of log-ins: they are shown because
-// what they cost depends on the hash of the passwords.
+// functionRows lists the result rows in order. Rows for POP3 or IMAP appear only if the profile
+// uses that protocol. No profile sets a limit for logins; they are shown because their cost depends
+// on the password hash.
 var functionRows = [functions]struct {
 	name, limit string
 	reads       Protocol
 	needed      float64
 }{
 	smtpConnect: {"SMTP connect", replyWithin, "", neededWithin},
-	smtpData:    {"SMTP data", moveWithin, "", neededWithin},
+	smtpData:    {"SMTP data", transferWithin, "", neededWithin},
 	popConnect:  {"POP connect", replyWithin, POP3, neededWithin},
 	popStatus:   {"POP status", replyWithin, POP3, neededWithin},
-	popRetrieve: {"POP retrieve", moveWithin, POP3, neededWithin},
+	popRetrieve: {"POP retrieve", transferWithin, POP3, neededWithin},
 	popDelete:   {"POP delete", replyWithin, POP3, neededWithin},
 	imapConnect: {"IMAP connect", replyWithin, IMAP, neededWithin},
 	imapCommand: {"IMAP command", replyWithin, IMAP, neededWithin},
-	imapFetch:   {"IMAP fetch body", moveWithin, IMAP, neededWithin},
-	login:       {"log-in to read", "", "", 0},
+	imapFetch:   {"IMAP fetch body", transferWithin, IMAP, neededWithin},
+	login:       {loginRow, "", "", 0},
 	delivery:    {"delivery time", "60 s", "", neededWithin},
 }
 
@@ -64,43 +63,44 @@ func limitOf(f function, size int64) time.Duration {
 	case delivery:
 		return deliveryLimit
 	case smtpData, popRetrieve, imapFetch:
-		return replyLimit + time.Duration(size)*time.Second/moveRate
+		return replyLimit + time.Duration(size)*time.Second/transferRate
 	}
 	return replyLimit
 }
 
-// A mixRecorder takes what the sessions of one load report. Safe for concurrent use.
+// A mixRecorder collects the measurements of one load. It is safe for concurrent use.
 type mixRecorder struct {
-	mu      sync.Mutex // guards the following fields
-	seen    [functions]observed
-	done    int64 // sessions that counted, with all others in all
-	failed  int64
-	unbegun int64 // of the failed
-	cut     int64
-	all     int64
-	allBad  int64
-	classes classes
-	missed  map[string]int64 // connections that an address did not take, and another did
-	broken  map[string]int64 // of the failed sessions, by the address that had taken the connection
-	begin   time.Time
-	moments []MixMoment // of equal length
+	mu          sync.Mutex // guards the following fields
+	seen        [functions]observed
+	done        int64 // measured sessions that succeeded; all also counts unmeasured ones
+	failed      int64
+	notStarted  int64 // subset of failed
+	interrupted int64
+	all         int64
+	allFailed   int64
+	classes     classes
+	missed      map[string]int64 // failed connection attempts by address, if there are several addresses
+	failedAt    map[string]int64 // failed sessions by server address
+	begin       time.Time
+	moments     []MixMoment // intervals of equal length
 }
 
-// mixMoments is how many parts of a load are told apart, if they are not below a second.
+// mixMoments is the maximum number of intervals in a load's timeline. An interval is at least one
+// second.
 const mixMoments = 120
 
-func newMixRecorder(begin time.Time, whole time.Duration) *mixRecorder {
-	r := &mixRecorder{classes: make(classes), missed: make(map[string]int64), broken: make(map[string]int64), begin: begin}
-	if n := min(int(whole/time.Second), mixMoments); n > 0 {
+func newMixRecorder(begin time.Time, duration time.Duration) *mixRecorder {
+	r := &mixRecorder{classes: make(classes), missed: make(map[string]int64), failedAt: make(map[string]int64), begin: begin}
+	if n := min(int(duration/time.Second), mixMoments); n > 0 {
 		r.moments = make([]MixMoment, n)
 		for i := range r.moments {
-			r.moments[i].Seconds = whole.Seconds() / float64(n)
+			r.moments[i].Seconds = duration.Seconds() / float64(n)
 		}
 	}
 	return r
 }
 
-// nowLocked returns the present part of the load; what comes after the last is in that.
+// nowLocked returns the current interval, or the last one if the load has ended.
 func (r *mixRecorder) nowLocked() *MixMoment {
 	if len(r.moments) == 0 {
 		return new(MixMoment)
@@ -109,19 +109,18 @@ func (r *mixRecorder) nowLocked() *MixMoment {
 	return &r.moments[min(max(i, 0), len(r.moments)-1)]
 }
 
-// observed is how long one function took.
+// observed holds the response times of one function.
 type observed struct {
 	n      int64
-	within int64     // its limit
-	took   histogram // without what failed before its limit was over: a refusal is no quick reply
+	within int64     // responses within the limit
+	took   histogram // excludes failures within the limit: a rejection is not a fast response
 }
 
-// observe counts one use of a function; size is that of the message moved, if any.
-// One that an interrupt cut off counts only if it was too late by then, and none that never
-// got to the server.
+// observe records one request. size is the size of the message transferred, if any. An interrupted
+// request counts only if it was already late. A request that never reached the server is ignored.
 func (r *mixRecorder) observe(f function, took time.Duration, size int64, err error) {
 	limit := limitOf(f, size)
-	if cutOff(err) && took <= limit || unbegun(err) {
+	if isInterrupt(err) && took <= limit || notStarted(err) {
 		return
 	}
 	r.mu.Lock()
@@ -137,69 +136,69 @@ func (r *mixRecorder) observe(f function, took time.Duration, size int64, err er
 	}
 }
 
-// Why a session ended that was under way when ctx ended: the run was interrupted, which says
-// nothing of the server, or the session was not done long after the load.
+// Errors for sessions that were still running when their context ended. An interrupt is not the
+// server's fault, but a session that runs long past the end of the load is.
 var (
-	errCut     = errors.New("cut off by an interrupt")
-	errNotDone = refused("end", "not done a minute after the load")
+	errInterrupted = errors.New("interrupted")
+	errNotDone     = rejected("end", "still running after the grace period")
 )
 
-func cutOff(err error) bool { return errors.Is(err, errCut) }
+func isInterrupt(err error) bool { return errors.Is(err, errInterrupted) }
 
-// ended makes a failure that came after ctx ended one by that end.
-func ended(ctx context.Context, err error) error {
+// attribute replaces an error that occurred after ctx ended with the reason why ctx ended.
+func attribute(ctx context.Context, err error) error {
 	switch {
 	case err == nil || ctx.Err() == nil:
 		return err
 	case errors.Is(context.Cause(ctx), errNotDone):
 		return errNotDone
 	}
-	return errCut
+	return errInterrupted
 }
 
-// session counts a session at its end.
-func (r *mixRecorder) session(counts bool, took time.Duration, err error) {
+// session records a finished session.
+func (r *mixRecorder) session(measured bool, took time.Duration, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.all++
 	switch {
 	case err == nil:
 		r.nowLocked().Done++
-	case !cutOff(err):
-		r.allBad++
+	case !isInterrupt(err):
+		r.allFailed++
 		r.nowLocked().Failed++
 	}
 	switch {
-	case !counts:
-	case cutOff(err):
-		r.cut++
+	case !measured:
+	case isInterrupt(err):
+		r.interrupted++
 	case err != nil:
 		r.failed++
 		r.classes.add(err, took)
-		if unbegun(err) {
-			r.unbegun++
+		if notStarted(err) {
+			r.notStarted++
 		}
 	default:
 		r.done++
 	}
 }
 
-// miss counts a connection that went to another address than it should.
-func (r *mixRecorder) miss(addr string) {
+// addMissed records a failed connection attempt.
+func (r *mixRecorder) addMissed(addr string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.missed[addr]++
 }
 
-// broke counts a session that failed at an address.
-func (r *mixRecorder) broke(addr string) {
+// addFailedAt records a session that failed at addr.
+func (r *mixRecorder) addFailedAt(addr string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.broken[addr]++
+	r.failedAt[addr]++
 }
 
 func (r *mixRecorder) counts() (done, failed int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.all - r.allBad, r.allBad
+	return r.all - r.allFailed, r.allFailed
 }

@@ -14,8 +14,7 @@ import (
 //go:embed mixreport.html
 var reportPage string
 
-// WriteHTML writes the result as one page that needs no other file. Errors are those
-// of w.
+// WriteHTML writes the result to w as a self-contained HTML page.
 func (r *MixResult) WriteHTML(w io.Writer) error {
 	page, err := template.New("report").Parse(reportPage)
 	if err != nil {
@@ -27,9 +26,9 @@ func (r *MixResult) WriteHTML(w io.Writer) error {
 	}
 	loads := make([]reportLoad, len(r.Loads))
 	for i, l := range r.Loads {
-		loads[i] = reportLoad{MixLoad: l, Percent: l.Load * 100, Users: l.users(), GeneratorPercent: l.Generator * 100, Verdict: r.judgement(i), OwnLimit: l.ownLimit(), Chart: r.chart(&l)}
+		loads[i] = reportLoad{MixLoad: l, Percent: l.Load * 100, Users: l.users(), GeneratorPercent: l.Generator * 100, Verdict: r.loadVerdict(i), GeneratorNote: l.generatorNote(), Chart: r.chart(&l)}
 		for _, row := range l.Rows {
-			loads[i].Rows = append(loads[i].Rows, reportRow{row, row.needed(), row.reached(), row.verdict(), row.quantiles()})
+			loads[i].Rows = append(loads[i].Rows, reportRow{row, row.title(), row.needed(), row.reached(), row.verdict(), row.quantiles()})
 		}
 		loads[i].Remarks = l.remarks()
 	}
@@ -38,14 +37,14 @@ func (r *MixResult) WriteHTML(w io.Writer) error {
 		Verdict  string
 		Loads    []reportLoad
 		Settings []setting
-		Habits   []setting
-	}{r, r.verdict(), loads, settings, r.habits()})
+		Behavior []setting
+	}{r, r.verdict(), loads, settings, r.behavior()})
 }
 
 type reportLoad struct {
 	MixLoad
 	Percent, GeneratorPercent, Users float64
-	Verdict, OwnLimit                string
+	Verdict, GeneratorNote           string
 	Rows                             []reportRow
 	Remarks                          []string
 	Chart                            *chart
@@ -53,40 +52,40 @@ type reportLoad struct {
 
 type reportRow struct {
 	MixRow
-	Demand, Reached, Verdict string
-	Quantiles                []string
+	Title, Required, Reached, Verdict string
+	Quantiles                         []string
 }
 
-// verdict is the result in one sentence.
+// verdict summarizes the result in one sentence.
 func (r *MixResult) verdict() string {
 	if r.Broken != "" {
-		return "Broken off: " + r.Broken
+		return "Aborted: " + r.Broken
 	}
 	if r.Interrupted {
-		return "Interrupted: the last load was not measured to its end"
+		return "Interrupted: the last load was not completed"
 	}
 	switch {
 	case r.Capacity > 0 && mayDoMore(r.Loads):
-		return fmt.Sprintf("Quick enough for %.1f messages a minute, those of %.0f users, and maybe for more", r.Capacity, r.Capacity*usersPerMessage)
+		return fmt.Sprintf("Capacity: at least %.1f messages per minute (%.0f users)", r.Capacity, r.Capacity*usersPerMessage)
 	case r.Capacity > 0:
-		return fmt.Sprintf("Quick enough for up to %.1f messages a minute, those of %.0f users", r.Capacity, r.Capacity*usersPerMessage)
+		return fmt.Sprintf("Capacity: %.1f messages per minute (%.0f users)", r.Capacity, r.Capacity*usersPerMessage)
 	}
-	most, passed, some := 0.0, 0.0, false
+	highest, passed, anyPassed := 0.0, 0.0, false
 	for _, l := range r.Loads {
-		most, some = max(most, l.Load), some || l.Pass
+		highest, anyPassed = max(highest, l.Load), anyPassed || l.Pass
 	}
 	if best := capacity(r.Loads); best != nil {
 		passed = best.Load
 	}
 	switch {
-	case !some:
-		return "Not quick enough for any of these loads"
+	case !anyPassed:
+		return "Failed at every load"
 	case passed == 0:
-		return "Not quick enough for the least of these loads, though for a greater one"
-	case passed < most:
-		return fmt.Sprintf("Quick enough for %.0f %% of the load, not for more", passed*100)
+		return "Failed at the lowest load, but passed at a higher one"
+	case passed < highest:
+		return fmt.Sprintf("Passed at loads up to %.0f %%", passed*100)
 	}
-	return "Quick enough for all of these loads"
+	return "Passed at every load"
 }
 
 type setting struct {
@@ -94,13 +93,14 @@ type setting struct {
 	Value any
 }
 
-// settings are named as in the JSON, so that none is left out.
+// settings lists the settings for the report. The names are derived from the JSON form, so that no
+// setting is omitted.
 func (r *MixResult) settings() ([]setting, error) {
 	values, err := r.values()
 	if err != nil {
 		return nil, err
 	}
-	list := []setting{{"messages that mailboxes were filled with", r.Filled}, {"first log-ins, p50 ms", fmt.Sprintf("%.1f", r.FirstLogins.P50)}, {"server started anew before the loads", r.ColdStart}}
+	list := []setting{{"messages sent to fill the mailboxes", r.Filled}, {"first logins, p50 ms", fmt.Sprintf("%.1f", r.FirstLogins.P50)}, {"server restarted before the loads", r.ColdStart}}
 	for name, value := range values {
 		list = append(list, setting{strings.ReplaceAll(name, "_", " "), value})
 	}
@@ -111,37 +111,37 @@ func (r *MixResult) settings() ([]setting, error) {
 	return list, nil
 }
 
-// values are the settings by their names in the JSON, for people.
+// values returns the settings for display, keyed by JSON name.
 func (s *MixSettings) values() (values map[string]any, err error) {
 	text, err := json.Marshal(s)
 	if err == nil {
 		err = json.Unmarshal(text, &values)
 	}
 	if err == nil {
-		values["probes"] = fmt.Sprintf("%g %%", 100*s.Probes) // as --probes has it
+		values["probes"] = fmt.Sprintf("%g %%", 100*s.Probes) // in the format of --probes
 	}
 	return values, err
 }
 
-// differences says which settings differ, and how.
+// differences describes the settings that differ.
 func differences(before, now MixSettings) string {
-	was, err := before.values()
-	is, err2 := now.values()
+	old, err := before.values()
+	got, err2 := now.values()
 	if err = errors.Join(err, err2); err != nil {
 		return err.Error()
 	}
 	var list []string
-	for name, value := range is {
-		if was[name] != value {
-			list = append(list, fmt.Sprintf("%s was %v, now %v", strings.ReplaceAll(name, "_", " "), was[name], value))
+	for name, value := range got {
+		if old[name] != value {
+			list = append(list, fmt.Sprintf("%s was %v, now %v", strings.ReplaceAll(name, "_", " "), old[name], value))
 		}
 	}
 	slices.Sort(list)
 	return strings.Join(list, "; ")
 }
 
-// habits are what the profile has users do, nil if this program does not know it.
-func (r *MixResult) habits() []setting {
+// behavior describes the profile's user behavior. It returns nil for an unknown profile.
+func (r *MixResult) behavior() []setting {
 	p := (&MixConfig{Profile: r.Profile}).profile()
 	if p == nil {
 		return nil
@@ -154,36 +154,36 @@ func (r *MixResult) habits() []setting {
 		return fmt.Sprintf("%.3g", sum*3600)
 	}
 	list := []setting{
-		{"messages that a user sends in the busiest hour", hourly(fromUsers)},
-		{"messages from other servers, for each user", hourly(fromElsewhere)},
-		{"sessions to read, for each user", hourly(firstCheck, nextCheck)},
-		{"of these, of the few who look again and again", hourly(nextCheck)},
-		{"recipients of a message, mean", fmt.Sprintf("%.2f", p.recipients.mean())},
-		{"recipients of users' mail who are elsewhere", fmt.Sprintf("%g %%", p.elsewhere*100)},
-		{"size of a message, mean (1 kB is 1,000 octets)", fmt.Sprintf("%.1f kB", p.sizes.mean()/1000)},
-		{"messages in a mailbox at the start, mean", fmt.Sprintf("%.2f", p.filled.mean())},
-		{"users behind a modem of 6 kB/s", fmt.Sprintf("%g %%", p.slow*100)},
+		{"messages sent per user in the peak hour", hourly(fromUsers)},
+		{"messages from other servers, per user", hourly(fromRemote)},
+		{"POP3 or IMAP sessions per user", hourly(firstCheck, nextCheck)},
+		{"repeat checks among those sessions", hourly(nextCheck)},
+		{"mean recipients per message", fmt.Sprintf("%.2f", p.recipients.mean())},
+		{"remote recipients in mail sent by users", fmt.Sprintf("%g %%", p.remoteShare*100)},
+		{"mean message size (1 kB is 1,000 bytes)", fmt.Sprintf("%.1f kB", p.sizes.mean()/1000)},
+		{"mean messages per mailbox at the start", fmt.Sprintf("%.2f", p.filled.mean())},
+		{"users on a 6 kB/s modem", fmt.Sprintf("%g %%", p.modemShare*100)},
 	}
-	if p.idle > 0 {
-		list = append(list, setting{"users with a session in IDLE all the time", fmt.Sprintf("%g %%", p.idle*100)})
+	if p.idleShare > 0 {
+		list = append(list, setting{"users with a permanent IDLE session", fmt.Sprintf("%g %%", p.idleShare*100)})
 	}
 	return list
 }
 
-// A chart is drawn in a frame from 50,10 to 790,140.
+// A chart is drawn in the rectangle from (50,10) to (790,140).
 type chart struct {
-	Done, Bad    string // points of lines
+	Done, Bad    string // polyline points
 	Top, Seconds float64
-	From, Width  float64 // of what is measured
+	From, Width  float64 // the measurement window
 }
 
-// chart draws the time line of a load, nil if there is none.
+// chart plots the timeline of a load. It returns nil if there is nothing to plot.
 func (r *MixResult) chart(l *MixLoad) *chart {
-	whole := r.Warmup + r.Measure + r.Cooldown
-	if len(l.Timeline) < 2 || whole <= 0 {
+	duration := r.Warmup + r.Measure + r.Cooldown
+	if len(l.Timeline) < 2 || duration <= 0 {
 		return nil
 	}
-	c := &chart{Seconds: whole, From: 50 + 740*r.Warmup/whole, Width: 740 * r.Measure / whole}
+	c := &chart{Seconds: duration, From: 50 + 740*r.Warmup/duration, Width: 740 * r.Measure / duration}
 	for _, m := range l.Timeline {
 		c.Top = max(c.Top, float64(m.Done+m.Failed)/m.Seconds, float64(m.Failed+m.Late)/m.Seconds)
 	}

@@ -23,9 +23,9 @@ func TestReport(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"<h1>Quick enough for 100 % of the load, not for more</h1>", sm01.label, "1 January 1970", "&lt;script&gt;", "<td>1234.5", "&gt; 95 %",
+		"<h1>Passed at loads up to 100 %</h1>", sm01.label, "1 January 1970", "&lt;script&gt;", "<td>1234.5", "&gt; 95 %",
 		`class="done" points="235.0,75.0 605.0,10.0 "`, `class="bad" points="235.0,140.0 605.0,42.5 "`, `x="124" y="10" width="444"`,
-		"9 × login: no", "its figures mean nothing", "<td>24.5 kB", "<td>address for smtp<td>192.0.2.1:25", "<td>seed<td>42", "<td>probes<td>50 %", "those of 50000 users", "<td>7",
+		"9 × login: no", "too short for meaningful results", "<td>24.5 kB", "<td>address for smtp<td>192.0.2.1:25", "<td>seed<td>42", "<td>probes<td>50 %", "(50000 users)", "<td>7",
 	} {
 		if !strings.Contains(page.String(), want) {
 			t.Errorf("no %q in\n%s", want, &page)
@@ -39,13 +39,13 @@ func TestReport(t *testing.T) {
 func TestVerdict(t *testing.T) {
 	pass, fail, more, own := MixLoad{Load: 1, Pass: true}, MixLoad{Load: 1}, MixLoad{Load: 2}, MixLoad{Load: 2, Own: true}
 	for want, r := range map[string]MixResult{
-		"Quick enough for all":                 {Loads: []MixLoad{pass}},
-		"Not quick enough for any":             {Loads: []MixLoad{fail}},
-		"Not quick enough for the least":       {Loads: []MixLoad{{Load: 0.5}, pass}},
-		"Quick enough for up to 12.5 messages": {Loads: []MixLoad{pass, more}, Capacity: 12.5},
-		"Quick enough for 12.5 messages":       {Loads: []MixLoad{pass, own}, Capacity: 12.5},
-		"Quick enough for 7.5 messages":        {Loads: []MixLoad{pass}, Capacity: 7.5},
-		"Interrupted":                          {Loads: []MixLoad{pass}, Interrupted: true},
+		"Passed at every":                  {Loads: []MixLoad{pass}},
+		"Failed at every":                  {Loads: []MixLoad{fail}},
+		"Failed at the lowest":             {Loads: []MixLoad{{Load: 0.5}, pass}},
+		"Capacity: 12.5 messages":          {Loads: []MixLoad{pass, more}, Capacity: 12.5},
+		"Capacity: at least 12.5 messages": {Loads: []MixLoad{pass, own}, Capacity: 12.5},
+		"Capacity: at least 7.5 messages":  {Loads: []MixLoad{pass}, Capacity: 7.5},
+		"Interrupted":                      {Loads: []MixLoad{pass}, Interrupted: true},
 	} {
 		if got := r.verdict(); !strings.HasPrefix(got, want) {
 			t.Errorf("%q, want %q", got, want)
@@ -61,19 +61,19 @@ func TestTableSaysWhatItIsWorth(t *testing.T) {
 		r          MixResult
 		with, lack string
 	}{
-		{MixResult{Loads: []MixLoad{load}, MixSettings: long}, "LOAD 100 %: pass", "mean nothing"},
-		{MixResult{Loads: []MixLoad{load}, MixSettings: long}, "as many sessions as 2000 users, on the mailboxes of 100", "CAPACITY"},
+		{MixResult{Loads: []MixLoad{load}, MixSettings: long}, "LOAD 100 %: pass", "meaningful results"},
+		{MixResult{Loads: []MixLoad{load}, MixSettings: long}, "sessions of 2000 users on only 100 mailboxes", "CAPACITY"},
 		{MixResult{Loads: []MixLoad{load}, MixSettings: long}, "do it", "0.00 %"},
 		{MixResult{Loads: []MixLoad{load, {Load: 2, Own: true}}, Capacity: 12.5}, "CAPACITY: at least 12.5", "interrupted"},
-		{MixResult{Loads: []MixLoad{load, {Load: 2, Own: true, Generator: 0.95}}, Capacity: 12.5}, "no processor time left", "could not begin"},
-		{MixResult{Loads: []MixLoad{load, {Load: 2}}, Capacity: 12.5}, "CAPACITY: 12.5 messages a minute by the profile, those of 2500 users", "could not begin"},
+		{MixResult{Loads: []MixLoad{load, {Load: 2, Own: true, Generator: 0.95}}, Capacity: 12.5}, "ran out of CPU", "could not start"},
+		{MixResult{Loads: []MixLoad{load, {Load: 2}}, Capacity: 12.5}, "CAPACITY: 12.5 profile messages per minute (2500 users)", "could not start"},
 		{MixResult{Loads: []MixLoad{load, load}, Interrupted: true, Searched: true}, "LOAD 100 %: interrupted", "CAPACITY"},
-		{MixResult{Loads: []MixLoad{load}}, "its figures mean nothing", "caches hold"},
-		{MixResult{MixSettings: MixSettings{Profile: "sm01", Warmup: 15, Measure: 60}}, "takes a modem 7m26s", "mean nothing"},
-		{MixResult{MixSettings: MixSettings{Profile: "sm01", Warmup: 600, Measure: 60, Cooldown: 600}}, "90 % of the users have modems", "takes a modem"},
-		{MixResult{MixSettings: MixSettings{Profile: "sm01", Warmup: 600, Measure: 60}}, "comes at full speed from then on", "takes a modem"},
-		{MixResult{MixSettings: MixSettings{Profile: "imap", Warmup: 15, Measure: 60}}, "15s before", "modem"},
-		{MixResult{MixSettings: MixSettings{Profile: "imap", Users: 70, Measure: 60, Compression: 2}}, "no more of them are open at a time than 70 users have", "modem"},
+		{MixResult{Loads: []MixLoad{load}}, "too short for meaningful results", "caches are more effective"},
+		{MixResult{MixSettings: MixSettings{Profile: "sm01", Warmup: 15, Measure: 60}}, "7m26s over a modem", "meaningful results"},
+		{MixResult{MixSettings: MixSettings{Profile: "sm01", Warmup: 600, Measure: 60, Cooldown: 600}}, "90 % of the users are on 6 kB/s modems", "over a modem"},
+		{MixResult{MixSettings: MixSettings{Profile: "sm01", Warmup: 600, Measure: 60}}, "finish at full speed", "over a modem"},
+		{MixResult{MixSettings: MixSettings{Profile: "imap", Warmup: 15, Measure: 60}}, "15s warm-up", "modem"},
+		{MixResult{MixSettings: MixSettings{Profile: "imap", Users: 70, Measure: 60, Compression: 2}}, "corresponds to only 70 users", "modem"},
 		{MixResult{Loads: []MixLoad{{Load: 1}}, Searched: true}, "CAPACITY: none", "interrupted"},
 	} {
 		var out strings.Builder
@@ -88,8 +88,8 @@ func TestTableSaysWhatItIsWorth(t *testing.T) {
 func TestMoments(t *testing.T) {
 	r := newMixRecorder(time.Now().Add(-time.Hour), 10*time.Minute)
 	r.session(false, 0, nil)
-	r.session(true, 0, errGarbage)
-	r.session(true, 0, errCut)
+	r.session(true, 0, errMalformed)
+	r.session(true, 0, errInterrupted)
 	r.observe(smtpConnect, time.Minute, 0, nil)
 	if last := r.moments[len(r.moments)-1]; len(r.moments) != mixMoments || last != (MixMoment{Seconds: 5, Done: 1, Failed: 1, Late: 1}) {
 		t.Errorf("%d parts, the last %+v", len(r.moments), last)

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// plan is how many messages each mailbox holds when a load begins.
+// plan returns the number of messages that each mailbox should hold at the start of a load.
 func (m *mix) plan() []int {
 	r := rand.New(rand.NewPCG(m.cfg.Seed, 4))
 	plan := make([]int, m.cfg.Users)
@@ -16,21 +16,21 @@ func (m *mix) plan() []int {
 	return plan
 }
 
-// ready brings the mailboxes back to where a load begins. One that was too much for the server
-// leaves them full, and the next, smaller one would be measured with that.
-func (m *mix) ready(ctx context.Context) error {
-	const refills = 3 // late mail may come into mailboxes that were just filled
+// resetMailboxes returns the mailboxes to the steady state. An overload leaves them too full, which
+// would distort the next, smaller load.
+func (m *mix) resetMailboxes(ctx context.Context) error {
+	const refills = 3 // late deliveries may reach mailboxes that were just refilled
 	for n := 0; ; n++ {
-		err := m.steady(m.held)
+		err := m.checkSteady(m.held)
 		if err == nil || n == refills {
 			return err
 		}
 		plan := m.plan()
-		if _, err = m.look(ctx, "empty mailboxes", mailboxReader.empty); err == nil {
+		if _, err = m.scan(ctx, "empty mailboxes", mailboxReader.empty); err == nil {
 			err = m.fill(ctx, plan)
 		}
 		if err == nil {
-			m.held, err = m.rest(ctx, plan)
+			m.held, err = m.waitQuiet(ctx, plan)
 		}
 		if err != nil {
 			return err
@@ -38,24 +38,24 @@ func (m *mix) ready(ctx context.Context) error {
 	}
 }
 
-// rest waits until the server brings no more mail anywhere, and returns what the mailboxes
-// hold. For want messages in each it waits somewhat longer.
-func (m *mix) rest(ctx context.Context, want []int) ([]int, error) {
+// waitQuiet waits until the server stops delivering mail and returns the message count of each
+// mailbox. If any count is below want, it waits up to the settle timeout for more.
+func (m *mix) waitQuiet(ctx context.Context, want []int) ([]int, error) {
 	before := int64(-1)
 	for since := time.Now(); ; {
-		held, err := m.look(ctx, "wait for mail under way", mailboxReader.messages)
-		switch now := sum(held) + m.elsewhere.all(); {
+		held, err := m.scan(ctx, "wait for pending deliveries", mailboxReader.messages)
+		switch now := sum(held) + m.remote.total(); {
 		case ctx.Err() != nil:
 			return nil, context.Cause(ctx)
-		case err == nil && now == before && (missing(want, held) == 0 || time.Since(since) > m.settle):
+		case err == nil && now == before && (missing(want, held) == 0 || time.Since(since) > m.settleTimeout):
 			return held, nil
 		case err == nil && now == before:
 		case err == nil:
 			before, since = now, time.Now()
-		case time.Since(since) > m.settle: // sessions that the load broke off lock mailboxes for a while
+		case time.Since(since) > m.settleTimeout: // aborted sessions keep mailboxes locked for a while
 			return nil, err
 		}
-		if !wait(ctx, m.settle/100) {
+		if !sleep(ctx, m.settleTimeout/100) {
 			return nil, context.Cause(ctx)
 		}
 	}

@@ -11,31 +11,32 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A MixResult is what a server did for its users, with all that it depends on.
+// A MixResult holds the results of Mix and the conditions under which they were measured.
 type MixResult struct {
-	Label string   `json:"label"`           // what it may be called
-	Notes []string `json:"notes,omitempty"` // what has to be known to make no more of it than there is
+	Label string   `json:"label"`           // title of the result
+	Notes []string `json:"notes,omitempty"` // caveats for interpreting the result
 	MixSettings
-	Addresses map[string]string `json:"addresses"` // of the server, by what is done there
+	Addresses map[string]string `json:"addresses"` // server addresses by service
 	Began     time.Time         `json:"began"`
-	Filled    int64             `json:"filled"`     // messages that mailboxes were filled with before
-	ColdStart bool              `json:"cold_start"` // the server was started anew after that
+	Filled    int64             `json:"filled"`     // messages sent to fill the mailboxes
+	ColdStart bool              `json:"cold_start"` // the server was restarted after the fill
 
-	FirstLogins Latency `json:"first_log_ins_ms"` // before all loads: servers remember passwords that were right
+	FirstLogins Latency `json:"first_log_ins_ms"` // measured before the loads, because servers cache verified passwords
 
 	Loads       []MixLoad `json:"loads"`
-	Searched    bool      `json:"capacity_searched,omitempty"`           // the loads are those of a search for the capacity
-	Capacity    float64   `json:"capacity_messages_per_minute,omitzero"` // the greatest load that passed, if that was looked for
-	Interrupted bool      `json:"interrupted,omitempty"`                 // in the last load
-	Broken      string    `json:"broken_off_by,omitempty"`               // why loads are missing, or the end of the last
+	Searched    bool      `json:"capacity_searched,omitempty"`           // the loads were chosen by a capacity search
+	Capacity    float64   `json:"capacity_messages_per_minute,omitzero"` // the highest passing load, if Searched
+	Interrupted bool      `json:"interrupted,omitempty"`                 // the last load was interrupted
+	Broken      string    `json:"broken_off_by,omitempty"`               // the error that aborted the run, if any
 }
 
-// MixSettings are what two results must share to be compared, but for the server.
+// MixSettings are the settings of a run. Two results are comparable if their settings match, apart
+// from About.
 type MixSettings struct {
 	Profile     string  `json:"profile"`
-	About       string  `json:"about"`   // the server
-	Machine     string  `json:"machine"` // of the generator
-	Version     string  `json:"version"` // of the generator
+	About       string  `json:"about"`   // describes the server
+	Machine     string  `json:"machine"` // the generator's machine
+	Version     string  `json:"version"` // the generator's version
 	Users       int     `json:"users"`
 	Compression float64 `json:"time_compression"`
 	Warmup      float64 `json:"warmup_seconds"`
@@ -48,56 +49,55 @@ type MixSettings struct {
 	Sessions    int     `json:"sessions_at_most"`
 }
 
-// A MixLoad is what one load came to.
+// A MixLoad is the result of one load.
 type MixLoad struct {
-	Load      float64        `json:"load"`                      // share of the profile's
-	Faster    float64        `json:"time_compression"`          // with the load: how many times as much happens as in a real hour
-	Messages  float64        `json:"messages_per_minute"`       // of 200 users each, as the profile counts them
-	PerSecond float64        `json:"sessions_per_second"`       // planned
-	Pass      bool           `json:"pass"`                      // every row does, and it was measured to its end
-	Own       bool           `json:"generator_limit,omitempty"` // it does not pass, and all that speaks against the server are sessions that this program could not begin, or replies that it had no time to read
+	Load      float64        `json:"load"`                      // multiple of the profile's load
+	Faster    float64        `json:"time_compression"`          // time compression multiplied by Load
+	Messages  float64        `json:"messages_per_minute"`       // the profile counts one message per minute per 200 users
+	PerSecond float64        `json:"sessions_per_second"`       // scheduled rate
+	Pass      bool           `json:"pass"`                      // every row passed and the measurement was completed
+	Own       bool           `json:"generator_limit,omitempty"` // the load failed only because the generator could not start sessions or ran out of CPU
 	Rows      []MixRow       `json:"rows"`
-	Sessions  int64          `json:"sessions"` // that were measured and came to an end
+	Sessions  int64          `json:"sessions"` // measured sessions that finished
 	Failed    int64          `json:"failed"`
-	Unsure    int64          `json:"unsure,omitempty"` // messages of which the server did not say whether it took or deleted them: as many lost ones may be unseen
-	Cut       int64          `json:"cut"`              // by an interrupt; of these only replies that were late by then count
+	Unsure    int64          `json:"unsure,omitempty"` // deliveries and deletions that the server did not confirm; each can mask a lost message
+	Cut       int64          `json:"cut"`              // sessions ended by an interrupt; only their late replies are counted
 	Failures  []FailureClass `json:"failures,omitempty"`
-	LostOf    []string       `json:"mailboxes_with_lost_mail,omitempty"` // ten at most
+	LostOf    []string       `json:"mailboxes_with_lost_mail,omitempty"` // at most ten
 
-	FailedAt    map[string]int64 `json:"failed_at,omitempty"`             // sessions, by the address that had taken the connection
-	Missed      map[string]int64 `json:"connections_not_taken,omitempty"` // by address: another took them
-	Interrupted bool             `json:"interrupted,omitempty"`           // it was not measured to its end
+	FailedAt    map[string]int64 `json:"failed_at,omitempty"`             // failed sessions by server address
+	Missed      map[string]int64 `json:"connections_not_taken,omitempty"` // failed connection attempts by address; they were retried at another address
+	Interrupted bool             `json:"interrupted,omitempty"`           // the measurement was not completed
 
 	Timeline  []MixMoment `json:"timeline,omitempty"`
-	Generator float64     `json:"generator_cpu_share"`               // of the machine
-	Server    *ServerUse  `json:"server,omitempty"`                  // an operation is a session
-	Flushes   float64     `json:"disk_flushes_per_message,omitzero"` // of all disks of the machine, if Server is there
+	Generator float64     `json:"generator_cpu_share"`               // fraction of the machine's CPU time
+	Server    *ServerUse  `json:"server,omitempty"`                  // per session
+	Flushes   float64     `json:"disk_flushes_per_message,omitzero"` // for all disks of the machine; set only if Server is set
 }
 
-// A MixMoment is a part of a load, all of them together the whole of it.
+// A MixMoment is one interval in the timeline of a load.
 type MixMoment struct {
-	Seconds float64 `json:"seconds"` // its length
-	Done    int64   `json:"done"`    // sessions that ended well, measured or not
+	Seconds float64 `json:"seconds"` // length of the interval
+	Done    int64   `json:"done"`    // successful sessions, measured or not
 	Failed  int64   `json:"failed"`
-	Late    int64   `json:"late"` // replies that came after their limit
+	Late    int64   `json:"late"` // replies that exceeded their limit
 }
 
-// A MixRow is one demand on the quality of service. Without anything to count it says
-// nothing against the server: of few messages none may have been looked for. A load in
-// which no session came to an end does not pass all the same.
+// A MixRow is one quality-of-service requirement. A row with no samples passes, because a short run
+// may not probe any message. However, a load in which no session finished always fails.
 type MixRow struct {
 	Name    string  `json:"name"`
 	Limit   string  `json:"limit,omitempty"`
-	Needed  float64 `json:"needed_percent"`      // errors are to be below it, deliveries at least that, all others above it
-	Count   int64   `json:"count"`               // what the share is of
-	Percent float64 `json:"percent"`             // within the limit
+	Needed  float64 `json:"needed_percent"`      // threshold: errors must be below it, deliveries at least equal to it, other rows above it
+	Count   int64   `json:"count"`               // number of samples
+	Percent float64 `json:"percent"`             // samples within the limit; for errors, failed sessions
 	Pass    bool    `json:"pass"`                //
-	Latency Latency `json:"latency_ms,omitzero"` // without what failed before its limit was over
+	Latency Latency `json:"latency_ms,omitzero"` // excludes requests that failed within the limit
 }
 
 func (m *mix) result() *MixResult {
 	c := &m.cfg
-	at := map[string]string{"smtp": c.SMTP, "submission": c.Submission, string(m.profile.reads): m.reading.Addr}
+	at := map[string]string{"smtp": c.SMTP, "submission": c.Submission, string(m.profile.protocol): m.reading.Addr}
 	r := &MixResult{Label: m.profile.label, Addresses: at, Began: time.Now(), Searched: c.Capacity, ColdStart: c.Restart != nil, MixSettings: MixSettings{
 		Profile: m.profile.name, About: c.About, Version: c.Version, Machine: machine(procFS()),
 		Users: c.Users, Compression: c.Compression, Warmup: c.Warmup.Truncate(time.Microsecond).Seconds(), Measure: c.Measure.Seconds(), Cooldown: c.Cooldown.Truncate(time.Microsecond).Seconds(),
@@ -107,7 +107,7 @@ func (m *mix) result() *MixResult {
 	return r
 }
 
-// resume takes over what an earlier run has done.
+// resume copies the completed loads from c.Earlier.
 func (r *MixResult) resume(c *MixConfig) error {
 	if c.Earlier == nil {
 		return nil
@@ -117,14 +117,14 @@ func (r *MixResult) resume(c *MixConfig) error {
 		done = done[:len(done)-1]
 	}
 	if c.Earlier.MixSettings != r.MixSettings {
-		return covey.Errorf(covey.Invalid, "the earlier run had other settings: %s", differences(c.Earlier.MixSettings, r.MixSettings))
+		return covey.Errorf(covey.Invalid, "the earlier run had different settings: %s", differences(c.Earlier.MixSettings, r.MixSettings))
 	}
 	if !c.Fresh && !maps.Equal(c.Earlier.Addresses, r.Addresses) {
-		return covey.Errorf(covey.Invalid, "the earlier run was with another server: %v, now %v", c.Earlier.Addresses, r.Addresses)
+		return covey.Errorf(covey.Invalid, "the earlier run used a different server: %v, now %v", c.Earlier.Addresses, r.Addresses)
 	}
 	for i, l := range done {
 		if load, more := c.next(done[:i]); !more || load != l.Load {
-			return covey.Errorf(covey.Invalid, "the earlier run had a load of %g %%, which does not come now", l.Load*100)
+			return covey.Errorf(covey.Invalid, "the earlier run had a load of %g %%, which is not part of this run", l.Load*100)
 		}
 	}
 	r.Began, r.Loads = c.Earlier.Began, slices.Clone(done)
@@ -132,70 +132,72 @@ func (r *MixResult) resume(c *MixConfig) error {
 	return nil
 }
 
-// Demands on the quality of service, in percent.
+// Quality-of-service thresholds, in percent.
 const (
 	neededWithin = 95
 	errorsBelow  = 1
 )
 
-// Rows that are no function.
+// Names of the rows that do not correspond to a function.
 const (
-	errorsRow  = "errors"
-	leavingRow = "remote delivery"
-	stayingRow = "local delivery"
+	errorsRow = "errors"
+	remoteRow = "remote delivery"
+	localRow  = "local delivery"
 )
 
-// usersPerMessage is how many users make one message a minute by the profile.
+// usersPerMessage is the number of users who together generate one message per minute in the
+// profile.
 const usersPerMessage = 200
 
-// uncounted are the lost messages of a load after which nobody could look into the mailboxes.
+// uncounted is the number of lost messages if the mailboxes could not be read after a load.
 const uncounted = -1
 
-// result sums up what the recorder holds, once no session is left and so many messages are lost.
+// result summarizes the load, given the number of lost messages. All sessions must have ended.
 func (p *period) result(lost int64) *MixLoad {
 	r := p.rec
-	many := p.load * p.cfg.Compression
+	factor := p.load * p.cfg.Compression
 	l := &MixLoad{
-		Load: p.load, Faster: many, Messages: float64(p.cfg.Users) * many / usersPerMessage, PerSecond: p.profile.rate(p.cfg.Users, many),
-		Sessions: r.done + r.failed, Failed: r.failed, Unsure: p.books.unsure.Load(), Cut: r.cut, Failures: r.classes.list(), LostOf: p.lostOf, FailedAt: r.broken, Missed: r.missed, Timeline: r.moments,
+		Load: p.load, Faster: factor, Messages: float64(p.cfg.Users) * factor / usersPerMessage, PerSecond: p.profile.rate(p.cfg.Users, factor),
+		Sessions: r.done + r.failed, Failed: r.failed, Unsure: p.mail.unconfirmed.Load(), Cut: r.interrupted, Failures: r.classes.list(), LostOf: p.lostFrom, FailedAt: r.failedAt, Missed: r.missed, Timeline: r.moments,
 	}
 	for f := range functions {
-		o, is := &r.seen[f], functionRows[f]
-		if is.reads != "" && is.reads != p.profile.reads {
+		o, got := &r.seen[f], functionRows[f]
+		if got.reads != "" && got.reads != p.profile.protocol {
 			continue
 		}
-		row := MixRow{Name: is.name, Limit: is.limit, Needed: is.needed, Count: o.n, Latency: o.took.latency()}
+		row := MixRow{Name: got.name, Limit: got.limit, Needed: got.needed, Count: o.n, Latency: o.took.latency()}
 		row.judge(o.within)
 		l.Rows = append(l.Rows, row)
 	}
-	taken, arrived := p.elsewhere.counts()
-	leaving := MixRow{Name: leavingRow, Limit: "before the end", Needed: neededWithin, Count: taken}
-	leaving.judge(arrived)
-	staying := MixRow{Name: stayingRow, Limit: "a minute after the last", Needed: 100}
+	accepted, arrived := p.remote.counts()
+	remote := MixRow{Name: remoteRow, Limit: "before the end", Needed: neededWithin, Count: accepted}
+	remote.judge(arrived)
+	local := MixRow{Name: localRow, Limit: "60 s after the last delivery", Needed: 100}
 	if lost != uncounted {
-		staying.Count = p.books.taken.Load()
+		local.Count = p.mail.recipients.Load()
 	}
-	staying.judge(staying.Count - lost)
+	local.judge(local.Count - lost)
 	bad := MixRow{Name: errorsRow, Needed: errorsBelow, Count: l.Sessions}
 	bad.judge(l.Failed)
 	bad.Pass = bad.Count > 0 && bad.Percent < errorsBelow
-	quick := leaving.Pass && staying.Pass
+	withinLimits := remote.Pass && local.Pass
 	for _, row := range l.Rows {
-		quick = quick && row.Pass
+		withinLimits = withinLimits && row.Pass
 	}
-	l.Rows = append(l.Rows, leaving, staying, bad)
-	l.Pass = quick && bad.Pass
-	l.Own = quick && !bad.Pass && 100*float64(r.failed-r.unbegun) < errorsBelow*float64(l.Sessions-r.unbegun)
+	l.Rows = append(l.Rows, remote, local, bad)
+	l.Pass = withinLimits && bad.Pass
+	l.Own = withinLimits && !bad.Pass && 100*float64(r.failed-r.notStarted) < errorsBelow*float64(l.Sessions-r.notStarted)
 	return l
 }
 
-// wholeMachine is the share of it from which on the generator is slower than what it measures.
-const wholeMachine = 0.9
+// saturatedCPU is the fraction of the machine's CPU time above which the generator is the
+// bottleneck.
+const saturatedCPU = 0.9
 
-// generated notes what share of its machine the generator has used.
-func (l *MixLoad) generated(share float64) {
+// setGeneratorCPU records the fraction of the machine's CPU time that the generator used.
+func (l *MixLoad) setGeneratorCPU(share float64) {
 	l.Generator = share
-	l.Own = l.Own || !l.Pass && share > wholeMachine
+	l.Own = l.Own || !l.Pass && share > saturatedCPU
 }
 
 func (r *MixRow) judge(within int64) {
@@ -205,17 +207,17 @@ func (r *MixRow) judge(within int64) {
 	r.Pass = r.Count == 0 || r.Percent > r.Needed || r.Percent == r.Needed && r.atLeast()
 }
 
-// atLeast reports whether the share that is needed is enough. Of replies, and of mail that users
-// see within a minute, SPECmail2001 wanted more than that.
+// atLeast reports whether a result exactly at the threshold passes. For response times and delivery
+// time, SPECmail2001 requires a result above the threshold.
 func (r *MixRow) atLeast() bool {
-	return r.Needed == 0 || r.Name == leavingRow || r.Name == stayingRow
+	return r.Needed == 0 || r.Name == remoteRow || r.Name == localRow
 }
 
-// Err says why the run is no success: it was interrupted, or nothing was done at all. What a
-// server does too slowly is measured, and no error.
+// Err returns an error if the run was interrupted or no session succeeded. A slow server is a valid
+// result, not an error.
 func (r *MixResult) Err() error {
 	if r.Interrupted {
-		return errors.New("interrupted: the last load was not measured to its end")
+		return errors.New("interrupted: the last load was not completed")
 	}
 	for _, l := range r.Loads {
 		if l.Sessions > l.Failed {
@@ -223,8 +225,8 @@ func (r *MixResult) Err() error {
 		}
 		if len(l.Failures) > 0 {
 			f := l.Failures[0]
-			return fmt.Errorf("nothing was done: %s", strings.TrimSuffix(f.What+": "+f.Hint, ": "))
+			return fmt.Errorf("no operation succeeded: %s", strings.TrimSuffix(f.What+": "+f.Hint, ": "))
 		}
 	}
-	return errors.New("nothing was done")
+	return errors.New("no operation succeeded")
 }

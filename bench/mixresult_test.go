@@ -20,25 +20,25 @@ func TestCutOffSessions(t *testing.T) {
 	r.observe(smtpData, 4*time.Second, 1000, nil)
 	r.observe(smtpData, 6*time.Second, 1000, nil)
 	r.observe(smtpData, 6*time.Second, 6000, nil)
-	r.observe(smtpData, 4*time.Second, 1000, errCut)
-	r.observe(smtpData, 6*time.Second, 1000, errCut)
-	r.observe(smtpData, time.Second, 1000, errGarbage)
+	r.observe(smtpData, 4*time.Second, 1000, errInterrupted)
+	r.observe(smtpData, 6*time.Second, 1000, errInterrupted)
+	r.observe(smtpData, time.Second, 1000, errMalformed)
 	if o := &r.seen[smtpData]; o.n != 5 || o.within != 2 {
 		t.Errorf("%d counted, %d within their limits; want 5 and 2", o.n, o.within)
 	} else if q := o.took.quantile(0); q < 4*time.Second {
 		t.Errorf("the quickest reply took %v: that was none", q)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	if err := ended(ctx, errGarbage); cutOff(err) {
+	if err := attribute(ctx, errMalformed); isInterrupt(err) {
 		t.Error("cut off before the end")
 	}
 	cancel()
-	if err := ended(ctx, errGarbage); !cutOff(err) || ended(ctx, nil) != nil {
+	if err := attribute(ctx, errMalformed); !isInterrupt(err) || attribute(ctx, nil) != nil {
 		t.Errorf("after the end: %v", err)
 	}
 	late, give := context.WithCancelCause(t.Context())
 	give(errNotDone)
-	if err := ended(late, errGarbage); cutOff(err) || !errors.Is(err, errNotDone) {
+	if err := attribute(late, errMalformed); isInterrupt(err) || !errors.Is(err, errNotDone) {
 		t.Errorf("long after the load: %v", err)
 	}
 }
@@ -54,11 +54,11 @@ func TestMixCountsWhatHangs(t *testing.T) {
 	if _, err := x.prepare(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	x.settle = time.Millisecond
+	x.settleTimeout = time.Millisecond
 	x.incoming.Timeout, x.reading.Timeout = time.Hour, 300*time.Millisecond
-	x.incoming.Addr = serveTalk(t, func(d *dialogue) { _, _ = d.next() })
+	x.incoming.Addr = serveTalk(t, func(d *sinkConn) { _, _ = d.next() })
 	res := x.result()
-	if err := x.loads(t.Context(), res); err != nil {
+	if err := x.runLoads(t.Context(), res); err != nil {
 		t.Fatal(err)
 	}
 	load := &res.Loads[0]
@@ -82,18 +82,18 @@ func TestMixCountsLostMail(t *testing.T) {
 		if _, err := x.prepare(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		x.settle = 300 * time.Millisecond
+		x.settleTimeout = 300 * time.Millisecond
 		m.mu.Lock()
 		m.loses = every
 		m.mu.Unlock()
 		res := x.result()
-		if err := x.loads(t.Context(), res); err != nil {
+		if err := x.runLoads(t.Context(), res); err != nil {
 			t.Fatal(err)
 		}
 		load := &res.Loads[0]
-		row := rowOf(t, load, stayingRow)
+		row := rowOf(t, load, localRow)
 		remarks := strings.Join(load.remarks(), "; ")
-		lost := strings.Contains(remarks, "came into no mailbox") && strings.Contains(remarks, "ten at most: user000")
+		lost := strings.Contains(remarks, "never reached their mailbox") && strings.Contains(remarks, "(up to ten): user000")
 		if row.Count == 0 || row.Pass != (every == 0) || load.Pass && every > 0 || lost != (every > 0) {
 			t.Errorf("of %d messages one in %d is lost: %+v, %v", row.Count, every, row, load.remarks())
 		}
@@ -102,18 +102,18 @@ func TestMixCountsLostMail(t *testing.T) {
 
 // What the server did not say may hide lost mail, and the result says of how many messages.
 func TestUnsureMail(t *testing.T) {
-	b := books{grown: make([]atomic.Int64, 3)}
-	b.came([]int{0, 1}, nil)
-	b.came([]int{0, 1}, refused(endOfData, "451 later"))
-	b.came([]int{0, 1}, broken("RCPT", io.EOF))
-	b.came([]int{0, 1}, broken(endOfData, io.EOF))
-	b.gone(2, 3, broken("QUIT", io.EOF))
-	l := (&period{mix: &mix{profile: &sm01, elsewhere: &elsewhere{}}, rec: newMixRecorder(time.Now(), 0)}).result(0)
+	b := mailCounts{growth: make([]atomic.Int64, 3)}
+	b.addSent([]int{0, 1}, nil)
+	b.addSent([]int{0, 1}, rejected(endOfData, "451 later"))
+	b.addSent([]int{0, 1}, connFailure("RCPT", io.EOF))
+	b.addSent([]int{0, 1}, connFailure(endOfData, io.EOF))
+	b.addDeleted(2, 3, connFailure("QUIT", io.EOF))
+	l := (&period{mix: &mix{profile: &sm01, remote: &remoteSink{}}, rec: newMixRecorder(time.Now(), 0)}).result(0)
 	if l.Unsure != 0 || strings.Contains(strings.Join(l.remarks(), "; "), "did not say") {
 		t.Errorf("without any: %d, %v", l.Unsure, l.remarks())
 	}
-	l.Unsure = b.unsure.Load()
-	if got := strings.Join(l.remarks(), "; "); l.Unsure != 5 || !strings.Contains(got, "did not say whether it took or deleted 5 messages") {
+	l.Unsure = b.unconfirmed.Load()
+	if got := strings.Join(l.remarks(), "; "); l.Unsure != 5 || !strings.Contains(got, "did not confirm the delivery or deletion of 5 messages") {
 		t.Errorf("%d, %s", l.Unsure, got)
 	}
 }
@@ -121,15 +121,15 @@ func TestUnsureMail(t *testing.T) {
 // A session that fails is told of with the node that had it.
 func TestMixNamesWhereSessionsFail(t *testing.T) {
 	t.Parallel()
-	pop3 := serveTalk(t, func(d *dialogue) { d.reply("-ERR no\r\n") })
+	pop3 := serveTalk(t, func(d *sinkConn) { d.reply("-ERR no\r\n") })
 	m, smtp, _ := serveMail(t, "")
 	cfg := shortMix(t, smtp, pop3)
 	m.handOn(cfg)
 	cfg.Probes = 1e-9
 	x := readyMix(t, cfg)
-	x.held, x.settle = make([]int, cfg.Users), time.Millisecond
+	x.held, x.settleTimeout = make([]int, cfg.Users), time.Millisecond
 	res := x.result()
-	_ = x.loads(t.Context(), res) // nobody can count the mail
+	_ = x.runLoads(t.Context(), res) // nobody can count the mail
 	if load := &res.Loads[0]; load.FailedAt[pop3] == 0 || len(load.FailedAt) != 1 || !strings.Contains(strings.Join(load.remarks(), "; "), "failed at "+pop3) {
 		t.Errorf("%v, %v", load.FailedAt, load.remarks())
 	}
@@ -139,13 +139,13 @@ func TestMixNamesWhereSessionsFail(t *testing.T) {
 // that does before it is named.
 func TestMixCountsPastAHungNode(t *testing.T) {
 	_, smtp, pop3 := serveMail(t, "")
-	hung := serveTalk(t, func(d *dialogue) {}) // as if the time for a reply were over
+	hung := serveTalk(t, func(d *sinkConn) {}) // as if the time for a reply were over
 	x := readyMix(t, shortMix(t, smtp, pop3+","+hung))
-	if _, err := x.look(t.Context(), "count mail", mailboxReader.messages); err == nil || !strings.Contains(err.Error(), hung+": greeting") {
+	if _, err := x.scan(t.Context(), "count mail", mailboxReader.messages); err == nil || !strings.Contains(err.Error(), hung+": greeting") {
 		t.Errorf("before the loads: %v", err)
 	}
-	x.begun = true
-	if _, err := x.look(t.Context(), "count mail", mailboxReader.messages); err != nil {
+	x.started = true
+	if _, err := x.scan(t.Context(), "count mail", mailboxReader.messages); err != nil {
 		t.Error(err)
 	}
 }
@@ -166,10 +166,10 @@ func TestMixNamesDeadAddresses(t *testing.T) {
 	}
 	x.incoming.Addr += ",127.0.0.1:1"
 	res := x.result()
-	if err := x.loads(t.Context(), res); err != nil {
+	if err := x.runLoads(t.Context(), res); err != nil {
 		t.Fatal(err)
 	}
-	if load := &res.Loads[0]; load.Missed["127.0.0.1:1"] == 0 || !strings.Contains(strings.Join(load.remarks(), "; "), "127.0.0.1:1 did not take ") || load.Failed > 0 {
+	if load := &res.Loads[0]; load.Missed["127.0.0.1:1"] == 0 || !strings.Contains(strings.Join(load.remarks(), "; "), "127.0.0.1:1 did not accept ") || load.Failed > 0 {
 		t.Errorf("missed %v, failures %+v", load.Missed, load.Failures)
 	}
 }
@@ -178,14 +178,14 @@ func TestMixNamesDeadAddresses(t *testing.T) {
 func TestMixLooksAtTheDistribution(t *testing.T) {
 	m := readyMix(t, shortMix(t, "127.0.0.1:1", "127.0.0.1:1"))
 	m.cfg.Users = 1000
-	if err := m.steady(m.plan()); err != nil {
+	if err := m.checkSteady(m.plan()); err != nil {
 		t.Error(err)
 	}
 	same := make([]int, m.cfg.Users)
 	for i := range same {
 		same[i] = 3 + i%2
 	}
-	if err := m.steady(same); !errors.Is(err, covey.Invalid) || !strings.Contains(err.Error(), "0 % of the mailboxes hold 2 messages at most") {
+	if err := m.checkSteady(same); !errors.Is(err, covey.Invalid) || !strings.Contains(err.Error(), "0 % of the mailboxes hold at most 2 messages") {
 		t.Errorf("all hold three or four: %v", err)
 	}
 }
@@ -206,7 +206,7 @@ func TestJudgement(t *testing.T) {
 		pass          bool
 	}{
 		{"SMTP data", neededWithin, 0, 0, true}, {"SMTP data", neededWithin, 1000, 951, true}, {"SMTP data", neededWithin, 20, 19, false},
-		{leavingRow, neededWithin, 20, 19, true}, {leavingRow, neededWithin, 100, 94, false}, {"log-in to read", 0, 10, 0, true},
+		{remoteRow, neededWithin, 20, 19, true}, {remoteRow, neededWithin, 100, 94, false}, {"log-in to read", 0, 10, 0, true},
 	} {
 		row := MixRow{Name: tt.name, Needed: tt.needed, Count: tt.count}
 		if row.judge(tt.within); row.Pass != tt.pass {
@@ -217,9 +217,9 @@ func TestJudgement(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := newElsewhere(l, "far.invalid")
+	e := newRemoteSink(l, "far.invalid")
 	defer e.close()
-	p := &period{mix: &mix{profile: &sm01, elsewhere: e}, rec: newMixRecorder(time.Now(), 0)}
+	p := &period{mix: &mix{profile: &sm01, remote: e}, rec: newMixRecorder(time.Now(), 0)}
 	if p.result(0).Pass {
 		t.Error("a load without a session passes")
 	}
@@ -228,16 +228,16 @@ func TestJudgement(t *testing.T) {
 		t.Error("a load with a good session fails")
 	}
 	p.rec.session(true, 0, errAllOpen)
-	noPort := broken("connect", syscall.EADDRNOTAVAIL)
+	noPort := connFailure("connect", syscall.EADDRNOTAVAIL)
 	p.rec.session(true, 0, noPort)
 	p.rec.observe(smtpConnect, 0, 0, noPort)
 	if l := p.result(0); l.Pass || !l.Own {
 		t.Errorf("with sessions that were not begun: pass %v, by limits of its own %v", l.Pass, l.Own)
 	}
-	p.rec.session(true, 0, errGarbage)
+	p.rec.session(true, 0, errMalformed)
 	if l := p.result(0); l.Pass || l.Own {
 		t.Errorf("with a failure of the server: pass %v, by limits of its own %v", l.Pass, l.Own)
-	} else if l.generated(0.95); !l.Own {
+	} else if l.setGeneratorCPU(0.95); !l.Own {
 		t.Error("a generator without time for replies blames the server")
 	}
 }

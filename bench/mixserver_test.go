@@ -31,19 +31,19 @@ func serveMail(t *testing.T, smarthost string) (m *mailServer, smtp, pop3 string
 }
 
 // serveTalk has talk speak with whoever connects to the address that it returns.
-func serveTalk(t *testing.T, talk func(*dialogue)) string {
+func serveTalk(t *testing.T, talk func(*sinkConn)) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &sink{listener: l, conns: make(map[net.Conn]struct{}), talk: talk}
+	s := &sink{listener: l, conns: make(map[net.Conn]struct{}), handler: talk}
 	s.serving.Go(s.accept)
 	t.Cleanup(s.close)
 	return s.addr()
 }
 
-func (m *mailServer) smtp(d *dialogue) {
+func (m *mailServer) smtp(d *sinkConn) {
 	var to []string
 	d.reply("220 here\r\n")
 	for {
@@ -107,7 +107,7 @@ func (m *mailServer) put(address, text string) {
 	m.boxes[address] = append(m.boxes[address], text)
 }
 
-func (m *mailServer) pop3(d *dialogue) {
+func (m *mailServer) pop3(d *sinkConn) {
 	var user string
 	var held []string
 	gone := make(map[int]bool)

@@ -8,119 +8,119 @@ import (
 	"time"
 )
 
-// A visit is one session of a user or another server with the server under test.
-type visit struct {
+// A mixSession is one session of a simulated user or remote server.
+type mixSession struct {
 	*period
-	stream  stream
-	planned time.Time
-	counts  bool // it is in the time that is measured
-	rng     *rand.Rand
-	addr    string // that took the connection
+	stream   stream
+	planned  time.Time
+	inWindow bool // the session started within the measurement window
+	rng      *rand.Rand
+	addr     string // the server address that accepted the connection
 }
 
-// run does the session and counts it.
-func (v *visit) run(ctx context.Context) {
+// run runs the session and records the result.
+func (v *mixSession) run(ctx context.Context) {
 	var err error
 	switch {
-	case v.stream == fromUsers || v.stream == fromElsewhere:
+	case v.stream == fromUsers || v.stream == fromRemote:
 		err = v.send(ctx)
-	case v.profile.reads == IMAP:
+	case v.profile.protocol == IMAP:
 		err = v.browse(ctx)
 	default:
 		err = v.check(ctx)
 	}
-	v.end(v.counts, ended(ctx, err))
+	v.end(v.inWindow, attribute(ctx, err))
 }
 
-// end counts the session.
-func (v *visit) end(counts bool, err error) {
-	v.rec.session(counts, time.Since(v.planned), err)
-	if counts && err != nil && !cutOff(err) && v.addr != "" {
-		v.rec.broke(v.addr)
+// end records the result of the session.
+func (v *mixSession) end(measured bool, err error) {
+	v.rec.session(measured, time.Since(v.planned), err)
+	if measured && err != nil && !isInterrupt(err) && v.addr != "" {
+		v.rec.addFailedAt(v.addr)
 	}
 }
 
-// observe counts one use of a function since began.
-func (v *visit) observe(ctx context.Context, f function, began time.Time, size int64, err error) {
-	if v.counts {
-		v.rec.observe(f, time.Since(began), size, ended(ctx, err))
+// observe records one request that started at began.
+func (v *mixSession) observe(ctx context.Context, f function, began time.Time, size int64, err error) {
+	if v.inWindow {
+		v.rec.observe(f, time.Since(began), size, attribute(ctx, err))
 	}
 }
 
-// pace is what the connection of this session carries a second; 0: all it can.
-func (v *visit) pace() int {
-	if v.stream == fromElsewhere || v.rng.Float64() >= v.profile.slow {
+// lineRate picks the speed of the session's connection in bytes per second. 0 means no limit.
+func (v *mixSession) lineRate() int {
+	if v.stream == fromRemote || v.rng.Float64() >= v.profile.modemShare {
 		return 0
 	}
 	return modemRate
 }
 
-// recipients draws whom a message is for. Users write to others elsewhere too; all
-// mail from there is for users here.
-func (v *visit) recipients() (local []int, leaving []string) {
-	taken := make(map[int]bool)
+// recipients picks the recipients of a message. Users write to local and remote recipients; remote
+// servers only write to local ones.
+func (v *mixSession) recipients() (local []int, remote []string) {
+	chosen := make(map[int]bool)
 	for range v.profile.recipients.draw(v.rng) {
-		if v.stream == fromUsers && v.rng.Float64() < v.profile.elsewhere {
-			to := v.elsewhere.other()
-			if v.counts {
-				to = v.elsewhere.address()
+		if v.stream == fromUsers && v.rng.Float64() < v.profile.remoteShare {
+			to := v.remote.unmeasuredAddress()
+			if v.inWindow {
+				to = v.remote.address()
 			}
-			leaving = append(leaving, to)
+			remote = append(remote, to)
 			continue
 		}
-		if user := v.rng.IntN(v.cfg.Users); !taken[user] { // two of a few users may be one
-			taken[user] = true
+		if user := v.rng.IntN(v.cfg.Users); !chosen[user] { // skip duplicates
+			chosen[user] = true
 			local = append(local, user)
 		}
 	}
-	return local, leaving
+	return local, remote
 }
 
-// send sends one message, and sees to it that a few are looked for where they go.
-func (v *visit) send(ctx context.Context) error {
-	local, leaving := v.recipients()
+// send sends one message and, for a sample of messages, measures the delivery time.
+func (v *mixSession) send(ctx context.Context) error {
+	local, remote := v.recipients()
 	cfg, sender := v.incoming, 0
 	if v.stream == fromUsers {
 		cfg, sender = v.outgoing, v.rng.IntN(v.cfg.Users)
 		cfg.From = v.names.address(sender)
 	}
 	number := v.number.Add(1)
-	s := &smtpSession{cfg: cfg, who: v.names, to: v.target(cfg, int(number)), compose: newComposer(cfg, v.text, v.id, int(number))}
+	s := &smtpSession{cfg: cfg, users: v.names, to: v.target(cfg, int(number)), compose: newComposer(cfg, v.text, v.id, int(number))}
 	s.compose.size = v.profile.sizes.draw(v.rng)
 	defer s.close()
 	probed := -1
-	if v.counts && len(local) > 0 && v.rng.Float64() < v.cfg.Probes && v.reserve(local) {
+	if v.inWindow && len(local) > 0 && v.rng.Float64() < v.cfg.Probes && v.reserve(local) {
 		probed = local[0]
-		defer v.boxes.free(probed)
+		defer v.mailboxes.free(probed)
 	}
 	if err := v.open(ctx, s, sender); err != nil {
-		return s.leave(err)
+		return s.quitAfter(err)
 	}
-	to := leaving
+	to := remote
 	for _, user := range local {
 		to = append(to, v.names.address(user))
 	}
 	err := v.message(ctx, s, to, number)
-	v.books.came(local, err)
+	v.mail.addSent(local, err)
 	if err != nil {
-		return s.leave(err)
+		return s.quitAfter(err)
 	}
-	taken := time.Now()
-	v.elsewhere.sent(leaving)
+	acceptedAt := time.Now()
+	v.remote.markAccepted(remote)
 	_, err = s.command("QUIT", "QUIT\r\n")
 	s.close()
 	if probed >= 0 {
-		v.probe(probed, number, taken)
+		v.probe(probed, number, acceptedAt)
 	}
 	return err
 }
 
-// reserve keeps all others away from the mailbox of the first recipient, where the message will
-// be looked for. Where a user has it open, the message goes to somebody else instead.
-func (v *visit) reserve(local []int) bool {
-	const tries = 100
-	for range tries {
-		if v.boxes.reserve(local[0]) {
+// reserve reserves the first recipient's mailbox for a delivery probe. If that mailbox is in use,
+// it substitutes another recipient.
+func (v *mixSession) reserve(local []int) bool {
+	const maxAttempts = 100
+	for range maxAttempts {
+		if v.mailboxes.reserve(local[0]) {
 			return true
 		}
 		if user := v.rng.IntN(v.cfg.Users); !slices.Contains(local, user) {
@@ -130,12 +130,12 @@ func (v *visit) reserve(local []int) bool {
 	return false
 }
 
-// open connects as a user or another server would.
-func (v *visit) open(ctx context.Context, s *smtpSession, user int) error {
+// open connects, sends EHLO and logs in if required.
+func (v *mixSession) open(ctx context.Context, s *smtpSession, user int) error {
 	c, err := dial(ctx, &s.cfg, s.to)
 	if err == nil {
 		s.c, v.addr = c, c.addr
-		c.through(v.during, v.pace(), s.cfg.Timeout)
+		c.throttle(v.loadCtx, v.lineRate(), s.cfg.Timeout)
 		_, err = s.expect("greeting", 2)
 	}
 	v.observe(ctx, smtpConnect, v.planned, 0, err)
@@ -145,8 +145,8 @@ func (v *visit) open(ctx context.Context, s *smtpSession, user int) error {
 	return s.introduce(user)
 }
 
-// message does one transaction.
-func (v *visit) message(ctx context.Context, s *smtpSession, to []string, number int64) error {
+// message runs one SMTP transaction.
+func (v *mixSession) message(ctx context.Context, s *smtpSession, to []string, number int64) error {
 	if _, err := s.command("MAIL", "MAIL FROM:<", s.from, ">\r\n"); err != nil {
 		return err
 	}
@@ -161,10 +161,10 @@ func (v *visit) message(ctx context.Context, s *smtpSession, to []string, number
 	return err
 }
 
-func (v *visit) data(s *smtpSession, to string, number int64) (size int, err error) {
+func (v *mixSession) data(s *smtpSession, to string, number int64) (size int, err error) {
 	size = s.compose.size
 	if err = s.c.send("DATA\r\n"); err != nil {
-		return size, broken("DATA", err)
+		return size, connFailure("DATA", err)
 	}
 	if _, err = s.expect("DATA", 3); err != nil {
 		return size, err
@@ -173,26 +173,25 @@ func (v *visit) data(s *smtpSession, to string, number int64) (size int, err err
 		err = s.c.send(".\r\n")
 	}
 	if err != nil {
-		return s.compose.size, broken("send message", err)
+		return s.compose.size, connFailure("send message", err)
 	}
 	_, err = s.expect(endOfData, 2)
 	return size, err
 }
 
-// probe looks into the mailbox until the message is there that the server has taken at began.
-// It does so beyond the end of the load: otherwise the messages that took the longest would be
-// those that nobody counts.
-func (v *visit) probe(user int, number int64, began time.Time) {
-	ctx, pause := v.whole, 50*time.Millisecond
+// probe polls a mailbox until the message that was accepted at began appears. It continues past the
+// end of the load, because otherwise the slowest deliveries would not be counted.
+func (v *mixSession) probe(user int, number int64, began time.Time) {
+	ctx, pause := v.runCtx, 50*time.Millisecond
 	s := v.reader(newTarget(v.reading, int(number)))
 	for {
-		there := false
-		err := s.search(ctx, user, v.id, func(n int64) { there = there || n == number })
-		if there || time.Since(began) > deliveryLimit || ctx.Err() != nil {
-			if there {
+		found := false
+		err := s.search(ctx, user, v.id, func(n int64) { found = found || n == number })
+		if found || time.Since(began) > deliveryLimit || ctx.Err() != nil {
+			if found {
 				err = nil
 			} else if err == nil {
-				err = refused("delivery", "not there")
+				err = rejected("delivery", "message not found")
 			}
 			v.observe(ctx, delivery, began, 0, err)
 			return
@@ -205,19 +204,19 @@ func (v *visit) probe(user int, number int64, began time.Time) {
 	}
 }
 
-// check reads a mailbox and empties it.
-func (v *visit) check(ctx context.Context) error {
-	user, back, ok := v.boxes.take(v.stream, v.rng)
+// check downloads and deletes all messages in a mailbox via POP3.
+func (v *mixSession) check(ctx context.Context) error {
+	user, release, ok := v.mailboxes.acquire(v.stream, v.rng)
 	if !ok {
 		return errAllOpen
 	}
-	defer back()
-	s := &pop3Session{cfg: v.reading, who: v.names, to: v.target(v.reading, int(v.number.Add(1)))}
+	defer release()
+	s := &pop3Session{cfg: v.reading, users: v.names, to: v.target(v.reading, int(v.number.Add(1)))}
 	defer s.close()
 	c, err := dial(ctx, &s.cfg, s.to)
 	if err == nil {
 		s.c, v.addr = c, c.addr
-		c.through(v.during, v.pace(), s.cfg.Timeout)
+		c.throttle(v.loadCtx, v.lineRate(), s.cfg.Timeout)
 		_, err = s.expect("greeting")
 	}
 	v.observe(ctx, popConnect, v.planned, 0, err)
@@ -237,21 +236,21 @@ func (v *visit) check(ctx context.Context) error {
 		err = v.fetch(ctx, s, i)
 	}
 	if err != nil {
-		return err // what was marked as deleted stays (RFC 1939, section 6)
+		return err // without QUIT, nothing is deleted (RFC 1939, section 6)
 	}
 	_, err = s.command("QUIT", "QUIT\r\n")
-	v.books.gone(user, count, err)
+	v.mail.addDeleted(user, count, err)
 	return err
 }
 
-// fetch reads message i and deletes it.
-func (v *visit) fetch(ctx context.Context, s *pop3Session, i int) error {
+// fetch retrieves and deletes message i.
+func (v *mixSession) fetch(ctx context.Context, s *pop3Session, i int) error {
 	began, number := time.Now(), strconv.Itoa(i)
 	_, err := s.command("RETR", "RETR ", number, "\r\n")
-	size := int64(0) // as far as it came
+	size := int64(0) // bytes received, even on error
 	if err == nil {
 		if size, err = readPOP3Body(s.c.r, nil); err != nil {
-			err = broken("RETR", err)
+			err = connFailure("RETR", err)
 		}
 	}
 	v.observe(ctx, popRetrieve, began, size, err)

@@ -11,111 +11,109 @@ import (
 	"sync/atomic"
 )
 
-// An elsewhere stands for all other mail servers: it takes the mail that users send
-// there and counts which recipients it came for. Each has a number, so that one who
-// gets a message twice counts once.
-type elsewhere struct {
-	domain string
-	run    string // in all addresses: a server may still try to bring mail of an earlier run
-	sink   *sink
-	others atomic.Int64 // recipients that do not count
+// A remoteSink simulates all remote mail servers. It accepts outbound mail and records its
+// recipients. Each recipient address is numbered, so a duplicate delivery counts once.
+type remoteSink struct {
+	domain     string
+	run        string // part of every measured address, because the server may still be retrying mail from an earlier run
+	sink       *sink
+	unmeasured atomic.Int64 // number of unmeasured addresses issued
 
-	mu     sync.Mutex // guards the following fields
-	period int        // the load of which recipients count
-	over   bool       // that load has ended
-	issued int64      // numbers given out in it
-	taken  []uint64   // a bit for each that the server has taken mail for
-	seen   []uint64   // a bit for each that mail came for
-	came   int64      // for how many mail came, whether they count or not
+	mu          sync.Mutex // guards the following fields
+	period      int        // number of the current load
+	ended       bool       // the current load has ended
+	issued      int64      // measured addresses issued for the current load
+	accepted    []uint64   // bit set: recipients accepted by the server under test
+	received    []uint64   // bit set: recipients whose mail reached the sink
+	numReceived int64      // total recipients received, measured or not
 }
 
-// newElsewhere takes mail from l until it is closed.
-func newElsewhere(l net.Listener, domain string) *elsewhere {
-	e := &elsewhere{domain: domain, run: newRunID(), sink: &sink{listener: l, conns: make(map[net.Conn]struct{})}}
-	e.sink.talk = e.smtp
+// newRemoteSink starts a sink that accepts mail on l until it is closed.
+func newRemoteSink(l net.Listener, domain string) *remoteSink {
+	e := &remoteSink{domain: domain, run: newRunID(), sink: &sink{listener: l, conns: make(map[net.Conn]struct{})}}
+	e.sink.handler = e.smtp
 	e.sink.serving.Go(e.sink.accept)
 	return e
 }
 
-func (e *elsewhere) close() { e.sink.close() }
+func (e *remoteSink) close() { e.sink.close() }
 
-// begin starts a new period: what still comes from before does not count.
-func (e *elsewhere) begin() {
+// begin starts a new period. Late mail from earlier periods is ignored.
+func (e *remoteSink) begin() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.period++
-	e.over, e.issued, e.taken, e.seen = false, 0, nil, nil
+	e.ended, e.issued, e.accepted, e.received = false, 0, nil, nil
 }
 
-// end ends the period: what comes from now on does not change its counts.
-func (e *elsewhere) end() {
+// end freezes the counts of the current period.
+func (e *remoteSink) end() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.over = true
+	e.ended = true
 }
 
-// address returns a new recipient that counts.
-func (e *elsewhere) address() string {
+// address returns a new recipient address whose delivery is measured.
+func (e *remoteSink) address() string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	n := e.issued
 	e.issued++
 	if n%64 == 0 {
-		e.taken, e.seen = append(e.taken, 0), append(e.seen, 0)
+		e.accepted, e.received = append(e.accepted, 0), append(e.received, 0)
 	}
 	return fmt.Sprintf("%s-%d-%d@%s", e.run, e.period, n, e.domain)
 }
 
-// other returns a new recipient that does not count.
-func (e *elsewhere) other() string {
-	return fmt.Sprintf("somebody%d@%s", e.others.Add(1), e.domain)
+// unmeasuredAddress returns a new recipient address whose delivery is not measured.
+func (e *remoteSink) unmeasuredAddress() string {
+	return fmt.Sprintf("somebody%d@%s", e.unmeasured.Add(1), e.domain)
 }
 
-// counts returns for how many recipients the server has taken mail, and for how many of
-// these it came. What comes though the server did not say that it has taken it does not
-// make up for what is lost.
-func (e *elsewhere) counts() (taken, arrived int64) {
+// counts returns the number of recipients that the server accepted, and how many of those reached
+// the sink. Mail that arrives without having been acknowledged does not offset lost mail.
+func (e *remoteSink) counts() (accepted, arrived int64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for i, set := range e.taken {
-		taken += int64(bits.OnesCount64(set))
-		arrived += int64(bits.OnesCount64(set & e.seen[i]))
+	for i, set := range e.accepted {
+		accepted += int64(bits.OnesCount64(set))
+		arrived += int64(bits.OnesCount64(set & e.received[i]))
 	}
-	return taken, arrived
+	return accepted, arrived
 }
 
-// sent notes that the server has taken a message for these recipients.
-func (e *elsewhere) sent(recipients []string) { e.mark(recipients, &e.taken) }
+// markAccepted records that the server accepted a message for these recipients.
+func (e *remoteSink) markAccepted(recipients []string) { e.mark(recipients, &e.accepted) }
 
-// take notes that a message has come for these recipients.
-func (e *elsewhere) take(recipients []string) {
-	e.mark(recipients, &e.seen)
+// markReceived records that a message for these recipients reached the sink.
+func (e *remoteSink) markReceived(recipients []string) {
+	e.mark(recipients, &e.received)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.came += int64(len(recipients))
+	e.numReceived += int64(len(recipients))
 }
 
-// all returns for how many recipients mail has come so far.
-func (e *elsewhere) all() int64 {
+// total returns the number of recipients received so far.
+func (e *remoteSink) total() int64 {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.came
+	return e.numReceived
 }
 
-// mark sets the bits of those recipients that count. set is a field that mu guards.
-func (e *elsewhere) mark(recipients []string, set *[]uint64) {
+// mark sets the bits of the measured recipients. set must point to a field guarded by mu.
+func (e *remoteSink) mark(recipients []string, set *[]uint64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, to := range recipients {
-		run, period, n, ok := numbered(to)
-		if ok && !e.over && run == e.run && period == e.period && n < e.issued {
+		run, period, n, ok := parseAddress(to)
+		if ok && !e.ended && run == e.run && period == e.period && n < e.issued {
 			(*set)[n/64] |= 1 << (n % 64)
 		}
 	}
 }
 
-// numbered takes an address apart that elsewhere.address has made.
-func numbered(address string) (run string, period int, n int64, ok bool) {
+// parseAddress parses an address returned by remoteSink.address.
+func parseAddress(address string) (run string, period int, n int64, ok bool) {
 	local, _, _ := strings.Cut(address, "@")
 	run, rest, _ := strings.Cut(local, "-")
 	first, second, ok := strings.Cut(rest, "-")
@@ -130,11 +128,11 @@ func numbered(address string) (run string, period int, n int64, ok bool) {
 	return run, period, n, err == nil && n >= 0
 }
 
-// maxSinkRecipients is more than a server puts into one transaction.
+// maxSinkRecipients is higher than any server's number of recipients per transaction.
 const maxSinkRecipients = 1000
 
-// smtp takes messages from one connection.
-func (e *elsewhere) smtp(d *dialogue) {
+// smtp serves one SMTP connection.
+func (e *remoteSink) smtp(d *sinkConn) {
 	var to []string
 	d.reply("220 " + e.domain + " ready\r\n")
 	for {
@@ -157,21 +155,21 @@ func (e *elsewhere) smtp(d *dialogue) {
 			if d.w.Flush() != nil || !discardMessage(d.r) {
 				return
 			}
-			e.take(to)
+			e.markReceived(to)
 			to = nil
-			d.reply("250 2.0.0 taken\r\n")
+			d.reply("250 2.0.0 accepted\r\n")
 		case "QUIT":
 			d.reply("221 2.0.0 bye\r\n")
 			_ = d.w.Flush()
 			return
-		default: // MAIL and RSET begin anew
+		default: // MAIL and RSET start a new transaction
 			to = nil
 			d.reply("250 2.0.0 ok\r\n")
 		}
 	}
 }
 
-// recipient returns the address of RCPT TO:<address>.
+// recipient returns the address in RCPT TO:<address>.
 func recipient(line []byte) string {
 	_, rest, _ := bytes.Cut(line, []byte("<"))
 	address, _, _ := bytes.Cut(rest, []byte(">"))

@@ -6,25 +6,25 @@ import (
 	"time"
 )
 
-// A line is a connection that carries so many octets a second, both ways together,
-// and waits for each part of what it carries as long as for a whole operation.
-type line struct {
+// A throttledConn limits a connection to a number of bytes per second, in both directions combined.
+// Each chunk gets the full operation timeout.
+type throttledConn struct {
 	net.Conn
-	rate int             // 0: as many as it can
-	arm  func()          // gives the next part its time
-	over <-chan struct{} // closed at the end of the load: from then on it carries all it can
+	rate          int             // bytes per second; 0 means no limit
+	resetDeadline func()          // sets the deadline for the next chunk
+	loadDone      <-chan struct{} // closed when the load ends, which lifts the limit
 }
 
-// through has c carry no more than rate octets a second until load ends.
-func (c *conn) through(load context.Context, rate int, timeout time.Duration) {
+// throttle limits c to rate bytes per second until load ends.
+func (c *conn) throttle(load context.Context, rate int, timeout time.Duration) {
 	c.mu.Lock()
-	c.net = &line{Conn: c.net, rate: rate, arm: func() { c.arm(timeout) }, over: load.Done()}
+	c.net = &throttledConn{Conn: c.net, rate: rate, resetDeadline: func() { c.setTimeout(timeout) }, loadDone: load.Done()}
 	c.mu.Unlock()
 	c.use(c.net)
 }
 
-// part is how much goes at a time: a quarter of a second's.
-func (l *line) part(b []byte) []byte {
+// chunk returns the prefix of b that can be transferred in a quarter of a second.
+func (l *throttledConn) chunk(b []byte) []byte {
 	if l.rate == 0 {
 		return b
 	}
@@ -32,21 +32,21 @@ func (l *line) part(b []byte) []byte {
 }
 
 // Read implements net.Conn.
-func (l *line) Read(b []byte) (int, error) {
-	l.arm()
-	n, err := l.Conn.Read(l.part(b))
-	l.carry(n)
+func (l *throttledConn) Read(b []byte) (int, error) {
+	l.resetDeadline()
+	n, err := l.Conn.Read(l.chunk(b))
+	l.delay(n)
 	return n, err
 }
 
-// Write implements net.Conn. Octets are on their way before the server has them: what it does
-// with the last ones is no part of that time.
-func (l *line) Write(b []byte) (int, error) {
+// Write implements net.Conn. It delays before writing, so that the server's processing time does
+// not overlap the simulated transfer time.
+func (l *throttledConn) Write(b []byte) (int, error) {
 	done := 0
 	for done < len(b) {
-		part := l.part(b[done:])
-		l.carry(len(part))
-		l.arm()
+		part := l.chunk(b[done:])
+		l.delay(len(part))
+		l.resetDeadline()
 		n, err := l.Conn.Write(part)
 		done += n
 		if err != nil {
@@ -56,15 +56,15 @@ func (l *line) Write(b []byte) (int, error) {
 	return done, nil
 }
 
-// carry takes the time that n octets need.
-func (l *line) carry(n int) {
+// delay sleeps for the transfer time of n bytes.
+func (l *throttledConn) delay(n int) {
 	if l.rate == 0 {
 		return
 	}
 	timer := time.NewTimer(time.Duration(n) * time.Second / time.Duration(l.rate))
 	defer timer.Stop()
 	select {
-	case <-l.over:
+	case <-l.loadDone:
 	case <-timer.C:
 	}
 }

@@ -15,7 +15,7 @@ func TestLineTakesItsTime(t *testing.T) {
 		here, there := net.Pipe()
 		over := make(chan struct{})
 		var armed atomic.Int64 // by both ways
-		l := &line{Conn: here, rate: modemRate, arm: func() { armed.Add(1) }, over: over}
+		l := &throttledConn{Conn: here, rate: modemRate, resetDeadline: func() { armed.Add(1) }, loadDone: over}
 		go func() { _, _ = io.Copy(there, there) }()
 		begin := time.Now()
 		done := make(chan error, 1)
@@ -51,7 +51,7 @@ func TestLineBringsOctetsAtTheirTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		here, there := net.Pipe()
 		defer here.Close()
-		l := &line{Conn: here, rate: modemRate, arm: func() {}}
+		l := &throttledConn{Conn: here, rate: modemRate, resetDeadline: func() {}}
 		go func() {
 			defer there.Close()
 			_, _ = io.ReadFull(there, make([]byte, modemRate))

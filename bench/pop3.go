@@ -6,12 +6,12 @@ import (
 	"strconv"
 )
 
-// A pop3Session logs in, reads or deletes a few messages and leaves.
+// A pop3Session logs in, reads or deletes a few messages and logs out.
 type pop3Session struct {
-	cfg Config
-	who *users
-	to  *target
-	c   *conn
+	cfg   Config
+	users *users
+	to    *target
+	c     *conn
 }
 
 func (s *pop3Session) do(ctx context.Context, op *operation) error {
@@ -47,7 +47,7 @@ func (s *pop3Session) login(ctx context.Context, user int) error {
 	return s.authenticate(user)
 }
 
-// connect returns when the server has greeted.
+// connect connects and reads the greeting.
 func (s *pop3Session) connect(ctx context.Context) error {
 	c, err := dial(ctx, &s.cfg, s.to)
 	if err != nil {
@@ -58,7 +58,7 @@ func (s *pop3Session) connect(ctx context.Context) error {
 	return err
 }
 
-// authenticate opens the user's mailbox, once the server has greeted.
+// authenticate logs in on a new connection.
 func (s *pop3Session) authenticate(user int) error {
 	if s.cfg.TLS == StartTLS {
 		if _, err := s.command("STLS", "STLS\r\n"); err != nil {
@@ -68,7 +68,7 @@ func (s *pop3Session) authenticate(user int) error {
 			return err
 		}
 	}
-	name, password := s.who.login(user)
+	name, password := s.users.login(user)
 	if _, err := s.command("login", "USER ", name, "\r\n"); err != nil {
 		return err
 	}
@@ -83,10 +83,10 @@ func (s *pop3Session) stat() (count int, err error) {
 	}
 	f := bytes.Fields(text)
 	if len(f) < 3 {
-		return 0, broken("STAT", garbage(text))
+		return 0, connFailure("STAT", malformed(text))
 	}
 	if count, err = strconv.Atoi(string(f[1])); err != nil || count < 0 {
-		return 0, broken("STAT", garbage(text))
+		return 0, connFailure("STAT", malformed(text))
 	}
 	return count, nil
 }
@@ -98,7 +98,7 @@ func (s *pop3Session) retrieve(i int, op *operation) error {
 	}
 	n, err := readPOP3Body(s.c.r, nil)
 	if err != nil {
-		return broken("RETR", err)
+		return connFailure("RETR", err)
 	}
 	op.bytes += n
 	if s.cfg.Delete {
@@ -107,27 +107,28 @@ func (s *pop3Session) retrieve(i int, op *operation) error {
 	return err
 }
 
-// top reads the header of message i into keep. A server need not have TOP (RFC 1939, section 7):
-// from one that does not the whole message is read, of which keep takes the beginning.
+// top reads the header of message i into keep. TOP is optional (RFC 1939, section 7), so top falls
+// back to RETR and keeps the start of the message.
 func (s *pop3Session) top(i int, keep *[]byte) error {
 	number := strconv.Itoa(i)
 	_, err := s.command("TOP", "TOP ", number, " 0\r\n")
-	if err != nil && !lost(err) {
+	if err != nil && !connLost(err) {
 		_, err = s.command("RETR", "RETR ", number, "\r\n")
 	}
 	if err != nil {
 		return err
 	}
 	if _, err := readPOP3Body(s.c.r, keep); err != nil {
-		return broken("TOP", err)
+		return connFailure("TOP", err)
 	}
 	return nil
 }
 
-// command returns the text of a positive reply; it lies in the read buffer.
+// command sends a command and returns the text of a positive reply. The text is valid until the
+// next read.
 func (s *pop3Session) command(step string, parts ...string) ([]byte, error) {
 	if err := s.c.send(parts...); err != nil {
-		return nil, broken(step, err)
+		return nil, connFailure(step, err)
 	}
 	return s.expect(step)
 }
@@ -135,15 +136,15 @@ func (s *pop3Session) command(step string, parts ...string) ([]byte, error) {
 func (s *pop3Session) expect(step string) ([]byte, error) {
 	ok, text, err := readPOP3Reply(s.c.r)
 	if err != nil {
-		return nil, broken(step, err)
+		return nil, connFailure(step, err)
 	}
 	if !ok {
-		return nil, refused(step, string(text))
+		return nil, rejected(step, string(text))
 	}
 	return text, nil
 }
 
-func (s *pop3Session) rest() {}
+func (s *pop3Session) finish() {}
 
 func (s *pop3Session) close() {
 	if s.c != nil {

@@ -12,14 +12,14 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// usage is what a process and all its children have used so far.
+// usage is the cumulative resource usage of a process and its children.
 type usage struct {
 	cpu      time.Duration // user and system
-	written  int64         // write_bytes of /proc/PID/io; -1: may not be read
-	resident int64         // bytes of memory, now
+	written  int64         // write_bytes from /proc/PID/io; -1 if unreadable
+	resident int64         // current resident memory in bytes
 }
 
-// add adds what another process has used.
+// add adds the usage of another process.
 func (u *usage) add(v usage) {
 	u.cpu, u.resident = u.cpu+v.cpu, u.resident+v.resident
 	if u.written < 0 || v.written < 0 {
@@ -29,12 +29,12 @@ func (u *usage) add(v usage) {
 	}
 }
 
-// tick is what /proc counts CPU time in: USER_HZ, 100 on every Linux.
+// tick is the unit of CPU time in /proc. USER_HZ is 100 on every Linux system.
 const tick = 10 * time.Millisecond
 
 func procFS() fs.FS { return os.DirFS("/proc") }
 
-// machine describes the one that this program runs on, as far as proc tells.
+// machine describes the local machine, using proc where available.
 func machine(proc fs.FS) string {
 	text := fmt.Sprintf("%d CPUs", runtime.NumCPU())
 	if model := procField(proc, "cpuinfo", "model name"); model != "" {
@@ -50,8 +50,8 @@ func machine(proc fs.FS) string {
 	return text + ", " + runtime.Version()
 }
 
-// procField returns what stands after the colon in the first line that begins with field,
-// empty if there is none.
+// procField returns the value of the first "field: value" line in file, or "" if there is no such
+// line.
 func procField(proc fs.FS, file, field string) string {
 	text, _ := fs.ReadFile(proc, file) // not every system has it
 	for line := range strings.Lines(string(text)) {
@@ -62,15 +62,15 @@ func procField(proc fs.FS, file, field string) string {
 	return ""
 }
 
-// readUsage adds up the process and its descendants. Children that have ended
-// are in their parent's figures once it has waited for them.
+// readUsage returns the total usage of a process and its descendants. Children that have exited are
+// included in their parent's figures once they have been reaped.
 func readUsage(proc fs.FS, pid int) (usage, error) {
 	all, err := readStats(proc)
 	if err != nil {
 		return usage{}, err
 	}
 	if _, ok := all[pid]; !ok {
-		return usage{}, covey.Errorf(covey.NotFound, "there is no process %d to account for", pid)
+		return usage{}, covey.Errorf(covey.NotFound, "process %d not found", pid)
 	}
 	var sum usage
 	for p, st := range all {
@@ -81,8 +81,8 @@ func readUsage(proc fs.FS, pid int) (usage, error) {
 	return sum, nil
 }
 
-// descends reports whether p is root or comes from it. A depth no real tree has
-// guards against a table that changed while it was read.
+// descends reports whether p is root or one of its descendants. The depth limit guards against a
+// cycle in a process table that changed while being read.
 func descends(all map[int]procStat, p, root int) bool {
 	for range 64 {
 		if p == root {
@@ -99,7 +99,7 @@ func descends(all map[int]procStat, p, root int) bool {
 
 type procStat struct {
 	parent   int
-	cpu      time.Duration // with that of children waited for
+	cpu      time.Duration // includes reaped children
 	resident int64
 }
 
@@ -116,7 +116,7 @@ func readStats(proc fs.FS) (map[int]procStat, error) {
 		}
 		text, err := fs.ReadFile(proc, e.Name()+"/stat")
 		if err != nil {
-			continue // it has ended
+			continue // the process has exited
 		}
 		if st, ok := parseStat(string(text)); ok {
 			all[pid] = st
@@ -125,15 +125,15 @@ func readStats(proc fs.FS) (map[int]procStat, error) {
 	return all, nil
 }
 
-// parseStat reads proc_pid_stat(5). The name in parentheses may hold anything.
+// parseStat parses proc_pid_stat(5). The command name in parentheses may contain any character.
 func parseStat(text string) (procStat, bool) {
 	f := strings.Fields(text[strings.LastIndexByte(text, ')')+1:])
 	if len(f) < 22 {
 		return procStat{}, false
 	}
-	// f[0] is the third field of the manual page.
+	// f[0] is field 3 in the manual page.
 	number := func(field int) int64 {
-		n, _ := strconv.ParseInt(f[field-3], 10, 64) // the kernel wrote it
+		n, _ := strconv.ParseInt(f[field-3], 10, 64) // trust the kernel's format
 		return n
 	}
 	ticks := number(14) + number(15) + number(16) + number(17)
@@ -142,13 +142,13 @@ func parseStat(text string) (procStat, bool) {
 	}, true
 }
 
-// diskFlushes is how often the disks of this machine were told to keep what they have, by all
-// processes; 0 where that is not known. See the kernel's Documentation/admin-guide/iostats.rst.
+// diskFlushes returns the number of flush requests on all disks of this machine, or 0 if unknown.
+// See Documentation/admin-guide/iostats.rst in the Linux kernel.
 func diskFlushes(proc fs.FS) (all int64) {
 	text, _ := fs.ReadFile(proc, "diskstats")
 	for line := range strings.Lines(string(text)) {
 		if f := strings.Fields(line); len(f) >= 20 {
-			n, _ := strconv.ParseInt(f[18], 10, 64) // the kernel wrote it
+			n, _ := strconv.ParseInt(f[18], 10, 64) // trust the kernel's format
 			all += n
 		}
 	}

@@ -5,26 +5,26 @@ import (
 	"time"
 )
 
-// A watch tells cfg.Progress how a phase goes, until it is stopped.
-type watch struct {
+// A progressReporter calls cfg.Progress periodically until it is stopped.
+type progressReporter struct {
 	end  chan struct{}
 	done sync.WaitGroup
 }
 
-func startWatch(cfg Config, phase string, counts func() (done, failed int64)) *watch {
-	w := &watch{end: make(chan struct{})}
+func startProgressReporter(cfg Config, phase string, counts func() (done, failed int64)) *progressReporter {
+	w := &progressReporter{end: make(chan struct{})}
 	w.done.Go(func() { w.run(cfg, phase, counts) })
 	return w
 }
 
-func (w *watch) run(cfg Config, phase string, counts func() (done, failed int64)) {
+func (w *progressReporter) run(cfg Config, phase string, counts func() (done, failed int64)) {
 	begin := time.Now()
 	ticker := time.NewTicker(cfg.ProgressEvery)
 	defer ticker.Stop()
 	last, before := begin, int64(0)
-	whole := cfg.Duration
+	duration := cfg.Duration
 	if phase == "verify" {
-		whole = 0
+		duration = 0
 	}
 	for {
 		select {
@@ -33,62 +33,62 @@ func (w *watch) run(cfg Config, phase string, counts func() (done, failed int64)
 		case now := <-ticker.C:
 			done, failed := counts()
 			rate := float64(done-before) / now.Sub(last).Seconds()
-			cfg.Progress(Progress{phase, now.Sub(begin), whole, done, failed, rate})
+			cfg.Progress(Progress{phase, now.Sub(begin), duration, done, failed, rate})
 			last, before = now, done
 		}
 	}
 }
 
-// stop waits for a call of cfg.Progress that is under way.
-func (w *watch) stop() {
+// stop stops the reporter and waits for any call to cfg.Progress to return.
+func (w *progressReporter) stop() {
 	close(w.end)
 	w.done.Wait()
 }
 
-// A telling tells cfg.Timeline each second of a run, until it is stopped.
-type telling struct {
-	rec  *recorder
-	tell func(Moment)
-	told int
-	end  chan struct{}
-	done sync.WaitGroup
+// A timelineReporter calls cfg.Timeline for each second of a run until it is stopped.
+type timelineReporter struct {
+	rec      *recorder
+	report   func(Moment)
+	reported int
+	end      chan struct{}
+	done     sync.WaitGroup
 }
 
-// startTelling does nothing if nobody wants to be told.
-func startTelling(cfg Config, rec *recorder) *telling {
-	t := &telling{rec: rec, tell: cfg.Timeline, end: make(chan struct{})}
-	if t.tell != nil {
+// startTimelineReporter starts a reporter, which does nothing if cfg.Timeline is nil.
+func startTimelineReporter(cfg Config, rec *recorder) *timelineReporter {
+	t := &timelineReporter{rec: rec, report: cfg.Timeline, end: make(chan struct{})}
+	if t.report != nil {
 		t.done.Go(t.run)
 	}
 	return t
 }
 
-func (t *telling) run() {
+func (t *timelineReporter) run() {
 	ticker := time.NewTicker(time.Second / 4)
 	defer ticker.Stop()
 	for {
 		select {
 		case <-t.end:
-			t.rest(time.Time{})
+			t.flush(time.Time{})
 			return
 		case now := <-ticker.C:
-			t.rest(now)
+			t.flush(now)
 		}
 	}
 }
 
-// rest tells what has not been told yet. Operations that end now are late by less
-// than the margin.
-func (t *telling) rest(now time.Time) {
+// flush reports the completed seconds that have not been reported yet. The margin allows for
+// operations that have ended but are not yet recorded.
+func (t *timelineReporter) flush(now time.Time) {
 	const margin = 20 * time.Millisecond
-	for _, m := range t.rec.moments(t.told, now.Add(-margin)) {
-		t.tell(m)
-		t.told++
+	for _, m := range t.rec.moments(t.reported, now.Add(-margin)) {
+		t.report(m)
+		t.reported++
 	}
 }
 
-// stop tells what there is after the end of the time line, and waits for that.
-func (t *telling) stop() {
+// stop reports the rest of the timeline and waits for the reporter to exit.
+func (t *timelineReporter) stop() {
 	close(t.end)
 	t.done.Wait()
 }

@@ -7,24 +7,24 @@ import (
 	"time"
 )
 
-// A recorder takes what operations report. Safe for concurrent use.
+// A recorder collects the results of operations. It is safe for concurrent use.
 type recorder struct {
 	mu       sync.Mutex // guards the following fields
 	latency  histogram
-	accept   histogram // from the end of a message to its reply
-	refused  histogram // until the server said no
+	accept   histogram // time from the final dot to the reply
+	rejected histogram // time until a negative reply
 	failed   int64
 	classes  classes
 	bytes    int64
 	short    int64
 	queued   int64
 	overflow int64
-	sent     *ledger   // nil: nothing is verified
-	line     *timeline // nil: there is none
+	sent     *ledger   // nil if the run is not verified
+	timeline *timeline // may be nil
 }
 
 func newRecorder(sent *ledger, line *timeline) *recorder {
-	return &recorder{classes: make(classes), sent: sent, line: line}
+	return &recorder{classes: make(classes), sent: sent, timeline: line}
 }
 
 func (r *recorder) record(op *operation, err error) {
@@ -33,20 +33,20 @@ func (r *recorder) record(op *operation, err error) {
 	if r.sent != nil {
 		r.sent.mark(op)
 	}
-	if r.line != nil {
-		r.line.add(op, err)
+	if r.timeline != nil {
+		r.timeline.add(op, err)
 	}
 	if err != nil {
 		r.failed++
 		r.classes.add(err, op.ended.Sub(op.planned))
 		if f, ok := errors.AsType[*failure](err); ok && f.reply != "" {
-			r.refused.add(op.ended.Sub(op.planned))
+			r.rejected.add(op.ended.Sub(op.planned))
 		}
 		return
 	}
 	r.latency.add(op.ended.Sub(op.planned))
-	if !op.handed.IsZero() {
-		r.accept.add(op.ended.Sub(op.handed))
+	if !op.submitted.IsZero() {
+		r.accept.add(op.ended.Sub(op.submitted))
 	}
 	r.bytes += op.bytes
 	if op.short {
@@ -54,14 +54,14 @@ func (r *recorder) record(op *operation, err error) {
 	}
 }
 
-// waited counts an arrival that found all workers busy.
+// waited counts an operation that found all workers busy.
 func (r *recorder) waited() {
 	r.mu.Lock()
 	r.queued++
 	r.mu.Unlock()
 }
 
-// overflowed counts an arrival that was never started.
+// overflowed counts an operation that was never started.
 func (r *recorder) overflowed() {
 	r.mu.Lock()
 	r.overflow++
@@ -74,29 +74,29 @@ func (r *recorder) counts() (done, failed int64) {
 	return r.latency.n, r.failed
 }
 
-// start begins the time line, if there is one.
+// start starts the timeline, if any.
 func (r *recorder) start(at time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.line != nil {
-		r.line.start(at)
+	if r.timeline != nil {
+		r.timeline.start(at)
 	}
 }
 
-// moments returns the time line from number first on: the seconds that are over
-// by now. There must be one.
+// moments returns the completed timeline entries from index first onward. The recorder must have a
+// timeline.
 func (r *recorder) moments(first int, now time.Time) []Moment {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.line.advance(now)
-	return slices.Clone(r.line.moments[first:])
+	r.timeline.advance(now)
+	return slices.Clone(r.timeline.moments[first:])
 }
 
-// finish ends the time line, if there is one.
+// finish ends the timeline, if any.
 func (r *recorder) finish(at time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.line != nil {
-		r.line.finish(at)
+	if r.timeline != nil {
+		r.timeline.finish(at)
 	}
 }

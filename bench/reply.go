@@ -7,16 +7,15 @@ import (
 	"io"
 )
 
-// Bounds of replies.
+// Size limits for replies.
 const (
 	maxReplyLines = 128
-	maxBodyBytes  = 2 << 30 // of one POP3 body or IMAP literal
-	maxResponse   = 1 << 20 // of an IMAP response without its literals
+	maxBodyBytes  = 2 << 30 // per POP3 body or IMAP literal
+	maxResponse   = 1 << 20 // per IMAP response, excluding literals
 	maxKept       = 64 << 10
 )
 
-// readLine reads a line without its line end. It lies in r's buffer until the
-// next read.
+// readLine reads a line and strips the line ending. The result is valid until the next read from r.
 func readLine(r *bufio.Reader) ([]byte, error) {
 	line, err := r.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {
@@ -25,28 +24,28 @@ func readLine(r *bufio.Reader) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return withoutEnd(line), nil
+	return trimEOL(line), nil
 }
 
-// withoutEnd returns a line without its line end. What a line costs the generator
-// comes off what the server has left, and bytes.TrimRight makes a set of its cut.
-func withoutEnd(line []byte) []byte {
+// trimEOL strips the line ending. It avoids bytes.TrimRight, which builds a set from its cutset on
+// every call.
+func trimEOL(line []byte) []byte {
 	for len(line) > 0 && (line[len(line)-1] == '\n' || line[len(line)-1] == '\r') {
 		line = line[:len(line)-1]
 	}
 	return line
 }
 
-// An smtpReply is a reply of SMTP or LMTP.
+// An smtpReply is an SMTP or LMTP reply.
 type smtpReply struct {
 	code       int
-	text       string // of the last line, with its code; empty for a positive reply
-	pipelining bool   // a line says so (RFC 2920)
+	text       string // the last line, including the code; empty for a positive reply
+	pipelining bool   // the reply advertises PIPELINING (RFC 2920)
 }
 
 func (r smtpReply) positive() bool { return r.code >= 200 && r.code < 400 }
 
-// readSMTPReply reads a reply with all its lines (RFC 5321, section 4.2).
+// readSMTPReply reads a reply, which may have several lines (RFC 5321, section 4.2).
 func readSMTPReply(r *bufio.Reader) (smtpReply, error) {
 	var reply smtpReply
 	for range maxReplyLines {
@@ -56,7 +55,7 @@ func readSMTPReply(r *bufio.Reader) (smtpReply, error) {
 		}
 		code, more, ok := smtpCode(line)
 		if !ok || reply.code != 0 && reply.code != code {
-			return reply, garbage(line)
+			return reply, malformed(line)
 		}
 		reply.code = code
 		if len(line) > 4 && bytes.EqualFold(line[4:], []byte("PIPELINING")) {
@@ -85,8 +84,8 @@ func smtpCode(line []byte) (code int, more, ok bool) {
 	return code, len(line) > 3 && line[3] == '-', code >= 200 && code < 600
 }
 
-// readPOP3Reply reads a status line: whether it is positive, and its text, which
-// lies in r's buffer until the next read.
+// readPOP3Reply reads a status line and reports whether it is +OK. The text is valid until the next
+// read from r.
 func readPOP3Reply(r *bufio.Reader) (ok bool, text []byte, err error) {
 	line, err := readLine(r)
 	switch {
@@ -97,37 +96,37 @@ func readPOP3Reply(r *bufio.Reader) (ok bool, text []byte, err error) {
 	case bytes.HasPrefix(line, []byte("-ERR")):
 		return false, line, nil
 	}
-	return false, nil, garbage(line)
+	return false, nil, malformed(line)
 }
 
-// readPOP3Body reads a multi-line reply to its final dot and returns its size.
-// keep, if not nil, takes its first maxKept octets.
+// readPOP3Body reads a multi-line reply up to the final dot and returns its size. If keep is not
+// nil, the first maxKept bytes are appended to it.
 func readPOP3Body(r *bufio.Reader, keep *[]byte) (size int64, err error) {
 	start := true
 	for size <= maxBodyBytes {
 		line, err := r.ReadSlice('\n')
-		whole := err == nil
+		complete := err == nil
 		if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
 			return size, err
 		}
-		if start && whole && line[0] == '.' && len(withoutEnd(line)) == 1 {
+		if start && complete && line[0] == '.' && len(trimEOL(line)) == 1 {
 			return size, nil
 		}
 		size += int64(len(line))
 		if keep != nil {
 			*keep = append(*keep, line[:min(len(line), maxKept-len(*keep))]...)
 		}
-		start = whole
+		start = complete
 	}
 	return size, errTooLong
 }
 
-// An imapReader reads responses. Not for concurrent use.
+// An imapReader reads IMAP responses. It is not safe for concurrent use.
 type imapReader struct {
 	r       *bufio.Reader
-	keep    bool   // also keep the beginning of literals in text
-	text    []byte // of the last response; until the next
-	literal int64  // octets of its literals
+	keep    bool   // include the start of each literal in text
+	text    []byte // the last response; valid until the next is read
+	literal int64  // total size of its literals in bytes
 }
 
 // next reads one response with its literals (RFC 9051, section 4.3).
@@ -144,8 +143,8 @@ func (ir *imapReader) next() error {
 	}
 }
 
-// line appends one line to text, without its line end, and returns the length of
-// the literal that follows it, if one does.
+// line appends one line to text, without the line ending. If a literal follows, line returns its
+// length and true.
 func (ir *imapReader) line() (n int64, more bool, err error) {
 	from := len(ir.text)
 	for {
@@ -161,12 +160,12 @@ func (ir *imapReader) line() (n int64, more bool, err error) {
 			return 0, false, err
 		}
 	}
-	// What was there before the line may end with a line end of its own literal.
-	ir.text = ir.text[:from+len(withoutEnd(ir.text[from:]))]
+	// Trim only the new line: the preceding literal may itself end in a line break.
+	ir.text = ir.text[:from+len(trimEOL(ir.text[from:]))]
 	return literalLength(ir.text[from:])
 }
 
-// literalLength returns the number in the braces that end a line.
+// literalLength parses the {n} at the end of a line.
 func literalLength(line []byte) (n int64, more bool, err error) {
 	if len(line) == 0 || line[len(line)-1] != '}' {
 		return 0, false, nil
@@ -178,7 +177,7 @@ func literalLength(line []byte) (n int64, more bool, err error) {
 	}
 	for _, c := range digits {
 		if c < '0' || c > '9' {
-			return 0, false, nil // text of a status reply
+			return 0, false, nil // braces in the text of a status response
 		}
 		if n = n*10 + int64(c-'0'); n > maxBodyBytes {
 			return 0, false, errTooLong

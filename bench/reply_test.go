@@ -21,12 +21,12 @@ func TestSMTPReplies(t *testing.T) {
 		{"354 go\n", smtpReply{code: 354}, nil},
 		{"250-a\r\n250-pipelining\r\n250 c\r\n", smtpReply{code: 250, pipelining: true}, nil},
 		{"550 5.1.1 no\r\n", smtpReply{code: 550, text: "550 5.1.1 no"}, nil},
-		{"250-a\r\n550 b\r\n", smtpReply{code: 250}, errGarbage},
-		{"hello\r\n", smtpReply{}, errGarbage},
-		{"99\r\n", smtpReply{}, errGarbage},
-		{"700 x\r\n", smtpReply{}, errGarbage},
-		{"250x\r\n", smtpReply{}, errGarbage},
-		{"\r\n", smtpReply{}, errGarbage},
+		{"250-a\r\n550 b\r\n", smtpReply{code: 250}, errMalformed},
+		{"hello\r\n", smtpReply{}, errMalformed},
+		{"99\r\n", smtpReply{}, errMalformed},
+		{"700 x\r\n", smtpReply{}, errMalformed},
+		{"250x\r\n", smtpReply{}, errMalformed},
+		{"\r\n", smtpReply{}, errMalformed},
 		{"", smtpReply{}, io.EOF},
 		{"250 half", smtpReply{}, io.EOF},
 		{"250-" + strings.Repeat("x", readBuffer) + "\r\n", smtpReply{}, errTooLong},
@@ -67,7 +67,7 @@ func TestPOP3Bodies(t *testing.T) {
 
 func TestPOP3Replies(t *testing.T) {
 	for in, want := range map[string]string{
-		"+OK 3 400\r\n": "true +OK 3 400", "-ERR no\r\n": "false -ERR no", "* OK\r\n": "not a reply", "": "EOF",
+		"+OK 3 400\r\n": "true +OK 3 400", "-ERR no\r\n": "false -ERR no", "* OK\r\n": "malformed reply", "": "EOF",
 	} {
 		ok, text, err := readPOP3Reply(reading(in))
 		got := map[bool]string{true: "true ", false: "false "}[ok] + string(text)

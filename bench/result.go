@@ -9,37 +9,37 @@ import (
 	"time"
 )
 
-// A Result is what a run measured. Latencies are in milliseconds and count only
-// what was done.
+// A Result holds the measurements of a run. Latencies are in milliseconds and cover only successful
+// operations.
 type Result struct {
 	Protocol Protocol `json:"protocol"`
 	Addr     string   `json:"address"`
 	Conns    int      `json:"connections"`
-	OpenRate float64  `json:"open_rate,omitzero"` // operations planned a second
+	OpenRate float64  `json:"open_rate,omitzero"` // operations scheduled per second
 
 	Seconds  float64        `json:"seconds"`
 	Done     int64          `json:"done"`
 	Failed   int64          `json:"failed"`
 	Failures []FailureClass `json:"failures,omitempty"`
-	Waited   int64          `json:"waited,omitzero"`          // open loop: began late, all workers being busy
-	Overflow int64          `json:"overflow,omitzero"`        // open loop: never began
-	Short    int64          `json:"short_mailboxes,omitzero"` // sessions that found fewer messages than they were to read
-	Rate     float64        `json:"rate"`                     // done a second
-	MiBRate  float64        `json:"mib_per_second"`           // of messages
+	Waited   int64          `json:"waited,omitzero"`          // open loop: operations that started late because all workers were busy
+	Overflow int64          `json:"overflow,omitzero"`        // open loop: operations that never started
+	Short    int64          `json:"short_mailboxes,omitzero"` // sessions that found fewer messages than requested
+	Rate     float64        `json:"rate"`                     // successful operations per second
+	MiBRate  float64        `json:"mib_per_second"`           // message data per second
 	Latency  Latency        `json:"latency_ms"`
-	Accept   Latency        `json:"accept_latency_ms,omitzero"`  // of SMTP and LMTP: from the end of DATA to its reply
-	Refused  Latency        `json:"refused_latency_ms,omitzero"` // of what failed by the server's word: until that
+	Accept   Latency        `json:"accept_latency_ms,omitzero"`  // SMTP and LMTP: time from the end of DATA to the reply
+	Refused  Latency        `json:"refused_latency_ms,omitzero"` // time until a negative reply
 
 	Began    time.Time `json:"began"`
-	Gap      Gap       `json:"gap"`              // longest time in which nothing was done
-	Groups   []Group   `json:"groups,omitempty"` // in the order of their labels
+	Gap      Gap       `json:"gap"`              // longest interval without a successful operation
+	Groups   []Group   `json:"groups,omitempty"` // sorted by label
 	Timeline []Moment  `json:"timeline,omitempty"`
-	Cut      bool      `json:"timeline_cut,omitempty"` // it was longer than what is kept
+	Cut      bool      `json:"timeline_cut,omitempty"` // the timeline was truncated
 
 	Server    *ServerUse `json:"server,omitempty"`
-	Generator float64    `json:"generator_cpu_share,omitzero"` // of what GOMAXPROCS allows; 0: not known
-	Ceiling   float64    `json:"ceiling,omitzero"`             // operations a second against a sink
-	Limited   string     `json:"limited,omitempty"`            // why the generator was the limit
+	Generator float64    `json:"generator_cpu_share,omitzero"` // fraction of the CPU time that GOMAXPROCS allows; 0 if unknown
+	Ceiling   float64    `json:"ceiling,omitzero"`             // operations per second against a sink
+	Limited   string     `json:"limited,omitempty"`            // why the generator was the bottleneck, if it was
 	Verify    *Verified  `json:"verify,omitempty"`
 }
 
@@ -47,11 +47,11 @@ type Result struct {
 type FailureClass struct {
 	What  string  `json:"what"`
 	Count int64   `json:"count"`
-	MaxMS float64 `json:"max_ms"`         // the longest that an operation took to fail so
-	Hint  string  `json:"hint,omitempty"` // what to do about it
+	MaxMS float64 `json:"max_ms"`         // longest time until failure
+	Hint  string  `json:"hint,omitempty"` // suggested fix
 }
 
-// Latency are quantiles in milliseconds.
+// Latency holds latency quantiles in milliseconds.
 type Latency struct {
 	P50  float64 `json:"p50"`
 	P95  float64 `json:"p95"`
@@ -60,24 +60,24 @@ type Latency struct {
 	Max  float64 `json:"max"`
 }
 
-// ServerUse is what the server process and its children used, per operation done.
+// ServerUse is the resource usage of the server process and its children, per successful operation.
 type ServerUse struct {
 	CPUMicros     float64 `json:"cpu_us_per_operation"`
-	CPUs          float64 `json:"cpus"`                         // busy on average
-	Written       float64 `json:"write_bytes_per_operation"`    // -1: /proc/PID/io may not be read
-	Resident      int64   `json:"resident_bytes"`               // at the end
-	ResidentPerOp float64 `json:"resident_bytes_per_operation"` // by how much it grew, per operation
+	CPUs          float64 `json:"cpus"`                         // average number of busy CPUs
+	Written       float64 `json:"write_bytes_per_operation"`    // -1 if /proc/PID/io is unreadable
+	Resident      int64   `json:"resident_bytes"`               // at the end of the run
+	ResidentPerOp float64 `json:"resident_bytes_per_operation"` // growth per operation
 }
 
-// Err says why the run is no success: a message lost or doubled, or nothing done
-// at all. Single failures are not an error: an overloaded server is measured too.
+// Err returns an error if verification failed or no operation succeeded. Individual failures are
+// not an error, because an overloaded server is a valid result.
 func (r *Result) Err() error {
 	var errs []error
 	if r.Done == 0 {
-		err := errors.New("nothing was done")
+		err := errors.New("no operation succeeded")
 		if len(r.Failures) > 0 {
 			f := r.Failures[0]
-			err = fmt.Errorf("nothing was done: %s", f.What)
+			err = fmt.Errorf("no operation succeeded: %s", f.What)
 			if f.Hint != "" {
 				err = fmt.Errorf("%w: %s", err, f.Hint)
 			}
@@ -90,7 +90,7 @@ func (r *Result) Err() error {
 	return errors.Join(errs...)
 }
 
-// A trial is one load on one server.
+// A trial is one measured load on one server.
 type trial struct {
 	cfg   Config
 	phase string
@@ -98,7 +98,7 @@ type trial struct {
 	open  func(worker int) session
 }
 
-// measure puts the load on the server and fills in what came of it.
+// measure runs the load and stores the measurements in res.
 func (t *trial) measure(ctx context.Context, res *Result) error {
 	cfg, rec := t.cfg, t.rec
 	var server usage
@@ -115,23 +115,23 @@ func (t *trial) measure(ctx context.Context, res *Result) error {
 	}
 	begin := time.Now()
 	rec.start(begin)
-	watch := startWatch(cfg, t.phase, rec.counts)
-	told := startTelling(cfg, rec)
+	progress := startProgressReporter(cfg, t.phase, rec.counts)
+	reporter := startTimelineReporter(cfg, rec)
 	l.run(ctx)
 	elapsed := time.Since(begin)
-	watch.stop()
+	progress.stop()
 	rec.finish(begin.Add(elapsed))
-	told.stop() // tells the last second too
+	reporter.stop() // also reports the last second
 
 	res.Began = begin
-	res.take(rec, elapsed)
+	res.collect(rec, elapsed)
 	if self > 0 {
 		res.Generator = float64(ownCPU()-self) / float64(elapsed) / float64(runtime.GOMAXPROCS(0))
 	}
 	if cfg.PID != 0 {
 		after, err := readUsage(procFS(), cfg.PID)
 		if err != nil {
-			return fmt.Errorf("the server ended during the run: %w", err)
+			return fmt.Errorf("the server exited during the run: %w", err)
 		}
 		res.Server = serverUse(server, after, res.Done, elapsed)
 	}
@@ -139,7 +139,7 @@ func (t *trial) measure(ctx context.Context, res *Result) error {
 	return nil
 }
 
-// ownCPU returns the CPU time of this process, 0 where it cannot be read.
+// ownCPU returns the CPU time of this process, or 0 if it is unavailable.
 func ownCPU() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
@@ -148,8 +148,8 @@ func ownCPU() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// take fills in what the recorder holds.
-func (r *Result) take(rec *recorder, elapsed time.Duration) {
+// collect copies the measurements from rec.
+func (r *Result) collect(rec *recorder, elapsed time.Duration) {
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
 	h := &rec.latency
@@ -158,8 +158,8 @@ func (r *Result) take(rec *recorder, elapsed time.Duration) {
 	r.Waited, r.Overflow, r.Short = rec.queued, rec.overflow, rec.short
 	r.Rate = float64(h.n) / r.Seconds
 	r.MiBRate = float64(rec.bytes) / r.Seconds / (1 << 20)
-	r.Latency, r.Accept, r.Refused = h.latency(), rec.accept.latency(), rec.refused.latency()
-	if t := rec.line; t != nil {
+	r.Latency, r.Accept, r.Refused = h.latency(), rec.accept.latency(), rec.rejected.latency()
+	if t := rec.timeline; t != nil {
 		r.Gap, r.Groups = t.groups()
 		r.Timeline, r.Cut = t.moments, t.dropped
 	}
@@ -185,19 +185,20 @@ func serverUse(before, after usage, done int64, elapsed time.Duration) *ServerUs
 	return use
 }
 
-// A run is the generator's, not the server's, from these shares on.
+// Above these fractions of the ceiling or of the CPU time, the generator is considered the
+// bottleneck.
 const (
 	ceilingShare = 0.8
 	cpuShare     = 0.9
 )
 
-// limited says why the generator was the limit, empty if it was not.
+// limited explains why the generator was the bottleneck, or returns "" if it was not.
 func limited(r *Result) string {
 	switch {
 	case r.Ceiling > 0 && r.Rate > ceilingShare*r.Ceiling:
-		return fmt.Sprintf("the rate is over %.0f %% of what the generator reaches against a sink", ceilingShare*100)
+		return fmt.Sprintf("the rate is over %.0f %% of the generator's maximum against a sink", ceilingShare*100)
 	case r.Generator > cpuShare:
-		return fmt.Sprintf("the generator used %.0f %% of the CPU time it may have", r.Generator*100)
+		return fmt.Sprintf("the generator used %.0f %% of its available CPU time", r.Generator*100)
 	}
 	return ""
 }

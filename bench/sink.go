@@ -18,16 +18,15 @@ import (
 	"time"
 )
 
-// A sink is the least a server can do: it takes every message and keeps none, and
-// gives every session the same mailbox. The generator cannot be faster than
-// against it.
+// A sink is a minimal server that discards every message and serves the same mailbox to every
+// session. Its throughput is an upper bound for the generator.
 type sink struct {
 	cfg      Config
 	listener net.Listener
 	tls      *tls.Config
-	envelope []byte // replies of IMAP and POP3, made once
+	envelope []byte // precomputed IMAP and POP3 replies
 	body     []byte
-	talk     func(*dialogue) // speaks with a client instead of what cfg says; nil: cfg
+	handler  func(*sinkConn) // if set, replaces the handler for cfg.Protocol
 
 	mu      sync.Mutex // guards closed and conns
 	closed  bool
@@ -35,8 +34,8 @@ type sink struct {
 	serving sync.WaitGroup
 }
 
-// startSink listens on loopback for the protocol and kind of TLS of cfg. It must
-// be closed.
+// startSink starts a sink on the loopback interface, with the protocol and TLS mode of cfg. The
+// caller must close it.
 func startSink(cfg Config) (*sink, error) {
 	s := &sink{cfg: cfg, conns: make(map[net.Conn]struct{})}
 	if cfg.TLS != None {
@@ -46,7 +45,7 @@ func startSink(cfg Config) (*sink, error) {
 		}
 		s.tls = &tls.Config{Certificates: []tls.Certificate{cert}}
 	}
-	s.canned()
+	s.buildReplies()
 	var err error
 	if s.listener, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
 		return nil, fmt.Errorf("listen for the sink: %w", err)
@@ -57,7 +56,7 @@ func startSink(cfg Config) (*sink, error) {
 
 func (s *sink) addr() string { return s.listener.Addr().String() }
 
-// close ends all connections and waits for them.
+// close closes all connections and waits for their goroutines.
 func (s *sink) close() {
 	s.mu.Lock()
 	s.closed = true
@@ -75,7 +74,7 @@ func (s *sink) accept() {
 		switch {
 		case errors.Is(err, net.ErrClosed):
 			return
-		case err != nil: // for now, such as for want of files
+		case err != nil: // temporary, such as running out of file descriptors
 			time.Sleep(10 * time.Millisecond)
 			continue
 		}
@@ -95,14 +94,14 @@ func (s *sink) serve(c net.Conn) {
 		delete(s.conns, c)
 		s.mu.Unlock()
 	}()
-	d := &dialogue{net: c}
+	d := &sinkConn{net: c}
 	if s.cfg.TLS == Implicit {
 		d.net = tls.Server(c, s.tls)
 	}
 	d.use()
 	switch {
-	case s.talk != nil:
-		s.talk(d)
+	case s.handler != nil:
+		s.handler(d)
 	case s.cfg.Protocol == POP3:
 		s.pop3(d)
 	case s.cfg.Protocol == IMAP:
@@ -112,23 +111,23 @@ func (s *sink) serve(c net.Conn) {
 	}
 }
 
-// A dialogue is one connection to a sink. Replies leave when no more commands
-// are waiting, so that pipelined ones are answered in one write.
-type dialogue struct {
+// A sinkConn is one connection to a sink. Replies are flushed only when no more commands are
+// buffered, so pipelined commands are answered in one write.
+type sinkConn struct {
 	net  net.Conn
 	r    *bufio.Reader
 	w    *bufio.Writer
 	line []byte
 }
 
-func (d *dialogue) use() {
+func (d *sinkConn) use() {
 	d.r, d.w = bufio.NewReaderSize(d.net, readBuffer), bufio.NewWriterSize(d.net, writeBuffer)
 }
 
-func (d *dialogue) reply(text string) { _, _ = d.w.WriteString(text) }
+func (d *sinkConn) reply(text string) { _, _ = d.w.WriteString(text) }
 
-// next reads a command, whose first word is verb.
-func (d *dialogue) next() (verb string, ok bool) {
+// next reads a command and returns its first word.
+func (d *sinkConn) next() (verb string, ok bool) {
 	if d.r.Buffered() == 0 && d.w.Flush() != nil {
 		return "", false
 	}
@@ -138,14 +137,14 @@ func (d *dialogue) next() (verb string, ok bool) {
 	return string(word), err == nil
 }
 
-func (d *dialogue) startTLS(s *sink, reply string) {
+func (d *sinkConn) startTLS(s *sink, reply string) {
 	d.reply(reply)
 	_ = d.w.Flush()
 	d.net = tls.Server(d.net, s.tls)
 	d.use()
 }
 
-func (s *sink) smtp(d *dialogue) {
+func (s *sink) smtp(d *sinkConn) {
 	d.reply("220 sink.invalid ready\r\n")
 	for {
 		verb, ok := d.next()
@@ -173,7 +172,7 @@ func (s *sink) smtp(d *dialogue) {
 	}
 }
 
-// discardMessage reads up to the line that holds but a dot.
+// discardMessage reads up to and including the final dot.
 func discardMessage(r *bufio.Reader) bool {
 	for {
 		line, err := readLine(r)
@@ -186,13 +185,13 @@ func discardMessage(r *bufio.Reader) bool {
 	}
 }
 
-// canned makes the mailbox of all sessions: as many messages as they read.
-func (s *sink) canned() {
+// buildReplies precomputes the replies for the sink's mailbox.
+func (s *sink) buildReplies() {
 	const envelope = `"Mon, 02 Jan 2006 15:04:05 +0000" "subject" (("Bench" NIL "bench" "example.net")) (("Bench" NIL "bench" "example.net")) ` +
 		`(("Bench" NIL "bench" "example.net")) ((NIL NIL "user00001" "example.org")) NIL NIL NIL "<1@bench.invalid>"`
 	var body bytes.Buffer
 	c := newComposer(s.cfg, newTemplate(s.cfg.Seed), "sink", 0)
-	_, _ = c.write(&body, 0, s.cfg.From) // into memory: no error
+	_, _ = c.write(&body, 0, s.cfg.From) // writing to a buffer cannot fail
 	s.body = body.Bytes()
 	for i := range max(s.cfg.Envelopes, 0) {
 		s.envelope = fmt.Appendf(s.envelope, "* %d FETCH (UID %d FLAGS (\\Recent) INTERNALDATE \"02-Jan-2006 15:04:05 +0000\" RFC822.SIZE %d ENVELOPE (%s))\r\n",
@@ -200,12 +199,12 @@ func (s *sink) canned() {
 	}
 }
 
-// count is how many messages the mailbox has.
+// count returns the number of messages in the mailbox, which is as many as a session reads.
 func (s *sink) count() string {
 	return strconv.Itoa(max(s.cfg.Envelopes, max(s.cfg.Retrieve, 0)+s.cfg.Discard))
 }
 
-func (s *sink) pop3(d *dialogue) {
+func (s *sink) pop3(d *sinkConn) {
 	d.reply("+OK ready\r\n")
 	for {
 		verb, ok := d.next()
@@ -231,7 +230,7 @@ func (s *sink) pop3(d *dialogue) {
 	}
 }
 
-func (s *sink) imap(d *dialogue) {
+func (s *sink) imap(d *sinkConn) {
 	d.reply("* OK ready\r\n")
 	for {
 		tag, ok := d.next()
@@ -259,11 +258,11 @@ func (s *sink) imap(d *dialogue) {
 	}
 }
 
-// selfSigned makes a certificate for a sink.
+// selfSigned creates a certificate for a sink.
 func selfSigned() (tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return tls.Certificate{}, fmt.Errorf("make a key for the sink: %w", err)
+		return tls.Certificate{}, fmt.Errorf("create a key for the sink: %w", err)
 	}
 	now := time.Now()
 	template := &x509.Certificate{
@@ -272,13 +271,13 @@ func selfSigned() (tls.Certificate, error) {
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
-		return tls.Certificate{}, fmt.Errorf("make a certificate for the sink: %w", err)
+		return tls.Certificate{}, fmt.Errorf("create a certificate for the sink: %w", err)
 	}
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, nil
 }
 
-// measureCeiling runs the same load against a sink for cfg.Ceiling and returns
-// the rate that was reached, in a closed loop whatever cfg says.
+// measureCeiling runs the workload against a sink for cfg.Ceiling and returns the rate reached. It
+// always uses a closed loop.
 func measureCeiling(ctx context.Context, cfg Config) (float64, error) {
 	s, err := startSink(cfg)
 	if err != nil {
@@ -290,13 +289,13 @@ func measureCeiling(ctx context.Context, cfg Config) (float64, error) {
 	cfg.Groups, cfg.Only, cfg.Timeline = nil, nil, nil
 	cfg.Conns = min(cfg.Conns, ceilingConns)
 	var res Result
-	t := trial{cfg: cfg, phase: "ceiling", rec: newRecorder(nil, nil), open: factory(cfg, newRunID())}
+	t := trial{cfg: cfg, phase: "ceiling", rec: newRecorder(nil, nil), open: sessionFactory(cfg, newRunID())}
 	if err := t.measure(ctx, &res); err != nil {
 		return 0, err
 	}
 	return res.Rate, nil
 }
 
-// ceilingConns is enough to keep any machine busy; an open loop allows for more
-// so that arrivals need not wait.
+// ceilingConns is enough connections to saturate any machine. An open loop has more only so that
+// operations need not queue.
 const ceilingConns = 64

@@ -7,27 +7,27 @@ import (
 	"time"
 )
 
-// A session does operations, one after another, for one worker.
+// A session runs one worker's operations in sequence.
 type session interface {
-	// do does one operation, with a new connection if there is none, and fills in
-	// what op has to say about it. When ctx ends it fails within seconds.
+	// do runs one operation, connecting first if necessary, and stores the results in op. It fails
+	// within seconds after ctx ends.
 	do(ctx context.Context, op *operation) error
-	// rest does what belongs to the operation but not to its latency, such as
-	// taking leave.
-	rest()
+	// finish does the work that follows an operation but is excluded from its latency, such as
+	// sending QUIT.
+	finish()
 	// close drops the connection.
 	close()
 }
 
-// An smtpSession sends messages by SMTP or LMTP.
+// An smtpSession sends messages via SMTP or LMTP.
 type smtpSession struct {
 	cfg     Config
-	who     *users
+	users   *users
 	to      *target
 	compose *composer
 	from    string
 	c       *conn
-	sent    int // messages on this connection, refused ones included
+	sent    int // messages sent on this connection, including rejected ones
 }
 
 func (s *smtpSession) do(ctx context.Context, op *operation) error {
@@ -37,13 +37,13 @@ func (s *smtpSession) do(ctx context.Context, op *operation) error {
 			return err
 		}
 	} else {
-		s.c.arm(s.cfg.Timeout)
+		s.c.setTimeout(s.cfg.Timeout)
 	}
 	s.sent++
 	err := s.transaction(op)
 	switch {
 	case err == nil:
-	case lost(err):
+	case connLost(err):
 		s.close()
 	default:
 		op.done()
@@ -52,7 +52,7 @@ func (s *smtpSession) do(ctx context.Context, op *operation) error {
 	return err
 }
 
-// open connects and greets, and logs in as the user if cfg says so.
+// open connects, sends EHLO and logs in as user if cfg.Auth is set.
 func (s *smtpSession) open(ctx context.Context, user int) error {
 	c, err := dial(ctx, &s.cfg, s.to)
 	if err != nil {
@@ -69,7 +69,7 @@ func (s *smtpSession) greet(user int) error {
 	return s.introduce(user)
 }
 
-// introduce says who we are, once the server has greeted.
+// introduce sends EHLO or LHLO after the greeting, then STARTTLS and AUTH if configured.
 func (s *smtpSession) introduce(user int) error {
 	s.from = s.cfg.From
 	hello, err := s.hello()
@@ -88,7 +88,7 @@ func (s *smtpSession) introduce(user int) error {
 		}
 	}
 	if s.cfg.Pipeline && !hello.pipelining {
-		return refused("EHLO", "the server does not offer PIPELINING")
+		return rejected("EHLO", "the server does not offer PIPELINING")
 	}
 	if s.cfg.Auth {
 		return s.login(user)
@@ -96,12 +96,12 @@ func (s *smtpSession) introduce(user int) error {
 	return nil
 }
 
-// login authenticates (RFC 4954 with RFC 4616). A server that gives an account to
-// its users takes only its owner as sender.
+// login authenticates (RFC 4954, RFC 4616). It also changes the sender to the user's address,
+// because submission servers reject other senders.
 func (s *smtpSession) login(user int) error {
-	name, password := s.who.login(user)
+	name, password := s.users.login(user)
 	s.from = name
-	s.compose.sender(name)
+	s.compose.setSender(name)
 	_, err := s.command("login", "AUTH PLAIN ", base64.StdEncoding.EncodeToString([]byte("\x00"+name+"\x00"+password)), "\r\n")
 	return err
 }
@@ -113,39 +113,39 @@ func (s *smtpSession) hello() (smtpReply, error) {
 	return s.command("EHLO", "EHLO bench.invalid\r\n")
 }
 
-// transaction sends one message to one recipient. With LMTP there is then one
-// reply after the dot, as with SMTP.
+// transaction sends one message to one recipient, so LMTP sends a single reply after the dot, like
+// SMTP.
 func (s *smtpSession) transaction(op *operation) error {
-	to := s.who.address(op.user)
+	to := s.users.address(op.user)
 	if err := s.envelope(to); err != nil {
 		return err
 	}
-	op.fate = fateUnknown
+	op.outcome = outcomeUnknown
 	size, err := s.compose.write(s.c.w, op.n, to)
 	if err == nil {
-		op.handed = time.Now() // before, so that no server is waited for in between
+		op.submitted = time.Now() // before the write, so that all server time is included
 		err = s.c.send(".\r\n")
 	}
 	if err != nil {
-		return broken("send message", err)
+		return connFailure("send message", err)
 	}
 	if _, err = s.expect("end of DATA", 2); err != nil {
-		if !lost(err) {
-			op.fate = fateRefused
+		if !connLost(err) {
+			op.outcome = outcomeRejected
 		}
 		return err
 	}
 	op.done()
-	op.fate, op.bytes = fateAcknowledged, int64(size)
+	op.outcome, op.bytes = outcomeAccepted, int64(size)
 	return nil
 }
 
 func (s *smtpSession) envelope(to string) error {
 	if s.cfg.Pipeline {
 		if err := s.c.send("MAIL FROM:<", s.from, ">\r\nRCPT TO:<", to, ">\r\nDATA\r\n"); err != nil {
-			return broken("MAIL", err)
+			return connFailure("MAIL", err)
 		}
-		return s.replies()
+		return s.readPipelined()
 	}
 	if _, err := s.command("MAIL", "MAIL FROM:<", s.from, ">\r\n"); err != nil {
 		return err
@@ -154,53 +154,52 @@ func (s *smtpSession) envelope(to string) error {
 		return err
 	}
 	if err := s.c.send("DATA\r\n"); err != nil {
-		return broken("DATA", err)
+		return connFailure("DATA", err)
 	}
 	_, err := s.expect("DATA", 3)
 	return err
 }
 
-// replies reads the three replies of a pipelined envelope. All are read, whatever
-// they are: the server has sent them. A DATA that is accepted although the
-// recipient was not is ended with an empty message (RFC 2920, section 3.1).
-func (s *smtpSession) replies() error {
+// readPipelined reads all three replies to a pipelined envelope, even if one is negative. If DATA
+// is accepted after the recipient was rejected, it sends an empty message (RFC 2920, section 3.1).
+func (s *smtpSession) readPipelined() error {
 	_, first := s.expect("MAIL", 2)
-	if lost(first) {
+	if connLost(first) {
 		return first
 	}
 	_, err := s.expect("RCPT", 2)
 	if first == nil {
 		first = err
 	}
-	if lost(err) {
+	if connLost(err) {
 		return err
 	}
 	_, err = s.expect("DATA", 3)
-	if first == nil || lost(err) {
+	if first == nil || connLost(err) {
 		return err
 	}
 	if err == nil {
 		if err := s.c.send(".\r\n"); err != nil {
-			return broken("DATA", err)
+			return connFailure("DATA", err)
 		}
-		if _, err := s.expect("end of DATA", 2); lost(err) {
+		if _, err := s.expect("end of DATA", 2); connLost(err) {
 			return err
 		}
 	}
 	return first
 }
 
-// reset ends a refused transaction.
+// reset aborts a rejected transaction.
 func (s *smtpSession) reset() {
 	if _, err := s.command("RSET", "RSET\r\n"); err != nil {
 		s.close()
 	}
 }
 
-// leave takes leave where the server has refused something: a client does not just go (RFC 5321,
-// section 4.1.1.10). It returns err.
-func (s *smtpSession) leave(err error) error {
-	if err != nil && !lost(err) {
+// quitAfter sends QUIT if err is a negative reply, as RFC 5321, section 4.1.1.10 requires. It
+// returns err.
+func (s *smtpSession) quitAfter(err error) error {
+	if err != nil && !connLost(err) {
 		_, _ = s.command("QUIT", "QUIT\r\n")
 	}
 	return err
@@ -208,29 +207,28 @@ func (s *smtpSession) leave(err error) error {
 
 func (s *smtpSession) command(step string, parts ...string) (smtpReply, error) {
 	if err := s.c.send(parts...); err != nil {
-		return smtpReply{}, broken(step, err)
+		return smtpReply{}, connFailure(step, err)
 	}
 	return s.expect(step, 2)
 }
 
-// expect reads a reply whose code begins with want, and makes a failure of
-// another.
+// expect reads a reply and returns a failure unless the first digit of its code is want.
 func (s *smtpSession) expect(step string, want int) (smtpReply, error) {
 	r, err := readSMTPReply(s.c.r)
 	switch {
 	case err != nil:
-		return r, broken(step, err)
+		return r, connFailure(step, err)
 	case r.code >= 400:
-		return r, refused(step, r.text)
+		return r, rejected(step, r.text)
 	case r.code/100 != want:
-		return r, broken(step, fmt.Errorf("%w: code %d", errGarbage, r.code))
+		return r, connFailure(step, fmt.Errorf("%w: code %d", errMalformed, r.code))
 	}
 	return r, nil
 }
 
-func (s *smtpSession) rest() {
+func (s *smtpSession) finish() {
 	if s.c != nil && s.cfg.PerSession > 0 && s.sent >= s.cfg.PerSession {
-		// What is acknowledged is: a server that says no farewell loses nothing.
+		// The messages are already acknowledged, so a failed QUIT does not matter.
 		_, _ = s.command("QUIT", "QUIT\r\n")
 		s.close()
 	}

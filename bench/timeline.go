@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// A Moment is one second of a run as one group of users saw it. An operation
-// counts in the second in which it ended. Latencies are in milliseconds and count
-// only what was done.
+// A Moment holds the results for one group of users during one second of a run. An operation counts
+// in the second in which it ended. Latencies are in milliseconds and cover only successful
+// operations.
 type Moment struct {
-	Second int     `json:"second"`          // 0 is the first
-	Group  string  `json:"group,omitempty"` // label; empty: all users
+	Second int     `json:"second"`          // starts at 0
+	Group  string  `json:"group,omitempty"` // group label; empty for all users
 	Done   int64   `json:"done"`
 	Failed int64   `json:"failed"`
 	P50    float64 `json:"p50_ms"`
@@ -20,15 +20,14 @@ type Moment struct {
 	Max    float64 `json:"max_ms"`
 }
 
-// A Gap is the longest time in which nothing was done, the times before the first
-// and after the last operation included. How often there is something to do bounds
-// what it can show.
+// A Gap is the longest interval without a successful operation, including the intervals before the
+// first and after the last one. Its resolution is limited by the rate of operations.
 type Gap struct {
 	Seconds float64 `json:"seconds"`
-	From    float64 `json:"from"` // seconds after the begin of the run
+	From    float64 `json:"from"` // seconds since the start of the run
 }
 
-// Group is what one group of users saw of a run.
+// Group holds the results for one group of users.
 type Group struct {
 	Label  string `json:"label"`
 	Done   int64  `json:"done"`
@@ -36,77 +35,77 @@ type Group struct {
 	Gap    Gap    `json:"gap"`
 }
 
-// maxMoments bounds how much of a time line a Result holds.
+// maxMoments limits the length of the timeline in a Result.
 const maxMoments = 1 << 20
 
-// A timeline takes what operations report, second by second, for all users and
-// for each group. Not for concurrent use.
+// A timeline collects results per second, for all users and for each group. It is not safe for
+// concurrent use.
 type timeline struct {
 	begin   time.Time
-	of      []int32 // of each user the place of his group in spans, less one; nil: none has any
-	spans   []span  // all users, then each group
-	keep    bool    // moments are wanted
-	second  int     // the one under way
+	groupOf []int32  // group index of each user (its index in series minus 1); nil without groups
+	series  []series // all users, then each group
+	keep    bool     // whether to record moments
+	second  int      // the current second
 	moments []Moment
 	dropped bool // there were more than maxMoments
 }
 
-// A span is one group's part of a timeline.
-type span struct {
+// A series is one group's part of a timeline.
+type series struct {
 	label        string
 	done, failed int64
-	last         time.Time // of its last success, at first the begin
+	last         time.Time // time of the last success; initially the start of the run
 	gap          time.Duration
 	gapFrom      time.Time
 
-	took []time.Duration // of what was done in the second under way
-	not  int64           // failed in it
+	latencies []time.Duration // latencies of successful operations in the current second
+	failedNow int64           // failures in the current second
 }
 
 func newTimeline(cfg Config) *timeline {
-	labels, of := newNames(cfg).labelled(cfg.Groups, cfg.Users)
-	t := &timeline{of: of, spans: make([]span, 1+len(labels)), keep: cfg.Timeline != nil}
+	labels, groupOf := newNames(cfg).labels(cfg.Groups, cfg.Users)
+	t := &timeline{groupOf: groupOf, series: make([]series, 1+len(labels)), keep: cfg.Timeline != nil}
 	for i, label := range labels {
-		t.spans[i+1].label = label
+		t.series[i+1].label = label
 	}
 	return t
 }
 
-// start says when the run begins.
+// start sets the start time of the run.
 func (t *timeline) start(at time.Time) {
 	t.begin = at
-	for i := range t.spans {
-		t.spans[i].last, t.spans[i].gapFrom = at, at
+	for i := range t.series {
+		t.series[i].last, t.series[i].gapFrom = at, at
 	}
 }
 
 func (t *timeline) add(op *operation, err error) {
 	if t.begin.IsZero() {
-		return // a trial without one
+		return // the timeline was not started
 	}
 	t.advance(op.ended)
-	t.spans[0].add(op, err, t.keep)
-	if t.of != nil && t.of[op.user] >= 0 {
-		t.spans[t.of[op.user]+1].add(op, err, t.keep)
+	t.series[0].add(op, err, t.keep)
+	if t.groupOf != nil && t.groupOf[op.user] >= 0 {
+		t.series[t.groupOf[op.user]+1].add(op, err, t.keep)
 	}
 }
 
-func (s *span) add(op *operation, err error, keep bool) {
+func (s *series) add(op *operation, err error, keep bool) {
 	if err != nil {
 		s.failed++
-		s.not++
+		s.failedNow++
 		return
 	}
 	s.done++
-	s.until(op.ended)
+	s.extendGap(op.ended)
 	if keep {
-		s.took = append(s.took, op.ended.Sub(op.planned))
+		s.latencies = append(s.latencies, op.ended.Sub(op.planned))
 	}
 }
 
-// until notes that nothing was done between the last success and at. Operations
-// end in another order than they are recorded in, if only a little.
-func (s *span) until(at time.Time) {
+// extendGap records that no operation succeeded between the last success and at. Operations may be
+// recorded slightly out of order.
+func (s *series) extendGap(at time.Time) {
 	if gap := at.Sub(s.last); gap > s.gap {
 		s.gap, s.gapFrom = gap, s.last
 	}
@@ -115,60 +114,58 @@ func (s *span) until(at time.Time) {
 	}
 }
 
-// advance closes the seconds that are over.
+// advance closes all seconds that ended before now.
 func (t *timeline) advance(now time.Time) {
 	for ; t.keep && t.begin.Add(time.Duration(t.second+1)*time.Second).Before(now); t.second++ {
 		t.close()
 	}
 }
 
-// close writes down the second under way.
+// close appends the current second to moments.
 func (t *timeline) close() {
-	for i := range t.spans {
-		s := &t.spans[i]
-		slices.Sort(s.took)
+	for i := range t.series {
+		s := &t.series[i]
+		slices.Sort(s.latencies)
 		if m := s.moment(t.second); len(t.moments) < maxMoments {
 			t.moments = append(t.moments, m)
 		} else {
 			t.dropped = true
 		}
-		s.took, s.not = s.took[:0], 0
+		s.latencies, s.failedNow = s.latencies[:0], 0
 	}
 }
 
-func (s *span) moment(second int) Moment {
-	m := Moment{Second: second, Group: s.label, Done: int64(len(s.took)), Failed: s.not}
-	if n := len(s.took); n > 0 {
+func (s *series) moment(second int) Moment {
+	m := Moment{Second: second, Group: s.label, Done: int64(len(s.latencies)), Failed: s.failedNow}
+	if n := len(s.latencies); n > 0 {
 		ms := func(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
-		m.P50, m.P99, m.Max = ms(s.took[(n-1)/2]), ms(s.took[(n-1)*99/100]), ms(s.took[n-1])
+		m.P50, m.P99, m.Max = ms(s.latencies[(n-1)/2]), ms(s.latencies[(n-1)*99/100]), ms(s.latencies[n-1])
 	}
 	return m
 }
 
-// finish ends the time line. What is left of a second is one, if there was
-// anything in it.
+// finish ends the timeline. A final partial second is included if any operation ended in it.
 func (t *timeline) finish(at time.Time) {
 	t.advance(at)
-	if all := &t.spans[0]; t.keep && (len(all.took) > 0 || all.not > 0) {
+	if all := &t.series[0]; t.keep && (len(all.latencies) > 0 || all.failedNow > 0) {
 		t.close()
 	}
-	for i := range t.spans {
-		t.spans[i].until(at)
+	for i := range t.series {
+		t.series[i].extendGap(at)
 	}
 }
 
-// groups returns what each group saw, and the longest gap of all users.
+// groups returns the longest gap for all users and the results for each group.
 func (t *timeline) groups() (all Gap, list []Group) {
-	gap := func(s *span) Gap { return Gap{s.gap.Seconds(), s.gapFrom.Sub(t.begin).Seconds()} }
-	for i := range t.spans[1:] {
-		s := &t.spans[i+1]
+	gap := func(s *series) Gap { return Gap{s.gap.Seconds(), s.gapFrom.Sub(t.begin).Seconds()} }
+	for i := range t.series[1:] {
+		s := &t.series[i+1]
 		list = append(list, Group{s.label, s.done, s.failed, gap(s)})
 	}
-	return gap(&t.spans[0]), list
+	return gap(&t.series[0]), list
 }
 
-// WriteMoments writes a time line for people, a line for each moment. Errors are
-// those of w.
+// WriteMoments writes a human-readable timeline to w, one line per moment.
 func WriteMoments(w io.Writer, list ...Moment) error {
 	for _, m := range list {
 		label := m.Group
@@ -182,5 +179,5 @@ func WriteMoments(w io.Writer, list ...Moment) error {
 	return nil
 }
 
-// MomentsHead is the line above those of WriteMoments.
+// MomentsHead is the header line for WriteMoments.
 const MomentsHead = "second  group         done  failed    p50 ms    p99 ms    max ms\n"

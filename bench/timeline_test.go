@@ -49,7 +49,7 @@ func TestTimelineShowsAGroupsGap(t *testing.T) {
 			if op.user == 1 || op.user == 3 {
 				switch {
 				case at >= time.Second && at < 1500*time.Millisecond:
-					return refused("RCPT", "451 4.3.0 no")
+					return rejected("RCPT", "451 4.3.0 no")
 				case at >= 1500*time.Millisecond && at < 3500*time.Millisecond:
 					<-time.After(3500*time.Millisecond - at)
 				}
@@ -180,7 +180,7 @@ func TestReadGroups(t *testing.T) {
 	if d := cmp.Diff(map[string]string{"ADDRESS": "SHARD", "u0@x": "11", "u1@x": "9"}, got); err != nil || d != "" {
 		t.Errorf("error %v, -want +got:\n%s", err, d)
 	}
-	labels, of := newNames(Config{UserPattern: "u%d@x"}).labelled(got, 3)
+	labels, of := newNames(Config{UserPattern: "u%d@x"}).labels(got, 3)
 	if d := cmp.Diff([]string{"9", "11"}, labels); d != "" {
 		t.Errorf("labels:\n%s", d)
 	}

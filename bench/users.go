@@ -6,44 +6,44 @@ import (
 	"strings"
 )
 
-// users names the accounts of a run. Operation n takes the user (n*step+first)
-// mod count: each user comes once before any comes again, so that sessions
-// running side by side rarely meet in one POP3 mailbox. Safe for concurrent use.
+// users maps operations to accounts. Operation n uses user (n*step+first) mod count. Every user is
+// used once before any is reused, so concurrent sessions rarely collide on a POP3 mailbox. It is
+// safe for concurrent use.
 type users struct {
 	pattern, password string
-	count             uint64 // of those that operations go to
-	pick              []int  // which they are; nil: all
+	count             uint64 // number of selected users
+	pick              []int  // the selected users; nil means all
 	step, first       uint64
 }
 
-// newNames returns users that have names but take no turns.
+// newNames returns a users value that only supports looking up names and passwords.
 func newNames(cfg Config) *users { return &users{pattern: cfg.UserPattern, password: cfg.Password} }
 
 func newUsers(cfg Config) *users {
 	r := rand.New(rand.NewPCG(cfg.Seed, 1))
 	u := newNames(cfg)
 	u.count, u.step = uint64(cfg.Users), 1
-	if u.pick = u.picked(&cfg); u.pick != nil {
+	if u.pick = u.selected(&cfg); u.pick != nil {
 		u.count = uint64(len(u.pick))
 	}
 	u.first = r.Uint64N(u.count)
-	// A step without a common divisor visits all. Half of all numbers or so have none.
+	// A step that is coprime to count visits every user. Roughly half of all numbers qualify.
 	for u.count > 2 {
-		if u.step = 1 + r.Uint64N(u.count-1); divisor(u.step, u.count) == 1 {
+		if u.step = 1 + r.Uint64N(u.count-1); gcd(u.step, u.count) == 1 {
 			break
 		}
 	}
 	return u
 }
 
-func divisor(a, b uint64) uint64 {
+func gcd(a, b uint64) uint64 {
 	for b != 0 {
 		a, b = b, a%b
 	}
 	return a
 }
 
-func (u *users) of(n int64) int {
+func (u *users) forOperation(n int64) int {
 	i := int((uint64(n)%u.count*u.step + u.first) % u.count)
 	if u.pick != nil {
 		return u.pick[i]
@@ -53,7 +53,7 @@ func (u *users) of(n int64) int {
 
 func (u *users) address(i int) string { return expand(u.pattern, i) }
 
-// login returns the name and password that user i logs in with.
+// login returns the login name and password of user i.
 func (u *users) login(i int) (name, password string) {
 	name = u.address(i)
 	if u.password == "" {
@@ -63,7 +63,7 @@ func (u *users) login(i int) (name, password string) {
 	return name, expand(u.password, i)
 }
 
-// expand fills in the one number of a pattern that patternOK has passed.
+// expand substitutes i into a pattern that patternOK has accepted.
 func expand(pattern string, i int) string {
 	if !strings.Contains(pattern, "%") {
 		return pattern

@@ -10,40 +10,40 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Verified is what was found in the mailboxes of what was sent.
+// Verified compares the messages sent with those found in the mailboxes.
 type Verified struct {
-	Acknowledged int64  `json:"acknowledged"`        // messages that the server took
-	Found        int64  `json:"found"`               // messages of this run in their mailboxes
-	Lost         int64  `json:"lost"`                // acknowledged and not there
-	Doubled      int64  `json:"doubled"`             // there more than once
-	Misplaced    int64  `json:"misplaced"`           // in a mailbox that they were not sent to
-	Refused      int64  `json:"refused"`             // refused, and there all the same
-	Unconfirmed  int64  `json:"unconfirmed"`         // sent without a reply, and there: as it may be
+	Acknowledged int64  `json:"acknowledged"`        // accepted by the server
+	Found        int64  `json:"found"`               // messages from this run found in the right mailbox
+	Lost         int64  `json:"lost"`                // acknowledged but not found
+	Doubled      int64  `json:"doubled"`             // found more than once
+	Misplaced    int64  `json:"misplaced"`           // found in the wrong mailbox
+	Refused      int64  `json:"refused"`             // rejected but delivered anyway
+	Unconfirmed  int64  `json:"unconfirmed"`         // delivered although no reply was received, which is allowed
 	Unread       int64  `json:"unread_mailboxes"`    // mailboxes that could not be read
-	Why          string `json:"why_unread,omitzero"` // of one of them
+	Why          string `json:"why_unread,omitzero"` // the error for one of those mailboxes
 }
 
-// Err says what is wrong, nil if all is as it should be.
+// Err returns an error if verification failed or was incomplete.
 func (v *Verified) Err() error {
 	switch {
 	case v.Unread > 0:
-		return fmt.Errorf("%d mailboxes could not be read (%s): nothing is known of their messages; check the address given with --verify, --user-pattern and --password", v.Unread, v.Why)
+		return fmt.Errorf("%d mailboxes could not be read (%s): their messages were not verified; check the address given with --verify, --user-pattern and --password", v.Unread, v.Why)
 	case v.Lost > 0 || v.Doubled > 0 || v.Misplaced > 0 || v.Refused > 0:
-		return covey.Errorf(covey.Corrupt, "of %d acknowledged messages %d are lost, %d doubled, %d misplaced; %d refused ones are there",
+		return covey.Errorf(covey.Corrupt, "of %d acknowledged messages, %d were lost, %d duplicated and %d misplaced; %d rejected messages were delivered",
 			v.Acknowledged, v.Lost, v.Doubled, v.Misplaced, v.Refused)
 	}
 	return nil
 }
 
-// source is where messages are counted back from.
+// A source is the server from which messages are read back.
 type source struct {
 	protocol Protocol
 	security Security
 	addr     string
 }
 
-// splitVerify takes pop3://host:port and the like apart.
-func splitVerify(url string) (source, error) {
+// parseVerifyURL parses a URL such as pop3://host:port.
+func parseVerifyURL(url string) (source, error) {
 	name, addr, ok := strings.Cut(url, "://")
 	s := source{Protocol(name), None, strings.TrimSuffix(addr, "/")}
 	if plain, tls := strings.CutSuffix(name, "s"); tls {
@@ -52,34 +52,34 @@ func splitVerify(url string) (source, error) {
 	if ok && addr != "" && (s.protocol == POP3 || s.protocol == IMAP) {
 		return s, nil
 	}
-	return source{}, covey.Errorf(covey.Invalid, "verify against pop3, pop3s, imap or imaps://host:port, not %q", url)
+	return source{}, covey.Errorf(covey.Invalid, "--verify must be pop3, pop3s, imap or imaps://host:port, not %q", url)
 }
 
 // A reader finds the messages of a run in one user's mailbox.
 type reader interface {
-	// search calls found with the number of each message of the run.
+	// search calls found with the number of each message from the run.
 	search(ctx context.Context, user int, run string, found func(n int64)) error
 	close()
 }
 
-// verifyConns is how many mailboxes are read at a time.
+// verifyConns is the number of mailboxes read concurrently.
 const verifyConns = 16
 
-// again is the pause before mailboxes are read again for what is still missing.
-const again = 250 * time.Millisecond
+// pollInterval is the pause between checks for missing messages.
+const pollInterval = 250 * time.Millisecond
 
-// verify counts the messages back until none is missing or cfg.Wait is over.
+// verify reads the mailboxes repeatedly until no message is missing or cfg.Wait has elapsed.
 func verify(ctx context.Context, cfg Config, run string, sent *ledger) *Verified {
 	begin := time.Now()
 	for {
 		v := count(ctx, cfg, run, sent)
-		if v.Err() == nil || v.Doubled > 0 || time.Since(begin)+again > cfg.Wait {
+		if v.Err() == nil || v.Doubled > 0 || time.Since(begin)+pollInterval > cfg.Wait {
 			return v
 		}
 		select {
 		case <-ctx.Done():
 			return v
-		case <-time.After(again):
+		case <-time.After(pollInterval):
 		}
 	}
 }
@@ -88,42 +88,42 @@ func verify(ctx context.Context, cfg Config, run string, sent *ledger) *Verified
 func count(ctx context.Context, cfg Config, run string, sent *ledger) *Verified {
 	list := sent.recipients()
 	next := make(chan int)
-	c := &counting{sent: sent}
+	c := &verifyPass{sent: sent}
 	var workers sync.WaitGroup
 	for i := range min(verifyConns, len(list)) {
 		workers.Go(func() {
 			r := newReader(cfg, i)
 			for user := range next {
-				c.enter(user, func(found func(n int64)) error { return r.search(ctx, user, run, found) })
+				c.scanMailbox(user, func(found func(n int64)) error { return r.search(ctx, user, run, found) })
 			}
 			r.close()
 		})
 	}
-	watch := startWatch(cfg, "verify", c.counts)
+	progress := startProgressReporter(cfg, "verify", c.counts)
 	for _, user := range list {
 		next <- user
 	}
 	close(next)
 	workers.Wait()
-	watch.stop()
+	progress.stop()
 	v := sent.compare(&c.tally)
-	v.Unread, v.Why = c.unread, c.why
+	v.Unread, v.Why = c.unread, c.lastErr
 	return v
 }
 
-// counting is shared by the workers of one count.
-type counting struct {
-	mu     sync.Mutex // guards the following fields, but what sent holds is only read
-	sent   *ledger
-	tally  tally
-	read   int64
-	unread int64
-	why    string
+// A verifyPass holds the state shared by the workers of one call to count.
+type verifyPass struct {
+	mu      sync.Mutex // guards the following fields; the ledger itself is read-only
+	sent    *ledger
+	tally   tally
+	read    int64
+	unread  int64
+	lastErr string
 }
 
-// enter searches one mailbox and counts what it held. A mailbox that breaks off
-// counts as unread, so that nothing is called lost that was not looked for.
-func (c *counting) enter(user int, search func(found func(n int64)) error) {
+// scanMailbox searches one mailbox and counts its messages. If the search fails, the mailbox counts
+// as unread, so that its messages are not mistaken for lost ones.
+func (c *verifyPass) scanMailbox(user int, search func(found func(n int64)) error) {
 	err := search(func(n int64) {
 		c.mu.Lock()
 		c.tally.add(c.sent, n, user)
@@ -133,25 +133,25 @@ func (c *counting) enter(user int, search func(found func(n int64)) error) {
 	defer c.mu.Unlock()
 	if err != nil {
 		c.unread++
-		c.why = err.Error()
+		c.lastErr = err.Error()
 		return
 	}
 	c.read++
 }
 
-func (c *counting) counts() (done, failed int64) {
+func (c *verifyPass) counts() (done, failed int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.read, c.unread
 }
 
 func newReader(cfg Config, worker int) reader {
-	from, _ := splitVerify(cfg.Verify) // validate has passed it
+	from, _ := parseVerifyURL(cfg.Verify) // checked by validate
 	cfg.Protocol, cfg.Addr, cfg.TLS = from.protocol, from.addr, from.security
 	if cfg.Protocol == POP3 {
-		return &pop3Session{cfg: cfg, who: newNames(cfg), to: newTarget(cfg, worker)}
+		return &pop3Session{cfg: cfg, users: newNames(cfg), to: newTarget(cfg, worker)}
 	}
-	return &imapSession{cfg: cfg, who: newNames(cfg), to: newTarget(cfg, worker)}
+	return &imapSession{cfg: cfg, users: newNames(cfg), to: newTarget(cfg, worker)}
 }
 
 func (s *pop3Session) search(ctx context.Context, user int, run string, found func(n int64)) error {
@@ -165,7 +165,7 @@ func (s *pop3Session) search(ctx context.Context, user int, run string, found fu
 	}
 	var header []byte
 	for i := 1; i <= count; i++ {
-		s.c.arm(s.cfg.Timeout)
+		s.c.setTimeout(s.cfg.Timeout)
 		header = header[:0]
 		if err := s.top(i, &header); err != nil {
 			return err
@@ -189,7 +189,7 @@ func (s *imapSession) search(ctx context.Context, user int, run string, found fu
 	if s.count > 0 {
 		s.r.keep = true
 		err := s.command("FETCH subjects", "FETCH 1:* BODY.PEEK[HEADER.FIELDS (SUBJECT)]", func() {
-			s.c.arm(s.cfg.Timeout)
+			s.c.setTimeout(s.cfg.Timeout)
 			if n, ok := findToken(string(s.r.text), run); ok {
 				found(n)
 			}

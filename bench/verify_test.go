@@ -243,7 +243,7 @@ func TestSearchWithoutTOP(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &pop3Session{cfg: cfg, who: newNames(cfg), to: newTarget(cfg, 0)}
+	s := &pop3Session{cfg: cfg, users: newNames(cfg), to: newTarget(cfg, 0)}
 	var found []int64
 	if err := s.search(t.Context(), 0, "run", func(n int64) { found = append(found, n) }); err != nil || len(found) != 1 || found[0] != 7 {
 		t.Errorf("found %v: %v", found, err)

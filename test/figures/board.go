@@ -14,29 +14,30 @@ import (
 	"github.com/covey-mail/covey/internal/others"
 )
 
-// A contest is one load on a peer and on Covey.
+// A contest is one workload, run against both a peer server and Covey.
 type contest struct {
-	name    string
-	peer    string
-	proto   bench.Protocol // Covey's
-	against bench.Protocol // the peer's
-	goal    float64        // Covey's rate over the peer's
-	change  func(*bench.Config)
+	name      string // key in the -json file
+	title     string
+	peer      string
+	proto     bench.Protocol // protocol used with Covey
+	peerProto bench.Protocol // protocol used with the peer
+	goal      float64        // target ratio of Covey's rate to the peer's
+	change    func(*bench.Config)
 }
 
 func contests() []contest {
 	once := func(c *bench.Config) { c.PerSession = 1 }
 	return []contest{
-		{"SMTP, kept open", "smtp-sink", bench.SMTP, bench.SMTP, 0.5, nil},
-		{"SMTP, one a connection", "smtp-sink", bench.SMTP, bench.SMTP, 0.4, once},
-		{"SMTP over LMTP", "dovecot", bench.SMTP, bench.LMTP, 6, nil},
-		{"LMTP", "dovecot", bench.LMTP, bench.LMTP, 6, nil},
-		{"POP3 sessions", "dovecot", bench.POP3, bench.POP3, 5, readers},
-		{"IMAP sessions", "dovecot", bench.IMAP, bench.IMAP, 5, readers},
+		{"SMTP, kept open", "SMTP, persistent connections", "smtp-sink", bench.SMTP, bench.SMTP, 0.5, nil},
+		{"SMTP, one a connection", "SMTP, one message per connection", "smtp-sink", bench.SMTP, bench.SMTP, 0.4, once},
+		{"SMTP over LMTP", "Covey SMTP vs. Dovecot LMTP", "dovecot", bench.SMTP, bench.LMTP, 6, nil},
+		{"LMTP", "LMTP", "dovecot", bench.LMTP, bench.LMTP, 6, nil},
+		{"POP3 sessions", "POP3 sessions", "dovecot", bench.POP3, bench.POP3, 5, readers},
+		{"IMAP sessions", "IMAP sessions", "dovecot", bench.IMAP, bench.IMAP, 5, readers},
 	}
 }
 
-// Mailboxes that are read hold the same in every server and get no more.
+// The mailboxes for read tests have the same contents on every server and receive no further mail.
 const (
 	readerPattern = "reader%05d@" + others.Domain
 	readerMail    = 25
@@ -44,7 +45,7 @@ const (
 
 func readers(c *bench.Config) { c.UserPattern = readerPattern }
 
-// An entry is what one server did in one round of a contest.
+// An entry is the result of one server in one round of a contest.
 type entry struct {
 	Contest string        `json:"contest"`
 	Server  string        `json:"server"`
@@ -52,7 +53,7 @@ type entry struct {
 	Result  *bench.Result `json:"result"`
 }
 
-// A board holds all entries.
+// A board holds the results of all contests.
 type board struct {
 	*lab
 	servers map[string]*server
@@ -60,9 +61,9 @@ type board struct {
 	entries []entry
 }
 
-// play fills the mailboxes that are read and holds all contests, all servers in
-// turn in each round, so that what changes on the machine meanwhile meets all.
-func (b *board) play(ctx context.Context) error {
+// runAll fills the mailboxes for the read tests and runs all contests. The servers alternate within
+// each round, so that changes in machine speed affect all of them.
+func (b *board) runAll(ctx context.Context) error {
 	for _, name := range []string{"dovecot", "covey"} {
 		if s := b.servers[name]; s != nil {
 			if err := b.fill(ctx, s); err != nil {
@@ -75,10 +76,10 @@ func (b *board) play(ctx context.Context) error {
 			if b.servers[c.peer] == nil {
 				continue
 			}
-			if err := b.one(ctx, c, c.peer, c.against, round); err != nil {
+			if err := b.runRound(ctx, c, c.peer, c.peerProto, round); err != nil {
 				return err
 			}
-			if err := b.one(ctx, c, "covey", c.proto, round); err != nil {
+			if err := b.runRound(ctx, c, "covey", c.proto, round); err != nil {
 				return err
 			}
 		}
@@ -93,10 +94,10 @@ func (b *board) config(s *server, p bench.Protocol) bench.Config {
 	}
 }
 
-// fill gives each reader its mail, and logs each in once: what a server does only
-// at a user's first log-in is not measured.
+// fill delivers each reader's mail and logs each reader in once, so that first-login costs are not
+// measured.
 func (b *board) fill(ctx context.Context, s *server) error {
-	b.say("filling the mailboxes of %s", s.Name)
+	b.logf("filling the mailboxes of %s", s.Name)
 	cfg := b.config(s, bench.LMTP)
 	cfg.UserPattern, cfg.Users = readerPattern, b.readers
 	cfg.Duration, cfg.Count = 0, int64(b.readers*readerMail)
@@ -108,8 +109,8 @@ func (b *board) fill(ctx context.Context, s *server) error {
 	return err
 }
 
-// one holds one round of a contest with one server.
-func (b *board) one(ctx context.Context, c contest, name string, p bench.Protocol, round int) error {
+// runRound runs one round of a contest against one server.
+func (b *board) runRound(ctx context.Context, c contest, name string, p bench.Protocol, round int) error {
 	s := b.servers[name]
 	cfg := b.config(s, p)
 	if c.change != nil {
@@ -118,10 +119,10 @@ func (b *board) one(ctx context.Context, c contest, name string, p bench.Protoco
 	if cfg.UserPattern == readerPattern {
 		cfg.Users = b.readers
 	}
-	if round == 0 && !b.short { // it does not change from round to round
+	if round == 0 && !b.short { // the ceiling is the same in every round
 		cfg.Ceiling = min(b.duration, 3*time.Second)
 	}
-	b.say("round %d of %d: %s: %s", round+1, b.rounds, c.name, name)
+	b.logf("round %d of %d: %s: %s", round+1, b.rounds, c.title, name)
 	res, err := b.load(ctx, cfg)
 	if err != nil {
 		return err
@@ -130,7 +131,7 @@ func (b *board) one(ctx context.Context, c contest, name string, p bench.Protoco
 	return nil
 }
 
-// median returns the middle of what value says of a server's entries.
+// median returns the median of value over a server's results in a contest.
 func (b *board) median(contest, server string, value func(*bench.Result) float64) float64 {
 	var all []float64
 	for _, e := range b.entries {
@@ -145,13 +146,13 @@ func (b *board) median(contest, server string, value func(*bench.Result) float64
 	return (all[len(all)/2] + all[(len(all)-1)/2]) / 2
 }
 
-// rates returns the medians of the peer and of Covey, 0 for one that was left out.
+// rates returns the median rates of the peer and of Covey, or 0 for a server that was skipped.
 func (b *board) rates(c contest) [2]float64 {
 	rate := func(r *bench.Result) float64 { return r.Rate }
 	return [2]float64{b.median(c.name, c.peer, rate), b.median(c.name, "covey", rate)}
 }
 
-// print writes the table, and the entries to the file asked for.
+// print writes the table to w, and the entries to the -json file if there is one.
 func (b *board) print(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 8, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(t, "\tpeer\tpeer/s\tCovey/s\tratio\tgoal\tpeer µs CPU\tCovey µs CPU\tpeer B written\tCovey B written\tpeer p99 ms\tCovey p99 ms\t")
@@ -167,7 +168,7 @@ func (b *board) print(w io.Writer) error {
 		peerOut, coveyOut := row(func(r *bench.Result) float64 { return r.Server.Written })
 		peerP99, coveyP99 := row(func(r *bench.Result) float64 { return r.Latency.P99 })
 		fmt.Fprintf(t, "%s\t%s\t%.0f\t%.0f\t%.2f\t%g\t%.0f\t%.0f\t%.0f\t%.0f\t%.1f\t%.1f\t\n",
-			c.name, c.peer, rate[0], rate[1], rate[1]/rate[0], c.goal, peerCPU, coveyCPU, peerOut, coveyOut, peerP99, coveyP99)
+			c.title, c.peer, rate[0], rate[1], rate[1]/rate[0], c.goal, peerCPU, coveyCPU, peerOut, coveyOut, peerP99, coveyP99)
 	}
 	if err := t.Flush(); err != nil {
 		return err
@@ -183,11 +184,11 @@ func (b *board) print(w io.Writer) error {
 	return os.WriteFile(b.json, text, 0o644)
 }
 
-// notes says where the generator was the limit.
+// notes reports failures and the rounds in which the generator was the bottleneck.
 func (b *board) notes(w io.Writer) {
 	for _, e := range b.entries {
 		if e.Result.Limited != "" {
-			fmt.Fprintf(w, "round %d, %s, %s: the generator was the limit: %s\n", e.Round+1, e.Contest, e.Server, e.Result.Limited)
+			fmt.Fprintf(w, "round %d, %s, %s: the generator was the bottleneck: %s\n", e.Round+1, e.Contest, e.Server, e.Result.Limited)
 		}
 	}
 	share := 0.0

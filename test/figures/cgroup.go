@@ -17,10 +17,10 @@ func (l *lab) limitedBinary(limit int64) (string, error) {
 	}
 	prefix := filepath.Join(parent, "covey-figures-"+strconv.Itoa(os.Getpid())+"-")
 	l.stops = append(l.stops, func() {
-		made, _ := filepath.Glob(prefix + "*") // the pattern is valid
-		for _, dir := range made {
+		groups, _ := filepath.Glob(prefix + "*") // the pattern is valid
+		for _, dir := range groups {
 			if err := os.Remove(dir); err != nil {
-				l.say("%v", err)
+				l.logf("%v", err)
 			}
 		}
 	})

@@ -16,15 +16,15 @@ import (
 //go:embed chart.svg
 var chartSVG string
 
-// Measures of the chart in its own units; chart.svg has the rest.
+// Chart dimensions in SVG units. The rest are in chart.svg.
 const (
-	chartTop  = 76  // of the first contest
-	chartPace = 74  // from one contest to the next
-	chartBars = 440 // width of the longest bar
-	chartRoom = 34  // below the last contest
+	chartTop    = 76  // y of the first contest
+	chartStep   = 74  // distance between contests
+	chartBars   = 440 // width of the longest bar
+	chartMargin = 34  // space below the last contest
 )
 
-// A pair is one contest as it is drawn. Its longer bar has the full width.
+// A pair is the two bars of one contest. The longer bar has the full width.
 type pair struct {
 	Name, Ratio string
 	Y           int
@@ -36,11 +36,11 @@ type bar struct {
 	Y, Width, End       int
 }
 
-// chart draws the file that -json wrote, of peers or of rows.
+// chart draws an SVG chart from a file written with -json, either by peers or by rows.
 func chart(args []string) error {
 	flags := flag.NewFlagSet("chart", flag.ContinueOnError)
-	in := flags.String("in", "peers.json", "what -json wrote, of peers or of rows")
-	out := flags.String("out", "docs/performance.svg", "where the chart goes")
+	in := flags.String("in", "peers.json", "input file, written by peers or by a row with -json")
+	out := flags.String("out", "docs/performance.svg", "output file")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -55,33 +55,33 @@ func chart(args []string) error {
 	return os.WriteFile(*out, []byte(svg.String()), 0o644)
 }
 
-// drawAny draws what the file holds.
+// drawAny detects the kind of JSON in text and draws the matching chart.
 func drawAny(w io.Writer, text []byte) error {
 	var rows []report
 	if err := json.Unmarshal(text, &rows); err != nil {
-		return fmt.Errorf("it is not from -json: %w", err)
+		return fmt.Errorf("not a -json output file: %w", err)
 	}
 	if len(rows) > 0 && rows[0].Row != "" {
 		return drawGoals(w, rows)
 	}
 	b := &board{}
 	if err := json.Unmarshal(text, &b.entries); err != nil {
-		return fmt.Errorf("it is not from peers: %w", err)
+		return fmt.Errorf("not the output of peers: %w", err)
 	}
 	return b.draw(w)
 }
 
-// draw writes the chart. It holds no script and nothing from elsewhere, and goes
-// with a light and a dark page.
+// draw writes the peers chart. It has no scripts or external resources, and supports light and dark
+// color schemes.
 func (b *board) draw(w io.Writer) error {
 	var pairs []pair
 	for _, c := range contests() {
 		rate := b.rates(c)
 		if rate[0] <= 0 || rate[1] <= 0 {
-			continue // it was left out
+			continue // the contest was skipped
 		}
 		p := pair{
-			Name: c.name, Y: chartTop + chartPace*len(pairs),
+			Name: c.title, Y: chartTop + chartStep*len(pairs),
 			Ratio: fmt.Sprintf("%s × %s, goal %g", number(rate[1]/rate[0]), c.peer, c.goal),
 		}
 		for i, server := range []string{c.peer, "Covey"} {
@@ -94,12 +94,12 @@ func (b *board) draw(w io.Writer) error {
 		pairs = append(pairs, p)
 	}
 	if len(pairs) == 0 {
-		return errors.New("there is no contest to draw")
+		return errors.New("no results to draw")
 	}
-	return draw(w, chartSVG, map[string]any{"Pairs": pairs, "Height": chartTop + chartPace*len(pairs) - chartPace + 56 + chartRoom, "Rounds": b.played()})
+	return draw(w, chartSVG, map[string]any{"Pairs": pairs, "Height": chartTop + chartStep*len(pairs) - chartStep + 56 + chartMargin, "Rounds": b.roundsPlayed()})
 }
 
-// draw fills in a drawing, whose functions escape text and add numbers.
+// draw executes an SVG template, which can use the functions xml and plus.
 func draw(w io.Writer, svg string, data any) error {
 	escape := template.FuncMap{"xml": func(s string) (string, error) {
 		var safe strings.Builder
@@ -109,8 +109,8 @@ func draw(w io.Writer, svg string, data any) error {
 	return template.Must(template.New("chart").Funcs(escape).Parse(svg)).Execute(w, data)
 }
 
-// played is how many rounds there were.
-func (b *board) played() int {
+// roundsPlayed returns the number of rounds in the entries.
+func (b *board) roundsPlayed() int {
 	last := 0
 	for _, e := range b.entries {
 		last = max(last, e.Round)

@@ -62,7 +62,7 @@ func wellFormed(t *testing.T, text string) {
 
 func TestChartOfNothing(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "in")
-	for text, want := range map[string]string{"[]": "no contest", "{": "not from -json", `[{"row":"a","short":true,"figures":[{"goal":1}]}]`: "no figure"} {
+	for text, want := range map[string]string{"[]": "no results", "{": "not a -json", `[{"row":"a","short":true,"figures":[{"goal":1}]}]`: "no figure"} {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -19,44 +19,44 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-// A cluster is nodes on this machine that know each other. Each has an IP address
-// of its own below 127/8, so that it finds its ports free when it comes back.
+// A cluster is a set of nodes on this machine. Each node has its own IP address in 127/8, so that
+// its ports are still free when it restarts.
 type cluster struct {
 	*lab
-	nodes    []*member
-	shards   int
-	replicas int
-	hurt     bool // a node was ended: for minutes nobody hands over to one that comes back
+	nodes     []*member
+	shards    int
+	replicas  int
+	disrupted bool // a node was stopped; leadership does not move back to it for several minutes
 }
 
-// A member is one node of a cluster, running or not.
+// A member is one node of a cluster, which may be running or stopped.
 type member struct {
-	host    string // its address
+	host    string // IP address
 	dir     string
-	id      string // as status names it
-	*server        // nil: it does not run
+	id      string // node ID, as in covey status
+	*server        // nil while the node is stopped
 	env     []string
 }
 
-// clusterConfig is what rows differ in.
+// clusterConfig holds the cluster settings that vary between rows.
 type clusterConfig struct {
-	nodes    int      // 3
-	shards   int      // 16
-	replicas int      // 3
-	users    int      // 320, with -short 96
-	dirs     []string // data folders of the nodes; nil: made
+	nodes    int      // default 3
+	shards   int      // default 16
+	replicas int      // default 3
+	users    int      // default 320, or 96 with -short
+	dirs     []string // data directories of the nodes; created if nil
 
-	smarthost string // takes all mail for others; empty: users write to nobody elsewhere
+	smarthost string // receives all outbound mail; if empty, outbound mail is disabled
 }
 
-// Ports of a node on its address.
+// ports maps each service to its port, which is the same on every node.
 var ports = map[string]int{
 	"smtp": 2525, "submission": 2587, "submissions": 2465, "lmtp": 2424, "imap": 2143, "imaps": 2993,
 	"pop3": 2110, "pop3s": 2995, "metrics": 9925, "peer": 7947, "gossip": 7946, "socketmap": 2479,
 }
 
-// newCluster starts nodes one after another, gives them accounts and waits until
-// every shard has its replicas.
+// newCluster starts the nodes one at a time, creates the accounts and waits until every shard has
+// all its replicas.
 func (l *lab) newCluster(ctx context.Context, cfg clusterConfig) (*cluster, error) {
 	cfg.nodes = cmp.Or(cfg.nodes, 3)
 	cfg.shards = cmp.Or(cfg.shards, 16)
@@ -75,7 +75,7 @@ func (l *lab) newCluster(ctx context.Context, cfg clusterConfig) (*cluster, erro
 		}
 		m.env = settings(m.host, cfg)
 		if i > 0 {
-			m.env = append(m.env, "COVEY_CLUSTER_JOIN="+c.nodes[0].at("peer"), "COVEY_CLUSTER_SECRET_FILE="+c.nodes[0].dir+"/cluster.secret")
+			m.env = append(m.env, "COVEY_CLUSTER_JOIN="+c.nodes[0].addr("peer"), "COVEY_CLUSTER_SECRET_FILE="+c.nodes[0].dir+"/cluster.secret")
 		}
 		c.nodes = append(c.nodes, m)
 		if err := c.startNode(i); err != nil {
@@ -93,14 +93,14 @@ func (l *lab) newCluster(ctx context.Context, cfg clusterConfig) (*cluster, erro
 	return c, c.settle(ctx)
 }
 
-// settings are the environment of a node.
+// settings returns the environment for a node.
 func settings(host string, cfg clusterConfig) []string {
 	env := []string{
 		"COVEY_CLUSTER_SHARDS=" + strconv.Itoa(cfg.shards), "COVEY_CLUSTER_REPLICAS=" + strconv.Itoa(cfg.replicas),
 		"COVEY_LIMITS_LMTP_PEERS=127.0.0.0/8",
 	}
 	if cfg.smarthost != "" {
-		env = append(env, outgoing(cfg.smarthost)...)
+		env = append(env, outboundEnv(cfg.smarthost)...)
 		env = append(env, "COVEY_OUTBOUND_SOURCE="+host)
 	}
 	for service, port := range ports {
@@ -109,14 +109,14 @@ func settings(host string, cfg clusterConfig) []string {
 	return env
 }
 
-// at is where a service of the node listens, now or once it runs.
-func (m *member) at(service string) string { return m.host + ":" + strconv.Itoa(ports[service]) }
+// addr returns the listen address of one of the node's services.
+func (m *member) addr(service string) string { return m.host + ":" + strconv.Itoa(ports[service]) }
 
-// up reports whether the node runs, as far as this program made it.
+// up reports whether the node was started and has not been stopped or killed.
 func (m *member) up() bool { return m.server != nil }
 
-// startNode starts a node and waits until it is ready. The node is stopped at the
-// end of the row if it still runs then.
+// startNode starts a node and waits until it is ready. If it is still running when the row ends, it
+// is stopped.
 func (c *cluster) startNode(i int) error {
 	m := c.nodes[i]
 	s, err := startCovey(c.bin, m.dir, m.env...)
@@ -128,39 +128,39 @@ func (c *cluster) startNode(i int) error {
 	return nil
 }
 
-// kill ends a node as a crash would, and returns when that was.
+// kill kills a node with SIGKILL and returns the time of the kill.
 func (c *cluster) kill(i int) time.Time {
 	at := time.Now()
-	c.hurt = true
+	c.disrupted = true
 	c.nodes[i].node.Kill()
 	c.nodes[i].server = nil
 	return at
 }
 
-// restart has a node end in peace and starts it again at once. It returns how long
-// the end took.
+// restart stops a node gracefully and immediately starts it again. It returns how long the shutdown
+// took.
 func (c *cluster) restart(i int) (stopped time.Duration, err error) {
 	began := time.Now()
-	c.hurt = true
+	c.disrupted = true
 	err = c.nodes[i].node.Stop()
 	c.nodes[i].server = nil
 	stopped = time.Since(began)
 	return stopped, errors.Join(err, c.startNode(i))
 }
 
-// addrs are the addresses of a service on all nodes but one, -1 for none, as bench
-// takes them.
-func (c *cluster) addrs(service string, but int) string {
+// addrs returns the addresses of a service as a comma-separated list. It omits the node with index
+// except, which may be -1.
+func (c *cluster) addrs(service string, except int) string {
 	var list []string
 	for i, m := range c.nodes {
-		if i != but {
-			list = append(list, m.at(service))
+		if i != except {
+			list = append(list, m.addr(service))
 		}
 	}
 	return strings.Join(list, ",")
 }
 
-// status asks a node for the state of the cluster.
+// status returns the node's view of the cluster.
 func (m *member) status(ctx context.Context) (admin.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
@@ -169,28 +169,28 @@ func (m *member) status(ctx context.Context) (admin.Status, error) {
 	return admin.Call[admin.Status](ctx, client, admin.NodeStatus, admin.Empty{})
 }
 
-// mostSettling bounds how long a cluster may take to be whole.
-const mostSettling = 3 * time.Minute
+// settleTimeout limits the wait for a cluster to become healthy.
+const settleTimeout = 3 * time.Minute
 
-// settle waits until every node says that all are alive, and that every shard has
-// a leader and all its replicas, in step, and that the leaders are spread, unless a node
-// was ended.
+// settle waits until every node reports that all nodes are alive and that every shard has a leader
+// and a full set of up-to-date replicas. Unless a node was stopped earlier, it also waits for
+// leadership to be spread over the nodes.
 func (c *cluster) settle(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, mostSettling)
+	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 	for {
-		lacking := c.lacking(ctx)
-		if lacking == "" {
+		problem := c.problem(ctx)
+		if problem == "" {
 			return nil
 		}
 		if pause(ctx, 200*time.Millisecond) != nil {
-			return fmt.Errorf("the cluster is not whole after %v: %s", mostSettling, lacking)
+			return fmt.Errorf("the cluster is not healthy after %v: %s", settleTimeout, problem)
 		}
 	}
 }
 
-// lacking says what is not yet as it should be, empty if all is.
-func (c *cluster) lacking(ctx context.Context) string {
+// problem describes why the cluster has not settled, or returns "" if it has.
+func (c *cluster) problem(ctx context.Context) string {
 	for i, m := range c.nodes {
 		if !m.up() {
 			continue
@@ -200,24 +200,24 @@ func (c *cluster) lacking(ctx context.Context) string {
 			return fmt.Sprintf("node %d: %v", i+1, err)
 		}
 		m.id = s.Node
-		why := whole(&s, len(c.nodes), c.replicas)
-		if why == "" && !c.hurt {
-			why = uneven(&s, len(c.nodes))
+		reason := unhealthy(&s, len(c.nodes), c.replicas)
+		if reason == "" && !c.disrupted {
+			reason = uneven(&s, len(c.nodes))
 		}
-		if why != "" {
-			return fmt.Sprintf("node %d: %s", i+1, why)
+		if reason != "" {
+			return fmt.Sprintf("node %d: %s", i+1, reason)
 		}
 	}
 	return ""
 }
 
-// mostLag is how far a follower of a cluster that is whole may be behind.
-const mostLag = 100
+// maxLag is how far a follower may be behind in a healthy cluster.
+const maxLag = 100
 
-// whole says what a cluster lacks, empty if nothing.
-func whole(s *admin.Status, nodes, replicas int) string {
+// unhealthy describes why the cluster is not healthy, or returns "" if it is.
+func unhealthy(s *admin.Status, nodes, replicas int) string {
 	if len(s.Peers) != nodes {
-		return fmt.Sprintf("%d nodes of %d", len(s.Peers), nodes)
+		return fmt.Sprintf("%d of %d nodes", len(s.Peers), nodes)
 	}
 	for _, p := range s.Peers {
 		if p.State != "alive" {
@@ -226,12 +226,12 @@ func whole(s *admin.Status, nodes, replicas int) string {
 	}
 	for _, sh := range s.Shards {
 		want := replicas
-		if sh.ID == 0 { // the directory: every node, as voter or learner
+		if sh.ID == 0 { // the directory is on every node, as voter or learner
 			want = nodes
 		}
 		voters := 0
 		for _, r := range sh.Replicas {
-			if r.Silent || r.Copying || r.Lag > mostLag {
+			if r.Silent || r.Copying || r.Lag > maxLag {
 				return fmt.Sprintf("shard %d: replica on %s: %+v", sh.ID, r.Node, r)
 			}
 			if !r.Learner || sh.ID == 0 {
@@ -245,7 +245,8 @@ func whole(s *admin.Status, nodes, replicas int) string {
 	return ""
 }
 
-// uneven says that a node leads no shard though there are enough, empty if each does.
+// uneven returns a description if some node leads no shard although there are enough shards, and ""
+// otherwise.
 func uneven(s *admin.Status, nodes int) string {
 	leads := make(map[string]bool)
 	for _, sh := range s.Shards {
@@ -254,14 +255,14 @@ func uneven(s *admin.Status, nodes int) string {
 		}
 	}
 	if mailboxes := len(s.Shards) - 1; mailboxes >= nodes && len(leads) < nodes {
-		return fmt.Sprintf("%d nodes lead all of %d shards", len(leads), mailboxes)
+		return fmt.Sprintf("only %d nodes lead the %d shards", len(leads), mailboxes)
 	}
 	return ""
 }
 
-// led returns the labels of the shards that each node leads, as node i sees it. On
-// a busy machine a shard may be without a leader for a moment; led waits for it.
-func (c *cluster) led(ctx context.Context, i int) (by map[int][]string, err error) {
+// shardsByLeader returns the labels of the shards that each node leads, according to node i. On a
+// busy machine a shard may briefly have no leader, so it waits until all have one.
+func (c *cluster) shardsByLeader(ctx context.Context, i int) (byNode map[int][]string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	for {
@@ -269,9 +270,9 @@ func (c *cluster) led(ctx context.Context, i int) (by map[int][]string, err erro
 		if err != nil {
 			return nil, err
 		}
-		by, missing := c.leaders(&s)
+		byNode, missing := c.leaders(&s)
 		if missing == "" {
-			return by, nil
+			return byNode, nil
 		}
 		if err := pause(ctx, 100*time.Millisecond); err != nil {
 			return nil, fmt.Errorf("shard %s has no leader: %w", missing, err)
@@ -279,24 +280,24 @@ func (c *cluster) led(ctx context.Context, i int) (by map[int][]string, err erro
 	}
 }
 
-// leaders returns what each node leads, and a shard that nobody does.
-func (c *cluster) leaders(s *admin.Status) (by map[int][]string, missing string) {
-	by = make(map[int][]string)
+// leaders returns the shards that each node leads, or else the label of a shard without a leader.
+func (c *cluster) leaders(s *admin.Status) (byNode map[int][]string, missing string) {
+	byNode = make(map[int][]string)
 	for _, sh := range s.Shards {
 		at := slices.IndexFunc(c.nodes, func(m *member) bool { return m.id == sh.Leader })
 		switch {
 		case at < 0:
 			return nil, label(sh.ID)
 		case sh.ID > 0:
-			by[at] = append(by[at], label(sh.ID))
+			byNode[at] = append(byNode[at], label(sh.ID))
 		}
 	}
-	return by, ""
+	return byNode, ""
 }
 
 func label(id covey.ShardID) string { return strconv.FormatUint(uint64(id), 10) }
 
-// groups returns the shard of every account, by address.
+// groups returns the shard of every account, keyed by address.
 func (c *cluster) groups(ctx context.Context) (map[string]string, error) {
 	text, err := c.nodes[0].node.Covey(ctx, "", "user", "list", "--json")
 	if err != nil {
@@ -304,47 +305,47 @@ func (c *cluster) groups(ctx context.Context) (map[string]string, error) {
 	}
 	var users []admin.User
 	if err := json.Unmarshal([]byte(text), &users); err != nil {
-		return nil, fmt.Errorf("list of users: %w", err)
+		return nil, fmt.Errorf("parse the user list: %w", err)
 	}
-	of := make(map[string]string)
+	shardOf := make(map[string]string)
 	for _, u := range users {
-		of[u.Address] = label(u.Shard)
+		shardOf[u.Address] = label(u.Shard)
 	}
-	return of, nil
+	return shardOf, nil
 }
 
-// deliveries is a load on the cluster, in a closed loop through all nodes.
+// deliveries returns a closed-loop SMTP load that uses all nodes.
 func (c *cluster) deliveries(users int) bench.Config {
 	return bench.Config{
-		Protocol: bench.SMTP, Addr: c.addrs("smtp", -1), Conns: c.connsOf(64), Seed: uint64(time.Now().UnixNano()),
+		Protocol: bench.SMTP, Addr: c.addrs("smtp", -1), Conns: c.numConns(64), Seed: uint64(time.Now().UnixNano()),
 		Users: users, UserPattern: others.Pattern, Size: messageSize,
 	}
 }
 
-// Bounds of the rate of an open loop.
+// Parameters for choosing an open-loop rate.
 const (
-	steadyShare = 0.4 // of what a closed loop reaches
-	mostSteady  = 1000
-	leastSteady = 50
+	steadyShare   = 0.4 // fraction of the closed-loop rate
+	maxSteadyRate = 1000
+	minSteadyRate = 50
 )
 
-// steady returns the rate of an open loop that the cluster carries with ease, also
-// without one of its nodes.
-func (c *cluster) steady(ctx context.Context, users int) (float64, error) {
+// steadyRate returns an open-loop rate that the cluster can easily sustain, even with one node
+// down.
+func (c *cluster) steadyRate(ctx context.Context, users int) (float64, error) {
 	cfg := c.deliveries(users)
-	cfg.Duration = c.lasting(10*time.Second, time.Second)
+	cfg.Duration = c.loadDuration(10*time.Second, time.Second)
 	res, err := c.load(ctx, cfg)
 	if err != nil {
 		return 0, err
 	}
-	return min(max(steadyShare*res.Rate, leastSteady), mostSteady), nil
+	return min(max(steadyShare*res.Rate, minSteadyRate), maxSteadyRate), nil
 }
 
-// openConns is enough that operations which hang keep none from starting.
+// openConns is large enough that hung operations never delay new ones.
 const openConns = 3000
 
-// during runs a load, after a while does something to the cluster, and waits for
-// both. Failed operations are no error: they are what is to be seen.
+// during runs a load, calls do after the given delay, and waits for both. Failed operations are not
+// an error, because they are what is being measured.
 func (c *cluster) during(ctx context.Context, cfg bench.Config, after time.Duration, do func() error) (res *bench.Result, err error) {
 	err = together(
 		func() (err error) {
@@ -361,7 +362,7 @@ func (c *cluster) during(ctx context.Context, cfg bench.Config, after time.Durat
 	return res, err
 }
 
-// percentile returns the value that the share q of all does not exceed.
+// percentile returns the q-quantile of values, or 0 if values is empty.
 func percentile(values []float64, q float64) float64 {
 	if len(values) == 0 {
 		return 0
@@ -370,7 +371,7 @@ func percentile(values []float64, q float64) float64 {
 	return s[min(max(int(q*float64(len(s))+0.999999)-1, 0), len(s)-1)]
 }
 
-// failures sums up why operations failed, the most frequent first.
+// failures counts failed operations by cause.
 type failures map[string]int64
 
 func (f failures) add(res *bench.Result) {
@@ -379,9 +380,9 @@ func (f failures) add(res *bench.Result) {
 	}
 }
 
-// String names the most frequent ones.
+// String lists the most frequent causes.
 func (f failures) String() string {
-	const most = 4
+	const maxShown = 4
 	names := make([]string, 0, len(f))
 	for what := range f {
 		names = append(names, what)
@@ -392,8 +393,8 @@ func (f failures) String() string {
 		}
 		return strings.Compare(a, b)
 	})
-	parts := make([]string, 0, most)
-	for _, what := range names[:min(most, len(names))] {
+	parts := make([]string, 0, maxShown)
+	for _, what := range names[:min(maxShown, len(names))] {
 		parts = append(parts, fmt.Sprintf("%d × %s", f[what], what))
 	}
 	if len(parts) == 0 {

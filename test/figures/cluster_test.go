@@ -11,7 +11,7 @@ import (
 
 // three is a cluster of three nodes and two shards that lacks nothing.
 func three() *admin.Status {
-	replicas := []admin.Replica{{Node: "a"}, {Node: "b"}, {Node: "c", Lag: mostLag}}
+	replicas := []admin.Replica{{Node: "a"}, {Node: "b"}, {Node: "c", Lag: maxLag}}
 	s := &admin.Status{}
 	for _, id := range []string{"a", "b", "c"} {
 		s.Peers = append(s.Peers, admin.Peer{Node: id, State: "alive"})
@@ -26,8 +26,8 @@ func three() *admin.Status {
 }
 
 func TestWholeCluster(t *testing.T) {
-	if why := whole(three(), 3, 3); why != "" {
-		t.Errorf("lacks %q", why)
+	if reason := unhealthy(three(), 3, 3); reason != "" {
+		t.Errorf("lacks %q", reason)
 	}
 	for name, spoil := range map[string]func(*admin.Status){
 		"node missing":     func(s *admin.Status) { s.Peers = s.Peers[:2] },
@@ -37,22 +37,22 @@ func TestWholeCluster(t *testing.T) {
 		"too few replicas": func(s *admin.Status) { s.Shards[1].Replicas = s.Shards[1].Replicas[:2] },
 		"learner":          func(s *admin.Status) { s.Shards[1].Replicas[0].Learner = true },
 		"no directory":     func(s *admin.Status) { s.Shards[0].Replicas = s.Shards[0].Replicas[:2] },
-		"lag":              func(s *admin.Status) { s.Shards[2].Replicas[2].Lag = mostLag + 1 },
+		"lag":              func(s *admin.Status) { s.Shards[2].Replicas[2].Lag = maxLag + 1 },
 		"silent":           func(s *admin.Status) { s.Shards[2].Replicas[2].Silent = true },
 		"copying":          func(s *admin.Status) { s.Shards[2].Replicas[2].Copying = true },
 	} {
 		s := three()
 		spoil(s)
-		if whole(s, 3, 3) == "" {
+		if unhealthy(s, 3, 3) == "" {
 			t.Errorf("%s: called whole", name)
 		}
 	}
-	if whole(three(), 3, 1) == "" {
+	if unhealthy(three(), 3, 1) == "" {
 		t.Error("three replicas where one is wanted")
 	}
 	s := three()
-	if why := uneven(s, 3); why != "" {
-		t.Errorf("two shards for three nodes: %q", why)
+	if reason := uneven(s, 3); reason != "" {
+		t.Errorf("two shards for three nodes: %q", reason)
 	}
 	s.Shards = append(s.Shards, admin.Shard{ID: 3, Leader: "b", Replicas: s.Shards[2].Replicas})
 	if uneven(s, 3) == "" {
@@ -98,7 +98,7 @@ time=2026-01-02T03:04:09.400Z level=INFO msg=member component=gossip member=n2 s
 
 func TestFailuresOfARestart(t *testing.T) {
 	rt := &restartTest{}
-	kinds := map[*int64]string{&rt.inside: "inside", &rt.between: "between", &rt.refused: "refused"}
+	kinds := map[*int64]string{&rt.inside: "inside", &rt.between: "between", &rt.deferred: "refused"}
 	for what, want := range map[string]string{
 		"MAIL: 421 4.3.2 going away":                     "between",
 		"greeting: 421 4.3.2 going away":                 "between",
@@ -114,7 +114,7 @@ func TestFailuresOfARestart(t *testing.T) {
 		"end of DATA: 451 4.3.0 try again":               "refused",
 		"end of DATA: 554 5.0.0 we do not want messages": "inside",
 	} {
-		if got := kinds[rt.kind(what)]; got != want {
+		if got := kinds[rt.counter(what)]; got != want {
 			t.Errorf("%q is %s, want %s", what, got, want)
 		}
 	}

@@ -10,10 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// syncedWrites appends 8 KiB to a file and syncs it, n times, and returns how many
-// milliseconds each took.
+// syncedWrites appends 8 KiB to a file and syncs it, n times. It returns the duration of each write
+// in milliseconds.
 func syncedWrites(dir string, n int) (took []float64, err error) {
-	err = appending(dir, func(write func() (float64, error)) error {
+	err = withAppender(dir, func(write func() (float64, error)) error {
 		for range n {
 			ms, err := write()
 			if err != nil {
@@ -26,10 +26,10 @@ func syncedWrites(dir string, n int) (took []float64, err error) {
 	return took, err
 }
 
-// watchDisk appends and syncs 8 KiB five times a second until ctx ends, and
-// returns the longest that it took, in seconds: what else uses the disk shows in it.
+// watchDisk appends and syncs 8 KiB five times per second until ctx ends, and returns the longest
+// write in seconds. This reveals disk stalls caused by other activity.
 func watchDisk(ctx context.Context, dir string) (longest float64, err error) {
-	err = appending(dir, func(write func() (float64, error)) error {
+	err = withAppender(dir, func(write func() (float64, error)) error {
 		for {
 			ms, err := write()
 			if err != nil {
@@ -44,9 +44,9 @@ func watchDisk(ctx context.Context, dir string) (longest float64, err error) {
 	return longest, err
 }
 
-// appending gives a function a file to which it can append 8 KiB at a time; each
-// is on the disk when write returns the milliseconds that it took.
-func appending(dir string, do func(write func() (ms float64, err error)) error) (err error) {
+// withAppender creates a temporary file and calls do with a function that appends 8 KiB, syncs, and
+// returns the elapsed milliseconds.
+func withAppender(dir string, do func(write func() (ms float64, err error)) error) (err error) {
 	f, err := os.Create(filepath.Join(dir, "appended"))
 	if err != nil {
 		return err
@@ -55,7 +55,7 @@ func appending(dir string, do func(write func() (ms float64, err error)) error) 
 	block := make([]byte, messageSize)
 	n := 0
 	return do(func() (float64, error) {
-		block[n%len(block)]++ // no two are the same
+		block[n%len(block)]++ // make every block different
 		began := time.Now()
 		if _, err := f.WriteAt(block, int64(n)*messageSize); err != nil {
 			return 0, err

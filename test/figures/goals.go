@@ -9,22 +9,21 @@ import (
 //go:embed goals.svg
 var goalsSVG string
 
-// Measures of the drawing in its own units; goals.svg has the rest.
+// Chart dimensions in SVG units. The rest are in goals.svg.
 const (
-	goalsTop   = 80
-	goalsPace  = 44
-	goalsMark  = 400 // how far right the goal is
-	goalsWhole = 680 // of the longest bar, which may stand for more
+	goalsTop      = 80
+	goalsStep     = 44
+	goalsMark     = 400 // bar width that corresponds to the goal
+	goalsMaxWidth = 680 // longer bars are clipped to this width
 )
 
-// A goalBar is one figure as it is drawn.
+// A goalBar is the bar for one figure.
 type goalBar struct {
 	Name, Value, Goal, Verdict string
 	Y, Width, Mark             int
 }
 
-// drawGoals writes a chart of all figures that have a goal. What was only tried is
-// left out.
+// drawGoals writes a chart of all figures that have a goal, except those from -short runs.
 func drawGoals(w io.Writer, list []report) error {
 	var bars []goalBar
 	for _, rep := range list {
@@ -38,13 +37,13 @@ func drawGoals(w io.Writer, list []report) error {
 			}
 			bars = append(bars, goalBar{
 				Name: rep.Row + ": " + f.Name, Value: value, Goal: f.goal(), Verdict: f.verdict(),
-				Y:     goalsTop + goalsPace*len(bars),
-				Width: min(max(int(goalsMark*f.Value/f.Goal+0.5), 1), goalsWhole), Mark: 20 + goalsMark,
+				Y:     goalsTop + goalsStep*len(bars),
+				Width: min(max(int(goalsMark*f.Value/f.Goal+0.5), 1), goalsMaxWidth), Mark: 20 + goalsMark,
 			})
 		}
 	}
 	if len(bars) == 0 {
-		return errors.New("there is no figure with a goal to draw")
+		return errors.New("no figures with a goal to draw")
 	}
-	return draw(w, goalsSVG, map[string]any{"Bars": bars, "Height": goalsTop + goalsPace*len(bars)})
+	return draw(w, goalsSVG, map[string]any{"Bars": bars, "Height": goalsTop + goalsStep*len(bars)})
 }

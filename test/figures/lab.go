@@ -18,7 +18,8 @@ import (
 	"github.com/covey-mail/covey/test/process"
 )
 
-// A build is the covey binary of this tree, in a folder that also takes the data.
+// A build is the covey binary built from this tree, in a temporary directory that also holds the
+// servers' data.
 type build struct {
 	options
 	dir string
@@ -28,14 +29,14 @@ type build struct {
 func newBuild(o options) (*build, error) {
 	parent := o.dir
 	if parent == "" {
-		parent = workplace()
+		parent = tempParent()
 	}
 	dir, err := os.MkdirTemp(parent, "covey-figures-")
 	if err != nil {
 		return nil, err
 	}
 	b := &build{options: o, dir: dir}
-	if err = os.Chmod(dir, 0o755); err == nil { // Dovecot's processes have users of their own
+	if err = os.Chmod(dir, 0o755); err == nil { // Dovecot's processes run as other users
 		b.bin, err = process.Build(dir)
 	}
 	if err != nil {
@@ -46,8 +47,9 @@ func newBuild(o options) (*build, error) {
 
 func (b *build) remove() error { return os.RemoveAll(b.dir) }
 
-// workplace is the folder for temporary files, unless that is in memory.
-func workplace() string {
+// tempParent returns the temporary directory, or the user's cache directory if the former is in
+// memory.
+func tempParent() string {
 	dir := os.TempDir()
 	if others.InMemory(dir) {
 		if cache, err := os.UserCacheDir(); err == nil && os.MkdirAll(cache, 0o755) == nil {
@@ -57,25 +59,25 @@ func workplace() string {
 	return dir
 }
 
-// one measures one row.
-func (b *build) one(ctx context.Context, r row) (rep report, err error) {
+// measureRow measures one row.
+func (b *build) measureRow(ctx context.Context, r row) (rep report, err error) {
 	rep = report{Row: r.name, Short: b.short, Machine: b.machine(), Began: time.Now().UTC().Truncate(time.Second)}
 	l := &lab{options: b.options, row: r.name, dir: filepath.Join(b.dir, r.name), bin: b.bin}
 	if err := os.Mkdir(l.dir, 0o755); err != nil {
 		return rep, err
 	}
 	defer func() {
-		l.end()
+		l.stopAll()
 		err = errors.Join(err, os.RemoveAll(l.dir))
 	}()
-	l.say("%s", r.what)
+	l.logf("%s", r.what)
 	began := time.Now()
 	rep.Figures, err = r.run(ctx, l)
 	rep.Seconds = time.Since(began).Round(time.Second / 10).Seconds()
 	return rep, errors.Join(err, ctx.Err())
 }
 
-// machine says what the figures are worth nothing without.
+// machine describes the machine and the software versions.
 func (b *build) machine() string {
 	s := fmt.Sprintf("%d × %s, %s MiB, %s %s, %s, %s, data on %s; covey %s", runtime.NumCPU(), cpuModel(), memory(),
 		runtime.GOOS, others.Version("uname", "-r"), runtime.Version(), network(), filesystem(b.dir), others.Version("git", "describe", "--tags", "--always", "--dirty"))
@@ -90,16 +92,15 @@ func cpuModel() string { return procField("/proc/cpuinfo", "model name", "CPUs")
 func memory() string {
 	kib, _, _ := strings.Cut(procField("/proc/meminfo", "MemTotal", "0 kB"), " ")
 	var n int
-	_, _ = fmt.Sscan(kib, &n) // 0 says that it is not known
+	_, _ = fmt.Sscan(kib, &n) // 0 means unknown
 	return fmt.Sprint(n / 1024)
 }
 
-// procField returns what stands after the colon in the first line of name that
-// begins with field.
-func procField(name, field, otherwise string) string {
+// procField returns the value of the first "field: value" line in the named file, or fallback.
+func procField(name, field, fallback string) string {
 	f, err := os.Open(name)
 	if err != nil {
-		return otherwise
+		return fallback
 	}
 	defer f.Close()
 	lines := bufio.NewScanner(f)
@@ -108,10 +109,10 @@ func procField(name, field, otherwise string) string {
 			return strings.TrimSpace(value)
 		}
 	}
-	return otherwise
+	return fallback
 }
 
-// A lab is what a row works with. Its folder is removed afterwards.
+// A lab is the environment in which one row runs. Its directory is removed afterwards.
 type lab struct {
 	options
 	row   string
@@ -120,24 +121,24 @@ type lab struct {
 	stops []func()
 }
 
-// end stops what still runs, the youngest first.
-func (l *lab) end() { l.endSince(0) }
+// stopAll stops all servers, in reverse order of starting.
+func (l *lab) stopAll() { l.stopSince(0) }
 
-// endSince stops what was started after the first so many, and leaves those alone.
-func (l *lab) endSince(first int) {
+// stopSince stops the servers from index first onward, in reverse order of starting.
+func (l *lab) stopSince(first int) {
 	for _, stop := range slices.Backward(l.stops[first:]) {
 		stop()
 	}
 	l.stops = l.stops[:first]
 }
 
-// say tells on standard error what is being done.
-func (l *lab) say(format string, args ...any) {
+// logf prints a progress message to standard error.
+func (l *lab) logf(format string, args ...any) {
 	fmt.Fprintf(os.Stderr, l.row+": "+format+"\n", args...)
 }
 
-// lasting is how long a load runs: as the command line says, or full, or short.
-func (l *lab) lasting(full, short time.Duration) time.Duration {
+// loadDuration returns the -duration flag if it is set, and otherwise full, or short with -short.
+func (l *lab) loadDuration(full, short time.Duration) time.Duration {
 	switch {
 	case l.duration > 0:
 		return l.duration
@@ -147,15 +148,15 @@ func (l *lab) lasting(full, short time.Duration) time.Duration {
 	return full
 }
 
-// connsOf is how many connections there are: as the command line says, or full.
-func (l *lab) connsOf(full int) int {
+// numConns returns the -conns flag if it is set, and otherwise full.
+func (l *lab) numConns(full int) int {
 	if l.conns > 0 {
 		return l.conns
 	}
 	return full
 }
 
-// count is full, or with -short short.
+// count returns full, or short with -short.
 func (l *lab) count(full, short int) int {
 	if l.short {
 		return short
@@ -163,9 +164,8 @@ func (l *lab) count(full, short int) int {
 	return full
 }
 
-// covey starts a node in a new data folder and gives it the accounts. All is as
-// by default but the number of connections from one address and what env says, as
-// NAME=value.
+// covey starts a node in a new data directory and creates the accounts. The node has default
+// settings, except for the per-address connection limit and the NAME=value entries in env.
 func (l *lab) covey(ctx context.Context, accounts []others.Account, env ...string) (*server, error) {
 	dir, err := os.MkdirTemp(l.dir, "data-")
 	if err != nil {
@@ -181,22 +181,22 @@ func (l *lab) covey(ctx context.Context, accounts []others.Account, env ...strin
 	return s, err
 }
 
-// start starts a node on a data folder that may have something in it.
+// start starts a node on an existing data directory, which need not be empty.
 func (l *lab) start(dir string, env ...string) (*server, error) {
-	return l.keep(startCovey(l.bin, dir, env...))
+	return l.track(startCovey(l.bin, dir, env...))
 }
 
-// A few POP3 sessions that meet in one mailbox change nothing; more failures than
-// this share make the figures worthless.
+// failuresAllowed is the fraction of operations that may fail. It allows for occasional POP3
+// sessions that collide on a mailbox.
 const failuresAllowed = 0.005
 
-// load runs a load and tells how it goes. What would make its figures worthless is
+// load runs a load and logs its progress. Anything that would invalidate the results is returned as
 // an error.
 func (l *lab) load(ctx context.Context, cfg bench.Config) (*bench.Result, error) {
-	const every = 10 * time.Second
-	cfg.ProgressEvery = every
+	const interval = 10 * time.Second
+	cfg.ProgressEvery = interval
 	cfg.Progress = func(p bench.Progress) {
-		l.say("%s %s %v: %d done, %.0f/s", cfg.Protocol, p.Phase, p.Elapsed.Round(time.Second), p.Done, p.Rate)
+		l.logf("%s %s %v: %d done, %.0f/s", cfg.Protocol, p.Phase, p.Elapsed.Round(time.Second), p.Done, p.Rate)
 	}
 	res, err := bench.Run(ctx, cfg)
 	if err == nil {
@@ -214,7 +214,8 @@ func (l *lab) load(ctx context.Context, cfg bench.Config) (*bench.Result, error)
 	return res, nil
 }
 
-// filesystem names the kind that dir is on: in memory, an fsync costs nothing.
+// filesystem names the file system that holds dir. This matters because fsync is free on an
+// in-memory file system.
 func filesystem(dir string) string {
 	var st syscall.Statfs_t
 	if err := syscall.Statfs(dir, &st); err != nil {
@@ -224,7 +225,7 @@ func filesystem(dir string) string {
 	case 0xef53:
 		return "ext4"
 	case 0x01021994:
-		return "tmpfs, IN MEMORY: nothing here says anything about disks; use -dir"
+		return "tmpfs, IN MEMORY: these results do not reflect disk performance; use -dir"
 	case 0x58465342:
 		return "xfs"
 	case 0x9123683e:

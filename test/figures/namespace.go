@@ -13,16 +13,16 @@ import (
 	"github.com/covey-mail/covey/internal/others"
 )
 
-// ownNetwork says, in the environment, that this process has a network namespace to
-// itself, or that it shall do without.
-const ownNetwork = "COVEY_FIGURES_NETWORK"
+// networkEnv is the environment variable that controls the network namespace. The value "alone"
+// means that the process already has its own. Any other value disables the namespace.
+const networkEnv = "COVEY_FIGURES_NETWORK"
 
-// isolated runs what args say in a process with a network namespace of its own, and
-// reports whether it did. On the host's loopback each small packet also pays for the
-// host's firewall and its connection tracking: a fifth of a POP3 session here, the
-// same for every server, and another on each machine. It needs root.
+// isolated re-executes the command in a new network namespace and reports whether it did so. This
+// requires root. On the host's loopback interface, every packet also passes through the host's
+// firewall and connection tracking. That overhead is the same for every server but varies between
+// machines, and can be a fifth of the cost of a POP3 session.
 func isolated(ctx context.Context, o options, args []string) (bool, error) {
-	if os.Getenv(ownNetwork) != "" || os.Geteuid() != 0 {
+	if os.Getenv(networkEnv) != "" || os.Geteuid() != 0 {
 		return false, nil
 	}
 	if err := fetch(ctx, o); err != nil {
@@ -34,36 +34,36 @@ func isolated(ctx context.Context, o options, args []string) (bool, error) {
 	}
 	cmd := exec.CommandContext(ctx, self, args...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	cmd.Env = append(os.Environ(), ownNetwork+"=alone")
+	cmd.Env = append(os.Environ(), networkEnv+"=alone")
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
-	// In a process group of its own, so that an interrupt reaches it once: by Cancel.
+	// Use a separate process group, so that Ctrl-C reaches the child only once, via Cancel.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNET, Setpgid: true, Pdeathsig: syscall.SIGTERM}
 	if err := cmd.Start(); err != nil {
-		fmt.Fprintf(os.Stderr, "no network namespace (%v): the host's firewall counts in\n", err)
+		fmt.Fprintf(os.Stderr, "no network namespace (%v): the results include the overhead of the host's firewall\n", err)
 		return false, nil
 	}
 	if cmd.Wait() != nil {
-		return true, errSaid
+		return true, errReported
 	}
 	return true, nil
 }
 
-// errSaid is an error that the process in the namespace has told.
-var errSaid = errors.New("it failed")
+// errReported means that the child process has failed and has already printed the error.
+var errReported = errors.New("the measurement failed")
 
-// fetch gets what only the host's network can bring: modules, and Postfix.
+// fetch downloads the Go modules and Postfix while the host's network is still reachable.
 func fetch(ctx context.Context, o options) error {
 	b, err := newBuild(o)
 	if err != nil {
 		return err
 	}
-	_, _, _ = others.FindSMTPSink(ctx, o.prefix) // who needs it says what is wrong
+	_, _, _ = others.FindSMTPSink(ctx, o.prefix) // a row that needs Postfix reports the error
 	return b.remove()
 }
 
-// openNetwork makes the loopback of a new namespace usable.
-func openNetwork() error {
-	if os.Getenv(ownNetwork) != "alone" {
+// loopbackUp brings up the loopback interface in a new namespace.
+func loopbackUp() error {
+	if os.Getenv(networkEnv) != "alone" {
 		return nil
 	}
 	lo, err := unix.NewIfreq("lo")
@@ -82,9 +82,9 @@ func openNetwork() error {
 	return nil
 }
 
-// network says over what servers and generator speak.
+// network describes the network between the generator and the servers.
 func network() string {
-	if os.Getenv(ownNetwork) == "alone" {
+	if os.Getenv(networkEnv) == "alone" {
 		return "loopback of a network namespace"
 	}
 	return "loopback of the host"

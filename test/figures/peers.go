@@ -12,7 +12,7 @@ import (
 	"github.com/covey-mail/covey/internal/others"
 )
 
-// forPeers fills in what the command line left open.
+// forPeers returns o with the defaults of the peers subcommand applied.
 func (o options) forPeers() (options, error) {
 	full := options{duration: 20 * time.Second, rounds: 3, conns: 64, users: 1000, readers: 1000}
 	if o.short {
@@ -24,16 +24,15 @@ func (o options) forPeers() (options, error) {
 	o.users = cmp.Or(o.users, full.users)
 	o.readers = cmp.Or(o.readers, full.readers)
 	if o.readers < 4*o.conns {
-		return o, fmt.Errorf("%d connections need at least %d readers: a POP3 mailbox has one session at a time", o.conns, 4*o.conns)
+		return o, fmt.Errorf("%d connections need at least %d readers: a POP3 mailbox allows only one session at a time", o.conns, 4*o.conns)
 	}
 	return o, nil
 }
 
-// peers lays one Covey node beside the servers it is measured against: Postfix's
-// smtp-sink, which throws mail away, and Dovecot, which keeps it in Maildirs. All
-// get the same load in turn, round by round; it prints medians, ratios and what
-// each message cost its server in CPU time and bytes written. A server that is
-// missing is named, and its rows are left out.
+// peers compares one Covey node with Postfix's smtp-sink, which discards mail, and with Dovecot,
+// which stores it in Maildirs. In each round, all servers get the same load in turn. It prints
+// medians, ratios, and the CPU time and bytes written per message. If a server is not available, it
+// says so and skips that server's contests.
 func peers(ctx context.Context, o options, w io.Writer) (err error) {
 	if o, err = o.forPeers(); err != nil {
 		return err
@@ -44,26 +43,26 @@ func peers(ctx context.Context, o options, w io.Writer) (err error) {
 	}
 	defer func() { err = errors.Join(err, b.remove()) }()
 	l := &lab{options: o, row: "peers", dir: b.dir, bin: b.bin}
-	defer l.end()
+	defer l.stopAll()
 	accounts := append(others.Accounts("user", o.users), others.Accounts("reader", o.readers)...)
-	servers, missing := l.all(ctx, accounts)
+	servers, missing := l.startAll(ctx, accounts)
 	if servers["covey"] == nil {
 		return missing
 	}
 	fmt.Fprintf(w, "%s\n%d × %v each, %d connections, messages of 8 KiB, %d accounts\n\n",
 		b.machine(), o.rounds, o.duration, o.conns, o.users)
 	if missing != nil {
-		fmt.Fprintf(w, "left out: %v\n", missing)
+		fmt.Fprintf(w, "skipped: %v\n", missing)
 	}
 	g := &board{lab: l, servers: servers, seed: uint64(time.Now().UnixNano())}
-	if err := g.play(ctx); err != nil {
+	if err := g.runAll(ctx); err != nil {
 		return err
 	}
 	return g.print(w)
 }
 
-// all starts the servers that can be; the error says what is missing.
-func (l *lab) all(ctx context.Context, accounts []others.Account) (map[string]*server, error) {
+// startAll starts the available servers. The error lists those that could not be started.
+func (l *lab) startAll(ctx context.Context, accounts []others.Account) (map[string]*server, error) {
 	servers := make(map[string]*server)
 	var missing []error
 	add := func(s *server, err error) {
@@ -81,16 +80,16 @@ func (l *lab) all(ctx context.Context, accounts []others.Account) (map[string]*s
 
 // smtpSink starts Postfix's smtp-sink.
 func (l *lab) smtpSink(ctx context.Context) (*server, error) {
-	return l.keep(another(others.StartSMTPSink(ctx, l.prefix)))
+	return l.track(peerServer(others.StartSMTPSink(ctx, l.prefix)))
 }
 
 // dovecot starts Dovecot with the accounts.
 func (l *lab) dovecot(ctx context.Context, accounts []others.Account) (*server, error) {
-	return l.keep(another(others.StartDovecot(ctx, filepath.Join(l.dir, "dovecot"), accounts)))
+	return l.track(peerServer(others.StartDovecot(ctx, filepath.Join(l.dir, "dovecot"), accounts)))
 }
 
-// keep has the server stopped at the end.
-func (l *lab) keep(s *server, err error) (*server, error) {
+// track registers a server to be stopped when the row ends.
+func (l *lab) track(s *server, err error) (*server, error) {
 	if err == nil {
 		l.stops = append(l.stops, s.Stop)
 	}

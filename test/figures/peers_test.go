@@ -39,7 +39,7 @@ func TestTable(t *testing.T) {
 	if err := b.print(&out); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"SMTP, kept open  smtp-sink     200      100   0.50", "the generator was the limit: of this and that", "2 failed: login: in use"} {
+	for _, want := range []string{"SMTP, persistent connections  smtp-sink     200      100   0.50", "the generator was the bottleneck: of this and that", "2 failed: login: in use"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the table lacks %q:\n%s", want, out.String())
 		}

@@ -13,27 +13,27 @@ import (
 
 var bulkRow = row{
 	name: "bulk",
-	what: "what the others of a shard wait while one user changes 200,000 messages by one command",
+	what: "latency for other users of a shard while one user changes 200,000 messages in a single command",
 	run:  runBulk,
 }
 
 const (
-	bulkEvery = 50 * time.Millisecond // between two deliveries, and two SELECTs, of the other user
-	bulkLimit = 10 * time.Minute      // for one command
+	bulkInterval = 50 * time.Millisecond // between the neighbor's deliveries, and between the neighbor's SELECTs
+	bulkTimeout  = 10 * time.Minute      // per command
 )
 
-// A bulkTest has one user with a large folder, and another of the same shard who gets
-// mail and opens a folder all the time.
+// A bulkTest has one user with a large folder, and a neighbor on the same shard who continually
+// receives mail and selects a folder.
 type bulkTest struct {
 	*lab
-	node       *server
-	size       int
-	user, near string
-	list       []figure
+	node           *server
+	size           int
+	user, neighbor string
+	list           []figure
 }
 
 func runBulk(ctx context.Context, l *lab) ([]figure, error) {
-	n := &neighbourTest{lab: l}
+	n := &neighborTest{lab: l}
 	var err error
 	if n.node, err = l.covey(ctx, others.Accounts("user", 100)); err != nil {
 		return nil, err
@@ -42,7 +42,7 @@ func runBulk(ctx context.Context, l *lab) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &bulkTest{lab: l, node: n.node, size: l.count(200_000, 2500), user: n.sender, near: near}
+	t := &bulkTest{lab: l, node: n.node, size: l.count(200_000, 2500), user: n.sender, neighbor: near}
 	c, err := t.imap(t.user)
 	if err != nil {
 		return nil, err
@@ -51,10 +51,10 @@ func runBulk(ctx context.Context, l *lab) ([]figure, error) {
 	if err := t.fill(c); err != nil {
 		return nil, err
 	}
-	if err := t.byIMAP(ctx, c); err != nil {
+	if err := t.measureIMAP(ctx, c); err != nil {
 		return nil, err
 	}
-	return t.list, t.byOthers(ctx)
+	return t.list, t.measureDeletion(ctx)
 }
 
 // fill gives the user an INBOX of t.size messages, most of them copies.
@@ -62,39 +62,39 @@ func (t *bulkTest) fill(c *mailclient.Conn) error {
 	if err := t.deliver(t.user); err != nil {
 		return err
 	}
-	if err := tell(c, "SELECT INBOX"); err != nil {
+	if err := runIMAP(c, "SELECT INBOX"); err != nil {
 		return err
 	}
 	for have := 1; have < t.size; {
 		more := min(have, t.size-have)
-		if err := tell(c, fmt.Sprintf("COPY 1:%d INBOX", more)); err != nil {
+		if err := runIMAP(c, fmt.Sprintf("COPY 1:%d INBOX", more)); err != nil {
 			return err
 		}
-		if err := tell(c, "NOOP"); err != nil {
+		if err := runIMAP(c, "NOOP"); err != nil {
 			return err
 		}
 		have += more
-		t.say("%d messages", have)
+		t.logf("%d messages", have)
 	}
 	return nil
 }
 
-// byIMAP measures the commands of IMAP. INBOX is full before and afterwards.
-func (t *bulkTest) byIMAP(ctx context.Context, c *mailclient.Conn) error {
+// measureIMAP measures the IMAP commands. INBOX is full before and after.
+func (t *bulkTest) measureIMAP(ctx context.Context, c *mailclient.Conn) error {
 	other, err := t.imap(t.user)
 	if err != nil {
 		return err
 	}
 	defer other.Close()
-	if err := tell(other, "SELECT INBOX"); err != nil {
+	if err := runIMAP(other, "SELECT INBOX"); err != nil {
 		return err
 	}
 	for _, step := range []struct {
-		name    string // of the figure; empty: it only prepares the next
+		name    string // name of the figure; empty for a setup step
 		by      *mailclient.Conn
 		command string
 	}{
-		{"nothing", c, "NOOP"},
+		{"NOOP", c, "NOOP"},
 		{"STORE", c, `STORE 1:* +FLAGS (\Seen)`},
 		{"another session's NOOP", other, "NOOP"},
 		{"COPY", c, "COPY 1:* Archive"},
@@ -109,9 +109,9 @@ func (t *bulkTest) byIMAP(ctx context.Context, c *mailclient.Conn) error {
 		{"", c, "COPY 1:* INBOX"},
 	} {
 		if step.name == "" {
-			err = tell(step.by, step.command)
+			err = runIMAP(step.by, step.command)
 		} else {
-			err = t.beside(ctx, step.name, func() error { return tell(step.by, step.command) })
+			err = t.measure(ctx, step.name, func() error { return runIMAP(step.by, step.command) })
 		}
 		if err != nil {
 			return err
@@ -120,10 +120,10 @@ func (t *bulkTest) byIMAP(ctx context.Context, c *mailclient.Conn) error {
 	return nil
 }
 
-// byOthers measures the end of a POP3 session that deletes all, and the removal of the
-// account, which holds another full folder.
-func (t *bulkTest) byOthers(ctx context.Context) error {
-	c, err := mailclient.Server{Addr: t.node.Addr["pop3"], Reply: bulkLimit}.Connect()
+// measureDeletion measures the QUIT of a POP3 session that deletes everything, and then the removal
+// of the account, which still holds another full folder.
+func (t *bulkTest) measureDeletion(ctx context.Context) error {
+	c, err := mailclient.Server{Addr: t.node.Addr["pop3"], Reply: bulkTimeout}.Connect()
 	if err != nil {
 		return err
 	}
@@ -140,16 +140,16 @@ func (t *bulkTest) byOthers(ctx context.Context) error {
 	if _, err := c.Ask(commands...); err != nil {
 		return err
 	}
-	if err := t.beside(ctx, "POP3's QUIT", quit); err != nil {
+	if err := t.measure(ctx, "POP3's QUIT", quit); err != nil {
 		return err
 	}
-	return t.beside(ctx, "removal of the account", func() error {
+	return t.measure(ctx, "removal of the account", func() error {
 		if _, err := t.node.node.Covey(ctx, "", "user", "remove", t.user); err != nil {
 			return err
 		}
-		// It begins within seconds; what is waited for then nobody tells.
+		// The purge starts within seconds, but there is no way to see when it ends.
 		select {
-		case <-time.After(t.lasting(40*time.Second, time.Second)):
+		case <-time.After(t.loadDuration(40*time.Second, time.Second)):
 			return nil
 		case <-ctx.Done():
 			return ctx.Err()
@@ -157,15 +157,15 @@ func (t *bulkTest) byOthers(ctx context.Context) error {
 	})
 }
 
-// beside does one thing while the other user goes on, and enters what he waited.
-func (t *bulkTest) beside(ctx context.Context, name string, do func() error) error {
-	t.say("%s", name)
-	c, err := t.imap(t.near)
+// measure calls do while the neighbor is active, and records the neighbor's latency.
+func (t *bulkTest) measure(ctx context.Context, name string, do func() error) error {
+	t.logf("%s", name)
+	c, err := t.imap(t.neighbor)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(ctx, bulkLimit)
+	ctx, cancel := context.WithTimeout(ctx, bulkTimeout)
 	defer cancel()
 	done := make(chan struct{})
 	var delivered, selected []float64
@@ -177,11 +177,11 @@ func (t *bulkTest) beside(ctx context.Context, name string, do func() error) err
 			return do()
 		},
 		func() (err error) {
-			delivered, err = repeat(ctx, done, func() error { return t.deliver(t.near) })
+			delivered, err = repeat(ctx, done, func() error { return t.deliver(t.neighbor) })
 			return err
 		},
 		func() (err error) {
-			selected, err = repeat(ctx, done, func() error { return tell(c, "SELECT INBOX") })
+			selected, err = repeat(ctx, done, func() error { return runIMAP(c, "SELECT INBOX") })
 			return err
 		},
 	)
@@ -189,17 +189,17 @@ func (t *bulkTest) beside(ctx context.Context, name string, do func() error) err
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	t.list = append(t.list, figure{
-		Name: "p99 beside " + name, Value: max(percentile(delivered, 0.99), percentile(selected, 0.99)), Unit: "s", Goal: 0.3, Most: true,
-		Note: fmt.Sprintf("delivery %.3f, SELECT %.3f, longest %.3f; it took %.1f s", percentile(delivered, 0.99), percentile(selected, 0.99),
+		Name: "p99 during " + name, Value: max(percentile(delivered, 0.99), percentile(selected, 0.99)), Unit: "s", Goal: 0.3, Most: true,
+		Note: fmt.Sprintf("delivery %.3f, SELECT %.3f, longest %.3f; the command took %.1f s", percentile(delivered, 0.99), percentile(selected, 0.99),
 			max(slices.Max(delivered), slices.Max(selected)), took.Seconds()),
 	})
 	return nil
 }
 
-// repeat does something again and again until done is closed, once at least, and returns
-// how long each time took, in seconds.
+// repeat calls do at least once and until done is closed. It returns the duration of each call in
+// seconds.
 func repeat(ctx context.Context, done <-chan struct{}, do func() error) (took []float64, err error) {
-	tick := time.NewTicker(bulkEvery)
+	tick := time.NewTicker(bulkInterval)
 	defer tick.Stop()
 	for {
 		began := time.Now()
@@ -217,7 +217,7 @@ func repeat(ctx context.Context, done <-chan struct{}, do func() error) (took []
 	}
 }
 
-// deliver sends a small message to a user, in a connection of its own.
+// deliver sends a small message to a user over a new connection.
 func (t *bulkTest) deliver(user string) error {
 	c, err := mailclient.Server{Addr: t.node.Addr["smtp"]}.Connect()
 	if err != nil {
@@ -229,22 +229,22 @@ func (t *bulkTest) deliver(user string) error {
 	return err
 }
 
-// imap opens a session.
+// imap opens an IMAP session and logs in.
 func (t *bulkTest) imap(user string) (*mailclient.Conn, error) {
-	c, err := mailclient.Server{Addr: t.node.Addr["imap"], Reply: bulkLimit}.Connect()
+	c, err := mailclient.Server{Addr: t.node.Addr["imap"], Reply: bulkTimeout}.Connect()
 	if err != nil {
 		return nil, err
 	}
 	local, _, _ := strings.Cut(user, "@")
-	if err := tell(c, "LOGIN "+user+" "+local); err != nil {
+	if err := runIMAP(c, "LOGIN "+user+" "+local); err != nil {
 		c.Close()
 		return nil, err
 	}
 	return c, nil
 }
 
-// tell does a command of IMAP.
-func tell(c *mailclient.Conn, command string) error {
+// runIMAP runs an IMAP command and discards the response.
+func runIMAP(c *mailclient.Conn, command string) error {
 	_, err := c.IMAP(command)
 	return err
 }

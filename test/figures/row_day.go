@@ -21,37 +21,37 @@ import (
 
 var dayRow = row{
 	name: "day",
-	what: "as many messages deleted as delivered, compaction running: rate over intake alone, disk over live bytes",
+	what: "equal delivery and deletion with compaction running: rate relative to intake alone, and disk usage relative to live data",
 	run:  runDay,
 }
 
-// A dayTest is a day's life in small. Every account gets and deletes equally much,
-// the oldest first; but three in four keep few messages and one keeps many, so that
-// of what came at one time a part goes soon and a part stays.
+// A dayTest simulates a day of mail turnover. Every account receives and deletes the same amount,
+// oldest first. Three in four accounts keep few messages and the fourth keeps many, so messages
+// that arrive together have different lifetimes.
 type dayTest struct {
 	*lab
 	node     *server
 	accounts int
-	lasts    time.Duration // of warming up, and of measuring
+	phase    time.Duration // duration of the warm-up, and of the measurement
 
-	undeleted chan struct{} // a token for each message delivered and not deleted since
+	undeleted chan struct{} // one token per message delivered and not yet deleted
 	delivered atomic.Int64
-	seed      uint64 // of the last load
+	seed      uint64 // seed of the last load
 }
 
-// What an account keeps is enough for two sessions that come early.
+// Each account keeps enough messages for two sessions that run ahead of the deliveries.
 const (
 	dayKept     = 40 // messages that an account keeps
-	dayHoarded  = 96 // that one in dayHoarders keeps
+	dayHoarded  = 96 // messages that one account in dayHoarders keeps
 	dayHoarders = 4
 
-	dayReaders = 16   // POP3 sessions at a time
-	dayDeleted = 16   // messages that one deletes
-	daySlack   = 1024 // messages that deliveries may be ahead of deletions
+	dayReaders = 16   // concurrent POP3 sessions
+	dayDeleted = 16   // messages deleted per session
+	daySlack   = 1024 // how many messages the deliveries may be ahead of the deletions
 )
 
 func runDay(ctx context.Context, l *lab) ([]figure, error) {
-	t := &dayTest{lab: l, accounts: l.count(3200, 64), lasts: l.lasting(time.Minute, time.Second), undeleted: make(chan struct{}, daySlack)}
+	t := &dayTest{lab: l, accounts: l.count(3200, 64), phase: l.loadDuration(time.Minute, time.Second), undeleted: make(chan struct{}, daySlack)}
 	var err error
 	if t.node, err = l.covey(ctx, others.Accounts("user", t.accounts)); err != nil {
 		return nil, err
@@ -59,37 +59,37 @@ func runDay(ctx context.Context, l *lab) ([]figure, error) {
 	if err := t.fill(ctx); err != nil {
 		return nil, err
 	}
-	alone, deletion, err := t.apart(ctx)
+	alone, deletion, err := t.baseline(ctx)
 	if err != nil {
 		return nil, err
 	}
-	m, err := t.live(ctx, t.discarding())
+	m, err := t.turnover(ctx, t.discarding())
 	if err != nil {
 		return nil, err
 	}
-	read, err := t.live(ctx, t.reading())
+	read, err := t.turnover(ctx, t.reading())
 	if err != nil {
 		return nil, err
 	}
 	m.disk, m.live, m.samples = max(m.disk, read.disk), min(m.live, read.live), m.samples+read.samples
-	live := figure{Name: "live at the least", Value: m.live / (1 << 20), Unit: "MiB"}
+	live := figure{Name: "minimum live data", Value: m.live / (1 << 20), Unit: "MiB"}
 	if !l.short {
 		live.Goal = 1024
 	}
 	return []figure{
-		{Name: "deleting beside it, over intake alone", Value: m.rate / alone, Goal: 0.6, Note: fmt.Sprintf("over %v after as long of warming up", t.lasts)},
-		{Name: "disk over live bytes", Value: m.disk, Goal: 2, Most: true, Note: fmt.Sprintf("the worst of %d samples of the whole data folder", m.samples)},
+		{Name: "intake with deletion vs. intake alone", Value: m.rate / alone, Goal: 0.6, Note: fmt.Sprintf("measured for %v after an equally long warm-up", t.phase)},
+		{Name: "disk usage vs. live data", Value: m.disk, Goal: 2, Most: true, Note: fmt.Sprintf("worst of %d samples of the whole data directory", m.samples)},
 		live,
 		{Name: "intake alone", Value: alone, Unit: "/s"},
-		{Name: "deletion alone", Value: deletion, Unit: "/s", Note: fmt.Sprintf("POP3: log-in, STAT, %d × DELE, QUIT", dayDeleted)},
-		{Name: "intake, as much deleted", Value: m.rate, Unit: "/s"},
-		{Name: "intake, as much read and deleted", Value: read.rate, Unit: "/s", Note: "each with RETR before DELE"},
-		{Name: "copied by compaction", Value: m.moved / (1 << 20), Unit: "MiB", Note: fmt.Sprintf("while measured; %.0f segments removed", m.removed)},
+		{Name: "deletion alone", Value: deletion, Unit: "/s", Note: fmt.Sprintf("POP3: login, STAT, %d × DELE, QUIT", dayDeleted)},
+		{Name: "intake with deletion", Value: m.rate, Unit: "/s"},
+		{Name: "intake with reading and deletion", Value: read.rate, Unit: "/s", Note: "RETR before each DELE"},
+		{Name: "copied by compaction", Value: m.moved / (1 << 20), Unit: "MiB", Note: fmt.Sprintf("during the measurement; %.0f segments removed", m.removed)},
 	}, nil
 }
 
-// fill gives each account what it keeps, and logs each in once: what a node does
-// only at a first log-in is not measured.
+// fill delivers each account's initial mail and logs each account in once, so that first-login
+// costs are not measured.
 func (t *dayTest) fill(ctx context.Context) error {
 	for _, part := range []struct{ accounts, each int }{{t.accounts, dayKept}, {t.accounts / dayHoarders, dayHoarded - dayKept}} {
 		cfg := t.intake(t.node, part.accounts)
@@ -104,11 +104,11 @@ func (t *dayTest) fill(ctx context.Context) error {
 	return err
 }
 
-// apart measures intake alone, and deletion alone by deleting about as much again:
-// of every account equally much.
-func (t *dayTest) apart(ctx context.Context) (intake, deletion float64, err error) {
+// baseline measures intake alone. It then measures deletion alone by deleting about the same
+// amount, evenly across the accounts.
+func (t *dayTest) baseline(ctx context.Context) (intake, deletion float64, err error) {
 	cfg := t.intake(t.node, t.accounts)
-	cfg.Seed, cfg.Duration = t.nextSeed(), t.lasts
+	cfg.Seed, cfg.Duration = t.nextSeed(), t.phase
 	res, err := t.load(ctx, cfg)
 	if err != nil {
 		return 0, 0, err
@@ -123,7 +123,8 @@ func (t *dayTest) apart(ctx context.Context) (intake, deletion float64, err erro
 	return intake, dayDeleted * res.Rate, nil
 }
 
-// discarding is the load of those who delete, as they do who have read elsewhere.
+// discarding returns a load that deletes messages without reading them, like users who have read
+// them on another device.
 func (t *dayTest) discarding() bench.Config {
 	return bench.Config{
 		Protocol: bench.POP3, Addr: t.node.Addr["pop3"], Conns: dayReaders, Retrieve: -1, Discard: dayDeleted,
@@ -131,19 +132,19 @@ func (t *dayTest) discarding() bench.Config {
 	}
 }
 
-// reading is the load of those who also read what they delete.
+// reading returns a load that reads messages and then deletes them.
 func (t *dayTest) reading() bench.Config {
 	cfg := t.discarding()
 	cfg.Retrieve, cfg.Delete, cfg.Discard = dayDeleted, true, 0
 	return cfg
 }
 
-// live delivers and deletes as much, and watches the second half of it.
-func (t *dayTest) live(ctx context.Context, deletion bench.Config) (m dayMeasure, err error) {
+// turnover delivers and deletes at equal rates, and measures the second half of the run.
+func (t *dayTest) turnover(ctx context.Context, deletion bench.Config) (m dayMeasure, err error) {
 	delivery := t.intake(t.node, t.accounts)
 	delivery.Pace, deletion.Pace = t.mayDeliver, t.mayDelete
 	for _, cfg := range []*bench.Config{&delivery, &deletion} {
-		cfg.Seed, cfg.Duration = t.nextSeed(), 2*t.lasts
+		cfg.Seed, cfg.Duration = t.nextSeed(), 2*t.phase
 	}
 	err = together(
 		func() error { _, err := t.load(ctx, delivery); return err },
@@ -153,7 +154,7 @@ func (t *dayTest) live(ctx context.Context, deletion bench.Config) (m dayMeasure
 	return m, err
 }
 
-// nextSeed returns another seed for each load, so that no two send the same.
+// nextSeed returns a new seed, so that every load sends different messages.
 func (t *dayTest) nextSeed() uint64 {
 	t.seed++
 	return t.seed
@@ -170,7 +171,7 @@ func (t *dayTest) mayDeliver(ctx context.Context) error {
 	}
 }
 
-// mayDelete waits until there are as many as a session deletes.
+// mayDelete waits until enough messages have been delivered for one session to delete.
 func (t *dayTest) mayDelete(ctx context.Context) error {
 	for range dayDeleted {
 		select {
@@ -182,30 +183,30 @@ func (t *dayTest) mayDelete(ctx context.Context) error {
 	return nil
 }
 
-// A dayMeasure is what was seen after warming up.
+// A dayMeasure holds the measurements taken after the warm-up.
 type dayMeasure struct {
-	rate    float64 // messages delivered a second
-	disk    float64 // bytes of the data folder over live ones, at the worst
-	live    float64 // live bytes, at the least
+	rate    float64 // messages delivered per second
+	disk    float64 // highest ratio of data directory size to live bytes
+	live    float64 // lowest number of live bytes
 	samples int
-	moved   float64 // bytes that compaction copied
-	removed float64 // segments that it removed
+	moved   float64 // bytes copied by compaction
+	removed float64 // segments removed by compaction
 }
 
-// watch waits until the node is warm and then takes a sample every second.
+// watch waits for the warm-up to end and then takes a sample every second.
 func (t *dayTest) watch(ctx context.Context) (m dayMeasure, err error) {
-	if err := pause(ctx, t.lasts); err != nil {
+	if err := pause(ctx, t.phase); err != nil {
 		return m, err
 	}
-	node := admin.NewClient(t.node.Dir) // a process for each sample would cost what is measured
+	node := admin.NewClient(t.node.Dir) // running a command for each sample would disturb the measurement
 	defer node.Close()
 	began, before := time.Now(), t.delivered.Load()
 	first, err := scrape(ctx, t.node.Addr["metrics"])
 	if err != nil {
 		return m, err
 	}
-	for every := min(time.Second, t.lasts/4); time.Since(began)+every <= t.lasts; {
-		if err := pause(ctx, every); err != nil {
+	for interval := min(time.Second, t.phase/4); time.Since(began)+interval <= t.phase; {
+		if err := pause(ctx, interval); err != nil {
 			return m, err
 		}
 		if err := t.sample(ctx, node, &m); err != nil {
@@ -219,7 +220,7 @@ func (t *dayTest) watch(ctx context.Context) (m dayMeasure, err error) {
 	return m, err
 }
 
-// sample looks at the disk.
+// sample records the current disk usage and live bytes.
 func (t *dayTest) sample(ctx context.Context, c *admin.Client, m *dayMeasure) error {
 	status, err := admin.Call[admin.Status](ctx, c, admin.NodeStatus, admin.Empty{})
 	if err != nil {
@@ -241,14 +242,14 @@ func (t *dayTest) sample(ctx context.Context, c *admin.Client, m *dayMeasure) er
 	return nil
 }
 
-// diskUsed returns the bytes that the files below dir take, as du counts them.
+// diskUsed returns the disk space used by the files under dir, as du counts it.
 func diskUsed(dir string) (sum float64, err error) {
 	err = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
 		var info fs.FileInfo
 		if err == nil {
 			info, err = d.Info()
 		}
-		if errors.Is(err, fs.ErrNotExist) { // a segment that has gone meanwhile
+		if errors.Is(err, fs.ErrNotExist) { // a segment was just removed
 			return nil
 		}
 		if err == nil {
@@ -259,7 +260,7 @@ func diskUsed(dir string) (sum float64, err error) {
 	return sum, err
 }
 
-// scrape reads the metrics, those with labels under their name with these.
+// scrape fetches the Prometheus metrics. Keys include the labels.
 func scrape(ctx context.Context, addr string) (map[string]float64, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/metrics", nil)
 	if err != nil {
@@ -284,7 +285,7 @@ func scrape(ctx context.Context, addr string) (map[string]float64, error) {
 	return values, nil
 }
 
-// pause waits, unless ctx ends.
+// pause sleeps for d or until ctx ends.
 func pause(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():

@@ -12,11 +12,11 @@ import (
 
 var deadRow = row{
 	name: "outbound-dead",
-	what: "rate of mail to another server while 100,000 messages wait for one that is silent, over the rate without them",
+	what: "outbound rate while 100,000 messages are queued for an unresponsive server, relative to an empty queue",
 	run:  runDead,
 }
 
-// Other servers are named by their addresses, so that no DNS is needed.
+// Remote servers are addressed by IP literal, so that no DNS is needed.
 const (
 	liveHost   = "127.0.0.2"
 	silentHost = "127.0.0.3"
@@ -40,15 +40,15 @@ func runDead(ctx context.Context, l *lab) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	count, waiting := l.count(20_000, 200), l.count(100_000, 500)/outboundUsers
+	count, backlog := l.count(20_000, 200), l.count(100_000, 500)/outboundUsers
 	rates := func() (float64, error) {
 		var list []float64
-		for range l.roundsOf(3) {
-			rate, err := s.through(ctx, covey.Addr["submission"], accounts, count)
+		for range l.numRounds(3) {
+			rate, err := s.relayRate(ctx, covey.Addr["submission"], accounts, count)
 			if err != nil {
 				return 0, err
 			}
-			l.say("%.0f/s", rate)
+			l.logf("%.0f/s", rate)
 			list = append(list, rate)
 		}
 		return percentile(list, 0.5), nil
@@ -58,23 +58,23 @@ func runDead(ctx context.Context, l *lab) ([]figure, error) {
 		return nil, err
 	}
 	errs := make([]error, outboundUsers)
-	var sending sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range outboundUsers {
-		sending.Go(func() {
-			errs[i] = submitMany(covey.Addr["submission"], accounts[i].Address, "somebody@["+silentHost+"]", waiting, 1<<10)
+		wg.Go(func() {
+			errs[i] = submitMany(covey.Addr["submission"], accounts[i].Address, "somebody@["+silentHost+"]", backlog, 1<<10)
 		})
 	}
-	sending.Wait()
+	wg.Wait()
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	l.say("%d messages wait for a silent server", waiting*outboundUsers)
-	beside, err := rates()
+	l.logf("%d messages are queued for an unresponsive server", backlog*outboundUsers)
+	withBacklog, err := rates()
 	if err != nil {
 		return nil, err
 	}
 	return []figure{
-		{Name: "rate beside a silent server, over that without", Value: beside / before, Goal: 0.95, Note: fmt.Sprintf("8 KiB, %d messages wait", waiting*outboundUsers)},
-		{Name: "without", Value: before, Unit: "/s"}, {Name: "beside", Value: beside, Unit: "/s"},
+		{Name: "rate with a backlog vs. without", Value: withBacklog / before, Goal: 0.95, Note: fmt.Sprintf("8 KiB, %d messages queued", backlog*outboundUsers)},
+		{Name: "without a backlog", Value: before, Unit: "/s"}, {Name: "with a backlog", Value: withBacklog, Unit: "/s"},
 	}, nil
 }

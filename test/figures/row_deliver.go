@@ -16,13 +16,13 @@ import (
 
 var deliverRow = row{
 	name: "deliver",
-	what: "covey-deliver of one 8 KiB message, over a run of /bin/true by the same caller",
+	what: "time for covey-deliver to deliver one 8 KiB message, minus the time to run /bin/true",
 	run:  runDeliver,
 }
 
-const deliverSize = 8 << 10 // octets of a message
+const deliverSize = 8 << 10 // message size in bytes
 
-// runDeliver runs both programs by turns, so that both have the same machine.
+// runDeliver runs the two programs alternately, so that both see the same machine conditions.
 func runDeliver(ctx context.Context, l *lab) ([]figure, error) {
 	accounts := others.Accounts("user", 1)
 	s, err := l.covey(ctx, accounts)
@@ -39,31 +39,31 @@ func runDeliver(ctx context.Context, l *lab) ([]figure, error) {
 	text := head + strings.Repeat(strings.Repeat("x", 63)+"\n", (deliverSize-len(head))/64)
 	var delivered, forked []float64
 	for range l.count(1000, 20) {
-		one, err1 := timed(ctx, text, agent, "--data", s.Dir, "-f", "sender@elsewhere.example", "-d", accounts[0].Address)
-		other, err2 := timed(ctx, text, "/bin/true")
+		deliverMS, err1 := timed(ctx, text, agent, "--data", s.Dir, "-f", "sender@elsewhere.example", "-d", accounts[0].Address)
+		trueMS, err2 := timed(ctx, text, "/bin/true")
 		if err := errors.Join(err1, err2); err != nil {
 			return nil, err
 		}
-		delivered, forked = append(delivered, one), append(forked, other)
+		delivered, forked = append(delivered, deliverMS), append(forked, trueMS)
 	}
-	base := middle(forked)
+	base := median(forked)
 	slices.Sort(delivered)
 	return []figure{
-		{Name: "beyond /bin/true, median", Value: middle(delivered) - base, Unit: "ms", Goal: 10, Most: true, Note: fmt.Sprintf("%d messages, one after the other", len(delivered))},
-		{Name: "beyond /bin/true, p99", Value: delivered[len(delivered)*99/100] - base, Unit: "ms"},
+		{Name: "time minus /bin/true, median", Value: median(delivered) - base, Unit: "ms", Goal: 10, Most: true, Note: fmt.Sprintf("%d sequential messages", len(delivered))},
+		{Name: "time minus /bin/true, p99", Value: delivered[len(delivered)*99/100] - base, Unit: "ms"},
 		{Name: "/bin/true, median", Value: base, Unit: "ms"},
 	}, nil
 }
 
-// timed runs a program with standard input and returns how long it took, in ms.
+// timed runs a program with the given standard input and returns its run time in milliseconds.
 func timed(ctx context.Context, in, name string, args ...string) (float64, error) {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Stdin = strings.NewReader(in)
-	var said strings.Builder
-	cmd.Stderr = &said
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
 	began := time.Now()
 	if err := cmd.Run(); err != nil {
-		return 0, fmt.Errorf("%s: %w: %s", name, err, said.String())
+		return 0, fmt.Errorf("%s: %w: %s", name, err, stderr.String())
 	}
 	return float64(time.Since(began)) / float64(time.Millisecond), nil
 }

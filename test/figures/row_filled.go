@@ -15,35 +15,35 @@ import (
 	"github.com/covey-mail/covey/internal/others"
 )
 
-// A filledStore is a data folder with much mail, made once for the rows start and
-// store. A file beside the data says what is in it, so that a run that was broken
-// off, or the next one, goes on from there.
+// A filledStore is a data directory with a large amount of mail, shared by the start and store
+// rows. A manifest next to the data records its contents, so that a later run can reuse it or
+// resume an interrupted fill.
 type filledStore struct {
-	folder string
+	dir string
 
 	Accounts int   `json:"accounts"`
-	Messages int64 `json:"messages"` // at least; those of the last portion of a broken run are not counted
-	Size     int   `json:"size"`     // of each
+	Messages int64 `json:"messages"` // lower bound; excludes the last batch of an interrupted run
+	Size     int   `json:"size"`     // message size in bytes
 }
 
-// Of the filled store.
+// Dimensions of the filled store.
 const (
 	filledMessages = 1_000_000
 	filledAccounts = 50_000
-	filledPortion  = 50_000 // messages sent between two notes of how many there are
+	filledBatch    = 50_000 // messages sent between updates of the manifest
 	messageSize    = 8 << 10
 
 	shortMessages, shortAccounts = 2000, 200
 )
 
-func (s *filledStore) data() string { return filepath.Join(s.folder, "data") }
-func (s *filledStore) note() string { return filepath.Join(s.folder, "filled.json") }
+func (s *filledStore) data() string     { return filepath.Join(s.dir, "data") }
+func (s *filledStore) manifest() string { return filepath.Join(s.dir, "filled.json") }
 
-// fill returns the filled store, with at least as many messages as it is to have.
+// fill returns the filled store, first adding messages if it has too few.
 func (l *lab) fill(ctx context.Context) (*filledStore, error) {
-	s := &filledStore{folder: l.filled, Accounts: l.count(filledAccounts, shortAccounts), Size: messageSize}
-	if s.folder == "" {
-		s.folder = filepath.Join(filepath.Dir(l.dir), "filled") // goes with what the run has made
+	s := &filledStore{dir: l.filled, Accounts: l.count(filledAccounts, shortAccounts), Size: messageSize}
+	if s.dir == "" {
+		s.dir = filepath.Join(filepath.Dir(l.dir), "filled") // removed at the end of the run
 	}
 	if err := s.open(); err != nil {
 		return nil, err
@@ -52,15 +52,15 @@ func (l *lab) fill(ctx context.Context) (*filledStore, error) {
 	if missing <= 0 {
 		return s, nil
 	}
-	if err := s.room(missing); err != nil {
+	if err := s.checkSpace(missing); err != nil {
 		return nil, err
 	}
-	return s, s.top(ctx, l, missing)
+	return s, s.topUp(ctx, l, missing)
 }
 
-// open reads what is there. A folder without a note holds what nobody knows.
+// open reads the manifest. If there is no manifest, any existing data is unknown and is deleted.
 func (s *filledStore) open() error {
-	text, err := os.ReadFile(s.note())
+	text, err := os.ReadFile(s.manifest())
 	if errors.Is(err, os.ErrNotExist) {
 		if err := os.RemoveAll(s.data()); err != nil {
 			return err
@@ -70,33 +70,33 @@ func (s *filledStore) open() error {
 	if err != nil {
 		return err
 	}
-	have := filledStore{folder: s.folder}
-	if err := json.Unmarshal(text, &have); err != nil {
-		return fmt.Errorf("%s says nothing of a filled store: %w", s.note(), err)
+	saved := filledStore{dir: s.dir}
+	if err := json.Unmarshal(text, &saved); err != nil {
+		return fmt.Errorf("%s is not a valid manifest: %w", s.manifest(), err)
 	}
-	if have.Accounts != s.Accounts || have.Size != s.Size {
-		return fmt.Errorf("the store in %s has %d accounts and messages of %d bytes, not %d and %d: give another folder",
-			s.folder, have.Accounts, have.Size, s.Accounts, s.Size)
+	if saved.Accounts != s.Accounts || saved.Size != s.Size {
+		return fmt.Errorf("the store in %s has %d accounts and messages of %d bytes, not %d and %d: choose another directory",
+			s.dir, saved.Accounts, saved.Size, s.Accounts, s.Size)
 	}
-	*s = have
+	*s = saved
 	return nil
 }
 
-// add notes n more messages.
+// add records n more messages in the manifest.
 func (s *filledStore) add(n int64) error {
 	s.Messages += n
 	text, err := json.Marshal(s)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(s.note(), append(text, '\n'), 0o644)
+	return os.WriteFile(s.manifest(), append(text, '\n'), 0o644)
 }
 
-// room checks that the disk has room for n more messages, their rows, and what
-// the rows do with the store.
-func (s *filledStore) room(n int64) error {
+// checkSpace checks that there is disk space for n more messages, their metadata, and the mail that
+// the measurements add.
+func (s *filledStore) checkSpace(n int64) error {
 	var st syscall.Statfs_t
-	if err := syscall.Statfs(s.folder, &st); err != nil {
+	if err := syscall.Statfs(s.dir, &st); err != nil {
 		return err
 	}
 	free, need := int64(st.Bavail)*st.Bsize, n*int64(s.Size)*3/2+2<<30
@@ -104,14 +104,14 @@ func (s *filledStore) room(n int64) error {
 		need = n * int64(s.Size) * 2
 	}
 	if free < need {
-		return fmt.Errorf("%d messages need %d MiB in %s, which has %d: give another folder with -dir or -filled", n, need>>20, s.folder, free>>20)
+		return fmt.Errorf("%d messages need %d MiB in %s, which has %d MiB free: choose another directory with -dir or -filled", n, need>>20, s.dir, free>>20)
 	}
 	return nil
 }
 
-// top adds messages to the store.
-func (s *filledStore) top(ctx context.Context, l *lab, missing int64) error {
-	l.say("filling %s with %d messages for %d accounts", s.folder, missing, s.Accounts)
+// topUp adds the missing messages to the store.
+func (s *filledStore) topUp(ctx context.Context, l *lab, missing int64) error {
+	l.logf("filling %s with %d messages for %d accounts", s.dir, missing, s.Accounts)
 	node, err := l.start(s.data())
 	if err != nil {
 		return err
@@ -123,7 +123,7 @@ func (s *filledStore) top(ctx context.Context, l *lab, missing int64) error {
 	}
 	for missing > 0 {
 		cfg := l.intake(node, s.Accounts)
-		cfg.Seed, cfg.Count = uint64(s.Messages), min(missing, filledPortion)
+		cfg.Seed, cfg.Count = uint64(s.Messages), min(missing, filledBatch)
 		res, err := l.load(ctx, cfg)
 		if err != nil {
 			return err
@@ -136,7 +136,7 @@ func (s *filledStore) top(ctx context.Context, l *lab, missing int64) error {
 	return node.node.Stop()
 }
 
-// addAccounts gives a new node its domain and the accounts user00000 and so on.
+// addAccounts creates the domain and n accounts, starting with user00000, on a new node.
 func (l *lab) addAccounts(ctx context.Context, s *server, n int) error {
 	if _, err := s.node.Covey(ctx, "", "domain", "add", others.Domain); err != nil {
 		return err
@@ -145,19 +145,18 @@ func (l *lab) addAccounts(ctx context.Context, s *server, n int) error {
 	return err
 }
 
-// intake is a load of 8 KiB messages by SMTP on kept-open connections, to each of
-// the accounts in turn. What ends it is to be filled in.
+// intake returns a load that sends 8 KiB messages to all accounts over persistent SMTP connections.
+// The caller must set Duration or Count.
 func (l *lab) intake(s *server, accounts int) bench.Config {
 	return bench.Config{
-		Protocol: bench.SMTP, Addr: s.Addr["smtp"], Conns: l.connsOf(64),
+		Protocol: bench.SMTP, Addr: s.Addr["smtp"], Conns: l.numConns(64),
 		Users: accounts, UserPattern: others.Pattern, Size: messageSize,
 	}
 }
 
-// inTurn runs loads for as long each, in turn, in every other round the other way
-// round, so that what changes on the machine meets all, and returns the rates that
-// each had.
-func (l *lab) inTurn(ctx context.Context, rounds int, loads ...bench.Config) (rates [][]float64, err error) {
+// alternate runs each load once per round and returns the rates by load and round. The order is
+// reversed in every other round, so that changes in machine speed affect all loads equally.
+func (l *lab) alternate(ctx context.Context, rounds int, loads ...bench.Config) (rates [][]float64, err error) {
 	rates = make([][]float64, len(loads))
 	for round := range rounds {
 		for i := range loads {
@@ -176,27 +175,25 @@ func (l *lab) inTurn(ctx context.Context, rounds int, loads ...bench.Config) (ra
 	return rates, nil
 }
 
-// inPairs returns the median of what each round gave over another load of the same
-// round: what changes on the machine from one minute to the next meets both.
-func inPairs(rates, others []float64) float64 {
+// medianRatio returns the median of the per-round ratios of rates to base. Pairing by round cancels
+// out slow changes in machine speed.
+func medianRatio(rates, base []float64) float64 {
 	ratios := make([]float64, len(rates))
 	for i := range ratios {
-		ratios[i] = rates[i] / others[i]
+		ratios[i] = rates[i] / base[i]
 	}
-	return middle(ratios)
+	return median(ratios)
 }
 
-// roundsOf is how many rounds there are: as the command line says, or full, or
-// with -short one.
-func (l *lab) roundsOf(full int) int {
+// numRounds returns the -rounds flag if it is set, and otherwise full, or 1 with -short.
+func (l *lab) numRounds(full int) int {
 	if l.rounds > 0 {
 		return l.rounds
 	}
 	return l.count(full, 1)
 }
 
-// middle returns the median.
-func middle(values []float64) float64 {
+func median(values []float64) float64 {
 	s := slices.Sorted(slices.Values(values))
 	return (s[len(s)/2] + s[(len(s)-1)/2]) / 2
 }

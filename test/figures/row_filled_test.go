@@ -14,7 +14,7 @@ import (
 )
 
 func TestFilledStoreGoesOn(t *testing.T) {
-	s := filledStore{folder: t.TempDir(), Accounts: 5, Size: 100}
+	s := filledStore{dir: t.TempDir(), Accounts: 5, Size: 100}
 	if err := os.MkdirAll(filepath.Join(s.data(), "of nobody knows whom"), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -32,18 +32,18 @@ func TestFilledStoreGoesOn(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(s.data(), "mail"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	again := filledStore{folder: s.folder, Accounts: 5, Size: 100}
+	again := filledStore{dir: s.dir, Accounts: 5, Size: 100}
 	if err := again.open(); err != nil || again.Messages != 14 {
 		t.Errorf("opened again: %v, %d messages; want 14", err, again.Messages)
 	}
 	if _, err := os.Stat(filepath.Join(s.data(), "mail")); err != nil {
 		t.Errorf("what is known is gone: %v", err)
 	}
-	other := filledStore{folder: s.folder, Accounts: 6, Size: 100}
+	other := filledStore{dir: s.dir, Accounts: 6, Size: 100}
 	if err := other.open(); err == nil || !strings.Contains(err.Error(), "has 5 accounts") {
 		t.Errorf("with other accounts: %v", err)
 	}
-	if err := os.WriteFile(s.note(), []byte("{"), 0o600); err != nil {
+	if err := os.WriteFile(s.manifest(), []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := again.open(); err == nil {
@@ -52,18 +52,18 @@ func TestFilledStoreGoesOn(t *testing.T) {
 }
 
 func TestFilledStoreNeedsRoom(t *testing.T) {
-	s := filledStore{folder: t.TempDir(), Size: messageSize}
-	if err := s.room(1); err != nil {
+	s := filledStore{dir: t.TempDir(), Size: messageSize}
+	if err := s.checkSpace(1); err != nil {
 		t.Errorf("one message: %v", err)
 	}
-	if err := s.room(1 << 40); err == nil || !strings.Contains(err.Error(), "give another folder") {
+	if err := s.checkSpace(1 << 40); err == nil || !strings.Contains(err.Error(), "choose another directory") {
 		t.Errorf("8 PiB: %v", err)
 	}
 }
 
 func TestMiddle(t *testing.T) {
 	for want, values := range map[float64][]float64{3: {3}, 2: {3, 1}, 5: {9, 5, 1}, 2.5: {4, 1, 2, 3}} {
-		if got := middle(values); got != want {
+		if got := median(values); got != want {
 			t.Errorf("median of %v is %v, want %v", values, got, want)
 		}
 	}
@@ -71,14 +71,14 @@ func TestMiddle(t *testing.T) {
 
 func TestInPairs(t *testing.T) {
 	// The last round was on a machine with half of its time for others.
-	if got := inPairs([]float64{90, 80, 50}, []float64{100, 100, 50}); got != 0.9 {
+	if got := medianRatio([]float64{90, 80, 50}, []float64{100, 100, 50}); got != 0.9 {
 		t.Errorf("median ratio %v, want 0.9", got)
 	}
 }
 
 func TestStartFigures(t *testing.T) {
-	clean := []starting{{3, 200, 210}, {1, 250, 260}, {2, 100, 310}}
-	list := startFigures(&filledStore{}, clean, starting{seconds: 9}, starting{4, 350, 400})
+	clean := []startup{{3, 200, 210}, {1, 250, 260}, {2, 100, 310}}
+	list := startFigures(&filledStore{}, clean, startup{seconds: 9}, startup{4, 350, 400})
 	for i, want := range []float64{2, 250, 310, 9, 4, 350} {
 		if list[i].Value != want {
 			t.Errorf("%s: %v, want %v", list[i].Name, list[i].Value, want)
@@ -196,7 +196,7 @@ func TestPick(t *testing.T) {
 func TestNeighbourFigures(t *testing.T) {
 	idle := quiet{delivery: []float64{1, 2, 3}, fetch: []float64{1}}
 	same := quiet{delivery: []float64{30, 2, 18}, fetch: []float64{11}}
-	list := neighbourFigures(idle, same, idle, []float64{5})
+	list := neighborFigures(idle, same, idle, []float64{5})
 	if list[0].Value != 9 || list[0].verdict() != "met" || list[1].Value != 11 || list[1].verdict() != "missed" {
 		t.Errorf("%+v", list[:2])
 	}

@@ -20,32 +20,32 @@ import (
 
 var idleRow = row{
 	name: "idle",
-	what: "resident memory per idle, selected, TLS IMAP session, 2,000 of them, then as many with COMPRESS",
+	what: "resident memory per idle IMAP session (2,000 TLS sessions with a selected mailbox), without and with COMPRESS",
 	run:  runIdle,
 }
 
-// The runtime collects garbage every two minutes at the latest, so that memory that
-// has not fallen for longer will not fall.
+// The Go runtime collects garbage at least every two minutes, so memory that has not dropped for
+// longer than that has settled.
 const (
-	idleMail  = 10 // messages in each mailbox
-	settled   = 130 * time.Second
-	mostWait  = 10 * time.Minute
-	idleOpens = 32 // sessions opened at a time
+	idleMail      = 10 // messages in each mailbox
+	settledAfter  = 130 * time.Second
+	maxSettleWait = 10 * time.Minute
+	idleOpens     = 32 // sessions opened concurrently
 )
 
-// An idleTest holds sessions, one in each account.
+// An idleTest holds one session per account.
 type idleTest struct {
 	*lab
-	node     *server
-	sessions []*imapclient.Client
-	packed   []net.Conn // sessions with COMPRESS
+	node       *server
+	sessions   []*imapclient.Client
+	compressed []net.Conn // sessions with COMPRESS
 }
 
-// The node is started anew once the mailboxes are filled: what it has cached while
-// it took the mail must not hide what the sessions add.
+// runIdle restarts the node after filling the mailboxes, so that memory cached during delivery does
+// not hide the cost of the sessions.
 func runIdle(ctx context.Context, l *lab) ([]figure, error) {
-	accounts := others.Accounts("user", l.connsOf(l.count(2000, 100)))
-	t := &idleTest{lab: l, sessions: make([]*imapclient.Client, len(accounts)), packed: make([]net.Conn, len(accounts))}
+	accounts := others.Accounts("user", l.numConns(l.count(2000, 100)))
+	t := &idleTest{lab: l, sessions: make([]*imapclient.Client, len(accounts)), compressed: make([]net.Conn, len(accounts))}
 	if err := t.fillAndRestart(ctx, accounts); err != nil {
 		return nil, err
 	}
@@ -54,33 +54,33 @@ func runIdle(ctx context.Context, l *lab) ([]figure, error) {
 		return nil, err
 	}
 	defer t.closeAll()
-	if err := t.each(func(i int) error { return t.open(i, accounts[i]) }); err != nil {
+	if err := t.forEach(func(i int) error { return t.open(i, accounts[i]) }); err != nil {
 		return nil, err
 	}
 	selected, err := t.settle(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err := t.each(t.idle); err != nil {
+	if err := t.forEach(t.idle); err != nil {
 		return nil, err
 	}
 	idling, err := t.settle(ctx)
 	if err != nil {
 		return nil, err
 	}
-	anew, packed, err := t.runPacked(ctx, accounts)
+	restarted, compressed, err := t.runCompressed(ctx, accounts)
 	if err != nil {
 		return nil, err
 	}
 	per := func(mib float64) float64 { return (mib - before) * 1024 / float64(len(accounts)) }
 	return []figure{
-		{Name: "a session, selected and silent", Value: per(selected), Unit: "KiB", Goal: 40, Most: true, Note: fmt.Sprintf("%d sessions, TLS, a mailbox of %d messages each", len(accounts), idleMail)},
-		{Name: "a session in IDLE", Value: per(idling), Unit: "KiB", Goal: 40, Most: true, Note: "the same sessions"},
-		{Name: "a session with COMPRESS", Value: per(packed - anew + before), Unit: "KiB", Goal: 56, Most: true, Note: "as many, selected and silent, after another start"},
-		{Name: "the node without them", Value: before, Unit: "MiB"},
-		{Name: "the node with them, silent", Value: selected, Unit: "MiB"},
-		{Name: "the node with them, in IDLE", Value: idling, Unit: "MiB"},
-		{Name: "the node with those with COMPRESS", Value: packed, Unit: "MiB"},
+		{Name: "per inactive session", Value: per(selected), Unit: "KiB", Goal: 40, Most: true, Note: fmt.Sprintf("%d sessions, TLS, each with a selected mailbox of %d messages", len(accounts), idleMail)},
+		{Name: "per session in IDLE", Value: per(idling), Unit: "KiB", Goal: 40, Most: true, Note: "the same sessions"},
+		{Name: "per session with COMPRESS", Value: per(compressed - restarted + before), Unit: "KiB", Goal: 56, Most: true, Note: "the same number of inactive sessions, after a restart"},
+		{Name: "node without sessions", Value: before, Unit: "MiB"},
+		{Name: "node with inactive sessions", Value: selected, Unit: "MiB"},
+		{Name: "node with sessions in IDLE", Value: idling, Unit: "MiB"},
+		{Name: "node with COMPRESS sessions", Value: compressed, Unit: "MiB"},
 	}, nil
 }
 
@@ -99,22 +99,21 @@ func (t *idleTest) fillAndRestart(ctx context.Context, accounts []others.Account
 	return err
 }
 
-// settle waits until the node's memory has stopped falling and returns the least
-// that it was, in MiB.
+// settle waits until the node's memory usage has stopped dropping and returns the minimum in MiB.
 func (t *idleTest) settle(ctx context.Context) (float64, error) {
-	t.say("waiting until the node's memory falls no more")
-	quiet := settled
+	t.logf("waiting for the node's memory usage to settle")
+	quiet := settledAfter
 	if t.short {
 		quiet = time.Second
 	}
 	tick := time.NewTicker(quiet / 130)
 	defer tick.Stop()
-	least, _, err := memoryOf(t.node.PID)
+	lowest, _, err := memoryOf(t.node.PID)
 	if err != nil {
 		return 0, err
 	}
 	began := time.Now()
-	for since := began; time.Since(since) < quiet && time.Since(began) < mostWait; {
+	for since := began; time.Since(since) < quiet && time.Since(began) < maxSettleWait; {
 		select {
 		case <-ctx.Done():
 			return 0, ctx.Err()
@@ -124,26 +123,26 @@ func (t *idleTest) settle(ctx context.Context) (float64, error) {
 		if err != nil {
 			return 0, err
 		}
-		if now < 0.99*least {
+		if now < 0.99*lowest {
 			since = time.Now()
 		}
-		least = min(least, now)
+		lowest = min(lowest, now)
 	}
-	return least, nil
+	return lowest, nil
 }
 
-// each calls do for every session, a few at a time.
-func (t *idleTest) each(do func(i int) error) error {
-	var running sync.WaitGroup
+// forEach calls do for every session, idleOpens at a time.
+func (t *idleTest) forEach(do func(i int) error) error {
+	var wg sync.WaitGroup
 	errs := make([]error, idleOpens)
 	for w := range idleOpens {
-		running.Go(func() {
+		wg.Go(func() {
 			for i := w; i < len(t.sessions) && errs[w] == nil; i += idleOpens {
 				errs[w] = do(i)
 			}
 		})
 	}
-	running.Wait()
+	wg.Wait()
 	return errors.Join(errs...)
 }
 
@@ -167,15 +166,15 @@ func (t *idleTest) open(i int, a others.Account) error {
 	return nil
 }
 
-// idle has the session wait for news, and does not end that.
+// idle starts IDLE on session i and leaves it running.
 func (t *idleTest) idle(i int) error {
 	_, err := t.sessions[i].Idle()
 	return err
 }
 
-// runPacked has sessions with COMPRESS in the place of the others, for all of which a
-// listener may have no room, and returns the node's memory without and with them.
-func (t *idleTest) runPacked(ctx context.Context, accounts []others.Account) (before, with float64, err error) {
+// runCompressed replaces the sessions with ones that use COMPRESS, because the listener may not
+// allow both sets at once. It returns the node's memory usage without and with them.
+func (t *idleTest) runCompressed(ctx context.Context, accounts []others.Account) (before, with float64, err error) {
 	t.closeAll()
 	t.node.Stop()
 	if t.node, err = t.start(t.node.Dir); err != nil {
@@ -184,41 +183,41 @@ func (t *idleTest) runPacked(ctx context.Context, accounts []others.Account) (be
 	if before, err = t.settle(ctx); err != nil {
 		return 0, 0, err
 	}
-	if err := t.each(func(i int) error { return t.openPacked(i, accounts[i]) }); err != nil {
+	if err := t.forEach(func(i int) error { return t.openCompressed(i, accounts[i]) }); err != nil {
 		return 0, 0, err
 	}
 	with, err = t.settle(ctx)
 	return before, with, err
 }
 
-// openPacked is open with COMPRESS, which the client library does not know.
-func (t *idleTest) openPacked(i int, a others.Account) error {
+// openCompressed is like open, but enables COMPRESS, which the client library does not support.
+func (t *idleTest) openCompressed(i int, a others.Account) error {
 	conn, err := tls.Dial("tcp", t.node.Addr["imaps"], &tls.Config{InsecureSkipVerify: true})
 	if err != nil {
 		return err
 	}
-	t.packed[i] = conn
+	t.compressed[i] = conn
 	in := bufio.NewReader(conn)
 	password, _, _ := strings.Cut(a.Address, "@")
 	for _, command := range []string{"LOGIN " + a.Address + " " + password, "COMPRESS DEFLATE"} {
-		if err := dialogue(conn, in, []byte("a "+command+"\r\n")); err != nil {
+		if err := roundTrip(conn, in, []byte("a "+command+"\r\n")); err != nil {
 			return fmt.Errorf("%s for %s: %w", command, a.Address, err)
 		}
 	}
-	if err := dialogue(conn, bufio.NewReader(inflate.NewReader(in)), stored("a SELECT INBOX\r\n")); err != nil {
+	if err := roundTrip(conn, bufio.NewReader(inflate.NewReader(in)), stored("a SELECT INBOX\r\n")); err != nil {
 		return fmt.Errorf("select the mailbox of %s: %w", a.Address, err)
 	}
 	return nil
 }
 
-// stored returns s as a block of a DEFLATE stream that is not compressed.
+// stored encodes s as an uncompressed DEFLATE block.
 func stored(s string) []byte {
 	b := binary.LittleEndian.AppendUint16([]byte{0}, uint16(len(s)))
 	return append(binary.LittleEndian.AppendUint16(b, ^uint16(len(s))), s...)
 }
 
-// dialogue sends a command with the tag a, and reads the answer to its end.
-func dialogue(conn net.Conn, in *bufio.Reader, command []byte) error {
+// roundTrip sends a command with the tag "a" and reads up to the tagged response.
+func roundTrip(conn net.Conn, in *bufio.Reader, command []byte) error {
 	if _, err := conn.Write(command); err != nil {
 		return err
 	}
@@ -227,10 +226,10 @@ func dialogue(conn net.Conn, in *bufio.Reader, command []byte) error {
 		if err != nil {
 			return err
 		}
-		if answer, ok := strings.CutPrefix(line, "a "); ok && strings.HasPrefix(answer, "OK") {
+		if reply, ok := strings.CutPrefix(line, "a "); ok && strings.HasPrefix(reply, "OK") {
 			return nil
 		} else if ok {
-			return errors.New(strings.TrimSpace(answer))
+			return errors.New(strings.TrimSpace(reply))
 		}
 	}
 }
@@ -238,12 +237,12 @@ func dialogue(conn net.Conn, in *bufio.Reader, command []byte) error {
 func (t *idleTest) closeAll() {
 	for _, c := range t.sessions {
 		if c != nil {
-			_ = c.Close() // the node is stopped next
+			_ = c.Close() // the node is about to be stopped
 		}
 	}
-	for _, c := range t.packed {
+	for _, c := range t.compressed {
 		if c != nil {
-			_ = c.Close() // as above
+			_ = c.Close()
 		}
 	}
 }

@@ -13,7 +13,7 @@ func TestEachSessionOnce(t *testing.T) {
 	var mu sync.Mutex // guards seen
 	seen := make(map[int]int)
 	l := &idleTest{sessions: make([]*imapclient.Client, 3*idleOpens+1)}
-	err := l.each(func(i int) error {
+	err := l.forEach(func(i int) error {
 		mu.Lock()
 		defer mu.Unlock()
 		seen[i]++

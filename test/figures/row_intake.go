@@ -11,38 +11,38 @@ import (
 
 var intakeRow = row{
 	name: "intake",
-	what: "messages a second that come in by SMTP and LMTP, over those of an older program (-older FILE)",
+	what: "SMTP and LMTP intake rate, relative to an older binary (-older FILE)",
 	run:  runIntake,
 }
 
 func runIntake(ctx context.Context, l *lab) ([]figure, error) {
 	if l.older == "" {
-		return nil, errors.New("name an older covey with -older FILE")
+		return nil, errors.New("specify an older covey binary with -older FILE")
 	}
 	accounts := others.Accounts("user", l.count(1000, 20))
 	var loads []bench.Config
 	for _, bin := range []string{l.bin, l.older} {
-		one := *l
-		one.bin = bin
-		s, err := one.covey(ctx, accounts)
-		l.stops = append(l.stops, one.stops[len(l.stops):]...)
+		variant := *l
+		variant.bin = bin
+		s, err := variant.covey(ctx, accounts)
+		l.stops = append(l.stops, variant.stops[len(l.stops):]...)
 		if err != nil {
 			return nil, err
 		}
 		for _, p := range []bench.Protocol{bench.SMTP, bench.LMTP} {
 			cfg := l.intake(s, len(accounts))
-			cfg.Protocol, cfg.Addr, cfg.Duration = p, s.Addr[string(p)], l.lasting(20*time.Second, time.Second)
+			cfg.Protocol, cfg.Addr, cfg.Duration = p, s.Addr[string(p)], l.loadDuration(20*time.Second, time.Second)
 			loads = append(loads, cfg)
 		}
 	}
-	rates, err := l.inTurn(ctx, l.roundsOf(5), loads...)
+	rates, err := l.alternate(ctx, l.numRounds(5), loads...)
 	if err != nil {
 		return nil, err
 	}
 	const smtp, lmtp, older = 0, 1, 2
 	return []figure{
-		{Name: "SMTP, over the older program", Value: middle(rates[smtp]) / middle(rates[older+smtp]), Goal: 0.95, Note: "8 KiB"},
-		{Name: "LMTP, over the older program", Value: middle(rates[lmtp]) / middle(rates[older+lmtp]), Goal: 0.95},
-		{Name: "SMTP", Value: middle(rates[smtp]), Unit: "/s"}, {Name: "LMTP", Value: middle(rates[lmtp]), Unit: "/s"},
+		{Name: "SMTP vs. the older binary", Value: median(rates[smtp]) / median(rates[older+smtp]), Goal: 0.95, Note: "8 KiB"},
+		{Name: "LMTP vs. the older binary", Value: median(rates[lmtp]) / median(rates[older+lmtp]), Goal: 0.95},
+		{Name: "SMTP", Value: median(rates[smtp]), Unit: "/s"}, {Name: "LMTP", Value: median(rates[lmtp]), Unit: "/s"},
 	}, nil
 }

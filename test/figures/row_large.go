@@ -21,19 +21,19 @@ import (
 
 var largeRow = row{
 	name: "large",
-	what: "1 MiB messages by SMTP, bytes/s over the lesser of dd and a go-smtp server that throws them away",
+	what: "SMTP throughput with 1 MiB messages, relative to the slower of dd and a discarding go-smtp server",
 	run:  runLarge,
 }
 
 const largeSize = 1 << 20
 
-// A largeTest sends the same number of bytes to a discarding server, to a file and
-// to Covey in turn.
+// A largeTest writes the same number of bytes to a discarding server, to a file and to Covey, in
+// turn.
 type largeTest struct {
 	*lab
 	covey, discard *server
 	count          int
-	file           string               // as many bytes as count messages, for dd
+	file           string               // input for dd, the size of count messages
 	rates          map[string][]float64 // MiB/s
 	limited        string
 }
@@ -50,7 +50,7 @@ func runLarge(ctx context.Context, l *lab) ([]figure, error) {
 	if t.covey, err = l.covey(ctx, others.Accounts("user", l.count(1000, 100))); err != nil {
 		return nil, err
 	}
-	for range l.roundsOf(3) {
+	for range l.numRounds(3) {
 		if err := errors.Join(t.send(ctx, t.discard), t.dd(ctx), t.send(ctx, t.covey)); err != nil {
 			return nil, err
 		}
@@ -59,37 +59,37 @@ func runLarge(ctx context.Context, l *lab) ([]figure, error) {
 }
 
 func (t *largeTest) figures() []figure {
-	covey, sink, disk := middle(t.rates["covey"]), middle(t.rates["go-smtp"]), middle(t.rates["dd"])
+	covey, sink, disk := median(t.rates["covey"]), median(t.rates["go-smtp"]), median(t.rates["dd"])
 	which := "go-smtp"
 	if disk < sink {
 		which = "dd"
 	}
-	note := fmt.Sprintf("%s is the lesser; medians of %d × %d messages, %d connections", which, len(t.rates["dd"]), t.count, t.connsOf(16))
+	note := fmt.Sprintf("%s is the slower baseline; medians of %d × %d messages, %d connections", which, len(t.rates["dd"]), t.count, t.numConns(16))
 	if t.limited != "" {
-		note += "; the generator was the limit: " + t.limited
+		note += "; the generator was the bottleneck: " + t.limited
 	}
 	return []figure{
-		{Name: "Covey over the lesser", Value: covey / min(sink, disk), Goal: 0.5, Note: note},
-		{Name: "Covey", Value: covey, Unit: "MiB/s", Note: spread(t.rates["covey"])},
-		{Name: "go-smtp, discarding", Value: sink, Unit: "MiB/s", Note: spread(t.rates["go-smtp"])},
-		{Name: "dd conv=fdatasync", Value: disk, Unit: "MiB/s", Note: spread(t.rates["dd"])},
+		{Name: "Covey vs. the slower baseline", Value: covey / min(sink, disk), Goal: 0.5, Note: note},
+		{Name: "Covey", Value: covey, Unit: "MiB/s", Note: listValues(t.rates["covey"])},
+		{Name: "go-smtp, discarding", Value: sink, Unit: "MiB/s", Note: listValues(t.rates["go-smtp"])},
+		{Name: "dd conv=fdatasync", Value: disk, Unit: "MiB/s", Note: listValues(t.rates["dd"])},
 	}
 }
 
 func (t *largeTest) send(ctx context.Context, s *server) error {
 	res, err := t.load(ctx, bench.Config{
-		Protocol: bench.SMTP, Addr: s.Addr["smtp"], Conns: t.connsOf(16), Count: int64(t.count), Size: largeSize,
+		Protocol: bench.SMTP, Addr: s.Addr["smtp"], Conns: t.numConns(16), Count: int64(t.count), Size: largeSize,
 		Users: t.lab.count(1000, 100), UserPattern: others.Pattern, Seed: uint64(time.Now().UnixNano()),
 	})
 	if err != nil {
 		return err
 	}
 	t.rates[s.Name] = append(t.rates[s.Name], res.MiBRate)
-	t.limited = res.Limited // last is Covey's
+	t.limited = res.Limited // Covey runs last
 	return nil
 }
 
-// dd copies the file, which is in memory, to the disk.
+// dd copies the file from the page cache to disk.
 func (t *largeTest) dd(ctx context.Context) error {
 	to := filepath.Join(t.dir, "copy")
 	began := time.Now()
@@ -102,8 +102,8 @@ func (t *largeTest) dd(ctx context.Context) error {
 	return os.Remove(to)
 }
 
-// writeText writes a file of as many bytes as messages hold, no easier to store
-// than they are. It is then in memory.
+// writeText writes a file of random base64 text, which is as hard to compress as the messages. The
+// file remains in the page cache.
 func writeText(name string, size int) error {
 	f, err := os.Create(name)
 	if err != nil {
@@ -112,14 +112,14 @@ func writeText(name string, size int) error {
 	raw := make([]byte, largeSize/4*3)
 	random := rand.NewChaCha8([32]byte{})
 	for left := size; err == nil && left > 0; left -= largeSize {
-		_, _ = random.Read(raw) // it never fails
+		_, _ = random.Read(raw) // never fails
 		_, err = f.WriteString(base64.StdEncoding.EncodeToString(raw)[:min(left, largeSize)])
 	}
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// discardCommand runs this program as the discarding server, in a process of its
-// own so that it shares nothing with the generator.
+// discardCommand is the subcommand that runs the discarding server. It is a separate process, so
+// that it shares nothing with the generator.
 const discardCommand = "discard"
 
 func (l *lab) discarding(ctx context.Context) (*server, error) {
@@ -131,7 +131,7 @@ func (l *lab) discarding(ctx context.Context) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
-	return l.keep(another(others.Launch(ctx, "go-smtp", exec.Command(self, discardCommand, addr), map[string]string{"smtp": addr})))
+	return l.track(peerServer(others.Launch(ctx, "go-smtp", exec.Command(self, discardCommand, addr), map[string]string{"smtp": addr})))
 }
 
 // discard serves on addr until ctx ends.
@@ -142,14 +142,14 @@ func discard(ctx context.Context, addr string) error {
 	}
 	s := smtp.NewServer(smtp.BackendFunc(func(*smtp.Conn) (smtp.Session, error) { return discardSession{}, nil }))
 	s.Domain = "discard.invalid"
-	defer context.AfterFunc(ctx, func() { _ = s.Close() })() // Serve says how that went
+	defer context.AfterFunc(ctx, func() { _ = s.Close() })() // Serve reports any error
 	if err := s.Serve(l); ctx.Err() == nil {
 		return err
 	}
 	return nil
 }
 
-// A discardSession takes every message and keeps none.
+// A discardSession accepts and discards every message.
 type discardSession struct{}
 
 // Mail implements smtp.Session.

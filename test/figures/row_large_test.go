@@ -36,12 +36,12 @@ func TestDiscard(t *testing.T) {
 
 func TestTheLesserCounts(t *testing.T) {
 	l := &largeTest{lab: &lab{}, rates: map[string][]float64{"covey": {50, 60, 40}, "go-smtp": {100}, "dd": {400}}}
-	if f := l.figures()[0]; f.Value != 0.5 || !strings.Contains(f.Note, "go-smtp is the lesser") {
+	if f := l.figures()[0]; f.Value != 0.5 || !strings.Contains(f.Note, "go-smtp is the slower") {
 		t.Errorf("%+v", f)
 	}
 	l.rates["dd"] = []float64{25}
 	l.limited = "of this"
-	if f := l.figures()[0]; f.Value != 2 || !strings.Contains(f.Note, "dd is the lesser") || !strings.Contains(f.Note, "of this") {
+	if f := l.figures()[0]; f.Value != 2 || !strings.Contains(f.Note, "dd is the slower") || !strings.Contains(f.Note, "of this") {
 		t.Errorf("%+v", f)
 	}
 }

@@ -18,12 +18,12 @@ import (
 
 var locateRow = row{
 	name: "locate",
-	what: "an MTA's question where a mailbox is, while mail comes in by SMTP as fast as the node takes it",
+	what: "latency of an MTA's mailbox lookup under maximum SMTP intake",
 	run:  runLocate,
 }
 
-// locateEvery is the time between two questions: their own load is next to nothing.
-const locateEvery = 2 * time.Millisecond
+// locateInterval is the time between lookups. It keeps their own load negligible.
+const locateInterval = 2 * time.Millisecond
 
 func runLocate(ctx context.Context, l *lab) ([]figure, error) {
 	accounts := others.Accounts("user", l.count(1000, 20))
@@ -32,12 +32,12 @@ func runLocate(ctx context.Context, l *lab) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	idle, err := locate(ctx, at, len(accounts), l.lasting(5*time.Second, time.Second/2))
+	idle, err := locate(ctx, at, len(accounts), l.loadDuration(5*time.Second, time.Second/2))
 	if err != nil {
 		return nil, err
 	}
 	cfg := l.intake(s, len(accounts))
-	cfg.Duration = l.lasting(time.Minute, 2*time.Second)
+	cfg.Duration = l.loadDuration(time.Minute, 2*time.Second)
 	loaded := make(chan error, 1)
 	rate := 0.0
 	go func() {
@@ -47,45 +47,45 @@ func runLocate(ctx context.Context, l *lab) ([]figure, error) {
 		}
 		loaded <- err
 	}()
-	busy, err := locate(ctx, at, len(accounts), cfg.Duration*9/10) // none of it after the load
+	busy, err := locate(ctx, at, len(accounts), cfg.Duration*9/10) // finish before the load does
 	if err := errors.Join(err, <-loaded); err != nil {
 		return nil, err
 	}
 	return []figure{
-		{Name: "question under full intake, p99", Value: percentile(busy, 0.99), Unit: "ms", Note: fmt.Sprintf("%d questions on one connection, at %.0f messages/s", len(busy), rate)},
-		{Name: "question under full intake, p50", Value: percentile(busy, 0.5), Unit: "ms"},
-		{Name: "question to an idle node, p99", Value: percentile(idle, 0.99), Unit: "ms"},
+		{Name: "lookup under full intake, p99", Value: percentile(busy, 0.99), Unit: "ms", Note: fmt.Sprintf("%d lookups on one connection, at %.0f messages/s", len(busy), rate)},
+		{Name: "lookup under full intake, p50", Value: percentile(busy, 0.5), Unit: "ms"},
+		{Name: "lookup on an idle node, p99", Value: percentile(idle, 0.99), Unit: "ms"},
 	}, nil
 }
 
-// askCommand runs this program as an MTA that asks, in a process of its own: in the
-// generator's it would wait for its turn behind all that sends mail.
+// askCommand is the subcommand that simulates an MTA's lookups. It is a separate process, because
+// inside the generator it would be delayed by the goroutines that send mail.
 const askCommand = "ask"
 
-// locate asks for one account after the other, as Postfix does on a connection that it keeps,
-// and returns how long each answer took, in ms.
-func locate(ctx context.Context, at string, accounts int, lasting time.Duration) (took []float64, err error) {
+// locate looks up one account after another over a persistent connection, as Postfix does. It
+// returns the response times in milliseconds.
+func locate(ctx context.Context, at string, accounts int, duration time.Duration) (took []float64, err error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
-	cmd := exec.CommandContext(ctx, self, askCommand, at, strconv.Itoa(accounts), lasting.String())
+	cmd := exec.CommandContext(ctx, self, askCommand, at, strconv.Itoa(accounts), duration.String())
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
-		return nil, fmt.Errorf("ask for mailboxes: %w", err)
+		return nil, fmt.Errorf("look up mailboxes: %w", err)
 	}
 	return took, json.Unmarshal(out, &took)
 }
 
-// ask does what locate has it do, and writes the times as JSON.
-func ask(ctx context.Context, args []string, w io.Writer) error {
+// runLookups implements askCommand. It writes the response times as JSON.
+func runLookups(ctx context.Context, args []string, w io.Writer) error {
 	at := args[0]
 	users, err := strconv.Atoi(args[1])
 	if err != nil {
 		return err
 	}
-	lasting, err := time.ParseDuration(args[2])
+	duration, err := time.ParseDuration(args[2])
 	if err != nil {
 		return err
 	}
@@ -95,10 +95,10 @@ func ask(ctx context.Context, args []string, w io.Writer) error {
 		return err
 	}
 	defer c.Close()
-	tick := time.NewTicker(locateEvery)
+	tick := time.NewTicker(locateInterval)
 	defer tick.Stop()
 	var took []float64
-	for end := time.Now().Add(lasting); time.Now().Before(end); <-tick.C {
+	for end := time.Now().Add(duration); time.Now().Before(end); <-tick.C {
 		began := time.Now()
 		if _, err := c.Ask(ctx, "transport", accounts[len(took)%len(accounts)].Address); err != nil {
 			return err

@@ -11,7 +11,7 @@ import (
 
 var mailboxRow = row{
 	name: "mailbox",
-	what: "SELECT and FETCH of the newest 20 envelopes with 100,000 messages, time over the same with 1,000",
+	what: "time to SELECT and FETCH the newest 20 envelopes with 100,000 messages, relative to 1,000 messages",
 	run:  runMailbox,
 }
 
@@ -19,7 +19,7 @@ var mailboxRow = row{
 type mailboxTest struct {
 	*lab
 	node *server
-	size [2]int // messages of user00000 and user00001: the large mailbox, and the small
+	size [2]int // message counts of user00000 (large) and user00001 (small)
 }
 
 func runMailbox(ctx context.Context, l *lab) ([]figure, error) {
@@ -35,7 +35,7 @@ func runMailbox(ctx context.Context, l *lab) ([]figure, error) {
 			return nil, err
 		}
 	}
-	again, err := t.again(ctx)
+	repeated, err := t.repeated(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -47,33 +47,33 @@ func runMailbox(ctx context.Context, l *lab) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	return t.figures(again, arrived, first), nil
+	return t.figures(repeated, arrived, first), nil
 }
 
 func (t *mailboxTest) user(i int) string { return fmt.Sprintf("user%05d@%s", i, others.Domain) }
 
-// figures have medians of the times in milliseconds, by mailbox.
-func (t *mailboxTest) figures(again, arrived, first [2][]float64) []figure {
-	list := []figure{{Name: "large mailbox over small", Value: middle(again[0]) / middle(again[1]), Goal: 1.5, Most: true,
-		Note: "medians; one connection, log-in not counted"}}
+// figures reports the medians of the given times, which are in milliseconds and indexed by mailbox.
+func (t *mailboxTest) figures(repeated, arrived, first [2][]float64) []figure {
+	list := []figure{{Name: "large mailbox vs. small", Value: median(repeated[0]) / median(repeated[1]), Goal: 1.5, Most: true,
+		Note: "medians; one connection, login not counted"}}
 	for _, part := range []struct {
 		times [2][]float64
 		note  string
 	}{
-		{again, ""},
+		{repeated, ""},
 		{arrived, ", after a new message"},
-		{first, ", for the first time after a start"},
+		{first, ", first access after a restart"},
 	} {
 		for user, n := range t.size {
-			list = append(list, figure{Name: fmt.Sprintf("%d messages%s", n, part.note), Value: middle(part.times[user]), Unit: "ms"})
+			list = append(list, figure{Name: fmt.Sprintf("%d messages%s", n, part.note), Value: median(part.times[user]), Unit: "ms"})
 		}
 	}
 	return list
 }
 
-// look selects the mailbox of a user and fetches its newest envelopes, n times on
-// one connection, and returns the median.
-func (t *mailboxTest) look(ctx context.Context, user int, n int64) (float64, error) {
+// timeSelect selects a user's mailbox and fetches the newest envelopes, n times on one connection.
+// It returns the median time.
+func (t *mailboxTest) timeSelect(ctx context.Context, user int, n int64) (float64, error) {
 	res, err := t.load(ctx, bench.Config{
 		Protocol: bench.IMAP, Addr: t.node.Addr["imap"], Conns: 1, Count: n, Keep: bench.KeepLogin,
 		UserPattern: t.user(user), Envelopes: 20, Retrieve: -1,
@@ -84,11 +84,11 @@ func (t *mailboxTest) look(ctx context.Context, user int, n int64) (float64, err
 	return res.Latency.P50, nil
 }
 
-// again looks at both mailboxes in turn.
-func (t *mailboxTest) again(ctx context.Context) (times [2][]float64, err error) {
-	for range t.roundsOf(20) {
+// repeated measures the two mailboxes alternately, without changing them.
+func (t *mailboxTest) repeated(ctx context.Context) (times [2][]float64, err error) {
+	for range t.numRounds(20) {
 		for user := range t.size {
-			ms, err := t.look(ctx, user, 25)
+			ms, err := t.timeSelect(ctx, user, 25)
 			if err != nil {
 				return times, err
 			}
@@ -98,16 +98,16 @@ func (t *mailboxTest) again(ctx context.Context) (times [2][]float64, err error)
 	return times, nil
 }
 
-// afterArrivals looks each time a message has come.
+// afterArrivals delivers a message before each measurement.
 func (t *mailboxTest) afterArrivals(ctx context.Context) (times [2][]float64, err error) {
-	for range t.roundsOf(20) {
+	for range t.numRounds(20) {
 		for user := range t.size {
 			cfg := t.intake(t.node, 1)
 			cfg.UserPattern, cfg.Count, cfg.Seed = t.user(user), 1, uint64(time.Now().UnixNano())
 			if _, err := t.load(ctx, cfg); err != nil {
 				return times, err
 			}
-			ms, err := t.look(ctx, user, 1)
+			ms, err := t.timeSelect(ctx, user, 1)
 			if err != nil {
 				return times, err
 			}
@@ -117,9 +117,9 @@ func (t *mailboxTest) afterArrivals(ctx context.Context) (times [2][]float64, er
 	return times, nil
 }
 
-// afterStarts looks each time the node has started.
+// afterStarts restarts the node before each round.
 func (t *mailboxTest) afterStarts(ctx context.Context) (times [2][]float64, err error) {
-	for range t.roundsOf(3) {
+	for range t.numRounds(3) {
 		if err := t.node.node.Stop(); err != nil {
 			return times, fmt.Errorf("stop the node: %w", err)
 		}
@@ -127,7 +127,7 @@ func (t *mailboxTest) afterStarts(ctx context.Context) (times [2][]float64, err 
 			return times, err
 		}
 		for user := range t.size {
-			ms, err := t.look(ctx, user, 1)
+			ms, err := t.timeSelect(ctx, user, 1)
 			if err != nil {
 				return times, err
 			}

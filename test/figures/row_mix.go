@@ -15,52 +15,52 @@ import (
 
 var mixRow = row{
 	name: "mix",
-	what: "for how many users a server is quick enough (covey bench mix --capacity), over Postfix with Dovecot; needs root",
+	what: "user capacity (covey bench mix --capacity), relative to Postfix with Dovecot; needs root",
 	run:  runMix,
 }
 
-// Time is compressed, so that few mailboxes do: a session of POP3 has one to itself, and by modem
-// it takes long. Two servers are compared at the same compression: who takes more has as many
-// more mailboxes.
+// Time compression reduces the number of mailboxes needed. Each POP3 session locks its mailbox, and
+// modem sessions are long. Both servers run at the same compression, so the faster one gets
+// proportionally more mailboxes.
 const mixCompression, mixUsers = 50, 6000
 
-// mixFirst is the load that a search begins with, as a share of the profile's: 3,000 messages a
-// minute, which all servers here come close to.
+// mixFirst is the starting load of the search, as a multiple of the profile's load. It is 3,000
+// messages per minute, which is close to the capacity of all the servers tested.
 const mixFirst = 2
 
-// mixGoal is how many times as much as Postfix with Dovecot a node should take.
+// mixGoal is the target ratio of a node's capacity to that of Postfix with Dovecot.
 const mixGoal = 5
 
 func runMix(ctx context.Context, l *lab) ([]figure, error) {
-	theirs, err := l.benchMix(ctx, "--postfix-dovecot", mixUsers)
+	peerResult, err := l.benchMix(ctx, "--postfix-dovecot", mixUsers)
 	if err != nil {
 		return nil, fmt.Errorf("postfix with dovecot: %w", err)
 	}
-	ours, err := l.benchMix(ctx, "--self", mixUsers*mixGoal)
+	coveyResult, err := l.benchMix(ctx, "--self", mixUsers*mixGoal)
 	if err != nil {
 		return nil, fmt.Errorf("covey: %w", err)
 	}
 	return []figure{
-		{Name: "users, over Postfix with Dovecot", Value: ours.Messages / theirs.Messages, Goal: mixGoal,
-			Note: fmt.Sprintf("SM01-profile load, not a SPECmail result; %d mailboxes of Covey and time compressed %.0f times, a fifth of them and %.0f times", mixUsers*mixGoal, ours.Faster, theirs.Faster)},
-		{Name: "Covey", Value: ours.Messages, Note: "messages a minute by the profile"},
-		{Name: "Postfix with Dovecot", Value: theirs.Messages, Note: "messages a minute by the profile"},
-		{Name: "the generator's share of the machine", Value: ours.Generator, Goal: 0.4, Most: true, Note: "at Covey's capacity"},
+		{Name: "capacity vs. Postfix with Dovecot", Value: coveyResult.Messages / peerResult.Messages, Goal: mixGoal,
+			Note: fmt.Sprintf("SM01-profile load, not a SPECmail result; Covey: %d mailboxes, time compression %.0f×; Postfix with Dovecot: a fifth as many, %.0f×", mixUsers*mixGoal, coveyResult.Faster, peerResult.Faster)},
+		{Name: "Covey", Value: coveyResult.Messages, Note: "profile messages per minute"},
+		{Name: "Postfix with Dovecot", Value: peerResult.Messages, Note: "profile messages per minute"},
+		{Name: "the generator's share of the CPU", Value: coveyResult.Generator, Goal: 0.4, Most: true, Note: "at Covey's capacity"},
 	}, nil
 }
 
-// benchMix has covey bench mix look for the capacity of a server that it starts itself, and returns the
-// greatest load that passed.
+// benchMix runs a capacity search with covey bench mix, which starts the server itself. It returns
+// the highest passing load.
 func (l *lab) benchMix(ctx context.Context, server string, users int) (*bench.MixLoad, error) {
 	args := []string{"bench", "mix", "--json", server}
 	if l.short {
 		args = append(args, "--quick")
 	} else {
 		args = append(args, "--capacity", "--users", fmt.Sprint(users), "--load", fmt.Sprint(100*mixFirst), "--compression", fmt.Sprint(mixCompression),
-			"--probes", "5", "--warmup", "20s", "--measure", l.lasting(time.Minute, 0).String(), "--cooldown", "1m")
+			"--probes", "5", "--warmup", "20s", "--measure", l.loadDuration(time.Minute, 0).String(), "--cooldown", "1m")
 	}
 	cmd := exec.CommandContext(ctx, l.bin, args...)
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // it ends what it has started
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // so that it stops its servers
 	cmd.Env, cmd.Stderr = append(os.Environ(), "TMPDIR="+l.dir), os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
@@ -70,33 +70,34 @@ func (l *lab) benchMix(ctx context.Context, server string, users int) (*bench.Mi
 	if err := json.Unmarshal(out, &res); err != nil {
 		return nil, err
 	}
-	return able(&res, l.short)
+	return capacityLoad(&res, l.short)
 }
 
-// able returns the greatest load that passed; short runs have one, which need not pass.
-func able(res *bench.MixResult, short bool) (*bench.MixLoad, error) {
+// capacityLoad returns the highest passing load. A short run has only one load, which is returned
+// even if it failed.
+func capacityLoad(res *bench.MixResult, short bool) (*bench.MixLoad, error) {
 	for _, load := range res.Loads {
 		if load.Messages == res.Capacity || short {
 			return &load, nil
 		}
 	}
-	return nil, errors.New("it passes no load")
+	return nil, errors.New("the server passed no load")
 }
 
-// outgoing are the settings of a node that hands all mail for others on, unsigned as Postfix
-// does.
-func outgoing(smarthost string) []string {
+// outboundEnv returns the settings for a node that relays all outbound mail to smarthost. Mail is
+// not signed, to match Postfix.
+func outboundEnv(smarthost string) []string {
 	return []string{"COVEY_OUTBOUND_DISABLED=false", "COVEY_OUTBOUND_UNSIGNED=true", "COVEY_OUTBOUND_SMARTHOST=" + smarthost, "COVEY_LIMITS_OUTBOUND_RECIPIENTS=0"}
 }
 
 var clusterMixRow = row{
 	name: "cluster-mix",
-	what: "for how many users three nodes with three replicas are quick enough, over one node, all on this machine",
+	what: "user capacity of three nodes with three replicas, relative to one node, all on this machine",
 	run:  runClusterMix,
 }
 
 func runClusterMix(ctx context.Context, l *lab) ([]figure, error) {
-	var most []float64
+	var capacities []float64
 	for _, nodes := range []int{1, 3} {
 		users := l.count(3*mixUsers/nodes, 20)
 		load, err := l.mix(ctx, users, mixFirst, func(sink string) (bench.MixConfig, error) {
@@ -109,49 +110,49 @@ func runClusterMix(ctx context.Context, l *lab) ([]figure, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%d nodes: %w", nodes, err)
 		}
-		most = append(most, load.Messages)
+		capacities = append(capacities, load.Messages)
 	}
 	return []figure{
-		{Name: "users of three nodes over those of one", Value: most[1] / most[0], Goal: 0.33, Note: fmt.Sprintf("SM01-profile load, not a SPECmail result; %d mailboxes on three nodes, three times as many on one", mixUsers)},
-		{Name: "one node", Value: most[0], Note: "messages a minute by the profile"},
-		{Name: "three nodes", Value: most[1], Note: "messages a minute by the profile"},
+		{Name: "capacity of three nodes vs. one", Value: capacities[1] / capacities[0], Goal: 0.33, Note: fmt.Sprintf("SM01-profile load, not a SPECmail result; %d mailboxes on three nodes, three times as many on one", mixUsers)},
+		{Name: "one node", Value: capacities[0], Note: "profile messages per minute"},
+		{Name: "three nodes", Value: capacities[1], Note: "profile messages per minute"},
 	}, nil
 }
 
-// mix returns the greatest load that a server passes, looked for from first on; start starts it,
-// with a sink for its outgoing mail. It does not run on: what it still has in its queue would take the
-// machine from the next.
+// mix searches for a server's highest passing load, starting at first. start starts the server,
+// given the address of a sink for outbound mail. The server is stopped afterwards, so that its
+// queued mail does not slow down the next measurement.
 func (l *lab) mix(ctx context.Context, users int, first float64, start func(sink string) (bench.MixConfig, error)) (*bench.MixLoad, error) {
 	sink, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
 	defer sink.Close()
-	defer l.endSince(len(l.stops))
+	defer l.stopSince(len(l.stops))
 	cfg, err := start(sink.Addr().String())
 	if err != nil {
 		return nil, err
 	}
 	cfg.Sink, cfg.Users, cfg.Compression, cfg.Capacity = sink, users, mixCompression, true
-	cfg.Probes = 0.05 // of a minute's messages one in a hundred would be too few to tell 95 % from 90
+	cfg.Probes = 0.05 // 1% of one minute's messages is too few to tell 95% from 90%
 	cfg.Loads = []float64{first}
-	cfg.Warmup, cfg.Measure, cfg.Cooldown = 20*time.Second, l.lasting(time.Minute, 3*time.Second), time.Minute
+	cfg.Warmup, cfg.Measure, cfg.Cooldown = 20*time.Second, l.loadDuration(time.Minute, 3*time.Second), time.Minute
 	if l.short {
 		cfg.Capacity, cfg.Compression, cfg.Loads, cfg.Warmup, cfg.Cooldown = false, 1000, []float64{1}, time.Second, 5*time.Second
 	}
 	cfg.Done = func(r *bench.MixResult) error {
 		last := r.Loads[len(r.Loads)-1]
-		l.say("%.1f messages a minute: pass %v; by the generator's own limits %v", last.Messages, last.Pass, last.Own)
+		l.logf("%.1f messages per minute: pass %v; limited by the generator %v", last.Messages, last.Pass, last.Own)
 		for _, row := range last.Rows {
 			if !row.Pass {
-				l.say("  %s: %.1f %% of %d", row.Name, row.Percent, row.Count)
+				l.logf("  %s: %.1f %% of %d", row.Name, row.Percent, row.Count)
 			}
 		}
 		for addr, n := range last.Missed {
-			l.say("  %s did not take %d connections", addr, n)
+			l.logf("  %s did not accept %d connections", addr, n)
 		}
 		for _, f := range last.Failures {
-			l.say("  %d × %s", f.Count, f.What)
+			l.logf("  %d × %s", f.Count, f.What)
 		}
 		return nil
 	}
@@ -162,5 +163,5 @@ func (l *lab) mix(ctx context.Context, users int, first float64, start func(sink
 	if err != nil {
 		return nil, err
 	}
-	return able(res, l.short)
+	return capacityLoad(res, l.short)
 }

@@ -15,7 +15,7 @@ import (
 
 var mtaRow = row{
 	name: "mta",
-	what: "messages a second by way of Postfix, which asks where each mailbox is, into three nodes with one replica, over Postfix into Dovecot; needs root",
+	what: "delivery rate from Postfix, with mailbox lookups, into three nodes with one replica, relative to Postfix into Dovecot; needs root",
 	run:  runMTA,
 }
 
@@ -23,18 +23,18 @@ func runMTA(ctx context.Context, l *lab) ([]figure, error) {
 	if err := errors.Join(os.Chmod(l.dir, 0o755), os.Chmod(filepath.Dir(l.dir), 0o755)); err != nil {
 		return nil, err
 	}
-	s := new(sink) // for what is sent back: nothing should be
+	s := new(sink) // receives bounces; none are expected
 	addr, err := s.listen()
 	if err != nil {
 		return nil, err
 	}
 	defer s.server.Close()
 	accounts := others.Accounts("user", outboundUsers)
-	beside := filepath.Join(l.dir, "beside")
-	if err := os.Mkdir(beside, 0o755); err != nil {
+	peerDir := filepath.Join(l.dir, "peer")
+	if err := os.Mkdir(peerDir, 0o755); err != nil {
 		return nil, err
 	}
-	front, back, err := others.StartPostfixDovecot(ctx, l.prefix, beside, accounts, addr)
+	front, back, err := others.StartPostfixDovecot(ctx, l.prefix, peerDir, accounts, addr)
 	if err != nil {
 		return nil, err
 	}
@@ -47,47 +47,47 @@ func runMTA(ctx context.Context, l *lab) ([]figure, error) {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return nil, err
 	}
-	own, err := l.keep(another(others.StartPostfix(ctx, l.prefix, dir, others.Postfix{
-		Sink: addr, Conns: outboundConns, LMTP: c.nodes[0].at("lmtp"), Maps: c.nodes[0].at("socketmap"),
+	coveyFront, err := l.track(peerServer(others.StartPostfix(ctx, l.prefix, dir, others.Postfix{
+		Sink: addr, Conns: outboundConns, LMTP: c.nodes[0].addr("lmtp"), Maps: c.nodes[0].addr("socketmap"),
 	})))
 	if err != nil {
 		return nil, err
 	}
-	var ours, theirs []float64
+	var coveyRates, peerRates []float64
 	count := l.count(10_000, 200)
-	for range l.roundsOf(3) {
-		rate, err := delivered(ctx, front.Addr["smtp"], filepath.Join(beside, "postfix"), accounts, count)
+	for range l.numRounds(3) {
+		rate, err := deliveryRate(ctx, front.Addr["smtp"], filepath.Join(peerDir, "postfix"), accounts, count)
 		if err != nil {
 			return nil, fmt.Errorf("into dovecot: %w", err)
 		}
-		theirs = append(theirs, rate)
-		if rate, err = delivered(ctx, own.Addr["smtp"], dir, accounts, count); err != nil {
+		peerRates = append(peerRates, rate)
+		if rate, err = deliveryRate(ctx, coveyFront.Addr["smtp"], dir, accounts, count); err != nil {
 			return nil, fmt.Errorf("into covey: %w", err)
 		}
-		ours = append(ours, rate)
-		l.say("into Covey %.0f/s, into Dovecot %.0f/s", rate, theirs[len(theirs)-1])
+		coveyRates = append(coveyRates, rate)
+		l.logf("into Covey %.0f/s, into Dovecot %.0f/s", rate, peerRates[len(peerRates)-1])
 	}
 	if n := s.got.Load(); n > 0 {
-		return nil, fmt.Errorf("%d messages were sent back", n)
+		return nil, fmt.Errorf("%d messages bounced", n)
 	}
-	a, b := percentile(ours, 0.5), percentile(theirs, 0.5)
+	a, b := percentile(coveyRates, 0.5), percentile(peerRates, 0.5)
 	return []figure{
-		{Name: "messages/s end to end, over Postfix into Dovecot", Value: a / b, Goal: 1.5, Note: fmt.Sprintf("8 KiB, %d connections and mailboxes", len(accounts))},
+		{Name: "end-to-end rate vs. Postfix into Dovecot", Value: a / b, Goal: 1.5, Note: fmt.Sprintf("8 KiB, %d connections and mailboxes", len(accounts))},
 		{Name: "Postfix into Covey", Value: a, Unit: "/s"}, {Name: "Postfix into Dovecot", Value: b, Unit: "/s"},
 	}, nil
 }
 
-// delivered sends messages to the accounts by way of a Postfix with its data in dir, and returns
-// at what rate they were taken from it.
-func delivered(ctx context.Context, addr, dir string, accounts []others.Account, count int) (float64, error) {
+// deliveryRate sends messages to the accounts via the Postfix instance whose data is in dir, and
+// returns the rate at which Postfix delivered them.
+func deliveryRate(ctx context.Context, addr, dir string, accounts []others.Account, count int) (float64, error) {
 	began := time.Now()
 	each := count / len(accounts)
 	errs := make([]error, len(accounts))
-	var sending sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, a := range accounts {
-		sending.Go(func() { errs[i] = submitMany(addr, "bench@example.net", a.Address, each, messageSize) })
+		wg.Go(func() { errs[i] = submitMany(addr, "bench@example.net", a.Address, each, messageSize) })
 	}
-	sending.Wait()
+	wg.Wait()
 	if err := errors.Join(errs...); err != nil {
 		return 0, err
 	}
@@ -103,16 +103,16 @@ func delivered(ctx context.Context, addr, dir string, accounts []others.Account,
 			return 0, err
 		}
 		if time.Since(began) > 10*time.Minute {
-			return 0, fmt.Errorf("%d messages wait in the queue", left)
+			return 0, fmt.Errorf("%d messages are still queued", left)
 		}
 	}
 }
 
-// queued counts what a Postfix has not delivered yet.
+// queued returns the number of messages in the Postfix queues.
 func queued(dir string) (count int, err error) {
 	for _, queue := range []string{"incoming", "active", "deferred"} {
 		err = errors.Join(err, filepath.WalkDir(filepath.Join(dir, "queue", queue), func(_ string, d fs.DirEntry, err error) error {
-			if errors.Is(err, fs.ErrNotExist) { // delivered just now
+			if errors.Is(err, fs.ErrNotExist) { // just delivered
 				return nil
 			}
 			if err == nil && !d.IsDir() {

@@ -13,31 +13,31 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-var neighbourRow = row{
+var neighborRow = row{
 	name: "neighbour",
-	what: "a quiet user's p99 for a delivery and a FETCH beside a sender with 64 connections, over theirs on an idle node",
-	run:  runNeighbour,
+	what: "a quiet user's p99 delivery and FETCH latency while a sender floods the node over 64 connections, relative to an idle node",
+	run:  runNeighbor,
 }
 
-// A neighbourTest has a sender that fills one mailbox as fast as it can, and quiet
-// users: each gets a message every 100 ms and reads one as often.
-type neighbourTest struct {
+// A neighborTest has a sender that floods one mailbox, and quiet users who each receive and read a
+// message every 100 ms.
+type neighborTest struct {
 	*lab
 	node   *server
-	sender string // the mailbox that it fills
-	lasts  time.Duration
+	sender string // the flooded mailbox
+	phase  time.Duration
 }
 
-// quiet is what a quiet user sees: the 99th percentiles in milliseconds.
+// quiet holds a quiet user's 99th percentile latencies in milliseconds, one per round.
 type quiet struct{ delivery, fetch []float64 }
 
 const (
-	quietRate = 10  // deliveries and FETCHes a second, each
-	quietMail = 100 // messages in the mailbox before
+	quietRate = 10  // deliveries per second, and FETCHes per second
+	quietMail = 100 // initial messages in the mailbox
 )
 
-func runNeighbour(ctx context.Context, l *lab) ([]figure, error) {
-	t := &neighbourTest{lab: l, lasts: l.lasting(30*time.Second, time.Second)}
+func runNeighbor(ctx context.Context, l *lab) ([]figure, error) {
+	t := &neighborTest{lab: l, phase: l.loadDuration(30*time.Second, time.Second)}
 	var err error
 	if t.node, err = l.covey(ctx, others.Accounts("user", 100)); err != nil {
 		return nil, err
@@ -55,46 +55,46 @@ func runNeighbour(ctx context.Context, l *lab) ([]figure, error) {
 	}
 	var idle, sameShard, otherShard quiet
 	var sent []float64
-	for range l.roundsOf(3) {
-		if err := t.look(ctx, near, &idle); err != nil {
+	for range l.numRounds(3) {
+		if err := t.measure(ctx, near, &idle); err != nil {
 			return nil, err
 		}
 		for user, q := range map[string]*quiet{near: &sameShard, far: &otherShard} {
-			rate, err := t.beside(ctx, user, q)
+			rate, err := t.measureUnderFlood(ctx, user, q)
 			if err != nil {
 				return nil, err
 			}
 			sent = append(sent, rate)
 		}
 	}
-	return neighbourFigures(idle, sameShard, otherShard, sent), nil
+	return neighborFigures(idle, sameShard, otherShard, sent), nil
 }
 
-func neighbourFigures(idle, same, other quiet, sent []float64) []figure {
-	ratio := func(busy, idle []float64) float64 { return middle(busy) / middle(idle) }
+func neighborFigures(idle, same, other quiet, sent []float64) []figure {
+	ratio := func(busy, idle []float64) float64 { return median(busy) / median(idle) }
 	return []figure{
-		{Name: "delivery, p99 over idle", Value: ratio(same.delivery, idle.delivery), Goal: 10, Most: true, Note: "sender in the same shard"},
-		{Name: "FETCH, p99 over idle", Value: ratio(same.fetch, idle.fetch), Goal: 10, Most: true, Note: "sender in the same shard"},
-		{Name: "delivery, p99 over idle, other shard", Value: ratio(other.delivery, idle.delivery)},
-		{Name: "FETCH, p99 over idle, other shard", Value: ratio(other.fetch, idle.fetch)},
-		{Name: "delivery, p99, idle", Value: middle(idle.delivery), Unit: "ms", Note: spread(idle.delivery)},
-		{Name: "delivery, p99, beside the sender", Value: middle(same.delivery), Unit: "ms", Note: spread(same.delivery)},
-		{Name: "FETCH, p99, idle", Value: middle(idle.fetch), Unit: "ms", Note: spread(idle.fetch)},
-		{Name: "FETCH, p99, beside the sender", Value: middle(same.fetch), Unit: "ms", Note: spread(same.fetch)},
-		{Name: "the sender's rate", Value: middle(sent), Unit: "/s"},
+		{Name: "delivery, p99 vs. idle", Value: ratio(same.delivery, idle.delivery), Goal: 10, Most: true, Note: "sender in the same shard"},
+		{Name: "FETCH, p99 vs. idle", Value: ratio(same.fetch, idle.fetch), Goal: 10, Most: true, Note: "sender in the same shard"},
+		{Name: "delivery, p99 vs. idle, other shard", Value: ratio(other.delivery, idle.delivery)},
+		{Name: "FETCH, p99 vs. idle, other shard", Value: ratio(other.fetch, idle.fetch)},
+		{Name: "delivery, p99, idle", Value: median(idle.delivery), Unit: "ms", Note: listValues(idle.delivery)},
+		{Name: "delivery, p99, during the flood", Value: median(same.delivery), Unit: "ms", Note: listValues(same.delivery)},
+		{Name: "FETCH, p99, idle", Value: median(idle.fetch), Unit: "ms", Note: listValues(idle.fetch)},
+		{Name: "FETCH, p99, during the flood", Value: median(same.fetch), Unit: "ms", Note: listValues(same.fetch)},
+		{Name: "the sender's rate", Value: median(sent), Unit: "/s"},
 	}
 }
 
-// choose finds the sender's mailbox, a quiet user of the same shard and one of
+// choose picks the flooded mailbox and returns two quiet users: one on the same shard and one on
 // another.
-func (t *neighbourTest) choose(ctx context.Context) (near, far string, err error) {
+func (t *neighborTest) choose(ctx context.Context) (near, far string, err error) {
 	text, err := t.node.node.Covey(ctx, "", "user", "list", "--json")
 	if err != nil {
 		return "", "", err
 	}
 	var users []admin.User
 	if err := json.Unmarshal([]byte(text), &users); err != nil {
-		return "", "", fmt.Errorf("list of users: %w", err)
+		return "", "", fmt.Errorf("parse the user list: %w", err)
 	}
 	t.sender, near, far = pick(users)
 	if near == "" || far == "" {
@@ -103,8 +103,8 @@ func (t *neighbourTest) choose(ctx context.Context) (near, far string, err error
 	return near, far, nil
 }
 
-// pick returns the first user, another of the same shard, and one of another
-// shard; empty if there is none.
+// pick returns the first user, a second user on the same shard, and a user on another shard. A
+// result is empty if there is no such user.
 func pick(users []admin.User) (first, near, far string) {
 	for i, u := range users {
 		switch {
@@ -119,23 +119,23 @@ func pick(users []admin.User) (first, near, far string) {
 	return first, near, far
 }
 
-// look has the quiet user get and read mail, and notes how long that took.
-func (t *neighbourTest) look(ctx context.Context, user string, q *quiet) error {
+// measure runs the quiet user's deliveries and reads, and adds their latencies to q.
+func (t *neighborTest) measure(ctx context.Context, user string, q *quiet) error {
 	deliver := t.intake(t.node, 1)
 	deliver.UserPattern, deliver.Seed = user, uint64(time.Now().UnixNano())
-	deliver.Conns, deliver.Rate, deliver.Duration = 1, quietRate, t.lasts
+	deliver.Conns, deliver.Rate, deliver.Duration = 1, quietRate, t.phase
 	read := bench.Config{
-		Protocol: bench.IMAP, Addr: t.node.Addr["imap"], Conns: 1, Rate: quietRate, Duration: t.lasts,
+		Protocol: bench.IMAP, Addr: t.node.Addr["imap"], Conns: 1, Rate: quietRate, Duration: t.phase,
 		UserPattern: user, Keep: bench.KeepMailbox, Envelopes: -1, Retrieve: 1,
 	}
 	return together(
-		func() error { return t.note(ctx, deliver, &q.delivery) },
-		func() error { return t.note(ctx, read, &q.fetch) },
+		func() error { return t.recordP99(ctx, deliver, &q.delivery) },
+		func() error { return t.recordP99(ctx, read, &q.fetch) },
 	)
 }
 
-// note runs a load and adds its 99th percentile to p99.
-func (t *neighbourTest) note(ctx context.Context, cfg bench.Config, p99 *[]float64) error {
+// recordP99 runs a load and appends its 99th percentile latency to p99.
+func (t *neighborTest) recordP99(ctx context.Context, cfg bench.Config, p99 *[]float64) error {
 	res, err := t.load(ctx, cfg)
 	if err == nil {
 		*p99 = append(*p99, res.Latency.P99)
@@ -143,12 +143,11 @@ func (t *neighbourTest) note(ctx context.Context, cfg bench.Config, p99 *[]float
 	return err
 }
 
-// beside is look while the sender sends, which begins before and ends after it.
-// It returns the sender's rate.
-func (t *neighbourTest) beside(ctx context.Context, user string, q *quiet) (rate float64, err error) {
+// measureUnderFlood calls measure while the sender is running, and returns the sender's rate.
+func (t *neighborTest) measureUnderFlood(ctx context.Context, user string, q *quiet) (rate float64, err error) {
 	const margin = time.Second
 	cfg := t.intake(t.node, 1)
-	cfg.UserPattern, cfg.Seed, cfg.Duration = t.sender, uint64(time.Now().UnixNano()), t.lasts+2*margin
+	cfg.UserPattern, cfg.Seed, cfg.Duration = t.sender, uint64(time.Now().UnixNano()), t.phase+2*margin
 	err = together(
 		func() error {
 			res, err := t.load(ctx, cfg)
@@ -163,19 +162,19 @@ func (t *neighbourTest) beside(ctx context.Context, user string, q *quiet) (rate
 				return ctx.Err()
 			case <-time.After(margin):
 			}
-			return t.look(ctx, user, q)
+			return t.measure(ctx, user, q)
 		},
 	)
 	return rate, err
 }
 
-// together runs functions side by side and waits for all of them.
+// together runs the functions concurrently and returns their joined errors.
 func together(list ...func() error) error {
 	errs := make([]error, len(list))
-	var running sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, f := range list {
-		running.Go(func() { errs[i] = f() })
+		wg.Go(func() { errs[i] = f() })
 	}
-	running.Wait()
+	wg.Wait()
 	return errors.Join(errs...)
 }

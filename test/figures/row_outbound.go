@@ -22,11 +22,12 @@ import (
 
 var outboundRow = row{
 	name: "outbound",
-	what: "messages a second from submission to another server on loopback, over Postfix's, as many connections for both",
+	what: "rate from submission to a remote server on loopback, relative to Postfix with the same number of connections",
 	run:  runOutbound,
 }
 
-// Connections of users, and to the other server: what Covey gives one site.
+// Numbers of submitting users and of connections to the remote server. The latter is Covey's limit
+// per site.
 const (
 	outboundUsers = 64
 	outboundConns = 20
@@ -48,40 +49,40 @@ func runOutbound(ctx context.Context, l *lab) ([]figure, error) {
 	if err := errors.Join(os.Mkdir(dir, 0o755), os.Chmod(l.dir, 0o755), os.Chmod(filepath.Dir(l.dir), 0o755)); err != nil {
 		return nil, err
 	}
-	front, err := l.keep(another(others.StartPostfix(ctx, l.prefix, dir, others.Postfix{Sink: addr, Conns: outboundConns})))
+	front, err := l.track(peerServer(others.StartPostfix(ctx, l.prefix, dir, others.Postfix{Sink: addr, Conns: outboundConns})))
 	if err != nil {
 		return nil, err
 	}
-	var ours, theirs []float64
+	var coveyRates, peerRates []float64
 	count := l.count(20_000, 200)
-	for range l.roundsOf(3) {
-		rate, err := s.through(ctx, front.Addr["smtp"], nil, count/4)
+	for range l.numRounds(3) {
+		rate, err := s.relayRate(ctx, front.Addr["smtp"], nil, count/4)
 		if err != nil {
 			return nil, fmt.Errorf("postfix: %w", err)
 		}
-		theirs = append(theirs, rate)
-		if rate, err = s.through(ctx, covey.Addr["submission"], accounts, count); err != nil {
+		peerRates = append(peerRates, rate)
+		if rate, err = s.relayRate(ctx, covey.Addr["submission"], accounts, count); err != nil {
 			return nil, fmt.Errorf("covey: %w", err)
 		}
-		ours = append(ours, rate)
-		l.say("Covey %.0f/s, Postfix %.0f/s", rate, theirs[len(theirs)-1])
+		coveyRates = append(coveyRates, rate)
+		l.logf("Covey %.0f/s, Postfix %.0f/s", rate, peerRates[len(peerRates)-1])
 	}
-	own, other := percentile(ours, 0.5), percentile(theirs, 0.5)
+	own, other := percentile(coveyRates, 0.5), percentile(peerRates, 0.5)
 	return []figure{
-		{Name: "messages/s end to end, over Postfix's", Value: own / other, Goal: 3, Note: fmt.Sprintf("8 KiB, %d users, %d connections to the other server, neither signs", outboundUsers, outboundConns)},
+		{Name: "end-to-end rate vs. Postfix", Value: own / other, Goal: 3, Note: fmt.Sprintf("8 KiB, %d users, %d connections to the remote server, no DKIM signing", outboundUsers, outboundConns)},
 		{Name: "Covey", Value: own, Unit: "/s"}, {Name: "Postfix", Value: other, Unit: "/s"},
 	}, nil
 }
 
 var backlogRow = row{
 	name: "backlog",
-	what: "1,000,000 messages of 1 KiB wait for other servers: from the start of the node to the first that leaves, and memory until then",
+	what: "startup with 1,000,000 messages of 1 KiB in the outbound queue: time and memory until the first delivery",
 	run:  runBacklog,
 }
 
 func runBacklog(ctx context.Context, l *lab) ([]figure, error) {
 	accounts := others.Accounts("user", outboundUsers)
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // connections stand, and nobody says a word
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // connections succeed but get no greeting
 	if err != nil {
 		return nil, err
 	}
@@ -94,13 +95,13 @@ func runBacklog(ctx context.Context, l *lab) ([]figure, error) {
 	s := new(sink)
 	count := l.count(1_000_000, 500) / outboundUsers
 	errs := make([]error, outboundUsers)
-	var sending sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range outboundUsers {
-		sending.Go(func() {
-			errs[i] = submitMany(covey.Addr["submission"], accounts[i].Address, s.somebody(), count, 1<<10)
+		wg.Go(func() {
+			errs[i] = submitMany(covey.Addr["submission"], accounts[i].Address, s.recipient(), count, 1<<10)
 		})
 	}
-	sending.Wait()
+	wg.Wait()
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
@@ -111,7 +112,7 @@ func runBacklog(ctx context.Context, l *lab) ([]figure, error) {
 	}
 	defer s.server.Close()
 	began := time.Now()
-	again, err := l.start(covey.Dir, append(env, "COVEY_OUTBOUND_SMARTHOST="+addr)...)
+	restarted, err := l.start(covey.Dir, append(env, "COVEY_OUTBOUND_SMARTHOST="+addr)...)
 	if err != nil {
 		return nil, err
 	}
@@ -122,26 +123,26 @@ func runBacklog(ctx context.Context, l *lab) ([]figure, error) {
 		case <-time.After(5 * time.Millisecond):
 		}
 		if time.Since(began) > 10*time.Minute {
-			return nil, errors.New("nothing leaves")
+			return nil, errors.New("no message was delivered within 10 minutes")
 		}
 	}
 	took := time.Since(began).Seconds()
-	_, peak, err := memoryOf(again.PID)
+	_, peak, err := memoryOf(restarted.PID)
 	return []figure{
-		{Name: "start to the first that leaves", Value: took, Unit: "s", Goal: 60, Most: true, Note: fmt.Sprintf("%d messages, after a kill", count*outboundUsers)},
-		{Name: "memory until then", Value: peak, Unit: "MiB", Goal: 500, Most: true, Note: "VmHWM"},
+		{Name: "time from start to first delivery", Value: took, Unit: "s", Goal: 60, Most: true, Note: fmt.Sprintf("%d messages, after a kill", count*outboundUsers)},
+		{Name: "peak memory until then", Value: peak, Unit: "MiB", Goal: 500, Most: true, Note: "VmHWM"},
 	}, err
 }
 
-// A sink is another server, which counts what it throws away.
+// A sink is a remote server that counts and discards messages.
 type sink struct {
-	host   string // where it listens, and for which domain, as an address; empty: 127.0.0.1
+	host   string // listen address, also used as the recipient's domain literal; default 127.0.0.1
 	server *gosmtp.Server
 	got    atomic.Int64
 }
 
-// somebody is a recipient there.
-func (s *sink) somebody() string {
+// recipient returns an address at the sink.
+func (s *sink) recipient() string {
 	if s.host == "" {
 		return "somebody@sink.example"
 	}
@@ -174,22 +175,23 @@ func (c countSession) Data(r io.Reader) error {
 	return err
 }
 
-// through submits messages by a server, and returns at what rate they arrived.
-func (s *sink) through(ctx context.Context, addr string, users []others.Account, count int) (float64, error) {
+// relayRate submits count messages to the server at addr and returns the rate at which they reached
+// the sink.
+func (s *sink) relayRate(ctx context.Context, addr string, users []others.Account, count int) (float64, error) {
 	s.got.Store(0)
 	began := time.Now()
 	errs := make([]error, outboundUsers)
-	var sending sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range outboundUsers {
-		sending.Go(func() {
+		wg.Go(func() {
 			from := "bench@example.net"
 			if users != nil {
 				from = users[i].Address
 			}
-			errs[i] = submitMany(addr, from, s.somebody(), count/outboundUsers, messageSize)
+			errs[i] = submitMany(addr, from, s.recipient(), count/outboundUsers, messageSize)
 		})
 	}
-	sending.Wait()
+	wg.Wait()
 	if err := errors.Join(errs...); err != nil {
 		return 0, err
 	}
@@ -207,14 +209,15 @@ func (s *sink) through(ctx context.Context, addr string, users []others.Account,
 	return float64(want) / time.Since(began).Seconds(), nil
 }
 
-// submitMany sends messages over one connection, after a log-in if one of the accounts does.
+// submitMany sends messages over one connection. It authenticates first if the sender is a local
+// account.
 func submitMany(addr, from, to string, count, size int) error {
 	c, err := smtp.Dial(addr)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	if local, ours := strings.CutSuffix(from, "@"+others.Domain); ours {
+	if local, ok := strings.CutSuffix(from, "@"+others.Domain); ok {
 		if err := c.Auth(smtp.PlainAuth("", from, local, "127.0.0.1")); err != nil {
 			return err
 		}

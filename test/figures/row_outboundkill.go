@@ -21,29 +21,30 @@ import (
 
 var outboundKillRow = row{
 	name: "cluster-outbound",
-	what: "SIGKILL of the node that sends: how long another server gets no mail, and whether it gets all",
+	what: "SIGKILL of the node that sends outbound mail: the gap in deliveries, and whether all mail arrives",
 	run:  runOutboundKill,
 }
 
-// An outboundKill kills the node that sends while users write by all nodes.
+// An outboundKill kills the node that sends outbound mail while users submit mail through all
+// nodes.
 type outboundKill struct {
 	*cluster
-	sink  *arrivals
+	sink  *arrivalSink
 	users []others.Account
 
 	next  atomic.Int64
 	mu    sync.Mutex // guards acked
-	acked []string   // recipients whose messages were taken
+	acked []string   // recipients of accepted messages
 }
 
 const (
 	outboundWriters = 16
-	outboundPause   = 80 * time.Millisecond // of a writer, between two messages
-	outboundArrive  = 2 * time.Minute       // for what the node had in hand that was killed
+	outboundPause   = 80 * time.Millisecond // between a writer's messages
+	arrivalTimeout  = 2 * time.Minute       // for messages that were in flight on the killed node
 )
 
 func runOutboundKill(ctx context.Context, l *lab) ([]figure, error) {
-	t := &outboundKill{sink: &arrivals{copies: make(map[string]int)}, users: others.Accounts("user", l.count(320, 96))}
+	t := &outboundKill{sink: &arrivalSink{copies: make(map[string]int)}, users: others.Accounts("user", l.count(320, 96))}
 	addr, err := t.sink.listen()
 	if err != nil {
 		return nil, err
@@ -59,38 +60,38 @@ func runOutboundKill(ctx context.Context, l *lab) ([]figure, error) {
 	for range outboundWriters {
 		writers.Go(func() { t.write(writing) })
 	}
-	kills := l.roundsOf(20)
+	kills := l.numRounds(20)
 	var gaps []float64
 	for n := range kills {
-		gap, err := t.one(ctx)
+		gap, err := t.round(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("kill %d: %w", n+1, err)
 		}
-		l.say("kill %d of %d: no mail for %.2f s", n+1, kills, gap)
+		l.logf("kill %d of %d: no mail for %.2f s", n+1, kills, gap)
 		gaps = append(gaps, gap)
 	}
 	stop()
 	writers.Wait()
-	missing, again, err := t.rest(ctx)
+	missing, duplicates, err := t.waitArrivals(ctx)
 	return []figure{
-		{Name: "longest time without mail", Value: slices.Max(gaps), Unit: "s", Goal: 5, Most: true, Note: fmt.Sprintf("%d kills of the node that sends", kills)},
+		{Name: "longest time without mail", Value: slices.Max(gaps), Unit: "s", Goal: 5, Most: true, Note: fmt.Sprintf("%d kills of the sending node", kills)},
 		{Name: "messages that did not arrive", Value: float64(missing), Note: fmt.Sprintf("of %d", len(t.acked))},
-		{Name: "copies too many", Value: float64(again)},
+		{Name: "duplicate copies", Value: float64(duplicates)},
 	}, err
 }
 
-// one kills the node that sent last, under load, and starts it again.
-func (t *outboundKill) one(ctx context.Context) (gap float64, err error) {
+// round kills the node that most recently sent mail, and then restarts it.
+func (t *outboundKill) round(ctx context.Context) (gap float64, err error) {
 	if err := pause(ctx, 3*time.Second); err != nil {
 		return 0, err
 	}
-	by := t.sink.begin()
-	victim := slices.IndexFunc(t.nodes, func(m *member) bool { return m.host == by })
+	sender := t.sink.begin()
+	victim := slices.IndexFunc(t.nodes, func(m *member) bool { return m.host == sender })
 	if victim < 0 {
-		return 0, fmt.Errorf("mail comes from %q, which is no node", by)
+		return 0, fmt.Errorf("mail arrived from %q, which is not a node", sender)
 	}
 	t.kill(victim)
-	if err := pause(ctx, t.lasting(10*time.Second, 8*time.Second)); err != nil {
+	if err := pause(ctx, t.loadDuration(10*time.Second, 8*time.Second)); err != nil {
 		return 0, err
 	}
 	gap = t.sink.longest().Seconds()
@@ -100,12 +101,12 @@ func (t *outboundKill) one(ctx context.Context) (gap float64, err error) {
 	return gap, t.settle(ctx)
 }
 
-// write writes one message after another, until ctx ends.
+// write submits messages until ctx ends.
 func (t *outboundKill) write(ctx context.Context) {
 	for pause(ctx, outboundPause) == nil {
 		to := fmt.Sprintf("r%d@sink.example", t.next.Add(1))
-		if t.submit(t.nodes[rand.IntN(len(t.nodes))].at("submission"), t.users[rand.IntN(len(t.users))].Address, to) != nil {
-			continue // the node is dead, or was when it was to answer: that is no promise
+		if t.submit(t.nodes[rand.IntN(len(t.nodes))].addr("submission"), t.users[rand.IntN(len(t.users))].Address, to) != nil {
+			continue // the node is down or died before replying, so nothing was promised
 		}
 		t.mu.Lock()
 		t.acked = append(t.acked, to)
@@ -126,46 +127,47 @@ func (t *outboundKill) submit(addr, from, to string) error {
 	return err
 }
 
-// rest waits for what has not arrived yet.
-func (t *outboundKill) rest(ctx context.Context) (missing, again int, err error) {
-	for by := time.Now().Add(outboundArrive); ; {
-		missing, again = t.sink.compare(t.acked)
-		if missing == 0 || time.Now().After(by) {
-			return missing, again, nil
+// waitArrivals waits for the outstanding messages and returns the numbers of missing and duplicate
+// copies.
+func (t *outboundKill) waitArrivals(ctx context.Context) (missing, duplicates int, err error) {
+	for deadline := time.Now().Add(arrivalTimeout); ; {
+		missing, duplicates = t.sink.compare(t.acked)
+		if missing == 0 || time.Now().After(deadline) {
+			return missing, duplicates, nil
 		}
 		if err := pause(ctx, 100*time.Millisecond); err != nil {
-			return missing, again, err
+			return missing, duplicates, err
 		}
 	}
 }
 
-// arrivals are another server, which notes when mail comes, for whom and from where.
-type arrivals struct {
+// An arrivalSink is a remote server that records the time, recipients and source of each message.
+type arrivalSink struct {
 	server *gosmtp.Server
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the following fields
 	copies map[string]int
-	from   string // address of the node that sent last
+	from   string // IP address of the node that sent the last message
 	last   time.Time
 	gap    time.Duration
 }
 
-func (a *arrivals) listen() (string, error) {
+func (a *arrivalSink) listen() (string, error) {
 	a.server = gosmtp.NewServer(gosmtp.BackendFunc(func(c *gosmtp.Conn) (gosmtp.Session, error) {
 		host, _, err := net.SplitHostPort(c.Conn().RemoteAddr().String())
-		return &arrival{a: a, from: host}, err
+		return &arrivalSession{a: a, from: host}, err
 	}))
-	a.server.Domain, a.server.ErrorLog = "sink.example", log.New(io.Discard, "", 0) // nodes die in the middle of a line
+	a.server.Domain, a.server.ErrorLog = "sink.example", log.New(io.Discard, "", 0) // killed nodes leave incomplete lines
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return "", err
 	}
-	go func() { _ = a.server.Serve(l) }() // it ends with Close
+	go func() { _ = a.server.Serve(l) }() // returns after Close
 	return l.Addr().String(), nil
 }
 
-// begin begins to look for gaps, and returns who sends.
-func (a *arrivals) begin() string {
+// begin resets the gap measurement and returns the address of the sending node.
+func (a *arrivalSink) begin() string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.last, a.gap = time.Now(), 0
@@ -173,14 +175,14 @@ func (a *arrivals) begin() string {
 }
 
 // longest returns the longest gap since begin.
-func (a *arrivals) longest() time.Duration {
+func (a *arrivalSink) longest() time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return max(a.gap, time.Since(a.last))
 }
 
-// compare returns how many recipients got nothing, and how many copies were too many.
-func (a *arrivals) compare(acked []string) (missing, again int) {
+// compare returns the number of recipients that received nothing and the number of duplicates.
+func (a *arrivalSink) compare(acked []string) (missing, duplicates int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, to := range acked {
@@ -188,31 +190,31 @@ func (a *arrivals) compare(acked []string) (missing, again int) {
 		case 0:
 			missing++
 		default:
-			again += n - 1
+			duplicates += n - 1
 		}
 	}
-	return missing, again
+	return missing, duplicates
 }
 
-// An arrival is a session with a node.
-type arrival struct {
+// An arrivalSession is an SMTP session from a node.
+type arrivalSession struct {
 	discardSession
-	a    *arrivals
+	a    *arrivalSink
 	from string
 	to   []string
 }
 
 // Rcpt implements smtp.Session.
-func (s *arrival) Rcpt(to string, _ *gosmtp.RcptOptions) error {
+func (s *arrivalSession) Rcpt(to string, _ *gosmtp.RcptOptions) error {
 	s.to = append(s.to, to)
 	return nil
 }
 
 // Reset implements smtp.Session.
-func (s *arrival) Reset() { s.to = nil }
+func (s *arrivalSession) Reset() { s.to = nil }
 
 // Data implements smtp.Session.
-func (s *arrival) Data(r io.Reader) error {
+func (s *arrivalSession) Data(r io.Reader) error {
 	if err := s.discardSession.Data(r); err != nil {
 		return err
 	}

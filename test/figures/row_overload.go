@@ -12,7 +12,7 @@ import (
 
 var overloadRow = row{
 	name: "cluster-overload",
-	what: "three nodes in 512 MiB cgroups, 1,500 connections with 8 KiB to 5 MiB: bytes/s over that of 64 connections (needs root)",
+	what: "three nodes in 512 MiB cgroups, 1,500 connections with 8 KiB to 5 MiB: throughput relative to 64 connections (needs root)",
 	run:  runOverload,
 }
 
@@ -49,7 +49,7 @@ func runOverload(ctx context.Context, l *lab) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	storm, err := c.flood(ctx, users, l.connsOf(l.count(1500, 200)))
+	storm, err := c.flood(ctx, users, l.numConns(l.count(1500, 200)))
 	if err != nil {
 		return nil, err
 	}
@@ -59,14 +59,14 @@ func runOverload(ctx context.Context, l *lab) ([]figure, error) {
 	}
 	var peak float64
 	for _, m := range c.nodes {
-		_, most, err := memoryOf(m.node.PID())
+		_, nodePeak, err := memoryOf(m.node.PID())
 		if err != nil {
 			return nil, err
 		}
-		peak = max(peak, most)
+		peak = max(peak, nodePeak)
 	}
 	return []figure{
-		{Name: "bytes/s, over 64 connections", Value: storm.mibRate / calm.mibRate, Goal: 0.7},
+		{Name: "throughput vs. 64 connections", Value: storm.mibRate / calm.mibRate, Goal: 0.7},
 		{Name: "leader changes seen", Value: after - before, Note: "should be 0"},
 		{Name: "peak resident memory of a node", Value: peak, Unit: "MiB", Goal: 512, Most: true},
 		{Name: "64 connections", Value: calm.mibRate, Unit: "MiB/s", Note: calm.String()},
@@ -78,17 +78,17 @@ func (f flood) String() string {
 	return fmt.Sprintf("%d accepted, none missing; failed: %v", f.accepted, f.failed)
 }
 
-// flood sends messages of all sizes over conns connections, then reads the mailboxes. A message
-// that was acknowledged and is not there exactly once is an error.
+// flood sends messages of all sizes over conns connections, then reads the mailboxes. It returns an
+// error unless every acknowledged message is found exactly once.
 func (c *cluster) flood(ctx context.Context, users, conns int) (flood, error) {
-	c.say("%d connections", conns)
+	c.logf("%d connections", conns)
 	results := make([]*bench.Result, len(overloadSizes))
 	var loads []func() error
 	for i, size := range overloadSizes {
 		cfg := c.deliveries(users)
 		cfg.Seed += uint64(i)
-		cfg.Size, cfg.Conns, cfg.Duration, cfg.Timeout = size, conns/len(overloadSizes), c.lasting(time.Minute, time.Second), 5*time.Minute
-		cfg.Verify = "imap://" + c.nodes[i%len(c.nodes)].at("imap")
+		cfg.Size, cfg.Conns, cfg.Duration, cfg.Timeout = size, conns/len(overloadSizes), c.loadDuration(time.Minute, time.Second), 5*time.Minute
+		cfg.Verify = "imap://" + c.nodes[i%len(c.nodes)].addr("imap")
 		loads = append(loads, func() (err error) {
 			if results[i], err = bench.Run(ctx, cfg); err != nil {
 				return err
@@ -111,11 +111,11 @@ func (c *cluster) flood(ctx context.Context, users, conns int) (flood, error) {
 	return f, nil
 }
 
-// leaderChanges returns how many changes of leader the nodes have seen together.
+// leaderChanges returns the total number of leader changes that the nodes have seen.
 func (c *cluster) leaderChanges(ctx context.Context) (sum float64, err error) {
 	const name = "covey_replica_leader_changes_total"
 	for i, m := range c.nodes {
-		metrics, err := scrape(ctx, m.at("metrics"))
+		metrics, err := scrape(ctx, m.addr("metrics"))
 		if err != nil {
 			return 0, fmt.Errorf("node %d: %w", i+1, err)
 		}

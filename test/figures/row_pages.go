@@ -20,20 +20,20 @@ import (
 
 var pagesRow = row{
 	name: "pages",
-	what: "memory of 1,000 open pages of webmail, and how soon new mail shows in one",
+	what: "memory for 1,000 open webmail pages, and how soon new mail appears in a page",
 	run:  runPages,
 }
 
-// An openPage is what a browser does that shows an Inbox.
+// An openPage simulates a browser that displays the Inbox.
 type openPage struct {
 	http.Client
-	base string
-	news chan struct{} // holds a token after news
-	err  chan error    // why it hears no more
+	base    string
+	changed chan struct{} // holds a token after a change notification
+	err     chan error    // receives the error that ended the event stream
 }
 
 func runPages(ctx context.Context, l *lab) ([]figure, error) {
-	accounts := others.Accounts("user", l.connsOf(l.count(1000, 20)))
+	accounts := others.Accounts("user", l.numConns(l.count(1000, 20)))
 	t := &idleTest{lab: l}
 	if err := t.fillAndRestart(ctx, accounts, "COVEY_LISTEN_HTTPS=127.0.0.1:0"); err != nil {
 		return nil, err
@@ -50,7 +50,7 @@ func runPages(ctx context.Context, l *lab) ([]figure, error) {
 	for i, a := range accounts {
 		p, err := openBrowser("https://"+t.node.node.Addr("https"), a.Address)
 		if err != nil {
-			return nil, fmt.Errorf("open the mail of %s: %w", a.Address, err)
+			return nil, fmt.Errorf("open webmail as %s: %w", a.Address, err)
 		}
 		pages[i] = p
 		open.Go(func() { p.listen(ctx) })
@@ -62,14 +62,14 @@ func runPages(ctx context.Context, l *lab) ([]figure, error) {
 	for i, p := range pages {
 		select {
 		case err := <-p.err:
-			return nil, fmt.Errorf("no more news for %s: %w", accounts[i].Address, err)
+			return nil, fmt.Errorf("the event stream for %s broke: %w", accounts[i].Address, err)
 		default:
 		}
 	}
 	var shown []float64
 	for i := range l.count(200, 5) {
 		at := i % len(pages)
-		took, err := t.shows(pages[at], accounts[at].Address, fmt.Sprintf("news %d", i))
+		took, err := t.timeToShow(pages[at], accounts[at].Address, fmt.Sprintf("news %d", i))
 		if err != nil {
 			return nil, err
 		}
@@ -77,18 +77,18 @@ func runPages(ctx context.Context, l *lab) ([]figure, error) {
 	}
 	return []figure{
 		{Name: "memory of open pages", Value: with - before, Unit: "MiB", Goal: 100, Most: true, Note: fmt.Sprintf("%d browsers, HTTP/2", len(pages))},
-		{Name: "from 250 to the new row in an open page, median", Value: middle(shown), Unit: "ms", Goal: 200, Most: true, Note: "without what the browser takes to draw it"},
-		{Name: "the node without them", Value: before, Unit: "MiB"},
+		{Name: "from 250 to the new row in an open page, median", Value: median(shown), Unit: "ms", Goal: 200, Most: true, Note: "excludes browser rendering"},
+		{Name: "node without sessions", Value: before, Unit: "MiB"},
 	}, nil
 }
 
-// openBrowser logs in and shows the list.
+// openBrowser logs in and loads the message list.
 func openBrowser(base, user string) (*openPage, error) {
 	jar, err := cookiejar.New(nil)
 	if err != nil {
 		return nil, err
 	}
-	p := &openPage{base: base, news: make(chan struct{}, 1), err: make(chan error, 1)}
+	p := &openPage{base: base, changed: make(chan struct{}, 1), err: make(chan error, 1)}
 	p.Jar = jar
 	p.Transport = &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: true}
 	password, _, _ := strings.Cut(user, "@")
@@ -103,8 +103,9 @@ func openBrowser(base, user string) (*openPage, error) {
 	return p, nil
 }
 
-// listen hears of news until ctx ends, by one stream of events after the other. One that breaks off is
-// an error: a browser would begin another one, and look at its mail again, which nobody sees but the node.
+// listen receives notifications until ctx ends, reconnecting when the server ends a stream
+// normally. A broken stream is an error. A real browser would silently reconnect and reload, which
+// would hide the extra load on the node.
 func (p *openPage) listen(ctx context.Context) {
 	defer p.CloseIdleConnections()
 	for ctx.Err() == nil {
@@ -129,16 +130,17 @@ func (p *openPage) stream(ctx context.Context) error {
 	for lines.Scan() {
 		if lines.Text() == "data: news" {
 			select {
-			case p.news <- struct{}{}:
-			default: // there is a token
+			case p.changed <- struct{}{}:
+			default: // a token is already pending
 			}
 		}
 	}
-	return lines.Err() // a stream lasts for some minutes
+	return lines.Err() // the server ends each stream after a few minutes
 }
 
-// shows sends a message and returns how long after the 250 it was in the list of the page.
-func (t *idleTest) shows(p *openPage, user, subject string) (time.Duration, error) {
+// timeToShow sends a message and returns the time from the 250 reply until the message appears in
+// the page's list.
+func (t *idleTest) timeToShow(p *openPage, user, subject string) (time.Duration, error) {
 	c, err := mailclient.Server{Addr: t.node.Addr["smtp"]}.Connect()
 	if err != nil {
 		return 0, err
@@ -150,8 +152,8 @@ func (t *idleTest) shows(p *openPage, user, subject string) (time.Duration, erro
 	for began := time.Now(); ; {
 		select {
 		case err := <-p.err:
-			return 0, fmt.Errorf("no more news for %s: %w", user, err)
-		case <-p.news:
+			return 0, fmt.Errorf("the event stream for %s broke: %w", user, err)
+		case <-p.changed:
 		}
 		resp, err := p.Get(p.base + "/?fresh=1")
 		if err != nil {

@@ -13,7 +13,7 @@ import (
 
 var resyncRow = row{
 	name: "resync",
-	what: "SELECT with QRESYNC after 10 changes and a restart, a folder of 100,000 messages over one of 1,000",
+	what: "SELECT with QRESYNC after 10 changes and a restart: a folder of 100,000 messages, relative to 1,000 messages",
 	run:  runResync,
 }
 
@@ -23,7 +23,7 @@ func runResync(ctx context.Context, l *lab) ([]figure, error) {
 		return nil, err
 	}
 	sizes := map[string]int{"INBOX": l.count(100_000, 1000), "Small": l.count(1000, 100)}
-	c, err := dialSort(s)
+	c, err := dialRaw(s)
 	if err != nil {
 		return nil, err
 	}
@@ -34,13 +34,13 @@ func runResync(ctx context.Context, l *lab) ([]figure, error) {
 	}
 	took := map[string][]float64{}
 	for mailbox, n := range sizes {
-		l.say("filling %s with %d messages", mailbox, n)
+		l.logf("filling %s with %d messages", mailbox, n)
 		if err := fillMailbox(s, mailbox, n, sortGroup, threadMessage); err != nil {
 			return nil, err
 		}
 	}
-	for range l.roundsOf(10) {
-		for mailbox, n := range sizes { // each is the first one after a restart
+	for range l.numRounds(10) {
+		for mailbox, n := range sizes { // each measurement directly follows a restart
 			known, err := changeTen(s, mailbox, n)
 			if err != nil {
 				return nil, err
@@ -56,20 +56,20 @@ func runResync(ctx context.Context, l *lab) ([]figure, error) {
 			took[mailbox] = append(took[mailbox], ms)
 		}
 	}
-	large, small := middle(took["INBOX"]), middle(took["Small"])
+	large, small := median(took["INBOX"]), median(took["Small"])
 	return []figure{
-		{Name: "large over small folder", Value: large / small, Unit: "×", Goal: 1.5, Most: true, Note: fmt.Sprintf("medians of %d restarts", len(took["INBOX"]))},
-		{Name: "the large one", Value: large, Unit: "ms"},
-		{Name: "the small one", Value: small, Unit: "ms"},
+		{Name: "large folder vs. small", Value: large / small, Unit: "×", Goal: 1.5, Most: true, Note: fmt.Sprintf("medians of %d restarts", len(took["INBOX"]))},
+		{Name: "large folder", Value: large, Unit: "ms"},
+		{Name: "small folder", Value: small, Unit: "ms"},
 	}, nil
 }
 
 var resyncState = regexp.MustCompile(`\[(UIDVALIDITY|HIGHESTMODSEQ) (\d+)\]`)
 
-// changeTen returns what a client that has seen the mailbox knows of it, and then changes
-// ten messages that lie far from each other.
+// changeTen changes ten messages spread over the mailbox. It returns the QRESYNC parameters of a
+// client that last saw the mailbox before the changes.
 func changeTen(s *server, mailbox string, n int) (known string, err error) {
-	c, err := dialSort(s)
+	c, err := dialRaw(s)
 	if err != nil {
 		return "", err
 	}
@@ -78,21 +78,21 @@ func changeTen(s *server, mailbox string, n int) (known string, err error) {
 	if err != nil {
 		return "", err
 	}
-	has := map[string]string{}
+	state := map[string]string{}
 	for _, m := range resyncState.FindAllStringSubmatch(strings.Join(lines, "\n"), -1) {
-		has[m[1]] = m[2]
+		state[m[1]] = m[2]
 	}
 	for i := range 10 {
 		if _, err := c.do(fmt.Sprintf("STORE %d FLAGS (seen%d)", 1+i*n/10, time.Now().UnixNano())); err != nil {
 			return "", err
 		}
 	}
-	return has["UIDVALIDITY"] + " " + has["HIGHESTMODSEQ"], nil
+	return state["UIDVALIDITY"] + " " + state["HIGHESTMODSEQ"], nil
 }
 
-// resync opens a mailbox that a client knows, and returns how many milliseconds that took.
+// resync selects a mailbox with QRESYNC and returns the elapsed milliseconds.
 func resync(s *server, mailbox, known string) (ms float64, err error) {
-	c, err := dialSort(s)
+	c, err := dialRaw(s)
 	if err != nil {
 		return 0, err
 	}

@@ -17,24 +17,24 @@ import (
 
 var searchRow = row{
 	name: "search",
-	what: "SEARCH TEXT for a rare word and for one that does not exist in 100,000 messages of 8 KiB, and what the index takes",
+	what: "SEARCH TEXT for a rare word and an absent word in 100,000 messages of 8 KiB, and the cost of the index",
 	run:  runSearch,
 }
 
-const searchFiller = 20 // messages of one APPEND
+const searchFiller = 20 // messages per APPEND
 
 func runSearch(ctx context.Context, l *lab) ([]figure, error) {
-	n := l.count(100_000, 1500) // fewer than 1,000 have no index
+	n := l.count(100_000, 1500) // fewer than 1,000 messages are not indexed
 	s, err := l.covey(ctx, others.Accounts("user", 1))
 	if err != nil {
 		return nil, err
 	}
-	l.say("filling a mailbox with %d messages", n)
-	letters := prose.New()
-	if err := fillMailbox(s, "INBOX", n, searchFiller, letters.Message); err != nil {
+	l.logf("filling a mailbox with %d messages", n)
+	corpus := prose.New()
+	if err := fillMailbox(s, "INBOX", n, searchFiller, corpus.Message); err != nil {
 		return nil, err
 	}
-	c, err := dialSort(s)
+	c, err := dialRaw(s)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +47,7 @@ func runSearch(ctx context.Context, l *lab) ([]figure, error) {
 		return nil, err
 	}
 	var rare, absent []float64
-	for i := range l.roundsOf(40) {
+	for i := range l.numRounds(40) {
 		for _, search := range []struct {
 			word  string
 			found int
@@ -56,7 +56,7 @@ func runSearch(ctx context.Context, l *lab) ([]figure, error) {
 			began := time.Now()
 			hits, err := c.search(search.word)
 			if err == nil && hits != search.found {
-				err = fmt.Errorf("%q is in %d messages, not in %d", search.word, hits, search.found)
+				err = fmt.Errorf("%q matched %d messages, want %d", search.word, hits, search.found)
 			}
 			if err = errors.Join(err, ctx.Err()); err != nil {
 				return nil, err
@@ -66,15 +66,15 @@ func runSearch(ctx context.Context, l *lab) ([]figure, error) {
 	}
 	text := float64(n) * prose.Size
 	return []figure{
-		{Name: "a word that is in one message, p50", Value: middle(rare), Unit: "ms", Goal: 50, Most: true, Note: fmt.Sprintf("%d messages", n)},
-		{Name: "a word that is in none, p50", Value: middle(absent), Unit: "ms", Goal: 20, Most: true},
-		{Name: "the index over the text", Value: size / text, Goal: 0.15, Most: true, Note: fmt.Sprintf("%.0f MiB", size/(1<<20))},
-		{Name: "processor time to index a message", Value: cpu.Seconds() * 1000 / float64(n), Unit: "ms", Goal: 0.5, Most: true, Note: "reading it included"},
+		{Name: "word with one match, p50", Value: median(rare), Unit: "ms", Goal: 50, Most: true, Note: fmt.Sprintf("%d messages", n)},
+		{Name: "word with no matches, p50", Value: median(absent), Unit: "ms", Goal: 20, Most: true},
+		{Name: "index size vs. text size", Value: size / text, Goal: 0.15, Most: true, Note: fmt.Sprintf("%.0f MiB", size/(1<<20))},
+		{Name: "CPU time to index a message", Value: cpu.Seconds() * 1000 / float64(n), Unit: "ms", Goal: 0.5, Most: true, Note: "includes reading it"},
 	}, nil
 }
 
-// search returns how many messages have a word.
-func (c *sortClient) search(word string) (hits int, err error) {
+// search returns the number of messages that contain word.
+func (c *rawClient) search(word string) (hits int, err error) {
 	lines, err := c.lines("SEARCH TEXT " + word)
 	for _, line := range lines {
 		if list, ok := strings.CutPrefix(line, "* SEARCH"); ok {
@@ -84,20 +84,19 @@ func (c *sortClient) search(word string) (hits int, err error) {
 	return hits, err
 }
 
-// index has the index of the account made: by a search, and by others until it grows no
-// more. It returns how large it is, and the processor time that the node took beside the
-// searches.
-func (l *lab) index(ctx context.Context, s *server, c *sortClient) (size float64, cpu time.Duration, err error) {
+// index triggers indexing by searching, and repeats until the index stops growing. It returns the
+// size of the index and the node's CPU time between the searches.
+func (l *lab) index(ctx context.Context, s *server, c *rawClient) (size float64, cpu time.Duration, err error) {
 	for last := 0.0; ; last = size {
-		// A search that has to read everything may take too long. It begins the index all the same.
+		// A search without an index may hit the time limit, but it still starts the indexing.
 		if _, err := c.search("zwetschgendatschi"); err != nil && !strings.Contains(err.Error(), "[LIMIT]") {
 			return 0, 0, err
 		}
-		before, err := processorTime(s.PID)
+		before, err := cpuTime(s.PID)
 		if err != nil {
 			return 0, 0, err
 		}
-		l.say("waiting until the index grows no more")
+		l.logf("waiting for the index to stop growing")
 		for quiet := 0; quiet < 10; quiet++ {
 			if err := pause(ctx, time.Second/2); err != nil {
 				return 0, 0, err
@@ -110,7 +109,7 @@ func (l *lab) index(ctx context.Context, s *server, c *sortClient) (size float64
 				size, quiet = now, 0
 			}
 		}
-		after, err := processorTime(s.PID)
+		after, err := cpuTime(s.PID)
 		if err != nil {
 			return 0, 0, err
 		}
@@ -130,13 +129,13 @@ func indexSize(dir string) (sum float64, err error) {
 	return sum, err
 }
 
-// processorTime is what a process has had so far.
-func processorTime(pid int) (time.Duration, error) {
+// cpuTime returns the CPU time that a process has used.
+func cpuTime(pid int) (time.Duration, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return 0, err
 	}
-	_, rest, _ := strings.Cut(string(text), ") ") // the name may have blanks
+	_, rest, _ := strings.Cut(string(text), ") ") // the command name may contain spaces
 	var sum int64
 	if fields := strings.Fields(rest); len(fields) > 12 {
 		for _, f := range fields[11:13] { // utime and stime
@@ -147,18 +146,17 @@ func processorTime(pid int) (time.Duration, error) {
 			sum += n
 		}
 	}
-	const ticks = 100 // a second, for every program
+	const ticks = 100 // per second (USER_HZ)
 	return time.Duration(sum) * time.Second / ticks, nil
 }
 
-// fillMailbox puts n messages into a mailbox of the first account, so many of them with each
-// APPEND.
+// fillMailbox appends n messages to a mailbox of the first account, with group messages per APPEND.
 func fillMailbox(s *server, mailbox string, n, group int, message func(i int) string) error {
-	var running sync.WaitGroup
+	var wg sync.WaitGroup
 	errs := make([]error, sortFillers)
 	for w := range sortFillers {
-		running.Go(func() {
-			c, err := dialSort(s)
+		wg.Go(func() {
+			c, err := dialRaw(s)
 			if err != nil {
 				errs[w] = err
 				return
@@ -175,6 +173,6 @@ func fillMailbox(s *server, mailbox string, n, group int, message func(i int) st
 			}
 		})
 	}
-	running.Wait()
+	wg.Wait()
 	return errors.Join(errs...)
 }

@@ -23,13 +23,13 @@ var sortRow = row{
 
 const (
 	sortFillers = 8   // connections that fill the mailbox
-	sortGroup   = 100 // messages of one APPEND
+	sortGroup   = 100 // messages per APPEND
 )
 
-// sortCommands are what is measured, with the most milliseconds that each may take.
+// sortCommands lists the commands to measure and their goals in milliseconds.
 var sortCommands = []struct {
 	text string
-	most float64
+	goal float64
 }{
 	{"SORT (REVERSE DATE) UTF-8 ALL", 300},
 	{"THREAD REFERENCES UTF-8 ALL", 600},
@@ -43,11 +43,11 @@ func runSort(ctx context.Context, l *lab) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.say("filling a mailbox with %d messages", n)
+	l.logf("filling a mailbox with %d messages", n)
 	if err := fillMailbox(s, "INBOX", n, sortGroup, threadMessage); err != nil {
 		return nil, err
 	}
-	s.Stop() // what it has cached is not to hide what the commands need
+	s.Stop() // so that cached memory does not hide what the commands allocate
 	if s, err = l.start(s.Dir); err != nil {
 		return nil, err
 	}
@@ -55,27 +55,27 @@ func runSort(ctx context.Context, l *lab) ([]figure, error) {
 	var before, after float64
 	for _, c := range sortCommands {
 		var times []float64
-		for range l.roundsOf(20) {
+		for range l.numRounds(20) {
 			ms, from, to, err := timeSort(s, c.text, n)
 			if err = errors.Join(err, ctx.Err()); err != nil {
 				return nil, err
 			}
-			if times = append(times, ms); c.most > 0 && to-from > after-before {
+			if times = append(times, ms); c.goal > 0 && to-from > after-before {
 				before, after = from, to
 			}
 		}
 		name, _, _ := strings.Cut(c.text, " UTF-8")
-		list = append(list, figure{Name: name, Value: middle(times), Unit: "ms", Goal: c.most, Most: true,
-			Note: fmt.Sprintf("median; %d messages, until the last octet is there", n)})
+		list = append(list, figure{Name: name, Value: median(times), Unit: "ms", Goal: c.goal, Most: true,
+			Note: fmt.Sprintf("median; %d messages, until the last byte of the response", n)})
 	}
-	return append(list, figure{Name: "memory for one of the first two", Value: after - before, Unit: "MiB", Goal: 50, Most: true,
-		Note: fmt.Sprintf("the most; the node has %.0f MiB without", before)}), nil
+	return append(list, figure{Name: "extra memory for either of the first two", Value: after - before, Unit: "MiB", Goal: 50, Most: true,
+		Note: fmt.Sprintf("maximum; the node uses %.0f MiB before the command", before)}), nil
 }
 
-// timeSort runs a command in a session of its own, and returns how many milliseconds it
-// took, and the memory of the node in MiB: before, and the most that it was meanwhile.
-func timeSort(s *server, command string, n int) (ms, before, most float64, err error) {
-	c, err := dialSort(s)
+// timeSort runs a command in a new session. It returns the elapsed milliseconds, and the node's
+// memory usage in MiB before the command and at its peak.
+func timeSort(s *server, command string, n int) (ms, before, peak float64, err error) {
+	c, err := dialRaw(s)
 	if err != nil {
 		return 0, 0, 0, err
 	}
@@ -83,7 +83,7 @@ func timeSort(s *server, command string, n int) (ms, before, most float64, err e
 	if _, err := c.do("SELECT INBOX"); err != nil {
 		return 0, 0, 0, err
 	}
-	// The peak begins anew.
+	// Reset the peak.
 	if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", s.PID), []byte("5"), 0); err != nil {
 		return 0, 0, 0, err
 	}
@@ -91,30 +91,30 @@ func timeSort(s *server, command string, n int) (ms, before, most float64, err e
 		return 0, 0, 0, err
 	}
 	began := time.Now()
-	octets, err := c.do(command)
+	size, err := c.do(command)
 	ms = time.Since(began).Seconds() * 1000
-	if err == nil && octets < 2*n {
-		err = fmt.Errorf("%s: an answer of %d octets for %d messages", command, octets, n)
+	if err == nil && size < 2*n {
+		err = fmt.Errorf("%s: the response has only %d bytes for %d messages", command, size, n)
 	}
 	if err != nil {
 		return 0, 0, 0, err
 	}
-	_, most, err = memoryOf(s.PID)
-	return ms, before, most, err
+	_, peak, err = memoryOf(s.PID)
+	return ms, before, peak, err
 }
 
-// A sortClient speaks as little IMAP as it can, so that it takes no time.
-type sortClient struct {
+// A rawClient is a minimal IMAP client that adds almost nothing to the measured time.
+type rawClient struct {
 	conn net.Conn
 	in   *bufio.Reader
 }
 
-func dialSort(s *server) (*sortClient, error) {
+func dialRaw(s *server) (*rawClient, error) {
 	conn, err := net.Dial("tcp", s.Addr["imap"])
 	if err != nil {
 		return nil, err
 	}
-	c := &sortClient{conn, bufio.NewReaderSize(conn, 64<<10)}
+	c := &rawClient{conn, bufio.NewReaderSize(conn, 64<<10)}
 	if _, err = c.in.ReadString('\n'); err == nil {
 		_, err = c.do("LOGIN user00000@" + others.Domain + " user00000")
 	}
@@ -125,8 +125,8 @@ func dialSort(s *server) (*sortClient, error) {
 	return c, nil
 }
 
-// lines does a command and returns the lines of its answer, which has no literals.
-func (c *sortClient) lines(command string) (list []string, err error) {
+// lines runs a command and returns the lines of the response, which must not contain literals.
+func (c *rawClient) lines(command string) (list []string, err error) {
 	if _, err := io.WriteString(c.conn, "a "+command+"\r\n"); err != nil {
 		return nil, err
 	}
@@ -145,31 +145,31 @@ func (c *sortClient) lines(command string) (list []string, err error) {
 	}
 }
 
-// do does a command and returns how many octets the answer had.
-func (c *sortClient) do(command string) (octets int, err error) {
+// do runs a command and returns the size of the response in bytes.
+func (c *rawClient) do(command string) (size int, err error) {
 	if _, err := io.WriteString(c.conn, "a "+command+"\r\n"); err != nil {
 		return 0, err
 	}
 	for start := true; ; {
 		line, err := c.in.ReadSlice('\n')
-		octets += len(line)
+		size += len(line)
 		if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
-			return octets, err
+			return size, err
 		}
 		if start && strings.HasPrefix(string(line[:min(len(line), 2)]), "a ") {
 			if !strings.HasPrefix(string(line), "a OK") {
-				return octets, fmt.Errorf("%.40s: %.100s", command, line)
+				return size, fmt.Errorf("%.40s: %.100s", command, line)
 			}
-			return octets, nil
+			return size, nil
 		}
 		start = err == nil
 	}
 }
 
-// threadMessage returns a message of about 1 KiB: six in ten answer an earlier one, as on a
-// mailing list.
+// threadMessage returns a message of about 1 KiB. As on a mailing list, 60% of the messages are
+// replies.
 func threadMessage(i int) string {
-	var chain []int // the ones that it answers, the latest first
+	var chain []int // ancestors, nearest first
 	for at := i; len(chain) < 12; chain = append(chain, at) {
 		random := rand.New(rand.NewPCG(uint64(at), 1))
 		if at == 0 || random.IntN(10) >= 6 {

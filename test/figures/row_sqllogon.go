@@ -15,19 +15,19 @@ import (
 
 var sqlLogonRow = row{
 	name: "sql-logon",
-	what: "log-ins of accounts from an SQL database over those of accounts made by covey",
+	what: "login rate of accounts from an SQL database, relative to built-in accounts",
 	run:  runSQLLogon,
 }
 
-// Both nodes run all the time and are loaded in turn, with the same accounts. A session logs in
-// by POP3 and leaves. The rounds take longer than an answer of the database serves.
+// runSQLLogon keeps two nodes with the same accounts running and loads them alternately. Each
+// session logs in via POP3 and quits. The rounds last longer than database results are cached.
 func runSQLLogon(ctx context.Context, l *lab) ([]figure, error) {
 	accounts := others.Accounts("user", l.count(1000, 100))
-	own, err := l.covey(ctx, accounts)
+	builtin, err := l.covey(ctx, accounts)
 	if err != nil {
 		return nil, err
 	}
-	outside, err := l.covey(ctx, nil)
+	external, err := l.covey(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -35,36 +35,36 @@ func runSQLLogon(ctx context.Context, l *lab) ([]figure, error) {
 	if err := writeUsers(ctx, path, accounts); err != nil {
 		return nil, err
 	}
-	if _, err := outside.node.Covey(ctx, "url = \"sqlite:"+path+"\"\nschema = \"dovecot\"\n", "cluster", "accounts", "set", "-"); err != nil {
+	if _, err := external.node.Covey(ctx, "url = \"sqlite:"+path+"\"\nschema = \"dovecot\"\n", "cluster", "accounts", "set", "-"); err != nil {
 		return nil, err
 	}
 	var loads []bench.Config
-	for _, s := range []*server{own, outside} {
+	for _, s := range []*server{builtin, external} {
 		cfg := l.intake(s, len(accounts))
 		cfg.Protocol, cfg.Addr, cfg.Retrieve = bench.POP3, s.Addr["pop3"], -1
 		if l.short {
-			cfg.Conns = 1 // with so few accounts two would meet in one mailbox
+			cfg.Conns = 1 // with so few accounts, two sessions would collide on a mailbox
 		}
-		first := cfg // each account has logged in, so that its password is remembered
+		first := cfg // log in to each account first, so that its password is cached
 		first.Count, first.Seed = int64(4*len(accounts)), 1
 		if _, err := l.load(ctx, first); err != nil {
 			return nil, err
 		}
-		cfg.Duration = l.lasting(10*time.Second, time.Second)
+		cfg.Duration = l.loadDuration(10*time.Second, time.Second)
 		loads = append(loads, cfg)
 	}
-	rates, err := l.inTurn(ctx, l.roundsOf(9), loads...)
+	rates, err := l.alternate(ctx, l.numRounds(9), loads...)
 	if err != nil {
 		return nil, err
 	}
 	return []figure{
-		{Name: "from SQL over made by covey", Value: inPairs(rates[1], rates[0]), Goal: 0.95, Note: fmt.Sprintf("median of %d pairs of %v in turn", len(rates[0]), loads[0].Duration)},
-		{Name: "log-ins, made by covey", Value: middle(rates[0]), Unit: "/s", Note: spread(rates[0])},
-		{Name: "log-ins, from SQL", Value: middle(rates[1]), Unit: "/s", Note: spread(rates[1])},
+		{Name: "SQL accounts vs. built-in accounts", Value: medianRatio(rates[1], rates[0]), Goal: 0.95, Note: fmt.Sprintf("median of %d pairs of alternating %v runs", len(rates[0]), loads[0].Duration)},
+		{Name: "logins, built-in accounts", Value: median(rates[0]), Unit: "/s", Note: listValues(rates[0])},
+		{Name: "logins, SQL accounts", Value: median(rates[1]), Unit: "/s", Note: listValues(rates[1])},
 	}, nil
 }
 
-// writeUsers makes a database with the table of Dovecot's manual.
+// writeUsers creates a database with the users table from the Dovecot manual.
 func writeUsers(ctx context.Context, path string, accounts []others.Account) error {
 	db, err := sql.Open("sqlite", path)
 	if err != nil {
@@ -75,7 +75,7 @@ func writeUsers(ctx context.Context, path string, accounts []others.Account) err
 	if err != nil {
 		return err
 	}
-	defer func() { _ = tx.Rollback() }() // nothing, once it is committed
+	defer func() { _ = tx.Rollback() }() // no effect after Commit
 	if _, err := tx.ExecContext(ctx, "CREATE TABLE users (userid TEXT, domain TEXT, password TEXT, PRIMARY KEY (userid, domain))"); err != nil {
 		return err
 	}

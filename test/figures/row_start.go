@@ -13,15 +13,15 @@ import (
 
 var startRow = row{
 	name: "start",
-	what: "time and memory until a node with 1,000,000 messages of 50,000 accounts is ready",
+	what: "time and memory until a node with 1,000,000 messages in 50,000 accounts is ready",
 	run:  runStart,
 }
 
-// A starting is how a node came up.
-type starting struct {
+// A startup holds the measurements of one node start.
+type startup struct {
 	seconds  float64
 	resident float64 // MiB when ready
-	peak     float64 // MiB until then
+	peak     float64 // maximum MiB until ready
 }
 
 func runStart(ctx context.Context, l *lab) ([]figure, error) {
@@ -29,8 +29,8 @@ func runStart(ctx context.Context, l *lab) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	var clean []starting
-	for range l.roundsOf(3) {
+	var clean []startup
+	for range l.numRounds(3) {
 		s, at, err := l.startTimed(store)
 		if err != nil {
 			return nil, err
@@ -51,16 +51,16 @@ func runStart(ctx context.Context, l *lab) ([]figure, error) {
 	return startFigures(store, clean, cold, crashed), nil
 }
 
-func startFigures(store *filledStore, clean []starting, cold, crashed starting) []figure {
+func startFigures(store *filledStore, clean []startup, cold, crashed startup) []figure {
 	var seconds, resident, peak []float64
 	for _, s := range clean {
 		seconds, resident, peak = append(seconds, s.seconds), append(resident, s.resident), append(peak, s.peak)
 	}
-	what := fmt.Sprintf("%d messages of %d accounts", store.Messages, store.Accounts)
-	killed := "killed in the middle of intake"
+	what := fmt.Sprintf("%d messages in %d accounts", store.Messages, store.Accounts)
+	killed := "killed right after intake"
 	return []figure{
-		{Name: "start after a clean stop", Value: middle(seconds), Unit: "s", Goal: 10, Most: true, Note: fmt.Sprintf("%s; median of %d", what, len(clean))},
-		{Name: "resident when ready", Value: slices.Max(resident), Unit: "MiB", Goal: 300, Most: true, Note: "the most of all starts"},
+		{Name: "start after a clean stop", Value: median(seconds), Unit: "s", Goal: 10, Most: true, Note: fmt.Sprintf("%s; median of %d", what, len(clean))},
+		{Name: "resident when ready", Value: slices.Max(resident), Unit: "MiB", Goal: 300, Most: true, Note: "maximum over all starts"},
 		{Name: "resident at the peak", Value: slices.Max(peak), Unit: "MiB", Goal: 300, Most: true, Note: "VmHWM, until it is ready"},
 		{Name: "start, nothing in the page cache", Value: cold.seconds, Unit: "s"},
 		{Name: "start after a crash", Value: crashed.seconds, Unit: "s", Note: killed},
@@ -68,22 +68,22 @@ func startFigures(store *filledStore, clean []starting, cold, crashed starting) 
 	}
 }
 
-// startTimed starts the node of a store, counting from before there is a process.
-func (l *lab) startTimed(store *filledStore) (*server, starting, error) {
+// startTimed starts a node on the store and measures its startup, including process creation.
+func (l *lab) startTimed(store *filledStore) (*server, startup, error) {
 	began := time.Now()
 	s, err := l.start(store.data())
 	if err != nil {
-		return nil, starting{}, err
+		return nil, startup{}, err
 	}
-	at := starting{seconds: time.Since(began).Seconds()}
+	at := startup{seconds: time.Since(began).Seconds()}
 	at.resident, at.peak, err = memoryOf(s.PID)
 	return s, at, err
 }
 
-// startCold starts it with nothing of its data in the page cache.
-func (l *lab) startCold(store *filledStore) (starting, error) {
+// startCold measures a start with none of the node's data in the page cache.
+func (l *lab) startCold(store *filledStore) (startup, error) {
 	if err := others.Forget(store.data()); err != nil {
-		return starting{}, err
+		return startup{}, err
 	}
 	s, at, err := l.startTimed(store)
 	if err == nil {
@@ -92,21 +92,21 @@ func (l *lab) startCold(store *filledStore) (starting, error) {
 	return at, err
 }
 
-// startCrashed starts it after it was killed while it took mail.
-func (l *lab) startCrashed(ctx context.Context, store *filledStore) (starting, error) {
+// startCrashed measures a start after the node was killed right after receiving mail.
+func (l *lab) startCrashed(ctx context.Context, store *filledStore) (startup, error) {
 	s, err := l.start(store.data())
 	if err != nil {
-		return starting{}, err
+		return startup{}, err
 	}
 	cfg := l.intake(s, store.Accounts)
-	cfg.Duration = l.lasting(10*time.Second, time.Second)
+	cfg.Duration = l.loadDuration(10*time.Second, time.Second)
 	res, err := l.load(ctx, cfg)
 	if err != nil {
-		return starting{}, err
+		return startup{}, err
 	}
 	s.node.Kill()
 	if err := store.add(res.Done); err != nil {
-		return starting{}, err
+		return startup{}, err
 	}
 	s, at, err := l.startTimed(store)
 	if err == nil {
@@ -115,9 +115,9 @@ func (l *lab) startCrashed(ctx context.Context, store *filledStore) (starting, e
 	return at, err
 }
 
-// memoryOf returns what is resident of a process and what was at most, in MiB.
+// memoryOf returns the current and peak resident memory of a process in MiB.
 func memoryOf(pid int) (resident, peak float64, err error) {
-	// The peak last, so that it is not less.
+	// Read the peak last, so that it is never below the current value.
 	for _, read := range []struct {
 		field string
 		to    *float64

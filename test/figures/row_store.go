@@ -11,12 +11,12 @@ import (
 
 var storeRow = row{
 	name: "store",
-	what: "intake into a store of 1,000,000 messages over intake into an empty one",
+	what: "intake rate into a store of 1,000,000 messages, relative to an empty store",
 	run:  runStore,
 }
 
-// Both nodes have the same accounts, run all the time and are loaded in turn. The
-// empty one fills up by what the rounds bring.
+// runStore keeps two nodes with the same accounts running and loads them alternately. The empty
+// store gains the mail sent during the rounds.
 func runStore(ctx context.Context, l *lab) ([]figure, error) {
 	store, err := l.fill(ctx)
 	if err != nil {
@@ -33,9 +33,9 @@ func runStore(ctx context.Context, l *lab) ([]figure, error) {
 	}
 	loads := []bench.Config{l.intake(empty, store.Accounts), l.intake(filled, store.Accounts)}
 	for i := range loads {
-		loads[i].Duration = l.lasting(8*time.Second, time.Second)
+		loads[i].Duration = l.loadDuration(8*time.Second, time.Second)
 	}
-	rates, err := l.inTurn(ctx, l.roundsOf(9), loads...)
+	rates, err := l.alternate(ctx, l.numRounds(9), loads...)
 	if err != nil {
 		return nil, err
 	}
@@ -48,8 +48,8 @@ func runStore(ctx context.Context, l *lab) ([]figure, error) {
 		return nil, fmt.Errorf("stop the node: %w", err)
 	}
 	return []figure{
-		{Name: "filled store over empty one", Value: inPairs(rates[1], rates[0]), Goal: 0.9, Note: fmt.Sprintf("median of %d pairs of %v in turn", len(rates[0]), loads[0].Duration)},
-		{Name: "intake into the empty store", Value: middle(rates[0]), Unit: "/s", Note: spread(rates[0])},
-		{Name: fmt.Sprintf("intake into %d messages", before), Value: middle(rates[1]), Unit: "/s", Note: spread(rates[1])},
+		{Name: "filled store vs. empty store", Value: medianRatio(rates[1], rates[0]), Goal: 0.9, Note: fmt.Sprintf("median of %d pairs of alternating %v runs", len(rates[0]), loads[0].Duration)},
+		{Name: "intake into the empty store", Value: median(rates[0]), Unit: "/s", Note: listValues(rates[0])},
+		{Name: fmt.Sprintf("intake into %d messages", before), Value: median(rates[1]), Unit: "/s", Note: listValues(rates[1])},
 	}, nil
 }

@@ -17,7 +17,7 @@ import (
 
 var writtenRow = row{
 	name: "written",
-	what: "bytes written to disk per 8 KiB message, 50,000 accounts, 64 connections, final checkpoint included; Dovecot's beside it",
+	what: "bytes written to disk per 8 KiB message, 50,000 accounts, 64 connections, final checkpoint included; compared with Dovecot",
 	run:  runWritten,
 }
 
@@ -27,7 +27,7 @@ func runWritten(ctx context.Context, l *lab) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	own, err := l.writing(ctx, covey, bench.SMTP, len(accounts))
+	own, err := l.measureWrites(ctx, covey, bench.SMTP, len(accounts))
 	if err != nil {
 		return nil, err
 	}
@@ -35,38 +35,38 @@ func runWritten(ctx context.Context, l *lab) ([]figure, error) {
 	list[0].Goal, list[0].Most = 2, true
 	dovecot, err := l.dovecot(ctx, accounts)
 	if err != nil {
-		l.say("left out: %v", err)
+		l.logf("skipped: %v", err)
 		return list, nil
 	}
-	theirs, err := l.writing(ctx, dovecot, bench.LMTP, len(accounts))
-	beside := theirs.figures("Dovecot")
-	beside[0].Note += "; a first message makes its mailbox, and most are: peers shows what others cost"
-	return append(list, beside...), err
+	peerResult, err := l.measureWrites(ctx, dovecot, bench.LMTP, len(accounts))
+	peerFigures := peerResult.figures("Dovecot")
+	peerFigures[0].Note += "; most messages also create their mailbox, so see peers for the steady-state cost"
+	return append(list, peerFigures...), err
 }
 
-// writes is what a server wrote for a load, as multiples of the messages' size.
+// writes holds the bytes that a server wrote during a load, as multiples of the total message size.
 type writes struct {
 	messages int64
-	life     float64 // by the process until it has ended
-	load     float64 // by the process until the load had ended
-	disk     float64 // by all on the disk; negative: not known
+	total    float64 // written by the process until it exited
+	load     float64 // written by the process until the load ended
+	disk     float64 // written to the disk by all processes; negative if unknown
 }
 
 func (w writes) figures(name string) []figure {
 	list := []figure{
-		{Name: name + ": written over size", Value: w.life, Note: fmt.Sprintf("%d messages; write_bytes of the processes until they ended", w.messages)},
+		{Name: name + ": bytes written vs. message size", Value: w.total, Note: fmt.Sprintf("%d messages; write_bytes of the processes until they exited", w.messages)},
 		{Name: name + ": before it was stopped", Value: w.load},
 	}
 	if w.disk >= 0 {
-		list = append(list, figure{Name: name + ": the whole disk", Value: w.disk, Note: "the file system's journal included, and whoever else wrote"})
+		list = append(list, figure{Name: name + ": the whole disk", Value: w.disk, Note: "includes the file system journal and other processes"})
 	}
 	return list
 }
 
-// writing puts the load on the server, stops it and counts what it wrote.
-func (l *lab) writing(ctx context.Context, s *server, p bench.Protocol, accounts int) (writes, error) {
+// measureWrites runs a load, stops the server and counts the bytes that it wrote.
+func (l *lab) measureWrites(ctx context.Context, s *server, p bench.Protocol, accounts int) (writes, error) {
 	cfg := l.intake(s, accounts)
-	cfg.Protocol, cfg.Addr, cfg.Duration = p, s.Addr[string(p)], l.lasting(time.Minute, 2*time.Second)
+	cfg.Protocol, cfg.Addr, cfg.Duration = p, s.Addr[string(p)], l.loadDuration(time.Minute, 2*time.Second)
 	unix.Sync()
 	disk := diskWrites(s.Dir)
 	before, err := writtenBy(s.PID)
@@ -84,27 +84,26 @@ func (l *lab) writing(ctx context.Context, s *server, p bench.Protocol, accounts
 	s.Stop()
 	unix.Sync()
 	size := float64(res.Done) * messageSize
-	// A server of many processes may end before it has waited for all of them.
-	life := max(writtenInLife(s.State()), after)
-	w := writes{messages: res.Done, disk: -1, load: float64(after-before) / size, life: float64(life-before) / size}
+	// A multi-process server may exit without reaping all of its children.
+	life := max(writtenAtExit(s.State()), after)
+	w := writes{messages: res.Done, disk: -1, load: float64(after-before) / size, total: float64(life-before) / size}
 	if end := diskWrites(s.Dir); disk >= 0 && end >= 0 {
 		w.disk = float64(end-disk) / size
 	}
 	return w, nil
 }
 
-// sector is what the kernel counts blocks in, whatever those of the disk are.
+// sector is the unit of the kernel's block counts, regardless of the disk's sector size.
 const sector = 512
 
-// writtenInLife returns the bytes that a process that has ended and the children
-// that it waited for caused to be written: write_bytes of proc_pid_io(5) at its
-// end, which the kernel reports in blocks.
-func writtenInLife(state *os.ProcessState) int64 {
+// writtenAtExit returns the bytes written by an exited process and its reaped children. This is the
+// final write_bytes of proc_pid_io(5), which the kernel reports in blocks.
+func writtenAtExit(state *os.ProcessState) int64 {
 	return state.SysUsage().(*syscall.Rusage).Oublock * sector
 }
 
-// writtenBy returns write_bytes of a process and those that come from it.
-// Children that it has waited for are in its own.
+// writtenBy returns the total write_bytes of a process and its descendants. Reaped children are
+// included in their parent's value.
 func writtenBy(pid int) (int64, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
 	if err != nil {
@@ -125,15 +124,15 @@ func writtenBy(pid int) (int64, error) {
 		if err != nil {
 			return 0, fmt.Errorf("children of process %d: %w", pid, err)
 		}
-		if n, err := writtenBy(p); err == nil { // else it has just ended
+		if n, err := writtenBy(p); err == nil { // otherwise it has just exited
 			sum += n
 		}
 	}
 	return sum, nil
 }
 
-// diskWrites returns the bytes that have ever been written to the disk of dir, or
-// -1 if it has none that the kernel counts for.
+// diskWrites returns the total bytes written to the disk that holds dir, or -1 if the kernel has no
+// statistics for it.
 func diskWrites(dir string) int64 {
 	var st syscall.Stat_t
 	if syscall.Stat(dir, &st) != nil {
@@ -143,7 +142,7 @@ func diskWrites(dir string) int64 {
 	if err != nil {
 		return -1
 	}
-	f := strings.Fields(string(text)) // the kernel's Documentation/block/stat.rst
+	f := strings.Fields(string(text)) // see Documentation/block/stat.rst in the Linux kernel
 	if len(f) < 7 {
 		return -1
 	}

@@ -29,7 +29,7 @@ func TestBytesWrittenInALife(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v in %s", err, out)
 	}
-	if got := writtenInLife(cmd.ProcessState); got != want {
+	if got := writtenAtExit(cmd.ProcessState); got != want {
 		t.Errorf("%d bytes, want %d", got, want)
 	}
 	if want == 0 && others.InMemory(cmd.Dir) {
@@ -44,7 +44,7 @@ func TestBytesWrittenInALife(t *testing.T) {
 }
 
 func TestFiguresOfWrites(t *testing.T) {
-	w := writes{messages: 5, life: 1.5, load: 1.25, disk: 3}
+	w := writes{messages: 5, total: 1.5, load: 1.25, disk: 3}
 	list := w.figures("Covey")
 	if len(list) != 3 || list[0].Value != 1.5 || list[1].Value != 1.25 || list[2].Value != 3 {
 		t.Errorf("got %+v", list)

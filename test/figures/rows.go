@@ -15,41 +15,42 @@ import (
 	"github.com/covey-mail/covey/internal/others"
 )
 
-// A row is one promise of docs/performance.md and what measures it.
+// A row is one performance claim in docs/performance.md and the function that measures it.
 type row struct {
 	name string
-	what string // one line, for help
+	what string // one-line description for the help text
 	run  func(ctx context.Context, l *lab) ([]figure, error)
 }
 
-// rows are all rows of one node but those of peers, in the order of docs/performance.md.
+// rows returns the single-node rows, except peers, in the order of docs/performance.md.
 func rows() []row {
 	return []row{
 		largeRow, writtenRow, idleRow, pagesRow, listRow, latencyRow, deliverRow,
-		startRow, // before store, which adds to what they share
-		accountsRow, storeRow, mailboxRow, sortRow, searchRow, resyncRow, dayRow, neighbourRow, bulkRow, outboundRow, deadRow, backlogRow, mixRow, locateRow, sqlLogonRow,
+		startRow, // must precede store, which adds mail to the shared filled store
+		accountsRow, storeRow, mailboxRow, sortRow, searchRow, resyncRow, dayRow, neighborRow, bulkRow, outboundRow, deadRow, backlogRow, mixRow, locateRow, sqlLogonRow,
 	}
 }
 
-// clusterRows are those of several nodes.
+// clusterRows returns the multi-node rows.
 func clusterRows() []row {
 	return []row{killRow, restartRow, rateRow, remoteRow, outboundKillRow, clusterMixRow, mtaRow, overloadRow}
 }
 
-// named are all that can be asked for by name; intake needs a program to compare with.
-func named() []row { return slices.Concat(rows(), clusterRows(), []row{intakeRow}) }
+// allRows returns every row that can be run by name. The intake row is only available by name,
+// because it needs an older binary.
+func allRows() []row { return slices.Concat(rows(), clusterRows(), []row{intakeRow}) }
 
-// A figure is one measured value beside its goal.
+// A figure is one measured value and its goal.
 type figure struct {
 	Name  string  `json:"name"`
 	Value float64 `json:"value"`
 	Unit  string  `json:"unit"`           // "", "s", "MiB", "B", "KiB", "/s", "×"
-	Goal  float64 `json:"goal,omitempty"` // 0: none, it is there to read the others by
-	Most  bool    `json:"most,omitempty"` // Goal is the most allowed, else the least
+	Goal  float64 `json:"goal,omitempty"` // 0 if the figure is only informational
+	Most  bool    `json:"most,omitempty"` // Goal is a maximum rather than a minimum
 	Note  string  `json:"note,omitempty"`
 }
 
-// goal is the goal for people, empty if there is none.
+// goal formats the goal, or returns "" if the figure has none.
 func (f *figure) goal() string {
 	switch {
 	case f.Goal == 0:
@@ -60,7 +61,7 @@ func (f *figure) goal() string {
 	return fmt.Sprintf("≥ %g", f.Goal)
 }
 
-// verdict says whether the goal is met.
+// verdict returns "met" or "missed", or "" if the figure has no goal.
 func (f *figure) verdict() string {
 	switch {
 	case f.Goal == 0:
@@ -71,7 +72,8 @@ func (f *figure) verdict() string {
 	return "missed"
 }
 
-// number writes v with three digits, or all before the point.
+// number formats v with about three significant digits, keeping all digits before the decimal
+// point.
 func number(v float64) string {
 	switch {
 	case v >= 100 || v <= -100 || v == 0:
@@ -82,17 +84,17 @@ func number(v float64) string {
 	return strconv.FormatFloat(v, 'f', 2, 64)
 }
 
-// A report is what one row measured, and where.
+// A report holds the figures of one row and the machine on which they were measured.
 type report struct {
 	Row     string    `json:"row"`
-	Short   bool      `json:"short,omitempty"` // it means nothing
+	Short   bool      `json:"short,omitempty"` // measured with -short, so not meaningful
 	Machine string    `json:"machine"`
 	Began   time.Time `json:"began"`
 	Seconds float64   `json:"seconds"`
 	Figures []figure  `json:"figures"`
 }
 
-// measure measures rows of this tree and prints them.
+// measure builds covey from this tree, measures the rows and prints the results.
 func measure(ctx context.Context, o options, list []row, w io.Writer) (err error) {
 	b, err := newBuild(o)
 	if err != nil {
@@ -102,9 +104,8 @@ func measure(ctx context.Context, o options, list []row, w io.Writer) (err error
 	return b.measure(ctx, list, w)
 }
 
-// measure measures the rows that are not in the file yet, or one asked for by
-// itself in any case, and prints all. A row that cannot be measured does not keep
-// the others from it.
+// measure measures the rows and prints the results. Rows that are already in the -json file are
+// skipped, unless the list has only one row. If a row fails, the others still run.
 func (b *build) measure(ctx context.Context, list []row, w io.Writer) error {
 	done, err := readReports(b.json)
 	if err != nil {
@@ -114,15 +115,15 @@ func (b *build) measure(ctx context.Context, list []row, w io.Writer) error {
 	for _, r := range list {
 		have := slices.IndexFunc(done, func(old report) bool { return old.Row == r.name })
 		if have >= 0 && len(list) > 1 && done[have].Short == b.short {
-			fmt.Fprintf(os.Stderr, "%s: %s has it\n", r.name, b.json)
+			fmt.Fprintf(os.Stderr, "%s: skipped: already in %s\n", r.name, b.json)
 			continue
 		}
-		rep, err := b.one(ctx, r)
+		rep, err := b.measureRow(ctx, r)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		if errors.Is(err, others.ErrNeedsRoot) {
-			fmt.Fprintf(os.Stderr, "%s: left out: %v\n", r.name, err)
+			fmt.Fprintf(os.Stderr, "%s: skipped: %v\n", r.name, err)
 			continue
 		}
 		if err != nil {
@@ -145,7 +146,7 @@ func (b *build) measure(ctx context.Context, list []row, w io.Writer) error {
 	return errors.Join(append([]error{printReports(w, done)}, failed...)...)
 }
 
-// printReports prints the figures, under the machine that they are from.
+// printReports prints the figures, grouped by machine.
 func printReports(w io.Writer, list []report) error {
 	machine := ""
 	t := tabwriter.NewWriter(w, 0, 8, 2, ' ', 0)
@@ -156,7 +157,7 @@ func printReports(w io.Writer, list []report) error {
 		}
 		about := ""
 		if rep.Short {
-			about = ", short: the figures mean nothing"
+			about = ", short run: the figures are not meaningful"
 		}
 		fmt.Fprintf(t, "\n%s (%.0f s%s)\n", rep.Row, rep.Seconds, about)
 		for _, f := range rep.Figures {
@@ -183,7 +184,7 @@ func readReports(name string) ([]report, error) {
 	}
 	var list []report
 	if err := json.Unmarshal(text, &list); err != nil {
-		return nil, fmt.Errorf("%s has no figures of ours: %w", name, err)
+		return nil, fmt.Errorf("%s is not a figures file: %w", name, err)
 	}
 	return list, nil
 }

@@ -38,7 +38,7 @@ func TestReportsArePrinted(t *testing.T) {
 	if err := printReports(&out, list); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"here\n\nlarge (12 s)\n  ratio  0.25 ×  ≥ 0.5  missed  of this\n", "idle (0 s, short: the figures mean nothing)\n  ratio  0.25 ×  ≥ 0.5    of this\n"} {
+	for _, want := range []string{"here\n\nlarge (12 s)\n  ratio  0.25 ×  ≥ 0.5  missed  of this\n", "idle (0 s, short run: the figures are not meaningful)\n  ratio  0.25 ×  ≥ 0.5    of this\n"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is not in\n%s", want, out.String())
 		}
@@ -94,9 +94,9 @@ func TestWhatIsStartedEnds(t *testing.T) {
 	for i := range 4 {
 		l.stops = append(l.stops, func() { ended = append(ended, i) })
 	}
-	l.endSince(2)
-	l.end()
-	l.end()
+	l.stopSince(2)
+	l.stopAll()
+	l.stopAll()
 	if want := []int{3, 2, 1, 0}; !slices.Equal(ended, want) {
 		t.Errorf("ended %v, want %v", ended, want)
 	}

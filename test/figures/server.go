@@ -7,14 +7,14 @@ import (
 	"github.com/covey-mail/covey/test/process"
 )
 
-// A server is one of those measured, running.
+// A server is a running server under test.
 type server struct {
 	others.Server
-	node *process.Node // Covey's; nil for others
+	node *process.Node // nil unless the server is Covey
 }
 
-// startCovey starts a node on a data folder. All is as by default but what env says
-// and the number of connections from one address.
+// startCovey starts a node on a data directory. The node has default settings, except for the
+// per-address connection limit and env.
 func startCovey(bin, dir string, env ...string) (*server, error) {
 	n, err := process.Launch(bin, dir, append([]string{"COVEY_LIMITS_PER_ADDRESS=4000"}, env...)...)
 	if err != nil {
@@ -32,8 +32,8 @@ func startCovey(bin, dir string, env ...string) (*server, error) {
 	return &server{others.Server{Name: "covey", PID: n.PID(), Addr: addr, Dir: dir, Stop: stop, State: n.State}, n}, nil
 }
 
-// another is one of the servers that Covey is laid beside.
-func another(s *others.Server, err error) (*server, error) {
+// peerServer wraps a server that Covey is compared with.
+func peerServer(s *others.Server, err error) (*server, error) {
 	if err != nil {
 		return nil, err
 	}

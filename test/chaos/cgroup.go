@@ -9,20 +9,20 @@ import (
 	"time"
 )
 
-// Cgroups of version 1, one for each host and controller, made when first used.
+// The harness uses cgroup v1, with one group per host and controller, created on first use.
 const (
 	cgroups      = "/sys/fs/cgroup"
 	cgroupPrefix = "covey-chaos-"
 )
 
-// hasController reports whether a controller of version 1 is there.
+// hasController reports whether the cgroup v1 controller is mounted and has the given file.
 func hasController(name, file string) bool {
 	_, err := os.Stat(filepath.Join(cgroups, name, file))
-	return err == nil || name == "blkio" && controllerMadeBelow(name, file)
+	return err == nil || name == "blkio" && childHasFile(name, file)
 }
 
-// controllerMadeBelow looks in a new group, for the root lacks some files.
-func controllerMadeBelow(name, file string) bool {
+// childHasFile checks for the file in a new child group, because the root group lacks some files.
+func childHasFile(name, file string) bool {
 	dir := filepath.Join(cgroups, name, cgroupPrefix+"probe")
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return false
@@ -32,7 +32,7 @@ func controllerMadeBelow(name, file string) bool {
 	return err == nil
 }
 
-// confine puts the host's process into a group and sets a value there.
+// confine moves the host's process into a cgroup and writes value to one of the group's files.
 func (h *host) confine(controller, file, value string) error {
 	dir := filepath.Join(cgroups, controller, cgroupPrefix+filepath.Base(filepath.Dir(h.mnt))+"-"+h.name)
 	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
@@ -44,14 +44,14 @@ func (h *host) confine(controller, file, value string) error {
 	return os.WriteFile(filepath.Join(dir, "cgroup.procs"), []byte(strconv.Itoa(h.pid())), 0)
 }
 
-// removeCgroups removes the groups of this and of broken runs. Those of another run
-// that goes on have processes in them, or are made again.
-func removeCgroups(mine string) {
+// removeCgroups removes the groups of this run and of aborted runs. The groups of a concurrent run
+// either contain processes or are recreated when needed.
+func removeCgroups(runName string) {
 	for _, c := range []string{"cpu", "blkio"} {
 		dirs, _ := filepath.Glob(filepath.Join(cgroups, c, cgroupPrefix+"*"))
 		for _, d := range dirs {
-			for range 20 { // processes that were killed leave in their own time
-				if os.Remove(d) == nil || !strings.Contains(d, mine) {
+			for range 20 { // killed processes take a moment to exit
+				if os.Remove(d) == nil || !strings.Contains(d, runName) {
 					break
 				}
 				<-time.After(50 * time.Millisecond)

@@ -19,46 +19,48 @@ func at(ms int) time.Time { return time.Unix(1000, 0).Add(time.Duration(ms) * ti
 // What is there at the end of a round against what clients were told.
 func TestSettle(t *testing.T) {
 	const text = "Subject: token-1\r\n\r\nx"
-	lies := func(where string) found { return found{where: where, sum: sumOf("Return-Path: <>\r\n" + text)} }
+	lies := func(mailbox string) sighting {
+		return sighting{mailbox: mailbox, sum: checksum("Return-Path: <>\r\n" + text)}
+	}
 	flagged := lies(inbox)
 	flagged.flagged = true
 	for _, tt := range []struct {
 		name string
-		make func(x *letter)
-		at   []found
+		make func(x *message)
+		at   []sighting
 		want string // kind of the violation
-		also func(x *letter) bool
+		also func(x *message) bool
 	}{
-		{"acknowledged and there", func(x *letter) { x.added = acked }, []found{lies(inbox)}, "", nil},
-		{"acknowledged and lost", func(x *letter) { x.added = acked }, nil, lost, nil},
-		{"open and not there", func(*letter) {}, nil, "", func(x *letter) bool { return x.added == unknown }},
-		{"open and there", func(*letter) {}, []found{lies(inbox)}, "", func(x *letter) bool { return x.added == acked }},
-		{"refused and there", func(x *letter) { x.added = never }, []found{lies(inbox)}, untruthful, nil},
-		{"refused and not there", func(x *letter) { x.added = never }, nil, "", nil},
-		{"twice", func(*letter) {}, []found{lies(inbox), lies(inbox)}, duplicated, nil},
-		{"moved and copied", func(x *letter) { x.added, x.moved = acked, unknown }, []found{lies(inbox), lies(box)}, duplicated, nil},
-		{"other bytes", func(x *letter) { x.added = acked }, []found{{where: inbox, sum: sumOf("Subject: other")}}, corrupted, nil},
-		{"promised and there", func(x *letter) { x.added, x.pending = acked, true }, []found{lies(inbox)}, "", func(x *letter) bool { return !x.pending }},
-		{"promised and lost", func(x *letter) { x.added, x.pending = acked, true }, nil, lost, nil},
-		{"removed", func(x *letter) { x.added, x.removed = acked, acked }, nil, "", nil},
-		{"removed and back", func(x *letter) { x.added, x.removed = acked, acked }, []found{lies(inbox)}, resurrected, nil},
-		{"removal open, gone", func(x *letter) { x.added, x.removed = acked, unknown }, nil, "", func(x *letter) bool { return x.removed == acked }},
-		{"removal open, there", func(x *letter) { x.added, x.removed = acked, unknown }, []found{lies(inbox)}, "", func(x *letter) bool { return x.removed == unknown }},
-		{"removal open for long", func(x *letter) { x.added, x.removed, x.openSince = acked, unknown, time.Now().Add(-2*lateness) }, []found{lies(inbox)}, "",
-			func(x *letter) bool { return x.removed == never }},
-		{"moved and back", func(x *letter) { x.added, x.moved = acked, acked }, []found{lies(inbox)}, resurrected, nil},
-		{"move open, done", func(x *letter) { x.added, x.moved = acked, unknown }, []found{lies(box)}, "", func(x *letter) bool { return x.moved == acked }},
-		{"moved by nobody", func(x *letter) { x.added = acked }, []found{lies(box)}, uidViolation, nil},
-		{"flag lost", func(x *letter) { x.added, x.flagged = acked, true }, []found{lies(inbox)}, flagLost, nil},
-		{"flag by nobody", func(x *letter) { x.added = acked }, []found{flagged}, flagLost, nil},
-		{"flag open", func(x *letter) { x.added, x.flagOpen, x.flagSince = acked, true, time.Now() }, []found{flagged}, "", func(x *letter) bool { return x.flagOpen }},
-		{"flag open for long", func(x *letter) { x.added, x.flagOpen = acked, true }, []found{flagged}, "", func(x *letter) bool { return x.flagged && !x.flagOpen }},
+		{"acknowledged and there", func(x *message) { x.added = acked }, []sighting{lies(inbox)}, "", nil},
+		{"acknowledged and lost", func(x *message) { x.added = acked }, nil, lost, nil},
+		{"open and not there", func(*message) {}, nil, "", func(x *message) bool { return x.added == unknown }},
+		{"open and there", func(*message) {}, []sighting{lies(inbox)}, "", func(x *message) bool { return x.added == acked }},
+		{"refused and there", func(x *message) { x.added = never }, []sighting{lies(inbox)}, falseReply, nil},
+		{"refused and not there", func(x *message) { x.added = never }, nil, "", nil},
+		{"twice", func(*message) {}, []sighting{lies(inbox), lies(inbox)}, duplicated, nil},
+		{"moved and copied", func(x *message) { x.added, x.moved = acked, unknown }, []sighting{lies(inbox), lies(kept)}, duplicated, nil},
+		{"other bytes", func(x *message) { x.added = acked }, []sighting{{mailbox: inbox, sum: checksum("Subject: other")}}, corrupted, nil},
+		{"promised and there", func(x *message) { x.added, x.pending = acked, true }, []sighting{lies(inbox)}, "", func(x *message) bool { return !x.pending }},
+		{"promised and lost", func(x *message) { x.added, x.pending = acked, true }, nil, lost, nil},
+		{"removed", func(x *message) { x.added, x.removed = acked, acked }, nil, "", nil},
+		{"removed and back", func(x *message) { x.added, x.removed = acked, acked }, []sighting{lies(inbox)}, resurrected, nil},
+		{"removal open, gone", func(x *message) { x.added, x.removed = acked, unknown }, nil, "", func(x *message) bool { return x.removed == acked }},
+		{"removal open, there", func(x *message) { x.added, x.removed = acked, unknown }, []sighting{lies(inbox)}, "", func(x *message) bool { return x.removed == unknown }},
+		{"removal open for long", func(x *message) { x.added, x.removed, x.unknownSince = acked, unknown, time.Now().Add(-2*maxDelay) }, []sighting{lies(inbox)}, "",
+			func(x *message) bool { return x.removed == never }},
+		{"moved and back", func(x *message) { x.added, x.moved = acked, acked }, []sighting{lies(inbox)}, resurrected, nil},
+		{"move open, done", func(x *message) { x.added, x.moved = acked, unknown }, []sighting{lies(kept)}, "", func(x *message) bool { return x.moved == acked }},
+		{"moved by nobody", func(x *message) { x.added = acked }, []sighting{lies(kept)}, uidViolation, nil},
+		{"flag lost", func(x *message) { x.added, x.flagged = acked, true }, []sighting{lies(inbox)}, flagLost, nil},
+		{"flag by nobody", func(x *message) { x.added = acked }, []sighting{flagged}, flagLost, nil},
+		{"flag open", func(x *message) { x.added, x.flagUnknown, x.flagSince = acked, true, time.Now() }, []sighting{flagged}, "", func(x *message) bool { return x.flagUnknown }},
+		{"flag open for long", func(x *message) { x.added, x.flagUnknown = acked, true }, []sighting{flagged}, "", func(x *message) bool { return x.flagged && !x.flagUnknown }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			l := newLedger()
 			x := l.sending("u", "token-1", text, inbox)
 			tt.make(x)
-			l.settle([]string{"u"}, time.Now(), map[string]map[string][]found{"u": {"token-1": tt.at}})
+			l.settle([]string{"u"}, time.Now(), map[string]map[string][]sighting{"u": {"token-1": tt.at}})
 			var got string
 			for _, v := range l.found {
 				got += v.kind
@@ -139,7 +141,7 @@ func TestAccount(t *testing.T) {
 	a, b, d := &host{name: "a"}, &host{name: "b"}, &host{name: "d"}
 	l := newLedger()
 	l.shards = map[string]int{"u": 1}
-	l.replies = []positive{
+	l.replies = []ack{
 		{1, a, at(900), at(1000), "before"},
 		{1, b, at(1100), at(3500), "began before, ended within"},
 		{1, a, at(3100), at(3500), "elsewhere"},
@@ -150,7 +152,7 @@ func TestAccount(t *testing.T) {
 		{[]*host{b}, at(3000), at(4000)},
 		{[]*host{a, b, d}, at(5000), at(7000)},
 	}}
-	longest, shard := c.account(fault{name: "F-25"}, at(500), at(8000), at(8000))
+	longest, shard := c.measureGaps(fault{name: "F-25"}, at(500), at(8000), at(8000))
 	if longest != 2.5 || shard != 1 {
 		t.Errorf("longest gap is %v s of shard %d, want 2.5 of 1", longest, shard)
 	}
@@ -185,14 +187,14 @@ func TestSchedule(t *testing.T) {
 // The summary repeats each failed check, including those before a run was resumed.
 func TestSummaryRepeatsFailures(t *testing.T) {
 	l := newLedger()
-	l.sums.Rounds, l.sums.running = 7, "F-40"
+	l.totals.Rounds, l.totals.running = 7, "F-40"
 	for range maxFailures + 2 {
 		l.report(lost, "a message")
 	}
 	l.report(unrecovered, "shard %d has no leader", 1)
 	state := filepath.Join(t.TempDir(), "state")
-	var resumed sums
-	if err := errors.Join(l.sums.save(state), resumed.load(state)); err != nil {
+	var resumed totals
+	if err := errors.Join(l.totals.save(state), resumed.load(state)); err != nil {
 		t.Fatal(err)
 	}
 	var out strings.Builder

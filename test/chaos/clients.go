@@ -7,8 +7,8 @@ import (
 	"github.com/covey-mail/covey/internal/world/mailclient"
 )
 
-// How long clients wait: for a connection, for a reply, for one to a sender, and for that
-// which follows the message, which servers may try for a minute.
+// Client timeouts: for connecting, for a reply, for an SMTP reply, and for the reply to the message
+// data. A server may spend up to a minute on the last.
 const (
 	dialTimeout  = time.Second
 	replyTimeout = 10 * time.Second
@@ -16,8 +16,8 @@ const (
 	dataTimeout  = 12 * time.Second
 )
 
-// connect connects a client to a service of a host, with TLS where that is spoken.
-// Log-ins without TLS are refused to all but loopback.
+// connect connects to a service on a host, using TLS on the implicit-TLS ports. The nodes reject
+// logins without TLS except from loopback.
 func connect(h *host, port string) (*mailclient.Conn, error) {
 	s := mailclient.Server{Addr: net.JoinHostPort(h.ip, port), Dial: dialTimeout, Reply: replyTimeout}
 	switch port {
@@ -29,7 +29,7 @@ func connect(h *host, port string) (*mailclient.Conn, error) {
 	return s.Connect()
 }
 
-// imapLogin opens a session; each user's password is its name.
+// imapLogin opens an IMAP session. Each user's password is the user name.
 func imapLogin(h *host, user string) (*mailclient.Conn, error) {
 	c, err := connect(h, imapsPort)
 	if err != nil {
@@ -42,14 +42,14 @@ func imapLogin(h *host, user string) (*mailclient.Conn, error) {
 	return c, nil
 }
 
-// smtpConn is an SMTP or LMTP session, which differ in the greeting and in the
-// replies to a message.
+// smtpConn is an SMTP or LMTP session. The two differ in the greeting and in the replies to the
+// message data.
 type smtpConn struct {
 	*mailclient.Conn
-	host   *host
-	lmtp   bool
-	used   int
-	inside bool // a transaction was begun and has not ended
+	host          *host
+	lmtp          bool
+	used          int
+	inTransaction bool // a transaction is in progress
 }
 
 func smtpOpen(h *host, lmtp bool) (*smtpConn, error) {
@@ -68,49 +68,49 @@ func smtpOpen(h *host, lmtp bool) (*smtpConn, error) {
 	return &smtpConn{Conn: c, host: h, lmtp: lmtp}, nil
 }
 
-// begin offers a message to recipients and returns those that were accepted, with
-// the answer to each of the others.
-func (c *smtpConn) begin(to []string) (accepted []string, refused map[string]error, err error) {
+// begin starts a transaction, up to and including DATA. It returns the accepted recipients and the
+// reply for each rejected one.
+func (c *smtpConn) begin(to []string) (accepted []string, rejected map[string]error, err error) {
 	if _, err := c.Ask("MAIL FROM:<load@example.net>"); err != nil {
 		return nil, nil, err
 	}
-	c.inside = true
-	refused = make(map[string]error)
+	c.inTransaction = true
+	rejected = make(map[string]error)
 	for _, user := range to {
 		_, err := c.Ask("RCPT TO:<" + address(user) + ">")
 		switch mailclient.Code(err) {
 		case "", "421":
 			if err != nil {
-				return nil, refused, err
+				return nil, rejected, err
 			}
 			accepted = append(accepted, user)
 		default:
-			refused[user] = err
+			rejected[user] = err
 		}
 	}
 	if len(accepted) == 0 {
-		c.inside = false
+		c.inTransaction = false
 		_, err = c.Ask("RSET")
-		return nil, refused, err
+		return nil, rejected, err
 	}
 	_, err = c.Ask("DATA")
-	return accepted, refused, err
+	return accepted, rejected, err
 }
 
-// finish sends the text and returns what is said of each recipient: nil is an
-// acknowledgement; an error without a code leaves the outcome open.
+// finish sends the message and returns the result for each recipient. nil is an acknowledgment. An
+// error without a reply code means that the outcome is unknown.
 func (c *smtpConn) finish(text string, accepted []string) []error {
 	c.Reply = dataTimeout
 	defer func() { c.Reply = smtpTimeout }()
-	said := make([]error, len(accepted))
+	results := make([]error, len(accepted))
 	_, err := c.Ask(text + ".")
 	broken := func() bool { return err != nil && mailclient.Code(err) == "" }
-	for i := range said {
+	for i := range results {
 		if i > 0 && c.lmtp && !broken() {
 			_, err = c.Answer()
 		}
-		said[i] = err
+		results[i] = err
 	}
-	c.inside = broken()
-	return said
+	c.inTransaction = broken()
+	return results
 }

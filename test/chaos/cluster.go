@@ -18,28 +18,28 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-// cluster is the hosts that are members, and what breaks them.
+// cluster holds the member hosts, the clients and the state of the current round.
 type cluster struct {
 	options
-	ledger *ledger
-	load   *load
-	hosts  []*host
-	made   int // hosts made so far, for the next one's number
-	secret string
-	r      *rand.Rand // of this round
+	ledger  *ledger
+	load    *load
+	hosts   []*host
+	created int // number of hosts created so far
+	secret  string
+	r       *rand.Rand // random source for the current round
 
 	mu      sync.Mutex // guards windows
 	windows []window
 }
 
-// window is a time in which hosts could reach no quorum, so that no change that
-// was asked of them in it may be acknowledged in it.
+// A window is an interval during which some hosts could not reach a quorum. They must not
+// acknowledge a change that was both requested and completed within it.
 type window struct {
 	hosts    []*host
 	from, to time.Time
 }
 
-// users of the cluster; each has its name as password.
+// userNames returns the names of n users.
 func userNames(n int) []string {
 	names := make([]string, n)
 	for i := range names {
@@ -48,13 +48,13 @@ func userNames(n int) []string {
 	return names
 }
 
-// newCluster starts nodes that make a cluster, with users and their mailboxes.
+// newCluster starts a cluster and creates its users and their mailboxes.
 func newCluster(ctx context.Context, o options) (*cluster, error) {
-	if err := layBridge(); err != nil {
+	if err := createBridge(); err != nil {
 		return nil, err
 	}
 	c := &cluster{options: o, ledger: newLedger(), secret: filepath.Join(o.dir, "secret")}
-	_ = os.Remove(c.secret) // of a run before
+	_ = os.Remove(c.secret) // left from an earlier run
 	if err := sh(o.bin + " secret " + c.secret); err != nil {
 		return nil, err
 	}
@@ -75,33 +75,33 @@ func newCluster(ctx context.Context, o options) (*cluster, error) {
 			return nil, err
 		}
 	}
-	others, err := openOutside()
+	remote, err := startSmarthost()
 	if err != nil {
 		return nil, err
 	}
-	c.load = &load{ledger: c.ledger, outside: others, users: userNames(3 * o.shards), rate: o.rate}
-	c.share()
+	c.load = &load{ledger: c.ledger, smarthost: remote, users: userNames(3 * o.shards), rate: o.rate}
+	c.publishHosts()
 	return c, c.populate(ctx)
 }
 
-// newMember makes a host that would join peers.
+// newMember creates a host that is configured to join peers, but does not start it.
 func (c *cluster) newMember(peers []string) (*host, error) {
-	c.made++
-	h, err := newHost(c.options, c.made)
+	c.created++
+	h, err := newHost(c.options, c.created)
 	if err != nil {
 		return nil, err
 	}
-	c.introduce(h, peers)
+	c.setJoin(h, peers)
 	h.env = c.settings(h.ip)
 	return h, nil
 }
 
-// introduce has a host ask peers for a cluster, if it comes with an empty disk.
-func (c *cluster) introduce(h *host, peers []string) {
+// setJoin configures a host to join peers if it starts with an empty disk.
+func (c *cluster) setJoin(h *host, peers []string) {
 	h.args = []string{"--secret-file", c.secret, "--join", strings.Join(peers, ",")}
 }
 
-// peerAddrs are where hosts listen for others.
+// peerAddrs returns the peer addresses of hosts.
 func peerAddrs(hosts []*host) (addrs []string) {
 	for _, h := range hosts {
 		addrs = append(addrs, h.ip+":"+peerPort)
@@ -109,8 +109,8 @@ func peerAddrs(hosts []*host) (addrs []string) {
 	return addrs
 }
 
-// settings of a node: small segments and frequent checkpoints, so that all of the
-// machinery turns within a round.
+// settings returns the environment for a node. Small segments and frequent checkpoints make every
+// background task run within a round.
 func (c *cluster) settings(ip string) []string {
 	env := []string{
 		"COVEY_NODE_HOSTNAME=mail.example.org", "COVEY_LISTEN_METRICS=127.0.0.1:9925",
@@ -119,7 +119,7 @@ func (c *cluster) settings(ip string) []string {
 		fmt.Sprintf("COVEY_LIMITS_SEGMENT_SIZE=%d", 4<<20), fmt.Sprintf("COVEY_LIMITS_DISK_RESERVE=%d", 16<<20),
 		fmt.Sprintf("COVEY_LIMITS_LOG_KEEP=%d", 128<<10),
 		fmt.Sprintf("COVEY_CLUSTER_SHARDS=%d", c.shards),
-		"COVEY_OUTBOUND_SMARTHOST=" + outsideAddr, "COVEY_LIMITS_OUTBOUND_RECIPIENTS=0",
+		"COVEY_OUTBOUND_SMARTHOST=" + smarthostAddr, "COVEY_LIMITS_OUTBOUND_RECIPIENTS=0",
 	}
 	for service, port := range map[string]string{
 		"SMTP": smtpPort, "LMTP": lmtpPort, "IMAPS": imapsPort, "POP3S": pop3sPort, "PEER": peerPort, "GOSSIP": gossipPort,
@@ -134,15 +134,15 @@ func (c *cluster) settings(ip string) []string {
 	return env
 }
 
-// share tells the clients which hosts there are.
-func (c *cluster) share() {
+// publishHosts gives the clients the current list of hosts.
+func (c *cluster) publishHosts() {
 	hosts := slices.Clone(c.hosts)
 	c.load.hosts.Store(&hosts)
 }
 
-// populate waits for the cluster and makes domain, users and mailboxes.
+// populate waits for the cluster to be ready and creates the domain, users and mailboxes.
 func (c *cluster) populate(ctx context.Context) error {
-	if err := c.await(ctx, time.Minute, "three nodes that are ready", c.allReady); err != nil {
+	if err := c.await(ctx, time.Minute, "all nodes to be ready", c.allReady); err != nil {
 		return err
 	}
 	h := c.hosts[0]
@@ -161,14 +161,14 @@ func (c *cluster) populate(ctx context.Context) error {
 		name, _, _ := strings.Cut(u.Address, "@")
 		c.ledger.shards[name] = int(u.Shard)
 	}
-	if err := c.makeBoxes(ctx); err != nil {
+	if err := c.createMailboxes(ctx); err != nil {
 		return err
 	}
-	return c.await(ctx, 2*time.Minute, "replicas of each shard", c.replicated)
+	return c.await(ctx, 2*time.Minute, "all shards to be replicated", c.replicated)
 }
 
-// importUsers makes the accounts, with hashes that cost nothing to check: log-ins
-// are not what is tested.
+// importUsers creates the accounts. It uses a cheap password hash, because authentication is not
+// being tested.
 func (c *cluster) importUsers(ctx context.Context, h *host) error {
 	var lines strings.Builder
 	for _, u := range c.load.users {
@@ -184,18 +184,18 @@ func (c *cluster) importUsers(ctx context.Context, h *host) error {
 	return err
 }
 
-// makeBoxes makes the second mailbox of each user.
-func (c *cluster) makeBoxes(ctx context.Context) error {
+// createMailboxes creates each user's second mailbox.
+func (c *cluster) createMailboxes(ctx context.Context) error {
 	errs := make(chan error)
 	for _, u := range c.load.users {
 		go func() {
-			errs <- c.await(ctx, time.Minute, "mailboxes of "+u, func() error {
+			errs <- c.await(ctx, time.Minute, "the mailboxes of "+u, func() error {
 				s, err := imapLogin(c.hosts[0], u)
 				if err != nil {
 					return err
 				}
 				defer s.Close()
-				if _, err := s.IMAP("CREATE " + box); err != nil && !strings.Contains(err.Error(), "ALREADYEXISTS") {
+				if _, err := s.IMAP("CREATE " + kept); err != nil && !strings.Contains(err.Error(), "ALREADYEXISTS") {
 					return err
 				}
 				return nil
@@ -209,7 +209,7 @@ func (c *cluster) makeBoxes(ctx context.Context) error {
 	return err
 }
 
-// await tries until it succeeds, for a time.
+// await calls try until it succeeds or limit has elapsed. what describes the awaited condition.
 func (c *cluster) await(ctx context.Context, limit time.Duration, what string, try func() error) error {
 	var err error
 	for end := time.Now().Add(limit); time.Now().Before(end); {
@@ -220,10 +220,10 @@ func (c *cluster) await(ctx context.Context, limit time.Duration, what string, t
 			return ctx.Err()
 		}
 	}
-	return fmt.Errorf("no %s after %v: %w", what, limit, err)
+	return fmt.Errorf("timed out after %v waiting for %s: %w", limit, what, err)
 }
 
-// allReady reports why some host does not serve.
+// allReady returns an error unless every host is ready.
 func (c *cluster) allReady() error {
 	for _, h := range c.hosts {
 		s, err := call[admin.Health](h, admin.NodeHealth, admin.Empty{})
@@ -237,8 +237,7 @@ func (c *cluster) allReady() error {
 	return nil
 }
 
-// replicated reports which shard lacks a replica or a leader, or has one that
-// stopped.
+// replicated returns an error if a shard has stopped, has no leader or lacks a replica.
 func (c *cluster) replicated() error {
 	s, err := c.status()
 	if err != nil {
@@ -257,13 +256,13 @@ func (c *cluster) replicated() error {
 		case g.Leader == "":
 			return fmt.Errorf("shard %d has no leader", g.ID)
 		case voters < min(len(c.hosts), 3):
-			return fmt.Errorf("shard %d has %d voters that are heard", g.ID, voters)
+			return fmt.Errorf("shard %d has only %d responsive voters", g.ID, voters)
 		}
 	}
 	return nil
 }
 
-// status asks the first host that answers.
+// status returns the cluster status from the first host that responds.
 func (c *cluster) status() (s admin.Status, err error) {
 	for _, h := range c.hosts {
 		if !h.running() {
@@ -273,11 +272,11 @@ func (c *cluster) status() (s admin.Status, err error) {
 			return s, nil
 		}
 	}
-	return s, fmt.Errorf("no node tells its status: %w", err)
+	return s, fmt.Errorf("no node reports its status: %w", err)
 }
 
-// byLeads returns the hosts, those that lead most shards first. Without an answer
-// the order is drawn.
+// byLeads returns the hosts sorted by the number of shards they lead, highest first. If the status
+// is unavailable, the order is random.
 func (c *cluster) byLeads() []*host {
 	hosts := slices.Clone(c.hosts)
 	c.r.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })
@@ -301,21 +300,21 @@ func (c *cluster) leader() *host   { return c.byLeads()[0] }
 func (c *cluster) follower() *host { return c.byLeads()[len(c.hosts)-1] }
 func (c *cluster) random() *host   { return c.hosts[c.r.IntN(len(c.hosts))] }
 
-// others are all hosts but h.
+// others returns all hosts except h.
 func (c *cluster) others(h *host) []*host {
 	return slices.DeleteFunc(slices.Clone(c.hosts), func(o *host) bool { return o == h })
 }
 
-// some draws n hosts.
-func (c *cluster) some(n int) []*host {
+// sample returns n random hosts.
+func (c *cluster) sample(n int) []*host {
 	hosts := slices.Clone(c.hosts)
 	c.r.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })
 	return hosts[:n]
 }
 
-// silence enters that hosts can reach no quorum from now on, until the returned
-// function is called, which is before they can again.
-func (c *cluster) silence(hosts ...*host) (end func()) {
+// noQuorum records that hosts cannot reach a quorum from now until end is called. Call end before
+// restoring the quorum.
+func (c *cluster) noQuorum(hosts ...*host) (end func()) {
 	from := time.Now()
 	return func() {
 		c.mu.Lock()
@@ -324,7 +323,7 @@ func (c *cluster) silence(hosts ...*host) (end func()) {
 	}
 }
 
-// takeWindows returns this round's windows, and forgets them.
+// takeWindows returns and clears the windows of this round.
 func (c *cluster) takeWindows() []window {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -333,7 +332,7 @@ func (c *cluster) takeWindows() []window {
 	return w
 }
 
-// last waits for about n times the length of a fault.
-func (c *cluster) last(n float64) {
+// sleep sleeps for n times the -hold duration, give or take 25%.
+func (c *cluster) sleep(n float64) {
 	<-time.After(time.Duration(n * (0.75 + 0.5*c.r.Float64()) * float64(c.hold)))
 }

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Numbers of linux/fs.h and xfs_fs.h, which ext4 shares.
+// Constants from linux/fs.h and xfs_fs.h. ext4 uses the same values.
 const (
 	fsIOCShutdown   = 0x8004587d
 	shutdownNoFlush = 2
@@ -19,10 +19,10 @@ const (
 	fsIOCThaw       = 0xc0045878
 )
 
-// diskSize bounds what a node may hold.
+// diskSize is the size of each node's disk image.
 const diskSize = 1 << 30
 
-// format makes the host's disk anew and mounts it; nothing may use the old one.
+// format creates an empty disk for the host and mounts it. The old disk must not be in use.
 func (h *host) format() error {
 	f, err := os.Create(h.image)
 	if err != nil {
@@ -48,12 +48,12 @@ func (h *host) umount() error {
 		if err = sh("umount " + h.mnt); err == nil {
 			return nil
 		}
-		<-time.After(50 * time.Millisecond) // a dying process may hold it for a moment
+		<-time.After(50 * time.Millisecond) // an exiting process may keep it busy for a moment
 	}
 	return err
 }
 
-// ioctl applies an ioctl to the file system.
+// ioctl applies an ioctl to the host's file system.
 func (h *host) ioctl(request uintptr, arg uint32) error {
 	f, err := os.Open(h.mnt)
 	if err != nil {
@@ -66,18 +66,17 @@ func (h *host) ioctl(request uintptr, arg uint32) error {
 	return nil
 }
 
-// cutDisk makes the file system forget what was not synced; every write fails
-// from now on.
+// cutDisk shuts down the file system. Unsynced data is lost, and all further writes fail.
 func (h *host) cutDisk() error { return h.ioctl(fsIOCShutdown, shutdownNoFlush) }
 
-// stallDisk holds every write until thawDisk.
+// stallDisk blocks all writes until thawDisk is called.
 func (h *host) stallDisk() error { return h.ioctl(fsIOCFreeze, 0) }
 func (h *host) thawDisk() error  { return h.ioctl(fsIOCThaw, 0) }
 
-// filler is the file that takes a disk's room; it lies beside the data folder.
+// filler returns the path of the file that fills the disk. It is next to the data directory.
 func (h *host) filler() string { return filepath.Join(h.mnt, "filler") }
 
-// fill takes all room of the disk but spare bytes.
+// fill uses up all disk space except for spare bytes.
 func (h *host) fill(spare int64) error {
 	f, err := os.OpenFile(h.filler(), os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -92,15 +91,15 @@ func (h *host) fill(spare int64) error {
 		if err := unix.Statfs(h.mnt, &st); err != nil {
 			return err
 		}
-		room := int64(st.Bfree)*st.Bsize - spare //nolint:unconvert // Bsize differs between machines
-		if room < st.Bsize {
+		available := int64(st.Bfree)*st.Bsize - spare //nolint:unconvert // Bsize differs between machines
+		if available < st.Bsize {
 			return nil
 		}
 		info, err := f.Stat()
 		if err != nil {
 			return err
 		}
-		for n := room; n >= st.Bsize; n /= 2 { // the file system needs blocks of its own
+		for n := available; n >= st.Bsize; n /= 2 { // the file system needs some blocks for metadata
 			err = unix.Fallocate(int(f.Fd()), 0, info.Size(), n)
 			if !errors.Is(err, unix.ENOSPC) {
 				break
@@ -115,7 +114,7 @@ func (h *host) fill(spare int64) error {
 	}
 }
 
-// free gives the room back.
+// free releases the space used by fill.
 func (h *host) free() error {
 	if err := os.Remove(h.filler()); !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -123,7 +122,7 @@ func (h *host) free() error {
 	return nil
 }
 
-// device is the loop device's number, as blkio wants it.
+// device returns the loop device's number in the format that blkio expects.
 func (h *host) device() (string, error) {
 	var st unix.Stat_t
 	if err := unix.Stat(h.mnt, &st); err != nil {

@@ -11,72 +11,73 @@ import (
 	"github.com/covey-mail/covey/test/process"
 )
 
-// A fault is one way to break a cluster. do injects it, lets it last, and heals it;
-// an error is one of the harness, and ends the run.
+// A fault is one way to break a cluster. Its do function injects the fault, waits, and repairs it.
+// An error from do is a failure of the harness and ends the run.
 type fault struct {
-	name string // that -only takes
+	name string // as used with -only
 	what string
 	do   func(c *cluster) error
-	// cannot says why this machine cannot do it; nil or empty: it can.
-	cannot func() string
-	// endsProcess says that a node may end by itself.
+	// unsupported, if set, returns the reason why this machine cannot inject the fault, or "" if it
+	// can.
+	unsupported func() string
+	// endsProcess means that a node is allowed to exit on its own.
 	endsProcess bool
-	// clean says that no transaction may break.
+	// clean means that no transaction may be interrupted.
 	clean bool
 }
 
-// faults of one run, which all work on a cluster of three or more.
+// faults lists the faults. All of them need a cluster of at least three nodes.
 var faults = []fault{
 	{name: "F-01", what: "kill of a follower", do: func(c *cluster) error { return c.crash(c.follower()) }},
 	{name: "F-02", what: "kill of a leader", do: func(c *cluster) error { return c.crash(c.leader()) }},
-	{name: "F-03", what: "kill of a leader, again and again", do: crashRepeatedly},
-	{name: "F-05", what: "kill of a minority", do: func(c *cluster) error { return c.crash(c.some((len(c.hosts) - 1) / 2)...) }},
+	{name: "F-03", what: "repeated kill of a leader", do: crashRepeatedly},
+	{name: "F-05", what: "kill of a minority", do: func(c *cluster) error { return c.crash(c.sample((len(c.hosts) - 1) / 2)...) }},
 	{name: "F-06", what: "kill of a majority", do: crashMajority},
-	{name: "F-07", what: "a leader stands still", do: freezeLeader},
-	{name: "F-08", what: "5 % of a processor", do: starve, cannot: needs("cpu", "cpu.cfs_quota_us")},
+	{name: "F-07", what: "frozen leader", do: freezeLeader},
+	{name: "F-08", what: "CPU limited to 5 %", do: starve, unsupported: needs("cpu", "cpu.cfs_quota_us")},
 	{name: "F-09", what: "power cut of one node", do: func(c *cluster) error { return c.powerCut(c.random()) }},
 	{name: "F-10", what: "power cut of all nodes", do: func(c *cluster) error { return c.powerCut(c.hosts...) }},
 	{name: "F-11", what: "power cut during recovery", do: cutDuringRecovery},
 	{name: "F-12", what: "power cut of one node and partition of another", do: cutAndPartition},
 	{name: "F-17", what: "every write fails", do: failDisk, endsProcess: true},
-	{name: "F-18", what: "no room in the middle of a record", do: nibbleDisk},
-	{name: "F-19", what: "full disk of a follower", do: func(c *cluster) error { return c.fillDisks(c.follower()) }},
-	{name: "F-20", what: "full disk of a leader", do: func(c *cluster) error { return c.fillDisks(c.leader()) }},
-	{name: "F-21", what: "full disks of all nodes", do: func(c *cluster) error { return c.fillDisks(c.hosts...) }},
+	{name: "F-18", what: "disk full in the middle of a record", do: nibbleDisk},
+	{name: "F-19", what: "full disk on a follower", do: func(c *cluster) error { return c.fillDisks(c.follower()) }},
+	{name: "F-20", what: "full disk on a leader", do: func(c *cluster) error { return c.fillDisks(c.leader()) }},
+	{name: "F-21", what: "full disks on all nodes", do: func(c *cluster) error { return c.fillDisks(c.hosts...) }},
 	{name: "F-22", what: "no file descriptors left", do: exhaustFiles},
-	{name: "F-23", what: "slow disk of a follower", do: func(c *cluster) error { return c.slowDisk(c.follower()) }, cannot: needs("blkio", "blkio.throttle.write_iops_device")},
-	{name: "F-24", what: "slow or stalled disk of a leader", do: slowOrStalled, cannot: needs("blkio", "blkio.throttle.write_iops_device")},
-	{name: "F-25", what: "leader alone", do: isolateLeader},
-	{name: "F-26", what: "leader hears nobody, or is not heard", do: halfDeaf},
-	{name: "F-27", what: "two nodes see each other only through a third", do: partialCut},
-	{name: "F-28", what: "link goes on and off", do: flap},
+	{name: "F-23", what: "slow disk on a follower", do: func(c *cluster) error { return c.slowDisk(c.follower()) }, unsupported: needs("blkio", "blkio.throttle.write_iops_device")},
+	{name: "F-24", what: "slow or stalled disk on a leader", do: slowOrStalled, unsupported: needs("blkio", "blkio.throttle.write_iops_device")},
+	{name: "F-25", what: "isolated leader", do: isolateLeader},
+	{name: "F-26", what: "one-way partition of a leader", do: oneWayPartition},
+	{name: "F-27", what: "partial partition between two nodes", do: partialCut},
+	{name: "F-28", what: "flapping link", do: flap},
 	{name: "F-30", what: "64 kbit/s while a node catches up", do: narrowLink},
 	{name: "F-31", what: "gossip blocked", do: blockGossip},
 	{name: "F-36", what: "rolling restart", do: rollingRestart, clean: true},
 	{name: "F-38", what: "add, replace and remove nodes", do: changeMembers},
 	{name: "F-39", what: "wiped disk", do: wipeOne},
-	{name: "F-40", what: "a node that was away for longer than the log goes back", do: staleNode},
-	{name: "F-60", what: "a node joins before a death is noticed, then dies too", do: joinBeforeDeathIsNoticed},
+	{name: "F-40", what: "a node returns after the log was truncated", do: staleNode},
+	{name: "F-60", what: "a node joins before a failure is detected, then fails too", do: joinBeforeDeathIsNoticed},
 	{name: "F-61", what: "all nodes are restored from disk copies of different ages", do: restoreFromBackups},
 }
 
-// needs says that a controller of version 1 is missing, if it is.
+// needs returns an unsupported function that checks for a cgroup v1 controller.
 func needs(controller, file string) func() string {
 	return func() string {
 		if hasController(controller, file) {
 			return ""
 		}
-		return "no cgroup of version 1 with " + file
+		return "cgroup v1 does not provide " + file
 	}
 }
 
-// crash kills hosts and starts them again later.
+// crash kills hosts and restarts them after a delay.
 func (c *cluster) crash(hosts ...*host) error {
 	for _, h := range hosts {
 		h.logf("kill")
 		h.kill()
 	}
-	c.last(1)
+	c.sleep(1)
 	return startAll(hosts)
 }
 
@@ -93,7 +94,7 @@ func crashRepeatedly(c *cluster) error {
 		if err := c.crash(c.leader()); err != nil {
 			return err
 		}
-		if err := c.await(context.Background(), time.Minute, "nodes that are ready", c.allReady); err != nil {
+		if err := c.await(context.Background(), time.Minute, "all nodes to be ready", c.allReady); err != nil {
 			c.ledger.report(unrecovered, "%v", err)
 			return nil
 		}
@@ -102,13 +103,13 @@ func crashRepeatedly(c *cluster) error {
 }
 
 func crashMajority(c *cluster) error {
-	dead := c.some(len(c.hosts)/2 + 1)
+	dead := c.sample(len(c.hosts)/2 + 1)
 	for _, h := range dead {
-		h.logf("kill, with a majority")
+		h.logf("kill, as part of a majority")
 		h.kill()
 	}
-	end := c.silence(c.hosts...)
-	c.last(1.5)
+	end := c.noQuorum(c.hosts...)
+	c.sleep(1.5)
 	end()
 	return startAll(dead)
 }
@@ -119,22 +120,22 @@ func freezeLeader(c *cluster) error {
 	if err := h.freeze(); err != nil {
 		return err
 	}
-	c.last([]float64{0.5, 1, 3}[c.r.IntN(3)])
+	c.sleep([]float64{0.5, 1, 3}[c.r.IntN(3)])
 	h.logf("thaw")
 	return h.thaw()
 }
 
 func starve(c *cluster) error {
 	h := c.random()
-	h.logf("5 %% of a processor")
+	h.logf("CPU limited to 5 %%")
 	if err := h.confine("cpu", "cpu.cfs_quota_us", "5000"); err != nil {
 		return err
 	}
-	c.last(2)
+	c.sleep(2)
 	return h.confine("cpu", "cpu.cfs_quota_us", "-1")
 }
 
-// powerCut takes the power from hosts at once and gives it back later.
+// powerCut cuts the power to all given hosts simultaneously and restores it after a delay.
 func (c *cluster) powerCut(hosts ...*host) error {
 	errs := make(chan error)
 	for _, h := range hosts {
@@ -150,9 +151,9 @@ func (c *cluster) powerCut(hosts ...*host) error {
 	}
 	end := func() {}
 	if len(hosts) > len(c.hosts)/2 {
-		end = c.silence(c.hosts...)
+		end = c.noQuorum(c.hosts...)
 	}
-	c.last(0.7)
+	c.sleep(0.7)
 	end()
 	for _, h := range hosts {
 		err = errors.Join(err, h.restorePower())
@@ -174,41 +175,41 @@ func cutDuringRecovery(c *cluster) error {
 	return nil
 }
 
-// cutAndPartition leaves a quorum at no time but before and after: one node is
-// without power, another is cut off or frozen.
+// cutAndPartition isolates one node and then cuts the power to another. In a three-node cluster
+// there is no quorum while both faults last.
 func cutAndPartition(c *cluster) error {
-	two := c.some(2)
-	dead, away := two[0], two[1]
-	if err := c.isolate(away); err != nil {
+	two := c.sample(2)
+	dead, isolated := two[0], two[1]
+	if err := c.isolate(isolated); err != nil {
 		return err
 	}
-	c.last(0.5)
-	dead.logf("power cut, while %s is alone", away.name)
+	c.sleep(0.5)
+	dead.logf("power cut, while %s is isolated", isolated.name)
 	if err := dead.cutPower(); err != nil {
 		return err
 	}
 	end := func() {}
 	if len(c.hosts) == 3 {
-		end = c.silence(c.hosts...)
+		end = c.noQuorum(c.hosts...)
 	}
-	c.last(0.5)
+	c.sleep(0.5)
 	end()
-	if c.r.IntN(2) == 0 { // the two that were away meet first
+	if c.r.IntN(2) == 0 { // repair the two faults in random order
 		if err := c.rejoin(); err != nil {
 			return err
 		}
-		c.last(0.5)
+		c.sleep(0.5)
 		return dead.restorePower()
 	}
 	if err := dead.restorePower(); err != nil {
 		return err
 	}
-	c.last(0.5)
+	c.sleep(0.5)
 	return c.rejoin()
 }
 
-// failDisk makes every write of a leader's disk fail. The process stands still
-// while the journal is shut down, for the reason given at cutPower.
+// failDisk makes every write to a leader's disk fail. The process is frozen while the journal is
+// shut down, for the reason given at cutPower.
 func failDisk(c *cluster) error {
 	h := c.leader()
 	id := c.id(h)
@@ -217,21 +218,21 @@ func failDisk(c *cluster) error {
 	if err := errors.Join(process.FreezeIdle(p.cmd.Process), h.cutDisk(), h.thaw()); err != nil {
 		return err
 	}
-	if err := c.await(context.Background(), 10*time.Second, "other leaders", func() error { return c.without(id, h) }); err != nil {
+	if err := c.await(context.Background(), 10*time.Second, "failover", func() error { return c.failedOver(id, h) }); err != nil {
 		c.ledger.report(unrecovered, "the disk of %s failed: %v", h.name, err)
 	}
 	select {
 	case <-p.done:
-	case <-time.After(25 * time.Second): // sessions have 15 s to end
-		c.ledger.report(crashed, "%s goes on 25 s after its disk failed", h.name)
+	case <-time.After(25 * time.Second): // sessions get 15 s to finish
+		c.ledger.report(crashed, "%s is still running 25 s after its disk failed", h.name)
 	}
-	c.last(0.5)
+	c.sleep(0.5)
 	h.kill()
 	return errors.Join(h.umount(), h.mount(), h.start())
 }
 
-// fillDisks takes every byte, also what a node gives up for deletions, again and
-// again for a time.
+// fillDisks keeps the disks completely full for a while. It also takes the reserve that a node
+// releases for deletions.
 func (c *cluster) fillDisks(hosts ...*host) error {
 	for end := time.Now().Add(2 * c.hold); time.Now().Before(end); {
 		for _, h := range hosts {
@@ -252,10 +253,11 @@ func freeAll(hosts []*host) error {
 	return err
 }
 
-// nibbleDisk lets the room end anywhere within a record, and gives some back.
+// nibbleDisk repeatedly makes the disk fill up at a random point within a record, and sometimes
+// frees the space.
 func nibbleDisk(c *cluster) error {
 	h := c.random()
-	h.logf("room ends")
+	h.logf("disk fills up")
 	for end := time.Now().Add(c.hold); time.Now().Before(end); {
 		if err := h.fill(int64(c.r.IntN(48 << 10))); err != nil {
 			return err
@@ -271,7 +273,7 @@ func nibbleDisk(c *cluster) error {
 	return h.free()
 }
 
-// slowDisk allows a disk four writes a second: about 300 ms an fsync.
+// slowDisk limits a disk to four writes per second, or about 300 ms per fsync.
 func (c *cluster) slowDisk(h *host) error {
 	dev, err := h.device()
 	if err != nil {
@@ -282,7 +284,7 @@ func (c *cluster) slowDisk(h *host) error {
 	if err := h.confine("blkio", file, dev+" 4"); err != nil {
 		return err
 	}
-	c.last(2)
+	c.sleep(2)
 	h.logf("disk is fast again")
 	return h.confine("blkio", file, dev+" 0")
 }
@@ -296,14 +298,14 @@ func slowOrStalled(c *cluster) error {
 	if err := h.stallDisk(); err != nil {
 		return err
 	}
-	c.last(2)
-	h.logf("disk goes on")
+	c.sleep(2)
+	h.logf("disk resumes")
 	return h.thawDisk()
 }
 
-// isolate cuts a host off from all others; clients reach it still.
+// isolate partitions a host from all other hosts. Clients can still reach it.
 func (c *cluster) isolate(h *host) error {
-	h.logf("alone")
+	h.logf("isolated")
 	var pairs [][2]*host
 	for _, o := range c.others(h) {
 		pairs = append(pairs, [2]*host{h, o})
@@ -311,11 +313,11 @@ func (c *cluster) isolate(h *host) error {
 	return cutBetween(pairs...)
 }
 
-// rejoin ends every cut.
+// rejoin removes all partitions.
 func (c *cluster) rejoin() error {
 	var err error
 	for _, h := range c.hosts {
-		err = errors.Join(err, h.hear())
+		err = errors.Join(err, h.acceptAll())
 	}
 	return err
 }
@@ -325,46 +327,46 @@ func isolateLeader(c *cluster) error {
 	if err := c.isolate(h); err != nil {
 		return err
 	}
-	end := c.silence(h)
-	c.last(1.5)
+	end := c.noQuorum(h)
+	c.sleep(1.5)
 	end()
 	return c.rejoin()
 }
 
-// halfDeaf drops one direction: what the leader is sent, or what it sends.
-// Connections need both, so that it reaches no quorum either way.
-func halfDeaf(c *cluster) error {
+// oneWayPartition drops either the packets to the leader or those from it. TCP needs both
+// directions, so the leader loses its quorum in either case.
+func oneWayPartition(c *cluster) error {
 	h := c.leader()
 	var err error
 	if c.r.IntN(2) == 0 {
-		h.logf("hears nobody")
+		h.logf("inbound peer traffic dropped")
 		var rules []string
 		for _, o := range c.others(h) {
 			rules = append(rules, "ip saddr "+o.ip)
 		}
-		err = h.deaf(rules...)
+		err = h.dropInbound(rules...)
 	} else {
-		h.logf("is not heard")
+		h.logf("outbound peer traffic dropped")
 		for _, o := range c.others(h) {
-			err = errors.Join(err, o.deaf("ip saddr "+h.ip))
+			err = errors.Join(err, o.dropInbound("ip saddr "+h.ip))
 		}
 	}
 	if err != nil {
 		return err
 	}
-	end := c.silence(h)
-	c.last(1.5)
+	end := c.noQuorum(h)
+	c.sleep(1.5)
 	end()
 	return c.rejoin()
 }
 
 func partialCut(c *cluster) error {
 	two := c.byLeads()[:2]
-	two[0].logf("cut from %s", two[1].name)
+	two[0].logf("partitioned from %s", two[1].name)
 	if err := cutBetween([2]*host{two[0], two[1]}); err != nil {
 		return err
 	}
-	c.last(1.5)
+	c.sleep(1.5)
 	return c.rejoin()
 }
 
@@ -375,39 +377,39 @@ func flap(c *cluster) error {
 		if err := h.unplug(); err != nil {
 			return err
 		}
-		c.last(0.2)
+		c.sleep(0.2)
 		if err := h.plug(); err != nil {
 			return err
 		}
-		c.last(0.2)
+		c.sleep(0.2)
 	}
 	return nil
 }
 
-// narrowLink starts a node that has much to catch up with over a link of 64
-// kbit/s each way.
+// narrowLink restarts a node that is far behind, and limits its outgoing traffic to 64 kbit/s while
+// it catches up.
 func narrowLink(c *cluster) error {
 	h := c.follower()
-	h.logf("kill, and a narrow link afterwards")
+	h.logf("kill, then restart on a slow link")
 	h.kill()
-	c.last(1)
+	c.sleep(1)
 	if err := h.throttle(64); err != nil {
 		return err
 	}
 	if err := h.start(); err != nil {
 		return err
 	}
-	c.last(1.5)
+	c.sleep(1.5)
 	return h.unthrottle()
 }
 
-// staleNode keeps a node away until the others' logs no longer reach back to
-// where it left, so that it needs copies; now and then the power fails meanwhile.
+// staleNode keeps a node down until the other nodes have truncated their logs past its position, so
+// that it needs snapshots. Half of the time, a node loses power while it catches up.
 func staleNode(c *cluster) error {
 	h := c.random()
-	h.logf("away")
+	h.logf("kill, for a long outage")
 	h.kill()
-	c.last(4)
+	c.sleep(4)
 	if err := h.start(); err != nil {
 		return err
 	}
@@ -421,12 +423,12 @@ func staleNode(c *cluster) error {
 func blockGossip(c *cluster) error {
 	proto := []string{"udp", "tcp"}[c.r.IntN(2)]
 	for _, h := range c.hosts {
-		h.logf("gossip by %s blocked", proto)
-		if err := h.deaf(proto+" dport "+gossipPort, proto+" sport "+gossipPort); err != nil {
+		h.logf("gossip over %s blocked", proto)
+		if err := h.dropInbound(proto+" dport "+gossipPort, proto+" sport "+gossipPort); err != nil {
 			return err
 		}
 	}
-	c.last(2)
+	c.sleep(2)
 	return c.rejoin()
 }
 
@@ -439,7 +441,7 @@ func rollingRestart(c *cluster) error {
 		if err := h.start(); err != nil {
 			return err
 		}
-		if err := c.await(context.Background(), time.Minute, "nodes that are ready", c.settled); err != nil {
+		if err := c.await(context.Background(), time.Minute, "all nodes to be ready", c.settled); err != nil {
 			c.ledger.report(unrecovered, "rolling restart: %v", err)
 			return nil
 		}
@@ -447,15 +449,15 @@ func rollingRestart(c *cluster) error {
 	return nil
 }
 
-// settled reports what keeps an operator from stopping the next node.
+// settled returns an error unless it is safe for an operator to stop the next node.
 func (c *cluster) settled() error {
 	return errors.Join(c.allReady(), c.replicated())
 }
 
-// memberLimit is how long a change of members may take.
-const memberLimit = 2 * time.Minute
+// memberTimeout is how long a membership change may take.
+const memberTimeout = 2 * time.Minute
 
-// changeMembers adds a node, and has another replaced by it or removed.
+// changeMembers adds a node, and then either removes an old node or replaces it with the new one.
 func changeMembers(c *cluster) error {
 	old := c.random()
 	added, err := c.join()
@@ -463,10 +465,10 @@ func changeMembers(c *cluster) error {
 		return err
 	}
 	if c.r.IntN(2) == 0 {
-		old.logf("is to be removed")
+		old.logf("removing this node")
 		err = c.move(admin.NodeRemove, admin.NodeRequest{Node: c.id(old)}, old)
 	} else {
-		old.logf("is to be replaced by %s", added.name)
+		old.logf("replacing this node with %s", added.name)
 		err = c.move(admin.NodeReplace, admin.NodeRequest{Node: c.id(old), By: c.id(added)}, old)
 	}
 	if err != nil {
@@ -474,10 +476,10 @@ func changeMembers(c *cluster) error {
 		return nil
 	}
 	old.kill()
-	return c.scrap(old)
+	return c.retire(old)
 }
 
-// join adds a new host to the cluster and waits until it serves.
+// join adds a new host to the cluster and waits until it is ready.
 func (c *cluster) join() (*host, error) {
 	h, err := c.newMember(peerAddrs(c.hosts))
 	if err != nil {
@@ -487,16 +489,16 @@ func (c *cluster) join() (*host, error) {
 	if err := h.start(); err != nil {
 		return nil, err
 	}
-	if err := c.await(context.Background(), memberLimit, "new node that is ready", c.allReady); err != nil {
+	if err := c.await(context.Background(), memberTimeout, "the new node to be ready", c.allReady); err != nil {
 		c.ledger.report(unrecovered, "%v", err)
 	}
-	c.share()
+	c.publishHosts()
 	return h, nil
 }
 
-// without reports which shard still has the node for its leader, or none at all, as
-// the others see it.
-func (c *cluster) without(id string, h *host) error {
+// failedOver returns an error unless, as seen from a host other than h, every shard has a leader
+// other than node id.
+func (c *cluster) failedOver(id string, h *host) error {
 	s, err := call[admin.Status](c.others(h)[0], admin.NodeStatus, admin.Empty{})
 	if err != nil {
 		return err
@@ -509,7 +511,7 @@ func (c *cluster) without(id string, h *host) error {
 	return nil
 }
 
-// id asks a host for its node id.
+// id returns a host's node ID, or "" if the host does not respond.
 func (c *cluster) id(h *host) string {
 	s, err := call[admin.Status](h, admin.NodeStatus, admin.Empty{})
 	if err != nil {
@@ -518,10 +520,11 @@ func (c *cluster) id(h *host) string {
 	return s.Node
 }
 
-// move asks for a change of members until it is done; not of the host that goes.
-func (c *cluster) move(op string, req admin.NodeRequest, goes *host) error {
-	return c.await(context.Background(), memberLimit, fmt.Sprintf("end of %s of %s", op, goes.name), func() error {
-		h := c.others(goes)[c.r.IntN(len(c.hosts)-1)]
+// move repeats a membership change request until the change is complete. It never sends the request
+// to the leaving host.
+func (c *cluster) move(op string, req admin.NodeRequest, leaving *host) error {
+	return c.await(context.Background(), memberTimeout, fmt.Sprintf("%s of %s to finish", op, leaving.name), func() error {
+		h := c.others(leaving)[c.r.IntN(len(c.hosts)-1)]
 		m, err := call[admin.NodeMove](h, op, req)
 		if err != nil {
 			return err
@@ -533,14 +536,15 @@ func (c *cluster) move(op string, req admin.NodeRequest, goes *host) error {
 	})
 }
 
-// scrap takes a host that is no member any more away from the clients.
-func (c *cluster) scrap(h *host) error {
+// retire removes a former member from the host list and unmounts its disk.
+func (c *cluster) retire(h *host) error {
 	c.hosts = c.others(h)
-	c.share()
+	c.publishHosts()
 	return h.umount()
 }
 
-// wipeOne starts a host on an empty disk: it is a new node, which replaces the old.
+// wipeOne restarts a host with an empty disk. It joins as a new node, which then replaces its old
+// identity.
 func wipeOne(c *cluster) error {
 	h := c.random()
 	old := c.id(h)
@@ -549,20 +553,20 @@ func wipeOne(c *cluster) error {
 	if err := errors.Join(h.umount(), h.format()); err != nil {
 		return err
 	}
-	c.last(0.5)
-	c.introduce(h, peerAddrs(c.others(h))) // those that it began with may be gone
+	c.sleep(0.5)
+	c.setJoin(h, peerAddrs(c.others(h))) // its original peers may be gone
 	if err := h.start(); err != nil {
 		return err
 	}
-	if c.r.IntN(3) == 0 { // F-11: during the first start, or while states are copied to it
+	if c.r.IntN(3) == 0 { // as in F-11: during the first start, or while it receives snapshots
 		<-time.After(time.Duration(c.r.IntN(3000)) * time.Millisecond)
 		if err := c.powerCut(h); err != nil {
 			return err
 		}
 	}
-	err := c.await(context.Background(), memberLimit, "wiped node that is ready", c.allReady)
+	err := c.await(context.Background(), memberTimeout, "the wiped node to be ready", c.allReady)
 	if err == nil && c.id(h) == old {
-		err = fmt.Errorf("%s is node %s again, without its log", h.name, old)
+		err = fmt.Errorf("%s reused node ID %s although it lost its log", h.name, old)
 	}
 	if err == nil {
 		err = c.move(admin.NodeReplace, admin.NodeRequest{Node: old, By: c.id(h)}, h)
@@ -573,29 +577,29 @@ func wipeOne(c *cluster) error {
 	return nil
 }
 
-// exhaustFiles restarts a host with few file descriptors and takes all that it
-// gives to clients.
+// exhaustFiles restarts a host with a low file descriptor limit and opens more idle connections
+// than the limit allows.
 func exhaustFiles(c *cluster) error {
-	const few = 256
+	const maxFiles = 256
 	h := c.random()
-	h.logf("%d file descriptors", few)
+	h.logf("%d file descriptors", maxFiles)
 	h.kill()
-	h.files = few
+	h.files = maxFiles
 	defer func() { h.files = 0 }()
 	if err := h.start(); err != nil {
 		return err
 	}
-	if err := c.await(context.Background(), recoverLimit, "node that is ready with few files", c.allReady); err != nil {
+	if err := c.await(context.Background(), recoverTimeout, "the node to be ready with a low file limit", c.allReady); err != nil {
 		c.ledger.report(unrecovered, "%v", err)
 	}
 	var idle []net.Conn
-	for range 2 * few {
+	for range 2 * maxFiles {
 		port := []string{smtpPort, lmtpPort, peerPort}[c.r.IntN(3)]
-		if conn, err := net.DialTimeout("tcp", net.JoinHostPort(h.ip, port), dialTimeout); err == nil { // accepted by the kernel, if not by the node
+		if conn, err := net.DialTimeout("tcp", net.JoinHostPort(h.ip, port), dialTimeout); err == nil { // the kernel accepts it even if the node does not
 			idle = append(idle, conn)
 		}
 	}
-	c.last(1.5)
+	c.sleep(1.5)
 	var err error
 	for _, conn := range idle {
 		err = errors.Join(err, conn.Close())

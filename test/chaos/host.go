@@ -18,7 +18,7 @@ import (
 	"github.com/covey-mail/covey/test/process"
 )
 
-// Ports of every node.
+// Ports, which are the same on every node.
 const (
 	smtpPort        = "25"
 	lmtpPort        = "24"
@@ -29,34 +29,34 @@ const (
 	gossipPort      = "7946"
 )
 
-// A host is one machine: a network namespace, a disk, and at most one process.
+// A host simulates one machine: a network namespace, a disk, and at most one process.
 type host struct {
-	name, ip   string // n1, 10.77.0.1
+	name, ip   string // for example n1, 10.77.0.1
 	image, mnt string
 	data       string
 	logName    string
 
 	bin  string
-	args []string // of covey serve, beside the data folder
+	args []string // arguments for covey serve, in addition to --data
 	env  []string
 
-	files int // most that the process may open; 0: as many as this one
+	files int // file descriptor limit; 0 means inherited
 
 	mu   sync.Mutex // guards proc
 	proc *proc
 
-	crashed atomic.Int32 // times the process ended by itself
+	crashed atomic.Int32 // number of unexpected exits
 }
 
-// proc is one life of the host's process.
+// proc is one run of the host's process.
 type proc struct {
-	cmd   *exec.Cmd
-	meant atomic.Bool   // the harness ends it
-	done  chan struct{} // closed when it has been waited for
-	ready chan struct{} // closed when it said that it is ready
+	cmd      *exec.Cmd
+	expected atomic.Bool   // the harness is stopping the process
+	done     chan struct{} // closed when the process has been reaped
+	ready    chan struct{} // closed when the process prints "ready"
 }
 
-// newHost makes host number i with its network and disk.
+// newHost creates host number i with its network and disk.
 func newHost(o options, i int) (*host, error) {
 	name := fmt.Sprintf("n%d", i)
 	h := &host{
@@ -65,24 +65,24 @@ func newHost(o options, i int) (*host, error) {
 		logName: filepath.Join(o.dir, name+".log"),
 	}
 	h.data = filepath.Join(h.mnt, "data")
-	if err := h.layCable(); err != nil {
+	if err := h.createNetwork(); err != nil {
 		return nil, err
 	}
 	return h, h.format()
 }
 
-// start starts the process; it may not be ready for long.
+// start starts the process. It does not wait for the node to be ready.
 func (h *host) start() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.proc != nil {
-		return fmt.Errorf("%s runs already", h.name)
+		return fmt.Errorf("%s is already running", h.name)
 	}
 	log, err := os.OpenFile(h.logName, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
-	defer log.Close() // the process has its own
+	defer log.Close() // the process has its own descriptor
 	args := []string{"--net=/run/netns/" + h.name}
 	if h.files > 0 {
 		args = append(args, "prlimit", fmt.Sprintf("--nofile=%d", h.files))
@@ -100,15 +100,15 @@ func (h *host) start() error {
 	}
 	fmt.Fprintf(log, "time=%s chaos: started\n", time.Now().Format(stamp))
 	h.proc = p
-	go func() { // ends with the process, for which kill and stop wait
+	go func() { // exits with the process; kill and stop wait for it
 		defer close(p.done)
 		for lines := bufio.NewScanner(out); lines.Scan(); {
 			if lines.Text() == "ready" {
 				close(p.ready)
 			}
 		}
-		_ = p.cmd.Wait() // how it ended is in its log
-		if !p.meant.Load() {
+		_ = p.cmd.Wait() // the log shows why it exited
+		if !p.expected.Load() {
 			h.crashed.Add(1)
 		}
 	}()
@@ -128,7 +128,7 @@ func (h *host) pid() int {
 	return 0
 }
 
-// running reports whether the process is there, frozen or not.
+// running reports whether the process exists, even if it is frozen.
 func (h *host) running() bool {
 	p := h.current()
 	if p == nil {
@@ -142,8 +142,8 @@ func (h *host) running() bool {
 	}
 }
 
-// end waits for the process, after something that ends it.
-func (h *host) end(p *proc) {
+// wait waits for the process to exit and clears h.proc.
+func (h *host) wait(p *proc) {
 	<-p.done
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -152,48 +152,48 @@ func (h *host) end(p *proc) {
 	}
 }
 
-// kill ends the process at once; the disk keeps what the kernel has.
+// kill kills the process. Data that has reached the kernel is kept.
 func (h *host) kill() {
 	if p := h.current(); p != nil {
-		p.meant.Store(true)
-		_ = p.cmd.Process.Kill() // it may be gone already
-		h.end(p)
+		p.expected.Store(true)
+		_ = p.cmd.Process.Kill() // it may have exited already
+		h.wait(p)
 	}
 }
 
-// stop ends the process with SIGTERM, as an operator does.
-func (h *host) stop(within time.Duration) error {
+// stop stops the process with SIGTERM, as an operator would.
+func (h *host) stop(timeout time.Duration) error {
 	p := h.current()
 	if p == nil {
 		return nil
 	}
-	p.meant.Store(true)
+	p.expected.Store(true)
 	_ = p.cmd.Process.Signal(syscall.SIGTERM)
 	select {
 	case <-p.done:
-		h.end(p)
+		h.wait(p)
 		if !p.cmd.ProcessState.Success() {
-			return fmt.Errorf("%s ended with %v after SIGTERM", h.name, p.cmd.ProcessState)
+			return fmt.Errorf("%s exited with %v after SIGTERM", h.name, p.cmd.ProcessState)
 		}
 		return nil
-	case <-time.After(within):
+	case <-time.After(timeout):
 		h.kill()
-		return fmt.Errorf("%s was not through %v after SIGTERM", h.name, within)
+		return fmt.Errorf("%s was still running %v after SIGTERM", h.name, timeout)
 	}
 }
 
-// freeze and thaw take the processor away and give it back.
+// freeze suspends the process, and thaw resumes it.
 func (h *host) freeze() error { return syscall.Kill(h.pid(), syscall.SIGSTOP) }
 func (h *host) thaw() error   { return syscall.Kill(h.pid(), syscall.SIGCONT) }
 
-// cutPower takes the power away from the machine: first the processor, for a
-// process that still runs while the journal is shut down can be told of a
-// success that is none; then the cable, so that peers see silence and no reset;
-// then what the disk had not synced.
+// cutPower simulates a power failure in three steps. First it freezes the process, because a
+// process that runs while the journal is shut down may see a sync succeed for data that is lost.
+// Then it disconnects the network, so that peers see silence instead of a reset. Finally it
+// discards the unsynced data.
 func (h *host) cutPower() error {
 	p := h.current()
 	if p != nil {
-		p.meant.Store(true)
+		p.expected.Store(true)
 		if err := process.Freeze(p.cmd.Process); err != nil && h.running() {
 			return err
 		}
@@ -205,22 +205,23 @@ func (h *host) cutPower() error {
 	return h.umount()
 }
 
-// restorePower starts the machine again.
+// restorePower restarts the host after cutPower.
 func (h *host) restorePower() error {
 	return errors.Join(h.mount(), h.plug(), h.start())
 }
 
-// logf writes a line of the harness into the host's log.
+// logf appends a line from the harness to the host's log.
 func (h *host) logf(format string, args ...any) {
 	log, err := os.OpenFile(h.logName, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
-		return // the line is a help only
+		return // the line is only a debugging aid
 	}
 	defer log.Close()
 	fmt.Fprintf(log, "time=%s chaos: %s\n", time.Now().Format(stamp), fmt.Sprintf(format, args...))
 }
 
-// call asks the node's admin socket; a node that stands still does not answer.
+// call sends a request to the node's admin socket. It has a timeout because a frozen node does not
+// respond.
 func call[Resp any](h *host, op string, req any) (resp Resp, err error) {
 	return callWithin[Resp](5*time.Second, h, op, req)
 }
@@ -244,15 +245,15 @@ func (h *host) covey(ctx context.Context, stdin string, args ...string) (string,
 	return string(out), err
 }
 
-// stamp is how times are written, as the nodes' logs have them.
+// stamp is the time format of the nodes' logs.
 const stamp = "2006-01-02T15:04:05.000Z07:00"
 
-// lastWords is the end of the host's log.
-func (h *host) lastWords() string {
+// logTail returns the end of the host's log.
+func (h *host) logTail() string {
 	b, err := os.ReadFile(h.logName)
 	if err != nil {
 		return err.Error()
 	}
-	const most = 1500
-	return string(b[max(0, len(b)-most):])
+	const maxLen = 1500
+	return string(b[max(0, len(b)-maxLen):])
 }

@@ -33,7 +33,7 @@ func joinBeforeDeathIsNoticed(c *cluster) error {
 		return err
 	}
 	var addedID string
-	err = c.await(context.Background(), memberLimit, "new node that is ready", func() error {
+	err = c.await(context.Background(), memberTimeout, "the new node to be ready", func() error {
 		if addedID = c.id(added); addedID == "" {
 			return errors.New(added.name + " does not report its id")
 		}
@@ -42,21 +42,21 @@ func joinBeforeDeathIsNoticed(c *cluster) error {
 	if err != nil {
 		c.ledger.report(unrecovered, "%v", err)
 	}
-	c.last(2) // replicas may move to it
+	c.sleep(2) // replicas may move to it
 	added.logf("kill, while %s is still dead", victim.name)
 	added.kill()
 	victim.kill()
 	killed := time.Now()
-	err = c.await(context.Background(), recoverLimit, "quorum of the nodes that never stopped", func() error { return c.ledger.deliveredSince(killed) })
+	err = c.await(context.Background(), recoverTimeout, "the remaining nodes to accept mail", func() error { return c.ledger.deliveredSince(killed) })
 	if err != nil {
 		// Without a quorum nothing can be removed. Restart both, so that the run continues.
 		c.ledger.report(unrecovered, "%v", err)
 		c.hosts = append(c.hosts, added)
-		c.share()
+		c.publishHosts()
 		return startAll([]*host{victim, added})
 	}
 
-	if err := errors.Join(c.scrap(victim), added.umount()); err != nil {
+	if err := errors.Join(c.retire(victim), added.umount()); err != nil {
 		return err
 	}
 	if _, err := c.join(); err != nil {

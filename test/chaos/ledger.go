@@ -16,94 +16,94 @@ import (
 // Mailboxes that the clients use.
 const (
 	inbox = "INBOX"
-	box   = "Kept"
+	kept  = "Kept"
 )
 
-var boxes = []string{inbox, box}
+var boxes = []string{inbox, kept}
 
-// which is the number that package history has for a mailbox.
-func which(where string) int { return slices.Index(boxes, where) }
+// mailboxIndex returns the number of a mailbox in package history.
+func mailboxIndex(mailbox string) int { return slices.Index(boxes, mailbox) }
 
-// flag is the keyword that clients set and clear.
-const flag1 = "$Chaos"
+// keyword is the flag that clients set and clear.
+const keyword = "$Chaos"
 
-// address is a user's mail address.
+// address returns a user's mail address.
 func address(user string) string { return user + "@example.org" }
 
-// An outcome is what a client knows of something it asked for.
+// An outcome is what a client knows about the result of a request.
 type outcome int
 
 const (
-	never   outcome = iota // not asked, or refused before it could have an effect
-	unknown                // asked, and no answer, or one that leaves it open
+	never   outcome = iota // not requested, or rejected before it could have an effect
+	unknown                // requested, but the reply was missing or inconclusive
 	acked
 )
 
-// letter is one message in one user's mail.
-type letter struct {
-	user, token string
-	id          int               // for package history
-	sum         [sha256.Size]byte // of the text
-	added       outcome
-	addedTo     string    // mailbox
-	sent, told  time.Time // first try; the acknowledgement
-	uid         uint32    // in addedTo, if that was told
-	moved       outcome   // from INBOX to Kept
-	removed     outcome
-	flagged     bool
-	flagOpen    bool      // the outcome of a flag's change was left open: it may be either
-	flagSince   time.Time // when it was
-	claimed     bool      // a client works on it
-	pending     bool      // acknowledged, perhaps from a queue: its arrival is not in the history yet
-	reported    bool      // a violation about it was reported
-	openSince   time.Time // when the last outcome was left open
+// A message is the expected state of one message in one user's account.
+type message struct {
+	user, token   string
+	id            int               // ID in package history
+	sum           [sha256.Size]byte // checksum of the text
+	added         outcome
+	addedTo       string    // mailbox name
+	sent, ackedAt time.Time // times of the first attempt and of the acknowledgment
+	uid           uint32    // UID in addedTo, if known
+	moved         outcome   // from INBOX to Kept
+	removed       outcome
+	flagged       bool
+	flagUnknown   bool      // a flag change has an unknown outcome, so either value is valid
+	flagSince     time.Time // time of the last flag change request
+	claimed       bool      // a client is working on it
+	pending       bool      // acknowledged but possibly still queued, so its arrival is not yet in the history
+	reported      bool      // a violation has been reported for it
+	unknownSince  time.Time // time of the last request with a possibly unknown outcome
 }
 
-// lateness is how long a change whose outcome is open may still come: servers give
-// up after a minute, and clients before.
-const lateness = 80 * time.Second
+// maxDelay is how long a change with an unknown outcome may still take effect. Servers give up
+// after a minute, and clients earlier.
+const maxDelay = 80 * time.Second
 
-// positive is a positive reply to a change.
-type positive struct {
+// An ack is a positive reply to a change.
+type ack struct {
 	shard      int
 	host       *host
 	began, got time.Time
 	what       string
 }
 
-// ledger is what the clients were told, and what they saw.
+// ledger records the replies that the clients received and the states that they observed.
 type ledger struct {
 	mu       sync.Mutex // guards the following fields
 	began    time.Time
 	next     int
-	letters  map[string]*letter // user/token
-	order    map[string][]*letter
+	messages map[string]*message // user/token
+	order    map[string][]*message
 	uids     map[string]string // user/box/validity/uid → token
 	uidl     map[string]string // user/uidl → token
 	validity map[string]uint32 // user/box
-	floor    map[string]uint32 // user/box → highest UIDNEXT told so far
-	replies  []positive        // of this round
+	floor    map[string]uint32 // user/box → highest UIDNEXT seen so far
+	replies  []ack             // in this round
 	history  map[string][]history.Event
 	shards   map[string]int // user → shard
-	sums     sums
+	totals   totals
 	found    []violation
 }
 
 func newLedger() *ledger {
 	return &ledger{
-		began: time.Now(), letters: make(map[string]*letter), order: make(map[string][]*letter),
+		began: time.Now(), messages: make(map[string]*message), order: make(map[string][]*message),
 		uids: make(map[string]string), uidl: make(map[string]string), validity: make(map[string]uint32),
 		floor: make(map[string]uint32), history: make(map[string][]history.Event),
 	}
 }
 
-// violation is a broken promise.
+// A violation is a broken guarantee.
 type violation struct {
 	kind string // lost, duplicated, resurrected, …
 	text string
 }
 
-// Kinds of violations, as the table has them.
+// Kinds of violations. The values are keys in the state file.
 const (
 	lost          = "lost"
 	duplicated    = "duplicated"
@@ -111,8 +111,8 @@ const (
 	corrupted     = "corrupted"
 	uidViolation  = "uid"
 	flagLost      = "flag"
-	untruthful    = "untruthful"
-	stale         = "stale" // a reader saw less than one before, or no linear history fits
+	falseReply    = "untruthful"
+	stale         = "stale" // a stale read, or a history that is not linearizable
 	bounced       = "bounced"
 	divergent     = "divergent"
 	crashed       = "crashed"
@@ -121,12 +121,12 @@ const (
 )
 
 func (l *ledger) reportLocked(kind, format string, args ...any) {
-	const most = 200 // one fault can make thousands
+	const maxPrinted = 200 // one fault can cause thousands
 	text := fmt.Sprintf(format, args...)
-	if len(l.found) < most {
+	if len(l.found) < maxPrinted {
 		l.found = append(l.found, violation{kind, text})
 	}
-	l.sums.violate(kind, text)
+	l.totals.violate(kind, text)
 }
 
 func (l *ledger) report(kind, format string, args ...any) {
@@ -135,7 +135,7 @@ func (l *ledger) report(kind, format string, args ...any) {
 	l.reportLocked(kind, format, args...)
 }
 
-// compose makes a message; some are larger than one command of the log.
+// compose generates a message. Some messages are too large for a single log command.
 func (l *ledger) compose(r *rand.Rand) (token, text string) {
 	l.mu.Lock()
 	l.next++
@@ -153,27 +153,27 @@ func (l *ledger) compose(r *rand.Rand) (token, text string) {
 	return token, b.String()
 }
 
-// sending enters a message that is about to be sent: from now on it may be there.
-func (l *ledger) sending(user, token, text, to string) *letter {
+// sending records that a message is about to be sent. From now on it may appear in the mailbox.
+func (l *ledger) sending(user, token, text, to string) *message {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	x := l.letters[user+"/"+token]
+	x := l.messages[user+"/"+token]
 	if x == nil {
-		x = &letter{user: user, token: token, id: len(l.letters), sum: sha256.Sum256([]byte(text)), addedTo: to, sent: time.Now()}
-		l.letters[user+"/"+token] = x
+		x = &message{user: user, token: token, id: len(l.messages), sum: sha256.Sum256([]byte(text)), addedTo: to, sent: time.Now()}
+		l.messages[user+"/"+token] = x
 		l.order[user] = append(l.order[user], x)
 	}
 	if x.added == never {
 		x.added = unknown
 	}
-	x.openSince = time.Now()
+	x.unknownSince = time.Now()
 	return x
 }
 
-// refused enters that an IMAP server said no to what was being asked for: it is not
-// done and never will be.
-func (l *ledger) refused(list []*letter) {
-	l.mark(list, func(x *letter) {
+// rejected records that an IMAP server rejected the pending request for these messages, so it must
+// never take effect.
+func (l *ledger) rejected(list []*message) {
+	l.mark(list, func(x *message) {
 		if x.added == unknown {
 			x.added = never
 		}
@@ -186,52 +186,52 @@ func (l *ledger) refused(list []*letter) {
 	})
 }
 
-// added enters an acknowledged message; uid is 0 if it was not told.
-func (l *ledger) added(x *letter, h *host, began time.Time, uid uint32) {
+// added records an acknowledged message. uid is 0 if the reply did not include one.
+func (l *ledger) added(x *message, h *host, began time.Time, uid uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.sums.Acknowledged++
-	l.positiveLocked(x.user, h, began, "message "+x.token)
+	l.totals.Acknowledged++
+	l.ackLocked(x.user, h, began, "message "+x.token)
 	if x.added == acked {
-		return // a reader has seen it, before its sender tried again
+		return // a reader saw it before the sender retried
 	}
-	x.added, x.told = acked, time.Now()
+	x.added, x.ackedAt = acked, time.Now()
 	if uid != 0 {
 		x.uid = uid
 	}
-	l.eventLocked(x.user, history.Event{Change: history.Change{Kind: history.Add, Box: which(x.addedTo), IDs: []int{x.id}}, Result: history.Result{UID: uid}, Call: x.sent, Return: x.told})
+	l.eventLocked(x.user, history.Event{Change: history.Change{Kind: history.Add, Box: mailboxIndex(x.addedTo), IDs: []int{x.id}}, Result: history.Result{UID: uid}, Call: x.sent, Return: x.ackedAt})
 }
 
 func (l *ledger) eventLocked(user string, e history.Event) {
 	l.history[user] = append(l.history[user], e)
 }
 
-// promised enters a message to several that was acknowledged: each has it, or a
-// queue has it for him, and it comes later.
-func (l *ledger) promised(x *letter, h *host, began time.Time) {
+// promised records an acknowledged message with several recipients. It is either in this
+// recipient's mailbox or queued for later delivery.
+func (l *ledger) promised(x *message, h *host, began time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.sums.Acknowledged++
-	l.positiveLocked(x.user, h, began, "message "+x.token)
+	l.totals.Acknowledged++
+	l.ackLocked(x.user, h, began, "message "+x.token)
 	if x.added != acked {
-		x.added, x.told, x.pending = acked, time.Now(), true
+		x.added, x.ackedAt, x.pending = acked, time.Now(), true
 	}
 }
 
-func (l *ledger) positiveLocked(user string, h *host, began time.Time, what string) {
-	l.replies = append(l.replies, positive{l.shards[user], h, began, time.Now(), user + ": " + what})
+func (l *ledger) ackLocked(user string, h *host, began time.Time, what string) {
+	l.replies = append(l.replies, ack{l.shards[user], h, began, time.Now(), user + ": " + what})
 }
 
-// claim picks up to n letters of a mailbox that nobody works on and whose whole
-// state is known, from those for which ok says so.
-func (l *ledger) claim(user, where string, n int, ok func(*letter) bool) (picked []*letter) {
+// claim reserves up to n messages in a mailbox that satisfy ok, are not already claimed, and have a
+// fully known state.
+func (l *ledger) claim(user, mailbox string, n int, ok func(*message) bool) (picked []*message) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, x := range l.order[user] {
 		if len(picked) == n {
 			break
 		}
-		if !x.claimed && x.added == acked && !x.reported && x.moved != unknown && x.removed == never && x.where() == where && ok(x) {
+		if !x.claimed && x.added == acked && !x.reported && x.moved != unknown && x.removed == never && x.mailbox() == mailbox && ok(x) {
 			x.claimed = true
 			picked = append(picked, x)
 		}
@@ -239,16 +239,17 @@ func (l *ledger) claim(user, where string, n int, ok func(*letter) bool) (picked
 	return picked
 }
 
-// where is the mailbox that an acknowledged letter without open moves lies in.
-func (x *letter) where() string {
+// mailbox returns the mailbox of an acknowledged message. It must have no move with an unknown
+// outcome.
+func (x *message) mailbox() string {
 	if x.moved == acked {
-		return box
+		return kept
 	}
 	return x.addedTo
 }
 
-// release ends claims.
-func (l *ledger) release(list []*letter) {
+// release releases claimed messages.
+func (l *ledger) release(list []*message) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, x := range list {
@@ -256,12 +257,12 @@ func (l *ledger) release(list []*letter) {
 	}
 }
 
-// removing enters that deletions are being asked for.
-func (l *ledger) removing(list []*letter) {
-	l.mark(list, func(x *letter) { x.removed, x.openSince = unknown, time.Now() })
+// removing records that the messages are about to be deleted.
+func (l *ledger) removing(list []*message) {
+	l.mark(list, func(x *message) { x.removed, x.unknownSince = unknown, time.Now() })
 }
 
-func (l *ledger) mark(list []*letter, fn func(*letter)) {
+func (l *ledger) mark(list []*message, fn func(*message)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, x := range list {
@@ -269,105 +270,106 @@ func (l *ledger) mark(list []*letter, fn func(*letter)) {
 	}
 }
 
-// removed enters acknowledged deletions, all by one command.
-func (l *ledger) removed(list []*letter, where string, h *host, began time.Time) {
+// removed records that one command has deleted the messages.
+func (l *ledger) removed(list []*message, mailbox string, h *host, began time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	ids := make([]int, len(list))
 	for i, x := range list {
 		x.removed, ids[i] = acked, x.id
 	}
-	l.sums.Changes += len(list)
+	l.totals.Changes += len(list)
 	user := list[0].user
-	l.eventLocked(user, history.Event{Change: history.Change{Kind: history.Remove, Box: which(where), IDs: ids}, Call: began, Return: time.Now()})
-	l.positiveLocked(user, h, began, fmt.Sprintf("removal of %s", list[0].token))
+	l.eventLocked(user, history.Event{Change: history.Change{Kind: history.Remove, Box: mailboxIndex(mailbox), IDs: ids}, Call: began, Return: time.Now()})
+	l.ackLocked(user, h, began, fmt.Sprintf("removal of %s", list[0].token))
 }
 
-// movedOne enters an acknowledged move to Kept.
-func (l *ledger) movedOne(x *letter, uid uint32, h *host, began time.Time) {
+// movedOne records an acknowledged move to Kept.
+func (l *ledger) movedOne(x *message, uid uint32, h *host, began time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	x.moved = acked
-	l.sums.Changes++
-	l.eventLocked(x.user, history.Event{Change: history.Change{Kind: history.Move, Box: which(inbox), IDs: []int{x.id}}, Result: history.Result{UID: uid}, Call: began, Return: time.Now()})
-	l.positiveLocked(x.user, h, began, "move of "+x.token)
+	l.totals.Changes++
+	l.eventLocked(x.user, history.Event{Change: history.Change{Kind: history.Move, Box: mailboxIndex(inbox), IDs: []int{x.id}}, Result: history.Result{UID: uid}, Call: began, Return: time.Now()})
+	l.ackLocked(x.user, h, began, "move of "+x.token)
 }
 
-// flagging enters that a flag is being changed, and returns whether it is known
-// what it was.
-func (l *ledger) flagging(x *letter) (known bool) {
+// flagging records that the flag is about to be changed, and reports whether its current value is
+// known.
+func (l *ledger) flagging(x *message) (known bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	known, x.flagOpen, x.flagSince = !x.flagOpen, true, time.Now()
+	known, x.flagUnknown, x.flagSince = !x.flagUnknown, true, time.Now()
 	return known
 }
 
-// flagRefused enters that the change was refused: the flag is as it was.
-func (l *ledger) flagRefused(x *letter, known bool) {
+// flagRejected records that the change was rejected, so the flag keeps its value.
+func (l *ledger) flagRejected(x *message, known bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	x.flagOpen = !known
+	x.flagUnknown = !known
 }
 
-// flagSet enters an acknowledged flag. Where a change before was left open, that
-// may come later, and nothing is known for good.
-func (l *ledger) flagSet(x *letter, on, known bool, h *host, began time.Time) {
+// flagSet records an acknowledged flag change. If an earlier change has an unknown outcome, it may
+// still take effect, so the value remains unknown.
+func (l *ledger) flagSet(x *message, on, known bool, h *host, began time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	x.flagged, x.flagOpen = on, !known
-	l.sums.Changes++
-	l.positiveLocked(x.user, h, began, "flag of "+x.token)
+	x.flagged, x.flagUnknown = on, !known
+	l.totals.Changes++
+	l.ackLocked(x.user, h, began, "flag of "+x.token)
 }
 
-// identify compares where a message lies with all that was told before.
-func (l *ledger) identifyLocked(user, where string, validity, uid uint32, token string) *letter {
-	x := l.letters[user+"/"+token]
+// identifyLocked returns the message with the given token and checks its UID against all earlier
+// observations.
+func (l *ledger) identifyLocked(user, mailbox string, validity, uid uint32, token string) *message {
+	x := l.messages[user+"/"+token]
 	if x == nil {
-		l.reportLocked(corrupted, "%s has %q in %s under UID %d, which nobody sent there", user, token, where, uid)
+		l.reportLocked(corrupted, "%s has %q in %s under UID %d, which was never sent to that user", user, token, mailbox, uid)
 		return nil
 	}
-	key := fmt.Sprintf("%s/%s/%d/%d", user, where, validity, uid)
-	if was, ok := l.uids[key]; ok && was != token {
-		l.reportLocked(uidViolation, "UID %d in %s of %s was %s and is %s", uid, where, user, was, token)
+	key := fmt.Sprintf("%s/%s/%d/%d", user, mailbox, validity, uid)
+	if prev, ok := l.uids[key]; ok && prev != token {
+		l.reportLocked(uidViolation, "UID %d in %s of %s changed from %s to %s", uid, mailbox, user, prev, token)
 	}
 	l.uids[key] = token
-	if where == x.addedTo && x.uid == 0 {
+	if mailbox == x.addedTo && x.uid == 0 {
 		x.uid = uid
-	} else if where == x.addedTo && x.uid != uid {
-		l.reportLocked(uidViolation, "%s of %s had UID %d in %s and has %d", token, user, x.uid, where, uid)
+	} else if mailbox == x.addedTo && x.uid != uid {
+		l.reportLocked(uidViolation, "%s of %s had UID %d in %s and now has %d", token, user, x.uid, mailbox, uid)
 	}
 	return x
 }
 
-// floorOf returns the UIDNEXT below which no later reader may find a mailbox.
-func (l *ledger) floorOf(user, where string) uint32 {
+// floorOf returns the lowest UIDNEXT that any later read of the mailbox may return.
+func (l *ledger) floorOf(user, mailbox string) uint32 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.floor[user+"/"+where]
+	return l.floor[user+"/"+mailbox]
 }
 
-// observe enters what a reader saw, who began when floor was what it had to see.
-func (l *ledger) observe(user, where string, v mailclient.View, floor uint32) {
+// observe records a mailbox listing. floor is the result of floorOf from before the read started.
+func (l *ledger) observe(user, mailbox string, v mailclient.View, floor uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	key := user + "/" + where
-	if was := l.validity[key]; was != 0 && was != v.Validity {
-		l.reportLocked(uidViolation, "UIDVALIDITY of %s of %s was %d and is %d", where, user, was, v.Validity)
+	key := user + "/" + mailbox
+	if prev := l.validity[key]; prev != 0 && prev != v.Validity {
+		l.reportLocked(uidViolation, "UIDVALIDITY of %s of %s changed from %d to %d", mailbox, user, prev, v.Validity)
 	}
 	l.validity[key] = v.Validity
 	if v.Next < floor {
-		l.reportLocked(uidViolation, "UIDNEXT of %s of %s was %d and is %d", where, user, floor, v.Next)
+		l.reportLocked(uidViolation, "UIDNEXT of %s of %s changed from %d to %d", mailbox, user, floor, v.Next)
 	}
 	l.floor[key] = max(l.floor[key], v.Next)
 	out := history.Result{Count: v.Exists, Next: v.Next, Whole: v.Whole}
 	last := uint32(0)
 	for _, r := range v.List {
 		if r.UID <= last {
-			l.reportLocked(uidViolation, "%s of %s lists UID %d after %d", where, user, r.UID, last)
+			l.reportLocked(uidViolation, "%s of %s lists UID %d after %d", mailbox, user, r.UID, last)
 		}
 		last = r.UID
 		token := tokenOf(r.Text)
-		x := l.identifyLocked(user, where, v.Validity, r.UID, token)
+		x := l.identifyLocked(user, mailbox, v.Validity, r.UID, token)
 		if x == nil {
 			out.Whole = false
 			continue
@@ -377,39 +379,40 @@ func (l *ledger) observe(user, where string, v mailclient.View, floor uint32) {
 	if !out.Whole {
 		out.List = nil
 	}
-	l.eventLocked(user, history.Event{Change: history.Change{Kind: history.Read, Box: which(where)}, Result: out, Call: v.Asked, Return: v.Told})
+	l.eventLocked(user, history.Event{Change: history.Change{Kind: history.Read, Box: mailboxIndex(mailbox)}, Result: out, Call: v.Asked, Return: v.Told})
 }
 
-// counted enters with how many messages a POP3 session began, between two moments.
-func (l *ledger) counted(user string, count int, asked, told time.Time) {
+// counted records the message count of a POP3 session, which was taken between the two given times.
+func (l *ledger) counted(user string, count int, start, end time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.eventLocked(user, history.Event{Change: history.Change{Kind: history.Read, Box: which(inbox)}, Result: history.Result{Count: count}, Call: asked, Return: told})
+	l.eventLocked(user, history.Event{Change: history.Change{Kind: history.Read, Box: mailboxIndex(inbox)}, Result: history.Result{Count: count}, Call: start, Return: end})
 }
 
-// uidlOf compares a message's unique id with those told before.
-func (l *ledger) uidlOf(user, uidl, token string) *letter {
+// uidlOf records a message's POP3 unique ID, checks it against earlier observations, and returns
+// the message.
+func (l *ledger) uidlOf(user, uidl, token string) *message {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	key := user + "/" + uidl
-	if was, ok := l.uidl[key]; ok && was != token {
-		l.reportLocked(uidViolation, "unique id %s of %s was %s and is %s", uidl, user, was, token)
+	if prev, ok := l.uidl[key]; ok && prev != token {
+		l.reportLocked(uidViolation, "unique id %s of %s changed from %s to %s", uidl, user, prev, token)
 	}
 	l.uidl[key] = token
-	return l.letters[user+"/"+token]
+	return l.messages[user+"/"+token]
 }
 
-// known returns the letter that a unique id was told of before.
-func (l *ledger) known(user, uidl string) *letter {
+// known returns the message with a previously seen POP3 unique ID, or nil.
+func (l *ledger) known(user, uidl string) *message {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if token, ok := l.uidl[user+"/"+uidl]; ok {
-		return l.letters[user+"/"+token]
+		return l.messages[user+"/"+token]
 	}
 	return nil
 }
 
-// tokenOf reads the token from a header or a message.
+// tokenOf extracts the token from a header or a message.
 func tokenOf(text string) string {
 	_, rest, ok := strings.Cut(text, "Subject: ")
 	if !ok {
@@ -419,15 +422,14 @@ func tokenOf(text string) string {
 	return token
 }
 
-// sumOf hashes what the sender sent: the lines that delivery puts in front are cut
-// off.
-func sumOf(text string) [sha256.Size]byte {
+// checksum hashes the message as sent, without the header fields that delivery prepends.
+func checksum(text string) [sha256.Size]byte {
 	return sha256.Sum256([]byte(text[max(strings.Index(text, "Subject: "), 0):]))
 }
 
-// knownUID enters the UID that a client was told of its own message.
-func (l *ledger) knownUID(user, where string, validity, uid uint32, token string) {
+// knownUID records the UID that a client received for a message it appended or moved.
+func (l *ledger) knownUID(user, mailbox string, validity, uid uint32, token string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.identifyLocked(user, where, validity, uid, token)
+	l.identifyLocked(user, mailbox, validity, uid, token)
 }

@@ -14,28 +14,28 @@ import (
 	"github.com/covey-mail/covey/internal/world/mailclient"
 )
 
-// load is the clients of the cluster.
+// load runs the cluster's clients.
 type load struct {
-	ledger  *ledger
-	outside *outside
-	hosts   atomic.Pointer[[]*host] // that clients know
-	users   []string
-	rate    int // deliveries a second
+	ledger    *ledger
+	smarthost *smarthost
+	hosts     atomic.Pointer[[]*host] // the hosts that clients connect to
+	users     []string
+	rate      int // deliveries per second
 
-	gate sync.RWMutex // held for reading during each thing a client does
+	gate sync.RWMutex // held for reading during each client operation
 	wg   sync.WaitGroup
 
-	refusals atomic.Int64 // temporary, before a message was sent
-	broken   atomic.Int64 // transactions, after MAIL, whose connection ended
+	deferrals atomic.Int64 // temporary failures before the message data
+	broken    atomic.Int64 // transactions whose connection broke after MAIL
 }
 
-// Clients beside the senders, of which each shard has two.
+// Numbers of reading clients. In addition, each shard has two senders.
 const (
 	imapClients = 4
 	popClients  = 2
 )
 
-// run starts the clients; they end with ctx, and wait waits for them.
+// run starts the clients. They exit when ctx ends, and wait waits for that.
 func (l *load) run(ctx context.Context, seed uint64) {
 	groups := make(map[int][]string)
 	for _, u := range l.users {
@@ -43,12 +43,12 @@ func (l *load) run(ctx context.Context, seed uint64) {
 		groups[s] = append(groups[s], u)
 	}
 	senders := 2 * len(groups)
-	every := time.Duration(senders) * time.Second / time.Duration(l.rate)
+	interval := time.Duration(senders) * time.Second / time.Duration(l.rate)
 	n := uint64(0)
 	for shard, group := range groups {
 		for k := range 2 {
 			n++
-			s := &sender{load: l, mine: group, lmtp: k == 1, every: every, r: rand.New(rand.NewPCG(seed, uint64(shard)<<8+uint64(k)))}
+			s := &sender{load: l, shardUsers: group, lmtp: k == 1, interval: interval, r: rand.New(rand.NewPCG(seed, uint64(shard)<<8+uint64(k)))}
 			l.wg.Go(func() { s.run(ctx) })
 		}
 	}
@@ -56,7 +56,7 @@ func (l *load) run(ctx context.Context, seed uint64) {
 		r := rand.New(rand.NewPCG(seed, 1000+uint64(i)))
 		l.wg.Go(func() { l.imapClient(ctx, r) })
 	}
-	for i := range outsideClients {
+	for i := range outboundClients {
 		r := rand.New(rand.NewPCG(seed, 3000+uint64(i)))
 		l.wg.Go(func() { l.writer(ctx, r) })
 	}
@@ -68,11 +68,11 @@ func (l *load) run(ctx context.Context, seed uint64) {
 
 func (l *load) wait() { l.wg.Wait() }
 
-// pause lets clients end what they do, and holds them until resume.
+// pause waits for the clients' current operations and blocks new ones until resume is called.
 func (l *load) pause()  { l.gate.Lock() }
 func (l *load) resume() { l.gate.Unlock() }
 
-// host picks one that the client has not found dead lately.
+// host picks a random host, preferring one that has not failed this client recently.
 func (l *load) host(r *rand.Rand, avoid map[*host]time.Time) *host {
 	hosts := *l.hosts.Load()
 	for range 4 {
@@ -84,7 +84,7 @@ func (l *load) host(r *rand.Rand, avoid map[*host]time.Time) *host {
 	return hosts[r.IntN(len(hosts))]
 }
 
-// nap waits, or ends with ctx.
+// nap sleeps for d. It returns false if ctx ends first.
 func nap(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
@@ -94,35 +94,36 @@ func nap(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// sender delivers to the users of one shard, now and then to another's too.
+// A sender delivers mail to the users of one shard, sometimes with additional recipients on other
+// shards.
 type sender struct {
 	*load
-	mine  []string
-	lmtp  bool
-	every time.Duration
-	r     *rand.Rand
+	shardUsers []string
+	lmtp       bool
+	interval   time.Duration
+	r          *rand.Rand
 
 	conn  *smtpConn
 	dead  map[*host]time.Time
-	queue []*attempt // what has no reply yet
+	queue []*attempt // messages waiting to be retried
 }
 
-// attempt is one message on its way to recipients.
+// An attempt is a message and the recipients to which it has not yet been delivered.
 type attempt struct {
 	token, text string
 	to          []string
-	tries       int
+	count       int
 }
 
-// maxTries is how often a sender sends the same octets, as a mail server would
-// for days.
-const maxTries = 6
+// maxAttempts is how often a sender sends the same message. A real mail server would retry for
+// days.
+const maxAttempts = 6
 
 func (s *sender) run(ctx context.Context) {
 	s.dead = make(map[*host]time.Time)
-	for nap(ctx, s.every/2+time.Duration(s.r.Int64N(int64(s.every)))) {
+	for nap(ctx, s.interval/2+time.Duration(s.r.Int64N(int64(s.interval)))) {
 		s.gate.RLock()
-		s.once()
+		s.sendOne()
 		s.gate.RUnlock()
 	}
 	if s.conn != nil {
@@ -130,21 +131,21 @@ func (s *sender) run(ctx context.Context) {
 	}
 }
 
-// once tries one message, an old one first.
-func (s *sender) once() {
+// sendOne makes one delivery attempt. Retries take priority over new messages.
+func (s *sender) sendOne() {
 	var a *attempt
-	if len(s.queue) > 0 && s.queue[0].tries > 0 {
+	if len(s.queue) > 0 && s.queue[0].count > 0 {
 		a, s.queue = s.queue[0], s.queue[1:]
 	} else {
 		a = s.compose()
 	}
-	a.tries++
+	a.count++
 	if s.conn == nil {
 		h := s.host(s.r, s.dead)
 		c, err := smtpOpen(h, s.lmtp)
 		if err != nil {
 			s.dead[h] = time.Now()
-			s.again(a)
+			s.requeue(a)
 			return
 		}
 		s.conn = c
@@ -154,24 +155,24 @@ func (s *sender) once() {
 		s.conn.Close()
 		s.conn = nil
 	} else if s.conn.used++; s.conn.used > 15 {
-		_, _ = s.conn.Ask("QUIT") // whatever it says, nothing more is sent
+		_, _ = s.conn.Ask("QUIT") // the reply does not matter
 		s.conn.Close()
 		s.conn = nil
 	}
 	if len(a.to) > 0 {
-		s.again(a)
+		s.requeue(a)
 	}
 }
 
-// again keeps a message for later; one that was tried often enough stays open.
-func (s *sender) again(a *attempt) {
-	if a.tries < maxTries {
+// requeue queues a message for a retry. After maxAttempts, its outcome remains unknown.
+func (s *sender) requeue(a *attempt) {
+	if a.count < maxAttempts {
 		s.queue = append(s.queue, a)
 	}
 }
 
 func (s *sender) compose() *attempt {
-	a := &attempt{to: []string{s.mine[s.r.IntN(len(s.mine))]}}
+	a := &attempt{to: []string{s.shardUsers[s.r.IntN(len(s.shardUsers))]}}
 	for range 2 {
 		if u := s.users[s.r.IntN(len(s.users))]; s.r.IntN(8) == 0 && u != a.to[0] && (len(a.to) == 1 || u != a.to[1]) {
 			a.to = append(a.to, u)
@@ -181,50 +182,50 @@ func (s *sender) compose() *attempt {
 	return a
 }
 
-// try sends a message to the recipients it still has, and takes those away that
-// need no more. An error ends the connection.
+// try sends a message to its remaining recipients and removes those with a final result. After an
+// error, the connection must be closed.
 func (s *sender) try(a *attempt) error {
-	accepted, refused, err := s.conn.begin(a.to)
-	for user, err := range refused {
-		s.refusals.Add(1)
+	accepted, rejected, err := s.conn.begin(a.to)
+	for user, err := range rejected {
+		s.deferrals.Add(1)
 		if mailclient.Code(err) >= "5" {
-			s.ledger.report(bounced, "%s refuses %s for good: %v", s.conn.host.name, user, err)
+			s.ledger.report(bounced, "%s permanently rejected %s: %v", s.conn.host.name, user, err)
 		}
 	}
 	if err != nil {
 		switch mailclient.Code(err) {
 		case "":
-			if s.conn.inside {
+			if s.conn.inTransaction {
 				s.broken.Add(1)
 			}
 		case "421", "451", "452":
-			s.refusals.Add(1)
+			s.deferrals.Add(1)
 		default:
-			s.ledger.report(bounced, "%s refuses a message for good: %v", s.conn.host.name, err)
+			s.ledger.report(bounced, "%s permanently rejected a message: %v", s.conn.host.name, err)
 		}
 		return err
 	}
 	if len(accepted) == 0 {
 		return nil
 	}
-	letters := make([]*letter, len(accepted))
+	messages := make([]*message, len(accepted))
 	for i, user := range accepted {
-		letters[i] = s.ledger.sending(user, a.token, a.text, inbox)
+		messages[i] = s.ledger.sending(user, a.token, a.text, inbox)
 	}
 	began := time.Now()
 	for i, err := range s.conn.finish(a.text, accepted) {
 		switch c := mailclient.Code(err); {
 		case err == nil && !s.lmtp && len(accepted) > 1:
-			s.ledger.promised(letters[i], s.conn.host, began)
+			s.ledger.promised(messages[i], s.conn.host, began)
 			a.done(accepted[i])
 		case err == nil:
-			s.ledger.added(letters[i], s.conn.host, began, 0)
+			s.ledger.added(messages[i], s.conn.host, began, 0)
 			a.done(accepted[i])
 		case c == "":
 			s.broken.Add(1)
 			return err
 		case c >= "5":
-			s.ledger.report(bounced, "%s refuses %s for %s for good: %v", s.conn.host.name, a.token, accepted[i], err)
+			s.ledger.report(bounced, "%s permanently rejected %s for %s: %v", s.conn.host.name, a.token, accepted[i], err)
 			a.done(accepted[i])
 		case c == "421":
 			return err
@@ -233,7 +234,7 @@ func (s *sender) try(a *attempt) error {
 	return nil
 }
 
-// done takes a recipient away.
+// done removes a recipient.
 func (a *attempt) done(user string) {
 	for i, u := range a.to {
 		if u == user {
@@ -243,13 +244,13 @@ func (a *attempt) done(user string) {
 	}
 }
 
-// Sizes that clients keep mailboxes at.
+// Target mailbox sizes. Clients delete messages from larger mailboxes.
 const (
 	fullInbox = 40
-	fullBox   = 25
+	fullKept  = 25
 )
 
-// imapClient opens one session after another.
+// imapClient runs one IMAP session after another.
 func (l *load) imapClient(ctx context.Context, r *rand.Rand) {
 	dead := make(map[*host]time.Time)
 	for nap(ctx, time.Duration(20+r.IntN(60))*time.Millisecond) {
@@ -272,7 +273,7 @@ func (l *load) imapClient(ctx context.Context, r *rand.Rand) {
 	}
 }
 
-// imapSession is a client that is logged in.
+// An imapSession is a logged-in IMAP client.
 type imapSession struct {
 	*load
 	c    *mailclient.Conn
@@ -281,59 +282,60 @@ type imapSession struct {
 	r    *rand.Rand
 }
 
-// act does one thing; an error ends the session. A refusal leaves nothing open.
+// act performs one random operation. An error ends the session. A rejected command has a known
+// outcome.
 func (s *imapSession) act(ctx context.Context) error {
 	if !nap(ctx, time.Duration(50+s.r.IntN(150))*time.Millisecond) {
 		return ctx.Err()
 	}
 	s.gate.RLock()
 	defer s.gate.RUnlock()
-	where := boxes[min(s.r.IntN(3), 1)]
+	mailbox := boxes[min(s.r.IntN(3), 1)]
 	if s.r.IntN(4) == 0 {
-		return s.append(where)
+		return s.append(mailbox)
 	}
-	floor := s.ledger.floorOf(s.user, where)
-	v, err := s.c.View("SELECT", where, mailclient.Subjects)
+	floor := s.ledger.floorOf(s.user, mailbox)
+	v, err := s.c.View("SELECT", mailbox, mailclient.Subjects)
 	if err != nil {
 		return err
 	}
-	s.ledger.observe(s.user, where, v, floor)
+	s.ledger.observe(s.user, mailbox, v, floor)
 	uids := make(map[string]uint32)
 	for _, r := range v.List {
 		uids[tokenOf(r.Text)] = r.UID
 	}
-	there := func(x *letter) bool { return uids[x.token] != 0 }
-	full := where == inbox && v.Exists > fullInbox || where == box && v.Exists > fullBox
+	present := func(x *message) bool { return uids[x.token] != 0 }
+	full := mailbox == inbox && v.Exists > fullInbox || mailbox == kept && v.Exists > fullKept
 	switch k := s.r.IntN(6); {
 	case full && k < 4:
-		return s.expunge(where, uids, s.ledger.claim(s.user, where, v.Exists/2, there))
+		return s.expunge(mailbox, uids, s.ledger.claim(s.user, mailbox, v.Exists/2, present))
 	case k == 0:
-		return s.expunge(where, uids, s.ledger.claim(s.user, where, 1+s.r.IntN(3), there))
-	case k < 3 && where == inbox:
-		return s.move(uids, s.ledger.claim(s.user, where, 1, there))
+		return s.expunge(mailbox, uids, s.ledger.claim(s.user, mailbox, 1+s.r.IntN(3), present))
+	case k < 3 && mailbox == inbox:
+		return s.move(uids, s.ledger.claim(s.user, mailbox, 1, present))
 	default:
-		return s.mark(uids, s.ledger.claim(s.user, where, 1, func(x *letter) bool { return there(x) && s.r.IntN(3) == 0 }))
+		return s.mark(uids, s.ledger.claim(s.user, mailbox, 1, func(x *message) bool { return present(x) && s.r.IntN(3) == 0 }))
 	}
 }
 
-func (s *imapSession) append(where string) error {
+func (s *imapSession) append(mailbox string) error {
 	token, text := s.ledger.compose(s.r)
-	x := s.ledger.sending(s.user, token, text, where)
+	x := s.ledger.sending(s.user, token, text, mailbox)
 	began := time.Now()
-	told, err := s.c.Append(where, text)
+	reply, err := s.c.Append(mailbox, text)
 	if err != nil {
 		return s.failed(err, x)
 	}
-	validity, uid := mailclient.Placed(told)
+	validity, uid := mailclient.Placed(reply)
 	if uid == 0 {
-		s.ledger.report(uidViolation, "APPEND to %s of %s tells no UID: %v", where, s.user, told)
+		s.ledger.report(uidViolation, "APPEND to %s of %s returned no UID: %v", mailbox, s.user, reply)
 	}
 	s.ledger.added(x, s.host, began, uid)
-	s.ledger.knownUID(s.user, where, validity, uid, token)
+	s.ledger.knownUID(s.user, mailbox, validity, uid, token)
 	return nil
 }
 
-func (s *imapSession) expunge(where string, uids map[string]uint32, list []*letter) error {
+func (s *imapSession) expunge(mailbox string, uids map[string]uint32, list []*message) error {
 	if len(list) == 0 {
 		return nil
 	}
@@ -351,56 +353,55 @@ func (s *imapSession) expunge(where string, uids map[string]uint32, list []*lett
 	if _, err := s.c.IMAP("UID EXPUNGE " + set); err != nil {
 		return s.failed(err, list...)
 	}
-	s.ledger.removed(list, where, s.host, began)
+	s.ledger.removed(list, mailbox, s.host, began)
 	return nil
 }
 
-func (s *imapSession) move(uids map[string]uint32, list []*letter) error {
+func (s *imapSession) move(uids map[string]uint32, list []*message) error {
 	if len(list) == 0 {
 		return nil
 	}
 	defer s.ledger.release(list)
 	x := list[0]
-	s.ledger.mark(list, func(x *letter) { x.moved, x.openSince = unknown, time.Now() })
+	s.ledger.mark(list, func(x *message) { x.moved, x.unknownSince = unknown, time.Now() })
 	watched := s.watch(x)
 	began := time.Now()
-	told, err := s.c.IMAP(fmt.Sprintf("UID MOVE %d %s", uids[x.token], box))
+	reply, err := s.c.IMAP(fmt.Sprintf("UID MOVE %d %s", uids[x.token], kept))
 	watched()
 	if err != nil {
 		return s.failed(err, x)
 	}
-	validity, uid := mailclient.Placed(told)
+	validity, uid := mailclient.Placed(reply)
 	if uid == 0 {
-		return errors.New("MOVE of nothing") // a message that is not there any more: stays open, and is looked for
+		return errors.New("MOVE matched no message") // the message is gone: the outcome stays unknown until verification
 	}
 	s.ledger.movedOne(x, uid, s.host, began)
-	s.ledger.knownUID(s.user, box, validity, uid, x.token)
+	s.ledger.knownUID(s.user, kept, validity, uid, x.token)
 	return nil
 }
 
-// failed enters what a command's error says: a refusal that nothing was done, any
-// other nothing.
-func (s *imapSession) failed(err error, list ...*letter) error {
+// failed records a command's error and returns it. A rejection means that the command had no
+// effect. After any other error the outcome remains unknown.
+func (s *imapSession) failed(err error, list ...*message) error {
 	if mailclient.Code(err) != "" {
-		s.ledger.refused(list)
+		s.ledger.rejected(list)
 	}
 	return err
 }
 
-// watch has a second session look for a message that is being moved, until the function
-// that it returns is called: who finds it in its new mailbox must not find it in the
-// old one afterwards.
-func (s *imapSession) watch(x *letter) (end func()) {
+// watch starts a second session that polls for a message during a move, until end is called. Once
+// the message appears in the new mailbox, it must no longer be in the old one.
+func (s *imapSession) watch(x *message) (end func()) {
 	c, err := imapLogin(s.host, s.user)
 	if err != nil {
 		return func() {}
 	}
-	var looking sync.WaitGroup
+	var wg sync.WaitGroup
 	done := make(chan struct{})
-	looking.Go(func() {
+	wg.Go(func() {
 		for torn := false; !torn && err == nil; {
 			if torn, err = x.torn(c); torn {
-				s.ledger.report(duplicated, "%s of %s was seen in %s while it was in %s", x.token, x.user, inbox, box)
+				s.ledger.report(duplicated, "%s of %s was seen in %s while it was in %s", x.token, x.user, inbox, kept)
 			}
 			select {
 			case <-done:
@@ -411,15 +412,15 @@ func (s *imapSession) watch(x *letter) (end func()) {
 	})
 	return func() {
 		close(done)
-		looking.Wait()
+		wg.Wait()
 		c.Close()
 	}
 }
 
-// torn reports whether a letter that moves is in its new mailbox, and then in the old one.
-func (x *letter) torn(c *mailclient.Conn) (bool, error) {
-	for _, where := range []string{box, inbox} {
-		v, err := c.View("EXAMINE", where, mailclient.Subjects)
+// torn reports whether a message is found in its new mailbox and afterwards still in its old one.
+func (x *message) torn(c *mailclient.Conn) (bool, error) {
+	for _, mailbox := range []string{kept, inbox} {
+		v, err := c.View("EXAMINE", mailbox, mailclient.Subjects)
 		if err != nil || !slices.ContainsFunc(v.List, func(r mailclient.Message) bool { return tokenOf(r.Text) == x.token }) {
 			return false, err
 		}
@@ -427,10 +428,10 @@ func (x *letter) torn(c *mailclient.Conn) (bool, error) {
 	return true, nil
 }
 
-// mark sets and clears a flag, some times in a row: a leader that is cut off is then
-// asked for a change, though it could not open a mailbox. A slow answer is the last, or
-// the next change, which may be left open, would hide that it was wrong.
-func (s *imapSession) mark(uids map[string]uint32, list []*letter) error {
+// mark toggles a flag several times in a row. This sends changes to a partitioned leader, which
+// could not open a mailbox for a new operation. It stops after a slow reply, because a further
+// change with an unknown outcome would hide a false acknowledgment.
+func (s *imapSession) mark(uids map[string]uint32, list []*message) error {
 	if len(list) == 0 {
 		return nil
 	}
@@ -445,14 +446,14 @@ func (s *imapSession) mark(uids map[string]uint32, list []*letter) error {
 	return nil
 }
 
-func (s *imapSession) markOnce(x *letter, uid uint32) error {
+func (s *imapSession) markOnce(x *message, uid uint32) error {
 	on := !x.flagged
 	sign := map[bool]string{true: "+", false: "-"}[on]
 	known := s.ledger.flagging(x)
 	began := time.Now()
-	_, err := s.c.IMAP(fmt.Sprintf("UID STORE %d %sFLAGS (%s)", uid, sign, flag1))
+	_, err := s.c.IMAP(fmt.Sprintf("UID STORE %d %sFLAGS (%s)", uid, sign, keyword))
 	if mailclient.Code(err) != "" {
-		s.ledger.flagRefused(x, known)
+		s.ledger.flagRejected(x, known)
 	}
 	if err == nil {
 		s.ledger.flagSet(x, on, known, s.host, began)
@@ -460,20 +461,20 @@ func (s *imapSession) markOnce(x *letter, uid uint32) error {
 	return err
 }
 
-// popClient empties maildrops one after the other.
+// popClient visits the users in turn and deletes some of their messages via POP3.
 func (l *load) popClient(ctx context.Context, r *rand.Rand, first int) {
 	dead := make(map[*host]time.Time)
 	for k := first; nap(ctx, time.Duration(100+r.IntN(200))*time.Millisecond); k += popClients {
 		h := l.host(r, dead)
 		l.gate.RLock()
-		if err := l.eat(r, h, l.users[k%len(l.users)]); err != nil && mailclient.Code(err) == "" {
+		if err := l.popSession(r, h, l.users[k%len(l.users)]); err != nil && mailclient.Code(err) == "" {
 			dead[h] = time.Now()
 		}
 		l.gate.RUnlock()
 	}
 }
 
-func (l *load) eat(r *rand.Rand, h *host, user string) error {
+func (l *load) popSession(r *rand.Rand, h *host, user string) error {
 	c, err := connect(h, pop3sPort)
 	if err != nil {
 		return err
@@ -482,17 +483,17 @@ func (l *load) eat(r *rand.Rand, h *host, user string) error {
 	if _, err := c.Ask("USER " + address(user)); err != nil {
 		return err
 	}
-	asked := time.Now()
+	start := time.Now()
 	if _, err := c.Ask("PASS " + user); err != nil {
 		return err
 	}
-	told := time.Now()
+	end := time.Now()
 	drops, err := c.Drops()
 	if err != nil {
 		return err
 	}
-	l.ledger.counted(user, len(drops), asked, told)
-	numbers := make(map[*letter]int)
+	l.ledger.counted(user, len(drops), start, end)
+	numbers := make(map[*message]int)
 	for _, d := range drops {
 		x := l.ledger.known(user, d.UIDL)
 		if x == nil || r.IntN(20) == 0 {
@@ -509,11 +510,11 @@ func (l *load) eat(r *rand.Rand, h *host, user string) error {
 			numbers[x] = d.Number
 		}
 	}
-	most := 1
+	limit := 1
 	if len(drops) > fullInbox/2 {
-		most = len(drops) / 2
+		limit = len(drops) / 2
 	}
-	list := l.ledger.claim(user, inbox, most, func(x *letter) bool { return numbers[x] != 0 })
+	list := l.ledger.claim(user, inbox, limit, func(x *message) bool { return numbers[x] != 0 })
 	if len(list) == 0 {
 		_, err := c.Ask("QUIT")
 		return err

@@ -1,22 +1,21 @@
-// Command chaos runs a cluster of real processes, breaks it in every way of
-// faults.go while clients use it, and checks that what they were told is true.
+// Command chaos runs a cluster of real processes, injects the faults in faults.go while clients use
+// it, and checks that every reply the clients received was true.
 //
 //	chaos [-for 2m] [-seed N] [-only F-02,F-09] [-state FILE]
 //
-// Each node has a network namespace of its own and its data folder on an ext4
-// file system of its own, in a file; all hang on one bridge, on which the clients
-// sit too. The program runs itself again in new network, mount and process
-// namespaces, so that with it, however it ends, the nodes, mounts and networks
-// go as well; only cgroups and the folder of images are removed by hand.
+// Each node has its own network namespace, and its data directory is on its own loop-mounted ext4
+// file system. The nodes and the clients share one bridge. The program re-executes itself in new
+// network, mount and PID namespaces, so the nodes, mounts and networks disappear however it exits.
+// Only the cgroups and the directory of disk images need explicit cleanup.
 //
-// A run is a sequence of rounds. In each, clients deliver, append, flag, move,
-// expunge and delete while one fault is injected and healed (run.go); then the
-// cluster must serve again, the clients pause, and everything is read and
-// compared with the ledger of what they were told (ledger.go, verify.go) and
-// each account's history is tried for linearizability (internal/world/history). The seed
-// gives the order of faults and all that the harness draws; processes and
-// networks have a will of their own, so a seed replays a schedule, not an
-// interleaving.
+// A run is a sequence of rounds (run.go). In each round, clients deliver, append, flag, move,
+// expunge and delete messages while one fault is injected and repaired. The cluster must then
+// recover. The clients pause, and all mail is read and compared with the ledger of the replies they
+// received (ledger.go, verify.go). Each account's history is also checked for linearizability
+// (internal/world/history).
+//
+// The seed determines the order of faults and all other random choices of the harness. Processes
+// and networks are not deterministic, so a seed reproduces a schedule but not an interleaving.
 package main
 
 import (
@@ -40,11 +39,11 @@ import (
 	"github.com/covey-mail/covey/test/process"
 )
 
-// options are the command line's.
+// options holds the command-line flags.
 type options struct {
 	seed   uint64
 	length time.Duration
-	hold   time.Duration // how long a fault lasts, more or less
+	hold   time.Duration // approximate duration of a fault
 	only   string
 	state  string
 	nodes  int
@@ -52,7 +51,7 @@ type options struct {
 	rate   int
 	dir    string
 	bin    string
-	// poisonBin is a program for F-45; empty: the run goes without.
+	// poisonBin is the binary for F-45. If it is empty, F-45 is skipped.
 	poisonBin string
 	keep      bool
 	untilBad  bool
@@ -60,22 +59,22 @@ type options struct {
 
 func (o *options) flags(fs *flag.FlagSet) {
 	fs.Uint64Var(&o.seed, "seed", 1, "seed of the schedule")
-	fs.DurationVar(&o.length, "for", 2*time.Minute, "begin no round after this time")
-	fs.DurationVar(&o.hold, "hold", 3*time.Second, "how long a fault lasts; long ones are scaled to it")
-	fs.StringVar(&o.only, "only", "", "names of faults, with commas: no others")
-	fs.StringVar(&o.state, "state", "", "file with the sums of the run so far: go on from there, and add")
-	fs.IntVar(&o.nodes, "nodes", 3, "nodes of the cluster")
-	fs.IntVar(&o.shards, "shards", 8, "mailbox shards")
-	fs.IntVar(&o.rate, "rate", 40, "deliveries a second")
-	fs.StringVar(&o.dir, "dir", "", "folder for disks and logs; by default a temporary one, removed when all is well")
-	fs.StringVar(&o.bin, "bin", "", "covey binary; by default it is built")
-	fs.StringVar(&o.poisonBin, "poison-bin", "", "covey binary for F-45, which ends the run; by default it is built")
-	fs.BoolVar(&o.keep, "keep", false, "keep the folder")
-	fs.BoolVar(&o.untilBad, "until-bad", false, "end at the first violation")
+	fs.DurationVar(&o.length, "for", 2*time.Minute, "do not start new rounds after this duration")
+	fs.DurationVar(&o.hold, "hold", 3*time.Second, "typical duration of a fault; longer faults are multiples of it")
+	fs.StringVar(&o.only, "only", "", "comma-separated names of the faults to run")
+	fs.StringVar(&o.state, "state", "", "file in which to save the results after each round; an existing file is resumed")
+	fs.IntVar(&o.nodes, "nodes", 3, "number of nodes")
+	fs.IntVar(&o.shards, "shards", 8, "number of mailbox shards")
+	fs.IntVar(&o.rate, "rate", 40, "deliveries per second")
+	fs.StringVar(&o.dir, "dir", "", "directory for disks and logs (default: a temporary directory); removed if the run passes")
+	fs.StringVar(&o.bin, "bin", "", "covey binary (default: build it)")
+	fs.StringVar(&o.poisonBin, "poison-bin", "", "covey binary for F-45, the last fault of a run (default: build it)")
+	fs.BoolVar(&o.keep, "keep", false, "keep the directory")
+	fs.BoolVar(&o.untilBad, "until-bad", false, "stop at the first violation")
 }
 
-// inner says in the environment that the namespaces are there.
-const inner = "COVEY_CHAOS_INNER"
+// innerEnv is the environment variable that is set once the process is inside its namespaces.
+const innerEnv = "COVEY_CHAOS_INNER"
 
 func main() {
 	var o options
@@ -85,13 +84,13 @@ func main() {
 	defer stop()
 	var err error
 	switch {
-	case os.Getenv(inner) != "":
+	case os.Getenv(innerEnv) != "":
 		err = enter()
 		if err == nil {
 			err = run(ctx, o)
 		}
-	case cannot() != "":
-		fmt.Println("chaos: skipped:", cannot())
+	case unsupported() != "":
+		fmt.Println("chaos: skipped:", unsupported())
 	case flag.Arg(0) == "mutants":
 		err = mutants(ctx, o, flag.Args()[1:])
 	default:
@@ -103,10 +102,10 @@ func main() {
 	}
 }
 
-// cannot says why this machine cannot run it; empty if it can.
-func cannot() string {
+// unsupported returns the reason why this machine cannot run the test, or "" if it can.
+func unsupported() string {
 	if os.Geteuid() != 0 {
-		return "it needs root, for network namespaces and loop mounts"
+		return "root is required for network namespaces and loop mounts"
 	}
 	for _, tool := range []string{"ip", "tc", "nft", "nsenter", "prlimit", "mkfs.ext4", "mount", "umount"} {
 		if _, err := exec.LookPath(tool); err != nil {
@@ -116,13 +115,13 @@ func cannot() string {
 	cmd := exec.Command("true")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWPID}
 	if err := cmd.Run(); err != nil {
-		return "no namespaces: " + err.Error()
+		return "cannot create namespaces: " + err.Error()
 	}
 	return ""
 }
 
-// outer prepares the folder and the binary, runs this program again in its
-// namespaces, and removes what outlives those.
+// outer prepares the directory and the binaries, re-executes this program in new namespaces, and
+// cleans up afterwards.
 func outer(ctx context.Context, o options) (err error) {
 	if o.dir == "" {
 		if o.dir, err = os.MkdirTemp("", "covey-chaos-"); err != nil {
@@ -145,9 +144,9 @@ func outer(ctx context.Context, o options) (err error) {
 			return err
 		}
 	}
-	runtime.LockOSThread() // Pdeathsig is about the thread
+	runtime.LockOSThread() // Pdeathsig fires when the parent thread exits
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", append(os.Args[1:], "-dir", o.dir, "-bin", o.bin, "-poison-bin", o.poisonBin)...)
-	cmd.Env = append(os.Environ(), inner+"=1")
+	cmd.Env = append(os.Environ(), innerEnv+"=1")
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = time.Minute
@@ -161,7 +160,7 @@ func outer(ctx context.Context, o options) (err error) {
 	case err == nil && !o.keep:
 		return os.RemoveAll(o.dir)
 	case err != nil:
-		fmt.Println("logs of the nodes are in", o.dir)
+		fmt.Println("node logs are in", o.dir)
 		images, _ := filepath.Glob(filepath.Join(o.dir, "*.image"))
 		for _, name := range images {
 			err = errors.Join(err, os.Remove(name))
@@ -170,9 +169,9 @@ func outer(ctx context.Context, o options) (err error) {
 	return err
 }
 
-// enter finishes what the new namespaces need before anything else runs.
+// enter sets up the new namespaces. It must run before anything else.
 func enter() error {
-	if err := os.Unsetenv(inner); err != nil {
+	if err := os.Unsetenv(innerEnv); err != nil {
 		return err
 	}
 	for _, line := range []string{
@@ -189,7 +188,7 @@ func enter() error {
 	return nil
 }
 
-// sh runs a command of words without quotes.
+// sh runs a command line, which is split at white space without quoting.
 func sh(line string) error {
 	f := strings.Fields(line)
 	if out, err := exec.Command(f[0], f[1:]...).CombinedOutput(); err != nil {

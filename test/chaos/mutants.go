@@ -15,16 +15,16 @@ import (
 	"github.com/covey-mail/covey/test/planted"
 )
 
-// teachers are the faults that mutants go through unless others are named: those
-// that can break a promise, not those that only make things slow.
-const teachers = "F-02,F-03,F-06,F-07,F-09,F-10,F-11,F-12,F-20,F-21,F-25,F-26,F-39,F-40"
+// mutantFaults is the default set of faults for mutants. It has those that can cause a violation,
+// and omits those that only slow the cluster down.
+const mutantFaults = "F-02,F-03,F-06,F-07,F-09,F-10,F-11,F-12,F-20,F-21,F-25,F-26,F-39,F-40"
 
-// mutantLimit is how long a planted bug may stay unseen.
-const mutantLimit = 10 * time.Minute
+// mutantTimeout is how long a planted bug may go undetected.
+const mutantTimeout = 10 * time.Minute
 
-// mutants runs a program with each planted bug, or those that are named, until a
-// promise is broken, and writes how long that took. The bug chooses no fault: all go
-// through the same schedule, from the seed.
+// mutants builds a binary for each planted bug, or for the named ones, runs it until the first
+// violation, and reports how long that took. All bugs get the same fault schedule, which depends
+// only on the seed.
 func mutants(ctx context.Context, o options, names []string) error {
 	dir, err := os.MkdirTemp("", "covey-mutants-")
 	if err != nil {
@@ -32,7 +32,7 @@ func mutants(ctx context.Context, o options, names []string) error {
 	}
 	defer os.RemoveAll(dir)
 	if o.only == "" {
-		o.only = teachers
+		o.only = mutantFaults
 	}
 	var rows []string
 	missed := 0
@@ -45,7 +45,7 @@ func mutants(ctx context.Context, o options, names []string) error {
 		if err != nil {
 			return err
 		}
-		row, caught, err := hunt(ctx, o, bug, bin)
+		row, caught, err := runMutant(ctx, o, bug, bin)
 		if err != nil {
 			return err
 		}
@@ -55,9 +55,9 @@ func mutants(ctx context.Context, o options, names []string) error {
 		fmt.Println(row)
 		rows = append(rows, row)
 	}
-	fmt.Printf("\n| planted bug | caught after | by | first words |\n|---|---|---|---|\n%s\n", strings.Join(rows, "\n"))
+	fmt.Printf("\n| planted bug | caught after | fault | first violation |\n|---|---|---|---|\n%s\n", strings.Join(rows, "\n"))
 	if missed > 0 {
-		return fmt.Errorf("%d planted bugs were not caught in %v", missed, mutantLimit)
+		return fmt.Errorf("%d planted bugs were not caught in %v", missed, mutantTimeout)
 	}
 	return nil
 }
@@ -67,15 +67,15 @@ var (
 	roundLine     = regexp.MustCompile(`(?m)^round \d+, (F-\d+)`)
 )
 
-// hunt runs this program on a binary with a bug. A cluster that does not even
-// start is caught too: it would not get far in any test.
-func hunt(ctx context.Context, o options, bug planted.Bug, bin string) (row string, caught bool, err error) {
+// runMutant runs the chaos test against a binary with a planted bug. A cluster that fails to start
+// also counts as caught, because any test would notice that.
+func runMutant(ctx context.Context, o options, bug planted.Bug, bin string) (row string, caught bool, err error) {
 	dir := filepath.Join(filepath.Dir(bin), bug.Name)
 	args := []string{
-		"-until-bad", "-for", mutantLimit.String(), "-seed", fmt.Sprint(o.seed), "-hold", o.hold.String(),
+		"-until-bad", "-for", mutantTimeout.String(), "-seed", fmt.Sprint(o.seed), "-hold", o.hold.String(),
 		"-dir", dir, "-bin", bin, "-only", o.only,
 	}
-	ctx, cancel := context.WithTimeout(ctx, mutantLimit+5*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, mutantTimeout+5*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", args...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
@@ -90,20 +90,20 @@ func hunt(ctx context.Context, o options, bug planted.Bug, bin string) (row stri
 		return "", false, err
 	}
 	if err == nil {
-		return fmt.Sprintf("| %s | not in %v | – | – |", bug.Name, took), false, nil
+		return fmt.Sprintf("| %s | not caught in %v | – | – |", bug.Name, took), false, nil
 	}
 	if ctx.Err() != nil {
 		return "", false, ctx.Err()
 	}
-	by, words := "the start", lastLine(out.String())
+	caughtBy, message := "startup", lastLine(out.String())
 	if all := roundLine.FindAllStringSubmatch(out.String(), -1); len(all) > 0 {
-		by = all[len(all)-1][1]
+		caughtBy = all[len(all)-1][1]
 	}
 	if m := violationLine.FindStringSubmatch(out.String()); m != nil {
-		words = m[1] + ": " + m[2]
+		message = m[1] + ": " + m[2]
 	}
-	words = strings.ReplaceAll(words[:min(len(words), 120)], "|", "/")
-	return fmt.Sprintf("| %s | %v | %s | %s |", bug.Name, took, by, words), true, nil
+	message = strings.ReplaceAll(message[:min(len(message), 120)], "|", "/")
+	return fmt.Sprintf("| %s | %v | %s | %s |", bug.Name, took, caughtBy, message), true, nil
 }
 
 func lastLine(s string) string {

@@ -6,22 +6,22 @@ import (
 	"strings"
 )
 
-// subnet is known inside the namespaces only; nodes are .1, .2, …, clients .254.
+// The subnet exists only inside the namespaces. Nodes are .1, .2 and so on, and clients use .254.
 const (
 	subnet   = "10.77.0."
 	clientIP = subnet + "254"
 )
 
-// layBridge makes the bridge that all hosts hang on.
-func layBridge() error {
-	return all(
+// createBridge creates the bridge that connects all hosts.
+func createBridge() error {
+	return shAll(
 		"ip link add br0 type bridge",
 		"ip addr add "+clientIP+"/24 dev br0",
 		"ip link set br0 up",
 	)
 }
 
-func all(lines ...string) error {
+func shAll(lines ...string) error {
 	for _, l := range lines {
 		if err := sh(l); err != nil {
 			return err
@@ -30,9 +30,9 @@ func all(lines ...string) error {
 	return nil
 }
 
-// layCable makes a host's network namespace and connects it.
-func (h *host) layCable() error {
-	return all(
+// createNetwork creates a host's network namespace and connects it to the bridge.
+func (h *host) createNetwork() error {
+	return shAll(
 		"ip netns add "+h.name,
 		fmt.Sprintf("ip link add %s type veth peer name eth0 netns %s", h.name, h.name),
 		fmt.Sprintf("ip link set %s master br0 up", h.name),
@@ -42,14 +42,14 @@ func (h *host) layCable() error {
 	)
 }
 
-// plug puts the cable in; unplug pulls it: the peers hear nothing, not even a
-// reset, and neither do clients.
+// plug connects the host's network link and unplug disconnects it. While it is disconnected, peers
+// and clients receive nothing, not even a reset.
 func (h *host) plug() error   { return sh("ip link set " + h.name + " up") }
 func (h *host) unplug() error { return sh("ip link set " + h.name + " down") }
 
-// deaf makes a host drop what comes in by these rules, silently, until hear.
-// Each rule is an nft match, such as "ip saddr 10.77.0.2".
-func (h *host) deaf(rules ...string) error {
+// dropInbound makes a host silently drop inbound packets that match any of the rules, until
+// acceptAll is called. Each rule is an nft match, such as "ip saddr 10.77.0.2".
+func (h *host) dropInbound(rules ...string) error {
 	var b strings.Builder
 	b.WriteString("add table inet chaos\ndelete table inet chaos\ntable inet chaos {\n chain in {\n  type filter hook input priority 0\n")
 	for _, r := range rules {
@@ -64,10 +64,10 @@ func (h *host) deaf(rules ...string) error {
 	return nil
 }
 
-// hear ends deaf.
-func (h *host) hear() error { return h.deaf() }
+// acceptAll removes the rules set by dropInbound.
+func (h *host) acceptAll() error { return h.dropInbound() }
 
-// cutBetween drops everything between pairs of hosts, both ways.
+// cutBetween drops all traffic between the given pairs of hosts, in both directions.
 func cutBetween(pairs ...[2]*host) error {
 	rules := make(map[*host][]string)
 	for _, p := range pairs {
@@ -75,14 +75,14 @@ func cutBetween(pairs ...[2]*host) error {
 		rules[p[1]] = append(rules[p[1]], "ip saddr "+p[0].ip)
 	}
 	for h, r := range rules {
-		if err := h.deaf(r...); err != nil {
+		if err := h.dropInbound(r...); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// throttle limits what a host sends.
+// throttle limits a host's outgoing bandwidth.
 func (h *host) throttle(kbit int) error {
 	return sh(fmt.Sprintf("tc -n %s qdisc replace dev eth0 root tbf rate %dkbit burst 8kb latency 400ms", h.name, kbit))
 }

@@ -19,58 +19,59 @@ import (
 )
 
 const (
-	outsideDomain = "outside.example"
-	outsideAddr   = clientIP + ":2525"
-	// outsideClients write to others, each so often.
-	outsideClients = 2
-	outsideEvery   = 250 * time.Millisecond
-	// mostCopies is how many copies of a message there may be: one more for each node that
-	// died with it, or was parted from its shard, after its last dot.
-	mostCopies = 4
+	remoteDomain  = "outside.example"
+	smarthostAddr = clientIP + ":2525"
+	// Number of clients that send outbound mail, and the mean interval between one client's
+	// messages.
+	outboundClients  = 2
+	outboundInterval = 250 * time.Millisecond
+	// maxCopies is the number of copies of a message that may arrive. A duplicate is unavoidable
+	// each time a node dies or is partitioned from its shard after sending the final dot.
+	maxCopies = 4
 )
 
-// outside is all mail servers beyond the cluster, to which its nodes send by a smarthost.
-type outside struct {
+// A smarthost simulates all remote mail servers. The nodes relay their outbound mail to it.
+type smarthost struct {
 	server *smtp.Server
 
-	mu     sync.Mutex // guards what follows
-	next   int
-	acked  map[string]time.Time // what a node took and is not known to have arrived, by recipient
-	copies map[string]int       // of what arrived
-	again  int                  // copies too many
+	mu         sync.Mutex // guards the following fields
+	next       int
+	acked      map[string]time.Time // accepted messages not yet known to have arrived, by recipient
+	copies     map[string]int       // copies received, by recipient
+	duplicates int                  // duplicates received since the last check
 }
 
-// openOutside takes mail until close.
-func openOutside() (*outside, error) {
-	o := &outside{acked: make(map[string]time.Time), copies: make(map[string]int)}
-	o.server = smtp.NewServer(smtp.BackendFunc(func(*smtp.Conn) (smtp.Session, error) { return &outsideSession{outside: o}, nil }))
-	o.server.Domain = outsideDomain
-	l, err := net.Listen("tcp", outsideAddr)
+// startSmarthost starts a smarthost, which accepts mail until it is closed.
+func startSmarthost() (*smarthost, error) {
+	o := &smarthost{acked: make(map[string]time.Time), copies: make(map[string]int)}
+	o.server = smtp.NewServer(smtp.BackendFunc(func(*smtp.Conn) (smtp.Session, error) { return &smarthostSession{smarthost: o}, nil }))
+	o.server.Domain = remoteDomain
+	l, err := net.Listen("tcp", smarthostAddr)
 	if err != nil {
 		return nil, err
 	}
-	go func() { _ = o.server.Serve(l) }() // until close
+	go func() { _ = o.server.Serve(l) }() // returns after close
 	return o, nil
 }
 
-func (o *outside) close() { _ = o.server.Close() }
+func (o *smarthost) close() { _ = o.server.Close() }
 
-// An outsideSession is a node that sends.
-type outsideSession struct {
-	*outside
+// A smarthostSession is an SMTP session from a node.
+type smarthostSession struct {
+	*smarthost
 	to []string
 }
 
-func (s *outsideSession) Reset()                               { s.to = nil }
-func (s *outsideSession) Logout() error                        { return nil }
-func (s *outsideSession) Mail(string, *smtp.MailOptions) error { return nil }
+func (s *smarthostSession) Reset()                               { s.to = nil }
+func (s *smarthostSession) Logout() error                        { return nil }
+func (s *smarthostSession) Mail(string, *smtp.MailOptions) error { return nil }
 
-func (s *outsideSession) Rcpt(to string, _ *smtp.RcptOptions) error {
+func (s *smarthostSession) Rcpt(to string, _ *smtp.RcptOptions) error {
 	s.to = append(s.to, to)
 	return nil
 }
 
-func (s *outsideSession) Data(r io.Reader) error {
+func (s *smarthostSession) Data(r io.Reader) error {
 	if _, err := io.Copy(io.Discard, r); err != nil {
 		return err
 	}
@@ -78,24 +79,24 @@ func (s *outsideSession) Data(r io.Reader) error {
 	defer s.mu.Unlock()
 	for _, to := range s.to {
 		if s.copies[to]++; s.copies[to] > 1 {
-			s.again++
+			s.duplicates++
 		}
 	}
 	return nil
 }
 
-// recipient returns an address that nobody wrote to yet.
-func (o *outside) recipient() string {
+// recipient returns a new, unique address.
+func (o *smarthost) recipient() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.next++
-	return fmt.Sprintf("r%d@%s", o.next, outsideDomain)
+	return fmt.Sprintf("r%d@%s", o.next, remoteDomain)
 }
 
-// writer writes to others, a message a connection.
+// writer submits outbound messages, one per connection.
 func (l *load) writer(ctx context.Context, r *rand.Rand) {
 	dead := make(map[*host]time.Time)
-	for nap(ctx, outsideEvery/2+time.Duration(r.Int64N(int64(outsideEvery)))) {
+	for nap(ctx, outboundInterval/2+time.Duration(r.Int64N(int64(outboundInterval)))) {
 		user, h := l.users[r.IntN(len(l.users))], l.host(r, dead)
 		l.gate.RLock()
 		if err := l.write(h, user); err != nil && mailclient.Code(err) == "" {
@@ -105,14 +106,14 @@ func (l *load) writer(ctx context.Context, r *rand.Rand) {
 	}
 }
 
-// write submits a message. Whatever goes wrong before the end of its data is no promise.
+// write submits one message and records it if it is acknowledged.
 func (l *load) write(h *host, user string) error {
 	c, err := connect(h, submissionsPort)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	to := l.outside.recipient()
+	to := l.smarthost.recipient()
 	login := base64.StdEncoding.EncodeToString([]byte("\x00" + address(user) + "\x00" + user))
 	if _, err := c.Ask("EHLO client.example.org", "AUTH PLAIN "+login, "MAIL FROM:<"+address(user)+">", "RCPT TO:<"+to+">", "DATA"); err != nil {
 		return err
@@ -121,22 +122,23 @@ func (l *load) write(h *host, user string) error {
 	if _, err := c.Ask("From: " + address(user) + "\r\nSubject: to " + to + "\r\n\r\nHello.\r\n."); err != nil {
 		return err
 	}
-	l.outside.mu.Lock()
-	l.outside.acked[to] = time.Now()
-	l.outside.mu.Unlock()
+	l.smarthost.mu.Lock()
+	l.smarthost.acked[to] = time.Now()
+	l.smarthost.mu.Unlock()
 	l.ledger.mu.Lock()
 	defer l.ledger.mu.Unlock()
-	l.ledger.sums.Sent++
-	l.ledger.positiveLocked(user, h, began, "message to "+to)
+	l.ledger.totals.Sent++
+	l.ledger.ackLocked(user, h, began, "message to "+to)
 	return nil
 }
 
-// checkOutside reports what was taken from a user and is neither outside nor on its way.
-func (c *cluster) checkOutside(ctx context.Context) {
-	o := c.load.outside
-	var waits map[string]bool
-	err := c.await(ctx, queueLimit, "list of mail that leaves", func() (err error) {
-		waits, err = c.leaving()
+// checkOutbound reports acknowledged messages that have neither arrived nor are still queued, and
+// messages with too many copies.
+func (c *cluster) checkOutbound(ctx context.Context) {
+	o := c.load.smarthost
+	var queued map[string]bool
+	err := c.await(ctx, queueTimeout, "the outbound queue listing", func() (err error) {
+		queued, err = c.queuedRecipients()
 		return err
 	})
 	if err != nil && ctx.Err() == nil {
@@ -153,27 +155,27 @@ func (c *cluster) checkOutside(ctx context.Context) {
 		case o.copies[to] > 0:
 			arrived++
 			delete(o.acked, to)
-		case !waits[to]:
-			c.ledger.report(lost, "the message to %s was acknowledged at %s, and is neither there nor on its way", to, at.Format(stamp))
+		case !queued[to]:
+			c.ledger.report(lost, "the message to %s was acknowledged at %s but has not arrived and is not queued", to, at.Format(stamp))
 			delete(o.acked, to)
 		}
 	}
 	for to, n := range o.copies {
-		if n > mostCopies {
-			c.ledger.report(duplicated, "the message to %s came %d times", to, n)
+		if n > maxCopies {
+			c.ledger.report(duplicated, "the message to %s arrived %d times", to, n)
 			o.copies[to] = 1
 		}
 	}
 	c.ledger.mu.Lock()
 	defer c.ledger.mu.Unlock()
-	c.ledger.sums.Arrived += arrived
-	c.ledger.sums.Again += o.again
-	o.again = 0
+	c.ledger.totals.Arrived += arrived
+	c.ledger.totals.Again += o.duplicates
+	o.duplicates = 0
 }
 
-// leaving returns the recipients that mail waits for.
-func (c *cluster) leaving() (map[string]bool, error) {
-	waits := make(map[string]bool)
+// queuedRecipients returns the recipients in the outbound queue.
+func (c *cluster) queuedRecipients() (map[string]bool, error) {
+	queued := make(map[string]bool)
 	for shard := range covey.ShardID(c.shards) {
 		req := admin.OutgoingRequest{Shard: shard + 1}
 		for more := true; more; more = req.After != 0 {
@@ -183,11 +185,11 @@ func (c *cluster) leaving() (map[string]bool, error) {
 			}
 			for _, m := range page.Messages {
 				for _, r := range m.Recipients {
-					waits[strings.ToLower(r.Address)] = true
+					queued[strings.ToLower(r.Address)] = true
 				}
 			}
 			req.After = page.Next
 		}
 	}
-	return waits, nil
+	return queued, nil
 }

@@ -12,16 +12,17 @@ import (
 	"github.com/covey-mail/covey/test/planted"
 )
 
-// poisoned is F-45, which ends a run, for it takes a shard away for good: every
-// node is started with a program that panics over one delivery. That shard must
-// stop and say so; the others, and the nodes, also after a restart, must not.
+// poisoned is F-45. It is always the last fault of a run, because it permanently stops a shard.
+// Every node is restarted with a binary that panics on one particular delivery. The affected shard
+// must stop and report that. The other shards and the nodes must keep running, even after a
+// restart.
 var poisoned = fault{name: "F-45", what: "a command that panics on every replica"}
 
-// poison does F-45, with the clients paused at its beginning and at its end.
+// poison runs F-45. The clients are paused when it starts and when it returns.
 func (c *cluster) poison(ctx context.Context) error {
 	began := time.Now()
 	c.ledger.mu.Lock()
-	c.ledger.sums.running = poisoned.name
+	c.ledger.totals.running = poisoned.name
 	c.ledger.mu.Unlock()
 	for _, h := range c.hosts {
 		if err := h.stop(25 * time.Second); err != nil {
@@ -32,23 +33,23 @@ func (c *cluster) poison(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := c.await(ctx, recoverLimit, "recovered cluster", c.settled); err != nil {
+	if err := c.await(ctx, recoverTimeout, "the cluster to recover", c.settled); err != nil {
 		c.ledger.report(unrecovered, "%v", err)
 		return nil
 	}
 	victim := c.load.users[0]
-	if err := c.administer(victim); err == nil {
-		c.ledger.report(untruthful, "the delivery that panics was acknowledged")
+	if err := c.deliverPoison(victim); err == nil {
+		c.ledger.report(falseReply, "the delivery that panics was acknowledged")
 	}
 	shard := c.ledger.shards[victim]
 	c.load.resume()
-	err := c.await(ctx, recoverLimit, "poisoned shard that says so, beside others that go on", func() error { return c.onlyStopped(shard, began) })
+	err := c.await(ctx, recoverTimeout, "only the poisoned shard to stop", func() error { return c.onlyStopped(shard, began) })
 	if err == nil {
 		h := c.random()
 		h.kill()
 		restarted := time.Now()
 		if err = h.start(); err == nil {
-			err = c.await(ctx, recoverLimit, "shards that go on after a restart", func() error { return c.onlyStopped(shard, restarted) })
+			err = c.await(ctx, recoverTimeout, "the other shards to resume after a restart", func() error { return c.onlyStopped(shard, restarted) })
 		}
 	}
 	c.load.pause()
@@ -57,32 +58,32 @@ func (c *cluster) poison(ctx context.Context) error {
 	}
 	for _, h := range c.hosts {
 		if n := h.crashed.Load(); n > 0 {
-			c.ledger.report(crashed, "%s ended by itself, %d times: %s", h.name, n, h.lastWords())
+			c.ledger.report(crashed, "%s exited unexpectedly %d times: %s", h.name, n, h.logTail())
 		}
 	}
-	c.ledger.sums.fault(poisoned.name).Times++
-	fmt.Printf("round %d, %s %s, %.1f s: shard %d has stopped, the others go on\n",
-		c.ledger.sums.Rounds, poisoned.name, poisoned.what, time.Since(began).Seconds(), shard)
-	c.tell()
+	c.ledger.totals.fault(poisoned.name).Times++
+	fmt.Printf("round %d, %s %s, %.1f s: shard %d has stopped, the others are running\n",
+		c.ledger.totals.Rounds, poisoned.name, poisoned.what, time.Since(began).Seconds(), shard)
+	c.printViolations()
 	return nil
 }
 
-// administer delivers the message that panics.
-func (c *cluster) administer(user string) error {
+// deliverPoison delivers the message that causes the panic.
+func (c *cluster) deliverPoison(user string) error {
 	s, err := smtpOpen(c.hosts[0], false)
 	if err != nil {
 		return err
 	}
 	defer s.Close()
-	accepted, refused, err := s.begin([]string{user})
+	accepted, rejected, err := s.begin([]string{user})
 	if err != nil || len(accepted) == 0 {
-		return errors.Join(err, refused[user])
+		return errors.Join(err, rejected[user])
 	}
 	return s.finish("Subject: "+planted.PoisonWord+"\r\n\r\nCheers.\r\n", accepted)[0]
 }
 
-// onlyStopped reports what differs from one shard that has stopped everywhere it is
-// led, and others that took mail since a moment.
+// onlyStopped returns an error unless every host reports that the given shard, and no other, has
+// stopped, and all other shards have accepted mail since the given time.
 func (c *cluster) onlyStopped(shard int, since time.Time) error {
 	for _, h := range c.hosts {
 		s, err := call[admin.Status](h, admin.NodeStatus, admin.Empty{})
@@ -91,11 +92,11 @@ func (c *cluster) onlyStopped(shard int, since time.Time) error {
 		}
 		i := slices.IndexFunc(s.Shards, func(g admin.Shard) bool { return g.ID == covey.ShardID(shard) })
 		if i < 0 || s.Shards[i].Stopped == "" {
-			return fmt.Errorf("%s does not say that shard %d has stopped", h.name, shard)
+			return fmt.Errorf("%s does not report that shard %d has stopped", h.name, shard)
 		}
 		for _, g := range s.Shards {
 			if g.Stopped != "" && g.ID != covey.ShardID(shard) {
-				return fmt.Errorf("%s says that shard %d has stopped: %s", h.name, g.ID, g.Stopped)
+				return fmt.Errorf("%s reports that shard %d has stopped: %s", h.name, g.ID, g.Stopped)
 			}
 		}
 	}

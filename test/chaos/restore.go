@@ -18,20 +18,20 @@ const acceptOlderDisks = "COVEY_CLUSTER_ACCEPT_OLDER_DISKS=true"
 // and the others on the disks that they had when all were killed. Those hold everything that was
 // acknowledged, so the ledger excuses no loss.
 func restoreFromBackups(c *cluster) error {
-	old := c.some(2)
+	old := c.sample(2)
 	defer func() {
 		for _, h := range old {
-			_ = os.RemoveAll(h.backupDir()) // it only takes disk space
+			_ = os.RemoveAll(h.backupDir()) // a leftover only wastes disk space
 		}
 	}()
 	for _, h := range old {
 		if err := c.backUp(h); err != nil {
 			return err
 		}
-		if !c.recovers("cluster that is whole after a backup", c.settled) {
+		if !c.recovers("the cluster to recover after a backup", c.settled) {
 			return nil
 		}
-		c.last(0.3)
+		c.sleep(0.3)
 	}
 	// With one of the two down, a shard commits only what a node without a backup has stored.
 	down := c.id(old[0])
@@ -44,21 +44,21 @@ func restoreFromBackups(c *cluster) error {
 		h.logf("kill, for a restore")
 		h.kill()
 	}
-	end := c.silence(c.hosts...)
+	end := c.noQuorum(c.hosts...)
 	for _, h := range old {
 		h.logf("disk is replaced by its backup")
 		if err := errors.Join(os.RemoveAll(h.data), copyDir(h.backupDir(), h.data)); err != nil {
 			return err
 		}
 	}
-	order := c.some(len(c.hosts))
+	order := c.sample(len(c.hosts))
 	if c.r.IntN(2) == 0 { // the worst order: the old copies are a majority at first
 		order = slices.Concat(old, slices.DeleteFunc(order, func(h *host) bool { return slices.Contains(old, h) }))
 	}
 	if err := c.startRestored(order, end); err != nil {
 		return err
 	}
-	restored := c.recovers("end of the restore", c.restored)
+	restored := c.recovers("the restore to finish", c.restored)
 	for _, h := range c.hosts {
 		h.env = slices.DeleteFunc(h.env, func(s string) bool { return s == acceptOlderDisks })
 	}
@@ -68,9 +68,9 @@ func restoreFromBackups(c *cluster) error {
 	return rollingRestart(c)
 }
 
-// recovers waits for a condition, and reports a violation if it does not come true.
+// recovers waits for a condition and reports a violation on timeout.
 func (c *cluster) recovers(what string, try func() error) bool {
-	err := c.await(context.Background(), recoverLimit, what, try)
+	err := c.await(context.Background(), recoverTimeout, what, try)
 	if err != nil {
 		c.ledger.report(unrecovered, "restore: %v", err)
 	}
@@ -127,7 +127,7 @@ func (c *cluster) commitsWithout(node string) func() error {
 func (c *cluster) startRestored(order []*host, beforeLast func()) error {
 	for i, h := range order {
 		if i == len(order)-1 {
-			c.recovers("status that names the missing node", func() error { return waitsForOne(order[0]) })
+			c.recovers("the status to name the missing node", func() error { return waitsForOne(order[0]) })
 			beforeLast()
 		}
 		h.env = append(h.env, acceptOlderDisks)
@@ -136,10 +136,10 @@ func (c *cluster) startRestored(order []*host, beforeLast func()) error {
 		}
 		<-time.After(time.Duration(c.r.IntN(3000)) * time.Millisecond)
 		if c.r.IntN(3) == 0 {
-			again := order[c.r.IntN(i+1)]
-			again.logf("kill, during a restore")
-			again.kill()
-			if err := again.start(); err != nil {
+			restart := order[c.r.IntN(i+1)]
+			restart.logf("kill, during a restore")
+			restart.kill()
+			if err := restart.start(); err != nil {
 				return err
 			}
 		}
@@ -157,7 +157,7 @@ func waitsForOne(h *host) error {
 	return err
 }
 
-// restored reports what keeps an operator from restarting nodes without accept_older_disks.
+// restored returns an error unless it is safe to restart the nodes without accept_older_disks.
 func (c *cluster) restored() error {
 	if err := c.settled(); err != nil {
 		return err

@@ -13,16 +13,16 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-// Limits of a round.
+// Timeouts within a round.
 const (
-	recoverLimit = time.Minute
-	historyLimit = 5 * time.Second
-	queueLimit   = 90 * time.Second // queues pause up to a minute
-	compareLimit = time.Minute
+	recoverTimeout = time.Minute
+	historyTimeout = 5 * time.Second
+	queueTimeout   = 90 * time.Second // queues back off for up to a minute
+	compareTimeout = time.Minute
 )
 
-// schedule gives the fault of each round: every fault once, in an order drawn from
-// the seed, then all again in another.
+// A schedule determines the fault for each round. It runs through all faults in a seeded random
+// order, and then repeats with a new order.
 type schedule struct {
 	seed   uint64
 	faults []fault
@@ -34,29 +34,29 @@ func (s schedule) at(round int) (fault, *rand.Rand) {
 	return s.faults[order[round%n]], rand.New(rand.NewPCG(s.seed, 1<<32+uint64(round)))
 }
 
-// choose returns the faults that a run has, and why others are left out.
+// choose returns the faults to run, and the reason for each one that is skipped.
 func choose(only string) (list []fault, skipped map[string]string, err error) {
 	skipped = make(map[string]string)
 	for _, f := range faults {
 		if only != "" && !slices.Contains(strings.Split(only, ","), f.name) {
 			continue
 		}
-		if f.cannot != nil {
-			if why := f.cannot(); why != "" {
-				skipped[f.name] = why
-				fmt.Printf("%s %s: skipped: %s\n", f.name, f.what, why)
+		if f.unsupported != nil {
+			if reason := f.unsupported(); reason != "" {
+				skipped[f.name] = reason
+				fmt.Printf("%s %s: skipped: %s\n", f.name, f.what, reason)
 				continue
 			}
 		}
 		list = append(list, f)
 	}
 	if len(list) == 0 && only != poisoned.name {
-		return nil, nil, fmt.Errorf("no fault of %q can be done", only)
+		return nil, nil, fmt.Errorf("none of the faults %q can be run", only)
 	}
 	return list, skipped, nil
 }
 
-// run runs rounds until the time is over.
+// run runs rounds until the -for duration has elapsed.
 func run(ctx context.Context, o options) error {
 	list, skipped, err := choose(o.only)
 	if err != nil {
@@ -67,8 +67,8 @@ func run(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	defer c.end()
-	s := &c.ledger.sums
+	defer c.close()
+	s := &c.ledger.totals
 	if o.state != "" {
 		if err := s.load(o.state); err != nil {
 			return err
@@ -76,7 +76,7 @@ func run(ctx context.Context, o options) error {
 	}
 	s.Seed, s.Skipped = o.seed, skipped
 	plan := schedule{o.seed, list}
-	c.r = rand.New(rand.NewPCG(o.seed, 0)) // until a round has its own
+	c.r = rand.New(rand.NewPCG(o.seed, 0)) // used until the first round
 	fmt.Printf("seed %d: %d nodes, %d shards, %d users, ready after %v\n", o.seed, o.nodes, o.shards, len(c.load.users), time.Since(began).Round(time.Second/10))
 
 	loads, stop := context.WithCancel(ctx)
@@ -84,9 +84,9 @@ func run(ctx context.Context, o options) error {
 	defer stop()
 	c.load.run(loads, o.seed)
 	c.load.pause()
-	held := true
+	paused := true
 	defer func() {
-		if held {
+		if paused {
 			c.load.resume()
 		}
 	}()
@@ -96,41 +96,41 @@ func run(ctx context.Context, o options) error {
 	for err == nil && ctx.Err() == nil && len(list) > 0 && before+time.Since(began) < o.length {
 		f, r := plan.at(s.Rounds)
 		c.r = r
-		held = false
+		paused = false
 		first, err = c.round(ctx, f, first)
-		held = true
+		paused = true
 		s.Rounds++
 		s.Seconds = (before + time.Since(began)).Seconds()
 		if o.state != "" && err == nil {
 			err = s.save(o.state)
 		}
-		if o.untilBad && s.bad() > 0 {
+		if o.untilBad && s.numViolations() > 0 {
 			break
 		}
 	}
 	if err == nil && ctx.Err() == nil && o.poisonBin != "" {
-		held = false
+		paused = false
 		err = c.poison(ctx)
-		held = true
+		paused = true
 	}
 	s.table(os.Stdout)
-	if n := s.bad(); n > 0 && err == nil {
-		err = fmt.Errorf("seed %d: %d promises broken: %v", o.seed, n, s.Violations)
+	if n := s.numViolations(); n > 0 && err == nil {
+		err = fmt.Errorf("seed %d: %d violations: %v", o.seed, n, s.Violations)
 	}
 	return err
 }
 
-// round breaks the cluster once and checks everything. It begins and ends with the
-// clients paused; from is the state of each account at its beginning.
+// round injects one fault and then checks everything. The clients are paused when it starts and
+// when it returns. from is the state of each account at the start of the round.
 func (c *cluster) round(ctx context.Context, f fault, from map[string]history.Account) (map[string]history.Account, error) {
 	l := c.ledger
-	acked, broken, refused := l.sums.Acknowledged, c.load.broken.Load(), c.load.refusals.Load()
+	acked, broken, rejected := l.totals.Acknowledged, c.load.broken.Load(), c.load.deferrals.Load()
 	began := time.Now()
 	l.mu.Lock()
-	l.replies, l.sums.running = nil, f.name
+	l.replies, l.totals.running = nil, f.name
 	l.mu.Unlock()
 	c.load.resume()
-	c.last(0.3)
+	c.sleep(0.3)
 
 	injected := time.Now()
 	err := f.do(c)
@@ -140,31 +140,31 @@ func (c *cluster) round(ctx context.Context, f fault, from map[string]history.Ac
 		return nil, fmt.Errorf("%s %s: %w", f.name, f.what, err)
 	}
 	c.revive(f)
-	back := c.serving(ctx, healed)
-	c.last(0.2)
+	recovered := c.awaitRecovery(ctx, healed)
+	c.sleep(0.2)
 	c.load.pause()
 
 	if n := c.load.broken.Load() - broken; f.clean && n > 0 {
-		l.report(brokenSession, "%d transactions broke in a %s", n, f.what)
+		l.report(brokenSession, "%d transactions were interrupted by a %s", n, f.what)
 	}
-	gap, shard := c.account(f, injected, back, healed)
+	gap, shard := c.measureGaps(f, injected, recovered, healed)
 	to, err := c.verify(ctx, from, began)
-	x := l.sums.fault(f.name)
+	x := l.totals.fault(f.name)
 	x.Times++
-	x.Back = append(x.Back, back.Sub(healed).Seconds())
-	fmt.Printf("round %d, %s %s, %.1f s: %d acknowledged, %d refused, %d broken; longest gap %.1f s (shard %d), serving again after %.1f s\n",
-		l.sums.Rounds, f.name, f.what, time.Since(began).Seconds(), l.sums.Acknowledged-acked, c.load.refusals.Load()-refused,
-		c.load.broken.Load()-broken, gap, shard, back.Sub(healed).Seconds())
-	c.tell()
+	x.Back = append(x.Back, recovered.Sub(healed).Seconds())
+	fmt.Printf("round %d, %s %s, %.1f s: %d acknowledged, %d deferred, %d interrupted; longest gap %.1f s (shard %d), recovered after %.1f s\n",
+		l.totals.Rounds, f.name, f.what, time.Since(began).Seconds(), l.totals.Acknowledged-acked, c.load.deferrals.Load()-rejected,
+		c.load.broken.Load()-broken, gap, shard, recovered.Sub(healed).Seconds())
+	c.printViolations()
 	return to, err
 }
 
-// revive starts processes that ended by themselves, which only some faults may
-// make them do.
+// revive restarts processes that are not running. An unexpected exit is a violation unless the
+// fault allows it.
 func (c *cluster) revive(f fault) {
 	for _, h := range c.hosts {
 		if n := h.crashed.Swap(0); n > 0 && !f.endsProcess {
-			c.ledger.report(crashed, "%s ended by itself, %d times: %s", h.name, n, h.lastWords())
+			c.ledger.report(crashed, "%s exited unexpectedly %d times: %s", h.name, n, h.logTail())
 		}
 		if h.running() {
 			continue
@@ -176,10 +176,10 @@ func (c *cluster) revive(f fault) {
 	}
 }
 
-// serving waits until every node is ready and every shard takes mail, and returns
-// when that was.
-func (c *cluster) serving(ctx context.Context, healed time.Time) time.Time {
-	err := c.await(ctx, recoverLimit, "recovered cluster", func() error {
+// awaitRecovery waits until every node is ready and every shard accepts mail, and returns the time
+// at which that happened.
+func (c *cluster) awaitRecovery(ctx context.Context, healed time.Time) time.Time {
+	err := c.await(ctx, recoverTimeout, "the cluster to recover", func() error {
 		if err := c.settled(); err != nil {
 			return err
 		}
@@ -191,29 +191,29 @@ func (c *cluster) serving(ctx context.Context, healed time.Time) time.Time {
 	return time.Now()
 }
 
-// deliveredSince reports which shard, of those that are not named, took no mail
-// that was sent since a moment.
-func (l *ledger) deliveredSince(t time.Time, not ...int) error {
+// deliveredSince returns an error unless every shard, apart from those in except, has acknowledged
+// a request that started after t.
+func (l *ledger) deliveredSince(t time.Time, except ...int) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	took := make(map[int]bool)
+	acked := make(map[int]bool)
 	for _, p := range l.replies {
 		if p.began.After(t) {
-			took[p.shard] = true
+			acked[p.shard] = true
 		}
 	}
 	for _, s := range l.shards {
-		if !took[s] && !slices.Contains(not, s) {
-			return fmt.Errorf("shard %d took nothing yet", s)
+		if !acked[s] && !slices.Contains(except, s) {
+			return fmt.Errorf("shard %d has not acknowledged anything yet", s)
 		}
 	}
 	return nil
 }
 
-// account enters for how long each shard acknowledged nothing, and checks that no
-// host acknowledged a change while it reached no quorum. Time in which no host
-// did is not counted.
-func (c *cluster) account(f fault, injected, back, healed time.Time) (longest float64, shard int) {
+// measureGaps records the longest time without an acknowledgment for each shard, excluding time in
+// which no host had a quorum. It also checks that no host acknowledged a change while it had no
+// quorum.
+func (c *cluster) measureGaps(f fault, injected, recovered, healed time.Time) (longest float64, shard int) {
 	l, windows := c.ledger, c.takeWindows()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -223,23 +223,23 @@ func (c *cluster) account(f fault, injected, back, healed time.Time) (longest fl
 		last[s], gaps[s] = injected, 0
 	}
 	replies := slices.Clone(l.replies)
-	slices.SortFunc(replies, func(a, b positive) int { return a.got.Compare(b.got) })
+	slices.SortFunc(replies, func(a, b ack) int { return a.got.Compare(b.got) })
 	for s := range last {
-		replies = append(replies, positive{shard: s, got: back})
+		replies = append(replies, ack{shard: s, got: recovered})
 	}
 	for _, p := range replies {
-		if p.got.Before(injected) || p.got.After(back) {
+		if p.got.Before(injected) || p.got.After(recovered) {
 			continue
 		}
-		gaps[p.shard] = max(gaps[p.shard], without(windows, len(c.hosts), last[p.shard], p.got).Seconds())
+		gaps[p.shard] = max(gaps[p.shard], timeWithQuorum(windows, len(c.hosts), last[p.shard], p.got).Seconds())
 		last[p.shard] = p.got
 		for _, w := range windows {
 			if p.host != nil && slices.Contains(w.hosts, p.host) && p.began.After(w.from) && p.got.Before(w.to) {
-				l.reportLocked(untruthful, "%s acknowledged at %s, cut off from a quorum since %s: %s", p.host.name, p.got.Format(stamp), w.from.Format(stamp), p.what)
+				l.reportLocked(falseReply, "%s acknowledged at %s, cut off from a quorum since %s: %s", p.host.name, p.got.Format(stamp), w.from.Format(stamp), p.what)
 			}
 		}
 	}
-	x := l.sums.fault(f.name)
+	x := l.totals.fault(f.name)
 	for s, g := range gaps {
 		x.Gaps = append(x.Gaps, g)
 		if g >= longest {
@@ -249,8 +249,8 @@ func (c *cluster) account(f fault, injected, back, healed time.Time) (longest fl
 	return longest, shard
 }
 
-// without is the time from a to b less what windows of all hosts take of it.
-func without(windows []window, hosts int, a, b time.Time) time.Duration {
+// timeWithQuorum returns the time from a to b, minus the windows that cover all hosts.
+func timeWithQuorum(windows []window, hosts int, a, b time.Time) time.Duration {
 	d := b.Sub(a)
 	for _, w := range windows {
 		from, to := later(a, w.from), w.to
@@ -264,44 +264,44 @@ func without(windows []window, hosts int, a, b time.Time) time.Duration {
 	return d
 }
 
-// verify reads everything, compares it with the ledger, and tries the histories
-// since began, before which the accounts were from.
+// verify reads all mail, compares it with the ledger, and checks the histories since began for
+// linearizability. from is the state of the accounts at began. It returns their new state.
 func (c *cluster) verify(ctx context.Context, from map[string]history.Account, began time.Time) (map[string]history.Account, error) {
 	l := c.ledger
-	if err := c.await(ctx, queueLimit, "empty queue", c.drained); err != nil && ctx.Err() == nil {
+	if err := c.await(ctx, queueTimeout, "the queues to drain", c.drained); err != nil && ctx.Err() == nil {
 		l.report(unrecovered, "%v", err)
 	}
-	to, places, err := l.readAll(c.load.users, func(i int) *host { return c.hosts[i%len(c.hosts)] })
+	to, sightings, err := l.readAll(c.load.users, func(i int) *host { return c.hosts[i%len(c.hosts)] })
 	if err != nil {
 		l.report(unrecovered, "%v", err)
 		return nil, err
 	}
-	histories := l.settle(c.load.users, began, places)
+	histories := l.settle(c.load.users, began, sightings)
 	if from != nil {
-		l.checkHistories(from, histories, historyLimit)
+		l.checkHistories(from, histories, historyTimeout)
 	}
-	c.checkOutside(ctx)
+	c.checkOutbound(ctx)
 	c.compare(ctx)
 	return to, nil
 }
 
-// drained reports what still waits in queues for shards that could not be reached.
+// drained returns an error while deliveries are still queued for shards that were unreachable.
 func (c *cluster) drained() error {
 	q, err := call[admin.QueueAnswer](c.hosts[c.r.IntN(len(c.hosts))], admin.QueueList, admin.QueueRequest{})
 	if err != nil {
 		return err
 	}
 	if len(q.Deliveries)+len(q.Silent) > 0 {
-		return fmt.Errorf("%d deliveries wait, and shards %v say nothing", len(q.Deliveries), q.Silent)
+		return fmt.Errorf("%d deliveries are queued, and shards %v do not respond", len(q.Deliveries), q.Silent)
 	}
 	return nil
 }
 
-// compare has the cluster compare its replicas, until each was compared: some may
-// still be catching up.
+// compare asks the cluster to compare its replicas. It retries until all have been compared,
+// because some may still be catching up.
 func (c *cluster) compare(ctx context.Context) {
-	err := c.await(ctx, compareLimit, "comparison of all replicas", func() error {
-		list, err := callWithin[[]admin.Comparison](compareLimit, c.random(), admin.Compare, admin.Empty{})
+	err := c.await(ctx, compareTimeout, "all replicas to be compared", func() error {
+		list, err := callWithin[[]admin.Comparison](compareTimeout, c.random(), admin.Compare, admin.Empty{})
 		if err != nil {
 			return err
 		}
@@ -323,8 +323,8 @@ func (c *cluster) compare(ctx context.Context) {
 	}
 }
 
-// tell prints what was found wrong since it did last.
-func (c *cluster) tell() {
+// printViolations prints the violations found since its last call.
+func (c *cluster) printViolations() {
 	l := c.ledger
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -334,15 +334,15 @@ func (c *cluster) tell() {
 	l.found = nil
 }
 
-// end stops the nodes; what else there is goes with the namespaces.
-func (c *cluster) end() {
-	c.tell()
-	c.load.outside.close()
+// close stops the nodes. Everything else disappears with the namespaces.
+func (c *cluster) close() {
+	c.printViolations()
+	c.load.smarthost.close()
 	for _, h := range c.hosts {
-		_ = h.thaw() // if it stands still; else there is nobody to thaw
+		_ = h.thaw() // in case it is frozen
 		h.kill()
 		if _, err := call[admin.Health](h, admin.NodeHealth, admin.Empty{}); err == nil {
-			fmt.Printf("%s still answers after it was killed\n", h.name)
+			fmt.Printf("%s still responds after it was killed\n", h.name)
 		}
 		_ = h.umount()
 	}

@@ -13,21 +13,22 @@ import (
 	"time"
 )
 
-// sums are what a run, or several with one state file, came to.
-type sums struct {
+// totals holds the results of a run, or of several runs that share a state file. The field names
+// are the JSON keys in that file.
+type totals struct {
 	Seed         uint64
 	Rounds       int
 	Seconds      float64
-	Acknowledged int            // deliveries and appends, each recipient for itself
-	Sent         int            // acknowledged messages to other servers
-	Arrived      int            // of them
-	Again        int            // copies of them that came more than once
-	Changes      int            // acknowledged flags, moves and removals of a message
-	Histories    int            // tried for linearizability
-	Undecided    int            // of them, for want of time
+	Acknowledged int            // deliveries and appends, counted per recipient
+	Sent         int            // acknowledged outbound messages
+	Arrived      int            // outbound messages that arrived
+	Again        int            // duplicate copies of outbound messages
+	Changes      int            // acknowledged flag changes, moves and deletions
+	Histories    int            // histories checked for linearizability
+	Undecided    int            // checks that timed out
 	Violations   map[string]int // by kind
-	Faults       map[string]*faultSums
-	Skipped      map[string]string // faults this machine cannot do, and why
+	Faults       map[string]*faultTotals
+	Skipped      map[string]string // reason for each fault that this machine does not support
 	Failures     []failure         // the first maxFailures violations of each kind
 
 	running string // name of the current fault; empty before the first
@@ -44,14 +45,14 @@ type failure struct {
 	Text  string
 }
 
-// faultSums are about one kind of fault.
-type faultSums struct {
+// faultTotals holds the results for one kind of fault.
+type faultTotals struct {
 	Times int
-	Gaps  []float64 // seconds without an acknowledged delivery, of each shard and round
-	Back  []float64 // seconds from the end of a fault until every node and shard served
+	Gaps  []float64 // seconds without an acknowledgment, per shard and round
+	Back  []float64 // seconds from the end of the fault until all nodes and shards recovered
 }
 
-func (s *sums) violate(kind, text string) {
+func (s *totals) violate(kind, text string) {
 	if s.Violations == nil {
 		s.Violations = make(map[string]int)
 	}
@@ -61,18 +62,18 @@ func (s *sums) violate(kind, text string) {
 	}
 }
 
-func (s *sums) fault(name string) *faultSums {
+func (s *totals) fault(name string) *faultTotals {
 	if s.Faults == nil {
-		s.Faults = make(map[string]*faultSums)
+		s.Faults = make(map[string]*faultTotals)
 	}
 	if s.Faults[name] == nil {
-		s.Faults[name] = new(faultSums)
+		s.Faults[name] = new(faultTotals)
 	}
 	return s.Faults[name]
 }
 
-// load reads the sums of a run that was interrupted; none is a new one.
-func (s *sums) load(name string) error {
+// load reads the totals of an earlier run. A missing file is not an error.
+func (s *totals) load(name string) error {
 	b, err := os.ReadFile(name)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -86,8 +87,8 @@ func (s *sums) load(name string) error {
 	return nil
 }
 
-// save writes the sums where load finds them.
-func (s *sums) save(name string) error {
+// save writes the totals to the named file.
+func (s *totals) save(name string) error {
 	b, err := json.MarshalIndent(s, "", " ")
 	if err != nil {
 		return err
@@ -99,54 +100,54 @@ func (s *sums) save(name string) error {
 	return os.Rename(next, name)
 }
 
-// bad is how many promises were broken.
-func (s *sums) bad() (n int) {
+// numViolations returns the total number of violations.
+func (s *totals) numViolations() (n int) {
 	for _, v := range s.Violations {
 		n += v
 	}
 	return n
 }
 
-// table writes the sums as a table of Markdown.
-func (s *sums) table(w io.Writer) {
+// table writes the totals as Markdown tables.
+func (s *totals) table(w io.Writer) {
 	fmt.Fprintf(w, "\nseed %d, %d rounds, %v\n\n", s.Seed, s.Rounds, (time.Duration(s.Seconds) * time.Second).Round(time.Second))
-	fmt.Fprintf(w, "| fault | times | longest time without an acknowledgement, per shard: p50 | p99 | max | serving again: p50 | max |\n|---|---|---|---|---|---|---|\n")
-	var gaps, back []float64
+	fmt.Fprintf(w, "| fault | times | longest time without an acknowledgment, per shard: p50 | p99 | max | recovery time: p50 | max |\n|---|---|---|---|---|---|---|\n")
+	var gaps, recovery []float64
 	for _, f := range append(slices.Clone(faults), poisoned) {
 		x := s.Faults[f.name]
 		if x == nil {
 			continue
 		}
-		gaps, back = append(gaps, x.Gaps...), append(back, x.Back...)
+		gaps, recovery = append(gaps, x.Gaps...), append(recovery, x.Back...)
 		fmt.Fprintf(w, "| %s %s | %d | %s | %s |\n", f.name, f.what, x.Times, seconds(x.Gaps, 0.5, 0.99, 1), seconds(x.Back, 0.5, 1))
 	}
-	fmt.Fprintf(w, "| all | %d | %s | %s |\n\n", s.Rounds, seconds(gaps, 0.5, 0.99, 1), seconds(back, 0.5, 1))
-	fmt.Fprintf(w, "| acknowledged deliveries | other changes | lost | duplicated | resurrected | changed bytes | UID | flags | untruthful | histories (undecided) | not linear |\n")
+	fmt.Fprintf(w, "| all | %d | %s | %s |\n\n", s.Rounds, seconds(gaps, 0.5, 0.99, 1), seconds(recovery, 0.5, 1))
+	fmt.Fprintf(w, "| acknowledged deliveries | other changes | lost | duplicated | resurrected | corrupted | UID | flags | false replies | histories (undecided) | not linearizable |\n")
 	fmt.Fprintf(w, "|---|---|---|---|---|---|---|---|---|---|---|\n| %d | %d ", s.Acknowledged, s.Changes)
-	for _, kind := range []string{lost, duplicated, resurrected, corrupted, uidViolation, flagLost, untruthful} {
+	for _, kind := range []string{lost, duplicated, resurrected, corrupted, uidViolation, flagLost, falseReply} {
 		fmt.Fprintf(w, "| %d ", s.Violations[kind])
 	}
 	fmt.Fprintf(w, "| %d (%d) | %d |\n", s.Histories, s.Undecided, s.Violations[stale])
-	fmt.Fprintf(w, "to other servers: %d, of which %d arrived by the last round, with %d copies too many\n", s.Sent, s.Arrived, s.Again)
+	fmt.Fprintf(w, "outbound mail: %d sent, %d arrived by the last round, %d duplicates\n", s.Sent, s.Arrived, s.Again)
 	for _, kind := range []string{bounced, divergent, crashed, unrecovered, brokenSession} {
 		if n := s.Violations[kind]; n > 0 {
 			fmt.Fprintf(w, "%s: %d\n", kind, n)
 		}
 	}
 	for _, f := range faults {
-		if why := s.Skipped[f.name]; why != "" {
-			fmt.Fprintf(w, "%s %s: skipped: %s\n", f.name, f.what, why)
+		if reason := s.Skipped[f.name]; reason != "" {
+			fmt.Fprintf(w, "%s %s: skipped: %s\n", f.name, f.what, reason)
 		}
 	}
 	for _, f := range s.Failures {
 		fmt.Fprintf(w, "FAILED in round %d (%s), %s: %s\n", f.Round, cmp.Or(f.Fault, "setup"), f.Kind, f.Text)
 	}
-	if n := s.bad() - len(s.Failures); n > 0 {
+	if n := s.numViolations() - len(s.Failures); n > 0 {
 		fmt.Fprintf(w, "%d more failed checks are not listed\n", n)
 	}
 }
 
-// seconds writes quantiles for a table's cells.
+// seconds formats quantiles of list as table cells.
 func seconds(list []float64, at ...float64) string {
 	list = slices.Sorted(slices.Values(list))
 	cells := make([]string, len(at))

@@ -15,17 +15,17 @@ import (
 	"github.com/covey-mail/covey/internal/world/mailclient"
 )
 
-// found is where a letter lies at the end of a round.
-type found struct {
-	where   string
+// A sighting is a copy of a message that was found at the end of a round.
+type sighting struct {
+	mailbox string
 	flagged bool
 	sum     [sha256.Size]byte
 }
 
-// readAll reads every mailbox of every user, with no client about, and returns the
-// states and places. Users are spread over the hosts.
-func (l *ledger) readAll(users []string, pick func(i int) *host) (map[string]history.Account, map[string]map[string][]found, error) {
-	states, places := make(map[string]history.Account), make(map[string]map[string][]found)
+// readAll reads every mailbox of every user and returns the account states and the sightings by
+// user and token. The clients must be paused. The reads are spread over the hosts.
+func (l *ledger) readAll(users []string, pick func(i int) *host) (map[string]history.Account, map[string]map[string][]sighting, error) {
+	states, byUser := make(map[string]history.Account), make(map[string]map[string][]sighting)
 	var mu sync.Mutex // guards states, places and failed
 	var failed error
 	var wg sync.WaitGroup
@@ -34,71 +34,71 @@ func (l *ledger) readAll(users []string, pick func(i int) *host) (map[string]his
 		wg.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			state, place, err := l.readUser(user, func(try int) *host { return pick(i + try) })
+			state, sightings, err := l.readUser(user, func(try int) *host { return pick(i + try) })
 			mu.Lock()
 			defer mu.Unlock()
-			states[user], places[user] = state, place
+			states[user], byUser[user] = state, sightings
 			if err != nil && failed == nil {
 				failed = fmt.Errorf("read mail of %s: %w", user, err)
 			}
 		})
 	}
 	wg.Wait()
-	return states, places, failed
+	return states, byUser, failed
 }
 
-// readUser tries until the mail of one user was read; leaders may still move.
-func (l *ledger) readUser(user string, pick func(try int) *host) (state history.Account, place map[string][]found, err error) {
+// readUser reads one user's mail. It retries for a while, because leadership may still be moving.
+func (l *ledger) readUser(user string, pick func(try int) *host) (state history.Account, sightings map[string][]sighting, err error) {
 	for try, end := 0, time.Now().Add(20*time.Second); try == 0 || time.Now().Before(end); try++ {
 		h := pick(try)
-		if state, place, err = l.readOnce(user, h); err == nil {
-			return state, place, nil
+		if state, sightings, err = l.readOnce(user, h); err == nil {
+			return state, sightings, nil
 		}
-		err = fmt.Errorf("at %s: %w", h.name, err)
+		err = fmt.Errorf("on %s: %w", h.name, err)
 		<-time.After(200 * time.Millisecond)
 	}
-	return state, place, err
+	return state, sightings, err
 }
 
-func (l *ledger) readOnce(user string, h *host) (state history.Account, place map[string][]found, err error) {
+func (l *ledger) readOnce(user string, h *host) (state history.Account, sightings map[string][]sighting, err error) {
 	c, err := imapLogin(h, user)
 	if err != nil {
 		return state, nil, err
 	}
 	defer c.Close()
-	place = make(map[string][]found)
-	for b, where := range boxes {
-		floor := l.floorOf(user, where)
-		v, err := c.View("EXAMINE", where, mailclient.Texts)
+	sightings = make(map[string][]sighting)
+	for b, mailbox := range boxes {
+		floor := l.floorOf(user, mailbox)
+		v, err := c.View("EXAMINE", mailbox, mailclient.Texts)
 		if err != nil {
 			return state, nil, err
 		}
 		if !v.Whole {
-			return state, nil, fmt.Errorf("%s changes while nobody uses it: %d messages, %d listed", where, v.Exists, len(v.List))
+			return state, nil, fmt.Errorf("%s changed while the clients were paused: %d messages, %d listed", mailbox, v.Exists, len(v.List))
 		}
-		l.observe(user, where, v, floor)
+		l.observe(user, mailbox, v, floor)
 		state.Next[b] = v.Next
 		l.mu.Lock()
 		for _, r := range v.List {
 			token := tokenOf(r.Text)
-			place[token] = append(place[token], found{where, strings.Contains(r.Flags, " "+flag1+" "), sumOf(r.Text)})
-			if x := l.letters[user+"/"+token]; x != nil {
+			sightings[token] = append(sightings[token], sighting{mailbox, strings.Contains(r.Flags, " "+keyword+" "), checksum(r.Text)})
+			if x := l.messages[user+"/"+token]; x != nil {
 				state.List[b] = append(state.List[b], history.Message{UID: r.UID, ID: x.id})
 			}
 		}
 		l.mu.Unlock()
 	}
-	return state, place, nil
+	return state, sightings, nil
 }
 
-// settle compares what is there with what the clients were told, resolves what was
-// left open, and returns this round's history of each user, which begins anew.
-func (l *ledger) settle(users []string, began time.Time, places map[string]map[string][]found) map[string][]history.Event {
+// settle compares the mail that was found with the replies that the clients received, and resolves
+// unknown outcomes. It returns each user's history for this round and starts new histories.
+func (l *ledger) settle(users []string, began time.Time, sightings map[string]map[string][]sighting) map[string][]history.Event {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, user := range users {
 		for _, x := range l.order[user] {
-			l.settleLocked(x, places[user][x.token], began)
+			l.settleLocked(x, sightings[user][x.token], began)
 		}
 		l.orderLocked(user)
 	}
@@ -107,7 +107,7 @@ func (l *ledger) settle(users []string, began time.Time, places map[string]map[s
 	return h
 }
 
-func (l *ledger) settleLocked(x *letter, at []found, began time.Time) {
+func (l *ledger) settleLocked(x *message, at []sighting, began time.Time) {
 	now := time.Now()
 	complain := func(kind, format string, args ...any) {
 		if !x.reported {
@@ -117,60 +117,60 @@ func (l *ledger) settleLocked(x *letter, at []found, began time.Time) {
 	}
 	for _, f := range at {
 		if f.sum != x.sum {
-			complain(corrupted, "has other bytes than were sent")
+			complain(corrupted, "differs from what was sent")
 		}
 	}
 	if len(at) > 1 {
-		complain(duplicated, "is there %d times", len(at))
+		complain(duplicated, "appears %d times", len(at))
 	}
 	if x.pending && (len(at) > 0 || x.removed != never) {
-		x.pending, x.told = false, now
-		l.eventLocked(x.user, history.Event{Call: later(x.sent, began), Return: now, Change: history.Change{Kind: history.Add, Box: which(x.addedTo), IDs: []int{x.id}}})
+		x.pending, x.ackedAt = false, now
+		l.eventLocked(x.user, history.Event{Call: later(x.sent, began), Return: now, Change: history.Change{Kind: history.Add, Box: mailboxIndex(x.addedTo), IDs: []int{x.id}}})
 	}
-	open := history.Event{Call: later(x.openSince, began), Return: now, Change: history.Change{Box: which(x.addedTo), IDs: []int{x.id}}}
+	pending := history.Event{Call: later(x.unknownSince, began), Return: now, Change: history.Change{Box: mailboxIndex(x.addedTo), IDs: []int{x.id}}}
 	if len(at) == 0 {
 		switch {
 		case x.added != acked:
 		case x.removed == never:
-			complain(lost, "was acknowledged at %s and is not there", x.told.Format(stamp))
+			complain(lost, "was acknowledged at %s but is missing", x.ackedAt.Format(stamp))
 		case x.removed == unknown:
-			open.Kind, open.Box = history.Remove, which(x.where())
-			l.eventLocked(x.user, open)
+			pending.Kind, pending.Box = history.Remove, mailboxIndex(x.mailbox())
+			l.eventLocked(x.user, pending)
 			x.removed = acked
 		}
 		return
 	}
 	if x.added == never {
-		complain(untruthful, "was refused and is in %s", at[0].where)
+		complain(falseReply, "was rejected but is in %s", at[0].mailbox)
 	}
 	if x.added == unknown {
-		open.Call = later(x.sent, began)
-		l.eventLocked(x.user, open)
-		x.added, x.told = acked, now
+		pending.Call = later(x.sent, began)
+		l.eventLocked(x.user, pending)
+		x.added, x.ackedAt = acked, now
 	}
 	switch {
 	case x.removed == acked:
-		complain(resurrected, "was deleted and is in %s", at[0].where)
-	case x.removed == unknown && now.Sub(x.openSince) > lateness:
+		complain(resurrected, "was deleted but is in %s", at[0].mailbox)
+	case x.removed == unknown && now.Sub(x.unknownSince) > maxDelay:
 		x.removed = never
 	}
 	switch {
-	case x.moved == acked && at[0].where != box:
-		complain(resurrected, "was moved and is in %s", at[0].where)
-	case x.moved == never && at[0].where != x.addedTo:
-		complain(uidViolation, "was put into %s and is in %s", x.addedTo, at[0].where)
-	case x.moved == unknown && at[0].where == box:
-		open.Kind = history.Move
-		l.eventLocked(x.user, open)
+	case x.moved == acked && at[0].mailbox != kept:
+		complain(resurrected, "was moved but is in %s", at[0].mailbox)
+	case x.moved == never && at[0].mailbox != x.addedTo:
+		complain(uidViolation, "was added to %s but is in %s", x.addedTo, at[0].mailbox)
+	case x.moved == unknown && at[0].mailbox == kept:
+		pending.Kind = history.Move
+		l.eventLocked(x.user, pending)
 		x.moved = acked
-	case x.moved == unknown && now.Sub(x.openSince) > lateness:
+	case x.moved == unknown && now.Sub(x.unknownSince) > maxDelay:
 		x.moved = never
 	}
-	if x.flagOpen && now.Sub(x.flagSince) > lateness {
-		x.flagged, x.flagOpen = at[0].flagged, false
+	if x.flagUnknown && now.Sub(x.flagSince) > maxDelay {
+		x.flagged, x.flagUnknown = at[0].flagged, false
 	}
-	if !x.flagOpen && at[0].flagged != x.flagged {
-		complain(flagLost, "flagged is %v and should be %v", at[0].flagged, x.flagged)
+	if !x.flagUnknown && at[0].flagged != x.flagged {
+		complain(flagLost, "flagged is %v, want %v", at[0].flagged, x.flagged)
 	}
 }
 
@@ -181,31 +181,31 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// orderLocked checks that UIDs ascend with time: a message that was sent after
-// another was acknowledged has the higher one.
+// orderLocked checks that UIDs increase over time: a message that was sent after another was
+// acknowledged must have a higher UID.
 func (l *ledger) orderLocked(user string) {
-	for _, where := range boxes {
-		var list []*letter
+	for _, mailbox := range boxes {
+		var list []*message
 		for _, x := range l.order[user] {
-			if x.addedTo == where && x.uid != 0 && x.added == acked && !x.pending {
+			if x.addedTo == mailbox && x.uid != 0 && x.added == acked && !x.pending {
 				list = append(list, x)
 			}
 		}
-		slices.SortFunc(list, func(a, b *letter) int { return cmp.Compare(b.uid, a.uid) })
-		var first *letter // of those with higher UIDs, the one acknowledged first
+		slices.SortFunc(list, func(a, b *message) int { return cmp.Compare(b.uid, a.uid) })
+		var first *message // the earliest acknowledged of the messages with higher UIDs
 		for _, x := range list {
-			if first != nil && x.sent.After(first.told) && !x.reported {
+			if first != nil && x.sent.After(first.ackedAt) && !x.reported {
 				x.reported = true
 				l.reportLocked(uidViolation, "%s of %s was sent after %s was acknowledged, and has UID %d before %d", x.token, user, first.token, x.uid, first.uid)
 			}
-			if first == nil || x.told.Before(first.told) {
+			if first == nil || x.ackedAt.Before(first.ackedAt) {
 				first = x
 			}
 		}
 	}
 }
 
-// checkHistories tries every user's history of a round.
+// checkHistories checks each user's history of one round for linearizability.
 func (l *ledger) checkHistories(from map[string]history.Account, histories map[string][]history.Event, limit time.Duration) {
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, 2)
@@ -216,12 +216,12 @@ func (l *ledger) checkHistories(from map[string]history.Account, histories map[s
 			res := history.Check(from[user], events, limit)
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			l.sums.Histories++
+			l.totals.Histories++
 			switch res {
 			case porcupine.Illegal:
-				l.reportLocked(stale, "no order of the %d events of %s explains what was told: %s", len(events), user, history.Shortest(from[user], events))
+				l.reportLocked(stale, "the history of %d events for %s is not linearizable: %s", len(events), user, history.Shortest(from[user], events))
 			case porcupine.Unknown:
-				l.sums.Undecided++
+				l.totals.Undecided++
 			case porcupine.Ok:
 			}
 		})

@@ -11,16 +11,16 @@ import (
 	"github.com/covey-mail/covey/internal/world/durabletest/sqlitedisk"
 )
 
-// A disk is what a node stands on whose power may be cut: its data folder, databases
-// and all, and the secret of the cluster lie in memory and lose what was not synced.
-// Real are the lock of the folder and its sockets, which are no data; the room that
-// there is on the disk; and files that SQLite has no name for.
+// A disk is an in-memory disk that can simulate a power cut by losing unsynced data. It holds a
+// node's data directory, including the databases, and the cluster secret. The real file system is
+// still used for the directory lock, sockets, the free space query, and SQLite's unnamed temporary
+// files.
 type disk struct {
 	*durabletest.Disk
-	vfs *sqlitedisk.VFS // the same, for SQLite
+	vfs *sqlitedisk.VFS // the same disk, for SQLite
 }
 
-// newDisk returns a disk with an empty data folder, and the secret in a file.
+// newDisk returns a disk with an empty data directory and a copy of the secret file.
 func newDisk(dir, secret string) (*disk, error) {
 	list, err := peer.ReadSecrets(durable.OS(), secret)
 	if err != nil {
@@ -43,26 +43,25 @@ func (d *disk) Open(name string, flag int, perm os.FileMode) (durable.File, erro
 	return slowFile{f}, nil
 }
 
-// A slowFile takes as long to sync as a disk may, so that a power cut finds
-// something under way.
+// A slowFile delays Sync like a real disk, so that a power cut is likely to interrupt a write.
 type slowFile struct{ durable.File }
 
-const syncTakes = 3 * time.Millisecond
+const syncDelay = 3 * time.Millisecond
 
 // Sync implements durable.File.
 func (f slowFile) Sync() error {
-	<-time.After(syncTakes)
+	<-time.After(syncDelay)
 	return f.File.Sync()
 }
 
-// FillDisk has the node find no room on its disk, until FreeDisk. What it writes all the same
-// is written: this is about what it does, and not about errors.
+// FillDisk makes the node see no free disk space until FreeDisk is called. Writes still succeed, so
+// this tests the node's reaction to a full disk and not its handling of write errors.
 func (n *Node) FillDisk() { n.full.Store(true) }
 
-// FreeDisk ends FillDisk.
+// FreeDisk undoes FillDisk.
 func (n *Node) FreeDisk() { n.full.Store(false) }
 
-// free is node.System.Free.
+// free implements node.System.Free.
 func (n *Node) free(dir string) (int64, error) {
 	if n.full.Load() {
 		return 0, nil

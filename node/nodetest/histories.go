@@ -16,46 +16,47 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-// boxes are the mailboxes of an account that a history is about.
+// boxes lists the mailboxes that a history covers.
 var boxes = [2]string{"INBOX", "Kept"}
 
-// Clients of each account, how long they pause, and how many messages they keep
-// about.
+// Clients per account, their pause between operations, and the approximate number of messages that
+// they keep.
 const (
 	historyClients  = 2
 	historyPause    = 30 * time.Millisecond
 	historyMessages = 12
 )
 
-// A History is what IMAP clients ask of an account, through whatever node runs, and
-// what they are told: they append, move, expunge and look.
+// A History runs IMAP clients against one account and records their requests and responses. The
+// clients append, move, expunge and list messages through randomly chosen nodes.
 type History struct {
 	c      *Cluster
 	user   string
 	cancel context.CancelFunc
 	done   sync.WaitGroup
 
-	mu     sync.Mutex // guards what follows
-	last   int        // id given
-	free   []letter   // that nobody works on, and whose place is known
-	events []history.Event
-	open   []history.Event // of which nobody knows whether they had an effect
+	mu      sync.Mutex      // guards the following fields
+	last    int             // last message ID assigned
+	free    []placedMessage // messages with a known location that no client is using
+	events  []history.Event
+	unknown []history.Event // changes with an unknown outcome
 }
 
-// A letter is a message and where it lies.
-type letter struct {
+// A placedMessage is a message and the index of its mailbox.
+type placedMessage struct {
 	history.Message
 	box int
 }
 
-// Histories makes so many accounts and begins to use them, until Check.
+// Histories creates the given number of accounts and starts their clients, which run until Check is
+// called.
 func (c *Cluster) Histories(accounts int) (all []*History) {
 	c.t.Helper()
 	hash := saltedHash("secret")
 	for i := range accounts {
 		h := &History{c: c, user: fmt.Sprintf("h%d@example.org", i)}
 		c.addUser(admin.UserRequest{Address: h.user, Hash: &hash})
-		c.WaitFor("there is a mailbox", func() bool {
+		c.WaitFor("the mailbox is created", func() bool {
 			return h.with(c.nodes[0], func(d *mailclient.Conn) error {
 				_, err := d.IMAP("CREATE " + boxes[1])
 				return err
@@ -65,7 +66,7 @@ func (c *Cluster) Histories(accounts int) (all []*History) {
 		h.cancel = cancel
 		for n := range historyClients {
 			r := rand.New(rand.NewPCG(uint64(i), uint64(n)))
-			h.done.Go(func() { h.use(ctx, r) })
+			h.done.Go(func() { h.runClient(ctx, r) })
 		}
 		c.t.Cleanup(h.stop)
 		all = append(all, h)
@@ -78,12 +79,12 @@ func (h *History) stop() {
 	h.done.Wait()
 }
 
-// use does one thing after the other until ctx ends.
-func (h *History) use(ctx context.Context, r *rand.Rand) {
+// runClient performs random operations until ctx ends.
+func (h *History) runClient(ctx context.Context, r *rand.Rand) {
 	for ctx.Err() == nil {
 		nodes := h.c.Nodes()
 		n := nodes[r.IntN(len(nodes))]
-		_ = h.with(n, func(d *mailclient.Conn) error { // it is down, or what was told is entered
+		_ = h.with(n, func(d *mailclient.Conn) error { // either the node is down or the outcome is already recorded
 			switch what := r.IntN(10); {
 			case what < 4:
 				return h.add(d)
@@ -92,7 +93,7 @@ func (h *History) use(ctx context.Context, r *rand.Rand) {
 			case what < 7:
 				return h.remove(d)
 			}
-			_, err := h.look(d, r.IntN(2))
+			_, err := h.list(d, r.IntN(2))
 			return err
 		})
 		select {
@@ -102,7 +103,7 @@ func (h *History) use(ctx context.Context, r *rand.Rand) {
 	}
 }
 
-// with runs f in a session at a node.
+// with calls f with a new IMAP session on node n.
 func (h *History) with(n *Node, f func(*mailclient.Conn) error) error {
 	d, err := n.Login(h.user)
 	if err != nil {
@@ -112,16 +113,16 @@ func (h *History) with(n *Node, f func(*mailclient.Conn) error) error {
 	return f(d)
 }
 
-// enter takes down what became of a change: it was done, or nobody knows. A NO may
-// say that nobody knows, too.
-func (h *History) enter(e history.Event, err error) {
+// record records a change as successful or as having an unknown outcome. Even a NO response does
+// not prove that the change had no effect.
+func (h *History) record(e history.Event, err error) {
 	e.Return = time.Now()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err == nil {
 		h.events = append(h.events, e)
 	} else {
-		h.open = append(h.open, e)
+		h.unknown = append(h.unknown, e)
 	}
 }
 
@@ -140,20 +141,20 @@ func (h *History) add(d *mailclient.Conn) error {
 	if _, e.UID = mailclient.Placed(list); err == nil && e.UID == 0 {
 		err = fmt.Errorf("no UID in %v", list)
 	}
-	h.enter(e, err)
+	h.record(e, err)
 	if err == nil {
-		h.give(letter{history.Message{UID: e.UID, ID: id}, 0})
+		h.release(placedMessage{history.Message{UID: e.UID, ID: id}, 0})
 	}
 	return err
 }
 
 func (h *History) move(d *mailclient.Conn) error {
-	x, ok := h.take(0)
+	x, ok := h.claim(0)
 	if !ok {
 		return nil
 	}
 	if _, err := d.IMAP("SELECT " + boxes[0]); err != nil {
-		h.give(x)
+		h.release(x)
 		return err
 	}
 	e := history.Event{Change: history.Change{Kind: history.Move, IDs: []int{x.ID}}, Call: time.Now()}
@@ -161,15 +162,15 @@ func (h *History) move(d *mailclient.Conn) error {
 	if _, e.UID = mailclient.Placed(list); err == nil && e.UID == 0 {
 		err = fmt.Errorf("no UID in %v", list)
 	}
-	h.enter(e, err)
+	h.record(e, err)
 	if err == nil {
-		h.give(letter{history.Message{UID: e.UID, ID: x.ID}, 1})
+		h.release(placedMessage{history.Message{UID: e.UID, ID: x.ID}, 1})
 	}
 	return err
 }
 
 func (h *History) remove(d *mailclient.Conn) error {
-	x, ok := h.take(-1)
+	x, ok := h.claim(-1)
 	if !ok {
 		return nil
 	}
@@ -178,24 +179,25 @@ func (h *History) remove(d *mailclient.Conn) error {
 		_, err = d.IMAP(fmt.Sprintf(`UID STORE %d +FLAGS.SILENT (\Deleted)`, x.UID))
 	}
 	if err != nil {
-		h.give(x)
+		h.release(x)
 		return err
 	}
 	e := history.Event{Change: history.Change{Kind: history.Remove, Box: x.box, IDs: []int{x.ID}}, Call: time.Now()}
 	_, err = d.IMAP(fmt.Sprintf("UID EXPUNGE %d", x.UID))
-	h.enter(e, err)
+	h.record(e, err)
 	return err
 }
 
-// look opens a mailbox and lists it. whole says that the list is all that was there.
-func (h *History) look(d *mailclient.Conn, box int) (whole bool, err error) {
+// list opens a mailbox and records its contents. complete reports whether the listing includes
+// every message.
+func (h *History) list(d *mailclient.Conn, box int) (complete bool, err error) {
 	v, err := d.View("EXAMINE", boxes[box], mailclient.Subjects)
 	if v.Next == 0 {
 		return false, err
 	}
 	e := history.Event{Change: history.Change{Kind: history.Read, Box: box}, Call: v.Asked, Return: v.Told}
 	e.Count, e.Next, e.Whole = v.Exists, v.Next, v.Whole
-	if v.Whole { // else what EXAMINE told is worth something
+	if v.Whole { // otherwise only the counts from EXAMINE are recorded
 		for _, m := range v.List {
 			id, err := strconv.Atoi(m.Subject())
 			if err != nil {
@@ -210,28 +212,28 @@ func (h *History) look(d *mailclient.Conn, box int) (whole bool, err error) {
 	return e.Whole, err
 }
 
-// take takes a letter out that lies in a mailbox, any for -1.
-func (h *History) take(box int) (letter, bool) {
+// claim removes and returns a free message in the given mailbox, or in any mailbox if box is -1.
+func (h *History) claim(box int) (placedMessage, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	i := slices.IndexFunc(h.free, func(x letter) bool { return box < 0 || x.box == box })
+	i := slices.IndexFunc(h.free, func(x placedMessage) bool { return box < 0 || x.box == box })
 	if i < 0 {
-		return letter{}, false
+		return placedMessage{}, false
 	}
 	x := h.free[i]
 	h.free = slices.Delete(h.free, i, i+1)
 	return x, true
 }
 
-// give puts a letter back.
-func (h *History) give(x letter) {
+// release returns a message to the free list.
+func (h *History) release(x placedMessage) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.free = append(h.free, x)
 }
 
-// Check ends the clients, has every running node show the account, and fails the test
-// unless some order of all that was asked explains all that was told.
+// Check stops the clients and lists the account through every running node. It fails the test if
+// the history is not linearizable.
 func (h *History) Check() {
 	t := h.c.t
 	t.Helper()
@@ -241,34 +243,35 @@ func (h *History) Check() {
 			continue
 		}
 		for box := range boxes {
-			h.c.WaitFor("the account of a history is shown", func() (whole bool) {
+			h.c.WaitFor("the account can be listed", func() (complete bool) {
 				_ = h.with(n, func(d *mailclient.Conn) (err error) {
-					whole, err = h.look(d, box)
+					complete, err = h.list(d, box)
 					return err
 				})
-				return whole
+				return complete
 			})
 		}
 	}
 	h.settle()
-	t.Logf("%s: %d events, %d of them open changes at first", h.user, len(h.events), len(h.open))
+	t.Logf("%s: %d events, %d changes with an unknown outcome", h.user, len(h.events), len(h.unknown))
 	empty := history.Account{Next: [2]uint32{1, 1}}
 	const limit = 20 * time.Second
 	switch history.Check(empty, h.events, limit) {
 	case porcupine.Illegal:
-		t.Errorf("%s: no order of %d events explains what was told: %s", h.user, len(h.events), history.Shortest(empty, h.events))
+		t.Errorf("%s: the history of %d events is not linearizable: %s", h.user, len(h.events), history.Shortest(empty, h.events))
 	case porcupine.Unknown:
 		t.Logf("%s: %d events: not decided within %v", h.user, len(h.events), limit)
 	case porcupine.Ok:
 	}
 }
 
-// settle enters the open changes that had an effect, as the last looks show. Nobody
-// touched the letters of the others again, so that they explain nothing.
+// settle adds to the history those unknown-outcome changes that the final listings show to have
+// taken effect. The others are left out, which is safe because no client touched their messages
+// again.
 func (h *History) settle() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	where := make(map[int]int) // box of each id that is there
+	where := make(map[int]int) // mailbox of each message that exists
 	seen := [2]bool{}
 	for _, e := range slices.Backward(h.events) {
 		if e.Kind != history.Read || seen[e.Box] || !e.Whole {
@@ -279,9 +282,9 @@ func (h *History) settle() {
 			where[m.ID] = e.Box
 		}
 	}
-	for _, e := range h.open {
-		box, there := where[e.IDs[0]]
-		if e.Kind == history.Remove && !there || e.Kind == history.Add && there || e.Kind == history.Move && there && box == 1 {
+	for _, e := range h.unknown {
+		box, exists := where[e.IDs[0]]
+		if e.Kind == history.Remove && !exists || e.Kind == history.Add && exists || e.Kind == history.Move && exists && box == 1 {
 			e.Return = time.Now()
 			h.events = append(h.events, e)
 		}

@@ -10,32 +10,32 @@ import (
 	"github.com/covey-mail/covey/internal/world/mailclient"
 )
 
-// A Load delivers to every user, one message after the other, through running nodes
-// in turn, and keeps a ledger.
+// A Load continuously delivers mail to every user, rotating through the given nodes, and records
+// the results.
 type Load struct {
 	c      *Cluster
 	cancel context.CancelFunc
 	done   sync.WaitGroup
 	start  time.Time
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the following fields
 	users   map[string]*Ledger
 	through []*Node
 }
 
-// A Ledger is what became of one user's messages.
+// A Ledger holds the delivery results for one user.
 type Ledger struct {
-	Acked   []string      // subjects that were answered 250
-	Unknown []string      // those of which nobody knows
-	Refused []string      // replies that said no, with the time
-	Gap     time.Duration // the longest time between two acknowledgements
-	Slowest time.Duration // the longest wait for the outcome of one try
+	Acked   []string      // subjects of messages that got a 250 reply
+	Unknown []string      // subjects of messages with an unknown outcome
+	Refused []string      // negative replies, with their times
+	Gap     time.Duration // longest time between two acknowledgments
+	Slowest time.Duration // longest delivery attempt
 
 	last time.Time
 }
 
-// Load begins to deliver to the users of AddUsers until Stop, through the nodes
-// given: whoever sends mail tries another host when one is gone.
+// Load starts delivering to the users created by AddUsers, through the given nodes, until Stop is
+// called. Like an MTA, it tries another node if one is down.
 func (c *Cluster) Load(through ...*Node) *Load {
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &Load{c: c, cancel: cancel, users: make(map[string]*Ledger), start: time.Now(), through: through}
@@ -48,7 +48,7 @@ func (c *Cluster) Load(through ...*Node) *Load {
 	return l
 }
 
-// Through changes the nodes that deliveries go through.
+// Through changes the nodes that receive the deliveries.
 func (l *Load) Through(nodes ...*Node) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -67,7 +67,7 @@ func (l *Load) deliver(ctx context.Context, number int, user string, b *Ledger) 
 	for i := 0; ctx.Err() == nil; i++ {
 		subject := fmt.Sprintf("%d-%d", number, i)
 		began := time.Now()
-		l.note(b, subject, began, l.send(ctx, number+i, user, subject))
+		l.record(b, subject, began, l.send(ctx, number+i, user, subject))
 		select {
 		case <-ctx.Done():
 		case <-time.After(pause):
@@ -75,8 +75,7 @@ func (l *Load) deliver(ctx context.Context, number int, user string, b *Ledger) 
 	}
 }
 
-// send tries one node after the other until one greets, as an MTA does that has
-// several MX hosts.
+// send tries the nodes in turn until one is available, like an MTA with several MX hosts.
 func (l *Load) send(ctx context.Context, first int, user, subject string) error {
 	for i := first; ; i++ {
 		err := l.node(i).Send(user, subject)
@@ -90,7 +89,7 @@ func (l *Load) send(ctx context.Context, first int, user, subject string) error 
 	}
 }
 
-func (l *Load) note(b *Ledger, subject string, began time.Time, err error) {
+func (l *Load) record(b *Ledger, subject string, began time.Time, err error) {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -107,19 +106,18 @@ func (l *Load) note(b *Ledger, subject string, began time.Time, err error) {
 	}
 }
 
-// Acked returns how many messages were taken so far, of the user who has the
-// fewest.
+// Acked returns the lowest number of acknowledged messages of any user.
 func (l *Load) Acked() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	least := 1 << 30
+	lowest := 1 << 30
 	for _, b := range l.users {
-		least = min(least, len(b.Acked))
+		lowest = min(lowest, len(b.Acked))
 	}
-	return least
+	return lowest
 }
 
-// Mark forgets gaps, so that those from now on are measured.
+// Mark resets Gap and Slowest, so that they are measured from now.
 func (l *Load) Mark() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -128,8 +126,8 @@ func (l *Load) Mark() {
 	}
 }
 
-// Ledgers returns a copy of what is known of every user, with the gap that is open
-// now.
+// Ledgers returns a copy of every user's ledger. Gap includes the time since the last
+// acknowledgment.
 func (l *Load) Ledgers() map[string]Ledger {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -143,20 +141,20 @@ func (l *Load) Ledgers() map[string]Ledger {
 	return all
 }
 
-// Stop ends the load. It may be called again.
+// Stop stops the load. It is idempotent.
 func (l *Load) Stop() {
 	l.cancel()
 	l.done.Wait()
 }
 
-// More waits until every user has had so many more messages.
+// More waits until n more messages have been acknowledged for every user.
 func (l *Load) More(n int) {
 	l.c.t.Helper()
 	want := make(map[string]int)
 	for u, b := range l.Ledgers() {
 		want[u] = len(b.Acked) + n
 	}
-	l.c.WaitFor("more messages are taken", func() bool {
+	l.c.WaitFor("more messages are accepted", func() bool {
 		for u, b := range l.Ledgers() {
 			if len(b.Acked) < want[u] {
 				return false
@@ -166,9 +164,8 @@ func (l *Load) More(n int) {
 	})
 }
 
-// Check stops the load and looks whether every user has what was acknowledged,
-// nothing twice and nothing that was refused, with ascending UIDs, as seen through
-// every running node.
+// Check stops the load and verifies every user's INBOX through every running node. It must contain
+// all acknowledged messages, no duplicates and no rejected messages, with ascending UIDs.
 func (l *Load) Check() {
 	t := l.c.t
 	t.Helper()
@@ -187,7 +184,7 @@ func (l *Load) check(n *Node, user string, b Ledger) {
 	t.Helper()
 	var list []Mail
 	var err error
-	for end := time.Now().Add(patience); ; { // a leader may move while we look
+	for end := time.Now().Add(waitTimeout); ; { // retry, because leadership may move during the read
 		if list, _, err = n.Inbox(user); err == nil || time.Now().After(end) {
 			break
 		}
@@ -201,23 +198,23 @@ func (l *Load) check(n *Node, user string, b Ledger) {
 	for i, m := range list {
 		times[m.Subject]++
 		if i > 0 && m.UID <= list[i-1].UID {
-			t.Errorf("%s at node %d: UID %d behind %d", user, n.number, m.UID, list[i-1].UID)
+			t.Errorf("%s at node %d: UID %d is listed after %d", user, n.number, m.UID, list[i-1].UID)
 		}
 	}
 	for _, s := range b.Acked {
 		if times[s] != 1 {
-			t.Errorf("%s at node %d: %q was acknowledged and is there %d times", user, n.number, s, times[s])
+			t.Errorf("%s at node %d: %q was acknowledged but appears %d times", user, n.number, s, times[s])
 		}
 		delete(times, s)
 	}
 	for _, s := range b.Unknown {
 		if times[s] > 1 {
-			t.Errorf("%s at node %d: %q is there %d times", user, n.number, s, times[s])
+			t.Errorf("%s at node %d: %q appears %d times", user, n.number, s, times[s])
 		}
 		delete(times, s)
 	}
 	for s := range times {
-		t.Errorf("%s at node %d: %q is there and was refused", user, n.number, s)
+		t.Errorf("%s at node %d: %q was rejected but is in the mailbox", user, n.number, s)
 	}
 }
 
@@ -231,7 +228,7 @@ func (l *Load) NoFailures() {
 	}
 	for u, b := range l.Ledgers() {
 		if len(b.Refused) > 0 || len(b.Unknown) > 0 {
-			report("%s: %d taken, refused %q, unknown %q", u, len(b.Acked), b.Refused, b.Unknown)
+			report("%s: %d accepted, rejected %q, unknown %q", u, len(b.Acked), b.Refused, b.Unknown)
 		}
 	}
 }

@@ -14,10 +14,10 @@ func (n *Node) Dial(service string) (*mailclient.Conn, error) {
 	return mailclient.Server{Addr: addr[0]}.Connect()
 }
 
-// noHost is the Code of the Refusal of a node that does not even greet.
+// noHost is the Refusal code for a connection that failed before the message data was sent.
 const noHost = "no host"
 
-// offer begins a transaction for users and returns it before its data.
+// offer starts a transaction for users and returns the connection after the reply to DATA.
 func (n *Node) offer(users ...string) (*mailclient.Conn, error) {
 	d, err := n.Dial("smtp")
 	if err != nil {
@@ -34,21 +34,21 @@ func (n *Node) offer(users ...string) (*mailclient.Conn, error) {
 	return d, nil
 }
 
-// Send delivers a message with a subject, as any MTA does. A *mailclient.Refusal says
-// that the node took nothing; after any other error it may have.
+// Send delivers a message with the given subject via SMTP. A *mailclient.Refusal means that the
+// node did not accept it. After any other error, the outcome is unknown.
 func (n *Node) Send(to, subject string) error {
 	d, err := n.offer(to)
 	if err != nil && mailclient.Code(err) == "" {
-		return &mailclient.Refusal{Code: noHost, Text: err.Error()} // it broke before there was anything to take
+		return &mailclient.Refusal{Code: noHost, Text: err.Error()} // no data was sent
 	}
 	if err != nil {
 		return err
 	}
 	defer d.Close()
 	_, err = d.Ask("Message-ID: <" + subject + "@example.net>\r\nSubject: " + subject + "\r\n\r\nbody of " + subject + "\r\n.")
-	_ = d.Write("QUIT") // that it was taken is known
+	_ = d.Write("QUIT") // the outcome is already known
 	if mailclient.Code(err) == "451" {
-		return errors.New(err.Error()) // it could not be found out whether it was done
+		return errors.New(err.Error()) // 451 means that the outcome is unknown
 	}
 	return err
 }
@@ -72,7 +72,7 @@ func (n *Node) Login(user string) (*mailclient.Conn, error) {
 	return d, nil
 }
 
-// Inbox reads a user's INBOX by IMAP, and its UIDVALIDITY.
+// Inbox returns the messages in a user's INBOX and its UIDVALIDITY, read via IMAP.
 func (n *Node) Inbox(user string) (list []Mail, validity uint32, err error) {
 	d, err := n.Login(user)
 	if err != nil {
@@ -99,7 +99,7 @@ func (n *Node) Maildrop(user string) (*mailclient.Conn, error) {
 	return d, nil
 }
 
-// Stat is how many messages POP3 shows a user at the node.
+// Stat returns the number of messages that the node shows the user via POP3.
 func (n *Node) Stat(user string) (int, error) {
 	d, err := n.Maildrop(user)
 	if err != nil {

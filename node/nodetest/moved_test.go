@@ -69,7 +69,7 @@ func TestJoinWhereItIsReached(t *testing.T) {
 		t.Fatal(err)
 	}
 	first.Config.Node.Advertise = "192.0.2.9"
-	c.wires.lead("192.0.2.9:"+port, servertest.Address(t))
+	c.peers.alias("192.0.2.9:"+port, servertest.Address(t))
 	first.Start()
 	c.AddUsers()
 	second := c.Node()

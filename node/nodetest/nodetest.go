@@ -1,11 +1,10 @@
-// Package nodetest runs several nodes of a cluster in one process, for tests.
+// Package nodetest runs a cluster of several nodes in one process, for tests.
 //
-// Each node is a whole one, as Start makes it, with a data folder and listeners on
-// loopback. Gossip goes over a simulated network and the links over wires that can
-// be cut, so that nodes are parted without privileges; clients reach every node at
-// any time. Killing a node breaks its connections where they are, as the end of
-// its process would, and what it has written stays. Where Options say so, its data
-// folder lies on a simulated disk, and a power cut loses what was not synced.
+// Each node is complete, with a data directory and loopback listeners. Gossip uses a simulated
+// network, and peer connections can be blocked, so tests can partition nodes without root
+// privileges. Clients can always reach every node. Killing a node drops its connections abruptly,
+// as a process crash would, and keeps the data it has written. With Options.PowerCuts, the data
+// directory is on a simulated disk, and a power cut loses unsynced data.
 package nodetest
 
 import (
@@ -37,65 +36,65 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-// patience bounds how long something that should happen may take; machines that
-// run tests are slow and shared.
-const patience = 90 * time.Second
+// waitTimeout limits every wait for an expected event. It is generous because test machines are
+// slow and shared.
+const waitTimeout = 90 * time.Second
 
-// Options say what the nodes of a Cluster have in common. The zero value is fine.
+// Options holds the settings that apply to all nodes of a Cluster. The zero value is valid.
 type Options struct {
-	Shards   int // 4
-	Replicas int // 3
+	Shards   int // default 4
+	Replicas int // default 3
 
-	// PowerCuts makes Node.CutPower possible.
+	// PowerCuts enables Node.CutPower.
 	PowerCuts bool
 
-	// Configure changes the configuration of each node that is made. nil: nobody
-	// wants to.
+	// Configure, if set, is called to adjust the configuration of each new node.
 	Configure func(*node.Config)
 
-	// Beside has the cluster share network and secret with another, whose nodes it
-	// otherwise knows nothing of. nil: it has its own.
+	// Beside, if set, is another cluster whose network and secret this one shares. The two clusters
+	// are otherwise independent.
 	Beside *Cluster
 }
 
-// A Cluster is made of nodes that know the same secret. Its methods are for one
-// goroutine, but Split and Heal.
+// A Cluster is a set of nodes that share a secret. Its methods must be called from one goroutine,
+// except for Split and Heal.
 type Cluster struct {
-	t      testing.TB
-	opts   Options
-	dir    string
-	secret string // file
-	gossip *membershiptest.Net
-	wires  *wires
-	hosts  *int // in the network so far
-	nodes  []*Node
-	hurt   atomic.Bool // a node was ended or parted: for minutes nobody hands over to one that comes back
+	t         testing.TB
+	opts      Options
+	dir       string
+	secret    string // path of the secret file
+	gossip    *membershiptest.Net
+	peers     *peerNet
+	hosts     *int // number of hosts on the network
+	nodes     []*Node
+	disrupted atomic.Bool // a node was stopped or partitioned; leadership does not move back to it for several minutes
 
 	stalled atomic.Bool // see watchStalls
 }
 
-// A Node is a place for a node: a data folder and addresses that stay the same.
+// A Node is a data directory and a set of addresses on which a node can be started and stopped
+// repeatedly.
 type Node struct {
-	Config node.Config // for the next Start
-	Level  uint32      // likewise, of its program; 0: the newest
+	Config node.Config // used by the next Start
+	Level  uint32      // cluster level of the simulated binary at the next Start; 0 means the newest
 
 	cluster *Cluster
 	number  int
-	ip      string // of gossip
+	ip      string // gossip address
 	host    *membershiptest.Host
-	disk    *disk       // nil: the real one
+	disk    *disk       // nil means the real disk
 	full    atomic.Bool // see FillDisk
-	log     journal
+	log     logBuffer
 
-	mu   sync.Mutex   // guards what follows
-	node *node.Node   // nil: it does not run
-	id   covey.NodeID // of its latest life
+	mu   sync.Mutex   // guards the following fields
+	node *node.Node   // nil while the node is stopped
+	id   covey.NodeID // ID from the most recent start
 }
 
-// New returns a cluster without nodes. Everything ends with the test.
+// New returns a cluster without nodes. It is cleaned up when the test ends.
 func New(t testing.TB, opts Options) *Cluster {
 	t.Helper()
-	// The paths of Unix sockets are short; those of t.TempDir are not.
+	// Paths under t.TempDir are too long for Unix sockets.
 	dir, err := os.MkdirTemp("", "covey")
 	if err != nil {
 		t.Fatal(err)
@@ -110,21 +109,21 @@ func New(t testing.TB, opts Options) *Cluster {
 		}
 	})
 	if b := opts.Beside; b != nil {
-		c.wires, c.secret, c.gossip, c.hosts = b.wires, b.secret, b.gossip, b.hosts
+		c.peers, c.secret, c.gossip, c.hosts = b.peers, b.secret, b.gossip, b.hosts
 	} else {
-		c.network()
+		c.startNetwork()
 	}
 	var watching sync.WaitGroup
 	watching.Go(func() { c.watchStalls(t.Context()) })
 	t.Cleanup(watching.Wait)
-	t.Cleanup(c.end)
+	t.Cleanup(c.cleanup)
 	return c
 }
 
-// network makes what nodes have in common, and runs it until the test ends.
-func (c *Cluster) network() {
+// startNetwork creates the shared network and secret, and runs the network until the test ends.
+func (c *Cluster) startNetwork() {
 	c.t.Helper()
-	c.wires, c.hosts, c.secret = newWires(), new(int), filepath.Join(c.dir, "secret")
+	c.peers, c.hosts, c.secret = newPeerNet(), new(int), filepath.Join(c.dir, "secret")
 	c.gossip = membershiptest.New(uint64(time.Now().UnixNano()), simnet.Weather{MinDelay: 50 * time.Microsecond, MaxDelay: time.Millisecond})
 	writeSecret(c.t, c.secret)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -136,7 +135,7 @@ func (c *Cluster) network() {
 	})
 }
 
-// writeSecret makes a secret for the nodes of a cluster.
+// writeSecret writes a new cluster secret to file.
 func writeSecret(t testing.TB, file string) {
 	t.Helper()
 	s, err := peer.NewSecret(rand.Reader)
@@ -148,13 +147,13 @@ func writeSecret(t testing.TB, file string) {
 	}
 }
 
-// end kills what still runs, and shows the logs of a test that failed.
-func (c *Cluster) end() {
-	var ends sync.WaitGroup
+// cleanup kills all running nodes and, if the test failed, prints their logs.
+func (c *Cluster) cleanup() {
+	var wg sync.WaitGroup
 	for _, n := range c.nodes {
-		ends.Go(n.Kill)
+		wg.Go(n.Kill)
 	}
-	ends.Wait()
+	wg.Wait()
 	for _, n := range c.nodes {
 		if n.disk == nil {
 			continue
@@ -162,7 +161,7 @@ func (c *Cluster) end() {
 		if err := n.disk.vfs.Close(); err != nil {
 			c.t.Errorf("node %d: %v", n.number, err)
 		}
-		n.disk = nil // a test that has ended is kept until all have
+		n.disk = nil // free the memory: finished tests stay reachable until all have ended
 	}
 	if !c.t.Failed() {
 		return
@@ -172,8 +171,8 @@ func (c *Cluster) end() {
 	}
 }
 
-// Node makes a place for another node, which does not run yet. It joins the ones
-// that are there; the first of all makes the cluster.
+// Node adds a node without starting it. When started, it joins the nodes added before it. The first
+// node creates the cluster.
 func (c *Cluster) Node() *Node {
 	c.t.Helper()
 	*c.hosts++
@@ -181,7 +180,7 @@ func (c *Cluster) Node() *Node {
 	n.ip = fmt.Sprintf("10.0.0.%d", n.number)
 	dir := filepath.Join(c.dir, fmt.Sprint("n", n.number))
 	cfg := node.DefaultConfig(dir, 0)
-	cfg.Outbound.Disabled = true // no test asks the machine's resolver
+	cfg.Outbound.Disabled = true // tests must not use the host's resolver
 	cfg.Node.Hostname = "mail.example.org"
 	cfg.Cluster.Shards, cfg.Cluster.Replicas, cfg.Cluster.SecretFile = c.opts.Shards, c.opts.Replicas, c.secret
 	cfg.Limits.DiskReserve = 1 << 20
@@ -196,7 +195,7 @@ func (c *Cluster) Node() *Node {
 		cfg.Cluster.Join = append(cfg.Cluster.Join, other.PeerAddr())
 	}
 	if c.opts.PowerCuts {
-		cfg.Limits.SegmentSize = 1 << 20 // it is all in memory
+		cfg.Limits.SegmentSize = 1 << 20 // small, because the disk is in memory
 		var err error
 		if n.disk, err = newDisk(dir, c.secret); err != nil {
 			c.t.Fatal(err)
@@ -206,27 +205,28 @@ func (c *Cluster) Node() *Node {
 		c.opts.Configure(&cfg)
 	}
 	n.Config = cfg
-	c.wires.place(n.number, cfg.Listen.Peer[0])
+	c.peers.register(n.number, cfg.Listen.Peer[0])
 	c.nodes = append(c.nodes, n)
 	return n
 }
 
-// Move gives a node that does not run other addresses for the links and the gossip,
-// as another machine would have them. PeerName leads to the new one.
+// Move gives a stopped node new peer and gossip addresses, as if it had moved to another machine.
+// PeerName then resolves to the new peer address.
 func (n *Node) Move() {
 	n.cluster.t.Helper()
 	*n.cluster.hosts++
 	n.ip = fmt.Sprintf("10.0.0.%d", *n.cluster.hosts)
 	n.Config.Listen.Gossip = []string{n.ip + ":7946"}
 	n.Config.Listen.Peer = []string{servertest.Address(n.cluster.t)}
-	n.cluster.wires.place(n.number, n.PeerAddr())
+	n.cluster.peers.register(n.number, n.PeerAddr())
 }
 
-// PeerName is a name for PeerAddr that stays the same when the node moves.
+// PeerName returns a host name and port for the peer address. It does not change when the node
+// moves.
 func (n *Node) PeerName() string { return peerName(n.number) }
 
-// Started returns a cluster of so many nodes, joined one after the other, with the
-// accounts u0 … u7 of example.org, when all is in its place.
+// Started starts a cluster with the given number of nodes, creates the accounts u0 to u7 at
+// example.org, and waits for the cluster to settle.
 func Started(t testing.TB, nodes int, opts Options) *Cluster {
 	t.Helper()
 	c := New(t, opts)
@@ -238,11 +238,10 @@ func Started(t testing.TB, nodes int, opts Options) *Cluster {
 	return c
 }
 
-// Nodes returns all nodes, in the order in which they were made.
+// Nodes returns all nodes in the order in which they were added.
 func (c *Cluster) Nodes() []*Node { return slices.Clone(c.nodes) }
 
-// Users are the addresses that AddUsers makes accounts for; the password of each is
-// "secret".
+// Users returns the addresses of the accounts that AddUsers creates. Their password is "secret".
 func Users() (all []string) {
 	for i := range 8 {
 		all = append(all, fmt.Sprintf("u%d@example.org", i))
@@ -250,7 +249,7 @@ func Users() (all []string) {
 	return all
 }
 
-// AddUsers makes accounts, through the first node.
+// AddUsers creates the test accounts through the first node.
 func (c *Cluster) AddUsers() {
 	c.t.Helper()
 	n := c.nodes[0]
@@ -261,12 +260,11 @@ func (c *Cluster) AddUsers() {
 	}
 }
 
-// addUser makes an account through the first node, once somebody leads the
-// directory: while the nodes of many clusters start that may take longer than a node
-// waits.
+// addUser creates an account through the first node. It retries until the directory has a leader,
+// which can take longer than the node's own timeout when many clusters start concurrently.
 func (c *Cluster) addUser(req admin.UserRequest) {
 	c.t.Helper()
-	c.WaitFor("there is an account "+req.Address, func() bool {
+	c.WaitFor("account "+req.Address+" is created", func() bool {
 		_, err := Try[admin.User](c.t.Context(), c.nodes[0], admin.UserAdd, req)
 		if err != nil && !errors.Is(err, covey.Unavailable) {
 			c.t.Fatal(err)
@@ -275,57 +273,57 @@ func (c *Cluster) addUser(req admin.UserRequest) {
 	})
 }
 
-// Split parts the nodes into sides that do not reach each other; a node that is in
-// none reaches nobody.
+// Split partitions the nodes into sides that cannot reach each other. A node that is not on any
+// side is isolated.
 func (c *Cluster) Split(sides ...[]*Node) {
-	c.hurt.Store(true)
+	c.disrupted.Store(true)
 	side := make(map[int]int)
 	var ids [][]covey.NodeID
 	for i, s := range sides {
-		var of []covey.NodeID
+		var sideIDs []covey.NodeID
 		for _, n := range s {
 			side[n.number] = i + 1
-			of = append(of, n.ID())
+			sideIDs = append(sideIDs, n.ID())
 		}
-		ids = append(ids, of)
+		ids = append(ids, sideIDs)
 	}
-	var cut []way
+	var cut []path
 	for _, a := range c.nodes {
 		for _, b := range c.nodes {
 			if a != b && (side[a.number] != side[b.number] || side[a.number] == 0) {
-				cut = append(cut, way{a.number, b.number})
+				cut = append(cut, path{a.number, b.number})
 			}
 		}
 	}
-	c.wires.set(true, cut...)
+	c.peers.set(true, cut...)
 	c.gossip.Split(ids...)
 }
 
-// Unplug takes one node away from all others.
+// Unplug partitions one node from all others.
 func (c *Cluster) Unplug(n *Node) {
 	c.Split([]*Node{n}, slices.DeleteFunc(c.Nodes(), func(o *Node) bool { return o == n }))
 }
 
-// Heal joins what Split parted.
+// Heal removes all partitions.
 func (c *Cluster) Heal() {
-	c.wires.heal()
+	c.peers.heal()
 	c.gossip.Heal()
 }
 
-// Start starts the node and returns when it serves.
+// Start starts the node and returns when it is ready.
 func (n *Node) Start() {
 	n.cluster.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	if err := n.TryStart(ctx); err != nil {
 		n.cluster.t.Fatalf("start node %d: %v", n.number, err)
 	}
 }
 
-// TryStart is Start for a start that may fail.
+// TryStart is like Start, but returns an error instead of failing the test.
 func (n *Node) TryStart(ctx context.Context) error {
 	sys := node.System{
-		Dial: n.cluster.wires.dial(n.number), Level: n.Level, Free: n.free,
+		Dial: n.cluster.peers.dial(n.number), Level: n.Level, Free: n.free,
 		Gossip: func(id covey.NodeID) membership.Transport {
 			n.mu.Lock()
 			defer n.mu.Unlock()
@@ -346,14 +344,14 @@ func (n *Node) TryStart(ctx context.Context) error {
 	return nil
 }
 
-// take returns the running node, which is none from then on.
-func (n *Node) take() *node.Node {
-	n.cluster.hurt.Store(true)
+// detach marks the node as stopped and returns the running instance, if any.
+func (n *Node) detach() *node.Node {
+	n.cluster.disrupted.Store(true)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	was := n.node
+	prev := n.node
 	n.node = nil
-	return was
+	return prev
 }
 
 func (n *Node) running() *node.Node {
@@ -366,34 +364,33 @@ func (n *Node) running() *node.Node {
 // killed since.
 func (n *Node) Running() bool { return n.running() != nil }
 
-// Stop stops the node in good order.
+// Stop stops the node gracefully.
 func (n *Node) Stop() {
 	n.cluster.t.Helper()
-	if r := n.take(); r != nil {
+	if r := n.detach(); r != nil {
 		if err := r.Stop(); err != nil {
 			n.cluster.t.Errorf("stop node %d: %v", n.number, err)
 		}
 	}
 }
 
-// Kill ends the node at once; see node.Node.Kill.
+// Kill stops the node abruptly; see node.Node.Kill.
 func (n *Node) Kill() {
-	if r := n.take(); r != nil {
+	if r := n.detach(); r != nil {
 		n.host.Kill()
 		r.Kill()
 	}
 }
 
-// CutPower ends the node as a power cut would: it is killed, and what it had not
-// synced is there in whole, in part or not at all, as the seed has it
-// (durabletest.Disk.Crash). Only where Options.PowerCuts is set.
+// CutPower simulates a power cut. The node is killed, and seed determines how much of its unsynced
+// data survives (see durabletest.Disk.Crash). It requires Options.PowerCuts.
 func (n *Node) CutPower(seed uint64) {
 	n.disk.StopAfter(0)
 	n.Kill()
 	n.disk.Crash(seed)
 }
 
-// Wipe removes all that the node, which does not run, has on its disk.
+// Wipe deletes all data of a stopped node.
 func (n *Node) Wipe() {
 	n.cluster.t.Helper()
 	err := os.RemoveAll(n.Config.Node.Data)
@@ -407,23 +404,23 @@ func (n *Node) Wipe() {
 	}
 }
 
-// ID returns the id of the node that was last there, 0 if none was.
+// ID returns the node ID from the most recent start, or 0 if the node has never been started.
 func (n *Node) ID() covey.NodeID {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.id
 }
 
-// Name is the node's id as an operator writes it.
+// Name returns the node ID in the form that operators use.
 func (n *Node) Name() string { return n.ID().String() }
 
-// PeerAddr is where other nodes reach it.
+// PeerAddr returns the address at which other nodes reach this node.
 func (n *Node) PeerAddr() string { return n.Config.Listen.Peer[0] }
 
-// Logged reports whether the node has logged a text, in any of its lives.
+// Logged reports whether the node's log contains text. The log is kept across restarts.
 func (n *Node) Logged(text string) bool { return strings.Contains(n.log.String(), text) }
 
-// Call runs an operation on a node; it must succeed.
+// Call runs an admin operation on a node and fails the test on error.
 func Call[Resp any](t testing.TB, n *Node, op string, req any) Resp {
 	t.Helper()
 	resp, err := Try[Resp](t.Context(), n, op, req)
@@ -433,14 +430,14 @@ func Call[Resp any](t testing.TB, n *Node, op string, req any) Resp {
 	return resp
 }
 
-// Try runs an operation on a node.
+// Try runs an admin operation on a node and returns its result.
 func Try[Resp any](ctx context.Context, n *Node, op string, req any) (Resp, error) {
 	c := admin.NewClient(n.Config.Node.Data)
 	defer c.Close()
 	return admin.Call[Resp](ctx, c, op, req)
 }
 
-// Status is what a node says of the cluster.
+// Status returns the node's view of the cluster.
 func (n *Node) Status() admin.Status {
 	n.cluster.t.Helper()
 	return Call[admin.Status](n.cluster.t, n, admin.NodeStatus, admin.Empty{})
@@ -452,16 +449,17 @@ func (n *Node) Shard(user string) covey.ShardID {
 	return Call[admin.User](n.cluster.t, n, admin.UserShow, admin.Name{Name: user}).Shard
 }
 
-// WaitFor waits until something holds.
+// WaitFor waits until cond returns true, and fails the test on timeout.
 func (c *Cluster) WaitFor(what string, cond func() bool) {
 	c.t.Helper()
 	WaitFor(c.t, what, cond)
 }
 
-// WaitFor waits until something holds.
+// WaitFor waits until cond returns true, and fails the test on timeout. what describes the
+// condition.
 func WaitFor(t testing.TB, what string, cond func() bool) {
 	t.Helper()
-	end := time.NewTimer(patience)
+	end := time.NewTimer(waitTimeout)
 	defer end.Stop()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
@@ -469,29 +467,29 @@ func WaitFor(t testing.TB, what string, cond func() bool) {
 		select {
 		case <-tick.C:
 		case <-end.C:
-			t.Fatalf("waited %v in vain: %s", patience, what)
+			t.Fatalf("timed out after %v waiting until: %s", waitTimeout, what)
 		}
 	}
 }
 
-// Settle waits until every running node sees all others that run, each shard has
-// the replicas that are wanted, all of them caught up, and leaders are spread, unless a
-// node was ended or parted from others.
+// Settle waits until all running nodes see each other and every shard has its wanted replicas, all
+// caught up. Unless a node was stopped or partitioned earlier, it also waits for leadership to be
+// balanced.
 func (c *Cluster) Settle() {
 	c.t.Helper()
-	why := ""
+	reason := ""
 	defer func() {
 		if c.t.Failed() {
-			c.t.Logf("not settled: %s", why)
+			c.t.Logf("not settled: %s", reason)
 		}
 	}()
 	c.WaitFor("the cluster settles", func() bool {
-		why = c.unsettled()
-		return why == ""
+		reason = c.unsettled()
+		return reason == ""
 	})
 }
 
-// unsettled says what keeps the cluster from being settled.
+// unsettled describes why the cluster has not settled, or returns "" if it has.
 func (c *Cluster) unsettled() string {
 	up := slices.DeleteFunc(c.Nodes(), func(n *Node) bool { return !n.Running() })
 	for _, n := range up {
@@ -499,12 +497,12 @@ func (c *Cluster) unsettled() string {
 		if err != nil {
 			return err.Error()
 		}
-		why := unsettled(s, len(up))
-		if why == "" && !c.hurt.Load() && !c.leadersHeldByAccident() {
-			why = uneven(s)
+		reason := unsettled(s, len(up))
+		if reason == "" && !c.disrupted.Load() && !c.leadersHeldByAccident() {
+			reason = uneven(s)
 		}
-		if why != "" {
-			return fmt.Sprintf("node %d: %s", n.number, why)
+		if reason != "" {
+			return fmt.Sprintf("node %d: %s", n.number, reason)
 		}
 	}
 	return ""
@@ -530,25 +528,24 @@ func unsettled(s admin.Status, up int) string {
 		return fmt.Sprintf("%d of %d nodes are alive", len(alive), up)
 	}
 	for _, sh := range s.Shards {
-		if why := unsettledShard(sh, alive); why != "" {
-			return fmt.Sprintf("shard %d: %s", sh.ID, why)
+		if reason := unsettledShard(sh, alive); reason != "" {
+			return fmt.Sprintf("shard %d: %s", sh.ID, reason)
 		}
 	}
 	return ""
 }
 
-// uneven says that one node leads many more shards than another, empty if none does.
+// uneven returns a description if one node leads many more shards than another, and "" otherwise.
 func uneven(s admin.Status) string {
-	least, most := 1<<30, 0
+	fewest, highest := 1<<30, 0
 	for _, p := range s.Peers {
 		if p.State == "alive" && p.Role == "active" {
-			least, most = min(least, p.Leads), max(most, p.Leads)
+			fewest, highest = min(fewest, p.Leads), max(highest, p.Leads)
 		}
 	}
-	// A node may lead one shard more or less than another, and group 0 is counted
-	// apart.
-	if most-least > 2 {
-		return fmt.Sprintf("one node leads %d shards, another %d of %d", most, least, len(s.Shards))
+	// Allow a difference of one shard, plus one for the directory, which is balanced separately.
+	if highest-fewest > 2 {
+		return fmt.Sprintf("one node leads %d shards, another %d of %d", highest, fewest, len(s.Shards))
 	}
 	return ""
 }
@@ -569,7 +566,7 @@ func unsettledShard(sh admin.Shard, alive map[string]bool) string {
 			return fmt.Sprintf("replica %+v", r)
 		}
 		if !r.Learner && !slices.Contains(sh.Wanted, r.Node) {
-			return fmt.Sprintf("voter %s is not wanted, but %v", r.Node, sh.Wanted)
+			return fmt.Sprintf("voter %s is not among the wanted nodes %v", r.Node, sh.Wanted)
 		}
 	}
 	if voters != len(sh.Wanted) {
@@ -578,7 +575,7 @@ func unsettledShard(sh admin.Shard, alive map[string]bool) string {
 	return ""
 }
 
-// saltedHash is a password as an import brings it, quick to check.
+// saltedHash returns a password hash in an import format that is fast to verify.
 func saltedHash(password string) string {
 	salt := make([]byte, 8)
 	rand.Read(salt)
@@ -586,29 +583,29 @@ func saltedHash(password string) string {
 	return "{SSHA256}" + base64.StdEncoding.EncodeToString(append(sum[:], salt...))
 }
 
-// idle is found in lines of the log that are many and say little.
-var idle = []string{"level=DEBUG", "msg=session", `msg="imap session`, "msg=transaction", "connection cut"}
+// noise matches log lines that are frequent and uninformative.
+var noise = []string{"level=DEBUG", "msg=session", `msg="imap session`, "msg=transaction", "connection cut"}
 
-// A journal gathers a log.
-type journal struct {
+// A logBuffer collects a node's log.
+type logBuffer struct {
 	mu sync.Mutex // guards b
 	b  bytes.Buffer
 }
 
 // Write implements io.Writer.
-func (j *journal) Write(p []byte) (int, error) {
+func (j *logBuffer) Write(p []byte) (int, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.b.Write(p)
 }
 
-// String returns what was written, but for idle lines.
-func (j *journal) String() string {
+// String returns the log without the lines that match noise.
+func (j *logBuffer) String() string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	var keep strings.Builder
 	for line := range strings.Lines(j.b.String()) {
-		if !slices.ContainsFunc(idle, func(s string) bool { return strings.Contains(line, s) }) {
+		if !slices.ContainsFunc(noise, func(s string) bool { return strings.Contains(line, s) }) {
 			keep.WriteString(line)
 		}
 	}

@@ -79,7 +79,7 @@ func within(d time.Duration) time.Duration {
 	if *nightly {
 		return 10 * d
 	}
-	return patience
+	return waitTimeout
 }
 
 // leaderOf returns the running node that leads a user's shard, and the others that
@@ -239,11 +239,11 @@ func refusedWithin(t *testing.T, n *Node, user string, most time.Duration) {
 			}
 			break
 		}
-		if time.Since(began) > patience {
-			t.Fatalf("RCPT for %s: %q for %v", user, reply, patience)
+		if time.Since(began) > waitTimeout {
+			t.Fatalf("RCPT for %s: %q for %v", user, reply, waitTimeout)
 		}
 	}
-	quickest := patience
+	quickest := waitTimeout
 	for range 5 { // the machine is not always busy
 		reply, took := rcpt(t, n, user)
 		if !strings.HasPrefix(reply, "451 4.3.0") {
@@ -358,7 +358,7 @@ func TestInit(t *testing.T) {
 	}
 	nodes := c.Nodes()
 	started := make(chan error, len(nodes))
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	for _, n := range slices.Backward(nodes) {
 		n.Config.Cluster.Join = list
@@ -503,7 +503,7 @@ func TestAllRestored(t *testing.T) {
 		together(func(n *Node) error {
 			n.Stop()
 			n.Config.Cluster.AcceptOlderDisks = accept
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 			defer cancel()
 			return n.TryStart(ctx)
 		})

@@ -192,7 +192,7 @@ func (e *elsewhere) kill(victim *Node, to []int, seed uint64) {
 	for range to {
 		select {
 		case <-there:
-		case <-time.After(patience):
+		case <-time.After(waitTimeout):
 			t.Fatal("not all servers were reached")
 		}
 	}

@@ -9,84 +9,84 @@ import (
 	"time"
 )
 
-// wires are the connections between peer ports. Where a way is cut nothing gets
-// through and nobody is told, as with a pulled cable; what was under way arrives
-// when the way is open again, as TCP has it.
-type wires struct {
-	mu   sync.Mutex // guards what follows
-	at   map[string]int
-	name map[string]string // the address that it leads to
-	cuts map[way]bool
-	turn chan struct{} // closed when cuts change
+// A peerNet simulates the network between peer ports. A cut path silently blocks all traffic, like
+// an unplugged cable. As with TCP, data in flight arrives once the path is restored.
+type peerNet struct {
+	mu      sync.Mutex // guards the following fields
+	nodeAt  map[string]int
+	aliases map[string]string // maps names to addresses
+	cuts    map[path]bool
+	changed chan struct{} // closed when cuts changes
 }
 
-// A way leads from one node to another, by their numbers.
-type way struct{ from, to int }
+// A path is one direction between two nodes, identified by their numbers.
+type path struct{ from, to int }
 
-func newWires() *wires {
-	return &wires{at: make(map[string]int), name: make(map[string]string), cuts: make(map[way]bool), turn: make(chan struct{})}
+func newPeerNet() *peerNet {
+	return &peerNet{nodeAt: make(map[string]int), aliases: make(map[string]string), cuts: make(map[path]bool), changed: make(chan struct{})}
 }
 
-// place says at which address a node's peer port is, and has its name lead there.
-func (w *wires) place(node int, addr string) {
+// register records a node's peer address and makes its peer name resolve to it.
+func (w *peerNet) register(node int, addr string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.at[addr], w.name[peerName(node)] = node, addr
+	w.nodeAt[addr], w.aliases[peerName(node)] = node, addr
 }
 
-// lead has a name, or an address that is none of this machine, lead to another address.
-func (w *wires) lead(name, addr string) {
+// alias makes a name, or a non-local address, resolve to addr.
+func (w *peerNet) alias(name, addr string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.name[name] = addr
+	w.aliases[name] = addr
 }
 
-// peerName is what a node's peer port is called wherever it is.
+// peerName returns the stable host name and port of a node's peer listener.
 func peerName(node int) string { return fmt.Sprintf("node%d.example.org:7947", node) }
 
-// set cuts ways, or opens them.
-func (w *wires) set(cut bool, ways ...way) {
+// set cuts or restores paths.
+func (w *peerNet) set(cut bool, paths ...path) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, v := range ways {
+	for _, v := range paths {
 		w.cuts[v] = cut
 	}
-	close(w.turn)
-	w.turn = make(chan struct{})
+	close(w.changed)
+	w.changed = make(chan struct{})
 }
 
-func (w *wires) heal() {
+func (w *peerNet) heal() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	clear(w.cuts)
-	close(w.turn)
-	w.turn = make(chan struct{})
+	close(w.changed)
+	w.changed = make(chan struct{})
 }
 
-// look reports whether a way is cut, and what is closed when that may change.
-func (w *wires) look(v way) (cut bool, turn <-chan struct{}) {
+// state reports whether a path is cut, and returns a channel that is closed when that may have
+// changed.
+func (w *peerNet) state(v path) (cut bool, changed <-chan struct{}) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.cuts[v], w.turn
+	return w.cuts[v], w.changed
 }
 
-// dial is node.System.Dial of a node.
-func (w *wires) dial(from int) func(context.Context, string) (net.Conn, error) {
+// dial returns the node.System.Dial function for a node.
+func (w *peerNet) dial(from int) func(context.Context, string) (net.Conn, error) {
 	return func(ctx context.Context, addr string) (net.Conn, error) {
 		w.mu.Lock()
-		if is := w.name[addr]; is != "" {
-			addr = is
+		if target := w.aliases[addr]; target != "" {
+			addr = target
 		}
-		to, known := w.at[addr]
+		to, known := w.nodeAt[addr]
 		w.mu.Unlock()
-		there := way{from, to}
+		out := path{from, to}
 		for known {
-			cut, turn := w.look(there)
+			cut, changed := w.state(out)
 			if !cut {
 				break
 			}
 			select {
-			case <-turn:
+			case <-changed:
 			case <-ctx.Done():
 				return nil, ctx.Err()
 			}
@@ -95,77 +95,77 @@ func (w *wires) dial(from int) func(context.Context, string) (net.Conn, error) {
 		if err != nil || !known {
 			return c, err
 		}
-		return &wire{Conn: c, net: w, out: there, in: way{to, from}, closed: make(chan struct{})}, nil
+		return &peerConn{Conn: c, net: w, out: out, in: path{to, from}, closed: make(chan struct{})}, nil
 	}
 }
 
-// A wire is a connection that stands still while its ways are cut.
-type wire struct {
+// A peerConn is a connection that blocks while its paths are cut.
+type peerConn struct {
 	net.Conn
-	net     *wires
-	out, in way
+	net     *peerNet
+	out, in path
 
 	once   sync.Once
 	closed chan struct{}
 
-	mu          sync.Mutex // guards what follows
+	mu          sync.Mutex // guards the following fields
 	read, write time.Time  // deadlines
 }
 
 // Read implements net.Conn.
-func (w *wire) Read(p []byte) (int, error) {
+func (w *peerConn) Read(p []byte) (int, error) {
 	n, err := w.Conn.Read(p)
-	if err := w.pass(w.in, func() time.Time { return w.read }); err != nil {
-		return 0, err // what was read is lost with the connection: a deadline ends a link
+	if err := w.waitOpen(w.in, func() time.Time { return w.read }); err != nil {
+		return 0, err // dropping the data is safe, because a timeout closes the link
 	}
 	return n, err
 }
 
 // Write implements net.Conn.
-func (w *wire) Write(p []byte) (int, error) {
-	if err := w.pass(w.out, func() time.Time { return w.write }); err != nil {
+func (w *peerConn) Write(p []byte) (int, error) {
+	if err := w.waitOpen(w.out, func() time.Time { return w.write }); err != nil {
 		return 0, err
 	}
 	return w.Conn.Write(p)
 }
 
-// pass waits while a way is cut.
-func (w *wire) pass(v way, deadline func() time.Time) error {
+// waitOpen blocks while a path is cut.
+func (w *peerConn) waitOpen(v path, deadline func() time.Time) error {
 	for {
-		cut, turn := w.net.look(v)
+		cut, changed := w.net.state(v)
 		if !cut {
 			return nil
 		}
 		w.mu.Lock()
-		by := deadline()
+		limit := deadline()
 		w.mu.Unlock()
-		// A deadline may be set meanwhile: look again now and then.
+		// Poll, because the deadline may change in the meantime.
 		wait := 50 * time.Millisecond
-		if !by.IsZero() {
-			if wait = min(wait, time.Until(by)); wait <= 0 {
+		if !limit.IsZero() {
+			if wait = min(wait, time.Until(limit)); wait <= 0 {
 				return os.ErrDeadlineExceeded
 			}
 		}
-		again := time.NewTimer(wait)
+		timer := time.NewTimer(wait)
 		select {
-		case <-turn:
-		case <-again.C:
+		case <-changed:
+		case <-timer.C:
 		case <-w.closed:
-			again.Stop()
+			timer.Stop()
 			return net.ErrClosed
 		}
-		again.Stop()
+		timer.Stop()
 	}
 }
 
 // Close implements net.Conn.
-func (w *wire) Close() error {
+func (w *peerConn) Close() error {
 	w.once.Do(func() { close(w.closed) })
 	return w.Conn.Close()
 }
 
 // SetDeadline implements net.Conn.
-func (w *wire) SetDeadline(t time.Time) error {
+func (w *peerConn) SetDeadline(t time.Time) error {
 	w.mu.Lock()
 	w.read, w.write = t, t
 	w.mu.Unlock()
@@ -173,7 +173,7 @@ func (w *wire) SetDeadline(t time.Time) error {
 }
 
 // SetReadDeadline implements net.Conn.
-func (w *wire) SetReadDeadline(t time.Time) error {
+func (w *peerConn) SetReadDeadline(t time.Time) error {
 	w.mu.Lock()
 	w.read = t
 	w.mu.Unlock()
@@ -181,7 +181,7 @@ func (w *wire) SetReadDeadline(t time.Time) error {
 }
 
 // SetWriteDeadline implements net.Conn.
-func (w *wire) SetWriteDeadline(t time.Time) error {
+func (w *peerConn) SetWriteDeadline(t time.Time) error {
 	w.mu.Lock()
 	w.write = t
 	w.mu.Unlock()

@@ -54,7 +54,7 @@ func backUpOnline(t *testing.T, n *Node) (putBack func()) {
 // startRestored starts nodes concurrently with accept_older_disks. Later starts are without it.
 func startRestored(t *testing.T, nodes ...*Node) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	errs := make([]error, len(nodes))
 	var starts sync.WaitGroup

@@ -42,7 +42,7 @@ func TestPageOutlivesLeader(t *testing.T) {
 	}
 	_ = resp.Body.Close() // the list of mail
 
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, front.web()+"/events", http.NoBody)
 	if err != nil {

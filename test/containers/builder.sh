@@ -1,6 +1,6 @@
 #!/bin/sh
-# Makes an image that the Dockerfile can build in out of this machine's own Go,
-# module cache and shell, for machines that reach no registry:
+# Creates a builder image for the Dockerfile from the local Go installation,
+# module cache and shell, for machines that cannot reach a registry:
 #
 #   test/containers/builder.sh covey-builder
 #   docker build --build-arg BUILDER=covey-builder -t covey .
@@ -8,9 +8,9 @@ set -eu
 name=${1:?usage: builder.sh IMAGE}
 goroot=$(go env GOROOT)
 gomod=$(go env GOMODCACHE)
-# All modules, for the image downloads none; run from within the repository.
+# The image cannot download modules, so fetch them now. Run this inside the repository.
 go mod download
-# What the shell and mkdir are linked to.
+# Shared libraries needed by the shell and mkdir.
 libs=$(ldd "$(readlink -f /bin/sh)" "$(command -v mkdir)" | grep -o '/[^ )]*' | grep -v ':$' | sort -u)
 tar -C / -chf - --transform "s,^${goroot#/},usr/local/go," --transform "s,^${gomod#/},go/pkg/mod," \
   --transform 's,^usr/bin/,bin/,' --exclude="${gomod#/}/cache/vcs" \

@@ -1,7 +1,7 @@
-// Package containers tests what deploy has for containers: the manifests against
-// Kubernetes' schemas always; and, where COVEY_CONTAINERS is set and a Docker
-// engine answers, the compose file by bringing it up.
+// Package containers tests the container files in deploy. It always validates the manifests against
+// the Kubernetes schemas. If COVEY_CONTAINERS is set and a Docker engine is available, it also
+// brings up the compose file.
 //
-// builder.sh makes the image that the Dockerfile builds in out of this machine's own
-// Go, so that no registry is needed.
+// builder.sh creates the Dockerfile's builder image from the local Go installation, so that no
+// registry is needed.
 package containers

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Installs the .deb, runs the service and removes it again, on a copy of this machine's
-# files that goes with the process: install.sh FOLDER DEB, as root in namespaces of its
-# own for mounts, processes and the network.
+# Installs the .deb, runs the service and removes the package, all in a temporary overlay
+# of the root file system. Usage: install.sh DIR DEB
+# Run it as root, in new mount, PID and network namespaces.
 set -euo pipefail
 top=$1 deb=$2 root=$1/root
 step() { echo "== $*"; }
@@ -29,7 +29,7 @@ step complete
 inside bash -c '. /usr/share/bash-completion/completions/covey
 COMP_WORDS=(covey user li) COMP_CWORD=2; _covey; [ "${COMPREPLY[*]}" = list ]'
 
-# As the unit has it: its user, its one capability, its command.
+# Run the service with the user, capability and command from the systemd unit.
 unit=$root/usr/lib/systemd/system/covey.service
 key() { sed -n "s/^$1=//p" "$unit"; }
 cap=$(key AmbientCapabilities | tr '[:upper:]' '[:lower:]')
@@ -78,7 +78,7 @@ inside covey user show alice@example.org
 kill "$service"
 wait "$service"
 
-step "purge leaves mail"
+step "purge keeps mail"
 inside dpkg --purge covey | tee "$top/purge"
 grep -q "rm -r /var/lib/covey" "$top/purge"
 inside test ! -e /etc/covey
@@ -90,7 +90,7 @@ inside covey user show alice@example.org
 kill "$service"
 wait "$service"
 
-step "purge leaves the cluster secret"
+step "purge keeps the cluster secret"
 echo secret >"$root/etc/covey/cluster.secret"
 inside dpkg --purge covey
 inside test -s /etc/covey/cluster.secret
@@ -98,10 +98,10 @@ inside test ! -e /etc/covey/covey.toml
 inside rm /etc/covey/cluster.secret
 inside dpkg -i /covey.deb
 
-step "purge where nothing is stored"
+step "purge with an empty data directory"
 inside find /var/lib/covey -mindepth 1 -delete
 inside dpkg --purge covey
 inside test ! -e /var/lib/covey
 inside test ! -e /etc/covey
 if inside getent passwd covey; then exit 1; fi
-echo "all as it should be"
+echo "all checks passed"

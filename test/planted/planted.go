@@ -1,7 +1,6 @@
-// Package planted plants bugs in the program, so that the tests of whole clusters can
-// show that they would find them (`make mutants`). The product knows nothing of it: a
-// bug is a change of its source, made in a copy that only the compiler sees
-// (go build -overlay).
+// Package planted builds covey with deliberate bugs, to show that the cluster tests detect them
+// (`make mutants`). The product has no hooks for this. Each bug is a source edit, applied to a copy
+// that only the compiler sees (go build -overlay).
 package planted
 
 import (
@@ -13,33 +12,33 @@ import (
 	"strings"
 )
 
-// A Bug is a mistake that a mail server or a replicated store has made.
+// A Bug is a deliberate defect, modeled on one found in a real mail server or replicated store.
 type Bug struct {
 	Name  string
 	What  string
 	edits []edit
 }
 
-// An edit replaces a piece of a file that is there once. Uses names a package of the
-// standard library that the new piece needs, under the name planted.
+// An edit replaces text that must occur exactly once in a file. If uses is set, that standard
+// library package is imported under the name planted.
 type edit struct {
 	file, old, new string
 	uses           string
 }
 
-// before puts lines in front of a piece.
-func before(file, piece, lines string) edit {
-	return edit{file: file, old: piece, new: lines + "\n" + piece}
+// before returns an edit that inserts lines before anchor.
+func before(file, anchor, lines string) edit {
+	return edit{file: file, old: anchor, new: lines + "\n" + anchor}
 }
 
-// Find returns the bug of that name.
+// Find returns the bug with the given name.
 func Find(name string) (Bug, error) {
 	for _, b := range append(Bugs(), Poison()) {
 		if b.Name == name {
 			return b, nil
 		}
 	}
-	return Bug{}, fmt.Errorf("no planted bug is called %q", name)
+	return Bug{}, fmt.Errorf("unknown planted bug %q", name)
 }
 
 // Build compiles cmd/covey with bugs into dir, and returns the binary's path.
@@ -65,8 +64,7 @@ func compile(dir, bin string, packages []string, bugs []Bug) error {
 	return nil
 }
 
-// write puts the changed files into dir, and returns the file that tells the compiler
-// of them.
+// write writes the edited files to dir and returns the path of the overlay file that lists them.
 func write(dir, root string, bugs []Bug) (string, error) {
 	changed := make(map[string]string)
 	for _, b := range bugs {
@@ -104,7 +102,7 @@ func write(dir, root string, bugs []Bug) (string, error) {
 
 func (e edit) apply(text string) (string, error) {
 	if n := strings.Count(text, e.old); n != 1 {
-		return "", fmt.Errorf("%s has %d times, want once:\n%s", e.file, n, e.old)
+		return "", fmt.Errorf("%s contains this text %d times, want exactly once:\n%s", e.file, n, e.old)
 	}
 	text = strings.Replace(text, e.old, e.new, 1)
 	if e.uses != "" {

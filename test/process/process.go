@@ -1,6 +1,5 @@
-// Package process runs the real binary for tests: it builds it once, starts
-// nodes with a data folder and ports of their own on loopback, and runs
-// subcommands against them.
+// Package process runs the real covey binary in tests. It builds the binary, starts nodes with
+// their own data directories and loopback ports, and runs subcommands against them.
 package process
 
 import (
@@ -18,8 +17,8 @@ import (
 	"time"
 )
 
-// startTimeout bounds how long a node may take to say that it is ready; CI
-// machines are slow and shared.
+// startTimeout limits how long a node may take to become ready. It is generous because CI machines
+// are slow and shared.
 const startTimeout = 60 * time.Second
 
 // Build compiles cmd/covey into dir and returns the binary's path.
@@ -40,16 +39,16 @@ type Node struct {
 	bin   string
 	cmd   *exec.Cmd
 	addrs map[string][]string
-	done  chan struct{} // closed when the process has been waited for
-	err   error         // of Wait; read after done
+	done  chan struct{} // closed when the process has been reaped
+	err   error         // result of Wait; valid once done is closed
 	log   tail
 }
 
-// Services are the listeners that a test node has, each on a free port.
+// services lists the listeners of a test node. Each uses a free port.
 var services = []string{"smtp", "submission", "submissions", "lmtp", "imap", "imaps", "pop3", "pop3s", "metrics"}
 
-// Start starts a node on the data folder and waits until it is ready. env are
-// further COVEY_… settings as NAME=value. The node is killed when the test ends.
+// Start starts a node on the data directory and waits until it is ready. env holds additional
+// COVEY_… settings as NAME=value. The node is killed when the test ends.
 func Start(t testing.TB, bin, data string, env ...string) *Node {
 	t.Helper()
 	n, err := Launch(bin, data, env...)
@@ -59,15 +58,15 @@ func Start(t testing.TB, bin, data string, env ...string) *Node {
 	t.Cleanup(func() {
 		n.Kill()
 		if t.Failed() {
-			t.Logf("log of the node:\n%s", n.Log())
+			t.Logf("node log:\n%s", n.Log())
 		}
 	})
 	return n
 }
 
-// Launch is Start for callers without a test. The node must be killed or stopped.
+// Launch is like Start, for use outside tests. The caller must kill or stop the node.
 func Launch(bin, data string, env ...string) (*Node, error) {
-	n := &Node{Data: data, bin: bin, addrs: make(map[string][]string), done: make(chan struct{}), log: tail{most: maxLog / tailPiece}}
+	n := &Node{Data: data, bin: bin, addrs: make(map[string][]string), done: make(chan struct{}), log: tail{maxChunks: maxLog / chunkSize}}
 	n.cmd = exec.Command(bin, "serve", "--data", data)
 	n.cmd.Env = os.Environ()
 	for _, s := range services {
@@ -96,14 +95,14 @@ func Launch(bin, data string, env ...string) (*Node, error) {
 			return n, nil
 		}
 		<-n.done
-		return nil, fmt.Errorf("covey serve ended before it was ready: %v\n%s", n.err, n.Log())
+		return nil, fmt.Errorf("covey serve exited before it was ready: %v\n%s", n.err, n.Log())
 	case <-time.After(startTimeout):
 		n.Kill()
 		return nil, fmt.Errorf("covey serve was not ready after %v\n%s", startTimeout, n.Log())
 	}
 }
 
-// watch reads standard output to its end and then waits for the process.
+// watch reads standard output until EOF and then waits for the process to exit.
 func (n *Node) watch(out io.Reader, ready chan<- bool) {
 	defer close(n.done)
 	lines := bufio.NewScanner(out)
@@ -123,11 +122,10 @@ func (n *Node) watch(out io.Reader, ready chan<- bool) {
 	}
 }
 
-// maxLog bounds what is kept of a log: under load a node writes a line for each
-// message.
+// maxLog limits how much of a node's log is kept. Under load, a node logs a line for every message.
 const maxLog = 32 << 20
 
-// Log returns what the node has logged, of a long log the end.
+// Log returns the node's log, or its last maxLog bytes.
 func (n *Node) Log() string { return n.log.String() }
 
 // Addr returns the first TCP address of a service.
@@ -138,10 +136,10 @@ func (n *Node) Addr(service string) string {
 	return ""
 }
 
-// PID returns the process id.
+// PID returns the process ID.
 func (n *Node) PID() int { return n.cmd.Process.Pid }
 
-// State says how the process ended; nil as long as it runs.
+// State returns the exit state of the process, or nil while it is running.
 func (n *Node) State() *os.ProcessState {
 	select {
 	case <-n.done:
@@ -151,28 +149,28 @@ func (n *Node) State() *os.ProcessState {
 	}
 }
 
-// Exited is closed when the process has ended.
+// Exited returns a channel that is closed when the process has exited.
 func (n *Node) Exited() <-chan struct{} { return n.done }
 
-// Kill ends the process at once, as a crash of the program would, and waits.
+// Kill simulates a crash by killing the process, and waits for it to exit.
 func (n *Node) Kill() {
 	_ = n.cmd.Process.Kill()
 	<-n.done
 }
 
-// Freeze takes the processor away from the process (SIGSTOP) and returns when none
-// of its threads runs: what is in a system call ends there. Only Kill follows.
+// Freeze sends SIGSTOP and waits until no thread is running. A thread that is in a system call
+// stops when the call returns. Only Kill may be called afterwards.
 func (n *Node) Freeze() error { return Freeze(n.cmd.Process) }
 
-// Freeze is Node.Freeze for any process.
+// Freeze is like Node.Freeze, for any process.
 func Freeze(p *os.Process) error { return freeze(p, "TtDZX") }
 
-// FreezeIdle is Freeze that also waits until no thread is in a system call. Where the
-// process goes on after its disk was shut down, it must: an fdatasync that is under way
-// then may return success for what is lost.
+// FreezeIdle is like Freeze, but also waits until no thread is in a system call. Use it if the
+// process will resume after its disk is shut down, because an fdatasync in progress at that moment
+// may report success for data that is lost.
 func FreezeIdle(p *os.Process) error { return freeze(p, "TtZX") }
 
-// freeze waits until every thread is in one of the states (proc(5)).
+// freeze sends SIGSTOP and waits until every thread is in one of the given states (see proc(5)).
 func freeze(p *os.Process, states string) error {
 	if err := p.Signal(syscall.SIGSTOP); err != nil {
 		return err
@@ -183,11 +181,11 @@ func freeze(p *os.Process, states string) error {
 		}
 		<-time.After(time.Millisecond)
 	}
-	return fmt.Errorf("process %d still runs %v after SIGSTOP", p.Pid, startTimeout)
+	return fmt.Errorf("process %d is still running %v after SIGSTOP", p.Pid, startTimeout)
 }
 
-// frozen reports whether every thread is in one of the states: stopped, gone, or in a
-// wait in the kernel (D) that it comes out of stopped.
+// frozen reports whether every thread is in one of the given states. T and t mean stopped, Z and X
+// exited, and D an uninterruptible wait, after which the thread stops.
 func frozen(pid int, states string) bool {
 	tasks, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
 	if err != nil {
@@ -196,7 +194,7 @@ func frozen(pid int, states string) bool {
 	for _, name := range tasks {
 		stat, err := os.ReadFile(name)
 		if err != nil {
-			continue // the thread has ended
+			continue // the thread has exited
 		}
 		_, rest, _ := strings.Cut(string(stat), ") ")
 		if rest != "" && !strings.ContainsRune(states, rune(rest[0])) {
@@ -206,7 +204,7 @@ func frozen(pid int, states string) bool {
 	return true
 }
 
-// Stop ends the process with SIGTERM and returns its error.
+// Stop sends SIGTERM, waits for the process to exit and returns its error.
 func (n *Node) Stop() error {
 	if err := n.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		return err
@@ -228,7 +226,7 @@ func (n *Node) Covey(ctx context.Context, stdin string, args ...string) (string,
 	return out.String(), nil
 }
 
-// AddUsers makes a domain and accounts in it; each has its name as password.
+// AddUsers creates a domain and accounts in it. Each account's password is its name.
 func (n *Node) AddUsers(ctx context.Context, domain string, names ...string) error {
 	if _, err := n.Covey(ctx, "", "domain", "add", domain); err != nil {
 		return err

@@ -6,16 +6,16 @@ import (
 	"sync"
 )
 
-const tailPiece = 64 << 10 // octets
+const chunkSize = 64 << 10 // bytes
 
-// A tail keeps the end of what is written to it, in pieces: what measures runs in the
-// same process, and one buffer that grows to tens of MiB would hold it up for as long
-// as its octets are cleared and copied. Its methods may be called by any goroutine.
+// A tail keeps the most recent data written to it. It uses fixed-size chunks, because growing a
+// single buffer to tens of MiB would stall the benchmarks that run in the same process. It is safe
+// for concurrent use.
 type tail struct {
-	most int // pieces, one or more
+	maxChunks int // at least 1
 
 	mu     sync.Mutex
-	pieces [][]byte // each but the last is full
+	chunks [][]byte // all but the last are full
 }
 
 // Write implements io.Writer.
@@ -23,31 +23,31 @@ func (t *tail) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for rest := p; len(rest) > 0; {
-		if n := len(t.pieces); n == 0 || len(t.pieces[n-1]) == tailPiece {
+		if n := len(t.chunks); n == 0 || len(t.chunks[n-1]) == chunkSize {
 			t.grow()
 		}
-		last := &t.pieces[len(t.pieces)-1]
-		n := min(tailPiece-len(*last), len(rest))
+		last := &t.chunks[len(t.chunks)-1]
+		n := min(chunkSize-len(*last), len(rest))
 		*last, rest = append(*last, rest[:n]...), rest[n:]
 	}
 	return len(p), nil
 }
 
-// grow adds an empty piece, which is the oldest where there are enough.
+// grow appends an empty chunk, reusing the oldest one if the limit has been reached.
 func (t *tail) grow() {
-	var piece []byte
-	if len(t.pieces) == t.most {
-		piece = t.pieces[0][:0]
-		t.pieces = slices.Delete(t.pieces, 0, 1)
+	var chunk []byte
+	if len(t.chunks) == t.maxChunks {
+		chunk = t.chunks[0][:0]
+		t.chunks = slices.Delete(t.chunks, 0, 1)
 	} else {
-		piece = make([]byte, 0, tailPiece)
+		chunk = make([]byte, 0, chunkSize)
 	}
-	t.pieces = append(t.pieces, piece)
+	t.chunks = append(t.chunks, chunk)
 }
 
-// String returns what is kept.
+// String returns the retained data.
 func (t *tail) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return string(bytes.Join(t.pieces, nil))
+	return string(bytes.Join(t.chunks, nil))
 }

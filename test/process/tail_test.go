@@ -9,8 +9,8 @@ import (
 
 // What is kept is the end of all that was written, up to its bound.
 func TestTail(t *testing.T) {
-	kept := tail{most: 8}
-	most := tailPiece * kept.most
+	kept := tail{maxChunks: 8}
+	most := chunkSize * kept.maxChunks
 	var all bytes.Buffer
 	for i := 0; all.Len() < 2*most; i++ {
 		line := fmt.Sprintf("line %d%s\n", i, strings.Repeat(".", i%700))
@@ -31,7 +31,7 @@ func TestTail(t *testing.T) {
 
 func checkTail(t *testing.T, kept, all string, most int) {
 	t.Helper()
-	if !strings.HasSuffix(all, kept) || len(kept) > most || len(kept) < min(len(all), most-tailPiece) {
+	if !strings.HasSuffix(all, kept) || len(kept) > most || len(kept) < min(len(all), most-chunkSize) {
 		t.Fatalf("of %d octets %d are kept; the end of all: %v", len(all), len(kept), strings.HasSuffix(all, kept))
 	}
 }

@@ -1,13 +1,17 @@
-// Package calendar reads invitations, and writes answers to them. It knows of the events of an iCalendar
-// file (RFC 5545) as much as somebody wants to see who reads the mail that it came with. An answer is a
-// file, too: it tells the organizer who comes (RFC 5546). Everything here is pure.
+// Package calendar parses iCalendar invitations (RFC 5545) and writes replies to them (RFC 5546).
+// It extracts only what is needed to show an event alongside the message that carries it.
 //
-// Tasks, journals, alarms and free times are passed over. Of a repetition it says how often, not when.
-// A time zone is found by its name, or else by the rules that the file has for it, in the form that
-// calendar programs write: a day of a month, each year.
+// Tasks, journal entries, alarms and free/busy data are skipped. For a recurring event it reports
+// the frequency but does not expand the occurrences. A time zone is resolved by name, or from the
+// file's own rules if they have the usual form of one day in a month every year.
 //
-// Limits: of a file the first MiB is read, and 50 events, 20 time zones and 500 guests of an event. A value
-// has at most 4 KiB, one of a parameter 400 octets.
+// Covey has its own parser instead of a library such as go-ical because invitations are untrusted
+// and often malformed. This one skips lines that it cannot parse, limits every count and length,
+// and resolves Windows zone names and VTIMEZONE rules. It also keeps the original properties, which
+// a reply must repeat exactly.
+//
+// Limits: the first 1 MiB of a file, 50 events, 20 time zones and 500 guests per event. A property
+// value is limited to 4 KiB and a parameter value to 400 bytes.
 package calendar
 
 import (
@@ -24,60 +28,61 @@ const (
 	maxFile   = 1 << 20
 	maxEvents = 50
 	maxZones  = 20
-	maxGuests = 500 // each of them may be the one who reads it
+	maxGuests = 500 // generous, because any of them may be the user
 	maxValue  = 4 << 10
 	maxParam  = 400
 	maxLine   = 2 * maxValue
-	maxUID    = 1000 // octets: an answer with a part of one answers nothing
-	maxDepth  = 10   // components within components
+	maxUID    = 1000 // bytes; a longer UID is dropped, since a truncated one matches nothing
+	maxDepth  = 10   // nesting of components
 )
 
-// An Event is one event.
+// An Event is a VEVENT component.
 type Event struct {
-	Method    string // what the file is sent for (RFC 5546), such as REQUEST, CANCEL or REPLY; in upper case
-	UID       string // the same in all calendars; empty: there is none, or it is too long
+	Method    string // the iTIP method in uppercase, such as REQUEST, CANCEL or REPLY (RFC 5546)
+	UID       string // globally unique ID; empty if missing or too long
 	Summary   string
 	Location  string
-	Details   string // what is said of it, with line feeds
-	Status    string // CONFIRMED, TENTATIVE, CANCELLED, in upper case, or empty
+	Details   string // the description, with LF line endings
+	Status    string // CONFIRMED, TENTATIVE, CANCELLED or empty
 	Organizer Person
 	Guests    []Person
 
-	// Start and End are when it begins and ends; End is zero if that is not said. Days are those of
-	// an event that lasts for whole days: midnight in UTC, End being the last of them.
+	// Start and End give the time of the event. End is zero if it is not specified. Days marks an
+	// all-day event, for which both are midnight UTC and End is the last day, inclusive.
 	Start, End time.Time
 	Days       bool
-	Floating   bool   // it is at that time of the day wherever one is, or see Zone; times are in UTC
-	Zone       string // not empty: that is a time of the day there, and nobody knows where that is
+	Floating   bool   // the times are wall-clock times without a known zone, stored as UTC
+	Zone       string // with Floating: the name of a zone that could not be resolved
 
-	// An organizer may send several versions of an event, each with a greater Sequence, or made later (RFC 5546
-	// section 2.1.5). Of a repetition one may be about a single time: Instance is a text that is the same for the same
-	// time, and empty for all.
+	// An organizer may send several versions of an event. A newer one has a higher Sequence or a
+	// later Stamp (RFC 5546 section 2.1.5). A version may apply to a single occurrence of a
+	// recurring event. Instance then identifies that occurrence, and is otherwise empty.
 	Sequence int
-	Stamp    time.Time // when the version was made
+	Stamp    time.Time // when this version was created
 	Instance string
 
-	Every     string         // DAILY, WEEKLY, MONTHLY or YEARLY; empty: once
-	Intervals int            // of those, between two times: 2 with WEEKLY is every second week
-	On        []time.Weekday // with WEEKLY, if it is on several days
+	Every     string         // the frequency: DAILY, WEEKLY, MONTHLY, YEARLY, or empty if it does not recur
+	Intervals int            // the recurrence interval: 2 with WEEKLY means every other week
+	On        []time.Weekday // for WEEKLY, the days of the week if there are several
 }
 
-// A Person takes part in an event.
+// A Person is an organizer or attendee.
 type Person struct {
 	Name, Address string // either may be empty
-	Answer        string // ACCEPTED, DECLINED, TENTATIVE or NEEDS-ACTION, in upper case, or empty
+	Answer        string // ACCEPTED, DECLINED, TENTATIVE, NEEDS-ACTION or empty
 }
 
-// Answerable reports whether an event is an invitation that waits for answers.
+// Answerable reports whether e is an invitation that can be replied to.
 func (e *Event) Answerable() bool {
 	return e.Method == "REQUEST" && !e.Cancelled() && e.UID != ""
 }
 
-// Cancelled reports whether an event will not take place.
+// Cancelled reports whether e has been canceled.
 func (e *Event) Cancelled() bool { return e.Method == "CANCEL" || e.Status == "CANCELLED" }
 
-// Overtakes reports whether an event is a later version of another one, of all its times or of some. One that was only
-// sent once more, with other guests perhaps, is none; some programs give a cancellation the number of what it cancels.
+// Overtakes reports whether e supersedes old, for all occurrences or for one. An event that was
+// merely sent again, perhaps with other guests, does not. A cancellation may have the same sequence
+// number as the version that it cancels.
 func (e *Event) Overtakes(old *Event) bool {
 	organizers := e.Method == "REQUEST" || e.Method == "CANCEL" || e.Method == "PUBLISH"
 	if !organizers || e.UID == "" || e.UID != old.UID || !strings.EqualFold(e.Organizer.Address, old.Organizer.Address) {
@@ -89,16 +94,17 @@ func (e *Event) Overtakes(old *Event) bool {
 	return e.Sequence > old.Sequence || e.Sequence == old.Sequence && e.Cancelled() && !old.Cancelled() && e.Stamp.After(old.Stamp)
 }
 
-// A File is an iCalendar file that was read.
+// A File is a parsed iCalendar file.
 type File struct {
 	Events []Event
 
-	sources []source         // of Events
+	sources []source         // parallel to Events
 	zones   map[string]*zone // by name
 }
 
-// Parse reads a file in the character set that it is said to be in; empty: UTF-8 (RFC 5545 section 3.1.4). It may have
-// no events. Errors are those of r: what cannot be understood is passed over.
+// Parse reads an iCalendar file in the named charset, or in UTF-8 if set is empty (RFC 5545 section
+// 3.1.4). The result may have no events. Parse skips malformed content and returns only errors from
+// r.
 func Parse(r io.Reader, set string) (*File, error) {
 	b, err := io.ReadAll(io.LimitReader(r, maxFile))
 	if err != nil {
@@ -106,43 +112,43 @@ func Parse(r io.Reader, set string) (*File, error) {
 	}
 	p := parser{zones: make(map[string]*zone)}
 	for line := range lines(strings.TrimPrefix(string(b), "\ufeff")) {
-		p.line(clip(printable(charset.Text(line, set)), maxLine)) // not before: some programs end a line within a character
+		p.line(clip(printable(charset.Text(line, set)), maxLine)) // decode after unfolding: some senders fold inside a character
 	}
 	f := &File{zones: p.zones}
 	for i := range p.events {
 		d := &p.events[i]
 		d.Method = p.method
-		p.place(&d.Event, d.said)
+		p.resolveTimes(&d.Event, d.props)
 		f.Events, f.sources = append(f.Events, d.Event), append(f.sources, d.source)
 	}
 	return f, nil
 }
 
-// lines yields the lines of a text with those that continue them (RFC 5545 section 3.1). They may be a little longer
+// lines yields the unfolded lines of a text (RFC 5545 section 3.1). They may be slightly longer
 // than maxLine.
 func lines(text string) func(yield func(string) bool) {
 	return func(yield func(string) bool) {
-		var whole strings.Builder
+		var unfolded strings.Builder
 		for line := range strings.SplitSeq(text, "\n") {
 			if line != "" && (line[0] == ' ' || line[0] == '\t') {
-				if whole.Len() < maxLine {
-					whole.WriteString(strings.TrimSuffix(line[1:], "\r"))
+				if unfolded.Len() < maxLine {
+					unfolded.WriteString(strings.TrimSuffix(line[1:], "\r"))
 				}
 				continue
 			}
-			if whole.Len() > 0 && !yield(whole.String()) {
+			if unfolded.Len() > 0 && !yield(unfolded.String()) {
 				return
 			}
-			whole.Reset()
-			whole.WriteString(strings.TrimSuffix(line, "\r"))
+			unfolded.Reset()
+			unfolded.WriteString(strings.TrimSuffix(line, "\r"))
 		}
-		if whole.Len() > 0 {
-			yield(whole.String())
+		if unfolded.Len() > 0 {
+			yield(unfolded.String())
 		}
 	}
 }
 
-// printable returns a line without the characters that none has.
+// printable removes control characters other than tab.
 func printable(line string) string {
 	return strings.Map(func(c rune) rune {
 		if c < ' ' && c != '\t' || c == 0x7f {
@@ -152,25 +158,26 @@ func printable(line string) string {
 	}, line)
 }
 
-// clip bounds a text of UTF-8 to a number of octets.
-func clip(s string, most int) string {
-	if len(s) <= most {
+// clip truncates s to at most limit bytes, at a character boundary.
+func clip(s string, limit int) string {
+	if len(s) <= limit {
 		return s
 	}
-	for most > 0 && !utf8.RuneStart(s[most]) {
-		most--
+	for limit > 0 && !utf8.RuneStart(s[limit]) {
+		limit--
 	}
-	return s[:most]
+	return s[:limit]
 }
 
-// A property is one line: a name, its parameters, and a value.
+// A property is a content line: a name, parameters and a value.
 type property struct {
-	name   string            // in upper case
+	name   string            // in uppercase
 	params map[string]string // without quotes
 	value  string
 }
 
-// parseLine reads a property (RFC 5545 section 3.1). It has no name if the line is none.
+// parseLine parses a content line (RFC 5545 section 3.1). If the line is malformed, the result has
+// no name.
 func parseLine(line string) property {
 	p := property{params: make(map[string]string)}
 	i := strings.IndexAny(line, ";:")
@@ -190,8 +197,8 @@ func parseLine(line string) property {
 	return p
 }
 
-// paramEnd returns where the value of a parameter ends, -1 if it does not. It may be several, with commas
-// between, and each of them within quotes.
+// paramEnd returns the offset at which a parameter value ends, or -1. The value may be a
+// comma-separated list whose elements are quoted.
 func paramEnd(s string) int {
 	quoted := false
 	for i := range len(s) {
@@ -205,27 +212,27 @@ func paramEnd(s string) int {
 	return -1
 }
 
-// text undoes what protects a text (RFC 5545 section 3.3.11).
+// text unescapes a TEXT value (RFC 5545 section 3.3.11).
 func text(s string) string {
 	return strings.TrimSpace(textEscapes.Replace(s))
 }
 
 var (
 	textEscapes = strings.NewReplacer(`\\`, `\`, `\n`, "\n", `\N`, "\n", `\,`, ",", `\;`, ";")
-	nameEscapes = strings.NewReplacer("^^", "^", "^'", `"`, "^n", " ", `\,`, ",") // RFC 6868, and a habit of some
+	nameEscapes = strings.NewReplacer("^^", "^", "^'", `"`, "^n", " ", `\,`, ",") // RFC 6868, plus a common nonstandard escape
 )
 
-// person reads a calendar user.
+// person parses an ORGANIZER or ATTENDEE property.
 func (p property) person() Person {
 	name := nameEscapes.Replace(p.params["CN"])
-	is := Person{Name: strings.TrimSpace(name), Answer: strings.ToUpper(p.params["PARTSTAT"])}
+	person := Person{Name: strings.TrimSpace(name), Answer: strings.ToUpper(p.params["PARTSTAT"])}
 	if scheme, rest, ok := strings.Cut(p.value, ":"); ok && strings.EqualFold(scheme, "mailto") {
-		is.Address = strings.TrimSpace(rest)
-		if plain, err := url.PathUnescape(is.Address); err == nil { // RFC 6068 section 2: some write ann%40example.org
-			is.Address = strings.TrimSpace(printable(plain))
+		person.Address = strings.TrimSpace(rest)
+		if plain, err := url.PathUnescape(person.Address); err == nil { // RFC 6068 section 2 allows ann%40example.org
+			person.Address = strings.TrimSpace(printable(plain))
 		}
-	} else if is.Address = p.params["EMAIL"]; is.Address == "" && strings.Contains(p.value, "@") && !ok {
-		is.Address = p.value
+	} else if person.Address = p.params["EMAIL"]; person.Address == "" && strings.Contains(p.value, "@") && !ok {
+		person.Address = p.value
 	}
-	return is
+	return person
 }

@@ -109,7 +109,7 @@ func TestNamedZone(t *testing.T) {
 		}
 	}
 	for outlook, name := range windows {
-		if named(name) == nil {
+		if loadZone(name) == nil {
 			t.Errorf("%s: there is no %s", outlook, name)
 		}
 	}
@@ -150,7 +150,7 @@ func TestOvertakes(t *testing.T) {
 
 func TestZoneRules(t *testing.T) {
 	of := func(start, rrule string) *rule {
-		r := &rule{said: said{"DTSTART": {value: start}, "RRULE": {value: rrule}}}
+		r := &rule{props: properties{"DTSTART": {value: start}, "RRULE": {value: rrule}}}
 		r.read()
 		return r
 	}

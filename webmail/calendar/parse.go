@@ -10,93 +10,94 @@ import (
 // A parser reads a file line by line.
 type parser struct {
 	method string
-	within []string // the components that are open
-	events []draft
+	stack  []string // the open components, outermost first
+	events []rawEvent
 	zones  map[string]*zone // by name
 
-	event *draft // the one that is open; nil: none
-	zone  *zone  // likewise
-	rule  *rule  // likewise
+	event *rawEvent // the open VEVENT, or nil
+	zone  *zone     // the open VTIMEZONE, or nil
+	rule  *rule     // the open STANDARD or DAYLIGHT component, or nil
 }
 
-// A draft is an event whose times are not placed yet: the zones may come behind it.
-type draft struct {
+// A rawEvent is an event whose times are not resolved yet, because its time zones may come later in
+// the file.
+type rawEvent struct {
 	Event
 	source
 }
 
-// A source is what a file says of an event, as far as an answer says it again.
+// A source holds the original properties of an event that a reply must repeat.
 type source struct {
-	said   said
-	guests []property // as Event.Guests has them
+	props  properties
+	guests []property // parallel to Event.Guests
 }
 
-// said has properties by their names: of several with one name, the last.
-type said map[string]property
+// properties maps each name to the last property with that name.
+type properties map[string]property
 
-// put keeps a property if it is one of those that are wanted.
-func (s said) put(is property, wanted []string) {
-	if slices.Contains(wanted, is.name) {
-		s[is.name] = is
+// put stores p if its name is in wanted.
+func (s properties) put(p property, wanted []string) {
+	if slices.Contains(wanted, p.name) {
+		s[p.name] = p
 	}
 }
 
-// line takes one line.
+// line handles one unfolded line.
 func (p *parser) line(line string) {
-	is := parseLine(line)
-	switch is.name {
+	prop := parseLine(line)
+	switch prop.name {
 	case "":
 	case "BEGIN":
-		p.begin(strings.ToUpper(is.value))
+		p.begin(strings.ToUpper(prop.value))
 	case "END":
-		p.end(strings.ToUpper(is.value))
+		p.end(strings.ToUpper(prop.value))
 	default:
-		switch within := p.at(); {
-		case within == "VCALENDAR" && is.name == "METHOD":
-			p.method = strings.ToUpper(is.value)
-		case within == "VEVENT" && p.event != nil:
-			p.event.set(is)
-		case within == "VTIMEZONE" && p.zone != nil && is.name == "TZID" && p.zone.id == "":
-			p.zone.id = is.value
-			p.zones[text(is.value)] = p.zone
+		switch component := p.current(); {
+		case component == "VCALENDAR" && prop.name == "METHOD":
+			p.method = strings.ToUpper(prop.value)
+		case component == "VEVENT" && p.event != nil:
+			p.event.set(prop)
+		case component == "VTIMEZONE" && p.zone != nil && prop.name == "TZID" && p.zone.id == "":
+			p.zone.id = prop.value
+			p.zones[text(prop.value)] = p.zone
 		case p.rule != nil:
-			if before := p.rule.said["RDATE"].value; is.name == "RDATE" && before != "" && len(before) < maxValue { // one a line, or several
-				is.value = before + "," + is.value
+			if before := p.rule.props["RDATE"].value; prop.name == "RDATE" && before != "" && len(before) < maxValue { // dates may be spread over several lines
+				prop.value = before + "," + prop.value
 			}
-			p.rule.said.put(is, ofRules)
+			p.rule.props.put(prop, ruleProperties)
 		}
 	}
 }
 
-// at returns the component that is open.
-func (p *parser) at() string {
-	if len(p.within) == 0 {
+// current returns the name of the innermost open component.
+func (p *parser) current() string {
+	if len(p.stack) == 0 {
 		return ""
 	}
-	return p.within[len(p.within)-1]
+	return p.stack[len(p.stack)-1]
 }
 
 func (p *parser) begin(name string) {
-	if len(p.within) == maxDepth { // nothing that is read here is so deep
+	if len(p.stack) == maxDepth { // no supported component is nested this deeply
 		return
 	}
 	switch {
 	case name == "VEVENT" && len(p.events) < maxEvents:
-		p.events = append(p.events, draft{source: source{said: make(said)}})
+		p.events = append(p.events, rawEvent{source: source{props: make(properties)}})
 		p.event = &p.events[len(p.events)-1]
 	case name == "VTIMEZONE" && len(p.zones) < maxZones:
 		p.zone = new(zone)
-	case (name == "STANDARD" || name == "DAYLIGHT") && p.at() == "VTIMEZONE" && p.zone != nil && len(p.zone.rules) < maxRules:
-		p.rule = &rule{kind: name, said: make(said)}
+	case (name == "STANDARD" || name == "DAYLIGHT") && p.current() == "VTIMEZONE" && p.zone != nil && len(p.zone.rules) < maxRules:
+		p.rule = &rule{kind: name, props: make(properties)}
 	}
-	p.within = append(p.within, name)
+	p.stack = append(p.stack, name)
 }
 
 func (p *parser) end(name string) {
-	if len(p.within) == 0 || p.at() != name { // also without a name
+	if len(p.stack) == 0 || p.current() != name { // an END without a name must not match either
 		return
 	}
-	p.within = p.within[:len(p.within)-1]
+	p.stack = p.stack[:len(p.stack)-1]
 	switch name {
 	case "VEVENT":
 		p.event = nil
@@ -111,41 +112,41 @@ func (p *parser) end(name string) {
 	}
 }
 
-// set takes a property of an event.
-func (d *draft) set(is property) {
-	d.said.put(is, ofEvents)
-	switch is.name {
+// set applies a property to the event.
+func (d *rawEvent) set(prop property) {
+	d.props.put(prop, eventProperties)
+	switch prop.name {
 	case "UID":
-		if d.UID = is.value; len(d.UID) > maxUID {
+		if d.UID = prop.value; len(d.UID) > maxUID {
 			d.UID = ""
 		}
 	case "SUMMARY":
-		d.Summary = text(is.value)
+		d.Summary = text(prop.value)
 	case "LOCATION":
-		d.Location = text(is.value)
+		d.Location = text(prop.value)
 	case "DESCRIPTION":
-		d.Details = text(is.value)
+		d.Details = text(prop.value)
 	case "STATUS":
-		d.Status = strings.ToUpper(is.value)
+		d.Status = strings.ToUpper(prop.value)
 	case "DTSTAMP":
-		d.Stamp, _ = time.Parse("20060102T150405", strings.TrimSuffix(is.value, "Z")) // which some forget
+		d.Stamp, _ = time.Parse("20060102T150405", strings.TrimSuffix(prop.value, "Z")) // some senders omit the Z
 	case "SEQUENCE":
-		if n, err := strconv.ParseUint(is.value, 10, 31); err == nil {
+		if n, err := strconv.ParseUint(prop.value, 10, 31); err == nil {
 			d.Sequence = int(n)
 		}
 	case "ORGANIZER":
-		d.Organizer = is.person()
+		d.Organizer = prop.person()
 	case "ATTENDEE":
 		if len(d.Guests) < maxGuests {
-			d.Guests, d.guests = append(d.Guests, is.person()), append(d.guests, is)
+			d.Guests, d.guests = append(d.Guests, prop.person()), append(d.guests, prop)
 		}
 	case "RRULE":
-		d.repeat(is.value)
+		d.repeat(prop.value)
 	}
 }
 
-// repeat reads how often an event is.
-func (d *draft) repeat(rule string) {
+// repeat reads the frequency from a recurrence rule.
+func (d *rawEvent) repeat(rule string) {
 	parts := ruleParts(rule)
 	switch every := strings.ToUpper(parts["FREQ"]); every {
 	case "DAILY", "WEEKLY", "MONTHLY", "YEARLY":
@@ -171,17 +172,17 @@ func ruleParts(rule string) map[string]string {
 	return parts
 }
 
-// place fills in when an event is.
-func (p *parser) place(e *Event, is said) {
+// resolveTimes sets the start, end and instance of an event.
+func (p *parser) resolveTimes(e *Event, props properties) {
 	var ok bool
-	if of := is["RECURRENCE-ID"]; of.value != "" {
-		e.Instance = of.value
-		if t, _, _, ok := p.time(of); ok { // some versions have it in UTC
+	if id := props["RECURRENCE-ID"]; id.value != "" {
+		e.Instance = id.value
+		if t, _, _, ok := p.time(id); ok { // other versions of the event may give it in UTC
 			e.Instance = t.Format(time.DateTime)
 		}
 	}
-	from, to := is["DTSTART"], is["DTEND"]
-	if strings.EqualFold(is[allDay].value, "TRUE") && isMidnight(from) && isMidnight(to) {
+	from, to := props["DTSTART"], props["DTEND"]
+	if strings.EqualFold(props[allDay].value, "TRUE") && isMidnight(from) && isMidnight(to) {
 		from.value, to.value = from.value[:len("20060102")], to.value[:len("20060102")]
 	}
 	if e.Start, e.Days, e.Floating, ok = p.time(from); !ok {
@@ -193,20 +194,20 @@ func (p *parser) place(e *Event, is said) {
 	}
 	end, days, _, ok := p.time(to)
 	if !ok || days != e.Days {
-		whole, rest := length(is["DURATION"].value)
-		if t, err := time.Parse("20060102T150405", strings.TrimSuffix(from.value, "Z")); err == nil && whole > 0 { // days by the calendar: clocks may change
-			from.value = t.AddDate(0, 0, whole).Format("20060102T150405") + from.value[len("20060102T150405"):]
-			whole = 0
+		wholeDays, rest := parseDuration(props["DURATION"].value)
+		if t, err := time.Parse("20060102T150405", strings.TrimSuffix(from.value, "Z")); err == nil && wholeDays > 0 { // add calendar days, which may span a DST change
+			from.value = t.AddDate(0, 0, wholeDays).Format("20060102T150405") + from.value[len("20060102T150405"):]
+			wholeDays = 0
 		}
 		end, _, _, _ = p.time(from)
-		if end = end.AddDate(0, 0, whole).Add(rest); end.Equal(e.Start) {
+		if end = end.AddDate(0, 0, wholeDays).Add(rest); end.Equal(e.Start) {
 			if e.Days {
 				e.End = e.Start
 			}
 			return
 		}
 	}
-	if e.Days { // the end is the first day that does not belong to it (RFC 5545 section 3.6.1)
+	if e.Days { // DTEND is exclusive (RFC 5545 section 3.6.1)
 		end = end.AddDate(0, 0, -1)
 	}
 	if !end.Before(e.Start) {
@@ -214,17 +215,17 @@ func (p *parser) place(e *Event, is said) {
 	}
 }
 
-// allDay is how Exchange says that an event from one midnight of its zone to another one lasts for whole days, wherever
-// one is ([MS-OXCICAL] section 2.1.3.1.1.20.28).
+// allDay is the property with which Exchange marks an event that runs from midnight to midnight as
+// an all-day event in every time zone ([MS-OXCICAL] section 2.1.3.1.1.20.28).
 const allDay = "X-MICROSOFT-CDO-ALLDAYEVENT"
 
-func isMidnight(is property) bool {
-	return len(is.value) == len("20060102T150405") && strings.HasSuffix(is.value, "T000000")
+func isMidnight(prop property) bool {
+	return len(prop.value) == len("20060102T150405") && strings.HasSuffix(prop.value, "T000000")
 }
 
-// time reads a point in time, or a day.
-func (p *parser) time(is property) (t time.Time, day, floating, ok bool) {
-	value := is.value
+// time parses a DATE or DATE-TIME property.
+func (p *parser) time(prop property) (t time.Time, day, floating, ok bool) {
+	value := prop.value
 	if len(value) == len("20060102") {
 		t, err := time.Parse("20060102", value)
 		return t, true, false, err == nil
@@ -237,51 +238,55 @@ func (p *parser) time(is property) (t time.Time, day, floating, ok bool) {
 	if err != nil {
 		return t, false, false, false
 	}
-	name := is.params["TZID"]
+	name := prop.params["TZID"]
 	if name == "" {
 		return t, false, true, true
 	}
-	at := named(name)
-	// Names such as EST mean what the file says: mostly that has a summer time (RFC 5545 section 3.2.19).
-	if z := p.zones[text(name)]; z != nil && len(z.rules) > 0 && (at == nil || !strings.Contains(name, "/")) {
+	loc := loadZone(name)
+	// For a name such as EST, prefer the file's definition, which usually includes daylight saving
+	// time (RFC 5545 section 3.2.19).
+	if z := p.zones[text(name)]; z != nil && len(z.rules) > 0 && (loc == nil || !strings.Contains(name, "/")) {
 		return t.Add(-z.offset(t)), false, false, true
 	}
-	if at == nil {
-		at = named(windows[name])
+	if loc == nil {
+		loc = loadZone(windows[name])
 	}
-	if at == nil {
+	if loc == nil {
 		return t, false, true, true
 	}
-	return time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), 0, at).UTC(), false, false, true
+	return time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), 0, loc).UTC(), false, false, true
 }
 
-// short are the zones whose names are one word. There are other files beside them, and Local is a name, too.
-var short = []string{"UTC", "GMT", "WET", "CET", "MET", "EET", "EST", "MST", "HST", "EST5EDT", "CST6CDT", "MST7MDT", "PST8PDT"}
+// shortZoneNames lists the accepted zone names without a slash. It keeps "Local" and other files in
+// the zone database from being loaded.
+var shortZoneNames = []string{"UTC", "GMT", "WET", "CET", "MET", "EET", "EST", "MST", "HST", "EST5EDT", "CST6CDT", "MST7MDT", "PST8PDT"}
 
-// named returns a time zone by its name; nil if there is none. Some programs put a path in front.
-func named(name string) *time.Location {
+// loadZone returns the IANA time zone with the given name, or nil. It ignores the path prefix that
+// some senders add.
+func loadZone(name string) *time.Location {
 	parts := strings.Split(name, "/")
 	if n := len(parts); strings.HasPrefix(name, "/") && n > 2 {
 		name = strings.Join(parts[n-2:], "/")
 	}
-	if !strings.Contains(name, "/") && !slices.Contains(short, name) {
+	if !strings.Contains(name, "/") && !slices.Contains(shortZoneNames, name) {
 		return nil
 	}
-	at, err := time.LoadLocation(name)
+	loc, err := time.LoadLocation(name)
 	if err != nil {
 		return nil
 	}
-	return at
+	return loc
 }
 
-// A duration is bounded: nobody is invited for longer.
+// Durations longer than ten years are treated as invalid.
 const (
-	longestDays = 10 * 366
-	maxLength   = longestDays * 24 * time.Hour
+	maxDays   = 10 * 366
+	maxLength = maxDays * 24 * time.Hour
 )
 
-// length reads a duration (RFC 5545 section 3.3.6) as days and what is left; 0 if it is none.
-func length(s string) (days int, d time.Duration) {
+// parseDuration parses a duration (RFC 5545 section 3.3.6) into days and a remainder. It returns
+// zeros if s is invalid.
+func parseDuration(s string) (days int, d time.Duration) {
 	s, ok := strings.CutPrefix(strings.TrimPrefix(s, "+"), "P")
 	if !ok {
 		return 0, 0
@@ -301,7 +306,7 @@ func length(s string) (days int, d time.Duration) {
 		case c != 'T':
 			return 0, 0
 		}
-		if d > maxLength || days > longestDays {
+		if d > maxLength || days > maxDays {
 			return 0, 0
 		}
 	}

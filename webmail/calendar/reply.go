@@ -8,43 +8,45 @@ import (
 	"unicode/utf8"
 )
 
-// A Reply is what a guest says to an invitation.
+// A Reply is a guest's response to an invitation.
 type Reply struct {
-	UID    string    // of the event
-	Guest  string    // the address that was invited, as Event.Guests has it
+	UID    string    // the event's UID
+	Guest  string    // the invited address, exactly as in Event.Guests
 	Answer string    // ACCEPTED, DECLINED or TENTATIVE
-	At     time.Time // when it was said
+	At     time.Time // when the guest responded
 }
 
-// What an answer says as the invitation does, in this order.
+// The properties and parameters that a reply copies from the invitation, in this order.
 var (
-	ofEvents = []string{"UID", "SEQUENCE", "RECURRENCE-ID", "DTSTART", "DTEND", "DURATION", "SUMMARY", "ORGANIZER", allDay}
-	ofRules  = []string{"DTSTART", "TZOFFSETFROM", "TZOFFSETTO", "RRULE", "RDATE"}
-	ofLines  = []string{"VALUE", "TZID", "CUTYPE", "ROLE", "PARTSTAT", "EMAIL", "CN"} // parameters
+	eventProperties = []string{"UID", "SEQUENCE", "RECURRENCE-ID", "DTSTART", "DTEND", "DURATION", "SUMMARY", "ORGANIZER", allDay}
+	ruleProperties  = []string{"DTSTART", "TZOFFSETFROM", "TZOFFSETTO", "RRULE", "RDATE"}
+	replyParams     = []string{"VALUE", "TZID", "CUTYPE", "ROLE", "PARTSTAT", "EMAIL", "CN"}
 )
 
-// Reply returns the file that tells the organizer what a guest says (RFC 5546 section 3.2.3). It speaks of
-// each event that the guest was invited to: beside a repetition there may be single times that differ.
+// Reply returns the iCalendar file that sends a guest's response to the organizer (RFC 5546 section
+// 3.2.3). It covers every event with that UID to which the guest was invited, including changed
+// occurrences of a recurring event.
 //
-// Times, ids and addresses are those of the invitation, to the letter: some calendars compare them as texts.
+// Times, IDs and addresses are copied verbatim from the invitation, because some calendars compare
+// them as strings.
 func (f *File) Reply(r Reply) string {
 	var events, w writer
 	var zones []string
 	for i := range f.Events {
-		e, is := &f.Events[i], f.sources[i]
+		e, src := &f.Events[i], f.sources[i]
 		at := slices.IndexFunc(e.Guests, func(p Person) bool { return p.Address == r.Guest })
 		if !e.Answerable() || e.UID != r.UID || at < 0 {
 			continue
 		}
 		events.line("BEGIN:VEVENT")
 		events.line("DTSTAMP:" + r.At.UTC().Format("20060102T150405Z"))
-		for _, name := range ofEvents {
-			if p, ok := is.said[name]; ok {
+		for _, name := range eventProperties {
+			if p, ok := src.props[name]; ok {
 				events.property(p)
 				zones = append(zones, text(p.params["TZID"]))
 			}
 		}
-		guest := is.guests[at]
+		guest := src.guests[at]
 		guest.params = maps.Clone(guest.params)
 		guest.params["PARTSTAT"] = r.Answer
 		events.property(guest)
@@ -65,13 +67,13 @@ func (f *File) Reply(r Reply) string {
 	return w.String()
 }
 
-// A writer writes a file.
+// A writer builds an iCalendar file.
 type writer struct{ strings.Builder }
 
-// line writes a line, in pieces of at most 75 octets (RFC 5545 section 3.1).
+// line writes a content line, folded at 75 octets (RFC 5545 section 3.1).
 func (w *writer) line(s string) {
-	for most := 75; len(s) > most; most = 74 { // a blank is in front of the others
-		n := most
+	for limit := 75; len(s) > limit; limit = 74 { // continuation lines start with a space
+		n := limit
 		for !utf8.RuneStart(s[n]) {
 			n--
 		}
@@ -81,15 +83,15 @@ func (w *writer) line(s string) {
 	w.WriteString(s + "\r\n")
 }
 
-// property writes a property with the parameters that matter.
+// property writes a property with those of its parameters that are in replyParams.
 func (w *writer) property(p property) {
 	line := p.name
-	for _, name := range ofLines {
+	for _, name := range replyParams {
 		value := p.params[name]
 		if value == "" {
 			continue
 		}
-		if strings.ContainsAny(value, ",;:") { // none has quotes
+		if strings.ContainsAny(value, ",;:") { // parseLine has removed any quotes
 			value = `"` + value + `"`
 		}
 		line += ";" + name + "=" + value
@@ -102,8 +104,8 @@ func (w *writer) zone(z *zone) {
 	w.line("TZID:" + z.id)
 	for _, r := range z.rules {
 		w.line("BEGIN:" + r.kind)
-		for _, name := range ofRules {
-			if p, ok := r.said[name]; ok {
+		for _, name := range ruleProperties {
+			if p, ok := r.props[name]; ok {
 				w.property(p)
 			}
 		}

@@ -1,7 +1,7 @@
 package calendar
 
-// windows are the names that Outlook has for time zones, with those of the IANA database (windowsZones.xml of
-// Unicode's CLDR). Mostly a file says itself what they are; some programs leave that out.
+// windows maps the time zone names that Outlook uses to IANA names, as in windowsZones.xml from
+// Unicode CLDR. It is needed for files that use these names without defining them.
 var windows = map[string]string{
 	"Afghanistan Standard Time":       "Asia/Kabul",
 	"Alaskan Standard Time":           "America/Anchorage",

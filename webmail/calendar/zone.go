@@ -8,44 +8,46 @@ import (
 	"time"
 )
 
-// maxRules bounds the rules of one time zone. Programs write two; some write the past, too.
+// maxRules limits the rules of one time zone. Most senders write two, but some include the zone's
+// history.
 const maxRules = 200
 
-// A zone is what a file says of a time zone (RFC 5545 section 3.6.5).
+// A zone is a VTIMEZONE component (RFC 5545 section 3.6.5).
 type zone struct {
-	id    string // as the file has it, see text
+	id    string // the TZID, still escaped
 	rules []*rule
 }
 
-// A rule says from when on a zone is how far from UTC. Its times are what clocks show before.
+// A rule describes when a zone changes to a UTC offset. Its times are local times before the
+// change.
 type rule struct {
-	kind string // STANDARD or DAYLIGHT
-	said said   // of ofRules
+	kind  string     // STANDARD or DAYLIGHT
+	props properties // those in ruleProperties
 
-	from, to time.Duration // of UTC, before and from then on
-	start    time.Time     // the first time
-	last     time.Time     // no time after it, give or take a day; zero: for ever
-	dates    []time.Time   // further times, each once
+	from, to time.Duration // the UTC offsets before and after the change
+	start    time.Time     // the first change
+	last     time.Time     // approximate end of the rule; zero if it has none
+	dates    []time.Time   // additional one-time changes
 	yearly   bool
 	month    time.Month
 	weekday  time.Weekday
-	nth      int   // of those in the month, from its end if negative; 0: see days
-	days     []int // of the month, of which one is the weekday
+	nth      int   // which such weekday of the month, from the end if negative; if 0, days is used
+	days     []int // days of the month, one of which falls on weekday
 }
 
-// read understands what the file says.
+// read fills in the rule from its properties.
 func (r *rule) read() {
-	r.from, r.to = offset(r.said["TZOFFSETFROM"].value), offset(r.said["TZOFFSETTO"].value)
-	r.start, _ = time.Parse("20060102T150405", strings.TrimSuffix(r.said["DTSTART"].value, "Z"))
-	for text := range strings.SplitSeq(r.said["RDATE"].value, ",") {
+	r.from, r.to = offset(r.props["TZOFFSETFROM"].value), offset(r.props["TZOFFSETTO"].value)
+	r.start, _ = time.Parse("20060102T150405", strings.TrimSuffix(r.props["DTSTART"].value, "Z"))
+	for text := range strings.SplitSeq(r.props["RDATE"].value, ",") {
 		if at, err := time.Parse("20060102T150405", text); err == nil && len(r.dates) < maxRules {
 			r.dates = append(r.dates, at)
 		}
 	}
-	r.repeat(r.said["RRULE"].value)
+	r.repeat(r.props["RRULE"].value)
 }
 
-// offset reads a difference to UTC, such as +0130.
+// offset parses a UTC offset such as +0130.
 func offset(s string) time.Duration {
 	n, err := strconv.Atoi(strings.TrimLeft(s, "+-"))
 	if err != nil || n < 0 || n > 235959 {
@@ -63,8 +65,8 @@ func offset(s string) time.Duration {
 
 var weekdays = []string{"SU", "MO", "TU", "WE", "TH", "FR", "SA"}
 
-// repeat reads a rule of the form in which clocks change: a weekday of a month, each year. Others count
-// once.
+// repeat parses a yearly recurrence on one weekday of a month, the form used for daylight saving
+// time. A rule of any other form applies only once.
 func (r *rule) repeat(rule string) {
 	parts := ruleParts(rule)
 	month, err := strconv.Atoi(parts["BYMONTH"])
@@ -73,7 +75,7 @@ func (r *rule) repeat(rule string) {
 		return
 	}
 	day := slices.Index(weekdays, by[len(by)-2:])
-	nth, _ := strconv.Atoi(cmp.Or(by[:len(by)-2], parts["BYSETPOS"])) // 0 without a number
+	nth, _ := strconv.Atoi(cmp.Or(by[:len(by)-2], parts["BYSETPOS"])) // 0 if there is no number
 	for text := range strings.SplitSeq(parts["BYMONTHDAY"], ",") {
 		if n, err := strconv.Atoi(text); err == nil && n > 0 && n <= 31 && len(r.days) < 31 {
 			r.days = append(r.days, n)
@@ -84,11 +86,11 @@ func (r *rule) repeat(rule string) {
 	}
 	r.yearly, r.month, r.weekday, r.nth = true, time.Month(month), time.Weekday(day), nth
 	if until, err := time.Parse("20060102", parts["UNTIL"][:min(8, len(parts["UNTIL"]))]); err == nil {
-		r.last = until.AddDate(0, 0, 2) // it is in UTC: in the east clocks show more
+		r.last = until.AddDate(0, 0, 2) // UNTIL is in UTC, and local time may be later
 	}
 }
 
-// latest returns when the rule last came into force before t, or at t; zero: it had not yet.
+// latest returns the last time at or before t when the rule took effect, or zero if it had not yet.
 func (r *rule) latest(t time.Time) time.Time {
 	if r.start.After(t) {
 		return time.Time{}
@@ -114,7 +116,7 @@ func (r *rule) latest(t time.Time) time.Time {
 	return last
 }
 
-// in returns when the rule comes into force in a year.
+// in returns when the rule takes effect in a year.
 func (r *rule) in(year int) time.Time {
 	hour, minute, second := r.start.Clock()
 	at := time.Date(year, r.month, 1, hour, minute, second, 0, time.UTC)
@@ -126,21 +128,21 @@ func (r *rule) in(year int) time.Time {
 		return end.AddDate(0, 0, -(int(end.Weekday()-r.weekday)+7)%7+7*(r.nth+1))
 	}
 	for _, day := range r.days {
-		if one := at.AddDate(0, 0, day-1); one.Weekday() == r.weekday {
-			return one
+		if date := at.AddDate(0, 0, day-1); date.Weekday() == r.weekday {
+			return date
 		}
 	}
 	return at
 }
 
-// offset returns how far a zone is from UTC when its clocks show t.
+// offset returns the zone's UTC offset at local time t.
 func (z *zone) offset(t time.Time) time.Duration {
 	var at time.Time
-	is := z.rules[0].from // before all of them
+	current := z.rules[0].from // applies before the first rule
 	for _, r := range z.rules {
 		if from := r.latest(t); !from.IsZero() && !from.Before(at) {
-			at, is = from, r.to
+			at, current = from, r.to
 		}
 	}
-	return is
+	return current
 }

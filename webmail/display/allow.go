@@ -2,23 +2,23 @@ package display
 
 import "strings"
 
-// tags are those that may be written, by the name that the mail has for them. None of them runs,
-// fetches or sends anything, and after none of them is text read in another way; img and a are
-// written by functions of their own.
-var tags = nameEach(`a abbr acronym address area article aside b bdi bdo big blockquote br caption center cite code col
+// tags maps each allowed element to the name that it is written as. None of them runs code, fetches
+// or submits anything, or changes how the following text is parsed. The exceptions, img and a, get
+// special handling in cleaner.image and cleaner.link.
+var tags = allowlist(`a abbr acronym address area article aside b bdi bdo big blockquote br caption center cite code col
 	colgroup dd del details dfn dir div dl dt em fieldset figcaption figure font footer h1 h2 h3 h4 h5 h6 header hgroup hr i img ins
 	kbd label legend li main map mark menu nav nobr ol p pre q rp rt ruby s samp section small span strike strong sub summary sup
 	table tbody td tfoot th thead time tr tt u ul var wbr`,
 	map[string]string{"image": "img", "listing": "pre", "plaintext": "pre", "xmp": "pre"})
 
-// attributes are those that may be written, on any tag but for href and src: no value of them has a
-// meaning beyond looks.
-var attributes = nameEach(`abbr align alink alt aria-hidden aria-label bgcolor border cellpadding cellspacing class clear color
+// attributes lists the allowed attributes. They affect only appearance and are allowed on any
+// element, except for href and src, which are checked separately.
+var attributes = allowlist(`abbr align alink alt aria-hidden aria-label bgcolor border cellpadding cellspacing class clear color
 	cols colspan compact coords datetime dir face frame headers height hidden href hspace id lang link marginheight marginwidth media name
 	noshade nowrap open reversed role rows rowspan rules scope shape size span src start style summary text title type usemap valign
 	value vlink vspace width`, nil)
 
-func nameEach(names string, more map[string]string) map[string]string {
+func allowlist(names string, more map[string]string) map[string]string {
 	m := make(map[string]string)
 	for _, name := range strings.Fields(names) {
 		m[name] = name
@@ -29,9 +29,10 @@ func nameEach(names string, more map[string]string) map[string]string {
 	return m
 }
 
-// withContent reports whether an element goes with all that is in it. Of others that are not
-// written the content stays: forms, buttons, what stands in for a film, names that nobody knows.
-func withContent(name string) bool {
+// dropsContent reports whether an element is removed together with its content. For other
+// disallowed elements, such as forms, buttons, video fallbacks and unknown tags, the content is
+// kept.
+func dropsContent(name string) bool {
 	switch name {
 	case "applet", "datalist", "iframe", "math", "noembed", "noframes", "noscript", "object", "script", "select", "style", "svg",
 		"template", "title":
@@ -40,8 +41,8 @@ func withContent(name string) bool {
 	return false
 }
 
-// void reports whether an element has no end tag.
-func void(name string) bool {
+// isVoid reports whether an element has no end tag.
+func isVoid(name string) bool {
 	switch name {
 	case "area", "br", "col", "hr", "img", "wbr":
 		return true
@@ -49,8 +50,8 @@ func void(name string) bool {
 	return false
 }
 
-// endless reports whether an element ends by itself, where the next one of its kind begins.
-func endless(name string) bool {
+// hasOptionalEnd reports whether an element is closed implicitly by the next element of its kind.
+func hasOptionalEnd(name string) bool {
 	switch name {
 	case "caption", "colgroup", "dd", "dt", "li", "p", "rp", "rt", "tbody", "td", "tfoot", "th", "thead", "tr":
 		return true

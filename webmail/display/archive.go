@@ -9,8 +9,8 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 )
 
-// ArchiveOf returns the file that Archive writes, for the headers that it goes out with. It is named after
-// the message.
+// ArchiveOf describes the zip file that Archive writes, for use with Attachment. The file is named
+// after the subject.
 func ArchiveOf(s *Shown) File {
 	name := safeName(s.Header.SubjectText())
 	if name == "" {
@@ -19,9 +19,9 @@ func ArchiveOf(s *Shown) File {
 	return File{Leaf: Leaf{Part: &message.Part{Media: "application/zip"}}, Name: cutName(name+".zip", maxName)}
 }
 
-// Archive writes all files of a message into one, as a zip file, with the names that they have in s. They
-// are not made smaller: most have been already, and it would keep others waiting. Errors are those of dst
-// and src.
+// Archive writes all attachments of a message as a zip file, under their names in s. It does not
+// compress them, because most are compressed already and the CPU time would delay other requests.
+// It returns only errors from dst and src.
 func Archive(dst io.Writer, s *Shown, src message.Source, at time.Time) error {
 	z := zip.NewWriter(dst)
 	buf := make([]byte, 32<<10)

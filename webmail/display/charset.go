@@ -12,8 +12,8 @@ import (
 	"github.com/covey-mail/covey/internal/charset"
 )
 
-// readText reads a text in whatever character set it is in. cut tells that there is more
-// than is shown.
+// readText reads a text part and converts it to UTF-8. It reports in cut whether the text was
+// truncated.
 func readText(src io.Reader, o Options, declared func([]byte) string) (text string, cut bool, err error) {
 	limit := maxBody - o.textUsed
 	b, err := io.ReadAll(io.LimitReader(src, int64(limit)+1))
@@ -22,7 +22,7 @@ func readText(src io.Reader, o Options, declared func([]byte) string) (text stri
 	}
 	if cut = len(b) > limit; cut {
 		b = b[:limit]
-		for n := 1; n < utf8.UTFMax && n < len(b); n++ { // half a character would make it no UTF-8
+		for n := 1; n < utf8.UTFMax && n < len(b); n++ { // a partial character would make it invalid UTF-8
 			if c := b[len(b)-n]; utf8.RuneStart(c) {
 				if c >= utf8.RuneSelf && !utf8.FullRune(b[len(b)-n:]) {
 					b = b[:len(b)-n]
@@ -45,9 +45,10 @@ func convert(decoder transform.Transformer, b []byte) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(transform.NewReader(bytes.NewReader(b), decoder), maxBody+utf8.UTFMax))
 }
 
-// toUTF8 decodes b. Labels are often wrong: programs change the text and not the label, or send
-// what they have in UTF-8 under the name of the character set that is usual where they are. So the
-// text itself is heard first. declared finds what a document says of itself; it may be nil.
+// toUTF8 converts b to UTF-8. Charset labels are often wrong: software converts the text without
+// updating the label, or labels UTF-8 with the local default charset. The content therefore takes
+// precedence over the label. If declared is not nil, it returns the charset declared inside the
+// document.
 func toUTF8(b []byte, label string, declared func([]byte) string) string {
 	if size, name := byteOrder(b); size > 0 {
 		b, label, declared = b[size:], name, nil
@@ -61,11 +62,11 @@ func toUTF8(b []byte, label string, declared func([]byte) string) string {
 		decoder = charset.NewDecoder(declared(b))
 	}
 	if decoder == nil {
-		return unlabelled(b, valid)
+		return decodeUnlabeled(b, valid)
 	}
 	out, err := convert(decoder, b)
 	if err != nil {
-		return unlabelled(b, valid)
+		return decodeUnlabeled(b, valid)
 	}
 	if charset.IsUTF8(b, out) {
 		return string(b)
@@ -73,7 +74,8 @@ func toUTF8(b []byte, label string, declared func([]byte) string) string {
 	return string(out)
 }
 
-// byteOrder returns the size of the mark that b begins with, and what it means.
+// byteOrder returns the length of the byte order mark at the start of b, and the charset that it
+// indicates.
 func byteOrder(b []byte) (size int, name string) {
 	switch {
 	case bytes.HasPrefix(b, []byte("\xef\xbb\xbf")):
@@ -86,9 +88,10 @@ func byteOrder(b []byte) (size int, name string) {
 	return 0, ""
 }
 
-// unlabelled decodes what says it is UTF-8, or says nothing: as UTF-8 if more of it is that than is
-// not (a program cut a character in two), else as Windows-1252.
-func unlabelled(b []byte, valid bool) string {
+// decodeUnlabeled decodes text that has no charset label or is labeled as UTF-8. It uses UTF-8 if
+// most non-ASCII sequences are valid, since the sender may have split a character, and otherwise
+// Windows-1252.
+func decodeUnlabeled(b []byte, valid bool) string {
 	if valid {
 		return string(b)
 	}

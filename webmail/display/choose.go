@@ -8,43 +8,44 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 )
 
-// Want says what of a message is to be shown.
+// Want selects which view of a message to show.
 type Want struct {
-	Text bool  // the text, where a message has text and HTML
-	In   []int // the number of an attached message to look into; nil is the message itself
+	Text bool  // prefer plain text if the message also has HTML
+	In   []int // the part number of an attached message to show; nil for the message itself
 }
 
-// Shown is what there is to see of a message. It refers to the Summary that it was made of.
+// Shown holds the parts of a message that Choose selected for display. It points into the Summary
+// that it was built from.
 type Shown struct {
-	Header *message.Envelope // nil if Want.In names no message
+	Header *message.Envelope // nil if Want.In is not the number of an attached message
 
-	Body        []Leaf // texts and pictures, in reading order
-	HTML        bool   // there is HTML in Body: it needs a frame of its own
-	Both        bool   // the message has it as text, too, or as HTML: the other Want.Text shows that
+	Body        []Leaf // text parts and images, in reading order
+	HTML        bool   // Body contains HTML, so it must be shown in a frame
+	Both        bool   // the message has both a plain text and an HTML version
 	Files       []File // attachments; attached messages have a Part.Message
-	Invitations []File // calendar parts, which are not among Files
+	Invitations []File // calendar parts; these are not in Files
 
-	Encrypted string // "PGP" or "S/MIME" if the message has an encrypted part, which is among Files
+	Encrypted string // "PGP" or "S/MIME" if the message has an encrypted part, which is listed in Files
 
 	sum   *message.Summary
 	want  Want
-	named map[string]Leaf // parts that HTML can refer to, by Content-ID with cid: in front and by Content-Location
+	named map[string]Leaf // parts that HTML can reference, by "cid:" plus Content-ID and by Content-Location
 }
 
-// A Leaf is a part without parts of its own, or an attached message.
+// A Leaf is a MIME part that has no subparts, or an attached message.
 type Leaf struct {
 	Part   *message.Part
-	Number []int // as IMAP counts (RFC 9051 section 6.4.5), see message.Summary.Part
+	Number []int // the IMAP part number (RFC 9051 section 6.4.5); see message.Summary.Part
 }
 
-// A File is a Leaf to be kept as a file.
+// A File is a Leaf that can be downloaded.
 type File struct {
 	Leaf
-	Name string // safe in any file system and in an archive, unique among Files and Invitations
-	Size int64  // octets, about
+	Name string // safe for any file system or archive, and unique within Files and Invitations
+	Size int64  // approximate size in bytes
 }
 
-// text returns the message as it is without HTML, if there is that.
+// text returns the plain text version of the message if it has one, and otherwise s.
 func (s *Shown) text() *Shown {
 	if !s.HTML || !s.Both {
 		return s
@@ -52,8 +53,8 @@ func (s *Shown) text() *Shown {
 	return Choose(s.sum, Want{Text: true, In: s.want.In})
 }
 
-// Open returns what the leaf holds, without its transfer encoding. One that is not known is
-// left as it is.
+// Open returns the content of the part with its transfer encoding removed. Content in an unknown
+// encoding is returned unchanged.
 func (l Leaf) Open(src message.Source) (io.Reader, error) {
 	r, err := src.Open()
 	if err != nil {
@@ -66,7 +67,7 @@ func (l Leaf) Open(src message.Source) (io.Reader, error) {
 	return body, nil
 }
 
-// size returns about how many octets Open's reader has.
+// size returns the approximate decoded size in bytes.
 func (l Leaf) size() int64 {
 	if l.Part.Encoding == "base64" {
 		return max(0, l.Part.BodySize-2*l.Part.Lines) / 4 * 3
@@ -74,9 +75,9 @@ func (l Leaf) size() int64 {
 	return l.Part.BodySize
 }
 
-// Choose finds what to show of a message: of alternatives the HTML, or the text if that is
-// wanted; pictures where they stand between texts; the rest as files. What was attached within
-// an alternative that is not shown is among the files all the same.
+// Choose selects the parts of a message to display. From alternatives it picks the HTML unless
+// want.Text is set. Images between text parts are shown in place, and other parts become files.
+// Attachments inside an alternative that was not picked are listed as files too.
 func Choose(s *message.Summary, want Want) *Shown {
 	root, header := s.Root, &s.Header
 	if want.In != nil {
@@ -91,36 +92,36 @@ func Choose(s *message.Summary, want Want) *Shown {
 	if len(root.Parts) == 0 {
 		number = append(number, 1)
 	}
-	c.part(Leaf{root, number}, here)
+	c.part(Leaf{root, number}, topLevel)
 	taken := make(map[string]int)
 	c.shown.Files = filesOf(c.files, taken)
 	c.shown.Invitations = filesOf(c.invitations(), taken)
 	return c.shown
 }
 
-// A place is what a part stands in, as far as that matters.
-type place uint8
+// A placement describes the kind of multipart that encloses a part.
+type placement uint8
 
 const (
-	here    place = iota
-	related       // beside the HTML that refers to it
-	hidden        // in an alternative that is not shown
+	topLevel placement = iota
+	related            // in a multipart/related, as a resource of the root part
+	hidden             // in an alternative that is not shown
 )
 
-// chooser walks through a message.
+// A chooser walks the MIME tree for Choose.
 type chooser struct {
 	want  Want
 	shown *Shown
 	files []Leaf
 
 	alternatives []Leaf // calendars that are an alternative to text
-	calendars    []Leaf // others
+	calendars    []Leaf // all other calendars
 }
 
-// maxInline is how large a text with a file's name may be to be shown as well.
+// maxInline is the size up to which a text attachment is also shown in the body.
 const maxInline = 256 << 10
 
-func (c *chooser) part(l Leaf, at place) {
+func (c *chooser) part(l Leaf, at placement) {
 	p := l.Part
 	if len(p.Parts) == 0 {
 		c.leaf(l, at)
@@ -148,18 +149,18 @@ func (c *chooser) part(l Leaf, at place) {
 	}
 	for i, child := range p.Parts {
 		if i > 0 && p.Media == "multipart/signed" && strings.HasSuffix(child.Media, "-signature") {
-			continue // nobody reads it, and the source has it
+			continue // not useful as an attachment, and still visible in the source
 		}
 		c.part(l.child(i), at)
 	}
 }
 
-// child returns a part of a multipart.
+// child returns part i of a multipart, counting from 0.
 func (l Leaf) child(i int) Leaf {
 	return Leaf{l.Part.Parts[i], slices.Concat(l.Number, []int{i + 1})}
 }
 
-// start returns which part of a multipart/related refers to the others (RFC 2387 section 3.2).
+// start returns the index of the root part of a multipart/related (RFC 2387 section 3.2).
 func (c *chooser) start(p *message.Part) int {
 	id := strings.Trim(p.Param("start"), "<> ")
 	for i, child := range p.Parts {
@@ -171,7 +172,7 @@ func (c *chooser) start(p *message.Part) int {
 }
 
 // alternative shows one part of a multipart/alternative (RFC 2046 section 5.1.4).
-func (c *chooser) alternative(l Leaf, at place) {
+func (c *chooser) alternative(l Leaf, at placement) {
 	html, text, other := -1, -1, -1
 	for i, child := range l.Part.Parts {
 		switch {
@@ -207,8 +208,8 @@ func (c *chooser) alternative(l Leaf, at place) {
 	}
 }
 
-// has reports whether there is something to read of that media type in p. A text part that is
-// empty stands beside much HTML.
+// has reports whether p contains a non-empty body part of the given media type. Many HTML messages
+// come with an empty text alternative.
 func has(p *message.Part, media string) bool {
 	for _, child := range p.Parts {
 		if has(child, media) {
@@ -225,7 +226,8 @@ func disposition(p *message.Part) string {
 	return p.Rare.Disposition
 }
 
-// isCalendar reports whether a part is a calendar. Some senders say so by its name alone.
+// isCalendar reports whether a part is an iCalendar file. Some senders indicate that only by the
+// file name.
 func isCalendar(p *message.Part) bool {
 	switch p.Media {
 	case "text/calendar", "application/ics":
@@ -236,13 +238,13 @@ func isCalendar(p *message.Part) bool {
 	return false
 }
 
-// HasCalendar reports whether a part is a calendar, or has one.
+// HasCalendar reports whether a part is or contains an iCalendar file.
 func HasCalendar(p *message.Part) bool {
 	return isCalendar(p) || slices.ContainsFunc(p.Parts, HasCalendar)
 }
 
-// leaf finds the place of one part.
-func (c *chooser) leaf(l Leaf, at place) {
+// leaf adds a part to the body, the files or the calendars.
+func (c *chooser) leaf(l Leaf, at placement) {
 	p := l.Part
 	attached := disposition(p) == "attachment"
 	c.name(l)
@@ -256,7 +258,7 @@ func (c *chooser) leaf(l Leaf, at place) {
 	case p.Message != nil:
 		c.files = append(c.files, l)
 	case at == hidden:
-		if attached || file && !strings.HasPrefix(p.Media, "text/") && !refersTo(p) {
+		if attached || file && !strings.HasPrefix(p.Media, "text/") && !isReferenceable(p) {
 			c.files = append(c.files, l)
 		}
 	case attached:
@@ -269,23 +271,24 @@ func (c *chooser) leaf(l Leaf, at place) {
 	case strings.HasPrefix(p.Media, "text/") && p.Media != "text/html" && disposition(p) == "inline" && p.BodySize <= maxInline:
 		c.shown.Body = append(c.shown.Body, l)
 		c.files = append(c.files, l)
-	case isPicture(p.Media) && at == related && refersTo(p):
-		if !c.want.Text || !c.shown.Both { // else it belongs to the HTML that is not wanted
+	case isPicture(p.Media) && at == related && isReferenceable(p):
+		if !c.want.Text || !c.shown.Both { // otherwise it belongs to the HTML, which is not shown
 			c.shown.Body = append(c.shown.Body, l)
 		}
 	case isPicture(p.Media):
 		c.shown.Body = append(c.shown.Body, l)
 		c.files = append(c.files, l)
-	case p.Media == "application/applefile" && !file: // what a Macintosh knows of the file beside it
+	case p.Media == "application/applefile" && !file: // Mac metadata for the adjacent file
 	case p.BodySize > 0 || file:
 		c.files = append(c.files, l)
 	}
 }
 
-// refersTo reports whether HTML can refer to a part.
-func refersTo(p *message.Part) bool { return p.Rare != nil && p.Rare.ID+p.Rare.Location != "" }
+// isReferenceable reports whether a part has a Content-ID or Content-Location that HTML can refer
+// to.
+func isReferenceable(p *message.Part) bool { return p.Rare != nil && p.Rare.ID+p.Rare.Location != "" }
 
-// name enters a part under what HTML can call it (RFC 2392, RFC 2557).
+// name indexes a part under the URLs by which HTML can refer to it (RFC 2392, RFC 2557).
 func (c *chooser) name(l Leaf) {
 	r := l.Part.Rare
 	if r == nil {
@@ -298,8 +301,8 @@ func (c *chooser) name(l Leaf) {
 	}
 }
 
-// invitations returns the calendars. Many senders have the same one twice: beside the text, and
-// attached.
+// invitations returns the calendar parts. Many senders include the same one twice, as an
+// alternative and as an attachment; it is returned once.
 func (c *chooser) invitations() []Leaf {
 	if len(c.alternatives) > 0 && len(c.calendars) == 1 {
 		return c.alternatives

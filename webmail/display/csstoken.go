@@ -6,22 +6,22 @@ import (
 	"unicode/utf8"
 )
 
-// A cssToken is a token of CSS Syntax Module Level 3, section 4. Escapes are undone, so that a name is
-// what a browser takes it for.
+// A cssToken is a token as defined in CSS Syntax Module Level 3, section 4. Escapes are decoded, so
+// the sanitizer sees the same names as a browser.
 type cssToken struct {
-	kind rune   // one of those below, or the character itself
-	text string // name, string, or number as it stands
-	unit string // of a number; % for a percentage
+	kind rune   // one of the constants below, or a delimiter character
+	text string // the decoded name or string, or the number as written
+	unit string // the unit of a number; "%" for a percentage
 }
 
 const (
 	cssEnd rune = -1 - iota
-	cssBad      // a string that is broken
-	cssURL      // one that has no quotes, broken or not
+	cssBad      // a string with an unescaped newline
+	cssURL      // an unquoted url(), valid or not
 	cssComment
 	cssSpace
 	cssName
-	cssFunction // a name with the bracket behind it
+	cssFunction // a name followed by "("
 	cssAt       // @name
 	cssHash     // #name
 	cssString
@@ -29,7 +29,9 @@ const (
 	cssMarkup // <!-- or -->
 )
 
-// A cssLexer reads tokens. It never goes back.
+// A cssLexer splits CSS into tokens in a single pass. FuzzCSSLexer checks it against
+// github.com/tdewolff/parse. That library is not used directly because it does not decode escapes,
+// and so does not recognize a disguised URL such as \75rl(x).
 type cssLexer struct {
 	s string
 	i int
@@ -37,7 +39,7 @@ type cssLexer struct {
 
 func newCSSLexer(s string) cssLexer { return cssLexer{s: strings.ReplaceAll(s, "\x00", "\ufffd")} }
 
-// at returns the octet n further on, 0 behind the end.
+// at returns the byte n positions ahead, or 0 past the end.
 func (l *cssLexer) at(n int) byte {
 	if l.i+n < len(l.s) {
 		return l.s[l.i+n]
@@ -57,22 +59,22 @@ func isNameStart(c byte) bool {
 
 func isNameByte(c byte) bool { return isNameStart(c) || isDigit(c) || c == '-' }
 
-// escapes reports whether an escape begins n octets further on.
-func (l *cssLexer) escapes(n int) bool { return l.at(n) == '\\' && !isCSSNewline(l.at(n+1)) }
+// startsEscape reports whether an escape begins n bytes ahead.
+func (l *cssLexer) startsEscape(n int) bool { return l.at(n) == '\\' && !isCSSNewline(l.at(n+1)) }
 
-// names reports whether a name begins n octets further on.
-func (l *cssLexer) names(n int) bool {
+// startsName reports whether an identifier begins n bytes ahead.
+func (l *cssLexer) startsName(n int) bool {
 	if l.at(n) == '-' {
 		n++
 		if l.at(n) == '-' {
 			return true
 		}
 	}
-	return isNameStart(l.at(n)) || l.escapes(n)
+	return isNameStart(l.at(n)) || l.startsEscape(n)
 }
 
-// numbers reports whether a number begins here.
-func (l *cssLexer) numbers() bool {
+// startsNumber reports whether a number begins at the current position.
+func (l *cssLexer) startsNumber() bool {
 	n := 0
 	if c := l.at(0); c == '+' || c == '-' {
 		n++
@@ -101,7 +103,7 @@ func (l *cssLexer) next() cssToken {
 		return cssToken{kind: cssComment}
 	case c == '"' || c == '\'':
 		return l.string(c)
-	case l.numbers():
+	case l.startsNumber():
 		return l.number()
 	case strings.HasPrefix(rest, "<!--"):
 		l.i += 4
@@ -109,26 +111,26 @@ func (l *cssLexer) next() cssToken {
 	case strings.HasPrefix(rest, "-->"):
 		l.i += 3
 		return cssToken{kind: cssMarkup}
-	case c == '#' && (isNameByte(l.at(1)) || l.escapes(1)):
+	case c == '#' && (isNameByte(l.at(1)) || l.startsEscape(1)):
 		l.i++
 		return cssToken{kind: cssHash, text: l.name()}
-	case c == '@' && l.names(1):
+	case c == '@' && l.startsName(1):
 		l.i++
 		return cssToken{kind: cssAt, text: l.name()}
-	case l.names(0):
-		return l.named()
+	case l.startsName(0):
+		return l.identLike()
 	}
 	l.i++
 	return cssToken{kind: rune(c)}
 }
 
-// name reads a name.
+// name reads an identifier and decodes its escapes.
 func (l *cssLexer) name() string {
 	start := l.i
 	for isNameByte(l.at(0)) {
 		l.i++
 	}
-	if !l.escapes(0) || l.i >= len(l.s) {
+	if !l.startsEscape(0) || l.i >= len(l.s) {
 		return l.s[start:l.i]
 	}
 	b := []byte(l.s[start:l.i])
@@ -137,7 +139,7 @@ func (l *cssLexer) name() string {
 		case isNameByte(l.s[l.i]):
 			b = append(b, l.s[l.i])
 			l.i++
-		case l.escapes(0):
+		case l.startsEscape(0):
 			b = utf8.AppendRune(b, l.escaped())
 		default:
 			return string(b)
@@ -146,8 +148,8 @@ func (l *cssLexer) name() string {
 	return string(b)
 }
 
-// escaped reads an escape: a backslash with up to six hexadecimal digits and a blank, or with any
-// other character.
+// escaped decodes an escape: a backslash followed either by up to six hexadecimal digits and an
+// optional space, or by any other character.
 func (l *cssLexer) escaped() rune {
 	l.i++
 	n := 0
@@ -173,7 +175,7 @@ func (l *cssLexer) escaped() rune {
 	return utf8.RuneError
 }
 
-// string reads a string that ends with quote. One that a line ends in is broken.
+// string reads a string that ends with quote. An unescaped newline makes it a bad string.
 func (l *cssLexer) string(quote byte) cssToken {
 	var b []byte
 	for l.i++; l.i < len(l.s); {
@@ -183,13 +185,13 @@ func (l *cssLexer) string(quote byte) cssToken {
 			return cssToken{kind: cssString, text: string(b)}
 		case isCSSNewline(c):
 			return cssToken{kind: cssBad}
-		case l.escapes(0):
+		case l.startsEscape(0):
 			if l.i+1 == len(l.s) {
 				l.i++
 				break
 			}
 			b = utf8.AppendRune(b, l.escaped())
-		case c == '\\': // and a line end, which it hides
+		case c == '\\': // an escaped newline, which is dropped
 			if l.i++; l.at(0) == '\r' && l.at(1) == '\n' {
 				l.i++
 			}
@@ -224,7 +226,7 @@ func (l *cssLexer) number() cssToken {
 	}
 	t := cssToken{kind: cssNumber, text: l.s[start:l.i]}
 	switch {
-	case l.names(0):
+	case l.startsName(0):
 		t.unit = l.name()
 	case l.at(0) == '%':
 		l.i++
@@ -239,9 +241,9 @@ func (l *cssLexer) digits() {
 	}
 }
 
-// named reads a name, a function or an unquoted URL. What the latter is does not matter: none is
-// let through.
-func (l *cssLexer) named() cssToken {
+// identLike reads an identifier, a function name or an unquoted URL. It discards the content of a
+// URL, because the sanitizer allows none.
+func (l *cssLexer) identLike() cssToken {
 	t := cssToken{kind: cssName, text: l.name()}
 	if l.at(0) != '(' {
 		return t
@@ -259,8 +261,8 @@ func (l *cssLexer) named() cssToken {
 		l.i = start
 		return t
 	}
-	for l.i < len(l.s) && l.s[l.i] != ')' { // section 4.3.6, and 4.3.14 for a broken one: alike in where they end
-		if l.escapes(0) {
+	for l.i < len(l.s) && l.s[l.i] != ')' { // a valid URL (section 4.3.6) and a bad one (4.3.14) end at the same place
+		if l.startsEscape(0) {
 			l.i++
 			_, size := utf8.DecodeRuneInString(l.s[l.i:])
 			l.i += size

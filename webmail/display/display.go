@@ -1,70 +1,77 @@
-// Package display makes a mail message fit to be shown in a browser. Everything here is
-// pure: it reads what it is given and writes what it makes, without clock or state.
+// Package display renders a mail message so that it can be shown safely in a browser. Its functions
+// only read their input and write their output. They keep no state and do not use the clock.
 //
-// # How it is used
+// # Usage
 //
 //	shown := display.Choose(summary, display.Want{})
-//	shown.Files                                      // attachments, with names that are safe and unique
-//	display.Inline(w, shown, source, options)        // !shown.HTML: a text, as part of a page
-//	display.Frame(w, shown, source, options)         // shown.HTML: a document of its own, for an iframe
-//	display.Quote(shown, source, display.Reply, nil) // what an answer begins with
+//	shown.Files                                      // attachments, with safe and unique names
+//	display.Inline(w, shown, source, options)        // if !shown.HTML: markup to embed in a page
+//	display.Frame(w, shown, source, options)         // if shown.HTML: a document for an iframe
+//	display.Quote(shown, source, display.Reply, nil) // the quoted text for a reply
 //
-// Frame's document has a URL of its own, which answers with the headers of Policy, and its iframe has the
-// sandbox attribute of Sandbox. That is the barrier; what is kept of HTML is the second one. Page sets the
-// headers of pages, Attachment and Picture those of files.
+// Serve the output of Frame from its own URL with the headers from Policy, and give its iframe the
+// sandbox attribute from Sandbox. The sandbox is the first line of defense, and sanitizing is the
+// second. Page sets the headers for ordinary pages, and Attachment and Picture set them for
+// downloads.
 //
-// # What is kept of HTML
+// # Sanitizing HTML
 //
-// It is read token by token and written anew: tags and attributes of an allowlist, texts
-// escaped, style sheets from their own tokens. Nothing of it can run or be fetched, but
-// pictures over https where Options.Remote has them. So the browser builds the tree, as it
-// would have done from the original. A tree made here would cost more than the mail is worth:
-// golang.org/x/net/html refuses 512 open elements, which real mail reaches, and a few
-// tags that are never closed make its tree hundreds of times as large as the mail.
+// HTML is tokenized and written out again. Only allowlisted tags and attributes are kept, text is
+// escaped, and style sheets are rebuilt from their tokens. The result cannot run code. It fetches
+// nothing, except for images over HTTPS if Options.Remote is set.
 //
-// # Classes
+// The browser builds the tree, as it would have for the original. Building one here is too costly:
+// golang.org/x/net/html rejects more than 512 open elements, which real mail exceeds, and a few
+// unclosed tags can make its tree hundreds of times larger than the message.
 //
-// What this package adds has classes that begin with covey-, for the style sheet of a page
-// that Inline writes to (Frame's document brings its own):
+// Covey has its own sanitizer instead of a library such as bluemonday because HTML mail depends on
+// style elements, which bluemonday does not sanitize. The same pass also embeds cid: images, counts
+// remote images, removes tracking pixels and collapses quotes, all within the limits below.
 //
-//	covey-text       a plain text; white space in it counts
-//	covey-quote      details: a quote that can be folded; blockquote within it
-//	covey-signature  what comes after the line of two hyphens
-//	covey-picture    an attached picture between texts
+// # CSS classes
+//
+// The markup that this package adds uses the following classes. A page that embeds the output of
+// Inline must define them. Frame includes its own style sheet.
+//
+//	covey-text       plain text, in which white space is significant
+//	covey-quote      a details element that holds a collapsible blockquote
+//	covey-signature  the text after a "-- " line
+//	covey-picture    an attached image between text parts
 //
 // # Limits
 //
 // A document shows at most 4 MiB of text, counted in UTF-8 across all parts, and 20 MiB of images.
-// A part has at most 100,000 lines or 200,000 tags, a style sheet 512 KiB and an attribute other
-// than src 64 KiB. Time and memory are linear in that. Report.Cut says that there was more, which
-// Entire can write.
+// A part is limited to 100,000 lines or 200,000 tags, a style sheet to 512 KiB, and an attribute
+// other than src to 64 KiB. Time and memory are linear in the input. Report.Cut indicates that a
+// limit was reached, and Entire writes the complete text.
 package display
 
 import "github.com/covey-mail/covey/internal/message"
 
 const (
 	maxBody     = 4 << 20  // bytes of text that are shown
-	maxTags     = 200_000  // tags of one HTML text
-	maxPictures = 20 << 20 // octets of the pictures in one document
+	maxTags     = 200_000  // tags in one HTML part
+	maxPictures = 20 << 20 // total bytes of images in one document
 
 	maxStyleSheet = 512 << 10 // bytes; escaping can make it four times as large
 	maxAttribute  = 64 << 10  // bytes of a value other than src, which may hold an image
 )
 
-// Options say how to show a message. The zero Options are the careful ones.
+// Options control how a message is shown. The zero value is the most restrictive.
 type Options struct {
-	// What a part says of itself; Inline and Frame look it up.
-	Charset string // empty: nothing
+	// These fields come from the part's Content-Type. Inline and Frame set them automatically.
+	Charset string // empty if not specified
 	Flowed  bool   // format=flowed (RFC 3676)
-	DelSp   bool   // with Flowed: the blank at the end of a flowed line goes
+	DelSp   bool   // with Flowed: remove the space at the end of each flowed line
 
-	// Images returns a URL for what an image of the same message is named by, with cid: in
-	// front if it is a Content-ID (RFC 2392), and an empty string if there is none. Frame has
-	// its own, which makes data: URLs.
+	// Images returns the URL for an image in the same message, or "" if there is no such image. A
+	// name that is a Content-ID starts with "cid:" (RFC 2392). Frame ignores this field and uses
+	// data: URLs.
 	Images func(name string) string
 
-	// Letters is where links to somebody's address lead, with their mailto: URL behind it, escaped as in a query; such as
-	// /write?mailto= for a program that writes mail itself. Empty: to the program that the browser has for them.
+	// Letters is a URL prefix for email address links, such as "/write?mailto=". The query-escaped
+	// mailto: URL is appended to it. If it is empty, the links open the browser's default mail
+	// client.
 	Letters string
 
 	// Attachments returns the URL from which the browser loads an image that is shown between texts.
@@ -74,29 +81,29 @@ type Options struct {
 	// Entire is the URL that Frame links to at the end of a truncated document; empty for no notice.
 	Entire string
 
-	Remote  bool // show pictures that come from the Internet, over https
-	Dark    Dark // Frame: on dark paper
-	Measure bool // Frame: tell the page how high the document is, see Policy
+	Remote  bool // load remote images, over HTTPS
+	Dark    Dark // for Frame: when to use a dark background
+	Measure bool // for Frame: report the document's height to the page; see Policy
 
-	textUsed int // bytes of maxBody that earlier parts of the document have taken
+	textUsed int // bytes of maxBody used by earlier parts of the document
 }
 
-// Dark says when HTML is shown on dark paper, its colours turned over and its pictures not. Mail that
-// brings a dark style is left alone.
+// Dark specifies when HTML is shown in dark mode, with its colors inverted and its images
+// unchanged. A message that has its own dark styles is not inverted.
 type Dark uint8
 
 const (
 	Light       Dark = iota // never
-	AsPreferred             // if the browser's user prefers dark pages
+	AsPreferred             // if the browser prefers a dark color scheme
 	Always
 )
 
-// A Report says what was left out.
+// A Report describes what was found or omitted while rendering.
 type Report struct {
-	Remote int  // pictures from the Internet that are not shown, or are with Options.Remote
-	Pixels int  // invisible ones, which only tell the sender that mail was read; never shown
-	Dark   bool // the message has a dark style of its own
-	Cut    bool // there was more than the limits allow
+	Remote int  // remote images, which are loaded only with Options.Remote
+	Pixels int  // tracking pixels, which are never loaded
+	Dark   bool // the message has its own dark styles
+	Cut    bool // the output was truncated by a limit
 }
 
 func (r *Report) add(o Report) {

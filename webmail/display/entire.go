@@ -6,8 +6,8 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 )
 
-// Entire writes all the text of a message as UTF-8, HTML without its markup. It streams, so unlike
-// Frame and Inline it has no limit. Errors are those of dst and src.
+// Entire writes the complete text of a message as UTF-8, with HTML markup removed. It streams, so
+// unlike Frame and Inline it has no size limit. It returns only errors from dst and src.
 func Entire(dst io.Writer, s *Shown, src message.Source) error {
 	for _, l := range s.Body {
 		if isPicture(l.Part.Media) {

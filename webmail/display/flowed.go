@@ -2,26 +2,26 @@ package display
 
 import "strings"
 
-// maxLines is how many lines of a plain text are shown.
+// maxLines limits the lines of plain text that are shown.
 const maxLines = 100_000
 
-// maxDepth is how deep quotes are nested; deeper ones are shown as that deep.
+// maxDepth limits the nesting of quotes. Deeper quotes are shown at this depth.
 const maxDepth = 12
 
-// A textLine is a line or, of flowed text, a paragraph.
+// A textLine is a line, or a whole paragraph of flowed text.
 type textLine struct {
-	depth int // of quotes
+	depth int // quote depth
 	text  string
 }
 
-// signature stands before what is no part of the text.
+// signature is the line that separates the signature from the text.
 const signature = "-- "
 
 func (l textLine) isSignature() bool { return l.depth == 0 && (l.text == signature || l.text == "--") }
 
-// textLines takes a plain text apart. cut tells that there is more.
+// textLines splits plain text into lines. It reports in cut whether it stopped at maxLines.
 func textLines(text string, o Options) (lines []textLine, cut bool) {
-	var flowing bool // the last line goes on in the next
+	var flowing bool // the previous line ended with a soft break
 	var parts []string
 	depth := 0
 	lines = make([]textLine, 0, min(strings.Count(text, "\n")+1, maxLines))
@@ -39,7 +39,7 @@ func textLines(text string, o Options) (lines []textLine, cut bool) {
 		var line string
 		line, text, _ = strings.Cut(text, "\n")
 		line = strings.TrimSuffix(line, "\r")
-		d, rest := quoted(line, o.Flowed)
+		d, rest := splitQuote(line, o.Flowed)
 		if flowing && (d != depth || rest == signature) { // RFC 3676 section 4.5, 4.3
 			end()
 		}
@@ -61,9 +61,10 @@ func textLines(text string, o Options) (lines []textLine, cut bool) {
 	return lines, cut
 }
 
-// quoted returns how deep a line is quoted, and the line without that. Flowed text has the marks side by
-// side and one blank that may be there for them (RFC 3676 sections 4.4 and 4.5); others write "> > ", too.
-func quoted(line string, flowed bool) (depth int, rest string) {
+// splitQuote returns the quote depth of a line and the text after the quote marks. In flowed text
+// the marks are adjacent and may be followed by one space (RFC 3676 sections 4.4 and 4.5). Other
+// text may also use "> > ".
+func splitQuote(line string, flowed bool) (depth int, rest string) {
 	for strings.HasPrefix(line, ">") {
 		depth++
 		line = line[1:]

@@ -6,35 +6,35 @@ import (
 	"golang.org/x/net/html"
 )
 
-// foldedQuote is what stands for a quote that is folded.
+// foldedQuote is the label of a collapsed quote.
 const foldedQuote = "Quoted text"
 
-// quoteMarks are found in the start tags of what mail programs put in front of, or around, the message
-// that they answer. Without one of them nothing is looked for.
+// quoteMarks are strings in the start tags that mail clients put before or around quoted text. A
+// message that contains none of them is not scanned for a quote.
 var quoteMarks = [...]string{
 	"gmail_quote", `type="cite"`, "type=cite", "moz-cite-prefix", "appendonsend", "divrplyfwdmsg", "yahoo_quoted", "protonmail_quote",
 	"tutanota_quote", `name="quote"`, "zmail_extra", "zwchr", "reference-message-container", "border-top:solid #", "border-top: solid #", "outlookmessageheader",
 }
 
-// A quoteFinder looks for the quote that a message ends with. One with an answer behind it or between
-// its lines has to be seen, and so has a message that was forwarded.
+// A quoteFinder finds the quote at the end of an HTML message. A quote that is followed or
+// interrupted by new text must stay visible, and so must a forwarded message.
 type quoteFinder struct {
 	scanner
-	seen  bool // there was text
-	start int  // where the quote begins, -1: not yet
-	intro int  // where the line begins that says who wrote it, if that is outside; -1: nowhere
-	outer int  // where a plain div begins that has nothing before the next tag; -1: there is none
-	empty int  // where a div begins that has nothing but line breaks before the next tag; -1: there is none
+	sawText bool // there is text before the quote
+	start   int  // offset of the quote, or -1
+	intro   int  // offset of an attribution line before the quote element, or -1
+	outer   int  // offset of a div without attributes that directly precedes the next tag, or -1
+	empty   int  // offset of a div that so far contains only line breaks, or -1
 
-	within string // the element that has the quote; empty: all the rest is quote
-	depth  int    // of elements of that name within it
-	over   bool   // it has ended
-	around int    // where a div begins that begins with the quote; -1: there is none
-	ended  int    // elements that have ended since the quote is over
-	fresh  bool   // nothing of it was read yet
+	element string // name of the element that contains the quote; if empty, the quote runs to the end
+	depth   int    // open elements with that name
+	closed  bool   // the quote has ended
+	around  int    // offset of a div whose first content is the quote, or -1
+	ended   int    // end tags seen since the quote ended
+	atStart bool   // no text of the quote has been read yet
 }
 
-// findQuote returns where in an HTML text the quote begins that may be folded, -1 for none.
+// findQuote returns the offset of the quote to collapse in an HTML text, or -1.
 func findQuote(text string) int {
 	lower := strings.ToLower(text)
 	found := false
@@ -59,20 +59,20 @@ func findQuote(text string) int {
 	}
 }
 
-// end takes an end tag.
+// end handles an end tag.
 func (q *quoteFinder) end() {
 	q.empty = -1
-	if q.over {
+	if q.closed {
 		q.ended++
 		return
 	}
-	if name, _ := q.TagName(); q.within != "" && string(name) == q.within {
+	if name, _ := q.TagName(); q.element != "" && string(name) == q.element {
 		q.depth--
-		q.over, q.ended = q.depth == 0, 0
+		q.closed, q.ended = q.depth == 0, 0
 	}
 }
 
-// text takes what is read between tags.
+// text handles the text between tags.
 func (q *quoteFinder) text(s string) {
 	if strings.Trim(s, "\u00a0\u200b\ufeff ") == "" {
 		return
@@ -80,28 +80,28 @@ func (q *quoteFinder) text(s string) {
 	q.empty = -1
 	switch {
 	case q.start < 0:
-		q.seen = q.seen || q.intro < 0
-	case q.over, q.fresh && strings.HasPrefix(s, "---------- "): // Gmail's, in any language, for mail that it forwards
-		q.forget()
+		q.sawText = q.sawText || q.intro < 0
+	case q.closed, q.atStart && strings.HasPrefix(s, "---------- "): // Gmail's marker for a forward, in any language
+		q.reset()
 	}
-	q.fresh = false
+	q.atStart = false
 }
 
-// forget takes what was a quote for text.
-func (q *quoteFinder) forget() {
-	q.start, q.intro, q.within, q.over, q.seen = -1, -1, "", false, true
+// reset discards the candidate quote and treats it as ordinary text.
+func (q *quoteFinder) reset() {
+	q.start, q.intro, q.element, q.closed, q.sawText = -1, -1, "", false, true
 }
 
 func (q *quoteFinder) tag() {
 	b, more := q.TagName()
 	name := string(b)
-	if withContent(name) {
+	if dropsContent(name) {
 		q.skip(name)
 		return
 	}
 	if q.start >= 0 {
-		if name == q.within {
-			q.again(name)
+		if name == q.element {
+			q.nestedStart(name)
 		}
 		return
 	}
@@ -129,23 +129,23 @@ func (q *quoteFinder) tag() {
 	q.mark(name, mark.String(), outer)
 }
 
-// again takes a start tag of the element that has the quote. Phones of Apple have who wrote when in a quote of its own, and that
-// in a div; the quote itself comes behind that.
-func (q *quoteFinder) again(name string) {
+// nestedStart handles a start tag with the same name as the quote's element. Mail on iOS puts the
+// attribution line in its own blockquote inside a div, followed by the actual quote.
+func (q *quoteFinder) nestedStart(name string) {
 	switch {
-	case !q.over:
+	case !q.closed:
 		q.depth++
 	case name != "blockquote":
 	case q.ended == 1 && q.around >= 0:
 		q.start, q.around = q.around, -1
 		fallthrough
 	case q.ended == 0:
-		q.over, q.depth = false, 1
+		q.closed, q.depth = false, 1
 	}
 }
 
-// mark takes a start tag with the attributes that may tell what it is. outer is where the div begins that
-// it is the first thing in, or -1.
+// mark checks whether a start tag's attributes identify it as the start of a quote. outer is the
+// offset of the div in which it is the first child, or -1.
 func (q *quoteFinder) mark(name, attributes string, outer int) {
 	has := func(words ...string) bool {
 		for _, word := range words {
@@ -161,21 +161,21 @@ func (q *quoteFinder) mark(name, attributes string, outer int) {
 		return
 	case name == "blockquote" && has("type=cite"), has("gmail_quote", "yahoo_quoted", "protonmail_quote", "tutanota_quote",
 		"name=quote ", "class=zmail_extra "): // GMX, Zoho
-		q.within, q.depth = name, 1
+		q.element, q.depth = name, 1
 	case has("appendonsend", "divrplyfwdmsg", "zwchr", "reference-message-container", "outlookmessageheader"):
-		q.within = ""
+		q.element = ""
 	case name == "div" && has("border-top:solid #e1e1e1", "border-top:solid #b5c4df"):
-		if q.within = ""; outer >= 0 { // Outlook's div has the header alone
+		if q.element = ""; outer >= 0 { // Outlook's div contains only the header of the quoted message
 			q.intro = outer
 		}
 	default:
 		return
 	}
-	if !q.seen {
-		q.within, q.intro = "", -1 // nothing of one's own in front of it: this is what there is to read
+	if !q.sawText {
+		q.element, q.intro = "", -1 // no new text precedes the quote, so keep it visible
 		return
 	}
-	q.fresh = true
+	q.atStart = true
 	if q.start = q.from; q.intro >= 0 {
 		q.start = q.intro
 	}

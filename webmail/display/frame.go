@@ -13,13 +13,14 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 )
 
-// doctype has browsers lay out mail as its senders expect: pictures in the cells of a table have no
-// gaps below them, and heights in percent do not refer to the window.
+// doctype selects the layout that senders expect: images in table cells have no gap below them, and
+// percentage heights are not relative to the window.
 const doctype = `<!DOCTYPE html PUBLIC "-//W3C//DTD XHTML 1.0 Transitional//EN" "http://www.w3.org/TR/xhtml1/DTD/xhtml1-transitional.dtd">`
 
-// frameStyle is for what the mail says nothing about. Heights: see units. The paper is that of the iframe, which is white: so
-// what the mail has for its body is all over the frame, its margins too. Those are of the page, which has narrower ones up to
-// the same width.
+// frameStyle holds the default styles for a message. For the height rules, see units. The document
+// has no background of its own and shows the iframe's white one, so a background on the message's
+// body fills the whole frame, including the margins. The margins and their breakpoint match those
+// of the surrounding page.
 const frameStyle = `html{color:light-dark(#1f2328,#e3e8e5);color-scheme:light;font:15px/1.5 system-ui,-apple-system,"Segoe UI",Roboto,sans-serif;` +
 	`overflow-wrap:break-word;-webkit-text-size-adjust:100%}` +
 	`:root:root,:root:root>body{height:auto!important;min-height:0!important}` +
@@ -30,30 +31,32 @@ const frameStyle = `html{color:light-dark(#1f2328,#e3e8e5);color-scheme:light;fo
 	`.covey-text blockquote,blockquote[type=cite]{margin:0 0 0 2px;padding:0 0 0 10px;border-left:2px solid #c8ccd1}` +
 	`.covey-signature{color:#656d76}.covey-picture{margin:12px 0}.covey-truncated{font-weight:600}`
 
-// dark is how colours are turned over: hues stay, and pictures are turned back, but not the text that stands for one. The background
-// becomes that of the page.
+// dark is the style for dark mode. It inverts lightness and preserves hues. Images are inverted
+// again to restore them, except for placeholders that show alt text. The background ends up
+// matching the page.
 const dark = `html{background:#e0e5e3;filter:invert(1) hue-rotate(180deg)}img:not([src="` + noPicture + `"]){filter:invert(1) hue-rotate(180deg)}`
 
-// ownDark is for mail that has a dark style itself.
+// ownDark is used instead of dark for a message that has its own dark styles.
 const ownDark = `html{color-scheme:dark}`
 
-// measure tells the page that has the frame how high the document is, again when the page sends it a
-// message, and makes one smaller that is too wide for the frame, as mail programs of phones do. The frame has no scrollbar: beside
-// one, pictures that are as wide as the frame are lower, and so it would never go.
+// measure is the script that reports the document's height to the parent page, and repeats it
+// whenever the page posts a message. It also scales down a document that is too wide for the frame,
+// as mobile mail clients do. It hides the scrollbar, because a scrollbar makes full-width images
+// shorter, which would keep the reported height too small to remove it.
 const measure = `(()=>{const e=document.documentElement,b=document.body;let w=0,h=0;e.style.scrollbarWidth="none";const f=()=>{` +
 	`if(w!==innerWidth){w=innerWidth;b.style.zoom=1;if(e.scrollWidth>w)b.style.zoom=Math.max(.4,w/e.scrollWidth)}` +
 	`const n=Math.ceil(e.getBoundingClientRect().height);if(n!==h){h=n;parent.postMessage({height:n},"*")}};` +
 	`new ResizeObserver(f).observe(e);addEventListener("resize",f);addEventListener("load",f);addEventListener("message",()=>{h=0;f()});f()})()`
 
-// measureHash is what the policy knows that script by.
+// measureHash identifies that script in the Content-Security-Policy.
 var measureHash = func() string {
 	sum := sha256.Sum256([]byte(measure))
 	return "sha256-" + base64.StdEncoding.EncodeToString(sum[:])
 }()
 
-// Frame writes the whole body of a message as a document of its own, with the pictures that belong to
-// it. It goes out with the headers of Policy for the same Options. With io.Discard it is fast, for who
-// needs the Report first. Errors are those of dst and src.
+// Frame writes the body of a message as a complete HTML document with its images embedded. Serve it
+// with the headers that Policy sets for the same Options. A caller that needs only the Report can
+// pass io.Discard, which is fast. Frame returns only errors from dst and src.
 func Frame(dst io.Writer, s *Shown, src message.Source, o Options) (Report, error) {
 	b := newBody(dst, s, src, o)
 	b.w.WriteString(doctype + `<html><head><meta charset="utf-8"><style>` + frameStyle + `</style>`)
@@ -85,8 +88,9 @@ func Frame(dst io.Writer, s *Shown, src message.Source, o Options) (Report, erro
 	return b.end()
 }
 
-// Inline writes the body of a message without HTML as part of a page: texts and pictures. What it
-// writes has classes and no styles. It leaves out HTML. Errors are those of dst and src.
+// Inline writes the plain text parts and images of a message as markup to embed in a page. The
+// markup uses classes and no inline styles. HTML parts are omitted. Inline returns only errors from
+// dst and src.
 func Inline(dst io.Writer, s *Shown, src message.Source, o Options) (Report, error) {
 	b := newBody(dst, s, src, o)
 	for _, l := range s.Body {
@@ -97,21 +101,21 @@ func Inline(dst io.Writer, s *Shown, src message.Source, o Options) (Report, err
 	return b.end()
 }
 
-// A body writes the parts of a message, one after the other.
+// A body writes the parts of a message in order.
 type body struct {
-	w      *bufio.Writer
-	shown  *Shown
-	src    message.Source
-	o      Options
-	report Report
-	room   int64                  // octets of pictures that may still come
-	used   map[*message.Part]bool // pictures that the HTML has
-	look   bool                   // for the Report alone: no picture is read
-	err    error
+	w           *bufio.Writer
+	shown       *Shown
+	src         message.Source
+	o           Options
+	report      Report
+	imageBudget int64                  // bytes of maxPictures that remain
+	used        map[*message.Part]bool // images that the HTML has already shown
+	reportOnly  bool                   // only the Report is needed, so images are not read
+	err         error
 }
 
 func newBody(dst io.Writer, s *Shown, src message.Source, o Options) *body {
-	return &body{w: bufio.NewWriterSize(dst, 16<<10), shown: s, src: src, o: o, room: maxPictures, used: make(map[*message.Part]bool), look: dst == io.Discard}
+	return &body{w: bufio.NewWriterSize(dst, 16<<10), shown: s, src: src, o: o, imageBudget: maxPictures, used: make(map[*message.Part]bool), reportOnly: dst == io.Discard}
 }
 
 func (b *body) end() (Report, error) {
@@ -121,7 +125,8 @@ func (b *body) end() (Report, error) {
 	return b.report, b.err
 }
 
-// open returns what a leaf holds, and the options with what its header says. It is nil after an error.
+// open returns the content of a part and the options from its Content-Type. After an error the
+// reader is nil.
 func (b *body) open(l Leaf) (io.Reader, Options) {
 	o := b.o
 	o.Charset = l.Part.Param("charset")
@@ -135,8 +140,8 @@ func (b *body) open(l Leaf) (io.Reader, Options) {
 	return r, o
 }
 
-// read returns as much of a text part as the document has room for. ok is false after an error, and
-// if there is no room left.
+// read returns as much of a text part as fits in the document. ok is false after an error or if the
+// document is full.
 func (b *body) read(l Leaf, declared func([]byte) string) (text string, o Options, ok bool) {
 	if b.o.textUsed > maxBody-utf8.UTFMax {
 		b.report.Cut = b.report.Cut || l.Part.BodySize > 0
@@ -154,7 +159,8 @@ func (b *body) read(l Leaf, declared func([]byte) string) (text string, o Option
 	return text, o, b.err == nil
 }
 
-// html writes an HTML part. The first of a message makes the document's html and body its own.
+// html writes an HTML part. If it is the first part, its html and body attributes apply to the
+// whole document.
 func (b *body) html(l Leaf, first bool) {
 	text, o, ok := b.read(l, charset.Declared)
 	if !ok {
@@ -162,19 +168,19 @@ func (b *body) html(l Leaf, first bool) {
 	}
 	c := newCleaner(b.w, text, o)
 	c.page, c.picture = first, b.named
-	if !b.look && !isForward(b.shown.Header.SubjectText()) {
+	if !b.reportOnly && !isForward(b.shown.Header.SubjectText()) {
 		c.fold = findQuote(text)
 	}
 	c.run()
 	b.report.add(c.report)
 }
 
-// forwards begin the subjects of forwarded mail.
+// forwards matches the subject of a forwarded message in several languages.
 var forwards = regexp.MustCompile(`(?i)^\s*(fwd?|wg|tr|rv|enc|i|vs|doorst|pd|转发|轉寄|转寄)\s*[:：]`)
 
 func isForward(subject string) bool { return forwards.MatchString(subject) }
 
-// leaf writes a text or a picture.
+// leaf writes a plain text part or an image.
 func (b *body) leaf(l Leaf) {
 	if isPicture(l.Part.Media) {
 		b.attached(l)
@@ -183,7 +189,7 @@ func (b *body) leaf(l Leaf) {
 	text, o, ok := b.read(l, nil)
 	more := false
 	switch {
-	case ok && !b.look:
+	case ok && !b.reportOnly:
 		more = writeText(b.w, text, o)
 	case ok && strings.Count(text, "\n") >= maxLines:
 		_, more = textLines(text, o)
@@ -191,25 +197,26 @@ func (b *body) leaf(l Leaf) {
 	b.report.Cut = b.report.Cut || more
 }
 
-// named writes the URL of the picture that HTML has by that name.
+// named writes the data: URL of the image that HTML refers to by name, and reports whether there is
+// one.
 func (b *body) named(name string) bool {
 	l, ok := b.shown.named[name]
 	return ok && b.picture(l)
 }
 
 func (b *body) picture(l Leaf) bool {
-	if b.err != nil || b.look {
-		return b.look
+	if b.err != nil || b.reportOnly {
+		return b.reportOnly
 	}
-	n, err := writePicture(b.w, l, b.src, b.room)
-	b.room -= n
+	n, err := writePicture(b.w, l, b.src, b.imageBudget)
+	b.imageBudget -= n
 	b.err = err
-	b.report.Cut = b.report.Cut || n == 0 && l.size() > b.room
+	b.report.Cut = b.report.Cut || n == 0 && l.size() > b.imageBudget
 	b.used[l.Part] = b.used[l.Part] || n > 0
 	return n > 0
 }
 
-// attached writes a picture that stands between texts, unless the HTML had it.
+// attached writes an image between text parts, unless the HTML has already shown it.
 func (b *body) attached(l Leaf) {
 	if b.used[l.Part] {
 		return

@@ -12,9 +12,10 @@ import (
 	"github.com/covey-mail/covey/internal/charset"
 )
 
-// HTML writes foreign HTML anew, with nothing in it that runs, and nothing that is fetched but what
-// o allows. It is the content of a body, with style sheets: for a document that has the headers of
-// Policy, never for a page. A character set that o does not name is the one the text declares.
+// HTML sanitizes untrusted HTML. The result runs no code and fetches only what o allows. It is body
+// content that may include style sheets, so it belongs in a document served with the headers from
+// Policy and must never be embedded in a page. If o has no charset, the one declared in the HTML is
+// used.
 func HTML(dst io.Writer, src io.Reader, o Options) (Report, error) {
 	text, cut, err := readText(src, o, charset.Declared)
 	if err != nil {
@@ -27,22 +28,22 @@ func HTML(dst io.Writer, src io.Reader, o Options) (Report, error) {
 	return c.report, w.Flush()
 }
 
-// A cleaner writes one HTML text anew.
+// A cleaner sanitizes one HTML part.
 type cleaner struct {
 	scanner
 	w      *bufio.Writer
 	o      Options
 	report Report
 
-	// picture writes the URL of a picture of the same message; false: there is none, and nothing was
-	// written.
+	// picture writes the URL of an image in the same message. If there is no such image, it writes
+	// nothing and returns false.
 	picture func(name string) bool
-	page    bool // the text's html and body are those of the document
-	fold    int  // where the quote begins that is folded; -1 for none
+	page    bool // this part's html and body attributes apply to the document
+	fold    int  // offset of the quote to collapse, or -1
 
 	tags  int
 	attrs []attribute
-	open  map[string]int // start tags written without an end tag
+	open  map[string]int // number of unclosed start tags, by name
 }
 
 type attribute struct{ name, value string }
@@ -103,19 +104,19 @@ func (c *cleaner) start(t html.TokenType) {
 		c.link()
 	}
 	c.write(name)
-	if !void(name) {
+	if !isVoid(name) {
 		c.open[name]++
 	}
 }
 
-// unknown takes the start tag of an element that is not written.
+// unknown handles the start tag of an element that is not in tags.
 func (c *cleaner) unknown(name string, t html.TokenType, more bool) {
 	switch {
 	case name == "style":
 		c.attributes(more)
 		c.sheet()
 	case (name == "svg" || name == "math") && t == html.SelfClosingTagToken:
-	case withContent(name):
+	case dropsContent(name):
 		c.skip(name)
 	case name == "html" && c.page, name == "body":
 		c.attributes(more)
@@ -123,7 +124,7 @@ func (c *cleaner) unknown(name string, t html.TokenType, more bool) {
 			name = "div"
 			c.open[name]++
 		}
-		c.write(name) // a browser gives the attributes to the one that there is
+		c.write(name) // the browser merges the attributes into the existing element
 	}
 }
 
@@ -135,21 +136,21 @@ func (c *cleaner) end(name string) {
 	c.w.WriteString("</" + name + ">")
 }
 
-// close writes the end tags that are missing, so that what comes next stands beside this text. Those
-// of tables come first: others do not reach out of one.
+// close writes the missing end tags, so that the next part is not nested in this one. Tables are
+// closed first, because other end tags have no effect outside the table that they appear in.
 func (c *cleaner) close() {
 	names := slices.Sorted(maps.Keys(c.open))
 	for _, name := range append([]string{"table"}, names...) {
 		for ; c.open[name] > 0; c.open[name]-- {
-			if !endless(name) {
+			if !hasOptionalEnd(name) {
 				c.w.WriteString("</" + name + ">")
 			}
 		}
 	}
 }
 
-// attributes reads those of the current tag that may be written. Of a name that comes twice the first
-// counts.
+// attributes reads the allowed attributes of the current tag. If an attribute is repeated, the
+// first value is used.
 func (c *cleaner) attributes(more bool) {
 	c.attrs = c.attrs[:0]
 	for more {
@@ -166,7 +167,7 @@ func (c *cleaner) attributes(more bool) {
 	}
 }
 
-// value returns the value of an attribute of the current tag, empty if it is not there.
+// value returns an attribute of the current tag, or "" if it is missing.
 func (c *cleaner) value(name string) string {
 	for _, a := range c.attrs {
 		if a.name == name {
@@ -176,7 +177,7 @@ func (c *cleaner) value(name string) string {
 	return ""
 }
 
-// set gives an attribute of the current tag its value.
+// set sets an attribute of the current tag.
 func (c *cleaner) set(name, value string) {
 	c.attrs = slices.DeleteFunc(c.attrs, func(a attribute) bool { return a.name == name })
 	c.attrs = append(c.attrs, attribute{name, value})
@@ -187,7 +188,7 @@ func (c *cleaner) write(name string) {
 	c.writeAttributes(name)
 }
 
-// writeAttributes writes the rest of a start tag: all attributes but src and media, which are matters of image and sheet.
+// writeAttributes finishes a start tag. It skips src and media, which image and sheet handle.
 func (c *cleaner) writeAttributes(name string) {
 	for _, a := range c.attrs {
 		switch a.name {
@@ -213,10 +214,10 @@ func (c *cleaner) writeAttributes(name string) {
 	c.w.WriteByte('>')
 }
 
-// link makes the current tag's href safe: a link opens a page of its own, which learns nothing of
-// this one.
+// link sanitizes the current tag's href. Links open in a new tab, without a referrer or access to
+// the opener.
 func (c *cleaner) link() {
-	href := letterLink(safeLink(c.value("href")), c.o.Letters)
+	href := composeLink(safeLink(c.value("href")), c.o.Letters)
 	c.set("href", href)
 	if href != "" && href[0] != '#' {
 		c.set("target", "_blank")
@@ -224,7 +225,7 @@ func (c *cleaner) link() {
 	}
 }
 
-// sheet writes the style sheet that comes next.
+// sheet sanitizes and writes the content of a style element.
 func (c *cleaner) sheet() {
 	if c.next() != html.TextToken {
 		return // it is empty
@@ -247,7 +248,8 @@ func (c *cleaner) sheet() {
 	}
 }
 
-// escape writes s as text or as an attribute's value in double quotes.
+// escape writes s escaped for use as text or as a double-quoted attribute value. It drops control
+// characters.
 func escape(w *bufio.Writer, s string) {
 	from := 0
 	for i := 0; i < len(s); i++ {

@@ -10,21 +10,22 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 )
 
-// noPicture stands for a picture that is not shown: the browser keeps its place and writes what the
-// sender has as its text.
+// noPicture replaces a blocked image. The browser keeps its space and shows the alt text.
 const noPicture = "data:,"
 
-// clearPicture stands for one without a text: nothing is to be seen there.
+// clearPicture is a transparent GIF that replaces a blocked image without alt text.
 const clearPicture = "data:image/gif;base64,R0lGODlhAQABAIAAAAAAAP///yH5BAEAAAAALAAAAAABAAEAAAIBRAA7"
 
-// PictureStart is how much of a file Picture has to see.
+// PictureStart is the number of leading bytes that Picture needs to identify an image.
 const PictureStart = 16
 
-// MayPreview reports whether the file says that it is a picture. Picture looks whether it is one.
+// MayPreview reports whether the file's declared media type is an image type. Picture checks the
+// actual content.
 func (f *File) MayPreview() bool { return isPicture(f.Part.Media) }
 
-// pictureType returns the media type of a picture that any browser can show and that can hold nothing
-// else, by its first octets. It is empty for all others, whatever the sender calls them.
+// pictureType detects an image format from its first bytes and returns the media type. It
+// recognizes only formats that every browser supports and that cannot contain scripts, and returns
+// "" for anything else.
 func pictureType(b []byte) string {
 	s := string(b[:min(len(b), PictureStart)])
 	switch {
@@ -40,7 +41,7 @@ func pictureType(b []byte) string {
 	return ""
 }
 
-// isPicture reports whether a part may hold such a picture, by its media type.
+// isPicture reports whether a media type stands for one of the formats that pictureType recognizes.
 func isPicture(media string) bool {
 	switch media {
 	case "image/png", "image/x-png", "image/jpeg", "image/jpg", "image/pjpeg", "image/gif", "image/webp":
@@ -49,7 +50,7 @@ func isPicture(media string) bool {
 	return false
 }
 
-// image writes the current tag, an img.
+// image writes the current img tag.
 func (c *cleaner) image() {
 	src := withoutControls(c.value("src"))
 	scheme, rest, _ := strings.Cut(src, ":")
@@ -69,9 +70,9 @@ func (c *cleaner) image() {
 		c.report.Pixels++
 		return
 	}
-	instead := noPicture
+	placeholder := noPicture
 	if strings.TrimSpace(c.value("alt")) == "" {
-		instead = clearPicture
+		placeholder = clearPicture
 	}
 	c.w.WriteString(`<img src="`)
 	switch {
@@ -80,19 +81,19 @@ func (c *cleaner) image() {
 		if c.report.Remote++; c.o.Remote {
 			escape(c.w, "https://"+rest)
 		} else {
-			c.w.WriteString(instead)
+			c.w.WriteString(placeholder)
 		}
 	case scheme == "data" && isPictureURL(src):
 		escape(c.w, src)
 	default:
-		c.w.WriteString(instead)
+		c.w.WriteString(placeholder)
 	}
 	c.w.WriteByte('"')
 	c.writeAttributes("img")
 }
 
-// invisible reports whether a picture is there to be fetched, not to be seen. One with a class may be
-// hidden on wide screens only.
+// invisible reports whether the current image looks like a tracking pixel. A hidden image with a
+// class is not counted, because it may be hidden only on wide screens.
 func (c *cleaner) invisible() bool {
 	style := ";" + declarations(c.value("style"), false) + ";"
 	if c.value("class") == "" && strings.Contains(style, ";display:none") {
@@ -110,7 +111,7 @@ func (c *cleaner) invisible() bool {
 	return true
 }
 
-// isPictureURL reports whether a data: URL (RFC 2397) has a picture in base64.
+// isPictureURL reports whether a data: URL (RFC 2397) holds a base64-encoded image.
 func isPictureURL(s string) bool {
 	head, data, _ := strings.Cut(s[len("data:"):], ",")
 	media, ok := strings.CutSuffix(strings.ToLower(head), ";base64")
@@ -119,10 +120,10 @@ func isPictureURL(s string) bool {
 	})
 }
 
-// writePicture writes a leaf as a data: URL, if it is a picture and has at most room octets. It returns
-// how many it had, 0 if nothing was written.
-func writePicture(w *bufio.Writer, l Leaf, src message.Source, room int64) (int64, error) {
-	if size := l.size(); size == 0 || size > room {
+// writePicture writes a part as a data: URL if it is an image of at most limit bytes. It returns
+// the image's size, or 0 if it wrote nothing.
+func writePicture(w *bufio.Writer, l Leaf, src message.Source, limit int64) (int64, error) {
+	if size := l.size(); size == 0 || size > limit {
 		return 0, nil
 	}
 	r, err := l.Open(src)
@@ -140,7 +141,7 @@ func writePicture(w *bufio.Writer, l Leaf, src message.Source, room int64) (int6
 	}
 	w.WriteString("data:" + media + ";base64,")
 	enc := base64.NewEncoder(base64.StdEncoding, w)
-	n, err := io.Copy(enc, io.LimitReader(b, min(room, l.Part.BodySize)))
+	n, err := io.Copy(enc, io.LimitReader(b, min(limit, l.Part.BodySize)))
 	if err == nil {
 		err = enc.Close()
 	}

@@ -8,8 +8,9 @@ import (
 	"unicode/utf8"
 )
 
-// safeLink returns a link's target as it may be written, empty for one that leads nowhere or does
-// something. Browsers read over line ends and tabs within a scheme, so control characters go first.
+// safeLink returns a sanitized link target, or "" if the link is relative or its scheme is not
+// allowed. It first removes control characters, because browsers ignore newlines and tabs inside a
+// scheme.
 func safeLink(href string) string {
 	href = withoutControls(href)
 	if strings.HasPrefix(href, "#") {
@@ -18,7 +19,7 @@ func safeLink(href string) string {
 	if strings.HasPrefix(href, "//") {
 		return "https:" + href
 	}
-	if len(href) > 4 && strings.EqualFold(href[:4], "www.") { // forgotten by many
+	if len(href) > 4 && strings.EqualFold(href[:4], "www.") { // senders often omit the scheme
 		return "http://" + href
 	}
 	scheme, rest, _ := strings.Cut(href, ":")
@@ -33,16 +34,17 @@ func safeLink(href string) string {
 	return ""
 }
 
-// letterLink returns where a link leads that safeLink has returned. See Options.Letters.
-func letterLink(href, letters string) string {
+// composeLink rewrites a mailto: link to start with prefix; see Options.Letters. Other links are
+// returned unchanged.
+func composeLink(href, prefix string) string {
 	const scheme = "mailto:"
-	if letters == "" || len(href) < len(scheme) || !strings.EqualFold(href[:len(scheme)], scheme) {
+	if prefix == "" || len(href) < len(scheme) || !strings.EqualFold(href[:len(scheme)], scheme) {
 		return href
 	}
-	return letters + url.QueryEscape(href)
+	return prefix + url.QueryEscape(href)
 }
 
-// withoutControls returns a URL without control characters, and without blanks at its ends.
+// withoutControls removes control characters and surrounding spaces from a URL.
 func withoutControls(url string) string {
 	return strings.TrimSpace(strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) {
@@ -52,15 +54,15 @@ func withoutControls(url string) string {
 	}, url))
 }
 
-// linkText writes a plain text with links where it has addresses. It takes one word after the other,
-// escapes each, and puts tags around what is an address. letters is that of Options.
-func linkText(w *bufio.Writer, text, letters string) {
+// linkText writes escaped plain text and turns URLs and email addresses into links. For prefix, see
+// Options.Letters.
+func linkText(w *bufio.Writer, text, prefix string) {
 	for len(text) > 0 {
 		n := strings.IndexFunc(text, endsWord)
 		if n < 0 {
 			n = len(text)
 		}
-		linkWord(w, text[:n], letters)
+		linkWord(w, text[:n], prefix)
 		text = text[n:]
 		n = strings.IndexFunc(text, func(r rune) bool { return !endsWord(r) })
 		if n < 0 {
@@ -71,16 +73,16 @@ func linkText(w *bufio.Writer, text, letters string) {
 	}
 }
 
-// endsWord reports whether r cannot be part of an address. Languages without blanks between words have
-// their own punctuation behind one.
+// endsWord reports whether r ends a URL or an email address. This includes CJK punctuation, since
+// those languages do not put spaces between words.
 func endsWord(r rune) bool {
 	return unicode.IsSpace(r) || strings.ContainsRune("<>\"“”„«»‘’、。，；：！？（）「」『』【】《》", r)
 }
 
-// linkWord writes a word, in which an address may be.
-func linkWord(w *bufio.Writer, word, letters string) {
+// linkWord writes one word, with links for any URL or email addresses in it.
+func linkWord(w *bufio.Writer, word, prefix string) {
 	if start := startOfURL(word); start >= 0 {
-		end := start + len(withoutTail(word[start:]))
+		end := start + len(trimURL(word[start:]))
 		if href := safeLink(word[start:end]); href != "" {
 			escape(w, word[:start])
 			writeLink(w, href, word[start:end])
@@ -88,12 +90,12 @@ func linkWord(w *bufio.Writer, word, letters string) {
 			return
 		}
 	}
-	for len(word) > 0 { // a list of addresses may have no blanks
+	for len(word) > 0 { // addresses may be separated without spaces
 		n := strings.IndexAny(word, ",;")
 		if n < 0 {
 			n = len(word)
 		}
-		linkAddress(w, word[:n], letters)
+		linkAddress(w, word[:n], prefix)
 		n = min(n+1, len(word))
 		if n > 0 && (word[n-1] == ',' || word[n-1] == ';') {
 			w.WriteByte(word[n-1])
@@ -102,7 +104,7 @@ func linkWord(w *bufio.Writer, word, letters string) {
 	}
 }
 
-// startOfURL returns where in a word a URL begins, -1 for nowhere.
+// startOfURL returns the offset of the first URL in word, or -1.
 func startOfURL(word string) int {
 	for from := 0; ; {
 		i := strings.Index(word[from:], "://")
@@ -124,9 +126,8 @@ func startOfURL(word string) int {
 	return -1
 }
 
-// withoutTail drops the punctuation behind an address: what ends a sentence, and brackets that were not
-// opened within it.
-func withoutTail(url string) string {
+// trimURL removes trailing punctuation and unbalanced closing brackets from a URL.
+func trimURL(url string) string {
 	open := map[byte]int{')': strings.Count(url, "(") - strings.Count(url, ")"), ']': strings.Count(url, "[") - strings.Count(url, "]"), '}': -1}
 	for len(url) > 0 {
 		last := url[len(url)-1]
@@ -143,8 +144,8 @@ func withoutTail(url string) string {
 	return url
 }
 
-// linkAddress writes a piece of text that may be somebody's address.
-func linkAddress(w *bufio.Writer, s, letters string) {
+// linkAddress writes s, as a link if it is an email address.
+func linkAddress(w *bufio.Writer, s, prefix string) {
 	start := len(s) - len(strings.TrimLeft(s, "([{*_'"))
 	if len(s)-start > 7 && strings.EqualFold(s[start:start+7], "mailto:") {
 		start += 7
@@ -156,7 +157,7 @@ func linkAddress(w *bufio.Writer, s, letters string) {
 		return
 	}
 	escape(w, s[:start])
-	writeAddressLink(w, address, letters)
+	writeAddressLink(w, address, prefix)
 	escape(w, s[start+len(address):])
 }
 
@@ -184,17 +185,17 @@ func writeLink(w *bufio.Writer, href, text string) {
 	endLink(w, text)
 }
 
-// writeAddressLink is writeLink with the result of letterLink. It allocates nothing, because a text can
-// have half a million addresses.
-func writeAddressLink(w *bufio.Writer, address, letters string) {
+// writeAddressLink is equivalent to writeLink with the result of composeLink. It does not allocate,
+// because a text can contain half a million addresses.
+func writeAddressLink(w *bufio.Writer, address, prefix string) {
 	w.WriteString(`<a href="`)
-	if letters == "" {
+	if prefix == "" {
 		w.WriteString("mailto:")
 		escape(w, address)
 		endLink(w, address)
 		return
 	}
-	escape(w, letters)
+	escape(w, prefix)
 	w.WriteString("mailto%3A")
 	const hex = "0123456789ABCDEF"
 	for i := range len(address) {

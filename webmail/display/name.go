@@ -12,11 +12,11 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 )
 
-// maxName is how many octets the name of a file has at most, with room for what a program
-// that unpacks an archive puts in front. Most file systems have 255.
+// maxName limits a file name, in bytes. Most file systems allow 255; the rest is left for prefixes
+// added when an archive is unpacked.
 const maxName = 180
 
-// extensions are what a name without one gets.
+// extensions maps media types to the extension for a file name that has none.
 var extensions = map[string]string{
 	"application/gzip": ".gz", "application/ics": ".ics", "application/json": ".json", "application/msword": ".doc",
 	"application/pdf": ".pdf", "application/pgp-keys": ".asc", "application/pgp-signature": ".asc", "application/rtf": ".rtf",
@@ -31,7 +31,7 @@ var extensions = map[string]string{
 	"text/vcard": ".vcf", "text/x-vcard": ".vcf", "text/xml": ".xml", "video/mp4": ".mp4", "video/quicktime": ".mov", "video/webm": ".webm",
 }
 
-// filesOf makes files of leaves. taken has the names that others have.
+// filesOf gives each leaf a safe and unique name. taken records the names already in use.
 func filesOf(leaves []Leaf, taken map[string]int) []File {
 	files := make([]File, 0, len(leaves))
 	for _, l := range leaves {
@@ -40,7 +40,7 @@ func filesOf(leaves []Leaf, taken map[string]int) []File {
 	return files
 }
 
-// Original returns the whole message as a file, named as an attached message is.
+// Original returns the whole message as a file, named like an attached message.
 func (s *Shown) Original() File {
 	taken := make(map[string]int)
 	for _, f := range slices.Concat(s.Files, s.Invitations) {
@@ -50,7 +50,8 @@ func (s *Shown) Original() File {
 	return filesOf([]Leaf{{Part: whole}}, taken)[0]
 }
 
-// fileName returns a safe name for a leaf: what the sender called it, a message by its subject.
+// fileName returns a safe version of the name that the sender gave to a part. An attached message
+// without a name is named after its subject.
 func fileName(l Leaf) string {
 	name, ext := l.Part.FileName(), extensions[l.Part.Media]
 	if l.Part.Message != nil {
@@ -70,8 +71,7 @@ func fileName(l Leaf) string {
 	return name
 }
 
-// extension returns what tells a program the kind of a file, with its dot: the letters and digits behind
-// the last one.
+// extension returns the alphanumeric extension of a file name, including the dot, or "".
 func extension(name string) string {
 	i := strings.LastIndexByte(name, '.')
 	if i < 0 || i == len(name)-1 || len(name)-i > 12 {
@@ -85,8 +85,8 @@ func extension(name string) string {
 	return name[i:]
 }
 
-// safeName returns name as it can stand in any file system: one word of a path that no system
-// has for something else, and that looks like what it is. It is empty if nothing is left.
+// safeName returns a version of name that is valid on any file system. The result is a single path
+// element, is not a reserved name, and has no characters that could disguise it. It may be empty.
 func safeName(name string) string {
 	name = norm.NFC.String(strings.Map(func(r rune) rune {
 		switch {
@@ -94,13 +94,13 @@ func safeName(name string) string {
 			return '_'
 		case r == utf8.RuneError, unicode.IsControl(r):
 			return -1
-		case unicode.Is(unicode.Cf, r) && r != '\u200c' && r != '\u200d': // they turn "gpj.exe" around; joiners are letters' business
+		case unicode.Is(unicode.Cf, r) && r != '\u200c' && r != '\u200d': // bidi controls can disguise "gpj.exe"; some scripts need the joiners
 			return -1
 		case unicode.IsSpace(r):
 			return ' '
 		}
 		return r
-	}, name)) // a Macintosh takes both forms for one name
+	}, name)) // macOS treats NFC and NFD as the same name
 	name = strings.TrimLeft(name, ". ")
 	name = cutName(strings.TrimRight(name, ". "), maxName)
 	base, _, _ := strings.Cut(name, ".")
@@ -110,20 +110,20 @@ func safeName(name string) string {
 	return name
 }
 
-// cutName shortens a name in front of its extension.
-func cutName(name string, most int) string {
-	if len(name) <= most {
+// cutName shortens a name to limit bytes and keeps its extension.
+func cutName(name string, limit int) string {
+	if len(name) <= limit {
 		return name
 	}
 	ext := extension(name)
-	n := most - len(ext)
+	n := limit - len(ext)
 	for n > 0 && !utf8.RuneStart(name[n]) {
 		n--
 	}
 	return strings.TrimRight(name[:n], ". ") + ext
 }
 
-// reserved reports whether Windows has a device of that name.
+// reserved reports whether base is a Windows device name.
 func reserved(base string) bool {
 	switch base = strings.ToUpper(base); base {
 	case "CON", "PRN", "AUX", "NUL", "CONIN$", "CONOUT$":
@@ -137,8 +137,8 @@ func reserved(base string) bool {
 	return false
 }
 
-// unique returns name, with a number if a file before it has it already. Systems that take
-// upper and lower case for the same have to unpack them, too.
+// unique returns name, with a number added if it is already in use. The comparison ignores case, so
+// that the files can be unpacked on case-insensitive file systems.
 func unique(name string, taken map[string]int) string {
 	key := strings.ToLower(name)
 	ext := extension(name)

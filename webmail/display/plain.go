@@ -13,29 +13,28 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 )
 
-// plainText returns the text of an HTML document: lines and paragraphs where a browser has them, quotes
-// with their marks, links with their addresses. What is hidden is left out. A paragraph is one line,
-// whatever its length.
+// plainText converts an HTML document to plain text. It keeps line and paragraph breaks, marks
+// quotes with ">", appends link targets, and omits hidden elements. It does not wrap paragraphs.
 func plainText(src io.Reader, o Options) (text string, cut bool, err error) {
 	source, cut, err := readText(src, o, charset.Declared)
 	if err != nil {
 		return "", false, err
 	}
-	p := plainer{scanner: newScanner(source)}
+	p := textConverter{scanner: newScanner(source)}
 	p.read(p.full)
 	return strings.TrimRight(p.out.String(), " \n") + "\n", cut || p.full() || p.truncated(), nil
 }
 
-// TextOf returns what a short HTML text says to readers without HTML, as Plain has it.
+// TextOf converts a short HTML text to plain text in the same way as Plain.
 func TextOf(source string) string {
-	p := plainer{scanner: newScanner(source)}
+	p := textConverter{scanner: newScanner(source)}
 	p.read(func() bool { return false })
 	return strings.TrimRight(p.out.String(), " \n") + "\n"
 }
 
-// Preview returns the start of a message's text on one line, at most message.MaxPreview octets. Its
-// Summary has that of most messages; this one looks behind long style sheets, too. Errors are those of
-// src.
+// Preview returns the start of a message's text as one line of at most message.MaxPreview bytes.
+// The Summary already has a preview for most messages, but this function also reads past long style
+// sheets. It returns only errors from src.
 func Preview(s *Shown, src message.Source) (string, error) {
 	var out strings.Builder
 	for _, l := range s.Body {
@@ -52,7 +51,7 @@ func Preview(s *Shown, src message.Source) (string, error) {
 			return "", err
 		}
 		if l.Part.Media == "text/html" {
-			p := plainer{scanner: newScanner(text), preview: true}
+			p := textConverter{scanner: newScanner(text), preview: true}
 			p.read(func() bool { return p.out.Len() > 2*message.MaxPreview })
 			text = p.out.String()
 		}
@@ -71,35 +70,35 @@ func Preview(s *Shown, src message.Source) (string, error) {
 	return strings.TrimSpace(text[:n]), nil
 }
 
-// maxAddress is how long an address may be to be written behind its link's text: those of newsletters are
-// longer, and mean nothing to a reader.
+// maxAddress is the length of the longest URL that is appended to its link text. Longer ones are
+// usually tracking links that mean nothing to the reader.
 const maxAddress = 120
 
-// A plainer writes the text of HTML.
-type plainer struct {
+// A textConverter converts HTML to plain text.
+type textConverter struct {
 	scanner
 	out     strings.Builder
-	preview bool // with what is hidden, which senders write for that, and without marks and addresses
+	preview bool // include hidden preheader text, and omit quote marks and URLs
 
-	lines int    // line ends that are due before the next text
-	blank bool   // a blank is
-	fresh bool   // nothing is written on the line yet
-	item  bool   // the next text begins an item of a list
-	lists []int  // that are open: the number of the last item, -1 without numbers
-	quote int    // blockquotes that are open
-	level int    // how many were when the last text was written
-	pre   int    // elements in which white space counts
-	href  string // the address of the link that is open
-	link  int    // where its text begins
+	lines     int    // newlines pending before the next text
+	space     bool   // a space is pending
+	lineStart bool   // the current line is still empty
+	item      bool   // the next text starts a list item
+	lists     []int  // the last item number of each open list; -1 for a bulleted list
+	quote     int    // open blockquote elements
+	level     int    // quote depth of the text written last
+	pre       int    // open pre elements
+	href      string // target of the open link
+	link      int    // offset of that link's text in out
 }
 
-// full reports whether more text was written than a quote can use. Quote marks can make it several
-// times as long as the HTML.
-func (p *plainer) full() bool { return p.out.Len() > maxBody/2 }
+// full reports whether the output is longer than any quote can use. Quote marks can make it several
+// times longer than the HTML.
+func (p *textConverter) full() bool { return p.out.Len() > maxBody/2 }
 
-// read takes all tokens, until enough says so.
-func (p *plainer) read(enough func() bool) {
-	for p.fresh = true; !enough(); {
+// read processes tokens until the input ends or enough returns true.
+func (p *textConverter) read(enough func() bool) {
+	for p.lineStart = true; !enough(); {
 		switch t := p.next(); t {
 		case html.ErrorToken:
 			return
@@ -115,7 +114,7 @@ func (p *plainer) read(enough func() bool) {
 	}
 }
 
-func (p *plainer) text(s string) {
+func (p *textConverter) text(s string) {
 	for _, r := range s {
 		switch {
 		case p.full():
@@ -123,9 +122,9 @@ func (p *plainer) text(s string) {
 		case p.pre > 0 && r == '\n':
 			p.lines = min(p.lines+1, 3)
 		case unicode.IsSpace(r) && (r != '\u00a0' || p.preview) && p.pre == 0:
-			p.blank = true
+			p.space = true
 		case unicode.IsControl(r) && r != '\t', r == '\ufeff', r == '\u200b', r == '\u00ad':
-		case p.preview && (unicode.Is(unicode.Cf, r) || r == '\u034f'): // what fills a preview up
+		case p.preview && (unicode.Is(unicode.Cf, r) || r == '\u034f'): // invisible preheader padding
 		default:
 			p.begin()
 			if r == '\u00a0' {
@@ -136,8 +135,8 @@ func (p *plainer) text(s string) {
 	}
 }
 
-// begin writes the line ends and the blank that are due before a text.
-func (p *plainer) begin() {
+// begin writes the pending newlines, space and markers before a text.
+func (p *textConverter) begin() {
 	if p.out.Len() == 0 {
 		p.lines = 0
 	}
@@ -146,13 +145,13 @@ func (p *plainer) begin() {
 		quote = 0
 	}
 	for ; p.lines > 0; p.lines-- {
-		p.fresh = true
+		p.lineStart = true
 		p.out.WriteByte('\n')
 		if p.lines > 1 {
 			p.out.WriteString(strings.Repeat(">", min(quote, p.level)))
 		}
 	}
-	if p.fresh && quote > 0 {
+	if p.lineStart && quote > 0 {
 		p.out.WriteString(strings.Repeat(">", quote) + " ")
 	}
 	p.level = quote
@@ -162,20 +161,20 @@ func (p *plainer) begin() {
 			mark = strconv.Itoa(p.lists[n]) + ". "
 		}
 		p.out.WriteString(mark)
-	} else if p.blank && !p.fresh {
+	} else if p.space && !p.lineStart {
 		p.out.WriteByte(' ')
 	}
-	p.blank, p.fresh, p.item = false, false, false
+	p.space, p.lineStart, p.item = false, false, false
 }
 
-// due asks for line ends before the next text: 1 for a new line, 2 for a paragraph.
-func (p *plainer) due(lines int) {
+// breakLines requests newlines before the next text: 1 for a new line, 2 for a new paragraph.
+func (p *textConverter) breakLines(lines int) {
 	p.lines = max(p.lines, lines)
-	p.blank = false
+	p.space = false
 }
 
-// apart returns how many line ends there are around an element.
-func apart(name string) int {
+// blockBreaks returns the number of newlines around an element, which is 0 for inline elements.
+func blockBreaks(name string) int {
 	switch name {
 	case "p", "h1", "h2", "h3", "h4", "h5", "h6", "blockquote", "ul", "ol", "dl", "pre", "hr", "table", "figure":
 		return 2
@@ -186,8 +185,8 @@ func apart(name string) int {
 	return 0
 }
 
-func (p *plainer) start(name string, more bool) {
-	if withContent(name) {
+func (p *textConverter) start(name string, more bool) {
+	if dropsContent(name) {
 		p.skip(name)
 		return
 	}
@@ -207,16 +206,16 @@ func (p *plainer) start(name string, more bool) {
 			style = strings.ToLower(string(value))
 		}
 	}
-	if !p.preview && !void(name) && strings.Contains(strings.ReplaceAll(style, " ", ""), "display:none") {
+	if !p.preview && !isVoid(name) && strings.Contains(strings.ReplaceAll(style, " ", ""), "display:none") {
 		p.skip(name)
 		return
 	}
 	switch name {
 	case "br":
 		p.lines = min(p.lines+1, 3)
-		p.blank = false
+		p.space = false
 	case "td", "th":
-		p.blank = true
+		p.space = true
 	case "img":
 		if !p.preview {
 			p.text(alt)
@@ -226,8 +225,8 @@ func (p *plainer) start(name string, more bool) {
 	case "a":
 		p.href, p.link = safeLink(href), p.out.Len()
 	}
-	if n := apart(name); n > 0 {
-		p.due(n)
+	if n := blockBreaks(name); n > 0 {
+		p.breakLines(n)
 	}
 	switch {
 	case name == "blockquote":
@@ -245,19 +244,19 @@ func (p *plainer) start(name string, more bool) {
 		p.lists = append(p.lists, number)
 	case name == "hr" && !p.preview:
 		p.text("-----")
-		p.due(2)
+		p.breakLines(2)
 	}
 }
 
-func (p *plainer) end(name string) {
+func (p *textConverter) end(name string) {
 	switch name {
 	case "pre":
 		p.pre = max(0, p.pre-1)
 	case "a":
 		p.address()
 	}
-	if n := apart(name); n > 0 {
-		p.due(n)
+	if n := blockBreaks(name); n > 0 {
+		p.breakLines(n)
 	}
 	if name == "blockquote" {
 		p.quote = max(0, p.quote-1)
@@ -267,8 +266,8 @@ func (p *plainer) end(name string) {
 	}
 }
 
-// address writes the address of the link that ends, if its text does not have it.
-func (p *plainer) address() {
+// address appends the target of the link that just ended, unless the link text already contains it.
+func (p *textConverter) address() {
 	text := p.out.String()[min(p.link, p.out.Len()):]
 	address := strings.TrimPrefix(p.href, "mailto:")
 	if !p.preview && address != "" && address[0] != '#' && len(address) <= maxAddress && strings.TrimSpace(text) != "" &&

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// Sandbox returns the value of the sandbox attribute of the iframe that shows Frame's document. Links
-// open pages of their own that are not in the sandbox; with o.Measure one script may run, without
-// the page's origin.
+// Sandbox returns the sandbox attribute for the iframe that shows Frame's document. Links open in
+// new tabs outside the sandbox. With o.Measure scripts are allowed, but they do not run in the
+// page's origin.
 func Sandbox(o Options) string {
 	if o.Measure {
 		return "allow-popups allow-popups-to-escape-sandbox allow-scripts"
@@ -16,10 +16,12 @@ func Sandbox(o Options) string {
 	return "allow-popups allow-popups-to-escape-sandbox"
 }
 
-// Policy sets the headers that Frame's document goes out with, for the same Options. With o.Measure
-// the document sends its page {height: pixels} as a message, again whenever that changes, and whenever the
-// page sends it any message: the page's own script may have come later. Its origin is null: the page checks
-// that event.source is the frame's window, and that the number makes sense.
+// Policy sets the response headers for the document that Frame writes with the same Options.
+//
+// With o.Measure, the document posts {height: pixels} to its parent page on load and whenever its
+// height changes. It also does so when it receives any message, because the page's script may start
+// later. The document's origin is null, so the page must check that event.source is the frame's
+// window and that the height is plausible.
 func Policy(h http.Header, o Options) {
 	images, script := "data:", ""
 	if o.Remote {
@@ -32,8 +34,9 @@ func Policy(h http.Header, o Options) {
 		"; style-src 'unsafe-inline'; form-action 'none'; base-uri 'none'; frame-ancestors 'self'")
 }
 
-// Page sets the headers of a page, whose scripts and styles are files of the same server. Its referrer
-// policy is not no-referrer: then a browser sends forms without an origin.
+// Page sets the response headers for a page that loads scripts and styles only from its own server.
+// The referrer policy is same-origin, because with no-referrer browsers submit forms without an
+// origin.
 func Page(h http.Header) {
 	set(h, "text/html; charset=utf-8", "same-origin", "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; frame-src 'self'; "+
 		"form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
@@ -48,31 +51,32 @@ func set(h http.Header, media, referrer, policy string) {
 	h.Set("Cache-Control", "no-store")
 }
 
-// filePolicy is for files: if a browser shows one after all, nothing in it runs or is fetched.
+// filePolicy is the Content-Security-Policy for downloads. If a browser displays one anyway, it can
+// neither run code nor fetch anything.
 const filePolicy = "sandbox; default-src 'none'"
 
-// Attachment sets the headers that a file goes out with, to be kept and not to be shown.
+// Attachment sets the response headers for downloading a file.
 func Attachment(h http.Header, f File) {
-	set(h, harmless(f.Part.Media), "no-referrer", filePolicy)
-	h.Set("Content-Disposition", disposed("attachment", f.Name))
+	set(h, safeMediaType(f.Part.Media), "no-referrer", filePolicy)
+	h.Set("Content-Disposition", contentDisposition("attachment", f.Name))
 }
 
-// Picture sets the headers that a picture goes out with, to be shown. start is what the file begins
-// with, PictureStart octets if it has them: it says what the file is, whatever its sender says. ok is false
-// for what is no picture that every browser shows; that has to be an Attachment.
+// Picture sets the response headers for displaying an image inline. It detects the type from start,
+// the first PictureStart bytes of the file, and ignores the declared type. It returns false if the
+// file is not an image that every browser supports; such a file must be served with Attachment.
 func Picture(h http.Header, f File, start []byte) (ok bool) {
 	media := pictureType(start)
 	if media == "" {
 		return false
 	}
 	set(h, media, "no-referrer", filePolicy)
-	h.Set("Content-Disposition", disposed("inline", f.Name))
+	h.Set("Content-Disposition", contentDisposition("inline", f.Name))
 	return true
 }
 
-// harmless returns the media type that a file is sent as. Phones choose the program for it by that; a
-// type that a browser itself would do something with is not named.
-func harmless(media string) string {
+// safeMediaType returns the Content-Type for a download. Phones use it to choose an app, so known
+// types are kept. Types that a browser would interpret itself become application/octet-stream.
+func safeMediaType(media string) string {
 	kind, _, _ := strings.Cut(media, "/")
 	_, known := extensions[media]
 	switch {
@@ -83,8 +87,9 @@ func harmless(media string) string {
 	return "application/octet-stream"
 }
 
-// disposed returns the value of Content-Disposition (RFC 6266): the name in ASCII, and as it is (RFC 8187).
-func disposed(how, name string) string {
+// contentDisposition returns a Content-Disposition value (RFC 6266) with an ASCII fallback name and
+// the exact name (RFC 8187).
+func contentDisposition(kind, name string) string {
 	var plain, exact strings.Builder
 	for _, r := range name {
 		if r >= ' ' && r < 0x7f && r != '"' && r != '\\' && r != '%' {
@@ -100,5 +105,5 @@ func disposed(how, name string) string {
 			fmt.Fprintf(&exact, "%%%02X", c)
 		}
 	}
-	return how + `; filename="` + plain.String() + `"; filename*=UTF-8''` + exact.String()
+	return kind + `; filename="` + plain.String() + `"; filename*=UTF-8''` + exact.String()
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 )
 
-// How says what a message is quoted for.
+// How specifies whether a message is quoted for a reply or for a forward.
 type How uint8
 
 const (
@@ -19,14 +19,15 @@ const (
 )
 
 const (
-	maxQuote = 256 << 10 // octets of a message that an answer quotes
-	maxPlain = 512 << 10 // likewise of one that is forwarded, or written on: a page saves all of it again and again
+	maxQuote = 256 << 10 // bytes quoted in a reply
+	maxPlain = 512 << 10 // bytes for a forward or a reopened draft; every autosave sends all of it
 )
 
-// Quote returns what an answer to a message, or a mail that forwards it, begins with: who wrote when,
-// and the text, for an answer with marks and without the signature. Paragraphs are one line each where
-// the message tells them apart, for an editor that wraps lines. Of no message it is empty. cut tells that
-// there is more to the text. Times are those of zone, or of the sender's if it is nil. Errors are those of src.
+// Quote returns the initial text of a reply or forward: an attribution followed by the text of the
+// message. For a reply, it adds quote marks and removes the signature. Where the message
+// distinguishes paragraphs, each is one line, for an editor that wraps text. The result is empty if
+// s has no message, and cut reports whether it was truncated. Times are in zone, or in the sender's
+// time zone if zone is nil. Quote returns only errors from src.
 func Quote(s *Shown, src message.Source, how How, zone *time.Location) (text string, cut bool, err error) {
 	if s.Header == nil {
 		return "", false, nil
@@ -39,18 +40,19 @@ func Quote(s *Shown, src message.Source, how How, zone *time.Location) (text str
 	return Introduction(s.Header, how, zone) + text, cut, err
 }
 
-// Plain returns the text of a message as Quote has it, without anything in front.
+// Plain returns the text of a message like Quote, but without an attribution or added quote marks.
 func Plain(s *Shown, src message.Source) (string, Report, error) {
 	text, cut, err := quote(s, src, "")
 	return text, Report{Cut: cut}, err
 }
 
-// quote returns the text of a message. With a mark in front of each line, the signature goes.
+// quote returns the text of a message with mark before each line. If mark is not empty, it removes
+// the signature.
 func quote(s *Shown, src message.Source, mark string) (text string, cut bool, err error) {
 	var out strings.Builder
-	most := maxPlain
+	limit := maxPlain
 	if mark != "" {
-		most = maxQuote
+		limit = maxQuote
 	}
 	left := int64(maxRichSource)
 	for _, l := range s.text().Body {
@@ -69,7 +71,7 @@ func quote(s *Shown, src message.Source, mark string) (text string, cut bool, er
 			out.WriteString(mark + "\n")
 		}
 		for _, line := range lines {
-			if out.Len()+len(line.text) > most {
+			if out.Len()+len(line.text) > limit {
 				out.WriteString(mark + " […]\n")
 				return out.String(), true, nil
 			}
@@ -87,7 +89,8 @@ func quote(s *Shown, src message.Source, mark string) (text string, cut bool, er
 	return out.String(), cut, nil
 }
 
-// linesOf returns the lines of a text part, without empty ones at its ends. It reads at most left bytes, and subtracts what it read.
+// linesOf returns the lines of a text part without leading and trailing blank lines. It reads at
+// most *left bytes and subtracts the number read.
 func linesOf(l Leaf, src message.Source, left *int64) (lines []textLine, cut bool, err error) {
 	b := body{src: src}
 	r, o := b.open(l)
@@ -115,7 +118,7 @@ func linesOf(l Leaf, src message.Source, left *int64) (lines []textLine, cut boo
 	return trimLines(lines), cut || more, nil
 }
 
-// trimLines returns lines without empty ones at the ends.
+// trimLines removes leading and trailing empty lines.
 func trimLines(lines []textLine) []textLine {
 	for len(lines) > 0 && lines[len(lines)-1].text == "" {
 		lines = lines[:len(lines)-1]
@@ -126,8 +129,8 @@ func trimLines(lines []textLine) []textLine {
 	return lines
 }
 
-// withoutSignature returns lines without a signature, and without what comes behind it: mostly an older
-// quote, or what a mailing list adds.
+// withoutSignature removes the signature and everything after it, which is usually an older quote
+// or a mailing list footer.
 func withoutSignature(lines []textLine) []textLine {
 	if i := slices.IndexFunc(lines, textLine.isSignature); i >= 0 {
 		lines = trimLines(lines[:i])
@@ -137,7 +140,7 @@ func withoutSignature(lines []textLine) []textLine {
 
 const quoteDate = "Mon, 2 Jan 2006 at 15:04"
 
-// sentIn returns when a message was sent, in a time zone or, if that is nil, in the sender's.
+// sentIn returns the date of a message in zone, or in the sender's time zone if zone is nil.
 func sentIn(h *message.Envelope, zone *time.Location) (time.Time, bool) {
 	sent, ok := h.Sent()
 	if ok && zone != nil {
@@ -146,21 +149,21 @@ func sentIn(h *message.Envelope, zone *time.Location) (time.Time, bool) {
 	return sent, ok
 }
 
-// wrote returns the line before the quote of an answer.
-func wrote(h *message.Envelope, zone *time.Location) string {
-	who := "someone"
+// replyAttribution returns the line that precedes the quote in a reply.
+func replyAttribution(h *message.Envelope, zone *time.Location) string {
+	author := "someone"
 	if len(h.From) > 0 {
 		given, _ := h.From[0].Given()
-		who = cmp.Or(h.From[0].NameText(), given, who)
+		author = cmp.Or(h.From[0].NameText(), given, author)
 	}
 	if sent, ok := sentIn(h, zone); ok {
-		return "On " + sent.Format(quoteDate) + ", " + who + " wrote:\n"
+		return "On " + sent.Format(quoteDate) + ", " + author + " wrote:\n"
 	}
-	return who + " wrote:\n"
+	return author + " wrote:\n"
 }
 
-// forwarded returns what stands before a mail that is forwarded.
-func forwarded(h *message.Envelope, zone *time.Location) string {
+// forwardHeader returns the lines that precede a forwarded message.
+func forwardHeader(h *message.Envelope, zone *time.Location) string {
 	var b strings.Builder
 	b.WriteString("---------- Forwarded message ----------\n")
 	field := func(name, value string) {
@@ -182,7 +185,7 @@ func forwarded(h *message.Envelope, zone *time.Location) string {
 func addresses(list []message.Address) string {
 	var parts []string
 	for _, a := range list {
-		if a.Host == "" { // the name of a group, or its end
+		if a.Host == "" { // the start or end of a group
 			continue
 		}
 		text, _ := a.Given()

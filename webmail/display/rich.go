@@ -17,24 +17,27 @@ import (
 )
 
 const (
-	// maxRichSource is how many bytes of a message are read for a quote, across all of its parts. It is larger than
-	// the quote because word processors write mostly markup that is dropped.
+	// maxRichSource limits the bytes that are read for a quote, across all parts of a message. It
+	// is larger than the quote because most of what word processors write is markup that gets
+	// dropped.
 	maxRichSource = 2 << 20
 
-	// quoteHeadroom is how many levels of nesting a quote leaves for the message that it is put into.
+	// quoteHeadroom is the number of nesting levels reserved for the message that contains the
+	// quote.
 	quoteHeadroom = 20
 )
 
-// Rich is RichBody for callers that do not need to know whether the result is complete.
+// Rich is like RichBody but does not report whether the result was truncated.
 func Rich(s *Shown, src message.Source) (string, error) {
 	rich, _, err := RichBody(s, src)
 	return rich, err
 }
 
-// RichBody returns the body of a message as CleanRich writes it, for quoting or forwarding. Style sheets become style
-// attributes. Inline images are referenced by their keys in InlineImages (RFC 2392); remote images and hidden elements are
-// left out. The result is empty for a plain-text message. It has at most about 256 KiB, and cut reports that the message
-// has more. Errors are those of src.
+// RichBody returns the body of a message, sanitized as by CleanRich, for quoting or forwarding.
+// Style sheets become style attributes. Inline images are referenced by their keys in InlineImages
+// (RFC 2392). Remote images and hidden elements are omitted. The result is empty for a plain text
+// message. It is limited to about 256 KiB, and cut reports whether it was truncated. RichBody
+// returns only errors from src.
 func RichBody(s *Shown, src message.Source) (rich string, cut bool, err error) {
 	attached := make(map[*message.Part]bool, len(s.Files))
 	for _, f := range s.Files {
@@ -138,7 +141,7 @@ func (w *richWriter) lines(text string, o Options) {
 	escaped := bufio.NewWriter(&b)
 	for _, line := range trimLines(list) {
 		if b.Len() > w.Max {
-			break // write notices that this is too long
+			break // write will detect that it is too long
 		}
 		escaped.WriteString("<div>" + strings.Repeat("&gt; ", line.depth))
 		if escape(escaped, line.text[:min(len(line.text), w.Max)]); line.text == "" {
@@ -146,27 +149,27 @@ func (w *richWriter) lines(text string, o Options) {
 		}
 		escaped.WriteString("</div>")
 	}
-	_ = escaped.Flush() // into memory
+	_ = escaped.Flush() // writing to a buffer cannot fail
 	w.sheet = nil
 	w.write(b.String())
 }
 
-// Introduction returns the lines that Quote begins with. See there for zone.
+// Introduction returns the attribution lines with which Quote begins. See Quote for zone.
 func Introduction(h *message.Envelope, how How, zone *time.Location) string {
 	if how == Forward {
-		return forwarded(h, zone)
+		return forwardHeader(h, zone)
 	}
-	return wrote(h, zone)
+	return replyAttribution(h, zone)
 }
 
-// Related returns an image that a message includes for its HTML, by its Content-ID.
+// Related returns the inline image with the given Content-ID.
 func (s *Shown) Related(id string) (f File, ok bool) {
 	f, ok = s.InlineImages()[id]
 	return f, ok
 }
 
-// InlineImages returns the images that the message's HTML can refer to, by Content-ID. An image that has only a
-// Content-Location, or an ID that cannot be written into a header, gets an ID derived from that.
+// InlineImages returns the images that the message's HTML can refer to, by Content-ID. If an image
+// has only a Content-Location, or an ID that is not valid in a header, it gets a derived ID.
 func (s *Shown) InlineImages() map[string]File {
 	images := make(map[string]File)
 	for name, l := range s.named {

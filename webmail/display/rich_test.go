@@ -132,7 +132,7 @@ func FuzzRich(f *testing.F) {
 				}
 				return
 			case html.StartTagToken:
-				if !void(token.Data) {
+				if !isVoid(token.Data) {
 					open = append(open, token.Data)
 				}
 			case html.EndTagToken:

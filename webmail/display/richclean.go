@@ -26,20 +26,22 @@ type RichOptions struct {
 	Editor bool
 }
 
-// CleanRich sanitizes the HTML of a message that is being written. It keeps text formatting, lists, quotes, tables, links and
-// inline styles, and nothing that runs, is fetched, is hidden, or has a name or class that a page could refer to. Every element
-// is closed inside its parent. The result is empty if there is neither text nor an image. cut reports that the source is too
-// long or too deeply nested for the result to be complete.
+// CleanRich sanitizes the HTML of a message that is being composed. It keeps text formatting,
+// lists, quotes, tables, links and inline styles. It removes scripts, remote resources, hidden
+// elements, and any IDs and classes that could interfere with the page. Every element is closed
+// inside its parent. The result is empty if it has neither text nor an image. cut reports that the
+// result is incomplete because the source is too long or too deeply nested.
 //
-// Time and memory are linear in the source because no tree is built: see the package comment.
+// Time and memory are linear in the source because no tree is built; see the package comment.
 func CleanRich(source string, o RichOptions) (rich string, cut bool) {
 	w := richWriter{RichOptions: o, maxDepth: maxRichDepth}
 	w.write(source)
 	return w.result(), w.cut
 }
 
-// richTags maps the elements that are kept to the names that they are written as. The content of others is kept without them.
-var richTags = nameEach(`a b big blockquote br caption center code col colgroup dd del div dl dt font h1 h2 h3 h4 h5 h6 hr i img ins li mark ol p
+// richTags maps each allowed element to the name that it is written as. For other elements only the
+// content is kept.
+var richTags = allowlist(`a b big blockquote br caption center code col colgroup dd del div dl dt font h1 h2 h3 h4 h5 h6 hr i img ins li mark ol p
 	pre q rp rt ruby s small span strike sub sup table tbody td tfoot th thead tr tt u ul bdi bdo`,
 	map[string]string{
 		"strong": "b", "em": "i", "cite": "i", "dfn": "i", "var": "i", "kbd": "code", "samp": "code", "image": "img", "dir": "ul", "menu": "ul",
@@ -48,15 +50,15 @@ var richTags = nameEach(`a b big blockquote br caption center code col colgroup 
 		"footer": "div", "form": "div", "header": "div", "hgroup": "div", "html": "div", "legend": "div", "main": "div", "nav": "div", "section": "div", "summary": "div",
 	})
 
-// richAttributes are written as they are, on any element: their values affect only its appearance.
-var richAttributes = nameEach(`align bgcolor border cellpadding cellspacing color colspan dir face height lang nowrap reversed rowspan rules size span
+// richAttributes are copied unchanged on any element, because they affect only appearance.
+var richAttributes = allowlist(`align bgcolor border cellpadding cellspacing color colspan dir face height lang nowrap reversed rowspan rules size span
 	start type valign value width`, nil)
 
 // A richWriter sanitizes one or more HTML texts into one.
 type richWriter struct {
 	RichOptions
 	maxDepth int
-	sheet    *richSheet // of the current text; nil: style sheets are ignored
+	sheet    *richSheet // the rules of the current text; nil ignores style sheets
 
 	scanner
 	out     strings.Builder
@@ -66,21 +68,21 @@ type richWriter struct {
 	cut     bool
 }
 
-// A richElement is an element that is open.
+// A richElement is an open element.
 type richElement struct {
-	name      string // in the source
-	as        string // what it is written as
+	name      string // name in the source
+	outName   string // name in the output
 	id, class string // for style sheets
 	written   bool
 	hidden    bool // neither it nor its content is written
 }
 
-// A richTag has the attributes of a start tag.
+// A richTag holds the attributes of a start tag.
 type richTag struct {
 	richElement
-	attrs                 []attribute // of richAttributes
+	attrs                 []attribute // those in richAttributes
 	href, src, alt, style string
-	text, link            string // the colors of a body
+	text, link            string // color attributes of the body element
 }
 
 func (w *richWriter) full() bool { return w.out.Len() > w.Max }
@@ -124,18 +126,18 @@ func (w *richWriter) text(s string) {
 	if w.hidden() {
 		return
 	}
-	if room := max(w.Max-w.out.Len(), 0); len(s) > room {
-		s, w.cut = strings.ToValidUTF8(s[:room], ""), true
+	if remaining := max(w.Max-w.out.Len(), 0); len(s) > remaining {
+		s, w.cut = strings.ToValidUTF8(s[:remaining], ""), true
 	}
 	w.content = w.content || strings.TrimSpace(s) != ""
-	_, _ = textEscaper.WriteString(&w.out, s) // into memory
+	_, _ = textEscaper.WriteString(&w.out, s) // writing to a buffer cannot fail
 }
 
 func (w *richWriter) start(t html.TokenType) {
 	b, more := w.TagName()
 	name := string(b)
-	if withContent(name) || name == "textarea" {
-		if t == html.StartTagToken || raw(name) {
+	if dropsContent(name) || name == "textarea" {
+		if t == html.StartTagToken || isRawText(name) {
 			w.skip(name)
 		}
 		return
@@ -144,14 +146,14 @@ func (w *richWriter) start(t html.TokenType) {
 	if !known {
 		return
 	}
-	if w.implyPage(name); !w.makeRoom(as) {
+	if w.implyPage(name); !w.prepareFor(as) {
 		return
 	}
-	if !void(as) && len(w.open) >= w.maxDepth {
+	if !isVoid(as) && len(w.open) >= w.maxDepth {
 		w.cut = true
 		return
 	}
-	w.begin(w.readTag(richElement{name: name, as: as, hidden: w.hidden()}, more))
+	w.begin(w.readTag(richElement{name: name, outName: as, hidden: w.hidden()}, more))
 }
 
 // begin opens an element with the styles that apply to it.
@@ -163,12 +165,13 @@ func (w *richWriter) begin(tag richTag) {
 	if !tag.hidden {
 		tag.written = w.writeTag(&tag)
 	}
-	if !void(tag.as) {
+	if !isVoid(tag.outName) {
 		w.open = append(w.open, tag.richElement)
 	}
 }
 
-// readTag reads the attributes of the current tag. Of a repeated attribute the first counts.
+// readTag reads the attributes of the current tag. If an attribute is repeated, the first value is
+// used.
 func (w *richWriter) readTag(e richElement, more bool) richTag {
 	tag := richTag{richElement: e}
 	for more {
@@ -206,10 +209,10 @@ func (w *richWriter) readTag(e richElement, more bool) richTag {
 	return tag
 }
 
-// writeTag writes a start tag, and reports whether it did: one that would have no effect is left out.
+// writeTag writes a start tag and reports whether it did. It omits a tag that would have no effect.
 func (w *richWriter) writeTag(tag *richTag) bool {
 	attrs := tag.attrs
-	switch tag.as {
+	switch tag.outName {
 	case "img":
 		src := withoutControls(tag.src)
 		if !isImageData(src) {
@@ -236,10 +239,10 @@ func (w *richWriter) writeTag(tag *richTag) bool {
 		}
 		attrs = append(attrs, attribute{name, tag.style})
 	}
-	if len(attrs) == 0 && (tag.as == "a" || tag.as == "span" || tag.as == "font" || isPage(tag.name)) {
+	if len(attrs) == 0 && (tag.outName == "a" || tag.outName == "span" || tag.outName == "font" || isPage(tag.name)) {
 		return false
 	}
-	w.out.WriteString("<" + tag.as)
+	w.out.WriteString("<" + tag.outName)
 	for _, a := range attrs {
 		w.out.WriteString(" " + a.name + `="` + attributeEscaper.Replace(a.value) + `"`)
 	}
@@ -255,20 +258,20 @@ func isImageData(src string) bool {
 		return false
 	}
 	_, data, _ := strings.Cut(src, ",")
-	start, _ := base64.StdEncoding.DecodeString(data[:min(len(data), 2*PictureStart)]) // what precedes an error is enough
+	start, _ := base64.StdEncoding.DecodeString(data[:min(len(data), 2*PictureStart)]) // the bytes decoded before an error are enough
 	return pictureType(start) != ""
 }
 
 func isHeading(name string) bool { return len(name) == 2 && name[0] == 'h' && isDigit(name[1]) }
 
-// makeRoom closes the elements that a browser closes before a start tag, and opens those that it implies. It returns false
-// for a tag that a browser ignores.
-func (w *richWriter) makeRoom(as string) bool {
+// prepareFor closes and opens the elements that a browser would close or imply before a start tag.
+// It returns false for a tag that a browser would ignore.
+func (w *richWriter) prepareFor(as string) bool {
 	switch as {
 	case "td", "th", "tr", "tbody", "thead", "tfoot", "caption", "colgroup", "col":
-		return w.makeRoomInTable(as)
+		return w.prepareInTable(as)
 	case "table":
-		if at := w.innermost("table", "td", "th", "caption"); at >= 0 && w.open[at].as == "table" {
+		if at := w.innermost("table", "td", "th", "caption"); at >= 0 && w.open[at].outName == "table" {
 			w.closeFrom(at)
 		}
 	case "li":
@@ -279,16 +282,16 @@ func (w *richWriter) makeRoom(as string) bool {
 	case "a":
 		w.closeUnless("a")
 	}
-	if apart(as) > 0 {
+	if blockBreaks(as) > 0 {
 		w.closeUnless("p")
 	}
-	if n := len(w.open) - 1; n >= 0 && isHeading(as) && isHeading(w.open[n].as) {
+	if n := len(w.open) - 1; n >= 0 && isHeading(as) && isHeading(w.open[n].outName) {
 		w.closeFrom(n)
 	}
 	return true
 }
 
-func (w *richWriter) makeRoomInTable(as string) bool {
+func (w *richWriter) prepareInTable(as string) bool {
 	parents := []string{"table"}
 	switch as {
 	case "td", "th":
@@ -303,8 +306,8 @@ func (w *richWriter) makeRoomInTable(as string) bool {
 		return false
 	}
 	w.closeFrom(at + 1)
-	if (as == "td" || as == "th") && w.open[at].as != "tr" {
-		row := richElement{name: "tr", as: "tr", hidden: w.hidden(), written: !w.hidden()}
+	if (as == "td" || as == "th") && w.open[at].outName != "tr" {
+		row := richElement{name: "tr", outName: "tr", hidden: w.hidden(), written: !w.hidden()}
 		if w.open = append(w.open, row); row.written {
 			w.out.WriteString("<tr>")
 		}
@@ -315,7 +318,7 @@ func (w *richWriter) makeRoomInTable(as string) bool {
 // innermost returns the index of the innermost open element that is written as one of names, or -1.
 func (w *richWriter) innermost(names ...string) int {
 	for i := len(w.open) - 1; i >= 0; i-- {
-		if slices.Contains(names, w.open[i].as) {
+		if slices.Contains(names, w.open[i].outName) {
 			return i
 		}
 	}
@@ -324,12 +327,12 @@ func (w *richWriter) innermost(names ...string) int {
 
 // closeUnless closes the innermost element that is written as name, unless a table or one of barriers is open inside it.
 func (w *richWriter) closeUnless(name string, barriers ...string) {
-	if at := w.innermost(append(barriers, name, "table")...); at >= 0 && w.open[at].as == name {
+	if at := w.innermost(append(barriers, name, "table")...); at >= 0 && w.open[at].outName == name {
 		w.closeFrom(at)
 	}
 }
 
-// end handles an end tag. It does not reach out of a table.
+// end handles an end tag. The tag cannot close elements outside the innermost table.
 func (w *richWriter) end(name string) {
 	if isPage(name) { // browsers put what follows into the body
 		return
@@ -338,17 +341,17 @@ func (w *richWriter) end(name string) {
 		if e := &w.open[i]; e.name == name || isHeading(name) && isHeading(e.name) {
 			w.closeFrom(i)
 			return
-		} else if e.as == "table" {
+		} else if e.outName == "table" {
 			return
 		}
 	}
 }
 
-// closeFrom closes the open elements from an index on.
+// closeFrom closes the open element at index from and all elements inside it.
 func (w *richWriter) closeFrom(from int) {
 	for _, e := range slices.Backward(w.open[from:]) {
 		if e.written {
-			w.out.WriteString("</" + e.as + ">")
+			w.out.WriteString("</" + e.outName + ">")
 		}
 	}
 	w.open = w.open[:from]

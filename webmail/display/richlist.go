@@ -9,10 +9,10 @@ import (
 	"golang.org/x/net/html"
 )
 
-// listAttributes are what a list or an item specifies about its numbers.
+// listAttributes holds the numbering that a list or list item specifies.
 type listAttributes struct {
-	kind      string // as the type attribute has it (1, a, A, i, I), or bullet; empty: not specified
-	number    int    // of the item, or of the list's next item
+	kind      string // a value of the type attribute (1, a, A, i, I) or bullet; empty if not specified
+	number    int    // the item's number, or the list's next number
 	hasNumber bool
 	reversed  bool
 }
@@ -43,7 +43,7 @@ func (a *listAttributes) set(element, key, value string) {
 	}
 }
 
-// withStyle applies a style attribute in lower case, which overrides the type attribute.
+// withStyle applies a lowercase style attribute, which overrides the type attribute.
 func (a listAttributes) withStyle(style string) listAttributes {
 	for _, m := range listStyle.FindAllStringSubmatch(style, -1) {
 		a.kind = cmp.Or(listKinds[m[1]], bullet)
@@ -51,7 +51,8 @@ func (a listAttributes) withStyle(style string) listAttributes {
 	return a
 }
 
-// listLengths returns the number of items of each list, in order. A reversed list counts down from that.
+// listLengths returns the number of items in each list, in document order. A reversed list counts
+// down from that number.
 func listLengths(rich string) (lengths []int) {
 	var open []int
 	for s := newScanner(rich); ; {
@@ -74,7 +75,7 @@ func listLengths(rich string) (lengths []int) {
 
 // A numbering gives list items the numbers that a browser shows.
 type numbering struct {
-	lengths []int // of the lists that have not begun
+	lengths []int // lengths of the lists that have not started yet
 	open    []listAttributes
 }
 
@@ -97,7 +98,7 @@ func (n *numbering) begin(element string, list listAttributes) {
 
 func (n *numbering) end() { n.open = n.open[:max(len(n.open)-1, 0)] }
 
-// next returns the label of the next item, and whether it has one rather than a bullet.
+// next returns the label of the next item, or false if the item has a bullet.
 func (n *numbering) next(item listAttributes) (label string, numbered bool) {
 	if len(n.open) == 0 {
 		return "", false
@@ -117,7 +118,8 @@ func (n *numbering) next(item listAttributes) (label string, numbered bool) {
 	return formatNumber(number, kind) + ". ", true
 }
 
-// formatNumber writes a number in digits if its kind of numbering cannot express it.
+// formatNumber formats n in the given numbering style, or in digits if that style cannot express
+// it.
 func formatNumber(n int, kind string) (s string) {
 	switch lower := strings.ToLower(kind); {
 	case lower == "a" && n > 0:

@@ -5,21 +5,22 @@ import (
 	"strings"
 )
 
-// A richPage has what the html and body elements of a text mean for its content. Both are written as div elements, on which
-// browsers ignore color attributes, so those become styles. Otherwise light text would lose its dark background.
+// A richPage tracks the html and body elements of a text. Both are written as div elements, on
+// which browsers ignore color attributes, so those attributes are converted to styles. Otherwise
+// light text would lose its dark background.
 type richPage struct {
-	html, body bool   // the element has begun
+	html, body bool   // the element has been opened
 	link       string // the color of links
 }
 
 func isPage(name string) bool { return name == "html" || name == "body" }
 
-// implyPage opens the html and body elements that a text leaves out before a start tag or, with an empty name, before text.
-// A style sheet applies to them all the same.
+// implyPage opens the html and body elements if the source omits them, so that style rules for them
+// still apply. It is called before the start tag next, or before text if next is empty.
 func (w *richWriter) implyPage(next string) {
 	imply := func(name string, begun *bool) {
 		if !*begun && next != name && w.sheet != nil {
-			w.begin(richTag{richElement: richElement{name: name, as: "div", hidden: w.hidden()}})
+			w.begin(richTag{richElement: richElement{name: name, outName: "div", hidden: w.hidden()}})
 		}
 		*begun = true
 	}
@@ -55,8 +56,9 @@ func (p *richPage) declarations(tag *richTag) (css string) {
 	return css
 }
 
-// legacyColor returns the CSS for a color attribute, or an empty string if browsers ignore it. It follows "rules for parsing a
-// legacy color value" in the HTML standard, except that any word is taken for the name of a color.
+// legacyColor converts a color attribute to CSS, or returns "" if browsers ignore it. It follows
+// "rules for parsing a legacy color value" in the HTML standard, except that it treats any word as
+// a color name.
 func legacyColor(value string) string {
 	const hex, maxLength, maxName = "0123456789abcdef", 128, 20
 	value = strings.ToLower(strings.TrimSpace(value))

@@ -8,26 +8,27 @@ import (
 
 const (
 	maxScripts    = 4  // nested superscripts and subscripts that are marked
-	maxScriptText = 64 // bytes of one that decide how it is marked
+	maxScriptText = 64 // leading bytes that determine how a script is marked
 )
 
-// A script is a superscript or subscript that a flattener has open. Without a mark, 10³ would read as 103.
+// A script is an open superscript or subscript. Without a marker in plain text, 10³ would read as
+// 103.
 type script struct {
 	mark     string
 	depth    int
-	from, to int    // of its text in the output, without surrounding spaces
-	text     string // the start of it
+	from, to int    // offsets of its text in the output, without surrounding spaces
+	text     string // the start of that text
 }
 
 var (
 	verticalAlign = regexp.MustCompile(`(?:^|;)\s*vertical-align:\s*(super|sub)\b`)
-	plainScript   = regexp.MustCompile(`^(?:st|nd|rd|th|[®™©°*†‡]+)$`) // reads the same on the line
+	plainScript   = regexp.MustCompile(`^(?:st|nd|rd|th|[®™©°*†‡]+)$`) // needs no marker
 	singleTerm    = regexp.MustCompile(`^(?:[-+−]?[\pL\pN]*(?:[.,]\d+)?|\[[^\]]*\]|\([^)]*\))$`)
 	digitFollows  = regexp.MustCompile(`^(?:</?(?:a|b|i|u|font|span)\b[^>]*>)*\d`)
 )
 
 func (f *flattener) beginScript(name, style string) {
-	if m := verticalAlign.FindStringSubmatch(style); m != nil && apart(name) == 0 && name != "td" && name != "th" {
+	if m := verticalAlign.FindStringSubmatch(style); m != nil && blockBreaks(name) == 0 && name != "td" && name != "th" {
 		name = m[1][:len("sup")]
 	}
 	if len(f.scripts) == maxScripts {

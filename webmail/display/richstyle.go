@@ -10,15 +10,17 @@ import (
 )
 
 const (
-	maxSheetBytes = 256 << 10 // of the style sheets of one text that are read
+	maxSheetBytes = 256 << 10 // total bytes of style sheets read for one text
 	maxSheetWork  = 16 << 20  // bytes of selectors, classes and declarations that are examined for one text
 )
 
-// A richSheet has the style rules of an HTML text, so that they can be applied as style attributes: a style sheet in a quote would
-// also apply to the text around it. Rules inside @media, and selectors other than names, classes and IDs with their ancestors, are ignored.
+// A richSheet holds the style rules of an HTML text so that they can be inlined as style
+// attributes. A style sheet inside a quote would also affect the text around it. Only type, class
+// and ID selectors with descendant and child combinators are supported, and rules inside @media are
+// ignored.
 type richSheet struct {
-	rules map[string][]*richRule // by the ID (#x), first class (.x) or name that their last selector requires
-	work  int                    // of maxSheetWork
+	rules map[string][]*richRule // keyed by the ID (#x), first class (.x) or element name of their last selector
+	work  int                    // counts toward maxSheetWork
 }
 
 type richRule struct {
@@ -31,10 +33,10 @@ type richRule struct {
 type richSelector struct {
 	name, id string
 	classes  []string
-	child    bool // its element is a child of the previous selector's
+	child    bool // uses the child combinator
 }
 
-// parseSheets returns the rules of the style elements in an HTML text, nil if there are none.
+// parseSheets returns the rules in the style elements of an HTML text, or nil if there are none.
 func parseSheets(source string) *richSheet {
 	var css strings.Builder
 	s := newScanner(source)
@@ -116,24 +118,24 @@ func (r *richRule) parse(text string) bool {
 		}
 		if word == ":root" {
 			word, r.specificity = "html", r.specificity+1<<8
-		} else if link, ok := strings.CutSuffix(word, ":link"); ok { // its color suits the background
+		} else if link, ok := strings.CutSuffix(word, ":link"); ok { // keep link colors, which match the background
 			word, r.specificity = cmp.Or(link, "a"), r.specificity+1<<8
 		}
 		if !simpleSelector.MatchString(word) {
 			return false
 		}
-		one := richSelector{child: child}
+		selector := richSelector{child: child}
 		for _, part := range selectorPart.FindAllString(word, -1) {
 			switch part[0] {
 			case '#':
-				one.id, r.specificity = part[1:], r.specificity+1<<16
+				selector.id, r.specificity = part[1:], r.specificity+1<<16
 			case '.':
-				one.classes, r.specificity = append(one.classes, part[1:]), r.specificity+1<<8
+				selector.classes, r.specificity = append(selector.classes, part[1:]), r.specificity+1<<8
 			default:
-				one.name, r.specificity = strings.ToLower(part), r.specificity+1
+				selector.name, r.specificity = strings.ToLower(part), r.specificity+1
 			}
 		}
-		r.path, child = append(r.path, one), false
+		r.path, child = append(r.path, selector), false
 	}
 	return len(r.path) > 0
 }
@@ -141,7 +143,8 @@ func (r *richRule) parse(text string) bool {
 // exhausted reports whether rules were skipped because applying them took too long.
 func (s *richSheet) exhausted() bool { return s != nil && s.work > maxSheetWork }
 
-// declarations returns those that apply to an element, the weakest first and each followed by a semicolon.
+// declarations returns the declarations that apply to an element, lowest priority first, each
+// followed by a semicolon.
 func (s *richSheet) declarations(e *richElement, ancestors []richElement) string {
 	if s == nil || s.exhausted() {
 		return ""
@@ -196,8 +199,8 @@ func (s *richSheet) matches(path []richSelector, e *richElement, ancestors []ric
 }
 
 func hasWord(text, word string) bool {
-	for one := range strings.FieldsSeq(text) {
-		if one == word {
+	for w := range strings.FieldsSeq(text) {
+		if w == word {
 			return true
 		}
 	}
@@ -212,18 +215,18 @@ func richStyle(css string) (style string, hidden bool) {
 	}
 	var kept strings.Builder
 	important := false
-	for one := range strings.SplitSeq(declarations(css, false), ";") {
-		name, value, _ := strings.Cut(one, ":")
+	for declaration := range strings.SplitSeq(declarations(css, false), ";") {
+		name, value, _ := strings.Cut(declaration, ":")
 		switch {
 		case name == "display":
-			if is := strings.Contains(value, "!"); is || !important {
-				hidden, important = strings.HasPrefix(strings.ToLower(value), "none"), is
+			if isImportant := strings.Contains(value, "!"); isImportant || !important {
+				hidden, important = strings.HasPrefix(strings.ToLower(value), "none"), isImportant
 			}
 		case name == "position", strings.HasSuffix(name, "transform") && name != "text-transform", name == "translate",
 			strings.HasPrefix(name, "margin") && strings.Contains(value, "-"):
 			continue
 		}
-		kept.WriteString(one + ";")
+		kept.WriteString(declaration + ";")
 	}
 	return declarations(kept.String(), false), hidden // again, in case a semicolon was inside a string
 }

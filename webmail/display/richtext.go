@@ -11,13 +11,14 @@ import (
 const (
 	cellSeparator = " | "
 	strikeMark    = "~~"
-	maxSpan       = 32        // columns that cells are aligned in
+	maxSpan       = 32        // number of columns in which merged cells are tracked
 	maxPadding    = 256 << 10 // bytes of separators that stand for merged cells
 )
 
-// RichText returns the plain text for HTML that CleanRich wrote. Unlike TextOf it keeps what the text alone would misstate: each table
-// row is one line with | between its cells, including empty ones, struck-out text appears between ~~ marks, superscripts
-// and subscripts follow ^ and _, and list items keep their numbers.
+// RichText converts the output of CleanRich to plain text. Unlike TextOf, it preserves formatting
+// that affects the meaning. Each table row is one line with | between its cells, including empty
+// ones. Strikethrough text appears between ~~ marks, superscripts and subscripts follow ^ and _,
+// and list items keep their numbers.
 func RichText(rich string) string {
 	f := flattener{scanner: newScanner(rich), isData: dataRows(rich), lists: numbering{lengths: listLengths(rich)}}
 	for {
@@ -35,8 +36,8 @@ func RichText(rich string) string {
 	}
 }
 
-// dataRows reports for each table row, in order, whether it is written as a line of cells. Rows that contain a table, a single cell
-// or no text are layout.
+// dataRows reports, for each table row in order, whether to write it as a line of cells. A row that
+// contains a table, a single cell or no text is treated as layout.
 func dataRows(rich string) (isData []bool) {
 	type row struct {
 		index, cells int
@@ -69,24 +70,24 @@ func dataRows(rich string) (isData []bool) {
 	}
 }
 
-// A flattener rewrites HTML so that TextOf keeps what RichText promises.
+// A flattener rewrites HTML so that TextOf produces the output described for RichText.
 type flattener struct {
 	scanner
 	out    bytes.Buffer
-	isData []bool // of the rows that have not begun
+	isData []bool // for the remaining rows; see dataRows
 
 	depth    int  // open elements
-	struckAt int  // depth of the outermost element that strikes out its text; 0: none
+	struckAt int  // depth of the outermost strikethrough element, or 0
 	marked   bool // the opening mark was written
 
-	scripts []script // that are open
+	scripts []script // the open superscripts and subscripts
 	lists   numbering
-	label   string // of the list item whose text has not begun
+	label   string // the pending label of a list item
 
 	tables  [][maxSpan]int // for each open table and column, the number of rows that a cell still spans
 	inRow   bool           // inside a data row, which cannot contain another row
-	column  int            // of the next cell
-	padding int            // of maxPadding
+	column  int            // index of the next cell
+	padding int            // counts toward maxPadding
 }
 
 func (f *flattener) text(escaped string) {
@@ -136,7 +137,7 @@ func (f *flattener) start(tag string) {
 			rows, _ = strconv.Atoi(string(value))
 		}
 	}
-	if !void(name) {
+	if !isVoid(name) {
 		if f.depth++; struck && f.struckAt == 0 {
 			f.struckAt = f.depth
 		}
@@ -213,9 +214,10 @@ func (f *flattener) end(tag string) {
 	f.tag(name, tag)
 }
 
-// tag copies a tag. Inside a data row a space replaces one that would begin a new line.
+// tag copies a tag to the output. Inside a data row, it writes a space instead of a tag that would
+// start a new line.
 func (f *flattener) tag(name, tag string) {
-	breaks := apart(name) > 0 || name == "br" || name == "td" || name == "th"
+	breaks := blockBreaks(name) > 0 || name == "br" || name == "td" || name == "th"
 	if breaks {
 		f.unmark()
 	}
@@ -243,14 +245,14 @@ func RichBlocks(rich string, yield func(block string)) {
 			emit(len(rich))
 			return
 		case t == html.StartTagToken:
-			if depth == 0 && apart(name) > 0 {
+			if depth == 0 && blockBreaks(name) > 0 {
 				emit(s.from)
 			}
-			if !void(name) {
+			if !isVoid(name) {
 				depth++
 			}
 		case t == html.EndTagToken:
-			if depth--; depth == 0 && apart(name) > 0 {
+			if depth--; depth == 0 && blockBreaks(name) > 0 {
 				emit(s.at)
 			}
 		}

@@ -8,14 +8,14 @@ import (
 	"golang.org/x/net/html"
 )
 
-// A scanner reads the tokens of an HTML text and can go over what is in an element.
+// A scanner is an HTML tokenizer that tracks offsets and can skip the content of an element.
 type scanner struct {
 	*html.Tokenizer
 	input *tokenInput
 	text  string
-	from  int            // where the token begins that was read last
-	at    int            // where the next one begins
-	last  map[string]int // where the last end tag of a name is, -1 for none; filled when asked for
+	from  int            // offset of the current token
+	at    int            // offset of the next token
+	last  map[string]int // caches the results of lastEnd
 }
 
 func newScanner(text string) scanner {
@@ -23,7 +23,7 @@ func newScanner(text string) scanner {
 	return scanner{Tokenizer: html.NewTokenizer(input), input: input, text: text, last: make(map[string]int)}
 }
 
-// next reads a token. At the end it is html.ErrorToken, again and again.
+// next reads the next token. At the end of the input it keeps returning html.ErrorToken.
 func (s *scanner) next() html.TokenType {
 	s.input.token, s.input.weight = s.at, 0
 	t := s.Next()
@@ -34,19 +34,20 @@ func (s *scanner) next() html.TokenType {
 // truncated reports whether the scanner stopped at a token that needs too much memory.
 func (s *scanner) truncated() bool { return errors.Is(s.Err(), errHeavyToken) }
 
-// maxTokenWeight bounds the bytes of one token that cost the tokenizer more memory than their own
-// size: those that can begin an attribute, which takes about 100 bytes, and NULs, which triple.
-// An image of maxBody bytes in a data: URL has about 120,000 slashes and line ends.
+// maxTokenWeight limits how many expensive bytes one token may contain. Those are separators that
+// can start an attribute, which costs the tokenizer about 100 bytes, and NULs, which triple in
+// size. An image of maxBody bytes in a data: URL has about 120,000 slashes and newlines.
 const maxTokenWeight = 150_000
 
 var errHeavyToken = errors.New("HTML token is too complex")
 
-// A tokenInput feeds a text to html.Tokenizer, which has no limit on the attributes of a tag.
+// A tokenInput feeds text to html.Tokenizer and enforces maxTokenWeight, because the tokenizer does
+// not limit the attributes of a tag.
 type tokenInput struct {
 	text   string
-	at     int // of the next byte
-	token  int // where the token begins that is being read
-	weight int // of that token, not counting the piece in which it began
+	at     int // offset of the next byte
+	token  int // offset of the token that is being read
+	weight int // weight of that token, excluding the chunk in which it started
 }
 
 // Read implements io.Reader.
@@ -70,8 +71,8 @@ func (in *tokenInput) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// raw reports whether nothing in an element is a tag but its end.
-func raw(name string) bool {
+// isRawText reports whether the content of an element is parsed as text up to its end tag.
+func isRawText(name string) bool {
 	switch name {
 	case "iframe", "noembed", "noframes", "noscript", "script", "style", "textarea", "title", "xmp", "plaintext":
 		return true
@@ -79,10 +80,10 @@ func raw(name string) bool {
 	return false
 }
 
-// skip goes over the content of the element that has just begun, and its end tag. Without
-// one it stays, unless the tokenizer takes all that follows for content.
+// skip discards the content and end tag of the element that was just opened. If there is no end
+// tag, it discards nothing, unless the element is a raw text element.
 func (s *scanner) skip(name string) {
-	if raw(name) {
+	if isRawText(name) {
 		if s.next() == html.TextToken {
 			s.next()
 		}
@@ -104,14 +105,14 @@ func (s *scanner) skip(name string) {
 	}
 }
 
-// maxSearched bounds the names of elements whose end tag is searched for: each takes a pass over
-// the text.
+// maxSearched limits the number of element names that lastEnd searches for, because each search
+// scans the whole text.
 const maxSearched = 64
 
-// lastEnd returns where the last end tag of that name begins.
+// lastEnd returns the offset of the last end tag with the given name, or -1.
 func (s *scanner) lastEnd(name string) int {
 	if _, known := s.last[name]; !known {
-		if len(s.last) >= maxSearched && !withContent(name) {
+		if len(s.last) >= maxSearched && !dropsContent(name) {
 			return -1
 		}
 		tag := "</" + name

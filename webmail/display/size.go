@@ -7,7 +7,7 @@ import (
 )
 
 // TextSize returns an upper estimate of the bytes of text that are held in memory to show or quote
-// a message, or a message attached to it. It needs no more than the structure.
+// a message, or a message attached to it. It uses only the MIME structure.
 func TextSize(p *message.Part) int64 {
 	var n int64
 	switch {
@@ -24,8 +24,8 @@ func TextSize(p *message.Part) int64 {
 	return min(n, maxBody)
 }
 
-// Sizes returns how many bytes of text Frame and Inline read at most, and the size of the images
-// in the body.
+// Sizes returns the maximum bytes of text that Frame and Inline read, and the size of the images in
+// the body.
 func (s *Shown) Sizes() (text, images int64) {
 	for _, l := range s.Body {
 		if isPicture(l.Part.Media) {

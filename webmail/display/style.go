@@ -7,59 +7,61 @@ import (
 	"unicode/utf8"
 )
 
-// maxMedia is how deep @media may be nested.
+// maxMedia limits the nesting of @media rules.
 const maxMedia = 8
 
-// A grammar says which tokens may stand in a place. Names, strings, blanks and comments always may.
+// A grammar lists the tokens allowed in one context. Identifiers, strings, white space and comments
+// are always allowed.
 type grammar struct {
 	chars     string
-	functions map[string]string // nil: all
-	units     map[string]string // nil: all
+	functions map[string]string // nil allows all
+	units     map[string]string // nil allows only An+B notation
 }
 
 var (
-	selectors = grammar{chars: "()[]:,.*>+~=|^$"} // nothing is fetched for one
+	selectors = grammar{chars: "()[]:,.*>+~=|^$"} // selectors cannot fetch anything
 	queries   = grammar{chars: "():,/", functions: map[string]string{}, units: units}
 	values    = grammar{chars: "(),/+-*!", functions: functions, units: units}
 
-	// functions are those that a value may have: none takes a URL, nor a string that could be one.
-	functions = nameEach(`blur brightness calc circle clamp conic-gradient contrast cubic-bezier drop-shadow ellipse fit-content
+	// functions lists the functions allowed in a value. None of them accepts a URL, or a string
+	// that could be used as one.
+	functions = allowlist(`blur brightness calc circle clamp conic-gradient contrast cubic-bezier drop-shadow ellipse fit-content
 		grayscale hsl hsla hue-rotate hwb inset invert lab lch linear-gradient matrix max min minmax oklab oklch opacity radial-gradient rect
 		repeat repeating-conic-gradient repeating-linear-gradient repeating-radial-gradient rgb rgba rotate saturate scale scalex scaley sepia
 		skew skewx skewy steps translate translatex translatey -moz-linear-gradient -webkit-linear-gradient`, nil)
 
-	// units are those of lengths, angles and resolutions. What depends on the window's height is not
-	// among them: the frame is made as high as what is in it, and would grow for ever.
-	units = nameEach(`% ch cm deg dpcm dpi dppx em ex fr grad in lh mm ms pc pt px q rad rem rlh s turn vw x`, nil)
+	// units lists the allowed units. Units relative to the viewport height are excluded: the frame
+	// is resized to fit its content, so it would grow without end.
+	units = allowlist(`% ch cm deg dpcm dpi dppx em ex fr grad in lh mm ms pc pt px q rad rem rlh s turn vw x`, nil)
 )
 
-// A styler writes a style sheet anew, in one pass.
-type styler struct {
+// A cssCleaner sanitizes CSS in one pass.
+type cssCleaner struct {
 	cssLexer
 	out  []byte
-	held *cssToken // was read and given back
-	open []rune    // what the brackets end with that are open
-	dark bool      // there are rules for those who prefer dark pages
-	page bool      // the declarations are those of html or body
+	held *cssToken // the token passed to unread
+	open []rune    // the closing character of each open bracket
+	dark bool      // there are rules for prefers-color-scheme: dark
+	page bool      // the declarations apply to html or body
 }
 
-// styleSheet returns what may stay of a style sheet: rules, and @media with rules in it. dark reports
-// that some are for those who prefer dark pages.
+// styleSheet sanitizes a style sheet. It keeps only style rules and @media rules, and reports in
+// dark whether any are for a dark color scheme.
 func styleSheet(css string) (out string, dark bool) {
-	s := styler{cssLexer: newCSSLexer(css)}
+	s := cssCleaner{cssLexer: newCSSLexer(css)}
 	s.rules(0)
 	return string(s.out), s.dark
 }
 
-// declarations returns what may stay of a style attribute. page says that it is one of html or body,
-// which must not depend on how high the frame is.
+// declarations sanitizes a style attribute. If page is set, the attribute belongs to html or body,
+// whose height must not depend on the frame's.
 func declarations(css string, page bool) string {
-	s := styler{cssLexer: newCSSLexer(css), page: page}
+	s := cssCleaner{cssLexer: newCSSLexer(css), page: page}
 	s.block(false)
 	return strings.TrimSuffix(string(s.out), ";")
 }
 
-func (s *styler) read() cssToken {
+func (s *cssCleaner) read() cssToken {
 	if t := s.held; t != nil {
 		s.held = nil
 		return *t
@@ -67,10 +69,10 @@ func (s *styler) read() cssToken {
 	return s.next()
 }
 
-func (s *styler) unread(t cssToken) { s.held = &t }
+func (s *cssCleaner) unread(t cssToken) { s.held = &t }
 
-// rules reads rules up to the end, or up to the } of the @media that they are in.
-func (s *styler) rules(depth int) {
+// rules reads rules until the end of the input or of the enclosing @media block.
+func (s *cssCleaner) rules(depth int) {
 	for {
 		switch t := s.read(); {
 		case t.kind == cssEnd, t.kind == '}' && depth > 0:
@@ -85,8 +87,9 @@ func (s *styler) rules(depth int) {
 	}
 }
 
-// atRule reads an at-rule. Only @media stays: others fetch, or are of no use in mail.
-func (s *styler) atRule(name string, depth int) {
+// atRule reads an at-rule and keeps it only if it is @media. The others fetch resources or are not
+// useful in mail.
+func (s *cssCleaner) atRule(name string, depth int) {
 	start, dark := len(s.out), false
 	ok := name == "media" && depth < maxMedia
 	s.out = append(s.out, "@media"...)
@@ -114,11 +117,12 @@ func (s *styler) atRule(name string, depth int) {
 		s.out = s.out[:start]
 		return
 	}
-	s.dark = s.dark || dark // no other feature has that value
+	s.dark = s.dark || dark // no other media feature has the value "dark"
 }
 
-// until calls each for the tokens up to one outside of brackets that ends them, and returns that.
-func (s *styler) until(ends func(cssToken) bool, each func(cssToken)) cssToken {
+// until passes tokens to each until ends is true for a token outside of brackets, and returns that
+// token.
+func (s *cssCleaner) until(ends func(cssToken) bool, each func(cssToken)) cssToken {
 	for s.open = s.open[:0]; ; {
 		t := s.read()
 		if t.kind == cssEnd || len(s.open) == 0 && ends(t) {
@@ -140,8 +144,8 @@ func (s *styler) until(ends func(cssToken) bool, each func(cssToken)) cssToken {
 	}
 }
 
-// rule reads selectors and their block.
-func (s *styler) rule(depth int) {
+// rule reads a style rule: selectors and a declaration block.
+func (s *cssCleaner) rule(depth int) {
 	start, ok := len(s.out), true
 	t := s.until(func(t cssToken) bool { return t.kind == '{' || t.kind == '}' && depth > 0 }, func(t cssToken) {
 		ok = ok && s.write(t, selectors)
@@ -158,11 +162,11 @@ func (s *styler) rule(depth int) {
 		s.out = s.out[:start]
 		return
 	}
-	s.out[len(s.out)-1] = '}' // for the last semicolon
+	s.out[len(s.out)-1] = '}' // replaces the last semicolon
 }
 
-// block reads declarations up to the end, or up to the } of their rule.
-func (s *styler) block(rule bool) {
+// block reads declarations until the end of the input or, in a rule, until the closing brace.
+func (s *cssCleaner) block(rule bool) {
 	for {
 		switch t := s.read(); {
 		case t.kind == cssEnd, t.kind == '}' && rule:
@@ -178,11 +182,12 @@ func (s *styler) block(rule bool) {
 	}
 }
 
-// declaration reads one with its semicolon. It returns false for one that must go. A background stays without its picture:
-// newsletters have white letters on the colour beside that.
-func (s *styler) declaration(rule bool) bool {
+// declaration reads one declaration and its semicolon, and returns false if it must be dropped. A
+// background keeps its color and loses only its image, because newsletters put white text on that
+// color.
+func (s *cssCleaner) declaration(rule bool) bool {
 	ok, colon, start := true, false, 0
-	background, picture := false, 0 // how many brackets are open within the url() that is left out, with its own
+	background, picture := false, 0 // picture is the bracket depth of the url() being skipped, or 0
 	t := s.until(func(t cssToken) bool { return t.kind == ';' || t.kind == '}' && rule }, func(t cssToken) {
 		switch {
 		case picture > 0:
@@ -215,20 +220,20 @@ func (s *styler) declaration(rule bool) bool {
 	return ok
 }
 
-// noBackground stands for the picture of a background.
+// noBackground replaces a background image.
 const noBackground = "none"
 
-// isURL reports whether a URL begins with a token, or is one.
+// isURL reports whether a token is a URL or starts one.
 func (t cssToken) isURL() bool {
 	return t.kind == cssURL || t.kind == cssFunction && strings.EqualFold(t.text, "url")
 }
 
-// trimmed returns what was written without a blank at its end.
-func (s *styler) trimmed() []byte { return bytes.TrimSuffix(s.out, []byte(" ")) }
+// trimmed returns the output without a trailing space.
+func (s *cssCleaner) trimmed() []byte { return bytes.TrimSuffix(s.out, []byte(" ")) }
 
-// property reports whether a property may stay. What it does is a matter of its value; these are of
-// no use, or harm the frame.
-func (s *styler) property(name string) bool {
+// property reports whether a property is allowed. Safety mostly depends on the value, so only
+// properties that run code, are useless or break the frame's sizing are rejected.
+func (s *cssCleaner) property(name string) bool {
 	switch name {
 	case "behavior", "-moz-binding":
 		return false
@@ -238,7 +243,7 @@ func (s *styler) property(name string) bool {
 	return isPlain(name) && !strings.HasPrefix(name, "mso-")
 }
 
-// isPlain reports whether s is a name that can be written without escapes.
+// isPlain reports whether s is an identifier that needs no escapes.
 func isPlain(s string) bool {
 	for i := 0; i < len(s); i++ {
 		if !isNameByte(s[i]) {
@@ -249,9 +254,9 @@ func isPlain(s string) bool {
 	return rest != "" && isNameStart(rest[0])
 }
 
-// write appends a token, so that it is read as the same one again. It returns false for one that the
-// grammar does not have; names that need escapes are not worth their while.
-func (s *styler) write(t cssToken, g grammar) bool {
+// write appends a token in a form that tokenizes the same way again. It returns false for a token
+// that g does not allow, and for an identifier that would need escapes.
+func (s *cssCleaner) write(t cssToken, g grammar) bool {
 	switch t.kind {
 	case cssComment:
 		s.out = append(s.out, "/**/"...)
@@ -284,8 +289,9 @@ func (s *styler) write(t cssToken, g grammar) bool {
 	return true
 }
 
-// string appends a string. What could end it, or the style element that it is in, is escaped.
-func (s *styler) string(text string) {
+// string appends a string. It escapes any character that could end the string or the enclosing
+// style element.
+func (s *cssCleaner) string(text string) {
 	s.out = append(s.out, '\'')
 	for _, r := range text {
 		if r < ' ' || r == 0x7f || r == '\'' || r == '\\' || r == '<' {

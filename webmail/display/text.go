@@ -8,8 +8,9 @@ import (
 	"strings"
 )
 
-// Text writes plain text as HTML that can stand in any page: it has classes and no styles. Quotes can be
-// folded if they are long, each level by itself; the one that the text ends with is folded.
+// Text converts plain text to HTML that can be embedded in any page, using classes and no inline
+// styles. Long quotes are collapsible at each level, and a quote at the end of the text starts out
+// collapsed.
 func Text(dst io.Writer, src io.Reader, o Options) (Report, error) {
 	w := bufio.NewWriter(dst)
 	text, cut, err := readText(src, o, nil)
@@ -20,26 +21,26 @@ func Text(dst io.Writer, src io.Reader, o Options) (Report, error) {
 	return Report{Cut: cut || more}, w.Flush()
 }
 
-// writeText reports whether the text has more lines than are shown.
+// writeText writes text as HTML and reports whether it was truncated at maxLines.
 func writeText(w *bufio.Writer, text string, o Options) (more bool) {
 	lines, more := textLines(text, o)
-	bridge(lines)
-	t := texter{w: w, letters: o.Letters, fold: lastQuote(lines)}
+	joinQuotes(lines)
+	t := textRenderer{w: w, prefix: o.Letters, fold: lastQuote(lines)}
 	t.write(lines)
 	return more
 }
 
-// A texter writes lines.
-type texter struct {
+// A textRenderer writes lines of plain text as HTML.
+type textRenderer struct {
 	w         *bufio.Writer
-	letters   string   // see Options
-	fold      int      // the line that begins the quote to be folded, or -1
-	open      []string // the end tags of the quotes that are open
+	prefix    string   // see Options.Letters
+	fold      int      // index of the first line of the quote to collapse, or -1
+	open      []string // the end tags of the open quotes
 	signature bool
 }
 
-// bridge makes empty lines between quoted ones part of the quote.
-func bridge(lines []textLine) {
+// joinQuotes makes an empty line between quoted lines part of the quote.
+func joinQuotes(lines []textLine) {
 	for i := 1; i+1 < len(lines); i++ {
 		if l := &lines[i]; l.depth == 0 && strings.TrimSpace(l.text) == "" {
 			l.depth = min(lines[i-1].depth, lines[i+1].depth)
@@ -47,8 +48,8 @@ func bridge(lines []textLine) {
 	}
 }
 
-// lastQuote returns the line that begins the quote a text ends with, -1 for none: behind it there is
-// nothing but a signature. Without a word before it, it is what there is to read.
+// lastQuote returns the index of the first line of the trailing quote, or -1 if there is none. Only
+// a signature may follow that quote. A quote with no new text before it is not collapsed.
 func lastQuote(lines []textLine) int {
 	blank := func(l textLine) bool { return l.depth == 0 && strings.TrimSpace(l.text) == "" }
 	end := len(lines)
@@ -68,7 +69,7 @@ func lastQuote(lines []textLine) int {
 	return start
 }
 
-func (t *texter) write(lines []textLine) {
+func (t *textRenderer) write(lines []textLine) {
 	t.w.WriteString(`<div class="covey-text">`)
 	for i, l := range lines {
 		if t.signature && l.depth > 0 {
@@ -79,7 +80,7 @@ func (t *texter) write(lines []textLine) {
 			t.w.WriteString(`<div class="covey-signature">`)
 			t.signature = true
 		}
-		linkText(t.w, l.text, t.letters)
+		linkText(t.w, l.text, t.prefix)
 		t.w.WriteByte('\n')
 	}
 	t.quote(len(lines), 0, nil)
@@ -89,16 +90,16 @@ func (t *texter) write(lines []textLine) {
 	t.w.WriteString("</div>")
 }
 
-func (t *texter) endSignature() {
+func (t *textRenderer) endSignature() {
 	t.w.WriteString("</div>")
 	t.signature = false
 }
 
-// longQuote is how many lines a quote has that can be folded, if the text goes on behind it.
+// longQuote is the minimum number of lines for a quote in the middle of a text to be collapsible.
 const longQuote = 6
 
-// quote opens and closes quotes until they are as deep as line i.
-func (t *texter) quote(i, depth int, lines []textLine) {
+// quote opens or closes quotes to reach the depth of line i.
+func (t *textRenderer) quote(i, depth int, lines []textLine) {
 	for len(t.open) > depth {
 		t.w.WriteString(t.open[len(t.open)-1])
 		t.open = t.open[:len(t.open)-1]

@@ -38,8 +38,8 @@ const (
 type signedReader struct {
 	r    *bufio.Reader
 	at   int64   // bytes read from r
-	ends []int64 // of the constructed elements that are open in the content: an offset, or indefinite
-	left int64   // bytes of the current string
+	ends []int64 // end offset of each open constructed element, or indefinite
+	left int64   // unread bytes of the current string
 	err  error
 }
 
@@ -172,7 +172,7 @@ func (s *signedReader) skip(length int64, depth int) {
 	}
 }
 
-// byte returns 0 after an error.
+// byte reads one byte, or returns 0 after an error.
 func (s *signedReader) byte() byte {
 	if s.err != nil {
 		return 0
@@ -183,7 +183,8 @@ func (s *signedReader) byte() byte {
 	return c
 }
 
-// check records an error of the input, whose end must not pass for the end of the content.
+// check records a read error. It replaces io.EOF, so that truncated input is not mistaken for the
+// end of the content.
 func (s *signedReader) check(err error) {
 	if errors.Is(err, io.EOF) {
 		err = errNotSigned

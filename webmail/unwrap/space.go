@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	windowSize = 1 << 40 // offsets for each container; far more than any message has
+	windowSize = 1 << 40 // range of offsets for each container; far larger than any message
 
 	// maxSkipped bounds the bytes that are decoded only to reach an offset. HTML that refers to
 	// images in reverse order would otherwise have the container decoded once per reference.
@@ -23,10 +23,10 @@ type space struct {
 	prefix  int64 // bytes before the message, which the offsets of parts do not count
 	windows []*window
 	skipped int64
-	err     error // the first error of stored, to tell it from a malformed container
+	err     error // the first read error from stored, as opposed to a malformed container
 }
 
-// A window reads a stream forward, and reopens it to go back.
+// A window reads a stream forward, and reopens it to seek backward.
 type window struct {
 	open func() io.Reader
 	r    io.Reader // nil if it is not open
@@ -48,7 +48,7 @@ func (s *space) content(p *message.Part) io.Reader {
 	return body
 }
 
-// ReadAt implements io.ReaderAt, for one goroutine.
+// ReadAt implements io.ReaderAt. It is not safe for concurrent use.
 func (s *space) ReadAt(b []byte, off int64) (int, error) {
 	i := (off - s.prefix) / windowSize
 	if i <= 0 || i > int64(len(s.windows)) {

@@ -73,7 +73,7 @@ type tnefFile struct {
 	media, contentID             string
 }
 
-// A tnefIndex says where the content of a TNEF stream is.
+// A tnefIndex records where the body and attachments are in a TNEF stream.
 type tnefIndex struct {
 	files                  []tnefFile
 	text, html             tnefBody
@@ -85,12 +85,12 @@ type tnefReader struct {
 	tnefIndex
 	r   *bufio.Reader
 	at  int64
-	end int64 // of the current attribute
+	end int64 // end offset of the current attribute
 	err error
 }
 
-// readTNEF indexes a stream up to its end or the first malformed attribute. Checksums are not
-// verified: a damaged file is of more use to the reader than none.
+// readTNEF indexes a stream up to its end or the first malformed attribute. It does not verify
+// checksums, because a corrupt file is more useful to the reader than a missing one.
 func readTNEF(r io.Reader) *tnefIndex {
 	t := &tnefReader{r: bufio.NewReader(r), end: windowSize}
 	if t.uint(4) != tnefSignature {
@@ -105,7 +105,7 @@ func readTNEF(r io.Reader) *tnefIndex {
 		}
 		t.end = t.at + size
 		t.attribute(id, size)
-		if errors.Is(t.err, errPastAttribute) { // its length tells where the next one begins
+		if errors.Is(t.err, errPastAttribute) { // the attribute's length still locates the next one
 			t.err = nil
 		}
 		t.skip(t.end - t.at)
@@ -174,7 +174,7 @@ func (t *tnefReader) properties(value func(id, kind uint32, size int64)) {
 
 func padded(size int64) int64 { return (size + 3) &^ 3 }
 
-// fixedSize returns the size of a value, or 0 if each value has its own.
+// fixedSize returns the size of a property type, or 0 if its size is variable.
 func fixedSize(kind uint32) int64 {
 	switch kind {
 	case typeObject, typeString8, typeUnicode, typeBinary:
@@ -218,13 +218,13 @@ func (t *tnefReader) fileProperty(id, kind uint32, size int64) {
 	}
 }
 
-// body skips a text and returns where it is, without the NUL that ends a string.
+// body skips a text and returns its extent, without the terminating NUL.
 func (t *tnefReader) body(size int64, kind uint32) tnefBody {
 	terminator := map[uint32]int64{typeString8: 1, typeUnicode: 2}[kind]
 	return tnefBody{t.extent(max(0, size-terminator)), kind == typeUnicode}
 }
 
-// extent skips size bytes and returns where they are; zero if the stream ends before.
+// extent skips size bytes and returns their extent, or the zero value if the stream is too short.
 func (t *tnefReader) extent(size int64) extent {
 	e := extent{t.at, size}
 	if t.skip(size); t.err != nil {
@@ -258,7 +258,7 @@ func (t *tnefReader) bytes(n int) []byte {
 	if t.err != nil {
 		return nil
 	}
-	b, _ := t.r.Peek(n) // skip meets the same error
+	b, _ := t.r.Peek(n) // skip reports the same error
 	if t.skip(int64(n)); t.err != nil {
 		return nil
 	}
@@ -290,9 +290,9 @@ func charsetOf(codepage uint32) string {
 	return cmp.Or(name, "windows-"+strconv.Itoa(int(codepage)))
 }
 
-// parts returns the content as MIME parts whose offsets refer to the stream. The body mostly
-// repeats the text of the message around it, and is left out then; that of an attached message
-// becomes a file.
+// parts returns the content as MIME parts whose offsets refer to the stream. It omits the body if
+// the enclosing message has its own text, which the body usually duplicates. The body of an
+// attached message becomes a file.
 func (x *tnefIndex) parts(at position) (list []*message.Part) {
 	body, media, name, codepage := x.html, "text/html", "message.html", cmp.Or(x.htmlCodepage, x.codepage)
 	if body.size == 0 {

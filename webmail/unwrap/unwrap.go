@@ -71,9 +71,9 @@ func Size(p *message.Part) (n int64) {
 	return n
 }
 
-// All opens the containers of a message. Those that are attachments stay attachments, after their
-// content. Without containers it returns its arguments. The result is for one goroutine, and is not
-// to be stored or encoded. Errors are those of src.
+// All opens the containers in a message. A container that is an attachment is still listed, after
+// its content. If there are no containers, All returns its arguments. The result is not safe for
+// concurrent use and must not be stored or encoded. All returns only errors from src.
 func All(sum *message.Summary, src message.Source) (*message.Summary, message.Source, error) {
 	if Size(sum.Root) == 0 {
 		return sum, src, nil
@@ -81,8 +81,8 @@ func All(sum *message.Summary, src message.Source) (*message.Summary, message.So
 	return open(sum, src, func(*message.Part) bool { return true })
 }
 
-// Signed is All for replying and forwarding. It only removes an opaque signature around the whole
-// message, so that no attachment is passed on twice.
+// Signed is the variant of All for replying and forwarding. It removes only an opaque signature
+// around the whole message, so that no attachment is forwarded twice.
 func Signed(sum *message.Summary, src message.Source) (*message.Summary, message.Source, error) {
 	if formatOf(sum.Root) != pkcs7 {
 		return sum, src, nil
@@ -109,16 +109,16 @@ func open(sum *message.Summary, src message.Source, wanted func(*message.Part) b
 type opener struct {
 	space      *space
 	wanted     func(*message.Part) bool
-	containers int // that were tried
-	parts      int // in the result
+	containers int // number of containers tried so far
+	parts      int // number of parts in the result
 }
 
-// A position is where a part is.
+// A position describes where a part is in the message.
 type position struct {
 	depth   int  // in the tree of parts
 	nesting int  // containers around it
 	root    bool // it is a whole message
-	hasText bool // its message has a text outside of the container
+	hasText bool // its message has text outside the container
 	inTNEF  bool // it is an attachment in a TNEF stream
 }
 
@@ -151,7 +151,7 @@ func (o *opener) part(p *message.Part, at position) *message.Part {
 	return &q
 }
 
-// container returns what to show in the place of p.
+// container returns the part to show instead of p.
 func (o *opener) container(p *message.Part, f format, at position) *message.Part {
 	content := func() io.Reader { return o.space.content(p) }
 	inside := position{depth: at.depth + 1, nesting: at.nesting + 1}
@@ -196,8 +196,8 @@ func mixed(p *message.Part, parts ...*message.Part) *message.Part {
 	}
 }
 
-// adopt makes the parts of a container readable, unless there are too many. Their offsets refer to
-// the stream that content returns.
+// adopt makes the parts of a container readable, unless there are too many. Their offsets are
+// relative to the stream that content returns.
 func (o *opener) adopt(root *message.Part, content func() io.Reader, at position) bool {
 	parts, depth := measure(root)
 	if o.parts+parts > message.MaxParts || at.depth+depth > message.MaxDepth {
@@ -231,7 +231,7 @@ func shift(p *message.Part, by int64) {
 	}
 }
 
-// hasText reports whether a message has a body. Outlook sends a line end where it has none.
+// hasText reports whether a message has a body. Outlook sends a single newline for an empty one.
 func hasText(p *message.Part) bool {
 	if p.Media == "text/plain" || p.Media == "text/html" {
 		return p.BodySize > 4 && (p.Rare == nil || p.Rare.Disposition != "attachment")

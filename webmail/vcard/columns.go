@@ -13,7 +13,7 @@ type column uint8
 
 const (
 	ignoredColumn column = iota
-	prefixColumn         // the parts of a name, in their order
+	prefixColumn         // the parts of a name, in display order
 	givenColumn
 	middleColumn
 	familyColumn
@@ -24,13 +24,13 @@ const (
 	noteColumn
 	phoneColumn
 	emailColumn
-	emailLabelColumn   // Google: before its address, and starts with "*" if that is the preferred one
+	emailLabelColumn   // Google: precedes an address, and starts with "*" for the preferred one
 	emailDisplayColumn // Outlook: "Name (address)"; the only place where an Exchange user has an SMTP address
 )
 
-// columnNames match the names of columns, in lower case and with their letters only. They are those of
-// Google, Outlook and Thunderbird in English, German, French and Spanish. Outlook's "Title" is left
-// out, because elsewhere it means the job.
+// columnNames holds the patterns for column names, which are first reduced to lowercase letters.
+// They cover Google, Outlook and Thunderbird in English, German, French and Spanish. Outlook's
+// "Title" is omitted, because other exporters use it for the job title.
 var columnNames = [...]*regexp.Regexp{
 	prefixColumn:      oneOf(`(name)?prefix`),
 	givenColumn:       oneOf(`(first|given|fore)name|first|vorname|prénom|nombre`),
@@ -64,7 +64,7 @@ func newHeader(names []string) header {
 	for i, name := range names {
 		name, _, _ = strings.Cut(strings.ToLower(name), "(")
 		name = strings.Map(func(r rune) rune {
-			if unicode.IsLetter(r) || r == '@' { // so that no address is taken for a name
+			if unicode.IsLetter(r) || r == '@' { // keep "@" so that an address never matches a column name
 				return r
 			}
 			return -1
@@ -78,7 +78,7 @@ func newHeader(names []string) header {
 	return h
 }
 
-// score returns how many columns are known, or 0 if the row is not a header with addresses.
+// score returns the number of recognized columns, or 0 if there is no email column.
 func (h header) score() (n int) {
 	if !slices.Contains(h.columns, emailColumn) {
 		return 0
@@ -91,12 +91,12 @@ func (h header) score() (n int) {
 	return n
 }
 
-// googleSeparator is between several values in one field.
+// googleSeparator separates multiple values in one field.
 const googleSeparator = ":::"
 
 func (h header) card(row []string) Card {
 	var b builder
-	var first [emailColumn]string // the first value of each meaning
+	var first [emailColumn]string // the first value for each kind of column
 	rank := unranked
 	for i, value := range row[:min(len(row), len(h.columns))] {
 		switch c := h.columns[i]; c {

@@ -14,11 +14,11 @@ import (
 
 const (
 	maxColumns  = 1000
-	maxRow      = 1 << 20 // bytes that are kept of all fields together
+	maxRow      = 1 << 20 // bytes kept per row
 	maxPreamble = 20      // rows before the header, such as a title or Excel's "sep=;"
 )
 
-// findDelimiter returns the delimiter with which the start of a file has the best header row.
+// findDelimiter returns the delimiter that yields the best header row for the start of a file.
 func findDelimiter(start []byte) (delimiter byte, ok bool) {
 	best := 0
 	for _, d := range []byte(",;\t|") {
@@ -83,7 +83,7 @@ func (r *rowReader) next() (row []string, err error) {
 		if field, last, err = r.field(limit); err != nil {
 			return nil, err
 		}
-		r.assumed = r.assumed || len(field) < limit && !utf8.Valid(field) // a cut may split a character
+		r.assumed = r.assumed || len(field) < limit && !utf8.Valid(field) // truncation may split a character
 		if size += len(field); len(row) < maxColumns {
 			row = append(row, strings.TrimSpace(charset.Text(string(bytes.TrimPrefix(field, []byte(bom))), "")))
 		}

@@ -10,10 +10,10 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// sniffSize is how much of a file decides its format.
+// sniffSize is the number of leading bytes used to detect a file's format.
 const sniffSize = 64 << 10
 
-// A FormatError says, in words for the user, why a file cannot be read.
+// A FormatError explains to the user why a file cannot be read.
 type FormatError string
 
 // Error implements error.
@@ -30,8 +30,8 @@ type Report struct {
 	AssumedCharset bool
 }
 
-// Import is Read for a file of vCards or CSV, in UTF-8, UTF-16 or Windows-1252. Each CSV row that
-// is not empty is a card. Errors are those of r and of yield, and a FormatError.
+// Import is like Read, but accepts vCards or CSV in UTF-8, UTF-16 or Windows-1252. Each non-empty
+// CSV row becomes a card. It returns a FormatError, or an error from r or yield.
 func Import(r io.Reader, yield func(Card) error) (report Report, _ error) {
 	in := bufio.NewReaderSize(fromUTF16(r), sniffSize)
 	start, err := in.Peek(sniffSize)
@@ -40,9 +40,9 @@ func Import(r io.Reader, yield func(Card) error) (report Report, _ error) {
 	}
 	if rest, ok := bytes.CutPrefix(start, []byte(bom)); ok {
 		start = rest
-		_, _ = in.Discard(len(bom)) // they are buffered
+		_, _ = in.Discard(len(bom)) // cannot fail: the bytes are buffered
 	}
-	// A note in a CSV file can hold a vCard, so what comes first decides.
+	// A note in a CSV file can contain a vCard, so the format that appears first wins.
 	if at := beginsCard.FindIndex(start); at != nil {
 		if _, ok := findDelimiter(start[:at[0]]); !ok {
 			err = readCards(in, &report, yield)
@@ -59,8 +59,8 @@ func Import(r io.Reader, yield func(Card) error) (report Report, _ error) {
 
 const bom = "\ufeff"
 
-// fromUTF16 converts r to UTF-8 if it is in UTF-16. Without a byte order mark, that is known by the
-// zero byte in the first character, which is ASCII in both formats.
+// fromUTF16 converts r to UTF-8 if it is in UTF-16. Without a byte order mark, it detects UTF-16 by
+// the zero byte in the first character, which is ASCII in both vCard and CSV.
 func fromUTF16(r io.Reader) io.Reader {
 	in := bufio.NewReader(r)
 	start, err := in.Peek(2)

@@ -10,25 +10,25 @@ const beginLine, endLine = "BEGIN:VCARD", "END:VCARD"
 
 // A lineReader reads the lines of vCards, and unfolds them.
 type lineReader struct {
-	r      *bufio.Reader
-	here   string // the line that was read last, if next has not returned it
-	gap    bool   // an empty line came before it
-	joined string // what followed END:VCARD on the same line
-	inCard bool
-	indent string // of the last BEGIN line; in a card that was pasted, all lines have it
+	r         *bufio.Reader
+	lookahead string // the lookahead line, which next has not returned yet
+	gap       bool   // an empty line preceded the lookahead line
+	joined    string // what followed END:VCARD on the same line
+	inCard    bool
+	indent    string // indentation of the last BEGIN line; a pasted card has it on every line
 }
 
-// next returns a whole line, io.EOF after the last one.
+// next returns the next unfolded line, or io.EOF.
 func (l *lineReader) next() (string, error) {
 	if err := l.read(); err != nil {
 		return "", err
 	}
-	line := []byte(l.here)
-	head, _, _ := strings.Cut(l.here, ":")
+	line := []byte(l.lookahead)
+	head, _, _ := strings.Cut(l.lookahead, ":")
 	printable := strings.Contains(strings.ToUpper(head), "QUOTED-PRINTABLE")
 	for {
-		softBreak := printable && strings.HasSuffix(strings.TrimRight(l.here, " \t"), "=")
-		l.here = ""
+		softBreak := printable && strings.HasSuffix(strings.TrimRight(l.lookahead, " \t"), "=")
+		l.lookahead = ""
 		if err := l.read(); err == io.EOF {
 			return string(line), nil
 		} else if err != nil {
@@ -36,10 +36,10 @@ func (l *lineReader) next() (string, error) {
 		}
 		var more string
 		switch {
-		case softBreak && !l.gap && !isLine(l.here, endLine): // phones write "=" after a text that ends with a line break
-			more = "\n" + l.here // the quoted-printable reader joins them
-		case l.here[0] == ' ' || l.here[0] == '\t':
-			more = l.here[1:]
+		case softBreak && !l.gap && !isLine(l.lookahead, endLine): // phones write "=" after a text that ends with a line break
+			more = "\n" + l.lookahead // the quoted-printable reader joins them
+		case l.lookahead[0] == ' ' || l.lookahead[0] == '\t':
+			more = l.lookahead[1:]
 		default:
 			return string(line), nil
 		}
@@ -49,9 +49,9 @@ func (l *lineReader) next() (string, error) {
 
 func isLine(line, want string) bool { return strings.EqualFold(strings.TrimSpace(line), want) }
 
-// read reads the next line that is not empty into here, unless one is there.
+// read fills lookahead with the next non-empty line, unless it is already filled.
 func (l *lineReader) read() (err error) {
-	for l.gap = false; l.here == ""; {
+	for l.gap = false; l.lookahead == ""; {
 		line := l.joined
 		if l.joined = ""; line == "" {
 			if line, err = readLine(l.r); err != nil {
@@ -66,7 +66,7 @@ func (l *lineReader) read() (err error) {
 		if n := len(endLine); len(line) >= n && strings.EqualFold(line[:n], endLine) { // files may have been concatenated
 			line, l.joined, l.inCard = endLine, strings.TrimSpace(line[n:]), false
 		}
-		l.here, l.gap = line, l.gap || line == ""
+		l.lookahead, l.gap = line, l.gap || line == ""
 	}
 	return nil
 }
@@ -101,7 +101,7 @@ func finishLineEnd(r *bufio.Reader, c byte) error {
 	}
 	for _, rest := range []string{"\n", "\r\n"} {
 		if strings.HasPrefix(string(next), rest) {
-			_, _ = r.Discard(len(rest)) // they are buffered
+			_, _ = r.Discard(len(rest)) // cannot fail: the bytes are buffered
 		}
 	}
 	return nil

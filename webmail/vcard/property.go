@@ -14,17 +14,17 @@ import (
 
 // A property is one line of a card.
 type property struct {
-	name  string // in upper case
+	name  string // in uppercase
 	value string // as UTF-8, still with its escapes
-	rank  int    // among those of its name: 1 is the most preferred
+	rank  int    // preference among properties with this name; 1 is the highest
 
 	assumed bool // see Report.AssumedCharset
 }
 
-// unranked is the rank of what is not marked as preferred (RFC 6350 section 5.3).
+// unranked is the rank of a property that is not marked as preferred (RFC 6350 section 5.3).
 const unranked = 101
 
-// parse reads a line: a group with a dot, which is ignored, the name, parameters, the value.
+// parse parses a line into its name, parameters and value. It ignores a group prefix.
 func parse(line string) property {
 	quoted, end := false, -1
 	for i := 0; i < len(line) && end < 0; i++ {
@@ -44,7 +44,7 @@ func parse(line string) property {
 	set := ""
 	for param := range strings.FieldsFuncSeq(strings.ReplaceAll(params, `"`, ""), func(r rune) bool { return r == ';' || r == ',' }) {
 		switch key, arg, _ := strings.Cut(strings.TrimSpace(param), "="); {
-		case key == "CHARSET": // of 2.1
+		case key == "CHARSET": // version 2.1
 			set = arg
 		case key == "PREF", key == "TYPE" && arg == "PREF": // PREF=1 in 4.0, TYPE=PREF in 3.0, PREF in 2.1
 			n, _ := strconv.Atoi(arg)
@@ -59,16 +59,17 @@ func parse(line string) property {
 		}
 	}
 	p.value = charset.Text(value, set)
-	p.assumed = !utf8.ValidString(value) && len(line) < maxLine && charset.NewDecoder(set) == nil // a cut may split a character
+	p.assumed = !utf8.ValidString(value) && len(line) < maxLine && charset.NewDecoder(set) == nil // truncation may split a character
 	return p
 }
 
-// is reports whether p is BEGIN:VCARD or END:VCARD, whichever name says.
+// is reports whether p is BEGIN:VCARD or END:VCARD, as selected by name.
 func (p property) is(name string) bool {
 	return p.name == name && strings.EqualFold(strings.TrimSpace(p.value), "VCARD")
 }
 
-// fullName returns the name in a property N: family, given, further names, title, suffix.
+// fullName formats an N property, whose components are family name, given name, additional names,
+// prefix and suffix.
 func (p property) fullName(version string) string {
 	var parts [5]string
 	for i, part := range split(p.value) {
@@ -79,7 +80,7 @@ func (p property) fullName(version string) string {
 	return strings.Join(strings.Fields(strings.Join([]string{parts[3], parts[1], parts[2], parts[0], parts[4]}, " ")), " ")
 }
 
-// split cuts a value at its semicolons, but not at those with a backslash.
+// split splits a value at its unescaped semicolons.
 func split(s string) (parts []string) {
 	from := 0
 	for i := 0; i < len(s); i++ {

@@ -8,8 +8,9 @@ import (
 	"strings"
 )
 
-// Read calls yield with each vCard of r until yield returns an error. A card that lacks its BEGIN
-// or END line is read too. Errors are those of r and of yield. A text without any card is no error.
+// Read calls yield for each vCard in r, and stops if yield returns an error. It accepts a card that
+// lacks its BEGIN or END line. It returns only errors from r and yield; input without any card is
+// not an error.
 func Read(r io.Reader, yield func(Card) error) error {
 	return readCards(r, new(Report), yield)
 }
@@ -34,17 +35,17 @@ func readCards(r io.Reader, report *Report, yield func(Card) error) error {
 	return c.err
 }
 
-// textProperties are those that builder.set keeps.
+// textProperties lists the properties that builder.set keeps.
 var textProperties = []string{"FN", "N", "ORG", "NICKNAME", "EMAIL", "TEL", "NOTE"}
 
 // A cardReader groups properties into cards. When a card begins inside another one, either the
 // outer one lacks its END, or it embeds the inner one. What follows the inner card decides.
 type cardReader struct {
 	yield func(Card) error
-	err   error // of yield
+	err   error // the first error from yield
 
-	open     *builder // gets the properties
-	unclosed *builder // was open when the next card began
+	open     *builder // the card that receives properties
+	unclosed *builder // the card that was still open when the next one began
 	closed   *builder // that next card, after its END
 
 	afterAgent bool // the last property was AGENT, whose value is a card in version 2.1
@@ -96,7 +97,7 @@ func (c *cardReader) emit(cards ...**builder) {
 	}
 }
 
-// A builder collects what a vCard or a CSV row says about a contact.
+// A builder collects the fields of a contact from a vCard or a CSV row.
 type builder struct {
 	displayName, fullName, company, nickname string
 	addresses, phones                        rankedList
@@ -134,7 +135,7 @@ func (b *builder) addNote(text string) {
 func (b *builder) card() Card {
 	c := Card{Addresses: b.addresses.sorted(), Phones: b.phones.sorted(), Note: b.note}
 	c.Name = cmp.Or(b.displayName, b.fullName, b.company, b.nickname)
-	if slices.Contains(c.Addresses, c.Name) { // exporters put it there for want of a name
+	if slices.Contains(c.Addresses, c.Name) { // exporters use the address when there is no name
 		c.Name = cmp.Or(b.fullName, b.company, b.nickname, c.Name)
 	}
 	return c

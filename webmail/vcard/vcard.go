@@ -1,11 +1,17 @@
-// Package vcard reads address books as vCards or CSV, and writes them as vCards. It knows names,
-// mail addresses, phone numbers and notes, and ignores everything else.
+// Package vcard reads address books in vCard or CSV format, and writes them as vCards. It supports
+// names, email addresses, phone numbers and notes, and ignores everything else.
 //
-// It reads RFC 6350 (version 4.0), RFC 2426 (3.0) and version 2.1, whose texts are
-// quoted-printable and not always in UTF-8, and the CSV files that Google, Outlook and Thunderbird
-// export. It writes 3.0, which all programs read. An error in a card costs only that line.
+// It reads vCard 4.0 (RFC 6350), 3.0 (RFC 2426) and 2.1, and the CSV files that Google, Outlook and
+// Thunderbird export. It writes version 3.0, which is the most widely supported. A malformed line
+// is skipped without losing the rest of its card.
 //
-// Limits: 64 KiB of a line or CSV field, 100 addresses and phone numbers per card, 1,000 columns.
+// Covey has its own parser instead of a library such as go-vcard because real exports need more
+// tolerance than the RFCs. Phones still write version 2.1 with quoted-printable text in legacy
+// charsets, and files may lack BEGIN or END lines. Uploads are also untrusted, so every length must
+// be limited.
+//
+// Limits: 64 KiB per line or CSV field, 100 addresses and phone numbers per card, and 1,000
+// columns.
 package vcard
 
 import (
@@ -15,19 +21,19 @@ import (
 )
 
 const (
-	maxLine = 64 << 10 // octets that are kept of a line; pictures have more
+	maxLine = 64 << 10 // bytes kept per line; only photos are longer
 	maxList = 100
 )
 
-// A Card is somebody in an address book.
+// A Card is a contact.
 type Card struct {
 	Name      string
-	Addresses []string // of mail, the preferred one first
+	Addresses []string // email addresses, the preferred one first
 	Phones    []string
 	Note      string // may have several lines
 }
 
-// Write writes a card.
+// Write writes c as a vCard 3.0.
 func Write(w io.Writer, c Card) error {
 	var b strings.Builder
 	line := func(name, value string) {
@@ -41,7 +47,7 @@ func Write(w io.Writer, c Card) error {
 	if name == "" && len(c.Addresses) > 0 {
 		name = c.Addresses[0]
 	}
-	line("N", ";"+escape(name)+";;;") // nobody knows which part is the family's
+	line("N", ";"+escape(name)+";;;") // the family name is not known separately
 	line("FN", escape(name))
 	for _, a := range c.Addresses {
 		line("EMAIL;TYPE=INTERNET", escape(a))
@@ -55,10 +61,10 @@ func Write(w io.Writer, c Card) error {
 	return err
 }
 
-// fold writes a line in pieces of at most 75 octets (RFC 2426 section 2.6).
+// fold writes a line, folded at 75 octets (RFC 2426 section 2.6).
 func fold(b *strings.Builder, line string) {
-	for room := 75; len(line) > room; room = 74 {
-		n := room
+	for width := 75; len(line) > width; width = 74 {
+		n := width
 		for n > 1 && !utf8.RuneStart(line[n]) {
 			n--
 		}

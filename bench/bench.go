@@ -134,8 +134,7 @@ const (
 // verb matches the number in a pattern. Padding with spaces is not allowed.
 var verb = regexp.MustCompile(`%(0[1-9])?d`)
 
-// withDefaults returns a copy of c with defaults applied. If c is invalid, the error has Kind
-// Invalid.
+// withDefaults returns a copy of c with defaults applied, or an error of Kind Invalid.
 func (c Config) withDefaults() (Config, error) {
 	c.TLS = cmp.Or(c.TLS, None)
 	c.Keep = cmp.Or(c.Keep, KeepNothing)

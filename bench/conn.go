@@ -50,8 +50,7 @@ func newTarget(cfg Config, worker int) *target {
 // failoverTimeout is the connect timeout if there are other addresses to try.
 const failoverTimeout = 2 * time.Second
 
-// connect tries each address once, starting with the next, and returns the first connection that
-// succeeds.
+// connect tries each address in turn and returns the first connection that succeeds.
 func (t *target) connect(ctx context.Context, timeout time.Duration) (n net.Conn, addr string, err error) {
 	if len(t.addrs) > 1 {
 		timeout = min(timeout, failoverTimeout)

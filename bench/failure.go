@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -121,10 +122,7 @@ func (c classes) list() []FailureClass {
 		out = append(out, FailureClass{What: key, Count: entry.count, MaxMS: entry.max.Seconds() * 1000, Hint: hint(key)})
 	}
 	slices.SortFunc(out, func(a, b FailureClass) int {
-		if a.Count != b.Count {
-			return int(min(max(b.Count-a.Count, -1), 1))
-		}
-		return strings.Compare(a.What, b.What)
+		return cmp.Or(cmp.Compare(b.Count, a.Count), strings.Compare(a.What, b.What))
 	})
 	return out
 }

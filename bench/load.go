@@ -110,10 +110,7 @@ func (b *backoff) after(ctx context.Context, err error) {
 		return
 	}
 	b.wait = min(max(2*b.wait, 5*time.Millisecond), time.Second)
-	select {
-	case <-ctx.Done():
-	case <-time.After(b.wait):
-	}
+	sleep(ctx, b.wait)
 }
 
 // An arrival is a scheduled operation in an open loop.

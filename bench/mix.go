@@ -292,8 +292,7 @@ func (m *mix) runLoads(ctx context.Context, res *MixResult) error {
 	return nil
 }
 
-// specMaxLoad is the highest load in SPECmail2001, whose number of mailboxes is sized for a load of
-// 1.
+// specMaxLoad is the highest load in SPECmail2001, which sizes its mailboxes for a load of 1.
 const specMaxLoad = 1.2
 
 // recheckInterval returns the minimum time between checks of a mailbox in the retry pool. Above

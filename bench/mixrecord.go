@@ -85,8 +85,7 @@ type mixRecorder struct {
 	moments     []MixMoment // intervals of equal length
 }
 
-// mixMoments is the maximum number of intervals in a load's timeline. An interval is at least one
-// second.
+// mixMoments is the maximum number of timeline intervals. Each lasts at least one second.
 const mixMoments = 120
 
 func newMixRecorder(begin time.Time, duration time.Duration) *mixRecorder {

@@ -145,8 +145,7 @@ const (
 	localRow  = "local delivery"
 )
 
-// usersPerMessage is the number of users who together generate one message per minute in the
-// profile.
+// usersPerMessage is how many users of the profile generate one message per minute.
 const usersPerMessage = 200
 
 // uncounted is the number of lost messages if the mailboxes could not be read after a load.
@@ -190,8 +189,7 @@ func (p *period) result(lost int64) *MixLoad {
 	return l
 }
 
-// saturatedCPU is the fraction of the machine's CPU time above which the generator is the
-// bottleneck.
+// saturatedCPU is the share of the machine's CPU above which the generator is the bottleneck.
 const saturatedCPU = 0.9
 
 // setGeneratorCPU records the fraction of the machine's CPU time that the generator used.

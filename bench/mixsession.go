@@ -197,10 +197,7 @@ func (v *mixSession) probe(user int, number int64, began time.Time) {
 			return
 		}
 		pause = min(2*pause, 2*time.Second)
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		sleep(ctx, pause)
 	}
 }
 

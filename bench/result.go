@@ -185,8 +185,7 @@ func serverUse(before, after usage, done int64, elapsed time.Duration) *ServerUs
 	return use
 }
 
-// Above these fractions of the ceiling or of the CPU time, the generator is considered the
-// bottleneck.
+// Above these fractions of the ceiling or of the CPU time, the generator is the bottleneck.
 const (
 	ceilingShare = 0.8
 	cpuShare     = 0.9

@@ -76,10 +76,8 @@ func verify(ctx context.Context, cfg Config, run string, sent *ledger) *Verified
 		if v.Err() == nil || v.Doubled > 0 || time.Since(begin)+pollInterval > cfg.Wait {
 			return v
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep(ctx, pollInterval) {
 			return v
-		case <-time.After(pollInterval):
 		}
 	}
 }

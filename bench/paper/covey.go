@@ -153,8 +153,7 @@ func coveyOwners(ctx context.Context, c *cluster) ([]int, error) {
 	return parseOwners(text, c.lab.Users, len(c.hosts))
 }
 
-// parseOwners parses the output of covey user list and returns the index of each user's leader
-// node.
+// parseOwners parses the output of covey user list and returns each user's leader node.
 func parseOwners(list []byte, users, nodes int) ([]int, error) {
 	var accounts []struct {
 		Address string `json:"address"`

@@ -39,8 +39,7 @@ type labSetup struct {
 	Idle   float64       `json:"idle"` // idle measurement before each load, as a fraction of its duration
 }
 
-// A labReply is a message from the lab: a progress report, version information or the result of a
-// load.
+// A labReply is a progress report, version information or a load result from the lab.
 type labReply struct {
 	Say      string `json:"say,omitempty"`
 	Programs string `json:"programs,omitempty"` // the system's programs and their versions

@@ -124,15 +124,7 @@ func sections(times []byte, i int, begin, end time.Time) (Sections, error) {
 
 // trimmedMean returns the mean without the slowest and fastest 10%.
 func trimmedMean(elapsed []Sections) *Sections {
-	slices.SortFunc(elapsed, func(a, b Sections) int {
-		switch {
-		case a.Whole < b.Whole:
-			return -1
-		case a.Whole > b.Whole:
-			return 1
-		}
-		return 0
-	})
+	slices.SortFunc(elapsed, func(a, b Sections) int { return cmp.Compare(a.Whole, b.Whole) })
 	tenth := len(elapsed) / 10
 	elapsed = elapsed[tenth : len(elapsed)-tenth]
 	var sum Sections

@@ -183,8 +183,7 @@ func figure(runs []Run) Figure {
 	return f
 }
 
-// warnings lists the searches that found no peak and the figures that the generator may have
-// limited.
+// warnings lists failed peak searches and figures that the generator may have limited.
 func (r *Result) warnings() (list []string) {
 	for _, f := range r.Figures() {
 		if f.Wrong == noPeak {

@@ -16,8 +16,7 @@ func titleOf(name string) string {
 	return name // a system from an earlier version of Covey
 }
 
-// published holds the figures from tables 3 and 4 of the paper, in messages per second by number of
-// nodes.
+// published holds tables 3 and 4 of the paper, in messages per second by cluster size.
 var published = map[string][2]map[int]float64{
 	"earthlink":         {{1: 7.8, 2: 16.9, 4: 30.9}, {1: 9.8, 2: 19.9, 4: 37.6, 8: 80.4, 16: 178.1}},
 	"version1-sendmail": {{1: 9.0, 2: 17.7, 4: 33.6}, {1: 11.5, 2: 19.2, 4: 42.5, 8: 79.5, 16: 175.0}},

@@ -39,8 +39,7 @@ func newToken() string {
 	return "covey-paper-" + hex.EncodeToString(b[:]) + "-"
 }
 
-// A tally counts the messages of a load that are found in the mailboxes. It is safe for concurrent
-// use.
+// A tally counts a load's messages in the mailboxes. It is safe for concurrent use.
 type tally struct {
 	token string
 	to    []int // the recipient of each message

@@ -48,8 +48,7 @@ type placedMessage struct {
 	box int
 }
 
-// Histories creates the given number of accounts and starts their clients, which run until Check is
-// called.
+// Histories creates accounts and starts their clients, which run until Check is called.
 func (c *Cluster) Histories(accounts int) (all []*History) {
 	c.t.Helper()
 	hash := saltedHash("secret")

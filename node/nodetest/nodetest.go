@@ -72,8 +72,7 @@ type Cluster struct {
 	stalled atomic.Bool // see watchStalls
 }
 
-// A Node is a data directory and a set of addresses on which a node can be started and stopped
-// repeatedly.
+// A Node is a data directory and addresses on which a node can be started and stopped.
 type Node struct {
 	Config node.Config // used by the next Start
 	Level  uint32      // cluster level of the simulated binary at the next Start; 0 means the newest
@@ -221,8 +220,7 @@ func (n *Node) Move() {
 	n.cluster.peers.register(n.number, n.PeerAddr())
 }
 
-// PeerName returns a host name and port for the peer address. It does not change when the node
-// moves.
+// PeerName returns a host:port for the peer address that stays valid when the node moves.
 func (n *Node) PeerName() string { return peerName(n.number) }
 
 // Started starts a cluster with the given number of nodes, creates the accounts u0 to u7 at

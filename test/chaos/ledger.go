@@ -294,8 +294,7 @@ func (l *ledger) movedOne(x *message, uid uint32, h *host, began time.Time) {
 	l.ackLocked(x.user, h, began, "move of "+x.token)
 }
 
-// flagging records that the flag is about to be changed, and reports whether its current value is
-// known.
+// flagging records a pending flag change and reports whether the current value is known.
 func (l *ledger) flagging(x *message) (known bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -320,8 +319,7 @@ func (l *ledger) flagSet(x *message, on, known bool, h *host, began time.Time) {
 	l.ackLocked(x.user, h, began, "flag of "+x.token)
 }
 
-// identifyLocked returns the message with the given token and checks its UID against all earlier
-// observations.
+// identifyLocked returns the message with token and checks its UID against earlier sightings.
 func (l *ledger) identifyLocked(user, mailbox string, validity, uid uint32, token string) *message {
 	x := l.messages[user+"/"+token]
 	if x == nil {

@@ -282,8 +282,7 @@ type imapSession struct {
 	r    *rand.Rand
 }
 
-// act performs one random operation. An error ends the session. A rejected command has a known
-// outcome.
+// act performs one random operation. An error ends the session.
 func (s *imapSession) act(ctx context.Context) error {
 	if !nap(ctx, time.Duration(50+s.r.IntN(150))*time.Millisecond) {
 		return ctx.Err()

@@ -115,8 +115,7 @@ func (m *member) addr(service string) string { return m.host + ":" + strconv.Ito
 // up reports whether the node was started and has not been stopped or killed.
 func (m *member) up() bool { return m.server != nil }
 
-// startNode starts a node and waits until it is ready. If it is still running when the row ends, it
-// is stopped.
+// startNode starts a node and waits until it is ready. It is stopped when the row ends.
 func (c *cluster) startNode(i int) error {
 	m := c.nodes[i]
 	s, err := startCovey(c.bin, m.dir, m.env...)
@@ -137,8 +136,7 @@ func (c *cluster) kill(i int) time.Time {
 	return at
 }
 
-// restart stops a node gracefully and immediately starts it again. It returns how long the shutdown
-// took.
+// restart stops a node gracefully, starts it again and returns the shutdown time.
 func (c *cluster) restart(i int) (stopped time.Duration, err error) {
 	began := time.Now()
 	c.disrupted = true
@@ -329,8 +327,7 @@ const (
 	minSteadyRate = 50
 )
 
-// steadyRate returns an open-loop rate that the cluster can easily sustain, even with one node
-// down.
+// steadyRate returns an open-loop rate that the cluster sustains even with one node down.
 func (c *cluster) steadyRate(ctx context.Context, users int) (float64, error) {
 	cfg := c.deliveries(users)
 	cfg.Duration = c.loadDuration(10*time.Second, time.Second)
@@ -387,12 +384,7 @@ func (f failures) String() string {
 	for what := range f {
 		names = append(names, what)
 	}
-	slices.SortFunc(names, func(a, b string) int {
-		if f[a] != f[b] {
-			return int(min(max(f[b]-f[a], -1), 1))
-		}
-		return strings.Compare(a, b)
-	})
+	slices.SortFunc(names, func(a, b string) int { return cmp.Or(cmp.Compare(f[b], f[a]), strings.Compare(a, b)) })
 	parts := make([]string, 0, maxShown)
 	for _, what := range names[:min(maxShown, len(names))] {
 		parts = append(parts, fmt.Sprintf("%d × %s", f[what], what))

@@ -47,8 +47,7 @@ func newBuild(o options) (*build, error) {
 
 func (b *build) remove() error { return os.RemoveAll(b.dir) }
 
-// tempParent returns the temporary directory, or the user's cache directory if the former is in
-// memory.
+// tempParent returns the temporary directory or, if that is in memory, the cache directory.
 func tempParent() string {
 	dir := os.TempDir()
 	if others.InMemory(dir) {

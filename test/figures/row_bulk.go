@@ -148,12 +148,7 @@ func (t *bulkTest) measureDeletion(ctx context.Context) error {
 			return err
 		}
 		// The purge starts within seconds, but there is no way to see when it ends.
-		select {
-		case <-time.After(t.loadDuration(40*time.Second, time.Second)):
-			return nil
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+		return pause(ctx, t.loadDuration(40*time.Second, time.Second))
 	})
 }
 

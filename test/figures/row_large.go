@@ -27,8 +27,7 @@ var largeRow = row{
 
 const largeSize = 1 << 20
 
-// A largeTest writes the same number of bytes to a discarding server, to a file and to Covey, in
-// turn.
+// A largeTest writes the same amount of data to a discarding server, a file and Covey.
 type largeTest struct {
 	*lab
 	covey, discard *server

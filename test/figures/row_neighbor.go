@@ -157,10 +157,8 @@ func (t *neighborTest) measureUnderFlood(ctx context.Context, user string, q *qu
 			return err
 		},
 		func() error {
-			select {
-			case <-ctx.Done():
-				return ctx.Err()
-			case <-time.After(margin):
+			if err := pause(ctx, margin); err != nil {
+				return err
 			}
 			return t.measure(ctx, user, q)
 		},

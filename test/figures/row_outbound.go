@@ -117,10 +117,8 @@ func runBacklog(ctx context.Context, l *lab) ([]figure, error) {
 		return nil, err
 	}
 	for s.got.Load() == 0 {
-		select {
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-time.After(5 * time.Millisecond):
+		if err := pause(ctx, 5*time.Millisecond); err != nil {
+			return nil, err
 		}
 		if time.Since(began) > 10*time.Minute {
 			return nil, errors.New("no message was delivered within 10 minutes")
@@ -197,10 +195,8 @@ func (s *sink) relayRate(ctx context.Context, addr string, users []others.Accoun
 	}
 	want := int64(count / outboundUsers * outboundUsers)
 	for s.got.Load() < want {
-		select {
-		case <-ctx.Done():
-			return 0, ctx.Err()
-		case <-time.After(5 * time.Millisecond):
+		if err := pause(ctx, 5*time.Millisecond); err != nil {
+			return 0, err
 		}
 		if time.Since(began) > 5*time.Minute {
 			return 0, fmt.Errorf("%d of %d messages arrived", s.got.Load(), want)
@@ -209,8 +205,7 @@ func (s *sink) relayRate(ctx context.Context, addr string, users []others.Accoun
 	return float64(want) / time.Since(began).Seconds(), nil
 }
 
-// submitMany sends messages over one connection. It authenticates first if the sender is a local
-// account.
+// submitMany sends messages over one connection, logging in first if the sender is local.
 func submitMany(addr, from, to string, count, size int) error {
 	c, err := smtp.Dial(addr)
 	if err != nil {

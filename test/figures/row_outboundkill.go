@@ -25,8 +25,7 @@ var outboundKillRow = row{
 	run:  runOutboundKill,
 }
 
-// An outboundKill kills the node that sends outbound mail while users submit mail through all
-// nodes.
+// An outboundKill kills the sending node while users submit mail through all nodes.
 type outboundKill struct {
 	*cluster
 	sink  *arrivalSink
@@ -127,8 +126,7 @@ func (t *outboundKill) submit(addr, from, to string) error {
 	return err
 }
 
-// waitArrivals waits for the outstanding messages and returns the numbers of missing and duplicate
-// copies.
+// waitArrivals waits for outstanding messages and counts missing and duplicate copies.
 func (t *outboundKill) waitArrivals(ctx context.Context) (missing, duplicates int, err error) {
 	for deadline := time.Now().Add(arrivalTimeout); ; {
 		missing, duplicates = t.sink.compare(t.acked)

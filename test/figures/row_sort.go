@@ -166,8 +166,7 @@ func (c *rawClient) do(command string) (size int, err error) {
 	}
 }
 
-// threadMessage returns a message of about 1 KiB. As on a mailing list, 60% of the messages are
-// replies.
+// threadMessage returns a mailing list message of about 1 KiB. 60% of them are replies.
 func threadMessage(i int) string {
 	var chain []int // ancestors, nearest first
 	for at := i; len(chain) < 12; chain = append(chain, at) {

@@ -72,8 +72,7 @@ func (f *figure) verdict() string {
 	return "missed"
 }
 
-// number formats v with about three significant digits, keeping all digits before the decimal
-// point.
+// number formats v with three significant digits, or as an integer if it is larger.
 func number(v float64) string {
 	switch {
 	case v >= 100 || v <= -100 || v == 0:

@@ -66,8 +66,7 @@ func MboxText(e *Entry, now time.Time) []byte {
 	return append(b, '\n')
 }
 
-// AppendTo appends text to the named file and syncs it. On failure, it restores the file's original
-// size.
+// AppendTo appends text to the named file and syncs it. On failure, it undoes the append.
 func AppendTo(name string, text []byte) error {
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {

@@ -80,12 +80,12 @@ func TestPercentile(t *testing.T) {
 }
 
 func TestDeathInALog(t *testing.T) {
-	const log = `time=2026-01-02T03:04:05.100Z level=INFO msg=member member=n2 state=dead gossip=x
+	const log = `time=2026-01-02T03:04:05.100Z level=INFO msg="member changed" member=n2 state=dead gossip=x
 time=2026-01-02T03:04:06.100Z level=INFO msg="message taken" member=n2 state=dead
-time=2026-01-02T03:04:06.200Z level=INFO msg=member component=gossip member=n2 state=suspect
-time=2026-01-02T03:04:06.300Z level=INFO msg=member component=gossip member=n22 state=dead
-time=2026-01-02T03:04:08.400Z level=INFO msg=member component=gossip member=n2 state=dead
-time=2026-01-02T03:04:09.400Z level=INFO msg=member component=gossip member=n2 state=dead
+time=2026-01-02T03:04:06.200Z level=INFO msg="member changed" component=gossip member=n2 state=suspect
+time=2026-01-02T03:04:06.300Z level=INFO msg="member changed" component=gossip member=n22 state=dead
+time=2026-01-02T03:04:08.400Z level=INFO msg="member changed" component=gossip member=n2 state=dead
+time=2026-01-02T03:04:09.400Z level=INFO msg="member changed" component=gossip member=n2 state=dead
 `
 	at, ok := deathIn(log, "n2", time.Date(2026, 1, 2, 3, 4, 6, 0, time.UTC))
 	if want := time.Date(2026, 1, 2, 3, 4, 8, 400e6, time.UTC); !ok || !at.Equal(want) {

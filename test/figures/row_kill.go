@@ -173,7 +173,7 @@ func (t *killTest) recordDetection(victim int, killed time.Time) {
 // deathIn returns the first time after the given one at which the log declares node id dead.
 func deathIn(log, id string, after time.Time) (time.Time, bool) {
 	for line := range strings.Lines(log) {
-		if !strings.Contains(line, "msg=member ") || !strings.Contains(line, "member="+id+" ") || !strings.Contains(line, "state=dead") {
+		if !strings.Contains(line, `msg="member changed"`) || !strings.Contains(line, "member="+id+" ") || !strings.Contains(line, "state=dead") {
 			continue
 		}
 		text, _, _ := strings.Cut(strings.TrimPrefix(line, "time="), " ")

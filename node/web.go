@@ -13,8 +13,8 @@ import (
 	"github.com/covey-mail/covey/webmail"
 )
 
-// makeWeb makes the webmail server. It is there without a listener, too, for what other nodes
-// pass on.
+// makeWeb creates the webmail server. A node needs one even without an HTTP listener, to serve the
+// requests that other nodes forward.
 func (n *Node) makeWeb(clear logon.ClearText) error {
 	proxies, err := parsePrefixes("[limits] http_proxies", n.cfg.Limits.HTTPProxies)
 	if err != nil {
@@ -29,7 +29,7 @@ func (n *Node) makeWeb(clear logon.ClearText) error {
 	n.metrics.MustRegister(metrics.Collectors()...)
 	n.fronts.web, err = webmail.New(webmail.Config{
 		Memory: n.memory.requests,
-		Logon:  n.logon, Directory: n.engine.directory, Mailboxes: n.engine.mailboxes, Delivery: n.delivery, Nodes: homeNodes{n}, Logins: logins{n},
+		Logon:  n.logon, Directory: n.engine.directory, Mailboxes: n.engine.mailboxes, Delivery: n.delivery, Nodes: webNodes{n}, Logins: logins{n},
 		Ready:    func() bool { return n.engine.directory.Level() >= directory.LevelRecords },
 		Hostname: n.cfg.Node.Hostname, ClearText: clear, HTTPS: port, Proxies: proxies,
 		MaxMessageBytes: n.cfg.Limits.MessageSize, MaxRecipients: n.cfg.Limits.Recipients,
@@ -42,18 +42,18 @@ func (n *Node) makeWeb(clear logon.ClearText) error {
 	n.links.ServeConns(webmail.Service, n.fronts.web.Accept)
 	n.fronts.serving.Go(func() {
 		if err := n.fronts.web.ServePassed(); err != nil {
-			n.log.Error("requests of other nodes are not served any more", "err", err)
+			n.log.Error("stopped serving forwarded web requests", "err", err)
 		}
 	})
 	return nil
 }
 
-// homeNodes is webmail.Nodes.
-type homeNodes struct{ n *Node }
+// webNodes implements webmail.Nodes.
+type webNodes struct{ n *Node }
 
 // Leader implements webmail.Nodes.
-func (h homeNodes) Leader(ctx context.Context, shard covey.ShardID) (covey.NodeID, error) {
-	if h.n.links.Removed() { // no other node speaks with this one
+func (h webNodes) Leader(ctx context.Context, shard covey.ShardID) (covey.NodeID, error) {
+	if h.n.links.Removed() { // the other nodes reject its connections
 		return 0, covey.Errorf(covey.Denied, "this node was removed from the cluster")
 	}
 	leader, err := h.n.table.Leader(ctx, shard)
@@ -64,17 +64,17 @@ func (h homeNodes) Leader(ctx context.Context, shard covey.ShardID) (covey.NodeI
 }
 
 // Dial implements webmail.Nodes.
-func (h homeNodes) Dial(ctx context.Context, node covey.NodeID) (net.Conn, error) {
+func (h webNodes) Dial(ctx context.Context, node covey.NodeID) (net.Conn, error) {
 	return h.n.links.Dial(ctx, node, webmail.Service, nil)
 }
 
-// logins is webmail.Logins.
+// logins implements webmail.Logins.
 type logins struct{ n *Node }
 
 // Logins implements webmail.Logins.
 func (l logins) Logins(ctx context.Context, id covey.AccountID) (map[covey.NodeID]history.Logons, int) {
-	all, silent := l.n.control.Logons(ctx, id, webmail.MostLogins)
-	return all, len(silent)
+	all, unreachable := l.n.control.Logons(ctx, id, webmail.MostLogins)
+	return all, len(unreachable)
 }
 
 // EndSession implements webmail.Logins.

@@ -83,7 +83,7 @@ func TestWebLetterWithoutSession(t *testing.T) {
 	f.Set("subject", "Long work")
 	call[admin.Done](t, n, admin.UserLogout, admin.Name{Name: "alice@example.org"})
 	for range 2 { // with a cookie, and without one
-		if p := b.upload("/send", f).expect(t, "You are not logged in any more", `href="/login"`); p.status != http.StatusForbidden || p.at.Path != "/send" {
+		if p := b.upload("/send", f).expect(t, "Your session has expired", `href="/login"`); p.status != http.StatusForbidden || p.at.Path != "/send" {
 			t.Errorf("%d at %s", p.status, p.at)
 		}
 	}

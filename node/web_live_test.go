@@ -148,7 +148,7 @@ func TestWebFolders(t *testing.T) {
 	if left := messages(t, n); left != 0 {
 		t.Errorf("%d messages are left", left)
 	}
-	do("empty", "folder", "INBOX", "upto", "9").expect(t, "You may not do that.")
+	do("empty", "folder", "INBOX", "upto", "9").expect(t, "You do not have permission to do that.")
 	send(t, n, "Four")
 	do("read", "folder", "INBOX", "upto", "99").expect(t, "All in Inbox is marked as read.").without(t, `class="has"`)
 }

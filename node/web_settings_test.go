@@ -27,7 +27,7 @@ func TestWebSettings(t *testing.T) {
 	f := b.get("/settings").expect(t, "sales@example.org", "<dt>room</dt><dd>7</dd>").form(t, "phone")
 	f.Set("name", "Alice Övik")
 	f.Set("phone", "+358 1")
-	b.post("/settings", f).expect(t, "Your profile is saved.", `value="Alice Övik"`)
+	b.post("/settings", f).expect(t, "Profile saved.", `value="Alice Övik"`)
 	if u := call[admin.User](t, n, admin.UserShow, admin.Name{Name: "alice@example.org"}); u.Info["name"] != "Alice Övik" || u.Info["room"] != "7" {
 		t.Errorf("the operator sees %v", u.Info)
 	}
@@ -43,7 +43,7 @@ func TestWebSettings(t *testing.T) {
 	f.Set("language", "sv")
 	f.Set("undo", "30")
 	f.Del("conversations")
-	p := b.post("/settings/mail", f).expect(t, "Your settings are saved.", `data-zone="Pacific/Kiritimati" data-language="sv"`, `<option value="30" selected>`, `<option value="sv" lang="sv" selected>`)
+	p := b.post("/settings/mail", f).expect(t, "Settings saved.", `data-zone="Pacific/Kiritimati" data-language="sv"`, `<option value="30" selected>`, `<option value="sv" lang="sv" selected>`)
 	if f := p.form(t, "zone"); f.Get("signature") != "Alice" || f.Get("conversations") != "" {
 		t.Errorf("afterwards: %q", f)
 	}
@@ -72,9 +72,9 @@ func TestWebPassword(t *testing.T) {
 		return b.post("/settings/password", url.Values{"do": {"password"}, "old": {old}, "new": {to}, "again": {again}})
 	}
 	change("secret", "short", "short").expect(t, "The new password is too short.")
-	change("secret", next, next+"x").expect(t, "The two new passwords differ.")
-	change("wrong", next, next).expect(t, "The password is wrong.")
-	change("secret", next, next).expect(t, "Your password is changed.")
+	change("secret", next, next+"x").expect(t, "The new passwords do not match.")
+	change("wrong", next, next).expect(t, "Incorrect password.")
+	change("secret", next, next).expect(t, "Your password has been changed.")
 	if p := other.get("/"); p.at.Path != "/login" {
 		t.Errorf("another browser is at %s", p.at)
 	}
@@ -100,9 +100,9 @@ func TestWebAppPasswords(t *testing.T) {
 		return found[1]
 	}
 	phone, robot := add("Phone", "imap", "submission"), add("Robot", "pop3")
-	b.post("/settings/password", url.Values{"do": {"add"}, "name": {"Phone"}, "for": {"imap"}, "old": {"secret"}}).expect(t, "There is one with that name already.")
-	b.post("/settings/password", url.Values{"do": {"add"}, "name": {"x"}, "for": {"imap"}, "old": {"wrong"}}).expect(t, "The password is wrong.")
-	if text := b.get("/settings/password").expect(t, "Phone", "IMAP, Sending", "not used yet").text; strings.Contains(text, phone) {
+	b.post("/settings/password", url.Values{"do": {"add"}, "name": {"Phone"}, "for": {"imap"}, "old": {"secret"}}).expect(t, "An app password with that name already exists.")
+	b.post("/settings/password", url.Values{"do": {"add"}, "name": {"x"}, "for": {"imap"}, "old": {"wrong"}}).expect(t, "Incorrect password.")
+	if text := b.get("/settings/password").expect(t, "Phone", "IMAP, SMTP", "not used yet").text; strings.Contains(text, phone) {
 		t.Error("the secret is shown again")
 	}
 
@@ -111,10 +111,10 @@ func TestWebAppPasswords(t *testing.T) {
 	dial(t, n, "submission").say("EHLO client.example.net", "250 ",
 		"AUTH PLAIN "+base64.StdEncoding.EncodeToString([]byte("\x00alice@example.org\x00"+phone)), "235", "QUIT", "221")
 	dial(t, n, "pop3").say("USER alice", "+OK", "PASS "+phone, "-ERR [AUTH]", "USER alice", "+OK", "PASS "+robot, "+OK")
-	b.get("/settings/logins").expect(t, "by app password “Phone”", "this browser")
+	b.get("/settings/logins").expect(t, "using app password “Phone”", "this browser")
 	b.get("/settings/password").expect(t, "last used")
 
-	b.post("/settings/password", url.Values{"do": {"remove"}, "name": {"Phone"}}).expect(t, "The app password works no more.")
+	b.post("/settings/password", url.Values{"do": {"remove"}, "name": {"Phone"}}).expect(t, "App password revoked.")
 	mail.expect("* BYE")
 	dial(t, n, "imap").say("a1 LOGIN alice@example.org "+phone, "a1 NO", "a2 LOGIN alice@example.org secret", "a2 OK")
 	if u := call[admin.User](t, n, admin.UserSet, admin.UserRequest{Address: "alice@example.org", NoAppPasswords: true}); len(u.AppPasswords) != 0 {
@@ -135,14 +135,14 @@ func TestWebSecondFactor(t *testing.T) {
 	f := page.form(t, "code")
 	f.Set("code", "000000")
 	f.Set("old", "secret")
-	if again := b.post("/settings/password/factor", f).expect(t, "That is not the code").form(t, "code"); again.Get("secret") != f.Get("secret") {
+	if again := b.post("/settings/password/factor", f).expect(t, "That code is incorrect").form(t, "code"); again.Get("secret") != f.Get("secret") {
 		t.Error("the picture has changed")
 	}
 	f.Set("code", oneTimeCode(t, f.Get("secret")))
 	f.Set("old", "wrong")
-	b.post("/settings/password/factor", f).expect(t, "The password is wrong.")
+	b.post("/settings/password/factor", f).expect(t, "Incorrect password.")
 	f.Set("old", "secret")
-	done := b.post("/settings/password/factor", f).expect(t, "The second factor is on")
+	done := b.post("/settings/password/factor", f).expect(t, "Two-factor authentication is on")
 	recovery := regexp.MustCompile(`[a-z2-7]{4}(-[a-z2-7]{4}){3}`).FindAllString(done.text, -1)
 	if len(recovery) != 10 {
 		t.Fatalf("recovery codes %v", recovery)
@@ -153,17 +153,17 @@ func TestWebSecondFactor(t *testing.T) {
 	}
 	dial(t, n, "imap").say("a1 LOGIN alice@example.org secret", "a1 NO")
 
-	ask := other.post("/login", url.Values{"user": {"alice@example.org"}, "password": {"secret"}, "next": {"/settings"}}).expect(t, "Code from your device").form(t, "code")
+	ask := other.post("/login", url.Values{"user": {"alice@example.org"}, "password": {"secret"}, "next": {"/settings"}}).expect(t, "Code from your authenticator app").form(t, "code")
 	if p := other.get("/"); p.at.Path != "/login" {
 		t.Errorf("with the password alone, at %s", p.at)
 	}
 	ask.Set("code", f.Get("code"))
-	ask = other.post("/login", ask).expect(t, "That code is wrong, or it was used before.").form(t, "code")
+	ask = other.post("/login", ask).expect(t, "That code is incorrect or has already been used.").form(t, "code")
 	ask.Set("recovery", recovery[0])
 	if p := other.post("/login", ask).expect(t, "Profile"); p.at.Path != "/settings" {
 		t.Errorf("with a recovery code, at %s", p.at)
 	}
-	other.get("/settings/password").expect(t, "9 recovery codes are left.")
+	other.get("/settings/password").expect(t, "Recovery codes left: 9.")
 
 	if u := call[admin.User](t, n, admin.UserShow, admin.Name{Name: "alice@example.org"}); !u.SecondFactor {
 		t.Errorf("the operator sees %+v", u)
@@ -190,8 +190,8 @@ func TestWebLogins(t *testing.T) {
 	}
 	for _, s := range sessions {
 		if strings.HasPrefix(s[1], b.folder.ID.String()+" ") || !strings.Contains(s[1], " ") && s[1] != "others" {
-			me.post("/settings/logins", url.Values{"session": {s[1]}}).expect(t, "That session has ended.")
-			me.post("/settings/logins", url.Values{"session": {s[1]}}).expect(t, "That session has ended.")
+			me.post("/settings/logins", url.Values{"session": {s[1]}}).expect(t, "The session has been logged out.")
+			me.post("/settings/logins", url.Values{"session": {s[1]}}).expect(t, "The session has been logged out.")
 		}
 	}
 	there.expect("* BYE")
@@ -199,7 +199,7 @@ func TestWebLogins(t *testing.T) {
 	if p := other.get("/"); p.at.Path != "/login" {
 		t.Errorf("the other browser is at %s", p.at)
 	}
-	me.post("/settings/logins", url.Values{"session": {"others"}}).expect(t, "All other sessions have ended.")
+	me.post("/settings/logins", url.Values{"session": {"others"}}).expect(t, "All other sessions have been logged out.")
 	here.expect("* BYE")
 	me.get("/").expect(t, "No mail.")
 	if p := me.post("/settings/logins", url.Values{"session": {"x y"}}); p.status != http.StatusBadRequest {

@@ -223,7 +223,7 @@ func TestWebmail(t *testing.T) {
 		if p := b.get("/?folder=Sent"); p.at.Path != "/login" || p.at.Query().Get("next") != "/?folder=Sent" {
 			t.Errorf("without a session: %s", p.at)
 		}
-		b.logIn("alice@example.org", "wrong").expect(t, "The address or the password is wrong.")
+		b.logIn("alice@example.org", "wrong").expect(t, "Incorrect email address or password.")
 		p := b.logIn("alice", "secret").expect(t, "Lunch &lt;today&gt;", "body of Lunch &lt;today&gt;")
 		if got := p.header.Get("Content-Security-Policy"); !strings.HasPrefix(got, "default-src 'none'") || p.header.Get("Cache-Control") != "no-store" {
 			t.Errorf("headers %v", p.header)
@@ -291,7 +291,7 @@ func TestWebLetters(t *testing.T) {
 	}
 
 	// What cannot be sent stays a draft.
-	f = alice.upload("/send", back).expect(t, "Not sent: “nobody” is not an address.").form(t, "subject")
+	f = alice.upload("/send", back).expect(t, "Not sent: “nobody” is not a valid email address.").form(t, "subject")
 	f.Set("to", "bob@example.org, carol@example.org")
 	f = alice.upload("/send", f).expect(t, "Not sent: there is no carol@example.org.").form(t, "subject")
 	f.Set("to", "bob@example.org")

@@ -168,7 +168,7 @@ func TestWebSuggests(t *testing.T) {
 	f.Set("name", "Zoë")
 	f.Set("addresses", "zoe@a.example\nthird@a.example")
 	f.Set("do", "save")
-	b.post("/contacts", f).expect(t, "Zoë is in the address book.")
+	b.post("/contacts", f).expect(t, "Zoë was saved to your contacts.")
 	var got []string
 	if p := b.get("/people"); json.Unmarshal([]byte(p.text), &got) != nil || p.header.Get("Content-Type") != "application/json" {
 		t.Fatalf("%v %s", p.header, p.text)
@@ -184,11 +184,11 @@ func TestWebAddressBook(t *testing.T) {
 	n := withUsers(t, onTheWeb(config(t.TempDir())))
 	b := browse(t, n, "http")
 	b.logIn("alice@example.org", "secret")
-	f := b.get("/contacts").expect(t, "Nobody is here yet.").form(t, "phone")
+	f := b.get("/contacts").expect(t, "No contacts yet.").form(t, "phone")
 	f.Set("addresses", "ann@example.org, nonsense, more of it")
-	b.post("/contacts", f).expect(t, "“nonsense” is not an address.", "more of it")
+	b.post("/contacts", f).expect(t, "“nonsense” is not a valid email address.", "more of it")
 	f.Set("addresses", "")
-	b.post("/contacts", f).expect(t, "A contact needs a name or an address.")
+	b.post("/contacts", f).expect(t, "Enter a name or an email address.")
 	f.Set("addresses", "Ann Smith <ann@example.org>")
 	b.post("/contacts", f)
 	b.post("/contacts", f) // again, and there is one
@@ -199,14 +199,14 @@ func TestWebAddressBook(t *testing.T) {
 
 	cards := "BEGIN:VCARD\r\nFN:Ann\r\nEMAIL:ANN@example.org\r\nEMAIL:ann@home.example\r\nTEL:123\r\nEND:VCARD\r\n" +
 		"BEGIN:VCARD\r\nFN:Bob\r\nEMAIL:bob@example.org\r\nEND:VCARD\r\nBEGIN:VCARD\r\nFN:Plumber\r\nTEL:5\r\nEND:VCARD\r\n"
-	b.upload("/contacts/import", nil, "all.vcf", cards).expect(t, "1 contact added, 1 completed, 1 without an address left out.")
-	b.upload("/contacts/import", nil, "all.vcf", cards).expect(t, "0 contacts added, 1 without an address left out.", "2 contacts")
+	b.upload("/contacts/import", nil, "all.vcf", cards).expect(t, "1 contact added, 1 updated, 1 skipped (no email address).")
+	b.upload("/contacts/import", nil, "all.vcf", cards).expect(t, "0 contacts added, 1 skipped (no email address).", "2 contacts")
 	out := b.get("/contacts/export").expect(t, "FN:Ann Smith\r\n", "EMAIL;TYPE=INTERNET:ann@home.example\r\n", "TEL:123\r\n", "FN:Bob\r\n")
 	if !strings.HasPrefix(out.header.Get("Content-Disposition"), "attachment") {
 		t.Errorf("headers %v", out.header)
 	}
 	b.get("/contacts?find=BOB").expect(t, "<b>Bob</b>").without(t, "<b>Ann Smith</b>")
-	f = b.get(b.get("/contacts?find=bob").link(t, "/contacts?id=")).expect(t, "Change Bob").form(t, "phone")
+	f = b.get(b.get("/contacts?find=bob").link(t, "/contacts?id=")).expect(t, "Edit Bob").form(t, "phone")
 	f.Set("do", "delete")
 	b.post("/contacts", f).expect(t, "1 contact").without(t, "<b>Bob</b>")
 
@@ -214,7 +214,7 @@ func TestWebAddressBook(t *testing.T) {
 	for i := range 1000 {
 		many.WriteString("BEGIN:VCARD\r\nEMAIL:p" + strconv.Itoa(i) + "@example.org\r\nEND:VCARD\r\n")
 	}
-	b.upload("/contacts/import", nil, "many.vcf", many.String()).expect(t, "The address book is full")
+	b.upload("/contacts/import", nil, "many.vcf", many.String()).expect(t, "limit of 1000 contacts")
 	b.get("/contacts").expect(t, "1 contact")
 }
 

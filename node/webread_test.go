@@ -105,7 +105,7 @@ func TestWebPictures(t *testing.T) {
 		t.Error("pictures are shown before somebody asks, or not when")
 	}
 	sender := url.Values{"folder": {"INBOX"}, "uid": {"2"}, "next": {"/"}, "do": {"always"}}
-	b.post("/trust", sender).expect(t, "Pictures from News@example.net are always shown.")
+	b.post("/trust", sender).expect(t, "Images from News@example.net will always be shown.")
 	other := b.get("/message?folder=INBOX&uid=1").without(t, "are not shown")
 	if !strings.Contains(frame(other), "https://pictures.example/a.png") {
 		t.Error("they are not shown in another message")
@@ -127,7 +127,7 @@ func TestWebSearchDays(t *testing.T) {
 	f := b.get("/settings/mail").form(t, "zone")
 	for zone, day := range map[string]string{"Pacific/Kiritimati": "2026-01-02", "Pacific/Pago_Pago": "2026-01-01"} {
 		f.Set("zone", zone)
-		b.post("/settings/mail", f).expect(t, "Your settings are saved.")
+		b.post("/settings/mail", f).expect(t, "Settings saved.")
 		b.get("/search?q=after:"+day).expect(t, "New year")
 		b.get("/search?q=before:"+day).expect(t, "Nothing was found")
 	}

@@ -63,7 +63,7 @@ func TestWebSearchActs(t *testing.T) {
 	do(b.get("/search?q=train+OR+subject:one"), "move", "to", "Sent").expect(t, "2 messages moved to Sent.")
 	b.post("/act", url.Values{"do": {"trash"}, "next": {"/"}}).expect(t, "No message is selected.")
 
-	do(b.get("/search?q=subject:boat"), "delete").expect(t, "You may not do that.")
+	do(b.get("/search?q=subject:boat"), "delete").expect(t, "You do not have permission to do that.")
 	do(b.get("/search?q=subject:boat"), "trash").expect(t, "3 messages moved to Trash.", "Nothing was found")
 	trash := b.get("/search?q=subject:boat+in:trash").expect(t, "Boat four", "Delete for good")
 	do(trash, "delete").expect(t, "4 messages deleted for good.")

@@ -51,10 +51,10 @@ func TestAccess(t *testing.T) {
 		path, button, done string
 		fields             []string
 	}{
-		{"/contacts", ".contact .main", "is in the address book", []string{"id", id, "name", "Maya Lindqvist", "addresses", "maya@example.com"}},
+		{"/contacts", ".contact .main", "was saved to your contacts", []string{"id", id, "name", "Maya Lindqvist", "addresses", "maya@example.com"}},
 		{"/folders", "[value=make]", "was made", []string{"name", "Projects"}},
-		{"/settings/filters?edit=0", "main .main", "The filter is saved.", []string{"text", "invoice", "to", "Archive"}},
-		{"/settings/filters?edit=0", "main .main", "The filter is saved.", []string{"text", "digest", "to", "Projects"}},
+		{"/settings/filters?edit=0", "main .main", "Filter saved.", []string{"text", "invoice", "to", "Archive"}},
+		{"/settings/filters?edit=0", "main .main", "Filter saved.", []string{"text", "digest", "to", "Projects"}},
 	} {
 		do(t, ctx, chromedp.Navigate(at+one.path))
 		press(t, ctx, one.button, one.fields...)
@@ -102,7 +102,7 @@ func TestAccess(t *testing.T) {
 
 	do(t, ctx, chromedp.Navigate(at+"/settings/password"))
 	script(t, ctx, `{const f=document.querySelector("#apps > form").elements;f.name.value="Phone";f.old.value="secret";f.do.click()}`)
-	sees(t, ctx, text("It is not shown again."))
+	sees(t, ctx, text("It will not be shown again."))
 	rules(t, ctx, "passwords")
 
 	do(t, ctx, chromedp.Navigate(at+"/write"))
@@ -120,7 +120,7 @@ func TestAccessWithCode(t *testing.T) {
 	do(t, ctx, chromedp.Navigate(at+"/settings/password/factor"))
 	secret := ask(t, ctx, chromedp.Evaluate[string](`document.querySelector("main [name=secret]").value`))
 	press(t, ctx, "main .main", "code", oneTimeCode(t, secret), "old", "secret")
-	sees(t, ctx, text("The second factor is on"))
+	sees(t, ctx, text("Two-factor authentication is on"))
 	rules(t, ctx, "recovery codes")
 	script(t, ctx, `document.querySelector("[action='/logout'] button").click()`)
 	until(t, ctx, `location.pathname==="/login"&&document.querySelector("[name=password]")`)

@@ -35,8 +35,8 @@ func TestDayOnThreeNodes(t *testing.T) {
 	press(t, ctx, ".note button")
 	sees(t, ctx, onWrite+`.value.startsWith("Dear all")`)
 
-	s.set(ctx, "/settings", "name", "Una Virtanen", "Your profile is saved.")
-	s.set(ctx, "/settings/mail", "undo", "0", "Your settings are saved.")
+	s.set(ctx, "/settings", "name", "Una Virtanen", "Profile saved.")
+	s.set(ctx, "/settings/mail", "undo", "0", "Settings saved.")
 	do(t, ctx, chromedp.Navigate(s.url+"/write"))
 	press(t, ctx, "[formaction='/send']", "to", both, "subject", "Considered", "text", "Dear all")
 	sees(t, ctx, text("Your message was sent."))

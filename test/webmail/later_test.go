@@ -76,7 +76,7 @@ func TestUndoAndLater(t *testing.T) {
 	sees(t, ctx, text("Your message will be sent on "))
 	do(t, ctx, chromedp.Navigate(base+"/settings/mail"))
 	press(t, ctx, "main button.main", "undo", "5") // from here on nothing has to be done in time
-	sees(t, ctx, text("Your settings are saved."))
+	sees(t, ctx, text("Settings saved."))
 	do(t, ctx, chromedp.Navigate(base+"/scheduled"))
 	sees(t, ctx, text("Considered"))
 	picture(t, ctx, "scheduled")
@@ -91,7 +91,7 @@ func TestUndoAndLater(t *testing.T) {
 	// Times to choose from are those of the zone that was set, and an hour from now is offered. A file may be forgotten in these letters, too.
 	do(t, ctx, chromedp.Navigate(base+"/settings/mail"))
 	press(t, ctx, "main button.main", "zone", "Pacific/Kiritimati")
-	sees(t, ctx, text("Your settings are saved."))
+	sees(t, ctx, text("Settings saved."))
 	do(t, ctx, chromedp.Navigate(base+"/write"), chromedp.Evaluate[chromedp.Void](`confirm=()=>!sessionStorage.setItem("asked","yes")`))
 	press(t, ctx, "[formaction='/later']", "to", "u0@example.org", "subject", "See the attached plan")
 	sees(t, ctx, `document.querySelector("[name=at]")&&sessionStorage.getItem("asked")`)

@@ -54,7 +54,7 @@ func TestSettings(t *testing.T) {
 	do(t, ctx, chromedp.EmulateViewport(1440, 900), open("/settings"), run(fill("user", "alice", "password", "alice")))
 	shows("Profile")
 	do(t, ctx, run(fill("name", "Alice Virtanen", "phone", "+358 1 234")))
-	shows("Your profile is saved.")
+	shows("Profile saved.")
 	if got := ask(t, ctx, chromedp.Evaluate[string]("document.querySelector('[name=name]').value")); got != "Alice Virtanen" {
 		t.Errorf("the name is %q", got)
 	}
@@ -71,7 +71,7 @@ func TestSettings(t *testing.T) {
 	do(t, ctx, open("/settings/password"))
 	shows("App passwords")
 	do(t, ctx, run(`const f=document.querySelector("#apps > form").elements;f.name.value="Phone";f.old.value="alice";f.do.click()`))
-	shows("It is not shown again.")
+	shows("It will not be shown again.")
 	picture(t, ctx, "settings-apppassword")
 	for _, filter := range []string{
 		`f.text[0].value="invoice";f.part[0].value="3";f.to.value="Archive";f.star.click()`,
@@ -80,12 +80,12 @@ func TestSettings(t *testing.T) {
 		do(t, ctx, open("/settings/filters?edit=0"))
 		shows("New filter")
 		do(t, ctx, run("{const f=document.querySelector('main form').elements;"+filter+";f.do.click()}"))
-		shows("The filter is saved.")
+		shows("Filter saved.")
 	}
 	for _, page := range []struct{ path, text, name string }{
-		{"/settings", "Addresses", "profile"}, {"/settings/mail", "Signature", "preferences"}, {"/settings/password", "App passwords", "password"},
-		{"/settings/password/factor", "Set up", "factor"}, {"/settings/filters", "New filter", "filters"}, {"/settings/filters?edit=2", "Change a filter", "filter"},
-		{"/settings/vacation", "Answer new mail", "vacation"}, {"/settings/logins", "this browser", "logins"},
+		{"/settings", "Email addresses", "profile"}, {"/settings/mail", "Signature", "preferences"}, {"/settings/password", "App passwords", "password"},
+		{"/settings/password/factor", "Set up", "factor"}, {"/settings/filters", "New filter", "filters"}, {"/settings/filters?edit=2", "Edit filter", "filter"},
+		{"/settings/vacation", "Send automatic replies", "vacation"}, {"/settings/logins", "this browser", "logins"},
 	} {
 		do(t, ctx, chromedp.EmulateViewport(1440, 900), open(page.path))
 		shows(page.text)
@@ -109,10 +109,10 @@ func TestSettings(t *testing.T) {
 
 	// A signature that is too long is rejected, but stays in the form.
 	do(t, ctx, run("document.querySelector('[name=signature]').value='я'.repeat(4001);document.querySelector('main button.main').click()"))
-	shows("A signature has at most")
+	shows("A signature can have at most")
 	keptSignature := func() {
 		t.Helper()
-		shows("Dates and times as in")
+		shows("Date and time format")
 		if n := ask(t, ctx, chromedp.Evaluate[float64]("document.querySelector('[name=signature]').value.length")); n != 4001 {
 			t.Errorf("%v letters of the signature are left", n)
 		}
@@ -120,7 +120,7 @@ func TestSettings(t *testing.T) {
 	keptSignature()
 	// Nor is it where the answer is a page without the form.
 	do(t, ctx, run("document.querySelector('[name=undo]').selectedOptions[0].value='x';document.querySelector('main button.main').click()"))
-	shows("That request makes no sense")
+	shows("The request is not valid")
 	do(t, ctx, run("document.querySelector('.server a').click()"))
 	keptSignature()
 }

@@ -88,7 +88,7 @@ func (c *Contact) Sanitize() (bad string) {
 	return bad
 }
 
-// Label returns the name to show in a list: the Contact's name, or else its first address.
+// Label returns the name to show in a list: the contact's name, or else its first address.
 func (c Contact) Label() string {
 	if c.Name == "" && len(c.Addresses) > 0 {
 		return c.Addresses[0]

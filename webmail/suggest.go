@@ -77,7 +77,7 @@ func (v contactsHandler) collectRecipients(found map[string]*suggestion) error {
 	others := 0
 	for i := range all {
 		f := &all[i]
-		if f.Name == name || f.Messages == 0 || guessUse(&f.Mailbox) != storage.Sent || others == maxExtraSentFolders {
+		if f.Name == name || f.Messages == 0 || mailbox.LikelyUse(&f.Mailbox) != storage.Sent || others == maxExtraSentFolders {
 			continue
 		}
 		others++

@@ -9,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -117,7 +118,7 @@ func (s *selection) apply(form url.Values) (notice, error) {
 	for i := range s.parts {
 		p := &s.parts[i]
 		box := p.view.Mailbox()
-		if p.to = to; s.fromSearch && d.skips(useOf(&box)) {
+		if p.to = to; s.fromSearch && d.skips(mailbox.UseOf(&box)) {
 			p.uids = nil
 		}
 	}
@@ -180,7 +181,7 @@ func (v listHandler) moveParts(parts []folderSelection, done string) (n notice, 
 		for _, one := range r.Placed {
 			back.UIDs = append(back.UIDs, storage.UIDRange{First: one.UID, Last: one.UID})
 		}
-		back.UIDs, moved = mergeRanges(back.UIDs), moved+len(r.Placed)
+		back.UIDs, moved = uidset.Normalize(back.UIDs), moved+len(r.Placed)
 		n.Undo = append(n.Undo, back)
 		return nil
 	})
@@ -193,7 +194,7 @@ func (v listHandler) moveParts(parts []folderSelection, done string) (n notice, 
 // deletePermanently removes messages that are in the Trash or in Spam, and nowhere else.
 func (s *selection) deletePermanently() (notice, error) {
 	for _, p := range s.parts {
-		if box := p.view.Mailbox(); useOf(&box) != storage.Trash && useOf(&box) != storage.Junk {
+		if box := p.view.Mailbox(); mailbox.UseOf(&box) != storage.Trash && mailbox.UseOf(&box) != storage.Junk {
 			return notice{}, covey.Errorf(covey.Denied, "only what is in the Trash is deleted for good")
 		}
 	}

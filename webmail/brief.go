@@ -6,17 +6,16 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/textclean"
+	"github.com/covey-mail/covey/mailbox/conversation"
 	"github.com/covey-mail/covey/storage"
 )
 
 // A brief is a message of a conversation with what lists show of it. It refers to nothing in the
 // summary, because a page holds up to a thousand of them.
 type brief struct {
-	storage.Member
+	conversation.Header
 	msg storage.Message // without its summary
 
-	id, date         string            // Message-ID and Date
-	from             []message.Address // the first author, if there is one
 	subject, preview string
 	hasFiles         bool
 }
@@ -28,15 +27,14 @@ func briefOf(at storage.Located, m *storage.Message) *brief {
 		return nil
 	}
 	h := &sum.Header
-	one := &brief{
-		Member: storage.Member{Located: at, Flags: m.Flags.System}, msg: *m, id: strings.Clone(h.MessageID), date: strings.Clone(h.Date),
-		hasFiles: briefHasFiles(sum),
-	}
+	one := &brief{msg: *m, hasFiles: briefHasFiles(sum)}
+	one.Member = storage.Member{Located: at, Flags: m.Flags.System}
+	one.MessageID, one.Date = strings.Clone(h.MessageID), strings.Clone(h.Date)
 	one.subject, one.preview = subjectAndPreview(sum)
 	one.msg.Summary = nil
 	if len(h.From) > 0 {
 		a := h.From[0]
-		one.from = []message.Address{{Name: strings.Clone(a.Name), Mailbox: strings.Clone(a.Mailbox), Host: strings.Clone(a.Host)}}
+		one.From = []message.Address{{Name: strings.Clone(a.Name), Mailbox: strings.Clone(a.Mailbox), Host: strings.Clone(a.Host)}}
 	}
 	return one
 }

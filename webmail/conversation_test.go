@@ -18,6 +18,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/mailbox/conversation"
 	"github.com/covey-mail/covey/mailbox/mailboxtest"
 	"github.com/covey-mail/covey/storage"
 )
@@ -62,7 +63,7 @@ func shelved(t testing.TB, v *request, folder string, before, after covey.UID) l
 	}
 	defer view.Close()
 	v.folderCache = nil
-	s, err := v.newFolderView(view)
+	s, err := newFolderView(v, view)
 	page := listPage{Total: view.Len()}
 	if err == nil {
 		err = s.page(&page, before, after)
@@ -254,7 +255,7 @@ func TestLongConversation(t *testing.T) {
 	c := mailboxtest.New(t, 1)
 	v := visitOf(t, c, "/")
 	put(t, v, "INBOX", letterTo(1, 1, 0, "Ann <ann@example.net>"), 0)
-	for id := 2; id < maxPageMessages+5; id++ {
+	for id := 2; id < conversation.MaxMembers+5; id++ {
 		put(t, v, "Sent", letterTo(1, id, 1, "me@example.org"), covey.Seen)
 	}
 	if rows := shelved(t, v, "INBOX", 0, 0).Rows; len(rows) != 1 || rangesText(rows[0].UIDs) != "1" || !rows[0].More {
@@ -265,7 +266,7 @@ func TestLongConversation(t *testing.T) {
 		t.Fatal(err)
 	}
 	page := v.w.(*httptest.ResponseRecorder).Body.String()
-	if n := strings.Count(page, "<details class=\"sheet"); n < maxPageMessages || !strings.Contains(page, "Text 1\n") && !strings.Contains(page, "Text 1\r\n") {
+	if n := strings.Count(page, "<details class=\"sheet"); n < conversation.MaxMembers || !strings.Contains(page, "Text 1\n") && !strings.Contains(page, "Text 1\r\n") {
 		t.Errorf("%d messages are shown, or not the one that was asked for", n)
 	}
 }

@@ -58,7 +58,7 @@ func (v folderHandler) renderFolders(reason string) error {
 		return err
 	}
 	page := foldersPage{Reason: reason, Name: textclean.LineChars(v.r.PostForm.Get("name"), maxLevel), In: v.r.PostForm.Get("in")}
-	trash := specialFolderName(all, storage.Trash)
+	trash := mailbox.NameFor(all, storage.Trash)
 	named := make(map[string]*mailbox.Folder, len(all))
 	for i := range all {
 		named[all[i].Name] = &all[i]
@@ -77,7 +77,7 @@ func (v folderHandler) renderFolders(reason string) error {
 		if !m.Open {
 			m.Toggle = href("/folders", "find", page.Find, "folder", f.Name)
 		}
-		m.Bin = useOf(&f.Mailbox) == storage.Junk || f.Name == trash
+		m.Bin = mailbox.UseOf(&f.Mailbox) == storage.Junk || f.Name == trash
 		if m.Open && (m.Bin || strings.HasPrefix(f.Name, trash+"/")) {
 			lost := lossOf(all, f, trash)
 			m.Loss, m.Below = lost.String(), lost.folders
@@ -265,7 +265,7 @@ func (c *folderChange) rename(to string) (notice, error) {
 			return n, err
 		}
 	}
-	if strings.HasPrefix(to, specialFolderName(c.all, storage.Trash)+"/") { // no new mail is to go there
+	if strings.HasPrefix(to, mailbox.NameFor(c.all, storage.Trash)+"/") { // no new mail is to go there
 		return n, nil
 	}
 	if err := c.v.user().RenameFilterFolder(c.v.r.Context(), c.name, to); err != nil { // the folder is where it should be
@@ -299,7 +299,7 @@ func (c *folderChange) delete() (notice, error) {
 		return notice{}, err
 	}
 	gone := notice{Text: "The folder “" + c.name + "” was deleted."}
-	f, trash := c.find(c.name), specialFolderName(c.all, storage.Trash)
+	f, trash := c.find(c.name), mailbox.NameFor(c.all, storage.Trash)
 	if f == nil {
 		return gone, nil
 	}
@@ -339,8 +339,8 @@ func (c *folderChange) deleteTree(ctx context.Context, tree []string) error {
 
 // empty deletes for good what is in the Trash or in Spam, as far as the page knew of it.
 func (c *folderChange) empty() (notice, error) {
-	f, trash := c.find(c.name), specialFolderName(c.all, storage.Trash)
-	if f == nil || f.Name != trash && useOf(&f.Mailbox) != storage.Junk {
+	f, trash := c.find(c.name), mailbox.NameFor(c.all, storage.Trash)
+	if f == nil || f.Name != trash && mailbox.UseOf(&f.Mailbox) != storage.Junk {
 		return notice{}, covey.Errorf(covey.Denied, "only the Trash and Spam are emptied")
 	}
 	lost := lossOf(c.all, f, trash)

@@ -134,7 +134,7 @@ func sidebarFolders(all []mailbox.Folder, here string) []folder {
 			case storage.Sent, storage.Trash:
 				one.Count = 0
 			}
-		} else if use := guessUse(&f.Mailbox); use != storage.NoUse {
+		} else if use := mailbox.LikelyUse(&f.Mailbox); use != storage.NoUse {
 			one.Icon = iconOf(use)
 		}
 		list[i] = one
@@ -168,7 +168,7 @@ func (v *request) specialFolder(use storage.SpecialUse) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return specialFolderName(all, use), nil
+	return mailbox.NameFor(all, use), nil
 }
 
 // openSpecialFolder opens the folder for a use, and returns its name. Letters go through Drafts and Sent, so
@@ -185,35 +185,6 @@ func (v *request) openSpecialFolder(use storage.SpecialUse) (string, *mailbox.Vi
 		}
 	}
 	return name, view, err
-}
-
-// specialFolderName is visit.useful for folders that are known.
-func specialFolderName(all []mailbox.Folder, use storage.SpecialUse) string {
-	name := ""
-	for _, p := range specialFolders {
-		if p.use == use {
-			name = p.name
-		}
-	}
-	for _, f := range all {
-		if f.Use == use && f.Exists && !f.NoSelect && (f.Name == name || !slices.ContainsFunc(all, func(g mailbox.Folder) bool { return g.Exists && g.Name == name })) {
-			return f.Name
-		}
-	}
-	return name
-}
-
-// useOf returns what a folder is for.
-func useOf(box *storage.Mailbox) storage.SpecialUse {
-	if box.Use != storage.NoUse {
-		return box.Use
-	}
-	for _, p := range specialFolders {
-		if box.Name == p.name {
-			return p.use
-		}
-	}
-	return storage.NoUse
 }
 
 // labelOf returns what people call a folder.

@@ -10,6 +10,7 @@ import (
 	"github.com/covey-mail/covey/internal/addrlist"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/textclean"
+	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -79,12 +80,12 @@ func (v listHandler) showList() error {
 		return err
 	}
 	defer view.Close()
-	s, err := v.newFolderView(view)
+	s, err := newFolderView(v.request, view)
 	if err != nil {
 		return err
 	}
 	page := listPage{
-		Folder: s.box.Name, Label: labelOf(s.box.Name), Use: useNames[useOf(&s.box)], Box: uint64(s.box.ID), Total: view.Len(), Upto: view.LastUID(), Single: s.single,
+		Folder: s.box.Name, Label: labelOf(s.box.Name), Use: useNames[mailbox.UseOf(&s.box)], Box: uint64(s.box.ID), Total: view.Len(), Upto: view.LastUID(), Single: s.list.Flat(),
 		Here: href("/", "folder", s.box.Name, "before", decimal(before), "after", decimal(after)),
 	}
 	if s.box.Name == storage.Inbox {
@@ -101,42 +102,21 @@ func (v listHandler) showList() error {
 
 // page fills in the rows, and what leads to other pages.
 func (s *folderView) page(page *listPage, before, after covey.UID) error {
-	var heads []storage.Message
-	top, end := uint32(0), uint32(0) // places of the first and the last message of the page
-	var err error
-	if after > 0 {
-		from := s.list.position(after) + 1
-		if heads, top, err = s.scan(from, true, pageRows); err != nil {
-			return err
-		}
-		if slices.Reverse(heads); top > 0 && top < s.list.len() {
-			end = from
-		}
+	p, err := s.list.Page(s.v.r.Context(), before, after, pageRows)
+	if err != nil || p.Oldest == 0 {
+		return err
 	}
-	if end == 0 { // the first page is a full one
-		if top = s.list.position(before); top > 0 && s.view.Seq(before) > 0 {
-			top--
-		}
-		if top == 0 { // or all that was older is gone
-			top = s.list.len()
-		}
-		if heads, end, err = s.scan(top, false, pageRows); err != nil {
-			return err
-		}
-	}
-	if end == 0 {
-		return nil
-	}
+	top, end := p.Newest, p.Oldest
 	var back []string // what leads back to this page
-	if top < s.list.len() {
-		back = []string{"top", decimal(s.list.uid(top))}
-		page.Newer = href("/", "folder", s.box.Name, "after", decimal(s.list.uid(top)))
+	if top < s.list.Len() {
+		back = []string{"top", decimal(s.list.UID(top))}
+		page.Newer = href("/", "folder", s.box.Name, "after", decimal(s.list.UID(top)))
 	}
 	if end > 1 {
-		page.Older = href("/", "folder", s.box.Name, "before", decimal(s.list.uid(end)))
+		page.Older = href("/", "folder", s.box.Name, "before", decimal(s.list.UID(end)))
 	}
 	page.First, page.Last = page.Total-top+1, page.Total-end+1
-	page.Rows, err = s.rows(heads, back...)
+	page.Rows, err = s.rows(p.Heads, back...)
 	return err
 }
 
@@ -181,7 +161,7 @@ func rowOf(m *storage.Message, box *storage.Mailbox, more ...string) row {
 	r.Subject, r.Preview = subjectAndPreview(sum)
 	r.Files = briefHasFiles(sum)
 	from := sum.Header.From
-	if use := guessUse(box); use == storage.Sent || use == storage.Drafts {
+	if use := mailbox.LikelyUse(box); use == storage.Sent || use == storage.Drafts {
 		from = slices.Concat(sum.Header.To, sum.Header.Cc, sum.Header.Bcc)
 		if use == storage.Drafts {
 			r.URL = href("/write", "draft", decimal(m.UID), "next", href("/", "folder", box.Name))

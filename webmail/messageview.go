@@ -204,7 +204,7 @@ func (p *threadRenderer) pageOf(s *messageView, change ...string) string {
 
 // outline returns a sheet with what is shown of a collapsed message.
 func (p *threadRenderer) outline(one *brief, open bool) messageView {
-	f := p.folders[one.Mailbox]
+	f := p.list.Folder(one.Mailbox)
 	if f == nil { // it is there: p.counts has looked
 		f = new(mailbox.Folder)
 	}
@@ -212,7 +212,7 @@ func (p *threadRenderer) outline(one *brief, open bool) messageView {
 		Key: anchorOf(one.Located), Open: open, Spam: p.use(one.Mailbox) == storage.Junk, Unread: p.isUnread(one), Dark: p.v.preferences().Dark,
 		Preview: one.preview, Folder: f.Name, UID: decimal(one.UID), Source: href("/source", "folder", f.Name, "uid", decimal(one.UID)),
 	}
-	out.setAuthor(&message.Envelope{From: one.from, Date: one.date}, one.msg.Date)
+	out.setAuthor(&message.Envelope{From: one.From, Date: one.Date}, one.msg.Date)
 	if one.Mailbox != p.box.ID {
 		out.Place = labelOf(f.Name)
 	}
@@ -285,7 +285,7 @@ func (b *bodyRenderer) load(want display.Want, required bool) (header []byte, er
 	if err := b.reserve(structure); err != nil {
 		return nil, err
 	}
-	o := openMessage{msg: b.msg, sum: sum, src: sourceOf(b.v.r.Context(), b.view, &b.msg)}
+	o := openMessage{msg: b.msg, sum: sum, src: b.view.Source(b.v.r.Context(), &b.msg)}
 	if header, err = o.header(); err != nil {
 		return nil, err
 	}

@@ -80,7 +80,7 @@ func (v *request) openRaw(folder string, uid covey.UID) (*openMessage, error) {
 		view.Close()
 		return nil, err
 	}
-	o.src = sourceOf(v.r.Context(), view, &o.msg)
+	o.src = view.Source(v.r.Context(), &o.msg)
 	return o, nil
 }
 

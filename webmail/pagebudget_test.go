@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/covey-mail/covey/directory/directorytest"
+	"github.com/covey-mail/covey/mailbox/conversation"
 	"github.com/covey-mail/covey/mailbox/mailboxtest"
 )
 
@@ -120,7 +121,7 @@ func TestTruncatedMessageOffersTheRest(t *testing.T) {
 }
 
 func TestActionsCoverLongConversations(t *testing.T) {
-	const messages = 2*maxPageMessages + 50
+	const messages = 2*conversation.MaxMembers + 50
 	for name, interleaved := range map[string]bool{"contiguous": false, "scattered": true} {
 		s, others := newSite(t), 0
 		for i := range messages {

@@ -13,184 +13,132 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/mailbox/search"
 	"github.com/covey-mail/covey/storage"
 )
 
 const (
-	maxQuery = 500 // octets of what is typed
-	maxWords = 20
+	maxQuery = 500 // bytes
+	maxTerms = 20
 )
 
-// A term is one word of a search, or a group of terms. Of the fields below any, a word has one,
-// and field beside text.
-type term struct {
-	parts []*term // of a group; a word has none
-	any   bool    // one of them must be true of a message, else all
-	not   bool    // there is one, and it must not be true
-
-	folder string                      // it is there
-	all    bool                        // it is anywhere, Spam and Trash too
-	test   func(*storage.Message) bool // it is told without the summary
-	files  bool                        // it has attachments
-	file   *message.Needle             // one of those has this text in its name
-	text   *message.Needle             // it has this text
-	field  string                      // in this field of the header, in lower case; empty: anywhere
-	me     bool                        // that field has the user
+// A query is a parsed search.
+type query struct {
+	match   *search.Query
+	folders []folderTerm
 }
 
-// A matchResult says whether a message is what is looked for, as far as that is known. Of a group of
-// which all must be true the lowest counts, of one with any the highest.
-type matchResult int
-
-const (
-	matchNo matchResult = iota
-	matchMaybe
-	matchYes
-)
-
-func matchIf(is bool) matchResult {
-	if is {
-		return matchYes
-	}
-	return matchNo
+// A folderTerm is an in: operator of a query.
+type folderTerm struct {
+	name    string // empty for in:anywhere
+	negated bool
 }
 
-// eval makes one answer of those for the words. It asks for no more of them than it needs.
-func (t *term) eval(word func(*term) (matchResult, error)) (matchResult, error) {
-	if len(t.parts) == 0 {
-		return word(t)
-	}
-	if t.not {
-		a, err := t.parts[0].eval(word)
-		return matchYes - a, err
-	}
-	out, enough := matchYes, matchNo
-	if t.any {
-		out, enough = matchNo, matchYes
-	}
-	for _, p := range t.parts {
-		a, err := p.eval(word)
-		if err != nil || a == enough {
-			return a, err
-		}
-		if a == matchMaybe {
-			out = matchMaybe
+// missingFolder returns the first folder name in the query that does not exist, or "" if all exist.
+func (q *query) missingFolder(all []mailbox.Folder) string {
+	for _, t := range q.folders {
+		if t.name != "" && !slices.ContainsFunc(all, func(f mailbox.Folder) bool { return f.Exists && hasName(&f.Mailbox, t.name) }) {
+			return t.name
 		}
 	}
-	return out, nil
+	return ""
 }
 
-// missingFolder returns the name of a folder that is looked for and not there; empty: there is none.
-func (t *term) missingFolder(all []mailbox.Folder) string {
-	for _, p := range t.parts {
-		if name := p.missingFolder(all); name != "" {
-			return name
-		}
-	}
-	if t.folder == "" || slices.ContainsFunc(all, func(f mailbox.Folder) bool { return f.Exists && hasName(&f.Mailbox, t.folder) }) {
-		return ""
-	}
-	return t.folder
+// asksFor reports whether the query explicitly includes a folder, by name or with in:anywhere.
+func (q *query) asksFor(box *storage.Mailbox) bool {
+	return slices.ContainsFunc(q.folders, func(t folderTerm) bool { return !t.negated && (t.name == "" || hasName(box, t.name)) })
 }
 
-// namesFolder reports whether a folder is one that is asked for, and not only one to leave out.
-func (t *term) namesFolder(box *storage.Mailbox) bool {
-	return !t.not && (t.all || t.folder != "" && hasName(box, t.folder) || slices.ContainsFunc(t.parts, func(p *term) bool { return p.namesFolder(box) }))
-}
-
-// hasFolderTerm reports whether some word is about folders.
-func (t *term) hasFolderTerm() bool {
-	return t.all || t.folder != "" || slices.ContainsFunc(t.parts, (*term).hasFolderTerm)
-}
-
-// hasName reports whether people may call a folder so.
+// hasName reports whether name is the folder's name or display label, ignoring case.
 func hasName(box *storage.Mailbox, name string) bool {
 	return strings.EqualFold(box.Name, name) || strings.EqualFold(labelOf(box.Name), name)
 }
 
-// A parser reads what is typed into the search box.
+// A parser parses the text of the search box. Its methods return a nil query for an empty term.
 type parser struct {
-	rest  string
-	now   time.Time
-	words int
+	rest      string // unparsed input
+	now       time.Time
+	isOwn     func(covey.Address) bool
+	terms     int
+	negations int // number of enclosing "-" operators
+	folders   []folderTerm
 }
 
-// parseQuery reads a search, nil if nothing is looked for. All its words must be true of a message; of
-// words with OR between them, and of those in braces, one. Parentheses and quotes hold words
-// together. A hyphen in front leaves out what it stands before. Names with a value are those of Gmail; see
-// parser.word. What is not understood is text to look for. Days are those of the zone of now. An error is
-// a problem, which says what is wrong.
-func parseQuery(s string, now time.Time) (*term, error) {
+// parseQuery parses a search in Gmail's syntax, and returns nil if it is empty. All terms must match,
+// except that OR and braces list alternatives. Parentheses group terms, quotes form a phrase, and a
+// leading hyphen negates a term. See parser.operator for name:value terms; anything unrecognized is
+// searched as text. Dates are in the time zone of now, and isOwn defines "me". Syntax errors are
+// returned as userError.
+func parseQuery(s string, now time.Time, isOwn func(covey.Address) bool) (*query, error) {
 	if len(s) > maxQuery {
-		return nil, userError{Status: http.StatusRequestEntityTooLarge, Text: fmt.Sprintf("A search has at most %d letters.", maxQuery)}
+		return nil, userError{Status: http.StatusRequestEntityTooLarge, Text: fmt.Sprintf("Your search is too long. The limit is %d characters.", maxQuery)}
 	}
-	p := parser{rest: s, now: now}
-	return p.group("", "")
+	p := parser{rest: s, now: now, isOwn: isOwn}
+	match, err := p.group("", "")
+	if match == nil || err != nil {
+		return nil, err
+	}
+	return &query{match, p.folders}, nil
 }
 
-// group reads terms up to a closing bracket, or to the end. field is where texts are looked for that
-// name none.
-func (p *parser) group(end, field string) (*term, error) {
-	g := &term{any: end == "}"}
+// group parses terms up to the closing bracket end, or to the end of the input. field is the default
+// header field for text terms.
+func (p *parser) group(end, field string) (*search.Query, error) {
+	var terms []*search.Query
 	for or := false; ; {
 		p.rest = strings.TrimLeft(p.rest, " \t")
 		if p.rest == "" || end != "" && strings.HasPrefix(p.rest, end) {
 			p.rest = strings.TrimPrefix(p.rest, end)
 			break
 		}
-		if after, is := strings.CutPrefix(p.rest, "OR "); is && len(g.parts) > 0 {
+		if after, ok := strings.CutPrefix(p.rest, "OR "); ok && len(terms) > 0 {
 			p.rest, or = after, true
 			continue
 		}
-		if after, is := strings.CutPrefix(p.rest, "AND "); is && len(g.parts) > 0 { // as without it
+		if after, ok := strings.CutPrefix(p.rest, "AND "); ok && len(terms) > 0 { // implied anyway
 			p.rest = after
 			continue
 		}
-		t, err := p.term(end, field)
-		if err != nil {
+		switch t, err := p.term(end, field); {
+		case err != nil:
 			return nil, err
-		}
-		if t != nil {
-			g.add(t, or)
-			or = false
+		case t == nil:
+		case or:
+			terms[len(terms)-1], or = search.Or(terms[len(terms)-1], t), false
+		default:
+			terms = append(terms, t)
 		}
 	}
-	switch len(g.parts) {
-	case 0:
+	switch {
+	case len(terms) == 0:
 		return nil, nil
-	case 1:
-		return g.parts[0], nil
+	case len(terms) == 1:
+		return terms[0], nil
+	case end == "}":
+		return search.Or(terms...), nil
 	}
-	return g, nil
-}
-
-// add takes a term into a group; or: as another choice for the one before it.
-func (t *term) add(one *term, or bool) {
-	if !or {
-		t.parts = append(t.parts, one)
-		return
-	}
-	last := &t.parts[len(t.parts)-1]
-	*last = &term{any: true, parts: []*term{*last, one}}
+	return search.And(terms...), nil
 }
 
 var brackets = map[byte]string{'(': ")", '{': "}"}
 
-// term reads a word or a group, with a hyphen in front or not; nil if nothing is looked for there.
-func (p *parser) term(end, field string) (*term, error) {
-	if len(p.rest) < 2 || p.rest[0] != '-' || strings.IndexByte("- \t"+end, p.rest[1]) >= 0 { // a dash is a text
+// term parses a single term or a group, with an optional leading hyphen.
+func (p *parser) term(end, field string) (*search.Query, error) {
+	if len(p.rest) < 2 || p.rest[0] != '-' || strings.IndexByte("- \t"+end, p.rest[1]) >= 0 { // a lone or double hyphen is text
 		return p.positiveTerm(end, field)
 	}
 	p.rest = p.rest[1:]
+	p.negations++
 	t, err := p.positiveTerm(end, field)
+	p.negations--
 	if t == nil || err != nil {
 		return nil, err
 	}
-	return &term{not: true, parts: []*term{t}}, nil
+	return search.Not(t), nil
 }
 
-// positiveTerm is term behind the hyphen.
-func (p *parser) positiveTerm(end, field string) (*term, error) {
+// positiveTerm parses a term without a leading hyphen.
+func (p *parser) positiveTerm(end, field string) (*search.Query, error) {
 	name := ""
 	if i := strings.IndexAny(p.rest, " \t\"({:"+end); i > 0 && p.rest[i] == ':' {
 		name, p.rest = strings.ToLower(p.rest[:i]), p.rest[i+1:]
@@ -200,8 +148,8 @@ func (p *parser) positiveTerm(end, field string) (*term, error) {
 		p.rest = p.rest[1:]
 		return p.group(closing, cmp.Or(name, field))
 	}
-	if p.words++; p.words > maxWords {
-		return nil, userError{Status: http.StatusBadRequest, Text: fmt.Sprintf("A search has at most %d words.", maxWords)}
+	if p.terms++; p.terms > maxTerms {
+		return nil, userError{Status: http.StatusBadRequest, Text: fmt.Sprintf("Your search has too many terms. The limit is %d.", maxTerms)}
 	}
 	var value string
 	if after, quoted := strings.CutPrefix(p.rest, `"`); quoted {
@@ -214,91 +162,122 @@ func (p *parser) positiveTerm(end, field string) (*term, error) {
 		}
 		value, p.rest = p.rest[:i], p.rest[i:]
 	}
-	return p.word(cmp.Or(name, field), value)
+	return p.operator(cmp.Or(name, field), value)
 }
 
-// unsupportedOperators are words of Gmail's that mean nothing here, or have other values: who types one is told, and does not believe that there
-// is no such mail.
+// unsupportedOperators are Gmail operators that are missing here or support fewer values. They are
+// reported as errors, because an empty result would suggest that no such mail exists.
 var unsupportedOperators = []string{"is", "has", "list", "category", "deliveredto", "rfc822msgid"}
 
-// isField reports whether a name is that of a field of the header to look into.
+// isField reports whether name is a searchable header field.
 func isField(name string) bool {
 	return name == "from" || name == "to" || name == "cc" || name == "bcc" || name == "subject"
 }
 
-// word makes a term of a name, which may be empty, and a value.
-func (p *parser) word(name, value string) (*term, error) {
+// operator returns the query for name:value. name is empty for plain text.
+func (p *parser) operator(name, value string) (*search.Query, error) {
 	switch name {
 	case "in", "folder", "label":
 		if value == "" {
 			return nil, nil
 		}
 		if strings.EqualFold(value, "anywhere") {
-			return &term{all: true}, nil
+			value = ""
 		}
-		return &term{folder: value}, nil
+		p.folders = append(p.folders, folderTerm{value, p.negations > 0})
+		return search.InMailbox(func(box *storage.Mailbox) bool { return value == "" || hasName(box, value) }), nil
 	case "older", "newer":
-		return p.word(map[string]string{"older": "before", "newer": "after"}[name], value)
+		return p.operator(map[string]string{"older": "before", "newer": "after"}[name], value)
 	case "before", "after":
 		day, ok := parseDay(value, p.now.Location())
 		if !ok {
-			return nil, badValue(name, value, "A day is written as 2024-12-31.")
+			return nil, badValue(name, value, "Use a date like 2024-12-31.")
 		}
-		return &term{test: func(m *storage.Message) bool { return m.Date.Before(day) == (name == "before") }}, nil
+		return search.Metadata(func(m *storage.Message) bool { return m.Date.Before(day) == (name == "before") }), nil
 	case "older_than", "newer_than":
-		then, ok := parseAge(value, p.now)
+		cutoff, ok := parseAge(value, p.now)
 		if !ok {
-			return nil, badValue(name, value, "An age is written as 2d, 3m or 1y, for days, months and years.")
+			return nil, badValue(name, value, "Use an age like 2d (days), 3m (months) or 1y (years).")
 		}
-		return &term{test: func(m *storage.Message) bool { return m.Date.Before(then) == (name == "older_than") }}, nil
+		return search.Metadata(func(m *storage.Message) bool { return m.Date.Before(cutoff) == (name == "older_than") }), nil
 	case "larger", "smaller":
 		n, ok := parseSize(value)
 		if !ok {
-			return nil, badValue(name, value, "A size is written as 10M or 500K.")
+			return nil, badValue(name, value, "Use a size like 10M or 500K.")
 		}
-		return &term{test: func(m *storage.Message) bool { return m.Size != n && (m.Size > n) == (name == "larger") }}, nil
+		return search.Metadata(func(m *storage.Message) bool { return m.Size != n && (m.Size > n) == (name == "larger") }), nil
 	}
 	switch name + ":" + strings.ToLower(value) {
 	case "is:unread":
-		return &term{test: func(m *storage.Message) bool { return m.Flags.System&covey.Seen == 0 }}, nil
+		return search.Not(hasFlag(covey.Seen)), nil
 	case "is:read":
-		return &term{test: func(m *storage.Message) bool { return m.Flags.System&covey.Seen != 0 }}, nil
+		return hasFlag(covey.Seen), nil
 	case "is:starred", "is:flagged":
-		return &term{test: func(m *storage.Message) bool { return m.Flags.System&covey.Flagged != 0 }}, nil
+		return hasFlag(covey.Flagged), nil
 	case "has:attachment", "has:attachments":
-		return &term{files: true}, nil
+		return search.Summary(func(s *message.Summary) bool { return hasFiles(s.Root, 0) }), nil
 	}
 	if value != "" && slices.Contains(unsupportedOperators, name) {
-		return nil, badValue(name, value, "Gmail has this word, and this search does not. In quotes it is a text to look for.")
+		return nil, badValue(name, value, "This Gmail operator is not supported. To search for it as text, put it in quotes.")
 	}
-	t := new(term)
-	if name == "filename" && value != "" {
-		var err error
-		t.file, err = message.NewBareNeedle(value)
-		return t, err
-	}
+	return p.textTerm(name, value)
+}
+
+func hasFlag(flag covey.SystemFlags) *search.Query {
+	return search.Metadata(func(m *storage.Message) bool { return m.Flags.System&flag != 0 })
+}
+
+// textTerm returns the query for text in a header field, an attachment name or the whole message.
+func (p *parser) textTerm(name, value string) (*search.Query, error) {
 	if name != "subject" && isField(name) && strings.EqualFold(value, "me") {
-		return &term{field: name, me: true}, nil
+		return search.Summary(func(s *message.Summary) bool { return p.hasOwnAddress(&s.Header, name) }), nil
 	}
-	if isField(name) {
-		t.field = name
-	} else if name != "" {
+	inFileName := name == "filename" && value != ""
+	if name != "" && !isField(name) && !inFileName {
 		value = name + ":" + value
 	}
 	if value == "" {
 		return nil, nil
 	}
-	var err error
-	t.text, err = message.NewBareNeedle(value)
-	return t, err
+	text, err := message.NewBareNeedle(value)
+	switch {
+	case err != nil:
+		return nil, err
+	case inFileName:
+		return search.Summary(func(s *message.Summary) bool { return hasFileNamed(s.Root, text, 0) }), nil
+	case isField(name):
+		return search.Header(name, text), nil
+	}
+	return search.Text(text), nil
 }
 
-// badValue is the error for a value that its name does not take.
-func badValue(name, value, how string) error {
-	return userError{Status: http.StatusBadRequest, Text: fmt.Sprintf("“%s:%s” cannot be read. %s", name, textclean.Line(value, maxQuery), how)}
+// hasFileNamed is like hasFiles, but counts only attachments whose name contains text.
+func hasFileNamed(p *message.Part, text *message.Needle, depth int) bool {
+	if len(p.Parts) == 0 {
+		return isFile(p) && text.In(p.FileName())
+	}
+	return depth < maxAttachmentDepth && slices.ContainsFunc(p.Parts, func(c *message.Part) bool { return hasFileNamed(c, text, depth+1) })
 }
 
-// parseDay reads a day as Gmail takes it, too.
+// hasOwnAddress reports whether an address field contains one of the user's addresses or subaddresses.
+func (p *parser) hasOwnAddress(header *message.Envelope, field string) bool {
+	list := map[string][]message.Address{"from": header.From, "to": header.To, "cc": header.Cc, "bcc": header.Bcc}[field]
+	return slices.ContainsFunc(list, func(a message.Address) bool {
+		addr, err := covey.ParseAddress(a.Mailbox + "@" + a.Host)
+		if err != nil {
+			return false
+		}
+		base, _ := addr.Base()
+		return p.isOwn(addr) || p.isOwn(base)
+	})
+}
+
+// badValue returns the error for an invalid operator value.
+func badValue(name, value, hint string) error {
+	return userError{Status: http.StatusBadRequest, Text: fmt.Sprintf("“%s:%s” is not a valid search term. %s", name, textclean.Line(value, maxQuery), hint)}
+}
+
+// parseDay parses a date in ISO or Gmail format.
 func parseDay(s string, zone *time.Location) (time.Time, bool) {
 	for _, layout := range []string{time.DateOnly, "2006/1/2", "2006-1-2"} {
 		if t, err := time.ParseInLocation(layout, s, zone); err == nil {
@@ -308,7 +287,7 @@ func parseDay(s string, zone *time.Location) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// parseAge reads an age such as 2d, 3m or 1y, and returns the time that is so long ago.
+// parseAge parses an age such as 2d, 3m or 1y and subtracts it from now.
 func parseAge(s string, now time.Time) (time.Time, bool) {
 	if s == "" {
 		return now, false
@@ -329,15 +308,15 @@ func parseAge(s string, now time.Time) (time.Time, bool) {
 	return now, err == nil
 }
 
-// parseSize reads a number of octets such as 10M or 500K. As in all pages, a K is 1,000 of them.
+// parseSize parses a size such as 10M or 500K. As on all pages, K means 1,000 bytes.
 func parseSize(s string) (int64, bool) {
 	s = strings.TrimSuffix(strings.ToUpper(s), "B")
 	unit := int64(1)
-	if number, is := strings.CutSuffix(s, "K"); is {
+	if number, ok := strings.CutSuffix(s, "K"); ok {
 		s, unit = number, 1000
-	} else if number, is := strings.CutSuffix(s, "M"); is {
+	} else if number, ok := strings.CutSuffix(s, "M"); ok {
 		s, unit = number, 1000_000
 	}
-	n, err := strconv.ParseUint(s, 10, 40) // more than that, times a unit, is no int64
+	n, err := strconv.ParseUint(s, 10, 40) // 40 bits, so that n*unit fits in an int64
 	return int64(n) * unit, err == nil
 }

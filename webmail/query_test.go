@@ -1,6 +1,7 @@
 package webmail
 
 import (
+	"reflect"
 	"regexp"
 	"strings"
 	"testing"
@@ -9,51 +10,58 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/mailbox/mailboxtest"
 	"github.com/covey-mail/covey/storage"
 )
 
 // noon is when the searches of these tests are typed.
 var noon = time.Date(2026, 3, 15, 12, 0, 0, 0, time.UTC)
 
-// A sample is a message as a search sees it.
-type sample struct {
-	name, folder, from, subject, text string
+// samples are the messages that TestQuery searches. Each is padded to its size.
+var samples = []struct {
+	name, folder, text string
 
 	at    time.Time
-	size  int64
+	size  int
 	flags covey.SystemFlags
-	files bool
+}{
+	{"plan", "INBOX", "From: Ann <me@example.org>\r\nSubject: The plan\r\nContent-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n\r\nfor next week\r\n" +
+		"--b\r\nContent-Type: application/pdf; name=plan.pdf\r\n\r\n", noon.AddDate(0, 0, -1), 10_000_001, covey.Seen},
+	{"trip", "Sent", "From: Bob\r\nSubject: A trip\r\n\r\nto http://x.example (by train)", noon.AddDate(0, -2, 0), 499_999, covey.Flagged},
+	{"bill", "Junk", "From: Carol\r\nSubject: Pay this\r\n\r\nor else", noon.AddDate(-2, 0, 0), 2_000_000, covey.Seen | covey.Flagged},
 }
 
-// is answers for a word.
-func (s sample) is(t *term) (matchResult, error) {
-	switch {
-	case t.all:
-		return matchYes, nil
-	case t.folder != "":
-		return matchIf(hasName(&storage.Mailbox{Name: s.folder}, t.folder)), nil
-	case t.test != nil:
-		return matchIf(t.test(&storage.Message{Date: s.at, Size: s.size, Flags: covey.Flags{System: s.flags}})), nil
-	case t.files:
-		return matchIf(s.files), nil
-	case t.file != nil:
-		return matchIf(s.files && t.file.In("plan.pdf")), nil
-	case t.me:
-		return matchIf(s.from == "Ann"), nil
-	case t.field != "":
-		return matchIf(t.text.In(map[string]string{"from": s.from, "subject": s.subject}[t.field])), nil
+func parseAtNoon(text string) (*query, error) {
+	return parseQuery(text, noon, func(a covey.Address) bool { return a.Local == "me" })
+}
+
+// sampleSearch stores the samples and returns a function that lists those matching a query.
+func sampleSearch(t *testing.T) func(*query) []string {
+	v := visitOf(t, mailboxtest.New(t, 1), "/")
+	names := make(map[covey.MailboxID]string)
+	for _, s := range samples {
+		text := s.text + strings.Repeat(strings.Repeat(" ", 78)+"\r\n", (s.size-len(s.text))/80)
+		text += strings.Repeat(" ", s.size-len(text))
+		at, err := v.mail.Append(t.Context(), s.folder, mailbox.AppendMessage{Date: s.at, Flags: covey.Flags{System: s.flags}}, strings.NewReader(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		names[at.Mailbox] = s.name
 	}
-	return matchIf(t.text.In(s.from + " " + s.subject + " " + s.text)), nil
-}
-
-var samples = []sample{
-	{"plan", "INBOX", "Ann", "The plan", "for next week", noon.AddDate(0, 0, -1), 10_000_001, covey.Seen, true},
-	{"trip", "Sent", "Bob", "A trip", "to http://x.example (by train)", noon.AddDate(0, -2, 0), 499_999, covey.Flagged, false},
-	{"bill", "Junk", "Carol", "Pay this", "or else", noon.AddDate(-2, 0, 0), 2_000_000, covey.Seen | covey.Flagged, false},
+	return func(q *query) (got []string) {
+		q.folders = []folderTerm{{}} // include Spam
+		found, _ := hits(t, v, q)
+		for _, at := range found {
+			got = append(got, names[at.Mailbox])
+		}
+		return got
+	}
 }
 
 // Words mean what they mean in Gmail.
 func TestQuery(t *testing.T) {
+	find := sampleSearch(t)
 	for text, want := range map[string]string{
 		`the plan`:   "plan",
 		`"the plan"`: "plan",
@@ -116,28 +124,23 @@ func TestQuery(t *testing.T) {
 		`from:(-ann -bob)`:           "bill",
 		`-is:read OR from:ann`:       "plan trip",
 		`-has:attachment -larger:1M`: "trip",
-		`plan -`:                     "", // a dash is a text, as is what has one within
+		`trip -`:                     "", // a dash is a text, as is what has one within
 		`x-example`:                  "",
-		`(plan -)`:                   "",
+		`(trip -)`:                   "",
 		`--plan`:                     "",
 	} {
-		q, err := parseQuery(text, noon)
+		q, err := parseAtNoon(text)
 		if err != nil || q == nil {
 			t.Errorf("%s: %v, error %v", text, q, err)
 			continue
 		}
-		var got []string
-		for _, s := range samples {
-			if a, _ := q.eval(s.is); a == matchYes {
-				got = append(got, s.name)
-			}
-		}
+		got := find(q)
 		if d := cmp.Diff(want, strings.Join(got, " ")); d != "" {
 			t.Errorf("%s (-want +got):\n%s", text, d)
 		}
 	}
 	for _, empty := range []string{"", "  ", "from:", `""`, "({ })", "in:", "-from:", "-({ })"} {
-		if q, err := parseQuery(empty, noon); q != nil || err != nil {
+		if q, err := parseAtNoon(empty); q != nil || err != nil {
 			t.Errorf("%q: %+v, error %v", empty, q, err)
 		}
 	}
@@ -146,13 +149,13 @@ func TestQuery(t *testing.T) {
 // What cannot be read is said, with how to write it.
 func TestUnclearQuery(t *testing.T) {
 	for text, want := range map[string]string{
-		"before:tomorrow": "“before:tomorrow” cannot be read. A day is written as", "a OR (after:)": "“after:” cannot be read.",
-		"older_than:2": "An age is written as 2d, 3m or 1y", "newer_than:-2d": "An age", "older_than:d": "An age", "older_than:": "An age", "older_than:99999y": "An age",
-		"larger:big": "A size is written as 10M or 500K", "larger:M": "A size", "smaller:10KM": "A size", "larger:9999999999999M": "A size", "larger:": "A size",
-		"list:dev": "“list:dev” cannot be read. Gmail has this word", "plan -is:important": "In quotes it is a text", "has:drive": "In quotes",
-		strings.Repeat("a ", maxWords+1): "at most 20 words", strings.Repeat("a", maxQuery+1): "at most 500 letters",
+		"before:tomorrow": "“before:tomorrow” is not a valid search term. Use a date", "a OR (after:)": "“after:” is not a valid search term.",
+		"older_than:2": "Use an age like 2d", "newer_than:-2d": "an age", "older_than:d": "an age", "older_than:": "an age", "older_than:99999y": "an age",
+		"larger:big": "Use a size like 10M or 500K", "larger:M": "a size", "smaller:10KM": "a size", "larger:9999999999999M": "a size", "larger:": "a size",
+		"list:dev": "“list:dev” is not a valid search term. This Gmail operator", "plan -is:important": "put it in quotes", "has:drive": "in quotes",
+		strings.Repeat("a ", maxTerms+1): "The limit is 20.", strings.Repeat("a", maxQuery+1): "The limit is 500 characters",
 	} {
-		if _, err := parseQuery(text, noon); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := parseAtNoon(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: error %v, want %q", text, err, want)
 		}
 	}
@@ -164,7 +167,9 @@ func TestSearchHelp(t *testing.T) {
 	page := s.do("/search", nil).Body.String()
 	shown := make(map[string]bool)
 	for _, m := range regexp.MustCompile(`<code>([a-z_]+):([^<]+)</code>`).FindAllStringSubmatch(page, -1) {
-		if q, err := parseQuery(strings.ReplaceAll(m[1]+":"+m[2], "&#34;", `"`), noon); err != nil || q == nil || q.text != nil && q.field == "" {
+		text := strings.ReplaceAll(m[1]+":"+m[2], "&#34;", `"`)
+		asText, _ := parseAtNoon(`"` + strings.ReplaceAll(text, `"`, "") + `"`)
+		if q, err := parseAtNoon(text); err != nil || q == nil || reflect.DeepEqual(q, asText) {
 			t.Errorf("%s: %+v, error %v", m[0], q, err)
 		}
 		shown[m[1]] = true
@@ -189,17 +194,12 @@ func FuzzQuery(f *testing.F) {
 	f.Add(`from:(a OR {b c}) older_than:2d OR larger:10M`)
 	f.Add(`-a -from:(b -{c -"d"}) --e -`)
 	f.Fuzz(func(t *testing.T, s string) {
-		q, err := parseQuery(s, noon)
+		q, err := parseAtNoon(s)
 		if q == nil || err != nil {
 			return
 		}
-		words := 0
-		a, err := q.eval(func(w *term) (matchResult, error) {
-			words++
-			return samples[0].is(w)
-		})
-		if words > maxWords || a == matchMaybe || err != nil {
-			t.Errorf("%d words, answer %d, error %v", words, a, err)
+		if len(q.folders) > maxTerms || len(q.folders) == 0 && !q.match.MayMatchIn(&storage.Mailbox{Name: "INBOX"}) {
+			t.Errorf("folder terms %v, or INBOX is excluded without one", q.folders)
 		}
 	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/mailbox/conversation"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -51,19 +52,19 @@ func (v readHandler) showMessage() error {
 		return err
 	}
 	defer o.view.Close()
-	s, err := v.newFolderView(o.view)
+	s, err := newFolderView(v.request, o.view)
 	if err != nil {
 		return err
 	}
-	t, err := s.threadOf(&o.msg)
+	t, err := s.list.Thread(&o.msg)
 	if err != nil {
 		return err
 	}
-	all, err := s.allMembers(&o.msg, t)
+	all, err := s.list.AllMembers(&o.msg, t)
 	if err != nil {
 		return err
 	}
-	page := messagePage{Folder: s.box.Name, Label: labelOf(s.box.Name), Use: useNames[useOf(&s.box)], Box: uint64(s.box.ID), UIDs: t.uids, Flagged: t.flagged}
+	page := messagePage{Folder: s.box.Name, Label: labelOf(s.box.Name), Use: useNames[mailbox.UseOf(&s.box)], Box: uint64(s.box.ID), UIDs: t.UIDs, Flagged: t.Flagged}
 	named := briefOf(storage.Located{Mailbox: s.box.ID, UID: o.msg.UID}, &o.msg) // not nil: requested has decoded the summary
 	list, within := []*brief{named}, v.r.FormValue("in") != ""
 	if !within {
@@ -75,7 +76,7 @@ func (v readHandler) showMessage() error {
 	if page.Sheets, err = s.messageViews(list, named); err != nil {
 		return err
 	}
-	if useOf(&s.box) == storage.Sent {
+	if mailbox.UseOf(&s.box) == storage.Sent {
 		for _, l := range v.scheduler().scheduledMessages() {
 			if l.Copy == named.Located {
 				page.Later = l.NotBefore
@@ -94,7 +95,13 @@ func (v readHandler) showMessage() error {
 		if !within { // else the others are not there to read
 			read = append(read, all...)
 		}
-		s.markRead(read)
+		changed, err := s.list.MarkRead(v.r.Context(), read)
+		if err != nil { // the page is still shown
+			v.s.log.Debug("cannot mark messages as read", "account", v.account.Address.String(), "err", err)
+		}
+		if changed {
+			v.folderCache = nil // the unread counts are stale
+		}
 	}
 	page.Here = v.messageLink("/message") + "#now"
 	return v.show("message", page.Subject, s.box.Name, page)
@@ -111,13 +118,13 @@ func (v readHandler) window(all []storage.Member, page *messagePage) []storage.M
 		return v.messageLink("/message", "skip", strconv.Itoa(skip), "at", "", "as", "", "images", "", "files", "")
 	}
 	end := len(all) - skip
-	if end > maxPageMessages {
-		page.Earlier = link(skip + maxPageMessages)
+	if end > conversation.MaxMembers {
+		page.Earlier = link(skip + conversation.MaxMembers)
 	}
 	if skip > 0 {
-		page.Recent = link(max(0, skip-maxPageMessages))
+		page.Recent = link(max(0, skip-conversation.MaxMembers))
 	}
-	return all[max(0, end-maxPageMessages):end]
+	return all[max(0, end-conversation.MaxMembers):end]
 }
 
 // shownMessages returns the messages that the page shows, in order. named is the one that the request is for.
@@ -127,8 +134,8 @@ func (s *folderView) shownMessages(all []storage.Member, named *brief, page *mes
 	if err != nil {
 		return nil, err
 	}
-	list := s.deduplicate(members, found)
-	switch at := slices.IndexFunc(list, func(one *brief) bool { return s.isDuplicate(one, named) }); {
+	list := conversation.Deduplicate(s.list, members, found)
+	switch at := slices.IndexFunc(list, func(one *brief) bool { return s.list.IsDuplicate(&one.Header, &named.Header) }); {
 	case slices.ContainsFunc(list, func(one *brief) bool { return one.Located == named.Located }):
 	case at >= 0:
 		list[at] = named // another copy of it was preferred
@@ -144,72 +151,30 @@ func (v readHandler) folderExists(folder string) bool {
 	return err == nil && slices.ContainsFunc(all, func(f mailbox.Folder) bool { return f.Name == folder })
 }
 
-// markRead notes that messages were read, whatever folder they are in. They can be read all the same if
-// that fails.
-func (s *folderView) markRead(list []storage.Member) {
-	unread := make(map[covey.MailboxID][]storage.UIDRange)
-	for _, m := range list {
-		if m.Flags&covey.Seen == 0 && s.use(m.Mailbox) != storage.Drafts {
-			unread[m.Mailbox] = append(unread[m.Mailbox], storage.UIDRange{First: m.UID, Last: m.UID})
-		}
-	}
-	for id, uids := range unread {
-		seen := mailbox.Flags{UIDs: mergeRanges(uids), Op: storage.AddFlags, Flags: covey.Flags{System: covey.Seen}}
-		if err := s.store(id, seen); err != nil {
-			s.v.s.log.Debug("messages stay unread", "account", s.v.account.Address.String(), "err", err)
-		}
-		s.v.folderCache = nil // the number of unread ones is another
-	}
-}
-
-// store changes flags of messages in any folder.
-func (s *folderView) store(id covey.MailboxID, change mailbox.Flags) error {
-	view := s.view
-	if id != s.box.ID {
-		f := s.folders[id]
-		if f == nil {
-			return covey.Errorf(covey.NotFound, "folder %d", id)
-		}
-		other, err := s.v.mail.Open(s.v.r.Context(), f.Name)
-		if err != nil {
-			return err
-		}
-		defer other.Close()
-		view = other
-	}
-	_, err := view.Store(s.v.r.Context(), change)
-	return err
-}
-
 // linkNeighbors fills in what leads back, and to the conversations before and behind, or to the other hits of a search.
-func (s *folderView) linkNeighbors(m *storage.Message, t *thread, page *messagePage) error {
+func (s *folderView) linkNeighbors(m *storage.Message, t *conversation.Thread, page *messagePage) error {
 	v, uid := s.v, m.UID
 	if q := v.r.FormValue("q"); q != "" {
 		page.Back = href("/search", "q", q, "after", v.r.FormValue("after")) + "#m" + decimal(s.box.ID) + "-" + decimal(uid)
-		if err := s.linkAdjacentHits(m, t, page); err != nil {
+		if err := s.linkAdjacentResults(m, t, page); err != nil {
 			v.s.log.Debug("no other hits beside a message", "err", err)
 		}
 		return v.r.Context().Err()
 	}
 	page.Back = href("/", "folder", page.Folder)
 	top, err := v.uidParam("top")
-	if first := s.list.position(top); err != nil || first < s.list.position(uid) || first == s.list.len() {
+	if first := s.list.Position(top); err != nil || first < s.list.Position(uid) || first == s.list.Len() {
 		top = 0
 	} else {
-		page.Back = href("/", "folder", page.Folder, "before", decimal(s.list.uid(first+1)))
+		page.Back = href("/", "folder", page.Folder, "before", decimal(s.list.UID(first+1)))
 	}
-	page.Back += "#m" + decimal(t.head)
-	at := s.list.position(t.head)
-	newer, _, err := s.scan(at+1, true, 1)
-	if err != nil || s.view.Seq(t.head) == 0 {
-		return err
+	page.Back += "#m" + decimal(t.Head)
+	newer, older, err := s.list.Neighbors(v.r.Context(), t)
+	if newer != 0 {
+		page.Newer = messageURL(page.Folder, newer, s.listParam(newer, top)...)
 	}
-	older, _, err := s.scan(at-1, false, 1)
-	if len(newer) > 0 {
-		page.Newer = messageURL(page.Folder, newer[0].UID, s.listParam(newer[0].UID, top)...)
-	}
-	if len(older) > 0 {
-		page.Older = messageURL(page.Folder, older[0].UID, s.listParam(older[0].UID, top)...)
+	if older != 0 {
+		page.Older = messageURL(page.Folder, older, s.listParam(older, top)...)
 	}
 	return err
 }
@@ -218,11 +183,11 @@ func (s *folderView) linkNeighbors(m *storage.Message, t *thread, page *messageP
 // another one, whose page begins at the message top; 0: it is the first. If that page may not have both, the new one begins
 // with the conversation.
 func (s *folderView) listParam(head, top covey.UID) []string {
-	first := s.list.len()
+	first := s.list.Len()
 	if top > 0 {
-		first = s.list.position(top)
+		first = s.list.Position(top)
 	}
-	if at := s.list.position(head); at > first || first-at >= pageRows { // each row has one message at least
+	if at := s.list.Position(head); at > first || first-at >= pageRows { // each row has one message at least
 		top = head
 	}
 	return []string{"top", decimal(top)}

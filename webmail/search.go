@@ -7,103 +7,146 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/textclean"
+	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/mailbox/search"
 	"github.com/covey-mail/covey/storage"
 )
 
 // A searchHandler serves search results.
 type searchHandler struct{ *request }
 
-func (v *request) searches() searchHandler { return searchHandler{v} }
-
 const (
-	searchTimeout = 4 * time.Second        // for one page of results
-	countTimeout  = 100 * time.Millisecond // then, for counting those of other pages
+	searchTimeout = 4 * time.Second        // to fill one page of results
+	countTimeout  = 100 * time.Millisecond // to count the results on other pages
 )
 
-// A searchPage is what a list shows of a search beside its rows.
+// A searchPage is the search-specific part of a listPage.
 type searchPage struct {
-	Text   string
-	Reason string    // why there is no answer; empty: there is one
-	Until  time.Time // there is no more room or time: older messages were not looked at; zero: all were
+	Text  string
+	Error string    // why the search failed, if it did
+	Until time.Time // if set, time ran out and older messages were not searched
 
-	Wider string // the URL of the same search in Spam and Trash, too; empty: it says itself where
+	AnywhereURL string // the same search including Spam and Trash; empty if the query names folders
 
-	All   string // names the messages among which the search was, if there are other pages; see parsePart
-	Found int    // messages on all pages
-	More  bool   // or more than that
+	Scope string // the messages that were searched, set if there are other pages; see scopeText
+	Found int    // matches on all pages
+	More  bool   // Found is only a lower bound
 }
 
-// showSearch shows what is found in all folders, the newest first. If it cannot be read, the page says why.
+// showSearch shows the matching messages of all folders, newest first. An invalid query is explained
+// on the page.
 func (v searchHandler) showSearch() error {
 	text, after := strings.TrimSpace(v.r.FormValue("q")), v.r.FormValue("after")
 	page := listPage{Label: "Search", Here: href("/search", "q", text, "after", after), Search: &searchPage{Text: text}}
-	shown := pageData{name: "list", Title: "Search"}
-	status, why := http.StatusOK, userError{}
-	if err := v.fillSearch(&page, after); errors.As(err, &why) {
-		status, page.Search.Reason = why.Status, why.Text
+	data := pageData{name: "list", Title: "Search"}
+	status, userErr := http.StatusOK, userError{}
+	if err := v.fillSearch(&page, after); errors.As(err, &userErr) {
+		status, page.Search.Error = userErr.Status, userErr.Text
 	} else if err != nil {
 		return err
 	} else if text != "" {
-		shown.Title += ": " + text
+		data.Title += ": " + text
 	}
-	shown.Page = page
-	return v.render(status, "", shown)
+	data.Page = page
+	return v.render(status, "", data)
 }
 
-// fillSearch looks for what a page is to show: what is behind the place where the one before it ended.
+// parse parses a query for the current user. It returns nil if the query is empty.
+func (v searchHandler) parse(text string) (*query, error) {
+	own := sync.OnceValue(func() map[covey.Address]bool {
+		own := map[covey.Address]bool{v.account.Address.Key(): true}
+		for _, a := range v.user().Aliases() {
+			own[a.Key()] = true
+		}
+		return own
+	})
+	return parseQuery(text, v.s.cfg.Now().In(v.renderer().zone), func(a covey.Address) bool { return own()[a.Key()] })
+}
+
+// start collects the candidates for q, optionally restricted to scope. Spam and Trash are searched
+// only if the query asks for them. The caller must close the result.
+func (v searchHandler) start(q *query, scope map[covey.MailboxID][]storage.UIDRange) (*search.Search, error) {
+	all, err := v.mailboxes()
+	if err != nil {
+		return nil, err
+	}
+	if name := q.missingFolder(all); name != "" {
+		return nil, userError{Status: http.StatusNotFound, Text: "There is no folder named “" + textclean.Line(name, maxQuery) + "”."}
+	}
+	var names []string
+	inTrash := mailbox.NameFor(all, storage.Trash) + "/"
+	for i := range all {
+		f := &all[i]
+		excluded := (mailbox.IsTrashOrJunk(&f.Mailbox) || strings.HasPrefix(f.Name, inTrash)) && !q.asksFor(&f.Mailbox)
+		if f.Exists && !f.NoSelect && f.ID != 0 && !excluded && q.match.MayMatchIn(&f.Mailbox) {
+			names = append(names, f.Name)
+		}
+	}
+	s := search.New(search.Config{
+		Query: q.match, Account: v.mail, Limiter: v.s.cfg.Searches, Among: scope, Reserve: v.reserve, MessageMemory: structureMemory,
+	})
+	if err = s.Collect(v.r.Context(), names); err == nil {
+		return s, nil
+	}
+	s.Close()
+	if errors.Is(err, search.ErrTooMany) {
+		err = userError{Status: http.StatusTooManyRequests, Text: "Too many messages to search. Limit your search to a folder, for example in:Sent."}
+	}
+	return nil, err
+}
+
+// fillSearch runs the search and fills page with the results that follow the cursor after.
 func (v searchHandler) fillSearch(page *listPage, after string) error {
-	behind, err := parseCursor(after)
+	cursor, err := parseCursor(after)
 	if err != nil {
 		return err
 	}
-	h, err := v.newSearcher(page.Search.Text)
-	if err != nil || h.query == nil {
+	q, err := v.parse(page.Search.Text)
+	if q == nil {
 		return err
 	}
-	if !h.query.hasFolderTerm() {
-		page.Search.Wider = href("/search", "q", "in:anywhere "+page.Search.Text)
+	if len(q.folders) == 0 {
+		page.Search.AnywhereURL = href("/search", "q", "in:anywhere "+page.Search.Text)
 	}
-	defer h.close()
-	if err := h.collect(); err != nil {
-		return err
-	}
-	release, err := h.acquire()
+	s, err := v.start(q, nil)
 	if err != nil {
 		return err
 	}
-	defer release()
-	return h.fill(page, behind)
+	defer s.Close()
+	first := 0
+	if cursor != (search.Candidate{}) {
+		i, found := slices.BinarySearchFunc(s.Candidates, cursor, search.Candidate.Compare)
+		if first = i; found {
+			first++
+		}
+	}
+	return v.fillResults(page, s, first)
 }
 
-// cursor names a candidate as the one behind which a page begins.
-func (c candidate) cursor() string { return fmt.Sprintf("%d.%d.%d", c.date, c.box, c.uid) }
+// cursorAfter returns the paging cursor for the results that follow c.
+func cursorAfter(c search.Candidate) string { return fmt.Sprintf("%d.%d.%d", c.Date, c.Folder, c.UID) }
 
-// parseCursor reads what place writes; zero for an empty text.
-func parseCursor(s string) (c candidate, err error) {
+// parseCursor is the inverse of cursorAfter. It returns the zero value for an empty string.
+func parseCursor(s string) (c search.Candidate, err error) {
 	if s != "" {
-		if _, err = fmt.Sscanf(s, "%d.%d.%d", &c.date, &c.box, &c.uid); err != nil {
-			err = covey.Errorf(covey.Invalid, "place in a search: %w", err)
+		if _, err = fmt.Sscanf(s, "%d.%d.%d", &c.Date, &c.Folder, &c.UID); err != nil {
+			err = covey.Errorf(covey.Invalid, "invalid search cursor: %w", err)
 		}
 	}
 	return c, err
 }
 
-// fill fills a page with what is found behind a place, until it is full or time is up.
-func (h *searcher) fill(page *listPage, behind candidate) error {
-	first := 0
-	if behind != (candidate{}) {
-		at, there := slices.BinarySearchFunc(h.candidates, behind, candidate.compare)
-		if first = at; there {
-			first++
-		}
-	}
-	rest, s := h.candidates[first:], page.Search
-	n, err := h.find(rest, time.Now().Add(searchTimeout), true, func(c candidate, m *storage.Message) bool {
-		box := &h.folders[c.box].box
-		r := rowOf(m, box, "q", s.Text, "after", h.v.r.FormValue("after"), "row", strconv.Itoa(len(page.Rows)+1))
+// fillResults adds matches to page, starting at candidate first, until it is full or time runs out.
+func (v searchHandler) fillResults(page *listPage, s *search.Search, first int) error {
+	rest, info := s.Candidates[first:], page.Search
+	n, err := s.Find(v.r.Context(), rest, search.FindOptions{Budget: searchTimeout, Messages: true}, func(c search.Candidate, m *storage.Message) bool {
+		box := s.Views[c.Folder].Mailbox()
+		r := rowOf(m, &box, "q", info.Text, "after", v.r.FormValue("after"), "row", strconv.Itoa(len(page.Rows)+1))
 		r.Box, r.Place = uint64(box.ID), labelOf(box.Name)
 		page.Rows = append(page.Rows, r)
 		return len(page.Rows) < pageRows
@@ -111,49 +154,45 @@ func (h *searcher) fill(page *listPage, behind candidate) error {
 	if err != nil {
 		return err
 	}
-	if len(h.folders) == 1 { // what can be done there can be done here
-		page.Use = useNames[useOf(&h.folders[0].box)]
+	if len(s.Views) == 1 { // offer the same actions as that folder's own page
+		box := s.Views[0].Mailbox()
+		page.Use = useNames[mailbox.UseOf(&box)]
 	}
 	if n < len(rest) {
 		last := rest[n-1]
-		page.Older = href("/search", "q", s.Text, "after", last.cursor())
+		page.Older = href("/search", "q", info.Text, "after", cursorAfter(last))
 		if len(page.Rows) < pageRows {
-			s.Until = time.Unix(last.date, 0)
+			info.Until = time.Unix(last.Date, 0)
 		}
 	}
-	if n == len(h.candidates) {
+	if n == len(s.Candidates) {
 		return nil
 	}
-	s.Found, s.All, s.More = len(page.Rows), h.scopeText(), !s.Until.IsZero()
-	if s.More {
+	info.Found, info.Scope, info.More = len(page.Rows), scopeText(s.Views), !info.Until.IsZero()
+	if info.More {
 		return nil
 	}
-	return h.count(s, rest[n:], h.candidates[:first])
-}
-
-// scopeText names all messages that there are in the folders.
-func (h *searcher) scopeText() string {
-	var parts []string
-	for _, f := range h.folders {
-		if last := f.view.LastUID(); last > 0 {
-			parts = append(parts, partText(uint64(f.box.ID), []storage.UIDRange{{First: 1, Last: last}}))
-		}
-	}
-	return strings.Join(parts, " ")
-}
-
-// count counts what is found among the candidates for other pages, as far as that is quick.
-func (h *searcher) count(s *searchPage, others ...[]candidate) error {
-	end := time.Now().Add(countTimeout)
-	for _, list := range others {
-		n, err := h.find(list, end, false, func(candidate, *storage.Message) bool {
-			s.Found++
+	deadline := time.Now().Add(countTimeout)
+	for _, others := range [][]search.Candidate{rest[n:], s.Candidates[:first]} {
+		n, err := s.Find(v.r.Context(), others, search.FindOptions{Budget: time.Until(deadline)}, func(search.Candidate, *storage.Message) bool {
+			info.Found++
 			return true
 		})
 		if err != nil {
 			return err
 		}
-		s.More = s.More || n < len(list)
+		info.More = info.More || n < len(others)
 	}
 	return nil
+}
+
+// scopeText encodes all messages currently in views, so that a later "select all" skips newer mail.
+func scopeText(views []*mailbox.View) string {
+	var parts []string
+	for _, view := range views {
+		if last := view.LastUID(); last > 0 {
+			parts = append(parts, partText(uint64(view.Mailbox().ID), []storage.UIDRange{{First: 1, Last: last}}))
+		}
+	}
+	return strings.Join(parts, " ")
 }

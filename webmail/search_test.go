@@ -19,6 +19,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/mailbox/mailboxtest"
+	"github.com/covey-mail/covey/mailbox/search"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -27,7 +28,7 @@ func TestSearchInPieces(t *testing.T) {
 	s := newSite(t)
 	s.bulkSearchTimeout = 0 // enough for one batch
 	mail := s.mail.Service.Account(s.alice.ID, s.alice.Shard, 0)
-	const all = searchBatch + 20
+	const all = search.BatchSize + 20
 	for i := range all {
 		m := mailbox.AppendMessage{Date: s.mail.Now().AddDate(0, 0, -i)}
 		if _, err := mail.Append(t.Context(), "INBOX", m, strings.NewReader("Subject: News\r\n\r\nof the day\r\n")); err != nil {
@@ -45,47 +46,38 @@ func TestSearchInPieces(t *testing.T) {
 		t.Fatalf("answer %d, leads to %q: %s", w.Code, next, w.Body)
 	}
 	page = s.do(next, nil).Body.String()
-	if got := strings.Count(page, `name="uid"`); got != all-searchBatch {
-		t.Errorf("%d messages are left, want %d:\n%s", got, all-searchBatch, page)
+	if got := strings.Count(page, `name="uid"`); got != all-search.BatchSize {
+		t.Errorf("%d messages are left, want %d:\n%s", got, all-search.BatchSize, page)
 	}
 }
 
-// hits returns the places of what a search finds, and in how many folders the index was sure of some text.
-func hits(t *testing.T, v *request, text string) (found []storage.Located, sure int) {
+// hits returns the matches of a search, and the number of candidates.
+func hits(t *testing.T, v *request, q *query) (found []storage.Located, candidates int) {
 	t.Helper()
-	q, err := parseQuery(text, noon)
+	v.folderCache, v.s.cfg.Searches = nil, search.NewLimiter(1)
+	s, err := searchHandler{v}.start(q, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	v.folderCache = nil
-	h := &searcher{v: v, ctx: t.Context(), query: q}
-	defer h.close()
-	if err := h.collect(); err != nil {
-		t.Fatal(err)
-	}
-	n, err := h.find(h.candidates, time.Now().Add(time.Hour), false, func(c candidate, _ *storage.Message) bool {
-		found = append(found, storage.Located{Mailbox: h.folders[c.box].box.ID, UID: c.uid})
+	defer s.Close()
+	n, err := s.Find(t.Context(), s.Candidates, search.FindOptions{Budget: time.Hour}, func(c search.Candidate, _ *storage.Message) bool {
+		found = append(found, storage.Located{Mailbox: s.Views[c.Folder].Mailbox().ID, UID: c.UID})
 		return true
 	})
-	if n != len(h.candidates) || err != nil {
-		t.Fatalf("%s: looked at %d of %d, error %v", text, n, len(h.candidates), err)
+	if n != len(s.Candidates) || err != nil {
+		t.Fatalf("examined %d of %d, error %v", n, len(s.Candidates), err)
 	}
-	for _, f := range h.folders {
-		for _, a := range f.texts {
-			if len(a.sure) > 0 {
-				sure++
-				break
-			}
-		}
-	}
-	return found, sure
+	return found, n
 }
 
 // Who opens a hit reads it, and does not wait for the searches of others.
 func TestHitWhileOthersSearch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := visitOf(t, mailboxtest.New(t, 1), "/message?folder=INBOX&uid=1&q=boat")
-		v.s.cfg.Now, v.s.searchSlots = time.Now, make(chan struct{}) // never free
+		v.s.cfg.Now, v.s.cfg.Searches = time.Now, search.NewLimiter(1)
+		if err := v.s.cfg.Searches.Slot(t.Context(), 99).Acquire(); err != nil { // never released
+			t.Fatal(err)
+		}
 		put(t, v, "INBOX", "Subject: Boat\r\n\r\nShall we go?\r\n", 0)
 		if err := v.reader().showMessage(); err != nil {
 			t.Fatal(err)
@@ -111,12 +103,16 @@ func TestSearchWithAnIndex(t *testing.T) {
 			"word3z -from:writer2x", "-word1z subject:2y", "in:sent word5z -(word5z subject:1y)", "-{word1z word2z word3z word4z} is:unread",
 			"grusse3z", "-GRÜßE4z from:writer1x",
 		}
-		slow := make(map[string][]storage.Located)
-		for _, q := range queries {
-			found, sure := hits(t, v, q)
-			if slow[q] = found; sure > 0 {
-				t.Errorf("%s: there is an index already", q)
+		run := func(text string) ([]storage.Located, int) {
+			q, err := parseAtNoon(text)
+			if err != nil {
+				t.Fatal(err)
 			}
+			return hits(t, v, q)
+		}
+		slow, scanned := make(map[string][]storage.Located), make(map[string]int)
+		for _, q := range queries {
+			slow[q], scanned[q] = run(q)
 		}
 		if n, bare := len(slow["word3z"]), len(slow["grusse3z"]); n != 109 || bare != n {
 			t.Errorf("%d messages have a word and %d one with accents, want 109", n, bare)
@@ -128,9 +124,9 @@ func TestSearchWithAnIndex(t *testing.T) {
 		<-time.After(time.Minute)
 		synctest.Wait()
 		for _, q := range queries {
-			found, sure := hits(t, v, q)
-			if d := cmp.Diff(slow[q], found); d != "" || sure == 0 {
-				t.Errorf("%s: sure in %d folders, (-without an index +with it):\n%s", q, sure, d)
+			found, candidates := run(q)
+			if d := cmp.Diff(slow[q], found); d != "" || candidates >= scanned[q] {
+				t.Errorf("%s: %d candidates with an index, %d without; (-without +with):\n%s", q, candidates, scanned[q], d)
 			}
 		}
 	})
@@ -219,31 +215,4 @@ func FuzzPart(f *testing.F) {
 			t.Errorf("%d %v came back as %d %v, error %v", id, uids, again, back, err)
 		}
 	})
-}
-
-// What another program deletes while it is searched is not found, and no error.
-func TestSearchOfWhatIsJustDeleted(t *testing.T) {
-	v := visitOf(t, mailboxtest.New(t, 1), "/")
-	put(t, v, "INBOX", "Subject: Gone\r\n\r\nword\r\n", 0)
-	q, err := parseQuery("word", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	h := &searcher{v: v, ctx: t.Context(), query: q}
-	defer h.close()
-	if err := h.collect(); err != nil {
-		t.Fatal(err)
-	}
-	for _, f := range h.folders {
-		err := f.view.Messages(t.Context(), storage.Query{UIDs: f.view.Span(1, f.view.Len()), Summary: true}, func(m *storage.Message) error {
-			m.Body++ // it is not there
-			if ok, err := h.matches(f, m); ok || err != nil {
-				t.Errorf("found %v, error %v", ok, err)
-			}
-			return nil
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 }

@@ -6,77 +6,77 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/mailbox/conversation"
+	"github.com/covey-mail/covey/mailbox/search"
 	"github.com/covey-mail/covey/storage"
 )
 
-// neighborTimeout is for how long the page of a hit looks for the one before it, and for the one behind it.
+// neighborTimeout bounds the search for the previous or next result of an open message.
 const neighborTimeout = 250 * time.Millisecond
 
-// A hit is a message that a search has found, as its page leads to the next one.
-type hit struct {
-	h     *searcher
-	at    int    // where it is among the candidates, or would be: who reads a message may take it out of the search
-	found bool   // it is there
-	after string // the page of results from which it was opened; see parseCursor
-	row   int    // its row there, from 1; 0: not known
+// A resultNav finds the neighbors of a message that was opened from search results.
+type resultNav struct {
+	search *search.Search
+	thread *conversation.Thread // the conversation being shown
+	query  string
+	after  string // cursor of the results page that it was opened from
+	row    int    // its 1-based row on that page; 0 if unknown
 }
 
-// linkAdjacentHits fills in what leads to the hits before and behind the message that was opened from a search. Those that the page
-// shows anyway are passed over, and so are drafts. Without them the message can be read all the same.
-func (s *folderView) linkAdjacentHits(m *storage.Message, t *thread, page *messagePage) error {
-	h, err := s.v.searches().newSearcher(s.v.r.FormValue("q"))
-	if err != nil || h.query == nil {
+// linkAdjacentResults fills in the links to the previous and next search results, skipping drafts and
+// messages of the current conversation. The page can be shown without these links.
+func (s *folderView) linkAdjacentResults(m *storage.Message, t *conversation.Thread, page *messagePage) error {
+	v := searchHandler{s.v}
+	nav := resultNav{thread: t, query: v.r.FormValue("q"), after: v.r.FormValue("after")}
+	nav.row, _ = strconv.Atoi(v.r.FormValue("row"))
+	q, err := v.parse(nav.query)
+	if q == nil {
 		return err
 	}
-	defer h.close()
-	if err := h.collect(); err != nil {
+	if nav.search, err = v.start(q, nil); err != nil {
 		return err
 	}
-	box := slices.IndexFunc(h.folders, func(f *searchFolder) bool { return f.box.ID == s.box.ID })
-	if box < 0 {
+	defer nav.search.Close()
+	folder := slices.IndexFunc(nav.search.Views, func(view *mailbox.View) bool { return view.Mailbox().ID == s.box.ID })
+	if folder < 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(h.ctx, 4*neighborTimeout) // while others search, the message is worth more
+	ctx, cancel := context.WithTimeout(v.r.Context(), 4*neighborTimeout) // do not make the reader wait for other searches
 	defer cancel()
-	h.ctx = ctx
-	release, err := h.acquire()
-	if err != nil {
-		return err
-	}
-	defer release()
-	here := hit{h: h, after: s.v.r.FormValue("after")}
-	here.at, here.found = slices.BinarySearchFunc(h.candidates, candidate{box: int32(box), uid: m.UID, date: m.Date.Unix()}, candidate.compare)
-	here.row, _ = strconv.Atoi(s.v.r.FormValue("row")) // without it the next page of results begins with the next hit
-	older, newer := h.candidates[here.at:], slices.Clone(h.candidates[:here.at])
-	if here.found {
+	// The message may no longer be a candidate, for example after it was read in an is:unread search.
+	all := nav.search.Candidates
+	i, found := slices.BinarySearchFunc(all, search.Candidate{Folder: int32(folder), UID: m.UID, Date: m.Date.Unix()}, search.Candidate.Compare)
+	older, newer := all[i:], slices.Clone(all[:i])
+	if found {
 		older = older[1:]
 	}
 	slices.Reverse(newer)
-	if page.Older, err = here.next(older, 1, t); err == nil {
-		page.Newer, err = here.next(newer, -1, t)
+	if page.Older, err = nav.next(ctx, older, 1); err == nil {
+		page.Newer, err = nav.next(ctx, newer, -1)
 	}
 	return err
 }
 
-// next returns the URL of the first hit among some candidates, empty if there is none, or not soon. Each hit is step rows further
-// than the one before it.
-func (a *hit) next(list []candidate, step int, t *thread) (url string, err error) {
-	row := a.row
-	_, err = a.h.find(list, time.Now().Add(neighborTimeout), true, func(c candidate, m *storage.Message) bool {
+// next returns the URL of the first match in list, or "" if none is found in time. step is the change
+// in row number from one match to the next.
+func (n *resultNav) next(ctx context.Context, list []search.Candidate, step int) (url string, err error) {
+	row := n.row
+	_, err = n.search.Find(ctx, list, search.FindOptions{Budget: neighborTimeout, Messages: true}, func(c search.Candidate, m *storage.Message) bool {
 		row += step
-		box := &a.h.folders[c.box].box
-		at := storage.Located{Mailbox: box.ID, UID: c.uid}
-		if useOf(box) == storage.Drafts || slices.ContainsFunc(t.members, func(m storage.Member) bool { return m.Located == at }) {
+		box := n.search.Views[c.Folder].Mailbox()
+		at := storage.Located{Mailbox: box.ID, UID: c.UID}
+		if mailbox.UseOf(&box) == storage.Drafts || slices.ContainsFunc(n.thread.Members, func(m storage.Member) bool { return m.Located == at }) {
 			return true
 		}
-		after := a.after
-		if a.row <= 0 || row < 1 || row > pageRows { // it is on another page: one that begins with it
+		after := n.after
+		if n.row <= 0 || row < 1 || row > pageRows { // not on the same results page: start a new page with it
 			after, row = "", 1
-			if i, _ := slices.BinarySearchFunc(a.h.candidates, c, candidate.compare); i > 0 {
-				after = a.h.candidates[i-1].cursor()
+			if i, _ := slices.BinarySearchFunc(n.search.Candidates, c, search.Candidate.Compare); i > 0 {
+				after = cursorAfter(n.search.Candidates[i-1])
 			}
 		}
-		url = messageURL(box.Name, m.UID, "q", a.h.v.r.FormValue("q"), "after", after, "row", strconv.Itoa(row))
+		url = messageURL(box.Name, m.UID, "q", n.query, "after", after, "row", strconv.Itoa(row))
 		return false
 	})
 	return url, err

@@ -1,7 +1,7 @@
 package webmail
 
 import (
-	"math"
+	"cmp"
 	"net/url"
 	"slices"
 	"strconv"
@@ -10,6 +10,9 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/mailbox/conversation"
+	"github.com/covey-mail/covey/mailbox/search"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -128,7 +131,7 @@ func (s *selection) fromHits(parts, to []string) error {
 		s.parts[at].uids = append(s.parts[at].uids, uids...)
 	}
 	for i := range s.parts {
-		s.parts[i].uids = s.parts[i].view.Within(mergeRanges(s.parts[i].uids)) // which may name more than there are
+		s.parts[i].uids = s.parts[i].view.Within(uidset.Normalize(s.parts[i].uids)) // which may name more than there are
 	}
 	return nil
 }
@@ -136,59 +139,47 @@ func (s *selection) fromHits(parts, to []string) error {
 // fromQuery takes all that a search finds among the messages that its page knew of, which are named as hunt.all does.
 // It goes on for as long as people wait, and reads in turns with other searches.
 func (s *selection) fromQuery(text, among string) error {
-	h, err := s.v.searches().newSearcher(text)
-	if err != nil {
-		return err
+	v := searchHandler{s.v}
+	q, err := v.parse(text)
+	if q == nil {
+		return cmp.Or(err, covey.Errorf(covey.Invalid, "cannot select all results of an empty search"))
 	}
-	if h.query == nil {
-		return covey.Errorf(covey.Invalid, "all of no search")
-	}
-	s.closers = append(s.closers, h.close)
-	h.scope = make(map[covey.MailboxID][]storage.UIDRange)
-	for one := range strings.FieldsSeq(among) {
-		id, uids, err := parsePart(one)
+	scope := make(map[covey.MailboxID][]storage.UIDRange)
+	for part := range strings.FieldsSeq(among) {
+		id, uids, err := parsePart(part)
 		if err != nil {
 			return err
 		}
-		h.scope[id] = uids
+		scope[id] = uids
 	}
-	if err := h.collect(); err != nil {
+	results, err := v.start(q, scope)
+	if err != nil {
 		return err
 	}
-	for _, f := range h.folders {
-		s.parts = append(s.parts, folderSelection{view: f.view})
+	s.closers = append(s.closers, results.Close)
+	for _, view := range results.Views {
+		s.parts = append(s.parts, folderSelection{view: view})
 	}
-	end := time.Now().Add(s.v.s.bulkSearchTimeout)
-	for list := h.candidates; len(list) > 0; {
-		n, err := s.searchSlice(h, list)
+	deadline := time.Now().Add(v.s.bulkSearchTimeout)
+	slice := search.FindOptions{Budget: min(searchTimeSlice, v.s.bulkSearchTimeout)}
+	for list := results.Candidates; len(list) > 0; {
+		n, err := results.Find(v.r.Context(), list, slice, func(c search.Candidate, _ *storage.Message) bool {
+			s.parts[c.Folder].uids = uidset.Append(s.parts[c.Folder].uids, c.UID)
+			return true
+		})
 		if err != nil {
 			return err
 		}
 		last := list[n-1]
-		if list = list[n:]; len(list) > 0 && time.Now().After(end) {
-			s.since = time.Unix(last.date, 0)
+		if list = list[n:]; len(list) > 0 && time.Now().After(deadline) {
+			s.since = time.Unix(last.Date, 0)
 			break
 		}
 	}
 	for i := range s.parts {
-		s.parts[i].uids = mergeRanges(s.parts[i].uids)
+		s.parts[i].uids = uidset.Normalize(s.parts[i].uids)
 	}
 	return nil
-}
-
-// searchSlice looks at candidates for one turn, and returns at how many.
-func (s *selection) searchSlice(h *searcher, list []candidate) (int, error) {
-	release, err := h.acquire()
-	if err != nil {
-		return 0, err
-	}
-	defer release()
-	turn := time.Now().Add(min(searchTimeSlice, s.v.s.bulkSearchTimeout))
-	return h.find(list, turn, false, func(c candidate, _ *storage.Message) bool {
-		p := &s.parts[c.box]
-		p.uids = append(p.uids, storage.UIDRange{First: c.uid, Last: c.uid})
-		return true
-	})
 }
 
 // threadPrefix and a UID name that message and the earlier ones of its conversation in the folder.
@@ -220,7 +211,7 @@ func parseSelection(values []string) (uids, threads []storage.UIDRange, err erro
 			return nil, nil, covey.Errorf(covey.Limit, "%w", covey.Boundf("too many messages at a time"))
 		}
 	}
-	return mergeRanges(uids), mergeRanges(threads), nil
+	return uidset.Normalize(uids), uidset.Normalize(threads), nil
 }
 
 // withThreads adds the messages of conversations to uids; see threadPrefix. Mail that arrived after the
@@ -229,17 +220,8 @@ func (s *selection) withThreads(view *mailbox.View, uids, threads []storage.UIDR
 	if len(threads) == 0 {
 		return uids, nil
 	}
-	box := view.Mailbox().ID
-	err := view.Messages(s.v.r.Context(), storage.Query{UIDs: threads}, func(last *storage.Message) error {
-		members, err := view.Members(last.Conversation, math.MaxInt32)
-		for _, m := range members {
-			if m.Mailbox == box && m.UID < last.UID {
-				uids = append(uids, storage.UIDRange{First: m.UID, Last: m.UID})
-			}
-		}
-		return err
-	})
-	return mergeRanges(append(uids, threads...)), err
+	expanded, err := conversation.Expand(s.v.r.Context(), view, threads)
+	return uidset.Union(uids, expanded), err
 }
 
 // partText names messages of a folder where there may be those of others: 12:3,5-9, the first number being the id of

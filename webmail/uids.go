@@ -1,12 +1,12 @@
 package webmail
 
 import (
-	"cmp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -28,7 +28,7 @@ func parseRanges(s string) ([]storage.UIDRange, error) {
 		}
 		list = append(list, storage.UIDRange{First: covey.UID(a), Last: covey.UID(b)})
 	}
-	return mergeRanges(list), nil
+	return uidset.Normalize(list), nil
 }
 
 func rangesText(list []storage.UIDRange) string {
@@ -42,20 +42,6 @@ func rangesText(list []storage.UIDRange) string {
 		}
 	}
 	return string(b)
-}
-
-// mergeRanges makes ranges ascending and disjoint. It changes list.
-func mergeRanges(list []storage.UIDRange) []storage.UIDRange {
-	slices.SortFunc(list, func(a, b storage.UIDRange) int { return cmp.Compare(a.First, b.First) })
-	out := list[:0]
-	for _, r := range list {
-		if n := len(out); n > 0 && uint64(r.First) <= uint64(out[n-1].Last)+1 {
-			out[n-1].Last = max(out[n-1].Last, r.Last)
-			continue
-		}
-		out = append(out, r)
-	}
-	return out
 }
 
 // countUIDs returns how many UIDs there are.

@@ -22,7 +22,6 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
-	"runtime"
 	"time"
 
 	"github.com/covey-mail/covey"
@@ -33,6 +32,8 @@ import (
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/logon/history"
 	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/mailbox/conversation"
+	"github.com/covey-mail/covey/mailbox/search"
 )
 
 // Service is the name of the web service on connections between nodes.
@@ -88,6 +89,9 @@ type Config struct {
 
 	Memory *memory.Budget // memory budget for requests; nil means unlimited
 
+	// Searches is the search limiter that webmail shares with IMAP. If nil, the server creates its own.
+	Searches *search.Limiter
+
 	Undo time.Duration // default undo-send period; 0 turns it off
 
 	Zone   *time.Location   // default time zone for pages; nil means the host's
@@ -118,6 +122,9 @@ func (c *Config) setDefaults() {
 	}
 	if c.Now == nil {
 		c.Now = time.Now
+	}
+	if c.Searches == nil {
+		c.Searches = search.NewLimiter(0)
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -152,9 +159,8 @@ type Server struct {
 
 	draftLocks *keyedLimiter[draftKey] // allows one request at a time per draft
 
-	searchSlots       chan struct{} // semaphore for searches that read messages
 	bulkSearchTimeout time.Duration // the constant of that name, except in tests
-	orderCache        orderCache
+	orderCache        conversation.Cache
 }
 
 // New returns a Server. It does no I/O and starts no goroutines.
@@ -172,7 +178,7 @@ func New(cfg Config) (*Server, error) {
 
 		draftLocks: newKeyedLimiter[draftKey](1, requestQueueTimeout),
 
-		searchSlots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)), bulkSearchTimeout: bulkSearchTimeout,
+		bulkSearchTimeout: bulkSearchTimeout,
 	}
 	var err error
 	if s.renderer, err = newRenderer(cfg.Zone, cfg.Now); err != nil {

@@ -1,0 +1,180 @@
+package conversation
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/recent"
+	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/mailbox/uidset"
+	"github.com/covey-mail/covey/storage"
+)
+
+// An order lists a folder's messages by their arrival in the account. A message that is moved out and
+// back therefore returns to its old position, even though it has a new UID. The sort key is the body
+// ID, which is assigned on arrival and preserved by moves.
+type order struct {
+	runs     []storage.UIDRange // oldest first; each covers all of the folder's messages in its range; immutable
+	lastUID  covey.UID          // the highest UID in runs
+	lastBody covey.BodyID       // the highest body ID in runs
+}
+
+// extend returns o with the folder's new messages added. If any of them is older than a message
+// already in o, the order is rebuilt from scratch.
+func (o order) extend(ctx context.Context, view *mailbox.View) (order, error) {
+	type entry struct {
+		body  covey.BodyID
+		uid   covey.UID
+		index int // in UID order
+	}
+	var added []entry
+	oldest := o.lastBody
+	err := view.Messages(ctx, storage.Query{UIDs: view.Within(uidset.From(o.lastUID + 1))}, func(m *storage.Message) error {
+		added, oldest = append(added, entry{m.Body, m.UID, len(added)}), min(oldest, m.Body)
+		return nil
+	})
+	if err != nil || len(added) == 0 {
+		return o, err
+	}
+	if oldest < o.lastBody {
+		return order{}.extend(ctx, view)
+	}
+	next := order{runs: slices.Clone(o.runs), lastUID: added[len(added)-1].uid}
+	slices.SortStableFunc(added, func(a, b entry) int { return cmp.Compare(a.body, b.body) })
+	next.lastBody = added[len(added)-1].body
+	previous := -1 // index of the entry that ends the last run
+	if n := len(o.runs); n == 0 || o.runs[n-1].Last != o.lastUID {
+		previous-- // the last run cannot be extended
+	}
+	for _, m := range added {
+		if m.index == previous+1 {
+			next.runs[len(next.runs)-1].Last = m.uid
+		} else {
+			next.runs = append(next.runs, storage.UIDRange{First: m.uid, Last: m.uid})
+		}
+		previous = m.index
+	}
+	return next, nil
+}
+
+// Limits of a Cache.
+const (
+	maxCachedFolders = 8192
+	maxCachedRuns    = 4 << 20 // in total, at 8 bytes each; every message archived out of order starts a run
+)
+
+// A Cache stores the sort order of recently listed folders. The zero value is ready to use, and it is
+// safe for concurrent use.
+type Cache struct {
+	mu     sync.Mutex // guards the following fields
+	orders *recent.Map[cacheKey, order]
+	runs   int // upper bound on the number of runs in orders
+}
+
+// A cacheKey identifies a folder for as long as its UIDs are valid.
+type cacheKey struct {
+	shard       covey.ShardID
+	box         covey.MailboxID
+	uidValidity uint32
+}
+
+// get returns the folder's current order, updating the cache if necessary.
+func (c *Cache) get(ctx context.Context, key cacheKey, view *mailbox.View) (order, error) {
+	c.mu.Lock()
+	if c.orders == nil {
+		c.orders = recent.New[cacheKey, order](maxCachedFolders)
+	}
+	cached, _ := c.orders.Load(key)
+	c.mu.Unlock()
+	if view.LastUID() <= cached.lastUID {
+		return cached, nil
+	}
+	next, err := cached.extend(ctx, view)
+	if err == nil && len(next.runs) <= maxCachedRuns {
+		c.put(key, next)
+	}
+	return next, err
+}
+
+// put stores an order. If that would exceed maxCachedRuns, it evicts all other folders.
+func (c *Cache) put(key cacheKey, next order) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	previous, _ := c.orders.Load(key)
+	if c.runs += len(next.runs) - len(previous.runs); c.runs > maxCachedRuns {
+		c.orders.Clear()
+		c.runs = len(next.runs)
+	}
+	c.orders.Store(key, next)
+}
+
+// Len returns the number of messages in the list.
+func (l *List) Len() uint32 { return l.ends[len(l.ends)-1] }
+
+// countThrough returns the number of messages with UIDs up to and including uid, which need not exist.
+func (l *List) countThrough(uid covey.UID) uint32 {
+	n := l.view.Below(uid)
+	if l.view.Seq(uid) > 0 {
+		n++
+	}
+	return n
+}
+
+// UID returns the UID of the message at a position, or 0 if the position is out of range.
+func (l *List) UID(position uint32) covey.UID {
+	i, _ := slices.BinarySearch(l.ends, position)
+	if position == 0 || i == len(l.ends) {
+		return 0
+	}
+	return l.view.UID(l.countThrough(l.runs[i-1].Last) - (l.ends[i] - position))
+}
+
+// Position returns the position of a message. If the message no longer exists, it returns the position
+// of the preceding one, or 0 if there is none.
+func (l *List) Position(uid covey.UID) uint32 {
+	run := -1
+	for i, r := range l.runs {
+		if r.First <= uid && (run < 0 || r.First > l.runs[run].First) {
+			run = i
+		}
+	}
+	if run < 0 {
+		return 0
+	}
+	return l.ends[run+1] - (l.countThrough(l.runs[run].Last) - l.countThrough(min(uid, l.runs[run].Last)))
+}
+
+// cachedRows is the size up to which package storage caches the result of a query without summaries.
+const cachedRows = 32
+
+// A positioned is a message and its position in a List.
+type positioned struct {
+	storage.Message
+	position uint32
+}
+
+// messages returns the messages at positions first through last, without their summaries. It skips
+// those that no longer exist.
+func (l *List) messages(ctx context.Context, first, last uint32) ([]positioned, error) {
+	positions := make(map[covey.UID]uint32)
+	var uids []storage.UIDRange
+	for n := first; n <= min(last, l.Len()); n++ {
+		uid := l.UID(n)
+		positions[uid], uids = n, append(uids, storage.UIDRange{First: uid, Last: uid})
+	}
+	list := make([]positioned, 0, len(uids))
+	for batch := range slices.Chunk(uids, cachedRows) {
+		err := l.view.Messages(ctx, storage.Query{UIDs: uidset.Normalize(batch)}, func(m *storage.Message) error {
+			list = append(list, positioned{*m, positions[m.UID]})
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	slices.SortFunc(list, func(a, b positioned) int { return cmp.Compare(a.position, b.position) })
+	return list, nil
+}

@@ -18,7 +18,7 @@ func (n *Node) startAdmin(context.Context) error {
 	e := &n.engine
 	n.control = control.New(control.Config{
 		Folder: n.folder, Links: n.links, Member: n.member, Host: e.host, Replicas: e.replicas, Log: e.log, Directory: e.directory, Table: n.table,
-		Shards: e.shards, Mailboxes: e.mailboxes, Queue: n.queue, Record: n.record, Logon: n.logon, History: n.history, Reopen: n.outbound.Reopen,
+		Shards: e.shards, Mailboxes: e.mailboxes, Queue: n.queue, Record: n.mailLog, Logon: n.logon, History: n.history, Reopen: n.outbound.Reopen,
 		ReleaseStalled: n.outbound.ReleaseStalled,
 		Keys:           n.keys, Accounts: n.accounts, Sources: n.sources, Resolver: n.newResolver, Smarthost: n.cfg.Outbound.Smarthost,
 		Version: n.cfg.Version, Hostname: n.cfg.Node.Hostname, Started: n.started, Load: n.load,
@@ -36,32 +36,32 @@ func (n *Node) startAdmin(context.Context) error {
 	return nil
 }
 
-// listenPrivate opens a Unix socket that was never open to other users: it is
-// made in a folder of ours alone, and moved to its name when its mode is right.
-// The data folder itself may let others in.
+// listenPrivate opens a Unix socket that other users can never connect to, even if they can enter
+// the data directory. The socket is created in a private subdirectory and moved into place once its
+// mode is set.
 func listenPrivate(dir, name string) (net.Listener, error) {
-	path, hidden := filepath.Join(dir, name), filepath.Join(dir, ".sock")
-	const most = 107 // sun_path (unix(7))
-	if len(path) > most {
-		return nil, covey.Errorf(covey.Invalid, "%s: the path of a socket has at most %d octets: use a data folder with a shorter path", path, most)
+	path, private := filepath.Join(dir, name), filepath.Join(dir, ".sock")
+	const maxPath = 107 // sun_path (unix(7))
+	if len(path) > maxPath {
+		return nil, covey.Errorf(covey.Invalid, "%s: a socket path is limited to %d bytes: use a data directory with a shorter path", path, maxPath)
 	}
-	if err := os.RemoveAll(hidden); err != nil {
+	if err := os.RemoveAll(private); err != nil {
 		return nil, err
 	}
-	if err := os.Mkdir(hidden, 0o700); err != nil {
+	if err := os.Mkdir(private, 0o700); err != nil {
 		return nil, err
 	}
-	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: filepath.Join(hidden, "s"), Net: "unix"})
+	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: filepath.Join(private, "s"), Net: "unix"})
 	if err != nil {
 		return nil, err
 	}
-	l.SetUnlinkOnClose(false) // by that name it will not be there
-	err = os.Chmod(filepath.Join(hidden, "s"), 0o600)
+	l.SetUnlinkOnClose(false) // the socket is about to be renamed
+	err = os.Chmod(filepath.Join(private, "s"), 0o600)
 	if err == nil {
-		err = os.Rename(filepath.Join(hidden, "s"), path)
+		err = os.Rename(filepath.Join(private, "s"), path)
 	}
 	if err == nil {
-		err = os.Remove(hidden)
+		err = os.Remove(private)
 	}
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
@@ -69,7 +69,7 @@ func listenPrivate(dir, name string) (net.Listener, error) {
 	return &privateSocket{l, path}, nil
 }
 
-// privateSocket removes its name when it is closed.
+// A privateSocket removes its file when it is closed.
 type privateSocket struct {
 	net.Listener
 	path string
@@ -84,7 +84,7 @@ func (s *privateSocket) Close() error {
 	return errors.Join(err, s.Listener.Close())
 }
 
-// listening is Listening for an operator.
+// listening returns Listening in the form used by the admin socket.
 func (n *Node) listening() []admin.Listen {
 	list := []admin.Listen{}
 	for _, l := range n.Listening() {

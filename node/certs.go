@@ -21,8 +21,8 @@ import (
 	"github.com/covey-mail/covey/node/folder"
 )
 
-// certs hands out the node's certificate. A file that was replaced (a renewal)
-// is read again, at most once a minute.
+// certs provides the node's TLS certificate. It reloads a renewed certificate, checking the file at
+// most once per minute.
 type certs struct {
 	fs        durable.FS
 	cert, key string
@@ -33,21 +33,21 @@ type certs struct {
 	current *tls.Certificate
 	modTime time.Time
 	checked time.Time
-	clients authorities
+	clients clientCAs
 }
 
-// authorities are those of [tls] lmtp_clients. certs.mu guards them.
-type authorities struct {
-	file    string // empty: there are none
+// clientCAs are the certificate authorities in [tls] lmtp_clients. They are guarded by certs.mu.
+type clientCAs struct {
+	file    string // empty if not configured
 	pool    *x509.CertPool
 	modTime time.Time
 	checked time.Time
 }
 
-// openCerts loads the configured certificate, or the self-signed one of the
-// folder, which is made once.
+// openCerts loads the configured certificate. If there is none, it loads the self-signed
+// certificate in the data directory, creating it on first use.
 func openCerts(f *folder.Folder, cfg Config, log *slog.Logger) (*certs, error) {
-	c := &certs{fs: f.FS, cert: cfg.TLS.Cert, key: cfg.TLS.Key, now: time.Now, log: log, clients: authorities{file: cfg.TLS.LMTPClients}}
+	c := &certs{fs: f.FS, cert: cfg.TLS.Cert, key: cfg.TLS.Key, now: time.Now, log: log, clients: clientCAs{file: cfg.TLS.LMTPClients}}
 	if c.clients.file != "" {
 		if err := c.loadClientsLocked(); err != nil {
 			return nil, fmt.Errorf("[tls] lmtp_clients %s: %w", c.clients.file, err)
@@ -56,8 +56,8 @@ func openCerts(f *folder.Folder, cfg Config, log *slog.Logger) (*certs, error) {
 	if c.cert == "" {
 		c.cert, c.key = f.Path("tls", "cert.pem"), f.Path("tls", "key.pem")
 		if _, err := f.FS.Stat(c.cert); errors.Is(err, os.ErrNotExist) {
-			if err := c.makeSelfSigned(f, cfg.Node.Hostname); err != nil {
-				return nil, fmt.Errorf("make self-signed certificate: %w", err)
+			if err := c.createSelfSigned(f, cfg.Node.Hostname); err != nil {
+				return nil, fmt.Errorf("create self-signed certificate: %w", err)
 			}
 		}
 	}
@@ -78,9 +78,9 @@ func (c *certs) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	if now := c.now(); now.Sub(c.checked) > time.Minute {
 		c.checked = now
 		if st, err := c.fs.Stat(c.cert); err == nil && !st.ModTime().Equal(c.modTime) {
-			// A renewal half written stays with the old pair until it is whole.
+			// If a renewal is only half written, keep the old pair until the new one is complete.
 			if err := c.loadLocked(); err != nil {
-				c.log.Warn("replaced certificate cannot be read; the old one stays in use", "file", c.cert, "err", err)
+				c.log.Warn("cannot load the new certificate; keeping the old one", "file", c.cert, "err", err)
 			}
 		}
 	}
@@ -88,16 +88,16 @@ func (c *certs) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 }
 
 func (c *certs) loadLocked() error {
-	const most = 1 << 20 // bytes of a file
+	const maxSize = 1 << 20 // bytes
 	st, err := c.fs.Stat(c.cert)
 	if err != nil {
 		return err
 	}
-	cert, err := durable.ReadFile(c.fs, c.cert, most)
+	cert, err := durable.ReadFile(c.fs, c.cert, maxSize)
 	if err != nil {
 		return err
 	}
-	key, err := durable.ReadFile(c.fs, c.key, most)
+	key, err := durable.ReadFile(c.fs, c.key, maxSize)
 	if err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (c *certs) loadLocked() error {
 	return nil
 }
 
-// lmtpClients is smtpd.Config.LMTPClients.
+// lmtpClients implements smtpd.Config.LMTPClients.
 func (c *certs) lmtpClients() func() *x509.CertPool {
 	if c.clients.file == "" {
 		return nil
@@ -122,7 +122,7 @@ func (c *certs) lmtpClients() func() *x509.CertPool {
 			a.checked = now
 			if st, err := c.fs.Stat(a.file); err == nil && !st.ModTime().Equal(a.modTime) {
 				if err := c.loadClientsLocked(); err != nil {
-					c.log.Warn("replaced authorities cannot be read; the old ones stay in use", "file", a.file, "err", err)
+					c.log.Warn("cannot load the new LMTP client CAs; keeping the old ones", "file", a.file, "err", err)
 				}
 			}
 		}
@@ -131,27 +131,27 @@ func (c *certs) lmtpClients() func() *x509.CertPool {
 }
 
 func (c *certs) loadClientsLocked() error {
-	const most = 1 << 20 // bytes of the file
+	const maxSize = 1 << 20 // bytes
 	a := &c.clients
 	st, err := c.fs.Stat(a.file)
 	if err != nil {
 		return err
 	}
-	text, err := durable.ReadFile(c.fs, a.file, most)
+	text, err := durable.ReadFile(c.fs, a.file, maxSize)
 	if err != nil {
 		return err
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(text) {
-		return covey.Errorf(covey.Invalid, "there is no certificate in it")
+		return covey.Errorf(covey.Invalid, "the file contains no certificate")
 	}
 	a.pool, a.modTime, a.checked = pool, st.ModTime(), c.now()
 	return nil
 }
 
-// makeSelfSigned writes the key first: a certificate without its key would be
-// taken for a whole pair at the next start.
-func (c *certs) makeSelfSigned(f *folder.Folder, host string) error {
+// createSelfSigned creates a self-signed certificate. It writes the key first, because the next
+// start assumes that the pair is complete if the certificate exists.
+func (c *certs) createSelfSigned(f *folder.Folder, host string) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return err

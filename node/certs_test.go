@@ -174,7 +174,7 @@ func TestReplacedAuthoritiesAreRead(t *testing.T) {
 		t.Error("the replaced file is not in use")
 	}
 	put("half wr")
-	if !clients().Equal(pool(read(other))) || !strings.Contains(log.String(), "authorities cannot be read") {
+	if !clients().Equal(pool(read(other))) || !strings.Contains(log.String(), "cannot load the new LMTP client CAs") {
 		t.Errorf("a broken file takes the old authorities away, or is not told of:\n%s", log.String())
 	}
 	cfg.TLS.LMTPClients = ""

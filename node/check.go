@@ -16,12 +16,12 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// Check verifies every checksum and invariant of a data folder that no node runs
-// on. ErrLocked if one does. The error tells why there could be no check; what a
-// check found is in the result.
+// Check verifies all checksums and invariants in the data directory of a stopped node. It returns
+// ErrLocked if a node is running there. An error means that the check could not run; any problems
+// found are in the result.
 //
-// What the databases have not applied yet is not missing: the log has it, and is
-// checked record by record.
+// Entries that the databases have not applied yet do not count as missing: they are in the log,
+// which is checked record by record.
 func Check(ctx context.Context, cfg Config) (admin.CheckResult, error) {
 	if err := cfg.validate(); err != nil {
 		return admin.CheckResult{}, err
@@ -36,18 +36,18 @@ func Check(ctx context.Context, cfg Config) (admin.CheckResult, error) {
 	c.problems("log", seglog.Check(logConfig))
 	log, err := seglog.Open(logConfig)
 	if err != nil {
-		if len(c.res.Problems) == 0 { // else this one is said already
+		if len(c.res.Problems) == 0 { // otherwise seglog.Check has reported the cause
 			c.problem("log", err)
 		}
 		return c.res, ctx.Err()
 	}
 	defer log.Close()
-	c.atRest(f, log)
+	c.databases(f, log)
 	return c.res, ctx.Err()
 }
 
-// atRest checks the databases.
-func (c *checker) atRest(f *folder.Folder, log *seglog.Log) {
+// databases checks the databases of a stopped node.
+func (c *checker) databases(f *folder.Folder, log *seglog.Log) {
 	if c.present("directory", f.Path("directory.db"), log.Group(covey.DirectoryShard)) {
 		if st, err := directory.OpenState(directory.Config{Path: f.Path("directory.db")}); err != nil {
 			c.problem("directory", err)
@@ -73,21 +73,21 @@ func (c *checker) atRest(f *folder.Folder, log *seglog.Log) {
 	}
 }
 
-// present reports whether a database is there. Without one the log must have all
-// of its group, as in a folder whose first start was cut short.
+// present reports whether a database file exists. If it does not, the log must contain the group's
+// entire history, as it does after an interrupted first start.
 func (c *checker) present(name, path string, log *seglog.Group) bool {
 	_, err := os.Stat(path)
 	if !errors.Is(err, os.ErrNotExist) {
-		return true // what else is wrong shows when it is opened
+		return true // other errors are reported when it is opened
 	}
 	if err := replica.Connected(log, 0, nil); err != nil {
-		c.problem(name, fmt.Errorf("%s is gone: %w", path, err))
+		c.problem(name, fmt.Errorf("%s is missing: %w", path, err))
 	}
 	return false
 }
 
-// connected checks that the log has all that a database has applied, and all
-// that it has not. A start refuses a log that does not.
+// connected checks that the log continues without a gap from the last entry that the database
+// applied. A node does not start otherwise.
 func (c *checker) connected(name string, st interface{ Applied() uint64 }, log *seglog.Group) {
 	var installed []byte
 	if s, ok := st.(interface{ Installed() []byte }); ok {
@@ -96,10 +96,10 @@ func (c *checker) connected(name string, st interface{ Applied() uint64 }, log *
 	c.problem(name, replica.Connected(log, st.Applied(), installed))
 }
 
-// check is Check for the running node. The log is checked by what the bodies and
-// the groups read from it; its older records are left to a check at rest.
+// check is Check for a running node. It verifies only the parts of the log that message bodies and
+// groups still refer to; older records need an offline check.
 func (n *Node) check(ctx context.Context) admin.CheckResult {
-	c := checker{ctx: ctx, damaged: n.engine.scrubber.Suspect}
+	c := checker{ctx: ctx, repair: n.engine.scrubber.Suspect}
 	c.problems("directory", n.engine.state.Check(ctx))
 	for id := covey.ShardID(1); id <= covey.ShardID(n.folder.Self.Shards); id++ {
 		if st, ok := n.engine.replicas.Get(id); ok {
@@ -109,11 +109,11 @@ func (n *Node) check(ctx context.Context) admin.CheckResult {
 	return c.res
 }
 
-// checker gathers what a check finds.
+// A checker collects the results of a check.
 type checker struct {
-	ctx     context.Context
-	res     admin.CheckResult
-	damaged func(covey.ShardID, covey.BodyID) // told of bodies that can be repaired; nil: they cannot
+	ctx    context.Context
+	res    admin.CheckResult
+	repair func(covey.ShardID, covey.BodyID) // schedules the repair of a message body; nil when offline
 }
 
 func (c *checker) shard(id covey.ShardID, st storage.State, log *seglog.Log) {
@@ -123,8 +123,8 @@ func (c *checker) shard(id covey.ShardID, st storage.State, log *seglog.Log) {
 	bad := storage.CheckBodies(c.ctx, st, log)
 	c.problems(name, bad)
 	for _, err := range bad {
-		if body := (*storage.BodyError)(nil); errors.As(err, &body) && c.damaged != nil {
-			c.damaged(id, body.Body)
+		if body := (*storage.BodyError)(nil); errors.As(err, &body) && c.repair != nil {
+			c.repair(id, body.Body)
 		}
 	}
 	live, err := st.Live()
@@ -140,7 +140,7 @@ func (c *checker) problems(where string, errs []error) {
 	}
 }
 
-// problem notes an error; nil is none.
+// problem records err, unless it is nil or a cancellation.
 func (c *checker) problem(where string, err error) {
 	if err != nil && !errors.Is(err, context.Canceled) {
 		c.res.Problems = append(c.res.Problems, where+": "+err.Error())

@@ -9,7 +9,7 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// compactionSpace is storage.CompactorConfig.Space.
+// compactionSpace implements storage.CompactorConfig.Space.
 func (n *Node) compactionSpace() (free int64, short bool) {
 	free, err := n.disk.space(n.disk.dir)
 	if err != nil { // the disk watcher logs it
@@ -18,8 +18,8 @@ func (n *Node) compactionSpace() (free int64, short bool) {
 	return free, n.disk.level() != placement.Ample
 }
 
-// proposeNoop is storage.CompactorConfig.ProposeNoop. It uses commands that every
-// released version applies without effect.
+// proposeNoop implements storage.CompactorConfig.ProposeNoop. It uses commands that every released
+// version applies without effect.
 func (n *Node) proposeNoop(ctx context.Context, id covey.ShardID) error {
 	if id == covey.DirectoryShard {
 		return n.engine.directory.SetSettings(ctx, directory.SetSettings{})

@@ -16,7 +16,7 @@ func TestFullDiskLeavesReserveToCompaction(t *testing.T) {
 	free = keep + keep/2
 	for _, need := range []int64{keep, 0} {
 		d.compactionNeeds.Store(need)
-		if err := d.look(); err != nil {
+		if err := d.refresh(); err != nil {
 			t.Fatal(err)
 		}
 		if want := need == 0; d.reserve.Held() != want {

@@ -16,8 +16,11 @@ import (
 	"github.com/covey-mail/covey/internal/hostport"
 )
 
-// Config is the configuration of one node. The toml names are the keys of the
-// configuration file; cmd/covey reads it and the environment.
+// Config is the configuration of one node. The toml tags are the keys of the configuration file,
+// which cmd/covey reads along with the environment. DefaultConfig has the defaults.
+//
+// docs/configuration.md is generated from the comments on the table types and their fields, so they
+// are written for operators.
 type Config struct {
 	Node    NodeConfig    `toml:"node"`
 	Listen  ListenConfig  `toml:"listen"`
@@ -27,9 +30,9 @@ type Config struct {
 
 	Outbound OutboundConfig `toml:"outbound"`
 
-	Version string       `toml:"-"` // of the program, for status and logs
-	Files   int          `toml:"-"` // most descriptors that the process may have open; 0: no bound
-	Logger  *slog.Logger `toml:"-"` // nil: discard
+	Version string       `toml:"-"` // shown in status and logs
+	Files   int          `toml:"-"` // open file limit of the process; 0 for no limit
+	Logger  *slog.Logger `toml:"-"` // if nil, logs are discarded
 
 	// Sidecar is never called.
 	//
@@ -39,118 +42,118 @@ type Config struct {
 
 // NodeConfig is the [node] table.
 type NodeConfig struct {
-	Data     string `toml:"data"`     // the data folder; required
-	Hostname string `toml:"hostname"` // said in greetings and Received lines; empty: the host's name
-	Debug    bool   `toml:"debug"`    // pprof on the metrics listener, debug log lines
+	Data     string `toml:"data"`     // Data directory, which holds everything that the node stores. Created if missing.
+	Hostname string `toml:"hostname"` // Public host name, used in greetings, Received headers and DNS records. If empty, the system's host name, with its domain from /etc/hosts.
+	Debug    bool   `toml:"debug"`    // Write debug log lines and serve pprof on the metrics listener.
 
-	// Advertise is the IP address or host name at which other nodes reach this one;
-	// empty: that of [listen] peer, or of the interface that leads to them.
+	// IP address or host name at which other nodes reach this one. If empty, the address in
+	// [listen] peer or that of the interface leading to them.
 	Advertise string `toml:"advertise"`
-	Zone      string `toml:"zone"` // nodes that fail together name the same one; empty: none
+	Zone      string `toml:"zone"` // Failure zone, such as a rack. A shard's replicas are spread across zones.
 
-	// Drain is how long a node that is told to stop serves on while /readyz says that
-	// it is not ready: load balancers take that long to send clients elsewhere. 0.
+	// How long a stopping node keeps serving while /readyz reports it as not ready, so that load
+	// balancers can send clients elsewhere.
 	Drain Duration `toml:"drain"`
 }
 
-// ListenConfig is the [listen] table: for each service the addresses, host:port
-// or unix:/path, that it listens on. An empty list turns a service off.
+// ListenConfig is the [listen] table. Each service has a list of addresses, written host:port or
+// unix:/path. An empty host means all interfaces. An empty list turns the service off.
 type ListenConfig struct {
-	SMTP        []string `toml:"smtp"`
-	Submission  []string `toml:"submission"`
-	Submissions []string `toml:"submissions"`
-	LMTP        []string `toml:"lmtp"`
-	IMAP        []string `toml:"imap"`
-	IMAPS       []string `toml:"imaps"`
-	POP3        []string `toml:"pop3"`
-	POP3S       []string `toml:"pop3s"`
-	HTTP        []string `toml:"http"`  // webmail; passwords come in from this host and known proxies alone
-	HTTPS       []string `toml:"https"` // webmail
-	Metrics     []string `toml:"metrics"`
+	SMTP        []string `toml:"smtp"`        // Inbound mail from other servers.
+	Submission  []string `toml:"submission"`  // Mail from users, with STARTTLS.
+	Submissions []string `toml:"submissions"` // Mail from users, with implicit TLS.
+	LMTP        []string `toml:"lmtp"`        // Mail from an MTA in front of Covey.
+	IMAP        []string `toml:"imap"`        // IMAP with STARTTLS.
+	IMAPS       []string `toml:"imaps"`       // IMAP with implicit TLS.
+	POP3        []string `toml:"pop3"`        // POP3 with STLS.
+	POP3S       []string `toml:"pop3s"`       // POP3 with implicit TLS.
+	HTTP        []string `toml:"http"`        // Webmail without TLS. Logins are accepted only from this host and from [limits] http_proxies.
+	HTTPS       []string `toml:"https"`       // Webmail over TLS.
+	Metrics     []string `toml:"metrics"`     // /metrics, /healthz, /readyz and /status.json. This listener has no authentication.
 
-	// For an MTA in front: loopback and [limits] lmtp_peers may connect.
-	Socketmap []string `toml:"socketmap"` // where mailboxes are, who exists: see package mta
-	Auth      []string `toml:"auth"`      // log-ins of its users, by Dovecot's protocol
+	Socketmap []string `toml:"socketmap"` // Socketmap lookups of recipients, senders and routes for an MTA. Open to loopback and [limits] lmtp_peers.
+	Auth      []string `toml:"auth"`      // Dovecot-compatible SASL authentication for an MTA. Open to loopback and [limits] lmtp_peers.
 
-	// UnixMode is the mode of all Unix sockets but the admin socket, in octal; empty: as the umask has it.
+	// Octal file mode, such as "0666", of all Unix sockets except the admin socket. If empty, the
+	// umask applies.
 	UnixMode string `toml:"unix_mode"`
 
-	// For other nodes: both or neither, host:port. A node that listens on neither
-	// stays alone.
-	Peer   []string `toml:"peer"`   // TCP
-	Gossip []string `toml:"gossip"` // UDP and TCP; hosts are IP addresses or empty, the port is one
+	Peer   []string `toml:"peer"`   // Traffic between nodes (TCP, mutual TLS). Leave both peer and gossip empty for a standalone node.
+	Gossip []string `toml:"gossip"` // Failure detection between nodes (UDP and TCP). Hosts must be IP addresses or empty, all with the same port.
 }
 
-// TLSConfig is the [tls] table. Without both, a self-signed certificate is made
-// once and kept in the data folder.
+// TLSConfig is the [tls] table. If cert and key are empty, the node creates a self-signed
+// certificate in its data directory. Replaced files are reloaded within a minute.
 type TLSConfig struct {
-	Cert string `toml:"cert"` // file with the certificate chain, PEM
-	Key  string `toml:"key"`  // file with its private key, PEM
+	Cert string `toml:"cert"` // PEM file with the certificate chain.
+	Key  string `toml:"key"`  // PEM file with the private key.
 
-	// LMTPClients is a file with certificates of authorities, PEM: who shows a certificate of
-	// one of them may speak LMTP from anywhere. Empty: [limits] lmtp_peers alone may.
+	// PEM file with CA certificates. A client that presents a certificate from one of them may use
+	// LMTP from any address.
 	LMTPClients string `toml:"lmtp_clients"`
 }
 
-// LimitsConfig is the [limits] table. Zero means the default beside it.
+// LimitsConfig is the [limits] table. A value of zero selects the default, unless the key's
+// description gives it another meaning.
 type LimitsConfig struct {
-	MessageSize     int64    `toml:"message_size"`      // bytes of one message; 50 MiB
-	Recipients      int      `toml:"recipients"`        // of one transaction; 100
-	Quota           int64    `toml:"quota"`             // bytes, of accounts made without a quota of their own; 0: none
-	Connections     int      `toml:"connections"`       // of each listener; 4,000, or fewer where there are not enough descriptors
-	PerAddress      int      `toml:"per_address"`       // connections of each listener from one remote address; 50
-	SessionsPerUser int      `toml:"sessions_per_user"` // IMAP sessions of one account; 50
-	LMTPPeers       []string `toml:"lmtp_peers"`        // networks beside loopback that may speak LMTP, and connect to [listen] socketmap and auth, as CIDR
-	HTTPProxies     []string `toml:"http_proxies"`      // networks of proxies in front of [listen] http and https, as CIDR: they say from where a request comes
-	ClearTextLogin  string   `toml:"clear_text_login"`  // "loopback" or "never"; loopback
-	LocalSenders    string   `toml:"local_senders"`     // "mark", "refuse" or "take": mail on port 25 from an address of ours; mark
-	DiskReserve     int64    `toml:"disk_reserve"`      // bytes kept free for reading and deleting; 64 MiB
-	CheckpointEvery Duration `toml:"checkpoint_every"`  // how often each shard's database is put on disk, if 64 MiB of commands do not come before; 60s
-	CompactEvery    Duration `toml:"compact_every"`     // how often the log is looked over for segments that are mostly dead; 5s
-	ScrubEvery      Duration `toml:"scrub_every"`       // the time in which every message is read once and compared with its checksum; 168h
-	SegmentSize     int64    `toml:"segment_size"`      // bytes of a segment of the log; 64 MiB
-	LogKeep         int64    `toml:"log_keep"`          // bytes of the log kept of each shard for nodes that were away; 256 MiB
+	MessageSize     int64    `toml:"message_size"`      // Maximum size of a message.
+	Recipients      int      `toml:"recipients"`        // Maximum number of recipients per SMTP transaction.
+	Quota           int64    `toml:"quota"`             // Default quota for new accounts; 0 for no limit. Cluster-wide: see [cluster].
+	Connections     int      `toml:"connections"`       // Maximum connections per listener. Reduced if the open file limit or memory is too low.
+	PerAddress      int      `toml:"per_address"`       // Maximum connections per listener from one remote address.
+	SessionsPerUser int      `toml:"sessions_per_user"` // Maximum IMAP sessions per account.
+	LMTPPeers       []string `toml:"lmtp_peers"`        // Networks (CIDR) allowed to use the lmtp, socketmap and auth listeners, in addition to loopback.
+	HTTPProxies     []string `toml:"http_proxies"`      // Networks (CIDR) of reverse proxies that are trusted to report the client's address to webmail.
+	ClearTextLogin  string   `toml:"clear_text_login"`  // Where logins without TLS are allowed: "loopback" or "never".
+	LocalSenders    string   `toml:"local_senders"`     // How to treat unauthenticated mail on port 25 from a local sender address: "mark", "refuse" (reject) or "take" (accept).
+	DiskReserve     int64    `toml:"disk_reserve"`      // Disk space held in reserve, so that mail can still be read and deleted when the disk is full.
+	CheckpointEvery Duration `toml:"checkpoint_every"`  // How often each shard's database is synced to disk. It is also synced after 64 MiB of changes.
+	CompactEvery    Duration `toml:"compact_every"`     // How often the log is checked for segments that hold mostly deleted data.
+	ScrubEvery      Duration `toml:"scrub_every"`       // The period over which every message is read once and verified against its checksum.
+	SegmentSize     int64    `toml:"segment_size"`      // Size of a log segment, from 1 MiB to 1 GiB.
+	LogKeep         int64    `toml:"log_keep"`          // Log retained per shard for replicas that are behind. A replica that is further behind receives a snapshot.
 
-	// Memory is the bytes that the node may use in all. 0: as MemoryLimit finds.
+	// Total memory that the node may use. If 0, the cgroup limit or GOMEMLIMIT, or else half of the
+	// machine's memory.
 	Memory int64 `toml:"memory"`
 
-	// OutboundRecipients is to how many recipients on other servers an account may write within
-	// an hour by way of this node; 0: any number. DefaultConfig has 500.
+	// Maximum remote recipients per account per hour through this node; 0 for no limit.
 	OutboundRecipients int `toml:"outbound_recipients"`
 
-	// UndoSend is for how long a message that was sent in webmail can be taken back; nobody gets
-	// it before. 0: not at all. DefaultConfig has 15s.
+	// How long webmail delays a sent message so that the user can undo it; 0 turns undo off.
 	UndoSend Duration `toml:"undo_send"`
 }
 
-// OutboundConfig is the [outbound] table: how mail leaves for other servers.
+// OutboundConfig is the [outbound] table. It controls the delivery of mail to remote servers.
 type OutboundConfig struct {
-	Disabled     bool     `toml:"disabled"`      // users reach nobody elsewhere by this node, and it sends nothing
-	Smarthost    string   `toml:"smarthost"`     // host:port of a server that all mail goes by; empty: the servers of its domains
-	User         string   `toml:"user"`          // for the smarthost; empty: no log-in
-	PasswordFile string   `toml:"password_file"` // with the user's password, read at the start
-	Unsigned     bool     `toml:"unsigned"`      // what users send by this node gets no DKIM signature, as where the smarthost signs
-	Resolver     []string `toml:"resolver"`      // DNS servers, the port being 53 if none is given; those of the machine
-	Port         int      `toml:"port"`          // of other servers; 25
-	Source       []string `toml:"source"`        // this node's IP addresses that mail leaves from, one a family; a family without one is not used. Empty: what the machine takes
-	Allow        []string `toml:"allow"`         // networks that mail may go to though they are not of the public Internet, as CIDR
+	Disabled     bool     `toml:"disabled"`      // Do not accept or send outbound mail on this node.
+	Smarthost    string   `toml:"smarthost"`     // Relay all outbound mail through this host:port. If empty, deliver to each domain's MX hosts.
+	User         string   `toml:"user"`          // User name for the smarthost, which must then have a valid TLS certificate. If empty, do not authenticate.
+	PasswordFile string   `toml:"password_file"` // File containing the smarthost password. Read at startup.
+	Unsigned     bool     `toml:"unsigned"`      // Do not add DKIM signatures to mail submitted to this node, for example if the smarthost signs.
+	Resolver     []string `toml:"resolver"`      // DNS servers, with port 53 unless specified. If empty, the system's servers.
+	Port         int      `toml:"port"`          // SMTP port of remote servers.
+	Source       []string `toml:"source"`        // Local IP addresses to send from, one each for IPv4 and IPv6. A family without an address is not used. If empty, the system chooses.
+	Allow        []string `toml:"allow"`         // Private networks (CIDR) that outbound mail may be delivered to.
 }
 
-// ClusterConfig is the [cluster] table.
+// ClusterConfig is the [cluster] table. A new node forms its own cluster unless join is set. The
+// keys replicas, rebuild_after and [limits] quota are cluster-wide: they are read from the
+// configuration only while the cluster has a single node. After that, use "covey cluster set".
 type ClusterConfig struct {
-	SecretFile   string   `toml:"secret_file"`   // what all nodes share; DIR/cluster.secret
-	Init         bool     `toml:"init"`          // make the cluster with the nodes in Join, if this is the first of them
-	Join         []string `toml:"join"`          // host:port of the peer listeners of nodes
-	Replicas     int      `toml:"replicas"`      // wanted of each mailbox shard, 1, 3 or 5; 3. Fewer while there are fewer nodes
-	Shards       int      `toml:"shards"`        // mailbox shards, fixed when the data folder is made; 16
-	RebuildAfter Duration `toml:"rebuild_after"` // a node gone for so long has its replicas rebuilt elsewhere; 10m
+	SecretFile   string   `toml:"secret_file"`   // File (mode 0600) with the secret that all nodes share. If empty, cluster.secret in the data directory.
+	Init         bool     `toml:"init"`          // Form a new cluster from the nodes in join. Give all nodes the same list; the first forms the cluster once the others confirm that they have none.
+	Join         []string `toml:"join"`          // Peer addresses (host:port) of nodes in the cluster to join.
+	Replicas     int      `toml:"replicas"`      // Replicas of each mailbox shard: 1, 3 or 5. A cluster with too few nodes uses fewer.
+	Shards       int      `toml:"shards"`        // Number of mailbox shards. Fixed when the cluster is created.
+	RebuildAfter Duration `toml:"rebuild_after"` // How long a node can be down before its replicas are rebuilt on other nodes.
 
-	// AcceptOlderDisks is for restoring all nodes from backups: older disks are accepted, and
-	// groups elect no leader until every node has reported what its copy holds.
+	// Set only while restoring all nodes from backups. Accepts outdated disks and delays elections
+	// until every node has reported its copy.
 	AcceptOlderDisks bool `toml:"accept_older_disks"`
 }
 
-// Duration is a time.Duration written as "90s" or "10m"; a number alone is seconds.
+// Duration is a time.Duration written as "90s", "10m" or "7d". A bare number means seconds.
 type Duration time.Duration
 
 // UnmarshalText implements encoding.TextUnmarshaler.
@@ -160,7 +163,7 @@ func (d *Duration) UnmarshalText(b []byte) error {
 		text += "s"
 	}
 	if days, rest, ok := strings.Cut(text, "d"); ok && len(days) <= 6 && strings.Trim(days, "0123456789") == "" {
-		n, _ := strconv.Atoi(days) // digits, or nothing, which is not a time below
+		n, _ := strconv.Atoi(days) // only digits; the empty string is rejected below
 		text = strconv.Itoa(24*n) + "h" + rest
 		if days == "" {
 			text = ""
@@ -177,8 +180,8 @@ func (d *Duration) UnmarshalText(b []byte) error {
 // MarshalText implements encoding.TextMarshaler.
 func (d Duration) MarshalText() ([]byte, error) { return []byte(time.Duration(d).String()), nil }
 
-// DefaultConfig returns the configuration of a node on the standard ports, each
-// raised by offset, with its data in data.
+// DefaultConfig returns the default configuration for the data directory, with offset added to
+// every standard port.
 func DefaultConfig(data string, offset int) Config {
 	on := func(host string, port int) []string {
 		return []string{host + ":" + strconv.Itoa(port+offset)}
@@ -203,13 +206,12 @@ func DefaultConfig(data string, offset int) Config {
 	}
 }
 
-// validate checks what can be checked without touching anything and fills in
-// what is left open.
+// validate checks the configuration as far as possible without side effects, and fills in defaults.
 func (c *Config) validate() error {
 	if c.Node.Data == "" {
-		return covey.Errorf(covey.Invalid, "no data folder: set [node] data, COVEY_NODE_DATA or --data DIR")
+		return covey.Errorf(covey.Invalid, "no data directory: set [node] data, COVEY_NODE_DATA or --data DIR")
 	}
-	c.fill()
+	c.fillDefaults()
 	if err := c.Limits.validate(); err != nil {
 		return err
 	}
@@ -220,7 +222,7 @@ func (c *Config) validate() error {
 		return err
 	}
 	if (c.TLS.Cert == "") != (c.TLS.Key == "") {
-		return covey.Errorf(covey.Invalid, "[tls] cert and key go together: set both or neither")
+		return covey.Errorf(covey.Invalid, "[tls] cert and key must both be set or both be empty")
 	}
 	if _, err := c.Listen.mode(); err != nil {
 		return err
@@ -233,12 +235,12 @@ func (c *Config) validate() error {
 		}
 	}
 	if c.Node.Hostname == "" {
-		c.Node.Hostname = ownName()
+		c.Node.Hostname = systemHostname()
 	}
 	if _, err := covey.ParseDomain(c.Node.Hostname); err != nil {
 		return covey.Errorf(covey.Invalid, "[node] hostname %q is not a host name", c.Node.Hostname)
 	}
-	if name, err := idna.Lookup.ToASCII(c.Node.Hostname); err == nil { // greetings are in ASCII
+	if name, err := idna.Lookup.ToASCII(c.Node.Hostname); err == nil { // greetings must be ASCII
 		c.Node.Hostname = name
 	}
 	if c.Logger == nil {
@@ -247,18 +249,19 @@ func (c *Config) validate() error {
 	return nil
 }
 
-// ownName returns the name of this host, with its domain where /etc/hosts has that: many systems call
-// a host by the first part alone, and other servers refuse the mail of who greets them so.
-func ownName() string {
+// systemHostname returns this host's name, qualified with its domain if /etc/hosts has it. Many
+// systems report only the first label, and remote servers reject mail from a host that greets them
+// with such a name.
+func systemHostname() string {
 	name, _ := os.Hostname()
 	if strings.Contains(name, ".") {
 		return name
 	}
-	canonical, _ := hostsOnly().LookupCNAME(context.Background(), name) // nothing is asked that could take long
+	canonical, _ := hostsOnly().LookupCNAME(context.Background(), name) // no DNS query, so it cannot block
 	return withDomain(name, canonical)
 }
 
-// withDomain returns what a name is an abbreviation of, if it is one of canonical.
+// withDomain returns canonical if it is name followed by a domain, and otherwise name.
 func withDomain(name, canonical string) string {
 	canonical = strings.TrimSuffix(canonical, ".")
 	if len(canonical) > len(name)+1 && strings.EqualFold(canonical[:len(name)+1], name+".") {
@@ -267,8 +270,8 @@ func withDomain(name, canonical string) string {
 	return name
 }
 
-// fill gives what is zero its default.
-func (c *Config) fill() {
+// fillDefaults replaces zero values with their defaults.
+func (c *Config) fillDefaults() {
 	def := DefaultConfig(c.Node.Data, 0)
 	l, d := &c.Limits, def.Limits
 	l.MessageSize = cmp.Or(l.MessageSize, d.MessageSize)
@@ -290,24 +293,24 @@ func (c *Config) fill() {
 	c.Cluster.RebuildAfter = cmp.Or(c.Cluster.RebuildAfter, def.Cluster.RebuildAfter)
 }
 
-// connections returns how many connections each listener admits: as many as
-// configured, or as descriptors are left when the node has its own. A connection
-// that finds none cannot even be told that it is one too many.
+// connections returns the connection limit per listener: the configured value, reduced if there
+// would not be enough file descriptors. Without a descriptor, a connection cannot even be rejected
+// properly.
 func (c Config) connections() int {
-	mail := 0
+	listeners := 0
 	for _, s := range c.Listen.services() {
 		if s.name != "metrics" {
-			mail += len(s.addrs)
+			listeners += len(s.addrs)
 		}
 	}
-	if c.Files == 0 || mail == 0 {
+	if c.Files == 0 || listeners == 0 {
 		return c.Limits.Connections
 	}
-	// A shard has a database and its log; the rest is for segments, listeners,
-	// operators and the runtime.
-	own := 4*(c.Cluster.Shards+1) + mail + 128
-	const least = 8
-	return min(c.Limits.Connections, max((c.Files-own)/mail, least))
+	// Each shard has a database and its write-ahead log. The rest is for log segments, listeners,
+	// admin connections and the runtime.
+	reserved := 4*(c.Cluster.Shards+1) + listeners + 128
+	const minConns = 8
+	return min(c.Limits.Connections, max((c.Files-reserved)/listeners, minConns))
 }
 
 func (l LimitsConfig) validate() error {
@@ -326,18 +329,18 @@ func (l LimitsConfig) validate() error {
 			return covey.Errorf(covey.Invalid, "[limits] %s is negative", k.name)
 		}
 	}
-	const least, most = 1 << 20, 1 << 30
-	if l.SegmentSize < least || l.SegmentSize > most {
-		return covey.Errorf(covey.Invalid, "[limits] segment_size is %d: want %d to %d", l.SegmentSize, least, most)
+	const minSegment, maxSegment = 1 << 20, 1 << 30
+	if l.SegmentSize < minSegment || l.SegmentSize > maxSegment {
+		return covey.Errorf(covey.Invalid, "[limits] segment_size is %d: expected %d to %d", l.SegmentSize, minSegment, maxSegment)
 	}
 	if l.Memory != 0 && l.Memory < minMemory {
-		return covey.Errorf(covey.Invalid, "[limits] memory is %d bytes: want at least %d MiB, or 0 to detect the limit", l.Memory, minMemory>>20)
+		return covey.Errorf(covey.Invalid, "[limits] memory is %d bytes: expected at least %d MiB, or 0 to detect the limit", l.Memory, minMemory>>20)
 	}
 	if l.ClearTextLogin != "loopback" && l.ClearTextLogin != "never" {
-		return covey.Errorf(covey.Invalid, `[limits] clear_text_login is %q: want "loopback" or "never"`, l.ClearTextLogin)
+		return covey.Errorf(covey.Invalid, `[limits] clear_text_login is %q: expected "loopback" or "never"`, l.ClearTextLogin)
 	}
-	if _, ok := strangerPolicies[l.LocalSenders]; !ok {
-		return covey.Errorf(covey.Invalid, `[limits] local_senders is %q: want "mark", "refuse" or "take"`, l.LocalSenders)
+	if _, ok := localSenderPolicies[l.LocalSenders]; !ok {
+		return covey.Errorf(covey.Invalid, `[limits] local_senders is %q: expected "mark", "refuse" or "take"`, l.LocalSenders)
 	}
 	if _, err := parsePrefixes("[limits] http_proxies", l.HTTPProxies); err != nil {
 		return err
@@ -355,7 +358,7 @@ func checkListen(service, addr string) error {
 	}
 	_, port, ok := hostport.Split(addr)
 	if !ok {
-		return covey.Errorf(covey.Invalid, "[listen] %s: %q: want host:port or unix:/path", service, addr)
+		return covey.Errorf(covey.Invalid, "[listen] %s: %q: expected host:port or unix:/path", service, addr)
 	}
 	if service == "lmtp" && port == 25 { // RFC 2033 section 5
 		return covey.Errorf(covey.Invalid, "[listen] lmtp: %q: LMTP must not be on port 25", addr)
@@ -363,19 +366,19 @@ func checkListen(service, addr string) error {
 	return nil
 }
 
-// mode returns the mode of Unix sockets, 0 if it is left to the umask.
+// mode returns the file mode for Unix sockets, or 0 to leave it to the umask.
 func (l ListenConfig) mode() (os.FileMode, error) {
 	if l.UnixMode == "" {
 		return 0, nil
 	}
 	mode, err := strconv.ParseUint(l.UnixMode, 8, 32)
 	if err != nil || mode == 0 || mode > 0o777 {
-		return 0, covey.Errorf(covey.Invalid, "[listen] unix_mode is %q: want octal digits such as 0660", l.UnixMode)
+		return 0, covey.Errorf(covey.Invalid, "[listen] unix_mode is %q: expected octal digits such as 0660", l.UnixMode)
 	}
 	return os.FileMode(mode), nil
 }
 
-// service is one key of [listen].
+// A service is one key of the [listen] table.
 type service struct {
 	name  string
 	addrs []string

@@ -15,64 +15,65 @@ import (
 	"github.com/covey-mail/covey/placement"
 )
 
-// diskEvery is how often the free space is looked at. What is taken in between
-// two looks must fit into the reserve.
-const diskEvery = 250 * time.Millisecond
+// diskInterval is how often free space is checked. The data accepted between two checks must fit in
+// the reserve.
+const diskInterval = 250 * time.Millisecond
 
-// disk watches the free space of the data folder. Below the reserve the node
-// takes no new data; reading, deleting and compaction go on in what is left, and
-// when other programs take even that, the reserve file is given up for them. What a
-// start needs lies in a file of its own, for other programs may take the reserve
-// as soon as it is given up.
+// disk monitors the free space in the data directory. A reserve file holds some space back. When
+// the rest is nearly used up, the node stops accepting new data and deletes the file, so that
+// reading, deleting and compaction can continue.
+//
+// Other programs may use up the released space, so the space needed for startup is held in a second
+// file.
 type disk struct {
-	dir     string
-	space   func(dir string) (int64, error) // durable.Free
-	keep    int64                           // bytes that intake leaves free
-	reserve *durable.Reserve
-	start   *durable.Reserve // given up by a start that finds no reserve, never by a node that runs
-	log     *slog.Logger
-	full    atomic.Bool
-	since   atomic.Pointer[time.Time] // when it became full; nil: before this start
-	scant   atomic.Bool               // other nodes should lead
-	free    atomic.Int64
-	warned  atomic.Int64 // when a large account was last told of, in Unix nanoseconds
+	dir          string
+	space        func(dir string) (int64, error) // durable.Free, except in tests
+	reserveSize  int64                           // size of the reserve in bytes
+	reserve      *durable.Reserve
+	startReserve *durable.Reserve // released only at startup, if the reserve is gone
+	log          *slog.Logger
+	full         atomic.Bool
+	since        atomic.Pointer[time.Time] // when it became full; nil if before startup
+	low          atomic.Bool               // space is low, so other nodes should lead
+	free         atomic.Int64
+	warned       atomic.Int64 // time of the last large-account warning, in Unix nanoseconds
 
-	// compactionNeeds is the free space that compaction needs to continue. A full disk
-	// does not take the reserve back before that much is free in addition.
+	// compactionNeeds is the free space that compaction needs to continue. A full disk does not
+	// reallocate the reserve until this much extra space is free.
 	compactionNeeds atomic.Int64
 }
 
-// openDisk takes the reserve. On a disk that is full already it is left for
-// later: the node starts, takes nothing in, and lets mail be deleted.
-func openDisk(f *folder.Folder, space func(string) (int64, error), keep int64, log *slog.Logger) (*disk, error) {
-	d := &disk{dir: f.Dir, space: space, keep: keep, log: log.With("component", "disk")}
-	d.reserve = durable.NewReserve(f.FS, f.Path("reserve"), keep)
-	d.start = durable.NewReserve(f.FS, f.Path("reserve.start"), keep/16)
+// openDisk allocates the reserve. If the disk is already full, that is postponed: the node starts,
+// accepts no new mail, and lets mail be deleted.
+func openDisk(f *folder.Folder, space func(string) (int64, error), reserveSize int64, log *slog.Logger) (*disk, error) {
+	d := &disk{dir: f.Dir, space: space, reserveSize: reserveSize, log: log.With("component", "disk")}
+	d.reserve = durable.NewReserve(f.FS, f.Path("reserve"), reserveSize)
+	d.startReserve = durable.NewReserve(f.FS, f.Path("reserve.start"), reserveSize/16)
 	if err := d.hold(f); err != nil {
-		return nil, fmt.Errorf("take disk reserve: %w", err)
+		return nil, fmt.Errorf("allocate disk reserve: %w", err)
 	}
 	found := d.reserve.Held()
-	if err := d.look(); err != nil {
+	if err := d.refresh(); err != nil {
 		return nil, err
 	}
 	d.since.Store(nil)
 	if d.full.Load() && !found {
-		if err := d.start.Release(); err != nil {
+		if err := d.startReserve.Release(); err != nil {
 			return nil, err
 		}
 	}
 	return d, nil
 }
 
-// hold takes the reserve if it is there, or if there is room for it: to try without
-// would take the last of what the start has.
+// hold allocates the reserve if its file exists or there is enough space. Trying without enough
+// space would use up what startup needs.
 func (d *disk) hold(f *folder.Folder) error {
 	free, err := d.space(d.dir)
 	if err != nil {
 		return fmt.Errorf("read free space of %s: %w", d.dir, err)
 	}
-	if free < d.keep && !d.reserve.There() {
-		return d.reserve.Release() // it may be there and hold nothing
+	if free < d.reserveSize && !d.reserve.There() {
+		return d.reserve.Release() // the file may exist but be empty
 	}
 	if err := d.reserve.Hold(); !errors.Is(err, covey.DiskFull) {
 		return err
@@ -80,82 +81,83 @@ func (d *disk) hold(f *folder.Folder) error {
 	return nil
 }
 
-// look reads the free space and decides.
-func (d *disk) look() error {
+// refresh reads the free space and updates the state.
+func (d *disk) refresh() error {
 	free, err := d.space(d.dir)
 	if err != nil {
 		return fmt.Errorf("read free space of %s: %w", d.dir, err)
 	}
 	d.free.Store(free)
-	d.decide(free)
+	d.update(free)
 	return nil
 }
 
-// decide keeps two thresholds apart, so that a disk at the edge does not flap:
-// intake stops when less than a sixteenth of the reserve is free beside the
-// reserve, and begins again when an eighth is.
-func (d *disk) decide(free int64) {
+// update applies two thresholds, so that a nearly full disk does not flap. Not counting the
+// reserve, the disk becomes full when free space drops below 1/16 of the reserve's size, and
+// recovers at 1/8.
+func (d *disk) update(free int64) {
 	left := free
 	if !d.reserve.Held() {
-		left -= d.keep // which the reserve will take again
+		left -= d.reserveSize // the reserve will be reallocated
 	}
-	d.beScant(left)
+	d.updateLow(left)
 	switch full := d.full.Load(); {
-	case !full && left < d.keep/16:
+	case !full && left < d.reserveSize/16:
 		now := time.Now()
 		d.since.Store(&now)
 		d.full.Store(true)
-		d.log.Error("disk is full: no new mail is taken; free space, or delete mail", "free", free, "dir", d.dir)
-	case full && left >= d.keep/8+d.compactionNeeds.Load():
+		d.log.Error("disk is full: not accepting new mail; free some space or delete mail", "free", free, "dir", d.dir)
+	case full && left >= d.reserveSize/8+d.compactionNeeds.Load():
 		if err := d.reserve.Hold(); err != nil {
-			return // less room than it looked; the next look decides again
+			return // not enough space after all; retry at the next check
 		}
 		d.full.Store(false)
-		d.log.Info("disk has room again: mail is taken", "free", free)
+		d.log.Info("disk space is available again: accepting mail", "free", free)
 	}
 	if d.full.Load() && d.reserve.Held() {
-		// Deleting needs room, for the log and the databases.
+		// Deleting mail needs space in the log and the databases.
 		if err := d.reserve.Release(); err != nil {
-			d.log.Error("disk reserve cannot be released", "err", err)
+			d.log.Error("cannot release the disk reserve", "err", err)
 		}
-		d.free.Store(free + d.keep) // until the next look
+		d.free.Store(free + d.reserveSize) // estimate until the next check
 	}
-	if !d.full.Load() && left >= d.keep/8 && !d.start.Held() {
-		_ = d.start.Hold() // no room: the next look tries again
+	if !d.full.Load() && left >= d.reserveSize/8 && !d.startReserve.Held() {
+		_ = d.startReserve.Hold() // on failure, retry at the next check
 	}
 }
 
-// How many times the reserve must be free beside it for this node to lead, if others have
-// more: it hands over below the first, and leads again from the second on. In between lie a
-// segment of the log, which is taken at once, and what a checkpoint needs for a moment.
+// Free space thresholds for leadership, as multiples of the reserve. Below leaveLead, the node
+// transfers leadership to nodes with more space; from takeLead up, it leads again. The gap allows
+// for a log segment, which is allocated all at once, and for a checkpoint's temporary space.
 const (
 	leaveLead = 2
 	takeLead  = 4
 )
 
-// beScant decides whether others should lead; left is what is free beside the reserve.
-func (d *disk) beScant(left int64) {
-	switch scant := d.scant.Load(); {
-	case !scant && left < leaveLead*d.keep:
-		d.scant.Store(true)
-	case scant && left >= takeLead*d.keep:
-		d.scant.Store(false)
+// updateLow decides whether other nodes should lead. left is the free space, not counting the
+// reserve.
+func (d *disk) updateLow(left int64) {
+	switch low := d.low.Load(); {
+	case !low && left < leaveLead*d.reserveSize:
+		d.low.Store(true)
+	case low && left >= takeLead*d.reserveSize:
+		d.low.Store(false)
 	}
 }
 
-// level returns what the other nodes are told of the disk.
+// level returns the disk state that is reported to other nodes.
 func (d *disk) level() placement.Room {
 	switch {
 	case d.full.Load():
 		return placement.Full
-	case d.scant.Load():
+	case d.low.Load():
 		return placement.Scant
 	}
 	return placement.Ample
 }
 
-// fullSince reports whether the disk is full, and since when. The zero time: since before this
-// start.
+// fullSince reports whether the disk is full, and since when. since is zero if it was full at
+// startup.
 func (d *disk) fullSince() (since time.Time, full bool) {
 	if !d.full.Load() {
 		return time.Time{}, false
@@ -166,51 +168,52 @@ func (d *disk) fullSince() (since time.Time, full bool) {
 	return since, true
 }
 
-// spent reports whether half of the reserve is gone, too. What is left is for the directory, for
-// votes, and for giving space back: replicas that are not needed take nothing more.
-func (d *disk) spent() bool { return d.full.Load() && d.free.Load() < d.keep/2 }
+// exhausted reports whether half of the released reserve has been used as well. The rest is kept
+// for the directory, for votes and for freeing space, so replicas that are not needed for a quorum
+// stop accepting entries.
+func (d *disk) exhausted() bool { return d.full.Load() && d.free.Load() < d.reserveSize/2 }
 
-// watch looks until ctx ends, and tells the level each time.
-func (d *disk) watch(ctx context.Context, tell func(placement.Room)) {
-	tick := time.NewTicker(diskEvery)
+// watch checks the free space until ctx is canceled, and calls report with the level each time.
+func (d *disk) watch(ctx context.Context, report func(placement.Room)) {
+	tick := time.NewTicker(diskInterval)
 	defer tick.Stop()
 	for {
-		tell(d.level())
+		report(d.level())
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			if err := d.look(); err != nil {
-				d.log.Error("free space cannot be read", "err", err)
+			if err := d.refresh(); err != nil {
+				d.log.Error("cannot read free disk space", "err", err)
 			}
 		}
 	}
 }
 
-// room returns covey.DiskFull while no new data may be stored.
-func (d *disk) room() error {
+// checkSpace returns a covey.DiskFull error while no new data may be stored.
+func (d *disk) checkSpace() error {
 	if d.full.Load() {
-		return covey.Errorf(covey.DiskFull, "disk of %s is full", d.dir)
+		return covey.Errorf(covey.DiskFull, "the disk holding %s is full", d.dir)
 	}
 	return nil
 }
 
 const (
-	// uploadShare is which part of its size an account leaves free when its user
-	// stores more, beside disk_reserve once more: one that has filled 100 GiB stops at
-	// some 6 GiB, which last others for long.
+	// uploadShare stops a large account from filling the disk. Its user can store more only while
+	// free space, beyond a second disk_reserve, is at least 1/uploadShare of the account's size. A
+	// 100 GiB account stops with about 6 GiB free, which lasts other users a long time.
 	uploadShare = 16
-	// uploadFloor is from where on nobody is refused.
+	// uploadFloor is the free space above which no account is limited.
 	uploadFloor = 10 << 30
-	// crowdedEvery is the least time between two warnings of the same.
-	crowdedEvery = 10 * time.Minute
+	// crowdedInterval is the minimum time between warnings about large accounts.
+	crowdedInterval = 10 * time.Minute
 )
 
-// spare returns how many bytes are free beyond what mail needs at once.
-func (d *disk) spare() int64 { return d.free.Load() - d.keep }
+// spare returns the free bytes beyond those kept for incoming mail.
+func (d *disk) spare() int64 { return d.free.Load() - d.reserveSize }
 
-// most is mailbox.Config.Most.
-func (d *disk) most() int64 {
+// maxAccountSize returns the size above which an account may not upload more, for mailbox.Config.
+func (d *disk) maxAccountSize() int64 {
 	left := d.spare()
 	if left >= uploadFloor {
 		return math.MaxInt64
@@ -218,14 +221,14 @@ func (d *disk) most() int64 {
 	return max(left, 0) * uploadShare
 }
 
-// warnCrowded is mailbox.Config.Crowded: it tells the operator now and then.
-func (n *Node) warnCrowded(id covey.AccountID, holds int64) {
+// warnCrowded implements mailbox.Config.Crowded. It logs a rate-limited warning.
+func (n *Node) warnCrowded(id covey.AccountID, size int64) {
 	now := time.Now().UnixNano()
 	last := n.disk.warned.Load()
-	if last != 0 && now-last < int64(crowdedEvery) || !n.disk.warned.CompareAndSwap(last, now) {
+	if last != 0 && now-last < int64(crowdedInterval) || !n.disk.warned.CompareAndSwap(last, now) {
 		return
 	}
-	a, _ := n.engine.directory.ByID(context.Background(), id) // else without its name
-	n.log.Warn("disk is nearly full: a large account may not store more, mail still arrives; free space, or set quotas",
-		"account", a.Address.String(), "holds", holds, "free", n.disk.free.Load())
+	a, _ := n.engine.directory.ByID(context.Background(), id) // on error, log an empty address
+	n.log.Warn("disk is nearly full: rejecting uploads to a large account, but still delivering mail; free some space or set quotas",
+		"account", a.Address.String(), "holds", size, "free", n.disk.free.Load())
 }

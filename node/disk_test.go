@@ -42,13 +42,13 @@ func TestDiskDecides(t *testing.T) {
 		{100 * keep, false, true},
 	} {
 		free = step.free
-		if err := d.look(); err != nil {
+		if err := d.refresh(); err != nil {
 			t.Fatal(err)
 		}
 		if d.full.Load() != step.full || d.reserve.Held() != step.held {
 			t.Errorf("step %d, %d free: full %v, reserve held %v; want %v, %v", i, step.free, d.full.Load(), d.reserve.Held(), step.full, step.held)
 		}
-		if err := d.room(); errors.Is(err, covey.DiskFull) != step.full {
+		if err := d.checkSpace(); errors.Is(err, covey.DiskFull) != step.full {
 			t.Errorf("step %d: room says %v", i, err)
 		}
 		if _, err := os.Stat(f.Path("reserve")); (err == nil) != step.held {
@@ -56,7 +56,7 @@ func TestDiskDecides(t *testing.T) {
 		}
 	}
 	d.space = func(string) (int64, error) { return 0, errors.New("no such disk") }
-	if err := d.look(); err == nil || d.full.Load() {
+	if err := d.refresh(); err == nil || d.full.Load() {
 		t.Errorf("a failed look: %v, full %v; want an error and no decision", err, d.full.Load())
 	}
 }
@@ -91,11 +91,11 @@ func TestDiskTells(t *testing.T) {
 		{4 * keep, placement.Ample, false},
 	} {
 		free = step.free
-		if err := d.look(); err != nil {
+		if err := d.refresh(); err != nil {
 			t.Fatal(err)
 		}
-		if d.level() != step.level || d.spent() != step.spent {
-			t.Errorf("step %d, %d free: level %d, spent %v; want %d, %v", i, step.free, d.level(), d.spent(), step.level, step.spent)
+		if d.level() != step.level || d.exhausted() != step.spent {
+			t.Errorf("step %d, %d free: level %d, spent %v; want %d, %v", i, step.free, d.level(), d.exhausted(), step.level, step.spent)
 		}
 		at, full := d.fullSince()
 		if full != (step.level == placement.Full) || full && at.IsZero() || !since.IsZero() && full && !at.Equal(since) {
@@ -104,7 +104,7 @@ func TestDiskTells(t *testing.T) {
 		since = at
 	}
 	free = 0
-	if err := d.look(); err != nil {
+	if err := d.refresh(); err != nil {
 		t.Fatal(err)
 	}
 	d, err = openDisk(f, space, keep, slog.New(slog.DiscardHandler))
@@ -139,19 +139,19 @@ func TestRoomForTheStart(t *testing.T) {
 	start(0, false, false)          // a new folder on a full disk
 	d := start(10*keep, true, true) // an ordinary start
 	free = 0
-	if err := d.look(); err != nil {
+	if err := d.refresh(); err != nil {
 		t.Fatal(err)
 	}
-	if d.reserve.Held() || !d.start.Held() {
-		t.Errorf("on a full disk: reserve held %v, room for the start %v", d.reserve.Held(), d.start.Held())
+	if d.reserve.Held() || !d.startReserve.Held() {
+		t.Errorf("on a full disk: reserve held %v, room for the start %v", d.reserve.Held(), d.startReserve.Held())
 	}
 	d = start(0, false, false)
 	free = 10 * keep
-	if err := d.look(); err != nil {
+	if err := d.refresh(); err != nil {
 		t.Fatal(err)
 	}
-	if !d.reserve.Held() || !d.start.Held() {
-		t.Errorf("with room again: reserve held %v, room for the start %v", d.reserve.Held(), d.start.Held())
+	if !d.reserve.Held() || !d.startReserve.Held() {
+		t.Errorf("with room again: reserve held %v, room for the start %v", d.reserve.Held(), d.startReserve.Held())
 	}
 	start(0, false, true) // the reserve is given up first
 }

@@ -21,26 +21,26 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// An engine is what stores: the log, the groups that it is the log of, and their states.
-// The zero engine has nothing to stop.
+// An engine is the node's storage layer: the log, the Raft groups that share it, and their state
+// machines. It is safe to stop the zero value.
 type engine struct {
 	log       *seglog.Log
 	host      *replica.Host
 	state     *directory.State
 	directory *directory.Service
 	replicas  *cluster.Replicas
-	shards    *route.Shards // the way to those of all nodes
+	shards    *route.Shards // routes requests to shards on any node
 	mailboxes *mailbox.Service
-	scrubber  *storage.Scrubber // of the bodies in log
+	scrubber  *storage.Scrubber // verifies the message bodies in log
 	quota     *quota.Board
 
-	end     context.CancelFunc // nil until the host runs
-	stopped chan struct{}      // closed when it has stopped
-	err     error              // why; read after stopped
+	cancel  context.CancelFunc // nil until the host runs
+	stopped chan struct{}      // closed when the host has stopped
+	err     error              // the host's error; valid once stopped is closed
 }
 
-// openEngine opens the log and the states, brings them together and starts the host,
-// which owns them from then on.
+// openEngine opens the log and the state machines and starts the replica host, which owns them from
+// then on.
 func (n *Node) openEngine(context.Context) (err error) {
 	e := &n.engine
 	e.stopped = make(chan struct{})
@@ -56,13 +56,13 @@ func (n *Node) openEngine(context.Context) (err error) {
 	n.metrics.MustRegister(m.Collectors()...)
 	e.host, err = replica.New(replica.Config{
 		Node: n.folder.ID, Log: e.log, Logger: n.cfg.Logger, Metrics: m, Transport: n.links.Raft(),
-		// Called while the host runs, or hears from others: there is a member by then.
+		// These are called only once the host runs or receives messages. n.member is set by then.
 		Led:             func(l replica.Leadership) { n.member.Led(l) },
 		Unknown:         func(covey.ShardID, covey.NodeID) { n.member.LookSoon() },
 		Yield:           func(id covey.ShardID) bool { return n.member.Yields(id) },
 		Hold:            n.holds,
 		Refuse:          func(id covey.ShardID, node covey.NodeID) bool { return n.member.Refuses(id, node) },
-		Forward:         []covey.ShardID{covey.DirectoryShard}, // a change of the directory may begin on any node
+		Forward:         []covey.ShardID{covey.DirectoryShard}, // any node may propose a directory change
 		CheckpointEvery: time.Duration(n.cfg.Limits.CheckpointEvery),
 
 		MaxInboundBytes: sizes.inbound, MaxNodeProposalBytes: sizes.proposed, MaxInflightBytes: sizes.inflight, MaxApplyBytes: sizes.apply,
@@ -98,7 +98,7 @@ func (n *Node) openDirectory(sizes engineSizes) (err error) {
 		return errors.Join(err, e.state.Close())
 	}
 	e.directory, err = directory.New(directory.ServiceConfig{
-		State: e.state, Proposer: cluster.Patient(e.host, n.table), Logger: n.cfg.Logger, Outside: n.makeAccounts(),
+		State: e.state, Proposer: cluster.Patient(e.host, n.table), Logger: n.cfg.Logger, Outside: n.newAccounts(),
 		Hasher: password.NewHasherWithin(n.memory.total),
 	})
 	if err == nil {
@@ -110,7 +110,7 @@ func (n *Node) openDirectory(sizes engineSizes) (err error) {
 func (n *Node) openShards(sizes engineSizes) (err error) {
 	e := &n.engine
 	if err := n.sys.FS.MkdirAll(n.folder.Path("shards"), 0o700); err != nil {
-		return fmt.Errorf("make folder for shards: %w", err)
+		return fmt.Errorf("create the shards directory: %w", err)
 	}
 	e.replicas = cluster.NewReplicas(cluster.ReplicasConfig{
 		Folder: n.folder, Log: e.log, Host: e.host, VFS: n.sys.VFS, Logger: n.log, Fits: func(bytes int64) bool { return bytes <= n.disk.spare() },
@@ -124,7 +124,7 @@ func (n *Node) openShards(sizes engineSizes) (err error) {
 		Self: n.folder.ID, Table: n.table, Groups: e.host, Local: e.replicas.Reader, Call: n.links.Propose, Sort: n.newSorter().Sort,
 	})
 	n.links.Handle(cluster.MethodPropose, e.shards.Serve)
-	n.makeQuota()
+	n.newQuota()
 	m := storage.NewScrubberMetrics()
 	e.scrubber, err = storage.NewScrubber(storage.ScrubberConfig{
 		Log: e.log, Shards: e.replicas.Copy, Every: time.Duration(n.cfg.Limits.ScrubEvery), Metrics: m, Logger: n.cfg.Logger,
@@ -136,11 +136,11 @@ func (n *Node) openShards(sizes engineSizes) (err error) {
 		return err
 	}
 	n.metrics.MustRegister(m.Collectors()...)
-	// Before the states, which call it as soon as commands are applied.
+	// Create this before opening the state machines, which call it as soon as they apply commands.
 	e.mailboxes = mailbox.New(mailbox.Config{
 		Shards: e.shards, Bodies: e.log, Repair: e.scrubber.Repair, Room: n.shardRoom, Logger: n.cfg.Logger,
 		UploadMemory: n.memory.uploads, ProposalMemory: n.memory.proposals, UploadTurns: n.memory.turns,
-		Most: n.disk.most, Crowded: n.warnCrowded, Headings: n.headings,
+		Most: n.disk.maxAccountSize, Crowded: n.warnCrowded, Headings: n.headings,
 		Uploads: mailbox.NewSequence(n.folder.ID, n.folder.Self.Boot),
 		Index: &mailbox.IndexConfig{
 			FS: n.folder.FS, Dir: n.folder.IndexPath, Shards: covey.ShardID(n.folder.Self.Shards), Free: n.disk.spare,
@@ -149,9 +149,9 @@ func (n *Node) openShards(sizes engineSizes) (err error) {
 	return e.replicas.Open()
 }
 
-// makeQuota makes the board of accounts over their quota. It needs the directory, and is
-// there before any state calls Touch.
-func (n *Node) makeQuota() {
+// newQuota creates the list of accounts that are over quota. It needs the directory, and must exist
+// before any state machine calls Touch.
+func (n *Node) newQuota() {
 	e := &n.engine
 	e.quota = quota.New(quota.Config{
 		Self: n.folder.ID, Accounts: e.directory, Led: n.ledShards,
@@ -170,7 +170,7 @@ func (n *Node) makeQuota() {
 	})
 	e.directory.WatchQuotas(e.quota.Requote)
 	n.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "covey_accounts_over_quota", Help: "Accounts over their quota in the shards that this node leads, as other nodes are told.",
+		Name: "covey_accounts_over_quota", Help: "Over-quota accounts in the shards that this node leads, as reported to other nodes.",
 	}, func() float64 { return float64(e.quota.Over()) }))
 }
 
@@ -184,7 +184,7 @@ func (n *Node) ledShards() (ids []covey.ShardID) {
 	return ids
 }
 
-// load is what the other nodes are told of this one.
+// load returns the load figures that are reported to other nodes.
 func (n *Node) load() membership.Load {
 	free := n.disk.free.Load()
 	var used int64
@@ -194,25 +194,25 @@ func (n *Node) load() membership.Load {
 	return membership.Load{DiskUsed: uint64(max(used, 0)), DiskFree: uint64(max(free, 0)), Connections: openConnections(n.conns)}
 }
 
-// run starts the host; stop waits for it.
+// run starts the replica host in the background.
 func (e *engine) run() {
 	ctx, cancel := context.WithCancel(context.Background())
-	e.end = cancel
+	e.cancel = cancel
 	go func() {
 		defer close(e.stopped)
 		e.err = e.host.Run(ctx)
 	}()
 }
 
-// stop stops the host, which closes the states.
+// stop stops the host, which closes the state machines, and waits for it.
 func (e *engine) stop() error {
 	switch {
-	case e.end != nil:
-		e.end()
+	case e.cancel != nil:
+		e.cancel()
 		<-e.stopped
 		return e.err
 	case e.host != nil:
-		// Start ended before the host ran. Run closes the states in any case.
+		// Startup failed before the host ran. Run still closes the state machines.
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
 		return e.host.Run(ctx)

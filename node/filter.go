@@ -10,21 +10,23 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// repliesEvery is how often it is looked whether shards that this node leads owe vacation replies.
-const repliesEvery = time.Second
+// repliesInterval is how often the shards that this node leads are checked for pending vacation
+// replies.
+const repliesInterval = time.Second
 
-// filters reports whether every node of the cluster understands filters and vacation replies.
+// filters reports whether every node in the cluster supports filters and vacation replies.
 func (n *Node) filters() bool { return n.engine.directory.Level() >= directory.LevelFilters }
 
-// newSorter returns what applies filters to new mail for the shards that this node leads.
+// newSorter returns the service that applies filters to new mail in the shards that this node
+// leads.
 func (n *Node) newSorter() *filter.Sorter {
-	local := func(id covey.ShardID) (storage.Reader, error) { return n.engine.shards.Local(id) } // which are not there yet
+	local := func(id covey.ShardID) (storage.Reader, error) { return n.engine.shards.Local(id) } // engine.shards is not set yet
 	perKind := func() bool { return n.engine.directory.Level() >= directory.LevelRecordLimits }
 	return filter.NewSorter(filter.SorterConfig{Local: local, Supported: n.filters, LimitPerKind: perKind, Logger: n.cfg.Logger})
 }
 
-// makeReplier makes what sends vacation replies.
-func (n *Node) makeReplier() {
+// newReplier creates the service that sends vacation replies.
+func (n *Node) newReplier() {
 	e := &n.engine
 	n.replier = filter.NewReplier(filter.ReplierConfig{
 		Local: e.shards.Local, Mailboxes: e.mailboxes, Directory: e.directory, Send: n.delivery.Answer, Hostname: n.cfg.Node.Hostname, Logger: n.cfg.Logger,
@@ -32,9 +34,9 @@ func (n *Node) makeReplier() {
 	n.metrics.MustRegister(n.replier.Collectors()...)
 }
 
-// runReplier runs it until ctx ends.
+// runReplier runs that service until ctx is canceled.
 func (n *Node) runReplier(ctx context.Context) {
-	tick := time.NewTicker(repliesEvery)
+	tick := time.NewTicker(repliesInterval)
 	defer tick.Stop()
 	n.replier.Run(ctx, tick.C)
 }

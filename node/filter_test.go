@@ -84,7 +84,7 @@ func TestVacation(t *testing.T) {
 	cfg := onTheWeb(config(t.TempDir()))
 	server := outside(t, &cfg)
 	n := withUsers(t, cfg)
-	waitFor(t, "mail leaves", n.sends)
+	waitFor(t, "mail leaves", n.outboundEnabled)
 	b := browse(t, n, "http")
 	b.logIn("alice@example.org", "secret")
 	f := b.get("/settings/vacation").form(t, "subject")

@@ -16,13 +16,12 @@ import (
 	"github.com/covey-mail/covey/internal/serve"
 )
 
-// health serves /metrics, /healthz, /readyz and /status.json, and pprof where it is
-// asked for.
-// It is meant for loopback: nothing here asks who is calling.
+// health serves /metrics, /healthz, /readyz, /status.json and, if enabled, pprof. It has no
+// authentication and is meant for loopback.
 type health struct {
 	reg   *prometheus.Registry
-	ready func() error    // nil when clients may be sent to the node
-	notes func() []string // what is wrong though they may, a line each
+	ready func() error    // nil if the node can serve clients
+	notes func() []string // warnings that do not affect readiness
 	debug bool
 
 	// status returns what covey status shows.
@@ -55,7 +54,7 @@ func (h health) handler() http.Handler {
 		w.Header().Set("Content-Type", "application/json")
 		enc := json.NewEncoder(w)
 		enc.SetIndent("", "  ")
-		_ = enc.Encode(s) // who asked may be gone
+		_ = enc.Encode(s) // the client may have disconnected
 	})
 	if h.debug {
 		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
@@ -67,11 +66,11 @@ func (h health) handler() http.Handler {
 	return mux
 }
 
-// readyErr is nil while clients may be sent to this node, and says why not.
+// readyErr returns nil if this node can serve clients, and otherwise the reason why not.
 func (n *Node) readyErr() error {
 	select {
 	case <-n.engine.stopped:
-		return covey.Errorf(covey.Unavailable, "the engine stopped; the log says why")
+		return covey.Errorf(covey.Unavailable, "the storage engine has stopped; see the log")
 	default:
 	}
 	if !n.ready.Load() {
@@ -80,8 +79,8 @@ func (n *Node) readyErr() error {
 	return n.member.Fit()
 }
 
-// notes say what is wrong though clients may be sent to this node, since no other can do better
-// or it passes them on.
+// notes returns warnings about problems that do not make this node unready, because other nodes
+// would do no better or this node forwards clients to them.
 func (n *Node) notes() (lines []string) {
 	if note := n.member.Leaderless(); note != "" {
 		lines = append(lines, note)
@@ -91,7 +90,7 @@ func (n *Node) notes() (lines []string) {
 		if !since.IsZero() {
 			when = "since " + since.Format(time.DateTime)
 		}
-		lines = append(lines, fmt.Sprintf("the disk of this node is full %s: it stores no new mail, and nodes with room lead its shards; free space in %s", when, n.folder.Dir))
+		lines = append(lines, fmt.Sprintf("the disk of this node has been full %s: it stores no new mail, and nodes with free space lead its shards; free some space in %s", when, n.folder.Dir))
 	}
 	if full := n.member.Full(); full != "" {
 		lines = append(lines, full)
@@ -106,18 +105,18 @@ func (n *Node) notes() (lines []string) {
 	return lines
 }
 
-// openConnections counts those that clients have open.
-func openConnections(m *serve.Metrics) (sum uint64) {
+// openConnections returns the number of open client connections.
+func openConnections(m *serve.Metrics) (total uint64) {
 	open := make(chan prometheus.Metric)
-	go func() { // ends when the loop below has read all
+	go func() { // ends when the loop below has drained the channel
 		m.Open.Collect(open)
 		close(open)
 	}()
 	for m := range open {
 		var v dto.Metric
 		if m.Write(&v) == nil {
-			sum += uint64(max(v.GetGauge().GetValue(), 0))
+			total += uint64(max(v.GetGauge().GetValue(), 0))
 		}
 	}
-	return sum
+	return total
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/covey-mail/covey/outbound/sign"
 )
 
-// makeKeys makes what looks after the keys that sign mail.
-func (n *Node) makeKeys() {
+// newKeys creates the DKIM key manager.
+func (n *Node) newKeys() {
 	n.keys = keys.New(keys.Config{
 		Directory: n.engine.directory, Secrets: n.links.OwnSecrets, Published: n.published, Logger: n.cfg.Logger,
 		Leads: func() bool {
@@ -24,14 +24,15 @@ func (n *Node) makeKeys() {
 	})
 }
 
-// runKeys looks after the keys until ctx ends.
+// runKeys runs the key manager until ctx is canceled.
 func (n *Node) runKeys(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	n.keys.Run(ctx, tick.C)
 }
 
-// published is keys.Config.Published. A node that sends nothing does not ask.
+// published implements keys.Config.Published. A node with outbound mail disabled makes no DNS
+// queries.
 func (n *Node) published(ctx context.Context, key *sign.Signer) (bool, error) {
 	if n.cfg.Outbound.Disabled {
 		return false, nil
@@ -43,9 +44,9 @@ func (n *Node) published(ctx context.Context, key *sign.Signer) (bool, error) {
 	return publish.Published(ctx, r, key)
 }
 
-// sources returns the addresses that mail leaves this node from, as others see them: those
-// that are set, else those of its interfaces that lead to the world. Behind NAT these are
-// nobody's, and the node's name has to tell.
+// sources returns the public addresses that this node sends mail from: the configured ones, or else
+// those of the interfaces that lead to the Internet. Behind NAT these are not public, so it
+// resolves the node's host name instead.
 func (n *Node) sources(ctx context.Context) (list []netip.Addr) {
 	c := n.cfg.Outbound
 	allow, err := c.allowed()
@@ -54,8 +55,8 @@ func (n *Node) sources(ctx context.Context) (list []netip.Addr) {
 	}
 	add := func(a netip.Addr) {
 		a = a.Unmap().WithZone("")
-		seen := mx.Public(a) || slices.ContainsFunc(allow, func(p netip.Prefix) bool { return p.Contains(a) })
-		if seen && !slices.Contains(list, a) {
+		routable := mx.Public(a) || slices.ContainsFunc(allow, func(p netip.Prefix) bool { return p.Contains(a) })
+		if routable && !slices.Contains(list, a) {
 			list = append(list, a)
 		}
 	}
@@ -65,8 +66,8 @@ func (n *Node) sources(ctx context.Context) (list []netip.Addr) {
 		}
 	}
 	if len(c.Source) == 0 {
-		for _, world := range []string{"192.0.2.1:9", "[2001:db8::1]:9"} { // nothing is sent there
-			if a, err := netip.ParseAddr(n.sys.Outbound(world)); err == nil {
+		for _, target := range []string{"192.0.2.1:9", "[2001:db8::1]:9"} { // route lookup only; no packet is sent
+			if a, err := netip.ParseAddr(n.sys.Outbound(target)); err == nil {
 				add(a)
 			}
 		}
@@ -80,7 +81,7 @@ func (n *Node) sources(ctx context.Context) (list []netip.Addr) {
 	}
 	addrs, err := r.Addrs(ctx, n.cfg.Node.Hostname)
 	if err != nil {
-		return nil // they are not known, and whoever asks says so
+		return nil // the caller reports them as unknown
 	}
 	for _, a := range addrs {
 		add(a)
@@ -88,7 +89,7 @@ func (n *Node) sources(ctx context.Context) (list []netip.Addr) {
 	return list
 }
 
-// awaitKey is outbound.Config.AwaitKey.
+// awaitKey implements outbound.Config.AwaitKey.
 func (n *Node) awaitKey(ctx context.Context, domain string) (string, error) {
 	if n.cfg.Outbound.Unsigned {
 		return "", nil
@@ -96,7 +97,8 @@ func (n *Node) awaitKey(ctx context.Context, domain string) (string, error) {
 	return n.keys.Await(ctx, domain)
 }
 
-// signingKey returns the name of the key that signs mail from a domain; empty: none does.
+// signingKey returns the name of the key that signs mail from a domain, or "" if mail is not
+// signed.
 func (n *Node) signingKey(domain string) string {
 	if n.cfg.Outbound.Unsigned {
 		return ""

@@ -13,11 +13,9 @@ import (
 	"time"
 )
 
-// listen opens a TCP listener, or a Unix socket in place of one that a killed
-// process left behind. Any other file of that name stays, and so does a socket
-// that somebody answers on.
-//
-// A Unix socket gets a mode, unless that is 0.
+// listen opens a TCP listener or a Unix socket. It replaces a stale socket left by a killed
+// process, but never a live socket or another kind of file. If mode is not 0, it becomes the
+// socket's file mode.
 func listen(addr string, mode os.FileMode) (net.Listener, error) {
 	path, ok := strings.CutPrefix(addr, "unix:")
 	if !ok {
@@ -44,9 +42,10 @@ func listen(addr string, mode os.FileMode) (net.Listener, error) {
 	return l, nil
 }
 
-// lmtpSegment is the longest TCP segment that LMTP takes: that of jumbo frames, so that it bounds loopback alone.
-// For every message Postfix makes and fills two buffers of four segments each (vstream_tweak.c), and with
-// those of loopback, up to 64 KiB, it delivers a fifth less.
+// lmtpSegment is the maximum TCP segment size for LMTP. It matches jumbo frames, so it affects only
+// loopback. For each message, Postfix allocates and fills two buffers of four segments each
+// (vstream_tweak.c). With loopback's segments of up to 64 KiB, that costs a fifth of its
+// throughput.
 const lmtpSegment = 8960
 
 // listenLMTP is listen for LMTP.
@@ -56,11 +55,12 @@ func listenLMTP(addr string, mode os.FileMode) (net.Listener, error) {
 	}
 	cfg := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
 		return c.Control(func(fd uintptr) {
-			// Not every system lets a listener; mail comes all the same.
+			// Some systems do not allow this on a listener. It is only an optimization.
 			_ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_MAXSEG, lmtpSegment)
 		})
 	}}
-	// Go's listeners speak Multipath TCP, which takes no such bound before Linux 6.17. Loopback has one path.
+	// Go's listeners use Multipath TCP, which does not support this option before Linux 6.17.
+	// Loopback has only one path anyway.
 	if at, err := netip.ParseAddrPort(addr); err == nil && at.Addr().IsLoopback() {
 		cfg.SetMultipathTCP(false)
 	}
@@ -70,15 +70,15 @@ func listenLMTP(addr string, mode os.FileMode) (net.Listener, error) {
 func listenHint(err error) string {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return ": another program has that address; stop it, choose another address in [listen], or use --port-offset"
+		return ": another process is using that address; stop it, choose another address in [listen], or use --port-offset"
 	case errors.Is(err, os.ErrPermission):
 		return ": ports below 1024 need root or CAP_NET_BIND_SERVICE; choose other addresses in [listen], or use --port-offset"
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return ": this host has no such address; mend it in [listen]"
+		return ": this host has no such address; correct it in [listen]"
 	case errors.Is(err, os.ErrNotExist):
-		return ": make the folder of the socket first, or choose another in [listen]"
+		return ": create the socket's directory first, or choose another path in [listen]"
 	case errors.Is(err, syscall.EINVAL):
-		return ": the path of a Unix socket has at most 107 octets; choose a shorter one in [listen]"
+		return ": a Unix socket path is limited to 107 bytes; choose a shorter one in [listen]"
 	}
 	return ""
 }
@@ -90,45 +90,46 @@ func address(l net.Listener) string {
 	return l.Addr().String()
 }
 
-// socketEvery is how often it is looked whether a Unix socket is still there.
-const socketEvery = time.Second
+// socketInterval is how often a Unix socket's file is checked.
+const socketInterval = time.Second
 
-// keepSocket opens a Unix socket anew that somebody has deleted or replaced, as who cleans /run or puts
-// an MTA's folders in order: the node would notice nothing, and the MTA's mail would wait.
+// keepSocket reopens a Unix socket whose file has been deleted or replaced, for example by a
+// cleanup of /run or of an MTA's directories. Otherwise the node would not notice, and mail would
+// pile up in the MTA.
 func (n *Node) keepSocket(ctx context.Context, service string, l *net.UnixListener) {
-	mode, _ := n.cfg.Listen.mode() // it was right when the first was opened
+	mode, _ := n.cfg.Listen.mode() // validated at startup
 	path := l.Addr().String()
 	if strings.HasPrefix(path, "@") { // an abstract name has no file
 		return
 	}
 	ours, _ := os.Lstat(path)
-	tick := time.NewTicker(socketEvery)
+	tick := time.NewTicker(socketInterval)
 	defer tick.Stop()
-	told := false
+	logged := false
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		}
-		is, err := os.Lstat(path)
-		if there := err == nil && os.SameFile(is, ours); there || !n.ready.Load() { // it goes with the node
+		current, err := os.Lstat(path)
+		if intact := err == nil && os.SameFile(current, ours); intact || !n.ready.Load() { // shutdown removes the file
 			continue
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		l.SetUnlinkOnClose(false) // the name is another's; shutdown closes this one, too
+		l.SetUnlinkOnClose(false) // the path now belongs to another socket; shutdown still closes l
 		next, err := listen("unix:"+path, mode)
 		if err != nil {
-			if !told {
-				n.log.Error("a socket is gone and cannot be opened again yet", "service", service, "address", path, "err", err)
+			if !logged {
+				n.log.Error("socket file is missing and cannot be recreated yet", "service", service, "address", path, "err", err)
 			}
-			told = true
+			logged = true
 			continue
 		}
-		n.log.Warn("a socket was gone, and is open again", "service", service, "address", path)
-		l, told = next.(*net.UnixListener), false
+		n.log.Warn("socket file was missing and has been recreated", "service", service, "address", path)
+		l, logged = next.(*net.UnixListener), false
 		ours, _ = os.Lstat(path)
 		n.background.Go(func() { n.serveMail(service, next) })
 	}

@@ -96,7 +96,7 @@ func TestAbstractSocketIsNotGone(t *testing.T) {
 		var log servertest.Log
 		n := &Node{log: slog.New(slog.NewTextHandler(&log, nil))}
 		n.ready.Store(true)
-		ctx, cancel := context.WithTimeout(t.Context(), 3*socketEvery)
+		ctx, cancel := context.WithTimeout(t.Context(), 3*socketInterval)
 		defer cancel()
 		n.keepSocket(ctx, "lmtp", l.(*net.UnixListener))
 		if log.String() != "" {

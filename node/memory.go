@@ -44,8 +44,8 @@ const (
 	chunksPerCPU = 4
 	maxTurns     = 64
 
-	// How long new work waits for memory. A sending server is patient and a deferral delays its
-	// message by minutes; a person is not.
+	// How long new work waits for memory. Mail waits longer, because a sending server is patient
+	// and a deferral delays its message by minutes. A user is less patient.
 	mailWait    = 10 * time.Second
 	requestWait = 5 * time.Second
 )
@@ -76,14 +76,14 @@ func detectedMemory(cgroup uint64, heap int64, machine uint64) int64 {
 	return max(int64(limit), minMemory)
 }
 
-func (n *Node) warnOfMemoryAboveCgroup() {
+func (n *Node) warnIfAboveCgroup() {
 	if cgroup, err := memlimit.FromCgroup(); err == nil && uint64(n.memory.total) > cgroup {
 		n.log.Warn("the memory budget is above the cgroup limit, so the node may be killed under load: see [limits] memory",
 			"budget", bytesize.Format(n.memory.total), "cgroup", bytesize.Format(int64(cgroup)))
 	}
 }
 
-// budgets are the shares that work reserves from while it runs.
+// budgets are the shares from which running work reserves memory.
 type budgets struct {
 	total int64
 
@@ -120,7 +120,7 @@ func (b budgets) limitConnections(cfg serve.Config, connBytes int64) serve.Confi
 	return cfg
 }
 
-// engineSizes are the shares that are handed out once, as the sizes of caches and queues.
+// engineSizes are the shares that are assigned once at startup, as the sizes of caches and queues.
 type engineSizes struct {
 	logCache          int64
 	inbound, proposed int64 // for all groups
@@ -139,17 +139,17 @@ func (b budgets) engineSizes(shards int) engineSizes {
 		mailboxBytes = 1 << 10
 		accountBytes = 512
 	)
-	each := func(bytes, least, most int64) int64 { return min(max(bytes/int64(max(shards, 1)), least), most) }
+	perShard := func(bytes, lo, hi int64) int64 { return min(max(bytes/int64(max(shards, 1)), lo), hi) }
 	raft := min(b.share(raftShare), 160<<20)
 	return engineSizes{
 		logCache: min(b.share(logCacheShare), 32<<20),
 		inbound:  raft,
 		proposed: raft / 4 * 3,
-		inflight: each(raft/2, 1<<20, 8<<20),
-		apply:    each(b.share(applyShare), 256<<10, 16<<20),
+		inflight: perShard(raft/2, 1<<20, 8<<20),
+		apply:    perShard(b.share(applyShare), 256<<10, 16<<20),
 
-		shardCache: each(b.share(shardCacheShare)/pageOverhead, 64<<10, 16<<20),
-		mailboxes:  int(each(b.share(mailboxesShare)/mailboxBytes, 64, 16384)),
+		shardCache: perShard(b.share(shardCacheShare)/pageOverhead, 64<<10, 16<<20),
+		mailboxes:  int(perShard(b.share(mailboxesShare)/mailboxBytes, 64, 16384)),
 
 		directoryCache: min(b.share(directoryShare)/6/pageOverhead, 16<<20),
 		directoryRows:  int(min(b.share(directoryShare)/6/accountBytes, 65536)),
@@ -159,7 +159,7 @@ func (b budgets) engineSizes(shards int) engineSizes {
 
 func (b budgets) collectors() []prometheus.Collector {
 	all := []prometheus.Collector{prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "covey_memory_limit_bytes", Help: "Memory that the node may use in all.",
+		Name: "covey_memory_limit_bytes", Help: "Total memory that the node may use.",
 	}, func() float64 { return float64(b.total) })}
 	for name, budget := range map[string]*memory.Budget{
 		"connections": b.connections, "requests": b.requests, "uploads": b.uploads, "proposals": b.proposals, "outbound": b.outbound,

@@ -48,11 +48,11 @@ func TestMTAIsToldTheOwner(t *testing.T) {
 	}
 	waitFor(t, "mail for a node with a full disk goes to this one", func() bool {
 		b.disk.full.Store(true) // until it looks
-		a.lmtp.ask(t.Context(), a)
+		a.lmtp.refresh(t.Context(), a)
 		return where(a, there) == lmtp(a)
 	})
 	waitFor(t, "there is room again", func() bool {
-		a.lmtp.ask(t.Context(), a)
+		a.lmtp.refresh(t.Context(), a)
 		return where(a, there) == lmtp(b)
 	})
 	if err := b.Stop(); err != nil {
@@ -92,8 +92,8 @@ func TestWhereANodeTakesLMTP(t *testing.T) {
 		if c.listen == "" {
 			list = list[:1]
 		}
-		outside := lmtpOutside(list, c.peer)
-		if here := lmtpHere(list, outside); here != c.here || outside != c.outside {
+		outside := remoteLMTP(list, c.peer)
+		if here := localLMTP(list, outside); here != c.here || outside != c.outside {
 			t.Errorf("%s, reached at %s: here %v, outside %v; want %v, %v", c.listen, c.peer, here, outside, c.here, c.outside)
 		}
 	}

@@ -1,10 +1,10 @@
-// Package node starts and stops a node of Covey: its data folder, its configuration, its
-// disk and its listeners, around the engine, the services and the front ends. The order is
-// written down in Start and in Stop.
+// Package node starts and stops a Covey node. It assembles the storage engine, the services and the
+// protocol servers, and manages the data directory, disk space and listeners. Start and Stop
+// document the order.
 //
-// Below it, node/cluster has the node's part in its cluster, and node/control what an
-// operator can ask for. Two nodes can run in one process; nothing here is global.
-// Configuration comes in as a Config; reading files and the environment is cmd's affair.
+// Package node/cluster implements cluster membership, and node/control the administrative
+// operations. There is no global state, so several nodes can run in one process. The configuration
+// is passed in as a Config; cmd/covey reads it from files and the environment.
 package node
 
 import (
@@ -36,57 +36,57 @@ type Node struct {
 	log     *slog.Logger
 	started time.Time
 	metrics *prometheus.Registry
-	conns   *serve.Metrics // of all listeners for clients
+	conns   *serve.Metrics // shared by all client listeners
 
-	memory budgets
-	folder *folder.Folder
-	disk   *disk
-	record *maillog.Log // of mail, for people
-	certs  *certs
-	table  *route.Table // who leads each shard
-	links  *cluster.Links
-	engine engine
-	member *cluster.Member
-	led    map[covey.ShardID]bool // those that this node led when leaderChanged was last called
+	memory  budgets
+	folder  *folder.Folder
+	disk    *disk
+	mailLog *maillog.Log // mail log, for covey trace
+	certs   *certs
+	table   *route.Table // the leader of each shard
+	links   *cluster.Links
+	engine  engine
+	member  *cluster.Member
+	led     map[covey.ShardID]bool // shards that this node led at the last call of leaderChanged
 	services
-	control *control.Server // what operators can ask for
+	control *control.Server // administrative operations
 	fronts  fronts
-	lmtp    places // where other nodes take LMTP
+	lmtp    lmtpAddrs // the nodes' LMTP addresses
 
-	ready      atomic.Bool // Start is over and Stop has not begun
+	ready      atomic.Bool // Start has returned and Stop has not been called
 	background sync.WaitGroup
-	work       context.Context // ends what runs in background
-	endWork    context.CancelFunc
+	work       context.Context // canceled to stop the background goroutines
+	cancelWork context.CancelFunc
 	stop       sync.Once
 	stopErr    error
 }
 
-// drainTimeout is what transactions under way have to finish when the node stops.
+// drainTimeout is how long transactions in progress have to finish when the node stops.
 const drainTimeout = 15 * time.Second
 
-// Start starts a node and returns when it serves. ctx bounds the start only.
+// Start starts a node and returns once it is serving. ctx limits only the startup.
 //
-// The order, with the reason for each step:
+// The steps, in order:
 //
-//  1. the folder is locked and says who we are, before anything can write to it;
-//  2. the reserve is taken, or given up on a full disk, so that the rest has room;
-//  3. the start is counted, so that delivery ids never repeat;
-//  4. the peer port answers, so that nodes that wait for each other can find out;
-//  5. a new node makes a cluster or joins one: all that follows belongs to one;
-//  6. the log is opened: it is the authority on what happened;
-//  7. the states are opened and replay what the log has above them;
-//  8. groups of which this node is the quorum elect it, and the directory comes:
-//     nothing can be acknowledged before;
-//  9. gossip, for which the directory has the addresses;
-//  10. services, which propose to the groups;
-//  11. the admin socket, so that an operator can look at a node that waits;
-//  12. the front ends, because a listener that answers promises service;
-//  13. the part in the cluster, which ends sessions of the front ends.
+//  1. Lock the data directory and read the node's identity, before anything writes to it.
+//  2. Allocate the disk reserve, or release it on a full disk so that startup has space.
+//  3. Increment the boot counter, so that delivery IDs never repeat.
+//  4. Open the peer port, so that nodes waiting for each other can make contact.
+//  5. On a new node, form or join a cluster. Everything that follows belongs to one.
+//  6. Open the log, which is the source of truth.
+//  7. Open the state machines and replay the log entries that they lack.
+//  8. Win the elections in groups where this node is the only voter, and wait for the
+//     directory. Nothing can be acknowledged before that.
+//  9. Start gossip, using the addresses in the directory.
+//  10. Start the services, which propose to the groups.
+//  11. Open the admin socket, so that an operator can inspect a node that is still waiting.
+//  12. Open the client listeners, now that requests can be served.
+//  13. Start the cluster member, which needs the protocol servers in order to end sessions.
 func Start(ctx context.Context, cfg Config) (*Node, error) {
 	return StartOn(ctx, cfg, System{})
 }
 
-// StartOn is Start on another system.
+// StartOn is like Start but uses sys instead of the real disk and network.
 func StartOn(ctx context.Context, cfg Config, sys System) (*Node, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -95,17 +95,17 @@ func StartOn(ctx context.Context, cfg Config, sys System) (*Node, error) {
 		cfg: cfg, sys: sys.withDefaults(), log: cfg.Logger.With("component", "node"), started: time.Now(), metrics: prometheus.NewRegistry(),
 		conns: serve.NewMetrics(), table: route.NewTable(), led: make(map[covey.ShardID]bool),
 	}
-	n.work, n.endWork = context.WithCancel(context.Background())
+	n.work, n.cancelWork = context.WithCancel(context.Background())
 	n.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	n.memory = newBudgets(cfg.Limits.MemoryLimit())
-	n.warnOfMemoryAboveCgroup()
+	n.warnIfAboveCgroup()
 	n.metrics.MustRegister(n.memory.collectors()...)
 	for _, step := range []func(context.Context) error{
-		n.openFolder, n.openLinks, n.enterCluster, n.openEngine, n.elect, n.found, n.startGossip,
+		n.openDataDir, n.openLinks, n.enterCluster, n.openEngine, n.elect, n.bootstrap, n.startGossip,
 		n.startServices, n.startAdmin, n.startFronts, n.startMember,
 	} {
 		if err := step(ctx); err != nil {
-			return nil, errors.Join(withAdvice(err), n.halt(n.log.Debug)) // nothing stands between the operator and the reason
+			return nil, errors.Join(withCorruptionHint(err), n.halt(n.log.Debug)) // log quietly, so that the error stands out
 		}
 	}
 	n.ready.Store(true)
@@ -120,65 +120,63 @@ func (n *Node) Listening() []Listening {
 	return slices.Clone(n.fronts.listening)
 }
 
-// Failed is closed when the engine has stopped by itself: the node cannot go on
-// and must be stopped. Stop returns the reason.
+// Failed returns a channel that is closed if the storage engine stops by itself. The caller must
+// then call Stop, which returns the reason.
 func (n *Node) Failed() <-chan struct{} { return n.engine.stopped }
 
-// Stop stops the node and returns why it failed, if it did. It may be called
-// more than once and waits for the first call.
+// Stop stops the node and returns the error that made it fail, if any. Later calls wait for the
+// first one and return the same result.
 //
-// The order, with the reason for each step:
+// The steps, in order:
 //
-//  1. not ready: a load balancer looks elsewhere, for which it has [node] drain;
-//  2. what this node leads is handed to others, and they hear that it goes, so
-//     that nobody waits for it;
-//  3. the front ends finish what is under way and take nothing new: everything
-//     below still works for them;
-//  4. background work, which proposes to the groups too;
-//  5. the admin socket, after the front ends, so that status answers while they
-//     finish, and before the states are closed under a check;
-//  6. the host: it answers what waits, checkpoints the states and closes them;
-//  7. gossip and links, which the host needed;
-//  8. the log, which the states' last checkpoint needed;
-//  9. the records of mail and of log-ins, of which everything above may have written the
-//     last line;
-//  10. the lock, when nothing writes any more.
+//  1. Report not ready, and give load balancers [node] drain to notice.
+//  2. Transfer leadership and announce the departure, so that no node waits for this one.
+//  3. Let the protocol servers finish their work while everything below them still runs.
+//  4. Stop the background work, which also proposes to the groups.
+//  5. Close the admin socket: after the servers, so that status works while they finish,
+//     and before the state machines, which a running check may be using.
+//  6. Stop the replica host. It completes pending requests, then checkpoints and closes
+//     the state machines.
+//  7. Stop gossip and the peer links, which the host needed.
+//  8. Close the log, which the last checkpoint needed.
+//  9. Close the mail log and login history, which all of the above may have written to.
+//  10. Unlock the data directory, now that nothing writes to it.
 func (n *Node) Stop() error { return n.halt(n.log.Info) }
 
-// halt is Stop with a log of its own.
-func (n *Node) halt(say func(string, ...any)) error {
+// halt implements Stop and logs its progress with log.
+func (n *Node) halt(log func(string, ...any)) error {
 	n.stop.Do(func() {
 		if n.ready.Swap(false) {
 			n.drain()
 		}
-		say("stopping")
+		log("stopping")
 		ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 		defer cancel()
 		if n.member != nil {
 			n.member.Leave(ctx)
 		}
-		n.stopErr = n.end(ctx)
-		say("stopped", "err", n.stopErr)
+		n.stopErr = n.shutdown(ctx)
+		log("stopped", "err", n.stopErr)
 	})
 	return n.stopErr
 }
 
-// drain serves on for [node] drain, unless the engine ends.
+// drain keeps serving for [node] drain, or until the engine stops.
 func (n *Node) drain() {
 	d := time.Duration(n.cfg.Node.Drain)
 	if d == 0 {
 		return
 	}
-	n.log.Info("not ready any more, and serving on until clients are sent elsewhere", "for", d)
+	n.log.Info("draining: reporting not ready while still serving clients", "for", d)
 	select {
 	case <-time.After(d):
 	case <-n.engine.stopped:
 	}
 }
 
-// Kill ends the node as a crash of it looks to others: links and sessions break
-// where they are, nothing is handed over and nobody is told. It returns when
-// nothing of the node runs any more, and does nothing after Stop.
+// Kill stops the node in a way that looks like a crash to others: links and sessions are cut,
+// leadership is not transferred, and no node is notified. It returns once everything has stopped.
+// It does nothing after Stop.
 func (n *Node) Kill() {
 	n.stop.Do(func() {
 		n.ready.Store(false)
@@ -187,15 +185,15 @@ func (n *Node) Kill() {
 		n.outbound.Kill()
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
-		n.stopErr = n.end(ctx)
+		n.stopErr = n.shutdown(ctx)
 		n.log.Info("killed", "err", n.stopErr)
 	})
 }
 
-// end stops what has no part in the cluster; the front ends have until ctx ends.
-func (n *Node) end(ctx context.Context) error {
+// shutdown performs Stop's steps from 3 on. The protocol servers have until ctx is done to finish.
+func (n *Node) shutdown(ctx context.Context) error {
 	errs := []error{n.fronts.shutdown(ctx)}
-	n.endWork()
+	n.cancelWork()
 	n.background.Wait()
 	if n.fronts.admin != nil {
 		errs = append(errs, n.fronts.admin.stop())
@@ -205,8 +203,8 @@ func (n *Node) end(ctx context.Context) error {
 		n.links.Close()
 	}
 	errs = append(errs, n.engine.close())
-	if n.record != nil {
-		n.record.Close()
+	if n.mailLog != nil {
+		n.mailLog.Close()
 	}
 	n.history.Close()
 	if n.folder != nil {

@@ -215,7 +215,7 @@ func TestShardsAreFixed(t *testing.T) {
 	if got := len(n.engine.host.Status()); got != 1+2 {
 		t.Errorf("%d groups, want 3", got)
 	}
-	if !strings.Contains(log.String(), "number of shards is fixed") || !strings.Contains(log.String(), "configured=5 shards=2") {
+	if !strings.Contains(log.String(), "ignoring [cluster] shards") || !strings.Contains(log.String(), "configured=5 shards=2") {
 		t.Errorf("no warning in the log:\n%s", log.String())
 	}
 }

@@ -28,15 +28,15 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// outboundEvery is how often it is looked what is due for other servers; new mail does not
-// wait for that.
-const outboundEvery = time.Second
+// outboundInterval is how often the outbound queue is checked for due messages. New messages are
+// sent without waiting for it.
+const outboundInterval = time.Second
 
-// catchUpTime is how long a replica here may take to get a message that is to be sent.
-const catchUpTime = 5 * time.Second
+// catchUpTimeout is how long to wait for the local replica to receive a message that is to be sent.
+const catchUpTimeout = 5 * time.Second
 
-// makeOutbound makes what sends mail to other servers.
-func (n *Node) makeOutbound() error {
+// newOutbound creates the outbound delivery service.
+func (n *Node) newOutbound() error {
 	c, e := n.cfg.Outbound, &n.engine
 	allow, err := c.allowed()
 	if err != nil {
@@ -75,7 +75,7 @@ func (n *Node) makeOutbound() error {
 	return nil
 }
 
-// newResolver returns a resolver that remembers nothing yet.
+// newResolver returns a DNS resolver with an empty cache.
 func (n *Node) newResolver() (*mx.Resolver, error) {
 	c := n.cfg.Outbound
 	allow, err := c.allowed()
@@ -89,7 +89,7 @@ func (n *Node) newResolver() (*mx.Resolver, error) {
 	return r, nil
 }
 
-// runOutbound sends until ctx ends.
+// runOutbound delivers outbound mail until ctx is canceled.
 func (n *Node) runOutbound(ctx context.Context) {
 	var checked sync.WaitGroup // loading the roots must not delay the first mail
 	defer checked.Wait()
@@ -98,31 +98,32 @@ func (n *Node) runOutbound(ctx context.Context) {
 			n.log.Error("TLS certificates cannot be verified: mail for domains with MTA-STS or for an authenticated smarthost is deferred", "err", err)
 		}
 	})
-	tick := time.NewTicker(outboundEvery)
+	tick := time.NewTicker(outboundInterval)
 	defer tick.Stop()
 	n.outbound.Run(ctx, tick.C)
 }
 
-// sends reports whether users may write to other servers by this node.
-func (n *Node) sends() bool {
+// outboundEnabled reports whether users can send outbound mail through this node.
+func (n *Node) outboundEnabled() bool {
 	return !n.cfg.Outbound.Disabled && n.engine.directory.Level() >= directory.LevelOutgoing
 }
 
-// nodeIs returns a function that reports whether a node is in a state.
+// nodeIs returns a function that reports whether a node is in the given state.
 func (n *Node) nodeIs(state directory.NodeState) func(covey.NodeID) bool {
 	return func(id covey.NodeID) bool {
-		is, ok := n.engine.directory.Node(id)
-		return ok && is.State == state
+		m, ok := n.engine.directory.Node(id)
+		return ok && m.State == state
 	}
 }
 
-// deadSince is outbound.Config.Dead. One that gossip does not know may have been there until now.
+// deadSince implements outbound.Config.Dead. A node unknown to gossip does not count as dead,
+// because it may have been alive until now.
 func (n *Node) deadSince(id covey.NodeID) (since time.Time, dead bool) {
 	m, ok := n.links.Gossiped(id)
 	return m.Since, ok && m.State != membership.Alive
 }
 
-// senders is outbound.Config.Senders.
+// senders implements outbound.Config.Senders.
 func (n *Node) senders() (ids []covey.NodeID) {
 	if n.engine.directory.Level() < directory.LevelOutgoing {
 		return nil
@@ -135,7 +136,7 @@ func (n *Node) senders() (ids []covey.NodeID) {
 	return ids
 }
 
-// proposeOutgoing is outbound.Config.Propose.
+// proposeOutgoing implements outbound.Config.Propose.
 func (n *Node) proposeOutgoing(ctx context.Context, id covey.ShardID, term uint64, cmd storage.Command) (*storage.Result, error) {
 	v, err := n.engine.host.ProposeIn(ctx, id, term, storage.Encode(cmd))
 	if err != nil {
@@ -145,29 +146,31 @@ func (n *Node) proposeOutgoing(ctx context.Context, id covey.ShardID, term uint6
 	return res, res.Err
 }
 
-// outgoingMail is outbound.Config.Mail: from the replica here, else from the shard's leader.
+// outgoingMail implements outbound.Config.Mail. It reads the message from the local replica if
+// there is one, and otherwise from the shard's leader.
 func (n *Node) outgoingMail(ctx context.Context, id covey.ShardID, m *storage.OutgoingMessage) (io.ReaderAt, *message.Summary, error) {
-	content, sum, err := n.engine.mailboxes.Stored(ctx, id, covey.BodyID(m.Number))
-	if errors.Is(err, covey.NotFound) { // the leader had it sent before the replica here heard of it
-		catchUp, cancel := context.WithTimeout(ctx, catchUpTime)
+	content, summary, err := n.engine.mailboxes.Stored(ctx, id, covey.BodyID(m.Number))
+	if errors.Is(err, covey.NotFound) { // the local replica may not have the message yet
+		catchUp, cancel := context.WithTimeout(ctx, catchUpTimeout)
 		defer cancel()
 		if _, err = n.engine.shards.Read(catchUp, id); err == nil {
-			content, sum, err = n.engine.mailboxes.Stored(ctx, id, covey.BodyID(m.Number))
+			content, summary, err = n.engine.mailboxes.Stored(ctx, id, covey.BodyID(m.Number))
 		}
 	}
 	if !errors.Is(err, covey.Unavailable) {
-		return content, sum, err
+		return content, summary, err
 	}
 	leader, err := n.table.Leader(ctx, id)
 	if err != nil {
 		return nil, nil, err
 	}
 	body := n.links.Body(ctx, leader, id, covey.BodyID(m.Number))
-	sum, err = new(message.Parser).Parse(io.NewSectionReader(body, 0, math.MaxInt64))
-	return body, sum, err
+	summary, err = new(message.Parser).Parse(io.NewSectionReader(body, 0, math.MaxInt64))
+	return body, summary, err
 }
 
-// dial is client.Config.Dial: it connects from the node's address of the family.
+// dial implements client.Config.Dial. It connects from the configured source address of the
+// matching family.
 func (c OutboundConfig) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	var d net.Dialer
 	if len(c.Source) == 0 {
@@ -183,18 +186,18 @@ func (c OutboundConfig) dial(ctx context.Context, network, address string) (net.
 			return d.DialContext(ctx, network, address)
 		}
 	}
-	return nil, covey.Errorf(covey.Unavailable, "[outbound] source has no address of the family of %s: %w", to.Addr(), syscall.EADDRNOTAVAIL)
+	return nil, covey.Errorf(covey.Unavailable, "[outbound] source has no address in the same family as %s: %w", to.Addr(), syscall.EADDRNOTAVAIL)
 }
 
-// smarthost returns the server that all mail goes by, nil if there is none.
+// smarthost returns the configured smarthost, or nil.
 func (c OutboundConfig) smarthost() (*client.Server, error) {
 	if c.Smarthost == "" {
 		return nil, nil
 	}
-	host, port, _ := hostport.Split(c.Smarthost) // checked with the configuration
+	host, port, _ := hostport.Split(c.Smarthost) // already validated
 	addr, err := netip.ParseAddr(host)
 	if err != nil {
-		addr = hostsFile(host)
+		addr = lookupHostsFile(host)
 	}
 	s := &client.Server{Name: host, Addr: netip.AddrPortFrom(addr, uint16(port)), TLS: client.Opportunistic, FromStart: port == 465}
 	if c.User == "" {
@@ -208,12 +211,12 @@ func (c OutboundConfig) smarthost() (*client.Server, error) {
 	return s, nil
 }
 
-// hostsFile returns the address of a name in /etc/hosts, which DNS need not know: localhost, or
-// a relay in the same rack. The zero Addr: it is not there.
-func hostsFile(name string) netip.Addr {
-	addrs, _ := hostsOnly().LookupNetIP(context.Background(), "ip", name) // nothing is asked that could take long
+// lookupHostsFile returns the address of name in /etc/hosts, or the zero Addr. DNS may not know
+// names such as localhost or a relay in the same rack.
+func lookupHostsFile(name string) netip.Addr {
+	addrs, _ := hostsOnly().LookupNetIP(context.Background(), "ip", name) // no DNS query, so it cannot block
 	for _, a := range addrs {
-		if a.Unmap().Is4() { // what listens on one family alone mostly has this one
+		if a.Unmap().Is4() { // a server on only one family usually has IPv4
 			return a.Unmap()
 		}
 	}
@@ -223,52 +226,52 @@ func hostsFile(name string) netip.Addr {
 	return netip.Addr{}
 }
 
-// hostsOnly returns a resolver that knows /etc/hosts and asks nobody.
+// hostsOnly returns a resolver that uses only /etc/hosts.
 func hostsOnly() *net.Resolver {
 	return &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
-		return nil, errors.New("no DNS server is to be asked")
+		return nil, errors.New("DNS lookups are disabled")
 	}}
 }
 
-// validate checks what can be checked without touching anything.
+// validate checks the table as far as possible without side effects.
 func (c OutboundConfig) validate() error {
 	if c.Port < 1 || c.Port > 65535 {
-		return covey.Errorf(covey.Invalid, "[outbound] port is %d: want 1 to 65535", c.Port)
+		return covey.Errorf(covey.Invalid, "[outbound] port is %d: expected 1 to 65535", c.Port)
 	}
 	if c.Smarthost != "" {
 		if host, port, ok := hostport.Split(c.Smarthost); !ok || port == 0 || !hostport.IsHost(host) {
-			return covey.Errorf(covey.Invalid, "[outbound] smarthost %q: want host:port", c.Smarthost)
+			return covey.Errorf(covey.Invalid, "[outbound] smarthost %q: expected host:port", c.Smarthost)
 		}
 	}
 	if (c.User == "") != (c.PasswordFile == "") {
-		return covey.Errorf(covey.Invalid, "[outbound] user and password_file go together: set both or neither")
+		return covey.Errorf(covey.Invalid, "[outbound] user and password_file must both be set or both be empty")
 	}
 	if c.User != "" && c.Smarthost == "" {
-		return covey.Errorf(covey.Invalid, "[outbound] user is for a smarthost: set that too")
+		return covey.Errorf(covey.Invalid, "[outbound] user requires smarthost")
 	}
 	for _, s := range c.Source {
 		if _, err := netip.ParseAddr(s); err != nil {
-			return covey.Errorf(covey.Invalid, "[outbound] source: %q: want an IP address of this host", s)
+			return covey.Errorf(covey.Invalid, "[outbound] source: %q: expected an IP address of this host", s)
 		}
 	}
 	for _, s := range c.Resolver {
 		if host, port, ok := hostport.Split(withPort(s, dnsPort)); !ok || port == 0 || !hostport.IsHost(host) {
-			return covey.Errorf(covey.Invalid, "[outbound] resolver: %q: want the address of a DNS server", s)
+			return covey.Errorf(covey.Invalid, "[outbound] resolver: %q: expected the address of a DNS server", s)
 		}
 	}
 	_, err := c.allowed()
 	return err
 }
 
-// allowed returns the networks that mail may go to though they are not public.
+// allowed returns the private networks that mail may be delivered to.
 func (c OutboundConfig) allowed() ([]netip.Prefix, error) {
 	return parsePrefixes("[outbound] allow", c.Allow)
 }
 
 const dnsPort = "53"
 
-// resolvers returns the DNS servers as host:port. People write them as /etc/resolv.conf
-// has them, without a port.
+// resolvers returns the DNS servers as host:port. They are usually configured without a port, as in
+// /etc/resolv.conf.
 func (c OutboundConfig) resolvers() (list []string) {
 	for _, s := range c.Resolver {
 		list = append(list, withPort(s, dnsPort))

@@ -52,7 +52,7 @@ func TestOperatorsChangeMailThatLeaves(t *testing.T) {
 	})
 	a, b, _ := twoNodes(t, func(c *Config) { c.Outbound = cfg.Outbound }) // a shard that moves later ends sessions
 	addUsers(t, a)
-	waitFor(t, "both nodes send", func() bool { return a.sends() && b.sends() })
+	waitFor(t, "both nodes send", func() bool { return a.outboundEnabled() && b.outboundEnabled() })
 	submit(t, a, "one", "later@outside.example", "drop@outside.example")
 	submit(t, a, "two", "bounce@outside.example")
 

@@ -11,11 +11,11 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// queueEvery is how often the queues of shards that this node leads are looked at.
-const queueEvery = time.Second
+// queueInterval is how often the delivery queues of the shards that this node leads are checked.
+const queueInterval = time.Second
 
-// makeQueue makes what works off those queues.
-func (n *Node) makeQueue() {
+// newQueue creates the service that processes those queues.
+func (n *Node) newQueue() {
 	m := delivery.NewQueueMetrics()
 	n.metrics.MustRegister(m.Collectors()...)
 	n.queue = delivery.NewQueue(delivery.QueueConfig{
@@ -23,7 +23,7 @@ func (n *Node) makeQueue() {
 	})
 }
 
-// proposeIn is delivery.QueueConfig.Propose.
+// proposeIn implements delivery.QueueConfig.Propose.
 func (n *Node) proposeIn(ctx context.Context, id covey.ShardID, term uint64, cmd storage.Command) error {
 	v, err := n.engine.host.ProposeIn(ctx, id, term, storage.Encode(cmd))
 	if err != nil {
@@ -32,18 +32,18 @@ func (n *Node) proposeIn(ctx context.Context, id covey.ShardID, term uint64, cmd
 	return v.(*storage.Result).Err
 }
 
-// leaderChanged is cluster.MemberConfig.LeaderChanged: sessions of a shard end where it is
-// led no more, and its queue is worked off where it is led.
+// leaderChanged implements cluster.MemberConfig.LeaderChanged. It ends a shard's sessions when this
+// node loses leadership, and tells the background services which shards to work on.
 func (n *Node) leaderChanged(l replica.Leadership) {
-	mine := l.Leader == n.folder.ID
-	if n.led[l.Group] && !mine {
-		n.fronts.end(l.Group)
+	leads := l.Leader == n.folder.ID
+	if n.led[l.Group] && !leads {
+		n.fronts.endSessions(l.Group)
 	}
-	n.led[l.Group] = mine
+	n.led[l.Group] = leads
 	if l.Group == covey.DirectoryShard {
 		return
 	}
-	if !mine {
+	if !leads {
 		l.Term = 0
 	}
 	n.queue.Lead(l.Group, l.Term)
@@ -52,28 +52,28 @@ func (n *Node) leaderChanged(l replica.Leadership) {
 	n.outbound.Lead(l.Group, l.Term)
 }
 
-// runQueue works off queues until ctx ends. A shard that has a leader again may take
-// what it did not: nobody waits for the end of a pause then.
+// runQueue processes the delivery queues until ctx is canceled. After a leadership change it
+// retries immediately, skipping the backoff, because the shard may be available again.
 func (n *Node) runQueue(ctx context.Context) {
 	q := n.queue
-	looks := make(chan time.Time)
+	ticks := make(chan time.Time)
 	var done sync.WaitGroup
-	done.Go(func() { q.Run(ctx, looks) })
+	done.Go(func() { q.Run(ctx, ticks) })
 	defer done.Wait()
-	tick := time.NewTicker(queueEvery)
+	tick := time.NewTicker(queueInterval)
 	defer tick.Stop()
-	was := make(map[covey.ShardID]lead)
+	previous := make(map[covey.ShardID]leaderState)
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case now := <-tick.C:
-			if n.leadersChanged(was) {
+			if n.leadersChanged(previous) {
 				q.Kick()
 				continue
 			}
 			select {
-			case looks <- now:
+			case ticks <- now:
 			case <-ctx.Done():
 				return
 			}
@@ -81,21 +81,21 @@ func (n *Node) runQueue(ctx context.Context) {
 	}
 }
 
-// A lead is who leads a shard, as far as this node knows.
-type lead struct {
-	node  covey.NodeID
-	term  uint64
-	reach bool
+// A leaderState is this node's view of a shard's leader.
+type leaderState struct {
+	node      covey.NodeID
+	term      uint64
+	reachable bool
 }
 
-// leadersChanged brings was up to date and reports whether there was anything new.
-func (n *Node) leadersChanged(was map[covey.ShardID]lead) (changed bool) {
+// leadersChanged updates previous and reports whether any shard's leader state changed.
+func (n *Node) leadersChanged(previous map[covey.ShardID]leaderState) (changed bool) {
 	for id := covey.ShardID(1); id <= covey.ShardID(n.folder.Self.Shards); id++ {
-		var now lead
+		var now leaderState
 		now.node, now.term = n.table.Known(id)
-		now.reach = !n.table.Leaderless(id)
-		changed = changed || was[id] != now
-		was[id] = now
+		now.reachable = !n.table.Leaderless(id)
+		changed = changed || previous[id] != now
+		previous[id] = now
 	}
 	return changed
 }

@@ -18,31 +18,31 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// services are what front ends ask.
+// services are the components that the protocol servers use.
 type services struct {
 	delivery  *delivery.Service
 	queue     *delivery.Queue
 	describer *mailbox.Describer
 	replier   *filter.Replier // vacation replies
 	outbound  *outbound.Service
-	policies  *mtasts.Cache // of the domains that it sends to
-	keys      *keys.Keeper  // that sign what it sends
+	policies  *mtasts.Cache // MTA-STS policies of remote domains
+	keys      *keys.Keeper  // DKIM keys
 	logon     *logon.Service
-	history   *history.Log // of log-ins, for people
-	guesses   *guesses
-	accounts  *sqluser.Service // from an SQL database
-	ended     chan struct{}    // gets something when log-ins do not count any more
+	history   *history.Log // login history
+	sharer    *loginSharer
+	accounts  *sqluser.Service // SQL account database
+	revoked   chan struct{}    // signaled when logins are revoked
 }
 
 func (n *Node) startServices(context.Context) error {
 	e := &n.engine
-	n.makeKeys()
+	n.newKeys()
 	n.delivery = delivery.New(delivery.Config{
 		Directory: e.directory, Mailboxes: e.mailboxes, Shards: freshShards{e.shards, n.member.Stale}, Room: n.member.Intake, Reachable: e.shards.Reachable, Used: e.quota.Used,
 		QueueSupported: func() bool { return e.directory.Level() >= directory.LevelQueues },
 		Node:           n.folder.ID, Boot: n.folder.Self.Boot, AskNode: n.links.AskAgain,
 		Outgoing: &delivery.OutgoingConfig{
-			Supported: n.sends, Holds: func() bool { return e.directory.Level() >= directory.LevelOutgoing }, Key: n.signingKey, Lifetime: outbound.Lifetime,
+			Supported: n.outboundEnabled, Holds: func() bool { return e.directory.Level() >= directory.LevelOutgoing }, Key: n.signingKey, Lifetime: outbound.Lifetime,
 			Letters:          func() bool { return e.directory.Level() >= directory.LevelLetters },
 			HourlyRecipients: n.cfg.Limits.OutboundRecipients,
 			Ready:            func(id covey.ShardID) { n.outbound.Kick(id) },
@@ -50,10 +50,10 @@ func (n *Node) startServices(context.Context) error {
 	})
 	n.loadRetries()
 	n.links.ServeDelivery(n.delivery)
-	n.makeQueue()
-	n.makeDescriber()
-	n.makeReplier()
-	if err := n.makeOutbound(); err != nil {
+	n.newQueue()
+	n.newDescriber()
+	n.newReplier()
+	if err := n.newOutbound(); err != nil {
 		return err
 	}
 	if err := n.startLogon(); err != nil {
@@ -63,7 +63,7 @@ func (n *Node) startServices(context.Context) error {
 	n.metrics.MustRegister(n.logon.Metrics().Collectors()...)
 	n.openAccounts()
 	for _, work := range []func(context.Context){
-		n.watchDisk, n.record.Run, n.confirm, n.runQueue, n.runOutbound, n.runPolicies, n.runRetries, n.runKeys, e.scrubber.Run, n.guesses.run,
+		n.watchDisk, n.mailLog.Run, n.confirm, n.runQueue, n.runOutbound, n.runPolicies, n.runRetries, n.runKeys, e.scrubber.Run, n.sharer.run,
 		e.mailboxes.RunIndexer, n.runDescriber, n.runRecents, n.runReplier,
 	} {
 		n.background.Go(func() { work(n.work) })
@@ -71,26 +71,26 @@ func (n *Node) startServices(context.Context) error {
 	return n.startCompactor()
 }
 
-// confirmEvery is how long a delivery's confirmation may wait for another
-// delivery to travel with.
-const confirmEvery = 500 * time.Millisecond
+// confirmInterval is how long a delivery's confirmation may wait to be batched with another
+// delivery.
+const confirmInterval = 500 * time.Millisecond
 
 func (n *Node) confirm(ctx context.Context) {
-	tick := time.NewTicker(confirmEvery)
+	tick := time.NewTicker(confirmInterval)
 	defer tick.Stop()
 	n.delivery.Run(ctx, tick.C)
 }
 
-// saveRecentsEvery is how long it may be known to this node alone which messages were recent.
-const saveRecentsEvery = 10 * time.Second
+// saveRecentsInterval is how often this node's \Recent state is replicated.
+const saveRecentsInterval = 10 * time.Second
 
 func (n *Node) runRecents(ctx context.Context) {
-	tick := time.NewTicker(saveRecentsEvery)
+	tick := time.NewTicker(saveRecentsInterval)
 	defer tick.Stop()
 	n.engine.mailboxes.SaveRecents(ctx, tick.C)
 }
 
-// startCompactor begins to give back the room of deleted mail.
+// startCompactor starts reclaiming the disk space of deleted mail.
 func (n *Node) startCompactor() error {
 	e := &n.engine
 	tick := time.NewTicker(time.Duration(n.cfg.Limits.CompactEvery))
@@ -107,7 +107,7 @@ func (n *Node) startCompactor() error {
 	n.background.Go(func() {
 		defer tick.Stop()
 		if err := c.Run(n.work); err != nil {
-			n.log.Error("compaction ended", "err", err)
+			n.log.Error("compaction stopped", "err", err)
 		}
 	})
 	return nil

@@ -9,15 +9,15 @@ import (
 	"github.com/covey-mail/covey/directory"
 )
 
-// found makes the cluster, if that is this node's part, and settles what the
-// configuration says of it.
-func (n *Node) found(ctx context.Context) error {
+// bootstrap creates the cluster if this node is its founder, and applies the cluster-wide settings
+// from the configuration.
+func (n *Node) bootstrap(ctx context.Context) error {
 	if err := n.member.Found(ctx); err != nil {
 		return err
 	}
-	if is := n.folder.Self.Shards; n.cfg.Cluster.Shards != is {
-		n.log.Warn("the number of shards is fixed when the cluster is made", "configured", n.cfg.Cluster.Shards, "shards", is)
-		n.cfg.Cluster.Shards = is
+	if actual := n.folder.Self.Shards; n.cfg.Cluster.Shards != actual {
+		n.log.Warn("ignoring [cluster] shards: the number is fixed when the cluster is created", "configured", n.cfg.Cluster.Shards, "shards", actual)
+		n.cfg.Cluster.Shards = actual
 	}
 	if err := n.setSettings(ctx); err != nil {
 		return err
@@ -25,24 +25,24 @@ func (n *Node) found(ctx context.Context) error {
 	return n.folder.Founded()
 }
 
-// setSettings makes the cluster's settings what this node's configuration says, as
-// long as it is the only node: among several the last to start would win.
+// setSettings copies the cluster-wide settings from the configuration, but only while this is the
+// only node. With several nodes, the last one to start would win.
 func (n *Node) setSettings(ctx context.Context) error {
-	is := n.engine.directory.Settings()
+	current := n.engine.directory.Settings()
 	rebuild := time.Duration(n.cfg.Cluster.RebuildAfter)
-	if is.Quota == n.cfg.Limits.Quota && is.Replicas == n.cfg.Cluster.Replicas && is.RebuildAfter == rebuild {
+	if current.Quota == n.cfg.Limits.Quota && current.Replicas == n.cfg.Cluster.Replicas && current.RebuildAfter == rebuild {
 		return nil
 	}
 	if len(n.engine.directory.Nodes()) > 1 {
-		n.log.Warn("settings of the whole cluster differ from this node's configuration and stay: change them with `covey cluster set`",
-			"quota", is.Quota, "replicas", is.Replicas, "rebuild_after", is.RebuildAfter)
+		n.log.Warn("ignoring cluster-wide settings in this node's configuration that differ from the cluster's: use `covey cluster set` to change them",
+			"quota", current.Quota, "replicas", current.Replicas, "rebuild_after", current.RebuildAfter)
 		return nil
 	}
 	err := n.engine.directory.SetSettings(ctx, directory.SetSettings{
 		Quota: &n.cfg.Limits.Quota, Replicas: &n.cfg.Cluster.Replicas, RebuildAfter: &rebuild,
 	})
-	if errors.Is(err, covey.DiskFull) { // the node must start, so that mail can be deleted
-		n.log.Warn("[limits] quota and [cluster] take effect at the next start that finds room on the disk", "err", err)
+	if errors.Is(err, covey.DiskFull) { // the node must start anyway, so that mail can be deleted
+		n.log.Warn("disk is full: [limits] quota and [cluster] settings will be applied at the next start with free space", "err", err)
 		return nil
 	}
 	return err

@@ -7,9 +7,9 @@ import (
 	"github.com/covey-mail/covey/sqluser"
 )
 
-// makeAccounts makes what asks the site's database of accounts. The directory wants it when it
-// is made, and is given to it by openAccounts.
-func (n *Node) makeAccounts() *sqluser.Service {
+// newAccounts creates the client for the SQL account database. The two depend on each other: the
+// directory is created with this client, and openAccounts then gives the client the directory.
+func (n *Node) newAccounts() *sqluser.Service {
 	n.accounts = sqluser.New(sqluser.Config{
 		Secrets: n.links.OwnSecrets, Logger: n.cfg.Logger, Online: n.online,
 		Leads: func() bool {
@@ -21,8 +21,8 @@ func (n *Node) makeAccounts() *sqluser.Service {
 	return n.accounts
 }
 
-// openAccounts has the database asked from now on, before anybody is told that a user does not
-// exist.
+// openAccounts enables database lookups. It must run before the listeners open, or valid users
+// would be rejected as unknown.
 func (n *Node) openAccounts() {
 	n.accounts.Open(n.engine.directory)
 	n.background.Go(func() {
@@ -32,5 +32,5 @@ func (n *Node) openAccounts() {
 	})
 }
 
-// online returns who has a session at this node.
+// online returns the accounts that have a session on this node.
 func (n *Node) online() []covey.AccountID { return n.history.Online() }

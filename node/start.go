@@ -12,13 +12,13 @@ import (
 	"github.com/covey-mail/covey/node/maillog"
 )
 
-// ErrLocked is the error of a data folder that another process uses.
+// ErrLocked is returned if another process is using the data directory.
 var ErrLocked = folder.ErrLocked
 
-// Runs reports whether a process has the data folder of a node open.
+// Runs reports whether a process has the data directory open.
 func Runs(dir string) bool { return folder.Runs(dir) }
 
-func (n *Node) openFolder(context.Context) (err error) {
+func (n *Node) openDataDir(context.Context) (err error) {
 	if n.folder, err = folder.Open(n.sys.FS, n.cfg.Node.Data); err != nil {
 		return err
 	}
@@ -30,16 +30,16 @@ func (n *Node) openFolder(context.Context) (err error) {
 	if err = n.folder.CountBoot(); err != nil {
 		return err
 	}
-	n.openRecord()
+	n.openMailLog()
 	n.certs, err = openCerts(n.folder, n.cfg, n.log)
 	return err
 }
 
-// openRecord has the log lines about mail kept, for covey trace.
-func (n *Node) openRecord() {
-	n.record = maillog.New(maillog.Config{Dir: n.folder.Dir, FS: n.sys.FS, Room: n.disk.room})
-	n.metrics.MustRegister(n.record.Collectors()...)
-	n.cfg.Logger = slog.New(n.record.Handler(n.cfg.Logger.Handler()))
+// openMailLog starts saving log lines about mail, for covey trace.
+func (n *Node) openMailLog() {
+	n.mailLog = maillog.New(maillog.Config{Dir: n.folder.Dir, FS: n.sys.FS, Room: n.disk.checkSpace})
+	n.metrics.MustRegister(n.mailLog.Collectors()...)
+	n.cfg.Logger = slog.New(n.mailLog.Handler(n.cfg.Logger.Handler()))
 }
 
 func (n *Node) openLinks(context.Context) (err error) {
@@ -56,7 +56,7 @@ func (n *Node) openLinks(context.Context) (err error) {
 
 func (n *Node) enterCluster(ctx context.Context) error { return n.links.Enter(ctx) }
 
-// elect waits until what this node has is led, as far as that can be.
+// elect waits until this node's groups have leaders, where that is possible.
 func (n *Node) elect(ctx context.Context) error {
 	n.member.Seek()
 	return n.member.Elect(ctx)
@@ -71,7 +71,7 @@ func (n *Node) startMember(ctx context.Context) error {
 	return nil
 }
 
-// withListenHint adds to an error what to do about a listener that cannot be opened.
+// withListenHint adds advice to an error from opening a listener.
 func withListenHint(err error) error {
 	if err == nil {
 		return nil
@@ -79,10 +79,10 @@ func withListenHint(err error) error {
 	return fmt.Errorf("%w%s", err, listenHint(err))
 }
 
-// withAdvice adds to an error what to do about damage.
-func withAdvice(err error) error {
+// withCorruptionHint adds advice to an error about corrupt data.
+func withCorruptionHint(err error) error {
 	if errors.Is(err, covey.Corrupt) {
-		return fmt.Errorf("%w: keep the folder as it is, run covey check on it, and see docs/troubleshooting.md, «A check found damage»", err)
+		return fmt.Errorf("%w: do not modify the data directory; run covey check on it and see \"A check found corruption\" in docs/troubleshooting.md", err)
 	}
 	return err
 }

@@ -12,27 +12,26 @@ import (
 	"github.com/covey-mail/covey/node/cluster"
 )
 
-// A System is what a node stands on. The zero value is the machine that it runs on.
+// A System is the disk and network that a node uses. The zero value is the real machine.
 type System struct {
-	FS   durable.FS                              // of the data folder; nil: the real one
-	VFS  string                                  // SQLite's name for FS, for the databases; empty: the operating system's
-	Free func(dir string) (bytes int64, _ error) // how much room there is; nil: durable.Free
+	FS   durable.FS                              // holds the data directory; default: the real file system
+	VFS  string                                  // SQLite's name for FS; default: the operating system's VFS
+	Free func(dir string) (bytes int64, _ error) // returns the free disk space; default: durable.Free
 
-	// Dial makes connections to the peer ports of other nodes, and Gossip carries
-	// the gossip of the node with that id. nil: the network.
+	// Dial connects to another node's peer port. Gossip returns the gossip transport for the node
+	// with the given ID. Both default to the real network.
 	Dial   func(ctx context.Context, addr string) (net.Conn, error)
 	Gossip func(covey.NodeID) membership.Transport
 
-	// Lookup finds the IP addresses of a host name of this node; nil: the resolver of
-	// the machine.
+	// Lookup resolves this node's host name. The default is the system resolver.
 	Lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
 
-	// Outbound finds the address that this node has for another one, or for the world
-	// if toward is empty; nil: that of the machine.
+	// Outbound returns the local address used to reach toward, or the Internet if toward is empty.
+	// The default uses the system's routes.
 	Outbound func(toward string) string
 
-	// Level is what the node says that its program understands, for upgrades to be
-	// tried; 0: directory.Level.
+	// Level is the highest cluster level that the node claims to support, for testing upgrades. The
+	// default is directory.Level.
 	Level uint32
 }
 

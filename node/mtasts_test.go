@@ -63,9 +63,9 @@ func TestPoliciesOutliveTheNode(t *testing.T) {
 func TestPoliciesAreBounded(t *testing.T) {
 	list := make([]mtasts.Entry, 100)
 	for i := range list {
-		list[i] = mtasts.Entry{Domain: strings.Repeat("x", maxKept/60), Policy: mtasts.Policy{Mode: mtasts.Enforce}}
+		list[i] = mtasts.Entry{Domain: strings.Repeat("x", maxStateFile/60), Policy: mtasts.Policy{Mode: mtasts.Enforce}}
 	}
-	if b, err := encodePolicies(list); err != nil || len(b) > maxKept || len(b) < maxKept/3 {
+	if b, err := encodePolicies(list); err != nil || len(b) > maxStateFile || len(b) < maxStateFile/3 {
 		t.Errorf("%d octets, %v", len(b), err)
 	}
 }

@@ -8,22 +8,22 @@ import (
 	"github.com/covey-mail/covey/mailbox"
 )
 
-// describeEvery is how often it is looked whether shards that this node leads have messages
-// without a heading.
-const describeEvery = 2 * time.Second
+// describeInterval is how often the shards that this node leads are checked for messages without a
+// heading.
+const describeInterval = 2 * time.Second
 
-// headings reports whether every node of the cluster understands headings of messages.
+// headings reports whether every node in the cluster supports message headings.
 func (n *Node) headings() bool { return n.engine.directory.Level() >= directory.LevelHeadings }
 
-// makeDescriber makes what gives headings to messages of earlier releases.
-func (n *Node) makeDescriber() {
+// newDescriber creates the service that adds headings to messages stored by earlier releases.
+func (n *Node) newDescriber() {
 	n.describer = mailbox.NewDescriber(mailbox.DescriberConfig{Mailboxes: n.engine.mailboxes, Propose: n.proposeIn, Logger: n.cfg.Logger})
 	n.metrics.MustRegister(n.describer.Collectors()...)
 }
 
-// runDescriber runs it until ctx ends.
+// runDescriber runs that service until ctx is canceled.
 func (n *Node) runDescriber(ctx context.Context) {
-	tick := time.NewTicker(describeEvery)
+	tick := time.NewTicker(describeInterval)
 	defer tick.Stop()
 	n.describer.Run(ctx, tick.C)
 }

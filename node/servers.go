@@ -19,6 +19,7 @@ import (
 	"github.com/covey-mail/covey/imapd"
 	"github.com/covey-mail/covey/internal/serve"
 	"github.com/covey-mail/covey/logon"
+	"github.com/covey-mail/covey/mailbox/search"
 	"github.com/covey-mail/covey/mta"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/pop3d"
@@ -32,32 +33,33 @@ type Listening struct {
 	Address string // host:port or unix:/path
 }
 
-// fronts are all that listens. The zero value listens to nothing.
+// fronts holds the node's protocol servers. The zero value has no listeners.
 type fronts struct {
-	smtp    *smtpd.Server
-	imap    *imapd.Server
-	pop3    *pop3d.Server
-	mta     *mta.Server
-	web     *webmail.Server
-	metrics []*httpServer
-	admin   *httpServer
-	most    int            // connections of each listener
-	proxies []netip.Prefix // in front of webmail
-	serving sync.WaitGroup // the mail servers' Serve calls
+	smtp     *smtpd.Server
+	imap     *imapd.Server
+	pop3     *pop3d.Server
+	mta      *mta.Server
+	web      *webmail.Server
+	metrics  []*httpServer
+	admin    *httpServer
+	maxConns int             // connection limit per listener
+	proxies  []netip.Prefix  // trusted webmail proxies
+	searches *search.Limiter // shared by IMAP and webmail
+	serving  sync.WaitGroup  // the mail servers' Serve calls
 
-	mu        sync.Mutex // guards listening: the admin socket is there before the others
+	mu        sync.Mutex // guards listening, which the admin socket reads during startup
 	listening []Listening
 }
 
-// strangerPolicies are the values of [limits] local_senders.
-var strangerPolicies = map[string]smtpd.StrangerPolicy{
+// localSenderPolicies maps the values of [limits] local_senders.
+var localSenderPolicies = map[string]smtpd.StrangerPolicy{
 	"mark": smtpd.MarkStrangers, "refuse": smtpd.RefuseStrangers, "take": smtpd.TakeStrangers,
 }
 
-// startFronts opens every listener before any of them serves, so that a port
-// that is taken is found out while nothing was promised.
+// startFronts opens all listeners before serving any of them, so that a port conflict fails the
+// start before any client is accepted.
 func (n *Node) startFronts(context.Context) error {
-	if err := n.makeServers(); err != nil {
+	if err := n.newServers(); err != nil {
 		return err
 	}
 	n.links.ServeSessions(imapd.Service, n.fronts.imap.Resume)
@@ -81,20 +83,20 @@ func (n *Node) startFronts(context.Context) error {
 		}
 	}
 	if len(n.cfg.Listen.Socketmap) > 0 {
-		n.background.Go(func() { n.lmtp.keep(n.work, n) })
+		n.background.Go(func() { n.lmtp.run(n.work, n) })
 	}
 	return nil
 }
 
-// opened is a listener that nobody serves yet.
-type opened struct {
+// An openListener is a listener that is not being served yet.
+type openListener struct {
 	service string
 	l       net.Listener
 }
 
 // openListeners opens all listeners or none.
-func (n *Node) openListeners() ([]opened, error) {
-	var open []opened
+func (n *Node) openListeners() ([]openListener, error) {
+	var open []openListener
 	mode, err := n.cfg.Listen.mode()
 	if err != nil {
 		return nil, err
@@ -107,11 +109,11 @@ func (n *Node) openListeners() ([]opened, error) {
 		for _, addr := range s.addrs {
 			l, err := listenAt(addr, mode)
 			if err == nil {
-				open = append(open, opened{s.name, l})
+				open = append(open, openListener{s.name, l})
 				continue
 			}
 			if strings.HasPrefix(s.name, "http") && errors.Is(err, syscall.EADDRINUSE) {
-				n.log.Warn("webmail waits for its port, mail does not", "service", s.name, "address", addr, "err", err)
+				n.log.Warn("webmail port is in use; will keep retrying, mail is not affected", "service", s.name, "address", addr, "err", err)
 				n.background.Go(func() { n.awaitPort(n.work, s.name, addr, mode) })
 				continue
 			}
@@ -125,13 +127,13 @@ func (n *Node) openListeners() ([]opened, error) {
 	return open, nil
 }
 
-// portAgain is how often a port that was taken is tried.
-const portAgain = time.Second
+// portRetryInterval is how often a port that is in use is retried.
+const portRetryInterval = time.Second
 
-// awaitPort serves an address as soon as it is free. Packages turn webmail on, also where a web
-// server has its port: that is to stop no mail.
+// awaitPort serves an address as soon as it is free. The packages enable webmail even on hosts
+// where a web server has the port, and that must not stop mail.
 func (n *Node) awaitPort(ctx context.Context, service, addr string, mode os.FileMode) {
-	tick := time.NewTicker(portAgain)
+	tick := time.NewTicker(portRetryInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -143,7 +145,7 @@ func (n *Node) awaitPort(ctx context.Context, service, addr string, mode os.File
 		if err != nil {
 			continue
 		}
-		n.log.Info("webmail has its port", "service", service, "address", address(l))
+		n.log.Info("webmail is now listening", "service", service, "address", address(l))
 		n.fronts.mu.Lock()
 		n.fronts.listening = append(n.fronts.listening, Listening{service, address(l)})
 		n.fronts.mu.Unlock()
@@ -152,53 +154,54 @@ func (n *Node) awaitPort(ctx context.Context, service, addr string, mode os.File
 	}
 }
 
-func (n *Node) makeServers() (err error) {
+func (n *Node) newServers() (err error) {
 	lim := n.cfg.Limits
-	if n.fronts.most = n.cfg.connections(); n.fronts.most < lim.Connections {
-		n.log.Warn("fewer connections than configured: raise the limit of open files (ulimit -n, LimitNOFILE)",
-			"configured", lim.Connections, "connections", n.fronts.most, "files", n.cfg.Files)
+	if n.fronts.maxConns = n.cfg.connections(); n.fronts.maxConns < lim.Connections {
+		n.log.Warn("connection limit reduced: raise the open file limit (ulimit -n, LimitNOFILE)",
+			"configured", lim.Connections, "connections", n.fronts.maxConns, "files", n.cfg.Files)
 	}
-	clear := logon.ClearTextLoopback
+	clearText := logon.ClearTextLoopback
 	if lim.ClearTextLogin == "never" {
-		clear = logon.ClearTextNever
+		clearText = logon.ClearTextNever
 	}
 	trusted, err := parsePrefixes("[limits] lmtp_peers", lim.LMTPPeers)
 	if err != nil {
 		return err
 	}
+	n.fronts.searches = search.NewLimiter(0)
 	sm, im, pm, conns := smtpd.NewMetrics(), imapd.NewMetrics(), pop3d.NewMetrics(), n.conns
-	per := make(map[smtpd.Kind]serve.Config)
+	listeners := make(map[smtpd.Kind]serve.Config)
 	for _, k := range []smtpd.Kind{smtpd.MX, smtpd.Submission, smtpd.Submissions, smtpd.LMTP} {
-		per[k] = n.memory.limitConnections(serve.Config{Conns: n.fronts.most, PerAddr: lim.PerAddress}, smtpConnBytes)
+		listeners[k] = n.memory.limitConnections(serve.Config{Conns: n.fronts.maxConns, PerAddr: lim.PerAddress}, smtpConnBytes)
 	}
 	n.fronts.smtp, err = smtpd.New(smtpd.Config{
 		Hostname: n.cfg.Node.Hostname, TLS: n.certs.config(), MaxMessageBytes: lim.MessageSize, MaxRecipients: lim.Recipients,
-		Local: n.engine.directory.Local, Strangers: strangerPolicies[lim.LocalSenders],
-		ClearText: clear, TrustedLMTP: trusted, LMTPClients: n.certs.lmtpClients(), Listeners: per, ServeMetrics: conns, Logger: n.cfg.Logger, Metrics: sm,
+		Local: n.engine.directory.Local, Strangers: localSenderPolicies[lim.LocalSenders],
+		ClearText: clearText, TrustedLMTP: trusted, LMTPClients: n.certs.lmtpClients(), Listeners: listeners, ServeMetrics: conns, Logger: n.cfg.Logger, Metrics: sm,
 	}, smtpd.Services{Delivery: n.delivery, Directory: n.engine.directory, Logon: n.logon, Register: n.logon, Admit: n.engine.mailboxes.Admit})
 	if err != nil {
 		return err
 	}
 	n.fronts.imap, err = imapd.New(imapd.Config{
-		Logons: n.logon, Mailboxes: n.engine.mailboxes, Homes: n.links.Homes(), Register: n.logon, Hostname: n.cfg.Node.Hostname, TLS: n.certs.config(), ClearText: clear,
+		Logons: n.logon, Mailboxes: n.engine.mailboxes, Homes: n.links.Homes(), Register: n.logon, Hostname: n.cfg.Node.Hostname, TLS: n.certs.config(), ClearText: clearText,
 		Alike:       func() bool { return n.engine.directory.Level() >= directory.LevelSessions },
 		Latest:      func() bool { return n.engine.directory.Level() >= directory.LevelHeadings },
-		AppendLimit: lim.MessageSize, PerUser: lim.SessionsPerUser, Memory: n.memory.requests, Logger: n.cfg.Logger, Metrics: im,
+		AppendLimit: lim.MessageSize, PerUser: lim.SessionsPerUser, Memory: n.memory.requests, Searches: n.fronts.searches, Logger: n.cfg.Logger, Metrics: im,
 	})
 	if err != nil {
 		return err
 	}
 	n.fronts.pop3, err = pop3d.New(pop3d.Config{
-		Hostname: n.cfg.Node.Hostname, Logon: n.logon, Mail: n.engine.mailboxes, Homes: n.links.Homes(), Register: n.logon, TLS: n.certs.config(), ClearText: clear, Logger: n.cfg.Logger, Metrics: pm,
+		Hostname: n.cfg.Node.Hostname, Logon: n.logon, Mail: n.engine.mailboxes, Homes: n.links.Homes(), Register: n.logon, TLS: n.certs.config(), ClearText: clearText, Logger: n.cfg.Logger, Metrics: pm,
 		Memory: n.memory.requests,
 	})
 	if err != nil {
 		return err
 	}
-	if err := n.makeMTA(trusted, clear); err != nil {
+	if err := n.newMTA(trusted, clearText); err != nil {
 		return err
 	}
-	if err := n.makeWeb(clear); err != nil {
+	if err := n.makeWeb(clearText); err != nil {
 		return err
 	}
 	for _, m := range [][]prometheus.Collector{sm.Collectors(), im.Collectors(), pm.Collectors(), conns.Collectors()} {
@@ -207,20 +210,20 @@ func (n *Node) makeServers() (err error) {
 	return nil
 }
 
-// parsePrefixes reads the networks that a key of the configuration names.
+// parsePrefixes parses the list of networks in a configuration key.
 func parsePrefixes(key string, list []string) ([]netip.Prefix, error) {
 	var all []netip.Prefix
 	for _, s := range list {
 		p, err := netip.ParsePrefix(s)
 		if err != nil {
-			return nil, covey.Errorf(covey.Invalid, "%s: %q: want a network such as 10.1.2.0/24", key, s)
+			return nil, covey.Errorf(covey.Invalid, "%s: %q: expected a network such as 10.1.2.0/24", key, s)
 		}
 		all = append(all, p)
 	}
 	return all, nil
 }
 
-// serve starts to serve a listener; shutdown ends it.
+// serve serves a listener in the background until shutdown.
 func (n *Node) serve(name string, l net.Listener) {
 	if name == "metrics" {
 		h := health{reg: n.metrics, ready: n.readyErr, notes: n.notes, debug: n.cfg.Node.Debug,
@@ -253,15 +256,15 @@ func (n *Node) serveMail(name string, l net.Listener) {
 		err = n.fronts.pop3.Serve(n.wrap(name, l))
 	}
 	if err != nil && !errors.Is(err, net.ErrClosed) {
-		n.log.Error("listener ended", "service", name, "address", address(l), "err", err)
+		n.log.Error("listener failed", "service", name, "address", address(l), "err", err)
 	}
 }
 
-// wrap puts limits, and TLS where it comes first, on a listener of a service
-// that reads mail. smtpd does that itself.
+// wrap adds connection limits and implicit TLS to an IMAP, POP3 or HTTP listener. smtpd does this
+// itself.
 func (n *Node) wrap(name string, l net.Listener) net.Listener {
 	cfg := serve.Config{
-		Name: name, Conns: n.fronts.most, PerAddr: n.cfg.Limits.PerAddress, Logger: n.cfg.Logger, Metrics: n.conns,
+		Name: name, Conns: n.fronts.maxConns, PerAddr: n.cfg.Limits.PerAddress, Logger: n.cfg.Logger, Metrics: n.conns,
 	}
 	connBytes := int64(readerConnBytes)
 	if strings.HasPrefix(name, "http") {
@@ -280,13 +283,13 @@ func (n *Node) wrap(name string, l net.Listener) net.Listener {
 		config := n.certs.config()
 		config.NextProtos = []string{"h2", "http/1.1"}
 		return serve.TLS(serve.Wrap(l, cfg), config)
-	default: // a line of text is no answer to a ClientHello
+	default: // no rejection text: a TLS client could not read it
 		return serve.TLS(serve.Wrap(l, cfg), n.certs.config())
 	}
 	return serve.Wrap(l, cfg)
 }
 
-// shutdown lets sessions finish what they are at until ctx ends, then ends them.
+// shutdown lets sessions finish their current work until ctx is done, and then closes them.
 func (f *fronts) shutdown(ctx context.Context) error {
 	var wg sync.WaitGroup
 	errs := make(chan error, 5+len(f.metrics))
@@ -313,7 +316,7 @@ func (f *fronts) shutdown(ctx context.Context) error {
 	f.serving.Wait()
 	var all error
 	for err := range errs {
-		// Sessions that outlast the grace period are ended: that is no fault.
+		// Closing sessions that outlast the grace period is not an error.
 		if !errors.Is(err, context.DeadlineExceeded) {
 			all = errors.Join(all, err)
 		}
@@ -321,8 +324,7 @@ func (f *fronts) shutdown(ctx context.Context) error {
 	return all
 }
 
-// recheck ends the sessions of accounts that may not be used any more as they logged
-// in.
+// recheck ends sessions whose login is no longer valid.
 func (f *fronts) recheck() {
 	f.smtp.Recheck()
 	f.imap.Recheck()
@@ -330,8 +332,8 @@ func (f *fronts) recheck() {
 	f.web.Recheck()
 }
 
-// end ends the sessions of a shard that another node leads now.
-func (f *fronts) end(shard covey.ShardID) {
+// endSessions ends the sessions of a shard that another node now leads.
+func (f *fronts) endSessions(shard covey.ShardID) {
 	if f.imap != nil {
 		f.imap.End(shard)
 	}

@@ -1,0 +1,101 @@
+package node
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/hostport"
+	"github.com/covey-mail/covey/node/folder"
+)
+
+// maxJoin limits the number of addresses in [cluster] join.
+const maxJoin = directory.MaxNodes
+
+// validateCluster checks the settings that involve other nodes.
+func (c *Config) validateCluster() error {
+	k := c.Cluster
+	if k.Shards < 1 || k.Shards > folder.MaxShards {
+		return covey.Errorf(covey.Invalid, "[cluster] shards is %d: expected 1 to %d", k.Shards, folder.MaxShards)
+	}
+	if k.Replicas != 1 && k.Replicas != 3 && k.Replicas != 5 {
+		return covey.Errorf(covey.Invalid, "[cluster] replicas is %d: expected 1, 3 or 5", k.Replicas)
+	}
+	if d := time.Duration(k.RebuildAfter); d < directory.MinRebuildAfter || d > directory.MaxRebuildAfter {
+		return covey.Errorf(covey.Invalid, "[cluster] rebuild_after is %v: expected %v to %v", d, directory.MinRebuildAfter, directory.MaxRebuildAfter)
+	}
+	if err := directory.CheckZone(c.Node.Zone); err != nil {
+		return covey.Errorf(covey.Invalid, "[node] %w", err)
+	}
+	if err := checkAdvertise(c.Node.Advertise); err != nil {
+		return err
+	}
+	if err := c.Listen.validateLinks(); err != nil {
+		return err
+	}
+	return c.validateJoin()
+}
+
+func (c *Config) validateJoin() error {
+	k := c.Cluster
+	switch {
+	case k.Init && len(k.Join) == 0:
+		return covey.Errorf(covey.Invalid, "[cluster] init requires join to list all nodes, including this one; for a single node, omit init")
+	case len(k.Join) > maxJoin:
+		return covey.Errorf(covey.Invalid, "[cluster] join has %d addresses: the limit is %d", len(k.Join), maxJoin)
+	case len(k.Join) > 0 && len(c.Listen.Peer) == 0:
+		return covey.Errorf(covey.Invalid, "[cluster] join requires [listen] peer and gossip, so that other nodes can reach this one")
+	}
+	for i, addr := range k.Join {
+		host, port, ok := hostport.Split(addr)
+		if !ok || port == 0 || !hostport.IsHost(host) {
+			return covey.Errorf(covey.Invalid, "[cluster] join: %q: expected host:port, using the port of that node's [listen] peer", addr)
+		}
+		if slices.Contains(k.Join[:i], addr) {
+			return covey.Errorf(covey.Invalid, "[cluster] join: %q is listed twice", addr)
+		}
+	}
+	return nil
+}
+
+// validateLinks checks the peer and gossip listeners.
+func (l ListenConfig) validateLinks() error {
+	if (len(l.Peer) == 0) != (len(l.Gossip) == 0) {
+		return covey.Errorf(covey.Invalid, "[listen] peer and gossip must both be set, or both be empty for a standalone node")
+	}
+	for _, addr := range l.Peer {
+		if _, _, ok := hostport.Split(addr); !ok {
+			return covey.Errorf(covey.Invalid, "[listen] peer: %q: expected host:port", addr)
+		}
+	}
+	first := 0
+	for i, addr := range l.Gossip {
+		host, port, ok := hostport.Split(addr)
+		if _, err := netip.ParseAddr(host); !ok || host != "" && err != nil {
+			return covey.Errorf(covey.Invalid, "[listen] gossip: %q: expected IP:port or :port", addr)
+		}
+		if i == 0 {
+			first = port
+		}
+		if port != first {
+			return covey.Errorf(covey.Invalid, "[listen] gossip: %q: all addresses must have the same port, and %q has %d", addr, l.Gossip[0], first)
+		}
+	}
+	return nil
+}
+
+// checkAdvertise rejects an address that other nodes could not connect to.
+func checkAdvertise(host string) error {
+	if host == "" {
+		return nil
+	}
+	if ip, err := netip.ParseAddr(host); err == nil && ip.IsUnspecified() {
+		return covey.Errorf(covey.Invalid, "[node] advertise is %s, which other nodes cannot connect to: expected an address of this host", host)
+	}
+	if !hostport.IsHost(host) {
+		return covey.Errorf(covey.Invalid, "[node] advertise %q: expected an IP address or host name without a port; the ports come from [listen] peer and gossip", host)
+	}
+	return nil
+}

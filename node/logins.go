@@ -1,0 +1,151 @@
+package node
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/logon"
+	"github.com/covey-mail/covey/logon/history"
+	"github.com/covey-mail/covey/node/cluster"
+)
+
+// shareInterval is the minimum time between broadcasts. Attempts in between are batched.
+const shareInterval = 50 * time.Millisecond
+
+// recheckInterval is the minimum time between two scans of all sessions.
+const recheckInterval = 200 * time.Millisecond
+
+// A loginSharer broadcasts this node's login attempts, so that rate limits apply across the
+// cluster. Attempts are dropped if the buffer is full or a link is down, which only allows an
+// attacker a few more guesses.
+type loginSharer struct {
+	self      covey.NodeID
+	links     *cluster.Links
+	directory *directory.Service
+	dropped   prometheus.Counter
+
+	mu      sync.Mutex
+	pending []logon.LoginOutcome // at most logon.MaxOutcomes
+	wake    chan struct{}
+}
+
+func newLoginSharer(self covey.NodeID, links *cluster.Links, d *directory.Service) *loginSharer {
+	return &loginSharer{
+		self: self, links: links, directory: d,
+		wake: make(chan struct{}, 1),
+		dropped: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "covey_logon_untold_total", Help: "Login attempts not shared with other nodes because the buffer was full.",
+		}),
+	}
+}
+
+// put implements logon.Config.Share.
+func (g *loginSharer) put(outcome logon.LoginOutcome) {
+	g.mu.Lock()
+	full := len(g.pending) >= logon.MaxOutcomes
+	if !full {
+		g.pending = append(g.pending, outcome)
+	}
+	g.mu.Unlock()
+	if full {
+		g.dropped.Inc()
+		return
+	}
+	select {
+	case g.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (g *loginSharer) take() []logon.LoginOutcome {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	outcomes := g.pending
+	g.pending = nil
+	return outcomes
+}
+
+// run broadcasts the pending attempts until ctx is canceled.
+func (g *loginSharer) run(ctx context.Context) {
+	onSignal(ctx, g.wake, shareInterval, func() {
+		if outcomes := g.take(); len(outcomes) > 0 {
+			message := logon.AppendOutcomes(nil, outcomes)
+			for _, m := range g.directory.Nodes() {
+				if m.ID != g.self {
+					g.links.Post(m.ID, cluster.KindLogon, message)
+				}
+			}
+		}
+	})
+}
+
+// onSignal calls fn each time wake receives a value, about once per interval at most, until ctx is
+// canceled.
+func onSignal(ctx context.Context, wake <-chan struct{}, interval time.Duration, fn func()) {
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-wake:
+			fn()
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
+
+// startLogon creates the authentication service.
+func (n *Node) startLogon() (err error) {
+	n.sharer = newLoginSharer(n.folder.ID, n.links, n.engine.directory)
+	n.revoked = make(chan struct{}, 1)
+	n.history = history.New(history.Config{
+		Path: n.folder.Path("logons.db"), FS: n.sys.FS, VFS: n.sys.VFS, Room: n.disk.checkSpace, Logger: n.cfg.Logger,
+	})
+	n.background.Go(func() { n.history.Run(n.work) })
+	n.logon, err = logon.New(logon.Config{
+		Directory: n.engine.directory, Logger: n.cfg.Logger, SaltKey: n.links.SaltKey, Ended: n.logonsEnded, Share: n.sharer.put,
+		History: n.history,
+	})
+	if err != nil {
+		return err
+	}
+	n.metrics.MustRegister(n.sharer.dropped)
+	n.metrics.MustRegister(n.history.Collectors()...)
+	n.links.HandlePost(cluster.KindLogon, n.receiveLogins)
+	return nil
+}
+
+// receiveLogins counts the login attempts reported by another node. The peer is authenticated, so a
+// message that cannot be parsed comes from a different version.
+func (n *Node) receiveLogins(from covey.NodeID, message []byte) {
+	outcomes, err := logon.ParseOutcomes(message)
+	if err != nil {
+		n.log.Debug("cannot parse login attempts from another node", "from", from.String(), "err", err)
+		return
+	}
+	n.logon.CountOutcomes(outcomes)
+}
+
+// logonsEnded implements logon.Config.Ended.
+func (n *Node) logonsEnded() {
+	select {
+	case n.revoked <- struct{}{}:
+	default:
+	}
+}
+
+// recheckSessions revalidates all sessions whenever logins are revoked, until ctx is canceled. The
+// scans are rate-limited, because an import can change many passwords in a row.
+func (n *Node) recheckSessions(ctx context.Context) {
+	onSignal(ctx, n.revoked, recheckInterval, n.fronts.recheck)
+}

@@ -1,0 +1,106 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"time"
+
+	"github.com/covey-mail/covey/delivery"
+	"github.com/covey-mail/covey/internal/durable"
+	"github.com/covey-mail/covey/node/control"
+)
+
+// maxStateFile is the size limit of a JSON state file, in bytes.
+const maxStateFile = 8 << 20
+
+// readStateFile decodes a JSON list written by saveStateFile. A missing file leaves list unchanged.
+func (n *Node) readStateFile(name string, list any) error {
+	b, err := durable.ReadFile(n.sys.FS, n.folder.Path(name), maxStateFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil {
+		err = json.Unmarshal(b, list)
+	}
+	return err
+}
+
+// saveStateFile writes the result of encode to a file in the data directory whenever it has
+// changed. It checks once per interval, and a last time when ctx is canceled.
+func (n *Node) saveStateFile(ctx context.Context, name string, interval time.Duration, encode func() ([]byte, error)) {
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	last := []byte("[]") // an empty list needs no file
+	for ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case <-tick.C:
+		}
+		b, err := encode()
+		if err == nil && !bytes.Equal(b, last) {
+			err = durable.WriteFile(n.sys.FS, n.folder.Path(name), b, 0o600)
+		}
+		if err != nil {
+			n.log.Warn("cannot save state file", "file", name, "err", err)
+			continue
+		}
+		last = b
+	}
+}
+
+// encodeList encodes list as JSON, dropping elements from the front until it fits in maxStateFile.
+func encodeList[T any](list []T) ([]byte, error) {
+	list = append([]T{}, list...) // encode nil as []
+	for {
+		b, err := json.Marshal(list)
+		if err != nil || len(b) <= maxStateFile {
+			return b, err
+		}
+		list = list[(len(list)+1)/2:]
+	}
+}
+
+const (
+	retriesName = "retries.json"
+	// retriesInterval is how often the file is saved. After a crash, messages that were deferred
+	// during the last interval may be stored twice.
+	retriesInterval = 5 * time.Second
+)
+
+// loadRetries restores the record of deferred messages, which is used to recognize their retries.
+func (n *Node) loadRetries() {
+	var list []delivery.Retry
+	if err := n.readStateFile(retriesName, &list); err != nil {
+		n.log.Warn("cannot load the record of deferred messages: some of their retries may be stored twice", "err", err)
+		return
+	}
+	n.delivery.Restore(list)
+}
+
+// runRetries keeps the file up to date until ctx is canceled.
+func (n *Node) runRetries(ctx context.Context) {
+	n.saveStateFile(ctx, retriesName, retriesInterval, func() ([]byte, error) { return encodeList(n.delivery.Retries()) })
+}
+
+const (
+	namesName     = "names.json"
+	namesInterval = time.Minute
+)
+
+// loadNames restores the other nodes' host names, in case one of those nodes is down.
+func (n *Node) loadNames() {
+	var list []control.Named
+	if err := n.readStateFile(namesName, &list); err != nil {
+		n.log.Warn("cannot load the saved host names of other nodes", "err", err)
+		return
+	}
+	n.control.Remember(list)
+}
+
+// runNames keeps the file up to date until ctx is canceled.
+func (n *Node) runNames(ctx context.Context) {
+	n.saveStateFile(ctx, namesName, namesInterval, func() ([]byte, error) { return encodeList(n.control.Names(ctx)) })
+}

@@ -271,11 +271,11 @@ func (c *chooser) leaf(l Leaf, at placement) {
 	case strings.HasPrefix(p.Media, "text/") && p.Media != "text/html" && disposition(p) == "inline" && p.BodySize <= maxInline:
 		c.shown.Body = append(c.shown.Body, l)
 		c.files = append(c.files, l)
-	case isPicture(p.Media) && at == related && isReferenceable(p):
+	case isImageType(p.Media) && at == related && isReferenceable(p):
 		if !c.want.Text || !c.shown.Both { // otherwise it belongs to the HTML, which is not shown
 			c.shown.Body = append(c.shown.Body, l)
 		}
-	case isPicture(p.Media):
+	case isImageType(p.Media):
 		c.shown.Body = append(c.shown.Body, l)
 		c.files = append(c.files, l)
 	case p.Media == "application/applefile" && !file: // Mac metadata for the adjacent file

@@ -49,9 +49,9 @@ package display
 import "github.com/covey-mail/covey/internal/message"
 
 const (
-	maxBody     = 4 << 20  // bytes of text that are shown
-	maxTags     = 200_000  // tags in one HTML part
-	maxPictures = 20 << 20 // total bytes of images in one document
+	maxBody       = 4 << 20  // bytes of text that are shown
+	maxTags       = 200_000  // tags in one HTML part
+	maxImageBytes = 20 << 20 // total bytes of images in one document
 
 	maxStyleSheet = 512 << 10 // bytes; escaping can make it four times as large
 	maxAttribute  = 64 << 10  // bytes of a value other than src, which may hold an image

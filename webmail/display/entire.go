@@ -10,7 +10,7 @@ import (
 // unlike Frame and Inline it has no size limit. It returns only errors from dst and src.
 func Entire(dst io.Writer, s *Shown, src message.Source) error {
 	for _, l := range s.Body {
-		if isPicture(l.Part.Media) {
+		if isImageType(l.Part.Media) {
 			continue
 		}
 		r, err := l.Open(src)

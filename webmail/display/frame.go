@@ -34,7 +34,7 @@ const frameStyle = `html{color:light-dark(#1f2328,#e3e8e5);color-scheme:light;fo
 // dark is the style for dark mode. It inverts lightness and preserves hues. Images are inverted
 // again to restore them, except for placeholders that show alt text. The background ends up
 // matching the page.
-const dark = `html{background:#e0e5e3;filter:invert(1) hue-rotate(180deg)}img:not([src="` + noPicture + `"]){filter:invert(1) hue-rotate(180deg)}`
+const dark = `html{background:#e0e5e3;filter:invert(1) hue-rotate(180deg)}img:not([src="` + blockedImage + `"]){filter:invert(1) hue-rotate(180deg)}`
 
 // ownDark is used instead of dark for a message that has its own dark styles.
 const ownDark = `html{color-scheme:dark}`
@@ -108,14 +108,14 @@ type body struct {
 	src         message.Source
 	o           Options
 	report      Report
-	imageBudget int64                  // bytes of maxPictures that remain
+	imageBudget int64                  // bytes of maxImageBytes that remain
 	used        map[*message.Part]bool // images that the HTML has already shown
 	reportOnly  bool                   // only the Report is needed, so images are not read
 	err         error
 }
 
 func newBody(dst io.Writer, s *Shown, src message.Source, o Options) *body {
-	return &body{w: bufio.NewWriterSize(dst, 16<<10), shown: s, src: src, o: o, imageBudget: maxPictures, used: make(map[*message.Part]bool), reportOnly: dst == io.Discard}
+	return &body{w: bufio.NewWriterSize(dst, 16<<10), shown: s, src: src, o: o, imageBudget: maxImageBytes, used: make(map[*message.Part]bool), reportOnly: dst == io.Discard}
 }
 
 func (b *body) end() (Report, error) {
@@ -167,7 +167,7 @@ func (b *body) html(l Leaf, first bool) {
 		return
 	}
 	c := newCleaner(b.w, text, o)
-	c.page, c.picture = first, b.named
+	c.page, c.writeImageURL = first, b.embedNamed
 	if !b.reportOnly && !isForward(b.shown.Header.SubjectText()) {
 		c.fold = findQuote(text)
 	}
@@ -182,8 +182,8 @@ func isForward(subject string) bool { return forwards.MatchString(subject) }
 
 // leaf writes a plain text part or an image.
 func (b *body) leaf(l Leaf) {
-	if isPicture(l.Part.Media) {
-		b.attached(l)
+	if isImageType(l.Part.Media) {
+		b.writeAttachedImage(l)
 		return
 	}
 	text, o, ok := b.read(l, nil)
@@ -197,18 +197,18 @@ func (b *body) leaf(l Leaf) {
 	b.report.Cut = b.report.Cut || more
 }
 
-// named writes the data: URL of the image that HTML refers to by name, and reports whether there is
+// embedNamed writes the data: URL of the image that HTML refers to by name, and reports whether there is
 // one.
-func (b *body) named(name string) bool {
+func (b *body) embedNamed(name string) bool {
 	l, ok := b.shown.named[name]
-	return ok && b.picture(l)
+	return ok && b.embedImage(l)
 }
 
-func (b *body) picture(l Leaf) bool {
+func (b *body) embedImage(l Leaf) bool {
 	if b.err != nil || b.reportOnly {
 		return b.reportOnly
 	}
-	n, err := writePicture(b.w, l, b.src, b.imageBudget)
+	n, err := writeImage(b.w, l, b.src, b.imageBudget)
 	b.imageBudget -= n
 	b.err = err
 	b.report.Cut = b.report.Cut || n == 0 && l.size() > b.imageBudget
@@ -216,8 +216,8 @@ func (b *body) picture(l Leaf) bool {
 	return n > 0
 }
 
-// attached writes an image between text parts, unless the HTML has already shown it.
-func (b *body) attached(l Leaf) {
+// writeAttachedImage writes an image between text parts, unless the HTML has already shown it.
+func (b *body) writeAttachedImage(l Leaf) {
 	if b.used[l.Part] {
 		return
 	}
@@ -226,8 +226,8 @@ func (b *body) attached(l Leaf) {
 	if b.o.Attachments != nil {
 		url = b.o.Attachments(l.Part)
 	}
-	if escape(b.w, url); url == "" && !b.picture(l) {
-		b.w.WriteString(noPicture)
+	if escape(b.w, url); url == "" && !b.embedImage(l) {
+		b.w.WriteString(blockedImage)
 	}
 	b.w.WriteString(`" alt="`)
 	escape(b.w, l.Part.FileName())

@@ -43,7 +43,7 @@ func TestFrame(t *testing.T) {
 		{"picture that nothing refers to", multi("related", "text/html\n\n<p>x</p>", named),
 			`<p>x</p><p class="covey-picture"><img src="` + url + `" alt="a.png"></p>`},
 		{"picture that is none", multi("related", "text/html\n\n<img src=cid:a@x>", "image/png\nContent-ID: <a@x>\n\n<svg onload=x>\n"),
-			`<img src="` + clearPicture + `"><p class="covey-picture"><img src="data:," alt=""></p>`},
+			`<img src="` + transparentImage + `"><p class="covey-picture"><img src="data:," alt=""></p>`},
 		{"by its place", multi("related", "text/html\n\n<img src='https://x.example/a.png'>", strings.Replace(picture, "Content-ID: <a@x>", "Content-Location: https://x.example/a.png", 1)),
 			`<img src="` + url + `">`},
 		{"parts that are not closed", multi("mixed", "text/html\n\n<table><td><b>x", "text/plain\n\ny", "text/html\n\n<body class=z>z"),

@@ -35,11 +35,11 @@ type cleaner struct {
 	o      Options
 	report Report
 
-	// picture writes the URL of an image in the same message. If there is no such image, it writes
+	// writeImageURL writes the URL of an image in the same message. If there is no such image, it writes
 	// nothing and returns false.
-	picture func(name string) bool
-	page    bool // this part's html and body attributes apply to the document
-	fold    int  // offset of the quote to collapse, or -1
+	writeImageURL func(name string) bool
+	page          bool // this part's html and body attributes apply to the document
+	fold          int  // offset of the quote to collapse, or -1
 
 	tags  int
 	attrs []attribute
@@ -50,7 +50,7 @@ type attribute struct{ name, value string }
 
 func newCleaner(w *bufio.Writer, text string, o Options) *cleaner {
 	c := &cleaner{scanner: newScanner(text), w: w, o: o, fold: -1, open: make(map[string]int)}
-	c.picture = func(name string) bool {
+	c.writeImageURL = func(name string) bool {
 		url := ""
 		if o.Images != nil {
 			url = o.Images(name)

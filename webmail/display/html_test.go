@@ -106,14 +106,14 @@ func TestPictures(t *testing.T) {
 		{what: "invisible", in: `<img src="https://x.example/a" width=1 height="1"><img src="https://x.example/b" style="width:0px;height:1px">` +
 			`<img src="https://x.example/c" style="display: none">`, want: ``, pixels: 3, o: Options{Remote: true}},
 		{what: "for phones only", in: `<img class=phone src="https://x.example/a" style="display:none">`,
-			want: `<img src="` + clearPicture + `" class="phone" style="display:none">`, remote: 1},
+			want: `<img src="` + transparentImage + `" class="phone" style="display:none">`, remote: 1},
 		{what: "of the message", in: `<img src="cid:logo%40x"><img src=CID:logo@x><img src="cid:other">`,
-			want: `<img src="` + gif + `"><img src="` + gif + `"><img src="` + clearPicture + `">`, o: Options{Images: images}},
+			want: `<img src="` + gif + `"><img src="` + gif + `"><img src="` + transparentImage + `">`, o: Options{Images: images}},
 		{what: "in the text", in: `<img src="` + gif + `">`, want: `<img src="` + gif + `">`},
 		{what: "nothing a picture may be", in: `<img src="data:image/svg+xml;base64,PHN2Zz4="><img src="data:text/html,x"><img src="javascript:x"><img src=x.png><img src='data:image/gif;base64,"x'><img>`,
-			want: strings.Repeat(`<img src="`+clearPicture+`">`, 6)},
+			want: strings.Repeat(`<img src="`+transparentImage+`">`, 6)},
 		{what: "other names", in: `<image src=x><img src="https://"><picture><source srcset="https://x.example/a"><img srcset="https://x.example/b"></picture>`,
-			want: strings.Repeat(`<img src="`+clearPicture+`">`, 3)},
+			want: strings.Repeat(`<img src="`+transparentImage+`">`, 3)},
 	} {
 		got, r := clean(t, tt.in, tt.o)
 		if got != tt.want || r.Remote != tt.remote || r.Pixels != tt.pixels {
@@ -161,7 +161,7 @@ func checkElement(t testing.TB, n *html.Node, o Options, in string) {
 			scheme, _, _ := strings.Cut(value, ":")
 			ok = value[0] == '#' || strings.Contains(" http https mailto tel ", " "+scheme+" ")
 		case "src":
-			ok = n.Data == "img" && (strings.HasPrefix(value, "data:image/") || value == noPicture || o.Remote && strings.HasPrefix(value, "https://"))
+			ok = n.Data == "img" && (strings.HasPrefix(value, "data:image/") || value == blockedImage || o.Remote && strings.HasPrefix(value, "https://"))
 		case "style":
 			checkStyle(t, a.Val)
 		}

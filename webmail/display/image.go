@@ -10,23 +10,23 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 )
 
-// noPicture replaces a blocked image. The browser keeps its space and shows the alt text.
-const noPicture = "data:,"
+// blockedImage replaces a blocked image. The browser keeps its space and shows the alt text.
+const blockedImage = "data:,"
 
-// clearPicture is a transparent GIF that replaces a blocked image without alt text.
-const clearPicture = "data:image/gif;base64,R0lGODlhAQABAIAAAAAAAP///yH5BAEAAAAALAAAAAABAAEAAAIBRAA7"
+// transparentImage is a transparent GIF that replaces a blocked image without alt text.
+const transparentImage = "data:image/gif;base64,R0lGODlhAQABAIAAAAAAAP///yH5BAEAAAAALAAAAAABAAEAAAIBRAA7"
 
 // PictureStart is the number of leading bytes that Picture needs to identify an image.
 const PictureStart = 16
 
 // MayPreview reports whether the file's declared media type is an image type. Picture checks the
 // actual content.
-func (f *File) MayPreview() bool { return isPicture(f.Part.Media) }
+func (f *File) MayPreview() bool { return isImageType(f.Part.Media) }
 
-// pictureType detects an image format from its first bytes and returns the media type. It
+// sniffImageType detects an image format from its first bytes and returns the media type. It
 // recognizes only formats that every browser supports and that cannot contain scripts, and returns
 // "" for anything else.
-func pictureType(b []byte) string {
+func sniffImageType(b []byte) string {
 	s := string(b[:min(len(b), PictureStart)])
 	switch {
 	case strings.HasPrefix(s, "\x89PNG\r\n\x1a\n"):
@@ -41,8 +41,8 @@ func pictureType(b []byte) string {
 	return ""
 }
 
-// isPicture reports whether a media type stands for one of the formats that pictureType recognizes.
-func isPicture(media string) bool {
+// isImageType reports whether a media type stands for one of the formats that sniffImageType recognizes.
+func isImageType(media string) bool {
 	switch media {
 	case "image/png", "image/x-png", "image/jpeg", "image/jpg", "image/pjpeg", "image/gif", "image/webp":
 		return true
@@ -70,20 +70,20 @@ func (c *cleaner) image() {
 		c.report.Pixels++
 		return
 	}
-	placeholder := noPicture
+	placeholder := blockedImage
 	if strings.TrimSpace(c.value("alt")) == "" {
-		placeholder = clearPicture
+		placeholder = transparentImage
 	}
 	c.w.WriteString(`<img src="`)
 	switch {
-	case src != "" && c.picture(name):
+	case src != "" && c.writeImageURL(name):
 	case remote:
 		if c.report.Remote++; c.o.Remote {
 			escape(c.w, "https://"+rest)
 		} else {
 			c.w.WriteString(placeholder)
 		}
-	case scheme == "data" && isPictureURL(src):
+	case scheme == "data" && isImageDataURL(src):
 		escape(c.w, src)
 	default:
 		c.w.WriteString(placeholder)
@@ -111,18 +111,18 @@ func (c *cleaner) invisible() bool {
 	return true
 }
 
-// isPictureURL reports whether a data: URL (RFC 2397) holds a base64-encoded image.
-func isPictureURL(s string) bool {
+// isImageDataURL reports whether a data: URL (RFC 2397) holds a base64-encoded image.
+func isImageDataURL(s string) bool {
 	head, data, _ := strings.Cut(s[len("data:"):], ",")
 	media, ok := strings.CutSuffix(strings.ToLower(head), ";base64")
-	return ok && isPicture(media) && !strings.ContainsFunc(data, func(r rune) bool {
+	return ok && isImageType(media) && !strings.ContainsFunc(data, func(r rune) bool {
 		return !('a' <= r|0x20 && r|0x20 <= 'z' || '0' <= r && r <= '9' || r == '+' || r == '/' || r == '=' || r == ' ')
 	})
 }
 
-// writePicture writes a part as a data: URL if it is an image of at most limit bytes. It returns
+// writeImage writes a part as a data: URL if it is an image of at most limit bytes. It returns
 // the image's size, or 0 if it wrote nothing.
-func writePicture(w *bufio.Writer, l Leaf, src message.Source, limit int64) (int64, error) {
+func writeImage(w *bufio.Writer, l Leaf, src message.Source, limit int64) (int64, error) {
 	if size := l.size(); size == 0 || size > limit {
 		return 0, nil
 	}
@@ -132,7 +132,7 @@ func writePicture(w *bufio.Writer, l Leaf, src message.Source, limit int64) (int
 	}
 	b := bufio.NewReader(r)
 	start, err := b.Peek(PictureStart)
-	media := pictureType(start)
+	media := sniffImageType(start)
 	if err != nil || media == "" {
 		if err == io.EOF {
 			err = nil

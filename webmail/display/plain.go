@@ -38,7 +38,7 @@ func TextOf(source string) string {
 func Preview(s *Shown, src message.Source) (string, error) {
 	var out strings.Builder
 	for _, l := range s.Body {
-		if isPicture(l.Part.Media) {
+		if isImageType(l.Part.Media) {
 			continue
 		}
 		b := body{src: src}

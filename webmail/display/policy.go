@@ -65,7 +65,7 @@ func Attachment(h http.Header, f File) {
 // the first PictureStart bytes of the file, and ignores the declared type. It returns false if the
 // file is not an image that every browser supports; such a file must be served with Attachment.
 func Picture(h http.Header, f File, start []byte) (ok bool) {
-	media := pictureType(start)
+	media := sniffImageType(start)
 	if media == "" {
 		return false
 	}

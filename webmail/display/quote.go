@@ -56,7 +56,7 @@ func quote(s *Shown, src message.Source, mark string) (text string, cut bool, er
 	}
 	left := int64(maxRichSource)
 	for _, l := range s.text().Body {
-		if isPicture(l.Part.Media) {
+		if isImageType(l.Part.Media) {
 			continue
 		}
 		lines, more, err := linesOf(l, src, &left)

@@ -43,7 +43,7 @@ func RichBody(s *Shown, src message.Source) (rich string, cut bool, err error) {
 	for _, f := range s.Files {
 		attached[f.Part] = true
 	}
-	inlineOnly := func(l Leaf) bool { return isPicture(l.Part.Media) && !attached[l.Part] }
+	inlineOnly := func(l Leaf) bool { return isImageType(l.Part.Media) && !attached[l.Part] }
 	if !s.HTML && !slices.ContainsFunc(s.Body, inlineOnly) {
 		return "", false, nil
 	}
@@ -57,7 +57,7 @@ func RichBody(s *Shown, src message.Source) (rich string, cut bool, err error) {
 			name = "cid:" + id
 		}
 		l, ok := s.named[name]
-		if !ok || !isPicture(l.Part.Media) {
+		if !ok || !isImageType(l.Part.Media) {
 			return ""
 		}
 		used[l.Part] = true
@@ -78,7 +78,7 @@ func RichBody(s *Shown, src message.Source) (rich string, cut bool, err error) {
 func (w *richWriter) parts(list []Leaf, src message.Source) error {
 	left := int64(maxRichSource)
 	for _, l := range list {
-		if isPicture(l.Part.Media) {
+		if isImageType(l.Part.Media) {
 			continue
 		}
 		b := body{src: src}
@@ -173,7 +173,7 @@ func (s *Shown) Related(id string) (f File, ok bool) {
 func (s *Shown) InlineImages() map[string]File {
 	images := make(map[string]File)
 	for name, l := range s.named {
-		if isPicture(l.Part.Media) {
+		if isImageType(l.Part.Media) {
 			images[imageID(name)] = File{Leaf: l, Name: fileName(l), Size: l.size()}
 		}
 	}

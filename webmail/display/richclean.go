@@ -254,12 +254,12 @@ var attributeEscaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;
 
 // isImageData reports whether src is a data: URL whose content starts like an image that every browser shows.
 func isImageData(src string) bool {
-	if len(src) < len("data:") || !strings.EqualFold(src[:len("data:")], "data:") || !isPictureURL(src) {
+	if len(src) < len("data:") || !strings.EqualFold(src[:len("data:")], "data:") || !isImageDataURL(src) {
 		return false
 	}
 	_, data, _ := strings.Cut(src, ",")
 	start, _ := base64.StdEncoding.DecodeString(data[:min(len(data), 2*PictureStart)]) // the bytes decoded before an error are enough
-	return pictureType(start) != ""
+	return sniffImageType(start) != ""
 }
 
 func isHeading(name string) bool { return len(name) == 2 && name[0] == 'h' && isDigit(name[1]) }

@@ -28,11 +28,11 @@ func TextSize(p *message.Part) int64 {
 // the body.
 func (s *Shown) Sizes() (text, images int64) {
 	for _, l := range s.Body {
-		if isPicture(l.Part.Media) {
+		if isImageType(l.Part.Media) {
 			images += l.size()
 		} else {
 			text += l.size()
 		}
 	}
-	return min(text, maxBody), min(images, maxPictures)
+	return min(text, maxBody), min(images, maxImageBytes)
 }

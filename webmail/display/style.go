@@ -187,17 +187,17 @@ func (s *cssCleaner) block(rule bool) {
 // color.
 func (s *cssCleaner) declaration(rule bool) bool {
 	ok, colon, start := true, false, 0
-	background, picture := false, 0 // picture is the bracket depth of the url() being skipped, or 0
+	background, urlDepth := false, 0 // urlDepth is the bracket depth of the url() being skipped, or 0
 	t := s.until(func(t cssToken) bool { return t.kind == ';' || t.kind == '}' && rule }, func(t cssToken) {
 		switch {
-		case picture > 0:
-			if len(s.open) < picture {
-				picture = 0
+		case urlDepth > 0:
+			if len(s.open) < urlDepth {
+				urlDepth = 0
 			}
 		case colon && background && t.isURL():
 			s.out = append(s.out, noBackground+" "...)
 			if t.kind == cssFunction {
-				picture = len(s.open)
+				urlDepth = len(s.open)
 			}
 		case colon:
 			ok = ok && s.write(t, values)

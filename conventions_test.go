@@ -9,16 +9,17 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"unicode"
 )
 
-// Limits on the size of things; docs/contributing.md gives the aims below them.
+// Hard size limits. docs/contributing.md recommends lower targets.
 const (
 	maxFileLines = 700
 	maxFuncLines = 120
 	maxParams    = 5
 )
 
-// TestConventions checks what a reader should not have to.
+// TestConventions enforces the rules in docs/contributing.md that can be checked mechanically.
 func TestConventions(t *testing.T) {
 	docs := make(map[string]int)
 	eachGoFile(t, func(path string) {
@@ -68,12 +69,12 @@ func checkFuncs(t *testing.T, fset *token.FileSet, file *ast.File, path string, 
 			t.Errorf("%s: %s has no comment", path, fn.Name.Name)
 		}
 		if fn.Name.IsExported() && exportedReceiver(fn) && hasBool(fn.Type.Params) && !boolIsTheValue[fn.Name.Name] {
-			t.Errorf("%s: %s takes a bool: a reader of the call cannot tell what it says", path, fn.Name.Name)
+			t.Errorf("%s: %s takes a bool: its meaning is unclear at the call site", path, fn.Name.Name)
 		}
 	}
 }
 
-// boolIsTheValue are functions whose bool is what is written, not how.
+// boolIsTheValue lists the functions whose bool parameter is data rather than an option.
 var boolIsTheValue = map[string]bool{"AppendBool": true}
 
 func exportedReceiver(fn *ast.FuncDecl) bool {
@@ -100,7 +101,7 @@ func hasBool(params *ast.FieldList) bool {
 	return false
 }
 
-// checkCalls refuses calls that belong to cmd/ only, and sleeps in tests.
+// checkCalls rejects sleeps in tests, and calls that are allowed only under cmd/.
 func checkCalls(t *testing.T, fset *token.FileSet, file *ast.File, path string, test bool) {
 	t.Helper()
 	inCmd := strings.HasPrefix(path, "cmd/") || strings.HasPrefix(path, "test/")
@@ -116,7 +117,7 @@ func checkCalls(t *testing.T, fset *token.FileSet, file *ast.File, path string, 
 		name := pkg.Name + "." + sel.Sel.Name
 		switch {
 		case name == "time.Sleep" && test:
-			t.Errorf("%s: time.Sleep in a test: wait for what happens", fset.Position(n.Pos()))
+			t.Errorf("%s: time.Sleep in a test: wait for a condition instead", fset.Position(n.Pos()))
 		case inCmd || test:
 		case name == "os.Exit", name == "os.Getenv", name == "os.LookupEnv", strings.HasPrefix(name, "log.Fatal"),
 			name == "signal.Notify", name == "signal.NotifyContext", strings.HasPrefix(name, "flag."):
@@ -126,8 +127,8 @@ func checkCalls(t *testing.T, fset *token.FileSet, file *ast.File, path string, 
 	})
 }
 
-// TestDocsNameFilesThatExist follows every path that a document names, in code and in
-// text: words with a slash whose first part is a folder of the module or of the document.
+// TestDocsNameFilesThatExist checks every path mentioned in a document. A path is a word with a
+// slash whose first element is a directory in the module root or next to the document.
 func TestDocsNameFilesThatExist(t *testing.T) {
 	paths := regexp.MustCompile(`[\w.*-]+(/[\w.*-]+)+`)
 	found := 0
@@ -144,18 +145,90 @@ func TestDocsNameFilesThatExist(t *testing.T) {
 					if st, err := os.Stat(filepath.Join(from, first)); err != nil || !st.IsDir() || strings.Trim(first, ".") == "" {
 						continue
 					}
-					if first == "dist" || strings.HasSuffix(word, ".secret") { // the reader makes it
+					if first == "dist" || strings.HasSuffix(word, ".secret") { // created by the reader
 						continue
 					}
 					found++
 					if is, err := filepath.Glob(filepath.Join(from, word)); err != nil || len(is) == 0 {
-						t.Errorf("%s:%d: %s is not there", doc, n+1, word)
+						t.Errorf("%s:%d: %s does not exist", doc, n+1, word)
 					}
 				}
 			}
 		}
 	})
 	if found < 100 {
-		t.Errorf("%d paths in all documents: where are the others?", found)
+		t.Errorf("found only %d paths in all documents, want at least 100", found)
 	}
+}
+
+// TestDocsLinksResolve checks that every relative Markdown link points to an existing file, and
+// that its #anchor, if any, matches a heading in that file.
+func TestDocsLinksResolve(t *testing.T) {
+	code := regexp.MustCompile("`[^`]*`")
+	link := regexp.MustCompile(`\]\(([^)\s]+)\)`)
+	found := 0
+	eachFile(t, ".md", func(doc string) {
+		for n, line := range proseLines(t, doc) {
+			for _, m := range link.FindAllStringSubmatch(code.ReplaceAllString(line, ""), -1) {
+				if strings.Contains(m[1], ":") { // an external URL
+					continue
+				}
+				found++
+				name, anchor, _ := strings.Cut(m[1], "#")
+				target := doc
+				if name != "" {
+					target = filepath.Join(filepath.Dir(doc), name)
+				}
+				if _, err := os.Stat(target); err != nil {
+					t.Errorf("%s:%d: broken link %s: %v", doc, n+1, m[1], err)
+				} else if anchor != "" && !headingAnchors(t, target)[anchor] {
+					t.Errorf("%s:%d: broken link %s: %s has no such heading", doc, n+1, m[1], target)
+				}
+			}
+		}
+	})
+	if found < 100 {
+		t.Errorf("found only %d links in all documents, want at least 100", found)
+	}
+}
+
+// proseLines returns the lines of a Markdown file, with fenced code blocks blanked out.
+func proseLines(t *testing.T, path string) []string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines, fenced := strings.Split(string(text), "\n"), false
+	for i, line := range lines {
+		if strings.HasPrefix(strings.TrimSpace(line), "```") {
+			fenced = !fenced
+		}
+		if fenced {
+			lines[i] = ""
+		}
+	}
+	return lines
+}
+
+// headingAnchors returns the anchors that GitHub generates for the headings of a Markdown file.
+// It omits the numbered anchors of repeated headings, which are too fragile to link to.
+func headingAnchors(t *testing.T, path string) map[string]bool {
+	t.Helper()
+	slug := func(c rune) rune {
+		switch {
+		case c == ' ':
+			return '-'
+		case c == '-' || c == '_' || unicode.IsLetter(c) || unicode.IsDigit(c):
+			return unicode.ToLower(c)
+		}
+		return -1
+	}
+	anchors := make(map[string]bool)
+	for _, line := range proseLines(t, path) {
+		if strings.HasPrefix(line, "#") {
+			anchors[strings.Map(slug, strings.TrimSpace(strings.TrimLeft(line, "#")))] = true
+		}
+	}
+	return anchors
 }

@@ -123,11 +123,11 @@ func TestBenchTimelineOfShards(t *testing.T) {
 		t.Errorf("exit %d, %s:\n%s", exit, errs, out)
 	}
 	for want, args := range map[string][]string{
-		"no such file":     {"--groups=/does/not/exist"},
-		"of which group":   {"--only=1"},
-		"no user is of":    {"--groups=" + groups, "--only=none"},
-		"is a directory":   {"--timeline=" + t.TempDir()},
-		"name none of the": {"--groups=" + lines},
+		"no such file":           {"--groups=/does/not/exist"},
+		"requires a groups file": {"--only=1"},
+		"no user is in group":    {"--groups=" + groups, "--only=none"},
+		"is a directory":         {"--timeline=" + t.TempDir()},
+		"lists none of the":      {"--groups=" + lines},
 	} {
 		if exit, _, errs := runBench(t, append([]string{"smtp", at["smtp"], "--count=1"}, args...)...); exit != 1 || !strings.Contains(errs, want) {
 			t.Errorf("%v: exit %d, %q; want %q", args, exit, errs, want)
@@ -138,11 +138,11 @@ func TestBenchTimelineOfShards(t *testing.T) {
 func TestBenchSaysWhatToDo(t *testing.T) {
 	at := benchNode(t)
 	for want, args := range map[string][]string{
-		"must name accounts that exist":      {"smtp", at["smtp"], "--count=2", "--user-pattern=nobody%d@" + demoDomain},
-		"login: 535":                         {"smtp", at["submission"], "--auth", "--count=2", "--password=wrong"},
-		"must name accounts that can log in": {"imap", at["imap"], "--count=2", "--password=wrong"},
-		"the user pattern needs one %d":      {"pop3", at["pop3"], "--count=2", "--user-pattern=alice@" + demoDomain},
-		"does this port speak":               {"pop3", at["imap"], "--count=2"},
+		"must match existing accounts":  {"smtp", at["smtp"], "--count=2", "--user-pattern=nobody%d@" + demoDomain},
+		"login: 535":                    {"smtp", at["submission"], "--auth", "--count=2", "--password=wrong"},
+		"must match valid accounts":     {"imap", at["imap"], "--count=2", "--password=wrong"},
+		"the user pattern needs one %d": {"pop3", at["pop3"], "--count=2", "--user-pattern=alice@" + demoDomain},
+		"match this port":               {"pop3", at["imap"], "--count=2"},
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel() // a wrong password is told late

@@ -21,7 +21,7 @@ import (
 // that are not tried do what these do.
 func TestBenchMixQuick(t *testing.T) {
 	for _, tt := range []struct{ profile, label string }{
-		{"sm01", "SM01-profile load, not a SPECmail result"}, {"today", "mail of 2017's sizes read by IMAP, not a SPECmail result"},
+		{"sm01", "SM01-profile load, not a SPECmail result"}, {"today", "2017 message sizes, read via IMAP, not a SPECmail result"},
 	} {
 		if testing.Short() && tt.profile != "sm01" {
 			continue

@@ -87,15 +87,15 @@ func TestBenchPaperRefusesWhatMakesNoSense(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // what is not refused must not begin: it takes an hour
 	for args, want := range map[string]string{
-		"--systems=sendmail": "there is no system",
-		"--nodes=17":         "nodes: 1 to 16",
+		"--systems=sendmail": "unknown system",
+		"--nodes=17":         "between 1 and 16",
 		"--cpus=1000":        "for the load",
 		"--users=1":          "users",
 		"--size=10":          "size",
 		"--time=1m":          "must last longer",
-		"--cpus=0.01":        "less than 0.05",
+		"--cpus=0.01":        "below 0.05",
 
-		"--systems=covey-3 --nodes=2": "needs 3 nodes",
+		"--systems=covey-3 --nodes=2": "needs at least 3 nodes",
 	} {
 		var errs bytes.Buffer
 		code := run(ctx, append([]string{"bench", "paper"}, strings.Fields(args)...), stdio{strings.NewReader(""), io.Discard, &errs})

@@ -1,0 +1,228 @@
+package main
+
+import (
+	"flag"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os"
+	"reflect"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/alecthomas/kong"
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/covey-mail/covey/node"
+)
+
+var rewrite = flag.Bool("rewrite", false, "regenerate docs/commands.md and docs/configuration.md")
+
+const regenerate = "go test ./cmd/covey -run TestReference -rewrite"
+
+// The reference pages are generated from the command table and from the comments in node/config.go.
+func TestReferenceIsCurrent(t *testing.T) {
+	for name, page := range map[string]string{"commands.md": commandReference(t), "configuration.md": configReference(t)} {
+		path := "../../docs/" + name
+		want := "<!-- Generated from the code. Do not edit; run: " + regenerate + " -->\n\n" + page
+		if *rewrite {
+			if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+		got, err := os.ReadFile(path)
+		if d := cmp.Diff(want, string(got)); err != nil || d != "" {
+			t.Errorf("docs/%s is out of date (read error: %v). To regenerate it, run\n\t%s\n(-want +got):\n%s", name, err, regenerate, d)
+		}
+	}
+}
+
+var (
+	literals = regexp.MustCompile(`\B--[a-z][a-z0-9-]*|\[[a-z]+\](?: [a-z]+_[a-z_]+| data| peer| quota)?|<>`)
+	docLinks = regexp.MustCompile(`docs/([a-z]+\.md)`)
+)
+
+// markdown formats help text or a comment for a paragraph or a table cell.
+func markdown(text string) string {
+	text = literals.ReplaceAllString(strings.Join(strings.Fields(text), " "), "`$0`")
+	return strings.ReplaceAll(docLinks.ReplaceAllString(text, "[$1]($1)"), "|", `\|`)
+}
+
+func code(text string) string { return "`" + strings.ReplaceAll(text, "|", `\|`) + "`" }
+
+func commandReference(t *testing.T) string {
+	app, err := kong.New(&commands{}, kong.Name("covey"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	describeDeliver(app.Model)
+	const header = "\n| argument or flag | description |\n|---|---|\n"
+	var b strings.Builder
+	b.WriteString(`# Command reference
+
+Most commands connect to the running node on this host and act on the whole cluster. Run them as root
+or as the node's user. The same help is available from ` + "`covey help`" + `. For the configuration file, see the
+[configuration reference](configuration.md).
+
+The exit status is 0 on success, 1 on failure and 2 for a usage error. The delivery agent has
+[its own exit codes](#covey-deliver).
+
+| command | description |
+|---|---|
+`)
+	leaves := app.Model.Leaves(true)
+	for _, n := range leaves {
+		fmt.Fprintf(&b, "| [%s](#covey-%s) | %s |\n", code(n.Path()), strings.ReplaceAll(n.Path(), " ", "-"), markdown(n.Help))
+	}
+	b.WriteString("\n## Common flags\n\nCommands that connect to a node accept these flags.\n" + header)
+	common := make(map[string]bool)
+	for _, f := range child(app.Model.Node, "status").Flags {
+		common[flagRow(f)] = true
+		b.WriteString(flagRow(f))
+	}
+	for _, n := range leaves {
+		fmt.Fprintf(&b, "\n## covey %s\n\n    covey %[1]s%s\n\n%s\n", n.Path(), arguments(n), markdown(n.Help))
+		for paragraph := range strings.SplitSeq(n.Detail, "\n\n") {
+			if paragraph != "" {
+				fmt.Fprintf(&b, "\n%s\n", markdown(paragraph))
+			}
+		}
+		rows, hasCommon := "", false
+		for _, p := range n.Positional {
+			rows += fmt.Sprintf("| %s | %s |\n", code("<"+p.Name+">"), markdown(p.Help))
+		}
+		for _, f := range n.Flags {
+			if common[flagRow(f)] {
+				hasCommon = true
+			} else if !f.Hidden {
+				rows += flagRow(f)
+			}
+		}
+		if rows != "" {
+			b.WriteString(header + rows)
+		}
+		if hasCommon {
+			b.WriteString("\nAccepts the [common flags](#common-flags).\n")
+		}
+	}
+	return b.String()
+}
+
+func flagRow(f *kong.Flag) string {
+	name, help := "--"+f.Name, markdown(f.Help)
+	if f.Tag.Negatable != "" {
+		name = "--[no-]" + f.Name
+	}
+	if f.Short != 0 {
+		name = fmt.Sprintf("-%c, %s", f.Short, name)
+	}
+	switch {
+	case f.PlaceHolder != "":
+		name += " " + f.PlaceHolder
+	case !f.IsBool():
+		name += " VALUE"
+	}
+	if f.HasDefault {
+		help += " Default: " + code(f.Default) + "."
+	}
+	return fmt.Sprintf("| %s | %s |\n", code(name), help)
+}
+
+func configReference(t *testing.T) string {
+	comments := configComments(t)
+	var b strings.Builder
+	b.WriteString(strings.ReplaceAll(`# Configuration reference
+
+A node reads its configuration from these sources. Later ones override earlier ones.
+
+1. The defaults below.
+2. A TOML file: the one given with '--config', or '/etc/covey/covey.toml' if it exists and no data
+   directory is given by flag or environment. See the [example](../deploy/covey.toml).
+3. Environment variables.
+4. The flags of ['covey serve'](commands.md#covey-serve).
+
+Every key is optional. An unknown key in the file is an error. Changes take effect at the next start.
+
+| type | in the file | in the environment |
+|---|---|---|
+| string | '"mail.example.org"' | 'mail.example.org' |
+| list | '[":25", ":2525"]' | ':25,:2525' |
+| boolean | 'true' or 'false' | 'true' or 'false' |
+| integer | '100' | '100' |
+| size | '"50MiB"', or a number of bytes | '50MiB' |
+| duration | '"90s"', '"10m"', '"7d"', or a number of seconds | '10m' |
+`, "'", "`"))
+	defaults, last := node.DefaultConfig("/var/lib/covey", 0), ""
+	_ = eachKey(reflect.ValueOf(&defaults).Elem(), func(path string, v reflect.Value) error {
+		table, key, _ := strings.Cut(path, ".")
+		if table != last {
+			last = table
+			fmt.Fprintf(&b, "\n## [%s]\n\n", table)
+			if comments[table] != "" {
+				fmt.Fprintf(&b, "%s\n\n", markdown(comments[table]))
+			}
+			b.WriteString("| key | type | default | environment variable | description |\n|---|---|---|---|---|\n")
+		}
+		if comments[path] == "" {
+			t.Errorf("%s has no comment in node/config.go", path)
+		}
+		kind, value := describeValue(t, v)
+		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", code(key), kind, code(value), code(envName(path)), markdown(comments[path]))
+		return nil
+	})
+	return b.String()
+}
+
+// configComments returns the comments in node/config.go by "table" and by "table.key". A table's type is
+// recognized by the first sentence of its comment.
+func configComments(t *testing.T) map[string]string {
+	file, err := parser.ParseFile(token.NewFileSet(), "../../node/config.go", nil, parser.ParseComments)
+	if err != nil {
+		t.Fatal(err)
+	}
+	tableDoc := regexp.MustCompile(`(?s)^\w+ is the \[(\w+)\] table\.\s*(.*)`)
+	comments := make(map[string]string)
+	for _, d := range file.Decls {
+		decl, ok := d.(*ast.GenDecl)
+		if !ok {
+			continue
+		}
+		m := tableDoc.FindStringSubmatch(decl.Doc.Text())
+		if m == nil {
+			continue
+		}
+		comments[m[1]] = m[2]
+		for _, f := range decl.Specs[0].(*ast.TypeSpec).Type.(*ast.StructType).Fields.List {
+			key := reflect.StructTag(strings.Trim(f.Tag.Value, "`")).Get("toml")
+			comments[m[1]+"."+key] = f.Doc.Text() + f.Comment.Text()
+		}
+	}
+	return comments
+}
+
+// describeValue returns the type of a key and its value in TOML syntax.
+func describeValue(t *testing.T, v reflect.Value) (kind, text string) {
+	switch v := v.Interface().(type) {
+	case string:
+		return "string", strconv.Quote(v)
+	case []string:
+		return "list", strings.ReplaceAll(fmt.Sprintf("%q", v), `" "`, `", "`)
+	case bool:
+		return "boolean", strconv.FormatBool(v)
+	case int:
+		return "integer", strconv.Itoa(v)
+	case int64:
+		if v > 0 && v%(1<<20) == 0 {
+			return "size", fmt.Sprintf(`"%dMiB"`, v>>20)
+		}
+		return "size", strconv.FormatInt(v, 10)
+	case node.Duration:
+		return "duration", strconv.Quote(strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(time.Duration(v).String()))
+	}
+	t.Fatalf("configuration key of unknown type %v", v.Type())
+	return "", ""
+}

@@ -7,20 +7,20 @@ import (
 	"github.com/covey-mail/covey/outbound/mx"
 )
 
-// address parses what was an address when it was stored.
-func address(s string) covey.Address {
+// parseStoredAddress parses an address that was valid when it was queued.
+func parseStoredAddress(s string) covey.Address {
 	a, err := covey.ParseSender(s)
 	if err == nil {
 		return a
 	}
 	i := max(strings.LastIndexByte(s, '@'), 0)
-	return covey.Address{Local: s[:i], Domain: strings.TrimPrefix(s[i:], "@")} // what is wrong with it, the other server says
+	return covey.Address{Local: s[:i], Domain: strings.TrimPrefix(s[i:], "@")} // let the remote server say what is wrong with it
 }
 
-// wire returns an address as other servers are told it: its domain is in ASCII, so that only
-// a local part can need SMTPUTF8, which many do not have.
-func wire(s string) covey.Address {
-	a := address(s)
+// wireAddress returns an address as it is sent to remote servers. Its domain is converted to ASCII,
+// so only the local part can require SMTPUTF8, which many servers lack.
+func wireAddress(s string) covey.Address {
+	a := parseStoredAddress(s)
 	if name, err := mx.ASCII(a.Domain); err == nil {
 		a.Domain = name
 	}

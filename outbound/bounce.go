@@ -13,48 +13,48 @@ import (
 )
 
 const (
-	// reportMost is how many recipients are looked at together.
-	reportMost = 1000
-	// togetherTime is how long the report of a failure waits for the first tries to other
-	// recipients of the message, so that one report has them all.
-	togetherTime = time.Minute
-	// tellPause is how long nobody is told of anything after that failed.
-	tellPause = 10 * time.Second
+	// scanBatch is the number of recipients that one scan of the queue reads.
+	scanBatch = 1000
+	// reportBatchWindow is how long a bounce waits for the first attempts to the message's other
+	// recipients, so that one report covers them all.
+	reportBatchWindow = time.Minute
+	// reportRetryDelay is how long reporting pauses after an error.
+	reportRetryDelay = 10 * time.Second
 )
 
-// tells is how far the senders of a shard's mail were told.
-type tells struct {
-	pause    time.Time // nobody is told before
-	failures uint64    // the message after which to look for those that have ended
-	delays   time.Time // when it was last looked which mail is late
+// reportState tracks the progress of a shard's delivery status notifications.
+type reportState struct {
+	pausedUntil   time.Time // no reports are sent before this time
+	cursor        uint64    // the scan for finished messages resumes after this message
+	lastDelayScan time.Time // time of the last scan for delayed mail
 }
 
-// tell tells the senders of a shard's mail what became of it. A report that cannot be
-// delivered holds up no others.
-func (s *Service) tell(t *tenure) error {
+// sendReports sends the delivery status notifications that are due in a shard. A report that cannot
+// be delivered does not block the others.
+func (s *Service) sendReports(t *leaderTerm) error {
 	now := s.cfg.Now()
-	if now.Before(t.tells.pause) {
+	if now.Before(t.reports.pausedUntil) {
 		return nil
 	}
-	from, err := s.cfg.Shards.Local(t.shard)
+	shard, err := s.cfg.Shards.Local(t.shard)
 	if err == nil {
-		err = s.tellEnds(t, from)
+		err = s.sendFinalReports(t, shard)
 	}
 	if err == nil {
-		err = s.tellDelays(t, from)
+		err = s.sendDelayWarnings(t, shard)
 	}
 	if err != nil {
-		t.tells.pause = now.Add(tellPause)
+		t.reports.pausedUntil = now.Add(reportRetryDelay)
 	}
 	return err
 }
 
-// tellEnds tells what became of mail, where its senders want to know: of recipients that were
-// given up, and that it has arrived or went on to a server that does not report. One report
-// speaks of all recipients of a message of whom that is known.
-func (s *Service) tellEnds(t *tenure, from storage.Reader) error {
+// sendFinalReports sends the final reports that senders asked for: mail bounced, was delivered, or
+// was relayed to a server without DSN support. One report covers all of a message's recipients that
+// have a final status.
+func (s *Service) sendFinalReports(t *leaderTerm, shard storage.Reader) error {
 	for t.ctx.Err() == nil {
-		list, err := from.UnreportedOutgoing(t.tells.failures, reportMost)
+		list, err := shard.UnreportedOutgoing(t.reports.cursor, scanBatch)
 		if err != nil {
 			return err
 		}
@@ -62,101 +62,101 @@ func (s *Service) tellEnds(t *tenure, from storage.Reader) error {
 			break
 		}
 		for i := range list {
-			t.tells.failures = list[i].Number // also if it cannot be told: the others come first then
-			m, err := from.Outgoing(list[i].Number)
+			t.reports.cursor = list[i].Number // advance even on error, so that the others go first next time
+			m, err := shard.Outgoing(list[i].Number)
 			if errors.Is(err, covey.NotFound) {
 				continue
 			}
-			if err == nil && !s.expects(&m) {
-				err = s.tellEnd(t, &m)
+			if err == nil && !s.expectsMoreResults(&m) {
+				err = s.sendFinalReport(t, &m)
 			}
 			if err != nil {
 				return err
 			}
 		}
 	}
-	t.tells.failures = 0
+	t.reports.cursor = 0
 	return nil
 }
 
-// expects reports whether more will be known of a message in a moment.
-func (s *Service) expects(m *storage.OutgoingMessage) bool {
+// expectsMoreResults reports whether more results for a message are likely to arrive shortly.
+func (s *Service) expectsMoreResults(m *storage.OutgoingMessage) bool {
 	age := s.cfg.Now().Sub(m.Time)
-	return age >= 0 && age < togetherTime && slices.ContainsFunc(m.Recipients, func(r storage.OutgoingRecipient) bool {
+	return age >= 0 && age < reportBatchWindow && slices.ContainsFunc(m.Recipients, func(r storage.OutgoingRecipient) bool {
 		return r.State == storage.Trying || r.State == storage.Waiting && r.Tries == 0 && !r.Held
 	})
 }
 
-// tellEnd tells of the recipients for whom a message has come to its end.
-func (s *Service) tellEnd(t *tenure, m *storage.OutgoingMessage) error {
-	about := storage.Report{Selection: storage.Selection{Message: m.Number}}
-	var of []report.Recipient
+// sendFinalReport reports on the recipients of a message that have a final status.
+func (s *Service) sendFinalReport(t *leaderTerm, m *storage.OutgoingMessage) error {
+	subject := storage.Report{Selection: storage.Selection{Message: m.Number}}
+	var entries []report.Recipient
 	for _, r := range m.Recipients {
 		switch {
 		case r.State == storage.Failed:
-			of = append(of, reported(r, report.Failed))
+			entries = append(entries, reportRecipient(r, report.Failed))
 		case r.State != storage.Relayed:
 			continue
 		case s.cfg.Local(r.Domain):
-			of = append(of, reported(r, report.Delivered))
+			entries = append(entries, reportRecipient(r, report.Delivered))
 		default:
-			of = append(of, reported(r, report.Relayed))
+			entries = append(entries, reportRecipient(r, report.Relayed))
 		}
-		about.Recipients = append(about.Recipients, r.Number)
+		subject.Recipients = append(subject.Recipients, r.Number)
 	}
-	if len(of) == 0 {
+	if len(entries) == 0 {
 		return nil
 	}
-	err := s.notify(t, m, of, about)
-	// Limit: the sender is an alias that has come to lead to more accounts than get mail.
+	err := s.deliverReport(t, m, entries, subject)
+	// Limit means that the sender is an alias that now expands to too many accounts.
 	if !errors.Is(err, covey.NotFound) && !errors.Is(err, covey.Denied) && !errors.Is(err, covey.Limit) {
 		return err
 	}
-	s.cfg.Logger.Warn("nobody can be told what became of mail: its sender gets no mail here any more", "delivery", m.ID.String(), "from", m.Sender)
-	_, err = s.cfg.Propose(t.ctx, t.shard, t.term, storage.ChangeOutgoing{Selection: about.Selection, Change: storage.Remove, Time: s.cfg.Now()})
+	s.cfg.Logger.Warn("cannot deliver a delivery report: the sender's address no longer accepts mail", "delivery", m.ID.String(), "from", m.Sender)
+	_, err = s.cfg.Propose(t.ctx, t.shard, t.term, storage.ChangeOutgoing{Selection: subject.Selection, Change: storage.Remove, Time: s.cfg.Now()})
 	return err
 }
 
-// reported returns what a report says of a recipient.
-func reported(r storage.OutgoingRecipient, a report.Action) report.Recipient {
-	one := report.Recipient{Address: address(r.Address), Original: r.Original, Action: a}
-	if a != report.Delivered { // else there are only the words of a try in vain
-		one.Remote, one.Reply = unquote(r.Reply)
-		one.Status = status(one.Reply)
+// reportRecipient returns a recipient's entry in a report.
+func reportRecipient(r storage.OutgoingRecipient, a report.Action) report.Recipient {
+	entry := report.Recipient{Address: parseStoredAddress(r.Address), Original: r.Original, Action: a}
+	if a != report.Delivered { // after delivery, Reply is left over from a failed attempt
+		entry.Remote, entry.Reply = splitReason(r.Reply)
+		entry.Status = enhancedStatus(entry.Reply)
 	}
-	return one
+	return entry
 }
 
-// notify composes a report and has it delivered.
-func (s *Service) notify(t *tenure, m *storage.OutgoingMessage, of []report.Recipient, about storage.Report) error {
-	sender, from := address(m.Sender), s.cfg.Domain
-	if s.cfg.Local(sender.Domain) { // where an answer reaches somebody
+// deliverReport composes a report and delivers it.
+func (s *Service) deliverReport(t *leaderTerm, m *storage.OutgoingMessage, entries []report.Recipient, subject storage.Report) error {
+	sender, from := parseStoredAddress(m.Sender), s.cfg.Domain
+	if s.cfg.Local(sender.Domain) { // so that a reply to the report reaches someone
 		from = sender.Domain
 	}
 	msg := report.Message{
 		Host: s.cfg.Hostname, Domain: from, Date: s.cfg.Now(), Sender: sender, Arrived: m.Time, HeldUntil: m.NotBefore,
-		EnvelopeID: m.EnvelopeID, Full: m.Return == storage.ReturnFull, UTF8: m.UTF8, Recipients: of,
+		EnvelopeID: m.EnvelopeID, Full: m.Return == storage.ReturnFull, UTF8: m.UTF8, Recipients: entries,
 	}
-	text, err := s.compose(t, m, msg)
+	text, err := s.composeReport(t, m, msg)
 	if err != nil {
 		return err
 	}
-	err = s.cfg.Report(t.ctx, t.shard, msg.Sender, text, about)
+	err = s.cfg.Report(t.ctx, t.shard, msg.Sender, text, subject)
 	if errors.Is(err, covey.Conflict) {
-		return nil // it was told already
+		return nil // already reported
 	}
 	if err == nil {
-		s.cfg.Logger.Info("report", "delivery", m.ID.String(), "to", m.Sender, "about", len(of), "action", of[0].Action.String())
+		s.cfg.Logger.Info("report", "delivery", m.ID.String(), "to", m.Sender, "about", len(entries), "action", entries[0].Action.String())
 	}
 	return err
 }
 
-// compose returns the text of a report. A message that is lost is reported without its
-// header: its sender is to know all the same.
-func (s *Service) compose(t *tenure, m *storage.OutgoingMessage, msg report.Message) ([]byte, error) {
-	stored, sum, err := s.cfg.Mail(t.ctx, t.shard, m)
+// composeReport returns the text of a report. If the original message is lost, the report omits its
+// header, because the sender must still be notified.
+func (s *Service) composeReport(t *leaderTerm, m *storage.OutgoingMessage, msg report.Message) ([]byte, error) {
+	stored, summary, err := s.cfg.Mail(t.ctx, t.shard, m)
 	if err == nil {
-		msg.Original = io.NewSectionReader(stored, 0, sum.Size)
+		msg.Original = io.NewSectionReader(stored, 0, summary.Size)
 		var text []byte
 		if text, err = report.Compose(msg); err == nil {
 			return text, nil
@@ -165,14 +165,13 @@ func (s *Service) compose(t *tenure, m *storage.OutgoingMessage, msg report.Mess
 	if !errors.Is(err, covey.Corrupt) && !errors.Is(err, covey.NotFound) && !errors.Is(err, covey.Invalid) {
 		return nil, err
 	}
-	s.cfg.Logger.Error("mail that leaves cannot be read for a report", "delivery", m.ID.String(), "shard", uint32(t.shard), "err", err)
+	s.cfg.Logger.Error("cannot read outbound message for a delivery report", "delivery", m.ID.String(), "shard", uint32(t.shard), "err", err)
 	msg.Original = strings.NewReader("")
 	return report.Compose(msg)
 }
 
-// status returns the enhanced status code in another server's words, empty if there is
-// none.
-func status(reply string) string {
+// enhancedStatus returns the enhanced status code in a reply, or "" if it has none.
+func enhancedStatus(reply string) string {
 	words := strings.Fields(reply)
 	for _, word := range words[:min(len(words), 2)] {
 		if parts := strings.Split(word, "."); len(parts) == 3 && len(word) <= 9 && (parts[0] == "4" || parts[0] == "5") {

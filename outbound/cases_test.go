@@ -516,7 +516,7 @@ func TestDeadSites(t *testing.T) {
 		dead := mxstub.New(s.t, mxstub.Config{})
 		dead.Script(replying("", mxstub.Step{Then: mxstub.Silence}))
 		fine := s.serve("fine.example", mxstub.Config{}, "127.0.0.3")
-		const sites = mostWorkers + 200
+		const sites = maxWorkers + 200
 		for i := range sites / 100 {
 			out := &storage.Outgoing{Envelope: storage.Envelope{Expires: time.Now().Add(Lifetime)}}
 			for n := range 100 { // literals: so many questions at once would get lost, and the clock stand still
@@ -538,8 +538,8 @@ func TestDeadSites(t *testing.T) {
 			busy = max(busy, s.service.sender.workers)
 			s.service.sender.mu.Unlock()
 		}
-		if busy < mostWorkers/4 || busy > mostWorkers {
-			t.Errorf("%d workers were busy, want many and no more than %d", busy, mostWorkers)
+		if busy < maxWorkers/4 || busy > maxWorkers {
+			t.Errorf("%d workers were busy, want many and no more than %d", busy, maxWorkers)
 		}
 	})
 }

@@ -9,73 +9,64 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A shardPlace is a recipient of a message anywhere in the cluster.
-type shardPlace struct {
+// A clusterRecipientID identifies a recipient of a message across all shards.
+type clusterRecipientID struct {
 	shard covey.ShardID
-	place
+	recipientID
 }
 
 // acceptOffers queues jobs that are not claimed yet, skipping recipients that are already queued
-// or in flight. It does not block. If it returns covey.Unavailable, it queued nothing.
+// or in flight. See enqueue.
 func (s *sender) acceptOffers(jobs []job) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err := s.readyLocked(); err != nil {
-		return err
-	}
-	now := s.cfg.Now()
-	for _, j := range jobs {
-		j.taken, j.unclaimed = now, true
-		s.heard[j.Shard] = now
+	return s.enqueue(jobs, func(j *job) {
+		j.unclaimed = true
 		j.Message.Recipients = slices.DeleteFunc(j.Message.Recipients, func(r storage.OutgoingRecipient) bool {
-			p := shardPlace{j.Shard, place{j.Message.Number, r.Number}}
-			if _, inFlight := s.under[j.Shard][p.place]; inFlight || s.offered[p] {
+			id := recipientID{j.Message.Number, r.Number}
+			key := clusterRecipientID{j.Shard, id}
+			if _, inFlight := s.inFlight[j.Shard][id]; inFlight || s.offered[key] {
 				return true
 			}
-			s.offered[p] = true
+			s.offered[key] = true
 			s.jobs++
 			return false
 		})
-		if len(j.Message.Recipients) > 0 {
-			s.enterLocked(j)
-		}
-	}
-	return nil
+	})
 }
 
-// claim opens an attempt in the shard for an offered job that the route is about to send. It
-// returns what may be sent: nothing if the message was removed, held or claimed by another node.
-func (r *route) claim(j job) []job {
-	s := r.s
-	jobs, cmd := r.prepareClaim(j)
+// claim opens an attempt in the shard for an offered job that the worker is about to send. It
+// returns the jobs that may be sent, omitting messages that were removed, held or claimed by
+// another node.
+func (w *worker) claim(j job) []job {
+	s := w.s
+	jobs, cmd := w.prepareClaim(j)
 	if len(jobs) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(s.sending, beginTime)
+	ctx, cancel := context.WithTimeout(s.sending, claimTimeout)
 	defer cancel()
-	granted := make(map[place]bool)
+	granted := make(map[recipientID]bool)
 	if res, err := s.cfg.Shards.Propose(ctx, j.Shard, cmd); err == nil {
-		granted = places(res.Outgoing)
+		granted = recipientSet(res.Outgoing)
 	} else {
 		s.noteFailedClaim(j.Shard, err)
 	}
 	var claimed []job
-	for _, one := range jobs {
+	for _, part := range jobs {
 		// An unconfirmed claim may have been committed: its reply can be lost, and leaders of
 		// earlier versions return no result. Releasing a claim that does not exist has no effect.
 		var released []storage.AttemptResult
-		one.Message.Recipients = slices.DeleteFunc(one.Message.Recipients, func(to storage.OutgoingRecipient) bool {
-			ok := granted[place{one.Message.Number, to.Number}]
+		part.Message.Recipients = slices.DeleteFunc(part.Message.Recipients, func(to storage.OutgoingRecipient) bool {
+			ok := granted[recipientID{part.Message.Number, to.Number}]
 			if !ok {
 				released = append(released, storage.AttemptResult{
-					Selection: storage.Selection{Message: one.Message.Number, Recipients: []uint32{to.Number}}, End: storage.NotBegun,
+					Selection: storage.Selection{Message: part.Message.Number, Recipients: []uint32{to.Number}}, End: storage.NotBegun,
 				})
 			}
 			return !ok
 		})
-		s.finish(one, released)
-		if len(one.Message.Recipients) > 0 {
-			claimed = append(claimed, one)
+		s.finish(part, released)
+		if len(part.Message.Recipients) > 0 {
+			claimed = append(claimed, part)
 		}
 	}
 	return claimed
@@ -88,68 +79,69 @@ func (s *sender) noteFailedClaim(id covey.ShardID, err error) {
 	s.claimFailed[id] = now
 	s.mu.Unlock()
 	if now.Sub(last) > time.Minute && s.stopping.Err() == nil {
-		s.cfg.Logger.Warn("outbound mail waits: it cannot be claimed in its shard", "shard", uint32(id), "err", err)
+		s.cfg.Logger.Warn("outbound mail delayed: cannot claim it in its shard", "shard", uint32(id), "err", err)
 	}
 }
 
-// prepareClaim marks jobs as in flight and returns them with the command that claims them. They
-// are marked first so that the shard's leader never finds an open attempt that this node denies.
-// A job that cannot be attempted now is dropped; the leader offers it again.
-func (r *route) prepareClaim(j job) (jobs []job, cmd storage.Attempt) {
-	s, trusted := r.s, r.s.trusted(j.Shard)
-	connected := r.usable()
+// prepareClaim marks jobs as in flight and returns them with the command that claims them. They are
+// marked first so that the shard's leader never finds an open attempt that this node does not know
+// about. A job that cannot be attempted now is dropped; the leader offers it again.
+func (w *worker) prepareClaim(j job) (jobs []job, cmd storage.Attempt) {
+	s, inContact := w.s, w.s.hasLeaderContact(j.Shard)
+	connected := w.usable()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.cfg.Now()
 	// After one failed claim the shard's other jobs are dropped, or each would block a worker
 	// until it times out while the shard has no leader.
-	drop := s.stopping.Err() != nil || s.sending.Err() != nil || !trusted ||
-		!j.taken.After(s.claimFailed[j.Shard]) || r.site.crowded(now) && !connected
+	drop := s.stopping.Err() != nil || s.sending.Err() != nil || !inContact ||
+		!j.received.After(s.claimFailed[j.Shard]) || w.site.crowded(now) && !connected
 	batch := []job{j}
-	if r.site.closed.After(now) && !r.site.why.untried { // all will be deferred without a connection
-		batch = append(batch, r.site.takeOffersLocked(j.Shard)...)
+	if w.site.pausedUntil.After(now) && !w.site.pauseCause.untried { // all will be deferred without a connection
+		batch = append(batch, w.site.takeOffersLocked(j.Shard)...)
 	}
-	cmd = storage.Attempt{Node: s.cfg.Node, Time: j.now(now)}
-	for _, one := range batch {
-		for _, to := range one.Message.Recipients {
-			delete(s.offered, shardPlace{one.Shard, place{one.Message.Number, to.Number}})
+	cmd = storage.Attempt{Node: s.cfg.Node, Time: j.leaderTime(now)}
+	for _, part := range batch {
+		for _, to := range part.Message.Recipients {
+			delete(s.offered, clusterRecipientID{part.Shard, recipientID{part.Message.Number, to.Number}})
 			s.jobs--
 		}
 		if drop {
 			continue
 		}
-		one.Begun, one.taken, one.unclaimed = cmd.Time, now, false
-		one.Message.Recipients = slices.DeleteFunc(one.Message.Recipients, func(to storage.OutgoingRecipient) bool {
-			_, inFlight := s.under[one.Shard][place{one.Message.Number, to.Number}] // claimed for us by a leader
+		part.Begun, part.received, part.unclaimed = cmd.Time, now, false
+		part.Message.Recipients = slices.DeleteFunc(part.Message.Recipients, func(to storage.OutgoingRecipient) bool {
+			_, inFlight := s.inFlight[part.Shard][recipientID{part.Message.Number, to.Number}] // a leader claimed it for us
 			return inFlight
 		})
-		if one.Message.Recipients = s.noteLocked(one); len(one.Message.Recipients) > 0 {
-			jobs, cmd.Messages = append(jobs, one), append(cmd.Messages, selection(&one.Message))
+		if part.Message.Recipients = s.markInFlightLocked(part); len(part.Message.Recipients) > 0 {
+			jobs, cmd.Messages = append(jobs, part), append(cmd.Messages, selection(&part.Message))
 		}
 	}
 	return jobs, cmd
 }
 
-// takeOffersLocked removes as many of a shard's unclaimed jobs from the queue as one command claims.
-func (at *site) takeOffersLocked(id covey.ShardID) (jobs []job) {
+// takeOffersLocked removes a shard's unclaimed jobs from the queue, as many as one command can
+// claim.
+func (st *site) takeOffersLocked(id covey.ShardID) (jobs []job) {
 	n := 0
 	take := func(j job) bool {
-		if !j.unclaimed || j.Shard != id || n >= beginMost {
+		if !j.unclaimed || j.Shard != id || n >= claimBatch {
 			return false
 		}
 		jobs, n = append(jobs, j), n+len(j.Message.Recipients)
 		return true
 	}
-	at.fresh, at.retries = slices.DeleteFunc(at.fresh, take), slices.DeleteFunc(at.retries, take)
+	st.fresh, st.retries = slices.DeleteFunc(st.fresh, take), slices.DeleteFunc(st.retries, take)
 	return jobs
 }
 
-// places returns the selected recipients as a set.
-func places(list []storage.Selection) map[place]bool {
-	set := make(map[place]bool)
+// recipientSet returns the selected recipients as a set.
+func recipientSet(list []storage.Selection) map[recipientID]bool {
+	set := make(map[recipientID]bool)
 	for _, s := range list {
 		for _, n := range s.Recipients {
-			set[place{s.Message, n}] = true
+			set[recipientID{s.Message, n}] = true
 		}
 	}
 	return set

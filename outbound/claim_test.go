@@ -46,11 +46,11 @@ func TestOnlyMessagesInFlightWaitForADeadSender(t *testing.T) {
 		p.cut.Store(true)
 		p.service.Kill()
 		p.stop()
-		s.within(30*time.Second, "the others are sent", func() bool { return s.left() == firstConns })
+		s.within(30*time.Second, "the others are sent", func() bool { return s.left() == initialConns })
 		<-time.After(lostAfter / 2)
 		released, err := s.service.ReleaseStalled(s.t.Context(), 1, s.queued())
-		if err != nil || len(released) != firstConns || s.uncertain() != firstConns {
-			t.Fatalf("released %v, %v; %v counted as uncertain; want %d", released, err, s.uncertain(), firstConns)
+		if err != nil || len(released) != initialConns || s.uncertain() != initialConns {
+			t.Fatalf("released %v, %v; %v counted as uncertain; want %d", released, err, s.uncertain(), initialConns)
 		}
 		s.within(30*time.Second, "the released ones are sent", s.empty)
 		if n := len(srv.Mails()); n != messages {
@@ -64,7 +64,7 @@ func TestHoldStopsAnOfferedMessage(t *testing.T) {
 	inBubble(t, func(s *sky) {
 		srv := s.serve("example.net", mxstub.Config{}, "127.0.0.2")
 		srv.Script(replying("DATA", mxstub.Step{Delay: time.Minute}))
-		for i := range firstConns + 1 {
+		for i := range initialConns + 1 {
 			s.submit(fmt.Sprintf("%d@example.org", i), "bob@example.net")
 		}
 		<-time.After(30 * time.Second)
@@ -75,8 +75,8 @@ func TestHoldStopsAnOfferedMessage(t *testing.T) {
 			}
 		}
 		<-time.After(10 * time.Minute)
-		if s.left() != 1 || len(srv.Mails()) != firstConns {
-			t.Errorf("%d messages are held and %d were sent, want 1 and %d", s.left(), len(srv.Mails()), firstConns)
+		if s.left() != 1 || len(srv.Mails()) != initialConns {
+			t.Errorf("%d messages are held and %d were sent, want 1 and %d", s.left(), len(srv.Mails()), initialConns)
 		}
 	})
 }
@@ -123,7 +123,7 @@ func TestEarlierVersionIsHandedClaimedJobs(t *testing.T) {
 			if err := json.Unmarshal(b, &req); err != nil || len(req.Offers) > 0 {
 				t.Errorf("request %s: %v", b, err)
 			}
-			a, err := p.service.answer(req)
+			a, err := p.service.handle(req)
 			if err != nil {
 				return nil, err
 			}
@@ -156,8 +156,8 @@ func TestManualRetriesKeepTheBackoff(t *testing.T) {
 			}
 		}
 		<-time.After(15 * time.Second)
-		if to := s.queued()[0].Recipients[0]; to.Tries != 7 || time.Until(to.Due) > longestAfter(1) {
-			t.Errorf("after %d attempts the next is in %v, want 7 and at most %v", to.Tries, time.Until(to.Due), longestAfter(1))
+		if to := s.queued()[0].Recipients[0]; to.Tries != 7 || time.Until(to.Due) > maxBackoff(1) {
+			t.Errorf("after %d attempts the next is in %v, want 7 and at most %v", to.Tries, time.Until(to.Due), maxBackoff(1))
 		}
 	})
 }

@@ -8,65 +8,65 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// delayEvery is how often it is looked which mail is late.
-const delayEvery = 10 * time.Minute
+// delayScanInterval is the time between scans for delayed mail.
+const delayScanInterval = 10 * time.Minute
 
-// tellDelays tells senders whose messages are late that these are still on their way: once, and
-// of all recipients together, wherever they are. What is younger than tellDelay is not read,
-// since messages come in the order of their age.
-func (s *Service) tellDelays(t *tenure, from storage.Reader) (last error) {
+// sendDelayWarnings notifies senders that their delayed messages are still queued. Each message
+// gets one warning, which covers the recipients in all domains. Messages are stored oldest first,
+// so the scan stops at the first one younger than delayWarningAge.
+func (s *Service) sendDelayWarnings(t *leaderTerm, shard storage.Reader) (lastErr error) {
 	now := s.cfg.Now()
-	if now.Sub(t.tells.delays) < delayEvery {
+	if now.Sub(t.reports.lastDelayScan) < delayScanInterval {
 		return nil
 	}
-	t.tells.delays = now
-	by := now.Add(-tellDelay)
+	t.reports.lastDelayScan = now
+	cutoff := now.Add(-delayWarningAge)
 	for after := uint64(0); t.ctx.Err() == nil; {
-		list, err := from.OutgoingAfter(after, reportMost)
+		list, err := shard.OutgoingAfter(after, scanBatch)
 		if err != nil {
 			return err
 		}
 		for i := range list {
-			if list[i].Time.After(by) {
-				return last
+			if list[i].Time.After(cutoff) {
+				return lastErr
 			}
 			after = list[i].Number
-			if err := s.tellDelay(t, &list[i], by); err != nil {
-				last = err
+			if err := s.sendDelayWarning(t, &list[i], cutoff); err != nil {
+				lastErr = err
 			}
 		}
 		if len(list) == 0 {
 			break
 		}
 	}
-	return last
+	return lastErr
 }
 
-// tellDelay tells the sender of a message that it is late, if it could go on its way before a
-// time, and the sender wants to know and does not yet.
-func (s *Service) tellDelay(t *tenure, m *storage.OutgoingMessage, by time.Time) error {
-	if m.Sender == "" || m.NotBefore.After(by) {
+// sendDelayWarning warns the sender of a message that was ready to send before cutoff, if the
+// sender wants a warning and has not had one.
+func (s *Service) sendDelayWarning(t *leaderTerm, m *storage.OutgoingMessage, cutoff time.Time) error {
+	if m.Sender == "" || m.NotBefore.After(cutoff) {
 		return nil
 	}
-	about := storage.Report{Selection: storage.Selection{Message: m.Number}, Delayed: m.Time}
-	var of []report.Recipient
+	subject := storage.Report{Selection: storage.Selection{Message: m.Number}, Delayed: m.Time}
+	var entries []report.Recipient
 	for _, r := range m.Recipients {
-		waits := r.State == storage.Waiting && !r.Held || r.State == storage.Trying
-		if !waits || !r.Told.IsZero() || r.Notify != 0 && r.Notify&storage.NotifyDelay == 0 {
+		pending := r.State == storage.Waiting && !r.Held || r.State == storage.Trying
+		if !pending || !r.Told.IsZero() || r.Notify != 0 && r.Notify&storage.NotifyDelay == 0 {
 			continue
 		}
-		about.Recipients = append(about.Recipients, r.Number)
-		one := reported(r, report.Delayed)
-		one.RetryUntil = m.Expires
-		if _, why, ok := strings.Cut(one.Status, "."); ok {
-			one.Status = "4." + why // also where it was said of a host that it is for good
+		subject.Recipients = append(subject.Recipients, r.Number)
+		entry := reportRecipient(r, report.Delayed)
+		entry.RetryUntil = m.Expires
+		if _, detail, ok := strings.Cut(entry.Status, "."); ok {
+			entry.Status = "4." + detail // even if one host replied with a permanent code
 		} else {
-			one.Status = "4.4.7" // it could not be delivered in time
+			entry.Status = "4.4.7" // delivery time expired
 		}
-		of = append(of, one)
+		entries = append(entries, entry)
 	}
-	if len(of) == 0 {
+	if len(entries) == 0 {
 		return nil
 	}
-	return s.notify(t, m, of, about)
+	return s.deliverReport(t, m, entries, subject)
 }

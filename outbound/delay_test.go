@@ -28,8 +28,8 @@ func TestDelayIsToldOnce(t *testing.T) {
 	w.leave("alice@example.org", "1@example.org", out)
 	w.leave("", "2@example.org", &storage.Outgoing{Envelope: out.Envelope, Recipients: out.Recipients[:1]}) // nobody to tell
 	w.waitFor("the sender is told", func() bool { w.shards.Advance(time.Minute); return len(w.reports) > 0 })
-	if took := w.shards.Now().Sub(began); took < tellDelay {
-		t.Errorf("it was told after %v, want %v or more", took, tellDelay)
+	if took := w.shards.Now().Sub(began); took < delayWarningAge {
+		t.Errorf("it was told after %v, want %v or more", took, delayWarningAge)
 	}
 	text := <-w.reports
 	for to, want := range map[string]bool{"a@one.example": true, "b@two.example": true, "c@two.example": false, "d@one.example": false} {

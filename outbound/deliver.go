@@ -9,14 +9,14 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// deliver has a message that waited put into the mailboxes of recipients here.
+// deliver delivers a queued message to the mailboxes of local recipients.
 func (s *sender) deliver(ctx context.Context, j job) (results []storage.AttemptResult) {
 	for i, err := range s.cfg.Deliver(ctx, j.Shard, &j.Message) {
-		end, reply := storage.AcceptedNoDSN, "" // the report is ours
+		end, reply := storage.AcceptedNoDSN, "" // we send the success report ourselves
 		switch {
 		case errors.Is(err, covey.NotFound):
-			end, reply = storage.Refused, "5.1.1 there is no such user here any more"
-		case err != nil: // also where the domain was ours until now: the next try goes elsewhere
+			end, reply = storage.Refused, "5.1.1 no such user: the account no longer exists"
+		case err != nil: // if the domain is no longer ours, the retry goes to its MX
 			end, reply = storage.PutOff, err.Error()
 		}
 		results = append(results, s.result(j, j.Message.Recipients[i], end, reply))
@@ -24,11 +24,11 @@ func (s *sender) deliver(ctx context.Context, j job) (results []storage.AttemptR
 	return results
 }
 
-// pause returns how long a recipient waits after a try in vain. One here is tried again
-// soon: a shard that is away is mostly back in seconds.
-func (s *sender) pause(m *storage.OutgoingMessage, to storage.OutgoingRecipient, now time.Time) time.Duration {
+// retryDelay returns how long a recipient waits after a failed attempt. Local recipients are
+// retried quickly, because an unavailable shard usually returns within seconds.
+func (s *sender) retryDelay(m *storage.OutgoingMessage, to storage.OutgoingRecipient, now time.Time) time.Duration {
 	if s.cfg.Local(to.Domain) {
 		return min(time.Duration(to.Tries)*5*time.Second, time.Minute)
 	}
-	return pause(scheduledTries(m, to.Tries, now))
+	return backoff(scheduledTries(m, to.Tries, now))
 }

@@ -14,64 +14,64 @@ import (
 )
 
 const (
-	// domainsMost is how many domains are looked at together, and dueMost how many due
-	// recipients of each.
-	domainsMost = 64
-	dueMost     = 100
-	// beginMost is how many recipients one command begins to send to, or few more.
-	beginMost = 1000
-	// beginTime bounds that command.
-	beginTime = 5 * time.Second
-	// busyPause is how long a domain is left alone whose sender has enough to do.
+	// domainBatch is the number of domains that are read at a time, and dueBatch the number of due
+	// recipients that are read for each.
+	domainBatch = 64
+	dueBatch    = 100
+	// claimBatch is the approximate number of recipients that one command claims.
+	claimBatch = 1000
+	// claimTimeout is the timeout for that command.
+	claimTimeout = 5 * time.Second
+	// busyPause is how long a domain is skipped when its sender is at capacity.
 	busyPause = time.Second
-	// longestPause bounds what a sender may ask for.
-	longestPause = time.Hour
+	// maxPause caps the pause that a sender can request.
+	maxPause = time.Hour
 )
 
-// A dispatcher hands what is due in the shards that this node leads to the nodes that
-// send it. It keeps nothing of what waits, but for which domains are to be left alone.
+// A dispatcher hands the due mail of the shards that this node leads to the nodes that send it. It
+// keeps no copy of the queue, only a record of recent offers and paused domains.
 type dispatcher struct {
-	cfg *Config
-	to  *Service
+	cfg     *Config
+	service *Service
 
-	mu      sync.Mutex                // guards what follows
-	led     map[covey.ShardID]*tenure // nil: run has ended
-	running bool                      // before that no pass begins
+	mu      sync.Mutex                    // guards the fields below
+	led     map[covey.ShardID]*leaderTerm // nil after run has returned
+	running bool                          // no pass starts until this is set
 	passes  sync.WaitGroup
 }
 
-// A tenure is a term in which this node leads a shard.
-type tenure struct {
-	shard covey.ShardID
-	term  uint64
-	ctx   context.Context
-	end   context.CancelFunc
+// A leaderTerm holds the state for one term in which this node leads a shard.
+type leaderTerm struct {
+	shard  covey.ShardID
+	term   uint64
+	ctx    context.Context
+	cancel context.CancelFunc
 
-	sending, telling turn // guarded by dispatcher.mu
+	sending, reporting passState // guarded by dispatcher.mu
 
-	// Used by one pass of sending after the other.
-	read     bool                       // all that was committed before the tenure is known here
-	settled  time.Time                  // when open attempts were last asked about
-	hastened time.Time                  // when it was last looked for mail that would wait too long
-	upTo     uint64                     // the message up to which that was done; 0: all were
-	heard    map[covey.NodeID]time.Time // when a node last said what it works on; at first: when it can last have heard from a leader
-	silent   map[covey.NodeID]time.Time // nodes that did not answer, and until when they are not asked for room
-	closed   map[string]time.Time       // domains to be left alone until a time
-	offered  offers
+	// Used only by dispatch passes, which never overlap.
+	caughtUp      bool                       // everything committed in earlier terms has been applied locally
+	lastSettle    time.Time                  // time of the last check of open attempts
+	lastSkewCheck time.Time                  // time of the last correctSkew check
+	skewCursor    uint64                     // last message that it checked; 0: start over
+	lastContact   map[covey.NodeID]time.Time // when a node last responded; initially, its last possible contact with a leader
+	unresponsive  map[covey.NodeID]time.Time // unresponsive nodes, and until when they are skipped
+	paused        map[string]time.Time       // paused domains, and until when
+	offered       offers
 
-	reopen atomic.Bool // closed and offered are to be forgotten
+	reopen atomic.Bool // the next pass must clear paused and offered
 
-	tells tells // used by one pass of telling after the other
+	reports reportState // used only by reporting passes, which never overlap
 }
 
-// A turn says whether passes of one kind are made.
-type turn struct{ busy, again, failed bool }
+// A passState tracks the background passes of one kind.
+type passState struct{ busy, again, failed bool }
 
-func newDispatcher(cfg *Config, to *Service) *dispatcher {
-	return &dispatcher{cfg: cfg, to: to, led: make(map[covey.ShardID]*tenure)}
+func newDispatcher(cfg *Config, service *Service) *dispatcher {
+	return &dispatcher{cfg: cfg, service: service, led: make(map[covey.ShardID]*leaderTerm)}
 }
 
-// lead is Service.Lead.
+// lead implements Service.Lead.
 func (d *dispatcher) lead(id covey.ShardID, term uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -80,29 +80,29 @@ func (d *dispatcher) lead(id covey.ShardID, term uint64) {
 		return
 	}
 	if old != nil {
-		old.end()
+		old.cancel()
 		delete(d.led, id)
 	}
 	if term > 0 {
-		t := &tenure{
-			shard: id, term: term, closed: make(map[string]time.Time), offered: make(offers),
-			heard: make(map[covey.NodeID]time.Time), silent: make(map[covey.NodeID]time.Time),
+		t := &leaderTerm{
+			shard: id, term: term, paused: make(map[string]time.Time), offered: make(offers),
+			lastContact: make(map[covey.NodeID]time.Time), unresponsive: make(map[covey.NodeID]time.Time),
 		}
-		t.ctx, t.end = context.WithCancel(context.Background())
+		t.ctx, t.cancel = context.WithCancel(context.Background())
 		d.led[id] = t
 	}
 }
 
-// kick is Service.Kick.
+// kick implements Service.Kick.
 func (d *dispatcher) kick(id covey.ShardID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if t := d.led[id]; t != nil && d.running {
-		d.beginLocked(t, &t.sending, d.pass)
+		d.startPassLocked(t, &t.sending, d.pass)
 	}
 }
 
-// reopen has all domains looked at again.
+// reopen unpauses all domains.
 func (d *dispatcher) reopen() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -111,13 +111,13 @@ func (d *dispatcher) reopen() {
 	}
 }
 
-// run looks at all shards with each tick, until ctx ends.
+// run polls all shards on each tick until ctx is done.
 func (d *dispatcher) run(ctx context.Context, tick <-chan time.Time) {
 	d.mu.Lock()
 	d.running = true
 	d.mu.Unlock()
 	for ctx.Err() == nil {
-		d.look()
+		d.poll()
 		select {
 		case <-ctx.Done():
 		case <-tick:
@@ -125,15 +125,15 @@ func (d *dispatcher) run(ctx context.Context, tick <-chan time.Time) {
 	}
 	d.mu.Lock()
 	for _, t := range d.led {
-		t.end()
+		t.cancel()
 	}
 	d.led = nil
 	d.mu.Unlock()
 	d.passes.Wait()
 }
 
-// look begins passes for each shard that has mail to send.
-func (d *dispatcher) look() {
+// poll starts passes for each shard that has queued mail.
+func (d *dispatcher) poll() {
 	d.mu.Lock()
 	led := maps.Clone(d.led)
 	d.mu.Unlock()
@@ -154,55 +154,55 @@ func (d *dispatcher) look() {
 		}
 		d.mu.Lock()
 		if d.led[id] == t {
-			d.beginLocked(t, &t.sending, d.pass)
-			d.beginLocked(t, &t.telling, d.to.tell)
+			d.startPassLocked(t, &t.sending, d.pass)
+			d.startPassLocked(t, &t.reporting, d.service.sendReports)
 		}
 		d.mu.Unlock()
 	}
-	d.cfg.Metrics.waiting(waiting, oldest, d.cfg.Now())
+	d.cfg.Metrics.setQueue(waiting, oldest, d.cfg.Now())
 }
 
-// beginLocked begins a pass, or has the one that is under way followed by another.
-func (d *dispatcher) beginLocked(t *tenure, k *turn, pass func(*tenure) error) {
-	if k.busy {
-		k.again = true
+// startPassLocked starts a pass. If one is already running, it schedules another to follow it.
+func (d *dispatcher) startPassLocked(t *leaderTerm, state *passState, pass func(*leaderTerm) error) {
+	if state.busy {
+		state.again = true
 		return
 	}
-	k.busy = true
+	state.busy = true
 	d.passes.Go(func() {
 		for again := true; again; {
 			err := pass(t)
-			if err != nil && !k.failed && t.ctx.Err() == nil {
-				d.cfg.Logger.Warn("mail that leaves a shard waits", "shard", uint32(t.shard), "err", err)
+			if err != nil && !state.failed && t.ctx.Err() == nil {
+				d.cfg.Logger.Warn("cannot process the shard's outbound queue", "shard", uint32(t.shard), "err", err)
 			}
 			d.mu.Lock()
-			again = k.again && t.ctx.Err() == nil
-			k.busy, k.again, k.failed = again, false, err != nil
+			again = state.again && t.ctx.Err() == nil
+			state.busy, state.again, state.failed = again, false, err != nil
 			d.mu.Unlock()
 		}
 	})
 }
 
-// pass goes through the domains for which something is due.
-func (d *dispatcher) pass(t *tenure) error {
-	from, err := d.open(t)
+// pass dispatches the due mail of each domain.
+func (d *dispatcher) pass(t *leaderTerm) error {
+	shard, err := d.open(t)
 	if err != nil {
 		return err
 	}
 	now, all := d.cfg.Now(), t.reopen.Swap(false)
-	maps.DeleteFunc(t.closed, func(_ string, until time.Time) bool { return all || !until.After(now) })
+	maps.DeleteFunc(t.paused, func(_ string, until time.Time) bool { return all || !until.After(now) })
 	if all {
 		clear(t.offered)
 	}
-	if err := d.hasten(t, from); err != nil {
+	if err := d.correctSkew(t, shard); err != nil {
 		return err
 	}
 	more := false
 	for after := ""; t.ctx.Err() == nil; {
-		if err := d.settle(t, from); err != nil {
+		if err := d.settle(t, shard); err != nil {
 			return err
 		}
-		list, err := from.Destinations(after, domainsMost)
+		list, err := shard.Destinations(after, domainBatch)
 		if err != nil {
 			return err
 		}
@@ -210,27 +210,27 @@ func (d *dispatcher) pass(t *tenure) error {
 			break
 		}
 		after = list[len(list)-1].Domain
-		var due []lot
-		for _, one := range list {
-			if one.Due.After(now) || !t.closed[one.Domain].IsZero() {
+		var due []dueMail
+		for _, dest := range list {
+			if dest.Due.After(now) || !t.paused[dest.Domain].IsZero() {
 				continue
 			}
-			messages, err := t.due(from, one.Domain, now)
+			messages, err := t.due(shard, dest.Domain, now)
 			if err != nil {
 				return err
 			}
-			if messages, err = d.dropRecalled(t, from, messages); err != nil {
+			if messages, err = d.dropRecalled(t, shard, messages); err != nil {
 				return err
 			}
-			if n := recipients(messages); n > 0 {
-				due = append(due, lot{domain: one.Domain, recipients: n, messages: messages})
+			if n := countRecipients(messages); n > 0 {
+				due = append(due, dueMail{domain: dest.Domain, recipients: n, messages: messages})
 			}
 		}
-		begun, err := d.dispatch(t, due)
+		dispatched, err := d.dispatch(t, due)
 		if err != nil {
 			return err
 		}
-		more = more || begun && slices.ContainsFunc(due, func(one lot) bool { return one.recipients >= dueMost })
+		more = more || dispatched && slices.ContainsFunc(due, func(dest dueMail) bool { return dest.recipients >= dueBatch })
 	}
 	if more {
 		d.mu.Lock()
@@ -240,51 +240,51 @@ func (d *dispatcher) pass(t *tenure) error {
 	return nil
 }
 
-// A lot is what is due for a domain, or the first of it.
-type lot struct {
+// A dueMail holds a domain's due messages, or the first batch of them.
+type dueMail struct {
 	domain     string
 	recipients int
 	messages   []storage.OutgoingMessage
 	offer      bool // the chosen sender claims messages itself
 }
 
-// open returns the shard's state. The first time, what was committed before is waited for.
-func (d *dispatcher) open(t *tenure) (storage.Reader, error) {
-	if t.read {
+// open returns the shard's state. The first call in a term waits until everything committed earlier
+// has been applied.
+func (d *dispatcher) open(t *leaderTerm) (storage.Reader, error) {
+	if t.caughtUp {
 		return d.cfg.Shards.Local(t.shard)
 	}
-	from, err := d.cfg.Shards.Read(t.ctx, t.shard)
-	if t.read = err == nil; t.read {
-		// What the leader before handed out last may still be on its way.
-		t.settled = d.cfg.Now().Add(askTime - settleEvery)
+	shard, err := d.cfg.Shards.Read(t.ctx, t.shard)
+	if t.caughtUp = err == nil; t.caughtUp {
+		// The previous leader's last jobs may still be in transit.
+		t.lastSettle = d.cfg.Now().Add(callTimeout - settleInterval)
 	}
-	return from, err
+	return shard, err
 }
 
-// dispatch has what is due sent, as much of it as the senders take, and reports whether
-// that was anything.
-func (d *dispatcher) dispatch(t *tenure, due []lot) (begun bool, err error) {
-	for node, lots := range d.to.choose(t, due) {
+// dispatch hands out as much due mail as the senders accept, and reports whether they accepted any.
+func (d *dispatcher) dispatch(t *leaderTerm, due []dueMail) (dispatched bool, err error) {
+	for node, batches := range d.service.chooseSenders(t, due) {
 		var batch []storage.OutgoingMessage
-		for i, one := range lots {
-			batch = append(batch, one.messages...)
-			if n := recipients(batch); n > 0 && (n >= beginMost || i == len(lots)-1) {
-				var some bool
-				if one.offer {
-					some = d.offer(t, node, batch)
-				} else if some, err = d.hand(t, node, batch); err != nil {
+		for i, mail := range batches {
+			batch = append(batch, mail.messages...)
+			if n := countRecipients(batch); n > 0 && (n >= claimBatch || i == len(batches)-1) {
+				var assigned bool
+				if mail.offer {
+					assigned = d.offer(t, node, batch)
+				} else if assigned, err = d.claimAndAssign(t, node, batch); err != nil {
 					return false, err
 				}
-				begun, batch = begun || some, nil
+				dispatched, batch = dispatched || assigned, nil
 			}
 		}
 	}
-	return begun, nil
+	return dispatched, nil
 }
 
-// hand claims messages on behalf of a node that runs an earlier version and cannot claim them
-// itself, and gives it those that were claimed. It reports whether there are any.
-func (d *dispatcher) hand(t *tenure, node covey.NodeID, due []storage.OutgoingMessage) (some bool, err error) {
+// claimAndAssign claims messages on behalf of a node that runs an earlier version and cannot claim
+// them itself, and sends it the claimed ones. It reports whether there were any.
+func (d *dispatcher) claimAndAssign(t *leaderTerm, node covey.NodeID, due []storage.OutgoingMessage) (assigned bool, err error) {
 	cmd := storage.Attempt{Node: node, Time: d.cfg.Now()}
 	for i := range due {
 		cmd.Messages = append(cmd.Messages, selection(&due[i]))
@@ -293,37 +293,37 @@ func (d *dispatcher) hand(t *tenure, node covey.NodeID, due []storage.OutgoingMe
 	if err != nil {
 		return false, err
 	}
-	taken := places(res.Outgoing)
+	claimed := recipientSet(res.Outgoing)
 	var jobs []job
 	for _, m := range due {
-		if m = only(m, taken); len(m.Recipients) > 0 {
+		if m = claimedOnly(m, claimed); len(m.Recipients) > 0 {
 			jobs = append(jobs, job{Shard: t.shard, Begun: cmd.Time, Message: m})
 		}
 	}
 	if len(jobs) == 0 {
 		return false, nil
 	}
-	t.heard[node] = cmd.Time
-	_, err = d.to.ask(context.WithoutCancel(t.ctx), node, request{Jobs: jobs})
+	t.lastContact[node] = cmd.Time
+	_, err = d.service.call(context.WithoutCancel(t.ctx), node, request{Jobs: jobs})
 	switch {
-	case errors.Is(err, covey.Unavailable): // it certainly did not get them
-		return false, d.takeBack(t, node, cmd.Time, jobs)
-	case err != nil: // settle finds out
-		d.cfg.Logger.Warn("a node that is to send mail does not answer", "sender", node.String(), "messages", len(jobs), "err", err)
+	case errors.Is(err, covey.Unavailable): // the node certainly did not receive them
+		return false, d.cancelAttempts(t, node, cmd.Time, jobs)
+	case err != nil: // settle will find out whether it did
+		d.cfg.Logger.Warn("sending node is not responding", "sender", node.String(), "messages", len(jobs), "err", err)
 	}
 	return true, nil
 }
 
-// propose proposes what must not be broken off with the tenure: an attempt that has begun
-// and was given to nobody would stay open.
-func (d *dispatcher) propose(t *tenure, cmd storage.Command) (*storage.Result, error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.ctx), beginTime)
+// propose proposes a command that must not be canceled when the term ends: an attempt that was
+// opened but never assigned would stay open.
+func (d *dispatcher) propose(t *leaderTerm, cmd storage.Command) (*storage.Result, error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.ctx), claimTimeout)
 	defer cancel()
 	return d.cfg.Propose(ctx, t.shard, t.term, cmd)
 }
 
-// takeBack ends attempts that nobody heard of.
-func (d *dispatcher) takeBack(t *tenure, node covey.NodeID, begun time.Time, jobs []job) error {
+// cancelAttempts closes attempts that never reached their sender.
+func (d *dispatcher) cancelAttempts(t *leaderTerm, node covey.NodeID, begun time.Time, jobs []job) error {
 	cmd := storage.Outcome{Node: node, Time: begun}
 	for i := range jobs {
 		cmd.Results = append(cmd.Results, storage.AttemptResult{Selection: selection(&jobs[i].Message), End: storage.NotBegun})
@@ -332,7 +332,7 @@ func (d *dispatcher) takeBack(t *tenure, node covey.NodeID, begun time.Time, job
 	return err
 }
 
-// selection names the recipients that a message has here.
+// selection selects the recipients listed in m.
 func selection(m *storage.OutgoingMessage) storage.Selection {
 	s := storage.Selection{Message: m.Number}
 	for _, r := range m.Recipients {
@@ -341,20 +341,20 @@ func selection(m *storage.OutgoingMessage) storage.Selection {
 	return s
 }
 
-// recipients counts those of messages.
-func recipients(list []storage.OutgoingMessage) (n int) {
+// countRecipients returns the total number of recipients in list.
+func countRecipients(list []storage.OutgoingMessage) (n int) {
 	for i := range list {
 		n += len(list[i].Recipients)
 	}
 	return n
 }
 
-// only returns a message with those of its recipients to whom an attempt has begun, as it
-// finds them.
-func only(m storage.OutgoingMessage, begun map[place]bool) storage.OutgoingMessage {
+// claimedOnly returns m with only its claimed recipients. Their attempt counts include the new
+// attempt.
+func claimedOnly(m storage.OutgoingMessage, claimed map[recipientID]bool) storage.OutgoingMessage {
 	var rest []storage.OutgoingRecipient
 	for _, r := range m.Recipients {
-		if begun[place{m.Number, r.Number}] {
+		if claimed[recipientID{m.Number, r.Number}] {
 			r.Tries++
 			rest = append(rest, r)
 		}

@@ -9,8 +9,8 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// offerInterval is how long a shard's leader waits before it offers a recipient again that is
-// still due. It bounds the delay when a sender dies or drops its offers.
+// offerInterval is how long a shard's leader waits before it offers a still-due recipient again. It
+// limits the delay when a sender dies or drops its offers.
 const offerInterval = 5 * time.Second
 
 // offers remembers what a shard's leader has offered recently, by domain. It only saves work:
@@ -19,7 +19,7 @@ type offers map[string]map[offerKey]time.Time
 
 // An offerKey identifies the next attempt for a recipient.
 type offerKey struct {
-	place
+	recipientID
 	tries uint32
 }
 
@@ -30,12 +30,12 @@ func (o offers) add(list []storage.OutgoingMessage, now time.Time) {
 			if o[r.Domain] == nil {
 				o[r.Domain] = make(map[offerKey]time.Time)
 			}
-			o[r.Domain][offerKey{place{list[i].Number, r.Number}, r.Tries}] = now
+			o[r.Domain][offerKey{recipientID{list[i].Number, r.Number}, r.Tries}] = now
 		}
 	}
 }
 
-// expire forgets the domains that had no offer for a while.
+// expire forgets the domains that have had no recent offer.
 func (o offers) expire(now time.Time) {
 	maps.DeleteFunc(o, func(_ string, offered map[offerKey]time.Time) bool {
 		for _, at := range offered {
@@ -48,23 +48,23 @@ func (o offers) expire(now time.Time) {
 }
 
 // due returns a domain's mail that is due and has not been offered recently.
-func (t *tenure) due(from storage.Reader, domain string, now time.Time) ([]storage.OutgoingMessage, error) {
+func (t *leaderTerm) due(shard storage.Reader, domain string, now time.Time) ([]storage.OutgoingMessage, error) {
 	offered := t.offered[domain]
 	// Offered recipients stay due until they are claimed, so the query has to read past them.
-	limit := min(dueMost+2*len(offered), siteJobs)
-	list, err := from.DueOutgoing(domain, now, limit)
+	limit := min(dueBatch+2*len(offered), maxSiteJobs)
+	list, err := shard.DueOutgoing(domain, now, limit)
 	if err != nil {
 		return nil, err
 	}
-	if n := recipients(list); n == siteJobs || dueMost <= n && n < limit {
+	if n := countRecipients(list); n == maxSiteJobs || dueBatch <= n && n < limit {
 		// This is all that the sender can queue. Do not read a backlog again for every new message.
-		t.closed[domain] = now.Add(busyPause / 2)
+		t.paused[domain] = now.Add(busyPause / 2)
 	}
 	unclaimed := make(map[offerKey]time.Time)
 	var rest []storage.OutgoingMessage
 	for _, m := range list {
 		m.Recipients = slices.DeleteFunc(m.Recipients, func(r storage.OutgoingRecipient) bool {
-			key := offerKey{place{m.Number, r.Number}, r.Tries}
+			key := offerKey{recipientID{m.Number, r.Number}, r.Tries}
 			at, ok := offered[key]
 			if ok {
 				unclaimed[key] = at
@@ -79,8 +79,9 @@ func (t *tenure) due(from storage.Reader, domain string, now time.Time) ([]stora
 	return rest, nil
 }
 
-// offer queues messages at a node without claiming them, and reports whether the node took them.
-func (d *dispatcher) offer(t *tenure, node covey.NodeID, due []storage.OutgoingMessage) bool {
+// offer queues messages at a node without claiming them, and reports whether the node accepted
+// them.
+func (d *dispatcher) offer(t *leaderTerm, node covey.NodeID, due []storage.OutgoingMessage) bool {
 	now := d.cfg.Now()
 	jobs := make([]job, len(due))
 	for i, m := range due {
@@ -90,11 +91,11 @@ func (d *dispatcher) offer(t *tenure, node covey.NodeID, due []storage.OutgoingM
 		}
 		jobs[i] = job{Shard: t.shard, Begun: now, Message: m}
 	}
-	if _, err := d.to.ask(t.ctx, node, request{Offers: jobs}); err != nil {
-		t.noAnswer(d.cfg.Now(), now, node)
+	if _, err := d.service.call(t.ctx, node, request{Offers: jobs}); err != nil {
+		t.markUnresponsive(d.cfg.Now(), now, node)
 		return false
 	}
-	t.heard[node] = now
+	t.lastContact[node] = now
 	t.offered.add(due, now)
 	return true
 }

@@ -1,17 +1,16 @@
-// Package outbound sends mail to other servers.
+// Package outbound sends mail to remote servers.
 //
-// What waits is state of the sender's shard (storage.Outgoing). The node that leads a
-// shard looks for what is due (dispatcher) and offers it to the node that sends for the
-// recipient's domain (sender). That is one node for all shards, so that greylisting and the
-// limits of providers see one address. The sender claims each message in the shard just
+// The outbound queue is part of the replicated state of the sender's shard (storage.Outgoing). The
+// shard's leader finds due mail (dispatcher) and offers it to the node that sends for the
+// recipient's domain (sender). All shards use the same node for a domain, so that greylisting and
+// provider rate limits see a single IP address. The sender claims each message in the shard just
 // before it transmits it, and records the outcome there.
 //
-// If a node dies while it sends, its attempts stay open in the shard; the leader asks the
-// node when it is there again, and only then does another attempt begin. A copy more is
-// possible in one case, which is counted: another server took a message, and the node died
-// before it could write that down.
+// If a node dies while sending, its attempts stay open in the shard. The leader queries the node
+// when it returns, and only then starts another attempt. A duplicate is possible, and is counted,
+// when a remote server accepted a message and the node died before it could record that.
 //
-// DESIGN.md has the reasons.
+// DESIGN.md explains the design.
 package outbound
 
 import (
@@ -32,76 +31,76 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A Config is what a Service needs. What is not marked otherwise is required.
+// Config configures a Service. Fields are required unless noted otherwise.
 type Config struct {
 	Node     covey.NodeID
 	Hostname string
 	Shards   mailbox.Shards
 
-	// Propose proposes to a shard as its leader in a term; covey.Unavailable, and
-	// certainly not done, if this node is not that any more.
+	// Propose proposes a command to a shard as its leader in the given term. If this node is no
+	// longer that leader, it returns covey.Unavailable and the command is certainly not applied.
 	Propose func(ctx context.Context, id covey.ShardID, term uint64, cmd storage.Command) (*storage.Result, error)
 
-	// Senders returns the nodes that can send mail, this one among them if it can. Nodes
-	// returns all that ever could: some may have died while they sent.
+	// Senders returns the nodes that can send mail, which may include this one. Nodes returns every
+	// node that has ever been able to, because some may have died while sending.
 	Senders, Nodes func() []covey.NodeID
-	// Leaving reports whether one of Senders is about to be removed from the cluster, and
-	// Removed whether one of Nodes was.
+	// Leaving reports whether one of Senders is about to be removed from the cluster. Removed
+	// reports whether one of Nodes has been removed.
 	Leaving, Removed func(covey.NodeID) bool
-	// Dead reports whether the whole cluster takes one of Nodes for dead, and since when. Nil:
-	// that is never known.
+	// Dead reports whether the whole cluster considers one of Nodes dead, and since when. If nil,
+	// no node is considered dead.
 	Dead func(covey.NodeID) (since time.Time, dead bool)
 
-	// Ask has another node answer Serve.
+	// Ask sends a request to another node's Serve method and returns the response.
 	Ask func(ctx context.Context, node covey.NodeID, request []byte) ([]byte, error)
 
-	// Mail opens a message that leaves a shard, wherever that is. ctx bounds reading it too.
+	// Mail opens a message in a shard's outbound queue, on whichever node it is stored. ctx also
+	// applies to reading it.
 	Mail func(ctx context.Context, id covey.ShardID, m *storage.OutgoingMessage) (io.ReaderAt, *message.Summary, error)
 
-	// Local reports whether a domain is one of ours. Mail that waits for recipients here goes
-	// to Deliver and not to another server: the node that leads its shard puts it into their
-	// mailboxes. Deliver returns what became of it for each; nil: it is there. Both nil: no
-	// such mail comes.
+	// Local reports whether a domain is hosted here. Queued mail for local recipients is passed to
+	// Deliver on the shard's leader instead of being sent to a remote server. Deliver returns one
+	// error per recipient, nil for success. Both may be nil if no such mail is queued.
 	Local   func(domain string) bool
 	Deliver func(ctx context.Context, id covey.ShardID, m *storage.OutgoingMessage) []error
 
-	// Report delivers the report of what became of a message to its sender.
-	Report func(ctx context.Context, id covey.ShardID, to covey.Address, text []byte, about storage.Report) error
+	// Report delivers a delivery status notification to the sender of a message.
+	Report func(ctx context.Context, id covey.ShardID, to covey.Address, text []byte, subject storage.Report) error
 
-	// Signer returns the key that a message names. Where it, or what it returns, is nil, the
-	// message is sent without a signature.
+	// Signer returns the DKIM key with the given name. If Signer or its result is nil, the message
+	// is sent unsigned.
 	Signer func(key string) (*sign.Signer, error)
-	// AwaitKey names the key of a domain for a message that names none; "" if the domain gets
-	// none. It waits for a key that is being created until ctx ends. Nil: such mail is unsigned.
+	// AwaitKey returns the name of a domain's DKIM key for a message that names none, or "" if the
+	// domain will not get one. If the key is being created, it waits until ctx is done. If nil,
+	// such mail is sent unsigned.
 	AwaitKey func(ctx context.Context, domain string) (string, error)
 
 	Resolver *mx.Resolver
 	Policies *mtasts.Cache
 	Client   *client.Client
 
-	Smarthost *client.Server // without an address: it is looked up; nil: mail goes to the servers of its domains
-	Port      uint16         // of other servers; 0: 25
-	Replies   *replies.Book  // what refusals mean; nil: what is known of all clusters
-	Domain    string         // whose postmaster reports are from, if the domain of who gets one is not Local
+	Smarthost *client.Server // resolved by name if it has no address; nil: deliver to MX hosts
+	Port      uint16         // port of remote servers; 0: 25
+	Replies   *replies.Book  // classifies negative replies; nil: the built-in table
+	Domain    string         // reports come from this domain's postmaster if the sender is not Local
 
-	// Memory bounds the buffers of large messages that are being transmitted; nil: no bound.
+	// Memory limits the buffers of large messages in transit; nil: no limit.
 	Memory *memory.Budget
 
 	Now     func() time.Time // nil: time.Now
-	Logger  *slog.Logger     // nil: silent
+	Logger  *slog.Logger     // nil: discard logs
 	Metrics *Metrics         // nil: not reported
 }
 
-// A Service is a node's part in sending mail. Its methods may be called by several
-// goroutines.
+// A Service runs one node's share of outbound delivery. It is safe for concurrent use.
 type Service struct {
 	cfg        Config
 	dispatcher *dispatcher
 	sender     *sender
-	records    *records
+	recorder   *recorder
 }
 
-// New returns a Service that leads nothing yet. It does no I/O.
+// New returns a Service that leads no shards yet. It does no I/O.
 func New(cfg Config) *Service {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -126,34 +125,34 @@ func New(cfg Config) *Service {
 	}
 	cfg.Logger = cfg.Logger.With("component", "outbound")
 	s := &Service{cfg: cfg}
-	s.records = newRecords(&s.cfg)
-	s.sender = newSender(&s.cfg, s.records)
+	s.recorder = newRecorder(&s.cfg)
+	s.sender = newSender(&s.cfg, s.recorder)
 	s.dispatcher = newDispatcher(&s.cfg, s)
 	return s
 }
 
-// Lead says that this node leads a shard in a term, or with term 0 that it does not lead
-// it. It does not block.
+// Lead notifies the Service that this node leads a shard in the given term. Term 0 means that it
+// does not lead the shard. Lead does not block.
 func (s *Service) Lead(id covey.ShardID, term uint64) { s.dispatcher.lead(id, term) }
 
-// Kick says that there is new mail in a shard. It does not block, and does nothing where
-// this node does not lead the shard.
+// Kick notifies the Service of new mail in a shard. It does not block, and does nothing if this
+// node does not lead the shard.
 func (s *Service) Kick(id covey.ShardID) { s.dispatcher.kick(id) }
 
-// Kill has Run end as a crash does: what is under way is broken off where it is, and nothing
-// is written down any more. It does nothing before Run.
+// Kill makes Run end as if the node had crashed: transactions are aborted and no more results are
+// recorded. It does nothing before Run.
 func (s *Service) Kill() {
 	s.sender.kill()
-	s.records.kill()
+	s.recorder.kill()
 }
 
-// Run sends until ctx ends, and returns when nothing is under way any more. What was under
-// way then is put off: other servers are not waited for. With each tick it looks what is
-// due.
+// Run sends mail until ctx is done, checking for due mail on each tick. It returns when nothing is
+// in flight. Transactions that do not finish within a short grace period are aborted and their mail
+// is deferred.
 func (s *Service) Run(ctx context.Context, tick <-chan time.Time) {
-	s.records.start()
+	s.recorder.start()
 	s.sender.start(ctx)
 	s.dispatcher.run(ctx, tick)
 	s.sender.wait()
-	s.records.stop()
+	s.recorder.stop()
 }

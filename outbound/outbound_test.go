@@ -90,14 +90,14 @@ func open(t *testing.T, dns *dnsstub.Server, shards *mailboxtest.Cluster, now fu
 		Mail: func(ctx context.Context, id covey.ShardID, m *storage.OutgoingMessage) (io.ReaderAt, *message.Summary, error) {
 			return w.shards.Service.Stored(ctx, id, covey.BodyID(m.Number))
 		},
-		Report: func(ctx context.Context, id covey.ShardID, to covey.Address, text []byte, about storage.Report) error {
+		Report: func(ctx context.Context, id covey.ShardID, to covey.Address, text []byte, subject storage.Report) error {
 			if to.Local != "alice" {
 				return covey.Errorf(covey.NotFound, "there is no %s", to)
 			}
 			w.telling.Lock()
 			defer w.telling.Unlock()
 			_, err := w.shards.Propose(ctx, id, w.message("", text, storage.Deliver{
-				Recipients: []storage.Recipient{{Account: 7, Mailbox: storage.Inbox}}, Reports: []storage.Report{about},
+				Recipients: []storage.Recipient{{Account: 7, Mailbox: storage.Inbox}}, Reports: []storage.Report{subject},
 			}))
 			if err == nil {
 				w.reports <- string(text)
@@ -125,12 +125,12 @@ func (w *world) run(term uint64) {
 
 // message fills in a Deliver.
 func (w *world) message(from string, text []byte, cmd storage.Deliver) storage.Deliver {
-	sum, err := new(message.Parser).Parse(bytes.NewReader(text))
+	summary, err := new(message.Parser).Parse(bytes.NewReader(text))
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	cmd.ID, cmd.Time, cmd.Sender = covey.DeliveryID{Node: here, Boot: 1, Seq: w.seq.Add(1)}, w.now(), from
-	cmd.Summary, cmd.Body = sum.Encode(), storage.Body{Inline: text, Size: int64(len(text))}
+	cmd.Summary, cmd.Body = summary.Encode(), storage.Body{Inline: text, Size: int64(len(text))}
 	return cmd
 }
 
@@ -285,7 +285,7 @@ func TestNowhereToGo(t *testing.T) {
 		w.shards.Advance(10 * time.Minute)
 		return w.left() == 0
 	})
-	if took := w.shards.Now().Sub(began); took < Lifetime-pauses[len(pauses)-1]*2 {
+	if took := w.shards.Now().Sub(began); took < Lifetime-retrySchedule[len(retrySchedule)-1]*2 {
 		t.Errorf("it was given up after %v, want %v", took, Lifetime)
 	}
 	text := <-w.reports

@@ -10,15 +10,14 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A provider takes mail for many domains, and counts what comes from an address for all of
-// them together.
+// A provider hosts mail for many domains and applies its per-IP limits to all of them together.
 type provider struct {
-	host     string // the end of its mail hosts' names
-	conns    int    // at once
-	messages int    // of a connection
+	host     string // suffix of its MX host names
+	conns    int    // concurrent connections
+	messages int    // messages per connection
 }
 
-// providers are those that say, or show, how much they bear.
+// providers returns the providers whose limits are published or have been observed.
 func providers() []provider {
 	return []provider{
 		{"google.com", 5, 50}, {"googlemail.com", 5, 50}, {"outlook.com", 5, 50}, {"hotmail.com", 5, 50}, {"mx.microsoft", 5, 50},
@@ -27,11 +26,11 @@ func providers() []provider {
 	}
 }
 
-// others is how much any other server gets.
-var others = provider{conns: siteConns, messages: 100}
+// defaultProvider holds the limits for all other servers.
+var defaultProvider = provider{conns: maxSiteConns, messages: 100}
 
-// providerOf returns whose a mail host is. One that is not known is told by the domain that
-// somebody has registered: all of co.uk is not one.
+// providerOf returns the provider that runs an MX host. Unknown hosts are grouped by registered
+// domain, so that all of co.uk does not count as one provider.
 func providerOf(host string) provider {
 	host = strings.ToLower(strings.TrimSuffix(host, "."))
 	for _, p := range providers() {
@@ -39,7 +38,7 @@ func providerOf(host string) provider {
 			return p
 		}
 	}
-	p := others
+	p := defaultProvider
 	p.host = host
 	if domain, err := publicsuffix.EffectiveTLDPlusOne(host); err == nil && host[0] != '[' {
 		p.host = domain
@@ -47,60 +46,60 @@ func providerOf(host string) provider {
 	return p
 }
 
-// seats bound the connections to each provider. The zero value has all seats free.
-type seats struct {
-	mu    sync.Mutex // guards taken
-	taken map[string]*seat
+// A connLimiter limits the connections to each provider. The zero value is ready to use.
+type connLimiter struct {
+	mu         sync.Mutex // guards byProvider
+	byProvider map[string]*connSlots
 }
 
-// A seat is what a provider has of them.
-type seat struct {
-	free chan struct{} // has something for each that is taken
-	here int           // workers that have one or wait for one
+// connSlots is the semaphore for one provider.
+type connSlots struct {
+	inUse chan struct{} // holds a token for each slot in use
+	users int           // workers that hold or await a slot
 }
 
-// errNoSeat: as many workers wait for a provider as it bears connections. More would leave
-// none for others.
-var errNoSeat = covey.Errorf(covey.Limit, "the provider has enough connections from here")
+// errProviderBusy means that as many workers are waiting for a provider as it allows connections.
+// Letting more wait would leave no workers for other sites.
+var errProviderBusy = covey.Errorf(covey.Limit, "connection limit for this provider reached")
 
-// wanted reports whether somebody waits for a seat at a provider.
-func (s *seats) wanted(p provider) bool {
+// contended reports whether a worker is waiting for one of the provider's slots.
+func (s *connLimiter) contended(p provider) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	at := s.taken[p.host]
-	return at != nil && at.here > p.conns
+	slots := s.byProvider[p.host]
+	return slots != nil && slots.users > p.conns
 }
 
-// take waits for a seat and returns what gives it back. The error is errNoSeat or that of
-// ctx.
-func (s *seats) take(ctx context.Context, p provider) (leave func(), err error) {
+// acquire waits for a slot and returns a function that releases it. The error is errProviderBusy or
+// ctx.Err().
+func (s *connLimiter) acquire(ctx context.Context, p provider) (release func(), err error) {
 	s.mu.Lock()
-	if s.taken == nil {
-		s.taken = make(map[string]*seat)
+	if s.byProvider == nil {
+		s.byProvider = make(map[string]*connSlots)
 	}
-	at := s.taken[p.host]
-	if at == nil {
-		at = &seat{free: make(chan struct{}, p.conns)}
-		s.taken[p.host] = at
+	slots := s.byProvider[p.host]
+	if slots == nil {
+		slots = &connSlots{inUse: make(chan struct{}, p.conns)}
+		s.byProvider[p.host] = slots
 	}
-	if at.here >= 2*p.conns {
+	if slots.users >= 2*p.conns {
 		s.mu.Unlock()
-		return nil, errNoSeat
+		return nil, errProviderBusy
 	}
-	at.here++
+	slots.users++
 	s.mu.Unlock()
-	end := func() {
+	unref := func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if at.here--; at.here == 0 {
-			delete(s.taken, p.host)
+		if slots.users--; slots.users == 0 {
+			delete(s.byProvider, p.host)
 		}
 	}
 	select {
-	case at.free <- struct{}{}:
-		return func() { <-at.free; end() }, nil
+	case slots.inUse <- struct{}{}:
+		return func() { <-slots.inUse; unref() }, nil
 	case <-ctx.Done():
-		end()
+		unref()
 		return nil, ctx.Err()
 	}
 }

@@ -6,23 +6,24 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// dropRecalled drops the letters among due messages whose writers have taken them back by deleting
-// their copies, and returns the others. That is looked at when the time of a letter has come, and not
-// when its copy goes: until then the copy may come back out of the Trash.
-func (d *dispatcher) dropRecalled(t *tenure, from storage.Reader, due []storage.OutgoingMessage) (rest []storage.OutgoingMessage, err error) {
+// dropRecalled removes the scheduled messages that their authors have canceled by deleting their
+// copies, and returns the remaining due messages. The check happens when a message becomes due, not
+// when the copy is deleted, because until then the copy can be restored from Trash.
+func (d *dispatcher) dropRecalled(t *leaderTerm, shard storage.Reader, due []storage.OutgoingMessage) (rest []storage.OutgoingMessage, err error) {
 	rest = slices.DeleteFunc(due, func(m storage.OutgoingMessage) bool {
 		recalled := false
 		if err == nil && !m.NotBefore.IsZero() && m.Recipients[0].Tries == 0 {
-			recalled, err = d.dropIfRecalled(t, from, &m)
+			recalled, err = d.dropIfRecalled(t, shard, &m)
 		}
 		return recalled
 	})
 	return rest, err
 }
 
-// dropIfRecalled reports whether a message was a letter that its writer has taken back.
-func (d *dispatcher) dropIfRecalled(t *tenure, from storage.Reader, m *storage.OutgoingMessage) (bool, error) {
-	list, err := from.Letters(m.Account, m.Number-1, 1)
+// dropIfRecalled removes a scheduled message that its author has canceled, and reports whether it
+// did.
+func (d *dispatcher) dropIfRecalled(t *leaderTerm, shard storage.Reader, m *storage.OutgoingMessage) (bool, error) {
+	list, err := shard.Letters(m.Account, m.Number-1, 1)
 	if err != nil || len(list) == 0 || list[0].Number != m.Number || !list[0].Recalled() {
 		return false, err
 	}
@@ -30,6 +31,6 @@ func (d *dispatcher) dropIfRecalled(t *tenure, from storage.Reader, m *storage.O
 	if err != nil {
 		return false, err
 	}
-	d.cfg.Logger.Info("taken back", "delivery", m.ID.String(), "from", m.Sender, "rcpts", len(list[0].Recipients))
+	d.cfg.Logger.Info("send canceled", "delivery", m.ID.String(), "from", m.Sender, "rcpts", len(list[0].Recipients))
 	return true, nil
 }

@@ -20,7 +20,7 @@ func containsAny(text string, phrases ...string) bool {
 	return slices.ContainsFunc(phrases, func(p string) bool { return strings.Contains(text, p) })
 }
 
-// rejectsClient reports whether a server will not relay for this host or wants it to authenticate.
+// rejectsClient reports whether a server refuses to relay for this host or requires authentication.
 func rejectsClient(r client.Reply) bool {
 	text, policy := replyText(r), strings.HasPrefix(r.Enhanced, "5.7.")
 	switch {
@@ -35,7 +35,7 @@ func rejectsClient(r client.Reply) bool {
 		"relay", "rcpthosts", "client host", "authentication required", "authentication is required", "not authenticated", "authenticate first", "must authenticate")
 }
 
-// tooBig reports whether a reply rejects the message for its size.
+// tooBig reports whether a reply rejects the message because of its size.
 func tooBig(r client.Reply) bool {
 	if r.Enhanced != "" && r.Enhanced != "5.0.0" {
 		return r.Enhanced == "5.3.4" || r.Enhanced == "5.2.3"

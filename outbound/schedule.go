@@ -7,22 +7,22 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// Lifetime is how long it is tried to send a message, unless its sender says less.
+// Lifetime is how long a message stays queued before it bounces, unless its sender asks for less.
 const Lifetime = 5 * 24 * time.Hour
 
-// tellDelay is the age at which the sender of a message is told that it is still on its
-// way: users who hear nothing learn of it after weeks.
-const tellDelay = 4 * time.Hour
+// delayWarningAge is the age at which the sender is warned that a message is still queued. Without
+// a warning, users find out only weeks later.
+const delayWarningAge = 4 * time.Hour
 
-// pauses are those after each try in vain; the last one stands for all that follow.
-var pauses = [...]time.Duration{
+// retrySchedule lists the delay after each failed attempt. The last entry repeats.
+var retrySchedule = [...]time.Duration{
 	5 * time.Minute, 15 * time.Minute, 30 * time.Minute, time.Hour, 2 * time.Hour, 4 * time.Hour, 6 * time.Hour,
 }
 
-// pause returns how long to wait after a number of tries, a fifth more or less, so that
-// what failed together does not come back together.
-func pause(tries uint32) time.Duration {
-	p := pauses[min(max(int(tries), 1), len(pauses))-1]
+// backoff returns the delay after the given number of attempts, with ±20% jitter so that messages
+// that failed together are not retried together.
+func backoff(tries uint32) time.Duration {
+	p := retrySchedule[min(max(int(tries), 1), len(retrySchedule))-1]
 	return p*4/5 + rand.N(p*2/5)
 }
 
@@ -34,8 +34,8 @@ func scheduledTries(m *storage.OutgoingMessage, tries uint32, now time.Time) uin
 		age = now.Sub(m.NotBefore)
 	}
 	n := uint32(1)
-	for _, p := range pauses {
-		if age -= p * 4 / 5; age < -time.Minute { // clocks differ a little
+	for _, p := range retrySchedule {
+		if age -= p * 4 / 5; age < -time.Minute { // allow for clock skew
 			break
 		}
 		n++
@@ -43,18 +43,18 @@ func scheduledTries(m *storage.OutgoingMessage, tries uint32, now time.Time) uin
 	return min(n, tries)
 }
 
-// longestAfter returns the longest pause after a number of tries in vain; there is none before
-// the first.
-func longestAfter(tries uint32) time.Duration {
+// maxBackoff returns the longest possible delay after the given number of failed attempts. There is
+// no delay before the first attempt.
+func maxBackoff(tries uint32) time.Duration {
 	if tries == 0 {
 		return 0
 	}
-	return pauses[min(int(tries), len(pauses))-1] * 6 / 5
+	return retrySchedule[min(int(tries), len(retrySchedule))-1] * 6 / 5
 }
 
-// sitePause returns how long a site is left alone that could not be reached a number of
-// times in a row.
-func sitePause(failures int) time.Duration {
+// siteBackoff returns how long a site is paused after the given number of consecutive connection
+// failures.
+func siteBackoff(failures int) time.Duration {
 	const first, last = time.Minute, 30 * time.Minute
 	p := min(first<<min(failures-1, 10), last)
 	return p*4/5 + rand.N(p*2/5)

@@ -12,55 +12,54 @@ import (
 )
 
 const (
-	// mostJobs is how many recipients wait in memory or are sent to; the others wait in
-	// their shards. A site gets at most siteJobs of them, and never more than an eighth of
-	// what is free: those that are slow leave room for the others. Half is kept for sites
-	// with fresh mail.
-	mostJobs, siteJobs = 20_000, 1000
-	// mostWorkers is how many connections there are at once, shared in the same way.
-	mostWorkers = 1000
-	// share is the part of what is free that one site may have.
-	share = 8
-	// idleTime is how long a connection waits for another message.
-	idleTime = 2 * time.Second
-	// lastTime is what transactions under way have to end when the node stops.
-	lastTime = 5 * time.Second
-	// mostKnown is of how many sites without mail, and of how many hosts, something is kept.
-	mostKnown = 10_000
+	// maxJobs limits the recipients that are queued in memory or in flight; the rest wait in their
+	// shards. A site gets at most maxSiteJobs, and never more than an eighth of the free capacity,
+	// so that slow sites leave capacity for the others. Half is reserved for sites with new mail.
+	maxJobs, maxSiteJobs = 20_000, 1000
+	// maxWorkers limits concurrent connections, which are shared in the same way.
+	maxWorkers = 1000
+	// shareDivisor limits a site to this fraction (1/n) of the free capacity.
+	shareDivisor = 8
+	// idleTimeout is how long a connection stays open to wait for another message.
+	idleTimeout = 2 * time.Second
+	// shutdownGrace is how long transactions in flight may take to finish when the node stops.
+	shutdownGrace = 5 * time.Second
+	// cacheSize limits the number of idle sites, and of hosts, that are remembered.
+	cacheSize = 10_000
 )
 
-// A sender sends the mail that this node was given, each site by itself: one that is slow
-// or dead takes nothing from the others but its share.
+// A sender transmits the mail assigned to this node. Sites are independent of each other: a slow or
+// dead site uses only its own share of the capacity.
 type sender struct {
-	cfg     *Config
-	records *records
-	seats   seats
-	work    sync.WaitGroup
+	cfg      *Config
+	recorder *recorder
+	limiter  connLimiter
+	work     sync.WaitGroup
 
-	stopping context.Context    // when it ends, nothing more is begun
-	sending  context.Context    // when it ends, transactions are broken off
-	cut      context.CancelFunc // ends sending
+	stopping context.Context    // when done, no new work starts
+	sending  context.Context    // when done, transactions are aborted
+	abort    context.CancelFunc // cancels sending
 
-	mu      sync.Mutex                            // guards what follows, and the sites
-	sites   map[string]*site                      // that have workers: all that have mail
-	known   *recent.Map[string, *site]            // others of which something is worth knowing
-	plain   *recent.Map[string, time.Time]        // hosts whose TLS does not work, until when that is believed
-	told    *recent.Map[string, time.Time]        // what was logged loudly, and when
-	under   map[covey.ShardID]map[place]time.Time // who is being sent to, in the attempt that began then
-	heard   map[covey.ShardID]time.Time           // when the shard's leader last asked
-	jobs    int                                   // recipients in under and offered
-	workers int
+	mu          sync.Mutex                                  // guards the fields below and all sites
+	sites       map[string]*site                            // sites with workers, which includes all that have mail
+	idleSites   *recent.Map[string, *site]                  // other sites with state worth keeping
+	brokenTLS   *recent.Map[string, time.Time]              // hosts whose TLS handshake failed, and when that expires
+	alerted     *recent.Map[string, time.Time]              // when each alert was last logged
+	inFlight    map[covey.ShardID]map[recipientID]time.Time // recipients in flight, and when their attempt began
+	lastContact map[covey.ShardID]time.Time                 // time of the last request from the shard's leader
+	jobs        int                                         // recipients in inFlight and offered
+	workers     int
 
-	offered     map[shardPlace]bool         // queued here, and not claimed yet
+	offered     map[clusterRecipientID]bool // queued here, and not claimed yet
 	claimFailed map[covey.ShardID]time.Time // when a claim last failed
 }
 
-func newSender(cfg *Config, r *records) *sender {
+func newSender(cfg *Config, r *recorder) *sender {
 	return &sender{
-		cfg: cfg, records: r, sites: make(map[string]*site), known: recent.New[string, *site](mostKnown),
-		plain: recent.New[string, time.Time](mostKnown), told: recent.New[string, time.Time](mostKnown),
-		under: make(map[covey.ShardID]map[place]time.Time), heard: make(map[covey.ShardID]time.Time),
-		offered: make(map[shardPlace]bool), claimFailed: make(map[covey.ShardID]time.Time),
+		cfg: cfg, recorder: r, sites: make(map[string]*site), idleSites: recent.New[string, *site](cacheSize),
+		brokenTLS: recent.New[string, time.Time](cacheSize), alerted: recent.New[string, time.Time](cacheSize),
+		inFlight: make(map[covey.ShardID]map[recipientID]time.Time), lastContact: make(map[covey.ShardID]time.Time),
+		offered: make(map[clusterRecipientID]bool), claimFailed: make(map[covey.ShardID]time.Time),
 	}
 }
 
@@ -68,40 +67,40 @@ func (s *sender) start(ctx context.Context) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stopping = ctx
-	s.sending, s.cut = context.WithCancel(context.WithoutCancel(ctx))
+	s.sending, s.abort = context.WithCancel(context.WithoutCancel(ctx))
 }
 
-// kill breaks off all transactions.
+// kill aborts all transactions.
 func (s *sender) kill() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.cut != nil {
-		s.cut()
+	if s.abort != nil {
+		s.abort()
 	}
 }
 
-// wait waits, after the end of start's ctx, until nothing is under way any more.
+// wait blocks until nothing is in flight. The context passed to start must already be done.
 func (s *sender) wait() {
-	s.mu.Lock() // whoever has it before may still take jobs, and begin work
-	cut := s.cut
+	s.mu.Lock() // an earlier holder of the lock may still be starting workers
+	abort := s.abort
 	s.mu.Unlock()
-	t := time.AfterFunc(lastTime, cut)
+	t := time.AfterFunc(shutdownGrace, abort)
 	defer t.Stop()
 	s.work.Wait()
-	cut()
+	abort()
 }
 
-// readyLocked returns an error if this node takes no mail now.
+// readyLocked returns an error if this node cannot accept jobs now.
 func (s *sender) readyLocked() error {
 	if s.stopping == nil || s.stopping.Err() != nil {
-		return covey.Errorf(covey.Unavailable, "node %s takes no mail to send now", s.cfg.Node)
+		return covey.Errorf(covey.Unavailable, "node %s is not accepting outbound mail now", s.cfg.Node)
 	}
 	return nil
 }
 
-// room returns how much mail may come. covey.Unavailable: none, and another node is to send
-// it.
-func (s *sender) room(wishes []wish) ([]room, error) {
+// allowances returns how much of the demanded mail this node accepts. covey.Unavailable means that
+// another node must send it.
+func (s *sender) allowances(demands []demand) ([]allowance, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.readyLocked(); err != nil {
@@ -110,42 +109,48 @@ func (s *sender) room(wishes []wish) ([]room, error) {
 	sends := slices.Contains(s.cfg.Senders(), s.cfg.Node)
 	now := s.cfg.Now()
 	given := make(map[string]int)
-	free, workers := mostJobs-s.jobs, mostWorkers-s.workers
-	rooms := make([]room, len(wishes))
-	for i, w := range wishes {
-		if !sends && !s.cfg.Local(w.Domain) {
-			return nil, covey.Errorf(covey.Unavailable, "node %s sends no mail", s.cfg.Node)
+	free, workers := maxJobs-s.jobs, maxWorkers-s.workers
+	granted := make([]allowance, len(demands))
+	for i, d := range demands {
+		if !sends && !s.cfg.Local(d.Domain) {
+			return nil, covey.Errorf(covey.Unavailable, "node %s does not send outbound mail", s.cfg.Node)
 		}
-		key := s.key(w.Domain)
-		at := s.findLocked(key)
-		if pause := at.closed.Sub(now); pause > 0 && (at.open == 0 || !at.why.untried) {
-			rooms[i].Pause = pause
+		key := s.siteKey(d.Domain)
+		st := s.findLocked(key)
+		if pause := st.pausedUntil.Sub(now); pause > 0 && (st.open == 0 || !st.pauseCause.untried) {
+			granted[i].Pause = pause
 			continue
 		}
-		kept, keptWorkers := 0, 0 // for fresh mail
-		if w.Retry {
-			kept, keptWorkers = mostJobs/2, mostWorkers/2
+		reserved, reservedWorkers := 0, 0 // reserved for new mail
+		if d.Retry {
+			reserved, reservedWorkers = maxJobs/2, maxWorkers/2
 		}
-		n := min(w.Recipients, siteJobs-at.waiting()-given[key], (free-kept)/share)
-		if n <= 0 || at.workers == 0 && workers <= keptWorkers {
-			rooms[i].Pause = busyPause
+		n := min(d.Recipients, maxSiteJobs-st.waiting()-given[key], (free-reserved)/shareDivisor)
+		if n <= 0 || st.workers == 0 && workers <= reservedWorkers {
+			granted[i].Pause = busyPause
 			continue
 		}
-		if n < w.Recipients {
-			rooms[i].Pause = busyPause
+		if n < d.Recipients {
+			granted[i].Pause = busyPause
 		}
-		if at.workers == 0 && given[key] == 0 {
+		if st.workers == 0 && given[key] == 0 {
 			workers--
 		}
-		rooms[i].Recipients = n
+		granted[i].Recipients = n
 		given[key] += n
 		free -= n
 	}
-	return rooms, nil
+	return granted, nil
 }
 
-// take takes jobs. It does not block. covey.Unavailable: it took none.
-func (s *sender) take(jobs []job) error {
+// acceptJobs queues jobs that the leader has claimed for this node. See enqueue.
+func (s *sender) acceptJobs(jobs []job) error {
+	return s.enqueue(jobs, func(j *job) { j.Message.Recipients = s.markInFlightLocked(*j) })
+}
+
+// enqueue queues jobs at their sites. It calls admit with s.mu held to register each job's
+// recipients and drop duplicates. It does not block. On covey.Unavailable, nothing was queued.
+func (s *sender) enqueue(jobs []job, admit func(*job)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.readyLocked(); err != nil {
@@ -153,95 +158,95 @@ func (s *sender) take(jobs []job) error {
 	}
 	now := s.cfg.Now()
 	for _, j := range jobs {
-		j.taken = now
-		s.heard[j.Shard] = now
-		if j.Message.Recipients = s.noteLocked(j); len(j.Message.Recipients) > 0 {
-			s.enterLocked(j)
+		j.received = now
+		s.lastContact[j.Shard] = now
+		if admit(&j); len(j.Message.Recipients) > 0 {
+			s.assignLocked(j)
 		}
 	}
 	return nil
 }
 
-// noteLocked notes to whom a job is to be sent, and returns those who are not being sent
-// the message already: two leaders may have had it sent, the earlier one just before it
-// lost its office. The result of that attempt then counts for the new one.
-func (s *sender) noteLocked(j job) (rest []storage.OutgoingRecipient) {
-	at := s.under[j.Shard]
-	if at == nil {
-		at = make(map[place]time.Time)
-		s.under[j.Shard] = at
+// markInFlightLocked marks a job's recipients as in flight and returns those that were not already.
+// Two leaders may assign the same message, the earlier one just before it loses leadership. The
+// result of the running attempt then counts for the new one.
+func (s *sender) markInFlightLocked(j job) (rest []storage.OutgoingRecipient) {
+	inFlight := s.inFlight[j.Shard]
+	if inFlight == nil {
+		inFlight = make(map[recipientID]time.Time)
+		s.inFlight[j.Shard] = inFlight
 	}
 	for _, r := range j.Message.Recipients {
-		p := place{j.Message.Number, r.Number}
-		if _, twice := at[p]; !twice {
+		p := recipientID{j.Message.Number, r.Number}
+		if _, twice := inFlight[p]; !twice {
 			rest = append(rest, r)
 			s.jobs++
 		}
-		at[p] = j.Begun
+		inFlight[p] = j.Begun
 	}
 	return rest
 }
 
-// lost returns which of a shard's open attempts are not under way here. Its leader asks
-// that, and the shard's mail goes on.
-func (s *sender) lost(id covey.ShardID, open []attempted) (lost []attempted) {
+// lost returns those of a shard's open attempts that are not in flight on this node. The query also
+// counts as contact with the shard's leader.
+func (s *sender) lost(id covey.ShardID, open []openAttempt) (lost []openAttempt) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.heard[id] = s.cfg.Now()
-	for _, one := range open {
-		if begun, ok := s.under[id][one.place]; !ok || begun.Unix() != one.Begun {
-			lost = append(lost, one)
+	s.lastContact[id] = s.cfg.Now()
+	for _, a := range open {
+		if begun, ok := s.inFlight[id][a.recipientID]; !ok || begun.Unix() != a.Begun {
+			lost = append(lost, a)
 		}
 	}
 	return lost
 }
 
-// trusted reports whether a shard's leader was heard of lately. Else it may have taken this
-// node for dead, and have the mail sent by another.
-func (s *sender) trusted(id covey.ShardID) bool {
+// hasLeaderContact reports whether a shard's leader has contacted this node recently. If not, the
+// leader may consider this node dead and assign its mail to another node.
+func (s *sender) hasLeaderContact(id covey.ShardID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.cfg.Now().Sub(s.heard[id]) < trustTime
+	return s.cfg.Now().Sub(s.lastContact[id]) < leaderContactTimeout
 }
 
-// serve is a worker of a site: it sends one message after the other, over one connection as
-// long as that lasts, until there is nothing to send for a while.
-func (s *sender) serve(at *site) {
-	r := &route{s: s, site: at}
-	defer r.close()
+// serve runs a worker for a site. It sends messages one after another, reusing the connection when
+// it can, and returns when it has been idle for a while.
+func (s *sender) serve(st *site) {
+	w := &worker{s: s, site: st}
+	defer w.close()
 	for {
-		j, ok := s.next(r)
+		j, ok := s.next(w)
 		if !ok {
 			return
 		}
 		jobs := []job{j}
 		if j.unclaimed {
-			jobs = r.claim(j)
+			jobs = w.claim(j)
 		}
 		for _, j := range jobs {
-			s.finish(j, r.send(j))
+			s.finish(j, w.send(j))
 		}
 	}
 }
 
-// next returns the next job for a worker; ok is false when the worker is to end. A worker with
-// an idle connection waits for a while.
-func (s *sender) next(r *route) (j job, ok bool) {
-	at, connected, idles := r.site, r.usable(), r.idles()
+// next returns a worker's next job; ok is false if the worker must exit. A worker with an open
+// connection waits up to idleTimeout.
+func (s *sender) next(w *worker) (j job, ok bool) {
+	st, connected, mayIdle := w.site, w.usable(), w.mayIdle()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !connected && at.workers > 1 && at.crowded(s.cfg.Now()) { // leave the queue to connected workers
-		s.leaveLocked(at)
+	if !connected && st.workers > 1 && st.crowded(s.cfg.Now()) { // leave the queue to connected workers
+		s.removeWorkerLocked(st)
 		return j, false
 	}
-	if at.waiting() > 0 {
-		return at.nextLocked(), true
+	if st.waiting() > 0 {
+		return st.nextLocked(), true
 	}
-	if idles && s.stopping.Err() == nil {
+	if mayIdle && s.stopping.Err() == nil {
 		wake := make(chan job, 1)
-		at.idle = append(at.idle, wake)
+		st.idle = append(st.idle, wake)
 		s.mu.Unlock()
-		t := time.NewTimer(idleTime)
+		t := time.NewTimer(idleTimeout)
 		select {
 		case j, ok = <-wake:
 		case <-t.C:
@@ -252,42 +257,42 @@ func (s *sender) next(r *route) (j job, ok bool) {
 		if ok {
 			return j, true
 		}
-		i := slices.Index(at.idle, wake)
-		if i < 0 { // it came just now
+		i := slices.Index(st.idle, wake)
+		if i < 0 { // a job arrived just as the wait ended
 			return <-wake, true
 		}
-		at.idle = slices.Delete(at.idle, i, i+1)
+		st.idle = slices.Delete(st.idle, i, i+1)
 	}
-	s.leaveLocked(at)
+	s.removeWorkerLocked(st)
 	return j, false
 }
 
-// finish has what became of a job written down.
+// finish passes a job's results to the recorder.
 func (s *sender) finish(j job, results []storage.AttemptResult) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, r := range results {
-		p := place{r.Message, r.Recipients[0]}
-		s.records.add(attempt{j.Shard, s.under[j.Shard][p].Unix()}, r, func() {
+		p := recipientID{r.Message, r.Recipients[0]}
+		s.recorder.add(attemptID{j.Shard, s.inFlight[j.Shard][p].Unix()}, r, func() {
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			delete(s.under[j.Shard], p)
+			delete(s.inFlight[j.Shard], p)
 			s.jobs--
 		})
 	}
 }
 
-// loudly logs an error that stays until somebody acts: once an hour, not for each message.
-func (s *sender) loudly(text, about, why string) {
+// alert logs an error that needs operator action, once per hour rather than for each message.
+func (s *sender) alert(text, server, cause string) {
 	s.mu.Lock()
-	last, ok := s.told.Load(text + about)
+	last, ok := s.alerted.Load(text + server)
 	now := s.cfg.Now()
 	again := !ok || now.Sub(last) >= time.Hour
 	if again {
-		s.told.Store(text+about, now)
+		s.alerted.Store(text+server, now)
 	}
 	s.mu.Unlock()
 	if again {
-		s.cfg.Logger.Error(text, "server", about, "err", why)
+		s.cfg.Logger.Error(text, "server", server, "err", cause)
 	}
 }

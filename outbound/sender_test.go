@@ -18,12 +18,12 @@ func TestReopen(t *testing.T) {
 		domain string
 		closed bool
 	}{
-		{0, "b.example", true}, {0, "a.example", false}, {reopenPause - 1, "a.example", true}, {1, "a.example", false},
+		{0, "b.example", true}, {0, "a.example", false}, {minReopenInterval - 1, "a.example", true}, {1, "a.example", false},
 	} {
 		now = now.Add(tt.after)
-		s.unreached(at, failure{text: "it is down"})
+		s.connectFailed(at, failure{text: "it is down"})
 		s.reopen([]string{tt.domain})
-		if _, closed := s.isClosed(at); closed != tt.closed {
+		if _, closed := s.isPaused(at); closed != tt.closed {
 			t.Errorf("%v later, %s: closed is %v", tt.after, tt.domain, closed)
 		}
 	}
@@ -36,23 +36,23 @@ func TestRoom(t *testing.T) {
 	for _, tt := range []struct {
 		name          string
 		jobs, workers int
-		wish          wish
+		wish          demand
 		want          int
 		pause         time.Duration
 	}{
-		{"idle", 0, 0, wish{"a.example", 100, false}, 100, 0},
-		{"idle, much", 0, 0, wish{"a.example", 5000, false}, siteJobs, busyPause},
-		{"nearly full", mostJobs - 80, 0, wish{"a.example", 100, false}, 10, busyPause},
-		{"full", mostJobs, 0, wish{"a.example", 100, false}, 0, busyPause},
-		{"beyond", mostJobs + 1000, 0, wish{"a.example", 100, false}, 0, busyPause},
-		{"a retry to an idle node", 0, 0, wish{"a.example", 100, true}, 100, 0},
-		{"a retry, half full", mostJobs / 2, 0, wish{"a.example", 100, true}, 0, busyPause},
-		{"fresh mail, half full", mostJobs / 2, 0, wish{"a.example", 100, false}, 100, 0},
-		{"a retry, half the workers", 0, mostWorkers / 2, wish{"a.example", 100, true}, 0, busyPause},
-		{"fresh mail, half the workers", 0, mostWorkers / 2, wish{"a.example", 100, false}, 100, 0},
-		{"no worker free", 0, mostWorkers, wish{"a.example", 100, false}, 0, busyPause},
-		{"a site that works", 0, mostWorkers, wish{"busy.example", 100, false}, 100, 0},
-		{"a site that is left alone", 0, 0, wish{"down.example", 100, false}, 0, time.Minute},
+		{"idle", 0, 0, demand{"a.example", 100, false}, 100, 0},
+		{"idle, much", 0, 0, demand{"a.example", 5000, false}, maxSiteJobs, busyPause},
+		{"nearly full", maxJobs - 80, 0, demand{"a.example", 100, false}, 10, busyPause},
+		{"full", maxJobs, 0, demand{"a.example", 100, false}, 0, busyPause},
+		{"beyond", maxJobs + 1000, 0, demand{"a.example", 100, false}, 0, busyPause},
+		{"a retry to an idle node", 0, 0, demand{"a.example", 100, true}, 100, 0},
+		{"a retry, half full", maxJobs / 2, 0, demand{"a.example", 100, true}, 0, busyPause},
+		{"fresh mail, half full", maxJobs / 2, 0, demand{"a.example", 100, false}, 100, 0},
+		{"a retry, half the workers", 0, maxWorkers / 2, demand{"a.example", 100, true}, 0, busyPause},
+		{"fresh mail, half the workers", 0, maxWorkers / 2, demand{"a.example", 100, false}, 100, 0},
+		{"no worker free", 0, maxWorkers, demand{"a.example", 100, false}, 0, busyPause},
+		{"a site that works", 0, maxWorkers, demand{"busy.example", 100, false}, 100, 0},
+		{"a site that is left alone", 0, 0, demand{"down.example", 100, false}, 0, time.Minute},
 	} {
 		s := newSender(&Config{
 			Node: here, Now: func() time.Time { return now }, Local: func(string) bool { return false }, Senders: func() []covey.NodeID { return []covey.NodeID{here} },
@@ -60,9 +60,9 @@ func TestRoom(t *testing.T) {
 		s.start(t.Context())
 		s.jobs, s.workers = tt.jobs, tt.workers
 		s.sites["busy.example"] = &site{key: "busy.example", workers: 1}
-		s.known.Store("down.example", &site{key: "down.example", closed: now.Add(time.Minute)})
-		got, err := s.room([]wish{tt.wish})
-		if err != nil || got[0] != (room{tt.want, tt.pause}) {
+		s.idleSites.Store("down.example", &site{key: "down.example", pausedUntil: now.Add(time.Minute)})
+		got, err := s.allowances([]demand{tt.wish})
+		if err != nil || got[0] != (allowance{tt.want, tt.pause}) {
 			t.Errorf("%s: got %v, %v; want %d and %v", tt.name, got, err, tt.want, tt.pause)
 		}
 		s.wait()

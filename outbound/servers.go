@@ -11,23 +11,23 @@ import (
 	"github.com/covey-mail/covey/outbound/mx"
 )
 
-// maxAddresses bounds the addresses of a site that are tried for one message, and of them
-// those that a host has of one family: the next host, and IPv4, are to have their turn.
-const maxAddresses, maxOfHost = 8, 2
+// maxAddresses limits the addresses of a site that are tried for one message. maxPerHost limits
+// them per host and address family, so that the next host and IPv4 also get tried.
+const maxAddresses, maxPerHost = 8, 2
 
-var errNoOther = covey.Errorf(covey.Unavailable, "there is no address of the other family")
+var errNoAlternate = covey.Errorf(covey.Unavailable, "no alternate address is available")
 
-// servers returns where mail for the site goes, in the order in which to try. Without an
-// error there is at least one.
-func (r *route) servers(ctx context.Context, only family) ([]client.Server, error) {
-	list, err := r.all(ctx)
+// servers returns the site's servers in the order in which to try them. It returns at least one, or
+// an error.
+func (w *worker) servers(ctx context.Context, only family) ([]client.Server, error) {
+	list, err := w.resolve(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r.s.mu.Lock()
-	first := r.site.ipv4
-	r.s.mu.Unlock()
-	if first {
+	w.s.mu.Lock()
+	preferIPv4 := w.site.preferIPv4
+	w.s.mu.Unlock()
+	if preferIPv4 {
 		slices.SortStableFunc(list, func(a, b client.Server) int {
 			return int(familyOf(a.Addr.Addr())) - int(familyOf(b.Addr.Addr()))
 		})
@@ -36,22 +36,22 @@ func (r *route) servers(ctx context.Context, only family) ([]client.Server, erro
 		list = slices.DeleteFunc(list, func(to client.Server) bool { return familyOf(to.Addr.Addr()) != only })
 	}
 	if len(list) == 0 {
-		return nil, errNoOther
+		return nil, errNoAlternate
 	}
 	return list[:min(len(list), maxAddresses)], nil
 }
 
-// all returns the servers of the site at all their addresses.
-func (r *route) all(ctx context.Context) ([]client.Server, error) {
-	cfg := r.s.cfg
+// resolve returns the site's servers, one entry per address.
+func (w *worker) resolve(ctx context.Context) ([]client.Server, error) {
+	cfg := w.s.cfg
 	if cfg.Smarthost != nil {
-		return r.s.smarthost(ctx)
+		return w.s.smarthost(ctx)
 	}
-	hosts, err := cfg.Resolver.Hosts(ctx, r.site.key)
+	hosts, err := cfg.Resolver.Hosts(ctx, w.site.key)
 	if err != nil {
 		return nil, err
 	}
-	policy, err := cfg.Policies.Policy(ctx, r.site.key)
+	policy, err := cfg.Policies.Policy(ctx, w.site.key)
 	if err != nil {
 		return nil, err
 	}
@@ -59,16 +59,16 @@ func (r *route) all(ctx context.Context) ([]client.Server, error) {
 	if len(list) > 0 {
 		return list, nil
 	}
-	if policy, err = cfg.Policies.Renew(ctx, r.site.key); err != nil {
+	if policy, err = cfg.Policies.Renew(ctx, w.site.key); err != nil {
 		return nil, err
 	}
 	if list = allowed(hosts, policy, cfg.Port); len(list) == 0 {
-		return nil, covey.Errorf(covey.Unavailable, "%s is not among the hosts that the domain's MTA-STS policy allows", hosts[0].Name)
+		return nil, covey.Errorf(covey.Unavailable, "%s is not allowed by the domain's MTA-STS policy", hosts[0].Name)
 	}
 	return list, nil
 }
 
-// allowed returns the servers that a policy lets mail go to.
+// allowed returns the servers that an MTA-STS policy allows.
 func allowed(hosts []mx.Host, policy mtasts.Policy, port uint16) (list []client.Server) {
 	tls := client.Opportunistic
 	if policy.Mode == mtasts.Enforce {
@@ -78,18 +78,18 @@ func allowed(hosts []mx.Host, policy mtasts.Policy, port uint16) (list []client.
 		if !policy.Allows(h.Name) {
 			continue
 		}
-		for _, a := range fewer(h.Addrs) {
+		for _, a := range limitPerFamily(h.Addrs) {
 			list = append(list, client.Server{Name: h.Name, Addr: netip.AddrPortFrom(a, port), TLS: tls})
 		}
 	}
 	return list
 }
 
-// fewer returns the first addresses of each family.
-func fewer(addrs []netip.Addr) (list []netip.Addr) {
+// limitPerFamily returns the first maxPerHost addresses of each family.
+func limitPerFamily(addrs []netip.Addr) (list []netip.Addr) {
 	var n [ipv6 + 1]int
 	for _, a := range addrs {
-		if f := familyOf(a); n[f] < maxOfHost {
+		if f := familyOf(a); n[f] < maxPerHost {
 			n[f]++
 			list = append(list, a)
 		}
@@ -97,7 +97,7 @@ func fewer(addrs []netip.Addr) (list []netip.Addr) {
 	return list
 }
 
-// smarthost returns the addresses of the server that all mail goes by.
+// smarthost returns the smarthost, one entry per address.
 func (s *sender) smarthost(ctx context.Context) (list []client.Server, err error) {
 	to := *s.cfg.Smarthost
 	if to.Addr.Addr().IsValid() {
@@ -108,9 +108,9 @@ func (s *sender) smarthost(ctx context.Context) (list []client.Server, err error
 		err = covey.Errorf(covey.Unavailable, "smarthost %s has no address", to.Name)
 	}
 	for _, a := range addrs {
-		one := to
-		one.Addr = netip.AddrPortFrom(a, to.Addr.Port())
-		list = append(list, one)
+		server := to
+		server.Addr = netip.AddrPortFrom(a, to.Addr.Port())
+		list = append(list, server)
 	}
 	return list, err
 }

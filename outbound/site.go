@@ -5,187 +5,188 @@ import (
 )
 
 const (
-	// siteConns is how many connections a site gets at first, and at most.
-	firstConns, siteConns = 5, 20
-	// crowdedPause is how long a site is left alone that bears no further connection.
+	// initialConns and maxSiteConns are a site's initial and highest connection limits.
+	initialConns, maxSiteConns = 5, 20
+	// crowdedPause is how long a site is paused when it refuses an additional connection.
 	crowdedPause = 5 * time.Second
-	// reopenPause is the least time between two calls of reopen that count for a site.
-	reopenPause = 10 * time.Second
-	// retriesEvery is the turn at which a retry goes before fresh mail.
-	retriesEvery = 5
+	// minReopenInterval is the minimum time between two effective calls of reopen for a site.
+	minReopenInterval = 10 * time.Second
+	// retryTurn gives retries priority over new mail on every nth turn.
+	retryTurn = 5
 )
 
-// A site is the servers of a domain; with a smarthost there is only one. sender.mu guards
-// all of it.
+// A site is the set of servers for a domain. With a smarthost, all remote domains share one site.
+// sender.mu guards all fields.
 type site struct {
 	key            string
-	fresh, retries []job // that wait
+	fresh, retries []job // waiting for a worker
 	turn           int
 	workers        int        // at least one if there are jobs
-	open           int        // of them, those with a connection
-	idle           []chan job // of them, those that wait for a job
-	most           int        // workers: more with each message that is taken
+	open           int        // workers that have a connection
+	idle           []chan job // workers that are waiting for a job
+	limit          int        // limit on workers; grows with each accepted message
 
-	failures int       // rounds without any connection, one after the other
-	closed   time.Time // no connection is tried before
-	why      failure
-	reopened time.Time // when an operator last ended that
-	ipv4     bool      // our IPv6 address was refused, the other one was not
+	failures    int       // consecutive rounds in which no connection succeeded
+	pausedUntil time.Time // no connection is attempted before this time
+	pauseCause  failure
+	reopened    time.Time // when an operator last ended the pause
+	preferIPv4  bool      // our IPv6 address was rejected, but IPv4 worked
 }
 
-func (at *site) waiting() int { return len(at.fresh) + len(at.retries) }
+func (st *site) waiting() int { return len(st.fresh) + len(st.retries) }
 
-// crowded reports whether the site works, but accepts no further connection for now.
-func (at *site) crowded(now time.Time) bool { return at.why.untried && at.closed.After(now) }
+// crowded reports whether the site is working but accepts no additional connection for now.
+func (st *site) crowded(now time.Time) bool {
+	return st.pauseCause.untried && st.pausedUntil.After(now)
+}
 
-// nextLocked returns the job that is next: fresh mail, but now and then what was tried
-// already.
-func (at *site) nextLocked() (j job) {
-	at.turn++
-	from := &at.fresh
-	if len(at.fresh) == 0 || len(at.retries) > 0 && at.turn%retriesEvery == 0 {
-		from = &at.retries
+// nextLocked returns the next job. New mail comes first, except on every retryTurn-th turn.
+func (st *site) nextLocked() (j job) {
+	st.turn++
+	queue := &st.fresh
+	if len(st.fresh) == 0 || len(st.retries) > 0 && st.turn%retryTurn == 0 {
+		queue = &st.retries
 	}
-	j, (*from)[0] = (*from)[0], job{}
-	*from = (*from)[1:]
+	j, (*queue)[0] = (*queue)[0], job{}
+	*queue = (*queue)[1:]
 	return j
 }
 
-// key returns by what a domain's site is known.
-func (s *sender) key(domain string) string {
+// siteKey returns the key of a domain's site.
+func (s *sender) siteKey(domain string) string {
 	if s.cfg.Smarthost != nil && !s.cfg.Local(domain) {
 		return s.cfg.Smarthost.Name
 	}
 	return domain
 }
 
-// findLocked returns what is known of a site.
+// findLocked returns the site with the given key, or a new one.
 func (s *sender) findLocked(key string) *site {
-	if at := s.sites[key]; at != nil {
-		return at
+	if st := s.sites[key]; st != nil {
+		return st
 	}
-	if at, ok := s.known.Load(key); ok {
-		return at
+	if st, ok := s.idleSites.Load(key); ok {
+		return st
 	}
-	return &site{key: key, most: firstConns}
+	return &site{key: key, limit: initialConns}
 }
 
-// enterLocked brings a job to a worker of its site.
-func (s *sender) enterLocked(j job) {
-	at := s.findLocked(s.key(j.Message.Recipients[0].Domain))
-	if n := len(at.idle); n > 0 {
-		at.idle[n-1] <- j // has room
-		at.idle = at.idle[:n-1]
+// assignLocked passes a job to an idle worker of its site, or queues it there.
+func (s *sender) assignLocked(j job) {
+	st := s.findLocked(s.siteKey(j.Message.Recipients[0].Domain))
+	if n := len(st.idle); n > 0 {
+		st.idle[n-1] <- j // buffered
+		st.idle = st.idle[:n-1]
 		return
 	}
 	if j.Message.Recipients[0].Tries > 1 {
-		at.retries = append(at.retries, j)
+		st.retries = append(st.retries, j)
 	} else {
-		at.fresh = append(at.fresh, j)
+		st.fresh = append(st.fresh, j)
 	}
-	s.staffLocked(at)
+	s.addWorkerLocked(st)
 }
 
-// staffLocked gives a site a worker more, if it may have one. One that is not known to work
-// gets a single one.
-func (s *sender) staffLocked(at *site) {
-	most := min(at.most, (mostWorkers-s.workers)/share)
-	if at.failures > 0 {
-		most = 1
+// addWorkerLocked starts another worker for a site if its limit allows. A site whose last
+// connection attempt failed gets only one.
+func (s *sender) addWorkerLocked(st *site) {
+	limit := min(st.limit, (maxWorkers-s.workers)/shareDivisor)
+	if st.failures > 0 {
+		limit = 1
 	}
-	if at.workers >= max(1, most) {
+	if st.workers >= max(1, limit) {
 		return
 	}
-	at.workers++
+	st.workers++
 	s.workers++
-	s.sites[at.key] = at
-	s.work.Go(func() { s.serve(at) })
+	s.sites[st.key] = st
+	s.work.Go(func() { s.serve(st) })
 }
 
-// leaveLocked ends a worker of a site without jobs, and forgets a site of which nothing is
-// worth knowing.
-func (s *sender) leaveLocked(at *site) {
-	at.workers--
+// removeWorkerLocked accounts for a worker that exits. After the last one, the site is cached if it
+// has state worth keeping, and forgotten otherwise.
+func (s *sender) removeWorkerLocked(st *site) {
+	st.workers--
 	s.workers--
-	if at.workers > 0 {
+	if st.workers > 0 {
 		return
 	}
-	delete(s.sites, at.key)
-	if at.failures > 0 || at.ipv4 || at.most != firstConns || at.closed.After(s.cfg.Now()) {
-		s.known.Store(at.key, at)
+	delete(s.sites, st.key)
+	if st.failures > 0 || st.preferIPv4 || st.limit != initialConns || st.pausedUntil.After(s.cfg.Now()) {
+		s.idleSites.Store(st.key, st)
 	} else {
-		s.known.Delete(at.key)
+		s.idleSites.Delete(st.key)
 	}
 }
 
-// isClosed returns why a site is left alone now, if it is.
-func (s *sender) isClosed(at *site) (why failure, closed bool) {
+// isPaused reports whether a site is paused, and why.
+func (s *sender) isPaused(st *site) (cause failure, paused bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return at.why, at.closed.After(s.cfg.Now())
+	return st.pauseCause, st.pausedUntil.After(s.cfg.Now())
 }
 
-// connected notes that a worker has a connection to a site.
-func (s *sender) connected(at *site) {
+// connected records that a worker has connected to a site.
+func (s *sender) connected(st *site) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	at.open++
-	if at.failures > 0 {
-		at.failures, at.closed = 0, time.Time{}
+	st.open++
+	if st.failures > 0 {
+		st.failures, st.pausedUntil = 0, time.Time{}
 	}
 }
 
-// disconnected notes that it has none any more.
-func (s *sender) disconnected(at *site) {
+// disconnected records that a worker has closed its connection.
+func (s *sender) disconnected(st *site) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	at.open--
+	st.open--
 }
 
-// worked notes that a site took a message: it may bear more connections.
-func (s *sender) worked(at *site) {
+// delivered records that a site accepted a message, and raises its connection limit.
+func (s *sender) delivered(st *site) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	at.most = min(at.most+1, siteConns)
-	if at.waiting() > 0 {
-		s.staffLocked(at)
+	st.limit = min(st.limit+1, maxSiteConns)
+	if st.waiting() > 0 {
+		s.addWorkerLocked(st)
 	}
 }
 
-// unreached notes that a worker got no connection, and returns what that means for its
-// mail. While others have one the site only has enough of them.
-func (s *sender) unreached(at *site, why failure) failure {
+// connectFailed records that a worker could not connect, and returns the failure for its mail. If
+// other workers are connected, the site has merely reached its connection limit.
+func (s *sender) connectFailed(st *site, cause failure) failure {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.cfg.Now()
 	switch {
-	case at.open > 0:
-		at.most = at.open
-		why = failure{text: why.text, untried: true}
-		at.closed, at.why = now.Add(crowdedPause), why
-	case !at.closed.After(now): // else another worker has noted the same
-		at.failures++
-		at.closed, at.why = now.Add(sitePause(at.failures)), why
+	case st.open > 0:
+		st.limit = st.open
+		cause = failure{text: cause.text, untried: true}
+		st.pausedUntil, st.pauseCause = now.Add(crowdedPause), cause
+	case !st.pausedUntil.After(now): // otherwise another worker has already recorded it
+		st.failures++
+		st.pausedUntil, st.pauseCause = now.Add(siteBackoff(st.failures)), cause
 	}
-	return why
+	return cause
 }
 
-// reopen ends the time for which the sites of domains are left alone. For many messages it
-// is asked for many times: a site that is still down is not to get a connection for each.
+// reopen unpauses the sites of the given domains. It is rate limited, because a retry of many
+// messages calls it many times, and a site that is still down must not get a connection for each.
 func (s *sender) reopen(domains []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.cfg.Now()
 	for _, domain := range domains {
-		if at := s.findLocked(s.key(domain)); now.Sub(at.reopened) >= reopenPause {
-			at.failures, at.closed, at.reopened = min(at.failures, 1), time.Time{}, now
+		if st := s.findLocked(s.siteKey(domain)); now.Sub(st.reopened) >= minReopenInterval {
+			st.failures, st.pausedUntil, st.reopened = min(st.failures, 1), time.Time{}, now
 		}
 	}
 }
 
-// leaveAlone has no connection made to a site for a while: what comes for it waits.
-func (s *sender) leaveAlone(at *site, pause time.Duration, why failure) {
+// pauseSite stops new connections to a site for the given time. Its mail stays queued.
+func (s *sender) pauseSite(st *site, pause time.Duration, cause failure) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	at.closed, at.why = s.cfg.Now().Add(pause), why
+	st.pausedUntil, st.pauseCause = s.cfg.Now().Add(pause), cause
 }

@@ -1,17 +1,17 @@
-// Package client sends mail to one other server: a connection, and transactions on it,
-// one after the other (RFC 5321).
+// Package client is an SMTP client: it opens a connection to one remote server and runs
+// transactions on it, one at a time (RFC 5321).
 //
-// It speaks on net.Conn itself. The client of go-smtp has no pipelining and no context,
-// says EHLO again after RSET, and writes the data without a deadline.
+// Covey has its own client because go-smtp's has no pipelining or context support, repeats EHLO
+// after RSET, and writes message data without a deadline. The client in mox waits only 30 seconds
+// for the reply to the final dot, which causes duplicates, and sends no DSN parameters.
 //
-// It finds no hosts, repeats nothing and does not judge replies: each recipient gets the
-// server's own reply, and an error says whether there was one. It never sends a bare CR or LF,
-// and changes nothing else in the data. Signing, and turning domains into A-labels, is for the
-// caller.
+// The package does not look up hosts, retry, or interpret replies. Each recipient gets the server's
+// own reply, and errors show whether there was one. It never sends a bare CR or LF, and otherwise
+// leaves the data unchanged. The caller signs the message and converts domains to A-labels.
 //
-// Limits: a reply has at most 64 KiB, of which 100 lines with 512 octets each are kept, and
-// must be whole within its time. A connection holds 20 KiB of
-// buffers, and 32 KiB more while it sends a message.
+// Limits: a reply may be up to 64 KiB and must arrive completely within its timeout. Up to 100
+// lines of 512 bytes are kept. A connection holds 20 KiB of buffers, plus 32 KiB while it sends a
+// message.
 package client
 
 import (
@@ -29,23 +29,23 @@ import (
 	"github.com/covey-mail/covey/internal/charset"
 )
 
-// A Config is how a Client connects, and how long it waits. The zero Config is usable.
+// Config sets how a Client connects and how long it waits. The zero Config is usable.
 type Config struct {
-	Hostname string // what EHLO says, in ASCII; "" means localhost
+	Hostname string // the EHLO name, in ASCII; "" means localhost
 
-	// Dial opens a connection as net.Dialer.DialContext does, which nil means. The
-	// network is always tcp, the address an IP address and a port.
+	// Dial opens a connection; nil means net.Dialer.DialContext. The network is always tcp, and the
+	// address is an IP address and port.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
-	Roots *x509.CertPool // for Verified; nil: the system's
+	Roots *x509.CertPool // used with Verified; nil: the system roots
 
-	// Time limits, the least that RFC 5321 section 4.5.3.2 allows where it has one. Less
-	// at the end of the data makes duplicates: the server may have taken the message.
-	ConnectTimeout time.Duration // until the connection stands; 0 means 30 s
-	TLSTimeout     time.Duration // of the TLS handshake; 0 means 1 minute
+	// Timeouts. The defaults are the minimums in RFC 5321 section 4.5.3.2, where it has one. A
+	// shorter EndTimeout causes duplicates, because the server may have accepted the message.
+	ConnectTimeout time.Duration // to establish the connection; 0 means 30 s
+	TLSTimeout     time.Duration // for the TLS handshake; 0 means 1 minute
 	CommandTimeout time.Duration // for the greeting and for the reply to a command; 0 means 5 minutes
 	DataTimeout    time.Duration // for the reply to DATA; 0 means 2 minutes
-	BlockTimeout   time.Duration // to write up to 16 KiB of anything; 0 means 3 minutes
+	BlockTimeout   time.Duration // for each write of up to 16 KiB; 0 means 3 minutes
 	EndTimeout     time.Duration // for the reply to the end of the data; 0 means 10 minutes
 }
 
@@ -63,63 +63,62 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// validate checks a Config with its defaults.
+// validate checks a Config after its defaults have been applied.
 func (c Config) validate() error {
 	if _, err := covey.ParseDomain(c.Hostname); err != nil || !charset.IsASCII(c.Hostname) {
 		return covey.Errorf(covey.Invalid, "hostname %q: want an ASCII domain or address literal", c.Hostname)
 	}
 	for _, d := range []time.Duration{c.ConnectTimeout, c.TLSTimeout, c.CommandTimeout, c.DataTimeout, c.BlockTimeout, c.EndTimeout} {
 		if d < 0 {
-			return covey.Errorf(covey.Invalid, "time limit %v is negative", d)
+			return covey.Errorf(covey.Invalid, "timeout %v is negative", d)
 		}
 	}
 	return nil
 }
 
-// A Client opens connections. Its methods may be called from several goroutines.
+// A Client opens connections. It is safe for concurrent use.
 type Client struct{ cfg Config }
 
-// New checks cfg. It connects to nothing.
+// New validates cfg and returns a Client. It does no I/O.
 func New(cfg Config) (*Client, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.validate(); err != nil {
-		return nil, fmt.Errorf("client for outgoing mail: %w", err)
+		return nil, fmt.Errorf("outbound SMTP client: %w", err)
 	}
 	return &Client{cfg: cfg}, nil
 }
 
-// A Policy says when a connection is encrypted.
+// A Policy determines when a connection uses TLS.
 type Policy uint8
 
-// The policies.
+// The TLS policies.
 const (
-	// Opportunistic uses STARTTLS if the server has it, with any certificate. A server
-	// that refuses the command gets its mail in clear; after ErrHandshake the caller
-	// may try the same server with Clear.
+	// Opportunistic uses STARTTLS if the server offers it, and accepts any certificate. If the
+	// server rejects the command, mail is sent in plaintext. After ErrHandshake, the caller may
+	// retry the same server with Clear.
 	Opportunistic Policy = iota
-	// Verified sends nothing without a certificate that is valid for the host's name,
-	// as MTA-STS (RFC 8461) and smarthosts need it.
+	// Verified requires a certificate that is valid for the host name, as needed for MTA-STS (RFC
+	// 8461) and smarthosts.
 	Verified
 	// Clear never uses STARTTLS.
 	Clear
 )
 
-// A Server is where a connection goes.
+// A Server is the destination of a connection.
 type Server struct {
-	Name string // of the host, for its certificate and in errors
+	Name string // host name, for certificate verification and errors
 	Addr netip.AddrPort
 	TLS  Policy
-	// FromStart: TLS comes before the greeting, not with STARTTLS (RFC 8314 section 3.3), as
-	// at port 465. Not with Clear.
+	// FromStart selects implicit TLS, as on port 465, instead of STARTTLS (RFC 8314 section 3.3).
+	// It cannot be combined with Clear.
 	FromStart bool
-	Login     *Login // for a smarthost; nil: none
+	Login     *Login // for a smarthost; nil: no authentication
 }
 
-// A Login is what a smarthost knows us by. It is used with Verified and on loopback
-// only.
+// A Login holds the credentials for a smarthost. It is allowed only with Verified or on loopback.
 type Login struct{ User, Password string }
 
-// validate refuses to send a password to whoever answers.
+// validate checks s. In particular, it refuses to send a password to an unverified server.
 func (s Server) validate() error {
 	switch {
 	case !s.Addr.IsValid():
@@ -127,19 +126,20 @@ func (s Server) validate() error {
 	case s.TLS > Clear:
 		return covey.Errorf(covey.Invalid, "server %q: unknown TLS policy %d", s.Name, s.TLS)
 	case s.FromStart && s.TLS == Clear:
-		return covey.Errorf(covey.Invalid, "server %q: TLS from the start, and none", s.Name)
+		return covey.Errorf(covey.Invalid, "server %q: implicit TLS conflicts with a policy of no TLS", s.Name)
 	case s.Login == nil:
 		return nil
 	case s.TLS != Verified && !s.Addr.Addr().Unmap().IsLoopback():
-		return covey.Errorf(covey.Invalid, "server %q: a log-in needs a verified certificate", s.Name)
-	case strings.Contains(s.Login.User+s.Login.Password, "\x00"): // separates them in PLAIN
-		return covey.Errorf(covey.Invalid, "server %q: NUL in the log-in", s.Name)
+		return covey.Errorf(covey.Invalid, "server %q: authentication requires a verified certificate", s.Name)
+	case strings.Contains(s.Login.User+s.Login.Password, "\x00"): // NUL is the separator in PLAIN
+		return covey.Errorf(covey.Invalid, "server %q: credentials contain a NUL byte", s.Name)
 	}
 	return nil
 }
 
-// tlsConfig is for this client alone: old servers know no key exchange but RSA, which Go
-// does not offer by itself, and some no TLS above 1.0, which is still better than none.
+// tlsConfig returns a configuration that is deliberately lenient, for this client only. Some old
+// servers support only RSA key exchange, which Go does not offer by default, and some only TLS 1.0,
+// which is still better than plaintext.
 func (c Config) tlsConfig(to Server) *tls.Config {
 	t := &tls.Config{
 		ServerName: strings.TrimSuffix(to.Name, "."),
@@ -155,7 +155,7 @@ func (c Config) tlsConfig(to Server) *tls.Config {
 	}
 	if to.TLS == Opportunistic {
 		t.MinVersion = tls.VersionTLS10
-		t.InsecureSkipVerify = true // RFC 7435: the alternative is clear text
+		t.InsecureSkipVerify = true // RFC 7435: the alternative is plaintext
 	}
 	return t
 }

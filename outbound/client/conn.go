@@ -14,81 +14,80 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// lastWords is how long a reply may take that must have been sent already: the server
-// said why before it hung up.
-const lastWords = time.Second
+// closingTimeout is the timeout for a reply that should already have been sent, such as a server's
+// explanation before it disconnected.
+const closingTimeout = time.Second
 
-// A Conn is a connection that is ready for transactions. It is used by one goroutine at a
-// time, and must be closed.
+// A Conn is a connection that is ready for transactions. It is not safe for concurrent use, and
+// must be closed.
 type Conn struct {
 	cfg        Config
-	to         Server
-	raw        net.Conn // what is closed when ctx ends
-	link       net.Conn // raw, or TLS on it
+	server     Server
+	raw        net.Conn // closed when ctx is done
+	conn       net.Conn // raw, or the TLS connection over it
 	in         *bufio.Reader
-	out        *bufio.Writer     // its error stays
-	offers     map[string]string // the extensions of the last EHLO, in upper case, with their parameters
-	ctx        context.Context   // of the call under way
-	ended      *Error            // why nothing more can be said; nil while all is well
-	unfinished bool              // a transaction was begun and not ended: RSET comes first
+	out        *bufio.Writer     // write errors are sticky
+	extensions map[string]string // EHLO keywords in upper case, with their parameters
+	ctx        context.Context   // context of the current call
+	err        *Error            // why the connection is unusable; nil while it is usable
+	unfinished bool              // a transaction is incomplete, so the next one starts with RSET
 }
 
-// Offers reports whether the server has an extension, by its keyword in upper case. One
-// without DSN reports no delivery: the caller does that itself.
+// Offers reports whether the server supports the extension with the given upper-case keyword. A
+// server without DSN sends no success reports, so the caller must send them.
 func (c *Conn) Offers(extension string) bool {
-	_, ok := c.offers[extension]
+	_, ok := c.extensions[extension]
 	return ok
 }
 
-// TLS returns the state of the encryption; ok is false on a connection in clear.
+// TLS returns the TLS connection state; ok is false on a plaintext connection.
 func (c *Conn) TLS() (state tls.ConnectionState, ok bool) {
-	t, ok := c.link.(*tls.Conn)
+	t, ok := c.conn.(*tls.Conn)
 	if !ok {
 		return state, false
 	}
 	return t.ConnectionState(), true
 }
 
-// Usable reports whether Send may be called again. The server may have hung up since, as
-// they do after some minutes without a command. That shows in the next Send, which fails at
-// AtMail and leaves the connection not Usable: its message has had no try.
-func (c *Conn) Usable() bool { return c.ended == nil }
+// Usable reports whether Send may be called again. The server may still have disconnected, as
+// servers do after a few idle minutes. The next Send then fails at AtMail and leaves the connection
+// unusable; that does not count as an attempt for its message.
+func (c *Conn) Usable() bool { return c.err == nil }
 
-// Close says QUIT if there is somebody to hear it, waits no more than a second for the
-// reply, which changes nothing, and closes the connection.
+// Close sends QUIT if the connection is still usable, waits up to a second for the reply, ignores
+// it, and closes the connection.
 func (c *Conn) Close() {
-	if c.ended != nil {
-		return // closed when it ended
+	if c.err != nil {
+		return // already closed
 	}
-	_ = c.link.SetWriteDeadline(time.Now().Add(lastWords))
-	_, _ = io.WriteString(c.link, "QUIT\r\n")
-	if _, err := c.read(AtMail, lastWords); err != nil {
-		_ = c.raw.Close() // TLS need not take its leave of a server that is gone
+	_ = c.conn.SetWriteDeadline(time.Now().Add(closingTimeout))
+	_, _ = io.WriteString(c.conn, "QUIT\r\n")
+	if _, err := c.read(AtMail, closingTimeout); err != nil {
+		_ = c.raw.Close() // skip the TLS close_notify; the server is gone
 	}
-	_ = c.link.Close()
-	c.ended = &Error{Reply: c.at(AtMail), Err: covey.Errorf(covey.Unavailable, "the connection was closed")}
+	_ = c.conn.Close()
+	c.err = &Error{Reply: c.noReply(AtMail), Err: covey.Errorf(covey.Unavailable, "the connection was closed")}
 }
 
-// use makes link what is read and written from now on. What was read before and not yet
-// looked at is dropped.
-func (c *Conn) use(link net.Conn) {
-	c.link = link
-	c.in = bufio.NewReaderSize(link, 4<<10)
-	c.out = bufio.NewWriterSize(blocks{link, c.cfg.BlockTimeout}, maxBlock)
+// setConn switches reading and writing to conn. It discards any buffered input.
+func (c *Conn) setConn(conn net.Conn) {
+	c.conn = conn
+	c.in = bufio.NewReaderSize(conn, 4<<10)
+	c.out = bufio.NewWriterSize(blockWriter{conn, c.cfg.BlockTimeout}, maxBlock)
 }
 
 const maxBlock = 16 << 10
 
-// blocks writes in blocks, each with its own time limit.
-type blocks struct {
+// A blockWriter writes in blocks, each with its own deadline.
+type blockWriter struct {
 	net.Conn
-	limit time.Duration
+	timeout time.Duration
 }
 
 // Write implements io.Writer.
-func (b blocks) Write(p []byte) (n int, err error) {
+func (b blockWriter) Write(p []byte) (n int, err error) {
 	for err == nil && n < len(p) {
-		if err = b.SetWriteDeadline(time.Now().Add(b.limit)); err != nil {
+		if err = b.SetWriteDeadline(time.Now().Add(b.timeout)); err != nil {
 			return n, err
 		}
 		var m int
@@ -98,122 +97,124 @@ func (b blocks) Write(p []byte) (n int, err error) {
 	return n, err
 }
 
-// watch has ctx end the connection until the function it returns is called.
+// watch closes the connection if ctx is done before stop is called.
 func (c *Conn) watch(ctx context.Context) (stop func()) {
 	c.ctx = ctx
 	unwatch := context.AfterFunc(ctx, func() { _ = c.raw.Close() })
 	return func() {
-		if !unwatch() && c.ended == nil {
-			c.fail(c.at(AtMail), covey.Unavailable, context.Cause(ctx))
+		if !unwatch() && c.err == nil {
+			c.fail(c.noReply(AtMail), covey.Unavailable, context.Cause(ctx))
 		}
 	}
 }
 
-// at returns the Reply of a server that said nothing.
-func (c *Conn) at(s Stage) Reply { return Reply{Stage: s, Host: c.to.Name, Addr: c.to.Addr} }
+// noReply returns the Reply for a stage at which the server sent nothing.
+func (c *Conn) noReply(s Stage) Reply {
+	return Reply{Stage: s, Host: c.server.Name, Addr: c.server.Addr}
+}
 
-// fail ends the connection and says why.
+// fail closes the connection and records the cause.
 func (c *Conn) fail(r Reply, kind covey.Kind, cause error) *Error {
 	if r.Code == 0 && c.ctx.Err() != nil {
 		cause = context.Cause(c.ctx)
 	}
 	if kind != covey.Unknown && errors.Is(cause, covey.Unknown) {
-		cause = errors.New(cause.Error()) // of Dial or Data: not what Unknown means here
+		cause = errors.New(cause.Error()) // an Unknown from Dial or Data must not read as "maybe delivered"
 	}
-	c.ended = &Error{Reply: r, Err: covey.Errorf(kind, "%w", cause)}
+	c.err = &Error{Reply: r, Err: covey.Errorf(kind, "%w", cause)}
 	if c.raw != nil {
-		_ = c.raw.Close() // the reason is known already
+		_ = c.raw.Close() // the cause is already recorded
 	}
-	return c.ended
+	return c.err
 }
 
-// say puts a command into the buffer.
-func (c *Conn) say(line string) {
-	_, _ = c.out.WriteString(line) // reply finds the error
+// writeCommand buffers a command.
+func (c *Conn) writeCommand(line string) {
+	_, _ = c.out.WriteString(line) // reply reports the error
 	_, _ = c.out.WriteString("\r\n")
 }
 
-// ask says one command and reads its reply.
-func (c *Conn) ask(s Stage, line string, class int) (Reply, *Error) {
-	if err := c.unasked(s); err != nil {
+// command sends one command and reads its reply.
+func (c *Conn) command(s Stage, line string, class int) (Reply, *Error) {
+	if err := c.checkUnsolicited(s); err != nil {
 		return err.Reply, err
 	}
-	c.say(line)
-	limit := c.cfg.CommandTimeout
+	c.writeCommand(line)
+	timeout := c.cfg.CommandTimeout
 	if s == AtData {
-		limit = c.cfg.DataTimeout
+		timeout = c.cfg.DataTimeout
 	}
-	return c.reply(s, limit, class)
+	return c.reply(s, timeout, class)
 }
 
-// unasked returns an error if the server said something that no command asked for: that
-// it will hang up, or what would be taken for the reply to the next command.
-func (c *Conn) unasked(s Stage) *Error {
-	if c.ended != nil || c.in.Buffered() == 0 {
-		return c.ended
+// checkUnsolicited returns an error if the server has sent something that no command asked for:
+// either a notice that it is disconnecting, or data that would be mistaken for the next reply.
+func (c *Conn) checkUnsolicited(s Stage) *Error {
+	if c.err != nil || c.in.Buffered() == 0 {
+		return c.err
 	}
-	return c.breakOff(s, errStep)
+	return c.abort(s, errUnexpectedReply)
 }
 
-// breakOff ends a connection that cannot go on, and returns the refusal that the server
-// sent before, or cause.
-func (c *Conn) breakOff(s Stage, cause error) *Error {
-	r, err := c.read(s, lastWords)
+// abort closes a connection that cannot continue. It returns the server's pending negative reply,
+// if there is one, and cause otherwise.
+func (c *Conn) abort(s Stage, cause error) *Error {
+	r, err := c.read(s, closingTimeout)
 	switch {
 	case err != nil || r.Code < 400:
-		return c.fail(c.at(s), covey.Unavailable, cause)
+		return c.fail(c.noReply(s), covey.Unavailable, cause)
 	default:
-		return c.fail(r, refusal(r), cause)
+		return c.fail(r, replyKind(r), cause)
 	}
 }
 
-// read reads one reply, which must be whole within limit.
-func (c *Conn) read(s Stage, limit time.Duration) (Reply, error) {
-	_ = c.link.SetReadDeadline(time.Now().Add(limit)) // fails on a connection that is gone, whose last words may be in the buffer
+// read reads one reply, which must arrive completely within timeout.
+func (c *Conn) read(s Stage, timeout time.Duration) (Reply, error) {
+	_ = c.conn.SetReadDeadline(time.Now().Add(timeout)) // may fail on a closed connection; a reply may still be buffered
 	r, err := readReply(c.in)
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		err = fmt.Errorf("no reply within %v: %w", limit, err)
+		err = fmt.Errorf("no reply within %v: %w", timeout, err)
 	case errors.Is(err, io.EOF):
-		err = fmt.Errorf("the server hung up: %w", err)
+		err = fmt.Errorf("the server closed the connection: %w", err)
 	}
-	r.Stage, r.Host, r.Addr = s, c.to.Name, c.to.Addr
+	r.Stage, r.Host, r.Addr = s, c.server.Name, c.server.Addr
 	return r, err
 }
 
-// reply sends what is in the buffer and reads the reply to one command. A reply of
-// another class than the one wanted is an error; where it is no refusal, or 421, or none
-// at all, the connection is over, and each reply still to come is this error.
-func (c *Conn) reply(s Stage, limit time.Duration, class int) (Reply, *Error) {
-	if c.ended != nil {
-		return c.ended.Reply, c.ended
+// reply flushes the buffer and reads the reply to one command. A reply outside the expected class
+// is an error. The connection survives only an ordinary 4xx or 5xx reply. After a 421, an
+// unexpected reply or no reply, it is closed and all later calls return the same error.
+func (c *Conn) reply(s Stage, timeout time.Duration, class int) (Reply, *Error) {
+	if c.err != nil {
+		return c.err.Reply, c.err
 	}
-	unsent := c.out.Flush()
-	if unsent != nil {
-		limit = lastWords
+	flushErr := c.out.Flush()
+	if flushErr != nil {
+		timeout = closingTimeout
 	}
-	r, err := c.read(s, limit)
+	r, err := c.read(s, timeout)
 	kind := covey.Unavailable
-	if s == AtEnd { // the message is there, whatever became of it
+	if s == AtEnd { // the server has the whole message and may have accepted it
 		kind = covey.Unknown
 	}
 	switch {
 	case err != nil:
-		return r, c.fail(r, kind, errors.Join(unsent, err))
-	case r.Code == 421: // RFC 5321 section 3.8: the server hangs up, and later replies are missing
-		return r, c.fail(r, covey.Unavailable, errHangsUp)
+		return r, c.fail(r, kind, errors.Join(flushErr, err))
+	case r.Code == 421: // RFC 5321 section 3.8: the server disconnects without further replies
+		return r, c.fail(r, covey.Unavailable, errServerClosing)
 	case r.Code >= 400:
-		return r, &Error{Reply: r, Err: refusal(r)}
+		return r, &Error{Reply: r, Err: replyKind(r)}
 	case r.Code/100 != class:
-		return r, c.fail(r, kind, errStep)
+		return r, c.fail(r, kind, errUnexpectedReply)
 	}
 	return r, nil
 }
 
-var errHangsUp = errors.New("the server hangs up")
+var errServerClosing = errors.New("the server is closing the connection")
 
-// refusal is the Kind of a negative reply.
-func refusal(r Reply) covey.Kind {
+// replyKind returns the error kind for a negative reply.
+func replyKind(r Reply) covey.Kind {
 	if r.Code >= 500 {
 		return covey.Denied
 	}

@@ -13,39 +13,40 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Connect opens a connection and makes it ready for Send: greeting, EHLO, and TLS and the
-// log-in as to says. ctx ends it at any point, and has no part in the connection later.
+// Connect opens a connection and prepares it for Send: greeting, EHLO, and then TLS and
+// authentication as the Server specifies. ctx can cancel any of these steps, but does not affect
+// the connection afterwards.
 //
-// An error is an *Error, or covey.Invalid for a Server that cannot be. No mail was sent.
+// The error is an *Error, or covey.Invalid for an invalid Server. In either case no mail was sent.
 func (cl *Client) Connect(ctx context.Context, to Server) (*Conn, error) {
 	if err := to.validate(); err != nil {
 		return nil, err
 	}
-	c := &Conn{cfg: cl.cfg, to: to, ctx: ctx}
-	dialing, cancel := context.WithTimeout(ctx, cl.cfg.ConnectTimeout)
+	c := &Conn{cfg: cl.cfg, server: to, ctx: ctx}
+	dialCtx, cancel := context.WithTimeout(ctx, cl.cfg.ConnectTimeout)
 	defer cancel()
-	raw, err := cl.cfg.Dial(dialing, "tcp", to.Addr.String())
+	raw, err := cl.cfg.Dial(dialCtx, "tcp", to.Addr.String())
 	if err != nil {
-		return nil, c.fail(c.at(AtConnect), covey.Unavailable, err)
+		return nil, c.fail(c.noReply(AtConnect), covey.Unavailable, err)
 	}
 	c.raw = raw
-	c.use(raw)
+	c.setConn(raw)
 	stop := c.watch(ctx)
-	refused := c.open()
+	failure := c.open()
 	stop()
-	if refused == nil {
-		refused = c.ended
+	if failure == nil {
+		failure = c.err
 	}
-	if refused != nil {
-		c.Close() // says QUIT where the server only refused
-		return nil, refused
+	if failure != nil {
+		c.Close() // sends QUIT if the server merely rejected a command
+		return nil, failure
 	}
 	return c, nil
 }
 
-// open does what comes before the first transaction.
+// open performs the steps before the first transaction.
 func (c *Conn) open() *Error {
-	if c.to.FromStart {
+	if c.server.FromStart {
 		if err := c.encrypt(); err != nil {
 			return err
 		}
@@ -56,127 +57,129 @@ func (c *Conn) open() *Error {
 	if err := c.hello(AtHello); err != nil {
 		return err
 	}
-	if c.to.TLS != Clear && !c.to.FromStart {
+	if c.server.TLS != Clear && !c.server.FromStart {
 		if err := c.startTLS(); err != nil {
 			return err
 		}
 	}
-	if c.to.Login != nil {
+	if c.server.Login != nil {
 		return c.login()
 	}
 	return nil
 }
 
-// hello says EHLO, or HELO to a server that refuses it.
+// hello sends EHLO, and falls back to HELO if the server rejects it.
 func (c *Conn) hello(s Stage) *Error {
-	c.offers = map[string]string{}
-	r, err := c.ask(s, "EHLO "+c.cfg.Hostname, 2)
+	c.extensions = map[string]string{}
+	r, err := c.command(s, "EHLO "+c.cfg.Hostname, 2)
 	if err != nil {
-		if c.ended == nil && r.Code >= 500 {
-			_, err = c.ask(s, "HELO "+c.cfg.Hostname, 2)
+		if c.err == nil && r.Code >= 500 {
+			_, err = c.command(s, "HELO "+c.cfg.Hostname, 2)
 		}
 		return err
 	}
 	for _, line := range r.Lines[1:] {
-		// AUTH=LOGIN is how servers before RFC 2554 say it, often beside the other.
+		// Servers that predate RFC 2554 advertise AUTH=LOGIN, often in addition to the standard
+		// form.
 		keyword, params, _ := strings.Cut(strings.Replace(strings.ToUpper(line), "AUTH=", "AUTH ", 1), " ")
-		c.offers[keyword] += " " + params
+		c.extensions[keyword] += " " + params
 	}
 	return nil
 }
 
-// startTLS encrypts the connection (RFC 3207), or leaves it as it is where the policy
-// allows that.
+// startTLS upgrades the connection to TLS (RFC 3207). If the server does not allow that, it
+// continues in plaintext where the policy permits.
 func (c *Conn) startTLS() *Error {
-	refused := &Error{Reply: c.at(AtTLS), Err: covey.Errorf(covey.Unavailable, "%w", ErrNoTLS)}
+	failure := &Error{Reply: c.noReply(AtTLS), Err: covey.Errorf(covey.Unavailable, "%w", ErrNoTLS)}
 	if c.Offers("STARTTLS") {
-		r, err := c.ask(AtTLS, "STARTTLS", 2)
+		r, err := c.command(AtTLS, "STARTTLS", 2)
 		switch {
 		case err == nil:
 			return c.handshake()
-		case c.ended != nil && r.Code == 0:
-			return c.noHandshake(err)
-		case c.ended != nil:
+		case c.err != nil && r.Code == 0:
+			return c.failHandshake(err)
+		case c.err != nil:
 			return err
 		}
-		refused.Reply = r
+		failure.Reply = r
 	}
-	if c.to.TLS == Verified {
-		return refused
+	if c.server.TLS == Verified {
+		return failure
 	}
 	return nil
 }
 
-// handshake follows the reply to STARTTLS.
+// handshake negotiates TLS after the reply to STARTTLS, and repeats EHLO.
 func (c *Conn) handshake() *Error {
 	if err := c.encrypt(); err != nil {
 		return err
 	}
 	err := c.hello(AtTLS)
-	if err != nil && err.Reply.Code == 0 { // TLS 1.3: the server's refusal comes after our last step
-		return c.noHandshake(err.Err)
+	if err != nil && err.Reply.Code == 0 { // in TLS 1.3 the server's alert arrives after our handshake ends
+		return c.failHandshake(err.Err)
 	}
 	return err
 }
 
-// encrypt puts TLS on the connection.
+// encrypt performs the TLS handshake.
 func (c *Conn) encrypt() *Error {
-	link := tls.Client(c.raw, c.cfg.tlsConfig(c.to))
-	if err := link.SetDeadline(time.Now().Add(c.cfg.TLSTimeout)); err != nil {
-		return c.noHandshake(err)
+	conn := tls.Client(c.raw, c.cfg.tlsConfig(c.server))
+	if err := conn.SetDeadline(time.Now().Add(c.cfg.TLSTimeout)); err != nil {
+		return c.failHandshake(err)
 	}
-	if err := link.HandshakeContext(c.ctx); err != nil {
-		return c.noHandshake(err)
+	if err := conn.HandshakeContext(c.ctx); err != nil {
+		return c.failHandshake(err)
 	}
-	// What came in clear behind the reply to STARTTLS goes with the old buffer: somebody
-	// on the way may have put it there, to be read as a reply inside TLS.
-	c.use(link)
+	// Discard any plaintext that followed the reply to STARTTLS. An attacker may have injected it
+	// to be read as a reply inside TLS.
+	c.setConn(conn)
 	return nil
 }
 
-// noHandshake ends the connection with ErrHandshake, unless it was ctx that ended it.
-func (c *Conn) noHandshake(cause error) *Error {
-	return c.fail(c.at(AtTLS), covey.Unavailable, fmt.Errorf("%w: %w", ErrHandshake, cause))
+// failHandshake closes the connection with ErrHandshake, unless ctx caused the failure.
+func (c *Conn) failHandshake(cause error) *Error {
+	return c.fail(c.noReply(AtTLS), covey.Unavailable, fmt.Errorf("%w: %w", ErrHandshake, cause))
 }
 
-// login says who we are (RFC 4954), with PLAIN or else with LOGIN.
+// login authenticates (RFC 4954) with PLAIN if the server offers it, and with LOGIN otherwise.
 func (c *Conn) login() *Error {
-	l := c.to.Login
-	offered := strings.Fields(c.offers["AUTH"])
-	mechanism, answers := "PLAIN", []string{"\x00" + l.User + "\x00" + l.Password}
+	l := c.server.Login
+	offered := strings.Fields(c.extensions["AUTH"])
+	mechanism, responses := "PLAIN", []string{"\x00" + l.User + "\x00" + l.Password}
 	switch {
 	case slices.Contains(offered, "PLAIN"):
 	case slices.Contains(offered, "LOGIN"):
-		mechanism, answers = "LOGIN", []string{l.User, l.Password}
+		mechanism, responses = "LOGIN", []string{l.User, l.Password}
 	default:
-		return &Error{Reply: c.at(AtLogin), Err: covey.Errorf(covey.Unavailable, "the server offers neither PLAIN nor LOGIN")}
+		return &Error{Reply: c.noReply(AtLogin), Err: covey.Errorf(covey.Unavailable, "the server offers neither PLAIN nor LOGIN")}
 	}
-	_, err := c.ask(AtLogin, "AUTH "+mechanism, 3)
-	for i, answer := range answers {
+	_, err := c.command(AtLogin, "AUTH "+mechanism, 3)
+	for i, response := range responses {
 		if err != nil {
 			return err
 		}
 		class := 3
-		if i == len(answers)-1 {
+		if i == len(responses)-1 {
 			class = 2
 		}
-		secret := base64.StdEncoding.EncodeToString([]byte(answer))
-		if _, err = c.ask(AtLogin, secret, class); err != nil {
-			err.hide(secret)
+		secret := base64.StdEncoding.EncodeToString([]byte(response))
+		if _, err = c.command(AtLogin, secret, class); err != nil {
+			err.redact(secret)
 		}
 	}
 	return err
 }
 
-// hide removes what repeats a secret: some servers quote what they do not know.
-func (e *Error) hide(secret string) {
+// redact removes reply lines that echo a secret. Some servers quote input that they do not
+// understand.
+func (e *Error) redact(secret string) {
 	secret = secret[:min(len(secret), 8)]
 	for i, line := range e.Reply.Lines {
 		if strings.Contains(line, secret) {
-			e.Reply.Lines[i] = "(repeats the log-in)"
+			e.Reply.Lines[i] = "(redacted: contains credentials)"
 		}
 	}
-	if errors.Is(e.Err, errNoReply) { // it quotes the line
-		e.Err = covey.Errorf(covey.Unavailable, "%w", errNoReply)
+	if errors.Is(e.Err, errMalformedReply) { // that error quotes the line
+		e.Err = covey.Errorf(covey.Unavailable, "%w", errMalformedReply)
 	}
 }

@@ -15,7 +15,7 @@ import (
 // TestTLSByPolicy sends over real connections.
 func TestTLSByPolicy(t *testing.T) {
 	broken := map[string]mxstub.Step{"STARTTLS": {Reply: "220 Go", Then: mxstub.HangUp}}
-	refused := map[string]mxstub.Step{"STARTTLS": {Reply: "454 4.7.0 Not now"}}
+	failure := map[string]mxstub.Step{"STARTTLS": {Reply: "454 4.7.0 Not now"}}
 	for _, tt := range []struct {
 		name    string
 		server  mxstub.TLS
@@ -29,8 +29,8 @@ func TestTLSByPolicy(t *testing.T) {
 		{"good", mxstub.GoodTLS, nil, Clear, 0, nil},
 		{"none", mxstub.NoTLS, nil, Opportunistic, 0, nil},
 		{"none", mxstub.NoTLS, nil, Verified, 0, ErrNoTLS},
-		{"refused", mxstub.GoodTLS, refused, Opportunistic, 0, nil},
-		{"refused", mxstub.GoodTLS, refused, Verified, 0, ErrNoTLS},
+		{"refused", mxstub.GoodTLS, failure, Opportunistic, 0, nil},
+		{"refused", mxstub.GoodTLS, failure, Verified, 0, ErrNoTLS},
 		{"broken", mxstub.GoodTLS, broken, Opportunistic, 0, ErrHandshake},
 		{"broken", mxstub.GoodTLS, broken, Verified, 0, ErrHandshake},
 		{"RSA only", mxstub.PlainRSA, nil, Opportunistic, tls.VersionTLS12, nil},
@@ -83,7 +83,7 @@ func TestClearTextBehindSTARTTLSIsDropped(t *testing.T) {
 	srv.Script(new(wire).script(map[string]mxstub.Step{"STARTTLS": {Reply: "220 Go\r\n250-injected\r\n250 INJECTED\r\n"}}))
 	c := mustReach(t, srv, Server{TLS: Verified})
 	if c.Offers("INJECTED") || !c.Offers("DSN") {
-		t.Errorf("extensions: %v", c.offers)
+		t.Errorf("extensions: %v", c.extensions)
 	}
 	if r := c.Send(t.Context(), letter("bob")); r[0].Err != nil {
 		t.Error(r[0].Err)

@@ -2,26 +2,26 @@ package client
 
 import "bufio"
 
-// A stuffer writes message data: it doubles a dot at the start of a line (RFC 5321 section
+// A dotStuffer writes message data: it doubles a dot at the start of a line (RFC 5321 section
 // 4.5.2) and turns a bare CR or LF into CRLF (section 2.3.8). Servers disagree about bare line
-// ends, so a dot between two of them could end the message and smuggle in commands.
-type stuffer struct {
-	w      *bufio.Writer
-	state  place
-	failed error // of w
+// endings, so a dot between two of them could end the message and smuggle in commands.
+type dotStuffer struct {
+	w     *bufio.Writer
+	state lineState
+	err   error // the error from w
 }
 
-// A place is what precedes the next byte.
-type place uint8
+// A lineState describes what precedes the next byte.
+type lineState uint8
 
 const (
-	lineStart place = iota // nothing, or LF
+	lineStart lineState = iota // nothing, or LF
 	inLine
-	afterCR // a CR that was written, but not its LF
+	afterCR // a CR whose LF has not been written yet
 )
 
 // Write implements io.Writer.
-func (s *stuffer) Write(p []byte) (int, error) {
+func (s *dotStuffer) Write(p []byte) (int, error) {
 	from := 0 // p[:from] is written
 	for i, b := range p {
 		insert := ""
@@ -37,8 +37,8 @@ func (s *stuffer) Write(p []byte) (int, error) {
 		}
 		if insert != "" {
 			_, _ = s.w.Write(p[from:i]) // the next write repeats the error
-			if _, s.failed = s.w.WriteString(insert); s.failed != nil {
-				return from, s.failed
+			if _, s.err = s.w.WriteString(insert); s.err != nil {
+				return from, s.err
 			}
 			from = i
 		}
@@ -51,14 +51,14 @@ func (s *stuffer) Write(p []byte) (int, error) {
 			s.state = inLine
 		}
 	}
-	if _, s.failed = s.w.Write(p[from:]); s.failed != nil {
-		return from, s.failed
+	if _, s.err = s.w.Write(p[from:]); s.err != nil {
+		return from, s.err
 	}
 	return len(p), nil
 }
 
 // endLine completes the last line.
-func (s *stuffer) endLine() error {
+func (s *dotStuffer) endLine() error {
 	if s.state == lineStart {
 		return nil
 	}

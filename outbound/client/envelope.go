@@ -9,16 +9,16 @@ import (
 	"github.com/covey-mail/covey/internal/charset"
 )
 
-// Limits of RFC 3461 sections 4.2 and 4.4, encoded. What is longer is left away: a report
-// without it is better than a refusal because of it.
+// Limits on the encoded values, from RFC 3461 sections 4.2 and 4.4. A longer value is omitted,
+// because a report without it is better than a rejection.
 const (
 	maxEnvelopeID = 100
 	maxOriginal   = 500
 )
 
-// envelope returns the commands from RSET, if it must come first, to the last RCPT. What
-// cannot be sent to this server is refused here, the recipients one by one; there are no
-// commands if none is left.
+// envelope returns the commands from RSET, if needed, through the last RCPT. It fails the message,
+// or individual recipients, that cannot be sent to this server. If no recipient remains, it returns
+// no commands.
 func (c *Conn) envelope(m *Message, results []Result) ([]command, *Error) {
 	from, err := path(m.From)
 	if m.From.IsZero() {
@@ -29,7 +29,7 @@ func (c *Conn) envelope(m *Message, results []Result) ([]command, *Error) {
 		err = errUTF8Sender
 	}
 	if err != nil {
-		return nil, &Error{Reply: c.at(AtMail), Err: err}
+		return nil, &Error{Reply: c.noReply(AtMail), Err: err}
 	}
 	var commands []command
 	for i, to := range m.To {
@@ -42,7 +42,7 @@ func (c *Conn) envelope(m *Message, results []Result) ([]command, *Error) {
 			err = errUTF8Header
 		}
 		if err != nil {
-			results[i] = Result{Reply: c.at(AtRcpt), Err: &Error{Reply: c.at(AtRcpt), Err: err}}
+			results[i] = Result{Reply: c.noReply(AtRcpt), Err: &Error{Reply: c.noReply(AtRcpt), Err: err}}
 			continue
 		}
 		needsUTF8 = needsUTF8 || !charset.IsASCII(path)
@@ -58,15 +58,15 @@ func (c *Conn) envelope(m *Message, results []Result) ([]command, *Error) {
 	return append(first, commands...), nil
 }
 
-// path returns an address as it stands between angle brackets. It lets no octet through
-// that would end the path or the line.
+// path returns an address as it appears between angle brackets. It rejects any byte that could end
+// the path or the line.
 func path(a covey.Address) (string, error) {
 	s := a.String()
 	if _, err := covey.ParseDomain(a.Domain); err != nil {
 		return "", err
 	}
 	if a.Local == "" || !utf8.ValidString(s) || strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f }) {
-		return "", covey.Errorf(covey.Invalid, "address %q cannot stand in a path", s)
+		return "", covey.Errorf(covey.Invalid, "address %q is not a valid SMTP path", s)
 	}
 	return s, nil
 }
@@ -128,7 +128,7 @@ func (c *Conn) rcptParams(to Recipient) string {
 	return s
 }
 
-// xtext encodes a value of RFC 3461 section 4.
+// xtext encodes a value as described in RFC 3461 section 4.
 func xtext(s string) string {
 	var b strings.Builder
 	for i := 0; i < len(s); i++ {
@@ -141,8 +141,8 @@ func xtext(s string) string {
 	return b.String()
 }
 
-// unitext encodes an address with UTF-8 for servers with and without SMTPUTF8 (RFC 6533
-// section 3, utf-8-addr-xtext).
+// unitext encodes a UTF-8 address in a form that works with and without SMTPUTF8 (RFC 6533 section
+// 3, utf-8-addr-xtext).
 func unitext(s string) string {
 	var b strings.Builder
 	for _, r := range s {

@@ -121,7 +121,7 @@ func TestAServerThatReadsNothing(t *testing.T) {
 		}
 		start := time.Now()
 		e := failure(t, c.Send(t.Context(), letter("bob"))[0].Err)
-		if took := time.Since(start); e.Reply.Stage != AtData || took != 3*time.Minute+lastWords {
+		if took := time.Since(start); e.Reply.Stage != AtData || took != 3*time.Minute+closingTimeout {
 			t.Errorf("got %v after %v", e, took)
 		}
 	})

@@ -12,10 +12,10 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A Stage is how far a connection or transaction had come.
+// A Stage is a step of a connection or transaction.
 type Stage uint8
 
-// The stages, in their order.
+// The stages, in order.
 const (
 	AtConnect  Stage = iota
 	AtGreeting       // before any command
@@ -24,14 +24,14 @@ const (
 	AtLogin          // AUTH
 	AtMail           // RSET and MAIL
 	AtRcpt           // RCPT
-	AtData           // DATA, and the data up to its end
-	AtEnd            // the reply to the whole message
+	AtData           // DATA and the message data
+	AtEnd            // the reply to the final dot
 	numStages
 )
 
 var stageNames = [numStages]string{"connect", "greeting", "EHLO", "STARTTLS", "AUTH", "MAIL", "RCPT", "DATA", "end of data"}
 
-// String returns a command or a short phrase.
+// String returns the command name or a short phrase.
 func (s Stage) String() string {
 	if s >= numStages {
 		return fmt.Sprintf("stage %d", uint8(s))
@@ -39,17 +39,18 @@ func (s Stage) String() string {
 	return stageNames[s]
 }
 
-// A Reply is what a server said, and when. With Code 0 it said nothing.
+// A Reply is a server's reply and the stage at which it arrived. Code 0 means that there was no
+// reply.
 type Reply struct {
 	Code     int      // 200 to 599
-	Enhanced string   // like 4.5.3 (RFC 2034); "" if there was none that fits Code
-	Lines    []string // without their codes, printable, at most 100 of at most 512 octets
+	Enhanced string   // such as 4.5.3 (RFC 2034); "" if absent or inconsistent with Code
+	Lines    []string // printable text without the codes; at most 100 lines of 512 bytes
 	Stage    Stage
 	Host     string // Server.Name
 	Addr     netip.AddrPort
 }
 
-// String returns code and text on one line, cut to what a log bears.
+// String returns the code and text on one line, truncated for logging.
 func (r Reply) String() string {
 	text := strings.Join(r.Lines, " ")
 	if len(text) > 300 {
@@ -58,9 +59,9 @@ func (r Reply) String() string {
 	return fmt.Sprintf("%d %s", r.Code, text)
 }
 
-// fullEnvelope reports whether a recipient was refused because the transaction has
-// enough of them (RFC 5321 section 4.5.3.1.10, where 552 counts as 452).
-func (r Reply) fullEnvelope() bool {
+// tooManyRecipients reports whether a recipient was refused because the transaction has reached the
+// server's recipient limit (RFC 5321 section 4.5.3.1.10, which treats 552 as 452).
+func (r Reply) tooManyRecipients() bool {
 	if r.Stage != AtRcpt || r.Code == 421 || r.Code/100 != 4 && r.Code != 552 {
 		return false
 	}
@@ -68,34 +69,35 @@ func (r Reply) fullEnvelope() bool {
 	return strings.HasSuffix(r.Enhanced, ".5.3") || strings.Contains(text, "too many recipients")
 }
 
-// Errors for errors.Is, beside those of covey.Kind.
+// Errors to test for with errors.Is, in addition to the covey.Kind values.
 var (
-	// ErrHandshake: the server has STARTTLS, and no encrypted connection came of it. With
-	// Verified the cause may be its certificate: errors.As finds what crypto/x509 says.
+	// ErrHandshake means that the server offers STARTTLS but the handshake failed. With Verified,
+	// the cause may be the certificate; errors.As finds the crypto/x509 error.
 	ErrHandshake = errors.New("TLS handshake failed")
-	// ErrNoTLS: the server does not offer STARTTLS, or refused it, and Verified wants it.
-	ErrNoTLS = errors.New("the server gives no encryption, which is required here")
-	// ErrNoUTF8: the message or the address cannot go to this server, ever.
+	// ErrNoTLS means that the policy is Verified and the server does not offer STARTTLS or rejected
+	// it.
+	ErrNoTLS = errors.New("TLS is required, but the server does not offer it")
+	// ErrNoUTF8 means that the message or address can never be sent to this server.
 	ErrNoUTF8 = covey.Errorf(covey.Invalid, "the server does not offer SMTPUTF8, which this mail needs")
 
-	// The causes of ErrNoUTF8. Bounces choose their advice by these texts.
+	// The causes of ErrNoUTF8. Bounces choose their advice by matching these texts.
 	errUTF8Header    = fmt.Errorf("%w for non-ASCII characters in its header", ErrNoUTF8)
 	errUTF8Sender    = fmt.Errorf("%w for the sender's address", ErrNoUTF8)
 	errUTF8Recipient = fmt.Errorf("%w for the recipient's address", ErrNoUTF8)
 )
 
-// An Error says what ended a connection, a transaction or the hope of a recipient.
+// An Error describes why a connection, a transaction or a recipient failed.
 //
-// Its Kind is covey.Unknown in one case: the message was sent to its last dot, and the
-// reply did not come. The server may have it, and whoever sends it again may make a second
-// copy. Else nothing was taken: covey.Denied is a reply of 5xx, covey.Unavailable one of
-// 4xx or a failure of the network, covey.Invalid what cannot be sent at all. An error of
-// Message.Data keeps its Kind.
+// Its Kind is covey.Unknown in one case only: the final dot was sent and no reply arrived. The
+// server may have the message, so sending it again may create a duplicate. With any other Kind, the
+// server did not accept the message: covey.Denied is a 5xx reply, covey.Unavailable is a 4xx reply
+// or a network failure, and covey.Invalid means that the message cannot be sent at all. An error
+// from Message.Data keeps its Kind.
 type Error struct {
-	// Reply is the server's. If Code is 0 it said nothing that could be read, but Stage,
-	// Host and Addr are there.
+	// Reply is the server's reply. If Code is 0, there was no valid reply, but Stage, Host and Addr
+	// are still set.
 	Reply Reply
-	Err   error // the cause, with its Kind; not nil
+	Err   error // the cause, with its Kind; never nil
 }
 
 // Error implements error.
@@ -113,7 +115,7 @@ func (e *Error) Error() string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// Bounds of a reply. The longest ones seen are of twenty lines.
+// Limits on a reply. The longest replies seen in practice have twenty lines.
 const (
 	maxReply     = 64 << 10
 	maxLines     = 100
@@ -121,23 +123,23 @@ const (
 )
 
 var (
-	errLongReply = errors.New("reply without end")
-	errNoReply   = errors.New("not an SMTP reply")
-	errStep      = errors.New("reply out of place")
+	errLongReply       = errors.New("reply too long")
+	errMalformedReply  = errors.New("not an SMTP reply")
+	errUnexpectedReply = errors.New("unexpected reply")
 )
 
-// readReply reads one reply of any number of lines. Only what its bounds allow is kept.
+// readReply reads one reply, which may have several lines. It discards text beyond the limits.
 func readReply(in *bufio.Reader) (Reply, error) {
 	var r Reply
-	for room := maxReply; ; {
-		line, n, err := readLine(in, room)
+	for budget := maxReply; ; {
+		line, n, err := readLine(in, budget)
 		if err != nil {
 			return Reply{}, err
 		}
-		room -= n
+		budget -= n
 		code, last, text, ok := parseLine(line)
 		if !ok {
-			return Reply{}, fmt.Errorf("%w: %q", errNoReply, line[:min(len(line), 80)])
+			return Reply{}, fmt.Errorf("%w: %q", errMalformedReply, line[:min(len(line), 80)])
 		}
 		r.Code = code
 		if len(r.Lines) < maxLines {
@@ -155,15 +157,15 @@ func readReply(in *bufio.Reader) (Reply, error) {
 	}
 }
 
-// readLine reads to the next LF and returns the start of the line, without its end, and
-// how long it was.
-func readLine(in *bufio.Reader, room int) (line []byte, n int, err error) {
+// readLine reads through the next LF. It returns the line, truncated and without its line ending,
+// and the number of bytes read.
+func readLine(in *bufio.Reader, budget int) (line []byte, n int, err error) {
 	for {
 		part, err := in.ReadSlice('\n')
 		n += len(part)
 		line = append(line, part[:min(len(part), maxLineBytes-len(line))]...)
 		switch {
-		case n > room:
+		case n > budget:
 			return nil, n, errLongReply
 		case err == nil:
 			if n <= maxLineBytes {
@@ -179,7 +181,7 @@ func readLine(in *bufio.Reader, room int) (line []byte, n int, err error) {
 	}
 }
 
-// parseLine splits a line into its code and its text; last is false before a hyphen.
+// parseLine splits a line into its code and text; last is false if a hyphen follows the code.
 func parseLine(b []byte) (code int, last bool, text string, ok bool) {
 	if len(b) < 3 || b[0] < '2' || b[0] > '5' || b[1] < '0' || b[1] > '9' || b[2] < '0' || b[2] > '9' {
 		return 0, false, "", false
@@ -194,7 +196,7 @@ func parseLine(b []byte) (code int, last bool, text string, ok bool) {
 	return code, b[3] == ' ', printable(b[4:]), true
 }
 
-// printable makes foreign text fit for logs and reports. It is never longer than b.
+// printable makes untrusted text safe for logs and reports. The result is never longer than b.
 func printable(b []byte) string {
 	return strings.Map(func(r rune) rune {
 		switch {
@@ -207,8 +209,7 @@ func printable(b []byte) string {
 	}, string(b))
 }
 
-// enhancedCode returns the status that text begins with, "" if there is none (RFC 3463
-// section 2).
+// enhancedCode returns the enhanced status code at the start of text, or "" (RFC 3463 section 2).
 func enhancedCode(text string) string {
 	word, _, _ := strings.Cut(text, " ")
 	parts := strings.Split(word[:min(len(word), 10)], ".")

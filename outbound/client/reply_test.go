@@ -36,11 +36,11 @@ func TestReadReply(t *testing.T) {
 		{strings.Repeat("250-a\r\n", 5000) + "250 b\r\n", Reply{Code: 250, Lines: strings.Split(strings.Repeat("a", 100), "")}, nil},
 		{strings.Repeat("250-a\r\n", 10_000) + "250 b\r\n", Reply{}, errLongReply},
 		{"250 " + strings.Repeat(long, 7) + "\r\n", Reply{}, errLongReply},
-		{"HTTP/1.1 400 Bad Request\r\n", Reply{}, errNoReply},
-		{"150 a\r\n", Reply{}, errNoReply},
-		{"600 a\r\n", Reply{}, errNoReply},
-		{"2500 a\r\n", Reply{}, errNoReply},
-		{"\r\n", Reply{}, errNoReply},
+		{"HTTP/1.1 400 Bad Request\r\n", Reply{}, errMalformedReply},
+		{"150 a\r\n", Reply{}, errMalformedReply},
+		{"600 a\r\n", Reply{}, errMalformedReply},
+		{"2500 a\r\n", Reply{}, errMalformedReply},
+		{"\r\n", Reply{}, errMalformedReply},
 		{"250-a\r\n", Reply{}, io.EOF},
 		{"250 a", Reply{}, io.EOF},
 	} {
@@ -82,7 +82,7 @@ func TestExtensionsListedTwice(t *testing.T) {
 	srv := mxstub.New(t, mxstub.Config{Extensions: []string{"size 1000", "AUTH LOGIN", "SIZE", "DSN", "DSN", "AUTH=PLAIN LOGIN", ""}})
 	c := mustReach(t, srv, Server{Login: &Login{"us", "x"}})
 	if r := c.Send(t.Context(), letter("bob")); r[0].Err != nil || srv.Mails()[0].Login != "\x00us\x00x" || !c.Offers("SIZE") {
-		t.Errorf("got %v, %v", r[0], c.offers)
+		t.Errorf("got %v, %v", r[0], c.extensions)
 	}
 }
 
@@ -159,7 +159,7 @@ func FuzzData(f *testing.F) {
 	f.Add([]byte("a\n.\r\n"), 2)
 	f.Fuzz(func(t *testing.T, data []byte, cut int) {
 		var out bytes.Buffer
-		w := &stuffer{w: bufio.NewWriter(&out)}
+		w := &dotStuffer{w: bufio.NewWriter(&out)}
 		cut = min(max(cut, 0), len(data))
 		_, err := w.Write(data[:cut])
 		if err == nil {

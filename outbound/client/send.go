@@ -8,38 +8,38 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A Message is what one transaction carries.
+// A Message is the envelope and data of one transaction.
 type Message struct {
 	From covey.Address // zero: <>
 	To   []Recipient
 
-	// Data is read once, to its end, if the server accepts a recipient. A bare CR or LF is sent
-	// as CRLF and a missing last CRLF is added, so data must be normalized before it is signed.
-	// It must not block for long: ctx does not end a Read.
+	// Data is read once, to the end, if the server accepts a recipient. A bare CR or LF is sent as
+	// CRLF and a missing final CRLF is added, so data must be normalized before it is signed. Read
+	// must not block for long, because ctx does not interrupt it.
 	Data io.Reader
-	Size int64 // of Data as far as it is known; 0: not told to the server
+	Size int64 // estimated size of Data; 0: not declared to the server
 
-	EightBit bool // Data has octets above 127, for which 8BITMIME is asked where it is offered
-	UTF8     bool // the header has them: the server must have SMTPUTF8. Addresses are looked at here
+	EightBit bool // Data has bytes above 127; BODY=8BITMIME is sent if the server offers it
+	UTF8     bool // the header has such bytes and requires SMTPUTF8; Send checks addresses itself
 
-	// For servers with DSN (RFC 3461); others are not told.
+	// DSN parameters (RFC 3461), sent only to servers that support them.
 	EnvelopeID string // ENVID, decoded; "": none
 	Return     Return
 }
 
-// A Return says how much of a message its delivery reports bring back.
+// Return specifies how much of a message its delivery reports include.
 type Return uint8
 
-// The values of RET; zero is none.
+// The values of RET. Zero omits the parameter.
 const (
 	ReturnFull Return = iota + 1
 	ReturnHeaders
 )
 
-// Notify says which reports a recipient's sender wants. Zero: the server decides.
+// Notify specifies which reports the sender wants for a recipient. Zero lets the server decide.
 type Notify uint8
 
-// The values of NOTIFY, to be joined with |. Never stands alone.
+// The values of NOTIFY, combined with |. NotifyNever overrides the others.
 const (
 	NotifyNever Notify = 1 << iota
 	NotifySuccess
@@ -51,24 +51,24 @@ const (
 type Recipient struct {
 	Address  covey.Address
 	Notify   Notify
-	Original string // ORCPT, decoded, its type in front: "rfc822;user@example.org"; "": none
+	Original string // decoded ORCPT with its type, as in "rfc822;user@example.org"; "": none
 }
 
-// A Result is what became of one recipient.
+// A Result is the outcome for one recipient.
 type Result struct {
-	// Reply is the server's last word on this recipient: its reply to the end of the data
-	// if it came to that, else the one that refused. See Error for Code 0.
+	// Reply is the server's last reply for this recipient: the reply to the final dot if the
+	// transaction got that far, otherwise the negative reply. See Error for Code 0.
 	Reply Reply
-	Err   error // an *Error; nil: the server has the message and answers for it
+	Err   error // an *Error; nil: the server has accepted responsibility for the message
 
-	// Full says that the recipient was refused only because the transaction had enough
-	// others. It is to be sent at once in the next one, and has had no try.
+	// Full means that the recipient was refused only because the transaction reached the server's
+	// recipient limit. This does not count as an attempt; send it in the next transaction.
 	Full bool
 }
 
-// Send makes one transaction and returns a Result for each recipient, in their order.
-// Several may be made on a connection, while it is Usable. It blocks within the limits of
-// Config, and no longer than ctx, whose end closes the connection.
+// Send runs one transaction and returns a Result for each recipient, in order. It can be called
+// repeatedly while the connection is Usable. It is subject to the timeouts in Config, and closes
+// the connection if ctx is done.
 func (c *Conn) Send(ctx context.Context, m Message) []Result {
 	results := make([]Result, len(m.To))
 	end, err := c.transact(ctx, &m, results)
@@ -84,11 +84,11 @@ func (c *Conn) Send(ctx context.Context, m Message) []Result {
 	return results
 }
 
-// transact returns the reply to the end of the data, or what concerns all recipients that
-// have no Err in results.
+// transact returns the reply to the final dot, or an error that applies to all recipients that have
+// no Err in results.
 func (c *Conn) transact(ctx context.Context, m *Message, results []Result) (Reply, *Error) {
-	if c.ended != nil { // of an earlier transaction: its error says nothing about this one
-		return Reply{}, &Error{Reply: c.at(AtMail), Err: covey.Errorf(covey.Unavailable, "the connection has ended")}
+	if c.err != nil { // that error belongs to an earlier transaction
+		return Reply{}, &Error{Reply: c.noReply(AtMail), Err: covey.Errorf(covey.Unavailable, "the connection is closed")}
 	}
 	commands, err := c.envelope(m, results)
 	if err != nil || len(commands) == 0 {
@@ -96,18 +96,18 @@ func (c *Conn) transact(ctx context.Context, m *Message, results []Result) (Repl
 	}
 	defer c.watch(ctx)()
 	if ctx.Err() != nil {
-		return Reply{}, c.fail(c.at(AtMail), covey.Unavailable, ctx.Err())
+		return Reply{}, c.fail(c.noReply(AtMail), covey.Unavailable, ctx.Err())
 	}
-	if err := c.sayEnvelope(commands, results); err != nil {
+	if err := c.sendEnvelope(commands, results); err != nil {
 		return Reply{}, err
 	}
 	if !slices.ContainsFunc(results, func(r Result) bool { return r.Err == nil }) {
 		return Reply{}, nil
 	}
 	for i := range results {
-		results[i].Full = results[i].Reply.fullEnvelope()
+		results[i].Full = results[i].Reply.tooManyRecipients()
 	}
-	if _, err := c.ask(AtData, "DATA", 3); err != nil {
+	if _, err := c.command(AtData, "DATA", 3); err != nil {
 		return Reply{}, err
 	}
 	if err := c.data(m.Data); err != nil {
@@ -121,39 +121,39 @@ func (c *Conn) transact(ctx context.Context, m *Message, results []Result) (Repl
 // A command is one line of the envelope.
 type command struct {
 	line string
-	rcpt int // the recipient's index; -1: none
+	rcpt int // index of the recipient; -1 for RSET and MAIL
 }
 
-// maxGroup is how many commands go out before their replies are read. Their replies must
-// find room on the way, or both sides wait for each other (RFC 2920 section 3.1).
+// maxGroup limits the commands that are pipelined before their replies are read. The replies must
+// fit into the network buffers, or both sides deadlock (RFC 2920 section 3.1).
 const maxGroup = 100
 
-// sayEnvelope says the envelope, in groups where the server has PIPELINING, and puts the
-// replies to RCPT into results. DATA waits for them: a server that took no recipient and
-// says 354 all the same would have to be sent an empty message.
-func (c *Conn) sayEnvelope(commands []command, results []Result) *Error {
+// sendEnvelope sends the envelope commands, pipelined if the server supports it, and stores the
+// RCPT replies in results. DATA is not pipelined: a server that accepted no recipient and still
+// replied 354 would have to be sent an empty message.
+func (c *Conn) sendEnvelope(commands []command, results []Result) *Error {
 	size := 1
 	if c.Offers("PIPELINING") {
 		size = maxGroup
 	}
 	for group := range slices.Chunk(commands, size) {
-		if err := c.unasked(AtMail); err != nil {
+		if err := c.checkUnsolicited(AtMail); err != nil {
 			return err
 		}
 		for _, cmd := range group {
-			c.say(cmd.line)
+			c.writeCommand(cmd.line)
 		}
-		var refused *Error // RSET or MAIL was; the replies to RCPT then mean nothing
+		var failure *Error // RSET or MAIL failed, so the RCPT replies are meaningless
 		for _, cmd := range group {
 			if cmd.rcpt < 0 {
-				if _, err := c.reply(AtMail, c.cfg.CommandTimeout, 2); err != nil && refused == nil {
-					refused = err
+				if _, err := c.reply(AtMail, c.cfg.CommandTimeout, 2); err != nil && failure == nil {
+					failure = err
 				}
 				c.unfinished = true
 				continue
 			}
 			r, err := c.reply(AtRcpt, c.cfg.CommandTimeout, 2)
-			if refused != nil {
+			if failure != nil {
 				continue
 			}
 			results[cmd.rcpt].Reply = r
@@ -161,36 +161,36 @@ func (c *Conn) sayEnvelope(commands []command, results []Result) *Error {
 				results[cmd.rcpt].Err = err
 			}
 		}
-		if refused != nil {
-			return refused
+		if failure != nil {
+			return failure
 		}
 	}
 	return nil
 }
 
-// data sends the message and its last dot.
-func (c *Conn) data(from io.Reader) *Error {
-	w := &stuffer{w: c.out}
-	_, err := io.Copy(w, from)
+// data sends the message and the final dot.
+func (c *Conn) data(r io.Reader) *Error {
+	w := &dotStuffer{w: c.out}
+	_, err := io.Copy(w, r)
 	if err == nil {
 		err = w.endLine()
 	}
 	switch {
-	case w.failed != nil: // the server may have said why
-		return c.breakOff(AtData, w.failed)
-	case err != nil: // without the last dot the server takes nothing
+	case w.err != nil: // the server may have sent an explanation
+		return c.abort(AtData, w.err)
+	case err != nil: // without the final dot, the server discards the message
 		kind := covey.KindOf(err)
 		if kind == covey.Unknown {
 			kind = covey.Unavailable
 		}
-		return c.fail(c.at(AtData), kind, err)
+		return c.fail(c.noReply(AtData), kind, err)
 	}
-	if err := c.unasked(AtData); err != nil {
+	if err := c.checkUnsolicited(AtData); err != nil {
 		return err
 	}
-	_, _ = c.out.WriteString(".\r\n") // Flush has its error
+	_, _ = c.out.WriteString(".\r\n") // Flush reports the error
 	if err := c.out.Flush(); err != nil {
-		return c.breakOff(AtData, err) // the last octet did not go out
+		return c.abort(AtData, err) // the last byte was not sent
 	}
 	return nil
 }

@@ -16,16 +16,16 @@ import (
 )
 
 const (
-	fetchTime = time.Minute      // for all of a fetch (RFC 8461 section 3.3)
-	dialTime  = 10 * time.Second // for each address of a policy host
-	maxHeader = 16 << 10
+	fetchTimeout = time.Minute      // for the whole fetch (RFC 8461 section 3.3)
+	dialTimeout  = 10 * time.Second // for each address of a policy host
+	maxHeader    = 16 << 10
 )
 
-// newClient returns what fetches policies: it asks nobody else for them and follows no
-// redirect.
+// newClient returns the HTTP client for fetching policies. It uses no proxy and follows no
+// redirects.
 func newClient(cfg Config) *http.Client {
 	return &http.Client{
-		Timeout:       fetchTime,
+		Timeout:       fetchTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: &http.Transport{
 			DialContext:            func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, cfg, addr) },
@@ -37,8 +37,7 @@ func newClient(cfg Config) *http.Client {
 	}
 }
 
-// dial connects to the first address of a host that answers, of those that mx.Guard lets
-// through.
+// dial connects to the first address of a host that mx.Guard allows and that responds.
 func dial(ctx context.Context, cfg Config, addr string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -48,7 +47,7 @@ func dial(ctx context.Context, cfg Config, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	errs := []error{fmt.Errorf("no address of %s can be reached", host)}
+	errs := []error{fmt.Errorf("cannot connect to any address of %s", host)}
 	for _, a := range addrs {
 		c, err := dialOne(ctx, cfg, a, port)
 		if err == nil {
@@ -63,12 +62,12 @@ func dialOne(ctx context.Context, cfg Config, a netip.Addr, port string) (net.Co
 	if err := mx.Guard(a, cfg.Allow); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, dialTime)
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	return cfg.Dial(ctx, "tcp", net.JoinHostPort(a.String(), port))
 }
 
-// fetch gets the policy of a domain from its policy host.
+// fetch downloads a domain's policy from its policy host.
 func fetch(ctx context.Context, client *http.Client, domain string) (Policy, error) {
 	url := "https://mta-sts." + domain + "/.well-known/mta-sts.txt"
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)

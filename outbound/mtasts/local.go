@@ -13,15 +13,15 @@ import (
 func CheckRoots() error {
 	pool, err := x509.SystemCertPool()
 	if err != nil {
-		return covey.Errorf(covey.Unavailable, "load the root certificates: %w", err)
+		return covey.Errorf(covey.Unavailable, "load root certificates: %w", err)
 	}
 	if pool.Equal(x509.NewCertPool()) {
-		return covey.Errorf(covey.Unavailable, "there are no root certificates: install ca-certificates or set SSL_CERT_FILE")
+		return covey.Errorf(covey.Unavailable, "no root certificates found: install ca-certificates or set SSL_CERT_FILE")
 	}
 	return nil
 }
 
-// failedLocally reports whether a lookup or fetch failed because this host ran out of something.
+// failedLocally reports whether a lookup or fetch failed because this host ran out of a resource.
 // Such a failure says nothing about the domain, so it must not count as "no policy".
 func failedLocally(err error) bool {
 	for _, local := range []error{mx.ErrBusy, syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EAGAIN} {

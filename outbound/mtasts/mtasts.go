@@ -1,13 +1,17 @@
-// Package mtasts knows which domains want their mail only over verified TLS, and only at
-// which hosts: MTA-STS (RFC 8461), the side of the sender.
+// Package mtasts implements the sending side of MTA-STS (RFC 8461), with which a domain requires
+// verified TLS and restricts its MX hosts.
 //
-// A domain announces its policy in DNS and publishes it at an HTTPS host. The policy is
-// fetched when the announcement is new and kept for as long as it says, also when neither
-// can be had any more: who is able to disturb them could otherwise turn the policy off. A
-// domain whose policy could never be had counts as one without (section 3.3), unless the cause
-// is local: then the mail has to wait.
+// A domain announces its policy in a TXT record and publishes it over HTTPS. The policy is fetched
+// when the record changes and is cached for its max_age, even if the record or the policy becomes
+// unavailable; otherwise an attacker who can block them could turn the policy off. A domain whose
+// policy has never been fetched successfully is treated as having none (section 3.3), unless the
+// cause is local, in which case mail is deferred.
 //
-// A Cache holds policies in memory; Entries and Restore carry them elsewhere.
+// A Cache holds policies in memory. Entries and Restore export and import them.
+//
+// Unlike the mtasts package of mox, which has a global HTTP client and registers global metrics,
+// this one keeps no global state. It resolves policy hosts with Covey's resolver and checks every
+// address with mx.Guard.
 package mtasts
 
 import (
@@ -28,37 +32,35 @@ import (
 )
 
 const (
-	// renewAfter is the age at which a policy is fetched again although its announcement
-	// is the same, so that it does not run out (RFC 8461 section 3.3).
-	renewAfter = 24 * time.Hour
+	// refreshAge is the age at which a policy is fetched again even if its TXT record is unchanged,
+	// so that it does not expire (RFC 8461 section 3.3).
+	refreshAge = 24 * time.Hour
 
-	// pause is for how long a domain's policy is not fetched again after that failed.
-	pause = 5 * time.Minute
+	// retryDelay is the minimum time between a failed fetch and the next one for a domain.
+	retryDelay = 5 * time.Minute
 
 	defaultSize = 4096
 )
 
-// Config is what a Cache needs.
+// Config configures a Cache.
 type Config struct {
 	Resolver *mx.Resolver   // required
-	Allow    []netip.Prefix // as in mx.Config: networks where policy hosts may be
+	Allow    []netip.Prefix // as in mx.Config: non-public networks allowed for policy hosts
 
-	// Roots are the authorities that certify policy hosts. Nil: those of the system.
+	// Roots are the CAs for verifying policy hosts; nil: the system roots.
 	Roots *x509.CertPool
 
-	// Dial connects to an address and port of a policy host, both numbers. Nil: a
-	// net.Dialer does.
+	// Dial connects to a numeric address and port of a policy host; nil: a net.Dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
-	// Size is of how many domains something is kept, at least 2; 0: 4096. One takes 16
-	// KiB at most.
+	// Size is the number of cached domains, at least 2; 0: 4096. Each uses at most 16 KiB.
 	Size int
 
-	Logger *slog.Logger     // nil: silent
+	Logger *slog.Logger     // nil: discard logs
 	Now    func() time.Time // nil: time.Now
 }
 
-// A Cache is safe for concurrent use.
+// A Cache fetches and caches policies. It is safe for concurrent use.
 type Cache struct {
 	cfg    Config
 	client *http.Client
@@ -66,24 +68,24 @@ type Cache struct {
 
 	checkRoots func() error
 
-	mu   sync.Mutex // guards kept
-	kept *recent.Map[string, kept]
+	mu      sync.Mutex // guards entries
+	entries *recent.Map[string, cacheEntry]
 }
 
-// An Entry is a policy as it was fetched. It counts until its MaxAge has passed.
+// An Entry is a fetched policy. It is valid until its MaxAge has passed.
 type Entry struct {
-	Domain  string // as mx.ASCII returns it
-	ID      string // of the announcement that it was fetched for
+	Domain  string // in the form that mx.ASCII returns
+	ID      string // the id in the TXT record at the time of the fetch
 	Policy  Policy
 	Fetched time.Time
 }
 
-func (e Entry) counts(now time.Time) bool { return now.Sub(e.Fetched) < e.Policy.MaxAge }
+func (e Entry) validAt(now time.Time) bool { return now.Sub(e.Fetched) < e.Policy.MaxAge }
 
-// kept is what is known of a domain. The Entry is zero if its policy was never fetched.
-type kept struct {
+// A cacheEntry is the state of a domain. Its Entry is zero if no policy was ever fetched.
+type cacheEntry struct {
 	Entry
-	pause time.Time // not fetched before
+	retryAt time.Time // no fetch before this time
 }
 
 // New returns an empty Cache. It does no I/O.
@@ -100,24 +102,24 @@ func New(cfg Config) *Cache {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	return &Cache{cfg: cfg, client: newClient(cfg), checkRoots: sync.OnceValue(CheckRoots), kept: recent.New[string, kept](max(2, cfg.Size))}
+	return &Cache{cfg: cfg, client: newClient(cfg), checkRoots: sync.OnceValue(CheckRoots), entries: recent.New[string, cacheEntry](max(2, cfg.Size))}
 }
 
-// Policy returns the policy of a recipient's domain, the zero one if it has none. It looks
-// at the domain's announcement each time, and may take a minute when that is new. The error
-// is that of ctx or of a local failure: nothing is known then, and the mail has to wait.
+// Policy returns the policy of a recipient domain, or the zero Policy if it has none. It looks up
+// the TXT record on every call, and may take a minute if the record has changed. An error comes
+// from ctx or from a local failure; the policy is then unknown and mail must be deferred.
 func (c *Cache) Policy(ctx context.Context, domain string) (Policy, error) {
-	return c.policy(ctx, domain, renewAfter)
+	return c.policy(ctx, domain, refreshAge)
 }
 
-// Renew is Policy for a domain whose mail has just met no host that its policy allows: it
-// fetches the policy again unless it did so within the last minutes. Some change their hosts
-// and policy, and forget the announcement.
+// Renew is like Policy, but fetches the policy again unless it was fetched in the last few minutes.
+// Call it when the policy allows none of the domain's MX hosts: some domains change their hosts and
+// policy but forget to update the TXT record.
 func (c *Cache) Renew(ctx context.Context, domain string) (Policy, error) {
-	return c.policy(ctx, domain, pause)
+	return c.policy(ctx, domain, retryDelay)
 }
 
-// policy has policies that are older than an age fetched again.
+// policy returns a domain's policy, fetching it again if it is older than age.
 func (c *Cache) policy(ctx context.Context, domain string, age time.Duration) (Policy, error) {
 	name, err := mx.ASCII(domain)
 	if err != nil { // such as an address literal
@@ -132,9 +134,9 @@ func (c *Cache) policy(ctx context.Context, domain string, age time.Duration) (P
 func (c *Cache) current(ctx context.Context, domain string, age time.Duration) (Policy, error) {
 	now := c.cfg.Now()
 	c.mu.Lock()
-	k, _ := c.kept.Load(domain)
+	k, _ := c.entries.Load(domain)
 	c.mu.Unlock()
-	if !k.counts(now) {
+	if !k.validAt(now) {
 		k.Entry = Entry{}
 	}
 	records, err := c.cfg.Resolver.TXT(ctx, "_mta-sts."+domain)
@@ -145,7 +147,7 @@ func (c *Cache) current(ctx context.Context, domain string, age time.Duration) (
 		c.cfg.Logger.Warn("MTA-STS lookup failed: assuming that the domain has no policy", "domain", domain, "err", err)
 	}
 	id := parseID(records)
-	if err != nil || id == "" || now.Before(k.pause) || id == k.ID && now.Sub(k.Fetched) < age {
+	if err != nil || id == "" || now.Before(k.retryAt) || id == k.ID && now.Sub(k.Fetched) < age {
 		return k.Policy, nil
 	}
 	if c.cfg.Roots == nil && k.Policy.Mode != Enforce {
@@ -156,17 +158,17 @@ func (c *Cache) current(ctx context.Context, domain string, age time.Duration) (
 	p, err := fetch(ctx, c.client, domain)
 	switch {
 	case err == nil:
-		k = kept{Entry: Entry{Domain: domain, ID: id, Policy: p, Fetched: now}}
-	case ctx.Err() != nil: // the caller's fault
+		k = cacheEntry{Entry: Entry{Domain: domain, ID: id, Policy: p, Fetched: now}}
+	case ctx.Err() != nil: // the caller gave up; the domain is not at fault
 		return k.Policy, nil
 	case failedLocally(err) && k.Policy.Mode != Enforce:
 		return Policy{}, unknownPolicy(domain, err)
 	default:
-		k.pause = c.cfg.Now().Add(pause)
-		c.cfg.Logger.Warn("MTA-STS policy not fetched", "domain", domain, "kept", k.Policy.Mode.String(), "err", err)
+		k.retryAt = c.cfg.Now().Add(retryDelay)
+		c.cfg.Logger.Warn("cannot fetch MTA-STS policy", "domain", domain, "kept", k.Policy.Mode.String(), "err", err)
 	}
 	c.mu.Lock()
-	c.kept.Store(domain, k)
+	c.entries.Store(domain, k)
 	c.mu.Unlock()
 	return k.Policy, nil
 }
@@ -177,34 +179,33 @@ func unknownPolicy(domain string, cause error) error {
 	return covey.Errorf(covey.Unavailable, "the MTA-STS policy of %s cannot be checked on this node: %v", domain, cause)
 }
 
-// Entries returns the policies that count now, in no order.
+// Entries returns the unexpired policies, in no particular order.
 func (c *Cache) Entries() []Entry {
 	now := c.cfg.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var out []Entry
-	for _, k := range c.kept.All() {
-		if k.counts(now) {
+	for _, k := range c.entries.All() {
+		if k.validAt(now) {
 			out = append(out, k.Entry)
 		}
 	}
 	return out
 }
 
-// Restore takes in what Entries returned, here or on another node, as far as it still
-// counts and is newer than what is there. Entries beyond the limits of a policy are passed
-// over.
+// Restore imports entries that Entries returned on this or another node. It skips entries that have
+// expired, are older than the cached ones, or exceed the limits of a policy.
 func (c *Cache) Restore(entries []Entry) {
 	now := c.cfg.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, e := range entries {
-		if e.Fetched.After(now) { // by another clock
+		if e.Fetched.After(now) { // clock skew
 			e.Fetched = now
 		}
-		k, _ := c.kept.Load(e.Domain)
-		if e.counts(now) && e.Fetched.After(k.Fetched) && e.Policy.MaxAge <= maxAge && len(e.Policy.MX) <= maxPatterns {
-			c.kept.Store(e.Domain, kept{Entry: e})
+		k, _ := c.entries.Load(e.Domain)
+		if e.validAt(now) && e.Fetched.After(k.Fetched) && e.Policy.MaxAge <= maxAge && len(e.Policy.MX) <= maxPatterns {
+			c.entries.Store(e.Domain, cacheEntry{Entry: e})
 		}
 	}
 }

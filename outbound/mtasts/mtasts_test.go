@@ -142,7 +142,7 @@ func TestAFailedFetchIsNotRepeatedAtOnce(t *testing.T) {
 	s.announce("1")
 	s.want(t, "no policy", None, 1)
 	s.publish("1", "enforce", time.Hour)
-	s.now = s.now.Add(pause - 1)
+	s.now = s.now.Add(retryDelay - 1)
 	s.want(t, "a moment later", None, 1)
 	s.now = s.now.Add(1)
 	s.want(t, "five minutes later", Enforce, 2)
@@ -152,9 +152,9 @@ func TestAPolicyIsRenewedBeforeItEnds(t *testing.T) {
 	s := open(t, nil)
 	s.publish("1", "enforce", 30*time.Hour)
 	s.want(t, "announced", Enforce, 1)
-	s.now = s.now.Add(renewAfter)
+	s.now = s.now.Add(refreshAge)
 	s.want(t, "a day later", Enforce, 2)
-	s.now = s.now.Add(renewAfter - 1)
+	s.now = s.now.Add(refreshAge - 1)
 	s.want(t, "two days later", Enforce, 2)
 }
 
@@ -166,7 +166,7 @@ func TestRenew(t *testing.T) {
 	for _, step := range []struct {
 		wait time.Duration
 		want Mode
-	}{{0, Enforce}, {pause - 1, Enforce}, {1, Testing}} {
+	}{{0, Enforce}, {retryDelay - 1, Enforce}, {1, Testing}} {
 		s.now = s.now.Add(step.wait)
 		if p, err := s.Renew(t.Context(), "example.com"); err != nil || p.Mode != step.want {
 			t.Errorf("after %v more: %+v, %v; want %s", step.wait, p, err, step.want)
@@ -202,7 +202,7 @@ func TestWhatIsNoPolicy(t *testing.T) {
 		s.announce("1")
 		s.want(t, name, None, 1)
 		s.answer(good)
-		s.now = s.now.Add(pause)
+		s.now = s.now.Add(retryDelay)
 		s.want(t, name+", then a good one", Enforce, 2)
 	}
 }

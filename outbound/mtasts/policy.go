@@ -12,7 +12,7 @@ import (
 	"github.com/covey-mail/covey/outbound/mx"
 )
 
-// Limits of a policy. RFC 8461 section 3.2 has those of its size and age.
+// Limits on a policy. Those on size and age come from RFC 8461 section 3.2.
 const (
 	maxPolicy   = 64 << 10
 	maxAge      = 31557600 * time.Second
@@ -20,16 +20,16 @@ const (
 	maxID       = 32
 )
 
-// A Mode says what a policy asks of senders.
+// A Mode is the level of enforcement that a policy requests.
 type Mode uint8
 
 const (
-	None    Mode = iota // nothing: also where there is no policy
-	Testing             // to report what Enforce would refuse, and deliver
-	Enforce             // to deliver to the hosts it names only, over verified TLS
+	None    Mode = iota // no requirements, or no policy
+	Testing             // report what Enforce would block, but deliver
+	Enforce             // deliver only to the listed hosts, over verified TLS
 )
 
-// String returns the word that policies have.
+// String returns the mode as it is written in a policy.
 func (m Mode) String() string {
 	switch m {
 	case Testing:
@@ -40,15 +40,15 @@ func (m Mode) String() string {
 	return "none"
 }
 
-// A Policy is what a domain asks of those who send it mail. The zero Policy asks nothing.
+// A Policy is a domain's requirements for senders. The zero Policy requires nothing.
 type Policy struct {
 	Mode   Mode
-	MX     []string // patterns, lower case: host names, or *. and a domain; not to be changed
+	MX     []string // lower-case host names or "*.domain" patterns; must not be modified
 	MaxAge time.Duration
 }
 
-// Match reports whether a pattern of the policy matches the name of an MX host, as the MX
-// record has it. A wildcard stands for one label, the first (RFC 8461 section 4.1).
+// Match reports whether one of the policy's patterns matches a host name from an MX record. A
+// wildcard matches exactly one label, the leftmost (RFC 8461 section 4.1).
 func (p Policy) Match(host string) bool {
 	host = strings.ToLower(strings.TrimSuffix(host, "."))
 	_, parent, _ := strings.Cut(host, ".")
@@ -58,20 +58,19 @@ func (p Policy) Match(host string) bool {
 	})
 }
 
-// Allows reports whether mail may go to an MX host, as far as its name goes: always, unless
-// the mode is Enforce and no pattern matches. Mail for which no host is left waits, and is
-// not returned: the policy may be about to change.
+// Allows reports whether the policy permits delivery to an MX host: always, unless the mode is
+// Enforce and no pattern matches. Mail with no allowed host is deferred rather than bounced,
+// because the policy may be about to change.
 func (p Policy) Allows(host string) bool { return p.Mode != Enforce || p.Match(host) }
 
-// Parse reads a policy as a domain publishes it (RFC 8461 section 3.2): lines of a key, a
-// colon and a value, in any order. Unknown keys are passed over; of those that may come
-// only once the first counts.
+// Parse parses a published policy (RFC 8461 section 3.2): "key: value" lines in any order. Unknown
+// keys are ignored. If a single-valued key is repeated, the first value counts.
 func Parse(b []byte) (Policy, error) {
 	if len(b) > maxPolicy {
-		return Policy{}, covey.Errorf(covey.TooBig, "MTA-STS policy of more than %d octets", maxPolicy)
+		return Policy{}, covey.Errorf(covey.TooBig, "MTA-STS policy is larger than %d bytes", maxPolicy)
 	}
 	var p Policy
-	once := make(map[string]string)
+	fields := make(map[string]string)
 	for line := range bytes.Lines(b) {
 		key, value, ok := strings.Cut(strings.TrimRight(string(line), " \t\r\n"), ":")
 		if key == "" && !ok {
@@ -89,34 +88,34 @@ func Parse(b []byte) (Policy, error) {
 			}
 			p.MX = append(p.MX, pattern)
 		case "version", "mode", "max_age":
-			if _, again := once[key]; !again {
-				once[key] = value
+			if _, seen := fields[key]; !seen {
+				fields[key] = value
 			}
 		}
 		if len(p.MX) > maxPatterns {
-			return Policy{}, covey.Errorf(covey.Limit, "MTA-STS policy with more than %d hosts", maxPatterns)
+			return Policy{}, covey.Errorf(covey.Limit, "MTA-STS policy lists more than %d hosts", maxPatterns)
 		}
 	}
-	return p, p.fill(once)
+	return p, p.fill(fields)
 }
 
-// fill takes the values that come only once, and checks the whole.
-func (p *Policy) fill(once map[string]string) error {
-	if v := once["version"]; v != "STSv1" {
-		return covey.Errorf(covey.Invalid, "MTA-STS policy: version %.16q", v)
+// fill sets the single-valued fields and validates the policy.
+func (p *Policy) fill(fields map[string]string) error {
+	if v := fields["version"]; v != "STSv1" {
+		return covey.Errorf(covey.Invalid, "MTA-STS policy: invalid version %.16q", v)
 	}
-	switch mode := once["mode"]; mode {
+	switch mode := fields["mode"]; mode {
 	case "enforce":
 		p.Mode = Enforce
 	case "testing":
 		p.Mode = Testing
 	case "none":
 	default:
-		return covey.Errorf(covey.Invalid, "MTA-STS policy: mode %.16q", mode)
+		return covey.Errorf(covey.Invalid, "MTA-STS policy: invalid mode %.16q", mode)
 	}
-	seconds, err := strconv.ParseUint(once["max_age"], 10, 64)
-	if err != nil || len(once["max_age"]) > 10 {
-		return covey.Errorf(covey.Invalid, "MTA-STS policy: max_age %.16q", once["max_age"])
+	seconds, err := strconv.ParseUint(fields["max_age"], 10, 64)
+	if err != nil || len(fields["max_age"]) > 10 {
+		return covey.Errorf(covey.Invalid, "MTA-STS policy: invalid max_age %.16q", fields["max_age"])
 	}
 	p.MaxAge = time.Duration(min(seconds, uint64(maxAge/time.Second))) * time.Second
 	if p.Mode != None && len(p.MX) == 0 {
@@ -125,12 +124,12 @@ func (p *Policy) fill(once map[string]string) error {
 	return nil
 }
 
-// parsePattern checks a host name, perhaps with a wildcard for its first label.
+// parsePattern validates a host name, whose first label may be a wildcard.
 func parsePattern(s string) (string, error) {
 	domain, wild := strings.CutPrefix(s, "*.")
 	name, err := mx.ASCII(domain)
 	if _, notIP := netip.ParseAddr(name); err != nil || notIP == nil {
-		return "", covey.Errorf(covey.Invalid, "MTA-STS policy: mx %.64q", s)
+		return "", covey.Errorf(covey.Invalid, "MTA-STS policy: invalid mx %.64q", s)
 	}
 	if wild {
 		name = "*." + name
@@ -138,8 +137,8 @@ func parsePattern(s string) (string, error) {
 	return name, nil
 }
 
-// parseID returns the id of the policy that a domain's text records announce, empty if they
-// announce none (RFC 8461 section 3.1). Two announcements are none.
+// parseID returns the policy id in a domain's TXT records, or "" unless exactly one record
+// announces a policy (RFC 8461 section 3.1).
 func parseID(records []string) string {
 	records = slices.DeleteFunc(slices.Clone(records), func(r string) bool {
 		version, _, _ := strings.Cut(r, ";")

@@ -6,42 +6,42 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A Reason says why mail for a domain has nowhere to go.
+// A Reason explains why mail for a domain cannot be routed.
 type Reason uint8
 
 const (
-	Failed    Reason = iota // no server could tell: nothing is known of the domain
+	Failed    Reason = iota // the DNS lookup failed, so nothing is known about the domain
 	BadName                 // not a domain name
 	NoDomain                // the domain does not exist
-	NullMX                  // the domain takes no mail, and says so (RFC 7505)
+	NullMX                  // the domain declares that it accepts no mail (RFC 7505)
 	NoHost                  // the domain has neither MX records nor an address
 	NoAddress               // none of its MX hosts has an address
-	Forbidden               // the addresses are there, and Guard refuses all
-	Loop                    // the domain's first choice is a host of our own
+	Forbidden               // Guard rejects all of its addresses
+	Loop                    // the domain's preferred MX is one of our own hosts
 	numReasons
 )
 
-// reasons has the enhanced status code (RFC 3463) of each Reason. Its first digit is that
-// of a permanent failure where the kind is permanent.
+// reasons holds the text, enhanced status code (RFC 3463) and error kind of each Reason. The code
+// starts with 5 if the kind is permanent.
 var reasons = [numReasons]struct {
 	text   string
 	status string
 	kind   covey.Kind
 }{
-	Failed:    {"DNS look-up failed", "4.4.3", covey.Unavailable},
+	Failed:    {"DNS lookup failed", "4.4.3", covey.Unavailable},
 	BadName:   {"not a domain name", "5.1.2", covey.Invalid},
 	NoDomain:  {"no such domain", "5.1.2", covey.NotFound},
-	NullMX:    {"the domain takes no mail", "5.1.10", covey.NotFound},
+	NullMX:    {"the domain does not accept mail", "5.1.10", covey.NotFound},
 	NoHost:    {"the domain has neither MX records nor an address", "5.4.4", covey.NotFound},
 	NoAddress: {"no MX host has an address", "4.4.4", covey.Unavailable},
-	Forbidden: {"the domain's addresses are not for mail from here", "5.4.4", covey.Denied},
-	Loop:      {"the domain's mail comes back to this server", "5.4.6", covey.Loop},
+	Forbidden: {"the domain's mail servers have only private or forbidden addresses", "5.4.4", covey.Denied},
+	Loop:      {"mail for the domain loops back to this server", "5.4.6", covey.Loop},
 }
 
-// An Error says why mail for a domain has nowhere to go, or a question of DNS no answer.
-// It also carries a covey.Kind.
+// An Error explains why mail for a domain cannot be routed or why a DNS lookup failed. It also
+// carries a covey.Kind.
 type Error struct {
-	Domain string // or what else was looked up, as the caller wrote it
+	Domain string // the name or address that was looked up, as the caller passed it
 	Reason Reason
 	Err    error // the cause; may be nil
 }
@@ -63,8 +63,8 @@ func (e *Error) Unwrap() []error {
 	return []error{reasons[e.Reason].kind, e.Err}
 }
 
-// Temporary reports whether a later try may succeed. After NoAddress, which is mostly a
-// mistake that somebody mends, the mail may be given up earlier than after Failed.
+// Temporary reports whether a later attempt may succeed. NoAddress is usually a configuration
+// mistake that gets fixed, but callers may expire such mail sooner than after Failed.
 func (e *Error) Temporary() bool { return reasons[e.Reason].kind.Temporary() }
 
 // Status returns the enhanced status code for reports to the sender, such as 5.1.10.

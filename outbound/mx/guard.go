@@ -8,19 +8,19 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Special networks (IANA's registries for RFC 6890). All of IPv6 outside 2000::/3 is
-// refused anyway.
+// Special-purpose networks (the IANA registries for RFC 6890). All IPv6 addresses outside 2000::/3
+// are also rejected.
 var (
 	special = networks(
 		"0.0.0.0/8",       // unspecified, "this network"
 		"10.0.0.0/8",      // private
 		"100.64.0.0/10",   // carrier-grade NAT
 		"127.0.0.0/8",     // loopback
-		"169.254.0.0/16",  // link-local; the metadata of cloud machines
+		"169.254.0.0/16",  // link-local, including cloud metadata services
 		"172.16.0.0/12",   // private
 		"192.0.0.0/24",    // protocol assignments
 		"192.0.2.0/24",    // documentation
-		"192.88.99.0/24",  // relays of 6to4
+		"192.88.99.0/24",  // 6to4 relays
 		"192.168.0.0/16",  // private
 		"198.18.0.0/15",   // benchmarks
 		"198.51.100.0/24", // documentation
@@ -44,12 +44,11 @@ func networks(prefixes ...string) []netip.Prefix {
 	return out
 }
 
-// Guard returns nil if a connection that somebody else's DNS records lead to may go to an
-// address, else an error of kind covey.Denied: for what is not of the public Internet,
-// in whatever form it is written, and for this machine's own addresses. What lies in
-// allow always may.
+// Guard checks whether Covey may connect to an address taken from someone else's DNS records. It
+// returns a covey.Denied error for non-public addresses, in any notation, and for this machine's
+// own addresses. Addresses in allow are always permitted.
 //
-// Ask it of the very address that is dialled: a name may lead elsewhere a moment later.
+// Check the exact address that is dialed: a name may resolve differently a moment later.
 func Guard(addr netip.Addr, allow []netip.Prefix) error {
 	a := addr.Unmap().WithZone("")
 	if slices.ContainsFunc(allow, func(p netip.Prefix) bool { return p.Contains(a) }) {
@@ -59,21 +58,21 @@ func Guard(addr netip.Addr, allow []netip.Prefix) error {
 		return Guard(v4, allow)
 	}
 	if !Public(a) {
-		return covey.Errorf(covey.Denied, "address %s is not of the public Internet", addr)
+		return covey.Errorf(covey.Denied, "address %s is not a public Internet address", addr)
 	}
 	if isOwn(a) {
-		return covey.Errorf(covey.Denied, "address %s is this machine's own", addr)
+		return covey.Errorf(covey.Denied, "address %s belongs to this machine", addr)
 	}
 	return nil
 }
 
-// Public reports whether an address is of the public Internet, this machine's own among them.
+// Public reports whether addr is a public Internet address. It may be one of this machine's.
 func Public(addr netip.Addr) bool {
 	a := addr.Unmap()
 	return a.IsValid() && (a.Is4() || global.Contains(a)) && !slices.ContainsFunc(special, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-// embedded returns the IPv4 address that packets to an IPv6 address end at.
+// embedded returns the IPv4 address embedded in a NAT64 or 6to4 address.
 func embedded(a netip.Addr) (v4 netip.Addr, ok bool) {
 	b := a.As16()
 	switch {
@@ -85,8 +84,8 @@ func embedded(a netip.Addr) (v4 netip.Addr, ok bool) {
 	return v4, false
 }
 
-// isOwn reports whether an interface of this machine has the address. If that cannot be
-// told, none has: mail that comes back is known by its Received fields.
+// isOwn reports whether an interface of this machine has the address. It returns false if the
+// interfaces cannot be listed; a mail loop is then still detected by its Received fields.
 func isOwn(a netip.Addr) bool {
 	addrs, err := net.InterfaceAddrs()
 	return err == nil && slices.ContainsFunc(addrs, func(own net.Addr) bool {

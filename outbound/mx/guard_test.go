@@ -52,6 +52,6 @@ func TestOwnAddresses(t *testing.T) {
 		t.Error("127.0.0.1 is not this machine's own")
 	}
 	if isOwn(netip.MustParseAddr("8.8.8.8")) {
-		t.Error("8.8.8.8 is this machine's own")
+		t.Error("8.8.8.8 belongs to this machine")
 	}
 }

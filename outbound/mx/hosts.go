@@ -14,48 +14,46 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// maxHosts is how many MX hosts of a domain are looked at: those that come first.
+// maxHosts limits the MX hosts of a domain that are considered, in order of preference.
 const maxHosts = 8
 
-// A Host takes mail for a domain.
+// A Host is a mail exchanger for a domain.
 type Host struct {
-	// Name is as the MX record has it, lower case and without a dot at the end; CNAMEs
-	// do not change it. Of a domain without MX records it is the domain, of an address
-	// literal the literal.
+	// Name is the name in the MX record, in lower case and without the trailing dot. CNAMEs do not
+	// change it. Without MX records it is the domain itself, or the address literal.
 	Name  string
-	Addrs []netip.Addr // at least one, those of IPv6 first
+	Addrs []netip.Addr // at least one; IPv6 first
 }
 
-// A choice is an MX record, or what stands for one.
-type choice struct {
+// An mxRecord is an explicit or implicit MX record.
+type mxRecord struct {
 	preference uint16
 	name       string
 	implicit   bool // the domain itself, which has no MX records
 }
 
-// Hosts returns the hosts that take mail for a domain or address literal, in the order in
-// which to try them; at least one, or an *Error. Hosts without an address that may be used
-// are left out, and so are ours, with those that come after: these would bring the mail
-// back.
+// Hosts returns the mail exchangers for a domain or address literal, in the order in which to try
+// them. It returns at least one, or an *Error. It omits hosts without a usable address. It also
+// omits our own hosts and all that are not preferred over them, which would loop the mail back.
 func (r *Resolver) Hosts(ctx context.Context, domain string) ([]Host, error) {
 	if strings.HasPrefix(domain, "[") {
 		return r.literal(domain)
 	}
-	choices, err := r.choices(ctx, domain)
+	records, err := r.mxRecords(ctx, domain)
 	if err != nil {
 		return nil, err
 	}
-	if choices = beforeOwn(choices, r.cfg.Own()); len(choices) == 0 {
+	if records = beforeOwn(records, r.cfg.Own()); len(records) == 0 {
 		return nil, &Error{Domain: domain, Reason: Loop}
 	}
 	r.mu.Lock()
-	r.rand.Shuffle(len(choices), func(i, j int) { choices[i], choices[j] = choices[j], choices[i] })
+	r.rand.Shuffle(len(records), func(i, j int) { records[i], records[j] = records[j], records[i] })
 	r.mu.Unlock()
-	slices.SortStableFunc(choices, func(a, b choice) int { return cmp.Compare(a.preference, b.preference) })
-	return r.reach(ctx, domain, choices[:min(len(choices), maxHosts)])
+	slices.SortStableFunc(records, func(a, b mxRecord) int { return cmp.Compare(a.preference, b.preference) })
+	return r.resolveHosts(ctx, domain, records[:min(len(records), maxHosts)])
 }
 
-// literal returns the address of a literal (RFC 5321 section 4.1.3).
+// literal returns the host for an address literal (RFC 5321 section 4.1.3).
 func (r *Resolver) literal(domain string) ([]Host, error) {
 	name, err := covey.ParseDomain(domain)
 	if err != nil {
@@ -71,9 +69,9 @@ func (r *Resolver) literal(domain string) ([]Host, error) {
 	return []Host{{Name: name, Addrs: []netip.Addr{addr.Unmap()}}}, nil
 }
 
-// choices returns the MX hosts of a domain, at least one and in no order. Without MX
-// records it is the domain itself.
-func (r *Resolver) choices(ctx context.Context, domain string) ([]choice, error) {
+// mxRecords returns a domain's MX records, at least one and unsorted. A domain without MX records
+// is its own implicit MX.
+func (r *Resolver) mxRecords(ctx context.Context, domain string) ([]mxRecord, error) {
 	a, err := r.find(ctx, domain, dns.TypeMX)
 	if err != nil {
 		return nil, err
@@ -83,9 +81,9 @@ func (r *Resolver) choices(ctx context.Context, domain string) ([]choice, error)
 	}
 	if len(a.records) == 0 {
 		name, err := ASCII(domain)
-		return []choice{{name: name, implicit: true}}, err
+		return []mxRecord{{name: name, implicit: true}}, err
 	}
-	var out []choice
+	var out []mxRecord
 	for _, rr := range a.records {
 		mx, ok := rr.(*dns.MX)
 		if !ok {
@@ -96,7 +94,7 @@ func (r *Resolver) choices(ctx context.Context, domain string) ([]choice, error)
 		}
 		name, err := ASCII(mx.Mx)
 		if _, notIP := netip.ParseAddr(name); err == nil && notIP != nil {
-			out = append(out, choice{preference: mx.Preference, name: name})
+			out = append(out, mxRecord{preference: mx.Preference, name: name})
 		}
 	}
 	if len(out) == 0 {
@@ -105,66 +103,66 @@ func (r *Resolver) choices(ctx context.Context, domain string) ([]choice, error)
 	return out, nil
 }
 
-// beforeOwn returns the hosts that come before each of our own (RFC 5321 section 5.1).
-func beforeOwn(choices []choice, own []string) []choice {
-	least := 1 << 16
+// beforeOwn returns the records that are preferred over all of our own hosts (RFC 5321 section
+// 5.1).
+func beforeOwn(records []mxRecord, own []string) []mxRecord {
+	lowest := 1 << 16
 	for _, host := range own {
 		name, err := ASCII(host)
-		for _, c := range choices {
+		for _, c := range records {
 			if err == nil && c.name == name {
-				least = min(least, int(c.preference))
+				lowest = min(lowest, int(c.preference))
 			}
 		}
 	}
-	return slices.DeleteFunc(choices, func(c choice) bool { return int(c.preference) >= least })
+	return slices.DeleteFunc(records, func(c mxRecord) bool { return int(c.preference) >= lowest })
 }
 
-// reach looks up the addresses of all hosts at once, and returns those that have any which
-// may be used.
-func (r *Resolver) reach(ctx context.Context, domain string, choices []choice) ([]Host, error) {
-	hosts := make([]Host, len(choices))
-	errs := make([]error, len(choices))
-	var asking sync.WaitGroup
-	for i, c := range choices {
-		asking.Go(func() {
+// resolveHosts resolves all hosts concurrently and returns those that have a usable address.
+func (r *Resolver) resolveHosts(ctx context.Context, domain string, records []mxRecord) ([]Host, error) {
+	hosts := make([]Host, len(records))
+	errs := make([]error, len(records))
+	var wg sync.WaitGroup
+	for i, c := range records {
+		wg.Go(func() {
 			hosts[i].Name = c.name
 			hosts[i].Addrs, errs[i] = r.usable(ctx, c.name)
 		})
 	}
-	asking.Wait()
+	wg.Wait()
 	hosts = slices.DeleteFunc(hosts, func(h Host) bool { return len(h.Addrs) == 0 })
 	if len(hosts) > 0 {
 		return hosts, nil
 	}
-	return nil, nowhere(domain, choices, errs)
+	return nil, noUsableHost(domain, records, errs)
 }
 
-// usable returns the addresses of a host that Guard lets through; if it refuses all, an
-// error of kind covey.Denied.
+// usable returns the addresses of a host that Guard allows, or a covey.Denied error if it rejects
+// them all.
 func (r *Resolver) usable(ctx context.Context, name string) ([]netip.Addr, error) {
 	addrs, err := r.Addrs(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	var refusal error
+	var guardErr error
 	addrs = slices.DeleteFunc(addrs, func(a netip.Addr) bool {
 		err := Guard(a, r.cfg.Allow)
-		refusal = cmp.Or(refusal, err)
+		guardErr = cmp.Or(guardErr, err)
 		return err != nil
 	})
 	if len(addrs) > 0 {
 		return addrs, nil
 	}
-	return nil, refusal
+	return nil, guardErr
 }
 
-// nowhere returns the error of a domain none of whose hosts can be used: a temporary one if
-// that may change by itself.
-func nowhere(domain string, choices []choice, errs []error) error {
+// noUsableHost returns the error for a domain with no usable host. The error is temporary if the
+// problem may go away.
+func noUsableHost(domain string, records []mxRecord, errs []error) error {
 	out := &Error{Domain: domain, Reason: Forbidden}
 	for i, err := range errs {
 		switch {
-		case err == nil && choices[i].implicit:
+		case err == nil && records[i].implicit:
 			out.Reason = NoHost
 		case err == nil && out.Reason != Failed:
 			out.Reason, out.Err = NoAddress, nil

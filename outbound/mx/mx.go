@@ -1,12 +1,13 @@
-// Package mx finds out where mail for a domain goes: which hosts take it, in which
-// order, and at which addresses (RFC 5321 section 5.1). It asks resolvers, which look
-// everything up for it, over UDP, and over TCP what did not fit.
+// Package mx finds the hosts that accept mail for a domain, their order and their addresses (RFC
+// 5321 section 5.1). It queries recursive resolvers over UDP, and over TCP when a reply is
+// truncated.
 //
-// It tells what is so from what could not be found out: a server that fails or is
-// silent never means that a domain has no MX records. Addresses that mail from the
-// Internet must not be led to are left out; Guard says which.
+// It has its own stub resolver because the standard library's does not reliably distinguish "no
+// such record" from a failed lookup. A DNS server that fails or times out must never be taken to
+// mean that a domain has no MX records: mail would bounce or go to the domain's web server.
+// Addresses that remote DNS records must not direct us to are omitted; see Guard.
 //
-// DNSSEC is not looked at.
+// DNSSEC is not validated.
 package mx
 
 import (
@@ -22,52 +23,51 @@ import (
 	"github.com/covey-mail/covey/internal/recent"
 )
 
-// Config is what a Resolver needs. The zero Config asks the resolvers of this machine.
+// Config configures a Resolver. The zero Config uses this machine's resolvers.
 type Config struct {
-	// Servers are asked in turn, as host:port. Empty: those of /etc/resolv.conf, as it
-	// is at each question.
+	// Servers lists the DNS servers as host:port, to be tried in turn. If empty, resolv.conf is
+	// read for each query.
 	Servers []string
 
 	// ResolvConf is the file with the default servers and the search list; "": /etc/resolv.conf.
 	ResolvConf string
 
-	// Timeout is how long a server has for a reply, TCP included; 0: 5 s. Tries is how
-	// many times a server is asked before a look-up fails; 0: 3. Both together bound a
-	// look-up, with all CNAMEs, to Timeout × Tries.
+	// Timeout limits each query, including the TCP fallback; 0: 5 s. Tries is the number of queries
+	// before a lookup fails; 0: 3. A whole lookup, including CNAMEs, takes at most Timeout ×
+	// Tries.
 	Timeout time.Duration
 	Tries   int
 
-	// Cache is how many answers are kept; 0: 4096. One takes 10 KiB at most.
+	// Cache is the number of cached answers; 0: 4096. Each uses at most 10 KiB.
 	Cache int
 
-	// Own returns the names of this cluster's own hosts. It is called for each domain,
-	// as nodes come and go. Nil: there is none.
+	// Own returns the names of this cluster's hosts. It is called for each domain, because nodes
+	// join and leave. It may be nil.
 	Own func() []string
 
-	// Allow are networks that mail may go to although Guard refuses them.
+	// Allow lists networks that mail may be sent to even though Guard would reject them.
 	Allow []netip.Prefix
 
-	// Source shuffles hosts of equal preference. It need not be safe for concurrent
-	// use, but may not be used elsewhere. Nil: a random one.
+	// Source shuffles hosts of equal preference. It need not be safe for concurrent use, but must
+	// not be used elsewhere. If nil, a randomly seeded source is used.
 	Source rand.Source
 
 	Now func() time.Time // nil: time.Now
 }
 
-// A Resolver is safe for concurrent use.
+// A Resolver performs and caches DNS lookups. It is safe for concurrent use.
 type Resolver struct {
-	cfg    Config
-	flight flight.Group[question, answer]
-	first  atomic.Uint32 // index of the server that answered last: it is asked first
-	asking chan struct{} // holds a token for each question that is with a server
+	cfg       Config
+	flight    flight.Group[question, answer]
+	preferred atomic.Uint32 // index of the server that answered last; it is tried first
+	inFlight  chan struct{} // holds a token for each query in flight
 
-	mu    sync.Mutex // guards the following
+	mu    sync.Mutex // guards the fields below
 	cache *recent.Map[question, answer]
 	rand  *rand.Rand
 }
 
-// New returns a Resolver. It does no I/O. The error is that of a Config which makes no
-// sense.
+// New returns a Resolver, or an error if cfg is invalid. It does no I/O.
 func New(cfg Config) (*Resolver, error) {
 	for _, s := range cfg.Servers {
 		if host, port, err := net.SplitHostPort(s); err != nil || host == "" || port == "" {
@@ -75,7 +75,7 @@ func New(cfg Config) (*Resolver, error) {
 		}
 	}
 	if cfg.Timeout < 0 || cfg.Tries < 0 || cfg.Cache < 0 || cfg.Cache == 1 {
-		return nil, covey.Errorf(covey.Invalid, "limits of the DNS resolver: %v, %d tries, %d answers", cfg.Timeout, cfg.Tries, cfg.Cache)
+		return nil, covey.Errorf(covey.Invalid, "invalid DNS resolver limits: timeout %v, %d tries, cache size %d", cfg.Timeout, cfg.Tries, cfg.Cache)
 	}
 	if cfg.Timeout == 0 {
 		cfg.Timeout = 5 * time.Second
@@ -96,9 +96,9 @@ func New(cfg Config) (*Resolver, error) {
 		cfg.Now = time.Now
 	}
 	return &Resolver{
-		cfg:    cfg,
-		asking: make(chan struct{}, maxAsking),
-		cache:  recent.New[question, answer](cfg.Cache),
-		rand:   rand.New(cfg.Source),
+		cfg:      cfg,
+		inFlight: make(chan struct{}, maxInFlight),
+		cache:    recent.New[question, answer](cfg.Cache),
+		rand:     rand.New(cfg.Source),
 	}, nil
 }

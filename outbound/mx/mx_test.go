@@ -61,7 +61,7 @@ func TestHosts(t *testing.T) {
 	s.Set("mx.covey.example", "A", "192.0.2.9")
 	s.Set("empty.example", "TXT", "nothing else")
 
-	one := Host{"one.example", addrs("192.0.2.1")}
+	candidate := Host{"one.example", addrs("192.0.2.1")}
 	two := Host{"two.example", addrs("2001:db8::2", "192.0.2.2")}
 	for _, tt := range []struct {
 		name   string
@@ -69,18 +69,18 @@ func TestHosts(t *testing.T) {
 		want   []Host
 		reason Reason
 	}{
-		{"by preference", []string{"20 one.example.", "10 TWO.example."}, []Host{two, one}, 0},
+		{"by preference", []string{"20 one.example.", "10 TWO.example."}, []Host{two, candidate}, 0},
 		{"an alias keeps its name", []string{"10 alias.example."}, []Host{{"alias.example", two.Addrs}}, 0},
 		{"null MX", []string{"0 ."}, nil, NullMX},
-		{"a dot beside hosts is none", []string{"0 .", "10 one.example."}, []Host{one}, 0},
-		{"an address is no host", []string{"5 192.0.2.7.", "10 one.example."}, []Host{one}, 0},
+		{"a dot beside hosts is none", []string{"0 .", "10 one.example."}, []Host{candidate}, 0},
+		{"an address is no host", []string{"5 192.0.2.7.", "10 one.example."}, []Host{candidate}, 0},
 		{"nothing but an address", []string{"5 192.0.2.7."}, nil, NoAddress},
-		{"hosts without address are skipped", []string{"5 empty.example.", "6 gone.example.", "10 one.example."}, []Host{one}, 0},
+		{"hosts without address are skipped", []string{"5 empty.example.", "6 gone.example.", "10 one.example."}, []Host{candidate}, 0},
 		{"no host has an address", []string{"5 empty.example.", "6 gone.example."}, nil, NoAddress},
-		{"private addresses are skipped", []string{"5 private.example.", "10 one.example."}, []Host{one}, 0},
+		{"private addresses are skipped", []string{"5 private.example.", "10 one.example."}, []Host{candidate}, 0},
 		{"nothing but private addresses", []string{"5 private.example."}, nil, Forbidden},
 		{"a private address and none", []string{"5 private.example.", "6 gone.example."}, nil, NoAddress},
-		{"our host and all behind it", []string{"5 one.example.", "10 mx.covey.example.", "10 two.example.", "20 two.example."}, []Host{one}, 0},
+		{"our host and all behind it", []string{"5 one.example.", "10 mx.covey.example.", "10 two.example.", "20 two.example."}, []Host{candidate}, 0},
 		{"our host is the first", []string{"10 mx.covey.example.", "20 one.example."}, nil, Loop},
 	} {
 		s.Set("d.example", "MX", tt.mx...)
@@ -233,15 +233,15 @@ func TestOneAsksForAll(t *testing.T) {
 	s := dnsstub.Start(t, time.Minute)
 	r := resolver(t, Config{Servers: []string{s.Addr()}})
 	s.Set("d.example", "TXT", "text")
-	var asking sync.WaitGroup
+	var wg sync.WaitGroup
 	for range 50 {
-		asking.Go(func() {
+		wg.Go(func() {
 			if got, err := r.TXT(t.Context(), "d.example"); err != nil || len(got) != 1 {
 				t.Errorf("%q, %v", got, err)
 			}
 		})
 	}
-	asking.Wait()
+	wg.Wait()
 	if n := s.Asked("d.example", "TXT"); n != 1 {
 		t.Errorf("asked %d times, want once", n)
 	}
@@ -270,7 +270,7 @@ func TestAFailureNamesEachServerOnce(t *testing.T) {
 	if n := s.Asked("d.example", "TXT"); n != 3 {
 		t.Errorf("asked %d times, want 3", n)
 	}
-	if err == nil || strings.Count(err.Error(), "ask "+s.Addr()) != 1 {
+	if err == nil || strings.Count(err.Error(), "query "+s.Addr()) != 1 {
 		t.Errorf("err = %v, want the server named once", err)
 	}
 }
@@ -288,15 +288,15 @@ func TestALookupEndsWithItsContext(t *testing.T) {
 func TestQuestionsWaitForEachOther(t *testing.T) {
 	r, s := open(t, Config{Timeout: time.Hour})
 	s.Set("d.example", "TXT", "text")
-	for range maxAsking {
-		r.asking <- struct{}{}
+	for range maxInFlight {
+		r.inFlight <- struct{}{}
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
 	if _, err := r.TXT(ctx, "d.example"); reasonOf(t, err) != Failed || s.Asked("d.example", "TXT") != 0 {
 		t.Errorf("err = %v, want none of the servers asked", err)
 	}
-	<-r.asking
+	<-r.inFlight
 	for range 2 { // the place comes back
 		if got, err := r.TXT(t.Context(), "d.example"); err != nil || len(got) != 1 {
 			t.Errorf("%q, %v", got, err)

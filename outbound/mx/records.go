@@ -11,24 +11,24 @@ import (
 	"github.com/miekg/dns"
 )
 
-// maxAddrs is how many addresses of a family a host may have; more are not looked at.
+// maxAddrs limits a host's addresses per family; the rest are ignored.
 const maxAddrs = 8
 
-// MX returns the hosts of a domain's MX records as these have them, the first choice first;
-// none, and no error, if there are none or the domain does not exist. Hosts says where mail
-// goes. Errors are as those of Addrs.
+// MX returns the host names in a domain's MX records, in order of preference. It returns no names
+// and no error if there are no records or the domain does not exist. Use Hosts to route mail.
+// Errors are as for Addrs.
 func (r *Resolver) MX(ctx context.Context, domain string) ([]string, error) {
 	a, err := r.find(ctx, domain, dns.TypeMX)
 	if err != nil {
 		return nil, err
 	}
-	var list []choice
+	var list []mxRecord
 	for _, rr := range a.records {
 		if mx, ok := rr.(*dns.MX); ok {
-			list = append(list, choice{preference: mx.Preference, name: strings.ToLower(strings.TrimSuffix(mx.Mx, "."))})
+			list = append(list, mxRecord{preference: mx.Preference, name: strings.ToLower(strings.TrimSuffix(mx.Mx, "."))})
 		}
 	}
-	slices.SortStableFunc(list, func(a, b choice) int { return cmp.Compare(a.preference, b.preference) })
+	slices.SortStableFunc(list, func(a, b mxRecord) int { return cmp.Compare(a.preference, b.preference) })
 	names := make([]string, len(list))
 	for i, c := range list {
 		names[i] = c.name
@@ -36,8 +36,8 @@ func (r *Resolver) MX(ctx context.Context, domain string) ([]string, error) {
 	return names, nil
 }
 
-// TXT returns the text records of a name, the strings of each joined; none, and no error,
-// if there are none or the name does not exist. Errors are as those of Addrs.
+// TXT returns the TXT records of a name, each with its strings joined. It returns no records and no
+// error if there are none or the name does not exist. Errors are as for Addrs.
 func (r *Resolver) TXT(ctx context.Context, name string) ([]string, error) {
 	a, err := r.find(ctx, name, dns.TypeTXT)
 	if err != nil {
@@ -52,9 +52,9 @@ func (r *Resolver) TXT(ctx context.Context, name string) ([]string, error) {
 	return texts, nil
 }
 
-// PTR returns the names that the owner of an address gives it, lower case, without a dot
-// at the end; none, and no error, if there are none. What is no host name is left out.
-// Nothing says that the names lead back to the address. Errors are as those of Addrs.
+// PTR returns the reverse DNS names of an address, in lower case and without the trailing dot.
+// Having none is not an error. Invalid host names are omitted. The names are not forward-confirmed.
+// Errors are as for Addrs.
 func (r *Resolver) PTR(ctx context.Context, addr netip.Addr) ([]string, error) {
 	name, err := dns.ReverseAddr(addr.Unmap().WithZone("").String())
 	if err != nil {
@@ -75,26 +75,25 @@ func (r *Resolver) PTR(ctx context.Context, addr netip.Addr) ([]string, error) {
 	return names, nil
 }
 
-// Addrs returns the addresses of a name, those of IPv6 first; none, and no error, if there
-// are none or the name does not exist. They are as DNS has them: ask Guard before going
-// there.
+// Addrs returns the addresses of a name, IPv6 first. It returns no addresses and no error if there
+// are none or the name does not exist. The addresses are unfiltered: check them with Guard before
+// connecting.
 //
-// The error is an *Error: BadName, or Failed if no address was found and a server could
-// not tell whether there is one.
+// The error is an *Error: BadName, or Failed if no address was found and a lookup failed.
 func (r *Resolver) Addrs(ctx context.Context, name string) ([]netip.Addr, error) {
 	var v6 []netip.Addr
 	var err6 error
-	var asking sync.WaitGroup
-	asking.Go(func() { v6, err6 = r.family(ctx, name, dns.TypeAAAA) })
+	var wg sync.WaitGroup
+	wg.Go(func() { v6, err6 = r.family(ctx, name, dns.TypeAAAA) })
 	v4, err4 := r.family(ctx, name, dns.TypeA)
-	asking.Wait()
+	wg.Wait()
 	if addrs := append(v6, v4...); len(addrs) > 0 {
 		return addrs, nil
 	}
 	return nil, cmp.Or(err6, err4)
 }
 
-// family returns the addresses of one type, in a slice of the caller's own.
+// family returns the addresses of one record type in a new slice.
 func (r *Resolver) family(ctx context.Context, name string, typ uint16) ([]netip.Addr, error) {
 	a, err := r.find(ctx, name, typ)
 	var addrs []netip.Addr
@@ -113,7 +112,7 @@ func (r *Resolver) family(ctx context.Context, name string, typ uint16) ([]netip
 	return addrs, err
 }
 
-// find is lookup for names as people and other servers write them, with errors for them.
+// find is like lookup, but accepts a name in any form and returns an *Error.
 func (r *Resolver) find(ctx context.Context, name string, typ uint16) (answer, error) {
 	ascii, err := ASCII(name)
 	if err != nil {
@@ -126,8 +125,8 @@ func (r *Resolver) find(ctx context.Context, name string, typ uint16) (answer, e
 	return a, nil
 }
 
-// unescape returns the octets of a text record, which the DNS library writes as a zone
-// file does: \" and \\, and \DDD for what is not printable.
+// unescape returns the raw bytes of a TXT record. The DNS library escapes them as in a zone file:
+// \" and \\, and \DDD for unprintable bytes.
 func unescape(s string) string {
 	if !strings.Contains(s, `\`) {
 		return s

@@ -9,11 +9,11 @@ import (
 	"github.com/miekg/dns"
 )
 
-// maxSearch bounds the search domains that are tried, as Kubernetes does.
+// maxSearch limits the search domains that are tried, as Kubernetes does.
 const maxSearch = 32
 
-// Search is Addrs for a host name from the configuration, which may be relative to the search
-// list in resolv.conf. Names from DNS or from mail must never be searched (RFC 5321 section 2.3.5).
+// Search is like Addrs for a configured host name, which may be relative to the search list in
+// resolv.conf. Names from DNS or from mail must never use the search list (RFC 5321 section 2.3.5).
 func (r *Resolver) Search(ctx context.Context, name string) ([]netip.Addr, error) {
 	conf, err := dns.ClientConfigFromFile(cmp.Or(r.cfg.ResolvConf, resolvConf))
 	if err != nil || strings.HasSuffix(name, ".") {
@@ -25,8 +25,8 @@ func (r *Resolver) Search(ctx context.Context, name string) ([]netip.Addr, error
 			names = append(names, name+"."+domain)
 		}
 	}
-	// A name with a dot is tried as it is first, whatever ndots says, so that a wildcard record
-	// in a search domain cannot capture mail for a public host.
+	// A name with a dot is first tried as is, regardless of ndots, so that a wildcard record in a
+	// search domain cannot capture mail for a public host.
 	dots := strings.Count(name, ".")
 	if dots > 0 {
 		names = append([]string{name}, names...)
@@ -34,9 +34,9 @@ func (r *Resolver) Search(ctx context.Context, name string) ([]netip.Addr, error
 		names = append(names, name)
 	}
 	var failed error
-	for _, one := range names {
-		addrs, err := r.Addrs(ctx, one)
-		if len(addrs) > 0 || err != nil && one == name && dots >= max(conf.Ndots, 1) {
+	for _, candidate := range names {
+		addrs, err := r.Addrs(ctx, candidate)
+		if len(addrs) > 0 || err != nil && candidate == name && dots >= max(conf.Ndots, 1) {
 			return addrs, err
 		}
 		failed = cmp.Or(failed, err)

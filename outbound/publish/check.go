@@ -12,17 +12,17 @@ import (
 	"github.com/covey-mail/covey/outbound/sign"
 )
 
-// A checker compares records with what DNS has.
+// A checker compares the recommended records with the published ones.
 type checker struct {
 	dns  *mx.Resolver
 	plan Plan
 }
 
-// Advice is what to do about a record, in words. It is empty where what DNS has will do,
-// which need not be the same: others' SPF records may name our addresses in many ways.
+// Advice tells the operator how to fix a record. It is empty if the published record is good
+// enough, even if it differs: an SPF record, for example, can authorize our addresses in many ways.
 type Advice struct {
 	Text    string
-	Unknown bool // DNS could not be asked: Text says why, and the record may be good
+	Unknown bool // the lookup failed: Text says why, and the record may be correct
 }
 
 // Check returns an Advice for each record of a plan.
@@ -32,15 +32,15 @@ func Check(ctx context.Context, r *mx.Resolver, p Plan, records []Record) []Advi
 	for i, r := range records {
 		text, err := c.check(ctx, r)
 		if err != nil {
-			text = "DNS could not be asked, try again later: " + reason(err)
+			text = "DNS lookup failed, try again later: " + reason(err)
 		}
 		list[i] = Advice{text, err != nil}
 	}
 	return list
 }
 
-// reason returns the first line of why DNS could not be asked, of which there is one for
-// each try, without the name that was asked for.
+// reason returns the first line of a lookup error, which has one line per server, without the name
+// that was looked up.
 func reason(err error) string {
 	var e *mx.Error
 	if errors.As(err, &e) && e.Err != nil {
@@ -57,29 +57,29 @@ func (c *checker) check(ctx context.Context, r Record) (string, error) {
 	case Address:
 		return c.address(ctx, r)
 	case SPF:
-		return c.sender(ctx)
+		return c.spf(ctx)
 	case DKIM:
-		return c.key(ctx, r)
+		return c.dkim(ctx, r)
 	case DMARC:
-		return c.policy(ctx)
+		return c.dmarc(ctx)
 	}
 	return c.reverse(ctx, r)
 }
 
-// mx accepts MX hosts of other names that have an address of the host.
+// mx checks the MX records. It also accepts an MX with another name that resolves to the host.
 func (c *checker) mx(ctx context.Context, r Record) (string, error) {
 	names, err := c.dns.MX(ctx, r.Name)
 	switch {
 	case err != nil:
 		return "", err
 	case len(names) == 0:
-		return "there is no MX record: publish this one, or no mail comes", nil
+		return "no MX record found: publish this record to receive mail", nil
 	case slices.Contains(names, strings.ToLower(r.host.Name)):
 		return c.reachable(ctx, r.host)
 	}
 	for _, name := range names[:min(len(names), maxLookups)] {
 		if name == "" {
-			return "the MX record says that the domain takes no mail: replace it by this one", nil
+			return "the domain has a null MX and accepts no mail: replace it with this record", nil
 		}
 		addrs, err := c.dns.Addrs(ctx, name)
 		if err != nil {
@@ -89,11 +89,11 @@ func (c *checker) mx(ctx context.Context, r Record) (string, error) {
 			return "", nil
 		}
 	}
-	return fmt.Sprintf("mail goes to %s and not to this host: publish this record too, and remove what is not to take mail any more", strings.Join(names, ", ")), nil
+	return fmt.Sprintf("mail goes to %s, not to this host: add this record, and remove any MX that should no longer receive mail", strings.Join(names, ", ")), nil
 }
 
-// reachable looks for any address of a host whose own are not known, and which therefore has
-// no address record in the plan.
+// reachable checks that a host resolves to some address. It applies to hosts whose addresses are
+// unknown, which therefore have no address record in the plan.
 func (c *checker) reachable(ctx context.Context, h Host) (string, error) {
 	if len(h.Addrs) > 0 {
 		return "", nil
@@ -102,7 +102,7 @@ func (c *checker) reachable(ctx context.Context, h Host) (string, error) {
 	if err != nil || len(addrs) > 0 {
 		return "", err
 	}
-	return fmt.Sprintf("mail is to go to %s, which leads nowhere: publish an address record of that name", h.Name), nil
+	return fmt.Sprintf("the MX host %s does not resolve: publish an A or AAAA record for it", h.Name), nil
 }
 
 func (c *checker) address(ctx context.Context, r Record) (string, error) {
@@ -113,13 +113,13 @@ func (c *checker) address(ctx context.Context, r Record) (string, error) {
 	case slices.Contains(addrs, r.addr):
 		return "", nil
 	case len(addrs) == 0:
-		return "the host's name leads nowhere: publish this record", nil
+		return "the host name does not resolve: publish this record", nil
 	}
-	return fmt.Sprintf("the name leads to %s alone: publish this record too; if the host is not at %s any more, remove that", join(addrs), addrs[0]), nil
+	return fmt.Sprintf("the name resolves only to %s: add this record, and remove %s if the host no longer uses it", join(addrs), addrs[0]), nil
 }
 
-// texts returns the text records of a name that begin with a version.
-func (c *checker) texts(ctx context.Context, name, version string) ([]string, error) {
+// txtRecords returns the TXT records of a name that start with the given version tag.
+func (c *checker) txtRecords(ctx context.Context, name, version string) ([]string, error) {
 	list, err := c.dns.TXT(ctx, name)
 	return slices.DeleteFunc(list, func(s string) bool {
 		rest, ok := strings.CutPrefix(strings.ToLower(s), strings.ToLower(version))
@@ -127,16 +127,16 @@ func (c *checker) texts(ctx context.Context, name, version string) ([]string, er
 	}), err
 }
 
-// sender looks whether the SPF record lets all hosts send.
-func (c *checker) sender(ctx context.Context) (string, error) {
-	list, err := c.texts(ctx, c.plan.Domain, "v=spf1")
+// spf checks that the SPF record authorizes all hosts.
+func (c *checker) spf(ctx context.Context) (string, error) {
+	list, err := c.txtRecords(ctx, c.plan.Domain, "v=spf1")
 	switch {
 	case err != nil:
 		return "", err
 	case len(list) == 0:
-		return "there is no SPF record: publish this one", nil
+		return "no SPF record found: publish this record", nil
 	case len(list) > 1:
-		return "there are several SPF records, and others heed none then: make one of them", nil
+		return "multiple SPF records found, so receivers ignore them all: merge them into one", nil
 	}
 	var addrs, missing []netip.Addr
 	for _, h := range c.plan.Hosts {
@@ -158,16 +158,16 @@ func (c *checker) sender(ctx context.Context) (string, error) {
 		}
 	}
 	if record := strings.ToLower(list[0]); c.plan.Smarthost != "" && !strings.Contains(record, "include:") && !strings.Contains(record, "redirect=") {
-		return fmt.Sprintf("mail leaves by %s: add to the record the include: that its provider names", c.plan.Smarthost), nil
+		return fmt.Sprintf("mail is relayed through %s: add that provider's include: mechanism to the record", c.plan.Smarthost), nil
 	}
 	if len(missing) == 0 {
 		return "", nil
 	}
-	return fmt.Sprintf("the record does not let %s send: it is %q; add what this one has for them, in front of its end", join(missing), list[0]), nil
+	return fmt.Sprintf("the record does not authorize %s: it is %q; add the missing mechanisms from this record before the final term", join(missing), list[0]), nil
 }
 
-// key compares the public halves.
-func (c *checker) key(ctx context.Context, r Record) (string, error) {
+// dkim checks that the published public key matches ours.
+func (c *checker) dkim(ctx context.Context, r Record) (string, error) {
 	list, err := c.dns.TXT(ctx, r.Name)
 	switch {
 	case err != nil:
@@ -175,24 +175,24 @@ func (c *checker) key(ctx context.Context, r Record) (string, error) {
 	case len(list) == 0:
 		return "the key is not published: publish this record", nil
 	case len(list) > 1:
-		return "there are several records of this name: keep this one alone", nil
+		return "multiple records found at this name: keep only this one", nil
 	case tag(list[0], "p") != tag(r.text, "p"):
-		return "another key is published under this name, and signatures fail: replace the record by this one", nil
+		return "a different key is published at this name, so signatures fail: replace it with this record", nil
 	}
 	return "", nil
 }
 
-// Published reports whether DNS has the record of a key.
+// Published reports whether a key's DKIM record is published in DNS.
 func Published(ctx context.Context, r *mx.Resolver, k *sign.Signer) (bool, error) {
 	name, parts, err := k.Record()
 	if err != nil {
 		return false, err
 	}
-	advice, err := (&checker{dns: r}).key(ctx, text(DKIM, name, parts...))
+	advice, err := (&checker{dns: r}).dkim(ctx, txtRecord(DKIM, name, parts...))
 	return advice == "" && err == nil, err
 }
 
-// tag returns the value of a tag in a list of them, as DKIM has it, without blanks.
+// tag returns the value of a tag in a DKIM tag list, with white space removed.
 func tag(list, name string) string {
 	for t := range strings.SplitSeq(list, ";") {
 		if key, value, ok := strings.Cut(t, "="); ok && strings.TrimSpace(key) == name {
@@ -202,26 +202,26 @@ func tag(list, name string) string {
 	return ""
 }
 
-// policy looks for a DMARC record, also one of a domain above, which holds as well.
-func (c *checker) policy(ctx context.Context) (string, error) {
-	const most = 8 // RFC 9989 section 4.10
-	for domain, n := c.plan.Domain, 0; domain != "" && n < most; n++ {
-		list, err := c.texts(ctx, "_dmarc."+domain, "v=DMARC1")
+// dmarc looks for a DMARC record for the domain. A parent domain's record also applies.
+func (c *checker) dmarc(ctx context.Context) (string, error) {
+	const maxLevels = 8 // RFC 9989 section 4.10
+	for domain, n := c.plan.Domain, 0; domain != "" && n < maxLevels; n++ {
+		list, err := c.txtRecords(ctx, "_dmarc."+domain, "v=DMARC1")
 		if err != nil {
 			return "", err
 		}
 		if len(list) > 1 {
-			return fmt.Sprintf("there are several DMARC records of %s, and others heed none then: keep one", domain), nil
+			return fmt.Sprintf("multiple DMARC records found for %s, so receivers ignore them all: keep only one", domain), nil
 		}
 		if len(list) == 1 {
 			return "", nil
 		}
 		_, domain, _ = strings.Cut(domain, ".")
 	}
-	return "there is no DMARC record: publish this one; large providers ask for it", nil
+	return "no DMARC record found: publish this record; large providers require one", nil
 }
 
-// reverse accepts any name of an address that leads back to it.
+// reverse checks the PTR record. It accepts any name that resolves back to the address.
 func (c *checker) reverse(ctx context.Context, r Record) (string, error) {
 	names, err := c.dns.PTR(ctx, r.addr)
 	if err != nil {
@@ -236,11 +236,11 @@ func (c *checker) reverse(ctx context.Context, r Record) (string, error) {
 			return "", nil
 		}
 	}
-	const whose = "whoever gives the machine its address sets it, mostly in their web pages"
+	const hint = "set it with the provider of the IP address, usually in their control panel"
 	if len(names) == 0 {
-		return fmt.Sprintf("%s has no PTR record, and many servers refuse its mail: %s", r.addr, whose), nil
+		return fmt.Sprintf("%s has no PTR record, so many servers will reject its mail: %s", r.addr, hint), nil
 	}
-	return fmt.Sprintf("the PTR record of %s is %s, which does not lead back: it should be %s; %s", r.addr, strings.Join(names, ", "), r.host.Name, whose), nil
+	return fmt.Sprintf("the PTR record of %s is %s, which does not resolve back to it: it should be %s; %s", r.addr, strings.Join(names, ", "), r.host.Name, hint), nil
 }
 
 func join(addrs []netip.Addr) string {

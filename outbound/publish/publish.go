@@ -1,9 +1,9 @@
-// Package publish says which DNS records a domain needs so that its mail comes here, and
-// what it sends is believed: MX, SPF (RFC 7208), DKIM (RFC 6376), DMARC (RFC 9989), and the
-// addresses and PTR records of the hosts that send. Check compares them with what DNS has.
+// Package publish lists the DNS records that a domain needs to receive mail here and to have its
+// outbound mail trusted: MX, SPF (RFC 7208), DKIM (RFC 6376), DMARC (RFC 9989), and the address and
+// PTR records of the sending hosts. Check compares them with the published records.
 //
-// Nothing is written to DNS. Of SPF, Check understands what others mostly write; macros and
-// the ptr mechanism match nothing here.
+// The package never changes DNS. Check understands the commonly used parts of SPF; macros and the
+// ptr mechanism never match.
 package publish
 
 import (
@@ -15,26 +15,26 @@ import (
 	"github.com/covey-mail/covey/outbound/sign"
 )
 
-// A Plan is what the records are made of.
+// A Plan describes the setup that the records are generated for.
 type Plan struct {
 	Domain string // in ASCII
 	Hosts  []Host
-	Keys   []*sign.Signer // of the domain
+	Keys   []*sign.Signer // the domain's DKIM keys
 
-	// Smarthost is the server that all mail leaves by; empty: the hosts send themselves.
+	// Smarthost is the relay for all outbound mail; empty: the hosts send directly.
 	Smarthost string
 }
 
-// A Host takes mail for the domain, and sends it.
+// A Host receives and sends mail for the domain.
 type Host struct {
 	Name  string
-	Addrs []netip.Addr // from which it sends; none: they are not known
+	Addrs []netip.Addr // its sending addresses; empty if unknown
 }
 
-// A Purpose says what a record is for.
+// A Purpose identifies what a record is for.
 type Purpose string
 
-// The purposes, as people read them.
+// The purposes, as shown to the operator.
 const (
 	MX      Purpose = "MX"
 	Address Purpose = "address"
@@ -44,22 +44,22 @@ const (
 	PTR     Purpose = "PTR"
 )
 
-// A Record is one to publish.
+// A Record is a DNS record to publish.
 type Record struct {
 	Purpose Purpose
-	Name    string // without a dot at the end
-	Type    string // as DNS has it
-	Data    string // as a zone file has it
+	Name    string // without the trailing dot
+	Type    string // the DNS record type
+	Data    string // in zone file syntax
 
-	text string // of a TXT record, in one piece
-	host Host   // that an MX, address or PTR record is about
+	text string // a TXT record's strings, joined
+	host Host   // the subject of an MX, address or PTR record
 	addr netip.Addr
 }
 
-// preference is that of all MX records: mail comes to any host.
+// preference is the same for all MX records, because any host can accept mail.
 const preference = "10 "
 
-// Records returns the records of a plan, in the order of Purpose.
+// Records returns the records for a plan, in the order of the Purpose constants.
 func Records(p Plan) (list []Record) {
 	for _, h := range p.Hosts {
 		list = append(list, Record{Purpose: MX, Name: p.Domain, Type: "MX", Data: preference + h.Name + ".", host: h})
@@ -73,13 +73,13 @@ func Records(p Plan) (list []Record) {
 			list = append(list, r)
 		}
 	}
-	list = append(list, text(SPF, p.Domain, split(spfFor(p))...))
+	list = append(list, txtRecord(SPF, p.Domain, split(spfFor(p))...))
 	for _, k := range p.Keys {
-		if name, parts, err := k.Record(); err == nil { // a key without one signs nothing
-			list = append(list, text(DKIM, name, parts...))
+		if name, parts, err := k.Record(); err == nil { // a key without a valid record signs nothing
+			list = append(list, txtRecord(DKIM, name, parts...))
 		}
 	}
-	list = append(list, text(DMARC, "_dmarc."+p.Domain, "v=DMARC1; p=none"))
+	list = append(list, txtRecord(DMARC, "_dmarc."+p.Domain, "v=DMARC1; p=none"))
 	if p.Smarthost != "" {
 		return list
 	}
@@ -93,8 +93,8 @@ func Records(p Plan) (list []Record) {
 	return list
 }
 
-// text returns a TXT record of strings that belong together.
-func text(p Purpose, name string, parts ...string) Record {
+// txtRecord returns a TXT record made of the given strings.
+func txtRecord(p Purpose, name string, parts ...string) Record {
 	return Record{Purpose: p, Name: name, Type: "TXT", Data: `"` + strings.Join(parts, `" "`) + `"`, text: strings.Join(parts, "")}
 }
 
@@ -108,21 +108,21 @@ func split(s string) (parts []string) {
 	return append(parts, s)
 }
 
-// spfFor returns the SPF record that names all hosts, by their addresses as far as they are
-// known. Others may have to be added to it: so it ends with "not likely", not with "no".
+// spfFor returns an SPF record that authorizes all hosts, by address where known. It ends in a
+// softfail (~all) rather than -all, because the domain may have other senders.
 func spfFor(p Plan) string {
-	words := []string{"v=spf1"}
+	terms := []string{"v=spf1"}
 	for _, h := range p.Hosts {
 		for _, a := range h.Addrs {
 			if a.Is4() {
-				words = append(words, "ip4:"+a.String())
+				terms = append(terms, "ip4:"+a.String())
 			} else {
-				words = append(words, "ip6:"+a.String())
+				terms = append(terms, "ip6:"+a.String())
 			}
 		}
 		if len(h.Addrs) == 0 {
-			words = append(words, "a:"+h.Name)
+			terms = append(terms, "a:"+h.Name)
 		}
 	}
-	return strings.Join(append(words, "~all"), " ")
+	return strings.Join(append(terms, "~all"), " ")
 }

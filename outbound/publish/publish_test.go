@@ -87,27 +87,27 @@ func TestCheck(t *testing.T) {
 		want      string
 	}{
 		{name: "as printed"},
-		{"no MX", "", []string{"example.org", "MX"}, MX, "there is no MX record"},
+		{"no MX", "", []string{"example.org", "MX"}, MX, "no MX record found"},
 		{"MX elsewhere", "", []string{"example.org", "MX", "10 old.example.net."}, MX, "mail goes to old.example.net"},
-		{"null MX", "", []string{"example.org", "MX", "0 ."}, MX, "takes no mail"},
+		{"null MX", "", []string{"example.org", "MX", "0 ."}, MX, "accepts no mail"},
 		{"MX by another name", "", []string{"example.org", "MX", "10 all.example.org."}, "", ""},
-		{"no address", "", []string{"mail2.example.org", "A"}, Address, "leads nowhere"},
-		{"another address", "", []string{"mail2.example.org", "A", "192.0.2.9"}, Address, "leads to 192.0.2.9 alone"},
-		{"no SPF", "", []string{"example.org", "TXT", `"something else"`}, SPF, "there is no SPF record"},
-		{"two SPF", "", []string{"example.org", "TXT", `"v=spf1 mx -all"`, `"v=spf1 -all"`}, SPF, "several"},
-		{"SPF for one", "", []string{"example.org", "TXT", `"v=spf1 ip4:192.0.2.1/32 ip6:2001:db8::/32 -all"`}, SPF, "does not let 192.0.2.2 send"},
+		{"no address", "", []string{"mail2.example.org", "A"}, Address, "does not resolve"},
+		{"another address", "", []string{"mail2.example.org", "A", "192.0.2.9"}, Address, "resolves only to 192.0.2.9"},
+		{"no SPF", "", []string{"example.org", "TXT", `"something else"`}, SPF, "no SPF record found"},
+		{"two SPF", "", []string{"example.org", "TXT", `"v=spf1 mx -all"`, `"v=spf1 -all"`}, SPF, "multiple"},
+		{"SPF for one", "", []string{"example.org", "TXT", `"v=spf1 ip4:192.0.2.1/32 ip6:2001:db8::/32 -all"`}, SPF, "does not authorize 192.0.2.2"},
 		{"SPF by MX", "", []string{"example.org", "TXT", `"v=spf1 mx -all"`}, "", ""},
 		{"SPF by include", "", []string{"example.org", "TXT", `"v=spf1 include:_spf.example.org ~all"`}, "", ""},
 		{"SPF by redirect", "", []string{"example.org", "TXT", `"v=spf1 redirect=_spf.example.org"`}, "", ""},
-		{"SPF in circles", "", []string{"example.org", "TXT", `"v=spf1 include:example.org ~all"`}, SPF, "more than 10 look-ups"},
+		{"SPF in circles", "", []string{"example.org", "TXT", `"v=spf1 include:example.org ~all"`}, SPF, "more than the 10 DNS lookups"},
 		{"SPF misspelt", "", []string{"example.org", "TXT", `"v=spf1 ipv4:192.0.2.1 ~all"`}, SPF, "ipv4:192.0.2.1"},
-		{"smarthost", "smtp.example.net:587", nil, SPF, "mail leaves by smtp.example.net:587"},
+		{"smarthost", "smtp.example.net:587", nil, SPF, "relayed through smtp.example.net:587"},
 		{"no key", "", []string{"covey1._domainkey.example.org", "TXT"}, DKIM, "the key is not published"},
-		{"another key", "", []string{"covey1._domainkey.example.org", "TXT", `"v=DKIM1; p=AAAA"`}, DKIM, "another key"},
-		{"no DMARC", "", []string{"_dmarc.example.org", "TXT"}, DMARC, "there is no DMARC record"},
+		{"another key", "", []string{"covey1._domainkey.example.org", "TXT", `"v=DKIM1; p=AAAA"`}, DKIM, "a different key"},
+		{"no DMARC", "", []string{"_dmarc.example.org", "TXT"}, DMARC, "no DMARC record found"},
 		{"another DMARC", "", []string{"_dmarc.example.org", "TXT", `"v=DMARC1; p=reject"`}, "", ""},
 		{"no PTR", "", []string{"2.2.0.192.in-addr.arpa", "PTR"}, PTR, "no PTR record"},
-		{"PTR elsewhere", "", []string{"2.2.0.192.in-addr.arpa", "PTR", "host2.provider.example."}, PTR, "host2.provider.example, which does not lead back"},
+		{"PTR elsewhere", "", []string{"2.2.0.192.in-addr.arpa", "PTR", "host2.provider.example."}, PTR, "host2.provider.example, which does not resolve back to it"},
 		{"PTR by another name", "", []string{"2.2.0.192.in-addr.arpa", "PTR", "all.example.org."}, "", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -128,7 +128,7 @@ func TestCheck(t *testing.T) {
 				if advice.Unknown {
 					t.Errorf("%s %s is unknown, and DNS answers", r.Purpose, r.Name)
 				}
-				// A host without an address has a PTR record that leads nowhere too.
+				// A host without an address has a PTR record that does not resolve too.
 				if r.Purpose == tt.purpose && strings.Contains(advice.Text, tt.want) {
 					found = true
 				} else if tt.purpose != Address {
@@ -145,7 +145,7 @@ func TestCheck(t *testing.T) {
 		records := Records(p)
 		publishAll(dns, records)
 		got := Check(t.Context(), resolver(t, dns), p, records)
-		if !strings.Contains(got[0].Text, "mail3.example.org, which leads nowhere") || slices.ContainsFunc(got[1:], func(a Advice) bool { return a.Text != "" }) {
+		if !strings.Contains(got[0].Text, "mail3.example.org, which does not resolve") || slices.ContainsFunc(got[1:], func(a Advice) bool { return a.Text != "" }) {
 			t.Errorf("advice %+v", got)
 		}
 	})

@@ -11,27 +11,27 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Limits of an evaluation (RFC 7208 section 4.6.4).
+// Limits on an evaluation (RFC 7208 section 4.6.4).
 const (
 	maxLookups = 10
 	maxVoid    = 2 // lookups that find nothing
 	maxTerms   = 200
 )
 
-// A term is a mechanism of an SPF record, or its redirect.
+// A term is a mechanism or the redirect modifier of an SPF record.
 type term struct {
-	passes bool   // what matches may send
+	passes bool   // a match authorizes the sender
 	name   string // lower case
-	value  string // a domain; empty: the one the record is of
+	value  string // a domain; empty: the current domain
 	prefix netip.Prefix
-	v4, v6 int // lengths of the prefixes for a and mx
+	v4, v6 int // prefix lengths for a and mx
 }
 
-// parseSPF reads a record. Invalid: others will not make anything of it either.
+// parseSPF parses a record. covey.Invalid means that receivers cannot parse it either.
 func parseSPF(text string) (terms []term, err error) {
 	words := strings.Fields(text)
 	if len(words) == 0 || !strings.EqualFold(words[0], "v=spf1") || len(words) > maxTerms {
-		return nil, covey.Errorf(covey.Invalid, "not an SPF record, or one of more than %d terms", maxTerms)
+		return nil, covey.Errorf(covey.Invalid, "not an SPF record, or more than %d terms", maxTerms)
 	}
 	seen := make(map[string]bool)
 	for _, w := range words[1:] {
@@ -50,7 +50,7 @@ func parseSPF(text string) (terms []term, err error) {
 	return terms, nil
 }
 
-// parseTerm reads one term; known is false for modifiers that change nothing.
+// parseTerm parses one term; known is false for modifiers that do not affect the result.
 func parseTerm(w string) (t term, known bool, err error) {
 	t = term{passes: true, v4: 32, v6: 128}
 	if strings.IndexByte("+-~?", w[0]) >= 0 {
@@ -75,7 +75,7 @@ func parseTerm(w string) (t term, known bool, err error) {
 		}
 	case "a", "mx":
 		v4, v6, _ := strings.Cut(rest, "//")
-		if strings.HasPrefix(rest, "/") { // "a//64" was cut at its first stroke
+		if strings.HasPrefix(rest, "/") { // "a//64" was split at its first slash
 			v4, v6 = "", rest[1:]
 		}
 		if t.v4, err = prefixLength(v4, 32); err == nil {
@@ -89,24 +89,24 @@ func parseTerm(w string) (t term, known bool, err error) {
 			t.prefix = netip.PrefixFrom(a, a.BitLen())
 		}
 		if err == nil && t.prefix.Addr().Is4() != (t.name == "ip4") {
-			err = covey.Errorf(covey.Invalid, "the address is of the other family")
+			err = covey.Errorf(covey.Invalid, "wrong address family")
 		}
 	default:
-		err = covey.Errorf(covey.Invalid, "no mechanism has this name")
+		err = covey.Errorf(covey.Invalid, "unknown mechanism")
 	}
 	if err != nil {
-		return t, false, covey.Errorf(covey.Invalid, "%.80q in it makes no sense: %w", w, err)
+		return t, false, covey.Errorf(covey.Invalid, "invalid term %.80q: %w", w, err)
 	}
 	return t, true, nil
 }
 
-func prefixLength(text string, most int) (int, error) {
+func prefixLength(text string, maxBits int) (int, error) {
 	if text == "" {
-		return most, nil
+		return maxBits, nil
 	}
 	n, err := strconv.ParseUint(text, 10, 8)
-	if err != nil || int(n) > most {
-		return 0, covey.Errorf(covey.Invalid, "length of a prefix")
+	if err != nil || int(n) > maxBits {
+		return 0, covey.Errorf(covey.Invalid, "invalid prefix length")
 	}
 	return int(n), nil
 }
@@ -119,9 +119,9 @@ type evaluation struct {
 	lookups, void int
 }
 
-// allows evaluates the record of a domain.
+// allows evaluates a domain's SPF record.
 func (e *evaluation) allows(ctx context.Context, domain string) (bool, error) {
-	list, err := e.texts(ctx, domain, "v=spf1")
+	list, err := e.txtRecords(ctx, domain, "v=spf1")
 	switch {
 	case err != nil:
 		return false, err
@@ -157,7 +157,7 @@ func (e *evaluation) matches(ctx context.Context, t term, domain string) (bool, 
 		return t.prefix.Contains(e.addr), nil
 	}
 	if e.lookups++; e.lookups > maxLookups {
-		return false, covey.Errorf(covey.Limit, "it needs more than %d look-ups, and others give up there", maxLookups)
+		return false, covey.Errorf(covey.Limit, "it needs more than the %d DNS lookups that receivers allow", maxLookups)
 	}
 	switch {
 	case t.name == "ptr", strings.Contains(domain, "%"):
@@ -199,12 +199,12 @@ func (e *evaluation) matchesMX(ctx context.Context, t term, domain string) (bool
 // countVoid counts a lookup that found no record (RFC 7208 section 4.6.4).
 func (e *evaluation) countVoid(t term, domain string) error {
 	if e.void++; e.void > maxVoid {
-		return covey.Errorf(covey.Limit, "more than %d of its lookups are void (find no record), the last %s:%.255s: remove stale terms", maxVoid, t.name, domain)
+		return covey.Errorf(covey.Limit, "more than %d of its lookups are void (find no record), most recently %s:%.255s: remove stale terms", maxVoid, t.name, domain)
 	}
 	return nil
 }
 
-// among reports whether the address is in a term's prefix around one of addrs.
+// among reports whether the address matches one of addrs under the term's prefix length.
 func (e *evaluation) among(t term, addrs []netip.Addr) bool {
 	return slices.ContainsFunc(addrs, func(a netip.Addr) bool {
 		bits := t.v4

@@ -38,7 +38,7 @@ func TestSPFPermerror(t *testing.T) {
 		{"mx:many.example", "", "more than 10 hosts"},
 		{"redirect=good.example redirect=good.example", "", "more than one redirect"},
 		{"include", "", "want a domain"},
-		{"ip4:2001:db8::1", "", "other family"},
+		{"ip4:2001:db8::1", "", "wrong address family"},
 		{"include:broken.example", "", "try again later"},
 	} {
 		dns.Set("example.org", "TXT", `"v=spf1 `+tt.terms+` ip4:192.0.2.1 ~all"`)

@@ -1,6 +1,6 @@
-// Package replies knows what the refusals of other servers mean beside what RFC 5321 says.
-// Providers have habits that no standard has: the table is in replies.txt, and a cluster has
-// one of its own that comes before it.
+// Package replies classifies negative SMTP replies beyond what RFC 5321 specifies, because
+// providers have conventions that no standard describes. The built-in table is in replies.txt. A
+// cluster can add its own table, which takes precedence.
 package replies
 
 import (
@@ -13,46 +13,46 @@ import (
 	"github.com/covey-mail/covey/outbound/client"
 )
 
-// A Meaning is what a refusal means.
+// A Meaning is the classification of a negative reply.
 type Meaning uint8
 
-// The meanings.
+// The classifications.
 const (
-	AsItSays    Meaning = iota // 4xx is for now, 5xx for good
-	Later                      // for now, though it is a 5xx
-	SlowDown                   // too much at once: the site is left alone for a while
-	Blocked                    // until a person acts: an operator is told
-	OtherFamily                // about our address: the other family may do better
-	Encrypt                    // the server takes mail over TLS alone, which did not work just now
+	AsItSays    Meaning = iota // no special handling: 4xx is temporary, 5xx is permanent
+	Later                      // temporary, even with a 5xx code
+	SlowDown                   // rate limited: the site is paused for a while
+	Blocked                    // needs operator action: an alert is logged
+	OtherFamily                // our IP address is rejected: the other address family may work
+	Encrypt                    // the server requires TLS, which has just failed
 )
 
 var names = [...]string{"as-it-says", "later", "slow-down", "blocked", "other-family", "encrypt"}
 
-// A rule gives a meaning to refusals.
+// A rule assigns a Meaning to matching replies.
 type rule struct {
-	host  string // the end of the host's name; empty: any
-	code  string // the enhanced code, or its beginning if it ends in a dot; empty: any
-	words string // in the text, in lower case; empty: any
-	means Meaning
+	host    string // host name suffix; empty: any
+	code    string // enhanced code, or a prefix if it ends in a dot; empty: any
+	text    string // lower-case substring of the text; empty: any
+	meaning Meaning
 }
 
-// A Table is looked at from its start.
+// A Table is a list of rules. The first match wins.
 type Table []rule
 
 //go:embed replies.txt
-var known string
+var builtin string
 
-// Name is that of a cluster's own table among the texts of its configuration.
+// Name is the key of the cluster's own table among its stored configuration texts.
 const Name = "replies"
 
-// Known returns the table that the program has, as text.
-func Known() string { return known }
+// Known returns the text of the built-in table.
+func Known() string { return builtin }
 
-// maxRules bounds a table, which is looked at with each refusal.
+// maxRules limits the size of a table, which is scanned for every negative reply.
 const maxRules = 1000
 
-// Parse reads a table: a line for each rule, with host, code, meaning and words. An error
-// names the lines that are wrong; the others are in the table all the same.
+// Parse parses a table with one rule per line: host, code, meaning and optional text. The error
+// lists the invalid lines; the valid ones are still returned.
 func Parse(text string) (t Table, err error) {
 	n := 0
 	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
@@ -61,10 +61,10 @@ func Parse(text string) (t Table, err error) {
 		if len(f) == 0 || strings.HasPrefix(f[0], "#") {
 			continue
 		}
-		r, wrong := parse(f)
+		r, problem := parse(f)
 		switch {
-		case wrong != "":
-			err = errors.Join(err, covey.Errorf(covey.Invalid, "line %d: %s", n, wrong))
+		case problem != "":
+			err = errors.Join(err, covey.Errorf(covey.Invalid, "line %d: %s", n, problem))
 		case len(t) >= maxRules:
 			return t, errors.Join(err, covey.Errorf(covey.Limit, "line %d: more than %d rules", n, maxRules))
 		default:
@@ -74,84 +74,83 @@ func Parse(text string) (t Table, err error) {
 	return t, err
 }
 
-// parse returns a rule, or what is wrong with it.
-func parse(f []string) (r rule, wrong string) {
+// parse returns a rule, or a description of what is wrong with it.
+func parse(f []string) (r rule, problem string) {
 	if len(f) < 3 {
-		return r, "want a host, a code, a meaning, and words if there are some; * is any"
+		return r, "want a host, a code, a meaning and optional text; * matches anything"
 	}
-	any := func(s string) string { return strings.TrimPrefix(strings.ToLower(s), "*") }
-	r = rule{host: strings.TrimPrefix(any(f[0]), "."), code: any(f[1]), words: strings.ToLower(strings.Join(f[3:], " "))}
+	pattern := func(s string) string { return strings.TrimPrefix(strings.ToLower(s), "*") }
+	r = rule{host: strings.TrimPrefix(pattern(f[0]), "."), code: pattern(f[1]), text: strings.ToLower(strings.Join(f[3:], " "))}
 	if strings.Trim(r.code, "0123456789.") != "" || r.code != "" && !strings.Contains(r.code, ".") {
-		return r, "the code must be an enhanced one such as 5.7.1, or its beginning such as 5.7."
+		return r, "the code must be an enhanced status code such as 5.7.1, or a prefix such as 5.7."
 	}
 	for i, name := range names {
 		if strings.EqualFold(name, f[2]) {
-			r.means = Meaning(i)
+			r.meaning = Meaning(i)
 			return r, ""
 		}
 	}
 	return r, "the meaning must be one of " + strings.Join(names[:], ", ")
 }
 
-// Meaning returns what a refusal means.
+// Meaning classifies a negative reply.
 func (t Table) Meaning(r client.Reply) Meaning {
-	is, _ := t.lookup(r)
-	return is
+	meaning, _ := t.lookup(r)
+	return meaning
 }
 
-func (t Table) lookup(r client.Reply) (is Meaning, listed bool) {
+func (t Table) lookup(r client.Reply) (meaning Meaning, listed bool) {
 	text, host := strings.ToLower(strings.Join(r.Lines, " ")), strings.ToLower(r.Host)
-	for _, one := range t {
-		if one.host != "" && host != one.host && !strings.HasSuffix(host, "."+one.host) {
+	for _, rl := range t {
+		if rl.host != "" && host != rl.host && !strings.HasSuffix(host, "."+rl.host) {
 			continue
 		}
-		code := one.code == "" || one.code == r.Enhanced || strings.HasSuffix(one.code, ".") && strings.HasPrefix(r.Enhanced, one.code)
-		if code && strings.Contains(text, one.words) {
-			return one.means, true
+		code := rl.code == "" || rl.code == r.Enhanced || strings.HasSuffix(rl.code, ".") && strings.HasPrefix(r.Enhanced, rl.code)
+		if code && strings.Contains(text, rl.text) {
+			return rl.meaning, true
 		}
 	}
 	return AsItSays, false
 }
 
-// A Book is a cluster's own table with the one that the program has, whatever the first one
-// is just now.
+// A Book combines the cluster's own table, which can change at any time, with the built-in one.
 type Book struct {
 	own func() string
 
-	mu    sync.Mutex // guards what follows
-	read  string
-	table Table
+	mu      sync.Mutex // guards the fields below
+	ownText string
+	table   Table
 }
 
-// NewBook returns a Book of what own returns, which is called with each refusal; nil: of
-// nothing.
+// NewBook returns a Book that calls own for the text of the cluster's table on every lookup. If own
+// is nil, only the built-in table is used.
 func NewBook(own func() string) *Book {
 	if own == nil {
 		own = func() string { return "" }
 	}
 	b := &Book{own: own}
-	b.table, _ = Parse(known)
+	b.table, _ = Parse(builtin)
 	return b
 }
 
-// Meaning returns what a refusal means. A 421 during a transaction that no rule matches is
-// taken as a request to slow down.
+// Meaning classifies a negative reply. A 421 during a transaction that no rule matches is treated
+// as a request to slow down.
 func (b *Book) Meaning(r client.Reply) Meaning {
-	is, listed := b.Lookup(r)
+	meaning, listed := b.Lookup(r)
 	if !listed && r.Code == 421 && r.Stage >= client.AtMail {
 		return SlowDown
 	}
-	return is
+	return meaning
 }
 
-// Lookup returns the meaning that the first matching rule gives a refusal, and whether one matches.
-func (b *Book) Lookup(r client.Reply) (is Meaning, listed bool) {
+// Lookup returns the meaning from the first matching rule, and whether any rule matched.
+func (b *Book) Lookup(r client.Reply) (meaning Meaning, listed bool) {
 	text := b.own()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if text != b.read {
-		b.read = text
-		b.table, _ = Parse(text + "\n" + known) // it was checked when it was set
+	if text != b.ownText {
+		b.ownText = text
+		b.table, _ = Parse(text + "\n" + builtin) // validated when it was set
 	}
 	return b.table.lookup(r)
 }

@@ -51,7 +51,7 @@ func TestMeaning(t *testing.T) {
 func TestParseSaysWhatIsWrong(t *testing.T) {
 	text := "\ufeff# a table\r\n\r\n*\t5.7.\tBlocked\r\nexample.net\n* 550 later\n* * never\n.Example.net * later a  b"
 	table, err := Parse(text)
-	if want := (Table{{code: "5.7.", means: Blocked}, {host: "example.net", words: "a b", means: Later}}); len(table) != 2 || table[0] != want[0] || table[1] != want[1] {
+	if want := (Table{{code: "5.7.", meaning: Blocked}, {host: "example.net", text: "a b", meaning: Later}}); len(table) != 2 || table[0] != want[0] || table[1] != want[1] {
 		t.Errorf("%+v", table)
 	}
 	for _, want := range []string{"line 4: want a host", "line 5: the code must be", "line 6: the meaning must be one of as-it-says, later"} {
@@ -65,7 +65,7 @@ func TestParseSaysWhatIsWrong(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	f.Add(known)
+	f.Add(builtin)
 	f.Add("* 5.7. blocked a b\n# x\n* *")
 	f.Fuzz(func(t *testing.T, text string) {
 		table, _ := Parse(text)

@@ -6,16 +6,16 @@ import (
 	"hash"
 )
 
-// A bodyHash is the SHA-256 of the relaxed form of what is written to it (RFC 6376
-// section 3.4.4): runs of white space are one blank, and there is none at the end of
-// a line, nor are there empty lines at the end of the body.
+// A bodyHash computes the SHA-256 hash of a body in relaxed canonicalization (RFC 6376 section
+// 3.4.4): runs of white space become one space, and trailing white space on a line and empty lines
+// at the end of the body are removed.
 type bodyHash struct {
-	hash  hash.Hash
-	out   *bufio.Writer // to hash, which never fails
-	cr    bool          // the last octet was a CR
-	blank bool          // white space came last
-	ends  int64         // line ends before what comes next
-	begun bool          // something was written
+	hash     hash.Hash
+	out      *bufio.Writer // writes to hash, which never fails
+	cr       bool          // the last byte was a CR
+	space    bool          // white space is pending
+	newlines int64         // number of pending line endings
+	started  bool          // something was written
 }
 
 func newBodyHash() *bodyHash {
@@ -27,11 +27,11 @@ func newBodyHash() *bodyHash {
 func (b *bodyHash) Write(p []byte) (int, error) {
 	for _, c := range p {
 		if c == '\n' {
-			b.cr, b.blank = false, false
-			b.ends++
+			b.cr, b.space = false, false
+			b.newlines++
 			continue
 		}
-		if b.cr { // without LF, so an octet like others
+		if b.cr { // a bare CR is an ordinary byte
 			b.cr = false
 			b.put('\r')
 		}
@@ -39,7 +39,7 @@ func (b *bodyHash) Write(p []byte) (int, error) {
 		case '\r':
 			b.cr = true
 		case ' ', '\t':
-			b.blank = true
+			b.space = true
 		default:
 			b.put(c)
 		}
@@ -48,15 +48,15 @@ func (b *bodyHash) Write(p []byte) (int, error) {
 }
 
 func (b *bodyHash) put(c byte) {
-	for ; b.ends > 0; b.ends-- {
+	for ; b.newlines > 0; b.newlines-- {
 		_, _ = b.out.WriteString("\r\n")
 	}
-	if b.blank {
-		b.blank = false
+	if b.space {
+		b.space = false
 		_ = b.out.WriteByte(' ')
 	}
 	_ = b.out.WriteByte(c)
-	b.begun = true
+	b.started = true
 }
 
 // sum ends the last line and returns the hash.
@@ -64,7 +64,7 @@ func (b *bodyHash) sum() []byte {
 	if b.cr {
 		b.put('\r')
 	}
-	if b.begun {
+	if b.started {
 		_, _ = b.out.WriteString("\r\n")
 	}
 	_ = b.out.Flush()

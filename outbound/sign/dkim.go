@@ -15,15 +15,15 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// maxHeader bounds the header of a message that is signed; it is held in memory.
+// maxHeader limits the header of a signed message, which is held in memory.
 const maxHeader = 1 << 20
 
-// maxSame is how many fields of one name are signed, from the last one up.
-const maxSame = 20
+// maxInstances limits the signed instances of one field, counted from the bottom.
+const maxInstances = 20
 
-// signedFields are the names of the fields that are signed where they are there (RFC
-// 6376 section 5.4.1, RFC 8058 section 4). Of the first two one more is signed than
-// there are, so that nobody can add another one that mail programs show instead.
+// signedFields lists the fields that are signed if present (RFC 6376 section 5.4.1, RFC 8058
+// section 4). The first two are oversigned, so that nobody can add another instance for mail
+// clients to display instead.
 var signedFields = [...]string{
 	"From", "Subject", "Sender", "Reply-To", "To", "Cc", "Date", "Message-ID", "In-Reply-To", "References",
 	"MIME-Version", "Content-Type", "Content-Transfer-Encoding", "List-Id", "List-Unsubscribe", "List-Unsubscribe-Post",
@@ -33,18 +33,17 @@ var signedFields = [...]string{
 
 const overSigned = 2
 
-// A Signer signs mail for one domain. It is not changed by its methods and may be used
-// by several goroutines.
+// A Signer signs mail for one domain. Its methods do not modify it and are safe for concurrent use.
 type Signer struct {
-	Domain   string // of the From field, or one above it; in ASCII, as DNS has it
-	Selector string // names the key among those of the domain
+	Domain   string // the From domain or a parent of it, in ASCII
+	Selector string // identifies the key within the domain
 	Key      *rsa.PrivateKey
 }
 
-// Sign reads a message to its end and returns the DKIM-Signature field to put in front
-// of it, CR LF included, and how many octets it read. The same message and time give
-// the same field. Errors are those of r, covey.Invalid for a domain or selector that
-// cannot be in DNS, and covey.TooBig for a header above 1 MiB.
+// Sign reads a whole message and returns the DKIM-Signature field to prepend, including its CRLF,
+// and the number of bytes read. The same message and time always produce the same field. It returns
+// errors from r, covey.Invalid for a domain or selector that is not a valid DNS name, and
+// covey.TooBig for a header over 1 MiB.
 func (s *Signer) Sign(r io.Reader, at time.Time) (field []byte, size int64, err error) {
 	if _, err := s.name(); err != nil {
 		return nil, 0, err
@@ -61,7 +60,7 @@ func (s *Signer) Sign(r io.Reader, at time.Time) (field []byte, size int64, err 
 	}
 	names, signed := pickFields(header)
 	field = s.unsigned(names, body.sum(), at)
-	// The field itself is signed last, without its end (RFC 6376 section 3.7).
+	// The field itself is signed last, without its CRLF (RFC 6376 section 3.7).
 	hash := sha256.New()
 	hash.Write(signed)
 	hash.Write(bytes.TrimSuffix(appendRelaxed(nil, field), []byte("\r\n")))
@@ -76,7 +75,7 @@ func (s *Signer) Sign(r io.Reader, at time.Time) (field []byte, size int64, err 
 	return append(append(field, text...), "\r\n"...), int64(len(header)) + n, nil
 }
 
-// unsigned returns the DKIM-Signature field up to where the signature comes.
+// unsigned returns the DKIM-Signature field with an empty b= value.
 func (s *Signer) unsigned(names []string, bodyHash []byte, at time.Time) []byte {
 	b := make([]byte, 0, 1024)
 	b = append(b, "DKIM-Signature: v=1; a=rsa-sha256; c=relaxed/relaxed;\r\n\td="...)
@@ -98,13 +97,13 @@ func (s *Signer) unsigned(names []string, bodyHash []byte, at time.Time) []byte 
 	return append(b, ";\r\n\tb="...)
 }
 
-// readHeader reads up to the empty line, which is included.
+// readHeader reads the header, including the empty line that ends it.
 func readHeader(in *bufio.Reader) ([]byte, error) {
 	var header []byte
 	for start := true; ; {
 		line, err := in.ReadSlice('\n')
 		if len(header)+len(line) > maxHeader {
-			return nil, covey.Errorf(covey.TooBig, "header of more than %d octets", maxHeader)
+			return nil, covey.Errorf(covey.TooBig, "header is larger than %d bytes", maxHeader)
 		}
 		header = append(header, line...)
 		if err == io.EOF || err == nil && start && len(bytes.TrimRight(line, "\r\n")) == 0 {
@@ -117,29 +116,29 @@ func readHeader(in *bufio.Reader) ([]byte, error) {
 	}
 }
 
-// pickFields returns the names for h=, and the fields that they stand for as they are
-// signed: of one name the last one first (RFC 6376 section 5.4.2).
+// pickFields returns the names for h= and the corresponding canonicalized fields. Repeated fields
+// are signed from the bottom up (RFC 6376 section 5.4.2).
 func pickFields(header []byte) (names []string, signed []byte) {
-	there := splitFields(header)
+	present := splitFields(header)
 	for i, name := range signedFields {
-		same := there[strings.ToLower(name)]
-		for k := len(same) - 1; k >= max(0, len(same)-maxSame); k-- {
+		instances := present[strings.ToLower(name)]
+		for k := len(instances) - 1; k >= max(0, len(instances)-maxInstances); k-- {
 			names = append(names, name)
-			signed = appendRelaxed(signed, same[k])
+			signed = appendRelaxed(signed, instances[k])
 		}
-		if i < overSigned && len(same) <= maxSame {
+		if i < overSigned && len(instances) <= maxInstances {
 			names = append(names, name)
 		}
 	}
 	return names, signed
 }
 
-// splitFields returns the fields of a header by their names in lower case.
+// splitFields returns the fields of a header, keyed by lower-case name.
 func splitFields(header []byte) map[string][][]byte {
 	fields := make(map[string][][]byte)
 	for len(header) > 0 {
 		end := 0
-		for { // up to a line that does not go on with the one before
+		for { // include continuation lines
 			i := bytes.IndexByte(header[end:], '\n')
 			if i < 0 {
 				end = len(header)
@@ -158,22 +157,22 @@ func splitFields(header []byte) map[string][][]byte {
 	return fields
 }
 
-// appendRelaxed appends a field in the relaxed form of RFC 6376 section 3.4.2.
+// appendRelaxed appends a field in relaxed canonicalization (RFC 6376 section 3.4.2).
 func appendRelaxed(b, field []byte) []byte {
 	name, value, _ := bytes.Cut(field, []byte{':'})
 	b = append(append(b, bytes.ToLower(bytes.TrimRight(name, " \t"))...), ':')
-	begun, blank := false, false
+	started, space := false, false
 	for _, c := range value {
 		switch c {
 		case '\r', '\n':
 		case ' ', '\t':
-			blank = true
+			space = true
 		default:
-			if blank && begun {
+			if space && started {
 				b = append(b, ' ')
 			}
 			b = append(b, c)
-			begun, blank = true, false
+			started, space = true, false
 		}
 	}
 	return append(b, "\r\n"...)

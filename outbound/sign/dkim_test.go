@@ -184,9 +184,9 @@ func TestParseKeyRefuses(t *testing.T) {
 	const ed25519 = "-----BEGIN PRIVATE KEY-----\nMC4CAQAwBQYDK2VwBCIEIJ1hsZ3v/VpguoRK9JLsLMREScVpezJpGXA7rAMcrn9g\n-----END PRIVATE KEY-----\n"
 	block := func(kind string) string { return "-----BEGIN " + kind + "-----\nAAAA\n-----END " + kind + "-----\n" }
 	for text, want := range map[string]string{
-		"": "want PEM", "key": "want PEM", block("PRIVATE KEY"): "damaged", ed25519: "want an RSA key",
-		block("PUBLIC KEY"): `only a "PUBLIC KEY"`, block("CERTIFICATE"): "want the private key",
-		block("EC PARAMETERS") + block("EC PRIVATE KEY"): "want an RSA key", block("ENCRYPTED PRIVATE KEY"): "passphrase",
+		"": "want PEM", "key": "want PEM", block("PRIVATE KEY"): "corrupt", ed25519: "only RSA keys",
+		block("PUBLIC KEY"): `only a "PUBLIC KEY"`, block("CERTIFICATE"): "want a private key",
+		block("EC PARAMETERS") + block("EC PRIVATE KEY"): "only RSA keys", block("ENCRYPTED PRIVATE KEY"): "passphrase",
 		"-----BEGIN RSA PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-128-CBC,00\n\nAAAA\n-----END RSA PRIVATE KEY-----\n": "passphrase",
 	} {
 		if _, err := ParseKey([]byte(text)); !errors.Is(err, covey.Invalid) || !strings.Contains(err.Error(), want) {

@@ -6,11 +6,11 @@ import (
 	"io"
 )
 
-// An encoder puts octets into a transfer encoding, piece by piece.
+// An encoder transforms a stream of bytes incrementally.
 type encoder interface {
-	// encode appends the encoded form of src to dst, as far as it is known yet.
+	// encode appends the encoding of src to dst. It may hold back bytes until more input arrives.
 	encode(dst, src []byte) []byte
-	// end appends what is still due when there is no more.
+	// end appends any remaining output at the end of the input.
 	end(dst []byte) []byte
 }
 
@@ -20,11 +20,11 @@ type encodeReader struct {
 	enc encoder
 	in  [4096]byte
 	out []byte // encoded and not yet read
-	buf []byte // what out lies in
+	buf []byte // backing array of out
 	err error
 }
 
-// newEncodeReader takes one of the two encodings that there are.
+// newEncodeReader returns a reader that encodes src as base64 or quoted-printable.
 func newEncodeReader(src io.Reader, encoding string) io.Reader {
 	if encoding == "base64" {
 		return &encodeReader{src: src, enc: new(base64Encoder)}
@@ -50,13 +50,13 @@ func (r *encodeReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// base64Line is how many octets make a line of 76 (RFC 2045 section 6.8).
+// base64Line is the number of bytes that encode to a 76-character line (RFC 2045 section 6.8).
 const base64Line = 57
 
-// A base64Encoder leaves the last line without an end.
+// A base64Encoder encodes base64. It writes no CRLF after the last line.
 type base64Encoder struct {
-	rest  []byte // of src, at most one line
-	begun bool   // there is a line before
+	rest    []byte // pending input, at most one line
+	started bool   // a line has been written
 }
 
 func (e *base64Encoder) encode(dst, src []byte) []byte {
@@ -70,10 +70,10 @@ func (e *base64Encoder) encode(dst, src []byte) []byte {
 }
 
 func (e *base64Encoder) line(dst, b []byte) []byte {
-	if e.begun {
+	if e.started {
 		dst = append(dst, "\r\n"...)
 	}
-	e.begun, e.rest = true, b[:0]
+	e.started, e.rest = true, b[:0]
 	return base64.StdEncoding.AppendEncode(dst, b)
 }
 
@@ -84,17 +84,17 @@ func (e *base64Encoder) end(dst []byte) []byte {
 	return e.line(dst, e.rest)
 }
 
-// qpLine leaves room in a line of 76 octets for the = at its end and for two octets
-// more each where the first and the last one have to be escaped.
+// qpLine leaves space in a 76-character line for the soft line break and for escaping the first and
+// last bytes, which takes two more characters each.
 const qpLine = 72
 
 const upperHex = "0123456789ABCDEF"
 
-// A qpEncoder makes quoted-printable (RFC 2045 section 6.7). CR LF stays a line end; a
-// CR or LF alone is escaped like any other control character.
+// A qpEncoder encodes quoted-printable (RFC 2045 section 6.7). CRLF remains a line ending; a bare
+// CR or LF is escaped like any other control character.
 type qpEncoder struct {
-	line []byte // of the output, up to qpLine
-	cr   bool   // the last octet was a CR
+	line []byte // the current output line, up to qpLine bytes
+	cr   bool   // the last byte was a CR
 }
 
 func (e *qpEncoder) encode(dst, src []byte) []byte {
@@ -112,7 +112,7 @@ func (e *qpEncoder) encode(dst, src []byte) []byte {
 		case c == '=' || c < ' ' && c != '\t' || c > '~':
 			dst = e.escape(dst, c)
 		default:
-			dst = e.room(dst, 1)
+			dst = e.ensureSpace(dst, 1)
 			e.line = append(e.line, c)
 		}
 	}
@@ -120,15 +120,15 @@ func (e *qpEncoder) encode(dst, src []byte) []byte {
 }
 
 func (e *qpEncoder) escape(dst []byte, c byte) []byte {
-	dst = e.room(dst, 3)
+	dst = e.ensureSpace(dst, 3)
 	e.line = appendEscaped(e.line, c)
 	return dst
 }
 
 func appendEscaped(b []byte, c byte) []byte { return append(b, '=', upperHex[c>>4], upperHex[c&15]) }
 
-// room breaks the line softly if n octets more do not fit.
-func (e *qpEncoder) room(dst []byte, n int) []byte {
+// ensureSpace inserts a soft line break if n more bytes do not fit.
+func (e *qpEncoder) ensureSpace(dst []byte, n int) []byte {
 	if len(e.line)+n <= qpLine {
 		return dst
 	}
@@ -136,9 +136,9 @@ func (e *qpEncoder) room(dst []byte, n int) []byte {
 	return append(e.flush(dst), "\r\n"...)
 }
 
-// flush writes the line without its end. White space at the end would get lost. What
-// looks like a delimiter could become one, and "From " gets a > in front in some
-// mailboxes.
+// flush writes the line without a line ending. It escapes trailing white space, which could be
+// stripped, a leading "--", which could be taken for a MIME boundary, and a leading "From ", which
+// mbox files turn into ">From ".
 func (e *qpEncoder) flush(dst []byte) []byte {
 	b := e.line
 	e.line = b[:0]

@@ -33,12 +33,13 @@ func (e *fieldEncoder) end(dst []byte) []byte {
 	return append(dst, encodeField(string(e.raw), e.charset)...)
 }
 
-// encodeField returns a header field in ASCII and in short lines, with the same meaning for a
-// mail client. It leaves what has no such form: a local part that is not ASCII, a very long
-// address or identifier, a line that is not a field. Text that is not UTF-8 is read as cs.
+// encodeField rewrites a header field in ASCII and in short lines, with the same meaning for a mail
+// client. Anything that has no such form is left unchanged: a non-ASCII local part, a very long
+// address or identifier, or a line that is not a field. Text that is not UTF-8 is read in charset
+// cs.
 //
-// The sender chooses cs, and submission has checked the raw bytes. So only those determine the
-// structure of the field, and whatever is decoded from cs is written in an encoded form.
+// The sender chooses cs, and submission has validated only the raw bytes. So the raw bytes alone
+// determine the structure of the field, and anything decoded from cs is written in encoded form.
 func encodeField(raw, cs string) string {
 	name, value, ok := strings.Cut(raw, ":")
 	name = strings.TrimRight(name, " \t")
@@ -73,15 +74,15 @@ var (
 		"from", "sender", "reply-to", "to", "cc", "bcc", "return-path", "delivered-to", "errors-to", "mail-followup-to", "mail-reply-to",
 		"disposition-notification-to", "return-receipt-to",
 	}
-	// idFields are read by programs, which do not decode encoded words.
+	// idFields are read by software that does not decode encoded words.
 	idFields = []string{
 		"message-id", "in-reply-to", "references", "date", "mime-version", "content-id", "content-location", "content-language",
 		"content-transfer-encoding", "dkim-signature", "authentication-results", "autocrypt", "autocrypt-gossip", "face", "x-face", "thread-index",
 	}
 )
 
-// text writes unstructured text (RFC 5322 section 3.2.5). The words from the first to the last
-// that needs it become encoded words.
+// text writes unstructured text (RFC 5322 section 3.2.5). Everything from the first to the last
+// word that needs encoding becomes encoded words.
 func (w *fieldWriter) text(s string) {
 	if !needsEncoding(s) {
 		w.plain(s)
@@ -100,7 +101,7 @@ func (w *fieldWriter) text(s string) {
 	w.plain(s[last:])
 }
 
-// needsEncoding reports whether text is not ASCII, or has a word that no line can hold.
+// needsEncoding reports whether text is not ASCII or has a word that is too long for a line.
 func needsEncoding(s string) bool {
 	for word := range strings.FieldsFuncSeq(s, func(r rune) bool { return r == ' ' || r == '\t' }) {
 		if len(word) >= maxLine || !charset.IsASCII(word) {
@@ -115,7 +116,7 @@ func decodeWords(s string) string {
 	if !strings.Contains(s, "=?") {
 		return s
 	}
-	if charset.IsASCII(s) { // here for a very long word, which package message does not decode
+	if charset.IsASCII(s) { // a very long word, which package message does not decode
 		d := mime.WordDecoder{CharsetReader: func(name string, r io.Reader) (io.Reader, error) {
 			if t := charset.NewDecoder(name); t != nil {
 				return transform.NewReader(r, t), nil
@@ -130,8 +131,8 @@ func decodeWords(s string) string {
 }
 
 // tokenize splits a structured field (RFC 5322 section 3.2) into runs of white space, quoted
-// strings, comments, text in angle brackets, the separators ",;:", and atoms with their dots,
-// "@" and domain literal. Joined, the tokens are the value.
+// strings, comments, text in angle brackets, the separators ",;:", and atoms with their dots, "@"
+// and domain literal. Concatenating the tokens gives s.
 func tokenize(s string) (tokens []string) {
 	for s != "" {
 		n := 1
@@ -189,7 +190,7 @@ func closing(s string, end byte) int {
 	return len(s)
 }
 
-// unquote returns the content of a quoted string or comment that end closes.
+// unquote returns the content of a quoted string or comment whose closing delimiter is end.
 func unquote(token, end string) string {
 	s := strings.TrimSuffix(token[1:], end)
 	var b strings.Builder
@@ -234,7 +235,7 @@ func (w *fieldWriter) addresses(tokens []string) {
 		element := tokens[:end]
 		name := slices.IndexFunc(element, func(t string) bool { return t[0] == '<' })
 		if name < 0 && slices.ContainsFunc(element, func(t string) bool { return t[0] != '"' && t[0] != '(' && strings.Contains(t, "@") }) {
-			name = 0 // an address alone
+			name = 0 // a bare address
 		} else if name < 0 {
 			name = end // the name of a group
 		}
@@ -270,8 +271,8 @@ func (w *fieldWriter) phrase(tokens []string) {
 	}
 }
 
-// name writes the words of a display name. It encodes all or none, because an encoded word may
-// not be part of a quoted string (RFC 2047 section 5).
+// name writes the words of a display name. It encodes all of them or none, because an encoded word
+// must not appear in a quoted string (RFC 2047 section 5).
 func (w *fieldWriter) name(words []string) {
 	if !needsEncoding(strings.Join(words, "")) {
 		for _, t := range words {
@@ -279,7 +280,7 @@ func (w *fieldWriter) name(words []string) {
 		}
 		return
 	}
-	// Decoded before it is unquoted, because the second byte of a character can be a backslash.
+	// Decode before unquoting, because the second byte of a character can be a backslash.
 	var text strings.Builder
 	for _, t := range tokenize(w.decode(strings.Join(words, ""))) {
 		if t[0] == '"' {
@@ -292,7 +293,7 @@ func (w *fieldWriter) name(words []string) {
 	w.space = " "
 }
 
-// structured writes a field that has identifiers or addresses, which convert makes ASCII.
+// structured writes a field containing identifiers or addresses, using convert to make them ASCII.
 func (w *fieldWriter) structured(tokens []string, convert func(string) string) {
 	for len(tokens) > 0 {
 		t := tokens[0]
@@ -301,7 +302,8 @@ func (w *fieldWriter) structured(tokens []string, convert func(string) string) {
 			tokens = tokens[1:]
 			continue
 		}
-		// Words in a row are encoded together: white space between encoded words is dropped.
+		// Consecutive words are encoded together, because decoders drop white space between encoded
+		// words.
 		end := 1
 		for end+1 < len(tokens) && isSpace(tokens[end][0]) && !charset.IsASCII(tokens[end+1]) && !strings.ContainsAny(tokens[end+1], "(<@/") {
 			end += 2
@@ -311,13 +313,13 @@ func (w *fieldWriter) structured(tokens []string, convert func(string) string) {
 	}
 }
 
-// token writes one token. convert gets what is neither ASCII nor a comment.
+// token writes one token. A non-ASCII token other than a comment is passed through convert.
 func (w *fieldWriter) token(t string, convert func(string) string) {
 	switch {
 	case isSpace(t[0]):
 		w.space = t
 	case t[0] == '(' && needsEncoding(t):
-		if w.begun && w.space != "" { // a whole line avoids splitting a short comment
+		if w.started && w.space != "" { // a whole line avoids splitting a short comment
 			w.fold()
 		}
 		w.word("(")
@@ -342,7 +344,7 @@ func asciiDomain(address string) string {
 	return address[:at] + ascii + address[at+len(domain):]
 }
 
-// asciiID makes a message id or a URL ASCII. The same id always gives the same result, so that
+// asciiID converts a message ID or URL to ASCII. The same ID always gives the same result, so that
 // references to it still match.
 func asciiID(id string) string {
 	return percentEncode(asciiDomain(id), func(c byte) bool { return c < 0x80 })

@@ -13,34 +13,34 @@ const (
 	foldWidth = 76
 
 	wordPrefix, wordSuffix = "=?utf-8?b?", "?="
-	maxWordText            = 45 // bytes of text in one encoded word, which then has 72
+	maxWordText            = 45 // bytes of text per encoded word, which encode to 72 characters
 )
 
 // A fieldWriter builds a header field, and folds it at white space.
 type fieldWriter struct {
-	b     []byte
-	line  int    // where in b the last line starts
-	space string // white space that goes before the next word
-	begun bool   // there is a word after the colon
+	b       []byte
+	line    int    // offset of the last line in b
+	space   string // white space that goes before the next word
+	started bool   // a word has been written after the colon
 
-	charset string // of text that is not UTF-8
+	charset string // for text that is not UTF-8
 }
 
 // decode returns raw text as UTF-8. The result can contain any character, so it must be written encoded.
 func (w *fieldWriter) decode(raw string) string { return charset.Text(raw, w.charset) }
 
-// word writes something that is not folded. The first word stays next to the field's name, since
-// some clients show the white space of a fold there.
+// word writes text that must not be folded. The first word stays on the line with the field name,
+// because some clients display the white space of a fold there.
 func (w *fieldWriter) word(s string) {
-	if w.space != "" && w.begun && len(s) > w.room() {
+	if w.space != "" && w.started && len(s) > w.available() {
 		w.fold()
 	}
 	w.b = append(append(w.b, w.space...), s...)
-	w.space, w.begun = "", true
+	w.space, w.started = "", true
 }
 
-// room returns how many bytes fit on the line after the pending white space.
-func (w *fieldWriter) room() int { return foldWidth - (len(w.b) - w.line) - len(w.space) }
+// available returns how many bytes fit on the line after the pending white space.
+func (w *fieldWriter) available() int { return foldWidth - (len(w.b) - w.line) - len(w.space) }
 
 // fold starts a new line, unless the current one is empty: an empty line would end the header.
 func (w *fieldWriter) fold() {
@@ -51,7 +51,7 @@ func (w *fieldWriter) fold() {
 	w.line = len(w.b)
 }
 
-// plain writes ASCII text as it is.
+// plain writes ASCII text unchanged.
 func (w *fieldWriter) plain(s string) {
 	for s != "" {
 		rest := strings.TrimLeft(s, " \t")
@@ -72,8 +72,8 @@ func (w *fieldWriter) plain(s string) {
 func (w *fieldWriter) encoded(s string) {
 	for s != "" {
 		n := maxWordText
-		if !w.begun || w.space == "" { // no fold comes before this word
-			n = min(n, max(utf8.UTFMax, (w.room()-len(wordPrefix+wordSuffix)-1)/4*3))
+		if !w.started || w.space == "" { // no fold comes before this word
+			n = min(n, max(utf8.UTFMax, (w.available()-len(wordPrefix+wordSuffix)-1)/4*3))
 		}
 		n = min(n, len(s))
 		for n < len(s) && n > 1 && !utf8.RuneStart(s[n]) {

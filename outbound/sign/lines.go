@@ -5,14 +5,14 @@ import (
 	"io"
 )
 
-// withCRLF reads r with CR LF in place of each bare LF. A bare CR is kept.
+// withCRLF returns a reader that replaces each bare LF in r with CRLF. A bare CR is kept.
 func withCRLF(r io.Reader) io.Reader { return &encodeReader{src: r, enc: &lineEnds{bareCR: '\r'}} }
 
-// withoutBare is withCRLF, but a bare CR becomes a space. As a line end it could start a header
-// field or a MIME part that the author did not write.
+// withoutBare is like withCRLF, but also replaces a bare CR with a space. If treated as a line
+// ending, it could start a header field or MIME part that the author did not write.
 func withoutBare(r io.Reader) io.Reader { return &encodeReader{src: r, enc: &lineEnds{bareCR: ' '}} }
 
-// lineEnds is an encoder that turns a bare LF into CR LF, and a bare CR into bareCR.
+// lineEnds is an encoder that turns a bare LF into CRLF, and a bare CR into bareCR.
 type lineEnds struct {
 	bareCR byte
 	cr     bool // the last byte was a CR, and is not written yet
@@ -39,14 +39,14 @@ func (e *lineEnds) end(dst []byte) []byte {
 	return dst
 }
 
-// A folder is an encoder that folds the lines of a header field that are longer than maxLine
-// (RFC 5322 section 2.2.3). It holds one line, so the field can have any size. Its input has no bare CR.
-type folder struct {
+// A lineFolder is an encoder that folds header lines longer than maxLine (RFC 5322 section 2.2.3).
+// It buffers only one line, so the field can be of any size. Its input must have no bare CR.
+type lineFolder struct {
 	line   []byte
-	folded bool // line is the rest of one that was folded
+	folded bool // line is the continuation of a folded line
 }
 
-func (f *folder) encode(dst, src []byte) []byte {
+func (f *lineFolder) encode(dst, src []byte) []byte {
 	for _, c := range src {
 		switch c {
 		case '\r':
@@ -62,7 +62,7 @@ func (f *folder) encode(dst, src []byte) []byte {
 }
 
 // fold writes the start of a line that has become too long.
-func (f *folder) fold(dst []byte) []byte {
+func (f *lineFolder) fold(dst []byte) []byte {
 	indent := len(f.line) - len(bytes.TrimLeft(f.line, " \t"))
 	if indent > 1 { // unfolding may treat it as one space, and no line may be only white space
 		f.line = f.line[:copy(f.line, f.line[indent-1:])]
@@ -78,14 +78,14 @@ func (f *folder) fold(dst []byte) []byte {
 	return dst
 }
 
-func (f *folder) flush(dst, line []byte) []byte {
+func (f *lineFolder) flush(dst, line []byte) []byte {
 	if f.folded {
 		dst = append(dst, "\r\n"...)
 	}
 	return append(dst, line...)
 }
 
-func (f *folder) end(dst []byte) []byte {
+func (f *lineFolder) end(dst []byte) []byte {
 	if !f.folded || len(bytes.TrimLeft(f.line, " \t")) > 0 {
 		dst = f.flush(dst, f.line)
 	}
@@ -93,9 +93,10 @@ func (f *folder) end(dst []byte) []byte {
 	return dst
 }
 
-// foldPoint returns where a line of maxLine+1 bytes is best folded: at white space, which changes
-// nothing; else after a separator, where most fields allow white space; else inside a word. It
-// never separates a backslash from what it escapes, which could end a quoted string or a comment.
+// foldPoint returns the best place to fold a line of maxLine+1 bytes: at white space, which changes
+// nothing; otherwise after a separator, where most fields allow white space; otherwise inside a
+// word. It never separates a backslash from the character that it escapes, which could end a quoted
+// string or a comment.
 func foldPoint(line []byte) int {
 	for i := maxLine; i > 1; i-- {
 		if isSpace(line[i]) && line[i-1] != '\\' {

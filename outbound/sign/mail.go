@@ -1,32 +1,33 @@
-// Package sign readies a message for the way to other servers: Prepare turns what is
-// stored into the octets that leave, a Signer makes the DKIM signature of exactly
-// these (RFC 6376), and Key and what is around it are the keys for that.
+// Package sign prepares outbound messages for transmission and signs them with DKIM (RFC 6376).
+// Prepare converts a stored message into the bytes that are sent, and a Signer signs exactly those
+// bytes. The package also generates, parses and formats DKIM keys.
 //
 //	mail, err := sign.Prepare(stored, summary)
 //	field, size, err := signer.Sign(mail.Open(), submitted)
 //	… MAIL, RCPT, DATA: field, then mail.Open() …
 //
-// The same message, key and time give the same octets each time, on any node, so that
-// a message that arrives twice can be recognised as one.
+// The same message, key and time produce the same bytes on every node and in every attempt, so that
+// a duplicate can be recognized. That is why Covey has its own signer: go-msgauth does not let the
+// caller set the signature's timestamp. The tests verify signatures with go-msgauth.
 //
 // # What Prepare changes
 //
-// 8-bit text, bare CR and LF, and lines of more than 998 bytes are rejected by some servers
-// and changed by others, which breaks the signature. So Prepare
+// Some servers reject 8-bit text, bare CR and LF, and lines longer than 998 bytes. Others convert
+// them, which breaks the signature. So Prepare
 //
 //   - removes Bcc fields;
 //   - encodes such a body as quoted-printable or base64;
 //   - encodes such a header field (RFC 2047, RFC 2231, A-labels for domains) and folds it;
-//   - turns a bare LF into CR LF, and a bare CR that cannot be encoded into a space.
+//   - turns a bare LF into CRLF, and a bare CR that cannot be encoded into a space.
 //
-// Everything else is kept byte for byte. In multipart/signed, multipart/encrypted and
-// malformed MIME only the line ends are corrected. Prepare is for mail that users submit.
+// Everything else is kept byte for byte. In multipart/signed, multipart/encrypted and malformed
+// MIME, only line endings are corrected. Prepare is meant for mail that users submit.
 //
 // # Limits
 //
-// Nothing here keeps a message in memory. Prepare reads one in ASCII up to the end of
-// its header, another one once. Both it and Sign give up on headers that are beyond all
-// reason: covey.Limit and covey.TooBig.
+// The package never holds a whole message in memory. Prepare reads only the header of a plain ASCII
+// message, and reads any other message once. For excessively large headers, Prepare returns
+// covey.Limit and Sign returns covey.TooBig.
 package sign
 
 import (
@@ -42,35 +43,35 @@ import (
 )
 
 const (
-	maxLine  = 998     // octets of a line that every server takes (RFC 5321 section 4.5.3.1.6)
-	maxEdits = 100_000 // places in a message that change
+	maxLine  = 998     // longest line that every server accepts (RFC 5321 section 4.5.3.1.6)
+	maxEdits = 100_000 // edits per message
 )
 
-// A Mail is a message as it leaves. It is not changed after Prepare; as long as its
-// reader allows it, it may be used by several goroutines.
+// A Mail is a message in the form in which it is sent. It is immutable, and safe for concurrent use
+// if its underlying reader is.
 type Mail struct {
-	// Bytes above 127 that could not be encoded. In the top-level header, where they are
-	// normally the local part of an address, they need SMTPUTF8 (RFC 6531); anywhere else
-	// 8BITMIME (RFC 6152).
+	// These report bytes above 127 that could not be encoded. In the top-level header, where they
+	// are usually in the local part of an address, they require SMTPUTF8 (RFC 6531). Anywhere else
+	// they require 8BITMIME (RFC 6152).
 	EightBitHeader, EightBitBody bool
 
 	r     io.ReaderAt
-	size  int64  // of r
-	edits []edit // in order, none within another
+	size  int64  // size of r
+	edits []edit // sorted and non-overlapping
 	bare  bool   // r has a bare CR or LF
 }
 
-// A span is the octets from start up to end.
+// A span is the byte range [start, end).
 type span struct{ start, end int64 }
 
-// An edit is a place of the stored message that changes.
+// An edit is a change to one span of the stored message.
 type edit struct {
 	at   span
 	kind editKind
 
 	text     string // for replaceText
 	from, to string // for encodeBody and encodeLines: transfer encodings
-	charset  string // for encodeHeader: of text that is not UTF-8
+	charset  string // for encodeHeader: the charset of text that is not UTF-8
 }
 
 type editKind uint8
@@ -78,23 +79,23 @@ type editKind uint8
 const (
 	replaceText  editKind = iota
 	encodeBody            // the same bytes in another transfer encoding
-	encodeLines           // likewise, after bare LF has become CR LF
+	encodeLines           // likewise, after converting bare LF to CRLF
 	encodeHeader          // one header field, encoded and folded
 )
 
-// Prepare decides how a message leaves. r has the octets that sum describes, from the
-// first one on; the Mail reads them again. Errors are those of r, and covey.Limit for a
-// header with more Bcc fields than anybody writes.
-func Prepare(r io.ReaderAt, sum *message.Summary) (*Mail, error) {
-	m := &Mail{r: r, size: sum.Size, bare: sum.Flags&(message.BareCR|message.BareLF) != 0}
+// Prepare plans the changes that a message needs for sending. r holds the message that summary
+// describes, starting at offset 0; the Mail reads from it again later. Prepare returns errors from
+// r, and covey.Limit if the message needs too many edits.
+func Prepare(r io.ReaderAt, summary *message.Summary) (*Mail, error) {
+	m := &Mail{r: r, size: summary.Size, bare: summary.Flags&(message.BareCR|message.BareLF) != 0}
 	p := planner{m: m}
-	p.dropBcc(span{0, sum.HeaderSize()})
-	if p.err == nil && (m.bare || sum.Flags&(message.EightBitHeader|message.EightBitBody) != 0 || sum.LongestLine > maxLine) {
-		whole, err := sum.Complete(message.Source{Open: func() (io.ReaderAt, error) { return r, nil }})
+	p.dropBcc(span{0, summary.HeaderSize()})
+	if p.err == nil && (m.bare || summary.Flags&(message.EightBitHeader|message.EightBitBody) != 0 || summary.LongestLine > maxLine) {
+		whole, err := summary.Complete(message.Source{Open: func() (io.ReaderAt, error) { return r, nil }})
 		if err != nil {
 			return nil, err
 		}
-		p.cut = whole.Flags&message.Truncated != 0
+		p.truncated = whole.Flags&message.Truncated != 0
 		p.root = whole.Root
 		p.part(whole.Root, true)
 	}
@@ -105,19 +106,18 @@ func Prepare(r io.ReaderAt, sum *message.Summary) (*Mail, error) {
 	return m, nil
 }
 
-// Open returns the octets that leave, from the first one on. Errors are those of the
-// reader that Prepare was given; if that one has less than the whole message, it is
-// io.ErrUnexpectedEOF.
+// Open returns a reader for the bytes to send. It returns errors from the reader that was passed to
+// Prepare, and io.ErrUnexpectedEOF if that reader ends early.
 func (m *Mail) Open() io.Reader {
-	r := &mailReader{m: m, cur: m.until(0)}
+	r := &mailReader{m: m, cur: m.before(0)}
 	if m.bare {
 		return withoutBare(r)
 	}
 	return r
 }
 
-// until reads what is between an edit and the one before it.
-func (m *Mail) until(edit int) io.Reader {
+// before returns the unchanged bytes between the given edit and the previous one.
+func (m *Mail) before(edit int) io.Reader {
 	w := span{0, m.size}
 	if edit > 0 {
 		w.start = m.edits[edit-1].at.end
@@ -133,8 +133,8 @@ func (m *Mail) section(w span) io.Reader {
 	return r
 }
 
-// changed reads what stands in the place of an edit.
-func (m *Mail) changed(e edit) io.Reader {
+// replacement returns the bytes that an edit produces.
+func (m *Mail) replacement(e edit) io.Reader {
 	r := m.section(e.at)
 	switch e.kind {
 	case replaceText:
@@ -143,20 +143,20 @@ func (m *Mail) changed(e edit) io.Reader {
 		if e.at.end-e.at.start <= maxField {
 			r = &encodeReader{src: r, enc: &fieldEncoder{charset: e.charset}}
 		}
-		return &encodeReader{src: withoutBare(r), enc: new(folder)}
+		return &encodeReader{src: withoutBare(r), enc: new(lineFolder)}
 	case encodeLines:
 		r = withCRLF(r)
 	}
-	decoded, _ := message.NewTransferReader(r, e.from) // known, or there would be no edit
+	decoded, _ := message.NewTransferReader(r, e.from) // the encoding is known, or there would be no edit
 	return newEncodeReader(decoded, e.to)
 }
 
-// A mailReader goes through a Mail, piece by piece.
+// A mailReader reads a Mail, alternating between unchanged spans and edits.
 type mailReader struct {
-	m    *Mail
-	cur  io.Reader
-	next int  // the edit that cur is, or comes before
-	in   bool // cur is the edit
+	m      *Mail
+	cur    io.Reader
+	next   int  // index of the current or upcoming edit
+	inEdit bool // cur is reading that edit
 }
 
 // Read implements io.Reader.
@@ -165,35 +165,35 @@ func (r *mailReader) Read(b []byte) (int, error) {
 		n, err := r.cur.Read(b)
 		if err != io.EOF || n > 0 {
 			if err == io.EOF {
-				err = nil // comes again
+				err = nil // the next Read sees EOF again
 			}
 			return n, err
 		}
 		switch {
-		case r.in:
+		case r.inEdit:
 			r.next++
-			r.in, r.cur = false, r.m.until(r.next)
+			r.inEdit, r.cur = false, r.m.before(r.next)
 		case r.next < len(r.m.edits):
-			r.in, r.cur = true, r.m.changed(r.m.edits[r.next])
+			r.inEdit, r.cur = true, r.m.replacement(r.m.edits[r.next])
 		default:
 			return 0, io.EOF
 		}
 	}
 }
 
-// A planner finds the edits of a Mail. After an error it does nothing more.
+// A planner computes the edits for a Mail. It does nothing after its first error.
 type planner struct {
-	m        *Mail
-	root     *message.Part
-	labelled *message.Part // the last part that label was called for
-	cut      bool          // what is said to be an application/octet-stream may be parts too deep to be looked at
-	buf      []byte        // for scan; made when it is needed
-	err      error
+	m         *Mail
+	root      *message.Part
+	labeled   *message.Part // the last part that label was called for
+	truncated bool          // the parser hit a limit, so an application/octet-stream may hide nested parts
+	buf       []byte        // for scan; allocated on first use
+	err       error
 }
 
 func (p *planner) edit(e edit) {
 	if len(p.m.edits) >= maxEdits && p.err == nil {
-		p.err = covey.Errorf(covey.Limit, "message with more than %d places to change", maxEdits)
+		p.err = covey.Errorf(covey.Limit, "message needs more than %d encoding changes", maxEdits)
 	}
 	if p.err == nil {
 		p.m.edits = append(p.m.edits, e)

@@ -12,11 +12,11 @@ import (
 )
 
 // maxParam is the longest parameter value that is written in one piece. More clients understand
-// that than the segments of RFC 2231 section 3.
+// that form than the continuations of RFC 2231 section 3.
 const maxParam = 900
 
-// params writes a Content-Type or Content-Disposition value, with RFC 2231 for the parameters that
-// need it. It reports false if the field must stay as it is.
+// params writes a Content-Type or Content-Disposition value, using RFC 2231 for the parameters that
+// need it. It returns false if the field must stay unchanged.
 func (w *fieldWriter) params(value string) bool {
 	tokens := tokenize(value)
 	if end := slices.Index(tokens, ";"); end >= 0 {
@@ -32,7 +32,7 @@ func (w *fieldWriter) params(value string) bool {
 		ascii := charset.IsASCII(p.Value)
 		switch name, extended := strings.CutSuffix(p.Name, "*"); {
 		case name == "boundary" && (!ascii || len(p.Value) > maxParam || !strings.Contains(value, p.Value)):
-			return false // the delimiter lines have the same bytes
+			return false // it must match the boundary lines in the body
 		case extended:
 			w.extendedParam(name, percentEncode(p.Value, func(c byte) bool { return isAttributeChar(c) || c == '%' || c == '\'' }))
 		case ascii && len(quoter.Replace(p.Value)) <= maxParam:
@@ -44,22 +44,22 @@ func (w *fieldWriter) params(value string) bool {
 	return true
 }
 
-// parseParams parses "; name=value" repeated, and joins segments. It reports false if there are
-// so many that some could be lost. The values keep their bytes, in whatever charset they are.
+// parseParams parses a list of "; name=value" parameters and joins continuations. It returns false
+// if there are so many that some could be lost. Values keep their raw bytes in any charset.
 func parseParams(text string) ([]message.Param, bool) {
 	legacy := !utf8.ValidString(text)
 	if legacy {
 		text = maskBytes(text)
 	}
 	field := strings.NewReader("Content-Disposition: inline" + text + "\r\n\r\n")
-	sum, err := message.Parse(field)
+	summary, err := message.Parse(field)
 	if err == nil {
-		sum, err = sum.Complete(message.Source{Open: func() (io.ReaderAt, error) { return field, nil }})
+		summary, err = summary.Complete(message.Source{Open: func() (io.ReaderAt, error) { return field, nil }})
 	}
-	if err != nil || sum.Flags&message.Truncated != 0 || sum.Root.Rare == nil {
+	if err != nil || summary.Flags&message.Truncated != 0 || summary.Root.Rare == nil {
 		return nil, false
 	}
-	list := sum.Root.Rare.DispositionParams
+	list := summary.Root.Rare.DispositionParams
 	for i := 0; legacy && i < len(list); i++ {
 		list[i].Value = unmaskBytes(list[i].Value)
 	}
@@ -125,8 +125,8 @@ func (w *fieldWriter) extendedParam(name, value string) {
 	}
 }
 
-// startsCharacter reports whether percent-encoded UTF-8 can be split at i. Some clients decode
-// each segment by itself.
+// startsCharacter reports whether percent-encoded UTF-8 can be split at i. Some clients decode each
+// segment separately.
 func startsCharacter(s string, i int) bool {
 	continuation := s[i] == '%' && i+1 < len(s) && strings.IndexByte("89ABab", s[i+1]) >= 0
 	return !continuation && s[i-1] != '%' && s[i-2] != '%'

@@ -12,60 +12,61 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 )
 
-// part plans for a part and all within it, and reports whether something is left that
-// may not be in 7bit (RFC 2045 section 2.7). root says that it is a message.
-func (p *planner) part(part *message.Part, root bool) (left bool) {
+// part plans the edits for a part and its descendants, and reports whether content remains that is
+// not valid 7bit (RFC 2045 section 2.7). root is true for the top-level part of a message.
+func (p *planner) part(part *message.Part, root bool) (not7bit bool) {
 	body := span{part.BodyOffset(), part.BodyOffset() + part.BodySize}
 	switch {
 	case part.Media == "multipart/signed" || part.Media == "multipart/encrypted":
-		left = p.keep(body) // the signature is of these octets (RFC 1847 section 2.1)
+		not7bit = p.keep(body) // the signature covers these bytes (RFC 1847 section 2.1)
 	case part.Message != nil && (part.Encoding == "base64" || part.Encoding == "quoted-printable"):
-		left = p.keep(body) // against RFC 2045 section 6.4; some decode it, some do not
+		not7bit = p.keep(body) // violates RFC 2045 section 6.4; only some clients decode it
 	case part.Message == nil && len(part.Parts) == 0:
-		left = p.leaf(part, root)
+		not7bit = p.leaf(part, root)
 	default:
-		left = p.within(part, body)
-		// A server that has to convert goes by the outermost label, so it must be true.
-		if !left && part.BodySize > 0 && (part.Encoding == "8bit" || part.Encoding == "binary") {
+		not7bit = p.children(part, body)
+		// A server that has to convert relies on the outermost encoding label, so it must be
+		// accurate.
+		if !not7bit && part.BodySize > 0 && (part.Encoding == "8bit" || part.Encoding == "binary") {
 			p.label(part, "7bit", false)
 		}
 	}
-	return p.header(part) || left
+	return p.header(part) || not7bit
 }
 
-// header plans for the fields of a part that are not ASCII or have a line that is too long, and
-// reports whether 8-bit bytes are left. It comes after label, whose edit replaces a field.
-func (p *planner) header(part *message.Part) (left bool) {
+// header plans the edits for a part's fields that are not ASCII or have an overlong line, and
+// reports whether 8-bit bytes remain. It must run after label, whose edit replaces a field.
+func (p *planner) header(part *message.Part) (not7bit bool) {
 	header := span{part.HeaderOffset, part.BodyOffset()}
 	if p.scan(header).fits7bit() {
 		return false
 	}
 	cs := textCharset(part)
 	p.fields(header, func(name string, at span) {
-		if part == p.root && isBcc(name) || part == p.labelled && strings.TrimRight(name, " \t") == "content-transfer-encoding" {
+		if part == p.root && isBcc(name) || part == p.labeled && strings.TrimRight(name, " \t") == "content-transfer-encoding" {
 			return
 		}
-		o := p.scan(at)
-		if o.fits7bit() {
+		stats := p.scan(at)
+		if stats.fits7bit() {
 			return
 		}
 		e := edit{at: at, kind: encodeHeader, charset: cs}
 		p.edit(e)
-		if o.high > 0 && p.count(p.m.changed(e)).high > 0 {
-			left = true
+		if stats.high > 0 && p.count(p.m.replacement(e)).high > 0 {
+			not7bit = true
 		}
 	})
 	if part == p.root {
-		p.m.EightBitHeader = left
+		p.m.EightBitHeader = not7bit
 	} else {
-		p.m.EightBitBody = p.m.EightBitBody || left
+		p.m.EightBitBody = p.m.EightBitBody || not7bit
 	}
-	return left
+	return not7bit
 }
 
-// textCharset returns the charset of a part's first text. A program that writes a header in a
-// legacy charset without saying so uses that of the body. The result is empty for a charset
-// that no header can be in, because it gives ASCII bytes another meaning.
+// textCharset returns the charset of a part's first leaf. Software that writes a header in an
+// undeclared legacy charset uses the charset of the body. The result is empty for a charset that
+// cannot be used in a header because it redefines ASCII bytes.
 func textCharset(part *message.Part) string {
 	for len(part.Parts) > 0 {
 		part = part.Parts[0]
@@ -84,47 +85,47 @@ func textCharset(part *message.Part) string {
 // asciiProbe is changed by the decoders of UTF-16, UTF-32, EBCDIC, UTF-7, HZ and ISO-2022.
 const asciiProbe = "Az09 \t\r\n\"(),.:;<=>?@[\\] +AEA- ~{0!~} \x1b$B0!\x1b(B"
 
-// within plans for what a multipart or a message part consists of: these may have no
-// encoding of their own (RFC 2045 section 6.4).
-func (p *planner) within(part *message.Part, body span) (left bool) {
+// children plans the edits for the contents of a multipart or message part. Such parts must not be
+// encoded themselves (RFC 2045 section 6.4).
+func (p *planner) children(part *message.Part, body span) (not7bit bool) {
 	if part.Message != nil {
 		return p.part(part.Message.Root, true)
 	}
 	at := body.start
 	for _, c := range part.Parts {
-		left = p.keep(span{at, c.HeaderOffset}) || left
-		left = p.part(c, false) || left
+		not7bit = p.keep(span{at, c.HeaderOffset}) || not7bit
+		not7bit = p.part(c, false) || not7bit
 		at = c.BodyOffset() + c.BodySize
 	}
-	return p.keep(span{at, body.end}) || left
+	return p.keep(span{at, body.end}) || not7bit
 }
 
-// keep takes note of octets that stay as they are. See part for the result.
-func (p *planner) keep(w span) (left bool) {
-	o := p.scan(w)
-	p.m.EightBitBody = p.m.EightBitBody || o.high > 0
-	return !o.fits7bit()
+// keep accounts for bytes that stay unchanged. Its result is as for part.
+func (p *planner) keep(w span) (not7bit bool) {
+	stats := p.scan(w)
+	p.m.EightBitBody = p.m.EightBitBody || stats.high > 0
+	return !stats.fits7bit()
 }
 
-// leaf plans for a part that has no parts. See part for the result.
-func (p *planner) leaf(part *message.Part, root bool) (left bool) {
+// leaf plans the edits for a part without children. Its result is as for part.
+func (p *planner) leaf(part *message.Part, root bool) (not7bit bool) {
 	body := span{part.BodyOffset(), part.BodyOffset() + part.BodySize}
-	o := p.scan(body)
+	stats := p.scan(body)
 	kind := encodeBody
 	if hasLines(part) {
-		kind, o.bareLF = encodeLines, false // Open corrects it
+		kind, stats.bareLF = encodeLines, false // Open corrects it
 	}
-	if o.fits7bit() && !o.bareCR && !o.bareLF {
+	if stats.fits7bit() && !stats.bareCR && !stats.bareLF {
 		return false
 	}
-	to := encodingFor(part, o)
-	if to == "" || part.Media == "application/octet-stream" && p.cut {
-		p.m.EightBitBody = p.m.EightBitBody || o.high > 0
-		return !o.fits7bit()
+	to := encodingFor(part, stats)
+	if to == "" || part.Media == "application/octet-stream" && p.truncated {
+		p.m.EightBitBody = p.m.EightBitBody || stats.high > 0
+		return !stats.fits7bit()
 	}
 	p.edit(edit{at: body, kind: kind, from: part.Encoding, to: to})
 	if to == "base64" && body.end == p.m.size {
-		p.edit(edit{at: span{body.end, body.end}, text: "\r\n"}) // no delimiter brings a line end
+		p.edit(edit{at: span{body.end, body.end}, text: "\r\n"}) // no boundary follows to supply a line ending
 	}
 	if to != part.Encoding {
 		p.label(part, to, root)
@@ -132,7 +133,7 @@ func (p *planner) leaf(part *message.Part, root bool) (left bool) {
 	return false
 }
 
-// hasLines reports whether a LF in the stored body of a part is a line end, and not data.
+// hasLines reports whether an LF in a part's stored body is a line ending rather than data.
 func hasLines(part *message.Part) bool {
 	switch part.Encoding {
 	case "base64", "quoted-printable":
@@ -147,21 +148,20 @@ func isText(part *message.Part) bool {
 	return strings.HasPrefix(part.Media, "text/") || strings.HasPrefix(part.Media, "message/")
 }
 
-// encodingFor returns the transfer encoding that a part with these octets gets, empty
-// if it must stay as it is.
-func encodingFor(part *message.Part, o octets) string {
+// encodingFor returns the transfer encoding to use for a part, or "" if it must stay unchanged.
+func encodingFor(part *message.Part, stats byteStats) string {
 	switch {
 	case part.HeaderSize == 0 || part.HeaderSize > message.MaxHeader:
-		return "" // no place for the field
+		return "" // the field cannot be inserted
 	case strings.HasPrefix(part.Media, "message/") && !strings.HasPrefix(part.Media, "message/global-"):
-		return "" // not allowed (RFC 2046 section 5.2), but for these (RFC 6533 section 4)
+		return "" // forbidden (RFC 2046 section 5.2), except for global-* (RFC 6533 section 4)
 	}
 	switch part.Encoding {
 	case "base64", "quoted-printable":
-		return part.Encoding // and in better form
+		return part.Encoding // re-encode it correctly
 	case "", "7bit", "8bit", "binary":
-		// Each octet above 127 takes three in quoted-printable; base64 adds a third to all.
-		if isText(part) && o.high <= o.all/6 {
+		// Quoted-printable triples each byte above 127; base64 adds a third to everything.
+		if isText(part) && stats.high <= stats.all/6 {
 			return "quoted-printable"
 		}
 		return "base64"
@@ -169,19 +169,19 @@ func encodingFor(part *message.Part, o octets) string {
 	return ""
 }
 
-// label gives a part another Content-Transfer-Encoding.
+// label sets a part's Content-Transfer-Encoding field.
 func (p *planner) label(part *message.Part, encoding string, root bool) {
 	text := "Content-Transfer-Encoding: " + encoding + "\r\n"
-	labelled, version := false, !root
-	p.labelled = part
+	labeled, version := false, !root
+	p.labeled = part
 	end := p.fields(span{part.HeaderOffset, part.BodyOffset()}, func(name string, at span) {
 		switch strings.TrimRight(name, " \t") {
 		case "content-transfer-encoding":
 			e := edit{at: at}
-			if !labelled { // the first one counts, the others would be lies
+			if !labeled { // replace the first field and delete the others
 				e.text = text
 			}
-			labelled = true
+			labeled = true
 			p.edit(e)
 		case "mime-version":
 			version = true
@@ -189,9 +189,9 @@ func (p *planner) label(part *message.Part, encoding string, root bool) {
 	})
 	var missing string
 	if !version {
-		missing = "MIME-Version: 1.0\r\n" // or else the encoding means nothing
+		missing = "MIME-Version: 1.0\r\n" // required for the encoding to take effect
 	}
-	if !labelled {
+	if !labeled {
 		missing += text
 	}
 	if missing != "" {
@@ -220,18 +220,19 @@ func isBcc(name string) bool {
 	return name == "bcc" || name == "resent-bcc"
 }
 
-// fields calls fn for each field of a header, with all that stands before its colon in
-// lower case, and where it lies. A line without a colon has the empty name. It returns where the header's empty line begins.
+// fields calls fn for each field of a header with its span and its name, which is everything before
+// the colon in lower case. A line without a colon has an empty name. fields returns the offset of
+// the empty line that ends the header.
 func (p *planner) fields(header span, fn func(name string, at span)) (end int64) {
 	in := bufio.NewReaderSize(p.m.section(header), 4<<10)
 	var name string
 	var at span
-	known, whole := false, true // there is a field; the line before is at its end
+	inField, atLineEnd := false, true // a field has started; the last read ended a line
 	done := func() {
-		if known {
+		if inField {
 			fn(name, at)
 		}
-		known = false
+		inField = false
 	}
 	for at.end = header.start; p.err == nil; {
 		line, err := in.ReadSlice('\n')
@@ -239,15 +240,15 @@ func (p *planner) fields(header span, fn func(name string, at span)) (end int64)
 			p.err = err
 			break
 		}
-		start := whole
-		whole = err != bufio.ErrBufferFull
+		start := atLineEnd
+		atLineEnd = err != bufio.ErrBufferFull
 		switch {
 		case len(line) == 0 || start && (string(line) == "\r\n" || string(line) == "\n"):
 			done()
 			return at.end
-		case start && (!known || !isSpace(line[0])):
+		case start && (!inField || !isSpace(line[0])):
 			done()
-			name, known = "", true
+			name, inField = "", true
 			if before, _, ok := bytes.Cut(line, []byte{':'}); ok {
 				name = strings.ToLower(string(before))
 			}
@@ -258,39 +259,39 @@ func (p *planner) fields(header span, fn func(name string, at span)) (end int64)
 	return at.end
 }
 
-// octets are what scan saw.
-type octets struct {
-	all, high      int64 // octets; those above 127
-	longest        int64 // line, without its end
+// byteStats is the result of scan.
+type byteStats struct {
+	all, high      int64 // all bytes; bytes above 127
+	longest        int64 // longest line, without its line ending
 	bareCR, bareLF bool
 }
 
-func (o octets) fits7bit() bool { return o.high == 0 && o.longest <= maxLine }
+func (stats byteStats) fits7bit() bool { return stats.high == 0 && stats.longest <= maxLine }
 
-// scan looks at the octets of w.
-func (p *planner) scan(w span) octets {
+// scan returns statistics for the bytes in w.
+func (p *planner) scan(w span) byteStats {
 	if w.end <= w.start {
-		return octets{}
+		return byteStats{}
 	}
 	return p.count(p.m.section(w))
 }
 
-// count is scan for a reader.
-func (p *planner) count(r io.Reader) (o octets) {
+// count is like scan for a reader.
+func (p *planner) count(r io.Reader) (stats byteStats) {
 	if p.err != nil {
-		return o
+		return stats
 	}
 	if p.buf == nil {
 		p.buf = make([]byte, 32<<10)
 	}
-	crs := 0                        // that no LF has followed
-	line, last := int64(0), byte(0) // octets of the line at hand; the one before b
+	crs := 0                        // CRs not followed by LF
+	line, last := int64(0), byte(0) // length of the current line; the byte before b
 	for {
 		n, err := r.Read(p.buf)
-		o.all += int64(n)
+		stats.all += int64(n)
 		crs += bytes.Count(p.buf[:n], []byte{'\r'})
 		for _, c := range p.buf[:n] {
-			o.high += int64(c >> 7)
+			stats.high += int64(c >> 7)
 		}
 		for b := p.buf[:n]; len(b) > 0; {
 			i := bytes.IndexByte(b, '\n')
@@ -305,17 +306,17 @@ func (p *planner) count(r io.Reader) (o octets) {
 				line--
 				crs--
 			} else {
-				o.bareLF = true
+				stats.bareLF = true
 			}
-			o.longest = max(o.longest, line)
+			stats.longest = max(stats.longest, line)
 			line, last, b = 0, 0, b[i+1:]
 		}
 		if err != nil {
-			o.longest, o.bareCR = max(o.longest, line), crs > 0
+			stats.longest, stats.bareCR = max(stats.longest, line), crs > 0
 			if err != io.EOF {
 				p.err = err
 			}
-			return o
+			return stats
 		}
 	}
 }

@@ -178,7 +178,7 @@ func TestServersOfResolvConf(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := listed(conf); !slices.Equal(got, want) {
+		if got := confServers(conf); !slices.Equal(got, want) {
 			t.Errorf("%q: %q, want %q", text, got, want)
 		}
 	}
@@ -212,7 +212,7 @@ func FuzzRead(f *testing.F) {
 		if m.Unpack(b) != nil {
 			return
 		}
-		w := &walk{question: question{"a.example.", dns.TypeMX}, ttl: maxTTL}
+		w := &cnameChain{question: question{"a.example.", dns.TypeMX}, ttl: maxTTL}
 		_, _ = w.read(m)
 		if w.ttl < 0 || w.ttl > maxTTL || w.cnames > maxCNAMEs+1 {
 			t.Errorf("ttl %v, %d CNAMEs", w.ttl, w.cnames)

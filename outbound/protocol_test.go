@@ -89,7 +89,7 @@ func TestSenderIsCutOff(t *testing.T) {
 		s.within(time.Hour, "some are sent", func() bool { return len(srv.Mails()) > 20 })
 		p.cut.Store(true)
 		<-time.After(lostAfter - time.Minute)
-		if n := s.left(); n == 0 || n > siteConns {
+		if n := s.left(); n == 0 || n > maxSiteConns {
 			t.Errorf("%d messages wait for a node that is cut off, want only those that it had claimed", n)
 		}
 		s.within(time.Hour, "the other node sends them", func() bool { return s.left() == 0 })
@@ -175,7 +175,7 @@ func TestSendersShareDomains(t *testing.T) {
 // What other nodes ask is bounded by their frames, and never ends this one.
 func FuzzServe(f *testing.F) {
 	for _, req := range []request{
-		{Room: []wish{{"a.example", 1, true}}}, {Reopen: []string{"a.example"}}, {Shard: 1, Open: []attempted{{place{1, 0}, 1, 1}}},
+		{Demands: []demand{{"a.example", 1, true}}}, {Reopen: []string{"a.example"}}, {Shard: 1, Open: []openAttempt{{recipientID{1, 0}, 1, 1}}},
 		{Jobs: []job{{Shard: 1, Message: storage.OutgoingMessage{Number: 1}}}},
 	} {
 		b, err := json.Marshal(req)
@@ -193,18 +193,18 @@ func FuzzServe(f *testing.F) {
 }
 
 // neverDone is Config.Ask for a node that takes all mail and is done with none, until it is gone.
-func neverDone(gone *atomic.Bool) func(context.Context, covey.NodeID, []byte) ([]byte, error) {
+func neverDone(dnsErr *atomic.Bool) func(context.Context, covey.NodeID, []byte) ([]byte, error) {
 	return func(_ context.Context, _ covey.NodeID, b []byte) ([]byte, error) {
-		if gone.Load() {
+		if dnsErr.Load() {
 			return nil, covey.Errorf(covey.Unavailable, "it is gone")
 		}
 		var req request
 		if err := json.Unmarshal(b, &req); err != nil {
 			return nil, err
 		}
-		var a answer
-		for _, w := range req.Room {
-			a.Room = append(a.Room, room{Recipients: w.Recipients})
+		var a response
+		for _, w := range req.Demands {
+			a.Allowances = append(a.Allowances, allowance{Recipients: w.Recipients})
 		}
 		return json.Marshal(a)
 	}
@@ -213,30 +213,30 @@ func neverDone(gone *atomic.Bool) func(context.Context, covey.NodeID, []byte) ([
 // What a node had in hand when it died waits for it once, and not anew with each leader that the
 // shard gets meanwhile.
 func TestNewLeaderKnowsWhoIsDead(t *testing.T) {
-	var gone atomic.Bool
+	var dnsErr atomic.Bool
 	var since time.Time // when it went
 	change := func(cfg *Config) {
 		cfg.Nodes = func() []covey.NodeID { return []covey.NodeID{here, there} }
 		cfg.Senders = func() []covey.NodeID {
-			if gone.Load() {
+			if dnsErr.Load() {
 				return []covey.NodeID{here}
 			}
 			return []covey.NodeID{there}
 		}
 		cfg.Dead = func(id covey.NodeID) (time.Time, bool) {
-			if id != there || !gone.Load() {
+			if id != there || !dnsErr.Load() {
 				return time.Time{}, false
 			}
 			return since, true
 		}
-		cfg.Ask = neverDone(&gone)
+		cfg.Ask = neverDone(&dnsErr)
 	}
 	inBubble(t, func(s *sky) {
 		srv := s.serve("example.net", mxstub.Config{}, "127.0.0.2")
 		s.submit("1@example.org", "bob@example.net")
 		<-time.After(time.Minute)
 		since = time.Now()
-		gone.Store(true)
+		dnsErr.Store(true)
 		const left = 5 * time.Minute
 		<-time.After(lostAfter - left)
 		s.service.Lead(1, 2)
@@ -272,7 +272,7 @@ func TestRemovedNodeSends(t *testing.T) {
 			t.Fatal("the other node does not have the message in hand")
 		}
 		removed.Store(true)
-		if took := s.within(5*time.Minute, "this node sends it", s.empty); took < trustTime-time.Minute {
+		if took := s.within(5*time.Minute, "this node sends it", s.empty); took < leaderContactTimeout-time.Minute {
 			t.Errorf("sent after %v, while the other node may still send it", took)
 		}
 		if n := srv.Copies("bob@example.net", "<1@"); n != 1 || s.uncertain() != 1 {

@@ -1,0 +1,183 @@
+package outbound
+
+import (
+	"errors"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/outbound/client"
+	"github.com/covey-mail/covey/outbound/mx"
+	"github.com/covey-mail/covey/outbound/replies"
+	"github.com/covey-mail/covey/storage"
+)
+
+const (
+	// maxReply limits the stored text of a remote server's reply, in bytes.
+	maxReply = 500
+	// minAttempts is the number of attempts that must be made before a message can expire. The
+	// clock may be wrong, or no node may have been available to send it.
+	minAttempts = 3
+	// slowDownPause is how long a site is paused after it has asked us to slow down.
+	slowDownPause = 15 * time.Minute
+)
+
+// classify turns a server's reply, or the lack of one, into a recipient's result, and logs it.
+func (s *sender) classify(j job, to storage.OutgoingRecipient, got client.Result) storage.AttemptResult {
+	if got.Err == nil {
+		return s.result(j, to, storage.Accepted, formatReply(got.Reply))
+	}
+	text := reason(got.Err)
+	switch {
+	case errors.Is(got.Err, covey.Unknown):
+		s.cfg.Metrics.Uncertain.Inc()
+	case errors.Is(got.Err, errNoLeaderContact), got.Reply.Code == 0 && s.sending.Err() != nil:
+		return s.result(j, to, storage.NotBegun, text) // the server certainly does not have the message
+	case s.isPermanent(got):
+		return s.result(j, to, storage.Refused, text)
+	}
+	return s.result(j, to, storage.PutOff, text)
+}
+
+// saidSeparator separates the host name from its reply in the stored reason. Queue entries contain
+// it, so it must not change.
+const saidSeparator = " said: "
+
+func formatReply(r client.Reply) string { return r.Host + saidSeparator + r.String() }
+
+// splitReason splits a reason built by formatReply or reason. If host is empty, the text is Covey's
+// own.
+func splitReason(text string) (host, reply string) {
+	host, reply, ok := strings.Cut(text, saidSeparator)
+	if !ok || strings.Contains(host, " ") {
+		return "", text
+	}
+	return host, reply
+}
+
+// reason returns the text to store for an error: the server's reply, or our own text after an
+// enhanced status code (RFC 3463). A bounce uses the code to explain the failure.
+func reason(err error) string {
+	var smtpErr *client.Error
+	var dnsErr *mx.Error
+	switch {
+	case errors.As(err, &smtpErr) && smtpErr.Reply.Code != 0:
+		return formatReply(smtpErr.Reply)
+	case errors.Is(err, client.ErrNoUTF8):
+		return "5.6.7 " + err.Error()
+	case errors.As(err, &dnsErr):
+		return dnsErr.Status() + " " + dnsErr.Error()
+	case smtpErr != nil && !errors.Is(err, covey.Invalid):
+		return "4.4.1 " + err.Error()
+	}
+	return err.Error()
+}
+
+// isPermanent reports whether a failure is permanent. A rejection before MAIL is not: it concerns
+// the host rather than the message, and another host or a later attempt may succeed. Nor is a 552
+// for a full mailbox (RFC 5321 section 4.5.3.1.10).
+func (s *sender) isPermanent(got client.Result) bool {
+	r := got.Reply
+	switch {
+	case errors.Is(got.Err, covey.Invalid):
+		return true
+	case r.Code < 500, r.Stage < client.AtMail, r.Code == 552 && r.Stage == client.AtRcpt && !tooBig(r):
+		return false
+	}
+	meaning := s.cfg.Replies.Meaning(r)
+	return meaning != replies.Later && meaning != replies.Encrypt && !s.smarthostRejectsUs(r)
+}
+
+// smarthostRejectsUs reports whether a smarthost rejects this cluster rather than the message. An
+// operator's as-it-says rule overrides that.
+func (s *sender) smarthostRejectsUs(r client.Reply) bool {
+	if s.cfg.Smarthost == nil || !rejectsClient(r) {
+		return false
+	}
+	meaning, listed := s.cfg.Replies.Lookup(r)
+	return !listed || meaning != replies.AsItSays
+}
+
+// applyReplyRules applies the side effects that the reply table specifies, such as pausing the
+// site. It reports whether the connection must not carry more mail.
+func (s *sender) applyReplyRules(st *site, results []client.Result) (stop bool) {
+	for _, got := range results {
+		if got.Err == nil || got.Reply.Code == 0 {
+			continue
+		}
+		meaning, _ := s.cfg.Replies.Lookup(got.Reply)
+		if meaning == replies.Encrypt {
+			s.clearBrokenTLS(got.Reply.Host) // the next connection tries TLS
+			stop = true
+		}
+		if s.smarthostRejectsUs(got.Reply) {
+			s.alert("smarthost is not accepting our mail", got.Reply.Host, got.Reply.String())
+			continue
+		}
+		switch meaning {
+		case replies.SlowDown:
+			s.pauseSite(st, slowDownPause, failure{text: formatReply(got.Reply)})
+			return true
+		case replies.Blocked:
+			s.alert("remote server is blocking our mail; operator action required, see docs/sending.md", st.key, got.Reply.String())
+		}
+	}
+	return stop
+}
+
+// failAll returns the same failure as the result for each of the given recipients.
+func (s *sender) failAll(j job, to []storage.OutgoingRecipient, cause failure) (results []storage.AttemptResult) {
+	end := storage.PutOff
+	switch {
+	case cause.permanent:
+		end = storage.Refused
+	case cause.untried:
+		end = storage.NotBegun
+	}
+	for _, rcpt := range to {
+		results = append(results, s.result(j, rcpt, end, cause.text))
+	}
+	return results
+}
+
+// outcomeLabel returns the name of an attempt's outcome in logs and metrics.
+func outcomeLabel(end storage.AttemptEnd) string {
+	return [...]string{
+		storage.NotBegun: "not begun", storage.Accepted: "sent", storage.PutOff: "put off", storage.Refused: "refused", storage.AcceptedNoDSN: "sent",
+	}[end]
+}
+
+// result builds, counts and logs the result to record for a recipient. A deferral past the
+// message's expiry becomes a bounce. All times use the clock of the shard's leader, because ours
+// may be wrong.
+func (s *sender) result(j job, to storage.OutgoingRecipient, end storage.AttemptEnd, reply string) storage.AttemptResult {
+	m := &j.Message
+	r := storage.AttemptResult{
+		Selection: storage.Selection{Message: m.Number, Recipients: []uint32{to.Number}}, End: end,
+		Reply: strings.ToValidUTF8(reply[:min(len(reply), maxReply)], ""),
+	}
+	if end == storage.PutOff {
+		r.Until = j.leaderTime(s.cfg.Now())
+		if s.sending.Err() == nil { // no backoff if this node aborted the attempt
+			r.Until = r.Until.Add(s.retryDelay(m, to, r.Until))
+		}
+		if to.Tries >= minAttempts && !m.Expires.IsZero() && r.Until.After(m.Expires) {
+			r.End = storage.Refused
+		}
+	}
+	s.cfg.Metrics.attempts.WithLabelValues(outcomeLabel(r.End)).Inc()
+	level := slog.LevelInfo
+	if r.End == storage.NotBegun {
+		r.Reply, level = "", slog.LevelDebug // keep the previous attempt's reply
+	}
+	if r.End == storage.Refused && m.Sender == "" {
+		level = slog.LevelWarn // there will be no bounce
+	}
+	args := []any{"delivery", m.ID.String(), "from", m.Sender, "to", to.Address, "try", to.Tries, "reply", reply, "outcome", outcomeLabel(r.End)}
+	if r.End == storage.PutOff {
+		args = append(args, "until", r.Until)
+	}
+	s.cfg.Logger.Log(s.stopping, level, "outbound", args...)
+	return r
+}

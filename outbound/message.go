@@ -1,0 +1,176 @@
+package outbound
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/memory"
+	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/outbound/client"
+	"github.com/covey-mail/covey/outbound/sign"
+	"github.com/covey-mail/covey/storage"
+)
+
+// A signedMessage is a message that is encoded, signed and ready to transmit.
+type signedMessage struct {
+	mail      *sign.Mail
+	signature []byte
+	size      int64
+
+	from     covey.Address // the envelope sender
+	fallback covey.Address // replaces <> if a server rejects it; zero: no fallback
+}
+
+// keyTimeout is how long after submission a message waits for its domain's first DKIM key.
+const keyTimeout = time.Minute
+
+// smallMessage is the size below which a message reserves no memory. maxWorkers already limits such
+// messages, and stalled transfers of large messages must not block them.
+const smallMessage = 32 << 10
+
+// reserve grows held by the memory needed to sign and transmit a message. It waits until ctx is
+// done, because a lack of memory must not count as a delivery attempt.
+func reserve(ctx context.Context, held *memory.Reservation, summary *message.Summary) error {
+	if summary.Size < smallMessage {
+		return nil
+	}
+	const buffers = 128 << 10 // for encoding, hashing and copying
+	for {
+		err := held.Grow(ctx, mailbox.ContentMemory(summary.Size)+buffers+min(2*summary.HeaderSize(), 2<<20))
+		if !errors.Is(err, memory.ErrExhausted) {
+			return err
+		}
+	}
+}
+
+// open reads and signs a message. It adds the memory that it needs to held.
+func (s *sender) open(ctx context.Context, j *job, held *memory.Reservation) (*signedMessage, error) {
+	m := &j.Message
+	stored, summary, err := s.cfg.Mail(ctx, j.Shard, m)
+	if err == nil {
+		err = reserve(ctx, held, summary)
+	}
+	if err != nil {
+		return nil, err
+	}
+	sm := &signedMessage{size: summary.Size, from: wireAddress(m.Sender)}
+	if sm.mail, err = sign.Prepare(stored, summary); err != nil {
+		return nil, err
+	}
+	if m.Sender == "" {
+		if sm.fallback, err = s.autoReplyAuthor(stored, summary); err != nil {
+			return nil, err
+		}
+	}
+	key, err := s.signer(ctx, j, summary)
+	if err != nil || key == nil {
+		return sm, err
+	}
+	sm.signature, sm.size, err = key.Sign(sm.mail.Open(), m.Time)
+	sm.size += int64(len(sm.signature))
+	return sm, err
+}
+
+// autoReplyAuthor returns the local author of a vacation reply, and the zero Address for other
+// mail. RFC 3834 section 3.3 allows the author as the envelope sender; reports must keep <>. This
+// cannot loop: the queue still records the sender as <> and never bounces the message, and a remote
+// bounce comes from <> and gets no vacation reply.
+func (s *sender) autoReplyAuthor(stored io.ReaderAt, summary *message.Summary) (covey.Address, error) {
+	authors, unambiguous := summary.From()
+	if !unambiguous || len(authors) != 1 || !s.cfg.Local(authors[0].Domain) {
+		return covey.Address{}, nil
+	}
+	src := message.Source{Open: func() (io.ReaderAt, error) { return stored, nil }}
+	has := func(field, text string) (bool, error) {
+		needle, err := message.NewNeedle(text)
+		if err != nil {
+			return false, err
+		}
+		return summary.MatchHeader(src, field, needle)
+	}
+	if auto, err := has("Auto-Submitted", "auto-replied"); err != nil || !auto {
+		return covey.Address{}, err
+	}
+	if report, err := has("Content-Type", "multipart/report"); err != nil || report {
+		return covey.Address{}, err
+	}
+	return wireAddress(authors[0].String()), nil
+}
+
+// signer returns the key that signs a message, or nil if there is none. A message that was accepted
+// before its domain had a key is signed with the key that the domain has now or is about to get.
+func (s *sender) signer(ctx context.Context, j *job, summary *message.Summary) (*sign.Signer, error) {
+	m := &j.Message
+	open := func(name string) (*sign.Signer, error) {
+		if name == "" || s.cfg.Signer == nil {
+			return nil, nil
+		}
+		key, err := s.cfg.Signer(name)
+		if err != nil {
+			return nil, fmt.Errorf("key %s: %w", name, err)
+		}
+		return key, nil
+	}
+	if key, err := open(m.Key); err != nil || key != nil || s.cfg.AwaitKey == nil {
+		return key, err
+	}
+	wait, cancel := context.WithTimeout(ctx, min(keyTimeout-j.leaderTime(s.cfg.Now()).Sub(m.Time), keyTimeout))
+	defer cancel()
+	authors, _ := summary.From()
+	for _, a := range append(authors, parseStoredAddress(m.Sender)) {
+		name, err := s.cfg.AwaitKey(wait, a.Domain)
+		switch {
+		case ctx.Err() != nil:
+			return nil, ctx.Err()
+		case err != nil:
+			s.cfg.Logger.Warn("the domain has no DKIM key: the message is sent unsigned", "delivery", m.ID.String(), "domain", a.Domain)
+			return nil, nil
+		case name != "":
+			return open(name)
+		}
+	}
+	return nil, nil
+}
+
+// unreadable returns the failure for a message that cannot be opened. The message is deferred,
+// because other replicas may have it.
+func (s *sender) unreadable(j job, err error) failure {
+	if s.stopping.Err() != nil {
+		return nodeStopping
+	}
+	if !errors.Is(err, covey.Unavailable) {
+		s.cfg.Logger.Error("cannot read outbound message", "delivery", j.Message.ID.String(), "shard", uint32(j.Shard), "err", err)
+	}
+	return failure{text: "the queued message is temporarily unreadable"}
+}
+
+// message returns the SMTP transaction for the given recipients. beforeDot is called at the end of
+// the data; if it returns an error, the final dot is not sent.
+func (sm *signedMessage) message(m *storage.OutgoingMessage, to []storage.OutgoingRecipient, beforeDot func() error) client.Message {
+	c := client.Message{
+		From: sm.from, Data: io.MultiReader(bytes.NewReader(sm.signature), sm.mail.Open(), eofCheck(beforeDot)), Size: sm.size,
+		EightBit:   sm.mail.EightBitBody || sm.mail.EightBitHeader,
+		EnvelopeID: m.EnvelopeID, Return: client.Return(m.Return),
+	}
+	for _, r := range to {
+		c.To = append(c.To, client.Recipient{Address: wireAddress(r.Address), Notify: client.Notify(r.Notify), Original: r.Original})
+	}
+	return c
+}
+
+// An eofCheck is an empty Reader that calls a function and fails if that does.
+type eofCheck func() error
+
+// Read implements io.Reader.
+func (e eofCheck) Read([]byte) (int, error) {
+	if err := e(); err != nil {
+		return 0, err
+	}
+	return 0, io.EOF
+}

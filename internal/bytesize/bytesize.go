@@ -1,5 +1,5 @@
-// Package bytesize reads and writes numbers of bytes as people do: 1048576, 512MiB,
-// 2G. Every unit is a power of 1,024, whatever its spelling.
+// Package bytesize parses and formats human-readable sizes such as 1048576, 512MiB and 2G. Every
+// unit is a power of 1,024, however it is spelled.
 package bytesize
 
 import (
@@ -10,8 +10,8 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Parse reads a number of bytes, 0 or more, with a unit or without. A blank before
-// the unit and underscores between digits are passed over.
+// Parse parses a non-negative size with an optional unit. It ignores a space before the unit and
+// underscores between digits.
 func Parse(s string) (int64, error) {
 	text := strings.TrimSuffix(strings.TrimSuffix(strings.ToUpper(s), "B"), "I")
 	shift := 0
@@ -27,7 +27,7 @@ func Parse(s string) (int64, error) {
 	return n << shift, nil
 }
 
-// Format writes a size for people, in the largest unit of which there is one.
+// Format formats a size in the largest unit that gives a value of at least 1.
 func Format(n int64) string {
 	const unit = 1024
 	if n < unit {

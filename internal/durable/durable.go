@@ -1,14 +1,12 @@
-// Package durable is where Covey's discipline for stable storage lives: the
-// file system as an interface, so that crashes and faults can be injected, and
-// the few sequences of write, fsync, rename and fsync of the folder that make a
-// change survive a power cut.
+// Package durable implements Covey's rules for stable storage. It defines a file system interface,
+// so that tests can inject crashes and errors, and the sequences of write, fsync, rename and
+// directory fsync that make a change survive a power failure.
 //
-// It knows no format. A caller that gets an error from Sync must not go on
-// writing to that file: the kernel may have dropped the dirty pages and a second
-// Sync would report success for data that is not on the disk.
+// It knows no file formats. A caller that gets an error from Sync must stop writing to that file:
+// the kernel may have dropped the dirty pages, and a second Sync would report success for data that
+// is not on disk.
 //
-// Package durabletest has a file system in memory that loses what was not
-// synced.
+// Package durabletest provides an in-memory file system that loses unsynced data.
 package durable
 
 import (
@@ -23,65 +21,60 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// An FS is a file system. Its methods may be called by any number of goroutines
-// at once. Errors wrap those of package os: errors.Is(err, fs.ErrNotExist) and
-// the like work.
+// An FS is a file system. It is safe for concurrent use. Its errors wrap those of package os, so
+// checks such as errors.Is(err, fs.ErrNotExist) work.
 type FS interface {
-	// Open opens a file with the flags of os.OpenFile. A file it creates is on
-	// stable storage only after SyncDir of its folder.
+	// Open opens a file with the flags of os.OpenFile. A new file is durable only after SyncDir of
+	// its directory.
 	Open(name string, flag int, perm os.FileMode) (File, error)
 
-	// Rename replaces newname by oldname atomically. It survives a crash only
-	// after SyncDir of the folder; until then either state may come back.
+	// Rename atomically replaces newname with oldname. The change is durable only after SyncDir;
+	// until then a crash may leave either state.
 	Rename(oldname, newname string) error
 
-	// Remove unlinks a file. It survives a crash only after SyncDir.
+	// Remove unlinks a file. The change is durable only after SyncDir.
 	Remove(name string) error
 
-	// MkdirAll makes a folder and those above it. Their names are on stable
-	// storage when it returns.
+	// MkdirAll creates a directory and its parents. They are durable when it returns.
 	MkdirAll(name string, perm os.FileMode) error
 
-	// ReadDir lists a folder in the order of the names.
+	// ReadDir lists a directory, sorted by name.
 	ReadDir(name string) ([]os.DirEntry, error)
 
 	// Stat describes a file.
 	Stat(name string) (os.FileInfo, error)
 
-	// SyncDir puts the names in a folder on stable storage: creations, renames
-	// and removals before the call.
+	// SyncDir makes all earlier creations, renames and removals in a directory durable.
 	SyncDir(name string) error
 }
 
-// A File is an open file. All methods may be called by several goroutines at
-// once; Close waits for none of them, and later calls return fs.ErrClosed.
+// A File is an open file. It is safe for concurrent use. Close does not wait for calls in progress,
+// and later calls return fs.ErrClosed.
 type File interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
 
-	// Truncate sets the size. What a longer size adds reads as zeros.
+	// Truncate sets the size. Any added bytes read as zeros.
 	Truncate(size int64) error
 
-	// Sync puts the file's bytes and its size on stable storage. After an error
-	// nothing is known about what was written since the last good Sync, and
-	// nothing may be written any more.
+	// Sync writes the file's contents and size to stable storage. After an error, the state of
+	// everything written since the last successful Sync is unknown, and the file must not be
+	// written again.
 	Sync() error
 
 	// Size returns the current size.
 	Size() (int64, error)
 
-	// Allocate makes the file at least size bytes long and, where the system can,
-	// reserves disk blocks for all of it, so that later writes within it do not
-	// meet a full disk. New bytes read as zeros. A full disk is reported so that
-	// IsFull recognises it; the size is then unchanged.
+	// Allocate extends the file to at least size bytes and, where the system supports it, reserves
+	// the disk blocks, so that later writes within that size cannot hit a full disk. New bytes read
+	// as zeros. If the disk is full, the error satisfies IsFull and the size is unchanged.
 	Allocate(size int64) error
 }
 
-// IsFull reports whether err says that there is no room: no space left, a disk
-// quota, a write that took fewer bytes than given, or no file descriptor left for
-// a file that was to be opened. All of them pass, and leave nothing behind that a
-// second try could not deal with.
+// IsFull reports whether err indicates exhausted resources: a full disk, an exceeded quota, a short
+// write, or no free file descriptor. These conditions are temporary, and the operation can safely
+// be retried.
 func IsFull(err error) bool {
 	for _, full := range []error{syscall.ENOSPC, syscall.EDQUOT, io.ErrShortWrite, syscall.EMFILE, syscall.ENFILE} {
 		if errors.Is(err, full) {
@@ -94,20 +87,20 @@ func IsFull(err error) bool {
 // tempSuffix marks a file that WriteFile has not finished.
 const tempSuffix = ".tmp"
 
-// WriteFile replaces the file's content by data. When it returns nil, content
-// and name are on stable storage; after an error or a crash the old content or
-// the new is there, never a mixture. A file may have one writer at a time.
+// WriteFile atomically replaces a file's contents with data. When it returns nil, the contents and
+// name are durable. After an error or a crash, the file has either the old or the new contents.
+// Only one caller may write a given file at a time.
 func WriteFile(fsys FS, name string, data []byte, perm os.FileMode) error {
 	temp := name + tempSuffix
 	if err := writeTemp(fsys, temp, data, perm); err != nil {
-		// A leftover is harmless, the next call truncates it; but on a full disk
-		// it holds space.
-		return errors.Join(fmt.Errorf("write %s: %w", name, err), removeIfThere(fsys, temp))
+		// A leftover file is harmless, because the next call truncates it, but it wastes space on a
+		// full disk.
+		return errors.Join(fmt.Errorf("write %s: %w", name, err), removeIfExists(fsys, temp))
 	}
 	if err := fsys.Rename(temp, name); err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
 	}
-	// Without this a crash may bring the old name back after the caller went on.
+	// Without this, a crash could restore the old file after the caller has moved on.
 	if err := fsys.SyncDir(filepath.Dir(name)); err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
 	}
@@ -128,15 +121,15 @@ func writeTemp(fsys FS, name string, data []byte, perm os.FileMode) error {
 	return f.Close()
 }
 
-func removeIfThere(fsys FS, name string) error {
+func removeIfExists(fsys FS, name string) error {
 	if err := fsys.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
 }
 
-// ReadFile returns a file's content. One longer than max is covey.TooBig and is
-// not read.
+// ReadFile returns a file's contents. If the file is larger than max, it returns covey.TooBig
+// without reading it.
 func ReadFile(fsys FS, name string, max int64) ([]byte, error) {
 	f, err := fsys.Open(name, os.O_RDONLY, 0)
 	if err != nil {

@@ -206,7 +206,7 @@ func (s sparse) Open(name string, flag int, perm os.FileMode) (durable.File, err
 type sparseFile struct{ durable.File }
 
 func (f sparseFile) Allocate(size int64) error {
-	if have, err := f.Size(); err != nil || have >= size {
+	if current, err := f.Size(); err != nil || current >= size {
 		return err
 	}
 	return f.Truncate(size)

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Free returns how many bytes a process without privileges can still write to
-// the file system that path is on.
+// Free returns the number of bytes available to an unprivileged process on the file system that
+// contains path.
 func Free(path string) (int64, error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(path, &st); err != nil {
@@ -20,12 +20,11 @@ func Free(path string) (int64, error) {
 	return int64(st.Bavail) * int64(st.Bsize), nil
 }
 
-// diskUsage returns how many bytes of disk a file takes, and false if that is not
-// known.
+// diskUsage returns the disk space that a file occupies, or false if that is unknown.
 func diskUsage(info os.FileInfo) (int64, bool) {
 	st, ok := info.Sys().(*syscall.Stat_t)
 	if !ok {
 		return 0, false
 	}
-	return st.Blocks * 512, true // whatever the file system's blocks are
+	return st.Blocks * 512, true // always 512, regardless of the file system's block size
 }

@@ -45,10 +45,10 @@ func (s osFS) MkdirAll(name string, perm os.FileMode) error {
 func (osFS) SyncDir(name string) error {
 	d, err := os.Open(name)
 	if err != nil {
-		return fmt.Errorf("sync folder: %w", err)
+		return fmt.Errorf("sync directory: %w", err)
 	}
 	if err := d.Sync(); err != nil {
-		return errors.Join(fmt.Errorf("sync folder %s: %w", name, err), d.Close())
+		return errors.Join(fmt.Errorf("sync directory %s: %w", name, err), d.Close())
 	}
 	return d.Close()
 }
@@ -64,14 +64,14 @@ func (f osFile) Size() (int64, error) {
 }
 
 func (f osFile) Allocate(size int64) error {
-	have, err := f.Size()
+	current, err := f.Size()
 	if err != nil {
 		return err
 	}
-	if have >= size {
+	if current >= size {
 		return nil
 	}
-	return allocate(f.File, have, size)
+	return allocate(f.File, current, size)
 }
 
 func (f osFile) Sync() error { return datasync(f.File) }

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// datasync is fdatasync: it skips the journal commit that only the time of
-// modification would need. The size counts as data.
+// datasync calls fdatasync, which skips the journal commit that only the modification time would
+// need. It does sync the file size.
 func datasync(f *os.File) error {
 	return control(f, "fdatasync", func(fd int) error { return unix.Fdatasync(fd) })
 }
@@ -19,14 +19,13 @@ func allocate(f *os.File, from, to int64) error {
 		return f.Truncate(to)
 	}
 	if err != nil {
-		// A file system may have taken part of the range before it was full.
+		// The file system may have allocated part of the range before it filled up.
 		return errors.Join(err, f.Truncate(from))
 	}
 	return nil
 }
 
-// control runs a system call on f's descriptor, again for as long as a signal
-// interrupts it.
+// control runs a system call on f's descriptor, retrying on EINTR.
 func control(f *os.File, name string, call func(fd int) error) error {
 	conn, err := f.SyscallConn()
 	if err != nil {
@@ -40,7 +39,7 @@ func control(f *os.File, name string, call func(fd int) error) error {
 			}
 		}
 	})
-	if err != nil { // the file is closed; the error is one that nobody can test for
+	if err != nil { // the file is closed, but the original error cannot be tested for
 		return &os.PathError{Op: name, Path: f.Name(), Err: os.ErrClosed}
 	}
 	if inner != nil {

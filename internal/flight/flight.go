@@ -1,5 +1,5 @@
-// Package flight has one caller do what several want at the same moment; the others
-// wait, and get what it got. Nothing is kept afterwards: that is a cache's affair.
+// Package flight suppresses duplicate concurrent calls (singleflight): one caller does the work,
+// and the others wait for its result. Results are not cached.
 package flight
 
 import (
@@ -7,29 +7,28 @@ import (
 	"sync"
 )
 
-// A Group tells what is being done, by its key. The zero Group is ready, and safe for
-// concurrent use. It holds no more keys than there are callers.
+// A Group tracks the calls in flight by key. The zero Group is ready for concurrent use. It never
+// holds more keys than there are callers.
 type Group[K comparable, V any] struct {
 	mu    sync.Mutex // guards calls
 	calls map[K]*call[V]
 }
 
-// A call is under way until done is closed; then the rest is set.
+// A call is in flight until done is closed, after which the other fields are set.
 type call[V any] struct {
 	done      chan struct{}
 	value     V
 	err       error
-	abandoned bool // its caller gave up, which says nothing to those who waited
+	abandoned bool // its caller gave up, so the result is useless to the waiters
 }
 
-// Do calls fn and returns what it returned, unless a call of the same key is under way:
-// then it waits for the result of that one. Several callers may so get the same value:
-// none may change it. fn must heed ctx, which is that of one caller: if it ends, one of
-// those who waited calls its own fn instead.
+// Do calls fn and returns its result. If a call with the same key is in flight, it waits for that
+// result instead. Callers may therefore share a value and must not modify it. fn must honor ctx,
+// which belongs to one caller: if ctx is done, one of the waiters calls its own fn instead.
 func (g *Group[K, V]) Do(ctx context.Context, k K, fn func() (V, error)) (V, error) {
 	for {
-		c, mine := g.join(k)
-		if mine {
+		c, owner := g.join(k)
+		if owner {
 			return g.run(ctx, k, c, fn)
 		}
 		select {
@@ -38,14 +37,14 @@ func (g *Group[K, V]) Do(ctx context.Context, k K, fn func() (V, error)) (V, err
 				return c.value, c.err
 			}
 		case <-ctx.Done():
-			var none V
-			return none, ctx.Err()
+			var zero V
+			return zero, ctx.Err()
 		}
 	}
 }
 
-// join returns the call of a key, and whether the caller has to make it.
-func (g *Group[K, V]) join(k K) (c *call[V], mine bool) {
+// join returns the call for a key, and whether the caller must run it.
+func (g *Group[K, V]) join(k K) (c *call[V], owner bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if c, ok := g.calls[k]; ok {
@@ -54,7 +53,7 @@ func (g *Group[K, V]) join(k K) (c *call[V], mine bool) {
 	if g.calls == nil {
 		g.calls = make(map[K]*call[V])
 	}
-	c = &call[V]{done: make(chan struct{}), abandoned: true} // as it stays if fn panics
+	c = &call[V]{done: make(chan struct{}), abandoned: true} // stays true if fn panics
 	g.calls[k] = c
 	return c, true
 }

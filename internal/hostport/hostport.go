@@ -1,5 +1,4 @@
-// Package hostport reads addresses of the form host:port as configuration and other
-// nodes give them.
+// Package hostport parses host:port addresses from the configuration and from other nodes.
 package hostport
 
 import (
@@ -10,11 +9,11 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Split splits an address whose port is a number.
+// Split splits an address with a numeric port.
 func Split(addr string) (host string, port int, ok bool) {
 	host, text, err := net.SplitHostPort(addr)
-	port, noNumber := strconv.Atoi(text)
-	return host, port, err == nil && noNumber == nil && port >= 0 && port <= 65535
+	port, portErr := strconv.Atoi(text)
+	return host, port, err == nil && portErr == nil && port >= 0 && port <= 65535
 }
 
 // IsHost reports whether s is an IP address or a host name.

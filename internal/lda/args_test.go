@@ -63,11 +63,11 @@ func TestBadArguments(t *testing.T) {
 	for args, want := range map[string]string{
 		"-x":            "unknown flag -x",
 		"--x=y":         "unknown flag --x",
-		"--":            "want a recipient",
-		"--via":         "--via wants a value",
+		"--":            "specify either recipients or -l",
+		"--via":         "--via requires a value",
 		"--via away":    "want node or owner",
-		"--soft=yes":    "--soft has no value",
-		"bob@x.test -f": "-f wants a value",
+		"--soft=yes":    "--soft does not take a value",
+		"bob@x.test -f": "-f requires a value",
 	} {
 		r := run(t, "unix:/nowhere", strings.NewReader(mail), strings.Fields(args)...)
 		if r.code != 64 || !strings.Contains(r.err, want) || !strings.HasPrefix(r.err, "4.3.5 ") {

@@ -5,23 +5,24 @@ import (
 	"io"
 )
 
-// A body writes a message as LMTP has it, whatever the line ends it comes with: a line
-// ends with CR LF, and a dot in front of one is doubled. The zero octet, which no
-// message may have (RFC 5322 section 4), is left away. A CR that does not end a
-// line is a blank in the header, where a line more would be a field more, and ends
-// the line in the body. CRs before an LF are part of the line end.
-type body struct {
-	w    io.Writer
-	buf  []byte
-	cr   int  // CRs that were held back
-	text bool // something is in the line
-	end  bool // the header is over
+// A bodyWriter writes a message in LMTP form: it normalizes line endings to CRLF and doubles
+// leading dots. It drops NUL bytes, which no message may contain (RFC 5322 section 4). A bare CR
+// becomes a space in the header, where a new line would create a new field, and a line ending in
+// the body. CRs before an LF are part of the line ending.
+type bodyWriter struct {
+	w      io.Writer
+	buf    []byte
+	cr     int  // pending CRs
+	inLine bool // the current line is not empty
+	inBody bool // the header has ended
 }
 
-func newBody(w io.Writer) *body { return &body{w: w, buf: make([]byte, 0, portion+portion/8)} }
+func newBodyWriter(w io.Writer) *bodyWriter {
+	return &bodyWriter{w: w, buf: make([]byte, 0, readSize+readSize/8)}
+}
 
 // Write implements io.Writer.
-func (b *body) Write(p []byte) (int, error) {
+func (b *bodyWriter) Write(p []byte) (int, error) {
 	n := len(p)
 	b.buf = b.buf[:0]
 	for len(p) > 0 {
@@ -48,32 +49,31 @@ func (b *body) Write(p []byte) (int, error) {
 	return n, nil
 }
 
-// put appends octets of a line.
-func (b *body) put(p []byte) {
+// put appends part of a line.
+func (b *bodyWriter) put(p []byte) {
 	switch {
-	case b.cr > 0 && b.end:
+	case b.cr > 0 && b.inBody:
 		b.newline()
 	case b.cr > 0:
 		b.buf = append(b.buf, ' ')
-		b.cr, b.text = 0, true
+		b.cr, b.inLine = 0, true
 	}
-	if !b.text && p[0] == '.' {
+	if !b.inLine && p[0] == '.' {
 		b.buf = append(b.buf, '.')
 	}
 	b.buf = append(b.buf, p...)
-	b.text = true
+	b.inLine = true
 }
 
-func (b *body) newline() {
+func (b *bodyWriter) newline() {
 	b.buf = append(b.buf, '\r', '\n')
-	b.end = b.end || !b.text
-	b.cr, b.text = 0, false
+	b.inBody = b.inBody || !b.inLine
+	b.cr, b.inLine = 0, false
 }
 
-// Close ends the last line, if the message did not. It does not write the dot that
-// makes it whole.
-func (b *body) Close() error {
-	if !b.text && b.cr == 0 {
+// Close terminates the last line if necessary. It does not write the final dot.
+func (b *bodyWriter) Close() error {
+	if !b.inLine && b.cr == 0 {
 		return nil
 	}
 	b.buf = b.buf[:0]

@@ -20,7 +20,7 @@ func FuzzBody(f *testing.F) {
 	f.Fuzz(func(t *testing.T, in []byte, cut uint8) {
 		encode := func(parts ...[]byte) string {
 			var out bytes.Buffer
-			b := newBody(&out)
+			b := newBodyWriter(&out)
 			for _, p := range parts {
 				if n, err := b.Write(p); n != len(p) || err != nil {
 					t.Fatalf("wrote %d of %d: %v", n, len(p), err)

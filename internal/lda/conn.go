@@ -10,26 +10,26 @@ import (
 	"time"
 )
 
-// Limits of what a server may answer.
+// Limits on a server's reply.
 const (
-	maxReplyLine  = 2048 // octets
+	maxReplyLine  = 2048 // bytes
 	maxReplyLines = 100
 )
 
-// waits are the longest times to wait. In all they stay below the 1,000 s after which
-// Postfix kills an agent and returns the message.
-type waits struct {
-	locate  time.Duration // for the answer to where a mailbox is
-	connect time.Duration // for a connection, greeting and LHLO included
-	command time.Duration // for the reply to a command, and for data to be taken
-	final   time.Duration // for the reply to a whole message
-	input   time.Duration // for more from the MTA
-	grace   time.Duration // for the reply to a whole message, once we are told to stop
+// timeouts holds the agent's timeouts. Together they stay below the 1,000 s after which Postfix
+// kills a delivery agent and bounces the message.
+type timeouts struct {
+	locate  time.Duration // for the mailbox location lookup
+	connect time.Duration // to connect, including the greeting and LHLO
+	command time.Duration // for the reply to a command, and for each write of data
+	final   time.Duration // for the reply to the final dot
+	input   time.Duration // for more input from the MTA
+	grace   time.Duration // for the reply to the final dot after a signal
 }
 
-var usualWaits = waits{locate: 2 * time.Second, connect: 10 * time.Second, command: time.Minute, final: 10 * time.Minute, input: 5 * time.Minute, grace: 5 * time.Second}
+var defaultTimeouts = timeouts{locate: 2 * time.Second, connect: 10 * time.Second, command: time.Minute, final: 10 * time.Minute, input: 5 * time.Minute, grace: 5 * time.Second}
 
-// A reply is one of an LMTP server.
+// A reply is an LMTP reply.
 type reply struct {
 	code  int
 	lines []string // without the code
@@ -49,25 +49,24 @@ func (r reply) ok() bool { return r.code/100 == 2 }
 // A conn is a connection to an LMTP server.
 type conn struct {
 	net.Conn
-	in    *bufio.Reader
-	out   *bufio.Writer
-	waits waits
+	in       *bufio.Reader
+	out      *bufio.Writer
+	timeouts timeouts
 }
 
-// dial connects to e and says hello. Whatever is wrong until then is no verdict on a
-// message.
-func dial(ctx context.Context, e endpoint, hello string, w waits) (*conn, error) {
+// dial connects to e and sends LHLO. A failure at this stage says nothing about any message.
+func dial(ctx context.Context, e endpoint, hello string, w timeouts) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, w.connect)
 	defer cancel()
 	nc, err := new(net.Dialer).DialContext(ctx, e.network, e.addr)
 	if err != nil {
 		return nil, err
 	}
-	c := &conn{Conn: nc, in: bufio.NewReaderSize(nc, maxReplyLine), out: bufio.NewWriterSize(nc, 64<<10), waits: w}
+	c := &conn{Conn: nc, in: bufio.NewReaderSize(nc, maxReplyLine), out: bufio.NewWriterSize(nc, 64<<10), timeouts: w}
 	stop := context.AfterFunc(ctx, func() { nc.Close() })
-	r, err := c.within(w.connect)
+	r, err := c.readReply(w.connect)
 	if err == nil && r.ok() {
-		r, err = c.ask("LHLO " + hello)
+		r, err = c.command("LHLO " + hello)
 	}
 	if err == nil && !r.ok() {
 		err = &refusedError{r}
@@ -82,30 +81,30 @@ func dial(ctx context.Context, e endpoint, hello string, w waits) (*conn, error)
 	return c, nil
 }
 
-// refusedError is that of a server that does not want to speak to us.
+// A refusedError is a negative reply to the connection or to LHLO.
 type refusedError struct{ reply }
 
 func (e *refusedError) Error() string { return fmt.Sprintf("%d %s", e.code, e.first()) }
 
 // send writes a command.
 func (c *conn) send(line string) error {
-	_ = c.SetWriteDeadline(time.Now().Add(c.waits.command))
+	_ = c.SetWriteDeadline(time.Now().Add(c.timeouts.command))
 	if _, err := c.out.WriteString(line + "\r\n"); err != nil {
 		return err
 	}
 	return c.out.Flush()
 }
 
-// ask sends a command and returns the reply to it.
-func (c *conn) ask(line string) (reply, error) {
+// command sends a command and returns its reply.
+func (c *conn) command(line string) (reply, error) {
 	if err := c.send(line); err != nil {
 		return reply{}, err
 	}
-	return c.within(c.waits.command)
+	return c.readReply(c.timeouts.command)
 }
 
-// within reads a reply that has to come in time.
-func (c *conn) within(d time.Duration) (reply, error) {
+// readReply reads a reply with a timeout.
+func (c *conn) readReply(d time.Duration) (reply, error) {
 	_ = c.SetReadDeadline(time.Now().Add(d))
 	return c.reply()
 }
@@ -145,14 +144,13 @@ func (c *conn) reply() (r reply, _ error) {
 	return r, errReply
 }
 
-// Write implements io.Writer for the data of a message. It waits for the server as long
-// as for a command.
+// Write implements io.Writer for message data, with the command timeout.
 func (c *conn) Write(p []byte) (int, error) {
-	_ = c.SetWriteDeadline(time.Now().Add(c.waits.command))
+	_ = c.SetWriteDeadline(time.Now().Add(c.timeouts.command))
 	return c.out.Write(p)
 }
 
-// quit ends the session. The server has said all that matters.
+// quit ends the session without waiting for a reply.
 func (c *conn) quit() {
 	_ = c.send("QUIT")
 	c.Close()

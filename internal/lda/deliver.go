@@ -12,26 +12,26 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// maxLead is the longest line in front of a message that is looked at.
-const maxLead = 4096
+// maxPreamble is the longest line before a message that is examined.
+const maxPreamble = 4096
 
-// lead takes off what MTAs put in front of a message for programs that write files: the
-// line "From sender date" of an mbox, and a Return-Path, which the node writes anew. It
-// returns the sender that they name.
-func lead(in *bufio.Reader) (sender string, named bool) {
+// stripPreamble removes the lines that MTAs prepend for agents that write to files: the mbox "From
+// sender date" line, and Return-Path, which the node adds again. It returns the sender that they
+// name.
+func stripPreamble(in *bufio.Reader) (sender string, named bool) {
 	for {
 		b, _ := in.Peek(len("Return-Path:"))
 		mbox := bytes.HasPrefix(b, []byte("From "))
 		if !mbox && !bytes.EqualFold(b, []byte("Return-Path:")) {
 			return sender, named
 		}
-		b, _ = in.Peek(maxLead)
+		b, _ = in.Peek(maxPreamble)
 		end := bytes.IndexByte(b, '\n')
 		if end < 0 {
 			return sender, named
 		}
 		if !mbox && end+1 < len(b) && (b[end+1] == ' ' || b[end+1] == '\t') {
-			return sender, named // a field of several lines is not of an MTA's making
+			return sender, named // MTAs do not fold the Return-Path that they add
 		}
 		line := string(b[:end])
 		_, _ = in.Discard(end + 1)
@@ -45,13 +45,14 @@ func lead(in *bufio.Reader) (sender string, named bool) {
 	}
 }
 
-// restore puts an envelope right that the environment names. Newer versions of OpenSMTPD have a colon there
-// for what means more to a shell than itself, as in o'brien, and both addresses as they are in front of the message.
-func (o *options) restore(msg *bufio.Reader) {
+// unmaskEnvelope repairs an envelope taken from the environment. Newer versions of OpenSMTPD
+// replace shell metacharacters there with a colon, as in o'brien, but prepend the real addresses to
+// the message.
+func (o *options) unmaskEnvelope(msg *bufio.Reader) {
 	if !strings.Contains(o.rcpts[0]+o.sender, ":") {
 		return
 	}
-	b, _ := msg.Peek(maxLead)
+	b, _ := msg.Peek(maxPreamble)
 	for line := range strings.Lines(string(b)) {
 		name, addr, _ := strings.Cut(strings.TrimRight(line, "\r\n"), ": ")
 		addr = strings.Trim(addr, "<>")
@@ -66,7 +67,7 @@ func (o *options) restore(msg *bufio.Reader) {
 	}
 }
 
-// masks reports whether an address is another one with colons.
+// masks reports whether masked is addr with some characters replaced by colons.
 func masks(masked, addr string) bool {
 	if len(masked) != len(addr) {
 		return false
@@ -79,24 +80,24 @@ func masks(masked, addr string) bool {
 	return true
 }
 
-// deliver passes on the message on standard input, and returns the exit code and why.
+// deliver delivers the message on standard input, and returns the exit code and the reason for it.
 func (a *agent) deliver(ctx context.Context, in io.Reader) (int, string) {
-	msg := bufio.NewReaderSize(in, portion)
-	if a.named {
-		a.restore(msg)
+	msg := bufio.NewReaderSize(in, readSize)
+	if a.fromEnv {
+		a.unmaskEnvelope(msg)
 	}
 	var paths []string
 	for _, s := range a.rcpts {
 		to, err := address(s, a.domain, covey.ParseAddress)
 		if err != nil && !strings.Contains(s, "@") && a.domain == "" {
-			return exitUsage, fmt.Sprintf("4.3.5 recipient %q has no domain: give --domain", s)
+			return exitUsage, fmt.Sprintf("4.3.5 recipient %q has no domain: use --domain", s)
 		}
 		if err != nil {
-			return exitNoUser, fmt.Sprintf("5.1.3 <%s>: no address", oneLine(s))
+			return exitNoUser, fmt.Sprintf("5.1.3 <%s>: invalid address", oneLine(s))
 		}
 		paths = append(paths, to)
 	}
-	sender, named := lead(msg)
+	sender, named := stripPreamble(msg)
 	if !a.hasSender && named {
 		a.sender, a.hasSender = sender, true
 	}
@@ -104,48 +105,48 @@ func (a *agent) deliver(ctx context.Context, in io.Reader) (int, string) {
 		if errors.Is(err, io.EOF) {
 			err = errors.New("it is empty")
 		}
-		return exitTry, "4.3.0 no message on standard input: " + err.Error()
+		return exitTempFail, "4.3.0 no message on standard input: " + err.Error()
 	}
 	r := relay{router: &a.router, mail: a.mailArg(paths)}
 	defer r.quit()
-	said := make([]reply, len(paths))
-	var taken []int
+	replies := make([]reply, len(paths))
+	var accepted []int
 	for i, to := range paths {
-		if said[i] = r.rcpt(ctx, to, "TO:<"+to+">"); said[i].ok() {
-			taken = append(taken, i)
+		if replies[i] = r.rcpt(ctx, to, "TO:<"+to+">"); replies[i].ok() {
+			accepted = append(accepted, i)
 		}
 	}
-	// With one answer for all, a message that some cannot get now is better kept whole.
-	codes := a.codes(said)
-	if worst(codes) == exitTry || len(taken) == 0 {
+	// One exit code covers all recipients, so if any is deferred, deliver to none.
+	codes := a.codes(replies)
+	if worst(codes) == exitTempFail || len(accepted) == 0 {
 		_, _ = io.Copy(io.Discard, msg)
-		return a.outcome(paths, said)
+		return a.outcome(paths, replies)
 	}
 	if start := r.begin(); start.code != 354 {
-		for _, i := range taken {
-			said[i] = start
+		for _, i := range accepted {
+			replies[i] = start
 		}
 		_, _ = io.Copy(io.Discard, msg)
-		return a.outcome(paths, said)
+		return a.outcome(paths, replies)
 	}
 	last, err := r.data(ctx, msg)
 	if err != nil {
-		return exitTry, "4.3.0 " + err.Error()
+		return exitTempFail, "4.3.0 " + err.Error()
 	}
-	for k, i := range taken {
-		said[i] = last[k]
+	for k, i := range accepted {
+		replies[i] = last[k]
 	}
-	return a.outcome(paths, said)
+	return a.outcome(paths, replies)
 }
 
-// nobody is how Postfix and sendmail name the sender of a bounce.
-const nobody = "MAILER-DAEMON"
+// nullSender is the name that Postfix and sendmail use for the sender of a bounce.
+const nullSender = "MAILER-DAEMON"
 
-// mailArg returns the argument of MAIL. A sender that no server would take is none: the
-// message is there and has to be delivered.
+// mailArg returns the argument of MAIL. An invalid sender is replaced by <>, because the MTA has
+// already accepted the message and it must be delivered.
 func (a *agent) mailArg(rcpts []string) string {
 	from := ""
-	if !strings.EqualFold(strings.Trim(a.sender, "<>"), nobody) {
+	if !strings.EqualFold(strings.Trim(a.sender, "<>"), nullSender) {
 		from, _ = address(a.sender, a.domain, covey.ParseSender)
 	}
 	arg := "FROM:<" + from + ">"
@@ -157,55 +158,55 @@ func (a *agent) mailArg(rcpts []string) string {
 	return arg
 }
 
-func (a *agent) codes(said []reply) []int {
-	list := make([]int, len(said))
-	for i, r := range said {
+func (a *agent) codes(replies []reply) []int {
+	list := make([]int, len(replies))
+	for i, r := range replies {
 		list[i] = exitOf(r)
-		if class, subject, detail := r.status(); a.full && class == 4 && subject == 2 && detail == 2 {
-			list[i] = exitCreate
+		if class, subject, detail := r.status(); a.bounceFull && class == 4 && subject == 2 && detail == 2 {
+			list[i] = exitCantCreate
 		}
 	}
 	return list
 }
 
-// outcome returns the exit code for the last replies on all recipients, and a line that
-// says whom it is about. It starts with the status code (RFC 3463), which Postfix takes
-// for its report.
-func (a *agent) outcome(rcpts []string, said []reply) (int, string) {
-	codes := a.codes(said)
+// outcome returns the exit code for the recipients' final replies, and a line that names the failed
+// recipients. The line starts with an enhanced status code (RFC 3463), which Postfix uses in its
+// bounce.
+func (a *agent) outcome(rcpts []string, replies []reply) (int, string) {
+	codes := a.codes(replies)
 	code := worst(codes)
 	var text strings.Builder
 	for i, c := range codes {
-		if c == exitOK || code == exitTry && c != exitTry {
+		if c == exitOK || code == exitTempFail && c != exitTempFail {
 			continue
 		}
-		why := oneLine(strings.Join(said[i].lines, " "))
-		class, subject, detail := said[i].status()
+		reason := oneLine(strings.Join(replies[i].lines, " "))
+		class, subject, detail := replies[i].status()
 		if class != 0 {
-			_, why, _ = strings.Cut(why, " ")
+			_, reason, _ = strings.Cut(reason, " ")
 		}
-		if class = 5; c == exitTry {
+		if class = 5; c == exitTempFail {
 			class = 4
 		}
-		why = strings.TrimPrefix(why, "<"+rcpts[i]+"> ") // as in LMTP's replies to a message
+		reason = strings.TrimPrefix(reason, "<"+rcpts[i]+"> ") // LMTP replies to the final dot start with the recipient
 		if text.Len() == 0 {
 			fmt.Fprintf(&text, "%d.%d.%d ", class, subject, detail)
 		} else {
 			text.WriteString("; ")
 		}
-		fmt.Fprintf(&text, "<%s>: %s", rcpts[i], why)
+		fmt.Fprintf(&text, "<%s>: %s", rcpts[i], reason)
 	}
 	return code, text.String()
 }
 
-// oneLine makes text fit for a line of a log or a bounce.
+// oneLine sanitizes and truncates text for a log line or a bounce.
 func oneLine(s string) string {
-	const most = 500
+	const maxLen = 500
 	s = strings.Map(func(r rune) rune {
 		if r < ' ' || r == 0x7f {
 			return ' '
 		}
 		return r
 	}, s)
-	return strings.ToValidUTF8(s[:min(len(s), most)], "?")
+	return strings.ToValidUTF8(s[:min(len(s), maxLen)], "?")
 }

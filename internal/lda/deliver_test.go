@@ -29,7 +29,7 @@ func TestExitCodes(t *testing.T) {
 		{"too big", "", "552 5.3.4 Message too big", "bob@example.org", 65, "5.3.4 <bob@example.org>: Message too big\n", 1},
 		{"bad message", "", "554 5.6.0 NUL octet", "bob@example.org", 65, "5.6.0 <bob@example.org>: NUL octet\n", 1},
 		{"bare newline", "", "550 5.5.2 Bare CR or LF", "bob@example.org", 65, "5.5.2 <bob@example.org>: Bare CR or LF\n", 1},
-		{"not understood", "503 5.5.1 MAIL first", "", "bob@example.org", 75, "4.5.1 <bob@example.org>: MAIL first\n", 0},
+		{"not understood", "503 5.5.1 Send MAIL first", "", "bob@example.org", 75, "4.5.1 <bob@example.org>: MAIL first\n", 0},
 		{"loop", "", "554 5.4.6 Loop", "bob@example.org", 69, "5.4.6 <bob@example.org>: Loop\n", 1},
 		{"disabled", "550 5.2.1 Disabled", "", "bob@example.org", 73, "5.2.1 <bob@example.org>: Disabled\n", 0},
 		{"other domain", "550 5.7.1 Relaying denied", "", "bob@example.org", 77, "5.7.1 <bob@example.org>: Relaying denied\n", 0},
@@ -42,10 +42,10 @@ func TestExitCodes(t *testing.T) {
 		{"one of two unknown", unknown, "", "bob@example.org ann@example.org", 67, "5.1.1 <bob@example.org>: No such user here\n", 1},
 		{"one of two down", down, "", "ann@example.org bob@example.org", 75, "4.3.0 <bob@example.org>: Try again later\n", 0},
 		{"one of two down at the end", "", down, "ann@example.org bob@example.org", 75, "4.3.0 <bob@example.org>: Try again later\n", 1},
-		{"no address", "", "", "bob@-example.org", 67, "5.1.3 <bob@-example.org>: no address\n", 0},
-		{"no domain", "", "", "bob", 64, "4.3.5 recipient \"bob\" has no domain: give --domain\n", 0},
-		{"nobody", "", "", "-f ann@example.org", 64, "4.3.5 covey-deliver: want a recipient, or -l and none; see covey-deliver --help\n", 0},
-		{"LMTP and a recipient", "", "", "-l bob@example.org", 64, "4.3.5 covey-deliver: want a recipient, or -l and none; see covey-deliver --help\n", 0},
+		{"no address", "", "", "bob@-example.org", 67, "5.1.3 <bob@-example.org>: invalid address\n", 0},
+		{"no domain", "", "", "bob", 64, "4.3.5 recipient \"bob\" has no domain: use --domain\n", 0},
+		{"nobody", "", "", "-f ann@example.org", 64, "4.3.5 covey-deliver: specify either recipients or -l; see covey-deliver --help\n", 0},
+		{"LMTP and a recipient", "", "", "-l bob@example.org", 64, "4.3.5 covey-deliver: specify either recipients or -l; see covey-deliver --help\n", 0},
 		{"unknown flag", "", "", "--bob bob@example.org", 64, "4.3.5 covey-deliver: unknown flag --bob; see covey-deliver --help\n", 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -140,10 +140,10 @@ func TestSilentInput(t *testing.T) {
 	in, out := io.Pipe()
 	defer out.Close()
 	go func() { _, _ = io.WriteString(out, mail) }() // read to its end before there is silence
-	w := usualWaits
+	w := defaultTimeouts
 	w.input = quick.input
-	r := runWith(t, Call{In: in, Args: []string{"bob@example.org"}, waits: w}, map[string]string{"COVEY_LISTEN_LMTP": n.addr})
-	if r.code != 75 || !strings.Contains(r.err, errHangs.Error()) || len(n.messages()) > 0 {
+	r := runWith(t, Call{In: in, Args: []string{"bob@example.org"}, timeouts: w}, map[string]string{"COVEY_LISTEN_LMTP": n.addr})
+	if r.code != 75 || !strings.Contains(r.err, errInputTimeout.Error()) || len(n.messages()) > 0 {
 		t.Errorf("got %+v and %q", r, n.messages())
 	}
 }
@@ -182,7 +182,7 @@ func TestNextNode(t *testing.T) {
 // TestGuessedSocket: where nobody said where the node listens, the error says who could.
 func TestGuessedSocket(t *testing.T) {
 	for _, guess := range []bool{false, true} {
-		r := router{local: eps("unix:" + t.TempDir() + "/lmtp.sock"), guess: guess, waits: usualWaits}
+		r := router{local: eps("unix:" + t.TempDir() + "/lmtp.sock"), guess: guess, timeouts: defaultTimeouts}
 		if _, err := r.connect(t.Context(), endpoint{}); err == nil || strings.Contains(err.Error(), "--config") != guess {
 			t.Errorf("guessed %v: %v", guess, err)
 		}

@@ -1,55 +1,54 @@
-// Package lda is Covey's local delivery agent, which an MTA runs with a message on standard
-// input: covey-deliver, and covey deliver. It hands the message to a node by LMTP and
-// stores nothing itself.
+// Package lda is Covey's local delivery agent, covey-deliver or covey deliver. An MTA runs it with
+// a message on standard input. It passes the message to a node over LMTP and stores nothing itself.
 //
 //	covey-deliver -f SENDER RCPT <message
 //	covey-deliver -l                         LMTP on standard input and output
 //
-// # What it takes
+// # Input
 //
-// The flags are in [Flags]. Those of dovecot-lda (-a -c -d -e -f -k -m -o -p -r), mail.local
-// (-7 -B -b -D -d -f -h -l -r -s) and of procmail as sendmail calls it (-a -d -t -Y) are
-// among them, so that a line made for one of these goes on working; what has no meaning
-// here does nothing, and mail always goes to the inbox. Without a recipient on the command
-// line RECIPIENT, SENDER and DOMAIN of the environment are taken, which Postfix's local(8),
-// Exim's pipe transport and OpenSMTPD set.
+// [Flags] lists the flags. They include those of dovecot-lda (-a -c -d -e -f -k -m -o -p -r),
+// mail.local (-7 -B -b -D -d -f -h -l -r -s) and procmail as sendmail calls it (-a -d -t -Y), so
+// existing command lines keep working. Flags that do not apply are ignored, and mail always goes to
+// the inbox. If the command line names no recipient, the agent uses the environment variables
+// RECIPIENT, SENDER and DOMAIN, which Postfix's local(8), Exim's pipe transport and OpenSMTPD set.
 //
-// The message may begin with the line "From " of an mbox and with Return-Path, which are
-// taken off and name the sender if -f does not. Lines may end with LF or CR LF, and the last
-// one with neither. NUL octets are left away: no message may have them.
+// The message may start with an mbox "From " line and a Return-Path field. They are removed, and
+// supply the sender if -f is not given. Lines may end in LF or CRLF, and the last line may be
+// unterminated. NUL bytes, which no message may contain, are dropped.
 //
-// # What it answers
+// # Exit codes
 //
-// The exit code is one of sysexits.h ([ExitCodes]). MTAs try again after 75, Exim
-// after 73 as well; all else goes back to the sender. So whatever may
-// mend itself is 75, with a configuration that has no way to a node, or a node that is down, and a
-// message is refused for good only by a node's word. One line on standard error has the
-// reason; it begins with a status code of RFC 3463, which Postfix puts into its report. A
-// wrong command line has 4.3.5 there, and Postfix keeps the message in spite of the exit code.
+// The exit codes come from sysexits.h ([ExitCodes]). MTAs retry after 75, and Exim also after 73;
+// any other failure bounces the message. So every problem that may be fixed gives 75, including a
+// node that is down or a configuration that names no node, and only a node's reply rejects a
+// message permanently. The reason is written to standard error as one line that starts with an RFC
+// 3463 status code, which Postfix copies into its bounce. For an invalid command line that code is
+// 4.3.5, so Postfix keeps the message despite the exit code.
 //
-// Several recipients have one exit code. If one of them cannot get the message now, the code
-// is 75 and, as far as that is known before the message is sent, nobody gets it yet. An MTA
-// that has many recipients does better with -l, where each has its own reply.
+// All recipients share one exit code. If any of them is deferred, the code is 75; if that is known
+// before the message is sent, no recipient gets it yet. For many recipients, -l is better, because
+// each gets its own reply.
 //
-// # Which node
+// # Choosing a node
 //
-// With --via node the message goes to the node on this host, which passes it on. With --via
-// owner the agent asks that node where the mailbox is (map "transport" of its socketmap
-// listener) and goes there; a node that does not answer is tried again later (75), and if the
-// question fails, the node on this host gets the message. The node on this host is found as
-// the other commands find it, from [listen] lmtp and socketmap of its configuration, and the
-// variables COVEY_LISTEN_LMTP and COVEY_LISTEN_SOCKETMAP. A host without a node has a file with
-// nothing but these keys, and the addresses of nodes elsewhere: they are tried in turn.
+// With --via node, the message goes to the local node, which forwards it. With --via owner, the
+// agent asks the local node where the mailbox is (the "transport" map of its socketmap listener)
+// and delivers there directly. If that node does not respond, the message is deferred (75). If the
+// lookup fails, the local node gets the message.
 //
-// A message is passed on while it comes in. The dot that makes it whole is sent only after
-// the end of standard input: after a read error, a signal, or silence for five minutes no node
-// has it.
+// The agent finds the local node as the other commands do: from [listen] lmtp and socketmap in its
+// configuration, or the variables COVEY_LISTEN_LMTP and COVEY_LISTEN_SOCKETMAP. On a host without a
+// node, the configuration file needs only these keys, set to the addresses of remote nodes, which
+// are tried in turn.
+//
+// The message is streamed as it arrives, and the final dot is sent only at the end of standard
+// input. After a read error, a signal or five minutes without input, no node has the message.
 package lda
 
-// About says what the agent is for.
-const About = `Hands a message on standard input to Covey. MTAs run it: sendmail, Postfix, Exim, OpenSMTPD.`
+// About describes the agent in its help.
+const About = `Delivers a message from standard input to Covey. It is run by an MTA such as sendmail, Postfix, Exim or OpenSMTPD.`
 
-// ExitCodes says what the agent's exit codes mean.
-const ExitCodes = `0 delivered; 64 the command line makes no sense; 65 the message is too large or malformed;
-67 no such user; 69 refused; 73 the mailbox takes no mail; 75 try again; 77 not allowed,
-as mail for other domains; 78 the node is not set up for it.`
+// ExitCodes describes the agent's exit codes in its help.
+const ExitCodes = `0 delivered; 64 invalid command line; 65 message too large or malformed;
+67 no such user; 69 rejected; 73 mailbox does not accept mail; 75 temporary failure;
+77 not permitted (such as mail for other domains); 78 node configuration error.`

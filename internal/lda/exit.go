@@ -2,27 +2,27 @@ package lda
 
 import "strconv"
 
-// Exit codes of sysexits.h. Postfix, sendmail, Exim and OpenSMTPD try again after
-// exitTry; with exitCreate only Exim does, unless its transport has temp_errors = 75.
+// Exit codes from sysexits.h. Postfix, sendmail, Exim and OpenSMTPD retry after exitTempFail. Only
+// Exim retries after exitCantCreate, unless its transport has temp_errors = 75.
 const (
-	exitOK     = 0
-	exitUsage  = 64 // the command line makes no sense
-	exitData   = 65 // the message cannot be taken as it is: too large, say
-	exitNoUser = 67 // no such user
-	exitNever  = 69 // refused for another reason
-	exitCreate = 73 // the mailbox takes no mail
-	exitTry    = 75 // try again
-	exitDenied = 77 // not allowed, as mail for other domains
-	exitConfig = 78 // the node is not set up for it
+	exitOK          = 0
+	exitUsage       = 64 // invalid command line
+	exitData        = 65 // the message is unacceptable, for example too large
+	exitNoUser      = 67 // no such user
+	exitUnavailable = 69 // rejected for another reason
+	exitCantCreate  = 73 // the mailbox does not accept mail
+	exitTempFail    = 75 // temporary failure
+	exitNoPerm      = 77 // not permitted, for example mail for other domains
+	exitConfig      = 78 // the node is not configured for this
 )
 
-// exitOf returns the exit code for a server's last word on a recipient.
+// exitOf returns the exit code for a server's final reply for a recipient.
 func exitOf(r reply) int {
 	switch {
 	case r.code/100 == 2:
 		return exitOK
 	case r.code/100 != 5:
-		return exitTry
+		return exitTempFail
 	}
 	class, subject, detail := r.status()
 	if class != 5 {
@@ -30,41 +30,41 @@ func exitOf(r reply) int {
 	}
 	switch {
 	case subject == 1 && (detail == 7 || detail == 8): // the sender's address
-		return exitNever
+		return exitUnavailable
 	case subject == 1, subject == 0 && r.code == 550:
 		return exitNoUser
 	case subject == 2:
-		return exitCreate
+		return exitCantCreate
 	case subject == 3 && detail == 5:
 		return exitConfig
 	case subject == 3 && detail == 4, subject == 6, subject == 5 && r.code == 550, subject == 0 && r.code == 552:
 		return exitData
-	case subject == 5, subject == 0 && r.code < 510: // it did not understand us, and the message is not to blame
-		return exitTry
+	case subject == 5, subject == 0 && r.code < 510: // a protocol error, which is not the message's fault
+		return exitTempFail
 	case subject == 7:
-		return exitDenied
+		return exitNoPerm
 	}
-	return exitNever
+	return exitUnavailable
 }
 
-// worst returns the exit code for recipients with different ones. Something to try
-// again outweighs what is for good: the MTA has one answer for all of them, and a
-// message that some get twice is better than one that others never get.
+// worst combines the recipients' exit codes. A temporary failure outweighs a permanent one: the MTA
+// gets one result for all recipients, and a duplicate for some is better than a lost message for
+// others.
 func worst(codes []int) int {
 	all := exitOK
 	for _, c := range codes {
-		if c == exitTry || all == exitOK {
+		if c == exitTempFail || all == exitOK {
 			all = c
 		}
-		if all == exitTry {
+		if all == exitTempFail {
 			break
 		}
 	}
 	return all
 }
 
-// status returns the three numbers of an enhanced status code (RFC 3463) at the start
-// of a reply, zero if it has none.
+// status returns the three numbers of the enhanced status code (RFC 3463) at the start of a reply,
+// or zeros if it has none.
 func (r reply) status() (class, subject, detail int) {
 	text := r.first()
 	var n [3]int

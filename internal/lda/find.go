@@ -16,30 +16,30 @@ import (
 	"github.com/covey-mail/covey/internal/hostport"
 )
 
-// places are where a node is that was set up as the manual says.
-type places struct{ file, data string }
+// defaultPaths holds the configuration file and data directory of a standard installation.
+type defaultPaths struct{ file, data string }
 
-// packaged returns the places of the packages.
-func packaged() places { return places{"/etc/covey/covey.toml", "/var/lib/covey"} }
+// packaged returns the paths that the distribution packages use.
+func packaged() defaultPaths { return defaultPaths{"/etc/covey/covey.toml", "/var/lib/covey"} }
 
-// What the packages' configuration has, and the default.
+// Listeners in the packaged configuration, and the default LMTP listener.
 const (
 	packagedLMTP      = "unix:/run/covey/lmtp.sock"
 	packagedSocketmap = "unix:/run/covey/socketmap.sock"
 	loopbackLMTP      = "127.0.0.1:24"
 )
 
-// maxConfig bounds the configuration file in bytes.
+// maxConfig limits the size of the configuration file, in bytes.
 const maxConfig = 1 << 20
 
-// A door is where the node of this host takes mail and questions, network addresses in
-// the order in which to try them.
-type door struct {
+// A localNode lists the local node's LMTP and socketmap addresses, in the order in which to try
+// them.
+type localNode struct {
 	lmtp, socketmap []endpoint
-	guessed         bool // lmtp is where a node takes mail that has no configuration
+	guessed         bool // no configuration was found, so lmtp holds the defaults
 }
 
-// An endpoint is an address of package net.
+// An endpoint is a network and address for net.Dial.
 type endpoint struct{ network, addr string }
 
 func (e endpoint) String() string {
@@ -49,7 +49,7 @@ func (e endpoint) String() string {
 	return e.addr
 }
 
-// settings are the part of a node's configuration that concerns the agent.
+// settings is the part of a node's configuration that the agent uses.
 type settings struct {
 	Node struct {
 		Data string `toml:"data"`
@@ -60,38 +60,38 @@ type settings struct {
 	} `toml:"listen"`
 }
 
-// find returns the door of the node that o and the environment mean, found as the
-// commands of covey find it.
-func find(o options, getenv func(string) (string, bool), usual places) (door, error) {
+// find locates the node that the options and environment refer to, in the same way as the covey
+// commands.
+func find(o options, getenv func(string) (string, bool), defaults defaultPaths) (localNode, error) {
 	var s settings
-	data, said := getenv("COVEY_NODE_DATA")
+	data, dataSet := getenv("COVEY_NODE_DATA")
 	file, fallback := o.config, ""
-	if !said && o.data == "" {
-		if file == "" && isThere(usual.file) {
-			file = usual.file
+	if !dataSet && o.data == "" {
+		if file == "" && exists(defaults.file) {
+			file = defaults.file
 		}
-		fallback = usual.data
+		fallback = defaults.data
 	}
 	if file != "" {
 		switch err := s.read(file); {
 		case o.config == "" && errors.Is(err, fs.ErrPermission):
-			// The MTA's user is not let in. What the packages set up is as good a guess.
+			// The MTA's user cannot read the file. Assume the packaged configuration.
 			s.Listen.LMTP, s.Listen.Socketmap = &[]string{packagedLMTP, loopbackLMTP}, &[]string{packagedSocketmap}
 		case err != nil:
-			return door{}, err
+			return localNode{}, err
 		}
 	}
-	listOf(getenv, "COVEY_LISTEN_LMTP", &s.Listen.LMTP)
-	listOf(getenv, "COVEY_LISTEN_SOCKETMAP", &s.Listen.Socketmap)
+	overrideList(getenv, "COVEY_LISTEN_LMTP", &s.Listen.LMTP)
+	overrideList(getenv, "COVEY_LISTEN_SOCKETMAP", &s.Listen.Socketmap)
 	guessed := s.Listen.LMTP == nil && file == ""
 	if s.Listen.LMTP == nil {
-		folder, err := filepath.Abs(cmp.Or(o.data, data, s.Node.Data, fallback))
+		dir, err := filepath.Abs(cmp.Or(o.data, data, s.Node.Data, fallback))
 		if err != nil {
-			return door{}, fmt.Errorf("data folder: %w", err)
+			return localNode{}, fmt.Errorf("data directory: %w", err)
 		}
-		s.Listen.LMTP = &[]string{loopbackLMTP, "unix:" + folder + "/lmtp.sock"}
+		s.Listen.LMTP = &[]string{loopbackLMTP, "unix:" + dir + "/lmtp.sock"}
 	}
-	d := door{guessed: guessed}
+	d := localNode{guessed: guessed}
 	var err error
 	if d.lmtp, err = endpoints("lmtp", *s.Listen.LMTP); err != nil {
 		return d, err
@@ -105,13 +105,12 @@ func find(o options, getenv func(string) (string, bool), usual places) (door, er
 	return d, err
 }
 
-func isThere(path string) bool {
+func exists(path string) bool {
 	_, err := os.Stat(path)
 	return path != "" && err == nil
 }
 
-// read reads a configuration file. What the node makes of its other keys is the node's
-// affair.
+// read reads a configuration file, ignoring the keys that the agent does not use.
 func (s *settings) read(name string) error {
 	file, err := os.Open(name)
 	if err != nil {
@@ -128,8 +127,8 @@ func (s *settings) read(name string) error {
 	return nil
 }
 
-// listOf replaces a list by that of the environment, if there is one.
-func listOf(getenv func(string) (string, bool), name string, list **[]string) {
+// overrideList replaces a list with the value of an environment variable, if it is set.
+func overrideList(getenv func(string) (string, bool), name string, list **[]string) {
 	text, ok := getenv(name)
 	if !ok {
 		return
@@ -142,8 +141,8 @@ func listOf(getenv func(string) (string, bool), name string, list **[]string) {
 	}
 }
 
-// endpoints returns how to reach listeners from this host, Unix sockets first: they have
-// no limit for each address, and no port that ends up in TIME-WAIT.
+// endpoints converts listen addresses to dial addresses. Unix sockets come first, because they have
+// no per-address limit and leave no ports in TIME-WAIT.
 func endpoints(key string, listen []string) (list []endpoint, _ error) {
 	var tcp []endpoint
 	for _, l := range listen {

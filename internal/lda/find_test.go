@@ -23,28 +23,28 @@ func TestFind(t *testing.T) {
 		name  string
 		o     options
 		env   map[string]string
-		usual places
-		want  door
+		usual defaultPaths
+		want  localNode
 		err   string
 	}{
-		{"nothing is known", options{}, nil, places{"/nowhere", "/nowhere"}, door{eps("unix:/nowhere/lmtp.sock", "127.0.0.1:24"), nil, true}, ""},
-		{"packages", options{}, nil, places{packages, "/nowhere"}, door{eps("unix:/run/lmtp.sock", "127.0.0.1:24"), eps("unix:/run/map.sock"), false}, ""},
-		{"--data", options{data: "/d"}, nil, places{packages, "/nowhere"}, door{eps("unix:/d/lmtp.sock", "127.0.0.1:24"), nil, true}, ""},
-		{"variable of the data folder", options{}, map[string]string{"COVEY_NODE_DATA": "/e"}, places{packages, ""}, door{eps("unix:/e/lmtp.sock", "127.0.0.1:24"), nil, true}, ""},
-		{"--config", options{config: file("a.toml", "\ufeff[node]\ndata = \"/a\"\n")}, nil, places{packages, ""}, door{eps("unix:/a/lmtp.sock", "127.0.0.1:24"), nil, false}, ""},
-		{"variables", options{config: packages}, map[string]string{"COVEY_LISTEN_LMTP": ":2424, [::]:2525", "COVEY_LISTEN_SOCKETMAP": ""}, places{},
-			door{eps("127.0.0.1:2424", "[::1]:2525"), nil, false}, ""},
-		{"half written", options{config: file("half.toml", "[listen]\nlmtp = [\"127.0.")}, nil, places{}, door{}, "configuration"},
-		{"not there", options{config: dir + "/none"}, nil, places{}, door{}, "configuration"},
-		{"off", options{config: file("off.toml", "[listen]\nlmtp = []\n")}, nil, places{}, door{}, "lmtp is empty"},
-		{"no address", options{config: file("odd.toml", "[listen]\nlmtp = [\"24\"]\n")}, nil, places{}, door{}, "neither host:port"},
+		{"nothing is known", options{}, nil, defaultPaths{"/nowhere", "/nowhere"}, localNode{eps("unix:/nowhere/lmtp.sock", "127.0.0.1:24"), nil, true}, ""},
+		{"packages", options{}, nil, defaultPaths{packages, "/nowhere"}, localNode{eps("unix:/run/lmtp.sock", "127.0.0.1:24"), eps("unix:/run/map.sock"), false}, ""},
+		{"--data", options{data: "/d"}, nil, defaultPaths{packages, "/nowhere"}, localNode{eps("unix:/d/lmtp.sock", "127.0.0.1:24"), nil, true}, ""},
+		{"variable of the data folder", options{}, map[string]string{"COVEY_NODE_DATA": "/e"}, defaultPaths{packages, ""}, localNode{eps("unix:/e/lmtp.sock", "127.0.0.1:24"), nil, true}, ""},
+		{"--config", options{config: file("a.toml", "\ufeff[node]\ndata = \"/a\"\n")}, nil, defaultPaths{packages, ""}, localNode{eps("unix:/a/lmtp.sock", "127.0.0.1:24"), nil, false}, ""},
+		{"variables", options{config: packages}, map[string]string{"COVEY_LISTEN_LMTP": ":2424, [::]:2525", "COVEY_LISTEN_SOCKETMAP": ""}, defaultPaths{},
+			localNode{eps("127.0.0.1:2424", "[::1]:2525"), nil, false}, ""},
+		{"half written", options{config: file("half.toml", "[listen]\nlmtp = [\"127.0.")}, nil, defaultPaths{}, localNode{}, "configuration"},
+		{"not there", options{config: dir + "/none"}, nil, defaultPaths{}, localNode{}, "configuration"},
+		{"off", options{config: file("off.toml", "[listen]\nlmtp = []\n")}, nil, defaultPaths{}, localNode{}, "lmtp is empty"},
+		{"no address", options{config: file("odd.toml", "[listen]\nlmtp = [\"24\"]\n")}, nil, defaultPaths{}, localNode{}, "neither host:port"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			d, err := find(tt.o, func(name string) (string, bool) { v, ok := tt.env[name]; return v, ok }, tt.usual)
 			if (err != nil) != (tt.err != "") || err != nil && !strings.Contains(err.Error(), tt.err) {
 				t.Fatalf("error %v, want %q", err, tt.err)
 			}
-			if diff := cmp.Diff(tt.want, d, cmp.AllowUnexported(door{}, endpoint{})); err == nil && diff != "" {
+			if diff := cmp.Diff(tt.want, d, cmp.AllowUnexported(localNode{}, endpoint{})); err == nil && diff != "" {
 				t.Errorf("(-want +got)\n%s", diff)
 			}
 		})

@@ -127,7 +127,7 @@ type result struct {
 }
 
 // quick are waits for tests in which a server hangs, whatever else takes too long.
-var quick = waits{locate: 200 * time.Millisecond, connect: 200 * time.Millisecond, command: 200 * time.Millisecond, final: 200 * time.Millisecond, input: 200 * time.Millisecond, grace: patience}
+var quick = timeouts{locate: 200 * time.Millisecond, connect: 200 * time.Millisecond, command: 200 * time.Millisecond, final: 200 * time.Millisecond, input: 200 * time.Millisecond, grace: patience}
 
 // run runs the agent beside a node at addr.
 func run(t *testing.T, addr string, in io.Reader, args ...string) result {

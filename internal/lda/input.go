@@ -7,15 +7,15 @@ import (
 	"time"
 )
 
-// An input is standard input with an end to patience: a read from a pipe cannot be
-// called off. A goroutine does it, which ends with the input, or else with the process.
+// An input wraps standard input with a timeout and cancellation. A read from a pipe cannot be
+// interrupted, so a goroutine does the reading; it runs until the input or the process ends.
 type input struct {
-	ctx    context.Context
-	wait   time.Duration
-	chunks chan chunk
-	free   chan []byte // buffers that the goroutine may fill
-	now    chunk
-	rest   []byte // of now, not read yet
+	ctx     context.Context
+	wait    time.Duration
+	chunks  chan chunk
+	free    chan []byte // buffers that the goroutine may fill
+	current chunk
+	rest    []byte // the unread part of current
 }
 
 type chunk struct {
@@ -23,18 +23,18 @@ type chunk struct {
 	err error
 }
 
-// portion is how many octets are read at once.
-const portion = 32 << 10
+// readSize is the number of bytes read at a time.
+const readSize = 32 << 10
 
 var (
-	errHangs   = errors.New("nothing more comes on standard input")
-	errStopped = errors.New("told to stop")
+	errInputTimeout = errors.New("timeout reading standard input")
+	errStopped      = errors.New("interrupted by a signal")
 )
 
 func newInput(ctx context.Context, r io.Reader, wait time.Duration) *input {
 	in := &input{ctx: ctx, wait: wait, chunks: make(chan chunk), free: make(chan []byte, 2)}
 	for range cap(in.free) {
-		in.free <- make([]byte, portion)
+		in.free <- make([]byte, readSize)
 	}
 	go in.fill(r)
 	return in
@@ -62,21 +62,21 @@ func (in *input) fill(r io.Reader) {
 // Read implements io.Reader.
 func (in *input) Read(p []byte) (int, error) {
 	for len(in.rest) == 0 {
-		if in.now.err != nil {
-			return 0, in.now.err
+		if in.current.err != nil {
+			return 0, in.current.err
 		}
-		if in.now.b != nil {
-			in.free <- in.now.b
-			in.now = chunk{}
+		if in.current.b != nil {
+			in.free <- in.current.b
+			in.current = chunk{}
 		}
 		t := time.NewTimer(in.wait)
 		select {
-		case in.now = <-in.chunks:
-			in.rest = in.now.b
+		case in.current = <-in.chunks:
+			in.rest = in.current.b
 		case <-in.ctx.Done():
-			in.now.err = errStopped
+			in.current.err = errStopped
 		case <-t.C:
-			in.now.err = errHangs
+			in.current.err = errInputTimeout
 		}
 		t.Stop()
 	}

@@ -11,24 +11,24 @@ import (
 	"github.com/covey-mail/covey/internal/socketmap"
 )
 
-// A router finds the nodes for recipients.
+// A router finds the node for each recipient.
 type router struct {
-	hello string
-	local []endpoint // of the node on this host, in the order in which to try them
-	guess bool       // local may not be where the node listens
-	asks  []endpoint // whom to ask where a mailbox is; empty: the node on this host gets everything
-	waits waits
+	hello      string
+	local      []endpoint // the local node's addresses, in the order to try
+	guess      bool       // local is only a guess
+	socketmaps []endpoint // socketmap servers; empty: send everything to the local node
+	timeouts   timeouts
 }
 
-// locate returns where the mailbox of a recipient is, zero for the node on this host. That
-// one gets the message too if the question fails: it finds the way, or refuses.
+// locate returns the node that has a recipient's mailbox, or zero for the local node. If the lookup
+// fails, the local node gets the message and forwards or rejects it.
 func (r *router) locate(ctx context.Context, rcpt string) endpoint {
-	if len(r.asks) == 0 {
+	if len(r.socketmaps) == 0 {
 		return endpoint{}
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.waits.locate)
+	ctx, cancel := context.WithTimeout(ctx, r.timeouts.locate)
 	defer cancel()
-	for _, e := range r.asks {
+	for _, e := range r.socketmaps {
 		where, err := socketmap.Ask(ctx, e.String(), "transport", rcpt)
 		if errors.Is(err, covey.Unavailable) {
 			continue
@@ -41,73 +41,73 @@ func (r *router) locate(ctx context.Context, rcpt string) endpoint {
 	return endpoint{}
 }
 
-// A relay passes one message on: to one node, or to those of its recipients.
+// A relay passes one message to one or more nodes.
 type relay struct {
 	*router
-	mail string // the argument of MAIL
-	legs []*leg
-	to   []*leg // of each accepted recipient
+	mail      string // the argument of MAIL
+	upstreams []*upstream
+	to        []*upstream // the upstream of each accepted recipient
 }
 
-// A leg is the part of a relay that goes to one node.
-type leg struct {
-	at   endpoint // zero: the node on this host
-	c    *conn    // nil: there is none
-	last *reply   // what all recipients hear from now on; nil: the node has a say
-	stop func() bool
+// An upstream is a relay's connection to one node.
+type upstream struct {
+	addr  endpoint // zero: the local node
+	c     *conn    // nil if not connected
+	final *reply   // once set, the reply for all remaining recipients
+	stop  func() bool
 }
 
-// errCut is for a message that did not come to its end.
-var errCut = errors.New("the message was cut short")
+// errTruncated is returned for an incomplete message.
+var errTruncated = errors.New("the message is incomplete")
 
-// rcpt offers a recipient, whose address is to, to its node. arg is that of RCPT.
+// rcpt sends RCPT with the argument arg to the node for the address to.
 func (r *relay) rcpt(ctx context.Context, to, arg string) reply {
-	l := r.leg(ctx, r.locate(ctx, to))
-	if l.last != nil {
-		return *l.last
+	u := r.upstream(ctx, r.locate(ctx, to))
+	if u.final != nil {
+		return *u.final
 	}
-	said := l.ask("RCPT " + arg)
-	if said.ok() {
-		r.to = append(r.to, l)
+	resp := u.command("RCPT " + arg)
+	if resp.ok() {
+		r.to = append(r.to, u)
 	}
-	return said
+	return resp
 }
 
-// leg returns the one to a node, with MAIL said.
-func (r *relay) leg(ctx context.Context, at endpoint) *leg {
-	for _, l := range r.legs {
-		if l.at == at {
-			return l
+// upstream returns the connection to a node, opening it and sending MAIL if necessary.
+func (r *relay) upstream(ctx context.Context, at endpoint) *upstream {
+	for _, u := range r.upstreams {
+		if u.addr == at {
+			return u
 		}
 	}
-	l := &leg{at: at, stop: func() bool { return true }}
-	r.legs = append(r.legs, l)
-	if !r.open(ctx, l, at) && at != (endpoint{}) {
-		r.open(ctx, l, endpoint{}) // it finds the way
+	u := &upstream{addr: at, stop: func() bool { return true }}
+	r.upstreams = append(r.upstreams, u)
+	if !r.open(ctx, u, at) && at != (endpoint{}) {
+		r.open(ctx, u, endpoint{}) // the local node forwards the message
 	}
-	return l
+	return u
 }
 
-// open connects a leg to a node and says MAIL. It reports whether the node deals with us: it
-// may not know this host, or want a certificate.
-func (r *relay) open(ctx context.Context, l *leg, at endpoint) bool {
-	l.last = nil
+// open connects to a node and sends MAIL. It returns false if the node denies access, for example
+// because it does not know this host or requires a certificate.
+func (r *relay) open(ctx context.Context, u *upstream, at endpoint) bool {
+	u.final = nil
 	c, err := r.connect(ctx, at)
 	if err != nil {
-		l.fail(err)
+		u.fail(err)
 		var refused *refusedError
 		return !errors.As(err, &refused) || refused.code/100 != 5
 	}
-	l.c = c
-	l.stop = context.AfterFunc(ctx, func() { c.Close() })
-	said := l.ask("MAIL " + r.mail)
-	if said.ok() {
+	u.c = c
+	u.stop = context.AfterFunc(ctx, func() { c.Close() })
+	resp := u.command("MAIL " + r.mail)
+	if resp.ok() {
 		return true
 	}
-	l.last = &said
-	_, subject, _ := said.status()
+	u.final = &resp
+	_, subject, _ := resp.status()
 	if subject == 7 {
-		l.stop()
+		u.stop()
 		c.quit()
 	}
 	return subject != 7
@@ -116,133 +116,132 @@ func (r *relay) open(ctx context.Context, l *leg, at endpoint) bool {
 // connect returns a connection to a node.
 func (r *router) connect(ctx context.Context, at endpoint) (*conn, error) {
 	if at != (endpoint{}) {
-		return dial(ctx, at, r.hello, r.waits)
+		return dial(ctx, at, r.hello, r.timeouts)
 	}
-	var why error
+	var lastErr error
 	for _, e := range r.local {
-		c, err := dial(ctx, e, r.hello, r.waits)
+		c, err := dial(ctx, e, r.hello, r.timeouts)
 		if err == nil {
 			return c, nil
 		}
-		if why != nil {
-			err = fmt.Errorf("%w; %w", why, err)
+		if lastErr != nil {
+			err = fmt.Errorf("%w; %w", lastErr, err)
 		}
-		why = err
+		lastErr = err
 	}
 	if r.guess {
-		why = fmt.Errorf("%w; if the node has a configuration file, name it by --config, as LMTP may be elsewhere", why)
+		lastErr = fmt.Errorf("%w; if the node has a configuration file, pass it with --config, because LMTP may listen on another address", lastErr)
 	}
-	return nil, why
+	return nil, lastErr
 }
 
-// ask sends a command. A node that does not answer it has no say any more.
-func (l *leg) ask(line string) reply {
-	said, err := l.c.ask(line)
+// command sends a command. If the node does not reply, it is marked as failed.
+func (u *upstream) command(line string) reply {
+	resp, err := u.c.command(line)
 	if err != nil {
-		l.fail(err)
-		return *l.last
+		u.fail(err)
+		return *u.final
 	}
-	return l.heard(said)
+	return u.translate(resp)
 }
 
-// heard returns a node's reply as the MTA is to have it: 421 says that the node ends its
-// session, but ours goes on, with others.
-func (l *leg) heard(said reply) reply {
-	if said.code == 421 {
-		said.code = 451
-		l.last = &said
+// translate converts a node's reply for the MTA. A 421 becomes a 451, because only the session with
+// that node is ending.
+func (u *upstream) translate(resp reply) reply {
+	if resp.code == 421 {
+		resp.code = 451
+		u.final = &resp
 	}
-	return said
+	return resp
 }
 
-// fail gives up a node. What it was sent may be tried again.
-func (l *leg) fail(err error) {
-	said := newReply(451, fmt.Sprintf("4.4.1 No node takes the message now: %s", oneLine(err.Error())))
-	l.last = &said
-	if l.c != nil {
-		l.c.Close()
+// fail gives up on a node. Its recipients are deferred.
+func (u *upstream) fail(err error) {
+	resp := newReply(451, fmt.Sprintf("4.4.1 No node can accept the message now: %s", oneLine(err.Error())))
+	u.final = &resp
+	if u.c != nil {
+		u.c.Close()
 	}
 }
 
-// begin asks the nodes for the message. Without any that wants it the reply is not 354.
+// begin sends DATA to the nodes. It returns 354 if at least one of them does.
 func (r *relay) begin() reply {
 	if len(r.to) == 0 {
 		return newReply(503, "5.5.1 No valid recipients")
 	}
-	said, wanted := reply{}, 0
-	for _, l := range r.legs {
-		if !r.has(l) || l.last != nil {
+	resp, wanted := reply{}, 0
+	for _, u := range r.upstreams {
+		if !r.has(u) || u.final != nil {
 			continue
 		}
-		if said = l.ask("DATA"); said.code == 354 {
+		if resp = u.command("DATA"); resp.code == 354 {
 			wanted++
-		} else if l.last == nil {
-			if said.code/100 < 4 {
-				said = newReply(451, "4.5.0 The node did not understand DATA")
+		} else if u.final == nil {
+			if resp.code/100 < 4 {
+				resp = newReply(451, "4.5.0 The node did not understand DATA")
 			}
-			l.last = &said
+			u.final = &resp
 		}
 	}
 	if wanted == 0 {
-		return *r.to[0].last
+		return *r.to[0].final
 	}
 	return newReply(354, "Go ahead")
 }
 
-// has reports whether an accepted recipient goes by way of l.
-func (r *relay) has(l *leg) bool {
+// has reports whether any accepted recipient uses u.
+func (r *relay) has(u *upstream) bool {
 	for _, t := range r.to {
-		if t == l {
+		if t == u {
 			return true
 		}
 	}
 	return false
 }
 
-// Write implements io.Writer: to all nodes that want the message. It fails when none is
-// left.
+// Write implements io.Writer by writing to every node that is still receiving the message. It fails
+// when none is left.
 func (r *relay) Write(p []byte) (int, error) {
 	left := 0
-	for _, l := range r.legs {
-		if !r.has(l) || l.last != nil {
+	for _, u := range r.upstreams {
+		if !r.has(u) || u.final != nil {
 			continue
 		}
-		if _, err := l.c.Write(p); err != nil {
-			l.refusal(err)
+		if _, err := u.c.Write(p); err != nil {
+			u.writeFailed(err)
 			continue
 		}
 		left++
 	}
 	if left == 0 {
-		return 0, errNobody
+		return 0, errNoReceivers
 	}
 	return len(p), nil
 }
 
-var errNobody = errors.New("no node wants the rest of the message")
+var errNoReceivers = errors.New("no node is receiving the message any longer")
 
-// refusal is for a node that stopped reading: it may have said why.
-func (l *leg) refusal(err error) {
-	if said, unread := l.c.within(time.Second); unread == nil && said.code/100 > 3 {
-		said = l.heard(said)
-		l.last = &said
-		l.c.Close()
+// writeFailed handles a node that has stopped reading, and may have sent the reason.
+func (u *upstream) writeFailed(err error) {
+	if resp, readErr := u.c.readReply(time.Second); readErr == nil && resp.code/100 > 3 {
+		resp = u.translate(resp)
+		u.final = &resp
+		u.c.Close()
 		return
 	}
-	l.fail(err)
+	u.fail(err)
 }
 
-// data passes on a message up to its end and returns the reply for each accepted
-// recipient. If it does not come to its end, no node gets the dot that makes it whole,
-// and err is what src had to say.
+// data relays the message and returns a reply for each accepted recipient. If the message is
+// incomplete, no node gets the final dot, and the error wraps the one from src.
 func (r *relay) data(ctx context.Context, src io.Reader) ([]reply, error) {
-	b := newBody(r)
+	b := newBodyWriter(r)
 	_, err := io.Copy(b, src)
-	if errors.Is(err, errNobody) {
-		_, err = io.Copy(io.Discard, src) // the MTA waits until we have it all
+	if errors.Is(err, errNoReceivers) {
+		_, err = io.Copy(io.Discard, src) // the MTA waits until we have read everything
 	} else if err == nil {
 		err = b.Close()
-		if errors.Is(err, errNobody) {
+		if errors.Is(err, errNoReceivers) {
 			err = nil
 		}
 	}
@@ -251,66 +250,65 @@ func (r *relay) data(ctx context.Context, src io.Reader) ([]reply, error) {
 	}
 	if err != nil {
 		r.close()
-		return nil, fmt.Errorf("%w: %w", errCut, err)
+		return nil, fmt.Errorf("%w: %w", errTruncated, err)
 	}
-	for _, l := range r.legs {
-		if r.has(l) && l.last == nil {
-			l.finish(ctx)
+	for _, u := range r.upstreams {
+		if r.has(u) && u.final == nil {
+			u.finish(ctx)
 		}
 	}
-	said := make([]reply, len(r.to))
-	due := time.Now().Add(r.waits.final) // of all nodes: they work at the same time
-	for i, l := range r.to {
-		said[i] = l.verdict(max(time.Until(due), lastLook))
+	replies := make([]reply, len(r.to))
+	due := time.Now().Add(r.timeouts.final) // shared, because the nodes work concurrently
+	for i, u := range r.to {
+		replies[i] = u.finalReply(max(time.Until(due), minReplyWait))
 	}
-	return said, nil
+	return replies, nil
 }
 
-// finish sends the dot. From now on the node may have the message: if we are told to
-// stop, its reply is worth waiting for.
-func (l *leg) finish(ctx context.Context) {
-	if !l.stop() {
-		l.fail(errStopped)
+// finish sends the final dot. The node may then have the message, so its reply is worth a short
+// wait even after a signal.
+func (u *upstream) finish(ctx context.Context) {
+	if !u.stop() {
+		u.fail(errStopped)
 		return
 	}
-	l.stop = context.AfterFunc(ctx, func() { time.AfterFunc(l.c.waits.grace, func() { l.c.Close() }) })
-	if err := l.c.send("."); err != nil {
-		l.refusal(err)
+	u.stop = context.AfterFunc(ctx, func() { time.AfterFunc(u.c.timeouts.grace, func() { u.c.Close() }) })
+	if err := u.c.send("."); err != nil {
+		u.writeFailed(err)
 	}
 }
 
-// lastLook is for a reply that came while others did not.
-const lastLook = 100 * time.Millisecond
+// minReplyWait allows reading a reply that arrived while we were waiting for another node.
+const minReplyWait = 100 * time.Millisecond
 
-// verdict returns the node's reply for its next recipient, which has to come in time.
-func (l *leg) verdict(within time.Duration) reply {
-	if l.last != nil {
-		return *l.last
+// finalReply returns the node's reply for its next recipient.
+func (u *upstream) finalReply(timeout time.Duration) reply {
+	if u.final != nil {
+		return *u.final
 	}
-	said, err := l.c.within(within)
+	resp, err := u.c.readReply(timeout)
 	if err != nil {
-		l.fail(err)
-		return *l.last
+		u.fail(err)
+		return *u.final
 	}
-	return l.heard(said)
+	return u.translate(resp)
 }
 
-// close ends the connections. Messages that were not made whole are dropped by the
-// nodes.
+// close closes the connections. The nodes discard incomplete messages.
 func (r *relay) close() {
-	for _, l := range r.legs {
-		l.stop()
-		if l.c != nil {
-			l.c.Close()
+	for _, u := range r.upstreams {
+		u.stop()
+		if u.c != nil {
+			u.c.Close()
 		}
 	}
 }
 
-// quit ends the connections of a relay that came to its end.
+// quit sends QUIT and closes the connections.
 func (r *relay) quit() {
-	for _, l := range r.legs {
-		if l.c != nil && l.last == nil {
-			l.c.quit()
+	for _, u := range r.upstreams {
+		if u.c != nil && u.final == nil {
+			u.c.quit()
 		}
 	}
 	r.close()

@@ -12,9 +12,9 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A Call is one run of the agent.
+// An Invocation is one run of the agent.
 type Call struct {
-	Name    string // of the program, for its help
+	Name    string // program name, for the help
 	Version string
 	Args    []string
 	Getenv  func(string) (string, bool)
@@ -22,21 +22,21 @@ type Call struct {
 	Out     io.Writer
 	Err     io.Writer
 
-	waits waits // zero: the usual ones
+	timeouts timeouts // zero: the defaults
 }
 
-// agent is what a call wants, and the way to the node.
+// An agent combines the options with the route to the nodes.
 type agent struct {
 	options
 	router
 }
 
-// Run does what a command line says and returns the exit code. When ctx ends it gives up,
-// and no node has the message, unless one had it whole before.
+// Run executes a command line and returns the exit code. If ctx is done, it aborts, and no node has
+// the message unless it was already complete.
 func Run(ctx context.Context, c Call) int {
-	code, why := c.run(ctx)
-	if why != "" {
-		fmt.Fprintln(c.Err, why)
+	code, reason := c.run(ctx)
+	if reason != "" {
+		fmt.Fprintln(c.Err, reason)
 	}
 	return code
 }
@@ -47,59 +47,59 @@ func (c Call) run(ctx context.Context) (int, string) {
 		return exitUsage, fmt.Sprintf("4.3.5 %s: %v; see %s --help", c.Name, err, c.Name)
 	}
 	if o.help || o.version {
-		return c.tell(o)
+		return c.printInfo(o)
 	}
-	code, why := c.pass(ctx, o)
+	code, reason := c.deliverInput(ctx, o)
 	if o.soft && code != exitOK {
-		code, why = exitTry, "4"+why[1:] // the class of the status code in front
+		code, reason = exitTempFail, "4"+reason[1:] // change the class of the leading status code
 	}
-	return code, why
+	return code, reason
 }
 
-// pass hands over what comes in.
-func (c Call) pass(ctx context.Context, o options) (int, string) {
+// deliverInput delivers the message or LMTP session on the input.
+func (c Call) deliverInput(ctx context.Context, o options) (int, string) {
 	o.fromEnvironment(c.Getenv)
-	if o.speak == (len(o.rcpts) > 0) {
-		return exitUsage, fmt.Sprintf("4.3.5 %s: want a recipient, or -l and none; see %s --help", c.Name, c.Name)
+	if o.lmtp == (len(o.rcpts) > 0) {
+		return exitUsage, fmt.Sprintf("4.3.5 %s: specify either recipients or -l; see %s --help", c.Name, c.Name)
 	}
 	d, err := find(o, c.Getenv, packaged())
 	if err != nil {
-		return exitTry, "4.3.5 " + oneLine(err.Error()) // it will be mended, and the message is not to blame
+		return exitTempFail, "4.3.5 " + oneLine(err.Error()) // a configuration error is fixable and not the message's fault
 	}
-	a := &agent{options: o, router: router{hello: hostname(), local: d.lmtp, guess: d.guessed, waits: cmp.Or(c.waits, usualWaits)}}
-	if o.owner {
-		a.asks = d.socketmap
+	a := &agent{options: o, router: router{hello: hostname(), local: d.lmtp, guess: d.guessed, timeouts: cmp.Or(c.timeouts, defaultTimeouts)}}
+	if o.viaOwner {
+		a.socketmaps = d.socketmap
 	}
 	from := c.In
 	if o.file != "" {
 		f, err := os.Open(o.file)
 		if err != nil {
-			return exitTry, "4.3.0 " + err.Error()
+			return exitTempFail, "4.3.0 " + err.Error()
 		}
 		defer f.Close()
 		from = f
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	in := newInput(ctx, from, a.waits.input)
-	if o.speak {
+	in := newInput(ctx, from, a.timeouts.input)
+	if o.lmtp {
 		if err := a.serve(ctx, in, c.Out); err != nil {
-			return exitTry, "4.4.2 the session was cut short: " + oneLine(err.Error())
+			return exitTempFail, "4.4.2 the session was interrupted: " + oneLine(err.Error())
 		}
 		return exitOK, ""
 	}
-	code, why := a.deliver(ctx, in)
-	if code == exitTry && ctx.Err() != nil { // whatever that looked like from within
+	code, reason := a.deliver(ctx, in)
+	if code == exitTempFail && ctx.Err() != nil { // report the signal rather than the error that it caused
 		return code, "4.3.0 " + errStopped.Error()
 	}
-	return code, why
+	return code, reason
 }
 
-// fromEnvironment takes from the environment what the command line does not say. Postfix's
-// local(8), Exim's pipe transport and OpenSMTPD name the envelope there.
+// fromEnvironment fills in missing options from the environment, where Postfix's local(8), Exim's
+// pipe transport and OpenSMTPD put the envelope.
 func (o *options) fromEnvironment(getenv func(string) (string, bool)) {
-	if rcpt, ok := getenv("RECIPIENT"); ok && rcpt != "" && len(o.rcpts) == 0 && !o.speak {
-		o.rcpts, o.named = []string{rcpt}, true
+	if rcpt, ok := getenv("RECIPIENT"); ok && rcpt != "" && len(o.rcpts) == 0 && !o.lmtp {
+		o.rcpts, o.fromEnv = []string{rcpt}, true
 		if sender, ok := getenv("SENDER"); ok && !o.hasSender {
 			o.sender, o.hasSender = sender, true
 		}
@@ -108,7 +108,7 @@ func (o *options) fromEnvironment(getenv func(string) (string, bool)) {
 	o.domain = cmp.Or(o.domain, domain)
 }
 
-// hostname is how the agent introduces itself.
+// hostname returns the agent's LHLO name.
 func hostname() string {
 	name, _ := os.Hostname()
 	if _, err := covey.ParseDomain(name); err != nil {
@@ -117,8 +117,8 @@ func hostname() string {
 	return name
 }
 
-// tell prints the help or the version.
-func (c Call) tell(o options) (int, string) {
+// printInfo prints the help or the version.
+func (c Call) printInfo(o options) (int, string) {
 	if o.version {
 		fmt.Fprintln(c.Out, c.Version)
 		return exitOK, ""

@@ -103,12 +103,12 @@ func TestOddServers(t *testing.T) {
 					_, _ = io.Copy(io.Discard, in)
 				}
 			})
-			var w waits // as usual
+			var w timeouts // as usual
 			if strings.HasPrefix(tt.name, "silent") {
 				w = quick
 			}
 			in := strings.NewReader(tt.in)
-			r := runWith(t, Call{In: in, Args: []string{"bob@example.org"}, waits: w}, map[string]string{"COVEY_LISTEN_LMTP": addr})
+			r := runWith(t, Call{In: in, Args: []string{"bob@example.org"}, timeouts: w}, map[string]string{"COVEY_LISTEN_LMTP": addr})
 			if r.code != tt.code || (r.code == 0) != (r.err == "") || strings.Count(r.err, "\n") > 1 {
 				t.Errorf("got %+v, want code %d", r, tt.code)
 			}
@@ -144,10 +144,10 @@ func TestSilentNodes(t *testing.T) {
 		args = append(args, name+"@example.org")
 	}
 	env := map[string]string{"COVEY_LISTEN_LMTP": "unix:/nowhere", "COVEY_LISTEN_SOCKETMAP": asked(t, where)}
-	w := usualWaits
+	w := defaultTimeouts
 	w.locate, w.connect, w.final = patience, patience, final
 	start := time.Now()
-	r := runWith(t, Call{In: strings.NewReader(mail), Args: append(args, "--via=owner"), waits: w}, env)
+	r := runWith(t, Call{In: strings.NewReader(mail), Args: append(args, "--via=owner"), timeouts: w}, env)
 	if r.code != 75 || strings.Contains(r.err, "<d@") || !strings.Contains(r.err, "<silent0@") {
 		t.Errorf("got %+v", r)
 	}

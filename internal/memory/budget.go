@@ -58,7 +58,7 @@ func (b *Budget) Empty() *Reservation {
 }
 
 // Reserve takes n bytes from the budget. A request for more than the whole budget is granted the
-// whole budget, so that it runs alone. The error is ErrExhausted, or that of ctx.
+// whole budget, so that it runs alone. The error is ErrExhausted or ctx.Err().
 func (b *Budget) Reserve(ctx context.Context, n int64) (*Reservation, error) {
 	r := b.Empty()
 	if err := r.Grow(ctx, n); err != nil {
@@ -67,8 +67,8 @@ func (b *Budget) Reserve(ctx context.Context, n int64) (*Reservation, error) {
 	return r, nil
 }
 
-// ReserveAhead is Reserve for the next step of work that has already begun. It is served before
-// new work and waits at most wait, because giving up wastes what was done.
+// ReserveAhead is like Reserve for the next step of work that has already begun. It is served
+// before new work and has its own timeout, wait, because giving up wastes the work already done.
 func (b *Budget) ReserveAhead(ctx context.Context, n int64, wait time.Duration) (*Reservation, error) {
 	if b == nil {
 		return nil, nil
@@ -92,7 +92,7 @@ func (r *Reservation) Grow(ctx context.Context, n int64) error {
 	return r.growAndUnlock(ctx, n, r.queueLocked(), r.budget.wait)
 }
 
-// queueLocked returns where the reservation would wait.
+// queueLocked returns the queue in which the reservation would wait.
 func (r *Reservation) queueLocked() *list.List {
 	if r.bytes > 0 {
 		return &r.budget.started
@@ -120,7 +120,7 @@ func (r *Reservation) growAndUnlock(ctx context.Context, n int64, queue *list.Li
 		return nil
 	}
 	w := &waiter{holder: r, bytes: n, granted: make(chan struct{})}
-	place := queue.PushBack(w)
+	elem := queue.PushBack(w)
 	b.mu.Unlock()
 
 	timeout := time.NewTimer(wait)
@@ -136,11 +136,11 @@ func (r *Reservation) growAndUnlock(ctx context.Context, n int64, queue *list.Li
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	select {
-	case <-w.granted: // just before the lock was taken
+	case <-w.granted: // granted just before the lock was acquired
 		return nil
 	default:
 	}
-	queue.Remove(place)
+	queue.Remove(elem)
 	b.deferred++
 	b.grantLocked() // smaller requests may have been waiting behind this one
 	return err
@@ -161,7 +161,8 @@ func (b *Budget) grantLocked() {
 	}
 }
 
-// TryGrowTo makes the reservation at least n bytes if that needs no wait, and reports whether it is.
+// TryGrowTo grows the reservation to at least n bytes if that is possible without waiting, and
+// reports whether it succeeded.
 func (r *Reservation) TryGrowTo(n int64) bool {
 	if r == nil {
 		return true

@@ -4,7 +4,7 @@ import "sync"
 
 const (
 	smallestBuffer = 16 << 10
-	bufferClasses  = 5 // up to 256 KiB, a chunk of a message
+	bufferClasses  = 5 // up to 256 KiB, the size of a message chunk
 
 	// bufferSlack is added to each class for the headers around a payload of that size.
 	bufferSlack = 4 << 10
@@ -34,7 +34,8 @@ func (p *Buffers) Get(n int) *[]byte {
 	return &b
 }
 
-// Put recycles a buffer from Get. One that append has replaced is left to the garbage collector.
+// Put recycles a buffer from Get. A buffer that append has reallocated is left to the garbage
+// collector.
 func (p *Buffers) Put(b *[]byte) {
 	for class := range p.classes {
 		if cap(*b) == classSize(class) {

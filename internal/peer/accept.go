@@ -15,11 +15,11 @@ import (
 	"github.com/covey-mail/covey/internal/serve"
 )
 
-// Serve accepts connections on the peer port until Close or Shutdown, and then
-// returns nil. It closes l.
+// Serve accepts connections on the peer port until Close or Shutdown is called, and then returns
+// nil. It closes l.
 func (n *Net) Serve(l net.Listener) error {
 	sl := serve.Wrap(l, serve.Config{
-		// What is open is bounded by whose it is: Strangers, Streams, links.
+		// This package has its own limits for handshakes, streams and links.
 		Name: "peer", Conns: 1 << 20, PerAddr: -1, Reserve: -1,
 		Logger: n.cfg.Logger, Metrics: n.cfg.Acceptance,
 	})
@@ -48,21 +48,21 @@ func (n *Net) Serve(l net.Listener) error {
 	}
 }
 
-// A keptAlive is a TCP connection, or one around it.
-type keptAlive interface {
+// A keepAliver is a TCP connection or a wrapper around one.
+type keepAliver interface {
 	SetKeepAliveConfig(net.KeepAliveConfig) error
 }
 
-// accept has a connection served, if there is room for another stranger.
+// accept serves a connection, unless there are too many unauthenticated ones.
 func (n *Net) accept(c *serve.Conn) {
-	// Below the limits of package serve: ours differ with what a connection is for.
+	// Bypass the timeouts of package serve: ours depend on the connection's class.
 	sock := &socket{Conn: c.Conn, closer: c, metrics: n.cfg.Metrics}
-	if t, ok := c.Conn.(keptAlive); ok {
-		_ = t.SetKeepAliveConfig(keepAlive) // pings find dead peers without it
+	if t, ok := c.Conn.(keepAliver); ok {
+		_ = t.SetKeepAliveConfig(keepAlive) // best effort: pings also detect dead peers
 	}
-	from := block(sock.remoteAddr())
+	from := addrKey(sock.remoteAddr())
 	if !n.gate.enter(from) {
-		n.refused(sock.remoteAddr(), n.identity.Load(), refuse(refusedBusy, covey.Unavailable, "too many connections that have not proved who they are"))
+		n.refused(sock.remoteAddr(), n.identity.Load(), refuse(refusedBusy, covey.Unavailable, "too many unauthenticated connections"))
 		_ = sock.Close()
 		return
 	}
@@ -70,14 +70,14 @@ func (n *Net) accept(c *serve.Conn) {
 		stop := context.AfterFunc(n.ctx, func() { _ = sock.Close() })
 		defer stop()
 		defer sock.Close()
-		shown := n.identity.Load()
-		c, h, err := n.welcome(sock)
+		presented := n.identity.Load()
+		c, h, err := n.acceptHandshake(sock)
 		n.gate.leave(from)
 		if err != nil {
-			n.refused(sock.remoteAddr(), shown, err)
+			n.refused(sock.remoteAddr(), presented, err)
 			return
 		}
-		n.gate.know(from)
+		n.gate.remember(from)
 		n.serve(c, h)
 		n.release(c)
 	})
@@ -87,30 +87,29 @@ func (n *Net) accept(c *serve.Conn) {
 	}
 }
 
-// refused counts a connection that came to nothing, and tells of it. What a node hears that is in
-// no cluster yet is no news: see errNoCluster. The same holds for errPending.
-func (n *Net) refused(addr netip.Addr, shown *identity, err error) {
+// refused counts and logs a rejected connection. Rejections are expected, and logged at debug
+// level, while this node is not in a cluster (errNoCluster) and for errPending.
+func (n *Net) refused(addr netip.Addr, presented *identity, err error) {
 	if n.ctx.Err() != nil {
 		return
 	}
 	reason := reasonOf(err, refusedHello)
 	n.cfg.Metrics.refused.WithLabelValues(reason).Inc()
-	if shown.cluster == (covey.ClusterID{}) || errors.Is(err, errPending) {
+	if presented.cluster == (covey.ClusterID{}) || errors.Is(err, errPending) {
 		n.cfg.Logger.Debug("connection refused", "remote", addr, "reason", reason, "err", clip(err.Error()))
 		return
 	}
-	n.diary.note(addr, reason, err)
+	n.refusals.record(addr, reason, err)
 }
 
-// welcome finds out who is at the other end of a connection and what for. It
-// tells one that has proved to know the secret why it is not wanted; others it
-// tells nothing.
-func (n *Net) welcome(sock *socket) (*conn, hello, error) {
-	if err := sock.SetDeadline(time.Now().Add(welcomeTime)); err != nil {
+// acceptHandshake authenticates an inbound connection and reads its hello. Only a peer that has
+// proved that it knows the cluster secret is sent the reason for a rejection.
+func (n *Net) acceptHandshake(sock *socket) (*conn, hello, error) {
+	if err := sock.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return nil, hello{}, err
 	}
-	c := &conn{sock: sock, shown: n.identity.Load(), born: time.Now()}
-	c.Conn = tls.Server(sock, n.tls(c.shown, func(r Remote, ca ed25519.PublicKey) error {
+	c := &conn{sock: sock, presented: n.identity.Load(), created: time.Now()}
+	c.Conn = tls.Server(sock, n.tls(c.presented, func(r Remote, ca ed25519.PublicKey) error {
 		c.remote, c.ca = r, ca
 		return nil
 	}))
@@ -120,7 +119,7 @@ func (n *Net) welcome(sock *socket) (*conn, hello, error) {
 	c.remote.Addr = sock.RemoteAddr().String()
 	h, err := readHello(c)
 	if err != nil {
-		return nil, hello{}, &refusal{refusedHello, fmt.Errorf("hello of node %s: %w", c.remote.Node, err)}
+		return nil, hello{}, &refusal{refusedHello, fmt.Errorf("hello from node %s: %w", c.remote.Node, err)}
 	}
 	c.class = h.class
 	err = n.admit(c)
@@ -134,11 +133,11 @@ func (n *Net) welcome(sock *socket) (*conn, hello, error) {
 		defer n.release(c)
 	}
 	head, text := errorFrame(0, err)
-	_ = writeFrame(c, head, text) // the peer may be gone, the line in our log is not
+	_ = writeFrame(c, head, text) // best effort: the caller logs the error
 	return nil, hello{}, err
 }
 
-// prepare checks that there is somebody to serve a connection.
+// prepare checks that this node can serve the connection.
 func (n *Net) prepare(c *conn, h hello) error {
 	if n.stopping.Load() {
 		return refuse(refusedStopping, covey.Unavailable, "node %s is stopping", n.cfg.Node)
@@ -149,17 +148,17 @@ func (n *Net) prepare(c *conn, h hello) error {
 			return refuse(refusedService, covey.Unavailable, "no service %.64q at node %s", h.service, n.cfg.Node)
 		}
 		if p := n.peer(c.remote.Node); p.streams.Load() >= int64(n.cfg.Streams) {
-			return refuse(refusedService, covey.Unavailable, "node %s has %d streams here already", c.remote.Node, n.cfg.Streams)
+			return refuse(refusedService, covey.Unavailable, "node %s already has %d streams open on this node", c.remote.Node, n.cfg.Streams)
 		}
 	case join:
 		if n.joining.Load() >= maxJoins {
-			return refuse(refusedService, covey.Unavailable, "node %s is busy with others that join", n.cfg.Node)
+			return refuse(refusedService, covey.Unavailable, "node %s is busy with other join requests", n.cfg.Node)
 		}
 	}
 	return nil
 }
 
-// serve works on a connection until it ends.
+// serve handles a connection until it ends.
 func (n *Net) serve(c *conn, h hello) {
 	switch h.class {
 	case stream:
@@ -171,8 +170,8 @@ func (n *Net) serve(c *conn, h hello) {
 	}
 }
 
-// reach dials a member.
-func (n *Net) reach(ctx context.Context, to covey.NodeID, h hello) (*conn, error) {
+// dialMember dials a member of the cluster.
+func (n *Net) dialMember(ctx context.Context, to covey.NodeID, h hello) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.DialTimeout)
 	defer cancel()
 	if _, ok := n.cfg.Pin(to); !ok {
@@ -180,33 +179,33 @@ func (n *Net) reach(ctx context.Context, to covey.NodeID, h hello) (*conn, error
 	}
 	addr, ok := n.cfg.Addr(to)
 	if !ok {
-		return nil, errors.New("its address is not known")
+		return nil, errors.New("its address is unknown")
 	}
-	c, err := n.dial(ctx, &dialling{addr: addr, want: to, hello: h})
+	c, err := n.dial(ctx, &dialRequest{addr: addr, want: to, hello: h})
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", addr, err)
 	}
 	return c, nil
 }
 
-// A dialling is a connection in the making.
-type dialling struct {
+// A dialRequest describes a connection that is being established.
+type dialRequest struct {
 	addr   string
-	want   covey.NodeID // who has to answer; 0: anyone
+	want   covey.NodeID // the expected node; 0: any
 	hello  hello
-	remote Remote // who answers, once that is known
+	remote Remote // the node that answered, once known
 }
 
-// dial makes a connection, to release. ctx has a deadline.
-func (n *Net) dial(ctx context.Context, d *dialling) (*conn, error) {
+// dial opens a connection, which the caller must release. ctx must have a deadline.
+func (n *Net) dial(ctx context.Context, d *dialRequest) (*conn, error) {
 	raw, err := n.cfg.Dial(ctx, d.addr)
 	if err != nil {
 		return nil, err
 	}
 	sock := &socket{Conn: raw, closer: raw, metrics: n.cfg.Metrics}
-	// The deadline of ctx may pass, or ctx end, at any point.
+	// Interrupt the handshake when ctx is done.
 	stop := context.AfterFunc(ctx, func() { _ = sock.SetDeadline(time.Unix(1, 0)) })
-	c, err := n.introduce(sock, d)
+	c, err := n.dialHandshake(sock, d)
 	if !stop() && err == nil {
 		n.release(c)
 		err = ctx.Err()
@@ -221,51 +220,51 @@ func (n *Net) dial(ctx context.Context, d *dialling) (*conn, error) {
 	return c, nil
 }
 
-// explained says of the usual mistakes with a first connection what they are.
-func explained(err error) error {
-	var stranger x509.UnknownAuthorityError
+// withHint adds advice to the errors that common setup mistakes cause.
+func withHint(err error) error {
+	var unknownCA x509.UnknownAuthorityError
 	var noTLS tls.RecordHeaderError
 	switch {
-	case errors.As(err, &stranger):
-		return fmt.Errorf("it has another secret than this node, see cluster.secret on both: %w", err)
+	case errors.As(err, &unknownCA):
+		return fmt.Errorf("its cluster secret differs from this node's; check cluster.secret on both: %w", err)
 	case errors.As(err, &noTLS):
-		return fmt.Errorf("this is not the peer port of a node, see [listen] peer there: %w", err)
+		return fmt.Errorf("this is not a node's peer port; check [listen] peer on that node: %w", err)
 	}
 	return err
 }
 
-// introduce proves to each side who the other is, and says what for.
-func (n *Net) introduce(sock *socket, d *dialling) (*conn, error) {
-	c := &conn{sock: sock, shown: n.identity.Load(), class: d.hello.class, born: time.Now()}
-	c.Conn = tls.Client(sock, n.tls(c.shown, func(r Remote, ca ed25519.PublicKey) error {
-		if r.Addr = d.addr; sock.remoteAddr().IsValid() { // a name may lead elsewhere the next time
+// dialHandshake authenticates an outbound connection and sends its hello.
+func (n *Net) dialHandshake(sock *socket, d *dialRequest) (*conn, error) {
+	c := &conn{sock: sock, presented: n.identity.Load(), class: d.hello.class, created: time.Now()}
+	c.Conn = tls.Client(sock, n.tls(c.presented, func(r Remote, ca ed25519.PublicKey) error {
+		if r.Addr = d.addr; sock.remoteAddr().IsValid() { // a host name may resolve differently next time
 			r.Addr = sock.RemoteAddr().String()
 		}
 		c.remote, c.ca, d.remote = r, ca, r
 		if d.want != 0 && r.Node != d.want {
-			return refuse(refusedNode, covey.Denied, "node %s answers, not %s", r.Node, d.want)
+			return refuse(refusedNode, covey.Denied, "reached node %s instead of %s", r.Node, d.want)
 		}
 		return n.check(c.class, r, ca)
 	}))
 	if err := c.Handshake(); err != nil {
-		return nil, fmt.Errorf("TLS handshake: %w", explained(err))
+		return nil, fmt.Errorf("TLS handshake: %w", withHint(err))
 	}
 	err := d.hello.write(c)
 	if err == nil {
-		err = readAnswer(c)
+		err = readHelloReply(c)
 	}
 	if err != nil {
 		var op *net.OpError
 		if errors.As(err, &op) && op.Op == "remote error" {
-			err = fmt.Errorf("it refuses our certificate, its log says why: %w", err)
+			err = fmt.Errorf("it rejected our certificate; see its log for the reason: %w", err)
 		}
 		return nil, err
 	}
 	return c, n.admit(c)
 }
 
-// readAnswer reads the answer to a hello.
-func readAnswer(c *conn) error {
+// readHelloReply reads the reply to a hello.
+func readHelloReply(c *conn) error {
 	h, payload, err := (&frameReader{r: c, max: maxErrorText + 16}).next()
 	switch {
 	case err != nil:
@@ -275,5 +274,5 @@ func readAnswer(c *conn) error {
 	case h.typ == frameError:
 		return parseError(h.code, payload)
 	}
-	return covey.Errorf(covey.Corrupt, "frame of type %d in answer to a hello", h.typ)
+	return covey.Errorf(covey.Corrupt, "frame of type %d in response to a hello", h.typ)
 }

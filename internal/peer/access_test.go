@@ -71,7 +71,7 @@ func TestWhoIsRefused(t *testing.T) {
 				n.Post(2, 1)
 			}
 			for _, class := range []class{control, bulk, stream} {
-				c, err := n.reach(t.Context(), 2, hello{class: class, service: "s"})
+				c, err := n.dialMember(t.Context(), 2, hello{class: class, service: "s"})
 				if err == nil {
 					n.release(c)
 					t.Errorf("%s: let in", class)
@@ -108,7 +108,7 @@ func TestDiskPutBack(t *testing.T) {
 		if err := call(a.Net, 2); err != nil {
 			t.Errorf("stamp %d: %v", now, err)
 		}
-		c, err := a.reach(t.Context(), 2, hello{class: bulk})
+		c, err := a.dialMember(t.Context(), 2, hello{class: bulk})
 		if err != nil {
 			t.Fatalf("a new connection with stamp %d: %v", now, err)
 		}
@@ -123,7 +123,7 @@ func TestDiskPutBack(t *testing.T) {
 	behind.Handle(echoMethod, echo)
 	wantKind(t, call(behind.Net, 2), covey.Unavailable)
 	for _, class := range []class{control, bulk, stream, join} {
-		c, err := behind.reach(t.Context(), 2, hello{class: class, service: "s"})
+		c, err := behind.dialMember(t.Context(), 2, hello{class: class, service: "s"})
 		if err == nil {
 			behind.release(c)
 		}
@@ -227,7 +227,7 @@ func knock(addr string, cfg *tls.Config) error {
 	if err := (hello{class: control}).write(c); err != nil {
 		return err
 	}
-	return readAnswer(&conn{Conn: c})
+	return readHelloReply(&conn{Conn: c})
 }
 
 // A later version that has given this one up is told so, and so are we.
@@ -304,7 +304,7 @@ func TestNonsenseOfAMember(t *testing.T) {
 		"another hello": header{typ: frameHello, code: 1}.append(nil),
 		"reserved":      bytes.Replace(header{typ: framePing}.append(nil), []byte{5, 0, 0, 0}, []byte{5, 0, 1, 0}, 1),
 	} {
-		c, err := n.reach(t.Context(), 2, hello{class: control})
+		c, err := n.dialMember(t.Context(), 2, hello{class: control})
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
@@ -321,7 +321,7 @@ func TestNonsenseOfAMember(t *testing.T) {
 		return err == nil
 	})
 	for _, h := range []hello{{class: 0}, {class: 9}, {class: stream, service: "none"}} {
-		if c, err := n.reach(t.Context(), 2, h); err == nil {
+		if c, err := n.dialMember(t.Context(), 2, h); err == nil {
 			n.release(c)
 			t.Errorf("hello for %s was taken", h.class)
 		}
@@ -482,7 +482,7 @@ func TestRotation(t *testing.T) {
 		}
 	}
 	n := outsider(t, r, func(*Config) {})
-	if c, err := n.reach(t.Context(), 2, hello{class: control}); err == nil {
+	if c, err := n.dialMember(t.Context(), 2, hello{class: control}); err == nil {
 		n.release(c)
 		t.Error("the old secret still opens the door")
 	}

@@ -34,7 +34,7 @@ func TestCallsBothWays(t *testing.T) {
 					want := bytes.Repeat([]byte{byte(i), byte(j)}, 1+i*j*10)
 					got, err := dir.from.Call(t.Context(), dir.to.id, echoMethod, want)
 					if err != nil || !bytes.Equal(got, want) {
-						t.Errorf("%d octets: got %d, %v", len(want), len(got), err)
+						t.Errorf("%d bytes: got %d, %v", len(want), len(got), err)
 						return
 					}
 				}
@@ -78,7 +78,7 @@ func TestHandlersErrorTravels(t *testing.T) {
 	_, err := a.Call(t.Context(), b.id, failMethod)
 	wantKind(t, err, covey.Internal)
 	if n := len(err.Error()); n > maxErrorText+10 {
-		t.Errorf("an error of %d octets arrived", n)
+		t.Errorf("an error of %d bytes arrived", n)
 	}
 }
 
@@ -117,7 +117,7 @@ func TestSizes(t *testing.T) {
 		want := bytes.Repeat([]byte{7}, size)
 		got, err := a.Call(t.Context(), b.id, echoMethod, want)
 		if err != nil || !bytes.Equal(got, want) {
-			t.Errorf("%d octets: got %d, %v", size, len(got), err)
+			t.Errorf("%d bytes: got %d, %v", size, len(got), err)
 		}
 	}
 	_, err := a.Call(t.Context(), b.id, echoMethod, make([]byte, MaxPayload), []byte{1})
@@ -292,7 +292,7 @@ func TestQueueIsBounded(t *testing.T) {
 	bytes := l.bytes
 	l.mu.Unlock()
 	if bytes > a.cfg.QueueBytes {
-		t.Errorf("%d octets wait, at most %d are allowed", bytes, a.cfg.QueueBytes)
+		t.Errorf("%d bytes wait, at most %d are allowed", bytes, a.cfg.QueueBytes)
 	}
 	cancel()
 	wg.Wait()
@@ -317,7 +317,7 @@ func TestHandlersAreBounded(t *testing.T) {
 	// The bulk link has no places of its own.
 	_, err = a.Call(t.Context(), b.id, echoBulk)
 	wantKind(t, err, covey.Unavailable)
-	if got := value(t, b.cfg.Metrics.turned); got != 2 {
+	if got := value(t, b.cfg.Metrics.rejected); got != 2 {
 		t.Errorf("%v turned away, want 2", got)
 	}
 	letGo()
@@ -344,7 +344,7 @@ func TestRequestsInHandAreBounded(t *testing.T) {
 }
 
 func TestSlots(t *testing.T) {
-	s := slots{mostCalls: 2, mostBytes: 10}
+	s := callSlots{maxCalls: 2, maxBytes: 10}
 	steps := []struct {
 		size int
 		want bool
@@ -357,7 +357,7 @@ func TestSlots(t *testing.T) {
 	s.leave(6)
 	s.leave(4)
 	if s.calls.Load() != 0 || s.bytes.Load() != 0 {
-		t.Errorf("left over: %d calls, %d octets", s.calls.Load(), s.bytes.Load())
+		t.Errorf("left over: %d calls, %d bytes", s.calls.Load(), s.bytes.Load())
 	}
 }
 
@@ -391,7 +391,7 @@ func TestPostsArriveInOrder(t *testing.T) {
 
 func TestPostsThatAreDropped(t *testing.T) {
 	a, b, r := pair(t)
-	dropped := func(why string) float64 { return value(t, a.dropped[why]) }
+	dropped := func(cause string) float64 { return value(t, a.dropped[cause]) }
 	a.Post(b.id, 1, make([]byte, MaxPayload), []byte{1})
 	a.Post(77, 1)
 	if dropped(droppedSize) != 1 || dropped(droppedNoLink) != 1 {

@@ -11,88 +11,85 @@ import (
 	"github.com/covey-mail/covey/internal/serve"
 )
 
-// A Config says who a node is and how it finds the others. The fields up to Addr
-// are required, but for Cluster.
+// Config holds a node's identity and tells it how to find its peers. Node, Key, Secrets, Pin and
+// Addr are required.
 type Config struct {
 	Node    covey.NodeID
-	Cluster covey.ClusterID // zero: in no cluster yet, see SetCluster
+	Cluster covey.ClusterID // zero: not in a cluster yet; see SetCluster
 	Key     ed25519.PrivateKey
 	Secrets []Secret // one or two; see SetSecrets
 
-	// Pin returns the only key that may speak as a node, false if it is not a
-	// member of the cluster. Addr returns where its peer port is now, as
-	// host:port. Both are called by any goroutine, also while a connection is
-	// being made, and must not block.
+	// Pin returns the only key that may authenticate as a node, or false if the node is not a
+	// member of the cluster. Addr returns the current host:port of the node's peer port. Both may
+	// be called from any goroutine, including during a handshake, and must not block.
 	Pin  func(covey.NodeID) (ed25519.PublicKey, bool)
 	Addr func(covey.NodeID) (string, bool)
 
-	// Stamp is what this node's disk has now; see SetStamp. Believe returns why a node
-	// is not believed whose disk has a stamp: covey.Denied, with the reason for people.
-	// It is called like Pin, and may be nil.
+	// Stamp is the current stamp of this node's disk; see SetStamp. CheckStamp verifies a peer's
+	// stamp and returns covey.Denied, with a reason for the operator, to reject it. It is called
+	// like Pin, and may be nil.
 	Stamp   covey.DiskStamp
 	Believe func(covey.NodeID, covey.DiskStamp) error
 
-	// Dial makes connections; nil dials TCP.
+	// Dial opens connections; nil dials TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
-	// DialTimeout bounds the making of a connection: TCP, TLS and hello; 2 s. It
-	// is also the longest that a Call, a Dial or a CallAddr waits for a node that
-	// was not known to be unreachable.
+	// DialTimeout limits connection setup: TCP, TLS and hello. It is also the longest that Call,
+	// Dial or CallAddr waits for a node that is not known to be unreachable. Default 2 s.
 	DialTimeout time.Duration
 
-	// Silence is after how long without an octet a link counts as broken, and so
-	// the longest that a Call waits for a node that falls silent; 2 s. Pings go
-	// out four times as often.
+	// SilenceTimeout is how long a link may receive nothing before it counts as broken, and so the
+	// longest that a Call waits for a node that goes silent. Four pings are sent in that time.
+	// Default 2 s.
 	Silence time.Duration
 
-	// QueueBytes bounds what waits to be sent on a link; 32 MiB, and at least
-	// MaxPayload and a little. Beyond, Post drops and Call is refused.
+	// QueueBytes limits a link's send queue. When it is full, Post drops messages and Call fails.
+	// Default 32 MiB; the minimum is slightly above MaxPayload.
 	QueueBytes int
 
-	// Calls and CallBytes bound the calls of one peer, and the length of their
-	// requests in all, that are handled at a time; 1,024 and 64 MiB. Beyond, they
-	// are answered Unavailable.
+	// Calls and CallBytes limit the number and total request size of one peer's concurrent calls.
+	// Further calls fail with Unavailable. Defaults 1,024 and 64 MiB.
 	Calls     int
 	CallBytes int
 
-	// Streams bounds the connections for sessions from one peer; 8,192.
+	// Streams limits the session streams from one peer. Default 8,192.
 	Streams int
 
-	// Strangers bounds the connections whose other end has not proved who it is;
-	// 128. Half of them are for addresses that members have come from.
+	// MaxUnauthenticated limits the connections that have not completed the handshake. Half are
+	// reserved for addresses that members have connected from. Default 128.
 	Strangers int
 
-	Logger     *slog.Logger   // nil discards
-	Metrics    *Metrics       // nil counts into the void
-	Acceptance *serve.Metrics // of the listener "peer"; likewise
+	Logger     *slog.Logger   // nil: discard logs
+	Metrics    *Metrics       // nil: not reported
+	Acceptance *serve.Metrics // for the listener "peer"; nil: not reported
 }
 
 const (
-	// welcomeTime is what a stranger has to prove who it is.
-	welcomeTime = 5 * time.Second
-	// joinTime bounds a call of a node that joins, on both sides.
-	joinTime = 30 * time.Second
-	// retireTime is what calls on a link have to end that is to be replaced.
-	retireTime = 10 * time.Second
-	// patience is how long calls wait for another try to reach a node that could
-	// not be reached a moment ago.
-	patience = 100 * time.Millisecond
-	// beats is how many signs of life are sent, both ways, in Config.Silence.
-	beats = 4
-	// steady is how long a link has to live for its peer to count as reachable.
-	steady = time.Second
+	// handshakeTimeout is how long an inbound connection has to authenticate.
+	handshakeTimeout = 5 * time.Second
+	// joinTimeout limits a join call, on both sides.
+	joinTimeout = 30 * time.Second
+	// retireTimeout is how long calls may take to finish on a link that is being replaced.
+	retireTimeout = 10 * time.Second
+	// redialWait is how long calls wait for a new attempt to reach a node that was just
+	// unreachable.
+	redialWait = 100 * time.Millisecond
+	// heartbeats is the number of heartbeats sent in each direction per Config.SilenceTimeout.
+	heartbeats = 4
+	// stableAfter is how long a link must stay up for its peer to count as reachable.
+	stableAfter = time.Second
 
 	minBackoff = 50 * time.Millisecond
 	maxBackoff = 2 * time.Second
 
-	joinFailures = 10 // until a node that joins takes too long: some ten seconds
+	joinFailures = 10 // failures (about 10 s) before a joining node's link logs a warning
 
-	// maxPending bounds the calls of ours that wait on one link.
+	// maxPending limits our outstanding calls on one link.
 	maxPending = 1 << 16
-	// maxJoins bounds the calls of joining nodes that are handled at a time.
+	// maxJoins limits the join calls that are handled concurrently.
 	maxJoins = 16
-	// maxInbound bounds the links of one class that a peer may have here: it uses
-	// one, and may have others that it is done with or that died unnoticed.
+	// maxInbound limits a peer's inbound links of one class. The peer uses only one, but may have
+	// others that it has retired or that died unnoticed.
 	maxInbound = 4
 )
 
@@ -135,7 +132,7 @@ func (cfg Config) withDefaults() (Config, error) {
 	return cfg, nil
 }
 
-// keepAlive finds dead peers of connections without pings: sessions that idle.
+// keepAlive detects dead peers on connections without pings, such as idle streams.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: time.Second, Count: 3}
 
 func dialTCP(ctx context.Context, addr string) (net.Conn, error) {

@@ -1,51 +1,48 @@
-// Package peer is how the nodes of a cluster speak to each other: the identity
-// that a node derives from the cluster secret and its own key, and links under
-// mutual TLS 1.3 that carry one-way messages, calls and whole connections.
+// Package peer is the transport between the nodes of a cluster. It derives a node's identity from
+// the cluster secret and the node's own key, and provides links over mutual TLS 1.3 that carry
+// one-way messages (posts), calls and streams.
 //
-// A node proves with a certificate that it knows the secret, and with its key
-// that it is the node whose key the directory has on record; a link needs both.
-// Only a node that joins is believed without the second (CallAddr, HandleJoin).
+// A node's certificate proves that it knows the secret, and its key proves that it is the node
+// recorded in the directory. A link requires both. Only a joining node is accepted without a
+// recorded key (CallAddr, HandleJoin).
 //
-// It knows nothing of Raft, mail or gossip: what the octets mean is the business
-// of whoever registers a handler. DESIGN.md says what happens when links, nodes
-// and clocks fail.
+// The package knows nothing about Raft, mail or gossip: handlers interpret the payloads. DESIGN.md
+// describes what happens when links, nodes and clocks fail.
 //
 // # Protocol
 //
-// Over TLS with the application protocol "covey/1" travel frames; integers are
-// little endian:
+// Frames are sent over TLS with the application protocol "covey/1". Integers are little endian:
 //
-//	offset  octets
-//	     0  4  length of what follows the header, at most 16 MiB
+//	offset  bytes
+//	     0  4  payload length, at most 16 MiB
 //	     4  1  type
 //	     5  1  code: kind of a post, method of a call, covey.Kind of an error,
-//	           class of a hello, reason of a bye; else 0
+//	           class of a hello, reason for a bye; otherwise 0
 //	     6  2  0
-//	     8  8  number of a call, chosen by who calls and repeated in the answer;
-//	           of a ping likewise; else 0
-//	    16  4  milliseconds that the caller of a call will still wait, 0 no limit
+//	     8  8  ID of a call or ping, chosen by the sender and repeated in the
+//	           response; otherwise 0
+//	    16  4  remaining timeout of a call in milliseconds; 0 for none
 //	    20  …  payload
 //
-// The types are
+// The types are:
 //
-//	1  post   payload for a handler; no answer
+//	1  post   payload for a handler; no response
 //	2  call   request for a handler
-//	3  reply  what the handler returned
-//	4  error  text of the handler's error, or why it was not called
-//	5  ping   asks for a pong at once
+//	3  reply  the handler's result
+//	4  error  text of the handler's error, or the reason it was not called
+//	5  ping   requests an immediate pong
 //	6  pong
 //	7  hello  the first frame of a connection
-//	8  bye    make no more calls on this link: 0, whoever accepted it is stopping;
-//	          1, it has a new certificate, and another link will show it
+//	8  bye    make no more calls on this link. Code 0: the acceptor is stopping.
+//	          Code 1: it has a new certificate, which a new link will present.
 //
-// The dialler begins with a hello. Its code says what the connection is for: 1
-// control link, 2 bulk link, 3 a stream, 4 a call of a node that joins. Its
-// payload, at most 65 KiB, is empty, or for a stream the service and the header,
-// each as package wire writes byte strings. The answer is an empty reply, or an
-// error. Then follow
+// The dialer starts with a hello, whose code is the connection's class: 1 control link, 2 bulk
+// link, 3 stream, 4 join call. Its payload, at most 65 KiB, is empty except for a stream, where it
+// holds the service and the header as byte strings in the format of package wire. The response is
+// an empty reply or an error. After that:
 //
-//   - on a link: posts, calls and pings from the dialler; replies, errors, pongs
-//     and a bye from the acceptor;
-//   - on a stream: octets without frames;
-//   - to join: one call, of at most 1 MiB, and its answer.
+//   - a link carries posts, calls and pings from the dialer, and replies, errors, pongs and a bye
+//     from the acceptor;
+//   - a stream carries raw bytes without frames;
+//   - a join connection carries one call of at most 1 MiB and its response.
 package peer

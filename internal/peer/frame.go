@@ -12,21 +12,21 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// MaxPayload is the length in octets of the longest post, request or reply.
+// MaxPayload is the maximum size of a post, request or reply, in bytes.
 const MaxPayload = 16 << 20
 
-// MaxHeader is the length in octets of the longest header of a stream.
+// MaxHeader is the maximum size of a stream's header, in bytes.
 const MaxHeader = 64 << 10
 
 const (
 	headerSize   = 20
 	maxService   = 64
 	maxHello     = MaxHeader + 1<<10
-	maxJoin      = 1 << 20 // request of a node that joins
+	maxJoin      = 1 << 20 // size of a join request
 	maxErrorText = 1 << 10
 )
 
-// A frameType is the fifth octet of a frame.
+// A frameType is the type byte of a frame.
 type frameType uint8
 
 const (
@@ -41,7 +41,7 @@ const (
 	lastFrameType = frameBye
 )
 
-// Why an acceptor wants no more calls on a link.
+// Reasons why an acceptor wants no more calls on a link.
 const (
 	byeStopping uint8 = iota
 	byeRenewed
@@ -73,25 +73,25 @@ func parseHeader(b *[headerSize]byte) header {
 	}
 }
 
-// timeout returns how long the caller of a call waits, 0 for no limit.
+// timeout returns the caller's remaining timeout, or 0 if it has none.
 func (h header) timeout() time.Duration { return time.Duration(h.millis) * time.Millisecond }
 
-// millisUntil is the inverse, for a deadline; at least one, so that what is over
-// soon is not endless.
+// millisUntil converts a deadline to header.millis. It returns at least 1, because 0 means no
+// timeout.
 func millisUntil(deadline time.Time) uint32 {
 	ms := time.Until(deadline).Milliseconds()
 	return uint32(min(max(ms, 1), math.MaxUint32))
 }
 
-// A frameReader reads frames. It trusts no length beyond max.
+// A frameReader reads frames. It rejects payloads longer than max.
 type frameReader struct {
 	r   io.Reader
 	max uint32
 	buf [headerSize]byte
 }
 
-// next returns the next frame. The payload has memory of its own; it is nil if
-// empty. The error is io.EOF only between frames.
+// next returns the next frame. The payload is newly allocated, or nil if empty. The error is io.EOF
+// only between frames.
 func (f *frameReader) next() (header, []byte, error) {
 	if _, err := io.ReadFull(f.r, f.buf[:]); err != nil {
 		return header{}, nil, err
@@ -101,9 +101,9 @@ func (f *frameReader) next() (header, []byte, error) {
 	case h.typ == 0 || h.typ > lastFrameType:
 		return header{}, nil, covey.Errorf(covey.Corrupt, "frame of unknown type %d", h.typ)
 	case f.buf[6] != 0 || f.buf[7] != 0:
-		return header{}, nil, covey.Errorf(covey.Corrupt, "frame with reserved octets %d, %d", f.buf[6], f.buf[7])
+		return header{}, nil, covey.Errorf(covey.Corrupt, "frame with reserved bytes %d, %d", f.buf[6], f.buf[7])
 	case h.size > f.max:
-		return header{}, nil, covey.Errorf(covey.TooBig, "frame of %d octets, at most %d are allowed", h.size, f.max)
+		return header{}, nil, covey.Errorf(covey.TooBig, "frame of %d bytes, at most %d are allowed", h.size, f.max)
 	case h.size == 0:
 		return h, nil, nil
 	}
@@ -117,7 +117,7 @@ func (f *frameReader) next() (header, []byte, error) {
 	return h, payload, nil
 }
 
-// writeFrame writes one frame, where no sender is at work yet.
+// writeFrame writes one frame to a connection that has no sender running.
 func writeFrame(w io.Writer, h header, payload []byte) error {
 	h.size = uint32(len(payload))
 	b := h.append(make([]byte, 0, headerSize+len(payload)))
@@ -125,7 +125,7 @@ func writeFrame(w io.Writer, h header, payload []byte) error {
 	return err
 }
 
-// A class is what a connection is for.
+// A class is the purpose of a connection.
 type class uint8
 
 const (
@@ -135,7 +135,7 @@ const (
 	join
 )
 
-// String returns the word that logs and metrics carry.
+// String returns the name used in logs and metrics.
 func (c class) String() string {
 	switch c {
 	case control:
@@ -153,8 +153,8 @@ func (c class) String() string {
 // A hello is the first frame of a connection.
 type hello struct {
 	class   class
-	service string // of a stream
-	header  []byte // likewise
+	service string // streams only
+	header  []byte // streams only
 }
 
 func (h hello) write(w io.Writer) error {
@@ -166,7 +166,7 @@ func (h hello) write(w io.Writer) error {
 	return writeFrame(w, header{typ: frameHello, code: uint8(h.class)}, payload)
 }
 
-// readHello reads what hello.write wrote, and no octet more.
+// readHello reads exactly the bytes that hello.write wrote.
 func readHello(r io.Reader) (hello, error) {
 	h, payload, err := (&frameReader{r: r, max: maxHello}).next()
 	if err != nil {
@@ -183,7 +183,7 @@ func parseHello(code uint8, payload []byte) (hello, error) {
 	switch h.class {
 	case control, bulk, join:
 		if len(payload) > 0 {
-			return hello{}, covey.Errorf(covey.Corrupt, "hello for %s with %d octets", h.class, len(payload))
+			return hello{}, covey.Errorf(covey.Corrupt, "hello for %s with %d bytes", h.class, len(payload))
 		}
 		return h, nil
 	case stream:
@@ -197,15 +197,15 @@ func parseHello(code uint8, payload []byte) (hello, error) {
 		return hello{}, fmt.Errorf("hello: %w", err)
 	}
 	if len(h.service) > maxService || len(h.header) > MaxHeader {
-		return hello{}, covey.Errorf(covey.TooBig, "hello: service of %d, header of %d octets", len(h.service), len(h.header))
+		return hello{}, covey.Errorf(covey.TooBig, "hello: service of %d, header of %d bytes", len(h.service), len(h.header))
 	}
 	return h, nil
 }
 
-// lastKind is the last kind of error that this version knows.
+// lastKind is the highest error kind that this version knows.
 const lastKind = covey.Loop
 
-// errorFrame returns header and payload that carry err to the other side.
+// errorFrame returns the header and payload that carry err to the other side.
 func errorFrame(id uint64, err error) (header, []byte) {
 	text := err.Error()
 	if len(text) > maxErrorText {
@@ -214,8 +214,8 @@ func errorFrame(id uint64, err error) (header, []byte) {
 	return header{typ: frameError, code: uint8(covey.KindOf(err)), id: id}, []byte(text)
 }
 
-// parseError is the inverse of errorFrame. A kind of a later version is Internal:
-// that is temporary, as long as nobody knows better.
+// parseError is the inverse of errorFrame. An unknown kind from a later version becomes Internal,
+// which is treated as temporary.
 func parseError(code uint8, text []byte) error {
 	kind := covey.Kind(code)
 	if kind > lastKind {

@@ -60,7 +60,7 @@ func TestFrameReader(t *testing.T) {
 	for cut := 1; cut < headerSize+3; cut++ {
 		r := frameReader{r: bytes.NewReader(two[:cut]), max: 3}
 		if _, _, err := r.next(); !errors.Is(err, io.ErrUnexpectedEOF) {
-			t.Errorf("cut after %d octets: %v", cut, err)
+			t.Errorf("cut after %d bytes: %v", cut, err)
 		}
 	}
 	r = frameReader{r: bytes.NewReader(two), max: 2}
@@ -72,17 +72,17 @@ func FuzzFrameReader(f *testing.F) {
 	f.Add(header{size: 3, typ: frameCall, code: 1, id: 2, millis: 3}.append(nil), uint32(100))
 	f.Add(append(header{size: 2, typ: framePost}.append(nil), "abxxxxxxxxxxxxxxxxxxxxxxx"...), uint32(2))
 	f.Add(header{size: 1 << 31, typ: framePost}.append(nil), uint32(1<<16))
-	f.Fuzz(func(t *testing.T, data []byte, most uint32) {
-		most %= 1 << 16
-		r := frameReader{r: bytes.NewReader(data), max: most}
+	f.Fuzz(func(t *testing.T, data []byte, limit uint32) {
+		limit %= 1 << 16
+		r := frameReader{r: bytes.NewReader(data), max: limit}
 		var again []byte
 		for {
 			h, payload, err := r.next()
 			if err != nil {
 				break
 			}
-			if uint32(len(payload)) != h.size || h.size > most {
-				t.Fatalf("%d octets for a frame of %d, at most %d", len(payload), h.size, most)
+			if uint32(len(payload)) != h.size || h.size > limit {
+				t.Fatalf("%d bytes for a frame of %d, at most %d", len(payload), h.size, limit)
 			}
 			again = append(h.append(again), payload...)
 		}
@@ -120,7 +120,7 @@ func TestHello(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := readHello(&b); err == nil {
-			t.Errorf("%v with %d octets was taken", bad.class, len(bad.header))
+			t.Errorf("%v with %d bytes was taken", bad.class, len(bad.header))
 		}
 	}
 }
@@ -135,7 +135,7 @@ func FuzzHello(f *testing.F) {
 			return
 		}
 		if h.class < control || h.class > join || len(h.service) > maxService || len(h.header) > MaxHeader {
-			t.Fatalf("took %v, service of %d, header of %d octets", h.class, len(h.service), len(h.header))
+			t.Fatalf("took %v, service of %d, header of %d bytes", h.class, len(h.service), len(h.header))
 		}
 		var b bytes.Buffer
 		if err := h.write(&b); err != nil {

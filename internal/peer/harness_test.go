@@ -192,7 +192,7 @@ func mustCall(t testing.TB, n *Net, to covey.NodeID, m Method, req string) {
 	t.Helper()
 	got, err := n.Call(t.Context(), to, m, []byte(req))
 	if err != nil || string(got) != req {
-		t.Fatalf("call of %s: got %.40q, %v; want %.40q", to, got, err, req)
+		t.Fatalf("call to %s: got %.40q, %v; want %.40q", to, got, err, req)
 	}
 }
 

@@ -19,47 +19,46 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// protocol is the application protocol of TLS, and our version.
+// protocol is the TLS application protocol (ALPN), which includes our version.
 const protocol = "covey/1"
 
-// A Remote is who is at the other end of a connection, as its certificate says.
+// A Remote identifies the other end of a connection, according to its certificate.
 type Remote struct {
 	Node    covey.NodeID
-	Cluster covey.ClusterID // zero: in no cluster yet
+	Cluster covey.ClusterID // zero: not in a cluster yet
 	Key     ed25519.PublicKey
-	Stamp   covey.DiskStamp // of its disk
-	Addr    string          // where the connection comes from or goes to
+	Stamp   covey.DiskStamp // the stamp of its disk
+	Addr    string          // the remote address of the connection
 }
 
-// An identity is what a node shows of itself and believes of others. It does not
-// change.
+// An identity holds a node's certificate and the CAs that it trusts. It is immutable.
 type identity struct {
-	facts
-	cas  []*x509.Certificate // one for each secret; any of them is believed
-	cert tls.Certificate     // ours, issued by the first
+	identityParams
+	cas  []*x509.Certificate // one per secret; all are trusted
+	cert tls.Certificate     // ours, issued by the first CA
 }
 
-// facts are what an identity is made of, beside the node's key.
-type facts struct {
+// identityParams are the inputs to an identity, in addition to the node's key.
+type identityParams struct {
 	node    covey.NodeID
 	cluster covey.ClusterID
 	secrets []Secret
 	stamp   covey.DiskStamp
 }
 
-// Certificates are valid from the beginning of time to RFC 5280's "no
-// well-defined expiration date" (section 4.1.2.5): see DESIGN.md.
+// Certificates are valid from 1970 until RFC 5280's "no well-defined expiration date" (section
+// 4.1.2.5). See DESIGN.md.
 var (
 	notBefore = time.Unix(0, 0).UTC()
 	notAfter  = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
 )
 
-func newIdentity(f facts, key ed25519.PrivateKey) (*identity, error) {
+func newIdentity(f identityParams, key ed25519.PrivateKey) (*identity, error) {
 	if len(f.secrets) == 0 {
 		return nil, covey.Errorf(covey.Invalid, "no cluster secret")
 	}
 	f.secrets = slices.Clone(f.secrets)
-	id := &identity{facts: f}
+	id := &identity{identityParams: f}
 	for i, s := range f.secrets {
 		if err := checkSecrets(f.secrets[:i+1]); err != nil {
 			return nil, covey.Errorf(covey.Invalid, "cluster secrets: %w", err)
@@ -82,8 +81,8 @@ func newIdentity(f facts, key ed25519.PrivateKey) (*identity, error) {
 	return id, nil
 }
 
-// newCA makes the certificate of a cluster's authority. Every node makes the same
-// for itself; it never travels.
+// newCA creates the cluster's CA certificate. Every node derives the same one; it is never
+// transmitted.
 func newCA(key ed25519.PrivateKey) (*x509.Certificate, error) {
 	public := key.Public().(ed25519.PublicKey)
 	sum := sha256.Sum256(public)
@@ -100,11 +99,11 @@ func newCA(key ed25519.PrivateKey) (*x509.Certificate, error) {
 	}
 	der, err := x509.CreateCertificate(nil, template, template, public, key)
 	if err != nil {
-		return nil, fmt.Errorf("make cluster CA: %w", err)
+		return nil, fmt.Errorf("create cluster CA: %w", err)
 	}
 	ca, err := x509.ParseCertificate(der)
 	if err != nil {
-		return nil, fmt.Errorf("make cluster CA: %w", err)
+		return nil, fmt.Errorf("create cluster CA: %w", err)
 	}
 	return ca, nil
 }
@@ -122,53 +121,51 @@ func leafTemplate(node covey.NodeID, cluster covey.ClusterID) *x509.Certificate 
 	}
 }
 
-// memberURI is what a certificate says of who has it.
+// memberURI returns the URI that identifies a certificate's holder.
 func memberURI(node covey.NodeID, cluster covey.ClusterID) *url.URL {
 	return &url.URL{Scheme: "covey", Host: cluster.String(), Path: "/" + node.String()}
 }
 
-// parseURI is the inverse of memberURI, and takes nothing that memberURI would
-// write otherwise.
+// parseURI is the inverse of memberURI. It accepts only the exact form that memberURI writes.
 func parseURI(u *url.URL) (node covey.NodeID, cluster covey.ClusterID, err error) {
-	wrong := covey.Errorf(covey.Invalid, "certificate for %.80q, want covey://CLUSTER/NODE", u.String())
+	invalid := covey.Errorf(covey.Invalid, "certificate for %.80q, want covey://CLUSTER/NODE", u.String())
 	rest, ok := strings.CutPrefix(u.String(), "covey://")
 	host, path, cut := strings.Cut(rest, "/")
 	if !ok || !cut || len(host) != hex.EncodedLen(len(cluster)) {
-		return 0, cluster, wrong
+		return 0, cluster, invalid
 	}
 	if _, err := hex.Decode(cluster[:], []byte(host)); err != nil {
-		return 0, cluster, wrong
+		return 0, cluster, invalid
 	}
 	if node, err = covey.ParseNodeID(path); err != nil || u.String() != memberURI(node, cluster).String() {
-		return 0, cluster, wrong
+		return 0, cluster, invalid
 	}
 	return node, cluster, nil
 }
 
-// A certificate's serial number (RFC 5280 section 4.1.2.2) carries the stamp of the
-// disk: an octet that says so, count and mark. Of a node that has no stamp it is the
-// node's id.
+// A certificate's serial number (RFC 5280 section 4.1.2.2) carries the disk stamp: a tag byte, the
+// count and the mark. A node without a stamp uses its ID instead.
 const (
-	stampFirst  = 1
-	stampOctets = 17
+	stampTag  = 1
+	stampSize = 17
 )
 
 func stampSerial(s covey.DiskStamp) *big.Int {
-	b := binary.BigEndian.AppendUint64([]byte{stampFirst}, s.Count)
+	b := binary.BigEndian.AppendUint64([]byte{stampTag}, s.Count)
 	return new(big.Int).SetBytes(binary.BigEndian.AppendUint64(b, s.Mark))
 }
 
-// parseSerial is the inverse of stampSerial; zero for a number that bears no stamp.
+// parseSerial is the inverse of stampSerial. It returns zero if the number holds no stamp.
 func parseSerial(n *big.Int) covey.DiskStamp {
 	b := n.Bytes()
-	if len(b) != stampOctets || b[0] != stampFirst {
+	if len(b) != stampSize || b[0] != stampTag {
 		return covey.DiskStamp{}
 	}
 	return covey.DiskStamp{Count: binary.BigEndian.Uint64(b[1:]), Mark: binary.BigEndian.Uint64(b[9:])}
 }
 
-// verify returns who the certificates say the other side is, and the key of the
-// CA that says so. The TLS handshake proves that it has the key.
+// verify checks the peer's certificate and returns the identity in it and the key of the issuing
+// CA. The TLS handshake proves that the peer holds the certificate's private key.
 func (id *identity) verify(certs []*x509.Certificate, now time.Time) (Remote, ed25519.PublicKey, error) {
 	fail := func(format string, args ...any) (Remote, ed25519.PublicKey, error) {
 		return Remote{}, nil, refuse(refusedCertificate, covey.Denied, format, args...)
@@ -187,16 +184,16 @@ func (id *identity) verify(certs []*x509.Certificate, now time.Time) (Remote, ed
 	if err != nil {
 		return fail("certificate: %w", err)
 	}
-	// Either side of a connection may dial tomorrow: one that could only be a
-	// client, or a server, is not one of ours.
+	// Every node both dials and accepts, so a certificate that is valid only for clients or only
+	// for servers is not one of ours.
 	for _, use := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
 		if !slices.Contains(leaf.ExtKeyUsage, use) {
-			return fail("certificate for only one side of a connection")
+			return fail("certificate is not valid for both client and server use")
 		}
 	}
 	key, ok := leaf.PublicKey.(ed25519.PublicKey)
 	if !ok || len(leaf.URIs) != 1 || leaf.IsCA {
-		return fail("certificate that is not a node's")
+		return fail("not a node certificate")
 	}
 	node, cluster, err := parseURI(leaf.URIs[0])
 	if err != nil {
@@ -206,37 +203,37 @@ func (id *identity) verify(certs []*x509.Certificate, now time.Time) (Remote, ed
 	return Remote{Node: node, Cluster: cluster, Key: key, Stamp: parseSerial(leaf.SerialNumber)}, ca, nil
 }
 
-// believes reports whether ca is one of those of our secrets.
-func (id *identity) believes(ca ed25519.PublicKey) bool {
+// trusts reports whether ca belongs to one of our secrets.
+func (id *identity) trusts(ca ed25519.PublicKey) bool {
 	return slices.ContainsFunc(id.cas, func(c *x509.Certificate) bool {
 		return bytes.Equal(c.PublicKey.(ed25519.PublicKey), ca)
 	})
 }
 
-// tls returns a configuration for one connection, which shows our identity.
-// check is called during the handshake, once the other side's certificate has
-// been verified; if it fails, so does the handshake.
-func (n *Net) tls(shown *identity, check func(r Remote, ca ed25519.PublicKey) error) *tls.Config {
+// tls returns the configuration for one connection, which presents the given identity. check is
+// called during the handshake, after the peer's certificate has been verified; if it fails, so does
+// the handshake.
+func (n *Net) tls(presented *identity, check func(r Remote, ca ed25519.PublicKey) error) *tls.Config {
 	return &tls.Config{
 		MinVersion:   tls.VersionTLS13,
-		Certificates: []tls.Certificate{shown.cert},
+		Certificates: []tls.Certificate{presented.cert},
 		NextProtos:   []string{protocol},
 		ClientAuth:   tls.RequireAnyClientCert,
-		// The name of a node is not one of DNS: VerifyConnection checks the
-		// certificate, for both sides.
+		// Nodes are not identified by DNS names. VerifyConnection checks the certificate on both
+		// sides.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
 			if s.NegotiatedProtocol != protocol {
 				return refuse(refusedVersion, covey.Denied, "the other side does not speak %s", protocol)
 			}
-			// Not as things were when the handshake began.
+			// Use the current identity, which may have changed since the handshake began.
 			r, ca, err := n.identity.Load().verify(s.PeerCertificates, time.Now())
 			if err != nil {
 				return err
 			}
 			return check(r, ca)
 		},
-		// A resumed session would be one whose certificate was looked at long ago.
+		// A resumed session would skip certificate verification.
 		SessionTicketsDisabled:      true,
 		DynamicRecordSizingDisabled: true,
 	}

@@ -11,7 +11,7 @@ import (
 
 func testIdentity(t *testing.T, secrets ...Secret) *identity {
 	t.Helper()
-	id, err := newIdentity(facts{node: 1, cluster: testCluster, secrets: secrets}, testKey(1))
+	id, err := newIdentity(identityParams{node: 1, cluster: testCluster, secrets: secrets}, testKey(1))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func TestTwoSecrets(t *testing.T) {
 	for i, a := range steps {
 		for j, b := range steps {
 			_, ca, err := a.verify(certsOf(t, b), time.Now())
-			if err == nil && !a.believes(ca) {
+			if err == nil && !a.trusts(ca) {
 				t.Errorf("step %d verifies step %d and does not believe it", i, j)
 			}
 			_, _, back := b.verify(certsOf(t, a), time.Now())
@@ -59,7 +59,7 @@ func TestTwoSecrets(t *testing.T) {
 		}
 	}
 	_, ca, err := steps[0].verify(certsOf(t, steps[0]), time.Now())
-	if err != nil || steps[3].believes(ca) {
+	if err != nil || steps[3].trusts(ca) {
 		t.Errorf("the old secret is believed at the end (%v)", err)
 	}
 }
@@ -67,7 +67,7 @@ func TestTwoSecrets(t *testing.T) {
 // A certificate tells the stamp of the disk, whatever it is.
 func TestStampTravels(t *testing.T) {
 	for _, want := range []covey.DiskStamp{{}, {Count: 1}, {Count: 1, Mark: 1}, {Count: 1 << 63, Mark: 1<<64 - 1}} {
-		id, err := newIdentity(facts{node: 1<<63 - 1, cluster: testCluster, secrets: []Secret{testSecret(1)}, stamp: want}, testKey(1))
+		id, err := newIdentity(identityParams{node: 1<<63 - 1, cluster: testCluster, secrets: []Secret{testSecret(1)}, stamp: want}, testKey(1))
 		if err != nil {
 			t.Fatal(err)
 		}

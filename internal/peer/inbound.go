@@ -10,20 +10,19 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// An inbound is a link that a peer dialled, for what it sends to us and our
-// answers.
+// An inbound is a link that a peer dialed. It carries the peer's requests and our responses.
 type inbound struct {
 	n        *Net
 	p        *peer
 	c        *conn
-	ctx      context.Context // of the calls; ends with the link
+	ctx      context.Context // for calls; canceled when the link ends
 	cancel   context.CancelFunc
-	once     sync.Once // end
+	once     sync.Once // runs end once
 	handlers sync.WaitGroup
 	sender
 }
 
-// serveLink works on a link until it breaks and all its calls are handled.
+// serveLink serves a link until it breaks and all its calls have been handled.
 func (n *Net) serveLink(c *conn) {
 	in := &inbound{n: n, p: n.peer(c.remote.Node), c: c}
 	in.sender.init(n.cfg.QueueBytes)
@@ -32,13 +31,13 @@ func (n *Net) serveLink(c *conn) {
 		in.cancel()
 		return
 	}
-	in.p.heard()
-	in.p.join(in)
-	defer in.p.part(in)
-	// Shutdown, or a change of our certificate, may have been too early to see it.
+	in.p.markReachable()
+	in.p.addInbound(in)
+	defer in.p.removeInbound(in)
+	// Shutdown or a certificate change may have run before this link was registered.
 	if n.stopping.Load() {
 		in.bye(byeStopping)
-	} else if c.shown != n.identity.Load() {
+	} else if c.presented != n.identity.Load() {
 		in.bye(byeRenewed)
 	}
 	gauge := n.cfg.Metrics.links.WithLabelValues(c.class.String(), "peer")
@@ -46,15 +45,15 @@ func (n *Net) serveLink(c *conn) {
 	defer gauge.Dec()
 
 	var writing sync.WaitGroup
-	writing.Go(func() { in.end(in.write(c, n.cfg.Silence/beats, in.ticked)) })
+	writing.Go(func() { in.end(in.write(c, n.cfg.Silence/heartbeats, in.heartbeat)) })
 	in.end(in.read())
 	writing.Wait()
 	in.handlers.Wait()
 	in.drop()
 }
 
-// join notes a link of the peer. It cuts the oldest if there are too many.
-func (p *peer) join(in *inbound) {
+// addInbound registers an inbound link. It closes the oldest if there are too many.
+func (p *peer) addInbound(in *inbound) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	links := append(p.inbound[in.c.class], in)
@@ -65,8 +64,8 @@ func (p *peer) join(in *inbound) {
 	p.inbound[in.c.class] = links
 }
 
-// part undoes join.
-func (p *peer) part(in *inbound) {
+// removeInbound undoes addInbound.
+func (p *peer) removeInbound(in *inbound) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	links := p.inbound[in.c.class]
@@ -78,28 +77,28 @@ func (p *peer) part(in *inbound) {
 	}
 }
 
-// end breaks the link.
-func (in *inbound) end(why error) {
+// end closes the link.
+func (in *inbound) end(cause error) {
 	in.once.Do(func() {
-		in.stop(why)
+		in.stop(cause)
 		in.cancel()
 		_ = in.c.sock.Close()
-		if silent(why) {
+		if silent(cause) {
 			in.n.cutStreams(in.p.id, in.c.sock.lastHeard())
 		}
 	})
 }
 
 // bye asks the peer to make no more calls and to close the link.
-func (in *inbound) bye(why uint8) {
-	// One that is full of answers nobody reads, or broken, is cut soon anyway.
-	_ = in.put(outgoing{header: header{typ: frameBye, code: why}})
+func (in *inbound) bye(cause uint8) {
+	// If the queue is full or the link is broken, it will be closed soon anyway.
+	_ = in.put(outgoing{header: header{typ: frameBye, code: cause}})
 }
 
-// ticked is called by the writer every so often: without a sign of life a peer
-// with a long queue for us would hear nothing before we got to its ping.
-func (in *inbound) ticked() error {
-	_ = in.put(outgoing{header: header{typ: framePong}}) // a full queue is a sign too
+// heartbeat is called periodically by the writer. Without it, a peer with a long queue for us would
+// hear nothing until we reached its ping.
+func (in *inbound) heartbeat() error {
+	_ = in.put(outgoing{header: header{typ: framePong}}) // a full queue also generates traffic
 	return nil
 }
 
@@ -118,7 +117,7 @@ func (in *inbound) read() error {
 		case framePing:
 			err = in.put(outgoing{header: header{typ: framePong, id: h.id}})
 		default:
-			err = covey.Errorf(covey.Corrupt, "frame of type %d from the dialler of a link", h.typ)
+			err = covey.Errorf(covey.Corrupt, "frame of type %d from the dialer of a link", h.typ)
 		}
 		if err != nil {
 			return err
@@ -133,30 +132,30 @@ func (in *inbound) post(h header, payload []byte) error {
 		return nil
 	}
 	if !in.n.protect("post", in.p.id, func() { (*f)(in.p.id, payload) }) {
-		return errors.New("the handler of a post panicked")
+		return errors.New("post handler panicked")
 	}
 	return nil
 }
 
-// call has a call handled beside the reader, or refuses it.
+// call starts a goroutine to handle a call, or rejects the call.
 func (in *inbound) call(h header, req []byte) error {
 	f := in.n.methods[h.code].Load()
 	switch {
 	case in.n.stopping.Load():
-		return in.turnAway(h, "node %s is stopping", in.n.cfg.Node)
+		return in.reject(h, "node %s is stopping", in.n.cfg.Node)
 	case f == nil:
-		return in.turnAway(h, "node %s does not know method %d", in.n.cfg.Node, h.code)
+		return in.reject(h, "node %s does not know method %d", in.n.cfg.Node, h.code)
 	case !in.p.slots.enter(len(req)):
-		in.n.cfg.Metrics.turned.Inc()
-		return in.turnAway(h, "node %s has too many calls of node %s to handle", in.n.cfg.Node, in.p.id)
+		in.n.cfg.Metrics.rejected.Inc()
+		return in.reject(h, "node %s is handling too many calls from node %s", in.n.cfg.Node, in.p.id)
 	}
-	in.handlers.Go(func() { in.answer(h.id, len(req), in.handle(*f, h, req)) })
+	in.handlers.Go(func() { in.respond(h.id, len(req), in.handle(*f, h, req)) })
 	return nil
 }
 
-// turnAway answers a call that is not handled. Answers of this kind are not
-// bounded by slots: a peer that does not read them has its link cut.
-func (in *inbound) turnAway(h header, format string, args ...any) error {
+// reject responds to a call without handling it. These responses are not limited by callSlots, so
+// the link is closed if the peer does not read them.
+func (in *inbound) reject(h header, format string, args ...any) error {
 	head, text := errorFrame(h.id, fmt.Errorf(format, args...))
 	head.code = uint8(covey.Unavailable)
 	head.size = uint32(len(text))
@@ -179,32 +178,31 @@ func (in *inbound) handle(f callHandler, h header, req []byte) (r result) {
 	if !in.n.protect("call", in.p.id, func() { r.reply, r.err = f(ctx, in.p.id, req) }) {
 		r = result{err: covey.Errorf(covey.Unknown, "the handler at node %s panicked", in.n.cfg.Node)}
 	}
-	// One that was interrupted may have done its work or not, and the answer can be
-	// faster than the end of the link.
+	// A canceled handler may or may not have done its work, and this response can arrive before the
+	// link closes.
 	if errors.Is(r.err, context.Canceled) && covey.KindOf(r.err) == covey.Internal {
-		r = result{err: covey.Errorf(covey.Unknown, "node %s ended the call", in.n.cfg.Node)}
+		r = result{err: covey.Errorf(covey.Unknown, "node %s canceled the call", in.n.cfg.Node)}
 	}
 	return checkLength(r)
 }
 
-// checkLength replaces a reply that cannot be sent. The call was handled all the
-// same.
+// checkLength replaces an oversized reply with an error. The call has still been handled.
 func checkLength(r result) result {
 	if len(r.reply) > MaxPayload {
-		return result{err: covey.Errorf(covey.TooBig, "reply of %d octets, at most %d are allowed", len(r.reply), MaxPayload)}
+		return result{err: covey.Errorf(covey.TooBig, "reply of %d bytes, at most %d are allowed", len(r.reply), MaxPayload)}
 	}
 	return r
 }
 
-// answer sends the answer to a call. Its slot is free when it is sent.
-func (in *inbound) answer(id uint64, held int, r result) {
+// respond sends the response to a call. The call's slot is freed once the response is sent.
+func (in *inbound) respond(id uint64, held int, r result) {
 	head, payload := header{typ: frameReply, id: id}, r.reply
 	if r.err != nil {
 		head, payload = errorFrame(id, r.err)
 	}
 	head.size = uint32(len(payload))
 	o := outgoing{header: head, body: [][]byte{payload}, slot: &in.p.slots, held: held}
-	if err := in.put(o); err != nil { // the link broke: the caller knows
+	if err := in.put(o); err != nil { // the link broke, which the caller will notice
 		in.p.slots.leave(held)
 	}
 }

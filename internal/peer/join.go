@@ -10,46 +10,46 @@ import (
 
 var noDeadline time.Time
 
-// CallAddr asks whoever answers at an address (host:port) and knows the cluster's
-// secret, whether it is a member or not: for a node that joins. The request is at
-// most 1 MiB long. It takes no longer than ctx, and at most 30 seconds.
+// CallAddr calls the node at addr (host:port), which must know the cluster secret but need not be a
+// member. It is used to join a cluster. The request may be up to 1 MiB. The call ends when ctx is
+// done, or after 30 seconds.
 //
-// The errors are those of Call. The Remote is whoever answered, even with an
-// error, if the certificate said as much; else it is zero. A node that reaches
-// itself is told Unavailable, and finds its own id there.
+// Errors are as for Call. The Remote identifies the node that answered, even on error, if its
+// certificate was verified; otherwise it is zero. A node that reaches itself gets Unavailable and
+// its own ID.
 func (n *Net) CallAddr(ctx context.Context, addr string, m Method, req []byte) ([]byte, Remote, error) {
 	if len(req) > maxJoin {
-		return nil, Remote{}, covey.Errorf(covey.TooBig, "call of %s with %d octets, at most %d are allowed", addr, len(req), maxJoin)
+		return nil, Remote{}, covey.Errorf(covey.TooBig, "call to %s with %d bytes, at most %d are allowed", addr, len(req), maxJoin)
 	}
 	if n.stopping.Load() {
 		return nil, Remote{}, errStopped
 	}
-	ctx, cancel := context.WithTimeout(ctx, joinTime)
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	dctx, dcancel := context.WithTimeout(ctx, n.cfg.DialTimeout)
 	defer dcancel()
-	d := dialling{addr: addr, hello: hello{class: join}}
+	d := dialRequest{addr: addr, hello: hello{class: join}}
 	c, err := n.dial(dctx, &d)
 	if err != nil {
 		return nil, d.remote, notOpened(ctx, addr, err)
 	}
 	defer n.release(c)
-	reply, err := n.ask(ctx, c, m, req)
+	reply, err := n.joinCall(ctx, c, m, req)
 	return reply, d.remote, err
 }
 
-func (n *Net) ask(ctx context.Context, c *conn, m Method, req []byte) ([]byte, error) {
+func (n *Net) joinCall(ctx context.Context, c *conn, m Method, req []byte) ([]byte, error) {
 	unknown := func(err error) error {
 		if ctx.Err() != nil {
 			err = ctx.Err()
 		}
-		return covey.Errorf(covey.Unknown, "call of %s: no answer: %w", c.remote.Addr, c.cause(err))
+		return covey.Errorf(covey.Unknown, "call to %s: no answer: %w", c.remote.Addr, c.cause(err))
 	}
 	stop := context.AfterFunc(ctx, func() { _ = c.sock.Close() })
 	defer stop()
 	deadline, _ := ctx.Deadline() // CallAddr set one
 	if err := c.sock.SetDeadline(deadline); err != nil {
-		return nil, covey.Errorf(covey.Unavailable, "call of %s: %w", c.remote.Addr, err)
+		return nil, covey.Errorf(covey.Unavailable, "call to %s: %w", c.remote.Addr, err)
 	}
 	if err := writeFrame(c, header{typ: frameCall, code: uint8(m), millis: millisUntil(deadline)}, req); err != nil {
 		return nil, unknown(err)
@@ -66,11 +66,11 @@ func (n *Net) ask(ctx context.Context, c *conn, m Method, req []byte) ([]byte, e
 	return nil, unknown(fmt.Errorf("frame of type %d", h.typ))
 }
 
-// serveJoin answers the one call of a connection.
+// serveJoin handles the single call on a join connection.
 func (n *Net) serveJoin(c *conn) {
 	n.joining.Add(1)
 	defer n.joining.Add(-1)
-	if err := c.sock.SetDeadline(time.Now().Add(welcomeTime)); err != nil {
+	if err := c.sock.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return
 	}
 	h, req, err := (&frameReader{r: c, max: maxJoin}).next()
@@ -78,10 +78,10 @@ func (n *Net) serveJoin(c *conn) {
 		err = covey.Errorf(covey.Corrupt, "frame of type %d, want a call", h.typ)
 	}
 	if err != nil {
-		n.refused(c.sock.remoteAddr(), n.identity.Load(), &refusal{refusedHello, fmt.Errorf("node %s, to join: %w", c.remote.Node, err)})
+		n.refused(c.sock.remoteAddr(), n.identity.Load(), &refusal{refusedHello, fmt.Errorf("join request from node %s: %w", c.remote.Node, err)})
 		return
 	}
-	wait := joinTime
+	wait := joinTimeout
 	if h.timeout() > 0 {
 		wait = min(wait, h.timeout())
 	}
@@ -90,14 +90,14 @@ func (n *Net) serveJoin(c *conn) {
 	if r.err != nil {
 		head, payload = errorFrame(0, r.err)
 	}
-	if err := c.sock.SetDeadline(time.Now().Add(welcomeTime)); err != nil {
+	if err := c.sock.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return
 	}
 	if err := writeFrame(c, head, payload); err != nil {
-		n.cfg.Logger.Warn("answer to a joining node not sent", "peer", c.remote.Node, "remote", c.remote.Addr, "err", clip(err.Error()))
+		n.cfg.Logger.Warn("cannot send response to joining node", "peer", c.remote.Node, "remote", c.remote.Addr, "err", clip(err.Error()))
 		return
 	}
-	_ = c.Close() // says to the peer that this was all
+	_ = c.Close() // signals a clean end to the peer
 }
 
 func (n *Net) handleJoin(c *conn, h header, wait time.Duration, req []byte) (r result) {

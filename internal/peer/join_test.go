@@ -87,7 +87,7 @@ func TestCallOfANodeThatJoins(t *testing.T) {
 	}
 	waitFor(t, "it was called in vain, again", func() bool {
 		wantKind(t, call(), covey.Unavailable)
-		return a.log.count("link cannot be made") > 1
+		return a.log.count("cannot connect to peer") > 1
 	})
 	if err := b.SetCluster(testCluster); err != nil {
 		t.Fatal(err)
@@ -118,7 +118,7 @@ func TestJoinAtAnotherPort(t *testing.T) {
 	defer l.Close()
 	n := outsider(t, newRoster(), func(*Config) {})
 	_, _, err = n.CallAddr(t.Context(), l.Addr().String(), joinMethod, nil)
-	if covey.KindOf(errOr(err)) != covey.Unavailable || !strings.Contains(err.Error(), "not the peer port") {
+	if covey.KindOf(errOr(err)) != covey.Unavailable || !strings.Contains(err.Error(), "not a node's peer port") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -138,7 +138,7 @@ func TestJoinRefused(t *testing.T) {
 		from   covey.NodeID
 		say    string
 	}{
-		{"other secret", func(c *Config) { c.Secrets = []Secret{testSecret(3)} }, 0, "another secret"},
+		{"other secret", func(c *Config) { c.Secrets = []Secret{testSecret(3)} }, 0, "cluster secret differs"},
 		{"other cluster", func(c *Config) { c.Cluster = covey.ClusterID{8} }, 2, ""},
 		{"id of a member with another key", func(c *Config) { c.Node = 5; c.Key = testKey(6) }, 2, ""},
 		{"ourselves", func(c *Config) { c.Node = 2; c.Key = testKey(2) }, 2, ""},
@@ -222,15 +222,15 @@ func TestStrangerHasFiveSeconds(t *testing.T) {
 					t.Error("it spoke")
 				}
 			})
-			if d != welcomeTime {
-				t.Errorf("shown out after %v, want %v", d, welcomeTime)
+			if d != handshakeTimeout {
+				t.Errorf("shown out after %v, want %v", d, handshakeTimeout)
 			}
 			c.Close()
 		}
 		wait(dial()) // no handshake
 
 		n := outsider(t, r, func(c *Config) { c.Dial = pn.dial })
-		c, err := n.dial(t.Context(), &dialling{addr: b.addr, hello: hello{class: join}})
+		c, err := n.dial(t.Context(), &dialRequest{addr: b.addr, hello: hello{class: join}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -18,10 +18,9 @@ const (
 	pemType    = "PRIVATE KEY"
 )
 
-// OpenKey returns the node's own key from its file (PKCS #8, PEM). If there is
-// no such file it makes a key from random and writes it; the key is on stable
-// storage before it is returned, since the directory will have it on record. It
-// refuses a file that anybody may read.
+// OpenKey reads the node's key from a file (PKCS #8, PEM). If the file does not exist, it generates
+// a key from random and writes it to stable storage before returning, because the directory will
+// record that key. It rejects a world-readable file.
 func OpenKey(fsys durable.FS, path string, random io.Reader) (ed25519.PrivateKey, error) {
 	key, err := readKey(fsys, path)
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -29,12 +28,12 @@ func OpenKey(fsys durable.FS, path string, random io.Reader) (ed25519.PrivateKey
 	}
 	seed := make([]byte, ed25519.SeedSize)
 	if _, err := io.ReadFull(random, seed); err != nil {
-		return nil, fmt.Errorf("make node key: %w", err)
+		return nil, fmt.Errorf("generate node key: %w", err)
 	}
 	key = ed25519.NewKeyFromSeed(seed)
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
-		return nil, fmt.Errorf("make node key: %w", err)
+		return nil, fmt.Errorf("generate node key: %w", err)
 	}
 	data := pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: der})
 	if err := durable.WriteFile(fsys, path, data, privateMode); err != nil {

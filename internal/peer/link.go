@@ -15,16 +15,15 @@ type callState uint8
 
 const (
 	callQueued  callState = iota
-	callWritten           // perhaps in part
+	callWritten           // perhaps only partly
 	callFinished
 )
 
-// A call is one that we made.
+// A call is an outbound call.
 type call struct {
 	done chan struct{} // closed when finished
 
-	// The mutex of the call's link guards what follows; once done is closed
-	// nobody changes it.
+	// The link's mutex guards the fields below. They do not change after done is closed.
 	state callState
 	reply []byte
 	err   error
@@ -35,28 +34,28 @@ func (c *call) finish(reply []byte, err error) {
 	close(c.done)
 }
 
-// A link is a connection that we dial, or have dialled, for what we send to a
-// peer and the answers to it. It exists from the moment that somebody needs one,
-// so that frames can wait for it, until it breaks; then another takes its place.
+// A link is a connection that we dial. It carries our requests to a peer and the peer's responses.
+// It exists from the moment it is first needed, so that frames can be queued during the dial. When
+// it breaks, a new link replaces it.
 type link struct {
 	n      *Net
 	p      *peer
 	class  class
-	cancel context.CancelFunc // of ctx
-	ctx    context.Context    // ends with the link
-	once   sync.Once          // end
-	sender                    // its err may be set a moment before the link ends
+	cancel context.CancelFunc // cancels ctx
+	ctx    context.Context    // done when the link ends
+	once   sync.Once          // runs end once
+	sender                    // its err may be set just before the link ends
 
-	// settled is closed when the link is up, or calls do not wait for it any more.
+	// settled is closed when the link is up or calls should stop waiting for it.
 	settled chan struct{}
 
-	// sender.mu guards what follows.
+	// sender.mu guards the fields below.
 	isSettled bool
-	c         *conn            // not nil: up
-	refusal   error            // not nil: not up, and calls do not wait for it
-	pending   map[uint64]*call // made and not finished, by number
-	number    uint64           // of the last call
-	retireBy  time.Time        // not zero: there is a successor
+	c         *conn            // non-nil once the link is up
+	failErr   error            // non-nil: not up, and calls fail immediately
+	pending   map[uint64]*call // outstanding calls by ID
+	lastID    uint64           // ID of the last call
+	retireBy  time.Time        // non-zero: the link has been replaced
 	upSince   time.Time
 }
 
@@ -67,28 +66,28 @@ func newLink(p *peer, c class) *link {
 	return l
 }
 
-// post queues a frame that has no answer.
+// post queues a frame that has no response.
 func (l *link) post(o outgoing) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.refusal != nil {
-		return l.refusal
+	if l.failErr != nil {
+		return l.failErr
 	}
 	return l.putLocked(o)
 }
 
-// begin queues a call and returns its number.
+// begin queues a call and returns its ID.
 func (l *link) begin(c *call, o outgoing) (uint64, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case l.refusal != nil:
-		return 0, l.refusal
+	case l.failErr != nil:
+		return 0, l.failErr
 	case len(l.pending) >= maxPending:
 		return 0, errQueueFull
 	}
-	l.number++
-	o.id, o.call = l.number, c
+	l.lastID++
+	o.id, o.call = l.lastID, c
 	if err := l.putLocked(o); err != nil {
 		return 0, err
 	}
@@ -96,15 +95,15 @@ func (l *link) begin(c *call, o outgoing) (uint64, error) {
 	return o.id, nil
 }
 
-// abandon finishes a call whose context ended, unless it is finished.
+// abandon fails a call whose context is done, unless it has already finished.
 func (l *link) abandon(id uint64, c *call, cause error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch c.state {
 	case callQueued:
-		c.finish(nil, covey.Errorf(covey.Unavailable, "call of node %s: not sent yet: %w", l.p.id, cause))
+		c.finish(nil, covey.Errorf(covey.Unavailable, "call to node %s: not sent yet: %w", l.p.id, cause))
 	case callWritten:
-		c.finish(nil, covey.Errorf(covey.Unknown, "call of node %s: no answer yet: %w", l.p.id, cause))
+		c.finish(nil, covey.Errorf(covey.Unknown, "call to node %s: no answer yet: %w", l.p.id, cause))
 	case callFinished:
 		return
 	}
@@ -116,14 +115,14 @@ func (l *link) forgetLocked(id uint64) {
 	l.endIfDoneLocked()
 }
 
-// endIfDoneLocked ends a link that has a successor and waits for no answer.
+// endIfDoneLocked ends a replaced link that has no outstanding calls.
 func (l *link) endIfDoneLocked() {
 	if !l.retireBy.IsZero() && len(l.pending) == 0 {
 		l.finishLocked()
 	}
 }
 
-// finish finishes the call with that number, if it still waits.
+// finish completes the call with the given ID, if it is still pending.
 func (l *link) finish(id uint64, reply []byte, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -133,7 +132,7 @@ func (l *link) finish(id uint64, reply []byte, err error) {
 	}
 }
 
-// await waits until the link is up, or says why one should not wait for it.
+// await waits until the link is up, or returns the reason to stop waiting.
 func (l *link) await(ctx context.Context) error {
 	select {
 	case <-l.settled:
@@ -142,32 +141,31 @@ func (l *link) await(ctx context.Context) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.refusal != nil {
-		return l.refusal
+	if l.failErr != nil {
+		return l.failErr
 	}
 	return l.err
 }
 
-// retire has the link end when its calls are done. The caller has seen to it that
-// no more come.
+// retire makes the link end when its calls are done. The caller ensures that no new calls arrive.
 func (l *link) retire() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.retireBy.IsZero() {
-		l.retireBy = time.Now().Add(retireTime)
+		l.retireBy = time.Now().Add(retireTimeout)
 		l.endIfDoneLocked()
 	}
 }
 
-// run makes the connection, works on it until it breaks, and leaves nothing.
+// run connects, serves the link until it breaks, and cleans up.
 func (l *link) run() {
-	l.end(l.live())
+	l.end(l.connectAndServe())
 	if n := l.drop(); n > 0 {
 		l.n.dropped[droppedBroken].Add(float64(n))
 	}
 }
 
-func (l *link) live() error {
+func (l *link) connectAndServe() error {
 	c, err := l.connect()
 	if err != nil {
 		return err
@@ -181,14 +179,14 @@ func (l *link) live() error {
 	defer gauge.Dec()
 	var reading sync.WaitGroup
 	reading.Go(func() { l.end(c.cause(l.read(c))) })
-	err = c.cause(l.write(c, l.n.cfg.Silence/beats, l.ticked))
+	err = c.cause(l.write(c, l.n.cfg.Silence/heartbeats, l.heartbeat))
 	l.end(err)
 	reading.Wait()
 	return err
 }
 
-// connect makes the connection. While it takes its time with a peer that could
-// not be reached before either, callers do not wait for it.
+// connect dials the peer. If the peer was already unreachable and the dial is slow, callers stop
+// waiting for it after redialWait.
 func (l *link) connect() (*conn, error) {
 	if l.p.failing() {
 		var waiting sync.WaitGroup
@@ -196,16 +194,16 @@ func (l *link) connect() (*conn, error) {
 		connected := make(chan struct{})
 		defer close(connected)
 		waiting.Go(func() {
-			t := time.NewTimer(patience)
+			t := time.NewTimer(redialWait)
 			defer t.Stop()
 			select {
 			case <-t.C:
-				l.refuse(fmt.Errorf("still trying: %v", l.p.lastReason()))
+				l.failFast(fmt.Errorf("still trying: %v", l.p.lastReason()))
 			case <-connected:
 			}
 		})
 	}
-	c, err := l.n.reach(l.ctx, l.p.id, hello{class: l.class})
+	c, err := l.n.dialMember(l.ctx, l.p.id, hello{class: l.class})
 	outcome := "ok"
 	if err != nil {
 		outcome = "failed"
@@ -214,21 +212,21 @@ func (l *link) connect() (*conn, error) {
 	return c, err
 }
 
-// refuse has callers not wait for the link, unless it is up.
-func (l *link) refuse(why error) {
+// failFast makes calls fail immediately until the link is up.
+func (l *link) failFast(cause error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.c != nil || l.err != nil {
 		return
 	}
-	l.refusal = why
-	l.failLocked(why)
+	l.failErr = cause
+	l.failLocked(cause)
 	l.n.dropped[droppedNoLink].Add(float64(posts(l.queue)))
 	l.queue, l.bytes = nil, 0
 	l.settleLocked()
 }
 
-// isUp reports whether the connection is there.
+// isUp reports whether the link is connected.
 func (l *link) isUp() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -242,44 +240,43 @@ func (l *link) settleLocked() {
 	}
 }
 
-// failLocked finishes all calls.
-func (l *link) failLocked(why error) {
+// failLocked fails all pending calls.
+func (l *link) failLocked(cause error) {
 	for id, c := range l.pending {
 		if c.state == callWritten {
-			c.finish(nil, covey.Errorf(covey.Unknown, "call of node %s: the link broke before the answer: %v", l.p.id, why))
+			c.finish(nil, covey.Errorf(covey.Unknown, "call to node %s: the link broke before the response: %v", l.p.id, cause))
 		} else {
-			c.finish(nil, unreachable(l.p.id, why))
+			c.finish(nil, unreachable(l.p.id, cause))
 		}
 		delete(l.pending, id)
 	}
 }
 
-// up begins to use the connection.
+// up starts using the connection.
 func (l *link) up(c *conn) error {
 	if err := c.sock.link(l.n.cfg.Silence); err != nil {
 		return err
 	}
-	l.p.reached(l)
+	l.p.logUp(l)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.err != nil {
 		return l.err
 	}
-	l.c, l.refusal, l.upSince = c, nil, time.Now()
+	l.c, l.failErr, l.upSince = c, nil, time.Now()
 	l.settleLocked()
 	return nil
 }
 
-// end breaks the link, the first time it is called. Whoever waits for an answer
-// is told at once.
-func (l *link) end(why error) {
+// end closes the link and immediately fails all pending calls. Only the first call has an effect.
+func (l *link) end(cause error) {
 	l.once.Do(func() {
 		l.mu.Lock()
 		c, since := l.c, l.upSince
 		l.mu.Unlock()
-		l.p.down(l, since, why) // who comes now finds another link, or a refusal
+		l.p.down(l, since, cause) // from now on, callers get a new link or an error
 		l.mu.Lock()
-		l.stopLocked(why)
+		l.stopLocked(cause)
 		l.failLocked(l.err)
 		l.settleLocked()
 		l.mu.Unlock()
@@ -287,21 +284,21 @@ func (l *link) end(why error) {
 		if c == nil {
 			return
 		}
-		_ = c.sock.Close() // reader and writer see that
-		if silent(why) {
+		_ = c.sock.Close() // stops the reader and writer
+		if silent(cause) {
 			l.n.cutStreams(l.p.id, c.sock.lastHeard())
 		}
 	})
 }
 
-// ticked is called by the writer every so often.
-func (l *link) ticked() error {
+// heartbeat is called periodically by the writer.
+func (l *link) heartbeat() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.retireBy.IsZero() && time.Now().After(l.retireBy) {
 		return errRetired
 	}
-	// A queue that is full keeps the peer hearing from us as well.
+	// If the queue is full, the peer is hearing from us anyway.
 	_ = l.putLocked(outgoing{header: header{typ: framePing, id: uint64(time.Since(l.upSince))}})
 	return nil
 }
@@ -321,19 +318,19 @@ func (l *link) read(c *conn) error {
 		case framePong:
 			l.pong(h.id)
 		case frameBye:
-			var why error
+			var cause error
 			if h.code == byeStopping {
-				why = errors.New("the node is stopping")
+				cause = errors.New("the node is stopping")
 			}
-			l.p.retire(l, why)
+			l.p.retire(l, cause)
 		default:
 			return covey.Errorf(covey.Corrupt, "frame of type %d from the acceptor of a link", h.typ)
 		}
 	}
 }
 
-// pong takes the answer to the ping sent so many nanoseconds after the link was
-// made; 0 is an answer to none, which says just that the peer is there.
+// pong records a round-trip time. id is the time of the ping in nanoseconds since the link came up,
+// or 0 for an unsolicited heartbeat.
 func (l *link) pong(id uint64) {
 	l.mu.Lock()
 	since := time.Since(l.upSince)
@@ -343,7 +340,7 @@ func (l *link) pong(id uint64) {
 	}
 }
 
-// unreachable is the error of what was surely not handled.
-func unreachable(to covey.NodeID, why error) error {
-	return covey.Errorf(covey.Unavailable, "node %s cannot be reached: %v", to, why)
+// unreachable returns the error for a request that was certainly not handled.
+func unreachable(to covey.NodeID, cause error) error {
+	return covey.Errorf(covey.Unavailable, "node %s cannot be reached: %v", to, cause)
 }

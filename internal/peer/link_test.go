@@ -56,8 +56,8 @@ func TestSilentPeerBreaksTheLink(t *testing.T) {
 		for range 100 {
 			var err error
 			d := took(func() { _, err = a.Call(t.Context(), b.id, echoMethod) })
-			if covey.KindOf(err) != covey.Unavailable || d > patience {
-				t.Fatalf("known to be gone: %v after %v; want unavailable after %v at most", err, d, patience)
+			if covey.KindOf(err) != covey.Unavailable || d > redialWait {
+				t.Fatalf("known to be gone: %v after %v; want unavailable after %v at most", err, d, redialWait)
 			}
 			pass(70 * time.Millisecond)
 		}
@@ -111,7 +111,7 @@ func TestHostThatDoesNotAnswer(t *testing.T) {
 			}))
 			pass(50 * time.Millisecond)
 		}
-		if slowest > patience {
+		if slowest > redialWait {
 			t.Errorf("a call waited %v for a host known not to answer", slowest)
 		}
 		if n := net.count(); n > 10 {
@@ -152,10 +152,10 @@ func TestBackoff(t *testing.T) {
 }
 
 func TestBackoffTimes(t *testing.T) {
-	for failures, most := range map[int]time.Duration{1: minBackoff, 2: 2 * minBackoff, 7: maxBackoff, 1000: maxBackoff} {
+	for failures, limit := range map[int]time.Duration{1: minBackoff, 2: 2 * minBackoff, 7: maxBackoff, 1000: maxBackoff} {
 		for range 100 {
-			if d := backoff(failures); d < most/2 || d >= most {
-				t.Errorf("after %d failures: %v, want from %v to %v", failures, d, most/2, most)
+			if d := backoff(failures); d < limit/2 || d >= limit {
+				t.Errorf("after %d failures: %v, want from %v to %v", failures, d, limit/2, limit)
 			}
 		}
 	}
@@ -204,7 +204,7 @@ func TestDeadPeerCostsLittle(t *testing.T) {
 			for _, l := range p.inUse() {
 				l.mu.Lock()
 				if l.bytes > 22*10*1200 || len(l.pending) > 100 {
-					t.Errorf("%d octets and %d calls wait", l.bytes, len(l.pending))
+					t.Errorf("%d bytes and %d calls wait", l.bytes, len(l.pending))
 				}
 				l.mu.Unlock()
 			}
@@ -337,7 +337,7 @@ func TestInboundLinksAreBounded(t *testing.T) {
 	defer rogue.Close()
 	var conns []*conn
 	for range 10 {
-		c, err := rogue.reach(t.Context(), b.id, hello{class: control})
+		c, err := rogue.dialMember(t.Context(), b.id, hello{class: control})
 		if err != nil {
 			t.Fatal(err)
 		}

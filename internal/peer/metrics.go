@@ -2,16 +2,16 @@ package peer
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Why a post was dropped.
+// Reasons for dropping a post.
 const (
-	droppedQueue   = "queue"      // too many octets wait for the peer
-	droppedNoLink  = "no_link"    // the peer cannot be reached
-	droppedBroken  = "broken"     // it waited when the link broke
+	droppedQueue   = "queue"      // the peer's send queue is full
+	droppedNoLink  = "no_link"    // the peer is unreachable
+	droppedBroken  = "broken"     // it was queued when the link broke
 	droppedSize    = "size"       // longer than MaxPayload
-	droppedUnknown = "no_handler" // received, and nobody is there for its kind
+	droppedUnknown = "no_handler" // received, but its kind has no handler
 )
 
-// Metrics counts what a Net does. One belongs to one Net.
+// Metrics holds the metrics of one Net.
 type Metrics struct {
 	links     *prometheus.GaugeVec
 	streams   prometheus.Gauge
@@ -20,13 +20,13 @@ type Metrics struct {
 	dropped   *prometheus.CounterVec
 	calls     *prometheus.CounterVec
 	refused   *prometheus.CounterVec
-	turned    prometheus.Counter
+	rejected  prometheus.Counter
 	panics    prometheus.Counter
 	dials     *prometheus.CounterVec
 	roundTrip prometheus.Histogram
 }
 
-// NewMetrics makes collectors that count from zero.
+// NewMetrics returns unregistered Metrics.
 func NewMetrics() *Metrics {
 	name := func(n, help string) prometheus.Opts {
 		return prometheus.Opts{Namespace: "covey", Subsystem: "peer", Name: n, Help: help}
@@ -39,27 +39,27 @@ func NewMetrics() *Metrics {
 	}
 	return &Metrics{
 		links: prometheus.NewGaugeVec(prometheus.GaugeOpts(
-			name("links", "Links to other nodes that are up, by class and by who dialled.")), []string{"class", "dialled_by"}),
-		streams:  prometheus.NewGauge(prometheus.GaugeOpts(name("streams", "Connections for proxied sessions that are open."))),
-		received: counter("received_bytes_total", "Octets received from other nodes, as on the wire."),
-		sent:     counter("sent_bytes_total", "Octets sent to other nodes, as on the wire."),
+			name("links", "Open links to other nodes, by class and by which side dialed.")), []string{"class", "dialled_by"}),
+		streams:  prometheus.NewGauge(prometheus.GaugeOpts(name("streams", "Open connections for proxied sessions."))),
+		received: counter("received_bytes_total", "Bytes received from other nodes, including TLS overhead."),
+		sent:     counter("sent_bytes_total", "Bytes sent to other nodes, including TLS overhead."),
 		dropped:  vec("posts_dropped_total", "One-way messages that were dropped, by reason.", "reason"),
 		calls:    vec("calls_total", "Calls to other nodes, by outcome: ok, or the kind of error.", "outcome"),
 		refused:  vec("connections_refused_total", "Connections that were refused, by reason.", "reason"),
-		turned:   counter("calls_turned_away_total", "Calls of other nodes that were refused because too many were being handled."),
+		rejected: counter("calls_turned_away_total", "Calls from other nodes rejected because too many were in progress."),
 		panics:   counter("handler_panics_total", "Handlers that panicked."),
-		dials:    vec("dials_total", "Tries to make a link, by outcome.", "outcome"),
+		dials:    vec("dials_total", "Attempts to open a link, by outcome.", "outcome"),
 		roundTrip: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Namespace: "covey", Subsystem: "peer", Name: "round_trip_seconds",
-			Help:    "Time from a ping to its pong, over all links that we dialled.",
+			Help:    "Ping round-trip time on the links that this node dialed.",
 			Buckets: prometheus.ExponentialBuckets(0.00005, 2, 16),
 		}),
 	}
 }
 
-// Collectors returns everything that is to be registered.
+// Collectors returns the collectors to register.
 func (m *Metrics) Collectors() []prometheus.Collector {
 	return []prometheus.Collector{
-		m.links, m.streams, m.received, m.sent, m.dropped, m.calls, m.refused, m.turned, m.panics, m.dials, m.roundTrip,
+		m.links, m.streams, m.received, m.sent, m.dropped, m.calls, m.refused, m.rejected, m.panics, m.dials, m.roundTrip,
 	}
 }

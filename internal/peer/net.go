@@ -20,39 +20,37 @@ import (
 	"github.com/covey-mail/covey/internal/serve"
 )
 
-// A Net is a node's part of the links of its cluster. Its methods may be called
-// by any goroutine. Use New.
+// A Net manages a node's links to its cluster. Create one with New. It is safe for concurrent use.
 //
-// Handlers may be registered at any time; what arrives for one that is not there
-// yet is answered Unavailable, or dropped. Each is registered once. A handler
-// that panics is logged, and its caller is told Unknown.
+// Each handler is registered once, at any time. Until then, calls for it fail with Unavailable and
+// posts are dropped. If a handler panics, the panic is logged and the caller gets Unknown.
 type Net struct {
 	cfg      Config
-	ctx      context.Context // ends with Close
+	ctx      context.Context // canceled by Close
 	cancel   context.CancelFunc
-	wg       sync.WaitGroup // of all goroutines that start started
+	wg       sync.WaitGroup // goroutines launched by start
 	identity atomic.Pointer[identity]
 	stopping atomic.Bool // Shutdown has begun
 	joining  atomic.Int64
 	pending  atomic.Pointer[func(covey.NodeID) bool] // see SetPending
 	gate     *gate
-	diary    *diary
+	refusals *refusalLog
 	dropped  map[string]prometheus.Counter // by reason
 	callsOK  prometheus.Counter
 
 	posts    [256]atomic.Pointer[postHandler]
 	methods  [256]atomic.Pointer[callHandler]
 	joins    [256]atomic.Pointer[joinHandler]
-	services sync.Map // of string to connHandler
+	services sync.Map // maps string to connHandler
 
 	peersMu sync.RWMutex // guards peers
 	peers   map[covey.NodeID]*peer
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	closed    bool
 	listeners map[*serve.Listener]struct{}
-	conns     map[*conn]struct{} // whose other end has proved who it is
-	gone      chan struct{}      // not nil while Shutdown waits: closed when conns gets empty
+	conns     map[*conn]struct{} // authenticated connections
+	drained   chan struct{}      // non-nil while Shutdown waits; closed when conns is empty
 }
 
 type (
@@ -64,19 +62,19 @@ type (
 
 var errStopped = covey.Errorf(covey.Unavailable, "this node is stopping")
 
-// New returns a Net that has no links and does nothing yet.
+// New returns an idle Net with no links.
 func New(cfg Config) (*Net, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
 		return nil, err
 	}
-	id, err := newIdentity(facts{cfg.Node, cfg.Cluster, cfg.Secrets, cfg.Stamp}, cfg.Key)
+	id, err := newIdentity(identityParams{cfg.Node, cfg.Cluster, cfg.Secrets, cfg.Stamp}, cfg.Key)
 	if err != nil {
 		return nil, err
 	}
 	n := &Net{
 		cfg: cfg, gate: newGate(cfg.Strangers),
-		diary:     &diary{log: cfg.Logger, last: map[netip.Addr]*entry{}},
+		refusals:  &refusalLog{log: cfg.Logger, last: map[netip.Addr]*entry{}},
 		dropped:   map[string]prometheus.Counter{},
 		peers:     map[covey.NodeID]*peer{},
 		listeners: map[*serve.Listener]struct{}{},
@@ -85,8 +83,8 @@ func New(cfg Config) (*Net, error) {
 	n.identity.Store(id)
 	n.callsOK = cfg.Metrics.calls.WithLabelValues("ok")
 	n.ctx, n.cancel = context.WithCancel(context.Background())
-	for _, why := range []string{droppedQueue, droppedNoLink, droppedBroken, droppedSize, droppedUnknown} {
-		n.dropped[why] = cfg.Metrics.dropped.WithLabelValues(why)
+	for _, cause := range []string{droppedQueue, droppedNoLink, droppedBroken, droppedSize, droppedUnknown} {
+		n.dropped[cause] = cfg.Metrics.dropped.WithLabelValues(cause)
 	}
 	return n, nil
 }
@@ -102,7 +100,7 @@ func (n *Net) start(f func()) bool {
 	return true
 }
 
-// member returns what is known of a node, if it is a member of the cluster.
+// member returns the state of a peer, or an error if it is not a member of the cluster.
 func (n *Net) member(id covey.NodeID) (*peer, error) {
 	if n.stopping.Load() {
 		return nil, errStopped
@@ -114,7 +112,7 @@ func (n *Net) member(id covey.NodeID) (*peer, error) {
 		return p, nil
 	}
 	if id == n.cfg.Node {
-		return nil, covey.Errorf(covey.Invalid, "link of a node to itself")
+		return nil, covey.Errorf(covey.Invalid, "a node cannot link to itself")
 	}
 	if _, ok := n.cfg.Pin(id); !ok {
 		return nil, covey.Errorf(covey.Unavailable, "%w", n.notPinned(id))
@@ -128,7 +126,7 @@ func (n *Net) peer(id covey.NodeID) *peer {
 	p := n.peers[id]
 	if p == nil {
 		p = &peer{n: n, id: id}
-		p.slots.mostCalls, p.slots.mostBytes = int64(n.cfg.Calls), int64(n.cfg.CallBytes)
+		p.slots.maxCalls, p.slots.maxBytes = int64(n.cfg.Calls), int64(n.cfg.CallBytes)
 		n.peers[id] = p
 	}
 	return p
@@ -140,46 +138,45 @@ func (n *Net) allPeers() []*peer {
 	return slices.Collect(maps.Values(n.peers))
 }
 
-// HandlePost registers the handler of a kind of posts. The posts of one peer come
-// one at a time, in order, from the goroutine that reads its link: f must not
-// block, or the peer counts as silent. It owns the payload.
+// HandlePost registers the handler for a kind of post. A peer's posts are delivered one at a time,
+// in order, on the goroutine that reads its link, so f must not block or the link will time out. f
+// owns the payload.
 func (n *Net) HandlePost(kind Kind, f func(from covey.NodeID, payload []byte)) {
 	register(&n.posts[kind], "post", uint8(kind), f)
 }
 
-// Handle registers the handler of a method. Each call has a goroutine. f owns the
-// request, and the reply it returns must not be changed any more. ctx ends when
-// the caller does not wait any more, as far as that is known here, and at Close,
-// which waits for f.
+// Handle registers the handler for a method. Each call runs in its own goroutine. f owns the
+// request and must not modify the reply after returning it. ctx is canceled when the caller is
+// known to have stopped waiting, and by Close, which waits for f.
 func (n *Net) Handle(m Method, f func(ctx context.Context, from covey.NodeID, req []byte) ([]byte, error)) {
 	register(&n.methods[m], "method", uint8(m), f)
 }
 
-// HandleJoin registers the handler of a method of CallAddr. All that is known of
-// the caller is that it has the cluster's secret and the key it shows: whether it
-// may be the node that it says is for f to decide. It is none that Pin knows by
-// another key, not this node, and in no other cluster. f is called as by Handle,
-// at most 16 at a time, and has 30 seconds.
+// HandleJoin registers the handler for a CallAddr method. The caller has proved only that it has
+// the cluster secret and the key that it presents; f decides whether it may be the node that it
+// claims to be. The caller is never this node, a member of another cluster, or a node that Pin
+// knows by a different key. f is called as for Handle, with at most 16 concurrent calls and a
+// 30-second timeout.
 func (n *Net) HandleJoin(m Method, f func(ctx context.Context, from Remote, req []byte) ([]byte, error)) {
 	register(&n.joins[m], "join method", uint8(m), f)
 }
 
 func register[F any](slot *atomic.Pointer[F], what string, number uint8, f F) {
 	if !slot.CompareAndSwap(nil, &f) {
-		panic(fmt.Sprintf("peer: %s %d has a handler", what, number))
+		panic(fmt.Sprintf("peer: %s %d already has a handler", what, number))
 	}
 }
 
-// HandleConn registers the handler of a service: the other end of Dial. f runs in
-// a goroutine of its own; the connection is closed when it returns. Close breaks
-// the connection and waits for f.
+// HandleConn registers the handler for a service, the other end of Dial. f runs in its own
+// goroutine, and the connection is closed when it returns. Close breaks the connection and waits
+// for f.
 func (n *Net) HandleConn(service string, f func(from covey.NodeID, header []byte, c net.Conn)) {
 	if _, taken := n.services.LoadOrStore(service, f); taken {
-		panic(fmt.Sprintf("peer: service %q has a handler", service))
+		panic(fmt.Sprintf("peer: service %q already has a handler", service))
 	}
 }
 
-// protect calls a handler and reports whether it returned.
+// protect calls a handler and reports whether it returned without panicking.
 func (n *Net) protect(what string, from covey.NodeID, f func()) (ok bool) {
 	defer func() {
 		if v := recover(); v != nil {
@@ -191,15 +188,15 @@ func (n *Net) protect(what string, from covey.NodeID, f func()) (ok bool) {
 	return true
 }
 
-// errNoCluster is of a node that joins: the others may call it before it hears that it is one
-// of them.
-var errNoCluster = errors.New("in no cluster yet")
+// errNoCluster is expected while a node joins: the others may call it before it learns that it is a
+// member.
+var errNoCluster = errors.New("not in a cluster yet")
 
 // errPending marks the rejection of a node that may well be a member: see SetPending.
 var errPending = errors.New("the list of members is still loading or catching up")
 
-// SetPending sets a function that reports whether a node unknown to Config.Pin may still
-// turn out to be a member, as during a start. Such a node is rejected too, but with
+// SetPending sets a function that reports whether a node unknown to Config.Pin may still turn out
+// to be a member, for example during startup. Such a node is also rejected, but with
 // covey.Unavailable. The function is called like Config.Pin.
 func (n *Net) SetPending(pending func(covey.NodeID) bool) { n.pending.Store(&pending) }
 
@@ -211,36 +208,35 @@ func (n *Net) notPinned(id covey.NodeID) error {
 	return covey.Errorf(covey.Denied, "node %s is not a member of the cluster", id)
 }
 
-// check returns why a connection is not wanted, as things are now.
+// check returns an error if a connection is not allowed under the current identity and membership.
 func (n *Net) check(c class, r Remote, ca []byte) error {
 	id := n.identity.Load()
 	pinned, isMember := n.cfg.Pin(r.Node)
 	var none covey.ClusterID
 	switch {
-	case !id.believes(ca):
-		return refuse(refusedCertificate, covey.Denied, "certificate of a cluster secret that is not valid any more")
+	case !id.trusts(ca):
+		return refuse(refusedCertificate, covey.Denied, "certificate was issued from a cluster secret that is no longer valid")
 	case r.Node == id.node:
 		return refuse(refusedNode, covey.Denied, "%s is this node itself, or a copy of it", r.Node)
 	case c == join && (r.Cluster == none || id.cluster == none):
-		// Whoever is in no cluster yet may ask, and may be asked.
+		// A node that is not in a cluster yet may make and receive join calls.
 	case id.cluster == none:
 		return refuse(refusedCluster, covey.Unavailable, "node %s is %w", id.node, errNoCluster)
 	case r.Cluster == none:
 		return refuse(refusedCluster, covey.Unavailable, "node %s is %w", r.Node, errNoCluster)
 	case r.Cluster != id.cluster:
-		return refuse(refusedCluster, covey.Denied, "node %s is of cluster %s, node %s of %s", r.Node, r.Cluster, id.node, id.cluster)
+		return refuse(refusedCluster, covey.Denied, "node %s belongs to cluster %s, but node %s belongs to %s", r.Node, r.Cluster, id.node, id.cluster)
 	}
 	switch {
 	case isMember && !bytes.Equal(pinned, r.Key):
-		return refuse(refusedPin, covey.Denied, "node %s is known by another key", r.Node)
+		return refuse(refusedPin, covey.Denied, "node %s is registered with a different key", r.Node)
 	case !isMember && c != join:
 		return &refusal{refusedPin, n.notPinned(r.Node)}
 	}
 	return nil
 }
 
-// admit counts a connection among those that Recheck looks after, if it is
-// wanted. Then release undoes it.
+// admit checks a connection and registers it for Recheck. On success, the caller must release it.
 func (n *Net) admit(c *conn) error {
 	n.mu.Lock()
 	if n.closed {
@@ -249,20 +245,20 @@ func (n *Net) admit(c *conn) error {
 	}
 	n.conns[c] = struct{}{}
 	n.mu.Unlock()
-	// In this order: what changes after this check is seen by Recheck.
+	// Register first, so that Recheck sees any change made after this check.
 	err := n.check(c.class, c.remote, c.ca)
 	if err == nil {
-		err = n.believe(c.remote)
+		err = n.checkStamp(c.remote)
 	}
 	if err != nil {
-		n.forget(c) // still open, for the reason to be told
+		n.forget(c) // keep it open so that the reason can be sent
 	}
 	return err
 }
 
-// believe returns why the disk of whoever is at the other end is not to be believed.
-// That is asked once for each connection: its certificate does not follow the stamp.
-func (n *Net) believe(r Remote) error {
+// checkStamp verifies the peer's disk stamp. It runs only once per connection, because the
+// certificate is not updated when the stamp changes.
+func (n *Net) checkStamp(r Remote) error {
 	if n.cfg.Believe == nil {
 		return nil
 	}
@@ -272,9 +268,9 @@ func (n *Net) believe(r Remote) error {
 	return nil
 }
 
-// release closes a connection and forgets it.
+// release closes and unregisters a connection.
 func (n *Net) release(c *conn) {
-	_ = c.sock.Close() // there is nothing left to lose
+	_ = c.sock.Close() // nothing is left to flush
 	n.forget(c)
 }
 
@@ -282,9 +278,9 @@ func (n *Net) forget(c *conn) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delete(n.conns, c)
-	if len(n.conns) == 0 && n.gone != nil {
-		close(n.gone)
-		n.gone = nil
+	if len(n.conns) == 0 && n.drained != nil {
+		close(n.drained)
+		n.drained = nil
 	}
 }
 
@@ -294,18 +290,17 @@ func (n *Net) allConns() []*conn {
 	return slices.Collect(maps.Keys(n.conns))
 }
 
-// cutStreams breaks the streams of a node that is silent since then.
+// cutStreams closes the streams of a node that has been silent since the given time.
 func (n *Net) cutStreams(id covey.NodeID, since time.Time) {
 	for _, c := range n.allConns() {
-		if c.outlived(since, id) {
+		if c.isStreamBefore(since, id) {
 			c.cut(errSilent)
 		}
 	}
 }
 
-// Recheck looks again whether the other end of each connection is still a member
-// by its key, and cuts those that are not. It is called after anything changed
-// that Pin says.
+// Recheck verifies that the other end of each connection is still a member with the same key, and
+// closes the connections that fail. Call it whenever the results of Pin change.
 func (n *Net) Recheck() {
 	for _, c := range n.allConns() {
 		if err := n.check(c.class, c.remote, c.ca); err != nil {
@@ -321,24 +316,24 @@ func (n *Net) Recheck() {
 		delete(n.peers, p.id)
 		n.peersMu.Unlock()
 		for _, l := range p.inUse() {
-			l.end(covey.Errorf(covey.Unavailable, "node %s is not a member of the cluster any more", p.id))
+			l.end(covey.Errorf(covey.Unavailable, "node %s is no longer a member of the cluster", p.id))
 		}
 	}
 }
 
-// SetSecrets replaces the cluster's secrets. The certificate of this node comes
-// from the first; those of others may come from any. Connections that come from
-// another are cut, links are replaced when the calls on them are done.
+// SetSecrets replaces the cluster secrets. This node's certificate is issued from the first; peers'
+// certificates may come from any of them. Connections authenticated with any other secret are
+// closed, and links are replaced once their calls are done.
 func (n *Net) SetSecrets(secrets []Secret) error {
-	return n.become(func(f *facts) error {
+	return n.rotateIdentity(func(f *identityParams) error {
 		f.secrets = secrets
 		return nil
 	})
 }
 
-// SetCluster says which cluster the node is in from now on. That is said once.
+// SetCluster sets the cluster that the node belongs to. Once set, it cannot change.
 func (n *Net) SetCluster(cluster covey.ClusterID) error {
-	return n.become(func(f *facts) error {
+	return n.rotateIdentity(func(f *identityParams) error {
 		if f.cluster != cluster && f.cluster != (covey.ClusterID{}) {
 			return covey.Errorf(covey.Conflict, "node %s is in cluster %s", f.node, f.cluster)
 		}
@@ -347,20 +342,19 @@ func (n *Net) SetCluster(cluster covey.ClusterID) error {
 	})
 }
 
-// SetStamp says which stamp this node's disk has from now on. Connections made from
-// now on show it; those that there are stay.
+// SetStamp sets the stamp of this node's disk. New connections present it; existing ones stay open.
 func (n *Net) SetStamp(stamp covey.DiskStamp) error {
-	return n.show(func(f *facts) error {
+	return n.updateIdentity(func(f *identityParams) error {
 		f.stamp = stamp
 		return nil
 	})
 }
 
-// show changes the identity that this node shows.
-func (n *Net) show(change func(*facts) error) error {
+// updateIdentity changes the identity that this node presents.
+func (n *Net) updateIdentity(change func(*identityParams) error) error {
 	for {
-		was := n.identity.Load()
-		f := was.facts
+		old := n.identity.Load()
+		f := old.identityParams
 		if err := change(&f); err != nil {
 			return err
 		}
@@ -368,15 +362,15 @@ func (n *Net) show(change func(*facts) error) error {
 		if err != nil {
 			return err
 		}
-		if n.identity.CompareAndSwap(was, id) {
+		if n.identity.CompareAndSwap(old, id) {
 			return nil
 		}
 	}
 }
 
-// become is show for a change that connections must not outlive.
-func (n *Net) become(change func(*facts) error) error {
-	if err := n.show(change); err != nil {
+// rotateIdentity is like updateIdentity, but also replaces the existing links.
+func (n *Net) rotateIdentity(change func(*identityParams) error) error {
+	if err := n.updateIdentity(change); err != nil {
 		return err
 	}
 	n.Recheck()
@@ -391,14 +385,13 @@ func (n *Net) become(change func(*facts) error) error {
 	return nil
 }
 
-// Shutdown ends the Net in peace: calls and posts of this node are refused, calls
-// of others are refused, what is under way is finished, and peers are told to
-// call no more. When all connections are closed, or ctx has ended, it calls
-// Close. The error is ctx's.
+// Shutdown stops the Net gracefully. It rejects new posts and calls in both directions, lets those
+// in flight finish, and tells peers to stop calling. When all connections are closed or ctx is
+// done, it calls Close. The only possible error is ctx.Err().
 func (n *Net) Shutdown(ctx context.Context) error {
 	n.stopping.Store(true)
 	for _, l := range n.allListeners() {
-		_ = l.Close() // Serve returns
+		_ = l.Close() // makes Serve return
 	}
 	for _, p := range n.allPeers() {
 		for _, l := range p.inUse() {
@@ -409,18 +402,18 @@ func (n *Net) Shutdown(ctx context.Context) error {
 		}
 	}
 	n.mu.Lock()
-	var gone chan struct{}
+	var drained chan struct{}
 	if len(n.conns) > 0 && !n.closed {
-		if n.gone == nil {
-			n.gone = make(chan struct{})
+		if n.drained == nil {
+			n.drained = make(chan struct{})
 		}
-		gone = n.gone
+		drained = n.drained
 	}
 	n.mu.Unlock()
 	var err error
-	if gone != nil {
+	if drained != nil {
 		select {
-		case <-gone:
+		case <-drained:
 		case <-n.ctx.Done():
 		case <-ctx.Done():
 			err = ctx.Err()
@@ -430,8 +423,8 @@ func (n *Net) Shutdown(ctx context.Context) error {
 	return err
 }
 
-// Close breaks all connections and waits for everything that the Net started,
-// handlers too. It may be called again.
+// Close breaks all connections and waits for every goroutine that the Net started, including
+// handlers. It is idempotent.
 func (n *Net) Close() {
 	n.stopping.Store(true)
 	n.mu.Lock()
@@ -453,7 +446,7 @@ func (n *Net) allListeners() []*serve.Listener {
 	return slices.Collect(maps.Keys(n.listeners))
 }
 
-// countCall counts the outcome of a call of ours.
+// countCall counts the outcome of an outbound call.
 func (n *Net) countCall(err error) {
 	if err == nil {
 		n.callsOK.Inc()

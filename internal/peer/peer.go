@@ -12,24 +12,23 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A peer is what a Net knows of another node. Locks are taken in the order
-// peer.mu, Net.mu, sender.mu.
+// A peer holds a Net's state for another node. The lock order is peer.mu, Net.mu, sender.mu.
 type peer struct {
 	n       *Net
 	id      covey.NodeID
-	slots   slots        // of its calls
-	streams atomic.Int64 // that it opened
+	slots   callSlots    // limits its inbound calls
+	streams atomic.Int64 // streams that it has opened
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	links    [bulk + 1]*link
-	inbound  [bulk + 1][]*inbound // the newest last
-	failures int                  // in a row
-	retryAt  time.Time            // no link is made before
-	reason   error                // of the last failure
+	inbound  [bulk + 1][]*inbound // oldest first
+	failures int                  // consecutive failures
+	retryAt  time.Time            // no dial before this time
+	reason   error                // cause of the last failure
 }
 
-// link returns the link of that class. If there is none it begins to make one,
-// unless the peer is known to be out of reach.
+// link returns the link of the given class. If there is none, it starts dialing one, unless the
+// peer is in backoff.
 func (p *peer) link(c class) (*link, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -48,65 +47,65 @@ func (p *peer) link(c class) (*link, error) {
 	return l, nil
 }
 
-// down takes a link out of use. since is when it was up, zero if never.
-func (p *peer) down(l *link, since time.Time, why error) {
+// down takes a link out of use. since is when it came up, or zero if it never did.
+func (p *peer) down(l *link, since time.Time, cause error) {
 	p.mu.Lock()
 	if p.links[l.class] != l {
 		p.mu.Unlock()
-		return // it was replaced
+		return // already replaced
 	}
 	p.links[l.class] = nil
 	before := p.failures
-	if !since.IsZero() && time.Since(since) >= steady && !silent(why) {
+	if !since.IsZero() && time.Since(since) >= stableAfter && !silent(cause) {
 		p.failures, p.retryAt = 0, time.Time{}
 	} else {
-		p.failLocked(why)
+		p.failLocked(cause)
 	}
 	p.mu.Unlock()
-	p.log(l.class, since, why, before)
+	p.log(l.class, since, cause, before)
 }
 
-// log says that a link broke, or that one could not be made, the latter once in a
-// row of failures, of which the first counts for nothing: the other end may have
-// started that moment. One that joins has some more.
-func (p *peer) log(c class, since time.Time, why error, failures int) {
-	told := 1
-	if errors.Is(why, errNoCluster) {
-		told = joinFailures
+// log reports a broken link or a failed dial. A series of failed dials produces one warning, on the
+// second failure, because the peer may have only just started. A joining node is allowed more
+// failures.
+func (p *peer) log(c class, since time.Time, cause error, failures int) {
+	warnAt := 1
+	if errors.Is(cause, errNoCluster) {
+		warnAt = joinFailures
 	}
-	log := p.n.cfg.Logger.With("peer", p.id, "class", c.String(), "err", clip(why.Error()))
+	log := p.n.cfg.Logger.With("peer", p.id, "class", c.String(), "err", clip(cause.Error()))
 	switch {
 	case p.n.ctx.Err() != nil: // we are closing
 	case !since.IsZero():
 		log.Warn("link down", "after", time.Since(since).Round(time.Millisecond))
-	case failures == told:
-		log.Warn("link cannot be made, trying on")
+	case failures == warnAt:
+		log.Warn("cannot connect to peer, retrying")
 	default:
-		log.Debug("link cannot be made", "failures", failures+1)
+		log.Debug("cannot connect to peer", "failures", failures+1)
 	}
 }
 
-func (p *peer) failLocked(why error) {
+func (p *peer) failLocked(cause error) {
 	p.failures++
-	p.reason = why
+	p.reason = cause
 	p.retryAt = time.Now().Add(backoff(p.failures))
 }
 
-// backoff returns how long to wait after so many failures: between half and all
-// of a time that doubles.
+// backoff returns the delay after the given number of failures: exponential, with jitter of up to
+// half.
 func backoff(failures int) time.Duration {
 	d := minBackoff << min(failures-1, 16)
 	d = min(d, maxBackoff)
 	return d/2 + rand.N(d/2)
 }
 
-// reached notes that a link was made.
-func (p *peer) reached(l *link) {
+// logUp logs that a link came up.
+func (p *peer) logUp(l *link) {
 	p.n.cfg.Logger.Info("link up", "peer", p.id, "class", l.class.String())
 }
 
-// heard notes that the peer made a connection to us: it is there.
-func (p *peer) heard() {
+// markReachable ends the backoff, because the peer has connected to us.
+func (p *peer) markReachable() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.failures, p.retryAt = 0, time.Time{}
@@ -124,22 +123,22 @@ func (p *peer) lastReason() error {
 	return p.reason
 }
 
-// retire replaces a link, if it is in use. With a reason, the peer does not want
-// to be called for the moment.
-func (p *peer) retire(l *link, why error) {
+// retire takes a link out of use so that it is replaced. A non-nil cause means that the peer wants
+// no calls for now.
+func (p *peer) retire(l *link, cause error) {
 	p.mu.Lock()
 	if p.links[l.class] == l {
 		p.links[l.class] = nil
-		if why != nil {
-			p.failLocked(why)
+		if cause != nil {
+			p.failLocked(cause)
 		}
 	}
 	p.mu.Unlock()
 	l.retire()
 }
 
-// Reaches reports whether a link to a peer is up that this node made, so that what it
-// sends now is on its way.
+// Reaches reports whether an outbound link to the peer is up, so that messages sent now are
+// transmitted without waiting for a dial.
 func (n *Net) Reaches(id covey.NodeID) bool {
 	n.peersMu.RLock()
 	p := n.peers[id]
@@ -147,7 +146,7 @@ func (n *Net) Reaches(id covey.NodeID) bool {
 	return p != nil && slices.ContainsFunc(p.inUse(), (*link).isUp)
 }
 
-// inUse returns the links in use.
+// inUse returns the current outbound links.
 func (p *peer) inUse() (links []*link) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -159,7 +158,7 @@ func (p *peer) inUse() (links []*link) {
 	return links
 }
 
-// accepted returns the links that the peer dialled.
+// accepted returns the links that the peer dialed.
 func (p *peer) accepted() (links []*inbound) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -169,18 +168,18 @@ func (p *peer) accepted() (links []*inbound) {
 	return links
 }
 
-// A Kind says what a post is about.
+// A Kind selects the handler of a post.
 type Kind uint8
 
-// A Method says what a call is about. From FirstBulk on it travels on the bulk
-// link, as any does whose request is longer than 64 KiB: it is for those whose
-// answers are long, or that may wait.
+// A Method selects the handler of a call. Methods from FirstBulk upward use the bulk link and are
+// meant for calls that have long replies or may block. Any request over 64 KiB also uses the bulk
+// link.
 type Method uint8
 
-// FirstBulk is the first Method that always travels on the bulk link.
+// FirstBulk is the first Method that always uses the bulk link.
 const FirstBulk Method = 128
 
-// bulkSize is the length of the longest request on a control link.
+// bulkSize is the largest request that is sent on the control link.
 const bulkSize = 64 << 10
 
 func size(parts [][]byte) int {
@@ -191,21 +190,21 @@ func size(parts [][]byte) int {
 	return n
 }
 
-// Post sends a one-way message, its parts joined. It does not block. The message
-// is dropped if the peer is not reachable or too much waits for it, and lost if
-// the link breaks. Messages arrive in the order in which Post was called, as long
-// as one link lasts. The parts must not be changed any more, by anyone.
+// Post sends a one-way message made of the concatenated parts. It does not block. The message is
+// dropped if the peer is unreachable or its queue is full, and lost if the link breaks. While a
+// link lasts, messages arrive in the order of the calls to Post. The parts must never be modified
+// afterwards.
 func (n *Net) Post(to covey.NodeID, kind Kind, parts ...[]byte) {
-	if why := n.post(to, kind, outgoing{body: parts}); why != "" {
-		n.dropped[why].Inc()
+	if cause := n.post(to, kind, outgoing{body: parts}); cause != "" {
+		n.dropped[cause].Inc()
 	}
 }
 
-// PostUrgent is Post for a small message that must not wait behind bulk data. If the link has
-// a backlog, the message overtakes it, and it is accepted even when the queue is full.
+// PostUrgent is like Post for a small message that must not wait behind bulk data. The message
+// overtakes any backlog on the link, and is accepted even when the queue is full.
 func (n *Net) PostUrgent(to covey.NodeID, kind Kind, parts ...[]byte) {
-	if why := n.post(to, kind, outgoing{body: parts, urgent: true}); why != "" {
-		n.dropped[why].Inc()
+	if cause := n.post(to, kind, outgoing{body: parts, urgent: true}); cause != "" {
+		n.dropped[cause].Inc()
 	}
 }
 
@@ -233,15 +232,14 @@ func (n *Net) post(to covey.NodeID, kind Kind, o outgoing) (dropped string) {
 	return ""
 }
 
-// Call asks a peer and waits for the answer, which the caller then owns. The
-// request is its parts joined; they must not be changed any more, by anyone, not
-// even when Call has returned. Any number of calls may wait at a time.
+// Call sends a request made of the concatenated parts and waits for the reply, which the caller
+// then owns. The parts must never be modified afterwards, even after Call has returned. Calls may
+// be made concurrently.
 //
-// The error is Unavailable if the peer has surely not handled the call, Unknown
-// if it may have: the link broke, or ctx ended, after the request was on its way.
-// When ctx ended, errors.Is finds its error too. Any other error is the handler's
-// own: its kind, and up to 1 KiB of its text; it may be Unavailable or Unknown as
-// well.
+// The error is Unavailable if the peer certainly did not handle the call. It is Unknown if the peer
+// may have, because the link broke or ctx was done after the request was sent. If ctx was done, the
+// error also wraps ctx.Err(). Any other error comes from the handler, with its kind and up to 1 KiB
+// of its text; the handler may also return Unavailable or Unknown.
 func (n *Net) Call(ctx context.Context, to covey.NodeID, m Method, parts ...[]byte) ([]byte, error) {
 	reply, err := n.call(ctx, to, m, parts)
 	n.countCall(err)
@@ -251,10 +249,10 @@ func (n *Net) Call(ctx context.Context, to covey.NodeID, m Method, parts ...[]by
 func (n *Net) call(ctx context.Context, to covey.NodeID, m Method, parts [][]byte) ([]byte, error) {
 	length := size(parts)
 	if length > MaxPayload {
-		return nil, covey.Errorf(covey.TooBig, "call of node %s with %d octets, at most %d are allowed", to, length, MaxPayload)
+		return nil, covey.Errorf(covey.TooBig, "call to node %s with %d bytes, at most %d are allowed", to, length, MaxPayload)
 	}
 	if err := ctx.Err(); err != nil {
-		return nil, covey.Errorf(covey.Unavailable, "call of node %s: %w", to, err)
+		return nil, covey.Errorf(covey.Unavailable, "call to node %s: %w", to, err)
 	}
 	p, err := n.member(to)
 	if err != nil {
@@ -281,8 +279,7 @@ func (n *Net) call(ctx context.Context, to covey.NodeID, m Method, parts [][]byt
 	return c.reply, c.err
 }
 
-// begin puts a call on its way. A link that broke a moment ago costs a second
-// try.
+// begin queues a call. It retries once if the link has just broken.
 func (p *peer) begin(class class, c *call, o outgoing) (l *link, id uint64, err error) {
 	for range 2 {
 		if l, err = p.link(class); err != nil {

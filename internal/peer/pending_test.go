@@ -15,7 +15,7 @@ func TestPendingMember(t *testing.T) {
 	b.SetPending(func(id covey.NodeID) bool { return id == 98 })
 	for id, want := range map[covey.NodeID]covey.Kind{98: covey.Unavailable, 99: covey.Denied} {
 		n := outsider(t, r.clone(), func(c *Config) { c.Node, c.Key = id, testKey(id) })
-		c, err := n.reach(t.Context(), 2, hello{class: control})
+		c, err := n.dialMember(t.Context(), 2, hello{class: control})
 		if err == nil {
 			n.release(c)
 			t.Fatalf("node %d was let in", id)

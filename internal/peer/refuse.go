@@ -10,25 +10,25 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Why a connection was refused.
+// Reasons for refusing a connection.
 const (
-	refusedBusy        = "busy"        // too many that have not proved themselves
-	refusedTLS         = "tls"         // no TLS, or no end of the handshake
-	refusedVersion     = "version"     // another protocol
-	refusedCertificate = "certificate" // not of our cluster's secret
-	refusedCluster     = "cluster"     // of another cluster
-	refusedNode        = "node"        // not who it should be, or ourselves
-	refusedPin         = "pin"         // not a member, or with another key
-	refusedDisk        = "disk"        // its disk is older than what it told before
-	refusedHello       = "hello"       // nonsense after the handshake
+	refusedBusy        = "busy"        // too many unauthenticated connections
+	refusedTLS         = "tls"         // not TLS, or the handshake did not complete
+	refusedVersion     = "version"     // a different protocol
+	refusedCertificate = "certificate" // not issued from our cluster secret
+	refusedCluster     = "cluster"     // a member of another cluster
+	refusedNode        = "node"        // not the expected node, or this node itself
+	refusedPin         = "pin"         // not a member, or the wrong key
+	refusedDisk        = "disk"        // its disk stamp is older than one it reported earlier
+	refusedHello       = "hello"       // malformed data after the handshake
 	refusedService     = "service"     // no such service, or too many streams
 	refusedStopping    = "stopping"
 )
 
-// A refusal is why a connection is not wanted.
+// A refusal is the reason why a connection was rejected.
 type refusal struct {
-	reason string // a label of metrics
-	error         // with the kind and text for whoever has proved to know the secret
+	reason string // metric label
+	error         // sent to a peer that has proved that it knows the secret
 }
 
 // Unwrap returns the cause.
@@ -38,49 +38,47 @@ func refuse(reason string, kind covey.Kind, format string, args ...any) error {
 	return &refusal{reason, covey.Errorf(kind, format, args...)}
 }
 
-// reasonOf returns the label of a refusal, other if err is none.
-func reasonOf(err error, other string) string {
+// reasonOf returns the label of a refusal, or fallback if err is not one.
+func reasonOf(err error, fallback string) string {
 	var r *refusal
 	if errors.As(err, &r) {
 		return r.reason
 	}
-	return other
+	return fallback
 }
 
 const (
-	// maxBlocks bounds what is remembered of addresses.
-	maxBlocks = 1024
-	// quiet is how long nothing is logged about an address after a line was.
-	quiet = 10 * time.Second
+	// maxTracked limits the number of addresses that are remembered.
+	maxTracked = 1024
+	// logInterval is the minimum time between log lines about one address.
+	logInterval = 10 * time.Second
 )
 
-// A gate counts connections whose other end has not proved who it is, and
-// thereby bounds what strangers cost. Its methods may be called from several
-// goroutines.
+// A gate limits unauthenticated connections, and so the resources that they can use. It is safe for
+// concurrent use.
 type gate struct {
-	most int
+	limit int
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	open  int
-	from  map[netip.Addr]int      // an address without connections is not in it
-	known map[netip.Addr]struct{} // where members came from
+	from  map[netip.Addr]int      // only addresses with connections
+	known map[netip.Addr]struct{} // addresses that members have connected from
 }
 
-func newGate(most int) *gate {
-	return &gate{most: most, from: map[netip.Addr]int{}, known: map[netip.Addr]struct{}{}}
+func newGate(limit int) *gate {
+	return &gate{limit: limit, from: map[netip.Addr]int{}, known: map[netip.Addr]struct{}{}}
 }
 
-// enter counts a connection, or reports that there are too many: in all, from its
-// address, or from addresses where no member has come from, which leave half of
-// the room to the others.
+// enter counts a connection, or returns false if there are too many in total or from its address.
+// Addresses that no member has connected from may use only half of the total.
 func (g *gate) enter(a netip.Addr) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	most := g.most
+	limit := g.limit
 	if _, known := g.known[a]; !known {
-		most /= 2
+		limit /= 2
 	}
-	if g.open >= most || g.from[a] >= max(g.most/2, 1) {
+	if g.open >= limit || g.from[a] >= max(g.limit/2, 1) {
 		return false
 	}
 	g.open++
@@ -98,15 +96,15 @@ func (g *gate) leave(a netip.Addr) {
 	}
 }
 
-// know remembers that a member came from a.
-func (g *gate) know(a netip.Addr) {
+// remember records that a member connected from a.
+func (g *gate) remember(a netip.Addr) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if _, ok := g.known[a]; ok {
 		return
 	}
-	for old := range g.known { // any: it is a help to members, not a right
-		if len(g.known) < maxBlocks {
+	for old := range g.known { // evict at random: the reservation is best effort
+		if len(g.known) < maxTracked {
 			break
 		}
 		delete(g.known, old)
@@ -114,53 +112,51 @@ func (g *gate) know(a netip.Addr) {
 	g.known[a] = struct{}{}
 }
 
-// block returns what counts as one address: one of IPv4, or the /64 that a host
-// picks its IPv6 addresses from.
-func block(a netip.Addr) netip.Addr {
+// addrKey returns the key for per-address limits: the IPv4 address, or the /64 of an IPv6 address.
+func addrKey(a netip.Addr) netip.Addr {
 	a = a.Unmap().WithZone("")
 	if !a.Is6() {
 		return a
 	}
 	p, err := a.Prefix(64)
-	if err != nil { // not for an address of 128 bits
+	if err != nil { // cannot happen for an IPv6 address
 		return a
 	}
 	return p.Addr()
 }
 
-// A diary logs refusals, at most one line an address and quiet.
-type diary struct {
+// A refusalLog logs refused connections, at most one line per address per logInterval.
+type refusalLog struct {
 	log *slog.Logger
 
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	last map[netip.Addr]*entry
 }
 
 type entry struct {
-	at       time.Time // of the last line
-	silenced int       // since
+	at         time.Time // time of the last line
+	suppressed int       // refusals not logged since then
 }
 
-// note logs that a connection from an address was refused, unless a line about
-// the address was written moments ago; the next line then tells how many it
-// stands for.
-func (d *diary) note(a netip.Addr, reason string, err error) {
-	silenced, speak := d.count(block(a), time.Now())
-	if speak {
-		d.log.Warn("connection refused", "remote", a, "reason", reason, "err", clip(err.Error()), "unreported", silenced)
+// record logs a refused connection, unless its address was logged recently. The next line then
+// reports how many were suppressed.
+func (d *refusalLog) record(a netip.Addr, reason string, err error) {
+	suppressed, shouldLog := d.count(addrKey(a), time.Now())
+	if shouldLog {
+		d.log.Warn("connection refused", "remote", a, "reason", reason, "err", clip(err.Error()), "unreported", suppressed)
 	}
 }
 
-func (d *diary) count(b netip.Addr, now time.Time) (silenced int, speak bool) {
+func (d *refusalLog) count(b netip.Addr, now time.Time) (suppressed int, shouldLog bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.last[b] == nil && len(d.last) >= maxBlocks {
+	if d.last[b] == nil && len(d.last) >= maxTracked {
 		for old, e := range d.last {
-			if now.Sub(e.at) >= quiet {
+			if now.Sub(e.at) >= logInterval {
 				delete(d.last, old)
 			}
 		}
-		if len(d.last) >= maxBlocks { // a scan from everywhere: one line for all others
+		if len(d.last) >= maxTracked { // a distributed scan: all other addresses share one line
 			b = netip.Addr{}
 		}
 	}
@@ -169,20 +165,20 @@ func (d *diary) count(b netip.Addr, now time.Time) (silenced int, speak bool) {
 		d.last[b] = &entry{at: now}
 		return 0, true
 	}
-	if now.Sub(e.at) < quiet {
-		e.silenced++
+	if now.Sub(e.at) < logInterval {
+		e.suppressed++
 		return 0, false
 	}
-	silenced = e.silenced
+	suppressed = e.suppressed
 	*e = entry{at: now}
-	return silenced, true
+	return suppressed, true
 }
 
-// clip bounds text in logs that others may have made.
+// clip truncates untrusted text for logging.
 func clip(s string) string {
-	const most = 300
-	if len(s) > most {
-		return s[:most] + "…"
+	const limit = 300
+	if len(s) > limit {
+		return s[:limit] + "…"
 	}
 	return s
 }

@@ -34,11 +34,11 @@ func TestGate(t *testing.T) {
 	if g.enter(addr("192.0.2.2")) {
 		t.Error("strangers got more than half")
 	}
-	g.know(addr("192.0.2.3"))
+	g.remember(addr("192.0.2.3"))
 	if n := enter(addr("192.0.2.3")); n != 4 {
 		t.Errorf("a member's address got %d places, want 4", n)
 	}
-	g.know(addr("192.0.2.4"))
+	g.remember(addr("192.0.2.4"))
 	if g.enter(addr("192.0.2.4")) {
 		t.Error("a ninth got in")
 	}
@@ -49,10 +49,10 @@ func TestGate(t *testing.T) {
 	if g.open != 0 || len(g.from) != 0 {
 		t.Errorf("left: %d, %v", g.open, g.from)
 	}
-	for i := range 10 * maxBlocks {
-		g.know(number(i))
+	for i := range 10 * maxTracked {
+		g.remember(number(i))
 	}
-	if len(g.known) > maxBlocks {
+	if len(g.known) > maxTracked {
 		t.Errorf("%d addresses are known", len(g.known))
 	}
 }
@@ -62,11 +62,11 @@ func TestBlock(t *testing.T) {
 		"192.0.2.1": "192.0.2.1", "::ffff:192.0.2.1": "192.0.2.1", "2001:db8::1": "2001:db8::", "2001:db8::ff:2": "2001:db8::",
 		"fe80::1%eth0": "fe80::",
 	} {
-		if got := block(addr(in)); got != addr(want) {
+		if got := addrKey(addr(in)); got != addr(want) {
 			t.Errorf("%s: got %s, want %s", in, got, want)
 		}
 	}
-	if got := block(netip.Addr{}); got.IsValid() {
+	if got := addrKey(netip.Addr{}); got.IsValid() {
 		t.Errorf("no address: got %s", got)
 	}
 }
@@ -75,30 +75,30 @@ func TestBlock(t *testing.T) {
 func TestDiary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := &syncBuffer{}
-		d := &diary{log: slog.New(slog.NewTextHandler(log, nil)), last: map[netip.Addr]*entry{}}
+		d := &refusalLog{log: slog.New(slog.NewTextHandler(log, nil)), last: map[netip.Addr]*entry{}}
 		long := errors.New(strings.Repeat("x", 5000))
 		for range 1000 {
-			d.note(addr("192.0.2.1"), "tls", long)
+			d.record(addr("192.0.2.1"), "tls", long)
 		}
-		pass(quiet)
-		d.note(addr("192.0.2.1"), "tls", long)
+		pass(logInterval)
+		d.record(addr("192.0.2.1"), "tls", long)
 		if n := log.count("connection refused"); n != 2 {
 			t.Errorf("%d lines, want 2", n)
 		}
 		if !strings.Contains(log.String(), "unreported=999") || len(log.String()) > 2000 {
 			t.Errorf("log:\n%s", log)
 		}
-		for i := range 10 * maxBlocks {
-			d.note(number(i), "tls", long)
+		for i := range 10 * maxTracked {
+			d.record(number(i), "tls", long)
 		}
-		if n := log.count("connection refused"); n > maxBlocks+3 {
+		if n := log.count("connection refused"); n > maxTracked+3 {
 			t.Errorf("%d lines for a scan from everywhere", n)
 		}
-		if len(d.last) > maxBlocks+1 {
+		if len(d.last) > maxTracked+1 {
 			t.Errorf("%d addresses are remembered", len(d.last))
 		}
-		pass(quiet)
-		d.note(addr("2001:db8::1"), "tls", long)
+		pass(logInterval)
+		d.record(addr("2001:db8::1"), "tls", long)
 		if len(d.last) > 2 || log.count("2001:db8::1") != 1 {
 			t.Errorf("%d addresses are remembered, %d lines for a new one", len(d.last), log.count("2001:db8::1"))
 		}

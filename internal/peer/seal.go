@@ -7,35 +7,36 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// sealInfo is for the key that Seal encrypts with.
+// sealInfo is the HKDF label of the key that Seal uses.
 const sealInfo = "covey seal 1"
 
-// Seal encrypts what is stored where others than the nodes may come by it. about says what
-// it is, and has to be the same for Open: one thing cannot be put in the place of another.
+// Seal encrypts data that is stored where parties other than the nodes may read it. label is
+// authenticated and must be the same for Open, so that one sealed value cannot be substituted for
+// another.
 //
-// The form is that of AES-256-GCM: 12 octets of nonce, which is random, what is encrypted,
-// 16 octets of tag. The key is HKDF-SHA256 of the secret, without salt, for "covey seal 1".
-func (s Secret) Seal(plain []byte, about string) []byte {
-	return s.sealer().Seal(nil, nil, plain, []byte(about))
+// The format is AES-256-GCM: a random 12-byte nonce, the ciphertext and a 16-byte tag. The key is
+// HKDF-SHA256 of the secret, with no salt and the info "covey seal 1".
+func (s Secret) Seal(plain []byte, label string) []byte {
+	return s.sealer().Seal(nil, nil, plain, []byte(label))
 }
 
-// Open is the inverse of Seal. Denied if it was sealed with another secret, or about
-// something else, or changed.
-func (s Secret) Open(sealed []byte, about string) ([]byte, error) {
-	plain, err := s.sealer().Open(nil, nil, sealed, []byte(about))
+// Open is the inverse of Seal. It returns Denied if the data was sealed with another secret or
+// label, or has been modified.
+func (s Secret) Open(sealed []byte, label string) ([]byte, error) {
+	plain, err := s.sealer().Open(nil, nil, sealed, []byte(label))
 	if err != nil {
-		return nil, covey.Errorf(covey.Denied, "open what was sealed for %s with the cluster's secret %s: %w", about, s.Fingerprint(), err)
+		return nil, covey.Errorf(covey.Denied, "decrypt %s with cluster secret %s: %w", label, s.Fingerprint(), err)
 	}
 	return plain, nil
 }
 
 func (s Secret) sealer() cipher.AEAD {
 	block, err := aes.NewCipher(s.derive(sealInfo))
-	if err != nil { // only for a key of another length
+	if err != nil { // only for an invalid key length
 		panic(err)
 	}
 	aead, err := cipher.NewGCMWithRandomNonce(block)
-	if err != nil { // only for another cipher
+	if err != nil { // only for a cipher other than AES
 		panic(err)
 	}
 	return aead

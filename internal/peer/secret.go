@@ -14,8 +14,8 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 )
 
-// A Secret is all that the nodes of a cluster share. Who has it is trusted with
-// everything; it prints as "(secret)".
+// A Secret is the only thing that the nodes of a cluster share. Anyone who has it is fully trusted.
+// It prints as "(secret)".
 type Secret [secretSize]byte
 
 const (
@@ -23,18 +23,18 @@ const (
 	maxSecrets     = 2
 	maxSecretsFile = 4 << 10
 
-	// Different keys for different uses: one that leaks does not give the others.
-	// The numbers change if ever the use of a key does.
-	gossipInfo = "covey gossip 1"
-	caInfo     = "covey cluster CA 1"
-	printInfo  = "covey fingerprint 1"
+	// HKDF labels. Each use has its own key, so that leaking one does not reveal the others. The
+	// number changes if the use of a key ever does.
+	gossipInfo      = "covey gossip 1"
+	caInfo          = "covey cluster CA 1"
+	fingerprintInfo = "covey fingerprint 1"
 )
 
-// NewSecret makes a secret of 32 octets of random.
+// NewSecret generates a secret from 32 random bytes.
 func NewSecret(random io.Reader) (Secret, error) {
 	var s Secret
 	if _, err := io.ReadFull(random, s[:]); err != nil {
-		return Secret{}, fmt.Errorf("make cluster secret: %w", err)
+		return Secret{}, fmt.Errorf("generate cluster secret: %w", err)
 	}
 	return s, nil
 }
@@ -48,12 +48,11 @@ func (s Secret) GoString() string { return s.String() }
 // MarshalText hides the secret from JSON and slog.
 func (s Secret) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// GossipKey returns the key that encrypts gossip, 32 octets.
+// GossipKey returns the 32-byte key that encrypts gossip.
 func (s Secret) GossipKey() []byte { return s.derive(gossipInfo) }
 
-// Fingerprint returns eight hexadecimal digits that tell secrets apart and do not
-// help to find them.
-func (s Secret) Fingerprint() string { return hex.EncodeToString(s.derive(printInfo)[:4]) }
+// Fingerprint returns eight hexadecimal digits that identify a secret without revealing it.
+func (s Secret) Fingerprint() string { return hex.EncodeToString(s.derive(fingerprintInfo)[:4]) }
 
 // caKey returns the key of the cluster's certificate authority.
 func (s Secret) caKey() ed25519.PrivateKey {
@@ -68,10 +67,9 @@ func (s Secret) derive(info string) []byte {
 	return key
 }
 
-// ReadSecrets reads a file of one secret a line, 64 hexadecimal digits; empty
-// lines and those that begin with # do not count. The first is the one in use,
-// the second, if there is one, is valid too. It refuses a file that anybody may
-// read, or that others than its owner may write.
+// ReadSecrets reads a file with one secret per line, each 64 hexadecimal digits. Empty lines and
+// lines starting with # are ignored. The first secret is the active one; an optional second one is
+// also accepted. It rejects a file that is world-readable or writable by anyone but its owner.
 func ReadSecrets(fsys durable.FS, path string) ([]Secret, error) {
 	if err := checkPrivate(fsys, path, "cluster secret"); err != nil {
 		return nil, err
@@ -87,7 +85,7 @@ func ReadSecrets(fsys durable.FS, path string) ([]Secret, error) {
 	return secrets, nil
 }
 
-// parseSecrets never quotes what it reads: it may be most of a secret.
+// parseSecrets never quotes its input in errors, because a bad line may be most of a secret.
 func parseSecrets(data []byte) ([]Secret, error) {
 	var secrets []Secret
 	number := 0
@@ -110,7 +108,7 @@ func parseSecrets(data []byte) ([]Secret, error) {
 		}
 	}
 	if len(secrets) == 0 {
-		return nil, fmt.Errorf("no secret in it: want a line of 64 hexadecimal digits")
+		return nil, fmt.Errorf("no secret found: want a line of 64 hexadecimal digits")
 	}
 	return secrets, nil
 }
@@ -120,20 +118,20 @@ func checkSecrets(secrets []Secret) error {
 	last := secrets[len(secrets)-1]
 	switch {
 	case len(secrets) > maxSecrets:
-		return fmt.Errorf("more than %d secrets: take out the one that no node uses any more", maxSecrets)
+		return fmt.Errorf("more than %d secrets: remove the one that is no longer in use", maxSecrets)
 	case last == Secret{}:
-		return fmt.Errorf("a secret of zeros")
+		return fmt.Errorf("the secret is all zeros")
 	case len(secrets) == maxSecrets && last == secrets[0]:
-		return fmt.Errorf("the same secret twice")
+		return fmt.Errorf("duplicate secret")
 	}
 	return nil
 }
 
-// WriteSecrets replaces the file by one that ReadSecrets reads and nobody else
-// than its owner. When it returns nil, the file is on stable storage.
+// WriteSecrets replaces the secrets file with one that only its owner can read. When it returns
+// nil, the file is on stable storage.
 func WriteSecrets(fsys durable.FS, path string, secrets []Secret) error {
 	var b bytes.Buffer
-	b.WriteString("# Secret of a Covey cluster. Who has it can read and change all mail.\n")
+	b.WriteString("# Secret of a Covey cluster. Anyone who has it can read and change all mail.\n")
 	for i := range secrets {
 		if err := checkSecrets(secrets[:i+1]); err != nil {
 			return covey.Errorf(covey.Invalid, "cluster secret: %w", err)
@@ -146,12 +144,11 @@ func WriteSecrets(fsys durable.FS, path string, secrets []Secret) error {
 	return durable.WriteFile(fsys, path, b.Bytes(), privateMode)
 }
 
-// privateMode is that of files with secrets in them.
+// privateMode is the mode of files that contain secrets.
 const privateMode os.FileMode = 0o600
 
-// checkPrivate refuses a file that others may read, or a group may change. A
-// group may read: that is how container platforms hand secrets to a process that
-// is not root.
+// checkPrivate rejects a file that is accessible to others or writable by the group. Group read
+// access is allowed, because that is how container platforms pass secrets to a non-root process.
 func checkPrivate(fsys durable.FS, path, what string) error {
 	info, err := fsys.Stat(path)
 	if err != nil {
@@ -159,7 +156,7 @@ func checkPrivate(fsys durable.FS, path, what string) error {
 	}
 	if mode := info.Mode().Perm(); mode&0o027 != 0 {
 		return covey.Errorf(covey.Denied,
-			"%s: %s has mode %04o, so that others may read or change it: chmod 600 %s (in Kubernetes: defaultMode: 0440)",
+			"%s: %s has mode %04o, so others can read or change it: run chmod 600 %s (in Kubernetes: defaultMode: 0440)",
 			what, path, mode, path)
 	}
 	return nil

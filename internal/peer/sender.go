@@ -10,13 +10,13 @@ import (
 	"time"
 )
 
-// An outgoing is a frame on its way. Its body is only read.
+// An outgoing is a queued frame. Its body is never modified.
 type outgoing struct {
 	header
 	body [][]byte
-	call *call  // a call of ours
-	slot *slots // an answer to a call of theirs, which occupies this
-	held int    // octets of it
+	call *call      // set for an outbound call
+	slot *callSlots // set for a response: the slot that its call occupies
+	held int        // bytes held in that slot
 
 	urgent bool // it may overtake a backlog
 }
@@ -24,48 +24,47 @@ type outgoing struct {
 const (
 	// backlog is the number of queued bytes beyond which urgent frames overtake the others.
 	backlog = 256 << 10
-	// urgentBytes is what urgent frames may add to a full queue.
+	// urgentBytes is how far urgent frames may exceed the queue's limit.
 	urgentBytes = 1 << 20
 )
 
-// cost is what a frame counts against the bound of its queue.
+// cost returns how much a frame counts against the queue's limit.
 func (o *outgoing) cost() int {
-	const ownMemory = 128
-	return headerSize + int(o.size) + ownMemory
+	const overhead = 128
+	return headerSize + int(o.size) + overhead
 }
 
-// Why a frame was not taken.
+// Reasons why a frame was not queued.
 var (
 	errLinkDown  = errors.New("the link broke")
-	errQueueFull = errors.New("too much waits to be sent")
+	errQueueFull = errors.New("the send queue is full")
 )
 
 // errRetired ends a link that was replaced.
 var errRetired = errors.New("the link was replaced")
 
-// A sender queues frames, and writes them to a connection from one goroutine, as
-// many at a time as there are.
+// A sender queues frames and writes them to a connection in batches, from one goroutine.
 type sender struct {
-	most   int           // octets that may wait
-	wake   chan struct{} // a token lies here when the sleeping writer has work
+	limit  int           // limit on queued bytes
+	wake   chan struct{} // signals the sleeping writer that there is work
 	broken chan struct{} // closed by stop
 
-	// The writer's own: frames it has taken out of the queue, the first next of
-	// them written.
+	// Owned by the writer: the frames that it has taken from the queue. Those before index next
+	// have been written.
 	taken []outgoing
 	next  int
 
-	mu     sync.Mutex // guards what follows, and more in those that embed it
+	mu     sync.Mutex // guards the fields below, and more in types that embed sender
 	queue  []outgoing
 	ahead  []outgoing // urgent frames, written before taken and queue
-	bytes  int        // cost of what is queued, or taken and not yet written
-	asleep bool       // the writer waits for wake
-	ending bool       // nothing is put any more, and the writer stops when it has sent all
+	bytes  int        // cost of the frames that have not been written yet
+	asleep bool       // the writer is waiting for wake
+	ending bool       // no new frames are accepted; the writer stops when it has sent the rest
 	err    error
 }
 
-func (s *sender) init(most int) {
-	s.most = most
+func (s *sender) init(limit int) {
+	s.limit = limit
 	s.wake = make(chan struct{}, 1)
 	s.broken = make(chan struct{})
 }
@@ -81,12 +80,12 @@ func (s *sender) putLocked(o outgoing) error {
 	if s.err != nil || s.ending {
 		return errLinkDown
 	}
-	// Answers are bounded by the calls that may be handled at a time.
-	most := s.most
+	// Responses are exempt: the limit on concurrent calls already bounds them.
+	limit := s.limit
 	if o.urgent {
-		most += urgentBytes
+		limit += urgentBytes
 	}
-	if o.slot == nil && s.bytes+o.cost() > most {
+	if o.slot == nil && s.bytes+o.cost() > limit {
 		return errQueueFull
 	}
 	if o.urgent && s.bytes > backlog {
@@ -99,20 +98,20 @@ func (s *sender) putLocked(o outgoing) error {
 		s.asleep = false
 		select {
 		case s.wake <- struct{}{}:
-		default: // a token is there
+		default: // already signaled
 		}
 	}
 	return nil
 }
 
-// stop has the writer return and put refuse, for the reason of the first call.
+// stop makes the writer return and put fail. The first error is kept.
 func (s *sender) stop(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stopLocked(err)
 }
 
-// finishLocked has the writer stop once it has sent all, and put refuse.
+// finishLocked makes put fail, and the writer stop once it has sent everything.
 func (s *sender) finishLocked() {
 	s.ending = true
 	if s.asleep {
@@ -127,15 +126,15 @@ func (s *sender) stopLocked(err error) {
 	}
 }
 
-// reason returns what stop was told.
+// reason returns the error that was passed to stop.
 func (s *sender) reason() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.err
 }
 
-// take returns the next frames to write, about a chunk of them. None means that
-// the writer is to sleep.
+// take returns the next frames to write, about chunk bytes of them. If it returns none, the writer
+// must sleep.
 func (s *sender) take() []outgoing {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -162,11 +161,11 @@ func (s *sender) take() []outgoing {
 		if o.call == nil {
 			continue
 		}
-		if o.call.state != callQueued { // nobody waits for it any more
+		if o.call.state != callQueued { // the caller has given up
 			*o = outgoing{}
 			continue
 		}
-		o.call.state = callWritten // as far as one can tell, from here on
+		o.call.state = callWritten // from now on it may have been sent
 	}
 	s.asleep = first == s.next
 	if s.asleep && s.ending {
@@ -175,12 +174,12 @@ func (s *sender) take() []outgoing {
 	return s.taken[first:s.next]
 }
 
-// write writes frames to c until that fails, or stop is called, or ticked, which
-// it calls every so often, returns an error.
-func (s *sender) write(c *conn, every time.Duration, ticked func() error) error {
-	const record = 16 << 10 // the most that TLS puts into one
+// write writes frames to c until a write fails, stop is called, or heartbeat returns an error. It
+// calls heartbeat at the given interval.
+func (s *sender) write(c *conn, interval time.Duration, heartbeat func() error) error {
+	const record = 16 << 10 // maximum TLS record size
 	w := bufio.NewWriterSize(c, record)
-	tick := time.NewTicker(every)
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
 		if batch := s.take(); len(batch) > 0 {
@@ -191,12 +190,12 @@ func (s *sender) write(c *conn, every time.Duration, ticked func() error) error 
 		}
 		select {
 		case <-s.wake:
-			// Whoever woke us is seldom alone. To let the others put theirs first
-			// saves a third of the processor's time under load (BenchmarkCall8KiB),
-			// and an idle node has nobody to wait for.
+			// Other goroutines usually have frames to queue too. Yielding to them first saves a
+			// third of the CPU time under load (BenchmarkCall8KiB), and costs nothing on an idle
+			// node.
 			runtime.Gosched()
 		case <-tick.C:
-			if err := ticked(); err != nil {
+			if err := heartbeat(); err != nil {
 				return err
 			}
 		case <-s.broken:
@@ -227,8 +226,8 @@ func (s *sender) writeBatch(w *bufio.Writer, c *conn, batch []outgoing) error {
 	return c.sock.flush()
 }
 
-// drop empties the queue of a sender that has stopped and whose writer has
-// returned, and returns how many posts were in it.
+// drop empties the queue and returns the number of posts that were in it. The sender must have
+// stopped and its writer returned.
 func (s *sender) drop() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -253,24 +252,23 @@ func release(frames []outgoing) {
 			o.slot.leave(o.held)
 			o.slot = nil
 		}
-		frames[i].body = nil // or the writer would hold it until all that it took is written
+		frames[i].body = nil // free it now, rather than when all taken frames are written
 	}
 }
 
-// slots count the calls of a peer that are being handled or whose answers wait to
-// be sent.
-type slots struct {
-	mostCalls, mostBytes int64
-	calls, bytes         atomic.Int64
+// callSlots counts a peer's calls that are being handled or whose responses are still queued.
+type callSlots struct {
+	maxCalls, maxBytes int64
+	calls, bytes       atomic.Int64
 }
 
-// enter counts a call, or reports that there are too many.
-func (s *slots) enter(size int) bool {
-	if s.calls.Add(1) > s.mostCalls {
+// enter counts a call, or returns false if there are too many.
+func (s *callSlots) enter(size int) bool {
+	if s.calls.Add(1) > s.maxCalls {
 		s.calls.Add(-1)
 		return false
 	}
-	if s.bytes.Add(int64(size)) > s.mostBytes {
+	if s.bytes.Add(int64(size)) > s.maxBytes {
 		s.leave(size)
 		return false
 	}
@@ -278,7 +276,7 @@ func (s *slots) enter(size int) bool {
 }
 
 // leave undoes enter.
-func (s *slots) leave(size int) {
+func (s *callSlots) leave(size int) {
 	s.bytes.Add(-int64(size))
 	s.calls.Add(-1)
 }

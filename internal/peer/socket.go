@@ -18,52 +18,50 @@ import (
 )
 
 const (
-	// chunk is about what one write to the kernel carries.
+	// chunk is the approximate size of one write to the kernel.
 	chunk = 64 << 10
-	// grace is what a silent peer gets on top: it is we who may have been paused,
-	// with what it sent waiting in the kernel.
+	// grace is the extra time that a silent peer gets. This process may be the one that was paused,
+	// with the peer's data waiting in the kernel.
 	grace = 100 * time.Millisecond
 )
 
-// errSilent is why a link breaks over which nothing came.
-var errSilent = errors.New("nothing heard from the node")
+// errSilent ends a link that has received nothing for too long.
+var errSilent = errors.New("no data received from the node")
 
-// silent reports whether err says that the other side answers nothing at all,
-// unlike one whose kernel closes the connection.
+// silent reports whether err means that the other side stopped responding altogether, as opposed to
+// closing the connection.
 func silent(err error) bool {
 	return errors.Is(err, errSilent) || errors.Is(err, syscall.ETIMEDOUT)
 }
 
-// errNoNotice is why a connection ends whose other end did not say so by TLS: it
-// may have been cut anywhere. crypto/tls by itself would call this io.EOF between
-// records.
-var errNoNotice = errors.New("connection closed without notice")
+// errNoCloseNotify means that the connection ended without a TLS close_notify, so the data may be
+// truncated. Between records, crypto/tls would report this as io.EOF.
+var errNoCloseNotify = errors.New("connection closed without TLS close_notify")
 
-// A socket is a connection below TLS. It counts octets; for a link it also
-// gathers the records of TLS into few writes, and fails when it is silent for
-// too long.
+// A socket is the connection underneath TLS. It counts bytes. For a link, it also batches TLS
+// records into fewer writes and fails after too long without input.
 type socket struct {
 	net.Conn
-	closer  io.Closer // of Conn and of what counts it
+	closer  io.Closer // closes Conn and releases its listener slot
 	metrics *Metrics
 
-	silence time.Duration // 0: however long; set by link, before its goroutines start
-	began   time.Time     // likewise
-	rolled  time.Time     // when the read deadline was set; the reader's
-	heard   atomic.Int64  // nanoseconds from began to the last octet
+	silence     time.Duration // 0: no timeout; set by link before the link's goroutines start
+	began       time.Time     // also set by link
+	deadlineSet time.Time     // when the read deadline was last set; reader only
+	lastInput   atomic.Int64  // time of the last input, in nanoseconds after began
 
-	mu       sync.Mutex // guards what follows
-	gathers  bool
-	gathered []byte
+	mu        sync.Mutex // guards the fields below
+	buffering bool
+	buf       []byte
 }
 
-// link makes s the socket of a link.
+// link configures s for use by a link.
 func (s *socket) link(silence time.Duration) error {
 	s.silence = silence
 	s.began = time.Now()
 	s.mu.Lock()
-	s.gathers = true
-	s.gathered = make([]byte, 0, chunk+2<<10)
+	s.buffering = true
+	s.buf = make([]byte, 0, chunk+2<<10)
 	s.mu.Unlock()
 	tune(s.Conn, silence)
 	return s.SetDeadline(time.Time{})
@@ -76,24 +74,24 @@ func (s *socket) Read(p []byte) (int, error) {
 		s.metrics.received.Add(float64(n))
 		return n, noEOF(err)
 	}
-	// Not at each read: a little early is good enough.
+	// Do not reset the deadline on every read: expiring slightly early is acceptable.
 	now := time.Now()
-	if now.Sub(s.rolled) > s.silence/16 {
-		s.rolled = now
+	if now.Sub(s.deadlineSet) > s.silence/16 {
+		s.deadlineSet = now
 		if err := s.SetReadDeadline(now.Add(s.silence)); err != nil {
 			return 0, err
 		}
 	}
 	n, err := s.Conn.Read(p)
 	if n == 0 && errors.Is(err, os.ErrDeadlineExceeded) {
-		s.rolled = time.Time{}
+		s.deadlineSet = time.Time{}
 		if err := s.SetReadDeadline(time.Now().Add(grace)); err != nil {
 			return 0, err
 		}
 		n, err = s.Conn.Read(p)
 	}
 	if n > 0 {
-		s.heard.Store(int64(time.Since(s.began)))
+		s.lastInput.Store(int64(time.Since(s.began)))
 		s.metrics.received.Add(float64(n))
 	} else if errors.Is(err, os.ErrDeadlineExceeded) {
 		err = fmt.Errorf("%w for %s", errSilent, s.silence)
@@ -103,7 +101,7 @@ func (s *socket) Read(p []byte) (int, error) {
 
 func noEOF(err error) error {
 	if err == io.EOF {
-		return errNoNotice
+		return errNoCloseNotify
 	}
 	return err
 }
@@ -112,24 +110,24 @@ func noEOF(err error) error {
 func (s *socket) Write(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.gathers {
+	if !s.buffering {
 		n, err := s.Conn.Write(p)
 		s.metrics.sent.Add(float64(n))
 		return n, err
 	}
-	if len(s.gathered)+len(p) > cap(s.gathered) {
+	if len(s.buf)+len(p) > cap(s.buf) {
 		if err := s.flushLocked(); err != nil {
 			return 0, err
 		}
 	}
-	s.gathered = append(s.gathered, p...)
+	s.buf = append(s.buf, p...)
 	return len(p), nil
 }
 
-// lastHeard returns when the last octet of a link came.
-func (s *socket) lastHeard() time.Time { return s.began.Add(time.Duration(s.heard.Load())) }
+// lastHeard returns when a link last received data.
+func (s *socket) lastHeard() time.Time { return s.began.Add(time.Duration(s.lastInput.Load())) }
 
-// flush sends what was gathered.
+// flush writes the buffered records.
 func (s *socket) flush() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -137,17 +135,16 @@ func (s *socket) flush() error {
 }
 
 func (s *socket) flushLocked() error {
-	if len(s.gathered) == 0 {
+	if len(s.buf) == 0 {
 		return nil
 	}
-	n, err := s.Conn.Write(s.gathered)
+	n, err := s.Conn.Write(s.buf)
 	s.metrics.sent.Add(float64(n))
-	s.gathered = s.gathered[:0]
+	s.buf = s.buf[:0]
 	return err
 }
 
-// Close implements net.Conn. It sends nothing: whoever ends a link by it does
-// not wait for a peer that does not read.
+// Close implements net.Conn. It sends nothing, so it never blocks on a peer that is not reading.
 func (s *socket) Close() error { return s.closer.Close() }
 
 // remoteAddr returns the other side's address, the zero Addr if it has no IP.
@@ -159,34 +156,34 @@ func (s *socket) remoteAddr() netip.Addr {
 	return a.AddrPort().Addr().Unmap()
 }
 
-// A conn is a connection whose other end has proved who it is.
+// A conn is an authenticated connection.
 type conn struct {
 	*tls.Conn
-	sock   *socket
-	class  class
-	shown  *identity // what the other end saw of us
-	remote Remote
-	ca     ed25519.PublicKey // that vouches for remote
-	born   time.Time
-	why    atomic.Pointer[error] // it was cut, for this reason
+	sock      *socket
+	class     class
+	presented *identity // the identity that we presented
+	remote    Remote
+	ca        ed25519.PublicKey // the CA that issued remote's certificate
+	created   time.Time
+	cutErr    atomic.Pointer[error] // cutErr it was cut, if it was
 }
 
-// cut closes the connection under whoever uses it.
-func (c *conn) cut(why error) {
-	c.why.CompareAndSwap(nil, &why)
-	_ = c.sock.Close() // whoever uses it sees that
+// cut closes the connection while it may be in use.
+func (c *conn) cut(cause error) {
+	c.cutErr.CompareAndSwap(nil, &cause)
+	_ = c.sock.Close() // its user gets an error
 }
 
-// cause returns why the connection was cut, or else err.
+// cause returns why the connection was cut, or err if it was not.
 func (c *conn) cause(err error) error {
-	if why := c.why.Load(); why != nil {
-		return *why
+	if cause := c.cutErr.Load(); cause != nil {
+		return *cause
 	}
 	return err
 }
 
-// outlived reports whether the connection was there when the peer was last heard
-// on a link: then it fell silent with it.
-func (c *conn) outlived(heard time.Time, node covey.NodeID) bool {
-	return c.class == stream && c.remote.Node == node && c.born.Before(heard)
+// isStreamBefore reports whether c is a stream to node that was open when the node was last heard
+// on a link. Such a stream went silent together with that link.
+func (c *conn) isStreamBefore(heard time.Time, node covey.NodeID) bool {
+	return c.class == stream && c.remote.Node == node && c.created.Before(heard)
 }

@@ -9,22 +9,21 @@ import (
 	"github.com/covey-mail/covey/internal/serve"
 )
 
-// Dial opens a connection of its own to a service of a peer, for as long as both
-// sides like; the handler there gets the header, of at most MaxHeader octets. The
-// error is Unavailable if the handler was surely not called. ctx bounds the
-// opening only.
+// Dial opens a stream, a dedicated long-lived connection to a service on a peer. The service's
+// handler receives header, which may be up to MaxHeader bytes. The error is Unavailable if the
+// handler was certainly not called. ctx applies only to opening the stream.
 //
-// The connection has CloseWrite. It is cut by Close, by Recheck, and when the
-// peer falls silent.
+// The connection supports CloseWrite. It is broken by Net.Close, by Recheck, and when the peer goes
+// silent.
 func (n *Net) Dial(ctx context.Context, to covey.NodeID, service string, header []byte) (net.Conn, error) {
 	if len(service) > maxService || len(header) > MaxHeader {
-		return nil, covey.Errorf(covey.TooBig, "dial node %s: service of %d, header of %d octets", to, len(service), len(header))
+		return nil, covey.Errorf(covey.TooBig, "dial node %s: service of %d, header of %d bytes", to, len(service), len(header))
 	}
 	p, err := n.member(to)
 	if err != nil {
 		return nil, err
 	}
-	// The control link knows whether the peer is there, and notices if it goes.
+	// The control link knows whether the peer is reachable, and detects when it fails.
 	l, err := p.link(control)
 	if err != nil {
 		return nil, err
@@ -32,31 +31,31 @@ func (n *Net) Dial(ctx context.Context, to covey.NodeID, service string, header 
 	if err := l.await(ctx); err != nil {
 		return nil, notOpened(ctx, to.String(), err)
 	}
-	c, err := n.reach(ctx, to, hello{class: stream, service: service, header: header})
+	c, err := n.dialMember(ctx, to, hello{class: stream, service: service, header: header})
 	if err != nil {
 		return nil, notOpened(ctx, to.String(), err)
 	}
 	return n.newStream(c, nil)
 }
 
-// notOpened is the error of a connection that was not made. It has no other kind
-// than Unavailable in it, whatever the other side said.
-func notOpened(ctx context.Context, to string, why error) error {
+// notOpened returns the error for a failed dial. Its kind is always Unavailable, whatever the other
+// side reported.
+func notOpened(ctx context.Context, to string, cause error) error {
 	if err := ctx.Err(); err != nil {
-		return covey.Errorf(covey.Unavailable, "connect to %s: %v: %w", to, why, err)
+		return covey.Errorf(covey.Unavailable, "connect to %s: %v: %w", to, cause, err)
 	}
-	return covey.Errorf(covey.Unavailable, "connect to %s: %v", to, why)
+	return covey.Errorf(covey.Unavailable, "connect to %s: %v", to, cause)
 }
 
-// streamReadBuffer allows one session about 100 MB/s at a round trip of 1 ms between nodes.
+// streamReadBuffer allows one session about 100 MB/s at a 1 ms round-trip time between nodes.
 const streamReadBuffer = 128 << 10
 
-// A streamConn is a conn in the hands of somebody else.
+// A streamConn is a conn that has been handed to another package.
 type streamConn struct {
 	*conn
 	n     *Net
 	once  sync.Once
-	close func() // what else to do
+	close func() // optional; called by Close
 	err   error
 }
 
@@ -74,7 +73,7 @@ func (n *Net) newStream(c *conn, closed func()) (*streamConn, error) {
 	return &streamConn{conn: c, n: n, close: closed}, nil
 }
 
-// Close tells the other side and closes the connection. It may be called again.
+// Close notifies the other side and closes the connection. It is idempotent.
 func (s *streamConn) Close() error {
 	s.once.Do(func() {
 		s.err = s.conn.Close()
@@ -87,14 +86,14 @@ func (s *streamConn) Close() error {
 	return s.err
 }
 
-// serveStream has a stream handled.
+// serveStream passes a stream to its handler.
 func (n *Net) serveStream(c *conn, h hello) {
 	f, ok := n.services.Load(h.service)
 	if !ok {
 		return
 	}
 	p := n.peer(c.remote.Node)
-	p.heard()
+	p.markReachable()
 	p.streams.Add(1)
 	s, err := n.newStream(c, func() { p.streams.Add(-1) })
 	if err != nil {

@@ -40,7 +40,7 @@ func TestStream(t *testing.T) {
 			})
 			got, err := io.ReadAll(c)
 			if err != nil || !bytes.Equal(got, append(header[:len(header):len(header)], body...)) {
-				t.Errorf("got %d octets, %v", len(got), err)
+				t.Errorf("got %d bytes, %v", len(got), err)
 			}
 		})
 	}
@@ -165,7 +165,7 @@ func TestStreamsEndWithTheSilence(t *testing.T) {
 
 func TestOutlived(t *testing.T) {
 	now := time.Now()
-	c := &conn{class: stream, remote: Remote{Node: 1}, born: now}
+	c := &conn{class: stream, remote: Remote{Node: 1}, created: now}
 	tests := []struct {
 		class class
 		node  covey.NodeID
@@ -179,7 +179,7 @@ func TestOutlived(t *testing.T) {
 	}
 	for _, test := range tests {
 		c.class = test.class
-		if got := c.outlived(test.heard, test.node); got != test.want {
+		if got := c.isStreamBefore(test.heard, test.node); got != test.want {
 			t.Errorf("%+v: got %v", test, got)
 		}
 	}

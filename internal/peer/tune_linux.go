@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// tune has the kernel give up on a link's peer that acknowledges nothing.
-// Whatever fails here, pings do the same a little later.
+// tune makes the kernel time out a link whose peer acknowledges nothing. Errors are ignored,
+// because pings detect the same failure slightly later.
 func tune(c net.Conn, silence time.Duration) {
 	t, ok := c.(syscall.Conn)
 	if !ok {

@@ -7,5 +7,5 @@ import (
 	"time"
 )
 
-// tune does nothing here: pings find out about a peer that is gone.
+// tune does nothing on this platform; pings detect a dead peer.
 func tune(net.Conn, time.Duration) {}

@@ -1,10 +1,9 @@
-// Package recent is a map that forgets: it holds at most a given number of
-// entries and drops those that were not used lately.
+// Package recent provides a bounded map that evicts entries that have not been used recently, an
+// approximate LRU cache.
 //
-// Entries live in two generations. What is used goes to the young one; when that
-// is half the limit, it becomes the old one and the old one is dropped. An entry
-// used within the last limit/2 different uses is therefore always there, and no
-// operation walks the map.
+// Entries live in two generations. A used entry moves to the young generation. When that reaches
+// half the limit, it becomes the old generation, and the previous old one is dropped. The limit/2
+// most recently used keys are therefore always present, and no operation scans the map.
 package recent
 
 import "iter"
@@ -15,12 +14,12 @@ type Map[K comparable, V any] struct {
 	young, old map[K]V // no key is in both
 }
 
-// New returns an empty Map of at most limit entries, which must be at least 2.
+// New returns an empty Map that holds at most limit entries. limit must be at least 2.
 func New[K comparable, V any](limit int) *Map[K, V] {
 	return &Map[K, V]{half: limit / 2, young: make(map[K]V), old: make(map[K]V)}
 }
 
-// Load returns the value under k, and counts as a use.
+// Load returns the value for k and marks it as used.
 func (m *Map[K, V]) Load(k K) (V, bool) {
 	if v, ok := m.young[k]; ok {
 		return v, true
@@ -32,7 +31,7 @@ func (m *Map[K, V]) Load(k K) (V, bool) {
 	return v, ok
 }
 
-// Store puts v under k, and counts as a use.
+// Store sets the value for k and marks it as used.
 func (m *Map[K, V]) Store(k K, v V) {
 	delete(m.old, k)
 	if _, ok := m.young[k]; !ok && len(m.young) >= m.half {
@@ -41,17 +40,17 @@ func (m *Map[K, V]) Store(k K, v V) {
 	m.young[k] = v
 }
 
-// Delete drops k.
+// Delete removes k.
 func (m *Map[K, V]) Delete(k K) {
 	delete(m.young, k)
 	delete(m.old, k)
 }
 
-// Len returns how many entries there are.
+// Len returns the number of entries.
 func (m *Map[K, V]) Len() int { return len(m.young) + len(m.old) }
 
-// All returns all entries, in no order. It counts as no use. The Map may not be changed
-// meanwhile.
+// All iterates over the entries in no particular order, without marking them as used. The Map must
+// not be modified during the iteration.
 func (m *Map[K, V]) All() iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		for _, generation := range []map[K]V{m.young, m.old} {
@@ -64,7 +63,7 @@ func (m *Map[K, V]) All() iter.Seq2[K, V] {
 	}
 }
 
-// Clear drops everything.
+// Clear removes all entries.
 func (m *Map[K, V]) Clear() {
 	clear(m.young)
 	clear(m.old)

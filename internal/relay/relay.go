@@ -1,10 +1,9 @@
-// Package relay carries a session that a login front on one node has let in to
-// the node where the user's mail is, and its octets both ways from then on.
+// Package relay proxies an authenticated session from the node that the client connected to (the
+// front end) to the leader node of the user's shard.
 //
-// The front opens a stream to the home node with a Login as its header. The home
-// node answers with Accept or Refuse, one short frame, and after Accept the
-// stream is the client's connection, in clear: how the client itself is protected
-// is the front's affair.
+// The front end opens a stream to the leader node with a Login as its header. The leader node
+// responds with one short frame, using Accept or Reject. After Accept, the stream carries the
+// client's session without the client's TLS, which the front end terminates.
 package relay
 
 import (
@@ -24,25 +23,25 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// A Login is what the home node gets to know of a client.
+// A Login describes an authenticated client to the leader node.
 type Login struct {
 	Account   covey.AccountID
 	Shard     covey.ShardID
-	Address   covey.Address // of the account
-	Quota     int64         // bytes, 0 none
+	Address   covey.Address // the account's address
+	Quota     int64         // bytes; 0 for no quota
 	Remote    string        // the client's address, for the log
-	Session   string        // the session's id in the log
-	TLS       bool          // between the client and the front
-	Mechanism string        // by which it logged in
-	Leftover  []byte        // what it has sent ahead
+	Session   string        // the session ID, for the log
+	TLS       bool          // TLS is in use between the client and the front end
+	Mechanism string        // the authentication mechanism
+	Leftover  []byte        // input that the client has already pipelined
 }
 
-// MaxLogin bounds an encoded Login, in bytes.
+// MaxLogin is the maximum size of an encoded Login, in bytes.
 const MaxLogin = 32 << 10
 
 const loginVersion = 1
 
-// Encode returns the form that travels.
+// Encode returns the wire encoding.
 func (l Login) Encode() []byte {
 	b := wire.AppendUint([]byte{loginVersion}, uint64(l.Account))
 	b = wire.AppendUint(b, uint64(l.Shard))
@@ -53,15 +52,15 @@ func (l Login) Encode() []byte {
 	return wire.AppendBytes(b, l.Leftover)
 }
 
-// Decode is the inverse of Encode. What makes no sense is covey.Corrupt. The
-// Login aliases b.
+// Decode is the inverse of Encode. It returns covey.Corrupt for malformed input. The Login aliases
+// b.
 func Decode(b []byte) (Login, error) {
 	if len(b) > MaxLogin {
-		return Login{}, covey.Errorf(covey.Corrupt, "login of %d octets", len(b))
+		return Login{}, covey.Errorf(covey.Corrupt, "login of %d bytes", len(b))
 	}
 	r := wire.NewReader(b)
 	if r.Byte() != loginVersion {
-		r.Fail("unknown version of a login")
+		r.Fail("unknown login version")
 	}
 	l := Login{Account: covey.AccountID(r.Uint())}
 	shard := r.Uint()
@@ -76,107 +75,104 @@ func Decode(b []byte) (Login, error) {
 	return l, r.End()
 }
 
-// Homes knows where sessions run.
+// A Router finds the node that runs an account's sessions.
 type Homes interface {
-	// Home returns nil if the sessions of l's account run on this node, else a
-	// stream to the node where they do, which has accepted l. Its error carries
-	// the Kind that the home node refused with; covey.Unavailable if there is none
-	// that can be reached.
+	// Home returns nil if the account's sessions run on this node. Otherwise it returns a stream to
+	// the leader node, which has accepted l. The error has the Kind that the leader node rejected
+	// the session with, or is covey.Unavailable if no leader is reachable.
 	Home(ctx context.Context, service string, l Login) (net.Conn, error)
 }
 
-// maxReason bounds the text of a refusal.
+// maxReason limits the text of a rejection.
 const maxReason = 512
 
-// answerTime bounds how long either side waits for the answer to be read or
-// written.
-const answerTime = 10 * time.Second
+// responseTimeout is the timeout for reading or writing the response.
+const responseTimeout = 10 * time.Second
 
-// Accept tells the front that its client's session begins.
-func Accept(c net.Conn) error { return answer(c, []byte{0, 0, 0}) }
+// Accept tells the front end that the session has started.
+func Accept(c net.Conn) error { return respond(c, []byte{0, 0, 0}) }
 
-// Refuse tells the front why there will be no session, and closes the stream.
-func Refuse(c net.Conn, why error) error {
-	text := why.Error()
+// Reject sends the front end the reason why the session cannot start, and closes the stream.
+func Refuse(c net.Conn, cause error) error {
+	text := cause.Error()
 	text = text[:min(len(text), maxReason)]
-	b := []byte{byte(covey.KindOf(why)) + 1}
+	b := []byte{byte(covey.KindOf(cause)) + 1}
 	b = append(binary.LittleEndian.AppendUint16(b, uint16(len(text))), text...)
-	return errors.Join(answer(c, b), c.Close())
+	return errors.Join(respond(c, b), c.Close())
 }
 
-func answer(c net.Conn, b []byte) error {
-	if err := c.SetWriteDeadline(time.Now().Add(answerTime)); err != nil {
+func respond(c net.Conn, b []byte) error {
+	if err := c.SetWriteDeadline(time.Now().Add(responseTimeout)); err != nil {
 		return err
 	}
 	if _, err := c.Write(b); err != nil {
-		return fmt.Errorf("answer a login: %w", err)
+		return fmt.Errorf("respond to login: %w", err)
 	}
 	return c.SetWriteDeadline(time.Time{})
 }
 
-// Await reads the home node's answer. If it is no, c is closed and the error
-// carries its Kind; covey.Unavailable if there was none.
+// Await reads the leader node's response. On failure it closes c. The error has the Kind of the
+// rejection, or is covey.Unavailable if there was no response.
 func Await(ctx context.Context, c net.Conn) error {
 	err := await(ctx, c)
 	if err != nil {
-		_ = c.Close() // nothing more to say
+		_ = c.Close()
 	}
 	return err
 }
 
 func await(ctx context.Context, c net.Conn) error {
-	by := time.Now().Add(answerTime)
-	if d, ok := ctx.Deadline(); ok && d.Before(by) {
-		by = d
+	deadline := time.Now().Add(responseTimeout)
+	if d, ok := ctx.Deadline(); ok && d.Before(deadline) {
+		deadline = d
 	}
-	if err := c.SetReadDeadline(by); err != nil {
-		return covey.Errorf(covey.Unavailable, "the home node: %w", err)
+	if err := c.SetReadDeadline(deadline); err != nil {
+		return covey.Errorf(covey.Unavailable, "leader node: %w", err)
 	}
 	var head [3]byte
 	if _, err := io.ReadFull(c, head[:]); err != nil {
-		return covey.Errorf(covey.Unavailable, "the home node did not answer: %w", err)
+		return covey.Errorf(covey.Unavailable, "the leader node did not respond: %w", err)
 	}
 	n := binary.LittleEndian.Uint16(head[1:])
 	if head[0] == 0 && n == 0 {
 		return c.SetReadDeadline(time.Time{})
 	}
 	if head[0] == 0 || n > maxReason {
-		return covey.Errorf(covey.Unavailable, "the home node's answer makes no sense")
+		return covey.Errorf(covey.Unavailable, "malformed response from the leader node")
 	}
 	text := make([]byte, n)
 	if _, err := io.ReadFull(c, text); err != nil {
-		return covey.Errorf(covey.Unavailable, "the home node did not answer: %w", err)
+		return covey.Errorf(covey.Unavailable, "the leader node did not respond: %w", err)
 	}
 	return covey.Errorf(covey.Kind(head[0]-1), "%s", text)
 }
 
-// A Relay passes octets between a client and its home.
+// A Relay copies bytes between a client and its leader node.
 type Relay struct {
-	client, home net.Conn
-	farewell     string // the last line, if the home could not say it
-	stopping     sync.Once
+	client, leader net.Conn
+	farewell       string // final line to send if the leader node could not send one
+	stopping       sync.Once
 }
 
-// New returns a Relay that has not begun. farewell is a line for the client
-// whose session ends without a word of the home node, because it is gone or this
-// node stops.
-func New(client, home net.Conn, farewell string) *Relay {
-	return &Relay{client: client, home: home, farewell: farewell}
+// New returns a Relay that is not running yet. farewell is the line to send to the client if the
+// session ends without a goodbye from the leader node, because that node is gone or this one is
+// stopping.
+func New(client, leader net.Conn, farewell string) *Relay {
+	return &Relay{client: client, leader: leader, farewell: farewell}
 }
 
-// closeWriter is a connection whose one direction can be ended; *tls.Conn and
-// *net.TCPConn are.
+// A closeWriter supports half-close, as *tls.Conn and *net.TCPConn do.
 type closeWriter interface{ CloseWrite() error }
 
-// Stop ends the session when the command under way is answered: the home node
-// hears that no more will come. It does not wait.
+// Stop ends the session after the current command has been answered, by sending EOF to the leader
+// node. It does not wait.
 func (r *Relay) Stop() {
 	r.stopping.Do(func() {
-		_ = r.client.SetReadDeadline(time.Unix(1, 0)) // wakes Run's reader, which closes
+		_ = r.client.SetReadDeadline(time.Unix(1, 0)) // wakes Run's reader, which half-closes the stream
 	})
 }
 
-// Dismiss is Stop with another farewell.
+// Dismiss is like Stop with a different farewell.
 func (r *Relay) Dismiss(farewell string) {
 	r.stopping.Do(func() {
 		r.farewell = farewell
@@ -184,96 +180,97 @@ func (r *Relay) Dismiss(farewell string) {
 	})
 }
 
-// Abort ends it now. It does not wait.
+// Abort ends the session immediately. It does not wait.
 func (r *Relay) Abort() {
 	_ = r.client.Close()
-	_ = r.home.Close()
+	_ = r.leader.Close()
 }
 
-// Run passes octets until either side ends, closes both connections and returns
-// how many went to the client.
+// Run copies bytes until either side ends, closes both connections, and returns the number of bytes
+// sent to the client.
 func (r *Relay) Run() int64 {
 	up := make(chan error, 1)
 	go func() { // ends when either connection does, or with Stop
-		_, err := io.Copy(r.home, r.client)
-		if cw, ok := r.home.(closeWriter); ok {
-			_ = cw.CloseWrite() // the home answers what it has read
+		_, err := io.Copy(r.leader, r.client)
+		if cw, ok := r.leader.(closeWriter); ok {
+			_ = cw.CloseWrite() // the leader node still answers what it has read
 		} else {
-			_ = r.home.Close()
+			_ = r.leader.Close()
 		}
 		up <- err
 	}()
-	out := tail{Conn: r.client}
-	_, err := io.Copy(&out, r.home)
-	if r.stopped() || err != nil { // in this order: Dismiss changes the farewell
-		out.say(r.farewell)
+	out := lineTracker{Conn: r.client}
+	_, err := io.Copy(&out, r.leader)
+	if r.stopped() || err != nil { // check stopped first: Dismiss changes the farewell
+		out.writeFarewell(r.farewell)
 	}
-	_ = r.home.Close()                            // done with, whatever it says
+	_ = r.leader.Close()
 	_ = r.client.SetReadDeadline(time.Unix(1, 0)) // as in Stop
 	<-up
 	serve.HearOut(r.client)
-	_ = r.client.Close() // nothing left to say to it
+	_ = r.client.Close()
 	return out.n
 }
 
 // stopped reports whether Stop was called.
 func (r *Relay) stopped() bool {
-	was := true
-	r.stopping.Do(func() { was = false })
-	return was
+	stopped := true
+	r.stopping.Do(func() { stopped = false })
+	return stopped
 }
 
-// A tail is a connection that remembers how the last line written to it begins,
-// and whether it is complete.
-type tail struct {
+// A lineTracker is a connection that remembers the start of the last line written to it, and
+// whether that line is complete.
+type lineTracker struct {
 	net.Conn
-	n    int64
-	line []byte // at most lineStart octets of it
-	over bool   // it is complete
+	n        int64
+	line     []byte // at most lineStart bytes
+	complete bool   // the line is complete
 }
 
-// lineStart has room for the longest tag and packing.
+// lineStart is long enough for the longest tag followed by compressSuffix.
 const lineStart = 160
 
-// Compressing is the text of the OK after which a home compresses what it says (RFC 4978).
-// A Relay knows it by that, also from nodes of other releases: it has to stay.
+// CompressionActive is the text of the OK after which the leader node compresses its output (RFC
+// 4978). A Relay detects compression by this text, including from nodes of other releases, so it
+// must not change.
 const Compressing = "DEFLATE active"
 
-const packing = " OK " + Compressing + "\r" // ends the last line that is not compressed
+const compressSuffix = " OK " + Compressing + "\r" // ends the last uncompressed line
 
 // Write implements io.Writer.
-func (t *tail) Write(p []byte) (int, error) {
+func (t *lineTracker) Write(p []byte) (int, error) {
 	n, err := t.Conn.Write(p)
 	t.n += int64(n)
-	t.note(p[:n])
+	t.track(p[:n])
 	return n, err
 }
 
-func (t *tail) note(p []byte) {
+func (t *lineTracker) track(p []byte) {
 	if len(p) == 0 {
 		return
 	}
 	last := bytes.TrimSuffix(p, []byte("\n"))
 	if i := bytes.LastIndexByte(last, '\n'); i >= 0 {
 		last, t.line = last[i+1:], t.line[:0]
-	} else if t.over {
+	} else if t.complete {
 		t.line = t.line[:0]
 	}
 	t.line = append(t.line, last[:min(len(last), lineStart-len(t.line))]...)
-	t.over = p[len(p)-1] == '\n'
+	t.complete = p[len(p)-1] == '\n'
 }
 
-// say writes a line unless it would land in the middle of another or among what is
-// compressed, or one that begins with the same two words was the last.
-func (t *tail) say(line string) {
-	if t.n > 0 && !t.over || bytes.HasSuffix(t.line, []byte(packing)) {
+// writeFarewell writes a line, unless it would land inside another line or a compressed stream, or
+// the last line began with the same two words.
+func (t *lineTracker) writeFarewell(line string) {
+	if t.n > 0 && !t.complete || bytes.HasSuffix(t.line, []byte(compressSuffix)) {
 		return
 	}
 	first, rest, _ := strings.Cut(line, " ")
 	second, _, _ := strings.Cut(rest, " ")
 	if bytes.HasPrefix(t.line, []byte(first+" "+second+" ")) {
-		return // the home has said it, and broke off with something unread
+		return // the leader node said it, then closed with unread input
 	}
-	_ = t.SetWriteDeadline(time.Now().Add(answerTime))
+	_ = t.SetWriteDeadline(time.Now().Add(responseTimeout))
 	_, _ = io.WriteString(t.Conn, line) // the client may be gone
 }

@@ -185,13 +185,13 @@ func TestFarewellIsSaidOnce(t *testing.T) {
 			b, _ := io.ReadAll(far) // ends with Close
 			got <- string(b)
 		}()
-		out := tail{Conn: near}
+		out := lineTracker{Conn: near}
 		for _, w := range tt.writes {
 			if _, err := io.WriteString(&out, w); err != nil {
 				t.Fatal(err)
 			}
 		}
-		out.say("* BYE [UNAVAILABLE] gone\r\n")
+		out.writeFarewell("* BYE [UNAVAILABLE] gone\r\n")
 		_ = near.Close() // a pipe has no errors
 		if g := <-got; g != tt.want {
 			t.Errorf("after %q: %q, want %q", tt.writes, g, tt.want)

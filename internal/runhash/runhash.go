@@ -1,48 +1,46 @@
-// Package runhash remembers what the running hash of a state machine was, so that
-// replicas can be compared although none of them stands still: at an index that
-// one has just applied, when the others are past it.
+// Package runhash keeps a history of a state machine's running hash. It lets replicas be compared
+// without pausing them: at an index that one has just applied and the others have already passed.
 package runhash
 
 const (
-	kept      = 1024 // after each of the last commands
-	markEvery = 1024 // indexes between two marks
-	marksKept = 64
+	recentKept   = 1024 // most recent commands that are remembered
+	markInterval = 1024 // indexes between two marks
+	marksKept    = 64
 )
 
-// A point is the running hash after everything up to an index.
+// A point is the running hash after all commands up to an index.
 type point struct{ index, hash uint64 }
 
-// A History has the running hash after each of the last 1,024 commands that were
-// added, and at the last 64 indexes that are multiples of 1,024. It takes some
-// 17 KiB. The zero History knows nothing; it is for one goroutine at a time.
+// A History holds the running hash after each of the last 1,024 commands, and at the last 64
+// indexes that are multiples of 1,024. It uses about 17 KiB. The zero History is empty. It is not
+// safe for concurrent use.
 type History struct {
-	last  [kept]point // a ring, by the number of the command
-	n     uint64      // commands added
+	last  [recentKept]point // ring buffer, indexed by command count
+	n     uint64            // commands added
 	marks [marksKept]point
 }
 
-// Add notes the hash after the command at index. A state that is opened adds the
-// one that it was left with.
+// Add records the hash after the command at index. When a state is opened, it adds its stored hash.
 func (h *History) Add(index, hash uint64) {
 	if h.n > 0 {
-		// The hash before this command is that of the last mark it passes, too.
-		before := h.last[(h.n-1)%kept]
-		if at := (index - 1) / markEvery * markEvery; at >= before.index {
-			h.marks[at/markEvery%marksKept] = point{at, before.hash}
+		// The hash before this command also applies to the last mark that it passes.
+		before := h.last[(h.n-1)%recentKept]
+		if at := (index - 1) / markInterval * markInterval; at >= before.index {
+			h.marks[at/markInterval%marksKept] = point{at, before.hash}
 		}
 	}
-	h.last[h.n%kept] = point{index, hash}
+	h.last[h.n%recentKept] = point{index, hash}
 	h.n++
 }
 
-// At returns the hash after everything up to index, if it is known.
+// At returns the hash after all commands up to index, if it is known.
 func (h *History) At(index uint64) (uint64, bool) {
-	if m := h.marks[index/markEvery%marksKept]; m.index == index && index > 0 {
+	if m := h.marks[index/markInterval%marksKept]; m.index == index && index > 0 {
 		return m.hash, true
 	}
-	above := ^uint64(0) // no command is known to lie between a point and this
-	for i := range min(h.n, kept) {
-		p := h.last[(h.n-1-i)%kept]
+	above := ^uint64(0) // index of the next known command after p
+	for i := range min(h.n, recentKept) {
+		p := h.last[(h.n-1-i)%recentKept]
 		if p.index == index || p.index < index && index < above && i > 0 {
 			return p.hash, true
 		}

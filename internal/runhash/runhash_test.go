@@ -17,7 +17,7 @@ func TestHistory(t *testing.T) {
 	check(0, true)
 	check(1, false)
 	index, last := uint64(0), uint64(0)
-	for n := range uint64(70 * markEvery) {
+	for n := range uint64(70 * markInterval) {
 		next := index + 1 + n%5/4*2 // now and then two indexes are not commands
 		for ; index < next; index++ {
 			want[index] = last
@@ -31,13 +31,13 @@ func TestHistory(t *testing.T) {
 	for i := index - 1000; i < index; i++ {
 		check(i, true)
 	}
-	check(index-kept*2-7, false)
-	newest := (index - 1) / markEvery * markEvery
+	check(index-recentKept*2-7, false)
+	newest := (index - 1) / markInterval * markInterval
 	for i := range uint64(marksKept) {
-		check(newest-i*markEvery, true)
+		check(newest-i*markInterval, true)
 	}
-	check(newest-marksKept*markEvery, false)
-	check(newest-3*markEvery+1, false)
+	check(newest-marksKept*markInterval, false)
+	check(newest-3*markInterval+1, false)
 }
 
 // A state that has just been opened knows where it stands.

@@ -14,13 +14,12 @@ import (
 	"github.com/covey-mail/covey/internal/memory"
 )
 
-// Limits bound how long a connection may be held. A zero field takes the
-// default.
+// Limits holds a connection's timeouts. Zero fields use the defaults.
 type Limits struct {
-	Idle    time.Duration // longest wait for the next octet; 5 minutes
-	Session time.Duration // from accept to close; 0 means no cap
-	Write   time.Duration // longest time for one write; 5 minutes
-	MinRate int           // octets per second while in a body (BeginBody); 256, below 0 none
+	Idle    time.Duration // longest wait for the next byte; default 5 minutes
+	Session time.Duration // from accept to close; 0 means no limit
+	Write   time.Duration // timeout for one write; default 5 minutes
+	MinRate int           // bytes per second after BeginBody; default 256, negative: no minimum
 }
 
 func (l Limits) withDefaults() Limits {
@@ -36,13 +35,12 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// helloTime is what a peer has to say its TLS ClientHello.
-const helloTime = 30 * time.Second
+// helloTimeout is how long a peer has to send its TLS ClientHello.
+const helloTimeout = 30 * time.Second
 
-// An Expired is the error of a connection that overstepped a limit of this
-// package, and names the limit. It is a timeout in the sense of net.Error, and
-// it is lasting: every later read returns it again, so that no library takes
-// the rest of a broken command for a new one.
+// Expired is the error for a connection that exceeded one of this package's limits, and names that
+// limit. It is a timeout in the sense of net.Error. It is also sticky: every later read returns it,
+// so that no library mistakes the rest of an interrupted command for a new one.
 type Expired string
 
 // The limits.
@@ -54,98 +52,96 @@ const (
 )
 
 // Error implements error.
-func (e Expired) Error() string { return "connection over its " + string(e) + " limit" }
+func (e Expired) Error() string { return "connection exceeded its " + string(e) + " limit" }
 
 // Timeout implements net.Error.
 func (e Expired) Timeout() bool { return true }
 
-// Temporary implements net.Error. It is false: crypto/tls goes on after a
-// temporary error.
+// Temporary implements net.Error. It returns false because crypto/tls continues after a temporary
+// error.
 func (e Expired) Temporary() bool { return false }
 
-// Is makes an Expired equal to os.ErrDeadlineExceeded.
+// Is makes Expired match os.ErrDeadlineExceeded.
 func (e Expired) Is(target error) bool { return target == os.ErrDeadlineExceeded }
 
-// errPlain is the error of a write that would have been plain text after
-// BeginTLS.
-var errPlain = errors.New("plain text after the start of TLS")
+// errPlain is returned for a plaintext write after BeginTLS.
+var errPlain = errors.New("plaintext write after the start of TLS")
 
-// tlsState says how far a connection is on the way to TLS.
+// tlsState is the progress of a connection's switch to TLS.
 type tlsState uint8
 
 const (
 	tlsNone  tlsState = iota
-	tlsHello          // BeginTLS was called, the ClientHello is awaited
+	tlsHello          // BeginTLS was called; waiting for the ClientHello
 	tlsOn             // a ServerHello was written
 )
 
-// A Conn is an accepted connection. It is a net.Conn like the one it wraps, but
-// for the limits; one goroutine reads and one writes at a time.
+// A Conn is an accepted connection that enforces Limits. One goroutine may read and one may write
+// at a time.
 type Conn struct {
 	net.Conn
-	l      *Listener
-	raw    syscall.RawConn // of Conn; nil if it has none
-	eager  bool            // see Eager
-	remote netip.Addr
-	born   time.Time
-	leave  sync.Once
-	bulk   sync.Once // limits what the kernel queues, at the first write of bulkWrite bytes
-	memory *memory.Reservation
+	l        *Listener
+	raw      syscall.RawConn // Conn's raw connection; nil if it has none
+	eager    bool            // see PollEagerly
+	remote   netip.Addr
+	accepted time.Time
+	leave    sync.Once
+	bulk     sync.Once // calls LimitUnsent at the first write of bulkWrite bytes
+	memory   *memory.Reservation
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	limits   Limits
-	expired  Expired // not empty: lasting
+	expired  Expired // sticky once set
 	tls      tlsState
-	helloBy  time.Time // if tlsHello
+	helloBy  time.Time // deadline in state tlsHello
 	read     deadline
 	write    deadline
 	inBody   bool
-	bodySize int64         // octets read since BeginBody
-	waited   time.Duration // spent in Read since BeginBody
+	bodySize int64         // bytes read since BeginBody
+	waited   time.Duration // time spent in Read since BeginBody
 }
 
 // bulkWrite is longer than an ordinary reply, so that short sessions are spared a system call.
 const bulkWrite = 4000
 
-// A deadline is when a Read or a Write has to end. Moving the runtime's timer costs
-// more than a short read, so one that runs out too soon is left alone, and moved
-// when it has run out.
+// A deadline tracks when a Read or Write must end. Resetting the runtime's timer costs more than a
+// short read, so a timer that is set too early is left alone and reset only when it fires.
 type deadline struct {
-	by    time.Time // the limit of the call under way or last; zero before the first
-	asked time.Time // by the caller; zero for none
-	set   time.Time // what the connection below has; zero for none
+	limit     time.Time // our limit for the current or last call; zero before the first
+	requested time.Time // the caller's deadline; zero for none
+	set       time.Time // the deadline set on the underlying connection; zero for none
 }
 
-// due returns when the call under way has to end.
-func (d *deadline) due() time.Time { return earlier(d.by, d.asked) }
+// due returns when the current call must end.
+func (d *deadline) due() time.Time { return earlier(d.limit, d.requested) }
 
-// lenient reports whether what is set will do: it is not late, and not so early that
-// it would run out all the time.
-func (d *deadline) lenient(now time.Time) bool {
+// closeEnough reports whether the deadline that is already set can be kept: it is not too late, and
+// not so early that it would fire constantly.
+func (d *deadline) closeEnough(now time.Time) bool {
 	due := d.due()
 	return !d.set.IsZero() && !d.set.After(due) && 2*d.set.Sub(now) > due.Sub(now)
 }
 
-// put sets the deadline of the connection below.
-func (d *deadline) put(set func(time.Time) error) error {
+// apply sets the deadline on the underlying connection.
+func (d *deadline) apply(set func(time.Time) error) error {
 	d.set = d.due()
 	return set(d.set)
 }
 
-// ask notes a caller's deadline, and has the connection below end a call under way
-// in time for it. Before the first call there is nothing to set: that call does.
-func (d *deadline) ask(t time.Time, set func(time.Time) error) error {
-	d.asked = t
-	if d.by.IsZero() || d.lenient(time.Now()) {
+// request records a caller's deadline and applies it to any call in progress. Before the first call
+// there is nothing to do, because that call sets the deadline.
+func (d *deadline) request(t time.Time, set func(time.Time) error) error {
+	d.requested = t
+	if d.limit.IsZero() || d.closeEnough(time.Now()) {
 		return nil
 	}
-	return d.put(set)
+	return d.apply(set)
 }
 
 func newConn(l *Listener, c net.Conn) *Conn {
-	conn := &Conn{Conn: c, l: l, remote: remoteAddr(c), born: time.Now(), limits: l.cfg.Limits}
+	conn := &Conn{Conn: c, l: l, remote: remoteAddr(c), accepted: time.Now(), limits: l.cfg.Limits}
 	if sc, ok := c.(syscall.Conn); ok {
-		conn.raw, _ = sc.SyscallConn() // nil if it failed: the connection is closed
+		conn.raw, _ = sc.SyscallConn() // nil on error, which means that the connection is closed
 	}
 	return conn
 }
@@ -158,8 +154,7 @@ func remoteAddr(c net.Conn) netip.Addr {
 	return a.AddrPort().Addr().Unmap()
 }
 
-// From returns the Conn that c is or that lies below it (TLS), nil if there is
-// none.
+// From returns the Conn that c is or wraps (as TLS does), or nil if there is none.
 func From(c net.Conn) *Conn {
 	for {
 		switch t := c.(type) {
@@ -173,100 +168,98 @@ func From(c net.Conn) *Conn {
 	}
 }
 
-// Remote returns the peer's address, IPv4 ones unmapped; the zero Addr for a
+// Remote returns the peer's address, with IPv4 addresses unmapped. It returns the zero Addr for a
 // Unix socket.
 func (c *Conn) Remote() netip.Addr { return c.remote }
 
 // Local reports whether the peer is on this host: loopback or a Unix socket.
 func (c *Conn) Local() bool { return local(c.remote) }
 
-// Trust says that somebody logged in over the connection: see Config.Reserve.
+// Trust records that a user logged in over this connection. See Config.Reserve.
 func (c *Conn) Trust() { c.l.trust(c.remote) }
 
-// Renew replaces the limits, as after a log-in; Session still counts from
-// accept. A Read under way keeps its bound.
+// SetLimits replaces the limits, for example after login. Session still counts from accept. A Read
+// in progress keeps its deadline.
 func (c *Conn) Renew(l Limits) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.limits = l.withDefaults()
 }
 
-// BeginBody says that the peer is sending a message: until EndBody it has to
-// keep up Limits.MinRate, on average and beyond one Limits.Idle. Only time spent
-// waiting for it counts.
+// BeginBody marks the start of a message upload. Until EndBody, the peer must average
+// Limits.MinRate, with an allowance of one Limits.Idle. Only time spent waiting for the peer
+// counts.
 func (c *Conn) BeginBody() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.inBody, c.bodySize, c.waited = true, 0, 0
 }
 
-// EndBody ends what BeginBody began. Without one it does nothing.
+// EndBody marks the end of a message upload. It does nothing without BeginBody.
 func (c *Conn) EndBody() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.inBody = false
 }
 
-// BeginTLS says that the peer must speak TLS from here on: its ClientHello has
-// to come within 30 seconds, and a write that is not a TLS record fails and
-// closes the connection, so that a failed handshake is never followed by plain
-// text.
+// BeginTLS requires the peer to speak TLS from now on. Its ClientHello must arrive within 30
+// seconds. A write that is not a TLS record fails and closes the connection, so that plaintext
+// never follows a failed handshake.
 func (c *Conn) BeginTLS() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.tls == tlsNone {
-		c.tls, c.helloBy = tlsHello, time.Now().Add(helloTime)
+		c.tls, c.helloBy = tlsHello, time.Now().Add(helloTimeout)
 	}
 }
 
-// Read reads from the peer. Past a limit its error is an Expired.
+// Read reads from the peer. It returns an Expired if a limit is exceeded.
 func (c *Conn) Read(p []byte) (int, error) {
 	start := time.Now()
 	limit, err := c.beforeRead(start)
 	if err != nil {
 		return 0, err
 	}
-	for looks := 0; ; looks++ {
-		if c.eager && looks < eagerLooks {
-			c.lookSoon()
+	for polls := 0; ; polls++ {
+		if c.eager && polls < eagerPolls {
+			c.pollSoon()
 		}
 		n, err := c.Conn.Read(p)
-		if n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) || !c.tooSoon(&c.read, c.Conn.SetReadDeadline) {
+		if n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) || !c.firedEarly(&c.read, c.Conn.SetReadDeadline) {
 			return n, c.afterRead(start, limit, n, err)
 		}
 	}
 }
 
-// While all processors have work, Go's runtime looks for what has come in on connections only
-// every 10 ms; at timers it looks whenever a goroutine gives way. So an eager connection has a
-// timer, which runs out a few times.
+// When all processors are busy, the Go runtime polls the network only every 10 ms, but it checks
+// timers at every goroutine switch. An eager connection therefore retries its read on a short
+// timer, a limited number of times.
 const (
-	eagerTime  = time.Millisecond
-	eagerLooks = 16
+	eagerInterval = time.Millisecond
+	eagerPolls    = 16
 )
 
-// Eager says that the peer waits for each answer before it asks on, so that under load
-// its questions are to be seen at once. It is called before the first Read.
+// PollEagerly reduces read latency under load, for a peer that waits for each reply before it sends
+// the next command. It must be called before the first Read.
 func (c *Conn) Eager() { c.eager = true }
 
-// lookSoon has the read that comes next end soon if there is nothing to read.
-func (c *Conn) lookSoon() {
+// pollSoon makes the next read time out quickly if there is no input.
+func (c *Conn) pollSoon() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.read.set = earlier(c.read.due(), time.Now().Add(eagerTime))
-	_ = c.Conn.SetReadDeadline(c.read.set) // fails if the connection is closed: so will the read
+	c.read.set = earlier(c.read.due(), time.Now().Add(eagerInterval))
+	_ = c.Conn.SetReadDeadline(c.read.set) // if this fails, the connection is closed and the read fails too
 }
 
-// tooSoon reports whether a deadline that has run out was not due yet, and sets it
-// to when it is.
-func (c *Conn) tooSoon(d *deadline, set func(time.Time) error) bool {
+// firedEarly reports whether a timeout occurred before the real deadline, and if so sets that
+// deadline.
+func (c *Conn) firedEarly(d *deadline, set func(time.Time) error) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return time.Now().Before(d.due()) && d.put(set) == nil
+	return time.Now().Before(d.due()) && d.apply(set) == nil
 }
 
-// beforeRead sets the deadline of the next read and returns the limit that it
-// stands for.
+// beforeRead sets the deadline for the next read and returns the limit that it represents.
 func (c *Conn) beforeRead(now time.Time) (Expired, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -274,14 +267,14 @@ func (c *Conn) beforeRead(now time.Time) (Expired, error) {
 		return "", c.expired
 	}
 	limit := ExpiredIdle
-	c.read.by = now.Add(c.limits.Idle)
+	c.read.limit = now.Add(c.limits.Idle)
 	sooner := func(t time.Time, e Expired) {
-		if t.Before(c.read.by) {
-			c.read.by, limit = t, e
+		if t.Before(c.read.limit) {
+			c.read.limit, limit = t, e
 		}
 	}
 	if c.limits.Session > 0 {
-		sooner(c.born.Add(c.limits.Session), ExpiredSession)
+		sooner(c.accepted.Add(c.limits.Session), ExpiredSession)
 	}
 	if c.tls == tlsHello {
 		sooner(c.helloBy, ExpiredHello)
@@ -289,20 +282,20 @@ func (c *Conn) beforeRead(now time.Time) (Expired, error) {
 	if c.inBody && c.limits.MinRate > 0 {
 		sooner(now.Add(c.slackLocked()), ExpiredRate)
 	}
-	if c.read.lenient(now) {
+	if c.read.closeEnough(now) {
 		return limit, nil
 	}
-	return limit, c.read.put(c.Conn.SetReadDeadline)
+	return limit, c.read.apply(c.Conn.SetReadDeadline)
 }
 
-// slackLocked returns how long the sender of a body may still keep us waiting.
+// slackLocked returns how much longer we will wait for the sender of a body.
 func (c *Conn) slackLocked() time.Duration {
 	rate := int64(c.limits.MinRate)
 	earned := time.Duration(c.bodySize/rate)*time.Second + time.Duration(c.bodySize%rate)*time.Second/time.Duration(rate)
 	return c.limits.Idle + earned - c.waited
 }
 
-// afterRead accounts for a read and turns a timeout of ours into an Expired.
+// afterRead accounts for a read and converts our own timeouts to Expired.
 func (c *Conn) afterRead(start time.Time, limit Expired, n int, err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -311,7 +304,7 @@ func (c *Conn) afterRead(start time.Time, limit Expired, n int, err error) error
 		c.bodySize += int64(n)
 		c.waited += now.Sub(start)
 	}
-	if errors.Is(err, os.ErrDeadlineExceeded) && !now.Before(c.read.by) {
+	if errors.Is(err, os.ErrDeadlineExceeded) && !now.Before(c.read.limit) {
 		return c.expireLocked(limit)
 	}
 	return err
@@ -325,8 +318,8 @@ func (c *Conn) expireLocked(limit Expired) error {
 	return c.expired
 }
 
-// Write writes to the peer, all of p within Limits.Write. After a Read failed
-// with an Expired it still works, so that a last line can say why.
+// Write writes all of p within Limits.Write. It still works after Read has returned an Expired, so
+// that a final reply can explain the timeout.
 func (c *Conn) Write(p []byte) (int, error) {
 	if err := c.beforeWrite(p, time.Now()); err != nil {
 		if errors.Is(err, errPlain) {
@@ -340,7 +333,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 	for n := 0; ; {
 		m, err := c.Conn.Write(p[n:])
 		n += m
-		if !errors.Is(err, os.ErrDeadlineExceeded) || !c.tooSoon(&c.write, c.Conn.SetWriteDeadline) {
+		if !errors.Is(err, os.ErrDeadlineExceeded) || !c.firedEarly(&c.write, c.Conn.SetWriteDeadline) {
 			return n, err
 		}
 	}
@@ -352,21 +345,21 @@ func (c *Conn) beforeWrite(p []byte, now time.Time) error {
 	if err := c.watchTLSLocked(p, now); err != nil {
 		return err
 	}
-	c.write.by = now.Add(c.limits.Write)
+	c.write.limit = now.Add(c.limits.Write)
 	if c.limits.Session > 0 && c.expired == "" {
-		c.write.by = earlier(c.write.by, c.born.Add(c.limits.Session))
+		c.write.limit = earlier(c.write.limit, c.accepted.Add(c.limits.Session))
 	}
 	if c.expired != "" {
-		c.write.by = now.Add(refusalTime)
+		c.write.limit = now.Add(refusalTimeout)
 	}
-	if c.write.lenient(now) {
+	if c.write.closeEnough(now) {
 		return nil
 	}
-	return c.write.put(c.Conn.SetWriteDeadline)
+	return c.write.apply(c.Conn.SetWriteDeadline)
 }
 
-// watchTLSLocked follows the way to TLS by what is written: crypto/tls writes
-// whole records, and its first handshake record answers a good ClientHello.
+// watchTLSLocked tracks the switch to TLS by inspecting writes: crypto/tls writes whole records,
+// and its first handshake record is the response to a valid ClientHello.
 func (c *Conn) watchTLSLocked(p []byte, now time.Time) error {
 	const changeCipherSpec, handshake, applicationData = 20, 22, 23
 	if len(p) == 0 {
@@ -375,7 +368,7 @@ func (c *Conn) watchTLSLocked(p []byte, now time.Time) error {
 	switch {
 	case c.tls == tlsNone:
 		if r := c.l.cfg.TLSReply; len(r) > 0 && bytes.Equal(p, r) {
-			c.tls, c.helloBy = tlsHello, now.Add(helloTime)
+			c.tls, c.helloBy = tlsHello, now.Add(helloTimeout)
 		}
 	case p[0] < changeCipherSpec || p[0] > applicationData:
 		return errPlain
@@ -387,9 +380,9 @@ func (c *Conn) watchTLSLocked(p []byte, now time.Time) error {
 
 // earlier returns the earlier of a limit and a caller's deadline, which may be
 // zero.
-func earlier(limit, asked time.Time) time.Time {
-	if !asked.IsZero() && asked.Before(limit) {
-		return asked
+func earlier(limit, requested time.Time) time.Time {
+	if !requested.IsZero() && requested.Before(limit) {
+		return requested
 	}
 	return limit
 }
@@ -399,24 +392,22 @@ func (c *Conn) SetDeadline(t time.Time) error {
 	return errors.Join(c.SetReadDeadline(t), c.SetWriteDeadline(t))
 }
 
-// SetReadDeadline implements net.Conn: it can make a Read end before its limit,
-// not after.
+// SetReadDeadline implements net.Conn. It can shorten a Read's time limit but not extend it.
 func (c *Conn) SetReadDeadline(t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.read.ask(t, c.Conn.SetReadDeadline)
+	return c.read.request(t, c.Conn.SetReadDeadline)
 }
 
-// SetWriteDeadline implements net.Conn: it can make a Write end before its
-// limit, not after.
+// SetWriteDeadline implements net.Conn. It can shorten a Write's time limit but not extend it.
 func (c *Conn) SetWriteDeadline(t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.write.ask(t, c.Conn.SetWriteDeadline)
+	return c.write.request(t, c.Conn.SetWriteDeadline)
 }
 
-// Close closes the connection and gives its slot back. It may be called by
-// several goroutines and again; later calls return net.ErrClosed.
+// Close closes the connection and frees its slot. It may be called concurrently and repeatedly;
+// later calls return net.ErrClosed.
 func (c *Conn) Close() error {
 	err := c.Conn.Close()
 	c.leave.Do(func() { c.l.leave(c) })
@@ -424,13 +415,13 @@ func (c *Conn) Close() error {
 }
 
 const (
-	hearOutTime  = 200 * time.Millisecond
-	hearOutBytes = 1 << 20
+	lingerTimeout = 200 * time.Millisecond
+	lingerBytes   = 1 << 20
 )
 
-// HearOut is for a connection that we are about to close. It says that we are done, and
-// reads for a moment what the peer still sends: if that stayed unread, the kernel would
-// reset the connection, and a peer that is busy writing would miss our last words.
+// Linger prepares a connection for closing: it shuts down the write side and briefly discards
+// further input. Unread input would make the kernel reset the connection, and a peer that is still
+// writing would miss our final reply.
 func HearOut(c net.Conn) {
 	half := c
 	if plain, ok := c.(*Conn); ok {
@@ -439,6 +430,6 @@ func HearOut(c net.Conn) {
 	if w, ok := half.(interface{ CloseWrite() error }); ok {
 		_ = w.CloseWrite() // the peer may be gone
 	}
-	_ = c.SetReadDeadline(time.Now().Add(hearOutTime)) // of a closed connection the read says so
-	_, _ = io.CopyN(io.Discard, c, hearOutBytes)
+	_ = c.SetReadDeadline(time.Now().Add(lingerTimeout)) // if the connection is closed, the read fails
+	_, _ = io.CopyN(io.Discard, c, lingerBytes)
 }

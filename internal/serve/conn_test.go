@@ -96,8 +96,8 @@ func TestSlowClientIsEnded(t *testing.T) {
 				if _, err := c.Write([]byte("421 4.4.2 bye\r\n")); !errors.Is(err, os.ErrDeadlineExceeded) {
 					t.Errorf("write to a peer that does not read: %v", err)
 				}
-				if d := time.Since(start); d != refusalTime {
-					t.Errorf("the last line took %v, want %v", d, refusalTime)
+				if d := time.Since(start); d != refusalTimeout {
+					t.Errorf("the last line took %v, want %v", d, refusalTimeout)
 				}
 				c.Close()
 				wg.Wait()
@@ -201,8 +201,8 @@ func TestSilenceInsteadOfClientHello(t *testing.T) {
 			}
 			start := time.Now()
 			err := tls.Server(c, servertest.TLS(t, "localhost")).Handshake()
-			if !errors.Is(err, ExpiredHello) || time.Since(start) != helloTime {
-				t.Errorf("octets each %v: %v after %v, want %v after %v", period, err, time.Since(start), ExpiredHello, helloTime)
+			if !errors.Is(err, ExpiredHello) || time.Since(start) != helloTimeout {
+				t.Errorf("octets each %v: %v after %v, want %v after %v", period, err, time.Since(start), ExpiredHello, helloTimeout)
 			}
 			c.Close()
 			wg.Wait()

@@ -7,61 +7,60 @@ import (
 )
 
 const (
-	// maxTrusted bounds the addresses that are remembered for the reserve.
+	// maxTrusted limits the addresses that are remembered for the reserve.
 	maxTrusted = 8192
-	// trustFor is how long an address is remembered after a log-in.
-	trustFor = time.Hour
+	// trustTTL is how long an address is remembered after a login.
+	trustTTL = time.Hour
 )
 
-// Reasons against a connection, as metrics name them.
+// Reasons for refusing a connection, as metric labels.
 const (
 	byTotal   = "total"
 	byAddress = "address"
 	byMemory  = "memory"
 )
 
-// A gate counts connections. It has no clock and no lock of its own.
+// A gate counts connections. It has no clock or lock of its own.
 type gate struct {
-	most, reserve, perAddr int
-	capLocal               bool
-	proxies                []netip.Prefix
+	limit, reserve, perAddr int
+	capLocal                bool
+	proxies                 []netip.Prefix
 
 	open    int
-	from    map[netip.Addr]int // by block; an address without connections is not in it
+	from    map[netip.Addr]int // by addrKey; only addresses with connections
 	trusted map[netip.Addr]time.Time
 }
 
 func newGate(cfg Config) gate {
 	return gate{
-		most: cfg.Conns, reserve: cfg.Reserve, perAddr: cfg.PerAddr, capLocal: cfg.CapLocal, proxies: cfg.Proxies,
+		limit: cfg.Conns, reserve: cfg.Reserve, perAddr: cfg.PerAddr, capLocal: cfg.CapLocal, proxies: cfg.Proxies,
 		from: make(map[netip.Addr]int), trusted: make(map[netip.Addr]time.Time),
 	}
 }
 
-// block returns what counts as one peer: an IPv4 address, or the /64 that an
-// IPv6 host picks its addresses from.
-func block(a netip.Addr) netip.Addr {
+// addrKey returns the key for per-address limits: the IPv4 address, or the /64 of an IPv6 address.
+func addrKey(a netip.Addr) netip.Addr {
 	if !a.Is6() {
 		return a
 	}
 	p, err := a.WithZone("").Prefix(64)
-	if err != nil { // not for an address of 128 bits
+	if err != nil { // cannot happen for an IPv6 address
 		return a
 	}
 	return p.Addr()
 }
 
-// local reports whether a is this host: loopback, or a Unix socket's zero.
+// local reports whether a is this host: loopback, or the zero Addr of a Unix socket.
 func local(a netip.Addr) bool { return !a.IsValid() || a.IsLoopback() }
 
-// enter counts a connection from a, or returns why not.
+// enter counts a connection from a, or returns the reason for refusing it.
 func (g *gate) enter(a netip.Addr, now time.Time) string {
-	b := block(a)
-	most := g.most
+	b := addrKey(a)
+	limit := g.limit
 	if !local(a) && now.After(g.trusted[b]) {
-		most -= g.reserve
+		limit -= g.reserve
 	}
-	if g.open >= most {
+	if g.open >= limit {
 		return byTotal
 	}
 	if g.capped(a) && g.from[b] >= g.perAddr {
@@ -84,27 +83,27 @@ func (g *gate) leave(a netip.Addr) {
 	if !g.capped(a) {
 		return
 	}
-	b := block(a)
+	b := addrKey(a)
 	if g.from[b]--; g.from[b] <= 0 {
 		delete(g.from, b)
 	}
 }
 
-// trust lets a's block use the reserve for a while.
+// trust lets a use the reserve for trustTTL.
 func (g *gate) trust(a netip.Addr, now time.Time) {
 	if local(a) {
 		return
 	}
-	b := block(a)
+	b := addrKey(a)
 	if _, known := g.trusted[b]; !known && len(g.trusted) >= maxTrusted {
-		g.forget(now)
+		g.evict(now)
 	}
-	g.trusted[b] = now.Add(trustFor)
+	g.trusted[b] = now.Add(trustTTL)
 }
 
-// forget drops what has expired, or else any address: the reserve is a help to
-// known peers, not a right.
-func (g *gate) forget(now time.Time) {
+// evict drops the expired addresses, and arbitrary ones if that is not enough. The reserve is best
+// effort.
+func (g *gate) evict(now time.Time) {
 	for a, until := range g.trusted {
 		if now.After(until) {
 			delete(g.trusted, a)
@@ -118,7 +117,7 @@ func (g *gate) forget(now time.Time) {
 	}
 }
 
-// Trusts reports whether a peer is on this host or in one of the networks.
+// IsTrusted reports whether a peer is on this host or in one of the networks.
 func Trusts(networks []netip.Prefix, a netip.Addr) bool {
 	return local(a) || slices.ContainsFunc(networks, func(n netip.Prefix) bool { return n.Contains(a) })
 }

@@ -14,14 +14,14 @@ func TestListenersShareOneMemoryBudget(t *testing.T) {
 		t.Cleanup(func() { client.Close() })
 		return l.admit(server)
 	}
-	held, reason := admit(first)
+	suppressed, reason := admit(first)
 	if reason != "" {
 		t.Fatalf("the first connection is refused: %s", reason)
 	}
 	if _, reason := admit(second); reason != byMemory {
 		t.Errorf("the second connection: got %q, want %q", reason, byMemory)
 	}
-	held.Close()
+	suppressed.Close()
 	if _, reason := admit(second); reason != "" {
 		t.Errorf("a connection after the first was closed is refused: %s", reason)
 	}

@@ -1,15 +1,13 @@
-// Package serve stands between the kernel's listeners and the mail protocols:
-// it decides who gets a connection, and how long one may be held without
-// being used.
+// Package serve sits between the kernel's listeners and the mail protocols. It enforces connection
+// limits and timeouts.
 //
-// A Listener caps connections in all and by address, tells those beyond the cap
-// why in a few words, and waits when the process is out of descriptors instead
-// of spinning or dying. A Conn, which lies below TLS, bounds each wait for the
-// peer. The protocol libraries set deadlines of their own; those may shorten
-// the bounds here and never lengthen them, so that no state of any library
-// leaves a connection without one.
+// A Listener limits connections in total and per address, and sends a short explanation to those
+// that it refuses. When the process runs out of file descriptors, it backs off instead of spinning
+// or exiting. A Conn, which sits underneath TLS, puts a timeout on every wait for the peer.
+// Protocol libraries set deadlines of their own; those can shorten these timeouts but never extend
+// them, so a connection always has one.
 //
-// It knows no protocol, except that TLS records start with an octet from 20 to
+// The package knows nothing about protocols, except that TLS records start with a byte from 20 to
 // 23 (RFC 8446 section 5.1).
 package serve
 
@@ -28,40 +26,38 @@ import (
 	"github.com/covey-mail/covey/internal/memory"
 )
 
-// A Config says what a Listener admits. The zero Config is usable.
+// Config sets a Listener's limits. The zero Config is usable.
 type Config struct {
-	Name string // in logs and metrics; "" takes the listener's address
+	Name string // for logs and metrics; "" means the listener's address
 
-	// Conns is the most connections open at a time; 0 means 4,096. Keep the sum
-	// over all listeners well below RLIMIT_NOFILE: the process needs
-	// descriptors of its own, and a connection that finds none cannot be told.
+	// Conns is the maximum number of open connections; 0 means 4,096. Keep the sum over all
+	// listeners well below RLIMIT_NOFILE: the process needs descriptors for other things, and a
+	// connection without a descriptor cannot even be sent an error.
 	Conns int
 
-	// PerAddr is the most connections open at a time from one IPv4 address or
-	// IPv6 /64; 0 means 50, below 0 no cap. Loopback and Unix sockets are not
-	// counted, unless CapLocal is set.
+	// PerAddr is the maximum number of open connections from one IPv4 address or IPv6 /64; 0 means
+	// 50, and negative means no limit. Loopback and Unix sockets are exempt unless CapLocal is set.
 	PerAddr  int
 	CapLocal bool
 
-	// Proxies are networks of reverse proxies, which PerAddr does not count: the
-	// protocol above limits their clients with a Clients.
+	// Proxies lists the networks of reverse proxies, which are exempt from PerAddr. The protocol
+	// layer limits their clients with a ClientLimiter.
 	Proxies []netip.Prefix
 
-	// Reserve slots of Conns are kept for loopback, Unix sockets and addresses
-	// from which somebody logged in within the last hour (Conn.Trust), so that
-	// users get in while strangers fill the rest. 0 means an eighth of Conns,
-	// below 0 none; never more than half of Conns.
+	// Reserve is the number of Conns kept for loopback, Unix sockets and addresses from which a
+	// user logged in within the last hour (Conn.Trust), so that users can connect even when
+	// unauthenticated clients fill the rest. 0 means an eighth of Conns, and negative means none.
+	// It is capped at half of Conns.
 	Reserve int
 
-	// Refusal returns what is written to a connection over a cap before it is closed,
-	// such as "421 4.7.0 …\r\n", with why in it: "Too many connections, at most 50".
-	// Leave it nil where TLS comes first.
-	Refusal func(why string) string
+	// Refusal formats the reply that a refused connection gets before it is closed, such as "421
+	// 4.7.0 …\r\n". reason is a text such as "Too many connections, at most 50". Leave it nil for
+	// implicit TLS.
+	Refusal func(reason string) string
 
-	// TLSReply is the reply after which the peer must speak TLS, such as "220
-	// 2.0.0 Ready to start TLS\r\n". When a write equals it, Conn.BeginTLS
-	// follows by itself: for protocol libraries that upgrade a connection
-	// without telling.
+	// TLSReply is the reply after which the peer must speak TLS, such as "220 2.0.0 Ready to start
+	// TLS\r\n". A write that equals it triggers Conn.BeginTLS. It is for protocol libraries that
+	// upgrade a connection without notifying their caller.
 	TLSReply []byte
 
 	// Memory is a budget that several listeners share. Each connection reserves ConnBytes of it,
@@ -70,8 +66,8 @@ type Config struct {
 	ConnBytes int64
 
 	Limits  Limits
-	Logger  *slog.Logger // nil discards
-	Metrics *Metrics     // nil counts into the void; may be shared by listeners
+	Logger  *slog.Logger // nil: discard logs
+	Metrics *Metrics     // nil: not reported; listeners may share it
 }
 
 func (cfg Config) withDefaults(l net.Listener) Config {
@@ -99,18 +95,18 @@ func (cfg Config) withDefaults(l net.Listener) Config {
 }
 
 const (
-	// maxRefusals bounds the connections that are being told that they are
-	// refused; more are closed without a word.
+	// maxRefusals limits the refusal replies that are written concurrently. Further connections are
+	// closed silently.
 	maxRefusals = 16
-	// refusalTime is what a refused peer has to take its line.
-	refusalTime = time.Second
+	// refusalTimeout is the write timeout for a refusal.
+	refusalTimeout = time.Second
 
 	minAcceptDelay = 5 * time.Millisecond
 	maxAcceptDelay = time.Second
 )
 
-// A Listener is a net.Listener whose connections are *Conn. Its methods may be
-// called by several goroutines; one of them accepts.
+// A Listener is a net.Listener that returns *Conn connections. It is safe for concurrent use, but
+// only one goroutine may call Accept.
 type Listener struct {
 	inner net.Listener
 	cfg   Config
@@ -118,17 +114,17 @@ type Listener struct {
 	closing  sync.Once
 	done     chan struct{} // closed by Close
 	refusing sync.WaitGroup
-	notices  Notices
+	limitLog Notices
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	closed   bool
 	refusals int // being written, at most maxRefusals
 	gate     gate
 	open     map[*Conn]struct{}
-	empty    chan struct{} // not nil while Shutdown waits: closed when open gets empty
+	empty    chan struct{} // non-nil while Shutdown waits; closed when open is empty
 }
 
-// Wrap returns a Listener that takes its connections from l and owns it.
+// Wrap returns a Listener that accepts connections from l and takes ownership of it.
 func Wrap(l net.Listener, cfg Config) *Listener {
 	cfg = cfg.withDefaults(l)
 	return &Listener{
@@ -140,9 +136,9 @@ func Wrap(l net.Listener, cfg Config) *Listener {
 	}
 }
 
-// Accept waits for the next connection that is admitted, and returns it as a
-// *Conn. It outlasts a lack of descriptors or memory. After Close the error is
-// net.ErrClosed; any other error is one of the listener itself, and final.
+// Accept waits for the next connection that is within the limits and returns it as a *Conn. It
+// retries when the process is out of descriptors or memory. After Close it returns net.ErrClosed;
+// any other error is fatal to the listener.
 func (l *Listener) Accept() (net.Conn, error) {
 	var delay time.Duration
 	for {
@@ -162,20 +158,20 @@ func (l *Listener) Accept() (net.Conn, error) {
 	}
 }
 
-// afterError waits before the next try and returns how long it waited, or says
-// that there is none.
+// afterError backs off after an accept error and returns the delay that it used. It returns an
+// error if Accept must not retry.
 func (l *Listener) afterError(err error, delay time.Duration) (time.Duration, error) {
 	select {
 	case <-l.done:
 		return 0, net.ErrClosed
 	default:
 	}
-	if !passing(err) {
+	if !isTransient(err) {
 		return 0, fmt.Errorf("accept on %s: %w", l.cfg.Name, err)
 	}
 	l.cfg.Metrics.AcceptErrors.WithLabelValues(l.cfg.Name).Inc()
-	if delay == 0 { // once for each row of errors
-		l.cfg.Logger.Warn("accept fails, trying again", "listener", l.cfg.Name, "err", err)
+	if delay == 0 { // once per series of errors
+		l.cfg.Logger.Warn("accept failed, retrying", "listener", l.cfg.Name, "err", err)
 	}
 	delay = min(max(2*delay, minAcceptDelay), maxAcceptDelay)
 	t := time.NewTimer(delay)
@@ -188,9 +184,9 @@ func (l *Listener) afterError(err error, delay time.Duration) (time.Duration, er
 	}
 }
 
-// passing reports whether an error of accept(2) says something about the moment
-// or about one connection, and not about the listener.
-func passing(err error) bool {
+// isTransient reports whether an accept(2) error is temporary or concerns only one connection,
+// rather than the listener.
+func isTransient(err error) bool {
 	for _, e := range []syscall.Errno{
 		syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM,
 		syscall.ECONNABORTED, syscall.ECONNRESET, syscall.EPROTO, syscall.EPERM,
@@ -204,7 +200,7 @@ func passing(err error) bool {
 	return errors.As(err, &ne) && ne.Timeout()
 }
 
-// admit makes a Conn of c and counts it, or returns the reason against it.
+// admit wraps and counts a connection, or returns the reason for refusing it.
 func (l *Listener) admit(c net.Conn) (*Conn, string) {
 	conn := newConn(l, c)
 	l.mu.Lock()
@@ -215,7 +211,7 @@ func (l *Listener) admit(c net.Conn) (*Conn, string) {
 	if conn.memory = l.cfg.Memory.Empty(); !conn.memory.TryGrowTo(l.cfg.ConnBytes) {
 		return nil, byMemory
 	}
-	if reason := l.gate.enter(conn.remote, conn.born); reason != "" {
+	if reason := l.gate.enter(conn.remote, conn.accepted); reason != "" {
 		conn.memory.Release()
 		return nil, reason
 	}
@@ -239,31 +235,31 @@ func (l *Listener) leave(c *Conn) {
 	}
 }
 
-// refuse tells c why it is not wanted, beside the accepting goroutine, so that a
-// peer that does not read holds up nobody.
+// refuse sends c the reason for its refusal and closes it. The write happens in another goroutine,
+// so that a peer that does not read cannot block Accept.
 func (l *Listener) refuse(c net.Conn, reason string) {
 	l.cfg.Metrics.Refused.WithLabelValues(l.cfg.Name, reason).Inc()
 	l.cfg.Logger.Debug("connection refused", "listener", l.cfg.Name, "remote", c.RemoteAddr(), "reason", reason)
-	var why string
+	var text string
 	switch reason {
 	case byTotal:
-		why = fmt.Sprintf("Too many connections, at most %d", l.cfg.Conns)
-		l.notices.Over(l.cfg.Logger, "[limits] connections", int64(l.cfg.Conns), "listener", l.cfg.Name, "remote", c.RemoteAddr())
+		text = fmt.Sprintf("Too many connections, at most %d", l.cfg.Conns)
+		l.limitLog.Over(l.cfg.Logger, "[limits] connections", int64(l.cfg.Conns), "listener", l.cfg.Name, "remote", c.RemoteAddr())
 	case byMemory:
-		why = "Too many connections, try again later"
-		l.notices.Over(l.cfg.Logger, "[limits] memory", l.cfg.Memory.Stats().Limit, "listener", l.cfg.Name, "remote", c.RemoteAddr())
+		text = "Too many connections, try again later"
+		l.limitLog.Over(l.cfg.Logger, "[limits] memory", l.cfg.Memory.Stats().Limit, "listener", l.cfg.Name, "remote", c.RemoteAddr())
 	case byAddress:
-		why = fmt.Sprintf("Too many connections from your address, at most %d", l.cfg.PerAddr)
-		l.notices.Over(l.cfg.Logger, "[limits] per_address", int64(l.cfg.PerAddr), "listener", l.cfg.Name, "remote", c.RemoteAddr())
+		text = fmt.Sprintf("Too many connections from your address, at most %d", l.cfg.PerAddr)
+		l.limitLog.Over(l.cfg.Logger, "[limits] per_address", int64(l.cfg.PerAddr), "listener", l.cfg.Name, "remote", c.RemoteAddr())
 	}
-	if !l.startRefusal(c, why) {
-		_ = c.Close() // the peer learns nothing either way
+	if !l.startRefusal(c, text) {
+		_ = c.Close()
 	}
 }
 
-// startRefusal starts a writer, unless there are too many or Close is waiting
-// for the last of them.
-func (l *Listener) startRefusal(c net.Conn, why string) bool {
+// startRefusal starts a goroutine to write a refusal, unless there are too many or the listener is
+// closed.
+func (l *Listener) startRefusal(c net.Conn, text string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed || l.cfg.Refusal == nil || l.refusals == maxRefusals {
@@ -271,8 +267,8 @@ func (l *Listener) startRefusal(c net.Conn, why string) bool {
 	}
 	l.refusals++
 	l.refusing.Go(func() {
-		_ = c.SetDeadline(time.Now().Add(refusalTime))
-		_, _ = io.WriteString(c, l.cfg.Refusal(why))
+		_ = c.SetDeadline(time.Now().Add(refusalTimeout))
+		_, _ = io.WriteString(c, l.cfg.Refusal(text))
 		_ = c.Close()
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -281,12 +277,11 @@ func (l *Listener) startRefusal(c net.Conn, why string) bool {
 	return true
 }
 
-// Addr returns the address listened on.
+// Addr returns the listener's address.
 func (l *Listener) Addr() net.Addr { return l.inner.Addr() }
 
-// Close stops accepting and waits for the last refusals to be written, at most
-// a second. Connections accepted stay open. It may be called again, and returns
-// the same.
+// Close stops accepting and waits up to a second for pending refusals to be written. Accepted
+// connections stay open. It is idempotent.
 func (l *Listener) Close() error {
 	var err error
 	l.closing.Do(func() {
@@ -302,9 +297,8 @@ func (l *Listener) Close() error {
 	return err
 }
 
-// Shutdown closes the listener and waits until the last of its connections is
-// closed. When ctx ends first it closes the rest and returns ctx's error. It is
-// called once.
+// Shutdown closes the listener and waits for all its connections to close. If ctx is done first, it
+// closes them and returns ctx.Err(). It must be called only once.
 func (l *Listener) Shutdown(ctx context.Context) error {
 	err := l.Close()
 	l.mu.Lock()

@@ -123,7 +123,7 @@ func TestAcceptReturnsAFaultOfTheListener(t *testing.T) {
 
 // Caps in all and by address, and slots kept for known peers.
 func TestRefusedPastTheCaps(t *testing.T) {
-	refusal := func(why string) string { return "421 4.7.0 " + why + "\r\n" }
+	refusal := func(text string) string { return "421 4.7.0 " + text + "\r\n" }
 	const perAddress, total = "421 4.7.0 Too many connections from your address, at most 2\r\n", "421 4.7.0 Too many connections, at most 6\r\n"
 	var log bytes.Buffer
 	s := newScript()
@@ -226,8 +226,8 @@ func TestRefusalsAreBounded(t *testing.T) {
 		}
 		start := time.Now()
 		l.Close()
-		if d := time.Since(start); d > refusalTime {
-			t.Errorf("close took %v, want at most %v", d, refusalTime)
+		if d := time.Since(start); d > refusalTimeout {
+			t.Errorf("close took %v, want at most %v", d, refusalTimeout)
 		}
 		client.Close()
 	})
@@ -247,10 +247,10 @@ func TestGateForgetsTrustWithinItsBound(t *testing.T) {
 	for range 4 {
 		g.enter(netip.MustParseAddr("198.51.100.1"), now)
 	}
-	if got := g.enter(a, now.Add(trustFor)); got != "" {
+	if got := g.enter(a, now.Add(trustTTL)); got != "" {
 		t.Errorf("a trusted address is refused: %s", got)
 	}
-	if got := g.enter(a, now.Add(trustFor+1)); got != "total" {
+	if got := g.enter(a, now.Add(trustTTL+1)); got != "total" {
 		t.Errorf("an address whose trust has ended: got %q, want total", got)
 	}
 	if g.enter(netip.Addr{}, now) != "" {

@@ -5,10 +5,9 @@ import (
 	"net"
 )
 
-// TLS returns a listener for a port on which TLS comes first. Its connections
-// are *tls.Conn over *Conn; the handshake is done by their first Read, Write or
-// Handshake, in the goroutine of the connection, and starts under the bounds of
-// BeginTLS. Closing either listener closes both.
+// TLS returns a listener for an implicit TLS port. Its connections are *tls.Conn over *Conn. The
+// handshake runs in the connection's goroutine on the first Read, Write or Handshake, under the
+// rules of BeginTLS. Closing either listener closes both.
 func TLS(l *Listener, config *tls.Config) net.Listener {
 	return &tlsListener{Listener: l, config: config}
 }

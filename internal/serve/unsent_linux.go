@@ -9,33 +9,33 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Unsent returns how many octets written to the connection the peer's kernel
-// has not acknowledged; 0 means that everything reached it. It does not block.
+// Unsent returns how many written bytes the peer's kernel has not acknowledged; 0 means that
+// everything has arrived. It does not block.
 func (c *Conn) Unsent() (int, error) {
 	if c.raw == nil {
-		return 0, fmt.Errorf("unsent octets of %T: no descriptor", c.Conn)
+		return 0, fmt.Errorf("unsent bytes of %T: no descriptor", c.Conn)
 	}
 	var n int
 	var ioErr error
 	if err := c.raw.Control(func(fd uintptr) { n, ioErr = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ) }); err != nil {
-		return 0, fmt.Errorf("unsent octets: %w", err)
+		return 0, fmt.Errorf("unsent bytes: %w", err)
 	}
 	if ioErr != nil {
-		return 0, fmt.Errorf("unsent octets: SIOCOUTQ: %w", ioErr)
+		return 0, fmt.Errorf("unsent bytes: SIOCOUTQ: %w", ioErr)
 	}
 	return n, nil
 }
 
-// Acknowledged closes our side of a connection whose peer has closed its own. It waits until
-// the peer's kernel has acknowledged everything or reset the connection, but no longer than
-// wait. It reports false if something was not acknowledged, and true if that is not known.
+// Acknowledged closes our side of a connection whose peer has closed its own. It waits, for at most
+// wait, until the peer's kernel has acknowledged everything or reset the connection. It returns
+// false only if some data is known to be unacknowledged.
 func (c *Conn) Acknowledged(wait time.Duration) bool {
 	if n, err := c.Unsent(); err != nil || n == 0 {
 		return true
 	}
 	if w, ok := c.Conn.(interface{ CloseWrite() error }); ok && w.CloseWrite() == nil {
 		_ = c.Conn.SetReadDeadline(time.Now().Add(wait))
-		// With both sides ended the next event is that the kernel is done with it.
+		// With both sides shut down, the next event is the socket reaching the closed state.
 		_ = c.raw.Read(func(fd uintptr) bool {
 			info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
 			return err != nil || info.State == unix.BPF_TCP_CLOSE
@@ -51,20 +51,20 @@ func (c *Conn) Connected() bool {
 	if c.raw == nil {
 		return false
 	}
-	here := false
+	connected := false
 	err := c.raw.Control(func(fd uintptr) {
 		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
-			// What is merely not acknowledged yet is on its way: an answer may be
-			// delayed, but not for as long as until it is sent again (RFC 6298).
-			here = info.State == unix.BPF_TCP_ESTABLISHED && info.Retransmits == 0
+			// Unacknowledged data is normal, because ACKs may be delayed. They are not delayed long
+			// enough to cause a retransmission (RFC 6298).
+			connected = info.State == unix.BPF_TCP_ESTABLISHED && info.Retransmits == 0
 			return
 		}
-		// Another kind of stream: it has ended if there is nothing to read, at once.
+		// Not TCP: the stream has ended if a nonblocking read returns EOF.
 		var b [1]byte
 		n, _, err := unix.Recvfrom(int(fd), b[:], unix.MSG_PEEK|unix.MSG_DONTWAIT)
-		here = n > 0 || errors.Is(err, unix.EAGAIN)
+		connected = n > 0 || errors.Is(err, unix.EAGAIN)
 	})
-	return err == nil && here
+	return err == nil && connected
 }
 
 // maxUnsent is how much a connection may queue in the kernel beyond what is in flight.

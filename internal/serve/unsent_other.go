@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// Unsent is known on Linux only; elsewhere it is an error, so that nobody takes
-// a reply for received on its word.
+// Unsent is supported only on Linux. Elsewhere it returns an error, so that callers do not assume
+// that a reply was received.
 func (c *Conn) Unsent() (int, error) { return 0, errors.ErrUnsupported }
 
-// Acknowledged is known on Linux only.
+// Acknowledged is supported only on Linux; elsewhere it returns true.
 func (c *Conn) Acknowledged(time.Duration) bool { return true }
 
-// Connected is known on Linux only.
+// Connected is supported only on Linux; elsewhere it returns false.
 func (c *Conn) Connected() bool { return false }
 
 // LimitUnsent has an effect on Linux only.

@@ -11,76 +11,75 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// maxCopies bounds how many different copies of a state are open at a time.
+// maxCopies limits the snapshots of one state that are open at the same time.
 const maxCopies = 4
 
-// A Copy is what a copy of a state is made of.
+// A Copy holds the parts of a snapshot.
 type Copy struct {
 	Header Header
 	File   *FileCopy
-	Pieces Pieces // nil: there are none
-	Let    func() // called when the copy is closed, to let go what it refers to; nil: nothing
+	Pieces Pieces // nil if there are none
+	Let    func() // optional; called on close to release the data that the snapshot pins
 }
 
-// Pieces are the pieces of a copy, with their headers, one after the other.
+// Pieces is a snapshot's pieces, each with its header, concatenated.
 type Pieces interface {
 	io.ReaderAt
 	io.Closer
 }
 
-// Copies are the open copies of one state. The zero Copies has none. Its methods
-// may be called by any number of goroutines, also while locks of the state are
-// held: it takes none of those.
+// Copies tracks the open snapshots of one state. The zero value is ready for concurrent use. Its
+// methods take none of the state's locks, so they may be called with those held.
 type Copies struct {
-	mu   sync.Mutex // guards what follows
-	list []*shared
-	made uint64
+	mu   sync.Mutex // guards the fields below
+	list []*sharedCopy
+	seq  uint64
 }
 
-// A shared copy has one or more users.
-type shared struct {
-	of    *Copies
+// A sharedCopy is a reference-counted snapshot.
+type sharedCopy struct {
+	owner *Copies
 	copy  Copy
-	users int // guarded by of.mu
+	users int // guarded by owner.mu
 
-	mu     sync.Mutex // guards what follows; of.mu is not taken while it is held
+	mu     sync.Mutex // guards the fields below; owner.mu is not acquired while it is held
 	stream *Stream
 	closed bool
 }
 
-// Open returns a copy of a state that has applied commands up to an index. Users
-// who come while one is being made, or while nothing was applied since, share
-// it; otherwise begin makes it, the nth. covey.Limit: too many are open.
+// Open returns a snapshot of a state whose last applied index is applied. It reuses a snapshot that
+// is still being copied or is at that index. Otherwise it calls begin with a sequence number to
+// create one. It returns covey.Limit if too many are open.
 func (c *Copies) Open(applied uint64, begin func(n uint64) (Copy, error)) (Snapshot, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	i := slices.IndexFunc(c.list, func(s *shared) bool { return s.copy.current(applied) })
+	i := slices.IndexFunc(c.list, func(s *sharedCopy) bool { return s.copy.current(applied) })
 	if i < 0 {
 		if len(c.list) >= maxCopies {
-			return nil, covey.Errorf(covey.Limit, "%d copies are open", len(c.list))
+			return nil, covey.Errorf(covey.Limit, "too many open snapshots (%d)", len(c.list))
 		}
-		c.made++
-		made, err := begin(c.made)
+		c.seq++
+		created, err := begin(c.seq)
 		if err != nil {
 			return nil, err
 		}
 		i = len(c.list)
-		c.list = append(c.list, &shared{of: c, copy: made, stream: NewStream(made.Header, made.File, made.Pieces)})
+		c.list = append(c.list, &sharedCopy{owner: c, copy: created, stream: NewStream(created.Header, created.File, created.Pieces)})
 	}
 	c.list[i].users++
-	return &user{shared: c.list[i]}, nil
+	return &handle{shared: c.list[i]}, nil
 }
 
-// current reports whether a copy is as good as one made now.
+// current reports whether the snapshot is as good as a new one.
 func (c *Copy) current(applied uint64) bool {
 	if c.File.Copying() {
 		return true
 	}
-	_, err := c.File.Sum() // does not wait any more
+	_, err := c.File.Sum() // does not block now
 	return err == nil && c.Header.Index == applied
 }
 
-// Close closes all copies, whoever uses them.
+// Close closes all snapshots, even those in use.
 func (c *Copies) Close() error {
 	c.mu.Lock()
 	list := c.list
@@ -93,14 +92,14 @@ func (c *Copies) Close() error {
 	return errors.Join(errs...)
 }
 
-// leave takes a user away, and closes the copy after the last.
-func (s *shared) leave() error {
-	c := s.of
+// release drops a reference, and closes the snapshot after the last one.
+func (s *sharedCopy) release() error {
+	c := s.owner
 	c.mu.Lock()
 	s.users--
 	last := s.users == 0
 	if last {
-		c.list = slices.DeleteFunc(c.list, func(o *shared) bool { return o == s })
+		c.list = slices.DeleteFunc(c.list, func(o *sharedCopy) bool { return o == s })
 	}
 	c.mu.Unlock()
 	if !last {
@@ -109,9 +108,9 @@ func (s *shared) leave() error {
 	return s.close()
 }
 
-// close gives back what the copy takes. It may be called twice.
-func (s *shared) close() error {
-	s.copy.File.Stop() // a reader may wait for it
+// close frees the snapshot's resources. It is idempotent.
+func (s *sharedCopy) close() error {
+	s.copy.File.Stop() // a reader may be waiting for it
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
@@ -128,34 +127,34 @@ func (s *shared) close() error {
 	return err
 }
 
-// A user has a share of a copy.
-type user struct {
-	shared *shared
-	left   atomic.Bool
+// A handle is one reference to a sharedCopy.
+type handle struct {
+	shared *sharedCopy
+	closed atomic.Bool
 }
 
 // Index implements Snapshot.
-func (u *user) Index() uint64 { return u.shared.copy.Header.Index }
+func (u *handle) Index() uint64 { return u.shared.copy.Header.Index }
 
 // ReadChunk implements Snapshot.
-func (u *user) ReadChunk(n uint64) ([]byte, error) {
+func (u *handle) ReadChunk(n uint64) ([]byte, error) {
 	s := u.shared
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed || u.left.Load() {
-		return nil, covey.Errorf(covey.Unavailable, "copy of shard %d is closed", s.copy.Header.Group)
+	if s.closed || u.closed.Load() {
+		return nil, covey.Errorf(covey.Unavailable, "snapshot of shard %d is closed", s.copy.Header.Group)
 	}
 	b, err := s.stream.ReadChunk(n)
 	if err != nil && err != io.EOF {
-		err = fmt.Errorf("copy of shard %d: %w", s.copy.Header.Group, err)
+		err = fmt.Errorf("snapshot of shard %d: %w", s.copy.Header.Group, err)
 	}
 	return b, err
 }
 
 // Close implements Snapshot.
-func (u *user) Close() error {
-	if u.left.Swap(true) {
+func (u *handle) Close() error {
+	if u.closed.Swap(true) {
 		return nil
 	}
-	return u.shared.leave()
+	return u.shared.release()
 }

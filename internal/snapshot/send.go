@@ -10,29 +10,29 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A Stream cuts a copy into chunks. It is for one goroutine at a time.
+// A Stream splits a snapshot into chunks. It is not safe for concurrent use.
 type Stream struct {
 	id       uint64
 	size     int64
 	head     []byte
 	database *FileCopy
-	at       [3]int64    // where database, pieces and end begin
-	pieces   io.ReaderAt // nil: there are none
+	offsets  [3]int64    // offsets of the database, the pieces and the trailer
+	pieces   io.ReaderAt // nil if there are none
 }
 
-// NewStream returns the stream of a database that is being copied, and the
-// pieces behind it with their headers. It takes possession of neither.
+// NewStream returns the stream for a database that is being copied, followed by the pieces with
+// their headers. It takes ownership of neither.
 func NewStream(h Header, database *FileCopy, pieces io.ReaderAt) *Stream {
 	var id [8]byte
 	rand.Read(id[:]) // never fails
 	s := &Stream{
 		id: binary.LittleEndian.Uint64(id[:]), size: h.Size(), head: h.encode(), database: database, pieces: pieces,
 	}
-	s.at = [3]int64{headerSize, headerSize + h.Database, s.size - endSize}
+	s.offsets = [3]int64{headerSize, headerSize + h.Database, s.size - endSize}
 	return s
 }
 
-// ReadChunk returns chunk n as Snapshot.ReadChunk does.
+// ReadChunk returns chunk n. See Snapshot.ReadChunk.
 func (s *Stream) ReadChunk(n uint64) ([]byte, error) {
 	if n > uint64(s.size)/payloadSize || int64(n)*payloadSize >= s.size {
 		return nil, io.EOF
@@ -42,32 +42,32 @@ func (s *Stream) ReadChunk(n uint64) ([]byte, error) {
 	for p := b[chunkHeader:]; len(p) > 0; {
 		k, err := s.readAt(p, from)
 		if err != nil {
-			return nil, fmt.Errorf("chunk %d of the copy: %w", n, err)
+			return nil, fmt.Errorf("snapshot chunk %d: %w", n, err)
 		}
 		p, from = p[k:], from+int64(k)
 	}
-	signChunk(b, s.id, n)
+	fillChunkHeader(b, s.id, n)
 	return b, nil
 }
 
-// readAt reads as much as one part of the stream has at off.
+// readAt reads at off, up to the end of the section of the stream that contains it.
 func (s *Stream) readAt(p []byte, off int64) (int, error) {
 	switch {
-	case off < s.at[0]:
+	case off < s.offsets[0]:
 		return copy(p, s.head[off:]), nil
-	case off < s.at[1]:
-		return s.part(s.database, p, off-s.at[0], s.at[1]-off)
-	case off < s.at[2]:
-		return s.part(s.pieces, p, off-s.at[1], s.at[2]-off)
+	case off < s.offsets[1]:
+		return s.part(s.database, p, off-s.offsets[0], s.offsets[1]-off)
+	case off < s.offsets[2]:
+		return s.part(s.pieces, p, off-s.offsets[1], s.offsets[2]-off)
 	}
 	sum, err := s.database.Sum()
 	if err != nil {
 		return 0, err
 	}
-	return copy(p, appendEnd(nil, sum)[off-s.at[2]:]), nil
+	return copy(p, appendEnd(nil, sum)[off-s.offsets[2]:]), nil
 }
 
-// part fills p from a part of which left bytes are to come.
+// part fills p from a section that has left bytes remaining.
 func (s *Stream) part(r io.ReaderAt, p []byte, off, left int64) (int, error) {
 	p = p[:min(int64(len(p)), left)]
 	n, err := r.ReadAt(p, off)
@@ -75,7 +75,7 @@ func (s *Stream) part(r io.ReaderAt, p []byte, off, left int64) (int, error) {
 		return n, nil
 	}
 	if err == nil || errors.Is(err, io.EOF) {
-		err = covey.Errorf(covey.Internal, "%d octets are missing", left-int64(n))
+		err = covey.Errorf(covey.Internal, "%d bytes are missing", left-int64(n))
 	}
 	return 0, err
 }

@@ -1,59 +1,55 @@
-// Package snapshot is what a state machine and the Raft group that drives it
-// agree on about copies of the whole state: one replica's Snapshot is read in
-// chunks, carried to another, and put together there by a Restorer.
+// Package snapshot defines how a state machine and its Raft group exchange snapshots of the whole
+// state. One replica's Snapshot is read in chunks, sent to another replica, and reassembled there
+// by a Restorer.
 //
-// It has the contracts, the format of the chunks (format.go), a file copy that
-// goes on beside its owner's work, what Restorers have in common (intake.go), and
-// the steps by which a staged database takes the place of the old one (stage.go). What is in a database, and what it refers
-// to outside, is the state machine's business; how chunks travel, and in which
-// order they are asked for, is the group's.
+// The package contains the interfaces, the chunk format (format.go), a background file copy, the
+// code that Restorers share (restorer.go), and the steps that replace a database with a staged one
+// (install.go). The state machine defines the contents of the database and the external data that
+// it refers to. The Raft group decides how chunks are transported and in which order they are
+// requested.
 //
-// Limits: 1 MiB a chunk, 256 KiB a piece.
+// Limits: 1 MiB per chunk, 256 KiB per piece.
 package snapshot
 
-// ChunkSize bounds a chunk, in bytes.
+// ChunkSize is the maximum size of a chunk, in bytes.
 const ChunkSize = 1 << 20
 
-// MetaSize bounds what is kept with an installed copy, in bytes.
+// MetaSize is the maximum size of the metadata stored with an installed snapshot, in bytes.
 const MetaSize = 64 << 10
 
-// A Snapshot is a copy of a state as of one command, in chunks. It stays as it
-// is while later commands are applied, and holds disk room until it is closed.
+// A Snapshot is a copy of a state as of one command, read in chunks. It does not change when later
+// commands are applied, and occupies disk space until it is closed.
 type Snapshot interface {
-	// Index returns the index of the last command that is part of it.
+	// Index returns the index of the last command that the snapshot includes.
 	Index() uint64
 
-	// ReadChunk returns chunk n, counted from 0; io.EOF behind the last. Any
-	// chunk may be read at any time and again, and is the same bytes each time;
-	// reading them in ascending order is cheapest. It blocks on the disk and is
-	// not to be called concurrently, Close aside. The bytes are the caller's.
+	// ReadChunk returns chunk n, counting from 0, or io.EOF after the last. Chunks may be read
+	// repeatedly and in any order with the same result, but ascending order is cheapest. It blocks
+	// on disk I/O and must not be called concurrently, except with Close. The caller owns the
+	// returned bytes.
 	//
-	// covey.Unavailable: the state was closed or replaced meanwhile. Any error but
-	// io.EOF is of this copy, not of the state: close it, and take another.
+	// covey.Unavailable means that the state has been closed or replaced. Any error other than
+	// io.EOF concerns this snapshot, not the state: close it and take another.
 	ReadChunk(n uint64) ([]byte, error)
 
-	// Close gives back what the copy holds. It may be called twice, and waits for
-	// a ReadChunk under way.
+	// Close frees the snapshot's resources. It is idempotent and waits for a ReadChunk in progress.
 	Close() error
 }
 
-// A Restorer takes in a copy of a state made elsewhere. Nothing of it can be
-// seen, or survives a restart of the process, before it is installed. Its
-// methods are called by one goroutine at a time and block on the disk.
+// A Restorer receives a snapshot from another replica. Until it is installed, the snapshot is
+// invisible and does not survive a restart. The methods block on disk I/O and must not be called
+// concurrently.
 type Restorer interface {
-	// WriteChunk takes the next chunk of a Snapshot, from 0 on without gaps. The
-	// bytes are not kept. covey.Corrupt: they are no part of a copy of this
-	// state; covey.DiskFull: there is no room. After an error the only call left
-	// is Abort.
+	// WriteChunk receives the next chunk of a Snapshot, starting at 0 and without gaps. It does not
+	// retain b. It returns covey.Corrupt if b is not part of a snapshot of this state, and
+	// covey.DiskFull if the disk is full. After an error, only Abort may be called.
 	WriteChunk(b []byte) error
 
-	// Stage is called when all chunks were written. It verifies the copy, makes
-	// it durable, and returns the index of the last command in it. A copy that is
-	// cut off or does not match its checksum is covey.Corrupt. After an error the
-	// only call left is Abort.
+	// Stage is called after the last chunk. It verifies the snapshot, makes it durable, and returns
+	// the index of its last command. It returns covey.Corrupt if the snapshot is truncated or fails
+	// its checksum. After an error, only Abort may be called.
 	Stage() (index uint64, err error)
 
-	// Abort drops what was taken in. After an Install, and when called again, it
-	// does nothing.
+	// Abort discards the received data. It does nothing after Install or an earlier Abort.
 	Abort() error
 }

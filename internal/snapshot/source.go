@@ -9,25 +9,24 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 )
 
-// A Source is a database file that SQLite has open, in WAL mode and for itself,
-// and of which copies are made. After a checkpoint the file is the state, and it
-// stays as it is until the next one: so a copy is made by putting that off. Its
-// methods are called by one goroutine at a time.
+// A Source makes snapshots of a database file that SQLite has open exclusively in WAL mode. After a
+// checkpoint, the file holds the whole state and does not change until the next one, so it can be
+// copied while checkpoints are postponed. A Source is not safe for concurrent use.
 type Source struct {
 	fs   durable.FS
 	path string
 
-	// file is opened for the first copy. To close it would end the locks that
-	// SQLite has on the same file, so it stays open until SQLite has closed.
+	// file is opened for the first copy. Closing it would release SQLite's locks on the same file,
+	// so it stays open until SQLite has closed the database.
 	file durable.File
-	copy *FileCopy // the latest; nil: there was none
+	copy *FileCopy // the latest copy, or nil
 }
 
-// NewSource returns the Source of the database at path. It does no I/O.
+// NewSource returns the Source for the database at path. It does no I/O.
 func NewSource(fsys durable.FS, path string) *Source { return &Source{fs: fsys, path: path} }
 
-// Copy begins to copy the file to another name. A checkpoint has just been made,
-// and no copy is under way. It returns the file's length too.
+// Copy starts copying the file to name, and also returns the file's size. The caller must have just
+// made a checkpoint, and no other copy may be in progress.
 func (s *Source) Copy(name string) (*FileCopy, int64, error) {
 	if s.file == nil {
 		f, err := s.fs.Open(s.path, os.O_RDONLY, 0)
@@ -44,18 +43,17 @@ func (s *Source) Copy(name string) (*FileCopy, int64, error) {
 	return s.copy, size, err
 }
 
-// Copying reports whether the file is being read, and so may not be written to:
-// SQLite must not make a checkpoint.
+// Copying reports whether the file is being read. While it is, SQLite must not checkpoint.
 func (s *Source) Copying() bool { return s.copy != nil && s.copy.Copying() }
 
-// Stop ends a copy that is under way; it comes to nothing.
+// Stop cancels a copy in progress.
 func (s *Source) Stop() {
 	if s.copy != nil {
 		s.copy.Stop()
 	}
 }
 
-// LogSize returns the length of the write-ahead log in bytes, 0 if there is none.
+// LogSize returns the size of the write-ahead log in bytes, or 0 if there is none.
 func (s *Source) LogSize() int64 {
 	st, err := s.fs.Stat(s.path + "-wal")
 	if err != nil {
@@ -64,13 +62,12 @@ func (s *Source) LogSize() int64 {
 	return st.Size()
 }
 
-// SyncLog puts the write-ahead log on stable storage: that is a checkpoint while
-// there can be no other. No lock of SQLite is on that file, so it may be opened
-// and closed.
+// SyncLog writes the write-ahead log to stable storage, which substitutes for a checkpoint while
+// those are postponed. SQLite holds no lock on that file, so it is safe to open and close it.
 func (s *Source) SyncLog() error {
 	f, err := s.fs.Open(s.path+"-wal", os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // nothing was written since SQLite opened the database
+		return nil // nothing has been written since SQLite opened the database
 	}
 	if err != nil {
 		return err
@@ -78,10 +75,10 @@ func (s *Source) SyncLog() error {
 	return errors.Join(f.Sync(), f.Close(), s.fs.SyncDir(filepath.Dir(s.path)))
 }
 
-// Close is called when SQLite has closed the database, after Stop.
+// Close must be called after Stop, once SQLite has closed the database.
 func (s *Source) Close() {
 	if s.file != nil {
-		s.file.Close() // nothing was written by it
+		s.file.Close() // read-only, so the error does not matter
 		s.file = nil
 	}
 }

@@ -92,7 +92,7 @@ func chunks(t testing.TB, s *Stream) [][]byte {
 			t.Fatalf("chunk %d: %v", n, err)
 		}
 		if len(b) > ChunkSize {
-			t.Fatalf("chunk %d has %d octets", n, len(b))
+			t.Fatalf("chunk %d has %d bytes", n, len(b))
 		}
 		list = append(list, b)
 	}
@@ -143,7 +143,7 @@ func TestStream(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got.head != h || !bytes.Equal(got.database, database) {
-				t.Errorf("header %+v, want %+v; database of %d octets", got.head, h, len(got.database))
+				t.Errorf("header %+v, want %+v; database of %d bytes", got.head, h, len(got.database))
 			}
 			if !reflect.DeepEqual(got.pieces, tt.pieces) { // cmp.Diff of so much takes seconds
 				t.Error("pieces differ")
@@ -156,7 +156,7 @@ func TestStream(t *testing.T) {
 			}
 			for _, n := range []uint64{uint64(len(all)), 1 << 40, 1<<64 - 1} {
 				if b, err := s.ReadChunk(n); err != io.EOF || b != nil {
-					t.Errorf("chunk %d: %d octets, error %v", n, len(b), err)
+					t.Errorf("chunk %d: %d bytes, error %v", n, len(b), err)
 				}
 			}
 			if err := r.WriteChunk(all[0]); !errors.Is(err, covey.Corrupt) {
@@ -222,7 +222,7 @@ func TestBadChunks(t *testing.T) {
 func resign(b []byte) []byte {
 	b = bytes.Clone(b)
 	_, id, n, _ := parseChunk(b)
-	signChunk(b, id, n)
+	fillChunkHeader(b, id, n)
 	return b
 }
 
@@ -232,7 +232,7 @@ func cut(stream []byte) [][]byte {
 	for n := uint64(0); len(stream) > 0; n++ {
 		k := min(len(stream), payloadSize)
 		b := append(make([]byte, chunkHeader), stream[:k]...)
-		signChunk(b, 5, n)
+		fillChunkHeader(b, 5, n)
 		list, stream = append(list, b), stream[k:]
 	}
 	return list
@@ -330,7 +330,7 @@ type counter struct {
 
 func (c *counter) Begin(h Header) error {
 	c.head = h
-	return h.valid()
+	return h.validate()
 }
 
 func (c *counter) Database(p []byte) error {
@@ -342,7 +342,7 @@ func (c *counter) Piece(_ Condition, p []byte) error {
 	c.pieces++
 	c.bytes += int64(len(p))
 	if len(p) == 0 || len(p) > PieceSize || c.database != c.head.Database {
-		c.t.Errorf("piece of %d octets after %d of the database", len(p), c.database)
+		c.t.Errorf("piece of %d bytes after %d of the database", len(p), c.database)
 	}
 	return nil
 }
@@ -365,7 +365,7 @@ func FuzzReceiver(f *testing.F) {
 			t.Errorf("more came than %+v: %+v", c.head, c)
 		}
 		if err == nil && r.End() == nil && int64(len(stream)) != c.head.Size() {
-			t.Errorf("a stream of %d octets is whole, though it says %d", len(stream), c.head.Size())
+			t.Errorf("a stream of %d bytes is whole, though it says %d", len(stream), c.head.Size())
 		}
 		if err := NewReceiver(c).WriteChunk(stream); err != nil && covey.KindOf(err) != covey.Corrupt {
 			t.Errorf("error %v", err)

@@ -1,18 +1,18 @@
-// Package socketmap speaks the protocol by which mail transfer agents ask another program
-// for what is in a table: Postfix's socketmap_table(5), sendmail's maps of class socket.
+// Package socketmap implements the protocol that MTAs use to look up table entries in another
+// program: Postfix's socketmap_table(5) and sendmail's socket maps.
 //
-// Question and answer are netstrings, a length in decimal digits, a colon, so many octets
-// and a comma. A connection carries one question after the other:
+// Requests and replies are netstrings: a decimal length, a colon, that many bytes, and a comma. A
+// connection carries one request at a time:
 //
-//	transport alice@example.org        name of the map, one space, key
+//	transport alice@example.org        request: map name, one space, key
 //	OK lmtp:inet:[192.0.2.7]:24        the value
-//	NOTFOUND                           (with a space at the end) there is nothing under the key
-//	TEMP reason                        ask again later; TIMEOUT from others is the same
-//	PERM reason                        the question cannot be answered
+//	NOTFOUND                           (with a trailing space) no such key
+//	TEMP reason                        try again later; TIMEOUT means the same
+//	PERM reason                        permanent failure
 //
-// A key may have any octets, spaces too. Limits: a netstring has at most 100,000 octets, as
-// in Postfix. A server looks at no question that is longer than 4,096: no address is, and it
-// has nothing under such a key.
+// A key may contain any bytes, including spaces. A netstring is limited to 100,000 bytes, as in
+// Postfix. The server answers NOTFOUND to any request over 4,096 bytes, because no address is that
+// long.
 package socketmap
 
 import (
@@ -30,17 +30,17 @@ import (
 )
 
 const (
-	maxString   = 100_000 // octets of a netstring
-	maxQuestion = 4096    // octets of one that a server looks at
-	maxDigits   = 6       // of a length
+	maxString  = 100_000 // bytes in a netstring
+	maxRequest = 4096    // bytes in a request that the server processes
+	maxDigits  = 6       // digits in a length
 )
 
-// errTooLong is the error of a netstring that was skipped.
-var errTooLong = covey.Errorf(covey.TooBig, "netstring is too long to be looked at")
+// errTooLong is returned for a netstring that was skipped.
+var errTooLong = covey.Errorf(covey.TooBig, "netstring is too long")
 
-// read reads a netstring. One that has more than most octets is skipped, and errTooLong.
-// At the end of input between two netstrings the error is io.EOF.
-func read(r *bufio.Reader, most int) (string, error) {
+// read reads a netstring. If it is longer than limit, read skips it and returns errTooLong. It
+// returns io.EOF only between netstrings.
+func read(r *bufio.Reader, limit int) (string, error) {
 	size, digits := 0, 0
 	for {
 		c, err := r.ReadByte()
@@ -59,39 +59,39 @@ func read(r *bufio.Reader, most int) (string, error) {
 		size = 10*size + int(c-'0')
 	}
 	if size > maxString {
-		return "", covey.Errorf(covey.Invalid, "netstring of %d octets, want at most %d", size, maxString)
+		return "", covey.Errorf(covey.Invalid, "netstring of %d bytes, want at most %d", size, maxString)
 	}
 	var s []byte
-	if size > most {
+	if size > limit {
 		if _, err := r.Discard(size); err != nil {
-			return "", cut(err)
+			return "", unexpectedEOF(err)
 		}
 	} else {
 		s = make([]byte, size)
 		if _, err := io.ReadFull(r, s); err != nil {
-			return "", cut(err)
+			return "", unexpectedEOF(err)
 		}
 	}
 	switch c, err := r.ReadByte(); {
 	case err != nil:
-		return "", cut(err)
+		return "", unexpectedEOF(err)
 	case c != ',':
-		return "", covey.Errorf(covey.Invalid, "netstring without a comma at its end")
-	case size > most:
+		return "", covey.Errorf(covey.Invalid, "netstring without a trailing comma")
+	case size > limit:
 		return "", errTooLong
 	}
 	return string(s), nil
 }
 
-// cut returns the error of a read within a netstring.
-func cut(err error) error {
+// unexpectedEOF converts io.EOF inside a netstring to io.ErrUnexpectedEOF.
+func unexpectedEOF(err error) error {
 	if err == io.EOF {
 		return io.ErrUnexpectedEOF
 	}
 	return err
 }
 
-// write writes a netstring at once.
+// write writes a netstring in a single Write.
 func write(w io.Writer, s string) error {
 	b := make([]byte, 0, len(s)+maxDigits+2)
 	b = append(strconv.AppendInt(b, int64(len(s)), 10), ':')
@@ -99,17 +99,17 @@ func write(w io.Writer, s string) error {
 	return err
 }
 
-// An Answer returns what a map has under a key. NotFound: nothing; Invalid and Denied: the
-// question cannot be answered; any other error: ask again later. The asker is told the
-// kind of an error, and not its text.
+// A Handler looks up a key in the named map. NotFound becomes a NOTFOUND reply, Invalid and Denied
+// become PERM, and any other error becomes TEMP. The client is sent the error's kind but not its
+// text.
 type Answer func(ctx context.Context, name, key string) (string, error)
 
-// Serve answers the questions that come over a connection until the peer ends it; then it
-// returns nil. It does not close the connection, whose deadlines are the caller's affair.
-func Serve(ctx context.Context, c io.ReadWriter, answer Answer) error {
+// Serve handles requests until the peer closes the connection, and then returns nil. The caller
+// sets deadlines and closes the connection.
+func Serve(ctx context.Context, c io.ReadWriter, handler Answer) error {
 	r := bufio.NewReader(c)
 	for {
-		question, err := read(r, maxQuestion)
+		request, err := read(r, maxRequest)
 		switch {
 		case err == io.EOF:
 			return nil
@@ -118,8 +118,8 @@ func Serve(ctx context.Context, c io.ReadWriter, answer Answer) error {
 		case err == errTooLong:
 			err = write(c, reply("", covey.NotFound))
 		case err == nil:
-			name, key, _ := strings.Cut(question, " ")
-			err = write(c, reply(answer(ctx, name, key)))
+			name, key, _ := strings.Cut(request, " ")
+			err = write(c, reply(handler(ctx, name, key)))
 		}
 		if err != nil {
 			return err
@@ -127,7 +127,7 @@ func Serve(ctx context.Context, c io.ReadWriter, answer Answer) error {
 	}
 }
 
-// reply returns the line for an answer.
+// reply formats the result of a lookup.
 func reply(value string, err error) string {
 	switch {
 	case err == nil && len(value) > maxString-len("OK "):
@@ -145,16 +145,15 @@ func reply(value string, err error) string {
 	}
 }
 
-// A Client asks one question after the other on one connection. Its methods are called by one
-// goroutine at a time.
+// A Client sends requests over one connection. It is not safe for concurrent use.
 type Client struct {
 	addr string
 	c    net.Conn
 	r    *bufio.Reader
 }
 
-// Dial connects to a server. addr is where it listens, host:port or unix:/path. Unavailable:
-// it cannot be reached.
+// Dial connects to the server at addr, which is host:port or unix:/path. It returns Unavailable if
+// that fails.
 func Dial(ctx context.Context, addr string) (*Client, error) {
 	network, address := "tcp", addr
 	if path, ok := strings.CutPrefix(addr, "unix:"); ok {
@@ -167,9 +166,9 @@ func Dial(ctx context.Context, addr string) (*Client, error) {
 	return &Client{addr, c, bufio.NewReader(c)}, nil
 }
 
-// Ask asks for what a map has under a key. NotFound: there is nothing; Invalid: the server
-// cannot answer such a question; Unavailable: it cannot tell now, or the connection is of no
-// use any more. ctx bounds all of it, and the connection ends with it.
+// Lookup looks up a key in the named map. It returns NotFound if there is no entry, Invalid for a
+// PERM reply, and Unavailable for a temporary failure or a broken connection. If ctx is done during
+// the call, the connection becomes unusable.
 func (c *Client) Ask(ctx context.Context, name, key string) (string, error) {
 	stop := context.AfterFunc(ctx, func() { _ = c.c.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
@@ -183,13 +182,13 @@ func (c *Client) Ask(ctx context.Context, name, key string) (string, error) {
 	if ctx.Err() != nil {
 		err = ctx.Err()
 	}
-	return "", covey.Errorf(covey.Unavailable, "ask %s for %s: %w", c.addr, name, err)
+	return "", covey.Errorf(covey.Unavailable, "query %s for map %s: %w", c.addr, name, err)
 }
 
 // Close closes the connection.
 func (c *Client) Close() error { return c.c.Close() }
 
-// Ask asks one question on a connection of its own: see Dial and Client.Ask.
+// Lookup performs one lookup on a new connection. See Dial and Client.Lookup.
 func Ask(ctx context.Context, addr, name, key string) (string, error) {
 	c, err := Dial(ctx, addr)
 	if err != nil {
@@ -199,26 +198,26 @@ func Ask(ctx context.Context, addr, name, key string) (string, error) {
 	return c.Ask(ctx, name, key)
 }
 
-// parse reads a reply.
+// parse parses a reply.
 func parse(line string) (string, error) {
 	status, rest, _ := strings.Cut(line, " ")
 	switch status {
 	case "OK":
 		return rest, nil
 	case "NOTFOUND":
-		return "", covey.Errorf(covey.NotFound, "there is nothing under the key")
+		return "", covey.Errorf(covey.NotFound, "key not found")
 	case "PERM":
-		return "", covey.Errorf(covey.Invalid, "the server does not answer that: %.200q", rest)
+		return "", covey.Errorf(covey.Invalid, "the server rejected the lookup: %.200q", rest)
 	}
-	return "", covey.Errorf(covey.Unavailable, "the server says %.200q", line)
+	return "", covey.Errorf(covey.Unavailable, "the server replied %.200q", line)
 }
 
-// An LMTP is where a server takes LMTP: "tcp" and host:port, or "unix" and a path.
+// LMTP is the address of an LMTP server: "tcp" and host:port, or "unix" and a path.
 type LMTP struct{ Network, Address string }
 
-// String returns the place as Postfix has it in a transport table (transport(5), lmtp(8)):
-// lmtp:inet:[192.0.2.7]:24, lmtp:inet:[ipv6:2001:db8::7]:24, lmtp:unix:/path. What is in
-// brackets is not looked up as a mail domain.
+// String returns the address in the syntax of a Postfix transport table (transport(5), lmtp(8)):
+// lmtp:inet:[192.0.2.7]:24, lmtp:inet:[ipv6:2001:db8::7]:24 or lmtp:unix:/path. The brackets
+// disable MX lookups.
 func (l LMTP) String() string {
 	if l.Network == "unix" {
 		return "lmtp:unix:" + l.Address
@@ -245,5 +244,5 @@ func ParseLMTP(s string) (LMTP, error) {
 			return LMTP{"tcp", net.JoinHostPort(host, port)}, nil
 		}
 	}
-	return LMTP{}, fmt.Errorf("%w: %.200q is no place for LMTP", covey.Invalid, s)
+	return LMTP{}, fmt.Errorf("%w: %.200q is not an LMTP transport", covey.Invalid, s)
 }

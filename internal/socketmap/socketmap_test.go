@@ -44,7 +44,7 @@ type duplex struct {
 }
 
 func TestServe(t *testing.T) {
-	long := "fruit " + strings.Repeat("x", maxQuestion)
+	long := "fruit " + strings.Repeat("x", maxRequest)
 	for _, c := range []struct {
 		name, in, want string
 		err            error

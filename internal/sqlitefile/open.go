@@ -1,7 +1,6 @@
-// Package sqlitefile opens SQLite's databases by their paths, on the operating
-// system's files or on those of a file system that a test made known to SQLite
-// (internal/world/durabletest/sqlitedisk). What a database is set to, and what is in
-// it, is its owner's business.
+// Package sqlitefile opens SQLite databases by path, on the operating system's file system or on
+// one that a test has registered with SQLite (package sqlitedisk). The caller is responsible for
+// pragmas and schema.
 package sqlitefile
 
 import (
@@ -14,9 +13,9 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 )
 
-// Create makes an empty database if there is none at path. SQLite would let others read
-// it, and gives the files beside it the same mode. The name is on stable storage after an
-// fsync of the folder.
+// Create creates an empty database with mode 0600 if there is none at path. SQLite would make it
+// readable by others, and gives its auxiliary files the database's mode. The name is durable only
+// after an fsync of the directory.
 func Create(fsys durable.FS, path string) error {
 	f, err := fsys.Open(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -25,8 +24,7 @@ func Create(fsys durable.FS, path string) error {
 	return f.Close()
 }
 
-// Open opens a database that is there. vfs is SQLite's name for the file system that
-// has it; empty: the operating system's.
+// Open opens an existing database. vfs names the SQLite VFS; empty means the operating system's.
 func Open(path, vfs string) (*sqlite.Conn, error) {
 	if vfs == "" {
 		return sqlite.OpenConn(path, sqlite.OpenReadWrite)
@@ -38,8 +36,8 @@ func Open(path, vfs string) (*sqlite.Conn, error) {
 	return sqlite.OpenConn(name, sqlite.OpenReadWrite, sqlite.OpenURI)
 }
 
-// OpenImmutable is Open for reading a database that nobody writes to, so that SQLite
-// needs neither locks nor a log beside it.
+// OpenImmutable opens a database that is never written to, read-only, so that SQLite needs neither
+// locks nor a write-ahead log.
 func OpenImmutable(path, vfs string) (*sqlite.Conn, error) {
 	name, err := uri(path, vfs, url.Values{"immutable": {"1"}})
 	if err != nil {
@@ -48,7 +46,7 @@ func OpenImmutable(path, vfs string) (*sqlite.Conn, error) {
 	return sqlite.OpenConn(name, sqlite.OpenReadOnly, sqlite.OpenURI)
 }
 
-// uri returns the URI of a path, which may have any octet in it but NUL.
+// uri returns the URI for a path, which may contain any byte but NUL.
 func uri(path, vfs string, params url.Values) (string, error) {
 	name, err := filepath.Abs(path)
 	if err != nil {
@@ -61,13 +59,12 @@ func uri(path, vfs string, params url.Values) (string, error) {
 	return u.String(), nil
 }
 
-// Abandon closes a connection without the checkpoint that SQLite makes when it closes:
-// the database stays as it is, and its log beside it. It is for after an error of the
-// disk. A log whose fsync failed is not on the disk, though the next fsync of it says
-// so; what is written into the database from it may be all that is left.
+// Abandon closes a connection without SQLite's usual final checkpoint, leaving the database and its
+// write-ahead log as they are. Use it after a disk error. A log whose fsync failed is not on disk,
+// even if the next fsync succeeds, so a partial checkpoint from it could be all that survives.
 func Abandon(conn *sqlite.Conn) error {
-	// SQLite looks for an interrupt before it writes a page. The value is received
-	// by the goroutine that makes one, which Close waits for.
+	// SQLite checks for an interrupt before it writes a page. The goroutine that raises the
+	// interrupt receives this value, and Close waits for that goroutine.
 	interrupt := make(chan struct{})
 	conn.SetInterrupt(interrupt)
 	interrupt <- struct{}{}

@@ -1,11 +1,9 @@
-// Package wire reads and writes the binary encodings that Covey keeps on disk
-// and sends between nodes: unsigned varints, length-prefixed byte strings and
-// fixed-width numbers, little endian.
+// Package wire reads and writes the binary encodings that Covey stores on disk and sends between
+// nodes: unsigned varints, length-prefixed byte strings and little-endian fixed-width numbers.
 //
-// A Reader is sticky: after the first fault every further read returns zero
-// values, and Err tells what was wrong. No length from the input is trusted: a
-// byte string can never be longer than what is left, and a count is checked
-// against what is left before anything is allocated for it.
+// A Reader's errors are sticky: after the first one, every read returns a zero value and Err
+// returns the error. Lengths in the input are never trusted. Both string lengths and element counts
+// are checked against the remaining input before anything is allocated.
 package wire
 
 import (
@@ -14,18 +12,18 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// AppendUint appends v as an unsigned varint of 1 to 10 octets.
+// AppendUint appends v as an unsigned varint of 1 to 10 bytes.
 func AppendUint(b []byte, v uint64) []byte { return binary.AppendUvarint(b, v) }
 
 // AppendInt appends v zigzag-encoded.
 func AppendInt(b []byte, v int64) []byte { return binary.AppendVarint(b, v) }
 
-// AppendBytes appends the length of p and p.
+// AppendBytes appends p, prefixed with its length.
 func AppendBytes[T string | []byte](b []byte, p T) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(p))), p...)
 }
 
-// AppendBool appends one octet, 0 or 1.
+// AppendBool appends one byte, 0 or 1.
 func AppendBool(b []byte, v bool) []byte {
 	if v {
 		return append(b, 1)
@@ -33,20 +31,20 @@ func AppendBool(b []byte, v bool) []byte {
 	return append(b, 0)
 }
 
-// A Reader takes values from the front of a byte slice. The zero Reader is
-// empty. It is not safe for concurrent use.
+// A Reader consumes values from a byte slice. The zero Reader is empty. It is not safe for
+// concurrent use.
 type Reader struct {
 	buf []byte
 	err error
 }
 
-// NewReader returns a Reader of b. Byte strings it returns alias b.
+// NewReader returns a Reader for b. The byte strings that it returns alias b.
 func NewReader(b []byte) *Reader { return &Reader{buf: b} }
 
-// Err returns the first fault, nil while all reads were good.
+// Err returns the first error, or nil.
 func (r *Reader) Err() error { return r.err }
 
-// Len returns how many octets are left, zero after a fault.
+// Len returns the number of unread bytes, or zero after an error.
 func (r *Reader) Len() int { return len(r.buf) }
 
 func (r *Reader) fail(what string) {
@@ -56,7 +54,7 @@ func (r *Reader) fail(what string) {
 	r.buf = nil
 }
 
-// Fail records a fault that the caller found in a value it read.
+// Fail records an error that the caller found in a decoded value.
 func (r *Reader) Fail(what string) { r.fail(what) }
 
 // Uint reads an unsigned varint.
@@ -81,10 +79,10 @@ func (r *Reader) Int() int64 {
 	return v
 }
 
-// Byte reads one octet.
+// Byte reads one byte.
 func (r *Reader) Byte() byte {
 	if len(r.buf) == 0 {
-		r.fail("octet")
+		r.fail("byte")
 		return 0
 	}
 	c := r.buf[0]
@@ -92,7 +90,7 @@ func (r *Reader) Byte() byte {
 	return c
 }
 
-// Bool reads one octet that must be 0 or 1.
+// Bool reads one byte that must be 0 or 1.
 func (r *Reader) Bool() bool {
 	c := r.Byte()
 	if c > 1 {
@@ -101,7 +99,7 @@ func (r *Reader) Bool() bool {
 	return c == 1
 }
 
-// Bytes reads a length-prefixed byte string. It aliases the input; nil if empty.
+// Bytes reads a length-prefixed byte string. The result aliases the input, or is nil if empty.
 func (r *Reader) Bytes() []byte {
 	n := r.Uint()
 	if n > uint64(len(r.buf)) {
@@ -119,7 +117,7 @@ func (r *Reader) Bytes() []byte {
 // String reads a length-prefixed byte string and copies it.
 func (r *Reader) String() string { return string(r.Bytes()) }
 
-// Raw reads the next n octets without a prefix. They alias the input.
+// Raw reads the next n bytes, which have no length prefix. The result aliases the input.
 func (r *Reader) Raw(n int) []byte {
 	if n < 0 || n > len(r.buf) {
 		r.fail("length beyond the end")
@@ -130,7 +128,7 @@ func (r *Reader) Raw(n int) []byte {
 	return p
 }
 
-// Uint32 reads four octets, little endian.
+// Uint32 reads four bytes, little endian.
 func (r *Reader) Uint32() uint32 {
 	if p := r.Raw(4); p != nil {
 		return binary.LittleEndian.Uint32(p)
@@ -138,7 +136,7 @@ func (r *Reader) Uint32() uint32 {
 	return 0
 }
 
-// Uint64 reads eight octets, little endian.
+// Uint64 reads eight bytes, little endian.
 func (r *Reader) Uint64() uint64 {
 	if p := r.Raw(8); p != nil {
 		return binary.LittleEndian.Uint64(p)
@@ -146,8 +144,8 @@ func (r *Reader) Uint64() uint64 {
 	return 0
 }
 
-// Count reads the number of elements of a list whose elements take at least min
-// octets each (min ≥ 1), so that a caller may allocate for it.
+// Count reads the length of a list whose elements occupy at least min bytes each (min ≥ 1). It
+// checks the length against the remaining input, so the caller can safely allocate for it.
 func (r *Reader) Count(min int) int {
 	n := r.Uint()
 	if n > uint64(len(r.buf)/min) {
@@ -157,10 +155,10 @@ func (r *Reader) Count(min int) int {
 	return int(n)
 }
 
-// End records a fault unless everything was read, and returns Err.
+// End records an error if any input is unread, and returns Err.
 func (r *Reader) End() error {
 	if r.err == nil && len(r.buf) > 0 {
-		r.fail("octets left over")
+		r.fail("trailing bytes")
 	}
 	return r.err
 }

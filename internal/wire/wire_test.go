@@ -55,7 +55,7 @@ func TestFaultsAreSticky(t *testing.T) {
 		"huge length":          {[]byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1}, func(r *Reader) { r.Bytes() }},
 		"count beyond end":     {[]byte{3, 1, 1}, func(r *Reader) { r.Count(1) }},
 		"boolean of two":       {[]byte{2}, func(r *Reader) { r.Bool() }},
-		"octets left over":     {[]byte{1, 1}, func(r *Reader) { r.Uint(); _ = r.End() }},
+		"trailing bytes":       {[]byte{1, 1}, func(r *Reader) { r.Uint(); _ = r.End() }},
 		"raw of negative size": {[]byte{1}, func(r *Reader) { r.Raw(-1) }},
 	}
 	for name, tt := range tests {

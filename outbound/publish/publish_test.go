@@ -145,7 +145,7 @@ func TestCheck(t *testing.T) {
 		records := Records(p)
 		publishAll(dns, records)
 		got := Check(t.Context(), resolver(t, dns), p, records)
-		if !strings.Contains(got[0].Text, "mail3.example.org, which does not resolve") || slices.ContainsFunc(got[1:], func(a Advice) bool { return a.Text != "" }) {
+		if !strings.Contains(got[0].Text, "mail3.example.org does not resolve") || slices.ContainsFunc(got[1:], func(a Advice) bool { return a.Text != "" }) {
 			t.Errorf("advice %+v", got)
 		}
 	})

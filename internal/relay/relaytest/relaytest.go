@@ -1,4 +1,4 @@
-// Package relaytest has the sessions of one server run on another, in one process.
+// Package relaytest relays the sessions of one server to another in the same process.
 package relaytest
 
 import (
@@ -10,20 +10,20 @@ import (
 	"github.com/covey-mail/covey/internal/relay"
 )
 
-// Homes sends every session to one server, over a connection as a link between nodes would. It
-// implements relay.Homes.
+// A Router sends every session to one server over a TCP connection, as a stream between nodes
+// would. It implements relay.Router.
 type Homes struct {
 	T       testing.TB
-	Service string                             // of all sessions
-	Resume  func(conn net.Conn, l relay.Login) // of the server
-	Err     error                              // why there is no server now; nil: there is
+	Service string                             // the service that all sessions must request
+	Resume  func(conn net.Conn, l relay.Login) // the server's entry point
+	Err     error                              // if non-nil, Home fails with this error
 
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	last relay.Login
 	conn net.Conn
 }
 
-// Home implements relay.Homes.
+// Home implements relay.Router.
 func (h *Homes) Home(ctx context.Context, service string, l relay.Login) (net.Conn, error) {
 	if h.Err != nil {
 		return nil, h.Err
@@ -52,7 +52,7 @@ func (h *Homes) Home(ctx context.Context, service string, l relay.Login) (net.Co
 	return near, relay.Await(ctx, near)
 }
 
-// Last returns what the server was told of the last session, and its end of the connection.
+// Last returns the most recent session's Login and the server's end of its connection.
 func (h *Homes) Last() (relay.Login, net.Conn) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

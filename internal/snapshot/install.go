@@ -13,29 +13,28 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 )
 
-// Names beside a database. What a crash leaves of the first two is of no use to
-// anyone. A file with the last name is a whole database, durable, that is to
-// take the other's place: from the moment the folder has that name for good, it
-// is the state, and whoever opens the database carries the rest out.
+// Suffixes of files next to a database. Files with the first two are useless after a crash. A file
+// with installSuffix is a complete, durable database that must replace the old one. Once its name
+// is on stable storage it is the current state, and the next process to open the database completes
+// the install.
 const (
-	copySuffix    = ".copy" // and a number: for another node to read
+	copySuffix    = ".copy" // followed by a number; read by another node
 	stagedSuffix  = ".restore"
 	installSuffix = ".install"
 )
 
-// what SQLite has beside a database; beside another one it would be poison.
-var besides = []string{"-wal", "-shm", "-journal"}
+// sidecars lists the suffixes of SQLite's auxiliary files, which would corrupt any other database.
+var sidecars = []string{"-wal", "-shm", "-journal"}
 
-// CopyName returns the name of the nth copy of the database at path.
+// CopyName returns the file name of the nth copy of the database at path.
 func CopyName(path string, n uint64) string { return path + copySuffix + strconv.FormatUint(n, 10) }
 
-// StagedName returns the name under which a copy for path is put together.
+// StagedName returns the file name under which a snapshot for path is assembled.
 func StagedName(path string) string { return path + stagedSuffix }
 
-// Commit makes the staged copy for path the one that counts: when it returns
-// nil, whatever happens, Tidy will show it at path. The copy is on stable
-// storage and not open. If the outcome is not certain, the error is not nil, and
-// neither copy may be written to any more.
+// Commit makes the staged snapshot for path the current state: once it returns nil, Recover will
+// move it to path even after a crash. The staged file must be closed and on stable storage. After
+// an error the outcome is unknown, and neither database may be written to again.
 func Commit(fsys durable.FS, path string) error {
 	if err := fsys.Rename(path+stagedSuffix, path+installSuffix); err != nil {
 		return fmt.Errorf("install %s: %w", path, err)
@@ -46,8 +45,8 @@ func Commit(fsys durable.FS, path string) error {
 	return nil
 }
 
-// Finish puts a copy that was committed in the place of the database at path,
-// which is not open. Without such a copy it does nothing.
+// Finish replaces the database at path, which must be closed, with the committed snapshot. It does
+// nothing if there is none.
 func Finish(fsys durable.FS, path string) error {
 	_, err := fsys.Stat(path + installSuffix)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -63,8 +62,8 @@ func Finish(fsys durable.FS, path string) error {
 }
 
 func finish(fsys durable.FS, path string) error {
-	// The old write-ahead log must not be there when the new database is.
-	if err := removeAll(fsys, path, besides); err != nil {
+	// The old write-ahead log must be gone before the new database appears.
+	if err := removeAll(fsys, path, sidecars); err != nil {
 		return err
 	}
 	if err := fsys.SyncDir(filepath.Dir(path)); err != nil {
@@ -76,9 +75,9 @@ func finish(fsys durable.FS, path string) error {
 	return fsys.SyncDir(filepath.Dir(path))
 }
 
-// DropStaged removes what is staged for path.
+// DropStaged removes the staged files for path.
 func DropStaged(fsys durable.FS, path string) error {
-	return removeAll(fsys, path+stagedSuffix, append([]string{""}, besides...))
+	return removeAll(fsys, path+stagedSuffix, append([]string{""}, sidecars...))
 }
 
 func removeAll(fsys durable.FS, path string, suffixes []string) error {
@@ -91,22 +90,22 @@ func removeAll(fsys durable.FS, path string, suffixes []string) error {
 	return errors.Join(errs...)
 }
 
-// Tidy is called before the database at path is opened. It finishes an install
-// and removes what a crash left of copies. folder is what ReadDir returns for the
-// folder of path, for who opens many databases in it; nil: Tidy reads it.
-func Tidy(fsys durable.FS, path string, folder []os.DirEntry) error {
+// Recover must be called before the database at path is opened. It finishes an interrupted install
+// and removes leftover snapshot files. entries is the result of ReadDir for path's directory, which
+// callers that open many databases can reuse; if it is nil, Recover reads the directory.
+func Tidy(fsys durable.FS, path string, entries []os.DirEntry) error {
 	if err := Finish(fsys, path); err != nil {
 		return err
 	}
-	if folder == nil {
+	if entries == nil {
 		var err error
-		if folder, err = fsys.ReadDir(filepath.Dir(path)); err != nil {
+		if entries, err = fsys.ReadDir(filepath.Dir(path)); err != nil {
 			return err
 		}
 	}
 	base := filepath.Base(path)
-	first, _ := slices.BinarySearchFunc(folder, base, func(f os.DirEntry, name string) int { return strings.Compare(f.Name(), name) })
-	for _, f := range folder[first:] {
+	first, _ := slices.BinarySearchFunc(entries, base, func(f os.DirEntry, name string) int { return strings.Compare(f.Name(), name) })
+	for _, f := range entries[first:] {
 		rest, ours := strings.CutPrefix(f.Name(), base)
 		if !ours {
 			break

@@ -16,15 +16,14 @@ import (
 const (
 	copyStep = 1 << 20 // bytes read and written at a time
 
-	// copySync is how much is written between two fsyncs. Nobody needs the file
-	// after a crash; but the kernel would gather all of it and then make the next
-	// fsync of the log wait.
+	// copySync is the number of bytes written between fsyncs. The file is not needed after a crash,
+	// but without them the kernel would accumulate all of it in dirty pages and stall the log's
+	// next fsync.
 	copySync = 16 << 20
 )
 
-// A FileCopy is a file's bytes as they were at one moment, on their way to
-// another file. Whoever began it leaves the first one as it is until Copying is
-// false. Its methods may be called by any number of goroutines.
+// A FileCopy copies a file in the background and lets callers read the copy as it grows. The source
+// file must not change until Copying returns false. It is safe for concurrent use.
 type FileCopy struct {
 	fs   durable.FS
 	name string
@@ -32,33 +31,33 @@ type FileCopy struct {
 	size int64
 	run  sync.WaitGroup
 
-	mu     sync.Mutex // guards what follows
-	moved  *sync.Cond // something of it has changed
-	have   int64      // bytes that are there
-	sum    uint32     // CRC32C of them
-	ended  bool       // no more will come
-	err    error      // why, unless all are there
-	closed bool
+	mu      sync.Mutex // guards the fields below
+	changed *sync.Cond // signaled when the fields below change
+	copied  int64      // bytes copied so far
+	sum     uint32     // their CRC32C
+	ended   bool       // copying has ended
+	err     error      // why it ended early, if it did
+	closed  bool
 }
 
-// StartCopy begins to copy the first size bytes of from to a file of that name.
-// It goes on until that is done, or until Stop.
-func StartCopy(fsys durable.FS, from io.ReaderAt, size int64, name string) (*FileCopy, error) {
+// StartCopy starts copying the first size bytes of src to the named file. Copying continues until
+// it is complete or Stop is called.
+func StartCopy(fsys durable.FS, src io.ReaderAt, size int64, name string) (*FileCopy, error) {
 	f, err := fsys.Open(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("copy to %s: %w", name, err)
 	}
 	c := &FileCopy{fs: fsys, name: name, file: f, size: size}
-	c.moved = sync.NewCond(&c.mu)
-	c.run.Go(func() { c.end(c.copy(from)) })
+	c.changed = sync.NewCond(&c.mu)
+	c.run.Go(func() { c.end(c.copy(src)) })
 	return c, nil
 }
 
-func (c *FileCopy) copy(from io.ReaderAt) error {
+func (c *FileCopy) copy(src io.ReaderAt) error {
 	if free, err := durable.Free(filepath.Dir(c.name)); err == nil && free < c.size+stageSlack {
-		return covey.Errorf(covey.DiskFull, "a copy needs %d free octets, there are %d", c.size+stageSlack, free)
+		return covey.Errorf(covey.DiskFull, "a snapshot needs %d bytes of free disk space, but only %d are available", c.size+stageSlack, free)
 	}
-	// Now rather than when half of it is there.
+	// Detect a full disk now rather than halfway through.
 	if err := c.file.Allocate(c.size); err != nil {
 		return err
 	}
@@ -68,7 +67,7 @@ func (c *FileCopy) copy(from io.ReaderAt) error {
 			return nil
 		}
 		p := buf[:min(int64(len(buf)), c.size-off)]
-		if n, err := from.ReadAt(p, off); n < len(p) {
+		if n, err := src.ReadAt(p, off); n < len(p) {
 			return fmt.Errorf("read at %d: %w", off, err)
 		}
 		if _, err := c.file.WriteAt(p, off); err != nil {
@@ -86,13 +85,13 @@ func (c *FileCopy) copy(from io.ReaderAt) error {
 	return nil
 }
 
-// add notes that p was copied.
+// add records that p was copied.
 func (c *FileCopy) add(p []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.have += int64(len(p))
+	c.copied += int64(len(p))
 	c.sum = crc32.Update(c.sum, castagnoli, p)
-	c.moved.Broadcast()
+	c.changed.Broadcast()
 }
 
 func (c *FileCopy) stopped() bool {
@@ -101,7 +100,7 @@ func (c *FileCopy) stopped() bool {
 	return c.ended
 }
 
-// end notes that no more will come.
+// end records that copying has ended.
 func (c *FileCopy) end(err error) {
 	if durable.IsFull(err) {
 		err = covey.Errorf(covey.DiskFull, "%w", err)
@@ -112,45 +111,43 @@ func (c *FileCopy) end(err error) {
 	if c.err == nil && err != nil {
 		c.err = fmt.Errorf("copy to %s: %w", c.name, err)
 	}
-	c.moved.Broadcast()
+	c.changed.Broadcast()
 }
 
-// Copying reports whether the file copied from is still read.
+// Copying reports whether the source file is still being read.
 func (c *FileCopy) Copying() bool { return !c.stopped() }
 
-// Stop ends the copying, if it goes on, and waits until nothing is read any
-// more. What is missing then can be had no more: covey.Unavailable.
+// Stop cancels the copying and waits until the source is no longer being read. Reads of the missing
+// part then return covey.Unavailable.
 func (c *FileCopy) Stop() {
 	c.mu.Lock()
 	if !c.ended {
-		c.ended, c.err = true, covey.Errorf(covey.Unavailable, "the copy was ended")
-		c.moved.Broadcast()
+		c.ended, c.err = true, covey.Errorf(covey.Unavailable, "the copy was canceled")
+		c.changed.Broadcast()
 	}
 	c.mu.Unlock()
 	c.run.Wait()
 }
 
-// wait returns when the first n bytes are there, or an error if they never will
-// be.
+// wait blocks until the first n bytes have been copied. It returns an error if they never will be.
 func (c *FileCopy) wait(n int64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.have < n && !c.ended {
-		c.moved.Wait()
+	for c.copied < n && !c.ended {
+		c.changed.Wait()
 	}
 	switch {
 	case c.closed:
 		return covey.Errorf(covey.Unavailable, "the copy is closed")
-	case c.have < n && c.err == nil:
+	case c.copied < n && c.err == nil:
 		return io.ErrUnexpectedEOF
-	case c.have < n:
+	case c.copied < n:
 		return c.err
 	}
 	return nil
 }
 
-// ReadAt implements io.ReaderAt over the copy. It waits for bytes that are yet
-// to come.
+// ReadAt implements io.ReaderAt for the copy. It waits for bytes that have not been copied yet.
 func (c *FileCopy) ReadAt(p []byte, off int64) (int, error) {
 	if off < 0 || off >= c.size {
 		return 0, io.EOF
@@ -166,7 +163,7 @@ func (c *FileCopy) ReadAt(p []byte, off int64) (int, error) {
 	return k, err
 }
 
-// Sum waits for the end of the copying and returns the CRC32C of all bytes.
+// Checksum waits for the copying to finish and returns the CRC32C of the whole file.
 func (c *FileCopy) Sum() (uint32, error) {
 	if err := c.wait(c.size); err != nil {
 		return 0, err
@@ -179,7 +176,7 @@ func (c *FileCopy) Sum() (uint32, error) {
 // Name returns the name of the copy's file.
 func (c *FileCopy) Name() string { return c.name }
 
-// Close stops the copying and removes the copy. It may be called twice.
+// Close stops the copying and removes the copy. It is idempotent.
 func (c *FileCopy) Close() error {
 	c.Stop()
 	c.mu.Lock()

@@ -39,7 +39,7 @@ func TestFileCopy(t *testing.T) {
 	g.let <- struct{}{}
 	p := make([]byte, 1000)
 	if n, err := c.ReadAt(p, copyStep-1000); n != 1000 || err != nil || !bytes.Equal(p, data[copyStep-1000:copyStep]) {
-		t.Errorf("read %d octets while the rest was not there, error %v", n, err)
+		t.Errorf("read %d bytes while the rest was not there, error %v", n, err)
 	}
 	if !c.Copying() {
 		t.Error("it is said to be done")
@@ -60,10 +60,10 @@ func TestFileCopy(t *testing.T) {
 	}
 	c.Stop() // too late to matter
 	if n, err := c.ReadAt(p, int64(len(data))-10); n != 10 || err != io.EOF {
-		t.Errorf("read %d octets at the end, error %v", n, err)
+		t.Errorf("read %d bytes at the end, error %v", n, err)
 	}
 	if got, err := durable.ReadFile(disk, c.Name(), 1<<30); err != nil || !bytes.Equal(got, data) {
-		t.Errorf("the copy has %d octets, error %v", len(got), err)
+		t.Errorf("the copy has %d bytes, error %v", len(got), err)
 	}
 	for range 2 {
 		if err := c.Close(); err != nil {
@@ -94,7 +94,7 @@ func TestFileCopyStopped(t *testing.T) {
 	if c.Copying() {
 		t.Error("it goes on")
 	}
-	if _, err := c.Sum(); c.have < c.size && !errors.Is(err, covey.Unavailable) {
+	if _, err := c.Sum(); c.copied < c.size && !errors.Is(err, covey.Unavailable) {
 		t.Errorf("sum of a copy that was ended: %v", err)
 	}
 	if err := c.Close(); err != nil {

@@ -11,31 +11,31 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Limits of a session on standard input.
+// Limits for an LMTP session on standard input.
 const (
-	maxCommand = 4096 // octets of a line, as Covey's nodes have it
+	maxCommand = 4096 // bytes per line, the same as on a node
 	maxRcpts   = 10000
 )
 
-// A front speaks LMTP (RFC 2033) with an MTA on standard input and output, and passes each
-// message on to the nodes of its recipients, with their replies.
-type front struct {
+// An lmtpSession speaks LMTP (RFC 2033) with an MTA on standard input and output. It relays each message
+// to its recipients' nodes and passes their replies back.
+type lmtpSession struct {
 	*agent
-	in     *bufio.Reader
-	out    *bufio.Writer
-	hello  bool
-	relay  *relay // the transaction; nil: none
-	bareLF bool   // the MTA's lines end with LF alone, those of messages too
+	in      *bufio.Reader
+	out     *bufio.Writer
+	greeted bool
+	relay   *relay // the current transaction, or nil
+	bareLF  bool   // the MTA ends lines with a bare LF, in messages too
 }
 
-// serve answers commands until the MTA leaves. Its error says why the session ended
+// serve handles commands until the MTA disconnects. The error explains why the session ended
 // without QUIT.
 func (a *agent) serve(ctx context.Context, in io.Reader, out io.Writer) error {
-	f := &front{agent: a, in: bufio.NewReaderSize(in, maxCommand), out: bufio.NewWriter(out)}
+	f := &lmtpSession{agent: a, in: bufio.NewReaderSize(in, maxCommand), out: bufio.NewWriter(out)}
 	defer f.reset()
-	f.say(newReply(220, a.router.hello+" LMTP Covey"))
+	f.writeReply(newReply(220, a.router.hello+" LMTP Covey"))
 	for {
-		if f.in.Buffered() == 0 { // what was sent in one go is answered in one (RFC 2920)
+		if f.in.Buffered() == 0 { // reply to pipelined commands in one write (RFC 2920)
 			if err := f.out.Flush(); err != nil {
 				return err
 			}
@@ -43,17 +43,17 @@ func (a *agent) serve(ctx context.Context, in io.Reader, out io.Writer) error {
 		line, err := f.line()
 		switch {
 		case errors.Is(err, bufio.ErrBufferFull):
-			f.say(newReply(500, "5.5.2 Command too long"))
+			f.writeReply(newReply(500, "5.5.2 Command too long"))
 			continue
 		case errors.Is(err, io.EOF) && f.relay == nil && line == "":
-			return nil // some just leave
+			return nil // some MTAs disconnect without QUIT
 		case err != nil:
-			f.say(newReply(421, "4.4.2 "+err.Error()))
+			f.writeReply(newReply(421, "4.4.2 "+err.Error()))
 			return errors.Join(err, f.out.Flush())
 		}
 		verb, arg, _ := strings.Cut(line, " ")
 		if verb = strings.ToUpper(verb); verb == "QUIT" {
-			f.say(newReply(221, "2.0.0 Bye"))
+			f.writeReply(newReply(221, "2.0.0 Bye"))
 			return f.out.Flush()
 		}
 		if err := f.command(ctx, verb, strings.TrimLeft(arg, " ")); err != nil {
@@ -62,8 +62,8 @@ func (a *agent) serve(ctx context.Context, in io.Reader, out io.Writer) error {
 	}
 }
 
-// line reads a command. One that is too long is read to its end.
-func (f *front) line() (string, error) {
+// line reads a command. It discards an overlong line completely.
+func (f *lmtpSession) line() (string, error) {
 	b, err := f.in.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {
 		for errors.Is(err, bufio.ErrBufferFull) {
@@ -78,77 +78,77 @@ func (f *front) line() (string, error) {
 	return strings.TrimRight(string(b), "\r\n"), err
 }
 
-// say writes a reply.
-func (f *front) say(r reply) {
+// writeReply buffers a reply.
+func (f *lmtpSession) writeReply(r reply) {
 	for i, l := range r.lines {
 		sep := byte('-')
 		if i == len(r.lines)-1 {
 			sep = ' '
 		}
 		code := [4]byte{byte('0' + r.code/100), byte('0' + r.code/10%10), byte('0' + r.code%10), sep}
-		_, _ = f.out.Write(code[:]) // an error stays, and comes with Flush
+		_, _ = f.out.Write(code[:]) // Flush reports any error
 		_, _ = f.out.WriteString(l + "\r\n")
 	}
 }
 
-// command answers one. An error ends the session.
-func (f *front) command(ctx context.Context, verb, arg string) error {
+// command handles one command. An error ends the session.
+func (f *lmtpSession) command(ctx context.Context, verb, arg string) error {
 	switch verb {
 	case "LHLO":
 		f.reset()
-		f.hello = true
-		f.say(reply{250, []string{f.router.hello, "PIPELINING", "ENHANCEDSTATUSCODES", "8BITMIME", "SMTPUTF8", "SIZE"}})
+		f.greeted = true
+		f.writeReply(reply{250, []string{f.router.hello, "PIPELINING", "ENHANCEDSTATUSCODES", "8BITMIME", "SMTPUTF8", "SIZE"}})
 	case "MAIL":
-		f.say(f.mail(arg))
+		f.writeReply(f.mail(arg))
 	case "RCPT":
-		f.say(f.rcpt(ctx, arg))
+		f.writeReply(f.rcpt(ctx, arg))
 	case "DATA":
 		return f.data(ctx)
 	case "RSET":
 		f.reset()
-		f.say(newReply(250, "2.0.0 Reset"))
+		f.writeReply(newReply(250, "2.0.0 Reset"))
 	case "NOOP":
-		f.say(newReply(250, "2.0.0 I have successfully done nothing"))
+		f.writeReply(newReply(250, "2.0.0 OK"))
 	case "VRFY":
-		f.say(newReply(252, "2.5.2 Send a message and see"))
+		f.writeReply(newReply(252, "2.5.2 Cannot VRFY user, but will attempt delivery"))
 	default:
-		f.say(newReply(500, "5.5.1 Command unrecognized"))
+		f.writeReply(newReply(500, "5.5.1 Command unrecognized"))
 	}
 	return nil
 }
 
-// reset drops the transaction.
-func (f *front) reset() {
+// reset aborts the transaction.
+func (f *lmtpSession) reset() {
 	if f.relay != nil {
 		f.relay.close()
 		f.relay = nil
 	}
 }
 
-// mail begins a transaction. The nodes hear of it with their first recipient, and what
-// they have to say against it is the reply to that.
-func (f *front) mail(arg string) reply {
+// mail starts a transaction. Each node gets MAIL together with its first recipient, so a rejection
+// of the sender becomes the reply to that RCPT.
+func (f *lmtpSession) mail(arg string) reply {
 	switch {
-	case !f.hello:
-		return newReply(503, "5.5.1 Introduce yourself first")
+	case !f.greeted:
+		return newReply(503, "5.5.1 Send LHLO first")
 	case f.relay != nil:
-		return newReply(503, "5.5.1 In a transaction already")
+		return newReply(503, "5.5.1 Nested MAIL command")
 	case len(arg) < 5 || !strings.EqualFold(arg[:5], "FROM:") || !printable(arg):
-		return newReply(501, "5.5.4 Want MAIL FROM:<user@domain>")
+		return newReply(501, "5.5.4 Syntax: MAIL FROM:<user@domain>")
 	}
 	f.relay = &relay{router: &f.router, mail: f.sender(arg)}
-	return newReply(250, "2.1.0 Go on")
+	return newReply(250, "2.1.0 Sender OK")
 }
 
-// sender returns the argument of MAIL as nodes take it: sendmail has MAILER-DAEMON for nobody, and no
-// domain for local senders.
-func (f *front) sender(arg string) string {
+// sender rewrites the argument of MAIL into a form that nodes accept. sendmail uses MAILER-DAEMON
+// for the null sender and omits the domain of local senders.
+func (f *lmtpSession) sender(arg string) string {
 	path := strings.TrimLeft(arg[len("FROM:"):], " ")
 	name, params, ok := strings.Cut(strings.TrimPrefix(path, "<"), ">")
 	switch {
 	case !ok || name == "" || path[0] != '<' || strings.Contains(name, "@"):
 		return arg
-	case strings.EqualFold(name, nobody):
+	case strings.EqualFold(name, nullSender):
 		name = ""
 	case f.domain != "":
 		name += "@" + f.domain
@@ -156,23 +156,23 @@ func (f *front) sender(arg string) string {
 	return "FROM:<" + name + ">" + params
 }
 
-func (f *front) rcpt(ctx context.Context, arg string) reply {
+func (f *lmtpSession) rcpt(ctx context.Context, arg string) reply {
 	if f.relay == nil {
-		return newReply(503, "5.5.1 MAIL first")
+		return newReply(503, "5.5.1 Send MAIL first")
 	}
 	if len(f.relay.to) >= maxRcpts {
 		return newReply(452, "4.5.3 Too many recipients")
 	}
 	to, arg, ok := f.path(arg)
 	if !ok {
-		return newReply(501, "5.1.3 Want RCPT TO:<user@domain>")
+		return newReply(501, "5.1.3 Syntax: RCPT TO:<user@domain>")
 	}
 	return f.relay.rcpt(ctx, to, arg)
 }
 
-// path returns the address in the argument of RCPT, and the argument with the domain
-// that it may have lacked: sendmail leaves it away for local mailers.
-func (f *front) path(arg string) (to, whole string, ok bool) {
+// path returns the address in the argument of RCPT, and the argument with the default domain added.
+// sendmail omits the domain for local mailers.
+func (f *lmtpSession) path(arg string) (to, whole string, ok bool) {
 	if len(arg) < 3 || !strings.EqualFold(arg[:3], "TO:") || !printable(arg) {
 		return "", "", false
 	}
@@ -183,24 +183,24 @@ func (f *front) path(arg string) (to, whole string, ok bool) {
 	}
 	to, err := address(path[:end+1], f.domain, covey.ParseAddress)
 	if err != nil {
-		return "", arg, true // the node knows better what is wrong with it
+		return "", arg, true // let the node say what is wrong with it
 	}
 	return to, "TO:<" + to + ">" + path[end+1:], true
 }
 
-// printable reports whether nothing in a line could make it two.
+// printable reports whether s is free of control characters, which could split the line.
 func printable(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f })
 }
 
-// data takes a message and says what became of it for each recipient.
-func (f *front) data(ctx context.Context) error {
+// data relays a message and sends one reply per recipient.
+func (f *lmtpSession) data(ctx context.Context) error {
 	if f.relay == nil {
-		f.say(newReply(503, "5.5.1 MAIL first"))
+		f.writeReply(newReply(503, "5.5.1 Send MAIL first"))
 		return nil
 	}
 	start := f.relay.begin()
-	f.say(start)
+	f.writeReply(start)
 	if start.code != 354 {
 		f.reset()
 		return nil
@@ -208,26 +208,26 @@ func (f *front) data(ctx context.Context) error {
 	if err := f.out.Flush(); err != nil {
 		return err
 	}
-	said, err := f.relay.data(ctx, &dotReader{in: f.in, bareLF: f.bareLF})
+	replies, err := f.relay.data(ctx, &dotReader{in: f.in, bareLF: f.bareLF})
 	if err != nil {
-		return err // without a reply: the MTA has not ended the message
+		return err // no reply, because the MTA has not finished the message
 	}
-	for _, r := range said {
-		f.say(r)
+	for _, r := range replies {
+		f.writeReply(r)
 	}
 	f.relay.quit()
 	f.relay = nil
 	return nil
 }
 
-// A dotReader reads a message up to the dot that ends it, and takes away the dots that
-// were put in front of others. Only the line end that the MTA's commands have counts: with
-// another a message could end itself, and go on with commands.
+// A dotReader reads a message up to the final dot and removes dot-stuffing. It recognizes only the
+// line ending that the MTA uses for commands; otherwise a message could end itself early and
+// smuggle in commands.
 type dotReader struct {
 	in     *bufio.Reader
 	bareLF bool
-	inLine bool // the line did not begin with what comes next
-	cr     bool // the last octet was a CR
+	inLine bool // the next byte does not start a line
+	cr     bool // the last byte was a CR
 	rest   []byte
 	done   bool
 }
@@ -252,7 +252,7 @@ func (d *dotReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// take looks at a line, or, if it is long, at a part of one.
+// take processes a line, or part of a long one.
 func (d *dotReader) take(b []byte) {
 	start := !d.inLine
 	d.inLine = !(bytes.HasSuffix(b, []byte("\r\n")) || d.cr && b[0] == '\n' || d.bareLF && b[len(b)-1] == '\n')

@@ -13,46 +13,45 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A Reserve is a file that does nothing but hold disk space, so that on a full
-// disk there is something to give up: what frees space often needs some first.
-// Its methods may be called by any number of goroutines at once.
+// A Reserve is a file that only holds disk space, to be released when the disk is full: freeing
+// space often requires some space first. It is safe for concurrent use.
 type Reserve struct {
 	fs   FS
 	name string
 	size int64
 
-	mu   sync.Mutex // guards held, and makes the methods take turns
+	mu   sync.Mutex // guards held and serializes the methods
 	held bool
 }
 
-// NewReserve describes a reserve of size bytes in the file of that name. It does
-// no I/O: Hold makes the file.
+// NewReserve returns a reserve of size bytes in the named file. It does no I/O; Hold creates the
+// file.
 func NewReserve(fsys FS, name string, size int64) *Reserve {
 	return &Reserve{fs: fsys, name: name, size: size}
 }
 
-// Hold makes the file, or takes the one that is there, and returns nil when all
-// of its size takes room on the disk. covey.DiskFull: there is no room; nothing is held.
+// Hold creates the file, or reuses an existing one, and returns nil once its full size is allocated
+// on disk. If there is not enough space, it returns covey.DiskFull and holds nothing.
 func (r *Reserve) Hold() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.held {
 		return nil
 	}
-	err := r.make()
+	err := r.create()
 	if err == nil {
 		r.held = true
 		return nil
 	}
-	// Part of a reserve is in the way of what may yet be written.
-	err = errors.Join(fmt.Errorf("reserve %s: %w", r.name, err), removeIfThere(r.fs, r.name))
+	// A partial reserve would only take space from other writes.
+	err = errors.Join(fmt.Errorf("reserve %s: %w", r.name, err), removeIfExists(r.fs, r.name))
 	if IsFull(err) {
 		return &covey.Error{Kind: covey.DiskFull, Err: err}
 	}
 	return err
 }
 
-func (r *Reserve) make() error {
+func (r *Reserve) create() error {
 	f, err := r.fs.Open(r.name, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
@@ -63,9 +62,9 @@ func (r *Reserve) make() error {
 	return r.fs.SyncDir(filepath.Dir(r.name))
 }
 
-// fill has the file take its space. Some file systems (ext3, ZFS) allocate nothing:
-// there it is written, once, with what cannot be compressed. Its first octets come
-// last, and say that the others are there.
+// fill makes the file occupy its full size. Some file systems (ext3, ZFS) do not preallocate, so
+// there it is written once with incompressible data. Its first bytes are written last, and mark it
+// as complete.
 func (r *Reserve) fill(f File) error {
 	if err := errors.Join(f.Allocate(r.size), f.Sync()); err != nil {
 		return err
@@ -93,18 +92,18 @@ func (r *Reserve) fill(f File) error {
 }
 
 const (
-	reserveMark  = 512     // octets at the start that are written last
-	reserveBlock = 1 << 20 // octets written at a time
+	reserveMark  = 512     // bytes at the start that are written last
+	reserveBlock = 1 << 20 // bytes written at a time
 )
 
-// filled reports whether all of the file has blocks of the disk. Where that does not
-// show, or only later, what was written does.
+// filled reports whether the whole file is backed by disk blocks. If the block count does not show
+// that, or not yet, the mark written by fill decides.
 func (r *Reserve) filled(f File) (bool, error) {
 	info, err := r.fs.Stat(r.name)
 	if err != nil {
 		return false, err
 	}
-	if taken, known := diskUsage(info); !known || taken >= r.size {
+	if used, known := diskUsage(info); !known || used >= r.size {
 		return true, nil
 	}
 	mark := make([]byte, min(reserveMark, r.size))
@@ -114,8 +113,7 @@ func (r *Reserve) filled(f File) (bool, error) {
 	return slices.ContainsFunc(mark, func(b byte) bool { return b != 0 }), nil
 }
 
-// There reports whether the file is there and takes its room, so that Hold needs no
-// more.
+// Exists reports whether the file exists and is fully allocated, so that Hold needs no more space.
 func (r *Reserve) There() bool {
 	f, err := r.fs.Open(r.name, os.O_RDWR, 0o600)
 	if err != nil {
@@ -129,18 +127,18 @@ func (r *Reserve) There() bool {
 	return errors.Join(err, f.Close()) == nil && filled
 }
 
-// Release removes the file, so that its space can be used.
+// Release removes the file to free its space.
 func (r *Reserve) Release() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.held = false
-	if err := removeIfThere(r.fs, r.name); err != nil {
+	if err := removeIfExists(r.fs, r.name); err != nil {
 		return fmt.Errorf("release reserve: %w", err)
 	}
 	return r.fs.SyncDir(filepath.Dir(r.name))
 }
 
-// Held reports whether the space is kept.
+// Held reports whether the space is reserved.
 func (r *Reserve) Held() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

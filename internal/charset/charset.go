@@ -1,8 +1,9 @@
-// Package charset decodes the character sets that mail is written in, under the
-// names that it has for them: all that golang.org/x/text knows, and those beside
-// them that are still met: UTF-7, ISO-2022 with its Korean, Chinese and later
-// Japanese sets, EUC-TW, and code pages of DOS and the Macintosh. Decoders take
-// whatever octets come; what has no meaning is U+FFFD.
+// Package charset decodes the character sets used in mail, under the names that mail uses for them.
+//
+// It uses golang.org/x/text where possible, and adds the aliases and charsets that x/text lacks but
+// that still occur in mail: UTF-7, ISO-2022 with its Korean, Chinese and later Japanese sets,
+// EUC-TW, and DOS and Macintosh code pages. Decoders accept any input; invalid sequences become
+// U+FFFD.
 package charset
 
 import (
@@ -22,18 +23,17 @@ import (
 // maxName is the longest name that is looked up.
 const maxName = 60
 
-// NewDecoder returns a decoder to UTF-8 of the character set with that name. It is
-// nil for text that is to be taken as it stands: UTF-8, ASCII, and what is not
-// known.
+// NewDecoder returns a decoder from the named charset to UTF-8. It returns nil if the text should
+// be used unchanged: for UTF-8, ASCII and unknown charsets.
 func NewDecoder(name string) transform.Transformer {
 	if len(name) > maxName {
 		return nil
 	}
 	name, _, _ = strings.Cut(strings.ToLower(strings.Trim(name, " \t\"'")), ":") // ISO_8859-1:1987
-	key := squeeze(name)
+	key := normalizeName(name)
 	for _, prefix := range [...]string{"", "x", "cs"} { // x-sjis, csShiftJIS
 		if k, ok := strings.CutPrefix(key, prefix); ok {
-			if d, ok := byKey(numbered(k)); ok {
+			if d, ok := byKey(canonicalNumbered(k)); ok {
 				return d
 			}
 		}
@@ -42,7 +42,7 @@ func NewDecoder(name string) transform.Transformer {
 	return d
 }
 
-// IsASCII reports whether s has no octet above 127.
+// IsASCII reports whether s has no byte above 127.
 func IsASCII(s string) bool {
 	for i := 0; i < len(s); i++ {
 		if s[i] >= utf8.RuneSelf {
@@ -52,8 +52,8 @@ func IsASCII(s string) bool {
 	return true
 }
 
-// squeeze returns the letters and digits of a name. Senders differ in the rest.
-func squeeze(name string) string {
+// normalizeName keeps only the letters and digits of a name, because senders vary the rest.
+func normalizeName(name string) string {
 	return strings.Map(func(r rune) rune {
 		if 'a' <= r && r <= 'z' || '0' <= r && r <= '9' {
 			return r
@@ -62,14 +62,14 @@ func squeeze(name string) string {
 	}, name)
 }
 
-// byKey looks up a squeezed name. Text that is taken as it stands has a nil decoder
-// and is known all the same.
+// byKey looks up a normalized name. A charset that needs no decoding is known but has a nil
+// decoder.
 func byKey(key string) (d transform.Transformer, known bool) {
 	if name, ok := aliases[key]; ok {
 		key = name
 	}
 	switch key {
-	case asItStands:
+	case passThrough:
 		return nil, true
 	case "utf7":
 		return new(utf7), true
@@ -89,9 +89,9 @@ func byKey(key string) (d transform.Transformer, known bool) {
 	return registered(key)
 }
 
-// numbered returns one form of the names that are a word and a number: cpN for code
-// pages, and iso-8859-N.
-func numbered(key string) string {
+// canonicalNumbered canonicalizes names that consist of a word and a number: cpN for code pages,
+// and iso-8859-N.
+func canonicalNumbered(key string) string {
 	word := strings.TrimRight(key, "0123456789")
 	n, err := strconv.Atoi(key[len(word):])
 	if err != nil {
@@ -112,10 +112,10 @@ func numbered(key string) string {
 	return key
 }
 
-// latin has the part of ISO 8859 that is Latin-N.
+// latin maps Latin-N to its part number in ISO 8859.
 var latin = [...]int{1, 1, 2, 3, 4, 9, 10, 13, 14, 15, 16}
 
-// registered looks a name up as browsers do, and among those that IANA has.
+// registered looks up a name in the WHATWG index that browsers use, and then in the IANA registry.
 func registered(name string) (d transform.Transformer, known bool) {
 	e, err := htmlindex.Get(name)
 	if err != nil || e == encoding.Replacement {
@@ -130,12 +130,12 @@ func registered(name string) (d transform.Transformer, known bool) {
 	return e.NewDecoder(), true
 }
 
-// Text returns a short text as UTF-8 that is said to be in the character set with that name; empty: nothing is said.
-// Labels are often wrong: what is UTF-8 stays that, and what is in no known set mostly comes from Windows in Western
-// countries.
+// Text converts a short text labeled with the given charset, which may be empty, to UTF-8. Labels
+// are often wrong, so valid UTF-8 is kept as is. Text in an unknown charset is assumed to be
+// Windows-1252, the most common case.
 func Text(s, name string) string {
 	valid := utf8.ValidString(s)
-	if d := NewDecoder(name); d != nil && (!valid || strings.Contains(s, "\x1b")) { // ISO-2022 is all ASCII
+	if d := NewDecoder(name); d != nil && (!valid || strings.Contains(s, "\x1b")) { // ISO-2022 uses only ASCII bytes
 		if out, _, err := transform.String(d, s); err == nil {
 			return out
 		}
@@ -146,8 +146,7 @@ func Text(s, name string) string {
 	return string(Windows1252([]byte(s)))
 }
 
-// Windows1252 returns b from the character set that western text mostly has when it
-// does not say.
+// Windows1252 decodes b from Windows-1252, the usual charset of unlabeled Western text.
 func Windows1252(b []byte) []byte {
 	out := make([]byte, 0, len(b)+len(b)/2)
 	for _, c := range b {
@@ -156,9 +155,10 @@ func Windows1252(b []byte) []byte {
 	return out
 }
 
-// IsUTF8 reports whether a text is UTF-8 that has the label of another character set, out being what that makes of it:
-// in a set of single octets it would be odd words, in one of several it mostly has no meaning, and hardly ever
-// happens four times.
+// IsMislabeledUTF8 reports whether b is really UTF-8 although it is labeled as another charset. out
+// is b decoded according to the label. Text in a single-byte charset is valid UTF-8 only if it
+// spells nonsense. In a multibyte charset, UTF-8 usually fails to decode, and four accidentally
+// valid sequences are very unlikely.
 func IsUTF8(b, out []byte) bool {
 	if !utf8.Valid(b) {
 		return false
@@ -172,7 +172,7 @@ func IsUTF8(b, out []byte) bool {
 	return runes > 3 || runes > 0 && (utf8.RuneCount(out) == len(b) || bytes.ContainsRune(out, utf8.RuneError))
 }
 
-// Declared returns what the start of an HTML document says its character set is.
+// FromHTML returns the charset declared near the start of an HTML document, or "".
 func Declared(b []byte) string {
 	b = bytes.ToLower(b[:min(len(b), 4096)])
 	for {
@@ -188,7 +188,7 @@ func Declared(b []byte) string {
 		if end := bytes.IndexAny(name, " \t\r\n\"'>;/"); end >= 0 {
 			name = name[:end]
 		}
-		if bytes.HasPrefix(name, []byte("utf-16")) { // it could not be read, then
+		if bytes.HasPrefix(name, []byte("utf-16")) { // must be wrong, because we just read it as ASCII
 			return ""
 		}
 		return string(name)

@@ -130,14 +130,14 @@ func TestByteOrder(t *testing.T) {
 
 // TestEUCTW: both planes, against Python's and glibc's.
 func TestEUCTW(t *testing.T) {
-	for octets, want := range map[string]string{
+	for encoded, want := range map[string]string{
 		"a\xa1\xa1\xc4\xa1\xfd\xcb\x8e\xa1\xc4\xe3": "a\u3000一籲中",
 		"\x8e\xa2\xa1\xa1\x8e\xa2\xf2\xc4":          "乂\u9f98",
 		"\x8e\xa3\xa1\xa1b\xc4":                     "\ufffdb\ufffd",
 		"\x8e\xa1\xc4":                              "\ufffd\ufffd",
 	} {
-		if got := decode(t, "euc-tw", []byte(octets)); got != want {
-			t.Errorf("%q is %q, want %q", octets, got, want)
+		if got := decode(t, "euc-tw", []byte(encoded)); got != want {
+			t.Errorf("%q is %q, want %q", encoded, got, want)
 		}
 	}
 }
@@ -152,7 +152,7 @@ func TestTables(t *testing.T) {
 		if _, known := byKey(name); !known {
 			t.Errorf("%s is %s, which nobody knows", name, to)
 		}
-		if squeeze(name) != name && name != "iso-8859-11" {
+		if normalizeName(name) != name && name != "iso-8859-11" {
 			t.Errorf("%s is not squeezed", name)
 		}
 	}

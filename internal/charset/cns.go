@@ -8,12 +8,12 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// A run is characters that follow on each other in CNS 11643 and in Big5 alike.
+// A run is a sequence of characters that are consecutive in both CNS 11643 and Big5.
 type run struct{ cns, big5, length int }
 
-// planes has the runs of the first two planes of CNS 11643, which have what Big5 has
-// in much the same order. Numbers count from the first character of the plane, 94 a
-// row, and from 0xA140, 157 a row.
+// planes holds the runs of the first two planes of CNS 11643, which contain the Big5 characters in
+// nearly the same order. CNS indexes count from the start of the plane, 94 per row. Big5 indexes
+// count from 0xA140, 157 per row.
 var planes = [...][]run{
 	{
 		{0, 0, 5}, {6, 6, 15}, {21, 23, 2}, {24, 22, 1}, {29, 29, 44}, {73, 74, 1}, {74, 73, 1}, {75, 75, 21},
@@ -34,8 +34,8 @@ var planes = [...][]run{
 	},
 }
 
-// cnsToBig5 returns a character of one of the planes, 1 or 2, in Big5, and nil if it is
-// not there. row and cell have their high bit set.
+// cnsToBig5 converts a character in plane 1 or 2 to Big5, or returns nil if it has no equivalent.
+// row and cell have their high bit set.
 func cnsToBig5(plane int, row, cell byte) []byte {
 	n := int(row-0xa1)*94 + int(cell-0xa1)
 	runs := planes[plane-1]
@@ -51,8 +51,8 @@ func cnsToBig5(plane int, row, cell byte) []byte {
 	return []byte{byte(0xa1 + n/157), byte(low)}
 }
 
-// eucTW decodes EUC-TW: two octets for a character of the first plane, and four for
-// one of any plane.
+// eucTW decodes EUC-TW, which uses two bytes for a character in plane 1 and four for one in any
+// plane.
 type eucTW struct {
 	transform.NopResetter
 	big5 transform.Transformer
@@ -84,10 +84,10 @@ func (d *eucTW) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err erro
 	return nDst, nSrc, nil
 }
 
-// decodeOne returns the character that some octets are, U+FFFD for none.
-func decodeOne(d transform.Transformer, octets ...byte) rune {
+// decodeOne decodes bytes as a single character, or returns U+FFFD.
+func decodeOne(d transform.Transformer, encoded ...byte) rune {
 	var char [2 * utf8.UTFMax]byte
-	n, _, err := d.Transform(char[:], octets, true)
+	n, _, err := d.Transform(char[:], encoded, true)
 	if r, size := utf8.DecodeRune(char[:n]); err == nil && size == n {
 		return r
 	}

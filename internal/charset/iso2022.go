@@ -11,14 +11,14 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// A set is one of those that ISO 2022 switches between.
+// A set is one of the character sets that ISO 2022 switches between.
 type set uint8
 
 const (
 	ascii set = iota
 	katakana
-	latin1 // right half of ISO 8859-1
-	greek  // right half of ISO 8859-7
+	latin1 // upper half of ISO 8859-1
+	greek  // upper half of ISO 8859-7
 	jis0208
 	jis0212
 	gb2312
@@ -28,20 +28,20 @@ const (
 	unknownPairs
 )
 
-// pairs has the sets of two octets by the final octet of their escape sequence. The
-// planes of JIS X 0213 are read as JIS X 0208, which most of the first is.
+// pairs maps the final byte of an escape sequence to a double-byte set. The planes of JIS X 0213
+// are read as JIS X 0208, which covers most of the first plane.
 var pairs = map[byte]set{
 	'@': jis0208, 'B': jis0208, 'O': jis0208, 'Q': jis0208, 'D': jis0212, 'A': gb2312, 'E': gb2312, 'C': ksc5601,
 	'G': cns1, 'H': cns2,
 }
 
-// iso2022 decodes all that is written with the escape sequences of ISO 2022, whatever
-// of them its name allows: ISO-2022-JP (RFC 1468) with -1 (RFC 2237), -2 (RFC 1554)
-// and -3, ISO-2022-KR (RFC 1557), ISO-2022-CN (RFC 1922).
+// iso2022 decodes any text that uses ISO 2022 escape sequences, whichever variant its label names:
+// ISO-2022-JP (RFC 1468) with -1 (RFC 2237), -2 (RFC 1554) and -3, ISO-2022-KR (RFC 1557) and
+// ISO-2022-CN (RFC 1922).
 type iso2022 struct {
-	g      [4]set // designated
-	shift  bool   // SO: G1 is in use, not G0
-	single int    // G2 or G3 for one character
+	g      [4]set // the sets designated as G0 to G3
+	shift  bool   // after SO: G1 is in use instead of G0
+	single int    // single shift: G2 or G3 for one character
 
 	eucJP, eucKR, gbk, big5 transform.Transformer
 }
@@ -67,14 +67,14 @@ func (d *iso2022) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err er
 			if !atEOF {
 				return nDst, nSrc, transform.ErrShortSrc
 			}
-			n = 1 // cut off
+			n = 1 // truncated input
 		}
 		nDst, nSrc = len(out), nSrc+n
 	}
 	return nDst, nSrc, nil
 }
 
-// next takes what src starts with and returns its size, 0 if that is not all there.
+// next decodes the sequence at the start of src and returns its size, or 0 if it is incomplete.
 func (d *iso2022) next(dst, src []byte) (out []byte, size int) {
 	c := src[0]
 	switch c {
@@ -93,7 +93,7 @@ func (d *iso2022) next(dst, src []byte) (out []byte, size int) {
 	switch {
 	case d.single == 0 && c < 0x80 && d.shift, c >= 0x80 && d.g[1] != ascii:
 		in = d.g[1]
-	case c >= 0x80: // half-width, as some programs of Microsoft send it
+	case c >= 0x80: // half-width katakana, as some Microsoft software sends it
 		in = katakana
 	}
 	if out, size = d.char(dst, in, src); size > 0 {
@@ -102,8 +102,8 @@ func (d *iso2022) next(dst, src []byte) (out []byte, size int) {
 	return out, size
 }
 
-// escape takes an escape sequence: octets below 0x30 that say where, and one that
-// says what.
+// escape processes an escape sequence: intermediate bytes below 0x30 select G0 to G3, and a final
+// byte selects the set.
 func (d *iso2022) escape(src []byte) int {
 	end := 1
 	for end < len(src) && end < 4 && 0x20 <= src[end] && src[end] < 0x30 {
@@ -112,14 +112,14 @@ func (d *iso2022) escape(src []byte) int {
 	if end == len(src) {
 		return 0
 	}
-	where, final := src[1:end], src[end]
-	wide := len(where) > 0 && where[0] == '$'
+	intermediate, final := src[1:end], src[end]
+	wide := len(intermediate) > 0 && intermediate[0] == '$'
 	if wide {
-		where = where[1:]
+		intermediate = intermediate[1:]
 	}
 	g := 0
-	if len(where) > 0 {
-		g = int(where[0]-'(') & 3 // ( ) * + and, for 96 characters, , - . /
+	if len(intermediate) > 0 {
+		g = int(intermediate[0]-'(') & 3 // ( ) * + and, for 96 characters, , - . /
 	}
 	switch {
 	case wide:
@@ -128,15 +128,15 @@ func (d *iso2022) escape(src []byte) int {
 			s = unknownPairs
 		}
 		d.g[g] = s
-	case len(where) == 0 && (final == 'N' || final == 'O'):
+	case len(intermediate) == 0 && (final == 'N' || final == 'O'):
 		d.single = int(final-'N') + 2
-	case len(where) == 0:
-		return 1 // none of ours
+	case len(intermediate) == 0:
+		return 1 // not a sequence that we know
 	case final == 'I':
 		d.g[g] = katakana
-	case where[0] >= ',' && final == 'A':
+	case intermediate[0] >= ',' && final == 'A':
 		d.g[g] = latin1
-	case where[0] >= ',' && final == 'F':
+	case intermediate[0] >= ',' && final == 'F':
 		d.g[g] = greek
 	default:
 		d.g[g] = ascii
@@ -144,7 +144,7 @@ func (d *iso2022) escape(src []byte) int {
 	return end + 1
 }
 
-// char takes a character of one set.
+// char decodes one character of the given set.
 func (d *iso2022) char(dst []byte, in set, src []byte) (out []byte, size int) {
 	c := src[0]
 	switch in {
@@ -163,13 +163,13 @@ func (d *iso2022) char(dst []byte, in set, src []byte) (out []byte, size int) {
 	if len(src) < 2 {
 		return dst, 0
 	}
-	if src[1]&0x7f <= ' ' { // a line end, say, is not half a character
+	if src[1]&0x7f <= ' ' { // a control character, such as a line ending, is not a trail byte
 		return utf8.AppendRune(dst, utf8.RuneError), 1
 	}
 	return d.pair(dst, in, [2]byte{c | 0x80, src[1] | 0x80}), 2
 }
 
-// pair decodes a character of two octets by way of a set of one encoding that has it.
+// pair decodes a double-byte character using an encoding that includes its set.
 func (d *iso2022) pair(dst []byte, in set, p [2]byte) []byte {
 	r := utf8.RuneError
 	switch in {

@@ -1,15 +1,15 @@
 package charset
 
-// asItStands stands for text that is not decoded.
-const asItStands = ""
+// passThrough is the alias target for charsets that need no decoding.
+const passThrough = ""
 
-// aliases has squeezed names that the indexes of golang.org/x/text lack, or that mean
-// something else in mail, and what they are there or here.
+// aliases maps normalized names to charsets in golang.org/x/text or in this package. It lists the
+// names that x/text lacks or that mean something different in mail.
 var aliases = map[string]string{
-	"utf8": asItStands, "utf8mb4": asItStands, "cp65001": asItStands, "unicode11utf8": asItStands,
-	"usascii": asItStands, "ascii": asItStands, "ansix341968": asItStands, "ansix341986": asItStands, "ansix34": asItStands,
-	"iso646us": asItStands, "iso646irv": asItStands, "cp20127": asItStands, "cp367": asItStands, "us": asItStands,
-	"unknown": asItStands, "unknown8bit": asItStands, "default": asItStands, "binary": asItStands, "none": asItStands,
+	"utf8": passThrough, "utf8mb4": passThrough, "cp65001": passThrough, "unicode11utf8": passThrough,
+	"usascii": passThrough, "ascii": passThrough, "ansix341968": passThrough, "ansix341986": passThrough, "ansix34": passThrough,
+	"iso646us": passThrough, "iso646irv": passThrough, "cp20127": passThrough, "cp367": passThrough, "us": passThrough,
+	"unknown": passThrough, "unknown8bit": passThrough, "default": passThrough, "binary": passThrough, "none": passThrough,
 
 	"unicode11utf7": "utf7", "unicode20utf7": "utf7", "cp65000": "utf7",
 	"ucs2": "utf16", "unicode": "utf16", "iso10646ucs2": "utf16", "iso10646": "utf16", "cp1200": "utf-16le", "cp1201": "utf-16be",

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// A table decodes a set of one octet: ASCII, and a character for each octet above.
+// A table decodes a single-byte charset whose lower half is ASCII.
 type table struct {
 	transform.NopResetter
 	upper [128]rune

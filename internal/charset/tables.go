@@ -1,7 +1,8 @@
 package charset
 
-// tables has, for sets of one octet that golang.org/x/text lacks, what octets 128 to
-// 255 stand for. U+FFFD is nothing. They are those of Python's codecs and glibc.
+// tables holds the characters for bytes 128 to 255 of the single-byte charsets that
+// golang.org/x/text lacks. U+FFFD marks an unassigned byte. The mappings are those of Python's
+// codecs and glibc.
 var tables = map[string]string{
 	"armscii8": "\u0080\u0081\u0082\u0083\u0084\u0085\u0086\u0087\u0088\u0089\u008a\u008b\u008c\u008d\u008e\u008f\u0090\u0091\u0092\u0093\u0094\u0095\u0096\u0097\u0098\u0099\u009a\u009b\u009c\u009d\u009e\u009f" +
 		"\u00a0\ufffdև։)(»«—.՝,-֊…՜՛՞ԱաԲբԳգԴդԵեԶզԷէ" +

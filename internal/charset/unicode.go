@@ -9,14 +9,13 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// sample is how many octets of a text tell the order of them.
+// sample is the number of bytes examined to guess the byte order.
 const sample = 64
 
-// A wide decodes UTF-16 or UTF-32 whose order of octets is not said. Without a mark
-// it is big-endian (RFC 2781 section 4.3), unless that makes no sense of the text's
-// start.
+// A wide decodes UTF-16 or UTF-32 of unspecified byte order. Without a BOM it assumes big-endian
+// (RFC 2781 section 4.3), unless the start of the text suggests otherwise.
 type wide struct {
-	size int // octets of a unit
+	size int // bytes per code unit
 	dec  transform.Transformer
 }
 
@@ -38,7 +37,7 @@ func (w *wide) begin(start []byte) {
 	little := false
 	for ; len(start) >= w.size; start = start[w.size:] {
 		if first, last := start[0], start[w.size-1]; (first == 0) != (last == 0) {
-			little = last == 0 // a character of the first 256, or of the first plane
+			little = last == 0 // a Latin-1 character in UTF-16, or a BMP character in UTF-32
 			break
 		}
 	}
@@ -54,30 +53,30 @@ func (w *wide) begin(start []byte) {
 	}
 }
 
-// utf7 decodes UTF-7 (RFC 2152). What is not of it is kept as it stands.
+// utf7 decodes UTF-7 (RFC 2152). Invalid bytes are passed through.
 type utf7 struct {
 	shifted bool   // in base64
-	fresh   bool   // just behind the +
-	bits    uint32 // not yet a unit
-	n       int    // how many
+	fresh   bool   // directly after the +
+	bits    uint32 // pending bits of the next code unit
+	n       int    // number of pending bits
 	high    rune   // first half of a surrogate pair
 }
 
 // Reset implements transform.Transformer.
 func (d *utf7) Reset() { *d = utf7{} }
 
-// Transform implements transform.Transformer. An octet makes at most two characters.
+// Transform implements transform.Transformer. One byte produces at most two characters.
 func (d *utf7) Transform(dst, src []byte, _ bool) (nDst, nSrc int, err error) {
 	for ; nSrc < len(src); nSrc++ {
 		if len(dst)-nDst < 2*utf8.UTFMax {
 			return nDst, nSrc, transform.ErrShortDst
 		}
-		nDst = len(d.octet(dst[:nDst], src[nSrc]))
+		nDst = len(d.decodeByte(dst[:nDst], src[nSrc]))
 	}
 	return nDst, nSrc, nil
 }
 
-func (d *utf7) octet(dst []byte, c byte) []byte {
+func (d *utf7) decodeByte(dst []byte, c byte) []byte {
 	if !d.shifted {
 		if c == '+' {
 			*d = utf7{shifted: true, fresh: true}
@@ -105,10 +104,10 @@ func (d *utf7) octet(dst []byte, c byte) []byte {
 	case c == '-':
 		return dst
 	}
-	return d.octet(dst, c)
+	return d.decodeByte(dst, c)
 }
 
-// unit takes a unit of UTF-16.
+// unit processes a UTF-16 code unit.
 func (d *utf7) unit(dst []byte, r rune) []byte {
 	high := d.high
 	d.high = 0
@@ -122,8 +121,8 @@ func (d *utf7) unit(dst []byte, r rune) []byte {
 	return utf8.AppendRune(dst, r)
 }
 
-// Base64Value returns what a character stands for in base64 (RFC 2045 section 6.8), 64 if it is not
-// in the alphabet.
+// Base64Value returns the value of a base64 character (RFC 2045 section 6.8), or 64 if c is not in
+// the alphabet.
 func Base64Value(c byte) byte {
 	switch {
 	case 'A' <= c && c <= 'Z':

@@ -3,23 +3,23 @@ package inflate
 import "math/bits"
 
 const (
-	maxBits      = 15  // of a code
-	fastBits     = 9   // codes up to this length are looked up
-	maxSymbols   = 288 // of a code
-	maxLiterals  = 286 // that a block may have codes for
+	maxBits      = 15  // longest code
+	fastBits     = 9   // codes up to this length use the lookup table
+	maxSymbols   = 288 // largest alphabet
+	maxLiterals  = 286 // literal/length codes in a block
 	maxDistances = 30
 	endOfBlock   = 256
 )
 
-// A code is a prefix code (RFC 1951 section 3.2.2).
+// A code is a Huffman code (RFC 1951 section 3.2.2).
 type code struct {
-	fast   [1 << fastBits]uint16 // by the next bits: symbol<<4 | length; 0: it is longer, or none
-	count  [maxBits + 1]uint16   // codes of each length
-	symbol [maxSymbols]uint16    // in the order of their codes
+	fast   [1 << fastBits]uint16 // indexed by the next bits: symbol<<4 | length; 0: longer or invalid
+	count  [maxBits + 1]uint16   // number of codes of each length
+	symbol [maxSymbols]uint16    // symbols sorted by code
 }
 
-// build makes the code in which each symbol has the given length, 0 for none. It returns
-// false if there is no such code, or one with gaps; a single code of one bit is allowed.
+// build constructs the code from each symbol's code length, where 0 means unused. It returns false
+// if the lengths are oversubscribed or incomplete; a single one-bit code is allowed.
 func (c *code) build(lengths []uint8) bool {
 	*c = code{}
 	for _, l := range lengths {
@@ -38,29 +38,29 @@ func (c *code) build(lengths []uint8) bool {
 	if left > 0 && longest > 1 {
 		return false
 	}
-	var next, place [maxBits + 1]int // code and place of the next symbol with each length
+	var next, index [maxBits + 1]int // next code and next index in symbol, for each length
 	for l := 1; l <= maxBits; l++ {
 		next[l] = (next[l-1] + int(c.count[l-1])) << 1
-		place[l] = place[l-1] + int(c.count[l-1])
+		index[l] = index[l-1] + int(c.count[l-1])
 	}
 	for s, l := range lengths {
 		if l == 0 {
 			continue
 		}
-		c.symbol[place[l]] = uint16(s)
+		c.symbol[index[l]] = uint16(s)
 		if l <= fastBits {
 			for i := int(bits.Reverse16(uint16(next[l])) >> (16 - l)); i < len(c.fast); i += 1 << l {
 				c.fast[i] = uint16(s)<<4 | uint16(l)
 			}
 		}
 		next[l]++
-		place[l]++
+		index[l]++
 	}
 	return true
 }
 
-// next returns the symbol that b begins with, and the length of its code. n bits of b are
-// there, the others are 0.
+// next decodes the symbol at the start of b and returns it with its code length. Only the low n
+// bits of b are valid; the others are 0.
 func (c *code) next(b uint64, n uint) (symbol int, length uint, err error) {
 	if e := c.fast[b&(1<<fastBits-1)]; e != 0 {
 		if length = uint(e & 15); length > n {
@@ -68,27 +68,27 @@ func (c *code) next(b uint64, n uint) (symbol int, length uint, err error) {
 		}
 		return int(e >> 4), length, nil
 	}
-	var have, first, place int
+	var value, first, index int
 	for length = 1; length <= maxBits; length++ {
 		if length > n {
 			return 0, 0, errShort
 		}
-		have = have<<1 | int(b&1)
+		value = value<<1 | int(b&1)
 		b >>= 1
 		count := int(c.count[length])
-		if have-first < count {
-			return int(c.symbol[place+have-first]), length, nil
+		if value-first < count {
+			return int(c.symbol[index+value-first]), length, nil
 		}
-		place += count
+		index += count
 		first = (first + count) << 1
 	}
 	return 0, 0, corrupt("code")
 }
 
-// A span is the lengths or distances that one symbol stands for.
+// A span is the range of lengths or distances that one symbol represents.
 type span struct {
 	base  int
-	extra uint // bits that say which of them
+	extra uint // number of extra bits that select the value
 }
 
 // lengths and distances are the tables of RFC 1951 section 3.2.5.
@@ -105,20 +105,20 @@ var (
 	}
 )
 
-// A block is what is known of a compressed block. With codes of its own, it begins with the
-// lengths of these, which are coded themselves (RFC 1951 section 3.2.7).
+// A block is the decoding state of a compressed block. A dynamic block starts with its code
+// lengths, which are themselves Huffman-coded (RFC 1951 section 3.2.7).
 type block struct {
 	literal, distance code
 
-	literals, distances, orders int // how many lengths there are, of each kind
-	known                       int // of them, in the order in which they come
+	literals, distances, orders int // number of code lengths of each kind
+	known                       int // code lengths read so far
 	length                      [maxLiterals + maxDistances]uint8
 }
 
-// order is that of the lengths of the code for lengths.
+// order is the order in which the lengths of the code length alphabet are sent.
 var order = [19]uint8{16, 17, 18, 0, 8, 7, 9, 6, 10, 5, 11, 4, 12, 3, 13, 2, 14, 1, 15}
 
-// fixed is the block of RFC 1951 section 3.2.6. Nothing changes it.
+// fixed holds the fixed codes of RFC 1951 section 3.2.6. It is never modified.
 var fixed = func() (b block) {
 	var l [maxSymbols]uint8
 	for s := range l {
@@ -139,10 +139,10 @@ var fixed = func() (b block) {
 	return b
 }()
 
-// reading reports whether the codes are not known yet.
+// reading reports whether the code lengths are still being read.
 func (b *block) reading() bool { return b.known < b.orders+b.literals+b.distances }
 
-// codes continues to read the codes of a block.
+// codes continues reading a block's code lengths.
 func (r *Reader) codes() error {
 	b := r.block
 	if b.known == 0 {
@@ -153,8 +153,8 @@ func (r *Reader) codes() error {
 		for _, s := range order[:b.orders] {
 			l[s] = uint8(r.take(3))
 		}
-		if !b.distance.build(l[:]) { // whose place is free until then
-			return corrupt("code for lengths")
+		if !b.distance.build(l[:]) { // borrow the distance code, which is not needed yet
+			return corrupt("code length code")
 		}
 		b.known = b.orders
 	}
@@ -165,12 +165,12 @@ func (r *Reader) codes() error {
 		}
 	}
 	if !b.literal.build(b.length[:b.literals]) || !b.distance.build(b.length[b.literals:b.literals+b.distances]) {
-		return corrupt("codes")
+		return corrupt("code lengths")
 	}
 	return nil
 }
 
-// codeLength reads one length, or several that are equal.
+// codeLength reads one code length or a run of equal ones.
 func (r *Reader) codeLength(b *block) error {
 	symbol, used, err := b.distance.next(r.bits, r.n)
 	if err != nil {

@@ -1,10 +1,10 @@
-// Package inflate reads DEFLATE streams (RFC 1951) that last for hours and say little, of
-// which a server has thousands at a time.
+// Package inflate decompresses DEFLATE streams (RFC 1951) that last for hours and carry little
+// data, of which a server may have thousands at once.
 //
-// compress/flate is faster, but its reader takes 40 KiB before the first octet, and is lost
-// after any error of what it reads from, such as a timeout. A Reader keeps as much of the
-// past as there was, up to the 32 KiB that the stream may refer to; it has tables only within
-// a block; and after an error of its source it goes on where it was.
+// compress/flate is faster, but its reader allocates 40 KiB before the first byte and cannot
+// continue after an error from its source, such as a timeout. A Reader in this package grows its
+// history only as needed, up to the 32 KiB window, holds code tables only while inside a block, and
+// resumes after a source error.
 package inflate
 
 import (
@@ -15,36 +15,36 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// errShort says that a step needs more input than is there. The step has done nothing.
+// errShort means that a step needs more input than is buffered. The step has consumed nothing.
 var errShort = errors.New("more input is needed")
 
-func corrupt(what string) error { return covey.Errorf(covey.Invalid, "inflate: %s", what) }
+func corrupt(what string) error { return covey.Errorf(covey.Invalid, "inflate: invalid %s", what) }
 
-// A Reader inflates a stream. It is for one goroutine.
+// A Reader decompresses a stream. It is not safe for concurrent use.
 type Reader struct {
-	src   *bufio.Reader
-	taken int64  // octets from src
-	bits  uint64 // input not used yet, the next bit is the lowest
-	n     uint   // how many they are
-	past  past
-	err   error // why there is no more
+	src      *bufio.Reader
+	consumed int64  // bytes read from src
+	bits     uint64 // unconsumed input; the lowest bit is next
+	n        uint   // number of valid bits
+	history  history
+	err      error // sticky: io.EOF or corrupt input
 
-	final bool   // the block is the last one
-	plain int    // octets left of a block that is not compressed
-	block *block // nil: not within a compressed one
+	final  bool   // the current block is the last
+	stored int    // bytes left in a stored block
+	block  *block // nil unless inside a compressed block
 
-	length, distance int // of a match that is being copied
+	length, distance int // the match that is being copied
 }
 
-// NewReader returns a Reader of src, which belongs to it: it reads ahead.
+// NewReader returns a Reader for src. It takes ownership of src, because it reads ahead.
 func NewReader(src *bufio.Reader) *Reader { return &Reader{src: src} }
 
-// Taken returns how many octets of the stream were read.
-func (r *Reader) Taken() int64 { return r.taken }
+// Consumed returns the number of compressed bytes read.
+func (r *Reader) Taken() int64 { return r.consumed }
 
-// Read implements io.Reader. It waits for input only while there is nothing to return. A
-// stream that makes no sense is covey.Invalid. An error of the source is returned as it is,
-// and Read may be called again after it.
+// Read implements io.Reader. It waits for input only if it has no output to return. It returns
+// covey.Invalid for a malformed stream. An error from the source is returned unchanged, and Read
+// may be called again after it.
 func (r *Reader) Read(p []byte) (n int, err error) {
 	for n == 0 && len(p) > 0 {
 		if r.err != nil {
@@ -60,41 +60,41 @@ func (r *Reader) Read(p []byte) (n int, err error) {
 			return 0, err
 		}
 	}
-	r.past.add(p[:n])
+	r.history.add(p[:n])
 	return n, nil
 }
 
-// fill takes what is there of the input, up to 64 bits.
+// fill loads up to 64 bits from the buffered input.
 func (r *Reader) fill() {
 	for r.n <= 56 && r.src.Buffered() > 0 {
-		b, _ := r.src.ReadByte() // it is there
+		b, _ := r.src.ReadByte() // cannot fail: it is buffered
 		r.bits |= uint64(b) << r.n
 		r.n += 8
-		r.taken++
+		r.consumed++
 	}
 }
 
-// drop forgets bits that were used.
+// drop discards n bits.
 func (r *Reader) drop(n uint) {
 	r.bits >>= n
 	r.n -= n
 }
 
-// take returns the next n bits, which are there.
+// take consumes and returns the next n bits, which must be available.
 func (r *Reader) take(n uint) int {
 	v := int(r.bits & (1<<n - 1))
 	r.drop(n)
 	return v
 }
 
-// inflate fills p, as far as the input goes that is there.
+// inflate fills p as far as the buffered input allows.
 func (r *Reader) inflate(p []byte) (n int, err error) {
 	for n < len(p) && err == nil {
 		r.fill()
 		switch {
 		case r.length > 0:
 			n = r.repeat(p, n)
-		case r.plain > 0:
+		case r.stored > 0:
 			n, err = r.copy(p, n)
 		case r.block == nil:
 			err = r.begin()
@@ -125,9 +125,9 @@ func (r *Reader) begin() error {
 		r.drop(2 + pad)
 		length, inverse := r.take(16), r.take(16)
 		if length != inverse^0xffff {
-			return corrupt("length of a stored block")
+			return corrupt("stored block length")
 		}
-		r.plain = length
+		r.stored = length
 	case 1:
 		r.final = r.take(1) == 1
 		r.drop(2)
@@ -143,22 +143,22 @@ func (r *Reader) begin() error {
 			return corrupt("number of codes")
 		}
 	default:
-		return corrupt("type of a block")
+		return corrupt("block type")
 	}
 	return nil
 }
 
-// copy continues a block that is not compressed.
+// copy continues a stored block.
 func (r *Reader) copy(p []byte, n int) (int, error) {
 	start := n
-	for ; r.n > 0 && r.plain > 0 && n < len(p); n++ { // whole octets
+	for ; r.n > 0 && r.stored > 0 && n < len(p); n++ { // byte-aligned here
 		p[n] = byte(r.take(8))
-		r.plain--
+		r.stored--
 	}
-	if r.plain > 0 && n < len(p) && r.src.Buffered() > 0 {
-		k, _ := r.src.Read(p[n:min(len(p), n+r.plain)]) // no more than is there
-		r.taken += int64(k)
-		r.plain -= k
+	if r.stored > 0 && n < len(p) && r.src.Buffered() > 0 {
+		k, _ := r.src.Read(p[n:min(len(p), n+r.stored)]) // reads only buffered bytes
+		r.consumed += int64(k)
+		r.stored -= k
 		n += k
 	}
 	if n == start {
@@ -170,7 +170,7 @@ func (r *Reader) copy(p []byte, n int) (int, error) {
 // symbols continues a compressed block (RFC 1951 section 3.2.5).
 func (r *Reader) symbols(p []byte, n int) (int, error) {
 	for n < len(p) {
-		if r.n < 48 { // which a match may have
+		if r.n < 48 { // the most bits that a match needs
 			r.fill()
 		}
 		symbol, used, err := r.block.literal.next(r.bits, r.n)
@@ -186,7 +186,7 @@ func (r *Reader) symbols(p []byte, n int) (int, error) {
 			r.block = nil
 			return n, nil
 		default:
-			if err := r.match(symbol-endOfBlock-1, used, r.past.len()+n); err != nil {
+			if err := r.match(symbol-endOfBlock-1, used, r.history.len()+n); err != nil {
 				return n, err
 			}
 			n = r.repeat(p, n)
@@ -195,11 +195,11 @@ func (r *Reader) symbols(p []byte, n int) (int, error) {
 	return n, nil
 }
 
-// match reads the rest of a match, whose first used bits say which length it has. There were
-// so many octets before it.
+// match decodes the rest of a match. i is its length symbol, which occupies the first used bits.
+// before is the amount of history available.
 func (r *Reader) match(i int, used uint, before int) error {
 	if i >= len(lengths) {
-		return corrupt("length of a match")
+		return corrupt("match length")
 	}
 	l := lengths[i]
 	if r.n < used+l.extra {
@@ -211,7 +211,7 @@ func (r *Reader) match(i int, used uint, before int) error {
 	if err != nil {
 		return err
 	} else if j >= len(distances) {
-		return corrupt("distance of a match")
+		return corrupt("match distance")
 	}
 	d := distances[j]
 	if used += more; r.n < used+d.extra {
@@ -219,47 +219,47 @@ func (r *Reader) match(i int, used uint, before int) error {
 	}
 	distance := d.base + int(r.bits>>used&(1<<d.extra-1))
 	if distance > before {
-		return corrupt("match before the beginning")
+		return corrupt("match before the start of the stream")
 	}
 	r.drop(used + d.extra)
 	r.length, r.distance = length, distance
 	return nil
 }
 
-// repeat continues a match and returns how full p is then.
+// repeat continues copying a match and returns the new number of bytes in p.
 func (r *Reader) repeat(p []byte, n int) int {
-	room := p[:min(len(p), n+r.length)]
-	r.length -= len(room) - n
-	for n < len(room) && r.distance > n {
-		n += r.past.read(room[n:], r.distance-n)
+	dst := p[:min(len(p), n+r.length)]
+	r.length -= len(dst) - n
+	for n < len(dst) && r.distance > n {
+		n += r.history.read(dst[n:], r.distance-n)
 	}
-	for from := n - r.distance; n < len(room); { // what was copied is copied again, so that few steps do
-		n += copy(room[n:], room[from:n])
+	for from := n - r.distance; n < len(dst); { // each copy doubles the source, so few iterations are needed
+		n += copy(dst[n:], dst[from:n])
 	}
 	return n
 }
 
-// window is how far back a stream may refer.
+// window is the maximum distance of a match.
 const window = 32 << 10
 
-// A past is the latest octets of a stream, at most window.
-type past struct {
-	ring []byte // full once it has window octets; until then, all from the first one on
-	next int    // once it is full: where the oldest octet is
+// A history holds the most recent output, up to window bytes.
+type history struct {
+	ring []byte // grows to window bytes, and then becomes a ring buffer
+	next int    // index of the oldest byte once ring is full
 }
 
-func (h *past) len() int { return len(h.ring) }
+func (h *history) len() int { return len(h.ring) }
 
 // add appends p.
-func (h *past) add(p []byte) {
+func (h *history) add(p []byte) {
 	p = p[max(0, len(p)-window):]
-	if room := window - len(h.ring); room > 0 {
-		some := p[:min(room, len(p))]
-		if need := len(h.ring) + len(some); need > cap(h.ring) {
+	if free := window - len(h.ring); free > 0 {
+		head := p[:min(free, len(p))]
+		if need := len(h.ring) + len(head); need > cap(h.ring) {
 			h.ring = append(make([]byte, 0, min(window, max(need, 2*cap(h.ring), 256))), h.ring...)
 		}
-		h.ring = append(h.ring, some...)
-		p = p[len(some):]
+		h.ring = append(h.ring, head...)
+		p = p[len(head):]
 	}
 	for len(p) > 0 {
 		k := copy(h.ring[h.next:], p)
@@ -268,9 +268,9 @@ func (h *past) add(p []byte) {
 	}
 }
 
-// read copies octets of which the first came back octets ago, and returns how many: at
-// least one, if p has room.
-func (h *past) read(p []byte, back int) int {
+// read copies history starting back bytes ago, and returns the count. That is at least one unless p
+// is empty.
+func (h *history) read(p []byte, back int) int {
 	at := len(h.ring) - back
 	if len(h.ring) == window {
 		at = (h.next + at) % window

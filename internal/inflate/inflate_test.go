@@ -141,21 +141,21 @@ func TestPastGrowsWithTheStream(t *testing.T) {
 	if _, err := io.ReadAll(r); err != nil {
 		t.Fatal(err)
 	}
-	if n := cap(r.past.ring); n > 256 || r.block != nil {
+	if n := cap(r.history.ring); n > 256 || r.block != nil {
 		t.Errorf("%d octets are kept of 26, and the tables: %t", n, r.block != nil)
 	}
 	r = NewReader(bufio.NewReader(bytes.NewReader(deflate(t, 6, samples()["commands"]))))
 	if _, err := io.ReadAll(r); err != nil {
 		t.Fatal(err)
 	}
-	if n := cap(r.past.ring); n != window {
+	if n := cap(r.history.ring); n != window {
 		t.Errorf("%d octets are kept of a long stream, want %d", n, window)
 	}
 }
 
 func TestNonsense(t *testing.T) {
 	for name, stream := range map[string]string{
-		"type of block": "\x07", "stored length": "\x00\x01\x00\x00\x00", "match before the beginning": "\x03\x02",
+		"type of block": "\x07", "stored length": "\x00\x01\x00\x00\x00", "match before the start of the stream": "\x03\x02",
 		"text": "a2 NOOP\r\n",
 	} {
 		_, whole, err := read([]byte(stream), 100, 100)

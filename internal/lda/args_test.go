@@ -84,7 +84,7 @@ func TestHelp(t *testing.T) {
 			t.Errorf("no --%s", f.Long)
 		}
 	}
-	if r.code != 0 || !strings.Contains(r.out, "75 try again") {
+	if r.code != 0 || !strings.Contains(r.out, "75 temporary failure") {
 		t.Errorf("got %+v", r)
 	}
 }

@@ -29,7 +29,7 @@ func TestExitCodes(t *testing.T) {
 		{"too big", "", "552 5.3.4 Message too big", "bob@example.org", 65, "5.3.4 <bob@example.org>: Message too big\n", 1},
 		{"bad message", "", "554 5.6.0 NUL octet", "bob@example.org", 65, "5.6.0 <bob@example.org>: NUL octet\n", 1},
 		{"bare newline", "", "550 5.5.2 Bare CR or LF", "bob@example.org", 65, "5.5.2 <bob@example.org>: Bare CR or LF\n", 1},
-		{"not understood", "503 5.5.1 Send MAIL first", "", "bob@example.org", 75, "4.5.1 <bob@example.org>: MAIL first\n", 0},
+		{"not understood", "503 5.5.1 MAIL first", "", "bob@example.org", 75, "4.5.1 <bob@example.org>: MAIL first\n", 0},
 		{"loop", "", "554 5.4.6 Loop", "bob@example.org", 69, "5.4.6 <bob@example.org>: Loop\n", 1},
 		{"disabled", "550 5.2.1 Disabled", "", "bob@example.org", 73, "5.2.1 <bob@example.org>: Disabled\n", 0},
 		{"other domain", "550 5.7.1 Relaying denied", "", "bob@example.org", 77, "5.7.1 <bob@example.org>: Relaying denied\n", 0},

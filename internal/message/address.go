@@ -7,33 +7,32 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// What stands for the missing half of an address, as in Dovecot.
+// Placeholders for the missing half of an address, as in Dovecot.
 const (
 	missingMailbox = "MISSING_MAILBOX"
 	missingHost    = "MISSING_DOMAIN"
 )
 
-// maxLoose is the longest encoded word that may hold a comma, as a line is.
-const maxLoose = 998
+// maxLooseWord is the longest encoded word that may contain a comma: the length of a line.
+const maxLooseWord = 998
 
-// From returns the addresses of all From fields, and whether they read the same
-// to everyone: one field, each element a plain address, nothing that could be
-// taken for another one. A caller that checks who may write as whom refuses a
-// message whose From is not clear.
-func (s *Summary) From() (authors []covey.Address, clear bool) {
-	clear = s.FromFields == 1 && s.Flags&UnclearFrom == 0
+// From returns the addresses in all From fields, and whether every parser would read them the same
+// way: there is one field, and each element is a plain address that cannot be mistaken for another.
+// A caller that checks who may send as whom must reject an ambiguous From.
+func (s *Summary) From() (authors []covey.Address, unambiguous bool) {
+	unambiguous = s.FromFields == 1 && s.Flags&UnclearFrom == 0
 	for _, a := range s.Header.From {
 		addr, err := a.address()
 		if err != nil {
-			clear = false
+			unambiguous = false
 			continue
 		}
 		authors = append(authors, addr)
 	}
-	return authors, clear && len(authors) > 0
+	return authors, unambiguous && len(authors) > 0
 }
 
-// address returns the mailbox address, covey.Invalid for what is none.
+// address converts a to a covey.Address. It returns covey.Invalid if a is not a valid mailbox.
 func (a *Address) address() (covey.Address, error) {
 	if a.Mailbox == "" || a.Host == "" || len(a.Mailbox) > covey.MaxLocalPart {
 		return covey.Address{}, covey.Errorf(covey.Invalid, "no address")
@@ -45,43 +44,42 @@ func (a *Address) address() (covey.Address, error) {
 	return covey.Address{Local: a.Mailbox, Domain: domain}, nil
 }
 
-// A rawAddress is an Address as the scanner finds it. Its slices are valid until
-// the scanner goes on.
+// A rawAddress is an Address as the scanner finds it. Its slices are valid only until the scanner
+// continues.
 type rawAddress struct{ name, route, mailbox, host []byte }
 
-// size returns the most octets that keeping the address takes.
+// size returns an upper bound on the bytes needed to store the address.
 func (a rawAddress) size() int {
 	return 3*(min(len(a.name), maxString)+min(len(a.mailbox), maxString)+min(len(a.host), maxString)) + 12
 }
 
-// scan calls emit for each element of an address list (RFC 5322 section 3.4), until
-// emit returns false. It goes on behind syntax errors; doubtful reports whether there
-// was one, or another way to read the list. It is linear in the length of value, and
-// uses the buffers of the scan before.
-func (s *addressScanner) scan(value []byte, emit func(rawAddress) bool) (doubtful bool) {
+// scan calls emit for each element of an address list (RFC 5322 section 3.4) until emit returns
+// false. It continues after syntax errors. ambiguous reports whether there was an error or the list
+// could be read in another way. It runs in linear time and reuses the previous scan's buffers.
+func (s *addressScanner) scan(value []byte, emit func(rawAddress) bool) (ambiguous bool) {
 	s.l.s, s.l.i, s.emit = value, 0, emit
-	s.stopped, s.inGroup, s.doubtful = false, false, false
+	s.stopped, s.inGroup, s.ambiguous = false, false, false
 	for s.l.i < len(value) && !s.stopped {
 		s.element()
 	}
-	if s.inGroup { // closed even where the caller stopped in it
+	if s.inGroup { // close the group even if the caller stopped inside it
 		s.emit(rawAddress{})
 	}
-	return s.doubtful
+	return s.ambiguous
 }
 
 type addressScanner struct {
-	l        lexer
-	emit     func(rawAddress) bool
-	stopped  bool
-	inGroup  bool
-	doubtful bool
-	words    []byte // phrase or local part before the address
-	route    []byte
-	local    []byte
-	domain   []byte
-	gap      bool // white space stood before the word that comes next
-	comment  []byte
+	l         lexer
+	emit      func(rawAddress) bool
+	stopped   bool
+	inGroup   bool
+	ambiguous bool
+	words     []byte // phrase or local part before the address
+	route     []byte
+	local     []byte
+	domain    []byte
+	gap       bool // white space precedes the next word
+	comment   []byte
 }
 
 func (s *addressScanner) send(a rawAddress) {
@@ -90,7 +88,7 @@ func (s *addressScanner) send(a rawAddress) {
 	}
 }
 
-// cfws goes over white space and comments.
+// cfws skips white space and comments.
 func (s *addressScanner) cfws() {
 	before := s.l.i
 	if c := s.l.skip(); c != nil {
@@ -99,7 +97,7 @@ func (s *addressScanner) cfws() {
 	s.gap = s.gap || s.l.i > before
 }
 
-// element takes what stands up to the next comma, semicolon or colon.
+// element scans up to the next comma, semicolon or colon.
 func (s *addressScanner) element() {
 	s.words, s.route, s.local, s.domain = s.words[:0], s.route[:0], s.local[:0], s.domain[:0]
 	s.comment, s.gap = nil, false
@@ -118,12 +116,12 @@ func (s *addressScanner) element() {
 			return
 		case c == ':' && !s.inGroup && !bare && !angle:
 			s.l.i++
-			s.inGroup, s.doubtful = true, true
+			s.inGroup, s.ambiguous = true, true
 			s.send(rawAddress{mailbox: s.groupName()})
 			return
 		case c == '<':
-			s.doubtful = s.doubtful || bare || angle
-			if bare { // an address as display name
+			s.ambiguous = s.ambiguous || bare || angle
+			if bare { // an address used as the display name
 				s.words = append(append(append(s.words[:0], s.local...), '@'), s.domain...)
 			}
 			bare, angle = false, true
@@ -134,15 +132,15 @@ func (s *addressScanner) element() {
 			s.local = append(s.local[:0], s.words...)
 			s.domain = s.domainText(s.domain[:0])
 		default:
-			s.doubtful = s.doubtful || bare || angle // words behind an address
+			s.ambiguous = s.ambiguous || bare || angle // words after an address
 			s.word(c)
 		}
 	}
 	s.endElement(bare, angle)
 }
 
-// groupName returns the name of a group, which may not be empty: to IMAP that is
-// its end.
+// groupName returns the name of a group. It is never empty, because in IMAP an empty name ends a
+// group.
 func (s *addressScanner) groupName() []byte {
 	if len(s.words) == 0 {
 		return []byte("unnamed")
@@ -150,13 +148,13 @@ func (s *addressScanner) groupName() []byte {
 	return s.words
 }
 
-// endElement sends the address that the element held, if any.
+// endElement emits the element's address, if it has one.
 func (s *addressScanner) endElement(bare, angle bool) {
 	a := rawAddress{name: s.words, route: s.route, mailbox: s.local, host: s.domain}
 	switch {
 	case bare:
 		a.name = s.comment
-	case !angle && len(s.words) > 0: // a local part alone
+	case !angle && len(s.words) > 0: // only a local part
 		a.name, a.mailbox = s.comment, s.words
 	case !angle:
 		return
@@ -165,18 +163,18 @@ func (s *addressScanner) endElement(bare, angle bool) {
 	}
 	if len(a.mailbox) == 0 {
 		a.mailbox = []byte(missingMailbox)
-		s.doubtful = true
+		s.ambiguous = true
 	}
 	if len(a.host) == 0 {
 		a.host = []byte(missingHost)
-		s.doubtful = true
+		s.ambiguous = true
 	}
 	s.send(a)
 }
 
 func (s *addressScanner) endGroup(c byte) {
 	if c == ';' {
-		s.doubtful = true
+		s.ambiguous = true
 		if s.inGroup {
 			s.inGroup = false
 			s.send(rawAddress{})
@@ -184,7 +182,7 @@ func (s *addressScanner) endGroup(c byte) {
 	}
 }
 
-// word takes a quoted string, an atom, or an octet that has no place here.
+// word scans a quoted string, an atom, or one unexpected byte.
 func (s *addressScanner) word(c byte) {
 	if s.gap && len(s.words) > 0 {
 		s.words = append(s.words, ' ')
@@ -197,7 +195,7 @@ func (s *addressScanner) word(c byte) {
 	start := s.l.i
 	atom := s.l.until(" \t\r\n(<>,;:@\"")
 	if len(atom) == 0 {
-		s.doubtful = true
+		s.ambiguous = true
 		s.l.i++
 	}
 	if bytes.HasPrefix(atom, []byte("=?")) && !bytes.HasSuffix(atom, []byte("?=")) {
@@ -206,27 +204,27 @@ func (s *addressScanner) word(c byte) {
 	s.words = append(s.words, atom...)
 }
 
-// looseWord returns the encoded word that starts as atom does, with the characters
-// in it that end an atom and so had to be encoded (RFC 2047 section 5): many send
-// "=?utf-8?Q?Doe, John?=". It returns atom if there is none.
+// looseWord extends atom to a whole encoded word that contains unencoded special characters. RFC
+// 2047 section 5 forbids that, but many senders write "=?utf-8?Q?Doe, John?=". It returns atom if
+// there is no such word.
 func (s *addressScanner) looseWord(start int, atom []byte) []byte {
-	rest := s.l.s[start:min(len(s.l.s), start+maxLoose)]
+	rest := s.l.s[start:min(len(s.l.s), start+maxLooseWord)]
 	w, size := parseWord(string(rest))
 	if size == 0 || strings.ContainsAny(w.text, "<>\"") || strings.Contains(w.text, "=?") {
 		return atom
 	}
-	s.doubtful = s.doubtful || strings.ContainsAny(w.text, "(,;:@")
+	s.ambiguous = s.ambiguous || strings.ContainsAny(w.text, "(,;:@")
 	s.l.i = start + size
 	return rest[:size]
 }
 
-// angle takes <route:local@domain>.
+// angle scans <route:local@domain>.
 func (s *addressScanner) angle() {
 	s.l.i++
 	s.local, s.domain = s.local[:0], s.domain[:0]
 	s.l.skip()
 	for s.l.i < len(s.l.s) && s.l.s[s.l.i] == '@' { // obsolete route
-		s.doubtful = true
+		s.ambiguous = true
 		if len(s.route) > 0 {
 			s.route = append(s.route, ',')
 		}
@@ -242,11 +240,11 @@ func (s *addressScanner) angle() {
 		case '"':
 			s.local = s.l.quoted(s.local)
 		case '@':
-			s.doubtful = s.doubtful || len(s.domain) > 0
+			s.ambiguous = s.ambiguous || len(s.domain) > 0
 			s.l.i++
 			s.domain = s.domainText(s.domain[:0])
 			if s.l.i < len(s.l.s) && strings.IndexByte(",;<", s.l.s[s.l.i]) >= 0 {
-				s.doubtful = true // ">" is missing, and another address may follow
+				s.ambiguous = true // ">" is missing, and another address may follow
 				return
 			}
 		case '>':
@@ -258,13 +256,13 @@ func (s *addressScanner) angle() {
 			s.strayInAngle(c)
 		}
 	}
-	s.doubtful = true
+	s.ambiguous = true
 }
 
-// strayInAngle takes local part characters, or what has no place there.
+// strayInAngle scans local part characters, or skips an unexpected byte.
 func (s *addressScanner) strayInAngle(c byte) {
 	if len(s.domain) > 0 || strings.IndexByte("<,;:)", c) >= 0 {
-		s.doubtful = true
+		s.ambiguous = true
 		s.l.i++
 		return
 	}

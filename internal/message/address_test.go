@@ -11,7 +11,7 @@ import (
 )
 
 // scanAddresses scans with buffers of its own.
-func scanAddresses(value []byte, emit func(rawAddress) bool) (doubtful bool) {
+func scanAddresses(value []byte, emit func(rawAddress) bool) (ambiguous bool) {
 	return new(addressScanner).scan(value, emit)
 }
 
@@ -19,9 +19,9 @@ func TestScanAddresses(t *testing.T) {
 	a := func(name, mailbox, host string) Address { return Address{Name: name, Mailbox: mailbox, Host: host} }
 	end := Address{}
 	tests := []struct {
-		in       string
-		want     []Address
-		doubtful bool
+		in        string
+		want      []Address
+		ambiguous bool
 	}{
 		{"a@b.c", []Address{a("", "a", "b.c")}, false},
 		{" Al  B. <a@b.c> ", []Address{a("Al B.", "a", "b.c")}, false},
@@ -62,12 +62,12 @@ func TestScanAddresses(t *testing.T) {
 	}
 	for _, tt := range tests {
 		var got []Address
-		doubtful := scanAddresses([]byte(tt.in), func(r rawAddress) bool {
+		ambiguous := scanAddresses([]byte(tt.in), func(r rawAddress) bool {
 			got = append(got, Address{string(r.name), string(r.route), string(r.mailbox), string(r.host)})
 			return true
 		})
-		if diff := cmp.Diff(tt.want, got); diff != "" || doubtful != tt.doubtful {
-			t.Errorf("%q doubtful %v, want %v (-want +got):\n%s", tt.in, doubtful, tt.doubtful, diff)
+		if diff := cmp.Diff(tt.want, got); diff != "" || ambiguous != tt.ambiguous {
+			t.Errorf("%q doubtful %v, want %v (-want +got):\n%s", tt.in, ambiguous, tt.ambiguous, diff)
 		}
 	}
 }
@@ -102,9 +102,9 @@ func TestFrom(t *testing.T) {
 	}
 	for _, tt := range tests {
 		s := mustParse(t, tt.header+"\r\n\r\nFrom: body@example.org\r\n")
-		got, clear := s.From()
-		if fmt.Sprint(got) != tt.want || clear != tt.clear {
-			t.Errorf("%.60q: %.100v clear %v, want %.100s clear %v", tt.header, got, clear, tt.want, tt.clear)
+		got, unambiguous := s.From()
+		if fmt.Sprint(got) != tt.want || unambiguous != tt.clear {
+			t.Errorf("%.60q: %.100v clear %v, want %.100s clear %v", tt.header, got, unambiguous, tt.want, tt.clear)
 		}
 	}
 }

@@ -2,24 +2,23 @@ package message
 
 import "strings"
 
-// BaseSubject returns what is left of a subject, as SubjectText has it, without the marks
-// of replies, forwards and mailing lists (RFC 5256 section 2.1), and whether one of those
-// said that the message is a reply or forward. The base is not folded: whoever compares
-// two does so by Casemap. It takes linear time.
-func BaseSubject(subject string) (base string, answer bool) {
-	s := oneSpaced(subject)
+// BaseSubject strips the reply, forward and mailing list markers from a subject in the form that
+// SubjectText returns (RFC 5256 section 2.1). It also reports whether a marker indicated a reply or
+// forward. The result is not case-folded; compare it using Casemap. It runs in linear time.
+func BaseSubject(subject string) (base string, isReply bool) {
+	s := collapseSpaces(subject)
 	for {
-		s, answer = cutTrailers(s, answer) // (2)
-		s, answer = cutLeaders(s, answer)  // (3) to (5)
+		s, isReply = cutTrailers(s, isReply) // (2)
+		s, isReply = cutLeaders(s, isReply)  // (3) to (5)
 		if !hasPrefixFold(s, "[fwd:") || !strings.HasSuffix(s, "]") {
-			return s, answer
+			return s, isReply
 		}
-		s, answer = s[len("[fwd:"):len(s)-len("]")], true // (6)
+		s, isReply = s[len("[fwd:"):len(s)-len("]")], true // (6)
 	}
 }
 
-// oneSpaced returns s with one space for each run of spaces and tabs.
-func oneSpaced(s string) string {
+// collapseSpaces replaces each run of spaces and tabs in s with one space.
+func collapseSpaces(s string) string {
 	if !strings.Contains(s, "  ") && !strings.Contains(s, "\t") {
 		return s
 	}
@@ -36,25 +35,25 @@ func oneSpaced(s string) string {
 	return string(b)
 }
 
-// cutTrailers takes every subj-trailer off the end.
-func cutTrailers(s string, answer bool) (string, bool) {
+// cutTrailers removes every trailing subj-trailer.
+func cutTrailers(s string, isReply bool) (string, bool) {
 	for {
 		s = strings.TrimRight(s, " ")
 		at := len(s) - len("(fwd)")
 		if at < 0 || !strings.EqualFold(s[at:], "(fwd)") {
-			return s, answer
+			return s, isReply
 		}
-		s, answer = s[:at], true
+		s, isReply = s[:at], true
 	}
 }
 
-// cutLeaders takes every subj-leader off the front, and every subj-blob that something
-// follows.
-func cutLeaders(s string, answer bool) (string, bool) {
+// cutLeaders removes every leading subj-leader, and every leading subj-blob that is followed by
+// more text.
+func cutLeaders(s string, isReply bool) (string, bool) {
 	for {
 		s = strings.TrimLeft(s, " ")
-		// No mark that is read here is read again but once: either all of them go, or
-		// what follows them ends the search.
+		// This stays linear, because each blob is rescanned at most once: either all of them are
+		// removed, or the text after them ends the search.
 		rest, last := s, s
 		for {
 			next := cutBlob(rest)
@@ -63,19 +62,19 @@ func cutLeaders(s string, answer bool) (string, bool) {
 			}
 			rest, last = next, rest
 		}
-		after := cutAnswer(rest)
+		after := cutReplyPrefix(rest)
 		switch {
 		case len(after) < len(rest):
-			s, answer = after, true
-		case rest == "": // the last one is the subject
-			return last, answer
+			s, isReply = after, true
+		case rest == "": // the last blob is the subject
+			return last, isReply
 		default:
-			return rest, answer
+			return rest, isReply
 		}
 	}
 }
 
-// cutBlob takes a subj-blob off the front, if s has one there.
+// cutBlob removes a leading subj-blob, if there is one.
 func cutBlob(s string) string {
 	if !strings.HasPrefix(s, "[") {
 		return s
@@ -87,8 +86,8 @@ func cutBlob(s string) string {
 	return strings.TrimLeft(s[1+end+1:], " ")
 }
 
-// cutAnswer takes a subj-refwd off the front, if s has one there.
-func cutAnswer(s string) string {
+// cutReplyPrefix removes a leading subj-refwd, if there is one.
+func cutReplyPrefix(s string) string {
 	for _, word := range [...]string{"re", "fwd", "fw"} {
 		if !hasPrefixFold(s, word) {
 			continue
@@ -100,7 +99,7 @@ func cutAnswer(s string) string {
 	return s
 }
 
-// hasPrefixFold is strings.HasPrefix whatever the case; prefix is in ASCII.
+// hasPrefixFold is a case-insensitive strings.HasPrefix. prefix must be ASCII.
 func hasPrefixFold(s, prefix string) bool {
 	return len(s) >= len(prefix) && strings.EqualFold(s[:len(prefix)], prefix)
 }

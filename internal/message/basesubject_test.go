@@ -45,8 +45,8 @@ func TestBaseSubject(t *testing.T) {
 		{"[fwd:]", "", true},
 		{"Re: Grüße", "Grüße", true},
 	} {
-		if base, answer := BaseSubject(tt.subject); base != tt.base || answer != tt.answer {
-			t.Errorf("%q: got %q, %t, want %q, %t", tt.subject, base, answer, tt.base, tt.answer)
+		if base, isReply := BaseSubject(tt.subject); base != tt.base || isReply != tt.answer {
+			t.Errorf("%q: got %q, %t, want %q, %t", tt.subject, base, isReply, tt.base, tt.answer)
 		}
 	}
 }
@@ -69,15 +69,15 @@ func stepwise(s string) (string, bool) {
 	label := regexp.MustCompile(`(?s)^` + blob)
 	forward := regexp.MustCompile(`(?is)^\[fwd:(.*)\]$`)
 	s = regexp.MustCompile(`[ \t]+`).ReplaceAllString(s, " ")
-	answer := false
+	isReply := false
 	for {
 		for m := trailer.FindString(s); m != ""; m = trailer.FindString(s) {
-			s, answer = s[:len(s)-len(m)], answer || m != " "
+			s, isReply = s[:len(s)-len(m)], isReply || m != " "
 		}
 		for more := true; more; {
 			more = false
 			if m := leader.FindString(s); m != "" {
-				s, answer, more = s[len(m):], answer || m != " ", true
+				s, isReply, more = s[len(m):], isReply || m != " ", true
 			}
 			if m := label.FindString(s); m != "" && len(m) < len(s) {
 				s, more = s[len(m):], true
@@ -85,9 +85,9 @@ func stepwise(s string) (string, bool) {
 		}
 		m := forward.FindStringSubmatch(s)
 		if m == nil {
-			return s, answer
+			return s, isReply
 		}
-		s, answer = m[1], true
+		s, isReply = m[1], true
 	}
 }
 
@@ -99,9 +99,9 @@ func FuzzBaseSubject(f *testing.F) {
 		if strings.ContainsAny(s, "\r\n") || len(s) > 1000 {
 			return // SubjectText has none
 		}
-		base, answer := BaseSubject(s)
-		if want, said := stepwise(s); base != want || answer != said {
-			t.Errorf("%q: got %q, %t, want %q, %t", s, base, answer, want, said)
+		base, isReply := BaseSubject(s)
+		if want, said := stepwise(s); base != want || isReply != said {
+			t.Errorf("%q: got %q, %t, want %q, %t", s, base, isReply, want, said)
 		}
 	})
 }

@@ -4,8 +4,8 @@ package message
 // twenty times its encoded size.
 const maxBriefStructure = 16 << 10
 
-// DecodeBrief is Decode for callers that go through many summaries, such as a message list. If the
-// message has hundreds of parts, they are not decoded and Root is nil.
+// DecodeBrief is like Decode, for callers that process many summaries, such as a message list. If
+// the message has hundreds of parts, they are not decoded and Root is nil.
 func DecodeBrief(b []byte) (*Summary, error) {
 	if len(b) > maxBriefStructure {
 		d, s := newDecoder(b), new(Summary)

@@ -7,14 +7,13 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// Casemap appends a text as the collation i;unicode-casemap compares it (RFC 5051): in
-// title case, and taken apart into letters and marks. Texts are in order if these octets
-// are. s is UTF-8.
+// Casemap appends the sort key of the UTF-8 string s under the i;unicode-casemap collation (RFC
+// 5051): title-cased and decomposed. Keys are compared byte by byte.
 func Casemap(dst []byte, s string) []byte {
 	for i := range len(s) {
 		c := s[i]
 		if c >= utf8.RuneSelf {
-			return append(dst, norm.NFKD.Bytes(titled(s[i:]))...)
+			return append(dst, norm.NFKD.Bytes(toTitle(s[i:]))...)
 		}
 		if 'a' <= c && c <= 'z' {
 			c -= 'a' - 'A'
@@ -24,7 +23,7 @@ func Casemap(dst []byte, s string) []byte {
 	return dst
 }
 
-func titled(s string) []byte {
+func toTitle(s string) []byte {
 	b := make([]byte, 0, len(s)+8)
 	for _, r := range s {
 		b = utf8.AppendRune(b, unicode.ToTitle(r))
@@ -32,15 +31,14 @@ func titled(s string) []byte {
 	return b
 }
 
-// BorrowEnvelope reads the envelope from an encoded Summary, and nothing else. Its strings
-// are parts of b, which must not be changed while they are used.
+// BorrowEnvelope decodes only the envelope of an encoded Summary. Its strings alias b, which must
+// not be modified while they are in use.
 func BorrowEnvelope(b []byte) (Envelope, error) {
 	s, err := borrowHead(b)
 	return s.Header, err
 }
 
-// DisplayText returns what people see of an address: its name or, without one, the address
-// (RFC 5957 section 3).
+// DisplayText returns the display name or, if there is none, the address (RFC 5957 section 3).
 func (a *Address) DisplayText() string {
 	if name := decodeText(a.Name); name != "" {
 		return name

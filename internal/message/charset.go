@@ -11,8 +11,8 @@ import (
 	"github.com/covey-mail/covey/internal/charset"
 )
 
-// toUTF8 decodes b from a character set. What is then not UTF-8 is taken for
-// Windows-1252.
+// toUTF8 decodes b from the named charset. If that is not possible and b is not valid UTF-8, it is
+// read as Windows-1252.
 func toUTF8(name string, b []byte) string {
 	if d := charset.NewDecoder(name); d != nil {
 		if out, _, err := transform.Bytes(d, b); err == nil {
@@ -25,15 +25,16 @@ func toUTF8(name string, b []byte) string {
 	return string(charset.Windows1252(b))
 }
 
-// charsetSample is how much of a text charsetOf looks at.
+// charsetSample is the number of bytes that charsetOf examines.
 const charsetSample = 4 << 10
 
-// charsetOf returns the name of the character set that a text part is in, by what it begins with: some HTML has it in the
-// document alone, and some programs send UTF-8 under the name of the set that is usual where they are.
+// charsetOf returns the charset of a text part, checking its label against its first bytes. Some
+// HTML declares its charset only in the document, and some software sends UTF-8 labeled as the
+// local legacy charset.
 func charsetOf(part *Part, start []byte) string {
 	name := part.Param("charset")
 	d := charset.NewDecoder(name)
-	whole := trimCut(start)
+	whole := trimPartialRune(start)
 	valid := utf8.Valid(whole)
 	switch {
 	case d != nil && valid && bytes.ContainsFunc(whole, func(r rune) bool { return r >= utf8.RuneSelf }):
@@ -49,7 +50,7 @@ func charsetOf(part *Part, start []byte) string {
 // charsetReader decodes a text part's bytes as they are read.
 func charsetReader(part *Part, r io.Reader) io.Reader {
 	start := bufio.NewReaderSize(r, charsetSample)
-	sample, _ := start.Peek(charsetSample) // an error comes again when that is read
+	sample, _ := start.Peek(charsetSample) // a read error recurs on the next read
 	r = start
 	d := charset.NewDecoder(charsetOf(part, sample))
 	if d == nil {

@@ -1,8 +1,7 @@
 package message
 
-// The media types and transfer encodings that have a number in the encoding of a
-// Summary. The numbers are stored: do not reorder or remove, add at the end.
-// Number 0 is what is not given.
+// Media types and transfer encodings that have a numeric code in an encoded Summary. The codes are
+// stored: only append to these lists. Code 0 means "not specified".
 var mediaTypes = [...]string{
 	"",
 	"text/plain",
@@ -59,7 +58,7 @@ var mediaTypes = [...]string{
 
 var encodings = [...]string{"", "7bit", "8bit", "binary", "base64", "quoted-printable"}
 
-// codeOf returns a string's number in list; ok is false if it has none.
+// codeOf returns the index of s in list; ok is false if it is not there.
 func codeOf(list []string, s string) (code uint64, ok bool) {
 	for i := range list {
 		if list[i] == s {

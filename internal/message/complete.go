@@ -6,88 +6,85 @@ import (
 	"slices"
 )
 
-// Limits on what is kept of a message that is read anew, where its Summary lacks
-// something. They are for memory alone: a message of ordinary making, however
-// large, does not come near them.
+// Limits for reparsing a message whose Summary is incomplete. They only protect memory: an ordinary
+// message, however large, does not come close to them.
 const (
-	wholeText      = 32 << 20 // octets of all strings, and of a field or header
-	wholeAddresses = 1 << 18  // addresses in all envelopes together
+	fullText      = 32 << 20 // bytes in all strings, and in one field or header
+	fullAddresses = 1 << 18  // addresses in all envelopes together
 )
 
-// readWhole is Parse for a Summary that is shown and not stored: of the limits on
-// what it holds, only those on parts are left.
-func readWhole(r io.Reader) (*Summary, error) {
+// parseFull is like Parse, for a Summary that is displayed rather than stored. Of the usual limits,
+// only those on parts apply.
+func parseFull(r io.Reader) (*Summary, error) {
 	var p parser
 	p.begin()
-	p.whole, p.text, p.room = true, wholeText, math.MaxInt
+	p.full, p.textBudget, p.numberBudget = true, fullText, math.MaxInt
 	return p.all(r)
 }
 
-// structureText bounds the strings that readStructure keeps, in bytes.
+// structureText limits the strings that parseStructure keeps, in bytes.
 const structureText = 2 << 20
 
-// readStructure is readWhole for a search, which needs to know where the parts are and how to decode
-// them, and reads their headers itself. It keeps no envelopes, so it takes a few MiB at most.
-func readStructure(r io.Reader) (*Summary, error) {
+// parseStructure is like parseFull for a search, which needs only the location and encoding of the
+// parts and reads their headers itself. It keeps no envelopes, so it uses a few MiB at most.
+func parseStructure(r io.Reader) (*Summary, error) {
 	var p parser
 	p.begin()
-	p.partsOnly, p.text, p.room = true, structureText, math.MaxInt
+	p.partsOnly, p.textBudget, p.numberBudget = true, structureText, math.MaxInt
 	return p.all(r)
 }
 
-// all parses a message with the limits that p has.
+// all parses a message with p's current limits.
 func (p *parser) all(r io.Reader) (*Summary, error) {
 	if err := p.read(r, make([]byte, maxBuffer)); err != nil {
 		return nil, err
 	}
 	p.finish()
-	return p.sum, nil
+	return p.summary, nil
 }
 
-// limit returns most, a limit on what a Summary holds, or what stands for it where
-// all is kept.
-func (p *parser) limit(most int) int {
-	if p.whole {
-		return wholeText
+// limit returns n, a limit for stored summaries, or the much larger limit of a full parse.
+func (p *parser) limit(n int) int {
+	if p.full {
+		return fullText
 	}
-	return most
+	return n
 }
 
-func (p *parser) mostAddresses() int {
-	if p.whole {
-		return wholeAddresses
+func (p *parser) addressLimit() int {
+	if p.full {
+		return fullAddresses
 	}
 	return MaxAddresses
 }
 
-// lacks reports whether something that FETCH shows may be missing in s, or wrong.
-func (s *Summary) lacks() bool { return s.Flags&Truncated != 0 || s.Root.unparted() }
+// incomplete reports whether s may omit or misstate something that FETCH returns.
+func (s *Summary) incomplete() bool { return s.Flags&Truncated != 0 || s.Root.hasUnsplitMultipart() }
 
-// unparted reports whether there is a multipart in p whose delimiter is extended (RFC
-// 2231 section 4) and was not found. Earlier versions did not read such ones.
-func (p *Part) unparted() bool {
+// hasUnsplitMultipart reports whether p contains a multipart whose boundary is an extended
+// parameter (RFC 2231 section 4) and was not found. Earlier versions did not support those.
+func (p *Part) hasUnsplitMultipart() bool {
 	if p.Message != nil {
-		return p.Message.Root.unparted()
+		return p.Message.Root.hasUnsplitMultipart()
 	}
 	if len(p.Parts) == 1 && p.Parts[0].HeaderSize == 0 && slices.ContainsFunc(p.Params, func(q Param) bool { return q.Name == "boundary*" }) {
 		return true
 	}
-	return slices.ContainsFunc(p.Parts, (*Part).unparted)
+	return slices.ContainsFunc(p.Parts, (*Part).hasUnsplitMultipart)
 }
 
-// Complete returns the Summary with all that the message says, however much that
-// is: s itself mostly, else one made anew from the message's bytes. That one is to
-// be shown and not to be stored. Its parts may be others than those of s, so what
-// is answered together is to come from one of the two. Errors are those of src.
+// Complete returns a Summary that omits nothing: usually s itself, otherwise a new one parsed from
+// the message. A new one must not be stored. Its parts may differ from those of s, so one response
+// must not mix the two. Errors come from src.
 func (s *Summary) Complete(src Source) (*Summary, error) {
-	if !s.lacks() {
+	if !s.incomplete() {
 		return s, nil
 	}
-	return reread(src, s.Size, readWhole)
+	return reparse(src, s.Size, parseFull)
 }
 
-// reread reads the first size octets of the message anew.
-func reread(src Source, size int64, parse func(io.Reader) (*Summary, error)) (*Summary, error) {
+// reparse parses the first size bytes of the message again.
+func reparse(src Source, size int64, parse func(io.Reader) (*Summary, error)) (*Summary, error) {
 	r, err := src.Open()
 	if err != nil {
 		return nil, err
@@ -96,10 +93,9 @@ func reread(src Source, size int64, parse func(io.Reader) (*Summary, error)) (*S
 	return parse(exactly(r, span{start, start + size}))
 }
 
-// AppendCompleteEnvelope appends to b the ENVELOPE of what Encode wrote, see
-// Envelope.AppendIMAP. Where the summary may lack something of it, the header is read
-// from src, and errors are those of src. What comes after the envelope in the summary
-// may be anything else.
+// AppendCompleteEnvelope appends the IMAP ENVELOPE of an encoded Summary to b; see
+// Envelope.AppendIMAP. If the summary may be truncated, the header is read from src, and errors
+// come from src. The data after the envelope in the summary is not necessarily validated.
 func AppendCompleteEnvelope(b, summary []byte, src Source, f Form) ([]byte, error) {
 	head, err := borrowHead(summary)
 	if err != nil {
@@ -112,7 +108,7 @@ func AppendCompleteEnvelope(b, summary []byte, src Source, f Form) ([]byte, erro
 	if err != nil {
 		return b, err
 	}
-	if s, err = reread(src, s.HeaderSize(), readWhole); err != nil {
+	if s, err = reparse(src, s.HeaderSize(), parseFull); err != nil {
 		return b, err
 	}
 	return s.Header.AppendIMAP(b, f), nil

@@ -147,7 +147,7 @@ func (f failingReaderAt) ReadAt([]byte, int64) (int, error) { return iotest.ErrR
 // TestCompleteHostile: memory has limits there too, and time is linear.
 func TestCompleteHostile(t *testing.T) {
 	for _, m := range hostile() {
-		s, err := readWhole(strings.NewReader(string(m.data)))
+		s, err := parseFull(strings.NewReader(string(m.data)))
 		if err != nil {
 			t.Fatalf("%s: %v", m.name, err)
 		}

@@ -76,10 +76,10 @@ func TestCorpus(t *testing.T) {
 			checkCode(t, s)
 			checkSections(t, s, m.data)
 			var b bytes.Buffer
-			from, clear := s.From()
+			from, unambiguous := s.From()
 			day, _ := s.SentOn()
 			fmt.Fprintf(&b, "size %d header %d lines %d longest %d flags %s\n", s.Size, s.HeaderSize(), s.Lines, s.LongestLine, flagNames(s.Flags))
-			fmt.Fprintf(&b, "received %d from %v clear %v sent %s\n", s.Received, from, clear, day.Format("2006-01-02"))
+			fmt.Fprintf(&b, "received %d from %v clear %v sent %s\n", s.Received, from, unambiguous, day.Format("2006-01-02"))
 			fmt.Fprintf(&b, "preview %q\nencoded in %d octets\n", s.Preview, len(s.Encode()))
 			writeParts(&b, s.Root, nil)
 			checkIMAP(t, s)

@@ -5,19 +5,19 @@ import (
 	"time"
 )
 
-// Years that a date is clamped to.
+// The range that years are clamped to.
 const (
 	minYear = 1900
 	maxYear = 9999
 )
 
-// Sent returns what the Date field says, in the zone that it names. ok is false
-// without a date that makes sense. Years are clamped to 1900 … 9999.
+// Sent returns the time in the Date field, in its original zone. ok is false if there is no valid
+// date. Years are clamped to the range 1900 to 9999.
 func (e *Envelope) Sent() (t time.Time, ok bool) { return parseDate(e.Date) }
 
-// parseDate reads a date-time of RFC 5322 section 3.3, with the obsolete forms
-// of section 4.3, in one pass. The day of the week and everything behind the
-// zone are not looked at. A time that cannot be is midnight UTC.
+// parseDate parses an RFC 5322 date-time (section 3.3), including the obsolete forms (section 4.3),
+// in one pass. It ignores the day of the week and everything after the zone. An invalid time of day
+// becomes midnight UTC.
 func parseDate(s string) (time.Time, bool) {
 	d := dateScanner{s: s}
 	if c := d.peek(); c < '0' || c > '9' {
@@ -52,8 +52,7 @@ func parseDate(s string) (time.Time, bool) {
 	return t, true
 }
 
-// fullYear reads years of two and three digits as RFC 5322 section 4.3 says, and
-// clamps.
+// fullYear expands two- and three-digit years (RFC 5322 section 4.3) and clamps the result.
 func fullYear(year, digits int) int {
 	switch {
 	case digits <= 2 && year < 50:
@@ -82,8 +81,7 @@ type dateScanner struct {
 	i int
 }
 
-// peek goes over white space and comments and returns the next octet, 0 at the
-// end.
+// peek skips white space and comments and returns the next byte, or 0 at the end.
 func (d *dateScanner) peek() byte {
 	depth := 0
 	for ; d.i < len(d.s); d.i++ {
@@ -107,7 +105,7 @@ func (d *dateScanner) accept(c byte) bool {
 	return true
 }
 
-// number reads digits; a number too large for any field stays too large.
+// number reads digits. A very large number saturates instead of overflowing.
 func (d *dateScanner) number() (n, digits int) {
 	d.peek()
 	for ; d.i < len(d.s) && '0' <= d.s[d.i] && d.s[d.i] <= '9'; d.i++ {
@@ -125,7 +123,7 @@ func (d *dateScanner) word() string {
 	return d.s[start:d.i]
 }
 
-// zone reads +hhmm, or a name; one that is unknown or cannot be is UTC.
+// zone reads +hhmm or a zone name. An unknown or invalid zone is UTC.
 func (d *dateScanner) zone() *time.Location {
 	sign := 1
 	switch d.peek() {

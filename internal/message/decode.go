@@ -7,15 +7,15 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// Decode reads what Encode wrote. It keeps nothing of b. What breaks the form or
-// says what cannot be (a part outside the one that holds it) is covey.Corrupt.
+// Decode is the inverse of Encode. It does not retain b. It returns covey.Corrupt for malformed or
+// inconsistent input, such as a part that extends beyond its parent.
 func Decode(b []byte) (*Summary, error) {
 	d := newDecoder(b)
 	s := new(Summary)
 	d.head(s)
 	s.Root = d.part(span{0, s.Size}, 1)
 	if d.Err() == nil && (s.Root.HeaderOffset != 0 || s.Root.end() != s.Size) {
-		d.Fail("part that is not the whole message")
+		d.Fail("root part does not span the message")
 	}
 	if err := d.End(); err != nil {
 		return nil, err
@@ -23,20 +23,19 @@ func Decode(b []byte) (*Summary, error) {
 	return s, nil
 }
 
-// borrowHead reads all but the parts. Strings are parts of the summary itself, so
-// none may outlive it.
+// borrowHead decodes everything but the parts. The strings alias summary and must not outlive it.
 func borrowHead(summary []byte) (s Summary, err error) {
 	d := decoder{Reader: wire.NewReader(summary), text: unsafe.String(unsafe.SliceData(summary), len(summary))}
 	d.head(&s)
 	return s, d.Err()
 }
 
-// A span is the octets from start up to end.
+// A span is the byte range [start, end).
 type span struct{ start, end int64 }
 
 type decoder struct {
 	*wire.Reader
-	text  string // a copy of all that is read, which strings are parts of
+	text  string // a copy of the input, which decoded strings are slices of
 	parts int
 }
 
@@ -49,23 +48,23 @@ func (d *decoder) String() string {
 	return d.text[end-n : end]
 }
 
-// Growth returns by how many octets the message that a summary is of grows when each
-// of its lines is given CR LF as its end. It is not known if some have that already.
-func Growth(summary []byte) (octets int64, known bool, err error) {
+// CRLFGrowth returns the number of bytes that the summarized message gains when all its lines are
+// terminated with CRLF. known is false if the line endings are mixed.
+func Growth(summary []byte) (growth int64, known bool, err error) {
 	d := decoder{Reader: wire.NewReader(summary)}
 	var s Summary
 	d.counts(&s)
 	if s.Flags&BareLF != 0 {
-		octets = s.Lines
+		growth = s.Lines
 	}
 	if s.Flags&OpenEnd != 0 {
-		octets += 2
+		growth += 2
 	}
-	known = s.Flags&MixedEnds == 0 && s.Flags&(OpenEnd|BareCR) != OpenEnd|BareCR // a CR may be half a line end
-	return octets, known, d.Err()
+	known = s.Flags&MixedEnds == 0 && s.Flags&(OpenEnd|BareCR) != OpenEnd|BareCR // a final CR may be half of a line ending
+	return growth, known, d.Err()
 }
 
-// head reads all but the parts.
+// head decodes everything but the parts.
 func (d *decoder) head(s *Summary) {
 	d.counts(s)
 	s.Received = int(d.size(math.MaxInt32))
@@ -75,10 +74,10 @@ func (d *decoder) head(s *Summary) {
 	d.envelope(&s.Header)
 }
 
-// counts reads what is first.
+// counts decodes the version, sizes and flags.
 func (d *decoder) counts(s *Summary) {
 	if v := d.Byte(); v != version {
-		d.Fail("version of summary")
+		d.Fail("summary version")
 	}
 	s.Size = d.size(math.MaxInt64)
 	s.Lines = d.size(math.MaxInt64)
@@ -86,10 +85,10 @@ func (d *decoder) counts(s *Summary) {
 	s.Flags = Flags(d.size(math.MaxUint16))
 }
 
-// size reads a number from 0 to most.
-func (d *decoder) size(most int64) int64 {
+// size reads a number from 0 to limit.
+func (d *decoder) size(limit int64) int64 {
 	n := d.Uint()
-	if n > uint64(most) {
+	if n > uint64(limit) {
 		d.Fail("number out of range")
 		return 0
 	}
@@ -134,15 +133,15 @@ func (d *decoder) envelope(e *Envelope) {
 	}
 }
 
-// part reads a part that lies within w, at the given depth.
+// part decodes a part that is contained in w, at the given depth.
 func (d *decoder) part(w span, depth int) *Part {
 	if d.parts++; d.parts > MaxParts+MaxDepth || depth > MaxDepth {
 		d.Fail("too many parts or too deep")
 	}
 	p := new(Part)
 	mask := d.size(1<<partBits - 1)
-	p.Media = d.code(mediaTypes[:], mask&mediaInWords != 0)
-	p.Encoding = d.code(encodings[:], mask&encodingInWords != 0)
+	p.Media = d.code(mediaTypes[:], mask&mediaIsString != 0)
+	p.Encoding = d.code(encodings[:], mask&encodingIsString != 0)
 	p.HeaderOffset = w.start + d.size(w.end-w.start)
 	p.HeaderSize = d.size(w.end - p.HeaderOffset)
 	p.BodySize = d.size(w.end - p.BodyOffset())
@@ -163,7 +162,7 @@ func (d *decoder) part(w span, depth int) *Part {
 		d.envelope(&p.Message.Header)
 		root := d.part(body, depth+1)
 		if root.HeaderOffset != body.start || root.end() != body.end {
-			d.Fail("message that is not the whole part")
+			d.Fail("nested message does not span its part")
 		}
 		p.Message.Root = root
 	case isMultipart(p.Media):
@@ -172,7 +171,7 @@ func (d *decoder) part(w span, depth int) *Part {
 	return p
 }
 
-// children reads the parts of a multipart with the given body.
+// children decodes the parts of a multipart with the given body.
 func (d *decoder) children(body span, depth int) []*Part {
 	const smallest = 7
 	n := d.Count(smallest)
@@ -192,11 +191,11 @@ func (d *decoder) children(body span, depth int) []*Part {
 	return parts
 }
 
-func (d *decoder) code(list []string, inWords bool) string {
-	if inWords {
+func (d *decoder) code(list []string, isString bool) string {
+	if isString {
 		s := d.String()
 		if _, ok := codeOf(list, s); ok {
-			d.Fail("word that has a number")
+			d.Fail("string that should be a code")
 		}
 		return s
 	}

@@ -7,32 +7,34 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// delSp reports whether lines of a text part that end in a blank go on in the next one without it: text without blanks,
-// such as Japanese, is wrapped so (RFC 3676 section 4.1).
+// delSp reports whether a part is format=flowed with delsp=yes: a line that ends in a space
+// continues on the next line, and the space is deleted. Text without spaces, such as Japanese, is
+// wrapped this way (RFC 3676 section 4.1).
 func (p *Part) delSp() bool {
 	return p.Media == "text/plain" && strings.EqualFold(p.Param("format"), "flowed") && strings.EqualFold(p.Param("delsp"), "yes")
 }
 
-// A joiner joins such lines, without the marks of quotes.
-type joiner struct {
-	within        bool // the marks of the line, and the blank behind them, are read
-	flowed        bool // the line before ended in a blank
-	depth, before int  // how many marks the line has, and the one before
+// A flowedJoiner joins such lines and removes the quote marks from their continuations.
+type flowedJoiner struct {
+	inText           bool // past the line's quote marks and the space after them
+	flowed           bool // the previous line ended in a space
+	depth, prevDepth int  // quote depth of this line and of the previous one
 }
 
-// joinerSees is how many octets a joiner needs to see at a time, and writes at most.
-const joinerSees = len(" -- \r\n")
+// joinerLookahead is the input that a flowedJoiner needs for one step, and the most that a step
+// writes.
+const joinerLookahead = len(" -- \r\n")
 
 // Reset implements transform.Transformer.
-func (j *joiner) Reset() { *j = joiner{} }
+func (j *flowedJoiner) Reset() { *j = flowedJoiner{} }
 
 // Transform implements transform.Transformer.
-func (j *joiner) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err error) {
+func (j *flowedJoiner) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err error) {
 	for nSrc < len(src) {
-		if len(src)-nSrc < joinerSees && !atEOF {
+		if len(src)-nSrc < joinerLookahead && !atEOF {
 			return nDst, nSrc, transform.ErrShortSrc
 		}
-		if len(dst)-nDst < joinerSees {
+		if len(dst)-nDst < joinerLookahead {
 			return nDst, nSrc, transform.ErrShortDst
 		}
 		out, n := j.step(dst[:nDst], src[nSrc:])
@@ -41,12 +43,12 @@ func (j *joiner) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err err
 	return nDst, nSrc, nil
 }
 
-// step appends what becomes of the first n octets of src.
-func (j *joiner) step(dst, src []byte) (out []byte, n int) {
-	if j.within {
+// step consumes n bytes of src and appends their output to dst.
+func (j *flowedJoiner) step(dst, src []byte) (out []byte, n int) {
+	if j.inText {
 		n = lineEndsWith(src, " ")
 		if j.flowed = n > 0; j.flowed || src[0] == '\n' {
-			j.within, j.depth, j.before = false, 0, j.depth
+			j.inText, j.depth, j.prevDepth = false, 0, j.depth
 		}
 		if j.flowed {
 			return dst, n
@@ -63,9 +65,9 @@ func (j *joiner) step(dst, src []byte) (out []byte, n int) {
 		j.depth++
 		return dst, n
 	}
-	j.within = true
-	signature := lineEndsWith(src[n:], "-- ") > 0       // neither flowed nor fixed: RFC 3676 section 4.3
-	if j.flowed && (signature || j.depth != j.before) { // section 4.5
+	j.inText = true
+	signature := lineEndsWith(src[n:], "-- ") > 0          // neither flowed nor fixed: RFC 3676 section 4.3
+	if j.flowed && (signature || j.depth != j.prevDepth) { // section 4.5
 		dst = append(dst, '\n')
 	}
 	if signature {
@@ -74,7 +76,8 @@ func (j *joiner) step(dst, src []byte) (out []byte, n int) {
 	return dst, n
 }
 
-// lineEndsWith returns the length of a text and a line end if b begins with these, or else 0.
+// lineEndsWith returns the combined length of text and a line ending if b starts with them, and 0
+// otherwise.
 func lineEndsWith(b []byte, text string) int {
 	rest, ok := bytes.CutPrefix(b, []byte(text))
 	if !ok {

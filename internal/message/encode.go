@@ -2,20 +2,20 @@ package message
 
 import "github.com/covey-mail/covey/internal/wire"
 
-// version is the first octet of every encoded Summary.
+// version is the first byte of every encoded Summary.
 const version = 1
 
 // Bits of a part's mask.
 const (
-	mediaInWords = 1 << iota
-	encodingInWords
+	mediaIsString = 1 << iota
+	encodingIsString
 	hasParams
 	hasRare
 	partBits = iota
 )
 
-// Encode returns the form that is stored, at most MaxEncoded octets for a Summary
-// that Parse made. The layout is in the package comment.
+// Encode returns the stored form of s, which is at most MaxEncoded bytes for a Summary from Parse.
+// The package comment describes the layout.
 func (s *Summary) Encode() []byte {
 	b := append(make([]byte, 0, 512), version)
 	b = wire.AppendUint(b, uint64(s.Size))
@@ -84,16 +84,17 @@ func appendAddresses(b []byte, list []Address) []byte {
 	return b
 }
 
-// appendPart appends a part that follows on what ended at offset after.
+// appendPart appends a part. Its offset is encoded relative to after, where the previous part
+// ended.
 func appendPart(b []byte, p *Part, after int64) []byte {
 	mask := uint64(0)
 	media, ok := codeOf(mediaTypes[:], p.Media)
 	if !ok {
-		mask |= mediaInWords
+		mask |= mediaIsString
 	}
 	enc, ok := codeOf(encodings[:], p.Encoding)
 	if !ok {
-		mask |= encodingInWords
+		mask |= encodingIsString
 	}
 	if len(p.Params) > 0 {
 		mask |= hasParams
@@ -102,8 +103,8 @@ func appendPart(b []byte, p *Part, after int64) []byte {
 		mask |= hasRare
 	}
 	b = wire.AppendUint(b, mask)
-	b = appendCode(b, media, p.Media, mask&mediaInWords != 0)
-	b = appendCode(b, enc, p.Encoding, mask&encodingInWords != 0)
+	b = appendCode(b, media, p.Media, mask&mediaIsString != 0)
+	b = appendCode(b, enc, p.Encoding, mask&encodingIsString != 0)
 	b = wire.AppendUint(b, uint64(p.HeaderOffset-after))
 	b = wire.AppendUint(b, uint64(p.HeaderSize))
 	b = wire.AppendUint(b, uint64(p.BodySize))
@@ -129,8 +130,8 @@ func appendPart(b []byte, p *Part, after int64) []byte {
 	return b
 }
 
-func appendCode(b []byte, code uint64, s string, inWords bool) []byte {
-	if inWords {
+func appendCode(b []byte, code uint64, s string, isString bool) []byte {
+	if isString {
 		return wire.AppendBytes(b, s)
 	}
 	return wire.AppendUint(b, code)

@@ -14,56 +14,58 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// MaxNeedle is how many octets may be searched for.
+// MaxNeedle is the maximum length of a search string, in bytes.
 const MaxNeedle = 1 << 10
 
-// FoldVersion changes with what a folded text looks like, and with what Texts gives. That
-// depends on the tables of Unicode as well, which come with Go.
+// FoldVersion must change whenever the folded form of text, or the output of Texts, changes. It
+// includes the versions of the Unicode tables, on which both depend.
 const FoldVersion = "3 " + unicode.Version + " " + norm.Version
 
-// A Needle is a text to search for, whatever its case and its white space, and however its
-// accents are written. What i;unicode-casemap finds it finds (RFC 5051): a letter without
-// accent is a part of one with it. It may be used by several goroutines.
+// A Needle is a search string that matches regardless of case, white space and Unicode
+// normalization. It matches everything that i;unicode-casemap does (RFC 5051), so an unaccented
+// letter matches the base of an accented one. It is safe for concurrent use.
 type Needle struct {
-	text []byte // folded
-	bare bool   // accents make no difference
+	text          []byte // folded
+	ignoreAccents bool   // ignore accents
 }
 
-// NewNeedle returns the Needle for a text in UTF-8. One of more than MaxNeedle
-// octets is covey.TooBig. The empty Needle is in everything.
+// NewNeedle returns the Needle for a UTF-8 string. It returns covey.TooBig for more than MaxNeedle
+// bytes. The empty Needle matches everything.
 func NewNeedle(text string) (*Needle, error) {
 	if len(text) > MaxNeedle {
-		return nil, covey.Errorf(covey.TooBig, "search for %d octets, most are %d", len(text), MaxNeedle)
+		return nil, covey.Errorf(covey.TooBig, "search string of %d bytes exceeds the limit of %d", len(text), MaxNeedle)
 	}
 	return &Needle{text: []byte(Fold(text))}, nil
 }
 
-// NewBareNeedle is NewNeedle for people who leave accents out, or whose correspondents do: see Bare.
+// NewUnaccentedNeedle is like NewNeedle, but ignores accents in both the needle and the text. See
+// StripAccents.
 func NewBareNeedle(text string) (*Needle, error) {
 	n, err := NewNeedle(text)
 	if err != nil {
 		return nil, err
 	}
-	return &Needle{text: Bare(n.text), bare: true}, nil
+	return &Needle{text: Bare(n.text), ignoreAccents: true}, nil
 }
 
-// Fold returns a text of any length in the form of Needle.Folded.
+// Fold returns the folded form of a text of any length, as in Needle.Folded.
 func Fold(text string) string {
-	var f folder
+	var f normalizer
 	return string(f.fold([]byte(text), true))
 }
 
-// Folded returns the text as it is in what Texts gives; of a Bare one, as it is in that without accents.
+// Folded returns the search string in the form that Texts produces. If Bare is true, its accents
+// are also stripped.
 func (n *Needle) Folded() string { return string(n.text) }
 
-// Bare reports whether accents make no difference.
-func (n *Needle) Bare() bool { return n.bare }
+// Bare reports whether the Needle ignores accents.
+func (n *Needle) Bare() bool { return n.ignoreAccents }
 
-// Bare takes the accents off a folded text, which it changes: Köln becomes koln. A few letters that no mark makes become
-// those that people write for them: Straße becomes strasse. In scripts other than Latin, Greek and Cyrillic marks are letters, and
-// stay.
+// StripAccents removes the accents from folded text, in place: köln becomes koln. A few letters
+// that do not decompose get their usual transliteration: straße becomes strasse. Marks in scripts
+// other than Latin, Greek and Cyrillic are essential and are kept.
 func Bare(b []byte) []byte {
-	const first, last = 0xC3, 0xCD // octets with which these begin; each has two
+	const first, last = 0xC3, 0xCD // lead bytes of the affected characters, all two bytes long
 	out := b[:0]
 	for i := 0; i < len(b); {
 		start := i
@@ -87,12 +89,12 @@ func Bare(b []byte) []byte {
 	return out
 }
 
-// plainLetters are what people write for some letters. None is longer than the letter.
+// plainLetters holds the usual transliterations. None is longer in bytes than its letter.
 var plainLetters = map[rune]string{'ß': "ss", 'æ': "ae", 'œ': "oe", 'ø': "o", 'ł': "l", 'đ': "d"}
 
-// In reports whether the needle is in s.
+// In reports whether the needle occurs in s.
 func (n *Needle) In(s string) bool {
-	f := folder{bare: n.bare}
+	f := normalizer{ignoreAccents: n.ignoreAccents}
 	return len(n.text) == 0 || bytes.Contains(f.fold([]byte(s), true), n.text)
 }
 
@@ -100,8 +102,8 @@ func (n *Needle) inReader(r io.Reader) (bool, error) {
 	if len(n.text) == 0 {
 		return true, nil
 	}
-	f := folder{bare: n.bare}
-	var seam []byte // the end of what was read before, and the start of what is read now
+	f := normalizer{ignoreAccents: n.ignoreAccents}
+	var seam []byte // the end of the previous read joined to the start of this one
 	return f.all(r, func(text []byte) bool {
 		start := text[:min(len(text), len(n.text)-1)]
 		if seam = append(seam, start...); bytes.Contains(seam, n.text) || bytes.Contains(text, n.text) {
@@ -116,8 +118,8 @@ func (n *Needle) inReader(r io.Reader) (bool, error) {
 	})
 }
 
-// all calls look with what r has, folded, piece by piece, until it returns true.
-func (f *folder) all(r io.Reader, look func([]byte) bool) (bool, error) {
+// all calls fn with successive folded pieces of r until it returns true.
+func (f *normalizer) all(r io.Reader, fn func([]byte) bool) (bool, error) {
 	f.held, f.space = f.held[:0], false
 	if f.in == nil {
 		f.in = make([]byte, foldSize)
@@ -128,7 +130,7 @@ func (f *folder) all(r io.Reader, look func([]byte) bool) (bool, error) {
 		if err != nil && !errors.Is(err, io.EOF) {
 			return false, err
 		}
-		if text := f.fold(buf[:k], err != nil); len(text) > 0 && look(text) {
+		if text := f.fold(buf[:k], err != nil); len(text) > 0 && fn(text) {
 			return true, nil
 		}
 		if err != nil {
@@ -137,31 +139,31 @@ func (f *folder) all(r io.Reader, look func([]byte) bool) (bool, error) {
 	}
 }
 
-// A folder brings a text, which it gets in pieces, into the form that is compared: taken
-// apart into letters and marks (Unicode's form KD), without case, each run of white space
-// one space. What is no UTF-8 is taken for Windows-1252, as in the header.
-type folder struct {
-	in    []byte // for all
-	held  []byte // the end of the last piece, which may belong to the next character
-	whole []byte
-	apart []byte
-	out   []byte
-	space bool // the text so far ends in white space
-	bare  bool // accents are taken off
+// A normalizer incrementally converts text to the folded form that searches compare: decomposed
+// (Unicode NFKD), case-folded, and with each run of white space reduced to one space. Invalid UTF-8
+// is read as Windows-1252, as in headers.
+type normalizer struct {
+	in            []byte // read buffer for all
+	held          []byte // the end of the previous piece, which may combine with what follows
+	joined        []byte
+	decomposed    []byte
+	out           []byte
+	space         bool // the text so far ends in white space
+	ignoreAccents bool // strip accents
 }
 
-// foldSize is how much is read at once.
+// foldSize is the number of bytes read at a time.
 const foldSize = 8 << 10
 
-// maxHeld is how much is held back at most: marks without end are no text.
+// maxHeld limits the bytes held back; an endless run of combining marks is not real text.
 const maxHeld = 1 << 10
 
-// fold returns the next piece of the text, which is good until the next call. last says
-// that nothing follows.
-func (f *folder) fold(b []byte, last bool) []byte {
+// fold returns the next piece of folded text, which is valid until the next call. last marks the
+// end of the input.
+func (f *normalizer) fold(b []byte, last bool) []byte {
 	if len(f.held) > 0 {
-		f.whole = append(append(f.whole[:0], f.held...), b...)
-		b, f.held = f.whole, f.held[:0]
+		f.joined = append(append(f.joined[:0], f.held...), b...)
+		b, f.held = f.joined, f.held[:0]
 	}
 	if !last {
 		cut := max(0, norm.NFKD.LastBoundary(b))
@@ -172,8 +174,8 @@ func (f *folder) fold(b []byte, last bool) []byte {
 		b = b[:cut]
 	}
 	if n := norm.NFKD.QuickSpan(b); n < len(b) {
-		f.apart = norm.NFKD.Append(f.apart[:0], b...)
-		b = f.apart
+		f.decomposed = norm.NFKD.Append(f.decomposed[:0], b...)
+		b = f.decomposed
 	}
 	f.out = f.out[:0]
 	for len(b) > 0 {
@@ -183,7 +185,7 @@ func (f *folder) fold(b []byte, last bool) []byte {
 		}
 		r, size := utf8.DecodeRune(b)
 		if r == utf8.RuneError && size == 1 {
-			for _, r := range windowsApart[b[0]] {
+			for _, r := range windows1252NFKD[b[0]] {
 				f.add(r)
 			}
 		} else {
@@ -191,13 +193,13 @@ func (f *folder) fold(b []byte, last bool) []byte {
 		}
 		b = b[size:]
 	}
-	if f.bare {
+	if f.ignoreAccents {
 		return Bare(f.out)
 	}
 	return f.out
 }
 
-func (f *folder) add(r rune) {
+func (f *normalizer) add(r rune) {
 	if !unicode.IsSpace(r) {
 		f.out = utf8.AppendRune(f.out, foldRune(r))
 		f.space = false
@@ -207,9 +209,8 @@ func (f *folder) add(r rune) {
 	}
 }
 
-// ascii folds what b begins with, up to the first octet that is not of ASCII, and returns
-// the rest.
-func (f *folder) ascii(b []byte) []byte {
+// ascii folds the ASCII prefix of b and returns the rest.
+func (f *normalizer) ascii(b []byte) []byte {
 	n := len(f.out)
 	out := slices.Grow(f.out, len(b))[:n+len(b)]
 	space := f.space
@@ -227,7 +228,7 @@ func (f *folder) ascii(b []byte) []byte {
 	return b[i:]
 }
 
-// foldedASCII and foldedTwo have what foldRune is for characters of one and two octets.
+// foldedASCII and foldedTwo are lookup tables for folding one- and two-byte characters.
 var (
 	foldedASCII = func() (t [utf8.RuneSelf]byte) {
 		for i := range t {
@@ -246,19 +247,19 @@ var (
 	}()
 )
 
-// foldRune maps characters that differ in case alone to one of them.
+// foldRune maps characters that differ only in case to the same rune.
 func foldRune(r rune) rune {
 	switch {
 	case int(r) < len(foldedTwo):
 		return foldedTwo[r]
-	case r >= 0x2E80 && r < 0xA640, r >= 0xAC00 && r < 0xD800: // of Chinese, Japanese and Korean: no case
+	case r >= 0x2E80 && r < 0xA640, r >= 0xAC00 && r < 0xD800: // Chinese, Japanese and Korean have no case
 		return r
 	}
 	return unicode.ToLower(unicode.ToUpper(r))
 }
 
-// windowsApart has the characters of Windows-1252, taken apart.
-var windowsApart = func() (t [256]string) {
+// windows1252NFKD holds the decomposed form of each Windows-1252 character.
+var windows1252NFKD = func() (t [256]string) {
 	for i := range t {
 		t[i] = norm.NFKD.String(string(charmap.Windows1252.DecodeByte(byte(i))))
 	}

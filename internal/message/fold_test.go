@@ -16,14 +16,14 @@ func TestFoldPieces(t *testing.T) {
 		"Größe \r\n\t und\u00a0\u3000ÉE\u0301é", "ΣΟΦΟΣ Ǆ ǅ ǆ İ ı ſ K", "\xe9t\xe9 \xc3", "각\u1100\u1161\u11a8", strings.Repeat("\u0301", 3000),
 		"a" + strings.Repeat("\u0301", 20) + "b", "漢字かな", "Ａ ａ ꙀꙁȺ",
 	} {
-		var f folder
+		var f normalizer
 		want := string(f.fold([]byte(text), true))
 		if !utf8.ValidString(want) {
 			t.Errorf("%q becomes %q", text, want)
 		}
 		for _, step := range []int{1, 2, 5, 64} {
 			var got []byte
-			if _, err := new(folder).all(&slowReader{data: []byte(text), step: step}, func(b []byte) bool {
+			if _, err := new(normalizer).all(&slowReader{data: []byte(text), step: step}, func(b []byte) bool {
 				got = append(got, b...)
 				return false
 			}); err != nil {
@@ -134,7 +134,7 @@ func TestBare(t *testing.T) {
 
 // TestFoldIsCasemap: whatever i;unicode-casemap takes for the same, a search does.
 func TestFoldIsCasemap(t *testing.T) {
-	var f, g folder
+	var f, g normalizer
 	for r := rune(1); r < 0x30000; r++ { // nothing above can be taken apart
 		if !utf8.ValidRune(r) {
 			continue

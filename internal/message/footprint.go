@@ -1,21 +1,21 @@
 package message
 
-// Estimates of memory, for callers that reserve it before or while they work on a message.
+// Memory estimates, for callers that reserve memory to process a message.
 
 const (
-	partBytes    = 320 // a Part with its parameters, its Rare and its place in the parent
+	partBytes    = 320 // a Part with its parameters, its Rare and its slot in the parent
 	addressBytes = 128 // an Address in a slice that has grown by doubling
-	textCopies   = 8   // short strings cost several times their length, as parameters above all
+	textCopies   = 8   // short strings, especially parameters, cost several times their length
 
-	// headerCopies is how often a header is in memory at worst: as read, unfolded, decoded,
-	// folded for comparison, and in the response.
+	// headerCopies is the worst-case number of copies of a header in memory: raw, unfolded,
+	// decoded, case-folded, and in the response.
 	headerCopies = 5
 )
 
 // Footprint estimates the bytes that the parser holds for the message it is reading.
 func (r *Parser) Footprint() int {
 	p := &r.p
-	return len(r.buf) + cap(p.field.value) + cap(p.lex.buf) + p.parts*partBytes + p.addresses*addressBytes + (MaxText-p.text)*textCopies
+	return len(r.buf) + cap(p.field.value) + cap(p.lex.buf) + p.parts*partBytes + p.addresses*addressBytes + (MaxText-p.textBudget)*textCopies
 }
 
 // DecodeMemory estimates the bytes that Decode allocates for an encoded Summary.
@@ -38,17 +38,17 @@ func (s *Summary) SearchMemory() int64 { return headerCopies*s.HeaderMemory() + 
 // from their result. It is 0 for most messages, whose Summary has everything.
 func (s *Summary) RereadMemory() int64 {
 	var headers int64
-	lacks := s.lacks()
+	incomplete := s.incomplete()
 	s.Root.visit(func(p *Part) {
-		if lacks {
+		if incomplete {
 			headers += p.HeaderSize
 		}
-		if p.packed() { // how much of it is headers is only known afterwards
+		if p.isEncodedMessage() { // the size of its headers is unknown until it is decoded
 			headers += min(p.BodySize, MaxHeader)
 		}
 	})
 	const shortestAddress = len("a@b,")
-	return headerCopies*min(headers, wholeText) + addressBytes*min(headers/int64(shortestAddress), wholeAddresses)
+	return headerCopies*min(headers, fullText) + addressBytes*min(headers/int64(shortestAddress), fullAddresses)
 }
 
 // visit calls fn for p and every part inside it.

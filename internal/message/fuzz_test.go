@@ -327,7 +327,7 @@ func FuzzAddressList(f *testing.F) {
 		if depth != 0 {
 			t.Fatalf("group not closed in %q", value)
 		}
-		if most := 30*len(value) + 30; total > most {
+		if limit := 30*len(value) + 30; total > limit {
 			t.Fatalf("%d octets of addresses from %d", total, len(value))
 		}
 	})

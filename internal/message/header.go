@@ -7,7 +7,7 @@ import (
 	"github.com/covey-mail/covey/internal/charset"
 )
 
-// A fieldID names a header field that Parse looks at.
+// A fieldID identifies a header field that Parse handles.
 type fieldID uint8
 
 const (
@@ -24,12 +24,12 @@ const (
 	bccField
 	receivedField
 	deliveredToField
-	referencesField // this and the following are for the Heading alone
+	referencesField // from here on: used only for the Heading
 	listIDField
 	listUnsubscribeField
 	listPostField
 	autoSubmittedField
-	typeField // this and the following may be those of any part
+	typeField // from here on: allowed in any part
 	encodingField
 	idField
 	descriptionField
@@ -39,32 +39,32 @@ const (
 	md5Field
 )
 
-// inHeading reports whether a Summary has nothing of the field but what is in its Heading.
+// inHeading reports whether the field is stored only in the Heading.
 func (id fieldID) inHeading() bool { return referencesField <= id && id < typeField }
 
-// A field is the header field being taken.
+// A field is the header field that is being parsed.
 type field struct {
 	id    fieldID
-	begun bool   // there is one; a continuation belongs to it
-	value []byte // unfolded, at most maxField octets; reused
+	open  bool   // a field is open, so a continuation line belongs to it
+	value []byte // unfolded, at most maxField bytes; reused
 }
 
-// headerLine takes a line, or a fragment of one, of the innermost part's header.
-// start tells whether it is the start of the line.
+// headerLine processes a line or fragment of the innermost part's header. start is true at the
+// start of a line.
 func (p *parser) headerLine(text []byte, eol int64, start bool) {
 	n := p.top()
 	if start && len(text) == 0 {
-		p.endHeader(p.off+eol, p.sum.Lines+1)
+		p.endHeader(p.off+eol, p.summary.Lines+1)
 		return
 	}
 	if !p.partsOnly && p.off-n.part.HeaderOffset >= int64(p.limit(MaxHeader)) {
-		p.sum.Flags |= Truncated
+		p.summary.Flags |= Truncated
 		return
 	}
 	switch {
 	case !start, text[0] == ' ', text[0] == '\t':
-		if start && !p.field.begun {
-			p.sum.Flags |= BadHeader
+		if start && !p.field.open {
+			p.summary.Flags |= BadHeader
 			return
 		}
 		p.fieldText(text)
@@ -72,35 +72,35 @@ func (p *parser) headerLine(text []byte, eol int64, start bool) {
 		p.endField()
 		name, value, ok := splitField(text)
 		if !ok {
-			p.sum.Flags |= BadHeader
+			p.summary.Flags |= BadHeader
 			return
 		}
-		p.field.begun = true
+		p.field.open = true
 		p.field.id = lookupField(name)
 		p.fieldText(value)
 	}
 }
 
-// fieldText appends to the value of a field that is looked at.
+// fieldText appends to the current field's value, unless the field is ignored.
 func (p *parser) fieldText(text []byte) {
 	f := &p.field
 	if f.id == otherField {
 		return
 	}
-	if room := p.limit(maxField) - len(f.value); len(text) > room {
-		text = text[:room]
+	if available := p.limit(maxField) - len(f.value); len(text) > available {
+		text = text[:available]
 		if !f.id.inHeading() {
-			p.sum.Flags |= Truncated
+			p.summary.Flags |= Truncated
 		}
 		if f.id == fromField {
-			p.sum.Flags |= UnclearFrom
+			p.summary.Flags |= UnclearFrom
 		}
 	}
 	f.value = append(f.value, text...)
 }
 
-// splitField splits a header line at the colon. White space before the colon is
-// obsolete (RFC 5322 section 4.5.1), but there are those who read over it.
+// splitField splits a header line at the colon. White space before the colon is obsolete (RFC 5322
+// section 4.5.1), but some parsers accept it, so this one does too.
 func splitField(line []byte) (name, value []byte, ok bool) {
 	i := bytes.IndexByte(line, ':')
 	if i < 0 {
@@ -115,7 +115,7 @@ func splitField(line []byte) (name, value []byte, ok bool) {
 	return name, line[i+1:], len(name) > 0
 }
 
-// lookupField finds the field of a name.
+// lookupField returns the ID of a field name.
 func lookupField(name []byte) fieldID {
 	var low [len("content-transfer-encoding")]byte
 	if len(name) > len(low) {
@@ -186,11 +186,11 @@ func lowerASCII(c byte) byte {
 	return c
 }
 
-// endField takes note of the field that has come to its end, if any.
+// endField processes the completed field, if there is one.
 func (p *parser) endField() {
 	f := &p.field
 	id := f.id
-	if f.begun && id != otherField {
+	if f.open && id != otherField {
 		n := p.top()
 		repeated := n.seen&(1<<id) != 0
 		n.seen |= 1 << id
@@ -202,11 +202,11 @@ func (p *parser) endField() {
 			p.messageField(n, id, f.value, repeated)
 		}
 	}
-	f.begun, f.id, f.value = false, otherField, f.value[:0]
+	f.open, f.id, f.value = false, otherField, f.value[:0]
 }
 
-// member returns where a field is kept, as text or as a list; both are nil if it is no field
-// of an envelope.
+// member returns a pointer to the string or address list that holds a field. Both are nil if the
+// field is not part of the envelope.
 func (e *Envelope) member(id fieldID) (text *string, list *[]Address) {
 	switch id {
 	case dateField:
@@ -233,23 +233,23 @@ func (e *Envelope) member(id fieldID) (text *string, list *[]Address) {
 	return nil, nil
 }
 
-// messageField takes a field of a message's header.
+// messageField processes a field of a message header.
 func (p *parser) messageField(n *node, id fieldID, value []byte, repeated bool) {
-	outer := n.env == &p.sum.Header
+	outer := n.env == &p.summary.Header
 	s, list := n.env.member(id)
-	most := maxString
+	limit := maxString
 	switch id {
 	case dateField:
-		most = 100
+		limit = 100
 	case messageIDField:
-		most = maxID
+		limit = maxID
 	case fromField:
 		if outer {
 			p.from(value)
 		}
 	case receivedField:
 		if outer {
-			p.sum.Received++
+			p.summary.Received++
 		}
 	case deliveredToField:
 		if outer {
@@ -264,47 +264,47 @@ func (p *parser) messageField(n *node, id fieldID, value []byte, repeated bool) 
 	case list != nil:
 		p.addressField(list, value)
 	case s != nil && repeated:
-		p.sum.Flags |= Truncated
+		p.summary.Flags |= Truncated
 	case s != nil:
-		if *s = p.keep(value, most); *s == "" {
+		if *s = p.keep(value, limit); *s == "" {
 			*s = blank
 		}
 		switch {
 		case !outer:
-		case *s == blank: // there may have been no room for it
+		case *s == blank: // it may have been dropped for lack of space
 			p.headingField(id, value)
 		default:
-			p.sum.Heading.take(id, *s)
+			p.summary.Heading.set(id, *s)
 		}
 	}
 }
 
-// headingField takes a field for the Heading that nothing else has.
+// headingField processes a field that only the Heading stores.
 func (p *parser) headingField(id fieldID, value []byte) {
 	if value = bytes.Trim(value, " \t\r\n"); len(value) > 0 {
-		p.sum.Heading.take(id, string(cleanField(value)))
+		p.summary.Heading.set(id, string(cleanField(value)))
 	}
 }
 
 func (p *parser) deliveredTo(value []byte) {
-	if len(p.sum.DeliveredTo) == MaxDeliveredTo {
-		p.sum.Flags |= Truncated
+	if len(p.summary.DeliveredTo) == MaxDeliveredTo {
+		p.summary.Flags |= Truncated
 		return
 	}
 	if s := p.keep(value, maxString); s != "" {
-		p.sum.DeliveredTo = append(p.sum.DeliveredTo, s)
+		p.summary.DeliveredTo = append(p.summary.DeliveredTo, s)
 	}
 }
 
-// from takes note of what makes the author doubtful.
+// from counts a From field and flags it if it is ambiguous.
 func (p *parser) from(value []byte) {
-	p.sum.FromFields++
-	if p.sum.FromFields > 1 {
-		p.sum.Flags |= UnclearFrom
+	p.summary.FromFields++
+	if p.summary.FromFields > 1 {
+		p.summary.Flags |= UnclearFrom
 	}
 	for _, c := range value {
 		if c < ' ' && c != '\t' || c == 0x7f {
-			p.sum.Flags |= UnclearFrom
+			p.summary.Flags |= UnclearFrom
 			return
 		}
 	}
@@ -312,13 +312,13 @@ func (p *parser) from(value []byte) {
 
 // addressField adds a field's addresses to a list.
 func (p *parser) addressField(list *[]Address, value []byte) {
-	from := list == &p.sum.Header.From
-	doubtful := p.scan.scan(value, func(a rawAddress) bool {
-		end := len(a.mailbox) == 0 // of a group, whose start was counted
-		if !end && (p.addresses >= p.mostAddresses() || p.text < a.size()) {
-			p.sum.Flags |= Truncated
+	from := list == &p.summary.Header.From
+	ambiguous := p.scan.scan(value, func(a rawAddress) bool {
+		end := len(a.mailbox) == 0 // end of a group, whose start was already counted
+		if !end && (p.addresses >= p.addressLimit() || p.textBudget < a.size()) {
+			p.summary.Flags |= Truncated
 			if from {
-				p.sum.Flags |= UnclearFrom
+				p.summary.Flags |= UnclearFrom
 			}
 			return false
 		}
@@ -326,20 +326,20 @@ func (p *parser) addressField(list *[]Address, value []byte) {
 		*list = append(*list, p.address(a))
 		return true
 	})
-	if from && doubtful {
-		p.sum.Flags |= UnclearFrom
+	if from && ambiguous {
+		p.summary.Flags |= UnclearFrom
 	}
 }
 
-// address keeps an address. An address without mailbox or host would be part of
-// a group's syntax to IMAP, so neither may become empty.
+// address stores an address. In IMAP, an empty mailbox or host is group syntax, so neither may
+// become empty.
 func (p *parser) address(a rawAddress) Address {
 	out := Address{Name: p.keep(a.name, maxString), Mailbox: p.keep(a.mailbox, maxString), Host: p.keep(a.host, maxString)}
 	if len(a.route) > 0 {
-		if p.whole {
+		if p.full {
 			out.Route = p.keep(a.route, maxString)
 		} else {
-			p.sum.Flags |= Truncated // so rare that it is read from the header
+			p.summary.Flags |= Truncated // so rare that it is reread from the header when needed
 		}
 	}
 	if out.Mailbox == "" && len(a.mailbox) > 0 {
@@ -351,12 +351,12 @@ func (p *parser) address(a rawAddress) Address {
 	return out
 }
 
-// contentField takes a field that any part may have.
+// contentField processes a Content-* field of any part.
 func (p *parser) contentField(n *node, id fieldID, value []byte) {
 	part := n.part
 	if id >= idField && part.Rare == nil {
 		part.Rare = new(Rare)
-		p.room -= 8 // its lengths and counts
+		p.numberBudget -= 8 // its lengths and counts
 	}
 	switch id {
 	case typeField:
@@ -378,39 +378,39 @@ func (p *parser) contentField(n *node, id fieldID, value []byte) {
 	}
 }
 
-// keep returns the text of value as a string of at most most octets, and counts
-// it. Without room for it, it is empty.
-func (p *parser) keep(value []byte, most int) string {
+// keep returns value as a string of at most limit bytes and charges it to the text budget. If the
+// budget is exhausted, it returns "".
+func (p *parser) keep(value []byte, limit int) string {
 	value = bytes.Trim(value, " \t\r\n")
-	if most = p.limit(most); len(value) > most {
-		value = value[:most]
+	if limit = p.limit(limit); len(value) > limit {
+		value = value[:limit]
 		for n := 0; n < utf8.UTFMax && len(value) > 0 && !utf8.RuneStart(value[len(value)-1]); n++ {
-			value = value[:len(value)-1] // not half a character
+			value = value[:len(value)-1] // do not split a character
 		}
 		if k := len(value); k > 0 && value[k-1] >= utf8.RuneSelf {
 			value = value[:k-1]
 		}
-		p.sum.Flags |= Truncated
+		p.summary.Flags |= Truncated
 	}
 	if len(value) == 0 {
-		p.text -= 3
+		p.textBudget -= 3
 		return ""
 	}
 	return p.charge(intern(cleanField(value)))
 }
 
-// charge counts a string; without room for it, it becomes empty.
+// charge charges a string to the text budget. If the budget is exhausted, it returns "".
 func (p *parser) charge(s string) string {
-	if p.text < len(s)+3 {
-		p.sum.Flags |= Truncated
+	if p.textBudget < len(s)+3 {
+		p.summary.Flags |= Truncated
 		return ""
 	}
-	p.text -= len(s) + 3
+	p.textBudget -= len(s) + 3
 	return s
 }
 
-// cleanText returns b, which it may change, as UTF-8 without control characters.
-// What is not UTF-8 is taken for Windows-1252, the likeliest of what it can be.
+// cleanText returns b as UTF-8 without control characters, and may modify b. Invalid UTF-8 is read
+// as Windows-1252, the most likely charset.
 func cleanText(b []byte) []byte {
 	plain := true
 	for _, c := range b {
@@ -437,7 +437,7 @@ func cleanText(b []byte) []byte {
 	return charset.Windows1252(keep)
 }
 
-// intern returns b as a string, without allocating for what is common.
+// intern returns b as a string, without allocating for common values.
 func intern(b []byte) string {
 	switch string(b) {
 	case "charset":

@@ -9,19 +9,18 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// MaxParents is how many Parents a Heading has at most.
+// MaxParents is the maximum length of Heading.Parents.
 const MaxParents = 64
 
-// maxHeadingText bounds each text of a Heading, in octets. A header line has at most 998,
-// and List-Unsubscribe often has an address of each kind.
+// maxHeadingText limits each string in a Heading, in bytes. A header line has at most 998, and
+// List-Unsubscribe often has both a mailto and an HTTP address.
 const maxHeadingText = 2000
 
-// headingVersion is the first octet of every encoded Heading.
+// headingVersion is the first byte of every encoded Heading.
 const headingVersion = 1
 
-// A Key stands for a message id or a base subject: 63 bits of its SHA-256, never 0, which
-// is none. Keys are stored and compared with later ones, so they must never be made in
-// another way.
+// A Key is a hash of a message ID or base subject: 63 bits of its SHA-256. Zero means none. Keys
+// are stored and compared with later ones, so their derivation must never change.
 type Key uint64
 
 func keyOf(text []byte) Key {
@@ -29,8 +28,8 @@ func keyOf(text []byte) Key {
 	return max(1, Key(binary.BigEndian.Uint64(sum[:])>>1))
 }
 
-// SubjectKey returns the Key of a base subject: the same for all that i;unicode-casemap
-// takes for the same. That of an empty one is 0.
+// SubjectKey returns the Key of a base subject. Subjects that are equal under i;unicode-casemap
+// have the same Key. The Key of an empty subject is 0.
 func SubjectKey(base string) Key {
 	if base == "" {
 		return 0
@@ -39,36 +38,37 @@ func SubjectKey(base string) Key {
 	return keyOf(Casemap(buf[:0], base))
 }
 
-// A Heading is what lists are ordered by and threads are made of. Parse makes it, and it is
-// stored beside the Summary. The zero Heading is that of a message that says nothing.
+// A Heading holds the data used to sort and thread messages, and their mailing list fields. Parse
+// creates it, and it is stored alongside the Summary. The zero Heading describes a message with
+// none of these fields.
 type Heading struct {
-	ID      Key   // of Message-ID
-	Parents []Key // of References, oldest first; without them the id in In-Reply-To. Of more than MaxParents the first and the latest
-	Sent    int64 // Date, in Unix seconds; 0: none that makes sense
-	Subject Key   // of the base subject
-	Answer  bool  // the subject says that this is a reply or forward
+	ID      Key   // from Message-ID
+	Parents []Key // from References, oldest first, or else In-Reply-To; if too many, the first and the latest
+	Sent    int64 // Date, in Unix seconds; 0 if missing or invalid
+	Subject Key   // from the base subject
+	Answer  bool  // the subject marks a reply or forward
 
-	// Fields as they are, unfolded; empty: there is none. A text that is too long ends
-	// behind the last address that fits.
+	// Raw unfolded field values, empty if absent. An overlong value is cut after the last address
+	// that fits.
 	ListID          string // RFC 2919
 	ListUnsubscribe string // RFC 2369
 	ListPost        string // RFC 2369
 	AutoSubmitted   string // RFC 3834
 }
 
-// HeadingOf returns what a Summary alone says, for a message whose Heading is not stored:
-// it has neither References nor the texts.
+// HeadingOf derives a Heading from a Summary, for a message that has no stored Heading. The result
+// lacks References and the raw field values.
 func HeadingOf(s *Summary) Heading {
 	var h Heading
-	h.take(dateField, s.Header.Date)
-	h.take(subjectField, s.Header.Subject)
-	h.take(messageIDField, s.Header.MessageID)
-	h.take(inReplyToField, s.Header.InReplyTo)
+	h.set(dateField, s.Header.Date)
+	h.set(subjectField, s.Header.Subject)
+	h.set(messageIDField, s.Header.MessageID)
+	h.set(inReplyToField, s.Header.InReplyTo)
 	return h
 }
 
-// take takes the value of a field as an Envelope has it.
-func (h *Heading) take(id fieldID, value string) {
+// set records the value of a field, in the form used by Envelope.
+func (h *Heading) set(id fieldID, value string) {
 	switch id {
 	case dateField:
 		if t, ok := parseDate(value); ok {
@@ -81,8 +81,8 @@ func (h *Heading) take(id fieldID, value string) {
 	case messageIDField:
 		h.ID = IDKey(value)
 	case inReplyToField:
-		if len(h.Parents) == 0 { // those of References count more
-			h.Parents = answered(value)
+		if len(h.Parents) == 0 { // References takes precedence
+			h.Parents = inReplyToKeys(value)
 		}
 	case referencesField:
 		var l idList
@@ -100,8 +100,8 @@ func (h *Heading) take(id fieldID, value string) {
 	}
 }
 
-// headingText cuts a text that is too long, behind an address in angle brackets if there
-// is one: half an address is of no use.
+// headingText truncates an overlong value, after a closing angle bracket if there is one, because
+// half an address is useless.
 func headingText(s string) string {
 	if len(s) <= maxHeadingText {
 		return s
@@ -113,7 +113,7 @@ func headingText(s string) string {
 	return strings.ToValidUTF8(s, "")
 }
 
-// texts returns the texts in the order in which they are stored.
+// texts returns the raw field values in their stored order.
 func (h *Heading) texts() [4]*string {
 	return [...]*string{&h.ListID, &h.ListUnsubscribe, &h.ListPost, &h.AutoSubmitted}
 }
@@ -125,11 +125,11 @@ const (
 	headingBits = iota
 )
 
-// Encode returns the form that is stored, numbers as package wire writes them, keys in
-// eight octets, little endian:
+// Encode returns the stored form of h. Numbers are encoded as in package wire, and keys as eight
+// bytes, little endian:
 //
-//	octet version, 1
-//	octet bits: 1 Answer, 2 one of the texts is there
+//	byte version, 1
+//	byte bits: 1 Answer, 2 at least one raw field is present
 //	key ID; count and keys of Parents; int Sent; key Subject
 //	with bit 2: strings ListID, ListUnsubscribe, ListPost, AutoSubmitted
 func (h *Heading) Encode() []byte {
@@ -160,8 +160,8 @@ func (h *Heading) Encode() []byte {
 
 func appendKey(b []byte, k Key) []byte { return binary.LittleEndian.AppendUint64(b, uint64(k)) }
 
-// DecodeHeading reads what Encode wrote. It keeps nothing of b. What breaks the form or a
-// limit is covey.Corrupt.
+// DecodeHeading is the inverse of Heading.Encode. It does not retain b. It returns covey.Corrupt
+// for input that is malformed or exceeds a limit.
 func DecodeHeading(b []byte) (Heading, error) {
 	var h Heading
 	if err := h.Decode(b); err != nil {
@@ -170,15 +170,15 @@ func DecodeHeading(b []byte) (Heading, error) {
 	return h, nil
 }
 
-// Decode is DecodeHeading for many in turn: h.Parents is written over.
+// Decode is like DecodeHeading, but reuses h.Parents, for decoding many headings in a row.
 func (h *Heading) Decode(b []byte) error {
 	r := wire.NewReader(b)
 	if r.Byte() != headingVersion {
-		r.Fail("version of heading")
+		r.Fail("heading version")
 	}
 	bits := r.Byte()
 	if bits >= 1<<headingBits {
-		r.Fail("bits of heading")
+		r.Fail("heading flags")
 	}
 	*h = Heading{ID: readKey(r), Answer: bits&headingAnswer != 0, Parents: h.Parents[:0]}
 	if n := r.Count(8); n > MaxParents {

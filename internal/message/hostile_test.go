@@ -103,7 +103,7 @@ func TestHostileMessages(t *testing.T) {
 // TestHostileMemory: what a message can make Parse allocate does not
 // grow with its size.
 func TestHostileMemory(t *testing.T) {
-	const most = 6 << 20 // 10,100 parts of some 200 octets, addresses, buffers, growth
+	const limit = 6 << 20 // 10,100 parts of some 200 octets, addresses, buffers, growth
 	for _, m := range hostile() {
 		var before, after runtime.MemStats
 		r := bytes.NewReader(m.data)
@@ -113,7 +113,7 @@ func TestHostileMemory(t *testing.T) {
 		}
 		runtime.ReadMemStats(&after)
 		got := after.TotalAlloc - before.TotalAlloc
-		if got > most {
+		if got > limit {
 			t.Errorf("%s: %d octets allocated for %d", m.name, got, len(m.data))
 		}
 	}

@@ -8,27 +8,26 @@ import (
 	"strings"
 )
 
-// An htmlReader reads the text of an HTML document: what a reader of the message sees, in
-// the order of the source. Tags go; those that begin something new leave a space. Of what
-// is malformed as much is text as a browser would show, more or less. It holds no more
-// than one tag's name or one character reference.
+// An htmlReader extracts the visible text of an HTML document, in source order. It removes tags,
+// replacing block-level ones with a space. It treats malformed markup roughly as a browser would.
+// It buffers no more than one tag name or character reference.
 type htmlReader struct {
 	src   io.Reader
 	in    [4096]byte
 	out   []byte // not yet read
-	buf   []byte // what out lies in
+	buf   []byte // backing array of out
 	err   error
 	state htmlState
-	word  []byte // a tag's name, or a character reference
-	until string // in what is not shown: what ends it
-	found int    // how much of that came last
-	quote byte   // in a tag: what the value of an attribute ends with
-	value bool   // in a tag: there was = before
-	lines bool   // tags that begin something new leave a line feed instead of a space
+	word  []byte // a tag name or a character reference
+	until string // in hidden content: the string that ends it
+	found int    // length of the prefix of until matched so far
+	quote byte   // in a tag: the quote that ends the current attribute value
+	value bool   // in a tag: the previous character was =
+	lines bool   // replace block-level tags with a line feed instead of a space
 }
 
-// ReadableText returns the text of a text part as UTF-8, HTML without its markup. body has the part's
-// content without transfer encoding. The reader needs constant memory.
+// ReadableText returns the text of a text part as UTF-8, with any HTML markup removed. body is the
+// part's content with its transfer encoding decoded. The reader uses constant memory.
 func (p *Part) ReadableText(body io.Reader) io.Reader {
 	r := charsetReader(p, body)
 	if p.Media == "text/html" {
@@ -37,20 +36,20 @@ func (p *Part) ReadableText(body io.Reader) io.Reader {
 	return r
 }
 
-// An htmlState is where in a document an htmlReader is.
+// An htmlState is the state of an htmlReader's scanner.
 type htmlState uint8
 
 const (
 	htmlText      htmlState = iota
-	htmlOpen                // behind <
-	htmlName                // in a tag's name
-	htmlTag                 // behind it
-	htmlDeclared            // behind <!
-	htmlHidden              // up to what until has
-	htmlReference           // behind &
+	htmlOpen                // after <
+	htmlName                // in a tag name
+	htmlTag                 // after a tag name
+	htmlDeclared            // after <!
+	htmlHidden              // in a comment, script or style, up to htmlReader.until
+	htmlReference           // after &
 )
 
-// maxReference is longer than the name of any character.
+// maxReference is longer than any character reference.
 const maxReference = 34
 
 // Read implements io.Reader.
@@ -74,18 +73,18 @@ func (h *htmlReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// end takes in what the document ended within.
+// end flushes an unfinished construct at the end of the document.
 func (h *htmlReader) end() {
 	switch h.state {
 	case htmlOpen:
 		h.buf = append(h.buf, '<')
 	case htmlReference:
-		h.refer()
+		h.flushReference()
 	}
 	h.state = htmlText
 }
 
-// step takes what b begins with and returns the rest.
+// step consumes a prefix of b and returns the rest.
 func (h *htmlReader) step(b []byte) []byte {
 	c := b[0]
 	switch h.state {
@@ -150,23 +149,23 @@ func (h *htmlReader) step(b []byte) []byte {
 		} else if len(h.word) == maxReference {
 			b = b[1:]
 		}
-		h.refer()
+		h.flushReference()
 		h.state = htmlText
 		return b
 	}
 	return b[1:]
 }
 
-// begin enters a tag or what is not shown.
+// begin enters a tag or hidden content.
 func (h *htmlReader) begin(s htmlState) { h.state, h.quote, h.value, h.found = s, 0, false, 0 }
 
-// skip goes over what is not shown.
+// skip skips hidden content.
 func (h *htmlReader) skip(b []byte) []byte {
 	for i, c := range b {
 		switch {
 		case lowerASCII(c) == h.until[h.found]:
 			h.found++
-		case c == '-' && h.found == 2: // of --->
+		case c == '-' && h.found == 2: // as in --->
 		case c == h.until[0]:
 			h.found = 1
 		default:
@@ -183,9 +182,9 @@ func (h *htmlReader) skip(b []byte) []byte {
 	return nil
 }
 
-func (h *htmlReader) refer() { h.buf = append(h.buf, html.UnescapeString(string(h.word))...) }
+func (h *htmlReader) flushReference() { h.buf = append(h.buf, html.UnescapeString(string(h.word))...) }
 
-// tag goes over a tag behind its name. A > in a quoted value does not end it.
+// tag skips the rest of a tag after its name. A > in a quoted value does not end it.
 func (h *htmlReader) tag(b []byte) []byte {
 	for i, c := range b {
 		switch {
@@ -213,7 +212,7 @@ func (h *htmlReader) tag(b []byte) []byte {
 	return nil
 }
 
-// inline reports whether a tag stands within words.
+// inline reports whether a tag can occur inside a word.
 func inline(name string) bool {
 	switch strings.TrimPrefix(name, "/") {
 	case "a", "abbr", "b", "bdi", "bdo", "big", "cite", "code", "del", "dfn", "em", "font", "i", "ins", "kbd", "label", "mark",

@@ -2,9 +2,9 @@ package message
 
 import "strings"
 
-// IDKey returns the Key of a message id, given as Envelope.MessageID has it: with its angle
-// brackets, and whatever stands around them. It is the same however the id is quoted, and
-// whatever white space folding has left in it (RFC 5256 section 3). Without an id it is 0.
+// IDKey returns the Key of a message ID in the form of Envelope.MessageID, with its angle brackets
+// and any surrounding text. The Key does not depend on quoting or on white space left by folding
+// (RFC 5256 section 3). It is 0 if there is no ID.
 func IDKey(id string) Key {
 	var l idList
 	if l.scan(id); l.n == 0 {
@@ -13,32 +13,32 @@ func IDKey(id string) Key {
 	return idKey(l.kept[0])
 }
 
-// answered returns the id that the value of In-Reply-To names, which is the first. Old
-// programs write a sentence, and the author's address in it: "Message from Al
-// <al@example.org> of Monday <1@example.org>". There it is the last.
-func answered(value string) []Key {
+// inReplyToKeys returns the Key of the first ID in an In-Reply-To value. Old software writes a
+// sentence that includes the author's address: "Message from Al <al@example.org> of Monday
+// <1@example.org>". In that case it uses the last ID.
+func inReplyToKeys(value string) []Key {
 	var l idList
 	l.scan(value)
 	switch {
 	case l.n == 0:
 		return nil
 	case l.words:
-		return []Key{idKey(l.kept[place(l.n-1)])}
+		return []Key{idKey(l.kept[slot(l.n-1)])}
 	}
 	return []Key{idKey(l.kept[0])}
 }
 
-// An idList has the message ids of a field: the first one, and the latest. Ids beyond
-// those cost no hash.
+// An idList holds the first and the most recent message IDs of a field. The others are never
+// hashed.
 type idList struct {
-	n      int                // found
-	kept   [MaxParents]string // without angle brackets; see place
-	angled bool               // they had some
-	words  bool               // something else stood before the first in angle brackets
+	n      int                // number found
+	kept   [MaxParents]string // without angle brackets; see slot
+	angled bool               // the IDs were in angle brackets
+	words  bool               // other text preceded the first bracketed ID
 }
 
-// place returns where the i-th id is kept.
-func place(i int) int {
+// slot returns the index in kept of the i-th ID.
+func slot(i int) int {
 	if i == 0 {
 		return 0
 	}
@@ -46,14 +46,14 @@ func place(i int) int {
 }
 
 func (l *idList) add(id string) {
-	l.kept[place(l.n)] = id
+	l.kept[slot(l.n)] = id
 	l.n++
 }
 
-// scan finds the ids in the value of a field, in linear time. What has no angle brackets
-// is an id if all of the value is made of such.
+// scan finds the IDs in a field value, in linear time. Words without angle brackets count as IDs
+// only if the whole value consists of them.
 func (l *idList) scan(s string) {
-	s = decodeWords(s) // many programs encode ids that are longer than a line
+	s = decodeWords(s) // many clients encode IDs that are longer than a line
 	for s != "" {
 		switch s[0] {
 		case ' ', '\t', ',', '>':
@@ -86,43 +86,43 @@ func (l *idList) scan(s string) {
 			}
 		}
 	}
-	if l.words && !l.angled { // a sentence, and addresses in it at best
+	if l.words && !l.angled { // a sentence, which at most contains addresses
 		l.n = 0
 	}
 }
 
-// keys returns the keys of the ids that are kept, in their order.
+// keys returns the keys of the retained IDs, in order.
 func (l *idList) keys() []Key {
 	keys := make([]Key, min(l.n, MaxParents))
 	keys[0] = idKey(l.kept[0])
 	for i := 1; i < len(keys); i++ {
-		keys[i] = idKey(l.kept[place(l.n-len(keys)+i)])
+		keys[i] = idKey(l.kept[slot(l.n-len(keys)+i)])
 	}
 	return keys
 }
 
-// isID reports whether s is the inside of a message id (RFC 5322 section 3.6.4).
+// isID reports whether s is a message ID without its angle brackets (RFC 5322 section 3.6.4).
 func isID(s string) bool {
 	s = strings.Trim(s, " \t")
 	at := strings.LastIndexByte(s, '@')
 	return at > 0 && at < len(s)-1
 }
 
-// cutID returns the id that s starts with, behind its first bracket, and what follows it.
+// cutID splits s, which follows an opening angle bracket, into an ID and the rest.
 func cutID(s string) (id, rest string) {
 	for i := quotedLocal(s); i < len(s); i++ {
 		switch s[i] {
 		case '>':
 			return s[:i], s[i+1:]
-		case '<': // the bracket before it is missing
+		case '<': // the closing bracket is missing
 			return s[:i], s[i:]
 		}
 	}
 	return s, ""
 }
 
-// quotedLocal returns how long the quoted local part is that an id starts with, 0 if it
-// has none.
+// quotedLocal returns the length of the quoted local part at the start of id, or 0 if there is
+// none.
 func quotedLocal(id string) int {
 	start := len(id) - len(strings.TrimLeft(id, " \t"))
 	if !strings.HasPrefix(id[start:], `"`) {
@@ -142,7 +142,7 @@ func quotedLocal(id string) int {
 	return 0
 }
 
-// idKey returns the Key of an id without its angle brackets.
+// idKey returns the Key of an ID given without angle brackets.
 func idKey(id string) Key {
 	var buf [256]byte
 	b := buf[:0]

@@ -87,7 +87,7 @@ func TestAnswered(t *testing.T) {
 		strings.Repeat("word <a@b> ", 2*MaxParents) + "<1@x>":                "1@x",
 		strings.Repeat("<1@x> ", 1) + strings.Repeat("<a@b> ", 2*MaxParents): "1@x",
 	} {
-		if diff := cmp.Diff(plainKeys(want), answered(value)); diff != "" {
+		if diff := cmp.Diff(plainKeys(want), inReplyToKeys(value)); diff != "" {
 			t.Errorf("%.80s (-want +got):\n%s", value, diff)
 		}
 	}
@@ -117,7 +117,7 @@ func TestLongIDs(t *testing.T) {
 	const n = 1 << 20
 	for _, part := range []string{"<", ">", "(", ")", `"`, `<"`, `<"\`, "<a@b>", "a@b ", "<a@b", " ", "< ", "=?", `<"a"`} {
 		IDKey(strings.Repeat(part, n))
-		answered(strings.Repeat(part, n) + ">")
+		inReplyToKeys(strings.Repeat(part, n) + ">")
 	}
 }
 
@@ -130,7 +130,7 @@ func FuzzIDs(f *testing.F) {
 	f.Fuzz(func(t *testing.T, value string) {
 		var l idList
 		if l.scan(value); l.n == 0 {
-			if k := IDKey(value); k != 0 || answered(value) != nil {
+			if k := IDKey(value); k != 0 || inReplyToKeys(value) != nil {
 				t.Fatalf("%q has no ids, and one of key %d", value, k)
 			}
 			return
@@ -139,7 +139,7 @@ func FuzzIDs(f *testing.F) {
 		if len(keys) != min(l.n, MaxParents) || l.n > len(value) {
 			t.Fatalf("%d keys of %d ids in %q", len(keys), l.n, value)
 		}
-		for _, k := range append(keys, answered(value)...) {
+		for _, k := range append(keys, inReplyToKeys(value)...) {
 			if k == 0 || k >= 1<<63 {
 				t.Fatalf("key %d in %q", k, value)
 			}

@@ -12,22 +12,21 @@ import (
 	"github.com/covey-mail/covey/internal/charset"
 )
 
-// maxQuoted is the longest string that FETCH quotes, in octets. A longer one is a
-// literal, which every client reads into a buffer of its size.
+// maxQuoted is the longest string that FETCH sends quoted, in bytes. Longer ones are sent as
+// literals, for which clients allocate a buffer of the right size.
 const maxQuoted = 4096
 
-// A Form says what a client understands beyond RFC 3501. Zero: nothing.
+// A Form is the set of features beyond RFC 3501 that a client supports.
 type Form uint8
 
 const (
-	UTF8   Form = 1 << iota // in quoted strings
-	Global                  // that message/global holds a message, as message/rfc822 does
+	UTF8   Form = 1 << iota // UTF-8 in quoted strings
+	Global                  // message/global contains a message, like message/rfc822
 )
 
-// AppendIMAP appends the ENVELOPE (RFC 9051 section 7.5.2) to b. Date, In-Reply-To
-// and Message-ID are as the header has them. Subject and names are as well if they
-// are ASCII, encoded words included, or the client understands UTF-8; else they are
-// decoded and encoded anew.
+// AppendIMAP appends the ENVELOPE (RFC 9051 section 7.5.2) to b. Date, In-Reply-To and Message-ID
+// are sent as they appear in the header. So are the subject and names, including encoded words, if
+// they are ASCII or the client supports UTF-8; otherwise they are re-encoded.
 func (e *Envelope) AppendIMAP(b []byte, f Form) []byte {
 	sender, replyTo := e.Sender, e.ReplyTo
 	if len(sender) == 0 {
@@ -46,8 +45,7 @@ func (e *Envelope) AppendIMAP(b []byte, f Form) []byte {
 	return append(b, ')')
 }
 
-// appendText appends a field's text: NIL without the field, and "" if nothing is
-// in it.
+// appendText appends a field's text: NIL if the field is absent, and "" if it is empty.
 func (f Form) appendText(b []byte, s string) []byte {
 	if s == blank {
 		return append(b, `""`...)
@@ -70,7 +68,7 @@ func (f Form) appendAddresses(b []byte, list []Address) []byte {
 	return append(b, ')')
 }
 
-// headerText returns a text of the header, in ASCII if the client wants that.
+// headerText returns header text, encoded as ASCII if the client requires that.
 func (f Form) headerText(s string) string {
 	if s = clean(s); f&UTF8 != 0 || charset.IsASCII(s) {
 		return s
@@ -78,8 +76,8 @@ func (f Form) headerText(s string) string {
 	return mime.QEncoding.Encode("utf-8", decodeText(s))
 }
 
-// clean returns s as valid UTF-8 without control characters. Parse leaves none;
-// a Summary need not come from there.
+// clean returns s as valid UTF-8 without control characters. Parse guarantees that, but a Summary
+// may have another origin.
 func clean(s string) string {
 	for i := 0; i < len(s); i++ {
 		if s[i] < ' ' || s[i] >= 0x7f {
@@ -89,7 +87,7 @@ func clean(s string) string {
 	return s
 }
 
-// appendNString appends NIL for what is not there, and else a string.
+// appendNString appends NIL for an empty string, and the string otherwise.
 func (f Form) appendNString(b []byte, s string) []byte {
 	if s == "" {
 		return append(b, "NIL"...)
@@ -97,8 +95,8 @@ func (f Form) appendNString(b []byte, s string) []byte {
 	return f.appendString(b, s)
 }
 
-// appendString appends a string without control characters: quoted, or as a
-// literal where it has 8-bit characters that may not be.
+// appendString appends a string that has no control characters. It uses a literal if the string is
+// long or has 8-bit bytes that the client does not allow in quotes.
 func (f Form) appendString(b []byte, s string) []byte {
 	if len(s) > maxQuoted {
 		return appendLiteral(b, s)
@@ -122,11 +120,11 @@ func appendLiteral(b []byte, s string) []byte {
 	return append(append(b, "}\r\n"...), s...)
 }
 
-// AppendBodyStructure appends the BODYSTRUCTURE of the message (RFC 9051 section
-// 7.5.2), with all extension data. A prefix is header and changes nothing in it.
+// AppendBodyStructure appends the message's BODYSTRUCTURE (RFC 9051 section 7.5.2), with all
+// extension data. The per-recipient prefix is part of the header and does not affect it.
 func (s *Summary) AppendBodyStructure(b []byte, f Form) []byte { return f.appendPart(b, s.Root, true) }
 
-// AppendBody appends what BODY asks for: the same without extension data.
+// AppendBody appends the BODY item, which is BODYSTRUCTURE without extension data.
 func (s *Summary) AppendBody(b []byte, f Form) []byte { return f.appendPart(b, s.Root, false) }
 
 func (f Form) appendPart(b []byte, p *Part, extended bool) []byte {
@@ -144,7 +142,7 @@ func (f Form) appendPart(b []byte, p *Part, extended bool) []byte {
 		b = f.appendString(b, clean(kind))
 		b = f.appendString(append(b, ' '), clean(subtype))
 		b = f.appendFields(append(b, ' '), p, kind)
-		b = f.appendOfKind(b, p, extended)
+		b = f.appendTypeSpecific(b, p, extended)
 		if extended {
 			b = f.appendNString(append(b, ' '), clean(p.rare().MD5))
 		}
@@ -155,7 +153,7 @@ func (f Form) appendPart(b []byte, p *Part, extended bool) []byte {
 	return append(b, ')')
 }
 
-// rare returns the rare fields, empty ones if there are none.
+// rare returns p.Rare, or an empty Rare if it is nil.
 func (p *Part) rare() *Rare {
 	if p.Rare != nil {
 		return p.Rare
@@ -166,7 +164,7 @@ func (p *Part) rare() *Rare {
 // appendFields appends body-fields: parameters, id, description, encoding, size.
 func (f Form) appendFields(b []byte, p *Part, kind string) []byte {
 	params := p.Params
-	if kind == "text" && param(params, "charset") == "" { // RFC 2045 section 5.2; clients want it said
+	if kind == "text" && param(params, "charset") == "" { // RFC 2045 section 5.2; clients expect it to be explicit
 		params = slices.DeleteFunc(slices.Clone(params), func(p Param) bool { return p.Name == "charset" })
 		params = append(params, Param{"charset", "us-ascii"})
 	}
@@ -177,8 +175,8 @@ func (f Form) appendFields(b []byte, p *Part, kind string) []byte {
 	return strconv.AppendInt(append(b, ' '), min(p.BodySize, math.MaxUint32), 10)
 }
 
-// appendOfKind appends what messages and texts have beside.
-func (f Form) appendOfKind(b []byte, p *Part, extended bool) []byte {
+// appendTypeSpecific appends the additional fields of message and text parts.
+func (f Form) appendTypeSpecific(b []byte, p *Part, extended bool) []byte {
 	switch {
 	case p.Message != nil && (f&Global != 0 || p.Media != "message/global"):
 		b = p.Message.Header.AppendIMAP(append(b, ' '), f)
@@ -224,9 +222,9 @@ func (f Form) appendExtension(b []byte, r *Rare) []byte {
 	return f.appendNString(append(b, ' '), clean(r.Location))
 }
 
-// SentOn returns the day of the Date field as it was written, whatever the zone,
-// at midnight UTC: what SENTBEFORE, SENTON and SENTSINCE compare (RFC 9051
-// section 6.4.4). ok is false without a date.
+// SentOn returns the calendar day in the Date field, ignoring its zone, as midnight UTC.
+// SENTBEFORE, SENTON and SENTSINCE compare this value (RFC 9051 section 6.4.4). ok is false if
+// there is no date.
 func (s *Summary) SentOn() (day time.Time, ok bool) {
 	t, ok := s.Header.Sent()
 	if !ok {

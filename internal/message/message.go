@@ -1,125 +1,122 @@
-// Package message reads a mail message once, as it comes in at the door, and
-// keeps what mailbox sessions ask for later: envelope, MIME structure with
-// offsets, sizes, a preview. The Summary is stored beside the message, so that
-// FETCH and SEARCH mostly need no message bytes at all, and where they do, know
-// which. The Heading, a few octets, is stored for SORT and THREAD, which look at
-// all messages of a mailbox at once.
+// Package message is Covey's MIME parser. It parses a message once, on arrival, and keeps what
+// mailbox sessions need later: the envelope, the MIME structure with offsets, sizes and a preview.
+// This Summary is stored alongside the message, so FETCH and SEARCH usually need none of the
+// message's bytes, and otherwise know which ones to read. A much smaller Heading is stored for SORT
+// and THREAD, which read every message in a mailbox.
 //
-// Everything here is pure: no I/O but reading what is given, no clock, no
-// goroutine, no state. Foreign bytes never make it panic and never cost more
-// than linear time. It decodes transfer encodings and character sets; it never
-// expands archives, TNEF, calendars or any other content.
+// The package is pure: it reads only from the readers that it is given, and has no clock,
+// goroutines or global state. Untrusted input never causes a panic or more than linear work. It
+// decodes transfer encodings and charsets, but never expands archives, TNEF, calendars or other
+// content.
 //
-// go-imap has functions for envelope and structure too. They panic on a multipart
-// without parts, take gigabytes for nested messages, and would run at each FETCH.
+// Covey does not use go-imap's envelope and structure functions because they panic on a multipart
+// without parts, use gigabytes for deeply nested messages, and would run on every FETCH.
 //
-// # What a message is
+// # Parsing rules
 //
-// Lines end in LF, with or without CR. The header goes up to the first empty
-// line; without one all is header. A multipart's delimiter is a whole line, but
-// for white space at its end; an inner delimiter is looked for before an outer
-// one, an outer one ends all within it. A multipart whose delimiter never comes
-// has one text/plain part that covers its body, so that it always has a part and
-// its content can be read. Of repeated fields the first counts, but address
-// fields add up.
+// Lines end in LF or CRLF. The header extends to the first empty line; without one, the whole
+// message is header. A multipart boundary must be a whole line, apart from trailing white space.
+// Inner boundaries are matched before outer ones, and an outer boundary ends all parts inside it. A
+// multipart whose boundary never appears gets one text/plain part that covers its body, so that it
+// always has a part and its content is readable. If a field is repeated, the first one counts,
+// except that address fields accumulate.
 //
 // # Limits
 //
-// Parse holds its buffers (16 KiB of input, one field of up to 64 KiB) and the
-// Summary. Of a header block 1 MiB is looked at, of a field 64 KiB. A tree is at
-// most 100 deep and has at most 10,000 parts; what lies deeper or comes later is
-// one application/octet-stream. A Summary holds at most 1,000 addresses, 64
-// parameters per field and 64 KiB of text, and encodes to at most 256 KiB. Where
-// a limit cut something off, the Truncated flag says so, and Complete gives all that
-// the message says.
+// Parse holds only its buffers (16 KiB of input and one field of up to 64 KiB) and the Summary. It
+// examines the first 1 MiB of a header and 64 KiB of a field. A tree is at most 100 levels deep and
+// has at most 10,000 parts; anything deeper or later becomes one application/octet-stream part. A
+// Summary holds at most 1,000 addresses, 64 parameters per field and 64 KiB of text, and encodes to
+// at most 256 KiB. If a limit cut something off, the Truncated flag is set, and Complete returns
+// the full information.
 //
 // # Encoding
 //
-// Encode writes version 1, values as package wire writes them:
+// Encode writes version 1, with values encoded as in package wire:
 //
-//	octet version, 1
+//	byte version, 1
 //	uint size, uint lines, uint longest line, uint flags
 //	uint Received fields, uint From fields
 //	count and strings: Delivered-To
 //	string preview
 //	envelope, part
 //
-//	envelope: uint mask; for each bit from the lowest its field: the strings
+//	envelope: uint mask, then the field for each set bit, lowest first: the strings
 //	          date, subject, in-reply-to, message-id; the lists from, sender,
-//	          reply-to, to, cc, bcc: count and name, mailbox, host of each
-//	part:     uint mask: 1 media type in words, 2 encoding in words, 4 parameters,
-//	          8 rare fields; uint code or string media type, the same for the
-//	          transfer encoding; uint distance of the header from where the part
-//	          before it ended, uint header size, uint body size, uint lines;
-//	          parameters: count and name, value of each
-//	          rare fields: strings id, description, location, md5, disposition,
-//	          its parameters, count and strings languages
-//	          multipart/*: count and parts; message/rfc822 and message/global:
-//	          envelope and part
+//	          reply-to, to, cc, bcc, each a count and then name, mailbox, host
+//	part:     uint mask: 1 media type is a string, 2 encoding is a string,
+//	          4 parameters, 8 rare fields
+//	          media type and transfer encoding, each a uint code or a string
+//	          uint header offset from the end of the previous part,
+//	          uint header size, uint body size, uint lines
+//	          parameters: count, then name and value of each
+//	          rare fields: strings id, description, location, md5, disposition;
+//	          its parameters; count and strings of languages
+//	          multipart/*: count and parts
+//	          message/rfc822 and message/global: envelope and part
 package message
 
-// Limits on what Parse looks at and a Summary holds.
+// Limits on what Parse examines and a Summary holds.
 const (
-	MaxHeader      = 1 << 20   // octets of a header block that are looked at
-	MaxDepth       = 100       // parts on the way from the root to a leaf
-	MaxParts       = 10_000    // parts in all; up to MaxDepth more take in the rest
+	MaxHeader      = 1 << 20   // bytes of a header that are examined
+	MaxDepth       = 100       // parts on the path from the root to a leaf
+	MaxParts       = 10_000    // total parts; up to MaxDepth more absorb the rest
 	MaxAddresses   = 1_000     // addresses in all envelopes together
 	MaxParams      = 64        // parameters of one field
-	MaxText        = 64 << 10  // octets of all strings, each counted with 3 octets more
-	MaxEncoded     = 256 << 10 // octets of an encoded Summary
+	MaxText        = 64 << 10  // bytes in all strings, counting 3 extra for each
+	MaxEncoded     = 256 << 10 // bytes in an encoded Summary
 	MaxDeliveredTo = 100       // Delivered-To fields kept
-	MaxPreview     = 200       // octets of the preview
+	MaxPreview     = 200       // bytes in the preview
 
-	maxRead     = 8 << 20  // octets of a header that are read for FETCH and SEARCH
-	maxField    = 64 << 10 // octets of one field's value
-	maxString   = 4 << 10  // octets of one kept string
-	maxID       = 998      // octets of one message id
-	maxBoundary = 2048     // octets of a delimiter; a longer one never matches
+	maxRead     = 8 << 20  // bytes of a header that FETCH and SEARCH read
+	maxField    = 64 << 10 // bytes in one field value
+	maxString   = 4 << 10  // bytes in one stored string
+	maxID       = 998      // bytes in one message ID
+	maxBoundary = 2048     // bytes in a boundary; a longer one never matches
 )
 
-// Flags tell what Parse met in a message. The bits are stored: do not renumber.
+// Flags records what Parse found in a message. The bits are stored: do not renumber them.
 type Flags uint16
 
 const (
-	HasNUL         Flags = 1 << iota // an octet 0
-	BareCR                           // a CR without LF behind it
-	BareLF                           // a LF without CR before it
-	EightBitHeader                   // an octet above 127 in the header of the message or a part
-	EightBitBody                     // one elsewhere
-	BadHeader                        // a header line that is neither field nor continuation
-	UnclearFrom                      // From does not read the same to everyone
-	Truncated                        // a limit cut off something of what a Summary could hold
-	MixedEnds                        // with BareLF: there is a CR LF, too
-	OpenEnd                          // the last line has no line end
+	HasNUL         Flags = 1 << iota // a NUL byte
+	BareCR                           // a CR not followed by LF
+	BareLF                           // an LF not preceded by CR
+	EightBitHeader                   // a byte above 127 in the header of the message or of a part
+	EightBitBody                     // a byte above 127 anywhere else
+	BadHeader                        // a header line that is neither a field nor a continuation
+	UnclearFrom                      // parsers may disagree about From
+	Truncated                        // a limit caused something to be omitted from the Summary
+	MixedEnds                        // set with BareLF if the message also has CRLF
+	OpenEnd                          // the last line has no line ending
 )
 
-// A Summary is what is kept about a message. It describes the bytes given to
-// Parse: without the lines that were put in front for one recipient (the prefix).
-// It is not changed after Parse or Decode and may be read by several goroutines.
+// A Summary is the stored description of a message. It describes the bytes given to Parse, without
+// the header lines that are prepended for each recipient (the prefix). It is immutable after Parse
+// or Decode, and safe for concurrent reads.
 type Summary struct {
 	Size        int64
-	Lines       int64 // line feeds
-	LongestLine int64 // octets without line end
+	Lines       int64 // number of line feeds
+	LongestLine int64 // in bytes, without the line ending
 	Flags       Flags
-	Received    int      // fields of that name
-	FromFields  int      // fields of that name
+	Received    int      // number of Received fields
+	FromFields  int      // number of From fields
 	DeliveredTo []string // values, at most MaxDeliveredTo
-	Preview     string   // start of the first text, on one line, at most MaxPreview octets of UTF-8
+	Preview     string   // start of the first text part, as one line of at most MaxPreview bytes
 	Header      Envelope
-	Heading     Heading // from Parse alone: it has an encoding of its own, and Decode leaves it zero
-	Root        *Part   // the message itself; not nil
+	Heading     Heading // set only by Parse; it is encoded separately, and Decode leaves it zero
+	Root        *Part   // the message itself; never nil
 }
 
-// HeaderSize returns the octets of the header with its empty line.
+// HeaderSize returns the size of the header, including the empty line that ends it.
 func (s *Summary) HeaderSize() int64 { return s.Root.HeaderSize }
 
-// blank is the text of a field that is there with nothing in it.
+// blank represents a field that is present but empty.
 const blank = " "
 
-// An Envelope holds the fields of one header that IMAP's ENVELOPE consists of.
-// Its strings are unfolded and valid UTF-8 without control characters; encoded
-// words (RFC 2047) are left as they are, but for octets in them that are not
-// ASCII: those are encoded. A text that is there but empty is one space.
+// An Envelope holds the header fields that make up IMAP's ENVELOPE. Its strings are unfolded, valid
+// UTF-8 and free of control characters. Encoded words (RFC 2047) are not decoded, but any raw
+// non-ASCII bytes inside them are encoded. A field that is present but empty is one space.
 type Envelope struct {
 	Date      string
 	Subject   string
@@ -133,38 +130,38 @@ type Envelope struct {
 	MessageID string
 }
 
-// An Address is one element of an address list. A group is an element with
-// Mailbox as its name and no Host, its members, and an empty element.
+// An Address is one element of an address list. A group is represented as in IMAP: an element with
+// the group's name in Mailbox and no Host, then the members, then an empty element.
 type Address struct {
 	Name    string
-	Route   string // @a,@b of <@a,@b:c@d>; Parse keeps none, and sets Truncated
+	Route   string // the @a,@b in <@a,@b:c@d>; Parse drops it and sets Truncated
 	Mailbox string
 	Host    string
 }
 
-// A Part is one node of a message's structure.
+// A Part is one node in a message's MIME tree.
 type Part struct {
-	Media    string // type/subtype in lower case; text/plain if none is given
-	Encoding string // transfer encoding in lower case; empty if none is given
+	Media    string // type/subtype in lower case; text/plain by default
+	Encoding string // transfer encoding in lower case; empty if not specified
 	Params   []Param
-	Rare     *Rare // nil if none of it is given
+	Rare     *Rare // nil if the part has none of these fields
 
-	HeaderOffset int64 // from the start of the message, without prefix
-	HeaderSize   int64 // with the empty line
+	HeaderOffset int64 // from the start of the message, excluding the prefix
+	HeaderSize   int64 // including the empty line
 	BodySize     int64
 	Lines        int64 // line feeds in the body
 
-	Parts   []*Part   // of multipart/*, at least one; else nil
-	Message *Embedded // of message/rfc822 and message/global; else nil
+	Parts   []*Part   // at least one for multipart/*; otherwise nil
+	Message *Embedded // set for message/rfc822 and message/global; otherwise nil
 }
 
-// BodyOffset returns where the part's body starts, without prefix.
+// BodyOffset returns the offset of the part's body, excluding the prefix.
 func (p *Part) BodyOffset() int64 { return p.HeaderOffset + p.HeaderSize }
 
-// end returns the offset behind the part.
+// end returns the offset just past the part.
 func (p *Part) end() int64 { return p.HeaderOffset + p.HeaderSize + p.BodySize }
 
-// A Rare holds the fields that most parts do not have.
+// Rare holds the fields that most parts do not have.
 type Rare struct {
 	ID                string
 	Description       string
@@ -175,15 +172,14 @@ type Rare struct {
 	Language          []string
 }
 
-// A Param is a parameter of Content-Type or Content-Disposition. Segments
-// (RFC 2231) are joined; a name that ends in * has a value that is still
-// percent-encoded, with its character set in front.
+// A Param is a parameter of Content-Type or Content-Disposition. Continuations (RFC 2231) are
+// joined. If the name ends in *, the value is still percent-encoded and starts with its charset.
 type Param struct {
 	Name  string // lower case
 	Value string
 }
 
-// An Embedded is a message within a message.
+// An Embedded is a message nested in another message.
 type Embedded struct {
 	Header Envelope
 	Root   *Part

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// contentType takes Content-Type. What is none (RFC 2045 section 5.2) is
-// text/plain. A media type for which there is no room makes the part opaque.
+// contentType parses Content-Type. An invalid value means text/plain (RFC 2045 section 5.2). If the
+// text budget cannot hold the media type, the part becomes opaque.
 func (p *parser) contentType(n *node, value []byte) {
 	l := &p.lex
 	l.s, l.i = value, 0
@@ -22,7 +22,7 @@ func (p *parser) contentType(n *node, value []byte) {
 	}
 	params := p.params(l)
 	if b := strings.TrimRight(param(params, "boundary"), " \t"); len(b) <= maxBoundary {
-		n.asked = b
+		n.boundaryParam = b
 	}
 	n.part.Params = p.chargeParams(params)
 }
@@ -32,7 +32,7 @@ func validMedia(media []byte) bool {
 	return slash > 0 && isToken(media[:slash]) && isToken(media[slash+1:]) && len(media) < 256
 }
 
-// isToken tells whether b is a token of RFC 2045 section 5.1.
+// isToken reports whether b is a token (RFC 2045 section 5.1).
 func isToken(b []byte) bool {
 	for _, c := range b {
 		if c <= ' ' || c >= 0x7f || strings.IndexByte(`()<>@,;:\"/[]?=`, c) >= 0 {
@@ -42,8 +42,8 @@ func isToken(b []byte) bool {
 	return len(b) > 0
 }
 
-// known returns b in lower case: one of list if it is there, else a string that
-// is counted, empty if there is no room for it.
+// known returns b in lower case. Unless the result is in list, it is charged to the text budget,
+// and is "" if that is exhausted.
 func (p *parser) known(b []byte, list []string) string {
 	for i, c := range b {
 		b[i] = lowerASCII(c)
@@ -56,7 +56,7 @@ func (p *parser) known(b []byte, list []string) string {
 	return p.charge(string(b))
 }
 
-// token returns the first word of a field in lower case, empty if it is none.
+// token returns the first word of a field in lower case, or "" if it is not a token.
 func (p *parser) token(value []byte) string {
 	l := lexer{s: value}
 	l.skip()
@@ -67,7 +67,7 @@ func (p *parser) token(value []byte) string {
 	return p.known(t, encodings[:])
 }
 
-// disposition takes Content-Disposition (RFC 2183).
+// disposition parses Content-Disposition (RFC 2183).
 func (p *parser) disposition(r *Rare, value []byte) {
 	l := &p.lex
 	l.s, l.i = value, 0
@@ -85,7 +85,7 @@ func (p *parser) disposition(r *Rare, value []byte) {
 	}
 }
 
-// languages takes Content-Language (RFC 3282).
+// languages parses Content-Language (RFC 3282).
 func (p *parser) languages(r *Rare, value []byte) {
 	l := lexer{s: value}
 	for l.skip(); l.i < len(l.s) && len(r.Language) < MaxParams; l.skip() {
@@ -100,15 +100,14 @@ func (p *parser) languages(r *Rare, value []byte) {
 	}
 }
 
-// A lexer walks over a structured field's value. It never goes back.
+// A lexer scans the value of a structured field. It never backtracks.
 type lexer struct {
 	s   []byte
 	i   int
-	buf []byte // for value; reused
+	buf []byte // reused by value
 }
 
-// skip goes over white space and comments. It returns the text of the last
-// comment, nil if there was none.
+// skip skips white space and comments. It returns the text of the last comment, or nil.
 func (l *lexer) skip() (comment []byte) {
 	for l.i < len(l.s) {
 		switch l.s[l.i] {
@@ -123,8 +122,7 @@ func (l *lexer) skip() (comment []byte) {
 	return comment
 }
 
-// comment goes over a comment and returns what is in it. One that is not closed
-// goes to the end.
+// comment skips a comment and returns its text. An unclosed comment extends to the end.
 func (l *lexer) comment() []byte {
 	start, depth := l.i+1, 0
 	for ; l.i < len(l.s); l.i++ {
@@ -144,7 +142,7 @@ func (l *lexer) comment() []byte {
 	return l.s[min(start, len(l.s)):]
 }
 
-// accept goes over c if it is next.
+// accept consumes c if it is the next byte.
 func (l *lexer) accept(c byte) bool {
 	if l.i < len(l.s) && l.s[l.i] == c {
 		l.i++
@@ -153,7 +151,7 @@ func (l *lexer) accept(c byte) bool {
 	return false
 }
 
-// until returns what comes before the first of the octets in stop, or the end.
+// until consumes and returns the input up to the first byte in stop, or to the end.
 func (l *lexer) until(stop string) []byte {
 	start := l.i
 	for l.i < len(l.s) && strings.IndexByte(stop, l.s[l.i]) < 0 {
@@ -162,8 +160,8 @@ func (l *lexer) until(stop string) []byte {
 	return l.s[start:l.i]
 }
 
-// value returns a parameter's value, which is good until the next call. Unquoted,
-// it ends at a semicolon or white space.
+// value returns a parameter value, which is valid until the next call. An unquoted value ends at a
+// semicolon or white space.
 func (l *lexer) value() []byte {
 	if l.i < len(l.s) && l.s[l.i] == '"' {
 		l.buf = l.quoted(l.buf[:0])
@@ -172,9 +170,9 @@ func (l *lexer) value() []byte {
 	return l.until("; \t")
 }
 
-// blanks returns the value that started at start, with the words up to the next
-// parameter: many send the name of a file that has blanks in it without quotes.
-func (l *lexer) blanks(start int) []byte {
+// valueWithSpaces extends the value at start up to the next parameter, because many senders do not
+// quote file names that contain spaces.
+func (l *lexer) valueWithSpaces(start int) []byte {
 	end := len(l.s)
 	if i := bytes.IndexByte(l.s[l.i:], ';'); i >= 0 {
 		end = l.i + i
@@ -185,8 +183,8 @@ func (l *lexer) blanks(start int) []byte {
 	return bytes.TrimRight(l.s[start:l.i], " \t")
 }
 
-// quoted appends the content of the quoted string that is next to dst. One that
-// is not closed goes to the end.
+// quoted appends the content of the next quoted string to dst. An unclosed string extends to the
+// end.
 func (l *lexer) quoted(dst []byte) []byte {
 	for l.i++; l.i < len(l.s); l.i++ {
 		c := l.s[l.i]

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// param returns the value of a parameter as it is meant, empty if it is not there.
+// param returns the decoded value of a parameter, or "" if it is absent.
 func param(ps []Param, name string) string {
 	for i := range ps {
 		if rest, ok := strings.CutPrefix(ps[i].Name, name); ok && ps[i].Value != "" && (rest == "" || rest == "*") {
@@ -17,8 +17,8 @@ func param(ps []Param, name string) string {
 	return ""
 }
 
-// text returns the value, decoded if it is an extended one (RFC 2231 section 4):
-// charset'language'text with %XX in it, or the text alone.
+// text returns the value, decoding it if it is extended (RFC 2231 section 4). An extended value is
+// percent-encoded text, optionally preceded by charset'language'.
 func (p *Param) text() string {
 	if !strings.HasSuffix(p.Name, "*") {
 		return p.Value
@@ -39,15 +39,15 @@ func (p *Param) text() string {
 	return toUTF8(charset, raw)
 }
 
-// chargeParams returns the parameters for which there is room.
+// chargeParams returns the parameters that fit into the text budget.
 func (p *parser) chargeParams(ps []Param) []Param {
 	for i, pr := range ps {
-		if p.text < len(pr.Name)+len(pr.Value)+6 {
-			p.sum.Flags |= Truncated
+		if p.textBudget < len(pr.Name)+len(pr.Value)+6 {
+			p.summary.Flags |= Truncated
 			ps = ps[:i:i]
 			break
 		}
-		p.text -= len(pr.Name) + len(pr.Value) + 6
+		p.textBudget -= len(pr.Name) + len(pr.Value) + 6
 	}
 	if len(ps) == 0 {
 		return nil
@@ -55,14 +55,14 @@ func (p *parser) chargeParams(ps []Param) []Param {
 	return ps
 }
 
-// params reads "; name=value" up to the end, the first of each name, and joins
-// segments.
+// params parses "; name=value" pairs to the end of the input. It keeps the first of each name and
+// joins continuations.
 func (p *parser) params(l *lexer) []Param {
 	var ps []Param
 	segments := false
 	for l.i < len(l.s) {
 		if l.skip(); !l.accept(';') {
-			l.until(";") // what does not belong there
+			l.until(";") // skip junk
 			continue
 		}
 		l.skip()
@@ -82,19 +82,19 @@ func (p *parser) params(l *lexer) []Param {
 		start := l.i
 		value := l.value()
 		if (string(name) == "name" || string(name) == "filename") && !bytes.HasPrefix(l.s[start:], []byte{'"'}) {
-			value = l.blanks(start)
+			value = l.valueWithSpaces(start)
 		}
 		boundary := string(name) == "boundary"
-		if len(ps) == MaxParams || p.text < len(name)+len(value) && !boundary {
-			p.sum.Flags |= Truncated
+		if len(ps) == MaxParams || p.textBudget < len(name)+len(value) && !boundary {
+			p.summary.Flags |= Truncated
 			if len(ps) == MaxParams {
 				break
 			}
 			continue
 		}
-		if most := p.limit(maxString); len(value) > most {
-			value = value[:most]
-			p.sum.Flags |= Truncated
+		if limit := p.limit(maxString); len(value) > limit {
+			value = value[:limit]
+			p.summary.Flags |= Truncated
 		}
 		if !slices.ContainsFunc(ps, func(q Param) bool { return q.Name == string(name) }) {
 			ps = append(ps, Param{Name: intern(name), Value: intern(cleanField(value))})
@@ -104,17 +104,17 @@ func (p *parser) params(l *lexer) []Param {
 	if segments {
 		ps = joinSegments(ps)
 		for i, pr := range ps {
-			if most := p.limit(maxString); len(pr.Value) > most {
-				ps[i].Value = strings.ToValidUTF8(pr.Value[:most], "")
-				p.sum.Flags |= Truncated
+			if limit := p.limit(maxString); len(pr.Value) > limit {
+				ps[i].Value = strings.ToValidUTF8(pr.Value[:limit], "")
+				p.summary.Flags |= Truncated
 			}
 		}
 	}
 	return ps
 }
 
-// joinSegments puts together the segments name*0, name*1* … (RFC 2231 section
-// 3). If one of them is percent-encoded, all are and the name ends in *.
+// joinSegments joins the continuations name*0, name*1*, … (RFC 2231 section 3). If any is
+// percent-encoded, so is the whole result, and its name ends in *.
 func joinSegments(ps []Param) []Param {
 	var out []Param
 	for _, pr := range ps {
@@ -125,17 +125,17 @@ func joinSegments(ps []Param) []Param {
 		}
 		first := 0
 		if s, _ := segment(ps, base, 0); s == nil {
-			first = 1 // some count from there
+			first = 1 // some senders count from 1
 		}
 		if strings.TrimSuffix(rest, "*") != strconv.Itoa(first) || param(out, base+"*") != "" {
-			continue // joined with its first segment, or of no use
+			continue // joined with its first segment, or orphaned
 		}
 		out = append(out, joinFrom(ps, base, first))
 	}
 	return out
 }
 
-// joinFrom joins the segments of one parameter, from the given one.
+// joinFrom joins the segments of one parameter, starting at first.
 func joinFrom(ps []Param, base string, first int) Param {
 	var segs []Param
 	extended := false
@@ -165,7 +165,7 @@ func joinFrom(ps []Param, base string, first int) Param {
 	return Param{Name: base, Value: b.String()}
 }
 
-// segment finds a segment by its number. star tells that it is percent-encoded.
+// segment finds a segment by number. star reports whether it is percent-encoded.
 func segment(ps []Param, base string, n int) (s *Param, star bool) {
 	name := base + "*" + strconv.Itoa(n)
 	for i := range ps {

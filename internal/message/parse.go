@@ -6,31 +6,31 @@ import (
 	"io"
 )
 
-// Sizes of the read buffer. A line that does not fit is taken in fragments.
+// Sizes of the read buffer. A line that does not fit is processed in fragments.
 const (
 	minBuffer = 4 << 10
 	maxBuffer = 16 << 10
 )
 
-// Parse reads a message to its end and returns its Summary. It fails only with
-// an error of r. It keeps nothing of r.
+// Parse reads a whole message and returns its Summary. It fails only if r does. It does not retain
+// r.
 func Parse(r io.Reader) (*Summary, error) { return new(Parser).Parse(r) }
 
-// A Parser reads one message after the other with the same buffers. The zero
-// Parser is ready; it is for one goroutine.
+// A Parser parses messages one after another, reusing its buffers. The zero Parser is ready to use.
+// It is not safe for concurrent use.
 type Parser struct {
 	p   parser
 	buf []byte // input
 }
 
-// Parse is as the function Parse. The Summary shares nothing with the Parser.
+// Parse is like the function Parse. The Summary shares no memory with the Parser.
 func (r *Parser) Parse(src io.Reader) (*Summary, error) {
 	r.p.begin()
 	defer r.p.forget()
 	if len(r.buf) < maxBuffer {
 		size := maxBuffer
 		if l, ok := src.(interface{ Len() int }); ok {
-			size = max(minBuffer, min(maxBuffer, l.Len()+1)) // one more, to meet the end without another round
+			size = max(minBuffer, min(maxBuffer, l.Len()+1)) // one extra byte, to reach EOF without another pass
 		}
 		if size > len(r.buf) {
 			r.buf = make([]byte, size)
@@ -40,59 +40,58 @@ func (r *Parser) Parse(src io.Reader) (*Summary, error) {
 		return nil, err
 	}
 	r.p.finish()
-	return r.p.sum, nil
+	return r.p.summary, nil
 }
 
-// A parser takes a message line by line.
+// A parser processes a message line by line.
 type parser struct {
-	sum   *Summary
-	open  []node // parts begun and not ended, outermost first
-	live  int    // how many of them have a delimiter to look for
-	field field
-	lex   lexer // these two are for the field at hand; here for their buffers
-	scan  addressScanner
+	summary *Summary
+	open    []node // unfinished parts, outermost first
+	live    int    // how many of them have a boundary to match
+	field   field
+	lex     lexer // lex and scan parse the current field; kept here to reuse their buffers
+	scan    addressScanner
 
-	off int64 // of the line or fragment at hand
-	eol int64 // octets of the line end just before off; 0 at the start and within a line
-	len int64 // octets of the line before off, if within one
+	off int64 // offset of the current line or fragment
+	eol int64 // length of the line ending before off; 0 at the start and inside a line
+	len int64 // bytes of the current line before off
 
-	crlf      bool // a line ended in CR LF
-	whole     bool // keep what a Summary that is stored has no room for
-	partsOnly bool // keep no envelopes; see readStructure
-	text      int  // octets that strings may still take
-	room      int  // octets that the numbers of parts may still take
-	parts     int
-	addresses int
-	preview   preview
+	crlf         bool // a line ended in CRLF
+	full         bool // ignore the limits for stored summaries
+	partsOnly    bool // keep no envelopes; see parseStructure
+	textBudget   int  // remaining budget for strings, in bytes
+	numberBudget int  // remaining budget for the parts' numbers, in bytes
+	parts        int
+	addresses    int
+	preview      preview
 }
 
-// begin readies p for a message. Of the one before it keeps the buffers alone.
+// begin resets p for a new message, keeping only its buffers.
 func (p *parser) begin() {
 	*p = parser{
-		sum:     &Summary{Root: &Part{}},
-		open:    p.open[:0],
-		field:   field{value: p.field.value[:0]},
-		lex:     lexer{buf: p.lex.buf[:0]},
-		scan:    p.scan,
-		preview: preview{raw: p.preview.raw[:0]},
-		text:    MaxText,
-		room:    MaxEncoded - MaxText - 16<<10, // the rest: one-off fields, and parts open when it is used up
-		parts:   1,
+		summary:      &Summary{Root: &Part{}},
+		open:         p.open[:0],
+		field:        field{value: p.field.value[:0]},
+		lex:          lexer{buf: p.lex.buf[:0]},
+		scan:         p.scan,
+		preview:      preview{raw: p.preview.raw[:0]},
+		textBudget:   MaxText,
+		numberBudget: MaxEncoded - MaxText - 16<<10, // the margin covers one-off fields and parts still open
+		parts:        1,
 	}
-	p.push(node{part: p.sum.Root, env: &p.sum.Header})
+	p.push(node{part: p.summary.Root, env: &p.summary.Header})
 }
 
-// forget lets go of what belongs to the message that was parsed, and of buffers
-// that only a strange one needs.
+// forget drops the references to the parsed message, and any unusually large buffers.
 func (p *parser) forget() {
 	clear(p.open[:cap(p.open)])
-	p.sum, p.preview.part = nil, nil
+	p.summary, p.preview.part = nil, nil
 	if cap(p.field.value) > maxBuffer {
 		*p = parser{}
 	}
 }
 
-// read takes r to its end, by way of buf.
+// read processes r to the end, using buf.
 func (p *parser) read(r io.Reader, buf []byte) error {
 	n, idle := 0, 0
 	for {
@@ -114,8 +113,8 @@ func (p *parser) read(r io.Reader, buf []byte) error {
 	}
 }
 
-// consume takes whole lines of b, and what is left if that is the last of the
-// message or fills the buffer. It returns how many octets it took.
+// consume processes the complete lines in b, and also the remainder if it ends the message or fills
+// the buffer. It returns the number of bytes consumed.
 func (p *parser) consume(b []byte, last, full bool) int {
 	used := 0
 	for used < len(b) {
@@ -135,7 +134,7 @@ func (p *parser) consume(b []byte, last, full bool) int {
 			p.line(rest, true)
 			return len(b)
 		case used == 0 && full:
-			if rest[len(rest)-1] == '\r' { // may belong to a line end
+			if rest[len(rest)-1] == '\r' { // may be part of a line ending
 				rest = rest[:len(rest)-1]
 			}
 			p.line(rest, false)
@@ -146,11 +145,11 @@ func (p *parser) consume(b []byte, last, full bool) int {
 	return used
 }
 
-// skim takes lines at the start of b of which only the number, the length and the
-// octets matter: those of a body whose preview is complete, up to one that may be a
-// delimiter. It returns how many octets it took, and does what line would have.
+// skim is a fast path for body lines after the preview is complete, where only counts, lengths and
+// flags matter. It stops before a possible boundary. It has the same effect as calling line, and
+// returns the number of bytes consumed.
 func (p *parser) skim(b []byte) int {
-	if p.len > 0 || p.top().inHeader || !p.preview.over(p.top().part) {
+	if p.len > 0 || p.top().inHeader || !p.preview.done(p.top().part) {
 		return 0
 	}
 	end := bytes.LastIndexByte(b, '\n') + 1
@@ -166,7 +165,7 @@ func (p *parser) skim(b []byte) int {
 		return 0
 	}
 	b = b[:end]
-	ends := 0 // those with CR LF
+	ends := 0 // lines that end in CRLF
 	lines, longest := 0, 0
 	for rest := b; len(rest) > 0; lines++ {
 		n := bytes.IndexByte(rest, '\n')
@@ -177,7 +176,7 @@ func (p *parser) skim(b []byte) int {
 		longest = max(longest, n+1-int(p.eol))
 		rest = rest[n+1:]
 	}
-	f := &p.sum.Flags
+	f := &p.summary.Flags
 	p.crlf = p.crlf || ends > 0
 	if ends < lines {
 		*f |= BareLF
@@ -185,15 +184,15 @@ func (p *parser) skim(b []byte) int {
 	if bytes.Count(b, []byte{'\r'}) > ends {
 		*f |= BareCR
 	}
-	p.inspectOctets(b)
+	p.inspectBytes(b)
 	p.off += int64(end)
-	p.sum.LongestLine = max(p.sum.LongestLine, int64(longest))
-	p.sum.Lines += int64(lines)
+	p.summary.LongestLine = max(p.summary.LongestLine, int64(longest))
+	p.summary.Lines += int64(lines)
 	return end
 }
 
-// line takes a line with its end, or the last line without one (whole), or a
-// fragment of a line that another follows.
+// line processes a line. If whole is true, b is a line with its ending, or the last line without
+// one. Otherwise it is a fragment that will be continued.
 func (p *parser) line(b []byte, whole bool) {
 	text, eol := cutEOL(b)
 	p.inspect(text, eol)
@@ -207,15 +206,15 @@ func (p *parser) line(b []byte, whole bool) {
 	}
 	p.off += int64(len(b))
 	p.len += int64(len(text))
-	p.sum.LongestLine = max(p.sum.LongestLine, p.len)
+	p.summary.LongestLine = max(p.summary.LongestLine, p.len)
 	p.eol = eol
 	if eol > 0 {
-		p.sum.Lines++
+		p.summary.Lines++
 		p.len = 0
 	}
 }
 
-// cutEOL splits off a line's end and tells its length: 0, 1 or 2.
+// cutEOL splits off a line ending and returns its length: 0, 1 or 2.
 func cutEOL(b []byte) (text []byte, eol int64) {
 	n := len(b)
 	if n == 0 || b[n-1] != '\n' {
@@ -227,9 +226,9 @@ func cutEOL(b []byte) (text []byte, eol int64) {
 	return b[:n-1], 1
 }
 
-// inspect sets the flags that a line of text calls for.
+// inspect sets the flags that apply to a line.
 func (p *parser) inspect(text []byte, eol int64) {
-	f := &p.sum.Flags
+	f := &p.summary.Flags
 	p.crlf = p.crlf || eol == 2
 	if eol == 1 {
 		*f |= BareLF
@@ -237,12 +236,12 @@ func (p *parser) inspect(text []byte, eol int64) {
 	if bytes.IndexByte(text, '\r') >= 0 {
 		*f |= BareCR
 	}
-	p.inspectOctets(text)
+	p.inspectBytes(text)
 }
 
-// inspectOctets sets the flags that octets call for wherever they stand.
-func (p *parser) inspectOctets(b []byte) {
-	f := &p.sum.Flags
+// inspectBytes sets the flags for NUL and 8-bit bytes.
+func (p *parser) inspectBytes(b []byte) {
+	f := &p.summary.Flags
 	if bytes.IndexByte(b, 0) >= 0 {
 		*f |= HasNUL
 	}
@@ -275,12 +274,12 @@ func hasEightBit(b []byte) bool {
 func (p *parser) finish() {
 	p.eol = 0
 	p.closeAbove(-1)
-	p.sum.Size = p.off
-	if p.sum.Flags&BareLF != 0 && p.crlf {
-		p.sum.Flags |= MixedEnds
+	p.summary.Size = p.off
+	if p.summary.Flags&BareLF != 0 && p.crlf {
+		p.summary.Flags |= MixedEnds
 	}
 	if p.len > 0 {
-		p.sum.Flags |= OpenEnd
+		p.summary.Flags |= OpenEnd
 	}
-	p.sum.Preview = p.preview.text()
+	p.summary.Preview = p.preview.text()
 }

@@ -10,22 +10,22 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// How much of a text part is kept for the preview, as sent.
+// How many raw bytes of a text part are kept for the preview.
 const (
-	previewPlain = 1 << 10  // quoted-printable takes three octets for one
+	previewPlain = 1 << 10  // quoted-printable can triple the size
 	previewHTML  = 8 << 10  // styles come first
-	previewStyle = 64 << 10 // where there is nothing else in that: newsletters have long ones
+	previewStyle = 64 << 10 // if previewHTML holds no text: newsletters have long style sheets
 )
 
 // A preview collects the start of the first text part that is not blank.
 type preview struct {
 	part   *Part
 	raw    []byte
-	most   int
-	filled bool // raw has something in it that can be seen
+	limit  int
+	filled bool // raw contains visible characters
 }
 
-// add takes a line of a part's body.
+// add processes a line of a part's body.
 func (v *preview) add(part *Part, line []byte) {
 	if part != v.part {
 		if v.filled || !v.wants(part) {
@@ -36,21 +36,21 @@ func (v *preview) add(part *Part, line []byte) {
 			v.raw = make([]byte, 0, previewPlain)
 		}
 	}
-	for len(v.raw) < v.most {
-		n := min(len(line), v.most-len(v.raw))
+	for len(v.raw) < v.limit {
+		n := min(len(line), v.limit-len(v.raw))
 		v.filled = v.filled || len(bytes.TrimSpace(line[:n])) > 0
 		v.raw = append(v.raw, line[:n]...)
-		if line = line[n:]; len(v.raw) < v.most || v.most != previewHTML || v.text() != "" {
+		if line = line[n:]; len(v.raw) < v.limit || v.limit != previewHTML || v.text() != "" {
 			return
 		}
-		v.most = previewStyle
+		v.limit = previewStyle
 	}
 }
 
-// over reports whether no line of a part's body would add anything.
-func (v *preview) over(part *Part) bool {
+// done reports whether further lines of a part's body would add nothing.
+func (v *preview) done(part *Part) bool {
 	if part == v.part {
-		return len(v.raw) >= v.most
+		return len(v.raw) >= v.limit
 	}
 	return v.filled || !v.wants(part)
 }
@@ -61,43 +61,42 @@ func (v *preview) wants(part *Part) bool {
 	}
 	switch part.Media {
 	case "text/plain":
-		v.most = previewPlain
+		v.limit = previewPlain
 	case "text/html":
-		v.most = previewHTML
+		v.limit = previewHTML
 	default:
 		return false
 	}
 	return true
 }
 
-// text returns the preview: white space is one space, and no control characters.
+// text returns the preview, with white space collapsed and control characters removed.
 func (v *preview) text() string {
 	if !v.filled {
 		return ""
 	}
 	raw := v.raw
 	if dec, _ := newTransferDecoder(v.part.Encoding); dec != nil {
-		raw = decodeStart(dec, raw, v.most)
+		raw = decodeStart(dec, raw, v.limit)
 	}
 	if len(raw) > MaxPreview {
-		raw = trimCut(raw) // or half a character at the cut would make it no UTF-8
+		raw = trimPartialRune(raw) // a partial last character would make it invalid UTF-8
 	}
 	s := toUTF8(charsetOf(v.part, raw), raw)
 	switch {
 	case v.part.Media == "text/html":
 		s = html.UnescapeString(stripTags(s))
 	case v.part.delSp():
-		s, _, _ = transform.String(new(joiner), s) // it takes whatever comes
+		s, _, _ = transform.String(new(flowedJoiner), s) // it never fails
 	}
 	return oneLine(s, MaxPreview)
 }
 
-// decodeStart decodes raw until there is enough for a preview of plain text, or
-// all of it if more than that was kept.
+// decodeStart decodes enough of raw for a plain text preview, or all of it for HTML.
 func decodeStart(dec transferDecoder, raw []byte, kept int) []byte {
 	enough := kept
 	if kept == previewPlain {
-		enough = 3 * MaxPreview // characters may shrink in UTF-8, white space goes
+		enough = 3 * MaxPreview // text may shrink when converted to UTF-8 and when white space is collapsed
 	}
 	const step = 128
 	out := make([]byte, 0, len(raw))
@@ -112,8 +111,8 @@ func decodeStart(dec transferDecoder, raw []byte, kept int) []byte {
 	return dec.end(out)
 }
 
-// trimCut drops the start of a character from the end of b.
-func trimCut(b []byte) []byte {
+// trimPartialRune removes an incomplete character from the end of b.
+func trimPartialRune(b []byte) []byte {
 	for i := len(b) - 1; i >= max(0, len(b)-utf8.UTFMax); i-- {
 		if utf8.RuneStart(b[i]) {
 			if !utf8.FullRune(b[i:]) {
@@ -125,11 +124,11 @@ func trimCut(b []byte) []byte {
 	return b
 }
 
-// oneLine returns the start of s without line ends and control characters, cut
-// between characters.
-func oneLine(s string, most int) string {
+// oneLine returns the start of s without line endings and control characters, truncated at a
+// character boundary.
+func oneLine(s string, limit int) string {
 	var b strings.Builder
-	b.Grow(most)
+	b.Grow(limit)
 	space := false
 	for _, r := range s {
 		switch {
@@ -144,7 +143,7 @@ func oneLine(s string, most int) string {
 		if space {
 			n++
 		}
-		if b.Len()+n > most {
+		if b.Len()+n > limit {
 			break
 		}
 		if space {
@@ -156,8 +155,8 @@ func oneLine(s string, most int) string {
 	return b.String()
 }
 
-// stripTags leaves the text of an HTML document, well enough for a preview and
-// in linear time. What it returns is not safe to be shown as HTML.
+// stripTags extracts the text of an HTML document in linear time, accurately enough for a preview.
+// The result is not safe to display as HTML.
 func stripTags(s string) string {
 	var b strings.Builder
 	for {
@@ -189,8 +188,8 @@ func stripTags(s string) string {
 	}
 }
 
-// tagName returns the name of the tag that s begins with, in lower case, with the slash of an
-// end tag.
+// tagName returns the lower-case name of the tag at the start of s, including the slash of an end
+// tag.
 func tagName(s string) string {
 	n := 1
 	if strings.HasPrefix(s[n:], "/") {
@@ -204,7 +203,7 @@ func tagName(s string) string {
 
 func isLetter(c byte) bool { return c|0x20 >= 'a' && c|0x20 <= 'z' }
 
-// indexFold finds sub, which starts with a character that is no letter, in s.
+// indexFold is a case-insensitive strings.Index. sub must not start with a letter.
 func indexFold(s, sub string) int {
 	for i := 0; i+len(sub) <= len(s); i++ {
 		if s[i] == sub[0] && strings.EqualFold(s[i:i+len(sub)], sub) {

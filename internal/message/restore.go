@@ -5,9 +5,10 @@ import "io"
 // maxRestored is how many bytes of part headers RestoreParts reads.
 const maxRestored = 8 << 20
 
-// RestoreParts fills in the media types, parameters and file names that a truncated Summary had no room for, by reading the headers
-// of its leaf parts again. Unlike Complete it keeps the structure and the envelopes, and needs at most a few times 8 MiB. It changes s,
-// which must not be shared yet or stored afterwards. Errors are those of src.
+// RestoreParts fills in the media types, parameters and file names that a truncated Summary
+// omitted, by rereading the headers of its leaf parts. Unlike Complete, it keeps the structure and
+// envelopes, and needs at most a few times 8 MiB. It modifies s, which must not be shared yet or
+// stored afterwards. Errors come from src.
 func (s *Summary) RestoreParts(src Source) error {
 	if s.Flags&Truncated == 0 {
 		return nil
@@ -23,7 +24,7 @@ func (s *Summary) RestoreParts(src Source) error {
 type restorer struct {
 	r      io.ReaderAt
 	prefix int64
-	left   int64 // of maxRestored
+	left   int64 // what remains of maxRestored
 	parser Parser
 }
 

@@ -9,19 +9,18 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// MaxSearch is how many octets of one message a search for it reads.
+// MaxSearch is the number of bytes of a message that a search reads.
 const MaxSearch = 32 << 20
 
-// A Source gives a message's bytes to a search that cannot do without.
+// A Source provides a message's bytes when the Summary is not enough.
 type Source struct {
-	Prefix int                         // octets of the prefix
-	Open   func() (io.ReaderAt, error) // prefix and what the Summary describes; called only if needed
+	Prefix int                         // size of the per-recipient prefix
+	Open   func() (io.ReaderAt, error) // opens the prefix followed by the message; called only if needed
 }
 
-// MatchHeader reports whether the message has a header field of that name with
-// the needle in its value, encoded words undone. Envelope fields are looked up
-// in the Summary; for others, and where the Summary does not have all, at most 8 MiB
-// of the header are read. Errors are those of src.
+// MatchHeader reports whether the named header field contains the needle, after decoding encoded
+// words. Envelope fields are looked up in the Summary. For other fields, or if the Summary is
+// truncated, up to 8 MiB of the header is read. Errors come from src.
 func (s *Summary) MatchHeader(src Source, name string, n *Needle) (bool, error) {
 	if found, known := s.matchEnvelope(name, n); known {
 		return found, nil
@@ -35,8 +34,8 @@ func (s *Summary) MatchHeader(src Source, name string, n *Needle) (bool, error) 
 	})
 }
 
-// matchEnvelope looks a field up in the Summary. It is not known there if it is
-// no envelope field, perhaps cut, or perhaps there but empty.
+// matchEnvelope looks up a field in the Summary. known is false if it is not an envelope field, may
+// be truncated, or may be present but empty.
 func (s *Summary) matchEnvelope(name string, n *Needle) (found, known bool) {
 	if s.Flags&Truncated != 0 {
 		return false, false
@@ -51,7 +50,7 @@ func (s *Summary) matchEnvelope(name string, n *Needle) (found, known bool) {
 	return false, false
 }
 
-// addressText returns a list as a header field has it, names decoded.
+// addressText formats an address list as in a header field, with names decoded.
 func addressText(list []Address) string {
 	var b strings.Builder
 	for i, a := range list {
@@ -67,15 +66,15 @@ func addressText(list []Address) string {
 	return b.String()
 }
 
-// Decoding and folding a value takes many times its size, so matchFields passes a very long one in
-// pieces. They overlap by more than an encoded word and a needle.
+// Decoding and folding a value takes many times its size in memory, so matchFields passes a very
+// long one in pieces. They overlap by more than the length of an encoded word plus a needle.
 const (
 	fieldPiece   = 128 << 10
 	fieldOverlap = 16 << 10
 )
 
-// matchFields calls match for each field of a part's header until it returns
-// true. Values are unfolded; match may change them.
+// matchFields calls match for each field of a part's header until it returns true. Values are
+// unfolded, and match may modify them.
 func (s *Summary) matchFields(r io.ReaderAt, prefix int64, part *Part, match func(name, value []byte) bool) (bool, error) {
 	b, err := readHeader(r, s.header(part, prefix))
 	if err != nil {
@@ -106,18 +105,17 @@ func (s *Summary) matchFields(r io.ReaderAt, prefix int64, part *Part, match fun
 	return len(name) > 0 && match(name, value), nil
 }
 
-// runeEnd is boundary for bytes that need not be UTF-8.
+// runeEnd is like boundary for bytes that may not be UTF-8.
 func runeEnd(b []byte, i int) int { return boundary(b[:min(len(b), i+utf8.UTFMax)], i) }
 
-// MatchBody reports whether the needle is in the message's body: its texts and
-// reports, decoded, HTML without its tags, the headers of its parts, and messages in it.
-// What is not text is not looked at, nor is what comes after MaxSearch octets. Errors are
-// those of src.
+// MatchBody reports whether the message's body contains the needle. It searches decoded text and
+// report parts, HTML without its tags, the headers of parts, and nested messages. It skips non-text
+// content and everything after MaxSearch bytes. Errors come from src.
 func (s *Summary) MatchBody(src Source, n *Needle) (bool, error) {
 	return s.match(src, n, false)
 }
 
-// MatchText is MatchBody, and the message's own header is looked at too.
+// MatchText is like MatchBody, but also searches the message's own header.
 func (s *Summary) MatchText(src Source, n *Needle) (bool, error) {
 	return s.match(src, n, true)
 }
@@ -138,28 +136,27 @@ func (s *Summary) match(src Source, n *Needle, header bool) (bool, error) {
 	return t.part(t.s.Root)
 }
 
-// A Place is where in a message a text is.
+// A Region is the area of a message that a text comes from.
 type Place uint8
 
 const (
 	InHeader Place = iota // the message's own header
-	InBody                // all else
+	InBody                // everything else
 )
 
-// How Texts cuts a long text.
+// How Texts splits long text.
 const (
 	maxPiece = 64 << 10
-	// PieceOverlap is how many octets at the end of a piece the next one begins with, or
-	// a few less.
+	// PieceOverlap is the number of bytes, or slightly fewer, that consecutive pieces share.
 	PieceOverlap = 128
 )
 
-// Texts calls fn for every text that MatchText looks into, and for the envelope as
-// MatchHeader sees it, until it returns false: whatever is in one of these texts after
-// folding is what a search for it finds. A long text comes in pieces that overlap, cut
-// between characters. fn may not keep them. Errors are those of src.
+// Texts calls fn, until it returns false, with the folded form of every text that MatchText
+// searches and of the envelope as MatchHeader sees it. A search matches exactly the strings that
+// occur in these texts. Long text is passed in overlapping pieces, split at character boundaries.
+// fn must not retain them. Errors come from src.
 func (s *Summary) Texts(src Source, fn func(Place, []byte) bool) error {
-	p := &pieces{fn: fn}
+	p := &textEmitter{fn: fn}
 	t, err := s.texts(src, p)
 	if err != nil {
 		return err
@@ -175,54 +172,54 @@ func (s *Summary) Texts(src Source, fn func(Place, []byte) bool) error {
 			return nil
 		}
 	}
-	if over, err := t.header(t.s.Root); over || err != nil {
+	if done, err := t.header(t.s.Root); done || err != nil {
 		return err
 	}
-	p.place = InBody
+	p.region = InBody
 	_, err = t.part(t.s.Root)
 	return err
 }
 
-// pieces hand texts on.
-type pieces struct {
-	fn     func(Place, []byte) bool
-	place  Place
-	folder folder
-	buf    []byte
+// A textEmitter is a finder that passes all text to a callback.
+type textEmitter struct {
+	fn         func(Place, []byte) bool
+	region     Place
+	normalizer normalizer
+	buf        []byte
 }
 
 // In implements finder.
-func (p *pieces) In(s string) bool {
-	p.folder.space = false
-	text := p.folder.fold([]byte(s), true)
+func (p *textEmitter) In(s string) bool {
+	p.normalizer.space = false
+	text := p.normalizer.fold([]byte(s), true)
 	for len(text) > maxPiece {
 		cut := boundary(text, maxPiece)
-		if !p.fn(p.place, text[:cut]) {
+		if !p.fn(p.region, text[:cut]) {
 			return true
 		}
 		text = text[boundary(text, cut-PieceOverlap):]
 	}
-	return !p.fn(p.place, text)
+	return !p.fn(p.region, text)
 }
 
-func (p *pieces) inReader(r io.Reader) (bool, error) {
+func (p *textEmitter) inReader(r io.Reader) (bool, error) {
 	p.buf = p.buf[:0]
-	over, err := p.folder.all(r, func(text []byte) bool {
+	done, err := p.normalizer.all(r, func(text []byte) bool {
 		p.buf = append(p.buf, text...)
 		if len(p.buf) < maxPiece {
 			return false
 		}
-		more := p.fn(p.place, p.buf) // what is folded ends between characters
+		more := p.fn(p.region, p.buf) // folded text always ends at a character boundary
 		p.buf = append(p.buf[:0], p.buf[boundary(p.buf, len(p.buf)-PieceOverlap):]...)
 		return !more
 	})
-	if over || err != nil {
-		return over, err
+	if done || err != nil {
+		return done, err
 	}
-	return !p.fn(p.place, p.buf), nil
+	return !p.fn(p.region, p.buf), nil
 }
 
-// boundary returns i, or a little more if that is within a character.
+// boundary rounds i up to a character boundary.
 func boundary(b []byte, i int) int {
 	for i < len(b) && !utf8.RuneStart(b[i]) {
 		i++
@@ -230,27 +227,27 @@ func boundary(b []byte, i int) int {
 	return i
 }
 
-// A finder looks into texts. What it returns says whether it has seen enough.
+// A finder examines text. Its methods return true to stop the search.
 type finder interface {
 	In(string) bool
 	inReader(io.Reader) (bool, error)
 }
 
-// A textSearch goes through a message's parts.
+// A textSearch walks a message's parts.
 type textSearch struct {
 	s      *Summary
 	r      io.ReaderAt
 	prefix int64
 	finder finder
-	left   int64 // octets that may yet be read
-	inner  bool  // the message stands in another, in a transfer encoding
+	left   int64 // bytes that may still be read
+	inner  bool  // this is a transfer-encoded nested message
 }
 
-// texts opens the message for a finder.
+// texts opens the message for searching with f.
 func (s *Summary) texts(src Source, f finder) (*textSearch, error) {
-	if s.Size <= MaxSearch && s.lacks() {
+	if s.Size <= MaxSearch && s.incomplete() {
 		var err error
-		if s, err = reread(src, s.Size, readStructure); err != nil {
+		if s, err = reparse(src, s.Size, parseStructure); err != nil {
 			return nil, err
 		}
 	}
@@ -261,8 +258,8 @@ func (s *Summary) texts(src Source, f finder) (*textSearch, error) {
 	return &textSearch{s: s, r: r, prefix: int64(src.Prefix), finder: f, left: MaxSearch}, nil
 }
 
-// header looks into the header of a part. The name of an attachment is there; one that
-// is written with %XX is looked for as it reads, too.
+// header searches the header of a part, which includes an attachment's name. Percent-encoded
+// parameters are also searched in decoded form.
 func (t *textSearch) header(part *Part) (bool, error) {
 	for _, list := range [...][]Param{part.Params, part.rare().DispositionParams} {
 		for i := range list {
@@ -279,9 +276,9 @@ func (t *textSearch) header(part *Part) (bool, error) {
 	})
 }
 
-// Sealed reports whether a header field is for machines alone, and has little but random
-// letters: a search of all text that found short words there would surprise people.
-// MatchHeader looks into it.
+// IsOpaqueField reports whether a header field consists mostly of random-looking machine data.
+// Full-text search skips such fields, because matching short words there would surprise users.
+// MatchHeader does search them.
 func Sealed(field string) bool {
 	switch strings.ToLower(field) {
 	case "dkim-signature", "x-google-dkim-signature", "arc-seal", "arc-message-signature",
@@ -293,8 +290,8 @@ func Sealed(field string) bool {
 
 func (t *textSearch) part(part *Part) (bool, error) {
 	switch {
-	case part.packed() && !t.inner && part.BodySize <= t.left:
-		return t.packed(part)
+	case part.isEncodedMessage() && !t.inner && part.BodySize <= t.left:
+		return t.encodedMessage(part)
 	case part.Message != nil:
 		if found, err := t.header(part.Message.Root); found || err != nil {
 			return found, err
@@ -314,9 +311,9 @@ func (t *textSearch) part(part *Part) (bool, error) {
 	return false, nil
 }
 
-// packed looks into a message that has a transfer encoding.
-func (t *textSearch) packed(part *Part) (bool, error) {
-	s, r, err := part.inner(t.r, t.prefix, readStructure)
+// encodedMessage searches a transfer-encoded nested message.
+func (t *textSearch) encodedMessage(part *Part) (bool, error) {
+	s, r, err := part.inner(t.r, t.prefix, parseStructure)
 	if err != nil {
 		return false, err
 	}
@@ -332,14 +329,14 @@ func (t *textSearch) text(part *Part) (bool, error) {
 	start := t.prefix + part.BodyOffset()
 	size := min(part.BodySize, t.left)
 	t.left -= size
-	dec, _ := newTransferDecoder(part.Encoding) // not known: as it stands
+	dec, _ := newTransferDecoder(part.Encoding) // an unknown encoding is searched undecoded
 	r := newTransferReader(exactly(t.r, span{start, start + size}), dec)
 	r = charsetReader(part, r)
 	switch {
 	case part.Media == "text/html":
 		r = &htmlReader{src: r}
 	case part.delSp():
-		r = transform.NewReader(r, new(joiner))
+		r = transform.NewReader(r, new(flowedJoiner))
 	}
 	return t.finder.inReader(r)
 }

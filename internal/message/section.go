@@ -10,17 +10,17 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Section returns what BODY[section]<partial> asks for, and its size. r reads
-// the message as its owner sees it: prefix octets of header lines, then what the
-// Summary describes. A section that does not exist is empty, and so is a partial
-// beyond the end. Only HEADER.FIELDS reads at once, at most 8 MiB; all else is read
-// as the caller reads, but for what is within a message in a transfer encoding, which
-// is read to its end to find it. The Reader that is returned gives size octets, or the
-// error of r.
+// Section returns the content and size of BODY[section]<partial>. r holds the message as its owner
+// sees it: prefix bytes of header lines, followed by the message that s describes. A nonexistent
+// section, or a partial beyond the end, is empty. The returned Reader yields exactly that many
+// bytes, or an error from r.
+//
+// Data is read lazily, with two exceptions. HEADER.FIELDS reads up to 8 MiB immediately, and a
+// transfer-encoded nested message is read to its end to locate a section inside it.
 func (s *Summary) Section(r io.ReaderAt, prefix int, item *imap.FetchItemBodySection) (io.Reader, int64, error) {
 	ofMessage := item.Specifier != imap.PartSpecifierNone && item.Specifier != imap.PartSpecifierMIME
-	if p, rest := s.packedOn(item.Part, ofMessage); p != nil {
-		inner, decoded, err := p.inner(r, int64(prefix), readWhole)
+	if p, rest := s.encodedMessageOn(item.Part, ofMessage); p != nil {
+		inner, decoded, err := p.inner(r, int64(prefix), parseFull)
 		if err != nil {
 			return nil, 0, err
 		}
@@ -31,7 +31,7 @@ func (s *Summary) Section(r io.ReaderAt, prefix int, item *imap.FetchItemBodySec
 	return s.plainSection(r, prefix, item)
 }
 
-// plainSection is Section for which a message in a transfer encoding is a text.
+// plainSection is like Section, but treats transfer-encoded nested messages as text.
 func (s *Summary) plainSection(r io.ReaderAt, prefix int, item *imap.FetchItemBodySection) (io.Reader, int64, error) {
 	w := s.section(int64(prefix), item)
 	if item.Specifier == imap.PartSpecifierHeader && len(item.HeaderFields)+len(item.HeaderFieldsNot) > 0 {
@@ -46,14 +46,14 @@ func (s *Summary) plainSection(r io.ReaderAt, prefix int, item *imap.FetchItemBo
 	return exactly(r, w), w.end - w.start, nil
 }
 
-// Whole returns what BODY[]<partial> asks for of a message of size octets, prefix
-// included. No Summary is needed for it; see Section for the rest.
+// WholeBody returns BODY[]<partial> for a message of size bytes, including the prefix. It needs no
+// Summary; otherwise it is like Section.
 func Whole(r io.ReaderAt, size int64, partial *imap.SectionPartial) (io.Reader, int64) {
 	w := cutPartial(span{0, size}, partial)
 	return exactly(r, w), w.end - w.start
 }
 
-// Has reports whether the message has a section. One that it has may be empty too.
+// Has reports whether the message has the section, which may still be empty.
 func (s *Summary) Has(item *imap.FetchItemBodySection) bool {
 	part := s.find(item.Part)
 	switch {
@@ -64,10 +64,10 @@ func (s *Summary) Has(item *imap.FetchItemBodySection) bool {
 	case item.Specifier == imap.PartSpecifierMIME:
 		return len(item.Part) > 0
 	}
-	return len(item.Part) == 0 || part.Message != nil // HEADER or TEXT, of a message
+	return len(item.Part) == 0 || part.Message != nil // HEADER and TEXT exist only for messages
 }
 
-// section returns where a section lies, header fields not yet picked.
+// section returns the span of a section, before any filtering of header fields.
 func (s *Summary) section(prefix int64, item *imap.FetchItemBodySection) span {
 	if !s.Has(item) {
 		return span{}
@@ -91,8 +91,7 @@ func (s *Summary) section(prefix int64, item *imap.FetchItemBodySection) span {
 	return span{prefix + part.BodyOffset(), prefix + part.end()}
 }
 
-// header returns where a part's header lies. The message's own starts with the
-// prefix.
+// header returns the span of a part's header. The top-level header includes the prefix.
 func (s *Summary) header(part *Part, prefix int64) span {
 	if part == s.Root {
 		return span{0, prefix + part.HeaderSize}
@@ -100,9 +99,9 @@ func (s *Summary) header(part *Part, prefix int64) span {
 	return span{prefix + part.HeaderOffset, prefix + part.BodyOffset()}
 }
 
-// find follows a part number (RFC 9051 section 6.4.5): into the parts of a
-// multipart, through the message in a message part; part 1 of a message that is
-// no multipart is its body. It returns nil if there is no such part.
+// find resolves a part number (RFC 9051 section 6.4.5), descending into multiparts and through
+// nested messages. Part 1 of a non-multipart message is its body. find returns nil if there is no
+// such part.
 func (s *Summary) find(path []int) *Part {
 	part, isRoot := s.Root, true
 	for _, n := range path {
@@ -123,8 +122,7 @@ func (s *Summary) find(path []int) *Part {
 	return part
 }
 
-// cutPartial returns the part of w that a partial asks for. The numbers of the
-// partial may be anything.
+// cutPartial returns the part of w that a partial selects. The partial may have any values.
 func cutPartial(w span, p *imap.SectionPartial) span {
 	if p == nil {
 		return w
@@ -135,7 +133,7 @@ func cutPartial(w span, p *imap.SectionPartial) span {
 	return span{w.start + off, w.start + off + n}
 }
 
-// exactly reads a span, and fails if r ends before it.
+// exactly returns a reader for a span that fails if r ends early.
 func exactly(r io.ReaderAt, w span) io.Reader {
 	n := w.end - w.start
 	if n <= 0 {
@@ -159,8 +157,8 @@ func (e *exactReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// filterHeader reads the header in w and keeps the fields that item names, or
-// does not name, and the empty line.
+// filterHeader reads the header in w and keeps the fields that item selects, plus the final empty
+// line.
 func filterHeader(r io.ReaderAt, w span, item *imap.FetchItemBodySection) ([]byte, error) {
 	b, err := readHeader(r, w)
 	if err != nil {
@@ -198,7 +196,7 @@ func filterHeader(r io.ReaderAt, w span, item *imap.FetchItemBodySection) ([]byt
 	return out, nil
 }
 
-// readHeader reads the header in w, at most maxRead octets.
+// readHeader reads up to maxRead bytes of the header in w.
 func readHeader(r io.ReaderAt, w span) ([]byte, error) {
 	b := make([]byte, min(w.end-w.start, maxRead))
 	if _, err := io.ReadFull(exactly(r, span{w.start, w.start + int64(len(b))}), b); err != nil && len(b) > 0 {
@@ -207,13 +205,13 @@ func readHeader(r io.ReaderAt, w span) ([]byte, error) {
 	return b, nil
 }
 
-// Binary returns what BINARY[part]<partial> asks for (RFC 3516), and its size:
-// the part's body with its transfer encoding undone. To know the size, it reads
-// an encoded part to its end. A transfer encoding that is not known is
-// covey.Invalid, which is [UNKNOWN-CTE] to IMAP. See Section for the rest.
+// Binary returns the content and size of BINARY[part]<partial> (RFC 3516): the part's body with its
+// transfer encoding decoded. It reads an encoded part to the end to determine the size. For an
+// unknown transfer encoding it returns covey.Invalid, which IMAP reports as [UNKNOWN-CTE].
+// Otherwise it is like Section.
 func (s *Summary) Binary(r io.ReaderAt, prefix int, item *imap.FetchItemBinarySection) (io.Reader, int64, error) {
-	if p, rest := s.packedOn(item.Part, false); p != nil {
-		inner, decoded, err := p.inner(r, int64(prefix), readWhole)
+	if p, rest := s.encodedMessageOn(item.Part, false); p != nil {
+		inner, decoded, err := p.inner(r, int64(prefix), parseFull)
 		if err != nil {
 			return nil, 0, err
 		}
@@ -227,7 +225,7 @@ func (s *Summary) plainBinary(r io.ReaderAt, prefix int, item *imap.FetchItemBin
 	w, encoding := s.binary(int64(prefix), item.Part)
 	dec, known := newTransferDecoder(encoding)
 	if !known {
-		return nil, 0, covey.Errorf(covey.Invalid, "part has transfer encoding %.80q", encoding)
+		return nil, 0, covey.Errorf(covey.Invalid, "unknown transfer encoding %.80q", encoding)
 	}
 	if dec == nil {
 		w = cutPartial(w, item.Partial)
@@ -246,14 +244,14 @@ func (s *Summary) plainBinary(r io.ReaderAt, prefix int, item *imap.FetchItemBin
 	return io.LimitReader(decoded, p.end-p.start), p.end - p.start, nil
 }
 
-// BinarySize returns what BINARY.SIZE[part] asks for; see Binary.
+// BinarySize returns BINARY.SIZE[part]. See Binary.
 func (s *Summary) BinarySize(r io.ReaderAt, prefix int, part []int) (int64, error) {
 	_, size, err := s.Binary(r, prefix, &imap.FetchItemBinarySection{Part: part, Partial: &imap.SectionPartial{Offset: 0, Size: 1 << 62}})
 	return size, err
 }
 
-// binary returns where a part's body lies and how it is encoded. The message as
-// a whole and a multipart have no encoding of their own (RFC 2045 section 6.4).
+// binary returns the span and transfer encoding of a part's body. The whole message and multiparts
+// have no encoding of their own (RFC 2045 section 6.4).
 func (s *Summary) binary(prefix int64, path []int) (w span, encoding string) {
 	part := s.find(path)
 	switch {

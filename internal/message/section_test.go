@@ -266,7 +266,7 @@ func TestSectionStreams(t *testing.T) {
 		t.Errorf("%d octets read for 1000, %v", r.n, err)
 	}
 	bin := &imap.FetchItemBinarySection{Part: []int{1}}
-	most := testing.AllocsPerRun(1, func() {
+	limit := testing.AllocsPerRun(1, func() {
 		body, size, err := s.Binary(r, 0, bin)
 		if err != nil || size != 100_000*57 {
 			t.Fatalf("Binary: size %d, %v", size, err)
@@ -275,8 +275,8 @@ func TestSectionStreams(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	if most > 100 {
-		t.Errorf("Binary of %d octets allocates %v times", size, most)
+	if limit > 100 {
+		t.Errorf("Binary of %d octets allocates %v times", size, limit)
 	}
 }
 

@@ -161,12 +161,12 @@ func TestTransferDecoders(t *testing.T) {
 // so far.
 func TestQuotedPrintableBounds(t *testing.T) {
 	var d qpDecoder
-	in := []byte(strings.Repeat(" ", 10*maxBlank) + "=" + strings.Repeat(" ", 10*maxBlank))
+	in := []byte(strings.Repeat(" ", 10*maxTrailingSpace) + "=" + strings.Repeat(" ", 10*maxTrailingSpace))
 	out := d.end(d.decode(nil, in))
-	if len(d.blank) > maxBlank || cap(d.held) > 4*maxBlank {
-		t.Errorf("holds %d and %d octets", len(d.blank), cap(d.held))
+	if len(d.space) > maxTrailingSpace || cap(d.held) > 4*maxTrailingSpace {
+		t.Errorf("holds %d and %d octets", len(d.space), cap(d.held))
 	}
-	if len(out) > len(in) || len(out) < len(in)-2*maxBlank {
+	if len(out) > len(in) || len(out) < len(in)-2*maxTrailingSpace {
 		t.Errorf("%d octets became %d", len(in), len(out))
 	}
 }

@@ -6,17 +6,17 @@ import (
 	"github.com/covey-mail/covey/internal/charset"
 )
 
-// A transferDecoder undoes a content transfer encoding, piece by piece. It never
-// fails: what is malformed is read over or kept as it is.
+// A transferDecoder incrementally decodes a content transfer encoding. It never fails: malformed
+// input is skipped or passed through.
 type transferDecoder interface {
 	// decode appends the decoded form of src to dst.
 	decode(dst, src []byte) []byte
-	// end appends what is still due when there is no more.
+	// end appends any remaining output at the end of the input.
 	end(dst []byte) []byte
 }
 
-// newTransferDecoder returns the decoder for an encoding, nil with known true
-// for one that is the identity.
+// newTransferDecoder returns the decoder for an encoding. For an identity encoding, d is nil and
+// known is true.
 func newTransferDecoder(encoding string) (d transferDecoder, known bool) {
 	switch encoding {
 	case "", "7bit", "8bit", "binary":
@@ -29,8 +29,8 @@ func newTransferDecoder(encoding string) (d transferDecoder, known bool) {
 	return nil, false
 }
 
-// A base64Decoder ignores everything that is not in the alphabet (RFC 2045
-// section 6.8). Padding ends a group; what follows starts another.
+// A base64Decoder ignores bytes outside the alphabet (RFC 2045 section 6.8). Padding ends a group,
+// and decoding continues with a new one.
 type base64Decoder struct {
 	acc uint32
 	n   int // characters in acc
@@ -64,14 +64,14 @@ func (d *base64Decoder) end(dst []byte) []byte {
 	return dst
 }
 
-// maxBlank is the most white space before a line end that is dropped.
-const maxBlank = 1000
+// maxTrailingSpace limits the white space that is dropped before a line ending.
+const maxTrailingSpace = 1000
 
-// A qpDecoder undoes quoted-printable (RFC 2045 section 6.7). An = that starts
-// nothing known is kept.
+// A qpDecoder decodes quoted-printable (RFC 2045 section 6.7). An = that starts no valid sequence
+// is kept.
 type qpDecoder struct {
-	held  []byte // = and what followed it, while it may yet become something
-	blank []byte // white space that may come to stand before a line end
+	held  []byte // an incomplete = sequence
+	space []byte // white space that may turn out to precede a line ending
 }
 
 func (d *qpDecoder) decode(dst, src []byte) []byte {
@@ -81,14 +81,14 @@ func (d *qpDecoder) decode(dst, src []byte) []byte {
 			continue
 		}
 		switch {
-		case (c == ' ' || c == '\t') && len(d.blank) < maxBlank:
-			d.blank = append(d.blank, c)
+		case (c == ' ' || c == '\t') && len(d.space) < maxTrailingSpace:
+			d.space = append(d.space, c)
 			continue
 		case c == '\r' || c == '\n':
-			d.blank = d.blank[:0]
-		case len(d.blank) > 0:
-			dst = append(dst, d.blank...)
-			d.blank = d.blank[:0]
+			d.space = d.space[:0]
+		case len(d.space) > 0:
+			dst = append(dst, d.space...)
+			d.space = d.space[:0]
 		}
 		if c == '=' {
 			d.held = append(d.held, c)
@@ -99,17 +99,17 @@ func (d *qpDecoder) decode(dst, src []byte) []byte {
 	return dst
 }
 
-// escaped takes an octet behind an =.
+// escaped processes a byte in an = sequence.
 func (d *qpDecoder) escaped(dst []byte, c byte) []byte {
 	first := d.held[len(d.held)-1]
 	blank := first == ' ' || first == '\t' || first == '='
 	switch {
-	case c == '\n': // soft line break, with CR or white space before it or not
+	case c == '\n': // soft line break, possibly after CR or white space
 		if len(d.held) == 1 || blank || first == '\r' {
 			d.held = d.held[:0]
 			return dst
 		}
-	case blank && (c == '\r' || c == ' ' || c == '\t') && len(d.held) < maxBlank:
+	case blank && (c == '\r' || c == ' ' || c == '\t') && len(d.held) < maxTrailingSpace:
 		d.held = append(d.held, c)
 		return dst
 	case len(d.held) == 1 && hexValue(c) < 16:
@@ -128,11 +128,11 @@ func (d *qpDecoder) end(dst []byte) []byte {
 	if len(d.held) > 1 { // a lone = at the end is a soft line break
 		dst = append(dst, d.held...)
 	}
-	d.held, d.blank = d.held[:0], d.blank[:0]
+	d.held, d.space = d.held[:0], d.space[:0]
 	return dst
 }
 
-// hexValue returns 16 for what is no hexadecimal digit.
+// hexValue returns the value of a hexadecimal digit, or 16 if c is not one.
 func hexValue(c byte) byte {
 	switch {
 	case '0' <= c && c <= '9':
@@ -151,14 +151,13 @@ type transferReader struct {
 	dec transferDecoder
 	in  [4096]byte
 	out []byte // decoded and not yet read
-	buf []byte // what out lies in
+	buf []byte // backing array of out
 	err error
 }
 
-// NewTransferReader returns a reader of the decoded form of src, which has a transfer
-// encoding as a Part names it: src itself where there is nothing to undo. known is
-// false for an encoding that is not known; the reader is nil then. What is malformed is
-// read over or kept as it is, so that the errors are those of src.
+// NewTransferReader returns a reader that decodes src from the given Part.Encoding, or src itself
+// if no decoding is needed. For an unknown encoding, it returns nil and false. Malformed input is
+// skipped or passed through, so all errors come from src.
 func NewTransferReader(src io.Reader, encoding string) (decoded io.Reader, known bool) {
 	dec, known := newTransferDecoder(encoding)
 	if !known {
@@ -167,13 +166,13 @@ func NewTransferReader(src io.Reader, encoding string) (decoded io.Reader, known
 	return newTransferReader(src, dec), true
 }
 
-// newTransferReader returns src itself where there is nothing to undo.
+// newTransferReader returns src itself if dec is nil.
 func newTransferReader(src io.Reader, dec transferDecoder) io.Reader {
 	if dec == nil {
 		return src
 	}
 	t := &transferReader{src: src, dec: dec}
-	t.buf = make([]byte, 0, len(t.in)+maxBlank)
+	t.buf = make([]byte, 0, len(t.in)+maxTrailingSpace)
 	return t
 }
 

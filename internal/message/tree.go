@@ -9,16 +9,16 @@ import (
 
 const opaque = "application/octet-stream"
 
-// A node is a part that has begun and not ended.
+// A node is a part that is still being parsed.
 type node struct {
-	part     *Part
-	env      *Envelope // that the header fills in; nil for a part that is no message
-	inHeader bool
-	digest   bool   // parts without Content-Type are messages (RFC 2046 section 5.1.5)
-	asked    string // Content-Type's boundary
-	boundary string // delimiter to look for, without the hyphens; empty for none
-	seen     uint32 // fields that the header had, by fieldID
-	lines    int64  // line feeds before the body
+	part          *Part
+	env           *Envelope // filled in from the header; nil if the part is not a message
+	inHeader      bool
+	digest        bool   // parts without Content-Type are messages (RFC 2046 section 5.1.5)
+	boundaryParam string // the boundary parameter of Content-Type
+	boundary      string // boundary being matched, without the hyphens; empty for none
+	seen          uint32 // bit set of the fieldIDs seen in the header
+	lines         int64  // line feeds before the body
 }
 
 func (p *parser) top() *node { return &p.open[len(p.open)-1] }
@@ -29,8 +29,8 @@ func (p *parser) push(n node) {
 	p.open = append(p.open, n)
 }
 
-// delimiter ends and opens parts if text, a line of size octets with its end,
-// is a delimiter of an open multipart.
+// delimiter closes and opens parts if text is a boundary line of an open multipart, and reports
+// whether it was. size is the length of the line including its ending.
 func (p *parser) delimiter(text []byte, size int) bool {
 	rest := bytes.TrimRight(text[2:], " \t")
 	for i := len(p.open) - 1; i >= 0; i-- {
@@ -63,14 +63,14 @@ func (p *parser) setBoundary(i int, b string) {
 	}
 }
 
-// openChild begins a part of the multipart open[i] at offset off. A part that
-// would go over a limit takes in the rest of the multipart.
+// openChild starts a child of the multipart open[i] at offset off. A part that would exceed a limit
+// absorbs the rest of the multipart.
 func (p *parser) openChild(i int, off int64) {
 	parent := &p.open[i]
 	child := &Part{HeaderOffset: off}
-	first := len(parent.part.Parts) == 0 // its place was counted with the multipart
+	first := len(parent.part.Parts) == 0 // already counted with the multipart
 	parent.part.Parts = append(parent.part.Parts, child)
-	if first || p.takePlace() {
+	if first || p.reservePart() {
 		p.push(node{part: child})
 		return
 	}
@@ -78,21 +78,21 @@ func (p *parser) openChild(i int, off int64) {
 	p.setBoundary(i, "")
 	p.push(node{part: child})
 	p.top().inHeader = false
-	p.top().lines = p.sum.Lines + 1
+	p.top().lines = p.summary.Lines + 1
 }
 
-// takePlace counts one part more, if there may be one.
-func (p *parser) takePlace() bool {
-	if p.parts >= MaxParts || p.room <= 0 {
-		p.sum.Flags |= Truncated
+// reservePart counts another part, if the limits allow it.
+func (p *parser) reservePart() bool {
+	if p.parts >= MaxParts || p.numberBudget <= 0 {
+		p.summary.Flags |= Truncated
 		return false
 	}
 	p.parts++
 	return true
 }
 
-// endHeader decides what the innermost part is, now that its header has ended
-// and its body starts at offset off behind the given number of line feeds.
+// endHeader determines the type of the innermost part once its header has ended. Its body starts at
+// offset off, after the given number of line feeds.
 func (p *parser) endHeader(off, lines int64) {
 	p.endField()
 	i := len(p.open) - 1
@@ -111,20 +111,20 @@ func (p *parser) endHeader(off, lines int64) {
 	if !multi && !msg {
 		return
 	}
-	if len(p.open) >= MaxDepth || !p.takePlace() {
-		p.sum.Flags |= Truncated
+	if len(p.open) >= MaxDepth || !p.reservePart() {
+		p.summary.Flags |= Truncated
 		part.Media = opaque
 		return
 	}
 	if multi {
 		n.digest = part.Media == "multipart/digest"
-		p.setBoundary(i, n.asked)
+		p.setBoundary(i, n.boundaryParam)
 		return
 	}
 	part.Message = &Embedded{Root: &Part{HeaderOffset: off}}
 	p.push(node{part: part.Message.Root, env: &part.Message.Header})
 	if dec, _ := newTransferDecoder(part.Encoding); dec != nil {
-		p.endHeader(off, lines) // there is none that could be read: see Unpack
+		p.endHeader(off, lines) // its header is encoded and unreadable here; see Unpack
 	}
 }
 
@@ -134,16 +134,16 @@ func isMessage(media string) bool {
 	return media == "message/rfc822" || media == "message/global"
 }
 
-// closeAbove ends the parts within open[i], all for -1. The line end before the
-// line at hand belongs to the delimiter (RFC 2046 section 5.1.1), unless it is
-// that of a delimiter or a header.
+// closeAbove ends the parts inside open[i], or all parts if i is -1. The line ending before the
+// current line belongs to the boundary (RFC 2046 section 5.1.1), unless it ends another boundary or
+// a header.
 func (p *parser) closeAbove(i int) {
 	end := p.off - p.eol
 	for len(p.open)-1 > i {
 		n := p.top()
 		if n.inHeader {
-			// A message part's root opens here and is ended by the next round.
-			p.endHeader(max(n.part.HeaderOffset, end), p.sum.Lines)
+			// For a message part, this opens its root, which the next iteration ends.
+			p.endHeader(max(n.part.HeaderOffset, end), p.summary.Lines)
 			continue
 		}
 		end = max(end, n.part.BodyOffset())
@@ -157,7 +157,7 @@ func (p *parser) closePart(n *node, end int64) {
 	p.setBoundary(len(p.open)-1, "")
 	part := n.part
 	part.BodySize = end - part.BodyOffset()
-	lines := p.sum.Lines
+	lines := p.summary.Lines
 	if end < p.off {
 		lines--
 	}
@@ -165,18 +165,17 @@ func (p *parser) closePart(n *node, end int64) {
 	if isMultipart(part.Media) && len(part.Parts) == 0 {
 		only := &Part{Media: "text/plain", HeaderOffset: part.BodyOffset(), BodySize: part.BodySize, Lines: part.Lines}
 		part.Parts = []*Part{only}
-		p.room -= numbersSize(only)
+		p.numberBudget -= numbersSize(only)
 	}
-	p.room -= numbersSize(part)
+	p.numberBudget -= numbersSize(part)
 }
 
-// numbersSize returns at least the octets that a part's encoding takes without
-// its strings and parameters.
+// numbersSize returns an upper bound on a part's encoded size, excluding strings and parameters.
 func numbersSize(part *Part) int {
 	var b [60]byte
 	n := wire.AppendUint(b[:0], uint64(part.HeaderOffset))
 	n = wire.AppendUint(n, uint64(part.HeaderSize))
 	n = wire.AppendUint(n, uint64(part.BodySize))
 	n = wire.AppendUint(n, uint64(part.Lines))
-	return len(n) + 8 // mask, codes, counts, mask of an envelope
+	return len(n) + 8 // mask, codes, counts, envelope mask
 }

@@ -12,13 +12,13 @@ import (
 
 const upperHex = "0123456789ABCDEF"
 
-// maxWord is the longest text of an encoded word that is decoded. RFC 2047 has
-// 75 octets for all of a word; some put all of a subject into one.
+// maxWord is the longest encoded word that is decoded. RFC 2047 allows 75 characters, but some
+// senders put a whole subject into one word.
 const maxWord = 4 << 10
 
-// decodeWords undoes the encoded words of RFC 2047 in s. White space between two
-// of them goes; words of one character set are joined before they are decoded,
-// since many senders split characters. It is linear in the length of s.
+// decodeWords decodes the RFC 2047 encoded words in s, in linear time. White space between two
+// encoded words is dropped. Adjacent words in the same charset are joined before decoding, because
+// many senders split characters across words.
 func decodeWords(s string) string {
 	if !strings.Contains(s, "=?") {
 		return s
@@ -48,11 +48,11 @@ func decodeWords(s string) string {
 
 type wordDecoder struct {
 	out     strings.Builder
-	charset string // of the words that wait in raw
+	charset string // charset of the pending bytes in raw
 	raw     []byte
 }
 
-// literal writes text that is no word.
+// literal writes text that is not an encoded word.
 func (d *wordDecoder) literal(s string) {
 	if s == "" {
 		return
@@ -70,7 +70,7 @@ func (d *wordDecoder) flush() {
 
 func (d *wordDecoder) word(w word) {
 	if !strings.EqualFold(d.charset, w.charset) || strings.Contains(strings.ToLower(w.charset), "utf-7") {
-		d.flush() // a word in UTF-7 may end in the midst of its base64
+		d.flush() // a UTF-7 word may end inside its base64 section
 	}
 	d.charset = w.charset
 	if w.encoding == 'B' {
@@ -78,18 +78,17 @@ func (d *wordDecoder) word(w word) {
 		d.raw = b.end(b.decode(d.raw, []byte(w.text)))
 		return
 	}
-	d.raw = appendQ(d.raw, w.octets())
+	d.raw = appendQ(d.raw, w.rawText())
 }
 
-// A word is an encoded word taken apart.
+// A word is a parsed encoded word.
 type word struct {
-	charset  string // without language (RFC 2231 section 5)
+	charset  string // without the language (RFC 2231 section 5)
 	encoding byte   // B or Q
 	text     string
 }
 
-// parseWord takes apart the encoded word that s starts with. size is 0 if it
-// does not.
+// parseWord parses the encoded word at the start of s. size is 0 if there is none.
 func parseWord(s string) (w word, size int) {
 	charset, rest, ok := strings.Cut(s[2:min(len(s), 80)], "?")
 	if !ok || !isPrintable(charset) || len(rest) < 2 || rest[1] != '?' {
@@ -110,7 +109,7 @@ func parseWord(s string) (w word, size int) {
 	return w, start + end + 2
 }
 
-// appendQ undoes the Q encoding (RFC 2047 section 4.2).
+// appendQ decodes the Q encoding (RFC 2047 section 4.2).
 func appendQ(dst []byte, s string) []byte {
 	for i := 0; i < len(s); i++ {
 		switch c := s[i]; {
@@ -126,26 +125,26 @@ func appendQ(dst []byte, s string) []byte {
 	return dst
 }
 
-// cleanField returns b, which it may change, as a Summary keeps a text of the
-// header: with all encoded words in ASCII, and else as cleanText does.
+// cleanField converts header text to the form that a Summary stores: like cleanText, but encoded
+// words are first made pure ASCII. It may modify b.
 func cleanField(b []byte) []byte {
-	if bytes.ContainsFunc(b, isOdd) && bytes.Contains(b, []byte("=?")) {
+	if bytes.ContainsFunc(b, needsEscape) && bytes.Contains(b, []byte("=?")) {
 		b = escapeWords(string(b))
 	}
 	return cleanText(b)
 }
 
-// isOdd reports whether a character has no place in a header, or is not ASCII.
-func isOdd(r rune) bool { return r < ' ' && r != '\t' || r >= 0x7f }
+// needsEscape reports whether r is not ASCII or is not allowed in a header.
+func needsEscape(r rune) bool { return r < ' ' && r != '\t' || r >= 0x7f }
 
-// isPrintable reports whether s is ASCII without blanks and control characters.
+// isPrintable reports whether s is non-empty ASCII without spaces or control characters.
 func isPrintable(s string) bool {
 	return s != "" && !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r >= 0x7f })
 }
 
-// escapeWords puts octets that stand in encoded words as they are, against RFC
-// 2047 section 2, into the word's encoding. They belong to the word's character
-// set, whatever that of the text around it is.
+// escapeWords encodes the raw 8-bit bytes that appear inside encoded words, in violation of RFC
+// 2047 section 2. Those bytes are in the word's charset, whatever the charset of the surrounding
+// text.
 func escapeWords(s string) []byte {
 	out := make([]byte, 0, len(s)+len(s)/2)
 	for {
@@ -165,8 +164,8 @@ func escapeWords(s string) []byte {
 	}
 }
 
-// appendASCII appends the text of the word as it should have been sent. What has
-// no place in base64 goes.
+// appendASCII appends the word's text as it should have been sent. In base64, invalid bytes are
+// dropped.
 func (w word) appendASCII(b []byte) []byte {
 	for i := 0; i < len(w.text); i++ {
 		switch c := w.text[i]; {
@@ -179,9 +178,9 @@ func (w word) appendASCII(b []byte) []byte {
 	return b
 }
 
-// octets returns the text of a word in Q as it was sent. Summaries of earlier
-// versions have what was 8-bit in it as if it had been Windows-1252 in UTF-8.
-func (w word) octets() string {
+// rawText returns the original text of a Q-encoded word. Summaries written by earlier versions
+// store its 8-bit bytes converted from Windows-1252 to UTF-8.
+func (w word) rawText() string {
 	if charset.IsASCII(w.text) {
 		return w.text
 	}
@@ -194,21 +193,20 @@ func (w word) octets() string {
 		out = append(out, c)
 	}
 	if charset.NewDecoder(w.charset) == nil && !utf8.Valid(appendQ(nil, string(out))) {
-		return w.text // was UTF-8 already
+		return w.text // it was already UTF-8
 	}
 	return string(out)
 }
 
-// decodeText returns a text of a Summary as people read it, on one line.
+// decodeText decodes a string from a Summary for display, on one line.
 func decodeText(s string) string {
-	if isPlain(s) { // most are
+	if isPlain(s) { // the common case
 		return strings.TrimSpace(s)
 	}
 	return string(cleanText(bytes.TrimSpace([]byte(decodeWords(s)))))
 }
 
-// isPlain reports whether a text is in ASCII, and has neither encoded words nor control
-// characters.
+// isPlain reports whether s is ASCII without encoded words or control characters.
 func isPlain(s string) bool {
 	for i := range len(s) {
 		if s[i] < ' ' || s[i] >= 0x7f || s[i] == '?' && i > 0 && s[i-1] == '=' {
@@ -218,9 +216,8 @@ func isPlain(s string) bool {
 	return true
 }
 
-// SubjectText returns the subject as people read it: with its encoded words undone, on
-// one line, without control characters.
+// SubjectText returns the decoded subject on one line, without control characters.
 func (e *Envelope) SubjectText() string { return decodeText(e.Subject) }
 
-// decodeField does what decodeText does for a field's value, which it may change.
+// decodeField is like decodeText for a raw field value, which it may modify.
 func decodeField(value []byte) string { return decodeText(string(cleanField(value))) }

@@ -8,39 +8,37 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 )
 
-// A Thread is one of a Builder's.
+// A Thread is one thread produced by a Builder.
 type Thread struct {
 	nodes []node
 	top   int32
 }
 
-// Threads returns the threads of all messages, in their order. It is the last that a
-// Builder does.
+// Threads returns all threads in order. The Builder must not be used afterwards.
 func (b *Builder) Threads() []Thread {
 	order := b.inOrder()
-	var tops []int32
+	var roots []int32
 	switch b.algorithm {
 	case OrderedSubject:
 		b.bySubject(order)
-		tops = b.arrange(order)
+		roots = b.arrange(order)
 	case References:
 		b.prune(order)
 		b.merge(b.arrange(order))
-		tops = b.arrange(order)
+		roots = b.arrange(order)
 	case Refs:
 		b.prune(order)
-		tops = b.arrange(order)
-		b.byArrival(tops)
+		roots = b.arrange(order)
+		b.byArrival(roots)
 	}
-	threads := make([]Thread, len(tops))
-	for i, t := range tops {
+	threads := make([]Thread, len(roots))
+	for i, t := range roots {
 		threads[i] = Thread{b.nodes, t}
 	}
 	return threads
 }
 
-// inOrder returns the messages by the date they were sent, and then by number (RFC 5256
-// section 2.2).
+// inOrder returns the messages sorted by sent date and then by number (RFC 5256 section 2.2).
 func (b *Builder) inOrder() []int32 {
 	order := make([]int32, 0, b.messages)
 	for i := range b.nodes {
@@ -55,7 +53,7 @@ func (b *Builder) inOrder() []int32 {
 	return order
 }
 
-// bySubject makes the first message with a subject the parent of all others with it.
+// bySubject makes the first message with each subject the parent of all others with that subject.
 func (b *Builder) bySubject(order []int32) {
 	first := make(map[message.Key]int32)
 	for _, n := range order {
@@ -67,12 +65,12 @@ func (b *Builder) bySubject(order []int32) {
 	}
 }
 
-// prune is step 3 of REFERENCES: no dummy is left but at the top of a thread, with two
-// messages below it or more.
+// prune is step 3 of REFERENCES. It removes every dummy except at the root of a thread with two or
+// more children.
 func (b *Builder) prune(order []int32) {
 	children := make(map[int32]int)
 	for _, n := range order {
-		p := b.above(b.nodes[n].parent)
+		p := b.nearestMessage(b.nodes[n].parent)
 		if b.nodes[n].parent = p; b.nodes[p].dummy() {
 			children[p]++
 		}
@@ -84,9 +82,9 @@ func (b *Builder) prune(order []int32) {
 	}
 }
 
-// above returns the message that is next on the way up from n, n included, or the dummy at
-// the top. It shortens the way.
-func (b *Builder) above(n int32) int32 {
+// nearestMessage returns the closest real message at or above n, or else the dummy at the root. It
+// compresses the path.
+func (b *Builder) nearestMessage(n int32) int32 {
 	end := n
 	for b.nodes[end].dummy() && b.nodes[end].parent != 0 {
 		end = b.nodes[end].parent
@@ -97,8 +95,8 @@ func (b *Builder) above(n int32) int32 {
 	return end
 }
 
-// arrange puts the messages into the lists of their parents, in order, and returns the tops
-// of the threads, a dummy where its first child would be (steps 4 and 6).
+// arrange builds the ordered child lists and returns the thread roots. A dummy is sorted by its
+// first child (steps 4 and 6).
 func (b *Builder) arrange(order []int32) []int32 {
 	for i := range b.nodes {
 		b.nodes[i].child, b.nodes[i].next, b.nodes[i].mark = 0, 0, false
@@ -109,22 +107,22 @@ func (b *Builder) arrange(order []int32) []int32 {
 			b.nodes[n].next, b.nodes[p].child = b.nodes[p].child, n
 		}
 	}
-	var tops []int32
+	var roots []int32
 	for _, n := range order {
 		if p := b.nodes[n].parent; p == 0 {
-			tops = append(tops, n)
+			roots = append(roots, n)
 		} else if b.nodes[p].dummy() && !b.nodes[p].mark {
 			b.nodes[p].mark = true
-			tops = append(tops, p)
+			roots = append(roots, p)
 		}
 	}
-	return tops
+	return roots
 }
 
-// byArrival puts the thread last that has the latest message.
-func (b *Builder) byArrival(tops []int32) {
-	latest := make(map[int32]*node, len(tops))
-	for _, t := range tops {
+// byArrival sorts threads by the arrival of their latest message.
+func (b *Builder) byArrival(roots []int32) {
+	latest := make(map[int32]*node, len(roots))
+	for _, t := range roots {
 		last := &b.nodes[t]
 		for n := range (Thread{b.nodes, t}).walk {
 			if m := &b.nodes[n]; last.dummy() || cmp.Or(cmp.Compare(m.arrived, last.arrived), cmp.Compare(m.number, last.number)) > 0 {
@@ -133,13 +131,13 @@ func (b *Builder) byArrival(tops []int32) {
 		}
 		latest[t] = last
 	}
-	slices.SortFunc(tops, func(x, y int32) int {
+	slices.SortFunc(roots, func(x, y int32) int {
 		m, n := latest[x], latest[y]
 		return cmp.Or(cmp.Compare(m.arrived, n.arrived), cmp.Compare(m.number, n.number))
 	})
 }
 
-// walk goes through a thread, parents first.
+// walk traverses a thread in preorder.
 func (t Thread) walk(yield func(int32) bool) {
 	for n := t.top; yield(n); {
 		if t.nodes[n].child != 0 {
@@ -156,7 +154,7 @@ func (t Thread) walk(yield func(int32) bool) {
 	}
 }
 
-// Append appends the thread as a thread-list of RFC 5256 section 5.
+// Append appends the thread as a thread-list (RFC 5256 section 5).
 func (t Thread) Append(b []byte) []byte {
 	b = append(b, '(')
 	for n := t.top; ; {
@@ -176,7 +174,7 @@ func (t Thread) Append(b []byte) []byte {
 		}
 		for n != t.top && t.nodes[n].next == 0 {
 			up := t.nodes[n].parent
-			if t.nodes[up].child != n { // the last of several
+			if t.nodes[up].child != n { // the last of several siblings
 				b = append(b, ')')
 			}
 			n = up

@@ -2,21 +2,21 @@ package thread
 
 import "github.com/covey-mail/covey/internal/message"
 
-// merge is step 5 of REFERENCES: threads with the same base subject become one. Who is
-// whose child is right after it, their lists are not.
-func (b *Builder) merge(tops []int32) {
+// merge is step 5 of REFERENCES: it merges threads with the same base subject. It updates the
+// parent pointers but not the child lists.
+func (b *Builder) merge(roots []int32) {
 	table := make(map[message.Key]int32)
-	for _, t := range tops { // 5.B
+	for _, t := range roots { // 5.B
 		subject := b.subject(t)
 		if subject == 0 {
 			continue
 		}
 		old, ok := table[subject]
-		if m, n := &b.nodes[old], &b.nodes[t]; !ok || !m.dummy() && (n.dummy() || m.answer && !n.answer) {
+		if m, n := &b.nodes[old], &b.nodes[t]; !ok || !m.dummy() && (n.dummy() || m.isReply && !n.isReply) {
 			table[subject] = t
 		}
 	}
-	for _, t := range tops { // 5.C
+	for _, t := range roots { // 5.C
 		subject := b.subject(t)
 		if old := table[subject]; subject != 0 && old != t {
 			table[subject] = b.join(old, t)
@@ -24,7 +24,7 @@ func (b *Builder) merge(tops []int32) {
 	}
 }
 
-// subject returns the base subject of a thread; 0: it has none.
+// subject returns the base subject of a thread, or 0 if it has none.
 func (b *Builder) subject(top int32) message.Key {
 	if b.nodes[top].dummy() {
 		top = b.nodes[top].child
@@ -32,7 +32,7 @@ func (b *Builder) subject(top int32) message.Key {
 	return b.nodes[top].subject
 }
 
-// join makes one thread of two, and returns its top.
+// join merges two threads and returns the new root.
 func (b *Builder) join(old, t int32) int32 {
 	m, n := &b.nodes[old], &b.nodes[t]
 	switch {
@@ -40,7 +40,7 @@ func (b *Builder) join(old, t int32) int32 {
 		for c := n.child; c != 0; c = b.nodes[c].next {
 			b.nodes[c].parent = old
 		}
-	case m.dummy(), n.answer && !m.answer:
+	case m.dummy(), n.isReply && !m.isReply:
 		n.parent = old
 	default:
 		both := b.add()

@@ -1,13 +1,11 @@
-// Package thread puts messages into threads as IMAP's THREAD wants them:
-// ORDEREDSUBJECT and REFERENCES (RFC 5256 section 3), and REFS
-// (draft-ietf-morg-inthread-01 section 4).
+// Package thread implements the algorithms of IMAP's THREAD command: ORDEREDSUBJECT and REFERENCES
+// (RFC 5256 section 3), and REFS (draft-ietf-morg-inthread-01 section 4).
 //
-// It is pure: no I/O, no clock. Whatever the messages refer to, n of them take n log n
-// time, every one is in one thread, once, and none is above itself.
+// It is pure: it has no I/O and no clock. Whatever the messages refer to, threading n of them takes
+// O(n log n) time, each appears exactly once, and there are no cycles.
 //
-// Limits: of the ids that messages refer to and no message has, a Builder keeps 65,536
-// and four for each message; it goes over others. It takes about 100 octets for each
-// message and each such id.
+// Limits: a Builder tracks 65,536 referenced IDs that belong to no message, plus four per message,
+// and ignores the rest. It uses about 100 bytes for each message and each such ID.
 package thread
 
 import (
@@ -16,67 +14,67 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 )
 
-// An Algorithm says what makes a thread.
+// An Algorithm selects how messages are grouped into threads.
 type Algorithm uint8
 
 const (
-	OrderedSubject Algorithm = iota // one subject
-	References                      // replies, and subjects where those are not enough
-	Refs                            // replies alone; the thread with the latest message is last
+	OrderedSubject Algorithm = iota // by subject only
+	References                      // by references, then by subject
+	Refs                            // by references only; threads are sorted by their latest message
 )
 
-// How many ids without a message are kept.
+// Limits on the tracked IDs that belong to no message.
 const (
 	maxMissing        = 1 << 16
 	missingPerMessage = 4
 )
 
-// A Builder takes messages and gives their threads. It is for one goroutine.
+// A Builder collects messages and builds their threads. It is not safe for concurrent use.
 type Builder struct {
 	algorithm Algorithm
-	nodes     []node // the first one is nobody: 0 stands for none
+	nodes     []node // nodes[0] is unused, so that index 0 means none
 	paths     paths
 	ids       map[message.Key]int32
 	messages  int
 }
 
-// A node is a message, or an id that others refer to and no message has: a dummy.
+// A node is a message, or a dummy for an ID that is referenced but belongs to no message.
 type node struct {
 	number  uint32 // 0: a dummy
 	parent  int32
-	child   int32 // the first one
-	next    int32 // child of the same parent
+	child   int32 // first child
+	next    int32 // next sibling
 	sent    int64
 	arrived int64
 	subject message.Key
-	answer  bool
-	mark    bool // it has or had children; when lists are made: it is in one
+	isReply bool
+	mark    bool // has or had children; in arrange: already listed as a root
 }
 
 func (n *node) dummy() bool { return n.number == 0 }
 
-// New returns a Builder without messages.
+// New returns an empty Builder.
 func New(a Algorithm) *Builder {
 	return &Builder{algorithm: a, nodes: make([]node, 1), paths: make(paths, 1), ids: make(map[message.Key]int32)}
 }
 
-// Add takes a message in. They come in the order of the mailbox, and number, which is what
-// a message is called in the answer, ascends. arrived is its internal date in Unix
-// seconds. The heading is not kept.
+// Add adds a message. Messages must be added in mailbox order, with ascending number, which
+// identifies the message in the response. arrived is its internal date in Unix seconds. Add does
+// not retain h.
 func (b *Builder) Add(number uint32, arrived int64, h *message.Heading) {
-	n := b.own(h.ID)
+	n := b.nodeFor(h.ID)
 	m := &b.nodes[n]
 	m.number, m.arrived, m.sent = number, arrived, cmp.Or(h.Sent, arrived)
-	m.subject, m.answer = h.Subject, h.Answer
+	m.subject, m.isReply = h.Subject, h.Answer
 	b.messages++
 	if b.algorithm != OrderedSubject {
-		b.refer(n, h.Parents)
+		b.linkReferences(n, h.Parents)
 	}
 }
 
-// own returns the node of a new message. One without an id, or with that of an earlier
-// message, is nobody's parent.
-func (b *Builder) own(id message.Key) int32 {
+// nodeFor returns the node for a new message. A message without an ID, or with a duplicate ID,
+// cannot be referenced.
+func (b *Builder) nodeFor(id message.Key) int32 {
 	if id == 0 || b.algorithm == OrderedSubject {
 		return b.add()
 	}
@@ -84,11 +82,11 @@ func (b *Builder) own(id message.Key) int32 {
 	if known && b.nodes[n].dummy() {
 		return n
 	}
-	own := b.add()
+	created := b.add()
 	if !known {
-		b.ids[id] = own
+		b.ids[id] = created
 	}
-	return own
+	return created
 }
 
 func (b *Builder) add() int32 {
@@ -97,9 +95,9 @@ func (b *Builder) add() int32 {
 	return int32(len(b.nodes) - 1)
 }
 
-// refer is step 1 of REFERENCES: each id that the message refers to is a child of the one
-// before, unless it has a parent already, and the message is a child of the last.
-func (b *Builder) refer(n int32, ids []message.Key) {
+// linkReferences is step 1 of REFERENCES. Each referenced ID becomes a child of the previous one,
+// unless it already has a parent, and the message becomes a child of the last.
+func (b *Builder) linkReferences(n int32, ids []message.Key) {
 	last := int32(0)
 	for _, id := range ids {
 		r, known := b.ids[id]
@@ -127,7 +125,7 @@ func (b *Builder) refer(n int32, ids []message.Key) {
 	}
 }
 
-// link makes a node that has no parent a child, but not of itself, nor of what is below it.
+// link makes the parentless node n a child of parent, unless that would create a cycle.
 func (b *Builder) link(n, parent int32) {
 	if n == parent || b.nodes[n].mark && b.paths.root(parent) == n {
 		return

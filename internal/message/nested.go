@@ -6,16 +6,16 @@ import (
 	"slices"
 )
 
-// A message within a message may stand there in base64 or quoted-printable: a message/global
-// (RFC 6532 section 3.5), and a message/rfc822 of a program that does not know better. To a
-// Summary that is stored its content is a text. Whoever asks for more has it decoded and read,
-// to one level: another such message in it stays a text.
+// A nested message may be encoded in base64 or quoted-printable. That is allowed for message/global
+// (RFC 6532 section 3.5), and some software also does it for message/rfc822. A stored Summary
+// treats its content as text. It is decoded and parsed on demand, one level deep: an encoded
+// message inside it remains text.
 
-// Unpack returns s with the structure of messages in a transfer encoding: s itself if there are
-// none. What is returned is to be shown: offsets in such a message count from where its decoded
-// form begins. Errors are those of src.
+// Unpack returns s with the structure of its transfer-encoded nested messages filled in, or s
+// itself if there are none. The result is for display only: offsets inside such a message are
+// relative to its decoded form. Errors come from src.
 func (s *Summary) Unpack(src Source) (*Summary, error) {
-	if !s.Root.holdsPacked() {
+	if !s.Root.hasEncodedMessage() {
 		return s, nil
 	}
 	r, err := src.Open()
@@ -31,8 +31,8 @@ func (s *Summary) Unpack(src Source) (*Summary, error) {
 	return &out, nil
 }
 
-// packed reports whether p is a message in a transfer encoding.
-func (p *Part) packed() bool {
+// isEncodedMessage reports whether p is a nested message with a transfer encoding.
+func (p *Part) isEncodedMessage() bool {
 	if p.Message == nil {
 		return false
 	}
@@ -40,18 +40,18 @@ func (p *Part) packed() bool {
 	return dec != nil
 }
 
-func (p *Part) holdsPacked() bool {
-	return p.packed() || p.Message != nil && p.Message.Root.holdsPacked() || slices.ContainsFunc(p.Parts, (*Part).holdsPacked)
+func (p *Part) hasEncodedMessage() bool {
+	return p.isEncodedMessage() || p.Message != nil && p.Message.Root.hasEncodedMessage() || slices.ContainsFunc(p.Parts, (*Part).hasEncodedMessage)
 }
 
-// unpack returns p with what Unpack is for. r has prefix octets before the message.
+// unpack implements Unpack for p. In r, the message starts at offset prefix.
 func (p *Part) unpack(r io.ReaderAt, prefix int64) (*Part, error) {
-	if !p.holdsPacked() {
+	if !p.hasEncodedMessage() {
 		return p, nil
 	}
 	q := *p
-	if p.packed() {
-		inner, _, err := p.inner(r, prefix, readWhole)
+	if p.isEncodedMessage() {
+		inner, _, err := p.inner(r, prefix, parseFull)
 		if err != nil {
 			return nil, err
 		}
@@ -75,24 +75,24 @@ func (p *Part) unpack(r io.ReaderAt, prefix int64) (*Part, error) {
 	return &q, nil
 }
 
-// packedOn returns the message in a transfer encoding that a part number leads into, and what
-// is left of the number there; nil if there is none. ofMessage: what is asked for is not the
-// last part itself, but the header or the text of the message that it is.
-func (s *Summary) packedOn(path []int, ofMessage bool) (*Part, []int) {
+// encodedMessageOn returns the transfer-encoded message that a part number leads into, and the rest
+// of the number, or nil if there is none. ofMessage means that the request is for the HEADER or
+// TEXT of the last part rather than for the part itself.
+func (s *Summary) encodedMessageOn(path []int, ofMessage bool) (*Part, []int) {
 	for i := range path {
 		rest := path[i+1:]
 		p := s.find(path[:i+1])
 		if p == nil {
 			break
-		} else if p.packed() && (ofMessage || len(rest) > 0) {
+		} else if p.isEncodedMessage() && (ofMessage || len(rest) > 0) {
 			return p, rest
 		}
 	}
 	return nil, nil
 }
 
-// inner reads the message that stands in p, which is packed, and returns it with its decoded
-// form. r has prefix octets before the message that p is in.
+// inner parses the encoded message in p and returns its Summary and its decoded bytes. In r, the
+// outer message starts at offset prefix.
 func (p *Part) inner(r io.ReaderAt, prefix int64, parse func(io.Reader) (*Summary, error)) (*Summary, io.ReaderAt, error) {
 	d := &decodedReader{open: func() io.Reader {
 		decoded, _ := NewTransferReader(exactly(r, span{prefix + p.BodyOffset(), prefix + p.end()}), p.Encoding)
@@ -102,15 +102,15 @@ func (p *Part) inner(r io.ReaderAt, prefix int64, parse func(io.Reader) (*Summar
 	return s, d, err
 }
 
-// A decodedReader gives the octets that a stream has when it is read anew. It is made for
-// reading forward: to go back it begins again.
+// A decodedReader provides random access to a stream. It is meant for reading forward: to go back,
+// it reopens the stream.
 type decodedReader struct {
 	open func() io.Reader
-	r    io.Reader // at offset at; nil: not open
+	r    io.Reader // positioned at offset at; nil if not open
 	at   int64
 }
 
-// ReadAt implements io.ReaderAt, for one goroutine.
+// ReadAt implements io.ReaderAt, but is not safe for concurrent use.
 func (d *decodedReader) ReadAt(b []byte, off int64) (int, error) {
 	if d.r == nil || off < d.at {
 		d.r, d.at = d.open(), 0

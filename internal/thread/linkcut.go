@@ -1,30 +1,28 @@
 package thread
 
-// Paths answer which node is at the top of a tree, while trees are joined and cut: a
-// link/cut tree (Sleator and Tarjan, 1983). To walk up from each message would take n²
-// steps for a chain of n.
+// paths is a link/cut tree (Sleator and Tarjan, 1983), which finds the root of a node while trees
+// are being joined and split. Walking up from each message would take n² steps for a chain of n.
 //
-// Each tree is divided into paths that lead downwards. The nodes of a path are in a
-// splay tree, the upper ones to the left; the root of that has the parent of the path's
-// top node in up.
+// Each tree is divided into downward paths. The nodes of a path form a splay tree, with ancestors
+// to the left. At the root of the splay tree, up points to the parent of the path's top node.
 type paths []path
 
 type path struct{ up, left, right int32 }
 
-// link puts a node without parent, and all below it, under another tree's node.
+// link attaches the root n, with its subtree, to a node of another tree.
 func (p paths) link(n, parent int32) {
 	p.expose(n)
 	p[n].up = parent
 }
 
-// cut takes a node, and all below it, from its parent.
+// cut detaches a node, with its subtree, from its parent.
 func (p paths) cut(n int32) {
 	p.expose(n)
 	p[p[n].left].up = 0
 	p[n].left = 0
 }
 
-// root returns the top of a node's tree.
+// root returns the root of a node's tree.
 func (p paths) root(n int32) int32 {
 	if p[n] == (path{}) {
 		return n
@@ -33,11 +31,11 @@ func (p paths) root(n int32) int32 {
 	for p[n].left != 0 {
 		n = p[n].left
 	}
-	p.splay(n) // or the next time takes as long
+	p.splay(n) // required for the amortized time bound
 	return n
 }
 
-// expose makes one path of all from the top down to n, and n the root of its splay tree.
+// expose joins all nodes from the root down to n into one path, and splays n.
 func (p paths) expose(n int32) {
 	below := int32(0)
 	for at := n; at != 0; at = p[at].up {
@@ -68,7 +66,7 @@ func (p paths) isRoot(n int32) bool {
 	return up == 0 || p[up].left != n && p[up].right != n
 }
 
-// rotate puts n in the place of the node above it.
+// rotate rotates n above its parent in the splay tree.
 func (p paths) rotate(n int32) {
 	up := p[n].up
 	top := p[up].up

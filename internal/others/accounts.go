@@ -7,19 +7,19 @@ import (
 	"strings"
 )
 
-// An Account is a mailbox that every server has, with the same hash of the same
-// password: its local part.
+// An Account is a mailbox that is created on every server with the same password hash. The password
+// is the local part of the address.
 type Account struct{ Address, Hash string }
 
-// Domain is that of all accounts.
+// Domain is the domain of all accounts.
 const Domain = "example.org"
 
-// Pattern has the addresses of Accounts("user", …), as package bench takes them.
+// Pattern is the address pattern of Accounts("user", …), in the form that package bench expects.
 const Pattern = "user%05d@" + Domain
 
-// Accounts returns count accounts name00000@example.org and so on. The scheme
-// is one that both servers verify at each log-in and that costs next to nothing,
-// so that the sessions are measured and not the hash.
+// Accounts returns count accounts, starting with name00000@example.org. The hash scheme is one that
+// both servers verify at each login at almost no cost, so that benchmarks measure the sessions and
+// not the hash.
 func Accounts(name string, count int) []Account {
 	list := make([]Account, count)
 	for i := range list {
@@ -31,7 +31,7 @@ func Accounts(name string, count int) []Account {
 	return list
 }
 
-// Lines are the accounts as covey user import takes them.
+// Lines formats the accounts as input for covey user import.
 func Lines(accounts []Account) string {
 	var lines strings.Builder
 	for _, a := range accounts {

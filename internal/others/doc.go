@@ -1,5 +1,5 @@
-// Package others gets other people's servers from Debian's packages and starts them, so that Covey
-// can be measured and tried beside them: Postfix, its smtp-sink, sendmail, Dovecot and MariaDB.
-// Nothing is installed on this machine. Postfix and Dovecot are configured as somebody who cares about
-// speed would.
+// Package others downloads third-party servers from Debian packages and starts them, so that Covey
+// can be benchmarked against them and tested with them: Postfix and its smtp-sink, sendmail,
+// Dovecot and MariaDB. Nothing is installed on the host. Postfix and Dovecot are tuned for speed,
+// as an experienced operator would tune them.
 package others

@@ -18,10 +18,10 @@ import (
 //go:embed dovecot.conf
 var dovecotConf string
 
-// DovecotBin is where Debian has the program.
+// DovecotBin is the path of the binary on Debian.
 const DovecotBin = "/usr/sbin/dovecot"
 
-// StartDovecot starts Dovecot on loopback with the accounts, its data below dir.
+// StartDovecot starts Dovecot on loopback with the given accounts and its data under dir.
 func StartDovecot(ctx context.Context, dir string, accounts []Account) (*Server, error) {
 	addr := make(map[string]string)
 	for _, p := range []string{"imap", "pop3", "lmtp", "auth"} {
@@ -33,7 +33,8 @@ func StartDovecot(ctx context.Context, dir string, accounts []Account) (*Server,
 	return RunDovecot(ctx, dir, addr, accounts)
 }
 
-// DovecotMissing is an error that says how to get what Dovecot lacks here, nil if all is there.
+// DovecotMissing returns an error with installation advice if part of Dovecot is missing, and nil
+// otherwise.
 func DovecotMissing() error {
 	for _, bin := range []string{DovecotBin, "/usr/lib/dovecot/lmtp", "/usr/lib/dovecot/imap", "/usr/lib/dovecot/pop3"} {
 		if !Executable(bin) {
@@ -43,8 +44,8 @@ func DovecotMissing() error {
 	return nil
 }
 
-// RunDovecot is StartDovecot with the addresses of imap, pop3, lmtp and, where another server asks
-// it about log-ins, auth. They have one host.
+// RunDovecot is like StartDovecot with explicit addresses for imap, pop3, lmtp and, if another
+// server authenticates through it, auth. All addresses must have the same host.
 func RunDovecot(ctx context.Context, dir string, addr map[string]string, accounts []Account) (*Server, error) {
 	if err := DovecotMissing(); err != nil {
 		return nil, err
@@ -72,8 +73,8 @@ func RunDovecot(ctx context.Context, dir string, addr map[string]string, account
 	return s, nil
 }
 
-// writeDovecot writes the configuration and the accounts and returns the path of
-// the first.
+// writeDovecot writes the configuration and the user database, and returns the configuration's
+// path.
 func writeDovecot(dir string, settings map[string]any, owner *user.User, accounts []Account) (string, error) {
 	mail := filepath.Join(dir, "mail")
 	for _, d := range []string{dir, mail, filepath.Join(dir, "run"), filepath.Join(dir, "state")} {
@@ -106,8 +107,8 @@ func writeDovecot(dir string, settings map[string]any, owner *user.User, account
 	return conf, errors.Join(err, f.Close())
 }
 
-// mailOwner is who the mail belongs to: the user mail, which every Debian has, or
-// without root whoever runs this.
+// mailOwner returns the user who owns the mail: Debian's "mail" user, or the current user if not
+// running as root.
 func mailOwner() (*user.User, error) {
 	if os.Geteuid() != 0 {
 		return user.Current()

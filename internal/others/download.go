@@ -12,14 +12,14 @@ import (
 	"strings"
 )
 
-// Download fetches one of Debian's packages, with all that it needs and this machine lacks, and
-// returns the files. Those that are in dir already are not fetched again. Nothing is installed.
+// Download downloads a Debian package and the dependencies that this machine lacks, and returns the
+// files. It reuses an earlier download in dir. Nothing is installed.
 func Download(ctx context.Context, pkg, dir string) ([]string, error) {
 	dir = filepath.Join(dir, pkg)
 	if debs, err := filepath.Glob(filepath.Join(dir, "*.deb")); err != nil || len(debs) > 0 {
 		return debs, err
 	}
-	part := dir + ".part" // what is broken off does not count
+	part := dir + ".part" // so that an interrupted download is not reused
 	if err := errors.Join(os.RemoveAll(part), os.MkdirAll(filepath.Join(part, "partial"), 0o755)); err != nil {
 		return nil, err
 	}
@@ -33,8 +33,8 @@ func Download(ctx context.Context, pkg, dir string) ([]string, error) {
 	return filepath.Glob(filepath.Join(dir, "*.deb"))
 }
 
-// Prefix returns a folder below dir that has one of Debian's packages unpacked, with all that it
-// needs and this machine lacks. It fetches them if they are not there. Nothing is installed.
+// Prefix returns a directory under dir in which a Debian package and the dependencies that this
+// machine lacks are unpacked. It downloads them if necessary. Nothing is installed.
 func Prefix(ctx context.Context, pkg, dir string) (string, error) {
 	prefix := filepath.Join(dir, pkg+".root")
 	if _, err := os.Stat(prefix); err == nil {
@@ -44,7 +44,7 @@ func Prefix(ctx context.Context, pkg, dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	part := prefix + ".part" // what is broken off does not count
+	part := prefix + ".part" // so that an interrupted unpacking is not reused
 	if err := errors.Join(os.RemoveAll(part), os.MkdirAll(part, 0o755)); err != nil {
 		return "", err
 	}
@@ -56,9 +56,9 @@ func Prefix(ctx context.Context, pkg, dir string) (string, error) {
 	return prefix, errors.Join(os.Chmod(part, 0o755), os.Rename(part, prefix))
 }
 
-// libraryPath is LD_LIBRARY_PATH for the programs of a prefix.
+// libraryPath returns the LD_LIBRARY_PATH setting for the programs in a prefix.
 func libraryPath(prefix string) string {
-	dirs, _ := filepath.Glob(filepath.Join(prefix, "usr/lib/*-linux-gnu*")) // the pattern is right
+	dirs, _ := filepath.Glob(filepath.Join(prefix, "usr/lib/*-linux-gnu*")) // the pattern is valid
 	more, _ := filepath.Glob(filepath.Join(prefix, "lib/*-linux-gnu*"))
 	path := filepath.Join(prefix, "usr/lib")
 	for _, d := range append(dirs, more...) {
@@ -67,13 +67,13 @@ func libraryPath(prefix string) string {
 	return "LD_LIBRARY_PATH=" + path
 }
 
-// packageVersion is what stands in the name of a package's file.
+// packageVersion returns the version in the name of a .deb file.
 func packageVersion(deb string) string {
 	f := strings.Split(filepath.Base(deb), "_")
 	if len(f) < 2 {
 		return "unknown"
 	}
-	version, err := url.PathUnescape(f[1]) // a colon is %3a there
+	version, err := url.PathUnescape(f[1]) // a colon is written as %3a
 	if err != nil {
 		return f[1]
 	}

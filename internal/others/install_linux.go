@@ -14,10 +14,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Install installs packages in a copy of this machine below dir, and returns its root. So servers
-// that exclude each other run with the paths, users and settings that Debian gives them, and the
-// machine itself stays as it is. It needs root, and a mount namespace that ends with the caller;
-// dir is to be in a tmpfs of that namespace, which takes what is written into the copy.
+// Install installs packages into an overlay of this machine's root under dir, and returns the
+// overlay's root. Conflicting servers can then run with Debian's paths, users and settings, without
+// changing the machine. It requires root and a mount namespace that ends with the caller. dir must
+// be on a tmpfs in that namespace, which receives the overlay's writes.
 func Install(ctx context.Context, dir, hostname string, debs []string) (root string, err error) {
 	root = filepath.Join(dir, "root")
 	upper, work := filepath.Join(dir, "upper"), filepath.Join(dir, "work")
@@ -32,8 +32,8 @@ func Install(ctx context.Context, dir, hostname string, debs []string) (root str
 	}
 	host, _, _ := strings.Cut(hostname, ".")
 	errs := []error{
-		mount("proc", filepath.Join(root, "proc"), ""), devices(filepath.Join(root, "dev")), os.Chmod(filepath.Join(root, "tmp"), 0o1777),
-		os.WriteFile(filepath.Join(root, "usr/sbin/policy-rc.d"), []byte("#!/bin/sh\nexit 101\n"), 0o755), // nothing starts by itself
+		mount("proc", filepath.Join(root, "proc"), ""), createDevices(filepath.Join(root, "dev")), os.Chmod(filepath.Join(root, "tmp"), 0o1777),
+		os.WriteFile(filepath.Join(root, "usr/sbin/policy-rc.d"), []byte("#!/bin/sh\nexit 101\n"), 0o755), // do not start services
 		os.WriteFile(filepath.Join(root, "etc/hosts"), []byte("127.0.0.1 "+hostname+" "+host+" localhost\n"), 0o644),
 		os.WriteFile(filepath.Join(root, "etc/mailname"), []byte(hostname+"\n"), 0o644),
 		os.Mkdir(filepath.Join(root, "run/debs"), 0o755),
@@ -64,8 +64,8 @@ func mount(kind, at, options string) error {
 	return nil
 }
 
-// devices makes those that every program may count on (null(4), random(4)).
-func devices(dir string) error {
+// createDevices creates the device nodes that every program expects (null(4), random(4)).
+func createDevices(dir string) error {
 	var errs []error
 	for name, minor := range map[string]uint32{"null": 3, "zero": 5, "full": 7, "random": 8, "urandom": 9} {
 		path := filepath.Join(dir, name)

@@ -14,8 +14,8 @@ import (
 
 const mariadbd = "usr/sbin/mariadbd"
 
-// FetchMariaDB unpacks Debian's package below dir, unless it is there or installed, and returns its
-// prefix.
+// FetchMariaDB unpacks the Debian package under dir, unless it is already unpacked or installed,
+// and returns its prefix.
 func FetchMariaDB(ctx context.Context, dir string) (string, error) {
 	if Executable("/" + mariadbd) {
 		return "/", nil
@@ -27,9 +27,8 @@ func FetchMariaDB(ctx context.Context, dir string) (string, error) {
 	return prefix, nil
 }
 
-// StartMariaDB starts MariaDB with an empty database, its data below dir; what an earlier one left
-// there is removed. Whoever reaches addr may do anything there: it is for networks that nobody else
-// is in.
+// StartMariaDB starts MariaDB with an empty database under dir, removing any earlier data. There is
+// no authentication, so addr must be on a private network.
 func StartMariaDB(ctx context.Context, prefix, dir, addr string) (*Server, error) {
 	bin := filepath.Join(prefix, mariadbd)
 	if !Executable(bin) {
@@ -43,8 +42,9 @@ func StartMariaDB(ctx context.Context, prefix, dir, addr string) (*Server, error
 	if err := errors.Join(os.RemoveAll(data), os.MkdirAll(data, 0o700)); err != nil {
 		return nil, err
 	}
-	// No tables of rights, which would have to be made first. The paper has 500 connections; here each agent that
-	// waits for a node that is down holds one, for its lock, and is not to keep others from asking.
+	// Skip the grant tables, which would have to be created first. The paper uses 500 connections.
+	// We allow more, because each agent that waits for an unavailable node holds one for its lock
+	// and must not block other queries.
 	cmd := exec.Command(bin, "--no-defaults", "--user=root", "--datadir="+data, "--socket="+filepath.Join(dir, "sock"), "--pid-file="+filepath.Join(dir, "pid"),
 		"--bind-address="+host, "--port="+port, "--skip-grant-tables", "--skip-name-resolve", "--max-connections=5000",
 		"--lc-messages-dir="+filepath.Join(prefix, "usr/share/mysql"), "--character-sets-dir="+filepath.Join(prefix, "usr/share/mysql/charsets"))
@@ -57,7 +57,7 @@ func StartMariaDB(ctx context.Context, prefix, dir, addr string) (*Server, error
 	return s, nil
 }
 
-// mariadbVersion is the number in what the program says of itself: its path, Ver, that, and much more.
+// mariadbVersion extracts the version number, which follows "Ver", from the output of --version.
 func mariadbVersion(line string) string {
 	_, rest, _ := strings.Cut(line, " Ver ")
 	version, _, _ := strings.Cut(rest, " ")

@@ -21,18 +21,18 @@ var postfixMain string
 //go:embed postfix.master
 var postfixMaster string
 
-// A Postfix is how Postfix runs: it takes mail from this host and sends all of it to a
-// sink, but what is for the accounts if it can.
+// Postfix configures a Postfix instance that accepts mail from this host and sends it to a sink,
+// except for the accounts' mail if LMTP or Maps is set.
 type Postfix struct {
 	Sink  string
-	Conns int    // to the sink, and to LMTP
-	LMTP  string // takes mail for the accounts; empty: the sink takes it too
-	Maps  string // answers where each account's mail goes instead; empty: nobody does
-	Auth  string // where Dovecot looks after log-ins; empty: there are none
+	Conns int    // connections to the sink, and to LMTP
+	LMTP  string // LMTP server for the accounts; empty: use the sink
+	Maps  string // socketmap server that routes each account's mail instead; optional
+	Auth  string // Dovecot's authentication service; empty: no authentication
 }
 
-// StartPostfix starts Postfix on loopback, with its data below dir. Where it is not installed
-// it is unpacked into prefix.
+// StartPostfix starts Postfix on loopback with its data under dir. If it is not installed, it is
+// unpacked into prefix.
 func StartPostfix(ctx context.Context, prefix, dir string, p Postfix) (*Server, error) {
 	if os.Geteuid() != 0 {
 		return nil, fmt.Errorf("postfix %w", ErrNeedsRoot)
@@ -48,22 +48,22 @@ func StartPostfix(ctx context.Context, prefix, dir string, p Postfix) (*Server, 
 	})
 }
 
-// A PostfixSetup is a Postfix with a configuration of the caller's.
+// PostfixSetup configures a Postfix instance with the caller's own main.cf.
 type PostfixSetup struct {
-	Prefix   string // where it is unpacked if it is not installed
-	Dir      string // of its data
-	Addr     string // where it takes mail
-	Main     string // template of main.cf, which gets Settings, and Dir and Prefix
+	Prefix   string // where to unpack Postfix if it is not installed
+	Dir      string // data directory
+	Addr     string // SMTP listen address
+	Main     string // template for main.cf; it receives Settings, Dir and Prefix
 	Settings map[string]any
 }
 
-// FetchPostfix unpacks Debian's package into prefix, unless it is there or installed.
+// FetchPostfix unpacks the Debian package into prefix, unless it is already unpacked or installed.
 func FetchPostfix(ctx context.Context, prefix string) error {
 	_, err := findPostfix(ctx, prefix)
 	return err
 }
 
-// RunPostfix starts a Postfix. It needs root.
+// RunPostfix starts Postfix. It requires root.
 func RunPostfix(ctx context.Context, p PostfixSetup) (*Server, error) {
 	root, err := findPostfix(ctx, p.Prefix)
 	if err != nil {
@@ -72,7 +72,7 @@ func RunPostfix(ctx context.Context, p PostfixSetup) (*Server, error) {
 	_, port, _ := net.SplitHostPort(p.Addr)
 	settings := map[string]any{"Dir": p.Dir, "Prefix": strings.TrimSuffix(root, "/"), "Port": port}
 	maps.Copy(settings, p.Settings)
-	if err := errors.Join(postfixFolders(p.Dir), writeTemplate(filepath.Join(p.Dir, "main.cf"), p.Main, settings),
+	if err := errors.Join(createQueueDirs(p.Dir), writeTemplate(filepath.Join(p.Dir, "main.cf"), p.Main, settings),
 		writeTemplate(filepath.Join(p.Dir, "master.cf"), postfixMaster, settings)); err != nil {
 		return nil, err
 	}
@@ -88,8 +88,8 @@ func RunPostfix(ctx context.Context, p PostfixSetup) (*Server, error) {
 	return s, nil
 }
 
-// postfixFolders makes the folders of a queue, with the owners that Postfix asks for.
-func postfixFolders(dir string) error {
+// createQueueDirs creates the queue directories with the owners that Postfix requires.
+func createQueueDirs(dir string) error {
 	owner, err := user.Lookup("news")
 	if err != nil {
 		return err

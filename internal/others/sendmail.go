@@ -14,20 +14,21 @@ import (
 //go:embed sendmail.cf
 var sendmailConf string
 
-// A Sendmail is how sendmail runs: it takes mail for Domain and has an agent deliver it.
+// Sendmail configures a sendmail instance that accepts mail for Domain and passes it to a delivery
+// agent.
 type Sendmail struct {
-	Prefix string // of FetchSendmail
-	Dir    string // of its data
-	Addr   string // where it takes mail
-	Host   string // its name
-	Agent  string // path of the program that delivers
-	Args   string // its command line, the name first: $g is the sender, $u the recipient
+	Prefix string // from FetchSendmail
+	Dir    string // data directory
+	Addr   string // SMTP listen address
+	Host   string // host name
+	Agent  string // path of the delivery agent
+	Args   string // its command line, including the name: $g is the sender, $u the recipient
 
-	QueueLA, RefuseLA int // load averages from which mail is only queued, and refused
+	QueueLA, RefuseLA int // load averages at which mail is only queued, and is refused
 }
 
-// FetchSendmail unpacks Debian's package below dir, unless it is there or installed, and returns its
-// prefix.
+// FetchSendmail unpacks the Debian package under dir, unless it is already unpacked or installed,
+// and returns its prefix.
 func FetchSendmail(ctx context.Context, dir string) (string, error) {
 	if _, err := sendmailBin("/"); err == nil {
 		return "/", nil
@@ -40,7 +41,7 @@ func FetchSendmail(ctx context.Context, dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return prefix, os.Chmod(bin, 0o755) // with a group of its own it would not look for libraries here
+	return prefix, os.Chmod(bin, 0o755) // a setgid binary would ignore LD_LIBRARY_PATH
 }
 
 func sendmailBin(prefix string) (string, error) {
@@ -52,7 +53,7 @@ func sendmailBin(prefix string) (string, error) {
 	return "", errors.New("no sendmail in " + prefix)
 }
 
-// StartSendmail starts sendmail. It needs root.
+// StartSendmail starts sendmail. It requires root.
 func StartSendmail(ctx context.Context, s Sendmail) (*Server, error) {
 	bin, err := sendmailBin(s.Prefix)
 	if err != nil {
@@ -78,12 +79,13 @@ func StartSendmail(ctx context.Context, s Sendmail) (*Server, error) {
 	return server, nil
 }
 
-// sendmailVersion is that of the package: the program tells its own to a mail system only.
+// sendmailVersion returns the package version, because the binary reports its own only on a
+// configured mail system.
 func sendmailVersion(prefix string) string {
 	if prefix == "/" {
 		return Version("dpkg-query", "--show", "--showformat=${Version}", "sendmail-bin")
 	}
-	debs, _ := filepath.Glob(filepath.Join(filepath.Dir(prefix), "sendmail-bin", "sendmail-bin_*.deb")) // the pattern is right
+	debs, _ := filepath.Glob(filepath.Join(filepath.Dir(prefix), "sendmail-bin", "sendmail-bin_*.deb")) // the pattern is valid
 	if len(debs) == 0 {
 		return "unknown"
 	}

@@ -16,30 +16,31 @@ import (
 	"time"
 )
 
-// A Server is one of those that are started here, running.
+// A Server is a running server that this package started.
 type Server struct {
 	Name    string
-	Version string // where that is known
+	Version string // if known
 	PID     int
 	Addr    map[string]string       // by protocol
-	Dir     string                  // of its data; empty: it keeps none
-	Stop    func()                  // waits until it has ended; again does nothing
-	State   func() *os.ProcessState // how it ended; for after Stop
+	Dir     string                  // data directory; empty if it has none
+	Stop    func()                  // waits for the process to exit; idempotent
+	State   func() *os.ProcessState // the exit status; valid after Stop
 
 	cmd *exec.Cmd
 }
 
-// ErrNeedsRoot is why a server cannot be started. That is no failure of it.
+// ErrNeedsRoot means that a server cannot be started without root. It is not a failure of the
+// server.
 var ErrNeedsRoot = errors.New("needs root")
 
-// startTimeout bounds how long a server may take to listen.
+// startTimeout is how long a server may take to start listening.
 const startTimeout = 20 * time.Second
 
 // Launch starts cmd and waits until it listens on all addresses.
 func Launch(ctx context.Context, name string, cmd *exec.Cmd, addr map[string]string) (*Server, error) {
 	var output bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &output, &output
-	cmd.WaitDelay = time.Second // what it has started may hold the output for ever
+	cmd.WaitDelay = time.Second // its children may keep the output open forever
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", name, err)
 	}
@@ -66,21 +67,21 @@ func Launch(ctx context.Context, name string, cmd *exec.Cmd, addr map[string]str
 	return s, nil
 }
 
-// Restart ends the server and starts it again, with the same data at the same addresses.
+// Restart stops the server and starts it again with the same data and addresses.
 func (s *Server) Restart(ctx context.Context) error {
 	s.Stop()
 	cmd := exec.Command(s.cmd.Path, s.cmd.Args[1:]...)
 	cmd.Env = s.cmd.Env
-	again, err := Launch(ctx, s.Name, cmd, s.Addr)
+	restarted, err := Launch(ctx, s.Name, cmd, s.Addr)
 	if err != nil {
 		return err
 	}
-	s.PID, s.Stop, s.State, s.cmd = again.PID, again.Stop, again.State, again.cmd
+	s.PID, s.Stop, s.State, s.cmd = restarted.PID, restarted.Stop, restarted.State, restarted.cmd
 	return nil
 }
 
-// Listening waits until addr takes a connection. An end of the process is put
-// back for whoever waits for it.
+// WaitListening waits until addr accepts a connection. If the process exits first, it puts the
+// result back into ended for other waiters.
 func Listening(ctx context.Context, addr string, ended chan error) error {
 	for {
 		c, err := net.Dial("tcp", addr)
@@ -90,7 +91,7 @@ func Listening(ctx context.Context, addr string, ended chan error) error {
 		select {
 		case err := <-ended:
 			ended <- err
-			return fmt.Errorf("it ended (%v)", err)
+			return fmt.Errorf("the process exited (%v)", err)
 		case <-ctx.Done():
 			return fmt.Errorf("nothing listens on %s: %w", addr, ctx.Err())
 		case <-time.After(20 * time.Millisecond):
@@ -98,8 +99,8 @@ func Listening(ctx context.Context, addr string, ended chan error) error {
 	}
 }
 
-// FreeAddr returns a loopback address that nothing listens on. Its port is none that kernels
-// give to those who do not ask for one, so that nobody has it before a server does.
+// FreeAddr returns an unused loopback address. Its port is outside the ephemeral range, so the
+// kernel will not assign it to someone else before the server binds it.
 func FreeAddr() (addr string, err error) {
 	for range 100 {
 		var l net.Listener
@@ -111,13 +112,13 @@ func FreeAddr() (addr string, err error) {
 	return "", err
 }
 
-// Executable reports whether there is a program of that path.
+// Executable reports whether path is an executable file.
 func Executable(path string) bool {
 	st, err := os.Stat(path)
 	return err == nil && st.Mode().IsRegular() && st.Mode()&0o111 != 0
 }
 
-// Version returns the first line that a program prints about itself.
+// Version runs a program and returns the first line of its output.
 func Version(bin string, args ...string) string {
 	out, err := exec.Command(bin, args...).Output()
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 )
 
-// StartSMTPSink starts Postfix's smtp-sink, which takes mail and keeps none.
+// StartSMTPSink starts Postfix's smtp-sink, which accepts and discards mail.
 func StartSMTPSink(ctx context.Context, prefix string) (*Server, error) {
 	bin, libs, err := FindSMTPSink(ctx, prefix)
 	if err != nil {
@@ -30,8 +30,8 @@ func StartSMTPSink(ctx context.Context, prefix string) (*Server, error) {
 	return Launch(ctx, "smtp-sink", cmd, map[string]string{"smtp": addr})
 }
 
-// FindSMTPSink returns the program and the folder of its libraries, if that is not where the
-// linker looks.
+// FindSMTPSink returns the path of smtp-sink, and its library directory if that is not on the
+// linker's default path.
 func FindSMTPSink(ctx context.Context, prefix string) (bin, libs string, err error) {
 	for _, dir := range []string{"/usr/sbin", "/usr/libexec/postfix", "/usr/local/sbin"} {
 		if bin := filepath.Join(dir, "smtp-sink"); Executable(bin) {
@@ -42,14 +42,14 @@ func FindSMTPSink(ctx context.Context, prefix string) (bin, libs string, err err
 	return filepath.Join(root, "usr/sbin/smtp-sink"), filepath.Join(root, libraries), err
 }
 
-// Where Debian has Postfix, below the root.
+// Debian's Postfix directories, relative to the root.
 const (
 	libraries = "usr/lib/postfix"
 	daemons   = libraries + "/sbin"
 )
 
-// findPostfix returns the root below which Postfix is. If it is not installed, Debian's
-// package is unpacked into prefix, which installs nothing and runs none of its scripts.
+// findPostfix returns the root directory that contains Postfix. If Postfix is not installed, it
+// unpacks the Debian package into prefix without running its scripts.
 func findPostfix(ctx context.Context, prefix string) (root string, err error) {
 	master := filepath.Join(daemons, "master")
 	switch {
@@ -62,7 +62,7 @@ func findPostfix(ctx context.Context, prefix string) (root string, err error) {
 		return "", fmt.Errorf("postfix is missing, and Debian's package could not be unpacked (%w): install it", err)
 	}
 	if !Executable(filepath.Join(prefix, master)) {
-		return "", errors.New("postfix is missing, and not in Debian's package of that name: install it")
+		return "", errors.New("postfix is missing, and the Debian package does not contain it: install it")
 	}
 	return prefix, nil
 }

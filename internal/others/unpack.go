@@ -10,9 +10,8 @@ import (
 	"path/filepath"
 )
 
-// Unpack unpacks one of Debian's packages into prefix. That installs nothing and runs none of
-// its scripts: packages that exclude each other do so only when they are installed. The package
-// itself comes there last, as the sign that all of it is there.
+// Unpack unpacks a Debian package into prefix. It installs nothing and runs no scripts, so packages
+// that conflict when installed can coexist. The .deb file is moved there last, to mark completion.
 func Unpack(ctx context.Context, pkg, prefix string) error {
 	part := filepath.Join(prefix, pkg+".part")
 	if err := errors.Join(os.RemoveAll(part), os.MkdirAll(part, 0o755)); err != nil {
@@ -34,30 +33,30 @@ func Unpack(ctx context.Context, pkg, prefix string) error {
 	return os.Rename(debs[0], filepath.Join(prefix, filepath.Base(debs[0])))
 }
 
-// unpacked reports whether Unpack has come to its end.
+// unpacked reports whether Unpack has completed.
 func unpacked(pkg, prefix string) bool {
-	debs, _ := filepath.Glob(filepath.Join(prefix, pkg+"_*.deb")) // a wrong pattern finds nothing
+	debs, _ := filepath.Glob(filepath.Join(prefix, pkg+"_*.deb")) // an invalid pattern matches nothing
 	return len(debs) > 0
 }
 
-// aptError says why a package was not fetched, and what to do where apt has no lists of packages yet, as in
-// a new container.
+// aptError describes a failed download. It adds a hint if apt has no package lists yet, as in a new
+// container.
 func aptError(what string, err error, out []byte) error {
 	hint := ""
 	if bytes.Contains(out, []byte("Unable to locate package")) || bytes.Contains(out, []byte("has no installation candidate")) {
-		hint = "; apt-get update fetches the lists of packages"
+		hint = "; run apt-get update to fetch the package lists"
 	}
 	return fmt.Errorf("%s: %w: %s%s", what, err, bytes.TrimSpace(out), hint)
 }
 
-// Cache returns the folder that packages are unpacked into unless another is named: in the user's
-// cache or, for root without a home, as services have it, in the system's.
+// Cache returns the default directory for unpacked packages. It is in the user's cache directory,
+// or in the system's for root without a home directory, as in a service.
 func Cache() string {
 	dir, err := os.UserCacheDir()
 	switch {
 	case err == nil:
 	case os.Geteuid() == 0:
-		dir = "/var/cache" // root runs what is there: nobody else may write to it
+		dir = "/var/cache" // root runs these binaries, so others must not be able to write there
 	default:
 		dir = os.TempDir()
 	}

@@ -1,9 +1,8 @@
-// Package dnsstub is a DNS server on loopback for tests. It answers as a resolver does
-// that has looked everything up: with what the test has set for a name and type, after
-// the CNAMEs that lead there.
+// Package dnsstub is a DNS server on loopback for tests. It answers like a recursive resolver, with
+// the records that the test has set for a name and type, preceded by any CNAMEs that lead there.
 //
-// A name of which nothing was set does not exist; one that has records of another type
-// gives an empty answer. All can be changed while the server runs.
+// A name without any records does not exist. A name that has only records of other types gives an
+// empty answer. Everything can be changed while the server runs.
 package dnsstub
 
 import (
@@ -17,29 +16,28 @@ import (
 	"github.com/miekg/dns"
 )
 
-// A Fault is a way not to answer, or not well.
+// A Fault is a simulated failure.
 type Fault int
 
 const (
 	None     Fault = iota
-	NXDomain       // the name does not exist, whatever was set
-	ServFail       // the server could not find out
+	NXDomain       // the name does not exist, regardless of its records
+	ServFail       // the server replies SERVFAIL
 	Silence        // no reply at all
-	Truncate       // over UDP a reply without records that says so; over TCP all
-	Alone          // a CNAME without what it leads to
+	Truncate       // an empty truncated reply over UDP; the full reply over TCP
+	Alone          // a CNAME without its target's records
 )
 
-// A Server answers over UDP and TCP, at the same port. Its methods are safe for
-// concurrent use.
+// A Server answers over UDP and TCP on the same port. It is safe for concurrent use.
 type Server struct {
 	addr string
 	ttl  uint32
 
-	mu      sync.Mutex // guards the following; names are lower case and end with a dot
+	mu      sync.Mutex // guards the fields below; names are lower case with a trailing dot
 	records map[question][]dns.RR
 	faults  map[question]Fault
 	names   map[string]bool
-	asked   map[question]int
+	queries map[question]int
 }
 
 type question struct {
@@ -47,15 +45,15 @@ type question struct {
 	typ  uint16
 }
 
-// Start starts a server that ends with the test. ttl, in whole seconds, is that of all
-// records, and of the news that there is none; with 0 no answer may be kept.
+// Start starts a server that stops when the test ends. ttl, in whole seconds, applies to all
+// records and negative answers; 0 disables caching.
 func Start(t testing.TB, ttl time.Duration) *Server {
 	t.Helper()
 	l, p := listen(t)
 	s := &Server{
 		addr: l.Addr().String(), ttl: uint32(ttl / time.Second),
 		records: make(map[question][]dns.RR), faults: make(map[question]Fault),
-		names: make(map[string]bool), asked: make(map[question]int),
+		names: make(map[string]bool), queries: make(map[question]int),
 	}
 	for _, d := range []*dns.Server{{Listener: l}, {PacketConn: p}} {
 		started := make(chan struct{})
@@ -78,10 +76,10 @@ func Start(t testing.TB, ttl time.Duration) *Server {
 	return s
 }
 
-// listen finds a port that is free for both.
+// listen finds a port that is free for both TCP and UDP.
 func listen(t testing.TB) (net.Listener, net.PacketConn) {
 	t.Helper()
-	var last error
+	var lastErr error
 	for range 20 {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -91,22 +89,22 @@ func listen(t testing.TB) (net.Listener, net.PacketConn) {
 		if err == nil {
 			return l, p
 		}
-		last = err
-		_ = l.Close() // the next has another port
+		lastErr = err
+		_ = l.Close() // try another port
 	}
-	t.Fatalf("no port for both UDP and TCP: %v", last)
+	t.Fatalf("no port for both UDP and TCP: %v", lastErr)
 	return nil, nil
 }
 
-// Addr returns host:port of the server.
+// Addr returns the server's host:port.
 func (s *Server) Addr() string { return s.addr }
 
-// Set gives a name these records of a type and no others of it, each as a zone file has
-// it after the type: "10 mx.example.org." or, of two strings, `"v=spf1 " "-all"`. Without
-// any, the name exists and has none. A Fault of the same question ends. It panics if a
-// record is malformed.
+// Set replaces a name's records of one type. Each record is given as the data part of a zone file
+// line, such as "10 mx.example.org." or `"v=spf1 " "-all"`. With no data, the name exists but has
+// no such records. Set clears any Fault for the same name and type. It panics if a record is
+// malformed.
 func (s *Server) Set(name, typ string, data ...string) {
-	q := ask(name, typ)
+	q := newQuestion(name, typ)
 	var records []dns.RR
 	for _, d := range data {
 		rr, err := dns.NewRR(fmt.Sprintf("%s %d IN %s %s", q.name, s.ttl, typ, d))
@@ -121,22 +119,21 @@ func (s *Server) Set(name, typ string, data ...string) {
 	delete(s.faults, q)
 }
 
-// Fail has questions for a name and type answered with a Fault from now on. The records
-// stay, and come back with None.
+// Fail makes queries for a name and type fail with f. The records are kept, and None restores them.
 func (s *Server) Fail(name, typ string, f Fault) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.faults[ask(name, typ)] = f
+	s.faults[newQuestion(name, typ)] = f
 }
 
-// Asked returns how many questions for a name and type came, over UDP and TCP.
+// Queries returns the number of queries received for a name and type, over UDP and TCP.
 func (s *Server) Asked(name, typ string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.asked[ask(name, typ)]
+	return s.queries[newQuestion(name, typ)]
 }
 
-func ask(name, typ string) question {
+func newQuestion(name, typ string) question {
 	t, ok := dns.StringToType[typ]
 	if !ok {
 		panic("dnsstub: no type " + typ)
@@ -162,25 +159,25 @@ func (s *Server) serve(w dns.ResponseWriter, m *dns.Msg) {
 		}
 		reply.Truncate(size)
 	}
-	_ = w.WriteMsg(reply) // whoever asked may be gone
+	_ = w.WriteMsg(reply) // the client may be gone
 }
 
-// answer fills a reply, and returns the fault of the question.
+// answer fills in a reply and returns the query's fault.
 func (s *Server) answer(reply *dns.Msg, q question) Fault {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.asked[q]++
+	s.queries[q]++
 	fault := s.faults[q]
-	nothing := fault == NXDomain
+	negative := fault == NXDomain
 	switch fault {
 	case ServFail:
 		reply.Rcode = dns.RcodeServerFailure
 	case NXDomain:
 		reply.Rcode = dns.RcodeNameError
 	default:
-		nothing = s.followLocked(reply, q, fault)
+		negative = s.followLocked(reply, q, fault)
 	}
-	if nothing { // RFC 2308 section 2: how long that may be kept
+	if negative { // RFC 2308 section 2: the SOA gives the negative TTL
 		reply.Ns = []dns.RR{&dns.SOA{
 			Hdr: dns.RR_Header{Name: ".", Rrtype: dns.TypeSOA, Class: dns.ClassINET, Ttl: s.ttl},
 			Ns:  "ns.invalid.", Mbox: "nobody.invalid.", Minttl: s.ttl,
@@ -189,9 +186,9 @@ func (s *Server) answer(reply *dns.Msg, q question) Fault {
 	return fault
 }
 
-// followLocked adds CNAMEs and the records at their end, and reports whether it came to
-// an end that has none. A loop is gone through once.
-func (s *Server) followLocked(reply *dns.Msg, q question, fault Fault) (nothing bool) {
+// followLocked adds the CNAME chain and the records at its end, and reports whether it ended
+// without records. A loop is traversed once.
+func (s *Server) followLocked(reply *dns.Msg, q question, fault Fault) (negative bool) {
 	for seen := map[string]bool{}; !seen[q.name]; {
 		seen[q.name] = true
 		reply.Answer = append(reply.Answer, s.records[q]...)

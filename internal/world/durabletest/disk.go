@@ -1,11 +1,10 @@
-// Package durabletest is a file system in memory that forgets, as disks do when
-// the power goes: what was written and not synced is there in whole, in part or
-// not at all, sector by sector and in any order, and names that were not synced
-// with their folder are as they were before. It also returns errors on demand.
+// Package durabletest is an in-memory file system that loses data as a disk does in a power
+// failure. Unsynced writes survive completely, partly or not at all, sector by sector and in any
+// order. Name changes without a directory sync may be rolled back. It can also inject errors.
 //
-// It is harsher than most file systems, and never milder: a program that
-// survives it relies on nothing but fsync, atomic rename, and fsync of folders.
-// Folders themselves are always durable, and there are no permissions.
+// It is at least as harsh as a real file system: a program that survives it relies only on fsync,
+// atomic rename and directory fsync. Directories themselves are always durable, and there are no
+// permissions.
 package durabletest
 
 import (
@@ -23,37 +22,36 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 )
 
-// Sector is the unit that a disk writes whole or not at all.
+// Sector is the unit that a disk writes atomically.
 const Sector = 512
 
-// ErrPower is what every operation returns after the power went.
+// ErrPower is returned by every operation after a power cut.
 var ErrPower = errors.New("power cut")
 
-// A Disk is a durable.FS. NewDisk makes one. All methods may be called by any
-// number of goroutines at once.
+// A Disk is a durable.FS, created by NewDisk. It is safe for concurrent use.
 type Disk struct {
 	mu     sync.Mutex
-	boots  int                 // counts crashes: files opened before are dead
-	dirs   map[string]bool     // folders
+	boots  int                 // counts crashes, which invalidate open files
+	dirs   map[string]bool     // directories
 	live   map[string]*inode   // what Open finds
-	stable map[string]*inode   // what a crash leaves
-	names  map[string][]nameOp // by folder: changes to names since its SyncDir
+	stable map[string]*inode   // what survives a crash
+	names  map[string][]nameOp // by directory: name changes since its last SyncDir
 	free   int64               // bytes left; negative: no limit
 	faults []*Fault
-	ops    int // operations that change something, so far
-	stop   int // when ops gets there the power goes; 0: never
+	ops    int // mutating operations so far
+	stop   int // the power fails when ops reaches this; 0: never
 }
 
 var _ durable.FS = (*Disk)(nil)
 
-// A nameOp is a change of a folder: name stands for node, or for nothing.
+// A nameOp is a change to a directory: name now refers to node, or is removed if node is nil.
 type nameOp struct {
 	name string
 	node *inode
-	from string // of a rename: the name that is gone
+	from string // for a rename: the old name
 }
 
-// NewDisk returns an empty disk without limit of space.
+// NewDisk returns an empty disk with unlimited space.
 func NewDisk() *Disk {
 	return &Disk{
 		dirs: map[string]bool{"/": true, ".": true}, live: map[string]*inode{},
@@ -61,32 +59,31 @@ func NewDisk() *Disk {
 	}
 }
 
-// SetFree limits how many bytes files may grow by, all together; negative: no
-// limit. Beyond, operations fail with ENOSPC; a write takes what fits first.
+// SetFree sets the free space in bytes; negative means unlimited. Operations that need more fail
+// with ENOSPC, though a write first stores what fits.
 func (d *Disk) SetFree(n int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.free = n
 }
 
-// Ops returns how many operations that change something were tried.
+// Ops returns the number of mutating operations attempted so far.
 func (d *Disk) Ops() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.ops
 }
 
-// StopAfter lets n more changing operations through and then cuts the power: the
-// next one may happen in part, and it and everything after it fail with
-// ErrPower until Crash.
+// StopAfter allows n more mutating operations and then cuts the power. The next operation may
+// partly take effect. It and all later ones fail with ErrPower until Crash.
 func (d *Disk) StopAfter(n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.stop = d.ops + n + 1
 }
 
-// change counts an operation. It returns ErrPower when the power goes with this
-// operation or has gone. d.mu is held.
+// change counts a mutating operation. It returns ErrPower if the power fails with this operation or
+// already has. d.mu must be held.
 func (d *Disk) change() error {
 	if d.stop > 0 && d.ops >= d.stop {
 		return ErrPower
@@ -98,7 +95,7 @@ func (d *Disk) change() error {
 	return nil
 }
 
-// down reports whether the power is gone. d.mu is held.
+// down reports whether the power is off. d.mu must be held.
 func (d *Disk) down() bool { return d.stop > 0 && d.ops >= d.stop }
 
 // Open implements durable.FS.
@@ -128,7 +125,7 @@ func (d *Disk) Open(name string, flag int, _ os.FileMode) (durable.File, error) 
 		}
 		node = &inode{}
 		d.live[name] = node
-		d.note(name, nameOp{name: name, node: node})
+		d.record(name, nameOp{name: name, node: node})
 	}
 	if flag&os.O_TRUNC != 0 && len(node.data) > 0 {
 		if err := d.change(); err != nil {
@@ -139,13 +136,13 @@ func (d *Disk) Open(name string, flag int, _ os.FileMode) (durable.File, error) 
 	return &file{disk: d, node: node, name: name, boot: d.boots, write: flag&(os.O_RDWR|os.O_WRONLY) != 0}, nil
 }
 
-// note remembers a change to the names of a folder. d.mu is held.
-func (d *Disk) note(name string, op nameOp) {
+// record logs an unsynced name change. d.mu must be held.
+func (d *Disk) record(name string, op nameOp) {
 	dir := filepath.Dir(name)
 	d.names[dir] = append(d.names[dir], op)
 }
 
-// Rename implements durable.FS. Both names must be in one folder.
+// Rename implements durable.FS. Both names must be in the same directory.
 func (d *Disk) Rename(oldname, newname string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -153,8 +150,8 @@ func (d *Disk) Rename(oldname, newname string) error {
 	if d.down() {
 		return ErrPower
 	}
-	power := d.change()
-	if f := d.fault(Rename, newname); f != nil && power == nil {
+	powerErr := d.change()
+	if f := d.fault(Rename, newname); f != nil && powerErr == nil {
 		return pathError("rename", newname, f.Err)
 	}
 	node := d.live[oldname]
@@ -169,8 +166,8 @@ func (d *Disk) Rename(oldname, newname string) error {
 	}
 	delete(d.live, oldname)
 	d.live[newname] = node
-	d.note(newname, nameOp{name: newname, node: node, from: oldname})
-	return power
+	d.record(newname, nameOp{name: newname, node: node, from: oldname})
+	return powerErr
 }
 
 // Remove implements durable.FS.
@@ -181,8 +178,8 @@ func (d *Disk) Remove(name string) error {
 	if d.down() {
 		return ErrPower
 	}
-	power := d.change()
-	if f := d.fault(Remove, name); f != nil && power == nil {
+	powerErr := d.change()
+	if f := d.fault(Remove, name); f != nil && powerErr == nil {
 		return pathError("remove", name, f.Err)
 	}
 	if d.live[name] == nil {
@@ -190,8 +187,8 @@ func (d *Disk) Remove(name string) error {
 	}
 	d.release(int64(len(d.live[name].data)))
 	delete(d.live, name)
-	d.note(name, nameOp{name: name})
-	return power
+	d.record(name, nameOp{name: name})
+	return powerErr
 }
 
 // MkdirAll implements durable.FS.
@@ -280,8 +277,8 @@ func (op *nameOp) apply(names map[string]*inode) {
 	names[op.name] = op.node
 }
 
-// Clone returns a copy of the disk as it is, pending writes included, without
-// faults and with the power on. Files opened on d stay with d.
+// Clone returns a copy of the disk, including unsynced writes, with no faults and the power on.
+// Open files still refer to d.
 func (d *Disk) Clone() *Disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -289,21 +286,21 @@ func (d *Disk) Clone() *Disk {
 	c.free, c.ops = d.free, d.ops
 	c.dirs = maps.Clone(d.dirs)
 	copies := map[*inode]*inode{nil: nil}
-	of := func(n *inode) *inode {
+	cloneOf := func(n *inode) *inode {
 		if _, ok := copies[n]; !ok {
 			copies[n] = n.clone()
 		}
 		return copies[n]
 	}
 	for name, n := range d.live {
-		c.live[name] = of(n)
+		c.live[name] = cloneOf(n)
 	}
 	for name, n := range d.stable {
-		c.stable[name] = of(n)
+		c.stable[name] = cloneOf(n)
 	}
 	for dir, ops := range d.names {
 		for _, op := range ops {
-			c.names[dir] = append(c.names[dir], nameOp{op.name, of(op.node), op.from})
+			c.names[dir] = append(c.names[dir], nameOp{op.name, cloneOf(op.node), op.from})
 		}
 	}
 	return c

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// An Op is a kind of operation that a Fault can hit.
+// An Op is a kind of operation that a Fault can affect.
 type Op uint8
 
 // The kinds of operation.
@@ -25,14 +25,14 @@ const (
 // A Fault makes operations fail.
 type Fault struct {
 	Op    Op
-	Match string // pattern of filepath.Match for the file's base name; empty: every file
-	After int    // so many matching operations pass first
-	Times int    // how many fail then; 0: one, negative: all
-	Err   error  // what they return
-	Short int    // how many bytes a Write takes before it fails
+	Match string // filepath.Match pattern for the base name; empty: every file
+	After int    // number of matching operations that succeed first
+	Times int    // number that then fail; 0: one, negative: all
+	Err   error  // the error to return
+	Short int    // bytes that a Write stores before it fails
 }
 
-// Inject adds a fault. Faults are tried in the order of their injection.
+// Inject adds a fault. Faults are matched in the order in which they were added.
 func (d *Disk) Inject(f Fault) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -49,7 +49,7 @@ func (d *Disk) Heal() {
 	d.faults = nil
 }
 
-// fault returns the fault that an operation meets, nil if none. d.mu is held.
+// fault returns the fault that applies to an operation, or nil. d.mu must be held.
 func (d *Disk) fault(op Op, name string) *Fault {
 	for _, f := range d.faults {
 		if f.Op != op || f.Times == 0 {
@@ -70,8 +70,8 @@ func (d *Disk) fault(op Op, name string) *Fault {
 	return nil
 }
 
-// Flip inverts the bits of mask in the octet at off, on the disk and for
-// readers. It panics if there is no such octet.
+// Flip inverts the bits in mask of the byte at off, both on disk and for readers. It panics if
+// there is no such byte.
 func (d *Disk) Flip(name string, off int64, mask byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -82,17 +82,17 @@ func (d *Disk) Flip(name string, off int64, mask byte) {
 	}
 }
 
-// Crash cuts the power, if it is not off yet, and turns it on again. Of each
-// file what was synced is there; each sector written since has its old content,
-// the new, or one in between; the size likewise. Of the changes to a folder's
-// names since its SyncDir some first ones have happened. Open files are dead.
-// The seed decides; seed 0 loses all that can be lost, and seed 1 nothing.
-// Faults are healed.
+// Crash cuts the power, if it is still on, and restores it. Synced data survives. Each sector
+// written since the last Sync has its old contents, its new contents or an intermediate version,
+// and the same holds for the file size. Of a directory's name changes since its last SyncDir, some
+// prefix survives. Open files become invalid and faults are removed.
+//
+// The seed determines the outcome: 0 loses everything that can be lost, and 1 loses nothing.
 func (d *Disk) Crash(seed uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	rnd := rand.New(rand.NewPCG(seed, 0x5eed))
-	pick := func(n int) int { // how many of n operations happened
+	pick := func(n int) int { // how many of n operations took effect
 		switch seed {
 		case 0:
 			return 0
@@ -118,7 +118,7 @@ func (d *Disk) Crash(seed uint64) {
 	d.stop, d.faults = 0, nil
 }
 
-// crash settles what the pending operations have done.
+// crash decides the effect of the pending operations.
 func (n *inode) crash(pick func(int) int) {
 	if len(n.pending) == 0 {
 		n.data = slices.Clone(n.stable)
@@ -128,7 +128,7 @@ func (n *inode) crash(pick func(int) int) {
 	touched := map[int64]bool{}
 	for _, op := range n.pending {
 		if op.data == nil {
-			// Cutting off makes zeros of all sectors behind.
+			// Truncation zeroes all later sectors.
 			for s := op.off / Sector; s*Sector < int64(len(n.stable)); s++ {
 				touched[s] = true
 			}

@@ -7,40 +7,40 @@ import (
 	"syscall"
 )
 
-// An inode is a file's content. Disk.mu guards it.
+// An inode holds a file's contents. Disk.mu guards it.
 type inode struct {
-	data    []byte    // what reading shows
-	stable  []byte    // what the last Sync put on the disk
-	pending []writeOp // what happened since, in order
+	data    []byte    // what reads return
+	stable  []byte    // the contents as of the last Sync
+	pending []writeOp // operations since then, in order
 }
 
-// A writeOp is a write at off, or, with nil data, a change of size to off.
+// A writeOp is a write at off or, if data is nil, a resize to off.
 type writeOp struct {
 	off  int64
 	data []byte
 }
 
 func (n *inode) clone() *inode {
-	// Ops are never changed, so they may be shared.
+	// Operations are immutable, so they can be shared.
 	return &inode{data: slices.Clone(n.data), stable: slices.Clone(n.stable), pending: slices.Clone(n.pending)}
 }
 
 // A file is an open file of a Disk.
 type file struct {
-	disk  *Disk
-	node  *inode
-	name  string
-	boot  int
-	write bool
-	shut  bool
+	disk   *Disk
+	node   *inode
+	name   string
+	boot   int
+	write  bool
+	closed bool
 }
 
-// check returns why the file cannot be used. d.mu is held.
+// check returns an error if the file cannot be used. d.mu must be held.
 func (f *file) check(op string) error {
 	switch {
 	case f.disk.down():
 		return ErrPower
-	case f.shut || f.boot != f.disk.boots:
+	case f.closed || f.boot != f.disk.boots:
 		return pathError(op, f.name, fs.ErrClosed)
 	}
 	return nil
@@ -84,8 +84,8 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 	if err := f.checkWrite("write"); err != nil {
 		return 0, err
 	}
-	power := d.change()
-	if t := d.fault(Write, f.name); t != nil && power == nil {
+	powerErr := d.change()
+	if t := d.fault(Write, f.name); t != nil && powerErr == nil {
 		n := min(t.Short, len(p))
 		d.put(f.node, p[:n], off)
 		return n, pathError("write", f.name, t.Err)
@@ -95,13 +95,13 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 		n = max(0, n-int(grow-d.free))
 	}
 	d.put(f.node, p[:n], off)
-	if n < len(p) && power == nil {
+	if n < len(p) && powerErr == nil {
 		return n, pathError("write", f.name, syscall.ENOSPC)
 	}
-	return n, power
+	return n, powerErr
 }
 
-// put writes p. d.mu is held.
+// put writes p. d.mu must be held.
 func (d *Disk) put(n *inode, p []byte, off int64) {
 	if len(p) == 0 {
 		return
@@ -114,7 +114,7 @@ func (d *Disk) put(n *inode, p []byte, off int64) {
 	n.pending = append(n.pending, writeOp{off, slices.Clone(p)})
 }
 
-// resize sets the size of a file. d.mu is held.
+// resize sets the size of a file. d.mu must be held.
 func (d *Disk) resize(n *inode, size int64) {
 	d.release(int64(len(n.data)) - size)
 	if size <= int64(len(n.data)) {
@@ -125,7 +125,7 @@ func (d *Disk) resize(n *inode, size int64) {
 	n.pending = append(n.pending, writeOp{off: size})
 }
 
-// release gives n bytes back, or takes them if it is negative. d.mu is held.
+// release frees n bytes, or allocates them if n is negative. d.mu must be held.
 func (d *Disk) release(n int64) {
 	if d.free >= 0 {
 		d.free = max(0, d.free+n)
@@ -140,12 +140,12 @@ func (f *file) Truncate(size int64) error {
 	if err := f.checkWrite("truncate"); err != nil {
 		return err
 	}
-	power := d.change()
-	if t := d.fault(Truncate, f.name); t != nil && power == nil {
+	powerErr := d.change()
+	if t := d.fault(Truncate, f.name); t != nil && powerErr == nil {
 		return pathError("truncate", f.name, t.Err)
 	}
 	d.resize(f.node, size)
-	return power
+	return powerErr
 }
 
 // Allocate implements durable.File.
@@ -160,19 +160,19 @@ func (f *file) Allocate(size int64) error {
 	if grow <= 0 {
 		return nil
 	}
-	power := d.change()
-	if t := d.fault(Allocate, f.name); t != nil && power == nil {
+	powerErr := d.change()
+	if t := d.fault(Allocate, f.name); t != nil && powerErr == nil {
 		return pathError("allocate", f.name, t.Err)
 	}
 	if d.free >= 0 && grow > d.free {
 		return pathError("allocate", f.name, syscall.ENOSPC)
 	}
 	d.resize(f.node, size)
-	return power
+	return powerErr
 }
 
-// Sync implements durable.File. One that a fault makes fail does to the data
-// what Linux does: reading still shows it, and no later Sync writes it.
+// Sync implements durable.File. An injected failure behaves as on Linux: reads still return the
+// data, but no later Sync writes it.
 func (f *file) Sync() error {
 	d := f.disk
 	d.mu.Lock()
@@ -224,9 +224,9 @@ func (f *file) Size() (int64, error) {
 func (f *file) Close() error {
 	f.disk.mu.Lock()
 	defer f.disk.mu.Unlock()
-	if f.shut {
+	if f.closed {
 		return pathError("close", f.name, fs.ErrClosed)
 	}
-	f.shut = true
+	f.closed = true
 	return nil
 }

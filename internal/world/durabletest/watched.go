@@ -6,13 +6,12 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 )
 
-// A Watched file system is another one, with a look at what is done to it: a test
-// can copy the files as they are before each step, or hold up a reader. Its
-// fields are not changed while it is used.
+// Watched wraps a file system with hooks, so that a test can copy the files before each step or
+// block a reader. Its fields must not change while it is in use.
 type Watched struct {
 	durable.FS
-	Before func(op Op, name string) // before a Rename, Remove, Allocate, Sync or SyncDir; nil: nothing
-	Read   func(name string)        // before a Read; nil: nothing
+	Before func(op Op, name string) // optional; called before Rename, Remove, Allocate, Sync and SyncDir
+	Read   func(name string)        // optional; called before each read
 }
 
 type watchedFile struct {

@@ -1,7 +1,7 @@
-// Package history tries what clients were told of a mail account for
-// linearizability: whether there is an order of all that was asked for, each thing
-// between its call and its return, in which an account would have answered so
-// (Herlihy and Wing, "Linearizability", 1990). Package porcupine does the search.
+// Package history checks clients' observations of a mail account for linearizability: whether the
+// operations can be ordered, each between its call and its return, so that a single account would
+// have given the same responses (Herlihy and Wing, "Linearizability", 1990). Package porcupine
+// performs the search.
 package history
 
 import (
@@ -14,40 +14,40 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// A Kind is what a client does to an account.
+// A Kind is a type of operation on an account.
 type Kind int
 
 const (
-	Add    Kind = iota // one message, to Box
-	Move               // one message, from Box to mailbox 1
-	Remove             // messages, from Box
-	Read               // all or some of what Box has
+	Add    Kind = iota // add one message to Box
+	Move               // move one message from Box to mailbox 1
+	Remove             // remove messages from Box
+	Read               // read all or part of Box
 )
 
-// A Change is one thing asked for. The two mailboxes of an account, 0 and 1, are one
-// object, for a move is one step. A message has an id, which its sender gave it.
+// A Change is one requested operation. An account's two mailboxes, 0 and 1, form one object,
+// because a move is atomic. Each message has an ID that its sender assigned.
 type Change struct {
 	Kind Kind
 	Box  int
 	IDs  []int
 }
 
-// A Result is what was answered. Zero values were not told.
+// A Result is the response to an operation. Zero values were not reported.
 type Result struct {
-	UID   uint32 // of an add or a move
-	Count int    // of messages; a read always tells
+	UID   uint32 // assigned by an add or a move
+	Count int    // number of messages; always reported by a read
 	Next  uint32 // UIDNEXT
-	Whole bool   // List is the mailbox
+	Whole bool   // List is the complete mailbox
 	List  []Message
 }
 
-// A Message is one in the order of its mailbox.
+// A Message is an entry in a mailbox.
 type Message struct {
 	UID uint32
 	ID  int
 }
 
-// An Event is one thing that took effect between two moments.
+// An Event is an operation that took effect between Call and Return.
 type Event struct {
 	Change
 	Result
@@ -60,7 +60,8 @@ type Account struct {
 	List [2][]Message
 }
 
-// step is the model: whether an account may answer so, and what it is afterwards.
+// step is the model: it reports whether the account could give this response, and returns the next
+// state.
 func (a Account) step(in Change, out Result) (bool, Account) {
 	b := in.Box
 	switch in.Kind {
@@ -122,9 +123,8 @@ func (a Account) hash() uint64 {
 	return h.Sum64()
 }
 
-// Check reports whether some order of the events, each between its call and its
-// return, is one that an account could have gone through from its first state. It
-// may be undecided after the limit.
+// Check reports whether the events are linearizable, starting from the given state. The result is
+// undecided if the search takes longer than limit.
 func Check(from Account, events []Event, limit time.Duration) porcupine.CheckResult {
 	model := porcupine.Model{
 		Init: func() any { return from },
@@ -141,8 +141,8 @@ func Check(from Account, events []Event, limit time.Duration) porcupine.CheckRes
 	return porcupine.CheckOperationsTimeout(model, ops, limit)
 }
 
-// Shortest describes the end of the shortest beginning of a history that has no
-// order, by the time of returns.
+// Shortest describes the last event of the shortest non-linearizable prefix of a history, ordered
+// by return time.
 func Shortest(from Account, events []Event) string {
 	events = slices.Clone(events)
 	slices.SortFunc(events, func(a, b Event) int { return a.Return.Compare(b.Return) })
@@ -154,9 +154,8 @@ func Shortest(from Account, events []Event) string {
 	return fmt.Sprintf("%+v, event %d of them, at %s", e, n+1, e.Return.Format("15:04:05.000"))
 }
 
-// prefix is the history as it was known when event n-1 returned. Later events may
-// have begun already and have had their effect: they are kept, if they are changes,
-// and may come at any time.
+// prefix returns the history as of the return of event n-1. Later changes that had already been
+// called are kept, because they may have taken effect at any time.
 func prefix(events []Event, n int) []Event {
 	at := events[n-1].Return
 	list := slices.Clone(events[:n])

@@ -9,15 +9,15 @@ import (
 	"time"
 )
 
-// A Response is one response of IMAP's.
+// A Response is one IMAP response.
 type Response struct {
-	Text     string // without the star or tag, and without literals
+	Text     string // without the * or tag, and without literals
 	Literals []string
 }
 
-// IMAP does a command and returns what the server says to it; the last is its OK. A
-// literal in the command must not want an answer, as that of Append. After BYE nobody
-// knows what was done: it is no *Refusal.
+// IMAP runs a command and returns the server's responses, ending with the tagged OK. Any literal in
+// the command must be non-synchronizing, as in Append. After BYE the outcome is unknown, so the
+// error is not a *ReplyError.
 func (c *Conn) IMAP(command string) (list []Response, err error) {
 	c.tag++
 	tag := "a" + strconv.Itoa(c.tag)
@@ -36,24 +36,24 @@ func (c *Conn) IMAP(command string) (list []Response, err error) {
 		case word == tag && strings.HasPrefix(rest, "OK"):
 			return list, nil
 		case word == tag:
-			if err := verdict(rest); err != nil {
+			if err := checkReply(rest); err != nil {
 				return list, err
 			}
-			return list, fmt.Errorf("unexpected line %.200q", rest) // a yes, but of another protocol
+			return list, fmt.Errorf("unexpected line %.200q", rest) // a positive reply from another protocol
 		case word != "*", strings.HasPrefix(rest, "BYE") && command != "LOGOUT":
 			return list, fmt.Errorf("after %.40q: %s %.200s", command, word, rest)
 		}
 	}
 }
 
-// Append puts a message into a mailbox.
+// Append appends a message to a mailbox.
 func (c *Conn) Append(box, text string) ([]Response, error) {
 	return c.IMAP(fmt.Sprintf("APPEND %s {%d+}\r\n%s", box, len(text), text))
 }
 
 var literalEnd = regexp.MustCompile(`\{(\d+)\}$`)
 
-// response reads a line and the literals in it.
+// response reads a line and its literals.
 func (c *Conn) response() (r Response, err error) {
 	for size := 0; ; {
 		line, err := c.line()
@@ -67,7 +67,7 @@ func (c *Conn) response() (r Response, err error) {
 		}
 		n, err := strconv.Atoi(m[1])
 		if err != nil || n > maxReply || size+len(line)+n > maxReply {
-			return r, fmt.Errorf("literal of %s octets", m[1])
+			return r, fmt.Errorf("literal of %s bytes is too long", m[1])
 		}
 		size += len(line) + n
 		b := make([]byte, n)
@@ -78,13 +78,14 @@ func (c *Conn) response() (r Response, err error) {
 	}
 }
 
-// A View is a mailbox as SELECT or EXAMINE and a FETCH of all of it show it.
+// A View is the state of a mailbox according to SELECT or EXAMINE, followed by a FETCH of all
+// messages.
 type View struct {
 	Validity, Next uint32
 	Exists         int
 	List           []Message
-	Asked, Told    time.Time // of the SELECT
-	// Whole says that List is the mailbox at the SELECT: nothing was told of changes in
+	Asked, Told    time.Time // when the SELECT was sent and answered
+	// Whole means that List is the mailbox as of the SELECT, because no changes were reported in
 	// between.
 	Whole bool
 }
@@ -92,18 +93,18 @@ type View struct {
 // A Message is one message of a View.
 type Message struct {
 	UID   uint32
-	Flags string // as in FLAGS, with a space around each
-	Text  string // as was asked for
+	Flags string // as in FLAGS, with a space on both sides of each flag
+	Text  string // the requested part
 }
 
-// Subject is the Subject of a message whose header was asked for.
+// Subject returns the Subject field, if the header was requested.
 func (m Message) Subject() string {
 	_, rest, _ := strings.Cut("\r\n"+m.Text, "\r\nSubject: ")
 	subject, _, _ := strings.Cut(rest, "\r\n")
 	return subject
 }
 
-// Parts for View: the subjects, or all of the messages.
+// Fetch items for View: the subjects, or the whole messages.
 const (
 	Subjects = "BODY.PEEK[HEADER.FIELDS (SUBJECT)]"
 	Texts    = "BODY.PEEK[]"
@@ -114,11 +115,11 @@ var (
 	codeLine   = regexp.MustCompile(`^OK \[(UIDVALIDITY|UIDNEXT) (\d+)\]`)
 	uidItem    = regexp.MustCompile(`[( ]UID (\d+)`)
 	flagsItem  = regexp.MustCompile(`FLAGS \(([^)]*)\)`)
-	placeCode  = regexp.MustCompile(`\[(?:APPENDUID|COPYUID) (\d+) (?:[\d:,]+ )?(\d+)\]`)
+	uidCode    = regexp.MustCompile(`\[(?:APPENDUID|COPYUID) (\d+) (?:[\d:,]+ )?(\d+)\]`)
 )
 
-// View selects a mailbox by SELECT or EXAMINE and reads a part of each message. With an
-// error, what was told before it is there.
+// View opens a mailbox with SELECT or EXAMINE and fetches a part of each message. On error, v holds
+// what was reported so far.
 func (c *Conn) View(verb, box, part string) (v View, err error) {
 	v.Asked = time.Now()
 	list, err := c.IMAP(verb + " " + box)
@@ -137,7 +138,7 @@ func (c *Conn) View(verb, box, part string) (v View, err error) {
 		}
 	}
 	if v.Validity == 0 || v.Next == 0 {
-		return v, fmt.Errorf("%s %s tells no UIDVALIDITY or UIDNEXT: %v", verb, box, list)
+		return v, fmt.Errorf("%s %s returned no UIDVALIDITY or UIDNEXT: %v", verb, box, list)
 	}
 	if v.Exists == 0 {
 		v.Whole = true
@@ -157,7 +158,7 @@ func (c *Conn) View(verb, box, part string) (v View, err error) {
 	return v, nil
 }
 
-// message reads a FETCH response that has a UID and a text.
+// message parses a FETCH response that has a UID and a literal.
 func (r Response) message() (m Message, ok bool) {
 	uid := uidItem.FindStringSubmatch(r.Text)
 	if uid == nil || len(r.Literals) == 0 {
@@ -170,18 +171,18 @@ func (r Response) message() (m Message, ok bool) {
 	return m, true
 }
 
-// Placed finds what APPENDUID tells, or COPYUID of one message; zeros if nothing does. MOVE
-// has it before its OK (RFC 6851 §4.3).
+// AssignedUID returns the values in APPENDUID, or in COPYUID for one message, or zeros if there is
+// neither. MOVE sends COPYUID before its tagged OK (RFC 6851 §4.3).
 func Placed(list []Response) (validity, uid uint32) {
 	for _, r := range list {
-		if m := placeCode.FindStringSubmatch(r.Text); m != nil {
+		if m := uidCode.FindStringSubmatch(r.Text); m != nil {
 			return number(m[1]), number(m[2])
 		}
 	}
 	return 0, 0
 }
 
-// number reads digits; too many are the highest number.
+// number parses digits, saturating on overflow.
 func number(digits string) uint32 {
 	n, _ := strconv.ParseUint(digits, 10, 32)
 	return uint32(n)

@@ -1,10 +1,10 @@
-// Package mailclient is a client of mail servers for tests: SMTP, LMTP, POP3 and IMAP,
-// one command after the other.
+// Package mailclient is an SMTP, LMTP, POP3 and IMAP client for tests. It sends one command at a
+// time.
 //
-// A *Refusal is a server's no. After any other error nobody knows whether a command was
-// carried out, and the connection is of no more use.
+// A *ReplyError is a negative reply from the server. After any other error, it is unknown whether
+// the command was executed, and the connection is unusable.
 //
-// A line may have 64 KiB, and a reply 8 MiB.
+// Lines are limited to 64 KiB and replies to 8 MiB.
 package mailclient
 
 import (
@@ -21,43 +21,43 @@ const (
 	maxLine  = 64 << 10
 	maxReply = 8 << 20
 
-	patience = 50 * time.Second // with servers that answer, on machines that are slow and busy
+	defaultTimeout = 50 * time.Second // generous, for slow and busy test machines
 )
 
-// A Server is where to connect, and how long to wait.
+// A Server holds an address and timeouts.
 type Server struct {
 	Network string // "": tcp
 	Addr    string
-	TLS     bool          // from the beginning; any certificate will do
-	Dial    time.Duration // for a connection, TLS included; 50 s
-	Reply   time.Duration // for each reply; 50 s
+	TLS     bool          // implicit TLS; any certificate is accepted
+	Dial    time.Duration // connection timeout, including TLS; default 50 s
+	Reply   time.Duration // timeout for each reply; default 50 s
 }
 
-// A Conn is a client's connection. One goroutine at a time may use it.
+// A Conn is a client connection. It is not safe for concurrent use.
 type Conn struct {
 	Conn     net.Conn
 	Greeting string
 	Reply    time.Duration // as in Server; may be changed
 
 	in  *bufio.Reader
-	tag int // of the latest command of IMAP
+	tag int // tag number of the last IMAP command
 }
 
-// Connect connects and reads the greeting. The error is a *Refusal if that says no.
+// Connect connects and reads the greeting. A negative greeting is a *ReplyError.
 func (s Server) Connect() (*Conn, error) {
 	if s.Network == "" {
 		s.Network = "tcp"
 	}
 	if s.Dial == 0 {
-		s.Dial = patience
+		s.Dial = defaultTimeout
 	}
 	if s.Reply == 0 {
-		s.Reply = patience
+		s.Reply = defaultTimeout
 	}
 	var conn net.Conn
 	var err error
 	if d := (&net.Dialer{Timeout: s.Dial}); s.TLS {
-		conn, err = tls.DialWithDialer(d, s.Network, s.Addr, &tls.Config{InsecureSkipVerify: true}) // servers under test make their certificates themselves
+		conn, err = tls.DialWithDialer(d, s.Network, s.Addr, &tls.Config{InsecureSkipVerify: true}) // servers under test use self-signed certificates
 	} else {
 		conn, err = d.Dial(s.Network, s.Addr)
 	}
@@ -66,7 +66,7 @@ func (s Server) Connect() (*Conn, error) {
 	}
 	c := newConn(conn, s.Reply)
 	if c.Greeting, err = c.Line(); err == nil && !strings.HasPrefix(c.Greeting, "* OK") {
-		err = verdict(c.Greeting)
+		err = checkReply(c.Greeting)
 	}
 	if err != nil {
 		c.Close()
@@ -79,22 +79,22 @@ func newConn(conn net.Conn, reply time.Duration) *Conn {
 	return &Conn{Conn: conn, Reply: reply, in: bufio.NewReaderSize(conn, maxLine)}
 }
 
-// Close closes the connection without a word.
+// Close closes the connection without logging out.
 func (c *Conn) Close() { _ = c.Conn.Close() }
 
-// wait gives the server time for another reply.
-func (c *Conn) wait() { _ = c.Conn.SetDeadline(time.Now().Add(c.Reply)) } // what is wrong with c, the next use of it says
+// resetDeadline restarts the reply timeout.
+func (c *Conn) resetDeadline() { _ = c.Conn.SetDeadline(time.Now().Add(c.Reply)) } // the next use of c reports any error
 
-// Write sends lines, each without its end.
+// Write sends lines, adding CRLF to each.
 func (c *Conn) Write(lines ...string) error {
-	c.wait()
+	c.resetDeadline()
 	_, err := c.Conn.Write([]byte(strings.Join(lines, "\r\n") + "\r\n"))
 	return err
 }
 
-// Line waits for a line and returns it without its end.
+// Line waits for a line and returns it without its line ending.
 func (c *Conn) Line() (string, error) {
-	c.wait()
+	c.resetDeadline()
 	return c.line()
 }
 
@@ -103,9 +103,8 @@ func (c *Conn) line() (string, error) {
 	return strings.TrimSuffix(strings.TrimSuffix(string(line), "\n"), "\r"), err
 }
 
-// Ask sends commands of SMTP, LMTP or POP3, each when the one before was answered with
-// yes, and returns the last line of the last reply. A message is a command too, with the
-// dot at its end.
+// Ask sends SMTP, LMTP or POP3 commands, each after a positive reply to the previous one, and
+// returns the last line of the last reply. A message with its final dot also counts as a command.
 func (c *Conn) Ask(commands ...string) (reply string, err error) {
 	for _, command := range commands {
 		if err = c.Write(command); err == nil {
@@ -121,8 +120,8 @@ func (c *Conn) Ask(commands ...string) (reply string, err error) {
 	return reply, nil
 }
 
-// Answer reads one reply more: LMTP has one to a message for each recipient. It returns
-// the last line, also of a no.
+// Answer reads another reply, since LMTP sends one per recipient after a message. It returns the
+// last line, even of a negative reply.
 func (c *Conn) Answer() (string, error) {
 	for {
 		line, err := c.Line()
@@ -130,14 +129,14 @@ func (c *Conn) Answer() (string, error) {
 			return "", err
 		}
 		if len(line) < 4 || line[3] != '-' && line[:2] != "* " {
-			return line, verdict(line)
+			return line, checkReply(line)
 		}
 	}
 }
 
-// Text reads the lines that follow POP3's +OK, with the dots taken off.
+// Text reads the multi-line response that follows a POP3 +OK, and removes dot-stuffing.
 func (c *Conn) Text() (string, error) {
-	c.wait()
+	c.resetDeadline()
 	var b strings.Builder
 	for b.Len() < maxReply {
 		line, err := c.line()
@@ -149,16 +148,16 @@ func (c *Conn) Text() (string, error) {
 		}
 		b.WriteString(strings.TrimPrefix(line, ".") + "\r\n")
 	}
-	return "", fmt.Errorf("a reply of more than %d octets", maxReply)
+	return "", fmt.Errorf("reply is longer than %d bytes", maxReply)
 }
 
-// A Drop is a message of a maildrop.
+// A POP3Message is a message in a POP3 maildrop.
 type Drop struct {
 	Number int
 	UIDL   string
 }
 
-// Drops lists the maildrop of a POP3 session.
+// Drops lists the messages in the maildrop of a POP3 session.
 func (c *Conn) Drops() (list []Drop, err error) {
 	if _, err := c.Ask("UIDL"); err != nil {
 		return nil, err
@@ -174,25 +173,25 @@ func (c *Conn) Drops() (list []Drop, err error) {
 	return list, err
 }
 
-// A Refusal is a reply that says no.
+// A ReplyError is a negative reply.
 type Refusal struct {
 	Code string // 451, -ERR, NO, BAD, …
-	Text string // the line with it
+	Text string // the whole line
 }
 
 // Error implements error.
 func (r *Refusal) Error() string { return r.Text }
 
-// Code returns the Code of the Refusal that err is, and "" if it is none.
+// Code returns the Code of the ReplyError in err, or "" if there is none.
 func Code(err error) string {
-	if no := (*Refusal)(nil); errors.As(err, &no) {
-		return no.Code
+	if replyErr := (*Refusal)(nil); errors.As(err, &replyErr) {
+		return replyErr.Code
 	}
 	return ""
 }
 
-// verdict returns nil if a reply says yes.
-func verdict(line string) error {
+// checkReply returns nil for a positive reply.
+func checkReply(line string) error {
 	code, _, _ := strings.Cut(line, " ")
 	switch {
 	case code != "" && strings.Contains("23+", code[:1]):

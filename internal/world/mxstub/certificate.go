@@ -13,22 +13,22 @@ import (
 	"time"
 )
 
-// TLS says whether a Server has STARTTLS, and what is wrong with it. To refuse or break it
-// is for the script.
+// TLS selects whether a Server offers STARTTLS, and with which defect. Use a script to reject or
+// break the command.
 type TLS uint8
 
 // The kinds of TLS.
 const (
 	NoTLS     TLS = iota // not offered
 	GoodTLS              // with a certificate for Config.Name
-	OldTLS               // the same, with TLS 1.0 at most and no key exchange but RSA
-	PlainRSA             // the same, with TLS 1.2 and no key exchange but RSA
+	OldTLS               // like GoodTLS, but only TLS 1.0 and RSA key exchange
+	PlainRSA             // like GoodTLS, but only up to TLS 1.2 and RSA key exchange
 	WrongName            // the certificate is for another host
-	Expired              // the certificate was good until an hour ago
+	Expired              // the certificate expired an hour ago
 )
 
-// certify makes a certificate that vouches for itself, and the pool that trusts it.
-func certify(t testing.TB, cfg Config) (*tls.Config, *x509.CertPool) {
+// selfSigned creates a self-signed certificate and a pool that trusts it.
+func selfSigned(t testing.TB, cfg Config) (*tls.Config, *x509.CertPool) {
 	t.Helper()
 	name, until := cfg.Name, time.Now().Add(24*time.Hour)
 	switch cfg.TLS {
@@ -39,7 +39,7 @@ func certify(t testing.TB, cfg Config) (*tls.Config, *x509.CertPool) {
 	}
 	server := &tls.Config{
 		MinVersion:             tls.VersionTLS10,
-		SessionTicketsDisabled: true, // in memory both ends would write at once, and wait for each other
+		SessionTicketsDisabled: true, // on a net.Pipe, both ends would write at once and deadlock
 	}
 	var key crypto.Signer
 	var err error

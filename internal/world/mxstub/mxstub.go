@@ -1,9 +1,9 @@
-// Package mxstub is the Internet's other mail servers, for tests: each answers as its
-// script says, or takes mail and keeps it.
+// Package mxstub simulates remote mail servers for tests. Each one follows a script, or accepts and
+// stores mail.
 //
-// A Server listens on loopback, or takes connections made in memory, with which a test
-// runs in a testing/synctest bubble and hours pass in no time. It is no server for mail
-// that matters: it believes every command, and its lines have no limits.
+// A Server listens on loopback or accepts in-memory connections, which let a test run under
+// testing/synctest with a fake clock. It is not for real mail: it trusts every command and does not
+// limit line lengths.
 package mxstub
 
 import (
@@ -20,52 +20,52 @@ import (
 	"time"
 )
 
-// A Config is how a Server behaves while its script says nothing. The zero Config takes
-// everything, in clear.
+// Config sets how a Server behaves when its script does not override it. The zero Config accepts
+// everything, without TLS.
 type Config struct {
-	Name       string   // of the host; "" means mx.example.org
-	Extensions []string // the lines of EHLO, without STARTTLS; nil means those of a modern server
+	Name       string   // host name; "" means mx.example.org
+	Extensions []string // EHLO keywords other than STARTTLS; nil means those of a modern server
 	TLS        TLS
-	FromStart  bool // TLS comes before the greeting, as at port 465
+	FromStart  bool // implicit TLS, as on port 465
 
-	MaxConns      int           // at once; one more gets 421. 0: any number, as below
-	MaxMessages   int           // of a connection; then MAIL gets 421
-	MaxRecipients int           // of a transaction; then RCPT gets 452 4.5.3
+	MaxConns      int           // concurrent connections, then 421; 0 means no limit, here and below
+	MaxMessages   int           // per connection; then MAIL gets 421
+	MaxRecipients int           // per transaction; then RCPT gets 452 4.5.3
 	Greylist      time.Duration // how long a new triplet of source address, sender and recipient gets 451
 }
 
-// modern is what a server of today offers.
+// modern lists the extensions that a current server offers.
 var modern = []string{"PIPELINING", "SIZE 50000000", "8BITMIME", "ENHANCEDSTATUSCODES", "DSN", "SMTPUTF8"}
 
-// An Act is what follows a reply.
+// An Action is what the server does after a reply.
 type Act uint8
 
-// The acts.
+// The actions.
 const (
 	GoOn    Act = iota
-	HangUp      // the connection is closed
-	Silence     // nothing is said any more, until the client is gone
+	HangUp      // close the connection
+	Silence     // send nothing more until the client disconnects
 )
 
-// A Step is an answer to one command. The zero Step is the usual answer.
+// A Step is the response to one command. The zero Step is the default response.
 type Step struct {
 	Delay time.Duration // before anything else
-	Reply string        // with its code; without LF at its end it gets CR LF. "": the usual one if the session goes on, else none
+	Reply string        // with its code; CRLF is added if missing. "": the default if Then is Continue, else none
 	Then  Act
 }
 
-// A Mail is one message that was taken.
+// A Mail is an accepted message.
 type Mail struct {
 	Source netip.Addr
 	Hello  string // the argument of EHLO or HELO
-	Login  string // what answered AUTH, decoded; its parts are separated by NUL
-	TLS    uint16 // the version; 0 in clear
+	Login  string // the decoded AUTH responses, separated by NUL
+	TLS    uint16 // the TLS version; 0 for plaintext
 	From   string // the argument of MAIL, with its parameters
 	To     []string
-	Data   []byte // as the sender had it: without doubled dots
+	Data   []byte // with dot-stuffing removed
 }
 
-// A Server is one other mail server. Its methods may be called from several goroutines.
+// A Server is one remote mail server. It is safe for concurrent use.
 type Server struct {
 	t      testing.TB
 	cfg    Config
@@ -74,16 +74,16 @@ type Server struct {
 	closed chan struct{}
 	wg     sync.WaitGroup
 
-	mu        sync.Mutex // guards the following
+	mu        sync.Mutex // guards the fields below
 	script    func(line string) Step
 	listeners []net.Listener
 	conns     map[net.Conn]bool
 	accepted  int
 	mails     []Mail
-	seen      map[string]time.Time // triplets
+	seen      map[string]time.Time // when each greylisting triplet was first seen
 }
 
-// New makes a Server that ends with the test.
+// New returns a Server that stops when the test ends.
 func New(t testing.TB, cfg Config) *Server {
 	t.Helper()
 	if cfg.Name == "" {
@@ -94,29 +94,30 @@ func New(t testing.TB, cfg Config) *Server {
 	}
 	s := &Server{t: t, cfg: cfg, closed: make(chan struct{}), conns: map[net.Conn]bool{}, seen: map[string]time.Time{}}
 	if cfg.TLS != NoTLS {
-		s.tls, s.roots = certify(t, cfg)
+		s.tls, s.roots = selfSigned(t, cfg)
 	}
 	t.Cleanup(s.close)
 	return s
 }
 
-// Script has step asked for each answer from now on: with "" for the greeting, with the
-// line that a client sent, and with "." for the end of the data. One call is made at a
-// time, and must not ask the Server for anything. A message is kept unless its end gets a reply of 4xx or 5xx. Nil: the usual.
+// Script sets the function that chooses each response. It is called with "" for the greeting, with
+// each command line, and with "." for the end of the data. Calls are serialized and must not call
+// the Server's methods. A message is stored unless its final dot gets a 4xx or 5xx reply. A nil
+// script restores the defaults.
 func (s *Server) Script(step func(line string) Step) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.script = step
 }
 
-// Roots returns what the server's certificate is to be checked against; nil without TLS.
+// Roots returns a pool that trusts the server's certificate, or nil without TLS.
 func (s *Server) Roots() *x509.CertPool { return s.roots }
 
-// Listen takes connections on an address of loopback, like 127.0.0.2:0.
+// Listen accepts connections on a loopback address, such as 127.0.0.2:0.
 func (s *Server) Listen(address string) netip.AddrPort {
 	s.t.Helper()
 	if a, err := netip.ParseAddrPort(address); err != nil || !a.Addr().IsLoopback() {
-		s.t.Fatalf("mxstub: %q is not an address of loopback", address)
+		s.t.Fatalf("mxstub: %q is not a loopback address", address)
 	}
 	l, err := net.Listen("tcp", address)
 	if err != nil {
@@ -137,12 +138,12 @@ func (s *Server) Listen(address string) netip.AddrPort {
 	return l.Addr().(*net.TCPAddr).AddrPort()
 }
 
-// Connect returns the client's end of a connection in memory, from source. What one end
-// writes waits until the other reads it.
+// Connect returns the client's end of an in-memory connection from source. Writes block until the
+// other end reads.
 func (s *Server) Connect(source netip.Addr) net.Conn {
-	here, there := net.Pipe()
-	s.serve(there, source)
-	return here
+	clientEnd, serverEnd := net.Pipe()
+	s.serve(serverEnd, source)
+	return clientEnd
 }
 
 func (s *Server) serve(c net.Conn, source netip.Addr) {
@@ -181,22 +182,21 @@ func (s *Server) close() {
 	s.wg.Wait()
 }
 
-// Connections returns how many connections there were.
+// Connections returns the number of connections accepted so far.
 func (s *Server) Connections() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.accepted
 }
 
-// Mails returns what was taken so far, the oldest first.
+// Mails returns the messages accepted so far, oldest first.
 func (s *Server) Mails() []Mail {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.mails)
 }
 
-// Copies returns how often a recipient got a message that contains text, like its
-// Message-ID.
+// Copies returns how many messages containing text, such as a Message-ID, a recipient has received.
 func (s *Server) Copies(to, text string) int {
 	n := 0
 	for _, m := range s.Mails() {
@@ -209,8 +209,8 @@ func (s *Server) Copies(to, text string) int {
 	return n
 }
 
-// grey reports whether a triplet is too new.
-func (s *Server) grey(triplet string) bool {
+// greylisted reports whether a triplet is still too new.
+func (s *Server) greylisted(triplet string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	first, known := s.seen[triplet]

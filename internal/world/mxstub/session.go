@@ -14,12 +14,12 @@ import (
 
 // A session is one connection.
 type session struct {
-	srv   *Server
-	conn  net.Conn
-	in    *bufio.Reader
-	out   *bufio.Writer
-	mail  Mail // the transaction under way
-	taken int
+	srv      *Server
+	conn     net.Conn
+	in       *bufio.Reader
+	out      *bufio.Writer
+	mail     Mail // the current transaction
+	messages int
 }
 
 func newSession(srv *Server, c net.Conn, source netip.Addr) *session {
@@ -28,8 +28,8 @@ func newSession(srv *Server, c net.Conn, source netip.Addr) *session {
 	return s
 }
 
-// use reads and writes c from now on. The buffer holds a whole group of commands, for
-// connections in memory.
+// use switches reading and writing to c. The buffer holds a whole group of pipelined commands,
+// which in-memory connections require.
 func (s *session) use(c net.Conn) {
 	s.conn, s.in, s.out = c, bufio.NewReaderSize(c, 64<<10), bufio.NewWriter(c)
 }
@@ -51,11 +51,13 @@ func (s *session) run(full bool) {
 	}
 }
 
-// answer gives a script's reply or the usual one, and returns the first digit of what was
-// said: 0 if the session is over.
-func (s *session) answer(line, usual string) byte { return s.give(s.srv.step(line), usual) }
+// answer sends the script's reply or the default one, and returns its first digit, or 0 if the
+// session is over.
+func (s *session) answer(line, defaultReply string) byte {
+	return s.runStep(s.srv.step(line), defaultReply)
+}
 
-func (s *session) give(step Step, usual string) byte {
+func (s *session) runStep(step Step, defaultReply string) byte {
 	if step.Delay > 0 {
 		select {
 		case <-time.After(step.Delay):
@@ -65,7 +67,7 @@ func (s *session) give(step Step, usual string) byte {
 	}
 	reply := step.Reply
 	if reply == "" && step.Then == GoOn {
-		reply = usual
+		reply = defaultReply
 	}
 	if reply != "" && !strings.HasSuffix(reply, "\n") {
 		reply += "\r\n"
@@ -79,7 +81,7 @@ func (s *session) give(step Step, usual string) byte {
 		}
 	}
 	if step.Then == Silence {
-		_, _ = io.Copy(io.Discard, s.conn) // until the client is gone, or the test ends
+		_, _ = io.Copy(io.Discard, s.conn) // until the client disconnects or the test ends
 	}
 	if step.Then != GoOn || strings.HasPrefix(reply, "421") {
 		return 0
@@ -154,7 +156,7 @@ func (s *session) startTLS(line string) byte {
 	return code
 }
 
-// encrypt puts TLS on the connection. It returns false if the client does not like it.
+// encrypt performs the TLS handshake and reports whether it succeeded.
 func (s *session) encrypt() bool {
 	c := tls.Server(s.conn, s.srv.tls)
 	if c.Handshake() != nil {
@@ -193,14 +195,14 @@ func (s *session) auth(line, mechanism string) byte {
 }
 
 func (s *session) from(line string) byte {
-	usual := "250 2.1.0 Sender taken"
-	switch most := s.srv.cfg.MaxMessages; {
-	case most > 0 && s.taken >= most:
-		usual = "421 4.7.0 Enough messages on this connection"
+	defaultReply := "250 2.1.0 Sender taken"
+	switch limit := s.srv.cfg.MaxMessages; {
+	case limit > 0 && s.messages >= limit:
+		defaultReply = "421 4.7.0 Enough messages on this connection"
 	case s.mail.From != "":
-		usual = "503 5.5.1 In a transaction already"
+		defaultReply = "503 5.5.1 In a transaction already"
 	}
-	code := s.answer(line, usual)
+	code := s.answer(line, defaultReply)
 	if code == '2' {
 		s.mail.From = strings.TrimPrefix(line, "MAIL FROM:")
 	}
@@ -208,19 +210,19 @@ func (s *session) from(line string) byte {
 }
 
 func (s *session) to(line string) byte {
-	usual := "250 2.1.5 Recipient taken"
+	defaultReply := "250 2.1.5 Recipient taken"
 	arg := strings.TrimPrefix(line, "RCPT TO:")
 	path, _, _ := strings.Cut(arg, " ")
 	sender, _, _ := strings.Cut(s.mail.From, " ")
-	switch most := s.srv.cfg.MaxRecipients; {
+	switch limit := s.srv.cfg.MaxRecipients; {
 	case s.mail.From == "":
-		usual = "503 5.5.1 MAIL first"
-	case most > 0 && len(s.mail.To) >= most:
-		usual = "452 4.5.3 Too many recipients"
-	case s.srv.cfg.Greylist > 0 && s.srv.grey(s.mail.Source.String()+" "+sender+" "+path):
-		usual = "451 4.7.1 Greylisted"
+		defaultReply = "503 5.5.1 MAIL first"
+	case limit > 0 && len(s.mail.To) >= limit:
+		defaultReply = "452 4.5.3 Too many recipients"
+	case s.srv.cfg.Greylist > 0 && s.srv.greylisted(s.mail.Source.String()+" "+sender+" "+path):
+		defaultReply = "451 4.7.1 Greylisted"
 	}
-	code := s.answer(line, usual)
+	code := s.answer(line, defaultReply)
 	if code == '2' {
 		s.mail.To = append(s.mail.To, arg)
 	}
@@ -228,11 +230,11 @@ func (s *session) to(line string) byte {
 }
 
 func (s *session) data(line string) byte {
-	usual := "354 Go ahead"
+	defaultReply := "354 Go ahead"
 	if len(s.mail.To) == 0 {
-		usual = "503 5.5.1 No valid recipients"
+		defaultReply = "503 5.5.1 No valid recipients"
 	}
-	if code := s.answer(line, usual); code != '3' {
+	if code := s.answer(line, defaultReply); code != '3' {
 		return code
 	}
 	var data []byte
@@ -254,7 +256,7 @@ func (s *session) data(line string) byte {
 	return s.end()
 }
 
-// end keeps the message before its reply is on the way, so that a test finds it there.
+// end stores the message before sending the reply, so that a test that has seen the reply finds it.
 func (s *session) end() byte {
 	step := s.srv.step(".")
 	if !strings.HasPrefix(step.Reply, "4") && !strings.HasPrefix(step.Reply, "5") {
@@ -262,7 +264,7 @@ func (s *session) end() byte {
 		s.srv.mails = append(s.srv.mails, s.mail)
 		s.srv.mu.Unlock()
 	}
-	s.taken++
+	s.messages++
 	s.reset()
-	return s.give(step, "250 2.0.0 Taken")
+	return s.runStep(step, "250 2.0.0 Taken")
 }

@@ -1,5 +1,5 @@
-// Package prose writes messages for tests and measurements of search, whose words are
-// as frequent as those of languages are.
+// Package prose generates messages for search tests and benchmarks, with word frequencies like
+// those of natural language.
 package prose
 
 import (
@@ -8,13 +8,13 @@ import (
 	"strings"
 )
 
-// Size is how long a message is at least.
+// Size is the minimum size of a message.
 const Size = 8 << 10
 
-// A Writer writes messages.
+// A Writer generates messages.
 type Writer struct{ vocabulary []string }
 
-// New returns a writer with a vocabulary of 100,000 words, always the same.
+// New returns a Writer with a fixed vocabulary of 100,000 words.
 func New() *Writer {
 	rnd := rand.New(rand.NewPCG(7, 8))
 	w := &Writer{make([]string, 100_000)}
@@ -28,8 +28,8 @@ func New() *Writer {
 	return w
 }
 
-// Message returns message i, always the same: some 500 different words (Zipf), Rare(i),
-// and numbers that occur once.
+// Message deterministically generates message i. It contains about 500 distinct words with a Zipf
+// distribution, Rare(i), and some unique numbers.
 func (w *Writer) Message(i int) string {
 	rnd := rand.New(rand.NewPCG(uint64(i), 9))
 	zipf := rand.NewZipf(rnd, 1.15, 6, uint64(len(w.vocabulary)-1))
@@ -46,5 +46,5 @@ func (w *Writer) Message(i int) string {
 	return b.String()
 }
 
-// Rare returns a word that is in message i alone.
+// Rare returns a word that occurs only in message i.
 func Rare(i int) string { return fmt.Sprintf("k%dq%x", i, uint32(i)*2654435761) }

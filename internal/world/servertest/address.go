@@ -9,17 +9,18 @@ import (
 	"testing"
 )
 
-// Ports that no kernel gives to those who do not ask for one.
+// A port range below the kernel's ephemeral ports.
 const (
 	firstPort = 10_000
 	ports     = 20_000
 )
 
-// Address returns an address of loopback for a listener that must know it beforehand, or comes back
-// to it. Until the test ends it is given to no other test, also not in another process.
+// Address returns a loopback address for a listener that must know its address in advance or reuse
+// it. No other test, even in another process, gets the same address until this test ends.
 //
-// A socket that never listens holds it. Linux lets others listen there all the same, as both sides
-// ask for SO_REUSEADDR, which listeners of Go do. Elsewhere the port is only likely to stay free.
+// A bound socket that never listens reserves the port. Linux still lets a listener bind it, because
+// both set SO_REUSEADDR, as Go's listeners do. On other systems, the port is only likely to stay
+// free.
 func Address(t testing.TB) string {
 	t.Helper()
 	var err error
@@ -27,7 +28,7 @@ func Address(t testing.TB) string {
 		port := firstPort + rand.IntN(ports)
 		var held int
 		if held, err = hold(port); err != nil {
-			continue // somebody has it
+			continue // in use
 		}
 		if runtime.GOOS == "linux" {
 			t.Cleanup(func() { _ = syscall.Close(held) }) // nothing was written
@@ -36,13 +37,13 @@ func Address(t testing.TB) string {
 		}
 		return netip.AddrPortFrom(netip.AddrFrom4(loopback), uint16(port)).String()
 	}
-	t.Fatalf("no port from %s is free: %v", strconv.Itoa(firstPort), err)
+	t.Fatalf("no free port at or above %s: %v", strconv.Itoa(firstPort), err)
 	return ""
 }
 
 var loopback = [4]byte{127, 0, 0, 1}
 
-// hold binds a socket to a port that nobody has, and lets others bind theirs to it from then on.
+// hold binds a socket to an unused port, and then allows other sockets to bind it too.
 func hold(port int) (socket int, err error) {
 	syscall.ForkLock.RLock()
 	socket, err = syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
@@ -53,7 +54,7 @@ func hold(port int) (socket int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	// In this order: who asked for SO_REUSEADDR first would be let in beside another holder.
+	// Bind first: with SO_REUSEADDR already set, the bind would succeed despite another holder.
 	if err = syscall.Bind(socket, &syscall.SockaddrInet4{Port: port, Addr: loopback}); err == nil {
 		err = syscall.SetsockoptInt(socket, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1)
 	}

@@ -1,5 +1,5 @@
-// Package servertest has what tests of servers need: a log that can be read while it is written,
-// a certificate, an address that stays free, and patience with other goroutines.
+// Package servertest provides helpers for server tests: a log that can be read while it is written,
+// a certificate, a reserved address, and polling with a timeout.
 package servertest
 
 import (
@@ -15,12 +15,12 @@ import (
 	"time"
 )
 
-// Patience is how long a test waits, for others in its process or for a reply, before it says that
-// something does not happen. Machines that run tests are slow and busy with others. After a minute
-// some things happen by themselves, and a test that waited for them could not fail.
+// Timeout is how long a test waits for another goroutine or for a reply before it fails. It is long
+// because test machines are slow and busy. It is under a minute because some things happen by
+// themselves after a minute, and a test that waited for them could never fail.
 const Patience = 50 * time.Second
 
-// A Log gathers what a server logs. The zero value is empty.
+// A Log collects a server's log output. The zero value is empty.
 type Log struct {
 	mu   sync.Mutex // guards text
 	text bytes.Buffer
@@ -33,15 +33,15 @@ func (l *Log) Write(p []byte) (int, error) {
 	return l.text.Write(p)
 }
 
-// String returns what was written so far.
+// String returns everything written so far.
 func (l *Log) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.String()
 }
 
-// WaitFor waits until cond holds, for no longer than Patience. What it waits for is in the failure.
-// What else follows from cond may happen a moment later, and has to be waited for, too.
+// WaitFor waits up to Timeout for cond to become true; what describes it in the failure message.
+// Other effects that accompany cond may happen slightly later and need their own wait.
 func WaitFor(t testing.TB, what string, cond func() bool) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
@@ -51,12 +51,12 @@ func WaitFor(t testing.TB, what string, cond func() bool) {
 		select {
 		case <-tick.C:
 		case <-limit:
-			t.Fatalf("waited in vain: %s", what)
+			t.Fatalf("timed out waiting for: %s", what)
 		}
 	}
 }
 
-// TLS returns the configuration of a server whose certificate, for one host, vouches for itself.
+// TLS returns a server configuration with a self-signed certificate for host.
 func TLS(t testing.TB, host string) *tls.Config {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

@@ -1,10 +1,9 @@
-// Package simnet is a network for tests: it joins nodes of one process and loses,
-// delays, reorders and duplicates what they send to each other, and is cut where
-// the test wants it cut.
+// Package simnet is a simulated network for tests. It connects nodes in one process, and can drop,
+// delay, reorder and duplicate their messages or partition them.
 //
-// All chance comes from one seed, and all delays from the time package, so that
-// inside a testing/synctest bubble hours pass in no time. What is drawn depends
-// on the order in which nodes send; where their goroutines race, so do the draws.
+// All randomness comes from one seed and all delays use package time, so it works with the fake
+// clock of testing/synctest. The random draws depend on the order in which nodes send, so they are
+// not reproducible if those goroutines race.
 package simnet
 
 import (
@@ -17,82 +16,81 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Weather is how badly a network behaves. The zero Weather delivers everything
-// once, in order and at once.
+// Conditions describes how unreliable a network is. The zero value delivers every message exactly
+// once, in order and without delay.
 type Weather struct {
-	Loss      float64       // chance that a message is lost, 0 to 1
-	Duplicate float64       // chance that a message arrives twice, 0 to 1
+	Loss      float64       // probability that a message is lost, 0 to 1
+	Duplicate float64       // probability that a message arrives twice, 0 to 1
 	MinDelay  time.Duration // each message takes between MinDelay …
 	MaxDelay  time.Duration // … and MaxDelay, and so may overtake others
 }
 
-// A Net carries messages of type M between nodes. Its methods may be called from
-// several goroutines. Use New.
+// A Net carries messages of type M between nodes. Create one with New. It is safe for concurrent
+// use.
 type Net[M any] struct {
-	wake chan struct{} // a token lies here when the queue's head may have changed
+	wake chan struct{} // signals that the head of the queue may have changed
 
-	mu      sync.Mutex // guards the following
-	rand    *rand.Rand
-	weather Weather
-	nodes   map[covey.NodeID]func(from covey.NodeID, m M)
-	cuts    map[link]bool
-	queue   deliveries[M]
-	number  uint64
-	counts  Counts
+	mu         sync.Mutex // guards the fields below
+	rand       *rand.Rand
+	conditions Weather
+	nodes      map[covey.NodeID]func(from covey.NodeID, m M)
+	cuts       map[link]bool
+	queue      deliveries[M]
+	number     uint64
+	counts     Counts
 }
 
-// Counts tells what became of the messages so far.
+// Counts holds the number of messages by outcome.
 type Counts struct {
 	Delivered, Duplicated, Lost, Cut uint64
 }
 
 type link struct{ from, to covey.NodeID }
 
-// New makes a network with the given seed and weather. Nothing is delivered
-// before Run.
-func New[M any](seed uint64, weather Weather) *Net[M] {
+// New returns a network with the given seed and conditions. Nothing is delivered before Run.
+func New[M any](seed uint64, conditions Weather) *Net[M] {
 	return &Net[M]{
-		wake:    make(chan struct{}, 1),
-		rand:    rand.New(rand.NewPCG(seed, 0x6e6574)),
-		weather: weather,
-		nodes:   map[covey.NodeID]func(covey.NodeID, M){},
-		cuts:    map[link]bool{},
+		wake:       make(chan struct{}, 1),
+		rand:       rand.New(rand.NewPCG(seed, 0x6e6574)),
+		conditions: conditions,
+		nodes:      map[covey.NodeID]func(covey.NodeID, M){},
+		cuts:       map[link]bool{},
 	}
 }
 
-// Join has messages to id passed to receive, instead of whoever received them
-// before. receive is called by one goroutine at a time, also for several nodes;
-// it must not block. A message that is delivered twice is the same value twice.
+// Join sets the function that receives id's messages, replacing any earlier one. Calls to receive
+// are serialized across all nodes and must not block. A duplicated message is the same value both
+// times.
 func (n *Net[M]) Join(id covey.NodeID, receive func(from covey.NodeID, m M)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.nodes[id] = receive
 }
 
-// Leave takes a node off the network: what is under way to it is lost. A call of
-// its receive may still be running.
+// Leave removes a node from the network, and messages in flight to it are lost. A call to its
+// receive function may still be running.
 func (n *Net[M]) Leave(id covey.NodeID) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delete(n.nodes, id)
 }
 
-// SetWeather changes the weather for messages that are sent from now on.
+// SetConditions changes the conditions for messages sent from now on.
 func (n *Net[M]) SetWeather(w Weather) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.weather = w
+	n.conditions = w
 }
 
-// Cut severs the way from one node to another, and no other way. What is under
-// way is lost too.
+// Cut severs the link from one node to another, in that direction only. Messages in flight are also
+// lost.
 func (n *Net[M]) Cut(from, to covey.NodeID) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.cuts[link{from, to}] = true
 }
 
-// Split severs all ways, in both directions, between nodes of different sides.
+// Split partitions the network, severing all links between nodes on different sides.
 func (n *Net[M]) Split(sides ...[]covey.NodeID) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -110,38 +108,38 @@ func (n *Net[M]) Split(sides ...[]covey.NodeID) {
 	}
 }
 
-// Connected reports whether the way from one node to another is not cut. Tests
-// that carry something by other means than Send may heed it.
+// Connected reports whether the link from one node to another is intact. It is for tests that also
+// transfer data without Send.
 func (n *Net[M]) Connected(from, to covey.NodeID) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return !n.cuts[link{from, to}]
 }
 
-// Heal mends all ways.
+// Heal restores all links.
 func (n *Net[M]) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	clear(n.cuts)
 }
 
-// Counts returns what became of the messages so far.
+// Counts returns the message counts so far.
 func (n *Net[M]) Counts() Counts {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.counts
 }
 
-// Send puts a message on its way. It does not block.
+// Send queues a message. It does not block.
 func (n *Net[M]) Send(from, to covey.NodeID, m M) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.rand.Float64() < n.weather.Loss {
+	if n.rand.Float64() < n.conditions.Loss {
 		n.counts.Lost++
 		return
 	}
 	n.queueLocked(from, to, m)
-	if n.rand.Float64() < n.weather.Duplicate {
+	if n.rand.Float64() < n.conditions.Duplicate {
 		n.counts.Duplicated++
 		n.queueLocked(from, to, m)
 	}
@@ -152,22 +150,22 @@ func (n *Net[M]) Send(from, to covey.NodeID, m M) {
 }
 
 func (n *Net[M]) queueLocked(from, to covey.NodeID, m M) {
-	delay := n.weather.MinDelay
-	if span := n.weather.MaxDelay - n.weather.MinDelay; span > 0 {
+	delay := n.conditions.MinDelay
+	if span := n.conditions.MaxDelay - n.conditions.MinDelay; span > 0 {
 		delay += time.Duration(n.rand.Int64N(int64(span)))
 	}
 	n.number++
 	heap.Push(&n.queue, delivery[M]{time.Now().Add(delay), n.number, link{from, to}, m})
 }
 
-// Run delivers messages until ctx ends. What is under way then is lost.
+// Run delivers messages until ctx is done. Messages still in flight are then lost.
 func (n *Net[M]) Run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
-		wait, waits := n.deliver()
+		wait, pending := n.deliver()
 		var due <-chan time.Time
-		if waits {
+		if pending {
 			timer.Reset(wait)
 			due = timer.C
 		}
@@ -180,8 +178,8 @@ func (n *Net[M]) Run(ctx context.Context) {
 	}
 }
 
-// deliver delivers what is due, and returns how long the next message takes.
-func (n *Net[M]) deliver() (wait time.Duration, waits bool) {
+// deliver delivers the messages that are due, and returns the time until the next one.
+func (n *Net[M]) deliver() (wait time.Duration, pending bool) {
 	for {
 		n.mu.Lock()
 		if len(n.queue) == 0 {
@@ -210,15 +208,15 @@ func (n *Net[M]) deliver() (wait time.Duration, waits bool) {
 	}
 }
 
-// A delivery is a message under way.
+// A delivery is a message in flight.
 type delivery[M any] struct {
 	at     time.Time
-	number uint64 // of messages due at the same moment, the first sent comes first
+	number uint64 // breaks ties, so that the first sent arrives first
 	link
 	message M
 }
 
-// deliveries is a heap, the next due at its root.
+// deliveries is a min-heap ordered by due time.
 type deliveries[M any] []delivery[M]
 
 func (q deliveries[M]) Len() int      { return len(q) }

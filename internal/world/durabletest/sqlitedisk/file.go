@@ -13,20 +13,19 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 )
 
-// A file is one that SQLite has open. It calls for one file from one goroutine at a
-// time.
+// A file is a file that SQLite has open. SQLite never uses one file concurrently.
 type file struct {
 	durable.File
 	name    string
-	newName bool // the first sync puts the names of the folder on the disk too
+	newName bool // the first sync also syncs the directory
 
 	lock  *lock
-	level int32 // of the lock, SQLITE_LOCK_NONE to SQLITE_LOCK_EXCLUSIVE; guarded by VFS.mu
+	level int32 // lock level, SQLITE_LOCK_NONE to SQLITE_LOCK_EXCLUSIVE; guarded by VFS.mu
 }
 
 func (v *VFS) fillMethods(c *lib.Tsqlite3_io_methods) {
 	*c = lib.Tsqlite3_io_methods{
-		FiVersion:               1, // which has no shared memory and no mapping
+		FiVersion:               1, // no shared memory or mmap
 		FxClose:                 pointer(v, v.close),
 		FxRead:                  pointer(v, v.read),
 		FxWrite:                 pointer(v, v.write),
@@ -42,27 +41,27 @@ func (v *VFS) fillMethods(c *lib.Tsqlite3_io_methods) {
 	}
 }
 
-func (v *VFS) of(cfile uintptr) *file {
+func (v *VFS) fileAt(cfile uintptr) *file {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.files[cfile]
 }
 
-// close is xClose.
+// close implements xClose.
 func (v *VFS) close(tls *libc.TLS, cfile uintptr) int32 {
 	v.release(tls, cfile, lib.SQLITE_LOCK_NONE)
 	v.mu.Lock()
 	f := v.files[cfile]
 	delete(v.files, cfile)
 	v.mu.Unlock()
-	_ = f.Close() // which syncs nothing, so that nothing is to be told
+	_ = f.Close() // it syncs nothing, so there is nothing to report
 	return lib.SQLITE_OK
 }
 
-// read is xRead.
+// read implements xRead.
 func (v *VFS) read(_ *libc.TLS, cfile, buf uintptr, n int32, off int64) int32 {
 	b := unsafe.Slice(at[byte](buf), n)
-	k, err := v.of(cfile).ReadAt(b, off)
+	k, err := v.fileAt(cfile).ReadAt(b, off)
 	switch {
 	case k == len(b):
 		return lib.SQLITE_OK
@@ -75,9 +74,9 @@ func (v *VFS) read(_ *libc.TLS, cfile, buf uintptr, n int32, off int64) int32 {
 	return lib.SQLITE_IOERR_READ
 }
 
-// write is xWrite.
+// write implements xWrite.
 func (v *VFS) write(_ *libc.TLS, cfile, buf uintptr, n int32, off int64) int32 {
-	_, err := v.of(cfile).WriteAt(unsafe.Slice(at[byte](buf), n), off)
+	_, err := v.fileAt(cfile).WriteAt(unsafe.Slice(at[byte](buf), n), off)
 	switch {
 	case err == nil:
 		return lib.SQLITE_OK
@@ -87,17 +86,17 @@ func (v *VFS) write(_ *libc.TLS, cfile, buf uintptr, n int32, off int64) int32 {
 	return lib.SQLITE_IOERR_WRITE
 }
 
-// truncate is xTruncate.
+// truncate implements xTruncate.
 func (v *VFS) truncate(_ *libc.TLS, cfile uintptr, size int64) int32 {
-	if err := v.of(cfile).Truncate(size); err != nil {
+	if err := v.fileAt(cfile).Truncate(size); err != nil {
 		return lib.SQLITE_IOERR_TRUNCATE
 	}
 	return lib.SQLITE_OK
 }
 
-// sync is xSync. As on Unix, it tells nobody that the folder could not be synced.
+// sync implements xSync. Like the Unix VFS, it ignores a failure to sync the directory.
 func (v *VFS) sync(_ *libc.TLS, cfile uintptr, _ int32) int32 {
-	f := v.of(cfile)
+	f := v.fileAt(cfile)
 	if err := f.Sync(); err != nil {
 		return lib.SQLITE_IOERR_FSYNC
 	}
@@ -108,9 +107,9 @@ func (v *VFS) sync(_ *libc.TLS, cfile uintptr, _ int32) int32 {
 	return lib.SQLITE_OK
 }
 
-// fileSize is xFileSize.
+// fileSize implements xFileSize.
 func (v *VFS) fileSize(_ *libc.TLS, cfile, out uintptr) int32 {
-	n, err := v.of(cfile).Size()
+	n, err := v.fileAt(cfile).Size()
 	if err != nil {
 		return lib.SQLITE_IOERR_FSTAT
 	}
@@ -118,14 +117,13 @@ func (v *VFS) fileSize(_ *libc.TLS, cfile, out uintptr) int32 {
 	return lib.SQLITE_OK
 }
 
-// control is xFileControl: nothing that SQLite tells or asks here changes what it does.
+// control implements xFileControl. No opcode needs handling.
 func control(*libc.TLS, uintptr, int32, uintptr) int32 { return lib.SQLITE_NOTFOUND }
 
-// sectorSize is xSectorSize, which SQLite does not go by where writes leave alone what
-// is beside them.
+// sectorSize implements xSectorSize. SQLite ignores it, given powersafe overwrite.
 func sectorSize(*libc.TLS, uintptr) int32 { return 4096 }
 
-// characteristics is xDeviceCharacteristics.
+// characteristics implements xDeviceCharacteristics.
 func characteristics(*libc.TLS, uintptr) int32 {
 	return lib.SQLITE_IOCAP_POWERSAFE_OVERWRITE | lib.SQLITE_IOCAP_SUBPAGE_READ
 }

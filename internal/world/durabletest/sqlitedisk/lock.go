@@ -5,14 +5,14 @@ import (
 	lib "modernc.org/sqlite/lib"
 )
 
-// A lock is what is locked of a database. VFS.mu guards it.
+// A lock is the lock state of a database. VFS.mu guards it.
 type lock struct {
-	users  int   // files that have it SHARED or more
-	writer *file // that has it RESERVED or more; nil: none
-	closed bool  // PENDING or EXCLUSIVE: the writer lets nobody else in
+	users  int   // files that hold SHARED or higher
+	writer *file // the file that holds RESERVED or higher, or nil
+	closed bool  // PENDING or EXCLUSIVE: no new readers
 }
 
-// acquire is xLock.
+// acquire implements xLock.
 func (v *VFS) acquire(_ *libc.TLS, cfile uintptr, want int32) int32 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -39,7 +39,7 @@ func (v *VFS) acquire(_ *libc.TLS, cfile uintptr, want int32) int32 {
 	return lib.SQLITE_OK
 }
 
-// release is xUnlock, to SQLITE_LOCK_SHARED or SQLITE_LOCK_NONE.
+// release implements xUnlock, to SQLITE_LOCK_SHARED or SQLITE_LOCK_NONE.
 func (v *VFS) release(_ *libc.TLS, cfile uintptr, to int32) int32 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -57,10 +57,10 @@ func (v *VFS) release(_ *libc.TLS, cfile uintptr, to int32) int32 {
 	return lib.SQLITE_OK
 }
 
-// checkReserved is xCheckReservedLock.
+// checkReserved implements xCheckReservedLock.
 func (v *VFS) checkReserved(_ *libc.TLS, cfile, out uintptr) int32 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	*at[int32](out) = number(v.files[cfile].lock.writer != nil)
+	*at[int32](out) = boolToInt(v.files[cfile].lock.writer != nil)
 	return lib.SQLITE_OK
 }

@@ -1,15 +1,14 @@
-// Package sqlitedisk has SQLite keep its databases on a durable.FS, for tests: on a
-// durabletest.Disk they lose at a power cut what SQLite did not sync.
+// Package sqlitedisk lets SQLite store its databases on a durable.FS, for tests. On a
+// durabletest.Disk, a power cut then loses whatever SQLite did not sync.
 //
-// It is a VFS of SQLite, as the one for Unix that a node runs with: the same calls of
-// the file system in the same order, among them the sync of the folder with the first
-// sync of a new log or journal, and the same codes for errors. What it promises of
-// the disk is the same too, and durabletest.Disk keeps it: a write changes no octet
-// beside those written, whatever becomes of it.
+// It is an SQLite VFS that mimics the Unix VFS that a node uses. It makes the same file system
+// calls in the same order, including the directory sync at the first sync of a new log or journal,
+// and returns the same error codes. It also declares powersafe overwrite, which durabletest.Disk
+// honors: a write never changes neighboring bytes, even in a crash.
 //
-// It has no shared memory, so that a database with a write-ahead log must be opened
-// with locking_mode = EXCLUSIVE, and no locks between processes. Files without a name,
-// which SQLite uses for sorting and the like, are those of the operating system.
+// It has no shared memory, so a database in WAL mode must use locking_mode = EXCLUSIVE, and it has
+// no locks between processes. Unnamed temporary files, which SQLite uses for sorting, go to the
+// operating system.
 package sqlitedisk
 
 import (
@@ -28,35 +27,34 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 )
 
-// A VFS is a file system that SQLite knows by a name of its own. Its methods may be
-// called by any number of goroutines at once.
+// A VFS is a file system that is registered with SQLite under a unique name. It is safe for
+// concurrent use.
 type VFS struct {
-	fs   durable.FS
-	name string
-	own  uintptr // C's sqlite3_vfs of the operating system
+	fs    durable.FS
+	name  string
+	osVFS uintptr // the operating system's sqlite3_vfs
 
-	// C's view of it: sqlite3_vfs, sqlite3_io_methods, and the name.
+	// The C side: sqlite3_vfs, sqlite3_io_methods and the name.
 	vfs, methods, cname uintptr
-	funcs               []any // what they point to, for the garbage collector to see
+	funcs               []any // keeps the functions that they point to alive
 
-	mu    sync.Mutex        // guards what follows
-	files map[uintptr]*file // that are open, by where SQLite has its sqlite3_file
-	locks map[string]*lock  // by the path of the database
+	mu    sync.Mutex        // guards the fields below
+	files map[uintptr]*file // open files, by the address of their sqlite3_file
+	locks map[string]*lock  // by database path
 }
 
-// Register makes a file system known to SQLite. It stays so until Close, which must
-// be called.
+// Register registers a file system with SQLite. The caller must call Close.
 func Register(fsys durable.FS) (*VFS, error) {
 	v := &VFS{fs: fsys, files: map[uintptr]*file{}, locks: map[string]*lock{}}
 	tls := libc.NewTLS()
 	defer tls.Close()
-	v.own = lib.Xsqlite3_vfs_find(tls, 0)
-	if v.own == 0 {
-		return nil, errors.New("register with SQLite: it has no file system of its own")
+	v.osVFS = lib.Xsqlite3_vfs_find(tls, 0)
+	if v.osVFS == 0 {
+		return nil, errors.New("register with SQLite: no default VFS")
 	}
 	v.vfs = lib.Xsqlite3_malloc64(tls, lib.Tsqlite3_uint64(unsafe.Sizeof(lib.Tsqlite3_vfs{})))
 	v.methods = lib.Xsqlite3_malloc64(tls, lib.Tsqlite3_uint64(unsafe.Sizeof(lib.Tsqlite3_io_methods{})))
-	v.name = fmt.Sprintf("covey-%x", v.vfs) // no two have the same address
+	v.name = fmt.Sprintf("covey-%x", v.vfs) // the address makes the name unique
 	var err error
 	if v.cname, err = libc.CString(v.name); err != nil || v.vfs == 0 || v.methods == 0 {
 		v.free(tls)
@@ -70,15 +68,15 @@ func Register(fsys durable.FS) (*VFS, error) {
 	return v, nil
 }
 
-// fill writes what C sees.
+// fill initializes the C structures.
 func (v *VFS) fill() {
 	c := at[lib.Tsqlite3_vfs](v.vfs)
-	*c = *at[lib.Tsqlite3_vfs](v.own) // time, randomness and sleep stay
+	*c = *at[lib.Tsqlite3_vfs](v.osVFS) // inherit time, randomness and sleep
 	c.FiVersion, c.FpNext, c.FpAppData, c.FzName = 1, 0, 0, v.cname
-	own := c.FxOpen
+	osOpen := c.FxOpen
 	c.FxOpen = pointer(v, opener(func(tls *libc.TLS, _, name, file uintptr, flags int32, out uintptr) int32 {
 		if name == 0 || flags&lib.SQLITE_OPEN_DELETEONCLOSE != 0 {
-			return (*(*opener)(unsafe.Pointer(&struct{ uintptr }{own})))(tls, v.own, name, file, flags, out)
+			return (*(*opener)(unsafe.Pointer(&struct{ uintptr }{osOpen})))(tls, v.osVFS, name, file, flags, out)
 		}
 		return v.open(libc.GoString(name), file, flags, out)
 	}))
@@ -88,11 +86,10 @@ func (v *VFS) fill() {
 	v.fillMethods(at[lib.Tsqlite3_io_methods](v.methods))
 }
 
-// Name is what a URI says behind vfs= to have a database on this file system.
+// Name returns the value of the vfs= URI parameter that selects this file system.
 func (v *VFS) Name() string { return v.name }
 
-// Close has SQLite forget the file system. While files are open on it nothing
-// happens but an error.
+// Close unregisters the file system. If files are still open on it, it only returns an error.
 func (v *VFS) Close() error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -107,7 +104,7 @@ func (v *VFS) Close() error {
 	rc := lib.Xsqlite3_vfs_unregister(tls, v.vfs)
 	v.free(tls)
 	if rc != lib.SQLITE_OK {
-		return fmt.Errorf("file system %s: SQLite does not forget it: code %d", v.name, rc)
+		return fmt.Errorf("file system %s: cannot unregister it: code %d", v.name, rc)
 	}
 	return nil
 }
@@ -119,10 +116,10 @@ func (v *VFS) free(tls *libc.TLS) {
 	v.vfs, v.methods, v.cname = 0, 0, 0
 }
 
-// at returns what lies at an address of C.
+// at converts a C address to a pointer.
 func at[T any](p uintptr) *T { return *(**T)(unsafe.Pointer(&p)) }
 
-// pointer returns what C, as it is in Go, calls a function by. v keeps it alive.
+// pointer returns f as a function pointer for the transpiled C code. v keeps f alive.
 func pointer[F any](v *VFS, f F) uintptr {
 	v.funcs = append(v.funcs, f)
 	return *(*uintptr)(unsafe.Pointer(&f))
@@ -131,9 +128,9 @@ func pointer[F any](v *VFS, f F) uintptr {
 // An opener is the type of xOpen.
 type opener = func(tls *libc.TLS, vfs, name, file uintptr, flags int32, out uintptr) int32
 
-// open is xOpen for a file that has a name.
+// open implements xOpen for a named file.
 func (v *VFS) open(name string, cfile uintptr, flags int32, out uintptr) int32 {
-	at[lib.Tsqlite3_file](cfile).FpMethods = 0 // it is not closed if it was not opened
+	at[lib.Tsqlite3_file](cfile).FpMethods = 0 // so that SQLite does not close it if the open fails
 	f := &file{name: name}
 	var err error
 	f.File, err = v.fs.Open(f.name, openFlags(flags), 0o600)
@@ -154,19 +151,19 @@ func (v *VFS) open(name string, cfile uintptr, flags int32, out uintptr) int32 {
 	return lib.SQLITE_OK
 }
 
-// openFlags are those of os.OpenFile.
+// openFlags converts SQLite's open flags to those of os.OpenFile.
 func openFlags(flags int32) int {
-	how := os.O_RDONLY
+	mode := os.O_RDONLY
 	if flags&lib.SQLITE_OPEN_READWRITE != 0 {
-		how = os.O_RDWR
+		mode = os.O_RDWR
 	}
 	if flags&lib.SQLITE_OPEN_CREATE != 0 {
-		how |= os.O_CREATE
+		mode |= os.O_CREATE
 	}
 	if flags&lib.SQLITE_OPEN_EXCLUSIVE != 0 {
-		how |= os.O_EXCL
+		mode |= os.O_EXCL
 	}
-	return how
+	return mode
 }
 
 func (v *VFS) add(cfile uintptr, f *file) {
@@ -179,7 +176,7 @@ func (v *VFS) add(cfile uintptr, f *file) {
 	v.files[cfile] = f
 }
 
-// delete is xDelete.
+// delete implements xDelete.
 func (v *VFS) delete(_ *libc.TLS, _, cname uintptr, syncDir int32) int32 {
 	name := libc.GoString(cname)
 	if err := v.fs.Remove(name); errors.Is(err, fs.ErrNotExist) {
@@ -195,16 +192,15 @@ func (v *VFS) delete(_ *libc.TLS, _, cname uintptr, syncDir int32) int32 {
 	return lib.SQLITE_OK
 }
 
-// access is xAccess. An empty file counts as one that is not there, as it does for
-// SQLite on Unix.
+// access implements xAccess. As in the Unix VFS, an empty file counts as nonexistent.
 func (v *VFS) access(_ *libc.TLS, _, cname uintptr, flags int32, out uintptr) int32 {
 	st, err := v.fs.Stat(libc.GoString(cname))
-	there := err == nil && (flags != lib.SQLITE_ACCESS_EXISTS || !st.Mode().IsRegular() || st.Size() > 0)
-	*at[int32](out) = number(there)
+	exists := err == nil && (flags != lib.SQLITE_ACCESS_EXISTS || !st.Mode().IsRegular() || st.Size() > 0)
+	*at[int32](out) = boolToInt(exists)
 	return lib.SQLITE_OK
 }
 
-// fullPathname is xFullPathname.
+// fullPathname implements xFullPathname.
 func (v *VFS) fullPathname(_ *libc.TLS, _, cname uintptr, size int32, out uintptr) int32 {
 	name, err := filepath.Abs(libc.GoString(cname))
 	if err != nil || len(name) >= int(size) {
@@ -215,7 +211,7 @@ func (v *VFS) fullPathname(_ *libc.TLS, _, cname uintptr, size int32, out uintpt
 	return lib.SQLITE_OK
 }
 
-func number(b bool) int32 {
+func boolToInt(b bool) int32 {
 	if b {
 		return 1
 	}

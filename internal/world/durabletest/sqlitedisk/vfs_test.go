@@ -93,8 +93,8 @@ func write(fsys durable.FS, v *VFS) (kept int64, err error) {
 		if n%3 != 0 {
 			continue
 		}
-		how := []string{"PASSIVE", "TRUNCATE", "FULL"}[n/3%3]
-		if busy, err := one(conn, "PRAGMA wal_checkpoint("+how+")"); err != nil || busy != 0 {
+		mode := []string{"PASSIVE", "TRUNCATE", "FULL"}[n/3%3]
+		if busy, err := one(conn, "PRAGMA wal_checkpoint("+mode+")"); err != nil || busy != 0 {
 			return kept, errors.Join(err, fmt.Errorf("checkpoint: busy %d", busy))
 		}
 		kept = n

@@ -9,15 +9,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// InMemory reports whether a folder is on no disk: an fsync costs nothing there, and what is
-// measured says nothing of a server that waits for one.
+// InMemory reports whether a directory is on a tmpfs. An fsync is free there, so measurements say
+// nothing about a server that waits for a disk.
 func InMemory(dir string) bool {
 	var st unix.Statfs_t
 	return unix.Statfs(dir, &st) == nil && st.Type == unix.TMPFS_MAGIC
 }
 
-// Forget has the kernel hold nothing of the files below a folder in memory: who reads them next waits
-// for the disk.
+// DropCache evicts the files under a directory from the page cache, so that the next read waits for
+// the disk.
 func Forget(dir string) error {
 	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() {

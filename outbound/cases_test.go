@@ -223,7 +223,7 @@ func TestStop(t *testing.T) {
 func TestLeadershipMoves(t *testing.T) {
 	inBubble(t, func(s *sky) {
 		srv := s.serve("example.net", mxstub.Config{}, "127.0.0.2")
-		srv.Script(replying(".", mxstub.Step{Reply: "250 2.0.0 Taken", Delay: 7 * time.Second}))
+		srv.Script(replying(".", mxstub.Step{Reply: "250 2.0.0 Queued", Delay: 7 * time.Second}))
 		for i := range 50 {
 			s.submit(fmt.Sprintf("%d@example.org", i), "bob@example.net")
 			if i%5 == 0 {
@@ -331,7 +331,7 @@ func TestCopies(t *testing.T) {
 		copies    int
 		uncertain float64
 	}{
-		{mxstub.Step{Reply: "250 2.0.0 Taken", Delay: 9 * time.Minute}, 1, 0},
+		{mxstub.Step{Reply: "250 2.0.0 Queued", Delay: 9 * time.Minute}, 1, 0},
 		{mxstub.Step{Then: mxstub.HangUp}, 2, 1},
 	} {
 		inBubble(t, func(s *sky) {

@@ -20,7 +20,7 @@ const maxLooseWord = 998
 // way: there is one field, and each element is a plain address that cannot be mistaken for another.
 // A caller that checks who may send as whom must reject an ambiguous From.
 func (s *Summary) From() (authors []covey.Address, unambiguous bool) {
-	unambiguous = s.FromFields == 1 && s.Flags&UnclearFrom == 0
+	unambiguous = s.FromFields == 1 && s.Flags&AmbiguousFrom == 0
 	for _, a := range s.Header.From {
 		addr, err := a.address()
 		if err != nil {

@@ -57,10 +57,10 @@ func Growth(summary []byte) (growth int64, known bool, err error) {
 	if s.Flags&BareLF != 0 {
 		growth = s.Lines
 	}
-	if s.Flags&OpenEnd != 0 {
+	if s.Flags&NoFinalEOL != 0 {
 		growth += 2
 	}
-	known = s.Flags&MixedEnds == 0 && s.Flags&(OpenEnd|BareCR) != OpenEnd|BareCR // a final CR may be half of a line ending
+	known = s.Flags&MixedEOL == 0 && s.Flags&(NoFinalEOL|BareCR) != NoFinalEOL|BareCR // a final CR may be half of a line ending
 	return growth, known, d.Err()
 }
 

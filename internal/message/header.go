@@ -93,7 +93,7 @@ func (p *parser) fieldText(text []byte) {
 			p.summary.Flags |= Truncated
 		}
 		if f.id == fromField {
-			p.summary.Flags |= UnclearFrom
+			p.summary.Flags |= AmbiguousFrom
 		}
 	}
 	f.value = append(f.value, text...)
@@ -300,11 +300,11 @@ func (p *parser) deliveredTo(value []byte) {
 func (p *parser) from(value []byte) {
 	p.summary.FromFields++
 	if p.summary.FromFields > 1 {
-		p.summary.Flags |= UnclearFrom
+		p.summary.Flags |= AmbiguousFrom
 	}
 	for _, c := range value {
 		if c < ' ' && c != '\t' || c == 0x7f {
-			p.summary.Flags |= UnclearFrom
+			p.summary.Flags |= AmbiguousFrom
 			return
 		}
 	}
@@ -318,7 +318,7 @@ func (p *parser) addressField(list *[]Address, value []byte) {
 		if !end && (p.addresses >= p.addressLimit() || p.textBudget < a.size()) {
 			p.summary.Flags |= Truncated
 			if from {
-				p.summary.Flags |= UnclearFrom
+				p.summary.Flags |= AmbiguousFrom
 			}
 			return false
 		}
@@ -327,7 +327,7 @@ func (p *parser) addressField(list *[]Address, value []byte) {
 		return true
 	})
 	if from && ambiguous {
-		p.summary.Flags |= UnclearFrom
+		p.summary.Flags |= AmbiguousFrom
 	}
 }
 

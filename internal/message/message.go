@@ -85,10 +85,10 @@ const (
 	EightBitHeader                   // a byte above 127 in the header of the message or of a part
 	EightBitBody                     // a byte above 127 anywhere else
 	BadHeader                        // a header line that is neither a field nor a continuation
-	UnclearFrom                      // parsers may disagree about From
+	AmbiguousFrom                    // parsers may disagree about From
 	Truncated                        // a limit caused something to be omitted from the Summary
-	MixedEnds                        // set with BareLF if the message also has CRLF
-	OpenEnd                          // the last line has no line ending
+	MixedEOL                         // set with BareLF if the message also has CRLF
+	NoFinalEOL                       // the last line has no line ending
 )
 
 // A Summary is the stored description of a message. It describes the bytes given to Parse, without

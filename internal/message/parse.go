@@ -276,10 +276,10 @@ func (p *parser) finish() {
 	p.closeAbove(-1)
 	p.summary.Size = p.off
 	if p.summary.Flags&BareLF != 0 && p.crlf {
-		p.summary.Flags |= MixedEnds
+		p.summary.Flags |= MixedEOL
 	}
 	if p.len > 0 {
-		p.summary.Flags |= OpenEnd
+		p.summary.Flags |= NoFinalEOL
 	}
 	p.summary.Preview = p.preview.text()
 }

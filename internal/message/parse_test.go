@@ -227,10 +227,10 @@ func TestFlags(t *testing.T) {
 		{"Subject: x\r\n\r\nbody\r\n", 0},
 		{"Subject: x\r\n\r\nbo\x00dy\r\n", HasNUL},
 		{"Subject: x\r\n\r\nbo\rdy\r\n", BareCR},
-		{"Subject: x\r\n\r\nbody\r", BareCR | OpenEnd},
+		{"Subject: x\r\n\r\nbody\r", BareCR | NoFinalEOL},
 		{"Subject: x\r\n\r\nbody\r\r\n", BareCR},
-		{"Subject: x\n\r\nbody\r\n", BareLF | MixedEnds},
-		{"Subject: x\r\n\r\nbody", OpenEnd},
+		{"Subject: x\n\r\nbody\r\n", BareLF | MixedEOL},
+		{"Subject: x\r\n\r\nbody", NoFinalEOL},
 		{"Subject: \xc3\xa9\r\n\r\nbody\r\n", EightBitHeader},
 		{"Subject: x\r\n\r\n1234567890\xff\r\n", EightBitBody},
 		{"Subject: x\r\nno field\r\n\r\n", BadHeader},
@@ -238,7 +238,7 @@ func TestFlags(t *testing.T) {
 		{"Fr\x00om: a@b.c\r\n\r\n", HasNUL | BadHeader},
 		{"Sub ject: x\r\n\r\n", BadHeader},
 		{": x\r\n\r\n", BadHeader},
-		{"From: a@b.c\r\nFrom: a@b.c\r\n\r\n", UnclearFrom},
+		{"From: a@b.c\r\nFrom: a@b.c\r\n\r\n", AmbiguousFrom},
 		{"Subject: a\r\nSubject: b\r\n\r\n", Truncated},
 	}
 	for _, tt := range tests {

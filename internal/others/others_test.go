@@ -68,7 +68,7 @@ func TestServerThatDoesNotStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = Launch(t.Context(), "false", exec.Command("/bin/sh", "-c", "echo why >&2; exit 3"), map[string]string{"smtp": addr})
-	if err == nil || !strings.Contains(err.Error(), "it ended (exit status 3)") || !strings.Contains(err.Error(), "why") {
+	if err == nil || !strings.Contains(err.Error(), "the process exited (exit status 3)") || !strings.Contains(err.Error(), "why") {
 		t.Errorf("error %v, want that it ended and why", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

@@ -21,7 +21,7 @@ func (n *Net) Serve(l net.Listener) error {
 	sl := serve.Wrap(l, serve.Config{
 		// This package has its own limits for handshakes, streams and links.
 		Name: "peer", Conns: 1 << 20, PerAddr: -1, Reserve: -1,
-		Logger: n.cfg.Logger, Metrics: n.cfg.Acceptance,
+		Logger: n.cfg.Logger, Metrics: n.cfg.ListenerMetrics,
 	})
 	n.mu.Lock()
 	if n.closed || n.stopping.Load() {

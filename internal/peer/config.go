@@ -59,9 +59,9 @@ type Config struct {
 	// reserved for addresses that members have connected from. Default 128.
 	Strangers int
 
-	Logger     *slog.Logger   // nil: discard logs
-	Metrics    *Metrics       // nil: not reported
-	Acceptance *serve.Metrics // for the listener "peer"; nil: not reported
+	Logger          *slog.Logger   // nil: discard logs
+	Metrics         *Metrics       // nil: not reported
+	ListenerMetrics *serve.Metrics // for the listener "peer"; nil: not reported
 }
 
 const (

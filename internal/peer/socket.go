@@ -165,7 +165,7 @@ type conn struct {
 	remote    Remote
 	ca        ed25519.PublicKey // the CA that issued remote's certificate
 	created   time.Time
-	cutErr    atomic.Pointer[error] // cutErr it was cut, if it was
+	cutErr    atomic.Pointer[error] // why it was cut, if it was
 }
 
 // cut closes the connection while it may be in use.

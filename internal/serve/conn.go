@@ -178,7 +178,7 @@ func (c *Conn) Local() bool { return local(c.remote) }
 // Trust records that a user logged in over this connection. See Config.Reserve.
 func (c *Conn) Trust() { c.l.trust(c.remote) }
 
-// SetLimits replaces the limits, for example after login. Session still counts from accept. A Read
+// Renew replaces the limits, for example after login. Session still counts from accept. A Read
 // in progress keeps its deadline.
 func (c *Conn) Renew(l Limits) {
 	c.mu.Lock()

@@ -102,11 +102,11 @@ func write(w io.Writer, s string) error {
 // A Handler looks up a key in the named map. NotFound becomes a NOTFOUND reply, Invalid and Denied
 // become PERM, and any other error becomes TEMP. The client is sent the error's kind but not its
 // text.
-type Answer func(ctx context.Context, name, key string) (string, error)
+type Handler func(ctx context.Context, name, key string) (string, error)
 
 // Serve handles requests until the peer closes the connection, and then returns nil. The caller
 // sets deadlines and closes the connection.
-func Serve(ctx context.Context, c io.ReadWriter, handler Answer) error {
+func Serve(ctx context.Context, c io.ReadWriter, handler Handler) error {
 	r := bufio.NewReader(c)
 	for {
 		request, err := read(r, maxRequest)

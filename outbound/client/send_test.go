@@ -75,9 +75,9 @@ func TestEachRecipientGetsItsReply(t *testing.T) {
 			got = append(got, fmt.Sprint(r.Reply.Stage, " ", r.Reply.Enhanced, " ", r.Reply, " ", r.Err != nil, " ", r.Full))
 		}
 		want := []string{
-			"end of data 2.0.0 250 2.0.0 Taken false false",
+			"end of data 2.0.0 250 2.0.0 Queued false false",
 			"RCPT 5.1.1 550 5.1.1 No bob 5.1.1 here true false",
-			"end of data 2.0.0 250 2.0.0 Taken false false",
+			"end of data 2.0.0 250 2.0.0 Queued false false",
 			"RCPT 4.2.2 452 4.2.2 Full true false",
 		}
 		if d := cmp.Diff(want, got); d != "" {

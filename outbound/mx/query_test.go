@@ -44,7 +44,7 @@ func TestCNAMEs(t *testing.T) {
 	s.Set("circle.example", "CNAME", "elcric.example.")
 	s.Set("elcric.example", "CNAME", "circle.example.")
 	last := fmt.Sprintf("a%d.example", maxCNAMEs-1)
-	for _, f := range []dnsstub.Fault{dnsstub.None, dnsstub.Alone} { // all in a reply, or one by one
+	for _, f := range []dnsstub.Fault{dnsstub.None, dnsstub.CNAMEOnly} { // all in a reply, or one by one
 		for i := range maxCNAMEs {
 			s.Fail(fmt.Sprintf("a%d.example", i), "TXT", f)
 		}

@@ -20,12 +20,12 @@ import (
 type Fault int
 
 const (
-	None     Fault = iota
-	NXDomain       // the name does not exist, regardless of its records
-	ServFail       // the server replies SERVFAIL
-	Silence        // no reply at all
-	Truncate       // an empty truncated reply over UDP; the full reply over TCP
-	Alone          // a CNAME without its target's records
+	None      Fault = iota
+	NXDomain        // the name does not exist, regardless of its records
+	ServFail        // the server replies SERVFAIL
+	Silence         // no reply at all
+	Truncate        // an empty truncated reply over UDP; the full reply over TCP
+	CNAMEOnly       // a CNAME without its target's records
 )
 
 // A Server answers over UDP and TCP on the same port. It is safe for concurrent use.
@@ -203,7 +203,7 @@ func (s *Server) followLocked(reply *dns.Msg, q question, fault Fault) (negative
 			return true
 		}
 		reply.Answer = append(reply.Answer, alias[0])
-		if fault == Alone {
+		if fault == CNAMEOnly {
 			return false
 		}
 		q.name = dns.CanonicalName(alias[0].(*dns.CNAME).Target)

@@ -38,20 +38,20 @@ type Config struct {
 var modern = []string{"PIPELINING", "SIZE 50000000", "8BITMIME", "ENHANCEDSTATUSCODES", "DSN", "SMTPUTF8"}
 
 // An Action is what the server does after a reply.
-type Act uint8
+type Action uint8
 
 // The actions.
 const (
-	GoOn    Act = iota
-	HangUp      // close the connection
-	Silence     // send nothing more until the client disconnects
+	Continue Action = iota
+	HangUp          // close the connection
+	Silence         // send nothing more until the client disconnects
 )
 
 // A Step is the response to one command. The zero Step is the default response.
 type Step struct {
 	Delay time.Duration // before anything else
 	Reply string        // with its code; CRLF is added if missing. "": the default if Then is Continue, else none
-	Then  Act
+	Then  Action
 }
 
 // A Mail is an accepted message.

@@ -66,7 +66,7 @@ func (s *session) runStep(step Step, defaultReply string) byte {
 		}
 	}
 	reply := step.Reply
-	if reply == "" && step.Then == GoOn {
+	if reply == "" && step.Then == Continue {
 		reply = defaultReply
 	}
 	if reply != "" && !strings.HasSuffix(reply, "\n") {
@@ -75,7 +75,7 @@ func (s *session) runStep(step Step, defaultReply string) byte {
 	if _, err := s.out.WriteString(reply); err != nil {
 		return 0
 	}
-	if s.in.Buffered() == 0 || step.Then != GoOn {
+	if s.in.Buffered() == 0 || step.Then != Continue {
 		if s.out.Flush() != nil {
 			return 0
 		}
@@ -83,7 +83,7 @@ func (s *session) runStep(step Step, defaultReply string) byte {
 	if step.Then == Silence {
 		_, _ = io.Copy(io.Discard, s.conn) // until the client disconnects or the test ends
 	}
-	if step.Then != GoOn || strings.HasPrefix(reply, "421") {
+	if step.Then != Continue || strings.HasPrefix(reply, "421") {
 		return 0
 	}
 	return reply[0]
@@ -144,7 +144,7 @@ func (s *session) hello() string {
 
 func (s *session) startTLS(line string) byte {
 	if s.srv.tls == nil {
-		return s.answer(line, "502 5.5.1 No TLS here")
+		return s.answer(line, "502 5.5.1 TLS not available")
 	}
 	code := s.answer(line, "220 2.0.0 Go ahead")
 	if code != '2' {
@@ -195,12 +195,12 @@ func (s *session) auth(line, mechanism string) byte {
 }
 
 func (s *session) from(line string) byte {
-	defaultReply := "250 2.1.0 Sender taken"
+	defaultReply := "250 2.1.0 Sender OK"
 	switch limit := s.srv.cfg.MaxMessages; {
 	case limit > 0 && s.messages >= limit:
-		defaultReply = "421 4.7.0 Enough messages on this connection"
+		defaultReply = "421 4.7.0 Too many messages on this connection"
 	case s.mail.From != "":
-		defaultReply = "503 5.5.1 In a transaction already"
+		defaultReply = "503 5.5.1 Nested MAIL command"
 	}
 	code := s.answer(line, defaultReply)
 	if code == '2' {
@@ -210,7 +210,7 @@ func (s *session) from(line string) byte {
 }
 
 func (s *session) to(line string) byte {
-	defaultReply := "250 2.1.5 Recipient taken"
+	defaultReply := "250 2.1.5 Recipient OK"
 	arg := strings.TrimPrefix(line, "RCPT TO:")
 	path, _, _ := strings.Cut(arg, " ")
 	sender, _, _ := strings.Cut(s.mail.From, " ")
@@ -266,5 +266,5 @@ func (s *session) end() byte {
 	}
 	s.messages++
 	s.reset()
-	return s.runStep(step, "250 2.0.0 Taken")
+	return s.runStep(step, "250 2.0.0 Queued")
 }

@@ -15,7 +15,7 @@ type options struct {
 	fromEnv   bool // the envelope came from the environment
 	rcpts     []string
 
-	lmtp       bool // lmtp LMTP on standard input and output
+	lmtp       bool // speak LMTP on standard input and output
 	viaOwner   bool // --via owner
 	bounceFull bool // a full mailbox is a permanent failure
 	soft       bool // all failures are temporary

@@ -184,6 +184,6 @@ func (c *conn) cause(err error) error {
 
 // isStreamBefore reports whether c is a stream to node that was open when the node was last heard
 // on a link. Such a stream went silent together with that link.
-func (c *conn) isStreamBefore(heard time.Time, node covey.NodeID) bool {
-	return c.class == stream && c.remote.Node == node && c.created.Before(heard)
+func (c *conn) isStreamBefore(lastHeard time.Time, node covey.NodeID) bool {
+	return c.class == stream && c.remote.Node == node && c.created.Before(lastHeard)
 }

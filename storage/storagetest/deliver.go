@@ -18,13 +18,13 @@ func testDeliver(t *testing.T, open Opener) {
 	t.Run("mailbox", func(t *testing.T) {
 		d := newDriver(t, open)
 		d.create(1, "Lists/go")
-		for _, c := range []struct{ asked, want string }{
+		for _, c := range []struct{ requested, want string }{
 			{"INBOX", "INBOX"}, {"inbox", "INBOX"}, {"Junk", "Junk"}, {"Lists/go", "Lists/go"},
 			{"Lists/rust", "INBOX"}, {"", "INBOX"}, {"bad\x00name", "INBOX"},
 		} {
-			r := d.must(d.delivery(1, c.asked, "x"))
+			r := d.must(d.delivery(1, c.requested, "x"))
 			if want := d.mailbox(1, c.want); r.Placed[0].Mailbox != want.ID || r.Placed[0].UID != want.UIDNext-1 {
-				t.Errorf("to %q: placed %+v, want the last of %q %+v", c.asked, r.Placed, c.want, want)
+				t.Errorf("to %q: placed %+v, want the last of %q %+v", c.requested, r.Placed, c.want, want)
 			}
 		}
 		if use := d.mailbox(1, "Junk").Use; use != storage.Junk {
@@ -41,9 +41,9 @@ func testDeliver(t *testing.T, open Opener) {
 		want := storage.Message{
 			UID: 1, ModSeq: 2, Date: noon, Size: 7 + 19, Prefix: c.Recipients[0].Prefix, Body: body, Summary: c.Summary,
 		}
-		d.same("first copy", d.messages(storage.Query{Mailbox: r.Placed[0].Mailbox, Summary: true}), []storage.Message{want})
+		d.equal("first copy", d.messages(storage.Query{Mailbox: r.Placed[0].Mailbox, Summary: true}), []storage.Message{want})
 		want.Size, want.Prefix = 7, nil
-		d.same("second copy", d.messages(storage.Query{Mailbox: r.Placed[1].Mailbox, Summary: true}), []storage.Message{want})
+		d.equal("second copy", d.messages(storage.Query{Mailbox: r.Placed[1].Mailbox, Summary: true}), []storage.Message{want})
 		if got := d.bytes(body); got != "hello\r\n" {
 			t.Errorf("body is %q", got)
 		}
@@ -61,7 +61,7 @@ func testDeliver(t *testing.T, open Opener) {
 	})
 	t.Run("invalid", func(t *testing.T) {
 		d := newDriver(t, open)
-		for _, spoil := range []func(*storage.Deliver){
+		for _, modify := range []func(*storage.Deliver){
 			func(c *storage.Deliver) { c.Recipients = nil },
 			func(c *storage.Deliver) { c.Recipients[0].Account = 0 },
 			func(c *storage.Deliver) { c.Recipients[0].Prefix = bytes.Repeat([]byte("x"), 1025) },
@@ -71,13 +71,13 @@ func testDeliver(t *testing.T, open Opener) {
 			func(c *storage.Deliver) { c.Body = storage.Body{Chunks: 1 << 31, Size: 1} },
 		} {
 			c := d.delivery(1, "INBOX", "x")
-			spoil(&c)
-			d.refuse(c, covey.Invalid)
+			modify(&c)
+			d.mustFail(c, covey.Invalid)
 		}
 	})
 }
 
-// bytes reads a body back.
+// bytes reads a body from the log.
 func (d *driver) bytes(id covey.BodyID) string {
 	d.t.Helper()
 	extents, err := d.state.Body(id)
@@ -95,8 +95,9 @@ func (d *driver) bytes(id covey.BodyID) string {
 	return string(b)
 }
 
-// again returns a delivery of the same bytes as any other of its.
-func again(d *driver, to ...covey.AccountID) storage.Deliver {
+// duplicate returns a new delivery to the given accounts. All its results have the same content and
+// hash.
+func duplicate(d *driver, to ...covey.AccountID) storage.Deliver {
 	c := d.delivery(1, "INBOX", "same bytes")
 	c.Hash, c.Recipients = [16]byte{1, 2, 3}, nil
 	for _, a := range to {
@@ -105,29 +106,29 @@ func again(d *driver, to ...covey.AccountID) storage.Deliver {
 	return c
 }
 
-// testOpen is about messages of the same bytes whose senders are still there.
-func testOpen(t *testing.T, open Opener) {
-	t.Run("a shard that cannot decide does nothing", func(t *testing.T) {
+// testAskAboutResends covers identical messages whose senders may still be connected.
+func testAskAboutResends(t *testing.T, open Opener) {
+	t.Run("undecided delivery stores nothing", func(t *testing.T) {
 		d := newDriver(t, open)
-		first, second := again(d, 1), again(d, 1)
+		first, second := duplicate(d, 1), duplicate(d, 1)
 		d.must(first)
 		second.AskAboutResends, second.Recipients = true, append(second.Recipients, storage.Recipient{Account: 2, Mailbox: "Junk"})
-		d.same("undecided", d.must(second).Undecided, []covey.DeliveryID{first.ID})
+		d.equal("undecided", d.must(second).Undecided, []covey.DeliveryID{first.ID})
 		second.ResendOf = []covey.DeliveryID{first.ID}
 		if p := d.must(second).Placed; !p[0].Repeat || p[1].Repeat || p[1].UID != 1 {
 			t.Errorf("a resend is placed %+v", p)
 		}
 	})
-	t.Run("apart", func(t *testing.T) {
+	t.Run("deliberate duplicate", func(t *testing.T) {
 		d := newDriver(t, open)
-		first, second := again(d, 1), again(d, 1)
+		first, second := duplicate(d, 1), duplicate(d, 1)
 		d.must(first)
 		second.AskAboutResends, second.NotResendOf = true, []covey.DeliveryID{first.ID}
 		if p := d.must(second).Placed[0]; p.Repeat || p.UID != 2 {
 			t.Errorf("sent twice on purpose, the second is placed %+v", p)
 		}
-		// Both are lost, and come again, in whatever order.
-		third, fourth := again(d, 1), again(d, 1)
+		// Both replies are lost, and both messages are resent in any order.
+		third, fourth := duplicate(d, 1), duplicate(d, 1)
 		third.AskAboutResends, third.ResendOf = true, []covey.DeliveryID{first.ID, second.ID}
 		fourth.AskAboutResends, fourth.ResendOf, fourth.NotResendOf = true, third.ResendOf, []covey.DeliveryID{third.ID}
 		if p := d.must(third).Placed[0]; !p.Repeat || p.UID != 2 {
@@ -136,11 +137,11 @@ func testOpen(t *testing.T, open Opener) {
 		if p := d.must(fourth).Placed[0]; !p.Repeat || p.UID != 1 {
 			t.Errorf("the second resend is placed %+v", p)
 		}
-		// One of them is confirmed. The other is recognised still.
+		// One resend is confirmed. The other is still recognized.
 		d.must(storage.Confirm{IDs: []covey.DeliveryID{fourth.ID}})
-		fifth := again(d, 1)
+		fifth := duplicate(d, 1)
 		fifth.AskAboutResends = true
-		d.same("undecided", d.must(fifth).Undecided, []covey.DeliveryID{third.ID})
+		d.equal("undecided", d.must(fifth).Undecided, []covey.DeliveryID{third.ID})
 		fifth.Confirmed = []covey.DeliveryID{third.ID}
 		if p := d.must(fifth).Placed[0]; p.Repeat || p.UID != 3 {
 			t.Errorf("sent on purpose, it is placed %+v", p)
@@ -148,7 +149,7 @@ func testOpen(t *testing.T, open Opener) {
 	})
 }
 
-// testRepeat is about messages that come again because a reply was lost.
+// testRepeat covers messages that are resent because a reply was lost.
 func testRepeat(t *testing.T, open Opener) {
 	t.Run("same id", func(t *testing.T) {
 		d := newDriver(t, open)
@@ -156,29 +157,29 @@ func testRepeat(t *testing.T, open Opener) {
 		first := d.must(c).Placed[0]
 		d.deliver(1, "INBOX", 1)
 		first.Repeat = true
-		d.same("retry", d.must(c).Placed, []storage.Placed{first})
-		d.same("UIDs", d.uids(first.Mailbox), []covey.UID{1, 2})
+		d.equal("retry", d.must(c).Placed, []storage.Placed{first})
+		d.equal("UIDs", d.uids(first.Mailbox), []covey.UID{1, 2})
 	})
 	t.Run("recipient three times", func(t *testing.T) {
 		d := newDriver(t, open)
-		p := d.must(again(d, 1, 1, 1)).Placed
+		p := d.must(duplicate(d, 1, 1, 1)).Placed
 		want := p[0]
 		want.Repeat = true
-		d.same("placed", p[1:], []storage.Placed{want, want})
-		d.same("UIDs", d.uids(want.Mailbox), []covey.UID{1})
+		d.equal("placed", p[1:], []storage.Placed{want, want})
+		d.equal("UIDs", d.uids(want.Mailbox), []covey.UID{1})
 	})
-	t.Run("resend to the rest", func(t *testing.T) {
+	t.Run("resend to overlapping recipients", func(t *testing.T) {
 		d := newDriver(t, open)
-		first := d.must(again(d, 1, 2, 3))
-		second := d.must(again(d, 2, 3, 4))
+		first := d.must(duplicate(d, 1, 2, 3))
+		second := d.must(duplicate(d, 2, 3, 4))
 		for i, repeat := range []bool{true, true, false} {
 			if second.Placed[i].Repeat != repeat {
 				t.Errorf("recipient %d: placed %+v", i, second.Placed[i])
 			}
 		}
-		// The second try's reply arrived: what its recipients get next was sent on
-		// purpose. The first recipient's reply is still open.
-		c := again(d, 1, 2, 3, 4)
+		// The second attempt is confirmed, so the next copy for its recipients is deliberate. The
+		// delivery to the first recipient is still unconfirmed.
+		c := duplicate(d, 1, 2, 3, 4)
 		c.Confirmed = []covey.DeliveryID{{Node: 1, Boot: 1, Seq: 2}}
 		third := d.must(c)
 		for i, repeat := range []bool{true, false, false, false} {
@@ -192,20 +193,20 @@ func testRepeat(t *testing.T, open Opener) {
 	})
 	t.Run("confirmed", func(t *testing.T) {
 		d := newDriver(t, open)
-		c := again(d, 1)
+		c := duplicate(d, 1)
 		d.must(c)
-		next := again(d, 1)
+		next := duplicate(d, 1)
 		next.Confirmed = []covey.DeliveryID{c.ID, {Node: 9}}
 		if p := d.must(next).Placed[0]; p.Repeat || p.UID != 2 {
 			t.Errorf("a message sent twice on purpose is placed %+v", p)
 		}
 	})
-	t.Run("confirmed by itself", func(t *testing.T) {
+	t.Run("confirmed by a Confirm command", func(t *testing.T) {
 		d := newDriver(t, open)
-		c := again(d, 1)
+		c := duplicate(d, 1)
 		d.must(c)
 		d.must(storage.Confirm{IDs: []covey.DeliveryID{c.ID, {Node: 9}}})
-		if p := d.must(again(d, 1)).Placed[0]; p.Repeat || p.UID != 2 {
+		if p := d.must(duplicate(d, 1)).Placed[0]; p.Repeat || p.UID != 2 {
 			t.Errorf("a message sent twice on purpose is placed %+v", p)
 		}
 	})
@@ -215,17 +216,17 @@ func testRepeat(t *testing.T, open Opener) {
 			repeat bool
 		}{{5*24*time.Hour - time.Second, true}, {5*24*time.Hour + time.Second, false}} {
 			d := newDriver(t, open)
-			first := again(d, 1)
+			first := duplicate(d, 1)
 			d.must(first)
 			d.now = d.now.Add(c.age)
-			if p := d.must(again(d, 1)).Placed[0]; p.Repeat != c.repeat {
+			if p := d.must(duplicate(d, 1)).Placed[0]; p.Repeat != c.repeat {
 				t.Errorf("after %v: placed %+v, want repeat %v", c.age, p, c.repeat)
 			}
 		}
 	})
 	t.Run("other mailbox", func(t *testing.T) {
 		d := newDriver(t, open)
-		c := again(d, 1)
+		c := duplicate(d, 1)
 		d.must(c)
 		c.ID, c.Recipients[0].Mailbox = d.id(), "Junk"
 		if p := d.must(c).Placed[0]; p.Repeat {
@@ -234,12 +235,12 @@ func testRepeat(t *testing.T, open Opener) {
 		d.must(storage.DeleteMailbox{Account: 1, Name: "Junk"})
 		c.ID = d.id()
 		if p := d.must(c).Placed[0]; p.Repeat {
-			t.Errorf("into a mailbox made anew: placed %+v", p)
+			t.Errorf("into a re-created mailbox: placed %+v", p)
 		}
 	})
 	t.Run("chunks of a retry", func(t *testing.T) {
 		d := newDriver(t, open)
-		c := again(d, 1)
+		c := duplicate(d, 1)
 		c.Body = d.upload(3, 100)
 		d.must(c)
 		c.Body = d.upload(3, 100)
@@ -247,12 +248,12 @@ func testRepeat(t *testing.T, open Opener) {
 		c.ID, c.Body = d.id(), d.upload(3, 100)
 		d.must(c)
 		if n := d.liveBytes(); n != 300 {
-			t.Errorf("%d bytes are live, want those of one message, 300", n)
+			t.Errorf("%d bytes are live, want 300 (one message)", n)
 		}
 	})
 }
 
-// upload sends n chunks of size octets each and returns the body they make.
+// upload sends n chunks of the given size and returns the Body that refers to them.
 func (d *driver) upload(n, size int) storage.Body {
 	d.t.Helper()
 	b := storage.Body{Upload: d.id(), Chunks: uint32(n), Size: int64(n * size)}
@@ -268,11 +269,11 @@ func (d *driver) liveBytes() int64 {
 	if err != nil {
 		d.t.Fatal(err)
 	}
-	var sum int64
+	var total int64
 	for _, n := range live {
-		sum += n.Bytes
+		total += n.Bytes
 	}
-	return sum
+	return total
 }
 
 func testChunks(t *testing.T, open Opener) {
@@ -289,7 +290,7 @@ func testChunks(t *testing.T, open Opener) {
 			t.Errorf("body is %q", got)
 		}
 		c.ID = d.id()
-		d.refuse(c, covey.Invalid) // taken
+		d.mustFail(c, covey.Invalid) // the upload has been consumed
 	})
 	t.Run("missing", func(t *testing.T) {
 		d := newDriver(t, open)
@@ -300,16 +301,16 @@ func testChunks(t *testing.T, open Opener) {
 			{Upload: b.Upload, Chunks: 2, Size: 20, Inline: []byte("x")}, {Upload: d.id(), Chunks: 2, Size: 20},
 		} {
 			c.Body = bad
-			d.refuse(c, covey.Invalid)
+			d.mustFail(c, covey.Invalid)
 		}
 		c.Body = b
 		d.must(c)
 	})
 	t.Run("invalid", func(t *testing.T) {
 		d := newDriver(t, open)
-		d.refuse(storage.Chunk{Upload: d.id(), Time: d.now}, covey.Invalid)
-		d.refuse(storage.Chunk{Upload: d.id(), Time: d.now, Data: make([]byte, storage.ChunkSize+1)}, covey.Invalid)
-		d.refuse(storage.Chunk{Upload: d.id(), N: storage.MaxChunks, Time: d.now, Data: []byte("x")}, covey.Invalid)
+		d.mustFail(storage.Chunk{Upload: d.id(), Time: d.now}, covey.Invalid)
+		d.mustFail(storage.Chunk{Upload: d.id(), Time: d.now, Data: make([]byte, storage.ChunkSize+1)}, covey.Invalid)
+		d.mustFail(storage.Chunk{Upload: d.id(), N: storage.MaxChunks, Time: d.now, Data: []byte("x")}, covey.Invalid)
 	})
 	t.Run("abort", func(t *testing.T) {
 		d := newDriver(t, open)
@@ -332,7 +333,7 @@ func testChunks(t *testing.T, open Opener) {
 		d.deliver(1, "INBOX", 1)
 		c := d.delivery(1, "INBOX", "")
 		c.Body = b
-		d.refuse(c, covey.Invalid)
+		d.mustFail(c, covey.Invalid)
 		c.Body = kept
 		d.must(c)
 	})
@@ -347,25 +348,25 @@ func testAppend(t *testing.T, open Opener) {
 	}
 	r := d.must(c)
 	mb := d.mailbox(1, "Drafts")
-	d.same("mailbox", r.Mailbox, mb)
-	d.same("mailbox", mb, storage.Mailbox{
+	d.equal("mailbox", r.Mailbox, mb)
+	d.equal("mailbox", mb, storage.Mailbox{
 		ID: 1, Account: 1, Name: "Drafts", Use: storage.Drafts, UIDValidity: uint32(noon.Unix()), UIDNext: 2, Recent: 2,
 		HighestModSeq: 2, Messages: 1, Bytes: 12, Keywords: []string{"$Later"},
 	})
-	d.same("message", d.messages(storage.Query{Mailbox: mb.ID}), []storage.Message{
+	d.equal("message", d.messages(storage.Query{Mailbox: mb.ID}), []storage.Message{
 		{UID: 1, ModSeq: 2, Flags: c.Flags, Date: date, Size: 12, Body: 1},
 	})
 	t.Run("missing mailbox", func(t *testing.T) {
 		c := c
 		c.Mailbox = "Nowhere"
-		d.refuse(c, covey.NotFound)
+		d.mustFail(c, covey.NotFound)
 		c.Mailbox = "/"
-		d.refuse(c, covey.Invalid)
+		d.mustFail(c, covey.Invalid)
 	})
 	t.Run("quota", func(t *testing.T) {
 		c := c
 		c.Quota = 23
-		d.refuse(c, covey.OverQuota)
+		d.mustFail(c, covey.OverQuota)
 		c.Quota = 24
 		d.must(c)
 		c.Quota = 0
@@ -374,13 +375,13 @@ func testAppend(t *testing.T, open Opener) {
 	t.Run("invalid", func(t *testing.T) {
 		bad := c
 		bad.Body.Size = 11
-		d.refuse(bad, covey.Invalid)
+		d.mustFail(bad, covey.Invalid)
 		bad = c
 		bad.Account = 0
-		d.refuse(bad, covey.Invalid)
+		d.mustFail(bad, covey.Invalid)
 		bad = c
 		bad.Body = storage.Body{Upload: d.id(), Chunks: 1, Size: 9}
-		d.refuse(bad, covey.Invalid)
+		d.mustFail(bad, covey.Invalid)
 	})
 	t.Run("chunks", func(t *testing.T) {
 		c := c
@@ -393,7 +394,7 @@ func testAppend(t *testing.T, open Opener) {
 	})
 }
 
-// testClocks gives commands times that jump.
+// testClocks applies commands whose times jump forward and backward.
 func testClocks(t *testing.T, open Opener) {
 	for _, jump := range []time.Duration{time.Hour, -time.Hour, 5 * 24 * time.Hour, -5 * 24 * time.Hour, 200 * 365 * 24 * time.Hour} {
 		t.Run(""+jump.String(), func(t *testing.T) {
@@ -410,12 +411,12 @@ func testClocks(t *testing.T, open Opener) {
 			}
 			c := d.delivery(1, "a", "")
 			c.Body = d.upload(2, 10)
-			d.must(c) // uploads go on, whatever the clock was
+			d.must(c) // uploads still work after the jump
 		})
 	}
 }
 
-func testPlace(t *testing.T, open Opener) {
+func testLocations(t *testing.T, open Opener) {
 	d := newDriver(t, open)
 	d.log.SegmentSize = 1 << 10
 	big := strings.Repeat("b", 600)
@@ -431,7 +432,7 @@ func testPlace(t *testing.T, open Opener) {
 	if err != nil || len(live) < 3 {
 		t.Fatalf("live is %v, error %v; want several segments", live, err)
 	}
-	met := map[string]int{}
+	visited := map[string]int{}
 	for segment := range live {
 		var after storage.Resident
 		for {
@@ -443,17 +444,17 @@ func testPlace(t *testing.T, open Opener) {
 				break
 			}
 			after = list[0]
-			met[after.String()]++
+			visited[after.String()]++
 			d.moveOut(after, segment)
 		}
 	}
-	if len(met) != 5+2+1 {
-		t.Errorf("met %v", met)
+	if len(visited) != 5+2+1 {
+		t.Errorf("visited %v", visited)
 	}
-	now, err := d.state.Live()
+	remaining, err := d.state.Live()
 	for segment := range live {
-		if now[segment] != (storage.Usage{}) {
-			t.Errorf("segment %d has %+v live after all were moved, error %v", segment, now[segment], err)
+		if remaining[segment] != (storage.Usage{}) {
+			t.Errorf("segment %d has %+v live after all were moved, error %v", segment, remaining[segment], err)
 		}
 	}
 	c := d.delivery(1, "INBOX", "")
@@ -466,8 +467,8 @@ func testPlace(t *testing.T, open Opener) {
 	}
 }
 
-// moveOut moves what r has in a segment, then tries the same again, which is
-// stale by then.
+// moveOut moves r's extents out of a segment, and then verifies that repeating the now stale move
+// has no effect.
 func (d *driver) moveOut(r storage.Resident, segment uint64) {
 	d.t.Helper()
 	d.log.SegmentSize = 1
@@ -491,14 +492,14 @@ func (d *driver) moveOut(r storage.Resident, segment uint64) {
 	}
 	if r.Body > 0 {
 		if got, err := d.state.Body(r.Body); !cmp.Equal(got, mv.To) || err != nil {
-			d.t.Errorf("%s lies at %v, error %v; want %v", r, got, err, mv.To)
+			d.t.Errorf("%s is at %v, error %v; want %v", r, got, err, mv.To)
 		}
 	}
 	missing := storage.Move{Resident: storage.Resident{Body: 1 << 40}, To: mv.To}
 	if err := d.state.Move([]storage.Move{missing, {Resident: storage.Resident{Upload: d.id()}, To: mv.To}}); err != nil {
-		d.t.Errorf("move of what is not there: %v", err)
+		d.t.Errorf("move of a nonexistent resident: %v", err)
 	}
 	if _, err := d.state.Body(1 << 40); !errors.Is(err, covey.NotFound) {
-		d.t.Errorf("body that is not there: %v", err)
+		d.t.Errorf("nonexistent body: %v", err)
 	}
 }

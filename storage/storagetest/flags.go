@@ -25,13 +25,13 @@ func testFlags(t *testing.T, open Opener) {
 			{storage.SetFlags, covey.Flags{}, covey.Flags{}},
 		} {
 			r := d.must(storage.StoreFlags{Account: 1, Mailbox: id, UIDs: runs(2, 2), Op: c.op, Flags: c.flags})
-			d.same("result", r, &storage.Result{UIDs: runs(2, 2), ModSeq: covey.ModSeq(5 + i)})
+			d.equal("result", r, &storage.Result{UIDs: runs(2, 2), ModSeq: covey.ModSeq(5 + i)})
 			got := d.messages(storage.Query{Mailbox: id, UIDs: runs(2, 2)})[0]
 			if !got.Flags.Equal(c.want) || got.ModSeq != r.ModSeq {
 				t.Errorf("step %d: message has %+v at %d, want %+v", i, got.Flags, got.ModSeq, c.want)
 			}
 		}
-		d.same("keywords", d.mailbox(1, "INBOX").Keywords, []string{"a", "b", "c"})
+		d.equal("keywords", d.mailbox(1, "INBOX").Keywords, []string{"a", "b", "c"})
 	})
 	t.Run("counts", func(t *testing.T) {
 		d := newDriver(t, open)
@@ -48,44 +48,44 @@ func testFlags(t *testing.T, open Opener) {
 		id := d.deliver(1, "INBOX", 2)
 		c := storage.StoreFlags{Account: 1, Mailbox: id, UIDs: runs(1, 1), Op: storage.AddFlags, Flags: covey.Flags{System: covey.Seen}}
 		d.must(c)
-		d.same("again", d.must(c), &storage.Result{UIDs: runs(1, 1)})
+		d.equal("again", d.must(c), &storage.Result{UIDs: runs(1, 1)})
 		c.UIDs = runs(7, 9, 0, 0, 5, 3)
-		d.same("none there", d.must(c), &storage.Result{})
+		d.equal("nonexistent UIDs", d.must(c), &storage.Result{})
 	})
 	t.Run("conditional", func(t *testing.T) {
 		d := newDriver(t, open)
-		id := d.deliver(1, "INBOX", 4) // ModSeq 2 … 5
+		id := d.deliver(1, "INBOX", 4) // ModSeq 2 to 5
 		r := d.must(storage.StoreFlags{
 			Account: 1, Mailbox: id, UIDs: all, Op: storage.AddFlags, Flags: covey.Flags{System: covey.Seen},
 			UnchangedSince: 3, Conditional: true,
 		})
-		d.same("result", r, &storage.Result{UIDs: runs(1, 2), Conflicts: runs(3, 4), ModSeq: 6})
+		d.equal("result", r, &storage.Result{UIDs: runs(1, 2), Conflicts: runs(3, 4), ModSeq: 6})
 	})
 	t.Run("many", func(t *testing.T) {
 		d := newDriver(t, open)
-		id := d.deliver(1, "INBOX", 700) // several slices
+		id := d.deliver(1, "INBOX", 700) // several batches
 		r := d.must(storage.StoreFlags{Account: 1, Mailbox: id, UIDs: all, Op: storage.AddFlags, Flags: covey.Flags{System: covey.Seen}})
-		d.same("result", r, &storage.Result{UIDs: runs(1, 700), ModSeq: 702})
+		d.equal("result", r, &storage.Result{UIDs: runs(1, 700), ModSeq: 702})
 		if mb := d.mailbox(1, "INBOX"); mb.Unseen != 0 {
 			t.Errorf("%d unseen", mb.Unseen)
 		}
 	})
-	t.Run("refused", func(t *testing.T) {
+	t.Run("rejected", func(t *testing.T) {
 		d := newDriver(t, open)
 		id := d.deliver(1, "INBOX", 1)
 		c := storage.StoreFlags{Account: 1, Mailbox: id, UIDs: all, Op: 3}
-		d.refuse(c, covey.Invalid)
+		d.mustFail(c, covey.Invalid)
 		c.Op, c.Flags.System = storage.AddFlags, 0x80
-		d.refuse(c, covey.Invalid)
+		d.mustFail(c, covey.Invalid)
 		c.Flags.System, c.Account = covey.Seen, 2
-		d.refuse(c, covey.NotFound)
+		d.mustFail(c, covey.NotFound)
 		c.Account, c.Mailbox = 1, id+1
-		d.refuse(c, covey.NotFound)
+		d.mustFail(c, covey.NotFound)
 	})
 }
 
 func testKeywords(t *testing.T, open Opener) {
-	words := func(prefix string, n int) []string {
+	keywords := func(prefix string, n int) []string {
 		var list []string
 		for i := range n {
 			list = append(list, fmt.Sprintf("%s%d", prefix, i))
@@ -95,33 +95,33 @@ func testKeywords(t *testing.T, open Opener) {
 	store := func(id covey.MailboxID, uid covey.UID, list ...string) storage.StoreFlags {
 		return storage.StoreFlags{Account: 1, Mailbox: id, UIDs: runs(uid, uid), Op: storage.AddFlags, Flags: covey.Flags{Keywords: list}}
 	}
-	t.Run("form", func(t *testing.T) {
+	t.Run("syntax", func(t *testing.T) {
 		d := newDriver(t, open)
 		id := d.deliver(1, "INBOX", 1)
 		for _, bad := range []string{"", "a b", "a(", `\Recent`, `\*`, "a]", "ä", "a\x00", "%", `"`} {
-			d.refuse(store(id, 1, bad), covey.Invalid)
+			d.mustFail(store(id, 1, bad), covey.Invalid)
 		}
-		d.refuse(store(id, 1, strings.Repeat("x", covey.MaxKeywordLength+1)), covey.Limit)
-		d.refuse(store(id, 1, strings.Repeat("x", 10<<10)), covey.Limit)
+		d.mustFail(store(id, 1, strings.Repeat("x", covey.MaxKeywordLength+1)), covey.Limit)
+		d.mustFail(store(id, 1, strings.Repeat("x", 10<<10)), covey.Limit)
 		d.must(store(id, 1, strings.Repeat("x", covey.MaxKeywordLength)))
 	})
 	t.Run("on one message", func(t *testing.T) {
 		d := newDriver(t, open)
 		id := d.deliver(1, "INBOX", 1)
-		d.refuse(store(id, 1, words("k", covey.MaxKeywords+1)...), covey.Limit)
-		d.refuse(store(id, 1, words("k", 10000)...), covey.Limit)
-		d.must(store(id, 1, words("k", covey.MaxKeywords)...))
-		d.refuse(store(id, 1, "one-more"), covey.Limit)
+		d.mustFail(store(id, 1, keywords("k", covey.MaxKeywords+1)...), covey.Limit)
+		d.mustFail(store(id, 1, keywords("k", 10000)...), covey.Limit)
+		d.must(store(id, 1, keywords("k", covey.MaxKeywords)...))
+		d.mustFail(store(id, 1, "one-more"), covey.Limit)
 		d.must(store(id, 1, "K0"))
 	})
 	t.Run("in one mailbox", func(t *testing.T) {
 		d := newDriver(t, open)
 		id := d.deliver(1, "INBOX", 9)
 		for i := range 4 {
-			d.must(store(id, covey.UID(i+1), words(fmt.Sprintf("w%d-", i), 64)...))
+			d.must(store(id, covey.UID(i+1), keywords(fmt.Sprintf("w%d-", i), 64)...))
 		}
-		d.refuse(store(id, 9, "one-more"), covey.Limit)
-		d.refuse(storage.Append{Account: 1, Mailbox: "INBOX", Time: noon, Flags: covey.NewFlags(0, "one-more")}, covey.Limit)
+		d.mustFail(store(id, 9, "one-more"), covey.Limit)
+		d.mustFail(storage.Append{Account: 1, Mailbox: "INBOX", Time: noon, Flags: covey.NewFlags(0, "one-more")}, covey.Limit)
 		d.must(store(id, 9, "W0-1"))
 		if n := len(d.mailbox(1, "INBOX").Keywords); n != storage.MaxMailboxKeywords {
 			t.Errorf("%d keywords", n)
@@ -129,17 +129,17 @@ func testKeywords(t *testing.T, open Opener) {
 		d.deliver(1, "Junk", 1)
 		junk := d.mailbox(1, "Junk").ID
 		d.must(store(junk, 1, "one-more"))
-		d.refuse(storage.Copy{Account: 1, Mailbox: junk, UIDs: all, To: "INBOX", Time: noon}, covey.Limit)
+		d.mustFail(storage.Copy{Account: 1, Mailbox: junk, UIDs: all, To: "INBOX", Time: noon}, covey.Limit)
 	})
-	t.Run("spelling", func(t *testing.T) {
+	t.Run("capitalization", func(t *testing.T) {
 		d := newDriver(t, open)
 		id := d.deliver(1, "INBOX", 2)
 		d.must(store(id, 1, "$Forwarded"))
 		d.must(store(id, 2, "$FORWARDED"))
-		d.same("keywords", d.messages(storage.Query{Mailbox: id})[1].Flags.Keywords, []string{"$Forwarded"})
+		d.equal("keywords", d.messages(storage.Query{Mailbox: id})[1].Flags.Keywords, []string{"$Forwarded"})
 		d.must(storage.Append{Account: 1, Mailbox: "Sent", Time: noon, Flags: covey.NewFlags(0, "$forwarded")})
 		d.must(storage.Copy{Account: 1, Mailbox: id, UIDs: all, To: "Sent", Time: noon})
-		d.same("keywords of the copies' mailbox", d.mailbox(1, "Sent").Keywords, []string{"$forwarded"})
+		d.equal("keywords of the copies' mailbox", d.mailbox(1, "Sent").Keywords, []string{"$forwarded"})
 	})
 }
 
@@ -149,10 +149,10 @@ func testExpunge(t *testing.T, open Opener) {
 		id := d.deliver(1, "INBOX", 5)
 		d.must(storage.StoreFlags{Account: 1, Mailbox: id, UIDs: runs(2, 4), Op: storage.AddFlags, Flags: covey.Flags{System: covey.Deleted}})
 		r := d.must(storage.Expunge{Account: 1, Mailbox: id, UIDs: runs(4, 5, 1, 2), OnlyDeleted: true})
-		d.same("result", r, &storage.Result{UIDs: runs(2, 2, 4, 4), ModSeq: 8})
-		d.same("left", d.uids(id), []covey.UID{1, 3, 5})
+		d.equal("result", r, &storage.Result{UIDs: runs(2, 2, 4, 4), ModSeq: 8})
+		d.equal("remaining", d.uids(id), []covey.UID{1, 3, 5})
 		changes, err := d.state.Changes(1, id, 7)
-		d.same("expunged", changes.Expunged, runs(2, 2, 4, 4))
+		d.equal("expunged", changes.Expunged, runs(2, 2, 4, 4))
 		if err != nil || len(changes.Changed) > 0 {
 			t.Errorf("changes %+v, error %v", changes, err)
 		}
@@ -162,14 +162,14 @@ func testExpunge(t *testing.T, open Opener) {
 		id := d.deliver(1, "INBOX", 1)
 		c := storage.Expunge{Account: 1, Mailbox: id, UIDs: all}
 		d.must(c)
-		d.same("second", d.must(c), &storage.Result{})
+		d.equal("second", d.must(c), &storage.Result{})
 	})
-	t.Run("UIDs are not used again", func(t *testing.T) {
+	t.Run("UIDs are not reused", func(t *testing.T) {
 		d := newDriver(t, open)
 		id := d.deliver(1, "INBOX", 3)
 		d.must(storage.Expunge{Account: 1, Mailbox: id, UIDs: all})
 		d.deliver(1, "INBOX", 1)
-		d.same("UIDs", d.uids(id), []covey.UID{4})
+		d.equal("UIDs", d.uids(id), []covey.UID{4})
 		if n := d.liveBytes(); n != int64(len("message 0\r\n")) {
 			t.Errorf("%d bytes are live", n)
 		}
@@ -187,13 +187,13 @@ func testExpunge(t *testing.T, open Opener) {
 		}
 		early, err := d.state.Changes(1, id, start+10)
 		if n := len(early.Expunged); n != 1150 || err != nil {
-			t.Errorf("from before what is kept: %d runs, want all 1150; error %v", n, err)
+			t.Errorf("from before the horizon: %d runs, want all 1150; error %v", n, err)
 		}
 	})
-	t.Run("refused", func(t *testing.T) {
+	t.Run("rejected", func(t *testing.T) {
 		d := newDriver(t, open)
 		id := d.deliver(1, "INBOX", 1)
-		d.refuse(storage.Expunge{Account: 2, Mailbox: id, UIDs: all}, covey.NotFound)
+		d.mustFail(storage.Expunge{Account: 2, Mailbox: id, UIDs: all}, covey.NotFound)
 	})
 }
 
@@ -205,7 +205,7 @@ func testCopy(t *testing.T, open Opener) {
 		d.create(1, "To")
 		r := d.must(storage.Copy{Account: 1, Mailbox: id, UIDs: runs(4, 9, 2, 2), To: "To", Time: noon})
 		to := d.mailbox(1, "To")
-		d.same("result", r, &storage.Result{
+		d.equal("result", r, &storage.Result{
 			Placed: []storage.Placed{
 				{Mailbox: to.ID, UIDValidity: to.UIDValidity, Source: 2, UID: 1},
 				{Mailbox: to.ID, UIDValidity: to.UIDValidity, Source: 4, UID: 2},
@@ -216,10 +216,10 @@ func testCopy(t *testing.T, open Opener) {
 			t.Errorf("destination is %+v", to)
 		}
 		got := d.messages(storage.Query{Mailbox: to.ID, Summary: true})
-		d.same("flags", got[0].Flags, covey.NewFlags(covey.Seen, "k"))
-		d.same("summary", string(got[1].Summary), "summary of message 3\r\n")
-		d.same("left", d.uids(id), []covey.UID{1, 2, 3, 4})
-		// The copies share their bodies, which go with the last of them.
+		d.equal("flags", got[0].Flags, covey.NewFlags(covey.Seen, "k"))
+		d.equal("summary", string(got[1].Summary), "summary of message 3\r\n")
+		d.equal("remaining", d.uids(id), []covey.UID{1, 2, 3, 4})
+		// Copies share their bodies, which are deleted with the last copy.
 		d.must(storage.Expunge{Account: 1, Mailbox: id, UIDs: all})
 		if n := d.liveBytes(); n != 22 {
 			t.Errorf("%d bytes are live, want 22", n)
@@ -233,13 +233,13 @@ func testCopy(t *testing.T, open Opener) {
 		d := newDriver(t, open)
 		id := d.deliver(1, "INBOX", 3)
 		r := d.must(storage.Copy{Account: 1, Mailbox: id, UIDs: runs(1, 2), To: "Trash", Time: noon, Quota: 1, Move: true})
-		d.same("gone", r.UIDs, runs(1, 2))
-		d.same("left", d.uids(id), []covey.UID{3})
+		d.equal("gone", r.UIDs, runs(1, 2))
+		d.equal("remaining", d.uids(id), []covey.UID{3})
 		if trash := d.mailbox(1, "Trash"); trash.Messages != 2 || trash.Use != storage.Trash {
 			t.Errorf("Trash is %+v", trash)
 		}
 		changes, err := d.state.Changes(1, id, r.ModSeq-1)
-		d.same("expunged", changes.Expunged, runs(1, 2))
+		d.equal("expunged", changes.Expunged, runs(1, 2))
 		if a, _ := d.state.Account(1); a.Messages != 3 || err != nil {
 			t.Errorf("account holds %+v, error %v", a, err)
 		}
@@ -253,22 +253,22 @@ func testCopy(t *testing.T, open Opener) {
 		}
 		r := d.must(storage.Copy{Account: 1, Mailbox: id, UIDs: runs(1, 1199), To: "INBOX", Time: noon, Move: true})
 		_, uids, _, err := d.state.View(1, id)
-		d.same("UIDs after a move", uids, runs(1200, 2399))
+		d.equal("UIDs after a move", uids, runs(1200, 2399))
 		if r.ModSeq != r.Mailbox.HighestModSeq || err != nil {
 			t.Errorf("one command made changes %d and %d, error %v", r.ModSeq, r.Mailbox.HighestModSeq, err)
 		}
 	})
-	t.Run("refused", func(t *testing.T) {
+	t.Run("rejected", func(t *testing.T) {
 		d := newDriver(t, open)
 		id := d.deliver(1, "INBOX", 2)
 		c := storage.Copy{Account: 1, Mailbox: id, UIDs: all, To: "Nowhere", Time: noon}
-		d.refuse(c, covey.NotFound)
+		d.mustFail(c, covey.NotFound)
 		c.To, c.Quota = "Trash", 43
-		d.refuse(c, covey.OverQuota)
+		d.mustFail(c, covey.OverQuota)
 		c.Quota, c.Account = 0, 2
-		d.refuse(c, covey.NotFound)
+		d.mustFail(c, covey.NotFound)
 		c.Account, c.UIDs = 1, runs(8, 9)
-		d.same("of nothing", d.must(c), &storage.Result{})
-		d.gone(1, "Trash")
+		d.equal("empty selection", d.must(c), &storage.Result{})
+		d.wantMissing(1, "Trash")
 	})
 }

@@ -9,11 +9,11 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// A Log is a log in memory: it gives commands an index and a place as a real one
-// would, keeps their bytes, and so can hand them on again and read bodies back.
-// The zero Log is empty. Its methods may be called by any number of goroutines.
+// A Log is an in-memory log. Like a real one, it assigns each command an index and a location and
+// keeps its bytes, so commands can be replayed and bodies read back. The zero Log is empty and
+// ready to use. It is safe for concurrent use.
 type Log struct {
-	SegmentSize int // 0: 1 MiB
+	SegmentSize int // the default is 1 MiB
 
 	mu       sync.Mutex
 	commands []seglog.Command
@@ -21,7 +21,7 @@ type Log struct {
 	active   uint64
 }
 
-// Append logs a command under the next index.
+// Append logs a command at the next index.
 func (l *Log) Append(c storage.Command) seglog.Command {
 	data := storage.Encode(c)
 	l.mu.Lock()
@@ -31,7 +31,7 @@ func (l *Log) Append(c storage.Command) seglog.Command {
 	return e
 }
 
-// Put logs bytes that are no command, such as a body that was moved.
+// Put logs bytes that are not a command, such as a moved body.
 func (l *Log) Put(data []byte) seglog.Extent {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -50,14 +50,14 @@ func (l *Log) put(data []byte) seglog.Extent {
 		if l.segments == nil {
 			l.segments = map[uint64][]byte{}
 		}
-		l.segments[l.active] = make([]byte, 16) // a header, so that offset 0 is no place
+		l.segments[l.active] = make([]byte, 16) // a header, so that no data is at offset 0
 	}
 	s := l.segments[l.active]
 	l.segments[l.active] = append(s, data...)
 	return seglog.Extent{Segment: l.active, Offset: uint32(len(s)), Length: uint32(len(data))}
 }
 
-// After returns the commands with indexes above one.
+// After returns the commands with indexes greater than index.
 func (l *Log) After(index uint64) []seglog.Command {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -82,7 +82,7 @@ func (l *Log) Read(e seglog.Extent, p []byte) error {
 	return nil
 }
 
-// Flip damages one byte.
+// Flip corrupts one byte.
 func (l *Log) Flip(segment uint64, offset uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -22,11 +22,11 @@ func testNames(t *testing.T, open Opener) {
 	} {
 		cmd := storage.CreateMailbox{Account: 1, Name: c.name, Time: noon}
 		if c.want == "" {
-			d.refuse(cmd, covey.Invalid)
-			d.gone(1, c.name)
-			d.refuse(storage.RenameMailbox{Account: 1, From: "a", To: c.name}, covey.Invalid)
-			d.refuse(storage.DeleteMailbox{Account: 1, Name: c.name}, covey.Invalid)
-			d.refuse(storage.Subscribe{Account: 1, Name: c.name, On: true}, covey.Invalid)
+			d.mustFail(cmd, covey.Invalid)
+			d.wantMissing(1, c.name)
+			d.mustFail(storage.RenameMailbox{Account: 1, From: "a", To: c.name}, covey.Invalid)
+			d.mustFail(storage.DeleteMailbox{Account: 1, Name: c.name}, covey.Invalid)
+			d.mustFail(storage.Subscribe{Account: 1, Name: c.name, On: true}, covey.Invalid)
 			continue
 		}
 		if got := d.must(cmd).Mailbox.Name; got != c.want {
@@ -36,8 +36,8 @@ func testNames(t *testing.T, open Opener) {
 	}
 }
 
-// names returns the account's mailboxes, those that cannot be selected in
-// parentheses.
+// names lists the account's mailboxes. \Noselect names are in parentheses, nonexistent names start
+// with "-", and subscribed names end with "*".
 func (d *driver) names(a covey.AccountID) string {
 	d.t.Helper()
 	list, err := d.state.Mailboxes(a)
@@ -68,7 +68,7 @@ func testCreate(t *testing.T, open Opener) {
 		if d.names(1) != "Archive* Archive/2024 Archive/2024/May" || d.mailbox(1, "Archive").Use != storage.Archive {
 			t.Errorf("mailboxes are %s", d.names(1))
 		}
-		d.same("mailbox", mb, storage.Mailbox{
+		d.equal("mailbox", mb, storage.Mailbox{
 			ID: 3, Account: 1, Name: "Archive/2024/May", UIDValidity: uint32(noon.Unix()) + 2, UIDNext: 1, HighestModSeq: 1,
 		})
 	})
@@ -78,41 +78,41 @@ func testCreate(t *testing.T, open Opener) {
 		if use := d.mailbox(1, "Gesendet").Use; use != storage.Sent {
 			t.Errorf("use is %d", use)
 		}
-		d.refuse(storage.CreateMailbox{Account: 1, Name: "x", Use: 99, Time: noon}, covey.Invalid)
-		d.refuse(storage.CreateMailbox{Name: "x", Time: noon}, covey.Invalid)
+		d.mustFail(storage.CreateMailbox{Account: 1, Name: "x", Use: 99, Time: noon}, covey.Invalid)
+		d.mustFail(storage.CreateMailbox{Name: "x", Time: noon}, covey.Invalid)
 	})
 	t.Run("exists", func(t *testing.T) {
 		d := newDriver(t, open)
 		mb := d.create(1, "a")
 		c := storage.CreateMailbox{Account: 1, Name: "a", Time: noon}
-		d.refuse(c, covey.Exists)
+		d.mustFail(c, covey.Exists)
 		c.IfMissing = true
-		d.same("mailbox", d.must(c).Mailbox, mb)
+		d.equal("mailbox", d.must(c).Mailbox, mb)
 		c.Account = 2
 		if got := d.must(c).Mailbox; got.ID == mb.ID {
 			t.Errorf("two accounts share mailbox %d", mb.ID)
 		}
 	})
-	t.Run("most", func(t *testing.T) {
+	t.Run("limit", func(t *testing.T) {
 		d := newDriver(t, open)
 		c := storage.CreateMailbox{Account: 1, Name: "a/b", Time: noon, Most: 1}
-		d.refuse(c, covey.Limit)
+		d.mustFail(c, covey.Limit)
 		c.Most = 2
 		d.must(c)
 		c.Name = "a/c"
-		d.refuse(c, covey.Limit)
+		d.mustFail(c, covey.Limit)
 		d.must(storage.DeleteMailbox{Account: 1, Name: "a/b"})
 		d.must(c)
 	})
 }
 
 func testDelete(t *testing.T, open Opener) {
-	t.Run("made again", func(t *testing.T) {
+	t.Run("re-created", func(t *testing.T) {
 		d := newDriver(t, open)
 		before := d.create(1, "a")
 		d.deliver(1, "a", 3)
 		d.must(storage.DeleteMailbox{Account: 1, Name: "a"})
-		d.gone(1, "a")
+		d.wantMissing(1, "a")
 		after := d.create(1, "a")
 		if after.ID <= before.ID || after.UIDValidity <= before.UIDValidity || after.Messages != 0 {
 			t.Errorf("%+v came after %+v", after, before)
@@ -124,11 +124,11 @@ func testDelete(t *testing.T, open Opener) {
 			t.Errorf("account holds %+v, error %v", a, err)
 		}
 	})
-	t.Run("refused", func(t *testing.T) {
+	t.Run("rejected", func(t *testing.T) {
 		d := newDriver(t, open)
 		d.deliver(1, "INBOX", 1)
-		d.refuse(storage.DeleteMailbox{Account: 1, Name: "inbox"}, covey.Denied)
-		d.refuse(storage.DeleteMailbox{Account: 1, Name: "nothing"}, covey.NotFound)
+		d.mustFail(storage.DeleteMailbox{Account: 1, Name: "inbox"}, covey.Denied)
+		d.mustFail(storage.DeleteMailbox{Account: 1, Name: "nothing"}, covey.NotFound)
 	})
 	t.Run("with children", func(t *testing.T) {
 		d := newDriver(t, open)
@@ -143,15 +143,15 @@ func testDelete(t *testing.T, open Opener) {
 		if _, _, _, err := d.state.View(1, before.ID); covey.KindOf(err) != covey.NotFound {
 			t.Errorf("view: %v", err)
 		}
-		d.refuse(storage.DeleteMailbox{Account: 1, Name: "a"}, covey.Denied)
-		d.refuse(storage.Append{Account: 1, Mailbox: "a", Time: noon, Body: inline("x")}, covey.NotFound)
+		d.mustFail(storage.DeleteMailbox{Account: 1, Name: "a"}, covey.Denied)
+		d.mustFail(storage.Append{Account: 1, Mailbox: "a", Time: noon, Body: inline("x")}, covey.NotFound)
 		d.must(storage.DeleteMailbox{Account: 1, Name: "a/b"})
 		d.must(storage.DeleteMailbox{Account: 1, Name: "a/b/c"})
 		if got := d.names(1); got != "ab" {
 			t.Errorf("mailboxes are %s", got)
 		}
 	})
-	t.Run("name made a mailbox", func(t *testing.T) {
+	t.Run("placeholder becomes a mailbox", func(t *testing.T) {
 		d := newDriver(t, open)
 		d.create(1, "a/b")
 		old := d.mailbox(1, "a")
@@ -170,7 +170,7 @@ func testDelete(t *testing.T, open Opener) {
 			}
 		}
 		d.must(storage.DeleteMailbox{Account: 1, Name: "Trash"})
-		d.refuse(storage.DeleteMailbox{Account: 1, Name: "Trash"}, covey.NotFound)
+		d.mustFail(storage.DeleteMailbox{Account: 1, Name: "Trash"}, covey.NotFound)
 		d.deliver(1, "Junk", 1)
 		d.must(storage.DeleteMailbox{Account: 1, Name: "Junk"})
 		hidden("Junk", "Trash")
@@ -197,26 +197,26 @@ func testRename(t *testing.T, open Opener) {
 		}
 		after := d.mailbox(1, "x/y")
 		after.Name = before.Name
-		d.same("mailbox but for its name", after, before)
-		d.same("UIDs", d.uids(id), []covey.UID{1, 2})
-		d.gone(1, "a/b")
-		d.gone(1, "a/b/c")
-		if made := d.create(1, "a/b"); made.UIDValidity <= before.UIDValidity {
-			t.Errorf("UIDVALIDITY %d of the new one, %d of the old", made.UIDValidity, before.UIDValidity)
+		d.equal("mailbox apart from its name", after, before)
+		d.equal("UIDs", d.uids(id), []covey.UID{1, 2})
+		d.wantMissing(1, "a/b")
+		d.wantMissing(1, "a/b/c")
+		if created := d.create(1, "a/b"); created.UIDValidity <= before.UIDValidity {
+			t.Errorf("UIDVALIDITY %d of the new one, %d of the old", created.UIDValidity, before.UIDValidity)
 		}
 	})
-	t.Run("refused", func(t *testing.T) {
+	t.Run("rejected", func(t *testing.T) {
 		d := newDriver(t, open)
 		d.create(1, "a/b")
 		d.create(1, "c")
-		d.refuse(rename(d, "a", "c"), covey.Exists)
-		d.refuse(rename(d, "a", "a"), covey.Exists)
-		d.refuse(rename(d, "a", "Inbox"), covey.Exists)
-		d.refuse(rename(d, "a", "a/b/d"), covey.Denied)
-		d.refuse(rename(d, "nothing", "d"), covey.NotFound)
-		d.refuse(rename(d, "a\x00", "d"), covey.Invalid)
+		d.mustFail(rename(d, "a", "c"), covey.Exists)
+		d.mustFail(rename(d, "a", "a"), covey.Exists)
+		d.mustFail(rename(d, "a", "Inbox"), covey.Exists)
+		d.mustFail(rename(d, "a", "a/b/d"), covey.Denied)
+		d.mustFail(rename(d, "nothing", "d"), covey.NotFound)
+		d.mustFail(rename(d, "a\x00", "d"), covey.Invalid)
 		d.create(1, strings.Repeat("l/", 30)+"l")
-		d.refuse(rename(d, "l", "a/b/c"), covey.Limit)
+		d.mustFail(rename(d, "l", "a/b/c"), covey.Limit)
 	})
 	t.Run("inbox", func(t *testing.T) {
 		d := newDriver(t, open)
@@ -232,7 +232,7 @@ func testRename(t *testing.T, open Opener) {
 			t.Errorf("INBOX is %+v, old %+v", inbox, old)
 		}
 		d.must(rename(d, "INBOX", "empty"))
-		d.refuse(rename(d, "INBOX", "empty"), covey.Exists)
+		d.mustFail(rename(d, "INBOX", "empty"), covey.Exists)
 	})
 	t.Run("default folders", func(t *testing.T) {
 		d := newDriver(t, open)
@@ -241,7 +241,7 @@ func testRename(t *testing.T, open Opener) {
 		if a, _ := d.state.Account(1); d.names(1) != "Junk* -Trash*" || len(a.Hidden) != 1 || d.mailbox(1, "Junk").Use != storage.Junk {
 			t.Errorf("mailboxes are %s, account %+v", d.names(1), a)
 		}
-		d.refuse(rename(d, "Trash", "x"), covey.NotFound)
+		d.mustFail(rename(d, "Trash", "x"), covey.NotFound)
 	})
 	t.Run("last child", func(t *testing.T) {
 		d := newDriver(t, open)
@@ -271,12 +271,12 @@ func testSubscribe(t *testing.T, open Opener) {
 	if got := d.names(1); got != "-INBOX* -b* c" {
 		t.Errorf("names are %s", got)
 	}
-	d.refuse(storage.Subscribe{Name: "x", On: true}, covey.Invalid)
+	d.mustFail(storage.Subscribe{Name: "x", On: true}, covey.Invalid)
 	t.Run("default folders", func(t *testing.T) { testSubscribeDefault(t, open) })
 }
 
-// testSubscribeDefault: whatever makes a default folder subscribes to it; after
-// that it is the client's to say.
+// testSubscribeDefault verifies that creating a default folder in any way subscribes to it, and
+// that the client controls the subscription after that.
 func testSubscribeDefault(t *testing.T, open Opener) {
 	d := newDriver(t, open)
 	d.deliver(1, "INBOX", 1)
@@ -307,7 +307,7 @@ func testDropAccount(t *testing.T, open Opener) {
 	d.must(storage.DropAccount{Account: 1})
 	d.must(storage.DropAccount{Account: 1})
 	if a, err := d.state.Account(1); d.names(1) != "" || a.Messages != 0 || a.Bytes != 0 || err != nil {
-		t.Errorf("left are %q, account %+v, error %v", d.names(1), a, err)
+		t.Errorf("remaining mailboxes are %q, account %+v, error %v", d.names(1), a, err)
 	}
 	if got := d.names(2); got != "INBOX* (a) a/b -x*" || d.mailbox(2, "INBOX").Messages != 4 {
 		t.Errorf("the other account has %s", got)
@@ -317,7 +317,7 @@ func testDropAccount(t *testing.T, open Opener) {
 	}
 }
 
-// fill makes a mailbox of n messages with gaps, and returns its id.
+// fill creates a mailbox with n messages, expunges every tenth, and returns the mailbox's ID.
 func (d *driver) fill(n int) covey.MailboxID {
 	d.t.Helper()
 	id := d.deliver(1, "INBOX", n)

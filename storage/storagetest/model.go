@@ -14,11 +14,11 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// testRandom applies random commands to the state and to the reference, side by
-// side: each result has to be the same, and in the end everything.
+// testRandom applies the same random commands to the state and to the reference. Every result and
+// the final states must be equal.
 func testRandom(t *testing.T, open Opener) {
 	rapid.Check(t, func(rt *rapid.T) {
-		w := newWorld(t, rt, open)
+		w := newModel(t, rt, open)
 		rt.Repeat(map[string]func(*rapid.T){
 			"command": w.command,
 			"read":    w.read,
@@ -28,8 +28,8 @@ func testRandom(t *testing.T, open Opener) {
 	})
 }
 
-// A world is a state and the reference beside it.
-type world struct {
+// A model pairs the state under test with the reference implementation.
+type model struct {
 	t      testing.TB
 	open   Opener
 	cfg    storage.Config
@@ -39,20 +39,20 @@ type world struct {
 	now    time.Time
 	seq    uint64
 	ids    []covey.DeliveryID // deliveries so far
-	upload []storage.Body     // pending
+	upload []storage.Body     // pending uploads
 
-	durable uint64 // a checkpoint said so
+	durable uint64 // index of the last checkpoint
 }
 
-func newWorld(t testing.TB, rt *rapid.T, open Opener) *world {
+func newModel(t testing.TB, rt *rapid.T, open Opener) *model {
 	cfg := storage.Config{Shard: Shard, Path: t.TempDir() + "/shard", Mailboxes: rapid.SampledFrom([]int{1, 3, 0}).Draw(rt, "cache")}
-	return &world{
+	return &model{
 		t: t, open: open, cfg: cfg, log: &Log{SegmentSize: 2 << 10}, now: noon,
 		state: open(t, cfg), ref: storage.OpenMemory(cfg),
 	}
 }
 
-func (w *world) finish() {
+func (w *model) finish() {
 	d := driver{t: w.t, log: w.log, state: w.state}
 	d.compare(w.ref)
 	if err := w.state.Close(); err != nil {
@@ -60,20 +60,20 @@ func (w *world) finish() {
 	}
 }
 
-// command applies a random command to both.
-func (w *world) command(rt *rapid.T) {
+// command applies a random command to both states.
+func (w *model) command(rt *rapid.T) {
 	w.now = w.now.Add(time.Duration(rapid.SampledFrom([]int{0, 0, 0, 1, 1, 60, 4000, -4000, 100000}).Draw(rt, "seconds")) * time.Second)
 	w.apply(rt, w.draw(rt))
 }
 
-func (w *world) apply(rt *rapid.T, c storage.Command) {
+func (w *model) apply(rt *rapid.T, c storage.Command) {
 	e := w.log.Append(c)
 	got := w.state.Apply([]seglog.Command{e})[0].(*storage.Result)
 	want := w.ref.Apply([]seglog.Command{e})[0].(*storage.Result)
 	if d := cmp.Diff(want, got, cmp.Comparer(sameKind)); d != "" {
 		rt.Fatalf("result (-reference +got):\n%s", d)
 	}
-	travel(w.t, w.state, w.log)
+	maybeCarry(w.t, w.state, w.log)
 }
 
 func sameKind(a, b error) bool {
@@ -83,8 +83,8 @@ func sameKind(a, b error) bool {
 	return covey.KindOf(a) == covey.KindOf(b)
 }
 
-// read compares what changed in a mailbox after some point.
-func (w *world) read(rt *rapid.T) {
+// read compares the changes to a mailbox since a random ModSeq.
+func (w *model) read(rt *rapid.T) {
 	a, id := w.account(rt), w.mailboxID(rt)
 	since := covey.ModSeq(rapid.IntRange(0, 12).Draw(rt, "since"))
 	got, err := w.state.Changes(a, id, since)
@@ -94,9 +94,9 @@ func (w *world) read(rt *rapid.T) {
 	}
 }
 
-// view opens a mailbox, so that what is kept of it has to follow later commands,
-// and compares with the messages themselves.
-func (w *world) view(rt *rapid.T) {
+// view opens a mailbox and compares its view with its messages. This also fills the UID cache,
+// which later commands must then keep up to date.
+func (w *model) view(rt *rapid.T) {
 	a, id := w.account(rt), w.mailboxID(rt)
 	_, got, unseen, err := w.state.View(a, id)
 	if err != nil {
@@ -119,52 +119,52 @@ func (w *world) view(rt *rapid.T) {
 	}
 }
 
-func (w *world) account(rt *rapid.T) covey.AccountID {
-	return covey.AccountID(rapid.IntRange(1, accounts).Draw(rt, "account"))
+func (w *model) account(rt *rapid.T) covey.AccountID {
+	return covey.AccountID(rapid.IntRange(1, numAccounts).Draw(rt, "account"))
 }
 
-func (w *world) mailboxID(rt *rapid.T) covey.MailboxID {
+func (w *model) mailboxID(rt *rapid.T) covey.MailboxID {
 	return covey.MailboxID(rapid.IntRange(1, 12).Draw(rt, "mailbox"))
 }
 
-func (w *world) name(rt *rapid.T) string {
+func (w *model) name(rt *rapid.T) string {
 	return rapid.SampledFrom([]string{"INBOX", "INBOX", "inbox/x", "a", "a/b", "a/b/c", "b", "Junk", "Trash/old", "//"}).Draw(rt, "name")
 }
 
-func (w *world) uids(rt *rapid.T) []storage.UIDRange {
+func (w *model) uids(rt *rapid.T) []storage.UIDRange {
 	uid := rapid.IntRange(0, 12)
 	return rapid.SliceOfN(rapid.Custom(func(t *rapid.T) storage.UIDRange {
 		return storage.UIDRange{First: covey.UID(uid.Draw(t, "first")), Last: covey.UID(uid.Draw(t, "last"))}
 	}), 1, 3).Draw(rt, "uids")
 }
 
-func (w *world) flags(rt *rapid.T) covey.Flags {
+func (w *model) flags(rt *rapid.T) covey.Flags {
 	keywords := rapid.SliceOfN(rapid.SampledFrom([]string{"a", "A", "b", "$Junk", "c d"}), 0, 2).Draw(rt, "keywords")
 	return covey.Flags{System: covey.SystemFlags(rapid.IntRange(0, 31).Draw(rt, "flags")), Keywords: keywords}
 }
 
-func (w *world) next() covey.DeliveryID {
+func (w *model) next() covey.DeliveryID {
 	w.seq++
 	return covey.DeliveryID{Node: 1, Boot: 1, Seq: w.seq}
 }
 
-// delivered returns a delivery id that may have been used.
-func (w *world) delivered(rt *rapid.T) covey.DeliveryID {
+// delivered returns a delivery ID that has been used before, if there is one.
+func (w *model) delivered(rt *rapid.T) covey.DeliveryID {
 	if len(w.ids) == 0 {
 		return w.next()
 	}
 	return rapid.SampledFrom(w.ids).Draw(rt, "delivery")
 }
 
-// body returns a small body, or one in chunks, which may or may not be there.
-func (w *world) body(rt *rapid.T) storage.Body {
+// body returns an inline body, or a chunked one whose upload may no longer exist.
+func (w *model) body(rt *rapid.T) storage.Body {
 	if len(w.upload) > 0 && rapid.Bool().Draw(rt, "chunked") {
 		return rapid.SampledFrom(w.upload).Draw(rt, "upload")
 	}
 	return inline(fmt.Sprintf("body %d", rapid.IntRange(0, 99999).Draw(rt, "body")))
 }
 
-func (w *world) draw(rt *rapid.T) storage.Command {
+func (w *model) draw(rt *rapid.T) storage.Command {
 	a := w.account(rt)
 	switch rapid.IntRange(0, 27).Draw(rt, "kind") {
 	default:
@@ -231,7 +231,7 @@ func (w *world) draw(rt *rapid.T) storage.Command {
 	}
 }
 
-func (w *world) deliver(rt *rapid.T) storage.Deliver {
+func (w *model) deliver(rt *rapid.T) storage.Deliver {
 	c := storage.Deliver{ID: w.next(), Time: w.now, Summary: []byte("s"), Body: w.body(rt)}
 	if rapid.IntRange(0, 4).Draw(rt, "retry") == 0 {
 		c.ID = w.delivered(rt)
@@ -246,12 +246,12 @@ func (w *world) deliver(rt *rapid.T) storage.Deliver {
 		c.Confirmed = append(c.Confirmed, w.delivered(rt))
 	}
 	c.Heading = w.heading(rt)
-	w.elsewhere(rt, &c)
+	w.addNonlocal(rt, &c)
 	return c
 }
 
-// heading returns one of a message that answers others, or perhaps none.
-func (w *world) heading(rt *rapid.T) []byte {
+// heading returns a random heading, which may have parents, or nil.
+func (w *model) heading(rt *rapid.T) []byte {
 	if rapid.IntRange(0, 3).Draw(rt, "without heading") == 0 {
 		return nil
 	}
@@ -263,8 +263,8 @@ func (w *world) heading(rt *rapid.T) []byte {
 	return h.Encode()
 }
 
-// describe describes some bodies that have no heading, and perhaps others.
-func (w *world) describe(rt *rapid.T) storage.Describe {
+// describe returns a Describe for some bodies without a heading, and possibly others.
+func (w *model) describe(rt *rapid.T) storage.Describe {
 	list, err := w.ref.Undescribed(rapid.IntRange(0, 3).Draw(rt, "bodies"))
 	if err != nil {
 		rt.Fatal(err)
@@ -272,14 +272,14 @@ func (w *world) describe(rt *rapid.T) storage.Describe {
 	c := storage.Describe{Upto: covey.BodyID(rapid.IntRange(0, 3).Draw(rt, "upto"))}
 	for _, id := range append(list, c.Upto) {
 		c.Upto = max(c.Upto, id)
-		if rapid.IntRange(0, 5).Draw(rt, "passed over") > 0 {
+		if rapid.IntRange(0, 5).Draw(rt, "skipped") > 0 {
 			c.Bodies = append(c.Bodies, storage.Described{Body: id, Heading: w.heading(rt)})
 		}
 	}
 	return c
 }
 
-func (w *world) chunk(rt *rapid.T) storage.Chunk {
+func (w *model) chunk(rt *rapid.T) storage.Chunk {
 	if len(w.upload) == 0 || rapid.Bool().Draw(rt, "new") {
 		id := w.next()
 		w.ids = append(w.ids, id)

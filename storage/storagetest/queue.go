@@ -12,8 +12,7 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// queueable delivers a message and returns what puts the rest of its recipients
-// into the queue.
+// queueable delivers a message and returns an Enqueue for its remaining recipients.
 func (d *driver) queueable(text string) storage.Enqueue {
 	d.t.Helper()
 	c := d.delivery(1, "INBOX", text)
@@ -25,7 +24,7 @@ func (d *driver) queueable(text string) storage.Enqueue {
 	}
 }
 
-// queue returns all that is queued.
+// queue returns the whole cross-shard queue.
 func (d *driver) queue() []storage.Queued {
 	d.t.Helper()
 	return queueOf(d.t, d.state)
@@ -47,12 +46,12 @@ func queueOf(t testing.TB, state storage.State) []storage.Queued {
 	}
 	n, oldest, err := state.QueueLength()
 	if err != nil || n != len(all) || n > 0 && !oldest.Equal(all[0].Time) {
-		t.Errorf("the queue has %d deliveries, the oldest of %v, error %v; read %+v", n, oldest, err, all)
+		t.Errorf("the queue has %d deliveries, oldest from %v, error %v; read %+v", n, oldest, err, all)
 	}
 	return all
 }
 
-// empty makes the INBOX of an account empty.
+// empty expunges all messages from an account's INBOX.
 func (d *driver) empty(a covey.AccountID) {
 	d.t.Helper()
 	d.must(storage.Expunge{Account: a, Mailbox: d.mailbox(a, "INBOX").ID, UIDs: all})
@@ -60,30 +59,30 @@ func (d *driver) empty(a covey.AccountID) {
 
 func testQueue(t *testing.T, open Opener) {
 	t.Run("body", func(t *testing.T) { testQueueBody(t, open) })
-	t.Run("refused", func(t *testing.T) { testQueueRefused(t, open) })
-	t.Run("rest", func(t *testing.T) {
+	t.Run("rejected", func(t *testing.T) { testQueueRejected(t, open) })
+	t.Run("remaining recipients", func(t *testing.T) {
 		d := newDriver(t, open)
 		first, second := d.queueable("one"), d.queueable("two")
 		d.must(first)
 		d.must(second)
-		d.must(first) // its outcome was unknown
+		d.must(first) // a retry after an unknown outcome
 		d.must(storage.Dequeue{ID: second.ID, Accounts: []covey.AccountID{8, 9}})
 		second.Rest = second.Rest[:1]
 		want := []storage.Queued{{Enqueue: first, Index: 3, Body: 1}, {Enqueue: second, Index: 4, Body: 2}}
-		d.same("queue", d.queue(), want)
+		d.equal("queue", d.queue(), want)
 		d.must(storage.Dequeue{ID: first.ID, Accounts: []covey.AccountID{8, 7}})
-		d.same("queue", d.queue(), want[1:])
+		d.equal("queue", d.queue(), want[1:])
 		d.must(storage.Dequeue{ID: first.ID, Accounts: []covey.AccountID{8}})
 		d.must(storage.Confirm{IDs: []covey.DeliveryID{first.ID, second.ID}})
 		want[1].Confirmed = true
-		d.same("queue", d.queue(), want[1:])
+		d.equal("queue", d.queue(), want[1:])
 	})
-	t.Run("of a resend", func(t *testing.T) {
+	t.Run("resend", func(t *testing.T) {
 		d := newDriver(t, open)
 		c := d.delivery(1, "INBOX", "x")
 		c.Hash[0] = 1
 		d.must(c)
-		c.ID = d.id() // recognised: its message is the first one's
+		c.ID = d.id() // a resend, which shares the first delivery's body
 		d.must(c)
 		e := storage.Enqueue{ID: c.ID, Time: c.Time, Hash: c.Hash, Rest: []storage.Rest{{Shard: 5, Account: 7}}}
 		d.must(e)
@@ -95,7 +94,7 @@ func testQueue(t *testing.T, open Opener) {
 	t.Run("late", func(t *testing.T) { testLate(t, open) })
 }
 
-// testQueueBody is about the bytes, which stay as long as the queue needs them.
+// testQueueBody verifies that a body is kept as long as the queue refers to it.
 func testQueueBody(t *testing.T, open Opener) {
 	d := newDriver(t, open)
 	d.log.SegmentSize = 100
@@ -115,8 +114,8 @@ func testQueueBody(t *testing.T, open Opener) {
 	if got := d.bytes(queued[1].Body); got != want {
 		t.Errorf("body is %q", got)
 	}
-	if sum, err := d.state.Summary(queued[0].Body); string(sum) != "summary of small" || err != nil {
-		t.Errorf("summary %q, error %v", sum, err)
+	if summary, err := d.state.Summary(queued[0].Body); string(summary) != "summary of small" || err != nil {
+		t.Errorf("summary %q, error %v", summary, err)
 	}
 	live, err := d.state.Live()
 	if err != nil {
@@ -139,10 +138,10 @@ func testQueueBody(t *testing.T, open Opener) {
 	for _, q := range queued {
 		d.must(storage.Dequeue{ID: q.ID, Accounts: []covey.AccountID{7, 8}})
 		if _, err := d.state.Body(q.Body); !errors.Is(err, covey.NotFound) {
-			t.Errorf("body of a delivery that is done: %v", err)
+			t.Errorf("body of a finished delivery: %v", err)
 		}
 		if _, err := d.state.Summary(q.Body); !errors.Is(err, covey.NotFound) {
-			t.Errorf("summary of a delivery that is done: %v", err)
+			t.Errorf("summary of a finished delivery: %v", err)
 		}
 	}
 	if n := d.liveBytes(); n != 0 {
@@ -150,10 +149,10 @@ func testQueueBody(t *testing.T, open Opener) {
 	}
 }
 
-func testQueueRefused(t *testing.T, open Opener) {
+func testQueueRejected(t *testing.T, open Opener) {
 	d := newDriver(t, open)
 	good := d.queueable("x")
-	for _, spoil := range []func(*storage.Enqueue){
+	for _, modify := range []func(*storage.Enqueue){
 		func(c *storage.Enqueue) { c.Rest = nil },
 		func(c *storage.Enqueue) { c.Rest[0].Account = 0 },
 		func(c *storage.Enqueue) { c.Rest[0].Shard = 0 },
@@ -163,26 +162,26 @@ func testQueueRefused(t *testing.T, open Opener) {
 	} {
 		c := good
 		c.Rest = append([]storage.Rest(nil), good.Rest...)
-		spoil(&c)
-		d.refuse(c, covey.Invalid)
+		modify(&c)
+		d.mustFail(c, covey.Invalid)
 	}
 	unknown := good
 	unknown.ID = d.id()
-	d.refuse(unknown, covey.NotFound)
+	d.mustFail(unknown, covey.NotFound)
 	d.empty(1)
-	d.refuse(good, covey.NotFound) // its message is gone
+	d.mustFail(good, covey.NotFound) // its message was deleted
 	confirmed := d.queueable("y")
 	d.must(storage.Confirm{IDs: []covey.DeliveryID{confirmed.ID}})
-	d.refuse(confirmed, covey.NotFound)
+	d.mustFail(confirmed, covey.NotFound)
 	many := d.queueable("z")
 	many.Rest = make([]storage.Rest, 1<<16+1)
 	for i := range many.Rest {
 		many.Rest[i] = storage.Rest{Shard: 5, Account: covey.AccountID(i + 1)}
 	}
-	d.refuse(many, covey.Limit)
+	d.mustFail(many, covey.Limit)
 	many.Rest = many.Rest[1:]
 	d.must(many)
-	d.refuse(d.queueable("one more"), covey.Limit)
+	d.mustFail(d.queueable("one more"), covey.Limit)
 	accounts := make([]covey.AccountID, len(many.Rest))
 	for i, r := range many.Rest {
 		accounts[i] = r.Account
@@ -191,20 +190,20 @@ func testQueueRefused(t *testing.T, open Opener) {
 	d.must(d.queueable("again"))
 }
 
-// testLate is about a message that comes from another shard's queue, when its
-// sender may have sent it again meanwhile.
+// testLate covers a message that arrives from another shard's queue after its sender may have
+// resent it.
 func testLate(t *testing.T, open Opener) {
 	for _, tt := range []struct {
 		name   string
-		after  time.Duration // of the resend, behind the first try
-		spoil  func(resend, late *storage.Deliver, confirm *storage.Confirm)
+		after  time.Duration // delay between the first attempt and the resend
+		modify func(resend, late *storage.Deliver, confirm *storage.Confirm)
 		repeat bool
 	}{
 		{"resent and confirmed", time.Minute, nil, true},
-		{"at once, by a node whose clock is slow", -time.Minute, nil, true},
+		{"resent immediately through a node with a slow clock", -time.Minute, nil, true},
 		{"sent before", -time.Hour, nil, false},
 		{"confirmed long ago, and no longer compared", time.Minute, func(_, late *storage.Deliver, _ *storage.Confirm) { late.MatchConfirmed = false }, false},
-		{"before all nodes remember", time.Minute, func(_, _ *storage.Deliver, c *storage.Confirm) { c.Remember = false }, false},
+		{"confirmed without Remember", time.Minute, func(_, _ *storage.Deliver, c *storage.Confirm) { c.Remember = false }, false},
 		{"other message", time.Minute, func(resend, _ *storage.Deliver, _ *storage.Confirm) { resend.Hash[5] = 1 }, false},
 		{"other mailbox", time.Minute, func(resend, _ *storage.Deliver, _ *storage.Confirm) { resend.Recipients[0].Mailbox = "Junk" }, false},
 		{"without a hash", time.Minute, func(resend, late *storage.Deliver, _ *storage.Confirm) {
@@ -219,8 +218,8 @@ func testLate(t *testing.T, open Opener) {
 			resend := d.delivery(2, "INBOX", "text")
 			resend.Hash = late.Hash
 			confirm := storage.Confirm{IDs: []covey.DeliveryID{resend.ID}, Remember: true}
-			if tt.spoil != nil {
-				tt.spoil(&resend, &late, &confirm)
+			if tt.modify != nil {
+				tt.modify(&resend, &late, &confirm)
 			}
 			d.must(resend)
 			d.must(confirm)
@@ -242,8 +241,7 @@ func testLate(t *testing.T, open Opener) {
 	}
 }
 
-// testQueueReopened is about what the queue is after a start, and what is
-// remembered of confirmed deliveries.
+// testQueueReopened verifies that the queue and the confirmed deliveries survive a restart.
 func testQueueReopened(t *testing.T, open Opener) {
 	d := newDriver(t, open)
 	reopen := func() {
@@ -277,5 +275,5 @@ func testQueueReopened(t *testing.T, open Opener) {
 		d.must(storage.Confirm{IDs: []covey.DeliveryID{c.ID}, Remember: true})
 		reopen()
 	}
-	d.same("late", d.must(late).Placed[0].Repeat, true)
+	d.equal("late", d.must(late).Placed[0].Repeat, true)
 }

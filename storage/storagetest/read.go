@@ -43,12 +43,12 @@ func testRead(t *testing.T, open Opener) {
 	t.Run("summary", func(t *testing.T) {
 		for _, m := range d.messages(storage.Query{Mailbox: id, UIDs: runs(1, 2)}) {
 			if m.Summary != nil {
-				t.Errorf("summary %q was not asked for", m.Summary)
+				t.Errorf("summary %q was not requested", m.Summary)
 			}
 		}
 	})
-	t.Run("again", func(t *testing.T) {
-		// What was read before is as it is now, also where only part of it changed.
+	t.Run("cached", func(t *testing.T) {
+		// Cached messages must reflect later changes, even if only some of them changed.
 		for _, change := range []storage.Command{
 			storage.StoreFlags{Account: 1, Mailbox: id, UIDs: runs(590, 592), Op: storage.AddFlags, Flags: covey.NewFlags(covey.Flagged, "k")},
 			storage.Expunge{Account: 1, Mailbox: id, UIDs: runs(594, 594)},
@@ -66,10 +66,10 @@ func testRead(t *testing.T, open Opener) {
 				}
 				got[i].Summary = nil
 			}
-			d.same("read", got, want)
+			d.equal("read", got, want)
 		}
 	})
-	t.Run("ends", func(t *testing.T) {
+	t.Run("stops early", func(t *testing.T) {
 		stop, n := errors.New("stop"), 0
 		err := d.state.Messages(t.Context(), storage.Query{Mailbox: id}, func(*storage.Message) error {
 			n++
@@ -89,7 +89,7 @@ func testRead(t *testing.T, open Opener) {
 			t.Errorf("error %v after %d messages", err, n)
 		}
 	})
-	t.Run("beside the writer", func(t *testing.T) {
+	t.Run("concurrent writes", func(t *testing.T) {
 		n := 0
 		err := d.state.Messages(t.Context(), storage.Query{Mailbox: id}, func(m *storage.Message) error {
 			if n++; n == 1 {
@@ -102,7 +102,7 @@ func testRead(t *testing.T, open Opener) {
 			t.Errorf("%d messages, error %v", n, err)
 		}
 	})
-	t.Run("not there", func(t *testing.T) {
+	t.Run("not found", func(t *testing.T) {
 		err := d.state.Messages(t.Context(), storage.Query{Mailbox: 99}, nil)
 		_, bodyErr := d.state.Body(1 << 40)
 		_, _, _, viewErr := d.state.View(2, id)
@@ -121,8 +121,7 @@ func testRead(t *testing.T, open Opener) {
 	})
 }
 
-// testView opens a mailbox after each change, as what is kept of it in memory has
-// to follow them all.
+// testView opens a mailbox after each kind of change to verify that the UID cache stays current.
 func testView(t *testing.T, open Opener) {
 	d := newDriver(t, open)
 	id := d.deliver(1, "INBOX", 10)
@@ -133,23 +132,23 @@ func testView(t *testing.T, open Opener) {
 		return storage.Expunge{Account: 1, Mailbox: id, UIDs: runs(uids...)}
 	}
 	for _, step := range []struct {
-		what   string
-		cmd    storage.Command // nil: none
+		name   string
+		cmd    storage.Command // may be nil
 		uids   []storage.UIDRange
 		unseen covey.UID
 	}{
 		{"ten messages", nil, runs(1, 10), 1},
-		{"the first are seen", seen(storage.AddFlags, 1, 6), runs(1, 10), 7},
-		{"one is not", seen(storage.SetFlags, 1, 10), runs(1, 10), 0},
-		{"one of them again not", seen(storage.RemoveFlags, 4, 5), runs(1, 10), 4},
-		{"the first unseen goes", expunge(4, 4), runs(1, 3, 5, 10), 5},
-		{"several go", expunge(1, 1, 6, 7, 10, 10), runs(2, 3, 5, 5, 8, 9), 5},
+		{"first messages marked seen", seen(storage.AddFlags, 1, 6), runs(1, 10), 7},
+		{"flags of all set to seen", seen(storage.SetFlags, 1, 10), runs(1, 10), 0},
+		{"two marked unseen again", seen(storage.RemoveFlags, 4, 5), runs(1, 10), 4},
+		{"first unseen expunged", expunge(4, 4), runs(1, 3, 5, 10), 5},
+		{"several expunged", expunge(1, 1, 6, 7, 10, 10), runs(2, 3, 5, 5, 8, 9), 5},
 		{"all are seen", seen(storage.AddFlags, 1, 100), runs(2, 3, 5, 5, 8, 9), 0},
 		{"one is delivered", d.delivery(1, "INBOX", "x"), runs(2, 3, 5, 5, 8, 9, 11, 11), 11},
 		{"some are moved", storage.Copy{Account: 1, Mailbox: id, UIDs: runs(3, 8), To: "Trash", Move: true}, runs(2, 2, 9, 9, 11, 11), 11},
-		{"and within the mailbox", storage.Copy{Account: 1, Mailbox: id, UIDs: runs(9, 9), To: "INBOX", Move: true}, runs(2, 2, 11, 12), 11},
+		{"moved within the mailbox", storage.Copy{Account: 1, Mailbox: id, UIDs: runs(9, 9), To: "INBOX", Move: true}, runs(2, 2, 11, 12), 11},
 		{"nothing is left", expunge(1, 100), nil, 0},
-		{"one comes", d.delivery(1, "INBOX", "y"), runs(13, 13), 13},
+		{"delivery to the empty mailbox", d.delivery(1, "INBOX", "y"), runs(13, 13), 13},
 		{"INBOX is renamed", storage.RenameMailbox{Account: 1, From: "INBOX", To: "old", Time: d.now}, nil, 0},
 	} {
 		if step.cmd != nil {
@@ -157,9 +156,9 @@ func testView(t *testing.T, open Opener) {
 		}
 		_, uids, unseen, err := d.state.View(1, id)
 		if err != nil || unseen != step.unseen {
-			t.Errorf("%s: first unseen %d, want %d; error %v", step.what, unseen, step.unseen, err)
+			t.Errorf("%s: first unseen %d, want %d; error %v", step.name, unseen, step.unseen, err)
 		}
-		d.same(step.what, uids, step.uids)
+		d.equal(step.name, uids, step.uids)
 	}
 }
 
@@ -201,15 +200,15 @@ func testChanges(t *testing.T, open Opener) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d.same("changed", uids(got.Changed), c.changed)
-		d.same("expunged", got.Expunged, c.expunged)
-		d.same("mailbox", got.Mailbox, d.mailbox(1, "INBOX"))
+		d.equal("changed", uids(got.Changed), c.changed)
+		d.equal("expunged", got.Expunged, c.expunged)
+		d.equal("mailbox", got.Mailbox, d.mailbox(1, "INBOX"))
 	}
 	got, err := d.state.Changes(1, id, 0)
 	if len(got.Changed) != 298 || err != nil {
 		t.Errorf("%d messages since the start, error %v", len(got.Changed), err)
 	}
-	// Changes to very many messages at once, and many changes, are told as well.
+	// A change to more ranges than the change log holds is reported too.
 	r := d.must(storage.StoreFlags{Account: 1, Mailbox: id, UIDs: everyOther(300), Op: storage.AddFlags, Flags: covey.Flags{System: covey.Flagged}})
 	if got, _ := d.state.Changes(1, id, r.ModSeq-1); len(got.Changed) != 149 {
 		t.Errorf("%d messages changed at once", len(got.Changed))

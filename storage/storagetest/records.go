@@ -13,7 +13,7 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// recordsOf reads the records of an account, some at a time.
+// recordsOf pages through an account's session records.
 func recordsOf(t testing.TB, state storage.State, a covey.AccountID) (all []storage.Record) {
 	t.Helper()
 	for after := ""; ; after = all[len(all)-1].Key {
@@ -25,9 +25,9 @@ func recordsOf(t testing.TB, state storage.State, a covey.AccountID) (all []stor
 			return all
 		}
 		for _, r := range list {
-			one, err := state.Record(a, r.Kind, r.Key)
-			if err != nil || one.Version != r.Version {
-				t.Errorf("record %q of account %d has version %d, in the list %d; error %v", r.Key, a, one.Version, r.Version, err)
+			rec, err := state.Record(a, r.Kind, r.Key)
+			if err != nil || rec.Version != r.Version {
+				t.Errorf("record %q of account %d has version %d, in the list %d; error %v", r.Key, a, rec.Version, r.Version, err)
 			}
 		}
 		all = append(all, list...)
@@ -54,8 +54,8 @@ func testRecords(t *testing.T, open Opener) {
 	d.must(change(1, put("b", "1"), put("a", ""), put("ü", "2")))
 	d.must(change(2, put("a", "other")))
 	d.must(change(1, put("b", "3"), drop("a"), drop("nobody")))
-	d.same("records", keys(1), []string{"b=3", "ü=2"})
-	d.same("of the other", keys(2), []string{"a=other"})
+	d.equal("records", keys(1), []string{"b=3", "ü=2"})
+	d.equal("records of the other account", keys(2), []string{"a=other"})
 
 	b, err := d.state.Record(1, storage.SessionRecord, "b")
 	if err != nil || !b.Time.Equal(d.now) || b.Version == 0 {
@@ -66,28 +66,28 @@ func testRecords(t *testing.T, open Opener) {
 	}
 	testRecordConditions(t, d, b, change, put)
 
-	// Expiry is by the shard's clock, which any command of any account may move on.
+	// Expiry uses the shard's clock, which a command for any account can advance.
 	short := put("short", "")
 	short.Expires = d.now.Add(time.Minute)
 	d.must(change(1, short))
-	d.same("before it expires", len(keys(1)), 3)
+	d.equal("before it expires", len(keys(1)), 3)
 	d.now = d.now.Add(time.Minute)
 	d.deliver(3, "INBOX", 1)
-	d.same("after it has", keys(1), []string{"b=4", "ü=2"})
-	again := put("short", "new")
-	again.Conditional = true // what has expired is not there
-	d.must(change(1, again))
-	d.same("new", len(keys(1)), 3)
+	d.equal("after it expires", keys(1), []string{"b=4", "ü=2"})
+	recreate := put("short", "new")
+	recreate.Conditional = true // an expired record counts as nonexistent
+	d.must(change(1, recreate))
+	d.equal("new", len(keys(1)), 3)
 
 	d.must(change(1, storage.RecordChange{Op: storage.DropRecords, Kind: storage.SessionRecord}, put("last", "")))
-	d.same("after all were dropped", keys(1), []string{"last="})
+	d.equal("after all were dropped", keys(1), []string{"last="})
 	d.must(storage.DropAccount{Account: 1})
-	d.same("of a dropped account", keys(1), []string(nil))
-	d.same("of the other", len(keys(2)), 1)
+	d.equal("after dropping the account", keys(1), []string(nil))
+	d.equal("records of the other account", len(keys(2)), 1)
 }
 
-// testRecordsAfterWrongClock has a message of a node whose clock is years ahead. That moves the
-// shard's clock on for good, and must not end all that is written later.
+// testRecordsAfterWrongClock delivers a message from a node whose clock is years ahead. That
+// advances the shard's clock permanently, but must not expire records written later.
 func testRecordsAfterWrongClock(t *testing.T, open Opener) {
 	d := newDriver(t, open)
 	now := time.Now().UTC().Truncate(time.Second)
@@ -96,23 +96,23 @@ func testRecordsAfterWrongClock(t *testing.T, open Opener) {
 	d.now = now
 	session := storage.RecordChange{Kind: storage.SessionRecord, Key: "session", Expires: now.Add(time.Hour)}
 	d.must(storage.ChangeRecords{Account: 1, Time: now, Changes: []storage.RecordChange{session}})
-	is, err := d.state.Record(1, storage.SessionRecord, "session")
+	rec, err := d.state.Record(1, storage.SessionRecord, "session")
 	if err != nil {
-		t.Fatalf("a session that has just begun: %v", err)
+		t.Fatalf("new session: %v", err)
 	}
-	d.same("sessions", len(recordsOf(t, d.state, 1)), 1)
-	session.Conditional, session.Version = true, is.Version
+	d.equal("sessions", len(recordsOf(t, d.state, 1)), 1)
+	session.Conditional, session.Version = true, rec.Version
 	d.must(storage.ChangeRecords{Account: 1, Time: now, Changes: []storage.RecordChange{session}})
 
 	c := d.delivery(1, "INBOX", "x")
 	c.Filed = []storage.Filed{{Note: &storage.RecordChange{Kind: storage.ReplyRecord, Key: "bob", Value: []byte("owed"), Expires: now.Add(time.Hour)}}}
 	d.must(c)
 	if owed, err := d.state.Owed(0, "", 10); len(owed) != 1 || err != nil {
-		t.Errorf("owed are %+v, error %v", owed, err)
+		t.Errorf("pending replies are %+v, error %v", owed, err)
 	}
 	session.Key, session.Conditional, session.Expires = "old", false, now.Add(-time.Hour)
 	d.must(storage.ChangeRecords{Account: 1, Time: now, Changes: []storage.RecordChange{session}})
-	d.same("sessions with one that has expired", len(recordsOf(t, d.state, 1)), 1)
+	d.equal("sessions with one that has expired", len(recordsOf(t, d.state, 1)), 1)
 }
 
 func testRecordConditions(
@@ -120,31 +120,31 @@ func testRecordConditions(
 	change func(covey.AccountID, ...storage.RecordChange) storage.ChangeRecords, put func(key, value string) storage.RecordChange,
 ) {
 	t.Helper()
-	sure := put("b", "4")
-	sure.Conditional, sure.Version = true, b.Version+100
-	d.refuse(change(1, put("c", ""), sure), covey.Conflict)
-	sure.Version = 0
-	d.refuse(change(1, sure), covey.Conflict)
-	sure.Version = b.Version
-	d.must(change(1, sure))
-	d.refuse(change(1, sure), covey.Conflict)
+	conditional := put("b", "4")
+	conditional.Conditional, conditional.Version = true, b.Version+100
+	d.mustFail(change(1, put("c", ""), conditional), covey.Conflict)
+	conditional.Version = 0
+	d.mustFail(change(1, conditional), covey.Conflict)
+	conditional.Version = b.Version
+	d.must(change(1, conditional))
+	d.mustFail(change(1, conditional), covey.Conflict)
 
-	for what, c := range map[string]storage.ChangeRecords{
+	for name, c := range map[string]storage.ChangeRecords{
 		"nothing":       change(1),
 		"no account":    change(0, put("a", "")),
 		"too many":      change(1, make([]storage.RecordChange, 101)...),
 		"no key":        change(1, put("", "")),
 		"long key":      change(1, put(strings.Repeat("k", storage.MaxRecordKey+1), "")),
 		"control":       change(1, put("a\x00", "")),
-		"no UTF-8":      change(1, put("\xff", "")),
+		"invalid UTF-8": change(1, put("\xff", "")),
 		"unknown kind":  change(1, storage.RecordChange{Kind: 200, Key: "a"}),
 		"unknown op":    change(1, storage.RecordChange{Op: 3, Kind: storage.SessionRecord, Key: "a"}),
 		"key for all":   change(1, storage.RecordChange{Op: storage.DropRecords, Kind: storage.SessionRecord, Key: "a"}),
 		"dropped value": change(1, storage.RecordChange{Op: storage.DropRecord, Kind: storage.SessionRecord, Key: "a", Value: []byte("v")}),
 	} {
-		t.Run(what, func(*testing.T) { d.refuse(c, covey.Invalid) })
+		t.Run(name, func(*testing.T) { d.mustFail(c, covey.Invalid) })
 	}
-	d.refuse(change(1, put("a", strings.Repeat("v", storage.MaxRecordValue+1))), covey.TooBig)
+	d.mustFail(change(1, put("a", strings.Repeat("v", storage.MaxRecordValue+1))), covey.TooBig)
 
 	for i := 0; i < storage.MaxRecords; i += 100 {
 		c := change(4)
@@ -153,22 +153,22 @@ func testRecordConditions(
 		}
 		d.must(c)
 	}
-	d.refuse(change(4, put("one more", "")), covey.Limit)
+	d.mustFail(change(4, put("one more", "")), covey.Limit)
 	d.must(change(4, put("7", "changed")))
 	testLimitPerKind(d, 4)
 	d.must(storage.DropAccount{Account: 4})
 }
 
-// testLimitPerKind gets an account with as many sessions as it can have. Commands in the earlier
-// form must still be rejected, as the replicas that run an earlier version reject them.
+// testLimitPerKind requires an account that has the maximum number of sessions. Commands without
+// LimitPerKind must still be rejected, because replicas that run an earlier version reject them.
 func testLimitPerKind(d *driver, a covey.AccountID) {
 	d.t.Helper()
 	c := storage.ChangeRecords{Account: a, Time: d.now, Changes: []storage.RecordChange{{Kind: storage.PersonRecord, Key: "a"}}}
-	d.refuse(c, covey.Limit)
+	d.mustFail(c, covey.Limit)
 	c.LimitPerKind = true
 	d.must(c)
 	c.Changes = []storage.RecordChange{{Kind: storage.PersonRecord, Key: "b"}, {Kind: storage.SessionRecord, Key: "one more"}}
-	d.refuse(c, covey.Limit)
+	d.mustFail(c, covey.Limit)
 
 	for _, perKind := range []bool{false, true} {
 		m := d.delivery(a, "INBOX", fmt.Sprint(perKind))
@@ -180,8 +180,8 @@ func testLimitPerKind(d *driver, a covey.AccountID) {
 	}
 }
 
-// drawRecords returns a change to records of few names.
-func (w *world) drawRecords(rt *rapid.T) storage.Command {
+// drawRecords returns random changes to a small set of records.
+func (w *model) drawRecords(rt *rapid.T) storage.Command {
 	return storage.ChangeRecords{Account: w.account(rt), Time: w.now, Changes: rapid.SliceOfN(rapid.Custom(func(t *rapid.T) storage.RecordChange {
 		c := storage.RecordChange{
 			Op: storage.RecordOp(rapid.IntRange(0, 2).Draw(t, "op")), Kind: storage.SessionRecord,

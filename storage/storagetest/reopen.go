@@ -12,9 +12,8 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// RunReopen holds an implementation that keeps its state to what has to survive
-// Close, and the end of the process at any moment. Its files are all in the
-// folder of Config.Path, with names that begin with that of Path.
+// RunReopen verifies that a persistent implementation keeps its state across Close and across a
+// crash at any point. The paths of all its files must start with Config.Path.
 func RunReopen(t *testing.T, open Opener) {
 	t.Run("closed", func(t *testing.T) { testClosed(t, open) })
 	t.Run("queue", func(t *testing.T) { testQueueReopened(t, open) })
@@ -23,7 +22,7 @@ func RunReopen(t *testing.T, open Opener) {
 	t.Run("crashed", func(t *testing.T) { testCrashed(t, open) })
 }
 
-// testClosed closes and opens again between commands.
+// testClosed closes and reopens the state between commands.
 func testClosed(t *testing.T, open Opener) {
 	d := newDriver(t, open)
 	reopen := func() {
@@ -46,17 +45,17 @@ func testClosed(t *testing.T, open Opener) {
 	d.must(c)
 	pending := d.upload(3, 10)
 	reopen()
-	d.same("retry", d.must(c).Placed[0].Repeat, true)
+	d.equal("retry", d.must(c).Placed[0].Repeat, true)
 	c.ID = d.id()
-	d.same("resend", d.must(c).Placed[0].Repeat, true)
+	d.equal("resend", d.must(c).Placed[0].Repeat, true)
 	reopen()
 	c.ID, c.Confirmed = d.id(), []covey.DeliveryID{c.ID}
-	d.same("sent on purpose", d.must(c).Placed[0].Repeat, false)
+	d.equal("sent on purpose", d.must(c).Placed[0].Repeat, false)
 	big := d.delivery(1, "INBOX", "")
 	big.Body = pending
 	d.must(big)
 	reopen()
-	// The mailbox's recent changes are read from the database now.
+	// The mailbox's recent changes now come from the database.
 	changes, err := d.state.Changes(1, id, 0)
 	if len(changes.Changed) != 46+3 || err != nil {
 		t.Errorf("%d messages changed since the start, error %v", len(changes.Changed), err)
@@ -64,15 +63,14 @@ func testClosed(t *testing.T, open Opener) {
 	d.deliver(1, "INBOX", 1)
 }
 
-// testCrashed compares the state with the reference while taking its files away
-// from under it, as they are, again and again: commands above Applied are
-// applied again, and take effect once.
+// testCrashed compares the state with the reference while repeatedly simulating crashes by copying
+// its open files. Commands above Applied are replayed and must take effect exactly once.
 func testCrashed(t *testing.T, open Opener) {
 	rapid.Check(t, func(rt *rapid.T) {
-		w := newWorld(t, rt, open)
+		w := newModel(t, rt, open)
 		rt.Repeat(map[string]func(*rapid.T){
 			"command": w.command,
-			"another": w.command, // twice as often as the rest
+			"another": w.command, // run commands twice as often as the other actions
 			"read":    w.read,
 			"disturb": w.disturb,
 		})
@@ -80,8 +78,8 @@ func testCrashed(t *testing.T, open Opener) {
 	})
 }
 
-// disturb does what a node does to a state now and then.
-func (w *world) disturb(rt *rapid.T) {
+// disturb randomly checkpoints, crashes or restarts the state.
+func (w *model) disturb(rt *rapid.T) {
 	switch rapid.IntRange(0, 5).Draw(rt, "disturbance") {
 	case 0:
 		index, err := w.state.Checkpoint()
@@ -96,14 +94,14 @@ func (w *world) disturb(rt *rapid.T) {
 			rt.Fatal(err)
 		}
 		w.durable = w.ref.Applied()
-		w.again(rt)
+		w.reopen(rt)
 	default:
 		w.command(rt)
 	}
 }
 
-// crash goes on with a copy of the state's files.
-func (w *world) crash(rt *rapid.T) {
+// crash simulates a crash by continuing with a copy of the state's files.
+func (w *model) crash(rt *rapid.T) {
 	old := w.cfg.Path
 	w.cfg.Path = w.t.TempDir() + "/shard"
 	files, err := filepath.Glob(old + "*")
@@ -122,14 +120,14 @@ func (w *world) crash(rt *rapid.T) {
 	if err := w.state.Close(); err != nil {
 		rt.Fatal(err)
 	}
-	w.again(rt)
+	w.reopen(rt)
 }
 
-// again opens the state and applies what it does not have.
-func (w *world) again(rt *rapid.T) {
+// reopen opens the state, replays the missing commands, and compares it with the reference.
+func (w *model) reopen(rt *rapid.T) {
 	w.state = w.open(w.t, w.cfg)
 	if got := w.state.Applied(); got < w.durable {
-		rt.Fatalf("applied is %d, though a checkpoint said %d", got, w.durable)
+		rt.Fatalf("applied is %d, but a checkpoint covered %d", got, w.durable)
 	}
 	w.state.Apply(w.log.After(w.state.Applied()))
 	if d := cmp.Diff(dump(w.t, w.ref), dump(w.t, w.state)); d != "" {

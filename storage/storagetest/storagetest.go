@@ -1,11 +1,10 @@
-// Package storagetest is the suite that every implementation of storage.State
-// has to pass: what each command does and refuses, what readers see, and that
-// the running hash and all that can be read are those of the reference in
-// memory.
+// Package storagetest is the conformance suite for implementations of storage.State. It tests the
+// effects and errors of each command and the results of each query, and verifies that the running
+// hash and all readable state match the in-memory reference.
 //
-// A test drives a state with commands through a Log of its own. When it ends,
-// the state is checked for broken invariants, and the same commands are applied
-// to storage.OpenMemory and everything is compared.
+// Each test applies commands to a state through its own Log. At the end, the state's invariants are
+// checked, and the state is compared with the result of applying the same commands to
+// storage.OpenMemory.
 package storagetest
 
 import (
@@ -26,51 +25,50 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// An Opener opens the state that cfg.Path names; for an implementation that
-// keeps anything, the same again as long as the path is the same.
+// An Opener opens the state at cfg.Path. A persistent implementation must return the same data when
+// it is given the same path again.
 type Opener func(t testing.TB, cfg storage.Config) storage.State
 
-// A Carrier takes a state to another node by a copy and closes it. It returns the
-// state there, whose bodies lie in the log again.
+// A Carrier transfers a state to another node through a snapshot and closes the original. It
+// returns the restored state, whose bodies must be in log.
 type Carrier func(t testing.TB, s storage.State, log *Log) storage.State
 
-// part is a part of the suite.
-type part struct {
+// A section is a named group of tests.
+type section struct {
 	name string
 	run  func(*testing.T, Opener)
 }
 
-// Run holds an implementation to the suite.
+// Run runs the suite against an implementation.
 func Run(t *testing.T, open Opener) {
-	for _, p := range append(parts(), part{"place", testPlace}) {
+	for _, p := range append(sections(), section{"locations", testLocations}) {
 		t.Run(p.name, func(t *testing.T) { p.run(t, open) })
 	}
 }
 
-// RunCarried holds an implementation to the suite while its states are carried
-// elsewhere all the time. Where bodies lie is then another matter, and left out;
-// the random commands are too when tests are to be short.
+// RunCarried runs the suite while repeatedly transferring the state through snapshots. It skips the
+// tests of body locations, which a transfer changes, and in short mode the random tests.
 func RunCarried(t *testing.T, open Opener, carry Carrier) {
 	carried := func(t testing.TB, cfg storage.Config) storage.State {
 		return &carriedState{State: open(t, cfg), carry: carry}
 	}
-	for _, p := range parts() {
+	for _, p := range sections() {
 		if !strings.HasPrefix(p.name, "random") || !testing.Short() {
 			t.Run(p.name, func(t *testing.T) { p.run(t, carried) })
 		}
 	}
 }
 
-// A carriedState is carried now and then, between two commands.
+// A carriedState is a state that is occasionally transferred between two commands.
 type carriedState struct {
 	storage.State
 	carry Carrier
 	n     int // commands so far
 }
 
-// travel carries a state if it is to be and its time has come: after 5, 50
-// and 500 commands, for each journey waits for the disk many times.
-func travel(t testing.TB, s storage.State, log *Log) {
+// maybeCarry transfers a carriedState after its 5th, 50th and 500th command. Transfers are rare
+// because each one syncs the disk many times.
+func maybeCarry(t testing.TB, s storage.State, log *Log) {
 	c, ok := s.(*carriedState)
 	if !ok {
 		return
@@ -80,29 +78,29 @@ func travel(t testing.TB, s storage.State, log *Log) {
 	}
 }
 
-func parts() []part {
-	return []part{
-		{"deliver", testDeliver}, {"repeat", testRepeat}, {"open", testOpen}, {"append", testAppend}, {"chunks", testChunks},
+func sections() []section {
+	return []section{
+		{"deliver", testDeliver}, {"repeat", testRepeat}, {"ask about resends", testAskAboutResends}, {"append", testAppend}, {"chunks", testChunks},
 		{"flags", testFlags}, {"keywords", testKeywords}, {"expunge", testExpunge}, {"copy", testCopy},
 		{"names", testNames}, {"create", testCreate}, {"delete", testDelete}, {"rename", testRename},
 		{"subscribe", testSubscribe}, {"drop", testDropAccount}, {"clocks", testClocks},
 		{"read", testRead}, {"view", testView}, {"changes", testChanges}, {"queue", testQueue}, {"outgoing", testOutgoing}, {"records", testRecords},
 		{"records after a wrong clock", testRecordsAfterWrongClock},
-		{"filed", testFiled}, {"letters", testLetters}, {"recalled letters", testRecalled}, {"random letters", testTakenBack},
-		{"conversations", testConversations}, {"forgotten", testForgotten}, {"describe", testDescribe}, {"shown", testSaveRecent},
+		{"filters", testFiled}, {"scheduled", testScheduled}, {"recalled", testRecalled}, {"random scheduled", testRandomScheduled},
+		{"conversations", testConversations}, {"conversation cleanup", testConversationCleanup}, {"describe", testDescribe}, {"recent", testSaveRecent},
 		{"random", testRandom},
 		{"random outgoing", testRandomOutgoing},
 	}
 }
 
-// Shard is the shard that the suite's states are of.
+// Shard is the shard ID that the suite uses.
 const Shard covey.ShardID = 3
 
 // noon is the time of the first command of a test.
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-// accounts are those that the suite's commands speak of.
-const accounts = 4
+// numAccounts is the number of accounts that the suite's commands use.
+const numAccounts = 4
 
 // A driver applies commands to a state.
 type driver struct {
@@ -122,7 +120,7 @@ func newDriver(t testing.TB, open Opener) *driver {
 	return d
 }
 
-// makeDriver is newDriver for a caller who finishes.
+// makeDriver is like newDriver, but the caller must call finish.
 func makeDriver(t testing.TB, open Opener) *driver {
 	t.Helper()
 	d := &driver{
@@ -144,7 +142,7 @@ func (d *driver) finish() {
 	}
 }
 
-// reference returns a state in memory after the same commands.
+// reference returns an in-memory state with the same commands applied.
 func (d *driver) reference() storage.State {
 	ref := storage.OpenMemory(d.cfg)
 	ref.Apply(d.log.After(0))
@@ -169,14 +167,13 @@ func (d *driver) compare(ref storage.State) {
 	}
 }
 
-// apply applies one command.
 func (d *driver) apply(c storage.Command) *storage.Result {
 	r := d.state.Apply([]seglog.Command{d.log.Append(c)})[0].(*storage.Result)
-	travel(d.t, d.state, d.log)
+	maybeCarry(d.t, d.state, d.log)
 	return r
 }
 
-// must applies a command that is to succeed.
+// must applies a command that must succeed.
 func (d *driver) must(c storage.Command) *storage.Result {
 	d.t.Helper()
 	r := d.apply(c)
@@ -186,8 +183,8 @@ func (d *driver) must(c storage.Command) *storage.Result {
 	return r
 }
 
-// refuse applies a command that is to fail with a kind and to change nothing.
-func (d *driver) refuse(c storage.Command, kind covey.Kind) {
+// mustFail applies a command that must fail with the given kind of error and change nothing.
+func (d *driver) mustFail(c storage.Command, kind covey.Kind) {
 	d.t.Helper()
 	before := dump(d.t, d.state)
 	r := d.apply(c)
@@ -195,11 +192,11 @@ func (d *driver) refuse(c storage.Command, kind covey.Kind) {
 		d.t.Errorf("%+v: error %v, want kind %q", c, r.Err, kind)
 	}
 	if diff := cmp.Diff(before, dump(d.t, d.state)); diff != "" {
-		d.t.Errorf("%T was refused and changed (-before +after):\n%s", c, diff)
+		d.t.Errorf("%T failed but changed the state (-before +after):\n%s", c, diff)
 	}
 }
 
-// id returns a delivery id that was not used before.
+// id returns a new delivery ID.
 func (d *driver) id() covey.DeliveryID {
 	d.seq++
 	return covey.DeliveryID{Node: 1, Boot: 1, Seq: d.seq}
@@ -214,7 +211,7 @@ func (d *driver) delivery(a covey.AccountID, mailbox, text string) storage.Deliv
 	}
 }
 
-// deliver puts n messages into a mailbox and returns its id.
+// deliver delivers n messages to a mailbox and returns the mailbox's ID.
 func (d *driver) deliver(a covey.AccountID, mailbox string, n int) covey.MailboxID {
 	d.t.Helper()
 	var id covey.MailboxID
@@ -228,13 +225,13 @@ func inline(text string) storage.Body {
 	return storage.Body{Inline: []byte(text), Size: int64(len(text))}
 }
 
-// create makes a mailbox.
+// create creates a mailbox.
 func (d *driver) create(a covey.AccountID, name string) storage.Mailbox {
 	d.t.Helper()
 	return d.must(storage.CreateMailbox{Account: a, Name: name, Time: d.now}).Mailbox
 }
 
-// mailbox returns a mailbox that has to be there.
+// mailbox returns a mailbox that must exist.
 func (d *driver) mailbox(a covey.AccountID, name string) storage.Mailbox {
 	d.t.Helper()
 	mb, err := d.state.Mailbox(a, name)
@@ -244,15 +241,15 @@ func (d *driver) mailbox(a covey.AccountID, name string) storage.Mailbox {
 	return mb
 }
 
-// gone reports it if there is a mailbox.
-func (d *driver) gone(a covey.AccountID, name string) {
+// wantMissing reports an error if the mailbox exists.
+func (d *driver) wantMissing(a covey.AccountID, name string) {
 	d.t.Helper()
 	if mb, err := d.state.Mailbox(a, name); !errors.Is(err, covey.NotFound) {
 		d.t.Errorf("mailbox %q of account %d: %+v, error %v; want it not found", name, a, mb, err)
 	}
 }
 
-// messages returns what a query selects.
+// messages returns the messages that q selects.
 func (d *driver) messages(q storage.Query) []storage.Message {
 	d.t.Helper()
 	return messages(d.t, d.state, q)
@@ -271,7 +268,7 @@ func messages(t testing.TB, state storage.State, q storage.Query) []storage.Mess
 	return list
 }
 
-// uids returns the UIDs in a mailbox, one by one.
+// uids returns the individual UIDs in a mailbox.
 func (d *driver) uids(id covey.MailboxID) []covey.UID {
 	d.t.Helper()
 	var list []covey.UID
@@ -281,15 +278,15 @@ func (d *driver) uids(id covey.MailboxID) []covey.UID {
 	return list
 }
 
-// same compares two values.
-func (d *driver) same(what string, got, want any) {
+// equal reports an error if got differs from want.
+func (d *driver) equal(label string, got, want any) {
 	d.t.Helper()
 	if diff := cmp.Diff(want, got); diff != "" {
-		d.t.Errorf("%s (-want +got):\n%s", what, diff)
+		d.t.Errorf("%s (-want +got):\n%s", label, diff)
 	}
 }
 
-// runs makes ranges of pairs of UIDs.
+// runs builds ranges from pairs of first and last UIDs.
 func runs(pairs ...covey.UID) []storage.UIDRange {
 	var list []storage.UIDRange
 	for i := 0; i < len(pairs); i += 2 {
@@ -300,15 +297,15 @@ func runs(pairs ...covey.UID) []storage.UIDRange {
 
 var all = runs(1, 1<<32-1)
 
-// A picture is all that readers can see of a state, but for where bodies lie.
-type picture struct {
+// A stateDump holds everything that readers can see of a state, except body locations.
+type stateDump struct {
 	Accounts  []storage.Account
 	Mailboxes []storage.Mailbox
-	Views     map[covey.MailboxID]view
-	Bodies    map[covey.BodyID]int64 // their sizes
+	Views     map[covey.MailboxID]mailboxDump
+	Bodies    map[covey.BodyID]int64 // body sizes
 	Queue     []storage.Queued
-	Summaries []string // of what is queued
-	Outgoing  outgoingMail
+	Summaries []string // of the queued deliveries
+	Outgoing  outboundDump
 
 	Conversations map[uint64][]storage.Located
 	Undescribed   []covey.BodyID
@@ -316,7 +313,7 @@ type picture struct {
 	Letters       []storage.Letter
 }
 
-type view struct {
+type mailboxDump struct {
 	Mailbox  storage.Mailbox
 	UIDs     []storage.UIDRange
 	Unseen   covey.UID
@@ -325,21 +322,21 @@ type view struct {
 	Expunged []storage.UIDRange
 }
 
-func dump(t testing.TB, state storage.State) picture {
+func dump(t testing.TB, state storage.State) stateDump {
 	t.Helper()
-	p := picture{Views: map[covey.MailboxID]view{}, Bodies: map[covey.BodyID]int64{}, Conversations: map[uint64][]storage.Located{}}
-	for a := covey.AccountID(1); a <= accounts; a++ {
+	p := stateDump{Views: map[covey.MailboxID]mailboxDump{}, Bodies: map[covey.BodyID]int64{}, Conversations: map[uint64][]storage.Located{}}
+	for a := covey.AccountID(1); a <= numAccounts; a++ {
 		account, err := state.Account(a)
 		if err != nil {
 			t.Fatalf("account %d: %v", a, err)
 		}
 		p.Accounts = append(p.Accounts, account)
 		p.Records = append(p.Records, recordsOf(t, state, a)...)
-		letters, err := state.Letters(a, 0, 1000)
+		scheduled, err := state.Letters(a, 0, 1000)
 		if err != nil {
-			t.Fatalf("letters of account %d: %v", a, err)
+			t.Fatalf("scheduled messages of account %d: %v", a, err)
 		}
-		p.Letters = append(p.Letters, letters...)
+		p.Letters = append(p.Letters, scheduled...)
 		list, err := state.Mailboxes(a)
 		if err != nil {
 			t.Fatalf("mailboxes of account %d: %v", a, err)
@@ -347,26 +344,26 @@ func dump(t testing.TB, state storage.State) picture {
 		p.Mailboxes = append(p.Mailboxes, list...)
 		for _, mb := range list {
 			if mb.ID > 0 && !mb.NoSelect {
-				p.Views[mb.ID] = look(t, state, mb, p.Bodies)
+				p.Views[mb.ID] = dumpMailbox(t, state, mb, p.Bodies)
 			}
 		}
 	}
-	p.converse(t, state)
+	p.readConversations(t, state)
 	p.Queue = queueOf(t, state)
 	for _, q := range p.Queue {
-		sum, err := state.Summary(q.Body)
+		summary, err := state.Summary(q.Body)
 		if err != nil {
 			t.Fatalf("summary of body %d: %v", q.Body, err)
 		}
-		p.Summaries = append(p.Summaries, string(sum))
+		p.Summaries = append(p.Summaries, string(summary))
 	}
-	p.Outgoing = outgoingOf(t, state)
+	p.Outgoing = dumpOutbound(t, state)
 	return p
 }
 
-func look(t testing.TB, state storage.State, mb storage.Mailbox, bodies map[covey.BodyID]int64) view {
+func dumpMailbox(t testing.TB, state storage.State, mb storage.Mailbox, bodies map[covey.BodyID]int64) mailboxDump {
 	t.Helper()
-	var v view
+	var v mailboxDump
 	var err error
 	if v.Mailbox, v.UIDs, v.Unseen, err = state.View(mb.Account, mb.ID); err != nil {
 		t.Fatalf("view of mailbox %d: %v", mb.ID, err)
@@ -388,7 +385,7 @@ func look(t testing.TB, state storage.State, mb storage.Mailbox, bodies map[cove
 			t.Fatalf("body %d: %v", m.Body, err)
 		}
 		if !slices.Equal(located[i].Extents, extents) || !slices.Equal(both[i].Extents, extents) || !bytes.Equal(both[i].Summary, m.Summary) {
-			t.Errorf("body %d lies at %v, with its message %v; with the summary too: %+v", m.Body, extents, located[i].Extents, both[i])
+			t.Errorf("body %d is at %v, with its message %v; with the summary too: %+v", m.Body, extents, located[i].Extents, both[i])
 		}
 		bodies[m.Body] = 0
 		for _, e := range extents {

@@ -11,16 +11,16 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// testFiled is about what filters add to a message, and what is known of who has any.
+// testFiled covers the filter results in a Deliver, and the set of accounts with filters.
 func testFiled(t *testing.T, open Opener) {
 	d := newDriver(t, open)
-	note := func(key, value string) *storage.RecordChange {
+	replyRecord := func(key, value string) *storage.RecordChange {
 		return &storage.RecordChange{Kind: storage.ReplyRecord, Key: key, Value: []byte(value), Expires: d.now.Add(time.Hour)}
 	}
 	c := d.delivery(1, "INBOX", "x")
 	c.Hash = [16]byte{1}
 	c.Recipients = append(c.Recipients, storage.Recipient{Account: 2, Mailbox: "Junk"}, storage.Recipient{Account: 3, Mailbox: "INBOX"})
-	c.Filed = []storage.Filed{{Recipient: 1, Flags: covey.Seen | covey.Flagged, Note: note("bob", "owed")}, {Recipient: 2, Note: note("bob", "too")}}
+	c.Filed = []storage.Filed{{Recipient: 1, Flags: covey.Seen | covey.Flagged, Note: replyRecord("bob", "owed")}, {Recipient: 2, Note: replyRecord("bob", "too")}}
 	placed := d.must(c).Placed
 	for i, want := range []covey.SystemFlags{0, covey.Seen | covey.Flagged, 0} {
 		if got := d.messages(storage.Query{Mailbox: placed[i].Mailbox})[0].Flags.System; got != want {
@@ -30,69 +30,68 @@ func testFiled(t *testing.T, open Opener) {
 	if mb := d.mailbox(2, "Junk"); mb.Unseen != 0 || mb.Messages != 1 {
 		t.Errorf("counts %+v", mb)
 	}
-	owed := func(most int) (list []string) {
+	owed := func(limit int) (list []string) {
 		t.Helper()
-		all, err := d.state.Owed(0, "", most)
+		all, err := d.state.Owed(0, "", limit)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, one := range all {
-			if one.Kind != storage.ReplyRecord {
-				t.Errorf("owed %+v", one)
+		for _, rec := range all {
+			if rec.Kind != storage.ReplyRecord {
+				t.Errorf("pending reply %+v", rec)
 			}
-			list = append(list, fmt.Sprintf("%d %s=%s %d", one.Account, one.Key, one.Value, one.Version))
+			list = append(list, fmt.Sprintf("%d %s=%s %d", rec.Account, rec.Key, rec.Value, rec.Version))
 		}
 		return list
 	}
-	d.same("owed", owed(10), []string{"2 bob=owed 1", "3 bob=too 1"})
-	d.same("the first", owed(1), []string{"2 bob=owed 1"})
-	for _, behind := range []struct {
+	d.equal("pending replies", owed(10), []string{"2 bob=owed 1", "3 bob=too 1"})
+	d.equal("first pending reply", owed(1), []string{"2 bob=owed 1"})
+	for _, after := range []struct {
 		account covey.AccountID
 		key     string
 		want    int
 	}{{1, "carol", 2}, {2, "ann", 2}, {2, "bob", 1}, {3, "ann", 1}, {3, "bob", 0}} {
-		all, err := d.state.Owed(behind.account, behind.key, 10)
-		if len(all) != behind.want || err != nil {
-			t.Errorf("%+v: %d are owed, error %v", behind, len(all), err)
+		all, err := d.state.Owed(after.account, after.key, 10)
+		if len(all) != after.want || err != nil {
+			t.Errorf("%+v: %d pending replies, error %v", after, len(all), err)
 		}
 	}
 
-	// A resend changes nothing, nor does the next message while there is a record; nor one that is
-	// not as it should be.
-	c.ID, c.Filed = d.id(), []storage.Filed{{Recipient: 2, Note: note("carol", "resent")}}
+	// No record is stored for a resend, if the record already exists, or if it is invalid.
+	c.ID, c.Filed = d.id(), []storage.Filed{{Recipient: 2, Note: replyRecord("carol", "resent")}}
 	d.must(c)
 	c = d.delivery(2, "INBOX", "y")
-	c.Filed = []storage.Filed{{Note: note("bob", "again")}}
+	c.Filed = []storage.Filed{{Note: replyRecord("bob", "again")}}
 	d.must(c)
 	for _, n := range []*storage.RecordChange{
-		note("", "no key"), note("long", strings.Repeat("x", storage.MaxRecordValue+1)),
+		replyRecord("", "no key"), replyRecord("long", strings.Repeat("x", storage.MaxRecordValue+1)),
 		{Kind: storage.SessionRecord, Key: "of another kind"}, {Op: storage.DropRecord, Kind: storage.ReplyRecord, Key: "bob"},
 	} {
 		c.ID, c.Filed = d.id(), []storage.Filed{{Note: n}}
 		d.must(c)
 	}
-	d.same("owed as before", owed(10), []string{"2 bob=owed 1", "3 bob=too 1"})
+	d.equal("pending replies unchanged", owed(10), []string{"2 bob=owed 1", "3 bob=too 1"})
 	for _, list := range [][]storage.Filed{{{Recipient: 1}}, {{}, {}}} {
 		c.ID, c.Filed = d.id(), list
-		d.refuse(c, covey.Invalid)
+		d.mustFail(c, covey.Invalid)
 	}
 
-	// What is settled is owed no more, but stays until it expires.
+	// A reply that was sent is no longer pending, but its record remains until it expires.
 	done := storage.RecordChange{Kind: storage.ReplyRecord, Key: "bob", Expires: d.now.Add(time.Hour), Conditional: true, Version: 1}
 	d.must(storage.ChangeRecords{Account: 2, Time: d.now, Changes: []storage.RecordChange{done}})
-	c.ID, c.Filed = d.id(), []storage.Filed{{Note: note("bob", "again")}}
+	c.ID, c.Filed = d.id(), []storage.Filed{{Note: replyRecord("bob", "again")}}
 	d.must(c)
-	d.same("owed by the other", owed(10), []string{"3 bob=too 1"})
+	d.equal("pending reply of the other account", owed(10), []string{"3 bob=too 1"})
 	d.now = d.now.Add(time.Hour)
-	c.ID, c.Time, c.Filed = d.id(), d.now, []storage.Filed{{Note: note("bob", "new")}}
+	c.ID, c.Time, c.Filed = d.id(), d.now, []storage.Filed{{Note: replyRecord("bob", "new")}}
 	at := d.must(c).Placed[0]
-	d.same("owed when the others have expired", len(owed(10)), 1)
+	d.equal("pending replies after the others expired", len(owed(10)), 1)
 	if body := d.messages(storage.Query{Mailbox: at.Mailbox, UIDs: runs(at.UID, at.UID)})[0].Body; owed(1)[0] != fmt.Sprintf("2 bob=new %d", body) {
-		t.Errorf("owed %v for message %d", owed(1), body)
+		t.Errorf("pending reply %v for message %d", owed(1), body)
 	}
 	testFiltered(d)
 
-	// However many strangers write, a user has records left to log in with, and for letters.
+	// Incoming mail must not use up the records that a user needs to log in and save drafts.
 	for i := 0; i < storage.MaxRecords*3/4; i += 100 {
 		sent := make([]storage.RecordChange, 100)
 		for j := range sent {
@@ -101,10 +100,10 @@ func testFiled(t *testing.T, open Opener) {
 		d.must(storage.ChangeRecords{Account: 4, Time: d.now, Changes: sent})
 	}
 	c = d.delivery(4, "INBOX", "z")
-	c.Filed = []storage.Filed{{Note: note("stranger", "one more")}}
+	c.Filed = []storage.Filed{{Note: replyRecord("stranger", "one more")}}
 	d.must(c)
 	if _, err := d.state.Record(4, storage.ReplyRecord, "stranger"); !errors.Is(err, covey.NotFound) {
-		t.Errorf("a reply takes one of the last records: %v", err)
+		t.Errorf("a vacation reply used a reserved record: %v", err)
 	}
 }
 
@@ -133,7 +132,7 @@ func testFiltered(d *driver) {
 	want(false)
 }
 
-// testFilteredReopened is about who has filters when the state was closed.
+// testFilteredReopened verifies that the set of accounts with filters survives a restart.
 func testFilteredReopened(t *testing.T, open Opener) {
 	d := newDriver(t, open)
 	for a := range covey.AccountID(2) {

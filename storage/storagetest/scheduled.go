@@ -14,7 +14,7 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// draft stores a draft of account 1 and returns where it is.
+// draft stores a draft for account 1 and returns its location.
 func (d *driver) draft(text string) *storage.Draft {
 	d.t.Helper()
 	p := d.must(storage.Append{
@@ -23,14 +23,14 @@ func (d *driver) draft(text string) *storage.Draft {
 	return &storage.Draft{Mailbox: p.Mailbox, UID: p.UID, To: "Sent", Flags: covey.Flags{System: covey.Seen}}
 }
 
-// letter returns the command by which a draft waits for a minute.
-func (d *driver) letter(from *storage.Draft, to ...string) storage.Deliver {
-	c := d.outgoing("as it leaves", to...)
+// schedule returns a command that schedules a draft to be sent in one minute.
+func (d *driver) schedule(from *storage.Draft, to ...string) storage.Deliver {
+	c := d.outgoing("outbound copy", to...)
 	c.Outgoing.Draft, c.Outgoing.NotBefore = from, d.now.Add(time.Minute)
 	return c
 }
 
-// texts returns the messages of a mailbox of account 1 with their flags.
+// texts returns the flags and content of each message in a mailbox of account 1.
 func (d *driver) texts(mailbox string) (list []string) {
 	d.t.Helper()
 	mb, err := d.state.Mailbox(1, mailbox)
@@ -43,8 +43,8 @@ func (d *driver) texts(mailbox string) (list []string) {
 	return list
 }
 
-// letters returns the numbers of what account 1 has waiting.
-func (d *driver) letters() (list []uint64) {
+// scheduled returns the numbers of account 1's scheduled messages.
+func (d *driver) scheduled() (list []uint64) {
 	d.t.Helper()
 	all, err := d.state.Letters(1, 0, 10)
 	if err != nil {
@@ -62,13 +62,13 @@ func asDraft(text string) string {
 
 func asSent(text string) string { return fmt.Sprint(covey.Flags{System: covey.Seen}, text) }
 
-// testLetters follows a letter to where it is sent and back.
-func testLetters(t *testing.T, open Opener) {
+// testScheduled schedules a message, withdraws it, and sends it.
+func testScheduled(t *testing.T, open Opener) {
 	d := newDriver(t, open)
-	from := d.draft("as it was typed")
+	from := d.draft("sender's copy")
 	for _, tt := range []struct {
-		spoil func(*storage.Outgoing)
-		kind  covey.Kind
+		modify func(*storage.Outgoing)
+		kind   covey.Kind
 	}{
 		{func(o *storage.Outgoing) { o.Draft.UID++ }, covey.NotFound},
 		{func(o *storage.Outgoing) { o.Draft.UID = 0 }, covey.NotFound},
@@ -79,61 +79,61 @@ func testLetters(t *testing.T, open Opener) {
 		{func(o *storage.Outgoing) { o.Account = 0 }, covey.Invalid},
 		{func(o *storage.Outgoing) { o.NotBefore = time.Time{} }, covey.Invalid},
 	} {
-		own := *from
-		bad := d.letter(&own, "a@example.org")
-		tt.spoil(bad.Outgoing)
-		d.refuse(bad, tt.kind)
+		draft := *from
+		bad := d.schedule(&draft, "a@example.org")
+		tt.modify(bad.Outgoing)
+		d.mustFail(bad, tt.kind)
 	}
-	c := d.letter(from, "a@example.org", "b@here.example")
+	c := d.schedule(from, "a@example.org", "b@here.example")
 	number := d.must(c).Placed[0].Outgoing
-	d.same("sent", [][]string{d.texts("Drafts"), d.texts("Sent")}, [][]string{nil, {asSent("as it was typed")}})
-	d.same("letters", d.letters(), []uint64{number})
-	d.same("the same command", d.must(c).Placed, []storage.Placed{{Outgoing: number, Repeat: true}})
-	d.refuse(d.letter(from, "a@example.org"), covey.NotFound)
+	d.equal("sent", [][]string{d.texts("Drafts"), d.texts("Sent")}, [][]string{nil, {asSent("sender's copy")}})
+	d.equal("scheduled messages", d.scheduled(), []uint64{number})
+	d.equal("the same command", d.must(c).Placed, []storage.Placed{{Outgoing: number, Repeat: true}})
+	d.mustFail(d.schedule(from, "a@example.org"), covey.NotFound)
 
-	back := storage.Withdraw{Message: number, Account: 1, Mailbox: "Drafts", Time: d.now, Flags: covey.NewFlags(covey.Draft|covey.Seen, "$a")}
-	p := d.must(back).Placed[0]
-	d.same("taken back", [][]string{d.texts("Drafts"), d.texts("Sent")}, [][]string{{asDraft("as it was typed")}, nil})
-	d.same("letters", d.letters(), []uint64(nil))
-	d.refuse(back, covey.NotFound)
+	withdraw := storage.Withdraw{Message: number, Account: 1, Mailbox: "Drafts", Time: d.now, Flags: covey.NewFlags(covey.Draft|covey.Seen, "$a")}
+	p := d.must(withdraw).Placed[0]
+	d.equal("withdrawn", [][]string{d.texts("Drafts"), d.texts("Sent")}, [][]string{{asDraft("sender's copy")}, nil})
+	d.equal("scheduled messages", d.scheduled(), []uint64(nil))
+	d.mustFail(withdraw, covey.NotFound)
 
-	// The same octets again are no resend: this time they leave.
+	// After a withdrawal, the same bytes are not a resend and are delivered.
 	from.UID = p.UID
 	c.ID, c.Outgoing.Draft = d.id(), from
 	number = d.must(c).Placed[0].Outgoing
 	d.now = d.now.Add(time.Minute)
-	d.try(some(number, 1))
-	back.Message = number
-	d.refuse(back, covey.Denied)
-	d.end(some(number, 1), storage.Accepted)
-	d.refuse(back, covey.Denied)
-	d.same("letters", d.letters(), []uint64{number})
-	d.try(some(number, 0))
-	d.end(some(number, 0), storage.Accepted)
-	d.same("gone", [][]string{d.texts("Drafts"), d.texts("Sent")}, [][]string{nil, {asSent("as it was typed")}})
-	d.same("letters", d.letters(), []uint64(nil))
+	d.try(selection(number, 1))
+	withdraw.Message = number
+	d.mustFail(withdraw, covey.Denied)
+	d.end(selection(number, 1), storage.Accepted)
+	d.mustFail(withdraw, covey.Denied)
+	d.equal("scheduled messages", d.scheduled(), []uint64{number})
+	d.try(selection(number, 0))
+	d.end(selection(number, 0), storage.Accepted)
+	d.equal("gone", [][]string{d.texts("Drafts"), d.texts("Sent")}, [][]string{nil, {asSent("sender's copy")}})
+	d.equal("scheduled messages", d.scheduled(), []uint64(nil))
 
-	// Of one whose copy is not in its place any more, what would have left comes back.
-	number = d.must(d.letter(d.draft("deleted"), "a@example.org")).Placed[0].Outgoing
+	// If the sender's copy is gone, the outbound message is restored instead.
+	number = d.must(d.schedule(d.draft("deleted"), "a@example.org")).Placed[0].Outgoing
 	d.must(storage.Expunge{Account: 1, Mailbox: d.mailbox(1, "Sent").ID, UIDs: all})
-	back.Message = number
-	d.must(back)
-	d.same("without its copy", d.texts("Drafts"), []string{asDraft("as it leaves")})
-	d.must(d.letter(d.draft("of nobody"), "a@example.org"))
+	withdraw.Message = number
+	d.must(withdraw)
+	d.equal("without its copy", d.texts("Drafts"), []string{asDraft("outbound copy")})
+	d.must(d.schedule(d.draft("of nobody"), "a@example.org"))
 	d.must(storage.DropAccount{Account: 1})
-	d.same("of a dropped account", d.letters(), []uint64(nil))
+	d.equal("after dropping the account", d.scheduled(), []uint64(nil))
 }
 
-// testTakenBack has a letter sent, tried and taken back in any order, each command perhaps
-// twice, by nodes whose clocks differ. It is in one place at any moment, and somebody gets it
-// once or, if it was taken back, never.
-func testTakenBack(t *testing.T, open Opener) {
+// testRandomScheduled schedules, attempts and withdraws a message in random order, with repeated
+// commands and skewed clocks. The sender's copy must always be in exactly one folder. Each
+// recipient must get the message at most once, and never if it was withdrawn.
+func testRandomScheduled(t *testing.T, open Opener) {
 	rapid.Check(t, func(rt *rapid.T) {
 		d := makeDriver(t, open)
-		from := d.draft("letter")
-		var number uint64          // while it waits or leaves
-		got := make([]int, 2)      // copies that recipients have
-		trying := make([]int64, 2) // since when, by the clock of node 1; 0: there is no attempt
+		from := d.draft("message")
+		var number uint64          // nonzero once scheduled, unless withdrawn
+		got := make([]int, 2)      // copies received by each recipient
+		trying := make([]int64, 2) // start of the open attempt by node 1's clock, or 0
 		twice := func(c storage.Command) *storage.Result {
 			r := d.apply(c)
 			if rapid.Bool().Draw(rt, "twice") {
@@ -155,10 +155,10 @@ func testTakenBack(t *testing.T, open Opener) {
 				if number != 0 {
 					rt.Skip("it was sent")
 				}
-				c := d.letter(from, "a@example.org", "b@example.org")
+				c := d.schedule(from, "a@example.org", "b@example.org")
 				number = twice(c).Placed[0].Outgoing
 			},
-			"take back": func(*rapid.T) {
+			"withdraw": func(*rapid.T) {
 				r := twice(storage.Withdraw{Message: number, Account: 1, Mailbox: "Drafts", Time: d.now, Flags: covey.Flags{System: covey.Draft}})
 				if r.Err == nil {
 					from.UID, number = r.Placed[0].UID, 0
@@ -167,7 +167,7 @@ func testTakenBack(t *testing.T, open Opener) {
 			"try": func(rt *rapid.T) {
 				d.now = d.now.Add(time.Duration(rapid.IntRange(0, 50).Draw(rt, "seconds")) * time.Second)
 				at := d.now.Add(time.Duration(rapid.IntRange(-1, 1).Draw(rt, "clock")) * time.Minute)
-				r := twice(storage.Attempt{Node: 1, Time: at, Messages: []storage.Selection{some(number, rapid.Uint32Range(0, 1).Draw(rt, "to"))}})
+				r := twice(storage.Attempt{Node: 1, Time: at, Messages: []storage.Selection{selection(number, rapid.Uint32Range(0, 1).Draw(rt, "to"))}})
 				for _, s := range r.Outgoing {
 					trying[s.Recipients[0]] = at.Unix()
 				}
@@ -177,11 +177,11 @@ func testTakenBack(t *testing.T, open Opener) {
 					if begun == 0 {
 						continue
 					}
-					how := rapid.SampledFrom([]storage.AttemptEnd{storage.NotBegun, storage.PutOff, storage.Accepted}).Draw(rt, "end")
-					if how == storage.Accepted {
+					end := rapid.SampledFrom([]storage.AttemptEnd{storage.NotBegun, storage.PutOff, storage.Accepted}).Draw(rt, "end")
+					if end == storage.Accepted {
 						got[to]++
 					}
-					twice(storage.Outcome{Node: 1, Time: time.Unix(begun, 0), Results: []storage.AttemptResult{{Selection: some(number, uint32(to)), End: how}}})
+					twice(storage.Outcome{Node: 1, Time: time.Unix(begun, 0), Results: []storage.AttemptResult{{Selection: selection(number, uint32(to)), End: end}}})
 				}
 				clear(trying)
 			},
@@ -190,31 +190,31 @@ func testTakenBack(t *testing.T, open Opener) {
 	})
 }
 
-// testRecalled follows the writer's copy of a letter wherever other programs put it. Who deletes it,
-// or makes it a draft again, has taken back what was to be sent later.
+// testRecalled moves the sender's copy of a scheduled message around as a mail client would.
+// Deleting the copy or moving it back to Drafts cancels the message.
 func testRecalled(t *testing.T, open Opener) {
 	d := newDriver(t, open)
 	file := func(wait time.Duration, id message.Key) {
 		t.Helper()
 		p := d.must(storage.Append{Account: 1, Mailbox: "Drafts", Time: d.now, Date: d.now, Heading: heading(id), Body: inline("typed")}).Placed[0]
-		c := d.letter(&storage.Draft{Mailbox: p.Mailbox, UID: p.UID, To: "Sent"}, "a@example.org")
+		c := d.schedule(&storage.Draft{Mailbox: p.Mailbox, UID: p.UID, To: "Sent"}, "a@example.org")
 		c.Hash, c.Heading, c.Outgoing.NotBefore = [16]byte{}, heading(id), d.now.Add(wait)
 		d.must(c)
 	}
 	var at storage.Located
-	is := func(what, mailbox string, recalled bool) {
+	check := func(name, mailbox string, recalled bool) {
 		t.Helper()
 		list, err := d.state.Letters(1, 0, 10)
 		if err != nil || len(list) != 1 {
-			t.Fatalf("%s: %d letters, error %v", what, len(list), err)
+			t.Fatalf("%s: %d scheduled messages, error %v", name, len(list), err)
 		}
 		want := storage.Located{}
 		if mailbox != "" {
 			want = at
-			d.same(what+": the mailbox", at.Mailbox, d.mailbox(1, mailbox).ID)
+			d.equal(name+": the mailbox", at.Mailbox, d.mailbox(1, mailbox).ID)
 		}
-		d.same(what, list[0].Copy, want)
-		d.same(what+": recalled", list[0].Recalled(), recalled)
+		d.equal(name, list[0].Copy, want)
+		d.equal(name+": recalled", list[0].Recalled(), recalled)
 	}
 	move := func(to string) {
 		t.Helper()
@@ -226,33 +226,33 @@ func testRecalled(t *testing.T, open Opener) {
 	}
 	file(time.Hour, 7)
 	at = storage.Located{Mailbox: d.mailbox(1, "Sent").ID, UID: 1}
-	is("sent", "Sent", false)
-	answer := d.delivery(1, "INBOX", "an answer to it")
-	answer.Heading = heading(8, 7)
-	d.must(answer)
+	check("sent", "Sent", false)
+	reply := d.delivery(1, "INBOX", "an answer to it")
+	reply.Heading = heading(8, 7)
+	d.must(reply)
 	d.create(1, "Work")
 	d.create(1, "Trash/Old")
 	for _, to := range []string{"Work", "Trash", "Archive", "Trash/Old", "INBOX", "Drafts", "Sent"} {
 		move(to)
 		if strings.HasPrefix(to, "Trash") || to == "Drafts" {
-			is("moved to "+to, "", true)
+			check("moved to "+to, "", true)
 		} else {
-			is("moved to "+to, to, false)
+			check("moved to "+to, to, false)
 		}
 	}
 	flag(storage.AddFlags)
-	is("marked as deleted", "", true)
+	check("marked as deleted", "", true)
 	flag(storage.RemoveFlags)
-	is("and not any more", "Sent", false)
+	check("no longer marked as deleted", "Sent", false)
 	d.must(storage.Expunge{Account: 1, Mailbox: at.Mailbox, UIDs: all})
-	is("deleted", "", true)
+	check("deleted", "", true)
 	d.must(storage.Append{
 		Account: 1, Mailbox: "Work", Time: d.now, Date: d.now, Flags: covey.Flags{System: covey.Draft}, Heading: heading(7), Body: inline("begun"),
 	})
-	is("deleted, with an earlier draft in another folder", "", true)
+	check("deleted, with an earlier draft in another folder", "", true)
 	d.must(storage.DropAccount{Account: 1})
 
 	file(time.Minute, 9)
 	d.must(storage.Expunge{Account: 1, Mailbox: d.mailbox(1, "Sent").ID, UIDs: all})
-	is("just sent", "", false)
+	check("held only for Undo", "", false)
 }

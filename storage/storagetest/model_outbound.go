@@ -10,10 +10,10 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// testRandomOutgoing is as testRandom, with outgoing mail and little else.
+// testRandomOutgoing is like testRandom but concentrates on the outbound queue.
 func testRandomOutgoing(t *testing.T, open Opener) {
 	rapid.Check(t, func(rt *rapid.T) {
-		w := newWorld(t, rt, open)
+		w := newModel(t, rt, open)
 		rt.Repeat(map[string]func(*rapid.T){
 			"commands": func(rt *rapid.T) {
 				w.now = w.now.Add(time.Duration(rapid.SampledFrom([]int{0, 1, 60}).Draw(rt, "seconds")) * time.Second)
@@ -26,10 +26,10 @@ func testRandomOutgoing(t *testing.T, open Opener) {
 	})
 }
 
-// drawOutgoing returns a command about outgoing mail.
-func (w *world) drawOutgoing(rt *rapid.T) storage.Command {
-	msg := w.present(rt)
-	switch rapid.IntRange(0, 9).Draw(rt, "about outgoing mail") {
+// drawOutgoing returns a random command for the outbound queue.
+func (w *model) drawOutgoing(rt *rapid.T) storage.Command {
+	msg := w.drawMessage(rt)
+	switch rapid.IntRange(0, 9).Draw(rt, "outbound command") {
 	default:
 		c := w.deliver(rt)
 		if c.Outgoing == nil {
@@ -37,18 +37,18 @@ func (w *world) drawOutgoing(rt *rapid.T) storage.Command {
 		}
 		return c
 	case 1, 2, 3:
-		return storage.Attempt{Node: w.node(rt), Time: w.now, Messages: []storage.Selection{w.some(rt), w.of(rt, msg)}}
+		return storage.Attempt{Node: w.node(rt), Time: w.now, Messages: []storage.Selection{w.drawSelection(rt), w.drawRecipients(rt, msg)}}
 	case 4, 5, 6:
-		c := storage.Outcome{Node: w.node(rt), Time: w.now, Results: []storage.AttemptResult{w.result(rt, w.of(rt, msg)), w.result(rt, w.some(rt))}}
-		for _, one := range msg.Recipients {
-			if one.State == storage.Trying && rapid.IntRange(0, 3).Draw(rt, "other attempt") > 0 {
-				c.Node, c.Time = one.Node, one.Begun
+		c := storage.Outcome{Node: w.node(rt), Time: w.now, Results: []storage.AttemptResult{w.result(rt, w.drawRecipients(rt, msg)), w.result(rt, w.drawSelection(rt))}}
+		for _, rcpt := range msg.Recipients {
+			if rcpt.State == storage.Trying && rapid.IntRange(0, 3).Draw(rt, "other attempt") > 0 {
+				c.Node, c.Time = rcpt.Node, rcpt.Begun
 			}
 		}
 		return c
 	case 7, 8:
 		return storage.ChangeOutgoing{
-			Selection: w.of(rt, msg), Change: storage.OutgoingChange(rapid.IntRange(0, 5).Draw(rt, "change")), Time: w.now,
+			Selection: w.drawRecipients(rt, msg), Change: storage.OutgoingChange(rapid.IntRange(0, 5).Draw(rt, "change")), Time: w.now,
 			Reason: rapid.SampledFrom([]string{"", "why"}).Draw(rt, "reason"),
 		}
 	case 9:
@@ -56,8 +56,8 @@ func (w *world) drawOutgoing(rt *rapid.T) storage.Command {
 	}
 }
 
-// present returns an outgoing message, zero if there is none.
-func (w *world) present(rt *rapid.T) storage.OutgoingMessage {
+// drawMessage returns a random outbound message, or the zero value if the queue is empty.
+func (w *model) drawMessage(rt *rapid.T) storage.OutgoingMessage {
 	list, err := w.ref.OutgoingAfter(0, 1000)
 	if err != nil {
 		rt.Fatal(err)
@@ -68,31 +68,33 @@ func (w *world) present(rt *rapid.T) storage.OutgoingMessage {
 	return rapid.SampledFrom(list).Draw(rt, "message")
 }
 
-// of returns some recipients of a message, and perhaps some that it does not have.
-func (w *world) of(rt *rapid.T, msg storage.OutgoingMessage) storage.Selection {
-	most := uint32(max(len(msg.Recipients), 1) - 1)
+// drawRecipients selects random recipients of a message, sometimes including nonexistent ones.
+func (w *model) drawRecipients(rt *rapid.T, msg storage.OutgoingMessage) storage.Selection {
+	last := uint32(max(len(msg.Recipients), 1) - 1)
 	if rapid.IntRange(0, 9).Draw(rt, "missing") == 0 {
-		most++
+		last++
 	}
-	return storage.Selection{Message: msg.Number, Recipients: rapid.SliceOfN(rapid.Uint32Range(0, most), 0, 3).Draw(rt, "recipients")}
+	return storage.Selection{Message: msg.Number, Recipients: rapid.SliceOfN(rapid.Uint32Range(0, last), 0, 3).Draw(rt, "recipients")}
 }
 
-func (w *world) some(rt *rapid.T) storage.Selection { return w.of(rt, w.present(rt)) }
-
-func (w *world) node(rt *rapid.T) covey.NodeID {
-	return covey.NodeID(rapid.IntRange(1, nodes).Draw(rt, "node"))
+func (w *model) drawSelection(rt *rapid.T) storage.Selection {
+	return w.drawRecipients(rt, w.drawMessage(rt))
 }
 
-func (w *world) result(rt *rapid.T, s storage.Selection) storage.AttemptResult {
+func (w *model) node(rt *rapid.T) covey.NodeID {
+	return covey.NodeID(rapid.IntRange(1, numNodes).Draw(rt, "node"))
+}
+
+func (w *model) result(rt *rapid.T, s storage.Selection) storage.AttemptResult {
 	return storage.AttemptResult{
 		Selection: s, End: storage.AttemptEnd(rapid.IntRange(0, 4).Draw(rt, "end")),
-		Until: w.now.Add(time.Minute), Reply: rapid.SampledFrom([]string{"", "words"}).Draw(rt, "reply"),
+		Until: w.now.Add(time.Minute), Reply: rapid.SampledFrom([]string{"", "reply text"}).Draw(rt, "reply"),
 	}
 }
 
-// elsewhere gives some deliveries recipients elsewhere, and reports.
-func (w *world) elsewhere(rt *rapid.T, c *storage.Deliver) {
-	if rapid.Bool().Draw(rt, "leaves") {
+// addNonlocal randomly adds remote recipients, recipients in other shards, and reports to c.
+func (w *model) addNonlocal(rt *rapid.T, c *storage.Deliver) {
+	if rapid.Bool().Draw(rt, "outbound") {
 		c.Outgoing = w.outgoing(rt)
 	}
 	if rapid.IntRange(0, 5).Draw(rt, "rest") == 0 {
@@ -104,8 +106,8 @@ func (w *world) elsewhere(rt *rapid.T, c *storage.Deliver) {
 	}
 }
 
-// reports returns something to be told, if there is anything.
-func (w *world) reports(rt *rapid.T) (list []storage.Report) {
+// reports returns reports for some of the recipients that need one.
+func (w *model) reports(rt *rapid.T) (list []storage.Report) {
 	failed, err := w.ref.UnreportedOutgoing(0, 3)
 	if err != nil {
 		rt.Fatal(err)
@@ -113,13 +115,13 @@ func (w *world) reports(rt *rapid.T) (list []storage.Report) {
 	for _, msg := range failed {
 		list = append(list, storage.Report{Selection: storage.Selection{Message: msg.Number, Recipients: []uint32{msg.Recipients[0].Number}}})
 	}
-	if msg := w.present(rt); len(msg.Recipients) > 0 {
-		list = append(list, storage.Report{Selection: w.of(rt, msg), Delayed: w.now})
+	if msg := w.drawMessage(rt); len(msg.Recipients) > 0 {
+		list = append(list, storage.Report{Selection: w.drawRecipients(rt, msg), Delayed: w.now})
 	}
 	return list
 }
 
-func (w *world) outgoing(rt *rapid.T) *storage.Outgoing {
+func (w *model) outgoing(rt *rapid.T) *storage.Outgoing {
 	o := &storage.Outgoing{
 		Envelope: storage.Envelope{Account: w.account(rt), NotBefore: rapid.SampledFrom([]time.Time{{}, {}, w.now.Add(time.Minute)}).Draw(rt, "not before")},
 		Held:     rapid.IntRange(0, 5).Draw(rt, "held") == 0,
@@ -134,8 +136,8 @@ func (w *world) outgoing(rt *rapid.T) *storage.Outgoing {
 	return o
 }
 
-// draft returns one that is any message of an account, or is not there.
-func (w *world) draft(rt *rapid.T, a covey.AccountID) *storage.Draft {
+// draft returns a Draft that refers to a random message of the account, or to a nonexistent one.
+func (w *model) draft(rt *rapid.T, a covey.AccountID) *storage.Draft {
 	d := &storage.Draft{Mailbox: w.mailboxID(rt), UID: 1, To: w.name(rt), Flags: w.flags(rt)}
 	boxes, err := w.ref.Mailboxes(a)
 	if err != nil {

@@ -74,13 +74,13 @@ func TestWALIsBoundedWhileCopied(t *testing.T) {
 	defer from.Close()
 	fsys.shard <- s
 	d := s.m.t.(*database)
-	most := int64(0)
+	limit := int64(0)
 	for d.source.Copying() {
-		most = max(most, d.source.LogSize())
+		limit = max(limit, d.source.LogSize())
 		load()
 	}
-	if most < 2*walLimit || most > walLimitCopying+2*walLimit {
-		t.Errorf("the copy was given up when the log had %d bytes", most)
+	if limit < 2*walLimit || limit > walLimitCopying+2*walLimit {
+		t.Errorf("the copy was given up when the log had %d bytes", limit)
 	}
 	for n := uint64(0); err == nil; n++ {
 		_, err = from.ReadChunk(n)

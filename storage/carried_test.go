@@ -96,7 +96,7 @@ func relocate(t testing.TB, s storage.State, from storage.BodyLog, put func([]by
 		}
 		for _, r := range list {
 			k := key{uint64(r.Body), uint64(r.Upload.Node), r.Upload.Boot, r.Upload.Seq, r.N}
-			if _, met := moves[k]; met {
+			if _, found := moves[k]; found {
 				continue
 			}
 			m := storage.Move{Resident: r}

@@ -11,10 +11,10 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// maxViolations bounds what one check returns.
+// maxViolations limits the number of errors that one check returns.
 const maxViolations = 100
 
-// A violations list gathers what a check finds.
+// violations collects the errors that a check finds.
 type violations []error
 
 func (v *violations) add(format string, args ...any) {
@@ -23,68 +23,67 @@ func (v *violations) add(format string, args ...any) {
 	}
 }
 
-// An invariant is a query that returns a row, with a text to say which, for each
-// violation.
-type invariant struct{ what, sql string }
+// An invariant is a query that returns one row per violation, and a description of the violation.
+type invariant struct{ description, sql string }
 
 func invariants() []invariant {
 	return []invariant{
-		{"mailbox without counts, or counts without mailbox",
+		{"mailbox without counters, or counters without a mailbox",
 			`SELECT id FROM mailbox WHERE id NOT IN (SELECT mailbox FROM count)
 			UNION SELECT mailbox FROM count WHERE mailbox NOT IN (SELECT id FROM mailbox)`},
-		{"mailbox whose counts are not the sums of its messages",
+		{"mailbox whose counters do not match its messages",
 			`SELECT count.mailbox FROM count LEFT JOIN (
 				SELECT mailbox, count(*) AS n, sum(size) AS b, sum(system & 1 = 0) AS u, sum(system & 8 != 0) AS d
 				FROM message GROUP BY mailbox) AS g ON g.mailbox = count.mailbox
 			WHERE messages != coalesce(n, 0) OR bytes != coalesce(b, 0) OR unseen != coalesce(u, 0) OR deleted != coalesce(d, 0)`},
-		{"message beyond UIDNEXT or HIGHESTMODSEQ, by mailbox",
+		{"mailbox with a message above UIDNEXT or HIGHESTMODSEQ",
 			`SELECT DISTINCT message.mailbox FROM message JOIN count ON count.mailbox = message.mailbox
 			WHERE uid >= uid_next OR message.mod_seq > count.mod_seq OR uid < 1`},
-		{"message in no mailbox that can be selected, by mailbox",
+		{"missing or unselectable mailbox that has messages",
 			`SELECT mailbox FROM message EXCEPT SELECT id FROM mailbox WHERE no_select = 0`},
-		{"UID given twice, by mailbox", `SELECT mailbox FROM message GROUP BY mailbox, uid HAVING count(*) > 1`},
-		{"UID both expunged and there, by mailbox",
+		{"mailbox with a duplicate UID", `SELECT mailbox FROM message GROUP BY mailbox, uid HAVING count(*) > 1`},
+		{"mailbox with a UID that is both expunged and present",
 			`SELECT DISTINCT e.mailbox FROM expunged AS e JOIN message AS m ON m.mailbox = e.mailbox AND m.uid BETWEEN e.first AND e.last`},
-		{"mailbox whose runs of expunged UIDs are miscounted or beyond UIDNEXT",
+		{"mailbox whose expunged UID ranges are miscounted or above UIDNEXT",
 			`SELECT count.mailbox FROM count LEFT JOIN (SELECT mailbox, count(*) AS n, max(last) AS l FROM expunged GROUP BY mailbox) AS g
 			ON g.mailbox = count.mailbox WHERE runs != coalesce(n, 0) OR coalesce(l, 0) >= uid_next`},
-		{"mailbox without its account, or newer than it",
+		{"mailbox without an account, or with an unassigned ID or UIDVALIDITY",
 			`SELECT mailbox.id FROM mailbox LEFT JOIN account ON account.id = mailbox.account
 			WHERE account.id IS NULL OR mailbox.validity > account.validity OR mailbox.id > (SELECT last_mailbox FROM meta)`},
-		{"body whose references are miscounted",
+		{"body with a wrong reference count",
 			`SELECT body.id FROM body LEFT JOIN (SELECT body, count(*) AS n FROM
 				(SELECT body FROM message UNION ALL SELECT body FROM queue UNION ALL SELECT entry FROM outgoing) GROUP BY body) AS g ON g.body = body.id
 			WHERE refs != coalesce(n, 0) OR body.id > (SELECT applied FROM meta)`},
-		{"message without body, or not of its size, by body",
+		{"body that is missing or does not match its message's size",
 			`SELECT message.body FROM message LEFT JOIN body ON body.id = message.body
 			WHERE body.id IS NULL OR message.size != body.size + coalesce(length(prefix), 0)`},
-		{"message beside the order in which messages came, by mailbox",
+		{"mailbox whose arrival MODSEQs are not in UID order",
 			`SELECT DISTINCT mailbox FROM (SELECT mailbox, coalesce(arrived, mod_seq) AS came, mod_seq,
 				max(coalesce(arrived, mod_seq)) OVER (PARTITION BY mailbox ORDER BY uid) AS latest FROM message) AS m
 			JOIN count USING (mailbox) WHERE latest > came AND latest > coalesce(listed, 0) OR came > m.mod_seq`},
-		{"message that is described and in no conversation, by body",
+		{"indexed body whose message has no conversation",
 			`SELECT message.body FROM message JOIN body ON body.id = message.body
 			WHERE conversation IS NULL AND (heading IS NOT NULL OR message.body <= (SELECT described_upto FROM meta))`},
-		{"conversation that was not given out yet, or to two accounts",
+		{"conversation ID that is unassigned or shared by two accounts",
 			`SELECT conversation FROM message JOIN mailbox ON mailbox.id = message.mailbox WHERE conversation IS NOT NULL
 			GROUP BY conversation HAVING min(account) != max(account) OR conversation > (SELECT last_conversation FROM meta)`},
-		{"message ids known in a conversation that the account does not have",
+		{"conversation that is in the message ID index but has no messages in the account",
 			`SELECT DISTINCT conversation FROM known WHERE NOT EXISTS (
 				SELECT 1 FROM message JOIN mailbox ON mailbox.id = message.mailbox
 				WHERE message.conversation = known.conversation AND mailbox.account = known.account)`},
-		{"message ids of one conversation that are not all found by it",
+		{"conversation whose message IDs are not all indexed",
 			`SELECT conversation FROM known GROUP BY conversation HAVING count(*) > 1 AND count(several) < count(*)`},
-		{"body without heading after the last that is said to have none",
+		{"body without a heading above last_bare",
 			`SELECT id FROM body WHERE heading IS NULL AND id > (SELECT last_bare FROM meta)`},
-		{"delivery in the queue without its body", `SELECT entry FROM queue WHERE body NOT IN (SELECT id FROM body)`},
-		{"outgoing message without its body", `SELECT entry FROM outgoing WHERE entry NOT IN (SELECT id FROM body)`},
-		{"outgoing message whose unfinished recipients are miscounted, or that has none; or recipients without their message",
+		{"queued delivery without a body", `SELECT entry FROM queue WHERE body NOT IN (SELECT id FROM body)`},
+		{"outbound message without a body", `SELECT entry FROM outgoing WHERE entry NOT IN (SELECT id FROM body)`},
+		{"outbound message that is missing or has a wrong or zero count of unfinished recipients",
 			`SELECT coalesce(entry, number) FROM outgoing FULL JOIN (
 				SELECT key >> 10 AS number, sum(state NOT IN (2, 3)) AS n FROM recipient GROUP BY number) AS g ON number = entry
 			WHERE unfinished IS NOT n OR n = 0`},
-		{"draft noted of an outgoing message that is not there",
+		{"draft record for a missing outbound message",
 			`SELECT CAST(key AS INTEGER) FROM record WHERE kind = 255 AND CAST(key AS INTEGER) NOT IN (SELECT entry FROM outgoing)`},
-		{"body without summary, or summary without body",
+		{"body without a summary, or summary without a body",
 			`SELECT id FROM body WHERE id NOT IN (SELECT body FROM summary)
 			UNION SELECT body FROM summary WHERE body NOT IN (SELECT id FROM body)`},
 	}
@@ -103,55 +102,54 @@ func (d *database) check(ctx context.Context, m *machine) []error {
 			return append(v, ctx.Err())
 		}
 		for q := d.query(i.sql); q.next(); {
-			v.add("%s: %d", i.what, q.intAt(0))
+			v.add("%s: %d", i.description, q.intAt(0))
 		}
 	}
-	d.checkKnown(&v)
+	d.checkAccountSet(&v)
 	d.checkNames(&v)
 	m.checkUIDIndexes(&v)
 	m.checkOutgoing(outgoingTotal{
-		messages:   int(d.query("SELECT count(*) FROM outgoing").one()),
-		recipients: int(d.query("SELECT count(*) FROM recipient").one()),
-		waiting:    int(d.query("SELECT count(*) FROM recipient WHERE state IN (0, 1)").one()),
+		messages:   int(d.query("SELECT count(*) FROM outgoing").scalar()),
+		recipients: int(d.query("SELECT count(*) FROM recipient").scalar()),
+		waiting:    int(d.query("SELECT count(*) FROM recipient WHERE state IN (0, 1)").scalar()),
 	}, &v)
-	d.checkPlaces(ctx, m, &v)
+	d.checkLocations(ctx, m, &v)
 	return v
 }
 
-// checkOutgoing compares the sums over the outgoing mail with what is there.
+// checkOutgoing compares the cached totals of the outbound queue with the actual ones.
 func (m *machine) checkOutgoing(want outgoingTotal, v *violations) {
 	if m.outgoing != want {
-		v.add("outgoing messages, their recipients and those that wait are %v, want %v", m.outgoing, want)
+		v.add("outbound queue totals (messages, recipients, pending) are %v, want %v", m.outgoing, want)
 	}
 }
 
-// checkKnown compares the set of accounts with the table.
-func (d *database) checkKnown(v *violations) {
+// checkAccountSet compares the in-memory account set with the account table.
+func (d *database) checkAccountSet(v *violations) {
 	n := 0
 	for q := d.query("SELECT id FROM account"); q.next(); {
 		n++
-		if id := covey.AccountID(q.intAt(0)); !d.known.has(id) {
-			v.add("account %d: not known in memory", id)
+		if id := covey.AccountID(q.intAt(0)); !d.accountIDs.has(id) {
+			v.add("account %d: missing from the in-memory set", id)
 		}
 	}
-	if known := d.known.len(); known != n {
-		v.add("%d accounts, %d known in memory", n, known)
+	if known := d.accountIDs.len(); known != n {
+		v.add("%d accounts in the database, %d in memory", n, known)
 	}
 }
 
 // checkNames looks for mailboxes whose parent is missing.
 func (d *database) checkNames(v *violations) {
 	for q := d.query("SELECT account, name FROM mailbox WHERE instr(name, '/')"); q.next(); {
-		account, up := q.intAt(0), parent(q.textAt(1))
-		if d.query("SELECT count(*) FROM mailbox WHERE account = ?+0 AND name = ?||''").int(account).text(up).one() == 0 {
-			v.add("account %d: mailbox %q is missing, though others are below it", account, up)
+		account, parentName := q.intAt(0), parent(q.textAt(1))
+		if d.query("SELECT count(*) FROM mailbox WHERE account = ?+0 AND name = ?||''").int(account).text(parentName).scalar() == 0 {
+			v.add("account %d: mailbox %q is missing but has children", account, parentName)
 		}
 	}
 }
 
-// checkPlaces compares where bodies and chunks lie with what is known per
-// segment.
-func (d *database) checkPlaces(ctx context.Context, m *machine, v *violations) {
+// checkLocations compares the extents of bodies and chunks with the per-segment index and usage.
+func (d *database) checkLocations(ctx context.Context, m *machine, v *violations) {
 	want := usage{}
 	pairs := int64(0)
 	for q := d.query("SELECT id, size, extents FROM body"); q.next(); {
@@ -168,15 +166,15 @@ func (d *database) checkPlaces(ctx context.Context, m *machine, v *violations) {
 				continue
 			}
 			pairs++
-			if d.query("SELECT count(*) FROM resident WHERE segment = ?+0 AND body = ?+0").int(int64(e.Segment)).int(id).one() == 0 {
-				v.add("body %d: not among the residents of segment %d", id, e.Segment)
+			if d.query("SELECT count(*) FROM resident WHERE segment = ?+0 AND body = ?+0").int(int64(e.Segment)).int(id).scalar() == 0 {
+				v.add("body %d: missing from the index of segment %d", id, e.Segment)
 			}
 		}
 	}
-	if n := d.query("SELECT count(*) FROM resident").one(); n != pairs {
-		v.add("%d residents of segments, want %d", n, pairs)
+	if n := d.query("SELECT count(*) FROM resident").scalar(); n != pairs {
+		v.add("%d entries in the segment index, want %d", n, pairs)
 	}
-	if n := d.query("SELECT count(*) FROM chunk").one(); n != int64(m.uploads.pending) {
+	if n := d.query("SELECT count(*) FROM chunk").scalar(); n != int64(m.uploads.pending) {
 		v.add("%d chunks stored, %d pending", n, m.uploads.pending)
 	}
 	m.checkLive(want, d.used, v)
@@ -184,11 +182,11 @@ func (d *database) checkPlaces(ctx context.Context, m *machine, v *violations) {
 
 func checkSize(v *violations, id covey.BodyID, want int64, list []seglog.Extent) {
 	if size := sizeOf(list); size != want {
-		v.add("body %d: %d octets in the log, want %d", id, size, want)
+		v.add("body %d: %d bytes in the log, want %d", id, size, want)
 	}
 }
 
-// sizeOf returns how many octets extents have.
+// sizeOf returns the total length of the extents.
 func sizeOf(list []seglog.Extent) (size int64) {
 	for _, e := range list {
 		size += int64(e.Length)
@@ -196,7 +194,8 @@ func sizeOf(list []seglog.Extent) (size int64) {
 	return size
 }
 
-// checkLive compares live bytes with those of bodies and, added here, chunks.
+// checkLive adds the pending chunks to want, the usage of all bodies, and compares the result with
+// got.
 func (m *machine) checkLive(want, got usage, v *violations) {
 	for _, up := range m.uploads.byID {
 		for _, e := range up.chunks {
@@ -212,13 +211,13 @@ func (t *memory) check(_ context.Context, m *machine) []error {
 	var v violations
 	refs := map[covey.BodyID]int{}
 	for id, b := range t.boxes {
-		t.checkBox(id, b, &v)
+		t.checkMailbox(id, b, &v)
 		for i := range b.messages {
 			refs[b.messages[i].Body]++
 		}
 	}
-	for _, one := range m.queue.list {
-		refs[one.Body]++
+	for _, rcpt := range m.queue.list {
+		refs[rcpt.Body]++
 	}
 	m.checkOutgoing(t.sumOutgoing(refs, &v), &v)
 	want := usage{}
@@ -233,7 +232,7 @@ func (t *memory) check(_ context.Context, m *machine) []error {
 		}
 	}
 	for id := range refs {
-		v.add("body %d is not there", id)
+		v.add("body %d is missing", id)
 	}
 	m.checkLive(want, t.used, &v)
 	m.checkUIDIndexes(&v)
@@ -241,29 +240,29 @@ func (t *memory) check(_ context.Context, m *machine) []error {
 	return v
 }
 
-// sumOutgoing sums up the outgoing mail, and adds its references to bodies.
-func (t *memory) sumOutgoing(refs map[covey.BodyID]int, v *violations) (sum outgoingTotal) {
-	for number, msg := range t.outbox {
+// sumOutgoing computes the totals of the outbound queue and adds its body references to refs.
+func (t *memory) sumOutgoing(refs map[covey.BodyID]int, v *violations) (total outgoingTotal) {
+	for number, msg := range t.outbound {
 		refs[covey.BodyID(number)]++
-		sum.messages++
-		sum.recipients += len(msg.Recipients)
+		total.messages++
+		total.recipients += len(msg.Recipients)
 		unfinished := 0
-		for _, one := range msg.Recipients {
-			if one.State.waits() {
-				sum.waiting++
+		for _, rcpt := range msg.Recipients {
+			if rcpt.State.pending() {
+				total.waiting++
 			}
-			if !one.State.finished() {
+			if !rcpt.State.finished() {
 				unfinished++
 			}
 		}
 		if unfinished != msg.Unfinished || unfinished == 0 {
-			v.add("outgoing message %d has %d unfinished recipients, counted %d", number, unfinished, msg.Unfinished)
+			v.add("outbound message %d has %d unfinished recipients, counted %d", number, unfinished, msg.Unfinished)
 		}
 	}
-	return sum
+	return total
 }
 
-func (t *memory) checkBox(id covey.MailboxID, b *memoryBox, v *violations) {
+func (t *memory) checkMailbox(id covey.MailboxID, b *memoryBox, v *violations) {
 	want := mailbox{Mailbox: Mailbox{Messages: uint32(len(b.messages))}}
 	var m machine
 	last := covey.UID(0)
@@ -276,23 +275,23 @@ func (t *memory) checkBox(id covey.MailboxID, b *memoryBox, v *violations) {
 		last = msg.UID
 	}
 	if r := b.row; r.Messages != want.Messages || r.Bytes != want.Bytes || r.Unseen != want.Unseen || r.Deleted != want.Deleted {
-		v.add("mailbox %d: counts are not the sums of its messages", id)
+		v.add("mailbox %d: counters do not match its messages", id)
 	}
-	if up := parent(b.row.Name); up != "" && t.mailboxNamed(b.row.Account, up) == nil {
-		v.add("account %d: mailbox %q is missing, though others are below it", b.row.Account, up)
+	if parentName := parent(b.row.Name); parentName != "" && t.mailboxNamed(b.row.Account, parentName) == nil {
+		v.add("account %d: mailbox %q is missing but has children", b.row.Account, parentName)
 	}
 }
 
 // A BodyLog is the part of seglog.Log that bodies are read from.
 type BodyLog interface {
-	// Read fills p, of e's length, with the bytes at e and checks them against
-	// e.Sum. covey.NotFound if the segment is gone.
+	// Read reads the bytes at e into p, which must have e's length, and verifies them against
+	// e.Sum. It returns covey.NotFound if the segment has been removed.
 	Read(e seglog.Extent, p []byte) error
 }
 
-// CheckBodies reads every body and pending chunk of a shard from the log and
-// returns those that do not match their checksum or are not there, a body as a
-// BodyError. It may run beside everything else.
+// CheckBodies reads every body and pending chunk of a shard from the log and returns an error for
+// each that is missing or fails its checksum. The error for a body wraps a BodyError. CheckBodies
+// may run concurrently with all other operations.
 func CheckBodies(ctx context.Context, state Placer, log BodyLog) []error {
 	var v violations
 	live, err := state.Live()
@@ -312,12 +311,11 @@ func CheckBodies(ctx context.Context, state Placer, log BodyLog) []error {
 	return v
 }
 
-// eachResident calls fn for the residents of a segment until it returns an
-// error.
+// eachResident calls fn for each resident of a segment and stops at the first error.
 func eachResident(state Placer, segment uint64, fn func(Resident) error) error {
 	var after Resident
 	for {
-		list, err := state.Residents(segment, after, sliceRows)
+		list, err := state.Residents(segment, after, batchRows)
 		if err != nil || len(list) == 0 {
 			return err
 		}
@@ -330,21 +328,20 @@ func eachResident(state Placer, segment uint64, fn func(Resident) error) error {
 	}
 }
 
-// verify reads those extents of r that lie in a segment, and returns how many
-// bytes these are.
+// verify reads the extents of r that are in the given segment and returns their total length.
 func (r Resident) verify(state Placer, log BodyLog, segment uint64, buf []byte, v *violations) (n int64) {
 	for _, e := range r.Extents {
 		if e.Segment != segment {
 			continue
 		}
 		if int64(e.Length) > int64(len(buf)) {
-			v.add("%s: extent of %d octets", r, e.Length)
+			v.add("%s: extent of %d bytes", r, e.Length)
 			continue
 		}
 		n += int64(e.Length)
 		err := log.Read(e, buf[:e.Length])
-		if errors.Is(err, covey.NotFound) && !r.still(state, segment) {
-			return n // deleted or moved meanwhile; the compactor verified what it moved
+		if errors.Is(err, covey.NotFound) && !r.stillIn(state, segment) {
+			return n // deleted, or moved and verified by the compactor
 		}
 		if err != nil && r.Body > 0 {
 			v.add("%w", &BodyError{r.Body, fmt.Errorf("in segment %d at %d: %w", e.Segment, e.Offset, err)})
@@ -355,8 +352,8 @@ func (r Resident) verify(state Placer, log BodyLog, segment uint64, buf []byte, 
 	return n
 }
 
-// still reports whether r lies in the segment where it was found.
-func (r Resident) still(state Placer, segment uint64) bool {
+// stillIn reports whether r is still stored in the given segment.
+func (r Resident) stillIn(state Placer, segment uint64) bool {
 	found := errors.New("found")
 	err := eachResident(state, segment, func(o Resident) error {
 		if o.Body == r.Body && o.Upload == r.Upload && o.N == r.N {
@@ -367,7 +364,7 @@ func (r Resident) still(state Placer, segment uint64) bool {
 	return err != nil
 }
 
-// String names the resident as messages about damage do.
+// String describes the resident for use in corruption errors.
 func (r Resident) String() string {
 	if r.Body > 0 {
 		return fmt.Sprintf("body %d", r.Body)

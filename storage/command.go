@@ -6,122 +6,121 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A Command changes one shard. Its effect depends on the shard's state and the
-// command alone, so that every replica that applies the same commands holds the
-// same state; whatever else matters (the time, a quota) comes in its fields.
+// A Command changes one shard. Its effect depends only on the shard's state and the command, so all
+// replicas that apply the same commands reach the same state. Any other input, such as the time or
+// a quota, is passed in the command's fields.
 //
-// Names of mailboxes are UTF-8, with '/' between levels; INBOX is that word in
-// upper case. Encode gives the form that travels and is logged; Decode reads it.
+// Mailbox names are UTF-8, with '/' as the hierarchy separator and INBOX in upper case. Encode
+// produces the form that is replicated and logged, and Decode parses it.
 type Command interface {
-	command() // closes the set
+	command() // restricts implementations to this package
 }
 
-// ChunkSize is the most body bytes that one command carries. A larger body
-// travels as Chunks ahead of the command that refers to them.
+// ChunkSize is the maximum number of body bytes in one command. A larger body is sent as Chunk
+// commands before the command that refers to it.
 const ChunkSize = 256 << 10
 
-// A Body is the bytes of one message, in the command itself or in Chunks that were sent
-// before it.
+// A Body holds the content of one message, either inline or as a reference to previously sent
+// Chunks.
 type Body struct {
-	Inline []byte // if Chunks is 0; the last field of the encoded command
+	Inline []byte // used if Chunks is 0; the last field of the encoded command
 	Upload covey.DeliveryID
-	Chunks uint32 // Chunk commands 0 … Chunks-1 of Upload
+	Chunks uint32 // refers to Chunk commands 0 to Chunks-1 of Upload
 	Size   int64  // total length in bytes
-	Sum    uint32 // CRC32C of Inline: carried by the encoding, made by Encode
+	Sum    uint32 // CRC32C of Inline; computed by Encode, set by Decode
 }
 
-// Chunk brings part N of an upload that a Deliver or Append will refer to. A chunk that
-// is there already stays as it is. An upload is dropped when no chunk of it has arrived
-// for an hour of command time.
+// Chunk uploads part N of a body that a later Deliver or Append refers to. A duplicate chunk is
+// ignored. An upload is discarded when it has received no chunk for an hour, as measured by command
+// timestamps.
 type Chunk struct {
 	Upload covey.DeliveryID
 	N      uint32
 	Time   time.Time
-	Sum    uint32 // CRC32C of Data: carried by the encoding, made by Encode
-	Data   []byte // at most ChunkSize; last field of the encoding
+	Sum    uint32 // CRC32C of Data; computed by Encode, set by Decode
+	Data   []byte // at most ChunkSize bytes; the last field of the encoded command
 }
 
-// Abort drops the chunks of an upload.
+// Abort discards the chunks of an upload.
 type Abort struct {
 	Upload covey.DeliveryID
 }
 
-// Deliver puts one message into mailboxes of several accounts of the shard. It
-// never fails for quota.
+// Deliver stores one message in the mailboxes of one or more accounts in the shard. It does not
+// enforce quotas.
 //
-// A delivery is unconfirmed until the shard learns that the positive reply reached the
-// sender. A sender without a reply sends the message again, and such a resend must not
-// be stored twice:
+// A delivery is unconfirmed until the shard learns that the sender received the 250 reply. A sender
+// that gets no reply sends the message again, and such a resend must not be stored twice:
 //
-//   - A Deliver with the ID of an unconfirmed delivery returns the first result again.
-//   - A Deliver with the Hash of an unconfirmed delivery to the same mailbox, in the last
-//     five days of command time, is a resend. The recipient gets no second copy, and
-//     Result.Placed says where the first one is.
+//   - A Deliver with the ID of an unconfirmed delivery returns the original result.
+//   - A Deliver with the same Hash and mailbox as an unconfirmed delivery from the last five days
+//     of command time is a resend. The recipient gets no second copy, and Result.Placed identifies
+//     the first one.
 //
-// But the sender of an unconfirmed delivery may also be connected still, and send the
-// same bytes a second time on purpose. The shard cannot know; the node that took the
-// message can find out. So with AskAboutResends the shard decides nothing by itself: if
-// there is an unconfirmed delivery that is neither in NotResendOf nor in ResendOf,
-// nothing is stored and Result.Undecided lists it. The node finds out and tries again.
+// However, the sender of an unconfirmed delivery may still be connected and may send the same bytes
+// again on purpose. Only the node that accepted the message can determine that. With
+// AskAboutResends, the shard therefore does not guess: if a matching unconfirmed delivery is in
+// neither NotResendOf nor ResendOf, the shard stores nothing and lists that delivery in
+// Result.Undecided. The node then classifies it and retries.
 //
-// A message from a queue may be late: its sender may have sent it again meanwhile, and
-// that delivery may be confirmed and forgotten. MatchConfirmed finds it all the same, if
-// it came since Time and is among the latest that the shard remembers.
+// A message from another shard's queue may arrive after its sender has resent it, and after that
+// resend was confirmed and forgotten. MatchConfirmed still detects the duplicate, provided that the
+// resend arrived no earlier than Time and is among the recent deliveries that the shard remembers.
 //
-// A message may have recipients elsewhere too: Outgoing are those on other servers, Rest
-// those in other shards, who are put into the queue as by an Enqueue. Other servers count as
-// one more mailbox: a resend to the same Addressees is recognised there.
+// A message may also have recipients outside this shard. Outgoing lists those on remote servers.
+// Rest lists those in other shards, which are queued as if by an Enqueue. For duplicate detection,
+// the set of remote Addressees counts as one additional mailbox.
 type Deliver struct {
 	ID                covey.DeliveryID
-	Time              time.Time          // by the clock of the node that took the message; becomes the internal date
-	Hash              [16]byte           // of reverse-path and raw DATA; zero: never taken for a resend
-	Recipients        []Recipient        // at least one, unless there is Outgoing or Rest
-	Confirmed         []covey.DeliveryID // other deliveries whose positive reply reached the sender: the shard forgets them
-	RememberConfirmed bool               // remember the places of Confirmed, for MatchConfirmed
-	MatchConfirmed    bool               // compare with confirmed deliveries too
-	AskAboutResends   bool               // store nothing if it is not known whether this is a resend
-	NotResendOf       []covey.DeliveryID // with AskAboutResends: deliveries that this is no resend of
+	Time              time.Time          // clock of the accepting node; becomes the internal date
+	Hash              [16]byte           // of the reverse-path and raw DATA; zero disables resend detection
+	Recipients        []Recipient        // at least one, unless Outgoing or Rest is set
+	Confirmed         []covey.DeliveryID // other deliveries whose 250 reply reached the sender; the shard forgets them
+	RememberConfirmed bool               // remember the placements of Confirmed, for MatchConfirmed
+	MatchConfirmed    bool               // also compare with confirmed deliveries
+	AskAboutResends   bool               // store nothing if it is unclear whether this is a resend
+	NotResendOf       []covey.DeliveryID // with AskAboutResends: deliveries that this is not a resend of
 	ResendOf          []covey.DeliveryID // with AskAboutResends: deliveries that this may be a resend of
-	Outgoing          *Outgoing          // nil: none is on another server
+	Outgoing          *Outgoing          // remote recipients; nil if there are none
 	Rest              []Rest             // recipients in other shards
 	Sender            string             // reverse-path, for Outgoing and Rest; empty for <>
-	Reports           []Report           // the recipients that this message reports on, if it is a report
-	Filed             []Filed            // what the filters of recipients add, in their order; nil: nothing
-	LimitPerKind      bool               // as in ChangeRecords, for the records that Filed and a Draft create
-	Heading           []byte             // of the message, as message.Heading.Encode makes it; nil: not known
-	Summary           []byte             // of the message without prefixes; opaque here
+	Reports           []Report           // if the message is a DSN, the recipients it reports on
+	Filed             []Filed            // results of the recipients' filters, in recipient order; may be nil
+	LimitPerKind      bool               // as in ChangeRecords; applies to records created by Filed and a Draft
+	Heading           []byte             // output of message.Heading.Encode; nil if unknown
+	Summary           []byte             // summary of the message without prefixes; opaque to this package
 	Body              Body
 }
 
-// Confirm says that the positive replies of deliveries reached their senders. The shard
-// forgets these deliveries. It does what Deliver.Confirmed does, for a shard that gets no
-// Deliver at the moment. Unknown ids are ignored.
+// Confirm records that the senders of the given deliveries received their 250 replies, so the shard
+// can forget those deliveries. It has the same effect as Deliver.Confirmed and is used when no
+// Deliver is pending for the shard. Unknown IDs are ignored.
 type Confirm struct {
 	IDs      []covey.DeliveryID
-	Remember bool // as Deliver.RememberConfirmed
+	Remember bool // see Deliver.RememberConfirmed
 }
 
 // A Recipient is one destination of a Deliver.
 type Recipient struct {
 	Account covey.AccountID
-	Mailbox string // created if it is one of the default folders or INBOX, else INBOX is taken instead
-	Prefix  []byte // header lines that this recipient's copy starts with; at most 1,024 octets
+	Mailbox string // a missing default folder is created; any other missing mailbox falls back to INBOX
+	Prefix  []byte // header lines prepended to this recipient's copy; at most 1,024 bytes
 }
 
-// Append puts one message into one mailbox (IMAP APPEND).
+// Append adds one message to one mailbox (IMAP APPEND).
 type Append struct {
 	Account covey.AccountID
-	Mailbox string // NotFound if it does not exist and is no default folder
+	Mailbox string // must exist or be a default folder, otherwise NotFound
 	Time    time.Time
 	Date    time.Time // internal date
 	Flags   covey.Flags
-	Quota   int64  // bytes the account may hold, 0 for no limit; beyond: OverQuota
+	Quota   int64  // account quota in bytes, or 0 for no limit; OverQuota if exceeded
 	Heading []byte // as in Deliver
 	Summary []byte
 	Body    Body
 }
 
-// A FlagOp says what StoreFlags does with its flags. The numbers are stored.
+// A FlagOp specifies how StoreFlags applies its flags. The values are persisted.
 type FlagOp uint8
 
 const (
@@ -130,19 +129,19 @@ const (
 	RemoveFlags
 )
 
-// StoreFlags changes the flags of those messages of UIDs that exist.
+// StoreFlags changes the flags of the messages in UIDs. Nonexistent UIDs are ignored.
 type StoreFlags struct {
 	Account        covey.AccountID
 	Mailbox        covey.MailboxID
 	UIDs           []UIDRange
 	Op             FlagOp
 	Flags          covey.Flags
-	UnchangedSince covey.ModSeq // if Conditional: messages with a higher ModSeq are left, and listed in Result.Conflicts
+	UnchangedSince covey.ModSeq // if Conditional, messages with a higher ModSeq are skipped and listed in Result.Conflicts
 	Conditional    bool
 }
 
-// Expunge removes those messages of UIDs that exist and, if OnlyDeleted, carry
-// \Deleted.
+// Expunge removes the messages in UIDs or, if OnlyDeleted is set, those of them that have the
+// \Deleted flag. Nonexistent UIDs are ignored.
 type Expunge struct {
 	Account     covey.AccountID
 	Mailbox     covey.MailboxID
@@ -150,59 +149,60 @@ type Expunge struct {
 	OnlyDeleted bool
 }
 
-// Copy copies messages to a mailbox of the same account, all or none; with Move
-// they leave their mailbox in the same command.
+// Copy atomically copies messages to a mailbox of the same account. If Move is set, the same
+// command also removes them from the source mailbox.
 type Copy struct {
 	Account covey.AccountID
 	Mailbox covey.MailboxID
 	UIDs    []UIDRange
-	To      string // NotFound if it does not exist and is no default folder
+	To      string // must exist or be a default folder, otherwise NotFound
 	Time    time.Time
-	Quota   int64 // as in Append; not looked at by a move
+	Quota   int64 // as in Append; ignored for a move
 	Move    bool
 }
 
-// CreateMailbox makes a mailbox and the levels above it. Exists if it is there;
-// with IfMissing that is a success. A default folder is made with its use.
+// CreateMailbox creates a mailbox and any missing ancestors. It fails with Exists if the mailbox
+// exists, unless IfMissing is set. A default folder always gets its standard special use.
 type CreateMailbox struct {
 	Account   covey.AccountID
 	Name      string
 	Use       SpecialUse
 	Time      time.Time
 	IfMissing bool
-	Most      uint32 // the account may hold this many mailboxes, 0 for no limit; beyond: Limit
+	Most      uint32 // maximum number of mailboxes in the account, or 0 for no limit; Limit if exceeded
 }
 
-// DeleteMailbox removes a mailbox and its messages. INBOX: Denied. If the mailbox has
-// children, its name stays, under another id, as one that cannot be selected. Deleting
-// such a name while it has children is Denied; it goes with the last of them. A deleted
-// default folder is not shown again until it is created.
+// DeleteMailbox deletes a mailbox and its messages. Deleting INBOX fails with Denied. If the
+// mailbox has children, its name remains as a \Noselect placeholder with a new ID. Deleting a
+// placeholder that has children fails with Denied; it is removed together with its last child. A
+// deleted default folder stays hidden until it is created again.
 type DeleteMailbox struct {
 	Account covey.AccountID
 	Name    string
 }
 
-// RenameMailbox renames a mailbox and all below it (RFC 9051 section 6.3.6);
-// they keep their ids, UIDVALIDITY and messages. From INBOX it moves the messages
-// into a new mailbox instead. To below From: Denied; To there already: Exists;
-// a name below it that would be too long: Limit. A default folder never used can
-// be renamed, and its old name is not shown again until it is created.
-// Subscriptions stay with the names.
+// RenameMailbox renames a mailbox and its descendants (RFC 9051 section 6.3.6), preserving their
+// IDs, UIDVALIDITY and messages. Renaming INBOX moves its messages to a new mailbox instead.
+// Subscriptions stay with the old names. An unused default folder can be renamed, and its old name
+// then stays hidden until it is created again.
+//
+// The command fails with Denied if To is below From, with Exists if To exists, and with Limit if a
+// descendant's name would become too long.
 type RenameMailbox struct {
 	Account  covey.AccountID
 	From, To string
 	Time     time.Time
 }
 
-// Subscribe sets or clears a name's subscription; the name need not exist. More
-// than MaxSubscriptions: Limit.
+// Subscribe subscribes to or unsubscribes from a name, which need not exist. It fails with Limit if
+// the account would exceed MaxSubscriptions.
 type Subscribe struct {
 	Account covey.AccountID
 	Name    string
 	On      bool
 }
 
-// DropAccount removes all that an account holds. Dropping nothing is a success.
+// DropAccount deletes all data of an account. It succeeds even if the account has no data.
 type DropAccount struct {
 	Account covey.AccountID
 }
@@ -225,33 +225,33 @@ func (Dequeue) command()       {}
 func (Describe) command()      {}
 func (SaveRecent) command()    {}
 
-// Most that one command may carry; more is covey.Invalid.
+// Per-command limits. A command that exceeds one fails with covey.Invalid.
 const (
 	MaxDescribed = 256  // Describe.Bodies
 	MaxRecent    = 1000 // SaveRecent.Boxes
 )
 
-// Describe brings the headings of messages that came without, and gives these messages
-// their conversations, the oldest first. Undescribed bodies up to Upto that it does not
-// name are passed over: they keep no heading, and their messages get conversations of
-// their own.
+// Describe backfills the headings of messages that were stored without one and assigns those
+// messages to conversations, oldest first. Bodies up to Upto that lack a heading and are not listed
+// in Bodies are skipped: they never get a heading, and each of their messages starts its own
+// conversation.
 type Describe struct {
-	Upto   covey.BodyID // all up to here are described then; it passes at most MaxDescribed
+	Upto   covey.BodyID // last body covered; the range may include at most MaxDescribed bodies without a heading
 	Bodies []Described
 }
 
-// A Described is the heading of a body.
+// A Described pairs a body with its heading.
 type Described struct {
 	Body    covey.BodyID
 	Heading []byte // as in Deliver
 }
 
-// SaveRecent notes which messages were shown to a session as recent (RFC 3501 section
-// 2.3.2). It changes no MODSEQ, and nobody is told. What is there already, or for a
-// mailbox that is not there, is passed over.
+// SaveRecent records which messages have been reported to a session as \Recent (RFC 3501 section
+// 2.3.2). It changes no MODSEQ and triggers no notification. Entries that are out of date or refer
+// to a nonexistent mailbox are ignored.
 type SaveRecent struct{ Boxes []RecentBox }
 
-// A RecentBox says that the messages of a mailbox below Recent are recent no more.
+// A RecentBox specifies that a mailbox's messages with UIDs below Recent are no longer recent.
 type RecentBox struct {
 	Account covey.AccountID
 	Mailbox covey.MailboxID
@@ -260,22 +260,22 @@ type RecentBox struct {
 
 // A Result is the outcome of a command.
 type Result struct {
-	Err       error              // carries a covey.Kind; if not nil, nothing changed
-	Undecided []covey.DeliveryID // Deliver: it may be a resend of these, and nothing was done; at most MaxUndecided
-	Placed    []Placed           // Deliver: one per recipient in order, and then one for Outgoing; Append: one; Copy: one per message, in order of source UID
-	UIDs      []UIDRange         // StoreFlags: those changed or already so; Expunge, Copy with Move: those gone
-	Conflicts []UIDRange         // StoreFlags: those left for UnchangedSince
-	Outgoing  []Selection        // Attempt: those that it has; Outcome, ChangeOutgoing: those changed
+	Err       error              // has a covey.Kind; if not nil, nothing changed
+	Undecided []covey.DeliveryID // Deliver: up to MaxUndecided deliveries that it may be a resend of; if set, nothing changed
+	Placed    []Placed           // Deliver: one per recipient, then one for Outgoing; Append: one; Copy: one per message, by source UID
+	UIDs      []UIDRange         // StoreFlags: messages that now have the requested flags; Expunge, Copy with Move: removed messages
+	Conflicts []UIDRange         // StoreFlags: messages skipped because of UnchangedSince
+	Outgoing  []Selection        // Attempt: recipients claimed; Outcome, ChangeOutgoing: recipients changed
 	Mailbox   Mailbox            // CreateMailbox: the mailbox; Append, Copy: the destination
-	ModSeq    covey.ModSeq       // of the change: to the source by a Copy with Move, else to the mailbox that got or holds the messages; 0 if nothing changed, and for Deliver
+	ModSeq    covey.ModSeq       // of the changed mailbox (the source, for a move); 0 for Deliver or if nothing changed
 }
 
-// Placed says where a message was put.
+// Placed identifies where a message was stored.
 type Placed struct {
-	Mailbox     covey.MailboxID // 0: it goes to other servers
+	Mailbox     covey.MailboxID // 0 for the outbound queue
 	UIDValidity uint32
-	Source      covey.UID // Copy: the UID it was copied from
+	Source      covey.UID // Copy: the UID in the source mailbox
 	UID         covey.UID
-	Repeat      bool   // a resend: the message was there already
-	Outgoing    uint64 // if it goes to other servers: its number
+	Repeat      bool   // the message was a resend and was already stored
+	Outgoing    uint64 // number of the outbound message, if Mailbox is 0
 }

@@ -15,71 +15,67 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// A Compactor frees the space that deleted messages take in the node's log. If most of a
-// segment is dead, it copies the live bodies to the end of the log, gives the shards the
-// new places, and removes the segment. On a disk that is nearly full, a small dead part
-// is enough.
+// A Compactor reclaims the space of deleted messages in the node's log. When most of a segment is
+// dead, it copies the live bodies to the end of the log, updates their locations in the shards, and
+// removes the segment. On a nearly full disk it also compacts segments with only a little dead
+// space.
 //
-// A crash at any moment loses nothing: copies are on stable storage before a shard gets
-// their places, and a segment is removed only when every shard has an fsynced checkpoint
-// in which nothing points into it.
+// Compaction is crash-safe. Copies are synced before a shard learns their locations, and a segment
+// is removed only when every shard has a synced checkpoint that does not refer to it.
 type Compactor struct {
 	cfg     CompactorConfig
 	metrics *CompactorMetrics
-	shards  map[covey.ShardID]Placer // when it was last looked at what is live
-	damaged map[uint64]Usage         // segments with bodies that cannot be copied, and what was live in them then
+	shards  map[covey.ShardID]Placer // as of the last call to live
+	corrupt map[uint64]Usage         // segments with corrupt bodies, and their usage when that was detected
 }
 
-// A CompactorConfig says what to compact. Log, Shards and Checkpoint are
-// required.
+// A CompactorConfig configures a Compactor. Log, Shards and Checkpoint are required.
 type CompactorConfig struct {
 	Log *seglog.Log
 
-	// Shards returns those whose bodies are in Log: all of them. It is asked
-	// before each decision, since one that comes while a pass is under way may
-	// have bodies in a segment that was being written when the pass began. The map
-	// is the Compactor's.
+	// Shards returns every shard whose bodies are in Log. It is called before each decision,
+	// because a shard added during a pass may have bodies in a segment that was still being written
+	// when the pass began. The Compactor takes ownership of the map.
 	Shards func() map[covey.ShardID]Placer
 
-	// Damaged is called for each body that could not be copied because it is
-	// damaged; see Repair. It must not block. Nil: it is only logged.
+	// Damaged is called for each body that could not be copied because it is corrupt; see Repair.
+	// It must not block. If nil, corruption is only logged.
 	Damaged func(covey.ShardID, covey.BodyID)
 
-	// Checkpoint makes a group's state durable and tells Log so; it is called for
-	// every group that Log knows.
+	// Checkpoint makes a group's state durable and reports that to Log. It may be called for any
+	// group in Log.
 	Checkpoint func(context.Context, covey.ShardID) error
 
-	// ProposeNoop commits a command without effect in a group. A checkpoint covers
-	// commands only, so the entry of an election or a membership change in an idle group
-	// keeps its segment until a command follows. It is called concurrently for different
-	// groups. Nil: such segments stay.
+	// ProposeNoop commits a no-op command in a group. A checkpoint covers only commands, so an
+	// election or membership entry in an idle group pins its segment until a command follows.
+	// ProposeNoop is called concurrently for different groups. If nil, such segments are kept.
 	ProposeNoop func(context.Context, covey.ShardID) error
 
-	// Space returns the free bytes on the log's disk, and whether it is full or nearly
-	// so. Nil: it never is.
+	// Space returns the free bytes on the log's disk and whether the disk is full or nearly full.
+	// If nil, space is assumed to be plentiful.
 	Space func() (free int64, short bool)
 
-	// NeedSpace reports the free bytes that the next pass needs to continue, when only
-	// some segments fit into this one, and 0 otherwise. It may be nil.
+	// NeedSpace is called with the free bytes that the next pass needs if only some segments fit
+	// into the current pass, and with 0 otherwise. It may be nil.
 	NeedSpace func(bytes int64)
 
-	// Tick starts a pass each time it delivers. Required by Run only.
+	// Tick triggers a pass. Only Run requires it.
 	Tick <-chan time.Time
 
-	// PassBytes bounds what one pass copies; the segment under way is finished.
-	// 0: 256 MiB.
+	// PassBytes limits the bytes copied in one pass, although the current segment is always
+	// finished. The default is 256 MiB.
 	PassBytes int64
 
-	Metrics *CompactorMetrics // nil: not reported
-	Logger  *slog.Logger      // nil: silent
+	Metrics *CompactorMetrics // optional
+	Logger  *slog.Logger      // optional
 }
 
 const (
-	// extentOverhead is what a body costs in the log beside its bytes once it was
-	// copied. Without it a segment of small bodies would look half dead for ever.
+	// extentOverhead is the per-extent overhead of a copied body in the log. If it were ignored, a
+	// segment of small bodies would always look half dead.
 	extentOverhead = 48
 
-	// moveBytes and moveBodies bound what is copied between two looks at a shard.
+	// moveBytes and moveBodies limit the size of one batch of copies.
 	moveBytes  = 4 << 20
 	moveBodies = 1024
 
@@ -87,14 +83,14 @@ const (
 	// This bounds the bytes copied per byte freed.
 	minGainDivisor = 32
 
-	// noopTimeout bounds the calls of ProposeNoop in one pass: a group may have no quorum.
+	// noopTimeout limits the ProposeNoop calls of one pass, since a group may have no quorum.
 	noopTimeout = 2 * time.Second
 )
 
-// NewCompactor returns a Compactor that has not begun.
+// NewCompactor returns a Compactor. It does not start compacting.
 func NewCompactor(cfg CompactorConfig) (*Compactor, error) {
 	if cfg.Log == nil || cfg.Shards == nil || cfg.Checkpoint == nil {
-		return nil, covey.Errorf(covey.Invalid, "compactor without a log, shards or checkpoints")
+		return nil, covey.Errorf(covey.Invalid, "compactor: Log, Shards and Checkpoint are required")
 	}
 	if cfg.PassBytes <= 0 {
 		cfg.PassBytes = 256 << 20
@@ -115,12 +111,12 @@ func NewCompactor(cfg CompactorConfig) (*Compactor, error) {
 		cfg.NeedSpace = func(int64) {}
 	}
 	cfg.Logger = cfg.Logger.With("component", "compactor")
-	return &Compactor{cfg: cfg, metrics: cfg.Metrics, damaged: map[uint64]Usage{}}, nil
+	return &Compactor{cfg: cfg, metrics: cfg.Metrics, corrupt: map[uint64]Usage{}}, nil
 }
 
-// Run makes a pass at each tick until ctx ends, and returns nil then. A pass
-// that fails is logged, and tried again at the next tick: a full disk may have
-// room by then. It returns the reason when the log has failed for good.
+// Run performs a pass on each tick until ctx is done, and then returns nil. A failed pass is logged
+// and retried on the next tick, when a full disk may have free space again. Run returns an error
+// only if the log has failed permanently.
 func (c *Compactor) Run(ctx context.Context) error {
 	for {
 		select {
@@ -138,9 +134,9 @@ func (c *Compactor) Run(ctx context.Context) error {
 	}
 }
 
-// Pass compacts what is worth it now. It blocks on the disk; when ctx ends it
-// stops between two batches and returns ctx's error. It is not to be called
-// beside itself or Run.
+// Pass compacts the segments that are currently worth compacting. It blocks on disk I/O. If ctx is
+// done, it stops between batches and returns ctx's error. It must not be called concurrently with
+// itself or with Run.
 func (c *Compactor) Pass(ctx context.Context) (err error) {
 	var need int64
 	defer func() {
@@ -165,13 +161,13 @@ func (c *Compactor) Pass(ctx context.Context) (err error) {
 	if len(list) == 0 {
 		return nil
 	}
-	list, need = c.fitting(list)
+	list, need = c.selectFitting(list)
 	c.cfg.NeedSpace(need)
 	list, err = c.evacuate(ctx, list)
 	if err != nil && !errors.Is(err, covey.DiskFull) {
 		return err
 	}
-	// If the disk filled up, removing the segments that are done makes space for the rest.
+	// If the disk filled up, removing the finished segments makes space for the rest.
 	return errors.Join(err, c.remove(ctx, list))
 }
 
@@ -206,10 +202,10 @@ func (c *Compactor) proposeNoops(ctx context.Context, list []candidate) {
 	proposals.Wait()
 }
 
-// fitting returns the segments whose live bodies fit on the disk together. Copies that
-// cannot be finished would free nothing and use up the space that deleting mail needs.
-// If only some fit, need is the free space that the largest of the others requires.
-func (c *Compactor) fitting(list []candidate) (fit []candidate, need int64) {
+// selectFitting returns the segments whose live bodies together fit in the free disk space. An
+// incomplete copy would free nothing and would use up the space needed to delete mail. If only some
+// segments fit, need is the free space required by the largest remaining one.
+func (c *Compactor) selectFitting(list []candidate) (fit []candidate, need int64) {
 	free, short := c.cfg.Space()
 	if !short {
 		return list, 0
@@ -238,11 +234,10 @@ type candidate struct {
 	live Usage
 }
 
-// cost returns what the live bodies would take once copied.
+// cost returns the space that the live bodies would occupy after copying.
 func (s candidate) cost() int64 { return s.live.Bytes + s.live.Extents*extentOverhead }
 
-// candidates returns the segments worth compacting, those that give back the
-// most for what they cost first.
+// candidates returns the segments worth compacting, those with the smallest live fraction first.
 func (c *Compactor) candidates() ([]candidate, error) {
 	live, err := c.live()
 	if err != nil {
@@ -255,9 +250,9 @@ func (c *Compactor) candidates() ([]candidate, error) {
 		s := candidate{info, live[info.Number]}
 		disk += s.Size
 		used += s.live.Bytes
-		// The copies need a segment header too, so that is no gain.
+		// The copies need a segment header too, so the header does not count as a gain.
 		worthwhile := 2*s.cost() < s.Size || short && s.Size-s.Header-s.cost() > s.Size/minGainDivisor
-		if s.Sealed && !s.Held && !c.givenUp(s) && worthwhile {
+		if s.Sealed && !s.Held && !c.knownCorrupt(s) && worthwhile {
 			list = append(list, s)
 		}
 	}
@@ -269,32 +264,32 @@ func (c *Compactor) candidates() ([]candidate, error) {
 	return list, nil
 }
 
-// givenUp reports whether a segment has damaged bodies. When something in it has
-// changed since they were met, it is worth another try: they may be repaired.
-func (c *Compactor) givenUp(s candidate) bool {
-	was, met := c.damaged[s.Number]
-	return met && was == s.live
+// knownCorrupt reports whether a segment has corrupt bodies and is unchanged since they were
+// detected. A changed segment is worth retrying, because the bodies may have been repaired.
+func (c *Compactor) knownCorrupt(s candidate) bool {
+	previous, found := c.corrupt[s.Number]
+	return found && previous == s.live
 }
 
-// live adds up what all shards have in each segment.
+// live returns the usage of each segment, summed over all shards.
 func (c *Compactor) live() (map[uint64]Usage, error) {
 	c.shards = c.cfg.Shards()
-	sum := map[uint64]Usage{}
+	total := map[uint64]Usage{}
 	for id, shard := range c.shards {
-		one, err := shard.Live()
+		shardUsage, err := shard.Live()
 		if err != nil {
 			return nil, fmt.Errorf("live bytes of shard %d: %w", id, err)
 		}
-		for segment, n := range one {
-			t := sum[segment]
-			sum[segment] = Usage{t.Bytes + n.Bytes, t.Extents + n.Extents}
+		for segment, n := range shardUsage {
+			t := total[segment]
+			total[segment] = Usage{t.Bytes + n.Bytes, t.Extents + n.Extents}
 		}
 	}
-	return sum, nil
+	return total, nil
 }
 
-// evacuate copies the live bodies of segments forward, as many as a pass may,
-// and returns those segments that it got through, even after an error.
+// evacuate copies live bodies out of the segments until PassBytes is reached. It returns the
+// segments that it finished, even if it also returns an error.
 func (c *Compactor) evacuate(ctx context.Context, list []candidate) ([]candidate, error) {
 	left := c.cfg.PassBytes
 	for i, s := range list {
@@ -325,7 +320,7 @@ func (c *Compactor) moveOut(ctx context.Context, id covey.ShardID, segment uint6
 		if err != nil || len(list) == 0 {
 			return copied, err
 		}
-		list = list[:batch(list, segment)]
+		list = list[:batchSize(list, segment)]
 		after = list[len(list)-1]
 		n, err := c.move(id, segment, list)
 		if err != nil {
@@ -335,8 +330,8 @@ func (c *Compactor) moveOut(ctx context.Context, id covey.ShardID, segment uint6
 	}
 }
 
-// batch returns how many of the residents to copy at once, at least one.
-func batch(list []Resident, segment uint64) int {
+// batchSize returns how many residents to copy in one batch. The result is at least one.
+func batchSize(list []Resident, segment uint64) int {
 	var size int64
 	for i, r := range list {
 		for _, e := range r.Extents {
@@ -351,7 +346,7 @@ func batch(list []Resident, segment uint64) int {
 	return len(list)
 }
 
-// move copies what residents have in a segment, and gives the shard the new places.
+// move copies the residents' extents out of a segment and updates their locations in the shard.
 func (c *Compactor) move(id covey.ShardID, segment uint64, list []Resident) (int64, error) {
 	var from []seglog.Extent
 	var size int64
@@ -365,7 +360,7 @@ func (c *Compactor) move(id covey.ShardID, segment uint64, list []Resident) (int
 	}
 	to, err := c.cfg.Log.CopyBodies(from)
 	if errors.Is(err, covey.Corrupt) {
-		return c.moveSound(id, segment, list, err)
+		return c.moveIndividually(id, segment, list, err)
 	}
 	if err != nil {
 		return 0, err
@@ -383,13 +378,13 @@ func (c *Compactor) move(id covey.ShardID, segment uint64, list []Resident) (int
 	return size, c.shards[id].Move(moves)
 }
 
-// moveSound moves residents one by one, because at least one of them is damaged.
-// A damaged one stays, and with it the segment, until it is repaired.
-func (c *Compactor) moveSound(id covey.ShardID, segment uint64, list []Resident, err error) (int64, error) {
+// moveIndividually moves residents one at a time after a batch failed because of corruption. A
+// corrupt resident stays in place and pins its segment until it is repaired.
+func (c *Compactor) moveIndividually(id covey.ShardID, segment uint64, list []Resident, err error) (int64, error) {
 	if len(list) == 1 {
 		r := list[0]
-		c.cfg.Logger.Error("a body is damaged; its segment is kept", "shard", uint32(id), "body", r.String(), "segment", segment, "error", err)
-		c.damaged[segment] = Usage{} // dead says what stays
+		c.cfg.Logger.Error("corrupt message body; keeping its log segment", "shard", uint32(id), "body", r.String(), "segment", segment, "error", err)
+		c.corrupt[segment] = Usage{} // the dead method fills in the remaining usage
 		if r.Body > 0 {
 			c.cfg.Damaged(id, r.Body)
 		}
@@ -416,10 +411,10 @@ func (c *Compactor) checkpoint(ctx context.Context, groups []covey.ShardID) erro
 	return nil
 }
 
-// remove removes the segments that nothing points into. Nothing did before the
-// checkpoint, which therefore made it durable; and nothing does after it, so no
-// command that was not in it has changed that. One that comes later is above
-// Applied, and the log refuses.
+// remove removes the segments that are no longer referenced. It checks both before and after a
+// checkpoint. The first check ensures that the checkpoint makes the unreferenced state durable, and
+// the second that no command has added a reference since. A command applied later is above Applied,
+// so the log refuses to remove its segment.
 func (c *Compactor) remove(ctx context.Context, list []candidate) error {
 	list, err := c.dead(list)
 	if err != nil || len(list) == 0 {
@@ -440,12 +435,12 @@ func (c *Compactor) remove(ctx context.Context, list []candidate) error {
 			return err
 		}
 		c.metrics.Removed.Inc()
-		c.cfg.Logger.Info("removed a segment", "segment", s.Number, "bytes", s.Size, "moved", s.live.Bytes)
+		c.cfg.Logger.Info("removed log segment", "segment", s.Number, "bytes", s.Size, "moved", s.live.Bytes)
 	}
 	return nil
 }
 
-// dead returns those of list that nothing points into.
+// dead returns the segments in list that are no longer referenced.
 func (c *Compactor) dead(list []candidate) ([]candidate, error) {
 	live, err := c.live()
 	if err != nil {
@@ -453,11 +448,11 @@ func (c *Compactor) dead(list []candidate) ([]candidate, error) {
 	}
 	return slices.DeleteFunc(list, func(s candidate) bool {
 		left := live[s.Number]
-		if _, met := c.damaged[s.Number]; met {
-			c.damaged[s.Number] = left
+		if _, found := c.corrupt[s.Number]; found {
+			c.corrupt[s.Number] = left
 		}
 		if left == (Usage{}) {
-			delete(c.damaged, s.Number)
+			delete(c.corrupt, s.Number)
 		}
 		return left != Usage{}
 	}), nil

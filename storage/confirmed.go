@@ -7,72 +7,72 @@ import (
 )
 
 const (
-	// maxConfirmedPlaces bounds the places that are remembered. If a shard takes more
-	// messages than that while a queue cannot reach it, the queue may bring it a
-	// message that it already has.
-	maxConfirmedPlaces = 1 << 15
+	// maxConfirmedPlacements limits the number of remembered placements. If a shard receives more
+	// messages than this while another shard's queue cannot reach it, that queue may deliver a
+	// duplicate.
+	maxConfirmedPlacements = 1 << 15
 
-	// clockSlack is how many seconds the clocks of two nodes that take mail may differ.
-	// Within it the second of two tries still counts as the later one.
-	clockSlack = 60
+	// maxClockSkew is the tolerated clock difference, in seconds, between nodes that accept mail.
+	// Within it, a resend is still recognized as later than the original.
+	maxClockSkew = 60
 )
 
-// confirmedPlaces remembers where the latest confirmed deliveries put their messages.
+// confirmedPlacements remembers the placements of the most recent confirmed deliveries.
 //
-// It prevents duplicates from a queue. Say that a message waits for this shard in the
-// queue of another, and that the reply to its sender was lost. The sender sends the
-// message again; this shard stores it, and forgets the delivery when the sender
-// confirms it. Then the queue brings the first try. Only this list shows that the
-// message is there already.
+// It prevents duplicates from the cross-shard queue. Suppose a message for this shard is queued in
+// another shard, and the reply to its sender is lost. The sender resends the message, and this
+// shard stores it and forgets the delivery once it is confirmed. When the queue later delivers the
+// original, only this list shows that it is a duplicate.
 //
-// If a sender sends the same message twice on purpose, within clockSlack, and the reply
-// to the first is lost, the two count as one here.
-type confirmedPlaces struct {
-	places []confirmedPlace // a ring buffer once there are maxConfirmedPlaces
-	next   int              // index of the oldest place in a full ring
-	total  uint64           // places ever added
-	stored uint64           // how many of them are in the database, or were
+// If a sender deliberately sends the same message twice within maxClockSkew, and the first reply is
+// lost, the two are treated as one.
+type confirmedPlacements struct {
+	entries []confirmedPlacement // a ring buffer of up to maxConfirmedPlacements entries
+	next    int                  // index of the oldest entry when the ring is full
+	total   uint64               // number of entries ever added
+	stored  uint64               // number of entries ever written to the database
 }
 
-// A confirmedPlace is the short form of a place. Two places have the same key with a
-// probability of one in 2^64.
-type confirmedPlace struct {
+// A confirmedPlacement is the compact form of a placement. The probability that two keys collide is
+// 2^-64.
+type confirmedPlacement struct {
 	key  uint64
-	time int64 // the shard's clock at the delivery
+	time int64 // the shard's clock at the time of delivery
 }
 
-// key returns a number that identifies the place. The hash is as good as random.
-func (p place) key() uint64 {
+// key returns a 64-bit identifier of the placement. It relies on the hash being uniformly
+// distributed.
+func (p placement) key() uint64 {
 	return binary.LittleEndian.Uint64(p.hash[:]) ^ uint64(p.mailbox)*0x9e3779b97f4a7c15
 }
 
-// addDelivery adds the places of a confirmed delivery, but for those that a later
-// delivery has claimed.
-func (h *confirmedPlaces) addDelivery(d *delivery) {
+// addDelivery adds the placements of a confirmed delivery, except those claimed by a later
+// delivery.
+func (h *confirmedPlacements) addDelivery(d *delivery) {
 	if d.hash == [16]byte{} {
 		return
 	}
 	for i, p := range d.placed {
 		if p.Mailbox != 0 && (d.claimed == nil || !d.claimed[i]) {
-			h.add(confirmedPlace{place{d.hash, p.Mailbox}.key(), d.time})
+			h.add(confirmedPlacement{placement{d.hash, p.Mailbox}.key(), d.time})
 		}
 	}
 }
 
-func (h *confirmedPlaces) add(p confirmedPlace) {
+func (h *confirmedPlacements) add(p confirmedPlacement) {
 	h.total++
-	if len(h.places) < maxConfirmedPlaces {
-		h.places = append(h.places, p)
+	if len(h.entries) < maxConfirmedPlacements {
+		h.entries = append(h.entries, p)
 		return
 	}
-	h.places[h.next] = p
-	h.next = (h.next + 1) % maxConfirmedPlaces
+	h.entries[h.next] = p
+	h.next = (h.next + 1) % maxConfirmedPlacements
 }
 
-// has reports whether a message was delivered to a place at a time or later.
-func (h *confirmedPlaces) has(at place, since int64) bool {
+// has reports whether the placement was recorded at time since or later.
+func (h *confirmedPlacements) has(at placement, since int64) bool {
 	key := at.key()
-	for _, p := range h.places {
+	for _, p := range h.entries {
 		if p.key == key && p.time >= since {
 			return true
 		}
@@ -80,17 +80,16 @@ func (h *confirmedPlaces) has(at place, since int64) bool {
 	return false
 }
 
-// first returns the number of the oldest place that is remembered. The first place
-// ever added has number 0.
-func (h *confirmedPlaces) first() uint64 { return h.total - uint64(len(h.places)) }
+// first returns the sequence number of the oldest remembered entry. Sequence numbers start at 0.
+func (h *confirmedPlacements) first() uint64 { return h.total - uint64(len(h.entries)) }
 
-// at returns the place with a number from first up to, but not including, total.
-func (h *confirmedPlaces) at(n uint64) confirmedPlace {
-	return h.places[(uint64(h.next)+n-h.first())%uint64(len(h.places))]
+// at returns the entry with sequence number n, where first() <= n < total.
+func (h *confirmedPlacements) at(n uint64) confirmedPlacement {
+	return h.entries[(uint64(h.next)+n-h.first())%uint64(len(h.entries))]
 }
 
-// appendFrom encodes the places from a number on: key and time of each.
-func (h *confirmedPlaces) appendFrom(b []byte, from uint64) []byte {
+// appendFrom encodes the key and time of each entry, starting at sequence number from.
+func (h *confirmedPlacements) appendFrom(b []byte, from uint64) []byte {
 	for n := max(from, h.first()); n < h.total; n++ {
 		p := h.at(n)
 		b = wire.AppendInt(binary.LittleEndian.AppendUint64(b, p.key), p.time)
@@ -98,12 +97,12 @@ func (h *confirmedPlaces) appendFrom(b []byte, from uint64) []byte {
 	return b
 }
 
-// decodeConfirmedPlaces reads what appendFrom wrote.
-func decodeConfirmedPlaces(b []byte) ([]confirmedPlace, error) {
+// decodeConfirmedPlacements decodes the output of appendFrom.
+func decodeConfirmedPlacements(b []byte) ([]confirmedPlacement, error) {
 	r := wire.NewReader(b)
-	var list []confirmedPlace
+	var list []confirmedPlacement
 	for r.Len() > 0 {
-		list = append(list, confirmedPlace{r.Uint64(), r.Int()})
+		list = append(list, confirmedPlacement{r.Uint64(), r.Int()})
 	}
 	return list, r.End()
 }

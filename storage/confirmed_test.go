@@ -10,9 +10,9 @@ import (
 func TestConfirmedPlacesAreARing(t *testing.T) {
 	cfg := Config{Path: filepath.Join(t.TempDir(), "shard")}
 	s := open(t, cfg)
-	var want confirmedPlaces
-	for n := range uint64(maxConfirmedPlaces + maxConfirmedPlaces/2) {
-		p := confirmedPlace{key: n, time: int64(n)}
+	var want confirmedPlacements
+	for n := range uint64(maxConfirmedPlacements + maxConfirmedPlacements/2) {
+		p := confirmedPlacement{key: n, time: int64(n)}
 		want.add(p)
 		s.m.confirmed.add(p)
 		if n%5000 == 7 {
@@ -36,10 +36,10 @@ func TestConfirmedPlacesAreARing(t *testing.T) {
 			t.Fatalf("number %d is %v, want %v", n, got.at(n), want.at(n))
 		}
 	}
-	if n := s.m.t.(*database).query("SELECT count(*) FROM heard").one(); n > 9 {
+	if n := s.m.t.(*database).query("SELECT count(*) FROM heard").scalar(); n > 9 {
 		t.Errorf("%d rows are kept", n)
 	}
-	if want.at(maxConfirmedPlaces/2).key != maxConfirmedPlaces/2 || want.first() != maxConfirmedPlaces/2 {
+	if want.at(maxConfirmedPlacements/2).key != maxConfirmedPlacements/2 || want.first() != maxConfirmedPlacements/2 {
 		t.Errorf("the oldest is %v", want.at(want.first()))
 	}
 }

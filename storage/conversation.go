@@ -7,26 +7,26 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 )
 
-// headings are what a shard knows of its headings and conversations as a whole.
-type headings struct {
-	lastConversation uint64       // the last id that was given out
-	describedUpto    covey.BodyID // no body up to here waits for a heading
-	lastBare         covey.BodyID // the last body that came without one, or a later one
+// threadingMeta is the shard-wide state of conversation threading.
+type threadingMeta struct {
+	lastConversation   uint64       // the most recently assigned conversation ID
+	describedUpto      covey.BodyID // no body up to this one needs a heading
+	lastWithoutHeading covey.BodyID // upper bound on the bodies stored without a heading
 }
 
-// references are the message ids by which a message finds its conversation, the one that
-// counts most first. nil: its heading is not known.
+// references lists the message IDs that determine a message's conversation, in order of precedence.
+// It is nil if the heading is unknown.
 type references []message.Key
 
-// readReferences returns those of an encoded heading: the ids that the message refers to,
-// the nearest first, and then its own.
+// readReferences returns the references in an encoded heading: the IDs of the message's ancestors,
+// nearest first, followed by its own ID.
 func readReferences(heading []byte) (references, error) {
 	if len(heading) == 0 {
 		return nil, nil
 	}
 	h, err := message.DecodeHeading(heading)
 	if err != nil {
-		return nil, covey.Errorf(covey.Invalid, "heading of a message: %w", err)
+		return nil, covey.Errorf(covey.Invalid, "decode message heading: %w", err)
 	}
 	refs := make(references, 0, len(h.Parents)+1)
 	for _, id := range slices.Backward(h.Parents) {
@@ -35,16 +35,16 @@ func readReferences(heading []byte) (references, error) {
 	return refs.with(h.ID), nil
 }
 
-// referencesOf returns the references of a body that is there.
+// referencesOf returns the references of an existing body.
 func (m *machine) referencesOf(id covey.BodyID) (references, error) {
 	refs, err := readReferences(m.t.heading(id))
 	if refs == nil && id <= m.meta.describedUpto {
-		refs = references{} // it was passed over: nobody will say more of it
+		refs = references{} // skipped by Describe, so it will never get a heading
 	}
 	return refs, err
 }
 
-// with returns refs with an id at the end, unless it is there or is none.
+// with appends id to refs unless it is zero or already present.
 func (refs references) with(id message.Key) references {
 	if id == 0 || slices.Contains(refs, id) {
 		return refs
@@ -52,34 +52,34 @@ func (refs references) with(id message.Key) references {
 	return append(refs, id)
 }
 
-// converse returns the conversation of a message that an account gets: the one in which the
-// account knows the first of its ids that it knows at all, else a new one. From then on the
-// account knows all of them, so that it does not matter whether a question or its answer
-// comes first. 0 if the heading is not known.
-func (m *machine) converse(a covey.AccountID, refs references) uint64 {
+// assignConversation returns the conversation for a message delivered to an account: that of the
+// first reference in the account's message ID index, or else a new one. It then adds all references
+// to the index, so a reply and its parent are threaded together in whichever order they arrive. It
+// returns 0 if the heading is unknown.
+func (m *machine) assignConversation(a covey.AccountID, refs references) uint64 {
 	if refs == nil {
 		return 0
 	}
 	next := m.meta.lastConversation + 1
-	if len(refs) == 1 { // most mail is no answer: it is looked for and noted in one go
-		id := m.t.know(a, refs[0], next)
+	if len(refs) == 1 { // most mail is not a reply: look up and insert in one step
+		id := m.t.indexMessageID(a, refs[0], next)
 		m.meta.lastConversation = max(m.meta.lastConversation, id)
 		return id
 	}
-	id, by := uint64(0), message.Key(0)
+	id, matched := uint64(0), message.Key(0)
 	unknown := make(references, 0, len(refs))
-	for _, one := range refs {
-		if in := m.t.knownIn(a, one); in == 0 {
-			unknown = append(unknown, one)
+	for _, ref := range refs {
+		if conversation := m.t.lookupMessageID(a, ref); conversation == 0 {
+			unknown = append(unknown, ref)
 		} else if id == 0 {
-			id, by = in, one
+			id, matched = conversation, ref
 		}
 	}
 	if id == 0 {
 		id, m.meta.lastConversation = next, next
 	}
 	if len(unknown) > 0 {
-		m.t.knowMore(a, unknown, id, by)
+		m.t.indexMessageIDs(a, unknown, id, matched)
 	}
 	return id
 }
@@ -87,54 +87,54 @@ func (m *machine) converse(a covey.AccountID, refs references) uint64 {
 // describe applies a Describe.
 func (m *machine) describe(c *Describe) error {
 	if len(c.Bodies) > MaxDescribed {
-		return covey.Errorf(covey.Invalid, "%d headings, at most %d", len(c.Bodies), MaxDescribed)
+		return covey.Errorf(covey.Invalid, "too many headings: %d, limit %d", len(c.Bodies), MaxDescribed)
 	}
-	known := make(map[covey.BodyID]references, len(c.Bodies))
-	given := make(map[covey.BodyID][]byte, len(c.Bodies))
-	for _, one := range c.Bodies {
-		refs, err := readReferences(one.Heading)
+	refsByBody := make(map[covey.BodyID]references, len(c.Bodies))
+	headings := make(map[covey.BodyID][]byte, len(c.Bodies))
+	for _, described := range c.Bodies {
+		refs, err := readReferences(described.Heading)
 		if err != nil {
 			return err
 		}
-		known[one.Body], given[one.Body] = refs, one.Heading
+		refsByBody[described.Body], headings[described.Body] = refs, described.Heading
 	}
-	upto := min(c.Upto, m.meta.lastBare)
-	waiting := m.t.bare(m.meta.describedUpto, upto, MaxDescribed+1)
-	if len(waiting) > MaxDescribed {
-		return covey.Errorf(covey.Invalid, "more than %d bodies up to %d are not described", MaxDescribed, c.Upto)
+	upto := min(c.Upto, m.meta.lastWithoutHeading)
+	bodies := m.t.withoutHeading(m.meta.describedUpto, upto, MaxDescribed+1)
+	if len(bodies) > MaxDescribed {
+		return covey.Errorf(covey.Invalid, "more than %d bodies up to %d have no heading", MaxDescribed, c.Upto)
 	}
-	for _, id := range waiting {
-		if len(given[id]) > 0 {
-			m.t.setHeading(id, given[id])
+	for _, id := range bodies {
+		if len(headings[id]) > 0 {
+			m.t.setHeading(id, headings[id])
 		}
-		m.describeMessages(id, append(references{}, known[id]...)) // never nil
+		m.describeMessages(id, append(references{}, refsByBody[id]...)) // never nil
 	}
 	m.meta.describedUpto = max(m.meta.describedUpto, upto)
 	return nil
 }
 
-// describeMessages gives the messages of a body their conversations: all that an account has
-// of it are in the same.
+// describeMessages assigns a conversation to each message that uses body. All copies within one
+// account get the same conversation.
 func (m *machine) describeMessages(body covey.BodyID, refs references) {
-	of := map[covey.AccountID]uint64{}
-	for _, at := range m.t.unfiled(body) {
+	conversations := map[covey.AccountID]uint64{}
+	for _, at := range m.t.unthreaded(body) {
 		mb := m.t.mailbox(at.Mailbox)
 		if mb == nil {
-			return // a fault, or a broken invariant that Check will find
+			return // a table error, or a broken invariant that Check will report
 		}
-		if of[mb.Account] == 0 {
-			of[mb.Account] = m.converse(mb.Account, refs)
+		if conversations[mb.Account] == 0 {
+			conversations[mb.Account] = m.assignConversation(mb.Account, refs)
 		}
-		m.t.setConversation(at, of[mb.Account])
+		m.t.setConversation(at, conversations[mb.Account])
 		m.changed++
 	}
 }
 
 // Undescribed implements Reader.
-func (s *shard) Undescribed(most int) ([]covey.BodyID, error) {
+func (s *shard) Undescribed(limit int) ([]covey.BodyID, error) {
 	var list []covey.BodyID
 	err := s.read(func() error {
-		list = s.m.undescribed(most)
+		list = s.m.undescribed(limit)
 		return nil
 	})
 	return list, err
@@ -150,18 +150,18 @@ func (s *shard) Described() (bool, error) {
 	return done, err
 }
 
-// undescribed returns the first bodies without heading that no Describe has passed.
-func (m *machine) undescribed(most int) []covey.BodyID {
-	m.headed = max(m.headed, m.meta.describedUpto)
-	if m.headed >= m.meta.lastBare {
+// undescribed returns the oldest bodies that have no heading and that no Describe has covered.
+func (m *machine) undescribed(limit int) []covey.BodyID {
+	m.scannedUpto = max(m.scannedUpto, m.meta.describedUpto)
+	if m.scannedUpto >= m.meta.lastWithoutHeading {
 		return nil
 	}
-	list := m.t.bare(m.headed, m.meta.lastBare, most)
+	list := m.t.withoutHeading(m.scannedUpto, m.meta.lastWithoutHeading, limit)
 	switch {
 	case len(list) > 0:
-		m.headed = list[0] - 1
-	case most > 0 && m.t.fault() == nil:
-		m.headed = m.meta.lastBare
+		m.scannedUpto = list[0] - 1
+	case limit > 0 && m.t.firstError() == nil:
+		m.scannedUpto = m.meta.lastWithoutHeading
 	}
 	return list
 }
@@ -173,7 +173,7 @@ func (s *shard) Conversation(a covey.AccountID, id uint64) ([]Located, error) {
 		if id == 0 {
 			return nil
 		}
-		if list = s.m.t.conversation(id); len(list) > 0 && !s.m.holds(a, list[0].Mailbox) {
+		if list = s.m.t.conversation(id); len(list) > 0 && !s.m.ownsMailbox(a, list[0].Mailbox) {
 			list = nil
 		}
 		return nil
@@ -182,13 +182,13 @@ func (s *shard) Conversation(a covey.AccountID, id uint64) ([]Located, error) {
 }
 
 // Members implements Reader.
-func (s *shard) Members(a covey.AccountID, id uint64, most int) ([]Member, error) {
+func (s *shard) Members(a covey.AccountID, id uint64, limit int) ([]Member, error) {
 	var list []Member
 	err := s.read(func() error {
-		if id == 0 || most <= 0 {
+		if id == 0 || limit <= 0 {
 			return nil
 		}
-		if list = s.m.t.members(id, most); len(list) > 0 && !s.m.holds(a, list[0].Mailbox) {
+		if list = s.m.t.members(id, limit); len(list) > 0 && !s.m.ownsMailbox(a, list[0].Mailbox) {
 			list = nil
 		}
 		return nil
@@ -196,9 +196,9 @@ func (s *shard) Members(a covey.AccountID, id uint64, most int) ([]Member, error
 	return list, err
 }
 
-// holds reports whether a mailbox is the account's. All messages of a conversation are of one
-// account.
-func (m *machine) holds(a covey.AccountID, id covey.MailboxID) bool {
+// ownsMailbox reports whether a mailbox belongs to an account. Checking one mailbox is enough for a
+// conversation, because all its messages belong to the same account.
+func (m *machine) ownsMailbox(a covey.AccountID, id covey.MailboxID) bool {
 	mb := m.t.mailbox(id)
 	return mb != nil && mb.Account == a
 }

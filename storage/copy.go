@@ -28,50 +28,50 @@ func (m *machine) copy(c *Copy, r *Result) error {
 		if from != dest {
 			r.ModSeq = m.bump(from)
 		}
-		m.noteExpunged(from, r.UIDs)
+		m.recordExpunged(from, r.UIDs)
 	}
 	r.Mailbox = dest.public()
 	return nil
 }
 
-// checkCopy returns how many messages a Copy is about, and whether all of them
-// may go where it puts them.
+// checkCopy returns the number of messages that a Copy selects, or an error if the destination
+// cannot accept them all.
 func (m *machine) checkCopy(c *Copy, from *mailbox, to target) (int, error) {
 	n, size := 0, int64(0)
-	keywords := newKeywordSet(to.have)
+	keywords := newKeywordSet(to.existing)
 	in := m.span(from, c.UIDs)
 	for len(in.uids) > 0 {
-		for _, msg := range m.t.messages(&in, sliceRows) {
+		for _, msg := range m.t.messages(&in, batchRows) {
 			n++
 			size += msg.Size
-			if _, err := keywords.spell(msg.Flags); err != nil {
+			if _, err := keywords.canonicalize(msg.Flags); err != nil {
 				return 0, err
 			}
 		}
 	}
-	if err := to.room(n); err != nil {
+	if err := to.checkUIDSpace(n); err != nil {
 		return 0, err
 	}
 	if c.Move {
 		return n, nil
 	}
-	return n, m.withinQuota(c.Account, size, c.Quota)
+	return n, m.checkQuota(c.Account, size, c.Quota)
 }
 
-// A transfer puts messages of one mailbox into another.
+// A transfer copies or moves messages between two mailboxes.
 type transfer struct {
 	in       span
 	from, to *mailbox
 	move     bool
 }
 
-// copyAll carries out a transfer that was found to be possible, with the ModSeq
-// that the destination has, and returns the UIDs that it copied.
+// copyAll performs a validated transfer using the destination's current ModSeq, and returns the
+// source UIDs.
 func (m *machine) copyAll(t transfer, r *Result) []UIDRange {
 	var done []UIDRange
 	keywords := newKeywordSet(t.to)
 	for len(t.in.uids) > 0 {
-		for _, msg := range m.t.messages(&t.in, sliceRows) {
+		for _, msg := range m.t.messages(&t.in, batchRows) {
 			done = appendUID(done, msg.UID)
 			p := Placed{Mailbox: t.to.ID, UIDValidity: t.to.UIDValidity, Source: msg.UID}
 			if t.move {
@@ -79,7 +79,7 @@ func (m *machine) copyAll(t transfer, r *Result) []UIDRange {
 			} else {
 				m.t.ref(msg.Body, 1)
 			}
-			msg.Flags, _ = keywords.spell(msg.Flags)
+			msg.Flags, _ = keywords.canonicalize(msg.Flags)
 			msg.ModSeq = t.to.HighestModSeq
 			p.UID = m.put(t.to, &msg)
 			r.Placed = append(r.Placed, p)
@@ -90,7 +90,7 @@ func (m *machine) copyAll(t transfer, r *Result) []UIDRange {
 	return done
 }
 
-// A keywordSet spells keywords as a mailbox does and gathers new ones.
+// A keywordSet maps keywords to a mailbox's existing capitalization and collects new keywords.
 type keywordSet struct{ used []string }
 
 func newKeywordSet(mb *mailbox) keywordSet {
@@ -100,12 +100,12 @@ func newKeywordSet(mb *mailbox) keywordSet {
 	return keywordSet{mb.Keywords}
 }
 
-func (k *keywordSet) spell(f covey.Flags) (covey.Flags, error) {
+func (k *keywordSet) canonicalize(f covey.Flags) (covey.Flags, error) {
 	if len(f.Keywords) == 0 {
 		return f, nil
 	}
 	mb := mailbox{Mailbox: Mailbox{Keywords: k.used}}
-	f, used, err := spell(&mb, f)
+	f, used, err := canonicalFlags(&mb, f)
 	if err == nil {
 		k.used = used
 	}

@@ -7,30 +7,30 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// Decode reads what Encode wrote. Byte slices of the result alias b. It checks the form
-// only; applying the command checks the values. The error is covey.Corrupt.
+// Decode decodes the output of Encode. Byte slices in the result alias b. Decode checks only the
+// syntax; values are validated when the command is applied. Errors are of kind covey.Corrupt.
 func Decode(b []byte) (Command, error) {
 	r := decoder{wire.NewReader(b)}
 	var c Command
 	switch r.Byte() {
 	case version1:
-		c = r.command(r.Byte())
+		c = r.commandV1(r.Byte())
 	case version2:
-		c = r.command2(r.Byte())
+		c = r.commandV2(r.Byte())
 	case version3:
-		c = r.command3(r.Byte())
+		c = r.commandV3(r.Byte())
 	case version4:
-		c = r.command4(r.Byte())
+		c = r.commandV4(r.Byte())
 	case version5:
-		c = r.command5(r.Byte())
+		c = r.commandV5(r.Byte())
 	case version6:
-		c = r.command6(r.Byte())
+		c = r.commandV6(r.Byte())
 	case version7:
-		c = r.command7(r.Byte())
+		c = r.commandV7(r.Byte())
 	case version8:
-		c = r.command8(r.Byte())
+		c = r.commandV8(r.Byte())
 	default:
-		r.Fail("unknown version of a command")
+		r.Fail("unknown command version")
 	}
 	if err := r.End(); err != nil {
 		return nil, err
@@ -41,7 +41,7 @@ func Decode(b []byte) (Command, error) {
 // A decoder reads the fields that commands have in common.
 type decoder struct{ *wire.Reader }
 
-func (r decoder) command(typ byte) Command {
+func (r decoder) commandV1(typ byte) Command {
 	switch typ {
 	case typeChunk:
 		c := Chunk{Upload: r.delivery(), N: r.uint32(), Time: r.time()}
@@ -83,17 +83,17 @@ func (r decoder) command(typ byte) Command {
 	case typeConfirm:
 		return Confirm{IDs: r.deliveries()}
 	}
-	r.Fail("unknown type of a command")
+	r.Fail("unknown command type")
 	return nil
 }
 
-// command2 reads a command that needs version 2.
-func (r decoder) command2(typ byte) Command {
+// commandV2 decodes a version 2 command.
+func (r decoder) commandV2(typ byte) Command {
 	switch typ {
 	case typeDeliver:
 		f := r.Byte()
-		if f == 0 || f&^flags2 != 0 {
-			r.Fail("unknown flags of a delivery")
+		if f == 0 || f&^flagsV2 != 0 {
+			r.Fail("unknown delivery flags")
 		}
 		return r.deliver(f)
 	case typeConfirm:
@@ -103,7 +103,7 @@ func (r decoder) command2(typ byte) Command {
 	case typeDequeue:
 		return r.dequeue()
 	}
-	r.Fail("unknown type of a command of version 2")
+	r.Fail("unknown command type for version 2")
 	return nil
 }
 
@@ -123,7 +123,7 @@ func (r decoder) deliver(flags byte) Deliver {
 	if c.AskAboutResends {
 		c.NotResendOf, c.ResendOf = r.deliveries(), r.deliveries()
 	}
-	r.elsewhere(&c, flags)
+	r.nonlocal(&c, flags)
 	if flags&flagHeading != 0 {
 		c.Heading = r.heading()
 	}
@@ -131,7 +131,7 @@ func (r decoder) deliver(flags byte) Deliver {
 	return c
 }
 
-// append reads an Append up to its Quota.
+// append decodes an Append up to and including its Quota field.
 func (r decoder) append() Append {
 	return Append{
 		Account: r.account(), Mailbox: r.String(), Time: r.time(), Date: r.time(), Flags: r.flags(), Quota: r.Int(),
@@ -140,7 +140,7 @@ func (r decoder) append() Append {
 
 func (r decoder) deliveries() []covey.DeliveryID { return ReadDeliveryIDs(r.Reader) }
 
-// ReadDeliveryIDs reads what AppendDeliveryIDs wrote; nil for an empty list.
+// ReadDeliveryIDs decodes the output of AppendDeliveryIDs. It returns nil for an empty list.
 func ReadDeliveryIDs(r *wire.Reader) []covey.DeliveryID {
 	n := r.Count(3)
 	if n == 0 {
@@ -157,7 +157,7 @@ func (r decoder) account() covey.AccountID { return covey.AccountID(r.Uint()) }
 
 func (r decoder) mailbox() covey.MailboxID { return covey.MailboxID(r.Uint()) }
 
-// name reads a mailbox name; the usual one costs no memory.
+// name decodes a mailbox name, avoiding an allocation for INBOX.
 func (r decoder) name() string {
 	if b := r.Bytes(); string(b) != Inbox {
 		return string(b)
@@ -168,7 +168,7 @@ func (r decoder) name() string {
 func (r decoder) uint32() uint32 {
 	v := r.Uint()
 	if v > 1<<32-1 {
-		r.Fail("number beyond 32 bits")
+		r.Fail("number exceeds 32 bits")
 		return 0
 	}
 	return uint32(v)

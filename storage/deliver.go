@@ -6,10 +6,10 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// maxPrefix bounds the header lines of one recipient's copy, in octets.
+// maxPrefix is the maximum size of Recipient.Prefix, in bytes.
 const maxPrefix = 1024
 
-// MaxUndecided bounds Result.Undecided.
+// MaxUndecided is the maximum length of Result.Undecided.
 const MaxUndecided = 64
 
 // deliver applies a Deliver.
@@ -20,7 +20,7 @@ func (m *machine) deliver(c *Deliver, r *Result) error {
 			p.Repeat = true
 			r.Placed[i] = p
 		}
-		m.dropUpload(c.Body.Upload) // the retry sent it again
+		m.dropUpload(c.Body.Upload) // the retry uploaded the body again
 		return nil
 	}
 	extents, err := m.body(&c.Body)
@@ -37,7 +37,7 @@ func (m *machine) deliver(c *Deliver, r *Result) error {
 	if err := c.checkFiled(); err != nil {
 		return err
 	}
-	if err := m.checkElsewhere(c); err != nil {
+	if err := m.checkNonlocal(c); err != nil {
 		return err
 	}
 	if r.Undecided = m.undecided(c); len(r.Undecided) > 0 {
@@ -45,8 +45,8 @@ func (m *machine) deliver(c *Deliver, r *Result) error {
 	}
 	m.confirm(c.Confirmed, c.RememberConfirmed)
 	if c.Body.Chunks > 0 {
-		// Whether or not the body is wanted: its chunks have done their duty. The
-		// extents become the body's before anything else can look.
+		// The upload is no longer needed, whether or not the body is stored. Its extents pass to
+		// the body before any reader can observe the change.
 		defer m.dropUpload(c.Body.Upload)
 	}
 	m.tick(c.Time)
@@ -58,14 +58,14 @@ func (m *machine) deliver(c *Deliver, r *Result) error {
 		switch p := r.Placed[i]; {
 		case !p.Repeat:
 			stored++
-		case p.UID == 0: // found among the confirmed places: no resend can claim it
+		case p.UID == 0: // matched a confirmed placement, so no resend can claim it
 			if claimed == nil {
 				claimed = make([]bool, len(c.Recipients))
 			}
 			claimed[i] = true
 		}
 	}
-	if n := stored + m.deliverElsewhere(c, r); n > 0 {
+	if n := stored + m.deliverNonlocal(c, r); n > 0 {
 		m.addBody(newBody{n, c.Body.Size, extents, c.Summary, c.Heading})
 	}
 	if claimed != nil {
@@ -73,39 +73,39 @@ func (m *machine) deliver(c *Deliver, r *Result) error {
 	}
 	d := &delivery{index: m.entry.Index, id: c.ID, time: m.meta.clock, hash: c.Hash, placed: slices.Clone(r.Placed), claimed: claimed}
 	if c.Outgoing != nil {
-		d.outside = c.outside().hash
+		d.remoteHash = c.remotePlacement().hash
 	}
 	m.unconfirmed.add(d)
 	return nil
 }
 
-// undecided returns the unconfirmed deliveries of the same message that the command
-// does not mention, if it is one with AskAboutResends.
+// undecided returns the unconfirmed deliveries of the same message that c does not mention. It
+// returns nil unless c.AskAboutResends is set.
 func (m *machine) undecided(c *Deliver) (ids []covey.DeliveryID) {
 	if !c.AskAboutResends || c.Hash == [16]byte{} {
 		return nil
 	}
-	ask := func(at place) {
+	collect := func(at placement) {
 		for d := range m.unconfirmed.at(at) {
-			known := slices.Contains(c.NotResendOf, d.id) || slices.Contains(c.ResendOf, d.id) || slices.Contains(c.Confirmed, d.id)
-			if !known && len(ids) < MaxUndecided && !slices.Contains(ids, d.id) {
+			mentioned := slices.Contains(c.NotResendOf, d.id) || slices.Contains(c.ResendOf, d.id) || slices.Contains(c.Confirmed, d.id)
+			if !mentioned && len(ids) < MaxUndecided && !slices.Contains(ids, d.id) {
 				ids = append(ids, d.id)
 			}
 		}
 	}
 	for i := range c.Recipients {
-		if to := m.recipientTarget(&c.Recipients[i]); to.have != nil {
-			ask(place{c.Hash, to.have.ID})
+		if to := m.recipientTarget(&c.Recipients[i]); to.existing != nil {
+			collect(placement{c.Hash, to.existing.ID})
 		}
 	}
 	if c.Outgoing != nil {
-		ask(c.outside())
+		collect(c.remotePlacement())
 	}
 	return ids
 }
 
-// confirm forgets deliveries whose positive reply reached the sender. If one of them is
-// in the queue too, it stays there: it is for other recipients.
+// confirm forgets deliveries whose 250 reply reached the sender. A delivery that is also in the
+// cross-shard queue stays queued, because that entry is for other recipients.
 func (m *machine) confirm(ids []covey.DeliveryID, remember bool) {
 	for _, id := range ids {
 		m.confirmQueued(id)
@@ -122,21 +122,21 @@ func (m *machine) confirm(ids []covey.DeliveryID, remember bool) {
 
 func (m *machine) checkRecipients(c *Deliver) error {
 	if len(c.Recipients) == 0 && c.Outgoing == nil && len(c.Rest) == 0 {
-		return covey.Errorf(covey.Invalid, "delivery to nobody")
+		return covey.Errorf(covey.Invalid, "delivery has no recipients")
 	}
 	for i := range c.Recipients {
 		rc := &c.Recipients[i]
 		if rc.Account == 0 || len(rc.Prefix) > maxPrefix {
-			return covey.Errorf(covey.Invalid, "recipient of account %d with a prefix of %d octets", rc.Account, len(rc.Prefix))
+			return covey.Errorf(covey.Invalid, "invalid recipient: account %d, prefix of %d bytes", rc.Account, len(rc.Prefix))
 		}
-		if err := m.recipientTarget(rc).room(1); err != nil {
+		if err := m.recipientTarget(rc).checkUIDSpace(1); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// recipientTarget returns the mailbox that a recipient names, or INBOX.
+// recipientTarget returns the recipient's mailbox, falling back to INBOX.
 func (m *machine) recipientTarget(rc *Recipient) target {
 	if to, err := m.target(rc.Account, rc.Mailbox); err == nil {
 		return to
@@ -144,18 +144,18 @@ func (m *machine) recipientTarget(rc *Recipient) target {
 	return target{rc.Account, Inbox, m.named(rc.Account, Inbox)}
 }
 
-// deliverTo puts the message into the mailbox of recipient i, unless it is there
-// already, for an earlier recipient of the same command or by an earlier try.
+// deliverTo stores the message in the mailbox of recipient i, unless an earlier recipient of the
+// same command or an earlier attempt already put it there.
 func (m *machine) deliverTo(c *Deliver, i int, earlier []Placed, refs references) Placed {
 	rc := &c.Recipients[i]
 	mb := m.destination(m.recipientTarget(rc))
 	if p, ok := placedIn(earlier, mb.ID); ok {
 		return p
 	}
-	if p, ok := m.unconfirmed.claim(place{c.Hash, mb.ID}, c.NotResendOf); ok {
+	if p, ok := m.unconfirmed.claim(placement{c.Hash, mb.ID}, c.NotResendOf); ok {
 		return p
 	}
-	if c.MatchConfirmed && m.confirmed.has(place{c.Hash, mb.ID}, c.Time.Unix()-clockSlack) {
+	if c.MatchConfirmed && m.confirmed.has(placement{c.Hash, mb.ID}, c.Time.Unix()-maxClockSkew) {
 		return Placed{Mailbox: mb.ID, UIDValidity: mb.UIDValidity, Repeat: true}
 	}
 	filed := c.filed(i)
@@ -167,9 +167,9 @@ func (m *machine) deliverTo(c *Deliver, i int, earlier []Placed, refs references
 		Prefix: rc.Prefix,
 		Body:   covey.BodyID(m.entry.Index),
 
-		Conversation: m.converse(rc.Account, refs),
+		Conversation: m.assignConversation(rc.Account, refs),
 	})
-	m.note(rc.Account, filed.Note, c)
+	m.putReplyRecord(rc.Account, filed.Note, c)
 	return Placed{Mailbox: mb.ID, UIDValidity: mb.UIDValidity, UID: uid}
 }
 
@@ -187,13 +187,13 @@ func (m *machine) append(c *Append, r *Result) error {
 	if err != nil {
 		return err
 	}
-	if err := to.room(1); err != nil {
+	if err := to.checkUIDSpace(1); err != nil {
 		return err
 	}
-	if err := m.withinQuota(c.Account, c.Body.Size, c.Quota); err != nil {
+	if err := m.checkQuota(c.Account, c.Body.Size, c.Quota); err != nil {
 		return err
 	}
-	flags, keywords, err := spell(to.have, c.Flags)
+	flags, keywords, err := canonicalFlags(to.existing, c.Flags)
 	if err != nil {
 		return err
 	}
@@ -201,24 +201,24 @@ func (m *machine) append(c *Append, r *Result) error {
 		defer m.dropUpload(c.Body.Upload)
 	}
 	m.tick(c.Time)
-	m.file(to, keywords, &Message{
-		Flags: flags, Date: c.Date, Size: c.Body.Size, Body: covey.BodyID(m.entry.Index), Conversation: m.converse(c.Account, refs),
+	m.storeMessage(to, keywords, &Message{
+		Flags: flags, Date: c.Date, Size: c.Body.Size, Body: covey.BodyID(m.entry.Index), Conversation: m.assignConversation(c.Account, refs),
 	}, r)
 	m.addBody(newBody{1, c.Body.Size, extents, c.Summary, c.Heading})
 	return nil
 }
 
-// addBody stores the body that the command brings.
+// addBody stores the body of the current command.
 func (m *machine) addBody(b newBody) {
 	id := covey.BodyID(m.entry.Index)
 	m.t.addBody(id, b)
 	if len(b.heading) == 0 {
-		m.meta.lastBare = id
+		m.meta.lastWithoutHeading = id
 	}
 }
 
-// file puts one message into a mailbox, which has keywords from then on.
-func (m *machine) file(to target, keywords []string, msg *Message, r *Result) {
+// storeMessage adds one message to a mailbox and sets the mailbox's keyword list.
+func (m *machine) storeMessage(to target, keywords []string, msg *Message, r *Result) {
 	mb := m.destination(to)
 	mb.Keywords = keywords
 	msg.ModSeq = m.bump(mb)

@@ -11,15 +11,17 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// The first octet of an encoded command is the lowest version that has all of it.
-// A new form gets a new number, and is proposed only once every member understands
-// it. Version 2 has the commands of the queue, and what goes with them: a Deliver
-// with a flag, and a Confirm to Remember. Version 3 has the commands for
-// outgoing mail (encode_outgoing.go), and a Deliver with Outgoing, Rest or Reports.
-// Version 4 has headings (encode_heading.go): a Deliver or Append with one, Describe, and
-// SaveRecent. Version 5 has ChangeRecords (encode_records.go), version 6 a Deliver with a
-// Draft (letter.go), version 7 one with Filed (encode_filed.go). Version 8 has a Deliver or
-// ChangeRecords with LimitPerKind (encode_limit.go).
+// The first byte of an encoded command is the lowest format version that can represent it. Each new
+// form gets a new version and is proposed only once every member supports it.
+//
+//   - Version 2 adds the cross-shard queue commands, Deliver flags and Confirm.Remember.
+//   - Version 3 adds the outbound queue commands and Deliver.Outgoing, Rest and Reports
+//     (encode_outbound.go).
+//   - Version 4 adds headings in Deliver and Append, Describe and SaveRecent (encode_heading.go).
+//   - Version 5 adds ChangeRecords (encode_records.go).
+//   - Version 6 adds Outgoing.Draft (scheduled.go).
+//   - Version 7 adds Deliver.Filed (encode_filter.go).
+//   - Version 8 adds LimitPerKind to Deliver and ChangeRecords (encode_limit.go).
 const (
 	version1 = 1
 	version2 = 2
@@ -31,21 +33,22 @@ const (
 	version8 = 8
 )
 
-// The flags of a Deliver, from version 2 on the octet behind its type.
+// Deliver flags. From version 2 on, they are stored in the byte after the command type.
 const (
 	flagMatchConfirmed    = 1 << 0
 	flagRememberConfirmed = 1 << 1
 	flagAskAboutResends   = 1 << 2
-	flagOutgoing          = 1 << 3 // this and the following: from version 3
+	flagOutgoing          = 1 << 3 // this and the next two: since version 3
 	flagRest              = 1 << 4
 	flagReports           = 1 << 5
-	flagHeading           = 1 << 6 // from version 4
+	flagHeading           = 1 << 6 // since version 4
 
-	flags2 = flagMatchConfirmed | flagRememberConfirmed | flagAskAboutResends
-	flags3 = flagOutgoing | flagRest | flagReports
+	flagsV2 = flagMatchConfirmed | flagRememberConfirmed | flagAskAboutResends
+	flagsV3 = flagOutgoing | flagRest | flagReports
 )
 
-// The second octet of an encoded command. The numbers are stored: add at the end.
+// Command types, the second byte of an encoded command. The values are persisted, so add new ones
+// at the end.
 const (
 	typeChunk = iota + 1
 	typeAbort
@@ -73,17 +76,15 @@ const (
 	typeLimitPerKind
 )
 
-// castagnoli makes the checksums of body bytes, as seglog.Extent has them.
+// checksum returns the CRC32C of body bytes, as used in seglog.Extent.
 func checksum(p []byte) uint32 { return crc32.Checksum(p, crc32.MakeTable(crc32.Castagnoli)) }
 
-// Encode returns the form in which c travels and is logged: a version octet, a
-// type octet, then the fields in order as internal/wire writes them, times in
-// whole seconds. The bytes of a body come last, so that they lie in the log at
-// the end of the entry. The result is the caller's.
+// Encode returns the form in which c is replicated and logged: a version byte, a type byte, and
+// then the fields in internal/wire encoding, with times in whole seconds. Body bytes come last, so
+// they are at the end of the log entry. The caller owns the result.
 func Encode(c Command) []byte { return AppendEncoded(nil, c) }
 
-// AppendEncoded appends what Encode returns to b, which it grows at most once for
-// a command with a body.
+// AppendEncoded appends the encoding of c to b. For a command with a body, it grows b at most once.
 func AppendEncoded(b []byte, c Command) []byte {
 	b = slices.Grow(b, sizeHint(c))
 	if limitsPerKind(c) {
@@ -94,7 +95,7 @@ func AppendEncoded(b []byte, c Command) []byte {
 	case Chunk:
 		b = appendDelivery(append(b, typeChunk), c.Upload)
 		b = appendTime(wire.AppendUint(b, uint64(c.N)), c.Time)
-		return appendSummed(b, c.Data)
+		return appendChecksummed(b, c.Data)
 	case Abort:
 		return appendDelivery(append(b, typeAbort), c.Upload)
 	case Deliver:
@@ -165,7 +166,7 @@ func versionOf(c Command) byte {
 			return version6
 		case f&flagHeading != 0:
 			return version4
-		case f&flags3 != 0:
+		case f&flagsV3 != 0:
 			return version3
 		case f != 0:
 			return version2
@@ -190,7 +191,7 @@ func versionOf(c Command) byte {
 	return version1
 }
 
-// sizeHint is enough for most commands to be encoded without growing.
+// sizeHint returns a buffer size that is large enough to encode most commands.
 func sizeHint(c Command) int {
 	switch c := c.(type) {
 	case Chunk:
@@ -248,11 +249,11 @@ func (c Deliver) encode(b []byte) []byte {
 	if c.AskAboutResends {
 		b = AppendDeliveryIDs(AppendDeliveryIDs(b, c.NotResendOf), c.ResendOf)
 	}
-	b = appendHeading(c.encodeElsewhere(b), c.Heading)
+	b = appendHeading(c.encodeNonlocal(b), c.Heading)
 	return appendBody(wire.AppendBytes(b, c.Summary), c.Body)
 }
 
-// AppendDeliveryIDs appends a list in the form that ReadDeliveryIDs reads.
+// AppendDeliveryIDs appends ids to b in the format that ReadDeliveryIDs decodes.
 func AppendDeliveryIDs(b []byte, ids []covey.DeliveryID) []byte {
 	b = wire.AppendUint(b, uint64(len(ids)))
 	for _, id := range ids {
@@ -328,10 +329,10 @@ func appendBody(b []byte, body Body) []byte {
 	if body.Chunks > 0 {
 		b = appendDelivery(b, body.Upload)
 	}
-	return appendSummed(wire.AppendInt(b, body.Size), body.Inline)
+	return appendChecksummed(wire.AppendInt(b, body.Size), body.Inline)
 }
 
-func appendSummed(b, p []byte) []byte {
+func appendChecksummed(b, p []byte) []byte {
 	b = binary.LittleEndian.AppendUint32(b, checksum(p))
 	return wire.AppendBytes(b, p)
 }

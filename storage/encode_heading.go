@@ -5,13 +5,13 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// command4 reads a command that needs version 4.
-func (r decoder) command4(typ byte) Command {
+// commandV4 decodes a version 4 command.
+func (r decoder) commandV4(typ byte) Command {
 	switch typ {
 	case typeDeliver:
 		f := r.Byte()
-		if f&flagHeading == 0 || f&^(flags2|flags3|flagHeading) != 0 {
-			r.Fail("unknown flags of a delivery")
+		if f&flagHeading == 0 || f&^(flagsV2|flagsV3|flagHeading) != 0 {
+			r.Fail("unknown delivery flags")
 		}
 		return r.deliver(f)
 	case typeAppend:
@@ -23,11 +23,11 @@ func (r decoder) command4(typ byte) Command {
 	case typeSaveRecent:
 		return r.saveRecent()
 	}
-	r.Fail("unknown type of a command of version 4")
+	r.Fail("unknown command type for version 4")
 	return nil
 }
 
-// appendHeading writes a heading if there is one: that makes it a command of version 4.
+// appendHeading appends heading unless it is empty. A command with a heading requires version 4.
 func appendHeading(b, heading []byte) []byte {
 	if len(heading) == 0 {
 		return b
@@ -38,15 +38,15 @@ func appendHeading(b, heading []byte) []byte {
 func (r decoder) heading() []byte {
 	b := r.Bytes()
 	if len(b) == 0 {
-		r.Fail("a heading without octets")
+		r.Fail("empty heading")
 	}
 	return b
 }
 
 func (c Describe) encode(b []byte) []byte {
 	b = wire.AppendUint(wire.AppendUint(b, uint64(c.Upto)), uint64(len(c.Bodies)))
-	for _, one := range c.Bodies {
-		b = wire.AppendBytes(wire.AppendUint(b, uint64(one.Body)), one.Heading)
+	for _, described := range c.Bodies {
+		b = wire.AppendBytes(wire.AppendUint(b, uint64(described.Body)), described.Heading)
 	}
 	return b
 }
@@ -64,9 +64,9 @@ func (r decoder) describe() Describe {
 
 func (c SaveRecent) encode(b []byte) []byte {
 	b = wire.AppendUint(b, uint64(len(c.Boxes)))
-	for _, one := range c.Boxes {
-		b = wire.AppendUint(wire.AppendUint(b, uint64(one.Account)), uint64(one.Mailbox))
-		b = wire.AppendUint(b, uint64(one.Recent))
+	for _, box := range c.Boxes {
+		b = wire.AppendUint(wire.AppendUint(b, uint64(box.Account)), uint64(box.Mailbox))
+		b = wire.AppendUint(b, uint64(box.Recent))
 	}
 	return b
 }

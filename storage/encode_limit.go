@@ -6,8 +6,9 @@ func CreatesRecords(command []byte) bool {
 	return len(command) > 0 && version5 <= command[0] && command[0] <= version7
 }
 
-// WithLimitPerKind returns a copy of an encoded command for which CreatesRecords is true, with
-// LimitPerKind set. The result has version 8: two bytes, and then the command as it was.
+// WithLimitPerKind returns a copy of an encoded command with LimitPerKind set. CreatesRecords must
+// be true for the command. The result has version 8: a two-byte prefix followed by the original
+// command.
 func WithLimitPerKind(command []byte) []byte {
 	return append([]byte{version8, typeLimitPerKind}, command...)
 }
@@ -22,11 +23,11 @@ func limitsPerKind(c Command) bool {
 	return false
 }
 
-// command8 reads a command that needs version 8.
-func (r decoder) command8(typ byte) Command {
+// commandV8 decodes a version 8 command.
+func (r decoder) commandV8(typ byte) Command {
 	rest := r.Raw(r.Len())
 	if typ != typeLimitPerKind || !CreatesRecords(rest) {
-		r.Fail("unknown type of a command of version 8")
+		r.Fail("unknown command type for version 8")
 		return nil
 	}
 	c, _ := Decode(rest) // nil after an error
@@ -38,6 +39,6 @@ func (r decoder) command8(typ byte) Command {
 		c.LimitPerKind = true
 		return c
 	}
-	r.Fail("malformed command after the limit per kind")
+	r.Fail("malformed command after the LimitPerKind prefix")
 	return nil
 }

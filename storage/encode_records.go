@@ -2,10 +2,10 @@ package storage
 
 import "github.com/covey-mail/covey/internal/wire"
 
-// command5 reads a command that needs version 5.
-func (r decoder) command5(typ byte) Command {
+// commandV5 decodes a version 5 command.
+func (r decoder) commandV5(typ byte) Command {
 	if typ != typeChangeRecords {
-		r.Fail("unknown type of a command of version 5")
+		r.Fail("unknown command type for version 5")
 		return nil
 	}
 	c := ChangeRecords{Account: r.account(), Time: r.time()}
@@ -20,7 +20,7 @@ func (r decoder) command5(typ byte) Command {
 
 func (r decoder) recordChange() RecordChange {
 	return RecordChange{
-		Op: RecordOp(r.Byte()), Kind: RecordKind(r.Byte()), Key: r.String(), Value: r.Bytes(), Expires: r.moment(),
+		Op: RecordOp(r.Byte()), Kind: RecordKind(r.Byte()), Key: r.String(), Value: r.Bytes(), Expires: r.optionalTime(),
 		Conditional: r.Bool(), Version: r.Uint(),
 	}
 }
@@ -36,6 +36,6 @@ func (c ChangeRecords) encode(b []byte) []byte {
 
 func (c *RecordChange) encode(b []byte) []byte {
 	b = wire.AppendBytes(append(b, byte(c.Op), byte(c.Kind)), c.Key)
-	b = appendMoment(wire.AppendBytes(b, c.Value), c.Expires)
+	b = appendOptionalTime(wire.AppendBytes(b, c.Value), c.Expires)
 	return wire.AppendUint(wire.AppendBool(b, c.Conditional), c.Version)
 }

@@ -224,7 +224,7 @@ func FuzzStored(f *testing.F) {
 	f.Add(appendExtents(nil, []seglog.Extent{{Segment: 1, Offset: 2, Length: 3, Sum: 4}}))
 	f.Add(appendDelivered(nil, &delivery{placed: []Placed{{Mailbox: 1, UIDValidity: 2, UID: 3, Repeat: true}}, claimed: []bool{true}}))
 	f.Add(appendQueued(nil, &Queued{Enqueue: samples()["enqueue"].(Enqueue), Confirmed: true}))
-	f.Add((&confirmedPlaces{places: []confirmedPlace{{1, 2}, {3, 4}}, total: 2}).appendFrom(nil, 0))
+	f.Add((&confirmedPlacements{entries: []confirmedPlacement{{1, 2}, {3, 4}}, total: 2}).appendFrom(nil, 0))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if one, err := decodeQueued(b); err == nil {
 			again, err := decodeQueued(appendQueued(nil, one))
@@ -232,8 +232,8 @@ func FuzzStored(f *testing.F) {
 				t.Errorf("queued (-want +got), error %v:\n%s", err, d)
 			}
 		}
-		if list, err := decodeConfirmedPlaces(b); err == nil && len(list) <= maxConfirmedPlaces {
-			again, err := decodeConfirmedPlaces((&confirmedPlaces{places: list, total: uint64(len(list))}).appendFrom(nil, 0))
+		if list, err := decodeConfirmedPlacements(b); err == nil && len(list) <= maxConfirmedPlacements {
+			again, err := decodeConfirmedPlacements((&confirmedPlacements{entries: list, total: uint64(len(list))}).appendFrom(nil, 0))
 			if !slices.Equal(list, again) || err != nil {
 				t.Errorf("heard: got %v, want %v, error %v", again, list, err)
 			}

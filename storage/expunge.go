@@ -2,8 +2,8 @@ package storage
 
 import "github.com/covey-mail/covey"
 
-// Of a mailbox, at most maxRuns runs of expunged UIDs are kept one by one;
-// beyond, the older ones go until keepRuns are left.
+// A mailbox keeps at most maxRuns ranges of expunged UIDs. When it has more, the oldest are dropped
+// until keepRuns remain.
 const (
 	maxRuns  = 1024
 	keepRuns = 512
@@ -17,7 +17,7 @@ func (m *machine) expunge(c *Expunge, r *Result) error {
 	}
 	in := m.span(mb, c.UIDs)
 	for len(in.uids) > 0 {
-		for _, msg := range m.t.messages(&in, sliceRows) {
+		for _, msg := range m.t.messages(&in, batchRows) {
 			if c.OnlyDeleted && msg.Flags.System&covey.Deleted == 0 {
 				continue
 			}
@@ -27,28 +27,27 @@ func (m *machine) expunge(c *Expunge, r *Result) error {
 	}
 	if len(r.UIDs) > 0 {
 		r.ModSeq = m.bump(mb)
-		m.noteExpunged(mb, r.UIDs)
+		m.recordExpunged(mb, r.UIDs)
 	}
 	return nil
 }
 
-// noteExpunged takes note of what went with mb's latest change, for its roll and
-// for Changes.
-func (m *machine) noteExpunged(mb *mailbox, uids []UIDRange) {
+// recordExpunged records the UIDs removed by mb's latest change, for the UID index and for Changes.
+func (m *machine) recordExpunged(mb *mailbox, uids []UIDRange) {
 	m.uidIndexes.remove(mb.ID, uids)
 	m.t.addExpunged(mb.ID, mb.HighestModSeq, uids)
 	mb.runs += uint32(len(uids))
 	if mb.runs > maxRuns {
-		left, gone := m.t.trimExpunged(mb.ID, keepRuns)
-		mb.runs, mb.horizon = uint32(left), gone
+		left, horizon := m.t.trimExpunged(mb.ID, keepRuns)
+		mb.runs, mb.horizon = uint32(left), horizon
 	}
 }
 
-// empty removes all messages of a mailbox that is about to go.
+// empty removes all messages from a mailbox that is about to be deleted.
 func (m *machine) empty(mb *mailbox) {
 	in := m.span(mb, []UIDRange{{1, mb.UIDNext}})
 	for len(in.uids) > 0 {
-		for _, msg := range m.t.messages(&in, sliceRows) {
+		for _, msg := range m.t.messages(&in, batchRows) {
 			m.discard(mb, &msg)
 		}
 	}

@@ -9,15 +9,15 @@ import (
 
 const allSystemFlags = covey.Seen | covey.Answered | covey.Flagged | covey.Deleted | covey.Draft
 
-// checkFlags returns flags as they are kept: sorted, each once. A keyword must
-// be an IMAP atom (RFC 9051 section 9).
+// checkFlags validates f and returns it in stored form, sorted and without duplicates. A keyword
+// must be an IMAP atom (RFC 9051 section 9).
 func checkFlags(f covey.Flags) (covey.Flags, error) {
 	if len(f.Keywords) > covey.MaxKeywords {
 		return covey.Flags{}, tooManyKeywords()
 	}
 	for _, k := range f.Keywords {
 		if len(k) > covey.MaxKeywordLength {
-			return covey.Flags{}, covey.Errorf(covey.Limit, "%w", covey.Boundf("keyword too long, at most %d octets", covey.MaxKeywordLength))
+			return covey.Flags{}, covey.Errorf(covey.Limit, "%w", covey.Boundf("keyword too long, at most %d bytes", covey.MaxKeywordLength))
 		}
 		if k == "" || strings.IndexFunc(k, notInAtom) >= 0 {
 			return covey.Flags{}, covey.Errorf(covey.Invalid, "keyword is not an atom")
@@ -37,10 +37,10 @@ func notInAtom(c rune) bool {
 	return c <= ' ' || c >= 0x7f || strings.ContainsRune(`(){%*"\]`, c)
 }
 
-// spell returns flags with their keywords spelled as they were first used in mb,
-// and mb's keywords with the new ones at the end. mb may be nil, one yet to be
-// made, and is not changed.
-func spell(mb *mailbox, f covey.Flags) (covey.Flags, []string, error) {
+// canonicalFlags returns f with each keyword capitalized as it was first used in mb, and mb's
+// keyword list with any new keywords appended. It does not modify mb, which is nil for a mailbox
+// that does not exist yet.
+func canonicalFlags(mb *mailbox, f covey.Flags) (covey.Flags, []string, error) {
 	f, err := checkFlags(f)
 	if err != nil {
 		return f, nil, err
@@ -70,15 +70,15 @@ func (m *machine) storeFlags(c *StoreFlags, r *Result) error {
 		return err
 	}
 	if c.Op > RemoveFlags {
-		return covey.Errorf(covey.Invalid, "flag operation %d", c.Op)
+		return covey.Errorf(covey.Invalid, "invalid flag operation %d", c.Op)
 	}
 	if c.Op == RemoveFlags {
 		c.Flags, err = checkFlags(c.Flags)
 	} else {
 		var keywords []string
-		c.Flags, keywords, err = spell(mb, c.Flags)
+		c.Flags, keywords, err = canonicalFlags(mb, c.Flags)
 		if err == nil && len(c.Flags.Keywords) > 0 {
-			err = m.keywordsFit(mb, c)
+			err = m.checkKeywordLimit(mb, c)
 		}
 		defer func() {
 			if r.ModSeq > 0 {
@@ -91,7 +91,7 @@ func (m *machine) storeFlags(c *StoreFlags, r *Result) error {
 	}
 	in := m.span(mb, c.UIDs)
 	for len(in.uids) > 0 {
-		for _, msg := range m.t.messages(&in, sliceRows) {
+		for _, msg := range m.t.messages(&in, batchRows) {
 			if c.Conditional && msg.ModSeq > c.UnchangedSince {
 				r.Conflicts = appendUID(r.Conflicts, msg.UID)
 				continue
@@ -103,8 +103,7 @@ func (m *machine) storeFlags(c *StoreFlags, r *Result) error {
 	return nil
 }
 
-// storeOne changes the flags of a message, with the ModSeq that the command's
-// first change gets.
+// storeOne changes the flags of one message. All messages changed by a command share one ModSeq.
 func (m *machine) storeOne(mb *mailbox, c *StoreFlags, msg *Message, r *Result) {
 	flags := c.result(msg.Flags)
 	if flags.Equal(msg.Flags) {
@@ -117,8 +116,8 @@ func (m *machine) storeOne(mb *mailbox, c *StoreFlags, msg *Message, r *Result) 
 	m.countFlags(mb, flags.System, 1)
 	msg.Flags, msg.ModSeq = flags, r.ModSeq
 	m.t.setFlags(mb.ID, msg)
-	mb.recent.add(msg.ModSeq, msg.UID)
-	m.uidIndexes.mark(mb.ID, msg.UID, flags.System)
+	mb.changeLog.add(msg.ModSeq, msg.UID)
+	m.uidIndexes.updateSeen(mb.ID, msg.UID, flags.System)
 }
 
 func (c *StoreFlags) result(f covey.Flags) covey.Flags {
@@ -131,11 +130,11 @@ func (c *StoreFlags) result(f covey.Flags) covey.Flags {
 	return c.Flags
 }
 
-// keywordsFit reports whether no message would hold too many keywords.
-func (m *machine) keywordsFit(mb *mailbox, c *StoreFlags) error {
+// checkKeywordLimit returns an error if c would give any message too many keywords.
+func (m *machine) checkKeywordLimit(mb *mailbox, c *StoreFlags) error {
 	in := m.span(mb, c.UIDs)
 	for c.Op == AddFlags && len(in.uids) > 0 {
-		for _, msg := range m.t.messages(&in, sliceRows) {
+		for _, msg := range m.t.messages(&in, batchRows) {
 			if len(c.result(msg.Flags).Keywords) > covey.MaxKeywords {
 				return tooManyKeywords()
 			}
@@ -144,8 +143,8 @@ func (m *machine) keywordsFit(mb *mailbox, c *StoreFlags) error {
 	return nil
 }
 
-// span returns those of uids that mb may hold now; what a command adds to mb is
-// not in it.
+// span returns a span of uids, limited to those that mb has assigned so far. It therefore excludes
+// messages that the current command adds.
 func (m *machine) span(mb *mailbox, uids []UIDRange) span {
-	return span{mailbox: mb.ID, uids: normalise(uids, mb.UIDNext-1)}
+	return span{mailbox: mb.ID, uids: normalize(uids, mb.UIDNext-1)}
 }

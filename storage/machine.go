@@ -12,60 +12,60 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// sliceRows is how many messages a command or a reader takes from the tables at
-// a time.
-const sliceRows = 256
+// batchRows is the number of messages that a command or reader fetches from the tables at a time.
+const batchRows = 256
 
-// A machine applies commands to tables. What it does is a function of the
-// tables, its own fields and the command: no clock, no chance, no order of a
-// map. Each command is judged in full before it changes anything.
+// A machine is the state machine that applies commands to tables. It is deterministic: its behavior
+// depends only on the tables, its own fields and the command, never on the clock, randomness or map
+// order. Each command is fully validated before it changes anything.
 type machine struct {
 	t           tables
 	meta        meta
 	uploads     uploads
 	unconfirmed unconfirmed
-	confirmed   confirmedPlaces
+	confirmed   confirmedPlacements
 	queue       queue
 	outgoing    outgoingTotal
 	uidIndexes  uidIndexes
-	headed      covey.BodyID // no body up to here waits for a heading, as a reader found out
+	scannedUpto covey.BodyID // cache for readers: no body up to this one needs a heading
 	hashes      runhash.History
-	installed   []byte // what the last Install was given; not replicated
-	filtered    *filtered
+	installed   []byte // meta argument of the last Install; not replicated
+	filtered    *filteredSet
 
-	entry   seglog.Command // being applied
-	changed int            // messages that the command changed and its result does not list
-	touched []touch        // by the command being applied
-	scratch []byte         // for fold
+	entry   seglog.Command // the command being applied
+	changed int            // messages changed by the command but not listed in its result
+	touched []touch        // mailboxes changed by the command
+	scratch []byte         // buffer for updateHash
 	extent  [1]seglog.Extent
 	digest  *xxhash.Digest
 }
 
-// A touch is a mailbox that a command changed; 0: the list of them.
+// A touch identifies a mailbox that a command changed. Mailbox 0 stands for the account's mailbox
+// list.
 type touch struct {
 	account covey.AccountID
 	mailbox covey.MailboxID
 }
 
-// meta is what a shard knows of itself.
+// meta is the shard-wide replicated state.
 type meta struct {
 	applied     uint64          // index of the last command applied
-	hash        uint64          // over all commands applied and their results
-	clock       int64           // the latest command time seen, in seconds; never goes back
-	lastMailbox covey.MailboxID // the last that was given out
-	headings
+	hash        uint64          // running hash of all applied commands and their results
+	clock       int64           // latest command time, in Unix seconds; never decreases
+	lastMailbox covey.MailboxID // the most recently assigned mailbox ID
+	threadingMeta
 }
 
-// latestClock keeps room above the clock in the 32 bits of UIDVALIDITY, however
-// wrong a node's clock may be.
-const latestClock = 0xf0000000
+// maxClock caps the shard's clock, so that 32-bit UIDVALIDITY values remain available no matter how
+// wrong a node's clock is.
+const maxClock = 0xf0000000
 
 func newMachine(t tables) *machine {
-	return &machine{t: t, uploads: newUploads(), unconfirmed: newUnconfirmed(), queue: newQueue(), uidIndexes: newUIDIndexes(), filtered: newFiltered(), digest: xxhash.New()}
+	return &machine{t: t, uploads: newUploads(), unconfirmed: newUnconfirmed(), queue: newQueue(), uidIndexes: newUIDIndexes(), filtered: newFilteredSet(), digest: xxhash.New()}
 }
 
-// apply applies one command. The error is of data that cannot be decoded; a
-// fault of the tables is left for the caller to look at.
+// apply applies one command. It returns an error only if the command cannot be decoded. The caller
+// must check the tables for errors.
 func (m *machine) apply(e seglog.Command) (*Result, error) {
 	cmd, err := Decode(e.Data)
 	if err != nil {
@@ -75,8 +75,8 @@ func (m *machine) apply(e seglog.Command) (*Result, error) {
 	r := m.run(cmd)
 	m.entry.Data = nil
 	m.meta.applied = e.Index
-	e.Data = e.Data[:len(e.Data)-summed(cmd)]
-	m.fold(e, r)
+	e.Data = e.Data[:len(e.Data)-trailingBodyLen(cmd)]
+	m.updateHash(e, r)
 	return r, nil
 }
 
@@ -131,9 +131,9 @@ func (m *machine) run(cmd Command) *Result {
 	return &r
 }
 
-// summed returns how many octets of a body an encoded command ends with: the
-// checksum in front of them speaks for them.
-func summed(cmd Command) int {
+// trailingBodyLen returns the number of body bytes at the end of an encoded command. They are left
+// out of the running hash, because the checksum before them already covers them.
+func trailingBodyLen(cmd Command) int {
 	switch c := cmd.(type) {
 	case Chunk:
 		return len(c.Data)
@@ -145,9 +145,9 @@ func summed(cmd Command) int {
 	return 0
 }
 
-// fold adds a command and its result to the running hash. Where its bytes lie is
-// no part of it, nor is the wording of an error.
-func (m *machine) fold(e seglog.Command, r *Result) {
+// updateHash adds a command and its result to the running hash. The command's location in the log
+// and the text of an error are not included.
+func (m *machine) updateHash(e seglog.Command, r *Result) {
 	b := wire.AppendUint(m.scratch[:0], m.meta.hash)
 	b = wire.AppendUint(b, e.Index)
 	if r.Err != nil {
@@ -176,23 +176,22 @@ func (m *machine) fold(e seglog.Command, r *Result) {
 	m.hashes.Add(e.Index, m.meta.hash)
 }
 
-// tick moves the shard's clock to a command's time, if that is later, and drops
-// what has expired.
+// tick advances the shard's clock to t, if t is later, and drops expired uploads and deliveries.
 func (m *machine) tick(t time.Time) {
-	m.meta.clock = max(m.meta.clock, min(t.Unix(), latestClock))
+	m.meta.clock = max(m.meta.clock, min(t.Unix(), maxClock))
 	m.expireUploads()
 	m.unconfirmed.expire(m.meta.clock)
 }
 
-// touch notes that a mailbox changed, for Config.Changed.
+// touch records a change to a mailbox, for Config.Changed.
 func (m *machine) touch(mb *mailbox) {
 	m.touched = append(m.touched, touch{mb.Account, mb.ID})
 }
 
-// relist notes that the account's list of mailboxes or of subscriptions changed.
-func (m *machine) relist(id covey.AccountID) { m.touched = append(m.touched, touch{account: id}) }
+// touchList records a change to the account's list of mailboxes or subscriptions.
+func (m *machine) touchList(id covey.AccountID) { m.touched = append(m.touched, touch{account: id}) }
 
-// find returns a mailbox that can be selected, by the id a session holds.
+// find returns the account's selectable mailbox with the given ID.
 func (m *machine) find(a covey.AccountID, id covey.MailboxID) (*mailbox, error) {
 	mb := m.t.mailbox(id)
 	if mb == nil || mb.Account != a || mb.NoSelect {
@@ -201,7 +200,7 @@ func (m *machine) find(a covey.AccountID, id covey.MailboxID) (*mailbox, error) 
 	return mb, nil
 }
 
-// named returns a mailbox that can be selected, nil if there is none.
+// named returns the account's selectable mailbox with the given name, or nil.
 func (m *machine) named(a covey.AccountID, name string) *mailbox {
 	if mb := m.t.mailboxNamed(a, name); mb != nil && !mb.NoSelect {
 		return mb
@@ -209,48 +208,48 @@ func (m *machine) named(a covey.AccountID, name string) *mailbox {
 	return nil
 }
 
-// A target is the mailbox that a command puts messages into: one there is, or a
-// default folder that is made when the command is sure to succeed.
+// A target is the destination mailbox of a command. It either exists or is a default folder that
+// will be created once the command is certain to succeed.
 type target struct {
-	account covey.AccountID
-	name    string
-	have    *mailbox
+	account  covey.AccountID
+	name     string
+	existing *mailbox
 }
 
-// target finds the destination called name. NotFound if there is none.
+// target looks up a destination by name. It returns NotFound if there is none.
 func (m *machine) target(a covey.AccountID, name string) (target, error) {
 	if a == 0 {
-		return target{}, covey.Errorf(covey.Invalid, "account 0")
+		return target{}, covey.Errorf(covey.Invalid, "missing account ID")
 	}
 	name, err := CleanName(name)
 	if err != nil {
 		return target{}, err
 	}
 	to := target{a, name, m.named(a, name)}
-	if _, ok := defaultFolder(name); to.have == nil && !ok {
+	if _, ok := defaultFolder(name); to.existing == nil && !ok {
 		return target{}, covey.Errorf(covey.NotFound, "mailbox %q of account %d", name, a)
 	}
 	return to, nil
 }
 
-// destination returns the mailbox, which it makes if need be.
+// destination returns the target's mailbox, creating it if necessary.
 func (m *machine) destination(to target) *mailbox {
-	if to.have != nil {
-		return to.have
+	if to.existing != nil {
+		return to.existing
 	}
-	return m.makeMailbox(to.account, to.name, NoUse)
+	return m.createWithParents(to.account, to.name, NoUse)
 }
 
-// room reports whether a destination can take n messages more.
-func (to target) room(n int) error {
-	const most = 1<<32 - 1
-	if to.have != nil && uint64(to.have.UIDNext)+uint64(n) > most {
-		return covey.Errorf(covey.Limit, "mailbox %d has given out its last UID", to.have.ID)
+// checkUIDSpace returns an error unless the target has n unused UIDs left.
+func (to target) checkUIDSpace(n int) error {
+	const maxUID = 1<<32 - 1
+	if to.existing != nil && uint64(to.existing.UIDNext)+uint64(n) > maxUID {
+		return covey.Errorf(covey.Limit, "mailbox %d has run out of UIDs", to.existing.ID)
 	}
 	return nil
 }
 
-// bump returns the ModSeq of a change that is being made to mb.
+// bump increments mb's HighestModSeq and returns the new value.
 func (m *machine) bump(mb *mailbox) covey.ModSeq {
 	mb.HighestModSeq++
 	m.t.countsChanged(mb)
@@ -258,41 +257,43 @@ func (m *machine) bump(mb *mailbox) covey.ModSeq {
 	return mb.HighestModSeq
 }
 
-// put adds a message to mb under its next UID, which it returns.
+// put adds a message to mb and returns the UID assigned to it.
 func (m *machine) put(mb *mailbox, msg *Message) covey.UID {
 	msg.UID = mb.UIDNext
 	mb.UIDNext++
 	if msg.Conversation == 0 && max(mb.Recent, 1) == msg.UID {
-		mb.Recent = mb.UIDNext // it is of a release that knew of no recent messages: none of its mail is
+		mb.Recent = mb.UIDNext // logged by a release without \Recent support, so never recent
 	}
 	m.count(mb, msg, 1)
 	m.t.addMessage(mb.ID, msg)
-	mb.recent.add(msg.ModSeq, msg.UID)
+	mb.changeLog.add(msg.ModSeq, msg.UID)
 	m.uidIndexes.add(mb.ID, msg.UID)
 	return msg.UID
 }
 
-// remove drops a message that mb holds. What else refers to it is the caller's affair.
+// remove removes a message from mb. The caller is responsible for its body reference and
+// conversation.
 func (m *machine) remove(mb *mailbox, msg *Message) {
 	m.count(mb, msg, -1)
 	m.t.dropMessage(mb.ID, msg)
 }
 
-// discard drops a message that mb holds, with all that is there for this message alone.
+// discard removes a message from mb, along with any data that only this message used.
 func (m *machine) discard(mb *mailbox, msg *Message) {
 	m.remove(mb, msg)
 	if id := msg.Conversation; id > 0 && !m.t.hasMessages(id) {
-		refs, _ := m.referencesOf(msg.Body) // read without error when it came
-		m.t.forget(mb.Account, id, refs)
+		refs, _ := m.referencesOf(msg.Body) // validated when the message was stored
+		m.t.unindexConversation(mb.Account, id, refs)
 	}
 	m.t.ref(msg.Body, -1)
 }
 
-// count adds sign times a message to the counts of its mailbox and account.
+// count adds a message to (sign 1) or subtracts it from (sign -1) the counters of its mailbox and
+// account.
 func (m *machine) count(mb *mailbox, msg *Message, sign int) {
 	a := m.t.account(mb.Account)
 	if a == nil {
-		return // a fault, or a broken invariant that Check will find
+		return // a table error, or a broken invariant that Check will report
 	}
 	size := int64(sign) * msg.Size
 	mb.Messages += uint32(sign)
@@ -312,14 +313,14 @@ func (m *machine) countFlags(mb *mailbox, f covey.SystemFlags, sign int) {
 	}
 }
 
-// withinQuota reports whether an account may hold size bytes more.
-func (m *machine) withinQuota(id covey.AccountID, size, quota int64) error {
+// checkQuota returns an error if adding size bytes would put the account over quota.
+func (m *machine) checkQuota(id covey.AccountID, size, quota int64) error {
 	var used int64
 	if a := m.t.account(id); a != nil {
 		used = a.bytes
 	}
 	if quota > 0 && used+size > quota {
-		return covey.Errorf(covey.OverQuota, "account %d: %w", id, covey.Boundf("quota exceeded: the account holds %d of %d bytes", used, quota))
+		return covey.Errorf(covey.OverQuota, "account %d: %w", id, covey.Boundf("quota exceeded: the account uses %d of %d bytes", used, quota))
 	}
 	return nil
 }

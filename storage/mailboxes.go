@@ -7,30 +7,29 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// MaxSubscriptions bounds the names that one account is subscribed to by its own
-// commands; making a default folder subscribes to it whatever the number.
+// MaxSubscriptions limits an account's explicit subscriptions. Creating a default folder subscribes
+// to it regardless of this limit.
 const MaxSubscriptions = 10000
 
-// public returns the row as readers see it; the caller's own.
+// public returns a copy of the row for readers.
 func (mb *mailbox) public() Mailbox {
 	p := mb.Mailbox
 	p.Keywords = slices.Clone(p.Keywords)
 	return p
 }
 
-// makeMailbox makes a mailbox that can be selected, and the levels above it that
-// are missing; in place of a name that cannot be, if there is one. A default
-// folder gets its own use.
-func (m *machine) makeMailbox(a covey.AccountID, name string, use SpecialUse) *mailbox {
+// createWithParents creates a selectable mailbox and any missing ancestors, replacing a \Noselect
+// placeholder of the same name. A default folder always gets its standard special use.
+func (m *machine) createWithParents(a covey.AccountID, name string, use SpecialUse) *mailbox {
 	for level := range parents(name) {
 		if m.t.mailboxNamed(a, level) == nil {
-			m.makeOne(a, level, NoUse)
+			m.createOne(a, level, NoUse)
 		}
 	}
-	return m.makeOne(a, name, use)
+	return m.createOne(a, name, use)
 }
 
-func (m *machine) makeOne(id covey.AccountID, name string, use SpecialUse) *mailbox {
+func (m *machine) createOne(id covey.AccountID, name string, use SpecialUse) *mailbox {
 	a := m.t.account(id)
 	if a == nil {
 		a = &account{id: id}
@@ -52,12 +51,12 @@ func (m *machine) makeOne(id covey.AccountID, name string, use SpecialUse) *mail
 		UIDValidity: a.lastValidity, UIDNext: 1, HighestModSeq: 1,
 	}}
 	m.t.putMailbox(mb)
-	m.relist(id)
+	m.touchList(id)
 	m.touch(mb)
 	return mb
 }
 
-// hide notes that a default folder was deleted.
+// hide records that a default folder was deleted.
 func (a *account) hide(name string) {
 	if _, ok := defaultFolder(name); ok && !slices.Contains(a.hidden, name) {
 		a.hidden = append(a.hidden, name)
@@ -65,18 +64,19 @@ func (a *account) hide(name string) {
 	}
 }
 
-// show notes that a default folder is there. It is subscribed to, as it was shown
-// before its first use, so that clients which list only subscriptions keep it.
+// show records that a default folder exists and subscribes to it. The folder was listed as
+// subscribed before its first use, and must not disappear from clients that list only
+// subscriptions.
 func (m *machine) show(a *account, name string) {
 	a.hidden = slices.DeleteFunc(a.hidden, func(h string) bool { return h == name })
 	if len(a.hidden) == 0 {
-		a.hidden = nil // as it comes from a database
+		a.hidden = nil // match what the database returns
 	}
 	m.t.subscribe(a.id, name)
 }
 
-// missing returns how many rows makeMailbox would add for name.
-func (m *machine) missing(a covey.AccountID, name string) int {
+// countMissing returns the number of rows that createWithParents would add for name.
+func (m *machine) countMissing(a covey.AccountID, name string) int {
 	n := 0
 	for level := range parents(name) {
 		if m.t.mailboxNamed(a, level) == nil {
@@ -96,7 +96,7 @@ func (m *machine) create(c *CreateMailbox, r *Result) error {
 		return err
 	}
 	if c.Account == 0 || c.Use > Archive {
-		return covey.Errorf(covey.Invalid, "mailbox with use %d of account %d", c.Use, c.Account)
+		return covey.Errorf(covey.Invalid, "invalid special use %d or account %d", c.Use, c.Account)
 	}
 	if mb := m.named(c.Account, name); mb != nil {
 		if !c.IfMissing {
@@ -105,15 +105,15 @@ func (m *machine) create(c *CreateMailbox, r *Result) error {
 		r.Mailbox = mb.public()
 		return nil
 	}
-	have := 0
+	count := 0
 	if a := m.t.account(c.Account); a != nil {
-		have = a.mailboxes
+		count = a.mailboxes
 	}
-	if c.Most > 0 && have+m.missing(c.Account, name) > int(c.Most) {
+	if c.Most > 0 && count+m.countMissing(c.Account, name) > int(c.Most) {
 		return covey.Errorf(covey.Limit, "account %d: %w", c.Account, covey.Boundf("too many mailboxes, at most %d", c.Most))
 	}
 	m.tick(c.Time)
-	mb := m.makeMailbox(c.Account, name, c.Use)
+	mb := m.createWithParents(c.Account, name, c.Use)
 	r.Mailbox, r.ModSeq = mb.public(), mb.HighestModSeq
 	return nil
 }
@@ -131,23 +131,23 @@ func (m *machine) delete(c *DeleteMailbox) error {
 	if mb == nil {
 		return m.hideUnused(c.Account, name)
 	}
-	below := m.t.mailboxes(c.Account, name)
-	if mb.NoSelect && len(below) > 0 {
-		return covey.Errorf(covey.Denied, "mailbox %q has others below it", name)
+	children := m.t.mailboxes(c.Account, name)
+	if mb.NoSelect && len(children) > 0 {
+		return covey.Errorf(covey.Denied, "mailbox %q has children", name)
 	}
 	m.empty(mb)
 	m.drop(mb)
-	if len(below) > 0 {
-		m.makeName(c.Account, name)
+	if len(children) > 0 {
+		m.createPlaceholder(c.Account, name)
 	} else {
 		m.prune(c.Account, parent(name))
 	}
 	return nil
 }
 
-// hideUnused deletes a default folder that is shown and was never used.
+// hideUnused deletes a default folder that is listed but has never been created.
 func (m *machine) hideUnused(id covey.AccountID, name string) error {
-	if !m.showsUnused(id, name) {
+	if !m.isUnusedDefault(id, name) {
 		return covey.Errorf(covey.NotFound, "mailbox %q of account %d", name, id)
 	}
 	a := m.t.account(id)
@@ -156,13 +156,13 @@ func (m *machine) hideUnused(id covey.AccountID, name string) error {
 	}
 	a.hide(name)
 	m.t.putAccount(a)
-	m.relist(id)
+	m.touchList(id)
 	return nil
 }
 
-// showsUnused reports whether name is a default folder that is shown to the
-// account though it does not exist.
-func (m *machine) showsUnused(id covey.AccountID, name string) bool {
+// isUnusedDefault reports whether name is a default folder that is listed for the account but has
+// not been created.
+func (m *machine) isUnusedDefault(id covey.AccountID, name string) bool {
 	_, ok := defaultFolder(name)
 	a := m.t.account(id)
 	return ok && id != 0 && m.t.mailboxNamed(id, name) == nil && (a == nil || !slices.Contains(a.hidden, name))
@@ -175,15 +175,14 @@ func (m *machine) drop(mb *mailbox) {
 		a.hide(mb.Name)
 		m.t.putAccount(a)
 	}
-	m.relist(mb.Account)
+	m.touchList(mb.Account)
 	m.touch(mb)
 	m.uidIndexes.drop(mb.ID)
 	m.t.dropMailbox(mb)
 }
 
-// makeName makes a name that cannot be selected, under an id that no session
-// holds.
-func (m *machine) makeName(id covey.AccountID, name string) {
+// createPlaceholder creates a \Noselect name. It gets a new ID, so no session refers to it.
+func (m *machine) createPlaceholder(id covey.AccountID, name string) {
 	if a := m.t.account(id); a != nil {
 		a.mailboxes++
 	}
@@ -193,8 +192,7 @@ func (m *machine) makeName(id covey.AccountID, name string) {
 	}})
 }
 
-// prune drops names that cannot be selected and have nothing below them any
-// more, from name upwards.
+// prune removes childless \Noselect placeholders, starting at name and moving up the hierarchy.
 func (m *machine) prune(id covey.AccountID, name string) {
 	for ; name != ""; name = parent(name) {
 		mb := m.t.mailboxNamed(id, name)
@@ -222,14 +220,14 @@ func (m *machine) rename(c *RenameMailbox) error {
 		return m.renameInbox(c, to)
 	}
 	if strings.HasPrefix(to, from+"/") || to == from {
-		return covey.Errorf(covey.Denied, "mailbox %q cannot go below itself", from)
+		return covey.Errorf(covey.Denied, "mailbox %q cannot be moved into itself", from)
 	}
-	if m.t.mailboxNamed(c.Account, from) == nil && !m.showsUnused(c.Account, from) {
+	if m.t.mailboxNamed(c.Account, from) == nil && !m.isUnusedDefault(c.Account, from) {
 		return covey.Errorf(covey.NotFound, "mailbox %q of account %d", from, c.Account)
 	}
 	for _, mb := range m.t.mailboxes(c.Account, from) {
 		if _, err := CleanName(to + mb.Name[len(from):]); err != nil {
-			return covey.Errorf(covey.Limit, "rename %q: %w", from, covey.Boundf("a mailbox below would have too long a name, at most %d octets and %d levels", MaxNameLength, MaxNameDepth))
+			return covey.Errorf(covey.Limit, "rename %q: %w", from, covey.Boundf("a child mailbox name would be too long, at most %d bytes and %d levels", MaxNameLength, MaxNameDepth))
 		}
 	}
 	m.tick(c.Time)
@@ -237,18 +235,18 @@ func (m *machine) rename(c *RenameMailbox) error {
 	return nil
 }
 
-// renameTree gives a mailbox and all below it new names.
+// renameTree renames a mailbox and its descendants.
 func (m *machine) renameTree(id covey.AccountID, from, to string) {
 	mb := m.t.mailboxNamed(id, from)
 	if mb == nil {
-		mb = m.makeMailbox(id, from, NoUse)
+		mb = m.createWithParents(id, from, NoUse)
 	}
-	if up := parent(to); up != "" && m.t.mailboxNamed(id, up) == nil {
-		m.makeMailbox(id, up, NoUse)
+	if parentName := parent(to); parentName != "" && m.t.mailboxNamed(id, parentName) == nil {
+		m.createWithParents(id, parentName, NoUse)
 	}
 	a := m.t.account(id)
 	if a == nil {
-		return // a fault, or a broken invariant that Check will find
+		return // a table error, or a broken invariant that Check will report
 	}
 	a.hide(from)
 	if use, ok := defaultFolder(to); ok && !mb.NoSelect {
@@ -256,34 +254,34 @@ func (m *machine) renameTree(id covey.AccountID, from, to string) {
 		m.show(a, to)
 	}
 	m.t.putAccount(a)
-	m.relist(id)
-	for _, one := range append(m.t.mailboxes(id, from), mb) {
-		one.Name = to + one.Name[len(from):]
-		m.t.putMailbox(one)
-		m.touch(one)
+	m.touchList(id)
+	for _, renamed := range append(m.t.mailboxes(id, from), mb) {
+		renamed.Name = to + renamed.Name[len(from):]
+		m.t.putMailbox(renamed)
+		m.touch(renamed)
 	}
 	m.prune(id, parent(from))
 }
 
-// renameInbox moves what INBOX holds into a new mailbox (RFC 9051 section 6.3.6).
+// renameInbox moves the messages in INBOX to a new mailbox (RFC 9051 section 6.3.6).
 func (m *machine) renameInbox(c *RenameMailbox, to string) error {
 	if c.Account == 0 {
-		return covey.Errorf(covey.Invalid, "account 0")
+		return covey.Errorf(covey.Invalid, "missing account ID")
 	}
 	m.tick(c.Time)
 	from := m.named(c.Account, Inbox)
 	if from == nil {
-		from = m.makeMailbox(c.Account, Inbox, NoUse)
+		from = m.createWithParents(c.Account, Inbox, NoUse)
 	}
-	dest := m.makeMailbox(c.Account, to, NoUse)
+	dest := m.createWithParents(c.Account, to, NoUse)
 	if from.Messages == 0 {
 		return nil
 	}
 	m.bump(dest)
 	var r Result
-	gone := m.copyAll(transfer{m.span(from, []UIDRange{{1, from.UIDNext}}), from, dest, true}, &r)
+	moved := m.copyAll(transfer{m.span(from, []UIDRange{{1, from.UIDNext}}), from, dest, true}, &r)
 	m.bump(from)
-	m.noteExpunged(from, gone)
+	m.recordExpunged(from, moved)
 	return nil
 }
 
@@ -294,17 +292,17 @@ func (m *machine) subscribe(c *Subscribe) error {
 		return err
 	}
 	if c.Account == 0 {
-		return covey.Errorf(covey.Invalid, "account 0")
+		return covey.Errorf(covey.Invalid, "missing account ID")
 	}
 	if !c.On {
-		m.relist(c.Account)
+		m.touchList(c.Account)
 		m.t.unsubscribe(c.Account, name)
 		return nil
 	}
 	if n := len(m.t.subscriptions(c.Account)); n >= MaxSubscriptions {
 		return covey.Errorf(covey.Limit, "account %d: %w", c.Account, covey.Boundf("too many subscriptions, at most %d", MaxSubscriptions))
 	}
-	m.relist(c.Account)
+	m.touchList(c.Account)
 	m.t.subscribe(c.Account, name)
 	return nil
 }

@@ -10,43 +10,42 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// OpenMemory returns an empty shard that lives in memory: the reference that
-// other implementations are held against, and what tests run on. Config.Path is
-// not looked at. A checkpoint of it is nothing; once closed it is gone.
+// OpenMemory returns an empty in-memory shard. It is the reference for other implementations and is
+// used in tests. Config.Path is ignored, checkpoints do nothing, and the data is lost on Close.
 func OpenMemory(cfg Config) State {
 	m := newMachine(newMemory())
 	m.hashes.Add(0, 0)
 	return newShard(cfg, m)
 }
 
-// memory is tables in maps. It never has a fault.
+// memory implements tables with maps. It never fails.
 type memory struct {
-	accounts  map[covey.AccountID]*account
-	boxes     map[covey.MailboxID]*memoryBox
-	byAccount map[covey.AccountID]*memoryAccount
-	bodies    map[covey.BodyID]*memoryBody
-	outbox    map[uint64]*OutgoingMessage
-	talks     memoryConversations
-	notes     map[recordID]Record
-	used      usage
+	accounts      map[covey.AccountID]*account
+	boxes         map[covey.MailboxID]*memoryBox
+	byAccount     map[covey.AccountID]*memoryAccount
+	bodies        map[covey.BodyID]*memoryBody
+	outbound      map[uint64]*OutgoingMessage
+	conversations memoryConversations
+	recordsByID   map[recordID]Record
+	used          usage
 }
 
-// A memoryAccount is what an account has under names.
+// A memoryAccount indexes an account's mailboxes and subscriptions by name.
 type memoryAccount struct {
 	boxes         map[string]*mailbox
 	subscriptions map[string]bool
 }
 
-// A memoryBox is a mailbox and what it holds.
+// A memoryBox is a mailbox and its contents.
 type memoryBox struct {
 	row      *mailbox
-	name     string    // as putMailbox last saw it
-	messages []Message // by UID, without summaries
-	gone     []gone    // by ModSeq
+	name     string        // the name at the last putMailbox
+	messages []Message     // sorted by UID, without summaries
+	expunged []expungedRun // sorted by ModSeq
 }
 
-// gone is one run of expunged UIDs.
-type gone struct {
+// An expungedRun is one range of expunged UIDs.
+type expungedRun struct {
 	modSeq covey.ModSeq
 	uids   UIDRange
 }
@@ -61,14 +60,14 @@ type memoryBody struct {
 
 func newMemory() *memory {
 	return &memory{
-		accounts:  map[covey.AccountID]*account{},
-		boxes:     map[covey.MailboxID]*memoryBox{},
-		byAccount: map[covey.AccountID]*memoryAccount{},
-		bodies:    map[covey.BodyID]*memoryBody{},
-		outbox:    map[uint64]*OutgoingMessage{},
-		talks:     newMemoryConversations(),
-		notes:     map[recordID]Record{},
-		used:      usage{},
+		accounts:      map[covey.AccountID]*account{},
+		boxes:         map[covey.MailboxID]*memoryBox{},
+		byAccount:     map[covey.AccountID]*memoryAccount{},
+		bodies:        map[covey.BodyID]*memoryBody{},
+		outbound:      map[uint64]*OutgoingMessage{},
+		conversations: newMemoryConversations(),
+		recordsByID:   map[recordID]Record{},
+		used:          usage{},
 	}
 }
 
@@ -152,13 +151,13 @@ func (t *memory) unsubscribe(id covey.AccountID, name string) {
 	}
 }
 
-// find returns where in a mailbox's messages uid is or would be.
+// find returns the index in b.messages at which uid is, or would be inserted.
 func (b *memoryBox) find(uid covey.UID) int {
 	i, _ := slices.BinarySearchFunc(b.messages, uid, func(m Message, uid covey.UID) int { return cmp.Compare(m.UID, uid) })
 	return i
 }
 
-func (t *memory) messages(in *span, most int) []Message {
+func (t *memory) messages(in *span, limit int) []Message {
 	b := t.boxes[in.mailbox]
 	if b == nil {
 		in.uids = nil
@@ -172,7 +171,7 @@ func (t *memory) messages(in *span, most int) []Message {
 			if m.ModSeq <= in.since {
 				continue
 			}
-			if len(list) == most {
+			if len(list) == limit {
 				in.uids[0].First = m.UID
 				return list
 			}
@@ -201,7 +200,7 @@ func (t *memory) addMessage(id covey.MailboxID, msg *Message) {
 	m.Prefix = slices.Clone(m.Prefix)
 	m.Flags.Keywords = slices.Clone(m.Flags.Keywords)
 	t.boxes[id].messages = append(t.boxes[id].messages, m)
-	t.talks.messages[m.Conversation]++
+	t.conversations.messages[m.Conversation]++
 }
 
 func (t *memory) setFlags(id covey.MailboxID, msg *Message) {
@@ -214,7 +213,7 @@ func (t *memory) setFlags(id covey.MailboxID, msg *Message) {
 func (t *memory) dropMessage(id covey.MailboxID, msg *Message) {
 	b := t.boxes[id]
 	i := b.find(msg.UID)
-	t.talks.messages[b.messages[i].Conversation]--
+	t.conversations.messages[b.messages[i].Conversation]--
 	b.messages = slices.Delete(b.messages, i, i+1)
 }
 
@@ -241,23 +240,23 @@ func (t *memory) firstUnseen(id covey.MailboxID, from covey.UID, _ uint32) covey
 func (t *memory) addExpunged(id covey.MailboxID, s covey.ModSeq, uids []UIDRange) {
 	b := t.boxes[id]
 	for _, r := range uids {
-		b.gone = append(b.gone, gone{s, r})
+		b.expunged = append(b.expunged, expungedRun{s, r})
 	}
 }
 
 func (t *memory) trimExpunged(id covey.MailboxID, keep int) (int, covey.ModSeq) {
 	b := t.boxes[id]
-	if len(b.gone) <= keep {
-		return len(b.gone), b.row.horizon
+	if len(b.expunged) <= keep {
+		return len(b.expunged), b.row.horizon
 	}
-	last := b.gone[len(b.gone)-keep-1].modSeq
-	b.gone = slices.DeleteFunc(b.gone, func(g gone) bool { return g.modSeq <= last })
-	return len(b.gone), last
+	last := b.expunged[len(b.expunged)-keep-1].modSeq
+	b.expunged = slices.DeleteFunc(b.expunged, func(g expungedRun) bool { return g.modSeq <= last })
+	return len(b.expunged), last
 }
 
 func (t *memory) expunged(id covey.MailboxID, since covey.ModSeq) []UIDRange {
 	var list []UIDRange
-	for _, g := range t.boxes[id].gone {
+	for _, g := range t.boxes[id].expunged {
 		if g.modSeq > since {
 			list = append(list, g.uids)
 		}
@@ -294,11 +293,11 @@ func (t *memory) summary(id covey.BodyID) ([]byte, bool) {
 	return slices.Clone(b.summary), true
 }
 
-func (t *memory) putQueued(*Queued) {} // the machine has it
+func (t *memory) putQueued(*Queued) {} // the machine keeps the queue in memory
 
 func (t *memory) dropQueued(uint64) {}
 
-// count adds sign times the lengths of extents to what is live.
+// count adds the extents to (sign 1) or subtracts them from (sign -1) the segment usage.
 func (t *memory) count(list []seglog.Extent, sign int64) {
 	for _, e := range list {
 		t.used.count(e, sign)
@@ -315,7 +314,7 @@ func (t *memory) dropUpload(u *upload) {
 
 func (t *memory) live() map[uint64]Usage { return maps.Clone(t.used) }
 
-func (t *memory) residents(segment uint64, after covey.BodyID, most int) []covey.BodyID {
+func (t *memory) residents(segment uint64, after covey.BodyID, limit int) []covey.BodyID {
 	var list []covey.BodyID
 	for id, b := range t.bodies {
 		if id > after && slices.ContainsFunc(b.extents, func(e seglog.Extent) bool { return e.Segment == segment }) {
@@ -323,7 +322,7 @@ func (t *memory) residents(segment uint64, after covey.BodyID, most int) []covey
 		}
 	}
 	slices.Sort(list)
-	return list[:min(most, len(list))]
+	return list[:min(limit, len(list))]
 }
 
 func (t *memory) moveBody(id covey.BodyID, from, to []seglog.Extent) {
@@ -340,7 +339,7 @@ func (t *memory) moveChunk(_ *upload, _ uint32, from, to seglog.Extent) {
 func (t *memory) trim() {}
 
 func (t *memory) commit(m *machine) int {
-	m.unconfirmed.gone = nil
+	m.unconfirmed.forgotten = nil
 	return 0
 }
 
@@ -348,6 +347,6 @@ func (t *memory) checkpoint() {}
 
 func (t *memory) keepInMemory() {}
 
-func (t *memory) fault() error { return nil }
+func (t *memory) firstError() error { return nil }
 
 func (t *memory) close() error { return nil }

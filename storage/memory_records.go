@@ -10,7 +10,7 @@ import (
 )
 
 func (t *memory) record(id recordID, now int64) *Record {
-	r, ok := t.notes[id]
+	r, ok := t.recordsByID[id]
 	if !ok || r.expired(now) {
 		return nil
 	}
@@ -18,10 +18,10 @@ func (t *memory) record(id recordID, now int64) *Record {
 	return &r
 }
 
-func (t *memory) records(behind recordID, now int64, most int) []Record {
+func (t *memory) records(after recordID, now int64, limit int) []Record {
 	var list []Record
-	for id := range t.notes {
-		if id.account != behind.account || id.kind != behind.kind || id.key <= behind.key {
+	for id := range t.recordsByID {
+		if id.account != after.account || id.kind != after.kind || id.key <= after.key {
 			continue
 		}
 		if r := t.record(id, now); r != nil {
@@ -29,11 +29,11 @@ func (t *memory) records(behind recordID, now int64, most int) []Record {
 		}
 	}
 	slices.SortFunc(list, func(a, b Record) int { return cmp.Compare(a.Key, b.Key) })
-	return list[:min(most, len(list))]
+	return list[:min(limit, len(list))]
 }
 
 func (t *memory) countRecords(account covey.AccountID, kind RecordKind, now int64) (n int) {
-	for id, r := range t.notes {
+	for id, r := range t.recordsByID {
 		if id.account == account && (kind == 0 || id.kind == kind) && !r.expired(now) {
 			n++
 		}
@@ -41,10 +41,10 @@ func (t *memory) countRecords(account covey.AccountID, kind RecordKind, now int6
 	return n
 }
 
-func (t *memory) owed(behind recordID, now int64, most int) []Owed {
+func (t *memory) owed(after recordID, now int64, limit int) []Owed {
 	var list []Owed
-	for id := range t.notes {
-		if id.account < behind.account || id.account == behind.account && id.key <= behind.key {
+	for id := range t.recordsByID {
+		if id.account < after.account || id.account == after.account && id.key <= after.key {
 			continue
 		}
 		if r := t.record(id, now); r != nil && r.Kind == ReplyRecord && len(r.Value) > 0 {
@@ -54,38 +54,38 @@ func (t *memory) owed(behind recordID, now int64, most int) []Owed {
 	slices.SortFunc(list, func(a, b Owed) int {
 		return cmp.Or(cmp.Compare(a.Account, b.Account), cmp.Compare(a.Key, b.Key))
 	})
-	return list[:min(most, len(list))]
+	return list[:min(limit, len(list))]
 }
 
 func (t *memory) putRecord(account covey.AccountID, r *Record) {
-	own := *r
-	own.Value = bytes.Clone(r.Value)
-	if len(own.Value) == 0 {
-		own.Value = nil // as it comes from a database
+	stored := *r
+	stored.Value = bytes.Clone(r.Value)
+	if len(stored.Value) == 0 {
+		stored.Value = nil // match what the database returns
 	}
-	t.notes[recordID{account, r.Kind, r.Key}] = own
+	t.recordsByID[recordID{account, r.Kind, r.Key}] = stored
 }
 
-func (t *memory) dropRecord(id recordID) { delete(t.notes, id) }
+func (t *memory) dropRecord(id recordID) { delete(t.recordsByID, id) }
 
 func (t *memory) dropRecords(account covey.AccountID, kind RecordKind) {
-	maps.DeleteFunc(t.notes, func(id recordID, _ Record) bool {
+	maps.DeleteFunc(t.recordsByID, func(id recordID, _ Record) bool {
 		return id.account == account && (kind == 0 || id.kind == kind)
 	})
 }
 
-func (t *memory) expireRecords(now int64, most int) {
+func (t *memory) expireRecords(now int64, limit int) {
 	var old []recordID
-	for id, r := range t.notes {
+	for id, r := range t.recordsByID {
 		if r.expired(now) {
 			old = append(old, id)
 		}
 	}
 	slices.SortFunc(old, func(a, b recordID) int {
-		return cmp.Or(t.notes[a].Expires.Compare(t.notes[b].Expires),
+		return cmp.Or(t.recordsByID[a].Expires.Compare(t.recordsByID[b].Expires),
 			cmp.Compare(a.account, b.account), cmp.Compare(a.kind, b.kind), cmp.Compare(a.key, b.key))
 	})
-	for _, id := range old[:min(most, len(old))] {
-		delete(t.notes, id)
+	for _, id := range old[:min(limit, len(old))] {
+		delete(t.recordsByID, id)
 	}
 }

@@ -2,7 +2,7 @@ package storage
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// CompactorMetrics are what a Compactor reports.
+// CompactorMetrics holds the metrics of a Compactor.
 type CompactorMetrics struct {
 	Moved     prometheus.Counter
 	Removed   prometheus.Counter
@@ -10,20 +10,20 @@ type CompactorMetrics struct {
 	LiveBytes prometheus.Gauge
 }
 
-// NewCompactorMetrics returns metrics that are registered nowhere yet.
+// NewCompactorMetrics returns new, unregistered metrics.
 func NewCompactorMetrics() *CompactorMetrics {
 	return &CompactorMetrics{
 		Moved: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "covey_compact_moved_bytes_total", Help: "Bytes of live bodies copied forward in the log.",
+			Name: "covey_compact_moved_bytes_total", Help: "Bytes of live message bodies copied by log compaction.",
 		}),
 		Removed: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "covey_compact_removed_segments_total", Help: "Segments of the log removed.",
+			Name: "covey_compact_removed_segments_total", Help: "Log segments removed by compaction.",
 		}),
 		LogBytes: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "covey_log_bytes", Help: "Size of the log's segments, as of the last compaction pass.",
+			Name: "covey_log_bytes", Help: "Total size of the log segments, as of the last compaction pass.",
 		}),
 		LiveBytes: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "covey_log_live_bytes", Help: "Bytes of bodies that messages refer to, as of the last compaction pass.",
+			Name: "covey_log_live_bytes", Help: "Bytes of message bodies still in use, as of the last compaction pass.",
 		}),
 	}
 }
@@ -33,7 +33,7 @@ func (m *CompactorMetrics) Collectors() []prometheus.Collector {
 	return []prometheus.Collector{m.Moved, m.Removed, m.LogBytes, m.LiveBytes}
 }
 
-// ScrubberMetrics are what a Scrubber reports.
+// ScrubberMetrics holds the metrics of a Scrubber.
 type ScrubberMetrics struct {
 	Read     prometheus.Counter
 	Passes   prometheus.Counter
@@ -41,20 +41,20 @@ type ScrubberMetrics struct {
 	Failed   prometheus.Counter
 }
 
-// NewScrubberMetrics returns metrics that are registered nowhere yet.
+// NewScrubberMetrics returns new, unregistered metrics.
 func NewScrubberMetrics() *ScrubberMetrics {
 	return &ScrubberMetrics{
 		Read: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "covey_scrub_read_bytes_total", Help: "Bytes of bodies read and compared with their checksums by the scrubber.",
+			Name: "covey_scrub_read_bytes_total", Help: "Bytes of message bodies verified by the scrubber.",
 		}),
 		Passes: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "covey_scrub_passes_total", Help: "Times that the scrubber has read all bodies.",
+			Name: "covey_scrub_passes_total", Help: "Completed scrubber passes over all message bodies.",
 		}),
 		Repaired: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "covey_bodies_repaired_total", Help: "Damaged bodies that were replaced by what another replica had.",
+			Name: "covey_bodies_repaired_total", Help: "Corrupt message bodies repaired from another replica.",
 		}),
 		Failed: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "covey_bodies_unrepaired_total", Help: "Tries to repair a damaged body that failed, each time that it was met.",
+			Name: "covey_bodies_unrepaired_total", Help: "Failed attempts to repair a corrupt message body.",
 		}),
 	}
 }

@@ -8,42 +8,40 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Limits on the name of a mailbox.
+// Limits on mailbox names.
 const (
-	MaxNameLength  = 1000 // octets in all
-	MaxLevelLength = 255  // octets of one level
-	MaxNameDepth   = 32   // levels
+	MaxNameLength  = 1000 // bytes in the full name
+	MaxLevelLength = 255  // bytes in one hierarchy level
+	MaxNameDepth   = 32   // hierarchy levels
 )
 
-// CleanName checks the form of a mailbox name and returns it as it is kept: the
-// first level in upper case if it spells INBOX, all else as given. Names are
-// keys and never paths, so ".." is a name like others. The error is
-// covey.Invalid.
+// CleanName validates a mailbox name and returns its stored form, in which a first level that
+// matches INBOX is upper-cased and everything else is unchanged. Names are keys, never file paths,
+// so ".." has no special meaning. Errors are of kind covey.Invalid.
 func CleanName(s string) (string, error) {
 	if s == "" || len(s) > MaxNameLength || !utf8.ValidString(s) {
-		return "", covey.Errorf(covey.Invalid, "mailbox name of %d octets: %w", len(s), covey.Boundf("a mailbox name has 1 to %d octets of UTF-8", MaxNameLength))
+		return "", covey.Errorf(covey.Invalid, "mailbox name of %d bytes: %w", len(s), covey.Boundf("a mailbox name must be 1 to %d bytes of UTF-8", MaxNameLength))
 	}
 	if strings.IndexFunc(s, unicode.IsControl) >= 0 {
-		return "", covey.Errorf(covey.Invalid, "mailbox name holds a control character")
+		return "", covey.Errorf(covey.Invalid, "mailbox name contains a control character")
 	}
 	depth := 0
 	for level := range strings.SplitSeq(s, "/") {
 		if depth++; level == "" || len(level) > MaxLevelLength || depth > MaxNameDepth {
-			return "", covey.Errorf(covey.Invalid, "%w", covey.Boundf("a mailbox name has at most %d levels, each of 1 to %d octets", MaxNameDepth, MaxLevelLength))
+			return "", covey.Errorf(covey.Invalid, "%w", covey.Boundf("a mailbox name may have at most %d levels, each of 1 to %d bytes", MaxNameDepth, MaxLevelLength))
 		}
 	}
-	first, rest, below := strings.Cut(s, "/")
+	first, rest, hasChild := strings.Cut(s, "/")
 	switch {
 	case first == Inbox || !strings.EqualFold(first, Inbox):
 		return s, nil
-	case below:
+	case hasChild:
 		return Inbox + "/" + rest, nil
 	}
 	return Inbox, nil
 }
 
-// defaultFolder returns the use of the default folder called name, and whether
-// there is one.
+// defaultFolder reports whether name is a default folder and returns its special use.
 func defaultFolder(name string) (SpecialUse, bool) {
 	switch name {
 	case Inbox:
@@ -62,7 +60,7 @@ func defaultFolder(name string) (SpecialUse, bool) {
 	return NoUse, false
 }
 
-// parents calls yield for the levels above name, the highest first.
+// parents iterates over the ancestors of name, starting at the top level.
 func parents(name string) func(yield func(string) bool) {
 	return func(yield func(string) bool) {
 		for i := range len(name) {
@@ -73,7 +71,7 @@ func parents(name string) func(yield func(string) bool) {
 	}
 }
 
-// parent returns the name one level up, "" above the highest.
+// parent returns the name of the parent mailbox, or "" for a top-level name.
 func parent(name string) string {
 	return name[:max(0, strings.LastIndexByte(name, '/'))]
 }

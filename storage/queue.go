@@ -8,86 +8,86 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// Limits of a shard's queue; beyond, an Enqueue is refused with covey.Limit.
+// Limits of the cross-shard queue. An Enqueue fails with covey.Limit if the queue is full.
 const (
 	maxQueued     = 1 << 14 // deliveries
-	maxQueuedRest = 1 << 16 // recipients of all of them
-	maxQueuedText = 400     // octets of an address
+	maxQueuedRest = 1 << 16 // recipients of all queued deliveries
+	maxQueuedText = 400     // bytes in an address
 )
 
-// Enqueue puts the recipients of a delivery whose shards did not take it into the
-// queue of a shard that did. The body is the one that lies here, and stays as long
-// as the queue refers to it. A delivery that is there already is left as it is.
+// Enqueue adds a delivery to the cross-shard queue of a shard that has stored the message, on
+// behalf of recipients whose own shards could not store it. The queue refers to this shard's copy
+// of the body and keeps it alive. Enqueuing the same delivery again has no effect.
 //
-// NotFound: the delivery is not known here, or its message was removed since.
-// Limit: the queue is full.
+// It fails with NotFound if the delivery is unknown or its message has been deleted, and with Limit
+// if the queue is full.
 type Enqueue struct {
 	ID     covey.DeliveryID
-	Time   time.Time // as in the Deliver that failed elsewhere, as Hash is
+	Time   time.Time // Time and Hash are those of the Deliver that failed in the other shards
 	Hash   [16]byte
 	Sender string // reverse-path; empty for <>
 	Rest   []Rest // at least one
 }
 
-// A Rest is a recipient whose shard has yet to take a message.
+// A Rest is a remaining recipient, whose shard has not stored the message yet.
 type Rest struct {
 	Shard   covey.ShardID
 	Account covey.AccountID
 	Mailbox string // as in Recipient
-	Address string // of the account, when the message came
+	Address string // the account's address when the message arrived
 }
 
-// Dequeue takes recipients off a delivery in the queue; with the last of them it
-// goes. What is not there is passed over.
+// Dequeue removes recipients from a queued delivery, and removes the delivery when none remain.
+// Unknown deliveries and recipients are ignored.
 type Dequeue struct {
 	ID       covey.DeliveryID
 	Accounts []covey.AccountID
 }
 
-// A Queued is a delivery in the queue.
+// A Queued is a delivery in the cross-shard queue.
 type Queued struct {
 	Enqueue
-	Index     uint64       // of the command that put it there
-	Body      covey.BodyID // where its bytes and its summary are
-	Confirmed bool         // the positive reply reached the sender, who will not send the message again
+	Index     uint64       // log index of the command that queued it
+	Body      covey.BodyID // refers to its content and summary
+	Confirmed bool         // the sender received the 250 reply and will not resend
 }
 
-// A queue is the deliveries that wait, in the order in which they came.
+// A queue holds the deliveries waiting for other shards, in arrival order.
 type queue struct {
 	list []*Queued
 	byID map[covey.DeliveryID]*Queued
-	rest int // recipients in all
+	rest int // total number of recipients
 }
 
 func newQueue() queue { return queue{byID: map[covey.DeliveryID]*Queued{}} }
 
-func (q *queue) add(one *Queued) {
-	q.list = append(q.list, one)
-	q.byID[one.ID] = one
-	q.rest += len(one.Rest)
+func (q *queue) add(queued *Queued) {
+	q.list = append(q.list, queued)
+	q.byID[queued.ID] = queued
+	q.rest += len(queued.Rest)
 }
 
-func (q *queue) drop(one *Queued) {
-	i, _ := q.find(one.Index)
+func (q *queue) drop(queued *Queued) {
+	i, _ := q.find(queued.Index)
 	q.list = slices.Delete(q.list, i, i+1)
-	delete(q.byID, one.ID)
+	delete(q.byID, queued.ID)
 }
 
-// room reports whether the queue can take one more delivery, to n recipients.
-func (q *queue) room(n int) error {
+// checkCapacity returns an error unless the queue can hold another delivery with n recipients.
+func (q *queue) checkCapacity(n int) error {
 	if len(q.list) >= maxQueued || q.rest+n > maxQueuedRest {
-		return covey.Errorf(covey.Limit, "%w", covey.Boundf("too much mail waits in the queue, at most %d messages to %d recipients", maxQueued, maxQueuedRest))
+		return covey.Errorf(covey.Limit, "%w", covey.Boundf("the delivery queue is full, at most %d messages to %d recipients", maxQueued, maxQueuedRest))
 	}
 	return nil
 }
 
-// find returns where in the list an index is or would be.
+// find returns the position in q.list at which a log index is, or would be inserted.
 func (q *queue) find(index uint64) (int, bool) {
-	return slices.BinarySearchFunc(q.list, index, func(one *Queued, index uint64) int {
+	return slices.BinarySearchFunc(q.list, index, func(queued *Queued, index uint64) int {
 		switch {
-		case one.Index < index:
+		case queued.Index < index:
 			return -1
-		case one.Index > index:
+		case queued.Index > index:
 			return 1
 		}
 		return 0
@@ -102,38 +102,38 @@ func (m *machine) enqueue(c *Enqueue) error {
 	if err := c.check(); err != nil {
 		return err
 	}
-	if err := m.queue.room(len(c.Rest)); err != nil {
+	if err := m.queue.checkCapacity(len(c.Rest)); err != nil {
 		return err
 	}
 	body, ok := m.bodyOf(c.ID)
 	if !ok {
-		return covey.Errorf(covey.NotFound, "delivery %s has no message here", c.ID)
+		return covey.Errorf(covey.NotFound, "delivery %s has no message in this shard", c.ID)
 	}
 	m.t.ref(body, 1)
-	m.wait(&Queued{Enqueue: *c, Index: m.entry.Index, Body: body})
+	m.addQueued(&Queued{Enqueue: *c, Index: m.entry.Index, Body: body})
 	return nil
 }
 
-// wait puts a delivery into the queue. Its reference to the body is the caller's affair.
-func (m *machine) wait(one *Queued) {
-	m.t.putQueued(one)
-	m.queue.add(one)
+// addQueued adds a delivery to the queue. The caller must add its reference to the body.
+func (m *machine) addQueued(queued *Queued) {
+	m.t.putQueued(queued)
+	m.queue.add(queued)
 }
 
 func (c *Enqueue) check() error {
 	if len(c.Rest) == 0 || len(c.Sender) > maxQueuedText {
-		return covey.Errorf(covey.Invalid, "%d recipients to queue, and a sender of %d octets", len(c.Rest), len(c.Sender))
+		return covey.Errorf(covey.Invalid, "invalid queue entry: %d recipients, sender of %d bytes", len(c.Rest), len(c.Sender))
 	}
 	for _, r := range c.Rest {
 		if r.Shard == covey.DirectoryShard || r.Account == 0 || len(r.Address) > maxQueuedText || len(r.Mailbox) > maxQueuedText {
-			return covey.Errorf(covey.Invalid, "recipient to queue of account %d in shard %d", r.Account, r.Shard)
+			return covey.Errorf(covey.Invalid, "invalid queued recipient: account %d in shard %d", r.Account, r.Shard)
 		}
 	}
 	return nil
 }
 
-// bodyOf returns the body that a delivery brought. A resend has none of its own: then it
-// is the body of the message that it was recognised by.
+// bodyOf returns the body of a delivery. A resend has no body of its own, so for a resend it
+// returns the body of the original message.
 func (m *machine) bodyOf(id covey.DeliveryID) (covey.BodyID, bool) {
 	d := m.unconfirmed.byID[id]
 	if d == nil {
@@ -157,37 +157,36 @@ func (m *machine) bodyOf(id covey.DeliveryID) (covey.BodyID, bool) {
 
 // dequeue applies a Dequeue.
 func (m *machine) dequeue(c *Dequeue) {
-	one := m.queue.byID[c.ID]
-	if one == nil {
+	queued := m.queue.byID[c.ID]
+	if queued == nil {
 		return
 	}
-	done := make(map[covey.AccountID]bool, len(c.Accounts)) // as many as maxQueuedRest
+	done := make(map[covey.AccountID]bool, len(c.Accounts)) // may have up to maxQueuedRest entries
 	for _, id := range c.Accounts {
 		done[id] = true
 	}
-	left := slices.DeleteFunc(slices.Clone(one.Rest), func(r Rest) bool { return done[r.Account] })
-	m.queue.rest -= len(one.Rest) - len(left)
+	left := slices.DeleteFunc(slices.Clone(queued.Rest), func(r Rest) bool { return done[r.Account] })
+	m.queue.rest -= len(queued.Rest) - len(left)
 	switch {
 	case len(left) == 0:
-		m.queue.drop(one)
-		m.t.dropQueued(one.Index)
-		m.t.ref(one.Body, -1)
-	case len(left) < len(one.Rest):
-		one.Rest = left
-		m.t.putQueued(one)
+		m.queue.drop(queued)
+		m.t.dropQueued(queued.Index)
+		m.t.ref(queued.Body, -1)
+	case len(left) < len(queued.Rest):
+		queued.Rest = left
+		m.t.putQueued(queued)
 	}
 }
 
-// confirmQueued notes in the queue that the positive reply of a delivery reached its
-// sender.
+// confirmQueued marks a queued delivery as confirmed.
 func (m *machine) confirmQueued(id covey.DeliveryID) {
-	if one := m.queue.byID[id]; one != nil && !one.Confirmed {
-		one.Confirmed = true
-		m.t.putQueued(one)
+	if queued := m.queue.byID[id]; queued != nil && !queued.Confirmed {
+		queued.Confirmed = true
+		m.t.putQueued(queued)
 	}
 }
 
-// clone returns a copy that shares nothing with q.
+// clone returns a deep copy of q.
 func (q *Queued) clone() Queued {
 	out := *q
 	out.Rest = slices.Clone(q.Rest)
@@ -195,15 +194,15 @@ func (q *Queued) clone() Queued {
 }
 
 // Queue implements Reader.
-func (s *shard) Queue(after uint64, most int) ([]Queued, error) {
+func (s *shard) Queue(after uint64, limit int) ([]Queued, error) {
 	var list []Queued
 	err := s.read(func() error {
 		i, _ := s.m.queue.find(after + 1)
-		for _, one := range s.m.queue.list[i:] {
-			if len(list) == most {
+		for _, queued := range s.m.queue.list[i:] {
+			if len(list) == limit {
 				break
 			}
-			list = append(list, one.clone())
+			list = append(list, queued.clone())
 		}
 		return nil
 	})
@@ -223,15 +222,15 @@ func (s *shard) QueueLength() (n int, oldest time.Time, err error) {
 
 // Summary implements Reader.
 func (s *shard) Summary(id covey.BodyID) ([]byte, error) {
-	var sum []byte
+	var summary []byte
 	err := s.read(func() error {
 		var ok bool
-		if sum, ok = s.m.t.summary(id); !ok {
+		if summary, ok = s.m.t.summary(id); !ok {
 			return covey.Errorf(covey.NotFound, "body %d of shard %d", id, s.cfg.Shard)
 		}
 		return nil
 	})
-	return sum, err
+	return summary, err
 }
 
 func (c Enqueue) encode(b []byte) []byte {
@@ -286,12 +285,12 @@ func (r decoder) dequeue() Dequeue {
 	return c
 }
 
-// appendQueued writes a row of the queue but for its index and body.
+// appendQueued encodes a queue entry, except for its index and body.
 func appendQueued(b []byte, q *Queued) []byte {
 	return q.Enqueue.encode(wire.AppendBool(b, q.Confirmed))
 }
 
-// decodeQueued reads what appendQueued wrote.
+// decodeQueued decodes the output of appendQueued.
 func decodeQueued(b []byte) (*Queued, error) {
 	r := decoder{wire.NewReader(b)}
 	q := &Queued{Confirmed: r.Bool()}

@@ -7,7 +7,7 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// appendUID adds uid to ascending runs, of which it is beyond the last.
+// appendUID appends uid to a sorted list of ranges. It must be greater than all UIDs in the list.
 func appendUID(list []UIDRange, uid covey.UID) []UIDRange {
 	if n := len(list); n > 0 && list[n-1].Last+1 == uid {
 		list[n-1].Last = uid
@@ -16,9 +16,9 @@ func appendUID(list []UIDRange, uid covey.UID) []UIDRange {
 	return append(list, UIDRange{uid, uid})
 }
 
-// normalise returns the UIDs of list from 1 to last as ascending disjoint runs.
-// Reversed ranges are empty. list is not changed.
-func normalise(list []UIDRange, last covey.UID) []UIDRange {
+// normalize clips the ranges in list to 1..last and returns them sorted and disjoint. Reversed
+// ranges are treated as empty. It does not modify list.
+func normalize(list []UIDRange, last covey.UID) []UIDRange {
 	var out []UIDRange
 	for _, r := range list {
 		r = UIDRange{max(r.First, 1), min(r.Last, last)}
@@ -30,7 +30,7 @@ func normalise(list []UIDRange, last covey.UID) []UIDRange {
 	return mergeSorted(out)
 }
 
-// mergeSorted joins runs sorted by their first UID where they touch, in place.
+// mergeSorted merges overlapping and adjacent ranges in place. The list must be sorted by First.
 func mergeSorted(list []UIDRange) []UIDRange {
 	n := 0
 	for _, r := range list {
@@ -44,9 +44,9 @@ func mergeSorted(list []UIDRange) []UIDRange {
 	return list[:n]
 }
 
-// without returns the UIDs from 1 to last that are not in list, which is
-// ascending and disjoint.
-func without(list []UIDRange, last covey.UID) []UIDRange {
+// complement returns the UIDs from 1 to last that are not in list, which must be sorted and
+// disjoint.
+func complement(list []UIDRange, last covey.UID) []UIDRange {
 	var out []UIDRange
 	next := covey.UID(1)
 	for _, r := range list {
@@ -61,17 +61,17 @@ func without(list []UIDRange, last covey.UID) []UIDRange {
 	return out
 }
 
-// Subtract returns runs less gone, each range of which lies in one run. Both are
-// ascending and disjoint, and stay as they are.
-func Subtract(runs, gone []UIDRange) []UIDRange {
-	out := make([]UIDRange, 0, len(runs)+len(gone))
+// Subtract returns the UIDs that are in runs but not in removed. Each range in removed must be
+// contained in one range of runs. Both lists must be sorted and disjoint, and neither is modified.
+func Subtract(runs, removed []UIDRange) []UIDRange {
+	out := make([]UIDRange, 0, len(runs)+len(removed))
 	for _, r := range runs {
-		for len(gone) > 0 && gone[0].First <= r.Last {
-			if g := gone[0]; g.First > r.First {
+		for len(removed) > 0 && removed[0].First <= r.Last {
+			if g := removed[0]; g.First > r.First {
 				out = append(out, UIDRange{r.First, g.First - 1})
 			}
-			r.First = gone[0].Last + 1
-			gone = gone[1:]
+			r.First = removed[0].Last + 1
+			removed = removed[1:]
 		}
 		if r.First <= r.Last {
 			out = append(out, r)
@@ -80,7 +80,7 @@ func Subtract(runs, gone []UIDRange) []UIDRange {
 	return out
 }
 
-// intersect returns the UIDs that are in both lists, which are ascending and disjoint.
+// intersect returns the UIDs that are in both lists, which must be sorted and disjoint.
 func intersect(a, b []UIDRange) []UIDRange {
 	var out []UIDRange
 	for len(a) > 0 && len(b) > 0 {
@@ -97,7 +97,7 @@ func intersect(a, b []UIDRange) []UIDRange {
 	return out
 }
 
-// countUIDs returns how many UIDs the runs hold.
+// countUIDs returns the number of UIDs in the ranges.
 func countUIDs(list []UIDRange) int {
 	n := 0
 	for _, r := range list {
@@ -106,7 +106,8 @@ func countUIDs(list []UIDRange) int {
 	return n
 }
 
-// Take splits off the first n UIDs of runs, or all there are. It does not change runs.
+// Take splits runs after the first n UIDs. If there are fewer, head contains them all. It does not
+// modify runs.
 func Take(runs []UIDRange, n uint32) (head, tail []UIDRange) {
 	var have uint32
 	for i, r := range runs {

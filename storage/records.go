@@ -9,137 +9,137 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Limits of the records of an account. A command that goes beyond is refused.
+// Limits on an account's records. A command that exceeds one fails.
 const (
-	MaxRecords       = 2000     // of each kind, without those that have expired; without LimitPerKind, of all kinds together
-	maxSharedNotes   = 1500     // without LimitPerKind, the total up to which incoming mail may add records
-	MaxRecordKey     = 400      // octets
-	MaxRecordValue   = 16 << 10 // octets
-	maxRecordChanges = 100      // in one command
+	MaxRecords            = 2000     // unexpired records per kind, or in total without LimitPerKind
+	maxSharedReplyRecords = 1500     // without LimitPerKind, the total up to which incoming mail may add records
+	MaxRecordKey          = 400      // bytes
+	MaxRecordValue        = 16 << 10 // bytes
+	maxRecordChanges      = 100      // per command
 )
 
-// expireRecords is how many expired records of the shard one command drops.
-const expireRecords = 100
+// maxExpiredPerCommand is the number of expired records that one command deletes.
+const maxExpiredPerCommand = 100
 
-// A Record is something of an account that is not mail, such as a session in a browser. What
-// its value says is for others to know.
+// A Record is a key-value item of account data other than mail, such as a browser session. The
+// value is opaque to this package.
 type Record struct {
 	Kind    RecordKind
 	Key     string // UTF-8 without control characters; unique among the records of its kind
 	Value   []byte
-	Time    time.Time // when it was last written, as that command says
-	Expires time.Time // it is gone from then on; zero: never
-	Version uint64    // changes whenever it is written; never 0
+	Time    time.Time // time of the command that last wrote it
+	Expires time.Time // zero means never
+	Version uint64    // changes on every write; never 0
 }
 
-// A RecordKind says what a record is for. The numbers are stored.
+// A RecordKind identifies the purpose of a record. The values are persisted.
 type RecordKind uint8
 
 const (
-	SessionRecord     RecordKind = iota + 1 // a session in a browser: package webmail
-	PreferencesRecord                       // what the user has chosen there; from directory.LevelSettings
-	PictureRecord                           // a sender whose pictures from the Internet are always shown; likewise
-	LetterRecord                            // a part of a letter that somebody is typing, and
-	PersonRecord                            // somebody in the address book: package webmail, from directory.LevelWriting
-	FilterRecord                            // what a user wants done with new mail: package rules
-	ReplyRecord                             // to whom an account has sent a vacation reply or, while it has a value, owes one: package delivery/filter
+	SessionRecord     RecordKind = iota + 1 // a browser session
+	PreferencesRecord                       // webmail preferences; since directory.LevelSettings
+	PictureRecord                           // a sender whose remote images are always shown; since directory.LevelSettings
+	LetterRecord                            // part of an autosaved draft; since directory.LevelWriting
+	PersonRecord                            // a contact; since directory.LevelWriting
+	FilterRecord                            // mail filters; see package rules
+	ReplyRecord                             // a vacation reply that was sent or, if it has a value, is pending; see delivery/filter
 	lastRecordKind
 )
 
-// ChangeRecords changes records of an account, all or none of them, one after the other.
-// Conflict: one of them has another version than its change is for.
+// ChangeRecords applies changes to an account's records atomically and in order. It fails with
+// Conflict if a conditional change finds a different version.
 type ChangeRecords struct {
 	Account covey.AccountID
 	Time    time.Time
 	Changes []RecordChange // 1 to 100
 
-	// LimitPerKind applies MaxRecords to each kind by itself, so that no kind can use up the
-	// records of another. It is part of the command because earlier versions count all kinds
-	// together, and all replicas must decide alike. See WithLimitPerKind.
+	// LimitPerKind applies MaxRecords to each kind separately, so that one kind cannot crowd out
+	// another. It is part of the command because earlier releases count all kinds together, and all
+	// replicas must reach the same result. See WithLimitPerKind.
 	LimitPerKind bool
 }
 
-// A RecordChange is a change to one record, or to all of a kind.
+// A RecordChange modifies one record, or all records of one kind.
 type RecordChange struct {
 	Op      RecordOp
 	Kind    RecordKind
 	Key     string    // empty for DropRecords
-	Value   []byte    // for PutRecord, as Expires is
-	Expires time.Time // zero: never
+	Value   []byte    // Value and Expires are used only by PutRecord
+	Expires time.Time // zero means never
 
-	// If Conditional, the record must have this Version as the command finds it; 0: it must
-	// not be there.
+	// If Conditional is set, the record must have this Version before the command is applied.
+	// Version 0 means that the record must not exist.
 	Conditional bool
 	Version     uint64
 }
 
-// A RecordOp says what a change does. The numbers are stored.
+// A RecordOp is the operation of a RecordChange. The values are persisted.
 type RecordOp uint8
 
 const (
-	PutRecord   RecordOp = iota // it is there afterwards, with this value
-	DropRecord                  // it is not
-	DropRecords                 // none of its kind is
+	PutRecord   RecordOp = iota // create or replace the record
+	DropRecord                  // delete the record
+	DropRecords                 // delete all records of the kind
 )
 
 func (ChangeRecords) command() {}
 
-// A RecordReader reads the records of accounts. Those that have expired by the shard's clock
-// are not there, nor by the node's if that is behind it.
+// A RecordReader reads account records. It omits records that have expired according to the shard's
+// clock or the node's clock, whichever is earlier.
 type RecordReader interface {
-	// Record returns one record; NotFound if it is not there.
+	// Record returns one record, or NotFound if it does not exist.
 	Record(account covey.AccountID, kind RecordKind, key string) (Record, error)
 
-	// Records returns records of a kind in the order of their keys, the first behind after;
-	// at most most.
-	Records(account covey.AccountID, kind RecordKind, after string, most int) ([]Record, error)
+	// Records returns up to limit records of one kind whose keys sort after the given key, in key
+	// order.
+	Records(account covey.AccountID, kind RecordKind, after string, limit int) ([]Record, error)
 
-	// Filtered reports whether an account has a FilterRecord. It is told from memory, and
-	// waits for nobody.
+	// Filtered reports whether an account has a FilterRecord. It answers from memory and does not
+	// block.
 	Filtered(covey.AccountID) bool
 
-	// Owed returns ReplyRecords with a value, of all accounts, in the order of accounts and keys: the
-	// first behind a key of an account, at most most.
-	Owed(account covey.AccountID, key string, most int) ([]Owed, error)
+	// Owed returns up to limit pending vacation replies (ReplyRecords with a value) of all
+	// accounts, ordered by account and key, starting after the given account and key.
+	Owed(account covey.AccountID, key string, limit int) ([]Owed, error)
 }
 
-// Owed is a record of a reply that was not sent yet. Its Version is the body of the message that
-// is to be answered.
+// Owed is the record of a vacation reply that has not been sent yet. Its Version is the body ID of
+// the message to reply to.
 type Owed struct {
 	Account covey.AccountID
 	Record
 }
 
-// recordTables are the part of tables for records. What they return is the caller's own.
+// recordTables is the part of tables that stores records. The caller owns all returned values.
 type recordTables interface {
-	// record returns a record, nil if it is not there, and records those of a kind behind a
-	// key. Both pass over what has expired at a time, and so does countRecords, which counts
-	// those of an account and a kind; kind 0 means all.
+	// record returns a record, or nil if it does not exist. records returns the records of one kind
+	// after the given key. countRecords counts an account's records of one kind, or of all kinds if
+	// kind is 0. All three ignore records that have expired by now.
 	record(id recordID, now int64) *Record
-	records(behind recordID, now int64, most int) []Record
+	records(after recordID, now int64, limit int) []Record
 	countRecords(account covey.AccountID, kind RecordKind, now int64) int
 
-	// owed returns what Reader.Owed does.
-	owed(behind recordID, now int64, most int) []Owed
+	// owed implements Reader.Owed.
+	owed(after recordID, now int64, limit int) []Owed
 
 	putRecord(covey.AccountID, *Record)
 	dropRecord(recordID)
-	dropRecords(account covey.AccountID, kind RecordKind) // 0: of all kinds
+	dropRecords(account covey.AccountID, kind RecordKind) // kind 0 means all kinds
 
-	// expireRecords drops records that have expired at a time, at most most: those first that
-	// expired first, then by account, kind and key. The next command may come from an earlier
-	// time, for which they make a difference.
-	expireRecords(now int64, most int)
+	// maxExpiredPerCommand deletes up to limit records that have expired by now, ordered by expiry time,
+	// account, kind and key. The order must be deterministic, because the next command may have an
+	// earlier time at which the remaining records are still visible.
+	expireRecords(now int64, limit int)
 }
 
-// A recordID names a record within the shard.
+// A recordID identifies a record within the shard.
 type recordID struct {
 	account covey.AccountID
 	kind    RecordKind
 	key     string
 }
 
-// expired reports whether a record is gone at a time, in Unix seconds.
+// expired reports whether the record has expired by now, which is in Unix seconds.
 func (r *Record) expired(now int64) bool { return !r.Expires.IsZero() && r.Expires.Unix() <= now }
 
 // changeRecords applies a ChangeRecords.
@@ -149,70 +149,71 @@ func (m *machine) changeRecords(c *ChangeRecords) error {
 		return err
 	}
 	m.tick(c.Time)
-	m.t.expireRecords(now, expireRecords)
+	m.t.expireRecords(now, maxExpiredPerCommand)
 	for i := range c.Changes {
-		one := &c.Changes[i]
-		switch one.Op {
+		ch := &c.Changes[i]
+		switch ch.Op {
 		case PutRecord:
 			m.t.putRecord(c.Account, &Record{
-				Kind: one.Kind, Key: one.Key, Value: one.Value, Time: moment(seconds(c.Time)), Expires: one.Expires, Version: m.entry.Index,
+				Kind: ch.Kind, Key: ch.Key, Value: ch.Value, Time: fromSeconds(seconds(c.Time)), Expires: ch.Expires, Version: m.entry.Index,
 			})
 		case DropRecord:
-			m.t.dropRecord(recordID{c.Account, one.Kind, one.Key})
+			m.t.dropRecord(recordID{c.Account, ch.Kind, ch.Key})
 		case DropRecords:
-			m.t.dropRecords(c.Account, one.Kind)
+			m.t.dropRecords(c.Account, ch.Kind)
 		}
-		if one.Op != PutRecord && one.Kind == SessionRecord {
-			m.relist(c.Account) // so that an open page hears of the end of its session
+		if ch.Op != PutRecord && ch.Kind == SessionRecord {
+			m.touchList(c.Account) // notify open webmail pages that their session has ended
 		}
-		if one.Kind == FilterRecord {
-			m.refilter(c.Account)
+		if ch.Kind == FilterRecord {
+			m.updateFiltered(c.Account)
 		}
 	}
 	return nil
 }
 
-// clockAhead is by how many seconds the shard's clock may be ahead of a command.
-const clockAhead = 24 * 60 * 60
+// maxClockLead is the number of seconds by which the shard's clock may be ahead of a command and
+// still be used for expiry.
+const maxClockLead = 24 * 60 * 60
 
-// expiryTime returns the time by which records have expired for a command: the shard's clock, as
-// programs of an earlier release have it, which may apply the same command. But that never goes
-// back, and a session would be over before it begins if any node's clock was ever years ahead. It
-// is the command's own time then.
+// expiryTime returns the time against which a command checks record expiry. This is normally the
+// shard's clock, for compatibility with earlier releases that may apply the same command. That
+// clock never goes back, however, so if any node's clock was ever years ahead, every new session
+// would already be expired. In that case expiryTime returns the command's own time.
 func (m *machine) expiryTime(t time.Time) int64 {
-	now := min(t.Unix(), latestClock)
-	if m.meta.clock > now+clockAhead {
+	now := min(t.Unix(), maxClock)
+	if m.meta.clock > now+maxClockLead {
 		return now
 	}
 	return max(m.meta.clock, now)
 }
 
-// checkRecords returns why a command is refused.
+// checkRecords validates a ChangeRecords.
 func (m *machine) checkRecords(c *ChangeRecords, now int64) error {
 	if n := len(c.Changes); c.Account == 0 || n == 0 || n > maxRecordChanges {
 		return covey.Errorf(covey.Invalid, "%d changes to records of account %d, want 1 to %d", n, c.Account, maxRecordChanges)
 	}
-	var more [lastRecordKind]int // new records, by the kind that they count toward
+	var added [lastRecordKind]int // new records, by the kind that they count toward
 	for i := range c.Changes {
-		one := &c.Changes[i]
-		if err := one.check(); err != nil {
+		ch := &c.Changes[i]
+		if err := ch.check(); err != nil {
 			return err
 		}
-		if one.Op == DropRecords {
+		if ch.Op == DropRecords {
 			continue
 		}
-		have := m.t.record(recordID{c.Account, one.Kind, one.Key}, now)
-		if one.Op == PutRecord && have == nil {
-			more[countedAs(one.Kind, c.LimitPerKind)]++
+		current := m.t.record(recordID{c.Account, ch.Kind, ch.Key}, now)
+		if ch.Op == PutRecord && current == nil {
+			added[countedAs(ch.Kind, c.LimitPerKind)]++
 		}
-		if have == nil {
-			have = new(Record)
+		if current == nil {
+			current = new(Record)
 		}
-		if one.Conditional && one.Version != have.Version {
-			return covey.Errorf(covey.Conflict, "a record of account %d has version %d, not %d", c.Account, have.Version, one.Version)
+		if ch.Conditional && ch.Version != current.Version {
+			return covey.Errorf(covey.Conflict, "a record of account %d has version %d, not %d", c.Account, current.Version, ch.Version)
 		}
 	}
-	for kind, n := range more {
+	for kind, n := range added {
 		if kind := RecordKind(kind); n > 0 && m.t.countRecords(c.Account, kind, now)+n > MaxRecords {
 			return covey.Errorf(covey.Limit, "account %d: %w", c.Account, covey.Boundf("too many %s, at most %d", recordNames[kind], MaxRecords))
 		}
@@ -220,13 +221,13 @@ func (m *machine) checkRecords(c *ChangeRecords, now int64) error {
 	return nil
 }
 
-// recordNames name the kinds of records in errors that users see.
+// recordNames describes each kind of record in user-visible errors.
 var recordNames = [lastRecordKind]string{
 	0: "records", SessionRecord: "browser sessions", PreferencesRecord: "settings", PictureRecord: "senders whose images are shown",
 	LetterRecord: "autosaved drafts", PersonRecord: "contacts", FilterRecord: "filters", ReplyRecord: "recent vacation replies",
 }
 
-// countedAs returns the kind whose limit a new record counts toward; 0 is that of all together.
+// countedAs returns the kind whose limit a new record counts toward, or 0 for the combined limit.
 func countedAs(kind RecordKind, perKind bool) RecordKind {
 	if perKind {
 		return kind
@@ -234,26 +235,26 @@ func countedAs(kind RecordKind, perKind bool) RecordKind {
 	return 0
 }
 
-// check returns what is wrong with a change, whatever there is.
+// check validates a change without reference to the current state.
 func (c *RecordChange) check() error {
 	switch {
 	case c.Kind == 0 || c.Kind >= lastRecordKind || c.Op > DropRecords:
-		return covey.Errorf(covey.Invalid, "change %d to a record of kind %d", c.Op, c.Kind)
-	case c.Op == DropRecords && (c.Key != "" || c.Conditional), c.Op != DropRecords && !goodRecordKey(c.Key):
-		return covey.Errorf(covey.Invalid, "key of a record: want 1 to %d octets of text without control characters, or none for all", MaxRecordKey)
+		return covey.Errorf(covey.Invalid, "invalid record operation %d or kind %d", c.Op, c.Kind)
+	case c.Op == DropRecords && (c.Key != "" || c.Conditional), c.Op != DropRecords && !validRecordKey(c.Key):
+		return covey.Errorf(covey.Invalid, "invalid record key: want 1 to %d bytes of text without control characters, or an empty key to delete all", MaxRecordKey)
 	case len(c.Value) > MaxRecordValue:
-		return covey.Errorf(covey.TooBig, "a record of %d octets, at most %d", len(c.Value), MaxRecordValue)
+		return covey.Errorf(covey.TooBig, "record too large: %d bytes, limit %d", len(c.Value), MaxRecordValue)
 	case seconds(c.Expires) < 0:
-		return covey.Errorf(covey.Invalid, "a record expires before 1970")
+		return covey.Errorf(covey.Invalid, "record expiry time is before 1970")
 	case c.Op != PutRecord && (len(c.Value) > 0 || !c.Expires.IsZero()):
-		return covey.Errorf(covey.Invalid, "a record to drop has a value")
+		return covey.Errorf(covey.Invalid, "record deletion must not have a value or expiry time")
 	}
 	return nil
 }
 
-// goodRecordKey asks for no more than that there are no control characters: which others are
-// printable depends on the release of Go, and replicas must agree.
-func goodRecordKey(key string) bool {
+// validRecordKey reports whether key is acceptable. It rejects only control characters, because the
+// set of printable characters depends on the Go release and replicas must agree.
+func validRecordKey(key string) bool {
 	return key != "" && len(key) <= MaxRecordKey && utf8.ValidString(key) && strings.IndexFunc(key, unicode.IsControl) < 0
 }
 
@@ -272,10 +273,10 @@ func (s *shard) Record(account covey.AccountID, kind RecordKind, key string) (Re
 }
 
 // Records implements Reader.
-func (s *shard) Records(account covey.AccountID, kind RecordKind, after string, most int) ([]Record, error) {
+func (s *shard) Records(account covey.AccountID, kind RecordKind, after string, limit int) ([]Record, error) {
 	var list []Record
 	err := s.read(func() error {
-		list = s.m.t.records(recordID{account, kind, after}, s.now(), most)
+		list = s.m.t.records(recordID{account, kind, after}, s.now(), limit)
 		return nil
 	})
 	return list, err

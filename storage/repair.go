@@ -10,11 +10,11 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// maxLookups is how often a body is looked up while compaction keeps moving it.
+// maxLookups limits the lookups of a body that compaction keeps moving.
 const maxLookups = 4
 
-// A BodyError says which body is damaged. CheckBodies returns it, wrapped in an
-// error of kind covey.Corrupt.
+// A BodyError identifies a corrupt body. CheckBodies returns it wrapped in an error of kind
+// covey.Corrupt.
 type BodyError struct {
 	Body covey.BodyID
 	Err  error
@@ -26,21 +26,21 @@ func (e *BodyError) Error() string { return fmt.Sprintf("body %d: %v", e.Body, e
 // Unwrap returns the cause.
 func (e *BodyError) Unwrap() error { return e.Err }
 
-// A Part is one of those that a body consists of, and how it is known when it
-// comes from elsewhere. Parts have at most ChunkSize bytes and are the same on
-// each replica, but for where they lie.
+// A Part identifies one part of a body, with the length and checksum needed to verify a copy from
+// another replica. A part has at most ChunkSize bytes. Parts are identical on all replicas,
+// although their locations differ.
 type Part struct {
 	Body   covey.BodyID
-	N      int // from 0
+	N      int // zero-based index
 	Length uint32
 	Sum    uint32
 }
 
-// Matches reports whether b is the part.
+// Matches reports whether b has the part's length and checksum.
 func (p Part) Matches(b []byte) bool { return len(b) == int(p.Length) && checksum(b) == p.Sum }
 
-// ReadPart returns part n of a body, for another replica whose own is damaged.
-// NotFound: there is no such part, or no such body any more.
+// ReadPart returns part n of a body, for a replica whose own copy is corrupt. It returns NotFound
+// if the part or the body does not exist.
 func ReadPart(state Reader, log BodyLog, id covey.BodyID, n int) ([]byte, error) {
 	for range maxLookups {
 		extents, err := state.Body(id)
@@ -58,38 +58,36 @@ func ReadPart(state Reader, log BodyLog, id covey.BodyID, n int) ([]byte, error)
 			return nil, fmt.Errorf("part %d of body %d: %w", n, id, err)
 		}
 	}
-	return nil, covey.Errorf(covey.Unavailable, "body %d keeps moving", id)
+	return nil, covey.Errorf(covey.Unavailable, "body %d is being moved by compaction", id)
 }
 
-// A Repair replaces damaged bodies of one shard by what other replicas have.
+// A Repair replaces one shard's corrupt bodies with copies from other replicas.
 type Repair struct {
 	State State
-	Log   *seglog.Log // where the bodies of State are
+	Log   *seglog.Log // holds the bodies of State
 
-	// Fetch returns a part as another replica has it. It is not believed: what it
-	// returns must match.
+	// Fetch retrieves a part from another replica. The result is verified before use.
 	Fetch func(context.Context, Part) ([]byte, error)
 }
 
-// Body reads a body and replaces the parts that cannot be read, or do not match
-// their checksums. It returns how many these were. NotFound: there is no such
-// body here any more. Corrupt: what was fetched is not right either. It may run
-// beside everything else.
+// Body reads a body, replaces the parts that are unreadable or fail their checksums, and returns
+// the number replaced. It returns NotFound if the body no longer exists, and Corrupt if a fetched
+// part is corrupt too. It may run concurrently with all other operations.
 //
-// When it returns nil, the new parts are in the log, on stable storage; that they
-// are used will survive a crash after the shard's next checkpoint.
+// On success, the new parts have been synced to the log. The shard's reference to them becomes
+// durable at its next checkpoint.
 func (r Repair) Body(ctx context.Context, id covey.BodyID) (int, error) {
 	hold := r.Log.Hold()
-	defer hold.Release() // the shard refers to them then
+	defer hold.Release() // by then the shard refers to the new parts
 	var before []seglog.Extent
 	for range maxLookups {
-		now, err := r.State.Body(id)
+		extents, err := r.State.Body(id)
 		if err != nil {
 			return 0, err
 		}
-		p := damagedBody{id: id, extents: now, missing: slices.Equal(now, before), hold: hold}
-		to, n, err := r.replaceDamaged(ctx, p)
-		if before = now; errors.Is(err, errMoved) {
+		p := corruptBody{id: id, extents: extents, stable: slices.Equal(extents, before), hold: hold}
+		to, n, err := r.replaceCorrupt(ctx, p)
+		if before = extents; errors.Is(err, errMoved) {
 			continue
 		}
 		if err != nil {
@@ -98,37 +96,37 @@ func (r Repair) Body(ctx context.Context, id covey.BodyID) (int, error) {
 		if n == 0 {
 			return 0, nil
 		}
-		if err := r.State.Move([]Move{{Resident{Body: id, Extents: now}, to}}); err != nil {
+		if err := r.State.Move([]Move{{Resident{Body: id, Extents: extents}, to}}); err != nil {
 			return 0, err
 		}
-		if is, err := r.State.Body(id); err != nil || slices.Equal(is, to) {
+		if current, err := r.State.Body(id); err != nil || slices.Equal(current, to) {
 			return n, err
 		}
 	}
-	return 0, covey.Errorf(covey.Unavailable, "repair body %d: it keeps moving", id)
+	return 0, covey.Errorf(covey.Unavailable, "repair body %d: it is being moved by compaction", id)
 }
 
-// errMoved says that a body is not where it was found.
+// errMoved indicates that a body was moved after it was looked up.
 var errMoved = errors.New("moved")
 
-// A damagedBody is a body under repair, as it was found.
-type damagedBody struct {
+// A corruptBody is a body under repair, with its extents at the time of the lookup.
+type corruptBody struct {
 	id      covey.BodyID
 	extents []seglog.Extent
-	missing bool // it was looked up twice: if its segment is gone, it is lost
+	stable  bool // two lookups agreed, so a missing segment means data loss, not a move
 	hold    *seglog.Hold
 }
 
-// replaceDamaged replaces the damaged parts of a body. It returns where the parts lie
-// then, and how many were replaced.
-func (r Repair) replaceDamaged(ctx context.Context, p damagedBody) (to []seglog.Extent, n int, err error) {
+// replaceCorrupt replaces the corrupt parts of a body. It returns the body's new extents and the
+// number of parts replaced.
+func (r Repair) replaceCorrupt(ctx context.Context, p corruptBody) (to []seglog.Extent, n int, err error) {
 	to = slices.Clone(p.extents)
 	for i, e := range p.extents {
 		err := r.Log.Read(e, make([]byte, e.Length))
 		switch {
 		case err == nil:
 			continue
-		case errors.Is(err, covey.NotFound) && !p.missing:
+		case errors.Is(err, covey.NotFound) && !p.stable:
 			return nil, 0, errMoved
 		case errors.Is(err, covey.Unavailable):
 			return nil, 0, err
@@ -144,23 +142,23 @@ func (r Repair) replaceDamaged(ctx context.Context, p damagedBody) (to []seglog.
 	return to, n, err
 }
 
-// replace fetches a part and puts it into the log.
-func (r Repair) replace(ctx context.Context, p damagedBody, part int) (seglog.Extent, error) {
+// replace fetches a part and appends it to the log.
+func (r Repair) replace(ctx context.Context, p corruptBody, part int) (seglog.Extent, error) {
 	e := p.extents[part]
 	want := Part{p.id, part, e.Length, e.Sum}
 	b, err := r.Fetch(ctx, want)
-	if errors.Is(err, covey.NotFound) { // which would say that the body is not here
+	if errors.Is(err, covey.NotFound) { // callers would read NotFound as "deleted locally"
 		err = covey.Errorf(covey.Unavailable, "%v", err)
 	}
 	if err != nil {
 		return e, err
 	}
 	if !want.Matches(b) {
-		return e, covey.Errorf(covey.Corrupt, "%d octets that do not match the checksum", len(b))
+		return e, covey.Errorf(covey.Corrupt, "the %d bytes fetched do not match the checksum", len(b))
 	}
-	places, err := p.hold.Append([][]byte{b})
+	extents, err := p.hold.Append([][]byte{b})
 	if err != nil {
 		return e, err
 	}
-	return places[0], nil
+	return extents[0], nil
 }

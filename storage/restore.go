@@ -10,39 +10,39 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// How much of a copy's bodies is in memory before it goes to the log, and after
-// how many of them their rows are committed.
+// A restore buffers up to stageBytes or stagePieces of bodies before writing them to the log, and
+// commits their rows every stageCommit pieces.
 const (
 	stageBytes  = 1 << 20
 	stagePieces = 1024
 	stageCommit = 8192
 )
 
-// A restorer puts a copy of a shard together beside the present one: the
-// database under another name, the bodies in the log, where its hold keeps them
-// until the database that refers to them is the shard's.
+// A restorer stages a snapshot of a shard alongside the current state. The database is written
+// under a temporary name. The bodies are appended to the log, where a hold protects them until the
+// staged database is installed.
 type restorer struct {
 	*snapshot.Intake
 	shard *shard
 	hold  *seglog.Hold
 	head  snapshot.Header
 	db    *snapshot.Staging
-	m     *machine  // over the staged database, once it is whole
-	d     *database // its tables
-	w     *walk     // at the piece that comes next
+	m     *machine  // uses the staged database, once it is complete
+	d     *database // the tables of m
+	w     *walk     // positioned at the next expected piece
 
-	buf   []byte // pieces that are not in the log yet
-	batch []stagedPiece
-	since int             // pieces placed since the last commit
-	to    []seglog.Extent // of the body whose parts are coming
+	buf         []byte // pieces not yet written to the log
+	batch       []stagedPiece
+	uncommitted int             // pieces written since the last commit
+	to          []seglog.Extent // extents so far of the body being received
 }
 
-// A stagedPiece is one of those in buf.
+// A stagedPiece describes one piece in restorer.buf.
 type stagedPiece struct {
 	at   position
 	size int
 	sum  uint32
-	last bool // part of its body
+	last bool // this is the last part of its body
 }
 
 // Restore implements State.
@@ -61,9 +61,9 @@ func (s *shard) restore() (*restorer, error) {
 	case s.closed:
 		return nil, s.broken
 	case s.reopen == nil || s.cfg.Log == nil:
-		return nil, covey.Errorf(covey.Invalid, "there is nowhere to put its bodies or its rows")
+		return nil, covey.Errorf(covey.Invalid, "the shard has no log or no database file")
 	case s.restoring != nil:
-		return nil, covey.Errorf(covey.InUse, "a copy is being taken in already")
+		return nil, covey.Errorf(covey.InUse, "a snapshot is already being received")
 	}
 	r := &restorer{shard: s, hold: s.cfg.Log.Hold(), db: snapshot.NewStaging(s.cfg.FS, s.cfg.Path)}
 	r.Intake = snapshot.NewIntake(fmt.Sprintf("shard %d", s.cfg.Shard), r)
@@ -74,10 +74,10 @@ func (s *shard) restore() (*restorer, error) {
 // Begin implements snapshot.Sink.
 func (r *restorer) Begin(h snapshot.Header) error {
 	if h.Group != r.shard.cfg.Shard {
-		return covey.Errorf(covey.Corrupt, "the copy is of shard %d", h.Group)
+		return covey.Errorf(covey.Corrupt, "the snapshot belongs to shard %d", h.Group)
 	}
 	if fits := r.shard.cfg.Fits; fits != nil && !fits(h.Size()) {
-		return covey.Errorf(covey.DiskFull, "the copy takes %d bytes, and there are not as many", h.Size())
+		return covey.Errorf(covey.DiskFull, "not enough disk space for a snapshot of %d bytes", h.Size())
 	}
 	r.head = h
 	return r.db.Begin(h)
@@ -85,15 +85,15 @@ func (r *restorer) Begin(h snapshot.Header) error {
 
 // Database implements snapshot.Sink.
 func (r *restorer) Database(p []byte) error {
-	whole, err := r.db.Write(p)
-	if whole {
+	complete, err := r.db.Write(p)
+	if complete {
 		err = r.open()
 	}
 	return err
 }
 
-// open opens the staged database, and takes out of it where bodies lie at the
-// sender. What was installed there is replaced by seal.
+// open opens the staged database and clears the sender's segment index and usage. The sender's
+// installed row is replaced later, by seal.
 func (r *restorer) open() error {
 	cfg := r.shard.cfg
 	cfg.Path = r.db.Name()
@@ -103,7 +103,7 @@ func (r *restorer) open() error {
 	}
 	r.m, r.d = m, m.t.(*database)
 	if m.meta.applied != r.head.Index || m.meta.hash != r.head.Hash {
-		return covey.Errorf(covey.Corrupt, "the copy is at %d with hash %x, and says %d with %x",
+		return covey.Errorf(covey.Corrupt, "the snapshot is at index %d with hash %x, but its header has index %d and hash %x",
 			m.meta.applied, m.meta.hash, r.head.Index, r.head.Hash)
 	}
 	for _, table := range []string{"resident", "segment"} {
@@ -122,14 +122,14 @@ func (r *restorer) Piece(c snapshot.Condition, p []byte) error {
 	e := r.w.extent()
 	switch {
 	case int(e.Length) != len(p):
-		return covey.Errorf(covey.Corrupt, "%s comes with %d octets, want %d", r.w, len(p), e.Length)
+		return covey.Errorf(covey.Corrupt, "%s has %d bytes, want %d", r.w, len(p), e.Length)
 	case c == snapshot.Sound && e.Sum != 0 && checksum(p) != e.Sum:
 		return covey.Errorf(covey.Corrupt, "%s does not match its checksum", r.w)
 	}
 	r.batch = append(r.batch, stagedPiece{r.w.position(), len(p), e.Sum, r.w.last()})
 	r.buf = append(r.buf, p...)
 	if len(r.buf) >= stageBytes || len(r.batch) >= stagePieces {
-		if err := r.place(); err != nil {
+		if err := r.flush(); err != nil {
 			return err
 		}
 	}
@@ -137,39 +137,38 @@ func (r *restorer) Piece(c snapshot.Condition, p []byte) error {
 	return r.d.err
 }
 
-// place puts the pieces in memory into the log, and what lies where into the
-// staged database.
-func (r *restorer) place() error {
+// flush writes the buffered pieces to the log and records their locations in the staged database.
+func (r *restorer) flush() error {
 	bodies, rest := make([][]byte, len(r.batch)), r.buf
 	for i, p := range r.batch {
 		bodies[i], rest = rest[:p.size], rest[p.size:]
 	}
-	places, err := r.hold.Append(bodies)
+	extents, err := r.hold.Append(bodies)
 	if err != nil {
 		return err
 	}
-	for i, e := range places {
+	for i, e := range extents {
 		p := r.batch[i]
-		e.Sum = p.sum // of a damaged one it is not that of the bytes
+		e.Sum = p.sum // keep the original checksum, even for a corrupt piece
 		if p.at.body == 0 {
-			r.d.placeChunk(r.w.chunks[p.at.part], e)
+			r.d.setChunkExtent(r.w.chunks[p.at.part], e)
 			continue
 		}
 		if r.to = append(r.to, e); p.last {
-			r.d.placeBody(p.at.body, r.to)
+			r.d.setBodyExtents(p.at.body, r.to)
 			r.to = r.to[:0]
 		}
 	}
-	if r.since += len(r.batch); r.since >= stageCommit {
+	if r.uncommitted += len(r.batch); r.uncommitted >= stageCommit {
 		r.d.commit(r.m)
-		r.since = 0
+		r.uncommitted = 0
 	}
 	r.buf, r.batch = r.buf[:0], r.batch[:0]
 	return r.d.err
 }
 
-// placeChunk says where a pending chunk of a copy lies here.
-func (d *database) placeChunk(c chunkRow, e seglog.Extent) {
+// setChunkExtent records the local location of a snapshot's pending chunk.
+func (d *database) setChunkExtent(c chunkRow, e seglog.Extent) {
 	d.count(e, 1)
 	d.scratch = appendExtents(d.scratch[:0], []seglog.Extent{e})
 	d.change("UPDATE chunk SET extent = ? WHERE node = ?+0 AND boot = ?+0 AND seq = ?+0 AND n = ?+0").blob(d.scratch).
@@ -179,27 +178,27 @@ func (d *database) placeChunk(c chunkRow, e seglog.Extent) {
 // Finish implements snapshot.Target.
 func (r *restorer) Finish() error {
 	if !r.w.done() {
-		return covey.Errorf(covey.Corrupt, "%s did not come", r.w)
+		return covey.Errorf(covey.Corrupt, "%s is missing from the snapshot", r.w)
 	}
-	if err := r.place(); err != nil {
+	if err := r.flush(); err != nil {
 		return err
 	}
-	// The bodies are on stable storage before what refers to them is.
+	// Sync the bodies before the database that refers to them.
 	if err := r.shard.cfg.Log.Write(&seglog.Batch{}, seglog.Synced); err != nil {
 		return err
 	}
 	r.d.commit(r.m)
-	if s := r.d.word("PRAGMA quick_check(1)"); r.d.err == nil && s != "ok" {
+	if s := r.d.queryText("PRAGMA quick_check(1)"); r.d.err == nil && s != "ok" {
 		return covey.Errorf(covey.Corrupt, "database: %s", s)
 	}
 	d := r.d
 	r.m, r.d, r.w, r.buf, r.batch = nil, nil, nil, nil, nil
-	return r.shut(d)
+	return r.closeStaged(d)
 }
 
-// shut closes a staged database so that all of it is in its file, on stable
-// storage.
-func (r *restorer) shut(d *database) error {
+// closeStaged checkpoints, closes and syncs a staged database, leaving all its data in the main
+// file.
+func (r *restorer) closeStaged(d *database) error {
 	if d.err == nil {
 		d.checkpoint()
 	}
@@ -216,13 +215,14 @@ func (r *restorer) shut(d *database) error {
 // Drop implements snapshot.Target.
 func (r *restorer) Drop() error {
 	if r.d != nil {
-		r.d.close() // its error is of a file that goes
+		r.d.close() // the file is about to be deleted, so errors do not matter
 	}
 	r.m, r.d, r.w, r.buf, r.batch = nil, nil, nil, nil, nil
 	return r.db.Drop()
 }
 
-// Leave implements snapshot.Target. The bodies go to the shard, or to the compactor.
+// Leave implements snapshot.Target. It releases the bodies, which the compactor reclaims unless the
+// shard now refers to them.
 func (r *restorer) Leave() {
 	r.hold.Release()
 	s := r.shard
@@ -237,7 +237,7 @@ func (r *restorer) Leave() {
 func (s *shard) Install(in snapshot.Restorer, meta []byte) error {
 	r, ok := in.(*restorer)
 	if !ok || r.shard != s || len(meta) > snapshot.MetaSize {
-		return covey.Errorf(covey.Invalid, "install a copy of shard %d: it is not one, or %d octets with it", s.cfg.Shard, len(meta))
+		return covey.Errorf(covey.Invalid, "install snapshot of shard %d: wrong restorer, or metadata too large (%d bytes)", s.cfg.Shard, len(meta))
 	}
 	err := r.Install(s.Applied(), func() error {
 		if err := r.seal(meta); err != nil {
@@ -251,7 +251,7 @@ func (s *shard) Install(in snapshot.Restorer, meta []byte) error {
 	return err
 }
 
-// seal puts meta into the staged database.
+// seal stores meta in the staged database.
 func (r *restorer) seal(meta []byte) error {
 	cfg := r.shard.cfg
 	cfg.Path = r.db.Name()
@@ -261,34 +261,34 @@ func (r *restorer) seal(meta []byte) error {
 	}
 	d.change("REPLACE INTO installed VALUES (1, ?)").blob(meta).run()
 	d.commitTransaction()
-	return r.shut(d)
+	return r.closeStaged(d)
 }
 
-// replace has the staged database take the place of the shard's. Readers wait
-// meanwhile, and then see the new state.
+// replace replaces the shard's database with the staged one. Readers block during the switch and
+// then see the new state.
 func (s *shard) replace() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		return s.broken
 	}
-	m, err := s.exchange()
+	m, err := s.swapFiles()
 	if err != nil {
 		s.broken = err
 		return err
 	}
-	s.use(m)
+	s.setMachine(m)
 	s.broken = nil
-	s.commands, s.bytes, s.notUntil = 0, 0, time.Time{}
+	s.commands, s.bytes, s.noCommitBefore = 0, 0, time.Time{}
 	return nil
 }
 
-// exchange exchanges the files and opens the new ones.
-func (s *shard) exchange() (*machine, error) {
+// swapFiles replaces the database files and opens the new ones.
+func (s *shard) swapFiles() (*machine, error) {
 	if err := snapshot.Commit(s.cfg.FS, s.cfg.Path); err != nil {
 		return nil, err
 	}
-	s.m.t.close() // whatever became of it, it is not needed any more
+	s.m.t.close() // the old database is discarded, so errors do not matter
 	if err := snapshot.Finish(s.cfg.FS, s.cfg.Path); err != nil {
 		return nil, err
 	}

@@ -1,31 +1,31 @@
 package storage
 
-// firstVersion is the version of the tables in the first release, schemaVersion that of
-// today's. It is kept in the database's user_version, applicationID in its application_id
-// ("Covy").
+// firstVersion is the schema version of the first release, and schemaVersion is the current one,
+// which is stored in the database's user_version. applicationID ("Covy") is stored in
+// application_id.
 const (
 	firstVersion  = 3
 	schemaVersion = int64(firstVersion + len(upgrades))
 	applicationID = 0x436f7679
 )
 
-// An upgrade is what a version of the tables has beyond the one before it.
+// An upgrade describes what a schema version adds to the previous one.
 type upgrade struct {
-	added   func() []string // tables and indexes
-	changes func() []string // what is done to an older database first; schema has the tables as they are then
+	added   func() []string // new tables and indexes
+	changes func() []string // run first, on an existing database only; schema already includes their effect
 }
 
-// upgrades has, for each version after the first, what Open does to an older database. Add
-// versions, never change one.
+// upgrades lists the steps that Open applies to an older database, one for each version after the
+// first. Append new versions and never change an existing one.
 var upgrades = [...]upgrade{
-	{outgoingSchema, func() []string { return nil }}, // 4: outgoing mail
+	{outgoingSchema, func() []string { return nil }}, // 4: outbound queue
 	{headingSchema, headingChanges},                  // 5: headings, conversations, and changes by MODSEQ
-	{recordSchema, func() []string { return nil }},   // 6: records of accounts
-	{filterSchema, func() []string { return nil }},   // 7: who has filters, and who is owed a reply
+	{recordSchema, func() []string { return nil }},   // 6: account records
+	{filterSchema, func() []string { return nil }},   // 7: filters and pending vacation replies
 }
 
-// filterSchema returns what finds some records in all accounts. The numbers are those of
-// RecordKind.
+// filterSchema returns the indexes that find filters and pending vacation replies across accounts.
+// The numbers are RecordKind values.
 func filterSchema() []string {
 	return []string{
 		`CREATE INDEX record_filter ON record (account) WHERE kind = 6`,
@@ -33,7 +33,7 @@ func filterSchema() []string {
 	}
 }
 
-// recordSchema returns the table of records. One that never expires has 0 there.
+// recordSchema returns the record table. The expires column is 0 for a record that never expires.
 func recordSchema() []string {
 	return []string{
 		`CREATE TABLE record (account INTEGER, kind INTEGER, key TEXT, expires INTEGER, version INTEGER, time INTEGER,` +
@@ -42,10 +42,12 @@ func recordSchema() []string {
 	}
 }
 
-// headingSchema returns what finds conversations and changes. known has the message ids
-// that accounts know; where a conversation has several, they are found by it. Most have one,
-// which their messages name. New messages are in order of their ModSeq, so message_changed has only
-// those that changed after they came.
+// headingSchema returns the table and indexes for conversations and changes.
+//
+// The known table maps each account's message IDs to conversations. It is indexed by conversation
+// only for conversations with several IDs. Most have just one, which can be read from their
+// messages. New messages are already in ModSeq order, so message_changed covers only messages
+// modified after arrival.
 func headingSchema() []string {
 	return []string{
 		`CREATE TABLE known (account INTEGER, id INTEGER, conversation INTEGER, several INTEGER,` +
@@ -56,8 +58,8 @@ func headingSchema() []string {
 	}
 }
 
-// headingChanges returns the columns that came with headings, and what is known of older
-// messages: none has a heading, none is recent, and which changed when is known from now on.
+// headingChanges returns the statements that add the version 5 columns and initialize them.
+// Existing messages have no heading and are not recent, and changes are indexed only from now on.
 func headingChanges() []string {
 	return []string{
 		`ALTER TABLE meta ADD COLUMN last_conversation INTEGER`,
@@ -73,10 +75,9 @@ func headingChanges() []string {
 	}
 }
 
-// outgoingSchema returns the tables and indexes of outgoing mail. A recipient's key is
-// the number of its message and, in ten bits, its own. The indexes have only those that
-// somebody looks for in that way, so that one that is delivered costs no more of them;
-// the numbers in their conditions are those of RecipientState.
+// outgoingSchema returns the tables and indexes of the outbound queue. A recipient's key is its
+// message number followed by ten bits for its own number. The indexes are partial, so a delivered
+// recipient takes no space in them. The numbers in their conditions are RecipientState values.
 func outgoingSchema() []string {
 	return []string{
 		`CREATE TABLE outgoing (entry INTEGER PRIMARY KEY, unfinished INTEGER, message BLOB) STRICT`,
@@ -90,18 +91,17 @@ func outgoingSchema() []string {
 	}
 }
 
-// schema makes the tables of a shard. What a small message costs on disk is
-// mostly the pages that are touched at random, so what comes with a message is
-// kept in the order of arrival (message, body, summary, resident), and what is
-// kept by mailbox is narrow (count, message_uid).
+// schema returns the statements that create a shard's tables. The disk cost of a small message is
+// dominated by random page writes. Per-message data is therefore stored in arrival order (message,
+// body, summary, resident), and data ordered by mailbox is kept narrow (count, message_uid).
 //
-// Lists are written as internal/wire has them: hidden and keywords as strings,
-// extents as segment, offset, length and checksum of each.
+// Lists use the internal/wire encoding: hidden and keywords are lists of strings, and each extent
+// is a segment, offset, length and checksum.
 //
-// resident, segment, installed, the extents, last_bare and listed are the node's own; all
-// else is the same on every replica at the same applied index.
+// resident, segment, installed, the extents, last_bare and listed are local to the node. Everything
+// else is identical on all replicas at the same applied index.
 //
-// installed has one row if the database came from another node: what Install was given.
+// If the database came from another node, installed has one row with the meta argument of Install.
 func schema() []string {
 	tables := []string{
 		`CREATE TABLE meta (one INTEGER PRIMARY KEY CHECK (one = 1), shard INTEGER, applied INTEGER, hash INTEGER,` +

@@ -14,69 +14,70 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// How fast bodies are read, in bytes a second, whatever there is of them: a disk
-// that serves mail does not notice, and a small node is done within the time.
+// Bounds on the scrub rate, in bytes per second. The maximum keeps scrubbing from slowing down
+// mail, and the minimum lets a small node finish early.
 const (
-	scrubSlowest = 256 << 10
-	scrubFastest = 16 << 20
+	minScrubRate = 256 << 10
+	maxScrubRate = 16 << 20
 )
 
 const (
-	// repairTime bounds the repair of one body.
-	repairTime = 30 * time.Second
+	// repairTimeout limits the repair of one body.
+	repairTimeout = 30 * time.Second
 
-	// maxRepairs bounds how many bodies are repaired at a time for readers, and
-	// maxSuspects how many wait for the scrubber. Those beyond are met again.
+	// maxRepairs limits concurrent repairs, and maxSuspects limits the bodies queued for the
+	// scrubber. Bodies dropped because of these limits are detected again later.
 	maxRepairs  = 16
 	maxSuspects = 1024
 
-	// tellDamage is how many damaged bodies of a pass get a line of their own in the log.
-	tellDamage = 100
+	// maxLoggedCorrupt is the number of corrupt bodies that are logged individually in each pass.
+	maxLoggedCorrupt = 100
 )
 
-// A Scrubber finds and repairs damaged bodies on a node. It reads all bodies slowly, again
-// and again: users may not open a message for years, and would find the damage too late. It
-// repairs what it finds, and what Suspect reports, with the copies of other replicas.
-// Pending chunks are checked when a message has taken them.
+// A Scrubber finds and repairs corrupt bodies on a node. It reads all bodies slowly and repeatedly,
+// because a user may not open a message for years and would discover corruption too late. It uses
+// other replicas to repair the bodies that it finds and those reported through Suspect. Pending
+// chunks are repaired only after they become part of a message.
 type Scrubber struct {
-	cfg      ScrubberConfig
-	metrics  *ScrubberMetrics
-	suspects chan suspect
-	told     int // damaged bodies of this pass
+	cfg        ScrubberConfig
+	metrics    *ScrubberMetrics
+	suspects   chan suspect
+	unrepaired int // bodies that could not be repaired in this pass
 
 	mu   sync.Mutex
-	busy map[suspect]chan struct{} // being repaired; closed when that ends
+	busy map[suspect]chan struct{} // repairs in progress; each channel is closed on completion
 }
 
-// A suspect is a body that is said to be damaged.
+// A suspect is a body that was reported as corrupt.
 type suspect struct {
 	shard covey.ShardID
 	body  covey.BodyID
 }
 
-// A ScrubberConfig says what to scrub. Log, Shards and Fetch are required.
+// A ScrubberConfig configures a Scrubber. Log, Shards and Fetch are required.
 type ScrubberConfig struct {
 	Log *seglog.Log
 
-	// Shards returns those whose bodies are in Log. The map is the Scrubber's.
+	// Shards returns the shards whose bodies are in Log. The Scrubber takes ownership of the map.
 	Shards func() map[covey.ShardID]State
 
-	// Fetch returns a part of a shard's body as another replica has it. It is
-	// asked for one part at a time of each body, by any number of goroutines.
+	// Fetch retrieves a part of a body from another replica. It is called concurrently for
+	// different bodies, but sequentially for the parts of one body.
 	Fetch func(context.Context, covey.ShardID, Part) ([]byte, error)
 
-	// Every is the time in which all bodies are read once: longer if that took
-	// more than 16 MiB a second, shorter if less than 256 KiB. 0: a week.
+	// Every is the interval between passes and the target duration of one pass. The read rate is
+	// kept between 256 KiB/s and 16 MiB/s, so a pass may take more or less time. The default is one
+	// week.
 	Every time.Duration
 
-	Metrics *ScrubberMetrics // nil: none
-	Logger  *slog.Logger     // nil: silent
+	Metrics *ScrubberMetrics // optional
+	Logger  *slog.Logger     // optional
 }
 
 // NewScrubber returns a Scrubber. It does no I/O.
 func NewScrubber(cfg ScrubberConfig) (*Scrubber, error) {
 	if cfg.Log == nil || cfg.Shards == nil || cfg.Fetch == nil {
-		return nil, covey.Errorf(covey.Invalid, "scrubber: a log, its shards and other replicas are required")
+		return nil, covey.Errorf(covey.Invalid, "scrubber: Log, Shards and Fetch are required")
 	}
 	if cfg.Every <= 0 {
 		cfg.Every = 7 * 24 * time.Hour
@@ -93,7 +94,7 @@ func NewScrubber(cfg ScrubberConfig) (*Scrubber, error) {
 	}, nil
 }
 
-// Run scrubs until ctx ends. It may run beside everything else but itself.
+// Run scrubs until ctx is done. It must not be called concurrently with itself.
 func (s *Scrubber) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		next := time.Now().Add(s.cfg.Every)
@@ -102,8 +103,8 @@ func (s *Scrubber) Run(ctx context.Context) {
 	}
 }
 
-// Suspect reports a damaged body to Run. It does not block, and drops the body if too many
-// wait: the next pass will find it.
+// Suspect queues a corrupt body for repair by Run. It does not block. If the queue is full, the
+// body is left for the next pass to find.
 func (s *Scrubber) Suspect(shard covey.ShardID, body covey.BodyID) {
 	select {
 	case s.suspects <- suspect{shard, body}:
@@ -111,10 +112,10 @@ func (s *Scrubber) Suspect(shard covey.ShardID, body covey.BodyID) {
 	}
 }
 
-// Repair repairs a body that its reader found damaged. If another call repairs it already,
-// Repair waits for that and returns nil; the reader tries again and sees. covey.Limit: too
-// many bodies are being repaired. Otherwise the errors are those of Repair.Body. Any number
-// of goroutines may call it, whether Run runs or not.
+// Repair repairs a body that a reader found to be corrupt. If a repair of that body is already in
+// progress, Repair waits for it and returns nil, and the reader learns the result by retrying. It
+// returns covey.Limit if too many repairs are in progress, and otherwise the errors of Repair.Body.
+// It is safe for concurrent use and does not require Run.
 func (s *Scrubber) Repair(ctx context.Context, shard covey.ShardID, body covey.BodyID) error {
 	p := suspect{shard, body}
 	s.mu.Lock()
@@ -122,7 +123,7 @@ func (s *Scrubber) Repair(ctx context.Context, shard covey.ShardID, body covey.B
 	if !busy {
 		if len(s.busy) >= maxRepairs {
 			s.mu.Unlock()
-			return covey.Errorf(covey.Limit, "repair body %d of shard %d: %d others are being repaired", body, shard, maxRepairs)
+			return covey.Errorf(covey.Limit, "repair body %d of shard %d: %d other repairs are in progress", body, shard, maxRepairs)
 		}
 		s.busy[p] = make(chan struct{})
 	}
@@ -138,7 +139,7 @@ func (s *Scrubber) Repair(ctx context.Context, shard covey.ShardID, body covey.B
 	}
 }
 
-// repair repairs a body that is in busy, and takes it out.
+// repair repairs a body that has been added to s.busy, and then removes the entry.
 func (s *Scrubber) repair(ctx context.Context, p suspect) error {
 	defer func() {
 		s.mu.Lock()
@@ -148,9 +149,9 @@ func (s *Scrubber) repair(ctx context.Context, p suspect) error {
 	}()
 	state, ok := s.cfg.Shards()[p.shard]
 	if !ok {
-		return covey.Errorf(covey.NotFound, "repair body %d: shard %d is not here", p.body, p.shard)
+		return covey.Errorf(covey.NotFound, "repair body %d: shard %d is not on this node", p.body, p.shard)
 	}
-	ctx, cancel := context.WithTimeout(ctx, repairTime)
+	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
 	r := Repair{State: state, Log: s.cfg.Log, Fetch: func(ctx context.Context, part Part) ([]byte, error) {
 		return s.cfg.Fetch(ctx, p.shard, part)
@@ -159,7 +160,7 @@ func (s *Scrubber) repair(ctx context.Context, p suspect) error {
 	switch {
 	case err == nil && n > 0:
 		s.metrics.Repaired.Inc()
-		s.cfg.Logger.Warn("a damaged body was repaired", "shard", uint32(p.shard), "body", uint64(p.body), "parts", n)
+		s.cfg.Logger.Warn("repaired a corrupt message body", "shard", uint32(p.shard), "body", uint64(p.body), "parts", n)
 	case err != nil && !errors.Is(err, covey.NotFound):
 		s.metrics.Failed.Inc()
 	}
@@ -168,40 +169,40 @@ func (s *Scrubber) repair(ctx context.Context, p suspect) error {
 
 // pass reads every body once.
 func (s *Scrubber) pass(ctx context.Context) {
-	s.told = 0
+	s.unrepaired = 0
 	shards := s.cfg.Shards()
 	var size int64
 	for id, state := range shards {
 		live, err := state.Live()
 		if err != nil {
-			delete(shards, id) // it has gone, or it says elsewhere what is wrong
+			delete(shards, id) // the shard was removed, or reports its failure elsewhere
 			continue
 		}
 		for _, u := range live {
 			size += u.Bytes
 		}
 	}
-	at := pace{s: s, rate: min(max(size/max(int64(s.cfg.Every/time.Second), 1), scrubSlowest), scrubFastest)}
-	// A node that is restarted every day gets round to all of them at last.
+	limiter := throttle{s: s, rate: min(max(size/max(int64(s.cfg.Every/time.Second), 1), minScrubRate), maxScrubRate)}
+	// Use a random order, so that even a node that restarts daily eventually scrubs every shard.
 	ids := slices.Sorted(maps.Keys(shards))
 	rand.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
 	for _, id := range ids {
-		err := s.scrub(ctx, id, shards[id], &at)
+		err := s.scrub(ctx, id, shards[id], &limiter)
 		if ctx.Err() != nil {
 			return
 		}
 		if err != nil && !errors.Is(err, covey.Unavailable) {
-			s.cfg.Logger.Warn("a shard could not be scrubbed", "shard", uint32(id), "err", err)
+			s.cfg.Logger.Warn("cannot scrub shard", "shard", uint32(id), "err", err)
 		}
 	}
 	s.metrics.Passes.Inc()
-	if s.told > tellDamage {
-		s.cfg.Logger.Error("many bodies were damaged", "bodies", s.told, "of_which_told", tellDamage)
+	if s.unrepaired > maxLoggedCorrupt {
+		s.cfg.Logger.Error("many corrupt message bodies could not be repaired", "bodies", s.unrepaired, "of_which_told", maxLoggedCorrupt)
 	}
 }
 
 // scrub reads the bodies of one shard.
-func (s *Scrubber) scrub(ctx context.Context, id covey.ShardID, state State, at *pace) error {
+func (s *Scrubber) scrub(ctx context.Context, id covey.ShardID, state State, limiter *throttle) error {
 	live, err := state.Live()
 	if err != nil {
 		return err
@@ -213,9 +214,9 @@ func (s *Scrubber) scrub(ctx context.Context, id covey.ShardID, state State, at 
 			n := r.verify(state, s.cfg.Log, segment, buf, &bad)
 			s.metrics.Read.Add(float64(n))
 			if r.Body > 0 && len(bad) > 0 {
-				s.found(ctx, suspect{id, r.Body}, bad[0])
+				s.handleCorrupt(ctx, suspect{id, r.Body}, bad[0])
 			}
-			return at.took(ctx, n)
+			return limiter.wait(ctx, n)
 		})
 		if err != nil {
 			return err
@@ -224,18 +225,18 @@ func (s *Scrubber) scrub(ctx context.Context, id covey.ShardID, state State, at 
 	return nil
 }
 
-// found deals with a body that is damaged.
-func (s *Scrubber) found(ctx context.Context, p suspect, why error) {
+// handleCorrupt repairs a corrupt body and logs an error if that fails.
+func (s *Scrubber) handleCorrupt(ctx context.Context, p suspect, cause error) {
 	err := s.Repair(ctx, p.shard, p.body)
-	if err == nil || ctx.Err() != nil || errors.Is(err, covey.NotFound) { // repaired, or deleted meanwhile
+	if err == nil || ctx.Err() != nil || errors.Is(err, covey.NotFound) { // repaired, or deleted in the meantime
 		return
 	}
-	if s.told++; s.told <= tellDamage {
-		s.cfg.Logger.Error("a body is damaged, and could not be repaired", "shard", uint32(p.shard), "body", uint64(p.body), "damage", why, "err", err)
+	if s.unrepaired++; s.unrepaired <= maxLoggedCorrupt {
+		s.cfg.Logger.Error("cannot repair a corrupt message body", "shard", uint32(p.shard), "body", uint64(p.body), "damage", cause, "err", err)
 	}
 }
 
-// wait lets a time pass, and looks at suspects meanwhile.
+// wait waits for d, repairing reported bodies in the meantime.
 func (s *Scrubber) wait(ctx context.Context, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -246,26 +247,26 @@ func (s *Scrubber) wait(ctx context.Context, d time.Duration) {
 		case <-timer.C:
 			return
 		case p := <-s.suspects:
-			s.found(ctx, p, covey.Errorf(covey.Corrupt, "somebody met it"))
+			s.handleCorrupt(ctx, p, covey.Errorf(covey.Corrupt, "reported by compaction or a check"))
 		}
 	}
 }
 
-// A pace keeps a pass to its rate.
-type pace struct {
-	s    *Scrubber
-	rate int64 // bytes a second
-	owed time.Duration
+// A throttle limits the read rate of a pass.
+type throttle struct {
+	s     *Scrubber
+	rate  int64 // bytes per second
+	delay time.Duration
 }
 
-// took waits as long as reading n bytes may take, in steps of a tenth of a second
-// or more. It returns ctx's error.
-func (p *pace) took(ctx context.Context, n int64) error {
+// wait accounts for n bytes read and pauses once the accumulated delay reaches 100 ms. It returns
+// ctx's error.
+func (p *throttle) wait(ctx context.Context, n int64) error {
 	const step = 100 * time.Millisecond
-	p.owed += time.Duration(n) * time.Second / time.Duration(p.rate)
-	if p.owed >= step {
-		p.s.wait(ctx, p.owed)
-		p.owed = 0
+	p.delay += time.Duration(n) * time.Second / time.Duration(p.rate)
+	if p.delay >= step {
+		p.s.wait(ctx, p.delay)
+		p.delay = 0
 	}
 	return ctx.Err()
 }

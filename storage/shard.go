@@ -17,53 +17,51 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// A Config says how to open a shard. The zero value but for Path will do.
+// A Config configures a shard. Only Path is required.
 type Config struct {
 	Shard covey.ShardID
-	Path  string // of the database file; one for each shard
+	Path  string // the database file; each shard has its own
 
-	// Folder is what FS.ReadDir said of Path's folder when this database was not open.
-	// A caller that opens many databases lists the folder once. Nil: Open lists it.
+	// Folder is the result of FS.ReadDir for Path's directory, obtained while this database was
+	// closed. It lets a caller that opens many databases list the directory only once. If nil, Open
+	// lists it.
 	Folder []os.DirEntry
 
-	// Changed is called after a command's changes to a mailbox can be seen, with
-	// no lock held, from the goroutine that applies. Mailbox 0 stands for the
-	// account's list: its mailboxes, their names, its subscriptions. It must not
-	// block. Nil: no one wants to know.
+	// Changed, if not nil, is called once a command's changes to a mailbox are visible. It runs on
+	// the applying goroutine with no lock held and must not block. Mailbox 0 indicates a change to
+	// the account's list of mailboxes or subscriptions.
 	Changed func(covey.AccountID, covey.MailboxID)
 
-	// Replaced is called when Install has put another state in the place of the
-	// old one: any mailbox may have changed. As Changed is. Nil: no one wants to
-	// know.
+	// Replaced, if not nil, is called after Install has replaced the state, when any mailbox may
+	// have changed. It is called under the same conditions as Changed.
 	Replaced func()
 
-	// Log is where the shard's bodies lie, for Snapshot and Restore to read and
-	// write them. Nil: it can neither be copied nor restored.
+	// Log holds the shard's bodies. Snapshot and Restore need it and fail if it is nil.
 	Log *seglog.Log
 
-	// Fits reports whether there is room on the disk for so many bytes more. A copy of another
-	// replica that is larger is not begun. Nil: there is.
+	// Fits reports whether the disk has space for the given number of additional bytes. A snapshot
+	// that does not fit is rejected up front. If nil, every snapshot is assumed to fit.
 	Fits func(bytes int64) bool
 
-	// FS is the file system that SQLite has Path on, for what is done to files
-	// beside SQLite. Nil: the real one.
+	// FS is the file system that contains Path. It is used for file operations outside SQLite. The
+	// default is the operating system's.
 	FS durable.FS
 
-	// VFS is SQLite's name for FS, which a test sets. Empty: the operating system's.
+	// VFS is the name of the SQLite VFS that corresponds to FS. Only tests set it.
 	VFS string
 
-	// Clock decides when half a minute has passed since a commit, and tells readers which
-	// records have expired if the shard's own clock is ahead. Nil: time.Now.
+	// Clock is used to time commits, and for readers to expire records when the shard's own clock
+	// is ahead. The default is time.Now.
 	Clock func() time.Time
 
-	// Mailboxes is how many mailboxes are kept in memory, at 0.5 to 1.5 KiB each.
-	// 0: 16384.
+	// Mailboxes is the number of mailboxes cached in memory, at 0.5 to 1.5 KiB each. The default is
+	// 16384.
 	Mailboxes int
 
-	// CacheBytes bounds the database's page cache. 0: 16 MiB.
+	// CacheBytes limits the database's page cache. The default is 16 MiB.
 	CacheBytes int64
 
-	Logger *slog.Logger // nil: silent
+	Logger *slog.Logger // optional
 }
 
 func (c Config) withDefaults() Config {
@@ -92,46 +90,46 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Work between two commits: the log keeps it meanwhile, and larger transactions
-// write each page less often. But all that was committed since the last checkpoint is
-// copied by the next, and everybody waits for that.
+// Thresholds for committing the open transaction. The log keeps uncommitted work durable, and
+// larger transactions write each page less often. On the other hand, a checkpoint blocks the shard
+// while it copies everything committed since the previous one.
 const (
-	commitCommands = 3000
-	commitLeast    = 1000     // of them, however many pages they change
-	commitBytes    = 64 << 20 // of commands
-	commitAfter    = 30 * time.Second
+	commitCommands    = 3000
+	minCommitCommands = 1000     // lower bound, however many pages the commands change
+	commitBytes       = 64 << 20 // total size of the commands
+	commitInterval    = 30 * time.Second
 
-	// commitAgain is how long no commit is tried after one that found no room: it
-	// would be rolled back, and all since the one before applied again.
-	commitAgain = 2 * time.Second
+	// commitRetryDelay is the time to wait after a commit failed on a full disk. Each failed commit
+	// is rolled back, and all commands since the previous commit must be replayed.
+	commitRetryDelay = 2 * time.Second
 )
 
-// A shard is a State over tables.
+// A shard implements State on top of tables.
 type shard struct {
 	cfg Config
 
-	mu     sync.Mutex // guards all below, and the tables
+	mu     sync.Mutex // guards the fields below and the tables
 	m      *machine
-	broken error // why nothing more is done: a fault, a panic inside a command, or closed
+	broken error // set after a table error, a panic in a command, or Close
 	closed bool
 
-	turn     int // commands that the next commit waits for; 0: commitCommands
-	commands int // since the last commit, with their bytes and when the first came; one counts for each message that it changed
-	bytes    int64
-	since    time.Time
-	notUntil time.Time // no commit is due before; zero but on a full disk
+	commitThreshold  int // commands until the next commit; 0 means commitCommands
+	commands         int // commands since the last commit, each weighted by the messages it changed
+	bytes            int64
+	firstUncommitted time.Time
+	noCommitBefore   time.Time // earliest time of the next commit; set only when the disk is full
 
-	reopen func() (*machine, error) // the state of the last commit; nil in memory
+	reopen func() (*machine, error) // loads the last committed state; nil for an in-memory shard
 
-	filtered atomic.Pointer[filtered] // of m, for readers without mu
+	filtered atomic.Pointer[filteredSet] // m.filtered, readable without mu
 
-	copies    snapshot.Copies // for other nodes to read
-	restoring *restorer       // nil: none
+	copies    snapshot.Copies // snapshots being read by other nodes
+	restoring *restorer       // the restore in progress, or nil
 }
 
 func newShard(cfg Config, m *machine) *shard {
 	s := &shard{cfg: cfg.withDefaults()}
-	s.use(m)
+	s.setMachine(m)
 	return s
 }
 
@@ -171,20 +169,20 @@ func (s *shard) Apply(cmds []seglog.Command) []any {
 	return results
 }
 
-// unfinished is a shard's fault while it applies a command. It is made for each,
-// so its text is not.
-type unfinished struct {
+// unfinishedError is a shard's error while it is applying a command. One is created for every
+// command, so the message is formatted lazily.
+type unfinishedError struct {
 	shard covey.ShardID
 	index uint64
 }
 
 // Error implements error.
-func (u unfinished) Error() string {
-	return fmt.Sprintf("shard %d: command %d was not finished", u.shard, u.index)
+func (u unfinishedError) Error() string {
+	return fmt.Sprintf("shard %d: command %d did not complete", u.shard, u.index)
 }
 
-// applyOne applies one command and commits if it is time. The touched mailboxes
-// are valid until the next call.
+// applyOne applies one command and commits if a commit is due. The returned slice is valid until
+// the next call.
 func (s *shard) applyOne(c seglog.Command) (*Result, []touch) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -194,10 +192,10 @@ func (s *shard) applyOne(c seglog.Command) (*Result, []touch) {
 	if c.Index <= s.m.meta.applied {
 		panic(fmt.Errorf("shard %d: command %d applied after %d", s.cfg.Shard, c.Index, s.m.meta.applied))
 	}
-	// Should the command panic, what it left half done is never committed.
-	s.broken = unfinished{s.cfg.Shard, c.Index}
+	// If the command panics, this error prevents its partial changes from being committed.
+	s.broken = unfinishedError{s.cfg.Shard, c.Index}
 	if s.commands == 0 {
-		s.since = s.cfg.Clock()
+		s.firstUncommitted = s.cfg.Clock()
 	}
 	r, err := s.m.apply(c)
 	s.commands++
@@ -210,7 +208,7 @@ func (s *shard) applyOne(c seglog.Command) (*Result, []touch) {
 	}
 	s.m.t.trim()
 	if err == nil {
-		err = s.m.t.fault()
+		err = s.m.t.firstError()
 	}
 	if err != nil {
 		s.broken = fmt.Errorf("shard %d: %w", s.cfg.Shard, err)
@@ -222,24 +220,24 @@ func (s *shard) applyOne(c seglog.Command) (*Result, []touch) {
 
 func (s *shard) commitDue() bool {
 	now := s.cfg.Clock()
-	due := s.commands >= cmp.Or(s.turn, commitCommands) || s.bytes >= commitBytes || now.Sub(s.since) >= commitAfter
-	return due && !now.Before(s.notUntil)
+	due := s.commands >= cmp.Or(s.commitThreshold, commitCommands) || s.bytes >= commitBytes || now.Sub(s.firstUncommitted) >= commitInterval
+	return due && !now.Before(s.noCommitBefore)
 }
 
 func (s *shard) commit() {
 	pages := s.m.t.commit(s.m)
-	s.turn = nextTurn(s.commands, pages, int(s.cfg.CacheBytes/pageSize))
+	s.commitThreshold = nextCommitThreshold(s.commands, pages, int(s.cfg.CacheBytes/pageSize))
 	s.commands, s.bytes = 0, 0
 }
 
-// nextTurn returns after how many commands the next commit is due, if the last ones changed so
-// many pages: what has changed should take no more than three quarters of the cache, or SQLite
-// writes some of it twice. In a large shard nearly every command changes pages of its own.
-func nextTurn(commands, pages, cache int) int {
+// nextCommitThreshold returns the number of commands until the next commit, given the commands and
+// changed pages of the last one. Changed pages should fill at most three quarters of the cache, or
+// SQLite writes some of them twice. In a large shard, nearly every command changes different pages.
+func nextCommitThreshold(commands, pages, cache int) int {
 	if pages == 0 {
 		return commitCommands
 	}
-	return min(max(cache*3/4*commands/pages, commitLeast), commitCommands)
+	return min(max(cache*3/4*commands/pages, minCommitCommands), commitCommands)
 }
 
 // Recover implements State.
@@ -254,8 +252,8 @@ func (s *shard) Recover(replay func(after uint64, apply func([]seglog.Command) [
 	return nil
 }
 
-// recover replays into a shard of its own and then takes its place, so that no
-// one sees what lies between.
+// recover replays the log into a temporary shard and then adopts its machine, so readers never see
+// an intermediate state.
 func (s *shard) recover(replay func(uint64, func([]seglog.Command) []any) error, touched map[touch]bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -263,25 +261,25 @@ func (s *shard) recover(replay func(uint64, func([]seglog.Command) []any) error,
 	case s.closed:
 		return s.broken
 	case s.reopen == nil:
-		return covey.Errorf(covey.Invalid, "there is nothing on the disk")
+		return covey.Errorf(covey.Invalid, "the shard has no database file")
 	}
-	s.m.t.close() // its error would be the one that led here
+	s.m.t.close() // would only repeat the error that caused the recovery
 	m, err := s.reopen()
 	if err != nil {
 		s.broken = err
 		return err
 	}
 	m.t.keepInMemory()
-	again := &shard{cfg: s.cfg}
-	again.use(m)
-	again.cfg.Changed = func(a covey.AccountID, mb covey.MailboxID) { touched[touch{a, mb}] = true }
+	temp := &shard{cfg: s.cfg}
+	temp.setMachine(m)
+	temp.cfg.Changed = func(a covey.AccountID, mb covey.MailboxID) { touched[touch{a, mb}] = true }
 	now := s.cfg.Clock()
-	again.cfg.Clock = func() time.Time { return now } // no commit becomes due
-	again.notUntil = now.Add(commitAgain)
-	err = replay(m.meta.applied, again.Apply)
-	s.use(m)
+	temp.cfg.Clock = func() time.Time { return now } // prevent commits during the replay
+	temp.noCommitBefore = now.Add(commitRetryDelay)
+	err = replay(m.meta.applied, temp.Apply)
+	s.setMachine(m)
 	s.broken = err
-	s.commands, s.bytes, s.since, s.notUntil = again.commands, again.bytes, again.since, s.cfg.Clock().Add(commitAgain)
+	s.commands, s.bytes, s.firstUncommitted, s.noCommitBefore = temp.commands, temp.bytes, temp.firstUncommitted, s.cfg.Clock().Add(commitRetryDelay)
 	return err
 }
 
@@ -298,7 +296,7 @@ func (s *shard) checkpoint() (uint64, error) {
 	}
 	s.commit()
 	s.m.t.checkpoint()
-	if err := s.m.t.fault(); err != nil {
+	if err := s.m.t.firstError(); err != nil {
 		s.broken = fmt.Errorf("checkpoint shard %d: %w", s.cfg.Shard, err)
 		return 0, s.broken
 	}
@@ -312,7 +310,7 @@ func (s *shard) Close() error {
 	s.mu.Unlock()
 	if r != nil {
 		if err := r.Abort(); err != nil {
-			s.cfg.Logger.Warn("what a copy left will be removed at the next start", "error", err)
+			s.cfg.Logger.Warn("cannot remove temporary snapshot files; they will be removed at the next start", "error", err)
 		}
 	}
 	s.mu.Lock()
@@ -322,7 +320,7 @@ func (s *shard) Close() error {
 	}
 	s.closed = true
 	if err := s.copies.Close(); err != nil {
-		s.cfg.Logger.Warn("what a copy left will be removed at the next start", "error", err)
+		s.cfg.Logger.Warn("cannot remove temporary snapshot files; they will be removed at the next start", "error", err)
 	}
 	_, err := s.checkpoint()
 	if cerr := s.m.t.close(); err == nil {
@@ -345,7 +343,7 @@ func (s *shard) Check(ctx context.Context) []error {
 	return list
 }
 
-// read runs fn with the tables held still, and returns its error or the tables'.
+// read runs fn with the shard locked. It returns the tables' error, if any, and otherwise fn's.
 func (s *shard) read(fn func() error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -354,16 +352,16 @@ func (s *shard) read(fn func() error) error {
 	}
 	err := fn()
 	s.m.t.trim()
-	if f := s.m.t.fault(); f != nil {
+	if f := s.m.t.firstError(); f != nil {
 		s.broken = fmt.Errorf("read shard %d: %w", s.cfg.Shard, f)
 		return s.broken
 	}
 	return err
 }
 
-// now returns the time, in Unix seconds, by which records have expired for readers. It is the
-// shard's, and so that of the last command; but a node whose clock was once ahead may have moved
-// that on for years, and it never goes back.
+// now returns the time, in Unix seconds, against which readers check record expiry. This is the
+// shard's clock, capped at the node's clock, because a node with a wrong clock may have advanced
+// the shard's clock by years, and it never goes back.
 func (s *shard) now() int64 { return min(s.m.meta.clock, s.cfg.Clock().Unix()) }
 
 // Account implements Reader.
@@ -440,9 +438,9 @@ func (s *shard) View(a covey.AccountID, id covey.MailboxID) (out Mailbox, uids [
 func (s *shard) Messages(ctx context.Context, q Query, fn func(*Message) error) error {
 	in := span{mailbox: q.Mailbox, uids: []UIDRange{{1, 1<<32 - 1}}, since: q.Since, summary: q.Summary, extents: q.Extents, heading: q.Heading}
 	if q.UIDs != nil {
-		in.uids = normalise(q.UIDs, 1<<32-1)
+		in.uids = normalize(q.UIDs, 1<<32-1)
 	}
-	in.cache = q.Summary || countUIDs(in.uids) <= fewRows
+	in.cache = q.Summary || countUIDs(in.uids) <= maxCachedQueryRows
 	for first := true; first || len(in.uids) > 0; first = false {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -456,7 +454,7 @@ func (s *shard) Messages(ctx context.Context, q Query, fn func(*Message) error) 
 			if first && q.Since > 0 {
 				in.uids = intersect(in.uids, s.m.changedSince(mb, q.Since))
 			}
-			list = s.m.t.messages(&in, sliceRows)
+			list = s.m.t.messages(&in, batchRows)
 			return nil
 		})
 		if err != nil {
@@ -471,7 +469,7 @@ func (s *shard) Messages(ctx context.Context, q Query, fn func(*Message) error) 
 	return nil
 }
 
-// Changes implements Reader. The messages are read in slices, as Messages does it.
+// Changes implements Reader. Like Messages, it reads messages in batches.
 func (s *shard) Changes(a covey.AccountID, id covey.MailboxID, since covey.ModSeq) (Changes, error) {
 	var out Changes
 	in := span{mailbox: id, since: since}
@@ -484,21 +482,21 @@ func (s *shard) Changes(a covey.AccountID, id covey.MailboxID, since covey.ModSe
 		if since >= mb.HighestModSeq {
 			return nil
 		}
-		in.uids = normalise(s.m.changedSince(mb, since), mb.UIDNext-1)
+		in.uids = normalize(s.m.changedSince(mb, since), mb.UIDNext-1)
 		if since < mb.horizon {
-			out.Expunged = without(s.m.uidIndex(id).uids, mb.UIDNext-1)
+			out.Expunged = complement(s.m.uidIndex(id).uids, mb.UIDNext-1)
 		} else {
-			out.Expunged = normalise(s.m.t.expunged(id, since), 1<<32-1)
+			out.Expunged = normalize(s.m.t.expunged(id, since), 1<<32-1)
 		}
 		return nil
 	})
 	for err == nil && len(in.uids) > 0 {
-		var some []Message
+		var batch []Message
 		err = s.read(func() error {
-			some = s.m.t.messages(&in, sliceRows)
+			batch = s.m.t.messages(&in, batchRows)
 			return nil
 		})
-		out.Changed = append(out.Changed, some...) // which may move them all: nobody waits for that
+		out.Changed = append(out.Changed, batch...) // may reallocate, so done outside the lock
 	}
 	return out, err
 }

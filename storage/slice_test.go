@@ -25,8 +25,8 @@ func TestSliceOfLargeSummariesIsShort(t *testing.T) {
 	in, total := span{mailbox: box, uids: []UIDRange{{1, messages}}, summary: true}, 0
 	for len(in.uids) > 0 {
 		err := s.read(func() error {
-			n := len(s.m.t.messages(&in, sliceRows))
-			if total += n; n*size > maxSliceSummaries+size {
+			n := len(s.m.t.messages(&in, batchRows))
+			if total += n; n*size > maxBatchSummaryBytes+size {
 				t.Errorf("a slice has %d messages", n)
 			}
 			return nil

@@ -12,28 +12,28 @@ import (
 	"github.com/covey-mail/covey/internal/sqlitefile"
 )
 
-// Snapshot implements State. A copy is one of the database file, and the bodies
-// in the log that it refers to, whose segments are held.
+// Snapshot implements State. A snapshot consists of a copy of the database file and the bodies that
+// it refers to, whose log segments are held.
 func (s *shard) Snapshot() (snapshot.Snapshot, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	d, ok := s.m.t.(*database)
 	err := s.broken
 	if err == nil && (!ok || s.cfg.Log == nil) {
-		err = covey.Errorf(covey.Invalid, "its bodies or its rows cannot be read from here")
+		err = covey.Errorf(covey.Invalid, "the shard has no log or no database file")
 	}
 	var out snapshot.Snapshot
 	if err == nil {
 		out, err = s.copies.Open(s.m.meta.applied, func(n uint64) (snapshot.Copy, error) { return s.beginCopy(d, n) })
 	}
 	if err != nil {
-		return nil, fmt.Errorf("copy shard %d: %w", s.cfg.Shard, err)
+		return nil, fmt.Errorf("snapshot shard %d: %w", s.cfg.Shard, err)
 	}
 	return out, nil
 }
 
-// beginCopy begins the nth copy. After the checkpoint the database file is the
-// state, and stays so until the next one, which waits for the copy.
+// beginCopy starts snapshot number n. After the checkpoint, the database file contains the complete
+// state. It is not modified again until the copy has finished.
 func (s *shard) beginCopy(d *database, n uint64) (snapshot.Copy, error) {
 	if _, err := s.checkpoint(); err != nil {
 		return snapshot.Copy{}, err
@@ -52,24 +52,24 @@ func (s *shard) beginCopy(d *database, n uint64) (snapshot.Copy, error) {
 	head.Database = size
 	return snapshot.Copy{
 		Header: head, File: file, Let: hold.Release,
-		Pieces: &pieces{log: s.cfg.Log, file: file, shard: s},
+		Pieces: &pieceReader{log: s.cfg.Log, file: file, shard: s},
 	}, nil
 }
 
-// markBytes is how far marks are apart in the pieces of a copy.
-const markBytes = 1 << 20
+// markInterval is the distance in bytes between seek marks in a pieceReader.
+const markInterval = 1 << 20
 
-// pieces is the part of a copy's stream that comes from the log: an io.ReaderAt
-// that is cheap to read in ascending order, and can go back to a mark anywhere.
-// It takes 32 bytes for each MiB.
-type pieces struct {
+// A pieceReader reads the part of a snapshot stream that comes from the log. It is an io.ReaderAt
+// that is optimized for sequential reads and uses marks to seek backward. The marks take 32 bytes
+// per MiB.
+type pieceReader struct {
 	log   BodyLog
 	shard *shard
 	file  *snapshot.FileCopy
-	w     *walk  // over the copy; nil: it is not open yet
-	start int64  // where the piece begins that w stands at
-	buf   []byte // that piece with its header; empty: not read
-	marks []mark // the piece that octet n*markBytes lies in, for each n that w has passed
+	w     *walk  // iterates over the copied database; nil until it is opened
+	start int64  // stream offset of the current piece
+	buf   []byte // the current piece with its header; empty if not read yet
+	marks []mark // marks[n] is the piece that contains offset n*markInterval
 }
 
 type mark struct {
@@ -78,7 +78,7 @@ type mark struct {
 }
 
 // ReadAt implements io.ReaderAt.
-func (p *pieces) ReadAt(b []byte, off int64) (int, error) {
+func (p *pieceReader) ReadAt(b []byte, off int64) (int, error) {
 	if p.w == nil {
 		if err := p.open(); err != nil {
 			return 0, err
@@ -101,35 +101,35 @@ func (p *pieces) ReadAt(b []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// open opens the copy of the database when it is whole.
-func (p *pieces) open() error {
+// open waits for the database copy to complete and opens it.
+func (p *pieceReader) open() error {
 	if _, err := p.file.Sum(); err != nil {
 		return err
 	}
 	name := p.file.Name()
 	conn, err := sqlitefile.OpenImmutable(name, p.shard.cfg.VFS)
 	if err != nil {
-		return fmt.Errorf("open copy: %w", err)
+		return fmt.Errorf("open snapshot: %w", err)
 	}
 	p.w = newWalk(&database{conn: conn, path: name, source: snapshot.NewSource(nil, name)})
-	p.note()
+	p.addMarks()
 	return nil
 }
 
-// Close closes what open opened.
-func (p *pieces) Close() error {
+// Close closes the database copy.
+func (p *pieceReader) Close() error {
 	if p.w == nil {
 		return nil
 	}
 	return p.w.d.close()
 }
 
-// size returns the length of the piece that the walk stands at.
-func (p *pieces) size() int64 { return snapshot.PieceOverhead + int64(p.w.extent().Length) }
+// size returns the length of the current piece.
+func (p *pieceReader) size() int64 { return snapshot.PieceOverhead + int64(p.w.extent().Length) }
 
-// seek goes to the piece that octet off lies in, or to the end.
-func (p *pieces) seek(off int64) {
-	if i := min(off/markBytes, int64(len(p.marks))-1); i >= 0 {
+// seek moves to the piece that contains offset off, or to the end.
+func (p *pieceReader) seek(off int64) {
+	if i := min(off/markInterval, int64(len(p.marks))-1); i >= 0 {
 		if m := p.marks[i]; off < p.start || m.start > p.start {
 			p.start, p.buf = m.start, p.buf[:0]
 			p.w.seek(m.at)
@@ -139,25 +139,25 @@ func (p *pieces) seek(off int64) {
 		p.start += p.size()
 		p.buf = p.buf[:0]
 		p.w.next()
-		p.note()
+		p.addMarks()
 	}
 }
 
-// note sets a mark if one is due.
-func (p *pieces) note() {
-	for !p.w.done() && int64(len(p.marks))*markBytes < p.start+p.size() {
+// addMarks adds the marks that fall within the current piece.
+func (p *pieceReader) addMarks() {
+	for !p.w.done() && int64(len(p.marks))*markInterval < p.start+p.size() {
 		p.marks = append(p.marks, mark{p.start, p.w.position()})
 	}
 }
 
-// read has the piece in memory that the walk stands at.
-func (p *pieces) read() error {
+// read loads the current piece into p.buf.
+func (p *pieceReader) read() error {
 	if len(p.buf) > 0 {
 		return nil
 	}
 	e := p.w.extent()
 	if e.Length == 0 || e.Length > snapshot.PieceSize {
-		return covey.Errorf(covey.Corrupt, "%s: extent of %d octets", p.w, e.Length)
+		return covey.Errorf(covey.Corrupt, "%s: extent of %d bytes", p.w, e.Length)
 	}
 	b := snapshot.AppendPieceHeader(p.buf, snapshot.Sound, int(e.Length))
 	b = append(b, make([]byte, e.Length)...)
@@ -167,9 +167,10 @@ func (p *pieces) read() error {
 		return err
 	}
 	if err != nil {
-		// Without it no replica could ever be added, nor this body be repaired by
-		// one that has it. The receiver keeps the checksum, by which it is found.
-		p.shard.cfg.Logger.Error("a damaged body is copied as it is", "body", p.w.String(), "error", err)
+		// Failing here would make it impossible to ever add a replica. Send the body anyway: the
+		// receiver keeps the original checksum, so it can detect the corruption and repair the body
+		// from another replica.
+		p.shard.cfg.Logger.Error("including a corrupt message body in the snapshot", "body", p.w.String(), "error", err)
 		b[0] = byte(snapshot.Damaged)
 		if e.Sum = 0; p.log.Read(e, body) != nil {
 			clear(body)

@@ -16,22 +16,22 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// oldestSQLite is the first version with all the fixes this package counts on;
-// a build against an older one is a mistake.
-const oldestSQLite = 3_053_004
+// minSQLiteVersion is the first version that has all the fixes this package relies on.
+const minSQLiteVersion = 3_053_004
 
-// maxRow bounds a row, in bytes: the extents of a body with MaxChunks of them take
-// a tenth of it.
-const maxRow = 16 << 20
+// maxRowBytes limits the size of a row. The extents of a body with MaxChunks chunks take a tenth of
+// it.
+const maxRowBytes = 16 << 20
 
-// pageSize is SQLite's, in bytes.
+// pageSize is SQLite's page size in bytes.
 const pageSize = 4096
 
-// Open opens a shard's database, and makes it if there is none; its folder must
-// exist. Commands above Applied have to be applied again. A file that is not a
-// database of this shard, or not as this package would make it, is
-// covey.Corrupt; one that is open elsewhere covey.InUse. No other process may
-// open it meanwhile, which includes SQLite's own shell.
+// Open opens a shard's database, creating it if necessary. The parent directory must exist. The
+// caller must then reapply the commands above Applied.
+//
+// Open returns covey.Corrupt if the file is not this shard's database or has an unexpected schema,
+// and covey.InUse if the file is already open. No other process, including the SQLite shell, may
+// open the file while the shard is open.
 func Open(cfg Config) (State, error) {
 	cfg = cfg.withDefaults()
 	if err := snapshot.Tidy(cfg.FS, cfg.Path, cfg.Folder); err != nil {
@@ -60,46 +60,46 @@ func openMachine(cfg Config) (*machine, error) {
 	return m, nil
 }
 
-// A database is tables in SQLite, with the rows of accounts and mailboxes in
-// use kept in memory. The counts of a mailbox reach the database at commit, new
-// accounts and mailboxes some at a time; all else is written as it is changed,
-// within one transaction from commit to commit.
+// A database implements tables in SQLite and caches the rows of active accounts and mailboxes.
+// Mailbox counters are written at commit, and new accounts and mailboxes are written in batches.
+// Everything else is written immediately, within a transaction that stays open until the next
+// commit.
 type database struct {
-	conn     *sqlite.Conn
-	source   *snapshot.Source // of copies
-	path     string
-	log      *slog.Logger
-	most     int           // mailboxes kept in memory between commits
-	err      error         // the first fault
-	writing  bool          // a transaction is open
-	staying  bool          // it may not write to the disk before it is committed
-	unsynced bool          // its log may not be on the disk, whatever another fsync of it says
-	frames   int           // pages in its write-ahead log after the last commit
-	saved    meta          // as the database has it
-	total    outgoingTotal // likewise
+	conn         *sqlite.Conn
+	source       *snapshot.Source // for snapshots
+	path         string
+	log          *slog.Logger
+	maxMailboxes int           // maximum number of cached mailboxes
+	err          error         // the first error
+	writing      bool          // a transaction is open
+	noSpill      bool          // the transaction must not write to disk before it commits
+	unsynced     bool          // after an I/O error, the WAL may not be on disk even if a later fsync succeeds
+	frames       int           // pages in the WAL after the last commit
+	saved        meta          // as last written to the database
+	total        outgoingTotal // as last written to the database
 
-	known    accountSet // all that have a row, written or fresh
-	accounts map[covey.AccountID]*account
-	boxes    map[covey.MailboxID]*mailbox
-	byName   map[nameKey]*mailbox
-	missing  nameKey // the name that was looked for last of those which do not exist
-	rows     *lately.Map[rowKey, keptRow]
-	single   *lately.Map[covey.BodyID, []seglog.Extent] // where bodies of one extent lie now
-	dirty    []*mailbox                                 // whose counts the database may not have, see mailbox.dirty
-	fresh    fresh
+	accountIDs  accountSet // all accounts that have a row, written or pending
+	accounts    map[covey.AccountID]*account
+	boxes       map[covey.MailboxID]*mailbox
+	byName      map[nameKey]*mailbox
+	lastMiss    nameKey // negative cache: the last name that was not found
+	rowCache    *lately.Map[rowKey, cachedRow]
+	extentCache *lately.Map[covey.BodyID, []seglog.Extent] // locations of bodies that have a single extent
+	dirty       []*mailbox                                 // mailboxes whose counters may be unwritten; see mailbox.dirty
+	pending     pendingRows
 
 	used    usage
-	stale   map[uint64]bool // segments whose row is not as used has it
+	stale   map[uint64]bool // segments whose row differs from used
 	scratch []byte
 }
 
-// A rowKey finds a message in memory.
+// A rowKey is the cache key of a message.
 type rowKey struct {
 	mailbox covey.MailboxID
 	uid     covey.UID
 }
 
-// A nameKey finds a mailbox in memory.
+// A nameKey is the cache key of a mailbox name.
 type nameKey struct {
 	account covey.AccountID
 	name    string
@@ -117,15 +117,15 @@ func openDatabase(cfg Config) (*database, error) {
 		return nil, err
 	}
 	d := &database{
-		conn: conn, source: snapshot.NewSource(cfg.FS, cfg.Path), path: cfg.Path, log: cfg.Logger, most: cfg.Mailboxes,
-		known:    accountSet{},
-		accounts: map[covey.AccountID]*account{},
-		boxes:    map[covey.MailboxID]*mailbox{},
-		byName:   map[nameKey]*mailbox{},
-		rows:     lately.New[rowKey, keptRow](maxRows),
-		single:   lately.New[covey.BodyID, []seglog.Extent](maxRows),
-		used:     usage{},
-		stale:    map[uint64]bool{},
+		conn: conn, source: snapshot.NewSource(cfg.FS, cfg.Path), path: cfg.Path, log: cfg.Logger, maxMailboxes: cfg.Mailboxes,
+		accountIDs:  accountSet{},
+		accounts:    map[covey.AccountID]*account{},
+		boxes:       map[covey.MailboxID]*mailbox{},
+		byName:      map[nameKey]*mailbox{},
+		rowCache:    lately.New[rowKey, cachedRow](maxCachedRows),
+		extentCache: lately.New[covey.BodyID, []seglog.Extent](maxCachedRows),
+		used:        usage{},
+		stale:       map[uint64]bool{},
 	}
 	d.setUp(cfg)
 	if d.err != nil {
@@ -134,31 +134,32 @@ func openDatabase(cfg Config) (*database, error) {
 	return d, nil
 }
 
-// setUp makes the connection safe against a hostile file, then checks that the
-// file is this shard's, or makes its tables. Not by Conn.SetDefensive: in
-// zombiezen.com/go/sqlite v1.4.2 it gives SQLite one argument of two, and SQLite
-// writes to wherever the bytes behind it point, unless they are zero.
+// setUp hardens the connection against a malicious file, creates the tables if the file is new, and
+// verifies that the file belongs to this shard.
+//
+// It avoids Conn.SetDefensive. In zombiezen.com/go/sqlite v1.4.2, that method passes only one of
+// two arguments, and SQLite writes through whatever nonzero pointer happens to follow.
 func (d *database) setUp(cfg Config) {
-	d.conn.Limit(sqlite.LimitLength, maxRow)
+	d.conn.Limit(sqlite.LimitLength, maxRowBytes)
 	d.conn.SetBusyTimeout(0) // do not wait for another process that has the file open
 	for _, p := range []string{
 		"trusted_schema = OFF", "cell_size_check = ON", "mmap_size = 0",
-		// No one else opens it, so the WAL's index can be in memory.
+		// No other connection opens the file, so the WAL index can be in memory.
 		"locking_mode = EXCLUSIVE", "journal_mode = WAL",
-		// A checkpoint syncs; between two of them the node's log is what is durable.
+		// Only checkpoints sync. Between them, the node's log provides durability.
 		"synchronous = NORMAL", "wal_autocheckpoint = 0",
-		fmt.Sprintf("journal_size_limit = %d", walKept),
+		fmt.Sprintf("journal_size_limit = %d", walRetainBytes),
 		fmt.Sprintf("cache_size = -%d", max(cfg.CacheBytes>>10, 64)),
 	} {
 		d.query("PRAGMA " + p).run()
 	}
-	if mode := d.word("PRAGMA journal_mode"); mode != "wal" {
+	if mode := d.queryText("PRAGMA journal_mode"); mode != "wal" {
 		d.fail(fmt.Errorf("journal mode is %q", mode))
 	}
-	if v := d.word("SELECT sqlite_version()"); versionNumber(v) < oldestSQLite {
+	if v := d.queryText("SELECT sqlite_version()"); versionNumber(v) < minSQLiteVersion {
 		d.fail(fmt.Errorf("SQLite %s is too old", v))
 	}
-	if d.query("SELECT count(*) FROM sqlite_schema").one() == 0 {
+	if d.query("SELECT count(*) FROM sqlite_schema").scalar() == 0 {
 		d.makeTables(cfg.Shard)
 	}
 	d.checkSchema(cfg.Shard)
@@ -182,39 +183,39 @@ func (d *database) makeTables(shard covey.ShardID) {
 	d.commitTransaction()
 }
 
-// checkSchema refuses a file that another program made or changed: a view or
-// trigger in it would run with what we ask.
+// checkSchema upgrades an older schema, and rejects a file that another program created or
+// modified, since our queries would run any view or trigger in it.
 func (d *database) checkSchema(shard covey.ShardID) {
-	if id := d.query("PRAGMA application_id").one(); d.err == nil && id != applicationID {
+	if id := d.query("PRAGMA application_id").scalar(); d.err == nil && id != applicationID {
 		d.fail(covey.Errorf(covey.Corrupt, "not a Covey shard: application id %#x", id))
 	}
-	v := d.query("PRAGMA user_version").one()
+	v := d.query("PRAGMA user_version").scalar()
 	switch {
 	case d.err != nil:
 	case v > schemaVersion:
-		d.fail(covey.Errorf(covey.Corrupt, "schema version %d, this program knows %d", v, schemaVersion))
+		d.fail(covey.Errorf(covey.Corrupt, "schema version %d is too new: this version of Covey supports up to %d", v, schemaVersion))
 	case v < firstVersion:
-		d.fail(covey.Errorf(covey.Corrupt, "schema version %d is older than the first release of Covey, which has %d: this program cannot read it", v, firstVersion))
+		d.fail(covey.Errorf(covey.Corrupt, "schema version %d is not supported: it predates the first release of Covey, which used version %d", v, firstVersion))
 	case v < schemaVersion:
 		d.upgrade(v)
 	}
-	var have []string
+	var got []string
 	for q := d.query("SELECT sql FROM sqlite_schema WHERE sql IS NOT NULL"); q.next(); {
-		have = append(have, q.textAt(0))
+		got = append(got, q.textAt(0))
 	}
 	want := schema()
-	slices.Sort(have)
+	slices.Sort(got)
 	slices.Sort(want)
-	if d.err == nil && !slices.Equal(have, want) {
-		d.fail(covey.Errorf(covey.Corrupt, "tables are not as schema version %d has them", schemaVersion))
+	if d.err == nil && !slices.Equal(got, want) {
+		d.fail(covey.Errorf(covey.Corrupt, "tables do not match schema version %d", schemaVersion))
 	}
-	if id := d.query("SELECT shard FROM meta").one(); d.err == nil && id != int64(shard) {
-		d.fail(covey.Errorf(covey.Corrupt, "the file is of shard %d", id))
+	if id := d.query("SELECT shard FROM meta").scalar(); d.err == nil && id != int64(shard) {
+		d.fail(covey.Errorf(covey.Corrupt, "the file belongs to shard %d", id))
 	}
 }
 
-// upgrade adds what an older database lacks, in one transaction: after a crash it has the
-// old version or the new one.
+// upgrade migrates an older database in one transaction, so a crash leaves either the old or the
+// new version.
 func (d *database) upgrade(from int64) {
 	for _, step := range upgrades[from-firstVersion:] {
 		for _, sql := range append(step.changes(), step.added()...) {
@@ -225,8 +226,8 @@ func (d *database) upgrade(from int64) {
 	d.commitTransaction()
 }
 
-// word returns the text of a statement's only row.
-func (d *database) word(sql string) string {
+// queryText returns the text in a statement's only row.
+func (d *database) queryText(sql string) string {
 	var s string
 	q := d.query(sql)
 	if q.next() {
@@ -236,13 +237,13 @@ func (d *database) word(sql string) string {
 	return s
 }
 
-// load reads what is kept in memory.
+// load reads the state that is kept in memory.
 func (d *database) load(m *machine) {
 	q := d.query("SELECT applied, hash, clock, last_mailbox, last_conversation, described_upto, last_bare FROM meta")
 	if q.next() {
 		m.meta = meta{
 			uint64(q.intAt(0)), uint64(q.intAt(1)), q.intAt(2), covey.MailboxID(q.intAt(3)),
-			headings{uint64(q.intAt(4)), covey.BodyID(q.intAt(5)), covey.BodyID(q.intAt(6))},
+			threadingMeta{uint64(q.intAt(4)), covey.BodyID(q.intAt(5)), covey.BodyID(q.intAt(6))},
 		}
 		d.saved = m.meta
 	}
@@ -252,7 +253,7 @@ func (d *database) load(m *machine) {
 		m.installed = q.blobAt(0)
 	}
 	for q := d.query("SELECT id FROM account"); q.next(); {
-		d.known.add(covey.AccountID(q.intAt(0)))
+		d.accountIDs.add(covey.AccountID(q.intAt(0)))
 	}
 	for q := d.query(filteredAccounts); q.next(); {
 		m.filtered.set(covey.AccountID(q.intAt(0)), true)
@@ -270,17 +271,17 @@ func (d *database) load(m *machine) {
 	d.loadConfirmed(&m.confirmed)
 	m.outgoing = d.loadTotal()
 	for q := d.query("SELECT entry, delivery FROM delivered ORDER BY entry"); q.next(); {
-		one, err := decodeDelivery(q.blobAt(1))
+		entry, err := decodeDelivery(q.blobAt(1))
 		if err != nil {
 			d.fail(fmt.Errorf("delivery %d: %w", q.intAt(0), err))
 			return
 		}
-		one.index, one.stored = uint64(q.intAt(0)), true
-		m.unconfirmed.add(one)
+		entry.index, entry.stored = uint64(q.intAt(0)), true
+		m.unconfirmed.add(entry)
 	}
 }
 
-// fail remembers the first fault, and any of the disk.
+// fail records err if it is the first error. It also notes any I/O error in d.unsynced.
 func (d *database) fail(err error) {
 	code := sqlite.ErrCode(err).ToPrimary()
 	if code == sqlite.ResultIOErr {
@@ -300,24 +301,24 @@ func (d *database) fail(err error) {
 	d.err = err
 }
 
-func (d *database) fault() error { return d.err }
+func (d *database) firstError() error { return d.err }
 
-// close releases the connection. What was not committed is rolled back. A copy
-// that is not whole comes to nothing. After an error of the disk nothing is written.
+// close rolls back uncommitted changes, aborts any incomplete snapshot copy, and closes the
+// connection. After an I/O error it writes nothing to disk.
 func (d *database) close() error {
 	if d.conn == nil {
 		return nil
 	}
-	d.source.Stop() // SQLite makes a checkpoint when it closes
+	d.source.Stop() // SQLite checkpoints on close
 	if d.writing {
 		d.err = nil
 		d.query("ROLLBACK").run()
 	}
-	shut := d.conn.Close
+	closeConn := d.conn.Close
 	if d.unsynced {
-		shut = func() error { return sqlitefile.Abandon(d.conn) }
+		closeConn = func() error { return sqlitefile.Abandon(d.conn) }
 	}
-	err := shut()
+	err := closeConn()
 	d.source.Close()
 	d.conn = nil
 	if d.err == nil {
@@ -326,7 +327,7 @@ func (d *database) close() error {
 	return err
 }
 
-// decodeExtents reads what appendExtents wrote.
+// decodeExtents decodes the output of appendExtents and records any error in d.
 func (d *database) decodeExtents(b []byte) []seglog.Extent {
 	list, err := decodeExtents(b)
 	d.fail(err)

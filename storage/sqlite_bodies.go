@@ -8,8 +8,7 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// appendExtents writes a list of extents, segment, offset, length and checksum
-// of each.
+// appendExtents encodes the segment, offset, length and checksum of each extent.
 func appendExtents(b []byte, list []seglog.Extent) []byte {
 	for _, e := range list {
 		b = wire.AppendUint(b, e.Segment)
@@ -20,7 +19,7 @@ func appendExtents(b []byte, list []seglog.Extent) []byte {
 	return b
 }
 
-// decodeExtents reads what appendExtents wrote.
+// decodeExtents decodes the output of appendExtents.
 func decodeExtents(b []byte) ([]seglog.Extent, error) {
 	r := decoder{wire.NewReader(b)}
 	var list []seglog.Extent
@@ -34,11 +33,11 @@ func (d *database) addBody(id covey.BodyID, b newBody) {
 	d.scratch = appendExtents(d.scratch[:0], b.extents)
 	d.change("INSERT INTO body VALUES (?, ?, ?, ?, ?)").int(int64(id)).int(int64(b.refs)).int(b.size).blob(d.scratch).blob(b.heading).run()
 	d.change("INSERT INTO summary VALUES (?, ?)").int(int64(id)).blob(b.summary).run()
-	d.settle(id, b.extents)
+	d.addResident(id, b.extents)
 }
 
-// settle notes that a body lies in the segments of extents.
-func (d *database) settle(id covey.BodyID, list []seglog.Extent) {
+// addResident records that a body is stored in the segments of the given extents.
+func (d *database) addResident(id covey.BodyID, list []seglog.Extent) {
 	for i, e := range list {
 		if i == 0 || e.Segment != list[i-1].Segment {
 			d.change("INSERT OR IGNORE INTO resident VALUES (?, ?)").int(int64(e.Segment)).int(int64(id)).run()
@@ -47,8 +46,8 @@ func (d *database) settle(id covey.BodyID, list []seglog.Extent) {
 	}
 }
 
-// leave undoes settle.
-func (d *database) leave(id covey.BodyID, list []seglog.Extent) {
+// removeResident undoes addResident.
+func (d *database) removeResident(id covey.BodyID, list []seglog.Extent) {
 	for i, e := range list {
 		if i == 0 || e.Segment != list[i-1].Segment {
 			d.change("DELETE FROM resident WHERE segment = ?+0 AND body = ?+0").int(int64(e.Segment)).int(int64(id)).run()
@@ -66,7 +65,7 @@ func (d *database) ref(id covey.BodyID, delta int) {
 	q := d.query("SELECT refs, extents FROM body WHERE id = ?+0").int(int64(id))
 	if !q.next() {
 		q.end()
-		d.fail(covey.Errorf(covey.Corrupt, "body %d is not there", id))
+		d.fail(covey.Errorf(covey.Corrupt, "body %d is missing", id))
 		return
 	}
 	refs := q.intAt(0) + int64(delta)
@@ -77,8 +76,8 @@ func (d *database) ref(id covey.BodyID, delta int) {
 	}
 	extents := d.decodeExtents(q.blobAt(1))
 	q.end()
-	d.single.Delete(id)
-	d.leave(id, extents)
+	d.extentCache.Delete(id)
+	d.removeResident(id, extents)
 	d.change("DELETE FROM body WHERE id = ?+0").int(int64(id)).run()
 	d.change("DELETE FROM summary WHERE body = ?+0").int(int64(id)).run()
 }
@@ -109,10 +108,10 @@ func (d *database) dropUpload(u *upload) {
 
 func (d *database) live() map[uint64]Usage { return maps.Clone(d.used) }
 
-func (d *database) residents(segment uint64, after covey.BodyID, most int) []covey.BodyID {
+func (d *database) residents(segment uint64, after covey.BodyID, limit int) []covey.BodyID {
 	var list []covey.BodyID
 	q := d.query("SELECT body FROM resident WHERE segment = ?+0 AND body > ?+0 ORDER BY body LIMIT ?").
-		int(int64(segment)).int(int64(after)).int(int64(most))
+		int(int64(segment)).int(int64(after)).int(int64(limit))
 	for q.next() {
 		list = append(list, covey.BodyID(q.intAt(0)))
 	}
@@ -120,14 +119,15 @@ func (d *database) residents(segment uint64, after covey.BodyID, most int) []cov
 }
 
 func (d *database) moveBody(id covey.BodyID, from, to []seglog.Extent) {
-	d.leave(id, from)
-	d.placeBody(id, to)
+	d.removeResident(id, from)
+	d.setBodyExtents(id, to)
 }
 
-// placeBody says where a body lies that is nowhere, or no longer where it was.
-func (d *database) placeBody(id covey.BodyID, list []seglog.Extent) {
-	d.single.Delete(id)
-	d.settle(id, list)
+// setBodyExtents records the location of a body. Any previous location must already have been
+// removed.
+func (d *database) setBodyExtents(id covey.BodyID, list []seglog.Extent) {
+	d.extentCache.Delete(id)
+	d.addResident(id, list)
 	d.scratch = appendExtents(d.scratch[:0], list)
 	d.change("UPDATE body SET extents = ? WHERE id = ?+0").blob(d.scratch).int(int64(id)).run()
 }

@@ -2,35 +2,35 @@ package storage
 
 import "github.com/covey-mail/covey"
 
-// maxChanged bounds the messages with changed flags that are looked up one by one. Where
-// there are more, the mailbox is read: that is done in slices.
+// maxChanged limits the number of modified messages that are looked up individually. If there are
+// more, the whole mailbox is read in batches.
 const maxChanged = 10_000
 
-// changed implements tables. What came after since is at the end of the mailbox, for new
-// messages get UIDs and MODSEQs in the same order. So only those whose flags changed after
-// they came are in an index by MODSEQ, and a delivery costs nothing.
+// changed implements tables. New messages get UIDs and MODSEQs in the same order, so those that
+// arrived after since are at the end of the mailbox. Only messages whose flags changed after
+// arrival need an index by MODSEQ, which keeps the index off the delivery path.
 func (d *database) changed(mb *mailbox, since covey.ModSeq) []UIDRange {
-	whole := []UIDRange{{1, 1<<32 - 1}}
-	if since < mb.listed {
-		return whole
+	all := []UIDRange{{1, 1<<32 - 1}}
+	if since < mb.indexedSince {
+		return all
 	}
-	came := d.firstAfter(mb, since)
-	uids := []UIDRange{{came, 1<<32 - 1}}
+	firstNew := d.firstAfter(mb, since)
+	uids := []UIDRange{{firstNew, 1<<32 - 1}}
 	q := d.query("SELECT uid FROM message INDEXED BY message_changed WHERE mailbox = ?+0 AND arrived IS NOT NULL AND mod_seq > ?+0").
 		int(int64(mb.ID)).int(int64(since))
 	for q.next() {
-		if uid := covey.UID(q.intAt(0)); uid < came {
+		if uid := covey.UID(q.intAt(0)); uid < firstNew {
 			uids = append(uids, UIDRange{uid, uid})
 		}
 		if len(uids) > maxChanged {
 			q.end()
-			return whole
+			return all
 		}
 	}
-	return normalise(uids, 1<<32-1)
+	return normalize(uids, 1<<32-1)
 }
 
-// firstAfter returns the first UID from which on all messages came with a ModSeq above
+// firstAfter returns the lowest UID such that it and all later messages arrived with a ModSeq above
 // since.
 func (d *database) firstAfter(mb *mailbox, since covey.ModSeq) covey.UID {
 	first, end := covey.UID(1), mb.UIDNext

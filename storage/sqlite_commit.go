@@ -9,38 +9,37 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// walLimit is the size of the write-ahead log beyond which a commit makes a
-// checkpoint of its own, in bytes, should no one ask for one. All wait for that: 0.4 s
-// for 64 MiB on a busy disk.
+// walLimit is the WAL size, in bytes, above which a commit triggers a checkpoint. A checkpoint
+// blocks the shard; 64 MiB takes 0.4 s on a busy disk.
 const walLimit = 16 << 20
 
-// walLimitCopying is the same while a copy reads the database file, into which a
-// checkpoint would write.
+// walLimitCopying replaces walLimit while a snapshot is copying the database file, which a
+// checkpoint would modify.
 const walLimitCopying = 256 << 20
 
-// walKept is how much of the write-ahead log's file stays when it begins anew after a
-// checkpoint, in bytes: a busy minute makes it longer than it is for a while after.
-const walKept = 4 << 20
+// walRetainBytes is the size to which the WAL file is truncated after a checkpoint, so that a burst
+// of activity does not leave a large file behind.
+const walRetainBytes = 4 << 20
 
-// commit implements tables. It does not wait for the disk.
+// commit implements tables. It does not sync.
 func (d *database) commit(m *machine) int {
 	if !d.writing && m.meta == d.saved {
 		return 0
 	}
 	d.flush(m)
 	d.commitTransaction()
-	if d.staying && d.err == nil {
-		d.staying = false
+	if d.noSpill && d.err == nil {
+		d.noSpill = false
 		d.query("PRAGMA cache_spill = ON").run()
 	}
 	before := d.frames
 	d.frames = d.countFrames()
 	pages := d.frames - before
-	d.boundLog()
+	d.limitWAL()
 	return pages
 }
 
-// countFrames returns how many pages the write-ahead log has.
+// countFrames returns the number of pages in the WAL.
 func (d *database) countFrames() int {
 	q := d.query("PRAGMA wal_checkpoint(NOOP)")
 	defer q.end()
@@ -50,9 +49,9 @@ func (d *database) countFrames() int {
 	return int(q.intAt(1))
 }
 
-// boundLog makes a checkpoint when the write-ahead log is large. A copy of the
-// database file puts that off, and is given up when it takes too long.
-func (d *database) boundLog() {
+// limitWAL runs a checkpoint if the WAL is large. A snapshot copy in progress postpones the
+// checkpoint, and is aborted if the WAL exceeds walLimitCopying.
+func (d *database) limitWAL() {
 	size := d.source.LogSize()
 	if size <= walLimit {
 		return
@@ -61,16 +60,16 @@ func (d *database) boundLog() {
 		if size <= walLimitCopying {
 			return
 		}
-		d.log.Warn("a copy of the database took too long and was given up")
+		d.log.Warn("aborted a database snapshot that took too long")
 		d.source.Stop()
 	}
 	d.checkpoint()
 }
 
-// flush writes all that is kept in memory into the open transaction, in the
-// order of the tables, so that neighbours share a page.
+// flush writes all buffered state to the open transaction. Rows are written in key order, so that
+// adjacent rows share a page.
 func (d *database) flush(m *machine) {
-	d.writeFresh()
+	d.flushPending()
 	slices.SortFunc(d.dirty, func(a, b *mailbox) int { return cmp.Compare(a.ID, b.ID) })
 	d.flushCounts()
 	for number := range d.stale {
@@ -86,28 +85,28 @@ func (d *database) flush(m *machine) {
 	d.flushTotal(m.outgoing)
 	d.change("UPDATE meta SET applied = ?, hash = ?, clock = ?, last_mailbox = ?, last_conversation = ?, described_upto = ?, last_bare = ?").
 		int(int64(m.meta.applied)).int(int64(m.meta.hash)).int(m.meta.clock).int(int64(m.meta.lastMailbox)).
-		int(int64(m.meta.lastConversation)).int(int64(m.meta.describedUpto)).int(int64(m.meta.lastBare)).run()
+		int(int64(m.meta.lastConversation)).int(int64(m.meta.describedUpto)).int(int64(m.meta.lastWithoutHeading)).run()
 	d.saved = m.meta
 }
 
 func (d *database) flushUnconfirmed(u *unconfirmed) {
-	for _, index := range u.gone {
+	for _, index := range u.forgotten {
 		d.change("DELETE FROM delivered WHERE entry = ?+0").int(int64(index)).run()
 	}
-	u.gone = u.gone[:0]
-	for one := u.oldest; one != nil; one = one.next {
-		if one.stored && !one.dirty {
+	u.forgotten = u.forgotten[:0]
+	for entry := u.oldest; entry != nil; entry = entry.next {
+		if entry.stored && !entry.dirty {
 			continue
 		}
-		d.scratch = appendDelivered(d.scratch[:0], one)
-		d.change("REPLACE INTO delivered VALUES (?, ?)").int(int64(one.index)).blob(d.scratch).run()
-		one.stored, one.dirty = true, false
+		d.scratch = appendDelivered(d.scratch[:0], entry)
+		d.change("REPLACE INTO delivered VALUES (?, ?)").int(int64(entry.index)).blob(d.scratch).run()
+		entry.stored, entry.dirty = true, false
 	}
 }
 
-// appendDelivered writes a delivery but for its index: id, time, hash, then each
-// place and whether it is spent; of the one outside, also the number of the message and
-// the hash.
+// appendDelivered encodes a delivery, except for its index: the ID, time and hash, and then each
+// placement and whether it is claimed. The remote placement also includes the outbound message's
+// number and the placement hash.
 func appendDelivered(b []byte, d *delivery) []byte {
 	b = wire.AppendInt(appendDelivery(b, d.id), d.time)
 	b = wire.AppendUint(append(b, d.hash[:]...), uint64(len(d.placed)))
@@ -116,13 +115,13 @@ func appendDelivered(b []byte, d *delivery) []byte {
 		b = wire.AppendBool(wire.AppendUint(b, uint64(p.UID)), p.Repeat)
 		b = wire.AppendBool(b, d.claimed != nil && d.claimed[i])
 		if p.Mailbox == 0 {
-			b = append(wire.AppendUint(b, p.Outgoing), d.outside[:]...)
+			b = append(wire.AppendUint(b, p.Outgoing), d.remoteHash[:]...)
 		}
 	}
 	return b
 }
 
-// decodeDelivery reads what appendDelivered wrote.
+// decodeDelivery decodes the output of appendDelivered.
 func decodeDelivery(b []byte) (*delivery, error) {
 	r := decoder{wire.NewReader(b)}
 	d := &delivery{id: r.delivery(), time: r.Int()}
@@ -135,15 +134,15 @@ func decodeDelivery(b []byte) (*delivery, error) {
 		}
 		if d.claimed[i] = r.Bool(); d.placed[i].Mailbox == 0 {
 			d.placed[i].Outgoing = r.Uint()
-			copy(d.outside[:], r.Raw(len(d.outside)))
+			copy(d.remoteHash[:], r.Raw(len(d.remoteHash)))
 		}
 	}
 	return d, r.End()
 }
 
-// stay implements tables.
+// keepInMemory implements tables.
 func (d *database) keepInMemory() {
-	d.staying = true
+	d.noSpill = true
 	d.query("PRAGMA cache_spill = OFF").run()
 }
 
@@ -154,10 +153,9 @@ func (d *database) commitTransaction() {
 	}
 }
 
-// checkpoint implements tables: it copies what was committed from the
-// write-ahead log into the database file, and syncs both (synchronous = NORMAL
-// does just that, and only here). While a copy reads the database file, it stays
-// as it is, and the log beside it is synced.
+// checkpoint implements tables. It copies committed pages from the WAL to the database file and
+// syncs both; with synchronous = NORMAL, this is the only time SQLite syncs. While a snapshot is
+// copying the database file, checkpoint only syncs the WAL.
 func (d *database) checkpoint() {
 	if d.source.Copying() {
 		err := d.source.SyncLog()
@@ -173,7 +171,7 @@ func (d *database) checkpoint() {
 	busy, frames, done := q.intAt(0), q.intAt(1), q.intAt(2)
 	q.end()
 	if busy != 0 || frames != done {
-		d.fail(fmt.Errorf("checkpoint of %s is not complete: busy %d, %d of %d frames", d.path, busy, done, frames))
+		d.fail(fmt.Errorf("checkpoint of %s is incomplete: busy %d, %d of %d frames", d.path, busy, done, frames))
 	}
-	d.frames = 0 // the log begins anew with the next page
+	d.frames = 0 // the next write restarts the WAL
 }

@@ -7,21 +7,21 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 )
 
-func (d *database) knownIn(a covey.AccountID, id message.Key) uint64 {
-	return uint64(d.query("SELECT conversation FROM known WHERE account = ?+0 AND id = ?+0").int(int64(a)).int(int64(id)).one())
+func (d *database) lookupMessageID(a covey.AccountID, id message.Key) uint64 {
+	return uint64(d.query("SELECT conversation FROM known WHERE account = ?+0 AND id = ?+0").int(int64(a)).int(int64(id)).scalar())
 }
 
-func (d *database) know(a covey.AccountID, id message.Key, conversation uint64) uint64 {
+func (d *database) indexMessageID(a covey.AccountID, id message.Key, conversation uint64) uint64 {
 	d.change("INSERT OR IGNORE INTO known VALUES (?, ?, ?, NULL)").int(int64(a)).int(int64(id)).int(int64(conversation)).run()
 	if d.err != nil || d.conn.Changes() > 0 {
 		return conversation
 	}
-	return d.knownIn(a, id)
+	return d.lookupMessageID(a, id)
 }
 
-func (d *database) knowMore(a covey.AccountID, ids []message.Key, conversation uint64, one message.Key) {
-	if one > 0 {
-		d.change("UPDATE known SET several = 1 WHERE account = ?+0 AND id = ?+0 AND several IS NULL").int(int64(a)).int(int64(one)).run()
+func (d *database) indexMessageIDs(a covey.AccountID, ids []message.Key, conversation uint64, existing message.Key) {
+	if existing > 0 {
+		d.change("UPDATE known SET several = 1 WHERE account = ?+0 AND id = ?+0 AND several IS NULL").int(int64(a)).int(int64(existing)).run()
 	}
 	for _, id := range ids {
 		d.change("INSERT INTO known VALUES (?, ?, ?, 1)").int(int64(a)).int(int64(id)).int(int64(conversation)).run()
@@ -29,26 +29,26 @@ func (d *database) knowMore(a covey.AccountID, ids []message.Key, conversation u
 }
 
 func (d *database) hasMessages(id uint64) bool {
-	return d.query("SELECT 1 FROM message WHERE conversation = ?+0 LIMIT 1").int(int64(id)).one() > 0
+	return d.query("SELECT 1 FROM message WHERE conversation = ?+0 LIMIT 1").int(int64(id)).scalar() > 0
 }
 
-// forget implements tables. Where a conversation has a single id, each of its messages has
-// that id: it was found by it.
-func (d *database) forget(a covey.AccountID, conversation uint64, last []message.Key) {
-	if len(last) == 1 && d.forgetOne(a, conversation, last[0]) {
-		return // most mail
+// unindexConversation implements tables. If a conversation has a single ID, every message in it has
+// that ID among its references, because that is how the message joined.
+func (d *database) unindexConversation(a covey.AccountID, conversation uint64, last []message.Key) {
+	if len(last) == 1 && d.unindexSingle(a, conversation, last[0]) {
+		return // the common case
 	}
 	d.change("DELETE FROM known INDEXED BY known_several WHERE conversation = ?+0 AND several = 1").int(int64(conversation)).run()
 	if len(last) < 2 || d.err != nil || d.conn.Changes() > 0 {
 		return
 	}
 	for _, id := range last {
-		d.forgetOne(a, conversation, id)
+		d.unindexSingle(a, conversation, id)
 	}
 }
 
-// forgetOne drops the single id of a conversation, if this is it.
-func (d *database) forgetOne(a covey.AccountID, conversation uint64, id message.Key) bool {
+// unindexSingle deletes id if it is the conversation's only ID, and reports whether it did.
+func (d *database) unindexSingle(a covey.AccountID, conversation uint64, id message.Key) bool {
 	d.change("DELETE FROM known WHERE account = ?+0 AND id = ?+0 AND conversation = ?+0 AND several IS NULL").
 		int(int64(a)).int(int64(id)).int(int64(conversation)).run()
 	return d.err == nil && d.conn.Changes() > 0
@@ -59,9 +59,9 @@ func (d *database) conversation(id uint64) []Located {
 		int(int64(id)).located()
 }
 
-func (d *database) members(id uint64, most int) []Member {
-	list := make([]Member, 0, min(most, 8))
-	q := d.query(latestMembers).int(int64(id)).int(int64(most))
+func (d *database) members(id uint64, limit int) []Member {
+	list := make([]Member, 0, min(limit, 8))
+	q := d.query(latestMembers).int(int64(id)).int(int64(limit))
 	for q.next() {
 		at := Located{covey.MailboxID(q.intAt(0)), covey.UID(q.intAt(1))}
 		list = append(list, Member{at, covey.SystemFlags(q.intAt(2))})
@@ -70,12 +70,12 @@ func (d *database) members(id uint64, most int) []Member {
 	return list
 }
 
-// latestMembers reads no more of a conversation than it returns: the index has the order of bodies, and
-// only what shares one is sorted.
+// latestMembers reads only the rows that it returns. The index is ordered by body, so only messages
+// that share a body need sorting.
 const latestMembers = "SELECT mailbox, uid, system FROM message INDEXED BY message_conversation WHERE conversation = ?+0" +
 	" ORDER BY body DESC, mailbox DESC, uid DESC LIMIT ?"
 
-func (d *database) unfiled(id covey.BodyID) []Located {
+func (d *database) unthreaded(id covey.BodyID) []Located {
 	return d.query("SELECT mailbox, uid FROM message INDEXED BY message_conversation WHERE conversation IS NULL AND body = ?+0 ORDER BY mailbox, uid").
 		int(int64(id)).located()
 }
@@ -89,15 +89,15 @@ func (q statement) located() []Located {
 }
 
 func (d *database) setConversation(at Located, id uint64) {
-	d.rows.Delete(rowKey{at.Mailbox, at.UID})
+	d.rowCache.Delete(rowKey{at.Mailbox, at.UID})
 	d.change("UPDATE message SET conversation = ? WHERE mailbox = ?+0 AND uid = ?+0").
 		int(int64(id)).int(int64(at.Mailbox)).int(int64(at.UID)).run()
 }
 
-func (d *database) bare(after, upto covey.BodyID, most int) []covey.BodyID {
+func (d *database) withoutHeading(after, upto covey.BodyID, limit int) []covey.BodyID {
 	var list []covey.BodyID
 	q := d.query("SELECT id FROM body WHERE id > ?+0 AND id <= ?+0 AND heading IS NULL ORDER BY id LIMIT ?").
-		int(int64(after)).int(int64(upto)).int(int64(most))
+		int(int64(after)).int(int64(upto)).int(int64(limit))
 	for q.next() {
 		list = append(list, covey.BodyID(q.intAt(0)))
 	}

@@ -6,71 +6,70 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// slack is how many messages are looked at for each that may be returned before
-// a slice ends, when a query leaves most of them out.
-const slack = 16
+// scanFactor ends a batch after scanFactor times its limit in rows have been scanned. This bounds
+// the work of a query that skips most rows.
+const scanFactor = 16
 
-// Bounds of the messages kept in memory: what a folder's newest look like, and where
-// their bodies lie, is asked for by each session anew, and costs SQLite five
-// microseconds a row and more.
+// Limits of the message cache. Every session asks for a folder's newest messages and their body
+// locations, which costs at least 5 µs per row in SQLite.
 const (
-	maxRows    = 3072
-	maxKeptRow = 2 << 10 // octets of a summary or of a prefix and keywords; longer ones are not kept
-	fewRows    = 32      // of a query without summaries; the answers to longer ones are not kept
+	maxCachedRows      = 3072
+	maxCachedRowBytes  = 2 << 10 // maximum bytes of a cached summary, prefix or keyword list
+	maxCachedQueryRows = 32      // larger queries without summaries are not cached
 )
 
-// A keptRow is a message as it is now, without its extents, which compaction changes
-// for all messages that share the body.
-type keptRow struct {
+// A cachedRow is a cached message without its extents, which compaction changes for all messages
+// that share the body.
+type cachedRow struct {
 	Message
-	whole bool // Summary is there
+	hasSummary bool
 }
 
-// query returns the statement that finds the span's messages.
+// query returns the SQL statement that selects the span's messages.
 func (in *span) query() string {
 	const (
 		columns   = `SELECT uid, mod_seq, system, keywords, date, message.size, prefix, message.body, conversation`
 		summaries = ` LEFT JOIN summary ON summary.body = message.body`
 		bodies    = ` LEFT JOIN body ON body.id = message.body`
-		which     = ` WHERE mailbox = ?+0 AND uid BETWEEN ?+0 AND ?+0 ORDER BY uid`
+		where     = ` WHERE mailbox = ?+0 AND uid BETWEEN ?+0 AND ?+0 ORDER BY uid`
 	)
-	switch whole := in.extents || in.heading; {
-	case in.summary && whole:
-		return columns + `, summary, extents, heading FROM message` + summaries + bodies + which
+	switch joinBody := in.extents || in.heading; {
+	case in.summary && joinBody:
+		return columns + `, summary, extents, heading FROM message` + summaries + bodies + where
 	case in.summary:
-		return columns + `, summary FROM message` + summaries + which
-	case whole:
-		return columns + `, NULL, extents, heading FROM message` + bodies + which
+		return columns + `, summary FROM message` + summaries + where
+	case joinBody:
+		return columns + `, NULL, extents, heading FROM message` + bodies + where
 	}
-	return columns + ` FROM message` + which
+	return columns + ` FROM message` + where
 }
 
-// maxSliceSummaries ends a slice of messages early, in bytes. A summary can have 256 KiB, so a full
-// slice could take 64 MiB.
-const maxSliceSummaries = 1 << 20
+// maxBatchSummaryBytes ends a batch of messages early. A summary can be 256 KiB, so a full batch
+// could otherwise take 64 MiB.
+const maxBatchSummaryBytes = 1 << 20
 
-func (d *database) messages(in *span, most int) []Message {
+func (d *database) messages(in *span, limit int) []Message {
 	sql := in.query()
-	list := make([]Message, 0, min(most, countUIDs(in.uids)))
+	list := make([]Message, 0, min(limit, countUIDs(in.uids)))
 	summaries := 0 // bytes
-	for looked := 0; len(in.uids) > 0 && d.err == nil; looked++ {
-		if list = d.kept(in, list, most); len(in.uids) == 0 || len(list) == most {
+	for scanned := 0; len(in.uids) > 0 && d.err == nil; scanned++ {
+		if list = d.takeCached(in, list, limit); len(in.uids) == 0 || len(list) == limit {
 			break
 		}
 		r := in.uids[0]
 		q := d.query(sql).int(int64(in.mailbox)).int(int64(r.First)).int(int64(r.Last))
 		for q.next() {
 			uid := covey.UID(q.intAt(0))
-			if len(list) == most || looked >= most*slack || summaries >= maxSliceSummaries {
+			if len(list) == limit || scanned >= limit*scanFactor || summaries >= maxBatchSummaryBytes {
 				q.end()
 				in.uids[0].First = uid
 				return list
 			}
-			looked++
+			scanned++
 			if s := covey.ModSeq(q.intAt(1)); s > in.since {
 				m := d.scanMessage(q, in)
 				if in.cache && in.since == 0 {
-					d.remember(in, m)
+					d.cacheMessage(in, m)
 				}
 				list, summaries = append(list, m), summaries+len(m.Summary)
 			}
@@ -84,28 +83,29 @@ func (d *database) messages(in *span, most int) []Message {
 	return list
 }
 
-// remember keeps m as it was found.
-func (d *database) remember(in *span, m Message) {
-	if len(m.Summary) > maxKeptRow || len(m.Prefix) > maxKeptRow || len(m.Flags.Keywords) > 0 && len(d.keywords(m.Flags)) > maxKeptRow {
+// cacheMessage adds m to the cache unless it is too large.
+func (d *database) cacheMessage(in *span, m Message) {
+	if len(m.Summary) > maxCachedRowBytes || len(m.Prefix) > maxCachedRowBytes || len(m.Flags.Keywords) > 0 && len(d.keywords(m.Flags)) > maxCachedRowBytes {
 		return
 	}
 	if in.extents && len(m.Extents) == 1 {
-		d.single.Store(m.Body, m.Extents)
+		d.extentCache.Store(m.Body, m.Extents)
 	}
 	m.Extents, m.Heading = nil, nil
 	key := rowKey{in.mailbox, m.UID}
-	if old, ok := d.rows.Load(key); ok && old.whole { // it is as m is, and may have more
+	if old, ok := d.rowCache.Load(key); ok && old.hasSummary { // the cached row is current and may be more complete
 		return
 	}
-	d.rows.Store(key, keptRow{m, in.summary})
+	d.rowCache.Store(key, cachedRow{m, in.summary})
 }
 
-// kept takes messages off the front of the span, as far as they are in memory.
-func (d *database) kept(in *span, list []Message, most int) []Message {
-	for in.since == 0 && !in.heading && len(in.uids) > 0 && len(list) < most {
+// takeCached removes messages from the front of the span for as long as they are cached, and
+// appends them to list.
+func (d *database) takeCached(in *span, list []Message, limit int) []Message {
+	for in.since == 0 && !in.heading && len(in.uids) > 0 && len(list) < limit {
 		r := &in.uids[0]
-		row, ok := d.rows.Load(rowKey{in.mailbox, r.First})
-		if !ok || in.summary && !row.whole {
+		row, ok := d.rowCache.Load(rowKey{in.mailbox, r.First})
+		if !ok || in.summary && !row.hasSummary {
 			break
 		}
 		m := row.Message
@@ -113,7 +113,7 @@ func (d *database) kept(in *span, list []Message, most int) []Message {
 			m.Summary = nil
 		}
 		if in.extents {
-			if m.Extents, ok = d.single.Load(m.Body); !ok {
+			if m.Extents, ok = d.extentCache.Load(m.Body); !ok {
 				break
 			}
 		}
@@ -149,11 +149,11 @@ func (d *database) scanMessage(q statement, in *span) Message {
 func (d *database) addMessage(id covey.MailboxID, m *Message) {
 	d.change("INSERT INTO message VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?, ?, NULL, ?)").
 		int(int64(id)).int(int64(m.UID)).int(int64(m.ModSeq)).int(int64(m.Flags.System)).blob(d.keywords(m.Flags)).
-		int(m.Date.Unix()).int(m.Size).blob(m.Prefix).int(int64(m.Body)).number(m.Conversation).run()
+		int(m.Date.Unix()).int(m.Size).blob(m.Prefix).int(int64(m.Body)).intOrNull(m.Conversation).run()
 }
 
-// keywords returns the form in which a message's keywords are stored, nil for
-// none; valid until the next call.
+// keywords returns the stored form of a message's keywords, or nil if it has none. The result is
+// valid until the next call.
 func (d *database) keywords(f covey.Flags) []byte {
 	if len(f.Keywords) == 0 {
 		return nil
@@ -163,14 +163,14 @@ func (d *database) keywords(f covey.Flags) []byte {
 }
 
 func (d *database) setFlags(id covey.MailboxID, m *Message) {
-	d.rows.Delete(rowKey{id, m.UID})
+	d.rowCache.Delete(rowKey{id, m.UID})
 	d.change("UPDATE message SET mod_seq = ?, system = ?, keywords = ?, arrived = coalesce(arrived, mod_seq) WHERE mailbox = ?+0 AND uid = ?+0").
 		int(int64(m.ModSeq)).int(int64(m.Flags.System)).blob(d.keywords(m.Flags)).
 		int(int64(id)).int(int64(m.UID)).run()
 }
 
 func (d *database) dropMessage(id covey.MailboxID, m *Message) {
-	d.rows.Delete(rowKey{id, m.UID})
+	d.rowCache.Delete(rowKey{id, m.UID})
 	d.change("DELETE FROM message WHERE mailbox = ?+0 AND uid = ?+0").int(int64(id)).int(int64(m.UID)).run()
 }
 
@@ -182,13 +182,13 @@ func (d *database) uids(id covey.MailboxID) []UIDRange {
 	return list
 }
 
-// firstUnseen looks from both ends at once: most unseen messages are new, and where they
-// are old there are mostly many.
+// firstUnseen scans from both ends at once. Unseen messages are usually new, and a mailbox with old
+// unseen messages usually has many of them.
 func (d *database) firstUnseen(id covey.MailboxID, from covey.UID, unseen uint32) covey.UID {
-	const both = "SELECT uid, system FROM message WHERE mailbox = ?+0 AND uid >= ?+0 ORDER BY uid"
-	up := d.query(both).int(int64(id)).int(int64(from))
+	const sql = "SELECT uid, system FROM message WHERE mailbox = ?+0 AND uid >= ?+0 ORDER BY uid"
+	up := d.query(sql).int(int64(id)).int(int64(from))
 	defer up.end()
-	down := d.query(both + " DESC").int(int64(id)).int(int64(from))
+	down := d.query(sql + " DESC").int(int64(id)).int(int64(from))
 	defer down.end()
 	for up.next() && down.next() {
 		if covey.SystemFlags(up.intAt(1))&covey.Seen == 0 {
@@ -212,9 +212,9 @@ func (d *database) addExpunged(id covey.MailboxID, s covey.ModSeq, uids []UIDRan
 
 func (d *database) trimExpunged(id covey.MailboxID, keep int) (int, covey.ModSeq) {
 	last := d.query("SELECT mod_seq FROM expunged WHERE mailbox = ?+0 ORDER BY mod_seq DESC, first DESC LIMIT 1 OFFSET ?").
-		int(int64(id)).int(int64(keep)).one()
+		int(int64(id)).int(int64(keep)).scalar()
 	d.change("DELETE FROM expunged WHERE mailbox = ?+0 AND mod_seq <= ?+0").int(int64(id)).int(last).run()
-	left := d.query("SELECT count(*) FROM expunged WHERE mailbox = ?+0").int(int64(id)).one()
+	left := d.query("SELECT count(*) FROM expunged WHERE mailbox = ?+0").int(int64(id)).scalar()
 	return int(left), covey.ModSeq(last)
 }
 

@@ -17,22 +17,22 @@ func (d *database) dropQueued(index uint64) {
 
 func (d *database) loadQueue(q *queue) {
 	for row := d.query("SELECT entry, body, delivery FROM queue ORDER BY entry"); row.next(); {
-		one, err := decodeQueued(row.blobAt(2))
-		if err == nil && q.byID[one.ID] != nil {
-			err = covey.Errorf(covey.Corrupt, "delivery %s is there twice", one.ID)
+		queued, err := decodeQueued(row.blobAt(2))
+		if err == nil && q.byID[queued.ID] != nil {
+			err = covey.Errorf(covey.Corrupt, "duplicate delivery %s", queued.ID)
 		}
 		if err != nil {
-			d.fail(fmt.Errorf("queue at %d: %w", row.intAt(0), err))
+			d.fail(fmt.Errorf("queue entry %d: %w", row.intAt(0), err))
 			return
 		}
-		one.Index, one.Body = uint64(row.intAt(0)), covey.BodyID(row.intAt(1))
-		q.add(one)
+		queued.Index, queued.Body = uint64(row.intAt(0)), covey.BodyID(row.intAt(1))
+		q.add(queued)
 	}
 }
 
-// flushConfirmed stores the places added since the last call in one row, under the
-// number of the first. It deletes rows whose places have all been forgotten.
-func (d *database) flushConfirmed(h *confirmedPlaces) {
+// flushConfirmed stores the placements added since the last call in one row, keyed by the first
+// one's sequence number. It deletes rows whose placements have all been evicted.
+func (d *database) flushConfirmed(h *confirmedPlacements) {
 	if h.stored == h.total {
 		return
 	}
@@ -43,15 +43,15 @@ func (d *database) flushConfirmed(h *confirmedPlaces) {
 	h.stored = h.total
 }
 
-func (d *database) loadConfirmed(h *confirmedPlaces) {
+func (d *database) loadConfirmed(h *confirmedPlacements) {
 	for q := d.query("SELECT first, until, places FROM heard ORDER BY first"); q.next(); {
-		list, err := decodeConfirmedPlaces(q.blobAt(2))
+		list, err := decodeConfirmedPlacements(q.blobAt(2))
 		first, until := uint64(q.intAt(0)), uint64(q.intAt(1))
-		if err == nil && (len(list) > maxConfirmedPlaces || first+uint64(len(list)) != until || h.total > 0 && h.total != first) {
-			err = covey.Errorf(covey.Corrupt, "%d places", len(list))
+		if err == nil && (len(list) > maxConfirmedPlacements || first+uint64(len(list)) != until || h.total > 0 && h.total != first) {
+			err = covey.Errorf(covey.Corrupt, "unexpected range or count of %d entries", len(list))
 		}
 		if err != nil {
-			d.fail(fmt.Errorf("heard from %d to %d: %w", first, until, err))
+			d.fail(fmt.Errorf("confirmed deliveries %d to %d: %w", first, until, err))
 			return
 		}
 		h.total = first

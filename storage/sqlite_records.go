@@ -2,17 +2,17 @@ package storage
 
 import "github.com/covey-mail/covey"
 
-// The questions about records. A row that has not expired at a time has no 0 < expires <= it.
+// Queries over records. A record is unexpired if expires is 0 or later than the given time.
 const (
 	oneRecord = `SELECT kind, key, value, time, expires, version FROM record
 		WHERE account = ?+0 AND kind = ?+0 AND key = ?||'' AND (expires = 0 OR expires > ?+0)`
 	allRecords = `SELECT kind, key, value, time, expires, version FROM record
 		WHERE account = ?+0 AND kind = ?+0 AND key > ?||'' AND (expires = 0 OR expires > ?+0) ORDER BY key LIMIT ?`
 	numberOfRecords = `SELECT count(*) FROM record WHERE account = ?+0 AND kind BETWEEN ?+0 AND ?+0 AND (expires = 0 OR expires > ?+0)`
-	oldRecords      = `SELECT account, kind, key FROM record INDEXED BY record_expires
+	expiredRecords  = `SELECT account, kind, key FROM record INDEXED BY record_expires
 		WHERE expires > 0 AND expires <= ?+0 ORDER BY expires, account, kind, key LIMIT ?`
 
-	// These are looked up by indexes that have nothing else; the numbers are those of RecordKind.
+	// These use dedicated partial indexes. The numbers are RecordKind values.
 	filteredAccounts = `SELECT DISTINCT account FROM record INDEXED BY record_filter WHERE kind = 6`
 	owedReplies      = `SELECT kind, key, value, time, expires, version, account FROM record INDEXED BY record_owed
 		WHERE kind = 7 AND length(value) > 0 AND (account, key) > (?+0, ?||'') AND (expires = 0 OR expires > ?+0)
@@ -29,29 +29,29 @@ func (d *database) record(id recordID, now int64) *Record {
 	return &r
 }
 
-func (d *database) records(behind recordID, now int64, most int) []Record {
+func (d *database) records(after recordID, now int64, limit int) []Record {
 	var list []Record
-	q := d.query(allRecords).int(int64(behind.account)).int(int64(behind.kind)).text(behind.key).int(now).int(int64(most))
+	q := d.query(allRecords).int(int64(after.account)).int(int64(after.kind)).text(after.key).int(now).int(int64(limit))
 	for q.next() {
 		list = append(list, q.record())
 	}
 	return list
 }
 
-// record reads the row at hand.
+// record decodes the current row.
 func (q statement) record() Record {
 	return Record{
 		Kind: RecordKind(q.intAt(0)), Key: q.textAt(1), Value: q.blobAt(2),
-		Time: moment(q.intAt(3)), Expires: moment(q.intAt(4)), Version: uint64(q.intAt(5)),
+		Time: fromSeconds(q.intAt(3)), Expires: fromSeconds(q.intAt(4)), Version: uint64(q.intAt(5)),
 	}
 }
 
 func (d *database) countRecords(account covey.AccountID, kind RecordKind, now int64) int {
 	first, last := kindRange(kind)
-	return int(d.query(numberOfRecords).int(int64(account)).int(first).int(last).int(now).one())
+	return int(d.query(numberOfRecords).int(int64(account)).int(first).int(last).int(now).scalar())
 }
 
-// kindRange returns the kinds that kind stands for: itself, or all if it is 0.
+// kindRange returns the range of kinds that kind selects: only itself, or all kinds if it is 0.
 func kindRange(kind RecordKind) (first, last int64) {
 	if kind == 0 {
 		return 0, 255
@@ -59,9 +59,9 @@ func kindRange(kind RecordKind) (first, last int64) {
 	return int64(kind), int64(kind)
 }
 
-func (d *database) owed(behind recordID, now int64, most int) []Owed {
+func (d *database) owed(after recordID, now int64, limit int) []Owed {
 	var list []Owed
-	for q := d.query(owedReplies).int(int64(behind.account)).text(behind.key).int(now).int(int64(most)); q.next(); {
+	for q := d.query(owedReplies).int(int64(after.account)).text(after.key).int(now).int(int64(limit)); q.next(); {
 		list = append(list, Owed{covey.AccountID(q.intAt(6)), q.record()})
 	}
 	return list
@@ -83,9 +83,9 @@ func (d *database) dropRecords(account covey.AccountID, kind RecordKind) {
 		int(int64(account)).int(first).int(last).run()
 }
 
-func (d *database) expireRecords(now int64, most int) {
+func (d *database) expireRecords(now int64, limit int) {
 	var old []recordID
-	for q := d.query(oldRecords).int(now).int(int64(most)); q.next(); {
+	for q := d.query(expiredRecords).int(now).int(int64(limit)); q.next(); {
 		old = append(old, recordID{covey.AccountID(q.intAt(0)), RecordKind(q.intAt(1)), q.textAt(2)})
 	}
 	for _, id := range old {

@@ -103,7 +103,7 @@ func TestForeignDatabase(t *testing.T) {
 	})
 	t.Run("trusted_schema", func(t *testing.T) {
 		d := open(t, Config{Path: filepath.Join(t.TempDir(), "shard")}).m.t.(*database)
-		if d.query("PRAGMA trusted_schema").one() != 0 {
+		if d.query("PRAGMA trusted_schema").scalar() != 0 {
 			t.Error("the schema is trusted")
 		}
 		d.change("UPDATE sqlite_schema SET sql = ''").run()
@@ -127,7 +127,7 @@ func TestOpenTwice(t *testing.T) {
 
 func TestOldSQLite(t *testing.T) {
 	for s, want := range map[string]bool{"3.53.3": true, "3.53.4": false, "3.54.1": false, "4.0.0": false, "": true, "x": true} {
-		if got := versionNumber(s) < oldestSQLite; got != want {
+		if got := versionNumber(s) < minSQLiteVersion; got != want {
 			t.Errorf("version %q: too old is %v", s, got)
 		}
 	}
@@ -175,7 +175,7 @@ func TestCommitIsDue(t *testing.T) {
 		now := noon
 		s := open(t, Config{Path: filepath.Join(t.TempDir(), "shard"), Clock: func() time.Time { return now }})
 		s.Apply([]seglog.Command{deliver(1, 1), deliver(2, 1)})
-		now = now.Add(commitAfter)
+		now = now.Add(commitInterval)
 		s.Apply([]seglog.Command{deliver(3, 1), deliver(4, 1)})
 		if got := surviving(t, s); got != 3 {
 			t.Errorf("a crash leaves %d commands, want 3", got)
@@ -199,10 +199,10 @@ func TestNextTurn(t *testing.T) {
 		{3000, 0, commitCommands},
 		{3000, 2000, commitCommands},
 		{3000, 6000, 1500},
-		{1000, 5000, commitLeast},
-		{10, 30, commitLeast},
+		{1000, 5000, minCommitCommands},
+		{10, 30, minCommitCommands},
 	} {
-		if got := nextTurn(c.commands, c.pages, 4000); got != c.want {
+		if got := nextCommitThreshold(c.commands, c.pages, 4000); got != c.want {
 			t.Errorf("after %d commands that changed %d pages: %d, want %d", c.commands, c.pages, got, c.want)
 		}
 	}
@@ -210,8 +210,8 @@ func TestNextTurn(t *testing.T) {
 	for i := range uint64(commitCommands) {
 		s.Apply([]seglog.Command{deliver(i+1, covey.AccountID(i+1))})
 	}
-	if s.turn != commitLeast {
-		t.Errorf("with a small cache the next commit waits for %d commands, want %d", s.turn, commitLeast)
+	if s.commitThreshold != minCommitCommands {
+		t.Errorf("with a small cache the next commit waits for %d commands, want %d", s.commitThreshold, minCommitCommands)
 	}
 }
 
@@ -241,7 +241,7 @@ func TestWALIsBounded(t *testing.T) {
 	s.mu.Lock()
 	s.commit()
 	s.mu.Unlock()
-	if st, err := os.Stat(s.cfg.Path + "-wal"); err != nil || st.Size() > walKept {
+	if st, err := os.Stat(s.cfg.Path + "-wal"); err != nil || st.Size() > walRetainBytes {
 		t.Errorf("begun anew, the write-ahead log has %d bytes, error %v", st.Size(), err)
 	}
 }
@@ -312,7 +312,7 @@ func TestApplyPanics(t *testing.T) {
 // fillDisk has the database grow no more, until it is opened again.
 func fillDisk(s *shard) {
 	d := s.m.t.(*database)
-	d.query(fmt.Sprintf("PRAGMA max_page_count = %d", d.query("PRAGMA page_count").one())).run()
+	d.query(fmt.Sprintf("PRAGMA max_page_count = %d", d.query("PRAGMA page_count").scalar())).run()
 }
 
 // A full disk costs nothing but that the database falls behind: no command, no
@@ -359,7 +359,7 @@ func TestRecoverFromAFullDisk(t *testing.T) {
 	if wantIndex, want := healthy.Hash(); index != wantIndex || hash != want {
 		t.Errorf("at %d with hash %x, want %d with %x", index, hash, wantIndex, want)
 	}
-	now = now.Add(commitAfter + commitAgain)
+	now = now.Add(commitInterval + commitRetryDelay)
 	s.Apply([]seglog.Command{next()})
 	if got := surviving(t, s); got != uint64(len(log)) {
 		t.Errorf("with room again, %d of %d commands would survive", got, len(log))
@@ -389,7 +389,7 @@ func TestNoCommitRightAfterRecover(t *testing.T) {
 	for _, step := range []struct {
 		wait time.Duration
 		want uint64
-	}{{0, 0}, {commitAgain - time.Second, 0}, {time.Second, last + 3}} {
+	}{{0, 0}, {commitRetryDelay - time.Second, 0}, {time.Second, last + 3}} {
 		now = now.Add(step.wait)
 		s.Apply([]seglog.Command{deliver(s.Applied()+1, 1)})
 		if got := surviving(t, s); got != step.want {
@@ -584,13 +584,13 @@ func TestBounds(t *testing.T) {
 		for i := range uint64(maxUnconfirmed + 10) {
 			u.add(&delivery{index: i, id: covey.DeliveryID{Seq: i}, hash: [16]byte{1}, placed: []Placed{{Mailbox: covey.MailboxID(i)}}})
 		}
-		if len(u.byID) != maxUnconfirmed || len(u.byPlace) != maxUnconfirmed || u.oldest.index != 10 {
-			t.Errorf("%d deliveries at %d places, the oldest %d", len(u.byID), len(u.byPlace), u.oldest.index)
+		if len(u.byID) != maxUnconfirmed || len(u.byPlacement) != maxUnconfirmed || u.oldest.index != 10 {
+			t.Errorf("%d deliveries at %d places, the oldest %d", len(u.byID), len(u.byPlacement), u.oldest.index)
 		}
 	})
 	t.Run("chunks", func(t *testing.T) {
 		s := OpenMemory(Config{}).(*shard)
-		s.m.uploads.pending = maxPending
+		s.m.uploads.pending = maxPendingChunks
 		r := s.Apply([]seglog.Command{entry(1, Chunk{Upload: covey.DeliveryID{Node: 1}, Time: noon, Data: []byte("x")})})[0].(*Result)
 		if !errors.Is(r.Err, covey.Limit) {
 			t.Errorf("a chunk too many: %v", r.Err)

@@ -1,17 +1,14 @@
-// Package storage keeps the mailboxes of one shard: it applies the shard's
-// commands in the order of the log, and answers questions about what they made.
+// Package storage stores the mailboxes of one shard. It applies the shard's commands in log order
+// and answers queries about the resulting state.
 //
-// A State orders nothing and replicates nothing; package replica hands it
-// committed commands. What a command does depends on the state and the command
-// alone (see machine), so that replicas agree, and Hash shows that they do. Two
-// implementations share that logic and differ in where the rows are: OpenMemory
-// and Open, which keeps them in an SQLite database. Package storagetest holds
-// both to the same suite.
+// This package does not order or replicate commands; package replica passes it committed ones.
+// Applying a command is deterministic (see machine), so replicas stay identical, and Hash lets them
+// verify that. Two implementations share this logic: OpenMemory keeps its rows in memory, and Open
+// keeps them in an SQLite database. Package storagetest runs the same suite against both.
 //
-// The bytes of messages are not copied here: a State knows where in its node's
-// log they lie, and a Compactor moves those that would keep an old segment of the
-// log alive. The encoding of commands is in encode.go, the database's tables in
-// schema.go, and what survives which failure in DESIGN.md.
+// Message bodies stay in the node's log, and a State records only their locations. A Compactor
+// moves bodies out of old log segments so that the segments can be removed. See encode.go for the
+// command encoding, schema.go for the tables, and DESIGN.md for the durability guarantees.
 package storage
 
 import (
@@ -24,141 +21,137 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// A State is one shard's mailboxes, as the shard's commands have made them.
+// A State is the replicated state of one shard's mailboxes.
 //
-// Apply and Checkpoint are called by one goroutine at a time, in the order of
-// the log; all else may be called by any number of goroutines beside it and sees
-// every command applied before the call.
+// Apply and Checkpoint must be called by one goroutine at a time, in log order. All other methods
+// are safe for concurrent use and observe every command applied before the call.
 type State interface {
 	Reader
 	Placer
 
-	// Applied returns the index of the last command applied. After opening it is
-	// that of the last checkpoint or commit that survived; commands from there
-	// are applied again.
+	// Applied returns the index of the last command applied. Right after opening, this is the index
+	// of the last surviving checkpoint or commit, and later commands must be reapplied.
 	Applied() uint64
 
-	// Apply applies commands with ascending indexes above Applied and returns one
-	// *Result for each. It returns when the effects are visible to readers, not
-	// when they are on disk: the log makes them durable. Data that cannot be
-	// decoded, and a fault of the disk, stop the shard: Apply panics with an
-	// error.
+	// Apply applies commands, whose indexes must ascend from above Applied, and returns one *Result
+	// for each. It returns once the effects are visible to readers. They need not be on disk yet,
+	// because the log makes them durable. An undecodable command or a disk error stops the shard,
+	// and Apply panics with an error.
 	Apply(cmds []seglog.Command) []any
 
-	// Checkpoint puts everything applied on stable storage and returns the index
-	// that this covers.
+	// Checkpoint syncs all applied commands to stable storage and returns the last index covered.
 	Checkpoint() (uint64, error)
 
-	// Recover makes the shard usable again after Apply panicked, or Checkpoint
-	// failed, with covey.DiskFull. It goes back to the last commit, whose index it
-	// gives to replay, and applies what replay hands it from there; readers wait
-	// meanwhile. Until there is room again nothing but a checkpoint is committed.
+	// Recover makes the shard usable again after Apply panicked, or Checkpoint failed, with
+	// covey.DiskFull. It rolls back to the last commit, passes that commit's index to replay, and
+	// applies the commands that replay supplies. Readers block until it returns. Commits are then
+	// postponed briefly, except for those of a checkpoint.
 	Recover(replay func(after uint64, apply func([]seglog.Command) []any) error) error
 
-	// Hash returns the running hash over everything applied and the index it
-	// stands for. Replicas with the same index have the same hash.
+	// Hash returns the index of the last applied command and the running hash up to it. Replicas at
+	// the same index have the same hash.
 	Hash() (index, hash uint64)
 
-	// HashAt returns the running hash over everything up to index, and false if
-	// that is not known any more, or not yet. Known are, of what was applied since
-	// the state was opened, each of the last 1,024 commands and the last 64
-	// indexes that are multiples of 1,024. So replicas that are busy can be
-	// compared: at the index that one of them gave, when the others are past it.
+	// HashAt returns the running hash up to index, or false if that hash is not available. Of the
+	// commands applied since the state was opened, hashes are kept for the last 1,024 and for the
+	// last 64 indexes that are multiples of 1,024. This lets busy replicas be compared at an index
+	// that some have already passed.
 	HashAt(index uint64) (hash uint64, ok bool)
 
-	// Snapshot begins a copy of the state as it is now, with the bodies. The
-	// goroutine that calls Apply calls it. It takes as long as a checkpoint; the
-	// file is copied behind it, which takes as much room on the disk as the
-	// database, and meanwhile checkpoints leave the database file alone. Segments
-	// of the log with bodies of the copy stay until it is closed. Callers who ask
-	// while a copy is being made get that one. Limit: too many are open. After
-	// DiskFull, Recover, as after a checkpoint.
+	// Snapshot starts a snapshot of the current state, including bodies. It must be called from the
+	// goroutine that calls Apply, and takes as long as a checkpoint. The database file is then
+	// copied in the background, which needs as much free space as the database occupies.
+	// Checkpoints do not modify the file during the copy. Log segments that hold the snapshot's
+	// bodies are kept until it is closed. Calls made while a copy is in progress share that copy.
+	//
+	// Snapshot returns Limit if too many snapshots are open. After DiskFull, call Recover, as after
+	// a failed checkpoint.
 	Snapshot() (snapshot.Snapshot, error)
 
-	// Restore begins to take in a copy of another replica, beside everything
-	// else. InUse: one is being taken in.
+	// Restore starts receiving a snapshot from another replica, concurrently with other operations.
+	// It returns InUse if a restore is already in progress.
 	Restore() (snapshot.Restorer, error)
 
-	// Install replaces the state by a staged copy; the goroutine that calls Apply
-	// calls it. When it returns nil that is on stable storage, with meta, of at
-	// most snapshot.MetaSize bytes. Readers wait and then go on with the new
-	// state; Config.Replaced is called. A copy that is behind Applied is Invalid.
-	// After Invalid and DiskFull nothing has happened, after any other error the
-	// state is not served any more, and Open will show the old one or the new.
+	// Install replaces the state with a staged snapshot. It must be called from the goroutine that
+	// calls Apply. On success, the new state and meta (at most snapshot.MetaSize bytes) are on
+	// stable storage, and Config.Replaced is called. Readers block during the switch and then see
+	// the new state.
+	//
+	// A snapshot older than Applied is Invalid. After Invalid or DiskFull, nothing has changed.
+	// After any other error the shard stops serving, and the next Open finds either the old or the
+	// new state.
 	Install(r snapshot.Restorer, meta []byte) error
 
-	// Installed returns the meta of the Install that this state began with, nil
-	// if there was none. The caller must not change it.
+	// Installed returns the meta argument of the Install that produced this state, or nil if there
+	// was none. The caller must not modify it.
 	Installed() []byte
 
 	// Check verifies the shard's invariants and returns each violation.
 	Check(ctx context.Context) []error
 
-	// Close checkpoints and releases everything. It may be called twice.
+	// Close checkpoints and releases all resources. It is idempotent.
 	Close() error
 }
 
-// A Reader reads one shard. What does not exist is covey.NotFound. Slices it
-// returns are the caller's.
+// A Reader reads one shard. Its methods return covey.NotFound for anything that does not exist. The
+// caller owns all returned slices.
 type Reader interface {
-	// Account returns what an account uses; zero for one that holds nothing.
+	// Account returns an account's usage, which is zero for an account without data.
 	Account(covey.AccountID) (Account, error)
 
-	// Mailboxes returns the account's mailboxes in the order of their names, and
-	// names that are only subscribed to. Default folders not yet used are not
-	// among them: see Account.Hidden.
+	// Mailboxes returns the account's mailboxes, and subscribed names that have no mailbox, sorted
+	// by name. Default folders that have not been used yet are not included; see Account.Hidden.
 	Mailboxes(covey.AccountID) ([]Mailbox, error)
 
 	// Mailbox finds a mailbox by its name.
 	Mailbox(account covey.AccountID, name string) (Mailbox, error)
 
-	// View returns, as of one moment, a mailbox, the UIDs in it in ascending
-	// runs, and the UID of its first message without \Seen (0: none).
+	// View returns a consistent view of a mailbox: the mailbox itself, its UIDs as sorted ranges,
+	// and the UID of its first message without \Seen (0 if there is none).
 	View(account covey.AccountID, id covey.MailboxID) (Mailbox, []UIDRange, covey.UID, error)
 
-	// Messages calls fn for the messages that q selects, in ascending UID order;
-	// each is fn's to keep. No lock is held meanwhile: fn may call the State. A long answer does not hold up the writer: it is read in slices and may see
-	// changes made meanwhile. An error of fn ends it and is returned.
+	// Messages calls fn for each message that q selects, in ascending UID order, and stops at the
+	// first error from fn, which it returns. fn may retain the message. No lock is held during the
+	// call, so fn may use the State. Large results are read in batches to avoid blocking the
+	// writer, and may reflect concurrent changes.
 	Messages(ctx context.Context, q Query, fn func(*Message) error) error
 
-	// Changes returns what happened to a mailbox after since. For a since long ago,
-	// Expunged may hold UIDs that went before it. All is as of one moment, but the
-	// messages in Changed, of which many do not hold up the writer: those that
-	// change again meanwhile are shown as they are then, or not at all when they go.
+	// Changes returns the changes to a mailbox after since. If since is very old, Expunged may
+	// include UIDs that were expunged earlier. The result is a consistent view, except that Changed
+	// is read in batches to avoid blocking the writer. A message modified in the meantime appears
+	// in its newer state, and one expunged in the meantime may be missing.
 	Changes(account covey.AccountID, id covey.MailboxID, since covey.ModSeq) (Changes, error)
 
-	// Conversation returns the messages of one of the account's conversations, in all its
-	// mailboxes and in the order in which they arrived; none if there is no such
-	// conversation.
+	// Conversation returns the messages of one of the account's conversations, across all mailboxes
+	// and in arrival order. The result is empty if the conversation does not exist.
 	Conversation(account covey.AccountID, id uint64) ([]Located, error)
 
-	// Members returns the newest messages of one of the account's conversations, at most most:
-	// the end of what Conversation returns, with their flags.
-	Members(account covey.AccountID, id uint64, most int) ([]Member, error)
+	// Members is like Conversation but returns only the newest limit messages, with their flags.
+	Members(account covey.AccountID, id uint64, limit int) ([]Member, error)
 
-	// Filed returns where an account keeps the latest message with a Message-ID, of a conversation's newest
-	// 200: not as a draft or in the trash. Zero: nowhere.
+	// Filed returns the location of the account's latest message with the given Message-ID, or zero
+	// if there is none. It ignores drafts and deleted messages, and searches only the newest 200
+	// messages of the conversation.
 	Filed(account covey.AccountID, id message.Key) (Located, error)
 
-	// Undescribed returns the first bodies, the oldest first and at most most, whose
-	// heading is not known yet and that no Describe has passed. Described reports whether
-	// there are none: it costs next to nothing, and stays true while all commands that
-	// bring messages bring their headings.
-	Undescribed(most int) ([]covey.BodyID, error)
+	// Undescribed returns up to limit bodies that have no heading and that no Describe has covered,
+	// oldest first. Described reports whether there are no such bodies. It is very cheap, and
+	// remains true as long as every new message comes with a heading.
+	Undescribed(limit int) ([]covey.BodyID, error)
 	Described() (bool, error)
 
-	// Body returns where a body's bytes lie in this node's log, in order.
+	// Body returns the extents of a body in this node's log, in order.
 	Body(covey.BodyID) ([]seglog.Extent, error)
 
-	// Summary returns the summary that came with a body.
+	// Summary returns the summary stored with a body.
 	Summary(covey.BodyID) ([]byte, error)
 
-	// Queue returns the deliveries in the queue with indexes above one, in
-	// ascending order, at most most.
-	Queue(after uint64, most int) ([]Queued, error)
+	// Queue returns up to limit deliveries from the cross-shard queue with indexes greater than
+	// after, in ascending order.
+	Queue(after uint64, limit int) ([]Queued, error)
 
-	// QueueLength returns how many deliveries are in the queue, and the time of
-	// the one that has been there longest.
+	// QueueLength returns the number of deliveries in the cross-shard queue and the time of the
+	// oldest.
 	QueueLength() (n int, oldest time.Time, err error)
 
 	OutgoingReader
@@ -168,32 +161,32 @@ type Reader interface {
 // A Query selects messages of a mailbox.
 type Query struct {
 	Mailbox covey.MailboxID
-	UIDs    []UIDRange   // ascending, disjoint; nil selects all
-	Since   covey.ModSeq // only messages changed after it
+	UIDs    []UIDRange   // sorted and disjoint; nil selects all
+	Since   covey.ModSeq // select only messages changed after this ModSeq
 	Summary bool         // fill in Message.Summary
 	Extents bool         // fill in Message.Extents
-	Heading bool         // fill in Message.Heading; without Summary and Extents that is cheap for whole mailboxes
+	Heading bool         // fill in Message.Heading; cheap even for a whole mailbox without Summary and Extents
 }
 
-// A UIDRange is the UIDs from First to Last, both included.
+// A UIDRange is the range of UIDs from First to Last, inclusive.
 type UIDRange struct{ First, Last covey.UID }
 
-// An Account is what a shard knows of an account.
+// An Account holds an account's usage and settings in a shard.
 type Account struct {
 	ID       covey.AccountID
-	Bytes    int64 // sum of the sizes of its messages
+	Bytes    int64 // total size of its messages
 	Messages int64
-	Hidden   []string // default folders that were deleted, and not made again
+	Hidden   []string // default folders that were deleted and not recreated
 }
 
-// A Mailbox is one mailbox with its counts.
+// A Mailbox describes one mailbox and its counters.
 type Mailbox struct {
-	ID            covey.MailboxID // 0: a name subscribed to that does not exist
+	ID            covey.MailboxID // 0 for a subscribed name that does not exist
 	Account       covey.AccountID
 	Name          string
 	Use           SpecialUse
-	NoSelect      bool // a name with children, without messages
-	Subscribed    bool // told by Mailboxes alone: it belongs to the name
+	NoSelect      bool // a placeholder that has children but cannot hold messages
+	Subscribed    bool // set only by Reader.Mailboxes, since subscriptions belong to names
 	UIDValidity   uint32
 	UIDNext       covey.UID
 	HighestModSeq covey.ModSeq
@@ -201,55 +194,56 @@ type Mailbox struct {
 	Unseen        uint32
 	Deleted       uint32
 	Bytes         int64
-	Keywords      []string // ever used in it, at most MaxMailboxKeywords
+	Keywords      []string // all keywords ever used in it, at most MaxMailboxKeywords
 
-	// Recent is the first UID that was shown to no session as recent, as far as SaveRecent
-	// has said so; 0: none was.
+	// Recent is the lowest UID that has not been reported to any session as \Recent, as recorded by
+	// SaveRecent. It is 0 if no message has been reported.
 	Recent covey.UID
 }
 
-// MaxMailboxKeywords bounds the different keywords of one mailbox; a command
-// that would go beyond fails with covey.Limit (a Deliver brings none).
+// MaxMailboxKeywords limits the number of distinct keywords in one mailbox. A command that would
+// exceed it fails with covey.Limit. A Deliver never adds keywords.
 const MaxMailboxKeywords = 256
 
-// A Message is one message of a mailbox. Its bytes are Prefix and then the body.
+// A Message is one message in a mailbox. Its content is Prefix followed by the body.
 type Message struct {
 	UID     covey.UID
 	ModSeq  covey.ModSeq
 	Flags   covey.Flags
-	Date    time.Time // internal date, to the second, UTC
-	Size    int64     // of prefix and body together
+	Date    time.Time // internal date, in UTC and whole seconds
+	Size    int64     // combined size of prefix and body
 	Prefix  []byte
 	Body    covey.BodyID
-	Summary []byte          // if asked for
-	Extents []seglog.Extent // where the body lies, if asked for: see Reader.Body
-	Heading []byte          // if asked for; nil: not known yet, or it could not be read
+	Summary []byte          // set if requested
+	Extents []seglog.Extent // location of the body, set if requested; see Reader.Body
+	Heading []byte          // set if requested; nil if not yet known or unparsable
 
-	// Conversation is the same for all messages of the account that answer each other. It
-	// is kept when a message is copied or moved, and never changes. 0: not known yet.
+	// Conversation identifies the thread of replies that the message belongs to within its account.
+	// It is 0 until it is assigned. After that it never changes, even if the message is copied or
+	// moved.
 	Conversation uint64
 }
 
-// A Located says where a message is.
+// A Located is the location of a message.
 type Located struct {
 	Mailbox covey.MailboxID
 	UID     covey.UID
 }
 
-// A Member is a message of a conversation.
+// A Member is a message in a conversation.
 type Member struct {
 	Located
 	Flags covey.SystemFlags
 }
 
-// Changes are what happened to a mailbox after a ModSeq.
+// Changes describes the changes to a mailbox after a given ModSeq.
 type Changes struct {
 	Mailbox  Mailbox
-	Expunged []UIDRange // ascending
-	Changed  []Message  // new or with new flags, in ascending UID order, without summaries
+	Expunged []UIDRange // sorted
+	Changed  []Message  // new or modified messages, sorted by UID, without summaries
 }
 
-// A SpecialUse is a mailbox's use (RFC 6154). The numbers are stored.
+// A SpecialUse is a mailbox's special-use attribute (RFC 6154). The values are persisted.
 type SpecialUse uint8
 
 const (
@@ -264,8 +258,7 @@ const (
 // Inbox is the name of the mailbox that every account has.
 const Inbox = "INBOX"
 
-// A DefaultFolder is a mailbox that every account is shown; it is made when it
-// is first used.
+// A DefaultFolder is a mailbox that is listed for every account and created on first use.
 type DefaultFolder struct {
 	Name string
 	Use  SpecialUse

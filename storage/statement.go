@@ -4,20 +4,20 @@ import (
 	"zombiezen.com/go/sqlite"
 )
 
-// A statement is a prepared statement with its parameters bound from left to
-// right. After a fault of its database it does nothing and has no rows.
+// A statement is a prepared statement whose parameters are bound from left to right. Once its
+// database has failed, it does nothing and returns no rows.
 //
-// In a WHERE clause a parameter is written ?+0, or ?||” for text. SQLite as
-// modernc builds it (SQLITE_ENABLE_STAT4) has the planner look at the values of
-// bare ones, and then parses the statement again at every step: 40 µs instead
-// of one.
+// In a WHERE clause, a parameter is always wrapped in an expression: ?+0 for a number, or
+// concatenation with the empty string for text. The modernc build of SQLite enables
+// SQLITE_ENABLE_STAT4, so the planner inspects the values of bare parameters and reparses the
+// statement on every execution, which takes 40 µs instead of 1 µs.
 type statement struct {
 	d *database
-	s *sqlite.Stmt // nil after a fault
-	n int          // parameters bound
+	s *sqlite.Stmt // nil after an error
+	n int          // number of parameters bound so far
 }
 
-// query prepares a statement that reads. It must be read to its end, or ended.
+// query prepares a read statement. The caller must read all its rows or call end.
 func (d *database) query(sql string) statement {
 	if d.err != nil {
 		return statement{d: d}
@@ -30,7 +30,7 @@ func (d *database) query(sql string) statement {
 	return statement{d: d, s: s}
 }
 
-// change prepares a statement that writes, within the open transaction.
+// change prepares a write statement, beginning a transaction if none is open.
 func (d *database) change(sql string) statement {
 	if !d.writing && d.err == nil {
 		d.writing = true
@@ -47,8 +47,8 @@ func (q statement) int(v int64) statement {
 	return q
 }
 
-// number binds one that is NULL if it is 0.
-func (q statement) number(v uint64) statement {
+// intOrNull binds v, or NULL if v is 0.
+func (q statement) intOrNull(v uint64) statement {
 	if v == 0 {
 		return q.blob(nil)
 	}
@@ -63,7 +63,7 @@ func (q statement) text(v string) statement {
 	return q
 }
 
-// blob binds bytes, NULL if there are none.
+// blob binds v, or NULL if v is empty.
 func (q statement) blob(v []byte) statement {
 	q.n++
 	switch {
@@ -76,7 +76,7 @@ func (q statement) blob(v []byte) statement {
 	return q
 }
 
-// next goes to the next row; false at the end and after a fault.
+// next advances to the next row. It returns false at the end and after an error.
 func (q statement) next() bool {
 	if q.s == nil || q.d.err != nil {
 		return false
@@ -89,21 +89,21 @@ func (q statement) next() bool {
 	return row
 }
 
-// run carries out a statement without rows, or ignores them.
+// run executes the statement and ignores any rows.
 func (q statement) run() {
 	q.next()
 	q.end()
 }
 
-// end frees the statement for its next use before its last row.
+// end resets the statement for reuse without reading its remaining rows.
 func (q statement) end() {
 	if q.s != nil {
-		q.s.Reset() // repeats an error that next has reported
+		q.s.Reset() // can only repeat an error that next has recorded
 	}
 }
 
-// one reads the single number of a statement's only row, 0 without a row.
-func (q statement) one() int64 {
+// scalar returns the integer in the statement's only row, or 0 if there is no row.
+func (q statement) scalar() int64 {
 	var v int64
 	if q.next() {
 		v = q.intAt(0)
@@ -116,7 +116,7 @@ func (q statement) intAt(col int) int64 { return q.s.ColumnInt64(col) }
 
 func (q statement) textAt(col int) string { return q.s.ColumnText(col) }
 
-// blobAt returns a copy, nil for NULL.
+// blobAt returns a copy of a column's bytes, or nil for NULL.
 func (q statement) blobAt(col int) []byte {
 	n := q.s.ColumnLen(col)
 	if n == 0 {

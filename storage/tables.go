@@ -9,226 +9,220 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// tables hold the rows of one shard for a machine that knows what they mean.
-// They are called by one goroutine at a time.
+// tables stores the rows of one shard on behalf of a machine, which implements the logic. It is
+// used by one goroutine at a time.
 //
-// Like bufio.Writer they remember their first fault: from then on they return nothing and
-// change nothing, and fault returns it. The shard calls fault before it returns an answer,
-// and never commits after one.
+// As in bufio.Writer, errors are sticky. After the first error, methods return zero values and
+// change nothing, and firstError returns that error. The shard checks firstError before returning
+// any result, and never commits after an error.
 type tables interface {
-	// account returns the row, whose pointer stays valid until trim; nil if there
-	// is none. putAccount stores a new one, or a change to what account says is
-	// stored.
+	// account returns an account's row, or nil if there is none. The pointer is valid until trim.
+	// putAccount stores a new row or the changes to an existing one.
 	account(covey.AccountID) *account
 	putAccount(*account)
 	dropAccount(covey.AccountID)
-	highestAccount() covey.AccountID // of all that have a row, a subscription or a record
+	highestAccount() covey.AccountID // among accounts with a row, a subscription or a record
 
-	// mailbox and mailboxNamed return a row, nil if there is none. Its pointer
-	// stays valid until trim. putMailbox stores a new row or a changed name;
-	// countsChanged marks all else of a row as changed. dropMailbox drops the row and
-	// what is known of expunged UIDs; the mailbox has no messages any more.
+	// mailbox and mailboxNamed return a mailbox's row, or nil if there is none. The pointer is
+	// valid until trim. putMailbox stores a new or renamed row, and countsChanged marks its other
+	// fields as modified. dropMailbox deletes an empty mailbox's row and its list of expunged UIDs.
 	mailbox(covey.MailboxID) *mailbox
 	mailboxNamed(covey.AccountID, string) *mailbox
 	putMailbox(*mailbox)
 	countsChanged(*mailbox)
 	dropMailbox(*mailbox)
 
-	// mailboxes returns, by name, the account's mailboxes below a name, all if it
-	// is empty.
+	// mailboxes returns the descendants of under, sorted by name. If under is empty, it returns all
+	// the account's mailboxes.
 	mailboxes(account covey.AccountID, under string) []*mailbox
 
-	// subscriptions returns the names subscribed to, ascending.
+	// subscriptions returns the subscribed names in sorted order.
 	subscriptions(covey.AccountID) []string
 	subscribe(covey.AccountID, string)
 	unsubscribe(covey.AccountID, string)
 
-	// messages returns, by UID, the next messages of in, and takes what it has
-	// looked at off in.uids: at most most at a time, and perhaps none although
-	// there are more. When in.uids is empty all was seen.
-	messages(in *span, most int) []Message
+	// messages returns up to limit messages from the span in UID order, and removes the scanned
+	// UIDs from in.uids. The result may be empty even if more messages remain. The span is
+	// exhausted when in.uids is empty.
+	messages(in *span, limit int) []Message
 	addMessage(covey.MailboxID, *Message)
-	setFlags(covey.MailboxID, *Message) // and its ModSeq
+	setFlags(covey.MailboxID, *Message) // also stores the ModSeq
 	dropMessage(covey.MailboxID, *Message)
 
-	// changed returns, in ascending runs, the messages of a mailbox whose ModSeq is
-	// above since, and perhaps others.
+	// changed returns a superset of the messages whose ModSeq is above since, as sorted ranges.
 	changed(mb *mailbox, since covey.ModSeq) []UIDRange
 
-	// uids returns the UIDs in a mailbox in ascending runs, and firstUnseen the first
-	// message without \Seen, 0 if there is none. Below from all have it; unseen is how many
-	// have not, or more.
+	// uids returns a mailbox's UIDs as sorted ranges. firstUnseen returns the first message without
+	// \Seen, or 0 if there is none. All messages below from must have \Seen, and unseen must be at
+	// least the number of unseen messages.
 	uids(covey.MailboxID) []UIDRange
 	firstUnseen(id covey.MailboxID, from covey.UID, unseen uint32) covey.UID
 
-	// addExpunged notes runs of UIDs that went with a change, trimExpunged keeps
-	// the newest keep runs but never part of a change: it returns how many there
-	// are and the change up to which they are gone. expunged returns those after a
-	// change, in any order.
+	// addExpunged records the UID ranges removed by one change. trimExpunged keeps at most the
+	// newest keep ranges, without splitting a change, and returns the number kept and the last
+	// ModSeq dropped. expunged returns the ranges removed after a ModSeq, in unspecified order.
 	addExpunged(covey.MailboxID, covey.ModSeq, []UIDRange)
-	trimExpunged(id covey.MailboxID, keep int) (left int, gone covey.ModSeq)
+	trimExpunged(id covey.MailboxID, keep int) (left int, horizon covey.ModSeq)
 	expunged(covey.MailboxID, covey.ModSeq) []UIDRange
 
-	// addBody stores a body that refs messages refer to. ref changes the number;
-	// at 0 the body goes. extents returns where it lies, and summary what came with
-	// it, and false if it is not there.
+	// addBody stores a body with its initial reference count. ref adjusts the count and deletes the
+	// body when it reaches 0. extents and summary return a body's location and summary, or false if
+	// it does not exist.
 	addBody(covey.BodyID, newBody)
 	ref(id covey.BodyID, delta int)
 	extents(covey.BodyID) ([]seglog.Extent, bool)
 	summary(covey.BodyID) ([]byte, bool)
 
-	// putQueued stores a delivery in the queue or what is left of it, dropQueued
-	// removes it. Its reference to the body is the caller's affair.
+	// putQueued stores or updates an entry in the cross-shard queue, and dropQueued removes it. The
+	// caller maintains the body's reference count.
 	putQueued(*Queued)
 	dropQueued(index uint64)
 
-	// addChunk and dropUpload keep chunks that no body has taken yet.
+	// addChunk stores a pending chunk, and dropUpload deletes all chunks of an upload.
 	addChunk(u *upload, n uint32, e seglog.Extent)
 	dropUpload(*upload)
 
 	outgoingTables
-	conversations
+	conversationTables
 	recordTables
-	placements
+	locationTables
 
-	// trim ends the validity of row pointers and brings caches within bounds.
+	// trim shrinks the caches to their limits, which invalidates row pointers.
 	trim()
 
-	// commit makes everything so far, and what m keeps in memory, survive this
-	// process, and returns how many pages it wrote; checkpoint then puts it on stable
-	// storage. check looks for broken invariants.
+	// commit makes all changes so far, including the machine's in-memory state, survive a process
+	// crash, and returns the number of pages written. checkpoint then syncs them to stable storage.
+	// check verifies the invariants.
 	commit(*machine) int
 	checkpoint()
 	check(ctx context.Context, m *machine) []error
 
-	// keepInMemory writes nothing to the disk before the next commit, however much
-	// there is.
+	// keepInMemory prevents disk writes until the next commit, however large the transaction grows.
 	keepInMemory()
 
-	fault() error
+	firstError() error
 	close() error
 }
 
-// outgoingTables are the part of tables for outgoing mail. What they return
-// is the caller's own. A number that they are given is at most that of the last command.
+// outgoingTables is the part of tables that stores the outbound queue. The caller owns all returned
+// values. Message numbers passed to it never exceed the index of the last command.
 type outgoingTables interface {
-	// addOutgoing stores a new message with its recipients, and dropOutgoing removes it
-	// and returns how many recipients it had. Its reference to the body is the caller's
-	// affair. putUnfinished stores a changed number of those that are unfinished.
+	// addOutgoing stores a new message with its recipients. dropOutgoing deletes a message and
+	// returns the number of recipients it had. The caller maintains the body's reference count.
+	// putUnfinished stores the message's Unfinished count.
 	addOutgoing(*OutgoingMessage)
 	dropOutgoing(number uint64) int
 	putUnfinished(*OutgoingMessage)
 
-	// outgoing returns a message without its recipients, nil if it is not there, and
-	// nextOutgoing the first number above one, 0 if there is none.
+	// outgoing returns a message without its recipients, or nil if it does not exist. nextOutgoing
+	// returns the lowest message number greater than after, or 0.
 	outgoing(number uint64) *OutgoingMessage
 	nextOutgoing(after uint64) uint64
 
-	// recipient returns one recipient, nil if it is not there, recipients all of a
-	// message, by number. putRecipient stores a changed one.
+	// recipient returns one recipient, or nil if it does not exist. recipients returns all
+	// recipients of a message, ordered by number. putRecipient stores a modified recipient.
 	recipient(recipientKey) *OutgoingRecipient
 	recipients(message uint64) []OutgoingRecipient
-	putRecipient(message uint64, one *OutgoingRecipient)
+	putRecipient(message uint64, rcpt *OutgoingRecipient)
 
-	// destinations, due, trying and unreported find recipients as OutgoingReader says. The
-	// last two return at most most in ascending order, from the first above a key.
-	destinations(after string, most int) []Destination
-	due(domain string, at time.Time, most int) []recipientKey
-	trying(node covey.NodeID, after recipientKey, most int) []recipientKey
-	unreported(after recipientKey, most int) []recipientKey
+	// destinations, due, trying and unreported implement the queries of OutgoingReader. The last
+	// two return up to limit keys greater than after, in ascending order.
+	destinations(after string, limit int) []Destination
+	due(domain string, at time.Time, limit int) []recipientKey
+	trying(node covey.NodeID, after recipientKey, limit int) []recipientKey
+	unreported(after recipientKey, limit int) []recipientKey
 }
 
-// conversations are the part of tables for headings and conversations.
-type conversations interface {
-	// knownIn returns the conversation in which an account knows a message id, 0 if it does
-	// not. know does so too, and notes an id that is not known in the conversation given.
-	knownIn(covey.AccountID, message.Key) uint64
-	know(a covey.AccountID, id message.Key, conversation uint64) uint64
+// conversationTables is the part of tables that stores headings and conversations.
+type conversationTables interface {
+	// lookupMessageID returns the conversation of a message ID in an account's index, or 0.
+	// indexMessageID does the same, but first adds a missing ID with the given conversation.
+	lookupMessageID(covey.AccountID, message.Key) uint64
+	indexMessageID(a covey.AccountID, id message.Key, conversation uint64) uint64
 
-	// knowMore notes ids that are not known in a conversation, in which the account
-	// knows one already; else there are several of them, and that one is 0.
-	knowMore(a covey.AccountID, ids []message.Key, conversation uint64, one message.Key)
+	// indexMessageIDs adds IDs that are not yet in the index to a conversation. existing is an ID
+	// that the conversation already has. It is 0 for a new conversation, in which case ids has
+	// several entries.
+	indexMessageIDs(a covey.AccountID, ids []message.Key, conversation uint64, existing message.Key)
 
-	// hasMessages reports whether a conversation has any. forget drops all ids of one that
-	// has none; last are those that its last message had.
+	// hasMessages reports whether a conversation has any messages. unindexConversation deletes all
+	// message IDs of an empty conversation; last holds the references of its last message.
 	hasMessages(conversation uint64) bool
-	forget(a covey.AccountID, conversation uint64, last []message.Key)
+	unindexConversation(a covey.AccountID, conversation uint64, last []message.Key)
 
-	// conversation returns the messages of a conversation, by body, mailbox and UID.
+	// conversation returns the messages of a conversation, sorted by body, mailbox and UID.
 	conversation(uint64) []Located
 
-	// members returns the last messages of conversation, at most most, in the same order.
-	members(id uint64, most int) []Member
+	// members returns the last limit messages of a conversation, in the same order.
+	members(id uint64, limit int) []Member
 
-	// bare returns, ascending, the bodies without heading from the first above after up
-	// to one, at most most. heading returns that of a body, nil if it has none; setHeading
-	// gives it one.
-	bare(after, upto covey.BodyID, most int) []covey.BodyID
+	// withoutHeading returns up to limit bodies in the range (after, upto] that have no heading, in
+	// ascending order. heading returns a body's heading or nil, and setHeading sets it.
+	withoutHeading(after, upto covey.BodyID, limit int) []covey.BodyID
 	heading(covey.BodyID) []byte
 	setHeading(covey.BodyID, []byte)
 
-	// unfiled returns the messages of a body that are in no conversation, by mailbox and
-	// UID; setConversation puts one into a conversation.
-	unfiled(covey.BodyID) []Located
+	// unthreaded returns the messages that use a body and have no conversation, sorted by mailbox
+	// and UID. setConversation assigns a message to a conversation.
+	unthreaded(covey.BodyID) []Located
 	setConversation(Located, uint64)
 }
 
-// placements are the node-local part of tables.
-type placements interface {
-	// live returns what bodies and chunks take of each segment of the log.
+// locationTables is the node-local part of tables.
+type locationTables interface {
+	// live returns the space that bodies and chunks use in each log segment.
 	live() map[uint64]Usage
 
-	// residents returns bodies with extents in a segment, ascending, the first
-	// above after; at most most.
-	residents(segment uint64, after covey.BodyID, most int) []covey.BodyID
+	// residents returns up to limit bodies with IDs greater than after that have extents in a
+	// segment, in ascending order.
+	residents(segment uint64, after covey.BodyID, limit int) []covey.BodyID
 
-	// moveBody and moveChunk replace where bytes lie, which they know.
+	// moveBody and moveChunk update the location of an existing body or chunk.
 	moveBody(id covey.BodyID, from, to []seglog.Extent)
 	moveChunk(u *upload, n uint32, from, to seglog.Extent)
 }
 
-// An account is one account's row. Its sums are those of its mailboxes and not
-// stored.
+// An account is one account's row. Its totals are computed from its mailboxes and are not stored.
 type account struct {
 	id           covey.AccountID
-	lastValidity uint32   // the UIDVALIDITY given out last
-	hidden       []string // default folders deleted, ascending
+	lastValidity uint32   // the most recently assigned UIDVALIDITY
+	hidden       []string // deleted default folders, sorted
 
 	bytes     int64
 	messages  int64
-	mailboxes int // those that cannot be selected among them
+	mailboxes int // includes \Noselect placeholders
 
-	fresh bool // for the tables that cache it
+	pending bool // not yet written; used by database
 }
 
 // A mailbox is one mailbox's row.
 type mailbox struct {
 	Mailbox
-	runs    uint32       // of expunged UIDs that are kept
-	horizon covey.ModSeq // expunges up to here are no longer known one by one
-	listed  covey.ModSeq // the tables cannot tell which messages changed up to here; the node's own
-	dirty   bool         // for the tables that cache it, as fresh and key are
-	fresh   bool
-	key     nameKey
-	recent  recent
+	runs         uint32       // number of stored ranges of expunged UIDs
+	horizon      covey.ModSeq // expunges up to this ModSeq have been dropped
+	indexedSince covey.ModSeq // changes up to this ModSeq are not indexed; node-local
+	dirty        bool         // dirty, pending and key are used by database's cache
+	pending      bool
+	key          nameKey
+	changeLog    changeLog
 }
 
-// A span selects messages of one mailbox for reading in slices.
+// A span selects messages of one mailbox, to be read in batches.
 type span struct {
 	mailbox covey.MailboxID
-	uids    []UIDRange   // ascending, disjoint, the caller's own; shrinks from the front
-	since   covey.ModSeq // only messages changed after it
+	uids    []UIDRange   // sorted and disjoint; consumed from the front, so must not be shared
+	since   covey.ModSeq // select only messages changed after this ModSeq
 	summary bool
 	extents bool
 	heading bool
-	cache   bool // keep what is found in memory: it is likely to be read again
+	cache   bool // cache the results, which are likely to be read again
 }
 
-// A newBody is a body on its way into the tables.
+// A newBody holds the arguments of addBody.
 type newBody struct {
 	refs    int
 	size    int64
 	extents []seglog.Extent
 	summary []byte
-	heading []byte // nil: not known
+	heading []byte // nil if unknown
 }

@@ -7,53 +7,53 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// The indexes of one shard take at most maxIndexWords words of eight octets: one for each
-// run of UIDs, and indexCost for each index.
+// The UID indexes of one shard use at most maxIndexWords 8-byte words: one per UID range, plus
+// indexCost per index.
 const (
 	maxIndexWords = 128 << 10
 	indexCost     = 8
 )
 
-// A uidIndex has the UIDs of a mailbox, and where its unseen messages start. With it a
-// large mailbox is opened without reading all of its rows in message_uid. It is made when
-// a mailbox is first opened, is kept in memory only, and follows each change.
+// A uidIndex caches a mailbox's UIDs and the position of its first unseen message, so that a large
+// mailbox can be opened without reading all its rows in message_uid. It is built when the mailbox
+// is first opened, exists only in memory, and is updated on every change.
 type uidIndex struct {
-	uids      []UIDRange // ascending, disjoint, not adjacent
-	seenBelow covey.UID  // all messages below it have \Seen
+	uids      []UIDRange // sorted, disjoint and not adjacent
+	seenBelow covey.UID  // all messages below this UID have \Seen
 	exact     bool       // seenBelow is the first message without \Seen
 }
 
-// uidIndexes are those of a shard's mailboxes.
+// uidIndexes holds the UID indexes of a shard's mailboxes.
 type uidIndexes struct {
-	of   map[covey.MailboxID]*uidIndex
-	size int // as maxIndexWords counts
+	byMailbox map[covey.MailboxID]*uidIndex
+	size      int // in words; see maxIndexWords
 }
 
-func newUIDIndexes() uidIndexes { return uidIndexes{of: map[covey.MailboxID]*uidIndex{}} }
+func newUIDIndexes() uidIndexes { return uidIndexes{byMailbox: map[covey.MailboxID]*uidIndex{}} }
 
-// keep adds a new index. When there is no room, all others are dropped: nobody knows
-// which of them will be needed, and they can be made again.
-func (l *uidIndexes) keep(id covey.MailboxID, r *uidIndex) {
+// put adds a new index. If the cache is full, all other indexes are dropped, since their usefulness
+// cannot be predicted and they can be rebuilt.
+func (l *uidIndexes) put(id covey.MailboxID, r *uidIndex) {
 	if indexCost+len(r.uids) > maxIndexWords {
 		return
 	}
 	if l.size+indexCost+len(r.uids) > maxIndexWords {
 		*l = newUIDIndexes()
 	}
-	l.of[id] = r
+	l.byMailbox[id] = r
 	l.size += indexCost + len(r.uids)
 }
 
 func (l *uidIndexes) drop(id covey.MailboxID) {
-	if r := l.of[id]; r != nil {
-		delete(l.of, id)
+	if r := l.byMailbox[id]; r != nil {
+		delete(l.byMailbox, id)
 		l.size -= indexCost + len(r.uids)
 	}
 }
 
-// add notes a message with a UID above all others.
+// add records a new message, whose UID must be the highest in the mailbox.
 func (l *uidIndexes) add(id covey.MailboxID, uid covey.UID) {
-	r := l.of[id]
+	r := l.byMailbox[id]
 	if r == nil {
 		return
 	}
@@ -64,21 +64,21 @@ func (l *uidIndexes) add(id covey.MailboxID, uid covey.UID) {
 	}
 }
 
-// remove notes that messages are gone; uids is ascending and disjoint.
+// remove records that messages were expunged. uids must be sorted and disjoint.
 func (l *uidIndexes) remove(id covey.MailboxID, uids []UIDRange) {
-	r := l.of[id]
+	r := l.byMailbox[id]
 	if r == nil {
 		return
 	}
 	l.drop(id)
 	r.uids = Subtract(r.uids, uids)
 	r.exact = false
-	l.keep(id, r)
+	l.put(id, r)
 }
 
-// mark notes that a message has \Seen now, or has it no more.
-func (l *uidIndexes) mark(id covey.MailboxID, uid covey.UID, f covey.SystemFlags) {
-	r := l.of[id]
+// updateSeen records a message's new flags.
+func (l *uidIndexes) updateSeen(id covey.MailboxID, uid covey.UID, f covey.SystemFlags) {
+	r := l.byMailbox[id]
 	if r == nil {
 		return
 	}
@@ -90,22 +90,21 @@ func (l *uidIndexes) mark(id covey.MailboxID, uid covey.UID, f covey.SystemFlags
 	}
 }
 
-// uidIndex returns the index of a mailbox.
+// uidIndex returns the index of a mailbox, building it if necessary.
 func (m *machine) uidIndex(id covey.MailboxID) *uidIndex {
-	r := m.uidIndexes.of[id]
+	r := m.uidIndexes.byMailbox[id]
 	if r == nil {
 		r = &uidIndex{uids: m.uids(id)}
-		m.uidIndexes.keep(id, r)
+		m.uidIndexes.put(id, r)
 	}
 	return r
 }
 
-// uids returns the UIDs in a mailbox in ascending runs. Mostly they are all that were given
-// out but for those that are known to be expunged, so that the rows of a large mailbox need
-// not be read after a start.
+// uids returns a mailbox's UIDs as sorted ranges. They can usually be computed as all assigned UIDs
+// minus the expunged ones, which avoids reading the rows of a large mailbox after a restart.
 func (m *machine) uids(id covey.MailboxID) []UIDRange {
 	if mb := m.t.mailbox(id); mb != nil && mb.horizon == 0 {
-		list := without(normalise(m.t.expunged(id, 0), mb.UIDNext-1), mb.UIDNext-1)
+		list := complement(normalize(m.t.expunged(id, 0), mb.UIDNext-1), mb.UIDNext-1)
 		if countUIDs(list) == int(mb.Messages) {
 			return list
 		}
@@ -113,8 +112,7 @@ func (m *machine) uids(id covey.MailboxID) []UIDRange {
 	return m.t.uids(id)
 }
 
-// view returns the UIDs in a mailbox, the caller's own, and the first of them
-// without \Seen, 0 if there is none.
+// view returns a copy of a mailbox's UIDs and the first UID without \Seen, or 0 if there is none.
 func (m *machine) view(mb *mailbox) (uids []UIDRange, unseen covey.UID) {
 	if mb.Messages == 0 {
 		return nil, 0
@@ -125,7 +123,7 @@ func (m *machine) view(mb *mailbox) (uids []UIDRange, unseen covey.UID) {
 	}
 	if !r.exact {
 		first := m.t.firstUnseen(mb.ID, r.seenBelow, mb.Unseen)
-		if first == 0 { // a fault
+		if first == 0 { // only after a table error
 			return nil, 0
 		}
 		r.seenBelow, r.exact = first, true
@@ -136,16 +134,16 @@ func (m *machine) view(mb *mailbox) (uids []UIDRange, unseen covey.UID) {
 // checkUIDIndexes compares the indexes with the tables.
 func (m *machine) checkUIDIndexes(v *violations) {
 	size := 0
-	for id, r := range m.uidIndexes.of {
+	for id, r := range m.uidIndexes.byMailbox {
 		size += indexCost + len(r.uids)
 		if !slices.Equal(r.uids, m.t.uids(id)) {
-			v.add("mailbox %d: the UIDs in memory are not those of its messages", id)
+			v.add("mailbox %d: the cached UIDs do not match its messages", id)
 		}
 		if first := m.t.firstUnseen(id, 1, math.MaxUint32); first != 0 && first < r.seenBelow || r.exact && first != r.seenBelow {
-			v.add("mailbox %d: message %d is the first unseen, and %d is taken for it", id, first, r.seenBelow)
+			v.add("mailbox %d: the first unseen message is %d, but the cache has %d", id, first, r.seenBelow)
 		}
 	}
 	if size != m.uidIndexes.size || size > maxIndexWords {
-		v.add("indexes of UIDs take %d words, not %d of at most %d", size, m.uidIndexes.size, maxIndexWords)
+		v.add("UID indexes use %d words, recorded as %d, limit %d", size, m.uidIndexes.size, maxIndexWords)
 	}
 }

@@ -21,7 +21,7 @@ func TestRollsAreBounded(t *testing.T) {
 		t.Helper()
 		size := 0
 		var have []covey.MailboxID
-		for id, r := range l.of {
+		for id, r := range l.byMailbox {
 			size += indexCost + len(r.uids)
 			have = append(have, id)
 		}
@@ -30,21 +30,21 @@ func TestRollsAreBounded(t *testing.T) {
 			t.Errorf("%s: rolls of %v take %d words, counted as %d; want those of %v", what, have, size, l.size, want)
 		}
 	}
-	l.keep(1, &uidIndex{uids: gaps(maxIndexWords / 2)})
-	l.keep(2, &uidIndex{uids: gaps(maxIndexWords / 4)})
+	l.put(1, &uidIndex{uids: gaps(maxIndexWords / 2)})
+	l.put(2, &uidIndex{uids: gaps(maxIndexWords / 4)})
 	check("two fit", 1, 2)
-	l.keep(3, &uidIndex{uids: gaps(maxIndexWords)})
+	l.put(3, &uidIndex{uids: gaps(maxIndexWords)})
 	check("too large by itself", 1, 2)
-	l.keep(3, &uidIndex{uids: gaps(maxIndexWords / 2)})
+	l.put(3, &uidIndex{uids: gaps(maxIndexWords / 2)})
 	check("a third", 3)
-	l.keep(4, &uidIndex{uids: gaps(maxIndexWords/2 - 2*indexCost)})
+	l.put(4, &uidIndex{uids: gaps(maxIndexWords/2 - 2*indexCost)})
 	check("exactly full", 3, 4)
 	l.add(4, 1<<30)
 	check("one message more")
-	l.keep(5, &uidIndex{uids: []UIDRange{{1, maxIndexWords}}})
+	l.put(5, &uidIndex{uids: []UIDRange{{1, maxIndexWords}}})
 	l.remove(5, gaps(maxIndexWords/2))
 	check("removal leaves gaps", 5)
-	l.keep(6, &uidIndex{uids: []UIDRange{{1, 2 * maxIndexWords}}})
+	l.put(6, &uidIndex{uids: []UIDRange{{1, 2 * maxIndexWords}}})
 	l.remove(6, gaps(maxIndexWords))
 	check("too many", 5)
 }

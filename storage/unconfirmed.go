@@ -9,61 +9,61 @@ import (
 
 // Limits on unconfirmed deliveries.
 const (
-	unconfirmedFor = 5 * 24 * 3600 // seconds of the shard's clock
-	maxUnconfirmed = 1 << 16       // deliveries; beyond, the oldest is forgotten
+	unconfirmedTTL = 5 * 24 * 3600 // seconds of the shard's clock
+	maxUnconfirmed = 1 << 16       // deliveries; the oldest is evicted when there are more
 )
 
-// unconfirmed holds, in memory, the deliveries of which the shard does not know yet
-// whether the positive reply reached the sender: the sender may send the message again.
-// Deliveries that are confirmed before the next commit are never written to the disk.
+// unconfirmed tracks, in memory, the deliveries whose senders may not have received the 250 reply
+// and may therefore resend. Deliveries that are confirmed before the next commit are never written
+// to disk.
 //
-// Several unconfirmed deliveries may have put the same message into the same mailbox,
-// because it was sent several times on purpose. A resend claims the newest of them.
+// Several unconfirmed deliveries may have stored the same message in the same mailbox, if it was
+// deliberately sent more than once. A resend claims the newest of them.
 type unconfirmed struct {
 	byID           map[covey.DeliveryID]*delivery
-	byPlace        map[place]*delivery // the newest delivery that a resend can claim; delivery.older has the others
-	oldest, newest *delivery           // in order of index
-	gone           []uint64            // deliveries forgotten since the last commit that have a row in the database, by index
+	byPlacement    map[placement]*delivery // the newest claimable delivery; delivery.older links to the others
+	oldest, newest *delivery               // a linked list ordered by log index
+	forgotten      []uint64                // indexes of stored deliveries forgotten since the last commit
 }
 
-// A place is a message, known by its hash, in a mailbox. The function outside makes the
-// place of a message that was sent to other servers.
-type place struct {
+// A placement is a message, identified by its hash, in a mailbox. See remotePlacement for messages
+// sent to remote servers.
+type placement struct {
 	hash    [16]byte
 	mailbox covey.MailboxID
 }
 
-// A delivery is one Deliver as it was applied.
+// A delivery records one applied Deliver.
 type delivery struct {
-	index   uint64 // of its command
-	id      covey.DeliveryID
-	time    int64 // the shard's clock
-	hash    [16]byte
-	placed  []Placed
-	outside [16]byte // if it has Outgoing: the hash of that place
-	claimed []bool   // for each of placed: a resend has claimed it; nil: none is claimed
+	index      uint64 // log index of the command
+	id         covey.DeliveryID
+	time       int64 // the shard's clock
+	hash       [16]byte
+	placed     []Placed
+	remoteHash [16]byte // hash of the remote placement, if the Deliver had Outgoing
+	claimed    []bool   // claimed[i] is set if a resend has claimed placed[i]; may be nil
 
-	stored     bool // there is a row in the database
+	stored     bool // it has a row in the database
 	dirty      bool // the row is out of date
 	prev, next *delivery
 
-	// older has, for each of placed, the next older delivery of the same message to the
-	// same mailbox that a resend can claim. Nil: there are none for any of placed.
+	// older[i] is the next older claimable delivery with the same placement as placed[i]. The slice
+	// is nil if there are none.
 	older []*delivery
 }
 
 func newUnconfirmed() unconfirmed {
-	return unconfirmed{byID: map[covey.DeliveryID]*delivery{}, byPlace: map[place]*delivery{}}
+	return unconfirmed{byID: map[covey.DeliveryID]*delivery{}, byPlacement: map[placement]*delivery{}}
 }
 
-// add takes a delivery with the highest index so far.
+// add adds a delivery, whose index must be the highest so far.
 func (u *unconfirmed) add(d *delivery) {
 	if len(u.byID) >= maxUnconfirmed {
 		u.forget(u.oldest)
 	}
 	u.byID[d.id] = d
 	for i := range d.placed {
-		if d.recognisable(i) {
+		if d.claimable(i) {
 			u.push(d, i)
 		}
 	}
@@ -75,35 +75,35 @@ func (u *unconfirmed) add(d *delivery) {
 	u.newest = d
 }
 
-// where returns the place of one of placed.
-func (d *delivery) where(p Placed) place {
+// placementOf returns the placement for an element of d.placed.
+func (d *delivery) placementOf(p Placed) placement {
 	if p.Mailbox == 0 {
-		return place{hash: d.outside}
+		return placement{hash: d.remoteHash}
 	}
-	return place{d.hash, p.Mailbox}
+	return placement{d.hash, p.Mailbox}
 }
 
-// recognisable reports whether a resend can be recognised by placed[i].
-func (d *delivery) recognisable(i int) bool {
+// claimable reports whether a resend can match placed[i].
+func (d *delivery) claimable(i int) bool {
 	if d.hash == [16]byte{} || d.claimed != nil && d.claimed[i] {
 		return false
 	}
-	_, twice := placedIn(d.placed[:i], d.placed[i].Mailbox)
-	return !twice
+	_, duplicate := placedIn(d.placed[:i], d.placed[i].Mailbox)
+	return !duplicate
 }
 
 func (u *unconfirmed) push(d *delivery, i int) {
-	at := d.where(d.placed[i])
-	if old := u.byPlace[at]; old != nil {
+	at := d.placementOf(d.placed[i])
+	if old := u.byPlacement[at]; old != nil {
 		if d.older == nil {
 			d.older = make([]*delivery, len(d.placed))
 		}
 		d.older[i] = old
 	}
-	u.byPlace[at] = d
+	u.byPlacement[at] = d
 }
 
-// olderAt returns the element of older for a mailbox; nil if there is none.
+// olderAt returns a pointer to the element of d.older for a mailbox, or nil if d.older is nil.
 func (d *delivery) olderAt(id covey.MailboxID) **delivery {
 	if d.older == nil {
 		return nil
@@ -111,10 +111,10 @@ func (d *delivery) olderAt(id covey.MailboxID) **delivery {
 	return &d.older[slices.IndexFunc(d.placed, func(p Placed) bool { return p.Mailbox == id })]
 }
 
-// at returns the deliveries that a resend can claim at a place, the newest first.
-func (u *unconfirmed) at(at place) iter.Seq[*delivery] {
+// at iterates over the claimable deliveries with the given placement, newest first.
+func (u *unconfirmed) at(at placement) iter.Seq[*delivery] {
 	return func(yield func(*delivery) bool) {
-		for d := u.byPlace[at]; d != nil && yield(d); {
+		for d := u.byPlacement[at]; d != nil && yield(d); {
 			slot := d.olderAt(at.mailbox)
 			if slot == nil {
 				return
@@ -124,10 +124,11 @@ func (u *unconfirmed) at(at place) iter.Seq[*delivery] {
 	}
 }
 
-// claim finds the message at a place that a new delivery is a resend of, but for those
-// of the deliveries in notResendOf. The earlier delivery can not be claimed any more; the new
-// one can. So when the new one is confirmed, the next equal message is a new message.
-func (u *unconfirmed) claim(at place, notResendOf []covey.DeliveryID) (Placed, bool) {
+// claim finds the earlier delivery that a new one with the given placement duplicates, skipping
+// those in notResendOf, and returns where it stored the message. From then on, only the new
+// delivery can be claimed. Once the new one is confirmed, the next identical message is therefore
+// treated as new.
+func (u *unconfirmed) claim(at placement, notResendOf []covey.DeliveryID) (Placed, bool) {
 	for d := range u.at(at) {
 		if slices.Contains(notResendOf, d.id) {
 			continue
@@ -138,8 +139,8 @@ func (u *unconfirmed) claim(at place, notResendOf []covey.DeliveryID) (Placed, b
 	return Placed{}, false
 }
 
-// markClaimed notes that a delivery can not be claimed any more at a place.
-func (u *unconfirmed) markClaimed(d *delivery, at place) {
+// markClaimed records that a delivery's placement can no longer be claimed.
+func (u *unconfirmed) markClaimed(d *delivery, at placement) {
 	u.unlink(d, at)
 	if d.claimed == nil {
 		d.claimed = make([]bool, len(d.placed))
@@ -150,9 +151,9 @@ func (u *unconfirmed) markClaimed(d *delivery, at place) {
 	d.dirty = true
 }
 
-// withdraw forgets that a message was sent to other servers: if its sender sends it again,
-// that is no resend.
-func (u *unconfirmed) withdraw(at place, number uint64) {
+// withdraw forgets the remote placement of an outbound message, so that sending it again does not
+// count as a resend.
+func (u *unconfirmed) withdraw(at placement, number uint64) {
 	for _, d := range slices.Collect(u.at(at)) {
 		if p, _ := placedIn(d.placed, at.mailbox); p.Outgoing == number {
 			u.markClaimed(d, at)
@@ -160,20 +161,20 @@ func (u *unconfirmed) withdraw(at place, number uint64) {
 	}
 }
 
-// unlink removes a delivery from those that a resend can claim at a place.
-func (u *unconfirmed) unlink(d *delivery, at place) {
+// unlink removes d from the list of claimable deliveries with the given placement.
+func (u *unconfirmed) unlink(d *delivery, at placement) {
 	var next *delivery
 	if slot := d.olderAt(at.mailbox); slot != nil {
 		next = *slot
 	}
-	if u.byPlace[at] == d {
-		if u.byPlace[at] = next; next == nil {
-			delete(u.byPlace, at)
+	if u.byPlacement[at] == d {
+		if u.byPlacement[at] = next; next == nil {
+			delete(u.byPlacement, at)
 		}
 		return
 	}
-	for above := range u.at(at) {
-		if slot := above.olderAt(at.mailbox); slot != nil && *slot == d {
+	for newer := range u.at(at) {
+		if slot := newer.olderAt(at.mailbox); slot != nil && *slot == d {
 			*slot = next
 			return
 		}
@@ -190,9 +191,9 @@ func placedIn(list []Placed, mailbox covey.MailboxID) (Placed, bool) {
 	return Placed{}, false
 }
 
-// expire forgets deliveries that are too old to be sent again.
+// expire forgets deliveries that are too old to be resent.
 func (u *unconfirmed) expire(clock int64) {
-	for u.oldest != nil && u.oldest.time+unconfirmedFor < clock {
+	for u.oldest != nil && u.oldest.time+unconfirmedTTL < clock {
 		u.forget(u.oldest)
 	}
 }
@@ -200,7 +201,7 @@ func (u *unconfirmed) expire(clock int64) {
 func (u *unconfirmed) forget(d *delivery) {
 	delete(u.byID, d.id)
 	for _, p := range d.placed {
-		u.unlink(d, d.where(p))
+		u.unlink(d, d.placementOf(p))
 	}
 	if d.prev != nil {
 		d.prev.next = d.next
@@ -213,6 +214,6 @@ func (u *unconfirmed) forget(d *delivery) {
 		u.newest = d.prev
 	}
 	if d.stored {
-		u.gone = append(u.gone, d.index)
+		u.forgotten = append(u.forgotten, d.index)
 	}
 }

@@ -105,7 +105,7 @@ func TestWrongVersion(t *testing.T) {
 	}
 	for set, want := range map[string]string{
 		"PRAGMA user_version = 3": "table outgoing already exists",
-		"PRAGMA user_version = 2": "schema version 2 is older than the first release",
+		"PRAGMA user_version = 2": "schema version 2 is not supported: it predates the first release",
 	} {
 		run(t, cfg.Path, set)
 		if s, err := Open(cfg); err == nil || !strings.Contains(err.Error(), want) {

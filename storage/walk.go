@@ -5,22 +5,21 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// windowExtents bounds how many extents a walk reads ahead; a body more counts
-// as one.
-const windowExtents = 4096
+// readAheadExtents limits how many extents a walk reads ahead. Each body counts as one additional
+// extent.
+const readAheadExtents = 4096
 
-// A walk goes through all that a shard's database refers to in the log, in the
-// order in which copies carry it: the parts of the bodies by their ids, then the
-// pending chunks by their key. Sender and receiver walk the same database, but
-// for where things lie.
+// A walk iterates over everything in the log that a shard's database refers to, in snapshot order:
+// first the parts of bodies by body ID, then pending chunks by key. The sender and the receiver of
+// a snapshot walk databases that differ only in their extents.
 //
-// The receiver changes rows that the walk has passed.
+// The receiver modifies only rows that the walk has already passed.
 type walk struct {
 	d      *database
-	rows   []bodyRow // the bodies next in turn
+	rows   []bodyRow // the bodies read ahead
 	chunks []chunkRow
-	body   int // index in rows
-	part   int // of that body; behind the bodies, index in chunks
+	body   int // index into rows
+	part   int // index into the body's extents or, after the last body, into chunks
 }
 
 type bodyRow struct {
@@ -34,7 +33,7 @@ type chunkRow struct {
 	at seglog.Extent
 }
 
-// newWalk returns a walk at its start.
+// newWalk returns a walk positioned at the first piece.
 func newWalk(d *database) *walk {
 	w := &walk{d: d}
 	q := d.query("SELECT node, boot, seq, n, extent FROM chunk ORDER BY node, boot, seq, n")
@@ -43,21 +42,21 @@ func newWalk(d *database) *walk {
 		if list := d.decodeExtents(q.blobAt(4)); len(list) == 1 {
 			w.chunks = append(w.chunks, chunkRow{id, uint32(q.intAt(3)), list[0]})
 		}
-		if len(w.chunks) > maxPending {
-			d.fail(covey.Errorf(covey.Corrupt, "more than %d chunks are pending", maxPending))
+		if len(w.chunks) > maxPendingChunks {
+			d.fail(covey.Errorf(covey.Corrupt, "more than %d chunks are pending", maxPendingChunks))
 		}
 	}
 	w.seek(position{body: 1})
 	return w
 }
 
-// A position is where a walk stands: at a part of a body, or at a chunk.
+// A position identifies a walk's current piece, which is a part of a body or a chunk.
 type position struct {
-	body covey.BodyID // 0: a chunk
+	body covey.BodyID // 0 for a chunk
 	part int
 }
 
-// seek goes to a position that the walk had, or to that of the first body.
+// seek moves to a previously visited position, or to the first body.
 func (w *walk) seek(p position) {
 	w.rows, w.body, w.part = nil, 0, p.part
 	if p.body > 0 {
@@ -66,11 +65,11 @@ func (w *walk) seek(p position) {
 	w.skip()
 }
 
-// load reads the bodies from an id on.
+// load reads ahead, starting at the given body ID.
 func (w *walk) load(from covey.BodyID) {
 	w.rows, w.body = w.rows[:0], 0
 	q := w.d.query("SELECT id, extents FROM body WHERE id >= ?+0 ORDER BY id").int(int64(from))
-	for n := 0; n < windowExtents && q.next(); n++ {
+	for n := 0; n < readAheadExtents && q.next(); n++ {
 		r := bodyRow{covey.BodyID(q.intAt(0)), w.d.decodeExtents(q.blobAt(1))}
 		w.rows = append(w.rows, r)
 		n += len(r.extents)
@@ -78,13 +77,13 @@ func (w *walk) load(from covey.BodyID) {
 	q.end()
 }
 
-// next goes one part on.
+// next advances to the next piece.
 func (w *walk) next() {
 	w.part++
 	w.skip()
 }
 
-// skip goes on to something that has bytes.
+// skip advances past bodies that have no extents left.
 func (w *walk) skip() {
 	for len(w.rows) > 0 && w.part >= len(w.rows[w.body].extents) {
 		last := w.rows[w.body].id
@@ -95,11 +94,10 @@ func (w *walk) skip() {
 	}
 }
 
-// done reports whether the walk is at its end; after a fault of the database it
-// is.
+// done reports whether the walk has reached the end or the database has failed.
 func (w *walk) done() bool { return w.d.err != nil || len(w.rows) == 0 && w.part >= len(w.chunks) }
 
-// extent returns where the part lies that the walk stands at.
+// extent returns the extent of the current piece.
 func (w *walk) extent() seglog.Extent {
 	if len(w.rows) > 0 {
 		return w.rows[w.body].extents[w.part]
@@ -114,12 +112,12 @@ func (w *walk) position() position {
 	return position{part: w.part}
 }
 
-// last reports whether the part that the walk stands at ends a body.
+// last reports whether the current piece is the last part of a body.
 func (w *walk) last() bool {
 	return len(w.rows) > 0 && w.part == len(w.rows[w.body].extents)-1
 }
 
-// String names what the walk stands at.
+// String describes the current piece.
 func (w *walk) String() string {
 	p := w.position()
 	if p.body > 0 {

@@ -12,7 +12,7 @@ import (
 )
 
 func TestRecent(t *testing.T) {
-	var r recent
+	var r changeLog
 	for i := range covey.UID(20) { // one message a command, ModSeq 2 to 21
 		r.add(covey.ModSeq(i+2), i+1)
 	}
@@ -36,7 +36,7 @@ func TestRecent(t *testing.T) {
 	for uid := covey.UID(100); uid < 1000; uid += 2 {
 		r.add(23, uid) // one command, too large to remember
 	}
-	if _, ok := r.since(22); ok || len(r.changes) > maxRecent {
+	if _, ok := r.since(22); ok || len(r.changes) > maxChangeRuns {
 		t.Errorf("%d runs, and what is remembered is said to be all", len(r.changes))
 	}
 	r.add(24, 7)

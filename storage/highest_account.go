@@ -37,9 +37,9 @@ func HighestAccount(st State) (highest covey.AccountID, err error) {
 }
 
 func (d *database) highestAccount() covey.AccountID {
-	return max(d.known.highest(),
-		covey.AccountID(d.query("SELECT max(account) FROM record").one()),
-		covey.AccountID(d.query("SELECT max(account) FROM subscription").one()))
+	return max(d.accountIDs.highest(),
+		covey.AccountID(d.query("SELECT max(account) FROM record").scalar()),
+		covey.AccountID(d.query("SELECT max(account) FROM subscription").scalar()))
 }
 
 func (t *memory) highestAccount() (highest covey.AccountID) {
@@ -49,7 +49,7 @@ func (t *memory) highestAccount() (highest covey.AccountID) {
 	for id := range t.byAccount {
 		highest = max(highest, id)
 	}
-	for id := range t.notes {
+	for id := range t.recordsByID {
 		highest = max(highest, id.account)
 	}
 	return highest

@@ -8,31 +8,31 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// mostFresh is how many new mailboxes wait to be written together. A shard stands
-// still while they are.
-const mostFresh = 256
+// maxPendingRows is the number of new mailboxes that are written in one batch. The shard is blocked
+// while a batch is written.
+const maxPendingRows = 256
 
-// fresh are rows that the open transaction does not have yet. The first message of
-// an account makes three of them at random places; those of many accounts, one
-// table after the other and in order, cost half of what each costs by itself.
-type fresh struct {
-	accounts      []*account // new, or changed
-	mailboxes     []*mailbox // by id; their accounts are in memory
+// pendingRows holds rows not yet written to the open transaction. An account's first message
+// inserts three rows at random positions. Writing them for many accounts together, table by table
+// and in key order, halves the cost.
+type pendingRows struct {
+	accounts      []*account // new or changed
+	mailboxes     []*mailbox // sorted by ID; their accounts are cached
 	subscriptions []nameKey
 }
 
-// writeFresh writes what is fresh. What reads or changes more than one row by its key
-// comes after it.
-func (d *database) writeFresh() {
-	f := &d.fresh
+// flushPending writes the pending rows. It must be called before any statement that does more than
+// access a single row by key.
+func (d *database) flushPending() {
+	f := &d.pending
 	slices.SortFunc(f.accounts, func(a, b *account) int { return cmp.Compare(a.id, b.id) })
 	for _, a := range f.accounts {
-		a.fresh = false
+		a.pending = false
 		d.scratch = appendStrings(d.scratch[:0], a.hidden)
 		d.change("REPLACE INTO account VALUES (?, ?, ?)").int(int64(a.id)).int(int64(a.lastValidity)).blob(d.scratch).run()
 	}
 	for _, mb := range f.mailboxes {
-		mb.fresh = false
+		mb.pending = false
 		d.change("INSERT INTO mailbox VALUES (?, ?, ?, ?, ?, ?)").
 			int(int64(mb.ID)).int(int64(mb.Account)).text(mb.Name).
 			int(int64(mb.Use)).int(boolInt(mb.NoSelect)).int(int64(mb.UIDValidity)).run()
@@ -54,15 +54,14 @@ func (d *database) writeFresh() {
 	f.accounts, f.mailboxes, f.subscriptions = f.accounts[:0], f.mailboxes[:0], f.subscriptions[:0]
 }
 
-// setPage is how many ids share a page of an accountSet.
+// setPage is the number of IDs in one page of an accountSet.
 const setPage = 4096
 
-// An accountSet are the accounts that have a row: of a new one there is nothing to
-// look for in the database. Ids are given out in order, to shards in turn, so it
-// takes a bit for each id of the cluster, two octets an account with sixteen shards.
+// An accountSet is a bitmap of the accounts that have a row, which saves a database lookup for new
+// accounts. IDs are sequential and assigned to shards round-robin, so the set takes one bit per
+// account in the cluster. With 16 shards, that is two bytes per account in the shard.
 type accountSet map[covey.AccountID]*[setPage / 64]uint64
 
-// has reports whether id is in the set.
 func (s accountSet) has(id covey.AccountID) bool {
 	p := s[id/setPage]
 	return p != nil && p[id%setPage/64]>>(id%64)&1 != 0

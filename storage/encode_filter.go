@@ -5,8 +5,8 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// encodeFiled writes what filters have added, and behind it the rest of the Deliver as Encode
-// writes one without: so each new form of a Deliver can have both.
+// encodeFiled encodes the filter results, followed by the ordinary encoding of the rest of the
+// Deliver. Nesting lets any future form of Deliver carry filter results too.
 func (c Deliver) encodeFiled(b []byte) []byte {
 	b = wire.AppendUint(b, uint64(len(c.Filed)))
 	for _, f := range c.Filed {
@@ -15,19 +15,19 @@ func (c Deliver) encodeFiled(b []byte) []byte {
 			b = f.Note.encode(b)
 		}
 	}
-	c.Filed, c.LimitPerKind = nil, false // both are written already
+	c.Filed, c.LimitPerKind = nil, false // both are already encoded
 	return AppendEncoded(b, c)
 }
 
-// command7 reads a command that needs version 7.
-func (r decoder) command7(typ byte) Command {
+// commandV7 decodes a version 7 command.
+func (r decoder) commandV7(typ byte) Command {
 	if typ != typeFiled {
-		r.Fail("unknown type of a command of version 7")
+		r.Fail("unknown command type for version 7")
 		return nil
 	}
 	list := make([]Filed, r.Count(3))
 	if len(list) == 0 {
-		r.Fail("a delivery without what filters have added")
+		r.Fail("empty list of filter results")
 		return nil
 	}
 	for i := range list {
@@ -39,12 +39,12 @@ func (r decoder) command7(typ byte) Command {
 	}
 	rest := r.Raw(r.Len())
 	if len(rest) < 2 || rest[1] != typeDeliver {
-		r.Fail("filters have added to what is no delivery")
+		r.Fail("filter results on a command other than a delivery")
 		return nil
 	}
 	c, err := Decode(rest)
 	if err != nil {
-		r.Fail("delivery behind what filters have added")
+		r.Fail("malformed delivery after filter results")
 		return nil
 	}
 	d := c.(Deliver)

@@ -8,36 +8,33 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// A Placer knows the places of a shard's bodies in its node's log, and changes them. Places
-// are not replicated, and are no part of the running hash. The methods may be called by any
-// number of goroutines.
+// A Placer reads and updates the locations of a shard's bodies in the node's log. Locations are not
+// replicated and are not part of the running hash. The methods are safe for concurrent use.
 type Placer interface {
-	// Live returns what bodies and pending chunks of this shard take of each
-	// segment; segments with nothing are left out. The map is the caller's.
+	// Live returns the space that the shard's bodies and pending chunks use in each segment. Unused
+	// segments are omitted. The caller owns the map.
 	Live() (map[uint64]Usage, error)
 
-	// Residents returns the bodies and pending chunks that have bytes in a
-	// segment, in an order that does not change, from the first after one
-	// returned before (zero: from the start), at most most.
-	Residents(segment uint64, after Resident, most int) ([]Resident, error)
+	// Residents returns up to limit bodies and pending chunks that have data in a segment, in a
+	// stable order. To page, pass the last result as after; the zero value starts at the beginning.
+	Residents(segment uint64, after Resident, limit int) ([]Resident, error)
 
-	// Move replaces where bodies and chunks lie. One that is gone or lies
-	// elsewhere than Resident.Extents says is left as it is. The change survives
-	// a crash once a Checkpoint after it has returned; until then either place
-	// may come back.
+	// Move updates the locations of bodies and chunks. It skips any that were deleted or are no
+	// longer at Resident.Extents. The change is durable once a later Checkpoint has returned. Until
+	// then, a crash may restore either location.
 	Move([]Move) error
 }
 
-// Usage is what is live in a segment.
+// Usage is the amount of live data in a segment.
 type Usage struct {
 	Bytes   int64
-	Extents int64 // how many runs of bytes these are
+	Extents int64 // number of extents that hold these bytes
 }
 
-// A usage map is what is live per segment. It holds no zero Usage.
+// usage maps segment numbers to their live data. It has no zero entries.
 type usage map[uint64]Usage
 
-// count adds sign times an extent.
+// count adds (sign 1) or subtracts (sign -1) an extent.
 func (u usage) count(e seglog.Extent, sign int64) {
 	n := u[e.Segment]
 	n.Bytes += sign * int64(e.Length)
@@ -49,18 +46,19 @@ func (u usage) count(e seglog.Extent, sign int64) {
 	u[e.Segment] = n
 }
 
-// A Resident is a body, or a chunk that no message has taken yet.
+// A Resident is a body or a pending chunk stored in the log. A chunk is pending until a message
+// refers to it.
 type Resident struct {
-	Body    covey.BodyID // 0: a chunk
+	Body    covey.BodyID // 0 for a chunk
 	Upload  covey.DeliveryID
 	N       uint32
-	Extents []seglog.Extent // all of it, in order
+	Extents []seglog.Extent // all extents, in order
 }
 
-// A Move says where a resident lies from now on.
+// A Move specifies the new location of a resident.
 type Move struct {
 	Resident
-	To []seglog.Extent // all of it, in order
+	To []seglog.Extent // all extents, in order
 }
 
 func compareChunks(a, b Resident) int {
@@ -69,7 +67,7 @@ func compareChunks(a, b Resident) int {
 		cmp.Compare(a.Upload.Seq, b.Upload.Seq), cmp.Compare(a.N, b.N))
 }
 
-// indexSegment returns the first of list that lies in a segment, or -1.
+// indexSegment returns the index of the first extent in the given segment, or -1.
 func indexSegment(list []seglog.Extent, segment uint64) int {
 	return slices.IndexFunc(list, func(e seglog.Extent) bool { return e.Segment == segment })
 }
@@ -85,27 +83,27 @@ func (s *shard) Live() (map[uint64]Usage, error) {
 }
 
 // Residents implements Placer.
-func (s *shard) Residents(segment uint64, after Resident, most int) ([]Resident, error) {
+func (s *shard) Residents(segment uint64, after Resident, limit int) ([]Resident, error) {
 	var list []Resident
 	err := s.read(func() error {
 		if after.Body > 0 || after.Upload == (covey.DeliveryID{}) {
-			for _, id := range s.m.t.residents(segment, after.Body, most) {
+			for _, id := range s.m.t.residents(segment, after.Body, limit) {
 				extents, _ := s.m.t.extents(id)
 				list = append(list, Resident{Body: id, Extents: extents})
 			}
 			after = Resident{}
 		}
-		if len(list) < most {
-			chunks := s.m.uploads.in(segment, after)
-			list = append(list, chunks[:min(len(chunks), most-len(list))]...)
+		if len(list) < limit {
+			chunks := s.m.uploads.inSegment(segment, after)
+			list = append(list, chunks[:min(len(chunks), limit-len(list))]...)
 		}
 		return nil
 	})
 	return list, err
 }
 
-// in returns the chunks in a segment that come after one.
-func (u *uploads) in(segment uint64, after Resident) []Resident {
+// inSegment returns the pending chunks in a segment that sort after the given resident.
+func (u *uploads) inSegment(segment uint64, after Resident) []Resident {
 	var list []Resident
 	for id, up := range u.byID {
 		for n, e := range up.chunks {
@@ -124,7 +122,7 @@ func (s *shard) Move(moves []Move) error {
 	return s.read(func() error {
 		for _, mv := range moves {
 			if mv.Body > 0 {
-				if now, ok := s.m.t.extents(mv.Body); ok && slices.Equal(now, mv.Extents) {
+				if current, ok := s.m.t.extents(mv.Body); ok && slices.Equal(current, mv.Extents) {
 					s.m.t.moveBody(mv.Body, mv.Extents, mv.To)
 				}
 				continue

@@ -58,8 +58,8 @@ func TestKeptRows(t *testing.T) {
 	} {
 		step.do()
 		first, again := read(), read()
-		d.rows.Clear()
-		d.single.Clear()
+		d.rowCache.Clear()
+		d.extentCache.Clear()
 		fresh := read()
 		if diff := cmp.Diff(fresh, first); diff != "" {
 			t.Errorf("after %s (-database +kept):\n%s", step.what, diff)

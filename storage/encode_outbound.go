@@ -7,13 +7,13 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// command3 reads a command that needs version 3.
-func (r decoder) command3(typ byte) Command {
+// commandV3 decodes a version 3 command.
+func (r decoder) commandV3(typ byte) Command {
 	switch typ {
 	case typeDeliver:
 		f := r.Byte()
-		if f&flags3 == 0 || f&^(flags2|flags3) != 0 {
-			r.Fail("unknown flags of a delivery")
+		if f&flagsV3 == 0 || f&^(flagsV2|flagsV3) != 0 {
+			r.Fail("unknown delivery flags")
 		}
 		return r.deliver(f)
 	case typeAttempt:
@@ -25,13 +25,13 @@ func (r decoder) command3(typ byte) Command {
 	case typeWithdraw:
 		return Withdraw{Message: r.Uint(), Account: r.account(), Mailbox: r.String(), Time: r.time(), Flags: r.flags()}
 	}
-	r.Fail("unknown type of a command of version 3")
+	r.Fail("unknown command type for version 3")
 	return nil
 }
 
-// encodeElsewhere writes what a Deliver has for recipients elsewhere; its flags say
-// what there is.
-func (c *Deliver) encodeElsewhere(b []byte) []byte {
+// encodeNonlocal encodes the fields of a Deliver that concern recipients outside this shard. The
+// Deliver's flags indicate which are present.
+func (c *Deliver) encodeNonlocal(b []byte) []byte {
 	f := c.flags()
 	if f&(flagOutgoing|flagRest) != 0 {
 		b = wire.AppendBytes(b, c.Sender)
@@ -48,15 +48,15 @@ func (c *Deliver) encodeElsewhere(b []byte) []byte {
 	}
 	if f&flagReports != 0 {
 		b = wire.AppendUint(b, uint64(len(c.Reports)))
-		for _, one := range c.Reports {
-			b = appendMoment(appendSelection(b, one.Selection), one.Delayed)
+		for _, report := range c.Reports {
+			b = appendOptionalTime(appendSelection(b, report.Selection), report.Delayed)
 		}
 	}
 	return b
 }
 
-// elsewhere reads what encodeElsewhere wrote.
-func (r decoder) elsewhere(c *Deliver, flags byte) {
+// nonlocal decodes the output of encodeNonlocal.
+func (r decoder) nonlocal(c *Deliver, flags byte) {
 	if flags&(flagOutgoing|flagRest) != 0 {
 		c.Sender = r.String()
 	}
@@ -71,7 +71,7 @@ func (r decoder) elsewhere(c *Deliver, flags byte) {
 	}
 	if flags&flagRest != 0 {
 		if c.Rest = r.rest(); len(c.Rest) == 0 {
-			r.Fail("a delivery to the rest without any")
+			r.Fail("empty list of recipients in other shards")
 		}
 	}
 	if flags&flagReports == 0 {
@@ -79,25 +79,25 @@ func (r decoder) elsewhere(c *Deliver, flags byte) {
 	}
 	n := r.Count(3)
 	if n == 0 {
-		r.Fail("a report of nothing")
+		r.Fail("empty list of reports")
 		return
 	}
 	c.Reports = make([]Report, n)
 	for i := range c.Reports {
-		c.Reports[i] = Report{Selection: r.selection(), Delayed: r.moment()}
+		c.Reports[i] = Report{Selection: r.selection(), Delayed: r.optionalTime()}
 	}
 }
 
 func appendEnvelope(b []byte, e *Envelope) []byte {
 	b = wire.AppendBytes(wire.AppendUint(b, uint64(e.Account)), e.EnvelopeID)
 	b = wire.AppendBool(append(b, byte(e.Return)), e.UTF8)
-	return appendMoment(appendMoment(wire.AppendBytes(b, e.Key), e.NotBefore), e.Expires)
+	return appendOptionalTime(appendOptionalTime(wire.AppendBytes(b, e.Key), e.NotBefore), e.Expires)
 }
 
 func (r decoder) envelope() Envelope {
 	return Envelope{
 		Account: r.account(), EnvelopeID: r.String(), Return: ReturnPart(r.Byte()), UTF8: r.Bool(),
-		Key: r.String(), NotBefore: r.moment(), Expires: r.moment(),
+		Key: r.String(), NotBefore: r.optionalTime(), Expires: r.optionalTime(),
 	}
 }
 
@@ -149,12 +149,12 @@ func (r decoder) selections() []Selection {
 	return list
 }
 
-// appendMoment writes a time that may be zero, which is 0 then.
-func appendMoment(b []byte, t time.Time) []byte { return wire.AppendInt(b, seconds(t)) }
+// appendOptionalTime appends t, encoding the zero Time as 0.
+func appendOptionalTime(b []byte, t time.Time) []byte { return wire.AppendInt(b, seconds(t)) }
 
-func (r decoder) moment() time.Time { return moment(r.Int()) }
+func (r decoder) optionalTime() time.Time { return fromSeconds(r.Int()) }
 
-// seconds returns a time as it is stored: Unix seconds, 0 for the zero Time.
+// seconds returns t in its stored form: Unix seconds, or 0 for the zero Time.
 func seconds(t time.Time) int64 {
 	if t.IsZero() {
 		return 0
@@ -162,8 +162,8 @@ func seconds(t time.Time) int64 {
 	return t.Unix()
 }
 
-// moment is the inverse of seconds.
-func moment(sec int64) time.Time {
+// fromSeconds is the inverse of seconds.
+func fromSeconds(sec int64) time.Time {
 	if sec == 0 {
 		return time.Time{}
 	}
@@ -177,9 +177,9 @@ func (c Attempt) encode(b []byte) []byte {
 func (c Outcome) encode(b []byte) []byte {
 	b = appendTime(wire.AppendUint(b, uint64(c.Node)), c.Time)
 	b = wire.AppendUint(b, uint64(len(c.Results)))
-	for _, one := range c.Results {
-		b = append(appendSelection(b, one.Selection), byte(one.End))
-		b = wire.AppendBytes(appendMoment(b, one.Until), one.Reply)
+	for _, res := range c.Results {
+		b = append(appendSelection(b, res.Selection), byte(res.End))
+		b = wire.AppendBytes(appendOptionalTime(b, res.Until), res.Reply)
 	}
 	return b
 }
@@ -189,7 +189,7 @@ func (r decoder) outcome() Outcome {
 	if n := r.Count(5); n > 0 {
 		c.Results = make([]AttemptResult, n)
 		for i := range c.Results {
-			c.Results[i] = AttemptResult{Selection: r.selection(), End: AttemptEnd(r.Byte()), Until: r.moment(), Reply: r.String()}
+			c.Results[i] = AttemptResult{Selection: r.selection(), End: AttemptEnd(r.Byte()), Until: r.optionalTime(), Reply: r.String()}
 		}
 	}
 	return c

@@ -8,7 +8,8 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// The questions about many messages. Each has an index, whatever their number.
+// Queries over the outbound queue. Each uses an index, so its cost does not depend on the queue
+// length.
 const (
 	nextMessage     = "SELECT entry FROM outgoing WHERE entry > ?+0 ORDER BY entry LIMIT 1"
 	nextDestination = `SELECT domain FROM recipient INDEXED BY recipient_due
@@ -40,7 +41,7 @@ func (d *database) dropOutgoing(number uint64) int {
 	return d.conn.Changes()
 }
 
-// firstKey and lastKey are those that a message's recipients can have.
+// firstKey and lastKey return the bounds of a message's recipient keys.
 func firstKey(number uint64) int64 { return int64(keyOf(number, 0)) }
 
 func lastKey(number uint64) int64 { return int64(keyOf(number, 1<<recipientBits-1)) }
@@ -57,7 +58,7 @@ func (d *database) outgoing(number uint64) *OutgoingMessage {
 	}
 	msg, err := decodeOutgoingMessage(q.blobAt(1))
 	if err != nil {
-		d.fail(fmt.Errorf("outgoing message %d: %w", number, err))
+		d.fail(fmt.Errorf("outbound message %d: %w", number, err))
 		return nil
 	}
 	msg.Number, msg.Unfinished = number, int(q.intAt(0))
@@ -65,17 +66,17 @@ func (d *database) outgoing(number uint64) *OutgoingMessage {
 }
 
 func (d *database) nextOutgoing(after uint64) uint64 {
-	return uint64(d.query(nextMessage).int(int64(after)).one())
+	return uint64(d.query(nextMessage).int(int64(after)).scalar())
 }
 
-func (d *database) putRecipient(message uint64, one *OutgoingRecipient) {
-	d.scratch = appendOutgoingRecipient(d.scratch[:0], one)
-	d.change("REPLACE INTO recipient VALUES (?, ?, ?, ?, ?, ?, ?, ?)").int(int64(keyOf(message, one.Number))).text(one.Domain).
-		int(int64(one.State)).int(boolInt(one.Held)).int(boolInt(one.Tries > 0)).int(seconds(one.Due)).int(int64(one.Node)).
+func (d *database) putRecipient(message uint64, rcpt *OutgoingRecipient) {
+	d.scratch = appendOutgoingRecipient(d.scratch[:0], rcpt)
+	d.change("REPLACE INTO recipient VALUES (?, ?, ?, ?, ?, ?, ?, ?)").int(int64(keyOf(message, rcpt.Number))).text(rcpt.Domain).
+		int(int64(rcpt.State)).int(boolInt(rcpt.Held)).int(boolInt(rcpt.Tries > 0)).int(seconds(rcpt.Due)).int(int64(rcpt.Node)).
 		blob(d.scratch).run()
 }
 
-// recipientColumns are those that scanRecipient reads.
+// recipientColumns selects the columns that scanRecipient reads.
 const recipientColumns = "SELECT key, domain, state, held, due, node, recipient FROM recipient "
 
 func (d *database) recipient(key recipientKey) *OutgoingRecipient {
@@ -91,29 +92,29 @@ func (d *database) recipients(message uint64) []OutgoingRecipient {
 	var list []OutgoingRecipient
 	q := d.query(recipientColumns + "WHERE key BETWEEN ?+0 AND ?+0 ORDER BY key").int(firstKey(message)).int(lastKey(message))
 	for q.next() {
-		if one := d.scanRecipient(q); one != nil {
-			list = append(list, *one)
+		if rcpt := d.scanRecipient(q); rcpt != nil {
+			list = append(list, *rcpt)
 		}
 	}
 	return list
 }
 
-// scanRecipient returns nil after a fault.
+// scanRecipient decodes the current row. It returns nil on error.
 func (d *database) scanRecipient(q statement) *OutgoingRecipient {
 	key := recipientKey(q.intAt(0))
-	one, err := decodeOutgoingRecipient(q.blobAt(6))
+	rcpt, err := decodeOutgoingRecipient(q.blobAt(6))
 	if err != nil {
-		d.fail(fmt.Errorf("recipient %d of outgoing message %d: %w", key.number(), key.message(), err))
+		d.fail(fmt.Errorf("recipient %d of outbound message %d: %w", key.number(), key.message(), err))
 		return nil
 	}
-	one.Domain, one.State, one.Held = q.textAt(1), RecipientState(q.intAt(2)), q.intAt(3) != 0
-	one.Number, one.Due, one.Node = key.number(), moment(q.intAt(4)), covey.NodeID(q.intAt(5))
-	return one
+	rcpt.Domain, rcpt.State, rcpt.Held = q.textAt(1), RecipientState(q.intAt(2)), q.intAt(3) != 0
+	rcpt.Number, rcpt.Due, rcpt.Node = key.number(), fromSeconds(q.intAt(4)), covey.NodeID(q.intAt(5))
+	return rcpt
 }
 
-func (d *database) destinations(after string, most int) []Destination {
+func (d *database) destinations(after string, limit int) []Destination {
 	var list []Destination
-	for len(list) < most {
+	for len(list) < limit {
 		q := d.query(nextDestination).text(after)
 		if !q.next() {
 			q.end()
@@ -121,12 +122,12 @@ func (d *database) destinations(after string, most int) []Destination {
 		}
 		after = q.textAt(0)
 		q.end()
-		list = append(list, Destination{after, moment(d.earliest(after))})
+		list = append(list, Destination{after, fromSeconds(d.earliest(after))})
 	}
 	return list
 }
 
-// earliest returns when the first of those that wait under a domain is due.
+// earliest returns the earliest due time among a domain's waiting recipients.
 func (d *database) earliest(domain string) int64 {
 	first, found := int64(0), false
 	for tried := range int64(2) {
@@ -141,23 +142,23 @@ func (d *database) earliest(domain string) int64 {
 	return first
 }
 
-func (d *database) due(domain string, at time.Time, most int) []recipientKey {
+func (d *database) due(domain string, at time.Time, limit int) []recipientKey {
 	var list []recipientKey
 	for tried := range int64(2) {
-		list = d.query(allDue).text(domain).int(tried).int(at.Unix()).int(int64(most - len(list))).keys(list)
+		list = d.query(allDue).text(domain).int(tried).int(at.Unix()).int(int64(limit - len(list))).keys(list)
 	}
 	return list
 }
 
-func (d *database) trying(node covey.NodeID, after recipientKey, most int) []recipientKey {
-	return d.query(allTrying).int(int64(node)).int(int64(after)).int(int64(most)).keys(nil)
+func (d *database) trying(node covey.NodeID, after recipientKey, limit int) []recipientKey {
+	return d.query(allTrying).int(int64(node)).int(int64(after)).int(int64(limit)).keys(nil)
 }
 
-func (d *database) unreported(after recipientKey, most int) []recipientKey {
-	return d.query(allUnreported).int(int64(after)).int(int64(most)).keys(nil)
+func (d *database) unreported(after recipientKey, limit int) []recipientKey {
+	return d.query(allUnreported).int(int64(after)).int(int64(limit)).keys(nil)
 }
 
-// keys appends what a statement returns to a list.
+// keys appends the recipient keys that q returns to list.
 func (q statement) keys(list []recipientKey) []recipientKey {
 	for q.next() {
 		list = append(list, recipientKey(q.intAt(0)))
@@ -165,7 +166,7 @@ func (q statement) keys(list []recipientKey) []recipientKey {
 	return list
 }
 
-// flushTotal stores the sums if they changed.
+// flushTotal stores the outbound queue totals if they have changed.
 func (d *database) flushTotal(t outgoingTotal) {
 	if t == d.total {
 		return
@@ -181,18 +182,18 @@ func (d *database) loadTotal() outgoingTotal {
 		d.total = outgoingTotal{int(q.intAt(0)), int(q.intAt(1)), int(q.intAt(2))}
 	}
 	if t := d.total; t.messages < 0 || t.waiting < 0 || t.recipients < t.messages || t.recipients < t.waiting || t.recipients > maxOutgoingRows {
-		d.fail(covey.Errorf(covey.Corrupt, "%d outgoing messages to %d recipients, of which %d wait", t.messages, t.recipients, t.waiting))
+		d.fail(covey.Errorf(covey.Corrupt, "invalid outbound queue totals: %d messages, %d recipients, %d pending", t.messages, t.recipients, t.waiting))
 	}
 	return d.total
 }
 
-// appendOutgoingMessage writes what the row of a message has in one column.
+// appendOutgoingMessage encodes the message column of the outgoing table.
 func appendOutgoingMessage(b []byte, msg *OutgoingMessage) []byte {
 	b = append(appendTime(appendDelivery(b, msg.ID), msg.Time), msg.Hash[:]...)
 	return appendEnvelope(wire.AppendBytes(b, msg.Sender), &msg.Envelope)
 }
 
-// decodeOutgoingMessage reads what appendOutgoingMessage wrote.
+// decodeOutgoingMessage decodes the output of appendOutgoingMessage.
 func decodeOutgoingMessage(b []byte) (*OutgoingMessage, error) {
 	r := decoder{wire.NewReader(b)}
 	msg := &OutgoingMessage{ID: r.delivery(), Time: r.time()}
@@ -201,17 +202,17 @@ func decodeOutgoingMessage(b []byte) (*OutgoingMessage, error) {
 	return msg, r.End()
 }
 
-// appendOutgoingRecipient writes what the row of a recipient has in one column.
-func appendOutgoingRecipient(b []byte, one *OutgoingRecipient) []byte {
-	b = append(wire.AppendBytes(b, one.Address), byte(one.Notify))
-	b = wire.AppendUint(wire.AppendBytes(b, one.Original), uint64(one.Tries))
-	return appendMoment(wire.AppendBytes(appendMoment(b, one.Begun), one.Reply), one.Told)
+// appendOutgoingRecipient encodes the recipient column of the recipient table.
+func appendOutgoingRecipient(b []byte, rcpt *OutgoingRecipient) []byte {
+	b = append(wire.AppendBytes(b, rcpt.Address), byte(rcpt.Notify))
+	b = wire.AppendUint(wire.AppendBytes(b, rcpt.Original), uint64(rcpt.Tries))
+	return appendOptionalTime(wire.AppendBytes(appendOptionalTime(b, rcpt.Begun), rcpt.Reply), rcpt.Told)
 }
 
-// decodeOutgoingRecipient reads what appendOutgoingRecipient wrote.
+// decodeOutgoingRecipient decodes the output of appendOutgoingRecipient.
 func decodeOutgoingRecipient(b []byte) (*OutgoingRecipient, error) {
 	r := decoder{wire.NewReader(b)}
-	one := &OutgoingRecipient{Addressee: Addressee{Address: r.String(), Notify: Notify(r.Byte()), Original: r.String()}}
-	one.Tries, one.Begun, one.Reply, one.Told = r.uint32(), r.moment(), r.String(), r.moment()
-	return one, r.End()
+	rcpt := &OutgoingRecipient{Addressee: Addressee{Address: r.String(), Notify: Notify(r.Byte()), Original: r.String()}}
+	rcpt.Tries, rcpt.Begun, rcpt.Reply, rcpt.Told = r.uint32(), r.optionalTime(), r.String(), r.optionalTime()
+	return rcpt, r.End()
 }

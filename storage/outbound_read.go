@@ -15,7 +15,7 @@ func (s *shard) Outgoing(number uint64) (OutgoingMessage, error) {
 			msg = s.m.t.outgoing(number)
 		}
 		if msg == nil {
-			return covey.Errorf(covey.NotFound, "outgoing message %d of shard %d", number, s.cfg.Shard)
+			return covey.Errorf(covey.NotFound, "outbound message %d of shard %d", number, s.cfg.Shard)
 		}
 		out = *msg
 		out.Recipients = s.m.t.recipients(number)
@@ -25,11 +25,11 @@ func (s *shard) Outgoing(number uint64) (OutgoingMessage, error) {
 }
 
 // OutgoingAfter implements Reader.
-func (s *shard) OutgoingAfter(after uint64, most int) ([]OutgoingMessage, error) {
+func (s *shard) OutgoingAfter(after uint64, limit int) ([]OutgoingMessage, error) {
 	var list []OutgoingMessage
 	err := s.read(func() error {
 		after = min(after, s.m.meta.applied)
-		for n := 0; n < most; {
+		for n := 0; n < limit; {
 			after = s.m.t.nextOutgoing(after)
 			msg := s.m.t.outgoing(after)
 			if msg == nil {
@@ -45,73 +45,73 @@ func (s *shard) OutgoingAfter(after uint64, most int) ([]OutgoingMessage, error)
 }
 
 // Destinations implements Reader.
-func (s *shard) Destinations(after string, most int) ([]Destination, error) {
+func (s *shard) Destinations(after string, limit int) ([]Destination, error) {
 	var list []Destination
 	err := s.read(func() error {
-		list = s.m.t.destinations(after, most)
+		list = s.m.t.destinations(after, limit)
 		return nil
 	})
 	return list, err
 }
 
 // DueOutgoing implements Reader.
-func (s *shard) DueOutgoing(domain string, at time.Time, most int) ([]OutgoingMessage, error) {
+func (s *shard) DueOutgoing(domain string, at time.Time, limit int) ([]OutgoingMessage, error) {
 	var list []OutgoingMessage
 	err := s.read(func() error {
-		list = s.m.gather(s.m.t.due(domain, at, most))
+		list = s.m.groupByMessage(s.m.t.due(domain, at, limit))
 		return nil
 	})
 	return list, err
 }
 
 // OpenAttempts implements Reader.
-func (s *shard) OpenAttempts(node covey.NodeID, after uint64, most int) ([]OutgoingMessage, error) {
-	return s.outgoingWith(after, most, func(after recipientKey, most int) []recipientKey { return s.m.t.trying(node, after, most) })
+func (s *shard) OpenAttempts(node covey.NodeID, after uint64, limit int) ([]OutgoingMessage, error) {
+	return s.outgoingWith(after, limit, func(after recipientKey, limit int) []recipientKey { return s.m.t.trying(node, after, limit) })
 }
 
 // UnreportedOutgoing implements Reader.
-func (s *shard) UnreportedOutgoing(after uint64, most int) ([]OutgoingMessage, error) {
-	return s.outgoingWith(after, most, func(after recipientKey, most int) []recipientKey { return s.m.t.unreported(after, most) })
+func (s *shard) UnreportedOutgoing(after uint64, limit int) ([]OutgoingMessage, error) {
+	return s.outgoingWith(after, limit, func(after recipientKey, limit int) []recipientKey { return s.m.t.unreported(after, limit) })
 }
 
-// outgoingWith returns the recipients that find finds in messages with numbers above one. It
-// looks for as many more as a message can have, so that the last one is whole.
-func (s *shard) outgoingWith(after uint64, most int, find func(recipientKey, int) []recipientKey) ([]OutgoingMessage, error) {
+// outgoingWith returns the recipients selected by find in messages with numbers greater than after.
+// It fetches MaxAddressees extra keys so that the last message is complete.
+func (s *shard) outgoingWith(after uint64, limit int, find func(recipientKey, int) []recipientKey) ([]OutgoingMessage, error) {
 	var list []OutgoingMessage
 	err := s.read(func() error {
-		if after >= s.m.meta.applied || most <= 0 {
+		if after >= s.m.meta.applied || limit <= 0 {
 			return nil
 		}
-		keys := find(keyOf(after, 1<<recipientBits-1), most+MaxAddressees)
-		for n := most; n < len(keys); n++ {
+		keys := find(keyOf(after, 1<<recipientBits-1), limit+MaxAddressees)
+		for n := limit; n < len(keys); n++ {
 			if keys[n].message() != keys[n-1].message() {
 				keys = keys[:n]
 			}
 		}
-		list = s.m.gather(keys)
+		list = s.m.groupByMessage(keys)
 		return nil
 	})
 	return list, err
 }
 
-// gather returns the messages of recipients, each with those, in the order in which they
-// come first.
-func (m *machine) gather(keys []recipientKey) []OutgoingMessage {
+// groupByMessage loads the given recipients and groups them by message, in order of first
+// appearance.
+func (m *machine) groupByMessage(keys []recipientKey) []OutgoingMessage {
 	var list []OutgoingMessage
 	at := map[uint64]int{}
 	for _, key := range keys {
-		one := m.t.recipient(key)
-		i, there := at[key.message()]
-		if !there {
+		rcpt := m.t.recipient(key)
+		i, ok := at[key.message()]
+		if !ok {
 			msg := m.t.outgoing(key.message())
-			if msg == nil || one == nil {
-				return nil // a fault, or a broken invariant that check tells
+			if msg == nil || rcpt == nil {
+				return nil // a table error, or a broken invariant that Check will report
 			}
 			i = len(list)
 			at[key.message()], list = i, append(list, *msg)
 		}
-		if one != nil {
-			list[i].Recipients = append(list[i].Recipients, *one)
+		if rcpt != nil {
+			list[i].Recipients = append(list[i].Recipients, *rcpt)
 		}
 	}
 	return list

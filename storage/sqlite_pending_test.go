@@ -89,13 +89,13 @@ func TestFreshRows(t *testing.T) {
 func TestFreshRowsAreBounded(t *testing.T) {
 	s := open(t, Config{Path: filepath.Join(t.TempDir(), "shard")})
 	d := s.m.t.(*database)
-	for i := range uint64(3*mostFresh + 5) {
+	for i := range uint64(3*maxPendingRows + 5) {
 		s.Apply([]seglog.Command{deliver(i+1, covey.AccountID(i+1))})
-		if n := len(d.fresh.mailboxes); n >= mostFresh {
+		if n := len(d.pending.mailboxes); n >= maxPendingRows {
 			t.Fatalf("%d mailboxes wait", n)
 		}
 	}
-	if len(d.fresh.mailboxes) == 0 || len(d.fresh.accounts) == 0 || len(d.fresh.subscriptions) == 0 {
+	if len(d.pending.mailboxes) == 0 || len(d.pending.accounts) == 0 || len(d.pending.subscriptions) == 0 {
 		t.Error("nothing waits")
 	}
 	if a := d.account(1); a == nil || a.messages != 1 {

@@ -9,7 +9,7 @@ func (d *database) account(id covey.AccountID) *account {
 	if a := d.accounts[id]; a != nil {
 		return a
 	}
-	if !d.known.has(id) {
+	if !d.accountIDs.has(id) {
 		return nil
 	}
 	q := d.query("SELECT validity, hidden FROM account WHERE id = ?+0").int(int64(id))
@@ -19,7 +19,7 @@ func (d *database) account(id covey.AccountID) *account {
 	}
 	a := &account{id: id, lastValidity: uint32(q.intAt(0)), hidden: d.decodeStrings(q.blobAt(1))}
 	q.end()
-	for _, mb := range d.written(id, "") { // those that are fresh have their account in memory
+	for _, mb := range d.storedMailboxes(id, "") { // an account with pending mailboxes is always cached
 		a.mailboxes++
 		a.bytes += mb.Bytes
 		a.messages += int64(mb.Messages)
@@ -33,22 +33,22 @@ func (d *database) account(id covey.AccountID) *account {
 
 func (d *database) putAccount(a *account) {
 	d.accounts[a.id] = a
-	d.known.add(a.id)
-	if !a.fresh {
-		a.fresh = true
-		d.fresh.accounts = append(d.fresh.accounts, a)
+	d.accountIDs.add(a.id)
+	if !a.pending {
+		a.pending = true
+		d.pending.accounts = append(d.pending.accounts, a)
 	}
 }
 
 func (d *database) dropAccount(id covey.AccountID) {
-	d.writeFresh()
+	d.flushPending()
 	delete(d.accounts, id)
-	d.known.drop(id)
+	d.accountIDs.drop(id)
 	d.change("DELETE FROM account WHERE id = ?+0").int(int64(id)).run()
 }
 
-// boxColumns are what scanMailbox reads.
-const boxColumns = `SELECT id, account, name, use, no_select, validity,
+// mailboxColumns selects the columns that scanMailbox reads.
+const mailboxColumns = `SELECT id, account, name, use, no_select, validity,
 	uid_next, mod_seq, messages, unseen, deleted, bytes, keywords, runs, horizon, recent, listed
 	FROM mailbox JOIN count ON count.mailbox = mailbox.id `
 
@@ -56,7 +56,7 @@ func (d *database) mailbox(id covey.MailboxID) *mailbox {
 	if mb := d.boxes[id]; mb != nil {
 		return mb
 	}
-	return d.oneMailbox(d.query(boxColumns + "WHERE id = ?+0").int(int64(id)))
+	return d.oneMailbox(d.query(mailboxColumns + "WHERE id = ?+0").int(int64(id)))
 }
 
 func (d *database) mailboxNamed(id covey.AccountID, name string) *mailbox {
@@ -64,12 +64,12 @@ func (d *database) mailboxNamed(id covey.AccountID, name string) *mailbox {
 	if mb := d.byName[key]; mb != nil {
 		return mb
 	}
-	if key == d.missing || !d.known.has(id) {
-		return nil // a first message looks for its mailbox at every step
+	if key == d.lastMiss || !d.accountIDs.has(id) {
+		return nil // an account's first delivery looks up its mailbox repeatedly
 	}
-	mb := d.oneMailbox(d.query(boxColumns + "WHERE account = ?+0 AND name = ?||''").int(int64(id)).text(name))
+	mb := d.oneMailbox(d.query(mailboxColumns + "WHERE account = ?+0 AND name = ?||''").int(int64(id)).text(name))
 	if mb == nil && d.err == nil {
-		d.missing = key
+		d.lastMiss = key
 	}
 	return mb
 }
@@ -82,8 +82,7 @@ func (d *database) oneMailbox(q statement) *mailbox {
 	return d.scanMailbox(q)
 }
 
-// scanMailbox returns the mailbox of the row at hand: as it is in memory, if it
-// is there.
+// scanMailbox returns the mailbox in the current row, preferring the cached copy.
 func (d *database) scanMailbox(q statement) *mailbox {
 	id := covey.MailboxID(q.intAt(0))
 	if mb := d.boxes[id]; mb != nil {
@@ -96,13 +95,13 @@ func (d *database) scanMailbox(q statement) *mailbox {
 		Messages: uint32(q.intAt(8)), Unseen: uint32(q.intAt(9)), Deleted: uint32(q.intAt(10)),
 		Bytes: q.intAt(11), Keywords: d.decodeStrings(q.blobAt(12)),
 		Recent: covey.UID(q.intAt(15)),
-	}, runs: uint32(q.intAt(13)), horizon: covey.ModSeq(q.intAt(14)), listed: covey.ModSeq(q.intAt(16))}
-	mb.recent.from = mb.HighestModSeq
-	d.keep(mb)
+	}, runs: uint32(q.intAt(13)), horizon: covey.ModSeq(q.intAt(14)), indexedSince: covey.ModSeq(q.intAt(16))}
+	mb.changeLog.from = mb.HighestModSeq
+	d.cacheMailbox(mb)
 	return mb
 }
 
-func (d *database) keep(mb *mailbox) {
+func (d *database) cacheMailbox(mb *mailbox) {
 	d.boxes[mb.ID] = mb
 	mb.key = nameKey{mb.Account, mb.Name}
 	d.byName[mb.key] = mb
@@ -110,14 +109,14 @@ func (d *database) keep(mb *mailbox) {
 
 func (d *database) putMailbox(mb *mailbox) {
 	if d.boxes[mb.ID] == nil {
-		mb.fresh = true
-		d.fresh.mailboxes = append(d.fresh.mailboxes, mb)
+		mb.pending = true
+		d.pending.mailboxes = append(d.pending.mailboxes, mb)
 		d.countsChanged(mb)
 	}
 	delete(d.byName, mb.key)
-	d.missing = nameKey{}
-	d.keep(mb)
-	if mb.fresh {
+	d.lastMiss = nameKey{}
+	d.cacheMailbox(mb)
+	if mb.pending {
 		return
 	}
 	d.change("REPLACE INTO mailbox VALUES (?, ?, ?, ?, ?, ?)").
@@ -139,12 +138,12 @@ func (d *database) countsChanged(mb *mailbox) {
 	}
 }
 
-// flushCounts writes the counts of mailboxes that changed. A mailbox dropped
-// meanwhile has no row to update.
+// flushCounts writes the counters of changed mailboxes. For a mailbox that has since been deleted,
+// the update matches no row.
 func (d *database) flushCounts() {
 	for _, mb := range d.dirty {
 		if !mb.dirty {
-			continue // writeFresh wrote them
+			continue // already written by flushPending
 		}
 		mb.dirty = false
 		d.writeCounts(d.change(`UPDATE count SET uid_next = ?, mod_seq = ?, messages = ?, unseen = ?, deleted = ?, bytes = ?,
@@ -154,7 +153,7 @@ func (d *database) flushCounts() {
 	d.dirty = d.dirty[:0]
 }
 
-// writeCounts runs q with the counts of mb, and its id as the last parameter.
+// writeCounts runs q with mb's counters, followed by its ID, as parameters.
 func (d *database) writeCounts(q statement, mb *mailbox) {
 	var keywords []byte
 	if len(mb.Keywords) > 0 {
@@ -167,7 +166,7 @@ func (d *database) writeCounts(q statement, mb *mailbox) {
 }
 
 func (d *database) dropMailbox(mb *mailbox) {
-	d.writeFresh()
+	d.flushPending()
 	delete(d.boxes, mb.ID)
 	delete(d.byName, mb.key)
 	for _, sql := range []string{
@@ -178,18 +177,18 @@ func (d *database) dropMailbox(mb *mailbox) {
 }
 
 func (d *database) mailboxes(id covey.AccountID, under string) []*mailbox {
-	d.writeFresh()
-	return d.written(id, under)
+	d.flushPending()
+	return d.storedMailboxes(id, under)
 }
 
-// written returns what mailboxes does, of those that are not fresh.
-func (d *database) written(id covey.AccountID, under string) []*mailbox {
+// storedMailboxes is like mailboxes but omits pending rows.
+func (d *database) storedMailboxes(id covey.AccountID, under string) []*mailbox {
 	first, last := "", "\xff"
 	if under != "" {
 		first, last = under+"/", under+"0" // '0' follows '/'
 	}
 	var list []*mailbox
-	q := d.query(boxColumns + "WHERE account = ?+0 AND name >= ?||'' AND name < ?||'' ORDER BY name").int(int64(id)).text(first).text(last)
+	q := d.query(mailboxColumns + "WHERE account = ?+0 AND name >= ?||'' AND name < ?||'' ORDER BY name").int(int64(id)).text(first).text(last)
 	for q.next() {
 		list = append(list, d.scanMailbox(q))
 	}
@@ -197,7 +196,7 @@ func (d *database) written(id covey.AccountID, under string) []*mailbox {
 }
 
 func (d *database) subscriptions(id covey.AccountID) []string {
-	d.writeFresh()
+	d.flushPending()
 	var list []string
 	for q := d.query("SELECT name FROM subscription WHERE account = ?+0 ORDER BY name").int(int64(id)); q.next(); {
 		list = append(list, q.textAt(0))
@@ -206,34 +205,34 @@ func (d *database) subscriptions(id covey.AccountID) []string {
 }
 
 func (d *database) subscribe(id covey.AccountID, name string) {
-	d.fresh.subscriptions = append(d.fresh.subscriptions, nameKey{id, name})
+	d.pending.subscriptions = append(d.pending.subscriptions, nameKey{id, name})
 }
 
 func (d *database) unsubscribe(id covey.AccountID, name string) {
-	d.writeFresh()
+	d.flushPending()
 	d.change("DELETE FROM subscription WHERE account = ?+0 AND name = ?||''").int(int64(id)).text(name).run()
 }
 
-// trim drops rows that the database has as they are, any of them, once there are
-// too many. Those that have no row there yet stay until commit.
+// trim evicts arbitrary clean rows when a cache is over its limit. Dirty mailboxes stay cached
+// until the next commit.
 func (d *database) trim() {
-	if len(d.boxes) > d.most+len(d.dirty) {
+	if len(d.boxes) > d.maxMailboxes+len(d.dirty) {
 		for id, mb := range d.boxes {
 			if !mb.dirty {
 				delete(d.boxes, id)
 				delete(d.byName, mb.key)
 			}
-			if len(d.boxes) <= d.most/4*3+len(d.dirty) {
+			if len(d.boxes) <= d.maxMailboxes/4*3+len(d.dirty) {
 				break
 			}
 		}
 	}
-	if f := &d.fresh; max(len(f.mailboxes), len(f.accounts), len(f.subscriptions)) >= mostFresh {
-		d.writeFresh()
+	if f := &d.pending; max(len(f.mailboxes), len(f.accounts), len(f.subscriptions)) >= maxPendingRows {
+		d.flushPending()
 	}
-	if len(d.accounts) > d.most {
-		d.writeFresh()
-		clear(d.accounts) // their sums are made of mailboxes, and those are mostly here
+	if len(d.accounts) > d.maxMailboxes {
+		d.flushPending()
+		clear(d.accounts) // cheap to rebuild, since most of their mailboxes are cached
 	}
 }
 

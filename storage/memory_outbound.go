@@ -1,0 +1,130 @@
+package storage
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/covey-mail/covey"
+)
+
+func (t *memory) addOutgoing(msg *OutgoingMessage) {
+	stored := *msg
+	stored.Recipients = slices.Clone(msg.Recipients)
+	t.outbound[msg.Number] = &stored
+}
+
+func (t *memory) dropOutgoing(number uint64) int {
+	n := len(t.outbound[number].Recipients)
+	delete(t.outbound, number)
+	return n
+}
+
+func (t *memory) putUnfinished(msg *OutgoingMessage) {
+	t.outbound[msg.Number].Unfinished = msg.Unfinished
+}
+
+func (t *memory) outgoing(number uint64) *OutgoingMessage {
+	stored := t.outbound[number]
+	if stored == nil {
+		return nil
+	}
+	msg := *stored
+	msg.Recipients = nil
+	return &msg
+}
+
+func (t *memory) nextOutgoing(after uint64) (next uint64) {
+	for number := range t.outbound {
+		if number > after && (next == 0 || number < next) {
+			next = number
+		}
+	}
+	return next
+}
+
+func (t *memory) recipient(key recipientKey) *OutgoingRecipient {
+	msg := t.outbound[key.message()]
+	if msg == nil || int(key.number()) >= len(msg.Recipients) {
+		return nil
+	}
+	rcpt := msg.Recipients[key.number()]
+	return &rcpt
+}
+
+func (t *memory) recipients(message uint64) []OutgoingRecipient {
+	if msg := t.outbound[message]; msg != nil {
+		return slices.Clone(msg.Recipients)
+	}
+	return nil
+}
+
+func (t *memory) putRecipient(message uint64, rcpt *OutgoingRecipient) {
+	t.outbound[message].Recipients[rcpt.Number] = *rcpt
+}
+
+// eachRecipient iterates over the recipients of all messages in unspecified order.
+func (t *memory) eachRecipient() iter.Seq2[recipientKey, *OutgoingRecipient] {
+	return func(yield func(recipientKey, *OutgoingRecipient) bool) {
+		for number, msg := range t.outbound {
+			for i := range msg.Recipients {
+				if !yield(keyOf(number, uint32(i)), &msg.Recipients[i]) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (t *memory) destinations(after string, limit int) []Destination {
+	earliest := map[string]int64{}
+	for _, rcpt := range t.eachRecipient() {
+		due, ok := earliest[rcpt.Domain]
+		if rcpt.State == Waiting && !rcpt.Held && rcpt.Domain > after && (!ok || seconds(rcpt.Due) < due) {
+			earliest[rcpt.Domain] = seconds(rcpt.Due)
+		}
+	}
+	var list []Destination
+	for domain, due := range earliest {
+		list = append(list, Destination{domain, fromSeconds(due)})
+	}
+	slices.SortFunc(list, func(a, b Destination) int { return cmp.Compare(a.Domain, b.Domain) })
+	return list[:min(limit, len(list))]
+}
+
+func (t *memory) due(domain string, at time.Time, limit int) []recipientKey {
+	var list []recipientKey
+	for key, rcpt := range t.eachRecipient() {
+		if rcpt.State == Waiting && !rcpt.Held && rcpt.Domain == domain && seconds(rcpt.Due) <= at.Unix() {
+			list = append(list, key)
+		}
+	}
+	slices.SortFunc(list, func(a, b recipientKey) int {
+		x, y := t.recipient(a), t.recipient(b)
+		return cmp.Or(
+			cmp.Compare(min(x.Tries, 1), min(y.Tries, 1)), cmp.Compare(seconds(x.Due), seconds(y.Due)), cmp.Compare(a, b))
+	})
+	return list[:min(limit, len(list))]
+}
+
+func (t *memory) trying(node covey.NodeID, after recipientKey, limit int) []recipientKey {
+	return t.recipientsAfter(after, limit, func(rcpt *OutgoingRecipient) bool { return rcpt.State == Trying && rcpt.Node == node })
+}
+
+func (t *memory) unreported(after recipientKey, limit int) []recipientKey {
+	return t.recipientsAfter(after, limit, func(rcpt *OutgoingRecipient) bool { return rcpt.State.unreported() })
+}
+
+// recipientsAfter returns, in ascending order, the keys greater than after whose recipients satisfy
+// fn.
+func (t *memory) recipientsAfter(after recipientKey, limit int, fn func(*OutgoingRecipient) bool) []recipientKey {
+	var list []recipientKey
+	for key, rcpt := range t.eachRecipient() {
+		if key > after && fn(rcpt) {
+			list = append(list, key)
+		}
+	}
+	slices.Sort(list)
+	return list[:min(limit, len(list))]
+}

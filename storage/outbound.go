@@ -1,0 +1,256 @@
+package storage
+
+import (
+	"time"
+
+	"github.com/covey-mail/covey"
+)
+
+// MaxAddressees is the maximum number of remote recipients of one message.
+const MaxAddressees = 1000
+
+// Other limits of a shard's outbound queue. A command that exceeds one fails with covey.Limit. Text
+// lengths are in bytes.
+const (
+	maxOutgoingRows = 4 << 20 // recipients of all messages
+	maxSelected     = 10_000  // recipients listed in one command
+	maxAddressText  = 400
+	maxDomainText   = 255
+	maxOriginalText = 500 // RFC 3461 section 4.2
+	maxEnvelopeText = 100 // RFC 3461 section 4.4
+	maxKeyText      = 255
+	maxReplyText    = 500
+)
+
+// An Outgoing is the part of a Deliver that concerns remote recipients. The shard keeps the message
+// in its outbound queue until every recipient has been delivered or has failed permanently. The
+// message's number is the log index of the Deliver.
+type Outgoing struct {
+	Envelope
+	Held       bool        // do not attempt delivery until an operator releases it
+	Draft      *Draft      // nil unless the message is scheduled and was a draft
+	Recipients []Addressee // 1 to 1,000; a recipient's number is its index in this slice
+}
+
+// An Envelope holds the attributes of an outbound message other than its sender and recipients.
+type Envelope struct {
+	Account    covey.AccountID // the submitting account, or 0
+	EnvelopeID string          // decoded ENVID (RFC 3461 section 4.4); may be empty
+	Return     ReturnPart
+	UTF8       bool      // the remote server must support SMTPUTF8
+	Key        string    // name of the DKIM signing key; may be empty; opaque to this package
+	NotBefore  time.Time // earliest delivery time; zero means immediately
+	Expires    time.Time // enforced by the sending node, not by the shard
+}
+
+// A ReturnPart specifies how much of the message a bounce should include (RET, RFC 3461 section
+// 4.3). The values are persisted.
+type ReturnPart uint8
+
+const (
+	ReturnAny ReturnPart = iota // not specified by the sender
+	ReturnFull
+	ReturnHeader
+)
+
+// An Addressee is a remote recipient as specified by the sender.
+type Addressee struct {
+	Address  string
+	Domain   string // destination domain in lower-case ASCII; never empty
+	Notify   Notify
+	Original string // decoded ORCPT with its type, as in rfc822;user@example.org; may be empty (RFC 3461 section 4.2)
+}
+
+// Notify specifies the events for which the sender wants a DSN (NOTIFY, RFC 3461 section 4.1). Zero
+// means unspecified, in which case failures and delays are reported. The values are persisted.
+type Notify uint8
+
+const (
+	NotifyNever Notify = 1 << iota // excludes all other values
+	NotifySuccess
+	NotifyFailure
+	NotifyDelay
+)
+
+// A RecipientState is the delivery status of a remote recipient. The values are persisted.
+type RecipientState uint8
+
+const (
+	Waiting   RecipientState = iota // waiting for the next attempt
+	Trying                          // an attempt is in progress
+	Delivered                       // the remote server accepted the message
+	Done                            // failed permanently; the bounce was sent or is not needed
+	Failed                          // failed permanently; the bounce has not been sent yet
+	Relayed                         // the remote server accepted the message; the DSN has not been sent yet
+)
+
+// An OutgoingMessage is a message in the shard's outbound queue.
+type OutgoingMessage struct {
+	Envelope
+	Number     uint64           // log index of the Deliver; also the body ID
+	ID         covey.DeliveryID // ID, Time, Hash and Sender are copied from the Deliver
+	Time       time.Time
+	Hash       [16]byte
+	Sender     string              // reverse-path; empty for <>
+	Unfinished int                 // number of recipients that are neither Delivered nor Done
+	Recipients []OutgoingRecipient // all recipients, or only those that match the query
+}
+
+// An OutgoingRecipient is a remote recipient and its delivery state.
+type OutgoingRecipient struct {
+	Addressee
+	Number uint32 // index into Outgoing.Recipients
+	State  RecipientState
+	Held   bool         // no further attempt until an operator releases it
+	Due    time.Time    // if Waiting: earliest time of the next attempt
+	Tries  uint32       // attempts so far, including the current one
+	Node   covey.NodeID // if Trying: the node making the attempt
+	Begun  time.Time    // if Trying: start of the attempt, by that node's clock
+	Reply  string       // last reply from the remote server, or another reason for the state
+	Told   time.Time    // time of the last delay notification; zero if none was sent
+}
+
+// A Selection identifies some recipients of an outbound message by number.
+type Selection struct {
+	Message    uint64
+	Recipients []uint32
+}
+
+// A Report identifies the recipients covered by the DSN in a Deliver. The same command marks them
+// as reported. If all of them have already been reported, possibly by another node, the Deliver
+// fails with covey.Conflict.
+type Report struct {
+	Selection
+
+	// Delayed is zero in a report on Failed or Relayed recipients. Otherwise the report is a delay
+	// notification for Waiting or Trying recipients, and it counts as new for those whose last
+	// delay notification was before Delayed. To send only one delay notification, set Delayed to
+	// the time of the message.
+	Delayed time.Time
+}
+
+// Attempt records that a node is starting delivery to the selected recipients. Result.Outgoing
+// lists the recipients that the node may send to, which excludes those that are not Waiting, are
+// held, or are not due yet. Attempt is idempotent.
+//
+// Node and Time together identify the attempt, so a node must not start two attempts for the same
+// recipient within one second.
+type Attempt struct {
+	Node     covey.NodeID
+	Time     time.Time   // by the node's clock
+	Messages []Selection // at most 10,000 recipients in total
+}
+
+// Outcome records how an attempt ended. Acceptance by the remote server always takes effect, even
+// if the attempt was presumed lost and another has started. Any other outcome takes effect only
+// while the attempt is open. Result.Outgoing lists the recipients that were updated. The shard
+// deletes a message once all its recipients are finished.
+type Outcome struct {
+	Node    covey.NodeID // Node and Time must match the Attempt
+	Time    time.Time
+	Results []AttemptResult // at most 10,000 recipients in total
+}
+
+// An AttemptResult is the result of an attempt for some recipients of a message.
+type AttemptResult struct {
+	Selection
+	End   AttemptEnd
+	Until time.Time // if PutOff: earliest time of the next attempt
+	Reply string    // remote reply or local error, at most 500 bytes; empty keeps the previous reply
+}
+
+// An AttemptEnd classifies the result of an attempt. The values are persisted.
+type AttemptEnd uint8
+
+const (
+	NotBegun      AttemptEnd = iota // nothing was sent; the attempt count and due time stay as they were
+	Accepted                        // the remote server accepted the message
+	PutOff                          // deferred; delivery will be retried
+	Refused                         // rejected; delivery will not be retried
+	AcceptedNoDSN                   // accepted by a server without DSN, so we report success (RFC 3461 section 5.2.2)
+)
+
+// ChangeOutgoing applies an operator's action to an outbound message. Result.Outgoing lists the
+// recipients that changed. It fails with NotFound if the message or any selected recipient does not
+// exist.
+type ChangeOutgoing struct {
+	Selection // an empty recipient list selects all
+	Change    OutgoingChange
+	Time      time.Time
+	Reason    string // for GiveUp, replaces OutgoingRecipient.Reply unless empty
+}
+
+// An OutgoingChange is an operator's action on an outbound message. The values are persisted.
+type OutgoingChange uint8
+
+const (
+	Hold    OutgoingChange = iota // start no new attempt; one in progress continues
+	Release                       // undo Hold
+	Retry                         // make Waiting recipients due now, but not before Envelope.NotBefore
+	Remove                        // cancel delivery without a bounce
+	GiveUp                        // cancel delivery and send a bounce if the sender wants one
+)
+
+// Withdraw cancels an outbound message and moves it to a mailbox of the submitting account. It
+// returns the same Result as an Append but ignores the quota. Local recipients, in this shard or
+// others, keep their copies. If the message has a Draft whose copy has not been moved since, that
+// copy is restored instead.
+//
+// Withdraw fails with Denied if delivery has started. It fails with NotFound if the message no
+// longer exists or belongs to another account, or if the mailbox does not exist.
+type Withdraw struct {
+	Message uint64
+	Account covey.AccountID
+	Mailbox string // as in Append
+	Time    time.Time
+	Flags   covey.Flags
+}
+
+func (Attempt) command()        {}
+func (Outcome) command()        {}
+func (ChangeOutgoing) command() {}
+func (Withdraw) command()       {}
+
+// A Destination is a domain with queued outbound mail.
+type Destination struct {
+	Domain string
+	Due    time.Time // earliest due time among its recipients
+}
+
+// An OutgoingReader reads a shard's outbound queue. Methods that search for recipients return
+// messages that contain only the matching recipients.
+type OutgoingReader interface {
+	// Outgoing returns a message with all its recipients.
+	Outgoing(number uint64) (OutgoingMessage, error)
+
+	// OutgoingAfter returns the messages with numbers greater than after, in ascending order and
+	// with all their recipients. It stops after the message that brings the recipient count to
+	// limit or more.
+	OutgoingAfter(after uint64, limit int) ([]OutgoingMessage, error)
+
+	// Destinations returns up to limit domains that sort after the given one and have Waiting
+	// recipients that are not held, in alphabetical order.
+	Destinations(after string, limit int) ([]Destination, error)
+
+	// DueOutgoing returns up to limit recipients in a domain that are due at the given time.
+	// Recipients that have never been tried come first, and each group is ordered by due time.
+	// Messages are ordered by their first matching recipient.
+	DueOutgoing(domain string, at time.Time, limit int) ([]OutgoingMessage, error)
+
+	// OpenAttempts returns the recipients for which a node has an attempt in progress. It pages
+	// like OutgoingAfter.
+	OpenAttempts(node covey.NodeID, after uint64, limit int) ([]OutgoingMessage, error)
+
+	// UnreportedOutgoing returns the recipients that are Failed or Relayed. It pages like
+	// OutgoingAfter.
+	UnreportedOutgoing(after uint64, limit int) ([]OutgoingMessage, error)
+
+	// Letters returns up to limit of an account's scheduled messages (those submitted with a Draft)
+	// with numbers greater than after, in ascending order and with all their recipients. It
+	// includes messages that are already due.
+	Letters(account covey.AccountID, after uint64, limit int) ([]Letter, error)
+
+	// OutgoingLength returns the number of messages, the number of recipients that are
+	// Waiting or Trying, and the time of the oldest message.
+	OutgoingLength() (messages, recipients int, oldest time.Time, err error)
+}

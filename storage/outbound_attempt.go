@@ -1,0 +1,303 @@
+package storage
+
+import (
+	"time"
+
+	"github.com/covey-mail/covey"
+)
+
+// outgoingMessage returns an outbound message without its recipients, or nil if it does not exist.
+func (m *machine) outgoingMessage(number uint64) *OutgoingMessage {
+	if number > m.entry.Index {
+		return nil
+	}
+	return m.t.outgoing(number)
+}
+
+// recipient returns a recipient of an outbound message, or nil if it does not exist.
+func (m *machine) recipient(message uint64, n uint32) *OutgoingRecipient {
+	if message > m.entry.Index || n >= MaxAddressees {
+		return nil
+	}
+	return m.t.recipient(keyOf(message, n))
+}
+
+// changeRecipients calls fn for each selected recipient that exists, stores those for which fn
+// returns true, and returns their numbers. The message is deleted when its last recipient finishes.
+func (m *machine) changeRecipients(s Selection, fn func(*OutgoingMessage, *OutgoingRecipient) bool) (changed []uint32) {
+	msg := m.outgoingMessage(s.Message)
+	if msg == nil {
+		return nil
+	}
+	unfinished := msg.Unfinished
+	for _, n := range s.Recipients {
+		rcpt := m.recipient(s.Message, n)
+		if rcpt == nil {
+			continue
+		}
+		before := rcpt.State
+		if !fn(msg, rcpt) {
+			continue
+		}
+		changed = append(changed, n)
+		if before.pending() && !rcpt.State.pending() {
+			m.outgoing.waiting--
+		}
+		if !before.finished() && rcpt.State.finished() {
+			unfinished--
+		}
+		if unfinished == 0 {
+			m.dropOutgoing(msg)
+			m.t.ref(covey.BodyID(msg.Number), -1)
+			return changed
+		}
+		m.t.putRecipient(s.Message, rcpt)
+	}
+	if unfinished < msg.Unfinished {
+		msg.Unfinished = unfinished
+		m.t.putUnfinished(msg)
+	}
+	return changed
+}
+
+// dropOutgoing deletes the rows of a message. The caller must already have subtracted its
+// recipients from the pending count, and must release its reference to the body.
+func (m *machine) dropOutgoing(msg *OutgoingMessage) {
+	m.outgoing.messages--
+	m.outgoing.recipients -= m.t.dropOutgoing(msg.Number)
+	if !msg.NotBefore.IsZero() { // only a scheduled message can have a copyRecord
+		m.t.dropRecord(copyID(msg.Account, msg.Number))
+	}
+}
+
+// addOutgoing adds recipients of a message to r.Outgoing.
+func (r *Result) addOutgoing(message uint64, recipients []uint32) {
+	if len(recipients) > 0 {
+		r.Outgoing = append(r.Outgoing, Selection{message, recipients})
+	}
+}
+
+// countSelected returns the total number of recipients in list.
+func countSelected(list []Selection) (n int) {
+	for _, s := range list {
+		n += len(s.Recipients)
+	}
+	return n
+}
+
+// attempt applies an Attempt.
+func (m *machine) attempt(c *Attempt, r *Result) error {
+	if c.Node == 0 {
+		return covey.Errorf(covey.Invalid, "attempt has no node ID")
+	}
+	if err := checkSelectedCount(countSelected(c.Messages)); err != nil {
+		return err
+	}
+	m.tick(c.Time)
+	for _, s := range c.Messages {
+		r.addOutgoing(s.Message, m.changeRecipients(s, func(_ *OutgoingMessage, rcpt *OutgoingRecipient) bool {
+			if rcpt.triedBy(c.Node, c.Time) {
+				return true
+			}
+			if rcpt.State != Waiting || rcpt.Held || rcpt.Due.After(c.Time) {
+				return false
+			}
+			rcpt.State, rcpt.Node, rcpt.Begun = Trying, c.Node, c.Time
+			rcpt.Tries++
+			return true
+		}))
+	}
+	return nil
+}
+
+// triedBy reports whether the recipient has an open attempt that node began at the given time.
+func (rcpt *OutgoingRecipient) triedBy(node covey.NodeID, begun time.Time) bool {
+	return rcpt.State == Trying && rcpt.Node == node && seconds(rcpt.Begun) == seconds(begun)
+}
+
+// end closes the open attempt, if any, and sets the recipient's state to s.
+func (rcpt *OutgoingRecipient) end(s RecipientState) {
+	rcpt.State, rcpt.Node, rcpt.Begun = s, 0, time.Time{}
+}
+
+// outcome applies an Outcome.
+func (m *machine) outcome(c *Outcome, r *Result) error {
+	selected := 0
+	for i := range c.Results {
+		res := &c.Results[i]
+		selected += len(res.Recipients)
+		if res.End > AcceptedNoDSN {
+			return covey.Errorf(covey.Invalid, "invalid attempt result %d", res.End)
+		}
+		if len(res.Reply) > maxReplyText {
+			return tooLong("remote server reply", maxReplyText)
+		}
+	}
+	if err := checkSelectedCount(selected); err != nil {
+		return err
+	}
+	for i := range c.Results {
+		res := &c.Results[i]
+		r.addOutgoing(res.Message, m.changeRecipients(res.Selection, func(msg *OutgoingMessage, rcpt *OutgoingRecipient) bool {
+			if res.accepted() && rcpt.State.delivered() || !res.accepted() && !rcpt.triedBy(c.Node, c.Time) {
+				return false
+			}
+			res.apply(msg, rcpt)
+			return true
+		}))
+	}
+	return nil
+}
+
+// accepted reports whether the remote server accepted the message.
+func (res *AttemptResult) accepted() bool { return res.End == Accepted || res.End == AcceptedNoDSN }
+
+// apply updates a recipient with the result of an attempt.
+func (res *AttemptResult) apply(msg *OutgoingMessage, rcpt *OutgoingRecipient) {
+	if res.Reply != "" {
+		rcpt.Reply = res.Reply
+	}
+	switch res.End {
+	case NotBegun:
+		rcpt.end(Waiting)
+		rcpt.Tries--
+	case Accepted:
+		rcpt.end(Delivered)
+	case PutOff:
+		rcpt.end(Waiting)
+		rcpt.Due = res.Until
+	case Refused:
+		rcpt.end(msg.failureState(rcpt))
+	case AcceptedNoDSN:
+		rcpt.end(msg.successState(rcpt))
+	}
+}
+
+// failureState returns the state of a recipient that failed permanently: Failed if a bounce must be
+// sent, and Done otherwise.
+func (msg *OutgoingMessage) failureState(rcpt *OutgoingRecipient) RecipientState {
+	if msg.Sender == "" || rcpt.Notify != 0 && rcpt.Notify&NotifyFailure == 0 {
+		return Done
+	}
+	return Failed
+}
+
+// successState returns the state of a recipient whose server accepted the message but does not
+// support DSN. A sender who has already received a bounce gets no second report.
+func (msg *OutgoingMessage) successState(rcpt *OutgoingRecipient) RecipientState {
+	if msg.Sender == "" || rcpt.Notify&NotifySuccess == 0 || rcpt.State == Done {
+		return Delivered
+	}
+	return Relayed
+}
+
+// changeOutgoing applies a ChangeOutgoing.
+func (m *machine) changeOutgoing(c *ChangeOutgoing, r *Result) error {
+	if c.Change > GiveUp {
+		return covey.Errorf(covey.Invalid, "invalid outbound queue operation %d", c.Change)
+	}
+	if len(c.Reason) > maxReplyText {
+		return tooLong("reason", maxReplyText)
+	}
+	if m.outgoingMessage(c.Message) == nil {
+		return covey.Errorf(covey.NotFound, "outbound message %d", c.Message)
+	}
+	for _, n := range c.Recipients {
+		if m.recipient(c.Message, n) == nil {
+			return covey.Errorf(covey.NotFound, "message %d has no recipient %d", c.Message, n)
+		}
+	}
+	if len(c.Recipients) == 0 {
+		for _, rcpt := range m.t.recipients(c.Message) {
+			c.Recipients = append(c.Recipients, rcpt.Number)
+		}
+	}
+	m.tick(c.Time)
+	r.addOutgoing(c.Message, m.changeRecipients(c.Selection, c.apply))
+	return nil
+}
+
+// apply applies an operator's change to a recipient and reports whether the recipient changed.
+func (c *ChangeOutgoing) apply(msg *OutgoingMessage, rcpt *OutgoingRecipient) bool {
+	switch c.Change {
+	case Hold, Release:
+		held := c.Change == Hold
+		if rcpt.Held == held || !rcpt.State.pending() {
+			return false
+		}
+		rcpt.Held = held
+	case Retry:
+		due := c.Time
+		if due.Before(msg.NotBefore) {
+			due = msg.NotBefore
+		}
+		if rcpt.State != Waiting || !rcpt.Due.After(due) {
+			return false
+		}
+		rcpt.Due = due
+	case Remove:
+		if rcpt.State.finished() {
+			return false
+		}
+		rcpt.end(rcpt.State.reported())
+	case GiveUp:
+		if !rcpt.State.pending() {
+			return false
+		}
+		if c.Reason != "" {
+			rcpt.Reply = c.Reason
+		}
+		rcpt.end(msg.failureState(rcpt))
+	}
+	return true
+}
+
+// withdraw applies a Withdraw.
+func (m *machine) withdraw(c *Withdraw, r *Result) error {
+	msg := m.outgoingMessage(c.Message)
+	if msg == nil || c.Account == 0 || msg.Account != c.Account {
+		return covey.Errorf(covey.NotFound, "outbound message %d of account %d", c.Message, c.Account)
+	}
+	to, err := m.target(c.Account, c.Mailbox)
+	if err != nil {
+		return err
+	}
+	if err := to.checkUIDSpace(1); err != nil {
+		return err
+	}
+	flags, keywords, err := canonicalFlags(to.existing, c.Flags)
+	if err != nil {
+		return err
+	}
+	var list []string
+	waiting := 0
+	for _, rcpt := range m.t.recipients(c.Message) {
+		if rcpt.Tries > 0 || rcpt.State.delivered() {
+			return covey.Errorf(covey.Denied, "message %d may already have been sent", c.Message)
+		}
+		if rcpt.State.pending() {
+			waiting++
+		}
+		list = append(list, rcpt.Address)
+	}
+	body := covey.BodyID(c.Message)
+	refs, err := m.referencesOf(body)
+	if err != nil {
+		return err
+	}
+	extents, _ := m.t.extents(body)
+	draft := m.planDraftRestore(msg, c.Mailbox, c.Flags)
+	m.tick(c.Time)
+	m.outgoing.waiting -= waiting
+	m.dropOutgoing(msg) // the restored message takes over the body reference
+	m.unconfirmed.withdraw(remotePlacement(msg.Hash, hashAddresses(list)), c.Message)
+	if draft != nil {
+		m.t.ref(body, -1)
+		m.applyDraftMove(draft, r)
+		return nil
+	}
+	m.storeMessage(to, keywords, &Message{
+		Flags: flags, Date: msg.Time, Size: sizeOf(extents), Body: body, Conversation: m.assignConversation(c.Account, refs),
+	}, r)
+	return nil
+}

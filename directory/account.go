@@ -6,62 +6,63 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// An Account is somebody with mail of their own.
+// An Account is a user with a mail store.
 type Account struct {
 	ID       covey.AccountID
-	Shard    covey.ShardID // where the mail lies
-	Address  covey.Address // folded
-	Quota    int64         // bytes, 0 none
-	Disabled bool          // may not log in; mail still arrives
-	Created  time.Time     // to the second, UTC
+	Shard    covey.ShardID // the shard that stores its mail
+	Address  covey.Address // case-folded
+	Quota    int64         // in bytes; 0 means unlimited
+	Disabled bool          // cannot log in, but still receives mail
+	Created  time.Time     // in UTC and whole seconds
 	Origin   Origin
 
-	// AsOf is, of an account that somebody has logged in to, what Service.Applied
-	// was before it was looked up: Endings count from there. Else 0.
+	// AsOf is the value of Service.Applied just before a login looked up the account. It determines
+	// which Endings apply to that login. It is 0 outside a login.
 	AsOf uint64
 
-	// Session is, of such an account, a number that no other log-in at this node has. Else 0.
+	// Session identifies a login uniquely within this node. It is 0 outside a login.
 	Session uint64
 
-	// AppPassword is, of such an account, the name of the AppPassword by which it was; empty:
-	// the password.
+	// AppPassword is the name of the app password used to log in, or empty if the main password was
+	// used.
 	AppPassword string
 }
 
-// Credentials are an account and what its password is verified against.
+// Credentials holds an account and the data needed to authenticate it.
 type Credentials struct {
 	Account
-	Hash     string // as package password writes it; empty: no password matches
-	Verifier string // for SCRAM; empty: not made yet
+	Hash     string // in the format of package password; if empty, no password matches
+	Verifier string // SCRAM verifier; empty if not generated yet
 
-	// Authenticators are what else somebody logs in by. The list is shared, and not to be changed.
+	// Authenticators holds the account's other credentials. The slice is shared and must not be
+	// modified.
 	Authenticators []Authenticator
 }
 
-// An Alias is an address that leads to others.
+// An Alias is an address that forwards to other local addresses.
 type Alias struct {
-	Address covey.Address // empty local part: the domain's catch-all
+	Address covey.Address // an empty local part denotes the domain's catch-all
 	Targets []covey.Address
 	Origin  Origin // never Withdrawn
 }
 
-// String returns the alias' address as people write it, a catch-all as @domain.
+// String returns the alias's address, or @domain for a catch-all.
 func (a Alias) String() string { return aliasName(a.Address) }
 
 // A Domain is a local domain.
 type Domain struct {
-	Name     string // folded
+	Name     string // case-folded
 	Created  time.Time
 	Accounts int64
 	Aliases  int64
 }
 
-// Settings hold for the whole cluster.
+// Settings holds the cluster-wide settings.
 type Settings struct {
-	Quota        int64         // of new accounts, bytes; 0 none
-	Postmaster   covey.Address // gets mail for postmaster of domains that have none; zero: nobody
-	Replicas     int           // wanted of each mailbox shard, as far as there are nodes: 1, 3 or 5
-	RebuildAfter time.Duration // a node gone for so long has its replicas rebuilt elsewhere
+	Quota        int64         // default for new accounts, in bytes; 0 means unlimited
+	Postmaster   covey.Address // receives mail for domains without their own postmaster; may be zero
+	Replicas     int           // desired replicas per mailbox shard, if there are enough nodes: 1, 3 or 5
+	RebuildAfter time.Duration // how long a node may be down before its replicas are rebuilt elsewhere
 }
 
 // Bounds of Settings.RebuildAfter.

@@ -8,11 +8,11 @@ import (
 	"github.com/covey-mail/covey/directory/password"
 )
 
-// Found makes a new cluster: see the command. The time of f.First is set here.
-// Exists if this directory belongs to one.
+// Found creates a new cluster; see the Found command. It sets f.First.Time, and returns Exists if
+// this directory already belongs to a cluster.
 func (s *Service) Found(ctx context.Context, f Found) error {
 	if f.Shards == 0 || f.Shards > MaxShards {
-		return covey.Errorf(covey.Invalid, "a cluster has 1 to %d mailbox shards, not %d", MaxShards, f.Shards)
+		return covey.Errorf(covey.Invalid, "a cluster must have 1 to %d mailbox shards, not %d", MaxShards, f.Shards)
 	}
 	if f.First != nil {
 		first := *f.First
@@ -26,34 +26,33 @@ func (s *Service) Found(ctx context.Context, f Found) error {
 	return err
 }
 
-// Cluster returns the cluster's id and how many mailbox shards it has; 0 before
-// Found.
+// Cluster returns the cluster's ID and its number of mailbox shards. Both are zero before Found.
 func (s *Service) Cluster() (covey.ClusterID, uint32) {
 	m, _ := s.state.view()
 	return m.cluster, m.shards
 }
 
-// AddDomain makes a domain local. Exists if it is.
+// AddDomain adds a local domain. It returns Exists if the domain is already local.
 func (s *Service) AddDomain(ctx context.Context, name string) error {
 	name, err := covey.ParseDomain(name)
 	if err != nil {
 		return err
 	}
-	_, err = s.propose(ctx, AddDomain{Name: s.state.spelledDomain(name), Time: s.now()})
+	_, err = s.propose(ctx, AddDomain{Name: s.state.canonicalDomain(name), Time: s.now()})
 	return err
 }
 
-// RemoveDomain ends that. Denied while it has accounts or aliases.
+// RemoveDomain removes a local domain. It returns Denied if the domain has accounts or aliases.
 func (s *Service) RemoveDomain(ctx context.Context, name string) error {
 	name, err := covey.ParseDomain(name)
 	if err != nil {
 		return err
 	}
-	_, err = s.propose(ctx, RemoveDomain{Name: s.state.spelledDomain(name)})
+	_, err = s.propose(ctx, RemoveDomain{Name: s.state.canonicalDomain(name)})
 	return err
 }
 
-// Domains returns all local domains in order.
+// Domains returns all local domains, sorted by name.
 func (s *Service) Domains() []Domain {
 	var list []Domain
 	for _, name := range s.state.domainNames() {
@@ -64,19 +63,19 @@ func (s *Service) Domains() []Domain {
 	return list
 }
 
-// AddAccount makes an account. secret is a password in clear, or a hash with its
-// {SCHEME} as package password takes it, or empty for an account nobody can log in
-// to. A password is hashed here. quota is in bytes; DefaultQuota is that of the
-// settings. Exists if the address is taken.
+// AddAccount creates an account. secret is a plaintext password, which AddAccount hashes, or a hash
+// with a {SCHEME} prefix as accepted by package password. If it is empty, no one can log in to the
+// account. quota is in bytes, or DefaultQuota for the cluster default. AddAccount returns Exists if
+// the address is in use.
 func (s *Service) AddAccount(ctx context.Context, addr covey.Address, secret string, quota int64) (Account, error) {
 	if quota < DefaultQuota {
 		return Account{}, covey.Errorf(covey.Invalid, "quota %d is negative", quota)
 	}
-	hash, verifier, err := s.seal(ctx, secret, "")
+	hash, verifier, err := s.hashSecret(ctx, secret, "")
 	if err != nil {
 		return Account{}, fmt.Errorf("add account %s: %w", addr, err)
 	}
-	a := NewAccount{Address: s.state.spelled(addr), Hash: hash, Verifier: verifier, Quota: quota}
+	a := NewAccount{Address: s.state.canonical(addr), Hash: hash, Verifier: verifier, Quota: quota}
 	result, err := s.propose(ctx, AddAccounts{Accounts: []NewAccount{a}, Time: s.now()})
 	if err != nil {
 		return Account{}, err
@@ -87,9 +86,9 @@ func (s *Service) AddAccount(ctx context.Context, addr covey.Address, secret str
 	return s.Lookup(ctx, addr)
 }
 
-// seal turns a password in clear into hash and verifier, and checks a hash. was is the account's
-// verifier so far.
-func (s *Service) seal(ctx context.Context, secret, was string) (hash, verifier string, err error) {
+// hashSecret derives a hash and a SCRAM verifier from a plaintext password, or validates a secret
+// that is already a hash. oldVerifier is the account's current verifier, whose salt is reused.
+func (s *Service) hashSecret(ctx context.Context, secret, oldVerifier string) (hash, verifier string, err error) {
 	_, clear, isClear := password.Split(secret)
 	switch {
 	case secret == "":
@@ -100,51 +99,49 @@ func (s *Service) seal(ctx context.Context, secret, was string) (hash, verifier 
 	if hash, err = s.hasher.Hash(ctx, clear); err != nil {
 		return "", "", err
 	}
-	verifier, err = s.hasher.ScramLike(ctx, clear, was)
+	verifier, err = s.hasher.ScramLike(ctx, clear, oldVerifier)
 	return hash, verifier, err
 }
 
-// RemoveAccount removes an account. Its mail lies on its shard until that has
-// dropped the account: see Drops.
+// RemoveAccount removes an account. Its mail remains until its shard has deleted it; see Drops.
 func (s *Service) RemoveAccount(ctx context.Context, addr covey.Address) (Drop, error) {
-	result, err := s.propose(ctx, RemoveAccount{Address: s.state.spelled(addr), Time: s.now()})
+	result, err := s.propose(ctx, RemoveAccount{Address: s.state.canonical(addr), Time: s.now()})
 	if err != nil {
 		return Drop{}, err
 	}
 	return result.(Drop), nil
 }
 
-// Drops returns up to limit removed accounts whose shards are yet to drop them,
-// oldest account first.
+// Drops returns up to limit removed accounts whose mail has not been deleted yet, oldest account
+// first.
 func (s *Service) Drops(limit int) ([]Drop, error) { return s.state.drops(limit) }
 
-// Dropped records that the shard of a removed account has dropped it.
+// Dropped records that the mail of a removed account has been deleted from its shard.
 func (s *Service) Dropped(ctx context.Context, id covey.AccountID) error {
 	_, err := s.propose(ctx, Dropped{Account: id})
 	return err
 }
 
-// SetAccount changes an account's quota, unless nil, and whether it may log in,
-// unless nil. A quota of DefaultQuota is that of the settings.
+// SetAccount changes an account's quota and its disabled flag. A nil argument leaves that value
+// unchanged. DefaultQuota selects the cluster default.
 func (s *Service) SetAccount(ctx context.Context, addr covey.Address, quota *int64, disabled *bool) error {
 	if quota != nil && *quota < DefaultQuota {
 		return covey.Errorf(covey.Invalid, "quota %d is negative", *quota)
 	}
-	_, err := s.propose(ctx, SetAccount{Address: s.state.spelled(addr), Quota: quota, Disabled: disabled})
+	_, err := s.propose(ctx, SetAccount{Address: s.state.canonical(addr), Quota: quota, Disabled: disabled})
 	return err
 }
 
-// SetPassword gives an account another password, or another hash, as AddAccount
-// takes it.
+// SetPassword changes an account's password. secret is interpreted as in AddAccount.
 func (s *Service) SetPassword(ctx context.Context, addr covey.Address, secret string) error {
-	a, err := s.state.credentials(s.state.spelled(addr))
+	a, err := s.state.credentials(s.state.canonical(addr))
 	if err != nil {
 		return fmt.Errorf("look up %s: %w", addr, err)
 	}
 	if a == nil {
-		return noAccount(s.state.spelled(addr))
+		return errNoSuchAccount(s.state.canonical(addr))
 	}
-	hash, verifier, err := s.seal(ctx, secret, a.Verifier)
+	hash, verifier, err := s.hashSecret(ctx, secret, a.Verifier)
 	if err != nil {
 		return fmt.Errorf("set password of %s: %w", addr, err)
 	}
@@ -152,8 +149,8 @@ func (s *Service) SetPassword(ctx context.Context, addr covey.Address, secret st
 	return err
 }
 
-// SetVerifier keeps the SCRAM verifier of a password that was just found to match
-// c.Hash. Conflict if the password was changed meanwhile.
+// SetVerifier stores the SCRAM verifier of a password that was just verified against c.Hash. It
+// returns Conflict if the password has changed since.
 func (s *Service) SetVerifier(ctx context.Context, c Credentials, verifier string) error {
 	if _, err := password.ParseScram(verifier); err != nil {
 		return err
@@ -162,70 +159,71 @@ func (s *Service) SetVerifier(ctx context.Context, c Credentials, verifier strin
 	return err
 }
 
-// EndLogons ends every session of an account, on all nodes, as another password does; the
-// password stays.
+// EndLogons ends all sessions of an account on all nodes, as a password change does, but keeps the
+// password.
 func (s *Service) EndLogons(ctx context.Context, addr covey.Address) error {
-	return s.proposeOutside(ctx, EndLogons{Address: s.state.spelled(addr)})
+	return s.proposeExternal(ctx, EndLogons{Address: s.state.canonical(addr)})
 }
 
-// AddAlias makes an alias for one address or more. Exists if the address is
-// taken. Limit if mail for it, or for an alias that leads to it, would then meet a
-// limit of Resolve.
+// AddAlias creates an alias with one or more targets. It returns Exists if the address is in use,
+// and Limit if resolving this alias, or another that expands to it, would exceed a limit of
+// Resolve.
 func (s *Service) AddAlias(ctx context.Context, addr covey.Address, targets ...covey.Address) error {
 	return s.setAlias(ctx, addr, targets, NewAlias)
 }
 
-// SetAlias gives an alias that exists other targets. Limit as with AddAlias.
+// SetAlias replaces the targets of an existing alias. It returns Limit in the same cases as
+// AddAlias.
 func (s *Service) SetAlias(ctx context.Context, addr covey.Address, targets ...covey.Address) error {
 	return s.setAlias(ctx, addr, targets, ReplaceAlias)
 }
 
 func (s *Service) setAlias(ctx context.Context, addr covey.Address, targets []covey.Address, mode AliasMode) error {
 	if len(targets) > MaxTargets {
-		return covey.Errorf(covey.Limit, "an alias has at most %d targets: make aliases of aliases", MaxTargets)
+		return covey.Errorf(covey.Limit, "an alias can have at most %d targets; use nested aliases for more", MaxTargets)
 	}
-	c := SetAlias{Address: s.state.spelled(addr), Mode: mode}
+	c := SetAlias{Address: s.state.canonical(addr), Mode: mode}
 	for _, t := range targets {
-		t = s.state.spelled(t)
-		s.mayCome(ctx, t)
+		t = s.state.canonical(t)
+		s.prefetch(ctx, t)
 		c.Targets = append(c.Targets, t)
 	}
-	was, _ := s.Alias(c.Address) // without targets: there was none
-	through, err := s.changeAlias(ctx, Alias{Address: c.Address, Targets: c.Targets}, c)
+	old, _ := s.Alias(c.Address) // has no targets if the alias did not exist
+	withinLimits, err := s.changeAlias(ctx, Alias{Address: c.Address, Targets: c.Targets}, c)
 	if err != nil {
 		return err
 	}
-	met := s.metMeanwhile(c.Address, through)
-	if met == nil {
+	limitErr := s.recheckAliasLimits(c.Address, withinLimits)
+	if limitErr == nil {
 		return nil
 	}
-	var back Command = RemoveAlias{Address: c.Address}
-	if len(was.Targets) > 0 && was.Origin == FromCovey {
-		back = SetAlias{Address: c.Address, Targets: was.Targets, Mode: ReplaceAlias}
+	var undo Command = RemoveAlias{Address: c.Address}
+	if len(old.Targets) > 0 && old.Origin == FromCovey {
+		undo = SetAlias{Address: c.Address, Targets: old.Targets, Mode: ReplaceAlias}
 	}
-	if _, err := s.propose(ctx, back); err != nil {
-		return fmt.Errorf("alias %s was changed, and cannot be put back: %w", aliasName(c.Address), err)
+	if _, err := s.propose(ctx, undo); err != nil {
+		return fmt.Errorf("alias %s was changed and the change could not be undone: %w", aliasName(c.Address), err)
 	}
-	return met
+	return limitErr
 }
 
-// changeAlias proposes c, which makes an alias like a, if there may be one. It returns what mayLead
-// does.
-func (s *Service) changeAlias(ctx context.Context, a Alias, c Command) (through []covey.Address, err error) {
-	select { // so that the second of two changes sees the first
-	case s.aliasing <- struct{}{}:
-		defer func() { <-s.aliasing }()
+// changeAlias proposes c, a command that creates or changes alias a, if checkAliasLimits permits
+// it. It returns the results of that check.
+func (s *Service) changeAlias(ctx context.Context, a Alias, c Command) (withinLimits []covey.Address, err error) {
+	select { // serialize changes, so that each check sees the previous change
+	case s.aliasLock <- struct{}{}:
+		defer func() { <-s.aliasLock }()
 	case <-ctx.Done():
-		return nil, covey.Errorf(covey.Unavailable, "change the directory: %w", ctx.Err())
+		return nil, covey.Errorf(covey.Unavailable, "update directory: %w", ctx.Err())
 	}
-	if through, err = s.mayLead(ctx, a); err == nil {
+	if withinLimits, err = s.checkAliasLimits(ctx, a); err == nil {
 		_, err = s.propose(ctx, c)
 	}
-	return through, err
+	return withinLimits, err
 }
 
 // RemoveAlias removes an alias.
 func (s *Service) RemoveAlias(ctx context.Context, addr covey.Address) error {
-	_, err := s.propose(ctx, RemoveAlias{Address: s.state.spelled(addr)})
+	_, err := s.propose(ctx, RemoveAlias{Address: s.state.canonical(addr)})
 	return err
 }

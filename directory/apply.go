@@ -6,10 +6,10 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// execute applies one command inside the open transaction. The first result is
-// the command's, an error of kind covey.Kind among them; the second is a fault,
-// after which the database is not to be trusted. Whatever a command refuses, it
-// refuses before its first write. mu is held.
+// execute applies one command within the open transaction. The first result is the command's
+// result, which may be an error with a covey.Kind. The second is a fatal error, after which the
+// database cannot be trusted. A command that fails validation does so before its first write. The
+// caller must hold mu.
 func (s *State) execute(c Command) (any, error) {
 	switch c := c.(type) {
 	case Found:
@@ -33,7 +33,7 @@ func (s *State) execute(c Command) (any, error) {
 	case RemoveAlias:
 		return s.removeAlias(c)
 	case SetSettings:
-		s.change(c.change)
+		s.updateMeta(c.applyTo)
 		s.changed |= SettingsChanged
 		return nil, nil
 	case AddNode:
@@ -75,19 +75,19 @@ func (s *State) execute(c Command) (any, error) {
 	case Withdraw:
 		return s.withdraw(c)
 	}
-	return nil, fmt.Errorf("no code applies %T", c)
+	return nil, fmt.Errorf("unsupported command %T", c)
 }
 
 func (s *State) addDomain(c AddDomain) (any, error) {
 	if _, ok := s.domains[c.Name]; ok {
-		return covey.Errorf(covey.Exists, "domain %s is here already", c.Name), nil
+		return covey.Errorf(covey.Exists, "domain %s already exists", c.Name), nil
 	}
 	if len(s.domains) >= MaxDomains {
-		return covey.Errorf(covey.Limit, "there are %d domains, and there cannot be more", MaxDomains), nil
+		return covey.Errorf(covey.Limit, "the limit of %d domains has been reached", MaxDomains), nil
 	}
 	d := domain{id: s.meta.nextDomain, created: c.Time}
-	s.change(func(m *meta) { m.nextDomain++ })
-	s.showDomain(c.Name, d)
+	s.updateMeta(func(m *meta) { m.nextDomain++ })
+	s.publishDomain(c.Name, d)
 	return nil, s.db.exec("INSERT INTO domain VALUES (?, ?, ?, 0, 0)", d.id, c.Name, c.Time.Unix())
 }
 
@@ -95,11 +95,11 @@ func (s *State) removeDomain(c RemoveDomain) (any, error) {
 	d, ok := s.domains[c.Name]
 	switch {
 	case !ok:
-		return noDomain(c.Name), nil
+		return errNoSuchDomain(c.Name), nil
 	case d.accounts > 0:
-		return covey.Errorf(covey.Denied, "domain %s still has %d accounts: see `covey user list`, then `covey user remove`", c.Name, d.accounts), nil
+		return covey.Errorf(covey.Denied, "domain %s still has %d accounts; list them with `covey user list` and remove them with `covey user remove`", c.Name, d.accounts), nil
 	case d.aliases > 0:
-		return covey.Errorf(covey.Denied, "domain %s still has %d aliases: see `covey alias list`, then `covey alias remove`", c.Name, d.aliases), nil
+		return covey.Errorf(covey.Denied, "domain %s still has %d aliases; list them with `covey alias list` and remove them with `covey alias remove`", c.Name, d.aliases), nil
 	}
 	s.viewMu.Lock()
 	delete(s.domains, c.Name)
@@ -110,43 +110,43 @@ func (s *State) removeDomain(c RemoveDomain) (any, error) {
 	return nil, s.db.exec("DELETE FROM domain WHERE id = ?+0", d.id)
 }
 
-// showDomain makes d what readers see.
-func (s *State) showDomain(name string, d domain) {
+// publishDomain makes d visible to readers.
+func (s *State) publishDomain(name string, d domain) {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
 	s.domains[name] = d
 }
 
-// count adds to the numbers of accounts and aliases of a domain.
+// count adjusts a domain's account and alias counts.
 func (s *State) count(name string, accounts, aliases int64) error {
 	d := s.domains[name]
 	d.accounts += accounts
 	d.aliases += aliases
-	s.showDomain(name, d)
+	s.publishDomain(name, d)
 	return s.db.exec("UPDATE domain SET accounts = ?, aliases = ? WHERE id = ?+0", d.accounts, d.aliases, d.id)
 }
 
-// show makes e what readers see under an address of a domain that is there.
-func (s *State) show(addr covey.Address, e entry) {
+// publishEntry makes e the entry that readers see for addr. The domain must exist.
+func (s *State) publishEntry(addr covey.Address, e entry) {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
 	s.addresses.put(s.domains[addr.Domain].id, addr.Local, e)
 	s.targets.Delete(addr)
 }
 
-func noDomain(name string) error {
-	return covey.Errorf(covey.NotFound, "domain %s is not here: add it with `covey domain add %s`", name, name)
+func errNoSuchDomain(name string) error {
+	return covey.Errorf(covey.NotFound, "unknown domain %s; add it with `covey domain add %s`", name, name)
 }
 
-func noAccount(addr covey.Address) error {
-	return covey.Errorf(covey.NotFound, "there is no account %s: see `covey user list`", addr)
+func errNoSuchAccount(addr covey.Address) error {
+	return covey.Errorf(covey.NotFound, "unknown account %s; see `covey user list`", addr)
 }
 
-func noAlias(addr covey.Address) error {
-	return covey.Errorf(covey.NotFound, "there is no alias %s: see `covey alias list`", aliasName(addr))
+func errNoSuchAlias(addr covey.Address) error {
+	return covey.Errorf(covey.NotFound, "unknown alias %s; see `covey alias list`", aliasName(addr))
 }
 
-// aliasName writes an alias' address as people do, a catch-all as @domain.
+// aliasName formats an alias's address, using @domain for a catch-all.
 func aliasName(addr covey.Address) string {
 	if addr.Local == "" {
 		return "@" + addr.Domain
@@ -156,7 +156,7 @@ func aliasName(addr covey.Address) string {
 
 func (s *State) addAccounts(c AddAccounts) (any, error) {
 	if s.meta.shards == 0 {
-		return covey.Errorf(covey.Unavailable, "the cluster is not founded yet"), nil
+		return covey.Errorf(covey.Unavailable, "the cluster has not been initialized yet"), nil
 	}
 	results := make([]AddResult, len(c.Accounts))
 	for i, a := range c.Accounts {
@@ -171,27 +171,27 @@ func (s *State) addAccounts(c AddAccounts) (any, error) {
 func (s *State) addAccount(a NewAccount, c AddAccounts) (AddResult, error) {
 	d, ok := s.domains[a.Address.Domain]
 	if !ok {
-		return AddResult{Err: noDomain(a.Address.Domain)}, nil
+		return AddResult{Err: errNoSuchDomain(a.Address.Domain)}, nil
 	}
-	is, err := s.read(a.Address)
+	current, err := s.read(a.Address)
 	switch {
 	case err != nil:
 		return AddResult{}, err
-	case is.origin() != FromCovey:
-		return s.takeOver(is, a, c.Time.Unix())
-	case is.targets != nil:
-		return AddResult{Err: covey.Errorf(covey.Exists, "%s is an alias: remove it first with `covey alias remove %s`", a.Address, a.Address)}, nil
-	case is.account != nil && !c.Update:
-		return AddResult{Err: covey.Errorf(covey.Exists, "account %s is here already: change it with `covey passwd` or `covey user set`", a.Address)}, nil
-	case is.account != nil && is.account.Hash == a.Hash:
-		return AddResult{Account: is.account.ID, Outcome: Unchanged}, nil
-	case is.account != nil:
-		return AddResult{Account: is.account.ID, Outcome: Updated}, s.replacePassword(*is.account, a.Hash, a.Verifier)
+	case current.origin() != FromCovey:
+		return s.takeOver(current, a, c.Time.Unix())
+	case current.targets != nil:
+		return AddResult{Err: covey.Errorf(covey.Exists, "%s is an alias; remove it first with `covey alias remove %s`", a.Address, a.Address)}, nil
+	case current.account != nil && !c.Update:
+		return AddResult{Err: covey.Errorf(covey.Exists, "account %s already exists; change it with `covey passwd` or `covey user set`", a.Address)}, nil
+	case current.account != nil && current.account.Hash == a.Hash:
+		return AddResult{Account: current.account.ID, Outcome: Unchanged}, nil
+	case current.account != nil:
+		return AddResult{Account: current.account.ID, Outcome: Updated}, s.replacePassword(*current.account, a.Hash, a.Verifier)
 	}
 	return s.insertAccount(a, d, c.Time.Unix())
 }
 
-// insertAccount makes an account. Shards take turns, so that they fill evenly.
+// insertAccount creates an account. Shards are assigned round-robin so that they fill evenly.
 func (s *State) insertAccount(a NewAccount, d domain, created int64) (AddResult, error) {
 	id := s.meta.nextAccount
 	shard := 1 + (uint64(id)-1)%uint64(s.meta.shards)
@@ -199,12 +199,12 @@ func (s *State) insertAccount(a NewAccount, d domain, created int64) (AddResult,
 	if quota == DefaultQuota {
 		quota = s.meta.quota
 	}
-	s.change(func(m *meta) {
+	s.updateMeta(func(m *meta) {
 		m.nextAccount++
 		m.accounts++
 		m.unverified += unverified(a.Hash, a.Verifier)
 	})
-	s.show(a.Address, entry{anAccount, Account{ID: id, Shard: covey.ShardID(shard), Quota: quota, Created: unixTime(created)}})
+	s.publishEntry(a.Address, entry{kindAccount, Account{ID: id, Shard: covey.ShardID(shard), Quota: quota, Created: unixTime(created)}})
 	if err := s.count(a.Address.Domain, 1, 0); err != nil {
 		return AddResult{}, err
 	}
@@ -213,7 +213,8 @@ func (s *State) insertAccount(a NewAccount, d domain, created int64) (AddResult,
 	return AddResult{Account: id, Outcome: Added}, err
 }
 
-// unverified is 1 for an account that keeps SCRAM from being offered.
+// unverified returns 1 if an account has a password but no SCRAM verifier, which prevents SCRAM
+// from being offered, and 0 otherwise.
 func unverified(hash, verifier string) int64 {
 	if hash != "" && verifier == "" {
 		return 1
@@ -222,17 +223,17 @@ func unverified(hash, verifier string) int64 {
 }
 
 func (s *State) removeAccount(c RemoveAccount) (any, error) {
-	is, err := s.read(c.Address)
+	current, err := s.read(c.Address)
 	if err != nil {
 		return nil, err
 	}
-	if is.account == nil {
-		return noAccount(c.Address), nil
+	if current.account == nil {
+		return errNoSuchAccount(c.Address), nil
 	}
-	a := is.account
-	s.end(a.ID)
-	s.show(c.Address, entry{})
-	s.change(func(m *meta) {
+	a := current.account
+	s.endSessions(a.ID)
+	s.publishEntry(c.Address, entry{})
+	s.updateMeta(func(m *meta) {
 		m.accounts--
 		m.unverified -= unverified(a.Hash, a.Verifier)
 	})
@@ -253,18 +254,18 @@ func (s *State) removeAccount(c RemoveAccount) (any, error) {
 }
 
 func (s *State) setAccount(c SetAccount) (any, error) {
-	is, err := s.read(c.Address)
+	current, err := s.read(c.Address)
 	if err != nil {
 		return nil, err
 	}
 	switch {
-	case is.account == nil:
-		return noAccount(c.Address), nil
-	case is.account.Origin != FromCovey:
-		return notOurs(c.Address), nil
+	case current.account == nil:
+		return errNoSuchAccount(c.Address), nil
+	case current.account.Origin != FromCovey:
+		return errExternalAccount(c.Address), nil
 	}
-	a := is.account
-	was, quota, disabled := a.Quota, a.Quota, a.Disabled
+	a := current.account
+	oldQuota, quota, disabled := a.Quota, a.Quota, a.Disabled
 	if c.Quota != nil {
 		if quota = *c.Quota; quota == DefaultQuota {
 			quota = s.meta.quota
@@ -274,12 +275,12 @@ func (s *State) setAccount(c SetAccount) (any, error) {
 		disabled = *c.Disabled
 	}
 	if disabled && !a.Disabled {
-		s.end(a.ID)
+		s.endSessions(a.ID)
 	}
-	is.account.Quota, is.account.Disabled = quota, disabled
-	s.show(c.Address, is.entry())
-	if quota != was {
-		s.requoted = append(s.requoted, a.Account)
+	current.account.Quota, current.account.Disabled = quota, disabled
+	s.publishEntry(c.Address, current.entry())
+	if quota != oldQuota {
+		s.quotaChanges = append(s.quotaChanges, a.Account)
 	}
 	return nil, s.db.exec("UPDATE account SET quota = ?, disabled = ? WHERE id = ?+0", quota, disabled, int64(a.ID))
 }
@@ -290,11 +291,11 @@ func (s *State) setPassword(c SetPassword) (any, error) {
 	case err != nil:
 		return nil, err
 	case a == nil:
-		return covey.Errorf(covey.NotFound, "there is no account with id %d", c.Account), nil
+		return covey.Errorf(covey.NotFound, "unknown account ID %d", c.Account), nil
 	case c.Was != "" && c.Was != a.Hash:
-		return covey.Errorf(covey.Conflict, "the password of %s was changed meanwhile", a.Address), nil
+		return covey.Errorf(covey.Conflict, "the password of %s was changed concurrently", a.Address), nil
 	case c.Was == "" && a.Origin != FromCovey:
-		return notOurs(a.Address), nil
+		return errExternalAccount(a.Address), nil
 	}
 	return nil, s.replacePassword(*a, c.Hash, c.Verifier)
 }
@@ -304,63 +305,63 @@ func (s *State) replacePassword(a Credentials, hash, verifier string) error {
 	s.secrets.Delete(a.ID)
 	s.viewMu.Unlock()
 	if hash != a.Hash {
-		s.end(a.ID)
+		s.endSessions(a.ID)
 	}
-	s.change(func(m *meta) { m.unverified += unverified(hash, verifier) - unverified(a.Hash, a.Verifier) })
+	s.updateMeta(func(m *meta) { m.unverified += unverified(hash, verifier) - unverified(a.Hash, a.Verifier) })
 	return s.db.exec("UPDATE account SET hash = ?, verifier = ? WHERE id = ?+0", hash, verifier, int64(a.ID))
 }
 
 func (s *State) setAlias(c SetAlias) (any, error) {
 	d, ok := s.domains[c.Address.Domain]
 	if !ok {
-		return noDomain(c.Address.Domain), nil
+		return errNoSuchDomain(c.Address.Domain), nil
 	}
-	is, err := s.read(c.Address)
+	current, err := s.read(c.Address)
 	if err != nil {
 		return nil, err
 	}
-	switch exists := is.targets != nil; {
-	case is.account != nil:
-		return covey.Errorf(covey.Exists, "%s is an account: an alias needs an address of its own", c.Address), nil
-	case exists && c.Mode == NewAlias && is.from == FromCovey:
-		return covey.Errorf(covey.Exists, "alias %s is here already: change it with `covey alias set`", aliasName(c.Address)), nil
+	switch exists := current.targets != nil; {
+	case current.account != nil:
+		return covey.Errorf(covey.Exists, "%s is an account and cannot also be an alias", c.Address), nil
+	case exists && c.Mode == NewAlias && current.aliasOrigin == FromCovey:
+		return covey.Errorf(covey.Exists, "alias %s already exists; change it with `covey alias set`", aliasName(c.Address)), nil
 	case !exists && c.Mode == ReplaceAlias:
-		return noAlias(c.Address), nil
+		return errNoSuchAlias(c.Address), nil
 	case len(c.Targets) == 0:
-		return covey.Errorf(covey.Invalid, "alias %s leads nowhere: name an address, or remove it with `covey alias remove`", aliasName(c.Address)), nil
+		return covey.Errorf(covey.Invalid, "alias %s has no targets; specify an address, or remove the alias with `covey alias remove`", aliasName(c.Address)), nil
 	}
 	for _, t := range c.Targets {
-		if refusal, err := s.checkTarget(t); refusal != nil || err != nil {
-			return refusal, err
+		if rejection, err := s.checkTarget(t); rejection != nil || err != nil {
+			return rejection, err
 		}
 	}
-	return nil, s.putAlias(Alias{Address: c.Address, Targets: c.Targets}, d.id, is.targets == nil)
+	return nil, s.putAlias(Alias{Address: c.Address, Targets: c.Targets}, d.id, current.targets == nil)
 }
 
-// checkTarget returns why an alias cannot lead to t, as a result.
+// checkTarget validates an alias target. Its results are those of execute.
 func (s *State) checkTarget(t covey.Address) (any, error) {
 	if _, ok := s.domains[t.Domain]; !ok {
-		return leadsAway(t), nil
+		return errNonlocalTarget(t), nil
 	}
 	base, _ := t.Base()
 	for _, a := range []covey.Address{t, base} {
-		is, err := s.read(a)
+		current, err := s.read(a)
 		if err != nil {
 			return nil, err
 		}
-		if !is.empty() {
+		if !current.empty() {
 			return nil, nil
 		}
 	}
-	return covey.Errorf(covey.NotFound, "an alias cannot lead to %s, which does not exist: add it first with `covey user add %s`", t, t), nil
+	return covey.Errorf(covey.NotFound, "alias target %s does not exist; add it first with `covey user add %s`", t, t), nil
 }
 
-func leadsAway(t covey.Address) error {
-	return covey.Errorf(covey.Invalid, "an alias cannot lead to %s: domain %s is not here, and aliases lead to accounts here only", t, t.Domain)
+func errNonlocalTarget(t covey.Address) error {
+	return covey.Errorf(covey.Invalid, "invalid alias target %s: %s is not a local domain, and aliases can only point to local addresses", t, t.Domain)
 }
 
 func (s *State) putAlias(c Alias, domain int64, isNew bool) error {
-	s.show(c.Address, row{targets: c.Targets, from: c.Origin}.entry())
+	s.publishEntry(c.Address, row{targets: c.Targets, aliasOrigin: c.Origin}.entry())
 	if isNew {
 		if err := s.count(c.Address.Domain, 0, 1); err != nil {
 			return err
@@ -373,26 +374,26 @@ func (s *State) putAlias(c Alias, domain int64, isNew bool) error {
 		if err != nil {
 			return err
 		}
-		if s.targeted != nil {
-			s.targeted.add(t)
+		if s.aliasTargets != nil {
+			s.aliasTargets.add(t)
 		}
 	}
 	return nil
 }
 
 func (s *State) removeAlias(c RemoveAlias) (any, error) {
-	is, err := s.read(c.Address)
+	current, err := s.read(c.Address)
 	if err != nil {
 		return nil, err
 	}
-	if is.targets == nil {
-		return noAlias(c.Address), nil
+	if current.targets == nil {
+		return errNoSuchAlias(c.Address), nil
 	}
 	return nil, s.dropAlias(c.Address)
 }
 
 func (s *State) dropAlias(addr covey.Address) error {
-	s.show(addr, entry{})
+	s.publishEntry(addr, entry{})
 	if err := s.count(addr.Domain, 0, -1); err != nil {
 		return err
 	}

@@ -11,48 +11,48 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Limits of authenticators.
+// Limits on authenticators.
 const (
-	MaxAuthenticators    = 50   // of one account
-	MaxAuthenticatorName = 64   // octets
-	maxAuthenticator     = 1024 // octets of a value
+	MaxAuthenticators    = 50   // per account
+	MaxAuthenticatorName = 64   // bytes
+	maxAuthenticator     = 1024 // bytes in a value
 )
 
-// An Authenticator is something by which somebody logs in to an account, instead of the password
-// or after it. Package logon knows what its value says.
+// An Authenticator is a credential that is used instead of the account's password or in addition to
+// it. Package logon interprets its value.
 type Authenticator struct {
 	Kind  AuthenticatorKind
-	Name  string // printable; unique among those of the kind that an account has
-	Value []byte // not to be changed
+	Name  string // printable; unique per account and kind
+	Value []byte // must not be modified
 }
 
-// An AuthenticatorKind says what an Authenticator is. The numbers are stored.
+// An AuthenticatorKind is the type of an Authenticator. The values are persisted.
 type AuthenticatorKind uint8
 
-// The kinds.
+// Kinds of authenticator.
 const (
-	AppPassword  AuthenticatorKind = iota + 1 // a password for one program
-	SecondFactor                              // what makes codes, and what stands in for it
+	AppPassword  AuthenticatorKind = iota + 1 // a password for one mail client
+	SecondFactor                              // the TOTP secret and recovery codes
 	SourceState                               // the Policy of an external account, and the state needed to enforce it
 	lastAuthenticatorKind
 )
 
-// SetAuthenticator changes an authenticator: see the command. Unavailable also while nodes have an
-// older program.
+// SetAuthenticator creates, changes or removes an authenticator; see the SetAuthenticator command.
+// It returns Unavailable if the cluster level is too low.
 func (s *Service) SetAuthenticator(ctx context.Context, c SetAuthenticator) error {
 	switch {
 	case len(c.Name) > MaxAuthenticatorName || !printable(c.Name):
-		return covey.Errorf(covey.Invalid, "name of an authenticator: want at most %d octets of printable text", MaxAuthenticatorName)
+		return covey.Errorf(covey.Invalid, "authenticator name must be at most %d bytes of printable text", MaxAuthenticatorName)
 	case c.Kind == 0 || c.Kind >= lastAuthenticatorKind || len(c.Value) > maxAuthenticator:
-		return covey.Errorf(covey.Invalid, "authenticator of kind %d, with %d octets", c.Kind, len(c.Value))
+		return covey.Errorf(covey.Invalid, "invalid authenticator: kind %d, %d bytes", c.Kind, len(c.Value))
 	case s.Level() < LevelSettings, c.Kind == SourceState && s.Level() < LevelPolicies:
-		return olderPrograms()
+		return errLevelTooLow()
 	}
 	_, err := s.propose(ctx, c)
 	return err
 }
 
-// authenticators returns those of an account, in the order of kinds and names.
+// authenticators returns an account's authenticators, sorted by kind and name.
 func (db *database) authenticators(id covey.AccountID) (list []Authenticator, err error) {
 	err = db.query("SELECT kind, name, value FROM authenticator WHERE account = ?+0", []any{int64(id)}, func(q *sqlite.Stmt) error {
 		a := Authenticator{Kind: AuthenticatorKind(q.ColumnInt64(0)), Name: q.ColumnText(1), Value: make([]byte, q.ColumnLen(2))}
@@ -70,31 +70,32 @@ func (s *State) setAuthenticator(c SetAuthenticator) (any, error) {
 		return nil, err
 	}
 	if a == nil {
-		return covey.Errorf(covey.NotFound, "there is no account with id %d", c.Account), nil
+		return covey.Errorf(covey.NotFound, "unknown account ID %d", c.Account), nil
 	}
 	list, err := s.db.authenticators(c.Account)
 	if err != nil {
 		return nil, err
 	}
-	var is []byte
+	var current []byte
 	if i := slices.IndexFunc(list, func(a Authenticator) bool { return a.Kind == c.Kind && a.Name == c.Name }); i >= 0 {
-		is = list[i].Value
+		current = list[i].Value
 	}
-	// SourceState does not count towards the limit, or a user could keep a policy from being stored.
+	// SourceState does not count toward the limit, or a user could prevent a policy from being
+	// stored.
 	list = slices.DeleteFunc(list, func(a Authenticator) bool { return a.Kind == SourceState })
 	switch {
 	case c.Kind == SourceState && a.Origin == FromCovey:
-		return madeHere(a.Address), nil
-	case !bytes.Equal(is, c.Was):
-		return covey.Errorf(covey.Conflict, "what else account %s is logged in to by was changed meanwhile", a.Address), nil
-	case len(is) == 0 && c.Kind != SourceState && len(list) >= MaxAuthenticators:
-		return covey.Errorf(covey.Limit, "account %s has %d authenticators, and cannot have more", a.Address, MaxAuthenticators), nil
+		return errManagedByCovey(a.Address), nil
+	case !bytes.Equal(current, c.Was):
+		return covey.Errorf(covey.Conflict, "the login settings of account %s were changed concurrently", a.Address), nil
+	case len(current) == 0 && c.Kind != SourceState && len(list) >= MaxAuthenticators:
+		return covey.Errorf(covey.Limit, "account %s has reached the limit of %d authenticators", a.Address, MaxAuthenticators), nil
 	}
 	s.viewMu.Lock()
 	s.secrets.Delete(c.Account)
 	s.viewMu.Unlock()
 	if c.End {
-		s.end(c.Account)
+		s.endSessions(c.Account)
 	}
 	if c.End && c.Kind == SourceState {
 		if err := s.nextEpoch(c.Account); err != nil {

@@ -23,16 +23,16 @@ func TestAuthenticators(t *testing.T) {
 	}
 	checkSteps(t, []step{
 		{"make", set("b", "", "1"), nil, ""},
-		{"make again", set("b", "", "2"), covey.Conflict, "changed meanwhile"},
+		{"make again", set("b", "", "2"), covey.Conflict, "changed concurrently"},
 		{"change", set("b", "1", "2"), nil, ""},
-		{"change what was changed", set("b", "1", "3"), covey.Conflict, "changed meanwhile"},
+		{"change what was changed", set("b", "1", "3"), covey.Conflict, "changed concurrently"},
 		{"another", set("a", "", "1"), nil, ""},
 		{"remove what is not there", set("c", "1", ""), covey.Conflict, ""},
 		{"two lines", set("a\nb", "", "1"), covey.Invalid, "printable"},
-		{"long name", set(strings.Repeat("x", 65), "", "1"), covey.Invalid, "64 octets"},
-		{"long value", set("c", "", strings.Repeat("x", 1025)), covey.Invalid, "1025 octets"},
+		{"long name", set(strings.Repeat("x", 65), "", "1"), covey.Invalid, "64 bytes"},
+		{"long value", set("c", "", strings.Repeat("x", 1025)), covey.Invalid, "1025 bytes"},
 		{"no kind", s.SetAuthenticator(ctx, directory.SetAuthenticator{Account: alice.ID}), covey.Invalid, "kind 0"},
-		{"nobody", s.SetAuthenticator(ctx, directory.SetAuthenticator{Account: 99, Authenticator: directory.Authenticator{Kind: directory.AppPassword}}), covey.NotFound, "id 99"},
+		{"nobody", s.SetAuthenticator(ctx, directory.SetAuthenticator{Account: 99, Authenticator: directory.Authenticator{Kind: directory.AppPassword}}), covey.NotFound, "ID 99"},
 	})
 	c, err := s.Credentials(ctx, alice.Address)
 	want := []directory.Authenticator{{directory.AppPassword, "a", []byte("1")}, {directory.AppPassword, "b", []byte("2")}}

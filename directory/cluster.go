@@ -10,16 +10,16 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A cluster is the node list and the shard map. It is not changed once readers see
-// it, nor is anything in it: a change makes another.
+// A cluster holds the node list and the shard map. It is immutable once published, and every change
+// creates a new copy.
 type cluster struct {
-	known   map[covey.NodeID]Node // members, and those that were
-	members []Node                // by id
+	known   map[covey.NodeID]Node // current and former members
+	members []Node                // sorted by ID
 	shards  map[covey.ShardID][]covey.NodeID
-	epoch   uint64 // of shards; 0: there is none yet
+	epoch   uint64 // epoch of the shard map; 0 if there is no map yet
 }
 
-// listMembers makes members of known.
+// listMembers rebuilds c.members from c.known.
 func (c *cluster) listMembers() {
 	c.members = nil
 	for _, n := range c.known {
@@ -30,24 +30,24 @@ func (c *cluster) listMembers() {
 	slices.SortFunc(c.members, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 }
 
-// member returns a member, or the error that there is none.
+// member returns a current member, or an error that explains why the node is not one.
 func (c *cluster) member(id covey.NodeID) (Node, error) {
 	n, ok := c.known[id]
 	switch {
 	case !ok:
-		return n, covey.Errorf(covey.NotFound, "there is no node %s: see `covey status`", id)
+		return n, covey.Errorf(covey.NotFound, "unknown node %s; see `covey status`", id)
 	case n.State == Removed && n.ReplacedBy != 0:
-		return n, covey.Errorf(covey.Denied, "node %s was removed from the cluster and replaced by %s: start it on an empty folder, as a new node", id, n.ReplacedBy)
+		return n, covey.Errorf(covey.Denied, "node %s was removed from the cluster and replaced by %s; start it with an empty data directory to join as a new node", id, n.ReplacedBy)
 	case n.State == Removed:
-		return n, covey.Errorf(covey.Denied, "node %s was removed from the cluster: start it on an empty folder, as a new node", id)
+		return n, covey.Errorf(covey.Denied, "node %s was removed from the cluster; start it with an empty data directory to join as a new node", id)
 	}
 	return n, nil
 }
 
-// wanted counts the shards that want a node, but for group 0 if others vote there:
-// everybody has a copy of that, and as long as the node is a member it may be
-// needed for an odd number of voters.
-func (c *cluster) wanted(id covey.NodeID) (n int) {
+// assignedShards returns the number of shards assigned to a node. Group 0 counts only if the node
+// is its sole voter. Every node has a copy of that group, and may be needed to keep the number of
+// voters odd for as long as it is a member.
+func (c *cluster) assignedShards(id covey.NodeID) (n int) {
 	for shard, voters := range c.shards {
 		if slices.Contains(voters, id) && (shard != covey.DirectoryShard || len(voters) == 1) {
 			n++
@@ -56,22 +56,22 @@ func (c *cluster) wanted(id covey.NodeID) (n int) {
 	return n
 }
 
-// showCluster makes c what readers see, and remembers to tell watchers.
-func (s *State) showCluster(c *cluster, changed Event) {
+// publishCluster makes c visible to readers and records the event for watchers.
+func (s *State) publishCluster(c *cluster, changed Event) {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
 	s.cluster = c
 	s.changed |= changed
 }
 
-// viewCluster returns the cluster as readers see it.
+// viewCluster returns the published cluster.
 func (s *State) viewCluster() *cluster {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
 	return s.cluster
 }
 
-// putNode writes a node.
+// putNode stores and publishes a node.
 func (s *State) putNode(n Node) error {
 	err := s.db.exec("REPLACE INTO node VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
 		int64(n.ID), []byte(n.Key), n.Peer, n.Gossip, n.Zone, n.Version, int64(n.Level),
@@ -83,31 +83,31 @@ func (s *State) putNode(n Node) error {
 	next.known = maps.Clone(next.known)
 	next.known[n.ID] = n
 	next.listMembers()
-	s.showCluster(&next, NodesChanged)
+	s.publishCluster(&next, NodesChanged)
 	return nil
 }
 
 func (s *State) addNode(c AddNode) (any, error) {
-	is, known := s.cluster.known[c.ID]
+	current, known := s.cluster.known[c.ID]
 	switch {
 	case s.meta.shards == 0:
-		return covey.Errorf(covey.Unavailable, "the cluster is not founded yet"), nil
-	case known && is.State != Removed && !is.Key.Equal(c.Key):
-		return covey.Errorf(covey.Denied, "there is a node %s with another key: start this one on an empty folder, as a new node", c.ID), nil
+		return covey.Errorf(covey.Unavailable, "the cluster has not been initialized yet"), nil
+	case known && current.State != Removed && !current.Key.Equal(c.Key):
+		return covey.Errorf(covey.Denied, "node %s already exists with a different key; start this node with an empty data directory to join as a new node", c.ID), nil
 	case known:
 		return s.updateNode(UpdateNode{ID: c.ID, NodeInfo: c.NodeInfo, Time: c.Time})
 	case c.Level < s.meta.level:
-		return tooOld(c.ID, c.Level, s.meta.level), nil
+		return errNodeTooOld(c.ID, c.Level, s.meta.level), nil
 	case len(s.cluster.members) >= MaxNodes:
-		return covey.Errorf(covey.Limit, "there are %d nodes, and there cannot be more", MaxNodes), nil
-	case len(s.cluster.known) >= maxEver:
-		return covey.Errorf(covey.Limit, "%d nodes have joined this cluster, and there cannot be more", maxEver), nil
+		return covey.Errorf(covey.Limit, "the limit of %d nodes has been reached", MaxNodes), nil
+	case len(s.cluster.known) >= maxNodesEver:
+		return covey.Errorf(covey.Limit, "the cluster has reached its lifetime limit of %d nodes", maxNodesEver), nil
 	}
 	return nil, s.putNode(Node{ID: c.ID, Key: c.Key, NodeInfo: c.NodeInfo, Joined: c.Time, Changed: c.Time})
 }
 
-func tooOld(id covey.NodeID, has, needs uint32) error {
-	return covey.Errorf(covey.Denied, "node %s has a program of level %d, and the cluster needs %d: install a newer one", id, has, needs)
+func errNodeTooOld(id covey.NodeID, nodeLevel, clusterLevel uint32) error {
+	return covey.Errorf(covey.Denied, "node %s supports cluster level %d, but level %d is required; upgrade Covey on that node", id, nodeLevel, clusterLevel)
 }
 
 func (s *State) updateNode(c UpdateNode) (any, error) {
@@ -116,7 +116,7 @@ func (s *State) updateNode(c UpdateNode) (any, error) {
 	case err != nil:
 		return err, nil
 	case c.Level < s.meta.level:
-		return tooOld(c.ID, c.Level, s.meta.level), nil
+		return errNodeTooOld(c.ID, c.Level, s.meta.level), nil
 	case n.NodeInfo == c.NodeInfo:
 		return nil, nil
 	}
@@ -146,31 +146,31 @@ func (s *State) stampNode(c StampNode) (any, error) {
 	case n.Stamp == c.Stamp:
 		return nil, nil
 	case !c.Stamp.Follows(n.Stamp):
-		return diskPutBack(c.ID), nil
+		return errStaleDisk(c.ID), nil
 	}
 	n.Stamp = c.Stamp
 	return nil, s.putNode(n)
 }
 
-// diskPutBack is why a node with an old disk is not believed.
-func diskPutBack(id covey.NodeID) error {
-	return covey.Errorf(covey.Denied, "the disk of node %s is older than what the cluster has heard from it: it was put back, or there are two of it; "+
-		"give it the disk that it really had, or start it on an empty folder, as a new node, and then `covey node replace %s NEW`", id, id)
+// errStaleDisk returns the error for a node whose disk has been rolled back or cloned.
+func errStaleDisk(id covey.NodeID) error {
+	return covey.Errorf(covey.Denied, "the disk of node %s is older than the state the cluster last saw, so it was restored from a backup or cloned; "+
+		"reattach its current disk, or start it with an empty data directory as a new node and run `covey node replace %s NEW`", id, id)
 }
 
 func (s *State) removeNode(c RemoveNode) (any, error) {
-	if is := s.cluster.known[c.ID]; is.State == Removed && is.ReplacedBy == c.ReplacedBy {
+	if current := s.cluster.known[c.ID]; current.State == Removed && current.ReplacedBy == c.ReplacedBy {
 		return nil, nil
 	}
 	n, err := s.cluster.member(c.ID)
 	if err != nil {
 		return err, nil
 	}
-	switch wanted := s.cluster.wanted(c.ID); {
-	case wanted > 0:
-		return covey.Errorf(covey.Denied, "node %s is to hold %d shards: move them away first, with `covey node drain %s`", c.ID, wanted, c.ID), nil
+	switch assigned := s.cluster.assignedShards(c.ID); {
+	case assigned > 0:
+		return covey.Errorf(covey.Denied, "node %s still has %d shards assigned; move them first with `covey node drain %s`", c.ID, assigned, c.ID), nil
 	case len(s.cluster.members) == 1:
-		return covey.Errorf(covey.Denied, "node %s is the only one", c.ID), nil
+		return covey.Errorf(covey.Denied, "node %s is the only node in the cluster", c.ID), nil
 	case c.ReplacedBy == c.ID:
 		return covey.Errorf(covey.Invalid, "node %s cannot replace itself", c.ID), nil
 	case c.ReplacedBy != 0:
@@ -183,48 +183,48 @@ func (s *State) removeNode(c RemoveNode) (any, error) {
 }
 
 func (s *State) setShardMap(c SetShardMap) (any, error) {
-	is := s.cluster
-	if c.Expected != is.epoch {
-		return covey.Errorf(covey.Conflict, "the shard map has epoch %d, not %d: it was changed meanwhile", is.epoch, c.Expected), nil
+	current := s.cluster
+	if c.Expected != current.epoch {
+		return covey.Errorf(covey.Conflict, "the shard map has epoch %d, not %d: it was changed concurrently", current.epoch, c.Expected), nil
 	}
-	if len(c.Changes) == 0 || is.epoch == 0 && len(c.Changes) != int(s.meta.shards)+1 {
-		return covey.Errorf(covey.Invalid, "%d shards in a change of the shard map of epoch %d: the first map has all of them, each change at least one",
-			len(c.Changes), is.epoch), nil
+	if len(c.Changes) == 0 || current.epoch == 0 && len(c.Changes) != int(s.meta.shards)+1 {
+		return covey.Errorf(covey.Invalid, "invalid shard map change with %d shards at epoch %d: the first map must list all shards, and later changes at least one",
+			len(c.Changes), current.epoch), nil
 	}
 	order := slices.Sorted(maps.Keys(c.Changes))
 	for _, id := range order {
-		if err := is.checkVoters(id, c.Changes[id], s.meta.shards); err != nil {
+		if err := current.checkVoters(id, c.Changes[id], s.meta.shards); err != nil {
 			return err, nil
 		}
 	}
 	for _, id := range order {
-		if err := s.db.exec("REPLACE INTO shard VALUES (?, ?, ?)", int64(id), int64(is.epoch+1), formatVoters(c.Changes[id])); err != nil {
+		if err := s.db.exec("REPLACE INTO shard VALUES (?, ?, ?)", int64(id), int64(current.epoch+1), formatVoters(c.Changes[id])); err != nil {
 			return nil, err
 		}
 	}
-	next := *is
-	next.shards = maps.Clone(is.shards)
+	next := *current
+	next.shards = maps.Clone(current.shards)
 	maps.Copy(next.shards, c.Changes)
 	next.epoch++
-	s.showCluster(&next, MapChanged)
+	s.publishCluster(&next, MapChanged)
 	return next.epoch, nil
 }
 
-// checkVoters returns why voters cannot be those of a shard, of which there are so
-// many.
+// checkVoters validates the voters of shard id in a cluster with the given number of mailbox
+// shards.
 func (c *cluster) checkVoters(id covey.ShardID, voters []covey.NodeID, shards uint32) error {
 	if shards == 0 || uint32(id) > shards {
-		return covey.Errorf(covey.NotFound, "there is no shard %d", id)
+		return covey.Errorf(covey.NotFound, "unknown shard %d", id)
 	}
 	if len(voters) == 0 {
-		return covey.Errorf(covey.Invalid, "shard %d has to have a voter", id)
+		return covey.Errorf(covey.Invalid, "shard %d must have at least one voter", id)
 	}
 	for i, v := range voters {
 		if _, err := c.member(v); err != nil {
 			return fmt.Errorf("voters of shard %d: %w", id, err)
 		}
 		if slices.Contains(voters[:i], v) {
-			return covey.Errorf(covey.Invalid, "voters of shard %d: node %s is there twice", id, v)
+			return covey.Errorf(covey.Invalid, "voters of shard %d: node %s is listed twice", id, v)
 		}
 	}
 	return nil
@@ -232,15 +232,15 @@ func (c *cluster) checkVoters(id covey.ShardID, voters []covey.NodeID, shards ui
 
 func (s *State) setLevel(c SetLevel) any {
 	if c.Level < s.meta.level {
-		return covey.Errorf(covey.Denied, "the cluster has level %d and cannot go back to %d", s.meta.level, c.Level)
+		return covey.Errorf(covey.Denied, "cannot lower the cluster level from %d to %d", s.meta.level, c.Level)
 	}
 	for _, n := range s.cluster.members {
 		if n.Level < c.Level {
-			return tooOld(n.ID, n.Level, c.Level)
+			return errNodeTooOld(n.ID, n.Level, c.Level)
 		}
 	}
 	if c.Level > s.meta.level {
-		s.change(func(m *meta) { m.level = c.Level })
+		s.updateMeta(func(m *meta) { m.level = c.Level })
 		s.changed |= SettingsChanged
 	}
 	return nil
@@ -249,16 +249,16 @@ func (s *State) setLevel(c SetLevel) any {
 func (s *State) found(c Found) (any, error) {
 	switch {
 	case s.meta.shards != 0:
-		return covey.Errorf(covey.Exists, "the directory belongs to cluster %s already", s.meta.cluster), nil
+		return covey.Errorf(covey.Exists, "the directory already belongs to cluster %s", s.meta.cluster), nil
 	case c.First != nil && c.First.Level < s.meta.level:
-		return tooOld(c.First.ID, c.First.Level, s.meta.level), nil
+		return errNodeTooOld(c.First.ID, c.First.Level, s.meta.level), nil
 	}
-	s.change(func(m *meta) { m.cluster, m.shards = c.Cluster, c.Shards })
+	s.updateMeta(func(m *meta) { m.cluster, m.shards = c.Cluster, c.Shards })
 	s.changed |= SettingsChanged
 	if c.First == nil {
 		return nil, nil
 	}
-	s.change(func(m *meta) { m.level = c.First.Level })
+	s.updateMeta(func(m *meta) { m.level = c.First.Level })
 	first := SetShardMap{Changes: make(map[covey.ShardID][]covey.NodeID)}
 	for id := range covey.ShardID(c.Shards) + 1 {
 		first.Changes[id] = []covey.NodeID{c.First.ID}
@@ -268,8 +268,8 @@ func (s *State) found(c Found) (any, error) {
 		func() (any, error) { return s.setShardMap(first) },
 	} {
 		result, err := step()
-		if refused, ok := result.(error); ok { // nothing can be in the way
-			err = fmt.Errorf("found a cluster: %w", refused)
+		if rejection, ok := result.(error); ok { // cannot happen in a new cluster
+			err = fmt.Errorf("create cluster: %w", rejection)
 		}
 		if err != nil {
 			return nil, err
@@ -278,7 +278,7 @@ func (s *State) found(c Found) (any, error) {
 	return nil, nil
 }
 
-func (c SetSettings) change(m *meta) {
+func (c SetSettings) applyTo(m *meta) {
 	if c.Quota != nil {
 		m.quota = max(*c.Quota, 0)
 	}

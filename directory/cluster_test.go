@@ -73,12 +73,12 @@ func TestNodesJoin(t *testing.T) {
 		{"join", s.AddNode(ctx, 3, keyOf(3), infoOf(3)), nil, ""},
 		{"join before the others in order", s.AddNode(ctx, 2, keyOf(2), directory.NodeInfo{Level: directory.Level}), nil, ""},
 		{"join again from elsewhere", s.AddNode(ctx, 3, keyOf(3), moved), nil, ""},
-		{"another key", s.AddNode(ctx, 3, keyOf(4), infoOf(3)), covey.Denied, "with another key"},
-		{"no id", s.AddNode(ctx, 0, keyOf(4), infoOf(4)), covey.Invalid, "node id 0"},
-		{"no key", s.AddNode(ctx, 4, nil, infoOf(4)), covey.Invalid, "key of 0 octets"},
+		{"another key", s.AddNode(ctx, 3, keyOf(4), infoOf(3)), covey.Denied, "with a different key"},
+		{"no id", s.AddNode(ctx, 0, keyOf(4), infoOf(4)), covey.Invalid, "node ID must not be 0"},
+		{"no key", s.AddNode(ctx, 4, nil, infoOf(4)), covey.Invalid, "key of 0 bytes"},
 		{"no level", s.AddNode(ctx, 4, keyOf(4), directory.NodeInfo{}), covey.Invalid, "level"},
-		{"update of a stranger", s.UpdateNode(ctx, 4, infoOf(4)), covey.NotFound, "there is no node 0000000000000004"},
-		{"update without an id", s.UpdateNode(ctx, 0, infoOf(4)), covey.Invalid, "node id 0"},
+		{"update of a stranger", s.UpdateNode(ctx, 4, infoOf(4)), covey.NotFound, "unknown node 0000000000000004"},
+		{"update without an id", s.UpdateNode(ctx, 0, infoOf(4)), covey.Invalid, "node ID must not be 0"},
 		{"update with nonsense", s.UpdateNode(ctx, 3, directory.NodeInfo{Zone: "rack 1", Level: directory.Level}), covey.Invalid, "zone"},
 	})
 	clear(s.Nodes()) // the list is the caller's
@@ -121,8 +121,8 @@ func TestStampsOfDisks(t *testing.T) {
 		{"a twin's first", s.StampNode(ctx, 2, stamp(1, 5)), covey.Denied, "older than"},
 		{"some later", s.StampNode(ctx, 2, stamp(7, 9)), nil, ""},
 		{"an older one", s.StampNode(ctx, 2, stamp(1, 1<<63)), covey.Denied, "covey node replace 0000000000000002 NEW"},
-		{"of a stranger", s.StampNode(ctx, 5, stamp(1, 1)), covey.NotFound, "no node"},
-		{"of no node", s.StampNode(ctx, 0, stamp(1, 1)), covey.Invalid, "node id 0"},
+		{"of a stranger", s.StampNode(ctx, 5, stamp(1, 1)), covey.NotFound, "unknown node"},
+		{"of no node", s.StampNode(ctx, 0, stamp(1, 1)), covey.Invalid, "node ID must not be 0"},
 		{"update", s.UpdateNode(ctx, 2, moved), nil, ""},
 		{"join again", s.AddNode(ctx, 2, keyOf(2), infoOf(2)), nil, ""},
 		{"the disk as it was", s.CheckDisk(2, stamp(7, 9)), nil, ""},
@@ -143,14 +143,14 @@ func TestNodeInfoIsChecked(t *testing.T) {
 		info directory.NodeInfo
 		says string
 	}{
-		{directory.NodeInfo{Peer: "192.0.2.1"}, "want host:port"},
-		{directory.NodeInfo{Peer: ":7947"}, "want host:port"},
-		{directory.NodeInfo{Peer: "192.0.2.1:0"}, "want host:port"},
-		{directory.NodeInfo{Peer: "192.0.2.1:70000"}, "want host:port"},
+		{directory.NodeInfo{Peer: "192.0.2.1"}, "must be a host:port"},
+		{directory.NodeInfo{Peer: ":7947"}, "must be a host:port"},
+		{directory.NodeInfo{Peer: "192.0.2.1:0"}, "must be a host:port"},
+		{directory.NodeInfo{Peer: "192.0.2.1:70000"}, "must be a host:port"},
 		{directory.NodeInfo{Gossip: "a host:1"}, "bad character"},
 		{directory.NodeInfo{Gossip: strings.Repeat("a.", 150) + "a:1"}, "gossip address"},
 		{directory.NodeInfo{Zone: strings.Repeat("z", 65)}, "longer than 64"},
-		{directory.NodeInfo{Zone: "zürich"}, "want letters"},
+		{directory.NodeInfo{Zone: "zürich"}, "only letters"},
 		{directory.NodeInfo{Version: strings.Repeat("1", 65)}, "longer than 64"},
 		{directory.NodeInfo{Version: "1\n"}, "printable"},
 	} {
@@ -231,13 +231,13 @@ func TestShardMap(t *testing.T) {
 		{"old epoch", set(0, changes{1: {2}}), covey.Conflict, "has epoch 1, not 0"},
 		{"future epoch", set(2, changes{1: {2}}), covey.Conflict, "has epoch 1, not 2"},
 		{"nothing", set(1, nil), covey.Invalid, "at least one"},
-		{"no voter", set(1, changes{1: {}}), covey.Invalid, "has to have a voter"},
+		{"no voter", set(1, changes{1: {}}), covey.Invalid, "must have at least one voter"},
 		{"too many voters", set(1, changes{1: make([]covey.NodeID, directory.MaxVoters+1)}), covey.Invalid, "8 voters"},
-		{"voter 0", set(1, changes{1: {2, 0}}), covey.Invalid, "node id 0"},
+		{"voter 0", set(1, changes{1: {2, 0}}), covey.Invalid, "node ID must not be 0"},
 		{"voter twice", set(1, changes{1: {2, 3, 2}}), covey.Invalid, "twice"},
 		{"stranger", set(1, changes{1: {9}}), covey.NotFound, "0000000000000009"},
 		{"removed node", set(1, changes{0: {1}, 1: {4}}), covey.Denied, "was removed"},
-		{"no such shard", set(1, changes{1: {2}, directorytest.Shards + 1: {2}}), covey.NotFound, "no shard 5"},
+		{"no such shard", set(1, changes{1: {2}, directorytest.Shards + 1: {2}}), covey.NotFound, "unknown shard 5"},
 		{"shard out of range", set(1, changes{directory.MaxShards + 1: {2}}), covey.Invalid, "shard 65537"},
 	})
 	if now, epoch := s.ShardMap(); epoch != 1 || !cmp.Equal(now, before) {
@@ -270,7 +270,7 @@ func TestFoundWithoutANode(t *testing.T) {
 	defer state.Close()
 	ctx := t.Context()
 	checkSteps(t, []step{
-		{"join before Found", s.AddNode(ctx, 1, keyOf(1), infoOf(1)), covey.Unavailable, "not founded"},
+		{"join before Found", s.AddNode(ctx, 1, keyOf(1), infoOf(1)), covey.Unavailable, "not been initialized"},
 		{"Found by nobody", s.Found(ctx, directory.Found{Shards: 2, First: &directory.AddNode{ID: 1}}), covey.Invalid, "key"},
 		{"Found", s.Found(ctx, directory.Found{Cluster: covey.ClusterID{1}, Shards: 2}), nil, ""},
 		{"level", s.RaiseLevel(ctx), nil, ""},
@@ -282,8 +282,8 @@ func TestFoundWithoutANode(t *testing.T) {
 	only := []covey.NodeID{1}
 	_, err := s.SetShardMap(ctx, 0, map[covey.ShardID][]covey.NodeID{0: only, 2: only})
 	checkSteps(t, []step{
-		{"part of a map", err, covey.Invalid, "has all of them"},
-		{"remove the only node", s.RemoveNode(ctx, 1, 0), covey.Denied, "the only one"},
+		{"part of a map", err, covey.Invalid, "must list all shards"},
+		{"remove the only node", s.RemoveNode(ctx, 1, 0), covey.Denied, "the only node"},
 	})
 	if epoch, err := s.SetShardMap(ctx, 0, map[covey.ShardID][]covey.NodeID{0: only, 1: only, 2: only}); err != nil || epoch != 1 {
 		t.Errorf("the first map: epoch %d, %v", epoch, err)
@@ -351,7 +351,7 @@ func TestLevelRisesWithTheLastMember(t *testing.T) {
 	}
 	raise(2) // as it was founded
 	checkSteps(t, []step{
-		{"older program joins", s.AddNode(ctx, 2, keyOf(2), at(1)), covey.Denied, "needs 2: install a newer one"},
+		{"older program joins", s.AddNode(ctx, 2, keyOf(2), at(1)), covey.Denied, "level 2 is required; upgrade Covey"},
 		{"newer program joins", s.AddNode(ctx, 2, keyOf(2), at(5)), nil, ""},
 	})
 	raise(2) // there is still node 1
@@ -360,8 +360,8 @@ func TestLevelRisesWithTheLastMember(t *testing.T) {
 	}
 	raise(4)
 	checkSteps(t, []step{
-		{"back to an older program", s.UpdateNode(ctx, 1, at(3)), covey.Denied, "needs 4"},
-		{"join again with an older program", s.AddNode(ctx, 2, keyOf(2), at(3)), covey.Denied, "needs 4"},
+		{"back to an older program", s.UpdateNode(ctx, 1, at(3)), covey.Denied, "level 4 is required"},
+		{"join again with an older program", s.AddNode(ctx, 2, keyOf(2), at(3)), covey.Denied, "level 4 is required"},
 	})
 	raise(4)
 }
@@ -377,9 +377,9 @@ func TestSettingsOfReplication(t *testing.T) {
 	checkSteps(t, []step{
 		{"replicas", set(directory.SetSettings{Replicas: new(1)}), nil, ""},
 		{"rebuild after", set(directory.SetSettings{RebuildAfter: new(1500 * time.Millisecond)}), nil, ""},
-		{"two replicas", set(directory.SetSettings{Replicas: new(2)}), covey.Invalid, "want 1, 3 or 5"},
-		{"rebuild at once", set(directory.SetSettings{RebuildAfter: new(time.Duration(0))}), covey.Invalid, "want 1s to"},
-		{"never rebuild", set(directory.SetSettings{RebuildAfter: new(directory.MaxRebuildAfter + 1)}), covey.Invalid, "want 1s to"},
+		{"two replicas", set(directory.SetSettings{Replicas: new(2)}), covey.Invalid, "must be 1, 3 or 5"},
+		{"rebuild at once", set(directory.SetSettings{RebuildAfter: new(time.Duration(0))}), covey.Invalid, "must be between 1s and"},
+		{"never rebuild", set(directory.SetSettings{RebuildAfter: new(directory.MaxRebuildAfter + 1)}), covey.Invalid, "must be between 1s and"},
 		{"negative quota", set(directory.SetSettings{Quota: new(int64(-1))}), covey.Invalid, "negative"},
 	})
 	want = directory.Settings{Replicas: 1, RebuildAfter: time.Second}

@@ -7,86 +7,86 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Limits of commands. Decode refuses what is beyond them.
+// Limits on commands. Decode rejects commands that exceed them.
 const (
 	MaxBatch   = 1000 // accounts in one AddAccounts
-	MaxTargets = 100  // of one alias
+	MaxTargets = 100  // per alias
 	MaxDomains = 100_000
 	MaxShards  = 1 << 16
 )
 
-// A Command changes the directory. Its effect depends on the directory and the
-// command alone; the time, and everything random, comes in its fields. Addresses
-// in commands are folded (covey.Address.Key).
+// A Command changes the directory. Its effect depends only on the directory's state and the
+// command, so times and random values are passed in its fields. Addresses in commands are
+// case-folded (covey.Address.Key).
 //
-// The result of a command is an error or, where its comment names one, a value.
+// The result of a command is nil, an error, or the value described in its documentation.
 type Command interface {
-	command() // closes the set
+	command() // restricts implementations to this package
 }
 
-// Found makes a new cluster: the first command of a directory's life. Exists if
-// there was one before. First becomes its only node, and the one voter that is
-// wanted for every shard; nil leaves the node list and the shard map empty, as in
-// logs from before there were any.
+// Found creates a new cluster and is the first command in a directory's log. It fails with Exists
+// if the cluster already exists. First becomes the only node and the sole desired voter of every
+// shard. If First is nil, as in logs that predate multi-node clusters, the node list and shard map
+// stay empty.
 type Found struct {
 	Cluster covey.ClusterID
-	Shards  uint32 // mailbox shards 1 … Shards, for good
+	Shards  uint32 // mailbox shards are numbered 1 to Shards; cannot be changed later
 	First   *AddNode
 }
 
-// AddDomain makes a domain local.
+// AddDomain adds a local domain.
 type AddDomain struct {
 	Name string
 	Time time.Time
 }
 
-// RemoveDomain ends that. Denied while it has accounts or aliases.
+// RemoveDomain removes a local domain. It fails with Denied if the domain has accounts or aliases.
 type RemoveDomain struct {
 	Name string
 }
 
-// AddAccounts makes accounts, each by itself. The result is []AddResult, one for
-// each of Accounts.
+// AddAccounts creates accounts, each of which succeeds or fails independently. The result is a
+// []AddResult with one element per account.
 type AddAccounts struct {
 	Accounts []NewAccount
-	Update   bool // an account that exists gets the hash and verifier; otherwise Exists
+	Update   bool // update the password of an existing account instead of failing with Exists
 	Time     time.Time
 }
 
-// A NewAccount is what is known of an account before it has an id.
+// A NewAccount describes an account that has no ID yet.
 type NewAccount struct {
 	Address  covey.Address
-	Hash     string // as package password writes it; empty: nobody can log in
-	Verifier string // SCRAM, as package password writes it; empty: none yet
-	Quota    int64  // bytes; 0 none, DefaultQuota that of the settings
+	Hash     string // in the format of package password; if empty, no one can log in
+	Verifier string // SCRAM verifier in the format of package password; may be empty
+	Quota    int64  // in bytes; 0 for unlimited, or DefaultQuota
 }
 
-// DefaultQuota as an account's quota takes over what the settings say when the
-// account is made.
+// DefaultQuota, used as an account's quota, selects the value of Settings.Quota at the time the
+// account is created.
 const DefaultQuota = -1
 
-// RemoveAccount removes an account. What it held on its shard stays until the
-// caller has dropped it and said so with Dropped; until then it is among
-// Service.Drops. The result is a Drop.
+// RemoveAccount removes an account, and its result is a Drop. The account is listed by
+// Service.Drops until the caller has deleted its data from the shard and confirmed that with
+// Dropped.
 type RemoveAccount struct {
 	Address covey.Address
 	Time    time.Time
 }
 
-// Dropped forgets a removed account.
+// Dropped records that a removed account's data has been deleted.
 type Dropped struct {
 	Account covey.AccountID
 }
 
-// SetAccount changes the fields that are not nil.
+// SetAccount changes the account attributes whose fields are not nil.
 type SetAccount struct {
 	Address  covey.Address
 	Quota    *int64
 	Disabled *bool
 }
 
-// SetPassword replaces hash and verifier. With Was, only if the hash is still
-// that, else Conflict.
+// SetPassword replaces an account's hash and verifier. If Was is set, it must equal the current
+// hash, or the command fails with Conflict.
 type SetPassword struct {
 	Account  covey.AccountID
 	Hash     string
@@ -94,20 +94,19 @@ type SetPassword struct {
 	Was      string
 }
 
-// SetAlias makes or replaces an alias, as Mode says.
+// SetAlias creates or replaces an alias, depending on Mode.
 type SetAlias struct {
-	Address covey.Address // empty local part: the domain's catch-all
+	Address covey.Address // an empty local part denotes the domain's catch-all
 	Targets []covey.Address
 	Mode    AliasMode
 }
 
-// An AliasMode says what SetAlias does with an alias that exists or does not. The
-// numbers are stored.
+// An AliasMode specifies whether SetAlias creates or replaces an alias. The values are persisted.
 type AliasMode uint8
 
 const (
-	NewAlias     AliasMode = iota // Exists if it is there
-	ReplaceAlias                  // NotFound if it is not
+	NewAlias     AliasMode = iota // fails with Exists if the alias exists
+	ReplaceAlias                  // fails with NotFound if the alias does not exist
 )
 
 // RemoveAlias removes an alias.
@@ -115,18 +114,18 @@ type RemoveAlias struct {
 	Address covey.Address
 }
 
-// SetSettings changes the settings that are not nil.
+// SetSettings changes the settings whose fields are not nil.
 type SetSettings struct {
-	Quota        *int64         // of accounts made from now on
-	Postmaster   *covey.Address // zero: none
-	Replicas     *int           // wanted of each mailbox shard: 1, 3 or 5
+	Quota        *int64         // applies to accounts created from now on
+	Postmaster   *covey.Address // the zero Address clears it
+	Replicas     *int           // desired replicas per mailbox shard: 1, 3 or 5
 	RebuildAfter *time.Duration // whole seconds; see Settings
 }
 
-// AddNode makes a node a member, or changes what a member with that key says of
-// itself: a node that asks twice joins once. Denied if the id was removed or has
-// another key, or if the node's level is below the cluster's; Limit if there are
-// too many.
+// AddNode adds a node to the cluster. If the node is already a member with the same key, it updates
+// the node's info instead, so joining is idempotent. It fails with Denied if the ID was removed or
+// has a different key, or if the node's level is below the cluster level. It fails with Limit if
+// there are too many nodes.
 type AddNode struct {
 	ID  covey.NodeID
 	Key ed25519.PublicKey
@@ -134,15 +133,15 @@ type AddNode struct {
 	Time time.Time
 }
 
-// UpdateNode replaces what a member says of itself. Denied as with AddNode.
+// UpdateNode replaces a member's NodeInfo. It fails with Denied in the same cases as AddNode.
 type UpdateNode struct {
 	ID covey.NodeID
 	NodeInfo
 	Time time.Time
 }
 
-// SetNodeState makes a member Active or Draining. Conflict if it is neither State
-// already nor Expected.
+// SetNodeState marks a member as Active or Draining. It fails with Conflict if the current state is
+// neither State nor Expected.
 type SetNodeState struct {
 	ID       covey.NodeID
 	State    NodeState
@@ -150,116 +149,116 @@ type SetNodeState struct {
 	Time     time.Time
 }
 
-// RemoveNode ends a membership for good; ReplacedBy, unless 0, is a member that
-// takes the node's place. Denied while the shard map wants the node, and of the
-// last member. Nothing happens if it was removed with that successor already.
+// RemoveNode permanently removes a member. ReplacedBy, if not 0, is the member that replaces it.
+// The command fails with Denied if the shard map still assigns shards to the node or if it is the
+// last member. It has no effect if the node was already removed with the same replacement.
 type RemoveNode struct {
 	ID         covey.NodeID
 	ReplacedBy covey.NodeID
 	Time       time.Time
 }
 
-// SetShardMap changes the wanted voters of the shards that Changes names, and
-// raises the map's epoch by one. Conflict if that is not Expected. The first map,
-// of epoch 1, names every shard and group 0. Voters are members, at least one and
-// each once. The result is the new epoch, a uint64.
+// SetShardMap sets the desired voters of the shards in Changes and increments the map's epoch. It
+// fails with Conflict if the current epoch is not Expected. The first map (epoch 1) must include
+// every shard and group 0. Each shard needs at least one voter, and its voters must be distinct
+// members. The result is the new epoch, as a uint64.
 type SetShardMap struct {
 	Expected uint64
 	Changes  map[covey.ShardID][]covey.NodeID
 }
 
-// SetLevel raises the cluster's level. Denied if a member has less, or if that is
-// below what it is.
+// SetLevel raises the cluster level. It fails with Denied if Level is above the level of any member
+// or below the current cluster level.
 type SetLevel struct {
 	Level uint32
 }
 
-// StampNode takes down the stamp that a member's disk has now. Denied if it does not
-// follow the one on record.
+// StampNode records the current stamp of a member's disk. It fails with Denied if the stamp does
+// not follow the recorded one.
 type StampNode struct {
 	ID    covey.NodeID
 	Stamp covey.DiskStamp
 }
 
-// AddKey gives a domain another key. Exists if it has one of that name, Limit if it has
-// too many. Later keys sign later: see Key.
+// AddKey adds a DKIM key to a domain. It fails with Exists if the selector is in use, and with
+// Limit if the domain has too many keys. See Key for which key signs when.
 type AddKey struct {
 	Key
-	Sealed []byte // the private half
-	Only   bool   // Exists if the domain has any key
+	Sealed []byte // the encrypted private key
+	Only   bool   // fail with Exists if the domain already has any key
 }
 
-// SealKeys replaces the private halves of keys by the same, sealed with another of the
-// cluster's secrets. Those that are not there any more, or not as they were, stay as they
-// are.
+// SealKeys re-encrypts private keys with a different cluster secret. Keys that have since been
+// removed or changed are skipped.
 type SealKeys struct {
-	Secret string // its fingerprint
+	Secret string // fingerprint of the new secret
 	Keys   []Resealed
 }
 
-// A Resealed is a key that is sealed anew.
+// A Resealed holds the old (Was) and new (Sealed) encryption of a private key.
 type Resealed struct {
 	Domain, Selector string
 	Was, Sealed      []byte
 }
 
-// StartKey has a key sign from another time on.
+// StartKey changes the time at which a key starts signing.
 type StartKey struct {
 	Domain, Selector string
 	Signs            time.Time
 }
 
-// RemoveKey forgets a key.
+// RemoveKey deletes a DKIM key.
 type RemoveKey struct {
 	Domain, Selector string
 }
 
-// SetText replaces a text of the cluster's configuration, an empty one by what holds
-// without.
+// SetText sets a named value in the cluster-wide configuration. An empty value restores the
+// default.
 type SetText struct {
 	Name, Value string
 }
 
-// SetInfo changes what is known of whoever has an account: fields with a value are set, those
-// without one go. Limit if there would be too many.
+// SetInfo changes an account's profile. Fields with a value are set, and fields with an empty value
+// are deleted. It fails with Limit if there would be too many fields.
 type SetInfo struct {
 	Address covey.Address
 	Fields  []Field
 }
 
-// EndLogons ends the log-ins to an account, as another password does.
+// EndLogons ends all sessions of an account, as a password change does.
 type EndLogons struct {
 	Address covey.Address
 }
 
-// SetAuthenticator makes or changes an authenticator of an account; one without a Value is
-// removed. Conflict if its value is not Was, which is empty for one that is not there. Limit if
-// there would be too many.
+// SetAuthenticator creates or changes an account's authenticator, or removes it if Value is empty.
+// It fails with Conflict unless the current value equals Was, which must be empty for a new
+// authenticator. It fails with Limit if there would be too many.
 type SetAuthenticator struct {
 	Account covey.AccountID
 	Authenticator
 	Was []byte
-	End bool // ends the log-ins to the account, as another password does
+	End bool // also end the account's sessions, as a password change does
 }
 
-// SyncAccount makes an account of outside, or gives it what it has there now, also if it was
-// withdrawn. Exists if `covey` has made what is under the address; Conflict if the hash is not
-// Was.
+// SyncAccount creates or updates an account from an external source, reactivating it if it was
+// withdrawn. It fails with Exists if the address is managed by Covey, and with Conflict if the
+// current hash is not Was.
 type SyncAccount struct {
-	NewAccount // with DefaultQuota, an account that is there keeps its quota
+	NewAccount // DefaultQuota leaves an existing account's quota unchanged
 	Disabled   bool
 	Was        string
 	Time       time.Time
 }
 
-// SyncAlias does so for an alias. Exists also if there is an account of outside: it has mail.
+// SyncAlias creates or updates an alias from an external source. It fails with Exists if the
+// address is managed by Covey, or belongs to an external account, which may have mail.
 type SyncAlias struct {
-	Address covey.Address // empty local part: the domain's catch-all
+	Address covey.Address // an empty local part denotes the domain's catch-all
 	Targets []covey.Address
 }
 
-// Withdraw removes an alias of outside, and marks an account of outside as gone there. What
-// `covey` has made stays as it is.
+// Withdraw removes an external alias, or marks an external account as deleted from its source.
+// Addresses managed by Covey are not affected.
 type Withdraw struct {
 	Address covey.Address
 }
@@ -295,23 +294,23 @@ func (Withdraw) command()      {}
 
 func (SetAuthenticator) command() {}
 
-// An AddResult is what became of one account of AddAccounts.
+// An AddResult is the result for one account of AddAccounts.
 type AddResult struct {
-	Account covey.AccountID // 0 if Err
+	Account covey.AccountID // 0 if Err is set
 	Outcome Outcome
 	Err     error
 }
 
-// An Outcome says what adding an account did.
+// An Outcome describes the effect of adding an account.
 type Outcome uint8
 
 const (
 	Added     Outcome = iota
-	Updated           // it was there and has the new password
-	Unchanged         // it was there with this very hash
+	Updated           // the account existed, and its password was changed
+	Unchanged         // the account existed with the same hash
 )
 
-// A Drop is an account that is removed from the directory and not yet from its
+// A Drop is an account that has been removed from the directory but whose data is still in its
 // shard.
 type Drop struct {
 	Account covey.AccountID

@@ -15,13 +15,14 @@ import (
 	"github.com/covey-mail/covey/internal/sqlitefile"
 )
 
-// firstFormat is the format of the first release, which schema makes in an empty file.
-// SQLite's user_version says which format a file has.
+// firstFormat is the database format of the first release, as created by schema. A file's format is
+// stored in SQLite's user_version.
 const firstFormat = 5
 
-// steps upgrade older files: each makes the next format of the one before, the first one
-// format firstFormat+1. They run on files of users: add steps, never change one.
-var steps = [...]string{`
+// migrations upgrades older files one format at a time, starting with firstFormat to firstFormat+1.
+// These scripts run on existing installations, so append new ones and never change an existing one.
+// As in schema, that includes the SQL comments.
+var migrations = [...]string{`
 CREATE TABLE dkim (                 -- keys that sign mail
 	domain INTEGER NOT NULL,
 	selector TEXT NOT NULL,
@@ -55,16 +56,16 @@ CREATE TABLE authenticator (        -- what else than its password an account is
 ) WITHOUT ROWID;
 `}
 
-// format is what this program writes.
-const format = firstFormat + len(steps)
+// format is the database format that this version writes.
+const format = firstFormat + len(migrations)
 
-// schema makes the tables of firstFormat. A node that gets a copy of the directory
-// compares the text of each table with its own, also a node of the first release: so no
-// character of it may change.
+// schema creates the tables of firstFormat. A node that receives a snapshot of the directory,
+// including a node of the first release, compares each table's SQL text with its own. No character
+// may therefore change, not even in the SQL comments.
 //
-// meta is one row, written with every commit: rebuild_after is in seconds, hash is that of
-// State.Hash. The stamp of a node is that of its disk, see covey.DiskStamp. Ids are given
-// out by the state machine, never by SQLite.
+// meta has a single row, which is written at every commit. Its rebuild_after is in seconds, and its
+// hash is that of State.Hash. A node's stamp is a covey.DiskStamp. IDs are assigned by the state
+// machine, never by SQLite.
 const schema = `
 CREATE TABLE meta (
 	id INTEGER PRIMARY KEY CHECK (id = 1),
@@ -140,28 +141,27 @@ CREATE TABLE installed (
 );
 `
 
-// Bounds of the write-ahead log, in bytes, at which a commit makes a checkpoint
-// that nobody asked for; the second one while a copy reads the database file,
-// which is given up then.
+// WAL sizes, in bytes, above which a commit triggers a checkpoint. The second applies while a
+// snapshot is copying the database file, and reaching it aborts that copy.
 const (
-	logLimit        = 4 << 20
-	logLimitCopying = 64 << 20
+	walLimit        = 4 << 20
+	walLimitCopying = 64 << 20
 )
 
-// A database is an SQLite connection with prepared statements. One goroutine at
-// a time may use it.
+// A database is an SQLite connection with prepared statements. It is not safe for concurrent use.
 type database struct {
 	conn   *sqlite.Conn
-	source *snapshot.Source // of copies
+	source *snapshot.Source // for snapshots
 
 	cacheBytes int64
 
-	// unsynced: the log may not be on the disk, whatever another fsync of it says.
+	// unsynced is set after an I/O error. The WAL may then not be on disk, even if a later fsync
+	// succeeds.
 	unsynced bool
 }
 
-// openDatabase opens or makes the file, readable by its owner alone, and takes it
-// for this process.
+// openDatabase opens or creates the file, readable only by its owner, and locks it for this
+// process.
 func openDatabase(cfg Config) (*database, error) {
 	if err := sqlitefile.Create(cfg.FS, cfg.Path); err != nil {
 		return nil, err
@@ -171,9 +171,9 @@ func openDatabase(cfg Config) (*database, error) {
 		return nil, err
 	}
 	db := &database{conn: conn, source: snapshot.NewSource(cfg.FS, cfg.Path), cacheBytes: cmp.Or(cfg.CacheBytes, 16<<20)}
-	made, err := db.prepare()
-	if err == nil && made {
-		err = cfg.FS.SyncDir(filepath.Dir(cfg.Path)) // the file's name, or a checkpoint would not count
+	changed, err := db.prepare()
+	if err == nil && changed {
+		err = cfg.FS.SyncDir(filepath.Dir(cfg.Path)) // a checkpoint is not durable until the file name is
 	}
 	if err != nil {
 		conn.Close()
@@ -182,23 +182,23 @@ func openDatabase(cfg Config) (*database, error) {
 	return db, nil
 }
 
-// close releases the connection. A copy that is not whole comes to nothing. After an
-// error of the disk nothing is written.
+// close aborts any incomplete snapshot copy and closes the connection. After an I/O error it writes
+// nothing to disk.
 func (db *database) close() error {
-	db.source.Stop() // SQLite makes a checkpoint when it closes
-	shut := db.conn.Close
+	db.source.Stop() // SQLite checkpoints on close
+	closeConn := db.conn.Close
 	if db.unsynced {
-		shut = func() error { return sqlitefile.Abandon(db.conn) }
+		closeConn = func() error { return sqlitefile.Abandon(db.conn) }
 	}
-	err := shut()
+	err := closeConn()
 	db.source.Close()
 	return err
 }
 
-// prepare makes the connection safe against a hostile file, and the tables what
-// they are now. It reports whether it made any.
-func (db *database) prepare() (made bool, err error) {
-	db.conn.SetBusyTimeout(0) // and no SetDefensive: see storage
+// prepare hardens the connection against a malicious file and creates or upgrades the tables. It
+// reports whether it changed the schema.
+func (db *database) prepare() (changed bool, err error) {
+	db.conn.SetBusyTimeout(0) // see package storage for why SetDefensive is not used
 	for _, pragma := range []string{
 		"PRAGMA locking_mode=EXCLUSIVE", // before the first access, so that WAL needs no shared memory
 		"PRAGMA journal_mode=WAL",
@@ -206,7 +206,7 @@ func (db *database) prepare() (made bool, err error) {
 		fmt.Sprintf("PRAGMA cache_size=-%d", db.cacheBytes>>10),
 		"PRAGMA trusted_schema=OFF",
 		"PRAGMA cell_size_check=ON",
-		"PRAGMA wal_autocheckpoint=0", // boundLog knows when not to
+		"PRAGMA wal_autocheckpoint=0", // limitWAL decides when a checkpoint is safe
 	} {
 		if err := sqlitex.ExecuteTransient(db.conn, pragma, nil); err != nil {
 			return false, fmt.Errorf("%s: %w", pragma, err)
@@ -220,30 +220,30 @@ func (db *database) prepare() (made bool, err error) {
 	if err != nil || found == int64(format) {
 		return false, err
 	}
-	if err := db.upgrade(found, steps[:]); err != nil {
+	if err := db.upgrade(found, migrations[:]); err != nil {
 		return false, err
 	}
 	return true, db.checkpoint()
 }
 
-// upgrade makes the newest format of an older one, or of an empty file, in one
-// transaction: after a crash the file has the old format or the new one.
-func (db *database) upgrade(found int64, steps []string) error {
-	newest := int64(firstFormat + len(steps))
+// upgrade migrates an older or empty database to the newest format. It uses one transaction, so a
+// crash leaves either the old or the new format.
+func (db *database) upgrade(found int64, scripts []string) error {
+	newest := int64(firstFormat + len(scripts))
 	var script string
 	switch {
 	case found == 0:
-		script = schema + strings.Join(steps, "")
+		script = schema + strings.Join(scripts, "")
 	case found < 0 || found > newest:
-		return fmt.Errorf("format %d, this program knows %d", found, newest)
+		return fmt.Errorf("format %d is too new: this version of Covey supports up to %d", found, newest)
 	case found < firstFormat:
-		return fmt.Errorf("format %d is older than the first release of Covey, which has %d: this program cannot read it", found, firstFormat)
+		return fmt.Errorf("format %d is not supported: it predates the first release of Covey, which used format %d", found, firstFormat)
 	default:
-		script = strings.Join(steps[found-firstFormat:], "")
+		script = strings.Join(scripts[found-firstFormat:], "")
 	}
 	script = fmt.Sprintf("%s PRAGMA user_version = %d;", script, newest)
 	if err := sqlitex.ExecuteScript(db.conn, script, nil); err != nil {
-		return fmt.Errorf("make format %d of format %d: %w", newest, found, err)
+		return fmt.Errorf("upgrade to format %d from format %d: %w", newest, found, err)
 	}
 	return nil
 }
@@ -253,9 +253,9 @@ func (db *database) exec(query string, args ...any) error {
 	return db.query(query, args, func(*sqlite.Stmt) error { return nil })
 }
 
-// query runs a statement and calls row for each row. Arguments are string, bool,
-// int64 and []byte. In a WHERE clause a parameter is not written bare: see the
-// statements of package storage.
+// query runs a statement and calls row for each row. Arguments may be string, bool, int64 or
+// []byte. Parameters in a WHERE clause are wrapped in an expression; the statement type in package
+// storage explains why.
 func (db *database) query(query string, args []any, row func(*sqlite.Stmt) error) error {
 	stmt, err := db.conn.Prepare(query)
 	if err != nil {
@@ -295,7 +295,7 @@ func (db *database) query(query string, args []any, row func(*sqlite.Stmt) error
 	}
 }
 
-// begin opens a transaction unless one is open.
+// begin opens a transaction unless one is already open.
 func (db *database) begin() error {
 	if !db.conn.AutocommitEnabled() {
 		return nil
@@ -303,13 +303,13 @@ func (db *database) begin() error {
 	return db.exec("BEGIN IMMEDIATE")
 }
 
-// boundLog makes a checkpoint when the write-ahead log is large. If there is no room for it,
-// that is no error, as with SQLite's own checkpoints: the next Checkpoint will report it. Any
-// other error must be returned now, since a failed sync succeeds when it is tried again.
-func (db *database) boundLog() error {
-	limit := int64(logLimit)
+// limitWAL runs a checkpoint if the WAL is large. As with SQLite's automatic checkpoints, a full
+// disk is ignored here, and the next Checkpoint reports it. Any other error must be returned now,
+// because retrying a failed sync would appear to succeed.
+func (db *database) limitWAL() error {
+	limit := int64(walLimit)
 	if db.source.Copying() {
-		limit = logLimitCopying
+		limit = walLimitCopying
 	}
 	if db.source.LogSize() <= limit {
 		return nil
@@ -321,9 +321,9 @@ func (db *database) boundLog() error {
 	return nil
 }
 
-// checkpoint moves everything committed into the database file and syncs it. As
-// this connection is the only one, nothing can stay behind in the WAL. While a
-// copy reads the file, it stays as it is, and the WAL is synced.
+// checkpoint moves all committed pages to the database file and syncs it. This is the only
+// connection, so nothing can remain in the WAL. While a snapshot is copying the database file,
+// checkpoint only syncs the WAL.
 func (db *database) checkpoint() error {
 	if db.source.Copying() {
 		err := db.source.SyncLog()

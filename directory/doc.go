@@ -1,27 +1,24 @@
-// Package directory knows the domains, accounts and aliases of a cluster, the
-// hashes of passwords, on which shard an account's mail lies, and the keys that sign
-// the mail of a domain, which it cannot open; and the cluster's nodes, with the key
-// that each is known by, and which of them each shard is wanted on. Which are alive,
-// and which hold a shard in truth, it does not know.
+// Package directory implements the replicated account directory. It stores a cluster's domains,
+// accounts, aliases and password hashes, the shard of each account, and the domains' DKIM keys,
+// which it cannot decrypt. It also stores the cluster's nodes, their public keys, and the desired
+// placement of each shard. It does not track which nodes are up or where shards actually are.
 //
-// State is the state machine of Raft group 0: an SQLite database that only
-// applied commands change. Service is what the rest of a node sees: it answers
-// from the local copy, and changes things by proposing commands. Every node holds
-// the whole directory, so that checking a recipient or a password asks no other
-// machine; and all addresses in memory as far as they fit, so that looking for a
-// recipient asks no database either.
+// State is the state machine of Raft group 0: an SQLite database that changes only by applying
+// commands. Service is the API for the rest of a node. It serves lookups from the local replica and
+// makes changes by proposing commands. Every node has the whole directory, so checking a recipient
+// or a password needs no network request. As long as all addresses fit in memory, checking a
+// recipient needs no database query either.
 //
-// Addresses are folded to lower case before they become part of a command; the
-// state machine compares octets. An alias leads to one or more addresses of local
-// domains, which may be aliases again; one with an empty local part, written
-// @domain, is the domain's catch-all. A target that does not exist any more is
-// passed over.
+// Addresses are folded to lower case before they are put in a command, and the state machine
+// compares them byte by byte. An alias expands to one or more addresses in local domains, which may
+// themselves be aliases. An alias with an empty local part, written @domain, is the domain's
+// catch-all. Targets that no longer exist are skipped.
 //
-// Accounts and aliases may come from outside, such as an SQL database, which the
-// directory does not know: Service.Sync and Service.Withdraw say what is there, and
-// Outside is asked before an address is looked up. What `covey` has made wins.
+// Accounts and aliases may also come from an external source, such as an SQL database, represented
+// by the Outside interface. The source is queried before each lookup, and updates the directory
+// through Service.Sync and Service.Withdraw. Addresses managed by Covey itself take precedence.
 //
-// Limits: 100,000 domains, 100 targets of an alias, 10 levels and 100 accounts
-// behind one address, 1,000 accounts in one command, 16 keys of a domain, 32 fields
-// of user information; 1,024 nodes at one time and 16,384 ever, 7 voters of a shard.
+// Limits: 100,000 domains; 100 targets per alias; 10 levels of aliases and 100 accounts per
+// address; 1,000 accounts per command; 16 DKIM keys per domain; 32 profile fields per account;
+// 1,024 nodes at a time and 16,384 over the life of a cluster; 7 voters per shard.
 package directory

@@ -9,22 +9,21 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// The version is the first octet of every encoded command; the second is its type.
-// Fields follow in the order of the struct, optional ones behind a boolean; times
-// are Unix seconds. A command has the lowest version that holds all of it, so that
-// what is in logs is written as it was.
+// An encoded command starts with a version byte and a type byte. The fields follow in struct order.
+// Optional fields are preceded by a boolean, and times are Unix seconds. A command uses the lowest
+// version that can represent it, so commands in existing logs keep their encoding.
 const (
 	version1 = 1
 	version2 = 2 // nodes and the shard map
-	version3 = 3 // stamps of disks
-	version4 = 4 // keys of domains
-	version5 = 5 // texts
-	version6 = 6 // user information, accounts and aliases of outside
+	version3 = 3 // disk stamps
+	version4 = 4 // DKIM keys
+	version5 = 5 // configuration texts
+	version6 = 6 // profiles, and external accounts and aliases
 	version7 = 7 // authenticators
 	version8 = 8 // reserved account IDs
 )
 
-// The types are stored in the log: do not renumber.
+// Command types. The values are stored in the log and must not be renumbered.
 const (
 	typeFound byte = iota + 1
 	typeAddDomain
@@ -37,53 +36,53 @@ const (
 	typeSetAlias
 	typeRemoveAlias
 	typeSetSettings
-	typeAddNode // this and the following: from version 2
+	typeAddNode // since version 2
 	typeUpdateNode
 	typeSetNodeState
 	typeRemoveNode
 	typeSetShardMap
 	typeSetLevel
-	typeStampNode // this and the following: from version 3
-	typeAddKey    // this and the following: from version 4
+	typeStampNode // since version 3
+	typeAddKey    // since version 4
 	typeSealKeys
 	typeStartKey
 	typeRemoveKey
-	typeSetText // from version 5
-	typeSetInfo // this and the following: from version 6
+	typeSetText // since version 5
+	typeSetInfo // since version 6
 	typeEndLogons
 	typeSyncAccount
 	typeSyncAlias
 	typeWithdraw
-	typeSetAuthenticator  // from version 7
-	typeReserveAccountIDs // from version 8
+	typeSetAuthenticator  // since version 7
+	typeReserveAccountIDs // since version 8
 )
 
-// Encode returns the form of c that travels and is logged.
+// Encode returns the form in which c is replicated and logged.
 func Encode(c Command) []byte {
 	b := []byte{versionOf(c), 0}
-	encode := encodeBody
+	encode := encodeBasicCommand
 	switch b[0] {
 	case version2:
-		encode = encodeBody2
+		encode = encodeClusterCommand
 	case version3:
-		encode = encodeBody3
+		encode = encodeStampCommand
 	case version4:
-		encode = encodeBody4
+		encode = encodeKeyCommand
 	case version5:
-		encode = encodeBody5
+		encode = encodeTextCommand
 	case version6:
-		encode = encodeBody6
+		encode = encodeAccountCommand
 	case version7:
-		encode = encodeBody7
+		encode = encodeAuthenticatorCommand
 	case version8:
-		encode = encodeBody8
+		encode = encodeReserveCommand
 	}
 	kind, b := encode(c, b)
 	b[1] = kind
 	return b
 }
 
-// versionOf returns the lowest version that holds all of c.
+// versionOf returns the lowest version that can represent c.
 func versionOf(c Command) byte {
 	switch c := c.(type) {
 	case Found:
@@ -113,8 +112,9 @@ func versionOf(c Command) byte {
 	return version2
 }
 
-// encodeBody appends the fields of version 1 to b and returns the type as well.
-func encodeBody(c Command, b []byte) (byte, []byte) {
+// encodeBasicCommand appends the fields of a version 1 command to b. It returns the command type
+// and the extended buffer, as do the encoders for later versions.
+func encodeBasicCommand(c Command, b []byte) (byte, []byte) {
 	switch c := c.(type) {
 	case Found:
 		return typeFound, wire.AppendUint(append(b, c.Cluster[:]...), uint64(c.Shards))
@@ -184,29 +184,29 @@ func appendOptional[T any](b []byte, v *T, appendValue func([]byte, T) []byte) [
 	return b
 }
 
-// Decode is the inverse of Encode. What is malformed or beyond a limit is
-// covey.Corrupt. The command keeps no reference to b.
+// Decode is the inverse of Encode. It returns covey.Corrupt if the command is malformed or exceeds
+// a limit. The result does not alias b.
 func Decode(b []byte) (Command, error) {
 	r := wire.NewReader(b)
 	v, kind := r.Byte(), r.Byte()
-	decode := decodeBody
+	decode := decodeBasicCommand
 	switch {
 	case v == version2:
-		decode = decodeBody2
+		decode = decodeClusterCommand
 	case v == version3:
-		decode = decodeBody3
+		decode = decodeStampCommand
 	case v == version4:
-		decode = decodeBody4
+		decode = decodeKeyCommand
 	case v == version5:
-		decode = decodeBody5
+		decode = decodeTextCommand
 	case v == version6:
-		decode = decodeBody6
+		decode = decodeAccountCommand
 	case v == version7:
-		decode = decodeBody7
+		decode = decodeAuthenticatorCommand
 	case v == version8:
-		decode = decodeBody8
+		decode = decodeReserveCommand
 	case r.Err() == nil && v != version1:
-		return nil, covey.Errorf(covey.Corrupt, "directory command of version %d, this program knows %d", v, version8)
+		return nil, covey.Errorf(covey.Corrupt, "directory command has version %d, but this version of Covey supports up to %d", v, version8)
 	}
 	c := decode(kind, r)
 	if err := r.End(); err != nil {
@@ -215,7 +215,7 @@ func Decode(b []byte) (Command, error) {
 	return c, nil
 }
 
-func decodeBody(kind byte, r *wire.Reader) Command {
+func decodeBasicCommand(kind byte, r *wire.Reader) Command {
 	switch kind {
 	case typeFound:
 		return readFound(r)
@@ -248,7 +248,7 @@ func readFound(r *wire.Reader) (c Found) {
 	copy(c.Cluster[:], r.Raw(len(c.Cluster)))
 	n := r.Uint()
 	if n == 0 || n > MaxShards {
-		r.Fail("number of shards")
+		r.Fail("invalid number of shards")
 	}
 	c.Shards = uint32(n)
 	return c
@@ -265,7 +265,7 @@ func readNewAccount(r *wire.Reader) NewAccount {
 func readSetAlias(r *wire.Reader) Command {
 	c := SetAlias{Address: readAddress(r), Targets: readTargets(r)}
 	if c.Mode = AliasMode(r.Byte()); c.Mode > ReplaceAlias {
-		r.Fail("alias mode")
+		r.Fail("invalid alias mode")
 	}
 	return c
 }
@@ -276,10 +276,10 @@ func readSettings(r *wire.Reader) SetSettings {
 	return SetSettings{Quota: readOptional(r, readQuota), Postmaster: readOptional(r, readAddress)}
 }
 
-// readList reads a list of at most so many elements, which take at least size octets each.
-func readList[T any](r *wire.Reader, size, most int, read func(*wire.Reader) T) []T {
+// readList reads a list of at most limit elements, each of which takes at least size bytes.
+func readList[T any](r *wire.Reader, size, limit int, read func(*wire.Reader) T) []T {
 	n := r.Count(size)
-	if n > most {
+	if n > limit {
 		r.Fail("list too long")
 		return nil
 	}
@@ -290,9 +290,9 @@ func readList[T any](r *wire.Reader, size, most int, read func(*wire.Reader) T) 
 	return list
 }
 
-func readText(r *wire.Reader, most int) string {
+func readText(r *wire.Reader, limit int) string {
 	p := r.Bytes()
-	if len(p) > most {
+	if len(p) > limit {
 		r.Fail("text too long")
 		return ""
 	}

@@ -18,8 +18,8 @@ import (
 // they would refuse a copy with others.
 func TestTablesStayAsTheyAre(t *testing.T) {
 	for file, script := range map[string]string{
-		"format5.sql": schema, "format6.sql": steps[0], "format7.sql": steps[1], "format8.sql": schema + strings.Join(steps[:3], ""),
-		"format9.sql": steps[3],
+		"format5.sql": schema, "format6.sql": migrations[0], "format7.sql": migrations[1], "format8.sql": schema + strings.Join(migrations[:3], ""),
+		"format9.sql": migrations[3],
 	} {
 		want, err := os.ReadFile(filepath.Join("testdata", file))
 		if err != nil {
@@ -46,9 +46,9 @@ func TestUpgrade(t *testing.T) {
 	}{
 		{"one step", firstFormat, []string{good}, "", firstFormat + 1},
 		{"the last of two", firstFormat + 1, []string{bad, good}, "", firstFormat + 2},
-		{"a step that fails half way", firstFormat, []string{good, bad}, "of format 5", firstFormat},
-		{"before the first release", 4, []string{good}, "format 4 is older than the first release", 4},
-		{"newer", 7, []string{good}, "format 7, this program knows 6", 7},
+		{"a step that fails half way", firstFormat, []string{good, bad}, "from format 5", firstFormat},
+		{"before the first release", 4, []string{good}, "format 4 is not supported: it predates the first release", 4},
+		{"newer", 7, []string{good}, "format 7 is too new: this version of Covey supports up to 6", 7},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			db := openState(t, filepath.Join(t.TempDir(), "directory.db")).db
@@ -64,7 +64,7 @@ func TestUpgrade(t *testing.T) {
 					is, tables = q.ColumnInt64(0), q.ColumnInt64(1)
 					return nil
 				})
-			if made := tables > 0; err != nil || is != tt.want || made != (tt.says == "") {
+			if changed := tables > 0; err != nil || is != tt.want || changed != (tt.says == "") {
 				t.Errorf("format %d, %d new tables, error %v; want %d", is, tables, err, tt.want)
 			}
 		})
@@ -73,14 +73,14 @@ func TestUpgrade(t *testing.T) {
 
 func TestCheckFindsInTheCluster(t *testing.T) {
 	for _, tt := range []struct{ name, damage, want string }{
-		{"stranger", "UPDATE shard SET voters = '0000000000000001 0000000000000009' WHERE id = 2", "voters of shard 2: there is no node 0000000000000009"},
+		{"stranger", "UPDATE shard SET voters = '0000000000000001 0000000000000009' WHERE id = 2", "voters of shard 2: unknown node 0000000000000009"},
 		{"removed", "UPDATE node SET state = 2 WHERE id = 1", "node 0000000000000001 was removed"},
-		{"nobody", "UPDATE shard SET voters = '' WHERE id = 3", "shard 3 has to have a voter"},
+		{"nobody", "UPDATE shard SET voters = '' WHERE id = 3", "shard 3 must have at least one voter"},
 		{"no id", "UPDATE shard SET voters = 'x'", "voters of shard 0: node id"},
-		{"key", "UPDATE node SET key = x'00' WHERE id = 2", "key of 1 octets"},
-		{"shard lost", "DELETE FROM shard WHERE id = 1", "3 shards of 3 and the directory"},
-		{"shard made up", "INSERT INTO shard VALUES (9, 1, '0000000000000001')", "there is no shard 9"},
-		{"memory", "UPDATE node SET zone = 'x'", "not in memory"},
+		{"key", "UPDATE node SET key = x'00' WHERE id = 2", "key of 1 bytes"},
+		{"shard lost", "DELETE FROM shard WHERE id = 1", "has 3 entries, want 3 shards plus the directory"},
+		{"shard made up", "INSERT INTO shard VALUES (9, 1, '0000000000000001')", "unknown shard 9"},
+		{"memory", "UPDATE node SET zone = 'x'", "differs between memory and disk"},
 	} {
 		t.Run(tt.name, func(t *testing.T) { checkFinds(t, history(20), tt.damage, tt.want) })
 
@@ -95,9 +95,9 @@ func TestNodesAreBounded(t *testing.T) {
 		want  string
 	}{
 		{MaxNodes - 1, Active, "<nil>"},
-		{MaxNodes, Draining, "there are 1024 nodes"},
-		{maxEver - 1, Removed, "<nil>"},
-		{maxEver, Removed, "16384 nodes have joined"},
+		{MaxNodes, Draining, "the limit of 1024 nodes"},
+		{maxNodesEver - 1, Removed, "<nil>"},
+		{maxNodesEver, Removed, "lifetime limit of 16384 nodes"},
 	} {
 		s := openState(t, filepath.Join(t.TempDir(), "directory.db"))
 		s.Apply(history(1)) // founds
@@ -128,7 +128,7 @@ func TestRecoverTellsWatchers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff([]Event{everything}, told); diff != "" {
+	if diff := cmp.Diff([]Event{allEvents}, told); diff != "" {
 		t.Errorf("events (-want +got):\n%s", diff)
 	}
 }

@@ -18,67 +18,64 @@ import (
 
 // Limits of Import.
 const (
-	importBatch   = 500  // accounts in one command
-	maxImportLine = 4096 // octets
-	maxLineErrors = 1000 // kept of an import
+	importBatch   = 500  // accounts per command
+	maxImportLine = 4096 // bytes
+	maxLineErrors = 1000 // errors kept per import
 )
 
-// An Imported says what became of a file.
+// Imported summarizes the progress or result of an import.
 type Imported struct {
-	Lines     int // read so far
+	Lines     int // lines read so far
 	Added     int
-	Updated   int // accounts that were there and have another password now
-	Unchanged int // accounts that were there with this password
+	Updated   int // existing accounts whose password changed
+	Unchanged int // existing accounts that already had this password
 	Failed    int
-	Errors    []LineError // the first 1,000 failures, in the order of lines
+	Errors    []LineError // the first 1,000 failures, in line order
 }
 
-// A LineError is why one line was not imported.
+// A LineError describes why a line was not imported.
 type LineError struct {
-	Line int // from 1
+	Line int // starts at 1
 	Err  error
 }
 
-// Import reads accounts, one a line: an address, one blank, tab or colon, and a
-// password, or a hash with its {SCHEME}. Empty lines and lines that start with #
-// are passed over; a line has at most 4,096 octets. Passwords in clear are hashed,
-// which takes some 20 ms of a core each; {PLAIN} marks one that starts with a
-// brace.
+// Import creates accounts from r, one per line. A line consists of an address, a single space, tab
+// or colon, and a password or a hash with a {SCHEME} prefix. Empty lines and lines that start with
+// # are skipped, and a line may be at most 4,096 bytes. Plaintext passwords are hashed, which takes
+// about 20 ms of CPU each. Prefix a password with {PLAIN} if it starts with a brace.
 //
-// A line that cannot be taken does not stop the others. An account that exists gets
-// the line's password and keeps everything else, so that a file may be imported
-// again: what it says twice is left as it is. New accounts get quota, or with
-// DefaultQuota that of the settings. progress, if not nil, is called now and then by
-// the same goroutine.
+// An invalid line does not stop the import. For an existing account, only the password is updated,
+// so importing the same file again changes nothing. New accounts get the given quota, which may be
+// DefaultQuota. If progress is not nil, it is called periodically from the calling goroutine.
 //
-// On an error the result says how far it came; importing again goes on from there.
+// On error, the result shows how far the import got. Run it again to resume.
 func (s *Service) Import(ctx context.Context, r io.Reader, quota int64, progress func(Imported)) (Imported, error) {
 	im := importer{service: s, lines: bufio.NewReaderSize(r, maxImportLine), quota: quota}
 	for {
 		batch, err := im.read()
 		if len(batch) > 0 {
 			if err := im.add(ctx, batch); err != nil {
-				return im.done, fmt.Errorf("import up to line %d: %w", im.done.Lines, err)
+				return im.result, fmt.Errorf("import up to line %d: %w", im.result.Lines, err)
 			}
 		}
 		if progress != nil {
-			progress(im.done)
+			progress(im.result)
 		}
 		if errors.Is(err, io.EOF) {
-			return im.done, nil
+			return im.result, nil
 		}
 		if err != nil {
-			return im.done, fmt.Errorf("import line %d: %w", im.done.Lines+1, err)
+			return im.result, fmt.Errorf("import line %d: %w", im.result.Lines+1, err)
 		}
 	}
 }
 
-// An importer is one import under way.
+// An importer holds the state of one import.
 type importer struct {
 	service *Service
 	lines   *bufio.Reader
 	quota   int64
-	done    Imported
+	result  Imported
 }
 
 // A line is one account to import.
@@ -86,19 +83,19 @@ type line struct {
 	number int
 	addr   covey.Address
 	secret string
-	hashed NewAccount // once sealed
+	hashed NewAccount // set by hashAll
 	err    error
 }
 
 func (im *importer) fail(number int, err error) {
-	im.done.Failed++
+	im.result.Failed++
 	im.service.metrics.imported.WithLabelValues("failed").Inc()
-	if len(im.done.Errors) < maxLineErrors {
-		im.done.Errors = append(im.done.Errors, LineError{number, err})
+	if len(im.result.Errors) < maxLineErrors {
+		im.result.Errors = append(im.result.Errors, LineError{number, err})
 	}
 }
 
-// read returns the next batch; with io.EOF the last, which may be empty.
+// read returns the next batch. The last batch, which may be empty, is returned with io.EOF.
 func (im *importer) read() ([]line, error) {
 	var batch []line
 	for len(batch) < importBatch {
@@ -106,17 +103,17 @@ func (im *importer) read() ([]line, error) {
 		if err != nil && !errors.Is(err, covey.TooBig) {
 			return batch, err
 		}
-		im.done.Lines++
-		if im.done.Lines == 1 {
+		im.result.Lines++
+		if im.result.Lines == 1 {
 			text = strings.TrimPrefix(text, "\ufeff")
 		}
 		if err == nil && (strings.TrimSpace(text) == "" || text[0] == '#') {
 			continue
 		}
-		l := line{number: im.done.Lines}
+		l := line{number: im.result.Lines}
 		if err == nil {
 			l.addr, l.secret, err = parseLine(text)
-			l.addr = im.service.state.spelled(l.addr)
+			l.addr = im.service.state.canonical(l.addr)
 		}
 		if err != nil {
 			im.fail(l.number, err)
@@ -127,8 +124,8 @@ func (im *importer) read() ([]line, error) {
 	return batch, nil
 }
 
-// readLine returns a line without its end. TooBig: it was longer than a line may
-// be, and was passed over.
+// readLine returns the next line without its line ending. If the line is too long, it is skipped
+// and the error is TooBig.
 func (im *importer) readLine() (string, error) {
 	p, err := im.lines.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {
@@ -138,7 +135,7 @@ func (im *importer) readLine() (string, error) {
 		if err != nil && !errors.Is(err, io.EOF) {
 			return "", err
 		}
-		return "", covey.Errorf(covey.TooBig, "longer than %d octets", maxImportLine)
+		return "", covey.Errorf(covey.TooBig, "line is longer than %d bytes", maxImportLine)
 	}
 	if err != nil && (len(p) == 0 || !errors.Is(err, io.EOF)) {
 		return "", err
@@ -147,10 +144,10 @@ func (im *importer) readLine() (string, error) {
 	return string(bytes.TrimSuffix(p, []byte("\r"))), nil
 }
 
-// parseLine takes a line apart. Its errors do not quote the password.
+// parseLine splits a line into an address and a secret. Its errors never include the password.
 func parseLine(text string) (covey.Address, string, error) {
 	end := strings.IndexAny(text, " \t:")
-	if strings.HasPrefix(text, `"`) { // the local part is quoted: look behind its end
+	if strings.HasPrefix(text, `"`) { // quoted local part: search after the closing quote
 		at := 1
 		for at < len(text) && text[at] != '"' {
 			if text[at] == '\\' {
@@ -164,7 +161,7 @@ func parseLine(text string) (covey.Address, string, error) {
 		}
 	}
 	if end < 0 {
-		return covey.Address{}, "", covey.Errorf(covey.Invalid, "want an address, a blank, and a password or hash")
+		return covey.Address{}, "", covey.Errorf(covey.Invalid, "expected an address, a space, and a password or hash")
 	}
 	addr, err := covey.ParseAddress(text[:end])
 	if err != nil {
@@ -172,8 +169,8 @@ func parseLine(text string) (covey.Address, string, error) {
 	}
 	secret := text[end+1:]
 	if _, value, clear := password.Split(secret); clear {
-		if text[end] == ':' && fromPasswd(value) {
-			return covey.Address{}, "", covey.Errorf(covey.Invalid, "this may be a line of a passwd-file: import the file with covey user import, or put a blank between address and password")
+		if text[end] == ':' && looksLikePasswd(value) {
+			return covey.Address{}, "", covey.Errorf(covey.Invalid, "this looks like a passwd-file line; import the file with covey user import, or separate the address and password with a space")
 		}
 		return addr.Key(), secret, password.Acceptable(value)
 	}
@@ -181,16 +178,17 @@ func parseLine(text string) (covey.Address, string, error) {
 	return addr.Key(), secret, password.Check(secret)
 }
 
-// fromPasswd reports whether what follows an address and a colon may be the rest of a
-// line of a passwd-file, as older programs send it: a password with more fields behind
-// it, or a hash without a scheme. Taken as a password it would be a wrong one.
-func fromPasswd(value string) bool {
+// looksLikePasswd reports whether the text after "address:" could be the rest of a passwd-file
+// line, which older versions of the command send unconverted. That is the case for a password
+// followed by more fields, and for a hash without a scheme. Importing either as a plaintext
+// password would set the wrong password.
+func looksLikePasswd(value string) bool {
 	return strings.Contains(value, ":") || value != "" && value[0] == '$' && strings.Count(value, "$") > 2
 }
 
-// add hashes what has to be hashed and proposes the batch as one command.
+// add hashes the batch's plaintext passwords and proposes it as one command.
 func (im *importer) add(ctx context.Context, batch []line) error {
-	im.sealAll(ctx, batch)
+	im.hashAll(ctx, batch)
 	c := AddAccounts{Update: true, Time: im.service.now()}
 	var sent []line
 	for _, l := range batch {
@@ -225,20 +223,20 @@ func (im *importer) count(number int, r AddResult) {
 	label := ""
 	switch r.Outcome {
 	case Added:
-		im.done.Added++
+		im.result.Added++
 		label = "added"
 	case Updated:
-		im.done.Updated++
+		im.result.Updated++
 		label = "updated"
 	case Unchanged:
-		im.done.Unchanged++
+		im.result.Unchanged++
 		label = "unchanged"
 	}
 	im.service.metrics.imported.WithLabelValues(label).Inc()
 }
 
-// sealAll seals every line of a batch, on all cores. It returns when all are done.
-func (im *importer) sealAll(ctx context.Context, batch []line) {
+// hashAll hashes the secrets of a batch on all CPUs and waits for the results.
+func (im *importer) hashAll(ctx context.Context, batch []line) {
 	var next atomic.Int64
 	var wg sync.WaitGroup
 	for range min(runtime.GOMAXPROCS(0), len(batch)) {
@@ -246,33 +244,34 @@ func (im *importer) sealAll(ctx context.Context, batch []line) {
 			for i := next.Add(1) - 1; i < int64(len(batch)); i = next.Add(1) - 1 {
 				l := &batch[i]
 				l.hashed = NewAccount{Address: l.addr, Quota: im.quota}
-				l.hashed.Hash, l.hashed.Verifier, l.err = im.service.sealLine(ctx, *l)
+				l.hashed.Hash, l.hashed.Verifier, l.err = im.service.hashLine(ctx, *l)
 			}
 		})
 	}
 	wg.Wait()
 }
 
-func (s *Service) sealLine(ctx context.Context, l line) (hash, verifier string, err error) {
-	is, err := s.state.credentials(l.addr)
-	if err != nil || is == nil {
-		is = &Credentials{}
+func (s *Service) hashLine(ctx context.Context, l line) (hash, verifier string, err error) {
+	current, err := s.state.credentials(l.addr)
+	if err != nil || current == nil {
+		current = &Credentials{}
 	}
-	return s.sealAgain(ctx, is, l.secret)
+	return s.hashIfChanged(ctx, current, l.secret)
 }
 
-// sealAgain is seal, but for what the account has already: it keeps its hash and verifier.
-func (s *Service) sealAgain(ctx context.Context, is *Credentials, secret string) (hash, verifier string, err error) {
-	if is.Hash != "" {
-		if secret == is.Hash {
-			return is.Hash, is.Verifier, nil
+// hashIfChanged is like hashSecret, but returns the account's current hash and verifier if the
+// secret matches them.
+func (s *Service) hashIfChanged(ctx context.Context, current *Credentials, secret string) (hash, verifier string, err error) {
+	if current.Hash != "" {
+		if secret == current.Hash {
+			return current.Hash, current.Verifier, nil
 		}
 		if _, clear, isClear := password.Split(secret); isClear {
-			same, err := s.hasher.Verify(ctx, is.Hash, clear)
+			same, err := s.hasher.Verify(ctx, current.Hash, clear)
 			if err == nil && same {
-				return is.Hash, is.Verifier, nil
+				return current.Hash, current.Verifier, nil
 			}
 		}
 	}
-	return s.seal(ctx, secret, is.Verifier)
+	return s.hashSecret(ctx, secret, current.Verifier)
 }

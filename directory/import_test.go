@@ -157,7 +157,7 @@ func FuzzImport(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if most := strings.Count(text, "\n") + 1; done.Lines > most || done.Failed+done.Added+done.Updated+done.Unchanged > done.Lines {
+		if limit := strings.Count(text, "\n") + 1; done.Lines > limit || done.Failed+done.Added+done.Updated+done.Unchanged > done.Lines {
 			t.Errorf("%q: %+v", text, done)
 		}
 	})

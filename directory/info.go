@@ -12,30 +12,29 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Limits of what is known of whoever has an account.
+// Limits on an account's profile fields.
 const (
 	MaxFields    = 32
-	MaxFieldKey  = 64   // octets
-	MaxFieldText = 1000 // octets
+	MaxFieldKey  = 64   // bytes
+	MaxFieldText = 1000 // bytes
 )
 
-// Keys of the fields that everybody may have. Others are free.
+// Keys of the standard profile fields. Other keys are allowed too.
 const (
 	InfoName    = "name"
 	InfoAddress = "address"
 	InfoPhone   = "phone"
 )
 
-// A Field is something that is known of whoever has an account: printable UTF-8 on one line.
+// A Field is one item of an account's profile. Key and Value are single lines of printable UTF-8.
 type Field struct{ Key, Value string }
 
-// check returns what is wrong with a field.
 func (f Field) check() error {
 	switch {
 	case f.Key == "" || len(f.Key) > MaxFieldKey || !printable(f.Key):
-		return covey.Errorf(covey.Invalid, "field %.64q: want a name of 1 to %d octets of printable text", f.Key, MaxFieldKey)
+		return covey.Errorf(covey.Invalid, "field %.64q: the name must be 1 to %d bytes of printable text", f.Key, MaxFieldKey)
 	case len(f.Value) > MaxFieldText || !printable(f.Value):
-		return covey.Errorf(covey.Invalid, "field %s: want at most %d octets of printable text, on one line", f.Key, MaxFieldText)
+		return covey.Errorf(covey.Invalid, "field %s: the value must be a single line of at most %d bytes of printable text", f.Key, MaxFieldText)
 	}
 	return nil
 }
@@ -49,30 +48,30 @@ func printable(s string) bool {
 	return utf8.ValidString(s)
 }
 
-// Info returns what is known of whoever has an account, in the order of keys.
+// Info returns an account's profile fields, sorted by key.
 func (s *Service) Info(id covey.AccountID) ([]Field, error) {
 	s.state.mu.Lock()
 	defer s.state.mu.Unlock()
-	if err := s.state.readable(); err != nil {
+	if err := s.state.checkOpen(); err != nil {
 		return nil, err
 	}
 	return s.state.db.info(id)
 }
 
-// SetInfo sets the fields that have a value, removes those that have none, and leaves the others.
-// It does so for accounts of outside too, which know nothing of it.
+// SetInfo sets the given fields, deleting those with an empty value, and leaves other fields
+// unchanged. It also works for external accounts, whose profiles are stored only in Covey.
 func (s *Service) SetInfo(ctx context.Context, addr covey.Address, fields ...Field) error {
 	if len(fields) > MaxFields {
-		return covey.Errorf(covey.Limit, "%d fields at once: want at most %d", len(fields), MaxFields)
+		return covey.Errorf(covey.Limit, "too many fields: %d, limit %d", len(fields), MaxFields)
 	}
 	for _, f := range fields {
 		if err := f.check(); err != nil {
 			return err
 		}
 	}
-	addr = s.state.spelled(addr)
-	s.mayCome(ctx, addr)
-	return s.proposeOutside(ctx, SetInfo{Address: addr, Fields: fields})
+	addr = s.state.canonical(addr)
+	s.prefetch(ctx, addr)
+	return s.proposeExternal(ctx, SetInfo{Address: addr, Fields: fields})
 }
 
 func (db *database) info(id covey.AccountID) (list []Field, err error) {
@@ -84,14 +83,14 @@ func (db *database) info(id covey.AccountID) (list []Field, err error) {
 }
 
 func (s *State) setInfo(c SetInfo) (any, error) {
-	is, err := s.read(c.Address)
+	current, err := s.read(c.Address)
 	if err != nil {
 		return nil, err
 	}
-	if is.account == nil {
-		return noAccount(c.Address), nil
+	if current.account == nil {
+		return errNoSuchAccount(c.Address), nil
 	}
-	id := is.account.ID
+	id := current.account.ID
 	list, err := s.db.info(id)
 	if err != nil {
 		return nil, err
@@ -103,7 +102,7 @@ func (s *State) setInfo(c SetInfo) (any, error) {
 		}
 	}
 	if len(fields) > MaxFields {
-		return covey.Errorf(covey.Limit, "account %s would have %d fields, and may have %d", c.Address, len(fields), MaxFields), nil
+		return covey.Errorf(covey.Limit, "account %s would have %d fields, but the limit is %d", c.Address, len(fields), MaxFields), nil
 	}
 	if err := s.db.exec("DELETE FROM info WHERE account = ?+0", int64(id)); err != nil {
 		return nil, err

@@ -27,16 +27,16 @@ func TestInfo(t *testing.T) {
 	checkSteps(t, []step{
 		{"set", set(directory.Field{"name", "Alice Övik"}, directory.Field{"phone", "+358 1"}, directory.Field{"room", "7"}), nil, ""},
 		{"change and remove", set(directory.Field{"phone", "+358 2"}, directory.Field{"room", ""}, directory.Field{"address", ""}), nil, ""},
-		{"two lines", set(directory.Field{"address", "Street 1\nTown"}), covey.Invalid, "field address: want at most 1000 octets of printable text"},
+		{"two lines", set(directory.Field{"address", "Street 1\nTown"}), covey.Invalid, "field address: the value must be a single line of at most 1000 bytes of printable text"},
 		{"no UTF-8", set(directory.Field{"address", "\xff"}), covey.Invalid, "printable"},
-		{"long", set(directory.Field{"address", long}), covey.Invalid, "1000 octets"},
-		{"no name", set(directory.Field{"", "x"}), covey.Invalid, "1 to 64 octets"},
-		{"long name", set(directory.Field{long[:65], "x"}), covey.Invalid, "1 to 64 octets"},
-		{"too many", set(many...), covey.Limit, "would have 34 fields, and may have 32"},
-		{"far too many", set(append(many, many...)...), covey.Limit, "64 fields at once"},
+		{"long", set(directory.Field{"address", long}), covey.Invalid, "1000 bytes"},
+		{"no name", set(directory.Field{"", "x"}), covey.Invalid, "1 to 64 bytes"},
+		{"long name", set(directory.Field{long[:65], "x"}), covey.Invalid, "1 to 64 bytes"},
+		{"too many", set(many...), covey.Limit, "would have 34 fields, but the limit is 32"},
+		{"far too many", set(append(many, many...)...), covey.Limit, "too many fields: 64"},
 		{"as many as there can be", set(many[2:]...), nil, ""},
 		{"none of them", set(cleared(many)...), nil, ""},
-		{"nobody", s.SetInfo(ctx, address(t, "nobody@example.org")), covey.NotFound, "no account nobody@example.org"},
+		{"nobody", s.SetInfo(ctx, address(t, "nobody@example.org")), covey.NotFound, "unknown account nobody@example.org"},
 	})
 	want := []directory.Field{{"name", "Alice Övik"}, {"phone", "+358 2"}}
 	if got, err := s.Info(alice.ID); err != nil || !cmp.Equal(want, got) {
@@ -71,7 +71,7 @@ func TestEndLogons(t *testing.T) {
 	s.WatchEndings(func(e directory.Ending) { ended = append(ended, e) })
 	checkSteps(t, []step{
 		{"alice", s.EndLogons(ctx, address(t, "Alice@example.org")), nil, ""},
-		{"nobody", s.EndLogons(ctx, address(t, "nobody@example.org")), covey.NotFound, "no account nobody@example.org"},
+		{"nobody", s.EndLogons(ctx, address(t, "nobody@example.org")), covey.NotFound, "unknown account nobody@example.org"},
 	})
 	after, err := s.Credentials(ctx, alice.Address)
 	if err != nil || after.Hash != before.Hash || after.Disabled {
@@ -102,7 +102,7 @@ func TestOlderProgramInTheCluster(t *testing.T) {
 			if err == nil != (s.Level() >= directory.LevelOutside) {
 				t.Errorf("level %d: %v", s.Level(), err)
 			}
-			if err != nil && (!errors.Is(err, covey.Unavailable) || !strings.Contains(err.Error(), "some nodes have an older program")) {
+			if err != nil && (!errors.Is(err, covey.Unavailable) || !strings.Contains(err.Error(), "some nodes run an older version")) {
 				t.Error(err)
 			}
 		}

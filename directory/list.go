@@ -1,17 +1,20 @@
 package directory
 
-import "github.com/covey-mail/covey"
+import (
+	"zombiezen.com/go/sqlite"
 
-// MaxPage is the most that one listing returns.
+	"github.com/covey-mail/covey"
+)
+
+// MaxPage is the maximum number of entries in one page of a listing.
 const MaxPage = 10_000
 
-// A Page selects part of a listing, which is in the order of domains and, within
-// each, of local parts.
+// A Page selects part of a listing. Listings are sorted by domain and then by local part.
 type Page struct {
-	Domain string        // only this one; empty: all
-	Prefix string        // only local parts that start so
-	After  covey.Address // only what comes after it; zero: from the start
-	Limit  int           // at most so many; 0 and more than MaxPage: MaxPage
+	Domain string        // restrict to this domain, unless empty
+	Prefix string        // restrict to local parts with this prefix
+	After  covey.Address // start after this address; zero starts at the beginning
+	Limit  int           // maximum number of entries; 0 or more than MaxPage means MaxPage
 }
 
 func (p Page) limit() int {
@@ -21,8 +24,8 @@ func (p Page) limit() int {
 	return p.Limit
 }
 
-// each calls list for each domain that p asks for, with the local part to start
-// after and how many more are wanted, until there are enough.
+// each calls list for each selected domain until the page is full, passing the local part to start
+// after and the number of entries still needed.
 func (p Page) each(s *State, list func(domain, after string, limit int) (int, error)) error {
 	var names []string
 	if p.Domain == "" {
@@ -32,9 +35,9 @@ func (p Page) each(s *State, list func(domain, after string, limit int) (int, er
 		if err != nil {
 			return err
 		}
-		names = []string{s.spelledDomain(domain)}
+		names = []string{s.canonicalDomain(domain)}
 	}
-	after, left := s.spelled(p.After), p.limit()
+	after, left := s.canonical(p.After), p.limit()
 	for _, name := range names {
 		if name < after.Domain {
 			continue
@@ -54,8 +57,7 @@ func (p Page) each(s *State, list func(domain, after string, limit int) (int, er
 	return nil
 }
 
-// Accounts returns a page of accounts. NotFound if a domain is named that is not
-// local.
+// Accounts returns a page of accounts. It returns NotFound if p.Domain is not a local domain.
 func (s *Service) Accounts(p Page) ([]Account, error) {
 	var all []Account
 	prefix := covey.Address{Local: p.Prefix}.Key().Local
@@ -67,17 +69,17 @@ func (s *Service) Accounts(p Page) ([]Account, error) {
 	return all, err
 }
 
-// Alias returns one alias. NotFound if there is none in this copy.
+// Alias returns one alias, or NotFound if the local replica does not have it.
 func (s *Service) Alias(addr covey.Address) (Alias, error) {
-	e, targets, err := s.state.lookup(s.state.spelled(addr))
+	e, targets, err := s.state.lookup(s.state.canonical(addr))
 	if err == nil && targets == nil {
-		err = noAlias(addr)
+		err = errNoSuchAlias(addr)
 	}
-	return Alias{Address: s.state.spelled(addr), Targets: targets, Origin: e.account.Origin}, err
+	return Alias{Address: s.state.canonical(addr), Targets: targets, Origin: e.account.Origin}, err
 }
 
-// Aliases returns a page of aliases; a domain's catch-all comes before its others, and
-// has no local part that could start with a Prefix. NotFound as with Accounts.
+// Aliases returns a page of aliases. A domain's catch-all sorts first and never matches a Prefix.
+// It returns NotFound if p.Domain is not a local domain.
 func (s *Service) Aliases(p Page) ([]Alias, error) {
 	var all []Alias
 	prefix := covey.Address{Local: p.Prefix}.Key().Local
@@ -99,4 +101,27 @@ func (s *Service) Aliases(p Page) ([]Alias, error) {
 		return len(all) - before, err
 	})
 	return all, err
+}
+
+// InShard returns up to limit accounts of a shard with IDs greater than after, in ID order. A limit
+// of 0 or above MaxPage means MaxPage. It scans the accounts of all shards, so it is intended for
+// background jobs and operator commands.
+func (s *Service) InShard(shard covey.ShardID, after covey.AccountID, limit int) ([]Account, error) {
+	return s.state.inShard(shard, after, Page{Limit: limit}.limit())
+}
+
+func (s *State) inShard(shard covey.ShardID, after covey.AccountID, limit int) ([]Account, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.checkOpen(); err != nil {
+		return nil, err
+	}
+	var list []Account
+	err := s.db.query("SELECT "+accountColumns+", domain.name FROM account JOIN domain ON domain.id = account.domain"+
+		" WHERE account.id > ?+0 AND account.shard = ?+0 ORDER BY account.id LIMIT ?",
+		[]any{int64(after), int64(shard), int64(limit)}, func(q *sqlite.Stmt) error {
+			list = append(list, scanAccount(q, q.ColumnText(9)).Account)
+			return nil
+		})
+	return list, err
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/covey-mail/covey/internal/runhash"
 )
 
-// reload replaces what is kept in memory by what the database has, for readers all
-// at once. It follows whatever put another database in place; tell comes after it,
-// without mu. mu is held.
+// reload atomically replaces the in-memory state with the contents of the database. It must be
+// called whenever the database has been replaced. The caller must hold mu, and call notify after
+// releasing it.
 func (s *State) reload() error {
 	m, err := s.db.loadMeta()
 	if err != nil {
@@ -31,37 +31,37 @@ func (s *State) reload() error {
 	if err != nil {
 		return err
 	}
-	h := newHot(s.cfg)
+	h := newCaches(s.cfg)
 	if err := s.db.loadAddresses(h.addresses, m.accounts); err != nil {
 		return err
 	}
-	s.targeted = nil
+	s.aliasTargets = nil
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
-	s.meta, s.domains, s.cluster, s.texts, s.hot = m, domains, c, texts, h
+	s.meta, s.domains, s.cluster, s.texts, s.caches = m, domains, c, texts, h
 	s.hashes = runhash.History{}
 	s.hashes.Add(m.applied, m.hash)
-	s.changed = everything
+	s.changed = allEvents
 	return nil
 }
 
-// leastEntry is what an account takes in a book at least.
-const leastEntry = 24
+// minEntryBytes is the minimum size of an account in an addressTable.
+const minEntryBytes = 24
 
-// loadAddresses reads all addresses, unless they are too many.
-func (db *database) loadAddresses(a *addresses, accounts int64) error {
-	if accounts > int64(a.limit/leastEntry) {
-		a.forgetAll()
+// loadAddresses loads all addresses into the cache, unless they do not fit.
+func (db *database) loadAddresses(a *addressCache, accounts int64) error {
+	if accounts > int64(a.limit/minEntryBytes) {
+		a.discardAll()
 		return nil
 	}
 	return db.eachAddress(func(domain int64, local string, e entry) {
-		if a.whole {
+		if a.complete {
 			a.put(domain, local, e)
 		}
 	})
 }
 
-// eachAddress calls f for every address that is an account or an alias.
+// eachAddress calls f for every account and alias address.
 func (db *database) eachAddress(f func(domain int64, local string, e entry)) error {
 	for _, q := range []string{
 		"SELECT domain, local, origin, id, shard, quota, created, disabled FROM account",
@@ -78,13 +78,13 @@ func (db *database) eachAddress(f func(domain int64, local string, e entry)) err
 	return nil
 }
 
-// scanEntry reads the entry of a row that eachAddress asked for.
+// scanEntry decodes a row selected by eachAddress.
 func scanEntry(q *sqlite.Stmt) entry {
 	origin, id := Origin(q.ColumnInt64(2)), covey.AccountID(q.ColumnInt64(3))
 	if id == 0 {
-		return entry{anAlias, Account{Origin: origin}}
+		return entry{kindAlias, Account{Origin: origin}}
 	}
-	return entry{anAccount, Account{
+	return entry{kindAccount, Account{
 		ID: id, Shard: covey.ShardID(q.ColumnInt64(4)), Quota: q.ColumnInt64(5),
 		Created: unixTime(q.ColumnInt64(6)), Disabled: q.ColumnBool(7), Origin: origin,
 	}}
@@ -152,7 +152,7 @@ func (db *database) loadCluster() (*cluster, error) {
 				Stamp:      covey.DiskStamp{Count: uint64(q.ColumnInt64(11)), Mark: uint64(q.ColumnInt64(12))},
 			}
 			if q.ColumnBytes(1, n.Key); len(n.Key) != ed25519.PublicKeySize {
-				return covey.Errorf(covey.Corrupt, "node %s: key of %d octets", n.ID, len(n.Key))
+				return covey.Errorf(covey.Corrupt, "node %s: invalid key of %d bytes", n.ID, len(n.Key))
 			}
 			c.known[n.ID] = n
 			return nil
@@ -174,7 +174,7 @@ func (db *database) loadCluster() (*cluster, error) {
 	return c, err
 }
 
-// formatVoters is how the shard table keeps them.
+// formatVoters returns voters in the format of the shard table.
 func formatVoters(voters []covey.NodeID) string {
 	text := make([]string, len(voters))
 	for i, id := range voters {

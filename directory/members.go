@@ -10,10 +10,10 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Nodes returns the members in the order of their ids. The list is the caller's.
+// Nodes returns the current members, sorted by ID. The caller owns the slice.
 func (s *Service) Nodes() []Node { return slices.Clone(s.state.viewCluster().members) }
 
-// Senders returns the members that know how to send mail to other servers.
+// Senders returns the members whose version supports outbound mail.
 func (s *Service) Senders() (ids []covey.NodeID) {
 	for _, m := range s.Nodes() {
 		if m.Level >= LevelOutgoing {
@@ -23,19 +23,19 @@ func (s *Service) Senders() (ids []covey.NodeID) {
 	return ids
 }
 
-// Ever returns all nodes that are members or were.
+// Ever returns the IDs of all current and former members.
 func (s *Service) Ever() []covey.NodeID {
 	return slices.Collect(maps.Keys(s.state.viewCluster().known))
 }
 
-// Node returns a node that is a member, or was one.
+// Node returns a current or former member.
 func (s *Service) Node(id covey.NodeID) (Node, bool) {
 	n, ok := s.state.viewCluster().known[id]
 	return n, ok
 }
 
-// Pin returns the key that a link to a member, and from it, must be made with;
-// false if the node is no member, or no longer one.
+// Pin returns the public key that a member must present on connections between nodes, or false if
+// the node is not a current member.
 func (s *Service) Pin(id covey.NodeID) (ed25519.PublicKey, bool) {
 	n, ok := s.state.viewCluster().known[id]
 	if !ok || n.State == Removed {
@@ -44,35 +44,35 @@ func (s *Service) Pin(id covey.NodeID) (ed25519.PublicKey, bool) {
 	return n.Key, true
 }
 
-// CheckDisk returns why what a member says is not to be believed, given the stamp
-// that its disk has: Denied if that is older than what this copy knows.
-func (s *Service) CheckDisk(id covey.NodeID, has covey.DiskStamp) error {
-	if n, ok := s.state.viewCluster().known[id]; ok && !has.Follows(n.Stamp) {
-		return diskPutBack(id)
+// CheckDisk returns Denied if a member's disk stamp is older than the one in the local replica, in
+// which case the member's data cannot be trusted.
+func (s *Service) CheckDisk(id covey.NodeID, stamp covey.DiskStamp) error {
+	if n, ok := s.state.viewCluster().known[id]; ok && !stamp.Follows(n.Stamp) {
+		return errStaleDisk(id)
 	}
 	return nil
 }
 
-// ShardMap returns the wanted voters of every shard, group 0 among them, and the
-// map's epoch, which is 0 while there is none. The actual voters and leaders may differ: each
-// shard's own group decides about them. The map is shared, and not to be changed.
+// ShardMap returns the desired voters of every shard, including group 0, and the map's epoch, which
+// is 0 if there is no map yet. The actual voters and leaders may differ, because each shard's own
+// Raft group determines them. The map is shared and must not be modified.
 func (s *Service) ShardMap() (map[covey.ShardID][]covey.NodeID, uint64) {
 	c := s.state.viewCluster()
 	return c.shards, c.epoch
 }
 
-// Voters returns the wanted voters of one shard, none before there is a map. They
-// are shared, and not to be changed.
+// Voters returns the desired voters of one shard, or nil if there is no shard map yet. The slice is
+// shared and must not be modified.
 func (s *Service) Voters(id covey.ShardID) []covey.NodeID { return s.state.viewCluster().shards[id] }
 
-// Level returns the level that all members have: what they all understand.
+// Level returns the cluster level, which every member supports.
 func (s *Service) Level() uint32 {
 	m, _ := s.state.view()
 	return m.level
 }
 
-// AddNode makes a node a member: see the command. A node that is one already is
-// no error.
+// AddNode adds a node to the cluster; see the AddNode command. Adding an existing member is not an
+// error.
 func (s *Service) AddNode(ctx context.Context, id covey.NodeID, key ed25519.PublicKey, info NodeInfo) error {
 	c := AddNode{ID: id, Key: key, NodeInfo: info, Time: s.now()}
 	if err := c.check(); err != nil {
@@ -87,7 +87,7 @@ func (c AddNode) check() error {
 		return err
 	}
 	if len(c.Key) != ed25519.PublicKeySize {
-		return covey.Errorf(covey.Invalid, "node %s: key of %d octets, want %d", c.ID, len(c.Key), ed25519.PublicKeySize)
+		return covey.Errorf(covey.Invalid, "node %s: invalid key of %d bytes, want %d", c.ID, len(c.Key), ed25519.PublicKeySize)
 	}
 	if err := c.NodeInfo.check(); err != nil {
 		return fmt.Errorf("node %s: %w", c.ID, err)
@@ -95,8 +95,7 @@ func (c AddNode) check() error {
 	return nil
 }
 
-// UpdateNode replaces what a member says of itself. What is said already costs a
-// proposal and changes nothing.
+// UpdateNode replaces a member's NodeInfo. It proposes a command even if nothing has changed.
 func (s *Service) UpdateNode(ctx context.Context, id covey.NodeID, info NodeInfo) error {
 	if err := checkNodeID(id); err != nil {
 		return err
@@ -108,7 +107,7 @@ func (s *Service) UpdateNode(ctx context.Context, id covey.NodeID, info NodeInfo
 	return err
 }
 
-// StampNode takes down the stamp of a member's disk: see the command.
+// StampNode records the stamp of a member's disk; see the StampNode command.
 func (s *Service) StampNode(ctx context.Context, id covey.NodeID, stamp covey.DiskStamp) error {
 	if err := checkNodeID(id); err != nil {
 		return err
@@ -117,11 +116,10 @@ func (s *Service) StampNode(ctx context.Context, id covey.NodeID, stamp covey.Di
 	return err
 }
 
-// SetNodeState makes a member that is expected to be Active Draining, or the other
-// way round: see the command.
+// SetNodeState switches a member between Active and Draining; see the SetNodeState command.
 func (s *Service) SetNodeState(ctx context.Context, id covey.NodeID, state, expected NodeState) error {
 	if state > Draining || expected > Draining {
-		return covey.Errorf(covey.Invalid, "a node is made active or draining, and nothing else")
+		return covey.Errorf(covey.Invalid, "a node's state can only be set to active or draining")
 	}
 	if err := checkNodeID(id); err != nil {
 		return err
@@ -130,9 +128,8 @@ func (s *Service) SetNodeState(ctx context.Context, id covey.NodeID, state, expe
 	return err
 }
 
-// RemoveNode ends a membership for good: see the command. replacedBy may be 0.
-// Whether the shards can do without the node, the caller has to know: this looks at
-// the shard map alone.
+// RemoveNode permanently removes a member; see the RemoveNode command. replacedBy may be 0. Only
+// the shard map is checked, so the caller must verify that no shard still depends on the node.
 func (s *Service) RemoveNode(ctx context.Context, id, replacedBy covey.NodeID) error {
 	if err := checkNodeID(id); err != nil {
 		return err
@@ -141,13 +138,13 @@ func (s *Service) RemoveNode(ctx context.Context, id, replacedBy covey.NodeID) e
 	return err
 }
 
-// SetShardMap changes the wanted voters of some shards, if the map still has the
-// epoch expected, and returns the new one: see the command. After Unknown the next
-// try finds a Conflict if the first was done.
+// SetShardMap sets the desired voters of some shards if the map still has the expected epoch, and
+// returns the new epoch; see the SetShardMap command. If it returns Unknown but took effect, a
+// retry returns Conflict.
 func (s *Service) SetShardMap(ctx context.Context, expected uint64, changes map[covey.ShardID][]covey.NodeID) (uint64, error) {
 	for id, voters := range changes {
 		if id > MaxShards || len(voters) > MaxVoters {
-			return 0, covey.Errorf(covey.Invalid, "shard %d: %d voters, want at most %d of a shard up to %d", id, len(voters), MaxVoters, MaxShards)
+			return 0, covey.Errorf(covey.Invalid, "invalid shard %d with %d voters: the limits are %d voters and shard ID %d", id, len(voters), MaxVoters, MaxShards)
 		}
 		for _, v := range voters {
 			if err := checkNodeID(v); err != nil {
@@ -162,7 +159,7 @@ func (s *Service) SetShardMap(ctx context.Context, expected uint64, changes map[
 	return result.(uint64), nil
 }
 
-// RaiseLevel raises the cluster's level to what all members have, if that is more.
+// RaiseLevel raises the cluster level to the lowest level among the members, if that is higher.
 func (s *Service) RaiseLevel(ctx context.Context) error {
 	members := s.Nodes()
 	if len(members) == 0 {
@@ -179,24 +176,24 @@ func (s *Service) RaiseLevel(ctx context.Context) error {
 	return err
 }
 
-// Settings returns the settings of this copy.
+// Settings returns the cluster settings from the local replica.
 func (s *Service) Settings() Settings {
 	m, _ := s.state.view()
 	return Settings{Quota: m.quota, Postmaster: m.postmaster, Replicas: m.replicas, RebuildAfter: m.rebuild}
 }
 
-// SetSettings changes the settings that c names. A postmaster must exist.
+// SetSettings changes the settings that are not nil in c. A postmaster address must exist.
 func (s *Service) SetSettings(ctx context.Context, c SetSettings) error {
 	switch {
 	case c.Quota != nil && *c.Quota < 0:
 		return covey.Errorf(covey.Invalid, "quota %d is negative", *c.Quota)
 	case c.Replicas != nil && !validReplicas(*c.Replicas):
-		return covey.Errorf(covey.Invalid, "%d replicas: want 1, 3 or 5", *c.Replicas)
+		return covey.Errorf(covey.Invalid, "invalid number of replicas %d: must be 1, 3 or 5", *c.Replicas)
 	case c.RebuildAfter != nil && (*c.RebuildAfter < MinRebuildAfter || *c.RebuildAfter > MaxRebuildAfter):
-		return covey.Errorf(covey.Invalid, "rebuild after %v: want %v to %v", *c.RebuildAfter, MinRebuildAfter, MaxRebuildAfter)
+		return covey.Errorf(covey.Invalid, "invalid rebuild delay %v: must be between %v and %v", *c.RebuildAfter, MinRebuildAfter, MaxRebuildAfter)
 	}
 	if c.Postmaster != nil && !c.Postmaster.IsZero() {
-		folded := s.state.spelled(*c.Postmaster)
+		folded := s.state.canonical(*c.Postmaster)
 		if _, err := s.Resolve(ctx, folded); err != nil {
 			return fmt.Errorf("postmaster %s: %w", folded, err)
 		}

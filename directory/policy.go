@@ -11,7 +11,7 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// Access is a set of ways to use an account. The numbers are stored.
+// Access is a set of ways to use an account. The values are persisted.
 type Access uint8
 
 // The ways to use an account.
@@ -29,8 +29,8 @@ const (
 	MaxTOTPSecret  = 128 // bytes
 )
 
-// A Policy is what an external source, such as an SQL database, requires of logins to an account
-// in addition to the password. The zero Policy requires nothing.
+// A Policy holds the login requirements, beyond the password, that an external source such as an
+// SQL database sets for an account. The zero Policy has no requirements.
 type Policy struct {
 	Denied    Access
 	TwoFactor bool     // the password alone is never enough
@@ -45,8 +45,8 @@ const (
 
 const policyVersion = 1
 
-// encode returns a version byte, Denied, TwoFactor, the number of secrets and the secrets. The
-// zero Policy is not stored, and encodes as nothing.
+// encode returns a version byte, Denied, TwoFactor, the number of secrets and the secrets. The zero
+// Policy is not stored, so its encoding is empty.
 func (p Policy) encode() []byte {
 	if p.Denied == 0 && !p.TwoFactor {
 		return nil
@@ -58,7 +58,8 @@ func (p Policy) encode() []byte {
 	return b
 }
 
-// Policy returns the account's login policy. One that cannot be decoded denies everything.
+// Policy returns the account's login policy. If the stored policy cannot be decoded, the result
+// denies all access.
 func (c *Credentials) Policy() Policy {
 	value := c.SourceState(policyName)
 	if value == nil {
@@ -66,7 +67,7 @@ func (c *Credentials) Policy() Policy {
 	}
 	r := wire.NewReader(value)
 	if r.Byte() != policyVersion {
-		r.Fail("unknown version of a login policy")
+		r.Fail("unknown login policy version")
 	}
 	p := Policy{Denied: Access(r.Byte()), TwoFactor: r.Bool()}
 	for range r.Count(1) {
@@ -83,7 +84,7 @@ func (c *Credentials) Policy() Policy {
 // began. It is empty until the first change.
 func (c *Credentials) SessionEpoch() []byte { return c.SourceState(epochName) }
 
-// SourceState returns the value of the authenticator of that kind with the given name, or nil.
+// SourceState returns the value of the named SourceState authenticator, or nil.
 func (c *Credentials) SourceState(name string) []byte {
 	i := slices.IndexFunc(c.Authenticators, func(a Authenticator) bool { return a.Kind == SourceState && a.Name == name })
 	if i < 0 {
@@ -92,29 +93,29 @@ func (c *Credentials) SourceState(name string) []byte {
 	return c.Authenticators[i].Value
 }
 
-// policyDiffers reports whether p has to be stored for the account, which may be nil. While the
-// cluster has nodes that would not enforce a policy, none can be stored.
-func (s *Service) policyDiffers(is *Credentials, p Policy) bool {
+// policyDiffers reports whether p must be stored for the account, which may be nil. It returns
+// false while the cluster has nodes that would not enforce a policy.
+func (s *Service) policyDiffers(current *Credentials, p Policy) bool {
 	var stored []byte
-	if is != nil {
-		stored = is.SourceState(policyName)
+	if current != nil {
+		stored = current.SourceState(policyName)
 	}
 	return s.Level() >= LevelPolicies && !bytes.Equal(stored, p.encode())
 }
 
-// storePolicy takes the next step towards an account that has x's policy. The policy is stored
-// before the password, so that the password never works without it: a new account (is == nil)
-// is first created with no password.
-func (s *Service) storePolicy(ctx context.Context, is *Credentials, x External) error {
+// storePolicy performs the next step in applying x's policy to an account. The policy is stored
+// before the password, so that the password never works without it. A new account (current == nil)
+// is therefore first created without a password.
+func (s *Service) storePolicy(ctx context.Context, current *Credentials, x External) error {
 	switch {
-	case is == nil:
-		return s.proposeOutside(ctx, SyncAccount{NewAccount: NewAccount{Address: x.Address, Quota: x.Quota}, Disabled: x.Disabled, Time: s.now()})
-	case is.Origin == FromCovey:
-		return madeHere(x.Address)
+	case current == nil:
+		return s.proposeExternal(ctx, SyncAccount{NewAccount: NewAccount{Address: x.Address, Quota: x.Quota}, Disabled: x.Disabled, Time: s.now()})
+	case current.Origin == FromCovey:
+		return errManagedByCovey(x.Address)
 	}
 	return s.SetAuthenticator(ctx, SetAuthenticator{
-		Account: is.ID, Authenticator: Authenticator{Kind: SourceState, Name: policyName, Value: x.Policy.encode()},
-		Was: is.SourceState(policyName), End: true,
+		Account: current.ID, Authenticator: Authenticator{Kind: SourceState, Name: policyName, Value: x.Policy.encode()},
+		Was: current.SourceState(policyName), End: true,
 	})
 }
 
@@ -139,36 +140,38 @@ func (s *Service) withoutBlockedSenders(list []Account) ([]Account, error) {
 // OutsideInUse reports whether accounts may exist in an external source that the directory has
 // not seen yet.
 func (s *Service) OutsideInUse() bool {
-	o, ok := s.outside.(interface{ InUse() bool })
+	o, ok := s.external.(interface{ InUse() bool })
 	return ok && o.InUse()
 }
 
-// revoke removes what must not survive a change to an external account. It depends on the
-// cluster's level because older nodes apply the same commands without it. mu is held.
-func (s *State) revoke(was, now Credentials) error {
-	if s.meta.level < LevelPolicies || was.Origin == FromCovey {
+// revoke removes the credentials and sessions that must not survive a change to an external
+// account. It depends on the cluster level, because older nodes apply the same commands without
+// revoking anything. The caller must hold mu.
+func (s *State) revoke(old, updated Credentials) error {
+	if s.meta.level < LevelPolicies || old.Origin == FromCovey {
 		return nil
 	}
-	// A disabled or deleted row may come back for another person. The test of was covers
-	// accounts that an older version disabled.
-	if was.Disabled || now.Disabled {
-		if err := s.db.exec("DELETE FROM authenticator WHERE account = ?+0 AND kind = ?+0", int64(was.ID), int64(AppPassword)); err != nil {
+	// A disabled or deleted row may later be reused for a different person. Checking old.Disabled
+	// covers accounts that an older version disabled.
+	if old.Disabled || updated.Disabled {
+		if err := s.db.exec("DELETE FROM authenticator WHERE account = ?+0 AND kind = ?+0", int64(old.ID), int64(AppPassword)); err != nil {
 			return err
 		}
 	}
-	if now.Origin == FromCovey { // the source has no say any more
-		err := s.db.exec("DELETE FROM authenticator WHERE account = ?+0 AND kind = ?+0 AND name <> ?||''", int64(was.ID), int64(SourceState), epochName)
+	if updated.Origin == FromCovey { // the external source no longer controls the account
+		err := s.db.exec("DELETE FROM authenticator WHERE account = ?+0 AND kind = ?+0 AND name <> ?||''", int64(old.ID), int64(SourceState), epochName)
 		if err != nil {
 			return err
 		}
 	}
-	if was.Disabled == now.Disabled && was.Hash == now.Hash {
+	if old.Disabled == updated.Disabled && old.Hash == updated.Hash {
 		return nil
 	}
-	return s.nextEpoch(was.ID)
+	return s.nextEpoch(old.ID)
 }
 
-// nextEpoch changes an account's SessionEpoch. mu is held, and the caller drops the cached secrets.
+// nextEpoch increments an account's SessionEpoch. The caller must hold mu and invalidate the cached
+// secrets.
 func (s *State) nextEpoch(id covey.AccountID) (err error) {
 	var c Credentials
 	if c.Authenticators, err = s.db.authenticators(id); err != nil {

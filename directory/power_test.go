@@ -166,7 +166,7 @@ func TestFailedSyncOfALongLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	cmds := []seglog.Command{{Index: 1, Data: Encode(Found{Cluster: covey.ClusterID{1}, Shards: 3})}, {Index: 2, Data: Encode(AddDomain{Name: "a.example"})}}
-	for i := range commitEvery {
+	for i := range commandsPerCommit {
 		accounts := make([]NewAccount, 30)
 		for j := range accounts {
 			accounts[j].Address = covey.Address{Local: fmt.Sprintf("%d.%d.%s", j, i, strings.Repeat("x", 50)), Domain: "a.example"}

@@ -9,7 +9,7 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// accountColumns are what scanAccount reads.
+// accountColumns lists the columns that scanAccount reads.
 const accountColumns = "account.id, account.local, account.shard, account.hash, account.verifier, account.quota, account.disabled, account.created, account.origin"
 
 func scanAccount(q *sqlite.Stmt, domain string) *Credentials {
@@ -28,7 +28,7 @@ func scanAccount(q *sqlite.Stmt, domain string) *Credentials {
 	}
 }
 
-// read returns what the database has under addr. mu is held.
+// read returns the database's row for addr. The caller must hold mu.
 func (s *State) read(addr covey.Address) (row, error) {
 	d, ok := s.domains[addr.Domain]
 	if !ok {
@@ -46,13 +46,13 @@ func (s *State) read(addr covey.Address) (row, error) {
 	err = s.db.query("SELECT target_local, target_domain, origin FROM alias WHERE domain = ?+0 AND local = ?||'' ORDER BY position",
 		[]any{d.id, addr.Local}, func(q *sqlite.Stmt) error {
 			r.targets = append(r.targets, covey.Address{Local: q.ColumnText(0), Domain: q.ColumnText(1)})
-			r.from = Origin(q.ColumnInt64(2))
+			r.aliasOrigin = Origin(q.ColumnInt64(2))
 			return nil
 		})
 	return r, err
 }
 
-// readID returns the account with an id, nil if there is none. mu is held.
+// readID returns the account with the given ID, or nil. The caller must hold mu.
 func (s *State) readID(id covey.AccountID) (*Credentials, error) {
 	var a *Credentials
 	err := s.db.query("SELECT "+accountColumns+", domain.name FROM account JOIN domain ON domain.id = account.domain WHERE account.id = ?+0",
@@ -63,44 +63,44 @@ func (s *State) readID(id covey.AccountID) (*Credentials, error) {
 	return a, err
 }
 
-// lookup returns what there is under a folded address, from memory if it is there,
-// and where it leads if it is an alias, both of one moment. The list is shared and not
-// to be changed.
+// lookup returns the entry for a case-folded address and, for an alias, its targets. The two are
+// consistent with each other and come from the cache if possible. The slice is shared and must not
+// be modified.
 func (s *State) lookup(addr covey.Address) (entry, []covey.Address, error) {
 	s.viewMu.Lock()
 	e, ok := s.find(addr)
 	var targets []covey.Address
-	if e.kind == anAlias {
+	if e.kind == kindAlias {
 		targets, ok = s.targets.Load(addr)
 	}
 	s.viewMu.Unlock()
 	if ok {
 		return e, targets, nil
 	}
-	r, err := s.ask(addr)
+	r, err := s.readAndCache(addr)
 	return r.entry(), r.targets, err
 }
 
-// find returns what there is under a folded address, and false if the database has
-// to be asked. viewMu is held.
+// find returns the cached entry for a case-folded address, or false on a cache miss. The caller
+// must hold viewMu.
 func (s *State) find(addr covey.Address) (entry, bool) {
 	d, ok := s.domains[addr.Domain]
 	if !ok {
 		return entry{}, true
 	}
 	e, ok := s.addresses.get(d.id, addr.Local)
-	if e.kind == anAccount {
+	if e.kind == kindAccount {
 		e.account.Address = addr
 		s.names.Store(e.account.ID, addr)
 	}
 	return e, ok
 }
 
-// ask reads what there is under a folded address from the database, and keeps it.
-func (s *State) ask(addr covey.Address) (row, error) {
-	s.mu.Lock() // until it is kept, so that no command comes between
+// readAndCache reads the row for a case-folded address from the database and caches it.
+func (s *State) readAndCache(addr covey.Address) (row, error) {
+	s.mu.Lock() // held until the row is cached, so that no command can intervene
 	defer s.mu.Unlock()
-	if err := s.readable(); err != nil {
+	if err := s.checkOpen(); err != nil {
 		return row{}, err
 	}
 	r, err := s.read(addr)
@@ -125,26 +125,26 @@ func (s *State) ask(addr covey.Address) (row, error) {
 	return r, nil
 }
 
-// credentials returns the account under a folded address, nil if there is none.
+// credentials returns the account with a case-folded address, or nil if there is none.
 func (s *State) credentials(addr covey.Address) (*Credentials, error) {
 	s.viewMu.Lock()
 	e, known := s.find(addr)
 	c := &Credentials{Account: e.account}
 	secret, ok := s.secrets.Load(e.account.ID)
-	c.Hash, c.Verifier, c.Authenticators = secret.hash, secret.verifier, secret.others
+	c.Hash, c.Verifier, c.Authenticators = secret.hash, secret.verifier, secret.authenticators
 	s.viewMu.Unlock()
 	switch {
-	case known && e.kind != anAccount:
+	case known && e.kind != kindAccount:
 		return nil, nil
 	case known && ok:
 		return c, nil
 	}
-	r, err := s.ask(addr)
+	r, err := s.readAndCache(addr)
 	return r.account, err
 }
 
-// readable reports whether the database may be read. mu is held.
-func (s *State) readable() error {
+// checkOpen returns an error if the database is closed or has failed. The caller must hold mu.
+func (s *State) checkOpen() error {
 	if s.closed {
 		return covey.Errorf(covey.Unavailable, "directory is closed")
 	}
@@ -154,14 +154,14 @@ func (s *State) readable() error {
 	return nil
 }
 
-// view returns the numbers of the directory.
+// view returns the directory's metadata and its number of domains.
 func (s *State) view() (m meta, domains int) {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
 	return s.meta, len(s.domains)
 }
 
-// domain finds a domain by its folded name.
+// domain looks up a domain by its case-folded name.
 func (s *State) domain(name string) (domain, bool) {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
@@ -169,7 +169,7 @@ func (s *State) domain(name string) (domain, bool) {
 	return d, ok
 }
 
-// domainNames returns all domains in order.
+// domainNames returns the sorted names of all domains.
 func (s *State) domainNames() []string {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
@@ -181,14 +181,14 @@ func (s *State) domainNames() []string {
 	return names
 }
 
-// byID returns an account, nil if there is none.
+// byID returns the account with the given ID, or nil.
 func (s *State) byID(id covey.AccountID) (*Account, error) {
 	if a := s.findID(id); a != nil {
 		return a, nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.readable(); err != nil {
+	if err := s.checkOpen(); err != nil {
 		return nil, err
 	}
 	c, err := s.readID(id)
@@ -198,7 +198,8 @@ func (s *State) byID(id covey.AccountID) (*Account, error) {
 	return &c.Account, nil
 }
 
-// findID returns an account that was looked for lately by its address, else nil.
+// findID returns an account from the cache if it was recently looked up by address, and otherwise
+// nil.
 func (s *State) findID(id covey.AccountID) *Account {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
@@ -206,21 +207,21 @@ func (s *State) findID(id covey.AccountID) *Account {
 	if !ok {
 		return nil
 	}
-	if e, _ := s.find(addr); e.kind == anAccount && e.account.ID == id {
+	if e, _ := s.find(addr); e.kind == kindAccount && e.account.ID == id {
 		return &e.account
 	}
 	return nil
 }
 
-// first returns the oldest account of a domain that takes mail, nil if it has none.
-func (s *State) first(domain string) (*Credentials, error) {
+// oldestAccount returns the domain's oldest account that can receive mail, or nil.
+func (s *State) oldestAccount(domain string) (*Credentials, error) {
 	d, ok := s.domain(domain)
 	if !ok || d.accounts == 0 {
 		return nil, nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.readable(); err != nil {
+	if err := s.checkOpen(); err != nil {
 		return nil, err
 	}
 	var a *Credentials
@@ -232,16 +233,16 @@ func (s *State) first(domain string) (*Credentials, error) {
 	return a, err
 }
 
-// accounts returns up to limit accounts of a domain in the order of their local
-// parts, those after the given one that start with prefix.
+// accounts returns up to limit accounts of a domain, sorted by local part. It includes only local
+// parts that sort after the given one and start with prefix.
 func (s *State) accounts(domain, prefix, after string, limit int) ([]Account, error) {
 	d, ok := s.domain(domain)
 	if !ok {
-		return nil, noDomain(domain)
+		return nil, errNoSuchDomain(domain)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.readable(); err != nil {
+	if err := s.checkOpen(); err != nil {
 		return nil, err
 	}
 	var list []Account
@@ -255,24 +256,22 @@ func (s *State) accounts(domain, prefix, after string, limit int) ([]Account, er
 	return list, err
 }
 
-// aliases returns up to limit aliases of a domain in the order of their local
-// parts, those after the given one that start with prefix. A catch-all is not among
-// them.
+// aliases is like accounts, but for aliases. It does not include the catch-all.
 func (s *State) aliases(domain, prefix, after string, limit int) ([]Alias, error) {
 	d, ok := s.domain(domain)
 	switch {
 	case !ok:
-		return nil, noDomain(domain)
+		return nil, errNoSuchDomain(domain)
 	case d.aliases == 0:
 		return nil, nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.readable(); err != nil {
+	if err := s.checkOpen(); err != nil {
 		return nil, err
 	}
 	var list []Alias
-	// CROSS JOIN has SQLite find the page first, and not look through all aliases for it.
+	// CROSS JOIN makes SQLite select the page first instead of scanning all aliases.
 	err := s.db.query(`SELECT alias.local, target_local, target_domain, origin FROM
 		(SELECT DISTINCT local FROM alias WHERE domain = ?1+0 AND local > ?2||'' AND local >= ?3||'' ORDER BY local LIMIT ?4) AS page
 		CROSS JOIN alias ON alias.domain = ?1+0 AND alias.local = page.local ORDER BY alias.local, position`,
@@ -291,12 +290,12 @@ func (s *State) aliases(domain, prefix, after string, limit int) ([]Alias, error
 	return list, err
 }
 
-// verifiers returns the SCRAM verifiers of the accounts whose ids are multiples of
-// step, up to end.
+// verifiers returns the SCRAM verifiers of the accounts whose IDs are multiples of step and less
+// than end.
 func (s *State) verifiers(step, end covey.AccountID) ([]string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.readable(); err != nil {
+	if err := s.checkOpen(); err != nil {
 		return nil, err
 	}
 	var list []string
@@ -316,7 +315,7 @@ func (s *State) verifiers(step, end covey.AccountID) ([]string, error) {
 func (s *State) drops(limit int) ([]Drop, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.readable(); err != nil {
+	if err := s.checkOpen(); err != nil {
 		return nil, err
 	}
 	var list []Drop

@@ -10,11 +10,8 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// LevelReserve is the level from which the directory can skip account IDs: commands of version 8.
-const LevelReserve = 15
-
-// ReserveAccountIDs makes sure that new accounts get IDs above Highest. After a restore, shards
-// may hold mail of accounts that an older copy of the directory does not know.
+// ReserveAccountIDs ensures that new accounts get IDs above Highest. After a restore, shards may
+// hold mail of accounts that are missing from an older backup of the directory.
 type ReserveAccountIDs struct{ Highest covey.AccountID }
 
 func (ReserveAccountIDs) command() {}
@@ -22,19 +19,19 @@ func (ReserveAccountIDs) command() {}
 // maxReservedID leaves room for new accounts in SQLite's signed integers.
 const maxReservedID = math.MaxInt64 / 2
 
-// NextAccountID returns the ID that the next new account gets, according to this copy.
+// NextAccountID returns the ID of the next new account, according to the local replica.
 func (s *Service) NextAccountID() covey.AccountID {
 	m, _ := s.state.view()
 	return m.nextAccount
 }
 
-// ReserveAccountIDs makes sure that new accounts get IDs above highest.
+// ReserveAccountIDs ensures that new accounts get IDs above highest.
 func (s *Service) ReserveAccountIDs(ctx context.Context, highest covey.AccountID) error {
 	if highest > maxReservedID {
 		return covey.Errorf(covey.Invalid, "account ID %d is too high", highest)
 	}
 	if s.Level() < LevelReserve {
-		return olderPrograms()
+		return errLevelTooLow()
 	}
 	_, err := s.propose(ctx, ReserveAccountIDs{Highest: highest})
 	return err
@@ -54,7 +51,8 @@ func (s *Service) checkNewAccounts(ctx context.Context, c Command) error {
 	return nil
 }
 
-// reservedText names the text that lists the skipped IDs, as ranges like "9-11 40-40 ".
+// reservedText is the name of the configuration text that lists the skipped IDs, as ranges like
+// "9-11 40-40 ".
 const reservedText = "reserved_account_ids"
 
 func (s *State) reserveAccountIDs(c ReserveAccountIDs) (any, error) {
@@ -65,12 +63,12 @@ func (s *State) reserveAccountIDs(c ReserveAccountIDs) (any, error) {
 	if rejected, err := s.setText(SetText{Name: reservedText, Value: ranges}); rejected != nil || err != nil {
 		return rejected, err
 	}
-	s.change(func(m *meta) { m.nextAccount = c.Highest + 1 })
+	s.updateMeta(func(m *meta) { m.nextAccount = c.Highest + 1 })
 	return nil, nil
 }
 
-// reserved reports whether an ID was skipped. Nobody has removed such an account, so its mail,
-// also what is still queued for it, must be kept.
+// reserved reports whether an ID was skipped. Such an account was never removed, so its mail,
+// including queued mail, must be kept.
 func (s *Service) reserved(id covey.AccountID) bool {
 	for span := range strings.FieldsSeq(s.Text(reservedText)) {
 		var first, last uint64
@@ -81,19 +79,19 @@ func (s *Service) reserved(id covey.AccountID) bool {
 	return false
 }
 
-// encodeBody8 appends the fields of version 8 to b and returns the type as well.
-func encodeBody8(c Command, b []byte) (byte, []byte) {
+// encodeReserveCommand encodes a ReserveAccountIDs (version 8).
+func encodeReserveCommand(c Command, b []byte) (byte, []byte) {
 	return typeReserveAccountIDs, wire.AppendUint(b, uint64(c.(ReserveAccountIDs).Highest))
 }
 
-func decodeBody8(kind byte, r *wire.Reader) Command {
+func decodeReserveCommand(kind byte, r *wire.Reader) Command {
 	if kind != typeReserveAccountIDs {
 		r.Fail("unknown type")
 		return nil
 	}
 	highest := r.Uint()
 	if highest > maxReservedID {
-		r.Fail("account ID")
+		r.Fail("invalid account ID")
 	}
 	return ReserveAccountIDs{Highest: covey.AccountID(highest)}
 }

@@ -10,31 +10,33 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Limits on what one address may lead to.
+// Limits on the expansion of one address.
 const (
-	maxDepth    = 10  // aliases behind aliases
-	maxAccounts = 100 // behind one address
+	maxDepth    = 10  // levels of nested aliases
+	maxAccounts = 100 // accounts per address
 	maxSteps    = 1000
 )
 
-// postmaster is the local part that every domain must take mail for (RFC 5321
-// section 4.5.1).
+// postmaster is the local part for which every domain must accept mail (RFC 5321 section 4.5.1).
 const postmaster = "postmaster"
 
-// Resolve returns the accounts that mail for an address goes to, each once.
+// Resolve returns the accounts that receive mail for an address, without duplicates. It tries, in
+// order:
 //
-// The address itself comes first, as an account or an alias; then the part before
-// a plus sign; then postmaster, if it is that: the one of the settings, or else
-// the domain's oldest account; then the domain's catch-all. "postmaster" without a
-// domain is that of the settings, or of the first domain in order that has accounts.
-// An alias may lead to aliases; what leads in a circle, is deeper than 10 levels,
-// or does not exist any more is passed over. So is an account that was withdrawn, and
-// nobody gets mail in its place.
+//   - the address itself, as an account or alias;
+//   - the address without its +detail part;
+//   - for postmaster, the address in the settings, or else the domain's oldest account;
+//   - the domain's catch-all.
 //
-// NotFound: the domain is local and nobody is there. Denied: the domain is not
-// local. Both are said only after Confirm, so that a node that is behind refuses
-// nobody for good; until then, and while there is no domain at all, it is
-// Unavailable. Limit: the address leads to more than 100 accounts.
+// "postmaster" without a domain resolves to the address in the settings, or else to the postmaster
+// of the alphabetically first domain that has accounts. Aliases may be nested. Targets that form a
+// loop, are nested more than 10 levels deep, or no longer exist are skipped. A withdrawn account is
+// skipped too, and its mail is not redirected.
+//
+// Resolve returns NotFound for an unknown address in a local domain, and Denied if the domain is
+// not local. It returns either only after Confirm succeeds, so that a lagging node never rejects
+// mail permanently. Until then, and while there are no domains at all, it returns Unavailable. It
+// returns Limit if the address expands to more than 100 accounts.
 func (s *Service) Resolve(ctx context.Context, to covey.Address) ([]Account, error) {
 	list, err := s.resolve(ctx, to)
 	if !errors.Is(err, covey.NotFound) && !errors.Is(err, covey.Denied) || s.isFresh() {
@@ -46,17 +48,18 @@ func (s *Service) Resolve(ctx context.Context, to covey.Address) ([]Account, err
 	return s.resolve(ctx, to)
 }
 
-// Known is Resolve on this copy as it is: it asks nobody, not Outside either, and waits for
-// nothing. That nobody is there, or that a domain is not local, may be wrong then.
+// Known is like Resolve but uses only the local replica. It does not query the external source or
+// wait for a confirmation, so NotFound and Denied may be out of date.
 func (s *Service) Known(to covey.Address) ([]Account, error) { return s.resolveWith(nil, to) }
 
-// Owners returns the accounts that may send as an address: those that mail for it would reach. Unlike Resolve it
-// does not wait for a member of a list of whom Outside says ErrReplaced, and it asks for no confirmation.
-// Accounts whose Policy forbids sending are left out.
+// Owners returns the accounts that may send as an address, which are those that would receive its
+// mail, except accounts whose Policy forbids sending. Unlike Resolve, it does not require a
+// confirmation, and does not fail because the external source returns ErrReplaced for one of an
+// alias's targets.
 func (s *Service) Owners(ctx context.Context, from covey.Address) ([]Account, error) {
 	list, err := s.resolveWith(func(addr covey.Address) error {
-		err := s.ask(ctx, addr)
-		if errors.Is(err, ErrReplaced) { // a doubt like any other
+		err := s.refresh(ctx, addr)
+		if errors.Is(err, ErrReplaced) { // treat it like any other source error
 			return covey.Errorf(covey.Unavailable, "%v", err)
 		}
 		return err
@@ -79,189 +82,191 @@ func (s *Service) Owns(ctx context.Context, id covey.AccountID, from covey.Addre
 	return slices.ContainsFunc(list, func(a Account) bool { return a.ID == id }), nil
 }
 
-// ErrNoDomain is Resolve's error while there is no domain at all, as on a node that
-// is new or lost its disk: it may not tell anyone that a user does not exist.
-var ErrNoDomain = covey.Errorf(covey.Unavailable, "the directory has no domain yet: covey domain add")
+// ErrNoDomain is returned by Resolve while the directory has no domains, as on a new node or one
+// that lost its disk. Such a node must not report that a user does not exist.
+var ErrNoDomain = covey.Errorf(covey.Unavailable, "no domains are configured yet; add one with `covey domain add`")
 
-// resolve is Resolve on this copy as it is, once Outside was asked.
+// resolve is Resolve without the confirmation.
 func (s *Service) resolve(ctx context.Context, to covey.Address) ([]Account, error) {
-	if s.outside == nil {
+	if s.external == nil {
 		return s.resolveWith(nil, to)
 	}
-	return s.resolveWith(func(addr covey.Address) error { return s.ask(ctx, addr) }, to)
+	return s.resolveWith(func(addr covey.Address) error { return s.refresh(ctx, addr) }, to)
 }
 
-// resolveWith is resolve with what asks Outside; nil: nobody is asked.
-func (s *Service) resolveWith(ask func(covey.Address) error, to covey.Address) ([]Account, error) {
+// resolveWith resolves an address, calling refresh, if it is not nil, to query the external source
+// before each lookup.
+func (s *Service) resolveWith(refresh func(covey.Address) error, to covey.Address) ([]Account, error) {
 	m, domains := s.state.view()
 	if domains == 0 {
 		return nil, ErrNoDomain
 	}
-	to = s.state.spelled(to)
-	w := walk{state: s.state, settings: m.postmaster, ask: ask}
-	if err := w.start(to); err != nil {
+	to = s.state.canonical(to)
+	r := resolver{state: s.state, defaultPostmaster: m.postmaster, refresh: refresh}
+	if err := r.start(to); err != nil {
 		return nil, fmt.Errorf("resolve %s: %w", to, err)
 	}
 	switch {
-	case len(w.found) > 0:
-		return w.found, nil
-	case w.doubt != nil:
-		return nil, fmt.Errorf("resolve %s: %w", to, w.doubt)
+	case len(r.found) > 0:
+		return r.found, nil
+	case r.sourceErr != nil:
+		return nil, fmt.Errorf("resolve %s: %w", to, r.sourceErr)
 	}
-	return nil, covey.Errorf(covey.NotFound, "there is no %s", to)
+	return nil, covey.Errorf(covey.NotFound, "unknown address %s", to)
 }
 
-// A walk follows one address to accounts.
-type walk struct {
-	state    *State
-	settings covey.Address // postmaster of the settings
-	found    []Account
-	seen     map[covey.Address]bool // aliases expanded; nil until there is one
-	steps    int
-	as       Alias                     // taken to be there, whatever is; zero: none
-	ask      func(covey.Address) error // Service.ask; nil: there is no Outside
-	doubt    error                     // the first of ask: nobody may be told then that there is no such user
-	strict   bool                      // an alias that is too deep is an error, and not passed over
+// A resolver expands one address to accounts.
+type resolver struct {
+	state             *State
+	defaultPostmaster covey.Address // the postmaster address from the settings
+	found             []Account
+	seen              map[covey.Address]bool // aliases already expanded; allocated lazily
+	steps             int
+	proposed          Alias                     // if it has targets, overrides the stored entry for its address
+	refresh           func(covey.Address) error // queries the external source; may be nil
+	sourceErr         error                     // first error from refresh; if set, the address must not be reported as unknown
+	strict            bool                      // fail on an alias that is nested too deeply instead of skipping it
 }
 
-func (w *walk) start(to covey.Address) error {
+func (r *resolver) start(to covey.Address) error {
 	if to.Domain == "" && to.Local == postmaster {
-		return w.barePostmaster()
+		return r.barePostmaster()
 	}
-	if _, ok := w.state.domain(to.Domain); !ok {
+	if _, ok := r.state.domain(to.Domain); !ok {
 		return covey.Errorf(covey.Denied, "domain %.64q is not local", to.Domain)
 	}
-	if hit, err := w.address(to, 0); hit || err != nil {
+	if hit, err := r.address(to, 0); hit || err != nil {
 		return err
 	}
 	if base, _ := to.Base(); base.Local == postmaster {
-		if err := w.postmaster(to.Domain); err != nil || len(w.found) > 0 {
+		if err := r.postmaster(to.Domain); err != nil || len(r.found) > 0 {
 			return err
 		}
 	}
 	catchAll := covey.Address{Domain: to.Domain}
-	doubt := w.bring(catchAll)
-	if hit, err := w.exact(catchAll, 0); hit || err != nil {
+	sourceErr := r.querySource(catchAll)
+	if hit, err := r.exact(catchAll, 0); hit || err != nil {
 		return err
 	}
-	return doubt
+	return sourceErr
 }
 
-// address tries an address and then the part before a plus sign. hit says that
-// one of them is there, even if it leads nowhere.
-func (w *walk) address(to covey.Address, depth int) (hit bool, err error) {
+// address tries an address, and then the address without its +detail part. hit reports whether
+// either exists, even if it expands to no accounts.
+func (r *resolver) address(to covey.Address, depth int) (hit bool, err error) {
 	if to.Local == "" {
 		return false, nil
 	}
-	doubt := w.bring(to)
-	if hit, err = w.exact(to, depth); hit || err != nil {
-		return hit, cmp.Or(err, replaced(doubt))
+	sourceErr := r.querySource(to)
+	if hit, err = r.exact(to, depth); hit || err != nil {
+		return hit, cmp.Or(err, onlyReplaced(sourceErr))
 	}
 	if base, _ := to.Base(); base != to {
-		if err := w.bring(base); doubt == nil {
-			doubt = err
+		if err := r.querySource(base); sourceErr == nil {
+			sourceErr = err
 		}
-		if hit, err = w.exact(base, depth); hit || err != nil {
-			return hit, cmp.Or(err, replaced(doubt))
+		if hit, err = r.exact(base, depth); hit || err != nil {
+			return hit, cmp.Or(err, onlyReplaced(sourceErr))
 		}
 	}
-	return false, doubt
+	return false, sourceErr
 }
 
-// replaced returns an error of Outside that counts for an account that is here: others of a list must not
-// get mail that this one would miss.
-func replaced(err error) error {
+// onlyReplaced returns err if it is ErrReplaced, and otherwise nil. That error applies even to an
+// account in the directory, so that an alias's other targets do not receive a message that this one
+// would miss.
+func onlyReplaced(err error) error {
 	if errors.Is(err, ErrReplaced) {
 		return err
 	}
 	return nil
 }
 
-// bring has Outside bring what it knows of an address. If it cannot, what is known here
-// holds; of an address that is not, nothing can be told but the error.
-func (w *walk) bring(addr covey.Address) error {
-	if w.ask == nil {
+// querySource refreshes an address from the external source. If that fails, an existing directory
+// entry is still used, and for an unknown address the error is the only valid result.
+func (r *resolver) querySource(addr covey.Address) error {
+	if r.refresh == nil {
 		return nil
 	}
-	err := w.ask(addr)
-	if w.doubt == nil {
-		w.doubt = err
+	err := r.refresh(addr)
+	if r.sourceErr == nil {
+		r.sourceErr = err
 	}
 	return err
 }
 
-// exact tries one address as it is.
-func (w *walk) exact(to covey.Address, depth int) (hit bool, err error) {
-	if w.steps++; w.steps > maxSteps {
-		return false, covey.Errorf(covey.Limit, "%w", covey.Boundf("aliases lead to more than %d addresses", maxSteps))
+// exact expands an address without trying any fallback.
+func (r *resolver) exact(to covey.Address, depth int) (hit bool, err error) {
+	if r.steps++; r.steps > maxSteps {
+		return false, covey.Errorf(covey.Limit, "%w", covey.Boundf("the alias expands to more than %d addresses", maxSteps))
 	}
-	e, targets, err := w.lookup(to)
+	e, targets, err := r.lookup(to)
 	switch {
-	case err != nil || e.kind == nothing:
+	case err != nil || e.kind == kindNone:
 		return false, err
-	case e.kind == anAccount:
-		return true, w.add(e.account)
-	case w.seen[to]:
+	case e.kind == kindAccount:
+		return true, r.add(e.account)
+	case r.seen[to]:
 		return true, nil
-	case depth >= maxDepth && w.strict:
-		return true, covey.Errorf(covey.Limit, "%w", covey.Boundf("more than %d aliases, one leading to the next", maxDepth))
+	case depth >= maxDepth && r.strict:
+		return true, covey.Errorf(covey.Limit, "%w", covey.Boundf("aliases are nested more than %d levels deep", maxDepth))
 	case depth >= maxDepth:
 		return true, nil
 	}
-	if w.seen == nil {
-		w.seen = make(map[covey.Address]bool)
+	if r.seen == nil {
+		r.seen = make(map[covey.Address]bool)
 	}
-	w.seen[to] = true
+	r.seen[to] = true
 	for _, t := range targets {
-		if _, err := w.address(w.state.spelled(t), depth+1); err != nil {
+		if _, err := r.address(r.state.canonical(t), depth+1); err != nil {
 			return true, err
 		}
 	}
 	return true, nil
 }
 
-func (w *walk) lookup(to covey.Address) (entry, []covey.Address, error) {
-	if len(w.as.Targets) > 0 && to == w.as.Address {
-		return entry{kind: anAlias}, w.as.Targets, nil
+func (r *resolver) lookup(to covey.Address) (entry, []covey.Address, error) {
+	if len(r.proposed.Targets) > 0 && to == r.proposed.Address {
+		return entry{kind: kindAlias}, r.proposed.Targets, nil
 	}
-	return w.state.lookup(to)
+	return r.state.lookup(to)
 }
 
-func (w *walk) add(a Account) error {
-	if a.Origin == Withdrawn || slices.ContainsFunc(w.found, func(b Account) bool { return b.ID == a.ID }) {
+func (r *resolver) add(a Account) error {
+	if a.Origin == Withdrawn || slices.ContainsFunc(r.found, func(b Account) bool { return b.ID == a.ID }) {
 		return nil
 	}
-	if len(w.found) >= maxAccounts {
-		return covey.Errorf(covey.Limit, "%w", covey.Boundf("the address leads to more than %d accounts", maxAccounts))
+	if len(r.found) >= maxAccounts {
+		return covey.Errorf(covey.Limit, "%w", covey.Boundf("the address expands to more than %d accounts", maxAccounts))
 	}
-	w.found = append(w.found, a)
+	r.found = append(r.found, a)
 	return nil
 }
 
-// postmaster finds the account that gets mail for the postmaster of a domain that has none.
-func (w *walk) postmaster(domain string) error {
-	if !w.settings.IsZero() {
-		if hit, err := w.address(w.settings, 0); err != nil || hit && len(w.found) > 0 {
+// postmaster finds the fallback account for a domain that has no postmaster address.
+func (r *resolver) postmaster(domain string) error {
+	if !r.defaultPostmaster.IsZero() {
+		if hit, err := r.address(r.defaultPostmaster, 0); err != nil || hit && len(r.found) > 0 {
 			return err
 		}
 	}
-	a, err := w.state.first(domain)
+	a, err := r.state.oldestAccount(domain)
 	if err != nil || a == nil {
 		return err
 	}
-	return w.add(a.Account)
+	return r.add(a.Account)
 }
 
-// barePostmaster finds the postmaster of the host.
-func (w *walk) barePostmaster() error {
-	if !w.settings.IsZero() {
-		if _, err := w.address(w.settings, 0); err != nil || len(w.found) > 0 {
+// barePostmaster resolves "postmaster" without a domain.
+func (r *resolver) barePostmaster() error {
+	if !r.defaultPostmaster.IsZero() {
+		if _, err := r.address(r.defaultPostmaster, 0); err != nil || len(r.found) > 0 {
 			return err
 		}
 	}
-	for _, name := range w.state.domainNames() {
-		if d, ok := w.state.domain(name); ok && d.accounts > 0 {
-			return w.start(covey.Address{Local: postmaster, Domain: name})
+	for _, name := range r.state.domainNames() {
+		if d, ok := r.state.domain(name); ok && d.accounts > 0 {
+			return r.start(covey.Address{Local: postmaster, Domain: name})
 		}
 	}
 	return nil

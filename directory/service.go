@@ -11,48 +11,45 @@ import (
 	"github.com/covey-mail/covey/directory/password"
 )
 
-// A Proposer brings commands to group 0 and knows how far this node has followed
-// it; replica.Host is one.
+// A Proposer submits commands to Raft group 0. It is implemented by replica.Host.
 type Proposer interface {
-	// Propose returns the result of applying cmd here, once that is done.
-	// Unavailable: it was not done; Unknown: it may yet be.
+	// Propose waits until cmd has been applied on this node and returns its result. Unavailable
+	// means that the command was not applied, and Unknown means that it may still be.
 	Propose(ctx context.Context, id covey.ShardID, cmd []byte) (any, error)
 
-	// ReadIndex returns once everything committed before the call is applied
-	// here, or Unavailable.
+	// ReadIndex waits until everything committed before the call has been applied on this node, or
+	// returns Unavailable.
 	ReadIndex(ctx context.Context, id covey.ShardID) error
 }
 
-// A ServiceConfig says what a Service works with. State and Proposer must be set.
+// A ServiceConfig configures a Service. State and Proposer are required.
 type ServiceConfig struct {
 	State    *State
 	Proposer Proposer
-	Hasher   *password.Hasher // nil: one of GOMAXPROCS hashes at a time
-	Logger   *slog.Logger     // nil: silent
-	Now      func() time.Time // nil: time.Now
+	Hasher   *password.Hasher // the default runs GOMAXPROCS hashes at a time
+	Logger   *slog.Logger     // optional
+	Now      func() time.Time // the default is time.Now
 
-	// Outside knows accounts and aliases that this directory may not have yet. nil: there are
-	// none.
+	// Outside is an optional external source of accounts and aliases.
 	Outside Outside
 }
 
-// A Service is a node's view of the directory. All methods may be called by any
-// number of goroutines. Look-ups read this node's copy and do not wait for the
-// network, but where they say so; changes wait until they are committed and
-// applied here.
+// A Service is a node's interface to the directory. It is safe for concurrent use. Lookups read the
+// local replica and do not wait for the network unless documented otherwise. Changes wait until
+// they are committed and applied locally.
 //
-// A change that fails with Unavailable was not made. After Unknown it may have
-// been: look before trying again.
+// A change that fails with Unavailable was not made. One that fails with Unknown may have been
+// made, so check before retrying.
 type Service struct {
-	state    *State
-	proposer Proposer
-	hasher   *password.Hasher
-	outside  Outside
-	log      *slog.Logger
-	now      func() time.Time
-	metrics  *Metrics
-	fresh    freshness
-	aliasing chan struct{} // held by whoever changes an alias
+	state     *State
+	proposer  Proposer
+	hasher    *password.Hasher
+	external  Outside
+	log       *slog.Logger
+	now       func() time.Time
+	metrics   *Metrics
+	fresh     freshness
+	aliasLock chan struct{} // a semaphore that serializes alias changes
 
 	accountCheck atomic.Pointer[func(context.Context) error] // see BeforeNewAccounts
 }
@@ -60,7 +57,7 @@ type Service struct {
 // New returns a Service. It does no I/O.
 func New(cfg ServiceConfig) (*Service, error) {
 	if cfg.State == nil || cfg.Proposer == nil {
-		return nil, covey.Errorf(covey.Invalid, "directory: State and Proposer are needed")
+		return nil, covey.Errorf(covey.Invalid, "directory: State and Proposer are required")
 	}
 	if cfg.Hasher == nil {
 		cfg.Hasher = password.NewHasher(0)
@@ -72,76 +69,76 @@ func New(cfg ServiceConfig) (*Service, error) {
 		cfg.Now = time.Now
 	}
 	s := &Service{
-		state: cfg.State, proposer: cfg.Proposer, hasher: cfg.Hasher, outside: cfg.Outside, now: cfg.Now,
+		state: cfg.State, proposer: cfg.Proposer, hasher: cfg.Hasher, external: cfg.Outside, now: cfg.Now,
 		log: cfg.Logger.With("component", "directory"),
 	}
 	s.metrics = newMetrics(s.state)
 	s.fresh.slot = make(chan struct{}, 1)
-	s.aliasing = make(chan struct{}, 1)
+	s.aliasLock = make(chan struct{}, 1)
 	return s, nil
 }
 
-// Metrics returns the collectors of this Service, to be registered once.
+// Metrics returns the Service's metrics, which should be registered once.
 func (s *Service) Metrics() *Metrics { return s.metrics }
 
-// Hasher returns what the Service hashes passwords with, so that others share its
-// bound.
+// Hasher returns the Service's password hasher, so that other components can share its concurrency
+// limit.
 func (s *Service) Hasher() *password.Hasher { return s.hasher }
 
-// Applied returns the index of the last command that look-ups know in full: while it is
-// the same, no command that changes what they return has ended.
+// Applied returns the index of the last command that is fully visible to lookups. As long as it is
+// unchanged, no command that affects their results has completed.
 func (s *Service) Applied() uint64 { return s.state.Applied() }
 
-// Lookup returns the account whose address is addr, whatever its case: no alias,
-// no detail. NotFound if there is none in this copy.
+// Lookup returns the account with the given address, ignoring case. It does not expand aliases or
+// strip +detail. It returns NotFound if the local replica has no such account.
 func (s *Service) Lookup(_ context.Context, addr covey.Address) (Account, error) {
-	addr = s.state.spelled(addr)
+	addr = s.state.canonical(addr)
 	e, _, err := s.state.lookup(addr)
 	if err != nil {
 		return Account{}, fmt.Errorf("look up %s: %w", addr, err)
 	}
-	if e.kind != anAccount {
-		return Account{}, noAccount(addr)
+	if e.kind != kindAccount {
+		return Account{}, errNoSuchAccount(addr)
 	}
 	return e.account, nil
 }
 
-// Credentials is Lookup with what the password is verified against, for who logs in:
-// Outside is asked first, and AsOf is set.
+// Credentials looks up an account for a login. Unlike Lookup, it first queries the external source,
+// returns the password hash and authenticators, and sets AsOf.
 func (s *Service) Credentials(ctx context.Context, addr covey.Address) (Credentials, error) {
-	addr = s.state.spelled(addr)
-	doubt := s.ask(ctx, addr)
-	asOf := s.Applied() // before the look-up, which may know more; after Ask, which may end older log-ins
+	addr = s.state.canonical(addr)
+	sourceErr := s.refresh(ctx, addr)
+	asOf := s.Applied() // after refresh, which may end older sessions; before the lookup, which may see later commands
 	c, err := s.state.credentials(addr)
 	switch {
 	case err != nil:
 		return Credentials{}, fmt.Errorf("look up %s: %w", addr, err)
-	case c == nil && doubt != nil:
-		return Credentials{}, doubt
+	case c == nil && sourceErr != nil:
+		return Credentials{}, sourceErr
 	case c == nil:
-		return Credentials{}, noAccount(addr)
+		return Credentials{}, errNoSuchAccount(addr)
 	}
 	c.AsOf = asOf
 	return *c, nil
 }
 
-// ByID returns an account by its id, NotFound if this copy has none.
+// ByID returns the account with the given ID, or NotFound if the local replica does not have it.
 func (s *Service) ByID(_ context.Context, id covey.AccountID) (Account, error) {
 	a, err := s.state.byID(id)
 	if err != nil {
 		return Account{}, fmt.Errorf("look up account %d: %w", id, err)
 	}
 	if a == nil {
-		return Account{}, covey.Errorf(covey.NotFound, "there is no account with id %d", id)
+		return Account{}, covey.Errorf(covey.NotFound, "unknown account ID %d", id)
 	}
 	return *a, nil
 }
 
-// Removed reports whether an account was there and is no more: ids ascend, so a copy
-// that knows of later ones, and not of this one, will never have it again. False
-// where this copy cannot tell.
+// Removed reports whether an account existed and has been removed. IDs are assigned in ascending
+// order, so a replica that has assigned later IDs and lacks this one will never have it. Removed
+// returns false if the local replica cannot tell.
 func (s *Service) Removed(id covey.AccountID) (bool, error) {
-	m, _ := s.state.view() // before the look: a copy does not lose what it had but by removal
+	m, _ := s.state.view() // read first: an ID below nextAccount can then be missing only through removal
 	a, err := s.state.byID(id)
 	if err != nil {
 		return false, fmt.Errorf("look up account %d: %w", id, err)
@@ -149,8 +146,8 @@ func (s *Service) Removed(id covey.AccountID) (bool, error) {
 	return a == nil && id > 0 && id < m.nextAccount && !s.reserved(id), nil
 }
 
-// OnlyDomain returns the one local domain if there is exactly one, so that a bare
-// user name can be completed.
+// OnlyDomain returns the local domain if there is exactly one, for completing a user name that has
+// no domain.
 func (s *Service) OnlyDomain() (string, bool) {
 	if _, n := s.state.view(); n != 1 {
 		return "", false
@@ -166,23 +163,23 @@ func (s *Service) ScramReady() bool {
 	return m.unverified == 0
 }
 
-// Verifiers returns the SCRAM verifiers of some accounts, at most 256 and spread over
-// all of them. They are of the same accounts on every node, and mostly the next time.
+// Verifiers returns the SCRAM verifiers of an evenly spread sample of at most 256 accounts. The
+// sample is the same on every node and rarely changes between calls.
 func (s *Service) Verifiers() ([]string, error) {
-	const most = 256
+	const limit = 256
 	m, _ := s.state.view()
 	step := covey.AccountID(1)
-	for m.nextAccount/step > most {
+	for m.nextAccount/step > limit {
 		step *= 2
 	}
 	list, err := s.state.verifiers(step, m.nextAccount)
 	if err != nil {
-		return nil, fmt.Errorf("read some SCRAM verifiers: %w", err)
+		return nil, fmt.Errorf("sample SCRAM verifiers: %w", err)
 	}
 	return list, nil
 }
 
-// propose brings c to group 0 and returns its result. An error result is the
+// propose submits c to group 0 and returns its result. A result that is an error is returned as the
 // error.
 func (s *Service) propose(ctx context.Context, c Command) (any, error) {
 	if err := s.checkNewAccounts(ctx, c); err != nil {
@@ -190,7 +187,7 @@ func (s *Service) propose(ctx context.Context, c Command) (any, error) {
 	}
 	result, err := s.proposer.Propose(ctx, covey.DirectoryShard, Encode(c))
 	if err != nil {
-		return nil, fmt.Errorf("change the directory: %w", err)
+		return nil, fmt.Errorf("update directory: %w", err)
 	}
 	if err, ok := result.(error); ok {
 		return nil, err

@@ -35,7 +35,7 @@ func TestDomains(t *testing.T) {
 		says string
 	}{
 		{"add", func() error { return s.AddDomain(ctx, "Example.ORG") }, nil, ""},
-		{"add again", func() error { return s.AddDomain(ctx, "example.org") }, covey.Exists, "example.org is here already"},
+		{"add again", func() error { return s.AddDomain(ctx, "example.org") }, covey.Exists, "example.org already exists"},
 		{"add nonsense", func() error { return s.AddDomain(ctx, "a..b") }, covey.Invalid, "bad label"},
 		{"add account", func() error {
 			_, err := s.AddAccount(ctx, covey.Address{Local: "alice", Domain: "example.org"}, "", 0)
@@ -121,11 +121,11 @@ func TestAliases(t *testing.T) {
 	}{
 		{"add", s.AddAlias(ctx, alias("Info@example.org"), alice), nil, ""},
 		{"add again", s.AddAlias(ctx, alias("info@example.org"), alice), covey.Exists, "covey alias set"},
-		{"add without targets", s.AddAlias(ctx, alias("x@example.org")), covey.Invalid, "leads nowhere"},
+		{"add without targets", s.AddAlias(ctx, alias("x@example.org")), covey.Invalid, "has no targets"},
 		{"on an account", s.AddAlias(ctx, alice, alice), covey.Exists, "is an account"},
 		{"to nobody", s.AddAlias(ctx, alias("x@example.org"), alias("nobody@example.org")), covey.NotFound, "covey user add nobody@example.org"},
 		{"to a detail", s.AddAlias(ctx, alias("detail@example.org"), alias("alice+x@example.org")), nil, ""},
-		{"to another domain", s.AddAlias(ctx, alias("x@example.org"), alias("a@elsewhere.example")), covey.Invalid, "accounts here only"},
+		{"to another domain", s.AddAlias(ctx, alias("x@example.org"), alias("a@elsewhere.example")), covey.Invalid, "only point to local addresses"},
 		{"set what is not", s.SetAlias(ctx, alias("x@example.org"), alice), covey.NotFound, "covey alias list"},
 		{"set", s.SetAlias(ctx, alias("info@example.org"), alice, alias("detail@example.org")), nil, ""},
 		{"catch-all", s.AddAlias(ctx, alias("@example.org"), alice), nil, ""},

@@ -13,27 +13,26 @@ import (
 	"github.com/covey-mail/covey/internal/snapshot"
 )
 
-// Snapshot begins a copy of the directory as it is now, for another node. The
-// goroutine that calls Apply calls it. It takes as long as a checkpoint; the file
-// is copied behind it. Callers who ask while a copy is being made get that one.
-// covey.Limit: too many are open. After covey.DiskFull, Recover, as after a
-// checkpoint.
+// Snapshot starts a snapshot of the current directory for another node. It must be called from the
+// goroutine that calls Apply, and takes as long as a checkpoint. The file is then copied in the
+// background, and calls made during the copy share it. Snapshot returns covey.Limit if too many
+// snapshots are open. After covey.DiskFull, call Recover, as after a failed checkpoint.
 func (s *State) Snapshot() (snapshot.Snapshot, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	err := s.readable()
+	err := s.checkOpen()
 	var out snapshot.Snapshot
 	if err == nil {
 		out, err = s.copies.Open(s.Applied(), s.beginCopy)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("copy directory: %w", err)
+		return nil, fmt.Errorf("snapshot directory: %w", err)
 	}
 	return out, nil
 }
 
-// beginCopy begins the nth copy. After the checkpoint the database file is the
-// state, and stays so until the next one, which waits for the copy. mu is held.
+// beginCopy starts snapshot number n. After the checkpoint, the database file contains the complete
+// state. It is not modified again until the copy has finished. The caller must hold mu.
 func (s *State) beginCopy(n uint64) (snapshot.Copy, error) {
 	index, err := s.checkpointLocked()
 	if err != nil {
@@ -48,7 +47,7 @@ func (s *State) beginCopy(n uint64) (snapshot.Copy, error) {
 	return snapshot.Copy{Header: head, File: file}, nil
 }
 
-// A restorer puts a copy of the directory together beside the present one.
+// A restorer stages a snapshot of the directory alongside the current database.
 type restorer struct {
 	*snapshot.Intake
 	state *State
@@ -56,16 +55,16 @@ type restorer struct {
 	db    *snapshot.Staging
 }
 
-// Restore begins to take in a copy that another node made, beside everything
-// else. covey.InUse: one is being taken in.
+// Restore starts receiving a snapshot from another node, concurrently with other operations. It
+// returns covey.InUse if a restore is already in progress.
 func (s *State) Restore() (snapshot.Restorer, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case s.closed:
-		return nil, fmt.Errorf("restore: %w", s.readable())
+		return nil, fmt.Errorf("restore: %w", s.checkOpen())
 	case s.restoring != nil:
-		return nil, covey.Errorf(covey.InUse, "restore directory: a copy is being taken in already")
+		return nil, covey.Errorf(covey.InUse, "restore directory: a snapshot is already being received")
 	}
 	r := &restorer{state: s, db: snapshot.NewStaging(s.cfg.FS, s.cfg.Path)}
 	r.Intake = snapshot.NewIntake("the directory", r)
@@ -76,7 +75,7 @@ func (s *State) Restore() (snapshot.Restorer, error) {
 // Begin implements snapshot.Sink.
 func (r *restorer) Begin(h snapshot.Header) error {
 	if h.Group != covey.DirectoryShard || h.Pieces != 0 {
-		return covey.Errorf(covey.Corrupt, "the copy is of shard %d, with %d pieces", h.Group, h.Pieces)
+		return covey.Errorf(covey.Corrupt, "not a directory snapshot: shard %d, %d pieces", h.Group, h.Pieces)
 	}
 	r.head = h
 	return r.db.Begin(h)
@@ -90,22 +89,22 @@ func (r *restorer) Database(p []byte) error {
 
 // Piece implements snapshot.Sink.
 func (r *restorer) Piece(snapshot.Condition, []byte) error {
-	return covey.Errorf(covey.Corrupt, "a directory has no pieces")
+	return covey.Errorf(covey.Corrupt, "unexpected piece in a directory snapshot")
 }
 
 // Finish implements snapshot.Target.
 func (r *restorer) Finish() error {
-	return r.withDatabase(func(db *database) error { return foreign(db.verify(r.head)) })
+	return r.withDatabase(func(db *database) error { return classifySnapshotError(db.verify(r.head)) })
 }
 
-// withDatabase opens the staged database for f, and has what f changed on stable
-// storage when it returns nil.
+// withDatabase opens the staged database and calls f. On success, f's changes are on stable
+// storage.
 func (r *restorer) withDatabase(f func(*database) error) error {
 	cfg := r.state.cfg
 	cfg.Path = r.db.Name()
 	db, err := openDatabase(cfg)
 	if err != nil {
-		return foreign(err)
+		return classifySnapshotError(err)
 	}
 	if err = f(db); err == nil {
 		err = db.checkpoint()
@@ -116,8 +115,9 @@ func (r *restorer) withDatabase(f func(*database) error) error {
 	return r.db.Settle()
 }
 
-// foreign gives an error that is the fault of what a peer sent its kind.
-func foreign(err error) error {
+// classifySnapshotError assigns a kind to an unclassified error from a received database. Anything
+// other than a local resource or I/O error is blamed on the snapshot and becomes covey.Corrupt.
+func classifySnapshotError(err error) error {
 	if err == nil || covey.KindOf(err) != covey.Internal {
 		return err
 	}
@@ -130,19 +130,19 @@ func foreign(err error) error {
 	return covey.Errorf(covey.Corrupt, "%w", err)
 }
 
-// verify checks that a database which came from elsewhere is one that this
-// program could have made, whole, and what its header says.
+// verify checks that a received database has the expected schema, is intact, and matches its
+// header.
 func (db *database) verify(h snapshot.Header) error {
-	want, err := tablesOf(schema + strings.Join(steps[:], ""))
+	want, err := tablesOf(schema + strings.Join(migrations[:], ""))
 	if err != nil {
 		return err
 	}
-	have, err := db.tables()
+	got, err := db.tables()
 	if err != nil {
 		return err
 	}
-	if !slices.Equal(have, want) {
-		return covey.Errorf(covey.Corrupt, "tables are not as format %d has them", format)
+	if !slices.Equal(got, want) {
+		return covey.Errorf(covey.Corrupt, "tables do not match format %d", format)
 	}
 	err = db.query("PRAGMA quick_check(1)", nil, func(q *sqlite.Stmt) error {
 		if line := q.ColumnText(0); line != "ok" {
@@ -155,7 +155,7 @@ func (db *database) verify(h snapshot.Header) error {
 	}
 	m, err := db.loadMeta()
 	if err == nil && (m.applied != h.Index || m.hash != h.Hash) {
-		err = covey.Errorf(covey.Corrupt, "the copy is at %d with hash %x, and says %d with %x", m.applied, m.hash, h.Index, h.Hash)
+		err = covey.Errorf(covey.Corrupt, "the snapshot is at index %d with hash %x, but its header has index %d and hash %x", m.applied, m.hash, h.Index, h.Hash)
 	}
 	if err == nil {
 		_, err = db.loadDomains()
@@ -166,7 +166,7 @@ func (db *database) verify(h snapshot.Header) error {
 	return err
 }
 
-// tables returns the texts of the tables and indexes, in order.
+// tables returns the sorted SQL text of all tables and indexes.
 func (db *database) tables() ([]string, error) {
 	var list []string
 	err := db.query("SELECT sql FROM sqlite_schema WHERE sql IS NOT NULL ORDER BY sql", nil, func(q *sqlite.Stmt) error {
@@ -176,7 +176,7 @@ func (db *database) tables() ([]string, error) {
 	return list, err
 }
 
-// tablesOf returns what tables does of a new database that a script has made.
+// tablesOf runs script on a new database and returns the result of tables.
 func tablesOf(script string) ([]string, error) {
 	conn, err := sqlite.OpenConn(":memory:", sqlite.OpenReadWrite, sqlite.OpenCreate, sqlite.OpenMemory)
 	if err != nil {
@@ -202,16 +202,17 @@ func (r *restorer) Leave() {
 	}
 }
 
-// Install replaces the directory by a staged copy; the goroutine that calls Apply
-// calls it. When it returns nil that is on stable storage, with meta, of at most
-// snapshot.MetaSize bytes, readers see the new state, and watchers were told. A
-// copy that is behind Applied is covey.Invalid. After Invalid and DiskFull nothing
-// has happened; after any other error nothing more is applied, and OpenState will
-// show the old state or the new.
+// Install replaces the directory with a staged snapshot. It must be called from the goroutine that
+// calls Apply. On success, the new state and meta (at most snapshot.MetaSize bytes) are on stable
+// storage, readers see the new state, and watchers have been notified.
+//
+// A snapshot older than Applied is covey.Invalid. After Invalid or DiskFull, nothing has changed.
+// After any other error no more commands are applied, and the next OpenState finds either the old
+// or the new state.
 func (s *State) Install(in snapshot.Restorer, meta []byte) error {
 	r, ok := in.(*restorer)
 	if !ok || r.state != s || len(meta) > snapshot.MetaSize {
-		return covey.Errorf(covey.Invalid, "install a copy of the directory: it is not one, or %d octets with it", len(meta))
+		return covey.Errorf(covey.Invalid, "install directory snapshot: wrong restorer, or metadata too large (%d bytes)", len(meta))
 	}
 	err := r.Install(s.Applied(), func() error {
 		err := r.withDatabase(func(db *database) error { return db.exec("REPLACE INTO installed VALUES (1, ?)", meta) })
@@ -226,30 +227,29 @@ func (s *State) Install(in snapshot.Restorer, meta []byte) error {
 	return err
 }
 
-// replace has the staged database take the place of the present one. Readers wait
-// meanwhile.
+// replace replaces the current database with the staged one. Readers block during the switch.
 func (s *State) replace() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		return covey.Errorf(covey.Unavailable, "directory is closed")
 	}
-	was := s.Applied()
-	if s.failed = s.exchange(); s.failed != nil {
+	before := s.Applied()
+	if s.failed = s.swapFiles(); s.failed != nil {
 		return s.failed
 	}
-	if now := s.Applied(); now > was {
-		s.endings = append(s.endings, Ending{Before: now})
+	if after := s.Applied(); after > before {
+		s.endings = append(s.endings, Ending{Before: after})
 	}
 	return nil
 }
 
-// exchange exchanges the files and reads the new ones.
-func (s *State) exchange() error {
+// swapFiles replaces the database files and loads the new ones.
+func (s *State) swapFiles() error {
 	if err := snapshot.Commit(s.cfg.FS, s.cfg.Path); err != nil {
 		return err
 	}
-	s.db.close() // whatever became of it, it is not needed any more
+	s.db.close() // the old database is discarded, so errors do not matter
 	if err := snapshot.Finish(s.cfg.FS, s.cfg.Path); err != nil {
 		return err
 	}
@@ -257,16 +257,16 @@ func (s *State) exchange() error {
 	if err != nil {
 		return err
 	}
-	s.db, s.pending, s.commitAt = db, 0, commitEvery
+	s.db, s.pending, s.commitAt = db, 0, commandsPerCommit
 	return s.reload()
 }
 
-// Installed returns the meta of the Install that this directory began with, nil if
-// there was none.
+// Installed returns the meta argument of the Install that produced this directory, or nil if there
+// was none.
 func (s *State) Installed() []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.readable() != nil {
+	if s.checkOpen() != nil {
 		return nil
 	}
 	var meta []byte

@@ -93,7 +93,7 @@ func TestRestore(t *testing.T) {
 		}
 	}
 	before, _, err := b.lookup(unknown) // and kept in the cache
-	if err != nil || before.kind != nothing {
+	if err != nil || before.kind != kindNone {
 		t.Fatalf("%v is %+v before, error %v", unknown, before, err)
 	}
 	var told Event
@@ -119,10 +119,10 @@ func TestRestore(t *testing.T) {
 	if d := cmp.Diff([]Ending{{Before: index}}, ended); d != "" {
 		t.Errorf("what log-ins have ended (-want +got):\n%s", d)
 	}
-	if told != everything || string(b.Installed()) != "meta" {
+	if told != allEvents || string(b.Installed()) != "meta" {
 		t.Errorf("watchers were told %b, installed is %q", told, b.Installed())
 	}
-	if now, _, err := b.lookup(unknown); err != nil || now.kind == nothing {
+	if now, _, err := b.lookup(unknown); err != nil || now.kind == kindNone {
 		t.Errorf("%v is %+v afterwards, error %v: the cache is of the old one", unknown, now, err)
 	}
 	b.Apply(cmds[first:])
@@ -162,8 +162,8 @@ func onlyDatabases(t *testing.T, dir string) {
 // What a peer sends is no directory, or not what it says.
 func TestRestoreRefuses(t *testing.T) {
 	cmds := history(500)
-	made := filepath.Join(t.TempDir(), "made")
-	a := openState(t, made)
+	changed := filepath.Join(t.TempDir(), "made")
+	a := openState(t, changed)
 	a.Apply(cmds)
 	good := chunks(t, a)
 	if err := a.Close(); err != nil {
@@ -174,7 +174,7 @@ func TestRestoreRefuses(t *testing.T) {
 	b := openState(t, filepath.Join(dir, "b"))
 	b.Apply(cmds[:10])
 	want := dump(t, b)
-	refused := func(t *testing.T, list [][]byte) {
+	rejection := func(t *testing.T, list [][]byte) {
 		t.Helper()
 		r, _, err := stage(t, b, list)
 		if !errors.Is(err, covey.Corrupt) {
@@ -193,9 +193,9 @@ func TestRestoreRefuses(t *testing.T) {
 	}
 	flipped := bytes.Clone(good[0])
 	flipped[5000] ^= 1
-	t.Run("nothing", func(t *testing.T) { refused(t, nil) })
-	t.Run("truncated", func(t *testing.T) { refused(t, [][]byte{good[0][:len(good[0])-1]}) })
-	t.Run("flipped", func(t *testing.T) { refused(t, [][]byte{flipped}) })
+	t.Run("nothing", func(t *testing.T) { rejection(t, nil) })
+	t.Run("truncated", func(t *testing.T) { rejection(t, [][]byte{good[0][:len(good[0])-1]}) })
+	t.Run("flipped", func(t *testing.T) { rejection(t, [][]byte{flipped}) })
 	for _, tt := range []struct {
 		name, sql string
 		change    func(*snapshot.Header)
@@ -214,7 +214,7 @@ func TestRestoreRefuses(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "copy")
-			copyFile(t, made, path)
+			copyFile(t, changed, path)
 			conn, err := sqlite.OpenConn(path, sqlite.OpenReadWrite)
 			if err == nil {
 				err = errors.Join(sqlitex.ExecuteScript(conn, tt.sql, nil), conn.Close())
@@ -226,7 +226,7 @@ func TestRestoreRefuses(t *testing.T) {
 			if tt.change != nil {
 				tt.change(&h)
 			}
-			refused(t, forge(t, path, h))
+			rejection(t, forge(t, path, h))
 		})
 	}
 	t.Run("no database", func(t *testing.T) {
@@ -234,7 +234,7 @@ func TestRestoreRefuses(t *testing.T) {
 		if err := os.WriteFile(path, bytes.Repeat([]byte("not a database "), 1000), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		refused(t, forge(t, path, snapshot.Header{Index: index, Hash: hash}))
+		rejection(t, forge(t, path, snapshot.Header{Index: index, Hash: hash}))
 	})
 	t.Run("behind", func(t *testing.T) {
 		b.Apply(cmds[10:])
@@ -349,7 +349,7 @@ func TestCheckpointWhileCopied(t *testing.T) {
 			t.Fatalf("checkpoint at %d, error %v", index, err)
 		}
 	}
-	if s.db.source.LogSize() <= logLimit {
+	if s.db.source.LogSize() <= walLimit {
 		t.Fatalf("the log has %d bytes only", s.db.source.LogSize())
 	}
 	crashed := t.TempDir()

@@ -18,89 +18,89 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// commitEvery is how many commands share one transaction. Until it is committed
-// the log makes them durable.
-const commitEvery = 1000
+// commandsPerCommit is the number of commands in one transaction. The log keeps them durable until
+// the transaction commits.
+const commandsPerCommit = 1000
 
-// A Config says where a State is kept.
+// A Config configures a State.
 type Config struct {
-	Path      string // of the database; its folder exists
-	CacheRows int    // accounts with their passwords, and aliases, kept in memory; 0: 65,536
+	Path      string // the database file; its directory must exist
+	CacheRows int    // number of credentials and aliases to cache; the default is 65,536
 
-	// AddressBytes bounds the memory for addresses. All are in it while they fit,
-	// some 45 bytes each; beyond, those that were asked for lately, and others are
-	// read from the database. 0: 128 MiB.
+	// AddressBytes limits the memory of the address cache, which uses about 45 bytes per address.
+	// If not all addresses fit, recently used ones are cached and the rest are read from the
+	// database. The default is 128 MiB.
 	AddressBytes int
 
-	// CacheBytes bounds the database's page cache. 0: 16 MiB.
+	// CacheBytes limits the database's page cache. The default is 16 MiB.
 	CacheBytes int64
 
-	// FS is the file system that SQLite has Path on, for what is done to files
-	// beside SQLite. Nil: the real one.
+	// FS is the file system that contains Path. It is used for file operations outside SQLite. The
+	// default is the operating system's.
 	FS durable.FS
 
-	// VFS is SQLite's name for FS, which a test sets. Empty: the operating system's.
+	// VFS is the name of the SQLite VFS that corresponds to FS. Only tests set it.
 	VFS string
 }
 
-// A State is the directory as the commands of group 0 have made it, and satisfies
-// replica.StateMachine. Apply and Checkpoint are called by one goroutine at a
-// time; Service reads beside it, and sees every command applied before.
+// A State is the local replica of the directory, and implements replica.StateMachine. Apply and
+// Checkpoint must be called by one goroutine at a time. A Service reads the State concurrently and
+// observes every command applied before the read.
 type State struct {
 	cfg Config
 
-	// mu guards what follows, and is held by whoever changes what viewMu guards.
-	// Lock order: mu, viewMu.
+	// mu guards the fields below it. It must also be held to modify the fields guarded by viewMu.
+	// Lock order: mu, then viewMu.
 	mu       sync.Mutex
 	db       *database
 	pending  int   // commands applied since the last commit
-	commitAt int   // of pending: so many are committed
-	failed   error // why no further command may be applied
+	commitAt int   // commit when pending reaches this value
+	failed   error // if set, no further command may be applied
 	closed   bool
 	watchers []func(Event)
 
-	requoted      []Account // whose quota changed since watchers were told
+	quotaChanges  []Account // accounts whose quota changed since the last notify
 	quotaWatchers []func(Account)
-	changed       Event // since they were told
+	changed       Event // events since the last notify
 
-	endings        []Ending // since watchers were told
+	endings        []Ending // since the last notify
 	endingWatchers []func(Ending)
 
-	targeted targeted // nil until an alias is changed through this node
+	aliasTargets targetSet // nil until an alias is changed through this node
 
-	copies    snapshot.Copies // for other nodes to read
-	restoring *restorer       // nil: none
+	copies    snapshot.Copies // snapshots being read by other nodes
+	restoring *restorer       // the restore in progress, or nil
 	digest    *xxhash.Digest
 	scratch   []byte
 
-	// viewMu guards what look-ups read without the database.
+	// viewMu guards the fields that lookups read without using the database.
 	viewMu  sync.Mutex
 	meta    meta
 	hashes  runhash.History
 	domains map[string]domain
 	cluster *cluster
-	texts   map[string]string // replaced, never changed
-	hot
+	texts   map[string]string // copy-on-write
+	caches
 }
 
-// hot is what is in memory of single addresses, and agrees with the database.
-type hot struct {
-	addresses *addresses
-	targets   *recent.Map[covey.Address, []covey.Address] // of aliases
-	secrets   *recent.Map[covey.AccountID, secret]        // of accounts that are there
-	names     *recent.Map[covey.AccountID, covey.Address] // under which the account was, when it was looked for
+// caches holds the per-address caches, which are kept consistent with the database.
+type caches struct {
+	addresses *addressCache
+	targets   *recent.Map[covey.Address, []covey.Address] // alias targets
+	secrets   *recent.Map[covey.AccountID, secret]        // credentials of existing accounts
+	names     *recent.Map[covey.AccountID, covey.Address] // each account's address when it was last looked up
 }
 
-// A secret is what a password is verified against.
+// A secret holds an account's cached credentials.
 type secret struct {
 	hash, verifier string
-	others         []Authenticator // replaced, never changed
+	authenticators []Authenticator // copy-on-write
 }
 
-func newHot(cfg Config) hot {
+func newCaches(cfg Config) caches {
 	rows := max(cfg.CacheRows, 2)
-	return hot{
-		addresses: newAddresses(cfg.AddressBytes),
+	return caches{
+		addresses: newAddressCache(cfg.AddressBytes),
 		targets:   recent.New[covey.Address, []covey.Address](rows),
 		secrets:   recent.New[covey.AccountID, secret](rows),
 		names:     recent.New[covey.AccountID, covey.Address](rows),
@@ -130,15 +130,14 @@ type domain struct {
 	created  time.Time
 	accounts int64
 	aliases  int64
-	keys     []Key // in the order in which they sign; replaced, never changed
+	keys     []Key // in order of activation; copy-on-write
 }
 
-// A row is what the directory has under one address: an account, an alias, or
-// nothing.
+// A row is the directory's data for one address: an account, an alias, or nothing.
 type row struct {
-	account *Credentials
-	targets []covey.Address // not changed once read
-	from    Origin          // of the alias
+	account     *Credentials
+	targets     []covey.Address // immutable once read
+	aliasOrigin Origin          // origin of the alias
 }
 
 func (r row) empty() bool { return r.account == nil && r.targets == nil }
@@ -146,18 +145,18 @@ func (r row) empty() bool { return r.account == nil && r.targets == nil }
 func (r row) entry() entry {
 	switch {
 	case r.account != nil:
-		return entry{anAccount, r.account.Account}
+		return entry{kindAccount, r.account.Account}
 	case r.targets != nil:
-		return entry{kind: anAlias, account: Account{Origin: r.from}}
+		return entry{kind: kindAlias, account: Account{Origin: r.aliasOrigin}}
 	}
 	return entry{}
 }
 
-// origin says where an account or an alias comes from.
+// origin returns the origin of the account or alias.
 func (r row) origin() Origin { return r.entry().account.Origin }
 
-// OpenState opens the database, or makes an empty one. It fails if another process
-// has it open. The State holds the file until Close.
+// OpenState opens the database, creating an empty one if necessary. It fails if another process has
+// the file open. The State keeps the file locked until Close.
 func OpenState(cfg Config) (*State, error) {
 	if cfg.CacheRows <= 0 {
 		cfg.CacheRows = 65_536
@@ -179,45 +178,43 @@ func open(cfg Config) (*State, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open directory %s: %w", cfg.Path, err)
 	}
-	s := &State{cfg: cfg, db: db, commitAt: commitEvery, digest: xxhash.New()}
+	s := &State{cfg: cfg, db: db, commitAt: commandsPerCommit, digest: xxhash.New()}
 	if err := s.reload(); err != nil {
 		return nil, errors.Join(fmt.Errorf("read directory %s: %w", cfg.Path, err), db.close())
 	}
-	s.changed = 0 // nobody watches yet
+	s.changed = 0 // there are no watchers yet
 	return s, nil
 }
 
-// Applied returns the index of the last command applied; after opening, of the
-// last one that a commit kept.
+// Applied returns the index of the last command applied. Right after opening, this is the last
+// command that was committed to the database.
 func (s *State) Applied() uint64 {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
 	return s.meta.applied
 }
 
-// Hash returns Applied, and the running hash over all commands up to it and over
-// what each did. Replicas with the same index have the same hash. One that was
-// made by a program without it counts from when it was opened first by one with
-// it.
+// Hash returns Applied and the running hash of all commands up to that index and their effects.
+// Replicas at the same index have the same hash. For a database created by a version without the
+// hash, it starts when a newer version first opens the database.
 func (s *State) Hash() (index, hash uint64) {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
 	return s.meta.applied, s.meta.hash
 }
 
-// HashAt returns the running hash over everything up to index, and false if that
-// is not known any more, or not yet; see runhash.History.
+// HashAt returns the running hash up to index, or false if that hash is not available; see
+// runhash.History.
 func (s *State) HashAt(index uint64) (hash uint64, ok bool) {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
 	return s.hashes.At(index)
 }
 
-// Apply applies commands with ascending indexes above Applied and returns one
-// result for each: an error, or what the command's comment says. Its effects are
-// visible when it returns, and on disk after Checkpoint. A command that cannot be
-// decoded, and a fault of the disk, are panics with an error; the State then
-// applies nothing more.
+// Apply applies commands, whose indexes must ascend from above Applied, and returns one result for
+// each, as described for Command. The effects are visible when Apply returns, and durable after
+// Checkpoint. On an undecodable command or a disk error, Apply panics with an error, and the State
+// applies no further commands.
 func (s *State) Apply(cmds []seglog.Command) []any {
 	results := s.apply(cmds)
 	s.notify()
@@ -251,7 +248,7 @@ func (s *State) applyOne(c seglog.Command) (any, error) {
 		return nil, err
 	}
 	if s.pending > 0 && s.db.conn.AutocommitEnabled() {
-		return nil, s.commitLocked() // says why not
+		return nil, s.commitLocked() // reports that the transaction was rolled back
 	}
 	if err := s.db.begin(); err != nil {
 		return nil, err
@@ -260,23 +257,23 @@ func (s *State) applyOne(c seglog.Command) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.fold(c, result)
+	s.recordApplied(c, result)
 	if s.pending++; s.pending >= s.commitAt {
 		err = s.commitLocked()
 	}
 	return result, err
 }
 
-// fold notes that a command was applied, and adds it and what came of it to the
-// running hash.
-func (s *State) fold(c seglog.Command, result any) {
-	s.change(func(m *meta) {
+// recordApplied advances the applied index and adds the command and its outcome to the running
+// hash.
+func (s *State) recordApplied(c seglog.Command, result any) {
+	s.updateMeta(func(m *meta) {
 		m.applied = c.Index
 		b := s.scratch[:0]
 		for _, v := range []uint64{m.hash, c.Index, uint64(m.nextAccount), uint64(m.nextDomain), uint64(m.accounts), s.cluster.epoch} {
 			b = wire.AppendUint(b, v)
 		}
-		if err, refused := result.(error); refused {
+		if err, rejected := result.(error); rejected {
 			b = append(b, 1, byte(covey.KindOf(err)))
 		}
 		s.digest.Reset()
@@ -287,22 +284,22 @@ func (s *State) fold(c seglog.Command, result any) {
 	})
 }
 
-// change changes meta for readers. The database follows at the next commit.
-func (s *State) change(f func(*meta)) {
+// updateMeta modifies s.meta for readers. The database is updated at the next commit.
+func (s *State) updateMeta(f func(*meta)) {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
 	f(&s.meta)
 }
 
-// commitLocked ends the open transaction, if there is one.
+// commitLocked commits the open transaction, if any.
 func (s *State) commitLocked() error {
 	if s.pending == 0 {
 		return nil
 	}
 	if s.db.conn.AutocommitEnabled() {
-		// A read can be what finds no room, and the transaction is gone. Alone,
-		// the row of meta would vouch for commands that are not there.
-		return covey.Errorf(covey.DiskFull, "commit: SQLite has rolled %d commands back", s.pending)
+		// Even a read can hit a full disk and roll back the transaction. Writing the meta row alone
+		// would then record commands whose changes are lost.
+		return covey.Errorf(covey.DiskFull, "commit: SQLite rolled back %d commands", s.pending)
 	}
 	m := s.meta
 	err := s.db.exec(`UPDATE meta SET applied = ?, cluster = ?, shards = ?, next_account = ?, next_domain = ?,
@@ -317,15 +314,14 @@ func (s *State) commitLocked() error {
 	if err != nil {
 		return fmt.Errorf("commit: %w", err)
 	}
-	s.pending, s.commitAt = 0, commitEvery
-	if err := s.db.boundLog(); err != nil {
+	s.pending, s.commitAt = 0, commandsPerCommit
+	if err := s.db.limitWAL(); err != nil {
 		return err
 	}
 	return s.db.exec("PRAGMA cache_spill = ON")
 }
 
-// Checkpoint puts everything applied on stable storage and returns the index that
-// this covers.
+// Checkpoint syncs all applied commands to stable storage and returns the last index covered.
 func (s *State) Checkpoint() (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -348,11 +344,10 @@ func (s *State) checkpointLocked() (uint64, error) {
 	return s.Applied(), nil
 }
 
-// Recover makes the State usable again after Apply panicked, or Checkpoint
-// failed, with covey.DiskFull. It goes back to the last commit, whose index it
-// gives to replay, and applies what replay hands it from there, in memory alone.
-// Readers see the state before or the one after, nothing between. After an error
-// the State applies nothing more.
+// Recover makes the State usable again after Apply panicked, or Checkpoint failed, with
+// covey.DiskFull. It rolls back to the last commit, passes that commit's index to replay, and
+// applies the commands that replay supplies without writing to disk. Readers never see an
+// intermediate state. If Recover fails, the State applies no further commands.
 func (s *State) Recover(replay func(after uint64, apply func([]seglog.Command) []any) error) error {
 	err := s.recover(replay)
 	s.notify()
@@ -365,31 +360,30 @@ func (s *State) recover(replay func(after uint64, apply func([]seglog.Command) [
 	if s.closed {
 		return covey.Errorf(covey.Unavailable, "directory is closed")
 	}
-	s.db.close() // its error would be the one that led here
-	again, err := open(s.cfg)
+	s.db.close() // would only repeat the error that caused the recovery
+	temp, err := open(s.cfg)
 	if err == nil {
-		s.db = again.db
-		again.commitAt = math.MaxInt
-		again.endingWatchers = s.endingWatchers // replay may go further than this State came
-		again.quotaWatchers = []func(Account){func(a Account) { s.requoted = append(s.requoted, a) }}
-		if err = again.db.exec("PRAGMA cache_spill = OFF"); err == nil {
-			err = replay(again.Applied(), again.Apply)
+		s.db = temp.db
+		temp.commitAt = math.MaxInt
+		temp.endingWatchers = s.endingWatchers // the replay may include commands that s never applied
+		temp.quotaWatchers = []func(Account){func(a Account) { s.quotaChanges = append(s.quotaChanges, a) }}
+		if err = temp.db.exec("PRAGMA cache_spill = OFF"); err == nil {
+			err = replay(temp.Applied(), temp.Apply)
 		}
 	}
 	if s.failed = err; err != nil {
 		return fmt.Errorf("recover directory: %w", err)
 	}
-	s.pending, s.commitAt, s.targeted = again.pending, again.pending+commitEvery, nil
+	s.pending, s.commitAt, s.aliasTargets = temp.pending, temp.pending+commandsPerCommit, nil
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
-	s.meta, s.domains, s.cluster, s.texts = again.meta, again.domains, again.cluster, again.texts
-	s.hot, s.hashes = again.hot, again.hashes
-	s.changed = everything
+	s.meta, s.domains, s.cluster, s.texts = temp.meta, temp.domains, temp.cluster, temp.texts
+	s.caches, s.hashes = temp.caches, temp.hashes
+	s.changed = allEvents
 	return nil
 }
 
-// Close checkpoints, unless a command failed, and releases the file. It may be
-// called twice.
+// Close checkpoints, unless a command has failed, and closes the file. It is idempotent.
 func (s *State) Close() error {
 	s.mu.Lock()
 	r := s.restoring
@@ -410,7 +404,7 @@ func (s *State) Close() error {
 	}
 	s.closed = true
 	s.viewMu.Lock()
-	s.addresses.forgetAll() // or what is not there would be denied from memory
+	s.addresses.discardAll() // otherwise the cache would keep reporting addresses as unknown
 	s.viewMu.Unlock()
 	return errors.Join(err, s.db.close())
 }

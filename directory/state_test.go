@@ -163,7 +163,7 @@ func TestHash(t *testing.T) {
 	a = openState(t, path)
 	a.Apply(cmds[100:])
 	b.Apply(cmds[:200])
-	b.change(func(m *meta) { m.nextAccount++ }) // as a fault of the program would
+	b.updateMeta(func(m *meta) { m.nextAccount++ }) // as a fault of the program would
 	b.Apply(cmds[200:])
 	for _, i := range []int{100, 150, 199, 200, 299} {
 		at := cmds[i].Index
@@ -464,14 +464,14 @@ func checkFinds(t *testing.T, cmds []seglog.Command, damage, want string) {
 
 func TestCheckFinds(t *testing.T) {
 	for _, tt := range []struct{ name, damage, want string }{
-		{"orphan", "DELETE FROM domain WHERE name = 'a.example'", "account 1 should not be there"},
-		{"count", "UPDATE domain SET accounts = 77", "counted were 77"},
-		{"shard", "UPDATE account SET shard = 9 WHERE id = 1", "there is no shard 9"},
-		{"id", "UPDATE account SET id = 99999 WHERE id = 1", "id is not below the next one"},
-		{"information", "INSERT INTO info VALUES (99, 'name', 'x')", "information 99 should not be there"},
-		{"withdrawn", "UPDATE account SET origin = 2 WHERE id = 1", "account 1: it was withdrawn, and somebody can log in"},
+		{"orphan", "DELETE FROM domain WHERE name = 'a.example'", "conflicting row: account 1"},
+		{"count", "UPDATE domain SET accounts = 77", "the counters are 77"},
+		{"shard", "UPDATE account SET shard = 9 WHERE id = 1", "shard 9 does not exist"},
+		{"id", "UPDATE account SET id = 99999 WHERE id = 1", "ID is not below the next ID"},
+		{"information", "INSERT INTO info VALUES (99, 'name', 'x')", "conflicting row: profile 99"},
+		{"withdrawn", "UPDATE account SET origin = 2 WHERE id = 1", "account 1: withdrawn but can still log in"},
 		{"origin", "UPDATE account SET origin = 3 WHERE id = 1", "account 1: origin 3"},
-		{"hash", "UPDATE account SET hash = 'x' WHERE id = 1", "account 1: its password hash cannot be read"},
+		{"hash", "UPDATE account SET hash = 'x' WHERE id = 1", "account 1: invalid password hash"},
 	} {
 		t.Run(tt.name, func(t *testing.T) { checkFinds(t, history(6), tt.damage, tt.want) })
 

@@ -2,47 +2,50 @@ package directory
 
 import (
 	"context"
+	"fmt"
 	"maps"
 
 	"zombiezen.com/go/sqlite"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/wire"
 )
 
-// Limits of texts.
+// Limits on configuration texts, which are named values shared by the whole cluster.
 const (
-	MaxText     = 64 << 10 // octets of one
+	MaxText     = 64 << 10 // bytes per value
 	maxTexts    = 100
-	maxTextName = 64 // octets
+	maxTextName = 64 // bytes
 )
 
-// Text returns a text of the cluster's configuration, empty if nobody has set it.
+// Text returns a named value from the cluster-wide configuration, or "" if it is not set.
 func (s *Service) Text(name string) string {
 	s.state.viewMu.Lock()
 	defer s.state.viewMu.Unlock()
 	return s.state.texts[name]
 }
 
-// SetText replaces a text; an empty one has what holds without it hold again.
+// SetText sets a named value in the cluster-wide configuration. An empty value restores the
+// default.
 func (s *Service) SetText(ctx context.Context, name, value string) error {
 	if name == "" || len(name) > maxTextName || len(value) > MaxText {
-		return covey.Errorf(covey.Invalid, "text %.64q of %d octets: at most %d", name, len(value), MaxText)
+		return covey.Errorf(covey.Invalid, "invalid configuration text %.64q: %d bytes, limit %d", name, len(value), MaxText)
 	}
 	if s.Level() < LevelTexts {
-		return olderPrograms()
+		return errLevelTooLow()
 	}
 	_, err := s.propose(ctx, SetText{Name: name, Value: value})
 	return err
 }
 
-// olderPrograms is why a command is not proposed that not all members understand.
-func olderPrograms() error {
-	return covey.Errorf(covey.Unavailable, "some nodes have an older program: install this one there first")
+// errLevelTooLow returns the error for a command that some members do not support yet.
+func errLevelTooLow() error {
+	return covey.Errorf(covey.Unavailable, "some nodes run an older version of Covey; upgrade them first")
 }
 
 func (s *State) setText(c SetText) (any, error) {
 	if _, ok := s.texts[c.Name]; !ok && len(s.texts) >= maxTexts && c.Value != "" {
-		return covey.Errorf(covey.Limit, "there are %d texts, and there cannot be more", maxTexts), nil
+		return covey.Errorf(covey.Limit, "the limit of %d configuration texts has been reached", maxTexts), nil
 	}
 	next := maps.Clone(s.texts)
 	next[c.Name] = c.Value
@@ -71,7 +74,23 @@ func (db *database) loadTexts() (map[string]string, error) {
 func (s *State) checkTexts(note func(format string, args ...any)) error {
 	disk, err := s.db.loadTexts()
 	if !maps.Equal(disk, s.texts) {
-		note("texts of the configuration are not in memory as they are on disk")
+		note("configuration texts differ between memory and disk")
 	}
 	return err
+}
+
+// encodeTextCommand encodes a SetText (version 5).
+func encodeTextCommand(c Command, b []byte) (byte, []byte) {
+	if c, ok := c.(SetText); ok {
+		return typeSetText, wire.AppendBytes(wire.AppendBytes(b, c.Name), c.Value)
+	}
+	panic(fmt.Errorf("directory: encode %T", c))
+}
+
+func decodeTextCommand(kind byte, r *wire.Reader) Command {
+	if kind == typeSetText {
+		return SetText{Name: readText(r, maxTextName), Value: readText(r, MaxText)}
+	}
+	r.Fail("unknown type")
+	return nil
 }

@@ -1,4 +1,4 @@
-// Package directorytest gives tests a working directory without Raft.
+// Package directorytest provides a working directory.Service for tests, without Raft.
 package directorytest
 
 import (
@@ -15,33 +15,33 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// What New's cluster has: this many mailbox shards, all on this node.
+// The cluster that New creates has Shards mailbox shards, all on the node with ID Node.
 const (
 	Shards              = 4
 	Node   covey.NodeID = 1
 )
 
-// A Proposer applies commands to a State at once. It may be used by any number of
-// goroutines.
+// A Proposer applies commands directly to a State. It is safe for concurrent use.
 type Proposer struct {
-	mu     sync.Mutex // guards down and before, and orders commands
+	mu     sync.Mutex // guards down and before, and serializes commands
 	state  *directory.State
 	down   error
 	before func()
 }
 
-// Direct returns a Proposer for a State that nobody else applies commands to.
+// Direct returns a Proposer for a State. Nothing else may apply commands to that State.
 func Direct(state *directory.State) *Proposer { return &Proposer{state: state} }
 
-// Fail makes every further call fail with err, as without a quorum; nil ends
-// that.
+// Fail makes all further calls fail with err, simulating a lost quorum. Fail(nil) restores normal
+// operation.
 func (p *Proposer) Fail(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.down = err
 }
 
-// Before has f called once, before the next command is applied: so another node is faster.
+// Before arranges for f to be called once, before the next command is applied. It simulates another
+// node winning a race.
 func (p *Proposer) Before(f func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -83,21 +83,21 @@ func (p *Proposer) check(ctx context.Context, id covey.ShardID) error {
 	return nil
 }
 
-// New returns a Service of a founded cluster, on a database in a temporary folder
-// that goes with the test. It has no domain yet.
+// New returns a Service for a new cluster without domains. Its database is in a temporary directory
+// that is removed when the test ends.
 func New(t testing.TB) *directory.Service {
 	t.Helper()
 	s, _ := Open(t)
 	return s
 }
 
-// Open is New, and returns the Proposer as well.
+// Open is like New but also returns the Proposer.
 func Open(t testing.TB) (*directory.Service, *Proposer) {
 	t.Helper()
 	return open(t, nil)
 }
 
-// WithOutside is New with an Outside.
+// WithOutside is like New but uses o as the external source.
 func WithOutside(t testing.TB, o directory.Outside) *directory.Service {
 	t.Helper()
 	s, _ := open(t, o)
@@ -130,8 +130,8 @@ func open(t testing.TB, o directory.Outside) (*directory.Service, *Proposer) {
 	return s, p
 }
 
-// Add adds an account and, if need be, its domain. An empty secret makes an account
-// without a password, which costs no hashing.
+// Add adds an account and, if necessary, its domain. An empty secret creates an account without a
+// password, which avoids the cost of hashing.
 func Add(t testing.TB, s *directory.Service, address, secret string) directory.Account {
 	t.Helper()
 	addr, err := covey.ParseAddress(address)
@@ -160,7 +160,7 @@ func Alias(t testing.TB, s *directory.Service, address string, targets ...string
 	}
 }
 
-// Address parses an address and folds it; one that starts with @ is a catch-all.
+// Address parses and case-folds an address. An address that starts with @ is a catch-all.
 func Address(t testing.TB, s string) covey.Address {
 	t.Helper()
 	local, domain, _ := strings.Cut(s, "@")

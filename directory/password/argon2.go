@@ -11,7 +11,7 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Bounds on the costs a stored argon2 hash may ask for.
+// Limits on the cost parameters of a stored argon2 hash.
 const (
 	maxMemory     = 256 << 10 // KiB
 	maxMemoryTime = 4 << 20   // KiB times passes
@@ -19,13 +19,13 @@ const (
 )
 
 type argon2Hash struct {
-	id             bool // argon2id, else argon2i
+	id             bool // argon2id if true, otherwise argon2i
 	memory, passes uint32
 	lanes          uint8
 	salt, key      []byte
 }
 
-// parseArgon2 reads the PHC string $argon2id$v=19$m=65536,t=3,p=1$salt$key.
+// parseArgon2 parses the PHC string $argon2id$v=19$m=65536,t=3,p=1$salt$key.
 func parseArgon2(value string) (verifier, error) {
 	malformed := covey.Errorf(covey.Invalid, "want $argon2id$v=19$m=…,t=…,p=…$salt$key")
 	f := strings.Split(value, "$")
@@ -55,7 +55,7 @@ func (h *argon2Hash) parseCosts(s string) error {
 		name, digits, _ := strings.Cut(field, "=")
 		n, err := strconv.ParseUint(digits, 10, 32)
 		if err != nil {
-			return covey.Errorf(covey.Invalid, "argon2 cost %q", field)
+			return covey.Errorf(covey.Invalid, "invalid argon2 cost %q", field)
 		}
 		switch name {
 		case "m":
@@ -65,7 +65,7 @@ func (h *argon2Hash) parseCosts(s string) error {
 		case "p":
 			p = n
 		default:
-			return covey.Errorf(covey.Invalid, "argon2 cost %q", field)
+			return covey.Errorf(covey.Invalid, "invalid argon2 cost %q", field)
 		}
 		seen++
 	}
@@ -73,7 +73,7 @@ func (h *argon2Hash) parseCosts(s string) error {
 		return covey.Errorf(covey.Invalid, "argon2 costs %q: want m, t and p", s)
 	}
 	if m > maxMemory || m*t > maxMemoryTime || p > maxLanes {
-		return covey.Errorf(covey.Limit, "argon2 costs %s are beyond m=%d, m*t=%d, p=%d", s, maxMemory, maxMemoryTime, maxLanes)
+		return covey.Errorf(covey.Limit, "argon2 costs %s exceed the limits m=%d, m*t=%d, p=%d", s, maxMemory, maxMemoryTime, maxLanes)
 	}
 	h.memory, h.passes, h.lanes = uint32(m), uint32(t), uint8(p)
 	return nil

@@ -8,28 +8,27 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// maxBcryptCost bounds the cost a stored bcrypt hash may ask for: about five
-// seconds.
+// maxBcryptCost limits the cost of a stored bcrypt hash. Cost 16 takes about five seconds.
 const maxBcryptCost = 16
 
 type bcryptHash []byte
 
-// parseBcrypt reads $2y$05$ and 53 characters of salt and key. The variants 2a,
-// 2b and 2y differ only in bugs of programs that made them long ago; as others
-// do, no more than 72 octets of a password count.
+// parseBcrypt parses $2y$05$ followed by 53 characters of salt and key. The variants 2a, 2b and 2y
+// are treated alike, since they differ only in bugs of old implementations. As in other
+// implementations, only the first 72 bytes of a password are significant.
 func parseBcrypt(value string) (verifier, error) {
 	if len(value) != 60 || !isBcrypt(value) {
 		return nil, covey.Errorf(covey.Invalid, "want $2y$05$ and 53 characters")
 	}
 	if strings.Trim(value[7:], "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789") != "" {
-		return nil, covey.Errorf(covey.Invalid, "bcrypt: characters outside its alphabet")
+		return nil, covey.Errorf(covey.Invalid, "invalid characters in bcrypt hash")
 	}
 	cost, err := bcrypt.Cost([]byte(value))
 	if err != nil {
 		return nil, covey.Errorf(covey.Invalid, "%w", err)
 	}
 	if cost > maxBcryptCost {
-		return nil, covey.Errorf(covey.Limit, "bcrypt cost %d is beyond %d", cost, maxBcryptCost)
+		return nil, covey.Errorf(covey.Limit, "bcrypt cost %d exceeds the limit of %d", cost, maxBcryptCost)
 	}
 	return bcryptHash(value), nil
 }
@@ -42,7 +41,7 @@ func (h bcryptHash) verify(password string) bool {
 	return bcrypt.CompareHashAndPassword(h, []byte(password)) == nil
 }
 
-// parseCrypt reads what crypt(3) made, by its prefix.
+// parseCrypt parses a crypt(3) hash, selecting the algorithm by its prefix.
 func parseCrypt(value string) (verifier, error) {
 	switch {
 	case isBcrypt(value):
@@ -52,5 +51,5 @@ func parseCrypt(value string) (verifier, error) {
 	case strings.HasPrefix(value, "$1$"):
 		return parseMD5Crypt(value)
 	}
-	return nil, covey.Errorf(covey.Invalid, "only crypt hashes that start with $2y$, $6$, $5$ or $1$ are understood")
+	return nil, covey.Errorf(covey.Invalid, "only crypt hashes that start with $2y$, $6$, $5$ or $1$ are supported")
 }

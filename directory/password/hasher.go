@@ -12,22 +12,21 @@ import (
 	"github.com/covey-mail/covey/internal/memory"
 )
 
-// A Hasher does the expensive work, a bounded number of hashes at a time, so that
-// a storm of log-ins leaves processor and memory to the mail. It may be used by
-// any number of goroutines.
+// A Hasher hashes and verifies passwords with limited concurrency, so that a flood of logins cannot
+// starve mail processing of CPU and memory. It is safe for concurrent use.
 type Hasher struct {
-	slots   chan struct{}
-	memory  *memory.Budget // for argon2; the other schemes need a few KiB
-	largest int64          // bytes that a single hash may need
+	slots        chan struct{}
+	memory       *memory.Budget // for argon2; the other schemes need a few KiB
+	maxHashBytes int64          // maximum bytes for a single hash
 }
 
 const (
-	minBudget  = 64 << 20 // fits one argon2id hash with Dovecot's default costs
-	memoryWait = time.Minute
+	minBudget     = 64 << 20 // fits one argon2id hash with Dovecot's default costs
+	memoryTimeout = time.Minute
 
-	// After a hash of this size its memory is collected before the next hash starts. Otherwise
-	// the garbage of several of them adds up to a multiple of the budget.
-	collectFrom = 32 << 20
+	// A hash that uses at least gcThreshold bytes is followed by a garbage collection. Otherwise
+	// the garbage from several such hashes would far exceed the budget.
+	gcThreshold = 32 << 20
 )
 
 // NewHasher returns a Hasher that works on n passwords at a time, GOMAXPROCS if n
@@ -36,7 +35,7 @@ func NewHasher(n int) *Hasher {
 	if n <= 0 {
 		n = runtime.GOMAXPROCS(0)
 	}
-	return &Hasher{slots: make(chan struct{}, n), memory: memory.New(minBudget, memoryWait), largest: maxMemory << 10}
+	return &Hasher{slots: make(chan struct{}, n), memory: memory.New(minBudget, memoryTimeout), maxHashBytes: maxMemory << 10}
 }
 
 // NewHasherWithin returns a Hasher for a process that may use limit bytes in total. Concurrent
@@ -45,16 +44,16 @@ func NewHasher(n int) *Hasher {
 func NewHasherWithin(limit int64) *Hasher {
 	h := NewHasher(0)
 	if limit > 0 {
-		h.memory, h.largest = memory.New(max(minBudget, limit/8), memoryWait), max(minBudget, limit/4)
+		h.memory, h.maxHashBytes = memory.New(max(minBudget, limit/8), memoryTimeout), max(minBudget, limit/4)
 	}
 	return h
 }
 
 // reserve waits until size bytes are free, and returns the function that frees them again.
 func (h *Hasher) reserve(ctx context.Context, size int64) (release func(), err error) {
-	if size > h.largest {
+	if size > h.maxHashBytes {
 		return nil, covey.Errorf(covey.Unavailable, "the password hash needs %d MiB and this node allows %d MiB: raise its memory limit or rehash the password",
-			size>>20, h.largest>>20)
+			size>>20, h.maxHashBytes>>20)
 	}
 	r, err := h.memory.Reserve(ctx, size)
 	if err != nil {
@@ -63,7 +62,7 @@ func (h *Hasher) reserve(ctx context.Context, size int64) (release func(), err e
 	return r.Release, nil
 }
 
-// acquire waits for a slot until ctx ends.
+// acquire waits for a free slot or until ctx is done.
 func (h *Hasher) acquire(ctx context.Context) error {
 	select {
 	case h.slots <- struct{}{}:
@@ -75,8 +74,8 @@ func (h *Hasher) acquire(ctx context.Context) error {
 
 func (h *Hasher) release() { <-h.slots }
 
-// Hash returns a new hash of password. It waits for a slot until ctx ends, which
-// is Unavailable.
+// Hash returns a new hash of password. It waits for a free slot, and returns Unavailable if ctx is
+// done first.
 func (h *Hasher) Hash(ctx context.Context, password string) (string, error) {
 	if err := Acceptable(password); err != nil {
 		return "", err
@@ -93,11 +92,10 @@ func (h *Hasher) Hash(ctx context.Context, password string) (string, error) {
 	return newHash(password), nil
 }
 
-// Verify reports whether password matches hash. A hash that cannot be parsed is
-// an error; so is the end of ctx before there was a slot (Unavailable). A
-// password longer than MaxPassword matches nothing. Accents match however they are
-// encoded, composed or apart: that is up to the keyboard, or the file that an account
-// came from.
+// Verify reports whether password matches hash. It returns an error if the hash cannot be parsed,
+// and Unavailable if ctx is done before a slot is free. A password longer than MaxPassword never
+// matches. Both the composed and the decomposed Unicode form of the password are tried, because the
+// form depends on the user's keyboard or the file that the account was imported from.
 func (h *Hasher) Verify(ctx context.Context, hash, password string) (bool, error) {
 	v, err := parse(hash)
 	if err != nil {
@@ -120,15 +118,14 @@ func (h *Hasher) Verify(ctx context.Context, hash, password string) (bool, error
 	}
 	defer h.release()
 	return slices.ContainsFunc(forms(password), func(form string) bool {
-		if size >= collectFrom {
+		if size >= gcThreshold {
 			defer runtime.GC()
 		}
 		return v.verify(form)
 	}), nil
 }
 
-// forms returns a password as it was sent, and in the normal forms of Unicode that are
-// not the same.
+// forms returns password followed by its NFC and NFD forms, without duplicates.
 func forms(password string) []string {
 	all := []string{password}
 	for _, form := range []norm.Form{norm.NFC, norm.NFD} {
@@ -139,15 +136,15 @@ func forms(password string) []string {
 	return all
 }
 
-// Scram returns a new SCRAM-SHA-256 verifier of password, in the form that
-// ParseScram reads. It waits as Hash does.
+// Scram returns a new SCRAM-SHA-256 verifier for password, in the format that ParseScram accepts.
+// It waits for a slot as Hash does.
 func (h *Hasher) Scram(ctx context.Context, password string) (string, error) {
 	return h.ScramLike(ctx, password, "")
 }
 
-// ScramLike is Scram with the salt of like, a verifier of the same account, if that has the cost of
-// new ones. A client computes with one salt, before the server knows which of the account's
-// passwords it has: so they need to have the same.
+// ScramLike is like Scram but reuses the salt of like, another verifier of the same account, if
+// that has the current iteration count. All of an account's passwords need the same salt, because
+// the server sends the salt before it knows which password the client has.
 func (h *Hasher) ScramLike(ctx context.Context, password, like string) (string, error) {
 	if err := Acceptable(password); err != nil {
 		return "", err

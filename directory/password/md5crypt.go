@@ -8,19 +8,19 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// An md5Crypt is a hash as FreeBSD and old Linux made them: a thousand rounds of
-// MD5. It is weak, and understood so that accounts can be brought along.
+// An md5Crypt is the MD5-based crypt hash of FreeBSD and older Linux systems, with 1,000 rounds. It
+// is weak, and is supported only so that existing accounts can be migrated.
 type md5Crypt struct {
 	salt string
-	key  string // as encoded
+	key  string // in encoded form
 }
 
 // parseMD5Crypt reads $1$salt$key.
 func parseMD5Crypt(value string) (verifier, error) {
-	const longestSalt, keyLength = 8, 22
+	const maxSaltLength, keyLength = 8, 22
 	rest, ok := strings.CutPrefix(value, "$1$")
 	salt, key, split := strings.Cut(rest, "$")
-	if !ok || !split || len(salt) > longestSalt || len(key) != keyLength || strings.Trim(key, cryptAlphabet) != "" {
+	if !ok || !split || len(salt) > maxSaltLength || len(key) != keyLength || strings.Trim(key, cryptAlphabet) != "" {
 		return nil, covey.Errorf(covey.Invalid, "want $1$salt$key")
 	}
 	return md5Crypt{salt, key}, nil
@@ -30,7 +30,7 @@ func (h md5Crypt) verify(password string) bool {
 	return subtle.ConstantTimeCompare([]byte(h.derive(password)), []byte(h.key)) == 1
 }
 
-// derive is crypt_md5 of FreeBSD, odd steps included.
+// derive implements FreeBSD's crypt_md5, including its quirks.
 func (h md5Crypt) derive(password string) string {
 	const rounds = 1000
 	both := md5.Sum([]byte(password + h.salt + password))

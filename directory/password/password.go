@@ -1,15 +1,14 @@
-// Package password hashes passwords and verifies them against the hashes that
-// other mail servers left behind.
+// Package password hashes passwords and verifies them, including against hashes imported from other
+// mail servers.
 //
-// A stored hash is written as Dovecot writes it, a scheme in braces before the
-// value: {ARGON2ID}$argon2id$v=19$m=19456,t=2,p=1$salt$key. The function schemes lists the
-// supported schemes; each may have the suffix .HEX or .B64. New hashes are
-// argon2id with 19 MiB, two passes and one lane, the first choice of OWASP's
-// list.
+// Hashes are stored in Dovecot's format, with the scheme in braces before the value:
+// {ARGON2ID}$argon2id$v=19$m=19456,t=2,p=1$salt$key. The function schemes lists the supported
+// schemes, each of which may have the suffix .HEX or .B64. New hashes use argon2id with 19 MiB, two
+// passes and one lane, as recommended by OWASP.
 //
-// Hashes may come from strangers' databases, so that what one asks for in memory
-// and time is bounded when it is parsed: 256 MiB, and 10,000,000 rounds of SHA
-// crypt or PBKDF2, cost 16 of bcrypt, and 4 GiB of memory passed over by argon2.
+// Hashes may come from untrusted databases, so their cost is limited when they are parsed. The
+// limits are 10,000,000 rounds for SHA crypt and PBKDF2, cost 16 for bcrypt, and for argon2 256 MiB
+// of memory and 4 GiB for memory times passes.
 package password
 
 import (
@@ -29,13 +28,13 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Limits on what is hashed and stored, in octets.
+// Maximum lengths of a password and of a stored hash, in bytes.
 const (
 	MaxPassword = 1024
 	MaxHash     = 512
 )
 
-// Costs of new hashes.
+// Parameters of new hashes.
 const (
 	newMemory = 19 << 10 // KiB
 	newPasses = 2
@@ -46,16 +45,16 @@ const (
 
 // A verifier is a parsed hash.
 type verifier interface {
-	// verify reports whether password hashes to it. It takes as long for a wrong
-	// password as for the right one.
+	// verify reports whether password matches the hash. It takes the same time for a wrong password
+	// as for the right one.
 	verify(password string) bool
 }
 
-// A scheme parses the value behind {NAME}.
+// A scheme parses the value that follows {NAME}.
 type scheme struct {
 	name   string
 	binary bool // the value is encoded bytes; otherwise it is text, as crypt(3) writes it
-	size   int  // of a binary value of fixed length, by which hexadecimal is told from base64
+	size   int  // length of a fixed-size binary value; used to distinguish hexadecimal from base64
 	parse  func(value string) (verifier, error)
 }
 
@@ -77,9 +76,9 @@ func schemes() []scheme {
 	}
 }
 
-// Split takes apart a stored hash or, with {PLAIN}, {CLEAR}, {CLEARTEXT} or no scheme at
-// all, a password in clear. A value that starts with a brace and does not close it
-// is a password in clear.
+// Split splits a stored secret into its scheme and value. clear reports whether it is a plaintext
+// password, which is the case for {PLAIN}, {CLEAR} and {CLEARTEXT}, for a secret without a scheme,
+// and for one whose opening brace is never closed.
 func Split(s string) (scheme, value string, clear bool) {
 	if !strings.HasPrefix(s, "{") {
 		return "", s, true
@@ -92,8 +91,8 @@ func Split(s string) (scheme, value string, clear bool) {
 	return name, value, name == "PLAIN" || name == "CLEAR" || name == "CLEARTEXT"
 }
 
-// Check reports whether hash is one that passwords can be verified against. The
-// error is covey.Invalid, or covey.Limit if the hash asks for too much work.
+// Check returns an error if passwords cannot be verified against hash. The error is covey.Limit if
+// the hash is too expensive, and otherwise covey.Invalid.
 func Check(hash string) error {
 	_, err := parse(hash)
 	return err
@@ -101,7 +100,7 @@ func Check(hash string) error {
 
 func parse(hash string) (verifier, error) {
 	if len(hash) > MaxHash {
-		return nil, covey.Errorf(covey.Invalid, "password hash longer than %d octets", MaxHash)
+		return nil, covey.Errorf(covey.Invalid, "password hash longer than %d bytes", MaxHash)
 	}
 	name, value, clear := Split(hash)
 	if clear {
@@ -126,8 +125,8 @@ func parse(hash string) (verifier, error) {
 	return nil, covey.Errorf(covey.Invalid, "password scheme %.20q is not one of %s", name, strings.Join(known, ", "))
 }
 
-// decode returns the value as its scheme has it: HEX and B64 may be behind any scheme's name, as postfixadmin
-// writes SHA512-CRYPT.B64.
+// decode decodes a value according to its encoding suffix. Any scheme may have a .HEX or .B64
+// suffix; for example, postfixadmin writes SHA512-CRYPT.B64.
 func (s *scheme) decode(value, encoding string) (string, error) {
 	var raw []byte
 	var err error
@@ -147,7 +146,7 @@ func (s *scheme) decode(value, encoding string) (string, error) {
 	return string(raw), nil
 }
 
-// decodeBase64 takes base64 with or without padding.
+// decodeBase64 decodes base64 with or without padding.
 func decodeBase64(s string) ([]byte, error) {
 	if raw, err := base64.StdEncoding.DecodeString(s); err == nil {
 		return raw, nil
@@ -155,24 +154,23 @@ func decodeBase64(s string) ([]byte, error) {
 	return base64.RawStdEncoding.DecodeString(s)
 }
 
-// Knows reports whether passwords can be verified against hashes of a scheme, or it is that of
-// passwords in clear.
+// Knows reports whether name is a supported hash scheme or a plaintext scheme.
 func Knows(name string) bool {
 	name, _, clear := Split("{" + name + "}")
 	name, _, _ = strings.Cut(name, ".")
 	return clear || slices.ContainsFunc(schemes(), func(s scheme) bool { return s.name == name })
 }
 
-// Acceptable reports why password cannot be set: it is empty, too long, or holds
-// a NUL, which no mechanism can carry.
+// Acceptable returns an error if password is empty, is too long, or contains a NUL, which no
+// authentication mechanism can transmit.
 func Acceptable(password string) error {
 	switch {
 	case password == "":
 		return covey.Errorf(covey.Invalid, "the password is empty")
 	case len(password) > MaxPassword:
-		return covey.Errorf(covey.Invalid, "the password is longer than %d octets", MaxPassword)
+		return covey.Errorf(covey.Invalid, "the password is longer than %d bytes", MaxPassword)
 	case strings.IndexByte(password, 0) >= 0:
-		return covey.Errorf(covey.Invalid, "the password holds a NUL character")
+		return covey.Errorf(covey.Invalid, "the password contains a NUL character")
 	}
 	return nil
 }
@@ -180,12 +178,12 @@ func Acceptable(password string) error {
 // newHash hashes password with a random salt.
 func newHash(password string) string {
 	salt := make([]byte, newSalt)
-	rand.Read(salt) // never fails: crypto/rand ends the program instead
+	rand.Read(salt) // crypto/rand never returns an error
 	return formatNew(salt, argon2.IDKey([]byte(password), salt, newPasses, newMemory, newLanes, newKey))
 }
 
-// Nobody returns a hash with the costs of new hashes that no password is known to
-// match. Verifying against it takes as long as against a real one.
+// Nobody returns a dummy hash that matches no known password. It has the parameters of a new hash,
+// so verifying against it takes as long as against a real one.
 func Nobody() string {
 	return formatNew(make([]byte, newSalt), make([]byte, newKey))
 }

@@ -7,11 +7,11 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// maxSalt bounds the salt of a salted hash, in octets.
+// maxSalt is the maximum salt length of a salted hash, in bytes.
 const maxSalt = 64
 
-// A salted hash is one pass of SHA over password and salt, as LDAP servers keep
-// it. The salt stands behind the digest.
+// A salted hash is a single digest of the password and salt, as used by LDAP servers. The salt is
+// stored after the digest.
 type salted struct {
 	new  func() hash.Hash
 	sum  []byte
@@ -25,7 +25,7 @@ func saltedScheme(name string, newHash func() hash.Hash) scheme {
 func parseSalted(raw string, newHash func() hash.Hash) (verifier, error) {
 	size := newHash().Size()
 	if len(raw) <= size || len(raw) > size+maxSalt {
-		return nil, covey.Errorf(covey.Invalid, "want a digest of %d octets and a salt of 1 to %d", size, maxSalt)
+		return nil, covey.Errorf(covey.Invalid, "want a digest of %d bytes and a salt of 1 to %d", size, maxSalt)
 	}
 	return salted{newHash, []byte(raw[:size]), []byte(raw[size:])}, nil
 }

@@ -15,22 +15,21 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// ScramIterations is the cost of new SCRAM verifiers. Who has stolen the database
-// guesses at the cheaper of verifier and hash. With this many a guess at the verifier
-// takes more than a third of the time that argon2id with the costs of new hashes
-// takes (15 and 40 ms of the same processor). Clients pay it at every log-in, and there
-// cannot be more: Cyrus SASL, which many mail programs use, refuses more than 65,536.
+// ScramIterations is the iteration count of new SCRAM verifiers. An attacker who steals the
+// database attacks whichever of the verifier and the hash is cheaper. With this count, one guess at
+// the verifier takes more than a third as long as one at a new argon2id hash (15 ms and 40 ms on
+// the same CPU). Clients pay this cost at every login. It cannot be raised, because Cyrus SASL,
+// which many mail clients use, rejects counts above 65,536.
 const ScramIterations = 65_536
 
-// OldIterations is the cost that verifiers had before, the least that RFC 7677
-// section 4 allows. A Renewable one is replaced when the password is at hand.
+// OldIterations is the iteration count of older verifiers, and the minimum that RFC 7677 section 4
+// allows. A Renewable verifier is replaced the next time the plaintext password is available.
 const OldIterations = 4096
 
-// ScramSalt is the length of a SCRAM salt in octets.
+// ScramSalt is the length of a SCRAM salt in bytes.
 const ScramSalt = 16
 
-// A Scram is what a server keeps of a password for SCRAM-SHA-256 (RFC 5802
-// section 3, RFC 7677).
+// A Scram is a server-side SCRAM-SHA-256 verifier (RFC 5802 section 3, RFC 7677).
 type Scram struct {
 	Iterations int
 	Salt       []byte
@@ -38,15 +37,15 @@ type Scram struct {
 	ServerKey  []byte
 }
 
-// String returns the form in which Dovecot keeps it, scheme and all:
-// {SCRAM-SHA-256}4096,salt,StoredKey,ServerKey in base64.
+// String returns the verifier in Dovecot's format, {SCRAM-SHA-256}4096,salt,StoredKey,ServerKey,
+// with the binary fields in base64.
 func (s Scram) String() string {
 	b64 := base64.StdEncoding.EncodeToString
 	return fmt.Sprintf("{SCRAM-SHA-256}%d,%s,%s,%s", s.Iterations, b64(s.Salt), b64(s.StoredKey), b64(s.ServerKey))
 }
 
-// ParseScram is the inverse of Scram.String. Between OldIterations and
-// 1,000,000 iterations are taken.
+// ParseScram is the inverse of Scram.String. It accepts iteration counts from OldIterations to
+// 1,000,000.
 func ParseScram(s string) (Scram, error) {
 	malformed := covey.Errorf(covey.Invalid, "SCRAM verifier: want {SCRAM-SHA-256}iterations,salt,key,key")
 	value, ok := strings.CutPrefix(s, "{SCRAM-SHA-256}")
@@ -70,29 +69,28 @@ func ParseScram(s string) (Scram, error) {
 	return v, nil
 }
 
-// Renewable reports whether a stored verifier is missing, or cheaper to guess at than
-// new ones.
+// Renewable reports whether a stored verifier is missing or weaker than a new one.
 func Renewable(verifier string) bool {
 	v, err := ParseScram(verifier)
 	return err != nil || v.Iterations < ScramIterations
 }
 
-// newScram makes a verifier with a random salt.
+// newScram creates a verifier with a random salt.
 func newScram(password string) Scram {
 	salt := make([]byte, ScramSalt)
 	rand.Read(salt)
 	return deriveScram(password, salt, ScramIterations)
 }
 
-// deriveScram prepares the password as clients do (SASLprep, RFC 4013); one that
-// the profile forbids is taken as it is.
+// deriveScram derives a verifier. Like clients, it applies SASLprep (RFC 4013) to the password. A
+// password that SASLprep rejects is used unchanged.
 func deriveScram(password string, salt []byte, iterations int) Scram {
 	if p, err := stringprep.SASLprep.Prepare(password); err == nil {
 		password = p
 	}
 	salted, err := pbkdf2.Key(sha256.New, password, salt, iterations, sha256.Size)
 	if err != nil {
-		panic(fmt.Errorf("derive SCRAM keys: %w", err)) // only for lengths and FIPS rules that these constants keep
+		panic(fmt.Errorf("derive SCRAM keys: %w", err)) // unreachable: the constants meet the length and FIPS rules
 	}
 	mac := func(text string) []byte {
 		h := hmac.New(sha256.New, salted)

@@ -11,11 +11,11 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Rounds of SHA crypt. What is asked for below the least is raised to it, as the
-// specification says (https://www.akkadia.org/drepper/SHA-crypt.txt).
+// Parameters of SHA crypt. A round count below the minimum is raised to it, as specified in
+// https://www.akkadia.org/drepper/SHA-crypt.txt.
 const (
 	defaultRounds = 5000
-	leastRounds   = 1000
+	minRounds     = 1000
 	maxRounds     = 10_000_000
 	maxShaSalt    = 16
 )
@@ -25,10 +25,10 @@ type shaCrypt struct {
 	kind   shaKind
 	rounds int
 	salt   string
-	key    string // as encoded
+	key    string // in encoded form
 }
 
-// A shaKind is what differs between the two.
+// A shaKind holds the differences between the SHA-256 and SHA-512 variants.
 type shaKind struct {
 	new    func() hash.Hash
 	encode func(sum []byte) string
@@ -54,12 +54,12 @@ func parseShaCrypt(value string) (verifier, error) {
 		digits, after, _ := strings.Cut(digits, "$")
 		n, err := strconv.ParseUint(digits, 10, 32)
 		if err != nil {
-			return nil, covey.Errorf(covey.Invalid, "rounds %.12q", digits)
+			return nil, covey.Errorf(covey.Invalid, "invalid number of rounds %.12q", digits)
 		}
 		if n > maxRounds {
-			return nil, covey.Errorf(covey.Limit, "%d rounds are beyond %d", n, maxRounds)
+			return nil, covey.Errorf(covey.Limit, "%d rounds exceed the limit of %d", n, maxRounds)
 		}
-		h.rounds, rest = max(int(n), leastRounds), after
+		h.rounds, rest = max(int(n), minRounds), after
 	}
 	var ok bool
 	h.salt, h.key, ok = strings.Cut(rest, "$")
@@ -75,7 +75,7 @@ func (h shaCrypt) verify(password string) bool {
 	return subtle.ConstantTimeCompare([]byte(key), []byte(h.key)) == 1
 }
 
-// derive follows the specification's steps, whose numbers stand beside.
+// derive computes the hash. The numbers in the comments are the specification's steps.
 func (h shaCrypt) derive(password []byte) string {
 	salt := []byte(h.salt)
 	sum := h.initial(password, salt)
@@ -126,7 +126,7 @@ func (h shaCrypt) initial(password, salt []byte) []byte {
 	return d.Sum(nil)
 }
 
-// repeat hashes p times over and stretches the digest to length octets.
+// repeat hashes p repeated the given number of times, and stretches the digest to length bytes.
 func (h shaCrypt) repeat(p []byte, times, length int) []byte {
 	d := h.kind.new()
 	for range times {
@@ -135,7 +135,7 @@ func (h shaCrypt) repeat(p []byte, times, length int) []byte {
 	return stretch(d.Sum(nil), length)
 }
 
-// stretch repeats b up to n octets.
+// stretch repeats b to fill n bytes.
 func stretch(b []byte, n int) []byte {
 	out := make([]byte, 0, n+len(b))
 	for len(out) < n {
@@ -146,7 +146,7 @@ func stretch(b []byte, n int) []byte {
 
 const cryptAlphabet = "./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 
-// encode512 writes 64 octets in the order that step 22 prescribes.
+// encode512 encodes 64 bytes in the order that step 22 specifies.
 func encode512(sum []byte) string {
 	out := make([]byte, 0, 86)
 	a, b, c := 0, 21, 42
@@ -157,7 +157,7 @@ func encode512(sum []byte) string {
 	return string(append24(out, 0, 0, sum[63], 2))
 }
 
-// encode256 is the same for 32 octets.
+// encode256 is like encode512, for 32 bytes.
 func encode256(sum []byte) string {
 	out := make([]byte, 0, 43)
 	a, b, c := 0, 10, 20

@@ -17,17 +17,17 @@ import (
 // A book answers as a map does, whatever was put in and taken out.
 func TestBook(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		b, want := newBook(), map[string]entry{}
+		b, want := newAddressTable(), map[string]entry{}
 		domain := rapid.Int64Range(1, 3)
 		local := rapid.StringMatching(`[ab]{0,3}|long{100}[a-e]`)
 		t.Repeat(map[string]func(*rapid.T){
 			"set": func(t *rapid.T) {
 				d, l := domain.Draw(t, "domain"), local.Draw(t, "local")
 				e := entry{kind: entryKind(rapid.IntRange(0, 2).Draw(t, "kind"))}
-				if e.kind == anAlias {
+				if e.kind == kindAlias {
 					e.account.Origin = Origin(rapid.IntRange(0, 1).Draw(t, "origin"))
 				}
-				if e.kind == anAccount {
+				if e.kind == kindAccount {
 					e.account = Account{
 						ID:       covey.AccountID(rapid.Uint64().Draw(t, "id")),
 						Shard:    covey.ShardID(rapid.Uint32().Draw(t, "shard")),
@@ -62,11 +62,11 @@ func TestBook(t *testing.T) {
 // Many entries, most of them gone again: what they took comes to be used again.
 func TestBookOfMany(t *testing.T) {
 	const n = 30_000
-	b := newBook()
+	b := newAddressTable()
 	name := func(i int) string { return fmt.Sprintf("user%d", i) }
 	for round := range 5 {
 		for i := range n {
-			b.set(1, name(i), entry{anAccount, Account{ID: covey.AccountID(n*round + i), Shard: 3, Created: unixTime(1_700_000_000)}})
+			b.set(1, name(i), entry{kindAccount, Account{ID: covey.AccountID(n*round + i), Shard: 3, Created: unixTime(1_700_000_000)}})
 		}
 		for i := range n {
 			if i%10 != round {
@@ -84,7 +84,7 @@ func TestBookOfMany(t *testing.T) {
 		}
 	}
 	for i := range n {
-		b.set(1, name(i), entry{anAccount, Account{ID: covey.AccountID(i), Shard: 3, Created: unixTime(1_700_000_000)}})
+		b.set(1, name(i), entry{kindAccount, Account{ID: covey.AccountID(i), Shard: 3, Created: unixTime(1_700_000_000)}})
 	}
 	took := 0
 	for i := range b.parts {
@@ -98,10 +98,10 @@ func TestBookOfMany(t *testing.T) {
 // Beyond the limit some addresses are known, the latest among them.
 func TestAddressesBeyondTheLimit(t *testing.T) {
 	const limit = 64 << 10
-	a := newAddresses(limit)
+	a := newAddressCache(limit)
 	name := func(i int) string { return fmt.Sprintf("user%d", i) }
 	for i := range 10_000 {
-		a.put(1, name(i), entry{anAccount, Account{ID: covey.AccountID(i + 1)}})
+		a.put(1, name(i), entry{kindAccount, Account{ID: covey.AccountID(i + 1)}})
 		if e, ok := a.get(1, name(i)); !ok || e.account.ID != covey.AccountID(i+1) {
 			if i < 10 || a.young.n > 0 {
 				t.Fatalf("%d is %+v, %v just after it was put there", i, e, ok)
@@ -111,7 +111,7 @@ func TestAddressesBeyondTheLimit(t *testing.T) {
 			t.Fatalf("%d octets after %d, limit %d", b, i, limit)
 		}
 	}
-	if a.whole {
+	if a.complete {
 		t.Error("all are said to be there")
 	}
 	if _, ok := a.get(1, name(5)); ok {
@@ -121,7 +121,7 @@ func TestAddressesBeyondTheLimit(t *testing.T) {
 		t.Errorf("an address that nobody asked for is known as %+v", e)
 	}
 	a.put(1, name(9_999), entry{})
-	if e, ok := a.get(1, name(9_999)); !ok || e.kind != nothing {
+	if e, ok := a.get(1, name(9_999)); !ok || e.kind != kindNone {
 		t.Errorf("one that was removed is %+v, %v", e, ok)
 	}
 }
@@ -224,7 +224,7 @@ func (c *changing) same() {
 		if e != want.entry() {
 			c.t.Fatalf("after %d: %s is %+v, want %+v", c.index, addr, e, want.entry())
 		}
-		if d := cmp.Diff(want, row{credentials, targets, want.from}, cmp.AllowUnexported(row{})); d != "" {
+		if d := cmp.Diff(want, row{credentials, targets, want.aliasOrigin}, cmp.AllowUnexported(row{})); d != "" {
 			c.t.Fatalf("after %d: %s (-want +got):\n%s", c.index, addr, d)
 		}
 		if want.account == nil {
@@ -265,7 +265,7 @@ func TestAddressesAgreeWithTheDatabase(t *testing.T) {
 				}
 				c.same()
 			}
-			if whole := c.s.addresses.whole; whole != (limit == 0) || c.s.meta.accounts == 0 {
+			if whole := c.s.addresses.complete; whole != (limit == 0) || c.s.meta.accounts == 0 {
 				t.Errorf("%d accounts, all in memory %v", c.s.meta.accounts, whole)
 			}
 		})

@@ -7,8 +7,8 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// encodeBody4 appends the fields of version 4 to b and returns the type as well.
-func encodeBody4(c Command, b []byte) (byte, []byte) {
+// encodeKeyCommand encodes the commands for DKIM keys (version 4).
+func encodeKeyCommand(c Command, b []byte) (byte, []byte) {
 	switch c := c.(type) {
 	case AddKey:
 		b = appendTime(appendTime(appendKeyName(b, c.Domain, c.Selector), c.Made), c.Signs)
@@ -31,7 +31,7 @@ func appendKeyName(b []byte, domain, selector string) []byte {
 	return wire.AppendBytes(wire.AppendBytes(b, domain), selector)
 }
 
-func decodeBody4(kind byte, r *wire.Reader) Command {
+func decodeKeyCommand(kind byte, r *wire.Reader) Command {
 	switch kind {
 	case typeAddKey:
 		return AddKey{

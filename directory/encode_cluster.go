@@ -12,14 +12,15 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// encodeBody2 appends the fields of version 2 to b and returns the type as well.
-func encodeBody2(c Command, b []byte) (byte, []byte) {
+// encodeClusterCommand encodes the commands for nodes, the shard map and replication settings
+// (version 2).
+func encodeClusterCommand(c Command, b []byte) (byte, []byte) {
 	switch c := c.(type) {
 	case Found:
-		kind, b := encodeBody(c, b)
+		kind, b := encodeBasicCommand(c, b)
 		return kind, c.First.append(b)
 	case SetSettings:
-		kind, b := encodeBody(c, b)
+		kind, b := encodeBasicCommand(c, b)
 		return kind, appendOptional(appendOptional(b, c.Replicas, appendInt), c.RebuildAfter, appendSeconds)
 	case AddNode:
 		return typeAddNode, c.append(b)
@@ -51,7 +52,7 @@ func (i NodeInfo) append(b []byte) []byte {
 	return wire.AppendUint(b, uint64(i.Level))
 }
 
-// append writes the shards in order.
+// append encodes c with its shards in ascending order.
 func (c SetShardMap) append(b []byte) []byte {
 	b = wire.AppendUint(wire.AppendUint(b, c.Expected), uint64(len(c.Changes)))
 	for _, id := range slices.Sorted(maps.Keys(c.Changes)) {
@@ -67,7 +68,7 @@ func appendInt(b []byte, n int) []byte { return wire.AppendInt(b, int64(n)) }
 
 func appendSeconds(b []byte, d time.Duration) []byte { return wire.AppendInt(b, int64(d/time.Second)) }
 
-func decodeBody2(kind byte, r *wire.Reader) Command {
+func decodeClusterCommand(kind byte, r *wire.Reader) Command {
 	switch kind {
 	case typeFound:
 		c := readFound(r)
@@ -98,7 +99,7 @@ func decodeBody2(kind byte, r *wire.Reader) Command {
 func readAddNode(r *wire.Reader) AddNode {
 	c := AddNode{ID: readNodeID(r), Key: ed25519.PublicKey(readText(r, ed25519.PublicKeySize))}
 	if len(c.Key) != ed25519.PublicKeySize {
-		r.Fail("key")
+		r.Fail("invalid node key")
 	}
 	c.NodeInfo, c.Time = readNodeInfo(r), readTime(r)
 	return c
@@ -115,10 +116,10 @@ func readSetShardMap(r *wire.Reader) SetShardMap {
 	c := SetShardMap{Expected: r.Uint(), Changes: make(map[covey.ShardID][]covey.NodeID)}
 	shards := r.Count(2)
 	if shards > MaxShards+1 {
-		r.Fail("more shards than there can be")
+		r.Fail("too many shards")
 		return c
 	}
-	next := uint32(0) // lowest that may come
+	next := uint32(0) // the lowest shard ID allowed next
 	for range shards {
 		id := readUint32(r)
 		if id < next || id > MaxShards {
@@ -134,16 +135,16 @@ func readSetShardMap(r *wire.Reader) SetShardMap {
 func readNodeID(r *wire.Reader) covey.NodeID {
 	id := covey.NodeID(r.Uint())
 	if id == 0 {
-		r.Fail("node id")
+		r.Fail("invalid node ID")
 	}
 	return id
 }
 
-// readNodeState reads a state that a command may ask for.
+// readNodeState reads a state that a command may set, which excludes Removed.
 func readNodeState(r *wire.Reader) NodeState {
 	s := NodeState(r.Byte())
 	if s > Draining {
-		r.Fail("node state")
+		r.Fail("invalid node state")
 	}
 	return s
 }
@@ -159,7 +160,7 @@ func readUint32(r *wire.Reader) uint32 {
 func readReplicas(r *wire.Reader) int {
 	n := int(r.Int())
 	if !validReplicas(n) {
-		r.Fail("replicas")
+		r.Fail("invalid number of replicas")
 	}
 	return n
 }
@@ -167,7 +168,25 @@ func readReplicas(r *wire.Reader) int {
 func readRebuildAfter(r *wire.Reader) time.Duration {
 	n := r.Int()
 	if n < int64(MinRebuildAfter/time.Second) || n > int64(MaxRebuildAfter/time.Second) {
-		r.Fail("rebuild after")
+		r.Fail("invalid rebuild delay")
 	}
 	return time.Duration(n) * time.Second
+}
+
+// encodeStampCommand encodes a StampNode (version 3).
+func encodeStampCommand(c Command, b []byte) (byte, []byte) {
+	stamp, ok := c.(StampNode)
+	if !ok {
+		panic(fmt.Errorf("directory: encode %T", c))
+	}
+	b = wire.AppendUint(wire.AppendUint(b, uint64(stamp.ID)), stamp.Stamp.Count)
+	return typeStampNode, wire.AppendUint(b, stamp.Stamp.Mark)
+}
+
+func decodeStampCommand(kind byte, r *wire.Reader) Command {
+	if kind != typeStampNode {
+		r.Fail("unknown type")
+		return nil
+	}
+	return StampNode{ID: readNodeID(r), Stamp: covey.DiskStamp{Count: r.Uint(), Mark: r.Uint()}}
 }

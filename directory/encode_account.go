@@ -3,11 +3,13 @@ package directory
 import (
 	"fmt"
 
+	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// encodeBody6 appends the fields of version 6 to b and returns the type as well.
-func encodeBody6(c Command, b []byte) (byte, []byte) {
+// encodeAccountCommand encodes the commands for profiles, sessions, and external accounts and
+// aliases (version 6).
+func encodeAccountCommand(c Command, b []byte) (byte, []byte) {
 	switch c := c.(type) {
 	case SetInfo:
 		b = wire.AppendUint(appendAddress(b, c.Address), uint64(len(c.Fields)))
@@ -28,7 +30,7 @@ func encodeBody6(c Command, b []byte) (byte, []byte) {
 	panic(fmt.Errorf("directory: encode %T", c))
 }
 
-func decodeBody6(kind byte, r *wire.Reader) Command {
+func decodeAccountCommand(kind byte, r *wire.Reader) Command {
 	switch kind {
 	case typeSetInfo:
 		return readSetInfo(r)
@@ -51,4 +53,29 @@ func readSetInfo(r *wire.Reader) Command {
 
 func readField(r *wire.Reader) Field {
 	return Field{Key: readText(r, MaxFieldKey), Value: readText(r, MaxFieldText)}
+}
+
+// encodeAuthenticatorCommand encodes a SetAuthenticator (version 7).
+func encodeAuthenticatorCommand(c Command, b []byte) (byte, []byte) {
+	if c, ok := c.(SetAuthenticator); ok {
+		b = append(wire.AppendUint(b, uint64(c.Account)), byte(c.Kind))
+		b = wire.AppendBytes(wire.AppendBytes(wire.AppendBytes(b, c.Name), c.Value), c.Was)
+		return typeSetAuthenticator, wire.AppendBool(b, c.End)
+	}
+	panic(fmt.Errorf("directory: encode %T", c))
+}
+
+func decodeAuthenticatorCommand(kind byte, r *wire.Reader) Command {
+	if kind != typeSetAuthenticator {
+		r.Fail("unknown type")
+		return nil
+	}
+	c := SetAuthenticator{Account: covey.AccountID(r.Uint())}
+	if c.Kind = AuthenticatorKind(r.Byte()); c.Kind == 0 || c.Kind >= lastAuthenticatorKind {
+		r.Fail("invalid authenticator kind")
+	}
+	c.Name = readText(r, MaxAuthenticatorName)
+	c.Value, c.Was = []byte(readText(r, maxAuthenticator)), []byte(readText(r, maxAuthenticator))
+	c.End = r.Bool()
+	return c
 }

@@ -75,7 +75,7 @@ func TestSync(t *testing.T) {
 // What `covey` has made stays as it is, and what comes from outside can be taken over.
 func TestCoveyWins(t *testing.T) {
 	s, ctx := directorytest.New(t), t.Context()
-	made := directorytest.Add(t, s, "made@example.org", cheap)
+	changed := directorytest.Add(t, s, "made@example.org", cheap)
 	directorytest.Alias(t, s, "alias@example.org", "made@example.org")
 	sync := func(addr string, targets ...covey.Address) error {
 		_, err := s.Sync(ctx, directory.External{Address: address(t, addr), Secret: cheap, Targets: targets})
@@ -83,19 +83,19 @@ func TestCoveyWins(t *testing.T) {
 	}
 	other := address(t, "other@example.org")
 	checkSteps(t, []step{
-		{"account on an account", sync("made@example.org"), covey.Exists, "made@example.org was made by `covey`"},
-		{"alias on an account", sync("made@example.org", other), covey.Exists, "made by `covey`"},
-		{"account on an alias", sync("alias@example.org"), covey.Exists, "made by `covey`"},
-		{"alias on an alias", sync("alias@example.org", other), covey.Exists, "made by `covey`"},
-		{"withdraw the account", s.Withdraw(ctx, made.Address), nil, ""},
+		{"account on an account", sync("made@example.org"), covey.Exists, "made@example.org is managed by Covey"},
+		{"alias on an account", sync("made@example.org", other), covey.Exists, "managed by Covey"},
+		{"account on an alias", sync("alias@example.org"), covey.Exists, "managed by Covey"},
+		{"alias on an alias", sync("alias@example.org", other), covey.Exists, "managed by Covey"},
+		{"withdraw the account", s.Withdraw(ctx, changed.Address), nil, ""},
 		{"withdraw the alias", s.Withdraw(ctx, address(t, "alias@example.org")), nil, ""},
 		{"withdraw nobody", s.Withdraw(ctx, address(t, "nobody@example.org")), nil, ""},
 		{"account", sync("other@example.org"), nil, ""},
-		{"alias on an account with mail", sync("other@example.org", made.Address), covey.Exists, "covey user remove other@example.org"},
-		{"quota", s.SetAccount(ctx, other, new(int64), nil), covey.Denied, "comes from outside"},
+		{"alias on an account with mail", sync("other@example.org", changed.Address), covey.Exists, "covey user remove other@example.org"},
+		{"quota", s.SetAccount(ctx, other, new(int64), nil), covey.Denied, "managed by an external source"},
 		{"password", s.SetPassword(ctx, other, cheap), covey.Denied, "covey user add other@example.org"},
 		{"alias", sync("list@example.org", other, address(t, "nobody@example.org")), nil, ""},
-		{"alias to elsewhere", sync("away@example.org", address(t, "a@elsewhere.example")), covey.Invalid, "accounts here only"},
+		{"alias to elsewhere", sync("away@example.org", address(t, "a@elsewhere.example")), covey.Invalid, "only point to local addresses"},
 		{"no domain", sync("a@elsewhere.example"), covey.NotFound, "covey domain add"},
 	})
 	if list, err := s.Resolve(ctx, address(t, "list@example.org")); err != nil || strings.Join(names(list), " ") != "other@example.org" {
@@ -113,12 +113,12 @@ func TestCoveyWins(t *testing.T) {
 		t.Errorf("taken over: %+v, %v; was %+v", taken, err, was)
 	}
 	list := address(t, "list@example.org")
-	if err := s.AddAlias(ctx, list, made.Address); err != nil {
+	if err := s.AddAlias(ctx, list, changed.Address); err != nil {
 		t.Error(err)
 	}
 	checkSteps(t, []step{
-		{"account that was taken over", sync("other@example.org"), covey.Exists, "made by `covey`"},
-		{"alias that was taken over", sync("list@example.org", other), covey.Exists, "made by `covey`"},
+		{"account that was taken over", sync("other@example.org"), covey.Exists, "managed by Covey"},
+		{"alias that was taken over", sync("list@example.org", other), covey.Exists, "managed by Covey"},
 	})
 }
 
@@ -187,10 +187,10 @@ func TestOutsideIsAsked(t *testing.T) {
 	if err := s.Found(t.Context(), directory.Found{Cluster: covey.ClusterID{1}, Shards: 4, First: first}); err != nil {
 		t.Fatal(err)
 	}
-	made := directorytest.Add(t, s, "made@example.org", cheap)
+	changed := directorytest.Add(t, s, "made@example.org", cheap)
 	there := map[string]directory.External{
 		"alice@example.org": {Secret: cheap},
-		"list@example.org":  {Targets: []covey.Address{address(t, "bob@example.org"), made.Address}},
+		"list@example.org":  {Targets: []covey.Address{address(t, "bob@example.org"), changed.Address}},
 		"bob@example.org":   {},
 	}
 	answer := func(ctx context.Context, addr covey.Address) error {
@@ -248,7 +248,7 @@ func TestOutsideIsAsked(t *testing.T) {
 		t.Errorf("alias to an account that is known outside only: %v", err)
 	}
 	delete(there, "alice@example.org")
-	if owns, err := s.Owns(t.Context(), made.ID, address(t, "list@example.org")); err != nil || !owns {
+	if owns, err := s.Owns(t.Context(), changed.ID, address(t, "list@example.org")); err != nil || !owns {
 		t.Errorf("owns the list: %v, %v", owns, err)
 	}
 	if got, err := resolve("alice@example.org")(); !errors.Is(err, covey.NotFound) {

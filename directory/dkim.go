@@ -13,27 +13,27 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Limits of keys.
+// Limits on DKIM keys.
 const (
-	MaxKeys     = 16   // of one domain
-	MaxResealed = 100  // in one SealKeys
-	maxSelector = 63   // octets, as of a label in DNS
-	maxSealed   = 4096 // octets
-	maxSecret   = 16   // octets of a fingerprint
+	MaxKeys     = 16   // per domain
+	MaxResealed = 100  // keys per SealKeys
+	maxSelector = 63   // bytes, the limit for a DNS label
+	maxSealed   = 4096 // bytes
+	maxSecret   = 16   // bytes in a fingerprint
 )
 
-// A Key signs mail from a domain (DKIM, RFC 6376). Its private half is in the database
-// alone, sealed: see Service.SealedKey. Times are to the second, UTC.
+// A Key describes a domain's DKIM signing key (RFC 6376). The private key is stored only in the
+// database, encrypted; see Service.SealedKey. Times are in UTC and whole seconds.
 type Key struct {
-	Domain   string // folded
-	Selector string // names the key among those of the domain
+	Domain   string // case-folded
+	Selector string // unique within the domain
 	Made     time.Time
-	Signs    time.Time // since when it does, until a key whose time is later does
-	Secret   string    // fingerprint of the cluster's secret that it is sealed with
+	Signs    time.Time // signs from this time until a later key takes over
+	Secret   string    // fingerprint of the cluster secret that encrypts it
 }
 
-// Signing returns the key among those of a domain, as Keys returns them, that signs at a
-// time; false if none does yet.
+// Signing returns the key that signs at the given time, or false if no key is active yet. keys must
+// be ordered as returned by Keys.
 func Signing(keys []Key, at time.Time) (Key, bool) {
 	for _, k := range slices.Backward(keys) {
 		if !k.Signs.After(at) {
@@ -43,60 +43,60 @@ func Signing(keys []Key, at time.Time) (Key, bool) {
 	return Key{}, false
 }
 
-// Keys returns the keys of a domain in the order in which they sign. The list is shared,
-// and not to be changed.
+// Keys returns a domain's keys in order of activation. The slice is shared and must not be
+// modified.
 func (s *Service) Keys(domain string) []Key {
-	d, _ := s.state.domain(s.state.spelledDomain(strings.ToLower(domain)))
+	d, _ := s.state.domain(s.state.canonicalDomain(strings.ToLower(domain)))
 	return d.keys
 }
 
-// SealedKey returns a key with its private half, as it was sealed. NotFound if this copy
-// has none of that name.
+// SealedKey returns a key and its encrypted private key. It returns NotFound if the local replica
+// has no such key.
 func (s *Service) SealedKey(domain, selector string) (Key, []byte, error) {
-	return s.state.sealedKey(s.state.spelledDomain(domain), selector)
+	return s.state.sealedKey(s.state.canonicalDomain(domain), selector)
 }
 
-// AddKey gives a domain another key: see the command.
+// AddKey adds a DKIM key to a domain; see the AddKey command.
 func (s *Service) AddKey(ctx context.Context, c AddKey) error {
-	c.Domain = s.state.spelledDomain(c.Domain)
+	c.Domain = s.state.canonicalDomain(c.Domain)
 	if c.Selector == "" || len(c.Selector) > maxSelector || len(c.Sealed) > maxSealed || len(c.Secret) > maxSecret {
-		return covey.Errorf(covey.Invalid, "key %.64q of %s: %d octets, sealed with %.16q", c.Selector, c.Domain, len(c.Sealed), c.Secret)
+		return covey.Errorf(covey.Invalid, "invalid key %.64q for %s: %d bytes, encrypted with secret %.16q", c.Selector, c.Domain, len(c.Sealed), c.Secret)
 	}
 	_, err := s.propose(ctx, c)
 	return err
 }
 
-// SealKeys replaces how keys are sealed: see the command.
+// SealKeys re-encrypts private keys; see the SealKeys command.
 func (s *Service) SealKeys(ctx context.Context, c SealKeys) error {
 	_, err := s.propose(ctx, c)
 	return err
 }
 
-// StartKey has a key sign from another time on.
+// StartKey changes the time at which a key starts signing.
 func (s *Service) StartKey(ctx context.Context, domain, selector string, signs time.Time) error {
-	_, err := s.propose(ctx, StartKey{Domain: s.state.spelledDomain(domain), Selector: selector, Signs: signs})
+	_, err := s.propose(ctx, StartKey{Domain: s.state.canonicalDomain(domain), Selector: selector, Signs: signs})
 	return err
 }
 
-// RemoveKey forgets a key.
+// RemoveKey deletes a DKIM key.
 func (s *Service) RemoveKey(ctx context.Context, domain, selector string) error {
-	_, err := s.propose(ctx, RemoveKey{Domain: s.state.spelledDomain(domain), Selector: selector})
+	_, err := s.propose(ctx, RemoveKey{Domain: s.state.canonicalDomain(domain), Selector: selector})
 	return err
 }
 
-func noKey(domain, selector string) error {
-	return covey.Errorf(covey.NotFound, "domain %s has no key %s: see `covey domain key list %s`", domain, selector, domain)
+func errNoSuchKey(domain, selector string) error {
+	return covey.Errorf(covey.NotFound, "domain %s has no key %s; see `covey domain key list %s`", domain, selector, domain)
 }
 
-// key returns a domain that has a key, and that. mu is held.
+// key looks up a domain and one of its keys. The caller must hold mu.
 func (s *State) key(domain, selector string) (domain, Key, error) {
 	d, ok := s.domains[domain]
 	if !ok {
-		return d, Key{}, noDomain(domain)
+		return d, Key{}, errNoSuchDomain(domain)
 	}
 	i := slices.IndexFunc(d.keys, func(k Key) bool { return k.Selector == selector })
 	if i < 0 {
-		return d, Key{}, noKey(domain, selector)
+		return d, Key{}, errNoSuchKey(domain, selector)
 	}
 	return d, d.keys[i], nil
 }
@@ -104,7 +104,7 @@ func (s *State) key(domain, selector string) (domain, Key, error) {
 func (s *State) sealedKey(domain, selector string) (k Key, sealed []byte, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.readable(); err != nil {
+	if err := s.checkOpen(); err != nil {
 		return Key{}, nil, err
 	}
 	d, k, err := s.key(domain, selector)
@@ -127,49 +127,49 @@ func (s *State) addKey(c AddKey) (any, error) {
 	d, ok := s.domains[c.Domain]
 	switch {
 	case !ok:
-		return noDomain(c.Domain), nil
+		return errNoSuchDomain(c.Domain), nil
 	case c.Only && len(d.keys) > 0:
-		return covey.Errorf(covey.Exists, "domain %s has a key already", c.Domain), nil
+		return covey.Errorf(covey.Exists, "domain %s already has a key", c.Domain), nil
 	case slices.ContainsFunc(d.keys, func(k Key) bool { return k.Selector == c.Selector }):
-		return covey.Errorf(covey.Exists, "domain %s has a key %s already", c.Domain, c.Selector), nil
+		return covey.Errorf(covey.Exists, "domain %s already has a key %s", c.Domain, c.Selector), nil
 	case len(d.keys) >= MaxKeys:
-		return covey.Errorf(covey.Limit, "domain %s has %d keys, and cannot have more: old ones go by themselves", c.Domain, MaxKeys), nil
+		return covey.Errorf(covey.Limit, "domain %s has reached the limit of %d keys; old keys are removed automatically", c.Domain, MaxKeys), nil
 	}
-	d.keys = inOrder(append(slices.Clone(d.keys), c.Key))
-	s.showDomain(c.Domain, d)
+	d.keys = sortKeys(append(slices.Clone(d.keys), c.Key))
+	s.publishDomain(c.Domain, d)
 	return nil, s.db.exec("INSERT INTO dkim VALUES (?, ?, ?, ?, ?, ?)", d.id, c.Selector, c.Made.Unix(), c.Signs.Unix(), c.Secret, c.Sealed)
 }
 
-// inOrder sorts keys by when they sign.
-func inOrder(keys []Key) []Key {
+// sortKeys sorts keys in order of activation.
+func sortKeys(keys []Key) []Key {
 	slices.SortFunc(keys, func(a, b Key) int {
 		return cmp.Or(a.Signs.Compare(b.Signs), a.Made.Compare(b.Made), cmp.Compare(a.Selector, b.Selector))
 	})
 	return keys
 }
 
-// putKey makes k what readers see of a key that is there.
+// putKey publishes a change to an existing key.
 func (s *State) putKey(d domain, k Key) {
 	d.keys = slices.Clone(d.keys)
-	d.keys[slices.IndexFunc(d.keys, func(is Key) bool { return is.Selector == k.Selector })] = k
-	inOrder(d.keys)
-	s.showDomain(k.Domain, d)
+	d.keys[slices.IndexFunc(d.keys, func(current Key) bool { return current.Selector == k.Selector })] = k
+	sortKeys(d.keys)
+	s.publishDomain(k.Domain, d)
 }
 
 func (s *State) sealKeys(c SealKeys) (any, error) {
-	for _, to := range c.Keys {
-		d, k, err := s.key(to.Domain, to.Selector)
+	for _, resealed := range c.Keys {
+		d, k, err := s.key(resealed.Domain, resealed.Selector)
 		if err != nil {
-			continue // it went meanwhile
+			continue // removed in the meantime
 		}
-		if is, err := s.db.sealed(d.id, k.Selector); err != nil {
+		if current, err := s.db.sealed(d.id, k.Selector); err != nil {
 			return nil, err
-		} else if !bytes.Equal(is, to.Was) {
-			continue // somebody else was faster, or it is another key of that name
+		} else if !bytes.Equal(current, resealed.Was) {
+			continue // already re-encrypted, or replaced by a key with the same selector
 		}
 		k.Secret = c.Secret
 		s.putKey(d, k)
-		err = s.db.exec("UPDATE dkim SET secret = ?, sealed = ? WHERE domain = ?+0 AND selector = ?||''", c.Secret, to.Sealed, d.id, k.Selector)
+		err = s.db.exec("UPDATE dkim SET secret = ?, sealed = ? WHERE domain = ?+0 AND selector = ?||''", c.Secret, resealed.Sealed, d.id, k.Selector)
 		if err != nil {
 			return nil, err
 		}
@@ -193,11 +193,11 @@ func (s *State) removeKey(c RemoveKey) (any, error) {
 		return err, nil
 	}
 	d.keys = slices.DeleteFunc(slices.Clone(d.keys), func(k Key) bool { return k.Selector == c.Selector })
-	s.showDomain(c.Domain, d)
+	s.publishDomain(c.Domain, d)
 	return nil, s.db.exec("DELETE FROM dkim WHERE domain = ?+0 AND selector = ?||''", d.id, c.Selector)
 }
 
-// loadKeys adds their keys to domains.
+// loadKeys loads each domain's keys into domains.
 func (db *database) loadKeys(domains map[string]domain) error {
 	err := db.query(`SELECT domain.name, selector, made, signs, secret FROM dkim JOIN domain ON domain.id = dkim.domain`, nil, func(q *sqlite.Stmt) error {
 		name := q.ColumnText(0)
@@ -209,7 +209,7 @@ func (db *database) loadKeys(domains map[string]domain) error {
 		return nil
 	})
 	for _, d := range domains {
-		inOrder(d.keys)
+		sortKeys(d.keys)
 	}
 	return err
 }

@@ -53,7 +53,7 @@ func TestChainsEndWhenTheyAreMade(t *testing.T) {
 				t.Fatalf("%v: link %d: %v", links, n, err)
 			}
 			if n == len(links)-1 {
-				refused(t, err, "more than 10 aliases")
+				refused(t, err, "more than 10 levels")
 			}
 		}
 		for i := range 11 {
@@ -162,5 +162,5 @@ func TestOldChainsStay(t *testing.T) {
 	if err := s.SetAlias(t.Context(), at("a5"), at("a3")); err != nil { // one less, still too many
 		t.Error(err)
 	}
-	refused(t, s.AddAlias(t.Context(), at("top"), at("a11")), "more than 10 aliases")
+	refused(t, s.AddAlias(t.Context(), at("top"), at("a11")), "more than 10 levels")
 }

@@ -1,0 +1,149 @@
+package directory
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/cespare/xxhash/v2"
+	"zombiezen.com/go/sqlite"
+
+	"github.com/covey-mail/covey"
+)
+
+// CheckAlias returns a Limit error if an alias exceeds a limit of Resolve, so that mail would not
+// reach all its targets. Changes that would create such an alias are rejected, but one created by
+// an earlier version may still exist.
+func (s *Service) CheckAlias(a Alias) error { return s.checkExpansion(a.Address, a) }
+
+// checkExpansion returns the limit, if any, that expanding from would exceed if the proposed alias
+// existed.
+func (s *Service) checkExpansion(from covey.Address, proposed Alias) error {
+	r := resolver{state: s.state, proposed: proposed, strict: true}
+	_, err := r.exact(from, 0)
+	return err
+}
+
+// LeadingTo returns the aliases that expand to an address, directly or indirectly, in unspecified
+// order.
+func (s *Service) LeadingTo(addr covey.Address) ([]covey.Address, error) {
+	list, err := s.state.leadingTo(s.state.canonical(addr))
+	if err != nil {
+		return nil, fmt.Errorf("find aliases of %s: %w", addr, err)
+	}
+	return list, nil
+}
+
+// checkAliasLimits returns an error if storing alias a would make it, or another alias that expands
+// to it, newly exceed a limit. Otherwise it returns those of the affected aliases that would be
+// within the limits.
+//
+// The check runs before the change is proposed. If it ran when the command is applied, versions
+// with and without these limits would diverge. Two simultaneous changes on different nodes can
+// therefore both pass; see recheckAliasLimits.
+func (s *Service) checkAliasLimits(ctx context.Context, a Alias) (withinLimits []covey.Address, err error) {
+	if err := s.proposer.ReadIndex(ctx, covey.DirectoryShard); err != nil {
+		return nil, err
+	}
+	referrers, err := s.state.leadingTo(a.Address)
+	if err != nil {
+		return nil, err
+	}
+	for _, from := range append(referrers, a.Address) {
+		err := s.checkExpansion(from, a)
+		if err == nil {
+			withinLimits = append(withinLimits, from)
+		} else if s.checkExpansion(from, Alias{}) == nil { // an alias already over a limit may be getting fixed
+			return nil, aliasLimitError(from, a.Address, err)
+		}
+	}
+	return withinLimits, nil
+}
+
+// aliasLimitError returns the error for a change to one alias that makes the alias from exceed a
+// limit. The two may be the same.
+func aliasLimitError(from, changed covey.Address, err error) error {
+	if from == changed {
+		return covey.Errorf(covey.KindOf(err), "alias %s: %w", aliasName(from), err)
+	}
+	return covey.Errorf(covey.KindOf(err), "alias %s, which expands to %s: %w", aliasName(from), aliasName(changed), err)
+}
+
+// recheckAliasLimits verifies, after a change, that the aliases that passed checkAliasLimits are
+// still within the limits. It fails if another node made a conflicting change at the same time.
+func (s *Service) recheckAliasLimits(changed covey.Address, withinLimits []covey.Address) error {
+	for _, from := range withinLimits {
+		if err := s.checkExpansion(from, Alias{}); err != nil {
+			return aliasLimitError(from, changed, err)
+		}
+	}
+	return nil
+}
+
+// A targetSet holds the hashes of all alias targets, without their +detail part. It may also hold
+// former targets.
+type targetSet map[uint64]struct{}
+
+func (t targetSet) add(to covey.Address) { t[hashBase(to)] = struct{}{} }
+
+func (t targetSet) has(a covey.Address) bool {
+	_, ok := t[hashBase(a)]
+	return ok
+}
+
+func hashBase(a covey.Address) uint64 {
+	base, _ := a.Base()
+	return xxhash.Sum64String(base.String())
+}
+
+// leadingTo returns the aliases that expand to an address, directly or indirectly. Most addresses
+// have none, which is determined from memory. Otherwise it scans all aliases once per level.
+func (s *State) leadingTo(a covey.Address) (all []covey.Address, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.checkOpen(); err != nil {
+		return nil, err
+	}
+	if s.aliasTargets == nil {
+		known := make(targetSet)
+		if err := s.eachTarget(func(_, to covey.Address) { known.add(to) }); err != nil {
+			return nil, err
+		}
+		s.aliasTargets = known
+	}
+	seen := map[covey.Address]bool{a: true}
+	for step := []covey.Address{a}; len(step) > 0; {
+		next := make(map[covey.Address]bool) // addresses without +detail
+		for _, addr := range step {
+			if s.aliasTargets.has(addr) {
+				base, _ := addr.Base()
+				next[base] = true
+			}
+		}
+		if step = nil; len(next) == 0 {
+			break
+		}
+		err := s.eachTarget(func(from, to covey.Address) {
+			if base, _ := to.Base(); next[base] && !seen[from] {
+				seen[from] = true
+				step = append(step, from)
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, step...)
+	}
+	return all, nil
+}
+
+// eachTarget calls f for each target of each alias. The caller must hold mu.
+func (s *State) eachTarget(f func(from, to covey.Address)) error {
+	names := make(map[int64]string, len(s.domains))
+	for name, d := range s.domains {
+		names[d.id] = name
+	}
+	return s.db.query("SELECT domain, local, target_local, target_domain FROM alias", nil, func(q *sqlite.Stmt) error {
+		f(covey.Address{Local: q.ColumnText(1), Domain: names[q.ColumnInt64(0)]}, covey.Address{Local: q.ColumnText(2), Domain: q.ColumnText(3)})
+		return nil
+	})
+}

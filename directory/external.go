@@ -1,0 +1,383 @@
+package directory
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory/password"
+)
+
+// An Origin identifies the source of an account or alias. The values are persisted.
+type Origin uint8
+
+const (
+	FromCovey   Origin = iota // created or taken over with the covey command
+	FromOutside               // created by Service.Sync from an external source
+	Withdrawn                 // deleted from the external source; keeps its mail but receives no more
+)
+
+// String returns the origin as a lower-case word.
+func (o Origin) String() string {
+	switch o {
+	case FromCovey:
+		return "covey"
+	case FromOutside:
+		return "outside"
+	case Withdrawn:
+		return "withdrawn"
+	}
+	return fmt.Sprintf("origin %d", uint8(o))
+}
+
+// Outside is an external source of accounts and aliases, such as an SQL database.
+type Outside interface {
+	// Ask looks up an address in the source and updates the directory by calling Service.Sync or
+	// Service.Withdraw. Resolve, Owns and Credentials call it, possibly concurrently, and wait for
+	// it before they read the directory. addr is case-folded and in a local domain, and an empty
+	// local part denotes the catch-all. Ask is never called for addresses managed by Covey.
+	//
+	// If Ask fails and the directory has an entry for the address, the lookup uses that entry.
+	// Otherwise the lookup returns the error unchanged.
+	Ask(ctx context.Context, addr covey.Address) error
+}
+
+// ErrReplaced is wrapped in the error from Outside.Ask if the source now defines an existing
+// account's address as an alias. New mail for the address, including mail through other aliases, is
+// deferred until RemoveAccount frees the address.
+var ErrReplaced = covey.Errorf(covey.Unavailable, "the address is now an alias in the external source, but Covey still has an account with mail for it; see `covey user remove`")
+
+// External is an external source's entry for an address. It is an alias if it has Targets, and
+// otherwise an account.
+type External struct {
+	Address  covey.Address   // for an alias, an empty local part denotes the catch-all
+	Secret   string          // as in AddAccount
+	Quota    int64           // in bytes; DefaultQuota uses the default for a new account and keeps an existing quota
+	Disabled bool            // cannot log in
+	Policy   Policy          // for an account; stored since LevelPolicies
+	Targets  []covey.Address // must be in local domains; nonexistent targets are skipped
+}
+
+// Sync updates the directory with an entry from the external source. An account gets its ID and
+// shard on the first Sync and keeps them permanently, even if it is withdrawn and returns. No
+// command is proposed if nothing has changed. For a plaintext password, detecting that costs as
+// much as a login, so callers should cache what they last synced.
+//
+// Sync returns these errors:
+//
+//   - Exists if the address is managed by Covey, which leaves it unchanged, or if x is an alias and
+//     the address belongs to an account.
+//   - Invalid, together with the account, if the secret is unusable. The account is still updated,
+//     but no one can log in to it.
+//   - Unavailable if the cluster level is too low.
+//   - Limit in the same cases as AddAlias.
+func (s *Service) Sync(ctx context.Context, x External) (Account, error) {
+	x.Address = s.state.canonical(x.Address)
+	if err := checkAddress(x.Address, len(x.Targets) > 0); err != nil {
+		return Account{}, err
+	}
+	if x.Quota < DefaultQuota {
+		return Account{}, covey.Errorf(covey.Invalid, "quota %d of %s is negative", x.Quota, x.Address)
+	}
+	if len(x.Targets) > 0 {
+		return Account{}, s.syncAlias(ctx, x)
+	}
+	return s.syncAccount(ctx, x)
+}
+
+// checkAddress validates the address of an account or, if alias is set, of an alias.
+func checkAddress(a covey.Address, alias bool) error {
+	if a.Local == "" && alias {
+		_, err := covey.ParseDomain(a.Domain)
+		return err
+	}
+	_, err := covey.ParseAddress(a.String())
+	return err
+}
+
+func (s *Service) syncAccount(ctx context.Context, x External) (Account, error) {
+	secretErr := checkSecret(x.Secret)
+	if secretErr != nil {
+		secretErr, x.Secret = fmt.Errorf("account %s: %w", x.Address, secretErr), ""
+	}
+	const maxAttempts = 8 // a new account with a policy needs three even without conflicts
+	for attempt := 1; ; attempt++ {
+		current, err := s.state.credentials(x.Address)
+		if err != nil {
+			return Account{}, fmt.Errorf("look up %s: %w", x.Address, err)
+		}
+		if s.policyDiffers(current, x.Policy) {
+			if attempt >= maxAttempts {
+				return Account{}, covey.Errorf(covey.Conflict, "the login policy of %s keeps changing", x.Address)
+			}
+			if err := s.storePolicy(ctx, current, x); err != nil && !errors.Is(err, covey.Conflict) {
+				return Account{}, err
+			}
+			continue
+		}
+		c, err := s.syncCommand(ctx, current, x)
+		if err == nil && c == nil {
+			return current.Account, secretErr
+		}
+		if err == nil {
+			err = s.proposeExternal(ctx, *c)
+		}
+		if errors.Is(err, covey.Conflict) && attempt < maxAttempts {
+			continue // another node just synced it too, perhaps with a different salt
+		}
+		if err != nil {
+			return Account{}, err
+		}
+		a, err := s.Lookup(ctx, x.Address)
+		if err == nil {
+			err = secretErr
+		}
+		return a, err
+	}
+}
+
+// checkSecret returns an error if passwords cannot be verified against secret.
+func checkSecret(secret string) error {
+	_, value, clear := password.Split(secret)
+	switch {
+	case secret == "":
+		return nil
+	case clear:
+		return password.Acceptable(value)
+	}
+	return password.Check(secret)
+}
+
+// syncCommand returns the command that brings an account in line with x, or nil if it already
+// matches. current is nil if the account does not exist.
+func (s *Service) syncCommand(ctx context.Context, current *Credentials, x External) (*SyncAccount, error) {
+	if current == nil {
+		current = &Credentials{}
+	} else if current.Origin == FromCovey {
+		return nil, errManagedByCovey(x.Address)
+	}
+	hash, verifier, err := s.hashIfChanged(ctx, current, x.Secret)
+	if err != nil {
+		return nil, err
+	}
+	if current.Origin == FromOutside && hash == current.Hash && x.Disabled == current.Disabled && (x.Quota == current.Quota || x.Quota == DefaultQuota) {
+		return nil, nil
+	}
+	return &SyncAccount{
+		NewAccount: NewAccount{Address: x.Address, Hash: hash, Verifier: verifier, Quota: x.Quota},
+		Disabled:   x.Disabled, Was: current.Hash, Time: s.now(),
+	}, nil
+}
+
+func (s *Service) syncAlias(ctx context.Context, x External) error {
+	if len(x.Targets) > MaxTargets {
+		return covey.Errorf(covey.Limit, "alias %s has %d targets, but the limit is %d", aliasName(x.Address), len(x.Targets), MaxTargets)
+	}
+	c := SyncAlias{Address: x.Address}
+	for _, t := range x.Targets {
+		t = s.state.canonical(t)
+		if err := checkAddress(t, false); err != nil {
+			return fmt.Errorf("alias %s: %w", aliasName(x.Address), err)
+		}
+		if _, ok := s.state.domain(t.Domain); !ok {
+			return errNonlocalTarget(t)
+		}
+		c.Targets = append(c.Targets, t)
+	}
+	e, targets, err := s.state.lookup(c.Address)
+	switch {
+	case err != nil:
+		return fmt.Errorf("look up %s: %w", aliasName(c.Address), err)
+	case e.kind == kindAlias && e.account.Origin == FromOutside && slices.Equal(targets, c.Targets):
+		return nil
+	case e.kind != kindNone && e.account.Origin == FromCovey:
+		return errManagedByCovey(c.Address)
+	case e.kind == kindAccount:
+		return errAccountInTheWay(c.Address)
+	case s.Level() < LevelOutside:
+		return errLevelTooLow()
+	}
+	_, err = s.changeAlias(ctx, Alias{Address: c.Address, Targets: c.Targets}, c)
+	return err
+}
+
+// Withdraw records that an address no longer exists in the external source. An alias is removed. An
+// account can no longer log in or receive mail, and mail for its address is not redirected to
+// anyone else. Its stored mail is kept until RemoveAccount. Withdraw does nothing if the address is
+// managed by Covey or is already withdrawn.
+func (s *Service) Withdraw(ctx context.Context, addr covey.Address) error {
+	addr = s.state.canonical(addr)
+	e, _, err := s.state.lookup(addr)
+	if err != nil {
+		return fmt.Errorf("look up %s: %w", aliasName(addr), err)
+	}
+	if e.account.Origin != FromOutside {
+		return nil
+	}
+	return s.proposeExternal(ctx, Withdraw{Address: addr})
+}
+
+// proposeExternal proposes a command that requires LevelOutside.
+func (s *Service) proposeExternal(ctx context.Context, c Command) error {
+	if s.Level() < LevelOutside {
+		return errLevelTooLow()
+	}
+	_, err := s.propose(ctx, c)
+	return err
+}
+
+// refresh updates the directory's entry for addr from the external source, unless the address is
+// managed by Covey.
+func (s *Service) refresh(ctx context.Context, addr covey.Address) error {
+	if s.external == nil {
+		return nil
+	}
+	if _, ok := s.state.domain(addr.Domain); !ok {
+		return nil
+	}
+	e, _, err := s.state.lookup(addr)
+	if err != nil || e.kind != kindNone && e.account.Origin == FromCovey {
+		return nil // the caller's own lookup will report any error
+	}
+	return s.external.Ask(ctx, addr)
+}
+
+// prefetch refreshes an address from the external source before a command that needs it to exist.
+// Errors are ignored, because the command then reports the address as missing.
+func (s *Service) prefetch(ctx context.Context, addr covey.Address) {
+	base, _ := addr.Base()
+	_ = s.refresh(ctx, base)
+}
+
+func errManagedByCovey(addr covey.Address) error {
+	return covey.Errorf(covey.Exists, "%s is managed by Covey and cannot be changed by an external source", aliasName(addr))
+}
+
+func errAccountInTheWay(addr covey.Address) error {
+	return covey.Errorf(covey.Exists, "%s is an account with stored mail; to make it an alias, first run `covey user remove %s`", addr, addr)
+}
+
+func errExternalAccount(addr covey.Address) error {
+	return covey.Errorf(covey.Denied, "account %s is managed by an external source; change it there, or take it over with `covey user add %s`", addr, addr)
+}
+
+func (s *State) syncAccount(c SyncAccount) (any, error) {
+	d, ok := s.domains[c.Address.Domain]
+	switch {
+	case s.meta.shards == 0:
+		return covey.Errorf(covey.Unavailable, "the cluster has not been initialized yet"), nil
+	case !ok:
+		return errNoSuchDomain(c.Address.Domain), nil
+	}
+	current, err := s.read(c.Address)
+	switch {
+	case err != nil:
+		return nil, err
+	case !current.empty() && current.origin() == FromCovey:
+		return errManagedByCovey(c.Address), nil
+	case current.account != nil && current.account.Hash != c.Was:
+		return covey.Errorf(covey.Conflict, "the password of %s was changed concurrently", c.Address), nil
+	}
+	_, err = s.putAccount(current, c.NewAccount, d, Account{Disabled: c.Disabled, Origin: FromOutside, Created: c.Time})
+	return nil, err
+}
+
+// takeOver converts an external account or alias to an account managed by Covey.
+func (s *State) takeOver(current row, a NewAccount, created int64) (AddResult, error) {
+	if a.Quota == DefaultQuota {
+		a.Quota = s.meta.quota
+	}
+	return s.putAccount(current, a, s.domains[a.Address.Domain], Account{Created: unixTime(created)})
+}
+
+// putAccount creates an account or updates an external one, replacing any external alias at its
+// address. It takes Disabled and Origin from template, and also Created if the account is new.
+func (s *State) putAccount(current row, a NewAccount, d domain, template Account) (AddResult, error) {
+	if current.targets != nil {
+		if err := s.dropAlias(a.Address); err != nil {
+			return AddResult{}, err
+		}
+	}
+	result := AddResult{Outcome: Updated}
+	if current.account == nil {
+		var err error
+		if result, err = s.insertAccount(a, d, template.Created.Unix()); err != nil {
+			return result, err
+		}
+		if current, err = s.read(a.Address); err != nil {
+			return result, err
+		}
+	}
+	old := *current.account
+	updated := old
+	updated.Hash, updated.Verifier, updated.Disabled, updated.Origin = a.Hash, a.Verifier, template.Disabled, template.Origin
+	if a.Quota != DefaultQuota {
+		updated.Quota = a.Quota
+	}
+	result.Account = old.ID
+	return result, s.replaceAccount(old, updated)
+}
+
+// replaceAccount updates all mutable fields of an account.
+func (s *State) replaceAccount(old, updated Credentials) error {
+	if err := s.revoke(old, updated); err != nil {
+		return err
+	}
+	if err := s.replacePassword(old, updated.Hash, updated.Verifier); err != nil {
+		return err
+	}
+	if updated.Disabled && !old.Disabled {
+		s.endSessions(old.ID)
+	}
+	if updated.Quota != old.Quota {
+		s.quotaChanges = append(s.quotaChanges, updated.Account)
+	}
+	s.publishEntry(updated.Address, row{account: &updated}.entry())
+	return s.db.exec("UPDATE account SET quota = ?, disabled = ?, origin = ? WHERE id = ?+0", updated.Quota, updated.Disabled, int64(updated.Origin), int64(updated.ID))
+}
+
+func (s *State) syncAlias(c SyncAlias) (any, error) {
+	d, ok := s.domains[c.Address.Domain]
+	if !ok {
+		return errNoSuchDomain(c.Address.Domain), nil
+	}
+	current, err := s.read(c.Address)
+	switch {
+	case err != nil:
+		return nil, err
+	case !current.empty() && current.origin() == FromCovey:
+		return errManagedByCovey(c.Address), nil
+	case current.account != nil:
+		return errAccountInTheWay(c.Address), nil
+	case len(c.Targets) == 0:
+		return covey.Errorf(covey.Invalid, "alias %s has no targets", aliasName(c.Address)), nil
+	}
+	return nil, s.putAlias(Alias{Address: c.Address, Targets: c.Targets, Origin: FromOutside}, d.id, current.targets == nil)
+}
+
+func (s *State) withdraw(c Withdraw) (any, error) {
+	current, err := s.read(c.Address)
+	switch {
+	case err != nil || current.origin() != FromOutside:
+		return nil, err
+	case current.targets != nil:
+		return nil, s.dropAlias(c.Address)
+	}
+	withdrawn := *current.account
+	withdrawn.Hash, withdrawn.Verifier, withdrawn.Disabled, withdrawn.Origin = "", "", true, Withdrawn
+	return nil, s.replaceAccount(*current.account, withdrawn)
+}
+
+func (s *State) endLogons(c EndLogons) (any, error) {
+	current, err := s.read(c.Address)
+	if err != nil {
+		return nil, err
+	}
+	if current.account == nil {
+		return errNoSuchAccount(c.Address), nil
+	}
+	s.endSessions(current.account.ID)
+	return nil, nil
+}

@@ -1,0 +1,63 @@
+package directory
+
+import (
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/net/idna"
+
+	"github.com/covey-mail/covey"
+)
+
+// canonical returns the form in which an address is stored and looked up: case-folded, and with the
+// domain as returned by canonicalDomain.
+func (s *State) canonical(a covey.Address) covey.Address {
+	a = a.Key()
+	a.Domain = s.canonicalDomain(a.Domain)
+	return a
+}
+
+// canonicalDomain returns a domain in the form in which it is stored, or in ASCII if it is not
+// stored. A Unicode label and its xn-- form are the same name (RFC 5890 section 2.3.2.4), but
+// earlier releases stored whichever form they were given.
+func (s *State) canonicalDomain(name string) string {
+	if !International(name) {
+		return name
+	}
+	if _, ok := s.domain(name); ok {
+		return name
+	}
+	ascii, err := idna.Lookup.ToASCII(name)
+	if err != nil {
+		return name // not a valid IDN, so it has no other form
+	}
+	if _, ok := s.domain(ascii); ok {
+		return ascii
+	}
+	if unicode, err := idna.Lookup.ToUnicode(ascii); err == nil {
+		if _, ok := s.domain(unicode); ok {
+			return unicode
+		}
+	}
+	return ascii
+}
+
+// International reports whether a lower-case domain may be an IDN, with both a Unicode and an xn--
+// form.
+func International(name string) bool {
+	if strings.Contains(name, "xn--") {
+		return true
+	}
+	for i := range len(name) {
+		if name[i] >= utf8.RuneSelf {
+			return true
+		}
+	}
+	return false
+}
+
+// Local reports whether a domain, in either IDN form, is local. It does not block.
+func (s *Service) Local(name string) bool {
+	_, ok := s.state.domain(s.state.canonicalDomain(strings.ToLower(name)))
+	return ok
+}

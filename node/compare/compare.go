@@ -1,11 +1,10 @@
-// Package compare finds out whether the replicas of a shard are alike, by the
-// running hash that each keeps of the commands that it has applied and of what
-// they did. Replicas that have once differed differ for good: the hash of one
-// command goes into that of the next.
+// Package compare detects divergence between the replicas of a shard, using the running hash that
+// each replica keeps of its applied commands and their results. Each hash feeds into the next, so
+// replicas that have diverged once never match again.
 //
-// None of them stands still, so they are compared at an index that one of them has
-// just applied and the others will in a moment. Bodies are no part of the hash;
-// each has a checksum of its own.
+// Replicas keep applying commands during a comparison. They are therefore compared at an index that
+// one has just applied and the others are about to reach. The hash does not cover message bodies,
+// which have their own checksums.
 package compare
 
 import (
@@ -19,56 +18,55 @@ import (
 )
 
 const (
-	// askTime bounds one question to one replica.
-	askTime = 2 * time.Second
-	// again is the time before a replica is asked again that has not come to the
-	// index.
-	again = 50 * time.Millisecond
-	// rounds is how often another index is taken, because a replica has gone on so
-	// far that it has forgotten the one before.
-	rounds = 3
+	// queryTimeout limits one query to one replica.
+	queryTimeout = 2 * time.Second
+	// pollInterval is the delay between queries to a replica that has not reached the index yet.
+	pollInterval = 50 * time.Millisecond
+	// maxRounds limits how many indexes are tried. A new index is needed when a replica is so far
+	// ahead that it no longer has the hash for the previous one.
+	maxRounds = 3
 )
 
-// An Answer is what a replica knows.
+// An Answer is a replica's response to a hash query.
 type Answer struct {
-	Applied uint64 // the last command that it has applied
-	Known   bool   // whether Hash is known
+	Applied uint64 // index of its last applied command
+	Known   bool   // whether Hash is valid
 	Hash    uint64
 }
 
-// Ask asks a replica for its running hash over everything up to index, or, if that
-// is 0, up to the last command that it has applied.
+// Ask queries a replica for its running hash up to index, or up to its last applied command if
+// index is 0.
 type Ask func(ctx context.Context, node covey.NodeID, id covey.ShardID, index uint64) (Answer, error)
 
-// A Replica is how one compares with the others.
+// A Replica is one replica's result in a comparison.
 type Replica struct {
 	Node    covey.NodeID
-	Applied uint64 // when it was last asked
-	Known   bool   // whether Hash is known
+	Applied uint64 // as of the last query
+	Known   bool   // whether Hash is valid
 	Hash    uint64 // at Result.Index
-	Differs bool   // from most of those whose hash is known; if there is no most, from any
-	Err     error  // why it was not compared
+	Differs bool   // the valid hashes disagree, and this one is not in a majority
+	Err     error  // why the replica could not be compared
 }
 
 // A Result is a comparison of the replicas of a shard.
 type Result struct {
 	Shard    covey.ShardID
-	Index    uint64 // where they were compared; 0: none of them answered
+	Index    uint64 // the index compared; 0 if no replica responded
 	Replicas []Replica
 }
 
-// Differ reports whether two replicas have different hashes.
+// Differ reports whether any two replicas have different hashes.
 func (r Result) Differ() bool {
 	return slices.ContainsFunc(r.Replicas, func(p Replica) bool { return p.Differs })
 }
 
-// Shard compares the replicas of one shard until all are compared that answer, or
-// ctx ends.
+// Shard compares the replicas of one shard. It returns when all responding replicas have been
+// compared or ctx is done.
 func Shard(ctx context.Context, ask Ask, id covey.ShardID, nodes []covey.NodeID) Result {
 	var res Result
-	for range rounds {
-		res = Result{Shard: id, Replicas: each(nodes, func(n covey.NodeID) Replica {
-			return question(ctx, ask, id, n, 0)
+	for range maxRounds {
+		res = Result{Shard: id, Replicas: forEachNode(nodes, func(n covey.NodeID) Replica {
+			return query(ctx, ask, id, n, 0)
 		})}
 		for _, p := range res.Replicas {
 			res.Index = max(res.Index, p.Applied)
@@ -76,58 +74,58 @@ func Shard(ctx context.Context, ask Ask, id covey.ShardID, nodes []covey.NodeID)
 		if res.Index == 0 {
 			break
 		}
-		res.Replicas = each(nodes, func(n covey.NodeID) Replica { return arrive(ctx, ask, id, n, res.Index) })
-		if !slices.ContainsFunc(res.Replicas, func(p Replica) bool { return p.forgot(res.Index) }) {
+		res.Replicas = forEachNode(nodes, func(n covey.NodeID) Replica { return awaitIndex(ctx, ask, id, n, res.Index) })
+		if !slices.ContainsFunc(res.Replicas, func(p Replica) bool { return p.hashExpired(res.Index) }) {
 			break
 		}
 	}
-	res.judge()
+	res.markDiverged()
 	return res
 }
 
-// each does something with all nodes at once.
-func each(nodes []covey.NodeID, do func(covey.NodeID) Replica) []Replica {
+// forEachNode calls do concurrently for all nodes and returns the results in order.
+func forEachNode(nodes []covey.NodeID, do func(covey.NodeID) Replica) []Replica {
 	list := make([]Replica, len(nodes))
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, n := range nodes {
-		all.Go(func() { list[i] = do(n) })
+		wg.Go(func() { list[i] = do(n) })
 	}
-	all.Wait()
+	wg.Wait()
 	return list
 }
 
-func question(ctx context.Context, ask Ask, id covey.ShardID, n covey.NodeID, index uint64) Replica {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+func query(ctx context.Context, ask Ask, id covey.ShardID, n covey.NodeID, index uint64) Replica {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	a, err := ask(ctx, n, id, index)
 	return Replica{Node: n, Applied: a.Applied, Known: a.Known && err == nil, Hash: a.Hash, Err: err}
 }
 
-// arrive asks a replica until it has come to an index.
-func arrive(ctx context.Context, ask Ask, id covey.ShardID, n covey.NodeID, index uint64) Replica {
+// awaitIndex polls a replica until it has reached index.
+func awaitIndex(ctx context.Context, ask Ask, id covey.ShardID, n covey.NodeID, index uint64) Replica {
 	for {
-		p := question(ctx, ask, id, n, index)
+		p := query(ctx, ask, id, n, index)
 		if p.Err != nil || p.Known {
 			return p
 		}
-		p.Err = covey.Errorf(covey.Unavailable, "it has applied %d, and does not know the hash at %d any more", p.Applied, index)
-		if p.forgot(index) {
+		p.Err = covey.Errorf(covey.Unavailable, "replica is at index %d and no longer has the hash for index %d", p.Applied, index)
+		if p.hashExpired(index) {
 			return p
 		}
-		p.Err = covey.Errorf(covey.Unavailable, "it has applied %d and does not come to %d", p.Applied, index)
+		p.Err = covey.Errorf(covey.Unavailable, "replica is at index %d and has not reached index %d", p.Applied, index)
 		select {
 		case <-ctx.Done():
 			return p
-		case <-time.After(again):
+		case <-time.After(pollInterval):
 		}
 	}
 }
 
-// forgot reports whether a replica is past an index at which its hash is unknown.
-func (p Replica) forgot(index uint64) bool { return !p.Known && p.Applied >= index }
+// hashExpired reports whether a replica has passed index and no longer has its hash.
+func (p Replica) hashExpired(index uint64) bool { return !p.Known && p.Applied >= index }
 
-// judge finds who differs.
-func (r *Result) judge() {
+// markDiverged sets Differs for each replica.
+func (r *Result) markDiverged() {
 	votes := make(map[uint64]int)
 	known := 0
 	for _, p := range r.Replicas {
@@ -142,48 +140,47 @@ func (r *Result) judge() {
 	}
 }
 
-// Config is what a Comparer needs; all is required.
+// Config configures a Comparer. All fields are required.
 type Config struct {
 	// Led returns the members of the shards that this node leads.
 	Led func() map[covey.ShardID][]covey.NodeID
 	Ask Ask
 
-	// Every is the time between two rounds over all that is led.
+	// Every is the interval between comparisons of all shards that this node leads.
 	Every time.Duration
 
-	// Differ is told when replicas are found to differ that were alike before, or
-	// were not led here; and Alike when those of a shard are alike again, because
-	// one was replaced.
+	// Differ is called when this node first finds that a shard's replicas have diverged. Alike is
+	// called when they match again because a replica was replaced.
 	Differ func(Result)
 	Alike  func(covey.ShardID)
 }
 
-// A Comparer compares the shards that its node leads, again and again.
+// A Comparer periodically compares the replicas of the shards that its node leads.
 type Comparer struct {
 	cfg Config
 
-	mu     sync.Mutex
-	differ map[covey.ShardID]Result // as last found
+	mu       sync.Mutex
+	diverged map[covey.ShardID]Result // the latest result for each diverged shard
 }
 
 // New returns a Comparer. It does no I/O.
 func New(cfg Config) *Comparer {
-	return &Comparer{cfg: cfg, differ: make(map[covey.ShardID]Result)}
+	return &Comparer{cfg: cfg, diverged: make(map[covey.ShardID]Result)}
 }
 
-// Differing returns the shards led here whose replicas were found to differ. The
-// map is the caller's.
+// Differing returns the shards led by this node whose replicas have diverged. The caller owns the
+// map.
 func (c *Comparer) Differing() map[covey.ShardID]Result {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return maps.Clone(c.differ)
+	return maps.Clone(c.diverged)
 }
 
-// shardTime bounds the comparison of one shard: one whose replicas lag is left for
-// the next round.
-const shardTime = 10 * time.Second
+// shardTimeout limits the comparison of one shard. A shard with lagging replicas is left for the
+// next round.
+const shardTimeout = 10 * time.Second
 
-// Run compares until ctx ends.
+// Run compares replicas periodically until ctx is done.
 func (c *Comparer) Run(ctx context.Context) {
 	tick := time.NewTicker(c.cfg.Every)
 	defer tick.Stop()
@@ -200,7 +197,7 @@ func (c *Comparer) Run(ctx context.Context) {
 func (c *Comparer) round(ctx context.Context) {
 	led := c.cfg.Led()
 	for id := range c.Differing() {
-		if _, mine := led[id]; !mine { // its leader will find out
+		if _, stillLed := led[id]; !stillLed { // the new leader will detect it
 			c.set(id, Result{})
 		}
 	}
@@ -208,8 +205,8 @@ func (c *Comparer) round(ctx context.Context) {
 		if len(led[id]) < 2 {
 			continue
 		}
-		one, cancel := context.WithTimeout(ctx, shardTime)
-		res := Shard(one, c.cfg.Ask, id, led[id])
+		shardCtx, cancel := context.WithTimeout(ctx, shardTimeout)
+		res := Shard(shardCtx, c.cfg.Ask, id, led[id])
 		cancel()
 		if ctx.Err() != nil {
 			return
@@ -217,25 +214,24 @@ func (c *Comparer) round(ctx context.Context) {
 		if !res.Differ() && slices.ContainsFunc(res.Replicas, func(p Replica) bool { return !p.Known }) {
 			continue // the replica that was not compared may be the one that differs
 		}
-		was := c.set(id, res)
-		switch now := res.Differ(); {
-		case now && !was:
+		wasDiverged := c.set(id, res)
+		switch diverged := res.Differ(); {
+		case diverged && !wasDiverged:
 			c.cfg.Differ(res)
-		case was && !now:
+		case wasDiverged && !diverged:
 			c.cfg.Alike(id)
 		}
 	}
 }
 
-// set notes a result and returns whether the one before was of replicas that
-// differ.
-func (c *Comparer) set(id covey.ShardID, res Result) (was bool) {
+// set records a result and reports whether the previous result showed divergence.
+func (c *Comparer) set(id covey.ShardID, res Result) (wasDiverged bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	_, was = c.differ[id]
-	delete(c.differ, id)
+	_, wasDiverged = c.diverged[id]
+	delete(c.diverged, id)
 	if res.Differ() {
-		c.differ[id] = res
+		c.diverged[id] = res
 	}
-	return was
+	return wasDiverged
 }

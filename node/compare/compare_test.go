@@ -138,7 +138,7 @@ func TestForgotten(t *testing.T) {
 			return c.ask(ctx, n, id, index)
 		}
 		res := Shard(t.Context(), ask, 7, three)
-		if _, unknown := differing(res); !slices.Equal(unknown, three[:1]) || c.asked[1] != 2*rounds {
+		if _, unknown := differing(res); !slices.Equal(unknown, three[:1]) || c.asked[1] != 2*maxRounds {
 			t.Errorf("unknown are %v, asked %d times: %+v", unknown, c.asked[1], res)
 		}
 	})

@@ -1,5 +1,5 @@
-// Package folder keeps the data folder of a node: its lock, where things lie in it, and
-// node.toml, which says who the node is and which cluster it is in.
+// Package folder manages a node's data directory: its lock, its layout, and node.toml, which
+// identifies the node and its cluster.
 package folder
 
 import (
@@ -18,52 +18,52 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 )
 
-// ErrLocked is the error of a data folder that another process uses.
-var ErrLocked = errors.New("data folder is in use by a running node")
+// ErrLocked indicates that another process is using the data directory.
+var ErrLocked = errors.New("data directory is in use by a running node")
 
-// MaxShards bounds the mailbox shards of a cluster: each costs a database and a Raft
-// group.
+// MaxShards limits the number of mailbox shards in a cluster, since each needs a database and a
+// Raft group.
 const MaxShards = 4096
 
-// folderVersion is the version of the data folder's layout.
-const folderVersion = 1
+// layoutVersion is the version of the data directory's layout.
+const layoutVersion = 1
 
-// An Identity is what DIR/node.toml holds: who the node is. It is written before
-// anything else is made in the folder.
+// An Identity is the content of node.toml. The file is written before any other data in the
+// directory.
 type Identity struct {
 	Version int    `toml:"version"`
 	Node    string `toml:"node"`    // covey.NodeID
-	Cluster string `toml:"cluster"` // random, 32 hexadecimal digits; empty: in none yet
-	Shards  int    `toml:"shards"`  // mailbox shards of the cluster
-	Boot    uint64 `toml:"boot"`    // starts so far; part of delivery ids
+	Cluster string `toml:"cluster"` // 32 random hexadecimal digits; empty until the node is in a cluster
+	Shards  int    `toml:"shards"`  // number of mailbox shards in the cluster
+	Boot    uint64 `toml:"boot"`    // number of starts; part of delivery IDs
 	Stamp   uint64 `toml:"stamp"`   // covey.DiskStamp.Count
 	Mark    uint64 `toml:"mark"`    // covey.DiskStamp.Mark, below 2^63
 
-	// Founding is set from when this node decided to make a cluster until it is
-	// made: a start that finds it set goes on with it.
+	// Founding is set while this node is creating a new cluster. If it is set at startup, the node
+	// resumes the creation.
 	Founding bool `toml:"founding,omitempty"`
 
-	// Peers are where the cluster was found when this node joined.
+	// Peers lists the addresses through which this node joined the cluster.
 	Peers []string `toml:"peers,omitempty"`
 }
 
-// A Folder is a locked data folder.
+// A Folder is a locked data directory. It contains:
 //
-//	node.toml     Identity
-//	node.key      what the node proves its identity with (internal/peer)
-//	cluster.secret  what all nodes of the cluster share, if it is not elsewhere
-//	lock          locked (flock) while a node runs
-//	log/          the log's segments (storage/seglog)
-//	directory.db  the directory's state
-//	shards/N.db   each mailbox shard's state
-//	shards/N.text/  indexes for searches, which may be deleted
-//	tls/          the self-signed certificate, if there is no other
-//	reserve       space kept for a full disk
-//	reserve.start space kept for a start on one
+//	node.toml       the Identity
+//	node.key        the node's private key (internal/peer)
+//	cluster.secret  the cluster's shared secret, unless configured elsewhere
+//	lock            locked with flock while the node runs
+//	log/            log segments (storage/seglog)
+//	directory.db    the account directory
+//	shards/N.db     the state of mailbox shard N
+//	shards/N.text/  full-text indexes; safe to delete
+//	tls/            the self-signed certificate, if no other is configured
+//	reserve         disk space reserved for when the disk is full
+//	reserve.start   disk space reserved for starting on a full disk
 //	admin.sock, lmtp.sock
 //
-// What the node does at its start may change Self; later only the stamp changes, which
-// is read by Stamp alone.
+// Self may change during startup. After that only the disk stamp changes, and it must be read
+// through Stamp.
 type Folder struct {
 	FS   durable.FS
 	Dir  string
@@ -72,27 +72,27 @@ type Folder struct {
 	lock *os.File
 }
 
-// ShardPath is the database of a mailbox shard.
+// ShardPath returns the path of a mailbox shard's database.
 func (f *Folder) ShardPath(id covey.ShardID) string {
 	return f.Path("shards", fmt.Sprintf("%04d.db", id))
 }
 
-// IndexPath is the folder of the text indexes of a mailbox shard's accounts.
+// IndexPath returns the directory that holds a mailbox shard's full-text indexes.
 func (f *Folder) IndexPath(id covey.ShardID) string {
 	return f.Path("shards", fmt.Sprintf("%04d.text", id))
 }
 
-// Path joins names to the path of the folder.
+// Path returns the path of a file within the data directory.
 func (f *Folder) Path(elem ...string) string {
 	return filepath.Join(append([]string{f.Dir}, elem...)...)
 }
 
-// Open locks the folder, making it if it is not there.
+// Open locks the data directory, creating it if necessary.
 func Open(fs durable.FS, dir string) (*Folder, error) {
 	if err := fs.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make data folder: %w", err)
+		return nil, fmt.Errorf("create data directory: %w", err)
 	}
-	lock, err := lockFolder(dir)
+	lock, err := lockDir(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +103,7 @@ func Open(fs durable.FS, dir string) (*Folder, error) {
 	return f, nil
 }
 
-// OpenOld is Open for a folder that must be there already.
+// OpenOld is like Open but requires an existing data directory.
 func OpenOld(fs durable.FS, dir string) (*Folder, error) {
 	for _, name := range []string{"node.toml", "log"} {
 		_, err := fs.Stat(filepath.Join(dir, name))
@@ -114,43 +114,43 @@ func OpenOld(fs durable.FS, dir string) (*Folder, error) {
 			return nil, err
 		}
 	}
-	return nil, covey.Errorf(covey.NotFound, "%s is not a data folder of covey: it has no node.toml", dir)
+	return nil, covey.Errorf(covey.NotFound, "%s is not a Covey data directory: node.toml is missing", dir)
 }
 
-func lockFolder(dir string) (*os.File, error) {
+func lockDir(dir string) (*os.File, error) {
 	lock, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_RDWR|os.O_CREATE, 0o600)
 	switch {
 	case errors.Is(err, syscall.ENOTDIR):
-		return nil, covey.Errorf(covey.Invalid, "%s is a file: the data needs a folder", dir)
+		return nil, covey.Errorf(covey.Invalid, "%s is a file, not a directory", dir)
 	case errors.Is(err, os.ErrPermission):
-		return nil, fmt.Errorf("lock data folder: %w: run this as the user that the folder belongs to", err)
+		return nil, fmt.Errorf("lock data directory: %w; run this command as the user who owns the directory", err)
 	case err != nil:
-		return nil, fmt.Errorf("lock data folder: %w", err)
+		return nil, fmt.Errorf("lock data directory: %w", err)
 	}
 	err = syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 	if errors.Is(err, syscall.EWOULDBLOCK) {
-		return nil, errors.Join(fmt.Errorf("%s: %w: stop that node first, or use another data folder", dir, ErrLocked), lock.Close())
+		return nil, errors.Join(fmt.Errorf("%s: %w; stop that node first, or use a different data directory", dir, ErrLocked), lock.Close())
 	}
-	if err != nil { // some network file systems have no locks
-		return nil, errors.Join(fmt.Errorf("lock data folder %s: %w: put it on a local disk", dir, err), lock.Close())
+	if err != nil { // some network file systems do not support locks
+		return nil, errors.Join(fmt.Errorf("lock data directory %s: %w; use a local disk", dir, err), lock.Close())
 	}
 	return lock, nil
 }
 
-// Runs reports whether a process has the data folder of a node open.
+// Runs reports whether a running node has locked the data directory.
 func Runs(dir string) bool {
 	lock, err := os.Open(filepath.Join(dir, "lock"))
 	if err != nil {
 		return false
 	}
-	defer lock.Close() // which unlocks it
+	defer lock.Close() // also releases the lock
 	return errors.Is(syscall.Flock(int(lock.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), syscall.EWOULDBLOCK)
 }
 
-// identify reads node.toml, or makes it in a folder that holds nothing yet.
+// identify reads node.toml, or creates it in a new data directory.
 func (f *Folder) identify() error {
-	const most = 64 << 10
-	b, err := durable.ReadFile(f.FS, f.Path("node.toml"), most)
+	const maxSize = 64 << 10
+	b, err := durable.ReadFile(f.FS, f.Path("node.toml"), maxSize)
 	if errors.Is(err, os.ErrNotExist) {
 		return f.create()
 	}
@@ -158,22 +158,22 @@ func (f *Folder) identify() error {
 		return fmt.Errorf("read identity: %w", err)
 	}
 	if err := toml.Unmarshal(b, &f.Self); err != nil {
-		return covey.Errorf(covey.Corrupt, "%s is damaged: %v: restore it from a copy; the node must not get a new identity over old data", f.Path("node.toml"), err)
+		return covey.Errorf(covey.Corrupt, "%s is corrupt: %v; restore it from a backup, because existing data must not be used with a new node identity", f.Path("node.toml"), err)
 	}
-	if f.Self.Version != folderVersion {
-		return covey.Errorf(covey.Invalid, "data folder %s has layout version %d, this program knows %d: use the program version that made it", f.Dir, f.Self.Version, folderVersion)
+	if f.Self.Version != layoutVersion {
+		return covey.Errorf(covey.Invalid, "data directory %s has layout version %d, but this version of Covey supports %d; use the version that created it", f.Dir, f.Self.Version, layoutVersion)
 	}
 	if f.ID, err = covey.ParseNodeID(f.Self.Node); err == nil {
 		err = f.checkCluster()
 	}
 	if err != nil {
-		return covey.Errorf(covey.Corrupt, "%s is damaged: %w: restore it from a copy", f.Path("node.toml"), err)
+		return covey.Errorf(covey.Corrupt, "%s is corrupt: %w; restore it from a backup", f.Path("node.toml"), err)
 	}
 	return nil
 }
 
-// checkCluster checks what the Identity says of the cluster. A node that is in
-// none yet has no log.
+// checkCluster validates the cluster fields of the Identity. A node that is not in a cluster yet
+// must not have a log.
 func (f *Folder) checkCluster() error {
 	_, err := f.Cluster()
 	switch {
@@ -181,48 +181,47 @@ func (f *Folder) checkCluster() error {
 		return err
 	case f.Self.Cluster == "":
 		if _, err := f.FS.Stat(f.Path("log")); err == nil {
-			return errors.New("it names no cluster, and there is a log")
+			return errors.New("the cluster ID is missing, but a log exists")
 		}
 	case f.Self.Shards < 1 || f.Self.Shards > MaxShards:
-		return fmt.Errorf("%d shards", f.Self.Shards)
+		return fmt.Errorf("invalid number of shards %d", f.Self.Shards)
 	}
 	return nil
 }
 
 func (f *Folder) create() error {
 	if _, err := f.FS.Stat(f.Path("log")); err == nil {
-		return covey.Errorf(covey.Corrupt, "data folder %s has a log but no node.toml: restore the file from a copy; the node must not get a new identity over old data", f.Dir)
+		return covey.Errorf(covey.Corrupt, "data directory %s has a log but no node.toml; restore the file from a backup, because existing data must not be used with a new node identity", f.Dir)
 	}
 	var b [8]byte
 	_, _ = rand.Read(b[:])                                    // never fails (crypto/rand)
-	f.ID = covey.NodeID(binary.BigEndian.Uint64(b[:])>>1 | 1) // Raft keeps the highest ids for itself
-	f.Self = Identity{Version: folderVersion, Node: f.ID.String()}
+	f.ID = covey.NodeID(binary.BigEndian.Uint64(b[:])>>1 | 1) // Raft reserves the highest IDs
+	f.Self = Identity{Version: layoutVersion, Node: f.ID.String()}
 	return f.save()
 }
 
-// Cluster returns the id of the cluster that the node is in, zero for none.
+// Cluster returns the ID of the node's cluster, or zero if it is not in one.
 func (f *Folder) Cluster() (id covey.ClusterID, err error) {
 	if f.Self.Cluster == "" {
 		return id, nil
 	}
 	b, err := hex.DecodeString(f.Self.Cluster)
 	if err != nil || len(b) != len(id) {
-		return id, covey.Errorf(covey.Corrupt, "%s: cluster id %q", f.Path("node.toml"), f.Self.Cluster)
+		return id, covey.Errorf(covey.Corrupt, "%s: invalid cluster ID %q", f.Path("node.toml"), f.Self.Cluster)
 	}
 	return covey.ClusterID(b), nil
 }
 
-// Found decides that this node makes a cluster; it is made when Founded is
-// called.
+// Found records that this node is creating a new cluster. Call Founded once the cluster exists.
 func (f *Folder) Found(shards int) error {
 	var id covey.ClusterID
-	_, _ = rand.Read(id[:]) // as above
+	_, _ = rand.Read(id[:]) // never fails (crypto/rand)
 	f.Self.Cluster, f.Self.Shards, f.Self.Founding = id.String(), shards, true
 	return f.save()
 }
 
-// Founders are the voters that groups begin with: this node alone if it makes the
-// cluster, else nobody that it knows.
+// Founders returns the initial voters of new Raft groups: only this node if it is creating the
+// cluster, and otherwise nil.
 func (f *Folder) Founders() []covey.NodeID {
 	if f.Self.Founding {
 		return []covey.NodeID{f.ID}
@@ -230,7 +229,7 @@ func (f *Folder) Founders() []covey.NodeID {
 	return nil
 }
 
-// Founded says that the cluster is made.
+// Founded records that the cluster has been created.
 func (f *Folder) Founded() error {
 	if !f.Self.Founding {
 		return nil
@@ -239,39 +238,38 @@ func (f *Folder) Founded() error {
 	return f.save()
 }
 
-// Join says which cluster the node is in from now on.
+// Join records the cluster that the node has joined.
 func (f *Folder) Join(id covey.ClusterID, shards int, peers []string) error {
 	f.Self.Cluster, f.Self.Shards, f.Self.Peers = id.String(), shards, peers
 	return f.save()
 }
 
-// CountBoot counts a start; it is on disk before it returns.
+// CountBoot durably increments the boot count.
 func (f *Folder) CountBoot() error {
 	f.Self.Boot++
 	return f.save()
 }
 
-// AdvanceBoot raises the count of starts to at least boot; it is on disk before it returns.
+// AdvanceBoot durably raises the boot count to at least boot.
 func (f *Folder) AdvanceBoot(boot uint64) error {
 	f.Self.Boot = max(f.Self.Boot, boot)
 	return f.save()
 }
 
-// Stamp returns the stamp that the disk has now.
+// Stamp returns the disk's current stamp.
 func (f *Folder) Stamp() covey.DiskStamp {
 	return covey.DiskStamp{Count: f.Self.Stamp, Mark: f.Self.Mark}
 }
 
-// Restamp gives the disk another stamp, which follows the one it has and all up to a
-// count; it is on disk before it returns. After an error the disk has the one or the
-// other, and Stamp returns the one it had.
+// Restamp durably gives the disk a new stamp, whose count exceeds both the current count and the
+// given one. After an error, the disk may have either stamp, and Stamp returns the old one.
 func (f *Folder) Restamp(count uint64) (covey.DiskStamp, error) {
-	was := f.Stamp()
+	old := f.Stamp()
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // never fails (crypto/rand)
 	f.Self.Stamp, f.Self.Mark = max(f.Self.Stamp, count)+1, binary.BigEndian.Uint64(b[:])>>1
 	if err := f.save(); err != nil {
-		f.Self.Stamp, f.Self.Mark = was.Count, was.Mark // others read the rest
+		f.Self.Stamp, f.Self.Mark = old.Count, old.Mark // other fields may be read concurrently
 		return covey.DiskStamp{}, err
 	}
 	return f.Stamp(), nil
@@ -282,12 +280,12 @@ func (f *Folder) save() error {
 	if err != nil {
 		return fmt.Errorf("encode identity: %w", err)
 	}
-	head := "# Who this node is. Written by covey; do not edit, do not copy to another node.\n"
+	head := "# This node's identity, written by Covey. Do not edit this file or copy it to another node.\n"
 	if err := durable.WriteFile(f.FS, f.Path("node.toml"), append([]byte(head), b...), 0o600); err != nil {
 		return fmt.Errorf("write identity: %w", err)
 	}
 	return nil
 }
 
-// Close unlocks the folder.
+// Close unlocks the data directory.
 func (f *Folder) Close() error { return f.lock.Close() }

@@ -66,7 +66,7 @@ func TestFolderKeepsItsIdentity(t *testing.T) {
 		t.Errorf("got %+v, want %+v with boot 1", again.Self, f.Self)
 	}
 	if st, err := os.Stat(dir); err != nil || st.Mode().Perm() != 0o700 {
-		t.Errorf("data folder: mode %v, %v; want 0700", st.Mode(), err)
+		t.Errorf("data directory: mode %v, %v; want 0700", st.Mode(), err)
 	}
 	for _, name := range []string{"node.toml", "lock"} {
 		if st, err := os.Stat(again.Path(name)); err != nil || st.Mode().Perm() != 0o600 {
@@ -82,14 +82,14 @@ func TestDamagedIdentityIsRefused(t *testing.T) {
 		kind          covey.Kind
 		say           string
 	}{
-		{"cut short", whole[:20], covey.Corrupt, "restore it from a copy"},
+		{"cut short", whole[:20], covey.Corrupt, "restore it from a backup"},
 		{"empty", "", covey.Invalid, "layout version 0"},
-		{"newer", strings.Replace(whole, "version = 1", "version = 99", 1), covey.Invalid, "use the program version that made it"},
-		{"no node id", strings.Replace(whole, "00000000000000a1", "a node", 1), covey.Corrupt, "restore it from a copy"},
-		{"cluster id too short", strings.Replace(whole, "00112233", "", 1), covey.Corrupt, "restore it from a copy"},
-		{"cluster id too long", strings.Replace(whole, "00112233", "0011223300", 1), covey.Corrupt, "restore it from a copy"},
-		{"no shards", strings.Replace(whole, "shards = 4", "shards = 0", 1), covey.Corrupt, "restore it from a copy"},
-		{"too many shards", strings.Replace(whole, "shards = 4", "shards = 4000000000", 1), covey.Corrupt, "restore it from a copy"},
+		{"newer", strings.Replace(whole, "version = 1", "version = 99", 1), covey.Invalid, "use the version that created it"},
+		{"no node id", strings.Replace(whole, "00000000000000a1", "a node", 1), covey.Corrupt, "restore it from a backup"},
+		{"cluster id too short", strings.Replace(whole, "00112233", "", 1), covey.Corrupt, "restore it from a backup"},
+		{"cluster id too long", strings.Replace(whole, "00112233", "0011223300", 1), covey.Corrupt, "restore it from a backup"},
+		{"no shards", strings.Replace(whole, "shards = 4", "shards = 0", 1), covey.Corrupt, "restore it from a backup"},
+		{"too many shards", strings.Replace(whole, "shards = 4", "shards = 4000000000", 1), covey.Corrupt, "restore it from a backup"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()

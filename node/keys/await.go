@@ -12,9 +12,8 @@ import (
 // awaitInterval is how often Await checks for the key.
 const awaitInterval = 100 * time.Millisecond
 
-// Await is Current for a domain that may be about to get its first key, because it was just
-// added or the cluster was just upgraded. It waits for that key until ctx ends, and then
-// returns the error of ctx.
+// Await is like Current, but waits for a domain that is about to get its first key because it was
+// just added or the cluster was just upgraded. If ctx is done first, Await returns ctx's error.
 func (k *Keeper) Await(ctx context.Context, domain string) (string, error) {
 	for {
 		name := k.Current(domain)

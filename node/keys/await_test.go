@@ -21,7 +21,7 @@ func TestAwait(t *testing.T) {
 		name, _ := w.Await(t.Context(), "example.org")
 		got <- name
 	}()
-	if err := w.tend(t.Context()); err != nil {
+	if err := w.maintain(t.Context()); err != nil {
 		t.Error(err)
 	}
 	if name := <-got; name == "" || name != w.Current("example.org") {

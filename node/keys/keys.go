@@ -1,10 +1,10 @@
-// Package keys looks after the keys that sign mail for other servers (DKIM).
+// Package keys manages the DKIM keys that sign outbound mail.
 //
-// They are in the directory, their private halves sealed with the cluster's secret. The
-// node that leads the directory makes the first one of each domain, lets a new one sign
-// when its record is published, seals all anew when the secret is replaced, and removes
-// those that have not signed for ten days. A message that still names one of these, as its
-// sender had it held back, is signed with the present one.
+// Keys are stored in the directory, with the private keys encrypted by the cluster secret. The
+// directory's leader creates each domain's first key, activates a new key once its DNS record is
+// published, re-encrypts all keys when the secret is rotated, and removes keys that have been
+// inactive for ten days. A held or scheduled message that still refers to a removed key is signed
+// with the current one.
 package keys
 
 import (
@@ -29,47 +29,48 @@ import (
 )
 
 const (
-	// waitForRecord is how long a new key waits for its record before it signs in any case.
-	waitForRecord = 7 * 24 * time.Hour
-	// keepOld is how long a key stays after it stopped to sign: for as long as it is tried
-	// to send a message, and for servers that check later.
-	keepOld = 10 * 24 * time.Hour
-	// maxSigners bounds the keys that are kept open.
+	// publishTimeout is how long a new key waits for its DNS record before it is activated anyway.
+	publishTimeout = 7 * 24 * time.Hour
+	// retiredKeyTTL is how long a key is kept after it stops signing. It covers the time that a
+	// message can spend in the queue, and servers that verify signatures later.
+	retiredKeyTTL = 10 * 24 * time.Hour
+	// maxSigners limits the cache of decrypted keys.
 	maxSigners = 1024
 )
 
-// A Config is what a Keeper works with. What is not marked otherwise is required.
+// A Config configures a Keeper. Fields are required unless noted otherwise.
 type Config struct {
 	Directory *directory.Service
-	Secrets   func() []peer.Secret // of the cluster that this node uses, the first for what it seals
-	Leads     func() bool          // whether this node leads the directory
+	Secrets   func() []peer.Secret // the cluster secrets in use; the first encrypts new keys
+	Leads     func() bool          // reports whether this node leads the directory
 
-	// Published reports whether DNS has the record of a key. Nil: nobody can tell.
+	// Published reports whether a key's record is in DNS. If nil, records are never considered
+	// published.
 	Published func(context.Context, *sign.Signer) (bool, error)
 
-	Now    func() time.Time // nil: time.Now
+	Now    func() time.Time // the default is time.Now
 	Logger *slog.Logger
 }
 
-// A Keeper is safe for concurrent use.
+// A Keeper manages and caches DKIM keys. It is safe for concurrent use.
 type Keeper struct {
 	cfg Config
 	log *slog.Logger
 
-	// sealing is held from when it is seen which secret is in use until what was sealed
-	// with it is in the directory.
+	// sealing is held from choosing a secret until the keys encrypted with it are stored in the
+	// directory.
 	sealing sync.Mutex
 
 	mu      sync.Mutex // guards signers
-	signers *recent.Map[string, opened]
+	signers *recent.Map[string, cachedSigner]
 
-	tended tended // of Run
+	lastPass passState // used only by Run
 }
 
-// An opened key is one whose private half is in memory.
-type opened struct {
-	made   time.Time // a domain that went and came back may have another of that name
-	signer *sign.Signer
+// A cachedSigner is a decrypted key.
+type cachedSigner struct {
+	created time.Time // tells keys apart if a re-created domain reuses a selector
+	signer  *sign.Signer
 }
 
 // New returns a Keeper. It does no I/O.
@@ -77,27 +78,27 @@ func New(cfg Config) *Keeper {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	return &Keeper{cfg: cfg, log: cfg.Logger.With("component", "keys"), signers: recent.New[string, opened](maxSigners)}
+	return &Keeper{cfg: cfg, log: cfg.Logger.With("component", "keys"), signers: recent.New[string, cachedSigner](maxSigners)}
 }
 
-// Current returns the name of the key that signs mail from a domain now; empty: none does.
+// Current returns the name of the key that currently signs a domain's mail, or "" if there is none.
 // It does not block.
 func (k *Keeper) Current(domain string) string {
 	key, ok := directory.Signing(k.cfg.Directory.Keys(domain), k.cfg.Now())
 	if !ok {
 		return ""
 	}
-	return about(key.Domain, key.Selector)
+	return keyName(key.Domain, key.Selector)
 }
 
-// Signer returns the key that a message names. One that is not there any more, or cannot be
-// opened, is replaced by the one that signs now; if there is none either it is nil: mail
-// without a signature is better than none.
+// Signer returns the signer for a key name stored with a message. If that key no longer exists or
+// cannot be decrypted, it falls back to the domain's current key. If that is unusable too, it
+// returns nil, because sending unsigned mail is better than not sending it.
 func (k *Keeper) Signer(name string) (*sign.Signer, error) {
 	selector, domain, _ := strings.Cut(name, "@")
 	keys := k.cfg.Directory.Keys(domain)
-	now, _ := directory.Signing(keys, k.cfg.Now())
-	for _, selector := range []string{selector, now.Selector} {
+	current, _ := directory.Signing(keys, k.cfg.Now())
+	for _, selector := range []string{selector, current.Selector} {
 		for _, key := range keys {
 			if key.Selector != selector {
 				continue
@@ -106,21 +107,21 @@ func (k *Keeper) Signer(name string) (*sign.Signer, error) {
 			if err == nil || errors.Is(err, covey.Unavailable) {
 				return s, err
 			}
-			k.log.Error("a DKIM key cannot be used", "domain", domain, "selector", selector, "err", err)
+			k.log.Error("cannot use DKIM key", "domain", domain, "selector", selector, "err", err)
 		}
 	}
 	return nil, nil
 }
 
-// Open returns a key of the directory. Denied if it is sealed with a secret that this node
-// does not use.
+// Open decrypts a key from the directory and returns its signer. It returns Denied if the key is
+// encrypted with a secret that this node does not have.
 func (k *Keeper) Open(key directory.Key) (*sign.Signer, error) {
-	name := about(key.Domain, key.Selector)
+	name := keyName(key.Domain, key.Selector)
 	k.mu.Lock()
-	is, ok := k.signers.Load(name)
+	cached, ok := k.signers.Load(name)
 	k.mu.Unlock()
-	if ok && is.made.Equal(key.Made) {
-		return is.signer, nil
+	if ok && cached.created.Equal(key.Made) {
+		return cached.signer, nil
 	}
 	key, sealed, err := k.cfg.Directory.SealedKey(key.Domain, key.Selector)
 	if err != nil {
@@ -134,42 +135,43 @@ func (k *Keeper) Open(key directory.Key) (*sign.Signer, error) {
 	if err != nil {
 		return nil, covey.Errorf(covey.Corrupt, "key %s: %w", name, err)
 	}
-	s, err := signer(key.Domain, key.Selector, private)
+	s, err := newSigner(key.Domain, key.Selector, private)
 	if err != nil {
 		return nil, err
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.signers.Store(name, opened{key.Made, s})
+	k.signers.Store(name, cachedSigner{key.Made, s})
 	return s, nil
 }
 
-// Usable reports whether a key is sealed with a secret that this node uses.
+// Usable reports whether this node has the secret that a key is encrypted with.
 func (k *Keeper) Usable(key directory.Key) bool {
 	return slices.ContainsFunc(k.cfg.Secrets(), func(s peer.Secret) bool { return s.Fingerprint() == key.Secret })
 }
 
-// unseal returns what was sealed of a key.
+// unseal decrypts a private key.
 func (k *Keeper) unseal(key directory.Key, sealed []byte) ([]byte, error) {
 	for _, s := range k.cfg.Secrets() {
 		if s.Fingerprint() == key.Secret {
-			return s.Open(sealed, about(key.Domain, key.Selector))
+			return s.Open(sealed, keyName(key.Domain, key.Selector))
 		}
 	}
-	return nil, covey.Errorf(covey.Denied, "key %s of %s is sealed with the cluster's secret %s, which this node does not use", key.Selector, key.Domain, key.Secret)
+	return nil, covey.Errorf(covey.Denied, "key %s of %s is encrypted with cluster secret %s, which this node does not have", key.Selector, key.Domain, key.Secret)
 }
 
-// about names a key, for messages and where it is sealed. The directory may have the domain
-// in either form.
-func about(domain, selector string) string {
+// keyName returns the name of a key, which is stored with messages and authenticated by the key's
+// encryption. It always uses the ASCII form of the domain, since the directory may store either
+// form.
+func keyName(domain, selector string) string {
 	if ascii, err := mx.ASCII(domain); err == nil {
 		domain = ascii
 	}
 	return selector + "@" + domain
 }
 
-// signer returns a key that is checked: it has a record that can be in DNS.
-func signer(domain, selector string, private *rsa.PrivateKey) (*sign.Signer, error) {
+// newSigner returns a signer for a key, and an error if the key cannot have a valid DNS record.
+func newSigner(domain, selector string, private *rsa.PrivateKey) (*sign.Signer, error) {
 	ascii, err := mx.ASCII(domain)
 	if err != nil {
 		return nil, err
@@ -179,9 +181,9 @@ func signer(domain, selector string, private *rsa.PrivateKey) (*sign.Signer, err
 	return s, err
 }
 
-// Import gives a domain a key that other programs made, in PEM, which signs from now on.
-// The selector may be the whole name of the key's record. An empty one stands for a new
-// name: its record cannot be there yet, so the key waits for that as in Rotate.
+// Import adds an existing PEM-encoded key to a domain and activates it immediately. The selector
+// may be the full name of the key's DNS record. If it is empty, a new selector is generated. Its
+// record cannot have been published yet, so activation is then delayed as in Rotate.
 func (k *Keeper) Import(ctx context.Context, domain, selector string, text []byte) (directory.Key, error) {
 	private, err := sign.ParseKey(text)
 	if err != nil {
@@ -190,40 +192,41 @@ func (k *Keeper) Import(ctx context.Context, domain, selector string, text []byt
 	key := directory.Key{Domain: domain}
 	key.Selector, _, _ = strings.Cut(strings.ToLower(selector), "._domainkey")
 	if key.Selector == "" {
-		key.Signs = k.afterRecord(domain)
+		key.Signs = k.activationTime(domain)
 	}
-	return k.add(ctx, key, private, many)
+	return k.add(ctx, key, private, addAlways)
 }
 
-// afterRecord returns when a key signs whose record is not in DNS yet, unless that is seen
-// there before: at once, the zero Time, if no key signs that can be opened.
-func (k *Keeper) afterRecord(domain string) time.Time {
+// activationTime returns the latest activation time for a key whose record is not in DNS yet. If
+// the domain has no usable active key, it returns the zero Time, which means immediately.
+func (k *Keeper) activationTime(domain string) time.Time {
 	now := k.cfg.Now()
-	if is, ok := directory.Signing(k.cfg.Directory.Keys(domain), now); ok && k.Usable(is) {
-		return now.Add(waitForRecord)
+	if active, ok := directory.Signing(k.cfg.Directory.Keys(domain), now); ok && k.Usable(active) {
+		return now.Add(publishTimeout)
 	}
 	return time.Time{}
 }
 
-// Rotate gives a domain a new key. It signs when its record is seen in DNS, and after a
-// week in any case; at once if no key signs that can be opened. Exists if one is waiting
-// already.
+// Rotate generates a new key for a domain. The key is activated when its record appears in DNS, or
+// after a week at the latest. If the domain has no usable active key, it is activated immediately.
+// Rotate returns Exists if another key is already waiting for activation.
 func (k *Keeper) Rotate(ctx context.Context, domain string) (directory.Key, error) {
 	now := k.cfg.Now()
 	for _, key := range k.cfg.Directory.Keys(domain) {
-		if key.Signs.After(now.Add(time.Minute)) { // those that were just imported may be a second off
-			return directory.Key{}, covey.Errorf(covey.Exists, "domain %s has a new key already, %s, which signs once its record is published: see `covey domain dns %s`", domain, key.Selector, domain)
+		if key.Signs.After(now.Add(time.Minute)) { // a newly imported key may start a second in the future
+			return directory.Key{}, covey.Errorf(covey.Exists, "domain %s already has a new key, %s, which will be activated once its DNS record is published; see `covey domain dns %s`", domain, key.Selector, domain)
 		}
 	}
 	private, err := sign.NewKey()
 	if err != nil {
-		return directory.Key{}, fmt.Errorf("make a DKIM key: %w", err)
+		return directory.Key{}, fmt.Errorf("generate DKIM key: %w", err)
 	}
-	return k.add(ctx, directory.Key{Domain: domain, Signs: k.afterRecord(domain)}, private, many)
+	return k.add(ctx, directory.Key{Domain: domain, Signs: k.activationTime(domain)}, private, addAlways)
 }
 
-// Remove forgets a key of a domain, whose selector may be the whole name of its record, and returns
-// the one that signs from now on. Denied: that one signs, and no other can take its place.
+// Remove deletes a domain's key and returns the key that signs afterward. The selector may be the
+// full name of the key's DNS record. Remove returns Denied if the key is active and no other key
+// can replace it.
 func (k *Keeper) Remove(ctx context.Context, domain, selector string) (next directory.Key, err error) {
 	if domain, err = covey.ParseDomain(domain); err == nil {
 		err = k.cfg.Directory.Confirm(ctx)
@@ -234,13 +237,13 @@ func (k *Keeper) Remove(ctx context.Context, domain, selector string) (next dire
 	selector, _, _ = strings.Cut(strings.ToLower(selector), "._domainkey")
 	all, now := k.cfg.Directory.Keys(domain), k.cfg.Now()
 	rest := slices.DeleteFunc(slices.Clone(all), func(key directory.Key) bool { return key.Selector == selector })
-	next, there := directory.Signing(rest, now)
-	if is, _ := directory.Signing(all, now); is.Selector == selector && k.Usable(is) && !(there && k.Usable(next)) {
-		do := "`covey domain key rotate " + domain + "` makes another"
+	next, hasNext := directory.Signing(rest, now)
+	if active, _ := directory.Signing(all, now); active.Selector == selector && k.Usable(active) && !(hasNext && k.Usable(next)) {
+		advice := "create one with `covey domain key rotate " + domain + "`"
 		if len(rest) > 0 {
-			do = "publish the record of the next one, which `covey domain dns " + domain + "` has"
+			advice = "publish the next key's DNS record, shown by `covey domain dns " + domain + "`"
 		}
-		return next, covey.Errorf(covey.Denied, "key %s signs the mail of %s, and no other can yet: %s", selector, domain, do)
+		return next, covey.Errorf(covey.Denied, "key %s is the active signing key for %s and has no replacement yet; %s", selector, domain, advice)
 	}
 	if err := k.cfg.Directory.RemoveKey(ctx, domain, selector); err != nil {
 		return next, err
@@ -249,33 +252,33 @@ func (k *Keeper) Remove(ctx context.Context, domain, selector string) (next dire
 	return next, nil
 }
 
-// A count says how many keys a domain may have when one is added.
-type count int
+// An addMode specifies whether a key may be added to a domain that already has keys.
+type addMode int
 
 const (
-	many count = iota
-	only       // the new one
+	addAlways  addMode = iota
+	addIfFirst         // the domain must have no other key
 )
 
-// add puts a key into the directory: what it lacks is filled in.
-func (k *Keeper) add(ctx context.Context, key directory.Key, private *rsa.PrivateKey, c count) (directory.Key, error) {
+// add fills in the missing fields of key and stores it in the directory.
+func (k *Keeper) add(ctx context.Context, key directory.Key, private *rsa.PrivateKey, mode addMode) (directory.Key, error) {
 	if k.cfg.Directory.Level() < directory.LevelKeys {
-		return key, covey.Errorf(covey.Unavailable, "some nodes have a program that knows no DKIM keys: upgrade them first")
+		return key, covey.Errorf(covey.Unavailable, "some nodes run a version of Covey without DKIM support; upgrade them first")
 	}
 	domain, err := covey.ParseDomain(key.Domain)
 	if err != nil {
 		return key, err
 	}
-	there := k.cfg.Directory.Keys(domain)
+	existing := k.cfg.Directory.Keys(domain)
 	key.Domain, key.Made = domain, k.cfg.Now().UTC().Truncate(time.Second)
-	key.Selector = cmp.Or(strings.ToLower(key.Selector), newSelector(there, key.Made))
+	key.Selector = cmp.Or(strings.ToLower(key.Selector), newSelector(existing, key.Made))
 	if key.Signs.IsZero() {
 		key.Signs = key.Made
-		if last, ok := directory.Signing(there, key.Made); ok && last.Signs.Equal(key.Signs) {
-			key.Signs = key.Signs.Add(time.Second) // or it would be open which of them signs
+		if last, ok := directory.Signing(existing, key.Made); ok && last.Signs.Equal(key.Signs) {
+			key.Signs = key.Signs.Add(time.Second) // break the tie, so that the new key signs
 		}
 	}
-	s, err := signer(key.Domain, key.Selector, private)
+	s, err := newSigner(key.Domain, key.Selector, private)
 	if err != nil {
 		return key, err
 	}
@@ -286,27 +289,27 @@ func (k *Keeper) add(ctx context.Context, key directory.Key, private *rsa.Privat
 		return key, err
 	}
 	key.Secret = secret.Fingerprint()
-	sealed := secret.Seal(x509.MarshalPKCS1PrivateKey(private), about(key.Domain, key.Selector))
-	if err := k.cfg.Directory.AddKey(ctx, directory.AddKey{Key: key, Sealed: sealed, Only: c == only}); err != nil {
+	sealed := secret.Seal(x509.MarshalPKCS1PrivateKey(private), keyName(key.Domain, key.Selector))
+	if err := k.cfg.Directory.AddKey(ctx, directory.AddKey{Key: key, Sealed: sealed, Only: mode == addIfFirst}); err != nil {
 		return key, err
 	}
 	k.log.Info("new DKIM key", "domain", key.Domain, "selector", s.Selector, "signs", key.Signs)
 	return key, nil
 }
 
-// secret returns the one to seal with.
+// secret returns the secret used to encrypt new keys.
 func (k *Keeper) secret() (peer.Secret, error) {
 	if list := k.cfg.Secrets(); len(list) > 0 {
 		return list[0], nil
 	}
-	return peer.Secret{}, covey.Errorf(covey.Unavailable, "this node has no secret to seal keys with")
+	return peer.Secret{}, covey.Errorf(covey.Unavailable, "this node has no cluster secret to encrypt keys with")
 }
 
-// newSelector returns a name that none of the keys has.
-func newSelector(there []directory.Key, now time.Time) string {
+// newSelector returns a selector that no existing key uses.
+func newSelector(existing []directory.Key, now time.Time) string {
 	name := sign.NewSelector(now)
 	taken := make(map[string]bool)
-	for _, k := range there {
+	for _, k := range existing {
 		taken[k.Selector] = true
 	}
 	for next, n := name, 2; ; n++ {

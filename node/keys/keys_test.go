@@ -48,7 +48,7 @@ func (w *world) config() Config {
 func (w *world) after(t *testing.T, d time.Duration) {
 	t.Helper()
 	w.now = w.now.Add(d)
-	if err := w.tend(t.Context()); err != nil {
+	if err := w.maintain(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -99,23 +99,23 @@ func TestRotate(t *testing.T) {
 		if _, err := w.Rotate(t.Context(), "example.org"); !errors.Is(err, covey.Exists) {
 			t.Errorf("a second new key: %v", err)
 		}
-		w.after(t, lookEvery)
+		w.after(t, checkInterval)
 		if got := w.Current("example.org"); got != old {
 			t.Errorf("%s signs before its record is there", got)
 		}
 		w.published = published
-		w.after(t, lookEvery)
+		w.after(t, checkInterval)
 		if got := w.Current("example.org"); (got != old) != published {
 			t.Errorf("published %t: %s signs", published, got)
 		}
-		w.after(t, waitForRecord)
+		w.after(t, publishTimeout)
 		if got := w.Current("example.org"); got != next.Selector+"@example.org" {
 			t.Errorf("after a week %s signs, want %s", got, next.Selector)
 		}
 		if s, err := w.Signer(old); err != nil || s.Selector+"@example.org" != old {
 			t.Errorf("the old key is %+v, %v", s, err)
 		}
-		w.after(t, keepOld+time.Hour)
+		w.after(t, retiredKeyTTL+time.Hour)
 		if diff := cmp.Diff([]string{next.Selector}, w.selectors()); diff != "" {
 			t.Errorf("keys that are left (-want +got):\n%s", diff)
 		}
@@ -183,7 +183,7 @@ func TestRemove(t *testing.T) {
 			t.Errorf("remove %s of %s: %v, want %v", tt.selector, tt.domain, err, tt.want)
 		}
 	}
-	w.after(t, waitForRecord)
+	w.after(t, publishTimeout)
 	if signs, err := w.Remove(t.Context(), "Example.org", strings.ToUpper(next.Selector)+"._domainkey.example.org"); err != nil || signs.Selector != first {
 		t.Errorf("after the new key was removed %q signs, %v; want the old one", signs.Selector, err)
 	}
@@ -219,7 +219,7 @@ func TestImport(t *testing.T) {
 			t.Errorf("import as %s: selector %q, %v", selector, key.Selector, err)
 		}
 	}
-	if key, err := w.Import(t.Context(), "example.org", "", text); err != nil || !key.Signs.Equal(w.now.Add(waitForRecord)) {
+	if key, err := w.Import(t.Context(), "example.org", "", text); err != nil || !key.Signs.Equal(w.now.Add(publishTimeout)) {
 		t.Errorf("a key whose record nobody has published signs at %v, %v", key.Signs, err)
 	}
 	for _, tt := range []struct {

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/net/idna"
 )
 
-// An Entry is one line of the record. Its keys are the attributes of the log; what a
-// line does not have is zero.
+// An Entry is one line of the mail log. Its JSON keys are the slog attribute keys, and missing
+// attributes are zero.
 type Entry struct {
 	Time        time.Time     `json:"time"`
 	Event       string        `json:"msg"`
@@ -24,40 +24,40 @@ type Entry struct {
 	Remote      string        `json:"remote,omitempty"`
 	From        string        `json:"from,omitempty"`
 	To          Recipients    `json:"to,omitempty"`
-	Named       int           `json:"rcpts,omitempty"` // recipients
+	Named       int           `json:"rcpts,omitempty"` // number of recipients
 	Size        int64         `json:"size,omitempty"`
-	Code        int           `json:"code,omitempty"` // of the reply; 0: nobody was answered
+	Code        int           `json:"code,omitempty"` // SMTP reply code; 0 if no reply was sent
 	Queued      int           `json:"queued,omitempty"`
-	Resent      int           `json:"resent,omitempty"` // shards that had the message already
-	Waited      time.Duration `json:"waited,omitempty"` // in the queue
+	Resent      int           `json:"resent,omitempty"` // number of shards that already had the message
+	Waited      time.Duration `json:"waited,omitempty"` // time spent in the queue
 	Reason      string        `json:"err,omitempty"`
-	Reply       string        `json:"reason,omitempty"` // text of the reply, where that is the reason
+	Reply       string        `json:"reason,omitempty"` // the reply text, if that is the reason
 
-	// Of mail to another server.
-	Outcome string    `json:"outcome,omitempty"` // of a try: sent, put off, refused …
-	Try     int       `json:"try,omitempty"`     // the first is 1
-	Until   time.Time `json:"until,omitzero"`    // no other try before
-	Said    string    `json:"reply,omitempty"`   // the other server's words
-	Action  string    `json:"action,omitempty"`  // of a report to the sender: failed, delayed …
-	About   int       `json:"about,omitempty"`   // recipients of whom it tells
+	// The remaining fields describe outbound mail.
+	Outcome string    `json:"outcome,omitempty"` // result of an attempt, such as "sent", "put off" or "refused"
+	Try     int       `json:"try,omitempty"`     // attempt number, starting at 1
+	Until   time.Time `json:"until,omitzero"`    // earliest time of the next attempt
+	Said    string    `json:"reply,omitempty"`   // the remote server's reply
+	Action  string    `json:"action,omitempty"`  // action in a DSN, such as "failed" or "delayed"
+	About   int       `json:"about,omitempty"`   // number of recipients in a DSN
 }
 
-// Recipients are those that a line names. The number that lines of the queue have under
-// the same key is none of them.
+// Recipients lists the recipients in a log line. Queue lines store a count under the same key,
+// which decodes as an empty list.
 type Recipients []Recipient
 
-// A Recipient is an address, and what the line says became of the mail for it: a code,
-// "queued", or nothing.
+// A Recipient is an address and its outcome in a log line. The outcome is a reply code, "queued",
+// or empty.
 type Recipient struct {
 	Address string `json:"address"`
 	Outcome string `json:"outcome,omitempty"`
 }
 
-// recipient is how a line with several of them writes each.
-var recipient = regexp.MustCompile(`<(.*?)>=(\S+)(?: |$)`)
+// recipientPattern matches one recipient in a line that lists several.
+var recipientPattern = regexp.MustCompile(`<(.*?)>=(\S+)(?: |$)`)
 
-// UnmarshalJSON implements json.Unmarshaler. It takes what lines have, and what
-// json.Marshal makes of r.
+// UnmarshalJSON implements json.Unmarshaler. It accepts both the format of log lines and the output
+// of json.Marshal.
 func (r *Recipients) UnmarshalJSON(b []byte) error {
 	switch b[0] {
 	case '[':
@@ -67,7 +67,7 @@ func (r *Recipients) UnmarshalJSON(b []byte) error {
 		if err := json.Unmarshal(b, &text); err != nil {
 			return err
 		}
-		for _, m := range recipient.FindAllStringSubmatch(text, -1) {
+		for _, m := range recipientPattern.FindAllStringSubmatch(text, -1) {
 			*r = append(*r, Recipient{m[1], m[2]})
 		}
 		if len(*r) == 0 && text != "" {
@@ -77,45 +77,46 @@ func (r *Recipients) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// A Query says which entries are wanted. Zero fields ask for nothing.
+// A Query selects entries. Fields with zero values do not restrict the result, except for Limit.
 type Query struct {
-	// Name is an address of sender or recipient, a Message-ID with or without its
-	// brackets, or the id of a transaction or of a delivery.
+	// Name is a sender or recipient address, a Message-ID with or without angle brackets, or a
+	// transaction or delivery ID.
 	Name string `json:"name,omitempty"`
 
-	// Also has what else Name is known by: the aliases that lead to an address. A program of an
-	// earlier version passes it over.
+	// Also lists alternatives to Name, namely the aliases that expand to that address. Earlier
+	// versions ignore it.
 	Also []string `json:"also,omitempty"`
 
-	// Deliveries asks for the entries of these that Name does not find: what became of
-	// them later.
+	// Deliveries selects the follow-up entries of these deliveries, which are those that a search
+	// for Name does not find.
 	Deliveries []string `json:"deliveries,omitempty"`
 
-	Since time.Time `json:"since,omitzero"` // not before
-	Until time.Time `json:"until,omitzero"` // before
-	Limit int       `json:"limit"`          // at most so many, the newest
+	Since time.Time `json:"since,omitzero"` // inclusive
+	Until time.Time `json:"until,omitzero"` // exclusive
+	Limit int       `json:"limit"`          // maximum number of entries; the newest are kept
 }
 
-// A matcher is a Query made ready for many lines.
+// A matcher is a Query prepared for matching many lines.
 type matcher struct {
 	Query
-	names  []string        // Name and Also, folded
-	needle []byte          // a line that has Name has it in it, folded, or
-	users  map[string]bool // the local part of one of the names, without detail, before an @
-	whole  bool            // every line must be read: a name is written in another way there
-	wanted map[string]bool // Deliveries
+	names       []string        // Name and Also, normalized by Fold
+	needle      []byte          // prefilter: a prefix of the normalized Name
+	users       map[string]bool // prefilter: the local parts of names, without +detail
+	noPrefilter bool            // a name may be escaped in the log, so the prefilter cannot be used
+	deliveries  map[string]bool // the set of Deliveries
 }
 
-// clipped ends a name that was too long for the log, which keeps more than surely.
+// A name that is too long for the log is truncated and ends in truncationMark. At least
+// minKeptBytes of it are kept.
 const (
-	clipped = "…"
-	surely  = 100 // octets
+	truncationMark = "…"
+	minKeptBytes   = 100
 )
 
 func newMatcher(q Query) *matcher {
-	m := &matcher{Query: q, users: make(map[string]bool), wanted: make(map[string]bool, len(q.Deliveries))}
+	m := &matcher{Query: q, users: make(map[string]bool), deliveries: make(map[string]bool, len(q.Deliveries))}
 	for _, id := range q.Deliveries {
-		m.wanted[id] = true
+		m.deliveries[id] = true
 	}
 	if q.Name == "" {
 		return m
@@ -123,18 +124,19 @@ func newMatcher(q Query) *matcher {
 	for _, name := range append([]string{q.Name}, q.Also...) {
 		name = Fold(name)
 		m.names = append(m.names, name)
-		m.whole = m.whole || strings.ContainsAny(name, "\"\\<> ")
+		m.noPrefilter = m.noPrefilter || strings.ContainsAny(name, "\"\\<> ")
 		if local, _, ok := strings.Cut(withoutDetail(name), "@"); ok {
 			m.users[local] = true
 		}
 	}
-	m.needle = []byte(strings.ToValidUTF8(m.names[0][:min(len(m.names[0]), surely)], ""))
+	m.needle = []byte(strings.ToValidUTF8(m.names[0][:min(len(m.names[0]), minKeptBytes)], ""))
 	return m
 }
 
-// mayHave reports whether a line may have one of the names. It is quick, however many there are.
-func (m *matcher) mayHave(line []byte) bool {
-	if m.whole || m.Name == "" {
+// mayMatch is a prefilter that reports whether a line may contain one of the names. Its cost does
+// not depend on the number of names.
+func (m *matcher) mayMatch(line []byte) bool {
+	if m.noPrefilter || m.Name == "" {
 		return true
 	}
 	line = bytes.ToLower(line)
@@ -157,32 +159,32 @@ func (m *matcher) mayHave(line []byte) bool {
 	}
 }
 
-// Fold makes one of all ways to write a name: the domain of an address may be in Unicode or
-// in its xn-- form.
+// Fold normalizes a name for comparison. It removes angle brackets, converts to lower case, and
+// converts an address's domain to its ASCII (xn--) form.
 func Fold(name string) string {
 	name = strings.ToLower(strings.TrimSuffix(strings.TrimPrefix(strings.TrimSpace(name), "<"), ">"))
 	at := strings.LastIndexByte(name, '@') + 1
-	if at == 0 || !international(name[at:]) || strings.HasSuffix(name, clipped) {
+	if at == 0 || !international(name[at:]) || strings.HasSuffix(name, truncationMark) {
 		return name
 	}
-	if plain, err := idna.Lookup.ToASCII(name[at:]); err == nil {
-		return name[:at] + plain
+	if ascii, err := idna.Lookup.ToASCII(name[at:]); err == nil {
+		return name[:at] + ascii
 	}
 	return name
 }
 
-// international reports whether a domain has another form.
+// international reports whether a domain may be an IDN.
 func international(domain string) bool {
 	return strings.Contains(domain, "xn--") || strings.ContainsFunc(domain, func(r rune) bool { return r >= utf8.RuneSelf })
 }
 
-// entry returns what a line says, and whether it is wanted.
+// entry parses a line and reports whether it matches the query.
 func (m *matcher) entry(line []byte) (e Entry, wanted bool) {
-	if len(m.wanted) > 0 {
-		if !m.wanted[delivery(line)] {
+	if len(m.deliveries) > 0 {
+		if !m.deliveries[deliveryID(line)] {
 			return e, false
 		}
-	} else if !m.mayHave(line) {
+	} else if !m.mayMatch(line) {
 		return e, false
 	}
 	if json.Unmarshal(line, &e) != nil || e.Time.IsZero() {
@@ -191,34 +193,35 @@ func (m *matcher) entry(line []byte) (e Entry, wanted bool) {
 	if e.Time.Before(m.Since) || !m.Until.IsZero() && !e.Time.Before(m.Until) {
 		return e, false
 	}
-	if len(m.wanted) > 0 {
-		return e, e.Transaction == "" && (m.Name == "" || !m.has(&e)) // else found by its name
+	if len(m.deliveries) > 0 {
+		return e, e.Transaction == "" && (m.Name == "" || !m.matchesEntry(&e)) // skip entries that a search by name finds
 	}
-	return e, m.Name == "" || m.has(&e)
+	return e, m.Name == "" || m.matchesEntry(&e)
 }
 
-// delivery returns the delivery that a line names, without reading all of it.
-func delivery(line []byte) string {
+// deliveryID extracts the delivery ID from a line without parsing all of it.
+func deliveryID(line []byte) string {
 	_, rest, _ := bytes.Cut(line, []byte(`"delivery":"`))
 	id, _, _ := bytes.Cut(rest, []byte{'"'})
 	return string(id)
 }
 
-// has reports whether an entry has one of the names in one of its fields.
-func (m *matcher) has(e *Entry) bool {
-	return m.is(e.From) || m.is(e.MessageID) || m.is(e.Transaction) || m.is(e.Delivery) ||
-		slices.ContainsFunc(e.To, func(r Recipient) bool { return m.is(r.Address) })
+// matchesEntry reports whether any field of e matches one of the names.
+func (m *matcher) matchesEntry(e *Entry) bool {
+	return m.matchesName(e.From) || m.matchesName(e.MessageID) || m.matchesName(e.Transaction) || m.matchesName(e.Delivery) ||
+		slices.ContainsFunc(e.To, func(r Recipient) bool { return m.matchesName(r.Address) })
 }
 
-func (m *matcher) is(name string) bool {
+func (m *matcher) matchesName(name string) bool {
 	name = Fold(name)
-	start, cut := strings.CutSuffix(name, clipped)
+	start, cut := strings.CutSuffix(name, truncationMark)
 	return slices.ContainsFunc(m.names, func(wanted string) bool {
 		return name == wanted || withoutDetail(name) == wanted || cut && strings.HasPrefix(wanted, start)
 	})
 }
 
-// withoutDetail returns alice@example.org of alice+shop@example.org, which is the same user's.
+// withoutDetail strips the +detail part from an address, turning alice+shop@example.org into
+// alice@example.org.
 func withoutDetail(name string) string {
 	local, domain, ok := strings.Cut(name, "@")
 	if base, _, detailed := strings.Cut(local, "+"); ok && detailed && base != "" {

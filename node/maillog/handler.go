@@ -5,17 +5,17 @@ import (
 	"log/slog"
 )
 
-// Handler returns a handler that hands everything to next, and writes what is about
-// mail into l too.
+// Handler returns a handler that passes all records to next, and also writes records about mail to
+// l.
 func (l *Log) Handler(next slog.Handler) slog.Handler {
-	return &handler{next: next, record: slog.NewJSONHandler(l, nil)}
+	return &handler{next: next, mailLog: slog.NewJSONHandler(l, nil)}
 }
 
-// A handler copies records that are about a message.
+// A handler copies records about mail to the mail log.
 type handler struct {
-	next   slog.Handler
-	record slog.Handler
-	mail   bool // an attribute of all records says that they are
+	next    slog.Handler
+	mailLog slog.Handler
+	mail    bool // an attribute from WithAttrs marks every record as being about mail
 }
 
 // Enabled implements slog.Handler.
@@ -26,7 +26,7 @@ func (h *handler) Enabled(ctx context.Context, level slog.Level) bool {
 // Handle implements slog.Handler.
 func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 	if r.Level >= slog.LevelInfo && (h.mail || aboutMail(r)) {
-		_ = h.record.Handle(ctx, r) // a Log takes every line
+		_ = h.mailLog.Handle(ctx, r) // Log.Write never fails
 	}
 	if !h.next.Enabled(ctx, r.Level) {
 		return nil
@@ -34,27 +34,27 @@ func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 	return h.next.Handle(ctx, r)
 }
 
-func aboutMail(r slog.Record) (yes bool) {
+func aboutMail(r slog.Record) (found bool) {
 	r.Attrs(func(a slog.Attr) bool {
-		yes = namesMail(a)
-		return !yes
+		found = isMailAttr(a)
+		return !found
 	})
-	return yes
+	return found
 }
 
-// namesMail reports whether an attribute names a transaction or a delivery.
-func namesMail(a slog.Attr) bool { return a.Key == "txn" || a.Key == "delivery" }
+// isMailAttr reports whether an attribute identifies a transaction or a delivery.
+func isMailAttr(a slog.Attr) bool { return a.Key == "txn" || a.Key == "delivery" }
 
 // WithAttrs implements slog.Handler.
 func (h *handler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	with := handler{next: h.next.WithAttrs(attrs), record: h.record.WithAttrs(attrs), mail: h.mail}
+	with := handler{next: h.next.WithAttrs(attrs), mailLog: h.mailLog.WithAttrs(attrs), mail: h.mail}
 	for _, a := range attrs {
-		with.mail = with.mail || namesMail(a)
+		with.mail = with.mail || isMailAttr(a)
 	}
 	return &with
 }
 
 // WithGroup implements slog.Handler.
 func (h *handler) WithGroup(name string) slog.Handler {
-	return &handler{next: h.next.WithGroup(name), record: h.record.WithGroup(name), mail: h.mail}
+	return &handler{next: h.next.WithGroup(name), mailLog: h.mailLog.WithGroup(name), mail: h.mail}
 }

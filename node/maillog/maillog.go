@@ -1,13 +1,12 @@
-// Package maillog keeps a node's record of what became of mail: the log lines that
-// name a transaction or a delivery, in files that are searched when somebody asks for
-// a message.
+// Package maillog writes and searches a node's mail log, which covey trace reads. It holds the log
+// records that refer to a transaction or a delivery.
 //
-// The record is for people, not for the mail: nothing waits for it, and nothing of it
-// is synced. Lines that a full or slow disk does not take are dropped and counted.
+// The mail log is only a diagnostic aid, so mail never waits for it and it is never synced. If the
+// disk is full or slow, lines are dropped and counted.
 //
-// The files are mail.log, with the newest lines, and mail.log.1 to mail.log.7, 32 MiB
-// each, in the data folder. A line is the log record as slog.JSONHandler writes it. What
-// is no such line, as after a crash, is passed over.
+// The newest lines are in mail.log in the data directory, and older ones in mail.log.1 to
+// mail.log.7. Each file holds 32 MiB. Every line is a record in the format of slog.JSONHandler.
+// Malformed lines, such as those left by a crash, are skipped.
 package maillog
 
 import (
@@ -27,64 +26,64 @@ import (
 )
 
 const (
-	generations = 8
-	fileSize    = 32 << 20               // octets, after which a new file begins
-	mostWaiting = 1 << 20                // octets of lines that are yet to be written
-	longestLine = 64 << 10               // octets
-	writeDelay  = 100 * time.Millisecond // in which lines gather for one write
+	generations      = 8
+	defaultFileSize  = 32 << 20 // size in bytes at which the log is rotated
+	maxBufferedBytes = 1 << 20  // limit on lines not yet written
+	maxLineBytes     = 64 << 10
+	writeDelay       = 100 * time.Millisecond // lines are batched for this long
 )
 
-// Config says where a Log is kept.
+// Config configures a Log.
 type Config struct {
-	Dir      string       // exists
-	FS       durable.FS   // of Dir
-	Room     func() error // nothing is written while it returns an error; nil: there is always room
-	FileSize int64        // octets of a file; 0: 32 MiB
+	Dir      string       // must exist
+	FS       durable.FS   // the file system that contains Dir
+	Room     func() error // optional disk space check; nothing is written while it returns an error
+	FileSize int64        // size in bytes at which the log is rotated; the default is 32 MiB
 }
 
-// A Log is a node's record. It is safe for concurrent use.
+// A Log is a node's mail log. It is safe for concurrent use.
 type Log struct {
 	cfg     Config
-	more    chan struct{} // something waits to be written
+	wake    chan struct{} // signals that lines are buffered
 	dropped prometheus.Counter
 
-	// writing guards what follows, and the names of the files. Lock order: writing, mu.
+	// writing guards the fields below it and the renaming of files. Lock order: writing, then mu.
 	writing sync.Mutex
-	file    durable.File // nil: to be opened
-	size    int64        // of file
-	spare   []byte       // to become lines
+	file    durable.File // nil until opened
+	size    int64        // size of file
+	spare   []byte       // the next buffer for lines
 
-	mu    sync.Mutex // guards lines; never held while the disk works
+	mu    sync.Mutex // guards lines; never held during disk I/O
 	lines []byte
 }
 
 // New returns a Log. It does no I/O.
 func New(cfg Config) *Log {
 	if cfg.FileSize <= 0 {
-		cfg.FileSize = fileSize
+		cfg.FileSize = defaultFileSize
 	}
 	if cfg.Room == nil {
 		cfg.Room = func() error { return nil }
 	}
-	return &Log{cfg: cfg, more: make(chan struct{}, 1), dropped: prometheus.NewCounter(prometheus.CounterOpts{
-		Name: "covey_mail_record_dropped_total", Help: "Lines that the record for covey trace lacks, because the disk was full or slow.",
+	return &Log{cfg: cfg, wake: make(chan struct{}, 1), dropped: prometheus.NewCounter(prometheus.CounterOpts{
+		Name: "covey_mail_record_dropped_total", Help: "Lines dropped from the mail log (used by covey trace) because the disk was full or slow.",
 	})}
 }
 
-// Collectors returns what is to be registered once.
+// Collectors returns the Log's metrics, which should be registered once.
 func (l *Log) Collectors() []prometheus.Collector { return []prometheus.Collector{l.dropped} }
 
-// Write takes one line. It waits for nothing and never fails.
+// Write buffers one line. It does not block and never fails.
 func (l *Log) Write(line []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(line) > longestLine || len(l.lines)+len(line) > mostWaiting {
+	if len(line) > maxLineBytes || len(l.lines)+len(line) > maxBufferedBytes {
 		l.dropped.Inc()
 		return len(line), nil
 	}
 	if len(l.lines) == 0 {
 		select {
-		case l.more <- struct{}{}:
+		case l.wake <- struct{}{}:
 		default:
 		}
 	}
@@ -92,13 +91,13 @@ func (l *Log) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// Run writes lines to the disk until ctx ends.
+// Run writes buffered lines to disk until ctx is done.
 func (l *Log) Run(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-l.more:
+		case <-l.wake:
 		}
 		select {
 		case <-ctx.Done():
@@ -109,7 +108,7 @@ func (l *Log) Run(ctx context.Context) {
 	}
 }
 
-// Close writes what waits and closes the file.
+// Close flushes buffered lines and closes the file.
 func (l *Log) Close() {
 	l.flush()
 	l.writing.Lock()
@@ -134,7 +133,7 @@ func (l *Log) flush() {
 	}
 }
 
-// append writes lines at the end of the newest file. writing is held.
+// append appends lines to the current file. The caller must hold l.writing.
 func (l *Log) append(lines []byte) error {
 	if err := l.cfg.Room(); err != nil {
 		return err
@@ -155,8 +154,8 @@ func (l *Log) append(lines []byte) error {
 	return err
 }
 
-// open opens the newest file. What a crash left of its last line gets an end, so that
-// it does not spoil the next one.
+// open opens the current file and appends a newline, so that a partial line left by a crash does
+// not corrupt the next one.
 func (l *Log) open() (err error) {
 	if l.file, err = l.cfg.FS.Open(l.path(0), os.O_RDWR|os.O_CREATE, 0o600); err != nil {
 		l.file = nil
@@ -170,7 +169,7 @@ func (l *Log) open() (err error) {
 	return err
 }
 
-// rotate makes room for a new file; the oldest goes.
+// rotate shifts each file to the next generation, discarding the oldest.
 func (l *Log) rotate() error {
 	for i := generations - 1; i > 0; i-- {
 		if err := l.cfg.FS.Rename(l.path(i-1), l.path(i)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -180,7 +179,7 @@ func (l *Log) rotate() error {
 	return nil
 }
 
-// path returns the name of a file, 0 the newest.
+// path returns the path of a log file. Generation 0 is the current file.
 func (l *Log) path(generation int) string {
 	name := "mail.log"
 	if generation > 0 {
@@ -191,7 +190,7 @@ func (l *Log) path(generation int) string {
 
 func (l *Log) closeFile() {
 	if l.file != nil {
-		_ = l.file.Close() // nothing hangs on it
+		_ = l.file.Close() // the log is best-effort
 		l.file = nil
 	}
 }

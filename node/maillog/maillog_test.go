@@ -165,7 +165,7 @@ func TestNoRoom(t *testing.T) {
 	log.Info("transaction", "txn", "1")
 	l.flush()
 	full = nil
-	log.Info("transaction", "txn", "2", "from", strings.Repeat("x", longestLine)) // no line is so long
+	log.Info("transaction", "txn", "2", "from", strings.Repeat("x", maxLineBytes)) // no line is so long
 	log.Info("transaction", "txn", "3")
 	if got, _ := search(t, l, Query{}); !cmp.Equal(got, []string{"3"}) {
 		t.Errorf("got %q", got)

@@ -12,45 +12,45 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 )
 
-// mostOctets bounds the lines behind an answer.
-const mostOctets = 4 << 20
+// maxResultBytes limits the total size of the lines in a search result.
+const maxResultBytes = 4 << 20
 
-// Search returns the entries that q asks for, oldest first, and whether there are
-// older ones beyond its limit.
+// Search returns the entries that match q, oldest first, and reports whether older matches were
+// omitted because of a limit.
 func (l *Log) Search(ctx context.Context, q Query) (found []Entry, more bool, err error) {
 	l.flush()
 	files, err := l.files(q)
 	defer func() {
 		for _, f := range files {
-			_ = f.Close() // only read
+			_ = f.Close() // opened read-only
 		}
 	}()
 	if err != nil {
 		return nil, false, err
 	}
-	m, octets := newMatcher(q), mostOctets
+	m, budget := newMatcher(q), maxResultBytes
 	for _, f := range files {
-		w := window{most: q.Limit - len(found), octets: octets}
+		w := window{limit: q.Limit - len(found), budget: budget}
 		if err := w.search(ctx, f, m); err != nil {
-			return nil, false, fmt.Errorf("read the record of mail: %w", err)
+			return nil, false, fmt.Errorf("read mail log: %w", err)
 		}
 		found = append(w.entries(), found...)
-		if w.lost {
+		if w.truncated {
 			return found, true, nil
 		}
-		octets = w.octets
+		budget = w.budget
 	}
 	return found, false, nil
 }
 
-// files opens those that may have what q asks for, the newest first.
+// files opens the files that may contain matches for q, newest first.
 func (l *Log) files(q Query) (files []durable.File, err error) {
-	l.writing.Lock() // no file may change its name meanwhile
+	l.writing.Lock() // prevent rotation
 	defer l.writing.Unlock()
 	for i := range generations {
 		info, err := l.cfg.FS.Stat(l.path(i))
 		if err == nil && info.ModTime().Before(q.Since) {
-			break // nor has any that is older
+			break // the remaining files are older still
 		}
 		f, err := l.cfg.FS.Open(l.path(i), os.O_RDONLY, 0)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -64,49 +64,49 @@ func (l *Log) files(q Query) (files []durable.File, err error) {
 	return files, nil
 }
 
-// A window keeps the last of the entries that it is given.
+// A window keeps the most recent entries added to it, up to a count and a size limit.
 type window struct {
-	most   int
-	octets int // left for lines
-	list   []sized
-	lost   bool // there were more
+	limit     int
+	budget    int // remaining size budget
+	list      []sizedEntry
+	truncated bool // entries were dropped
 }
 
-type sized struct {
+type sizedEntry struct {
 	Entry
-	octets int
+	size int
 }
 
-// search gives the window what matches in a file.
+// search adds the matching entries of a file to the window.
 func (w *window) search(ctx context.Context, f durable.File, m *matcher) error {
 	size, err := f.Size()
 	if err != nil {
 		return err
 	}
-	lines := bufio.NewReaderSize(io.NewSectionReader(f, 0, size), longestLine)
+	lines := bufio.NewReaderSize(io.NewSectionReader(f, 0, size), maxLineBytes)
 	for ctx.Err() == nil {
 		line, err := lines.ReadSlice('\n')
 		switch {
 		case errors.Is(err, io.EOF):
 			return nil
 		case errors.Is(err, bufio.ErrBufferFull):
-			continue // no line of ours
+			continue // too long to be a valid line
 		case err != nil:
 			return err
 		}
 		if e, ok := m.entry(line); ok {
-			w.add(sized{e, len(line)})
+			w.add(sizedEntry{e, len(line)})
 		}
 	}
 	return ctx.Err()
 }
 
-func (w *window) add(e sized) {
+func (w *window) add(e sizedEntry) {
 	w.list = append(w.list, e)
-	w.octets -= e.octets
-	for len(w.list) > w.most || w.octets < 0 && len(w.list) > 0 {
-		w.octets += w.list[0].octets
-		w.list, w.lost = w.list[1:], true
+	w.budget -= e.size
+	for len(w.list) > w.limit || w.budget < 0 && len(w.list) > 0 {
+		w.budget += w.list[0].size
+		w.list, w.truncated = w.list[1:], true
 	}
 }
 

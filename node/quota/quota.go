@@ -1,15 +1,16 @@
-// Package quota has every node know which accounts are over their quota, so that a
-// recipient can be refused wherever mail for it arrives (design section 3.1).
+// Package quota tells every node which accounts are over quota, so that any node can reject mail
+// for them.
 //
-// Whether an account is over is known where its shard is: the shard's leader looks
-// at accounts that change, soon after they do, and at all of them slowly. It tells
-// the others the accounts at fault with what they hold, a small list; a quota that
-// is raised or lowered counts at once. The
-// others ask for it (Watch, Serve): a call that is answered when there is something
-// new. Nobody waits for any of this. What is not known yet does not refuse anything:
-// an account may end over its quota by what arrives in a second or two.
+// Only an account's shard has its usage. The shard's leader checks accounts soon after they change,
+// and also scans all accounts slowly. It publishes a short list of the over-quota accounts and
+// their usage. Because the list contains usage, a change to a listed account's quota takes effect
+// immediately. Other nodes fetch the list by long polling (Watch, Serve).
 //
-// At most MaxAccounts accounts are told of, the first that were found.
+// Delivery never waits for this information, and mail is accepted until the account is known to be
+// over quota. An account may therefore exceed its quota by the mail that arrives within a second or
+// two.
+//
+// A node lists at most MaxAccounts accounts, keeping those it found first.
 package quota
 
 import (
@@ -27,25 +28,25 @@ import (
 	"github.com/covey-mail/covey/internal/recent"
 )
 
-// MaxAccounts bounds the accounts that one node tells of.
+// MaxAccounts limits the number of over-quota accounts that one node publishes.
 const MaxAccounts = 65_536
 
 const (
-	// roundEvery is the time between looks at what has changed, and between steps
-	// of the slow look at all accounts.
-	roundEvery = time.Second
-	// stepAccounts is how many accounts such a step looks at.
-	stepAccounts = 1000
-	// again is the time from the end of a slow look to the next.
-	again = 10 * time.Minute
-	// quotaFor is how long an account's quota is remembered.
-	quotaFor = time.Minute
-	// maxTouched bounds the changed accounts of a shard that wait for a look. Those
-	// beyond wait for the slow one, which begins anew.
+	// roundInterval is the interval between checks of changed accounts, and between steps of the
+	// full scan.
+	roundInterval = time.Second
+	// scanBatch is the number of accounts checked in one step of the full scan.
+	scanBatch = 1000
+	// scanInterval is the pause between full scans.
+	scanInterval = 10 * time.Minute
+	// quotaTTL is how long an account's quota is cached.
+	quotaTTL = time.Minute
+	// maxTouched limits the changed accounts per shard that are waiting for a check. If there are
+	// more, the full scan restarts to cover them.
 	maxTouched = 65_536
 )
 
-// Config is what a Board works with. All of it is required.
+// Config configures a Board. All fields are required.
 type Config struct {
 	Self     covey.NodeID
 	Accounts interface {
@@ -56,66 +57,65 @@ type Config struct {
 	// Led returns the shards that this node leads.
 	Led func() []covey.ShardID
 
-	// Leader returns the leader of a shard as far as known, 0 if it is not.
+	// Leader returns a shard's leader, or 0 if it is unknown.
 	Leader func(covey.ShardID) covey.NodeID
 
-	// Used returns the bytes that an account of a shard holds, from its replica on
-	// this node.
+	// Used returns an account's usage in bytes, from this node's replica of its shard.
 	Used func(covey.ShardID, covey.AccountID) (int64, error)
 }
 
-// A Board is what this node tells, and what it has heard. Its methods may be called
-// by any number of goroutines.
+// A Board tracks the over-quota accounts that this node publishes and those that it has received
+// from other nodes. It is safe for concurrent use.
 type Board struct {
 	cfg    Config
-	quotas *recent.Map[covey.AccountID, quotaAt] // used by Run alone
+	quotas *recent.Map[covey.AccountID, cachedQuota] // used only by Run
 
-	mu      sync.Mutex    // guards what follows
-	version version       // of what is told
-	news    bool          // there is something to tell that is not in version yet
+	mu      sync.Mutex    // guards the fields below
+	version version       // of the published list
+	dirty   bool          // the list has changed since version was last incremented
 	changed chan struct{} // closed when version changes
 	led     map[covey.ShardID]*shard
-	told    int // accounts over, of all shards in led
-	heard   map[covey.NodeID]told
+	numOver int // number of over-quota accounts in all shards in led
+	remote  map[covey.NodeID]overList
 }
 
-// A version tells two states of what a node tells apart, also those of two runs of
-// it. The zero version is of nothing.
+// A version identifies one state of a node's list, even across restarts. The zero version means no
+// list.
 type version struct{ run, count uint64 }
 
-// told is what one node has told: of each account that is over, what it holds.
-type told map[covey.ShardID]map[covey.AccountID]int64
+// An overList is one node's list of over-quota accounts and their usage, by shard.
+type overList map[covey.ShardID]map[covey.AccountID]int64
 
-type quotaAt struct {
+type cachedQuota struct {
 	quota int64
 	at    time.Time
 }
 
-// A shard is one that this node leads.
+// A shard is the quota state of a shard that this node leads.
 type shard struct {
-	touched  map[covey.AccountID]bool
-	requoted map[covey.AccountID]int64 // their new quotas
-	over     map[covey.AccountID]int64
+	touched      map[covey.AccountID]bool
+	quotaChanges map[covey.AccountID]int64 // accounts whose quota changed, with the new quota
+	over         map[covey.AccountID]int64
 
-	// The slow look: used by Run alone, but for anew.
-	after covey.AccountID
-	next  time.Time // no look before
-	anew  bool      // too many were touched
+	// State of the full scan. Except for rescan, it is used only by Run.
+	after  covey.AccountID
+	next   time.Time // earliest time of the next step
+	rescan bool      // too many accounts changed; restart the scan
 }
 
-// New returns a Board that knows nothing. It does no I/O.
+// New returns an empty Board. It does no I/O.
 func New(cfg Config) *Board {
 	var run [8]byte
 	_, _ = rand.Read(run[:]) // never fails (crypto/rand)
 	return &Board{
-		cfg: cfg, quotas: recent.New[covey.AccountID, quotaAt](MaxAccounts),
+		cfg: cfg, quotas: recent.New[covey.AccountID, cachedQuota](MaxAccounts),
 		version: version{run: binary.LittleEndian.Uint64(run[:]) | 1}, changed: make(chan struct{}),
-		led: make(map[covey.ShardID]*shard), heard: make(map[covey.NodeID]told),
+		led: make(map[covey.ShardID]*shard), remote: make(map[covey.NodeID]overList),
 	}
 }
 
-// Touch says that an account of a shard has changed. It is called for each command
-// that is applied, on every replica, and costs little.
+// Touch records that an account has changed. It is called for every applied command on every
+// replica, so it is cheap.
 func (b *Board) Touch(id covey.ShardID, account covey.AccountID) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -125,26 +125,26 @@ func (b *Board) Touch(id covey.ShardID, account covey.AccountID) {
 	case len(s.touched) < maxTouched:
 		s.touched[account] = true
 	case !s.touched[account]:
-		s.anew = true
+		s.rescan = true
 	}
 }
 
-// Requote says that an account has another quota now.
+// Requote records that an account's quota has changed.
 func (b *Board) Requote(a directory.Account) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s := b.led[a.Shard]
 	switch {
 	case s == nil:
-	case len(s.requoted) < maxTouched:
-		s.requoted[a.ID] = a.Quota
+	case len(s.quotaChanges) < maxTouched:
+		s.quotaChanges[a.ID] = a.Quota
 	default:
-		s.anew = true
+		s.rescan = true
 	}
 }
 
-// Used returns what an account holds if the leader of its shard told that it was
-// over its quota, else 0. It takes no more than a look into memory.
+// Used returns an account's usage if its shard's leader has listed it as over quota, and otherwise
+// 0. It only reads memory.
 func (b *Board) Used(id covey.ShardID, account covey.AccountID) int64 {
 	leader := b.cfg.Leader(id)
 	b.mu.Lock()
@@ -155,19 +155,19 @@ func (b *Board) Used(id covey.ShardID, account covey.AccountID) int64 {
 		}
 		return 0
 	}
-	return b.heard[leader][id][account]
+	return b.remote[leader][id][account]
 }
 
-// Over returns how many accounts are over their quota in the shards led here.
+// Over returns the number of over-quota accounts in the shards that this node leads.
 func (b *Board) Over() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.told
+	return b.numOver
 }
 
-// Run looks at the accounts of the shards led here, until ctx ends.
+// Run checks the accounts of the shards that this node leads until ctx is done.
 func (b *Board) Run(ctx context.Context) {
-	tick := time.NewTicker(roundEvery)
+	tick := time.NewTicker(roundInterval)
 	defer tick.Stop()
 	for {
 		b.round(ctx, time.Now())
@@ -179,31 +179,31 @@ func (b *Board) Run(ctx context.Context) {
 	}
 }
 
-// round follows changes of leadership and looks at what was touched, and at some
-// of the rest. What it finds is told once.
+// round handles leadership changes, checks the changed accounts, and advances the full scan. It
+// publishes the results once, at the end.
 func (b *Board) round(ctx context.Context, now time.Time) {
 	defer b.publish()
-	b.follow()
-	left := stepAccounts
+	b.updateLed()
+	left := scanBatch
 	for id, s := range b.shards() {
-		touched, requoted := b.take(s)
-		for account, quota := range requoted {
-			b.quotas.Store(account, quotaAt{quota, now})
-			b.judge(id, s, account, quota)
+		touched, quotaChanges := b.takeChanges(s)
+		for account, quota := range quotaChanges {
+			b.quotas.Store(account, cachedQuota{quota, now})
+			b.check(id, s, account, quota)
 		}
 		for account := range touched {
 			if ctx.Err() != nil {
 				return
 			}
-			b.look(ctx, id, s, account, now)
+			b.checkChanged(ctx, id, s, account, now)
 		}
-		left -= b.step(id, s, left, now)
+		left -= b.scan(id, s, left, now)
 	}
 }
 
-// follow brings led up to date. A shard that comes here brings what its last
-// leader told: those accounts are looked at first.
-func (b *Board) follow() {
+// updateLed updates b.led. For a newly led shard, the accounts listed by its previous leader are
+// checked first.
+func (b *Board) updateLed() {
 	leads := b.cfg.Led()
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -211,8 +211,8 @@ func (b *Board) follow() {
 		if !slices.Contains(leads, id) {
 			delete(b.led, id)
 			if len(s.over) > 0 {
-				b.told -= len(s.over)
-				b.news = true
+				b.numOver -= len(s.over)
+				b.dirty = true
 			}
 		}
 	}
@@ -221,9 +221,9 @@ func (b *Board) follow() {
 			continue
 		}
 		s := &shard{
-			touched: make(map[covey.AccountID]bool), requoted: make(map[covey.AccountID]int64), over: make(map[covey.AccountID]int64),
+			touched: make(map[covey.AccountID]bool), quotaChanges: make(map[covey.AccountID]int64), over: make(map[covey.AccountID]int64),
 		}
-		for _, from := range b.heard {
+		for _, from := range b.remote {
 			for account := range from[id] {
 				s.touched[account] = true
 			}
@@ -238,93 +238,92 @@ func (b *Board) shards() map[covey.ShardID]*shard {
 	return maps.Clone(b.led)
 }
 
-// take returns what waits for a look.
-func (b *Board) take(s *shard) (touched map[covey.AccountID]bool, requoted map[covey.AccountID]int64) {
+// takeChanges returns and clears the changes that are waiting for a check.
+func (b *Board) takeChanges(s *shard) (touched map[covey.AccountID]bool, quotaChanges map[covey.AccountID]int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(s.touched) > 0 { // else the map stays, and is written to while others look
+	if len(s.touched) > 0 { // an empty map stays in use, so it must not be returned
 		touched, s.touched = s.touched, make(map[covey.AccountID]bool)
 	}
-	if len(s.requoted) > 0 {
-		requoted, s.requoted = s.requoted, make(map[covey.AccountID]int64)
+	if len(s.quotaChanges) > 0 {
+		quotaChanges, s.quotaChanges = s.quotaChanges, make(map[covey.AccountID]int64)
 	}
-	if s.anew {
-		s.anew, s.after, s.next = false, 0, time.Time{}
+	if s.rescan {
+		s.rescan, s.after, s.next = false, 0, time.Time{}
 	}
-	return touched, requoted
+	return touched, quotaChanges
 }
 
-// step looks at the next accounts of a shard, at most limit, and returns how many
-// those were.
-func (b *Board) step(id covey.ShardID, s *shard, limit int, now time.Time) int {
+// scan checks up to limit more accounts of a shard and returns the number checked.
+func (b *Board) scan(id covey.ShardID, s *shard, limit int, now time.Time) int {
 	if limit <= 0 || now.Before(s.next) {
 		return 0
 	}
 	list, err := b.cfg.Accounts.InShard(id, s.after, limit)
 	if err != nil {
-		return 0 // the directory is closed, or has failed and said so
+		return 0 // the directory is closed, or has already reported its failure
 	}
 	for _, a := range list {
-		b.quotas.Store(a.ID, quotaAt{a.Quota, now})
-		b.judge(id, s, a.ID, a.Quota)
+		b.quotas.Store(a.ID, cachedQuota{a.Quota, now})
+		b.check(id, s, a.ID, a.Quota)
 		s.after = a.ID
 	}
 	if len(list) < limit {
-		s.after, s.next = 0, now.Add(again)
+		s.after, s.next = 0, now.Add(scanInterval)
 	}
 	return len(list)
 }
 
-// look judges an account that has changed.
-func (b *Board) look(ctx context.Context, id covey.ShardID, s *shard, account covey.AccountID, now time.Time) {
+// checkChanged checks an account that has changed.
+func (b *Board) checkChanged(ctx context.Context, id covey.ShardID, s *shard, account covey.AccountID, now time.Time) {
 	q, ok := b.quotas.Load(account)
-	if !ok || now.Sub(q.at) >= quotaFor {
+	if !ok || now.Sub(q.at) >= quotaTTL {
 		a, err := b.cfg.Accounts.ByID(ctx, account)
 		if err != nil && !errors.Is(err, covey.NotFound) {
 			return
 		}
-		q = quotaAt{a.Quota, now} // one that was removed has none
+		q = cachedQuota{a.Quota, now} // a removed account has no quota
 		b.quotas.Store(account, q)
 	}
-	b.judge(id, s, account, q.quota)
+	b.check(id, s, account, q.quota)
 }
 
-// judge takes down whether an account is over its quota.
-func (b *Board) judge(id covey.ShardID, s *shard, account covey.AccountID, quota int64) {
+// check records whether an account is over the given quota.
+func (b *Board) check(id covey.ShardID, s *shard, account covey.AccountID, quota int64) {
 	var used int64
 	if quota > 0 {
 		var err error
 		if used, err = b.cfg.Used(id, account); err != nil {
-			return // the replica is gone, or going
+			return // the replica is being removed
 		}
 	}
-	is := quota > 0 && used >= quota
+	over := quota > 0 && used >= quota
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	was, listed := s.over[account]
+	oldUsed, listed := s.over[account]
 	switch {
-	case b.led[id] != s: // no longer
-	case is && !listed && b.told < MaxAccounts:
-		b.told++
+	case b.led[id] != s: // no longer led by this node
+	case over && !listed && b.numOver < MaxAccounts:
+		b.numOver++
 		s.over[account] = used
-		b.news = true
-	case is && listed && used != was:
-		s.over[account] = used // worth telling only with other news
-	case !is && listed:
-		b.told--
+		b.dirty = true
+	case over && listed && used != oldUsed:
+		s.over[account] = used // published only with the next change to the list
+	case !over && listed:
+		b.numOver--
 		delete(s.over, account)
-		b.news = true
+		b.dirty = true
 	}
 }
 
-// publish wakes those who wait for news, if there is any.
+// publish wakes waiting requests if the list has changed.
 func (b *Board) publish() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.news {
+	if !b.dirty {
 		return
 	}
-	b.news = false
+	b.dirty = false
 	b.version.count++
 	close(b.changed)
 	b.changed = make(chan struct{})

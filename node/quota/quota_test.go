@@ -134,7 +134,7 @@ func TestEveryNodeKnows(t *testing.T) {
 		c.run(nodes...)
 		expect := func(when string, want ...int64) {
 			t.Helper()
-			pass(2 * roundEvery)
+			pass(2 * roundInterval)
 			for _, b := range nodes {
 				got := []int64{b.Used(1, 1), b.Used(1, 2), b.Used(1, 3)}
 				if d := cmp.Diff(want, got); d != "" {
@@ -170,10 +170,10 @@ func TestQuotaIsLookedUpSeldom(t *testing.T) {
 		c := newCluster(t)
 		b := c.board(1)
 		c.run(b)
-		pass(2 * roundEvery)
+		pass(2 * roundInterval)
 		for range 30 {
 			c.hold(1, 6, b)
-			pass(roundEvery)
+			pass(roundInterval)
 		}
 		if c.lookups != 0 { // the slow look has just told
 			t.Errorf("%d look-ups", c.lookups)
@@ -182,9 +182,9 @@ func TestQuotaIsLookedUpSeldom(t *testing.T) {
 		c.accounts[0].Quota = 5
 		c.accounts[1].Quota = 1000
 		c.mu.Unlock()
-		pass(quotaFor)
+		pass(quotaTTL)
 		c.hold(1, 7, b)
-		pass(2 * roundEvery)
+		pass(2 * roundInterval)
 		if got := b.Used(1, 1); got != 7 || c.lookups != 1 {
 			t.Errorf("after the quota was lowered: %d is known after %d look-ups, want 7 after 1", got, c.lookups)
 		}
@@ -193,12 +193,12 @@ func TestQuotaIsLookedUpSeldom(t *testing.T) {
 		}
 		for _, quota := range []int64{100, 3} {
 			b.Requote(directory.Account{ID: 1, Shard: 1, Quota: quota})
-			pass(2 * roundEvery)
+			pass(2 * roundInterval)
 			if got, want := b.Used(1, 1), map[int64]int64{100: 0, 3: 7}[quota]; got != want {
 				t.Errorf("with a quota of %d: %d is known, want %d", quota, got, want)
 			}
 		}
-		pass(again)
+		pass(scanInterval)
 		if got := b.Used(1, 2); got != 0 {
 			t.Errorf("after the slow look: %d is known, want 0", got)
 		}
@@ -215,17 +215,17 @@ func TestBounds(t *testing.T) {
 			c.accounts = append(c.accounts, directory.Account{ID: covey.AccountID(i + 1), Shard: 1, Quota: 1})
 		}
 		b := c.board(1)
-		b.follow()
-		b.led[1].next = time.Now().Add(again)
+		b.updateLed()
+		b.led[1].next = time.Now().Add(scanInterval)
 		for _, a := range c.accounts {
 			c.hold(a.ID, 2, b)
 		}
 		if got := len(b.led[1].touched); got != maxTouched {
 			t.Errorf("%d are kept, want %d", got, maxTouched)
 		}
-		b.take(b.led[1])
-		for range 2*MaxAccounts/stepAccounts + 1 {
-			b.step(1, b.led[1], stepAccounts, time.Now())
+		b.takeChanges(b.led[1])
+		for range 2*MaxAccounts/scanBatch + 1 {
+			b.scan(1, b.led[1], scanBatch, time.Now())
 		}
 		if got := b.Over(); got != MaxAccounts {
 			t.Errorf("%d are over, want %d", got, MaxAccounts)
@@ -246,10 +246,10 @@ func TestBounds(t *testing.T) {
 func TestVersions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
-		ask := func(b *Board, has version) (version, time.Duration) {
+		ask := func(b *Board, known version) (version, time.Duration) {
 			t.Helper()
 			start := time.Now()
-			reply, err := b.Serve(t.Context(), 2, encode(has, nil)[:len(encode(has, nil))-1])
+			reply, err := b.Serve(t.Context(), 2, encode(known, nil)[:len(encode(known, nil))-1])
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -264,8 +264,8 @@ func TestVersions(t *testing.T) {
 		if took != 0 {
 			t.Errorf("first answer after %v", took)
 		}
-		if same, took := ask(b, v); same != v || took != holdTime {
-			t.Errorf("without news: %v after %v, want %v after %v", same, took, v, holdTime)
+		if same, took := ask(b, v); same != v || took != longPollTimeout {
+			t.Errorf("without news: %v after %v, want %v after %v", same, took, v, longPollTimeout)
 		}
 		if other, took := ask(c.board(1), v); other == v || took != 0 {
 			t.Errorf("started anew: %v after %v", other, took)
@@ -280,7 +280,7 @@ func TestVersions(t *testing.T) {
 
 func FuzzDecode(f *testing.F) {
 	f.Add(encode(version{1, 2}, nil))
-	f.Add(encode(version{1, 2}, told{1: {7: 100, 8: 0}, 65535: {}}))
+	f.Add(encode(version{1, 2}, overList{1: {7: 100, 8: 0}, 65535: {}}))
 	f.Add([]byte{0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		v, all, err := decode(b)

@@ -8,51 +8,52 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// holdTime is how long a call without news is held: less than the 10 s that calls
-// have to end on a link that is replaced.
-const holdTime = 8 * time.Second
+// longPollTimeout is how long Serve waits for a change. It is less than the 10 s that calls get to
+// finish when a connection is replaced.
+const longPollTimeout = 8 * time.Second
 
-// maxShards bounds the shards in a reply.
+// maxShards limits the number of shards in a reply.
 const maxShards = 65_536
 
-// Serve answers another node's Watch: at once if it has not the newest, else when
-// there is news, or after a few seconds, the same again.
+// Serve handles a long-poll request from another node's Watch. It replies immediately if the
+// caller's version is out of date. Otherwise it replies when the list changes, or repeats the same
+// list after a few seconds.
 //
-// A request is two varints, the version that the caller has; 0 0 for none. A reply
-// is two varints, the version that it is of, and lists, the number of elements of
-// each before it, all varints: of shards, with each its number and a list of
-// accounts, with each its id and the bytes that it holds.
+// All numbers are varints. A request is the caller's version as two numbers, or 0 0 if it has none.
+// A reply is the current version followed by a list of shards. Each shard is its ID and a list of
+// accounts, and each account is its ID and usage in bytes. Every list is preceded by its length.
 func (b *Board) Serve(ctx context.Context, _ covey.NodeID, request []byte) ([]byte, error) {
 	r := wire.NewReader(request)
-	has := version{r.Uint(), r.Uint()}
+	known := version{r.Uint(), r.Uint()}
 	if err := r.End(); err != nil {
-		return nil, covey.Errorf(covey.Invalid, "request for accounts over quota: %w", err)
+		return nil, covey.Errorf(covey.Invalid, "decode over-quota request: %w", err)
 	}
-	timer := time.NewTimer(holdTime)
+	timer := time.NewTimer(longPollTimeout)
 	defer timer.Stop()
 	for {
-		reply, changed := b.reply(has)
+		reply, changed := b.reply(known)
 		if reply != nil {
 			return reply, nil
 		}
 		select {
 		case <-changed:
 		case <-timer.C:
-			has = version{}
+			known = version{}
 		case <-ctx.Done():
 			return nil, covey.Errorf(covey.Unavailable, "%w", ctx.Err())
 		}
 	}
 }
 
-// reply returns what there is to tell, or what to wait for if the caller has it.
-func (b *Board) reply(has version) ([]byte, <-chan struct{}) {
+// reply returns the encoded list or, if the caller already has the current version, a channel to
+// wait on.
+func (b *Board) reply(known version) ([]byte, <-chan struct{}) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if has == b.version {
+	if known == b.version {
 		return nil, b.changed
 	}
-	all := make(told)
+	all := make(overList)
 	for id, s := range b.led {
 		if len(s.over) > 0 {
 			all[id] = s.over
@@ -61,7 +62,7 @@ func (b *Board) reply(has version) ([]byte, <-chan struct{}) {
 	return encode(b.version, all), nil
 }
 
-func encode(v version, all told) []byte {
+func encode(v version, all overList) []byte {
 	out := wire.AppendUint(wire.AppendUint(nil, v.run), v.count)
 	out = wire.AppendUint(out, uint64(len(all)))
 	for id, over := range all {
@@ -73,23 +74,23 @@ func encode(v version, all told) []byte {
 	return out
 }
 
-func decode(b []byte) (version, told, error) {
+func decode(b []byte) (version, overList, error) {
 	r := wire.NewReader(b)
 	v := version{r.Uint(), r.Uint()}
-	all := make(told)
+	all := make(overList)
 	shards := r.Count(2)
 	if shards > maxShards {
-		r.Fail("number of shards")
+		r.Fail("too many shards")
 	}
 	accounts := 0
 	for range shards {
 		id := r.Uint()
 		if id != uint64(covey.ShardID(id)) {
-			r.Fail("number of a shard")
+			r.Fail("invalid shard ID")
 		}
 		count := r.Count(2)
 		if accounts += count; accounts > MaxAccounts {
-			r.Fail("number of accounts")
+			r.Fail("too many accounts")
 		}
 		if r.Err() != nil {
 			break
@@ -98,27 +99,26 @@ func decode(b []byte) (version, told, error) {
 		for range count {
 			account, used := covey.AccountID(r.Uint()), int64(r.Uint())
 			if used < 0 {
-				r.Fail("bytes of an account")
+				r.Fail("invalid account usage")
 			}
 			over[account] = used
 		}
 		all[covey.ShardID(id)] = over
 	}
 	if err := r.End(); err != nil {
-		return version{}, nil, covey.Errorf(covey.Internal, "accounts over quota: %w", err)
+		return version{}, nil, covey.Errorf(covey.Internal, "decode over-quota list: %w", err)
 	}
 	return v, all, nil
 }
 
-// Watch follows what another node tells, until ctx ends or call fails, whose error
-// it returns. call brings a request to that node's Serve, which may take
-// a while to answer. What is known of the node stays: it counts only while
-// the node leads.
+// Watch polls another node's list until ctx is done or call fails, and returns the error. call must
+// deliver a request to that node's Serve, which may take several seconds to reply. The last list is
+// kept after Watch returns, but is used only for shards that the node still leads.
 func (b *Board) Watch(ctx context.Context, from covey.NodeID, call func(ctx context.Context, request []byte) ([]byte, error)) error {
-	var has version
+	var known version
 	for {
-		try, cancel := context.WithTimeout(ctx, 2*holdTime)
-		reply, err := call(try, wire.AppendUint(wire.AppendUint(nil, has.run), has.count))
+		callCtx, cancel := context.WithTimeout(ctx, 2*longPollTimeout)
+		reply, err := call(callCtx, wire.AppendUint(wire.AppendUint(nil, known.run), known.count))
 		cancel()
 		if err != nil {
 			return err
@@ -127,19 +127,19 @@ func (b *Board) Watch(ctx context.Context, from covey.NodeID, call func(ctx cont
 		if err != nil {
 			return err
 		}
-		if v == has { // its time was up
+		if v == known { // the long poll timed out
 			continue
 		}
-		has = v
+		known = v
 		b.mu.Lock()
-		b.heard[from] = all
+		b.remote[from] = all
 		b.mu.Unlock()
 	}
 }
 
-// Forget drops what a node told that is no member any more.
+// Forget discards the list of a node that has left the cluster.
 func (b *Board) Forget(from covey.NodeID) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	delete(b.heard, from)
+	delete(b.remote, from)
 }

@@ -1,13 +1,12 @@
-// Package reconcile drives a cluster from what it is to what it should be: the
-// leader of group 0 keeps the shard map as placement wants it, and the leader of
-// each group changes its members, one safe step at a time, until they are as the
-// map says. Leaders move until each node leads about as many shards, and away from
-// disks that are nearly full. Sessions end where a leader moves, so none does for
-// balance soon after a node was lost or came back.
+// Package reconcile moves a cluster toward its desired state. The leader of group 0 keeps the shard
+// map in line with package placement, and the leader of each group changes its membership, one safe
+// step at a time, until it matches the map. Leadership is spread evenly over the nodes and moved
+// away from nodes with nearly full disks. Moving a leader ends its sessions, so rebalancing pauses
+// for a while after a node fails or returns.
 //
-// Every node runs a Reconciler; what a node does not lead it leaves alone. Nothing
-// is remembered between passes but what gossip cannot tell, so a pass that fails,
-// or a leader that dies in the middle, is made good by the next pass anywhere.
+// Every node runs a Reconciler, which acts only on the groups that the node leads. Between passes
+// it keeps only what gossip cannot provide. If a pass fails or a leader dies partway through, the
+// next pass on any node finishes the work.
 package reconcile
 
 import (
@@ -24,7 +23,7 @@ import (
 	"github.com/covey-mail/covey/placement"
 )
 
-// Directory is the node list and the shard map; *directory.Service is one.
+// Directory provides the node list and the shard map. It is implemented by *directory.Service.
 type Directory interface {
 	Nodes() []directory.Node
 	ShardMap() (map[covey.ShardID][]covey.NodeID, uint64)
@@ -39,7 +38,7 @@ type Group struct {
 	placement.Group
 }
 
-// Groups are the Raft groups of this node.
+// Groups provides access to this node's Raft groups.
 type Groups interface {
 	// Groups returns the groups that this node leads.
 	Groups() []Group
@@ -47,17 +46,17 @@ type Groups interface {
 	TransferLeader(ctx context.Context, id covey.ShardID, to covey.NodeID) error
 }
 
-// Gossip is what this node hears of others, and knows of itself.
+// Gossip provides this node's view of itself and the other nodes.
 type Gossip interface {
-	// Dead reports since when a node does not answer; false if it does.
+	// Dead reports whether a node is unresponsive, and since when.
 	Dead(covey.NodeID) (since time.Time, dead bool)
-	// Leaders returns the leader of each shard as far as known.
+	// Leaders returns the last known leader of each shard.
 	Leaders() map[covey.ShardID]covey.NodeID
-	// Room returns how much room a node has on its disk, as far as known.
+	// Room returns the last known disk space status of a node.
 	Room(covey.NodeID) placement.Room
 }
 
-// Config is what a Reconciler needs. All but Logger is required.
+// Config configures a Reconciler. All fields except Logger are required.
 type Config struct {
 	Self      covey.NodeID
 	Directory Directory
@@ -67,39 +66,40 @@ type Config struct {
 }
 
 const (
-	// every is the time between passes when nothing calls for one.
-	every = time.Second
-	// settle is how long leadership must have been the same everywhere before it
-	// is moved for balance: all who decide then see the same.
-	settle = 3 * time.Second
-	// calm is how long no member may have been lost or come back before leadership is
-	// moved for balance: it may be one of several that are restarted, or go again.
-	calm = 5 * time.Minute
-	// steady is how long a member must have been caught up to vote while another is
-	// awaited. One that has died does not seem to be there for so long.
-	steady = 5 * time.Second
-	// stepTimeout bounds one step of a pass.
+	// passInterval is the interval between passes unless Kick is called.
+	passInterval = time.Second
+	// settleTime is how long all leaders must be unchanged before rebalancing, so that all nodes
+	// decide from the same view.
+	settleTime = 3 * time.Second
+	// rebalanceDelay is how long rebalancing pauses after a member fails or returns. That member
+	// may fail again, or be part of a rolling restart.
+	rebalanceDelay = 5 * time.Minute
+	// minCaughtUpTime is how long a member must have been caught up before it becomes a voter while
+	// another member is still awaited. A node that has died does not appear caught up for this
+	// long.
+	minCaughtUpTime = 5 * time.Second
+	// stepTimeout limits one step of a pass.
 	stepTimeout = 10 * time.Second
 )
 
-// A Reconciler is driven by Run.
+// A Reconciler reconciles the groups that its node leads. Call Run to start it.
 type Reconciler struct {
 	cfg  Config
 	kick chan struct{}
 
-	leaders map[covey.ShardID]covey.NodeID // as of the pass before
-	since   map[covey.ShardID]time.Time    // when each of them was new
-	stable  time.Time                      // since when leaders is the same
+	leaders map[covey.ShardID]covey.NodeID // as of the previous pass
+	since   map[covey.ShardID]time.Time    // when each leader was first seen
+	stable  time.Time                      // when leaders last changed
 
-	disturbed atomic.Pointer[time.Time] // when Disturb was called last; nil: never
-	told      *time.Time                // the value of disturbed when it was logged that leaders stay
+	disturbed   atomic.Pointer[time.Time] // time of the last call to Disturb, or nil
+	pauseLogged *time.Time                // the value of disturbed for which the pause was last logged
 
-	caughtUp map[member]time.Time // since when, as seen by each pass; of the groups led here
+	caughtUp map[member]time.Time // since when each member of a group led here has been caught up
 
-	relieved map[covey.ShardID]relief // groups led here that were to be handed over for want of room
+	spaceTransfers map[covey.ShardID]transferBackoff // backoff for groups being transferred because of low disk space
 }
 
-// A member is one of a group.
+// A member identifies a node within a group.
 type member struct {
 	group covey.ShardID
 	node  covey.NodeID
@@ -113,14 +113,14 @@ func New(cfg Config) *Reconciler {
 	return &Reconciler{cfg: cfg, kick: make(chan struct{}, 1), since: make(map[covey.ShardID]time.Time)}
 }
 
-// Disturb says that another member was lost or has come back. Leaders stay where they are
-// for some minutes then, unless they have to go.
+// Disturb reports that another member has failed or returned. It pauses leader rebalancing for a
+// few minutes, but not transfers that are required.
 func (r *Reconciler) Disturb() {
 	now := time.Now()
 	r.disturbed.Store(&now)
 }
 
-// Kick asks for a pass soon. It does not block.
+// Kick requests an early pass. It does not block.
 func (r *Reconciler) Kick() {
 	select {
 	case r.kick <- struct{}{}:
@@ -128,9 +128,9 @@ func (r *Reconciler) Kick() {
 	}
 }
 
-// Run makes passes until ctx ends.
+// Run performs passes until ctx is done.
 func (r *Reconciler) Run(ctx context.Context) {
-	tick := time.NewTicker(every)
+	tick := time.NewTicker(passInterval)
 	defer tick.Stop()
 	for {
 		r.pass(ctx)
@@ -143,7 +143,7 @@ func (r *Reconciler) Run(ctx context.Context) {
 	}
 }
 
-// pass does what there is to do now, at most one step for each group.
+// pass performs the work that is currently due, taking at most one step per group.
 func (r *Reconciler) pass(ctx context.Context) {
 	now := time.Now()
 	if leaders := r.cfg.Gossip.Leaders(); !maps.Equal(leaders, r.leaders) {
@@ -156,58 +156,58 @@ func (r *Reconciler) pass(ctx context.Context) {
 	}
 	nodes := r.nodes(now)
 	groups := r.cfg.Groups.Groups()
-	r.settled(groups, now)
+	r.markSteady(groups, now)
 	if slices.ContainsFunc(groups, func(g Group) bool { return g.ID == covey.DirectoryShard }) {
 		r.step(ctx, "change the shard map", covey.DirectoryShard, func(ctx context.Context) error { return r.plan(ctx, nodes) })
 	}
 	r.step(ctx, "cancel moves", covey.DirectoryShard, func(ctx context.Context) error { return r.cancelMoves(ctx, groups, nodes) })
 	wanted, _ := r.cfg.Directory.ShardMap()
-	moved := r.relieve(ctx, groups, nodes, now)
+	moved := r.transferForSpace(ctx, groups, nodes, now)
 	for _, g := range groups {
 		if voters, ok := wanted[g.ID]; ok {
-			moved = r.members(ctx, g, voters, nodes) || moved
+			moved = r.reconcileMembers(ctx, g, voters, nodes) || moved
 		}
 	}
-	if !moved && now.Sub(r.stable) >= settle {
+	if !moved && now.Sub(r.stable) >= settleTime {
 		r.balance(ctx, groups, wanted, nodes)
 	}
 }
 
-// settled tells of each group which members have been caught up for a while.
-func (r *Reconciler) settled(groups []Group, now time.Time) {
+// markSteady sets each group's Steady field, which marks the members that have been caught up for
+// minCaughtUpTime.
+func (r *Reconciler) markSteady(groups []Group, now time.Time) {
 	since := make(map[member]time.Time)
 	for i, g := range groups {
 		groups[i].Steady = make(map[covey.NodeID]bool)
-		for id, is := range g.CaughtUp {
-			if !is {
+		for id, caughtUp := range g.CaughtUp {
+			if !caughtUp {
 				continue
 			}
 			m := member{g.ID, id}
 			if since[m] = r.caughtUp[m]; since[m].IsZero() {
 				since[m] = now
 			}
-			groups[i].Steady[id] = now.Sub(since[m]) >= steady
+			groups[i].Steady[id] = now.Sub(since[m]) >= minCaughtUpTime
 		}
 	}
 	r.caughtUp = since
 }
 
-// step does one thing with a bound on its time. What cannot be done now is tried
-// again by the next pass.
-func (r *Reconciler) step(ctx context.Context, doing string, id covey.ShardID, f func(context.Context) error) {
+// step runs f with a timeout and logs any error. The next pass retries a failed step.
+func (r *Reconciler) step(ctx context.Context, action string, id covey.ShardID, f func(context.Context) error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	err := f(ctx)
 	switch {
 	case err == nil || ctx.Err() != nil && errors.Is(err, context.Canceled):
 	case errors.Is(err, covey.Unavailable), errors.Is(err, covey.Conflict), errors.Is(err, covey.InUse), errors.Is(err, covey.Unknown):
-		r.cfg.Logger.Debug("not yet: "+doing, "shard", uint32(id), "err", err)
+		r.cfg.Logger.Debug("will retry: "+action, "shard", uint32(id), "err", err)
 	default:
-		r.cfg.Logger.Warn("could not "+doing, "shard", uint32(id), "err", err)
+		r.cfg.Logger.Warn("could not "+action, "shard", uint32(id), "err", err)
 	}
 }
 
-// nodes returns the members as placement sees them.
+// nodes returns the cluster's members in the form that package placement uses.
 func (r *Reconciler) nodes(now time.Time) []placement.Node {
 	members := r.cfg.Directory.Nodes()
 	rebuild := r.cfg.Directory.Settings().RebuildAfter
@@ -216,7 +216,7 @@ func (r *Reconciler) nodes(now time.Time) []placement.Node {
 		n := placement.Node{ID: m.ID, Zone: m.Zone, State: placement.Up, Room: r.cfg.Gossip.Room(m.ID)}
 		since, dead := r.cfg.Gossip.Dead(m.ID)
 		switch {
-		// Nobody waits for a dead node that an operator wants to be empty.
+		// Do not wait for a dead node that the operator is draining.
 		case m.ID != r.cfg.Self && dead && m.State == directory.Draining:
 			n.State = placement.Gone
 		case m.ID != r.cfg.Self && dead && now.Sub(since) > rebuild:
@@ -231,12 +231,12 @@ func (r *Reconciler) nodes(now time.Time) []placement.Node {
 	return nodes
 }
 
-// plan makes the shard map what placement wants.
+// plan updates the shard map to match the result of package placement.
 func (r *Reconciler) plan(ctx context.Context, nodes []placement.Node) error {
 	current, epoch := r.cfg.Directory.ShardMap()
 	_, shards := r.cfg.Directory.Cluster()
 	if epoch == 0 || shards == 0 {
-		return nil // not founded yet
+		return nil // the cluster has not been initialized yet
 	}
 	have := make(placement.Map, len(current))
 	for id, voters := range current {
@@ -255,13 +255,13 @@ func (r *Reconciler) plan(ctx context.Context, nodes []placement.Node) error {
 	if len(changes) == 0 {
 		return nil
 	}
-	r.cfg.Logger.Info("shard map changes", "shards", len(changes), "epoch", epoch+1)
+	r.cfg.Logger.Info("updating shard map", "shards", len(changes), "epoch", epoch+1)
 	_, err := r.cfg.Directory.SetShardMap(ctx, epoch, changes)
 	return err
 }
 
-// cancelMoves resets the shard map to the actual voters of those groups whose move
-// cannot finish because a node died: see placement.Cancel.
+// cancelMoves resets the shard map to the actual voters of groups whose move cannot finish because
+// a node died; see placement.Cancel.
 func (r *Reconciler) cancelMoves(ctx context.Context, groups []Group, nodes []placement.Node) error {
 	wanted, epoch := r.cfg.Directory.ShardMap()
 	changes := make(map[covey.ShardID][]covey.NodeID)
@@ -276,20 +276,20 @@ func (r *Reconciler) cancelMoves(ctx context.Context, groups []Group, nodes []pl
 		return nil
 	}
 	// The directory may have no quorum, and the other steps do not need it.
-	ctx, cancel := context.WithTimeout(ctx, every)
+	ctx, cancel := context.WithTimeout(ctx, passInterval)
 	defer cancel()
 	if _, err := r.cfg.Directory.SetShardMap(ctx, epoch, changes); err != nil {
 		return err
 	}
-	r.cfg.Logger.Info("replica moves cancelled because a node is dead", "shards", slices.Sorted(maps.Keys(changes)))
+	r.cfg.Logger.Info("replica moves canceled because a node is dead", "shards", slices.Sorted(maps.Keys(changes)))
 	return nil
 }
 
-// members takes one step towards the members that a group should have, and
-// reports whether there was one to take.
-func (r *Reconciler) members(ctx context.Context, g Group, voters []covey.NodeID, nodes []placement.Node) bool {
+// reconcileMembers takes one step toward a group's desired membership, and reports whether a step
+// was needed.
+func (r *Reconciler) reconcileMembers(ctx context.Context, g Group, voters []covey.NodeID, nodes []placement.Node) bool {
 	var learners placement.Assignment
-	if g.ID == covey.DirectoryShard { // everybody has a copy of the directory
+	if g.ID == covey.DirectoryShard { // every node has a replica of the directory
 		for _, n := range nodes {
 			if !slices.Contains(voters, n.ID) {
 				learners = append(learners, n.ID)
@@ -300,40 +300,40 @@ func (r *Reconciler) members(ctx context.Context, g Group, voters []covey.NodeID
 	if len(changes) == 0 {
 		return false
 	}
-	r.step(ctx, "change the members of a group", g.ID, func(ctx context.Context) error {
+	r.step(ctx, "change shard membership", g.ID, func(ctx context.Context) error {
 		if changes[0].Role == placement.Leader {
 			return r.cfg.Groups.TransferLeader(ctx, g.ID, changes[0].Node)
 		}
-		r.cfg.Logger.Info("members change", "shard", uint32(g.ID), "changes", changes)
+		r.cfg.Logger.Info("changing shard membership", "shard", uint32(g.ID), "changes", changes)
 		return r.cfg.Groups.ChangeMembers(ctx, g.ID, changes)
 	})
 	return true
 }
 
-// balance hands over the groups that other nodes should lead. Unless this node is to be
-// empty, they wait until it is calm.
+// balance transfers the groups that other nodes should lead. Unless this node is draining, it does
+// nothing for rebalanceDelay after a call to Disturb.
 func (r *Reconciler) balance(ctx context.Context, groups []Group, wanted map[covey.ShardID][]covey.NodeID, nodes []placement.Node) {
 	m := make(placement.Map, len(wanted))
 	for id, voters := range wanted {
 		m[id] = voters
 	}
-	should := placement.Leaders(m, nodes, r.leaders, r.since)
+	desired := placement.Leaders(m, nodes, r.leaders, r.since)
 	last := r.disturbed.Load()
-	waits := last != nil && time.Since(*last) < calm &&
+	paused := last != nil && time.Since(*last) < rebalanceDelay &&
 		!slices.ContainsFunc(nodes, func(n placement.Node) bool { return n.ID == r.cfg.Self && n.State == placement.Draining })
 	for _, g := range groups {
-		to := should[g.ID]
+		to := desired[g.ID]
 		if to == 0 || to == r.cfg.Self || !g.CaughtUp[to] || !slices.Contains(g.Voters, to) || g.Joint {
 			continue
 		}
-		if waits {
-			if r.told != last {
-				r.told = last
-				r.cfg.Logger.Info("shards stay here that other nodes should lead, until no node was lost or came back for a while", "while", calm)
+		if paused {
+			if r.pauseLogged != last {
+				r.pauseLogged = last
+				r.cfg.Logger.Info("leader rebalancing paused because a node recently failed or returned", "while", rebalanceDelay)
 			}
 			return
 		}
-		r.step(ctx, "hand over a group", g.ID, func(ctx context.Context) error {
+		r.step(ctx, "transfer shard leadership", g.ID, func(ctx context.Context) error {
 			return r.cfg.Groups.TransferLeader(ctx, g.ID, to)
 		})
 	}

@@ -166,7 +166,7 @@ func (m *model) run(ctx context.Context, d time.Duration) {
 		for _, id := range slices.Sorted(maps.Keys(m.all)) {
 			m.all[id].pass(ctx)
 		}
-		<-time.After(every)
+		<-time.After(passInterval)
 	}
 }
 
@@ -226,18 +226,18 @@ func TestDeathMovesLeadersOnce(t *testing.T) {
 			before := m.transfers
 			m.run(t.Context(), away)
 			m.come(victim)
-			m.run(t.Context(), calm/2)
+			m.run(t.Context(), rebalanceDelay/2)
 			if n := m.transfers - before; n > 0 {
 				t.Errorf("seed %d, node %v away for %v: %d hand-overs while others may go", seed, victim, away, n)
 			}
-			m.run(t.Context(), 2*calm)
+			m.run(t.Context(), 2*rebalanceDelay)
 			for id, n := range m.moves {
 				if n > 1 {
 					t.Errorf("seed %d, node %v away for %v: shard %d got %d new leaders", seed, victim, away, id, n)
 				}
 			}
 			if n := m.leads(); n[victim] < 2 {
-				t.Errorf("seed %d: node %v leads %d of 7 groups after %v", seed, victim, n[victim], 2*calm)
+				t.Errorf("seed %d: node %v leads %d of 7 groups after %v", seed, victim, n[victim], 2*rebalanceDelay)
 			}
 		})
 	}
@@ -252,7 +252,7 @@ func TestDrainedNodeDoesNotWait(t *testing.T) {
 		m.disturb()
 		m.nodes = slices.Clone(m.nodes)
 		m.nodes[0].State = directory.Draining
-		m.run(t.Context(), calm/5)
+		m.run(t.Context(), rebalanceDelay/5)
 		if n := m.leads(); n[1] != 0 {
 			t.Errorf("it leads %d groups", n[1])
 		}

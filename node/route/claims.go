@@ -5,14 +5,14 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// appendClaims appends the recipients that a storage.Attempt has claimed to the reply for it.
-// Replies to other commands get nothing: earlier versions reject trailing bytes, and they never
+// appendClaims appends the recipients claimed by a storage.Attempt to its reply. Replies to other
+// commands are unchanged, because earlier versions reject trailing bytes. Those versions never
 // forward an Attempt.
 func appendClaims(reply, command []byte, res *storage.Result) []byte {
 	if len(res.Outgoing) == 0 {
 		return reply
 	}
-	cmd, _ := storage.Decode(command) // it was just applied
+	cmd, _ := storage.Decode(command) // cannot fail: it was just applied
 	if _, ok := cmd.(storage.Attempt); !ok {
 		return reply
 	}
@@ -25,7 +25,7 @@ func appendClaims(reply, command []byte, res *storage.Result) []byte {
 	return reply
 }
 
-// readClaims reads what appendClaims wrote, up to the end of the reply.
+// readClaims decodes the output of appendClaims, which extends to the end of the reply.
 func readClaims(r *wire.Reader) (list []storage.Selection) {
 	for r.Len() > 0 && r.Err() == nil {
 		s := storage.Selection{Message: r.Uint()}

@@ -24,7 +24,7 @@ func TestClaimsAreReturned(t *testing.T) {
 		t.Errorf("claimed %+v, %v; want %+v", res, err, want)
 	}
 	outcome := storage.Encode(storage.Outcome{Node: 1, Time: time.Now()})
-	reply, err := nodes[2].Serve(t.Context(), 1, appendHead(nil, shard, outcome))
+	reply, err := nodes[2].Serve(t.Context(), 1, appendRequest(nil, shard, outcome))
 	if err != nil || !bytes.Equal(reply, []byte{replyDone, 0}) {
 		t.Errorf("reply to an Outcome: %x, %v", reply, err)
 	}

@@ -194,7 +194,7 @@ func TestNobodyLeads(t *testing.T) {
 		nodes[3].cfg.Table.Learn(shard, 6, 2)
 		begin := time.Now()
 		_, err := nodes[1].Propose(t.Context(), shard, storage.DropAccount{Account: 1})
-		if waited := time.Since(begin); !errors.Is(err, covey.Unavailable) || waited > Patience+mostPause {
+		if waited := time.Since(begin); !errors.Is(err, covey.Unavailable) || waited > Patience+maxBackoff {
 			t.Errorf("error %v after %v, want Unavailable after %v", err, waited, Patience)
 		}
 	})
@@ -221,7 +221,7 @@ func TestHandOverIsWaitedFor(t *testing.T) {
 			}()
 			begin := time.Now()
 			_, err := nodes[from].Propose(t.Context(), shard, storage.DropAccount{Account: 1})
-			if waited := time.Since(begin); err != nil || taken != 1 || waited > time.Second+2*mostPause { // once for the redirect
+			if waited := time.Since(begin); err != nil || taken != 1 || waited > time.Second+2*maxBackoff { // once for the redirect
 				t.Errorf("from node %s: error %v, taken %d times after %v; want once after a second", from, err, taken, waited)
 			}
 		})
@@ -314,7 +314,7 @@ func FuzzServe(f *testing.F) {
 		var taken int
 		s := cluster(1, leads(1, &taken))[1]
 		_, _ = s.Serve(t.Context(), 2, request)
-		if res, err := s.read(reply, 2, shard); (res == nil) == (err == nil) {
+		if res, err := s.decodeReply(reply, 2, shard); (res == nil) == (err == nil) {
 			t.Errorf("read(%x) = %v, %v", reply, res, err)
 		}
 	})

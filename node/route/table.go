@@ -1,16 +1,15 @@
-// Package route finds the node that leads a shard and brings commands to it.
+// Package route finds the leader of a shard and sends commands to it.
 //
-// A Table holds what this node believes about leaders: from its own Raft groups,
-// from gossip, from the answers of other nodes. It may be wrong, and Raft decides
-// who leads; a wrong belief costs one redirect. What members of a group say counts by
-// its term. What gossip says is a hint beside it, for whoever has the key of gossip may
-// name any leader in any term: it is dropped at the first member that knows better.
+// A Table caches leaders learned from the local Raft groups, from gossip, and from other nodes'
+// replies. Raft has the final say, and a stale entry costs one redirect. Reports from group members
+// are ordered by term. Gossip is only a hint, because anyone with the gossip key can claim any
+// leader in any term, and the first report from a better-informed member overrides it.
 //
-// A command that was surely not done is brought again, to the next leader as soon as one
-// is known: a leader that hands over takes nothing for a moment, and between a kill and
-// the election there is nobody to be redirected to. What it is for above all is to
-// know early whom not to wait for: a shard without a quorum is refused at once,
-// and nobody waits longer than Patience for a leader to appear.
+// A command that definitely was not applied is retried as soon as the next leader is known. This
+// covers leadership transfers, during which the leader briefly accepts nothing, and the gap between
+// a crash and the next election. The Table's main purpose, however, is to fail fast. A command for
+// a shard without a quorum fails immediately, and no caller waits longer than Patience for a
+// leader.
 package route
 
 import (
@@ -22,35 +21,34 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Patience is how long a caller waits for a shard to get a leader. Elections take
-// about this long; one who comes when the shard has been without a leader for
-// longer does not wait at all.
+// Patience is how long callers wait for a shard to elect a leader, which is about the duration of
+// an election. It is measured from the loss of the leader, so later callers do not wait at all.
 const Patience = 2 * time.Second
 
-// A Table is safe for concurrent use.
+// A Table caches the leader of each shard. It is safe for concurrent use.
 type Table struct {
 	mu     sync.Mutex
 	down   map[covey.NodeID]bool
 	shards map[covey.ShardID]*entry
 }
 
-// An entry is what is believed of one shard.
+// An entry is the cached state of one shard.
 type entry struct {
-	term    uint64       // the newest that a member of the group spoke of
-	leader  covey.NodeID // 0: none is known in term
-	heard   uint64       // the newest term that gossip spoke of
-	voters  []covey.NodeID
-	lost    time.Time     // since when no leader can be reached; zero while one can
-	changed chan struct{} // closed when any of this changes
+	term       uint64       // the highest term reported by a group member
+	leader     covey.NodeID // 0 if no leader is known in term
+	gossipTerm uint64       // the highest term reported by gossip
+	voters     []covey.NodeID
+	lostAt     time.Time     // when the shard lost a reachable leader; zero while it has one
+	changed    chan struct{} // closed when the entry changes
 }
 
-// NewTable returns a Table that knows nothing.
+// NewTable returns an empty Table.
 func NewTable() *Table {
 	return &Table{down: make(map[covey.NodeID]bool), shards: make(map[covey.ShardID]*entry)}
 }
 
-// Learn takes in what a member of a shard's group says: who leads in a term, or
-// with leader 0 that it knows none. What is of an older term is passed over.
+// Learn records a group member's report of the leader in a term. A leader of 0 means that the
+// member knows of none. Reports from older terms are ignored.
 func (t *Table) Learn(shard covey.ShardID, term uint64, leader covey.NodeID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -59,16 +57,16 @@ func (t *Table) Learn(shard covey.ShardID, term uint64, leader covey.NodeID) {
 		return
 	}
 	e.term = term
-	if leader == 0 && e.heard > term && e.leader != 0 {
-		return // gossip is ahead of that member
+	if leader == 0 && e.gossipTerm > term && e.leader != 0 {
+		return // gossip is more recent than this member's view
 	}
 	e.leader = leader
 	t.refresh(e)
 }
 
-// Hear takes in who leads a shard by gossip. That is a hint: whoever has the key
-// of gossip can give it. It is believed where it is newer than all that is known,
-// or nothing better is, and costs a redirect if it is wrong.
+// Hear records a shard's leader as reported by gossip. This is only a hint, since anyone with the
+// gossip key can send it. It is used if its term is the newest seen or if no reachable leader is
+// known. A wrong hint costs one redirect.
 func (t *Table) Hear(shard covey.ShardID, term uint64, leader covey.NodeID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -76,14 +74,14 @@ func (t *Table) Hear(shard covey.ShardID, term uint64, leader covey.NodeID) {
 	if leader == 0 || term < e.term || leader == e.leader {
 		return
 	}
-	if e.leader != 0 && !t.down[e.leader] && term <= max(e.term, e.heard) {
+	if e.leader != 0 && !t.down[e.leader] && term <= max(e.term, e.gossipTerm) {
 		return
 	}
-	e.leader, e.heard = leader, max(e.heard, term)
+	e.leader, e.gossipTerm = leader, max(e.gossipTerm, term)
 	t.refresh(e)
 }
 
-// Disproved takes in that node said it does not lead the shard.
+// Disproved records that node has denied being the shard's leader.
 func (t *Table) Disproved(shard covey.ShardID, node covey.NodeID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -93,7 +91,7 @@ func (t *Table) Disproved(shard covey.ShardID, node covey.NodeID) {
 	}
 }
 
-// SetVoters says which nodes vote in a shard.
+// SetVoters records the voters of a shard.
 func (t *Table) SetVoters(shard covey.ShardID, voters []covey.NodeID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -104,13 +102,13 @@ func (t *Table) SetVoters(shard covey.ShardID, voters []covey.NodeID) {
 	}
 }
 
-// Lost says that a node cannot be reached.
-func (t *Table) Lost(node covey.NodeID) { t.set(node, true) }
+// Lost records that a node is unreachable.
+func (t *Table) Lost(node covey.NodeID) { t.setDown(node, true) }
 
-// Back says that a node can be reached, as every one is believed to be at first.
-func (t *Table) Back(node covey.NodeID) { t.set(node, false) }
+// Back records that a node is reachable again. All nodes are initially assumed to be reachable.
+func (t *Table) Back(node covey.NodeID) { t.setDown(node, false) }
 
-func (t *Table) set(node covey.NodeID, down bool) {
+func (t *Table) setDown(node covey.NodeID, down bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.down[node] == down {
@@ -122,8 +120,8 @@ func (t *Table) set(node covey.NodeID, down bool) {
 	}
 }
 
-// Known returns the leader that is believed in, reachable or not, and the newest
-// term that a member of the group spoke of.
+// Known returns the cached leader, even if it is unreachable, and the highest term reported by a
+// group member.
 func (t *Table) Known(shard covey.ShardID) (leader covey.NodeID, term uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -131,19 +129,19 @@ func (t *Table) Known(shard covey.ShardID) (leader covey.NodeID, term uint64) {
 	return e.leader, e.term
 }
 
-// Leaderless reports whether the shard has no leader that can be reached.
+// Leaderless reports whether the shard has no reachable leader.
 func (t *Table) Leaderless(shard covey.ShardID) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return !t.entry(shard).lost.IsZero()
+	return !t.entry(shard).lostAt.IsZero()
 }
 
-// Leader returns the shard's leader, waiting for one at most until the shard has
-// been without for Patience. Unavailable if there is none by then, at once if so
-// many voters are down that there cannot be one.
+// Leader returns the shard's leader, waiting until the shard has been leaderless for Patience. It
+// returns Unavailable after that time, or immediately if too many voters are down for an election
+// to succeed.
 func (t *Table) Leader(ctx context.Context, shard covey.ShardID) (covey.NodeID, error) {
 	for {
-		leader, changed, left, err := t.look(shard)
+		leader, changed, left, err := t.lookup(shard)
 		if leader != 0 || err != nil {
 			return leader, err
 		}
@@ -159,48 +157,49 @@ func (t *Table) Leader(ctx context.Context, shard covey.ShardID) (covey.NodeID, 
 	}
 }
 
-// look returns the leader, or what to wait for and how long, or that there is
-// nothing to wait for.
-func (t *Table) look(shard covey.ShardID) (leader covey.NodeID, changed <-chan struct{}, left time.Duration, err error) {
+// lookup returns the leader if there is one. Otherwise it returns either a channel to wait on and
+// the time left, or an error if waiting is pointless.
+func (t *Table) lookup(shard covey.ShardID) (leader covey.NodeID, changed <-chan struct{}, left time.Duration, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	e := t.entry(shard)
-	if e.lost.IsZero() {
+	if e.lostAt.IsZero() {
 		return e.leader, nil, 0, nil
 	}
 	if up := t.votersUp(e); len(e.voters) > 0 && up <= len(e.voters)/2 {
-		return 0, nil, 0, covey.Errorf(covey.Unavailable, "shard %d has no quorum: %d of %d replicas can be reached", shard, up, len(e.voters))
+		return 0, nil, 0, covey.Errorf(covey.Unavailable, "shard %d has no quorum: %d of %d replicas are reachable", shard, up, len(e.voters))
 	}
-	left = Patience - time.Since(e.lost)
+	left = Patience - time.Since(e.lostAt)
 	if left <= 0 {
-		return 0, nil, 0, covey.Errorf(covey.Unavailable, "shard %d has had no leader for %v", shard, time.Since(e.lost).Round(time.Second))
+		return 0, nil, 0, covey.Errorf(covey.Unavailable, "shard %d has had no leader for %v", shard, time.Since(e.lostAt).Round(time.Second))
 	}
 	return 0, e.changed, left, nil
 }
 
-// entry returns the entry of a shard, a new one if need be. t.mu is held.
+// entry returns a shard's entry, creating it if necessary. The caller must hold t.mu.
 func (t *Table) entry(shard covey.ShardID) *entry {
 	e := t.shards[shard]
 	if e == nil {
-		e = &entry{changed: make(chan struct{}), lost: time.Now()}
+		e = &entry{changed: make(chan struct{}), lostAt: time.Now()}
 		t.shards[shard] = e
 	}
 	return e
 }
 
-// refresh follows a change of e or of who is down. t.mu is held.
+// refresh updates e.lost and wakes waiters after a change to e or t.down. The caller must hold
+// t.mu.
 func (t *Table) refresh(e *entry) {
 	switch {
 	case e.leader != 0 && !t.down[e.leader]:
-		e.lost = time.Time{}
-	case e.lost.IsZero():
-		e.lost = time.Now()
+		e.lostAt = time.Time{}
+	case e.lostAt.IsZero():
+		e.lostAt = time.Now()
 	}
 	close(e.changed)
 	e.changed = make(chan struct{})
 }
 
-// votersUp counts the voters that are not known to be down. t.mu is held.
+// votersUp counts the voters that are not known to be down. The caller must hold t.mu.
 func (t *Table) votersUp(e *entry) (n int) {
 	for _, v := range e.voters {
 		if !t.down[v] {

@@ -10,65 +10,65 @@ import (
 	"github.com/covey-mail/covey/directory/password"
 )
 
-// maxColumns bounds the columns in which something is looked for.
+// maxColumns limits the number of columns that are examined.
 const maxColumns = 64
 
-// maxHead bounds the rows above the accounts.
-const maxHead = 50
+// maxPreambleRows limits the number of rows examined before the first account.
+const maxPreambleRows = 50
 
-// columns say what stands where; -1: nowhere.
+// columns describes the layout of a file. A column index of -1 means that the column is absent.
 type columns struct {
 	address, secret, quota int
-	unit                   string // of quotas that are bare numbers, such as MB; "": not said
-	width                  int    // most values in a row; 0: any number
+	unit                   string // unit of quotas that are plain numbers, such as MB; may be empty
+	width                  int    // maximum number of values in a row; 0 means no limit
 	hashes                 bool   // the secrets are hashes, not passwords
-	padded                 bool   // the blanks around secrets are of the layout
-	given                  bool   // by the operator
+	padded                 bool   // spaces around secrets are padding
+	explicit               bool   // specified by the operator rather than detected
 }
 
-// passwdColumns are those of passwd-files.
+// passwdColumns returns the layout of a passwd-file.
 func passwdColumns() columns { return columns{address: 0, secret: 1, quota: 7} }
 
-// parseColumns reads what an operator says of the columns.
+// parseColumns parses the column names specified by the operator.
 func parseColumns(names []string) (columns, error) {
-	c := columns{address: -1, secret: -1, quota: -1, width: len(names), given: len(names) > 0}
+	c := columns{address: -1, secret: -1, quota: -1, width: len(names), explicit: len(names) > 0}
 	for i, name := range names {
-		at := map[meaning]*int{anAddress: &c.address, aPassword: &c.secret, aHash: &c.secret, aQuota: &c.quota}[heading(name)]
-		if at == nil {
+		index := map[columnKind]*int{kindAddress: &c.address, kindPassword: &c.secret, kindHash: &c.secret, kindQuota: &c.quota}[kindOf(name)]
+		if index == nil {
 			continue
 		}
-		if *at >= 0 {
-			return c, covey.Errorf(covey.Invalid, "columns %s: %q is there twice", strings.Join(names, ","), name)
+		if *index >= 0 {
+			return c, covey.Errorf(covey.Invalid, "columns %s: %q is listed twice", strings.Join(names, ","), name)
 		}
-		*at = i
-		if at == &c.quota {
+		*index = i
+		if index == &c.quota {
 			c.unit = unit(name)
 		}
 	}
-	if c.given && (c.address < 0 || c.secret < 0) {
-		return c, covey.Errorf(covey.Invalid, "columns %s: want address and password among them, and - for those that do not count", strings.Join(names, ","))
+	if c.explicit && (c.address < 0 || c.secret < 0) {
+		return c, covey.Errorf(covey.Invalid, "columns %s: the list must include address and password; use - for columns to ignore", strings.Join(names, ","))
 	}
 	return c, nil
 }
 
-// A study is what the rows of a file have in common.
-type study struct {
-	head    []row // before the first row with an address
-	first   row   // with an address
-	rows    int   // with an address, without those of passwd-files
-	widths  [maxColumns + 1]int
-	columns [maxColumns]column
+// A fileStats holds the statistics used to detect a file's layout.
+type fileStats struct {
+	preamble []row // the rows before the first address
+	first    row   // the first row with an address
+	rows     int   // number of rows with an address, excluding passwd-file rows
+	widths   [maxColumns + 1]int
+	columns  [maxColumns]columnStats
 }
 
-// A column counts what it holds.
-type column struct{ filled, addresses, others, hashes, edged, names int }
+// A columnStats counts the kinds of values in one column.
+type columnStats struct{ filled, addresses, otherAddresses, hashes, padded, names int }
 
-// look reads the file once, before any account is made of it.
-func look(f *File) (*study, error) {
-	s := new(study)
+// analyze scans the whole file and collects statistics before any account is parsed.
+func analyze(f *File) (*fileStats, error) {
+	s := new(fileStats)
 	for r := range f.rows() {
-		if r.torn || f.swallowed(r) {
-			return nil, covey.Errorf(covey.Invalid, "line %d: %w", r.line, tornBy(r))
+		if r.fatal || f.swallowsAccounts(r) {
+			return nil, covey.Errorf(covey.Invalid, "line %d: %w", r.line, quoteError(r))
 		}
 		switch {
 		case r.err != nil || r.blank():
@@ -79,32 +79,32 @@ func look(f *File) (*study, error) {
 			if !r.passwd() {
 				s.count(r)
 			}
-		case s.first.line == 0 && len(s.head) < maxHead:
-			s.head = append(s.head, r)
+		case s.first.line == 0 && len(s.preamble) < maxPreambleRows:
+			s.preamble = append(s.preamble, r)
 		}
 	}
 	return s, nil
 }
 
-func tornBy(r row) error {
+func quoteError(r row) error {
 	if r.err != nil {
 		return r.err
 	}
-	return covey.Errorf(covey.Invalid, "a quote opens here and takes in the accounts of the lines below: close it, or take it away")
+	return covey.Errorf(covey.Invalid, "an unclosed quote on this line includes the accounts below it; close or remove the quote")
 }
 
-// swallowed reports whether a value goes over lines that look like accounts.
-func (f *File) swallowed(r row) bool {
+// swallowsAccounts reports whether a quoted value spans lines that look like accounts.
+func (f *File) swallowsAccounts(r row) bool {
 	for _, c := range r.cells {
 		_, below, more := strings.Cut(c.text, "\n")
-		if more && slices.ContainsFunc(strings.Split(below, "\n"), func(line string) bool { return len(beside(line)) > 0 }) {
+		if more && slices.ContainsFunc(strings.Split(below, "\n"), func(line string) bool { return len(candidateSeps(line)) > 0 }) {
 			return true
 		}
 	}
 	return false
 }
 
-func (s *study) count(r row) {
+func (s *fileStats) count(r row) {
 	s.rows++
 	s.widths[min(r.width(), maxColumns)]++
 	address := ""
@@ -112,38 +112,38 @@ func (s *study) count(r row) {
 		if !c.filled() {
 			continue
 		}
-		in := &s.columns[i]
-		in.filled++
+		col := &s.columns[i]
+		col.filled++
 		switch text := strings.TrimSpace(c.text); {
 		case isAddress(text):
-			in.addresses++
+			col.addresses++
 			if address == "" {
 				address = text
 			}
 			if !strings.EqualFold(text, address) {
-				in.others++
+				col.otherAddresses++
 			}
 		case isHash(text):
-			in.hashes++
+			col.hashes++
 		case isFullName(text):
-			in.names++
+			col.names++
 		}
-		if c.edged() {
-			in.edged++
+		if c.hasPadding() {
+			col.padded++
 		}
 	}
 }
 
-// isHash reports whether a value is a hash that passwords can be verified against.
+// isHash reports whether a value is a supported password hash.
 func isHash(s string) bool {
-	hash, ok := crypt(s)
+	hash, ok := cryptHash(s)
 	if !ok {
 		hash = s
 	}
 	return password.Check(hash) == nil
 }
 
-// isFullName reports whether a value reads like the name of a person: Ann Müller.
+// isFullName reports whether a value looks like a person's name, such as Ann Müller.
 func isFullName(s string) bool {
 	words := strings.Fields(s)
 	for _, w := range words {
@@ -155,46 +155,47 @@ func isFullName(s string) bool {
 	return len(words) > 1
 }
 
-// settle finds out the columns.
-func (f *File) settle(s *study) error {
+// detectLayout determines the columns and the first account line.
+func (f *File) detectLayout(s *fileStats) error {
 	f.start = 1
-	head, named := s.heading()
+	head, named := s.header()
 	if named {
 		f.start = head.line + 1
-	} else if strings.IndexByte(tableSeps, f.sep) >= 0 && !slices.ContainsFunc(s.head, f.mayMatter) {
-		f.start = s.first.line // what stands above is a title
+	} else if strings.IndexByte(tableSeps, f.sep) >= 0 && !slices.ContainsFunc(s.preamble, f.isSignificant) {
+		f.start = s.first.line // the preceding rows are a title
 	}
 	var err error
 	switch {
-	case f.columns.given || s.rows == 0:
+	case f.columns.explicit || s.rows == 0:
 	case named:
-		f.columns, err = s.byHeading(head)
+		f.columns, err = s.byHeader(head)
 	default:
 		f.columns, err = s.byContent(f)
 	}
 	if c := f.columns; err == nil && c.secret >= 0 && c.secret < maxColumns {
-		f.columns.padded = s.columns[c.secret].edged == s.columns[c.secret].filled
+		f.columns.padded = s.columns[c.secret].padded == s.columns[c.secret].filled
 	}
 	return err
 }
 
-// mayMatter reports whether a row above the accounts is more than a title: names of
-// columns or, where the operator gave these, an account whose address is mistyped.
-func (f *File) mayMatter(r row) bool {
-	if f.columns.given {
+// isSignificant reports whether a row before the first account may be more than a title. It may be
+// a header row or, if the operator specified the columns, an account with a mistyped address.
+func (f *File) isSignificant(r row) bool {
+	if f.columns.explicit {
 		return strings.Contains(r.at(f.columns.address).text, ".")
 	}
 	return r.width() > 1
 }
 
-// heading returns the row that names the columns, the last above the accounts.
-func (s *study) heading() (row, bool) {
-	for _, r := range slices.Backward(s.head) {
+// header returns the header row, which is the last row before the accounts that has a known column
+// name.
+func (s *fileStats) header() (row, bool) {
+	for _, r := range slices.Backward(s.preamble) {
 		if r.comment() && strings.IndexByte(tableSeps, r.sep) < 0 {
 			continue
 		}
 		for _, c := range r.cells {
-			if m := heading(c.text); m == aPassword || m == aHash || m == anAddress && !r.comment() {
+			if m := kindOf(c.text); m == kindPassword || m == kindHash || m == kindAddress && !r.comment() {
 				return r, true
 			}
 		}
@@ -202,43 +203,43 @@ func (s *study) heading() (row, bool) {
 	return row{}, false
 }
 
-// byHeading finds the columns by their names.
-func (s *study) byHeading(head row) (columns, error) {
+// byHeader identifies the columns by their names.
+func (s *fileStats) byHeader(head row) (columns, error) {
 	c := columns{secret: -1, quota: -1, width: len(head.cells)}
 	var names []string
 	for i, h := range head.cells[:min(len(head.cells), maxColumns)] {
 		names = append(names, fmt.Sprintf("%q", utf8Text(h.text)))
-		switch m := heading(h.text); {
-		case m == aQuota && c.quota < 0:
+		switch m := kindOf(h.text); {
+		case m == kindQuota && c.quota < 0:
 			c.quota, c.unit = i, unit(h.text)
-		case m != aPassword && m != aHash, s.columns[i].filled == 0 && s.rows > 0:
+		case m != kindPassword && m != kindHash, s.columns[i].filled == 0 && s.rows > 0:
 		case c.secret >= 0:
-			return c, covey.Errorf(covey.Invalid, "line %d: both %s and %s may be the password: %s", head.line, names[c.secret], names[i], s.advice())
+			return c, covey.Errorf(covey.Invalid, "line %d: either %s or %s could be the password column; %s", head.line, names[c.secret], names[i], s.advice())
 		default:
-			c.secret, c.hashes = i, m == aHash
+			c.secret, c.hashes = i, m == kindHash
 		}
 	}
 	switch {
 	case c.secret < 0 && len(names) == 1:
-		return c, covey.Errorf(covey.Invalid, "line %d: there is no column but %s: add one called password", head.line, names[0])
+		return c, covey.Errorf(covey.Invalid, "line %d: the only column is %s; add a column named password", head.line, names[0])
 	case c.secret < 0:
-		return c, covey.Errorf(covey.Invalid, "line %d: none of the columns %s is called password: %s", head.line, strings.Join(names, ", "), s.advice())
+		return c, covey.Errorf(covey.Invalid, "line %d: none of the columns %s is named password; %s", head.line, strings.Join(names, ", "), s.advice())
 	}
 	var err error
 	c.address, err = s.addressColumn(head)
 	return c, err
 }
 
-// addressColumn returns the column with the addresses; of several that which is
-// called so.
-func (s *study) addressColumn(head row) (int, error) {
+// addressColumn returns the column that contains the addresses. If there are several, it chooses
+// the one whose name indicates an address.
+func (s *fileStats) addressColumn(head row) (int, error) {
 	var all, named []int
-	for i, in := range s.columns {
-		if in.addresses*2 <= s.rows || len(all) > 0 && in.others == 0 { // the same once more
+	for i, col := range s.columns {
+		if col.addresses*2 <= s.rows || len(all) > 0 && col.otherAddresses == 0 { // also skip a copy of an earlier column
 			continue
 		}
 		all = append(all, i)
-		if heading(head.at(i).text) == anAddress {
+		if kindOf(head.at(i).text) == kindAddress {
 			named = append(named, i)
 		}
 	}
@@ -248,26 +249,26 @@ func (s *study) addressColumn(head row) (int, error) {
 	case len(named) == 1:
 		return named[0], nil
 	case len(all) == 0:
-		return 0, covey.Errorf(covey.Invalid, "line %d: no column has an address in most of its lines: %s", s.first.line, s.advice())
+		return 0, covey.Errorf(covey.Invalid, "line %d: no column consists mostly of addresses; %s", s.first.line, s.advice())
 	}
-	return 0, covey.Errorf(covey.Invalid, "line %d: columns %d and %d both hold addresses: %s", s.first.line, all[0]+1, all[1]+1, s.advice())
+	return 0, covey.Errorf(covey.Invalid, "line %d: columns %d and %d both contain addresses; %s", s.first.line, all[0]+1, all[1]+1, s.advice())
 }
 
-// byContent finds the columns of a file without headings: the only one with hashes
-// is that of the secrets, and of two the second.
-func (s *study) byContent(f *File) (columns, error) {
+// byContent identifies the columns of a file without a header. The secret is in the only column of
+// hashes or, in a two-column file, in the second column.
+func (s *fileStats) byContent(f *File) (columns, error) {
 	c := columns{secret: -1, quota: -1}
-	if f.start == 1 && strings.IndexByte(tableSeps, f.sep) >= 0 && len(s.head) > 0 && !s.head[0].comment() {
-		return c, covey.Errorf(covey.Invalid, "line %d has no address: if it names the columns, none is called password: %s", s.head[0].line, s.advice())
+	if f.start == 1 && strings.IndexByte(tableSeps, f.sep) >= 0 && len(s.preamble) > 0 && !s.preamble[0].comment() {
+		return c, covey.Errorf(covey.Invalid, "line %d has no address and is not a header row with a password column; %s", s.preamble[0].line, s.advice())
 	}
 	var err error
 	if c.address, err = s.addressColumn(row{}); err != nil {
 		return c, err
 	}
-	for i, in := range s.columns {
-		if in.hashes > 0 && in.hashes == in.filled && in.hashes*2 > s.rows {
+	for i, col := range s.columns {
+		if col.hashes > 0 && col.hashes == col.filled && col.hashes*2 > s.rows {
 			if c.secret >= 0 {
-				return c, covey.Errorf(covey.Invalid, "line %d: columns %d and %d both hold hashes: %s", s.first.line, c.secret+1, i+1, s.advice())
+				return c, covey.Errorf(covey.Invalid, "line %d: columns %d and %d both contain hashes; %s", s.first.line, c.secret+1, i+1, s.advice())
 			}
 			c.secret, c.hashes = i, true
 		}
@@ -276,10 +277,10 @@ func (s *study) byContent(f *File) (columns, error) {
 		return c, nil
 	}
 	if s.widths[1] == s.rows {
-		return c, covey.Errorf(covey.Invalid, "line %d: there are addresses alone: each needs a password or a hash behind it", s.first.line)
+		return c, covey.Errorf(covey.Invalid, "line %d: the file contains only addresses; each must be followed by a password or hash", s.first.line)
 	}
 	if second := s.columns[1]; c.address != 0 || s.widths[2]*2 <= s.rows || second.names*2 > second.filled {
-		return c, covey.Errorf(covey.Invalid, "line %d: what belongs to %s may be a password or something else: %s", s.first.line, s.first.addressText(), s.advice())
+		return c, covey.Errorf(covey.Invalid, "line %d: cannot tell which value is the password for %s; %s", s.first.line, s.first.addressText(), s.advice())
 	}
 	c.secret, c.width = 1, 2
 	return c, nil
@@ -294,12 +295,12 @@ func (r row) addressText() string {
 	return ""
 }
 
-// advice is what to do about columns that can be read in two ways, with as many
-// names as the file has columns.
-func (s *study) advice() string {
+// advice tells the operator how to resolve an ambiguous layout, with an example that has as many
+// columns as the file.
+func (s *fileStats) advice() string {
 	names := []string{"address", "password"}
 	for range min(s.first.width(), 8) - len(names) {
 		names = append(names, "-")
 	}
-	return "say which it is, such as --columns " + strings.Join(names, ",")
+	return "specify the columns, for example with --columns " + strings.Join(names, ",")
 }

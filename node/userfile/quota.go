@@ -6,8 +6,8 @@ import (
 	"github.com/covey-mail/covey/internal/bytesize"
 )
 
-// parseQuota returns the quota of a row. What can be meant in several ways counts as
-// not said, but where the operator named the column.
+// parseQuota returns the quota in a row. An ambiguous value is treated as unspecified, unless the
+// operator specified the column.
 func parseQuota(r row, c columns) (int64, error) {
 	if r.passwd() {
 		var extra []string
@@ -26,16 +26,16 @@ func parseQuota(r row, c columns) (int64, error) {
 		n, err = bytesize.Parse(text + c.unit)
 	}
 	switch {
-	case c.given:
+	case c.explicit:
 		return n, err
-	case err != nil, n != 0 && bare && c.unit == "": // of which unit?
+	case err != nil, n != 0 && bare && c.unit == "": // the unit is unknown
 		return NoQuota, nil
 	}
 	return n, nil
 }
 
-// dovecotQuota reads the extra fields of a passwd-file: userdb_quota_rule=*:storage=2G
-// or, since Dovecot 2.4, userdb_quota_storage_size=2G.
+// dovecotQuota parses the extra fields of a passwd-file: userdb_quota_rule=*:storage=2G or, since
+// Dovecot 2.4, userdb_quota_storage_size=2G.
 func dovecotQuota(extra string) int64 {
 	for field := range strings.FieldsSeq(extra) {
 		key, value, _ := strings.Cut(strings.TrimPrefix(field, "userdb_"), "=")
@@ -47,7 +47,7 @@ func dovecotQuota(extra string) int64 {
 				continue
 			}
 			if strings.Trim(size, "0123456789") == "" {
-				size += "K" // the rule's own unit
+				size += "K" // the default unit of storage=
 			}
 			if n, err := bytesize.Parse(size); err == nil {
 				return n

@@ -9,42 +9,42 @@ import (
 	"github.com/covey-mail/covey/directory/password"
 )
 
-// inClear is what marks a password that looks like something else.
-const inClear = "{PLAIN}"
+// plainPrefix marks a plaintext password, even one that looks like a hash.
+const plainPrefix = "{PLAIN}"
 
-// secretOf returns the secret of a row as the directory takes it.
+// secretOf returns the secret in a row, in the form that the directory accepts.
 func secretOf(r row, c columns) (string, error) {
 	s := r.at(c.secret)
 	switch {
 	case !s.filled() && !s.quoted:
 		return "", covey.Errorf(covey.Invalid, "no password")
 	case !utf8.ValidString(s.text) || strings.ContainsRune(s.text, utf8.RuneError):
-		return "", covey.Errorf(covey.Invalid, "the password is not in UTF-8: "+sayEncoding)
+		return "", covey.Errorf(covey.Invalid, "the password is not valid UTF-8; "+encodingAdvice)
 	case strings.Contains(s.text, "\n"):
-		return "", covey.Errorf(covey.Invalid, "the password goes over several lines")
+		return "", covey.Errorf(covey.Invalid, "the password spans multiple lines")
 	}
-	text, err := trimmed(r, c)
+	text, err := trimSecret(r, c)
 	if err != nil {
 		return "", err
 	}
-	if hash, ok := crypt(text); ok {
+	if hash, ok := cryptHash(text); ok {
 		return hash, checkHash(hash)
 	}
 	switch _, value, clear := password.Split(text); {
 	case !clear:
 		return text, checkHash(text)
 	case value != text:
-		return inClear + value, password.Acceptable(value)
+		return plainPrefix + value, password.Acceptable(value)
 	}
-	if err := c.doubt(r, text); err != nil {
+	if err := c.checkPlaintext(r, text); err != nil {
 		return "", err
 	}
-	return inClear + text, password.Acceptable(text)
+	return plainPrefix + text, password.Acceptable(text)
 }
 
-// trimmed returns the secret without the blanks that the layout of the file has
-// around values. Where they may as well belong to the password, that is an error.
-func trimmed(r row, c columns) (string, error) {
+// trimSecret returns the secret without the spaces that the file uses as padding. It returns an
+// error if the spaces could be part of the password.
+func trimSecret(r row, c columns) (string, error) {
 	s := r.at(c.secret)
 	text := strings.Trim(s.text, " \t")
 	switch {
@@ -52,22 +52,22 @@ func trimmed(r row, c columns) (string, error) {
 		return s.text, nil
 	case c.padded, isHash(text):
 		return text, nil
-	case strings.HasPrefix(text, inClear):
+	case strings.HasPrefix(text, plainPrefix):
 		return strings.TrimLeft(s.text, " \t"), nil
 	}
 	for i, other := range r.cells {
-		if i != c.secret && other.edged() {
+		if i != c.secret && other.hasPadding() {
 			return text, nil
 		}
 	}
-	return "", covey.Errorf(covey.Invalid, "the password has a blank before or behind it: take it away or, if it belongs to the password, write %s before it", inClear)
+	return "", covey.Errorf(covey.Invalid, "the password has leading or trailing spaces; remove them or, if they are part of the password, prefix it with %s", plainPrefix)
 }
 
-// crypt returns the hash that a value is which starts as crypt(3) writes them, with
-// its scheme.
-func crypt(s string) (hash string, ok bool) {
-	const shortest = 20 // a password may have two dollars too
-	if len(s) < shortest || s[0] != '$' {
+// cryptHash reports whether s looks like a crypt(3) hash and, if so, returns it with a scheme
+// prefix.
+func cryptHash(s string) (hash string, ok bool) {
+	const minLength = 20 // a short password may also contain two dollar signs
+	if len(s) < minLength || s[0] != '$' {
 		return "", false
 	}
 	kind, _, closed := strings.Cut(s[1:], "$")
@@ -87,28 +87,29 @@ func crypt(s string) (hash string, ok bool) {
 
 func checkHash(hash string) error {
 	if err := password.Check(hash); err != nil {
-		return covey.Errorf(covey.Invalid, "%w; if it is a password in clear, write %s before it", err, inClear)
+		return covey.Errorf(covey.Invalid, "%w; if it is a plaintext password, prefix it with %s", err, plainPrefix)
 	}
 	return nil
 }
 
-// doubt returns why a value that looks like a password in clear may be none.
-func (c columns) doubt(r row, text string) error {
+// checkPlaintext returns an error if a value that looks like a plaintext password may be something
+// else.
+func (c columns) checkPlaintext(r row, text string) error {
 	const desAlphabet = "./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 	reason := ""
 	switch {
 	case r.passwd() && (text == "x" || text == "*" || strings.HasPrefix(text, "!")):
-		reason = "the password is locked, or in another file"
+		reason = "the password is locked or stored in another file"
 	case r.passwd() && len(text) == 13 && strings.Trim(text, desAlphabet) == "":
-		reason = "this may be an old DES hash, which cannot be used"
+		reason = "this may be an old DES hash, which is not supported"
 	case c.hashes:
-		reason = "this is not a hash as the column has them"
+		reason = "the column contains hashes, but this value is not one"
 	case strings.Contains(text, "E+") && strings.Trim(text, "0123456789.,E+") == "":
-		reason = "the spreadsheet has rounded a number: make the column text, and type it again"
+		reason = "the spreadsheet converted this value to a rounded number; format the column as text and re-enter it"
 	case strings.HasPrefix(text, `="`):
-		reason = "this is a formula of a spreadsheet: save its value"
+		reason = "this is a spreadsheet formula; export its value instead"
 	default:
 		return nil
 	}
-	return covey.Errorf(covey.Invalid, "%s; if it is a password in clear, write %s before it", reason, inClear)
+	return covey.Errorf(covey.Invalid, "%s; if it is a plaintext password, prefix it with %s", reason, plainPrefix)
 }

@@ -8,17 +8,17 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-// Bounds of one request. A password in clear costs the node some 20 ms, so that few
-// of them go at a time: whoever waits sees how far it is.
+// Limits on one request. Hashing a plaintext password takes the node about 20 ms, so only a few are
+// sent at a time to keep progress reports frequent.
 const (
-	maxLines  = 1000
-	maxCost   = 1000
-	clearCost = 20
+	maxLines      = 1000
+	maxCost       = 1000
+	plaintextCost = 20
 )
 
-// Send makes the accounts of the file on a node. An account that exists gets the
-// password of the file. progress is called after each request, by the same goroutine.
-// On an error the result says how far it came; sending again goes on from there.
+// Send creates the file's accounts on a node, and updates the passwords of existing ones. It calls
+// progress after each request, from the calling goroutine. On error, the result shows how far the
+// import got. Call Send again to resume.
 func (f *File) Send(ctx context.Context, c *admin.Client, progress func(admin.ImportResult)) (admin.ImportResult, error) {
 	s := sender{client: c, total: admin.ImportResult{Errors: []string{}}}
 	for a, err := range f.All() {
@@ -38,13 +38,13 @@ func (f *File) Send(ctx context.Context, c *admin.Client, progress func(admin.Im
 	return s.total, s.send(ctx)
 }
 
-// A sender gathers accounts for one request. Lines of the file without an account
-// are empty ones there, so that the node's errors have the right numbers.
+// A sender batches accounts into requests. Lines without an account are sent as empty lines, so
+// that the node's errors have the right line numbers.
 type sender struct {
 	client *admin.Client
 	next   admin.ImportRequest
 	cost   int
-	quotas bool // any account has one
+	quotas bool // some account in the batch has a quota
 	total  admin.ImportResult
 }
 
@@ -63,8 +63,8 @@ func (s *sender) add(a Account) {
 	s.next.Quotas = append(s.next.Quotas, a.Quota)
 	s.quotas = s.quotas || a.Quota != NoQuota
 	s.cost++
-	if strings.HasPrefix(a.Secret, inClear) {
-		s.cost += clearCost
+	if strings.HasPrefix(a.Secret, plainPrefix) {
+		s.cost += plaintextCost
 	}
 }
 
@@ -73,7 +73,7 @@ func (s *sender) send(ctx context.Context) error {
 		return nil
 	}
 	if !s.quotas {
-		s.next.Quotas = nil // which a node of an older version does not know
+		s.next.Quotas = nil // older nodes do not support this field
 	}
 	res, err := admin.Call[admin.ImportResult](ctx, s.client, admin.UserImport, s.next)
 	if err != nil {

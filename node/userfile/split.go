@@ -12,34 +12,33 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Separators of tables. Those of plain lines are a blank, a tab and a colon, and may
-// change from line to line.
+// tableSeps lists the separators of CSV-style tables. Plain lines use a space, tab or colon, which
+// may differ from line to line.
 const tableSeps = ";,\t|"
 
-// A cell is a value as it stands in the file. Blanks around one in quotes belong to
-// it.
+// A cell is one value as it appears in the file. Spaces inside quotes are part of the value.
 type cell struct {
 	text   string
 	quoted bool
 }
 
-// edged reports whether there are blanks around the value that may belong to it or
-// not.
-func (c cell) edged() bool { return !c.quoted && c.text != strings.Trim(c.text, " \t") }
+// hasPadding reports whether an unquoted value has leading or trailing spaces, which may or may not
+// be part of it.
+func (c cell) hasPadding() bool { return !c.quoted && c.text != strings.Trim(c.text, " \t") }
 
-// filled reports whether there is anything to see.
+// filled reports whether the cell contains anything other than white space.
 func (c cell) filled() bool { return strings.TrimSpace(c.text) != "" }
 
-// A row is one line of a file, or several that quotes hold together.
+// A row is one line of a file, or several lines if a quoted value spans them.
 type row struct {
 	line  int
 	sep   byte
 	cells []cell
-	err   error // why it cannot be taken apart
-	torn  bool  // nor can what comes after it
+	err   error // why the row cannot be parsed
+	fatal bool  // the rest of the file cannot be parsed either
 }
 
-// at returns a cell, an empty one where the row ends before.
+// at returns cell i, or an empty cell if the row is shorter.
 func (r row) at(i int) cell {
 	if i < 0 || i >= len(r.cells) {
 		return cell{}
@@ -47,7 +46,7 @@ func (r row) at(i int) cell {
 	return r.cells[i]
 }
 
-// width is the number of cells up to the last that is filled.
+// width returns the number of cells, not counting trailing empty ones.
 func (r row) width() int {
 	for i := len(r.cells); i > 0; i-- {
 		if r.cells[i-1].filled() {
@@ -73,27 +72,28 @@ func (r row) hasAddress() bool {
 	return false
 }
 
-// passwd reports whether the row is of a passwd-file: behind the password stand
-// numbers of user and group, or nothing.
+// passwd reports whether the row is in passwd-file format, where the password is followed by a UID
+// and GID that are numeric or empty.
 func (r row) passwd() bool {
 	number := func(i int) bool { return strings.Trim(r.cells[i].text, "0123456789") == "" }
 	return r.sep == ':' && len(r.cells) >= 4 && number(2) && number(3)
 }
 
-// parseAddress takes an address without what is pasted along with one.
+// parseAddress parses an address, ignoring surrounding spaces and invisible characters from copy
+// and paste.
 func parseAddress(s string) (covey.Address, error) {
 	s = strings.TrimFunc(s, func(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) })
 	switch {
 	case s == "":
-		return covey.Address{}, covey.Errorf(covey.Invalid, "no address where one is expected: want a whole one, such as alice@example.org")
+		return covey.Address{}, covey.Errorf(covey.Invalid, "missing address; expected a full address such as alice@example.org")
 	case !utf8.ValidString(s) || strings.ContainsRune(s, utf8.RuneError):
-		return covey.Address{}, covey.Errorf(covey.Invalid, "the address is not in UTF-8: "+sayEncoding)
+		return covey.Address{}, covey.Errorf(covey.Invalid, "the address is not valid UTF-8; "+encodingAdvice)
 	}
 	return covey.ParseAddress(s)
 }
 
-// sayEncoding is what to do about text of a code page that is not known.
-const sayEncoding = "say which encoding the file has, such as --encoding windows-1252"
+// encodingAdvice tells the operator what to do about text in an unknown encoding.
+const encodingAdvice = "specify the file's encoding, for example with --encoding windows-1252"
 
 func isAddress(s string) bool {
 	if !strings.Contains(s, "@") {
@@ -103,8 +103,8 @@ func isAddress(s string) bool {
 	return err == nil && !strings.ContainsFunc(a.Local+a.Domain, func(r rune) bool { return r > unicode.MaxASCII && unicode.IsSpace(r) })
 }
 
-// separator finds what stands between the values: what stands beside the addresses.
-func separator(lines []string) (byte, error) {
+// detectSeparator returns the field separator, based on the characters next to the addresses.
+func detectSeparator(lines []string) (byte, error) {
 	const sample = 1000 // lines with an address
 	votes, first := make(map[byte]int), make(map[byte]int)
 	for i, n := 0, 0; i < len(lines) && n < sample; i++ {
@@ -112,7 +112,7 @@ func separator(lines []string) (byte, error) {
 			continue
 		}
 		n++
-		for _, sep := range beside(lines[i]) {
+		for _, sep := range candidateSeps(lines[i]) {
 			if votes[sep]++; votes[sep] == 1 {
 				first[sep] = i + 1
 			}
@@ -120,7 +120,7 @@ func separator(lines []string) (byte, error) {
 	}
 	best := byte(' ')
 	if len(votes) == 0 {
-		return betweenNames(lines), nil
+		return headerSeparator(lines), nil
 	}
 	for _, sep := range []byte(tableSeps + ":") {
 		if votes[sep] > votes[best] {
@@ -129,18 +129,18 @@ func separator(lines []string) (byte, error) {
 	}
 	for _, sep := range []byte(";,|") {
 		if sep != best && strings.IndexByte(tableSeps, best) >= 0 && votes[sep] == votes[best] {
-			return 0, covey.Errorf(covey.Invalid, "line %d: the values may be separated by %q or by %q: write the file with one of them", first[sep], best, sep)
+			return 0, covey.Errorf(covey.Invalid, "line %d: the separator could be %q or %q; use only one of them", first[sep], best, sep)
 		}
 	}
 	return best, nil
 }
 
-// betweenNames returns what separates the names of columns in a file without accounts.
-func betweenNames(lines []string) byte {
+// headerSeparator returns the separator of the header row in a file without accounts.
+func headerSeparator(lines []string) byte {
 	for _, sep := range []byte(tableSeps) {
-		for _, line := range lines[:min(len(lines), maxHead)] {
+		for _, line := range lines[:min(len(lines), maxPreambleRows)] {
 			for name := range strings.SplitSeq(line, string(sep)) {
-				if name != line && heading(name) == aPassword {
+				if name != line && kindOf(name) == kindPassword {
 					return sep
 				}
 			}
@@ -149,8 +149,8 @@ func betweenNames(lines []string) byte {
 	return ' '
 }
 
-// beside returns the separators that leave an address when a line is split at them.
-func beside(line string) (seps []byte) {
+// candidateSeps returns the separators that yield a valid address when line is split on them.
+func candidateSeps(line string) (seps []byte) {
 	for _, sep := range []byte(tableSeps) {
 		if strings.IndexByte(line, sep) < 0 {
 			continue
@@ -168,8 +168,8 @@ func beside(line string) (seps []byte) {
 	return seps
 }
 
-// addressEnd returns where the address ends that a plain line starts with, -1 if
-// nothing follows it. A quoted local part may hold separators.
+// addressEnd returns the end of the address at the start of a plain line, or -1 if nothing follows
+// it. A quoted local part may contain separators.
 func addressEnd(line string) int {
 	from := 0
 	if strings.HasPrefix(line, `"`) {
@@ -182,7 +182,7 @@ func addressEnd(line string) int {
 	return from + end
 }
 
-// rows returns the rows of the file in their order.
+// rows iterates over the rows of the file.
 func (f *File) rows() iter.Seq[row] {
 	if strings.IndexByte(tableSeps, f.sep) >= 0 {
 		return f.tableRows
@@ -196,31 +196,31 @@ func (f *File) rows() iter.Seq[row] {
 	}
 }
 
-// plainRow splits a line at the separator behind its address. Where the operator
-// named the columns, the last of them has the rest of the line.
+// plainRow splits a line on the separator that follows its address. If the operator specified the
+// columns, the last one gets the rest of the line.
 func (f *File) plainRow(n int, line string) row {
 	r := row{line: n, sep: f.sep}
-	most := -1
-	if f.columns.given {
-		most = f.columns.width
+	remaining := -1
+	if f.columns.explicit {
+		remaining = f.columns.width
 	}
 	line = strings.TrimLeft(line, " ")
 	end := strings.IndexByte(line, r.sep)
 	if after := addressEnd(line); after >= 0 && isAddress(line[:after]) {
 		end, r.sep = after, line[after]
 	}
-	for ; end >= 0 && most != 1; end = strings.IndexByte(line, r.sep) {
+	for ; end >= 0 && remaining != 1; end = strings.IndexByte(line, r.sep) {
 		r.cells = append(r.cells, cell{text: line[:end]})
 		if line = line[end+1:]; r.sep == ' ' {
 			line = strings.TrimLeft(line, " ")
 		}
-		most--
+		remaining--
 	}
 	r.cells = append(r.cells, cell{text: line})
 	return r
 }
 
-// tableRows reads the file as a table.
+// tableRows parses the file as CSV.
 func (f *File) tableRows(yield func(row) bool) {
 	table := csv.NewReader(strings.NewReader(strings.Join(f.lines, "\n")))
 	table.Comma, table.FieldsPerRecord = rune(f.sep), -1
@@ -230,21 +230,21 @@ func (f *File) tableRows(yield func(row) bool) {
 			return
 		}
 		r := row{sep: f.sep}
-		var at *csv.ParseError
+		var parseErr *csv.ParseError
 		switch {
 		case err == nil:
 			r.line, _ = table.FieldPos(0)
 			r.cells = f.cells(table, values)
-		case !errors.As(err, &at):
+		case !errors.As(err, &parseErr):
 			r.err = err
-		case at.StartLine != at.Line:
-			r.line, r.torn = at.StartLine, true
-			r.err = covey.Errorf(covey.Invalid, "a quote opens here that is not closed as it should be up to line %d: double the quotes inside of values, or take this one away", at.Line)
+		case parseErr.StartLine != parseErr.Line:
+			r.line, r.fatal = parseErr.StartLine, true
+			r.err = covey.Errorf(covey.Invalid, "a quote on this line is not properly closed by line %d; double any quotes inside values, or remove this one", parseErr.Line)
 		default:
-			r.line = at.Line
-			r.cells, r.err = f.bareQuotes(at.Line)
+			r.line = parseErr.Line
+			r.cells, r.err = f.bareQuotes(parseErr.Line)
 		}
-		if len(r.cells) == 1 && !r.cells[0].quoted { // a plain line between others
+		if len(r.cells) == 1 && !r.cells[0].quoted { // a plain line within a table
 			r = f.plainRow(r.line, f.lines[r.line-1])
 		}
 		if !yield(r) {
@@ -253,7 +253,7 @@ func (f *File) tableRows(yield func(row) bool) {
 	}
 }
 
-// cells tells which values were in quotes.
+// cells converts values to cells, noting which were quoted.
 func (f *File) cells(table *csv.Reader, values []string) []cell {
 	cells := make([]cell, len(values))
 	for i, text := range values {
@@ -264,8 +264,8 @@ func (f *File) cells(table *csv.Reader, values []string) []cell {
 	return cells
 }
 
-// bareQuotes reads a line with quotes inside of values that are in none: they belong
-// to the value. Those around a value are of the table, with blanks beside them too.
+// bareQuotes parses a line that has quotes inside unquoted values, treating them as part of the
+// value. Quotes around a whole value are removed, even if there are spaces outside them.
 func (f *File) bareQuotes(n int) ([]cell, error) {
 	var cells []cell
 	for text := range strings.SplitSeq(f.lines[n-1], string(f.sep)) {
@@ -277,7 +277,7 @@ func (f *File) bareQuotes(n int) ([]cell, error) {
 		case closed && !strings.Contains(inner, `"`):
 			cells = append(cells, cell{inner, true})
 		default:
-			return nil, covey.Errorf(covey.Invalid, "the quotes do not match: double those inside of a value that is in quotes")
+			return nil, covey.Errorf(covey.Invalid, "mismatched quotes; double any quotes inside a quoted value")
 		}
 	}
 	return cells, nil

@@ -1,12 +1,11 @@
-// Package userfile reads lists of accounts as other servers and spreadsheets leave
-// them: passwd-files, tables with commas, semicolons or tabs, with headings or
-// without, and plain lines of an address and a password.
+// Package userfile parses account lists exported from other mail servers and from spreadsheets. It
+// supports passwd-files, tables separated by commas, semicolons or tabs with or without a header
+// row, and plain lines with an address and a password.
 //
-// It never takes for a password what the file does not say is one. Where the columns
-// of a file can be read in two ways, the whole file is refused with the line and the
-// cause; a line that is wrong by itself is refused by itself.
+// It never guesses that a value is a password. If the columns are ambiguous, it rejects the whole
+// file and reports the line and the reason. An invalid line is rejected individually.
 //
-// A file has at most MaxFile octets, and maxColumns columns that count.
+// A file may be at most MaxFile bytes, and only its first maxColumns columns are examined.
 package userfile
 
 import (
@@ -17,72 +16,73 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// MaxFile bounds a file in octets.
+// MaxFile is the maximum size of a file, in bytes.
 const MaxFile = 256 << 20
 
-// Options say what a file does not say of itself.
+// Options specifies properties of a file that cannot always be detected.
 type Options struct {
-	// Columns names the columns in their order: address, password, quota, and
-	// anything else for those that do not count. Empty: they are found out.
+	// Columns lists the columns in order: address, password, quota, or any other name for a column
+	// to ignore. If empty, the columns are detected.
 	Columns []string
-	// Encoding is the name of the file's encoding, such as windows-1252. Empty:
-	// UTF-8, or what the file's first octets tell.
+	// Encoding is the name of the file's encoding, such as windows-1252. If empty, the encoding is
+	// detected from the first bytes and defaults to UTF-8.
 	Encoding string
 }
 
-// An Account is one that a file describes.
+// An Account is an account listed in a file.
 type Account struct {
 	Line    int
 	Address string
-	Secret  string // a hash with its {SCHEME}, or {PLAIN} and the password
-	Quota   int64  // bytes, 0 for none; NoQuota: the file does not say
+	Secret  string // a hash with its {SCHEME}, or {PLAIN} followed by the password
+	Quota   int64  // in bytes; 0 for unlimited, or NoQuota
 }
 
-// NoQuota is the quota of an account of which the file says none.
+// NoQuota indicates that the file does not specify an account's quota.
 const NoQuota = -1
 
-// A File is a list whose columns are known.
+// A File is an account list whose layout has been determined.
 type File struct {
 	lines   []string
 	sep     byte
 	columns columns
-	start   int // the first line that may be an account
-	// Accounts is the number of lines that look like one.
+	start   int // the first line that may contain an account
+	// Accounts is the number of lines that look like accounts.
 	Accounts int
 }
 
-// Read reads a list. An error says why none of it can be taken.
+// Read reads an account list and determines its layout. An error means that the whole file is
+// unusable.
 func Read(r io.Reader, o Options) (*File, error) {
 	b, err := io.ReadAll(io.LimitReader(r, MaxFile+1))
 	if err != nil {
 		return nil, err
 	}
 	if len(b) > MaxFile {
-		return nil, covey.Errorf(covey.TooBig, "the file has more than %d MiB: import it in parts", MaxFile>>20)
+		return nil, covey.Errorf(covey.TooBig, "the file is larger than %d MiB; split it and import the parts separately", MaxFile>>20)
 	}
 	text, err := decode(b, o.Encoding)
 	if err != nil {
 		return nil, err
 	}
 	f := &File{lines: strings.Split(text, "\n")}
-	if f.sep, err = separator(f.lines); err != nil {
+	if f.sep, err = detectSeparator(f.lines); err != nil {
 		return nil, err
 	}
-	given, err := parseColumns(o.Columns)
+	explicit, err := parseColumns(o.Columns)
 	if err != nil {
 		return nil, err
 	}
-	f.columns = given
-	s, err := look(f)
+	f.columns = explicit
+	s, err := analyze(f)
 	if err != nil {
 		return nil, err
 	}
 	f.Accounts = s.rows
-	return f, f.settle(s)
+	return f, f.detectLayout(s)
 }
 
-// All returns the accounts in the order of the file. Of a line that cannot be taken
-// it returns the number and the reason.
+// All iterates over the accounts in file order. For an invalid line, it yields an Account with the
+// line number, and the error.
 func (f *File) All() iter.Seq2[Account, error] {
 	return func(yield func(Account, error) bool) {
 		seen := make(map[string]Account)
@@ -91,8 +91,8 @@ func (f *File) All() iter.Seq2[Account, error] {
 				continue
 			}
 			a, err := f.account(r)
-			if before, twice := seen[a.Address]; err == nil && twice && before.Secret != a.Secret {
-				err = covey.Errorf(covey.Conflict, "%s is on line %d already, with another password", a.Address, before.Line)
+			if before, duplicate := seen[a.Address]; err == nil && duplicate && before.Secret != a.Secret {
+				err = covey.Errorf(covey.Conflict, "%s already appears on line %d with a different password", a.Address, before.Line)
 			}
 			a.Line = r.line
 			if err == nil {
@@ -105,7 +105,7 @@ func (f *File) All() iter.Seq2[Account, error] {
 	}
 }
 
-// account takes a row apart.
+// account parses a row.
 func (f *File) account(r row) (Account, error) {
 	c := f.columns
 	if r.err != nil {
@@ -115,7 +115,7 @@ func (f *File) account(r row) (Account, error) {
 		c = passwdColumns()
 	}
 	if c.width > 0 && r.width() > c.width {
-		return Account{}, covey.Errorf(covey.Invalid, "%d values where %d are expected: a value that holds the separator goes in quotes, or behind a tab", r.width(), c.width)
+		return Account{}, covey.Errorf(covey.Invalid, "found %d values, expected %d; quote any value that contains the separator, or separate values with tabs", r.width(), c.width)
 	}
 	addr, err := parseAddress(r.at(c.address).text)
 	if err != nil {

@@ -116,24 +116,24 @@ func TestEncodings(t *testing.T) {
 // Files that can be read in two ways are refused before there is any account.
 func TestTwoWays(t *testing.T) {
 	for name, tt := range map[string]struct{ text, say string }{
-		"more than a password": {"ida@example.org\tmond\tIda\nkai@example.org\tsee\tKai", "line 1: what belongs to ida@example.org"},
+		"more than a password": {"ida@example.org\tmond\tIda\nkai@example.org\tsee\tKai", "line 1: cannot tell which value is the password for ida@example.org"},
 		"words":                {"ida@example.org mond Ida", "--columns address,password,-"},
 		"names of people":      {"ida@example.org,Ida Öl\nkai@example.org,Kai Berg", "line 1: "},
 		"names first":          {"Ida,ida@example.org\nKai,kai@example.org", "line 1: "},
-		"two addresses":        {"ida@example.org,ida@home.example", "columns 1 and 2 both hold addresses"},
-		"which address":        {"login,email,password\nida@example.org,ida@home.example,x", "columns 1 and 2 both hold addresses"},
-		"which password":       {"email,password,pwd\nida@example.org,a,b", `both "password" and "pwd"`},
+		"two addresses":        {"ida@example.org,ida@home.example", "columns 1 and 2 both contain addresses"},
+		"which address":        {"login,email,password\nida@example.org,ida@home.example,x", "columns 1 and 2 both contain addresses"},
+		"which password":       {"email,password,pwd\nida@example.org,a,b", `either "password" or "pwd"`},
 		"no password":          {"\nE-Mail;Abteilung\nida@example.org;Verkauf", `line 2: none of the columns "E-Mail", "Abteilung"`},
 		"strange headings":     {"Wer;Was\nida@example.org;Verkauf", "line 1 has no address"},
-		"addresses alone":      {"ida@example.org\nkai@example.org\n", "addresses alone"},
-		"one address":          {"ida@example.org", "addresses alone"},
-		"column of addresses":  {"E-Mail\nida@example.org", `no column but "E-Mail"`},
-		"new workbook":         {"PK\x03\x04\x14\x00\x06\x00ida@example.org mond\n", "save the table as CSV"},
-		"old workbook":         {"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1\x00\x00", "save the table as CSV"},
-		"compressed":           {"\x1f\x8b\x08\x00", "unpack it first"},
-		"open quote":           {"email,password\nida@example.org,\"mond\nkai@example.org,see\n", "line 2: a quote opens"},
-		"quote over others":    {"email,password,note\nida@example.org,mond,\"x\nkai@example.org,see,y\"\n", "line 2: a quote opens"},
-		"two separators":       {"ida@example.org;x,kai@example.org", "separated by"},
+		"addresses alone":      {"ida@example.org\nkai@example.org\n", "only addresses"},
+		"one address":          {"ida@example.org", "only addresses"},
+		"column of addresses":  {"E-Mail\nida@example.org", `the only column is "E-Mail"`},
+		"new workbook":         {"PK\x03\x04\x14\x00\x06\x00ida@example.org mond\n", "export it as CSV"},
+		"old workbook":         {"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1\x00\x00", "export it as CSV"},
+		"compressed":           {"\x1f\x8b\x08\x00", "decompress it first"},
+		"open quote":           {"email,password\nida@example.org,\"mond\nkai@example.org,see\n", "line 2: a quote on this line is not properly closed"},
+		"quote over others":    {"email,password,note\nida@example.org,mond,\"x\nkai@example.org,see,y\"\n", "line 2: an unclosed quote"},
+		"two separators":       {"ida@example.org;x,kai@example.org", "the separator could be"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := read(t, tt.text, Options{})
@@ -168,13 +168,13 @@ func TestColumns(t *testing.T) {
 }
 
 func TestNamesHaveOneMeaning(t *testing.T) {
-	seen := make(map[string]meaning)
+	seen := make(map[string]columnKind)
 	for i, names := range []string{addressNames, passwordNames, hashNames, quotaNames} {
 		for name := range strings.SplitSeq(names, ",") {
-			if was, twice := seen[plain(name)]; plain(name) == "" || twice && was != meaning(i+1) {
+			if was, twice := seen[normalizeName(name)]; normalizeName(name) == "" || twice && was != columnKind(i+1) {
 				t.Errorf("%q has no meaning, or two", name)
 			}
-			seen[plain(name)] = meaning(i + 1)
+			seen[normalizeName(name)] = columnKind(i + 1)
 		}
 	}
 }

@@ -20,7 +20,7 @@ func TestFullNodeLeadsNothing(t *testing.T) {
 		m.run(t.Context(), 2*time.Minute)
 		for _, room := range []placement.Room{placement.Scant, placement.Full} {
 			m.room[2] = room
-			m.run(t.Context(), every)
+			m.run(t.Context(), passInterval)
 			moved := m.transfers
 			if n := m.leads(); n[2] != 0 {
 				t.Errorf("room %d: the node leads %d groups after a pass", room, n[2])
@@ -51,7 +51,7 @@ func TestReliefLevels(t *testing.T) {
 				}
 			}
 			m.room[2] = placement.Scant
-			m.run(t.Context(), every)
+			m.run(t.Context(), passInterval)
 			if n := m.leads(); n[least] != 3 {
 				t.Errorf("node %d led nothing, and now leaders are %v", least, n)
 			}
@@ -103,7 +103,7 @@ func TestReliefIsPatient(t *testing.T) {
 		sum := 0
 		for range 10 * 60 {
 			r.pass(t.Context())
-			<-time.After(every)
+			<-time.After(passInterval)
 		}
 		for _, n := range s.asked {
 			sum += n

@@ -9,19 +9,19 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// A meaning is what a column holds.
-type meaning int
+// A columnKind is the type of data in a column.
+type columnKind int
 
 const (
-	other meaning = iota
-	anAddress
-	aPassword
-	aHash
-	aQuota
+	kindOther columnKind = iota
+	kindAddress
+	kindPassword
+	kindHash
+	kindQuota
 )
 
-// Names of columns in the languages of people who run mail servers. Only a whole
-// name counts: an old password or a hint is none.
+// Recognized column names in common languages. Only an exact match counts, so "old password" or
+// "password hint" is not a password column.
 const (
 	addressNames = `address, email, e-mail address, mail, mail address, mailbox, user, username, user name, login, login name, account, user principal name,
 		primary email, primary email address, adresse, e-mail-adresse, mailadresse, benutzer, benutzername, anmeldename, konto, postfach,
@@ -41,34 +41,34 @@ const (
 	quotaNames = `quota, mailbox quota, mailbox size limit, speicherplatz, kontingent`
 )
 
-// meanings has what the names mean, as plain writes them. It is not changed.
-var meanings = sync.OnceValue(func() map[string]meaning {
-	known := make(map[string]meaning)
-	for names, m := range map[string]meaning{addressNames: anAddress, passwordNames: aPassword, hashNames: aHash, quotaNames: aQuota} {
+// columnKinds returns a read-only map from normalized column names to their kinds.
+var columnKinds = sync.OnceValue(func() map[string]columnKind {
+	known := make(map[string]columnKind)
+	for names, m := range map[string]columnKind{addressNames: kindAddress, passwordNames: kindPassword, hashNames: kindHash, quotaNames: kindQuota} {
 		for name := range strings.SplitSeq(names, ",") {
-			known[plain(name)] = m
+			known[normalizeName(name)] = m
 		}
 	}
 	return known
 })
 
-// heading returns what a column of this name holds.
-func heading(name string) meaning {
-	const longest = 100
-	if len(name) > longest {
-		return other
+// kindOf returns the kind of column that a name indicates.
+func kindOf(name string) columnKind {
+	const maxLength = 100
+	if len(name) > maxLength {
+		return kindOther
 	}
 	name = utf8Text(name)
-	if m := meanings()[plain(name)]; m != other {
+	if m := columnKinds()[normalizeName(name)]; m != kindOther {
 		return m
 	}
-	if bare := strings.TrimSuffix(strings.TrimRight(name, " )]"), unit(name)); meanings()[plain(bare)] == aQuota {
-		return aQuota
+	if bare := strings.TrimSuffix(strings.TrimRight(name, " )]"), unit(name)); columnKinds()[normalizeName(bare)] == kindQuota {
+		return kindQuota
 	}
-	return other
+	return kindOther
 }
 
-// unit returns the unit of bytes at the end of a heading, as in Quota (MB).
+// unit returns the size unit at the end of a column name, as in "Quota (MB)".
 func unit(name string) string {
 	words := strings.FieldsFunc(name, func(r rune) bool { return strings.ContainsRune(" ()[]_", r) })
 	if len(words) < 2 {
@@ -81,17 +81,17 @@ func unit(name string) string {
 	return ""
 }
 
-// utf8Text returns a heading as text.
+// utf8Text converts a column name to UTF-8.
 func utf8Text(s string) string {
 	if !utf8.ValidString(s) {
-		return western(s)
+		return fromWindows1252(s)
 	}
 	return s
 }
 
-// plain leaves of a name its letters, small and without accents. That a value is
-// required, as forms for uploads say, is no part of it.
-func plain(name string) string {
+// normalizeName reduces a column name to its lower-case, unaccented letters. It also removes the
+// "required" markers found in upload templates.
+func normalizeName(name string) string {
 	name = strings.ToLower(name)
 	for _, mark := range []string{"[required]", "(required)"} {
 		name = strings.ReplaceAll(name, mark, "")

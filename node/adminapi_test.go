@@ -79,7 +79,7 @@ func TestAdminOperations(t *testing.T) {
 	}, call[[]admin.Domain](t, n, admin.DomainList, admin.Empty{}))
 
 	s := call[admin.Status](t, n, admin.NodeStatus, admin.Empty{})
-	if !s.Ready || s.Node != n.folder.ID.String() || s.Accounts != 3 || s.Domains != 2 || len(s.Shards) != 3 || s.Shards[0].Leader != s.Node {
+	if !s.Ready || s.Node != n.dataDir.ID.String() || s.Accounts != 3 || s.Domains != 2 || len(s.Shards) != 3 || s.Shards[0].Leader != s.Node {
 		t.Errorf("status: %+v", s)
 	}
 	if c := call[admin.CheckResult](t, n, admin.NodeCheck, admin.Empty{}); len(c.Problems) > 0 || c.Shards != 2 {

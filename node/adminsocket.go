@@ -17,10 +17,10 @@ import (
 func (n *Node) startAdmin(context.Context) error {
 	e := &n.engine
 	n.control = control.New(control.Config{
-		Folder: n.folder, Links: n.links, Member: n.member, Host: e.host, Replicas: e.replicas, Log: e.log, Directory: e.directory, Table: n.table,
+		Folder: n.dataDir, Links: n.links, Member: n.member, Host: e.host, Replicas: e.replicas, Log: e.log, Directory: e.directory, Table: n.table,
 		Shards: e.shards, Mailboxes: e.mailboxes, Queue: n.queue, Record: n.mailLog, Logon: n.logon, History: n.history, Reopen: n.outbound.Reopen,
 		ReleaseStalled: n.outbound.ReleaseStalled,
-		Keys:           n.keys, Accounts: n.accounts, Sources: n.sources, Resolver: n.newResolver, Smarthost: n.cfg.Outbound.Smarthost,
+		Keys:           n.keys, Accounts: n.accounts, Sources: n.sourceAddrs, Resolver: n.newResolver, Smarthost: n.cfg.Outbound.Smarthost,
 		Version: n.cfg.Version, Hostname: n.cfg.Node.Hostname, Started: n.started, Load: n.load,
 		Full: n.disk.fullSince, Listening: n.listening, Ready: n.readyErr, Check: n.check, Logger: n.cfg.Logger,
 	})
@@ -28,11 +28,11 @@ func (n *Node) startAdmin(context.Context) error {
 	n.background.Go(func() { n.control.WatchClocks(n.work) })
 	n.loadNames()
 	n.background.Go(func() { n.runNames(n.work) })
-	l, err := listenPrivate(n.folder.Dir, admin.SocketName)
+	l, err := listenPrivate(n.dataDir.Dir, admin.SocketName)
 	if err != nil {
 		return fmt.Errorf("open admin socket: %w", err)
 	}
-	n.fronts.admin = serveHTTP(l, n.control.Handler(), n.log)
+	n.servers.admin = serveHTTP(l, n.control.Handler(), n.log)
 	return nil
 }
 

@@ -101,7 +101,7 @@ func (c *checker) connected(name string, st interface{ Applied() uint64 }, log *
 func (n *Node) check(ctx context.Context) admin.CheckResult {
 	c := checker{ctx: ctx, repair: n.engine.scrubber.Suspect}
 	c.problems("directory", n.engine.state.Check(ctx))
-	for id := covey.ShardID(1); id <= covey.ShardID(n.folder.Self.Shards); id++ {
+	for id := covey.ShardID(1); id <= covey.ShardID(n.dataDir.Self.Shards); id++ {
 		if st, ok := n.engine.replicas.Get(id); ok {
 			c.shard(id, st, n.engine.log)
 		}

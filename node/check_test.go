@@ -17,7 +17,7 @@ import (
 // flip changes a byte of the log wherever the text is.
 func flip(t *testing.T, n *Node, text string) {
 	t.Helper()
-	files, err := filepath.Glob(n.folder.Path("log", "*.log"))
+	files, err := filepath.Glob(n.dataDir.Path("log", "*.log"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +89,7 @@ func TestCheck(t *testing.T) {
 	flip(t, n, "cody of one") // back: 'b'^1 is 'c'
 	clean("at rest, mended", offline())
 
-	for name, where := range map[string]string{n.folder.Path("directory.db"): "directory: ", n.folder.ShardPath(2): "shard 2: "} {
+	for name, where := range map[string]string{n.dataDir.Path("directory.db"): "directory: ", n.dataDir.ShardPath(2): "shard 2: "} {
 		saved, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
@@ -114,7 +114,7 @@ func TestCheckMissesADatabase(t *testing.T) {
 	if err := n.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	path := n.folder.ShardPath(shard)
+	path := n.dataDir.ShardPath(shard)
 	for _, suffix := range []string{"", "-wal"} {
 		if err := os.Remove(path + suffix); err != nil && !errors.Is(err, os.ErrNotExist) {
 			t.Fatal(err)
@@ -156,7 +156,7 @@ func TestCheckMissesRecords(t *testing.T) {
 	if err := n.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	files, err := filepath.Glob(n.folder.Path("log", "*.log"))
+	files, err := filepath.Glob(n.dataDir.Path("log", "*.log"))
 	if err != nil || len(files) == 0 {
 		t.Fatalf("log %v, error %v", files, err)
 	}

@@ -40,7 +40,7 @@ func TestJoinIsEntered(t *testing.T) {
 	}()
 	waitFor(t, "the directory has two nodes, and the second knows", func() bool {
 		b, err := os.ReadFile(filepath.Join(cfg.Node.Data, "node.toml"))
-		return len(a.engine.directory.Nodes()) == 2 && err == nil && strings.Contains(string(b), a.folder.Self.Cluster)
+		return len(a.engine.directory.Nodes()) == 2 && err == nil && strings.Contains(string(b), a.dataDir.Self.Cluster)
 	})
 	cancel()
 	<-done
@@ -49,8 +49,8 @@ func TestJoinIsEntered(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	if f.Self.Cluster != a.folder.Self.Cluster || f.Self.Shards != a.folder.Self.Shards || f.Self.Founding {
-		t.Errorf("the node that joined is %+v, the first is %+v", f.Self, a.folder.Self)
+	if f.Self.Cluster != a.dataDir.Self.Cluster || f.Self.Shards != a.dataDir.Self.Shards || f.Self.Founding {
+		t.Errorf("the node that joined is %+v, the first is %+v", f.Self, a.dataDir.Self)
 	}
 	if _, ok := a.engine.directory.Pin(f.ID); !ok {
 		t.Error("the key of the node that joined is not known")
@@ -71,7 +71,7 @@ func twoNodes(t *testing.T, change func(*Config)) (a, b *Node, shard covey.Shard
 	waitFor(t, "a shard goes to the second node", func() bool {
 		wanted, _ := a.engine.directory.ShardMap()
 		for id, voters := range wanted {
-			if id != covey.DirectoryShard && slices.Equal(voters, []covey.NodeID{b.folder.ID}) && !has(a, id) {
+			if id != covey.DirectoryShard && slices.Equal(voters, []covey.NodeID{b.dataDir.ID}) && !has(a, id) {
 				shard = id
 			}
 		}
@@ -83,7 +83,7 @@ func twoNodes(t *testing.T, change func(*Config)) (a, b *Node, shard covey.Shard
 // has reports whether a node has anything left of a shard.
 func has(n *Node, shard covey.ShardID) bool {
 	_, here := n.engine.replicas.Get(shard)
-	files, err := filepath.Glob(n.folder.ShardPath(shard) + "*")
+	files, err := filepath.Glob(n.dataDir.ShardPath(shard) + "*")
 	return here || err != nil || len(files) > 0
 }
 
@@ -96,10 +96,10 @@ func TestDismissedByALaterLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, term := b.table.Known(shard)
-	a.table.Learn(shard, term, b.folder.ID+1) // it is gone
+	a.table.Learn(shard, term, b.dataDir.ID+1) // it is gone
 	waitFor(t, "what is left of it is removed", func() bool {
 		leader, _ := a.table.Known(shard)
-		return !has(a, shard) && leader == b.folder.ID
+		return !has(a, shard) && leader == b.dataDir.ID
 	})
 }
 
@@ -142,7 +142,7 @@ func TestFirstNodeIsInItsOwnList(t *testing.T) {
 func TestTheLastNodeStays(t *testing.T) {
 	n := run(t, config(t.TempDir()))
 	for _, op := range []string{admin.NodeDrain, admin.NodeRemove} {
-		if _, err := try[admin.NodeMove](t, n, op, admin.NodeRequest{Node: n.folder.ID.String()}); !errors.Is(err, covey.Denied) {
+		if _, err := try[admin.NodeMove](t, n, op, admin.NodeRequest{Node: n.dataDir.ID.String()}); !errors.Is(err, covey.Denied) {
 			t.Errorf("%s: %v, want Denied", op, err)
 		}
 	}

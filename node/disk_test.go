@@ -212,7 +212,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 	}
 	cfg.Limits.Quota = 1 << 20
 	n = runOn(t, cfg, System{FS: durable.OS(), Free: func(string) (int64, error) { return 0, nil }})
-	if _, err := os.Stat(n.folder.Path("reserve")); !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(n.dataDir.Path("reserve")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("reserve: %v, want it given up before the start was counted", err)
 	}
 	p := pop(t, n)

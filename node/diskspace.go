@@ -25,15 +25,15 @@ func (n *Node) watchDisk(ctx context.Context) {
 // shardRoom implements mailbox.Config.Room. If this node leads a shard that no other node can take
 // over, half of the reserve may be used for deleting mail.
 func (n *Node) shardRoom(id covey.ShardID) error {
-	if leader, _ := n.table.Known(id); leader == n.folder.ID && n.disk.exhausted() {
+	if leader, _ := n.table.Known(id); leader == n.dataDir.ID && n.disk.exhausted() {
 		return n.disk.checkSpace()
 	}
 	return n.member.ShardRoom(id)
 }
 
-// holds implements replica.Config.Hold. The directory is exempt, because it is small and every node
+// holdEntries implements replica.Config.Hold. The directory is exempt, because it is small and every node
 // needs it.
-func (n *Node) holds(id covey.ShardID) bool {
+func (n *Node) holdEntries(id covey.ShardID) bool {
 	return id != covey.DirectoryShard && n.disk.exhausted() && n.member.Spared(id)
 }
 

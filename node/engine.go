@@ -44,10 +44,10 @@ type engine struct {
 func (n *Node) openEngine(context.Context) (err error) {
 	e := &n.engine
 	e.stopped = make(chan struct{})
-	sizes := n.memory.engineSizes(n.folder.Self.Shards)
+	sizes := n.memory.engineSizes(n.dataDir.Self.Shards)
 	e.log, err = seglog.Open(seglog.Config{
 		CacheBytes: sizes.logCache,
-		Dir:        n.folder.Path("log"), FS: n.sys.FS, SegmentSize: n.cfg.Limits.SegmentSize, Keep: n.cfg.Limits.LogKeep, Logger: n.cfg.Logger,
+		Dir:        n.dataDir.Path("log"), FS: n.sys.FS, SegmentSize: n.cfg.Limits.SegmentSize, Keep: n.cfg.Limits.LogKeep, Logger: n.cfg.Logger,
 	})
 	if err != nil {
 		return err
@@ -55,12 +55,12 @@ func (n *Node) openEngine(context.Context) (err error) {
 	m := replica.NewMetrics()
 	n.metrics.MustRegister(m.Collectors()...)
 	e.host, err = replica.New(replica.Config{
-		Node: n.folder.ID, Log: e.log, Logger: n.cfg.Logger, Metrics: m, Transport: n.links.Raft(),
+		Node: n.dataDir.ID, Log: e.log, Logger: n.cfg.Logger, Metrics: m, Transport: n.links.Raft(),
 		// These are called only once the host runs or receives messages. n.member is set by then.
 		Led:             func(l replica.Leadership) { n.member.Led(l) },
 		Unknown:         func(covey.ShardID, covey.NodeID) { n.member.LookSoon() },
 		Yield:           func(id covey.ShardID) bool { return n.member.Yields(id) },
-		Hold:            n.holds,
+		Hold:            n.holdEntries,
 		Refuse:          func(id covey.ShardID, node covey.NodeID) bool { return n.member.Refuses(id, node) },
 		Forward:         []covey.ShardID{covey.DirectoryShard}, // any node may propose a directory change
 		CheckpointEvery: time.Duration(n.cfg.Limits.CheckpointEvery),
@@ -77,7 +77,7 @@ func (n *Node) openEngine(context.Context) (err error) {
 		return err
 	}
 	n.member = cluster.NewMember(cluster.MemberConfig{
-		Folder: n.folder, Links: n.links, Host: e.host, Replicas: e.replicas, Directory: e.directory, State: e.state, Table: n.table,
+		Folder: n.dataDir, Links: n.links, Host: e.host, Replicas: e.replicas, Directory: e.directory, State: e.state, Table: n.table,
 		Quota: e.quota, Load: n.load, Stopped: e.stopped, LeaderChanged: n.leaderChanged, Logger: n.cfg.Logger, Metrics: n.metrics,
 	})
 	n.member.Answer()
@@ -88,13 +88,13 @@ func (n *Node) openEngine(context.Context) (err error) {
 func (n *Node) openDirectory(sizes engineSizes) (err error) {
 	e := &n.engine
 	e.state, err = directory.OpenState(directory.Config{
-		Path: n.folder.Path("directory.db"), FS: n.sys.FS, VFS: n.sys.VFS,
+		Path: n.dataDir.Path("directory.db"), FS: n.sys.FS, VFS: n.sys.VFS,
 		CacheBytes: sizes.directoryCache, CacheRows: sizes.directoryRows, AddressBytes: sizes.addresses,
 	})
 	if err != nil {
 		return err
 	}
-	if err := e.host.Add(covey.DirectoryShard, e.state, n.folder.Founders()); err != nil {
+	if err := e.host.Add(covey.DirectoryShard, e.state, n.dataDir.Founders()); err != nil {
 		return errors.Join(err, e.state.Close())
 	}
 	e.directory, err = directory.New(directory.ServiceConfig{
@@ -109,11 +109,11 @@ func (n *Node) openDirectory(sizes engineSizes) (err error) {
 
 func (n *Node) openShards(sizes engineSizes) (err error) {
 	e := &n.engine
-	if err := n.sys.FS.MkdirAll(n.folder.Path("shards"), 0o700); err != nil {
+	if err := n.sys.FS.MkdirAll(n.dataDir.Path("shards"), 0o700); err != nil {
 		return fmt.Errorf("create the shards directory: %w", err)
 	}
 	e.replicas = cluster.NewReplicas(cluster.ReplicasConfig{
-		Folder: n.folder, Log: e.log, Host: e.host, VFS: n.sys.VFS, Logger: n.log, Fits: func(bytes int64) bool { return bytes <= n.disk.spare() },
+		Folder: n.dataDir, Log: e.log, Host: e.host, VFS: n.sys.VFS, Logger: n.log, Fits: func(bytes int64) bool { return bytes <= n.disk.spare() },
 		CacheBytes: sizes.shardCache, Mailboxes: sizes.mailboxes,
 		Changed: func(shard covey.ShardID, account covey.AccountID, box covey.MailboxID) {
 			e.mailboxes.Changed(shard, account, box)
@@ -121,7 +121,7 @@ func (n *Node) openShards(sizes engineSizes) (err error) {
 		},
 	})
 	e.shards = route.NewShards(route.Config{
-		Self: n.folder.ID, Table: n.table, Groups: e.host, Local: e.replicas.Reader, Call: n.links.Propose, Sort: n.newSorter().Sort,
+		Self: n.dataDir.ID, Table: n.table, Groups: e.host, Local: e.replicas.Reader, Call: n.links.Propose, Sort: n.newSorter().Sort,
 	})
 	n.links.Handle(cluster.MethodPropose, e.shards.Serve)
 	n.newQuota()
@@ -141,9 +141,9 @@ func (n *Node) openShards(sizes engineSizes) (err error) {
 		Shards: e.shards, Bodies: e.log, Repair: e.scrubber.Repair, Room: n.shardRoom, Logger: n.cfg.Logger,
 		UploadMemory: n.memory.uploads, ProposalMemory: n.memory.proposals, UploadTurns: n.memory.turns,
 		Most: n.disk.maxAccountSize, Crowded: n.warnCrowded, Headings: n.headings,
-		Uploads: mailbox.NewSequence(n.folder.ID, n.folder.Self.Boot),
+		Uploads: mailbox.NewSequence(n.dataDir.ID, n.dataDir.Self.Boot),
 		Index: &mailbox.IndexConfig{
-			FS: n.folder.FS, Dir: n.folder.IndexPath, Shards: covey.ShardID(n.folder.Self.Shards), Free: n.disk.spare,
+			FS: n.dataDir.FS, Dir: n.dataDir.IndexPath, Shards: covey.ShardID(n.dataDir.Self.Shards), Free: n.disk.spare,
 		},
 	})
 	return e.replicas.Open()
@@ -154,14 +154,14 @@ func (n *Node) openShards(sizes engineSizes) (err error) {
 func (n *Node) newQuota() {
 	e := &n.engine
 	e.quota = quota.New(quota.Config{
-		Self: n.folder.ID, Accounts: e.directory, Led: n.ledShards,
+		Self: n.dataDir.ID, Accounts: e.directory, Led: n.ledShards,
 		Leader: func(id covey.ShardID) covey.NodeID {
 			leader, _ := n.table.Known(id)
 			return leader
 		},
 		Used: func(id covey.ShardID, account covey.AccountID) (int64, error) {
-			r, here := e.replicas.Reader(id)
-			if !here {
+			r, ok := e.replicas.Reader(id)
+			if !ok {
 				return 0, covey.Errorf(covey.Unavailable, "shard %d has no replica on this node", id)
 			}
 			a, err := r.Account(account)
@@ -177,7 +177,7 @@ func (n *Node) newQuota() {
 // ledShards returns the mailbox shards that this node leads.
 func (n *Node) ledShards() (ids []covey.ShardID) {
 	for _, g := range n.engine.host.Status() {
-		if g.Leader == n.folder.ID && g.Fault == nil && g.Group != covey.DirectoryShard {
+		if g.Leader == n.dataDir.ID && g.Fault == nil && g.Group != covey.DirectoryShard {
 			ids = append(ids, g.Group)
 		}
 	}

@@ -19,10 +19,10 @@ import (
 // health serves /metrics, /healthz, /readyz, /status.json and, if enabled, pprof. It has no
 // authentication and is meant for loopback.
 type health struct {
-	reg   *prometheus.Registry
-	ready func() error    // nil if the node can serve clients
-	notes func() []string // warnings that do not affect readiness
-	debug bool
+	reg      *prometheus.Registry
+	ready    func() error    // nil if the node can serve clients
+	warnings func() []string // warnings that do not affect readiness
+	debug    bool
 
 	// status returns what covey status shows.
 	status func(context.Context) (any, error)
@@ -41,7 +41,7 @@ func (h health) handler() http.Handler {
 			return
 		}
 		fmt.Fprintln(w, "ready")
-		for _, note := range h.notes() {
+		for _, note := range h.warnings() {
 			fmt.Fprintln(w, note)
 		}
 	})
@@ -79,9 +79,9 @@ func (n *Node) readyErr() error {
 	return n.member.Fit()
 }
 
-// notes returns warnings about problems that do not make this node unready, because other nodes
+// warnings returns warnings about problems that do not make this node unready, because other nodes
 // would do no better or this node forwards clients to them.
-func (n *Node) notes() (lines []string) {
+func (n *Node) warnings() (lines []string) {
 	if note := n.member.Leaderless(); note != "" {
 		lines = append(lines, note)
 	}
@@ -90,7 +90,7 @@ func (n *Node) notes() (lines []string) {
 		if !since.IsZero() {
 			when = "since " + since.Format(time.DateTime)
 		}
-		lines = append(lines, fmt.Sprintf("the disk of this node has been full %s: it stores no new mail, and nodes with free space lead its shards; free some space in %s", when, n.folder.Dir))
+		lines = append(lines, fmt.Sprintf("the disk of this node has been full %s: it stores no new mail, and nodes with free space lead its shards; free some space in %s", when, n.dataDir.Dir))
 	}
 	if full := n.member.Full(); full != "" {
 		lines = append(lines, full)

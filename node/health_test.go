@@ -34,7 +34,7 @@ func TestMetricsListener(t *testing.T) {
 		}
 		_, body = get(t, n, "/status.json")
 		var s admin.Status
-		if err := json.Unmarshal([]byte(body), &s); err != nil || s.Node != n.folder.ID.String() || len(s.Shards) != 3 || len(s.Peers) != 1 {
+		if err := json.Unmarshal([]byte(body), &s); err != nil || s.Node != n.dataDir.ID.String() || len(s.Shards) != 3 || len(s.Peers) != 1 {
 			t.Errorf("/status.json: %v, %+v", err, s)
 		}
 		n.ready.Store(false)

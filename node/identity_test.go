@@ -38,12 +38,12 @@ func TestFolderOfAnotherCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	other := strings.Replace(string(b), n.folder.Self.Cluster, "00112233445566778899aabbccddeeff", 1)
+	other := strings.Replace(string(b), n.dataDir.Self.Cluster, "00112233445566778899aabbccddeeff", 1)
 	writeFile(t, other, path)
 	if _, err := Start(t.Context(), cfg); !errors.Is(err, covey.Corrupt) || !strings.Contains(err.Error(), "another cluster") {
 		t.Errorf("got %v, want Corrupt", err)
 	}
-	writeFile(t, strings.Replace(string(b), n.folder.Self.Cluster, "xyz", 1), path)
+	writeFile(t, strings.Replace(string(b), n.dataDir.Self.Cluster, "xyz", 1), path)
 	if _, err := Start(t.Context(), cfg); !errors.Is(err, covey.Corrupt) {
 		t.Errorf("bad cluster id: got %v, want Corrupt", err)
 	}

@@ -19,7 +19,7 @@ func (n *Node) newKeys() {
 		Directory: n.engine.directory, Secrets: n.links.OwnSecrets, Published: n.published, Logger: n.cfg.Logger,
 		Leads: func() bool {
 			leader, _ := n.table.Known(covey.DirectoryShard)
-			return leader == n.folder.ID
+			return leader == n.dataDir.ID
 		},
 	})
 }
@@ -44,10 +44,10 @@ func (n *Node) published(ctx context.Context, key *sign.Signer) (bool, error) {
 	return publish.Published(ctx, r, key)
 }
 
-// sources returns the public addresses that this node sends mail from: the configured ones, or else
+// sourceAddrs returns the public addresses that this node sends mail from: the configured ones, or else
 // those of the interfaces that lead to the Internet. Behind NAT these are not public, so it
 // resolves the node's host name instead.
-func (n *Node) sources(ctx context.Context) (list []netip.Addr) {
+func (n *Node) sourceAddrs(ctx context.Context) (list []netip.Addr) {
 	c := n.cfg.Outbound
 	allow, err := c.allowed()
 	if err != nil {

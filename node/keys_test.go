@@ -168,7 +168,7 @@ func TestSources(t *testing.T) {
 			}
 			return tt.local
 		}
-		if got := fmt.Sprint(n.sources(t.Context())); got != tt.want {
+		if got := fmt.Sprint(n.sourceAddrs(t.Context())); got != tt.want {
 			t.Errorf("%s: %s, want %s", tt.name, got, tt.want)
 		}
 	}

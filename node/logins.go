@@ -45,39 +45,39 @@ func newLoginSharer(self covey.NodeID, links *cluster.Links, d *directory.Servic
 }
 
 // put implements logon.Config.Share.
-func (g *loginSharer) put(outcome logon.LoginOutcome) {
-	g.mu.Lock()
-	full := len(g.pending) >= logon.MaxOutcomes
+func (s *loginSharer) put(outcome logon.LoginOutcome) {
+	s.mu.Lock()
+	full := len(s.pending) >= logon.MaxOutcomes
 	if !full {
-		g.pending = append(g.pending, outcome)
+		s.pending = append(s.pending, outcome)
 	}
-	g.mu.Unlock()
+	s.mu.Unlock()
 	if full {
-		g.dropped.Inc()
+		s.dropped.Inc()
 		return
 	}
 	select {
-	case g.wake <- struct{}{}:
+	case s.wake <- struct{}{}:
 	default:
 	}
 }
 
-func (g *loginSharer) take() []logon.LoginOutcome {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	outcomes := g.pending
-	g.pending = nil
+func (s *loginSharer) take() []logon.LoginOutcome {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	outcomes := s.pending
+	s.pending = nil
 	return outcomes
 }
 
 // run broadcasts the pending attempts until ctx is canceled.
-func (g *loginSharer) run(ctx context.Context) {
-	onSignal(ctx, g.wake, shareInterval, func() {
-		if outcomes := g.take(); len(outcomes) > 0 {
+func (s *loginSharer) run(ctx context.Context) {
+	onSignal(ctx, s.wake, shareInterval, func() {
+		if outcomes := s.take(); len(outcomes) > 0 {
 			message := logon.AppendOutcomes(nil, outcomes)
-			for _, m := range g.directory.Nodes() {
-				if m.ID != g.self {
-					g.links.Post(m.ID, cluster.KindLogon, message)
+			for _, m := range s.directory.Nodes() {
+				if m.ID != s.self {
+					s.links.Post(m.ID, cluster.KindLogon, message)
 				}
 			}
 		}
@@ -106,10 +106,10 @@ func onSignal(ctx context.Context, wake <-chan struct{}, interval time.Duration,
 
 // startLogon creates the authentication service.
 func (n *Node) startLogon() (err error) {
-	n.sharer = newLoginSharer(n.folder.ID, n.links, n.engine.directory)
+	n.sharer = newLoginSharer(n.dataDir.ID, n.links, n.engine.directory)
 	n.revoked = make(chan struct{}, 1)
 	n.history = history.New(history.Config{
-		Path: n.folder.Path("logons.db"), FS: n.sys.FS, VFS: n.sys.VFS, Room: n.disk.checkSpace, Logger: n.cfg.Logger,
+		Path: n.dataDir.Path("logons.db"), FS: n.sys.FS, VFS: n.sys.VFS, Room: n.disk.checkSpace, Logger: n.cfg.Logger,
 	})
 	n.background.Go(func() { n.history.Run(n.work) })
 	n.logon, err = logon.New(logon.Config{
@@ -147,5 +147,5 @@ func (n *Node) logonsEnded() {
 // recheckSessions revalidates all sessions whenever logins are revoked, until ctx is canceled. The
 // scans are rate-limited, because an import can change many passwords in a row.
 func (n *Node) recheckSessions(ctx context.Context) {
-	onSignal(ctx, n.revoked, recheckInterval, n.fronts.recheck)
+	onSignal(ctx, n.revoked, recheckInterval, n.servers.recheck)
 }

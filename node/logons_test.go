@@ -24,7 +24,7 @@ func logons(t *testing.T, n *Node) string {
 	}{{"open", s.Open}, {"past", s.Past}, {"failed", s.Failed}} {
 		for _, l := range kind.list {
 			fmt.Fprintln(&b, kind.name, l.Protocol, l.Remote, l.TLS, l.Times, l.Reason)
-			if l.Node != n.folder.ID.String() || l.Host != "mail.example.org" || l.First.IsZero() || l.Last.IsZero() != (kind.name == "open") || l.Last.Before(l.First) && kind.name != "open" {
+			if l.Node != n.dataDir.ID.String() || l.Host != "mail.example.org" || l.First.IsZero() || l.Last.IsZero() != (kind.name == "open") || l.Last.Before(l.First) && kind.name != "open" {
 				t.Errorf("got %+v", l)
 			}
 		}

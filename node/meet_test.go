@@ -41,6 +41,6 @@ func TestNameIsWaitedFor(t *testing.T) {
 
 // gossips is where a node gossips, empty if it does not.
 func gossips(n *Node) string {
-	me, _ := n.links.Gossiped(n.folder.ID)
+	me, _ := n.links.Gossiped(n.dataDir.ID)
 	return me.Gossip
 }

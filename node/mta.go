@@ -20,15 +20,15 @@ import (
 
 // newMTA creates the socketmap and authentication server for an MTA in front of Covey.
 func (n *Node) newMTA(trusted []netip.Prefix, clearText logon.ClearText) (err error) {
-	remote := func() socketmap.LMTP { addr, _ := n.lmtp.get(n.folder.ID); return addr }
-	n.fronts.mta, err = mta.New(mta.Config{
+	remote := func() socketmap.LMTP { addr, _ := n.lmtp.get(n.dataDir.ID); return addr }
+	n.servers.mta, err = mta.New(mta.Config{
 		Directory: n.engine.directory, Owner: n.lmtpOwner, Here: func() socketmap.LMTP { return localLMTP(n.Listening(), remote()) }, Outside: remote, Trusted: trusted,
-		Logon: n.logon, Register: n.logon, ClearText: clearText, Conns: n.fronts.maxConns, ServeMetrics: n.conns, Logger: n.cfg.Logger,
+		Logon: n.logon, Register: n.logon, ClearText: clearText, Conns: n.servers.maxConns, ServeMetrics: n.conns, Logger: n.cfg.Logger,
 	})
 	if err != nil {
 		return err
 	}
-	n.metrics.MustRegister(n.fronts.mta.Collectors()...)
+	n.metrics.MustRegister(n.servers.mta.Collectors()...)
 	n.links.Handle(cluster.MethodLMTP, func(ctx context.Context, from covey.NodeID, _ []byte) ([]byte, error) {
 		// Advertise no address while the disk is full. Mail for this node's accounts still arrives
 		// through the calling node.
@@ -43,7 +43,7 @@ func (n *Node) newMTA(trusted []netip.Prefix, clearText logon.ClearText) (err er
 // lmtpOwner implements mta.Config.Owner.
 func (n *Node) lmtpOwner(id covey.ShardID) (socketmap.LMTP, bool) {
 	leader, _ := n.table.Known(id)
-	if leader == 0 || leader == n.folder.ID || n.table.Leaderless(id) {
+	if leader == 0 || leader == n.dataDir.ID || n.table.Leaderless(id) {
 		return socketmap.LMTP{}, false
 	}
 	return n.lmtp.get(leader)
@@ -181,7 +181,7 @@ func (p *lmtpAddrs) run(ctx context.Context, n *Node) {
 	tick := time.NewTicker(lmtpInterval)
 	defer tick.Stop()
 	for {
-		p.set(n.folder.ID, n.remoteLMTP())
+		p.set(n.dataDir.ID, n.remoteLMTP())
 		p.refresh(ctx, n)
 		select {
 		case <-ctx.Done():
@@ -199,7 +199,7 @@ func (p *lmtpAddrs) refresh(ctx context.Context, n *Node) {
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, m := range n.engine.directory.Nodes() {
-		if m.ID == n.folder.ID || n.links.KnownDead(m.ID) {
+		if m.ID == n.dataDir.ID || n.links.KnownDead(m.ID) {
 			continue
 		}
 		wg.Go(func() {

@@ -31,7 +31,7 @@ func TestPoliciesOutliveTheNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := run(t, cfg)
-	path := n.folder.Path(policiesName)
+	path := n.dataDir.Path(policiesName)
 	if err := n.Stop(); err != nil {
 		t.Fatal(err)
 	}

@@ -21,7 +21,7 @@ func TestNetworkComesLater(t *testing.T) {
 	n := runOn(t, cfg, sys)
 	gossips := func(at string) func() bool {
 		return func() bool {
-			me, _ := n.links.Gossiped(n.folder.ID)
+			me, _ := n.links.Gossiped(n.dataDir.ID)
 			return me.Gossip == at+":"+port && strings.HasPrefix(me.Peer, at+":")
 		}
 	}
@@ -29,7 +29,7 @@ func TestNetworkComesLater(t *testing.T) {
 	addr.Store("127.0.0.2")
 	waitFor(t, "it gossips where it is now", gossips("127.0.0.2"))
 	waitFor(t, "the directory has its address", func() bool {
-		me, _ := n.engine.directory.Node(n.folder.ID)
+		me, _ := n.engine.directory.Node(n.dataDir.ID)
 		return strings.HasPrefix(me.Peer, "127.0.0.2:") && me.Gossip == "127.0.0.2:"+port
 	})
 }

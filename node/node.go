@@ -39,7 +39,7 @@ type Node struct {
 	conns   *serve.Metrics // shared by all client listeners
 
 	memory  budgets
-	folder  *folder.Folder
+	dataDir *folder.Folder
 	disk    *disk
 	mailLog *maillog.Log // mail log, for covey trace
 	certs   *certs
@@ -50,7 +50,7 @@ type Node struct {
 	led     map[covey.ShardID]bool // shards that this node led at the last call of leaderChanged
 	services
 	control *control.Server // administrative operations
-	fronts  fronts
+	servers servers
 	lmtp    lmtpAddrs // the nodes' LMTP addresses
 
 	ready      atomic.Bool // Start has returned and Stop has not been called
@@ -102,7 +102,7 @@ func StartOn(ctx context.Context, cfg Config, sys System) (*Node, error) {
 	n.metrics.MustRegister(n.memory.collectors()...)
 	for _, step := range []func(context.Context) error{
 		n.openDataDir, n.openLinks, n.enterCluster, n.openEngine, n.elect, n.bootstrap, n.startGossip,
-		n.startServices, n.startAdmin, n.startFronts, n.startMember,
+		n.startServices, n.startAdmin, n.startServers, n.startMember,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, errors.Join(withCorruptionHint(err), n.halt(n.log.Debug)) // log quietly, so that the error stands out
@@ -115,9 +115,9 @@ func StartOn(ctx context.Context, cfg Config, sys System) (*Node, error) {
 
 // Listening returns the addresses of the listeners, in the order of [listen].
 func (n *Node) Listening() []Listening {
-	n.fronts.mu.Lock()
-	defer n.fronts.mu.Unlock()
-	return slices.Clone(n.fronts.listening)
+	n.servers.mu.Lock()
+	defer n.servers.mu.Unlock()
+	return slices.Clone(n.servers.listening)
 }
 
 // Failed returns a channel that is closed if the storage engine stops by itself. The caller must
@@ -192,11 +192,11 @@ func (n *Node) Kill() {
 
 // shutdown performs Stop's steps from 3 on. The protocol servers have until ctx is done to finish.
 func (n *Node) shutdown(ctx context.Context) error {
-	errs := []error{n.fronts.shutdown(ctx)}
+	errs := []error{n.servers.shutdown(ctx)}
 	n.cancelWork()
 	n.background.Wait()
-	if n.fronts.admin != nil {
-		errs = append(errs, n.fronts.admin.stop())
+	if n.servers.admin != nil {
+		errs = append(errs, n.servers.admin.stop())
 	}
 	errs = append(errs, n.engine.stop())
 	if n.links != nil {
@@ -207,8 +207,8 @@ func (n *Node) shutdown(ctx context.Context) error {
 		n.mailLog.Close()
 	}
 	n.history.Close()
-	if n.folder != nil {
-		errs = append(errs, n.folder.Close())
+	if n.dataDir != nil {
+		errs = append(errs, n.dataDir.Close())
 	}
 	return errors.Join(errs...)
 }

@@ -40,8 +40,8 @@ func TestMailThroughANodeOutlivesARestart(t *testing.T) {
 	}
 
 	again := run(t, cfg)
-	if again.folder.ID != n.folder.ID || again.folder.Self.Boot != 2 {
-		t.Errorf("node %s, boot %d; want %s, boot 2", again.folder.ID, again.folder.Self.Boot, n.folder.ID)
+	if again.dataDir.ID != n.dataDir.ID || again.dataDir.Self.Boot != 2 {
+		t.Errorf("node %s, boot %d; want %s, boot 2", again.dataDir.ID, again.dataDir.Self.Boot, n.dataDir.ID)
 	}
 	send(t, again, "second")
 	for _, service := range []string{"imap", "imaps"} {
@@ -85,7 +85,7 @@ func TestTwoNodesInOneProcess(t *testing.T) {
 	if messages(t, a) != 1 || messages(t, b) != 2 {
 		t.Errorf("messages: %d and %d, want 1 and 2", messages(t, a), messages(t, b))
 	}
-	if a.folder.ID == b.folder.ID {
+	if a.dataDir.ID == b.dataDir.ID {
 		t.Error("both nodes have one id")
 	}
 }

@@ -59,7 +59,7 @@ func (n *Node) newOutbound() error {
 	m := outbound.NewMetrics()
 	n.metrics.MustRegister(m.Collectors()...)
 	n.outbound = outbound.New(outbound.Config{
-		Node: n.folder.ID, Hostname: n.cfg.Node.Hostname, Domain: n.cfg.Node.Hostname, Shards: e.shards, Propose: n.proposeOutgoing,
+		Node: n.dataDir.ID, Hostname: n.cfg.Node.Hostname, Domain: n.cfg.Node.Hostname, Shards: e.shards, Propose: n.proposeOutgoing,
 		Senders: n.senders, Nodes: e.directory.Ever, Leaving: n.nodeIs(directory.Draining), Removed: n.nodeIs(directory.Removed), Dead: n.deadSince,
 		Mail: n.outgoingMail, Report: n.delivery.Report,
 		Signer: n.keys.Signer, AwaitKey: n.awaitKey, Local: e.directory.Local, Deliver: n.delivery.DeliverHere,
@@ -129,7 +129,7 @@ func (n *Node) senders() (ids []covey.NodeID) {
 		return nil
 	}
 	for _, id := range n.engine.directory.Senders() {
-		if id == n.folder.ID && !n.cfg.Outbound.Disabled || id != n.folder.ID && !n.links.KnownDead(id) {
+		if id == n.dataDir.ID && !n.cfg.Outbound.Disabled || id != n.dataDir.ID && !n.links.KnownDead(id) {
 			ids = append(ids, id)
 		}
 	}

@@ -35,9 +35,9 @@ func (n *Node) proposeIn(ctx context.Context, id covey.ShardID, term uint64, cmd
 // leaderChanged implements cluster.MemberConfig.LeaderChanged. It ends a shard's sessions when this
 // node loses leadership, and tells the background services which shards to work on.
 func (n *Node) leaderChanged(l replica.Leadership) {
-	leads := l.Leader == n.folder.ID
+	leads := l.Leader == n.dataDir.ID
 	if n.led[l.Group] && !leads {
-		n.fronts.endSessions(l.Group)
+		n.servers.endSessions(l.Group)
 	}
 	n.led[l.Group] = leads
 	if l.Group == covey.DirectoryShard {
@@ -90,7 +90,7 @@ type leaderState struct {
 
 // leadersChanged updates previous and reports whether any shard's leader state changed.
 func (n *Node) leadersChanged(previous map[covey.ShardID]leaderState) (changed bool) {
-	for id := covey.ShardID(1); id <= covey.ShardID(n.folder.Self.Shards); id++ {
+	for id := covey.ShardID(1); id <= covey.ShardID(n.dataDir.Self.Shards); id++ {
 		var now leaderState
 		now.node, now.term = n.table.Known(id)
 		now.reachable = !n.table.Leaderless(id)

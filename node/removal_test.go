@@ -63,7 +63,7 @@ func TestRemoveBeforeDeathIsNoticed(t *testing.T) {
 	a := runOn(t, cfg, links.system(false))
 	runOn(t, joining(t, a), links.system(false))
 	victim := runOn(t, joining(t, a), links.system(true))
-	id := victim.folder.ID
+	id := victim.dataDir.ID
 
 	var shard covey.ShardID
 	waitFor(t, "the third node has a shard's only replica, and the directory has three voters", func() bool {

@@ -33,8 +33,8 @@ type Listening struct {
 	Address string // host:port or unix:/path
 }
 
-// fronts holds the node's protocol servers. The zero value has no listeners.
-type fronts struct {
+// servers holds the node's protocol servers. The zero value has no listeners.
+type servers struct {
 	smtp     *smtpd.Server
 	imap     *imapd.Server
 	pop3     *pop3d.Server
@@ -56,14 +56,14 @@ var localSenderPolicies = map[string]smtpd.StrangerPolicy{
 	"mark": smtpd.MarkStrangers, "refuse": smtpd.RefuseStrangers, "take": smtpd.TakeStrangers,
 }
 
-// startFronts opens all listeners before serving any of them, so that a port conflict fails the
+// startServers opens all listeners before serving any of them, so that a port conflict fails the
 // start before any client is accepted.
-func (n *Node) startFronts(context.Context) error {
+func (n *Node) startServers(context.Context) error {
 	if err := n.newServers(); err != nil {
 		return err
 	}
-	n.links.ServeSessions(imapd.Service, n.fronts.imap.Resume)
-	n.links.ServeSessions(pop3d.Service, n.fronts.pop3.Resume)
+	n.links.ServeSessions(imapd.Service, n.servers.imap.Resume)
+	n.links.ServeSessions(pop3d.Service, n.servers.pop3.Resume)
 	n.background.Go(func() { n.recheckSessions(n.work) })
 	open, err := n.openListeners()
 	if err != nil {
@@ -73,9 +73,9 @@ func (n *Node) startFronts(context.Context) error {
 	for _, o := range open {
 		list = append(list, Listening{o.service, address(o.l)})
 	}
-	n.fronts.mu.Lock()
-	n.fronts.listening = list
-	n.fronts.mu.Unlock()
+	n.servers.mu.Lock()
+	n.servers.listening = list
+	n.servers.mu.Unlock()
 	for _, o := range open {
 		n.serve(o.service, o.l)
 		if socket, ok := o.l.(*net.UnixListener); ok && o.service != "metrics" {
@@ -146,9 +146,9 @@ func (n *Node) awaitPort(ctx context.Context, service, addr string, mode os.File
 			continue
 		}
 		n.log.Info("webmail is now listening", "service", service, "address", address(l))
-		n.fronts.mu.Lock()
-		n.fronts.listening = append(n.fronts.listening, Listening{service, address(l)})
-		n.fronts.mu.Unlock()
+		n.servers.mu.Lock()
+		n.servers.listening = append(n.servers.listening, Listening{service, address(l)})
+		n.servers.mu.Unlock()
 		n.serveMail(service, l)
 		return
 	}
@@ -156,9 +156,9 @@ func (n *Node) awaitPort(ctx context.Context, service, addr string, mode os.File
 
 func (n *Node) newServers() (err error) {
 	lim := n.cfg.Limits
-	if n.fronts.maxConns = n.cfg.connections(); n.fronts.maxConns < lim.Connections {
+	if n.servers.maxConns = n.cfg.connections(); n.servers.maxConns < lim.Connections {
 		n.log.Warn("connection limit reduced: raise the open file limit (ulimit -n, LimitNOFILE)",
-			"configured", lim.Connections, "connections", n.fronts.maxConns, "files", n.cfg.Files)
+			"configured", lim.Connections, "connections", n.servers.maxConns, "files", n.cfg.Files)
 	}
 	clearText := logon.ClearTextLoopback
 	if lim.ClearTextLogin == "never" {
@@ -168,13 +168,13 @@ func (n *Node) newServers() (err error) {
 	if err != nil {
 		return err
 	}
-	n.fronts.searches = search.NewLimiter(0)
+	n.servers.searches = search.NewLimiter(0)
 	sm, im, pm, conns := smtpd.NewMetrics(), imapd.NewMetrics(), pop3d.NewMetrics(), n.conns
 	listeners := make(map[smtpd.Kind]serve.Config)
 	for _, k := range []smtpd.Kind{smtpd.MX, smtpd.Submission, smtpd.Submissions, smtpd.LMTP} {
-		listeners[k] = n.memory.limitConnections(serve.Config{Conns: n.fronts.maxConns, PerAddr: lim.PerAddress}, smtpConnBytes)
+		listeners[k] = n.memory.limitConnections(serve.Config{Conns: n.servers.maxConns, PerAddr: lim.PerAddress}, smtpConnBytes)
 	}
-	n.fronts.smtp, err = smtpd.New(smtpd.Config{
+	n.servers.smtp, err = smtpd.New(smtpd.Config{
 		Hostname: n.cfg.Node.Hostname, TLS: n.certs.config(), MaxMessageBytes: lim.MessageSize, MaxRecipients: lim.Recipients,
 		Local: n.engine.directory.Local, Strangers: localSenderPolicies[lim.LocalSenders],
 		ClearText: clearText, TrustedLMTP: trusted, LMTPClients: n.certs.lmtpClients(), Listeners: listeners, ServeMetrics: conns, Logger: n.cfg.Logger, Metrics: sm,
@@ -182,16 +182,16 @@ func (n *Node) newServers() (err error) {
 	if err != nil {
 		return err
 	}
-	n.fronts.imap, err = imapd.New(imapd.Config{
+	n.servers.imap, err = imapd.New(imapd.Config{
 		Logons: n.logon, Mailboxes: n.engine.mailboxes, Homes: n.links.Homes(), Register: n.logon, Hostname: n.cfg.Node.Hostname, TLS: n.certs.config(), ClearText: clearText,
 		Alike:       func() bool { return n.engine.directory.Level() >= directory.LevelSessions },
 		Latest:      func() bool { return n.engine.directory.Level() >= directory.LevelHeadings },
-		AppendLimit: lim.MessageSize, PerUser: lim.SessionsPerUser, Memory: n.memory.requests, Searches: n.fronts.searches, Logger: n.cfg.Logger, Metrics: im,
+		AppendLimit: lim.MessageSize, PerUser: lim.SessionsPerUser, Memory: n.memory.requests, Searches: n.servers.searches, Logger: n.cfg.Logger, Metrics: im,
 	})
 	if err != nil {
 		return err
 	}
-	n.fronts.pop3, err = pop3d.New(pop3d.Config{
+	n.servers.pop3, err = pop3d.New(pop3d.Config{
 		Hostname: n.cfg.Node.Hostname, Logon: n.logon, Mail: n.engine.mailboxes, Homes: n.links.Homes(), Register: n.logon, TLS: n.certs.config(), ClearText: clearText, Logger: n.cfg.Logger, Metrics: pm,
 		Memory: n.memory.requests,
 	})
@@ -226,12 +226,12 @@ func parsePrefixes(key string, list []string) ([]netip.Prefix, error) {
 // serve serves a listener in the background until shutdown.
 func (n *Node) serve(name string, l net.Listener) {
 	if name == "metrics" {
-		h := health{reg: n.metrics, ready: n.readyErr, notes: n.notes, debug: n.cfg.Node.Debug,
+		h := health{reg: n.metrics, ready: n.readyErr, warnings: n.warnings, debug: n.cfg.Node.Debug,
 			status: func(ctx context.Context) (any, error) { return n.control.Status(ctx, admin.Empty{}) }}
-		n.fronts.metrics = append(n.fronts.metrics, serveHTTP(l, h.handler(), n.log))
+		n.servers.metrics = append(n.servers.metrics, serveHTTP(l, h.handler(), n.log))
 		return
 	}
-	n.fronts.serving.Go(func() { n.serveMail(name, l) })
+	n.servers.serving.Go(func() { n.serveMail(name, l) })
 }
 
 // serveMail serves a listener until shutdown, or until it is closed.
@@ -243,17 +243,17 @@ func (n *Node) serveMail(name string, l net.Listener) {
 	kind, isSMTP := kinds[name]
 	switch {
 	case isSMTP:
-		err = n.fronts.smtp.Serve(kind, l)
+		err = n.servers.smtp.Serve(kind, l)
 	case name == "socketmap":
-		err = n.fronts.mta.ServeMaps(l)
+		err = n.servers.mta.ServeMaps(l)
 	case name == "auth":
-		err = n.fronts.mta.ServeAuth(l)
+		err = n.servers.mta.ServeAuth(l)
 	case strings.HasPrefix(name, "http"):
-		err = n.fronts.web.Serve(n.wrap(name, l))
+		err = n.servers.web.Serve(n.wrap(name, l))
 	case strings.HasPrefix(name, "imap"):
-		err = n.fronts.imap.Serve(n.wrap(name, l))
+		err = n.servers.imap.Serve(n.wrap(name, l))
 	default:
-		err = n.fronts.pop3.Serve(n.wrap(name, l))
+		err = n.servers.pop3.Serve(n.wrap(name, l))
 	}
 	if err != nil && !errors.Is(err, net.ErrClosed) {
 		n.log.Error("listener failed", "service", name, "address", address(l), "err", err)
@@ -264,7 +264,7 @@ func (n *Node) serveMail(name string, l net.Listener) {
 // itself.
 func (n *Node) wrap(name string, l net.Listener) net.Listener {
 	cfg := serve.Config{
-		Name: name, Conns: n.fronts.maxConns, PerAddr: n.cfg.Limits.PerAddress, Logger: n.cfg.Logger, Metrics: n.conns,
+		Name: name, Conns: n.servers.maxConns, PerAddr: n.cfg.Limits.PerAddress, Logger: n.cfg.Logger, Metrics: n.conns,
 	}
 	connBytes := int64(readerConnBytes)
 	if strings.HasPrefix(name, "http") {
@@ -277,9 +277,9 @@ func (n *Node) wrap(name string, l net.Listener) net.Listener {
 	case "pop3":
 		cfg.Refusal = pop3d.Refusal
 	case "http":
-		cfg.Refusal, cfg.Proxies = webmail.Refusal, n.fronts.proxies
+		cfg.Refusal, cfg.Proxies = webmail.Refusal, n.servers.proxies
 	case "https":
-		cfg.Proxies = n.fronts.proxies
+		cfg.Proxies = n.servers.proxies
 		config := n.certs.config()
 		config.NextProtos = []string{"h2", "http/1.1"}
 		return serve.TLS(serve.Wrap(l, cfg), config)
@@ -290,7 +290,7 @@ func (n *Node) wrap(name string, l net.Listener) net.Listener {
 }
 
 // shutdown lets sessions finish their current work until ctx is done, and then closes them.
-func (f *fronts) shutdown(ctx context.Context) error {
+func (f *servers) shutdown(ctx context.Context) error {
 	var wg sync.WaitGroup
 	errs := make(chan error, 5+len(f.metrics))
 	if f.smtp != nil {
@@ -325,7 +325,7 @@ func (f *fronts) shutdown(ctx context.Context) error {
 }
 
 // recheck ends sessions whose login is no longer valid.
-func (f *fronts) recheck() {
+func (f *servers) recheck() {
 	f.smtp.Recheck()
 	f.imap.Recheck()
 	f.pop3.Recheck()
@@ -333,7 +333,7 @@ func (f *fronts) recheck() {
 }
 
 // endSessions ends the sessions of a shard that another node now leads.
-func (f *fronts) endSessions(shard covey.ShardID) {
+func (f *servers) endSessions(shard covey.ShardID) {
 	if f.imap != nil {
 		f.imap.End(shard)
 	}

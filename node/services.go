@@ -40,7 +40,7 @@ func (n *Node) startServices(context.Context) error {
 	n.delivery = delivery.New(delivery.Config{
 		Directory: e.directory, Mailboxes: e.mailboxes, Shards: freshShards{e.shards, n.member.Stale}, Room: n.member.Intake, Reachable: e.shards.Reachable, Used: e.quota.Used,
 		QueueSupported: func() bool { return e.directory.Level() >= directory.LevelQueues },
-		Node:           n.folder.ID, Boot: n.folder.Self.Boot, AskNode: n.links.AskAgain,
+		Node:           n.dataDir.ID, Boot: n.dataDir.Self.Boot, AskNode: n.links.AskAgain,
 		Outgoing: &delivery.OutgoingConfig{
 			Supported: n.outboundEnabled, Holds: func() bool { return e.directory.Level() >= directory.LevelOutgoing }, Key: n.signingKey, Lifetime: outbound.Lifetime,
 			Letters:          func() bool { return e.directory.Level() >= directory.LevelLetters },
@@ -63,7 +63,7 @@ func (n *Node) startServices(context.Context) error {
 	n.metrics.MustRegister(n.logon.Metrics().Collectors()...)
 	n.openAccounts()
 	for _, work := range []func(context.Context){
-		n.watchDisk, n.mailLog.Run, n.confirm, n.runQueue, n.runOutbound, n.runPolicies, n.runRetries, n.runKeys, e.scrubber.Run, n.sharer.run,
+		n.watchDisk, n.mailLog.Run, n.runConfirmations, n.runQueue, n.runOutbound, n.runPolicies, n.runRetries, n.runKeys, e.scrubber.Run, n.sharer.run,
 		e.mailboxes.RunIndexer, n.runDescriber, n.runRecents, n.runReplier,
 	} {
 		n.background.Go(func() { work(n.work) })
@@ -75,7 +75,7 @@ func (n *Node) startServices(context.Context) error {
 // delivery.
 const confirmInterval = 500 * time.Millisecond
 
-func (n *Node) confirm(ctx context.Context) {
+func (n *Node) runConfirmations(ctx context.Context) {
 	tick := time.NewTicker(confirmInterval)
 	defer tick.Stop()
 	n.delivery.Run(ctx, tick.C)

@@ -15,14 +15,14 @@ func (n *Node) bootstrap(ctx context.Context) error {
 	if err := n.member.Found(ctx); err != nil {
 		return err
 	}
-	if actual := n.folder.Self.Shards; n.cfg.Cluster.Shards != actual {
+	if actual := n.dataDir.Self.Shards; n.cfg.Cluster.Shards != actual {
 		n.log.Warn("ignoring [cluster] shards: the number is fixed when the cluster is created", "configured", n.cfg.Cluster.Shards, "shards", actual)
 		n.cfg.Cluster.Shards = actual
 	}
 	if err := n.setSettings(ctx); err != nil {
 		return err
 	}
-	return n.folder.Founded()
+	return n.dataDir.Founded()
 }
 
 // setSettings copies the cluster-wide settings from the configuration, but only while this is the

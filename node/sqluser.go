@@ -14,7 +14,7 @@ func (n *Node) newAccounts() *sqluser.Service {
 		Secrets: n.links.OwnSecrets, Logger: n.cfg.Logger, Online: n.online,
 		Leads: func() bool {
 			leader, _ := n.table.Known(covey.DirectoryShard)
-			return leader == n.folder.ID
+			return leader == n.dataDir.ID
 		},
 	})
 	n.metrics.MustRegister(n.accounts.Collectors()...)

@@ -19,25 +19,25 @@ var ErrLocked = folder.ErrLocked
 func Runs(dir string) bool { return folder.Runs(dir) }
 
 func (n *Node) openDataDir(context.Context) (err error) {
-	if n.folder, err = folder.Open(n.sys.FS, n.cfg.Node.Data); err != nil {
+	if n.dataDir, err = folder.Open(n.sys.FS, n.cfg.Node.Data); err != nil {
 		return err
 	}
-	n.log = n.log.With("node", n.folder.ID.String())
-	n.cfg.Logger = n.cfg.Logger.With("node", n.folder.ID.String())
-	if n.disk, err = openDisk(n.folder, n.sys.Free, n.cfg.Limits.DiskReserve, n.cfg.Logger); err != nil {
+	n.log = n.log.With("node", n.dataDir.ID.String())
+	n.cfg.Logger = n.cfg.Logger.With("node", n.dataDir.ID.String())
+	if n.disk, err = openDisk(n.dataDir, n.sys.Free, n.cfg.Limits.DiskReserve, n.cfg.Logger); err != nil {
 		return err
 	}
-	if err = n.folder.CountBoot(); err != nil {
+	if err = n.dataDir.CountBoot(); err != nil {
 		return err
 	}
 	n.openMailLog()
-	n.certs, err = openCerts(n.folder, n.cfg, n.log)
+	n.certs, err = openCerts(n.dataDir, n.cfg, n.log)
 	return err
 }
 
 // openMailLog starts saving log lines about mail, for covey trace.
 func (n *Node) openMailLog() {
-	n.mailLog = maillog.New(maillog.Config{Dir: n.folder.Dir, FS: n.sys.FS, Room: n.disk.checkSpace})
+	n.mailLog = maillog.New(maillog.Config{Dir: n.dataDir.Dir, FS: n.sys.FS, Room: n.disk.checkSpace})
 	n.metrics.MustRegister(n.mailLog.Collectors()...)
 	n.cfg.Logger = slog.New(n.mailLog.Handler(n.cfg.Logger.Handler()))
 }
@@ -45,7 +45,7 @@ func (n *Node) openMailLog() {
 func (n *Node) openLinks(context.Context) (err error) {
 	c := n.cfg
 	n.links, err = cluster.Open(cluster.Config{
-		Folder: n.folder, Table: n.table, Version: c.Version, Level: n.sys.Level, Zone: c.Node.Zone, Advertise: c.Node.Advertise,
+		Folder: n.dataDir, Table: n.table, Version: c.Version, Level: n.sys.Level, Zone: c.Node.Zone, Advertise: c.Node.Advertise,
 		Peer: c.Listen.Peer, Gossip: c.Listen.Gossip,
 		SecretFile: c.Cluster.SecretFile, Join: c.Cluster.Join, Init: c.Cluster.Init, Shards: c.Cluster.Shards, AcceptOlderDisks: c.Cluster.AcceptOlderDisks,
 		Dial: n.sys.Dial, Transport: n.sys.Gossip, Lookup: n.sys.Lookup, Outbound: n.sys.Outbound,

@@ -18,7 +18,7 @@ const maxStateFile = 8 << 20
 
 // readStateFile decodes a JSON list written by saveStateFile. A missing file leaves list unchanged.
 func (n *Node) readStateFile(name string, list any) error {
-	b, err := durable.ReadFile(n.sys.FS, n.folder.Path(name), maxStateFile)
+	b, err := durable.ReadFile(n.sys.FS, n.dataDir.Path(name), maxStateFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -41,7 +41,7 @@ func (n *Node) saveStateFile(ctx context.Context, name string, interval time.Dur
 		}
 		b, err := encode()
 		if err == nil && !bytes.Equal(b, last) {
-			err = durable.WriteFile(n.sys.FS, n.folder.Path(name), b, 0o600)
+			err = durable.WriteFile(n.sys.FS, n.dataDir.Path(name), b, 0o600)
 		}
 		if err != nil {
 			n.log.Warn("cannot save state file", "file", name, "err", err)

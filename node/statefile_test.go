@@ -16,9 +16,9 @@ func TestRetriesOutliveTheNode(t *testing.T) {
 	t.Parallel()
 	cfg := config(t.TempDir())
 	n := run(t, cfg)
-	want := []delivery.Retry{{ID: covey.DeliveryID{Node: n.folder.ID, Boot: 0, Seq: 7}, Shards: []covey.ShardID{1, 2}}}
+	want := []delivery.Retry{{ID: covey.DeliveryID{Node: n.dataDir.ID, Boot: 0, Seq: 7}, Shards: []covey.ShardID{1, 2}}}
 	n.delivery.Restore(want)
-	path := n.folder.Path(retriesName)
+	path := n.dataDir.Path(retriesName)
 	if err := n.Stop(); err != nil {
 		t.Fatal(err)
 	}

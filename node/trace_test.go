@@ -29,7 +29,7 @@ func TestTraceAsksEveryNode(t *testing.T) {
 		send(t, n, "to be found")
 	}
 	got := call[admin.TraceAnswer](t, a, admin.Trace, admin.TraceRequest{Name: "<Carol@example.net>", Since: began})
-	if len(got.Entries) != 2 || got.Entries[0].Node != a.folder.ID.String() || got.Entries[1].Node != b.folder.ID.String() || len(got.Silent) > 0 {
+	if len(got.Entries) != 2 || got.Entries[0].Node != a.dataDir.ID.String() || got.Entries[1].Node != b.dataDir.ID.String() || len(got.Silent) > 0 {
 		t.Fatalf("got %+v", got)
 	}
 	for _, e := range got.Entries {
@@ -53,14 +53,14 @@ func TestTraceAsksEveryNode(t *testing.T) {
 	}
 	for _, n := range []*Node{a, b} { // who asks all members leaves their list as it is
 		if c := call[admin.CheckResult](t, n, admin.NodeCheck, admin.Empty{}); len(c.Problems) > 0 {
-			t.Errorf("node %s, afterwards: %q", n.folder.ID, c.Problems)
+			t.Errorf("node %s, afterwards: %q", n.dataDir.ID, c.Problems)
 		}
 	}
 	if err := b.Stop(); err != nil {
 		t.Error(err)
 	}
 	got = call[admin.TraceAnswer](t, a, admin.Trace, admin.TraceRequest{})
-	if len(got.Entries) != 2 || len(got.Silent) != 1 || got.Silent[0].Node != b.folder.ID.String() || got.Silent[0].Reason == "" {
+	if len(got.Entries) != 2 || len(got.Silent) != 1 || got.Silent[0].Node != b.dataDir.ID.String() || got.Silent[0].Reason == "" {
 		t.Errorf("without the second node: %+v", got)
 	}
 	if _, err := try[admin.TraceAnswer](t, a, admin.Trace, admin.TraceRequest{Limit: 10_001}); err == nil || !strings.Contains(err.Error(), "limit") {

@@ -20,14 +20,14 @@ func (n *Node) makeWeb(clear logon.ClearText) error {
 	if err != nil {
 		return err
 	}
-	n.fronts.proxies = proxies
+	n.servers.proxies = proxies
 	port := 0
 	if l := n.cfg.Listen.HTTPS; len(l) > 0 {
 		_, port, _ = hostport.Split(l[0]) // 0 for a Unix socket
 	}
 	metrics := webmail.NewMetrics()
 	n.metrics.MustRegister(metrics.Collectors()...)
-	n.fronts.web, err = webmail.New(webmail.Config{
+	n.servers.web, err = webmail.New(webmail.Config{
 		Memory: n.memory.requests,
 		Logon:  n.logon, Directory: n.engine.directory, Mailboxes: n.engine.mailboxes, Delivery: n.delivery, Nodes: webNodes{n}, Logins: logins{n},
 		Ready:    func() bool { return n.engine.directory.Level() >= directory.LevelRecords },
@@ -39,9 +39,9 @@ func (n *Node) makeWeb(clear logon.ClearText) error {
 	if err != nil {
 		return err
 	}
-	n.links.ServeConns(webmail.Service, n.fronts.web.Accept)
-	n.fronts.serving.Go(func() {
-		if err := n.fronts.web.ServePassed(); err != nil {
+	n.links.ServeConns(webmail.Service, n.servers.web.Accept)
+	n.servers.serving.Go(func() {
+		if err := n.servers.web.ServePassed(); err != nil {
 			n.log.Error("stopped serving forwarded web requests", "err", err)
 		}
 	})
@@ -57,7 +57,7 @@ func (h webNodes) Leader(ctx context.Context, shard covey.ShardID) (covey.NodeID
 		return 0, covey.Errorf(covey.Denied, "this node was removed from the cluster")
 	}
 	leader, err := h.n.table.Leader(ctx, shard)
-	if err != nil || leader == h.n.folder.ID {
+	if err != nil || leader == h.n.dataDir.ID {
 		return 0, err
 	}
 	return leader, nil

@@ -95,7 +95,7 @@ func TestWebStreamEndsWithNode(t *testing.T) {
 	s.hear("news")
 	ctx, cancel := context.WithTimeout(t.Context(), servertest.Patience)
 	defer cancel()
-	if err := n.fronts.web.Shutdown(ctx); err != nil || ctx.Err() != nil {
+	if err := n.servers.web.Shutdown(ctx); err != nil || ctx.Err() != nil {
 		t.Errorf("with a page open: %v, %v", err, ctx.Err())
 	}
 }

@@ -189,7 +189,7 @@ func TestWebLogins(t *testing.T) {
 		t.Fatalf("sessions %v", sessions)
 	}
 	for _, s := range sessions {
-		if strings.HasPrefix(s[1], b.folder.ID.String()+" ") || !strings.Contains(s[1], " ") && s[1] != "others" {
+		if strings.HasPrefix(s[1], b.dataDir.ID.String()+" ") || !strings.Contains(s[1], " ") && s[1] != "others" {
 			me.post("/settings/logins", url.Values{"session": {s[1]}}).expect(t, "The session has been logged out.")
 			me.post("/settings/logins", url.Values{"session": {s[1]}}).expect(t, "The session has been logged out.")
 		}

@@ -486,7 +486,7 @@ func TestWebOutlivesItsNode(t *testing.T) {
 	waitFor(t, "three nodes have alice's mail, and one leads them", func() bool {
 		for i, n := range nodes {
 			for _, g := range n.engine.host.Status() {
-				if g.Group == alice.Shard && g.Leader == n.folder.ID && len(g.Voters) == 3 && !g.Joint &&
+				if g.Group == alice.Shard && g.Leader == n.dataDir.ID && len(g.Voters) == 3 && !g.Joint &&
 					!slices.ContainsFunc(g.Followers, func(f replica.Follower) bool { return !f.Active || f.Match < g.Last }) {
 					home = i
 				}

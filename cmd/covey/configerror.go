@@ -40,17 +40,17 @@ func explainTOML(file []byte, err error) string {
 	if len(key) == 1 {
 		return where + fmt.Sprintf("%s is a table: write [%s] on its own line, with its keys below it", key[0], key[0])
 	}
-	want := ""
+	problem := ""
 	_ = eachKey(reflect.ValueOf(new(node.Config)).Elem(), func(path string, v reflect.Value) error {
 		if len(key) > 1 && path == key[0]+"."+key[1] {
-			want = fmt.Sprintf("[%s] %s: expected %s", key[0], key[1], valueSyntax(v))
+			problem = fmt.Sprintf("[%s] %s: expected %s", key[0], key[1], valueSyntax(v))
 		}
 		return nil
 	})
-	if want == "" {
+	if problem == "" {
 		return where + dec.Error()
 	}
-	return where + want
+	return where + problem
 }
 
 // valueSyntax describes the values that a key accepts.

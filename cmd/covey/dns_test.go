@@ -70,7 +70,7 @@ func TestKeysAndRecords(t *testing.T) {
 
 	dns.Fail("_dmarc.example.org", "TXT", dnsstub.ServFail)
 	r = covey(t, "", "domain", "dns", "example.org", "--check")
-	if r.code != 1 || !strings.Contains(r.out, "?      DMARC    _dmarc.example.org: DNS could not be asked") || !strings.Contains(r.err, "0 DNS records to fix for example.org, and 1 not checked") {
+	if r.code != 1 || !strings.Contains(r.out, "?      DMARC    _dmarc.example.org: DNS lookup failed") || !strings.Contains(r.err, "0 DNS records to fix for example.org, and 1 not checked") {
 		t.Errorf("check while DNS does not answer: status %d, %s%s", r.code, r.err, r.out)
 	}
 

@@ -201,6 +201,9 @@ func TestFirstStartPrintsNextSteps(t *testing.T) {
 		if got := strings.Contains(errs.String(), "covey domain add example.org --data "+dir+"\n"); got != first {
 			t.Errorf("first start: %v, but next steps printed: %v\n%s", first, got, errs)
 		}
+		if strings.Contains(errs.String(), "shard=") {
+			t.Errorf("the start logs routine Raft events:\n%s", errs)
+		}
 		if !strings.HasPrefix(out.String(), "listening ") {
 			t.Errorf("no listeners in %q", out)
 		}

@@ -7,7 +7,7 @@ type Key struct {
 	Domain   string     `json:"domain"`
 	Selector string     `json:"selector"`
 	State    KeyState   `json:"state"`
-	Made     time.Time  `json:"made"`
+	Made     time.Time  `json:"made"`            // when it was created
 	Signs    time.Time  `json:"signs"`           // when it began signing, or will at the latest
 	Ended    *time.Time `json:"ended,omitempty"` // when a newer key replaced it
 }

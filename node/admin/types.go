@@ -174,9 +174,9 @@ type ShardPage struct {
 type NodeMove struct {
 	Done   bool            `json:"done"`
 	Shards []covey.ShardID `json:"shards"` // shards that still have a replica on the node
-	// Waiting says what an unfinished move is waiting for and what the operator can do.
+	// Waiting explains what an unfinished move is waiting for and what the operator can do.
 	Waiting string `json:"waiting,omitempty"`
-	// Warning says which shards a finished move leaves with fewer replicas than configured.
+	// Warning lists the shards that a finished move leaves with fewer replicas than configured.
 	Warning string `json:"warning,omitempty"`
 }
 

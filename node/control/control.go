@@ -39,7 +39,7 @@ import (
 
 // A Config holds the dependencies of a Server. All fields are required.
 type Config struct {
-	Folder    *folder.Folder
+	Folder    *folder.Folder // the data directory
 	Links     *cluster.Links
 	Member    *cluster.Member
 	Host      *replica.Host
@@ -50,7 +50,7 @@ type Config struct {
 	Shards    *route.Shards
 	Mailboxes *mailbox.Service
 	Queue     *delivery.Queue
-	Record    *maillog.Log
+	Record    *maillog.Log // the mail log
 	Logon     *logon.Service
 	History   *history.Log
 	Keys      *keys.Keeper

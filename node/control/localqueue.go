@@ -32,24 +32,24 @@ func (s *Server) LocalQueue(ctx context.Context, r admin.QueueRequest) (admin.Qu
 	if r.Limit == 0 {
 		r.Limit = defaultQueued
 	}
-	all := admin.QueueAnswer{Deliveries: []admin.Queued{}, Silent: []covey.ShardID{}}
+	result := admin.QueueAnswer{Deliveries: []admin.Queued{}, Silent: []covey.ShardID{}}
 	reported := make(map[covey.ShardID]bool)
-	for _, report := range append([]queueReport{s.queuesHere(r.Limit)}, s.fetchQueues(ctx, r.Limit)...) {
-		all.Deliveries = append(all.Deliveries, slices.DeleteFunc(report.Deliveries, func(q admin.Queued) bool { return reported[q.Shard] })...)
+	for _, report := range append([]queueReport{s.localQueues(r.Limit)}, s.fetchQueues(ctx, r.Limit)...) {
+		result.Deliveries = append(result.Deliveries, slices.DeleteFunc(report.Deliveries, func(q admin.Queued) bool { return reported[q.Shard] })...)
 		for _, t := range report.Totals {
 			if !reported[t.Shard] { // two nodes may report a shard while leadership moves
-				all.Total += t.Deliveries
+				result.Total += t.Deliveries
 			}
 			reported[t.Shard] = true
 		}
 	}
 	for id := covey.ShardID(1); id <= covey.ShardID(s.cfg.Folder.Self.Shards); id++ {
 		if !reported[id] {
-			all.Silent = append(all.Silent, id)
+			result.Silent = append(result.Silent, id)
 		}
 	}
-	all.Deliveries = oldest(all.Deliveries, r.Limit)
-	return all, nil
+	result.Deliveries = oldest(result.Deliveries, r.Limit)
+	return result, nil
 }
 
 // oldest returns up to limit deliveries, oldest first.
@@ -69,11 +69,11 @@ type queueTotal struct {
 	Deliveries int           `json:"deliveries"`
 }
 
-// queuesHere reports on the queues of the shards that this node leads.
-func (s *Server) queuesHere(limit int) (all queueReport) {
+// localQueues reports on the queues of the shards that this node leads.
+func (s *Server) localQueues(limit int) (report queueReport) {
 	q := s.cfg.Queue
 	if q == nil {
-		return all
+		return report
 	}
 	for id := covey.ShardID(1); id <= covey.ShardID(s.cfg.Folder.Self.Shards); id++ {
 		st, here := s.cfg.Replicas.Get(id)
@@ -85,20 +85,20 @@ func (s *Server) queuesHere(limit int) (all queueReport) {
 		if err != nil {
 			continue
 		}
-		all.Totals = append(all.Totals, queueTotal{id, total})
+		report.Totals = append(report.Totals, queueTotal{id, total})
 		for i := range waiting {
-			all.Deliveries = append(all.Deliveries, describeQueued(id, &waiting[i]))
+			report.Deliveries = append(report.Deliveries, describeQueued(id, &waiting[i]))
 		}
 	}
-	all.Deliveries = oldest(all.Deliveries, limit)
+	report.Deliveries = oldest(report.Deliveries, limit)
 	size := 0
-	for i := range all.Deliveries {
-		if size += queuedSize(&all.Deliveries[i]); size > maxQueueBytes {
-			all.Deliveries = all.Deliveries[:i]
+	for i := range report.Deliveries {
+		if size += queuedSize(&report.Deliveries[i]); size > maxQueueBytes {
+			report.Deliveries = report.Deliveries[:i]
 			break
 		}
 	}
-	return all
+	return report
 }
 
 // queuedSize estimates the size of a delivery in a response, in bytes.
@@ -156,5 +156,5 @@ func (s *Server) serveQueue(_ context.Context, _ covey.NodeID, req []byte) ([]by
 	if err := r.End(); err != nil {
 		return nil, err
 	}
-	return json.Marshal(s.queuesHere(int(min(limit, maxQueued))))
+	return json.Marshal(s.localQueues(int(min(limit, maxQueued))))
 }

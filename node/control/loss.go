@@ -86,11 +86,11 @@ func (s *Server) lostAmong(ctx context.Context, id covey.NodeID, members []direc
 		if m.ID == id {
 			continue
 		}
-		here, err := s.shardsAt(ctx, m.ID)
+		shards, err := s.shardsAt(ctx, m.ID)
 		if err != nil {
 			return nil, cluster.Unreached(m.ID, err)
 		}
-		for _, sh := range here {
+		for _, sh := range shards {
 			leftovers[sh.ID] = append(leftovers[sh.ID], m.ID)
 			votes := func(of covey.NodeID) bool {
 				return slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool { return !r.Learner && r.Node == of.String() })
@@ -113,7 +113,7 @@ func (s *Server) lostAmong(ctx context.Context, id covey.NodeID, members []direc
 // shardsAt returns the shards that have a replica on a node, which may be this one.
 func (s *Server) shardsAt(ctx context.Context, id covey.NodeID) (list []admin.Shard, err error) {
 	if id == s.cfg.Folder.ID {
-		return s.shardsHere(), nil
+		return s.localShards(), nil
 	}
 	b, err := s.cfg.Links.Call(ctx, id, cluster.MethodShards)
 	if err == nil {
@@ -163,11 +163,11 @@ func (s *Server) removeFromMap(ctx context.Context, id covey.NodeID) error {
 		if m.ID == id {
 			continue
 		}
-		here, err := s.shardsAt(ctx, m.ID)
+		shards, err := s.shardsAt(ctx, m.ID)
 		if err != nil {
 			return cluster.Unreached(m.ID, err)
 		}
-		for _, sh := range here {
+		for _, sh := range shards {
 			// The new leader may have added the dead node as a learner, following the map.
 			voted := slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool { return !r.Learner && r.Node == id.String() })
 			if sh.ID != covey.DirectoryShard && sh.Leader == m.ID.String() && !voted && slices.Equal(wanted[sh.ID], []covey.NodeID{id}) {

@@ -38,7 +38,7 @@ func (s *Server) OutgoingPage(ctx context.Context, r admin.OutgoingRequest) (pag
 		return page, err
 	}
 	if leader == s.cfg.Folder.ID {
-		return s.outgoingHere(ctx, r)
+		return s.localOutgoingPage(ctx, r)
 	}
 	err = s.callJSON(ctx, leader, cluster.MethodLeaving, r, &page)
 	return page, err
@@ -50,14 +50,14 @@ func (s *Server) serveOutgoing(ctx context.Context, _ covey.NodeID, req []byte) 
 	if err := json.Unmarshal(req, &r); err != nil {
 		return nil, covey.Errorf(covey.Invalid, "decode outbound queue request: %w", err)
 	}
-	page, err := s.outgoingHere(ctx, r)
+	page, err := s.localOutgoingPage(ctx, r)
 	if err != nil {
 		return nil, err
 	}
 	return json.Marshal(page)
 }
 
-func (s *Server) outgoingHere(ctx context.Context, r admin.OutgoingRequest) (page admin.OutgoingPage, err error) {
+func (s *Server) localOutgoingPage(ctx context.Context, r admin.OutgoingRequest) (page admin.OutgoingPage, err error) {
 	if err := checkOutgoing(&r); err != nil {
 		return page, err
 	}

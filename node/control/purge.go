@@ -60,7 +60,7 @@ func (s *Server) drop(ctx context.Context, d directory.Drop) error {
 // not blocked. This requires a replica of the shard, so it is forwarded to the leader if this node
 // has none.
 func (s *Server) dropMail(ctx context.Context, d directory.Drop) error {
-	if _, here := s.cfg.Replicas.Reader(d.Shard); here {
+	if _, ok := s.cfg.Replicas.Reader(d.Shard); ok {
 		return s.cfg.Mailboxes.Account(d.Account, d.Shard, 0).Drop(ctx)
 	}
 	leader, err := s.cfg.Table.Leader(ctx, d.Shard)

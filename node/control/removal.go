@@ -16,7 +16,7 @@ import (
 // checkMajorities returns an error if dead nodes keep a node from leaving any of the
 // given shards. Adding a node would not help then.
 func (s *Server) checkMajorities(id covey.NodeID, shards []covey.ShardID) error {
-	var down, needed finding
+	var down, needed affected
 	for _, shard := range shards {
 		voters := s.cfg.Directory.Voters(shard)
 		dead := slices.DeleteFunc(slices.Clone(voters), func(v covey.NodeID) bool { return !s.dead(v) })
@@ -87,7 +87,7 @@ func (s *Server) underReplicated() string {
 // waitingFor explains why the pending shards have not left a node yet and what the operator can do.
 // candidates are the live, active nodes. It returns "" if the move is not waiting for any node.
 func waitingFor(id covey.NodeID, pending []admin.Shard, candidates []covey.NodeID) string {
-	var leaderless, silent, unplaced, copying, kept finding
+	var leaderless, silent, unplaced, copying, notDropped affected
 	for _, sh := range pending {
 		var silentVoters, learners []string
 		responds := false
@@ -112,7 +112,7 @@ func waitingFor(id covey.NodeID, pending []admin.Shard, candidates []covey.NodeI
 		case responds && !hasCandidate && slices.Contains(sh.Wanted, id.String()):
 			unplaced.add(sh.ID, nil)
 		case !hasCandidate && slices.Contains(sh.Wanted, id.String()):
-			kept.add(sh.ID, nil)
+			notDropped.add(sh.ID, nil)
 		}
 	}
 	switch {
@@ -124,22 +124,22 @@ func waitingFor(id covey.NodeID, pending []admin.Shard, candidates []covey.NodeI
 		return fmt.Sprintf("waiting for a node that can take %s: add or start one, or cancel a drain with `covey node drain --undo`", cluster.ShardList(unplaced.shards))
 	case len(copying.shards) > 0:
 		return fmt.Sprintf("waiting for replicas to be copied to %s: if this stalls, check in `covey status` that it is running and has disk space", copying.nodeList())
-	case len(kept.shards) > 0: // older versions drop a dead voter only for a replacement
+	case len(notDropped.shards) > 0: // older versions drop a dead voter only for a replacement
 		return "waiting for the dead node's replicas to be dropped: if this lasts, upgrade all nodes or add a node"
 	}
 	return ""
 }
 
-// A finding collects the shards that have the same problem, and the nodes that cause it.
-type finding struct {
+// An affected collects the shards that have the same problem, and the nodes that cause it.
+type affected struct {
 	shards []covey.ShardID
 	nodes  []string
 }
 
-func (f *finding) add(shard covey.ShardID, nodes []string) {
+func (f *affected) add(shard covey.ShardID, nodes []string) {
 	f.shards, f.nodes = append(f.shards, shard), append(f.nodes, nodes...)
 }
 
-func (f *finding) nodeList() string {
+func (f *affected) nodeList() string {
 	return "node " + strings.Join(slices.Compact(slices.Sorted(slices.Values(f.nodes))), ", node ")
 }

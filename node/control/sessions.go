@@ -47,24 +47,24 @@ func (s *Server) Sessions(ctx context.Context, r admin.SessionsRequest) (admin.S
 		return admin.Sessions{}, s.explainNoAccount(addr, err)
 	}
 	names := s.hostnames(ctx)
-	all := admin.Sessions{Address: a.Address.String(), Open: []admin.Logon{}, Past: []admin.Logon{}, Failed: []admin.Logon{}}
+	result := admin.Sessions{Address: a.Address.String(), Open: []admin.Logon{}, Past: []admin.Logon{}, Failed: []admin.Logon{}}
 	nodes, silent := s.Logons(ctx, a.ID, limit)
-	all.Silent = silent
+	result.Silent = silent
 	for id, logins := range nodes {
-		all.More = all.More || logins.More
-		for to, list := range map[*[]admin.Logon][]history.Logon{&all.Open: logins.Open, &all.Past: logins.Past, &all.Failed: logins.Failed} {
+		result.More = result.More || logins.More
+		for to, list := range map[*[]admin.Logon][]history.Logon{&result.Open: logins.Open, &result.Past: logins.Past, &result.Failed: logins.Failed} {
 			for i := range list {
 				*to = append(*to, describeLogin(id, names[id], &list[i]))
 			}
 		}
 	}
-	for _, list := range []*[]admin.Logon{&all.Open, &all.Past, &all.Failed} {
+	for _, list := range []*[]admin.Logon{&result.Open, &result.Past, &result.Failed} {
 		slices.SortFunc(*list, func(a, b admin.Logon) int { return cmp.Or(b.Last.Compare(a.Last), b.First.Compare(a.First)) })
 		if len(*list) > limit {
-			*list, all.More = (*list)[:limit], true
+			*list, result.More = (*list)[:limit], true
 		}
 	}
-	return all, nil
+	return result, nil
 }
 
 // Logons returns each node's login history for an account, with at most limit entries per list, and

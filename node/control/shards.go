@@ -13,8 +13,8 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// shardsHere describes this node's Raft groups.
-func (s *Server) shardsHere() []admin.Shard {
+// localShards describes this node's Raft groups.
+func (s *Server) localShards() []admin.Shard {
 	shards := []admin.Shard{}
 	differing := s.cfg.Member.Differing()
 	for _, g := range s.cfg.Host.Status() {
@@ -76,7 +76,7 @@ func (s *Server) shardsHere() []admin.Shard {
 // leader does not respond.
 func (s *Server) allShards(ctx context.Context) []admin.Shard {
 	reports := s.fetchShards(ctx)
-	reports[s.cfg.Folder.ID] = s.shardsHere()
+	reports[s.cfg.Folder.ID] = s.localShards()
 	views := make(map[covey.ShardID]map[covey.NodeID]admin.Shard)
 	for from, list := range reports {
 		for _, sh := range list {
@@ -143,7 +143,7 @@ func (s *Server) fetchShards(ctx context.Context) map[covey.NodeID][]admin.Shard
 }
 
 func (s *Server) serveShards(context.Context, covey.NodeID, []byte) ([]byte, error) {
-	return json.Marshal(s.shardsHere())
+	return json.Marshal(s.localShards())
 }
 
 // oldestDue returns when the first message that is due began to wait. It returns nil if all

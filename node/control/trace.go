@@ -32,25 +32,25 @@ func (s *Server) Trace(ctx context.Context, r admin.TraceRequest) (admin.TraceAn
 	}
 	ctx, cancel := context.WithTimeout(ctx, traceTimeout)
 	defer cancel()
-	q := maillog.Query{Name: r.Name, Also: s.leadingTo(r.Name), Since: r.Since, Until: r.Until, Limit: r.Limit}
-	all := s.searchLogs(ctx, q)
-	if q.Deliveries = all.accepted(); r.Name != "" && len(q.Deliveries) > 0 {
+	q := maillog.Query{Name: r.Name, Also: s.aliasNames(r.Name), Since: r.Since, Until: r.Until, Limit: r.Limit}
+	result := s.searchLogs(ctx, q)
+	if q.Deliveries = result.accepted(); r.Name != "" && len(q.Deliveries) > 0 {
 		later := s.searchLogs(ctx, q)
-		all.Entries = append(all.Entries, withoutOthers(later.Entries, all.Entries, append([]string{r.Name}, q.Also...))...)
-		all.More = all.More || later.More
+		result.Entries = append(result.Entries, withoutOthers(later.Entries, result.Entries, append([]string{r.Name}, q.Also...))...)
+		result.More = result.More || later.More
 	}
-	slices.SortStableFunc(all.Entries, func(a, b admin.Traced) int { return a.Time.Compare(b.Time) })
-	if over := len(all.Entries) - r.Limit; over > 0 {
-		all.Entries, all.More = all.Entries[over:], true
+	slices.SortStableFunc(result.Entries, func(a, b admin.Traced) int { return a.Time.Compare(b.Time) })
+	if excess := len(result.Entries) - r.Limit; excess > 0 {
+		result.Entries, result.More = result.Entries[excess:], true
 	}
-	return all.TraceAnswer, nil
+	return result.TraceAnswer, nil
 }
 
 // maxTraceAliases limits the aliases that a trace of an address also searches for.
 const maxTraceAliases = 1000
 
-// leadingTo returns the aliases that currently deliver to an address.
-func (s *Server) leadingTo(name string) (names []string) {
+// aliasNames returns the aliases that currently deliver to an address.
+func (s *Server) aliasNames(name string) (names []string) {
 	to, err := covey.ParseAddress(strings.Trim(name, "<> "))
 	if err != nil || !s.cfg.Directory.Local(to.Domain) {
 		return nil

@@ -23,7 +23,7 @@ func (s *Server) usages(ctx context.Context, accounts []directory.Account) ([]us
 	remote := make(map[covey.NodeID][]int) // indexes into accounts, by leader
 	for i, a := range accounts {
 		used[i] = unknownUsage
-		if r, here := s.cfg.Replicas.Reader(a.Shard); here {
+		if r, ok := s.cfg.Replicas.Reader(a.Shard); ok {
 			stored, err := r.Account(a.ID)
 			if err != nil {
 				return nil, err
@@ -89,7 +89,7 @@ func (s *Server) serveAccounts(_ context.Context, _ covey.NodeID, req []byte) ([
 			break
 		}
 		used := unknownUsage
-		if state, here := s.cfg.Replicas.Reader(covey.ShardID(shard)); here && shard == uint64(covey.ShardID(shard)) {
+		if state, ok := s.cfg.Replicas.Reader(covey.ShardID(shard)); ok && shard == uint64(covey.ShardID(shard)) {
 			if stored, err := state.Account(account); err == nil {
 				used = usage{stored.Bytes, stored.Messages}
 			}

@@ -2,8 +2,8 @@ package smtpd
 
 import "github.com/emersion/go-smtp"
 
-// admit waits for the memory to receive the transaction's message. If there is none, it returns
-// the reply that defers the message. Otherwise receive must follow.
+// admit waits for enough memory to receive the message. If that fails, it returns a reply that
+// defers the message. Otherwise the caller must call receive.
 func (s *session) admit() *smtp.SMTPError {
 	c := s.c
 	if c.srv.svc.Admit == nil {
@@ -19,25 +19,25 @@ func (s *session) admit() *smtp.SMTPError {
 	return reply
 }
 
-// receive is message for a message that was admitted.
+// receive handles an admitted message and then releases its memory.
 func (s *session) receive(f framing) {
 	defer func() {
 		s.c.admission.Release()
 		s.c.admission = nil
 	}()
-	s.message(f)
+	s.handleMessage(f)
 }
 
-// deferChunk answers the first BDAT of a message that was not admitted. The chunk is already on
-// its way and has to be skipped. Later chunks may be too (RFC 3030 section 2), and get the same
-// temporary reply: a 503 could make the sender bounce the message.
+// deferChunk replies to a BDAT command for a message that was not admitted. The chunk is already in
+// flight and must be skipped. Later chunks may be in flight too (RFC 3030 section 2), and get the
+// same temporary reply, because a 503 could make the sender bounce the message.
 func (s *session) deferChunk(ch chunk, reply *smtp.SMTPError) {
 	if !s.dropChunk(ch) {
 		return
 	}
 	replies := 1
 	if s.c.kind == LMTP && ch.last { // RFC 2033 section 4.3
-		replies = len(s.tx.named)
+		replies = len(s.tx.rcptNames)
 	}
 	for range replies {
 		s.c.reply(reply)

@@ -107,7 +107,7 @@ func TestAuthRefused(t *testing.T) {
 	}
 	c.run("> MAIL FROM:<alice@example.org>\n< 530 5.7.0")
 	c.send("AUTH PLAIN " + plainResponse("", "alice@example.org", "away") + "\r\n")
-	c.expect("454 4.7.0 Cannot")
+	c.expect("454 4.7.0 Temporary")
 	c.send("AUTH PLAIN " + plainResponse("", "alice@example.org", "broken") + "\r\n")
 	c.expect("454 4.7.0 Internal")
 	if !strings.Contains(r.log.String(), "internal error") {

@@ -82,7 +82,7 @@ func BenchmarkBody(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		in.Reset(strings.NewReader(wire))
-		body := &body{frame: newDotFraming(in), limit: 1 << 20, drain: 2 << 20}
+		body := &body{frame: newDotFraming(in), limit: 1 << 20, drainLimit: 2 << 20}
 		if _, err := io.Copy(io.Discard, body); err != nil {
 			b.Fatal(err)
 		}

@@ -9,57 +9,54 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Faults of message data. Each carries the reply that names it.
+// Errors in message data. Those caused by the content wrap their SMTP reply.
 var (
 	errBareNewline = covey.Errorf(covey.Invalid, "message data: %w", replyBareNewline)
 	errNUL         = covey.Errorf(covey.Invalid, "message data: %w", replyNUL)
 
-	// errRunaway is in the fault of a message so much too big that its end is not
-	// waited for.
-	errRunaway = errors.New("message data without end")
-	// errAborted is a message that its sender gave up between two chunks.
-	errAborted = covey.Errorf(covey.Unavailable, "message data: given up by the sender")
+	// errRunaway marks a message so far over the size limit that we stop reading it.
+	errRunaway = errors.New("unterminated message data")
+	// errAborted means that the sender aborted the message between two chunks.
+	errAborted = covey.Errorf(covey.Unavailable, "message data: aborted by the sender")
 )
 
-// errLost is a connection that ended, or failed, inside a message.
+// errLost wraps the error of a connection that closed or failed in the middle of a message.
 func errLost(err error) error {
 	if err == io.EOF {
-		err = io.ErrUnexpectedEOF // or else half a message would be a whole one
+		err = io.ErrUnexpectedEOF // io.EOF would make a partial message look complete
 	}
 	return covey.Errorf(covey.Unavailable, "message data: %w", err)
 }
 
-// A framing knows where a message ends.
+// A framing finds the end of a message.
 type framing interface {
-	// next returns more of the message, at least one octet, valid until the next
-	// read from the connection; io.EOF at the end of the message, and no io.EOF
-	// before.
+	// next returns at least one more byte of the message. The slice is valid until the next read
+	// from the connection. It returns io.EOF only at the proper end of the message.
 	next() ([]byte, error)
 }
 
-// A body is the data of one message: what the framing yields, refused as a whole
-// if it holds a bare CR or LF (RFC 5321 section 2.3.8), NUL, or too much. It
-// implements io.Reader; a fault is the error of every read from then on, and
-// finish still finds the end.
+// A body is an io.Reader for the data of one message. It rejects the whole message if it contains a
+// bare CR or LF (RFC 5321 section 2.3.8) or a NUL, or is too big. After an error every Read fails,
+// but finish can still find the end of the message.
 type body struct {
-	frame framing
-	limit int64 // octets that are taken
-	drain int64 // octets that are waited through
+	frame      framing
+	limit      int64 // maximum message size
+	drainLimit int64 // maximum bytes to read while looking for the end
 
-	size  int64  // octets seen, stuffed dots not counted
-	rest  []byte // of the last next, not read yet
-	cr    bool   // the last octet seen was CR
-	fault error  // the first one
-	ended bool   // the framing is through, or broken
+	size  int64  // bytes seen, after dot-unstuffing
+	rest  []byte // unread bytes from the last call to next
+	cr    bool   // the last byte seen was CR
+	err   error  // the first error
+	ended bool   // the framing has ended or failed
 }
 
 // Read implements io.Reader.
 func (b *body) Read(p []byte) (int, error) {
-	if len(b.rest) == 0 && !b.ended && b.fault == nil {
+	if len(b.rest) == 0 && !b.ended && b.err == nil {
 		b.fetch()
 	}
-	if b.fault != nil {
-		return 0, b.fault
+	if b.err != nil {
+		return 0, b.err
 	}
 	if len(b.rest) == 0 && b.ended {
 		return 0, io.EOF
@@ -69,18 +66,17 @@ func (b *body) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// finish reads on to the end of the message, so that what follows is taken for
-// commands again and nothing else is. It returns the fault of the data, nil if
-// there is none.
+// finish discards the rest of the message, so that exactly the input after it is parsed as
+// commands. It returns the first error in the data, if any.
 func (b *body) finish() error {
 	for !b.ended {
 		b.fetch()
 	}
 	b.rest = nil
-	return b.fault
+	return b.err
 }
 
-// fetch gets the next part of the message into rest.
+// fetch reads the next part of the message into rest.
 func (b *body) fetch() {
 	p, err := b.frame.next()
 	b.rest = p
@@ -89,29 +85,28 @@ func (b *body) fetch() {
 	case err == io.EOF:
 		b.ended = true
 		if b.cr {
-			b.blame(errBareNewline)
+			b.setError(errBareNewline)
 		}
 		return
 	case err != nil:
-		b.ended, b.fault = true, err
+		b.ended, b.err = true, err
 		return
-	case b.size > b.drain:
-		b.ended, b.fault = true, covey.Errorf(covey.TooBig, "%w: %w", errRunaway, tooBig(b.limit))
+	case b.size > b.drainLimit:
+		b.ended, b.err = true, covey.Errorf(covey.TooBig, "%w: %w", errRunaway, tooBig(b.limit))
 		return
 	case b.size > b.limit:
-		b.blame(covey.Errorf(covey.TooBig, "message data: %w", tooBig(b.limit)))
+		b.setError(covey.Errorf(covey.TooBig, "message data: %w", tooBig(b.limit)))
 	}
-	b.blame(b.check(p))
+	b.setError(b.check(p))
 }
 
-func (b *body) blame(err error) {
-	if b.fault == nil {
-		b.fault = err
+func (b *body) setError(err error) {
+	if b.err == nil {
+		b.err = err
 	}
 }
 
-// check looks for octets that may not be in a message, across calls. p is not
-// empty.
+// check looks for forbidden bytes, keeping state between calls. p must not be empty.
 func (b *body) check(p []byte) error {
 	if bytes.IndexByte(p, 0) >= 0 {
 		return errNUL
@@ -119,7 +114,7 @@ func (b *body) check(p []byte) error {
 	if b.cr && p[0] != '\n' {
 		return errBareNewline
 	}
-	ends := 0 // CR LF
+	ends := 0 // number of CRLF pairs
 	last := p[len(p)-1]
 	for rest, cr := p, b.cr; len(rest) > 0; ends++ {
 		i := bytes.IndexByte(rest, '\n')
@@ -134,7 +129,7 @@ func (b *body) check(p []byte) error {
 		}
 		rest, cr = rest[i+1:], false
 	}
-	// With each LF behind a CR, there is a bare CR if there are more of them.
+	// Every LF follows a CR, so any additional CR is a bare one.
 	crs := bytes.Count(p, []byte{'\r'})
 	if b.cr {
 		crs++
@@ -148,25 +143,26 @@ func (b *body) check(p []byte) error {
 	return nil
 }
 
-// window returns what is in the buffer, at least one octet.
-func window(in *bufio.Reader) ([]byte, error) {
+// buffered returns the buffered input, waiting for at least one byte.
+func buffered(in *bufio.Reader) ([]byte, error) {
 	if _, err := in.Peek(1); err != nil {
 		return nil, errLost(err)
 	}
 	return in.Peek(in.Buffered())
 }
 
-// dotFraming is the data of DATA: it ends with <CRLF>.<CRLF> and nothing else,
-// and a dot at the start of a line is doubled (RFC 5321 section 4.5.2).
+// dotFraming is the framing of DATA. Only <CRLF>.<CRLF> ends the message, and a dot at the start of
+// a line is doubled (RFC 5321 section 4.5.2).
 type dotFraming struct {
 	in   *bufio.Reader
-	tail [3]byte // the last octets returned
+	tail [3]byte // the last bytes returned
 
-	// A program that doubles each CR takes CR CR LF . CR LF for the end, and waits. The
-	// message is refused in any case, so the end is awaited only while more comes.
-	doubted bool        // there was such a line
-	cut     bool        // nothing came behind it
-	quiet   func() bool // waits a moment, and reports whether nothing came; nil: something always does
+	// A client that doubles every CR sends CR CR LF . CR LF as the end of data and then waits. The
+	// message will be rejected anyway, so after that sequence we read only while input keeps
+	// arriving.
+	ambiguousEnd bool        // that sequence was seen
+	truncated    bool        // no input followed it
+	isSilent     func() bool // waits briefly and reports whether no input arrived; optional
 }
 
 func newDotFraming(in *bufio.Reader) *dotFraming {
@@ -176,8 +172,8 @@ func newDotFraming(in *bufio.Reader) *dotFraming {
 // next implements framing.
 func (f *dotFraming) next() ([]byte, error) {
 	for {
-		if f.doubted && f.in.Buffered() == 0 && f.quiet != nil && f.quiet() {
-			f.cut = true
+		if f.ambiguousEnd && f.in.Buffered() == 0 && f.isSilent != nil && f.isSilent() {
+			f.truncated = true
 			return nil, io.EOF
 		}
 		w, err := f.window()
@@ -199,20 +195,20 @@ func (f *dotFraming) next() ([]byte, error) {
 	}
 }
 
-// window returns what is in the buffer, and notes a line that may be meant as the end.
+// window returns the buffered input and detects an ambiguous end-of-data marker.
 func (f *dotFraming) window() ([]byte, error) {
-	w, err := window(f.in)
-	if err == nil && w[0] == '.' && f.tail == [3]byte{'\r', '\r', '\n'} && !f.doubted {
+	w, err := buffered(f.in)
+	if err == nil && w[0] == '.' && f.tail == [3]byte{'\r', '\r', '\n'} && !f.ambiguousEnd {
 		if w, err = f.in.Peek(3); err != nil {
 			return nil, errLost(err)
 		}
-		f.doubted = string(w) == ".\r\n"
+		f.ambiguousEnd = string(w) == ".\r\n"
 		return f.in.Peek(f.in.Buffered())
 	}
 	return w, err
 }
 
-// take returns what precedes the next dot that may start a line.
+// take consumes and returns the bytes before the next dot that may start a line.
 func (f *dotFraming) take(w []byte) []byte {
 	if i := bytes.Index(w, []byte("\n.")); i >= 0 {
 		w = w[:i+1]
@@ -224,33 +220,33 @@ func (f *dotFraming) take(w []byte) []byte {
 	return w
 }
 
-// atLineStart reports whether a whole CRLF was just passed. After CR CR LF it was
-// not for all hosts, and that some see a line end there is what smuggling lives on.
+// atLineStart reports whether the last bytes were a proper CRLF. CR CR LF does not count: servers
+// disagree on whether it ends a line, and SMTP smuggling exploits that.
 func (f *dotFraming) atLineStart() bool {
 	return f.tail[0] != '\r' && f.tail[1] == '\r' && f.tail[2] == '\n'
 }
 
-// discard drops n octets that are in the buffer, which stay valid.
+// discard consumes n buffered bytes. Slices that refer to them remain valid.
 func (f *dotFraming) discard(n int) {
 	if _, err := f.in.Discard(n); err != nil {
 		panic("smtpd: discarded more than was in the buffer")
 	}
 }
 
-// chunkFraming is the data of BDAT: chunks of announced size, the last one marked
-// (RFC 3030). A last line without an end is given one: that is the form of all
-// messages but those of BODY=BINARYMIME, which is not offered, and DATA knows no other.
+// chunkFraming is the framing of BDAT: chunks of declared size, the last of which is marked (RFC
+// 3030). If the last line has no CRLF, one is added. As with DATA, every message must end in CRLF,
+// because BODY=BINARYMIME is not supported.
 type chunkFraming struct {
-	in   *bufio.Reader
-	left int64
-	last bool
-	more func() (chunk, error) // answers a chunk and awaits the next one's BDAT
-	tail [2]byte               // the last octets returned, zero at the start
+	in        *bufio.Reader
+	remaining int64
+	last      bool
+	more      func() (chunk, error) // acknowledges a chunk and waits for the next BDAT
+	tail      [2]byte               // the last bytes returned; initially zero
 }
 
 // next implements framing.
 func (f *chunkFraming) next() ([]byte, error) {
-	for f.left == 0 {
+	for f.remaining == 0 {
 		if f.last && (f.tail == [2]byte{} || f.tail == [2]byte{'\r', '\n'}) {
 			return nil, io.EOF
 		}
@@ -262,14 +258,14 @@ func (f *chunkFraming) next() ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		f.left, f.last = c.size, c.last
+		f.remaining, f.last = c.size, c.last
 	}
-	w, err := window(f.in)
+	w, err := buffered(f.in)
 	if err != nil {
 		return nil, err
 	}
-	w = w[:min(int64(len(w)), f.left)]
-	f.left -= int64(len(w))
+	w = w[:min(int64(len(w)), f.remaining)]
+	f.remaining -= int64(len(w))
 	for _, c := range w[max(0, len(w)-2):] {
 		f.tail = [2]byte{f.tail[1], c}
 	}

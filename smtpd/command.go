@@ -7,12 +7,12 @@ import (
 	"github.com/emersion/go-smtp"
 )
 
-// command takes a command line. It answers it, or returns the line that go-smtp
-// is to answer.
+// command handles a command line. It either replies itself or returns the line to forward to
+// go-smtp.
 func (s *session) command(line string) (forward string) {
 	verb, arg, _ := strings.Cut(line, " ")
 	s.verb, arg = strings.ToUpper(verb), strings.TrimLeft(arg, " ")
-	if s.foreign(line) {
+	if s.rejectOtherProtocol(line) {
 		return ""
 	}
 	s.lines++
@@ -21,20 +21,20 @@ func (s *session) command(line string) (forward string) {
 		s.c.linger = true
 		return ""
 	}
-	forward, answer := s.dispatch(arg)
-	if answer != nil && !s.c.dead {
-		s.c.reply(answer)
+	forward, reply := s.dispatch(arg)
+	if reply != nil && !s.c.done {
+		s.c.reply(reply)
 		return ""
 	}
 	return forward
 }
 
-// foreign ends the session of a peer that speaks another protocol, perhaps
-// because a browser was made to.
-func (s *session) foreign(line string) bool {
+// rejectOtherProtocol ends the session if the client speaks another protocol, for example a browser
+// in a cross-protocol attack. It reports whether it did.
+func (s *session) rejectOtherProtocol(line string) bool {
 	switch s.verb {
 	case "GET", "POST", "HEAD", "PUT", "DELETE", "CONNECT", "OPTIONS", "PATCH", "TRACE":
-	case "PROXY": // of the PROXY protocol, version 1; version 2 starts with an empty line
+	case "PROXY": // PROXY protocol version 1; version 2 starts with an empty line
 	case "":
 		if s.lines > 0 {
 			return false
@@ -44,13 +44,13 @@ func (s *session) foreign(line string) bool {
 			return false
 		}
 	}
-	s.c.bye(replyNotSMTP, "another protocol")
+	s.c.bye(replyNotSMTP, "wrong protocol")
 	s.c.linger = true
 	return true
 }
 
-// mustWait reports whether the command is one that its sender has to await the
-// reply of before it sends more (RFC 2920 section 3.1, RFC 3207 section 4.1).
+// mustWait reports whether the client must wait for the reply to the current command before sending
+// more (RFC 2920 section 3.1, RFC 3207 section 4.1).
 func (s *session) mustWait() bool {
 	switch s.verb {
 	case "EHLO", "HELO", "LHLO", "DATA", "VRFY", "EXPN", "NOOP", "AUTH", "STARTTLS":
@@ -59,9 +59,9 @@ func (s *session) mustWait() bool {
 	return false
 }
 
-// dispatch has one case for each command. It returns the line for go-smtp, or the
-// answer, or neither if the command was answered.
-func (s *session) dispatch(arg string) (forward string, answer *smtp.SMTPError) {
+// dispatch runs a command. It returns the line to forward to go-smtp, or the reply, or neither if
+// the reply has already been sent.
+func (s *session) dispatch(arg string) (forward string, reply *smtp.SMTPError) {
 	switch s.verb {
 	case "EHLO", "HELO", "LHLO":
 		return s.hello(arg)
@@ -79,25 +79,25 @@ func (s *session) dispatch(arg string) (forward string, answer *smtp.SMTPError) 
 		return "", s.startTLS(arg)
 	case "RSET":
 		s.c.idle++
-		return bare(s.verb, arg)
+		return noArgs(s.verb, arg)
 	case "QUIT":
-		return bare(s.verb, arg)
+		return noArgs(s.verb, arg)
 	case "NOOP", "VRFY":
 		s.c.idle++
-		return s.verb, nil // the argument says nothing
+		return s.verb, nil // the argument is ignored
 	case "HELP":
 		s.c.idle++
 		return "", replyHelp
 	case "EXPN", "TURN", "ETRN":
-		return "", replyNoCommand
+		return "", replyNotImplemented
 	case "XCLIENT", "XFORWARD":
 		return "", replyForbidden
 	}
 	return "", replyUnknown
 }
 
-// bare forwards a command that has no argument.
-func bare(verb, arg string) (string, *smtp.SMTPError) {
+// noArgs forwards a command that takes no arguments.
+func noArgs(verb, arg string) (string, *smtp.SMTPError) {
 	if arg != "" {
 		return "", replyNoArgs
 	}
@@ -106,28 +106,28 @@ func bare(verb, arg string) (string, *smtp.SMTPError) {
 
 func (s *session) hello(arg string) (string, *smtp.SMTPError) {
 	if (s.verb == "LHLO") != (s.c.kind == LMTP) {
-		return "", replyNotHere
+		return "", replyWrongListener
 	}
 	name, ok := parseHello(arg)
 	if !ok && (arg == "" || !s.c.kind.submits()) {
 		return "", replyBadHello
 	}
-	if !ok { // the user's computer has another name than the Internet knows, and the user cannot help it
-		name = s.c.literal()
+	if !ok { // desktop computers often have invalid host names, which users cannot fix
+		name = s.c.addressLiteral()
 	}
 	s.c.idle++
 	s.helo, s.extended = name, s.verb != "HELO"
 	return s.verb + " " + name, nil
 }
 
-func (s *session) mail(arg string) (forward string, answer *smtp.SMTPError) {
+func (s *session) mail(arg string) (forward string, reply *smtp.SMTPError) {
 	switch {
 	case s.helo == "":
 		return "", replyHelloFirst
-	case !s.c.known: // may change by tomorrow, and the message can wait
+	case !s.c.authorized: // a temporary reply, since the certificate may be fixed later
 		return "", replyNoCert
-	case s.doubted:
-		s.c.bye(replyDoubted, "message without a clear end")
+	case s.desynced:
+		s.c.bye(replyDesynced, "ambiguous end of data")
 		s.c.linger = true
 		return "", nil
 	case s.tx != nil && s.tx != s.c.deferred: // some clients send no RSET after a deferred DATA
@@ -137,12 +137,12 @@ func (s *session) mail(arg string) (forward string, answer *smtp.SMTPError) {
 	}
 	s.tx, s.c.deferredChunks = nil, nil
 	m, bad := parseMail(arg, s.c.srv.cfg.MaxMessageBytes, s.c.kind.submits())
-	if bad == replyNeedUTF8 && s.c.kind == LMTP { // Postfix passes on what it has taken from clients without SMTPUTF8
+	if bad == replyNeedUTF8 && s.c.kind == LMTP { // Postfix relays UTF-8 addresses that it accepted without SMTPUTF8
 		m.utf8, bad = true, nil
 	}
 	if bad != nil {
 		if bad.Code == 552 {
-			s.c.srv.overSize(s.c)
+			s.c.srv.logTooBig(s.c)
 		}
 		return "", bad
 	}
@@ -153,20 +153,20 @@ func (s *session) rcpt(arg string) (string, *smtp.SMTPError) {
 	if s.tx == nil {
 		return "", replyMailFirst
 	}
-	r, answer := parseRcpt(arg, s.tx.utf8 || s.c.kind == LMTP, s.c.kind.submits())
+	r, reply := parseRcpt(arg, s.tx.utf8 || s.c.kind == LMTP, s.c.kind.submits())
 	switch {
-	case answer != nil:
-	case len(s.tx.named) >= s.c.srv.cfg.MaxRecipients:
-		most := s.c.srv.cfg.MaxRecipients
-		answer = manyRcpts(most)
-		s.c.srv.notices.Over(s.c.srv.log, "[limits] recipients", int64(most), "remote", remote(s.c.raw.Remote()))
+	case reply != nil:
+	case len(s.tx.rcptNames) >= s.c.srv.cfg.MaxRecipients:
+		limit := s.c.srv.cfg.MaxRecipients
+		reply = tooManyRecipients(limit)
+		s.c.srv.notices.Over(s.c.srv.log, "[limits] recipients", int64(limit), "remote", remote(s.c.raw.Remote()))
 	default:
-		answer = s.recipient(r)
+		reply = s.addRecipient(r)
 	}
-	if answer != replyRcpt {
-		s.logRefused(arg, answer)
+	if reply != replyRcpt {
+		s.logRefused(arg, reply)
 	}
-	return "", answer
+	return "", reply
 }
 
 func (s *session) data(arg string) (string, *smtp.SMTPError) {
@@ -175,7 +175,7 @@ func (s *session) data(arg string) (string, *smtp.SMTPError) {
 		return "", replyNoArgs
 	case s.tx == nil:
 		return "", replyMailFirst
-	case len(s.tx.rcpts) == 0:
+	case len(s.tx.rcpts.List) == 0:
 		return "", replyNoRecipient
 	}
 	if s.c.deferredChunks != nil {
@@ -184,21 +184,21 @@ func (s *session) data(arg string) (string, *smtp.SMTPError) {
 	if deferred := s.admit(); deferred != nil {
 		return "", deferred
 	}
-	_, _ = s.c.out.WriteString("354 Go ahead. End your data with <CR><LF>.<CR><LF>\r\n") // an error stays in c.out
+	_, _ = s.c.out.WriteString("354 Go ahead. End your data with <CR><LF>.<CR><LF>\r\n") // c.out keeps the error
 	f := newDotFraming(s.c.in)
-	f.quiet = s.c.quiet
+	f.isSilent = s.c.isSilent
 	s.receive(f)
 	return "", nil
 }
 
-// bdat takes a message in chunks. Without a transaction the chunk is read and dropped, since its sender
-// does not wait for the reply.
+// bdat receives a message in chunks. Outside a transaction the chunk is read and discarded, because
+// the client sends it without waiting for a reply.
 func (s *session) bdat(arg string) (string, *smtp.SMTPError) {
 	ch, bad := s.chunk(arg)
-	if bad != nil || s.c.dead {
+	if bad != nil || s.c.done {
 		return "", bad
 	}
-	if s.tx != nil && len(s.tx.rcpts) > 0 {
+	if s.tx != nil && len(s.tx.rcpts.List) > 0 {
 		deferred := s.c.deferredChunks
 		if deferred == nil {
 			deferred = s.admit()
@@ -218,52 +218,50 @@ func (s *session) bdat(arg string) (string, *smtp.SMTPError) {
 	}
 	if s.c.kind == LMTP && ch.last {
 		s.tx = nil
-		return "", nil // a reply for each recipient, of which there are none (RFC 2033 section 4.3)
+		return "", nil // one reply per recipient, and there are no recipients (RFC 2033 section 4.3)
 	}
 	return "", replyNoRecipient
 }
 
-// chunk parses the argument of BDAT. A chunk that is too big to be read through
-// ends the session, for it cannot be told from the commands behind it.
+// chunk parses the argument of BDAT. A chunk that is too big to skip ends the session, because its
+// data could not be distinguished from the commands after it.
 func (s *session) chunk(arg string) (chunk, *smtp.SMTPError) {
-	ch, huge, ok := parseChunk(arg, s.c.srv.drain())
+	ch, huge, ok := parseChunk(arg, s.c.srv.drainLimit())
 	switch {
 	case !ok:
 		return ch, replyBadArgs
 	case huge:
-		s.c.srv.overSize(s.c)
-		s.c.bye(tooBig(s.c.srv.cfg.MaxMessageBytes), "huge chunk")
+		s.c.srv.logTooBig(s.c)
+		s.c.bye(tooBig(s.c.srv.cfg.MaxMessageBytes), "chunk too big")
 		s.c.linger = true
 	}
 	return ch, nil
 }
 
-// dropChunk reads a chunk and drops it, and reports whether there is more to
-// read.
+// dropChunk reads and discards a chunk, and reports whether the session continues.
 func (s *session) dropChunk(ch chunk) bool {
 	s.c.raw.BeginBody()
 	defer s.c.raw.EndBody()
-	f := chunkFraming{in: s.c.in, left: ch.size, last: true}
-	for !s.c.dead {
+	f := chunkFraming{in: s.c.in, remaining: ch.size, last: true}
+	for !s.c.done {
 		if _, err := f.next(); err != nil {
 			break
 		}
 	}
-	return !s.c.dead
+	return !s.c.done
 }
 
 // newChunks returns the framing of a message whose first chunk is ch.
 func (s *session) newChunks(ch chunk) *chunkFraming {
-	return &chunkFraming{in: s.c.in, left: ch.size, last: ch.last, more: s.nextChunk}
+	return &chunkFraming{in: s.c.in, remaining: ch.size, last: ch.last, more: s.nextChunk}
 }
 
-// nextChunk answers a chunk and awaits the next BDAT. Other commands are refused
-// meanwhile, but for those that give up the message: they are taken again when
-// it is gone.
+// nextChunk acknowledges a chunk and waits for the next BDAT. Commands that abort the message are
+// replayed once it has been discarded. NOOP is allowed, and all other commands are rejected.
 func (s *session) nextChunk() (chunk, error) {
 	s.c.reply(replyChunk)
-	for !s.c.dead && !s.c.enough() {
-		line, ok := s.c.line()
+	for !s.c.done && !s.c.checkLimits() {
+		line, ok := s.c.readLine()
 		if !ok {
 			continue
 		}
@@ -275,14 +273,14 @@ func (s *session) nextChunk() (chunk, error) {
 				s.c.reply(bad)
 				continue
 			}
-			if !s.c.dead {
+			if !s.c.done {
 				return ch, nil
 			}
 		case "NOOP":
 			s.c.idle++
-			s.c.reply(replyNothingDone)
+			s.c.reply(replyNoop)
 		case "RSET", "QUIT", "EHLO", "HELO", "LHLO":
-			s.c.again = line
+			s.c.replay = line
 			return chunk{}, errAborted
 		default:
 			s.c.reply(replyInChunks)
@@ -291,9 +289,8 @@ func (s *session) nextChunk() (chunk, error) {
 	return chunk{}, errAborted
 }
 
-// startTLS answers STARTTLS and, where it may, turns to TLS. Of what the peer
-// said in clear nothing is kept (RFC 3207 section 4.2): go-smtp resets itself at
-// the EHLO that mail asks for.
+// startTLS handles STARTTLS. Everything the client sent in plaintext is forgotten (RFC 3207 section
+// 4.2): MAIL requires a new EHLO, which also resets go-smtp.
 func (s *session) startTLS(arg string) *smtp.SMTPError {
 	switch {
 	case arg != "":
@@ -315,7 +312,7 @@ func (s *session) startTLS(arg string) *smtp.SMTPError {
 	return nil
 }
 
-// auth checks AUTH before go-smtp, which then asks Auth for the mechanism.
+// auth validates an AUTH command before forwarding it to go-smtp, which then calls Auth.
 func (s *session) auth(arg string) (string, *smtp.SMTPError) {
 	s.c.idle++
 	mech, initial, hasInitial := strings.Cut(arg, " ")
@@ -343,7 +340,7 @@ func (s *session) auth(arg string) (string, *smtp.SMTPError) {
 	return "AUTH " + mech, nil
 }
 
-// saslLine takes a line of an AUTH exchange.
+// saslLine validates a line of an AUTH exchange and returns what to forward.
 func (c *conn) saslLine(line string) string {
 	if line != "*" && !isSASL(line) {
 		return c.cancelAuth(replyBadBase64)
@@ -351,8 +348,8 @@ func (c *conn) saslLine(line string) string {
 	return line + "\r\n"
 }
 
-// cancelAuth ends an AUTH exchange: go-smtp is told that the peer gave up, and
-// the peer what was wrong, if it was not told before.
+// cancelAuth ends an AUTH exchange. It sends r to the client, unless r is nil, and returns the
+// cancellation line for go-smtp.
 func (c *conn) cancelAuth(r *smtp.SMTPError) string {
 	if r != nil {
 		c.reply(r)
@@ -361,8 +358,7 @@ func (c *conn) cancelAuth(r *smtp.SMTPError) string {
 	return "*\r\n"
 }
 
-// isSASL reports whether s is base64, or the = that stands for an empty
-// response.
+// isSASL reports whether s is base64, or "=" for an empty response.
 func isSASL(s string) bool {
 	if s == "=" {
 		return true

@@ -101,7 +101,7 @@ func TestArguments(t *testing.T) {
 func TestTooManyRecipients(t *testing.T) {
 	play(t, []row{{"the fourth of three", MX, "> MAIL FROM:<a@b.example>\n< 250\n" +
 		"> RCPT TO:<bob@example.org>\n< 250\n> RCPT TO:<alice@example.org>\n< 250\n> RCPT TO:<bob@example.org>\n< 250\n" +
-		"> RCPT TO:<carol@example.org>\n< 452 4.5.3 Too many recipients, at most 3;\n> DATA\n< 354\n> .\n< 250", 1}},
+		"> RCPT TO:<carol@example.org>\n< 452 4.5.3 Too many recipients (limit 3);\n> DATA\n< 354\n> .\n< 250", 1}},
 		func(c *Config) { c.MaxRecipients = 3 })
 	r := newRig(t)
 	c := r.ready(MX)

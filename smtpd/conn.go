@@ -32,72 +32,70 @@ const (
 	maxCommand  = 2048
 	maxSASL     = 12288 // RFC 4954 section 4
 	inputBuffer = 16 << 10
-	// maxSkip is how much of a bad line is read in search of its end.
+	// maxSkip is how many bytes of an invalid line are read while looking for its end.
 	maxSkip = 16 << 20
-	// recordHandshake is the first octet of TLS (RFC 8446 section 5.1).
+	// recordHandshake is the first byte of a TLS handshake (RFC 8446 section 5.1).
 	recordHandshake = 22
 )
 
-// A conn is the guard: the net.Conn that go-smtp talks to, between it and the
-// connection. go-smtp reads only when it has answered what it read before, so a
-// Read is where the next command is due, and replies are collected until then:
-// pipelined commands are answered in one write.
+// A conn is the net.Conn that sits between go-smtp and the socket. go-smtp reads only after it has
+// answered the previous command, so each Read marks a command boundary. Replies are buffered until
+// the conn has to wait for input, so pipelined commands are answered in one write.
 //
-// One goroutine uses a conn at a time, go-smtp's; drain and abort may be called
-// by others.
+// A conn is used by go-smtp's goroutine only, except for drain, recheck and abort.
 type conn struct {
-	srv  *Server
-	kind Kind
-	id   string
-	born time.Time
-	raw  *serve.Conn
-	net  net.Conn // raw, or TLS above it
-	in   *bufio.Reader
-	out  *bufio.Writer
-	s    *session
+	srv      *Server
+	kind     Kind
+	id       string
+	openedAt time.Time
+	raw      *serve.Conn
+	net      net.Conn // raw, or the TLS connection on top of it
+	in       *bufio.Reader
+	out      *bufio.Writer
+	s        *session
 
-	ctx    context.Context // ends with the connection
+	ctx    context.Context // canceled when the connection closes
 	cancel context.CancelFunc
 
-	started bool
-	closed  bool
-	secure  bool   // TLS is on
-	known   bool   // the peer may send mail here: with LMTP not everybody may
-	next    []byte // input that go-smtp has not read yet
-	again   string // a command line to be taken once more
-	mute    bool   // go-smtp's replies go nowhere, until it reads a command
-	midline bool   // go-smtp's last write did not end a line
-	sasl    bool   // the next line belongs to AUTH
-	dead    bool   // nothing is read any more
-	linger  bool
-	reason  string // why the session ended; "" for QUIT or the peer's close
-	errors  int    // since the last message taken
-	idle    int    // likewise
-	refused int    // in all
+	started    bool
+	closed     bool
+	secure     bool   // TLS is active
+	authorized bool   // the client may send mail; only LMTP restricts this
+	next       []byte // input that go-smtp has not read yet
+	replay     string // a command line to process again
+	mute       bool   // discard go-smtp's replies until its next read
+	midline    bool   // go-smtp's last write did not end a line
+	sasl       bool   // the next line is part of an AUTH exchange
+	done       bool   // the session is over; nothing more is read
+	linger     bool
+	reason     string // why the session ended; empty after QUIT or a client disconnect
+	errors     int    // since the last accepted message
+	idle       int    // non-mail commands since the last accepted message
+	refused    int    // total 4xx and 5xx replies
 
-	connectedFunc func() bool // the method connected
+	connectedFunc func() bool // c.connected, allocated once
 
-	admission      *mailbox.Admission // of the message being received; nil: none
-	deferred       *transaction       // the last one whose message was not admitted
-	deferredChunks *smtp.SMTPError    // the reply to its remaining BDAT commands; nil: it began none
+	admission      *mailbox.Admission // memory for the message being received, if any
+	deferred       *transaction       // the last transaction that was deferred for lack of memory
+	deferredChunks *smtp.SMTPError    // the reply to its remaining BDAT commands, if it used BDAT
 
-	suspect atomic.Bool // the user is to be looked at again; set by others
+	needsRecheck atomic.Bool // set by other goroutines to have the user's access checked again
 
-	// unconfirmed are receipts whose positive reply was written, or is about to be. It is
-	// not known yet whether it reached the peer.
-	unconfirmed []delivery.Receipt
-	answered    atomic.Bool // it was written
-	reset       bool        // the peer cut the connection
-	hushed      bool        // quiet waits
+	// unconfirmed holds receipts whose positive reply has been written or buffered, but may not
+	// have reached the client yet.
+	unconfirmed  []delivery.Receipt
+	replyWritten atomic.Bool // the replies for unconfirmed have been flushed
+	reset        bool        // the client reset the connection
+	probing      bool        // isSilent is waiting
 }
 
-// Read implements net.Conn for go-smtp: it returns one command line. What go-smtp
-// does not hear of, whole transactions above all, is done meanwhile.
+// Read returns the next command line for go-smtp. Commands that go-smtp never sees, including whole
+// mail transactions, are handled during the call.
 func (c *conn) Read(p []byte) (n int, err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			c.srv.log.Error("panic", "session", c.id, "panic", fmt.Sprint(v), "stack", string(debug.Stack()))
-			c.bye(replyFault, "panic")
+			c.bye(replyInternal, "panic")
 			n, err = 0, io.EOF
 		}
 	}()
@@ -117,20 +115,19 @@ func (c *conn) Read(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// command returns the next line that go-smtp should see, "" when there is no
-// more.
+// command returns the next line for go-smtp, or "" when the session is over.
 func (c *conn) command() string {
 	if !c.started {
 		c.started = true
 		c.start()
 	}
-	for !c.dead {
-		if c.enough() {
+	for !c.done {
+		if c.checkLimits() {
 			return ""
 		}
-		line, ok := c.line()
+		line, ok := c.readLine()
 		if !ok {
-			if c.sasl && !c.dead {
+			if c.sasl && !c.done {
 				return c.cancelAuth(nil)
 			}
 			continue
@@ -145,49 +142,49 @@ func (c *conn) command() string {
 	return ""
 }
 
-// enough ends a session between two commands: for the server's shutdown outside
-// of a transaction, or when the peer had its share of tries.
-func (c *conn) enough() bool {
+// checkLimits runs between commands and reports whether the session is over. It ends the session if
+// access was revoked, if the server is shutting down and no transaction is open, or if the client
+// has sent too many invalid or non-mail commands.
+func (c *conn) checkLimits() bool {
 	switch {
-	case c.expelled():
-		c.bye(replyExpelled, "account may not be used any more")
+	case c.revoked():
+		c.bye(replyRevoked, "access revoked")
 	case c.srv.draining.Load() && c.s.tx == nil:
 		c.bye(replyShutdown, "shutdown")
 	case c.errors >= c.srv.cfg.MaxErrors:
-		c.bye(manyErrors(c.srv.cfg.MaxErrors), "errors")
+		c.bye(tooManyErrors(c.srv.cfg.MaxErrors), "too many errors")
 	case c.idle >= c.srv.cfg.MaxIdle:
-		c.bye(manyIdle(c.srv.cfg.MaxIdle), "idle commands")
+		c.bye(tooManyCommands(c.srv.cfg.MaxIdle), "too many non-mail commands")
 	}
-	return c.dead
+	return c.done
 }
 
-// start does what comes before the first command: TLS where it comes first, and
-// the look at who calls.
+// start runs before the first command. It checks the client and performs the handshake for implicit
+// TLS.
 func (c *conn) start() {
-	c.known = c.kind != LMTP || serve.Trusts(c.srv.cfg.TrustedLMTP, c.raw.Remote())
+	c.authorized = c.kind != LMTP || serve.Trusts(c.srv.cfg.TrustedLMTP, c.raw.Remote())
 	switch {
-	case !c.known && !c.offersTLS():
-		c.unsay()
-		c.bye(replyStranger, "stranger")
+	case !c.authorized && !c.offersTLS():
+		c.discardOutput()
+		c.bye(replyLMTPDenied, "untrusted client")
 	case c.kind == Submissions:
 		c.handshake()
-	case talksFirst(c.raw.Conn):
-		c.unsay()
-		c.bye(replySync, "spoke before the greeting")
+	case hasPendingInput(c.raw.Conn):
+		c.discardOutput()
+		c.bye(replySync, "sent data before the greeting")
 		c.linger = true
 	default:
 		if b, err := c.in.Peek(1); err == nil && b[0] == recordHandshake {
-			c.end("TLS where SMTP comes first")
+			c.end("TLS handshake on a plaintext port")
 		}
 	}
 }
 
-// unsay drops replies not sent yet.
-func (c *conn) unsay() { c.out.Reset(output{c}) }
+// discardOutput drops buffered replies.
+func (c *conn) discardOutput() { c.out.Reset(output{c}) }
 
-// handshake turns the connection to TLS. What was sent in clear must have been
-// flushed. After a failure nothing is written: serve's Conn sees to it that no
-// plain text follows.
+// handshake upgrades the connection to TLS. The caller must flush plaintext output first. If the
+// handshake fails, serve.Conn blocks any further plaintext.
 func (c *conn) handshake() {
 	c.raw.BeginTLS()
 	config := c.srv.cfg.TLS
@@ -199,43 +196,43 @@ func (c *conn) handshake() {
 	}
 	t := tls.Server(c.raw, config)
 	if err := t.HandshakeContext(c.ctx); err != nil {
-		c.unsay()
+		c.discardOutput()
 		c.end("tls: " + err.Error())
 		return
 	}
 	c.net, c.secure = t, true
-	if !c.known {
-		c.known = certified(t.ConnectionState().PeerCertificates, c.srv.cfg.LMTPClients(), c.srv.cfg.Now())
+	if !c.authorized {
+		c.authorized = verifyClientCert(t.ConnectionState().PeerCertificates, c.srv.cfg.LMTPClients(), c.srv.cfg.Now())
 	}
 }
 
-// certified reports whether a peer that showed these certificates has one of the authorities'.
-func certified(shown []*x509.Certificate, by *x509.CertPool, now time.Time) bool {
-	if len(shown) == 0 {
+// verifyClientCert reports whether chain is a valid client certificate issued by one of roots.
+func verifyClientCert(chain []*x509.Certificate, roots *x509.CertPool, now time.Time) bool {
+	if len(chain) == 0 {
 		return false
 	}
-	between := x509.NewCertPool()
-	for _, c := range shown[1:] {
-		between.AddCert(c)
+	intermediates := x509.NewCertPool()
+	for _, c := range chain[1:] {
+		intermediates.AddCert(c)
 	}
-	_, err := shown[0].Verify(x509.VerifyOptions{
-		Roots: by, Intermediates: between, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	_, err := chain[0].Verify(x509.VerifyOptions{
+		Roots: roots, Intermediates: intermediates, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	})
 	return err == nil
 }
 
-// line returns the next line without its end. When it is bad it was answered and
-// skipped, or the connection is dead, and ok is false.
-func (c *conn) line() (line string, ok bool) {
-	if line, c.again = c.again, ""; line != "" {
+// readLine returns the next line without its CRLF. If ok is false, either the line was invalid and
+// has been rejected and skipped, or the session is over.
+func (c *conn) readLine() (line string, ok bool) {
+	if line, c.replay = c.replay, ""; line != "" {
 		return line, true
 	}
 	b, err := c.in.ReadSlice('\n')
 	if err != nil && err != bufio.ErrBufferFull {
-		return "", false // receive saw to it
+		return "", false // receive has handled the error
 	}
 	ended := bytes.HasSuffix(b, []byte("\r\n"))
-	if c.kind.submits() && greets(b) {
+	if c.kind.submits() && isHello(b) {
 		b = bytes.ToValidUTF8(b, []byte("?"))
 	}
 	switch limit := c.lineLimit(b); {
@@ -249,14 +246,14 @@ func (c *conn) line() (line string, ok bool) {
 		return strings.TrimRight(string(b[:len(b)-2]), " \t"), true
 	}
 	if !ended {
-		c.skip(b[len(b)-1])
+		c.skipLine(b[len(b)-1])
 	}
 	return "", false
 }
 
-// greets reports whether a line is the greeting of a client. Users' computers have names in any
-// letters and charset, and some programs say them.
-func greets(b []byte) bool {
+// isHello reports whether a line is an EHLO or HELO command. Some mail clients send the computer's
+// name, which may be in any script and charset.
+func isHello(b []byte) bool {
 	return len(b) > 5 && (bytes.EqualFold(b[:5], []byte("EHLO ")) || bytes.EqualFold(b[:5], []byte("HELO ")))
 }
 
@@ -267,9 +264,9 @@ func (c *conn) lineLimit(b []byte) int {
 	return maxCommand
 }
 
-// skip reads on to the end of a bad line, which is CRLF whatever else is in it:
-// what follows a bare CR or LF is not another command.
-func (c *conn) skip(last byte) {
+// skipLine discards the rest of an invalid line, up to CRLF. Text after a bare CR or LF must not be
+// treated as a new command.
+func (c *conn) skipLine(last byte) {
 	for n := 0; n < maxSkip; {
 		b, err := c.in.ReadSlice('\n')
 		if err != nil && err != bufio.ErrBufferFull {
@@ -281,12 +278,11 @@ func (c *conn) skip(last byte) {
 		}
 		last = b[len(b)-1]
 	}
-	c.end("line without end")
+	c.end("unterminated line")
 	c.linger = true
 }
 
-// printable reports whether a line is UTF-8 without control characters other
-// than tab.
+// printable reports whether b is valid UTF-8 with no control characters except tab.
 func printable(b []byte) bool {
 	for _, x := range b {
 		if x < ' ' && x != '\t' || x == 0x7f {
@@ -296,10 +292,10 @@ func printable(b []byte) bool {
 	return utf8.Valid(b)
 }
 
-// receive is where all input comes from, through c.in. What was replied is sent
-// before a wait, and what arrives after it shows that the peer goes on.
+// receive is the source of all input for c.in. It flushes buffered replies before waiting. When
+// more input arrives, it checks whether the client has received those replies.
 func (c *conn) receive(p []byte) (int, error) {
-	if c.dead {
+	if c.done {
 		return 0, io.EOF
 	}
 	if err := c.out.Flush(); err != nil {
@@ -307,7 +303,7 @@ func (c *conn) receive(p []byte) (int, error) {
 		return 0, io.EOF
 	}
 	if len(c.unconfirmed) > 0 {
-		c.answered.Store(true)
+		c.replyWritten.Store(true)
 	}
 	for {
 		n, err := c.net.Read(p)
@@ -318,50 +314,50 @@ func (c *conn) receive(p []byte) (int, error) {
 		if err == nil {
 			continue
 		}
-		if err = c.interrupted(err); err != nil {
+		if err = c.handleReadError(err); err != nil {
 			return 0, err
 		}
 	}
 }
 
-// quietTime is how long a peer may pause in a message that had an end in doubt.
-const quietTime = 300 * time.Millisecond
+// silenceTimeout is how long a client may pause after an ambiguous end-of-data marker.
+const silenceTimeout = 300 * time.Millisecond
 
-// errQuiet is the error of a read that quiet has cut short.
-var errQuiet = errors.New("nothing came")
+// errSilent is returned by a read that timed out in isSilent.
+var errSilent = errors.New("no input")
 
-// quiet waits for input, a moment at most, and reports whether none came.
-func (c *conn) quiet() bool {
-	c.hushed = true
-	_ = c.raw.SetReadDeadline(time.Now().Add(quietTime))
+// isSilent waits up to silenceTimeout for input and reports whether none arrived.
+func (c *conn) isSilent() bool {
+	c.probing = true
+	_ = c.raw.SetReadDeadline(time.Now().Add(silenceTimeout))
 	_, err := c.in.Peek(1)
-	c.hushed = false
-	_ = c.raw.SetReadDeadline(time.Time{}) // a drain that it undoes is seen before the next command
-	return errors.Is(err, errQuiet)
+	c.probing = false
+	_ = c.raw.SetReadDeadline(time.Time{}) // if this cancels a drain, checkLimits catches it before the next command
+	return errors.Is(err, errSilent)
 }
 
-// input makes receive an io.Reader.
+// input adapts conn.receive to io.Reader.
 type input struct{ c *conn }
 
 // Read implements io.Reader.
 func (i input) Read(p []byte) (int, error) { return i.c.receive(p) }
 
-// output writes to what the connection is at the time.
+// output writes to the current connection, which changes after STARTTLS.
 type output struct{ c *conn }
 
 // Write implements io.Writer.
 func (o output) Write(p []byte) (int, error) { return o.c.net.Write(p) }
 
-// interrupted decides what a failed read means. nil: read on.
-func (c *conn) interrupted(err error) error {
+// handleReadError handles a failed read. It returns nil if the read should be retried.
+func (c *conn) handleReadError(err error) error {
 	var expired serve.Expired
 	switch {
 	case errors.As(err, &expired):
 		c.bye(replyTimeout, "timeout: "+string(expired))
-	case errors.Is(err, os.ErrDeadlineExceeded) && c.hushed:
-		return errQuiet
+	case errors.Is(err, os.ErrDeadlineExceeded) && c.probing:
+		return errSilent
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return c.woken()
+		return c.handleWakeup()
 	case err == io.EOF:
 		c.end("")
 	default:
@@ -371,14 +367,14 @@ func (c *conn) interrupted(err error) error {
 	return io.EOF
 }
 
-// woken decides whether to go on reading after drain or recheck. It may not miss
-// another of them, so that it takes the deadline back before it looks.
-func (c *conn) woken() error {
+// handleWakeup decides whether to keep reading after drain or recheck. It clears the deadline
+// before checking the state, to avoid missing a second wakeup.
+func (c *conn) handleWakeup() error {
 	err := c.raw.SetReadDeadline(time.Time{})
 	switch {
-	case c.expelled():
-		c.bye(replyExpelled, "account may not be used any more")
-	case c.srv.draining.Load() && c.s.tx == nil: // within a transaction the peer may go on
+	case c.revoked():
+		c.bye(replyRevoked, "access revoked")
+	case c.srv.draining.Load() && c.s.tx == nil: // an open transaction may finish
 		c.bye(replyShutdown, "shutdown")
 	default:
 		return err
@@ -386,35 +382,35 @@ func (c *conn) woken() error {
 	return io.EOF
 }
 
-// reply answers in go-smtp's place.
+// reply writes a reply without involving go-smtp.
 func (c *conn) reply(r *smtp.SMTPError) {
-	c.count(r.Code)
+	c.countReply(r.Code)
 	b := strconv.AppendInt(c.out.AvailableBuffer(), int64(r.Code), 10)
 	for i, n := range r.EnhancedCode {
 		b = strconv.AppendInt(append(b, " .."[i]), int64(n), 10)
 	}
 	b = append(append(append(b, ' '), r.Message...), "\r\n"...)
-	_, _ = c.out.Write(b) // an error stays in c.out
+	_, _ = c.out.Write(b) // c.out keeps the error
 }
 
-// bye answers and ends the session.
+// bye sends a final reply and ends the session.
 func (c *conn) bye(r *smtp.SMTPError, reason string) {
-	if !c.dead {
+	if !c.done {
 		c.reply(r)
 	}
 	c.end(reason)
 }
 
-// end ends the session: nothing more is read, and go-smtp will close.
+// end ends the session. Nothing more is read, and go-smtp closes the connection.
 func (c *conn) end(reason string) {
-	if !c.dead {
-		c.dead, c.reason = true, reason
+	if !c.done {
+		c.done, c.reason = true, reason
 	}
 }
 
-// count notes a reply. Of refused recipients a peer may have as many as of idle
-// commands: a list has some that are gone.
-func (c *conn) count(code int) {
+// countReply updates the error counters. Rejected recipients count toward MaxIdle rather than the
+// stricter MaxErrors, because mailing lists often contain stale addresses.
+func (c *conn) countReply(code int) {
 	if code < 400 {
 		return
 	}
@@ -429,36 +425,35 @@ func (c *conn) count(code int) {
 	}
 }
 
-// Write implements net.Conn for go-smtp, which writes one line of a reply at a
-// time.
+// Write receives go-smtp's replies, one line per call.
 func (c *conn) Write(p []byte) (int, error) {
 	if c.closed {
 		return 0, net.ErrClosed
 	}
-	silent, said := c.mute || c.dead, p
+	silent, out := c.mute || c.done, p
 	if !c.midline {
-		c.watch(p)
-		said = c.corrected(p)
+		c.observeReply(p)
+		out = c.fixReply(p)
 	}
 	c.midline = !bytes.HasSuffix(p, []byte("\n"))
 	if silent {
 		return len(p), nil
 	}
 	if (c.s.verb == "EHLO" || c.s.verb == "LHLO") && bytes.HasPrefix(p, []byte("250-PIPELINING")) {
-		c.offer()
+		c.writeExtensions()
 	}
-	if _, err := c.out.Write(said); err != nil {
+	if _, err := c.out.Write(out); err != nil {
 		c.end("write: " + err.Error())
 		return 0, err
 	}
 	return len(p), nil
 }
 
-// corrected returns a reply line of go-smtp as the standards have it. The one to the greeting
-// begins with the server's name (RFC 5321 section 4.1.1.1) and has no enhanced code (RFC 2034
-// section 4); a log-in that succeeds has one of its own (RFC 4954 section 6). In LMTP the name is
-// left out: the MTA may have the same one, and Postfix takes a server with its own name for a loop.
-func (c *conn) corrected(p []byte) []byte {
+// fixReply makes a go-smtp reply line conform to the standards. The reply to EHLO or HELO starts
+// with the server's name (RFC 5321 section 4.1.1.1) and has no enhanced code (RFC 2034 section 4).
+// Successful authentication has its own enhanced code (RFC 4954 section 6). LMTP omits the name,
+// because the MTA may have the same one and Postfix would treat that as a mail loop.
+func (c *conn) fixReply(p []byte) []byte {
 	switch {
 	case c.kind == LMTP:
 	case bytes.HasPrefix(p, []byte("250-Hello ")):
@@ -471,28 +466,28 @@ func (c *conn) corrected(p []byte) []byte {
 	return p
 }
 
-// offer adds the extensions that go-smtp cannot announce to its reply to EHLO. An error
-// stays in c.out.
-func (c *conn) offer() {
+// writeExtensions adds the extensions that go-smtp cannot advertise to its EHLO reply. Write errors
+// are kept in c.out.
+func (c *conn) writeExtensions() {
 	if c.offersTLS() {
 		_, _ = c.out.WriteString("250-STARTTLS\r\n")
 	}
 	if c.kind.submits() && c.srv.svc.Delivery.Holds() {
-		_, _ = c.out.WriteString(offerHold(c.srv.cfg.Now()))
+		_, _ = c.out.WriteString(futureReleaseLine(c.srv.cfg.Now()))
 	}
 }
 
-// watch looks at the start of a reply line of go-smtp.
-func (c *conn) watch(p []byte) {
+// observeReply updates the session state from the code of a go-smtp reply line.
+func (c *conn) observeReply(p []byte) {
 	if len(p) < 4 || p[3] != ' ' {
 		return
 	}
 	code := int(p[0]-'0')*100 + int(p[1]-'0')*10 + int(p[2]-'0')
 	c.sasl = code == 334
-	if c.mute || c.dead {
+	if c.mute || c.done {
 		return
 	}
-	c.count(code)
+	c.countReply(code)
 	if code == 421 {
 		c.end("refused")
 	}
@@ -502,8 +497,7 @@ func (c *conn) offersTLS() bool {
 	return !c.secure && c.srv.cfg.TLS != nil && (c.kind != LMTP || c.srv.cfg.LMTPClients != nil)
 }
 
-// Close implements net.Conn: it sends what is left to say. Later calls do
-// nothing.
+// Close flushes buffered replies and closes the connection. Later calls do nothing.
 func (c *conn) Close() error {
 	if c.closed {
 		return net.ErrClosed
@@ -517,40 +511,39 @@ func (c *conn) Close() error {
 	}
 	err := c.net.Close()
 	if c.secure {
-		_ = c.raw.Close() // again, in case TLS could not say its goodbye
+		_ = c.raw.Close() // in case TLS could not send close_notify
 	}
-	c.srv.leave(c)
-	if c.s.ended != nil {
-		c.s.ended()
+	c.srv.removeConn(c)
+	if c.s.onEnd != nil {
+		c.s.onEnd()
 	}
 	c.s.logEnd()
 	return err
 }
 
-// drain wakes a conn that waits for its peer, for shutdown.
+// drain interrupts a blocked read so that the conn notices a shutdown.
 func (c *conn) drain() { _ = c.raw.SetReadDeadline(time.Unix(1, 0)) }
 
-// recheck has the conn look at its user again, also while it waits for its peer.
+// recheck makes the conn check its user's access again, even if it is waiting for input.
 func (c *conn) recheck() {
 	if c.kind.submits() {
-		c.suspect.Store(true)
+		c.needsRecheck.Store(true)
 		c.drain()
 	}
 }
 
-// expelled reports whether recheck was called, and the user may not use the account
-// any more as they logged in.
-func (c *conn) expelled() bool {
-	return c.suspect.Swap(false) && c.s.user != nil && errors.Is(c.srv.svc.Logon.Allowed(c.ctx, *c.s.user), covey.Denied)
+// revoked reports whether recheck was called and the session's login is no longer valid.
+func (c *conn) revoked() bool {
+	return c.needsRecheck.Swap(false) && c.s.user != nil && errors.Is(c.srv.svc.Logon.Allowed(c.ctx, *c.s.user), covey.Denied)
 }
 
-// abort ends a conn whatever it does.
+// abort closes the connection immediately.
 func (c *conn) abort() {
 	c.cancel()
 	_ = c.raw.Close()
 }
 
-// Deadlines are serve's affair.
+// Deadlines are managed by package serve.
 
 // SetDeadline implements net.Conn and does nothing.
 func (c *conn) SetDeadline(time.Time) error { return nil }
@@ -567,15 +560,15 @@ func (c *conn) LocalAddr() net.Addr { return c.raw.LocalAddr() }
 // RemoteAddr implements net.Conn.
 func (c *conn) RemoteAddr() net.Addr { return c.raw.RemoteAddr() }
 
-// literal returns the peer's address as a greeting may have it.
-func (c *conn) literal() string {
+// addressLiteral returns the client's address in the form allowed in EHLO.
+func (c *conn) addressLiteral() string {
 	if a := c.raw.Remote(); a.IsValid() {
 		return string(appendAddr(nil, a))
 	}
 	return "localhost"
 }
 
-// remote returns the peer's address as a log shows it.
+// remote formats a client address for the log.
 func remote(a netip.Addr) string {
 	if !a.IsValid() {
 		return "local"

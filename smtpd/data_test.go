@@ -70,10 +70,10 @@ func TestSmuggling(t *testing.T) {
 // returns the message and what is left behind its end.
 func decoded(r io.Reader) (msg, rest string, err error) {
 	in := bufio.NewReaderSize(r, 16)
-	b := &body{frame: newDotFraming(in), limit: 1 << 20, drain: 2 << 20}
+	b := &body{frame: newDotFraming(in), limit: 1 << 20, drainLimit: 2 << 20}
 	got, err := io.ReadAll(b)
-	if fault := b.finish(); fault != err && err == nil {
-		err = fmt.Errorf("fault %v after success", fault)
+	if dataErr := b.finish(); dataErr != err && err == nil {
+		err = fmt.Errorf("fault %v after success", dataErr)
 	}
 	left, _ := io.ReadAll(in)
 	return string(got), string(left), err
@@ -189,7 +189,7 @@ func TestChunkFramingFaults(t *testing.T) {
 			return c, nil
 		}
 		first, _ := next()
-		b := &body{frame: &chunkFraming{in: in, left: first.size, last: first.last, more: next}, limit: 100, drain: 200}
+		b := &body{frame: &chunkFraming{in: in, remaining: first.size, last: first.last, more: next}, limit: 100, drainLimit: 200}
 		msg, err := io.ReadAll(b)
 		if x.err != nil {
 			if !errors.Is(err, x.err) {

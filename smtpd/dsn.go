@@ -11,20 +11,19 @@ import (
 	"github.com/covey-mail/covey/delivery"
 )
 
-// Limits of RFC 3461 sections 4.2 and 4.4, in octets as they are encoded.
+// Limits from RFC 3461 sections 4.2 and 4.4, in encoded bytes.
 const (
 	maxEnvelopeID = 100
 	maxOriginal   = 500
 )
 
-// dsnArgs are what MAIL says of reports (RFC 3461). Their texts are kept as they were
-// given.
+// dsnArgs holds the DSN parameters of MAIL (RFC 3461).
 type dsnArgs struct {
 	envelopeID string
 	part       delivery.ReturnPart
 }
 
-func (d *dsnArgs) take(key, value string) *smtp.SMTPError {
+func (d *dsnArgs) parseParam(key, value string) *smtp.SMTPError {
 	if key == "ENVID" {
 		text, ok := decodeXtext(value)
 		if !ok || value == "" || len(value) > maxEnvelopeID {
@@ -44,8 +43,8 @@ func (d *dsnArgs) take(key, value string) *smtp.SMTPError {
 	return nil
 }
 
-// take takes a parameter of RCPT.
-func (r *rcptArgs) take(key, value string) *smtp.SMTPError {
+// parseParam parses a DSN parameter of RCPT.
+func (r *rcptArgs) parseParam(key, value string) *smtp.SMTPError {
 	if key == "ORCPT" {
 		kind, address, ok := strings.Cut(value, ";")
 		decode := decodeXtext
@@ -74,13 +73,12 @@ func (r *rcptArgs) take(key, value string) *smtp.SMTPError {
 	return nil
 }
 
-// isAtom reports whether s may be the type of an address.
+// isAtom reports whether s is a valid address type.
 func isAtom(s string) bool {
 	return s != "" && strings.Trim(s, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-") == ""
 }
 
-// decodeXtext decodes a text (RFC 3461 section 4). What it stands for must be printable
-// US-ASCII.
+// decodeXtext decodes xtext (RFC 3461 section 4). The result must be printable US-ASCII.
 func decodeXtext(s string) (string, bool) {
 	var b strings.Builder
 	for i := 0; i < len(s); i++ {
@@ -125,7 +123,7 @@ func decodeUnitext(s string) (string, bool) {
 	return b.String(), true
 }
 
-// isHex: RFC 3461 has upper case alone.
+// isHex accepts uppercase digits only, as RFC 3461 requires.
 func isHex(c byte) bool { return '0' <= c && c <= '9' || 'A' <= c && c <= 'F' }
 
 func hexValue(c byte) byte {

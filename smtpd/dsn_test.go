@@ -113,7 +113,7 @@ func TestTooManyElsewhere(t *testing.T) {
 	for i := range allowed {
 		c.run(fmt.Sprintf("> RCPT TO:<u%d@outside.example>\n< 250", i))
 	}
-	c.run("> RCPT TO:<more@outside.example>\n< 450 4.7.1 You have written to many recipients on other servers, at most 4 within an hour\n> RCPT TO:<alice@example.org>\n< 250")
+	c.run("> RCPT TO:<more@outside.example>\n< 450 4.7.1 Sending rate limit exceeded (4 external recipients per hour)\n> RCPT TO:<alice@example.org>\n< 250")
 	for _, want := range []string{`limit="[limits] outbound_recipients"`, "user=alice@example.org", "at=4"} {
 		if line := r.line(`"limit reached"`); !strings.Contains(line, want) {
 			t.Errorf("no %s in %s", want, line)

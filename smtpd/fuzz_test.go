@@ -222,7 +222,7 @@ func FuzzArguments(f *testing.F) {
 			}
 		}
 		if m, bad := parseMail(arg, 1000, true); bad == nil {
-			if until, bad := m.hold.time(time.Unix(1e9, 0)); bad == nil && until.Unix() > 1e9+int64(maxHold/time.Second) {
+			if until, bad := m.hold.releaseTime(time.Unix(1e9, 0)); bad == nil && until.Unix() > 1e9+int64(maxHold/time.Second) {
 				t.Fatalf("%q: until %v", arg, until)
 			}
 		}

@@ -17,27 +17,26 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 )
 
-// maxHeader bounds the header of a submitted message, which is held in memory
-// while it is checked.
+// maxHeader limits the header of a submitted message, which is held in memory while it is checked.
 const maxHeader = 256 << 10
 
-// trace returns the fields that go in front of a message (RFC 5321 section 4.4).
-// All foreign text in them was parsed: the greeting's name and the addresses.
-func (s *session) trace() []byte {
+// receivedHeader returns the Received field for the message (RFC 5321 section 4.4). The only
+// client-supplied text in it, the EHLO name and the address, has been validated.
+func (s *session) receivedHeader() []byte {
 	b := make([]byte, 0, 512)
 	b = append(append(append(b, "Received: from "...), s.helo...), " ("...)
 	b = append(appendAddr(b, s.c.raw.Remote()), ")\r\n"...)
 	b = append(append(append(b, "\tby "...), s.c.srv.cfg.Hostname...), " (Covey) with "...)
 	b = append(append(append(b, s.protocol()...), " id "...), s.tx.id...)
-	if len(s.tx.rcpts) == 1 { // with more, each would learn of the others
-		b = append(append(append(b, "\r\n\tfor <"...), pathText(s.tx.rcpts[0].Address)...), '>')
+	if len(s.tx.rcpts.List) == 1 { // listing several would disclose the recipients to each other
+		b = append(append(append(b, "\r\n\tfor <"...), pathText(s.tx.rcpts.List[0].Address)...), '>')
 	}
 	b = append(b, ";\r\n\t"...)
-	b = s.tx.began.AppendFormat(b, time.RFC1123Z)
+	b = s.tx.started.AppendFormat(b, time.RFC1123Z)
 	return append(b, "\r\n"...)
 }
 
-// appendAddr appends a peer's address as a Received field has it.
+// appendAddr appends a client address in the form used in Received.
 func appendAddr(b []byte, a netip.Addr) []byte {
 	switch {
 	case !a.IsValid():
@@ -50,7 +49,7 @@ func appendAddr(b []byte, a netip.Addr) []byte {
 	return append(a.WithZone("").AppendTo(b), ']')
 }
 
-// protocol returns the name of RFC 3848 and RFC 6531 section 4.3.
+// protocol returns the protocol name defined by RFC 3848 and RFC 6531 section 4.3.
 func (s *session) protocol() string {
 	p := "SMTP"
 	switch {
@@ -74,11 +73,10 @@ func (s *session) protocol() string {
 	return p
 }
 
-// headless reports whether a message has no header: its first line is text, and not the empty
-// one that may stand in place of a header. Then our fields need an empty line behind them, or
-// mail programs take the text for a part of the header, and show none. start is what was read
-// of the message. The first line of a mailbox file, "From sender date", is passed over where
-// fields follow.
+// headless reports whether the message that begins with start has no header, that is, its first
+// line is neither a field nor empty. Our fields must then be followed by a blank line, or mail
+// clients would treat the text as part of the header and hide it. An mbox "From sender date" line
+// is ignored if a field follows it.
 func headless(start []byte) bool {
 	line, rest, _ := bytes.Cut(start, []byte("\r\n"))
 	if len(line) == 0 || isField(line) {
@@ -88,16 +86,16 @@ func headless(start []byte) bool {
 	return !bytes.HasPrefix(line, []byte("From ")) || !isField(next)
 }
 
-// isField reports whether a line begins a field (RFC 5322 section 2.2). Blanks before the colon
-// are obsolete, and read over.
+// isField reports whether a line starts a header field (RFC 5322 section 2.2). It accepts the
+// obsolete syntax with spaces before the colon.
 func isField(line []byte) bool {
 	name, _, ok := bytes.Cut(line, []byte(":"))
 	name = bytes.TrimRight(name, " \t")
 	return ok && len(name) > 0 && !bytes.ContainsFunc(name, func(c rune) bool { return c <= ' ' || c > '~' })
 }
 
-// readHeader reads a message up to the empty line after its header, or to its
-// end, perhaps a little further, and returns that and the rest.
+// readHeader reads at least up to the blank line after the header, or to the end of the message. It
+// returns the bytes read and a reader for the rest.
 func readHeader(data io.Reader) (header []byte, rest io.Reader, err error) {
 	header = make([]byte, 0, 4096)
 	for {
@@ -122,11 +120,11 @@ func readHeader(data io.Reader) (header []byte, rest io.Reader, err error) {
 	}
 }
 
-// parseFrom reads the addresses of a From field. What does not read the same to
-// everyone is an error, so two parsers are asked. Nobody looks at the names, so
-// they may be in charsets that net/mail does not know.
+// parseFrom returns the addresses in a From field. It uses two parsers, because a field that
+// clients could interpret differently must be rejected. Display names are ignored, so they may use
+// charsets that net/mail does not support.
 func parseFrom(value string) ([]covey.Address, error) {
-	if author, ok := soleAuthor(value); ok {
+	if author, ok := parseSingleFrom(value); ok {
 		return []covey.Address{author}, nil
 	}
 	var parser message.Parser
@@ -136,7 +134,7 @@ func parseFrom(value string) ([]covey.Address, error) {
 	}
 	authors, clear := sum.From()
 	if !clear || hidesAddress(value) {
-		return nil, covey.Errorf(covey.Invalid, "From: is not clear")
+		return nil, covey.Errorf(covey.Invalid, "ambiguous From header")
 	}
 	p := mail.AddressParser{WordDecoder: &mime.WordDecoder{
 		CharsetReader: func(_ string, text io.Reader) (io.Reader, error) { return text, nil },
@@ -157,11 +155,11 @@ func parseFrom(value string) ([]covey.Address, error) {
 	return authors, nil
 }
 
-// soleAuthor returns the address of a From field of the form "name <address>", if the name
-// has nothing that a program could take for the address of somebody else. Many programs write
-// names that RFC 5322 does not allow: in old charsets, with square brackets, the address itself
-// without quotes, or "Doe, John" in an encoded word that leaves the comma as it is.
-func soleAuthor(value string) (author covey.Address, ok bool) {
+// parseSingleFrom returns the address in a From field of the form "name <address>", provided that
+// no client could mistake the name for another address. Many clients write names that RFC 5322 does
+// not allow: in legacy charsets, with square brackets, the unquoted address itself, or "Doe, John"
+// in an encoded word with an unencoded comma.
+func parseSingleFrom(value string) (author covey.Address, ok bool) {
 	name, rest, _ := strings.Cut(value, "<")
 	text, ok := strings.CutSuffix(rest, ">")
 	if !ok || strings.ContainsFunc(value, isControl) || strings.ContainsAny(text, `<>()"\`) {
@@ -179,11 +177,11 @@ func soleAuthor(value string) (author covey.Address, ok bool) {
 	return author, err == nil
 }
 
-// isControl leaves out the tab, with which lines are folded.
+// isControl excludes tab, which is used for folding.
 func isControl(r rune) bool { return r != '\t' && unicode.IsControl(r) }
 
-// hidesAddress reports whether a comment has an address in brackets, which a simple
-// program would take for the one that counts.
+// hidesAddress reports whether a comment contains an angle bracket, which a naive parser could
+// mistake for the start of the real address.
 func hidesAddress(value string) bool {
 	quoted, depth := false, 0
 	for i := 0; i < len(value); i++ {
@@ -204,21 +202,20 @@ func hidesAddress(value string) bool {
 	return false
 }
 
-// splitAddress takes apart what net/mail returns, where a local part is never
-// quoted.
+// splitAddress splits an address returned by net/mail, whose local part is never quoted.
 func splitAddress(s string) (covey.Address, error) {
 	at := strings.LastIndexByte(s, '@')
 	domain, err := covey.ParseDomain(s[at+1:])
 	if err != nil || at < 1 {
-		return covey.Address{}, covey.Errorf(covey.Invalid, "address in a header: want local@domain")
+		return covey.Address{}, covey.Errorf(covey.Invalid, "invalid address in header: expected local@domain")
 	}
 	return covey.Address{Local: s[:at], Domain: domain}, nil
 }
 
-// A field is a header field, or a line of a header that is not one.
+// A field is a header field, or a malformed header line.
 type field struct {
 	name string // in lower case, without invisible characters; empty if the line has no colon
-	raw  []byte // with its continuation lines and the last CR LF
+	raw  []byte // including continuation lines and the final CRLF
 }
 
 // value returns the unfolded text after the colon.
@@ -227,11 +224,11 @@ func (f field) value() string {
 	return strings.TrimSpace(strings.ReplaceAll(string(value), "\r\n", ""))
 }
 
-// splitHeader returns the fields at the start of a message, and the rest from the empty
-// line on. Mail clients continue after a line that is not a field, and some ignore spaces and
-// control characters in a name, so anything that one of them might read as a field is one here.
+// splitHeader returns the fields at the start of a message, and the rest starting at the blank
+// line. Mail clients keep parsing after a malformed line, and some ignore spaces and control
+// characters in a name, so anything that a client might read as a field is treated as one.
 func splitHeader(raw []byte) (fields []field, rest []byte) {
-	start, end := 0, 0 // of the last field
+	start, end := 0, 0 // offsets of the last field
 	for line := range bytes.Lines(raw) {
 		if string(line) == "\r\n" {
 			break
@@ -250,7 +247,7 @@ func splitHeader(raw []byte) (fields []field, rest []byte) {
 	return fields, raw[end:]
 }
 
-// visible drops what cannot be seen in a field's name.
+// visible is a strings.Map function that drops invisible characters from a field name.
 func visible(r rune) rune {
 	if r <= ' ' || r == 0x7f || !unicode.IsGraphic(r) || unicode.IsSpace(r) {
 		return -1

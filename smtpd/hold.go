@@ -9,21 +9,20 @@ import (
 	"github.com/emersion/go-smtp"
 )
 
-// maxHold is how long a message can be made to wait for its time (RFC 4865).
+// maxHold is how far ahead a message can be scheduled (RFC 4865).
 const maxHold = 30 * 24 * time.Hour
 
-// A hold is the time for which a user has a message wait. One of the fields is there, or
-// neither.
+// A hold is the delivery delay that a user requested. At most one field is set.
 type hold struct {
 	wait  time.Duration // HOLDFOR
 	until time.Time     // HOLDUNTIL
 }
 
-func (h *hold) asked() bool { return *h != hold{} }
+func (h *hold) requested() bool { return *h != hold{} }
 
-// take takes a parameter of MAIL. One excludes the other.
-func (h *hold) take(key, value string) *smtp.SMTPError {
-	if h.asked() {
+// parseParam parses the HOLDFOR or HOLDUNTIL parameter of MAIL. They are mutually exclusive.
+func (h *hold) parseParam(key, value string) *smtp.SMTPError {
+	if h.requested() {
 		return replyBadParam
 	}
 	if key == "HOLDFOR" {
@@ -42,23 +41,24 @@ func (h *hold) take(key, value string) *smtp.SMTPError {
 	return nil
 }
 
-// time returns when a message that comes now is to go on its way: zero for at once, also
-// where the time has passed on the way here.
-func (h *hold) time(now time.Time) (time.Time, *smtp.SMTPError) {
+// releaseTime returns when a message received at now should be sent. It returns zero, meaning
+// immediately, if no hold was requested or the time has already passed.
+func (h *hold) releaseTime(now time.Time) (time.Time, *smtp.SMTPError) {
 	until := h.until
 	if h.wait > 0 {
 		until = now.Add(h.wait)
 	}
 	switch {
 	case until.After(now.Add(maxHold)):
-		return until, newReply(501, 5, 5, 4, fmt.Sprintf("Message would wait too long, at most %d days", maxHold/(24*time.Hour)))
+		return until, newReply(501, 5, 5, 4, fmt.Sprintf("Requested hold time is too long (limit %d days)", maxHold/(24*time.Hour)))
 	case !until.After(now):
 		return time.Time{}, nil
 	}
 	return until, nil
 }
 
-// offerHold returns the line of EHLO that go-smtp does not know (RFC 4865 section 3).
-func offerHold(now time.Time) string {
+// futureReleaseLine returns the EHLO line for FUTURERELEASE, which go-smtp does not support (RFC
+// 4865 section 3).
+func futureReleaseLine(now time.Time) string {
 	return fmt.Sprintf("250-FUTURERELEASE %d %s\r\n", maxHold/time.Second, now.Add(maxHold).UTC().Format(time.RFC3339))
 }

@@ -21,7 +21,7 @@ func TestHold(t *testing.T) {
 		{" HOLDUNTIL=2026-12-24T18:00:00+01:00", "250", time.Date(2026, 12, 24, 17, 0, 0, 0, time.UTC)},
 		{" HOLDUNTIL=2026-12-01T11:59:00Z", "250", time.Time{}}, // it took a while to send
 		{" HOLDFOR=2592000", "250", noon.Add(maxHold)},
-		{" HOLDFOR=2592001", "501 5.5.4 Message would wait too long, at most 30 days", time.Time{}},
+		{" HOLDFOR=2592001", "501 5.5.4 Requested hold time is too long (limit 30 days)", time.Time{}},
 		{" HOLDUNTIL=2027-12-24T18:00:00Z", "501 5.5.4", time.Time{}},
 		{" HOLDFOR=99999999999999999999", "501 5.5.4", time.Time{}},
 		{" HOLDFOR=0", "501 5.5.4", time.Time{}},

@@ -51,7 +51,7 @@ func TestJunk(t *testing.T) {
 	junk := strings.Repeat("> JUNK\n< 500 5.5.1\n", 20)
 	idle := func(cmd, reply string) string { return strings.Repeat("> "+cmd+"\n< "+reply+"\n", 98) }
 	play(t, []row{
-		{"errors", MX, junk + "< 421 4.7.0 Too many errors, at most 20\n<EOF", 0},
+		{"errors", MX, junk + "< 421 4.7.0 Too many errors (limit 20)\n<EOF", 0},
 		{"empty lines", MX, strings.Repeat("> \n< 500\n", 20) + "< 421 4.7.0\n<EOF", 0},
 		{"refused log-ins", Submissions, strings.Repeat("> AUTH PLAIN "+plainResponse("", "a", "b")+"\n< 535\n", 20) + "< 421 4.7.0\n<EOF", 0},
 		{"NOOP", MX, "> NOOP\n< 250\n" + idle("NOOP", "250") + "< 421 4.7.0\n<EOF", 0},
@@ -259,10 +259,10 @@ func TestConfigRefused(t *testing.T) {
 func TestLimitsAreNamedInTheLog(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.MaxRecipients, c.MaxMessageBytes = 1, 1000 })
 	c := r.ready(MX)
-	const big = "> MAIL FROM:<a@b.example> SIZE=1001\n< 552 5.3.4 Message too big, at most 1000 octets\n"
+	const big = "> MAIL FROM:<a@b.example> SIZE=1001\n< 552 5.3.4 Message too big (limit 1000 bytes)\n"
 	r.mail.rcpt["carol"] = covey.Errorf(covey.OverQuota, "%w", &delivery.QuotaError{Account: covey.Address{Local: "carol", Domain: "example.org"}, Holds: 7, Most: 5})
 	c.run(big + big + "> MAIL FROM:<a@b.example>\n< 250\n> RCPT TO:<carol@example.org>\n< 452 4.2.2 Mailbox is full\n> RSET\n< 250")
-	c.run(opening + "> RCPT TO:<alice@example.org>\n< 452 4.5.3 Too many recipients, at most 1;")
+	c.run(opening + "> RCPT TO:<alice@example.org>\n< 452 4.5.3 Too many recipients (limit 1);")
 	for _, limit := range []string{
 		`limit="[limits] message_size" at=1000`, `limit="[limits] recipients" at=1`, `limit="covey user set --quota" at=5 unlogged=0 account=carol@example.org`,
 	} {

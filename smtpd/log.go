@@ -9,38 +9,37 @@ import (
 )
 
 const (
-	// maxNamed is how many refused recipients the log names in a session: who tries
-	// names by the thousand must not fill the disk. The line of the session has the
-	// number of all refusals.
-	maxNamed = 20
+	// maxLoggedRefusals is how many rejected addresses are logged per session, so that a dictionary
+	// attack cannot fill the disk. The session's log line has the total count.
+	maxLoggedRefusals = 20
 
-	maxWord = 128 // octets of foreign text in a log line
-	maxID   = 320 // likewise, of an address or a Message-ID, which people search for
+	maxLogText = 128 // bytes of client-supplied text in a log line
+	maxLogID   = 320 // the same for addresses and Message-IDs, which operators search for
 )
 
-// clip bounds foreign text for a log.
-func clip(s string) string { return clipTo(s, maxWord) }
+// clip truncates client-supplied text for the log.
+func clip(s string) string { return clipTo(s, maxLogText) }
 
-func clipTo(s string, most int) string {
-	if len(s) > most {
-		return strings.ToValidUTF8(s[:most], "") + "…"
+func clipTo(s string, limit int) string {
+	if len(s) > limit {
+		return strings.ToValidUTF8(s[:limit], "") + "…"
 	}
 	return s
 }
 
-// logMessage writes the one line of a transaction that had its data. Outcomes are
-// nil if all recipients have that of the message.
+// logMessage logs a transaction that reached the data stage. outcomes is nil if code applies to all
+// recipients.
 func (s *session) logMessage(code int, outcomes []error, err error) {
 	tx := s.tx
-	took := s.c.srv.cfg.Now().Sub(tx.began)
+	elapsed := s.c.srv.cfg.Now().Sub(tx.started)
 	m := s.c.srv.cfg.Metrics
 	m.Messages.WithLabelValues(s.c.kind.String(), string(rune('0'+code/100))).Inc()
-	m.Seconds.WithLabelValues(s.c.kind.String()).Observe(took.Seconds())
+	m.Seconds.WithLabelValues(s.c.kind.String()).Observe(elapsed.Seconds())
 	attrs := append(make([]slog.Attr, 0, 13),
-		slog.String("txn", tx.id), slog.String("listener", s.c.kind.String()), slog.String("from", clipTo(tx.path, maxID)),
-		slog.String("to", s.toldOutcomes(code, outcomes)), slog.Int("rcpts", len(tx.named)),
-		slog.String("message_id", clipTo(tx.receipt.MessageID, maxID)), slog.Int64("size", tx.receipt.Size),
-		slog.String("delivery", tx.receipt.ID.String()), slog.Int("code", code), slog.Duration("took", took))
+		slog.String("txn", tx.id), slog.String("listener", s.c.kind.String()), slog.String("from", clipTo(tx.path, maxLogID)),
+		slog.String("to", s.formatOutcomes(code, outcomes)), slog.Int("rcpts", len(tx.rcptNames)),
+		slog.String("message_id", clipTo(tx.receipt.MessageID, maxLogID)), slog.Int64("size", tx.receipt.Size),
+		slog.String("delivery", tx.receipt.ID.String()), slog.Int("code", code), slog.Duration("took", elapsed))
 	if q := tx.receipt.Queued; q > 0 {
 		attrs = append(attrs, slog.Int("queued", q))
 	}
@@ -53,33 +52,33 @@ func (s *session) logMessage(code int, outcomes []error, err error) {
 	s.c.srv.log.LogAttrs(s.c.ctx, slog.LevelInfo, "transaction", attrs...)
 }
 
-// toldOutcomes returns the recipients in the order of RCPT, each with what became of
-// it: <bob@example.org>=250, or =queued, or the code of its error.
-func (s *session) toldOutcomes(code int, outcomes []error) string {
+// formatOutcomes lists the recipients in RCPT order with their results: <bob@example.org>=250,
+// =queued, or an error code.
+func (s *session) formatOutcomes(code int, outcomes []error) string {
 	size := 0
-	for _, to := range s.tx.named {
+	for _, to := range s.tx.rcptNames {
 		size += len(to) + len(" <>=queued")
 	}
 	var b strings.Builder
 	b.Grow(size)
-	for i, to := range s.tx.named {
+	for i, to := range s.tx.rcptNames {
 		if i > 0 {
 			b.WriteByte(' ')
 		}
 		b.WriteByte('<')
-		b.WriteString(clipTo(to, maxID))
+		b.WriteString(clipTo(to, maxLogID))
 		b.WriteString(">=")
-		b.WriteString(s.outcome(s.tx.index[i], code, outcomes))
+		b.WriteString(s.outcome(s.tx.rcptIndex[i], code, outcomes))
 	}
 	return b.String()
 }
 
 func (s *session) outcome(i, code int, outcomes []error) string {
-	switch later := s.tx.receipt.InQueue; {
+	switch queued := s.tx.receipt.InQueue; {
 	case outcomes == nil:
 	case outcomes[i] != nil:
 		code = replyTo(atData, s.c.kind, outcomes[i]).Code
-	case later != nil && later[i]:
+	case queued != nil && queued[i]:
 		return "queued"
 	default:
 		return "250"
@@ -87,33 +86,34 @@ func (s *session) outcome(i, code int, outcomes []error) string {
 	return strconv.Itoa(code)
 }
 
-// logRefused writes the line of a recipient that was refused.
+// logRefused logs a recipient that was rejected or deferred.
 func (s *session) logRefused(arg string, r *smtp.SMTPError) {
 	cause := s.tx.rcptErr
 	s.tx.rcptErr = nil
-	if s.named >= maxNamed {
+	if s.loggedRefusals >= maxLoggedRefusals {
 		return
 	}
-	s.named++
+	s.loggedRefusals++
 	to := arg
 	if path, _, ok := cutPath(arg, "TO:"); ok {
 		to = path
 	}
 	s.c.srv.log.LogAttrs(s.c.ctx, slog.LevelInfo, "recipient refused",
 		slog.String("txn", s.tx.id), slog.String("listener", s.c.kind.String()), slog.String("remote", remote(s.c.raw.Remote())),
-		slog.String("from", clipTo(s.tx.path, maxID)), slog.String("to", clipTo(to, maxID)),
+		slog.String("from", clipTo(s.tx.path, maxLogID)), slog.String("to", clipTo(to, maxLogID)),
 		slog.Int("code", r.Code), slog.String("reason", r.Message), causeAttr(cause))
 }
 
-// logRefusedSender logs a MAIL command that was rejected or deferred. It counts toward maxNamed.
+// logRefusedSender logs a MAIL command that was rejected or deferred. It counts toward
+// maxLoggedRefusals.
 func (s *session) logRefusedSender(from string, r *smtp.SMTPError, cause error) {
-	if s.named >= maxNamed {
+	if s.loggedRefusals >= maxLoggedRefusals {
 		return
 	}
-	s.named++
+	s.loggedRefusals++
 	s.c.srv.log.LogAttrs(s.c.ctx, slog.LevelInfo, "sender refused",
 		slog.String("session", s.c.id), slog.String("listener", s.c.kind.String()), slog.String("remote", remote(s.c.raw.Remote())),
-		slog.String("from", clipTo(from, maxID)), slog.Int("code", r.Code), slog.String("reason", r.Message), causeAttr(cause))
+		slog.String("from", clipTo(from, maxLogID)), slog.Int("code", r.Code), slog.String("reason", r.Message), causeAttr(cause))
 }
 
 // causeAttr returns the error behind a reply. For nil it returns the empty attribute, which is not logged.
@@ -121,28 +121,28 @@ func causeAttr(err error) slog.Attr {
 	if err == nil {
 		return slog.Attr{}
 	}
-	return slog.String("err", clipTo(err.Error(), 2*maxID))
+	return slog.String("err", clipTo(err.Error(), 2*maxLogID))
 }
 
-// overSize tells the operator of a message that was too big.
-func (s *Server) overSize(c *conn) {
+// logTooBig notifies the operator that a message exceeded the size limit.
+func (s *Server) logTooBig(c *conn) {
 	s.notices.Over(s.log, "[limits] message_size", s.cfg.MaxMessageBytes, "remote", remote(c.raw.Remote()))
 }
 
-// overAllowance tells the operator of a user who writes to very many elsewhere: perhaps
-// somebody has their password.
-func (s *session) overAllowance(most int) {
+// logRateLimit notifies the operator that a user reached the outbound rate limit, which may
+// indicate a compromised account.
+func (s *session) logRateLimit(limit int) {
 	s.c.srv.cfg.Metrics.Limited.Inc()
-	s.c.srv.notices.Over(s.c.srv.log, "[limits] outbound_recipients", int64(most), "user", s.user.Address.String(), "remote", remote(s.c.raw.Remote()))
+	s.c.srv.notices.Over(s.c.srv.log, "[limits] outbound_recipients", int64(limit), "user", s.user.Address.String(), "remote", remote(s.c.raw.Remote()))
 }
 
-// logEnd writes the one line of a session.
+// logEnd logs the summary line of a session.
 func (s *session) logEnd() {
 	c := s.c
 	c.srv.cfg.Metrics.Sessions.WithLabelValues(c.kind.String()).Inc()
 	attrs := []any{"session", c.id, "listener", c.kind.String(), "remote", remote(c.raw.Remote()),
 		"helo", clip(s.helo), "tls", c.secure, "commands", s.lines, "transactions", s.serial,
-		"refused", c.refused, "took", c.srv.cfg.Now().Sub(c.born)}
+		"refused", c.refused, "took", c.srv.cfg.Now().Sub(c.openedAt)}
 	if s.user != nil {
 		attrs = append(attrs, "user", s.user.Address.String())
 	}

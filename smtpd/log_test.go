@@ -50,11 +50,11 @@ func TestLogOfRefusedRecipients(t *testing.T) {
 			t.Errorf("no %s in %s", want, got)
 		}
 	}
-	for range 2 * maxNamed {
+	for range 2 * maxLoggedRefusals {
 		c.run("> RCPT TO:<nobody@example.org>\n< 550")
 	}
-	if n := strings.Count(r.log.String(), "recipient refused"); n != maxNamed {
-		t.Errorf("%d lines, want %d", n, maxNamed)
+	if n := strings.Count(r.log.String(), "recipient refused"); n != maxLoggedRefusals {
+		t.Errorf("%d lines, want %d", n, maxLoggedRefusals)
 	}
 }
 

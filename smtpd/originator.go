@@ -16,7 +16,7 @@ var replyResenderNotOwned = newReply(550, 5, 7, 1, "Not allowed to send as the a
 // originators are the addresses that a header names as the source of a message.
 type originators struct {
 	from, sender []covey.Address
-	resentFrom   []covey.Address // of the topmost such field, which is the latest (RFC 5322 section 3.6.6)
+	resentFrom   []covey.Address // from the topmost such field, which is the latest (RFC 5322 section 3.6.6)
 
 	// delegable is true if every client reads Sender and Resent-From as they are read here.
 	// Only then can one of them stand in for From.
@@ -84,7 +84,7 @@ func (s *session) checkOriginators(o originators) error {
 	return nil
 }
 
-// ownership has the domains of the addresses in a field that are the user's, and of the others.
+// ownership holds the domains of a field's addresses, split by whether the user owns the address.
 type ownership struct{ own, foreign []string }
 
 func (o ownership) allOwn() bool { return len(o.own) > 0 && len(o.foreign) == 0 }
@@ -103,8 +103,8 @@ func (s *session) splitOwned(list []covey.Address) (o ownership, _ error) {
 	return o, nil
 }
 
-// signers returns the domains, as A-labels, that DKIM or SPF could authenticate the message as.
-// own has those of the user's addresses in the header.
+// signers returns the domains, as A-labels, that DKIM or SPF could authenticate the message as. own
+// holds the domains of the user's addresses in the header.
 func (s *session) signers(own []string) (names []string) {
 	envelope := s.tx.from.Domain
 	if s.tx.from.IsZero() { // SPF then checks the name in EHLO (RFC 7208 section 2.4)
@@ -123,7 +123,7 @@ func (s *session) signers(own []string) (names []string) {
 // the subdomains of hosted domains, and every domain in the organization of one of signers.
 func (s *session) hosted(domain string, signers []string) bool {
 	name, err := mx.ASCII(domain)
-	if err != nil { // not a name that can be compared, so assume the worst
+	if err != nil { // the name cannot be compared, so assume the worst
 		return true
 	}
 	for _, signer := range signers {

@@ -13,30 +13,30 @@ import (
 )
 
 const (
-	// maxPath is the limit of RFC 5321 section 4.5.3.1.3, brackets included. It is one
-	// that has to be taken at least, and senders elsewhere go beyond it.
+	// maxPath is the limit in RFC 5321 section 4.5.3.1.3, including the angle brackets. Servers
+	// must accept at least this much, and some remote sender addresses are longer.
 	maxPath       = 256
-	maxSenderPath = 400 // as much as waits in a queue
+	maxSenderPath = 400 // the longest sender that the queue can store
 )
 
 // mailArgs are the arguments of MAIL.
 type mailArgs struct {
 	from covey.Address // zero for <>
-	path string        // from, as it stands in a path
-	size int64         // declared; 0 if not
+	path string        // from, formatted as in a path
+	size int64         // the SIZE parameter, or 0
 	utf8 bool          // SMTPUTF8 was given
 	dsn  dsnArgs
 	hold hold
 }
 
-// cutPath splits the argument of MAIL or RCPT behind its keyword ("FROM:",
-// "TO:") into what stands between the angle brackets, which some devices leave away,
-// and the parameters. It is linear in the length of arg.
+// cutPath splits the argument of MAIL or RCPT, after its keyword ("FROM:" or "TO:"), into the path
+// and the parameters. The angle brackets are optional, because some devices omit them. It runs in
+// linear time.
 func cutPath(arg, keyword string) (path, params string, ok bool) {
 	if len(arg) < len(keyword) || !strings.EqualFold(arg[:len(keyword)], keyword) {
 		return "", "", false
 	}
-	// A space behind the colon is not in the grammar and common.
+	// The grammar does not allow a space after the colon, but it is common.
 	arg = strings.TrimLeft(arg[len(keyword):], " ")
 	if !strings.HasPrefix(arg, "<") {
 		path, params, _ = strings.Cut(arg, " ")
@@ -53,8 +53,7 @@ func cutPath(arg, keyword string) (path, params string, ok bool) {
 	return path, params, true
 }
 
-// closingBracket returns the index of the first > outside of quotes, -1 if
-// there is none.
+// closingBracket returns the index of the first unquoted >, or -1.
 func closingBracket(s string) int {
 	quoted := false
 	for i := 0; i < len(s); i++ {
@@ -74,8 +73,8 @@ func closingBracket(s string) int {
 	return -1
 }
 
-// parsePath parses what stands between the brackets of a path other than <>. A
-// source route is checked and dropped (RFC 5321 appendix C).
+// parsePath parses the text between the brackets of a non-empty path. A source route is validated
+// and discarded (RFC 5321 appendix C).
 func parsePath(s string, parse func(string) (covey.Address, error)) (covey.Address, error) {
 	if strings.HasPrefix(s, "@") {
 		route, rest, ok := strings.Cut(s, ":")
@@ -93,9 +92,9 @@ func parsePath(s string, parse func(string) (covey.Address, error)) (covey.Addre
 	return parse(s)
 }
 
-// parseParams splits the parameters of MAIL or RCPT and hands each to take, its
-// keyword in upper case. It refuses those that are malformed or come twice.
-func parseParams(s string, take func(key, value string, hasValue bool) *smtp.SMTPError) *smtp.SMTPError {
+// parseParams calls handle for each parameter of MAIL or RCPT, with the keyword in uppercase. It
+// rejects malformed and duplicate parameters.
+func parseParams(s string, handle func(key, value string, hasValue bool) *smtp.SMTPError) *smtp.SMTPError {
 	var seen []string
 	for field := range strings.FieldsSeq(s) {
 		key, value, hasValue := strings.Cut(field, "=")
@@ -108,10 +107,10 @@ func parseParams(s string, take func(key, value string, hasValue bool) *smtp.SMT
 				return replyBadParam
 			}
 		}
-		if err := take(key, value, hasValue); err != nil {
+		if err := handle(key, value, hasValue); err != nil {
 			return err
 		}
-		seen = append(seen, key) // at most the parameters we know
+		seen = append(seen, key) // bounded by the number of supported parameters
 	}
 	return nil
 }
@@ -126,9 +125,8 @@ func isKeyword(s string) bool {
 	return s != ""
 }
 
-// parseMail parses the argument of MAIL. submits says that AUTH=, whose
-// value a server that trusts nobody may ignore (RFC 4954 section 5), and what concerns
-// reports and the time of the message may be there.
+// parseMail parses the argument of MAIL. If submits is true, it also accepts the DSN and
+// FUTURERELEASE parameters, and AUTH=, whose value is ignored (RFC 4954 section 5).
 func parseMail(arg string, limit int64, submits bool) (mailArgs, *smtp.SMTPError) {
 	var m mailArgs
 	path, params, ok := cutPath(arg, "FROM:")
@@ -147,7 +145,7 @@ func parseMail(arg string, limit int64, submits bool) (mailArgs, *smtp.SMTPError
 		switch {
 		case key == "SIZE" && hasValue:
 			n, err := strconv.ParseUint(value, 10, 64)
-			if err != nil && !errors.Is(err, strconv.ErrRange) { // 20 digits are allowed (RFC 1870 section 4); then n is as large as can be
+			if err != nil && !errors.Is(err, strconv.ErrRange) { // 20 digits are allowed (RFC 1870 section 4); on overflow n is the maximum
 				return replyBadParam
 			}
 			if n > uint64(limit) {
@@ -162,9 +160,9 @@ func parseMail(arg string, limit int64, submits bool) (mailArgs, *smtp.SMTPError
 			m.utf8 = true
 		case key == "AUTH" && hasValue && submits:
 		case (key == "RET" || key == "ENVID") && submits:
-			return m.dsn.take(key, value)
+			return m.dsn.parseParam(key, value)
 		case (key == "HOLDFOR" || key == "HOLDUNTIL") && submits:
-			return m.hold.take(key, value)
+			return m.hold.parseParam(key, value)
 		case key == "SIZE" || key == "BODY" || key == "SMTPUTF8" || key == "AUTH" && submits:
 			return replyBadParam
 		default:
@@ -185,9 +183,8 @@ type rcptArgs struct {
 	original string // ORCPT; empty if it was not given
 }
 
-// parseRcpt parses the argument of RCPT. utf8 says that MAIL had SMTPUTF8, dsn that the
-// parameters of RFC 3461 may be there. <postmaster> alone may lack a domain (RFC 5321
-// section 4.1.1.3).
+// parseRcpt parses the argument of RCPT. utf8 is true if MAIL had SMTPUTF8, and dsn allows the
+// parameters of RFC 3461. Only <postmaster> may omit the domain (RFC 5321 section 4.1.1.3).
 func parseRcpt(arg string, utf8, dsn bool) (r rcptArgs, _ *smtp.SMTPError) {
 	path, params, ok := cutPath(arg, "TO:")
 	if !ok {
@@ -205,9 +202,9 @@ func parseRcpt(arg string, utf8, dsn bool) (r rcptArgs, _ *smtp.SMTPError) {
 		switch key {
 		case "NOTIFY", "ORCPT":
 			if dsn {
-				return r.take(key, value)
+				return r.parseParam(key, value)
 			}
-		case "SIZE", "BODY", "SMTPUTF8", "AUTH": // of MAIL
+		case "SIZE", "BODY", "SMTPUTF8", "AUTH": // parameters of MAIL
 			return replyBadRecipient
 		}
 		return replyUnknownParam
@@ -218,21 +215,21 @@ func parseRcpt(arg string, utf8, dsn bool) (r rcptArgs, _ *smtp.SMTPError) {
 	return r, bad
 }
 
-// parseHello checks the argument of EHLO, HELO and LHLO: one domain or address
-// literal in ASCII (RFC 6531 section 3.7.1), with a final dot tolerated.
+// parseHello validates the argument of EHLO, HELO or LHLO: one ASCII domain or address literal (RFC
+// 6531 section 3.7.1). A trailing dot is tolerated.
 func parseHello(arg string) (string, bool) {
 	name, err := covey.ParseDomain(strings.TrimSuffix(arg, "."))
 	return name, err == nil && charset.IsASCII(name)
 }
 
-// A chunk is the announcement of BDAT.
+// A chunk holds the arguments of a BDAT command.
 type chunk struct {
 	size int64
 	last bool
 }
 
-// parseChunk parses the argument of BDAT (RFC 3030 section 2). A size over limit
-// makes tooBig true.
+// parseChunk parses the argument of BDAT (RFC 3030 section 2). tooBig is true if the size exceeds
+// limit.
 func parseChunk(arg string, limit int64) (c chunk, tooBig, ok bool) {
 	number, last, hasLast := strings.Cut(arg, " ")
 	if hasLast && !strings.EqualFold(strings.TrimLeft(last, " "), "LAST") {
@@ -253,7 +250,7 @@ func parseChunk(arg string, limit int64) (c chunk, tooBig, ok bool) {
 	return chunk{size: int64(n), last: hasLast}, false, true
 }
 
-// pathText returns an address as it stands in a path.
+// pathText formats an address for use in a path.
 func pathText(a covey.Address) string {
 	if a.Domain == "" {
 		return a.Local

@@ -4,5 +4,5 @@ package smtpd
 
 import "net"
 
-// talksFirst is known on Unix only.
-func talksFirst(net.Conn) bool { return false }
+// hasPendingInput is implemented on Unix only.
+func hasPendingInput(net.Conn) bool { return false }

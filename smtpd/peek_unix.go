@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// talksFirst reports whether the peer has sent something already. It does not
-// wait and takes nothing from the connection.
-func talksFirst(c net.Conn) bool {
+// hasPendingInput reports whether the client has already sent data. It neither blocks nor consumes
+// input.
+func hasPendingInput(c net.Conn) bool {
 	sc, ok := c.(syscall.Conn)
 	if !ok {
 		return false

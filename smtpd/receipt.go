@@ -6,25 +6,25 @@ import (
 	"time"
 )
 
-// lastAckTime is how long we wait, after the peer has closed its side of the connection, for
+// lastAckTimeout is how long to wait, after the client has closed its side of the connection, for
 // its host to acknowledge or reject the last replies.
-const lastAckTime = 2 * time.Second
+const lastAckTimeout = 2 * time.Second
 
-// confirmAcknowledged confirms the open receipts if the peer's kernel has acknowledged all
-// that was written.
+// confirmAcknowledged confirms the pending receipts if the client's TCP stack has acknowledged
+// everything written.
 func (c *conn) confirmAcknowledged() {
 	if len(c.unconfirmed) == 0 {
 		return
 	}
 	if n, err := c.raw.Unsent(); err == nil && n == 0 {
-		c.release(true)
+		c.settleReceipts(true)
 	}
 }
 
-// confirmAtEnd decides, when the session ends, whether the last replies reached the peer.
-// They are lost if the peer's host did not acknowledge them, because the peer had closed the
-// connection or fell silent before. In cases of doubt they count as received: a message that
-// is stored twice is better than one that is acknowledged and missing.
+// confirmAtEnd decides, at the end of a session, whether the last replies reached the client. They
+// count as lost if the client's host did not acknowledge them because it had already closed the
+// connection or stopped responding. When in doubt they count as received: a duplicate is better
+// than a message that was acknowledged but not stored.
 func (c *conn) confirmAtEnd(flushed bool) {
 	if len(c.unconfirmed) == 0 {
 		return
@@ -32,23 +32,25 @@ func (c *conn) confirmAtEnd(flushed bool) {
 	if flushed && !c.reset {
 		c.awaitAcknowledgement()
 	}
-	// A peer that cut the connection when the replies were written may have read them.
-	c.release(flushed && (c.reset || c.raw.Connected() || c.wasCut() || c.raw.Acknowledged(lastAckTime)))
+	// A client that reset the connection after the replies were written may have read them.
+	c.settleReceipts(flushed && (c.reset || c.raw.Connected() || c.wasReset() || c.raw.Acknowledged(lastAckTimeout)))
 }
 
-// wasCut reports whether the peer has reset the connection since the last read or write. A reset acknowledges
-// nothing, whatever was read before it. A peer that had closed the connection before the replies gives EPIPE.
-func (c *conn) wasCut() bool {
-	_, err := c.raw.Write(nil) // sends nothing, and returns the error that the socket holds
+// wasReset reports whether the client has reset the connection since the last read or write. A
+// reset acknowledges nothing, even data that was read before it. If the client had closed the
+// connection before the replies were sent, the error is EPIPE instead.
+func (c *conn) wasReset() bool {
+	_, err := c.raw.Write(nil) // sends nothing, but returns the socket's pending error
 	return errors.Is(err, syscall.ECONNRESET)
 }
 
-// awaitAcknowledgement waits for a peer that is still connected. One that sends QUIT together with the end of its message, as
-// Postfix does, is there when the replies have just been written, and says nothing more: only its kernel tells that they
-// arrived. If it does not, ours sends them again, and Connected reports false.
+// awaitAcknowledgement waits for a connected client to acknowledge the replies. A client that
+// pipelines QUIT with the end of the message, as Postfix does, sends nothing further, so only the
+// TCP acknowledgment shows that the replies arrived. Without it our kernel retransmits them, and
+// Connected reports false.
 func (c *conn) awaitAcknowledgement() {
 	const longest = 10 * time.Millisecond
-	end := time.Now().Add(lastAckTime)
+	end := time.Now().Add(lastAckTimeout)
 	for pause := longest / 100; c.raw.Connected() && time.Now().Before(end); pause = min(2*pause, longest) {
 		if n, err := c.raw.Unsent(); err != nil || n == 0 {
 			return
@@ -57,25 +59,25 @@ func (c *conn) awaitAcknowledgement() {
 	}
 }
 
-// release tells Delivery whether the peer has received the replies to its messages.
-func (c *conn) release(heard bool) {
+// settleReceipts reports to Delivery whether the client received the replies to its messages.
+func (c *conn) settleReceipts(received bool) {
 	for _, r := range c.unconfirmed {
-		if heard {
+		if received {
 			c.srv.svc.Delivery.Confirm(r)
 		} else {
 			c.srv.svc.Delivery.ReplyLost(r)
 		}
 	}
 	c.unconfirmed = c.unconfirmed[:0]
-	c.answered.Store(false)
+	c.replyWritten.Store(false)
 }
 
-// connected is delivery.Envelope.Connected.
+// connected implements delivery.Envelope.Connected.
 func (c *conn) connected() bool {
 	if c.raw.Connected() {
 		return true
 	}
-	if !c.answered.Load() {
+	if !c.replyWritten.Load() {
 		return false
 	}
 	n, err := c.raw.Unsent()

@@ -20,37 +20,37 @@ import (
 	"github.com/covey-mail/covey/logon"
 )
 
-// A Server serves any number of listeners of any kind. Its methods may be called
-// by several goroutines.
+// A Server serves any number of listeners of any kind. It is safe for concurrent use.
 type Server struct {
-	cfg Config
-	svc Services
-	log *slog.Logger
+	cfg      Config
+	svc      Services
+	log      *slog.Logger
+	resolver resolver
 
-	// mxTLS is Config.TLS without session tickets, on which the senders of a large
-	// provider are reported to break off.
+	// mxTLS is Config.TLS without session tickets, which reportedly make one large provider's
+	// servers drop the connection.
 	mxTLS *tls.Config
 
-	// lmtpTLS asks for a certificate as well. Who shows one that means nothing to us may be of
-	// a trusted network: it must not fail the handshake.
+	// lmtpTLS also requests a client certificate. An unknown certificate must not fail the
+	// handshake, because the client may be on a trusted network.
 	lmtpTLS *tls.Config
 
-	ctx      context.Context // of all sessions
+	ctx      context.Context // parent of all session contexts
 	cancel   context.CancelFunc
 	draining atomic.Bool
 	serving  sync.WaitGroup // calls of Serve
-	gone     chan struct{}  // closed when nothing runs any more
-	inputs   sync.Pool      // *bufio.Reader of inputBuffer octets
-	headers  sync.Pool      // *peeked
+	stopped  chan struct{}  // closed when all goroutines have finished
+	inputs   sync.Pool      // *bufio.Reader of inputBuffer bytes
+	headers  sync.Pool      // *peekReader
 	notices  serve.Notices
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	closed    bool
 	endpoints []*endpoint
 	conns     map[*conn]struct{}
 }
 
-// An endpoint is one listener and the go-smtp server for it.
+// An endpoint is a listener with its go-smtp server.
 type endpoint struct {
 	srv  *Server
 	kind Kind
@@ -65,14 +65,15 @@ func New(cfg Config, svc Services) (*Server, error) {
 		return nil, err
 	}
 	if svc.Delivery == nil {
-		return nil, covey.Errorf(covey.Invalid, "smtpd without delivery")
+		return nil, covey.Errorf(covey.Invalid, "smtpd: Services.Delivery is required")
 	}
 	if svc.Register == nil {
 		svc.Register = logon.NoRegister{}
 	}
 	s := &Server{
 		cfg: cfg, svc: svc, log: cfg.Logger.With("component", "smtpd"),
-		conns: make(map[*conn]struct{}), gone: make(chan struct{}),
+		resolver: resolver{svc.Delivery, cfg.Hostname},
+		conns:    make(map[*conn]struct{}), stopped: make(chan struct{}),
 	}
 	if cfg.TLS != nil {
 		s.mxTLS = cfg.TLS.Clone()
@@ -80,18 +81,18 @@ func New(cfg Config, svc Services) (*Server, error) {
 		s.lmtpTLS = s.mxTLS.Clone()
 		s.lmtpTLS.ClientAuth = tls.RequestClientCert
 	}
-	s.headers.New = func() any { return new(peeked) }
+	s.headers.New = func() any { return new(peekReader) }
 	s.inputs.New = func() any { return bufio.NewReaderSize(nil, inputBuffer) }
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s, nil
 }
 
-// drain is how much of a message is read in search of its end.
-func (s *Server) drain() int64 { return s.cfg.MaxMessageBytes + s.cfg.MaxMessageBytes/2 }
+// drainLimit is how many bytes of an oversized message are read while looking for its end.
+func (s *Server) drainLimit() int64 { return s.cfg.MaxMessageBytes + s.cfg.MaxMessageBytes/2 }
 
-// Serve accepts connections from l, which it owns from then on, until Shutdown or
-// Close; then it returns nil. LMTP on port 25 is refused (RFC 2033 section 5), as
-// is a kind for which the Config lacks TLS or the Services what it needs.
+// Serve takes ownership of l and accepts connections until Shutdown or Close, then returns nil. It
+// returns an error for LMTP on port 25 (RFC 2033 section 5), or if k needs TLS or a service that is
+// not configured.
 func (s *Server) Serve(k Kind, l net.Listener) error {
 	e, err := s.open(k, l)
 	if err != nil {
@@ -104,9 +105,9 @@ func (s *Server) Serve(k Kind, l net.Listener) error {
 	return nil
 }
 
-// open makes an endpoint of l and counts it in serving.
+// open creates an endpoint for l and adds it to s.serving.
 func (s *Server) open(k Kind, l net.Listener) (*endpoint, error) {
-	if err := s.admits(k, l.Addr()); err != nil {
+	if err := s.checkListener(k, l.Addr()); err != nil {
 		return nil, err
 	}
 	e := &endpoint{srv: s, kind: k, l: serve.Wrap(l, s.listenerConfig(k))}
@@ -115,8 +116,8 @@ func (s *Server) open(k Kind, l net.Listener) (*endpoint, error) {
 	e.smtp.LMTP = k == LMTP
 	e.smtp.MaxMessageBytes = s.cfg.MaxMessageBytes
 	e.smtp.MaxRecipients = s.cfg.MaxRecipients
-	e.smtp.MaxLineLength = 0        // the guard bounds lines, and go-smtp would count data
-	e.smtp.AllowInsecureAuth = true // session.mayAuth decides: go-smtp does not see TLS
+	e.smtp.MaxLineLength = 0        // conn limits lines, and go-smtp would also count message data
+	e.smtp.AllowInsecureAuth = true // session.mayAuth decides, because go-smtp cannot see TLS
 	e.smtp.EnableSMTPUTF8 = true
 	e.smtp.EnableDSN = k.submits()
 	e.smtp.ErrorLog = errorLog{s.log}
@@ -130,17 +131,17 @@ func (s *Server) open(k Kind, l net.Listener) (*endpoint, error) {
 	return e, nil
 }
 
-func (s *Server) admits(k Kind, a net.Addr) error {
+func (s *Server) checkListener(k Kind, a net.Addr) error {
 	tcp, _ := a.(*net.TCPAddr)
 	switch {
 	case k >= numKinds:
-		return covey.Errorf(covey.Invalid, "serve: no such kind of listener: %d", k)
+		return covey.Errorf(covey.Invalid, "serve: unknown listener kind %d", k)
 	case k == LMTP && tcp != nil && tcp.Port == 25:
 		return covey.Errorf(covey.Invalid, "serve lmtp on %s: port 25 is for SMTP (RFC 2033 section 5)", a)
 	case k == Submissions && s.cfg.TLS == nil:
 		return covey.Errorf(covey.Invalid, "serve %s: no TLS certificate", k)
 	case k.submits() && (s.svc.Directory == nil || s.svc.Logon == nil):
-		return covey.Errorf(covey.Invalid, "serve %s: no directory or logon", k)
+		return covey.Errorf(covey.Invalid, "serve %s: Services.Directory and Services.Logon are required", k)
 	}
 	return nil
 }
@@ -149,9 +150,11 @@ func (s *Server) listenerConfig(k Kind) serve.Config {
 	c := s.cfg.Listeners[k]
 	c.Name = k.String()
 	if k != Submissions {
-		c.Refusal = func(why string) string { return "421 4.7.0 " + s.cfg.Hostname + " " + why + "; try again later\r\n" }
+		c.Refusal = func(cause string) string {
+			return "421 4.7.0 " + s.cfg.Hostname + " " + cause + "; try again later\r\n"
+		}
 	}
-	c.Limits.Session = cmp.Or(c.Limits.Session, defaultSession)
+	c.Limits.Session = cmp.Or(c.Limits.Session, defaultSessionTimeout)
 	c.Logger, c.Metrics = s.cfg.Logger, s.cfg.ServeMetrics
 	return c
 }
@@ -163,7 +166,7 @@ func (e *endpoint) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if g := e.srv.enter(e.kind, serve.From(c)); g != nil {
+		if g := e.srv.addConn(e.kind, serve.From(c)); g != nil {
 			return g, nil
 		}
 		_ = c.Close()
@@ -176,9 +179,9 @@ func (e *endpoint) Close() error { return e.l.Close() }
 // Addr implements net.Listener.
 func (e *endpoint) Addr() net.Addr { return e.l.Addr() }
 
-// enter makes the guard of a connection, nil if the server is closed.
-func (s *Server) enter(k Kind, raw *serve.Conn) *conn {
-	c := &conn{srv: s, kind: k, id: randomID(), born: s.cfg.Now(), raw: raw, net: raw}
+// addConn wraps and registers a connection. It returns nil if the server is closed.
+func (s *Server) addConn(k Kind, raw *serve.Conn) *conn {
+	c := &conn{srv: s, kind: k, id: randomID(), openedAt: s.cfg.Now(), raw: raw, net: raw}
 	c.s, c.connectedFunc = &session{c: c}, c.connected
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.in = s.inputs.Get().(*bufio.Reader)
@@ -194,8 +197,8 @@ func (s *Server) enter(k Kind, raw *serve.Conn) *conn {
 	return c
 }
 
-// leave undoes enter. The guard does not read any more.
-func (s *Server) leave(c *conn) {
+// removeConn unregisters a connection that has stopped reading.
+func (s *Server) removeConn(c *conn) {
 	c.in.Reset(nil)
 	s.inputs.Put(c.in)
 	c.in = nil
@@ -204,38 +207,38 @@ func (s *Server) leave(c *conn) {
 	delete(s.conns, c)
 }
 
-// newSession is go-smtp's way to a conn's session.
+// newSession gives go-smtp the session of a conn.
 func newSession(c *smtp.Conn) (smtp.Session, error) {
 	g, ok := c.Conn().(*conn)
 	if !ok {
-		return nil, errors.New("smtpd: connection without a guard")
+		return nil, errors.New("smtpd: unexpected connection type")
 	}
 	return g.s, nil
 }
 
-// Shutdown stops accepting, tells sessions outside of a transaction 421 4.3.2,
-// and waits for the others to end theirs. When ctx ends first the rest are cut,
-// and its error is returned. It returns when nothing of the Server runs any more.
-// It may be called again, and by several goroutines.
+// Shutdown stops accepting connections, sends 421 4.3.2 to sessions outside a transaction, and
+// waits for open transactions to finish. If ctx is done first, it closes the remaining connections
+// and returns the context's error. It returns only after all of the Server's goroutines have
+// finished, and may be called repeatedly and concurrently.
 func (s *Server) Shutdown(ctx context.Context) error {
 	err := s.stopAccepting()
 	s.each((*conn).drain)
 	select {
-	case <-s.gone:
+	case <-s.stopped:
 	case <-ctx.Done():
 		err = ctx.Err()
 		s.each((*conn).abort)
-		<-s.gone
+		<-s.stopped
 	}
 	s.cancel()
 	return err
 }
 
-// Recheck ends the sessions of users whom Logon does not allow to go on any more. A
-// message that is on its way is not taken.
+// Recheck ends the sessions of users whose access Logon has revoked. A message that is being
+// received is discarded.
 func (s *Server) Recheck() { s.each((*conn).recheck) }
 
-// Close cuts all sessions and waits until nothing of the Server runs any more.
+// Close closes all connections and waits for the Server's goroutines to finish.
 func (s *Server) Close() error {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -245,8 +248,8 @@ func (s *Server) Close() error {
 	return nil
 }
 
-// stopAccepting closes the listeners, once. From then on no connection is added,
-// and gone is closed when the last one is through.
+// stopAccepting closes the listeners on its first call. After that no connection is added, and
+// s.stopped is closed when the last one ends.
 func (s *Server) stopAccepting() error {
 	s.mu.Lock()
 	if s.closed {
@@ -257,11 +260,11 @@ func (s *Server) stopAccepting() error {
 	s.draining.Store(true)
 	s.mu.Unlock()
 	var err error
-	for _, e := range s.endpoints { // not appended to any more
+	for _, e := range s.endpoints { // no longer modified
 		err = errors.Join(err, e.Close())
 	}
 	go func() { // every call of Shutdown waits for it
-		defer close(s.gone)
+		defer close(s.stopped)
 		s.serving.Wait()
 		for _, e := range s.endpoints {
 			_ = e.smtp.Shutdown(context.Background()) // closes the listener again
@@ -270,7 +273,7 @@ func (s *Server) stopAccepting() error {
 	return err
 }
 
-// each calls f for all connections.
+// each calls f for every connection.
 func (s *Server) each(f func(*conn)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -279,8 +282,7 @@ func (s *Server) each(f func(*conn)) {
 	}
 }
 
-// errorLog takes what go-smtp has to say beside its replies: panics, and reads
-// that failed.
+// errorLog receives go-smtp's log output: panics and read errors.
 type errorLog struct{ log *slog.Logger }
 
 // Printf implements smtp.Logger.

@@ -14,22 +14,22 @@ import (
 	"github.com/covey-mail/covey/logon"
 )
 
-// A session is what a connection is about: who speaks, and the transaction, which
-// go-smtp does not hear of. It is go-smtp's backend session for the rest, and holds
-// the state that its conn checks commands against.
+// A session holds the protocol state of a connection: the client's identity and the current
+// transaction, which go-smtp never sees. It is also go-smtp's backend session for the commands that
+// go-smtp handles.
 type session struct {
 	c *conn
 
-	lines    int
-	verb     string // of the last command
-	helo     string // "" before the greeting, and again after STARTTLS
-	extended bool   // the greeting was not HELO
-	user     *directory.Account
-	ended    func()       // to be called at the end; nil: nobody logged in
-	tx       *transaction // nil outside
-	serial   int          // of the last transaction
-	doubted  bool         // perhaps what follows belongs to a message: no other is taken
-	named    int          // refused recipients that the log names
+	lines          int
+	verb           string // the last command
+	helo           string // empty before EHLO, and again after STARTTLS
+	extended       bool   // the client used EHLO or LHLO
+	user           *directory.Account
+	onEnd          func()       // called when the session ends; nil unless authenticated
+	tx             *transaction // nil outside a transaction
+	serial         int          // number of the last transaction
+	desynced       bool         // further input may be message data, so no more mail is accepted
+	loggedRefusals int          // rejected addresses logged so far
 }
 
 var _ smtp.AuthSession = (*session)(nil)
@@ -38,30 +38,30 @@ var _ smtp.AuthSession = (*session)(nil)
 func (s *session) Reset() { s.tx = nil }
 
 // errMisrouted is returned to go-smtp if it gets a command that conn should have answered.
-var errMisrouted = errors.New("smtpd: a command of a transaction reached go-smtp")
+var errMisrouted = errors.New("smtpd: a transaction command reached go-smtp")
 
-// Mail implements smtp.Session and is not called.
+// Mail implements smtp.Session. It is never called.
 func (s *session) Mail(string, *smtp.MailOptions) error { return errMisrouted }
 
-// Rcpt implements smtp.Session and is not called.
+// Rcpt implements smtp.Session. It is never called.
 func (s *session) Rcpt(string, *smtp.RcptOptions) error { return errMisrouted }
 
-// Data implements smtp.Session and is not called.
+// Data implements smtp.Session. It is never called.
 func (s *session) Data(io.Reader) error { return errMisrouted }
 
 // Logout implements smtp.Session.
 func (s *session) Logout() error { return nil }
 
-// refuse makes the reply to an error and logs what the peer is not told.
+// refuse returns the reply for an error and logs details that the client does not see.
 func (s *session) refuse(st stage, err error) *smtp.SMTPError {
-	s.report(err)
+	s.logError(err)
 	return replyTo(st, s.c.kind, err)
 }
 
-// report logs the errors that need the operator's attention.
-func (s *session) report(err error) {
+// logError logs the errors that need the operator's attention.
+func (s *session) logError(err error) {
 	if over := (*delivery.AllowanceError)(nil); errors.As(err, &over) {
-		s.overAllowance(over.Most)
+		s.logRateLimit(over.Most)
 	}
 	if full := (*delivery.QuotaError)(nil); errors.As(err, &full) {
 		s.c.srv.notices.Over(s.c.srv.log, "covey user set --quota", full.Most, "account", full.Account.String(), "remote", remote(s.c.raw.Remote()))
@@ -71,7 +71,7 @@ func (s *session) report(err error) {
 	}
 }
 
-// mayAuth reports whether credentials may pass over the connection as it is.
+// mayAuth reports whether the connection is secure enough for credentials.
 func (s *session) mayAuth() bool {
 	return s.c.kind.submits() && (s.c.secure || s.c.srv.cfg.ClearText.Allows(s.c.raw.RemoteAddr()))
 }
@@ -93,7 +93,7 @@ func (s *session) offers(mech string) bool { return slices.Contains(s.AuthMechan
 // Auth implements smtp.AuthSession.
 func (s *session) Auth(mech string) (sasl.Server, error) {
 	done := func(a directory.Account) {
-		s.user, s.ended = &a, s.c.srv.svc.Register.Begin(s.logonConn(), a)
+		s.user, s.onEnd = &a, s.c.srv.svc.Register.Begin(s.logonConn(), a)
 		s.c.raw.Trust()
 	}
 	srv, err := s.c.srv.svc.Logon.SASL(s.c.ctx, s.logonConn(), mech, done)

@@ -1,22 +1,21 @@
-// Package smtpd takes mail in: SMTP from other servers (MX), submission by
-// users, and LMTP from a local MTA, all on github.com/emersion/go-smtp.
+// Package smtpd receives mail: SMTP from other servers (MX), submission from users, and LMTP from a
+// local MTA. It is built on github.com/emersion/go-smtp.
 //
-// Who answers what:
+// Commands are handled in two places:
 //
-//   - go-smtp: the greeting, EHLO, HELO and LHLO, AUTH, RSET, NOOP, VRFY, QUIT;
-//   - the guard (conn), a net.Conn between go-smtp and the connection: STARTTLS; MAIL,
-//     RCPT, DATA and BDAT; and whatever is no command.
+//   - go-smtp sends the greeting and handles EHLO, HELO, LHLO, AUTH, RSET, NOOP, VRFY and QUIT.
+//   - conn, a net.Conn between go-smtp and the socket, handles STARTTLS, MAIL, RCPT, DATA, BDAT and
+//     invalid input.
 //
-// The guard hands on one well-formed line at a time, and only once the last one is
-// answered. It is there because go-smtp has no hook for bare CR and LF, lines without
-// end or commands out of turn, or answers them with another code than RFC 5321 asks for;
-// and because one place must know where a message ends, or somebody smuggles a second
-// one in.
+// conn passes go-smtp one well-formed line at a time, after the previous line has been answered. It
+// exists because go-smtp has no hook for bare CR and LF, unterminated lines or out-of-sequence
+// commands, or replies to them with codes that differ from RFC 5321. Also, to prevent SMTP
+// smuggling, only one piece of code may decide where a message ends.
 //
-// Limits: a command line has at most 2,048 octets (12,288 in AUTH), a session 16
-// KiB of input buffer and 4 KiB of output buffer; a message is streamed.
+// A command line is limited to 2,048 bytes (12,288 for AUTH). Each session has a 16 KiB input
+// buffer and a 4 KiB output buffer. Messages are streamed.
 //
-// It stores nothing and knows no user: it asks the services it declares.
+// Storage and user lookups are left to the interfaces in Services.
 package smtpd
 
 import (
@@ -40,18 +39,18 @@ import (
 	"github.com/covey-mail/covey/mailbox"
 )
 
-// A Kind is what a listener is for.
+// A Kind is the role of a listener.
 type Kind uint8
 
 const (
 	MX          Kind = iota // port 25: mail from anywhere for local recipients
-	Submission              // port 587: mail from users, TLS by STARTTLS
-	Submissions             // port 465: mail from users, TLS first
-	LMTP                    // RFC 2033, for a local MTA: a reply per recipient
+	Submission              // port 587: mail from users, with STARTTLS
+	Submissions             // port 465: mail from users, with implicit TLS
+	LMTP                    // RFC 2033, for a local MTA: one reply per recipient
 	numKinds
 )
 
-// String returns the name that configuration, logs and metrics use.
+// String returns the name used in configuration, logs and metrics.
 func (k Kind) String() string {
 	switch k {
 	case MX:
@@ -66,118 +65,117 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind %d", uint8(k))
 }
 
-// submits reports whether users send their mail here.
+// submits reports whether k is a submission listener.
 func (k Kind) submits() bool { return k == Submission || k == Submissions }
 
-// Delivery takes messages; *delivery.Service is one.
+// Delivery accepts messages. It is implemented by *delivery.Service.
 type Delivery interface {
-	// Recipient decides whether a recipient can be taken; its errors are those of
-	// delivery.Service. It blocks no longer than ctx.
+	// Recipient resolves a local recipient. It returns the errors of delivery.Service and stops
+	// when ctx is done.
 	Recipient(ctx context.Context, to covey.Address) (delivery.Recipient, error)
 
-	// Outside decides whether a user may write to a recipient on another server, in a message
-	// that goes to others elsewhere already; its errors are those of delivery.Service. It does
-	// not block.
+	// Outside checks whether a user may send to an external recipient, in a message that already
+	// has others external recipients. It returns the errors of delivery.Service and does not block.
 	Outside(from covey.AccountID, to covey.Address, others int) (delivery.Recipient, error)
 
-	// Holds reports whether a message can wait for its time. It does not block.
+	// Holds reports whether scheduled delivery is available. It does not block.
 	Holds() bool
 
-	// Deliver reads data to its end, once, and does not retain it. An error of
-	// data makes it return an error and store nothing.
+	// Deliver reads data to the end and does not retain it. If reading fails, it stores nothing and
+	// returns an error.
 	Deliver(ctx context.Context, e delivery.Envelope, data io.Reader) (delivery.Receipt, error)
 
-	// Confirm says that the positive reply for r reached the sender.
+	// Confirm records that the sender received the positive reply for r.
 	Confirm(r delivery.Receipt)
 
-	// ReplyLost says that the sender of r is gone and may not have the reply. Every
-	// receipt without a temporary outcome is given to Confirm or to ReplyLost.
+	// ReplyLost records that the sender disconnected and may not have received the reply for r.
+	// Every receipt without a temporary failure is passed to either Confirm or ReplyLost.
 	ReplyLost(r delivery.Receipt)
 
-	// Room returns covey.DiskFull while nothing can be stored. It does not block.
+	// Room returns covey.DiskFull while there is no disk space for mail. It does not block.
 	Room() error
 }
 
-// Directory says who may send as whom; *directory.Service is one.
+// Directory reports which addresses a user may send as. It is implemented by *directory.Service.
 type Directory interface {
 	Owns(ctx context.Context, id covey.AccountID, from covey.Address) (bool, error)
 }
 
-// Logon authenticates; *logon.Service is one. It counts failures, delays and
-// limits by itself.
+// Logon authenticates users, including failure counting, delays and rate limits. It is implemented
+// by *logon.Service.
 type Logon interface {
 	Mechanisms(c logon.Conn) []string
 	SASL(ctx context.Context, c logon.Conn, mech string, done func(directory.Account)) (sasl.Server, error)
 
-	// Allowed returns covey.Denied once an account that has logged in is removed or
-	// disabled. It does not block.
+	// Allowed returns covey.Denied if an authenticated account has since been removed or disabled.
+	// It does not block.
 	Allowed(ctx context.Context, a directory.Account) error
 }
 
-// A StrangerPolicy says what becomes of mail that came without log-in on an MX
-// listener and whose sender, of the envelope or in From, has an address of ours. Mailing
-// lists and forwarders send such mail rightly.
+// A StrangerPolicy determines how an MX listener treats unauthenticated mail whose envelope sender
+// or From address is in a local domain. Such mail may be spoofed, but mailing lists and forwarders
+// also send it legitimately.
 type StrangerPolicy uint8
 
-// The policies.
+// Policies for unauthenticated mail from a local address.
 const (
-	MarkStrangers   StrangerPolicy = iota // a field in front says so
-	RefuseStrangers                       // 550 5.7.1
-	TakeStrangers                         // nothing
+	MarkStrangers   StrangerPolicy = iota // accept, and add an Authentication-Results header
+	RefuseStrangers                       // reject with 550 5.7.1
+	TakeStrangers                         // accept unchanged
 )
 
-// Services are what a Server needs of the node. All are called from several
-// goroutines at once.
+// Services are the dependencies of a Server. They must be safe for concurrent use.
 type Services struct {
 	Delivery  Delivery       // required
 	Directory Directory      // required for submission
 	Logon     Logon          // required for submission
-	Register  logon.Register // of the sessions of users; nil: nobody keeps one
+	Register  logon.Register // tracks authenticated sessions; optional
 
-	// Admit waits for the memory to receive a message, as mailbox.Service.Admit. Nil: no limit.
+	// Admit waits until there is enough memory to receive a message (see mailbox.Service.Admit). If
+	// nil, there is no limit.
 	Admit func(context.Context) (*mailbox.Admission, error)
 }
 
-// A Config is what a Server offers and bears. The zero Config is usable.
+// Config holds the features and limits of a Server. The zero value is usable.
 type Config struct {
-	Hostname string      // in greeting and Received; "" means localhost
-	TLS      *tls.Config // nil: no STARTTLS, and no Submissions
+	Hostname string      // for the greeting and Received; default localhost
+	TLS      *tls.Config // nil disables STARTTLS and Submissions
 
 	MaxMessageBytes int64 // 0 means 50 MiB
-	MaxRecipients   int   // of one transaction; 0 means 100, the least that RFC 5321 section 4.5.3.1.8 allows
-	MaxErrors       int   // errors before 421; 0 means 20. A message taken in starts a new count
-	MaxIdle         int   // commands that bring no message nearer before 421; 0 means 100; counted likewise
+	MaxRecipients   int   // per transaction; 0 means 100, the minimum in RFC 5321 section 4.5.3.1.8
+	MaxErrors       int   // errors before a 421 reply; 0 means 20. Reset by each accepted message
+	MaxIdle         int   // non-mail commands, such as NOOP, before a 421 reply; 0 means 100. Reset like MaxErrors
 
-	// ClearText says from where a user may log in without TLS.
+	// ClearText specifies which clients may log in without TLS.
 	ClearText logon.ClearText
 
-	// Local reports whether a domain is one of ours, for Strangers. It does not block.
-	// Nil: none is.
+	// Local reports whether a domain is hosted here, for the Strangers policy. It must not block.
+	// If nil, no domain is local.
 	Local     func(domain string) bool
 	Strangers StrangerPolicy
 
-	// TrustedLMTP are the networks beside loopback that may speak LMTP.
+	// TrustedLMTP lists the networks that may use LMTP, in addition to loopback.
 	TrustedLMTP []netip.Prefix
 
-	// LMTPClients returns the authorities whose certificates let others speak LMTP too, after
-	// STARTTLS. Nil: none do, and LMTP has no STARTTLS.
+	// LMTPClients returns the CAs for client certificates. A client outside TrustedLMTP may use
+	// LMTP after presenting such a certificate with STARTTLS. If nil, LMTP does not offer STARTTLS.
 	LMTPClients func() *x509.CertPool
 
-	// RecipientTimeout bounds the look-up of one recipient; 0 means 2 s.
+	// RecipientTimeout limits each recipient lookup; 0 means 2 s.
 	RecipientTimeout time.Duration
 
-	// Listeners holds caps and time limits by kind. Name, Refusal, Logger and
-	// Metrics are filled in. A zero Limits.Session means 30 minutes.
+	// Listeners holds connection limits and timeouts for each kind of listener. The Server fills in
+	// Name, Refusal, Logger and Metrics. A zero Limits.Session means 30 minutes.
 	Listeners    map[Kind]serve.Config
-	ServeMetrics *serve.Metrics // nil: none
+	ServeMetrics *serve.Metrics // optional
 
-	Now     func() time.Time // nil: time.Now
-	Logger  *slog.Logger     // nil discards
-	Metrics *Metrics         // nil counts into the void
+	Now     func() time.Time // default time.Now
+	Logger  *slog.Logger     // optional
+	Metrics *Metrics         // optional
 }
 
-// defaultSession is the longest that a connection is held.
-const defaultSession = 30 * time.Minute
+// defaultSessionTimeout is the default maximum lifetime of a connection.
+const defaultSessionTimeout = 30 * time.Minute
 
 func (c Config) withDefaults() Config {
 	c.Hostname = cmp.Or(c.Hostname, "localhost")
@@ -198,7 +196,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// validate checks a Config with its defaults.
+// validate checks a Config after defaults have been applied.
 func (c Config) validate() error {
 	if _, err := covey.ParseDomain(c.Hostname); err != nil {
 		return fmt.Errorf("hostname: %w", err)
@@ -208,7 +206,7 @@ func (c Config) validate() error {
 		"idle commands": int64(c.MaxIdle), "recipient timeout": int64(c.RecipientTimeout),
 	} {
 		if n < 0 {
-			return covey.Errorf(covey.Invalid, "limit of %s is negative", name)
+			return covey.Errorf(covey.Invalid, "%s limit is negative", name)
 		}
 	}
 	return nil

@@ -9,20 +9,20 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 )
 
-// A submission is the start of a user's message after it was checked and corrected.
-type submission struct {
-	added    []byte // fields that go in front of the message
-	start    []byte // what was read of the message, without the fields that were removed
-	addedID  bool   // added has the Message-ID
+// A submittedHeader is the start of a submitted message after it has been checked and corrected.
+type submittedHeader struct {
+	added    []byte // fields to prepend
+	start    []byte // the bytes read so far, without the removed fields
+	addedID  bool   // added includes a Message-ID
 	headless bool   // the message has no header of its own
 }
 
-// headerCopies is how often a submitted header is in memory: in a buffer of up to twice its size,
-// as corrected, and in the values of its fields.
+// headerCopies is the memory needed for a submitted header, as a multiple of its size: two for the
+// read buffer, one for the corrected header and one for the field values.
 const headerCopies = 4
 
-// A headerMeter reserves memory for a header as it is read. The first maxPeek bytes are covered
-// by what every message reserves.
+// A headerMeter reserves memory for a header as it is read. The first maxPeek bytes are covered by
+// the base reservation of every message.
 type headerMeter struct {
 	r       io.Reader
 	reserve func(bytes int64) error
@@ -38,12 +38,12 @@ func (m *headerMeter) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// submitted checks and corrects the header of a message that a user sends (RFC 6409 section 8).
-// raw is the start of the message and includes the whole header.
+// fixHeader checks and corrects the header of a submitted message (RFC 6409 section 8). raw is the
+// start of the message and includes the whole header.
 //
-// Bcc is removed here, before the message is stored, so that no copy can have it: not that of a
-// local recipient, nor the one that a bounce quotes (RFC 5322 section 3.6.3).
-func (s *session) submitted(raw []byte) (submission, error) {
+// Bcc is removed before the message is stored, so it cannot leak into a local recipient's copy or a
+// bounce (RFC 5322 section 3.6.3).
+func (s *session) fixHeader(raw []byte) (submittedHeader, error) {
 	if joined := unfoldNames(raw); !headless(bytes.TrimPrefix(joined, []byte("\ufeff"))) {
 		raw = joined
 	}
@@ -52,12 +52,12 @@ func (s *session) submitted(raw []byte) (submission, error) {
 		raw = rest
 	}
 	fields, body := splitHeader(raw)
-	m := submission{start: raw, headless: headless(raw)}
+	m := submittedHeader{start: raw, headless: headless(raw)}
 	o, err := parseOriginators(fields)
 	if err != nil {
 		return m, err
 	}
-	if m.headless { // what looks like a field is text, so nobody would be shown a resender
+	if m.headless { // the apparent fields are body text, so no client would show a resender
 		o.delegable = false
 	}
 	if err := s.checkOriginators(o); err != nil {
@@ -81,7 +81,7 @@ func (s *session) submitted(raw []byte) (submission, error) {
 		m.added = append(m.added, "From: "+from.String()+"\r\n"...)
 	}
 	if !kept["date"] {
-		m.added = append(m.added, "Date: "+s.tx.began.Format(time.RFC1123Z)+"\r\n"...)
+		m.added = append(m.added, "Date: "+s.tx.started.Format(time.RFC1123Z)+"\r\n"...)
 	}
 	if m.addedID = !kept["message-id"]; m.addedID {
 		m.added = append(m.added, "Message-ID: <"+randomID()+"@"+s.c.srv.cfg.Hostname+">\r\n"...)
@@ -104,8 +104,8 @@ func unfoldNames(raw []byte) []byte {
 	return append(foldedName.ReplaceAll(raw[:end], []byte("$1:")), raw[end:]...)
 }
 
-// keepField reports whether a field stays in a submitted message. Of the fields that a message
-// has exactly once (RFC 5322 section 3.6), the first valid one stays and is noted in kept.
+// keepField reports whether a field stays in a submitted message. For fields that must appear
+// exactly once (RFC 5322 section 3.6), it keeps the first valid one and records it in kept.
 func keepField(f field, kept map[string]bool) bool {
 	var valid bool
 	switch f.name {
@@ -140,7 +140,7 @@ var (
 		`(?:[01]\d|2[0-3]):[0-5]\d(?::(?:[0-5]\d|60))?\s+(?:[+-]\d\d[0-5]\d|[a-z]{1,5})` + cfws + `$`)
 )
 
-// maxMessageID is the longest value that fits on a line of its own. An id cannot be folded.
+// maxMessageID is the longest value that fits on a line of its own. A message ID cannot be folded.
 const maxMessageID = 997
 
 func validMessageID(value string) bool {

@@ -2,6 +2,7 @@ package smtpd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,54 +16,55 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/delivery"
+	"github.com/covey-mail/covey/submission"
 )
 
-// A transaction is what MAIL begins.
+// A transaction is the state of one message, from MAIL to the final reply.
 type transaction struct {
 	mailArgs
 	id        string
-	began     time.Time
-	strange   bool                 // the sender has an address of ours and has not logged in
-	until     time.Time            // nobody gets the message before; zero: at once
-	receipt   delivery.Receipt     // of the data, once delivered
-	rcpts     []delivery.Recipient // each once
-	elsewhere int                  // of them, those on other servers
-	rcptErr   error                // why the current RCPT failed, until it is logged
-	// named are the recipients in the order of RCPT, as replies name them, each with its
-	// index in rcpts. A recipient that was named twice gets two replies and one copy.
-	named []string
-	index []int
+	started   time.Time
+	spoofed   bool             // unauthenticated, but the sender has a local address
+	holdUntil time.Time        // scheduled delivery time; zero means immediately
+	receipt   delivery.Receipt // set after delivery
+	rcpts     submission.Recipients
+	rcptErr   error // why the current RCPT failed, until it is logged
+	// rcptNames lists the recipients in RCPT order, as they appear in replies, and rcptIndex maps
+	// each to its entry in rcpts. A recipient given twice gets two replies but one copy.
+	rcptNames []string
+	rcptIndex []int
 }
 
-// begin begins a transaction. It returns the reply.
+// begin starts a transaction and returns the reply to MAIL.
 func (s *session) begin(m mailArgs) *smtp.SMTPError {
 	if err := s.c.srv.svc.Delivery.Room(); err != nil {
 		return s.refuseSender(m, err)
 	}
 	if s.user != nil {
-		if err := s.maySend(m.from); err != nil {
+		if err := s.checkSender(m.from); err != nil {
 			return s.refuseSender(m, err)
 		}
 	}
-	strange := s.checksStrangers() && s.c.srv.cfg.Local(m.from.Domain)
-	if strange && s.c.srv.cfg.Strangers == RefuseStrangers {
-		return replyStrange
+	spoofed := s.checksSpoofing() && s.c.srv.cfg.Local(m.from.Domain)
+	if spoofed && s.c.srv.cfg.Strangers == RefuseStrangers {
+		return replySpoofed
 	}
-	if m.hold.asked() && !s.c.srv.svc.Delivery.Holds() {
+	if m.hold.requested() && !s.c.srv.svc.Delivery.Holds() {
 		return replyUnknownParam
 	}
 	now := s.c.srv.cfg.Now()
-	until, bad := m.hold.time(now)
+	until, bad := m.hold.releaseTime(now)
 	if bad != nil {
 		return bad
 	}
 	s.serial++
 	s.tx = &transaction{
-		mailArgs: m,
-		id:       s.c.id + "-" + strconv.Itoa(s.serial),
-		began:    now,
-		until:    until,
-		strange:  strange,
+		rcpts:     submission.Recipients{Resolver: &s.c.srv.resolver, User: s.user, Max: s.c.srv.cfg.MaxRecipients},
+		mailArgs:  m,
+		id:        s.c.id + "-" + strconv.Itoa(s.serial),
+		started:   now,
+		holdUntil: until,
+		spoofed:   spoofed,
 	}
 	return replyMail
 }
@@ -74,83 +76,88 @@ func (s *session) refuseSender(m mailArgs, err error) *smtp.SMTPError {
 	return r
 }
 
-// maySend returns why the user may not begin a message, nil if they may.
-func (s *session) maySend(from covey.Address) error {
+// checkSender returns an error if the user may not start a message with this envelope sender.
+func (s *session) checkSender(from covey.Address) error {
 	if err := s.c.srv.svc.Logon.Allowed(s.c.ctx, *s.user); err != nil || from.IsZero() {
 		return err
 	}
 	return s.owns(from, replyNotOwned)
 }
 
-// owns returns nil if the user may send as from, and other if not. It returns another error
-// if the directory cannot say.
-func (s *session) owns(from covey.Address, other *smtp.SMTPError) error {
+// owns returns nil if the user may send as from, and rejection if not. Any other error means that
+// the directory lookup failed.
+func (s *session) owns(from covey.Address, rejection *smtp.SMTPError) error {
 	ctx, cancel := context.WithTimeout(s.c.ctx, s.c.srv.cfg.RecipientTimeout)
 	defer cancel()
-	owned, err := s.c.srv.svc.Directory.Owns(ctx, s.user.ID, from)
-	if err == nil && !owned {
-		err = other
+	err := submission.CheckSender(ctx, s.c.srv.svc.Directory, s.user, from)
+	if errors.As(err, new(*submission.SenderError)) {
+		return rejection
 	}
 	return err
 }
 
-// recipient adds a recipient to the transaction. It returns the reply.
-func (s *session) recipient(args rcptArgs) *smtp.SMTPError {
+// A resolver adds the postmaster of this host (RFC 5321 section 4.5.1), whose name need not be a
+// hosted domain, to the recipients that Delivery accepts.
+type resolver struct {
+	Delivery
+	hostname string
+}
+
+// Recipient implements submission.Resolver.
+func (r *resolver) Recipient(ctx context.Context, to covey.Address) (delivery.Recipient, error) {
+	rcpt, err := r.Delivery.Recipient(ctx, to)
+	if errors.Is(err, covey.Denied) && strings.EqualFold(to.Local, "postmaster") && strings.EqualFold(to.Domain, r.hostname) {
+		return r.Delivery.Recipient(ctx, covey.Address{Local: to.Local})
+	}
+	return rcpt, err
+}
+
+// addRecipient adds a recipient to the transaction and returns the reply to RCPT.
+func (s *session) addRecipient(args rcptArgs) *smtp.SMTPError {
 	to := args.to
-	i := slices.IndexFunc(s.tx.rcpts, func(r delivery.Recipient) bool { return r.Is(to) })
-	if i >= 0 {
-		s.tx.rcpts[i].Again(args.notify, args.original)
+	ctx, cancel := context.WithTimeout(s.c.ctx, s.c.srv.cfg.RecipientTimeout)
+	defer cancel()
+	count := len(s.tx.rcpts.List)
+	i, err := s.tx.rcpts.Add(ctx, to)
+	if err != nil {
+		s.tx.rcptErr = cmp.Or(errors.Unwrap(err), err) // the log line already has the address
+		return s.refuse(atRcpt, err)
+	}
+	if r := &s.tx.rcpts.List[i]; i < count {
+		r.Again(args.notify, args.original)
 	} else {
-		ctx, cancel := context.WithTimeout(s.c.ctx, s.c.srv.cfg.RecipientTimeout)
-		defer cancel()
-		r, err := s.c.srv.svc.Delivery.Recipient(ctx, to)
-		if errors.Is(err, covey.Denied) && strings.EqualFold(to.Local, "postmaster") && strings.EqualFold(to.Domain, s.c.srv.cfg.Hostname) {
-			to.Domain = "" // the host's own (RFC 5321 section 4.5.1), though its name is no domain of users
-			r, err = s.c.srv.svc.Delivery.Recipient(ctx, to)
-		}
-		if s.user != nil && errors.Is(err, covey.Denied) {
-			if r, err = s.c.srv.svc.Delivery.Outside(s.user.ID, to, s.tx.elsewhere); err == nil {
-				s.tx.elsewhere++
-			}
-		}
-		if err != nil {
-			s.tx.rcptErr = err
-			return s.refuse(atRcpt, err)
-		}
 		r.Notify, r.Original = args.notify, args.original
-		i = len(s.tx.rcpts)
-		s.tx.rcpts = append(s.tx.rcpts, r)
 	}
 	if to.Domain == "" {
 		to.Domain = s.c.srv.cfg.Hostname
 	}
-	s.tx.named = append(s.tx.named, to.String())
-	s.tx.index = append(s.tx.index, i)
+	s.tx.rcptNames = append(s.tx.rcptNames, to.String())
+	s.tx.rcptIndex = append(s.tx.rcptIndex, i)
 	return replyRcpt
 }
 
-// message takes the data of a message, answers it, and ends the transaction.
-func (s *session) message(f framing) {
+// handleMessage receives the message data, replies, and ends the transaction.
+func (s *session) handleMessage(f framing) {
 	outcomes, err := s.transfer(f)
 	if s.c.kind == LMTP {
-		s.answerEach(outcomes, err)
+		s.replyPerRecipient(outcomes, err)
 	} else {
-		s.answerAll(outcomes, err)
+		s.replyOnce(outcomes, err)
 	}
 	s.tx = nil
 }
 
-// answer replies to the data, unless that has ended the session. A message that its
-// sender gave up between two chunks has no reply: the command that gave it up will.
-func (s *session) answer(r *smtp.SMTPError, err error) {
-	if !s.c.dead && !errors.Is(err, errAborted) {
+// replyData sends a reply to the message data, unless the session has ended. A message aborted
+// between two chunks gets no reply; the command that aborted it is answered instead.
+func (s *session) replyData(r *smtp.SMTPError, err error) {
+	if !s.c.done && !errors.Is(err, errAborted) {
 		s.c.reply(r)
 	}
 }
 
-// answerAll answers with one reply for all recipients: positive only if every one
-// has the message, and temporary if that may still come true.
-func (s *session) answerAll(outcomes []error, err error) {
+// replyOnce sends one reply for all recipients. It is positive only if every recipient has the
+// message. A temporary failure takes precedence over a permanent one.
+func (s *session) replyOnce(outcomes []error, err error) {
 	for _, o := range outcomes {
 		if o != nil && (err == nil || temporary(o)) {
 			err = o
@@ -164,65 +171,64 @@ func (s *session) answerAll(outcomes []error, err error) {
 	if err != nil {
 		reply = replyTo(atData, s.c.kind, err)
 	}
-	s.answer(reply, err)
+	s.replyData(reply, err)
 	s.logMessage(reply.Code, outcomes, err)
 }
 
-// answerEach answers with one reply for each recipient (RFC 2033 section 4.2).
-func (s *session) answerEach(outcomes []error, err error) {
+// replyPerRecipient sends one reply for each recipient (RFC 2033 section 4.2).
+func (s *session) replyPerRecipient(outcomes []error, err error) {
 	code, first := 250, err
-	for i, to := range s.tx.named {
+	for i, to := range s.tx.rcptNames {
 		reply := newReply(250, 2, 1, 5, "Delivered as "+s.tx.id)
-		why := err
+		cause := err
 		if err == nil {
-			why = outcomes[s.tx.index[i]]
+			cause = outcomes[s.tx.rcptIndex[i]]
 		}
-		if why != nil {
-			reply = replyTo(atData, LMTP, why)
-			code, first = max(code, reply.Code), why
+		if cause != nil {
+			reply = replyTo(atData, LMTP, cause)
+			code, first = max(code, reply.Code), cause
 		}
 		e := reply.EnhancedCode
-		s.answer(newReply(reply.Code, e[0], e[1], e[2], "<"+to+"> "+reply.Message), why)
+		s.replyData(newReply(reply.Code, e[0], e[1], e[2], "<"+to+"> "+reply.Message), cause)
 	}
 	s.logMessage(code, outcomes, first)
 }
 
-// temporary reports whether what failed may work later.
+// temporary reports whether a retry may succeed.
 func temporary(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) || covey.KindOf(err).Temporary()
 }
 
-// transfer takes the data of a message and has it delivered. It returns an
-// outcome for each of tx.rcpts, or an error for all. The data has been read to
-// its end when it returns, or the connection is dead.
+// transfer receives and delivers the message data. It returns an outcome for each recipient, or one
+// error for all of them. On return, the data has been read to the end or the session is over.
 func (s *session) transfer(f framing) ([]error, error) {
-	b := &body{frame: f, limit: s.c.srv.cfg.MaxMessageBytes, drain: s.c.srv.drain()}
+	b := &body{frame: f, limit: s.c.srv.cfg.MaxMessageBytes, drainLimit: s.c.srv.drainLimit()}
 	s.c.raw.BeginBody()
 	receipt, err := s.deliver(b)
-	fault := b.finish()
+	dataErr := b.finish()
 	s.c.raw.EndBody()
-	if f, ok := f.(*dotFraming); ok && f.cut {
-		s.doubted = true
+	if f, ok := f.(*dotFraming); ok && f.truncated {
+		s.desynced = true
 	}
 	s.verb = "DATA"
 	switch {
-	case fault != nil:
-		if errors.Is(fault, covey.TooBig) {
-			s.c.srv.overSize(s.c)
+	case dataErr != nil:
+		if errors.Is(dataErr, covey.TooBig) {
+			s.c.srv.logTooBig(s.c)
 		}
-		if errors.Is(fault, errRunaway) {
-			s.c.bye(tooBig(b.limit), "message without end")
+		if errors.Is(dataErr, errRunaway) {
+			s.c.bye(tooBig(b.limit), "message far over the size limit")
 			s.c.linger = true
 		}
 		s.c.srv.svc.Delivery.ReplyLost(receipt)
-		return nil, fault
+		return nil, dataErr
 	case err != nil:
-		s.report(err)
+		s.logError(err)
 		return nil, err
-	case len(receipt.Outcomes) != len(s.tx.rcpts):
+	case len(receipt.Outcomes) != len(s.tx.rcpts.List):
 		s.c.srv.svc.Delivery.ReplyLost(receipt)
-		err = fmt.Errorf("%d outcomes for %d recipients", len(receipt.Outcomes), len(s.tx.rcpts))
-		s.report(err)
+		err = fmt.Errorf("%d outcomes for %d recipients", len(receipt.Outcomes), len(s.tx.rcpts.List))
+		s.logError(err)
 		return nil, err
 	}
 	s.c.errors, s.c.idle = 0, 0
@@ -233,51 +239,51 @@ func (s *session) transfer(f framing) ([]error, error) {
 	return receipt.Outcomes, nil
 }
 
-// deliver hands the message to Delivery, with our header fields in front.
+// deliver prepends our header fields and passes the message to Delivery.
 func (s *session) deliver(data io.Reader) (delivery.Receipt, error) {
-	header, unnamed := s.trace(), false
+	header, addedID := s.receivedHeader(), false
 	var textOnly bool // the message has no header of its own
 	if s.user != nil {
 		raw, _, err := readHeader(&headerMeter{r: data, reserve: s.c.admission.Extend})
 		if err != nil {
 			return delivery.Receipt{}, err
 		}
-		m, err := s.submitted(raw)
+		m, err := s.fixHeader(raw)
 		if err != nil {
 			return delivery.Receipt{}, err
 		}
 		header, data = append(header, m.added...), io.MultiReader(bytes.NewReader(m.start), data)
-		unnamed, textOnly = m.addedID, m.headless
+		addedID, textOnly = m.addedID, m.headless
 	} else {
-		p := s.c.srv.headers.Get().(*peeked)
+		p := s.c.srv.headers.Get().(*peekReader)
 		defer s.c.srv.release(p)
 		raw, err := p.begin(data)
 		if err != nil {
 			return delivery.Receipt{}, err
 		}
-		if s.checksStrangers() && !s.tx.strange && s.fromLocal(raw) {
+		if s.checksSpoofing() && !s.tx.spoofed && s.fromLocal(raw) {
 			if s.c.srv.cfg.Strangers == RefuseStrangers {
-				return delivery.Receipt{}, replyStrange
+				return delivery.Receipt{}, replySpoofed
 			}
-			s.tx.strange = true
+			s.tx.spoofed = true
 		}
-		if s.tx.strange {
-			header = append(s.strangeField(), header...)
+		if s.tx.spoofed {
+			header = append(s.spoofedField(), header...)
 		}
 		textOnly, data = headless(raw), p
 	}
-	if textOnly { // not in the data, by which resends are known
+	if textOnly { // the blank line must not go into data, whose hash identifies resends
 		header = append(header, "\r\n"...)
 	}
-	var submission *delivery.Submission
+	var sub *delivery.Submission
 	if s.user != nil {
-		submission = &delivery.Submission{
-			Account: *s.user, EnvelopeID: s.tx.dsn.envelopeID, Return: s.tx.dsn.part, UTF8: s.tx.utf8, HoldUntil: s.tx.until,
+		sub = &delivery.Submission{
+			Account: *s.user, EnvelopeID: s.tx.dsn.envelopeID, Return: s.tx.dsn.part, UTF8: s.tx.utf8, HoldUntil: s.tx.holdUntil,
 		}
 	}
 	receipt, err := s.c.srv.svc.Delivery.Deliver(s.c.ctx, delivery.Envelope{
-		Submission: submission, Admission: s.c.admission,
-		From: s.tx.from, Recipients: s.tx.rcpts, Header: header, NoMessageID: unnamed, OneReply: s.c.kind != LMTP, Connected: s.c.connectedFunc,
+		Submission: sub, Admission: s.c.admission,
+		From: s.tx.from, Recipients: s.tx.rcpts.List, Header: header, NoMessageID: addedID, OneReply: s.c.kind != LMTP, Connected: s.c.connectedFunc,
 	}, data)
 	s.tx.receipt = receipt
 	return receipt, err

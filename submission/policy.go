@@ -1,0 +1,99 @@
+package submission
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/delivery"
+	"github.com/covey-mail/covey/directory"
+)
+
+// Directory reports which addresses a user may send as. It is implemented by *directory.Service.
+type Directory interface {
+	Owns(ctx context.Context, id covey.AccountID, from covey.Address) (bool, error)
+}
+
+// A SenderError reports that a user may not send as an address. Its kind is covey.Denied.
+type SenderError struct {
+	From     covey.Address
+	Disabled bool // From is the user's own address, but sending is disabled for the account
+}
+
+// Error implements error.
+func (e *SenderError) Error() string { return e.Unwrap().Error() }
+
+// Unwrap returns the error kind and a covey.Bound that can be shown to the user.
+func (e *SenderError) Unwrap() error {
+	if e.Disabled {
+		return userError(covey.Denied, "sending is disabled for your account")
+	}
+	return userError(covey.Denied, "you are not allowed to send as "+e.From.String())
+}
+
+// userError returns an error whose text can be shown to the user.
+func userError(kind covey.Kind, text string) error {
+	return covey.Errorf(kind, "%w", covey.Bound(text))
+}
+
+// CheckSender returns a *SenderError if user may not send as from. Any other error means that the
+// directory lookup failed.
+func CheckSender(ctx context.Context, dir Directory, user *directory.Account, from covey.Address) error {
+	if owns, err := dir.Owns(ctx, user.ID, from); err != nil || owns {
+		return err
+	}
+	return &SenderError{From: from, Disabled: from.Key() == user.Address.Key()}
+}
+
+// A Resolver looks up recipients. It is implemented by *delivery.Service, which documents the methods.
+type Resolver interface {
+	Recipient(ctx context.Context, to covey.Address) (delivery.Recipient, error)
+	Outside(from covey.AccountID, to covey.Address, others int) (delivery.Recipient, error)
+}
+
+// A RecipientError reports that a recipient was rejected or deferred.
+type RecipientError struct {
+	To  covey.Address
+	Err error
+}
+
+// Error implements error.
+func (e *RecipientError) Error() string { return fmt.Sprintf("to %s: %v", e.To, e.Err) }
+
+// Unwrap returns the cause.
+func (e *RecipientError) Unwrap() error { return e.Err }
+
+// Recipients builds the recipient list of one message. Anyone may send to a local address. Only an
+// authenticated user may send to external addresses, subject to the hourly rate limit.
+type Recipients struct {
+	Resolver Resolver
+	User     *directory.Account // nil if the sender is not authenticated
+	Max      int                // maximum length of List
+
+	List     []delivery.Recipient // without duplicates
+	external int                  // number of external recipients in List
+}
+
+// Add resolves a recipient and appends it to List, unless it is already there. It returns the
+// recipient's index. The error is covey.Limit if List is full, and otherwise a *RecipientError.
+func (r *Recipients) Add(ctx context.Context, to covey.Address) (int, error) {
+	if i := slices.IndexFunc(r.List, func(have delivery.Recipient) bool { return have.Is(to) }); i >= 0 {
+		return i, nil
+	}
+	if len(r.List) == r.Max {
+		return 0, userError(covey.Limit, fmt.Sprintf("too many recipients (the limit is %d)", r.Max))
+	}
+	rcpt, err := r.Resolver.Recipient(ctx, to)
+	if r.User != nil && errors.Is(err, covey.Denied) {
+		if rcpt, err = r.Resolver.Outside(r.User.ID, to, r.external); err == nil {
+			r.external++
+		}
+	}
+	if err != nil {
+		return 0, &RecipientError{to, err}
+	}
+	r.List = append(r.List, rcpt)
+	return len(r.List) - 1, nil
+}

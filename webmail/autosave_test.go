@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/covey-mail/covey/submission"
 )
 
 // write has the browser send the form of a letter, with a file if there is one.
@@ -42,6 +44,7 @@ func TestTypingWhileClocksDiffer(t *testing.T) {
 	s := newSite(t)
 	now := s.mail.Now()
 	s.cfg.Now = func() time.Time { return now }
+	s.submission = s.newSubmission()
 	order := regexp.MustCompile(`data-typed="(\d+)"`)
 	begins := func(page string) int64 {
 		t.Helper()
@@ -56,7 +59,7 @@ func TestTypingWhileClocksDiffer(t *testing.T) {
 		return n
 	}
 	first := begins(s.do("/write", nil).Body.String())
-	f := url.Values{"id": {newID()}, "from": {"alice@example.org"}, "text": {"old"}, "typed": {strconv.FormatInt(first+1, 10)}}
+	f := url.Values{"id": {submission.NewID()}, "from": {"alice@example.org"}, "text": {"old"}, "typed": {strconv.FormatInt(first+1, 10)}}
 	s.write("/attach", f, "plan.txt")
 
 	now = now.Add(-time.Hour)

@@ -1,79 +1,11 @@
 package webmail
 
 import (
-	"cmp"
-	"io"
-	"mime"
-	"mime/multipart"
-	"net/mail"
 	"net/url"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/covey-mail/covey/internal/message"
 )
-
-// Whatever is typed, the message has CRLF line ends, short lines, only its own parts, and reads back as it was typed.
-func TestComposedMessageIsWellFormed(t *testing.T) {
-	id := newID()
-	delimiters := "a\n--=_" + id + "\nContent-Type: text/html\n\nb\n--=a" + id + "\n\nc\n--=_" + id + "--"
-	for what, tt := range map[string]struct {
-		draft
-		file, media string
-	}{
-		"HTML of two lines":      {draft: draft{HTML: "<b>one\ntwo</b>\r<pre>a\r\nb</pre>"}},
-		"boundaries in the text": {draft: draft{Text: delimiters}},
-		"boundaries in the HTML": {draft: draft{HTML: "<pre>" + delimiters + "</pre>"}},
-		"long lines":             {draft: draft{HTML: "<b>" + strings.Repeat("x", 5000) + "</b>"}},
-		"encoded word":           {draft: draft{Subject: "=?utf-8?q?caf=C3=A9?= x"}},
-		"encoded word and UTF-8": {draft: draft{Subject: "é =?utf-8?q?a?="}},
-		"many spaces":            {draft: draft{Subject: "a" + strings.Repeat(" ", 1500) + "b"}},
-		"long subject":           {draft: draft{Subject: strings.Repeat("я", 1500)}},
-		"long file name":         {file: strings.Repeat("語", 251) + ".pdf"},
-		"long ASCII file name":   {file: strings.Repeat(`"`, 251) + ".pdf"},
-		"long media type":        {media: "a/" + strings.Repeat("b", 2000)},
-		"long character set":     {media: "text/plain; charset=" + strings.Repeat("b", 2000)},
-	} {
-		t.Run(what, func(t *testing.T) {
-			c, name := composition{draft: tt.draft, messageID: "<a@b>"}, cmp.Or(tt.file, "a.txt")
-			c.ID = id
-			c.sanitize()
-			c.files = func(yield func(filePart) error) error {
-				return yield(filePart{name: name, media: tt.media, content: strings.NewReader("x")})
-			}
-			var b strings.Builder
-			if err := c.writeTo(&b); err != nil {
-				t.Fatal(err)
-			}
-			sum, err := message.Parse(strings.NewReader(b.String()))
-			if err != nil || sum.Flags&(message.BareLF|message.BareCR) != 0 || sum.LongestLine > 998 || len(sum.Root.Parts) != 2 {
-				t.Fatalf("summary %+v, error %v:\n%s", sum, err, b.String())
-			}
-			if n := len(sum.Root.Parts[0].Parts); c.HTML != "" && n != 2 {
-				t.Errorf("%d alternatives, want 2", n)
-			}
-			m, err := mail.ReadMessage(strings.NewReader(b.String()))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got, err := new(mime.WordDecoder).DecodeHeader(m.Header.Get("Subject")); got != tt.Subject {
-				t.Errorf("subject %q, error %v", got, err)
-			}
-			parts := multipart.NewReader(m.Body, filesBoundary(id))
-			first, err := parts.NextPart()
-			if err != nil {
-				t.Fatal(err)
-			}
-			if text, _ := io.ReadAll(first); c.HTML == "" && unflow(string(text)) != tt.Text {
-				t.Errorf("text %q", text)
-			}
-			if file, err := parts.NextPart(); err != nil || file.FileName() != name || sum.Root.Parts[1].FileName() != name {
-				t.Errorf("attachment %v, error %v", file, err)
-			}
-		})
-	}
-}
 
 func TestReplyRecipients(t *testing.T) {
 	s := newSite(t)

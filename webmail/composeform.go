@@ -7,66 +7,51 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/addrlist"
+	"github.com/covey-mail/covey/submission"
 )
 
 const (
-	maxFiles      = 1000             // attachments of a message that is written here
-	maxFormParts  = 4*maxFiles + 100 // each attachment can be a file, and be named as kept and as known
-	maxPartHeader = 64 << 10         // bytes of the header of a form part; mime/multipart would accept 10 MiB
-	maxReference  = 4 << 10          // bytes of a field that names a message, a page or a file
+	maxFormParts  = 4*submission.MaxFiles + 100 // each attachment can appear as a file, as kept and as known
+	maxPartHeader = 64 << 10                    // bytes in the header of a form part; mime/multipart would accept 10 MiB
+	maxReference  = 4 << 10                     // bytes in a field that names a message, a page or a file
 )
 
-var errTooManyFiles = covey.Errorf(covey.TooBig, "%w", covey.Boundf("A message can have at most %d attachments.", maxFiles))
+var errBadDraftID = covey.Errorf(covey.Invalid, "missing or invalid draft ID")
 
-// maxSafeInteger is the largest number up to which scripts have them all.
-const maxSafeInteger = 1<<53 - 1
-
-// A composeForm is the form of a letter as it comes: the texts first, then the files, which are
-// read once, by whoever writes them.
+// A composeForm is the posted compose form. The text fields come first and are held in memory. The
+// files follow, and are streamed once through Draft.Uploads.
 type composeForm struct {
-	draft
-	draftUID     covey.UID // the draft that the browser knows of; 0: none
-	source       string    // folder and UID of the message that is forwarded
-	keep         []string  // names of files that stay, of the draft or of that message
-	knownFiles   []string  // names of files that a script knows of: others came with another request
-	knownVersion int64     // letter.Typed of what the page has read or stored last
-	next         string    // where to go afterwards
-	sendAt       time.Time // when to send it; zero: now
-	hadSentCopy  bool      // it was in Sent before: a full mailbox had room for it
-	generated    bool      // nobody typed it: if it is taken back, there is nothing to write on
-
-	// reply writes the answer to an invitation, with the letter's date; nil: the letter is none.
-	reply func(at time.Time) string
-
-	// formatted is the HTML that the page began with, if the user wants to keep its formatting; see reformat.
-	formatted string
+	submission.Draft
+	postedID  string // the draft ID in the request
+	next      string // the page to return to
+	generated bool   // the user did not write the message, so undo deletes it
+	formatted string // the HTML that the page started with, if the user keeps its formatting
 
 	body      *meteredBody
 	parts     *multipart.Reader
 	current   *multipart.Part
 	partCount int
 
-	firstFile    *multipart.Part // the first file, begun; nil: there is none
-	firstContent *bufio.Reader   // its content
+	nextFile    *multipart.Part // the next unread file, or nil
+	nextContent *bufio.Reader   // its content
 }
 
-// composeForm reads the form up to the first file. With an error it returns a letter that cannot be stored as it is, nil if
-// there is none.
+// readComposeForm reads the form up to the first file. If it returns both a form and an error, the
+// form can be shown again but must not be saved.
 func (v draftHandler) readComposeForm() (*composeForm, error) {
 	v.limitBody(v.s.cfg.MaxMessageBytes + maxForm)
-	body := &meteredBody{ReadCloser: v.r.Body, left: -1}
+	body := &meteredBody{ReadCloser: v.r.Body, remaining: -1}
 	v.r.Body = body
 	parts, err := v.r.MultipartReader()
 	if err != nil {
-		return nil, covey.Errorf(covey.Invalid, "letter: %w", err)
+		return nil, covey.Errorf(covey.Invalid, "read compose form: %w", err)
 	}
-	f := &composeForm{body: body, parts: parts, next: "/", draft: draft{Typed: v.s.cfg.Now().UnixMilli()}}
-	left := int64(maxForm)
-	for f.firstFile == nil {
+	f := &composeForm{body: body, parts: parts, next: "/"}
+	f.Version = v.s.cfg.Now().UnixMilli()
+	remaining := int64(submission.MaxText)
+	for f.nextFile == nil {
 		part, err := f.nextPart()
 		if err == io.EOF {
 			break
@@ -78,54 +63,42 @@ func (v draftHandler) readComposeForm() (*composeForm, error) {
 			f.startFile(part)
 			continue
 		}
-		value, err := io.ReadAll(io.LimitReader(part, left+1))
+		value, err := io.ReadAll(io.LimitReader(part, remaining+1))
 		if err != nil {
 			return nil, bodyError(err)
 		}
-		if left -= int64(len(value)); left < 0 {
-			return nil, covey.Errorf(covey.TooBig, "%w", covey.Boundf("a text has at most %s", limitSize(maxForm)))
+		if remaining -= int64(len(value)); remaining < 0 {
+			return nil, covey.Errorf(covey.TooBig, "%w", covey.Boundf("The message text can be at most %s.", limitSize(submission.MaxText)))
 		}
 		if err := f.set(part.FormName(), string(value)); err != nil {
 			return nil, err
 		}
 	}
-	if !isID(f.ID) {
-		return nil, covey.Errorf(covey.Invalid, "letter without an id")
+	if f.postedID = f.ID; !submission.IsID(f.ID) {
+		return nil, errBadDraftID
 	}
-	if err := v.reserveFields(maxForm-left, int64(min(max(len(f.HTML), len(f.formatted)), maxRich))); err != nil {
+	if f.nextFile != nil {
+		f.Uploads = f.files
+	}
+	if err := v.reserveFields(submission.MaxText-remaining, int64(min(max(len(f.HTML), len(f.formatted)), submission.MaxHTML))); err != nil {
 		return nil, err
 	}
-	typed := f.draft
-	f.sanitize()
-	for _, people := range []string{typed.To, typed.Cc, typed.Bcc} {
-		if len(people) > maxAddressField { // the rest would be lost
-			f.To, f.Cc, f.Bcc = typed.To, typed.Cc, typed.Bcc
-			return f, addrlist.ErrTooMany
-		}
-	}
-	switch {
-	case typed.HTML != "" && f.HTML == "":
-		_, err = checkRich(typed.HTML)
-	case typed.HTML == "" && f.formatted != "":
-		if f.formatted, err = checkRich(f.formatted); err == nil {
-			err = f.reformat(f.formatted)
-		}
-	}
-	return f, err
+	return f, f.SanitizeInput(f.formatted)
 }
 
-// startFile begins a file, unless it is the empty one of a browser where none was chosen.
+// startFile makes part the next file, unless it is the empty part that browsers send when no file
+// was chosen.
 func (f *composeForm) startFile(part *multipart.Part) {
-	begin := bufio.NewReader(part)
-	if _, err := begin.Peek(1); err != nil && part.FileName() == "" {
+	content := bufio.NewReader(part)
+	if _, err := content.Peek(1); err != nil && part.FileName() == "" {
 		return
 	}
-	f.firstFile, f.firstContent = part, begin
+	f.nextFile, f.nextContent = part, content
 }
 
 func (f *composeForm) set(name, value string) error {
 	if len(value) > maxReference && slices.Contains([]string{"draft", "source", "keep", "next"}, name) {
-		return covey.Errorf(covey.Invalid, "field %s of %d bytes", name, len(value))
+		return covey.Errorf(covey.Invalid, "field %s is too long (%d bytes)", name, len(value))
 	}
 	switch name {
 	case "formatted":
@@ -138,30 +111,30 @@ func (f *composeForm) set(name, value string) error {
 		}
 		uids, err := parseRanges(value)
 		if err == nil {
-			f.draftUID = uids[0].First
+			f.UID = uids[0].First
 		}
 		return err
 	case "source":
-		f.source = value
+		f.Source = value
 	case "keep":
-		if f.keep = append(f.keep, value); len(f.keep) > maxFiles {
-			return errTooManyFiles
+		if f.Keep = append(f.Keep, value); len(f.Keep) > submission.MaxFiles {
+			return submission.ErrTooManyFiles
 		}
-	case "had": // one each, or all in one with line ends between
+	case "had": // repeated, or one value with a name per line
 		for name := range strings.SplitSeq(value, "\n") {
 			if name = strings.TrimRight(name, "\r"); name != "" {
-				f.knownFiles = append(f.knownFiles, name)
+				f.KnownFiles = append(f.KnownFiles, name)
 			}
-			if len(f.knownFiles) > maxFormParts {
-				return errTooManyFiles
+			if len(f.KnownFiles) > maxFormParts {
+				return submission.ErrTooManyFiles
 			}
 		}
 	case "window":
-		if isID(value) {
-			f.Window = value
+		if submission.IsID(value) {
+			f.Tab = value
 		}
 	case "known":
-		f.knownVersion, _ = strconv.ParseInt(value, 10, 64) // 0: it knows of nothing
+		f.BaseVersion, _ = strconv.ParseInt(value, 10, 64) // 0 if the page has seen no version
 	case "next":
 		f.next = localPath(value)
 	case "from":
@@ -181,32 +154,27 @@ func (f *composeForm) set(name, value string) error {
 	case "references":
 		f.References = value
 	case "answers":
-		f.Answers = value
-	case "html": // from a script alone; text has the same without it
+		f.Original = value
+	case "html": // sent only by the script; "text" has the plain version
 		f.HTML = value
-	case "typed": // likewise; without it, the time counts
-		if n, err := strconv.ParseInt(value, 10, 64); err == nil && 0 < n && n <= maxSafeInteger {
-			f.Typed = n
+	case "typed": // sent only by the script; defaults to the current time
+		if n, err := strconv.ParseInt(value, 10, 64); err == nil && 0 < n && n <= submission.MaxVersion {
+			f.Version = n
 		}
 	}
-	return nil // what is not known is of a later program
+	return nil // unknown fields may come from a newer version
 }
 
-// keeps reports whether what was typed leaves a file of the draft in it.
-func (f *composeForm) keeps(name string) bool {
-	return slices.Contains(f.keep, name) || !slices.Contains(f.knownFiles, name)
-}
-
-// files calls yield with each file of the form. It can be called once.
-func (f *composeForm) files(yield func(filePart) error) error {
-	for f.firstFile != nil {
-		name := strings.ReplaceAll(f.firstFile.FileName(), "%22", `"`) // as browsers write a quote there
-		err := yield(filePart{name: name, media: f.firstFile.Header.Get("Content-Type"), content: f.firstContent})
+// files yields the uploaded files. It can be called only once.
+func (f *composeForm) files(yield func(submission.File) error) error {
+	for f.nextFile != nil {
+		name := strings.ReplaceAll(f.nextFile.FileName(), "%22", `"`) // browsers escape quotes this way
+		err := yield(submission.File{Name: name, Media: f.nextFile.Header.Get("Content-Type"), Content: f.nextContent})
 		if err != nil {
 			return err
 		}
-		f.firstFile = nil
-		for f.firstFile == nil {
+		f.nextFile = nil
+		for f.nextFile == nil {
 			part, err := f.nextPart()
 			if err == io.EOF {
 				return nil
@@ -230,11 +198,11 @@ func (f *composeForm) nextPart() (*multipart.Part, error) {
 		}
 	}
 	if f.partCount++; f.partCount > maxFormParts {
-		return nil, errTooManyFiles
+		return nil, submission.ErrTooManyFiles
 	}
-	f.body.left = maxPartHeader
+	f.body.remaining = maxPartHeader
 	part, err := f.parts.NextPart()
-	f.current, f.body.left = part, -1
+	f.current, f.body.remaining = part, -1
 	if err != nil && err != io.EOF { // a wrapped io.EOF means that the form is incomplete
 		return nil, bodyError(err)
 	}
@@ -244,18 +212,18 @@ func (f *composeForm) nextPart() (*multipart.Part, error) {
 // A meteredBody is a request body that can be limited while a part header is read.
 type meteredBody struct {
 	io.ReadCloser
-	left int // negative: no limit
+	remaining int // negative means no limit
 }
 
 // Read implements io.Reader.
 func (m *meteredBody) Read(p []byte) (int, error) {
-	if m.left < 0 {
+	if m.remaining < 0 {
 		return m.ReadCloser.Read(p)
 	}
-	if m.left == 0 {
-		return 0, covey.Boundf("the header of a form field is too long")
+	if m.remaining == 0 {
+		return 0, covey.Boundf("a form field header is too long")
 	}
-	n, err := m.ReadCloser.Read(p[:min(len(p), m.left)])
-	m.left -= n
+	n, err := m.ReadCloser.Read(p[:min(len(p), m.remaining)])
+	m.remaining -= n
 	return n, err
 }

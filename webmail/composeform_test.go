@@ -5,11 +5,13 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/covey-mail/covey/submission"
 )
 
 // A form that breaks off is not taken for one with fewer files.
 func TestFormBreaksOff(t *testing.T) {
-	field := "--x\r\nContent-Disposition: form-data; name=\"id\"\r\n\r\n" + newID() + "\r\n"
+	field := "--x\r\nContent-Disposition: form-data; name=\"id\"\r\n\r\n" + submission.NewID() + "\r\n"
 	file := "--x\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a\"\r\n\r\nA\r\n"
 	for text, want := range map[string]bool{field + "--x--\r\n": true, field + file + "--x--": true, field: false, field + file: false} {
 		r := httptest.NewRequestWithContext(t.Context(), "POST", "/save", strings.NewReader(text))
@@ -17,7 +19,7 @@ func TestFormBreaksOff(t *testing.T) {
 		v := &request{s: newSite(t).Server, w: httptest.NewRecorder(), r: r}
 		f, err := v.drafts().readComposeForm()
 		if err == nil {
-			err = f.files(func(e filePart) error { _, err := io.Copy(io.Discard, e.content); return err })
+			err = f.files(func(e submission.File) error { _, err := io.Copy(io.Discard, e.Content); return err })
 		}
 		if (err == nil) != want {
 			t.Errorf("%q: error %v", text, err)

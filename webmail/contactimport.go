@@ -11,6 +11,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/account"
+	"github.com/covey-mail/covey/submission"
 	"github.com/covey-mail/covey/webmail/vcard"
 )
 
@@ -95,7 +96,7 @@ func (in *contactImport) read(r io.Reader) error {
 
 func (in *contactImport) add(card vcard.Card) error {
 	in.cards++
-	return in.Add(account.Contact{ID: newID(), Name: card.Name, Addresses: card.Addresses, Phone: strings.Join(card.Phones, account.PhoneSeparator), Note: card.Note})
+	return in.Add(account.Contact{ID: submission.NewID(), Name: card.Name, Addresses: card.Addresses, Phone: strings.Join(card.Phones, account.PhoneSeparator), Note: card.Note})
 }
 
 // String summarizes the import for the user.

@@ -11,6 +11,7 @@ import (
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/internal/addrlist"
 	"github.com/covey-mail/covey/internal/textclean"
+	"github.com/covey-mail/covey/submission"
 	"github.com/covey-mail/covey/webmail/vcard"
 )
 
@@ -68,7 +69,7 @@ func (v contactsHandler) changeContact() error {
 	c := account.Contact{
 		ID: form.Get("id"), Name: form.Get("name"), Addresses: addrlist.Split(textclean.Lines(form.Get("addresses"))), Phone: form.Get("phone"), Note: form.Get("note"),
 	}
-	if !isID(c.ID) {
+	if !submission.IsID(c.ID) {
 		return covey.Errorf(covey.Invalid, "missing contact ID")
 	}
 	if form.Get("do") == "delete" {

@@ -8,46 +8,48 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/webmail/calendar"
 	"github.com/covey-mail/covey/webmail/display"
 )
 
-// An invitation stays as it came, whatever its organizer has sent since. So its card looks for later versions of the
-// event where they are, mostly: among the latest messages of the Inbox, the Archive, the Trash and the folder that is open.
+// A stored invitation does not change when the organizer sends an update. Its event card therefore
+// looks for newer versions among the recent messages in Inbox, Archive, Trash and the current
+// folder, within these limits.
 const (
-	maxEventScan        = 1000    // messages of a folder whose summaries are read for that
-	maxCalendarMessages = 100     // of those messages, the latest, whose calendars are read
-	maxCalendarBytes    = 2 << 20 // bytes of these
-	maxVersions         = 2000    // events in them
+	maxEventScan        = 1000    // summaries read per folder
+	maxCalendarMessages = 100     // messages whose calendars are parsed, newest first
+	maxCalendarBytes    = 2 << 20 // total size of those calendars
+	maxVersions         = 2000    // total events in them
 )
 
-// An eventVersion is an event as a message has it.
+// An eventVersion is an event as it appears in one message.
 type eventVersion struct {
 	calendar.Event
-	url string // of the message
+	url string // links to that message
 }
 
-// An eventUpdate is what the card of an event tells of a later version.
+// An eventUpdate is the note on an event card that a newer version exists.
 type eventUpdate struct {
 	Text string
 	URL  string
-	all  bool // it is about the whole event, and not about one time of several
+	all  bool // the update applies to the whole event, not just one occurrence
 }
 
-// findUpdate returns what there is to tell of an event; nil for nothing, also if that cannot be found out.
+// findUpdate returns the note for an event, or nil if no newer version was found.
 func (p *threadRenderer) findUpdate(e *calendar.Event) *eventUpdate {
-	if e.UID == "" || e.Cancelled() || e.Method == "REPLY" || guessUse(&p.box) == storage.Junk {
+	if e.UID == "" || e.Cancelled() || e.Method == "REPLY" || mailbox.LikelyUse(&p.box) == storage.Junk {
 		return nil
 	}
 	if !p.versionsLoaded {
 		var err error
 		if p.versions, err = p.eventVersions(); err != nil {
-			p.v.s.log.Debug("it is not known whether an event has changed", "err", err)
+			p.v.s.log.Debug("cannot look for event updates", "err", err)
 		}
 		p.versionsLoaded = true
 	}
-	all := func(v *eventVersion) int {
+	coversEvent := func(v *eventVersion) int {
 		if v.Instance == "" || v.Instance == e.Instance {
 			return 1
 		}
@@ -56,38 +58,38 @@ func (p *threadRenderer) findUpdate(e *calendar.Event) *eventUpdate {
 	var last *eventVersion
 	for i := range p.versions {
 		v := &p.versions[i]
-		if v.Overtakes(e) && (last == nil || cmp.Or(all(v)-all(last), cmp.Compare(v.Sequence, last.Sequence), v.Stamp.Compare(last.Stamp)) > 0) {
+		if v.Overtakes(e) && (last == nil || cmp.Or(coversEvent(v)-coversEvent(last), cmp.Compare(v.Sequence, last.Sequence), v.Stamp.Compare(last.Stamp)) > 0) {
 			last = v
 		}
 	}
 	if last == nil {
 		return nil
 	}
-	n := &eventUpdate{Text: "This has changed since.", URL: last.url, all: all(last) > 0}
+	n := &eventUpdate{Text: "This event has since been updated.", URL: last.url, all: coversEvent(last) > 0}
 	switch {
 	case n.all && last.Cancelled():
-		n.Text = "This has been cancelled since."
+		n.Text = "This event has since been canceled."
 	case last.Cancelled():
-		n.Text = "One time of this has been cancelled since."
+		n.Text = "One occurrence of this event has since been canceled."
 	case !n.all:
-		n.Text = "One time of this has changed since."
+		n.Text = "One occurrence of this event has since been updated."
 	}
 	return n
 }
 
-// A calendarMessage is a message that brings a calendar.
+// A calendarMessage is a message that contains a calendar.
 type calendarMessage struct {
 	view *mailbox.View
 	msg  storage.Message // without its summary
 }
 
-// eventVersions returns the events of the latest messages that have some.
+// eventVersions returns the events in recent messages.
 func (s *folderView) eventVersions() ([]eventVersion, error) {
 	boxes, err := s.v.mailboxes()
 	if err != nil {
 		return nil, err
 	}
-	names := []string{s.box.Name, storage.Inbox, specialFolderName(boxes, storage.Archive), specialFolderName(boxes, storage.Trash)}
+	names := []string{s.box.Name, storage.Inbox, mailbox.NameFor(boxes, storage.Archive), mailbox.NameFor(boxes, storage.Trash)}
 	slices.Sort(names)
 	var found []calendarMessage
 	for _, name := range slices.Compact(names) {
@@ -98,16 +100,16 @@ func (s *folderView) eventVersions() ([]eventVersion, error) {
 		if err != nil {
 			return nil, err
 		}
-		defer view.Close() // there are four at most
+		defer view.Close() // at most four views
 		if found, err = s.calendarMessages(view, found); err != nil {
 			return nil, err
 		}
 	}
 	slices.SortFunc(found, func(a, b calendarMessage) int { return b.msg.Date.Compare(a.msg.Date) })
 	var list []eventVersion
-	left := int64(maxCalendarBytes)
+	remaining := int64(maxCalendarBytes)
 	for _, m := range found[:min(len(found), maxCalendarMessages)] {
-		src, box := sourceOf(s.v.r.Context(), m.view, &m.msg), m.view.Mailbox()
+		src, box := m.view.Source(s.v.r.Context(), &m.msg), m.view.Mailbox()
 		at := anchorOf(storage.Located{Mailbox: box.ID, UID: m.msg.UID})
 		sum, _, err := s.summary(storage.Located{Mailbox: box.ID, UID: m.msg.UID})
 		if errors.Is(err, covey.NotFound) {
@@ -117,7 +119,7 @@ func (s *folderView) eventVersions() ([]eventVersion, error) {
 			return list, err
 		}
 		for _, f := range display.Choose(sum, display.Want{}).Invitations {
-			if left -= f.Part.BodySize; left < 0 || len(list) >= maxVersions {
+			if remaining -= f.Part.BodySize; remaining < 0 || len(list) >= maxVersions {
 				return list, nil
 			}
 			r, err := f.Open(src)
@@ -129,7 +131,7 @@ func (s *folderView) eventVersions() ([]eventVersion, error) {
 				return list, err
 			}
 			for _, e := range file.Events {
-				e.Guests = nil // they may be many
+				e.Guests = nil // saves memory
 				list = append(list, eventVersion{e, messageURL(box.Name, m.msg.UID, "at", at)})
 			}
 		}
@@ -137,19 +139,19 @@ func (s *folderView) eventVersions() ([]eventVersion, error) {
 	return list, nil
 }
 
-// calendarMessages adds those of a folder to a list.
+// calendarMessages appends the recent calendar messages in view to list.
 func (s *folderView) calendarMessages(view *mailbox.View, list []calendarMessage) ([]calendarMessage, error) {
-	uids := lastUIDs(view.Within([]storage.UIDRange{{First: 1, Last: 1<<32 - 1}}), maxEventScan)
+	uids := uidset.Last(view.Within(uidset.From(1)), maxEventScan)
 	if len(uids) == 0 {
 		return list, nil
 	}
 	err := view.Messages(s.v.r.Context(), storage.Query{UIDs: uids, Summary: true}, func(m *storage.Message) error {
 		if sum, err := message.DecodeBrief(m.Summary); err == nil && sum.Root != nil && display.HasCalendar(sum.Root) {
-			one := calendarMessage{view, *m}
-			one.msg.Summary = nil
-			list = append(list, one)
+			found := calendarMessage{view, *m}
+			found.msg.Summary = nil
+			list = append(list, found)
 		}
-		return nil // one that is damaged tells nothing
+		return nil // skip corrupt summaries
 	})
 	return list, err
 }

@@ -4,28 +4,29 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/covey-mail/covey/internal/textclean"
+	"github.com/covey-mail/covey/submission"
 )
 
-// mailtoPath is where the links of messages lead that write to somebody, with their URL behind it.
+// mailtoPath is the prefix that mailto links in messages are rewritten to.
 const mailtoPath = "/write?mailto="
 
-// parseMailto reads a mailto: URL (RFC 6068): its addresses, and its fields by their names in lower case. Of a field that
-// comes twice the first counts.
+// parseMailto returns the addresses in a mailto URL (RFC 6068) and its fields, keyed by lowercase
+// name. If a field is repeated, the first value is used.
 func parseMailto(u *url.URL) (to string, fields map[string]string, err error) {
 	if to, err = url.PathUnescape(u.Opaque); err != nil {
 		return "", nil, err
 	}
 	fields = make(map[string]string)
-	list, _ := url.ParseQuery(strings.NewReplacer("+", "%2B", ";", "%3B").Replace(u.RawQuery)) // what is well written counts
+	list, _ := url.ParseQuery(strings.NewReplacer("+", "%2B", ";", "%3B").Replace(u.RawQuery)) // malformed fields are skipped
 	for name, values := range list {
 		fields[strings.ToLower(name)] = values[0]
 	}
 	return to, fields, nil
 }
 
-// applyMailto begins a letter as a mailto: URL wants it. What is none changes nothing, and of other fields nothing is taken.
-func (l *draft) applyMailto(link string) {
+// applyMailto fills in f from a mailto URL. Invalid URLs and unsupported fields are ignored. The
+// caller must sanitize f.
+func applyMailto(f *submission.Fields, link string) {
 	u, err := url.Parse(link)
 	if err != nil || u.Scheme != "mailto" {
 		return
@@ -39,8 +40,7 @@ func (l *draft) applyMailto(link string) {
 	} else {
 		to += more
 	}
-	l.To, l.Cc, l.Bcc = cleanAddresses(to), cleanAddresses(fields["cc"]), cleanAddresses(fields["bcc"])
-	l.Subject, l.Text = textclean.LineChars(fields["subject"], maxSubject), textclean.Lines(fields["body"])
-	l.InReplyTo = cleanIDs(fields["in-reply-to"]) // as archives of mailing lists have it (RFC 6068 section 6.1)
-	l.References = l.InReplyTo
+	f.To, f.Cc, f.Bcc, f.Subject, f.Text = to, fields["cc"], fields["bcc"], fields["subject"], fields["body"]
+	f.InReplyTo = fields["in-reply-to"] // used by mailing list archives (RFC 6068 section 6.1)
+	f.References = f.InReplyTo
 }

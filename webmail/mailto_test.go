@@ -3,11 +3,13 @@ package webmail
 import (
 	"strings"
 	"testing"
+
+	"github.com/covey-mail/covey/submission"
 )
 
-// A link to somebody in a message opens a letter here.
+// A mailto link in a message opens the compose page.
 func TestMailto(t *testing.T) {
-	for link, want := range map[string]draft{
+	for link, want := range map[string]submission.Fields{
 		"mailto:ann@example.org": {To: "ann@example.org"},
 		"MAILTO:ann@example.org,bob@example.org?Subject=a%20plan%20a+b&body=two%0D%0Alines&cc=carol@example.org": {
 			To: "ann@example.org,bob@example.org", Cc: "carol@example.org", Subject: "a plan a+b", Text: "two\nlines",
@@ -18,8 +20,9 @@ func TestMailto(t *testing.T) {
 		},
 		"mailto:a%": {}, "https://example.org": {}, "": {},
 	} {
-		var got draft
-		if got.applyMailto(link); got != want {
+		var got submission.Fields
+		applyMailto(&got, link)
+		if got.Sanitize(); got != want {
 			t.Errorf("%s: %+v, want %+v", link, got, want)
 		}
 	}

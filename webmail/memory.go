@@ -92,7 +92,7 @@ func (v *request) reserve(n int64) error {
 		return nil
 	}
 	if n > largeRequest && m.releaseLarge == nil && v.r.Method != http.MethodPost {
-		release, ok := v.s.largeLimiter.acquire(v.r.Context(), v.account.ID)
+		release, ok := v.s.largeLimiter.Acquire(v.r.Context(), v.account.ID)
 		if !ok {
 			return memory.ErrExhausted
 		}

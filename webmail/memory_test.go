@@ -11,6 +11,7 @@ import (
 	"testing/iotest"
 
 	"github.com/covey-mail/covey/internal/memory"
+	"github.com/covey-mail/covey/submission"
 )
 
 // serve sends a request of the logged-in user.
@@ -94,7 +95,7 @@ func TestSlowUploadReservesLittle(t *testing.T) {
 	s.cfg.Memory = memory.New(128<<20, 0)
 	var body bytes.Buffer
 	form := multipart.NewWriter(&body)
-	_ = form.WriteField("id", newID()) // into memory
+	_ = form.WriteField("id", submission.NewID()) // into memory
 	file, _ := form.CreateFormFile("file", "a.bin")
 	_, _ = file.Write(make([]byte, 1<<20))
 	_ = form.Close()

@@ -72,7 +72,7 @@ func (v *request) takeNotice() *notice {
 	}
 	if n != nil && n.Sent != nil {
 		left := n.Sent.Until - v.s.cfg.Now().Unix()
-		if n.Sent.Seconds = int(min(left, int64(maxUndoDelay/time.Second))); left <= 0 {
+		if n.Sent.Seconds = int(min(left, int64(maxUndoDelay()/time.Second))); left <= 0 {
 			n.Sent = nil
 		} else if n.Sent.Stays {
 			v.setNoticeCookie(c.Value, n.Sent.Seconds)

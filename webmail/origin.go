@@ -5,35 +5,35 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/internal/rawheader"
 )
 
-// An origin is what a reader should know about a message's source when its From field does not tell
-// the whole story.
+// An origin holds what a reader should know about the source of a message, beyond its From field.
 type origin struct {
-	Forged   bool     // it uses a local address, but came in without authentication
+	Forged   bool     // it uses a local address, but was received without authentication
 	ResentBy []person // the latest Resent-From (RFC 5322 section 3.6.6)
-	SentBy   []person // Sender, if that is not the author
-	ReplyTo  []person // the addresses of Reply-To outside of the author's domain
-	More     int      // further such addresses
+	SentBy   []person // Sender, if it differs from the author
+	ReplyTo  []person // Reply-To addresses outside the author's domain
+	More     int      // number of ReplyTo addresses omitted
 }
 
-// forgedMark begins the result that package smtpd writes above its Received field when an
-// unauthenticated sender uses a local address.
+// forgedMark is the start of the Authentication-Results value that package smtpd writes above its
+// Received field when an unauthenticated sender uses a local address.
 const forgedMark = "auth=none (sent without log"
 
 // originOf reads the origin from a message's envelope and header.
 func originOf(e *message.Envelope, header []byte) origin {
 	var o origin
 	received, resent := false, false
-	for name, whole := range headerFields(header) {
+	for name, field := range rawheader.Fields(header) {
 		switch {
 		case strings.EqualFold(name, "Received"):
 			received = true
-		case strings.EqualFold(name, "Authentication-Results") && !received: // lower ones are from other deliveries
-			o.Forged = o.Forged || strings.Contains(whole, forgedMark)
+		case strings.EqualFold(name, "Authentication-Results") && !received: // later fields are from earlier hops
+			o.Forged = o.Forged || strings.Contains(field, forgedMark)
 		case strings.EqualFold(name, "Resent-From") && !resent:
 			resent = true
-			_, value, _ := strings.Cut(whole, ":")
+			_, value, _ := strings.Cut(field, ":")
 			if sum, err := message.Parse(strings.NewReader("From:" + value)); err == nil {
 				o.ResentBy = people(sum.Header.From[:min(len(sum.Header.From), maxInlineNames)])
 			}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/covey-mail/covey/httpd"
 	"github.com/covey-mail/covey/storage"
+	"github.com/covey-mail/covey/submission"
 	"github.com/covey-mail/covey/webmail/display"
 )
 
@@ -95,7 +96,7 @@ func newRenderer(zone *time.Location, now func() time.Time) (*renderer, error) {
 	rd.assetHashes = hashes
 	base, err := template.New("").Funcs(template.FuncMap{
 		"asset": func(name string) string { return assetPath + name + "?" + hashes[name] },
-		"icon":  icon, "when": rd.shortTime, "date": rd.longTime, "size": formatSize, "newID": newID, "iso": func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
+		"icon":  icon, "when": rd.shortTime, "date": rd.longTime, "size": formatSize, "newID": submission.NewID, "iso": func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
 		"selection": selectionText, "part": partText,
 	}).ParseFS(pages, "pages/base.html", "pages/fresh.html", "pages/icons.html")
 	if err != nil {

@@ -44,7 +44,7 @@ func (s *Server) serveAccount(w http.ResponseWriter, r *http.Request, claim *htt
 	if r.URL.Path == "/file" || r.URL.Path == "/picture" { // many images on a slow link must not block pages
 		limiter = s.downloadLimiter
 	}
-	release, ok := limiter.acquire(r.Context(), claim.AccountID())
+	release, ok := limiter.Acquire(r.Context(), claim.AccountID())
 	if !ok {
 		s.renderer.renderError(w, r, userError{Status: http.StatusTooManyRequests, Text: "Too many requests at the same time. Wait a moment and try again."})
 		return nil

@@ -15,42 +15,43 @@ import (
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
+	"github.com/covey-mail/covey/submission"
 	"github.com/covey-mail/covey/webmail/calendar"
 	"github.com/covey-mail/covey/webmail/display"
 )
 
-// A rsvpHandler answers calendar invitations.
+// An rsvpHandler handles replies to calendar invitations.
 type rsvpHandler struct{ *request }
 
 func (v *request) invitations() rsvpHandler { return rsvpHandler{v} }
 
-// A rsvpChoice is what guests can say to an invitation. What the user has said is a keyword of the message that
-// brought it, where other programs see it, too.
+// An rsvpChoice is a possible response to an invitation. The user's response is stored as a keyword
+// on the invitation, where other mail clients can see it.
 type rsvpChoice struct {
-	Name, Label string // of the button
+	Name, Label string // value and label of the button
 
-	phrase  string // what the guest will do
+	phrase  string // completes a sentence about the guest
 	status  string // RFC 5545 section 3.2.12
-	subject string // what the letter's subject begins with
+	subject string // subject prefix of the reply
 	keyword string
 }
 
 var rsvpChoices = []rsvpChoice{
-	{"yes", "Yes", "will come", "ACCEPTED", "Accepted: ", "$Accepted"},
-	{"maybe", "Maybe", "may come", "TENTATIVE", "Tentative: ", "$Tentative"},
-	{"no", "No", "will not come", "DECLINED", "Declined: ", "$Declined"},
+	{"yes", "Yes", "will attend", "ACCEPTED", "Accepted: ", "$Accepted"},
+	{"maybe", "Maybe", "might attend", "TENTATIVE", "Tentative: ", "$Tentative"},
+	{"no", "No", "will not attend", "DECLINED", "Declined: ", "$Declined"},
 }
 
-// A rsvpPrompt asks the user on the card of an event.
+// An rsvpPrompt holds the response buttons on an event card.
 type rsvpPrompt struct {
-	Message string       // that has the invitation; see sourceText
-	Said    string       // what was answered; empty: nothing yet
-	Answers []rsvpChoice // that are offered; none: nobody can be told
+	Message string       // the invitation, as a submission.MessageRef
+	Said    string       // the current response, if any
+	Answers []rsvpChoice // the other responses; empty if the organizer has no address
 }
 
-// rsvpPrompt returns what to ask of the message's invitation.
+// rsvpPrompt returns the prompt for the message's invitation.
 func (b *bodyRenderer) rsvpPrompt(in *invitee) *rsvpPrompt {
-	q := &rsvpPrompt{Message: sourceText(&storage.Mailbox{ID: b.Mailbox, Name: b.out.Folder}, b.UID)}
+	q := &rsvpPrompt{Message: submission.MessageRef(&storage.Mailbox{ID: b.Mailbox, Name: b.out.Folder}, b.UID)}
 	if in.organizer.IsZero() {
 		return q
 	}
@@ -64,24 +65,24 @@ func (b *bodyRenderer) rsvpPrompt(in *invitee) *rsvpPrompt {
 	return q
 }
 
-// An invitee is the user as the guest of an event.
+// An invitee is the user as a guest of an event.
 type invitee struct {
 	file      *calendar.File
-	event     *calendar.Event // the first one in file with this guest
-	guest     string          // as file has the address
-	from      covey.Address   // the same
-	organizer covey.Address   // the organizer; zero: it does not say by which address mail comes there
+	event     *calendar.Event // the first event in file that has this guest
+	guest     string          // the user's address as written in file
+	from      covey.Address   // the same address, parsed
+	organizer covey.Address   // zero if the organizer has no usable email address
 }
 
-// findInvitee returns the event of a file that the user is invited to; nil if there is none. Who organizes it
-// is not, nor who has the mail from somebody else.
+// findInvitee finds the event in file that the user is invited to. It returns nil if the user is
+// the organizer or is not on the guest list.
 func (v rsvpHandler) findInvitee(file *calendar.File) (*invitee, error) {
-	self, asked := v.account.Address.Key(), 0
+	self, lookups := v.account.Address.Key(), 0
 	owns := func(a covey.Address) (bool, error) {
 		if a.Key() == self {
 			return true, nil
 		}
-		if asked++; asked > maxOwnerLookups {
+		if lookups++; lookups > submission.MaxOwnerLookups {
 			return false, nil
 		}
 		return v.s.cfg.Directory.Owns(v.r.Context(), v.account.ID, a)
@@ -91,16 +92,16 @@ func (v rsvpHandler) findInvitee(file *calendar.File) (*invitee, error) {
 		if !e.Answerable() {
 			continue
 		}
-		by, err := covey.ParseSender(e.Organizer.Address) // those of shared calendars are longer than RFC 5321 has them
-		if err != nil || len(by.String()) > addrlist.MaxAddress {
-			by = covey.Address{}
-		} else if own, err := owns(by); own || err != nil {
+		organizer, err := covey.ParseSender(e.Organizer.Address) // addresses of shared calendars exceed the limit in RFC 5321
+		if err != nil || len(organizer.String()) > addrlist.MaxAddress {
+			organizer = covey.Address{}
+		} else if own, err := owns(organizer); own || err != nil {
 			return nil, err
 		}
-		in := &invitee{file: file, event: e, organizer: by}
+		in := &invitee{file: file, event: e, organizer: organizer}
 		for _, g := range e.Guests {
 			a, err := covey.ParseAddress(g.Address)
-			if err != nil || !in.from.IsZero() && a.Key() != self { // an alias may be that of many
+			if err != nil || !in.from.IsZero() && a.Key() != self { // prefer the main address, since an alias may be shared
 				continue
 			}
 			if own, err := owns(a); err != nil {
@@ -116,7 +117,7 @@ func (v rsvpHandler) findInvitee(file *calendar.File) (*invitee, error) {
 	return nil, nil
 }
 
-// findInvitation returns the event of a message that the user can answer for; nil if there is none.
+// findInvitation finds the event in a message that the user can respond to, or returns nil.
 func (v rsvpHandler) findInvitation(o *openMessage) (*invitee, error) {
 	for _, f := range display.Choose(o.sum, display.Want{}).Invitations {
 		r, err := f.Open(o.src)
@@ -134,99 +135,89 @@ func (v rsvpHandler) findInvitation(o *openMessage) (*invitee, error) {
 	return nil, nil
 }
 
-// rsvp answers an invitation.
+// rsvp responds to an invitation.
 func (v rsvpHandler) rsvp() error {
 	if err := v.parseForm(); err != nil {
 		return err
 	}
 	form := v.r.PostForm
-	which := slices.IndexFunc(rsvpChoices, func(a rsvpChoice) bool { return a.Name == form.Get("do") })
-	box, uid, folder, ok := parseSource(form.Get("invitation"))
-	if which < 0 || !ok {
-		return covey.Errorf(covey.Invalid, "unknown answer, or to nothing")
+	choice := slices.IndexFunc(rsvpChoices, func(a rsvpChoice) bool { return a.Name == form.Get("do") })
+	at, folder, ok := submission.ParseMessageRef(form.Get("invitation"))
+	if choice < 0 || !ok {
+		return covey.Errorf(covey.Invalid, "invalid response or invitation")
 	}
-	release, err := v.drafts().lockDraft(&composeForm{draft: draft{ID: "answer"}}) // one after the other: the last one counts
+	release, err := v.submission().Lock(v.r.Context(), "answer") // serialize responses, so that the last one wins
 	if err != nil {
 		return err
 	}
 	defer release()
-	o, err := v.open(folder, uid)
+	o, err := v.open(folder, at.UID)
 	if err != nil {
 		return err
 	}
 	defer o.view.Close()
-	if o.view.Mailbox().ID != box {
-		return covey.Errorf(covey.Conflict, "another folder has that name now")
+	if o.view.Mailbox().ID != at.Mailbox {
+		return covey.Errorf(covey.Conflict, "folder was replaced by another with the same name")
 	}
 	in, err := v.findInvitation(o)
 	if err == nil && (in == nil || in.organizer.IsZero()) {
-		err = covey.Errorf(covey.Invalid, "%w", covey.Boundf("there is no invitation to you that can be answered"))
+		err = covey.Errorf(covey.Invalid, "%w", covey.Boundf("This message has no invitation that you can respond to."))
 	}
 	if err != nil {
 		return err
 	}
-	v.flash(notice{Text: v.sendRSVP(o, in, &rsvpChoices[which])})
+	v.flash(notice{Text: v.sendRSVP(o, in, &rsvpChoices[choice])})
 	v.redirect(localPath(form.Get("next")))
 	return nil
 }
 
-// sendRSVP mails an answer to the organizer, and returns what to tell.
+// sendRSVP sends a response to the organizer and returns the notice for the user.
 func (v rsvpHandler) sendRSVP(o *openMessage, in *invitee, a *rsvpChoice) string {
-	if !o.msg.Flags.Has(a.keyword) { // else the browser has asked twice
-		f := v.rsvpMessage(o, in, a)
-		if _, err := v.sender().submit(f); err != nil {
+	if !o.msg.Flags.Has(a.keyword) { // otherwise this is a repeated request
+		_, err := v.submission().Send(v.r.Context(), v.rsvpMessage(o, in, a))
+		if err != nil && !errors.As(err, new(*submission.ChangedError)) { // a ChangedError means that it was already sent
 			return v.rsvpFailure(err)
 		}
 		v.markInvitation(o, a)
 	}
-	return "Your answer was sent."
+	return "Your response was sent."
 }
 
-// rsvpMessage returns the letter that has an answer. It is the same one until the invitation has another
-// mark: who asks again because no page came sends it once.
-func (v rsvpHandler) rsvpMessage(o *openMessage, in *invitee, a *rsvpChoice) *composeForm {
+// rsvpMessage returns the message for a response. Its ID stays the same until the invitation's
+// flags change, so a retried request sends it only once.
+func (v rsvpHandler) rsvpMessage(o *openMessage, in *invitee, a *rsvpChoice) *submission.Draft {
 	id := sha256.Sum256(fmt.Appendf(nil, "%d %d %d %d %s %s", v.account.ID, o.view.Mailbox().ID, o.msg.UID, o.msg.ModSeq, a.status, in.event.UID))
-	invitation := cleanIDs(o.sum.Header.MessageID)
-	f := &composeForm{draft: draft{
-		ID: hex.EncodeToString(id[:16]), From: v.composer().identity(in.from), To: addrlist.Format(textclean.Line(in.event.Organizer.Name, addrlist.MaxName), in.organizer.String()),
-		Subject: a.subject + cmp.Or(textclean.Line(in.event.Summary, maxSubject), "your invitation"), Text: "I " + a.phrase + ".",
+	invitation := o.sum.Header.MessageID
+	d := &submission.Draft{Fields: submission.Fields{
+		ID: hex.EncodeToString(id[:16]), From: v.user().Identity(in.from), To: addrlist.Format(textclean.Line(in.event.Organizer.Name, addrlist.MaxName), in.organizer.String()),
+		Subject: a.subject + cmp.Or(textclean.Line(in.event.Summary, submission.MaxSubject), "your invitation"), Text: "I " + a.phrase + ".",
 		InReplyTo: invitation, References: invitation,
 	}}
-	f.sanitize()
-	f.reply = func(at time.Time) string {
+	d.Sanitize()
+	d.CalendarReply = func(at time.Time) string {
 		return in.file.Reply(calendar.Reply{UID: in.event.UID, Guest: in.guest, Answer: a.status, At: at})
 	}
-	return f
+	return d
 }
 
-// rsvpFailure returns what to tell of an answer that was not sent.
+// rsvpFailure returns the notice for a response that was not sent.
 func (v rsvpHandler) rsvpFailure(err error) string {
-	var left *unsentError
-	if !errors.As(err, &left) {
-		return "Your answer was not sent. " + v.drafts().saveErrorText(err)
+	var unsent *submission.UnsentError
+	if !errors.As(err, &unsent) {
+		return "Your response was not sent. " + v.drafts().saveError(err).Text
 	}
-	if !covey.KindOf(left.err).Temporary() { // else the next try goes on with the draft
-		v.deleteDraft(left.draft)
+	if !covey.KindOf(unsent.Err).Temporary() { // after a temporary failure, the retry reuses the draft
+		if err := v.submission().DeleteDraft(v.r.Context(), unsent.UID); err != nil {
+			v.s.log.Debug("cannot delete draft of invitation response", "err", err)
+		}
 	}
-	return "Your answer was not sent: " + v.sender().sendErrorText(left.err)
+	return "Your response was not sent: " + sendHandler(v).sendErrorText(unsent.Err)
 }
 
-// deleteDraft removes a draft that nobody wrote.
-func (v rsvpHandler) deleteDraft(uid covey.UID) {
-	_, view, err := v.openSpecialFolder(storage.Drafts)
-	if err == nil {
-		defer view.Close()
-		_, err = view.Remove(v.r.Context(), []storage.UIDRange{{First: uid, Last: uid}})
-	}
-	if err != nil {
-		v.s.log.Debug("draft of an answer stays", "err", err)
-	}
-}
-
-// markInvitation notes what was answered, in the place of what was before. If that fails, only the mark is
-// missing.
+// markInvitation replaces the response keyword on the invitation. Errors are only logged, because
+// the response has been sent.
 func (v rsvpHandler) markInvitation(o *openMessage, a *rsvpChoice) {
-	ctx, cancel := context.WithTimeout(v.s.baseCtx, sendTimeout) // it was sent, whether the browser waits or not
+	ctx, cancel := context.WithTimeout(v.s.baseCtx, time.Minute) // continue even if the browser disconnects
 	defer cancel()
 	change := mailbox.Flags{UIDs: []storage.UIDRange{{First: o.msg.UID, Last: o.msg.UID}}, Op: storage.RemoveFlags}
 	for _, other := range rsvpChoices {
@@ -243,6 +234,6 @@ func (v rsvpHandler) markInvitation(o *openMessage, a *rsvpChoice) {
 		_, err = o.view.Store(ctx, change)
 	}
 	if err != nil {
-		v.s.log.Debug("answered invitation is not marked", "err", err)
+		v.s.log.Debug("cannot record response on invitation", "err", err)
 	}
 }

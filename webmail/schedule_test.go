@@ -41,19 +41,3 @@ func TestSendAt(t *testing.T) {
 		}
 	}
 }
-
-// The ID of a letter is in its Message-ID, whichever node reads it. Other programs have
-// hexadecimal digits there, too.
-func TestLetterID(t *testing.T) {
-	s, id := &Server{cfg: Config{Hostname: "mail1.example.org"}}, newID()
-	v := &request{s: s}
-	v.account.Address.Domain = "bücher.example"
-	other := &Server{cfg: Config{Hostname: "mail2.example.org"}}
-	for of, want := range map[string]string{
-		v.drafts().messageID(id): id, "<" + id + "@mail2.example.org>": id, "<" + id + "@example.org>": "", "<x.covey@example.org>": "", "": "",
-	} {
-		if got := other.draftID(of); got != want {
-			t.Errorf("%s: %q, want %q", of, got, want)
-		}
-	}
-}

@@ -7,20 +7,22 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/covey-mail/covey/submission"
 )
 
 // Sending the same request again cannot help, so the status must not invite a retry.
 func TestMessageLimitsAreClientErrors(t *testing.T) {
 	s := newSite(t)
 	for _, x := range []struct{ field, value, want string }{
-		{"html", strings.Repeat("x", maxRich+1), "at most 512 KB"},
+		{"html", strings.Repeat("x", submission.MaxHTML+1), "at most 512 KB"},
 		{"text", strings.Repeat("x", maxForm+1), "at most 2 MB"},
-		{"to", strings.Repeat("x", maxAddressField+1), "too many addresses"},
+		{"to", strings.Repeat("x", submission.MaxAddressField+1), "too many addresses"},
 	} {
 		for _, path := range []string{"/send", "/save"} {
 			var body bytes.Buffer
 			form := multipart.NewWriter(&body)
-			_ = form.WriteField("id", newID()) // into memory
+			_ = form.WriteField("id", submission.NewID()) // into memory
 			_ = form.WriteField(x.field, x.value)
 			_ = form.Close()
 			w := httptest.NewRecorder()

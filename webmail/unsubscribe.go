@@ -10,29 +10,32 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/outbound/mx"
 	"github.com/covey-mail/covey/storage"
+	"github.com/covey-mail/covey/submission"
 )
 
-// A unsubscribeLink is how one leaves the list that a message came by (RFC 2369): with a letter, or on a page elsewhere.
-// This server asks nobody for that page.
+// An unsubscribeLink describes how to leave a mailing list (RFC 2369): by email or on a web page.
+// The server never fetches that page itself.
 type unsubscribeLink struct {
-	ID            string // of the letter: however often the button is pressed, it is sent once
-	To            string // empty: it is a page
+	ID            string // draft ID, so that repeated clicks send one message
+	To            string // empty for a web page
 	Subject, Text string
 
 	Page, Host string
 }
 
-// Limits on what a list wants to be told, in octets. It is a word or a code: nobody is to send more than that
-// with one click for a stranger.
+// The subject and body of an unsubscribe message are normally a word or a token. Their length is
+// limited, in bytes, so that a sender cannot trick the user into sending a long text with one
+// click.
 const (
 	maxUnsubscribeText     = 500
 	defaultUnsubscribeText = "unsubscribe"
 )
 
-// parseUnsubscribe reads List-Unsubscribe, URLs in angle brackets. It returns the first letter, or else the first page,
-// and nil if there is neither.
+// parseUnsubscribe parses the URLs in List-Unsubscribe. It returns the first mailto link, or else
+// the first https link, or nil.
 func parseUnsubscribe(value string) (found *unsubscribeLink) {
 	for {
 		_, rest, ok := strings.Cut(value, "<")
@@ -41,7 +44,7 @@ func parseUnsubscribe(value string) (found *unsubscribeLink) {
 			return found
 		}
 		value = rest
-		u, err := url.Parse(strings.Join(strings.Fields(text), "")) // RFC 2369 section 2: blanks do not count
+		u, err := url.Parse(strings.Join(strings.Fields(text), "")) // white space is ignored (RFC 2369 section 2)
 		if err != nil {
 			continue
 		}
@@ -58,8 +61,8 @@ func parseUnsubscribe(value string) (found *unsubscribeLink) {
 	}
 }
 
-// unsubscribePage returns a page that names its host as it is; nil for others. Letters that look like others are told apart in
-// its ASCII form.
+// unsubscribePage returns the link to a web page, or nil if the URL could disguise its host. The
+// host is converted to ASCII to expose lookalike characters.
 func unsubscribePage(u *url.URL) *unsubscribeLink {
 	host, err := mx.ASCII(u.Hostname())
 	if err != nil || u.User != nil {
@@ -73,8 +76,8 @@ func unsubscribePage(u *url.URL) *unsubscribeLink {
 	return &unsubscribeLink{Page: u.String(), Host: host}
 }
 
-// unsubscribeMail reads a mailto: URL (RFC 6068) with one address; nil for others. Fields but the subject and the text are
-// not taken.
+// unsubscribeMail parses a mailto URL (RFC 6068), or returns nil unless it has exactly one address.
+// Only the subject and body fields are used.
 func unsubscribeMail(u *url.URL) *unsubscribeLink {
 	address, fields, err := parseMailto(u)
 	if err != nil {
@@ -84,22 +87,22 @@ func unsubscribeMail(u *url.URL) *unsubscribeLink {
 	if err != nil || len(to) != 1 {
 		return nil
 	}
-	f := &unsubscribeLink{ID: newID(), To: to[0].Address.String(), Subject: defaultUnsubscribeText, Text: defaultUnsubscribeText}
+	f := &unsubscribeLink{ID: submission.NewID(), To: to[0].Address.String(), Subject: defaultUnsubscribeText, Text: defaultUnsubscribeText}
 	f.Subject = cmp.Or(textclean.Line(fields["subject"], maxUnsubscribeText), f.Subject)
 	f.Text = cmp.Or(textclean.Line(fields["body"], maxUnsubscribeText), f.Text)
 	return f
 }
 
-// unsubscribeLinks returns those of messages in a folder, by UID. In Spam there are none: to answer there tells that
-// somebody reads it.
+// unsubscribeLinks returns the links for the given messages, by UID. It returns none in Spam,
+// because unsubscribing would confirm that the address is active.
 func (v sendHandler) unsubscribeLinks(view *mailbox.View, uids []storage.UIDRange) (map[covey.UID]*unsubscribeLink, error) {
 	found, box := make(map[covey.UID]*unsubscribeLink), view.Mailbox()
-	if len(uids) == 0 || guessUse(&box) == storage.Junk {
+	if len(uids) == 0 || mailbox.LikelyUse(&box) == storage.Junk {
 		return found, nil
 	}
-	err := view.Messages(v.r.Context(), storage.Query{UIDs: mergeRanges(uids), Heading: true}, func(m *storage.Message) error {
+	err := view.Messages(v.r.Context(), storage.Query{UIDs: uidset.Normalize(uids), Heading: true}, func(m *storage.Message) error {
 		if len(m.Heading) == 0 {
-			return nil // it is not known yet
+			return nil // not indexed yet
 		}
 		h, err := message.DecodeHeading(m.Heading)
 		if f := parseUnsubscribe(h.ListUnsubscribe); err == nil && f != nil {
@@ -110,34 +113,33 @@ func (v sendHandler) unsubscribeLinks(view *mailbox.View, uids []storage.UIDRang
 	return found, err
 }
 
-// addUnsubscribeLinks fills in how to leave the lists by which the messages of a page came. Without that they can be read
-// all the same.
-func (s *folderView) addUnsubscribeLinks(list []*brief, sheets []messageView) {
+// addUnsubscribeLinks adds unsubscribe links to the messages on a page. Errors are only logged.
+func (s *folderView) addUnsubscribeLinks(list []*brief, views []messageView) {
 	var uids []storage.UIDRange
-	for _, one := range list {
-		if one.Mailbox == s.box.ID {
-			uids = append(uids, storage.UIDRange{First: one.UID, Last: one.UID})
+	for _, m := range list {
+		if m.Mailbox == s.box.ID {
+			uids = append(uids, storage.UIDRange{First: m.UID, Last: m.UID})
 		}
 	}
-	found, err := s.v.sender().unsubscribeLinks(s.view, uids)
+	found, err := sendHandler{s.v}.unsubscribeLinks(s.view, uids)
 	if err != nil {
-		s.v.s.log.Debug("nobody is told how to leave a list", "err", err)
+		s.v.s.log.Debug("cannot read unsubscribe links", "err", err)
 	}
-	for i, one := range list {
-		if one.Mailbox == s.box.ID {
-			sheets[i].Leave = found[one.UID]
+	for i, m := range list {
+		if m.Mailbox == s.box.ID {
+			views[i].Leave = found[m.UID]
 		}
 	}
 }
 
-// unsubscribe sends the letter that leaves a list. It can be taken back as others can.
+// unsubscribe sends an unsubscribe message, which can be undone like any other.
 func (v sendHandler) unsubscribe() error {
 	if err := v.parseForm(); err != nil {
 		return err
 	}
 	id := v.r.PostForm.Get("id")
-	if !isID(id) {
-		return covey.Errorf(covey.Invalid, "letter without an id")
+	if !submission.IsID(id) {
+		return errBadDraftID
 	}
 	o, err := v.openRequested()
 	if err != nil {
@@ -148,23 +150,20 @@ func (v sendHandler) unsubscribe() error {
 	if err != nil {
 		return err
 	}
-	is := found[o.msg.UID]
-	if is == nil || is.To == "" {
-		return userError{Status: 404, Text: "This message does not say how to unsubscribe by mail."}
+	link := found[o.msg.UID]
+	if link == nil || link.To == "" {
+		return userError{Status: 404, Text: "This message has no unsubscribe address."}
 	}
 	header, err := o.header()
 	if err != nil {
 		return err
 	}
-	mine, err := v.composer().findOwnAddresses(o.sum, header) // a list knows its readers by their addresses
+	from, err := v.submission().ReplyFrom(v.r.Context(), &o.sum.Header, header) // the list knows the subscriber by this address
 	if err != nil {
 		return err
 	}
-	f := &composeForm{
-		draft: draft{ID: id, From: v.composer().identity(mine.from), To: is.To, Subject: is.Subject, Text: is.Text},
-		next:  localPath(v.r.PostForm.Get("next")), generated: true,
-	}
-	f.Typed = v.s.cfg.Now().UnixMilli()
-	f.sanitize()
-	return v.dispatch(f)
+	f := &composeForm{next: localPath(v.r.PostForm.Get("next")), generated: true}
+	f.Fields = submission.Fields{ID: id, From: from, To: link.To, Subject: link.Subject, Text: link.Text, Version: v.s.cfg.Now().UnixMilli()}
+	f.Sanitize()
+	return v.sendForm(f)
 }

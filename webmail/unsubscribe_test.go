@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/covey-mail/covey/internal/addrlist"
+	"github.com/covey-mail/covey/submission"
 )
 
 func TestParseUnsubscribe(t *testing.T) {
@@ -32,7 +33,7 @@ func TestParseUnsubscribe(t *testing.T) {
 	} {
 		got := parseUnsubscribe(tt.value)
 		if got != nil && got.To != "" {
-			if !isID(got.ID) {
+			if !submission.IsID(got.ID) {
 				t.Errorf("%q: ID %q", tt.value, got.ID)
 			}
 			got.ID = ""

@@ -9,6 +9,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/rules"
+	"github.com/covey-mail/covey/submission"
 )
 
 // A vacationPage is the data for the vacation reply form.
@@ -56,7 +57,7 @@ func (v settingsHandler) saveVacation() error {
 	form := v.r.PostForm
 	page := vacationPage{
 		On: form.Get("on") != "", First: strings.TrimSpace(form.Get("first")), Last: strings.TrimSpace(form.Get("last")),
-		Subject: textclean.Line(form.Get("subject"), maxSubject), Text: textclean.Lines(form.Get("text")),
+		Subject: textclean.Line(form.Get("subject"), submission.MaxSubject), Text: textclean.Lines(form.Get("text")),
 	}
 	reply := rules.Vacation{On: page.On, Subject: page.Subject, Text: page.Text}
 	zone := v.zone(form.Get("zone"))

@@ -28,12 +28,14 @@ import (
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/httpd"
+	"github.com/covey-mail/covey/internal/keylimit"
 	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/logon/history"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/mailbox/conversation"
 	"github.com/covey-mail/covey/mailbox/search"
+	"github.com/covey-mail/covey/submission"
 )
 
 // Service is the name of the web service on connections between nodes.
@@ -153,11 +155,11 @@ type Server struct {
 	zoneRenderers rendererCache     // for users who chose another time zone
 	gzippedAssets map[string][]byte // by file name; read-only
 
-	pageLimiter     *keyedLimiter[covey.AccountID]
-	downloadLimiter *keyedLimiter[covey.AccountID]
-	largeLimiter    *keyedLimiter[covey.AccountID] // see largeRequest
+	pageLimiter     *keylimit.Limiter[covey.AccountID]
+	downloadLimiter *keylimit.Limiter[covey.AccountID]
+	largeLimiter    *keylimit.Limiter[covey.AccountID] // see largeRequest
 
-	draftLocks *keyedLimiter[draftKey] // allows one request at a time per draft
+	submission *submission.Service
 
 	bulkSearchTimeout time.Duration // the constant of that name, except in tests
 	orderCache        conversation.Cache
@@ -172,11 +174,9 @@ func New(cfg Config) (*Server, error) {
 	s := &Server{
 		cfg: cfg, log: cfg.Logger.With("component", "web"),
 
-		pageLimiter:     newKeyedLimiter[covey.AccountID](maxAccountRequests, requestQueueTimeout),
-		downloadLimiter: newKeyedLimiter[covey.AccountID](maxAccountRequests, downloadQueueTimeout),
-		largeLimiter:    newKeyedLimiter[covey.AccountID](1, requestQueueTimeout),
-
-		draftLocks: newKeyedLimiter[draftKey](1, requestQueueTimeout),
+		pageLimiter:     keylimit.New[covey.AccountID](maxAccountRequests, requestQueueTimeout),
+		downloadLimiter: keylimit.New[covey.AccountID](maxAccountRequests, downloadQueueTimeout),
+		largeLimiter:    keylimit.New[covey.AccountID](1, requestQueueTimeout),
 
 		bulkSearchTimeout: bulkSearchTimeout,
 	}
@@ -195,6 +195,7 @@ func New(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	s.baseCtx = s.http.Context()
+	s.submission = s.newSubmission()
 	s.http.Register(
 		httpd.Route{Pattern: "/", Leader: s.serveAccount, Error: s.showHTTPError},
 		httpd.Route{Pattern: "GET " + assetPath, Handler: s.serveAsset, Leader: s.serveAccount},

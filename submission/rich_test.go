@@ -1,4 +1,4 @@
-package webmail
+package submission
 
 import (
 	"slices"
@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"golang.org/x/net/html"
+
+	"github.com/covey-mail/covey/internal/rawheader"
 )
 
 func TestCleanRich(t *testing.T) {
@@ -29,11 +31,11 @@ func TestCleanRich(t *testing.T) {
 		},
 		{`<img src="https://a.example/picture.gif"><img src="cid:%zz"><img src="data:image/gif;base64,x">`, "", ""},
 	} {
-		got := cleanRich(tt.typed)
+		got := cleanHTML(tt.typed)
 		if got != tt.want {
 			t.Errorf("%.100q becomes %q, want %q", tt.typed, got, tt.want)
 		}
-		if plain := plainOf(got); plain != tt.plain {
+		if plain := plainText(got); plain != tt.plain {
 			t.Errorf("%.100q as text is %q, want %q", tt.typed, plain, tt.plain)
 		}
 	}
@@ -49,8 +51,8 @@ func FuzzCleanRich(f *testing.F) {
 	attributes := strings.Fields(`align alt bgcolor border cellpadding cellspacing color colspan dir face height lang nowrap reversed rowspan rules size
 		span start type valign value width`)
 	f.Fuzz(func(t *testing.T, source string) {
-		got := cleanRich(source)
-		if again := cleanRich(got); collapseSpace(plainOf(again)) != collapseSpace(plainOf(got)) {
+		got := cleanHTML(source)
+		if again := cleanHTML(got); rawheader.CollapseSpace(plainText(again)) != rawheader.CollapseSpace(plainText(got)) {
 			t.Fatalf("%q becomes %q and then %q", source, got, again)
 		}
 		z := html.NewTokenizer(strings.NewReader(got))
@@ -101,9 +103,9 @@ func TestReformat(t *testing.T) {
 		{"a draft", "my <b>words</b><div>line</div>" + quote, "<1@x>", "my words\nother\n" + text, "<div>my <b>words</b></div><div>other</div>" + quote},
 		{"a block that another contains", "<div><i>b</i></div><div>a<br><b>b</b></div>", "", "a\nb", "<div>a<br><b>b</b></div>"},
 	} {
-		l := draft{Text: tt.text, InReplyTo: tt.inReplyTo}
+		l := Fields{Text: tt.text, InReplyTo: tt.inReplyTo}
 		err := l.reformat(tt.rich)
-		if l.sanitize(); err != nil || l.HTML != tt.want || l.Text != tt.text {
+		if l.Sanitize(); err != nil || l.HTML != tt.want || l.Text != tt.text {
 			t.Errorf("%s: error %v, text %q\n got %s\nwant %s", tt.what, err, l.Text, l.HTML, tt.want)
 		}
 	}

@@ -1,4 +1,4 @@
-package webmail
+package submission
 
 import (
 	"bufio"
@@ -12,28 +12,30 @@ import (
 	"github.com/covey-mail/covey/webmail/display"
 )
 
-// maxEmbedded bounds the summaries of the messages in a letter together, in octets. They become part of the summary of
-// its draft, where the names of the files behind them must still have room.
+// maxEmbedded limits the total size, in bytes, of the summaries of attached messages. They become
+// part of the draft's summary, which must still have space for the names of later attachments.
 const maxEmbedded = message.MaxText / 4
 
 const (
-	maxRequested = message.MaxEncoded / 2 // like maxEmbedded, for forwarding as an attachment; the structure still has room
+	maxRequested = message.MaxEncoded / 2 // the limit when forwarding as an attachment; leaves space for the structure
 	maxMailLine  = 998                    // bytes (RFC 5322 section 2.1.1)
 )
 
-// An embedding decides which attached messages are written as message/rfc822. That type has no transfer encoding
-// (RFC 2046 section 5.2.1), so it is for messages that pass any server unchanged.
+// An embedding decides which attached messages are written as message/rfc822. That type cannot be
+// encoded (RFC 2046 section 5.2.1), so it is used only for messages that any server can relay
+// unchanged.
 type embedding struct {
 	boundary string // of the enclosing message
-	used     int    // of maxEmbedded
+	used     int    // bytes counted toward the limit
 
-	// requested reports that the user chose to forward as an attachment. Then 8-bit text and a large summary are accepted too.
+	// requested is true if the user chose to forward as an attachment. In that case 8-bit text and
+	// a larger summary are allowed.
 	requested bool
 }
 
-// encoding returns the Content-Transfer-Encoding with which a file of a message can be written as it is. It is empty for
-// a file that needs base64.
-func (e *embedding) encoding(o *openMessage, f display.File) (string, error) {
+// encoding returns the Content-Transfer-Encoding under which f can be written unchanged, or "" if
+// it needs base64.
+func (e *embedding) encoding(o *storedMessage, f display.File) (string, error) {
 	if f.Part.Media != "message/rfc822" {
 		return "", nil
 	}
@@ -74,8 +76,9 @@ func countParts(p *message.Part) int {
 	return n
 }
 
-// identityEncoding returns whether a text is 7bit or 8bit data (RFC 2045 sections 2.7 and 2.8). The result is empty if it is neither, or if
-// a line begins like a delimiter with the boundary (RFC 2046 section 5.1.1).
+// identityEncoding classifies r as "7bit" or "8bit" data (RFC 2045 sections 2.7 and 2.8). It
+// returns "" if r is neither, or if a line starts with the boundary delimiter (RFC 2046 section
+// 5.1.1).
 func identityEncoding(r io.Reader, boundary string) (string, error) {
 	lines, delimiter, encoding := bufio.NewReader(r), []byte("--"+boundary), "7bit"
 	for {
@@ -96,36 +99,37 @@ func identityEncoding(r io.Reader, boundary string) (string, error) {
 	}
 }
 
-// forwardable returns the message for attaching it to another one. Parts with overlong lines are re-encoded and bare line feeds become
-// CRLF, as on the way to another server, so that it can be a message/rfc822 part.
-func (o *openMessage) forwardable() (io.Reader, error) {
+// forwardable returns the message in a form that can be attached as message/rfc822. As for outbound
+// mail, parts with overlong lines are re-encoded and bare line feeds become CRLF.
+func (o *storedMessage) forwardable() (io.Reader, error) {
 	r, err := o.sendable()
 	if err != nil {
 		return nil, err
 	}
-	_, ours, err := o.draftFields()
+	_, ours, err := o.fields()
 	if err != nil {
 		return nil, err
 	}
-	// Prepare would leave our own header field in, and parse a truncated message again with far higher limits.
-	if o.sum.LongestLine > maxMailLine && !ours && o.sum.Flags&message.Truncated == 0 {
-		stored, err := o.src.Open()
+	// Prepare would keep Covey-Draft, and would reparse a truncated message with much higher
+	// limits.
+	if o.Summary.LongestLine > maxMailLine && !ours && o.Summary.Flags&message.Truncated == 0 {
+		stored, err := o.Source.Open()
 		if err != nil {
 			return nil, err
 		}
-		mail, err := sign.Prepare(io.NewSectionReader(stored, int64(o.src.Prefix), o.sum.Size), o.sum)
+		mail, err := sign.Prepare(io.NewSectionReader(stored, int64(o.Source.Prefix), o.Summary.Size), o.Summary)
 		if err != nil {
 			return nil, err
 		}
 		r = mail.Open()
 	}
-	if o.sum.Flags&message.BareLF != 0 {
+	if o.Summary.Flags&message.BareLF != 0 {
 		r = &crlfReader{r: bufio.NewReader(r)}
 	}
 	return r, nil
 }
 
-// A crlfReader inserts a carriage return before each line feed that has none.
+// A crlfReader converts bare line feeds to CRLF.
 type crlfReader struct {
 	r    *bufio.Reader
 	last byte

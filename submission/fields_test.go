@@ -1,9 +1,13 @@
-package webmail
+package submission
 
 import (
 	"bytes"
+	stdcmp "cmp"
 	"errors"
 	"io"
+	"mime"
+	"mime/multipart"
+	"net/mail"
 	"strings"
 	"testing"
 	"time"
@@ -12,47 +16,12 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/addrlist"
+	"github.com/covey-mail/covey/internal/compose"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/textclean"
+	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/webmail/display"
 )
-
-func TestFlowed(t *testing.T) {
-	long := strings.Repeat("word ", 40) + "end"
-	for _, tt := range []struct{ text, back string }{
-		{"", ""},
-		{"Hello,\n\nfirst mail.\n\n", "Hello,\n\nfirst mail."},
-		{long, long},
-		{"> " + long, "> " + long},
-		{">> deep\n> > deep too\n>\nanswer", ">> deep\n>> deep too\n>\nanswer"},
-		{" stuffed\nFrom here", " stuffed\nFrom here"},
-		{"-- \nAnn", "-- \nAnn"},
-		{"trailing   \nblanks", "trailing\nblanks"},
-		{"a\r\nb\rc\x00d", "a\nb\ncd"},
-		{"你好" + long, "你好" + long},
-	} {
-		sent := flow(tt.text)
-		if back := unflow(sent); back != tt.back {
-			t.Errorf("%q came back as %q, want %q", tt.text, back, tt.back)
-		}
-		for line := range strings.SplitSeq(sent, "\r\n") {
-			if len(line) > flowWidth+8 && !strings.Contains(line, "你") {
-				t.Errorf("line of %d octets: %q", len(line), line)
-			}
-		}
-	}
-}
-
-func FuzzFlowed(f *testing.F) {
-	f.Add("> a b\n\n-- \nc " + strings.Repeat("x ", 50))
-	f.Add("\n \n>\n> > x")
-	f.Fuzz(func(t *testing.T, text string) {
-		once := unflow(flow(text))
-		if again := unflow(flow(once)); again != once {
-			t.Errorf("%q becomes %q and then %q", text, once, again)
-		}
-	})
-}
 
 func TestPeople(t *testing.T) {
 	for _, tt := range []struct {
@@ -87,13 +56,13 @@ func TestPeople(t *testing.T) {
 	}
 }
 
-// Nobody gets a letter by half an address.
+// A truncated address list is rejected, so mail cannot go to a partial address.
 func TestTooManyPeople(t *testing.T) {
 	one := "bob@site.example, "
-	l := draft{To: strings.Repeat(one, maxAddressField/len(one)), Cc: strings.Repeat(one, maxAddressField/len(one)+1)}
+	l := Fields{To: strings.Repeat(one, MaxAddressField/len(one)), Cc: strings.Repeat(one, MaxAddressField/len(one)+1)}
 	for range 2 { // a draft is trimmed again
-		l.sanitize()
-		if list, err := addrlist.Parse(l.To); err != nil || len(list) != maxAddressField/len(one) {
+		l.Sanitize()
+		if list, err := addrlist.Parse(l.To); err != nil || len(list) != MaxAddressField/len(one) {
 			t.Errorf("%d recipients, error %v", len(list), err)
 		}
 		if _, err := addrlist.Parse(l.Cc); !errors.Is(err, covey.Limit) {
@@ -105,7 +74,7 @@ func TestTooManyPeople(t *testing.T) {
 func FuzzPeople(f *testing.F) {
 	f.Add(`"a\"b" <c@d>, e@f;g`)
 	f.Fuzz(func(t *testing.T, text string) {
-		list, err := addrlist.Parse(textclean.Line(text, maxAddressField))
+		list, err := addrlist.Parse(textclean.Line(text, MaxAddressField))
 		for _, r := range list {
 			if head, _ := headerAddress(r); err == nil && strings.ContainsAny(head, "\r\n") {
 				t.Errorf("%q becomes %q", text, head)
@@ -114,17 +83,17 @@ func FuzzPeople(f *testing.F) {
 	})
 }
 
-// A letter is a message that says what was typed, and is the same octets each time.
+// A draft becomes a message with the typed content, and with the same bytes each time.
 func TestComposition(t *testing.T) {
-	l := draft{
-		ID: newID(), From: "Alice <alice@example.org>", To: "bob@example.org, nonsense", Bcc: "carol@example.org", Subject: strings.Repeat("Grüße an alle ", 12),
+	l := Fields{
+		ID: NewID(), From: "Alice <alice@example.org>", To: "bob@example.org, nonsense", Bcc: "carol@example.org", Subject: strings.Repeat("Grüße an alle ", 12),
 		Text: "Hällo\n" + strings.Repeat("word ", 300), InReplyTo: "<a@b>", References: "<x@y> <a@b>",
 	}
-	l.sanitize()
+	l.Sanitize()
 	write := func() string {
-		c := composition{draft: l, messageID: "<" + l.ID + "@mail.example.org>", date: time.Unix(1_767_225_600, 0).UTC()}
-		c.files = func(yield func(filePart) error) error {
-			return yield(filePart{name: "Bericht „neu“.pdf", media: "application/pdf", content: strings.NewReader(strings.Repeat("%PDF", 1000))})
+		c := composition{Fields: l, messageID: "<" + l.ID + "@mail.example.org>", date: time.Unix(1_767_225_600, 0).UTC()}
+		c.files = func(yield func(File) error) error {
+			return yield(File{Name: "Bericht „neu“.pdf", Media: "application/pdf", Content: strings.NewReader(strings.Repeat("%PDF", 1000))})
 		}
 		var b bytes.Buffer
 		if err := c.writeTo(&b); err != nil {
@@ -154,7 +123,7 @@ func TestComposition(t *testing.T) {
 	file := sum.Root.Parts[1]
 	r, _ := message.NewTransferReader(io.NewSectionReader(strings.NewReader(text), file.BodyOffset(), file.BodySize), file.Encoding)
 	if b, err := io.ReadAll(r); len(b) != 4000 || err != nil || file.Media != "application/pdf" || file.FileName() != "Bericht „neu“.pdf" {
-		t.Errorf("file %q of type %s with %d octets, error %v", file.FileName(), file.Media, len(b), err)
+		t.Errorf("file %q of type %s with %d bytes, error %v", file.FileName(), file.Media, len(b), err)
 	}
 	if name := (&message.Part{Params: file.Params}).FileName(); name != "Bericht „neu“.pdf" { // for programs that read no other
 		t.Errorf("the type has the name %q", name)
@@ -165,20 +134,20 @@ func TestComposition(t *testing.T) {
 	}
 	back.ID, back.Text, back.Bcc = l.ID, l.Text, l.Bcc
 	if d := cmp.Diff(l, back); d != "" || !ok {
-		t.Errorf("kept letter (-want +got), %v:\n%s", ok, d)
+		t.Errorf("stored fields (-want +got), %v:\n%s", ok, d)
 	}
 }
 
 // Pictures in the text stand beside it, so that programs show them there and not among the files.
 func TestCompositionWithPictures(t *testing.T) {
-	l := draft{ID: newID(), HTML: `<b>See</b> <img src="cid:logo%25@x" alt="">`}
-	l.sanitize()
+	l := Fields{ID: NewID(), HTML: `<b>See</b> <img src="cid:logo%25@x" alt="">`}
+	l.Sanitize()
 	if got := imageIDs(l.HTML); !cmp.Equal(got, []string{"logo%@x"}) {
 		t.Fatalf("pictures %q", got)
 	}
-	c := composition{draft: l, messageID: "<a@b>", images: []filePart{{name: "logo.png", media: "image/png", id: "logo%@x", content: strings.NewReader("\x89PNG\r\n\x1a\n0123456789")}}}
-	c.files = func(yield func(filePart) error) error {
-		return yield(filePart{name: "plan.txt", media: "text/plain; charset=iso-8859-2", content: strings.NewReader("the plan")})
+	c := composition{Fields: l, messageID: "<a@b>", images: []File{{Name: "logo.png", Media: "image/png", ContentID: "logo%@x", Content: strings.NewReader("\x89PNG\r\n\x1a\n0123456789")}}}
+	c.files = func(yield func(File) error) error {
+		return yield(File{Name: "plan.txt", Media: "text/plain; charset=iso-8859-2", Content: strings.NewReader("the plan")})
 	}
 	var b strings.Builder
 	if err := c.writeTo(&b); err != nil {
@@ -206,10 +175,10 @@ func TestKeptFilesHaveTheirCharacterSet(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := &openMessage{sum: sum, src: message.Source{Open: func() (io.ReaderAt, error) { return strings.NewReader(text), nil }}}
+	o := &storedMessage{Opened: &mailbox.Opened{Summary: sum, Source: message.Source{Open: func() (io.ReaderAt, error) { return strings.NewReader(text), nil }}}}
 	var got []string
-	err = o.eachKeptFile(&draft{ID: newID()}, []string{"a.csv"}, func(e filePart) error {
-		got = append(got, e.media)
+	err = o.eachKeptFile(&Draft{Fields: Fields{ID: NewID()}, Keep: []string{"a.csv"}}, func(e File) error {
+		got = append(got, e.Media)
 		return nil
 	})
 	if want := []string{"text/csv; charset=windows-1252"}; !cmp.Equal(got, want) || err != nil {
@@ -218,7 +187,7 @@ func TestKeptFilesHaveTheirCharacterSet(t *testing.T) {
 }
 
 func FuzzKept(f *testing.F) {
-	f.Add([]byte((&draft{To: "a@b", Subject: "s"}).draftHeader() + "\r\n"))
+	f.Add([]byte((&Fields{To: "a@b", Subject: "s"}).draftHeader() + "\r\n"))
 	f.Add([]byte("Covey-Draft: e30=\r\n : x\r\n\r\nbody"))
 	f.Fuzz(func(t *testing.T, header []byte) {
 		l, ok := parseDraftHeader(header)
@@ -259,15 +228,15 @@ func TestWithoutAnswers(t *testing.T) {
 
 // No line is longer than RFC 5322 allows, whatever the subject.
 func TestSubjectWithoutBlanks(t *testing.T) {
-	for _, subject := range []string{strings.Repeat("x", maxSubject), "a " + strings.Repeat("y", 1000) + " b", strings.Repeat("ü", 300)} {
-		c := composition{draft: draft{ID: newID(), Subject: subject}, messageID: "<a@b>"}
+	for _, subject := range []string{strings.Repeat("x", MaxSubject), "a " + strings.Repeat("y", 1000) + " b", strings.Repeat("ü", 300)} {
+		c := composition{Fields: Fields{ID: NewID(), Subject: subject}, messageID: "<a@b>"}
 		var b strings.Builder
 		if err := c.writeTo(&b); err != nil {
 			t.Fatal(err)
 		}
 		for line := range strings.SplitSeq(b.String(), "\r\n") {
 			if len(line) > 998 {
-				t.Errorf("line of %d octets", len(line))
+				t.Errorf("line of %d bytes", len(line))
 			}
 		}
 		sum, err := message.Parse(strings.NewReader(b.String()))
@@ -282,27 +251,77 @@ func TestTyped(t *testing.T) {
 	list := []message.Address{
 		{Name: "Ann, of B", Mailbox: "ann", Host: "b.example"}, {Mailbox: "c@d.example, e", Host: "f.example"}, {Name: "G", Mailbox: "g h", Host: "i.example"},
 	}
-	back, err := addrlist.Parse(formatAddresses(list))
+	back, err := addrlist.Parse(addrlist.FormatAll(list))
 	if err != nil || len(back) != len(list) {
-		t.Fatalf("%q: %v, error %v", formatAddresses(list), back, err)
+		t.Fatalf("%q: %v, error %v", addrlist.FormatAll(list), back, err)
 	}
 	for i, r := range back {
 		if r.Address.Local != list[i].Mailbox || r.Address.Domain != list[i].Host {
 			t.Errorf("%+v came back as %+v", list[i], r)
 		}
 	}
-	if got := addressOf(&message.Address{Mailbox: "ann\u202e", Host: "b.example"}); strings.Contains(got, "\u202e") {
+	if got := addrlist.Of(&message.Address{Mailbox: "ann\u202e", Host: "b.example"}); strings.Contains(got, "\u202e") {
 		t.Errorf("%q turns what stands behind it", got)
 	}
 }
 
-// A header is read in a time that does not grow with the square of its length.
-func TestLongField(t *testing.T) {
-	header := []byte("A: b\r\n" + strings.Repeat(" \r\n", 300_000) + "References: <1@x>\r\n <2@x>\r\n\r\nTo: nobody\r\n")
-	if got := headerValue(header, "references"); got != "<1@x> <2@x>" || headerValue(header, "To") != "" {
-		t.Errorf("References: %q", got)
-	}
-	if n := testing.AllocsPerRun(1, func() { headerValue(header, "references") }); n > 100_000 { // other goroutines count, too
-		t.Errorf("%v allocations: the field is copied for each of its lines", n)
+// Whatever is typed, the message has CRLF line ends, short lines, only its own parts, and reads back as it was typed.
+func TestComposedMessageIsWellFormed(t *testing.T) {
+	id := NewID()
+	delimiters := "a\n--=_" + id + "\nContent-Type: text/html\n\nb\n--=a" + id + "\n\nc\n--=_" + id + "--"
+	for what, tt := range map[string]struct {
+		Fields
+		file, media string
+	}{
+		"HTML of two lines":      {Fields: Fields{HTML: "<b>one\ntwo</b>\r<pre>a\r\nb</pre>"}},
+		"boundaries in the text": {Fields: Fields{Text: delimiters}},
+		"boundaries in the HTML": {Fields: Fields{HTML: "<pre>" + delimiters + "</pre>"}},
+		"long lines":             {Fields: Fields{HTML: "<b>" + strings.Repeat("x", 5000) + "</b>"}},
+		"encoded word":           {Fields: Fields{Subject: "=?utf-8?q?caf=C3=A9?= x"}},
+		"encoded word and UTF-8": {Fields: Fields{Subject: "é =?utf-8?q?a?="}},
+		"many spaces":            {Fields: Fields{Subject: "a" + strings.Repeat(" ", 1500) + "b"}},
+		"long subject":           {Fields: Fields{Subject: strings.Repeat("я", 1500)}},
+		"long file name":         {file: strings.Repeat("語", 251) + ".pdf"},
+		"long ASCII file name":   {file: strings.Repeat(`"`, 251) + ".pdf"},
+		"long media type":        {media: "a/" + strings.Repeat("b", 2000)},
+		"long character set":     {media: "text/plain; charset=" + strings.Repeat("b", 2000)},
+	} {
+		t.Run(what, func(t *testing.T) {
+			c, name := composition{Fields: tt.Fields, messageID: "<a@b>"}, stdcmp.Or(tt.file, "a.txt")
+			c.ID = id
+			c.Sanitize()
+			c.files = func(yield func(File) error) error {
+				return yield(File{Name: name, Media: tt.media, Content: strings.NewReader("x")})
+			}
+			var b strings.Builder
+			if err := c.writeTo(&b); err != nil {
+				t.Fatal(err)
+			}
+			sum, err := message.Parse(strings.NewReader(b.String()))
+			if err != nil || sum.Flags&(message.BareLF|message.BareCR) != 0 || sum.LongestLine > 998 || len(sum.Root.Parts) != 2 {
+				t.Fatalf("summary %+v, error %v:\n%s", sum, err, b.String())
+			}
+			if n := len(sum.Root.Parts[0].Parts); c.HTML != "" && n != 2 {
+				t.Errorf("%d alternatives, want 2", n)
+			}
+			m, err := mail.ReadMessage(strings.NewReader(b.String()))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got, err := new(mime.WordDecoder).DecodeHeader(m.Header.Get("Subject")); got != tt.Subject {
+				t.Errorf("subject %q, error %v", got, err)
+			}
+			parts := multipart.NewReader(m.Body, filesBoundary(id))
+			first, err := parts.NextPart()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if text, _ := io.ReadAll(first); c.HTML == "" && compose.Unflow(string(text)) != tt.Text {
+				t.Errorf("text %q", text)
+			}
+			if file, err := parts.NextPart(); err != nil || file.FileName() != name || sum.Root.Parts[1].FileName() != name {
+				t.Errorf("attachment %v, error %v", file, err)
+			}
+		})
 	}
 }

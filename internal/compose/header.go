@@ -1,4 +1,4 @@
-package webmail
+package compose
 
 import (
 	"encoding/base64"
@@ -8,6 +8,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/covey-mail/covey/internal/addrlist"
+	"github.com/covey-mail/covey/internal/charset"
 	"github.com/covey-mail/covey/internal/textclean"
 )
 
@@ -17,8 +19,9 @@ const (
 	maxCharset  = 40  // bytes (RFC 2978 section 2.3)
 )
 
-// cleanFileName returns a name of at most maxFileName characters. A longer one keeps its extension.
-func cleanFileName(name string) string {
+// CleanFileName removes control characters and truncates name to maxFileName characters, keeping
+// the extension.
+func CleanFileName(name string) string {
 	const maxExtension = 12
 	name = textclean.Line(name, len(name))
 	ext := path.Ext(name)
@@ -28,12 +31,13 @@ func cleanFileName(name string) string {
 	return textclean.LineChars(name, maxFileName-len(ext)) + ext
 }
 
-// namedType returns a media type with its character set, if that is known, and the name of its file. Content-Disposition has that
-// name as RFC 2231 specifies, which some versions of Outlook do not read. They read encoded words (RFC 2047) here instead.
-func namedType(media, set, name string) string {
+// namedType returns a Content-Type value with the charset, if known, and the file name. The name is
+// also in Content-Disposition, in the RFC 2231 encoding, but some versions of Outlook ignore that and
+// read RFC 2047 encoded words here instead.
+func namedType(media, charsetName, name string) string {
 	params := map[string]string{"name": mime.BEncoding.Encode("utf-8", name)}
-	if set != "" && len(set) <= maxCharset && isASCII(set) {
-		params["charset"] = set
+	if charsetName != "" && len(charsetName) <= maxCharset && charset.IsASCII(charsetName) {
+		params["charset"] = charsetName
 	}
 	if name == "" {
 		delete(params, "name")
@@ -50,7 +54,7 @@ func namedType(media, set, name string) string {
 func filenameParam(name string) string {
 	const (
 		shortLine = 48  // bytes that fit on the line of the field name
-		oneLine   = 300 // bytes that are written without continuations, which fewer clients read
+		oneLine   = 300 // longest name written without continuations, which not all clients support
 		segment   = 60
 	)
 	param := strings.TrimPrefix(mime.FormatMediaType("x", map[string]string{"filename": name}), "x; ")
@@ -76,11 +80,11 @@ func filenameParam(name string) string {
 	return b.String()
 }
 
-// encodeWord returns unstructured text for a header (RFC 2047). ASCII is encoded too if it would otherwise be read as an encoded word,
-// or if fold could not keep its lines within 998 bytes (RFC 5322 section 2.1.1).
-func encodeWord(text string) string {
+// EncodeText encodes unstructured header text (RFC 2047). ASCII text is also encoded if it looks like
+// an encoded word, or if folding could not keep its lines within 998 bytes (RFC 5322 section 2.1.1).
+func EncodeText(text string) string {
 	const maxRun = 400
-	if !isASCII(text) {
+	if !charset.IsASCII(text) {
 		return mime.QEncoding.Encode("utf-8", text)
 	}
 	encode := strings.Contains(text, "=?") || strings.Contains(text, strings.Repeat(" ", maxRun))
@@ -103,18 +107,13 @@ func encodeASCII(text string) string {
 	return strings.Join(words, " ")
 }
 
-// foldHeader writes a field in lines of at most 76 bytes, as far as it has spaces.
-func foldHeader(b *strings.Builder, name, value string) {
-	const width = 76
-	b.WriteString(name + ":")
-	col := len(name) + 1
-	for i, word := range strings.Split(value, " ") {
-		if i > 0 && word != "" && col+1+len(word) > width {
-			b.WriteString("\r\n")
-			col = 0
-		}
-		b.WriteString(" " + word)
-		col += 1 + len(word)
+// Phrase encodes a display name for use before an address (RFC 2047 section 5).
+func Phrase(name string) string {
+	switch {
+	case !charset.IsASCII(name):
+		return mime.BEncoding.Encode("utf-8", name)
+	case strings.Contains(name, "=?"): // clients decode this even inside quotes
+		return encodeASCII(name)
 	}
-	b.WriteString("\r\n")
+	return addrlist.QuoteName(name)
 }

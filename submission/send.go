@@ -1,0 +1,303 @@
+package submission
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/delivery"
+	"github.com/covey-mail/covey/internal/addrlist"
+	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/storage"
+)
+
+// sendTimeout limits the delivery of a message after it has been stored.
+const sendTimeout = time.Minute
+
+// A Copy describes what happened to the user's own copy of a sent message.
+type Copy uint8
+
+// The outcomes for the copy.
+const (
+	CopyInSent    Copy = iota
+	CopyInDrafts       // it could not be moved or deleted
+	CopyDiscarded      // the mailbox is over quota
+)
+
+// A Result describes a message that was accepted for delivery.
+type Result struct {
+	Copy    Copy
+	Pending *Pending // set while the message can still be canceled
+}
+
+// An UnsentError reports that a message was saved in Drafts but not sent.
+type UnsentError struct {
+	UID covey.UID
+	Err error
+}
+
+// Error implements error.
+func (e *UnsentError) Error() string { return fmt.Sprintf("draft %d was not sent: %v", e.UID, e.Err) }
+
+// Unwrap returns the cause.
+func (e *UnsentError) Unwrap() error { return e.Err }
+
+// A ChangedError reports that a different version of the draft has already been sent. The Draft has
+// been given a new ID and is not stored, so the front end should return it to the editor.
+type ChangedError struct {
+	LostFiles bool // its attachments have to be added again
+}
+
+// Error implements error.
+func (e *ChangedError) Error() string { return "a different version of the draft was already sent" }
+
+// Unwrap returns covey.Conflict.
+func (e *ChangedError) Unwrap() error { return covey.Conflict }
+
+// errDuplicate is returned by submit if a message with the draft's ID has already been sent.
+var errDuplicate = errors.New("message was already sent")
+
+// Send sends d after the user's undo period, or at d.SendAt. Sending the same draft again succeeds
+// without delivering it twice. After an *UnsentError the message is in Drafts. After any other
+// error, including a *ChangedError, it has not been stored.
+func (s *Session) Send(ctx context.Context, d *Draft) (Result, error) {
+	result, err := s.submit(ctx, d)
+	if errors.Is(err, errDuplicate) {
+		return s.resolveDuplicate(ctx, d)
+	}
+	return result, err
+}
+
+// submit sends d. The order of its steps ensures that the text is always stored at least once and
+// that a retry does not send a second message:
+//
+//  1. Check whether the message is already in Sent, or was moved from there.
+//  2. Store it in Drafts with the submitPending keyword.
+//  3. Queue it for its send time. The same command moves the draft to Sent.
+//
+// If there is no undo period, or the cluster level is too low, step 3 delivers immediately and the
+// draft is moved afterwards. A retry then has the same bytes, which shards recognize as a resend.
+func (s *Session) submit(ctx context.Context, d *Draft) (Result, error) {
+	unlock, err := s.Lock(ctx, d.ID)
+	if err != nil {
+		return Result{}, err
+	}
+	defer unlock()
+	if err := s.prepare(ctx, d); err != nil {
+		return Result{}, err
+	}
+	if d.SendAt.IsZero() {
+		s = s.withExtraQuota()
+	}
+	saved, err := s.storeAndOpen(ctx, d, submitPending)
+	if err != nil {
+		return Result{}, err
+	}
+	defer saved.view.Close()
+	full, err := s.isOverQuota(ctx)
+	if err != nil {
+		return Result{}, s.unsent(ctx, saved, err)
+	}
+	full = full && d.SendAt.IsZero() && !d.hadSentCopy // a scheduled message fit when it was stored
+
+	// From here on the message is sent even if the client disconnects.
+	ctx, cancel := context.WithTimeout(s.svc.baseCtx, sendTimeout)
+	defer cancel()
+	t, err := s.newTransaction(ctx, &d.Fields)
+	if err == nil && !full {
+		err = s.setHold(ctx, d, saved, t.envelope.Submission)
+	}
+	if err == nil {
+		err = s.deliver(ctx, saved, t)
+	}
+	if covey.KindOf(err) == covey.Unknown { // if the command did commit, it moved the draft to Sent
+		if sent, checkErr := s.wasSent(ctx, d.ID); checkErr == nil && sent {
+			return s.Status(ctx, d.ID), nil
+		}
+	}
+	if err != nil {
+		return Result{}, s.unsent(ctx, saved, err)
+	}
+	var result Result
+	switch sub := t.envelope.Submission; {
+	case full:
+		result.Copy = s.discardCopy(ctx, saved, t, d.ID)
+	case sub.Draft == nil:
+		result.Copy = s.moveToSent(ctx, saved, t)
+	default:
+		s.cfg.Delivery.Confirm(t.receipt)
+		result.Pending = &Pending{Number: t.receipt.Outgoing, ID: d.ID, At: sub.HoldUntil}
+	}
+	s.flagOriginal(ctx, &d.Fields, storage.AddFlags)
+	return result, nil
+}
+
+// prepare checks that d should be sent, and reconciles it with what is already stored or queued.
+func (s *Session) prepare(ctx context.Context, d *Draft) error {
+	if err := s.checkSuperseded(ctx, d); err != nil {
+		return err
+	}
+	if _, err := s.reconcile(ctx, d); err != nil {
+		return err
+	}
+	if sent, err := s.wasSent(ctx, d.ID); err != nil || sent {
+		return cmp.Or(err, errDuplicate)
+	}
+	if err := s.cancelPending(ctx, d.ID); err != nil {
+		return err
+	}
+	d.OriginalFlagged = s.isOriginalFlagged(ctx, &d.Fields)
+	return nil
+}
+
+// setHold delays a message until d.SendAt, or for the undo period.
+func (s *Session) setHold(ctx context.Context, d *Draft, saved *openDraft, sub *delivery.Submission) error {
+	until := d.SendAt
+	if until.IsZero() {
+		until = s.cfg.Now().Add(UndoDelay(s.user.Undo()))
+	}
+	if !until.After(s.cfg.Now()) || !s.CanSchedule() {
+		return nil
+	}
+	sent, err := s.mail.SpecialFolder(ctx, storage.Sent)
+	sub.HoldUntil = until
+	sub.Draft = &delivery.Draft{Mailbox: saved.view.Mailbox().ID, UID: saved.uid, To: sent, Flags: covey.Flags{System: covey.Seen}}
+	return err
+}
+
+// A transaction is one attempt to deliver a draft.
+type transaction struct {
+	id       string // for Received and the mail log
+	envelope delivery.Envelope
+	receipt  delivery.Receipt
+}
+
+// Check returns the error that sending f would currently get for its sender or recipients.
+func (s *Session) Check(ctx context.Context, f *Fields) error {
+	_, err := s.newTransaction(ctx, f)
+	return err
+}
+
+// newTransaction builds the envelope for f and applies the sending policy.
+func (s *Session) newTransaction(ctx context.Context, f *Fields) (*transaction, error) {
+	from, err := addrlist.Parse(f.From)
+	if err == nil && len(from) != 1 {
+		err = userError(covey.Invalid, "a message must have exactly one sender")
+	}
+	if err == nil {
+		err = CheckSender(ctx, s.cfg.Directory, &s.user.Account, from[0].Address)
+	}
+	if err != nil {
+		return nil, err
+	}
+	sub := &delivery.Submission{Account: s.user.Account}
+	_, sub.UTF8 = headerAddress(from[0])
+	rcpts := Recipients{Resolver: s.cfg.Delivery, User: &s.user.Account, Max: s.cfg.MaxRecipients}
+	for _, text := range []string{f.To, f.Cc, f.Bcc} {
+		list, err := addrlist.Parse(text)
+		if err != nil {
+			return nil, err
+		}
+		for _, to := range list {
+			count := len(rcpts.List)
+			if _, err := rcpts.Add(ctx, to.Address); err != nil {
+				return nil, err
+			}
+			if _, utf8 := headerAddress(to); utf8 && len(rcpts.List) > count {
+				sub.UTF8 = true
+			}
+		}
+	}
+	if len(rcpts.List) == 0 {
+		return nil, userError(covey.Invalid, "please add at least one recipient")
+	}
+	return &transaction{id: NewID(), envelope: delivery.Envelope{From: from[0].Address, Recipients: rcpts.List, OneReply: true, Submission: sub}}, nil
+}
+
+// deliver passes a stored draft to the delivery service, without its private header fields.
+func (s *Session) deliver(ctx context.Context, saved *openDraft, t *transaction) error {
+	o, err := s.open(ctx, saved.view.Mailbox().Name, saved.uid)
+	if err != nil {
+		return err
+	}
+	defer o.View.Close()
+	data, err := o.sendable()
+	if err != nil {
+		return err
+	}
+	now := s.cfg.Now()
+	t.envelope.Header = []byte("Received: by " + s.cfg.Hostname + " (Covey) id " + t.id + ";\r\n\t" + now.Format(time.RFC1123Z) + "\r\n")
+	t.receipt, err = s.cfg.Delivery.Deliver(ctx, t.envelope, data)
+	for _, outcome := range t.receipt.Outcomes { // empty after an error
+		if outcome != nil && (err == nil || covey.KindOf(outcome).Temporary()) {
+			err = outcome
+		}
+	}
+	s.logTransaction(ctx, t, now, err)
+	if err != nil && len(t.receipt.Outcomes) > 0 && !covey.KindOf(err).Temporary() {
+		s.cfg.Delivery.Confirm(t.receipt) // no retry is expected after a permanent failure
+	}
+	return err
+}
+
+// unsent returns the *UnsentError for a stored draft. After a permanent failure it also clears
+// submitPending, so that the next attempt gets a new date.
+func (s *Session) unsent(ctx context.Context, saved *openDraft, cause error) error {
+	if !covey.KindOf(cause).Temporary() {
+		change := mailbox.Flags{UIDs: oneUID(saved.uid), Op: storage.RemoveFlags, Flags: covey.NewFlags(0, submitPending)}
+		if _, err := saved.view.Store(ctx, change); err != nil {
+			s.cfg.Logger.Debug("cannot clear "+submitPending+" on draft", "err", err)
+		}
+	}
+	return &UnsentError{saved.uid, cause}
+}
+
+// logTransaction logs a delivery attempt in the same form as an SMTP transaction, so that
+// `covey trace` can find it by address, Message-ID or delivery ID.
+func (s *Session) logTransaction(ctx context.Context, t *transaction, started time.Time, err error) {
+	code := smtpCode(err)
+	var to []string
+	for i, r := range t.envelope.Recipients {
+		outcome := strconv.Itoa(code)
+		if i < len(t.receipt.Outcomes) {
+			outcome = strconv.Itoa(smtpCode(t.receipt.Outcomes[i]))
+			if t.receipt.Outcomes[i] == nil && len(t.receipt.InQueue) > i && t.receipt.InQueue[i] {
+				outcome = "queued"
+			}
+		}
+		to = append(to, "<"+r.Address.String()+">="+outcome)
+	}
+	attrs := []slog.Attr{
+		slog.String("txn", t.id), slog.String("listener", s.cfg.Listener), slog.String("remote", s.user.Remote),
+		slog.String("from", t.envelope.From.String()), slog.String("to", strings.Join(to, " ")), slog.Int("rcpts", len(to)),
+		slog.String("message_id", t.receipt.MessageID), slog.Int64("size", t.receipt.Size), slog.String("delivery", t.receipt.ID.String()),
+		slog.Int("code", code), slog.Duration("took", s.cfg.Now().Sub(started)),
+	}
+	if t.receipt.Queued > 0 {
+		attrs = append(attrs, slog.Int("queued", t.receipt.Queued))
+	}
+	if t.receipt.Resent > 0 {
+		attrs = append(attrs, slog.Int("resent", t.receipt.Resent))
+	}
+	if err != nil {
+		attrs = append(attrs, slog.Any("err", err))
+	}
+	s.cfg.Logger.LogAttrs(ctx, slog.LevelInfo, "transaction", attrs...)
+}
+
+// smtpCode returns the approximate SMTP reply code for an outcome.
+func smtpCode(err error) int {
+	switch {
+	case err == nil:
+		return 250
+	case covey.KindOf(err).Temporary():
+		return 451
+	}
+	return 550
+}

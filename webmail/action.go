@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	maxForm          = 2 << 20 // octets of the text fields of a form
-	maxUncheckedUIDs = 5000    // messages of an action whose UIDs are taken as they come
+	maxForm          = 2 << 20 // total bytes of a form's text fields
+	maxUncheckedUIDs = 5000    // larger selections are first intersected with the folder's contents
 )
 
-// An action is what can be done to messages.
+// An action is a move or flag change that can be applied to selected messages.
 type action struct {
-	to        storage.SpecialUse // a move to the folder with this use
-	pastTense string             // what a note says of it
+	to        storage.SpecialUse // move to the folder with this special use
+	pastTense string             // for the confirmation notice
 	set       covey.SystemFlags
 	clear     covey.SystemFlags
 }
@@ -36,14 +36,14 @@ var actions = map[string]action{
 	"unflag":  {clear: covey.Flagged},
 }
 
-// skips reports whether it is not for the messages of a folder: the page of that has no such button, and hits of
-// a search that are there stay as they are.
-func (d action) skips(use storage.SpecialUse) bool {
-	return use == storage.Drafts && (d.to == storage.Archive || d.to == storage.Junk) || use == storage.Sent && d.to == storage.Junk
+// skips reports whether the action does not apply in a folder with the given use. That folder's
+// page has no button for it, and search results from that folder are left alone.
+func (a action) skips(use storage.SpecialUse) bool {
+	return use == storage.Drafts && (a.to == storage.Archive || a.to == storage.Junk) || use == storage.Sent && a.to == storage.Junk
 }
 
-// applyAction does something to messages of a folder, or of several. Done twice, it has the same effect: what has
-// moved is not there any more.
+// applyAction applies an action to the selected messages in one or more folders. It is idempotent,
+// because moved messages are no longer found under their old UIDs.
 func (v listHandler) applyAction() error {
 	if err := v.parseForm(); err != nil {
 		return err
@@ -51,9 +51,9 @@ func (v listHandler) applyAction() error {
 	form := v.r.PostForm
 	next := localPath(form.Get("next"))
 	if here := form.Get("here"); here != "" && (form.Get("do") == "flag" || form.Get("do") == "unflag") {
-		next = localPath(here) // who marks the message that is open reads on
+		next = localPath(here) // starring the open message stays on its page
 	}
-	if form.Get("do") == "" { // the Enter key in a form
+	if form.Get("do") == "" { // the form was submitted with the Enter key
 		v.redirect(next)
 		return nil
 	}
@@ -66,19 +66,19 @@ func (v listHandler) applyAction() error {
 	if err != nil {
 		return err
 	}
-	n := notice{Text: "No message is selected."}
+	n := notice{Text: "No messages selected."}
 	if len(s.parts) > 0 {
-		recalled := v.scheduler().countCanceled()
+		canceled := v.scheduler().countCanceled()
 		if n, err = s.apply(form); err != nil {
 			return err
 		}
-		if n.Text != "" && v.scheduler().countCanceled() > recalled {
-			n.Text += " What was scheduled will not be sent."
+		if n.Text != "" && v.scheduler().countCanceled() > canceled {
+			n.Text += " Scheduled sending was canceled."
 		}
 	}
-	if !s.since.IsZero() { // the rest is a search of its own
+	if !s.since.IsZero() { // show the unprocessed messages as a new search
 		day := s.since.In(v.renderer().zone).AddDate(0, 0, 1).Format(time.DateOnly)
-		n.Text = strings.TrimSpace(n.Text + " There was no time for older ones. Here they are.")
+		n.Text = strings.TrimSpace(n.Text + " The search timed out before reaching the older messages shown below.")
 		next = href("/search", "q", "before:"+day+" "+form.Get("q"))
 	}
 	if n.Text != "" {
@@ -88,75 +88,75 @@ func (v listHandler) applyAction() error {
 	return nil
 }
 
-// apply does to the messages what a form says, and returns what to tell of it.
+// apply performs the form's action on the selection and returns the notice to show.
 func (s *selection) apply(form url.Values) (notice, error) {
-	what, to := form.Get("do"), form.Get("to")
-	d, known := actions[what]
+	name, to := form.Get("do"), form.Get("to")
+	a, known := actions[name]
 	switch {
-	case what == "delete":
+	case name == "delete":
 		return s.deletePermanently()
-	case what == "back": // each part has its own folder
-		d.pastTense = "moved back"
+	case name == "back": // undo: each part has its own destination
+		a.pastTense = "moved back"
 		if !slices.ContainsFunc(s.parts, func(p folderSelection) bool { return p.to != to }) {
-			d.pastTense = "moved to " + labelOf(to)
+			a.pastTense = "moved to " + labelOf(to)
 		}
-		return s.v.list().moveParts(s.parts, d.pastTense)
-	case what == "move":
-		d.pastTense = "moved to " + labelOf(to)
-	case what == "inbox":
-		to, d.pastTense = storage.Inbox, "moved to the Inbox"
+		return s.v.list().moveParts(s.parts, a.pastTense)
+	case name == "move":
+		a.pastTense = "moved to " + labelOf(to)
+	case name == "inbox":
+		to, a.pastTense = storage.Inbox, "moved to Inbox"
 	case !known:
 		return notice{}, covey.Errorf(covey.Invalid, "unknown action")
-	case d.to != storage.NoUse:
+	case a.to != storage.NoUse:
 		var err error
-		if to, err = s.v.specialFolder(d.to); err != nil {
+		if to, err = s.v.specialFolder(a.to); err != nil {
 			return notice{}, err
 		}
 	default:
-		return notice{}, s.setFlags(d)
+		return notice{}, s.setFlags(a)
 	}
 	for i := range s.parts {
 		p := &s.parts[i]
 		box := p.view.Mailbox()
-		if p.to = to; s.fromSearch && d.skips(mailbox.UseOf(&box)) {
+		if p.to = to; s.fromSearch && a.skips(mailbox.UseOf(&box)) {
 			p.uids = nil
 		}
 	}
-	return s.v.list().moveParts(s.parts, d.pastTense)
+	return s.v.list().moveParts(s.parts, a.pastTense)
 }
 
-// forEachPart calls fn for each part that has messages. An error that comes when something is done is covey.Unknown: it
-// is neither the whole nor nothing.
+// forEachPart calls fn for each part that has messages. An error after the first part succeeded
+// becomes covey.Unknown, because the change is partial.
 func forEachPart(parts []folderSelection, fn func(folderSelection) error) error {
-	begun := false
+	started := false
 	for _, p := range parts {
 		if len(p.uids) == 0 {
 			continue
 		}
 		if err := fn(p); err != nil {
-			if begun {
-				err = covey.Errorf(covey.Unknown, "when a part was done: %v", err) // its kind is not that of the whole
+			if started {
+				err = covey.Errorf(covey.Unknown, "change partially applied: %v", err) // %v hides the kind of the part's error
 			}
 			return err
 		}
-		begun = true
+		started = true
 	}
 	return nil
 }
 
-// setFlags sets flags, or takes them off.
-func (s *selection) setFlags(d action) error {
+// setFlags sets or clears the action's flags.
+func (s *selection) setFlags(a action) error {
 	return forEachPart(s.parts, func(p folderSelection) error {
-		change := mailbox.Flags{UIDs: p.uids, Op: storage.AddFlags, Flags: covey.Flags{System: d.set}}
-		if d.clear != 0 {
-			change.Op, change.Flags.System = storage.RemoveFlags, d.clear
+		change := mailbox.Flags{UIDs: p.uids, Op: storage.AddFlags, Flags: covey.Flags{System: a.set}}
+		if a.clear != 0 {
+			change.Op, change.Flags.System = storage.RemoveFlags, a.clear
 		}
 		_, err := p.view.Store(s.v.r.Context(), change)
 		return err
 	})
 }
 
-// moveTo moves messages, and says how to move them back.
+// moveTo moves messages and shows a notice with an Undo button.
 func (v listHandler) moveTo(view *mailbox.View, uids []storage.UIDRange, to, done string) error {
 	n, err := v.moveParts([]folderSelection{{view, uids, to}}, done)
 	if err == nil {
@@ -165,8 +165,8 @@ func (v listHandler) moveTo(view *mailbox.View, uids []storage.UIDRange, to, don
 	return err
 }
 
-// moveParts moves messages, and returns what to tell: how many, and how to move them back.
-func (v listHandler) moveParts(parts []folderSelection, done string) (n notice, err error) {
+// moveParts moves messages and returns a notice with their number and the data for Undo.
+func (v listHandler) moveParts(parts []folderSelection, pastTense string) (n notice, err error) {
 	moved := 0
 	err = forEachPart(parts, func(p folderSelection) error {
 		box := p.view.Mailbox()
@@ -177,39 +177,39 @@ func (v listHandler) moveParts(parts []folderSelection, done string) (n notice, 
 		if err != nil || len(r.Placed) == 0 {
 			return err
 		}
-		back := undoMove{Box: uint64(r.Placed[0].Mailbox), To: box.Name}
-		for _, one := range r.Placed {
-			back.UIDs = append(back.UIDs, storage.UIDRange{First: one.UID, Last: one.UID})
+		undo := undoMove{Box: uint64(r.Placed[0].Mailbox), To: box.Name}
+		for _, placed := range r.Placed {
+			undo.UIDs = append(undo.UIDs, storage.UIDRange{First: placed.UID, Last: placed.UID})
 		}
-		back.UIDs, moved = uidset.Normalize(back.UIDs), moved+len(r.Placed)
-		n.Undo = append(n.Undo, back)
+		undo.UIDs, moved = uidset.Normalize(undo.UIDs), moved+len(r.Placed)
+		n.Undo = append(n.Undo, undo)
 		return nil
 	})
-	if n.Text = messageCount(moved) + " " + done + "."; moved == 0 { // the answer to the first request was lost, perhaps with its node
-		n.Text = "There is nothing left to move: this was done before."
+	if n.Text = messageCount(moved) + " " + pastTense + "."; moved == 0 { // probably a retry after the first response was lost
+		n.Text = "These messages have already been moved."
 	}
 	return n, err
 }
 
-// deletePermanently removes messages that are in the Trash or in Spam, and nowhere else.
+// deletePermanently expunges the selected messages, which must all be in Trash or Spam.
 func (s *selection) deletePermanently() (notice, error) {
 	for _, p := range s.parts {
 		if box := p.view.Mailbox(); mailbox.UseOf(&box) != storage.Trash && mailbox.UseOf(&box) != storage.Junk {
-			return notice{}, covey.Errorf(covey.Denied, "only what is in the Trash is deleted for good")
+			return notice{}, covey.Errorf(covey.Denied, "only messages in Trash or Spam can be permanently deleted")
 		}
 	}
-	gone := 0
+	deleted := 0
 	err := forEachPart(s.parts, func(p folderSelection) error {
 		r, err := p.view.Remove(s.v.r.Context(), p.uids)
 		if err == nil {
-			gone += countUIDs(r.UIDs)
+			deleted += countUIDs(r.UIDs)
 		}
 		return err
 	})
-	return notice{Text: messageCount(gone) + " deleted for good."}, err
+	return notice{Text: messageCount(deleted) + " permanently deleted."}, err
 }
 
-// messageCount returns a number of messages in words.
+// messageCount returns a phrase such as "1 message" or "2 messages".
 func messageCount(n int) string {
 	if n == 1 {
 		return "1 message"

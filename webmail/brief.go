@@ -10,8 +10,8 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A brief is a message of a conversation with what lists show of it. It refers to nothing in the
-// summary, because a page holds up to a thousand of them.
+// A brief holds the few fields of a message that lists and collapsed messages show. It does not
+// reference the summary's memory, because a page holds up to a thousand briefs.
 type brief struct {
 	conversation.Header
 	msg storage.Message // without its summary
@@ -20,43 +20,43 @@ type brief struct {
 	hasFiles         bool
 }
 
-// briefOf returns nil if the summary is corrupt.
+// briefOf returns the brief of a message, or nil if its summary is corrupt.
 func briefOf(at storage.Located, m *storage.Message) *brief {
 	sum, err := message.DecodeBrief(m.Summary)
 	if err != nil {
 		return nil
 	}
 	h := &sum.Header
-	one := &brief{msg: *m, hasFiles: briefHasFiles(sum)}
-	one.Member = storage.Member{Located: at, Flags: m.Flags.System}
-	one.MessageID, one.Date = strings.Clone(h.MessageID), strings.Clone(h.Date)
-	one.subject, one.preview = subjectAndPreview(sum)
-	one.msg.Summary = nil
+	b := &brief{msg: *m, hasFiles: briefHasFiles(sum)}
+	b.Member = storage.Member{Located: at, Flags: m.Flags.System}
+	b.MessageID, b.Date = strings.Clone(h.MessageID), strings.Clone(h.Date)
+	b.subject, b.preview = subjectAndPreview(sum)
+	b.msg.Summary = nil
 	if len(h.From) > 0 {
 		a := h.From[0]
-		one.From = []message.Address{{Name: strings.Clone(a.Name), Mailbox: strings.Clone(a.Mailbox), Host: strings.Clone(a.Host)}}
+		b.From = []message.Address{{Name: strings.Clone(a.Name), Mailbox: strings.Clone(a.Mailbox), Host: strings.Clone(a.Host)}}
 	}
-	return one
+	return b
 }
 
-// subjectAndPreview returns copies, which do not keep the summary in memory.
+// subjectAndPreview returns copies of the subject and preview, so that the summary can be freed.
 func subjectAndPreview(sum *message.Summary) (subject, preview string) {
 	return strings.Clone(textclean.Line(sum.Header.SubjectText(), maxSubject)), strings.Clone(textclean.Line(sum.Preview, message.MaxPreview))
 }
 
-// briefHasFiles is hasFiles for the result of message.DecodeBrief. Hundreds of parts count as
-// attachments.
+// briefHasFiles is hasFiles for the result of message.DecodeBrief, which omits the structure of a
+// message with hundreds of parts. Such a message is assumed to have attachments.
 func briefHasFiles(sum *message.Summary) bool { return sum.Root == nil || hasFiles(sum.Root, 0) }
 
-// summaries calls fn for those of the messages that still exist, with their summaries.
-func (s *folderView) summaries(places []storage.Located, fn func(storage.Located, *storage.Message)) error {
-	return s.view.Summaries(s.v.r.Context(), places, func(at storage.Located, m *storage.Message) error {
+// summaries calls fn for each of the given messages that still exists, with its summary.
+func (s *folderView) summaries(locations []storage.Located, fn func(storage.Located, *storage.Message)) error {
+	return s.view.Summaries(s.v.r.Context(), locations, func(at storage.Located, m *storage.Message) error {
 		fn(at, m)
 		return nil
 	})
 }
 
-// summary returns the whole summary of a message, and its encoded size.
+// summary returns the fully decoded summary of a message and its encoded size.
 func (s *folderView) summary(at storage.Located) (*message.Summary, int, error) {
 	var encoded []byte
 	found := false
@@ -71,15 +71,16 @@ func (s *folderView) summary(at storage.Located) (*message.Summary, int, error) 
 	return sum, len(encoded), err
 }
 
-// loadBriefs returns messages of conversations by their places, without those that are gone or damaged.
+// loadBriefs returns the briefs of the given messages by location, skipping deleted and corrupt
+// ones.
 func (s *folderView) loadBriefs(list []storage.Member) (map[storage.Located]*brief, error) {
-	places, found := make([]storage.Located, len(list)), make(map[storage.Located]*brief, len(list))
+	locations, found := make([]storage.Located, len(list)), make(map[storage.Located]*brief, len(list))
 	for i, m := range list {
-		places[i] = m.Located
+		locations[i] = m.Located
 	}
-	err := s.summaries(places, func(at storage.Located, m *storage.Message) {
-		if one := briefOf(at, m); one != nil {
-			found[at] = one
+	err := s.summaries(locations, func(at storage.Located, m *storage.Message) {
+		if b := briefOf(at, m); b != nil {
+			found[at] = b
 		}
 	})
 	return found, err

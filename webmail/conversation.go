@@ -34,62 +34,62 @@ func newFolderView(v *request, view *mailbox.View) (*folderView, error) {
 	return &folderView{v: v, view: view, list: list, box: view.Mailbox()}, err
 }
 
-// rows makes the rows of conversations from the messages at which they stand. more are parameters of
-// their URLs.
-func (s *folderView) rows(heads []storage.Message, more ...string) ([]row, error) {
-	var heard []storage.Member
-	talks, places := make([]*conversation.Thread, len(heads)), make([]storage.Located, len(heads))
+// rows builds the list rows for the conversations with the given heads. params are added to their
+// URLs.
+func (s *folderView) rows(heads []storage.Message, params ...string) ([]row, error) {
+	var members []storage.Member
+	threads, locations := make([]*conversation.Thread, len(heads)), make([]storage.Located, len(heads))
 	for i := range heads {
 		t, err := s.list.Thread(&heads[i])
 		if err != nil {
 			return nil, err
 		}
-		places[i] = storage.Located{Mailbox: s.box.ID, UID: heads[i].UID}
-		if talks[i] = t; len(t.Members) > 1 {
-			heard = append(append(heard, t.Members[0]), rowMembers(t)...)
+		locations[i] = storage.Located{Mailbox: s.box.ID, UID: heads[i].UID}
+		if threads[i] = t; len(t.Members) > 1 {
+			members = append(append(members, t.Members[0]), rowMembers(t)...)
 		}
 	}
-	read, err := s.loadBriefs(heard)
+	briefs, err := s.loadBriefs(members)
 	if err != nil {
 		return nil, err
 	}
-	single := make(map[storage.Located]row, len(heads))
-	err = s.summaries(places, func(at storage.Located, m *storage.Message) { single[at] = rowOf(m, &s.box, more...) })
+	headRows := make(map[storage.Located]row, len(heads))
+	err = s.summaries(locations, func(at storage.Located, m *storage.Message) { headRows[at] = rowOf(m, &s.box, params...) })
 	if err != nil {
 		return nil, err
 	}
 	rows := make([]row, 0, len(heads))
-	for i, t := range talks {
-		r, ok := single[places[i]]
-		if !ok { // it has just been deleted
+	for i, t := range threads {
+		r, ok := headRows[locations[i]]
+		if !ok { // just deleted
 			continue
 		}
 		r.UIDs, r.Unread, r.Flagged = t.UIDs, t.Unread, t.Flagged
-		if list := conversation.Deduplicate(s.list, rowMembers(t), read); len(list) > 1 {
+		if list := conversation.Deduplicate(s.list, rowMembers(t), briefs); len(list) > 1 {
 			r.Count, r.More = len(t.Members)-len(rowMembers(t))+len(list), t.Truncated
-			if who := s.participants(list); who != "me" { // else to whom is said already
-				r.Who = who
+			if names := s.participants(list); names != "me" { // if only the user wrote, keep showing the recipients
+				r.Names = names
 			}
-			if first := read[t.Members[0].Located]; first != nil { // later ones begin with Re:
+			if first := briefs[t.Members[0].Located]; first != nil { // replies would start with "Re:"
 				r.Subject = first.subject
 			}
-			r.Files = slices.ContainsFunc(list, func(one *brief) bool { return one.hasFiles })
+			r.Files = slices.ContainsFunc(list, func(b *brief) bool { return b.hasFiles })
 		}
 		rows = append(rows, r)
 	}
 	return rows, nil
 }
 
-// rowMembers returns the members of which a row is made.
+// rowMembers returns the messages that a conversation's row is built from.
 func rowMembers(t *conversation.Thread) []storage.Member {
 	return t.Members[max(0, len(t.Members)-maxRowMessages):]
 }
 
-// participants names who has a part in a conversation, in the order in which they came.
+// participants lists the authors of a conversation in order of first appearance.
 func (s *folderView) participants(list []*brief) string {
 	var names []string
-	for _, one := range list {
-		name := s.authorName(one)
+	for _, b := range list {
+		name := s.authorName(b)
 		if name != "" && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
@@ -100,26 +100,26 @@ func (s *folderView) participants(list []*brief) string {
 	for i := range names {
 		names[i] = shortName(names[i])
 	}
-	if len(names) > maxRowNames { // who began it, and who came last
+	if len(names) > maxRowNames { // keep the first and the most recent
 		names = append([]string{names[0], "…"}, names[len(names)-maxRowNames+1:]...)
 	}
 	return strings.ReplaceAll(strings.Join(names, ", "), ", …, ", " … ")
 }
 
-// authorName returns what the author of a message is called in a conversation.
-func (s *folderView) authorName(one *brief) string {
+// authorName returns the name shown for a message's author in a conversation.
+func (s *folderView) authorName(b *brief) string {
 	switch {
-	case s.use(one.Mailbox) == storage.Drafts:
+	case s.use(b.Mailbox) == storage.Drafts:
 		return "Draft"
-	case s.isFromUser(one):
+	case s.isFromUser(b):
 		return "me"
-	case len(one.From) == 0:
+	case len(b.From) == 0:
 		return ""
 	}
-	return displayName(&one.From[0])
+	return displayName(&b.From[0])
 }
 
-// shortName returns what one calls somebody with a first and a last name. Others have their whole name.
+// shortName returns the first name if name looks like "First Last", and otherwise the whole name.
 func shortName(name string) string {
 	first, last, _ := strings.Cut(name, " ")
 	if last == "" || strings.Contains(last, " ") || strings.ContainsAny(first, ",.@") || utf8.RuneCountInString(first) < 3 {
@@ -132,7 +132,7 @@ func shortName(name string) string {
 func (s *folderView) use(id covey.MailboxID) storage.SpecialUse { return s.list.Use(id) }
 
 // isFromUser reports whether the user wrote a message.
-func (s *folderView) isFromUser(one *brief) bool {
-	from := one.From
-	return s.use(one.Mailbox) == storage.Sent || len(from) > 0 && strings.EqualFold(from[0].Mailbox+"@"+from[0].Host, s.v.account.Address.String())
+func (s *folderView) isFromUser(b *brief) bool {
+	from := b.From
+	return s.use(b.Mailbox) == storage.Sent || len(from) > 0 && strings.EqualFold(from[0].Mailbox+"@"+from[0].Host, s.v.account.Address.String())
 }

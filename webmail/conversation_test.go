@@ -214,13 +214,13 @@ func TestConversationRow(t *testing.T) {
 		return page.Rows[0]
 	}
 	got := row("INBOX")
-	if got.Who != "Ann, me, Bob" || got.Count != 3 || rangesText(got.UIDs) != "1,3-4" || !got.Unread || !got.Flagged || got.Subject != "Talk 1" {
+	if got.Names != "Ann, me, Bob" || got.Count != 3 || rangesText(got.UIDs) != "1,3-4" || !got.Unread || !got.Flagged || got.Subject != "Talk 1" {
 		t.Errorf("Inbox: %+v", got)
 	}
-	if got = row("Sent"); got.Who != "Ann, me, Bob" || rangesText(got.UIDs) != "1" || got.Unread {
+	if got = row("Sent"); got.Names != "Ann, me, Bob" || rangesText(got.UIDs) != "1" || got.Unread {
 		t.Errorf("Sent: %+v", got)
 	}
-	if got = row("Junk"); got.Who != "Spammer" || got.Count != 0 || !got.Unread {
+	if got = row("Junk"); got.Names != "Spammer" || got.Count != 0 || !got.Unread {
 		t.Errorf("Spam: %+v", got)
 	}
 	turnOffConversations(t, v)

@@ -13,31 +13,32 @@ import (
 	"github.com/covey-mail/covey/webmail/display"
 )
 
-// displayChoice returns the form of a message that a request wants: the text, or HTML if there is that; of the message itself, or of
-// one that is attached to it.
+// displayChoice returns what the request asks to display: plain text or HTML, and either the
+// message itself or a message attached to it.
 func (v readHandler) displayChoice() display.Want {
 	return display.Want{Text: v.r.FormValue("as") == "text", In: partNumber(v.r.FormValue("in"))}
 }
 
-// partNumber reads the number of a part, such as 2.1; nil if there is none. What is no number is that of no part.
+// partNumber parses a MIME part number such as 2.1, and returns nil for an empty string. Invalid
+// input yields a number that matches no part.
 func partNumber(text string) (number []int) {
 	if text == "" {
 		return nil
 	}
-	for one := range strings.SplitSeq(text, ".") {
-		n, _ := strconv.Atoi(one)
+	for field := range strings.SplitSeq(text, ".") {
+		n, _ := strconv.Atoi(field)
 		number = append(number, n)
 	}
 	return number
 }
 
-// partNumberText writes what partNumber reads; empty for nil.
+// partNumberText is the inverse of partNumber.
 func partNumberText(number []int) string {
 	return strings.Trim(strings.ReplaceAll(fmt.Sprint(number), " ", "."), "[]")
 }
 
-// serveFrame answers with the document that shows the HTML of a message. What it may do is in its
-// headers.
+// serveFrame serves the iframe document with a message's HTML. Response headers restrict what it
+// may do.
 func (v readHandler) serveFrame() error {
 	o, err := v.openUnwrapped()
 	if err != nil {
@@ -52,12 +53,13 @@ func (v readHandler) serveFrame() error {
 	display.Policy(v.w.Header(), options)
 	_, err = display.Frame(v.w, display.Choose(o.sum, v.displayChoice()), o.src, options)
 	if err != nil {
-		panic(http.ErrAbortHandler) // a part of it may be there
+		panic(http.ErrAbortHandler) // part of the response may have been sent
 	}
 	return nil
 }
 
-// serveAttachment answers with an attachment, to be kept, or to be shown if that is asked for and it is a picture.
+// serveAttachment serves an attachment as a download. An image is served inline if the "show"
+// parameter is set.
 func (v readHandler) serveAttachment() error {
 	o, err := v.openUnwrapped()
 	if err != nil {
@@ -88,7 +90,7 @@ func (v readHandler) serveAttachment() error {
 	return v.stream(content)
 }
 
-// serveArchive answers with all attachments of a message as one archive.
+// serveArchive serves all attachments of a message as a ZIP file.
 func (v readHandler) serveArchive() error {
 	o, err := v.openUnwrapped()
 	if err != nil {
@@ -101,12 +103,12 @@ func (v readHandler) serveArchive() error {
 	}
 	display.Attachment(v.w.Header(), display.ArchiveOf(shown))
 	if err := display.Archive(v.w, shown, o.src, o.msg.Date); err != nil {
-		panic(http.ErrAbortHandler) // a part of it may be there
+		panic(http.ErrAbortHandler) // part of the response may have been sent
 	}
 	return nil
 }
 
-// serveEntireText answers with all the text of a message, however long, as plain text.
+// serveEntireText serves the untruncated text of a message as plain text.
 func (v readHandler) serveEntireText() error {
 	o, err := v.openUnwrapped()
 	if err != nil {
@@ -115,16 +117,16 @@ func (v readHandler) serveEntireText() error {
 	defer o.view.Close()
 	shown := display.Choose(o.sum, v.displayChoice())
 	if shown.Header == nil {
-		return covey.Errorf(covey.NotFound, "message within message %d", o.msg.UID)
+		return covey.Errorf(covey.NotFound, "attached message in message %d", o.msg.UID)
 	}
 	v.setPlainTextHeaders(o.msg.UID)
 	if err := display.Entire(v.w, shown, o.src); err != nil {
-		panic(http.ErrAbortHandler) // a part of it may be there
+		panic(http.ErrAbortHandler) // part of the response may have been sent
 	}
 	return nil
 }
 
-// serveSource answers with the message as it is, as a text.
+// serveSource serves the raw message as plain text.
 func (v readHandler) serveSource() error {
 	o, err := v.openRequestedRaw()
 	if err != nil {
@@ -139,7 +141,7 @@ func (v readHandler) serveSource() error {
 	return v.stream(io.NewSectionReader(r, 0, o.msg.Size))
 }
 
-// setPlainTextHeaders sets the headers of a message that is shown as plain text.
+// setPlainTextHeaders sets the response headers for showing a message as plain text.
 func (v readHandler) setPlainTextHeaders(uid covey.UID) {
 	h := v.w.Header()
 	h.Set("Content-Type", "text/plain; charset=utf-8")

@@ -20,36 +20,36 @@ import (
 // A folderHandler serves the page that manages folders.
 type folderHandler struct{ *request }
 
-// A foldersPage is what the page for folders shows.
+// A foldersPage is the template data for the Folders page.
 type foldersPage struct {
 	Folders []managedFolder
-	Total   int    // of all folders
-	Find    string // only folders with this in their names are shown
-	More    string // the URL of the page with those that have no room here; empty: it has all
-	Reason  string // why the last change was not made; empty: it was, or there was none
+	Total   int    // number of folders before filtering
+	Find    string // filter on folder names
+	More    string // URL of the next page, if any
+	Error   string // why the last change failed, if it did
 
-	// What was typed for a folder that was not made.
+	// The "New folder" input, shown again after an error.
 	Name, In string
 }
 
-// A managedFolder is a folder with what can be done to it.
+// A managedFolder is an entry on the Folders page.
 type managedFolder struct {
 	folder
-	Path     string // the levels above it, with the last slash
-	Messages uint32
-	Bytes    int64
-	Box      uint64
-	Upto     covey.UID // the last message that the page knows of
-	Open     bool      // what can be done is shown
-	Toggle   string    // the URL that shows it, or hides it
-	Fixed    bool      // it has a use, and keeps its name
-	Bin      bool      // what is in it can be deleted for good
-	To       string    // the name that it is to get
-	Loss     string    // what is lost for good if it is emptied, or deleted; empty: nothing is
-	Below    int       // folders that are lost with it
+	Path       string // parent path, with a trailing slash
+	Messages   uint32
+	Bytes      int64
+	Box        uint64
+	LastUID    covey.UID // highest UID at render time
+	Open       bool      // its edit form is shown
+	Toggle     string    // URL that shows or hides the edit form
+	Special    bool      // a special folder, which cannot be renamed or deleted
+	CanEmpty   bool      // Trash or Spam
+	To         string    // value of the rename field
+	Loss       string    // what emptying or deleting it would permanently delete, if anything
+	Subfolders int       // number of subfolders that would be deleted too
 }
 
-// showFolders shows all folders, and of the one that is named by the request what can be done to it.
+// showFolders lists the folders, with an edit form for the one named in the request.
 func (v folderHandler) showFolders() error { return v.renderFolders("") }
 
 func (v folderHandler) renderFolders(reason string) error {
@@ -57,30 +57,30 @@ func (v folderHandler) renderFolders(reason string) error {
 	if err != nil {
 		return err
 	}
-	page := foldersPage{Reason: reason, Name: textclean.LineChars(v.r.PostForm.Get("name"), maxLevel), In: v.r.PostForm.Get("in")}
+	page := foldersPage{Error: reason, Name: textclean.LineChars(v.r.PostForm.Get("name"), maxLevel), In: v.r.PostForm.Get("in")}
 	trash := mailbox.NameFor(all, storage.Trash)
-	named := make(map[string]*mailbox.Folder, len(all))
+	byName := make(map[string]*mailbox.Folder, len(all))
 	for i := range all {
-		named[all[i].Name] = &all[i]
+		byName[all[i].Name] = &all[i]
 	}
 	list := sidebarFolders(all, v.r.FormValue("folder"))
 	page.Total, page.Find = len(list), textclean.Line(v.r.FormValue("find"), maxLevel)
 	if list = filterFolders(list, page.Find); len(list) > maxSidebarFolders {
 		list, page.More = v.pageOfFolders(list, page.Find)
 	}
-	for _, one := range list {
-		f := named[one.Name]
+	for _, entry := range list {
+		f := byName[entry.Name]
 		m := managedFolder{
-			folder: one, Path: one.Name[:strings.LastIndexByte(one.Name, '/')+1], Messages: f.Messages, Bytes: f.Bytes, Box: uint64(f.ID),
-			Upto: max(f.UIDNext, 1) - 1, Open: one.Here, Fixed: specialIndex(f) < len(specialFolders), To: f.Name, Toggle: href("/folders", "find", page.Find),
+			folder: entry, Path: entry.Name[:strings.LastIndexByte(entry.Name, '/')+1], Messages: f.Messages, Bytes: f.Bytes, Box: uint64(f.ID),
+			LastUID: max(f.UIDNext, 1) - 1, Open: entry.Here, Special: specialIndex(f) < len(specialFolders), To: f.Name, Toggle: href("/folders", "find", page.Find),
 		}
 		if !m.Open {
 			m.Toggle = href("/folders", "find", page.Find, "folder", f.Name)
 		}
-		m.Bin = mailbox.UseOf(&f.Mailbox) == storage.Junk || f.Name == trash
-		if m.Open && (m.Bin || strings.HasPrefix(f.Name, trash+"/")) {
+		m.CanEmpty = mailbox.UseOf(&f.Mailbox) == storage.Junk || f.Name == trash
+		if m.Open && (m.CanEmpty || strings.HasPrefix(f.Name, trash+"/")) {
 			lost := lossOf(all, f, trash)
-			m.Loss, m.Below = lost.String(), lost.folders
+			m.Loss, m.Subfolders = lost.String(), lost.folders
 		}
 		if to := v.r.PostForm.Get("to"); m.Open && to != "" {
 			m.To = to
@@ -90,10 +90,10 @@ func (v folderHandler) renderFolders(reason string) error {
 	return v.show("folders", "Folders", "", page)
 }
 
-// A loss is what is deleted for good.
+// A loss counts the messages and folders that an operation permanently deletes.
 type loss struct{ messages, folders int }
 
-// lossOf returns what is lost with all that is in a folder. Those below Spam stay when it is emptied.
+// lossOf returns what emptying or deleting f would remove. Emptying Spam keeps its subfolders.
 func lossOf(all []mailbox.Folder, f *mailbox.Folder, trash string) loss {
 	l := loss{messages: int(f.Messages)}
 	for i := range all {
@@ -104,7 +104,7 @@ func lossOf(all []mailbox.Folder, f *mailbox.Folder, trash string) loss {
 	return l
 }
 
-// String returns it in words, empty if it is nothing.
+// String returns a phrase such as "3 messages and 1 folder", or "" if both counts are zero.
 func (l loss) String() string {
 	switch l.folders {
 	case 0:
@@ -118,8 +118,8 @@ func (l loss) String() string {
 	return fmt.Sprintf("%s and %d folders", messageCount(l.messages), l.folders)
 }
 
-// pageOfFolders returns as many folders as a page has room for: those behind the one that the request names, or from the one on
-// that is open. more is the URL of the next page; empty: there is none.
+// pageOfFolders returns one page of list. It starts after the folder in the "after" parameter, or
+// at the open folder if that would not be on the page. more is the URL of the next page, if any.
 func (v folderHandler) pageOfFolders(list []folder, find string) (part []folder, more string) {
 	after := v.r.FormValue("after")
 	from := slices.IndexFunc(list, func(f folder) bool { return f.Name == after }) + 1
@@ -134,11 +134,11 @@ func (v folderHandler) pageOfFolders(list []folder, find string) (part []folder,
 	return part, more
 }
 
-// maxLevel bounds the name of a folder without those above it, in octets.
+// maxLevel is the maximum length of one component of a folder name, in bytes.
 const maxLevel = storage.MaxLevelLength
 
-// changeFolder makes, renames, empties or deletes a folder, or marks its messages. Done twice, it has the
-// same effect.
+// changeFolder creates, renames, empties or deletes a folder, or marks it as read. It is
+// idempotent.
 func (v folderHandler) changeFolder() error {
 	if err := v.parseForm(); err != nil {
 		return err
@@ -149,13 +149,13 @@ func (v folderHandler) changeFolder() error {
 		return err
 	}
 	c := folderChange{v: v.request, all: all, name: form.Get("folder")}
-	does := map[string]func() (notice, error){
+	operations := map[string]func() (notice, error){
 		"make": func() (notice, error) { return c.create(form.Get("in"), form.Get("name")) }, "rename": func() (notice, error) { return c.rename(form.Get("to")) },
 		"delete": c.delete, "empty": c.empty, "read": c.markRead,
 	}
-	do := does[form.Get("do")]
+	do := operations[form.Get("do")]
 	if do == nil {
-		return covey.Errorf(covey.Invalid, "unknown change")
+		return covey.Errorf(covey.Invalid, "unknown folder action")
 	}
 	n, err := do()
 	if err == nil {
@@ -165,21 +165,21 @@ func (v folderHandler) changeFolder() error {
 	}
 	switch covey.KindOf(err) {
 	case covey.Exists:
-		return v.renderFolders("There is a folder of that name already.")
+		return v.renderFolders("A folder with that name already exists.")
 	case covey.Invalid, covey.Limit, covey.TooBig:
-		return v.renderFolders(covey.BoundOf(err, "A folder cannot have that name."))
+		return v.renderFolders(covey.BoundOf(err, "That folder name isn't allowed."))
 	}
 	return err
 }
 
-// folderChange is a change to one folder.
+// A folderChange is an operation on one folder.
 type folderChange struct {
 	v    *request
-	all  []mailbox.Folder // as they are before it, in the order of their names
+	all  []mailbox.Folder // before the change, sorted by name
 	name string
 }
 
-// find returns a folder, nil if there is none of that name.
+// find returns the named folder, or nil if it does not exist.
 func (c *folderChange) find(name string) *mailbox.Folder {
 	i, ok := slices.BinarySearchFunc(c.all, name, func(f mailbox.Folder, name string) int { return strings.Compare(f.Name, name) })
 	if !ok || !c.all[i].Exists {
@@ -188,38 +188,39 @@ func (c *folderChange) find(name string) *mailbox.Folder {
 	return &c.all[i]
 }
 
-// descendants returns the folders below one, the deepest first.
+// descendants returns the names of all folders under name, children before their parents.
 func (c *folderChange) descendants(name string) (list []string) {
 	for _, f := range c.all {
 		if f.Exists && strings.HasPrefix(f.Name, name+"/") {
 			list = append(list, f.Name)
 		}
 	}
-	slices.Reverse(list) // they come in the order of their names
+	slices.Reverse(list) // c.all is sorted by name
 	return list
 }
 
-// create makes a folder, below another one or not.
-func (c *folderChange) create(in, name string) (notice, error) {
-	if in != "" {
-		name = in + "/" + name
+// create creates a folder, under parent if that is not empty.
+func (c *folderChange) create(parent, name string) (notice, error) {
+	if parent != "" {
+		name = parent + "/" + name
 	}
 	name, err := folderName(name)
 	if err != nil {
 		return notice{}, err
 	}
 	err = c.v.mail.Create(c.v.r.Context(), name, storage.NoUse)
-	if errors.Is(err, covey.Exists) { // or the request came twice
-		return notice{Text: "There is a folder “" + name + "” already."}, nil
+	if errors.Is(err, covey.Exists) { // possibly a repeated request
+		return notice{Text: "Folder “" + name + "” already exists."}, nil
 	}
 	if err == nil {
-		err = c.v.mail.Subscribe(c.v.r.Context(), name) // so that all mail programs show it
+		err = c.v.mail.Subscribe(c.v.r.Context(), name) // some mail clients show only subscribed folders
 	}
-	return notice{Text: "The folder “" + name + "” was made."}, err
+	return notice{Text: "Folder “" + name + "” created."}, err
 }
 
-// folderName returns a name that was typed in the form in which IMAP clients can open it: in NFC (RFC 9051 section 5.1), and without
-// invisible characters or spaces around its levels. The joiners U+200C and U+200D stay because some scripts need them.
+// folderName normalizes a typed folder name so that IMAP clients can open it: it is converted to
+// NFC (RFC 9051 section 5.1), and invisible characters and spaces around each component are
+// removed. The joiners U+200C and U+200D are kept because some scripts need them.
 func folderName(typed string) (string, error) {
 	if len(typed) > maxReference {
 		return "", covey.Errorf(covey.Invalid, "%w", covey.Boundf("That folder name is too long."))
@@ -227,7 +228,7 @@ func folderName(typed string) (string, error) {
 	levels := strings.Split(typed, "/")
 	for i, level := range levels {
 		level = strings.Map(func(c rune) rune {
-			if c == '\u200b' || c == '\u2060' || c == '\ufeff' { // clean removes the others
+			if c == '\u200b' || c == '\u2060' || c == '\ufeff' { // textclean.Line removes the others
 				return -1
 			}
 			return c
@@ -242,15 +243,15 @@ func folderName(typed string) (string, error) {
 	return storage.CleanName(strings.Join(levels, "/"))
 }
 
-// checkNotSpecial is the error for a folder that has a use.
+// checkNotSpecial returns an error if the folder is a special folder.
 func (c *folderChange) checkNotSpecial() error {
 	if f := c.find(c.name); f != nil && specialIndex(f) < len(specialFolders) {
-		return userError{Status: 403, Text: labelOf(c.name) + " stays as it is: mail programs look for it."}
+		return userError{Status: 403, Text: labelOf(c.name) + " is a system folder and can't be renamed or deleted."}
 	}
 	return nil
 }
 
-// rename gives a folder, and all below it, another name.
+// rename renames the folder and its subfolders, and updates filters that refer to it.
 func (c *folderChange) rename(to string) (notice, error) {
 	if err := c.checkNotSpecial(); err != nil {
 		return notice{}, err
@@ -259,23 +260,23 @@ func (c *folderChange) rename(to string) (notice, error) {
 	if err != nil {
 		return notice{}, err
 	}
-	n := notice{Text: "“" + c.name + "” is called “" + to + "” now."}
-	if twice := c.find(c.name) == nil && c.find(to) != nil || to == c.name; !twice {
+	n := notice{Text: "Folder “" + c.name + "” renamed to “" + to + "”."}
+	if alreadyDone := c.find(c.name) == nil && c.find(to) != nil || to == c.name; !alreadyDone {
 		if err := c.renameTo(to); err != nil {
 			return n, err
 		}
 	}
-	if strings.HasPrefix(to, mailbox.NameFor(c.all, storage.Trash)+"/") { // no new mail is to go there
+	if strings.HasPrefix(to, mailbox.NameFor(c.all, storage.Trash)+"/") { // filters must not deliver into the Trash
 		return n, nil
 	}
-	if err := c.v.user().RenameFilterFolder(c.v.r.Context(), c.name, to); err != nil { // the folder is where it should be
-		c.v.s.log.Warn("filters name a folder as it was called", "account", c.v.account.Address.String(), "err", err)
-		n.Text += " Your filters still have its old name."
+	if err := c.v.user().RenameFilterFolder(c.v.r.Context(), c.name, to); err != nil { // the rename itself succeeded
+		c.v.s.log.Warn("cannot update filters after renaming a folder", "account", c.v.account.Address.String(), "err", err)
+		n.Text += " Your filters couldn't be updated and still use the old name."
 	}
 	return n, nil
 }
 
-// renameTo renames a folder, and takes along which names mail programs show.
+// renameTo renames the folder and moves its subscriptions to the new names.
 func (c *folderChange) renameTo(to string) error {
 	ctx := c.v.r.Context()
 	if err := c.v.mail.Rename(ctx, c.name, to); err != nil {
@@ -286,31 +287,31 @@ func (c *folderChange) renameTo(to string) error {
 			continue
 		}
 		if err := errors.Join(c.v.mail.Subscribe(ctx, to+name[len(c.name):]), c.v.mail.Unsubscribe(ctx, name)); err != nil {
-			c.v.s.log.Debug("subscription stays behind", "err", err) // the folder is where it should be
+			c.v.s.log.Debug("cannot update folder subscription", "err", err) // the rename itself succeeded
 		}
 	}
 	return nil
 }
 
-// delete puts a folder with mail into the Trash, with all below it. One without mail, or one
-// that is there already, is deleted for good.
+// delete moves the folder and its subfolders to the Trash. If they contain no mail or are already
+// in the Trash, it deletes them permanently.
 func (c *folderChange) delete() (notice, error) {
 	if err := c.checkNotSpecial(); err != nil {
 		return notice{}, err
 	}
-	gone := notice{Text: "The folder “" + c.name + "” was deleted."}
+	deleted := notice{Text: "Folder “" + c.name + "” deleted."}
 	f, trash := c.find(c.name), mailbox.NameFor(c.all, storage.Trash)
 	if f == nil {
-		return gone, nil
+		return deleted, nil
 	}
 	tree := append(c.descendants(c.name), c.name)
-	mail := slices.ContainsFunc(tree, func(name string) bool { return c.find(name).Messages > 0 })
-	if !mail {
-		return gone, c.deleteTree(c.v.r.Context(), tree)
+	hasMail := slices.ContainsFunc(tree, func(name string) bool { return c.find(name).Messages > 0 })
+	if !hasMail {
+		return deleted, c.deleteTree(c.v.r.Context(), tree)
 	}
 	if strings.HasPrefix(c.name, trash+"/") {
-		gone.Text = "The folder “" + c.name + "” was deleted for good, with " + lossOf(c.all, f, trash).String() + " in it."
-		return gone, c.deleteTree(c.v.r.Context(), tree)
+		deleted.Text = "Folder “" + c.name + "” permanently deleted, along with " + lossOf(c.all, f, trash).String() + "."
+		return deleted, c.deleteTree(c.v.r.Context(), tree)
 	}
 	base, err := folderName(trash + "/" + c.name[strings.LastIndexByte(c.name, '/')+1:])
 	if err != nil { // an earlier version allowed that name
@@ -320,32 +321,33 @@ func (c *folderChange) delete() (notice, error) {
 	for n := 2; c.find(to) != nil; n++ {
 		to = base + " " + strconv.Itoa(n)
 	}
-	return notice{Text: "The folder “" + c.name + "” is in the Trash.", Renamed: &folderRename{From: to, To: c.name}}, c.renameTo(to)
+	return notice{Text: "Folder “" + c.name + "” moved to Trash.", Renamed: &folderRename{From: to, To: c.name}}, c.renameTo(to)
 }
 
-// deleteTree deletes folders, each after those below it.
+// deleteTree deletes the given folders, which must list children before their parents.
 func (c *folderChange) deleteTree(ctx context.Context, tree []string) error {
 	for _, name := range tree {
 		err := c.v.mail.Delete(ctx, name)
-		if err != nil && !errors.Is(err, covey.NotFound) { // a name alone goes with the last below it
+		if err != nil && !errors.Is(err, covey.NotFound) { // a placeholder parent disappears with its last child
 			return err
 		}
 		if err := c.v.mail.Unsubscribe(ctx, name); err != nil {
-			c.v.s.log.Debug("subscription stays behind", "err", err)
+			c.v.s.log.Debug("cannot update folder subscription", "err", err)
 		}
 	}
 	return nil
 }
 
-// empty deletes for good what is in the Trash or in Spam, as far as the page knew of it.
+// empty permanently deletes the contents of Trash or Spam, except messages that arrived after the
+// page was rendered.
 func (c *folderChange) empty() (notice, error) {
 	f, trash := c.find(c.name), mailbox.NameFor(c.all, storage.Trash)
 	if f == nil || f.Name != trash && mailbox.UseOf(&f.Mailbox) != storage.Junk {
-		return notice{}, covey.Errorf(covey.Denied, "only the Trash and Spam are emptied")
+		return notice{}, covey.Errorf(covey.Denied, "only Trash and Spam can be emptied")
 	}
 	lost := lossOf(c.all, f, trash)
 	if known, err := strconv.Atoi(c.v.r.PostForm.Get("below")); err == nil && lost.folders > known {
-		return notice{}, covey.Errorf(covey.Conflict, "%d folders below %q, and the page knew of %d", lost.folders, f.Name, known)
+		return notice{}, covey.Errorf(covey.Conflict, "found %d subfolders of %q, but the page showed %d", lost.folders, f.Name, known)
 	}
 	view, uids, err := c.open()
 	if err != nil {
@@ -357,14 +359,14 @@ func (c *folderChange) empty() (notice, error) {
 			return notice{}, err
 		}
 	}
-	lost.messages += countUIDs(uids) - int(f.Messages) // what the page did not know of stays
+	lost.messages += countUIDs(uids) - int(f.Messages) // newer messages were kept
 	if f.Name == trash {
 		err = c.deleteTree(c.v.r.Context(), c.descendants(trash))
 	}
-	return notice{Text: labelOf(c.name) + " is empty: " + cmp.Or(lost.String(), "nothing was") + " deleted for good."}, err
+	return notice{Text: labelOf(c.name) + " emptied: " + cmp.Or(lost.String(), "no messages") + " permanently deleted."}, err
 }
 
-// markRead marks all messages of a folder as read, as far as the page knew of them.
+// markRead marks as read all messages that were in the folder when the page was rendered.
 func (c *folderChange) markRead() (notice, error) {
 	view, uids, err := c.open()
 	if err != nil {
@@ -374,11 +376,11 @@ func (c *folderChange) markRead() (notice, error) {
 	if len(uids) > 0 {
 		_, err = view.Store(c.v.r.Context(), mailbox.Flags{UIDs: uids, Op: storage.AddFlags, Flags: covey.Flags{System: covey.Seen}})
 	}
-	return notice{Text: "All in " + labelOf(c.name) + " is marked as read."}, err
+	return notice{Text: "All messages in " + labelOf(c.name) + " marked as read."}, err
 }
 
-// open opens the folder. uids are the messages that the page knew of. The view must be closed,
-// but not after an error.
+// open opens the folder and returns the messages that existed when the page was rendered. On
+// success, the caller must close the view.
 func (c *folderChange) open() (view *mailbox.View, uids []storage.UIDRange, err error) {
 	form := c.v.r.PostForm
 	if view, err = c.v.mail.Open(c.v.r.Context(), c.name); err != nil {
@@ -391,15 +393,15 @@ func (c *folderChange) open() (view *mailbox.View, uids []storage.UIDRange, err 
 	return view, uids, nil
 }
 
-// upTo returns the messages of a folder up to the last one that a page knew of. box is the id
-// that the folder had then, empty or 0 if it had none.
-func upTo(view *mailbox.View, box, upto string) ([]storage.UIDRange, error) {
-	if now := strconv.FormatUint(uint64(view.Mailbox().ID), 10); box != "" && box != "0" && box != now {
-		return nil, covey.Errorf(covey.Conflict, "another folder has that name now")
+// upTo returns the messages in view with UIDs up to lastUID. box is the folder's ID when the page
+// was rendered, or "" or "0" if it had none yet.
+func upTo(view *mailbox.View, box, lastUID string) ([]storage.UIDRange, error) {
+	if current := strconv.FormatUint(uint64(view.Mailbox().ID), 10); box != "" && box != "0" && box != current {
+		return nil, covey.Errorf(covey.Conflict, "the folder was replaced by another with the same name")
 	}
-	last, err := strconv.ParseUint(upto, 10, 32)
+	last, err := strconv.ParseUint(lastUID, 10, 32)
 	if err != nil {
-		return nil, covey.Errorf(covey.Invalid, "last message: %w", err)
+		return nil, covey.Errorf(covey.Invalid, "invalid last UID: %w", err)
 	}
 	if last == 0 {
 		return nil, nil

@@ -13,22 +13,22 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A folder is one line of the list beside each page.
+// A folder is an entry in the sidebar.
 type folder struct {
-	Name   string // in full
-	Label  string // the last part of it
+	Name   string // full path
+	Label  string // last path component, or the label of a special folder
 	Icon   string
 	URL    string
-	Depth  int    // levels above it, at most 4 are shown
-	Count  uint32 // of unread messages, in Drafts of all
-	Here   bool   // it is the one that is shown
-	NoMail bool   // it only has others below it
+	Depth  int    // indentation level, at most 4
+	Count  uint32 // unread messages; for Drafts, all messages
+	Here   bool   // the current folder
+	NoMail bool   // not selectable; it only contains subfolders
 }
 
-// specialFolders are the folders that have a use, in the order in which they are shown.
+// specialFolders lists the Inbox and the special-use folders in display order.
 var specialFolders = []struct {
 	use   storage.SpecialUse
-	name  string // of the default folder
+	name  string // default folder name
 	label string
 	icon  string
 }{
@@ -40,8 +40,8 @@ var specialFolders = []struct {
 	{storage.Trash, "Trash", "Trash", "trash"},
 }
 
-// specialIndex returns the index in places of a folder, and how many there are for one without a
-// use.
+// specialIndex returns the index of f in specialFolders, or len(specialFolders) for an ordinary
+// folder.
 func specialIndex(f *mailbox.Folder) int {
 	for i, p := range specialFolders {
 		if f.Name == p.name || f.Use != storage.NoUse && f.Use == p.use {
@@ -51,8 +51,8 @@ func specialIndex(f *mailbox.Folder) int {
 	return len(specialFolders)
 }
 
-// mailboxes returns all folders of the account. They are asked for once: after a change, known is nil again.
-// The slice is not to be changed.
+// mailboxes returns all folders of the account. The result is cached for the request and must not
+// be modified. Reset folderCache after changing folders or their counts.
 func (v *request) mailboxes() ([]mailbox.Folder, error) {
 	if v.folderCache == nil {
 		list, err := v.mail.List(v.r.Context())
@@ -64,8 +64,7 @@ func (v *request) mailboxes() ([]mailbox.Folder, error) {
 	return v.folderCache, nil
 }
 
-// sidebar returns the list beside a page. here is the name of the folder that is shown; it
-// may be empty.
+// sidebar returns the sidebar entries. here is the name of the current folder, if any.
 func (v *request) sidebar(here string) ([]folder, error) {
 	all, err := v.mailboxes()
 	if err != nil {
@@ -74,17 +73,16 @@ func (v *request) sidebar(here string) ([]folder, error) {
 	return sidebarFolders(all, here), nil
 }
 
-// A rankedFolder is a folder with its place in a list. Each is found out once: an account may have
-// thousands.
+// A rankedFolder is a folder with precomputed sort keys, since an account may have thousands.
 type rankedFolder struct {
 	*mailbox.Folder
-	rank int    // in places, of the folder or of the highest above it
+	rank int    // specialIndex of the folder or of its top-level ancestor
 	key  string // see sortKey
 }
 
-// rankFolders returns the folders that exist in the order in which they are shown.
+// rankFolders returns the existing folders in display order.
 func rankFolders(all []mailbox.Folder) []rankedFolder {
-	ranks := make(map[string]int) // of folders with a use
+	ranks := make(map[string]int) // special folders by name
 	for i := range all {
 		if p := specialIndex(&all[i]); p < len(specialFolders) && all[i].Exists {
 			ranks[all[i].Name] = p
@@ -97,7 +95,7 @@ func rankFolders(all []mailbox.Folder) []rankedFolder {
 			continue
 		}
 		p, ok := ranks[f.Name]
-		if !ok { // what is below a folder is shown with it
+		if !ok { // subfolders sort with their top-level ancestor
 			top, _, _ := strings.Cut(f.Name, "/")
 			if p, ok = ranks[top]; !ok {
 				p = len(specialFolders)
@@ -114,35 +112,35 @@ func rankFolders(all []mailbox.Folder) []rankedFolder {
 	return list
 }
 
-// sidebarFolders returns folders in the order in which they are shown.
+// sidebarFolders returns the sidebar entries for all folders, in display order.
 func sidebarFolders(all []mailbox.Folder, here string) []folder {
 	order := rankFolders(all)
 	list := make([]folder, len(order))
 	for i, f := range order {
-		one := folder{
+		entry := folder{
 			Name: f.Name, Label: f.Name[strings.LastIndexByte(f.Name, '/')+1:], Icon: "folder", URL: "/?folder=" + url.QueryEscape(f.Name),
 			Depth: min(strings.Count(f.Name, "/"), 4), Count: f.Unseen, Here: f.Name == here, NoMail: f.NoSelect,
 		}
 		if p := specialIndex(f.Folder); p < len(specialFolders) {
-			one.Icon, one.Depth = specialFolders[p].icon, 0
+			entry.Icon, entry.Depth = specialFolders[p].icon, 0
 			if f.Name == specialFolders[p].name {
-				one.Label = specialFolders[p].label
+				entry.Label = specialFolders[p].label
 			}
 			switch specialFolders[p].use {
 			case storage.Drafts:
-				one.Count = f.Messages
+				entry.Count = f.Messages
 			case storage.Sent, storage.Trash:
-				one.Count = 0
+				entry.Count = 0
 			}
 		} else if use := mailbox.LikelyUse(&f.Mailbox); use != storage.NoUse {
-			one.Icon = iconOf(use)
+			entry.Icon = iconOf(use)
 		}
-		list[i] = one
+		list[i] = entry
 	}
 	return list
 }
 
-// iconOf returns the icon of folders with a use.
+// iconOf returns the icon for a special use.
 func iconOf(use storage.SpecialUse) string {
 	for _, p := range specialFolders {
 		if p.use == use {
@@ -152,7 +150,8 @@ func iconOf(use storage.SpecialUse) string {
 	return "folder"
 }
 
-// sortKey returns the name of a folder as it is sorted: as people do it, and so that those below one follow it at once.
+// sortKey returns a key that sorts folder names ignoring case and accents, with subfolders directly
+// after their parent.
 func sortKey(name string) string {
 	var b strings.Builder
 	for level := range strings.SplitSeq(name, "/") {
@@ -161,8 +160,7 @@ func sortKey(name string) string {
 	return b.String()
 }
 
-// specialFolder returns the name of the account's folder for a use; the default one if there is no
-// other.
+// specialFolder returns the name of the account's folder for a special use; see mailbox.NameFor.
 func (v *request) specialFolder(use storage.SpecialUse) (string, error) {
 	all, err := v.mail.List(v.r.Context())
 	if err != nil {
@@ -171,8 +169,9 @@ func (v *request) specialFolder(use storage.SpecialUse) (string, error) {
 	return mailbox.NameFor(all, use), nil
 }
 
-// openSpecialFolder opens the folder for a use, and returns its name. Letters go through Drafts and Sent, so
-// one that another program has deleted is made again. The view must be closed, but not after an error.
+// openSpecialFolder opens the folder for a special use and returns its name. It recreates the
+// folder if another client has deleted it, because sending needs Drafts and Sent. On success, the
+// caller must close the view.
 func (v *request) openSpecialFolder(use storage.SpecialUse) (string, *mailbox.View, error) {
 	name, err := v.specialFolder(use)
 	if err != nil {
@@ -187,7 +186,7 @@ func (v *request) openSpecialFolder(use storage.SpecialUse) (string, *mailbox.Vi
 	return name, view, err
 }
 
-// labelOf returns what people call a folder.
+// labelOf returns the display name of a folder.
 func labelOf(name string) string {
 	for _, p := range specialFolders {
 		if name == p.name {

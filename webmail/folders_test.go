@@ -35,14 +35,14 @@ func TestFoldersAreFolded(t *testing.T) {
 		"Work":          "INBOX, Lists, Lists/go, Work, Work/new, Work/old",
 	} {
 		var shown []string
-		for _, f := range (pageData{Folders: sidebarFolders(all, here)}).Beside() {
+		for _, f := range (pageData{Folders: sidebarFolders(all, here)}).VisibleFolders() {
 			shown = append(shown, f.Name)
 		}
 		if got := strings.Join(shown, ", "); got != want {
 			t.Errorf("with %q open: %s, want %s", here, got, want)
 		}
 	}
-	if few := sidebarFolders(all[:maxSidebarFolders], ""); len(pageData{Folders: few}.Beside()) != len(few) {
+	if few := sidebarFolders(all[:maxSidebarFolders], ""); len(pageData{Folders: few}.VisibleFolders()) != len(few) {
 		t.Error("a few folders are folded")
 	}
 }

@@ -13,31 +13,31 @@ import (
 	"github.com/covey-mail/covey/webmail/display"
 )
 
-// An invitation is an event that a message brings, as a card.
+// An invitation is the template data for a calendar event card.
 type invitation struct {
-	Kind    string // what the message says of it
-	Summary string
-	Start   time.Time // zero: see Day
-	Day     string    // days, or a time of the day whose zone is that of the place, or see Zone; empty: it is not known
-	Zone    string    // that zone, which nobody here knows
-	Long    string    // how long it takes
-	Every   string    // how often it is
-	Where   string
-	Details template.HTML // mostly with the link to the meeting
-	By      person
-	Guests  []string
-	File    attachment   // without a URL, it is of no use to a calendar
-	Newer   *eventUpdate // nil: this is how it stands
-	Ask     *rsvpPrompt  // nil: the user has nothing to answer
+	Kind       string // heading, such as "Invitation"
+	Summary    string
+	Start      time.Time // zero if Day is used instead
+	Day        string    // formatted dates of an all-day event, or a floating time
+	Zone       string    // name of an unrecognized time zone
+	Duration   string
+	Recurrence string
+	Where      string
+	Details    template.HTML // often includes the meeting link
+	Organizer  person
+	Guests     []string
+	File       attachment   // has no URL if it cannot be added to a calendar
+	Update     *eventUpdate // set if a later message changed the event
+	RSVP       *rsvpPrompt  // nil if no response is expected
 }
 
 const (
-	maxEventCards = 10 // events of a message that are shown
-	maxGuests     = 50 // of an event that are named
+	maxEventCards = 10 // per message
+	maxGuests     = 50 // names shown per event
 )
 
-// addEventCards fills in the events of a calendar file. It reports false for one that has none or cannot be read,
-// which is an ordinary attachment.
+// addEventCards adds cards for the events in a calendar file. It returns false if the file is
+// unreadable or has no events, in which case it is listed as an ordinary attachment.
 func (b *bodyRenderer) addEventCards(f display.File, a attachment) bool {
 	file := new(calendar.File)
 	r, err := f.Open(b.src)
@@ -47,54 +47,54 @@ func (b *bodyRenderer) addEventCards(f display.File, a attachment) bool {
 	if err != nil || len(file.Events) == 0 {
 		return false
 	}
-	ask, err := b.rsvpEvent(file)
+	invited, err := b.rsvpEvent(file)
 	if err != nil {
-		b.v.s.log.Debug("it is not known whether the user was invited", "err", err)
+		b.v.s.log.Debug("cannot determine whether the user is an invitee", "err", err)
 	}
 	for i := range file.Events[:min(len(file.Events), maxEventCards-len(b.out.Invitations))] {
 		e := &file.Events[i]
 		c := eventCard(e, a)
-		c.Newer, c.Details = b.findUpdate(e), eventDetails(e)
-		if ask != nil && ask.event == e && (c.Newer == nil || !c.Newer.all) {
-			c.Ask = b.rsvpPrompt(ask)
+		c.Update, c.Details = b.findUpdate(e), eventDetails(e)
+		if invited != nil && invited.event == e && (c.Update == nil || !c.Update.all) {
+			c.RSVP = b.rsvpPrompt(invited)
 		}
 		b.out.Invitations = append(b.out.Invitations, c)
 	}
 	return true
 }
 
-// rsvpEvent returns the event of a file whose card asks whether the user comes; nil if there is none. One of a
-// message does: the answer is for all.
+// rsvpEvent returns the event in file whose card should show the RSVP buttons, or nil. Only one
+// card per message shows them, because the response covers all its events.
 func (b *bodyRenderer) rsvpEvent(file *calendar.File) (*invitee, error) {
-	if slices.ContainsFunc(b.out.Invitations, func(c invitation) bool { return c.Ask != nil }) {
+	if slices.ContainsFunc(b.out.Invitations, func(c invitation) bool { return c.RSVP != nil }) {
 		return nil, nil
 	}
 	return b.v.invitations().findInvitee(file)
 }
 
-// eventDetails returns what is said of an event, with links.
+// eventDetails returns the event's description as HTML with clickable links.
 func eventDetails(e *calendar.Event) template.HTML {
 	if e.Details == "" {
 		return ""
 	}
-	said, low := e.Details, strings.ToLower(e.Details)
-	if lines := strings.Contains(low, "<br"); lines || strings.Contains(low, "</") { // some calendars write HTML there
-		if !lines && !strings.Contains(low, "<p") {
-			said = strings.ReplaceAll(said, "\n", "<br>")
+	details, lower := e.Details, strings.ToLower(e.Details)
+	if hasBreaks := strings.Contains(lower, "<br"); hasBreaks || strings.Contains(lower, "</") { // some calendars put HTML in the description
+		if !hasBreaks && !strings.Contains(lower, "<p") {
+			details = strings.ReplaceAll(details, "\n", "<br>")
 		}
-		said = strings.TrimSpace(display.TextOf(said))
+		details = strings.TrimSpace(display.TextOf(details))
 	}
 	var text strings.Builder
-	if _, err := display.Text(&text, strings.NewReader(said), display.Options{Letters: mailtoPath}); err != nil {
-		return "" // never: it is in memory
+	if _, err := display.Text(&text, strings.NewReader(details), display.Options{Letters: mailtoPath}); err != nil {
+		return "" // not expected: the input is in memory
 	}
-	return template.HTML(text.String()) // package display has escaped it
+	return template.HTML(text.String()) // already escaped by package display
 }
 
 func eventCard(e *calendar.Event, a attachment) invitation {
 	c := invitation{
-		Kind: eventKind(e), Summary: textclean.Line(e.Summary, maxSubject), Where: textclean.Line(e.Location, maxSubject), By: personOf(e.Organizer), File: a,
-		Every: recurrenceText(e),
+		Kind: eventKind(e), Summary: textclean.Line(e.Summary, maxSubject), Where: textclean.Line(e.Location, maxSubject), Organizer: personOf(e.Organizer), File: a,
+		Recurrence: recurrenceText(e),
 	}
 	for _, g := range e.Guests[:min(len(e.Guests), maxGuests)] {
 		if p := personOf(g); p.Name != "" {
@@ -116,7 +116,7 @@ func eventCard(e *calendar.Event, a attachment) invitation {
 		}
 	default:
 		if e.End.After(e.Start) {
-			c.Long = durationText(e.End.Sub(e.Start))
+			c.Duration = durationText(e.End.Sub(e.Start))
 		}
 		if c.Start = e.Start; e.Floating {
 			c.Start, c.Day, c.Zone = time.Time{}, e.Start.Format("Monday, 2 January 2006, 15:04"), textclean.Line(e.Zone, addrlist.MaxName)
@@ -126,18 +126,18 @@ func eventCard(e *calendar.Event, a attachment) invitation {
 }
 
 func personOf(p calendar.Person) person {
-	is := person{textclean.Line(p.Name, 200), textclean.Line(p.Address, addrlist.MaxAddress)}
-	if is.Name == "" {
-		is.Name = is.Address
+	out := person{textclean.Line(p.Name, 200), textclean.Line(p.Address, addrlist.MaxAddress)}
+	if out.Name == "" {
+		out.Name = out.Address
 	}
-	return is
+	return out
 }
 
-// eventKind says what a message with an event is for.
+// eventKind returns the heading of an event card.
 func eventKind(e *calendar.Event) string {
 	switch {
 	case e.Cancelled():
-		return "Cancelled"
+		return "Canceled"
 	case e.Method == "REPLY" && len(e.Guests) == 1:
 		for _, a := range rsvpChoices {
 			if a.status == e.Guests[0].Answer {
@@ -147,12 +147,12 @@ func eventKind(e *calendar.Event) string {
 	case e.Method == "REQUEST":
 		return "Invitation"
 	case e.Method == "COUNTER": // RFC 5546 section 3.2.7
-		return "Another time is proposed"
+		return "New time proposed"
 	}
 	return "Event"
 }
 
-// recurrenceText returns how often an event is, in words.
+// recurrenceText describes an event's recurrence, such as "every 2 weeks, on Monday".
 func recurrenceText(e *calendar.Event) string {
 	unit := map[string]string{"DAILY": "day", "WEEKLY": "week", "MONTHLY": "month", "YEARLY": "year"}[e.Every]
 	text := "every " + unit
@@ -168,15 +168,15 @@ func recurrenceText(e *calendar.Event) string {
 	return text
 }
 
-// durationText returns a duration as people write it: 1 h 30 min.
+// durationText formats a duration, such as "1 h 30 min".
 func durationText(d time.Duration) string {
 	var parts []string
 	for _, unit := range []struct {
 		name string
-		of   time.Duration
+		size time.Duration
 	}{{"d", 24 * time.Hour}, {"h", time.Hour}, {"min", time.Minute}} {
-		if n := d / unit.of; n > 0 {
-			parts, d = append(parts, fmt.Sprintf("%d %s", n, unit.name)), d%unit.of
+		if n := d / unit.size; n > 0 {
+			parts, d = append(parts, fmt.Sprintf("%d %s", n, unit.name)), d%unit.size
 		}
 	}
 	return strings.Join(parts, " ")

@@ -22,32 +22,32 @@ func (v *request) list() listHandler { return listHandler{v} }
 // pageRows is how many messages or conversations one page lists.
 const pageRows = 50
 
-// A listPage is what the page of a folder, or of a search, shows.
+// A listPage is the template data for a folder or for search results.
 type listPage struct {
-	Folder string
-	Label  string
-	Use    string    // inbox, drafts, sent, archive, junk, trash, or empty
-	Box    uint64    // id of the folder
-	Upto   covey.UID // the last message that the page knows of
-	Rows   []row
-	Here   string // the URL of this page
-	Single bool   // messages stand by themselves
+	Folder  string
+	Label   string
+	Use     string    // inbox, drafts, sent, archive, junk, trash, or empty
+	Box     uint64    // folder ID
+	LastUID covey.UID // highest UID at render time
+	Rows    []row
+	Here    string // the URL of this page
+	Flat    bool   // conversation view is off
 
-	First, Last, Total uint32 // of the folder's messages, the newest being 1
+	First, Last, Total uint32 // message numbers, counting from 1 for the newest
 	Newer, Older       string
 
-	Search *searchPage // nil: it is a folder
+	Search *searchPage // nil for a folder
 }
 
-// A row is a message or a conversation in a list, made of summaries alone.
+// A row is a message or conversation in a list. It is built from summaries only.
 type row struct {
-	Box      uint64 // id of the folder, in a search
+	Box      uint64 // folder ID; set only in search results
 	UID      covey.UID
-	UIDs     []storage.UIDRange // all that is done to the row is done to these
+	UIDs     []storage.UIDRange // the messages that actions on this row apply to
 	URL      string
-	Who      string // with whom
-	Count    int    // messages of a conversation; 0: it is one
-	More     bool   // there are more than that
+	Names    string // authors, or recipients in Sent and Drafts
+	Count    int    // messages in the conversation; 0 for a single message
+	More     bool   // Count is only a lower bound
 	Subject  string
 	Preview  string
 	Date     time.Time
@@ -55,10 +55,11 @@ type row struct {
 	Flagged  bool
 	Answered bool
 	Files    bool
-	Place    string // the folder, in a search; in Sent that it has yet to leave
+	Place    string // the folder in search results, or the scheduled status in Sent
 }
 
-// showList shows a page of a folder: what is older than the message before, newer than after, or the newest.
+// showList shows one page of a folder. The "before" and "after" parameters select the page by UID;
+// the default is the newest.
 func (v listHandler) showList() error {
 	name := v.r.FormValue("folder")
 	if name == "" {
@@ -85,7 +86,7 @@ func (v listHandler) showList() error {
 		return err
 	}
 	page := listPage{
-		Folder: s.box.Name, Label: labelOf(s.box.Name), Use: useNames[mailbox.UseOf(&s.box)], Box: uint64(s.box.ID), Total: view.Len(), Upto: view.LastUID(), Single: s.list.Flat(),
+		Folder: s.box.Name, Label: labelOf(s.box.Name), Use: useNames[mailbox.UseOf(&s.box)], Box: uint64(s.box.ID), Total: view.Len(), LastUID: view.LastUID(), Flat: s.list.Flat(),
 		Here: href("/", "folder", s.box.Name, "before", decimal(before), "after", decimal(after)),
 	}
 	if s.box.Name == storage.Inbox {
@@ -100,14 +101,14 @@ func (v listHandler) showList() error {
 	return v.show("list", page.Label, s.box.Name, page)
 }
 
-// page fills in the rows, and what leads to other pages.
+// page fills in the rows and the paging links.
 func (s *folderView) page(page *listPage, before, after covey.UID) error {
 	p, err := s.list.Page(s.v.r.Context(), before, after, pageRows)
 	if err != nil || p.Oldest == 0 {
 		return err
 	}
 	top, end := p.Newest, p.Oldest
-	var back []string // what leads back to this page
+	var back []string // URL parameters for returning to this page
 	if top < s.list.Len() {
 		back = []string{"top", decimal(s.list.UID(top))}
 		page.Newer = href("/", "folder", s.box.Name, "after", decimal(s.list.UID(top)))
@@ -120,7 +121,7 @@ func (s *folderView) page(page *listPage, before, after covey.UID) error {
 	return err
 }
 
-// setViewOption changes how mail is shown, from the page that shows it.
+// setViewOption saves a display preference that was changed on a list or message page.
 func (v listHandler) setViewOption() error {
 	if err := v.parseForm(); err != nil {
 		return err
@@ -145,17 +146,16 @@ var useNames = map[storage.SpecialUse]string{
 	storage.Drafts: "drafts", storage.Sent: "sent", storage.Junk: "junk", storage.Trash: "trash", storage.Archive: "archive",
 }
 
-// rowOf makes a row. A message whose summary cannot be read has one, too. more are parameters of
-// its URL.
-func rowOf(m *storage.Message, box *storage.Mailbox, more ...string) row {
+// rowOf builds the row for a message, even if its summary is corrupt. params are added to its URL.
+func rowOf(m *storage.Message, box *storage.Mailbox, params ...string) row {
 	r := row{
-		UID: m.UID, UIDs: []storage.UIDRange{{First: m.UID, Last: m.UID}}, URL: messageURL(box.Name, m.UID, more...), Date: m.Date,
+		UID: m.UID, UIDs: []storage.UIDRange{{First: m.UID, Last: m.UID}}, URL: messageURL(box.Name, m.UID, params...), Date: m.Date,
 		Unread:  m.Flags.System&covey.Seen == 0,
 		Flagged: m.Flags.System&covey.Flagged != 0, Answered: m.Flags.System&covey.Answered != 0,
 	}
 	sum, err := message.DecodeBrief(m.Summary)
 	if err != nil {
-		r.Subject = "(damaged message)"
+		r.Subject = "(corrupt message)"
 		return r
 	}
 	r.Subject, r.Preview = subjectAndPreview(sum)
@@ -167,14 +167,14 @@ func rowOf(m *storage.Message, box *storage.Mailbox, more ...string) row {
 			r.URL = href("/write", "draft", decimal(m.UID), "next", href("/", "folder", box.Name))
 		}
 	}
-	r.Who = strings.Clone(shortNames(from))
+	r.Names = strings.Clone(shortNames(from))
 	return r
 }
 
-// maxRowNames is how many correspondents a row names.
+// maxRowNames is the number of names shown in a row.
 const maxRowNames = 3
 
-// shortNames names people in short.
+// shortNames returns the first few display names, separated by commas.
 func shortNames(list []message.Address) string {
 	text := ""
 	for i, a := range list {
@@ -189,7 +189,7 @@ func shortNames(list []message.Address) string {
 	return text
 }
 
-// displayName returns what somebody is called, the address if there is no name.
+// displayName returns the display name of an address, or the address itself if it has none.
 func displayName(a *message.Address) string {
 	if name := textclean.Line(a.NameText(), 200); name != "" {
 		return name
@@ -200,26 +200,26 @@ func displayName(a *message.Address) string {
 	return addressOf(a)
 }
 
-// isFile reports whether a part is attached. Many programs, Apple's among them, do not say so: there it is what
-// is no text, no signature, and no picture that a text can show.
+// isFile reports whether a part is an attachment. Many mail clients, including Apple Mail, omit the
+// attachment disposition, so any part counts that is not text, a signature or an inline image.
 func isFile(p *message.Part) bool {
 	if p.Message != nil || p.Rare != nil && p.Rare.Disposition == "attachment" {
 		return true
 	}
-	kind, what, _ := strings.Cut(p.Media, "/")
+	kind, subtype, _ := strings.Cut(p.Media, "/")
 	switch kind {
 	case "application":
-		return !strings.HasSuffix(what, "-signature") && what != "pgp-encrypted" && !strings.HasSuffix(what, "pkcs7-mime")
+		return !strings.HasSuffix(subtype, "-signature") && subtype != "pgp-encrypted" && !strings.HasSuffix(subtype, "pkcs7-mime")
 	case "image", "audio", "video":
 		return p.Rare == nil || p.Rare.ID == ""
 	}
 	return false
 }
 
-// maxAttachmentDepth is how deep a row looks for attachments.
+// maxAttachmentDepth is the MIME nesting depth to which lists and searches look for attachments.
 const maxAttachmentDepth = 5
 
-// hasFiles reports whether a message has something attached, as far as its structure says so.
+// hasFiles reports whether a message has an attachment, judging by its MIME structure.
 func hasFiles(p *message.Part, depth int) bool {
 	if len(p.Parts) == 0 {
 		return isFile(p)
@@ -227,7 +227,7 @@ func hasFiles(p *message.Part, depth int) bool {
 	return depth < maxAttachmentDepth && slices.ContainsFunc(p.Parts, func(c *message.Part) bool { return hasFiles(c, depth+1) })
 }
 
-// refreshSidebar answers an open page that is no list: what is beside it may have changed.
+// refreshSidebar serves the updated sidebar to an open page that is not a message list.
 func (v listHandler) refreshSidebar() error {
 	return v.show("sidebar", "", v.r.FormValue("folder"), nil)
 }

@@ -20,88 +20,90 @@ import (
 	"github.com/covey-mail/covey/webmail/display"
 )
 
-// A messageView is what the page of a conversation shows of one message.
+// A messageView is the template data for one message of a conversation. An empty URL field means
+// that the link is not shown.
 type messageView struct {
-	Key    string // names it on the page
-	Place  string // the folder, if it is another one than that of the page
-	Open   bool   // it is not folded
-	Now    bool   // the page begins here
-	Unread bool   // it was, until now
-	Draft  string // where it is written on; empty: it is no draft
+	Key         string // identifies the message on the page
+	FolderLabel string // set if the message is in another folder
+	Open        bool   // expanded
+	Focus       bool   // the page scrolls to this message
+	Unread      bool   // unread until this page was opened
+	Draft       string // URL for editing it, if it is a draft
 
-	Load string // the URL that shows a message for which this page has no budget; empty: it is shown
+	Load string // URL for showing a message that exceeded this page's budget
 
-	subject string
-	Origin  origin
-	From    person
-	Line    string         // to whom it went, in short
-	Heads   []addressField // who has to do with it, with all addresses
-	Date    time.Time
-	Preview string
+	subject    string
+	Origin     origin
+	From       person
+	Recipients string         // one-line summary of the recipients
+	Fields     []addressField // all address fields in full
+	Date       time.Time
+	Preview    string
 
-	Text    template.HTML // nil: it is in a frame
-	Frame   string
-	Sandbox string // of the frame
-	HTML    bool
-	Other   string // the URL of the other form, text or HTML; empty: there is none
-	Remote  int    // pictures that are not shown; -1: there may be some
-	Images  string // the URL of this page with them
-	Trusted bool   // pictures of this sender are always shown
+	Text        template.HTML // empty if the body is in a frame
+	Frame       string
+	Sandbox     string // sandbox attribute of the frame
+	HTML        bool
+	OtherFormat string // URL of the plain text or HTML alternative
+	Remote      int    // number of blocked remote images; -1 if unknown
+	Images      string // URL of this page with remote images shown
+	Trusted     bool   // remote images from this sender are always shown
 
-	Entire    string // the URL of the entire text; empty: nothing was truncated
+	Entire    string // URL of the entire text, if it was truncated
 	Encrypted string // see display.Shown
 
 	Files       []attachment
-	MoreFiles   int    // attachments after those
-	NextFiles   string // the URL of the page that lists them
-	Zip         string // all of them as one
+	MoreFiles   int    // number of attachments not listed
+	NextFiles   string // URL of the page that lists them
+	Zip         string // URL of a ZIP file with all attachments
 	Invitations []invitation
 
-	Folder string // for what is done with this message alone
-	UID    string
-	Source string
-	Here   string // the URL of the page, with this message in view
-	Dark   bool   // HTML is on dark paper where pages are dark
-	Last   bool   // it is the newest; keys are for its links
-	Spam   bool   // its pictures are shown only when somebody asks for them
-	Within bool   // it is attached to another one, which is the one that can be answered
+	Folder   string // Folder and UID identify the message in forms
+	UID      string
+	Source   string
+	Here     string // URL of this page, scrolled to this message
+	Dark     bool   // show HTML on a dark background in dark mode
+	Last     bool   // the newest message, which keyboard shortcuts apply to
+	Spam     bool   // remote images are shown only on request
+	Attached bool   // attached to another message, so it cannot be replied to
 
-	Contact string // the URL that puts the sender into the address book; empty: it is the user, or spam
+	Contact string // URL for adding the sender to contacts; empty for the user and for spam
 
-	Leave *unsubscribeLink // the list by which it came; nil: it is not known how
+	Leave *unsubscribeLink // nil if the message offers no way to unsubscribe
 }
 
-// A person is an address in a header.
+// A person is a name and address from a header.
 type person struct{ Name, Address string }
 
-// An addressField is a field of the header with addresses.
+// An addressField is a header field that contains addresses.
 type addressField struct {
 	Label  string
 	People []person
 }
 
-// maxInlineNames is how many recipients of a kind a message names until somebody wants to see all.
+// maxInlineNames is the number of recipients per field shown in the one-line summary.
 const maxInlineNames = 8
 
-// addressFields returns the fields with addresses, and who the recipients are in short. Of the user's own messages Bcc is known, too.
+// addressFields returns the address fields of a header and a one-line summary of the recipients.
+// Bcc is present in the user's own messages.
 func addressFields(h *message.Envelope) (list []addressField, line string) {
-	for _, one := range []struct {
+	for _, field := range []struct {
 		label, short string
 		list         []message.Address
-	}{{"From", "", h.From}, {"Sender", "", h.Sender}, {"Reply to", "", h.ReplyTo}, {"To", "to ", h.To}, {"Cc", "copy to ", h.Cc}, {"Bcc", "blind copy to ", h.Bcc}} {
-		all := people(one.list)
-		if len(all) == 0 || (one.label == "Reply to" || one.label == "Sender") && slices.Equal(all, people(h.From)) {
+	}{{"From", "", h.From}, {"Sender", "", h.Sender}, {"Reply-To", "", h.ReplyTo}, {"To", "to ", h.To}, {"Cc", "cc ", h.Cc}, {"Bcc", "bcc ", h.Bcc}} {
+		all := people(field.list)
+		if len(all) == 0 || (field.label == "Reply-To" || field.label == "Sender") && slices.Equal(all, people(h.From)) {
 			continue
 		}
-		list = append(list, addressField{one.label, all})
-		if one.short == "" {
+		list = append(list, addressField{field.label, all})
+		if field.short == "" {
 			continue
 		}
 		var names []string
 		for _, p := range all[:min(len(all), maxInlineNames)] {
 			names = append(names, p.Name)
 		}
-		line += one.short + strings.Join(names, ", ")
+		line += field.short + strings.Join(names, ", ")
 		if more := len(all) - len(names); more > 0 {
 			line += fmt.Sprintf(" and %d more", more)
 		}
@@ -110,119 +112,119 @@ func addressFields(h *message.Envelope) (list []addressField, line string) {
 	return list, line
 }
 
-// An attachment is a file that can be fetched.
+// An attachment is a downloadable file.
 type attachment struct {
-	Name    string
-	Size    int64
-	URL     string
-	Picture string // the URL of it as a picture; empty: it is none, or a large one
-	Read    string // the URL of the page that shows it; empty: it is no message
+	Name  string
+	Size  int64
+	URL   string
+	Image string // URL of the preview, for an image that is small enough
+	View  string // URL of the page that shows an attached message
 }
 
-// messageViews makes those of a conversation; named is the message that the request is for.
-func (s *folderView) messageViews(list []*brief, named *brief) ([]messageView, error) {
+// messageViews renders the messages of a conversation. requested is the one named in the URL.
+func (s *folderView) messageViews(list []*brief, requested *brief) ([]messageView, error) {
 	r := s.v.r
-	asked := r.FormValue("at")
-	if r.FormValue("in") != "" || asked == "" && r.FormValue("q")+r.FormValue("as")+r.FormValue("images") != "" {
-		asked = anchorOf(named.Located)
+	target := r.FormValue("at")
+	if r.FormValue("in") != "" || target == "" && r.FormValue("q")+r.FormValue("as")+r.FormValue("images") != "" {
+		target = anchorOf(requested.Located)
 	}
-	p := threadRenderer{folderView: s, target: asked, budget: newPageBudget()}
+	p := threadRenderer{folderView: s, target: target, budget: newPageBudget()}
 	last := len(list) - 1
-	now := slices.IndexFunc(list, func(one *brief) bool { return anchorOf(one.Located) == asked })
-	if now < 0 {
-		now = slices.IndexFunc(list, p.isUnread)
+	focus := slices.IndexFunc(list, func(b *brief) bool { return anchorOf(b.Located) == target })
+	if focus < 0 {
+		focus = slices.IndexFunc(list, p.isUnread)
 	}
-	if now < 0 {
-		now = last
+	if focus < 0 {
+		focus = last
 	}
 	out := make([]messageView, len(list))
-	for _, i := range renderOrder(now, last) {
-		one, required := list[i], i == now || i == last
-		out[i] = p.outline(one, required || p.isUnread(one))
-		switch err := p.fill(&out[i], one, required); {
+	for _, i := range renderOrder(focus, last) {
+		b, required := list[i], i == focus || i == last
+		out[i] = p.outline(b, required || p.isUnread(b))
+		switch err := p.fill(&out[i], b, required); {
 		case err == nil:
 		case errors.Is(err, errOverBudget):
 			out[i].Open, out[i].Load = false, p.pageOf(&out[i])
 		case len(list) == 1, errors.Is(err, memory.ErrExhausted):
 			return nil, err
 		default:
-			s.v.s.log.Warn("a message of a conversation cannot be shown", "account", s.v.account.Address.String(), "err", err)
-			out[i].Text = "This message cannot be read at the moment."
+			s.v.s.log.Warn("cannot show a message in a conversation", "account", s.v.account.Address.String(), "err", err)
+			out[i].Text = "This message can't be displayed right now."
 		}
 	}
-	out[now].Now, out[last].Last = true, true
+	out[focus].Focus, out[last].Last = true, true
 	s.addUnsubscribeLinks(list, out)
 	return out, p.reserve(0)
 }
 
-// renderOrder returns the indexes up to last in the order in which their messages draw on the page's
-// budget: where the reader begins, the newest, those between, and then backward.
-func renderOrder(now, last int) []int {
-	order := []int{now}
-	if last != now {
+// renderOrder returns the indexes 0 through last in the order in which messages draw on the page's
+// budget: the focused message, the newest, those in between, and then the older ones in reverse.
+func renderOrder(focus, last int) []int {
+	order := []int{focus}
+	if last != focus {
 		order = append(order, last)
 	}
-	for i := now + 1; i < last; i++ {
+	for i := focus + 1; i < last; i++ {
 		order = append(order, i)
 	}
-	for i := now - 1; i >= 0; i-- {
+	for i := focus - 1; i >= 0; i-- {
 		order = append(order, i)
 	}
 	return order
 }
 
-// anchorOf names a message on a page.
+// anchorOf returns the key that identifies a message on a page.
 func anchorOf(at storage.Located) string { return fmt.Sprintf("s%d-%d", at.Mailbox, at.UID) }
 
-// A threadRenderer makes the sheets of one page.
+// A threadRenderer renders the messages of one conversation page.
 type threadRenderer struct {
 	*folderView
-	target  string // the message to which parameters of the request apply
+	target  string // key of the message that the request's parameters apply to
 	budget  pageBudget
-	trusted map[string]bool // senders whose pictures are shown; nil: not read yet
+	trusted map[string]bool // senders whose remote images are shown; loaded lazily
 
-	versions       []eventVersion // of events, as newer has read them
-	versionsLoaded bool           // it has
+	versions       []eventVersion // loaded lazily by findUpdate
+	versionsLoaded bool
 }
 
-// isUnread reports whether a message waits to be read. What one has written does not, whatever the program
-// says that filed it.
-func (p *threadRenderer) isUnread(one *brief) bool {
-	use := p.use(one.Mailbox)
-	return one.Flags&covey.Seen == 0 && use != storage.Drafts && use != storage.Sent
+// isUnread reports whether a message is shown as unread. Sent messages and drafts never are, even
+// if the client that stored them did not set \Seen.
+func (p *threadRenderer) isUnread(b *brief) bool {
+	use := p.use(b.Mailbox)
+	return b.Flags&covey.Seen == 0 && use != storage.Drafts && use != storage.Sent
 }
 
-// reserve makes sure that the request holds memory for the page so far and n bytes of work.
+// reserve reserves memory for the page so far plus n bytes of working space.
 func (p *threadRenderer) reserve(n int64) error {
 	return p.v.reserve(markupCopies*(maxPageMarkup-p.budget.markup) + n)
 }
 
-// pageOf returns the URL of this page with a message in view, and some parameters changed.
+// pageOf returns the URL of this page scrolled to a message, with the given parameters changed.
 func (p *threadRenderer) pageOf(s *messageView, change ...string) string {
 	return p.v.messageLink("/message", append([]string{"at", s.Key, "in", "", "as", "", "images", "", "files", ""}, change...)...) + "#now"
 }
 
-// outline returns a sheet with what is shown of a collapsed message.
-func (p *threadRenderer) outline(one *brief, open bool) messageView {
-	f := p.list.Folder(one.Mailbox)
-	if f == nil { // it is there: p.counts has looked
+// outline returns a messageView with only the fields needed for a collapsed message.
+func (p *threadRenderer) outline(b *brief, open bool) messageView {
+	f := p.list.Folder(b.Mailbox)
+	if f == nil { // not expected: threads include only known folders
 		f = new(mailbox.Folder)
 	}
 	out := messageView{
-		Key: anchorOf(one.Located), Open: open, Spam: p.use(one.Mailbox) == storage.Junk, Unread: p.isUnread(one), Dark: p.v.preferences().Dark,
-		Preview: one.preview, Folder: f.Name, UID: decimal(one.UID), Source: href("/source", "folder", f.Name, "uid", decimal(one.UID)),
+		Key: anchorOf(b.Located), Open: open, Spam: p.use(b.Mailbox) == storage.Junk, Unread: p.isUnread(b), Dark: p.v.preferences().Dark,
+		Preview: b.preview, Folder: f.Name, UID: decimal(b.UID), Source: href("/source", "folder", f.Name, "uid", decimal(b.UID)),
 	}
-	out.setAuthor(&message.Envelope{From: one.From, Date: one.Date}, one.msg.Date)
-	if one.Mailbox != p.box.ID {
-		out.Place = labelOf(f.Name)
+	out.setAuthor(&message.Envelope{From: b.From, Date: b.Date}, b.msg.Date)
+	if b.Mailbox != p.box.ID {
+		out.FolderLabel = labelOf(f.Name)
 	}
-	if p.use(one.Mailbox) == storage.Drafts {
-		out.Draft = href("/write", "draft", decimal(one.UID))
+	if p.use(b.Mailbox) == storage.Drafts {
+		out.Draft = href("/write", "draft", decimal(b.UID))
 	}
 	return out
 }
 
-// setAuthor fills in who wrote a message, and when.
+// setAuthor fills in the author and date of a message.
 func (s *messageView) setAuthor(h *message.Envelope, received time.Time) {
 	s.From, s.Date = person{}, received
 	if from := people(h.From); len(from) > 0 {
@@ -233,30 +235,30 @@ func (s *messageView) setAuthor(h *message.Envelope, received time.Time) {
 	}
 }
 
-// fill adds the message itself to an outline. Unless it is required, it fails with errOverBudget if
-// the page has no room for it.
-func (p *threadRenderer) fill(out *messageView, one *brief, required bool) error {
-	b := bodyRenderer{threadRenderer: p, brief: one, out: out}
+// fill adds the message body and details to an outline. Unless the message is required, it returns
+// errOverBudget if the page's budget is too small.
+func (p *threadRenderer) fill(out *messageView, msg *brief, required bool) error {
+	b := bodyRenderer{threadRenderer: p, brief: msg, out: out}
 	var want display.Want
 	if r := p.v.r; out.Key == p.target {
 		want = p.v.reader().displayChoice()
 		b.in, b.as, b.remote = partNumberText(want.In), r.FormValue("as"), r.FormValue("images") != ""
-		b.firstFile, _ = strconv.Atoi(r.FormValue("files")) // 0 if there is none
+		b.firstFile, _ = strconv.Atoi(r.FormValue("files")) // 0 if absent
 	}
 	header, err := b.load(want, required)
 	if err != nil {
 		return err
 	}
 	h := b.shown.Header
-	if out.Within = want.In != nil; out.Within {
-		out.setAuthor(h, one.msg.Date)
+	if out.Attached = want.In != nil; out.Attached {
+		out.setAuthor(h, msg.msg.Date)
 		out.subject, out.Preview, header = textclean.Line(h.SubjectText(), maxSubject), "", nil
 	}
-	out.Heads, out.Line = addressFields(h)
+	out.Fields, out.Recipients = addressFields(h)
 	out.Origin, out.Encrypted = originOf(h, header), b.shown.Encrypted
-	if out.From.Address != "" && !p.isFromUser(one) && !out.Spam {
+	if out.From.Address != "" && !p.isFromUser(msg) && !out.Spam {
 		name := out.From.Name
-		if strings.HasPrefix(out.From.Address, name) { // it is no name
+		if strings.HasPrefix(out.From.Address, name) { // not a real display name
 			name = ""
 		}
 		out.Contact = href("/contacts", "name", name, "address", out.From.Address) + "#contact"
@@ -267,8 +269,8 @@ func (p *threadRenderer) fill(out *messageView, one *brief, required bool) error
 	return b.write()
 }
 
-// load finds what to show of a message and returns its header. Each step is charged to the page's
-// budget before it is taken.
+// load chooses the parts of a message to show and returns its header. Each step is charged to the
+// page's budget before it runs.
 func (b *bodyRenderer) load(want display.Want, required bool) (header []byte, err error) {
 	if err := b.budget.spend(0, required); err != nil {
 		return nil, err
@@ -277,7 +279,7 @@ func (b *bodyRenderer) load(want display.Want, required bool) (header []byte, er
 	if err != nil {
 		return nil, err
 	}
-	b.budget.input -= summaryWeight * int64(encoded) // it is spent, whether the rest fits or not
+	b.budget.input -= summaryWeight * int64(encoded) // already spent, even if the rest does not fit
 	if err := b.budget.spend(structureCost(sum), required); err != nil {
 		return nil, err
 	}
@@ -293,7 +295,7 @@ func (b *bodyRenderer) load(want display.Want, required bool) (header []byte, er
 		return nil, err
 	}
 	if b.shown = display.Choose(sum, want); b.shown.Header == nil {
-		return nil, covey.Errorf(covey.NotFound, "message within message %d", b.UID)
+		return nil, covey.Errorf(covey.NotFound, "attached message in message %d", b.UID)
 	}
 	if err := b.budget.spend(bodyCost(b.shown), required); err != nil {
 		return nil, err
@@ -302,45 +304,45 @@ func (b *bodyRenderer) load(want display.Want, required bool) (header []byte, er
 	return header, b.reserve(structure + textFactor*max(text, 4*calendarSize(b.shown)))
 }
 
-// A bodyRenderer writes what a message says.
+// A bodyRenderer renders the body and attachments of one message.
 type bodyRenderer struct {
 	*threadRenderer
 	*brief
 	out    *messageView
 	shown  *display.Shown
 	src    message.Source
-	in     string // the number of the attached message that is shown; empty: the message itself is
-	as     string // text: that is wanted where there is HTML, too
-	remote bool   // pictures from the Internet are wanted
+	in     string // part number of the attached message being shown, if any
+	as     string // "text" to prefer plain text over HTML
+	remote bool   // show remote images
 
 	firstFile int // index of the first attachment that is listed
 }
 
-// url returns where something of the message is.
-func (b *bodyRenderer) url(path string, more ...string) string {
-	return href(path, append([]string{"folder", b.out.Folder, "uid", b.out.UID, "in", b.in, "as", b.as}, more...)...)
+// url returns the URL of a resource that belongs to the message.
+func (b *bodyRenderer) url(path string, params ...string) string {
+	return href(path, append([]string{"folder", b.out.Folder, "uid", b.out.UID, "in", b.in, "as", b.as}, params...)...)
 }
 
-// page returns the URL of the page with the message shown in another way.
+// page returns the URL of this page with different display parameters for the message.
 func (b *bodyRenderer) page(change ...string) string {
 	return b.pageOf(b.out, append([]string{"in", b.in, "as", b.as}, change...)...)
 }
 
-// maxPreviewed is how large a picture may be to be shown among the attachments, in octets.
-const maxPreviewed = 10 << 20
+// maxPreviewBytes is the size limit for image previews in the attachment list.
+const maxPreviewBytes = 10 << 20
 
 // files fills in the invitations and the attachments.
 func (b *bodyRenderer) files() {
-	var calendars []int // that get no card
-	left := int64(maxCalendarSum)
+	var calendars []int // invitations listed as plain attachments
+	remaining := int64(maxCalendarSum)
 	for i, f := range b.shown.Invitations {
-		if left -= f.Size; left < 0 && i > 0 || !b.addEventCards(f, b.calendar(i)) {
+		if remaining -= f.Size; remaining < 0 && i > 0 || !b.addEventCards(f, b.calendar(i)) {
 			calendars = append(calendars, i)
 		}
 	}
 	for i := range b.out.Invitations {
-		if b.in != "" { // whoever was sent that one answers it
-			b.out.Invitations[i].Ask = nil
+		if b.in != "" { // the user cannot respond to an invitation in an attached message
+			b.out.Invitations[i].RSVP = nil
 		}
 	}
 	total := len(b.shown.Files) + len(calendars)
@@ -366,11 +368,11 @@ func (b *bodyRenderer) files() {
 func (b *bodyRenderer) file(i int) attachment {
 	f := b.shown.Files[i]
 	a := attachment{Name: strings.Clone(f.Name), Size: f.Size, URL: b.url("/file", "n", strconv.Itoa(i+1))}
-	if f.MayPreview() && f.Size <= maxPreviewed {
-		a.Picture = b.url("/file", "n", strconv.Itoa(i+1), "show", "1")
+	if f.MayPreview() && f.Size <= maxPreviewBytes {
+		a.Image = b.url("/file", "n", strconv.Itoa(i+1), "show", "1")
 	}
 	if f.Part.Message != nil {
-		a.Read = b.page("folder", b.out.Folder, "uid", b.out.UID, "in", partNumberText(f.Number), "as", "")
+		a.View = b.page("folder", b.out.Folder, "uid", b.out.UID, "in", partNumberText(f.Number), "as", "")
 	}
 	return a
 }
@@ -392,7 +394,8 @@ func (b *bodyRenderer) imageURL(p *message.Part) string {
 	return b.url("/file", "n", strconv.Itoa(i+1), "show", "1")
 }
 
-// inline puts a plain text into the page. It fails with errOverBudget if that needs too much HTML.
+// inline renders a plain text body directly into the page. It returns errOverBudget if the
+// resulting HTML is too large.
 func (b *bodyRenderer) inline(options display.Options) error {
 	if text, _ := b.shown.Sizes(); text > b.budget.markup {
 		return errOverBudget
@@ -403,30 +406,30 @@ func (b *bodyRenderer) inline(options display.Options) error {
 	if errors.Is(err, errOverBudget) {
 		return err
 	}
-	b.out.Text = template.HTML(out.text.String()) // package display has escaped it
+	b.out.Text = template.HTML(out.text.String()) // already escaped by package display
 	b.budget.markup -= int64(len(b.out.Text))
 	b.truncated(report)
 	return err
 }
 
-// truncated fills in the link to the entire text, if a report calls for it.
+// truncated adds the link to the entire text if the report says that it was truncated.
 func (b *bodyRenderer) truncated(report display.Report) {
 	if report.Cut {
 		b.out.Entire = b.url("/text")
 	}
 }
 
-// write fills in the text, or a frame.
+// write renders the body, either inline or as a frame.
 func (b *bodyRenderer) write() error {
 	options := display.Options{Remote: b.remote, Measure: true, Letters: mailtoPath}
 	if !b.out.Open {
 		text, images := b.shown.Sizes()
-		b.budget.folded -= text + images
+		b.budget.collapsed -= text + images
 	}
-	now := b.out.Open || b.budget.folded >= 0
+	convert := b.out.Open || b.budget.collapsed >= 0
 	b.out.HTML = b.shown.HTML
 	b.linkOtherFormat()
-	if !b.out.HTML && now {
+	if !b.out.HTML && convert {
 		if err := b.inline(options); !errors.Is(err, errOverBudget) {
 			return err
 		}
@@ -439,7 +442,7 @@ func (b *bodyRenderer) write() error {
 		options.Remote = b.out.Trusted
 	}
 	report := display.Report{Remote: -1}
-	if now {
+	if convert {
 		var err error
 		if report, err = display.Frame(io.Discard, b.shown, b.src, options); err != nil {
 			return err
@@ -456,17 +459,17 @@ func (b *bodyRenderer) write() error {
 	return nil
 }
 
-// linkOtherFormat fills in how to see the message in its other form.
+// linkOtherFormat adds the link that switches between plain text and HTML.
 func (b *bodyRenderer) linkOtherFormat() {
 	switch {
 	case b.shown.Both && b.shown.HTML:
-		b.out.Other = b.page("as", "text")
+		b.out.OtherFormat = b.page("as", "text")
 	case b.shown.Both:
-		b.out.Other = b.page("as", "")
+		b.out.OtherFormat = b.page("as", "")
 	}
 }
 
-// addressOf returns an address of a message as somebody would type it.
+// addressOf formats an address from a message header as a user would type it.
 func addressOf(a *message.Address) string {
 	given, whole := a.Given()
 	if whole {

@@ -10,18 +10,18 @@ import (
 	"github.com/covey-mail/covey/webmail/unwrap"
 )
 
-// An openMessage is one message in its folder.
+// An openMessage is a stored message together with an open view of its folder.
 type openMessage struct {
 	view *mailbox.View
 	msg  storage.Message
 	sum  *message.Summary
 	src  message.Source
 
-	attachable bool // a letter can keep the message itself, too
+	attachable bool // it can also be attached whole to a draft
 }
 
-// open finds a message, and removes an opaque signature around it. The view must be closed, but not
-// after an error.
+// open opens a message and unwraps an opaque S/MIME signature. On success, the caller must close
+// the view.
 func (v *request) open(folder string, uid covey.UID) (*openMessage, error) {
 	o, err := v.openRaw(folder, uid)
 	if err != nil {
@@ -33,14 +33,14 @@ func (v *request) open(folder string, uid covey.UID) (*openMessage, error) {
 // An unwrapper is a function of package unwrap.
 type unwrapper func(*message.Summary, message.Source) (*message.Summary, message.Source, error)
 
-// unwrap opens containers in a message, and reserves the memory for working on the result. After an
-// error the view is closed.
+// unwrap unpacks containers in a message and reserves the memory to process the result. It closes
+// the view on error.
 func (v *request) unwrap(o *openMessage, open unwrapper) (*openMessage, error) {
 	err := v.reserveMessage(o.sum, len(o.msg.Summary))
 	if err == nil {
 		o.sum, o.src, err = open(o.sum, o.src)
 	}
-	if err == nil { // there may be more text now
+	if err == nil { // unwrapping may have exposed more text
 		err = v.reserveMessage(o.sum, len(o.msg.Summary))
 	}
 	if err != nil {
@@ -59,7 +59,7 @@ func unwrapAll(sum *message.Summary, src message.Source) (*message.Summary, mess
 	return unwrap.All(sum, src)
 }
 
-// openRaw is open for the message as it is stored.
+// openRaw is like open but does not unwrap the message.
 func (v *request) openRaw(folder string, uid covey.UID) (*openMessage, error) {
 	view, err := v.mail.Open(v.r.Context(), folder)
 	if err != nil {
@@ -84,7 +84,7 @@ func (v *request) openRaw(folder string, uid covey.UID) (*openMessage, error) {
 	return o, nil
 }
 
-// openRequested is open for the message that a request names by folder and uid.
+// openRequested calls open for the message named by the request's "folder" and "uid" parameters.
 func (v *request) openRequested() (*openMessage, error) {
 	uid, err := v.uidParam("uid")
 	if err != nil {
@@ -93,7 +93,7 @@ func (v *request) openRequested() (*openMessage, error) {
 	return v.open(v.r.FormValue("folder"), uid)
 }
 
-// openRequestedRaw is opened for the message as it is stored.
+// openRequestedRaw is like openRequested but does not unwrap the message.
 func (v *request) openRequestedRaw() (*openMessage, error) {
 	uid, err := v.uidParam("uid")
 	if err != nil {
@@ -102,7 +102,7 @@ func (v *request) openRequestedRaw() (*openMessage, error) {
 	return v.openRaw(v.r.FormValue("folder"), uid)
 }
 
-// openUnwrapped is opened for the message as the reader sees it.
+// openUnwrapped is like openRequested but unpacks all containers, as the message page does.
 func (v *request) openUnwrapped() (*openMessage, error) {
 	o, err := v.openRequestedRaw()
 	if err != nil {
@@ -111,7 +111,8 @@ func (v *request) openUnwrapped() (*openMessage, error) {
 	return v.unwrap(o, unwrapAll)
 }
 
-// messageLink returns a URL about the same message with another path, and some parameters changed.
+// messageLink returns a URL for the requested message with the given path. change lists parameter
+// names and new values; an empty value removes the parameter.
 func (v *request) messageLink(path string, change ...string) string {
 	q := make(url.Values)
 	for _, name := range []string{"folder", "uid", "top", "q", "after", "row", "at", "in", "as", "images", "skip", "files"} {

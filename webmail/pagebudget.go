@@ -9,32 +9,32 @@ import (
 	"github.com/covey-mail/covey/webmail/unwrap"
 )
 
-// Limits of one conversation page, in bytes. A message that does not fit is a link to a page on
-// which it comes first.
+// Limits for one conversation page, in bytes unless noted. A message that does not fit is replaced
+// by a link to a page that renders it first.
 const (
-	maxPageInput  = 4 << 20   // of mail that the page and its frames convert
-	maxPageMarkup = 3 << 20   // of HTML generated from the messages; a longer text goes into a frame
-	maxFolded     = 256 << 10 // of collapsed messages that are converted before the user expands them
+	maxPageInput      = 4 << 20   // message data converted by the page and its frames
+	maxPageMarkup     = 3 << 20   // HTML generated from messages; a longer text goes into a frame
+	maxCollapsedBytes = 256 << 10 // collapsed messages converted before the user expands them
 
-	maxListedFiles = 500     // attachments of one message; a link leads to the next ones
-	maxCalendarSum = 1 << 20 // of the calendars of one message that are shown as cards
+	maxListedFiles = 500     // attachments listed per message; a link leads to the rest
+	maxCalendarSum = 1 << 20 // calendar data per message that is shown as cards
 	maxDataURL     = 64 << 10
-	maxPageQuery   = 16 << 10 // of the request's query string, which most links on the page repeat
+	maxPageQuery   = 16 << 10 // the request's query string, which most links on the page repeat
 
-	streamedShare = 8 // images and containers are only copied or scanned, and count for an eighth
+	streamedShare = 8 // images and containers are only copied or scanned, so they count one eighth
 	summaryWeight = 8 // a summary is decoded into a much larger tree
-	markupCopies  = 4 // of generated HTML: its buffer, and those of the template
+	markupCopies  = 4 // copies of generated HTML, in its own buffer and the template's
 )
 
-// A pageBudget is what a conversation page may still spend. Its numbers can become negative.
-type pageBudget struct{ input, markup, folded int64 }
+// A pageBudget tracks the remaining limits of a conversation page. Its values can go negative.
+type pageBudget struct{ input, markup, collapsed int64 }
 
 func newPageBudget() pageBudget {
-	return pageBudget{input: maxPageInput, markup: maxPageMarkup, folded: maxFolded}
+	return pageBudget{input: maxPageInput, markup: maxPageMarkup, collapsed: maxCollapsedBytes}
 }
 
-// errOverBudget means that a message, or its text, does not fit into the page.
-var errOverBudget = errors.New("over the budget of the page")
+// errOverBudget means that a message or its text does not fit on the page.
+var errOverBudget = errors.New("page budget exceeded")
 
 // spend charges input to the budget. Required input is charged even if it does not fit.
 func (b *pageBudget) spend(n int64, required bool) error {
@@ -45,12 +45,12 @@ func (b *pageBudget) spend(n int64, required bool) error {
 	return nil
 }
 
-// structureCost returns the input that it takes to find out what a message has to show.
+// structureCost returns the input bytes needed to determine which parts of a message to show.
 func structureCost(sum *message.Summary) int64 {
 	return min(sum.HeaderSize(), maxHeader) + restoredSize(sum) + unwrap.Size(sum.Root)/streamedShare
 }
 
-// bodyCost returns the input that it takes to show a message's body and invitations.
+// bodyCost returns the input bytes needed to show a message's body and invitations.
 func bodyCost(shown *display.Shown) int64 {
 	text, images := shown.Sizes()
 	return text + images/streamedShare + calendarSize(shown)
@@ -63,11 +63,11 @@ func calendarSize(shown *display.Shown) (n int64) {
 	return min(n, maxCalendarSum)
 }
 
-// markupSize estimates the HTML of a message without its text and attachments. Escaping makes a
-// byte five at most.
+// markupSize estimates the HTML size of a message, excluding its text and attachments. Escaping
+// expands a byte to at most five.
 func (s *messageView) markupSize() int64 {
 	n := 3000 + 8*len(s.Here)
-	for _, h := range s.Heads {
+	for _, h := range s.Fields {
 		for _, p := range h.People {
 			n += 5*(len(p.Name)+len(p.Address)) + 12
 		}
@@ -80,7 +80,7 @@ func (s *messageView) markupSize() int64 {
 }
 
 func (a *attachment) markupSize() int64 {
-	return int64(200 + 5*len(a.Name) + len(a.URL) + 2*len(a.Picture) + len(a.Read))
+	return int64(200 + 5*len(a.Name) + len(a.URL) + 2*len(a.Image) + len(a.View))
 }
 
 // A limitedText collects at most limit bytes, and then fails with errOverBudget.
@@ -94,6 +94,6 @@ func (t *limitedText) Write(p []byte) (int, error) {
 	if int64(t.text.Len()+len(p)) > t.limit {
 		return 0, errOverBudget
 	}
-	t.text.Grow(len(p)) // doubles, where Write would grow by a quarter and leave more garbage
+	t.text.Grow(len(p)) // Grow doubles the buffer; Write would add a quarter and leave more garbage
 	return t.text.Write(p)
 }

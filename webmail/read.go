@@ -18,32 +18,32 @@ type readHandler struct{ *request }
 
 func (v *request) reader() readHandler { return readHandler{v} }
 
-// A messagePage is what the page of a message shows, with the conversation that it belongs to.
+// A messagePage is the template data for a message and its conversation.
 type messagePage struct {
 	Folder, Label, Use string
 	Box                uint64
-	UIDs               []storage.UIDRange // the messages in this folder, which all that is done is done to
-	Back               string             // the list that it was opened from
+	UIDs               []storage.UIDRange // the messages in this folder, which actions apply to
+	Back               string             // URL of the list that it was opened from
 	Newer, Older       string
-	Here               string // this page, to come back to
+	Here               string // URL of this page
 
-	Subject string
-	Flagged bool
-	Earlier string        // the URL of the page with older messages of the conversation; empty: there are none
-	Recent  string        // likewise with newer ones
-	Sheets  []messageView // one for each message
-	Later   time.Time     // when the message leaves; zero: it has, or is not the user's own
+	Subject       string
+	Flagged       bool
+	OlderMessages string // URL of the conversation's older messages, if any
+	NewerMessages string // URL of the conversation's newer messages, if any
+	Messages      []messageView
+	ScheduledFor  time.Time // set if the message is scheduled to be sent
 }
 
-// showMessage shows a message with its conversation, and notes that it was read.
+// showMessage shows a message with its conversation and marks them as read.
 func (v readHandler) showMessage() error {
 	if len(v.r.URL.RawQuery) > maxPageQuery {
 		return userError{Status: http.StatusRequestURITooLong, Text: "This link is too long."}
 	}
 	o, err := v.openRequestedRaw()
-	if errors.Is(err, covey.NotFound) && v.r.FormValue("in") == "" { // mostly somebody goes back to what he has archived
+	if errors.Is(err, covey.NotFound) && v.r.FormValue("in") == "" { // typically the Back button after archiving
 		if here := v.r.FormValue("folder"); v.folderExists(here) {
-			v.flash(notice{Text: "That message is not in " + labelOf(here) + " any more."})
+			v.flash(notice{Text: "That message is no longer in " + labelOf(here) + "."})
 			v.redirect(href("/", "folder", here))
 			return nil
 		}
@@ -65,34 +65,34 @@ func (v readHandler) showMessage() error {
 		return err
 	}
 	page := messagePage{Folder: s.box.Name, Label: labelOf(s.box.Name), Use: useNames[mailbox.UseOf(&s.box)], Box: uint64(s.box.ID), UIDs: t.UIDs, Flagged: t.Flagged}
-	named := briefOf(storage.Located{Mailbox: s.box.ID, UID: o.msg.UID}, &o.msg) // not nil: requested has decoded the summary
-	list, within := []*brief{named}, v.r.FormValue("in") != ""
-	if !within {
-		if list, err = s.shownMessages(all, named, &page); err != nil {
+	requested := briefOf(storage.Located{Mailbox: s.box.ID, UID: o.msg.UID}, &o.msg) // not nil: openRequestedRaw has decoded the summary
+	list, attached := []*brief{requested}, v.r.FormValue("in") != ""
+	if !attached {
+		if list, err = s.shownMessages(all, requested, &page); err != nil {
 			return err
 		}
 	}
 	page.Subject = list[0].subject
-	if page.Sheets, err = s.messageViews(list, named); err != nil {
+	if page.Messages, err = s.messageViews(list, requested); err != nil {
 		return err
 	}
 	if mailbox.UseOf(&s.box) == storage.Sent {
 		for _, l := range v.scheduler().scheduledMessages() {
-			if l.Copy == named.Located {
-				page.Later = l.NotBefore
+			if l.Copy == requested.Located {
+				page.ScheduledFor = l.NotBefore
 			}
 		}
 	}
 	if err := s.linkNeighbors(&o.msg, t, &page); err != nil {
 		return err
 	}
-	if within {
-		page.Subject = page.Sheets[0].subject
+	if attached {
+		page.Subject = page.Messages[0].subject
 		page.Back, page.Newer, page.Older = v.messageLink("/message", "in", "", "as", "", "files", "")+"#now", "", ""
 	}
 	if v.r.Header.Get("Sec-Purpose") == "" {
-		read := []storage.Member{named.Member}
-		if !within { // else the others are not there to read
+		read := []storage.Member{requested.Member}
+		if !attached { // the rest of the conversation is not shown with an attached message
 			read = append(read, all...)
 		}
 		changed, err := s.list.MarkRead(v.r.Context(), read)
@@ -107,10 +107,10 @@ func (v readHandler) showMessage() error {
 	return v.show("message", page.Subject, s.box.Name, page)
 }
 
-// window returns the members of a conversation that the page shows, and fills in the links to the
-// others. The parameter skip is the number of newer messages that are left out.
+// window returns the part of a long conversation that the page shows, and fills in the links to the
+// other parts. The "skip" parameter is the number of newer messages to omit.
 func (v readHandler) window(all []storage.Member, page *messagePage) []storage.Member {
-	skip, _ := strconv.Atoi(v.r.FormValue("skip")) // 0 if there is none
+	skip, _ := strconv.Atoi(v.r.FormValue("skip")) // 0 if absent
 	if skip < 0 || skip >= len(all) {
 		skip = 0
 	}
@@ -119,45 +119,47 @@ func (v readHandler) window(all []storage.Member, page *messagePage) []storage.M
 	}
 	end := len(all) - skip
 	if end > conversation.MaxMembers {
-		page.Earlier = link(skip + conversation.MaxMembers)
+		page.OlderMessages = link(skip + conversation.MaxMembers)
 	}
 	if skip > 0 {
-		page.Recent = link(max(0, skip-conversation.MaxMembers))
+		page.NewerMessages = link(max(0, skip-conversation.MaxMembers))
 	}
 	return all[max(0, end-conversation.MaxMembers):end]
 }
 
-// shownMessages returns the messages that the page shows, in order. named is the one that the request is for.
-func (s *folderView) shownMessages(all []storage.Member, named *brief, page *messagePage) ([]*brief, error) {
+// shownMessages returns the messages that the page shows, in order. requested is the one named in
+// the URL.
+func (s *folderView) shownMessages(all []storage.Member, requested *brief, page *messagePage) ([]*brief, error) {
 	members := s.v.reader().window(all, page)
 	found, err := s.loadBriefs(members)
 	if err != nil {
 		return nil, err
 	}
 	list := conversation.Deduplicate(s.list, members, found)
-	switch at := slices.IndexFunc(list, func(one *brief) bool { return s.list.IsDuplicate(&one.Header, &named.Header) }); {
-	case slices.ContainsFunc(list, func(one *brief) bool { return one.Located == named.Located }):
+	switch at := slices.IndexFunc(list, func(b *brief) bool { return s.list.IsDuplicate(&b.Header, &requested.Header) }); {
+	case slices.ContainsFunc(list, func(b *brief) bool { return b.Located == requested.Located }):
 	case at >= 0:
-		list[at] = named // another copy of it was preferred
-	case page.Recent == "" || len(list) == 0:
-		list = append([]*brief{named}, list...) // it is older than what is shown
+		list[at] = requested // replace its duplicate
+	case page.NewerMessages == "" || len(list) == 0:
+		list = append([]*brief{requested}, list...) // it is older than the window
 	}
 	return list, nil
 }
 
-// folderExists reports whether the user has a folder.
+// folderExists reports whether the user has a folder with the given name.
 func (v readHandler) folderExists(folder string) bool {
 	all, err := v.mail.List(v.r.Context())
 	return err == nil && slices.ContainsFunc(all, func(f mailbox.Folder) bool { return f.Name == folder })
 }
 
-// linkNeighbors fills in what leads back, and to the conversations before and behind, or to the other hits of a search.
+// linkNeighbors fills in the Back link and the links to the adjacent conversations or search
+// results.
 func (s *folderView) linkNeighbors(m *storage.Message, t *conversation.Thread, page *messagePage) error {
 	v, uid := s.v, m.UID
 	if q := v.r.FormValue("q"); q != "" {
 		page.Back = href("/search", "q", q, "after", v.r.FormValue("after")) + "#m" + decimal(s.box.ID) + "-" + decimal(uid)
 		if err := s.linkAdjacentResults(m, t, page); err != nil {
-			v.s.log.Debug("no other hits beside a message", "err", err)
+			v.s.log.Debug("cannot find adjacent search results", "err", err)
 		}
 		return v.r.Context().Err()
 	}
@@ -179,22 +181,22 @@ func (s *folderView) linkNeighbors(m *storage.Message, t *conversation.Thread, p
 	return err
 }
 
-// listParam returns the parameter that says from which page of the list a conversation was opened, for a link from
-// another one, whose page begins at the message top; 0: it is the first. If that page may not have both, the new one begins
-// with the conversation.
+// listParam returns the "top" parameter, which identifies the list page to return to, for a link to
+// the conversation at head. top is the first message of the current list page, or 0 for the first
+// page. If that page might not include the conversation, the new page starts with it.
 func (s *folderView) listParam(head, top covey.UID) []string {
 	first := s.list.Len()
 	if top > 0 {
 		first = s.list.Position(top)
 	}
-	if at := s.list.Position(head); at > first || first-at >= pageRows { // each row has one message at least
+	if at := s.list.Position(head); at > first || first-at >= pageRows { // each row holds at least one message
 		top = head
 	}
 	return []string{"top", decimal(top)}
 }
 
-// messageURL returns where a message is shown, at the first one of its conversation that is unread. more
-// are parameters.
-func messageURL(folder string, uid covey.UID, more ...string) string {
-	return href("/message", append([]string{"folder", folder, "uid", decimal(uid)}, more...)...) + "#now"
+// messageURL returns the URL of a message's page, scrolled to the first unread message of its
+// conversation. params are added to the URL.
+func messageURL(folder string, uid covey.UID, params ...string) string {
+	return href("/message", append([]string{"folder", folder, "uid", decimal(uid)}, params...)...) + "#now"
 }

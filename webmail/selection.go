@@ -17,34 +17,34 @@ import (
 )
 
 const (
-	bulkSearchTimeout = 30 * time.Second // for which a search looks for what is to be acted on
-	searchTimeSlice   = time.Second      // after which it lets another search read
+	bulkSearchTimeout = 30 * time.Second // time allowed to find all results for a bulk action
+	searchTimeSlice   = time.Second      // how often that deadline is checked
 )
 
-// A folderSelection is messages of one folder.
+// A folderSelection is the part of a selection in one folder.
 type folderSelection struct {
 	view *mailbox.View
 	uids []storage.UIDRange
-	to   string // the folder to which a move takes them
+	to   string // destination of a move
 }
 
-// A selection is the messages to which a form has something done: those of a folder, hits of a search from
-// several folders, or all that a search finds.
+// A selection is the set of messages that a form acts on: messages from one folder, individual
+// search results, or all results of a search.
 type selection struct {
 	v          *request
 	parts      []folderSelection
-	fromSearch bool      // they come from a search
-	since      time.Time // older messages were not looked at, as time was up; zero: all were
-	closers    []func()  // close what was opened
+	fromSearch bool
+	since      time.Time // if set, time ran out and older messages were not searched
+	closers    []func()
 }
 
 func (s *selection) close() {
-	for _, end := range s.closers {
-		end()
+	for _, closeView := range s.closers {
+		closeView()
 	}
 }
 
-// parse finds out which messages a form means. There are no parts if it means none.
+// parse reads the selection from a form. If nothing is selected, s.parts stays empty.
 func (s *selection) parse(form url.Values) error {
 	if form.Has("folder") {
 		return s.fromFolder(form)
@@ -59,13 +59,14 @@ func (s *selection) parse(form url.Values) error {
 	} else if len(to) != len(form["uid"]) {
 		return covey.Errorf(covey.Invalid, "%d folders for %d moves", len(to), len(form["uid"]))
 	}
-	return s.fromHits(form["uid"], to)
+	return s.fromResults(form["uid"], to)
 }
 
-// fromFolder takes messages of a folder that is open, or all that its page knew of.
+// fromFolder selects individual messages in a folder, or all that existed when its page was
+// rendered.
 func (s *selection) fromFolder(form url.Values) error {
 	uids, threads, err := parseSelection(form["uid"])
-	all := form.Get("all") // the last message that the page knew of
+	all := form.Get("all") // the highest UID at render time
 	if err != nil || len(uids)+len(threads) == 0 && all == "" {
 		return err
 	}
@@ -76,13 +77,13 @@ func (s *selection) fromFolder(form url.Values) error {
 	if all != "" {
 		uids, err = upTo(view, form.Get("box"), all)
 	} else if uids, err = s.withThreads(view, uids, threads); countUIDs(uids) > maxUncheckedUIDs {
-		uids = view.Within(uids) // which may name more than there are
+		uids = view.Within(uids) // the ranges may include UIDs that do not exist
 	}
 	s.parts = []folderSelection{{view: view, uids: uids}}
 	return err
 }
 
-// open opens a folder that had an id when its page was made; empty: whatever it had.
+// open opens a folder and verifies that it still has the ID box, unless box is empty.
 func (s *selection) open(folder, box string) (*mailbox.View, error) {
 	view, err := s.v.mail.Open(s.v.r.Context(), folder)
 	if err != nil {
@@ -90,33 +91,33 @@ func (s *selection) open(folder, box string) (*mailbox.View, error) {
 	}
 	s.closers = append(s.closers, view.Close)
 	if box != "" && box != decimal(view.Mailbox().ID) {
-		return nil, covey.Errorf(covey.Conflict, "another folder has that name now")
+		return nil, covey.Errorf(covey.Conflict, "the folder was replaced by another with the same name")
 	}
 	return view, nil
 }
 
-// fromHits takes messages that are named as partText does. to has the folder to which each part goes, if they go to
-// several.
-func (s *selection) fromHits(parts, to []string) error {
+// fromResults selects search results, encoded by partText. For an undo, to holds each part's
+// destination.
+func (s *selection) fromResults(parts, to []string) error {
 	all, err := s.v.mailboxes()
 	if err != nil {
 		return err
 	}
-	ranges, known := 0, make(map[string]int) // index of a part by its folders
+	ranges, index := 0, make(map[string]int) // index into s.parts, by source and destination
 	for i, text := range parts {
 		id, uids, err := parsePart(text)
 		if err != nil {
 			return err
 		}
 		if ranges += len(uids); ranges > maxRanges {
-			return covey.Errorf(covey.Limit, "%w", covey.Boundf("too many messages at a time"))
+			return covey.Errorf(covey.Limit, "%w", covey.Boundf("too many messages selected"))
 		}
 		p, key := folderSelection{}, decimal(id)
 		if to != nil {
 			p.to = to[i]
 			key += " " + p.to
 		}
-		at, ok := known[key]
+		at, ok := index[key]
 		if !ok {
 			f := slices.IndexFunc(all, func(f mailbox.Folder) bool { return f.ID == id })
 			if f < 0 {
@@ -126,26 +127,26 @@ func (s *selection) fromHits(parts, to []string) error {
 				return err
 			}
 			at = len(s.parts)
-			known[key], s.parts = at, append(s.parts, p)
+			index[key], s.parts = at, append(s.parts, p)
 		}
 		s.parts[at].uids = append(s.parts[at].uids, uids...)
 	}
 	for i := range s.parts {
-		s.parts[i].uids = s.parts[i].view.Within(uidset.Normalize(s.parts[i].uids)) // which may name more than there are
+		s.parts[i].uids = s.parts[i].view.Within(uidset.Normalize(s.parts[i].uids)) // the ranges may include UIDs that do not exist
 	}
 	return nil
 }
 
-// fromQuery takes all that a search finds among the messages that its page knew of, which are named as hunt.all does.
-// It goes on for as long as people wait, and reads in turns with other searches.
-func (s *selection) fromQuery(text, among string) error {
+// fromQuery selects all results of a search among the messages that existed when its page was
+// rendered; see scopeText. It stops after bulkSearchTimeout and then sets s.since.
+func (s *selection) fromQuery(text, scopeValue string) error {
 	v := searchHandler{s.v}
 	q, err := v.parse(text)
 	if q == nil {
 		return cmp.Or(err, covey.Errorf(covey.Invalid, "cannot select all results of an empty search"))
 	}
 	scope := make(map[covey.MailboxID][]storage.UIDRange)
-	for part := range strings.FieldsSeq(among) {
+	for part := range strings.FieldsSeq(scopeValue) {
 		id, uids, err := parsePart(part)
 		if err != nil {
 			return err
@@ -182,11 +183,12 @@ func (s *selection) fromQuery(text, among string) error {
 	return nil
 }
 
-// threadPrefix and a UID name that message and the earlier ones of its conversation in the folder.
+// threadPrefix followed by a UID selects that message and the earlier messages of its conversation
+// in the folder.
 const threadPrefix = "t"
 
-// selectionText names the messages that a conversation has in a folder, for chosen. Those of a long
-// one can be too scattered to list in a form.
+// selectionText encodes a conversation's messages in a folder as a form value. Those of a long
+// conversation can be too scattered to list, so they are abbreviated with threadPrefix.
 func selectionText(uids []storage.UIDRange) string {
 	if len(uids) > maxRanges/pageRows {
 		return threadPrefix + decimal(uids[len(uids)-1].Last)
@@ -194,28 +196,28 @@ func selectionText(uids []storage.UIDRange) string {
 	return rangesText(uids)
 }
 
-// parseSelection reads the values of selectionText in a form. threads has the UIDs that stand for conversations.
+// parseSelection decodes the form values produced by selectionText. threads holds the UIDs that
+// stand for conversations.
 func parseSelection(values []string) (uids, threads []storage.UIDRange, err error) {
 	for _, text := range values {
 		text, isThread := strings.CutPrefix(text, threadPrefix)
-		some, err := parseRanges(text)
+		ranges, err := parseRanges(text)
 		if err != nil {
 			return nil, nil, err
 		}
 		if isThread {
-			threads = append(threads, some...)
+			threads = append(threads, ranges...)
 		} else {
-			uids = append(uids, some...)
+			uids = append(uids, ranges...)
 		}
 		if len(uids) > maxRanges || countUIDs(threads) > pageRows {
-			return nil, nil, covey.Errorf(covey.Limit, "%w", covey.Boundf("too many messages at a time"))
+			return nil, nil, covey.Errorf(covey.Limit, "%w", covey.Boundf("too many messages selected"))
 		}
 	}
 	return uidset.Normalize(uids), uidset.Normalize(threads), nil
 }
 
-// withThreads adds the messages of conversations to uids; see threadPrefix. Mail that arrived after the
-// page was rendered has a higher UID, and is left alone.
+// withThreads adds the messages of conversations to uids; see threadPrefix.
 func (s *selection) withThreads(view *mailbox.View, uids, threads []storage.UIDRange) ([]storage.UIDRange, error) {
 	if len(threads) == 0 {
 		return uids, nil
@@ -224,18 +226,17 @@ func (s *selection) withThreads(view *mailbox.View, uids, threads []storage.UIDR
 	return uidset.Union(uids, expanded), err
 }
 
-// partText names messages of a folder where there may be those of others: 12:3,5-9, the first number being the id of
-// the folder.
+// partText encodes a folder ID and UIDs as a form value, such as 12:3,5-9.
 func partText(box uint64, uids []storage.UIDRange) string {
 	return decimal(box) + ":" + rangesText(uids)
 }
 
-// parsePart reads what partText writes.
+// parsePart is the inverse of partText.
 func parsePart(s string) (covey.MailboxID, []storage.UIDRange, error) {
 	box, text, _ := strings.Cut(s, ":")
 	id, err := strconv.ParseUint(box, 10, 64)
 	if err != nil || id == 0 {
-		return 0, nil, covey.Errorf(covey.Invalid, "messages of a folder: want such as 12:3,5-9")
+		return 0, nil, covey.Errorf(covey.Invalid, "invalid selection; expected a value like 12:3,5-9")
 	}
 	uids, err := parseRanges(text)
 	return covey.MailboxID(id), uids, err

@@ -10,18 +10,18 @@ import (
 	"github.com/covey-mail/covey/internal/textclean"
 )
 
-// An account may have thousands of folders, and a page names each of them twice. For that html/template takes much longer
-// than for all else, so these lines are written here.
+// An account may have thousands of folders, and a page lists each of them twice. With html/template
+// that would dominate the rendering time, so this file generates that HTML directly.
 
 const (
-	maxSidebarFolders = 300 // folders that a page has beside it in any case, and as many are on one page for folders
-	minSidebarFolders = 100 // that it has of more, unless they have something new
+	maxSidebarFolders = 300 // most folders in the sidebar or on one page of the folder list
+	minSidebarFolders = 100 // a truncated sidebar is filled up to this many
 )
 
-// Beside returns the folders that stand beside the page. If there are very many, those below a folder are
-// left out until it is open, or they have something new: else each page would be megabytes long. The page for
-// folders has the others.
-func (v pageData) Beside() []folder {
+// VisibleFolders returns the folders to show in the sidebar. If there are too many, subfolders are
+// hidden unless their parent is open or they have unread mail; otherwise every page could be
+// megabytes long. The Folders page lists the rest.
+func (v pageData) VisibleFolders() []folder {
 	if len(v.Folders) <= maxSidebarFolders {
 		return v.Folders
 	}
@@ -32,22 +32,23 @@ func (v pageData) Beside() []folder {
 	return pickFolders(list)
 }
 
-// Bin returns the URL of the page on which the Trash can be emptied.
-func (v pageData) Bin() string {
+// TrashURL returns the URL of the page where the Trash can be emptied.
+func (v pageData) TrashURL() string {
 	for _, f := range v.Folders {
-		if f.Icon == "trash" { // those with a use come first
+		if f.Icon == "trash" { // special-use folders sort first
 			return href("/folders", "folder", f.Name)
 		}
 	}
 	return "/folders"
 }
 
-// Left returns how many folders do not stand beside the page.
-func (v pageData) Left() int { return len(v.Folders) - len(v.Beside()) }
+// HiddenFolders returns the number of folders omitted from the sidebar.
+func (v pageData) HiddenFolders() int { return len(v.Folders) - len(v.VisibleFolders()) }
 
-// pickFolders returns a part of very many folders, in their order: those with a use, the one that is shown with those above it,
-// those with something new, and the first of the others.
-func pickFolders(list []folder) (some []folder) {
+// pickFolders shortens a very long folder list, preserving its order. By priority it keeps
+// special-use folders, the current folder and its ancestors, folders with unread mail, and the
+// first of the rest.
+func pickFolders(list []folder) (picked []folder) {
 	here := ""
 	for i := range list {
 		if list[i].Here {
@@ -56,15 +57,15 @@ func pickFolders(list []folder) (some []folder) {
 	}
 	kept, n := make([]bool, len(list)), 0
 	for _, rule := range []struct {
-		most int
-		is   func(*folder) bool
+		limit int
+		keep  func(*folder) bool
 	}{
 		{maxSidebarFolders, func(f *folder) bool { return f.Icon != "folder" || f.Here || strings.HasPrefix(here, f.Name+"/") }},
 		{maxSidebarFolders, func(f *folder) bool { return f.Count > 0 }},
 		{minSidebarFolders, func(*folder) bool { return true }},
 	} {
 		for i := range list {
-			if n < rule.most && !kept[i] && rule.is(&list[i]) {
+			if n < rule.limit && !kept[i] && rule.keep(&list[i]) {
 				kept[i] = true
 				n++
 			}
@@ -72,13 +73,14 @@ func pickFolders(list []folder) (some []folder) {
 	}
 	for i := range list {
 		if kept[i] {
-			some = append(some, list[i])
+			picked = append(picked, list[i])
 		}
 	}
-	return some
+	return picked
 }
 
-// expandedFolders returns the folders without those that are below one which is not open.
+// expandedFolders returns the folders without the subfolders of collapsed ones, except those with
+// unread mail.
 func (v pageData) expandedFolders() []folder {
 	here := ""
 	for i := range v.Folders {
@@ -87,23 +89,23 @@ func (v pageData) expandedFolders() []folder {
 		}
 	}
 	var list []folder
-	shut := "" // what the names begin with that are below the last folder which is not open
+	collapsed := "" // name prefix of the collapsed folder's subfolders
 	for _, f := range v.Folders {
-		if shut != "" && strings.HasPrefix(f.Name, shut) {
+		if collapsed != "" && strings.HasPrefix(f.Name, collapsed) {
 			if f.Count > 0 {
 				list = append(list, f)
 			}
 			continue
 		}
-		list, shut = append(list, f), ""
-		if below := f.Name + "/"; !f.NoMail && !strings.HasPrefix(here, below) { // one without mail cannot be opened
-			shut = below
+		list, collapsed = append(list, f), ""
+		if prefix := f.Name + "/"; !f.NoMail && !strings.HasPrefix(here, prefix) { // an unselectable folder could never be expanded
+			collapsed = prefix
 		}
 	}
 	return list
 }
 
-// Place returns what the folder is called that is shown; empty: there is none.
+// Place returns the label of the current folder, or "" if there is none.
 func (v pageData) Place() string {
 	for i := range v.Folders {
 		if v.Folders[i].Here {
@@ -113,10 +115,10 @@ func (v pageData) Place() string {
 	return ""
 }
 
-// List returns the lines of the folders beside the page.
+// List returns the sidebar's folders as HTML list items.
 func (v pageData) List() template.HTML {
 	var b strings.Builder
-	for _, f := range v.Beside() {
+	for _, f := range v.VisibleFolders() {
 		f.writeItem(&b)
 	}
 	return template.HTML(b.String())
@@ -144,55 +146,56 @@ func (f *folder) writeItem(b *strings.Builder) {
 	b.WriteString(` class="has">` + label + "<b>" + decimal(f.Count) + `<span class="word"> ` + counted + "</span></b></a></li>")
 }
 
-// Targets returns folders to which messages of the page can be moved, as options. To others leads the page that asks for
-// one; see chooseFolder.
+// Targets returns the "Move to" destinations as HTML options. If some folders are hidden, a final
+// option leads to chooseFolder.
 func (v pageData) Targets() template.HTML {
 	var b strings.Builder
-	list := v.Beside()
+	list := v.VisibleFolders()
 	for i := range list {
 		if f := &list[i]; !f.NoMail && !f.Here {
-			b.WriteString(`<option value="` + template.HTMLEscapeString(f.Name) + `">` + template.HTMLEscapeString(f.Whole()) + "</option>")
+			b.WriteString(`<option value="` + template.HTMLEscapeString(f.Name) + `">` + template.HTMLEscapeString(f.FullLabel()) + "</option>")
 		}
 	}
 	if len(list) < len(v.Folders) {
-		b.WriteString(`<option value="">Another folder …</option>`)
+		b.WriteString(`<option value="">Other folder…</option>`)
 	}
 	return template.HTML(b.String())
 }
 
-// Whole returns what people call a folder that does not stand below the others: its parts may be those of several.
-func (f folder) Whole() string {
+// FullLabel returns the folder's label for use outside the tree, where a subfolder needs its full
+// path.
+func (f folder) FullLabel() string {
 	if f.Depth > 0 {
 		return f.Name
 	}
 	return f.Label
 }
 
-// filterFolders returns the folders with a text in their names. Case and accents make no difference.
-func filterFolders(list []folder, text string) (some []folder) {
+// filterFolders returns the folders whose names contain text, ignoring case and accents.
+func filterFolders(list []folder, text string) (matches []folder) {
 	text = textclean.Fold(strings.TrimSpace(text))
 	for _, f := range list {
 		if strings.Contains(textclean.Fold(f.Name), text) || strings.Contains(textclean.Fold(f.Label), text) {
-			some = append(some, f)
+			matches = append(matches, f)
 		}
 	}
-	return some
+	return matches
 }
 
-// A movePage asks to which folder messages are to go.
+// A movePage is the template data for choosing a destination folder.
 type movePage struct {
-	Fields  []formField // which messages
+	Fields  []formField // the selection
 	Back    string
 	Find    string
 	Folders []folder
-	Left    int // folders that are not shown
+	Omitted int // number of matching folders not shown
 }
 
-// A formField is a field of a form that comes back with the next one.
+// A formField is a hidden field that is carried over to the next form.
 type formField struct{ Name, Value string }
 
-// chooseFolder asks to which folder the messages of a form are to go: it named none. On a phone there is no room for a list of
-// them beside the buttons, and some people have thousands.
+// chooseFolder shows a folder picker for a move that has no destination yet. A drop-down list does
+// not fit on a phone, and some users have thousands of folders.
 func (v listHandler) chooseFolder(form url.Values, back string) error {
 	all, err := v.sidebar("")
 	if err != nil {
@@ -206,6 +209,6 @@ func (v listHandler) chooseFolder(form url.Values, back string) error {
 	}
 	list := slices.DeleteFunc(filterFolders(all, page.Find), func(f folder) bool { return f.NoMail || f.Name == form.Get("folder") })
 	page.Folders = list[:min(len(list), maxSidebarFolders)]
-	page.Left = len(list) - len(page.Folders)
+	page.Omitted = len(list) - len(page.Folders)
 	return v.show("move", "Move", "", page)
 }

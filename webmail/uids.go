@@ -10,21 +10,21 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// maxRanges bounds the ranges of UIDs in a parameter.
+// maxRanges bounds the number of UID ranges in a parameter.
 const maxRanges = 2000
 
-// parseRanges reads what rangesText writes: UIDs and ranges of them, such as 3,5-9.
+// parseRanges parses a list of UIDs and ranges such as 3,5-9, as written by rangesText.
 func parseRanges(s string) ([]storage.UIDRange, error) {
 	var list []storage.UIDRange
-	for one := range strings.SplitSeq(s, ",") {
-		first, last, both := strings.Cut(one, "-")
-		if !both {
+	for item := range strings.SplitSeq(s, ",") {
+		first, last, isRange := strings.Cut(item, "-")
+		if !isRange {
 			last = first
 		}
 		a, aerr := strconv.ParseUint(first, 10, 32)
 		b, berr := strconv.ParseUint(last, 10, 32)
 		if aerr != nil || berr != nil || a == 0 || b < a || len(list) == maxRanges {
-			return nil, covey.Errorf(covey.Invalid, "UIDs: want such as 3,5-9")
+			return nil, covey.Errorf(covey.Invalid, "invalid UID list; expected a value like 3,5-9")
 		}
 		list = append(list, storage.UIDRange{First: covey.UID(a), Last: covey.UID(b)})
 	}
@@ -44,7 +44,7 @@ func rangesText(list []storage.UIDRange) string {
 	return string(b)
 }
 
-// countUIDs returns how many UIDs there are.
+// countUIDs returns the number of UIDs in list.
 func countUIDs(list []storage.UIDRange) (n int) {
 	for _, r := range list {
 		n += int(r.Last-r.First) + 1

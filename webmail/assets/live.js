@@ -1,25 +1,25 @@
-// What a page does while it is open: new mail appears, and when no server answers, what was typed stays.
+// Live updates for an open page: show new mail, and preserve typed input while the server is unreachable.
 "use strict";
 (() => {
 	const $ = (s) => document.querySelector(s), main = $("#main");
 	const pause = (ms) => new Promise((ok) => setTimeout(ok, ms));
 
-	// A line at the edge says what is wrong, another one tells those who do not see what is new.
-	const line = document.createElement("p"), told = document.createElement("p");
-	line.className = "server";
-	told.className = "word";
-	for (const p of [line, told]) p.setAttribute("role", "status");
-	document.body.append(line, told);
-	const done = $(".note p"); // it came with the page, and is not read out for that
-	if (done) setTimeout(() => { told.textContent = done.textContent; }, 500);
-	const say = (text, label, to) => {
-		line.textContent = text;
-		if (to) line.append(" ", Object.assign(document.createElement("a"), {textContent: label, href: to, target: to === "/login" ? "_blank" : ""}));
+	// statusLine shows connection problems. announcer reports changes to screen readers.
+	const statusLine = document.createElement("p"), announcer = document.createElement("p");
+	statusLine.className = "server";
+	announcer.className = "word";
+	for (const p of [statusLine, announcer]) p.setAttribute("role", "status");
+	document.body.append(statusLine, announcer);
+	const notice = $(".note p"); // screen readers do not announce a notice that loads with the page
+	if (notice) setTimeout(() => { announcer.textContent = notice.textContent; }, 500);
+	const showStatus = (text, label, to) => {
+		statusLine.textContent = text;
+		if (to) statusLine.append(" ", Object.assign(document.createElement("a"), {textContent: label, href: to, target: to === "/login" ? "_blank" : ""}));
 	};
 
-	addEventListener("stranger", () => say("Another user is logged in in this browser now. What you see here is not theirs, and nothing was done.", "Go to their mail", "/"));
+	addEventListener("stranger", () => showStatus("A different user has logged in from another tab, so this page is out of date. No changes were made.", "Go to Inbox", "/"));
 
-	// alive asks whether the mail can be reached: "yes", "no", or "over" without a session.
+	// alive checks whether the mailbox is reachable. It returns "yes", "no", or "over" if the session has ended.
 	const alive = async () => {
 		try {
 			const r = await fetch("/alive", {redirect: "manual", cache: "no-store", signal: AbortSignal.timeout(8000)});
@@ -29,34 +29,34 @@
 		}
 	};
 
-	// back waits until a server answers, and says so.
-	let trying;
-	const back = () => trying ??= (async () => {
-		let is;
-		for (let n = 0; (is = await alive()) === "no"; n++) {
-			say("The server does not answer. Trying again … What you wrote stays here.");
+	// reconnect retries until the server responds, and shows the status in the meantime.
+	let reconnecting;
+	const reconnect = () => reconnecting ??= (async () => {
+		let state;
+		for (let n = 0; (state = await alive()) === "no"; n++) {
+			showStatus("Can't reach the server. Retrying… Anything you've typed is still here.");
 			await pause(Math.min(500 * (n + 1), 3000));
 		}
-		trying = undefined;
-		if (is === "over") return hear("over");
-		say("");
-		look();
+		reconnecting = undefined;
+		if (state === "over") return handleEvent("over");
+		showStatus("");
+		refresh();
 	})();
 
-	// morph makes an element like another one, and leaves alone what is the same: the reader may have
-	// selected it, or be there with the keyboard. What is open or hidden is up to the reader and to scripts.
-	const ours = (name) => ["open", "hidden", "aria-current"].includes(name);
+	// morph updates an element to match another while leaving unchanged nodes in place, which preserves
+	// selection and focus. It does not touch attributes that the user or other scripts control.
+	const clientOwned = (name) => ["open", "hidden", "aria-current"].includes(name);
 	const morph = (old, now) => {
-		if (old.isEqualNode(now) || old.matches(".allof:has(:checked)")) return; // who has chosen all means those that there were
-		for (const {name} of [...old.attributes]) if (!now.hasAttribute(name) && !ours(name)) old.removeAttribute(name);
-		for (const {name, value} of now.attributes) if (old.getAttribute(name) !== value && !ours(name)) old.setAttribute(name, value);
-		const stay = new Set([...now.children].map((c) => c.id));
-		for (const c of [...old.children]) if (c.id && !stay.has(c.id)) c.remove();
-		const named = new Map([...old.children].filter((c) => c.id).map((c) => [c.id, c]));
+		if (old.isEqualNode(now) || old.matches(".allof:has(:checked)")) return; // "select all" must not grow to include new mail
+		for (const {name} of [...old.attributes]) if (!now.hasAttribute(name) && !clientOwned(name)) old.removeAttribute(name);
+		for (const {name, value} of now.attributes) if (old.getAttribute(name) !== value && !clientOwned(name)) old.setAttribute(name, value);
+		const keptIDs = new Set([...now.children].map((c) => c.id));
+		for (const c of [...old.children]) if (c.id && !keptIDs.has(c.id)) c.remove();
+		const byID = new Map([...old.children].filter((c) => c.id).map((c) => [c.id, c]));
 		let at = old.firstChild;
 		const drop = () => { const next = at.nextSibling; at.remove(); at = next; };
 		for (const want of now.childNodes) {
-			const have = want.id ? named.get(want.id) : at && !at.id && at.nodeName === want.nodeName ? at : null;
+			const have = want.id ? byID.get(want.id) : at && !at.id && at.nodeName === want.nodeName ? at : null;
 			if (!have) {
 				old.insertBefore(document.importNode(want, true), at);
 				continue;
@@ -70,38 +70,38 @@
 		while (at) drop();
 	};
 
-	// still has what the reader looks at stay where it is, unless that is the top of the list.
+	// keepScroll applies a change without moving the visible rows, unless the list is scrolled to the top.
 	const rows = () => [...document.querySelectorAll(".rows > li")];
-	const still = (change) => {
+	const keepScroll = (change) => {
 		const box = getComputedStyle(main).overflowY === "visible" ? document.scrollingElement : main;
-		const list = rows(), place = (r) => r.getBoundingClientRect().top, edge = $(".mail .bar")?.getBoundingClientRect().bottom ?? 0;
-		const seen = box.scrollTop > 0 && list.find((r) => place(r) >= edge), before = seen && place(seen);
+		const list = rows(), topOf = (r) => r.getBoundingClientRect().top, edge = $(".mail .bar")?.getBoundingClientRect().bottom ?? 0;
+		const anchor = box.scrollTop > 0 && list.find((r) => topOf(r) >= edge), before = anchor && topOf(anchor);
 		const at = list.indexOf(document.activeElement?.closest(".rows > li"));
 		change();
-		if (seen && seen.isConnected) box.scrollTop += place(seen) - before;
+		if (anchor && anchor.isConnected) box.scrollTop += topOf(anchor) - before;
 		if (at >= 0 && !list[at].isConnected) (rows()[at] ?? rows().at(-1))?.querySelector("a")?.focus();
 	};
 
-	// take takes over what the server would show now.
+	// applyUpdate merges a freshly rendered page into this one.
 	const count = /^\(\d+\) /;
-	const take = (page) => {
+	const applyUpdate = (page) => {
 		const unread = page.title.match(count)?.[0] ?? "";
-		if (parseInt(unread.slice(1)) > (parseInt(document.title.match(count)?.[0].slice(1)) || 0)) told.textContent = "New mail. " + unread + "unread.";
+		if (parseInt(unread.slice(1)) > (parseInt(document.title.match(count)?.[0].slice(1)) || 0)) announcer.textContent = "New mail. " + unread + "unread.";
 		document.title = unread + document.title.replace(count, "");
 		const now = (s) => page.querySelector(s);
 		if (now("#folders")) morph($("#folders"), now("#folders"));
-		if ($("form.mail") && now("form.mail")) still(() => morph($("form.mail"), now("form.mail")));
+		if ($("form.mail") && now("form.mail")) keepScroll(() => morph($("form.mail"), now("form.mail")));
 	};
 
-	// look asks for that; while it does, being asked again means once more.
-	let looking = false, more = false;
-	const look = async () => {
+	// refresh fetches and applies an update. Calls during a refresh are coalesced into one more round.
+	let refreshing = false, pending = false;
+	const refresh = async () => {
 		if (stranger()) return dispatchEvent(new Event("stranger"));
-		more = true;
-		if (looking) return;
-		looking = true;
-		for (let failed = 0; more && failed < 5;) {
-			more = false;
+		pending = true;
+		if (refreshing) return;
+		refreshing = true;
+		for (let failed = 0; pending && failed < 5;) {
+			pending = false;
 			const at = new URL(location.pathname === "/" ? location.href : "/news", location);
 			const here = $("#folders [aria-current]");
 			if (here && location.pathname !== "/") at.searchParams.set("folder", new URL(here.href).searchParams.get("folder") ?? "");
@@ -109,153 +109,154 @@
 			try {
 				const r = await fetch(at, {redirect: "manual", signal: AbortSignal.timeout(20000)});
 				if (r.type === "opaqueredirect") {
-					hear("over");
+					handleEvent("over");
 				} else if (r.ok) {
 					const page = new DOMParser().parseFromString(await r.text(), "text/html");
 					dispatchEvent(new CustomEvent("fresh", {detail: page}));
-					take(page);
+					applyUpdate(page);
 				} else if (r.status >= 429) {
 					throw new Error(r.status);
 				}
-				await pause(100); // much mail at once is one change
+				await pause(100); // coalesce bursts of new mail
 			} catch {
-				more = true;
+				pending = true;
 				await pause(1000 * ++failed);
 			}
 		}
-		looking = false;
+		refreshing = false;
 	};
 
-	// One tab hears of changes for all: browsers have few connections to a server.
+	// Browsers limit connections per server, so one tab holds the event stream and broadcasts to the others.
+	// Events: "news" (mail changed), "lost" (disconnected), "over" (session ended), "in" (a tab is logged in).
 	const channel = new BroadcastChannel("covey");
-	let over = false, listening = false;
-	const hear = (word) => {
-		if (word === "news") {
-			look();
-		} else if (word === "lost") {
-			back();
-		} else if (word === "over") {
-			over = true;
-			say("You are logged out. What you wrote stays here.", "Log in", "/login");
-		} else if (word === "in" && over) {
-			over = false;
-			say("");
-			look();
+	let loggedOut = false, listening = false;
+	const handleEvent = (event) => {
+		if (event === "news") {
+			refresh();
+		} else if (event === "lost") {
+			reconnect();
+		} else if (event === "over") {
+			loggedOut = true;
+			showStatus("You've been logged out. Anything you've typed is still here.", "Log in", "/login");
+		} else if (event === "in" && loggedOut) {
+			loggedOut = false;
+			showStatus("");
+			refresh();
 			listen();
 		}
 	};
-	channel.onmessage = (e) => hear(e.data);
-	const tell = (word) => {
-		channel.postMessage(word);
-		hear(word);
+	channel.onmessage = (e) => handleEvent(e.data);
+	const broadcast = (event) => {
+		channel.postMessage(event);
+		handleEvent(event);
 	};
 	const stream = (signal) => new Promise((end) => {
-		let source, late;
+		let source, lostTimer;
 		const open = () => {
 			if (signal?.aborted) return;
 			source = new EventSource("/events");
 			source.onmessage = (e) => {
-				clearTimeout(late);
-				late = undefined;
-				tell(e.data);
+				clearTimeout(lostTimer);
+				lostTimer = undefined;
+				broadcast(e.data);
 				if (e.data !== "over") return;
 				source.close();
 				end();
 			};
-			source.onerror = () => { // the browser tries again by itself, unless there was an answer of another kind
-				late ??= setTimeout(() => tell("lost"), 2000);
+			source.onerror = () => { // the browser reconnects automatically, except after an HTTP error
+				lostTimer ??= setTimeout(() => broadcast("lost"), 2000);
 				if (source.readyState === EventSource.CLOSED) setTimeout(open, 5000 + 5000 * Math.random());
 			};
 		};
 		signal?.addEventListener("abort", () => {
 			source.close();
-			clearTimeout(late);
+			clearTimeout(lostTimer);
 			end();
 		});
 		open();
 	});
-	let seen;
+	let tabStream;
 	const listen = async () => {
 		if (listening) return;
 		listening = true;
 		if (navigator.locks) {
 			await navigator.locks.request("covey stream", () => stream());
-		} else if (!document.hidden) { // without TLS there are no locks: the tabs that are seen have a stream each
-			seen = new AbortController();
-			await stream(seen.signal);
+		} else if (!document.hidden) { // Web Locks need TLS; without them, each visible tab has its own stream
+			tabStream = new AbortController();
+			await stream(tabStream.signal);
 		}
 		listening = false;
 	};
 	document.addEventListener("visibilitychange", () => {
-		if (document.hidden) return seen?.abort();
-		if (over) return;
-		look();
+		if (document.hidden) return tabStream?.abort();
+		if (loggedOut) return;
+		refresh();
 		listen();
 	});
 	channel.postMessage("in");
 	listen();
 
-	// A form with something typed is sent when a server answers, in the way of browsers. Until then the page
-	// stays. That it comes twice does no harm: see package webmail.
-	const typed = (form) => [...form.elements].some((e) => /^(text|textarea|email|tel|date|file)$/.test(e.type));
+	// Submit a form with typed input only once the server responds, and stay on the page until then.
+	// Submitting twice is harmless; see package webmail.
+	const hasTextInput = (form) => [...form.elements].some((e) => /^(text|textarea|email|tel|date|file)$/.test(e.type));
 	addEventListener("submit", async (e) => {
-		const form = e.target, by = e.submitter;
-		if (e.defaultPrevented || form.method !== "post" || !typed(form)) return;
+		const form = e.target, submitter = e.submitter;
+		if (e.defaultPrevented || form.method !== "post" || !hasTextInput(form)) return;
 		e.preventDefault();
-		if ("waits" in form.dataset) return; // the button was pressed again
+		if ("waits" in form.dataset) return; // ignore repeated clicks
 		form.dataset.waits = "";
-		const is = await alive();
-		if (is !== "yes") form.dispatchEvent(new Event("stays"));
-		if (is === "no") await back();
+		const state = await alive();
+		if (state !== "yes") form.dispatchEvent(new Event("stays"));
+		if (state === "no") await reconnect();
 		delete form.dataset.waits;
-		if (is === "over") return hear("over");
-		if (is === "no") return over || form.requestSubmit(by); // there may be more in it by now
-		keep(form);
-		if (by?.name) form.append(Object.assign(document.createElement("input"), {type: "hidden", name: by.name, value: by.value}));
-		if (by?.hasAttribute("formaction")) form.action = by.formAction;
+		if (state === "over") return handleEvent("over");
+		if (state === "no") return loggedOut || form.requestSubmit(submitter); // resubmit, since the user may have typed more
+		saveInput(form);
+		if (submitter?.name) form.append(Object.assign(document.createElement("input"), {type: "hidden", name: submitter.name, value: submitter.value}));
+		if (submitter?.hasAttribute("formaction")) form.action = submitter.formAction;
 		HTMLFormElement.prototype.submit.call(form);
 	});
 	addEventListener("click", async (e) => {
 		const link = e.target.closest?.("a[href]");
-		if (!trying || !link || link.target || e.defaultPrevented || e.button || e.ctrlKey || e.metaKey || e.shiftKey) return;
+		if (!reconnecting || !link || link.target || e.defaultPrevented || e.button || e.ctrlKey || e.metaKey || e.shiftKey) return;
 		e.preventDefault();
-		await back();
-		if (!over) link.click();
+		await reconnect();
+		if (!loggedOut) link.click();
 	});
 
-	// Should the server die at that moment, the browser shows a page of its own. What was typed is kept until
-	// it was taken, and comes back with the page that it was typed in.
-	const at = () => location.href.replace(/#.*/, ""), {session} = document.documentElement.dataset; // write.js changes the address
-	const keep = (form) => {
-		const secret = (name) => name === "secret" || form.elements.namedItem(name)?.type === "password"; // browsers write this to the disk
+	// If the server fails during a submit, the browser shows its own error page. Keep the typed input in
+	// sessionStorage until the server has accepted it, and restore it when the form's page is opened again.
+	const pageURL = () => location.href.replace(/#.*/, ""), {session} = document.documentElement.dataset; // write.js changes the URL
+	const saveInput = (form) => {
+		const secret = (name) => name === "secret" || form.elements.namedItem(name)?.type === "password"; // browsers may write sessionStorage to disk
 		const fields = [...new FormData(form)].filter(([name, value]) => typeof value === "string" && !secret(name));
-		const page = form.matches(".letter") && location.pathname !== "/write" ? new URL("/write", location).href : at();
+		const page = form.matches(".letter") && location.pathname !== "/write" ? new URL("/write", location).href : pageURL();
 		try {
-			sessionStorage.setItem("sent", JSON.stringify({session, from: at(), page, fields}));
-		} catch {} // too much for the browser
+			sessionStorage.setItem("sent", JSON.stringify({session, from: pageURL(), page, fields}));
+		} catch {} // storage quota exceeded
 	};
-	let sent = JSON.parse(sessionStorage.getItem("sent"));
-	if (sent && session && sent.session !== session) { // who has logged out did not wait for it, and somebody else may be here now
+	let saved = JSON.parse(sessionStorage.getItem("sent"));
+	if (saved && session && saved.session !== session) { // never show input from an earlier session, possibly another user's
 		sessionStorage.removeItem("sent");
-		sent = null;
+		saved = null;
 	}
-	const again = sent && new URL(sent.page);
-	again?.searchParams.set("again", "1"); // a form's answer may have the address of its page
-	// Who comes from the form, or was led on from it, has its answer. Some proxies have browsers say nothing of where they come from.
-	const answered = () => document.referrer === sent.from || !document.referrer && performance.getEntriesByType("navigation")[0]?.redirectCount > 0;
-	if (sent && document.body.matches(".at-problem")) {
-		say("What you wrote is still here.", "Open it again", again.href);
-	} else if (sent && answered() && at() !== again.href) {
+	const retryURL = saved && new URL(saved.page);
+	retryURL?.searchParams.set("again", "1"); // distinguishes it from the form's response, which may have the same URL
+	// The submit succeeded if this page is its response or a redirect from it. Some proxies suppress the referrer.
+	const submitted = () => document.referrer === saved.from || !document.referrer && performance.getEntriesByType("navigation")[0]?.redirectCount > 0;
+	if (saved && document.body.matches(".at-problem")) {
+		showStatus("Your text has been kept.", "Restore it", retryURL.href);
+	} else if (saved && submitted() && pageURL() !== retryURL.href) {
 		sessionStorage.removeItem("sent");
-	} else if (sent && [sent.page, again.href].includes(at())) {
-		const form = [...document.forms].find((f) => sent.fields.every(([name]) => f.elements.namedItem(name)));
-		for (const [name, value] of form ? sent.fields : []) {
+	} else if (saved && [saved.page, retryURL.href].includes(pageURL())) {
+		const form = [...document.forms].find((f) => saved.fields.every(([name]) => f.elements.namedItem(name)));
+		for (const [name, value] of form ? saved.fields : []) {
 			const e = form.elements.namedItem(name);
 			if (e.type !== "checkbox") e.value = value;
 		}
-		if (form) say("This is what you wrote. It may not be saved yet.");
+		if (form) showStatus("Your text was restored. It may not have been saved yet.");
 		sessionStorage.removeItem("sent");
-	} else if (sent) {
-		say("The server did not answer when you sent something.", "Open it again", sent.page);
+	} else if (saved) {
+		showStatus("The server didn't respond to the form you submitted.", "Restore it", saved.page);
 	}
 })();

@@ -31,25 +31,25 @@ func TestWebInvitation(t *testing.T) {
 	d := imap(t, n, "imap")
 	keep(t, d, "INBOX", invitation("REQUEST", "SEQUENCE:3", byBob, "ATTENDEE;CN=Carol:mailto:carol@example.org", "ATTENDEE;RSVP=TRUE:mailto:alice+boats@example.org"))
 	alice, bob := browse(t, n, "http"), browse(t, n, "http")
-	page := alice.get(alice.logIn("alice@example.org", "secret").link(t, "/message")).expect(t, "Will you come?", ">Yes<", ">Maybe<", ">No<")
+	page := alice.get(alice.logIn("alice@example.org", "secret").link(t, "/message")).expect(t, "Going?", ">Yes<", ">Maybe<", ">No<")
 	if p := alice.get("/invitation?do=yes&" + page.form(t, "invitation").Encode()); p.status != http.StatusNotFound {
 		t.Errorf("a link answers: %d", p.status)
 	}
-	alice.get("/?folder=Sent").expect(t, "There is nothing in Sent.")
+	alice.get("/?folder=Sent").expect(t, "No messages in Sent.")
 
 	answer := page.form(t, "invitation")
 	for range 2 { // the button, again
-		alice.post("/invitation", again(answer, "do", "yes")).expect(t, "Your answer was sent.", "You said Yes.", ">Maybe<", "I will come.").without(t, ">Yes<")
+		alice.post("/invitation", again(answer, "do", "yes")).expect(t, "Your answer was sent.", "You responded Yes.", ">Maybe<", "I will come.").without(t, ">Yes<")
 	}
-	alice.get("/?folder=Drafts").expect(t, "There is nothing in Drafts.")
+	alice.get("/?folder=Drafts").expect(t, "No messages in Drafts.")
 	alice.get("/?folder=Sent").expect(t, "1–1 of 1", "I will come.")
 	msg := bob.get(bob.logIn("bob@example.org", "secret").expect(t, "1–1 of 1").link(t, "/message")).
-		expect(t, "Accepted: Sailing", "alice&#43;boats@example.org will come", "Tuesday, 3 March 2026").without(t, "Will you come?").without(t, "Add to a calendar")
+		expect(t, "Accepted: Sailing", "alice&#43;boats@example.org will come", "Tuesday, 3 March 2026").without(t, "Going?").without(t, "Add to calendar")
 	bob.get(msg.link(t, "/source")).without(t, "Covey-Draft").expect(t, "\r\nFrom: alice+boats@example.org\r\n", "\r\nTo: Bob <bob@example.org>\r\n",
 		"Content-Type: multipart/alternative;", "Content-Type: text/calendar; method=REPLY;", "\r\nMETHOD:REPLY\r\n", "\r\nUID:sail@example.org\r\n", "\r\nSEQUENCE:3\r\n",
 		"\r\nDTSTART;VALUE=DATE:20260303\r\n", "\r\nORGANIZER;CN=Bob:mailto:bob@example.org\r\n", "\r\nATTENDEE;PARTSTAT=ACCEPTED:mailto:alice+boats@example.org\r\nEND:VEVENT\r\n")
 
-	alice.post("/invitation", again(answer, "do", "no")).expect(t, "Your answer was sent.", "You said No.", ">Yes<")
+	alice.post("/invitation", again(answer, "do", "no")).expect(t, "Your answer was sent.", "You responded No.", ">Yes<")
 	bob.get("/").expect(t, "1–2 of 2", "I will not come.")
 	d.say("f NOOP", "f OK", "f SEARCH KEYWORD $Declined UNKEYWORD $Accepted ANSWERED", "* SEARCH 1")
 
@@ -91,7 +91,7 @@ func TestWebInvitationWithoutMark(t *testing.T) {
 	alice := browse(t, n, "http")
 	page := alice.get(alice.logIn("alice@example.org", "secret").link(t, "/message"))
 	for range 2 {
-		page = alice.post("/invitation", again(page.form(t, "invitation"), "do", "yes")).expect(t, "Your answer was sent.", "Will you come?")
+		page = alice.post("/invitation", again(page.form(t, "invitation"), "do", "yes")).expect(t, "Your answer was sent.", "Going?")
 	}
 	alice.get("/?folder=Sent").expect(t, "1–1 of 1")
 }
@@ -102,20 +102,20 @@ func TestWebNoInvitation(t *testing.T) {
 	n := withUsers(t, onTheWeb(config(t.TempDir())))
 	d, alice := imap(t, n, "imap"), browse(t, n, "http")
 	alice.logIn("alice@example.org", "secret")
-	const nobody = "You cannot answer from here"
+	const nobody = "respond here because"
 	for i, tt := range []struct{ text, shown, why string }{
 		{invitation("REQUEST", byBob, "ATTENDEE:mailto:carol@example.org"), "Invitation", ""},
 		{invitation("REQUEST", "ORGANIZER:mailto:Alice+me@example.org", toAlice), "Invitation", ""},
 		{invitation("REQUEST", "ORGANIZER:invalid:nomail", toAlice), "Invitation", nobody},
 		{invitation("REQUEST", toAlice), "Invitation", nobody},
-		{invitation("REQUEST", byBob, toAlice, "STATUS:CANCELLED"), "Cancelled", ""},
-		{invitation("CANCEL", byBob, toAlice), "Cancelled", ""},
+		{invitation("REQUEST", byBob, toAlice, "STATUS:CANCELLED"), "Canceled", ""},
+		{invitation("CANCEL", byBob, toAlice), "Canceled", ""},
 		{invitation("PUBLISH", byBob, toAlice), "Event", ""},
 		{invitation("REPLY", byBob, "ATTENDEE;CN=Carol;PARTSTAT=TENTATIVE:mailto:carol@example.org"), "Carol may come", ""},
 	} {
 		keep(t, d, "INBOX", tt.text)
 		uid := fmt.Sprint(i + 1)
-		p := alice.get("/message?folder=INBOX&uid="+uid).expect(t, `<p class="kind">`+tt.shown+"</p>", "Sailing", tt.why).without(t, "Will you come?")
+		p := alice.get("/message?folder=INBOX&uid="+uid).expect(t, `<p class="kind">`+tt.shown+"</p>", "Sailing", tt.why).without(t, "Going?")
 		if tt.why == "" {
 			p.without(t, nobody)
 		}
@@ -124,7 +124,7 @@ func TestWebNoInvitation(t *testing.T) {
 			t.Errorf("%s %d is answered: %d", tt.shown, i, p.status)
 		}
 	}
-	alice.get("/?folder=Sent").expect(t, "There is nothing in Sent.")
+	alice.get("/?folder=Sent").expect(t, "No messages in Sent.")
 }
 
 // An answer that cannot be sent leaves all as it was.
@@ -134,9 +134,9 @@ func TestWebInvitationFails(t *testing.T) {
 	keep(t, imap(t, n, "imap"), "INBOX", invitation("REQUEST", "ORGANIZER:mailto:nobody@example.org", toAlice))
 	alice := browse(t, n, "http")
 	answer := alice.get(alice.logIn("alice@example.org", "secret").link(t, "/message")).form(t, "invitation")
-	alice.post("/invitation", again(answer, "do", "yes")).expect(t, "Your answer was not sent: there is no nobody@example.org.", "Will you come?", ">Yes<")
+	alice.post("/invitation", again(answer, "do", "yes")).expect(t, "Your answer was not sent: there is no nobody@example.org.", "Going?", ">Yes<")
 	for _, folder := range []string{"Drafts", "Sent"} {
-		alice.get("/?folder="+folder).expect(t, "There is nothing in "+folder+".")
+		alice.get("/?folder="+folder).expect(t, "No messages in "+folder+".")
 	}
 	for bad, want := range map[string]int{"": 400, "1 1": 400, "9 1 INBOX": 409, "1 9 INBOX": 404} {
 		if p := alice.post("/invitation", map[string][]string{"do": {"yes"}, "invitation": {bad}}); p.status != want {
@@ -152,7 +152,7 @@ func TestWebInvitationChanges(t *testing.T) {
 	d, alice := imap(t, n, "imap"), browse(t, n, "http")
 	alice.logIn("alice@example.org", "secret")
 	const first, second = "/message?folder=INBOX&uid=1", "/message?folder=INBOX&uid=2"
-	const changed, cancelled, ask = "This has changed since.", "This has been cancelled since.", "Will you come?"
+	const changed, cancelled, ask = "This has changed since.", "This has been cancelled since.", "Going?"
 	keep(t, d, "INBOX", invitation("REQUEST", byBob, toAlice, "SEQUENCE:1"))
 	alice.get(first).expect(t, ask).without(t, "since.")
 	keep(t, d, "INBOX", invitation("REQUEST", byBob, toAlice, "SEQUENCE:2"))
@@ -177,7 +177,7 @@ func TestWebInvitationInUnknownZone(t *testing.T) {
 	d, alice := imap(t, n, "imap"), browse(t, n, "http")
 	alice.logIn("alice@example.org", "secret")
 	keep(t, d, "INBOX", invitation("REQUEST", byBob, toAlice, "DTSTART;TZID=Our office:20260303T090000"))
-	alice.get("/message?folder=INBOX&uid=1").expect(t, "Tuesday, 3 March 2026, 09:00 in the time zone “Our office”, which is not known here")
+	alice.get("/message?folder=INBOX&uid=1").expect(t, "Tuesday, 3 March 2026, 09:00 (unrecognized time zone “Our office”)")
 }
 
 // Organizers elsewhere have the answer from the address that they know. Those of shared calendars have long ones.
@@ -192,7 +192,7 @@ func TestWebInvitationFromElsewhere(t *testing.T) {
 	keep(t, imap(t, n, "imap"), "INBOX", invitation("REQUEST", "ORGANIZER:mailto:"+carol, "ATTENDEE:mailto:sales@example.org"))
 	alice := browse(t, n, "http")
 	answer := alice.get(alice.logIn("alice@example.org", "secret").link(t, "/message")).form(t, "invitation")
-	alice.post("/invitation", again(answer, "do", "maybe")).expect(t, "Your answer was sent.", "You said Maybe.").without(t, `data-seconds="`)
+	alice.post("/invitation", again(answer, "do", "maybe")).expect(t, "Your answer was sent.", "You responded Maybe.").without(t, `data-seconds="`)
 	alice.get("/?folder=Sent").expect(t, "1–1 of 1")
 	waitFor(t, "the answer is there", func() bool {
 		return server.Copies(carol, "\r\nATTENDEE;PARTSTAT=TENTATIVE:mailto:sales@example.org\r\n") == 1

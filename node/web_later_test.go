@@ -33,8 +33,8 @@ func TestWebUndo(t *testing.T) {
 	sent := alice.upload("/send", f, "plan.txt", "the plan").expect(t, "Your message was sent.", `data-seconds="`)
 	alice.upload("/send", f, "plan.txt", "the plan").expect(t, "Your message was sent.", `data-seconds="`) // the button, again
 	alice.get("/?folder=Sent").expect(t, "1–1 of 1", "Too early")
-	alice.get("/?folder=Drafts").expect(t, "There is nothing in Drafts.")
-	bob.get("/").expect(t, "No mail.")
+	alice.get("/?folder=Drafts").expect(t, "No messages in Drafts.")
+	bob.get("/").expect(t, "Your inbox is empty.")
 
 	undo := sent.form(t, "letter")
 	for range 2 { // a button, again
@@ -46,7 +46,7 @@ func TestWebUndo(t *testing.T) {
 		}
 		f = back
 	}
-	alice.get("/?folder=Sent").expect(t, "There is nothing in Sent.")
+	alice.get("/?folder=Sent").expect(t, "No messages in Sent.")
 	alice.get("/?folder=Drafts").expect(t, "1–1 of 1")
 	bob.post("/undo", undo).expect(t, "It has left already") // it is not Bob's
 	f.Set("subject", "In time")
@@ -84,7 +84,7 @@ func TestWebUndoneTooLate(t *testing.T) {
 	waitFor(t, "it is elsewhere, too", func() bool { return server.Copies("carol@outside.example", "Subject: In time\r\n") == 1 })
 	alice.post("/undo", undo).expect(t, "It has left already, and cannot be taken back.")
 	alice.get("/?folder=Sent").expect(t, "1–1 of 1")
-	alice.get("/?folder=Drafts").expect(t, "There is nothing in Drafts.")
+	alice.get("/?folder=Drafts").expect(t, "No messages in Drafts.")
 }
 
 // A letter can wait for a morning, and be changed or sent before.
@@ -110,7 +110,7 @@ func TestWebSendLater(t *testing.T) {
 	alice.get("/later?draft="+when.Get("draft")+"&letter="+when.Get("id")).expect(t, "Your message will be sent on ")
 	list := alice.get("/scheduled").expect(t, "Good morning", "bob@example.org")
 	alice.get("/?folder=Sent").expect(t, "1–1 of 1", `"place">Scheduled<`)
-	bob.get("/").expect(t, "No mail.")
+	bob.get("/").expect(t, "Your inbox is empty.")
 
 	alice.post("/undo", again(list.form(t, "letter"), "do", "stop")).expect(t, "The message will not be sent. It is in Drafts.", "No message waits for its time.")
 	alice.get("/?folder=Drafts").expect(t, "Good morning")
@@ -137,7 +137,7 @@ func TestWebUndoOfAnAnswer(t *testing.T) {
 	keep(t, c, "INBOX", "From: bob@example.org\nSubject: Boat\nMessage-ID: <1@x>\n\nShall we go?\n")
 	b := browse(t, n, "http")
 	b.logIn("alice@example.org", "secret")
-	const mark = `title="Answered"`
+	const mark = `title="Replied"`
 	answer := func() url.Values {
 		t.Helper()
 		f := b.get("/write?answer=reply&folder=INBOX&uid=1").form(t, "subject")
@@ -174,7 +174,7 @@ func TestWebDeletedLaterLetter(t *testing.T) {
 	const none = "No message waits for its time."
 	act := b.get("/?folder=Sent").expect(t, `"place">Scheduled<`).form(t, "box")
 	act.Set("uid", "1")
-	undo := b.post("/act", again(act, "do", "trash")).expect(t, "1 message moved to Trash. What was scheduled will not be sent.").form(t, "to")
+	undo := b.post("/act", again(act, "do", "trash")).expect(t, "1 message moved to Trash. Scheduled sending was canceled.").form(t, "to")
 	waits(none)
 	if list := leaving(t, n, admin.OutgoingRequest{}); len(list) != 1 || !strings.Contains(list[0].Recipients[0].Reply, "will not be sent") {
 		t.Errorf("the queue says nothing of it: %+v", list)
@@ -189,7 +189,7 @@ func TestWebDeletedLaterLetter(t *testing.T) {
 	waits(none)
 	c.say("a5 EXPUNGE", "a5 OK")
 	waits(none)
-	b.get("/?folder=Sent").expect(t, "There is nothing in Sent.")
+	b.get("/?folder=Sent").expect(t, "No messages in Sent.")
 }
 
 // What a user has scheduled goes with the account.
@@ -243,7 +243,7 @@ func TestWebMovedLaterLetter(t *testing.T) {
 	if got := edit.Get("bcc"); got != "bob@example.org" {
 		t.Errorf("Bcc is %q", got)
 	}
-	b.get("/?folder=Sent").expect(t, "There is nothing in Sent.")
+	b.get("/?folder=Sent").expect(t, "No messages in Sent.")
 	b.upload("/send", edit).expect(t, "Your message was sent.")
 	bob.get("/").expect(t, "Good morning")
 }
@@ -261,7 +261,7 @@ func TestWebLaterLetterFromDrafts(t *testing.T) {
 	act := b.get("/?folder=Sent").form(t, "box")
 	act.Set("uid", "1")
 	act.Set("to", "Drafts")
-	b.post("/act", again(act, "do", "move")).expect(t, "What was scheduled will not be sent.")
+	b.post("/act", again(act, "do", "move")).expect(t, "Scheduled sending was canceled.")
 	draft := b.get(b.get("/?folder=Drafts").link(t, "/write?draft=")).form(t, "subject")
 	draft.Set("subject", "Good evening")
 	b.upload("/send", draft).expect(t, "Your message was sent.")

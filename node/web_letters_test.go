@@ -46,13 +46,13 @@ func TestWebSendAtOnce(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	alice.get("/?folder=Drafts").expect(t, "There is nothing in Drafts.")
+	alice.get("/?folder=Drafts").expect(t, "No messages in Drafts.")
 	alice.get("/?folder=Sent").expect(t, "1–1 of 1")
 	act := alice.get("/?folder=Sent").form(t, "box")
 	act.Set("uid", "1")
-	alice.post("/act", again(act, "do", "archive")).expect(t, "There is nothing in Sent.")
+	alice.post("/act", again(act, "do", "archive")).expect(t, "No messages in Sent.")
 	alice.upload("/send", f).expect(t, "Your message was sent.")
-	alice.get("/?folder=Sent").expect(t, "There is nothing in Sent.")
+	alice.get("/?folder=Sent").expect(t, "No messages in Sent.")
 	alice.upload("/send", again(maps.Clone(f), "bcc", "bob@example.org, bob@example.org, bob@example.org")).expect(t, "Your message was sent.")
 	for _, other := range [][2]string{{"text", "And more"}, {"cc", "carol@example.org"}, {"bcc", "carol@example.org"}, {"bcc", f.Get("bcc") + ", carol"}} {
 		alice.upload("/send", again(maps.Clone(f), other[0], other[1])).expect(t, "This message was sent before, and did not say the same then.")
@@ -125,7 +125,7 @@ func TestWebKeepsFiles(t *testing.T) {
 	f = b.upload("/save", f, "plan.txt", "the plan").expect(t, "plan.txt").form(t, "subject")
 	f.Set("keep", "other.txt")
 	b.upload("/send", f).expect(t, "The files that were attached are not there any more.")
-	b.get("/").expect(t, "No mail.")
+	b.get("/").expect(t, "Your inbox is empty.")
 }
 
 // A program that logs in again and again, and never logs out, can still log in.
@@ -146,7 +146,7 @@ func TestWebManySessions(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	browse(t, n, "http").logIn("alice@example.org", "secret").expect(t, "No mail.")
+	browse(t, n, "http").logIn("alice@example.org", "secret").expect(t, "Your inbox is empty.")
 }
 
 // What another program wrote into a draft is not destroyed by one that has less of it.

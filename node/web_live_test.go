@@ -118,7 +118,7 @@ func TestWebFolders(t *testing.T) {
 		return b.post("/folders", f)
 	}
 	do("make", "name", " Work ").expect(t, "The folder “Work” was made.")
-	do("make", "name", "Work").expect(t, "There is a folder “Work” already.")
+	do("make", "name", "Work").expect(t, "Folder “Work” already exists.")
 	do("make", "name", "2025", "in", "Work").expect(t, "“Work/2025” was made", `class="d1"`)
 	do("make", "name", "a//b").expect(t, "mailbox name has", `value="a//b"`)
 	do("rename", "folder", "Work", "to", "Projects").expect(t, "“Work” is called “Projects” now.", "/?folder=Projects%2F2025").without(t, "/?folder=Work")
@@ -137,18 +137,18 @@ func TestWebFolders(t *testing.T) {
 	fields.Set("do", "move")
 	fields.Set("to", "Projects/2025")
 	b.post("/act", fields).expect(t, "3 messages moved")
-	gone := do("delete", "folder", "Projects").expect(t, "“Projects” is in the Trash.", "/?folder=Trash%2FProjects%2F2025").without(t, "/?folder=Projects")
+	gone := do("delete", "folder", "Projects").expect(t, "“Projects” moved to Trash.", "/?folder=Trash%2FProjects%2F2025").without(t, "/?folder=Projects")
 	b.post("/folders", gone.form(t, "to")).expect(t, "/?folder=Projects%2F2025").without(t, "/?folder=Trash%2FProjects")
 	do("delete", "folder", "Projects")
 
-	b.get("/folders?folder=Trash").expect(t, "3 messages and 2 folders would be gone for good.")
-	b.get("/folders?folder=Trash/Projects").expect(t, "3 messages and 1 folder would be gone for good.", "Delete the folder for good")
+	b.get("/folders?folder=Trash").expect(t, "3 messages and 2 folders will be permanently deleted.")
+	b.get("/folders?folder=Trash/Projects").expect(t, "3 messages and 1 folder will be permanently deleted.", "Delete folder for good")
 	f := b.get("/folders?folder=Trash").form(t, "upto")
-	do("empty", "folder", "Trash", "upto", f.Get("upto"), "box", f.Get("box")).expect(t, "Trash is empty: 3 messages and 2 folders deleted for good.").without(t, "/?folder=Trash%2F")
+	do("empty", "folder", "Trash", "upto", f.Get("upto"), "box", f.Get("box")).expect(t, "Trash is empty: 3 messages and 2 folders permanently deleted.").without(t, "/?folder=Trash%2F")
 	if left := messages(t, n); left != 0 {
 		t.Errorf("%d messages are left", left)
 	}
 	do("empty", "folder", "INBOX", "upto", "9").expect(t, "You do not have permission to do that.")
 	send(t, n, "Four")
-	do("read", "folder", "INBOX", "upto", "99").expect(t, "All in Inbox is marked as read.").without(t, `class="has"`)
+	do("read", "folder", "INBOX", "upto", "99").expect(t, "All messages in Inbox marked as read.").without(t, `class="has"`)
 }

@@ -26,6 +26,6 @@ func TestWebRecordKindsHaveOwnLimits(t *testing.T) {
 		}
 	}
 	b := browse(t, n, "http")
-	b.logIn("alice@example.org", "secret").expect(t, "No mail.")
+	b.logIn("alice@example.org", "secret").expect(t, "Your inbox is empty.")
 	b.upload("/contacts/import", nil, "a.csv", "Name,Email\nAnn,ann@a.example\n").expect(t, "1 contact added.")
 }

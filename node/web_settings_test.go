@@ -80,7 +80,7 @@ func TestWebPassword(t *testing.T) {
 	}
 	mail.expect("* BYE")
 	dial(t, n, "imap").say(`a1 LOGIN alice@example.org secret`, "a1 NO", `a2 LOGIN alice@example.org "`+next+`"`, "a2 OK")
-	b.get("/").expect(t, "No mail.")
+	b.get("/").expect(t, "Your inbox is empty.")
 }
 
 // TestWebAppPasswords has programs log in by their own passwords, with and without a second factor.
@@ -147,7 +147,7 @@ func TestWebSecondFactor(t *testing.T) {
 	if len(recovery) != 10 {
 		t.Fatalf("recovery codes %v", recovery)
 	}
-	b.get("/").expect(t, "No mail.") // this browser stays
+	b.get("/").expect(t, "Your inbox is empty.") // this browser stays
 	if p := other.get("/"); p.at.Path != "/login" {
 		t.Errorf("another browser is at %s", p.at)
 	}
@@ -169,7 +169,7 @@ func TestWebSecondFactor(t *testing.T) {
 		t.Errorf("the operator sees %+v", u)
 	}
 	call[admin.User](t, n, admin.UserSet, admin.UserRequest{Address: "alice@example.org", NoSecondFactor: true})
-	browse(t, n, "http").logIn("alice@example.org", "secret").expect(t, "No mail.")
+	browse(t, n, "http").logIn("alice@example.org", "secret").expect(t, "Your inbox is empty.")
 	imap(t, n, "imap")
 }
 
@@ -201,7 +201,7 @@ func TestWebLogins(t *testing.T) {
 	}
 	me.post("/settings/logins", url.Values{"session": {"others"}}).expect(t, "All other sessions have been logged out.")
 	here.expect("* BYE")
-	me.get("/").expect(t, "No mail.")
+	me.get("/").expect(t, "Your inbox is empty.")
 	if p := me.post("/settings/logins", url.Values{"session": {"x y"}}); p.status != http.StatusBadRequest {
 		t.Errorf("no session: %d", p.status)
 	}

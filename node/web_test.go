@@ -247,15 +247,15 @@ func TestWebmail(t *testing.T) {
 	fields := back.form(t, "box")
 	fields.Set("uid", "1")
 	fields.Set("do", "archive")
-	gone := b.post("/act", fields).expect(t, "1 message archived.", "No mail.")
+	gone := b.post("/act", fields).expect(t, "1 message archived.", "Your inbox is empty.")
 	b.get("/").without(t, "archived.") // told once
 	b.post("/act", gone.form(t, "to")).expect(t, "1 message moved to Inbox", "Lunch")
 	fields.Set("uid", "2")
 	fields.Set("do", "trash")
 	b.post("/act", fields).expect(t, "moved to Trash")
-	b.post("/act", fields).expect(t, "this was done before") // a second time it is not there
+	b.post("/act", fields).expect(t, "have already been moved") // a second time it is not there
 
-	b.get("/search?q=lunch").expect(t, "Nothing was found")
+	b.get("/search?q=lunch").expect(t, "No messages found")
 	b.get("/search?q=lunch+in:trash+subject:today").expect(t, "Lunch &lt;today&gt;")
 }
 
@@ -300,7 +300,7 @@ func TestWebLetters(t *testing.T) {
 	f.Set("from", "alice@example.org")
 	alice.upload("/send", f, "more.txt", "more").expect(t, "Your message was sent.")
 	alice.upload("/send", f, "more.txt", "more").expect(t, "Your message was sent.") // the button, again
-	alice.get("/?folder=Drafts").expect(t, "There is nothing in Drafts.")
+	alice.get("/?folder=Drafts").expect(t, "No messages in Drafts.")
 	alice.get("/?folder=Sent").expect(t, "1–1 of 1", "Grüße")
 	alice.get("/").expect(t, "Grüße") // by Bcc
 	sentID := f.Get("id") + "@mail.example.org"
@@ -318,7 +318,7 @@ func TestWebLetters(t *testing.T) {
 		t.Errorf("answer %q", f)
 	}
 	bob.upload("/send", f).expect(t, "Your message was sent.")
-	bob.get("/").expect(t, `title="Answered"`)
+	bob.get("/").expect(t, `title="Replied"`)
 	alice.get("/").expect(t, "me, bob@example.org")
 
 	// A draft of another program is taken over, and one that was sent before is sent again.
@@ -329,7 +329,7 @@ func TestWebLetters(t *testing.T) {
 			t.Errorf("draft %q", f)
 		}
 		alice.upload("/send", f).expect(t, "Your message was sent.")
-		alice.get("/?folder=Drafts").expect(t, "There is nothing in Drafts.")
+		alice.get("/?folder=Drafts").expect(t, "No messages in Drafts.")
 	}
 	if got := strings.Count(bob.get("/").text, "Begun elsewhere</span>"); got != 2 {
 		t.Errorf("%d messages, want 2", got)
@@ -446,7 +446,7 @@ func TestWebElsewhere(t *testing.T) {
 		t.Fatal("nobody's mail is on the second node")
 	}
 	w := browse(t, a, "http")
-	w.logIn(user+"@example.org", "secret").expect(t, "No mail.")
+	w.logIn(user+"@example.org", "secret").expect(t, "Your inbox is empty.")
 	f := w.get("/write").form(t, "subject")
 	f.Set("to", user+"@example.org")
 	f.Set("subject", "Far away")
@@ -495,7 +495,7 @@ func TestWebOutlivesItsNode(t *testing.T) {
 		return home >= 0
 	})
 	b := browse(t, nodes[(home+1)%3], "http")
-	b.logIn("alice@example.org", "secret").expect(t, "No mail.")
+	b.logIn("alice@example.org", "secret").expect(t, "Your inbox is empty.")
 	f := b.get("/write").form(t, "subject")
 	f.Set("to", "alice@example.org")
 	f.Set("subject", "After all")

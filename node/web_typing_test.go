@@ -83,7 +83,7 @@ func TestWebTyping(t *testing.T) {
 	desk.upload("/keep", g).did(t)
 	desk.upload("/send", g).expect(t, "Your message was sent.")
 	desk.upload("/keep", g).did(t) // one that was late
-	desk.get("/?folder=Drafts").expect(t, "There is nothing in Drafts.")
+	desk.get("/?folder=Drafts").expect(t, "No messages in Drafts.")
 	if got := typedRecords(t, n); got != 0 {
 		t.Errorf("%d records stay after the letter was sent", got)
 	}
@@ -144,7 +144,7 @@ func TestWebTypingWithoutRoom(t *testing.T) {
 	b.upload("/send", f).expect(t, "Your message was sent. Your mailbox is full, so no copy of it was kept.")
 	b.upload("/send", f).expect(t, "Your message was sent.") // the button, again
 	for _, folder := range []string{"Drafts", "Sent"} {
-		b.get("/?folder="+folder).expect(t, "There is nothing in "+folder)
+		b.get("/?folder="+folder).expect(t, "No messages in "+folder)
 	}
 	bob := browse(t, n, "http")
 	bob.logIn("bob@example.org", "secret").expect(t, "1–1 of 1", "Sent from a full mailbox")

@@ -52,7 +52,7 @@ func TestWebUnsubscribeUndone(t *testing.T) {
 	for range 2 {
 		alice.post("/undo", undo).expect(t, "It was taken back, and is not sent.", "News")
 		for _, folder := range []string{"Drafts", "Sent", "Trash"} {
-			alice.get("/?folder="+folder).expect(t, "There is nothing in "+folder+".")
+			alice.get("/?folder="+folder).expect(t, "No messages in "+folder+".")
 		}
 	}
 	alice.get("/scheduled").expect(t, "No message waits for its time.")

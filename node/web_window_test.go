@@ -92,10 +92,10 @@ func TestWebLateSend(t *testing.T) {
 	edit.Set("subject", "New")
 	b.upload("/keep", edit).did(t)
 	b.upload("/send", late).expect(t, "taken back or discarded after that")
-	b.get("/?folder=Sent").expect(t, "There is nothing in Sent.")
+	b.get("/?folder=Sent").expect(t, "No messages in Sent.")
 	b.upload("/discard", edit).expect(t, "1 message moved to Trash")
 	b.upload("/send", late).expect(t, "taken back or discarded after that")
-	b.get("/?folder=Sent").expect(t, "There is nothing in Sent.")
+	b.get("/?folder=Sent").expect(t, "No messages in Sent.")
 	edit.Del("typed") // pressed now
 	b.upload("/send", edit).expect(t, "Your message was sent.")
 }
@@ -127,7 +127,7 @@ func TestWebSendOfMovedDraft(t *testing.T) {
 	f := again(alice.get("/write").form(t, "subject"), "to", "bob@example.org")
 	f = alice.upload("/save", again(f, "subject", "Offer")).form(t, "subject")
 	act := again(alice.get("/?folder=Drafts").form(t, "box"), "uid", f.Get("draft"))
-	alice.post("/act", again(act, "do", "archive")).expect(t, "There is nothing in Drafts.")
+	alice.post("/act", again(act, "do", "archive")).expect(t, "No messages in Drafts.")
 	for range 2 {
 		alice.upload("/send", f).expect(t, "Your message was sent.")
 	}

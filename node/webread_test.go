@@ -42,13 +42,13 @@ func TestWebConversations(t *testing.T) {
 	}
 	fields := list.form(t, "box")
 	fields["uid"], fields["do"] = []string{"1-2"}, []string{"archive"}
-	gone := b.post("/act", fields).expect(t, "2 messages archived.", "No mail.")
+	gone := b.post("/act", fields).expect(t, "2 messages archived.", "Your inbox is empty.")
 	b.get("/?folder=Archive").expect(t, "Carol, me, Dan", "1–2 of 2")
 	b.post("/act", gone.form(t, "to")).expect(t, "2 messages moved to Inbox", "Carol, me, Dan")
 
 	fields = list.form(t, "box")
 	fields.Set("show", "single")
-	b.post("/show", fields).expect(t, "Show conversations", "Re: Boat").without(t, "Carol, me")
+	b.post("/show", fields).expect(t, "Turn on conversation view", "Re: Boat").without(t, "Carol, me")
 	b.get(b.get("/").link(t, "/message")).expect(t, "May I come, too?").without(t, "Shall we go?")
 }
 
@@ -63,7 +63,7 @@ func TestWebAttachments(t *testing.T) {
 		part("text/plain", "a.png", "one")+part("text/plain", "../b.txt", "two")+
 		"--b\nContent-Type: text/calendar\n\nBEGIN:VCALENDAR\nMETHOD:REQUEST\nBEGIN:VEVENT\nSUMMARY:Sailing\nDTSTART:20260303T090000Z\nDURATION:PT90M\nLOCATION:The lake\nORGANIZER;CN=Carol:mailto:c@x\nEND:VEVENT\nEND:VCALENDAR\n--b--\n")
 	b := browse(t, n, "http")
-	page := b.get(b.logIn("alice@example.org", "secret").link(t, "/message")).expect(t, "Invitation", "Sailing", "1 h 30 min", "The lake", "Carol", "Add to a calendar")
+	page := b.get(b.logIn("alice@example.org", "secret").link(t, "/message")).expect(t, "Invitation", "Sailing", "1 h 30 min", "The lake", "Carol", "Add to calendar")
 	if p := b.get(page.link(t, "show=1")); !strings.HasPrefix(p.header.Get("Content-Disposition"), "attachment") || strings.Contains(p.header.Get("Content-Type"), "html") {
 		t.Errorf("a script that is called a picture is shown: %v", p.header)
 	}
@@ -100,7 +100,7 @@ func TestWebPictures(t *testing.T) {
 	keep(t, d, "Junk", news)
 	b := browse(t, n, "http")
 	frame := func(p webPage) string { return b.get(p.link(t, "/frame")).text }
-	first := b.get(b.logIn("alice@example.org", "secret").link(t, "/message")).expect(t, "are not shown", "Always from News@example.net")
+	first := b.get(b.logIn("alice@example.org", "secret").link(t, "/message")).expect(t, "are not shown", "Always show images from News@example.net")
 	if strings.Contains(frame(first), "pictures.example") || !strings.Contains(frame(b.get(first.link(t, "images=1"))), "https://pictures.example/a.png") {
 		t.Error("pictures are shown before somebody asks, or not when")
 	}
@@ -110,7 +110,7 @@ func TestWebPictures(t *testing.T) {
 	if !strings.Contains(frame(other), "https://pictures.example/a.png") {
 		t.Error("they are not shown in another message")
 	}
-	b.get("/message?folder=Junk&uid=1").expect(t, "are not shown").without(t, "Always from")
+	b.get("/message?folder=Junk&uid=1").expect(t, "are not shown").without(t, "Always show images from")
 	sender.Set("do", "never")
 	b.post("/trust", sender)
 	b.get("/message?folder=INBOX&uid=1").expect(t, "are not shown")
@@ -129,9 +129,9 @@ func TestWebSearchDays(t *testing.T) {
 		f.Set("zone", zone)
 		b.post("/settings/mail", f).expect(t, "Settings saved.")
 		b.get("/search?q=after:"+day).expect(t, "New year")
-		b.get("/search?q=before:"+day).expect(t, "Nothing was found")
+		b.get("/search?q=before:"+day).expect(t, "No messages found")
 	}
-	b.get("/search?q=before:tomorrow").expect(t, "A day is written as 2024-12-31")
+	b.get("/search?q=before:tomorrow").expect(t, "Use a date like 2024-12-31")
 }
 
 // A page is there although a slow line has many files to bring.

@@ -58,16 +58,16 @@ func TestWebSearchActs(t *testing.T) {
 	gone := do(found, "archive").expect(t, "2 messages archived.", archive, `<span class="place">Drafts</span>`).without(t, sent)
 	back := b.post("/act", gone.form(t, "to")).expect(t, "2 messages moved back.", inbox, sent, "Results for").without(t, archive)
 	do(back, "junk").expect(t, "1 message moved to Spam.", sent) // of one's own mail none is
-	do(b.get("/search?q=in:spam"), "inbox").expect(t, "1 message moved to the Inbox.", "Nothing was found")
+	do(b.get("/search?q=in:spam"), "inbox").expect(t, "1 message moved to Inbox.", "No messages found")
 	do(b.get("/search?q=train+OR+subject:one"), "move").expect(t, "Find a folder")
 	do(b.get("/search?q=train+OR+subject:one"), "move", "to", "Sent").expect(t, "2 messages moved to Sent.")
-	b.post("/act", url.Values{"do": {"trash"}, "next": {"/"}}).expect(t, "No message is selected.")
+	b.post("/act", url.Values{"do": {"trash"}, "next": {"/"}}).expect(t, "No messages selected.")
 
 	do(b.get("/search?q=subject:boat"), "delete").expect(t, "You do not have permission to do that.")
-	do(b.get("/search?q=subject:boat"), "trash").expect(t, "3 messages moved to Trash.", "Nothing was found")
-	trash := b.get("/search?q=subject:boat+in:trash").expect(t, "Boat four", "Delete for good")
-	do(trash, "delete").expect(t, "4 messages deleted for good.")
-	do(trash, "delete").expect(t, "0 messages deleted for good.")
+	do(b.get("/search?q=subject:boat"), "trash").expect(t, "3 messages moved to Trash.", "No messages found")
+	trash := b.get("/search?q=subject:boat+in:trash").expect(t, "Boat four", "Delete forever")
+	do(trash, "delete").expect(t, "4 messages permanently deleted.")
+	do(trash, "delete").expect(t, "0 messages permanently deleted.")
 
 	// A hit that is opened leads back to its row.
 	row := b.get("/search?q=train")
@@ -105,14 +105,14 @@ func TestWebSearchAll(t *testing.T) {
 	keep(t, d, "INBOX", "Subject: Letter\n\nx\n")
 	b := browse(t, n, "http")
 	b.logIn("alice@example.org", "secret")
-	found := b.get("/search?q=subject:news").expect(t, "All 70 in this search")
-	b.get(found.link(t, "after=")).expect(t, "All 70 in this search") // on each page
+	found := b.get("/search?q=subject:news").expect(t, "Select all 70 results")
+	b.get(found.link(t, "after=")).expect(t, "Select all 70 results") // on each page
 	keep(t, d, "INBOX", "Subject: News that came later\n\nx\n")
 	f := found.form(t, "q")
 	f["all"], f["do"] = found.boxes(t, "all"), []string{"trash"}
 	gone := b.post("/act", f).expect(t, "70 messages moved to Trash.", "News that came later").without(t, "News 1")
-	b.post("/act", f).expect(t, "this was done before.", "News that came later") // it came twice
-	b.post("/act", gone.form(t, "to")).expect(t, "70 messages moved back.", "All 71 in this search")
+	b.post("/act", f).expect(t, "have already been moved.", "News that came later") // it came twice
+	b.post("/act", gone.form(t, "to")).expect(t, "70 messages moved back.", "Select all 71 results")
 	b.get("/").expect(t, "Letter")
 	f.Set("all", "x")
 	if p := b.post("/act", f); p.status != 400 {
@@ -126,7 +126,7 @@ func TestWebSearchUnclear(t *testing.T) {
 	n := withUsers(t, onTheWeb(config(t.TempDir())))
 	b := browse(t, n, "http")
 	b.logIn("alice@example.org", "secret")
-	b.get("/search?q=older_than:old").expect(t, "“older_than:old” cannot be read. An age is written as 2d, 3m or 1y", "<code>older_than:1y</code>")
+	b.get("/search?q=older_than:old").expect(t, "“older_than:old” is not a valid search term. Use an age like 2d", "<code>older_than:1y</code>")
 	b.get("/search?q=plan+in:nowhere").expect(t, "There is no folder “nowhere”.", "<code>in:Sent</code>")
-	b.get("/search?q=plan+in:spam").expect(t, "Nothing was found.")
+	b.get("/search?q=plan+in:spam").expect(t, "No messages found.")
 }

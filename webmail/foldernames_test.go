@@ -23,13 +23,13 @@ func TestUsualFolders(t *testing.T) {
 	s.keep("Bin", "From: Dan <dan@example.net>\nSubject: Re: Boat\nMessage-ID: <4@x>\nReferences: <1@x>\n\nx\n")
 
 	s.shows("/?folder=Sent+Items", "me, Dan", "-Carol", "-Spammer")
-	s.shows("/search?q=boat", "Zoë", "Dan", "-Carol", "-Spammer", "Look in Spam and Trash, too")
-	s.shows("/search?q=in:anywhere+boat", "Zoë", "Dan", "Carol", "Spammer", "-Look in Spam and Trash, too")
+	s.shows("/search?q=boat", "Zoë", "Dan", "-Carol", "-Spammer", "Include Spam and Trash")
+	s.shows("/search?q=in:anywhere+boat", "Zoë", "Dan", "Carol", "Spammer", "-Include Spam and Trash")
 	s.shows("/people", "zoe@example.net")
 
 	// There is no button that deletes for good, and no way to have one.
-	s.shows("/?folder=Deleted+Items", "Carol", "-Delete for good", "-Empty ")
-	s.shows("/folders?folder=Deleted+Items", "Rename", "-Empty it for good")
+	s.shows("/?folder=Deleted+Items", "Carol", "-Delete forever", "-Empty ")
+	s.shows("/folders?folder=Deleted+Items", "Rename", "-Empty folder")
 	for path, f := range map[string]url.Values{
 		"/act":     {"folder": {"Deleted Items"}, "uid": {"1"}, "do": {"delete"}},
 		"/folders": {"folder": {"Deleted Items"}, "upto": {"1"}, "do": {"empty"}},
@@ -39,7 +39,7 @@ func TestUsualFolders(t *testing.T) {
 		}
 	}
 	s.do("/act", url.Values{"folder": {"Deleted Items"}, "uid": {"1"}, "do": {"trash"}})
-	if page := s.shows("/?folder=Trash", "Carol"); !strings.Contains(page, "Delete for good") {
+	if page := s.shows("/?folder=Trash", "Carol"); !strings.Contains(page, "Delete forever") {
 		t.Errorf("the Trash is none:\n%s", page)
 	}
 }

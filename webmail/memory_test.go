@@ -38,7 +38,7 @@ func TestExhaustedBudgetDefersEveryRoute(t *testing.T) {
 		}
 	}
 	all.Release()
-	s.shows("/", "No mail")
+	s.shows("/", "Your inbox is empty.")
 	if used := s.cfg.Memory.Stats().Used; used != 0 {
 		t.Errorf("%d bytes were not released", used)
 	}

@@ -63,7 +63,7 @@ func TestReadAttachedMessage(t *testing.T) {
 		}
 		return strings.ReplaceAll(m[1], "&amp;", "&")
 	}
-	at := link(s.shows("/message?folder=INBOX&uid=1", "See below.", "-Please sign."), "Read it here")
+	at := link(s.shows("/message?folder=INBOX&uid=1", "See below.", "-Please sign."), "View message")
 	page := s.shows(at, "Carol", "Please sign.", ">Contract</h1>", "-See below.", "-answer=reply")
 	if got := s.do(regexp.MustCompile(`/file\?[^"]+`).FindString(strings.ReplaceAll(page, "&amp;", "&")), nil).Body.String(); got != "PDF" {
 		t.Errorf("its attachment has %q", got)

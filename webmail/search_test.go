@@ -37,7 +37,7 @@ func TestSearchInPieces(t *testing.T) {
 	}
 	page := s.do("/search?q=subject:news", nil).Body.String()
 	among := regexp.MustCompile(`name="all" value="([^"]+)"`).FindStringSubmatch(page)
-	if among == nil || !strings.Contains(page, fmt.Sprintf("All %d in this search", all)) {
+	if among == nil || !strings.Contains(page, fmt.Sprintf("Select all %d results", all)) {
 		t.Fatalf("not all %d are offered:\n%s", all, page)
 	}
 	w := s.do("/act", url.Values{"q": {"subject:news"}, "all": {among[1]}, "do": {"trash"}, "next": {"/"}})

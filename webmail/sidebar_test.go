@@ -42,8 +42,8 @@ func TestManyFolders(t *testing.T) {
 		t.Errorf("the last page has no last folder:\n%s", page)
 	}
 	s.shows("/folders?find=client+05", "Client 0500", "Client 0599", "-More folders")
-	s.shows("/folders?folder=Client+0950", "Client 0950", "Delete the folder")
-	s.shows("/folders?find=nobody", "No folder is called like that.")
+	s.shows("/folders?folder=Client+0950", "Client 0950", "Delete folder")
+	s.shows("/folders?find=nobody", "No matching folders.")
 
 	// A message goes to a folder that no list has room for.
 	f := url.Values{"folder": {"INBOX"}, "uid": {"1"}, "do": {"move"}, "to": {""}, "next": {"/?folder=INBOX"}, "find": {"0555"}}
@@ -72,5 +72,5 @@ func TestTargets(t *testing.T) {
 		}
 	}
 	s.keep("INBOX", "Subject: Hello\n\nx\n")
-	s.shows("/", `<option value="Work/2026">Work/2026</option>`, `<option value="Junk">Spam</option>`, "-Another folder")
+	s.shows("/", `<option value="Work/2026">Work/2026</option>`, `<option value="Junk">Spam</option>`, "-Other folder")
 }

@@ -71,7 +71,7 @@ func TestAccess(t *testing.T) {
 	rules(t, ctx, "note")
 	do(t, ctx, chromedp.Navigate(at))
 	press(t, ctx, "[value=move]") // on a phone, the folders have a page of their own
-	sees(t, ctx, text("No message is selected."))
+	sees(t, ctx, text("No messages selected."))
 	script(t, ctx, `document.querySelector(".rows .pick input").click();document.querySelector("[value=move]").click()`)
 	sees(t, ctx, text("Move to a folder"))
 	rules(t, ctx, "move")

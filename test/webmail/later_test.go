@@ -58,7 +58,7 @@ func TestUndoAndLater(t *testing.T) {
 	base := served(t, time.Minute) // browsers are slow on a busy machine
 	do(t, ctx, chromedp.EmulateViewport(1200, 800), chromedp.Navigate(base))
 	press(t, ctx, "form button.main", "user", "u0@example.org", "password", "secret")
-	sees(t, ctx, text("No mail."))
+	sees(t, ctx, text("Your inbox is empty."))
 
 	do(t, ctx, chromedp.Navigate(base+"/write"))
 	press(t, ctx, "[formaction='/send']", "to", "u0@example.org", "subject", "Hasty", "text", "Dear all")
@@ -106,7 +106,7 @@ func TestBackAfterSending(t *testing.T) {
 	base := served(t, 0)
 	do(t, ctx, chromedp.Navigate(base))
 	press(t, ctx, "form button.main", "user", "u0@example.org", "password", "secret")
-	sees(t, ctx, text("No mail."))
+	sees(t, ctx, text("Your inbox is empty."))
 	do(t, ctx, chromedp.Navigate(base+"/write"))
 	press(t, ctx, "[formaction='/save']", "to", "u0@example.org", "subject", "Once", "text", "Dear all")
 	sees(t, ctx, text("Saved in Drafts."))

@@ -31,7 +31,7 @@ func TestSearch(t *testing.T) {
 	script(t, ctx, `document.querySelector("[name=all]").click()`)
 	shot(t, ctx, "search-all")
 	do(t, ctx, chromedp.KeyEvent("#"))
-	until(t, ctx, loaded+`document.querySelector(".note")?.textContent.includes("moved to Trash.")&&document.querySelector("main").textContent.includes("Nothing was found.")`)
+	until(t, ctx, loaded+`document.querySelector(".note")?.textContent.includes("moved to Trash.")&&document.querySelector("main").textContent.includes("No messages found.")`)
 	shot(t, ctx, "search-words")
 	do(t, ctx, chromedp.KeyEvent("z"))
 	until(t, ctx, loaded+`document.querySelectorAll(".rows li").length===50`)

@@ -93,7 +93,7 @@ func TestAnotherUser(t *testing.T) {
 	until(t, other, `document.querySelector("[action='/logout'] button")`)
 	script(t, other, `document.querySelector("[action='/logout'] button").click()`)
 	until(t, other, `location.pathname==="/login"`)
-	until(t, ctx, `document.querySelector("p.server").textContent.includes("You are logged out")`) // said late, it would take the place of what follows
+	until(t, ctx, `document.querySelector("p.server").textContent.includes("been logged out")`) // said late, it would take the place of what follows
 	logIn(t, other, url, "bob@example.org")
 	script(t, ctx, `document.querySelector("[value=trash]").click()`)
 	until(t, ctx, `document.querySelector("p.server").textContent.includes("Another user is logged in")`)

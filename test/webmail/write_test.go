@@ -201,7 +201,7 @@ func TestUnsaved(t *testing.T) {
 	until(t, ctx, `document.querySelector(".state.bad")?.textContent==="Not saved: The server cannot be reached."`)
 	script(t, ctx, `document.querySelector("[formaction='/send']").click()`)
 	until(t, ctx, `document.querySelector(".state.bad")!==null`)
-	until(t, ctx, `document.body.innerText.includes("The server does not answer.")`)
+	until(t, ctx, `document.body.innerText.includes("reach the server.")`)
 	if got := ask(t, ctx, chromedp.Evaluate[bool](`{const e=new Event("beforeunload",{cancelable:true});dispatchEvent(e);e.defaultPrevented&&document.querySelector("textarea").value==="Much work"}`)); !got {
 		t.Error("the page can be left without a question")
 	}
@@ -233,7 +233,7 @@ func TestFormatting(t *testing.T) {
 	until(t, ctx, `document.querySelector(".note")?.textContent.includes("Your message was sent.")`)
 	script(t, ctx, `[...document.querySelectorAll(".rows a")].find((a)=>a.textContent.includes("Formatted")).click()`)
 	until(t, ctx, `document.querySelector("iframe.body")&&document.querySelector(".rest a")`)
-	script(t, ctx, `[...document.querySelectorAll(".rest a")].find((a)=>a.textContent==="As plain text").click()`)
+	script(t, ctx, `[...document.querySelectorAll(".rest a")].find((a)=>a.textContent==="View plain text").click()`)
 	until(t, ctx, `document.querySelector(".body.text")?.innerText.includes("some strong words")&&document.querySelector(".body.text").innerText.includes("- one\n- two")`)
 }
 

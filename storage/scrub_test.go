@@ -77,7 +77,7 @@ func TestScrub(t *testing.T) {
 		if got := b.damaged(); len(got) != 1 || got[0] != id || count(m.Failed) != 1 {
 			t.Errorf("damaged are %v, failed %v", got, count(m.Failed))
 		}
-		if !strings.Contains(out.String(), "could not be repaired") {
+		if !strings.Contains(out.String(), "cannot repair a corrupt message body") {
 			t.Errorf("the log does not tell: %s", out)
 		}
 		if got := count(m.Passes); got != 2 {

@@ -6,6 +6,10 @@
 // verify that. Two implementations share this logic: OpenMemory keeps its rows in memory, and Open
 // keeps them in an SQLite database. Package storagetest runs the same suite against both.
 //
+// A message's "body" is its entire content, including the header. It is stored with a summary,
+// which is opaque to this package, and a heading (message.Heading), which holds the header fields
+// used to thread conversations.
+//
 // Message bodies stay in the node's log, and a State records only their locations. A Compactor
 // moves bodies out of old log segments so that the segments can be removed. See encode.go for the
 // command encoding, schema.go for the tables, and DESIGN.md for the durability guarantees.

@@ -516,11 +516,11 @@ func testChangeOutgoing(t *testing.T, open Opener) {
 		t.Helper()
 		return d.must(storage.ChangeOutgoing{Selection: selection(number, recipients...), Change: op, Time: d.now, Reason: "why"}).Outgoing
 	}
-	everyone, nobody := []storage.Selection{selection(number, 0, 1, 2, 3)}, []storage.Selection(nil)
+	everyone, none := []storage.Selection{selection(number, 0, 1, 2, 3)}, []storage.Selection(nil)
 	d.equal("held", change(storage.Hold), everyone)
-	d.equal("held again", change(storage.Hold), nobody)
+	d.equal("held again", change(storage.Hold), none)
 	d.equal("released", change(storage.Release), everyone)
-	d.equal("before it may be sent", change(storage.Retry), nobody)
+	d.equal("before it may be sent", change(storage.Retry), none)
 	d.now = d.now.Add(time.Minute)
 	d.try(selection(number, 0, 1))
 	d.end(selection(number, 0), storage.PutOff)
@@ -531,13 +531,13 @@ func testChangeOutgoing(t *testing.T, open Opener) {
 	d.end(selection(number, 0), storage.NotBegun)
 	d.equal("still held after the attempt", d.must(storage.Attempt{Node: 1, Time: d.now, Messages: everyone}).Outgoing, []storage.Selection{selection(number, 2, 3)})
 	d.equal("bounced", change(storage.GiveUp, 0, 1, 2), []storage.Selection{selection(number, 0, 1, 2)})
-	d.equal("bounced again", change(storage.GiveUp, 0), nobody)
+	d.equal("bounced again", change(storage.GiveUp, 0), none)
 	msg, err := d.state.Outgoing(number)
 	if err != nil || msg.Recipients[1].State != storage.Failed || msg.Recipients[1].Reply != "why" {
 		t.Errorf("message %+v, error %v", msg, err)
 	}
 	d.equal("removed", change(storage.Remove, 0, 1), []storage.Selection{selection(number, 0, 1)})
-	d.equal("removed again", change(storage.Remove, 0, 1), nobody)
+	d.equal("removed again", change(storage.Remove, 0, 1), none)
 	d.equal("the rest", change(storage.Remove), []storage.Selection{selection(number, 2, 3)})
 	d.equal("states", d.states(number), []storage.RecipientState(nil))
 }

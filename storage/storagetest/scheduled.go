@@ -119,7 +119,7 @@ func testScheduled(t *testing.T, open Opener) {
 	withdraw.Message = number
 	d.must(withdraw)
 	d.equal("without its copy", d.texts("Drafts"), []string{asDraft("outbound copy")})
-	d.must(d.schedule(d.draft("of nobody"), "a@example.org"))
+	d.must(d.schedule(d.draft("account dropped"), "a@example.org"))
 	d.must(storage.DropAccount{Account: 1})
 	d.equal("after dropping the account", d.scheduled(), []uint64(nil))
 }

@@ -213,7 +213,7 @@ func TestNoNodeToSpeakTo(t *testing.T) {
 	l.SetUnlinkOnClose(false)
 	l.Close()
 	_, err = admin.Call[admin.Status](t.Context(), c, admin.NodeStatus, admin.Empty{})
-	if !errors.Is(err, covey.Unavailable) || !strings.Contains(err.Error(), "left over") {
+	if !errors.Is(err, covey.Unavailable) || !strings.Contains(err.Error(), "stale") {
 		t.Errorf("socket left over: got %v", err)
 	}
 }

@@ -89,7 +89,7 @@ func TestReplacedCertificateIsRead(t *testing.T) {
 	want("at first", old)
 	replace("cert.pem")
 	want("certificate without its key", old)
-	if !strings.Contains(log.String(), "cannot be read") {
+	if !strings.Contains(log.String(), "cannot load the new certificate") {
 		t.Errorf("no warning:\n%s", log.String())
 	}
 	replace("key.pem")

@@ -16,7 +16,7 @@ func TestLogWithoutIdentityIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := Start(t.Context(), config(dir))
-	if !errors.Is(err, covey.Corrupt) || !strings.Contains(err.Error(), "restore the file from a copy") {
+	if !errors.Is(err, covey.Corrupt) || !strings.Contains(err.Error(), "restore the file from a backup") {
 		t.Errorf("start: got %v", err)
 	}
 	if _, err := Check(t.Context(), config(dir)); !errors.Is(err, covey.Corrupt) {

@@ -91,8 +91,8 @@ func TestFailedLoginsAreTold(t *testing.T) {
 		kind covey.Kind
 		text string
 	}{
-		{admin.SessionsRequest{Address: "nobody@example.org"}, covey.NotFound, "there is no account nobody@example.org"},
-		{admin.SessionsRequest{Address: "alice@elsewhere.example"}, covey.NotFound, "there is no account"},
+		{admin.SessionsRequest{Address: "nobody@example.org"}, covey.NotFound, "unknown account nobody@example.org"},
+		{admin.SessionsRequest{Address: "alice@elsewhere.example"}, covey.NotFound, "unknown account"},
 		{admin.SessionsRequest{Address: "sales@example.org"}, covey.NotFound, "is an alias"},
 		{admin.SessionsRequest{Address: "alice"}, covey.Invalid, "alice"},
 		{admin.SessionsRequest{Address: "alice@example.org", Limit: -1}, covey.Invalid, "limit -1"},

@@ -160,7 +160,7 @@ func TestUnixSocketsInTheWay(t *testing.T) {
 		}
 		defer l.Close()
 		_, err = listen("unix:"+path, 0)
-		if err == nil || !strings.Contains(listenHint(err), "another program") {
+		if err == nil || !strings.Contains(listenHint(err), "another process") {
 			t.Errorf("got %v (%s), want the socket left to its owner", err, listenHint(err))
 		}
 	})

@@ -64,7 +64,7 @@ func TestCheckCluster(t *testing.T) {
 			t.Errorf("%v: status %d, %s\n%s", args, r.code, r.err, r.out)
 		}
 	}
-	if err := fails(t, "", "check", "--cluster", "--data", t.TempDir()); !strings.Contains(err, "no node runs") {
+	if err := fails(t, "", "check", "--cluster", "--data", t.TempDir()); !strings.Contains(err, "no node is running") {
 		t.Errorf("without a node: %s", err)
 	}
 }

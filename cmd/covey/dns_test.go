@@ -55,7 +55,7 @@ func TestKeysAndRecords(t *testing.T) {
 		}
 	}
 	r := covey(t, "", "domain", "dns", "example.org", "--check")
-	if r.code != 1 || !strings.Contains(r.out, "fix    SPF      example.org: there is no SPF record") || !strings.Contains(r.err, "8 DNS records to fix for example.org") {
+	if r.code != 1 || !strings.Contains(r.out, "fix    SPF      example.org: no SPF record found") || !strings.Contains(r.err, "8 DNS records to fix for example.org") {
 		t.Errorf("check of nothing: status %d, %s%s", r.code, r.err, r.out)
 	}
 	for line := range strings.Lines(zone) {

@@ -45,7 +45,7 @@ func TestExitStatus(t *testing.T) {
 		{[]string{"serve", "--data", empty, "--port-offset", "60000"}, 2, "", "from 0 to 55610"},
 		{[]string{"serve", "--data", empty, "--port-offset=-1"}, 2, "", "from 0 to 55610"},
 		{[]string{"serve", "--config", "/no/such/file"}, 1, "", "/no/such/file"},
-		{[]string{"check", "--data", empty}, 1, "", "is not a data folder"},
+		{[]string{"check", "--data", empty}, 1, "", "is not a Covey data directory"},
 		{[]string{"check", "--data", filepath.Join(empty, "none")}, 1, "", "does not exist"},
 		{[]string{"user", "import", "/no/such/file", "--data", empty}, 1, "", "/no/such/file"},
 	} {

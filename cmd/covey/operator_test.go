@@ -28,7 +28,7 @@ func TestAliasesOfAnAccount(t *testing.T) {
 	}
 	ok(t, "", "alias", "add", "info@example.org", "ann@example.org,bea@example.org,", "kai@example.org")
 	ok(t, "", "alias", "add", "sales@example.org", "bea@example.org")
-	if got := fails(t, "", "alias", "add", "*@example.org", "ann@example.org"); !strings.Contains(got, "written @example.org") {
+	if got := fails(t, "", "alias", "add", "*@example.org", "ann@example.org"); !strings.Contains(got, "as @example.org") {
 		t.Errorf("catch-all with a star: %q", got)
 	}
 	if got := says(t, "is an alias, not an account", "user", "show", "sales@example.org"); !strings.Contains(got, "sales@example.org  bea@example.org") {
@@ -59,7 +59,7 @@ func TestWhatOperatorsAskFirst(t *testing.T) {
 	ok(t, "", "domain", "add", "example.org")
 	ok(t, "secret\n", "user", "add", "ann@example.org", "--quota", "-1")
 	says(t, "5 bytes is too small for most mail", "user", "set", "ann@example.org", "--quota", "5")
-	if got := fails(t, "", "passwd", "nobody@example.org"); !strings.Contains(got, "no account nobody@example.org") {
+	if got := fails(t, "", "passwd", "nobody@example.org"); !strings.Contains(got, "unknown account nobody@example.org") {
 		t.Errorf("passwd of nobody: %q", got)
 	}
 	if got := says(t, "each shard has 1 until", "cluster", "set", "--replicas", "3", "--rebuild-after", "1200"); !strings.Contains(got, "20m0s") {
@@ -100,7 +100,7 @@ func TestWhatIsKnownOfAUser(t *testing.T) {
 	if got := misused(t, "user", "set", "ann@example.org", "--field", "room"); !strings.Contains(got, "expected KEY=VALUE") {
 		t.Errorf("a field without a value: %q", got)
 	}
-	if got := fails(t, "", "user", "set", "ann@example.org", "--address", "two\nlines"); !strings.Contains(got, "on one line") {
+	if got := fails(t, "", "user", "set", "ann@example.org", "--address", "two\nlines"); !strings.Contains(got, "a single line") {
 		t.Errorf("an address on two lines: %q", got)
 	}
 	if list := decoded[[]admin.User](t, "", "user", "list"); len(list) != 1 || list[0].Info != nil || list[0].Origin != "" {

@@ -128,7 +128,7 @@ func TestQueueOfOtherServers(t *testing.T) {
 	if got := ok(t, "", "queue", "replies", "/dev/null"); strings.Contains(got, "outside.example") {
 		t.Errorf("the table stays:\n%s", got)
 	}
-	has(fails(t, "", append([]string{"queue", "list"}, make([]string, 1001)...)...), "1001 deliveries")
+	has(fails(t, "", append([]string{"queue", "list"}, make([]string, 1001)...)...), "too many delivery IDs (1001)")
 
 	has(ok(t, "", "queue", "hold", first), "1 message to 2 recipients held")
 	has(fails(t, "", "queue", "hold", first), "nothing to change in "+first)

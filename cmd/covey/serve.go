@@ -17,7 +17,7 @@ import (
 
 type serveCmd struct {
 	Config     string `help:"Configuration file in TOML format (default: /etc/covey/covey.toml, if it exists and --data is not given)." placeholder:"FILE"`
-	Data       string `help:"Data directory, created if missing (default: COVEY_NODE_DATA, then [node] data in the configuration file, then /var/lib/covey if it exists)." placeholder:"DIR"`
+	Data       string `help:"Data directory, created if missing (default: COVEY_NODE_DATA, then [node] data in the configuration file, then /var/lib/covey, if it exists)." placeholder:"DIR"`
 	Hostname   string `help:"Public host name of this node, such as mail.example.org, used in greetings, Received headers and DNS records (default: the system's host name)." placeholder:"NAME"`
 	PortOffset int    `help:"Add this number to every default port, to run several nodes on one host." placeholder:"N"`
 

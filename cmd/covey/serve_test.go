@@ -117,10 +117,10 @@ func TestServeSaysWhoNamedTheFolder(t *testing.T) {
 // before it touches anything.
 func TestServeFlags(t *testing.T) {
 	for _, tt := range []struct{ args, says string }{
-		{"--init", "[cluster] init needs the addresses of all nodes"},
-		{"--replicas 2", "[cluster] replicas is 2: want 1, 3 or 5"},
-		{"--join a:1 --join b:2,c", `[cluster] join: "c": want host:port`},
-		{"--init --join a:1,a:1", `[cluster] join: "a:1" is there twice`},
+		{"--init", "[cluster] init requires join to list all nodes"},
+		{"--replicas 2", "[cluster] replicas is 2: expected 1, 3 or 5"},
+		{"--join a:1 --join b:2,c", `[cluster] join: "c": expected host:port`},
+		{"--init --join a:1,a:1", `[cluster] join: "a:1" is listed twice`},
 	} {
 		dir := filepath.Join(t.TempDir(), "data")
 		r := covey(t, "", append([]string{"serve", "--data", dir}, strings.Fields(tt.args)...)...)

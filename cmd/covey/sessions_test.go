@@ -45,7 +45,7 @@ func TestSessionsOfAUser(t *testing.T) {
 	}
 	ok(t, "", "user", "set", "ann@example.org", "--no-second-factor", "--no-app-passwords") // she has none
 	for _, command := range []string{"sessions", "logout"} {
-		if got := fails(t, "", "user", command, "bob@example.org"); !strings.Contains(got, "there is no account bob@example.org") {
+		if got := fails(t, "", "user", command, "bob@example.org"); !strings.Contains(got, "unknown account bob@example.org") {
 			t.Errorf("%s of somebody unknown: %q", command, got)
 		}
 	}

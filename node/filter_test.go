@@ -27,8 +27,8 @@ func TestFilters(t *testing.T) {
 	f.Set("to", "Paper/Bills")
 	f.Set("star", "1")
 	f.Set("here", "1")
-	b.post("/settings/filters", f).expect(t, "The filter is saved, and was applied: 1 message", "Subject contains “INVOICE”", "move to Paper/Bills, star")
-	b.post("/settings/filters", f).expect(t, "That was changed meanwhile.") // the button, again
+	b.post("/settings/filters", f).expect(t, "Filter saved and applied: 1 message", "Subject contains “INVOICE”", "move to Paper/Bills, star")
+	b.post("/settings/filters", f).expect(t, "This item was changed in another tab") // the button, again
 	send(t, n, "Your invoice")
 	send(t, n, "Lunch")
 	d := imap(t, n, "imap")
@@ -43,7 +43,7 @@ func TestFilters(t *testing.T) {
 	d.say("a6 UNSELECT", "a6 OK", "a7 DELETE Paper/Bills", "a7 OK")
 	send(t, n, "Invoice 3")
 	b.get("/").expect(t, "Invoice 3")
-	b.get("/settings/filters").expect(t, "There is no folder Paper/Bills any more")
+	b.get("/settings/filters").expect(t, "The folder Paper/Bills no longer exists")
 
 	// One for mail like this message is the last that is looked at, when it was moved up.
 	fromCarol := func(subject string) {
@@ -55,7 +55,7 @@ func TestFilters(t *testing.T) {
 	suggested := b.get(msg.link(t, "/settings/filters")).expect(t, `value="carol@example.net"`)
 	f = filterForm(suggested, t, "0", "carol@example.net")
 	f.Set("read", "1")
-	page := b.post("/settings/filters", f).expect(t, "The filter is saved.", "mark as read")
+	page := b.post("/settings/filters", f).expect(t, "Filter saved.", "mark as read")
 	f = page.form(t, "version")
 	f.Set("n", "2")
 	f.Set("do", "up")
@@ -72,9 +72,9 @@ func TestFilters(t *testing.T) {
 		f = page.form(t, "version")
 		f.Set("n", "1")
 		f.Set("do", "delete")
-		page = b.post("/settings/filters", f).expect(t, "The filter was deleted.")
+		page = b.post("/settings/filters", f).expect(t, "Filter deleted.")
 	}
-	page.expect(t, "There are none yet.")
+	page.expect(t, "You have no filters yet.")
 	b.post("/settings/filters", filterForm(b.get("/settings/filters?edit=0"), t, "3", " ")).expect(t, "A filter needs a text to look for.")
 }
 

@@ -32,8 +32,8 @@ func TestDeliver(t *testing.T) {
 		{mail, "--data " + dir + " joe@example.org", 0, ""},
 		{mail, "--config " + config + " -d joe@example.org", 0, ""},
 		{mail, "--data " + dir + " bob@example.org", 67, "5.1.1 <bob@example.org>: No such user here\n"},
-		{mail, "--data " + dir + " joe@x.example", 77, "5.7.1 <joe@x.example>: Relaying denied: not a domain of ours\n"},
-		{strings.Repeat("line\n", 30_000), "--data " + dir + " joe@example.org", 65, "5.3.4 <joe@example.org>: Message too big, at most 100000 octets\n"},
+		{mail, "--data " + dir + " joe@x.example", 77, "5.7.1 <joe@x.example>: Relaying denied\n"},
+		{strings.Repeat("line\n", 30_000), "--data " + dir + " joe@example.org", 65, "5.3.4 <joe@example.org>: Message too big (limit 100000 bytes)\n"},
 	} {
 		r := covey(t, tt.in, append([]string{"deliver"}, strings.Fields(tt.args)...)...)
 		if r.code != tt.code || r.err != tt.err || r.out != "" {

@@ -91,7 +91,7 @@ func TestVacation(t *testing.T) {
 	f.Set("on", "1")
 	f.Set("last", "yesterday")
 	f.Set("text", "Back in August.\r\nAlice")
-	b.post("/settings/vacation", f).expect(t, "Use a date like")
+	b.post("/settings/vacation", f).expect(t, "Enter dates in the format")
 	f.Set("first", "2020-01-01")
 	f.Set("last", "2199-12-31")
 	b.post("/settings/vacation", f).expect(t, "The vacation reply is on.", `value="2020-01-01"`, `value="2199-12-31"`, "Back in August.\nAlice")

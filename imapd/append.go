@@ -12,56 +12,56 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// maxMessages is how many messages one APPEND may bring.
+// maxMessages is the maximum number of messages in one APPEND.
 const maxMessages = 1000
 
-// append is RFC 3501 section 6.3.11 with RFC 3502, RFC 3516, RFC 4469 and RFC 6855.
+// append handles APPEND (RFC 3501 section 6.3.11, RFC 3502, RFC 3516, RFC 4469 and RFC 6855).
 func (s *session) append(c *command) error {
 	name := c.spMailbox()
 	c.sp()
-	m, err := s.message(c)
+	m, err := s.parseMessage(c)
 	if err != nil {
 		return err
 	}
-	placed, err := s.take(s.account, name, m)
+	placed, err := s.appendAll(s.account, name, m)
 	if err != nil {
 		return tryCreate(err)
 	}
-	s.tellOldName(name, c.given)
+	s.writeOldName(name, c.given)
 	done := okay(c.name + " completed")
 	done.Code = appendUID(placed)
 	return done
 }
 
-// take stores a message and those that follow it, all or none. Others may see some of them
-// before it is known that all are there.
-func (s *session) take(to *mailbox.Account, name string, m *incoming) (all []storage.Placed, err error) {
+// appendAll stores m and the messages that follow it, either all or none. Other sessions may see
+// some of them before the command completes.
+func (s *session) appendAll(to *mailbox.Account, name string, m *incomingMessage) (all []storage.Placed, err error) {
 	if sc := serve.From(s.conn); sc != nil {
 		sc.BeginBody()
 		defer sc.EndBody()
 	}
 	for ; m != nil; m = m.next {
 		if len(all) == maxMessages {
-			return nil, s.withdraw(all, beyond("Too many messages", maxMessages))
+			return nil, s.rollBack(all, overLimit("Too many messages", maxMessages))
 		}
-		placed, err := to.Append(s.ctx, name, m.about, m)
+		placed, err := to.Append(s.ctx, name, m.meta, m)
 		if err != nil {
-			return nil, s.withdraw(all, err)
+			return nil, s.rollBack(all, err)
 		}
 		all = append(all, placed)
 	}
-	s.didPlace(all, len(all))
+	s.recordOwnMessages(all, len(all))
 	return all, nil
 }
 
-// replace is RFC 8508. Others may see both messages for a moment.
+// replace handles REPLACE (RFC 8508). Other sessions may briefly see both messages.
 func (s *session) replace(c *command) error {
 	c.sp()
 	number := c.setNumber()
 	set := numSet{ranges: imap.SeqSet{{Start: number, Stop: number}}}
 	name := c.spMailbox()
 	c.sp()
-	m, err := s.message(c)
+	m, err := s.parseMessage(c)
 	if err != nil {
 		return err
 	}
@@ -82,32 +82,32 @@ func (s *session) replace(c *command) error {
 		return no(imap.ResponseCodeNonExistent, "No such message")
 	}
 	to, a := s.account, s.login.Account
-	if a.Quota > 0 { // only what the account grows by counts
+	if a.Quota > 0 { // only the net growth counts toward the quota
 		to = s.server.cfg.Mailboxes.Account(a.ID, a.Shard, a.Quota+old[0].Size)
 	}
-	m.alone = true
-	placed, err := s.take(to, name, m)
+	m.single = true
+	placed, err := s.appendAll(to, name, m)
 	if err != nil {
 		return tryCreate(err)
 	}
 	if _, err := s.view.Remove(s.ctx, uids); errors.Is(err, covey.Unknown) {
-		return err // without the new one there may be none
+		return err // keep the new message: the old one may be gone
 	} else if err != nil {
-		return s.withdraw(placed, err)
+		return s.rollBack(placed, err)
 	}
 	s.line("* OK [%s] Replaced", appendUID(placed))
 	return nil
 }
 
-// withdraw removes messages that were stored, and returns why.
-func (s *session) withdraw(placed []storage.Placed, why error) error {
+// rollBack removes the messages stored so far and returns cause, or covey.Unknown if that fails.
+func (s *session) rollBack(placed []storage.Placed, cause error) error {
 	if len(placed) > 0 && s.account.Withdraw(s.ctx, placed) != nil {
-		return covey.Errorf(covey.Unknown, "some messages were stored: %v", why)
+		return covey.Errorf(covey.Unknown, "cannot roll back stored messages after error: %v", cause)
 	}
-	return why
+	return cause
 }
 
-// appendUID returns the response code for messages that were stored (RFC 4315 section 3).
+// appendUID returns the APPENDUID response code for stored messages (RFC 4315 section 3).
 func appendUID(placed []storage.Placed) imap.ResponseCode {
 	var uids imap.UIDSet
 	for _, p := range placed {

@@ -15,7 +15,7 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A storeQuery is what STORE asks for.
+// A storeQuery holds the arguments of STORE.
 type storeQuery struct {
 	set    numSet
 	op     storage.FlagOp
@@ -26,7 +26,7 @@ type storeQuery struct {
 	unchangedSince covey.ModSeq
 }
 
-// parseStore is RFC 3501 section 6.4.6.
+// parseStore parses the arguments of STORE (RFC 3501 section 6.4.6).
 func parseStore(c *command) (*storeQuery, error) {
 	q := new(storeQuery)
 	q.set = c.spSet()
@@ -63,7 +63,7 @@ func parseStore(c *command) (*storeQuery, error) {
 	return q, c.end()
 }
 
-// store changes flags.
+// store handles STORE.
 func (s *session) store(c *command) error {
 	q, err := parseStore(c)
 	if err != nil {
@@ -73,7 +73,7 @@ func (s *session) store(c *command) error {
 		return err
 	}
 	if q.conditional {
-		s.aware()
+		s.enableCondstore()
 	}
 	uids, err := s.targets(q.set, c.uid)
 	if err != nil {
@@ -83,8 +83,8 @@ func (s *session) store(c *command) error {
 	if err != nil || len(uids) == 0 {
 		return err
 	}
-	// The view does not report the messages that this changes, so what others did
-	// to them before is taken out of it first. After a refusal the news tell it.
+	// The view will not report the messages that this command changes, so collect other sessions'
+	// earlier changes first. If the command fails, they are sent as ordinary updates.
 	if err := s.refresh(mailbox.PollOptions{Later: true}); err != nil {
 		return err
 	}
@@ -97,33 +97,33 @@ func (s *session) store(c *command) error {
 			return err
 		}
 	}
-	return s.stored(c, q, uids, s.takeFlagUpdates(uids), res)
+	return s.writeStoreResult(c, q, uids, s.takeFlagUpdates(uids), res)
 }
 
-// stored answers a STORE of uids, to some of which others had done something before.
-func (s *session) stored(c *command, q *storeQuery, uids, others []storage.UIDRange, res *storage.Result) error {
-	left, tell := uidset.Intersect(uids, res.Conflicts), uids
+// writeStoreResult sends the responses to a STORE of uids. others holds those that another session
+// had also changed.
+func (s *session) writeStoreResult(c *command, q *storeQuery, uids, others []storage.UIDRange, res *storage.Result) error {
+	conflicts, report := uidset.Intersect(uids, res.Conflicts), uids
 	if q.silent {
-		tell = uidset.Union(others, left)
-		if s.condstore && (q.conditional || res.ModSeq != 0) { // not silent of that
-			if err := s.show(storage.Subtract(uids, uidset.Intersect(uids, tell)), &fetchQuery{uids: !s.uidOnly, modseq: true}); err != nil {
+		report = uidset.Union(others, conflicts)
+		if s.condstore && (q.conditional || res.ModSeq != 0) { // MODSEQ is reported even with .SILENT
+			if err := s.writeFetch(storage.Subtract(uids, uidset.Intersect(uids, report)), &fetchQuery{uids: !s.uidOnly, modseq: true}); err != nil {
 				return err
 			}
 		}
 	}
-	if err := s.show(tell, &fetchQuery{flags: true, uids: (c.uid || s.condstore || s.rev2) && !s.uidOnly, modseq: s.condstore}); err != nil || len(left) == 0 {
+	if err := s.writeFetch(report, &fetchQuery{flags: true, uids: (c.uid || s.condstore || s.rev2) && !s.uidOnly, modseq: s.condstore}); err != nil || len(conflicts) == 0 {
 		return err
 	}
 	if !c.uid {
-		left = s.numbers(left)
+		conflicts = s.sequenceNumbers(conflicts)
 	}
-	done := okay("Some have changed since")
-	done.Code = imap.ResponseCode(appendRanges([]byte("MODIFIED "), left))
+	done := okay("Conditional STORE failed for some messages")
+	done.Code = imap.ResponseCode(appendRanges([]byte("MODIFIED "), conflicts))
 	return done
 }
 
-// takeFlagUpdates takes the changes of flags of messages in uids from what is to
-// be told, and returns which messages those are.
+// takeFlagUpdates removes the pending flag updates for uids and returns the affected UIDs.
 func (s *session) takeFlagUpdates(uids []storage.UIDRange) []storage.UIDRange {
 	var taken []storage.UIDRange
 	s.pending = slices.DeleteFunc(s.pending, func(u mailbox.Update) bool {
@@ -136,8 +136,8 @@ func (s *session) takeFlagUpdates(uids []storage.UIDRange) []storage.UIDRange {
 	return uidset.Union(taken)
 }
 
-// expunge removes messages with \Deleted: those named, or all that the client knows of.
-// The news before its answer tell which they were.
+// expunge handles EXPUNGE and UID EXPUNGE. It removes only messages that the client knows about.
+// They are reported in the updates before the tagged response.
 func (s *session) expunge(c *command) error {
 	var set numSet
 	if c.uid {
@@ -166,7 +166,7 @@ func (s *session) expungeDeleted(uids []storage.UIDRange) error {
 	return err
 }
 
-// copy is RFC 3501 section 6.4.7.
+// copy handles COPY (RFC 3501 section 6.4.7).
 func (s *session) copy(c *command) error {
 	set, to := c.spSet(), c.spMailbox()
 	if err := c.end(); err != nil {
@@ -175,23 +175,24 @@ func (s *session) copy(c *command) error {
 	if err := s.selected(); err != nil {
 		return err
 	}
-	uids, err := s.leaving(set, c.uid, to)
+	uids, err := s.copySource(set, c.uid, to)
 	if err != nil || len(uids) == 0 {
 		return err
 	}
 	res, err := s.view.Copy(s.ctx, uids, to)
 	if err != nil {
-		return s.unplaced(err, to)
+		return s.copyError(err, to)
 	} else if len(res.Placed) == 0 {
 		return allExpunged()
 	}
-	s.didPlace(res.Placed, 1)
+	s.recordOwnMessages(res.Placed, 1)
 	done := okay(c.name + " completed")
 	done.Code = copyUID(res)
 	return done
 }
 
-// move is RFC 6851. The news before its answer tell that the messages are gone.
+// move handles MOVE (RFC 6851). The expunges are reported in the updates before the tagged
+// response.
 func (s *session) move(c *command) error {
 	set, to := c.spSet(), c.spMailbox()
 	if err := c.end(); err != nil {
@@ -200,57 +201,56 @@ func (s *session) move(c *command) error {
 	if err := s.writable(); err != nil {
 		return err
 	}
-	uids, err := s.leaving(set, c.uid, to)
+	uids, err := s.copySource(set, c.uid, to)
 	if err != nil || len(uids) == 0 {
 		return err
 	}
 	res, err := s.view.Move(s.ctx, uids, to)
 	if err != nil {
-		return s.unplaced(err, to)
+		return s.copyError(err, to)
 	}
 	if len(res.Placed) == 0 {
 		return allExpunged()
 	}
-	s.didPlace(res.Placed, 1)
+	s.recordOwnMessages(res.Placed, 1)
 	s.line("* OK [%s] Moved", copyUID(res))
 	return nil
 }
 
-// allExpunged is the answer where others have expunged each message that the client has
-// named, and that it still knows (RFC 2180 section 4.4).
+// allExpunged returns the response for a command whose messages were all expunged by other sessions
+// (RFC 2180 section 4.4).
 func allExpunged() error {
 	return no("EXPUNGEISSUED", "Messages were expunged")
 }
 
-// leaving returns the messages to be put into another mailbox, which must be there: that
-// it can be created is said of no other (RFC 3501 section 6.4.7).
-func (s *session) leaving(set numSet, uid bool, to string) ([]storage.UIDRange, error) {
+// copySource resolves the messages to copy or move, and checks that the destination exists.
+// TRYCREATE must refer only to the destination (RFC 3501 section 6.4.7).
+func (s *session) copySource(set numSet, uid bool, to string) ([]storage.UIDRange, error) {
 	uids, err := s.targets(set, uid)
 	if err != nil || len(uids) == 0 {
 		return nil, err
 	}
-	return uids, s.target(to)
+	return uids, s.checkDestination(to)
 }
 
-// target returns why no message can be put into a mailbox.
-func (s *session) target(name string) error {
+// checkDestination returns an error if messages cannot be stored in the named mailbox.
+func (s *session) checkDestination(name string) error {
 	ctx, cancel := s.op()
 	defer cancel()
 	_, err := s.account.Status(ctx, name)
 	return tryCreate(err)
 }
 
-// unplaced returns what to answer if a COPY or a MOVE has failed. Either of the mailboxes may
-// have been deleted since leaving has looked.
-func (s *session) unplaced(err error, to string) error {
+// copyError returns the error to report for a failed COPY or MOVE. Either mailbox may have been
+// deleted since copySource checked.
+func (s *session) copyError(err error, to string) error {
 	if errors.Is(err, covey.NotFound) {
-		return cmp.Or(s.target(to), err)
+		return cmp.Or(s.checkDestination(to), err)
 	}
 	return err
 }
 
-// copyUID returns the response code for copied messages. Both sets are in the order of the
-// source (RFC 4315 section 3).
+// copyUID returns the COPYUID response code. Both sets are in source order (RFC 4315 section 3).
 func copyUID(res *storage.Result) imap.ResponseCode {
 	var from, to imap.UIDSet
 	for _, p := range res.Placed {

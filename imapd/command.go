@@ -7,25 +7,25 @@ import (
 	"github.com/emersion/go-imap/v2"
 )
 
-// Limits of what one command may name.
+// Limits on the contents of one command.
 const (
-	maxTag    = 128
-	maxItems  = 100 // of a FETCH, STATUS or LIST
-	maxFields = 256 // of a HEADER.FIELDS
-	maxPicks  = 10  // HEADER.FIELDS in a FETCH, each of which may hold a whole header in memory
+	maxTag            = 128
+	maxItems          = 100 // in a FETCH, STATUS or LIST
+	maxFields         = 256 // in a HEADER.FIELDS list
+	maxHeaderSections = 10  // HEADER.FIELDS items per FETCH; each may hold a whole header in memory
 )
 
-// A command is a frame taken apart. Its arguments, with the space before them, are in
-// the cursor, and valid until the next frame.
+// A command is a frame split into tag, name and arguments. The cursor holds the arguments,
+// including the leading space, and is valid until the next frame is read.
 type command struct {
 	cursor
-	tag     string   // empty: it had none that can be answered
-	name    string   // upper case, with the second word after UID
-	uid     bool     // it begins with UID
-	literal *arrival // comes after what the cursor has; nil: the command ends with that
+	tag     string         // empty if the tag is missing or invalid
+	name    string         // in upper case, such as "UID FETCH"
+	uid     bool           // the command has the UID prefix
+	literal *literalReader // a message literal that follows the cursor's text, or nil
 }
 
-// parseCommand takes the tag and the name off a frame's text.
+// parseCommand parses the tag and name at the start of a frame.
 func parseCommand(text []byte) *command {
 	tag, rest, _ := bytes.Cut(text, []byte(" "))
 	cmd := new(command)
@@ -46,7 +46,7 @@ func parseCommand(text []byte) *command {
 	return cmd
 }
 
-// word takes a command word, of letters only, off the front of b.
+// word returns the leading letters of b in upper case, and the rest of b.
 func word(b []byte) (string, []byte) {
 	i := 0
 	for i < len(b) && i < 16 && (b[i]|0x20 >= 'a' && b[i]|0x20 <= 'z') {
@@ -55,20 +55,20 @@ func word(b []byte) (string, []byte) {
 	return strings.ToUpper(string(b[:i])), b[i:]
 }
 
-// numbered are the commands that name messages by their numbers, and of which only the form
-// with UID is left to a client that has enabled UIDONLY (RFC 9586 section 3.2).
-var numbered = map[string]bool{
+// usesSequenceNumbers lists the commands that are allowed only in their UID form once UIDONLY is
+// enabled (RFC 9586 section 3.2).
+var usesSequenceNumbers = map[string]bool{
 	"FETCH": true, "STORE": true, "SEARCH": true, "COPY": true, "MOVE": true, "REPLACE": true, "SORT": true, "THREAD": true,
 }
 
 func uidRequired() *imap.Error {
-	return &imap.Error{Type: imap.StatusResponseTypeBad, Code: "UIDREQUIRED", Text: "Messages have no numbers since UIDONLY was enabled"}
+	return &imap.Error{Type: imap.StatusResponseTypeBad, Code: "UIDREQUIRED", Text: "Sequence numbers are not allowed with UIDONLY"}
 }
 
-// verbs are the commands after login. Each function reads its arguments to their end
-// before it does anything, and returns the answer: nil for a plain OK, an *imap.Error
-// for any other, or an error of which the client is told the kind.
-var verbs = map[string]func(*session, *command) error{
+// handlers maps the commands available after login to their handlers. Each handler parses all its
+// arguments before it does anything. It returns nil for a plain OK, an *imap.Error for any other
+// response, or another error, of which the client learns only the kind.
+var handlers = map[string]func(*session, *command) error{
 	"CAPABILITY": (*session).capability, "NOOP": (*session).noop, "CHECK": (*session).noop, "ID": (*session).id,
 	"ENABLE": (*session).enable, "NAMESPACE": (*session).namespace, "IDLE": (*session).idle, "LOGOUT": (*session).logout,
 	"COMPRESS": (*session).compress, "NOTIFY": (*session).notify,

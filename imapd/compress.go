@@ -12,13 +12,13 @@ import (
 	"github.com/covey-mail/covey/internal/relay"
 )
 
-// spareCommands is how many commands may come compressed beyond one for each octet. Only a
-// stream made to keep the server busy has more.
+// spareCommands is how far the number of compressed commands may exceed the number of bytes
+// received. Only a stream crafted to keep the server busy compresses that well.
 const spareCommands = 1000
 
-// compress is RFC 4978. Section 3 wants BAD for a second COMPRESS; NO is for another layer that
-// compresses, and TLS does not. The node that has the session compresses: a front passes on
-// what it gets, and so do links between nodes, which carry less.
+// compress handles COMPRESS (RFC 4978). Section 3 requires BAD for a second COMPRESS; NO is for
+// compression in another layer, which TLS does not do here. Compression runs on the session's node,
+// so a relaying node forwards compressed data and the link between the nodes carries less.
 func (s *session) compress(c *command) error {
 	c.sp()
 	if name := c.atom(); c.err == nil && !strings.EqualFold(name, "DEFLATE") {
@@ -28,33 +28,35 @@ func (s *session) compress(c *command) error {
 	case c.end() != nil:
 		return c.err
 	case s.deflate != nil:
-		return &imap.Error{Type: imap.StatusResponseTypeBad, Code: "COMPRESSIONACTIVE", Text: "DEFLATE is active already"}
-	case s.in.br.Buffered() > 0: // compressed or not, which nobody can tell
-		return bad("Nothing may follow COMPRESS before its answer")
+		return &imap.Error{Type: imap.StatusResponseTypeBad, Code: "COMPRESSIONACTIVE", Text: "DEFLATE is already active"}
+	case s.in.br.Buffered() > 0: // it is unclear whether that data is compressed
+		return bad("Commands cannot be pipelined after COMPRESS")
 	}
-	s.packing = true
+	s.compressNext = true
 	return okay(relay.Compressing)
 }
 
-// pack compresses from now on, both ways.
-func (s *session) pack() {
-	s.packing = false
+// startCompression enables compression in both directions.
+func (s *session) startCompression() {
+	s.compressNext = false
 	s.deflate = &s.server.deflaters
 	s.inflate = inflate.NewReader(s.in.br)
 	s.in.br = bufio.NewReaderSize(s.inflate, readBuffer)
-	s.packed = s.count
+	s.compressedAt = s.commands
 }
 
-// inflated reports whether more commands came than the octets that they came in can mean.
-func (s *session) inflated() bool {
-	return s.inflate != nil && int64(s.count-s.packed) > s.inflate.Taken()+spareCommands
+// compressionAbused reports whether the client has sent implausibly many commands for the
+// compressed bytes received.
+func (s *session) compressionAbused() bool {
+	return s.inflate != nil && int64(s.commands-s.compressedAt) > s.inflate.Taken()+spareCommands
 }
 
-// Deflaters compress for all sessions. Each takes more than a MiB, so that a session has one
-// only while it makes a piece of output, and none waits for a client.
+// deflaters is a pool of compressors shared by all sessions. Each uses more than 1 MiB, so a
+// session holds one only while it compresses a block of output, never while it waits for its
+// client.
 type deflaters struct{ pool sync.Pool } // of *deflater
 
-// A deflater writes to what was appended to last.
+// A deflater compresses into the slice out.
 type deflater struct {
 	*flate.Writer
 	out []byte
@@ -66,18 +68,18 @@ func (d *deflater) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// append appends p compressed. It refers to nothing before p, and ends with a flush on the
-// boundary of an octet, so that the pieces of a session are one stream.
+// append compresses p and appends the result to b. The output has no back-references to earlier
+// data and ends with a byte-aligned flush, so a session's blocks form one valid stream.
 func (d *deflaters) append(b, p []byte) []byte {
 	f, ok := d.pool.Get().(*deflater)
 	if !ok {
 		f = new(deflater)
-		f.Writer, _ = flate.NewWriter(nil, flate.BestSpeed) // the level is known
+		f.Writer, _ = flate.NewWriter(nil, flate.BestSpeed) // the level is valid
 	}
 	defer d.pool.Put(f)
 	f.out = b
 	f.Reset(f)
-	_, _ = f.Writer.Write(p) // as f.Write, it does not fail
+	_, _ = f.Writer.Write(p) // cannot fail, because f.Write never does
 	_ = f.Flush()
 	b, f.out = f.out, nil
 	return b

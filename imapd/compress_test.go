@@ -150,9 +150,9 @@ func TestCompressedTooFar(t *testing.T) {
 		in   []byte
 		want string
 	}{
-		"not compressed": {[]byte("a NOOP\r\n"), "* BYE Compressed data that makes no sense"},
+		"not compressed": {[]byte("a NOOP\r\n"), "* BYE Invalid compressed data"},
 		"a long line":    {packed(t, repeat("x", 10<<20)), "* BYE Command line too long"},
-		"many commands":  {packed(t, repeat("a NOOP\r\n", 1<<20)), "* BYE Compressed data with too many commands"},
+		"many commands":  {packed(t, repeat("a NOOP\r\n", 1<<20)), "* BYE Too many commands in compressed data"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := r.selected(t, "alice")

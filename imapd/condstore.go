@@ -10,60 +10,61 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// highestModSeq is the response code that says how far a client is up to date (RFC 7162
-// section 3.1.2.1). A mod-sequence is positive, also that of an empty mailbox.
+// highestModSeq returns the HIGHESTMODSEQ response code (RFC 7162 section 3.1.2.1). A mod-sequence
+// must be positive, even for an empty mailbox.
 func highestModSeq(n covey.ModSeq) imap.ResponseCode {
 	return imap.ResponseCode(fmt.Sprintf("HIGHESTMODSEQ %d", max(n, 1)))
 }
 
-// aware notes that the client knows mod-sequences: from now on it is told them (RFC 7162
+// enableCondstore turns on CONDSTORE, so that responses include mod-sequences from now on (RFC 7162
 // section 3.1).
-func (s *session) aware() {
+func (s *session) enableCondstore() {
 	if !s.condstore && s.view != nil {
-		s.line("* OK [%s] Highest", highestModSeq(s.upTo()))
+		s.line("* OK [%s] Highest", highestModSeq(s.syncedModSeq()))
 	}
 	s.condstore = true
 }
 
-// synced tells a client how far it is up to date, where it could not know: while expunged
-// messages are yet to be told, and once they were (RFC 7162 sections 3.2, 3.2.7 and 6). Else it
-// takes the highest mod-sequence that it was told. That of a message which is being changed can
-// be higher than what the view knows, and others may have the same.
-func (s *session) synced(e *imap.Error) {
+// addHighestModSeq reports the client's synchronization point with the tagged response e, if the
+// client could not infer it: while expunges are unreported, and just after they are reported (RFC
+// 7162 sections 3.2, 3.2.7 and 6). Otherwise the client assumes the highest mod-sequence it has
+// seen. That can be too high, because a message being changed can be ahead of the view, and other
+// messages may share its mod-sequence.
+func (s *session) addHighestModSeq(e *imap.Error) {
 	if s.view == nil || !s.condstore {
 		return
 	}
-	told := s.upTo()
-	if !s.expunged && s.latest <= told && told == s.view.Mailbox().HighestModSeq {
+	synced := s.syncedModSeq()
+	if !s.expunged && s.highestSent <= synced && synced == s.view.Mailbox().HighestModSeq {
 		return
 	}
-	s.expunged, s.latest = false, 0
-	if e.Code == "" && !s.packing { // a front knows the answer to COMPRESS by its words
-		e.Code = highestModSeq(told)
+	s.expunged, s.highestSent = false, 0
+	if e.Code == "" && !s.compressNext { // a relaying node recognizes the COMPRESS response by its exact text
+		e.Code = highestModSeq(synced)
 	} else {
-		s.line("* OK [%s] Highest", highestModSeq(told))
+		s.line("* OK [%s] Highest", highestModSeq(synced))
 	}
 }
 
-// upTo returns how far the client is up to date.
-func (s *session) upTo() covey.ModSeq {
-	told := s.view.Told()
-	if s.untold != 0 {
-		told = min(told, s.untold-1)
+// syncedModSeq returns the mod-sequence up to which the client has been sent all changes.
+func (s *session) syncedModSeq() covey.ModSeq {
+	synced := s.view.Told()
+	if s.suppressed != 0 {
+		synced = min(synced, s.suppressed-1)
 	}
-	return told
+	return synced
 }
 
-// behind is synced for what the client is told between two commands.
-func (s *session) behind() {
-	if s.view != nil && s.latest > s.upTo() {
-		s.line("* OK [%s] Highest", highestModSeq(s.upTo()))
-		s.latest = 0
+// writeHighestModSeq is like addHighestModSeq, for updates sent between commands.
+func (s *session) writeHighestModSeq() {
+	if s.view != nil && s.highestSent > s.syncedModSeq() {
+		s.line("* OK [%s] Highest", highestModSeq(s.syncedModSeq()))
+		s.highestSent = 0
 	}
 }
 
-// highest returns the highest mod-sequence of messages.
-func (s *session) highest(uids []storage.UIDRange) (highest covey.ModSeq, err error) {
+// maxModSeq returns the highest mod-sequence among the given messages.
+func (s *session) maxModSeq(uids []storage.UIDRange) (highest covey.ModSeq, err error) {
 	err = s.view.Messages(s.ctx, storage.Query{UIDs: uids}, func(m *storage.Message) error {
 		highest = max(highest, m.ModSeq)
 		return nil
@@ -71,15 +72,15 @@ func (s *session) highest(uids []storage.UIDRange) (highest covey.ModSeq, err er
 	return highest, err
 }
 
-// A resync is what a client knows of a mailbox that it selects again (RFC 7162 section
-// 3.2.5).
+// A resync holds the QRESYNC parameters of SELECT: the client's cached state of the mailbox (RFC
+// 7162 section 3.2.5).
 type resync struct {
 	uidValidity uint32
 	modseq      covey.ModSeq
-	known       numSet // UIDs; none: all
+	known       numSet // known UIDs; empty means all
 }
 
-// selectParams reads what may follow the name in SELECT. r is nil without QRESYNC.
+// selectParams parses the optional parameters of SELECT. r is nil without QRESYNC.
 func (c *cursor) selectParams() (condstore bool, r *resync) {
 	c.list(maxItems, func() {
 		if c.keyword("CONDSTORE", "QRESYNC") == "CONDSTORE" {
@@ -96,7 +97,7 @@ func (c *cursor) selectParams() (condstore bool, r *resync) {
 			r.known = c.set()
 			c.more()
 		}
-		if c.accept('(') { // numbers and their UIDs, for servers that forget what was expunged
+		if c.accept('(') { // sequence match data, needed only by servers that forget expunges
 			if c.uidOnly {
 				c.fail(uidRequired())
 			}
@@ -109,8 +110,7 @@ func (c *cursor) selectParams() (condstore bool, r *resync) {
 	return condstore, r
 }
 
-// resync tells what has happened to the mailbox that was selected since the client had it
-// last.
+// resync reports the changes to the selected mailbox since the client's cached state.
 func (s *session) resync(r *resync) error {
 	last := uint32(s.view.Mailbox().UIDNext) - 1
 	if r.uidValidity != s.view.Mailbox().UIDValidity || last == 0 {
@@ -120,27 +120,27 @@ func (s *session) resync(r *resync) error {
 	if len(r.known.ranges) > 0 {
 		known = r.known.resolve(last)
 	}
-	changed, err := s.tellEarlier(r.modseq, known)
+	changed, err := s.writeVanishedEarlier(r.modseq, known)
 	if err != nil {
 		return err
 	}
 	for i := range changed {
 		if seq := s.view.Seq(changed[i].UID); seq != 0 && uidset.Contains(known, changed[i].UID) {
-			s.tellMessage(seq, &changed[i])
+			s.writeMessageFlags(seq, &changed[i])
 		}
 	}
 	return nil
 }
 
-// tellEarlier tells which of the messages that a client knows were expunged since, and
-// returns those of the mailbox that have changed.
-func (s *session) tellEarlier(since covey.ModSeq, known []storage.UIDRange) ([]storage.Message, error) {
+// writeVanishedEarlier reports which of the known messages were expunged after since, and returns
+// the mailbox's changed messages.
+func (s *session) writeVanishedEarlier(since covey.ModSeq, known []storage.UIDRange) ([]storage.Message, error) {
 	ch, err := s.view.Since(since)
 	if err != nil {
 		return nil, err
 	}
-	if gone := uidset.Intersect(ch.Expunged, known); len(gone) > 0 {
-		s.line("* VANISHED (EARLIER) %s", appendRanges(nil, gone))
+	if removed := uidset.Intersect(ch.Expunged, known); len(removed) > 0 {
+		s.line("* VANISHED (EARLIER) %s", appendRanges(nil, removed))
 	}
 	return ch.Changed, nil
 }

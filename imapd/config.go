@@ -21,76 +21,76 @@ import (
 	"github.com/covey-mail/covey/mailbox/search"
 )
 
-// Logons says who a peer is; *logon.Service is one. Methods may be called
-// concurrently and delay failures by themselves.
+// Logons authenticates clients. *logon.Service implements it. Its methods must be safe for
+// concurrent use, and are responsible for delaying failed attempts.
 type Logons interface {
 	// Mechanisms returns the names of the SASL mechanisms to offer.
 	Mechanisms(c logon.Conn) []string
 
-	// SASL returns the server side of a mechanism. done is called once, when it
-	// has succeeded, before its last Next returns.
+	// SASL returns the server side of a mechanism. On success, done is called once, before the last
+	// call to Next returns.
 	SASL(ctx context.Context, c logon.Conn, mech string, done func(directory.Account)) (sasl.Server, error)
 
-	// Password checks a user name and a password. covey.Denied: wrong, whatever
-	// it was; covey.Limit: too many failures, close the connection.
+	// Password verifies a username and password. It returns covey.Denied for any wrong credentials,
+	// and covey.Limit after too many failures, in which case the connection is closed.
 	Password(ctx context.Context, c logon.Conn, user, password string) (directory.Account, error)
 
-	// Allowed returns covey.Denied once an account that has logged in is removed or
-	// disabled. It is asked before each command, and does not wait.
+	// Allowed returns covey.Denied once a logged-in account has been removed or disabled. It is
+	// called before each command and must not block.
 	Allowed(ctx context.Context, a directory.Account) error
 }
 
-// Mailboxes opens accounts; *mailbox.Service is one.
+// Mailboxes opens accounts. *mailbox.Service implements it.
 type Mailboxes interface {
 	Account(id covey.AccountID, shard covey.ShardID, quota int64) *mailbox.Account
 }
 
-// Config is what a Server needs. Logons and Mailboxes are required.
+// Config configures a Server. Logons and Mailboxes are required.
 type Config struct {
 	Logons    Logons
 	Mailboxes Mailboxes
-	Homes     relay.Homes    // where sessions run; nil: all of them here
-	Register  logon.Register // of the sessions that this Server lets in; nil: nobody keeps one
+	Homes     relay.Homes    // finds the node that runs a session; nil runs all sessions locally
+	Register  logon.Register // records the sessions that log in through this Server; may be nil
 
-	// Alike reports whether sessions have the same capabilities on all nodes, which they
-	// have not during some upgrades. Nil: they have.
+	// Alike reports whether all nodes offer the same capabilities, which is false during some
+	// upgrades. Nil means that they do.
 	Alike func() bool
 
-	// Latest reports whether all nodes know the capabilities that this release has and the
-	// one before had not. Until then they are not announced. Nil: they do.
+	// Latest reports whether all nodes support the capabilities that are new in this release. They
+	// are not advertised until then. Nil means that they do.
 	Latest func() bool
 
-	// Zone is where days begin and end for SEARCH, and in which INTERNALDATE is shown. Nil: that
-	// of this host.
+	// Zone is the time zone for SEARCH dates and INTERNALDATE. The default is the host's zone.
 	Zone *time.Location
 
-	Hostname string      // in the greeting; empty: none
-	TLS      *tls.Config // for STARTTLS; nil: not offered
+	Hostname string      // shown in the greeting, if set
+	TLS      *tls.Config // for STARTTLS, which is not offered if this is nil
 
-	// ClearText says from where a peer may log in without TLS.
+	// ClearText specifies which clients may log in without TLS.
 	ClearText logon.ClearText
 
-	AppendLimit int64 // octets of a message; 0: 50 MiB, at most 4 GiB
-	PerUser     int   // sessions of one account at a time; 0: 50
+	AppendLimit int64 // message size limit in bytes; default 50 MiB, at most 4 GiB
+	PerUser     int   // concurrent sessions per account; default 50
 
-	LoginTime  time.Duration // from greeting to login; 0: 3 minutes
-	IdleTime   time.Duration // without a command, and in IDLE; 0: 31 minutes (RFC 3501 section 5.4: at least 30)
-	ReadTime   time.Duration // for the rest of a command once begun, and between parts of a message; 0: 1 minute
-	WriteTime  time.Duration // for each 16 KiB that the peer is to take; 0: 5 minutes
-	SearchTime time.Duration // one SEARCH may work, and four times that with what it waits for others; 0: 10 minutes
+	LoginTime  time.Duration // timeout from greeting to login; default 3 minutes
+	IdleTime   time.Duration // timeout between commands and in IDLE; default 31 minutes (RFC 3501 section 5.4 requires 30)
+	ReadTime   time.Duration // timeout for the rest of a command, and for each read of a message; default 1 minute
+	WriteTime  time.Duration // timeout for writing each 16 KiB; default 5 minutes
+	SearchTime time.Duration // running time of one SEARCH, which may take four times as long with queueing; default 10 minutes
 
-	// ProgressTime is how often a client that waits for a SEARCH is told that it goes on. 0: 10
+	// ProgressTime is the interval between progress reports during a SEARCH. The default is 10
 	// seconds.
 	ProgressTime time.Duration
 
-	// Memory is what commands that read large messages, search or sort draw on. Nil: no limit.
+	// Memory is the budget for commands that read large messages, search or sort. Nil means no
+	// limit.
 	Memory *memory.Budget
 
 	// Searches is the node's search limiter, shared with webmail. If nil, the server creates its own.
 	Searches *search.Limiter
 
-	Logger  *slog.Logger // nil: discard
-	Metrics *Metrics     // nil: counted for nobody
+	Logger  *slog.Logger // nil discards logs
+	Metrics *Metrics     // nil uses unregistered metrics
 }
 
 func (cfg Config) withDefaults() (Config, error) {
@@ -103,16 +103,16 @@ func (cfg Config) withDefaults() (Config, error) {
 	cfg.AppendLimit = cmp.Or(cfg.AppendLimit, 50<<20)
 	cfg.PerUser = cmp.Or(cfg.PerUser, 50)
 	for _, t := range []struct {
-		at *time.Duration
-		or time.Duration
+		value    *time.Duration
+		fallback time.Duration
 	}{
 		{&cfg.LoginTime, 3 * time.Minute}, {&cfg.IdleTime, 31 * time.Minute}, {&cfg.ReadTime, time.Minute},
 		{&cfg.WriteTime, 5 * time.Minute}, {&cfg.SearchTime, 10 * time.Minute}, {&cfg.ProgressTime, 10 * time.Second},
 	} {
-		if *t.at < 0 {
-			return cfg, errors.New("imapd: negative time")
+		if *t.value < 0 {
+			return cfg, errors.New("imapd: negative timeout")
 		}
-		*t.at = cmp.Or(*t.at, t.or)
+		*t.value = cmp.Or(*t.value, t.fallback)
 	}
 	if cfg.Register == nil {
 		cfg.Register = logon.NoRegister{}
@@ -138,31 +138,31 @@ func (cfg Config) withDefaults() (Config, error) {
 	return cfg, nil
 }
 
-// Metrics count what a Server does.
+// Metrics holds a Server's Prometheus metrics.
 type Metrics struct {
-	Sessions prometheus.Gauge       // open, logged in
+	Sessions prometheus.Gauge       // currently logged in
 	Logins   *prometheus.CounterVec // by result
-	Commands *prometheus.CounterVec // by name and result
+	Commands *prometheus.CounterVec // by name
 	Refused  *prometheus.CounterVec // by reason
 
 }
 
-// NewMetrics returns collectors that are registered nowhere.
+// NewMetrics returns new, unregistered metrics.
 func NewMetrics() *Metrics {
 	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "covey", Subsystem: "imap", Name: name, Help: help}, labels)
 	}
 	return &Metrics{
 		Sessions: prometheus.NewGauge(prometheus.GaugeOpts{
-			Namespace: "covey", Subsystem: "imap", Name: "sessions", Help: "Sessions that are logged in.",
+			Namespace: "covey", Subsystem: "imap", Name: "sessions", Help: "Authenticated IMAP sessions.",
 		}),
-		Logins:   counter("logins_total", "Attempts to log in, by result.", "result"),
+		Logins:   counter("logins_total", "Login attempts, by result.", "result"),
 		Commands: counter("commands_total", "Commands after login, by name.", "command"),
-		Refused:  counter("refused_total", "Commands and sessions refused for a limit, by reason.", "reason"),
+		Refused:  counter("refused_total", "Rejected commands and sessions, by reason.", "reason"),
 	}
 }
 
-// Collectors returns all of m.
+// Collectors returns the metrics for registration.
 func (m *Metrics) Collectors() []prometheus.Collector {
 	return []prometheus.Collector{m.Sessions, m.Logins, m.Commands, m.Refused}
 }

@@ -13,13 +13,13 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A cursor reads the arguments of a command from a frame's text. It is sticky:
-// after the first fault all reads return zero values.
+// A cursor parses the arguments of a command. Errors are sticky: after the first one, all methods
+// return zero values.
 type cursor struct {
 	enabled
 	s       []byte
-	numbers bool   // a SEARCH had message numbers in it
-	given   string // the last name of a mailbox as it was sent, if it is written otherwise here
+	numbers bool   // a SEARCH used sequence numbers
+	given   string // the last mailbox name as sent, if it differs from its canonical form
 	err     *imap.Error
 }
 
@@ -32,7 +32,7 @@ func (c *cursor) fail(err *imap.Error) {
 
 func (c *cursor) want(what string) { c.fail(bad("Syntax error: expected " + what)) }
 
-// peek returns the next octet, 0 at the end.
+// peek returns the next byte, or 0 at the end.
 func (c *cursor) peek() byte {
 	if len(c.s) == 0 {
 		return 0
@@ -40,7 +40,7 @@ func (c *cursor) peek() byte {
 	return c.s[0]
 }
 
-// accept takes b if it is next.
+// accept consumes b if it is next, and reports whether it was.
 func (c *cursor) accept(b byte) bool {
 	if c.peek() != b || len(c.s) == 0 {
 		return false
@@ -55,21 +55,21 @@ func (c *cursor) expect(b byte) {
 	}
 }
 
-// sp reads a space. Some clients send more than one, and nothing else could be meant.
+// sp consumes a required space. Extra spaces are allowed, because some clients send them.
 func (c *cursor) sp() {
 	if !c.more() {
 		c.want("a space")
 	}
 }
 
-// more reads spaces if there are any.
+// more consumes any spaces and reports whether there were some.
 func (c *cursor) more() bool {
 	n := len(c.s)
 	c.s = bytes.TrimLeft(c.s, " ")
 	return len(c.s) < n
 }
 
-// end expects nothing more, and returns the first fault.
+// end checks that no input remains, and returns the first error.
 func (c *cursor) end() error {
 	if len(c.s) > 0 {
 		c.want("end of line")
@@ -80,7 +80,7 @@ func (c *cursor) end() error {
 	return nil
 }
 
-// run takes the longest run of octets that ok likes.
+// run consumes the longest nonempty run of bytes that satisfy ok.
 func (c *cursor) run(what string, ok func(byte) bool) string {
 	i := 0
 	for i < len(c.s) && ok(c.s[i]) {
@@ -95,7 +95,7 @@ func (c *cursor) run(what string, ok func(byte) bool) string {
 	return s
 }
 
-// isAtom is ATOM-CHAR of RFC 3501.
+// isAtom reports whether b is an ATOM-CHAR (RFC 3501).
 func isAtom(b byte) bool {
 	switch b {
 	case '(', ')', '{', '%', '*', '"', '\\', ']':
@@ -112,8 +112,7 @@ func isPattern(b byte) bool { return isAString(b) || b == '%' || b == '*' }
 
 func (c *cursor) atom() string { return c.run("an atom", isAtom) }
 
-// keyword reads an atom, of which case does not matter, and returns it if it is one of
-// those allowed.
+// keyword parses a case-insensitive atom that must be one of allowed, and returns it in upper case.
 func (c *cursor) keyword(allowed ...string) string {
 	s := strings.ToUpper(c.atom())
 	if slices.Contains(allowed, s) {
@@ -125,8 +124,8 @@ func (c *cursor) keyword(allowed ...string) string {
 	return ""
 }
 
-// astring reads a string, quoted or not. Wildcards need quotes by the grammar, but it is
-// clear what is meant without.
+// astring parses a quoted or unquoted string. It accepts unquoted wildcards, which the grammar
+// forbids but which are unambiguous.
 func (c *cursor) astring() string {
 	if c.peek() == '"' {
 		return c.quoted()
@@ -134,7 +133,7 @@ func (c *cursor) astring() string {
 	return c.run("a string", isPattern)
 }
 
-// quoted reads a quoted string or what was a literal.
+// quoted parses a quoted string. The scanner has already converted literals to this form.
 func (c *cursor) quoted() string {
 	if !c.accept('"') {
 		c.want("a string")
@@ -161,39 +160,39 @@ func (c *cursor) quoted() string {
 	return ""
 }
 
-// number reads a decimal of at most most, without sign.
-func (c *cursor) number(most int64) int64 {
+// number parses an unsigned decimal number no greater than limit.
+func (c *cursor) number(limit int64) int64 {
 	s := c.run("a number", func(b byte) bool { return '0' <= b && b <= '9' })
 	n, err := strconv.ParseInt(s, 10, 64)
-	if c.err == nil && (err != nil || n > most) {
+	if c.err == nil && (err != nil || n > limit) {
 		c.fail(bad("Number out of range"))
 		return 0
 	}
 	return n
 }
 
-// nonZero reads a number from 1 to most.
-func (c *cursor) nonZero(most int64) int64 {
-	n := c.number(most)
+// nonZero parses a number from 1 to limit.
+func (c *cursor) nonZero(limit int64) int64 {
+	n := c.number(limit)
 	if c.err == nil && n == 0 {
 		c.fail(bad("Number out of range"))
 	}
 	return n
 }
 
-// nzNumber reads a number from 1 to 4,294,967,295.
+// nzNumber parses a number from 1 to 4,294,967,295.
 func (c *cursor) nzNumber() uint32 { return uint32(c.nonZero(math.MaxUint32)) }
 
-// modSeq reads a mod-sequence-valzer of RFC 7162 section 7.
+// modSeq parses a mod-sequence-valzer (RFC 7162 section 7).
 func (c *cursor) modSeq() covey.ModSeq { return covey.ModSeq(c.number(math.MaxInt64)) }
 
-// list reads a parenthesised list of at most most items.
-func (c *cursor) list(most int, item func()) {
+// list parses a parenthesized list of up to limit items.
+func (c *cursor) list(limit int, item func()) {
 	c.expect('(')
 	c.more()
 	for n := 1; c.err == nil && !c.accept(')'); n++ {
-		if n > most {
-			c.fail(beyond("Too many items", int64(most)))
+		if n > limit {
+			c.fail(overLimit("Too many items", int64(limit)))
 			return
 		}
 		item()

@@ -5,11 +5,10 @@ import (
 	"time"
 )
 
-// dateTimeLayout is date-time of RFC 3501.
+// dateTimeLayout is the date-time format of RFC 3501.
 const dateTimeLayout = "_2-Jan-2006 15:04:05 -0700"
 
-// appendDateTime appends a time as dateTimeLayout has it, for which package time
-// takes several times as long.
+// appendDateTime appends t in dateTimeLayout. It is several times faster than Time.AppendFormat.
 func appendDateTime(b []byte, t time.Time) []byte {
 	year, month, day := t.Date()
 	if year < 0 || year > 9999 {
@@ -30,8 +29,8 @@ func appendDateTime(b []byte, t time.Time) []byte {
 	two(minute)
 	b = append(b, ':')
 	two(second)
-	_, east := t.Zone()
-	sign, zone := byte('+'), east/60
+	_, offset := t.Zone()
+	sign, zone := byte('+'), offset/60
 	if zone < 0 {
 		sign, zone = '-', -zone
 	}
@@ -41,23 +40,22 @@ func appendDateTime(b []byte, t time.Time) []byte {
 	return b
 }
 
-// shown returns an internal date as a client sees it: in a zone, unless it cannot be written
-// there. Local times of long ago differ from UTC by odd seconds.
-func shown(t time.Time, zone *time.Location) time.Time {
+// displayTime converts an internal date to zone, or to UTC if the result cannot be represented.
+// Historical zone offsets are not always whole minutes.
+func displayTime(t time.Time, zone *time.Location) time.Time {
 	local := t.In(zone)
-	if _, east := local.Zone(); east%60 != 0 || local.Year() < 0 || local.Year() > 9999 {
+	if _, offset := local.Zone(); offset%60 != 0 || local.Year() < 0 || local.Year() > 9999 {
 		return t.UTC()
 	}
 	return local
 }
 
-// midnight returns when a day begins in a zone; day is midnight UTC.
+// midnight returns the start of a day in zone. day is given as midnight UTC.
 func midnight(day time.Time, zone *time.Location) time.Time {
 	return time.Date(day.Year(), day.Month(), day.Day(), 0, 0, 0, 0, zone)
 }
 
-// parseDateTime reads a date-time of RFC 3501. A leap second becomes the one
-// after it.
+// parseDateTime parses an RFC 3501 date-time. A leap second is rounded up to the next second.
 func parseDateTime(s string) (t time.Time, ok bool) {
 	zone := len(s) - len(" -0700")
 	if zone < 0 {
@@ -68,22 +66,22 @@ func parseDateTime(s string) (t time.Time, ok bool) {
 		s = s[:zone-len("60")] + "59" + s[zone:]
 	}
 	t, err := time.Parse(dateTimeLayout, s)
-	// Package time takes fractions and single digits too.
+	// time.Parse also accepts fractional seconds and single digits; reject those.
 	if err != nil || !strings.EqualFold(t.Format("2-Jan-2006 15:04:05"), strings.TrimLeft(s[:zone], " 0")) {
 		return t, false
 	}
 	if t = t.UTC(); leap {
 		t = t.Add(time.Second)
 	}
-	return t, t.Year() >= 0 && t.Year() <= 9999 // or INTERNALDATE could not show it
+	return t, t.Year() >= 0 && t.Year() <= 9999 // INTERNALDATE needs a four-digit year
 }
 
-// dateTime reads a date-time in quotes.
+// dateTime parses a quoted date-time.
 func (c *cursor) dateTime() time.Time {
 	t, ok := parseDateTime(c.quoted())
 	if !ok && c.err == nil {
 		c.fail(bad("Malformed date"))
 	}
-	// The zero Time is a date too. Only whole seconds are kept.
+	// The zero Time is a valid date but would mean "now". Storage drops the added nanosecond.
 	return t.Add(time.Nanosecond)
 }

@@ -21,7 +21,7 @@ func TestDialogue(t *testing.T) {
 	got := c.ok("SELECT inbox")
 	want := []string{
 		"* 1 EXISTS", "* 1 RECENT", "* OK [UNSEEN 1] First unseen message", "* OK [UIDVALIDITY 1767323045] UIDs valid",
-		"* OK [UIDNEXT 2] Predicted next UID", "* OK [HIGHESTMODSEQ 2] Highest", "* OK [MAILBOXID (f1-1)] Its id",
+		"* OK [UIDNEXT 2] Predicted next UID", "* OK [HIGHESTMODSEQ 2] Highest", "* OK [MAILBOXID (f1-1)] Mailbox ID",
 		`* FLAGS (\Answered \Flagged \Deleted \Seen \Draft $Work)`,
 		`* OK [PERMANENTFLAGS (\Answered \Flagged \Deleted \Seen \Draft $Work \*)] Permanent flags`,
 	}

@@ -1,21 +1,19 @@
-// Package imapd serves IMAP4rev1 (RFC 3501), IMAP4rev2 (RFC 9051) to those who enable it,
-// and extensions; docs/rfc.md has them.
-// Flags, response codes and errors are the types of github.com/emersion/go-imap/v2.
+// Package imapd is an IMAP server for IMAP4rev1 (RFC 3501) and, for clients that enable it,
+// IMAP4rev2 (RFC 9051). See docs/rfc.md for the supported extensions. It uses the flag, response
+// code and error types of github.com/emersion/go-imap/v2, but not that module's server, which lacks
+// the input limits, extensions and session handoff needed here; see DESIGN.md.
 //
-// A connection passes through two parts:
+// A connection goes through two stages:
 //
-//   - the login front, the only code that a peer reaches before it has proved
-//     who it is: greeting, TLS, capability, LOGIN and AUTHENTICATE. What it hands
-//     on is a login and a connection, so that the session can run elsewhere;
-//   - the session, one loop: it cuts the stream into commands, has each read and
-//     done by the function that verbs names, on a mailbox.Account and a
-//     mailbox.View, and answers it.
+//   - The pre-authentication stage (preauth) is the only code that a client reaches before it logs
+//     in: the greeting, TLS, CAPABILITY, LOGIN and AUTHENTICATE. It produces a login and a
+//     connection, so the session can run on another node.
+//   - The session is a single loop that reads a command, runs its handler against a mailbox.Account
+//     and mailbox.View, and sends the response.
 //
-// Limits: a command has at most 48 KiB outside literals, 100 literals of 4,096
-// octets and 64 KiB together, 100 levels of parentheses; before login 8 KiB and
-// two literals of 1,024 octets, but for ID, which may have all that RFC 2971
-// allows. A message that is appended is bounded by Config.AppendLimit and is
-// never held in memory here. Of a compressed session up to 32 KiB are kept that the
-// client has sent, and it has at most one command for each octet that comes, and
-// 1,000 more.
+// A command is limited to 48 KiB outside literals, 100 literals of up to 4,096 bytes each and 64
+// KiB in total, and 100 levels of parentheses. Before login the limits are 8 KiB and two literals
+// of 1,024 bytes, except that ID may use everything RFC 2971 allows. An appended message is limited
+// by Config.AppendLimit and is streamed, not buffered. A compressed session keeps up to 32 KiB of
+// input history, and may send one command per byte received, plus 1,000.
 package imapd

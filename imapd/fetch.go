@@ -18,37 +18,37 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// How many messages are read from the index at a time, so that a client that
-// takes its time holds up nobody and little is held in memory.
+// Number of messages read from storage at a time. Small batches bound memory use and keep a slow
+// client from blocking others.
 const (
 	batchPlain = 500
-	batchScan  = 100 // of a search, for which others wait
+	batchScan  = 100 // for searches
 	batchLarge = 32
 )
 
-// pieceSize is how much of a message is read at a time.
+// pieceSize is the number of message bytes read at a time.
 const pieceSize = 16 << 10
 
-// A fetcher answers one FETCH.
+// A fetcher generates the responses to one FETCH.
 type fetcher struct {
 	*session
 	q    *fetchQuery
-	seen bool          // FETCH sets \Seen
-	need storage.Query // what is asked of the index
+	seen bool          // this FETCH sets \Seen
+	need storage.Query // the data to read from storage
 
-	start int    // where the response being made begins in buf; -1: some of it was written
-	sep   string // before the next item of it
-	parts []part // of the message
+	start int    // offset of the current response in buf, or -1 if it is partly sent
+	sep   string // separator before the next item
+	parts []part // of the current message
 }
 
-// A part is a fetchPart of one message.
+// A part is a fetchPart opened for one message.
 type part struct {
 	r    io.Reader
 	size int64
-	nul  bool // it holds NUL, and BINARY asks for it
+	nul  bool // a BINARY part that contains NUL
 }
 
-// fetch is RFC 3501 section 6.4.5.
+// fetch handles FETCH (RFC 3501 section 6.4.5).
 func (s *session) fetch(c *command) error {
 	q, err := parseFetch(c)
 	if err != nil {
@@ -65,21 +65,21 @@ func (s *session) fetch(c *command) error {
 		uids = q.partial.of(uids)
 	}
 	if q.modseq {
-		s.aware()
+		s.enableCondstore()
 	}
 	if q.vanished {
 		if !s.qresync {
 			return bad("QRESYNC is not enabled")
 		}
 		known := s.saved
-		if !q.set.saved { // "*" stands for the last message that the client may know, too
+		if !q.set.saved { // "*" also covers the highest UID that the client may have seen
 			known = uidset.Union(q.set.resolve(uint32(s.view.LastUID())), q.set.resolve(uint32(s.view.Mailbox().UIDNext)-1))
 		}
-		if _, err := s.tellEarlier(q.since, known); err != nil {
+		if _, err := s.writeVanishedEarlier(q.since, known); err != nil {
 			return err
 		}
 	}
-	if err := s.show(uids, q); err != nil || !q.missed {
+	if err := s.writeFetch(uids, q); err != nil || !q.missed {
 		return err
 	}
 	done := okay("Some messages were expunged")
@@ -87,20 +87,20 @@ func (s *session) fetch(c *command) error {
 	return done
 }
 
-// show shows messages.
-func (s *session) show(uids []storage.UIDRange, q *fetchQuery) error {
-	if q.uidsAlone() {
-		s.showUIDs(uids)
+// writeFetch sends the FETCH responses for uids.
+func (s *session) writeFetch(uids []storage.UIDRange, q *fetchQuery) error {
+	if q.uidsOnly() {
+		s.writeUIDs(uids)
 		return nil
 	}
 	f := &fetcher{session: s, q: q, seen: !s.readOnly && q.setsSeen()}
 	f.need.Since = q.since
-	f.need.Summary, f.need.Extents = q.envelope || q.preview || q.structured(), len(q.parts) > 0
+	f.need.Summary, f.need.Extents = q.envelope || q.preview || q.needsStructure(), len(q.parts) > 0
 	n := uint32(batchPlain)
 	if f.need.Summary || f.need.Extents {
 		n = batchLarge
 	}
-	defer s.memory.Release() // NOTIFY also shows messages, between commands
+	defer s.memory.Release() // NOTIFY also calls this between commands
 	for len(uids) > 0 && !s.broken {
 		f.need.UIDs, uids = storage.Take(uids, n)
 		b, err := s.readBatch(s.ctx, f.need, q.memory, s.reserve)
@@ -120,20 +120,20 @@ func (s *session) show(uids []storage.UIDRange, q *fetchQuery) error {
 	return nil
 }
 
-// uidsAlone reports whether nothing but UIDs is asked for.
-func (q *fetchQuery) uidsAlone() bool {
-	more := q.unasked || q.flags || q.date || q.size || q.modseq || q.preview || q.emailID || q.threadID || q.envelope || q.structure || q.body
+// uidsOnly reports whether the query requests only UIDs.
+func (q *fetchQuery) uidsOnly() bool {
+	more := q.unsolicited || q.flags || q.date || q.size || q.modseq || q.preview || q.emailID || q.threadID || q.envelope || q.structure || q.body
 	return q.uids && !more && len(q.parts) == 0
 }
 
-// showUIDs shows UIDs, which the view knows. So there is an answer for messages too that others
-// have expunged, while the client still counts them.
-func (s *session) showUIDs(uids []storage.UIDRange) {
+// writeUIDs sends FETCH responses with only UIDs, directly from the view. It therefore includes
+// messages whose expunge the client has not seen yet.
+func (s *session) writeUIDs(uids []storage.UIDRange) {
 	for _, r := range uids {
 		for uid, seq := r.First, s.view.Seq(r.First); ; uid, seq = uid+1, seq+1 {
 			s.buf = appendNumber(append(s.appendFetch(s.buf, seq, uid), "UID "...), uint32(uid))
 			s.buf = append(s.buf, ")\r\n"...)
-			if s.spill(); uid == r.Last || s.broken {
+			if s.writeIfFull(); uid == r.Last || s.broken {
 				break
 			}
 		}
@@ -146,17 +146,17 @@ func (q *fetchQuery) setsSeen() bool {
 	})
 }
 
-// structured reports whether the structure of the message is needed.
-func (q *fetchQuery) structured() bool {
+// needsStructure reports whether the query needs the MIME structure.
+func (q *fetchQuery) needsStructure() bool {
 	return q.structure || q.body || slices.ContainsFunc(q.parts, func(p fetchPart) bool { return !p.whole() })
 }
 
-// whole reports whether the part is the message as it is, or a piece of that.
+// whole reports whether the part is the raw message or a byte range of it.
 func (p *fetchPart) whole() bool {
 	return p.body != nil && len(p.body.Part) == 0 && p.body.Specifier == imap.PartSpecifierNone
 }
 
-// batch shows some messages.
+// batch sends the responses for one batch of messages.
 func (f *fetcher) batch(msgs []*storage.Message) error {
 	var marked map[covey.UID]*storage.Message
 	if f.seen {
@@ -168,8 +168,8 @@ func (f *fetcher) batch(msgs []*storage.Message) error {
 			m.Flags, m.ModSeq = now.Flags, now.ModSeq
 		}
 		if err := f.message(m, ok); err != nil {
-			if f.broken || !f.gone(m, err) {
-				f.tellMarked(msgs[i:], marked)
+			if f.broken || !f.wasExpunged(m, err) {
+				f.writeSeenFlags(msgs[i:], marked)
 				return err
 			}
 			f.q.missed = true
@@ -178,16 +178,16 @@ func (f *fetcher) batch(msgs []*storage.Message) error {
 	return nil
 }
 
-// tellMarked tells of \Seen on messages that are not shown after all.
-func (f *fetcher) tellMarked(msgs []*storage.Message, marked map[covey.UID]*storage.Message) {
+// writeSeenFlags reports the new \Seen flag of messages whose FETCH response will not be sent.
+func (f *fetcher) writeSeenFlags(msgs []*storage.Message, marked map[covey.UID]*storage.Message) {
 	for _, m := range msgs {
 		if now := marked[m.UID]; now != nil {
-			f.tellMessage(f.view.Seq(m.UID), now)
+			f.writeMessageFlags(f.view.Seq(m.UID), now)
 		}
 	}
 }
 
-// messages returns some messages of the view.
+// messages returns the messages of the view that q selects.
 func (s *session) messages(ctx context.Context, q storage.Query) ([]*storage.Message, error) {
 	var msgs []*storage.Message
 	err := s.view.Messages(ctx, q, func(m *storage.Message) error {
@@ -197,9 +197,9 @@ func (s *session) messages(ctx context.Context, q storage.Query) ([]*storage.Mes
 	return msgs, err
 }
 
-// gone reports whether err comes of a message that was expunged while it was read. It is left
-// out then, as if that had been a moment earlier.
-func (s *session) gone(m *storage.Message, err error) bool {
+// wasExpunged reports whether err occurred because m was expunged while it was being read. Such a
+// message is skipped, as if it had been expunged earlier.
+func (s *session) wasExpunged(m *storage.Message, err error) bool {
 	if !errors.Is(err, covey.NotFound) {
 		return false
 	}
@@ -207,12 +207,11 @@ func (s *session) gone(m *storage.Message, err error) bool {
 	return err == nil && len(left) == 0
 }
 
-// seenTime bounds how long a FETCH waits for \Seen to be set.
-const seenTime = 5 * time.Second
+// seenTimeout bounds how long a FETCH waits for \Seen to be set.
+const seenTimeout = 5 * time.Second
 
-// markSeen sets \Seen where it is not set, and returns those messages as they are
-// then. A mailbox that can be read but not changed just now is
-// still read.
+// markSeen sets \Seen on the unseen messages and returns their new state. Failure is only logged,
+// so that a mailbox stays readable when it is temporarily not writable.
 func (f *fetcher) markSeen(msgs []*storage.Message) map[covey.UID]*storage.Message {
 	var uids []storage.UIDRange
 	for _, m := range msgs {
@@ -224,7 +223,7 @@ func (f *fetcher) markSeen(msgs []*storage.Message) map[covey.UID]*storage.Messa
 		return nil
 	}
 	uids = uidset.Normalize(uids)
-	ctx, cancel := context.WithTimeout(f.ctx, seenTime)
+	ctx, cancel := context.WithTimeout(f.ctx, seenTimeout)
 	defer cancel()
 	seen := covey.Flags{System: covey.Seen}
 	_, err := f.view.Store(ctx, mailbox.Flags{UIDs: uids, Op: storage.AddFlags, Flags: seen, Shown: true})
@@ -232,7 +231,7 @@ func (f *fetcher) markSeen(msgs []*storage.Message) map[covey.UID]*storage.Messa
 		msgs, err = f.messages(ctx, storage.Query{UIDs: uids})
 	}
 	if err != nil {
-		f.explain("FETCH", err)
+		f.errorResponse("FETCH", err)
 		return nil
 	}
 	marked := make(map[covey.UID]*storage.Message, len(msgs))
@@ -242,15 +241,15 @@ func (f *fetcher) markSeen(msgs []*storage.Message) map[covey.UID]*storage.Messa
 	return marked
 }
 
-// message shows one message. What fails before anything of it was written can be
-// told to the client; a response once begun must be finished.
+// message sends the response for one message. An error can be reported to the client only if no
+// part of the response has been sent.
 func (f *fetcher) message(m *storage.Message, marked bool) error {
 	seq := f.view.Seq(m.UID)
 	if seq == 0 {
 		return nil
 	}
 	if f.q.flags || marked {
-		f.tellKeywords(m.Flags.Keywords)
+		f.writeNewKeywords(m.Flags.Keywords)
 	}
 	f.start, f.sep = len(f.buf), ""
 	f.buf = f.appendFetch(f.buf, seq, m.UID)
@@ -259,16 +258,16 @@ func (f *fetcher) message(m *storage.Message, marked bool) error {
 	switch {
 	case err == nil:
 		f.buf = append(f.buf, ")\r\n"...)
-		f.spill()
+		f.writeIfFull()
 	case f.start < 0:
-		f.broken = true // only the end of the connection tells that not all is there
+		f.broken = true // closing the connection is the only way to signal truncation
 	default:
 		f.buf = f.buf[:f.start]
 	}
 	return err
 }
 
-// appendFetch begins the response for a message.
+// appendFetch appends the start of a FETCH response.
 func (s *session) appendFetch(b []byte, seq uint32, uid covey.UID) []byte {
 	if s.uidOnly {
 		return append(appendNumber(append(b, "* "...), uint32(uid)), " UIDFETCH ("...)
@@ -276,7 +275,7 @@ func (s *session) appendFetch(b []byte, seq uint32, uid covey.UID) []byte {
 	return append(appendNumber(append(b, "* "...), seq), " FETCH ("...)
 }
 
-// form says how the client wants the texts of messages.
+// form returns the encoding options that the client has enabled for envelopes and body structures.
 func (s *session) form() (f message.Form) {
 	if s.utf8 {
 		f |= message.UTF8
@@ -287,16 +286,16 @@ func (s *session) form() (f message.Form) {
 	return f
 }
 
-// item begins an item.
+// item appends the name of the next FETCH item.
 func (f *fetcher) item(name string) {
 	f.buf = append(append(append(f.buf, f.sep...), name...), ' ')
 	f.sep = " "
 }
 
-// attributes appends what the index knows.
+// attributes appends the items that need only message metadata.
 func (f *fetcher) attributes(m *storage.Message, marked bool) {
-	told := (marked || f.q.unasked) && f.condstore                 // RFC 7162 sections 3.1 and 3.2.4
-	if f.q.uids || (told || f.q.unasked && f.rev2) && !f.uidOnly { // RFC 9051 section 7.5.2
+	withModSeq := (marked || f.q.unsolicited) && f.condstore                 // RFC 7162 sections 3.1 and 3.2.4
+	if f.q.uids || (withModSeq || f.q.unsolicited && f.rev2) && !f.uidOnly { // RFC 9051 section 7.5.2
 		f.item("UID")
 		f.buf = appendNumber(f.buf, uint32(m.UID))
 	}
@@ -304,14 +303,14 @@ func (f *fetcher) attributes(m *storage.Message, marked bool) {
 		f.item("FLAGS")
 		f.buf = f.appendMessageFlags(f.buf, m)
 	}
-	if f.q.modseq || told {
+	if f.q.modseq || withModSeq {
 		f.item("MODSEQ")
-		f.latest = max(f.latest, m.ModSeq)
+		f.highestSent = max(f.highestSent, m.ModSeq)
 		f.buf = append(strconv.AppendUint(append(f.buf, '('), uint64(m.ModSeq), 10), ')')
 	}
 	if f.q.date {
 		f.item("INTERNALDATE")
-		f.buf = append(appendDateTime(append(f.buf, '"'), shown(m.Date, f.server.cfg.Zone)), '"')
+		f.buf = append(appendDateTime(append(f.buf, '"'), displayTime(m.Date, f.server.cfg.Zone)), '"')
 	}
 	if f.q.size {
 		f.item("RFC822.SIZE")
@@ -323,7 +322,7 @@ func (f *fetcher) attributes(m *storage.Message, marked bool) {
 	}
 	if f.q.threadID {
 		f.item("THREADID")
-		if m.Conversation == 0 { // not known yet, and OBJECTID is not announced
+		if m.Conversation == 0 { // not backfilled yet, so OBJECTID is not advertised
 			f.buf = append(f.buf, "NIL"...)
 		} else {
 			f.buf = f.appendObject(f.buf, threadObject, m.Conversation)
@@ -331,13 +330,13 @@ func (f *fetcher) attributes(m *storage.Message, marked bool) {
 	}
 }
 
-// contents appends what the summary knows, or the message where that has no room
-// for all, and the parts.
+// contents appends the requested parts and the items that come from the summary. If the summary is
+// truncated, the missing data is read from the message.
 func (f *fetcher) contents(m *storage.Message) error {
 	src := message.Source{Prefix: len(m.Prefix), Open: func() (io.ReaderAt, error) { return f.view.Content(f.ctx, m) }}
 	var sum *message.Summary
 	var err error
-	if f.q.structured() || f.q.preview {
+	if f.q.needsStructure() || f.q.preview {
 		if sum, err = message.Decode(m.Summary); err != nil {
 			return err
 		}
@@ -346,8 +345,8 @@ func (f *fetcher) contents(m *storage.Message) error {
 		f.item("PREVIEW")
 		f.buf = f.appendText(f.buf, sum.Preview)
 	}
-	if f.q.structured() {
-		// Numbers of parts are to mean the same in all answers.
+	if f.q.needsStructure() {
+		// Part numbers must be consistent across responses.
 		if sum, err = sum.Complete(src); err != nil {
 			return err
 		}
@@ -355,7 +354,7 @@ func (f *fetcher) contents(m *storage.Message) error {
 	if err := f.open(m, sum); err != nil {
 		return err
 	}
-	if f.q.body || f.q.structure { // after open, which looks for parts where they are
+	if f.q.body || f.q.structure { // after open, which needs the parts' stored offsets
 		if sum, err = sum.Unpack(src); err != nil {
 			return err
 		}
@@ -382,7 +381,7 @@ func (f *fetcher) contents(m *storage.Message) error {
 	return nil
 }
 
-// open prepares the parts of a message.
+// open opens the requested parts of a message.
 func (f *fetcher) open(m *storage.Message, sum *message.Summary) error {
 	f.parts = f.parts[:0]
 	if len(f.q.parts) == 0 {
@@ -399,7 +398,7 @@ func (f *fetcher) open(m *storage.Message, sum *message.Summary) error {
 			opened.r, opened.size = message.Whole(c, m.Size, p.body.Partial)
 		case p.body != nil:
 			opened.r, opened.size, err = sum.Section(c, len(m.Prefix), p.body)
-		case p.count:
+		case p.sizeOnly:
 			opened.size, err = sum.BinarySize(c, len(m.Prefix), p.binary.Part)
 			err = unknownCTE(err)
 		default:
@@ -414,20 +413,20 @@ func (f *fetcher) open(m *storage.Message, sum *message.Summary) error {
 	return nil
 }
 
-// openBinary opens a part to be sent as BINARY has it. Whether it holds NUL must be
-// known before its first octet is sent, so it is read twice.
+// openBinary opens a decoded part for BINARY. It reads the part twice, because the literal's syntax
+// depends on whether it contains NUL.
 func openBinary(c io.ReaderAt, prefix int, sum *message.Summary, item *imap.FetchItemBinarySection) (p part, err error) {
 	if p.r, p.size, err = sum.Binary(c, prefix, item); err != nil {
 		return p, err
 	}
-	if p.nul, err = holdsNUL(p.r); err != nil {
+	if p.nul, err = containsNUL(p.r); err != nil {
 		return p, err
 	}
 	p.r, p.size, err = sum.Binary(c, prefix, item)
 	return p, err
 }
 
-func holdsNUL(r io.Reader) (bool, error) {
+func containsNUL(r io.Reader) (bool, error) {
 	buf := make([]byte, 4096)
 	for {
 		n, err := r.Read(buf)
@@ -441,8 +440,8 @@ func holdsNUL(r io.Reader) (bool, error) {
 	}
 }
 
-// maskNUL replaces NUL, which no ordinary literal may hold (RFC 3501 section 9,
-// CHAR8), by an octet that means nothing either. Sizes and offsets stay.
+// maskNUL replaces NUL, which is not allowed in an ordinary literal (RFC 3501 section 9, CHAR8),
+// with 0x80. Sizes and offsets are unchanged.
 func maskNUL(b []byte) {
 	for i := bytes.IndexByte(b, 0); i >= 0; i = bytes.IndexByte(b, 0) {
 		b[i] = 0x80
@@ -450,10 +449,10 @@ func maskNUL(b []byte) {
 	}
 }
 
-// part appends a part, and writes meanwhile what is too much to be held.
+// part appends a part, writing to the connection whenever the buffer fills.
 func (f *fetcher) part(p *fetchPart, opened part) error {
 	f.item(p.name)
-	if p.count {
+	if p.sizeOnly {
 		f.buf = strconv.AppendInt(f.buf, min(opened.size, 1<<32-1), 10)
 		return nil
 	}
@@ -461,12 +460,12 @@ func (f *fetcher) part(p *fetchPart, opened part) error {
 		f.buf = append(f.buf, '~') // a literal8 (RFC 3516 section 4.3)
 	}
 	f.buf = append(strconv.AppendInt(append(f.buf, '{'), opened.size, 10), "}\r\n"...)
-	for left := opened.size; left > 0; {
+	for remaining := opened.size; remaining > 0; {
 		if len(f.buf) > pieceSize {
 			f.write()
 			f.start = -1
 		}
-		n := int(min(left, pieceSize))
+		n := int(min(remaining, pieceSize))
 		f.buf = slices.Grow(f.buf, n)
 		piece := f.buf[len(f.buf) : len(f.buf)+n]
 		if _, err := io.ReadFull(opened.r, piece); err != nil {
@@ -476,12 +475,12 @@ func (f *fetcher) part(p *fetchPart, opened part) error {
 			maskNUL(piece)
 		}
 		f.buf = f.buf[:len(f.buf)+n]
-		left -= int64(n)
+		remaining -= int64(n)
 	}
 	return nil
 }
 
-// unknownCTE is RFC 3516 section 4.3.
+// unknownCTE maps a decoding error to the UNKNOWN-CTE response (RFC 3516 section 4.3).
 func unknownCTE(err error) error {
 	if errors.Is(err, covey.Invalid) {
 		return no(imap.ResponseCodeUnknownCTE, "Unknown transfer encoding")

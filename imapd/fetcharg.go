@@ -11,42 +11,42 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A fetchQuery is what FETCH asks for.
+// A fetchQuery holds the arguments of FETCH.
 type fetchQuery struct {
 	set numSet
 
 	uids, flags, date, size   bool
 	modseq, preview           bool
 	emailID, threadID         bool
-	since                     covey.ModSeq // CHANGEDSINCE; 0: all messages
+	since                     covey.ModSeq // CHANGEDSINCE; 0 for all messages
 	vanished                  bool         // VANISHED
-	partial                   partial      // PARTIAL: of the messages in set
-	envelope, structure, body bool         // body: BODY without a section
+	partial                   partial      // PARTIAL, applied to set
+	envelope, structure, body bool         // body is BODY without a section
 	parts                     []fetchPart
 
-	unasked bool // it is shown whenever there is news
-	missed  bool // some of the messages were expunged before they could be shown
+	unsolicited bool // used for unsolicited responses about new messages
+	missed      bool // set if a message was expunged before it could be sent
 }
 
-// A fetchPart is a part of a message that FETCH asks for: its octets or, with
-// BINARY.SIZE, how many they are.
+// A fetchPart is a requested message section, or its size for BINARY.SIZE. Exactly one of body and
+// binary is set.
 type fetchPart struct {
-	name   string                       // as the response has it
-	body   *imap.FetchItemBodySection   // or
-	binary *imap.FetchItemBinarySection // this
-	count  bool
+	name     string // item name in the response
+	body     *imap.FetchItemBodySection
+	binary   *imap.FetchItemBinarySection
+	sizeOnly bool
 }
 
-// A fetchParser reads the arguments of a FETCH.
+// A fetchParser parses the arguments of FETCH.
 type fetchParser struct {
 	*command
-	q       *fetchQuery
-	label   []byte // of the part being read, as the response has it
-	picks   int    // HEADER.FIELDS seen
-	changed bool   // CHANGEDSINCE was there; Apple's Mail asks for 0 when it knows nothing yet
+	q              *fetchQuery
+	label          []byte // response name of the part being parsed
+	headerSections int    // number of HEADER.FIELDS items so far
+	changed        bool   // CHANGEDSINCE was given; Apple Mail sends 0 on its first sync
 }
 
-// parseFetch is RFC 3501 section 6.4.5 with RFC 3516.
+// parseFetch parses the arguments of FETCH (RFC 3501 section 6.4.5 and RFC 3516).
 func parseFetch(c *command) (*fetchQuery, error) {
 	p := fetchParser{command: c, q: &fetchQuery{uids: c.uid && !c.uidOnly}}
 	p.q.set = p.spSet()
@@ -58,7 +58,7 @@ func parseFetch(c *command) (*fetchQuery, error) {
 			n++
 		})
 		if n == 0 {
-			p.want("an item to fetch")
+			p.want("a FETCH item")
 		}
 	} else if !p.macro() {
 		p.item()
@@ -67,12 +67,12 @@ func parseFetch(c *command) (*fetchQuery, error) {
 		p.list(maxItems, p.modifier)
 	}
 	if p.q.vanished && (!p.uid || !p.changed) {
-		p.fail(bad("VANISHED goes with UID and CHANGEDSINCE"))
+		p.fail(bad("VANISHED requires UID FETCH and CHANGEDSINCE"))
 	}
 	return p.q, p.end()
 }
 
-// macro reads one of the three words that stand for a list.
+// macro parses ALL, FAST or FULL, and reports whether it found one.
 func (p *fetchParser) macro() bool {
 	word, _, _ := bytes.Cut(p.s, []byte(" "))
 	name := strings.ToUpper(string(word))
@@ -88,8 +88,7 @@ func (p *fetchParser) macro() bool {
 	return true
 }
 
-// modifier reads a fetch-modifier (RFC 7162 sections 3.1.4.1 and 3.2.6, RFC 9394 section
-// 3.3).
+// modifier parses a fetch-modifier (RFC 7162 sections 3.1.4.1 and 3.2.6, RFC 9394 section 3.3).
 func (p *fetchParser) modifier() {
 	switch p.keyword("CHANGEDSINCE", "VANISHED", "PARTIAL") {
 	case "CHANGEDSINCE":
@@ -106,7 +105,7 @@ func (p *fetchParser) modifier() {
 func isItem(b byte) bool { return isAtom(b) && b != '[' && b != '<' }
 
 func (p *fetchParser) item() {
-	switch name := strings.ToUpper(p.run("an item to fetch", isItem)); name {
+	switch name := strings.ToUpper(p.run("a FETCH item", isItem)); name {
 	case "ENVELOPE":
 		p.q.envelope = true
 	case "FLAGS":
@@ -124,7 +123,7 @@ func (p *fetchParser) item() {
 	case "THREADID":
 		p.q.threadID = true
 	case "PREVIEW":
-		// It is kept with each message, so that LAZY (RFC 8970 section 4) gets it too.
+		// Previews are stored with each message, so LAZY (RFC 8970 section 4) makes no difference.
 		if lazy := []byte(" (LAZY)"); len(p.s) >= len(lazy) && bytes.EqualFold(p.s[:len(lazy)], lazy) {
 			p.s = p.s[len(lazy):]
 		}
@@ -144,18 +143,17 @@ func (p *fetchParser) item() {
 	case "BINARY", "BINARY.PEEK", "BINARY.SIZE":
 		p.binary(name)
 	default:
-		p.fail(bad("Unknown item to fetch"))
+		p.fail(bad("Unknown FETCH item"))
 	}
 }
 
-// add takes in a part whose name has been read.
+// add adds a part to the query under the label just parsed.
 func (p *fetchParser) add(part fetchPart) {
 	part.name = string(p.label)
 	p.q.parts = append(p.q.parts, part)
 }
 
-// rfc822 reads one of the names from before BODY. RFC822.PEEK is in no RFC, but
-// Outlook asks for it.
+// rfc822 handles the legacy RFC822 item names. RFC822.PEEK is not in any RFC, but Outlook sends it.
 func (p *fetchParser) rfc822(name string) {
 	b := new(imap.FetchItemBodySection)
 	switch name {
@@ -170,7 +168,7 @@ func (p *fetchParser) rfc822(name string) {
 	p.add(fetchPart{body: b})
 }
 
-// part reads a section-part and reports whether a dot followed it.
+// part parses a section-part and reports whether a dot followed it.
 func (p *fetchParser) part() (path []int, dot bool) {
 	for p.peek() >= '0' && p.peek() <= '9' {
 		n := p.nzNumber()
@@ -184,32 +182,32 @@ func (p *fetchParser) part() (path []int, dot bool) {
 	return path, dot
 }
 
-// binary reads a section-binary and what may follow it. Other servers let clients ask for a header
-// or a text there too, as with BODY: it comes as it stands.
+// binary parses a section-binary and an optional byte range. Like other servers, it also accepts
+// BODY's HEADER and TEXT sections, which are returned undecoded.
 func (p *fetchParser) binary(name string) {
-	one, quiet := fetchPart{count: name == "BINARY.SIZE"}, name != "BINARY"
+	item, peek := fetchPart{sizeOnly: name == "BINARY.SIZE"}, name != "BINARY"
 	p.label = append(append(p.label[:0], strings.TrimSuffix(name, ".PEEK")...), '[')
 	p.expect('[')
 	path, dot := p.part()
 	if dot || len(path) == 0 && p.peek() != ']' {
-		one.body = &imap.FetchItemBodySection{Part: path, Peek: quiet}
-		p.sectionText(one.body)
+		item.body = &imap.FetchItemBodySection{Part: path, Peek: peek}
+		p.sectionText(item.body)
 	} else {
-		one.binary = &imap.FetchItemBinarySection{Part: path, Peek: quiet}
+		item.binary = &imap.FetchItemBinarySection{Part: path, Peek: peek}
 	}
 	p.expect(']')
 	p.label = append(p.label, ']')
 	switch {
-	case one.count:
-	case one.body != nil:
-		one.body.Partial = p.partial()
+	case item.sizeOnly:
+	case item.body != nil:
+		item.body.Partial = p.partial()
 	default:
-		one.binary.Partial = p.partial()
+		item.binary.Partial = p.partial()
 	}
-	p.add(one)
+	p.add(item)
 }
 
-// section reads a section and what may follow it.
+// section parses a section and an optional byte range.
 func (p *fetchParser) section(b *imap.FetchItemBodySection) {
 	p.label = append(p.label[:0], "BODY["...)
 	p.expect('[')
@@ -239,10 +237,10 @@ func (p *fetchParser) sectionText(b *imap.FetchItemBodySection) {
 	}
 }
 
-// fields reads a header-list.
+// fields parses a header-list.
 func (p *fetchParser) fields() (list []string) {
-	if p.picks++; p.picks > maxPicks {
-		p.fail(beyond("Too many header sections", maxPicks))
+	if p.headerSections++; p.headerSections > maxHeaderSections {
+		p.fail(overLimit("Too many header sections", maxHeaderSections))
 	}
 	p.sp()
 	sep := " ("
@@ -252,7 +250,7 @@ func (p *fetchParser) fields() (list []string) {
 		p.label = append(p.label, sep...)
 		if strings.ContainsFunc(name, func(r rune) bool { return !isAtom(byte(r)) }) {
 			p.label = appendQuoted(p.label, name)
-		} else { // many clients look for the section as they sent it
+		} else { // many clients expect the section name exactly as they sent it
 			p.label = append(p.label, name...)
 		}
 		sep = " "
@@ -264,30 +262,30 @@ func (p *fetchParser) fields() (list []string) {
 	return list
 }
 
-// partial reads <offset.size>, nil if there is none. Without a size it means all from there on,
-// as other servers take it.
+// partial parses <offset.size> and returns nil if it is absent. As on other servers, omitting the
+// size means the rest of the part.
 func (p *fetchParser) partial() *imap.SectionPartial {
 	if !p.accept('<') {
 		return nil
 	}
-	most := int64(math.MaxUint32)
+	limit := int64(math.MaxUint32)
 	if p.rev2 { // RFC 9051 section 9, "partial"
-		most = math.MaxInt64
+		limit = math.MaxInt64
 	}
-	part := &imap.SectionPartial{Offset: p.number(most), Size: most}
+	part := &imap.SectionPartial{Offset: p.number(limit), Size: limit}
 	if p.accept('.') {
-		part.Size = p.nonZero(most)
+		part.Size = p.nonZero(limit)
 	}
 	p.expect('>')
 	p.label = append(strconv.AppendInt(append(p.label, '<'), part.Offset, 10), '>')
 	return part
 }
 
-// fieldName reads the name of a header field.
+// fieldName parses a header field name.
 func (c *cursor) fieldName() string {
 	s := c.astring()
 	if c.err == nil && !isFieldName(s) {
-		c.fail(bad("Not a header field name"))
+		c.fail(bad("Invalid header field name"))
 	}
 	return s
 }

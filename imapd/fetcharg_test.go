@@ -28,7 +28,7 @@ func binary(name string, b imap.FetchItemBinarySection) fetchPart {
 
 func TestParseFetch(t *testing.T) {
 	size := binary("BINARY.SIZE[1.2]", imap.FetchItemBinarySection{Part: []int{1, 2}, Peek: true})
-	size.count = true
+	size.sizeOnly = true
 	for in, want := range map[string]fetchQuery{
 		"all":                         {flags: true, date: true, size: true, envelope: true},
 		"Fast":                        {flags: true, date: true, size: true},
@@ -58,7 +58,7 @@ func TestParseFetch(t *testing.T) {
 		"binary.size[1.2]": {parts: []fetchPart{size}},
 		"(binary[text]<1.2> binary.size[2.mime])": {parts: []fetchPart{
 			body("BINARY[TEXT]<1>", imap.FetchItemBodySection{Specifier: "TEXT", Partial: &imap.SectionPartial{Offset: 1, Size: 2}}),
-			{name: "BINARY.SIZE[2.MIME]", body: &imap.FetchItemBodySection{Part: []int{2}, Specifier: "MIME", Peek: true}, count: true},
+			{name: "BINARY.SIZE[2.MIME]", body: &imap.FetchItemBodySection{Part: []int{2}, Specifier: "MIME", Peek: true}, sizeOnly: true},
 		}},
 	} {
 		got, err := parseFetch(parsed(t, "a fetch 1 "+in))
@@ -81,7 +81,7 @@ func TestParseFetchRefuses(t *testing.T) {
 		"", " 1", " 1 ", " 1 ()", " 1 (all)", " 1 (flags", " 1 flags)", " 1 flags uid", " 1 frob", " 1 all uid", " 1 body[", " 1 body[]<", " 1 body[]<1.>", " 1 body[]<1.0>",
 		" 1 body[]<4294967296.1>", " 1 body[0]", " 1 body[1.]", " 1 body[1.frob]", " 1 body[mime]", " 1 body[header.fields]", " 1 body[header.fields ()]",
 		" 1 body[header.fields (a:)]", " 1 binary[1.]", " 1 binary[frob]", " 1 binary.size[1]<0.1>", " 1 body.peek", " 0 flags", " x flags",
-		" 1 (" + strings.Repeat("body[header.fields (a)] ", maxPicks) + "body[header.fields (a)])", " 1 (" + strings.Repeat("uid ", maxItems) + "uid)",
+		" 1 (" + strings.Repeat("body[header.fields (a)] ", maxHeaderSections) + "body[header.fields (a)])", " 1 (" + strings.Repeat("uid ", maxItems) + "uid)",
 		" 1 body[header.fields (" + strings.Repeat("a ", maxFields) + "a)]",
 	} {
 		if q, err := parseFetch(parsed(t, "a fetch"+in)); err == nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// systemFlags are the flags of RFC 3501 section 2.3.2 that are kept.
+// systemFlags lists the stored system flags (RFC 3501 section 2.3.2).
 var systemFlags = [...]struct {
 	bit  covey.SystemFlags
 	flag imap.Flag
@@ -21,7 +21,7 @@ var systemFlags = [...]struct {
 	{covey.Seen, imap.FlagSeen}, {covey.Draft, imap.FlagDraft},
 }
 
-// systemFlag returns the bit of a system flag, 0 if it is none.
+// systemFlag returns the bit for a system flag, or 0 for any other flag.
 func systemFlag(f imap.Flag) covey.SystemFlags {
 	for _, s := range systemFlags {
 		if strings.EqualFold(string(f), string(s.flag)) {
@@ -31,32 +31,32 @@ func systemFlag(f imap.Flag) covey.SystemFlags {
 	return 0
 }
 
-// flags reads flags in parentheses.
+// flags parses a parenthesized flag list.
 func (c *cursor) flags() (list []imap.Flag) {
 	c.list(math.MaxInt, func() { list = append(list, c.flag(len(list))) })
 	return list
 }
 
-// flag reads a flag that comes after n others.
+// flag parses one flag. n is the number of flags already in the list.
 func (c *cursor) flag(n int) imap.Flag {
 	if n == covey.MaxKeywords+5 {
-		c.fail(beyond("Too many flags", covey.MaxKeywords+5))
+		c.fail(overLimit("Too many flags", covey.MaxKeywords+5))
 	}
 	system := c.accept('\\')
 	name := c.atom()
 	if len(name) > covey.MaxKeywordLength {
-		c.fail(no(imap.ResponseCodeLimit, fmt.Sprintf("Flag too long, at most %d octets", covey.MaxKeywordLength)))
+		c.fail(no(imap.ResponseCodeLimit, fmt.Sprintf("Flag too long (limit %d bytes)", covey.MaxKeywordLength)))
 	}
 	if system {
 		name = "\\" + name
 		if c.err == nil && systemFlag(imap.Flag(name)) == 0 {
-			c.fail(bad("Not a flag that can be set"))
+			c.fail(bad("Flag cannot be set"))
 		}
 	}
 	return imap.Flag(name)
 }
 
-// mailboxFlags returns the flags of a mailbox with these keywords.
+// mailboxFlags returns the FLAGS of a mailbox with the given keywords.
 func mailboxFlags(keywords []string) covey.Flags {
 	return covey.Flags{
 		System:   covey.Seen | covey.Answered | covey.Flagged | covey.Deleted | covey.Draft,
@@ -64,7 +64,7 @@ func mailboxFlags(keywords []string) covey.Flags {
 	}
 }
 
-// permanentFlags are mailboxFlags, and \* if there may be more keywords.
+// permanentFlags returns mailboxFlags, plus \* if more keywords can be created.
 func permanentFlags(keywords []string) covey.Flags {
 	if len(keywords) < storage.MaxMailboxKeywords {
 		keywords = append(slices.Clip(keywords), string(imap.FlagWildcard))
@@ -72,7 +72,7 @@ func permanentFlags(keywords []string) covey.Flags {
 	return mailboxFlags(keywords)
 }
 
-// appendFlags writes flags in parentheses.
+// appendFlags appends a parenthesized flag list.
 func appendFlags(b []byte, f covey.Flags) []byte {
 	b = append(b, '(')
 	sep := ""
@@ -89,7 +89,7 @@ func appendFlags(b []byte, f covey.Flags) []byte {
 	return append(b, ')')
 }
 
-// storedFlags returns flags as they are kept.
+// storedFlags converts IMAP flags to their stored form.
 func storedFlags(flags []imap.Flag) (covey.Flags, error) {
 	var system covey.SystemFlags
 	var keywords []string
@@ -102,7 +102,7 @@ func storedFlags(flags []imap.Flag) (covey.Flags, error) {
 	}
 	f := covey.NewFlags(system, keywords...)
 	if len(f.Keywords) > covey.MaxKeywords {
-		return f, beyond("Too many keywords on one message", covey.MaxKeywords)
+		return f, overLimit("Too many keywords on one message", covey.MaxKeywords)
 	}
 	return f, nil
 }

@@ -13,13 +13,13 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// uses are the special uses that a mailbox may have here (RFC 6154 section 2).
+// uses maps the supported special uses to their attributes (RFC 6154 section 2).
 var uses = map[storage.SpecialUse]imap.MailboxAttr{
 	storage.Drafts: imap.MailboxAttrDrafts, storage.Sent: imap.MailboxAttrSent, storage.Junk: imap.MailboxAttrJunk,
 	storage.Trash: imap.MailboxAttrTrash, storage.Archive: imap.MailboxAttrArchive,
 }
 
-// create is RFC 3501 section 6.3.3 with RFC 6154 section 3.
+// create handles CREATE (RFC 3501 section 6.3.3 and RFC 6154 section 3).
 func (s *session) create(c *command) error {
 	name, use := c.spMailbox(), storage.NoUse
 	if c.more() {
@@ -37,16 +37,16 @@ func (s *session) create(c *command) error {
 	if err := s.account.Create(ctx, name, use); err != nil {
 		return err
 	}
-	s.didName(name)
-	s.tellOldName(name, c.given)
+	s.recordOwnNames(name)
+	s.writeOldName(name, c.given)
 	done := okay(c.name + " completed")
-	if box, err := s.account.Status(ctx, name); err == nil { // else it is gone already
+	if box, err := s.account.Status(ctx, name); err == nil { // it may already have been deleted
 		done.Code = imap.ResponseCode(s.appendObject([]byte("MAILBOXID "), mailboxObject, uint64(box.ID)))
 	}
 	return done
 }
 
-// specialUse reads a list of uses, of which a mailbox has one at most.
+// specialUse parses a list of special-use attributes. A mailbox can have at most one.
 func (c *cursor) specialUse() storage.SpecialUse {
 	var attrs []string
 	c.list(8, func() {
@@ -62,13 +62,13 @@ func (c *cursor) specialUse() storage.SpecialUse {
 		}
 	}
 	if c.err == nil {
-		c.fail(no("USEATTR", "A mailbox has one of the uses Archive, Drafts, Junk, Sent, Trash"))
+		c.fail(no("USEATTR", "Special use must be one of Archive, Drafts, Junk, Sent or Trash"))
 	}
 	return storage.NoUse
 }
 
-// delete is RFC 3501 section 6.3.4. If the mailbox is the one that is selected, the
-// commands on it fail from then on.
+// delete handles DELETE (RFC 3501 section 6.3.4). If it deletes the selected mailbox, later
+// commands on that mailbox fail.
 func (s *session) delete(c *command) error {
 	name := c.spMailbox()
 	if err := c.end(); err != nil {
@@ -83,7 +83,7 @@ func (s *session) delete(c *command) error {
 	case errors.Is(err, covey.Denied) && name == storage.Inbox:
 		return no(imap.ResponseCodeCannot, "INBOX cannot be deleted")
 	case errors.Is(err, covey.Denied):
-		return no(imap.ResponseCodeHasChildren, "It is only a name, and has mailboxes below it: delete these first")
+		return no(imap.ResponseCodeHasChildren, "Mailbox has children; delete them first")
 	case err != nil:
 		return err
 	}
@@ -91,12 +91,12 @@ func (s *session) delete(c *command) error {
 		s.unselect()
 		s.open = true
 	}
-	s.didName(name)
-	s.tellOldName(name, c.given, imap.MailboxAttrNonExistent)
+	s.recordOwnNames(name)
+	s.writeOldName(name, c.given, imap.MailboxAttrNonExistent)
 	return nil
 }
 
-// rename is RFC 3501 section 6.3.5.
+// rename handles RENAME (RFC 3501 section 6.3.5).
 func (s *session) rename(c *command) error {
 	from := c.spMailbox()
 	given := c.given
@@ -105,22 +105,22 @@ func (s *session) rename(c *command) error {
 		return err
 	}
 	if err := s.account.Rename(s.ctx, from, to); errors.Is(err, covey.Denied) {
-		return no(imap.ResponseCodeCannot, "A mailbox cannot go below itself")
+		return no(imap.ResponseCodeCannot, "Cannot move a mailbox under itself")
 	} else if err != nil {
 		return err
 	}
-	s.didName(from, to)
+	s.recordOwnNames(from, to)
 	if c.given != "" && given == "" {
 		given = from
 	}
-	s.tellOldName(to, given)
+	s.writeOldName(to, given)
 	return nil
 }
 
-// subscribe is RFC 3501 section 6.3.6.
+// subscribe handles SUBSCRIBE (RFC 3501 section 6.3.6).
 func (s *session) subscribe(c *command) error { return s.subscription(c, s.account.Subscribe) }
 
-// unsubscribe is RFC 3501 section 6.3.7.
+// unsubscribe handles UNSUBSCRIBE (RFC 3501 section 6.3.7).
 func (s *session) unsubscribe(c *command) error { return s.subscription(c, s.account.Unsubscribe) }
 
 func (s *session) subscription(c *command, change func(ctx context.Context, name string) error) error {
@@ -133,11 +133,11 @@ func (s *session) subscription(c *command, change func(ctx context.Context, name
 	if err := change(ctx, name); err != nil {
 		return err
 	}
-	s.didName(name)
+	s.recordOwnNames(name)
 	return nil
 }
 
-// status is RFC 3501 section 6.3.10.
+// status handles STATUS (RFC 3501 section 6.3.10).
 func (s *session) status(c *command) error {
 	name := c.spMailbox()
 	c.sp()
@@ -151,11 +151,11 @@ func (s *session) status(c *command) error {
 	if err != nil {
 		return err
 	}
-	if err := s.tellStatus(&box, items); err != nil {
+	if err := s.writeStatus(&box, items); err != nil {
 		return err
 	}
 	if slices.Contains(items, "HIGHESTMODSEQ") {
-		s.aware()
+		s.enableCondstore()
 	}
 	return nil
 }
@@ -172,8 +172,8 @@ func (c *cursor) statusItems() (items []string) {
 	return items
 }
 
-// tellStatus tells the counts of a mailbox.
-func (s *session) tellStatus(box *storage.Mailbox, items []string) error {
+// writeStatus sends a STATUS response.
+func (s *session) writeStatus(box *storage.Mailbox, items []string) error {
 	var recent uint32
 	if slices.Contains(items, "RECENT") {
 		var err error

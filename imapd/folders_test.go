@@ -146,8 +146,8 @@ func TestNames(t *testing.T) {
 	if got := c.ok(`LIST "" (a&b* INBOX)`); len(got) != 1 {
 		t.Errorf("an invalid pattern together with INBOX: %q", got)
 	}
-	c.want("NO [CANNOT] In a mailbox name & is written as &-", `CREATE "Bills & more"`)
-	c.want("NO [CANNOT] A mailbox name has no control", `CREATE "a/../b"`)
+	c.want("NO [CANNOT] Mailbox name is not valid modified UTF-7", `CREATE "Bills & more"`)
+	c.want("NO [CANNOT] Mailbox name must not contain control", `CREATE "a/../b"`)
 	if d := cmp.Diff(before, c.ok(`LIST "" *`)); d != "" {
 		t.Errorf("something was made (-before +after):\n%s", d)
 	}
@@ -201,7 +201,7 @@ func TestCreateDeleteRename(t *testing.T) {
 		"DELETE INBOX":            "NO [CANNOT] INBOX cannot",
 		"DELETE nowhere":          "NO [NONEXISTENT]",
 		"RENAME a/b a":            "NO [ALREADYEXISTS]",
-		"RENAME a a/c":            "NO [CANNOT] A mailbox cannot",
+		"RENAME a a/c":            "NO [CANNOT] Cannot move",
 		"RENAME nowhere x":        "NO [NONEXISTENT]",
 		"RENAME a INBOX":          "NO [ALREADYEXISTS]",
 		"RENAME a Archive":        "NO [ALREADYEXISTS]",

@@ -10,73 +10,72 @@ import (
 	"github.com/emersion/go-imap/v2"
 )
 
-// limits bound one command.
+// limits bounds the size of one command.
 type limits struct {
-	line     int   // octets outside literals
-	literal  int64 // octets of one literal
-	literals int   // how many
-	octets   int64 // of all literals together
-	depth    int   // of parentheses
+	line     int   // bytes outside literals
+	literal  int64 // bytes in one literal
+	literals int   // number of literals
+	total    int64 // bytes in all literals
+	depth    int   // nesting of parentheses
 }
 
-// keepBuffer is the most octets that a scanner holds between commands.
-const keepBuffer = 1024
+// maxKeptBuffer is the largest buffer that a scanner keeps between commands.
+const maxKeptBuffer = 1024
 
-// A scanner cuts a stream into commands (RFC 3501 section 9, "command"). A
-// literal ends a line with {n} or {n+} outside quotes, whatever stands before
-// it, so that its octets are never taken for a command. A brace that closes and
-// was not opened is part of a word, such as a password.
+// A scanner splits a stream into commands (RFC 3501 section 9, "command"). Any line that ends in
+// {n} or {n+} outside quotes starts a literal, regardless of what precedes it, so literal data is
+// never parsed as a command. An unmatched closing brace is part of a word, such as a password.
 type scanner struct {
 	br  *bufio.Reader
 	max limits
 
-	// more asks the peer for a synchronising literal.
+	// more sends the continuation request for a synchronizing literal.
 	more func() error
 
-	// message reports whether a literal that follows text is a message, which is
-	// then left in the stream. Nil: none is.
+	// message reports whether the literal that follows text is message data, which is left in the
+	// stream. It may be nil.
 	message func(text []byte) bool
 
 	buf []byte
 }
 
-// A frame is one command as it was sent, each literal turned into a quoted
-// string that may hold any octet.
+// A frame is one command as sent, with each literal converted to a quoted string that may contain
+// any byte.
 type frame struct {
 	text    []byte      // valid until the next frame
-	message *literal    // a message that follows text in the stream
-	err     *imap.Error // why it is refused
-	fatal   bool        // where the next command starts is not known
+	message *literal    // a message literal that follows text in the stream
+	err     *imap.Error // why the command is rejected
+	fatal   bool        // the start of the next command is unknown
 }
 
-// A literal is the announcement of one.
+// A literal is a parsed literal prefix, such as {123}.
 type literal struct {
 	size    int64
-	nonSync bool // {n+}: the peer sends it without being asked
+	nonSync bool // {n+}: sent without waiting for a continuation request
 	binary  bool // ~{n} (RFC 3516)
 }
 
-// next reads one command. The error is that of the connection.
+// next reads one command. It returns an error only if the connection fails.
 func (s *scanner) next() (frame, error) {
-	if cap(s.buf) > keepBuffer {
+	if cap(s.buf) > maxKeptBuffer {
 		s.buf = nil
 	}
 	return s.rest(s.message)
 }
 
-// rest reads what is left of a command, such as what follows a message.
+// rest reads the remainder of a command, such as the text after a message literal.
 func (s *scanner) rest(message func(text []byte) bool) (frame, error) {
 	s.buf = s.buf[:0]
-	c := cut{max: s.max}
+	c := frameState{max: s.max}
 	for {
-		part, err := s.line(func() int { return c.room(s.buf) })
+		part, err := s.line(func() int { return c.lineLimit(s.buf) })
 		if errors.Is(err, errTooLong) {
-			return frame{text: s.buf, err: bad(fmt.Sprintf("Command line too long, at most %d octets", c.max.line)), fatal: true}, nil
+			return frame{text: s.buf, err: bad(fmt.Sprintf("Command line too long (limit %d bytes)", c.max.line)), fatal: true}, nil
 		} else if err != nil {
 			return frame{}, err
 		}
 		lit := c.scan(part)
-		s.buf = s.buf[:len(s.buf)-c.spec]
+		s.buf = s.buf[:len(s.buf)-c.prefixLen]
 		if lit == nil || c.fatal {
 			return frame{text: s.buf, err: c.err, fatal: c.fatal}, nil
 		}
@@ -95,14 +94,14 @@ func (s *scanner) rest(message func(text []byte) bool) (frame, error) {
 
 var errTooLong = errors.New("line too long")
 
-// line appends the next line to buf and returns it, without its end. How long it
-// may be, room says once there is some of it.
-func (s *scanner) line(room func() int) ([]byte, error) {
+// line appends the next line to buf and returns it without the line ending. limit is called after
+// each read and returns the maximum line length.
+func (s *scanner) line(limit func() int) ([]byte, error) {
 	start := len(s.buf)
 	for {
 		b, err := s.br.ReadSlice('\n')
 		s.buf = append(s.buf, b...)
-		if len(s.buf)-start > room()+2 {
+		if len(s.buf)-start > limit()+2 {
 			return nil, errTooLong
 		}
 		if errors.Is(err, bufio.ErrBufferFull) {
@@ -119,16 +118,16 @@ func (s *scanner) line(room func() int) ([]byte, error) {
 	}
 }
 
-// midCommand tells the end of the stream from one within a command.
-func midCommand(err error, begun bool) error {
-	if begun && errors.Is(err, io.EOF) {
+// midCommand converts io.EOF to io.ErrUnexpectedEOF if a command has started.
+func midCommand(err error, started bool) error {
+	if started && errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}
 	return err
 }
 
-// literal reads a literal that was admitted, and appends it as a quoted string.
-func (s *scanner) literal(lit *literal, c *cut) error {
+// literal reads an admitted literal and appends it as a quoted string.
+func (s *scanner) literal(lit *literal, c *frameState) error {
 	if !lit.nonSync {
 		if err := s.more(); err != nil {
 			return err
@@ -139,7 +138,7 @@ func (s *scanner) literal(lit *literal, c *cut) error {
 		return midCommand(err, true)
 	}
 	if bytes.IndexByte(b, 0) >= 0 {
-		c.refuse(bad("NUL out of place"))
+		c.reject(bad("NUL is not allowed here"))
 	}
 	s.buf = appendQuoted(s.buf, b)
 	return nil
@@ -157,33 +156,33 @@ func appendQuoted[T string | []byte](b []byte, s T) []byte {
 	return append(b, '"')
 }
 
-// A cut is what is known of the command being read.
-type cut struct {
-	max      limits
-	line     int
-	literals int
-	octets   int64
-	depth    int
-	err      *imap.Error // the first refusal
-	fatal    bool
-	open     int // where the last { outside quotes stands in the line, -1: nowhere
-	spec     int // length of the last literal's announcement
+// A frameState tracks the command being scanned.
+type frameState struct {
+	max       limits
+	line      int
+	literals  int
+	total     int64
+	depth     int
+	err       *imap.Error // the first error
+	fatal     bool
+	open      int // index of the line's last unquoted "{", or -1
+	prefixLen int // length of the last literal prefix
 }
 
-func (c *cut) refuse(err *imap.Error) {
+func (c *frameState) reject(err *imap.Error) {
 	if c.err == nil {
 		c.err = err
 	}
 }
 
-// scan goes over one line of the command and returns the literal that it ends
-// with, the announcement of which is its last spec octets.
-func (c *cut) scan(part []byte) *literal {
+// scan checks one line of the command. If the line ends in a literal prefix, it returns the literal
+// and sets prefixLen.
+func (c *frameState) scan(part []byte) *literal {
 	c.line += len(part)
-	c.spec = 0
-	if c.quotes(part) {
-		// Whether a literal follows is in doubt, so nothing after it is sure.
-		c.refuse(bad("Unterminated quoted string"))
+	c.prefixLen = 0
+	if c.checkChars(part) {
+		// It is unclear whether a literal follows, so the rest of the stream cannot be trusted.
+		c.reject(bad("Unterminated quoted string"))
 		c.fatal = bytes.HasSuffix(part, []byte("}"))
 		return nil
 	}
@@ -193,7 +192,7 @@ func (c *cut) scan(part []byte) *literal {
 	}
 	lit := parseLiteral(part[open+1 : len(part)-1])
 	if lit == nil {
-		c.refuse(bad("Malformed literal"))
+		c.reject(bad("Malformed literal"))
 		c.fatal = bytes.HasSuffix(part, []byte("+}"))
 		return nil
 	}
@@ -201,21 +200,20 @@ func (c *cut) scan(part []byte) *literal {
 		lit.binary = true
 		open--
 	}
-	c.spec = len(part) - open
+	c.prefixLen = len(part) - open
 	return lit
 }
 
-// quotes checks the characters of a line and reports whether it ends within
-// quotes.
-func (c *cut) quotes(part []byte) bool {
+// checkChars checks the characters of a line and reports whether it ends inside quotes.
+func (c *frameState) checkChars(part []byte) bool {
 	quoted, escaped := false, false
 	c.open = -1
 	for i, b := range part {
 		switch {
-		case b >= 0x80 && !quoted: // in quotes they are against the grammar, but sent, as in passwords
-			c.refuse(bad("8-bit data is allowed in strings only"))
+		case b >= 0x80 && !quoted: // tolerated in quotes, because clients send 8-bit passwords
+			c.reject(bad("8-bit data is only allowed in strings"))
 		case b == 0 || b == '\r':
-			c.refuse(bad("Stray control character"))
+			c.reject(bad("Stray control character"))
 		case escaped:
 			escaped = false
 		case quoted && b == '\\':
@@ -225,7 +223,7 @@ func (c *cut) quotes(part []byte) bool {
 		case quoted:
 		case b == '(':
 			if c.depth++; c.depth > c.max.depth {
-				c.refuse(bad("Parentheses nested too deeply"))
+				c.reject(bad("Parentheses nested too deeply"))
 			}
 		case b == ')':
 			c.depth--
@@ -236,11 +234,11 @@ func (c *cut) quotes(part []byte) bool {
 	return quoted
 }
 
-// room returns how many octets the next line may have, and widens the limits of
-// an ID command: all that RFC 2971 section 3.3 allows is taken, also before login.
-func (c *cut) room(text []byte) int {
+// lineLimit returns the maximum length of the next line. For an ID command it raises the limits to
+// everything that RFC 2971 section 3.3 allows, even before login.
+func (c *frameState) lineLimit(text []byte) int {
 	if c.line == 0 && isID(text) {
-		c.max = limits{line: 64 << 10, literal: 1 << 10, literals: 60, octets: 32 << 10, depth: 2}
+		c.max = limits{line: 64 << 10, literal: 1 << 10, literals: 60, total: 32 << 10, depth: 2}
 	}
 	return c.max.line - c.line
 }
@@ -250,8 +248,8 @@ func isID(text []byte) bool {
 	return at > 0 && len(text) >= at+3 && bytes.EqualFold(text[at:at+3], []byte("ID "))
 }
 
-// parseLiteral reads what stands between { and }; nil if it is not the one
-// spelling of a size.
+// parseLiteral parses the text between "{" and "}". It returns nil unless the size is in canonical
+// form.
 func parseLiteral(b []byte) *literal {
 	digits, nonSync := bytes.CutSuffix(b, []byte("+"))
 	if len(digits) == 0 || len(digits) > 12 || digits[0] == '0' && len(digits) > 1 {
@@ -267,23 +265,22 @@ func parseLiteral(b []byte) *literal {
 	return &literal{size: n, nonSync: nonSync}
 }
 
-// admit counts a literal that is to be held in memory and refuses it beyond the
-// limits. One that is refused and comes all the same cannot be skipped: it may
-// be of any length.
-func (c *cut) admit(lit *literal) {
+// admit counts a literal that will be buffered, and rejects it if it exceeds the limits. A rejected
+// non-synchronizing literal is fatal, because it could be too long to skip.
+func (c *frameState) admit(lit *literal) {
 	c.literals++
 	over := true
 	switch {
 	case lit.size > c.max.literal:
-		c.refuse(no(imap.ResponseCodeTooBig, fmt.Sprintf("Literal too big for this command, at most %d octets", c.max.literal)))
-	case c.literals > c.max.literals || c.octets+lit.size > c.max.octets:
-		c.refuse(no(imap.ResponseCodeLimit, fmt.Sprintf("Too many literals, at most %d with %d octets", c.max.literals, c.max.octets)))
+		c.reject(no(imap.ResponseCodeTooBig, fmt.Sprintf("Literal too big for this command (limit %d bytes)", c.max.literal)))
+	case c.literals > c.max.literals || c.total+lit.size > c.max.total:
+		c.reject(no(imap.ResponseCodeLimit, fmt.Sprintf("Too many literals (limit %d, %d bytes in total)", c.max.literals, c.max.total)))
 	default:
 		over = false
 	}
-	c.octets += lit.size
+	c.total += lit.size
 	c.fatal = over && lit.nonSync
 	if lit.binary {
-		c.refuse(bad("Binary literal out of place"))
+		c.reject(bad("Binary literal is not allowed here"))
 	}
 }

@@ -48,7 +48,7 @@ func frames(input []byte, max limits) (out []framed, asked int) {
 }
 
 func TestFrames(t *testing.T) {
-	small := limits{line: 100, literal: 10, literals: 3, octets: 20, depth: 3}
+	small := limits{line: 100, literal: 10, literals: 3, total: 20, depth: 3}
 	tests := []struct {
 		name, in string
 		want     []framed

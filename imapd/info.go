@@ -11,8 +11,8 @@ import (
 	"github.com/covey-mail/covey/directory"
 )
 
-// Capabilities after login. The latest are those that nodes of the release before do not
-// have: see Config.Latest.
+// Capabilities advertised after login. latestCapabilities are those that the previous release
+// lacks; see Config.Latest.
 const (
 	capabilities = "IMAP4rev1 LITERAL+ ID ENABLE IDLE NAMESPACE UIDPLUS UNSELECT CHILDREN ESEARCH SEARCHRES" +
 		" LIST-EXTENDED LIST-STATUS SPECIAL-USE CREATE-SPECIAL-USE MOVE BINARY STATUS=SIZE QUOTA UTF8=ACCEPT CONDSTORE QRESYNC PREVIEW PARTIAL MULTIAPPEND REPLACE"
@@ -20,8 +20,8 @@ const (
 		" SORT SORT=DISPLAY ESORT THREAD=ORDEREDSUBJECT THREAD=REFERENCES THREAD=REFS I18NLEVEL=1 CONTEXT=SEARCH CONTEXT=SORT INPROGRESS WITHIN"
 )
 
-// capabilities returns those of an account's sessions. An error says that this node does
-// not know them all.
+// capabilities returns the capabilities for an account's sessions. After an error the list may be
+// incomplete.
 func (s *Server) capabilities(ctx context.Context, a directory.Account) (string, error) {
 	caps := capabilities
 	if s.cfg.Latest() {
@@ -38,24 +38,24 @@ func (s *session) capability(c *command) error {
 	if err := c.end(); err != nil {
 		return err
 	}
-	caps, _ := s.server.capabilities(s.ctx, s.login.Account) // those that are certain
+	caps, _ := s.server.capabilities(s.ctx, s.login.Account) // a partial list is still correct
 	s.line("* CAPABILITY %s", caps)
 	return nil
 }
 
-// noop has no more to do than any command: the news come before its answer.
+// noop handles NOOP and CHECK. As with any command, updates are sent before the tagged response.
 func (s *session) noop(c *command) error { return c.end() }
 
 func (s *session) logout(c *command) error {
 	if err := c.end(); err != nil {
 		return err
 	}
-	s.over = true
+	s.loggedOut = true
 	s.respond("", bye("", "Logging out"))
 	return nil
 }
 
-// serverID answers ID.
+// serverID is the response to ID.
 const serverID = `* ID ("name" "Covey")`
 
 func (s *session) id(c *command) error {
@@ -66,7 +66,7 @@ func (s *session) id(c *command) error {
 	return nil
 }
 
-// id reads the parameters of ID (RFC 2971 section 3.1), which nobody looks at.
+// id parses and discards the parameters of ID (RFC 2971 section 3.1).
 func (c *cursor) id() error {
 	c.sp()
 	if c.peek() != '(' {
@@ -90,20 +90,20 @@ func (c *cursor) id() error {
 	return c.end()
 }
 
-// What a client has enabled (RFC 5161), or shown that it knows.
+// enabled records the extensions that a client has enabled, explicitly (RFC 5161) or by using them.
 type enabled struct {
 	rev2      bool // IMAP4rev2
-	utf8      bool // UTF8=ACCEPT, which IMAP4rev2 has in it
+	utf8      bool // UTF8=ACCEPT, also implied by IMAP4rev2
 	uidOnly   bool // UIDONLY
-	condstore bool // it knows mod-sequences
+	condstore bool // CONDSTORE
 	qresync   bool // QRESYNC
 }
 
-// enable is RFC 5161. What is not known is passed over.
+// enable handles ENABLE (RFC 5161). Unknown extensions are ignored.
 func (s *session) enable(c *command) error {
-	var asked []string
+	var requested []string
 	for c.sp(); c.err == nil; {
-		if asked = append(asked, strings.ToUpper(c.atom())); len(asked) > maxItems {
+		if requested = append(requested, strings.ToUpper(c.atom())); len(requested) > maxItems {
 			c.fail(bad("Too many capabilities"))
 		}
 		if !c.more() {
@@ -114,24 +114,24 @@ func (s *session) enable(c *command) error {
 		return err
 	}
 	on := "* ENABLED"
-	if slices.Contains(asked, "IMAP4REV2") {
+	if slices.Contains(requested, "IMAP4REV2") {
 		on += " IMAP4rev2"
 		s.rev2, s.utf8, s.recent = true, true, nil
 	}
-	if slices.Contains(asked, "UTF8=ACCEPT") {
+	if slices.Contains(requested, "UTF8=ACCEPT") {
 		on += " UTF8=ACCEPT"
 		s.utf8 = true
 	}
-	if slices.Contains(asked, "CONDSTORE") {
+	if slices.Contains(requested, "CONDSTORE") {
 		on += " CONDSTORE"
-		s.aware()
+		s.enableCondstore()
 	}
-	if slices.Contains(asked, "QRESYNC") {
+	if slices.Contains(requested, "QRESYNC") {
 		on += " QRESYNC"
-		s.aware()
+		s.enableCondstore()
 		s.qresync = true
 	}
-	if slices.Contains(asked, "UIDONLY") {
+	if slices.Contains(requested, "UIDONLY") {
 		on += " UIDONLY"
 		s.uidOnly = true
 	}
@@ -139,7 +139,7 @@ func (s *session) enable(c *command) error {
 	return nil
 }
 
-// namespace is RFC 2342. There is one.
+// namespace handles NAMESPACE (RFC 2342). There is only the personal namespace.
 func (s *session) namespace(c *command) error {
 	if err := c.end(); err != nil {
 		return err
@@ -148,7 +148,8 @@ func (s *session) namespace(c *command) error {
 	return nil
 }
 
-// getQuota is RFC 2087 section 4.2. Every account has one root, with an empty name.
+// getQuota handles GETQUOTA (RFC 2087 section 4.2). Each account has one quota root, with an empty
+// name.
 func (s *session) getQuota(c *command) error {
 	c.sp()
 	if root := c.astring(); c.err == nil && root != "" {
@@ -157,11 +158,12 @@ func (s *session) getQuota(c *command) error {
 	if err := c.end(); err != nil {
 		return err
 	}
-	return s.tellQuota()
+	return s.writeQuota()
 }
 
-// getQuotaRoot is RFC 2087 section 4.3. The mailbox need not exist. Without a quota it has no
-// root: the grammar of RFC 9208 knows no QUOTA without a limit.
+// getQuotaRoot handles GETQUOTAROOT (RFC 2087 section 4.3). The mailbox need not exist. An account
+// without a quota has no root, because the grammar of RFC 9208 does not allow a QUOTA response
+// without a limit.
 func (s *session) getQuotaRoot(c *command) error {
 	name := c.spMailbox()
 	if err := c.end(); err != nil {
@@ -172,11 +174,11 @@ func (s *session) getQuotaRoot(c *command) error {
 		return nil
 	}
 	s.line(`* QUOTAROOT %s ""`, s.appendMailbox(nil, name))
-	return s.tellQuota()
+	return s.writeQuota()
 }
 
-// tellQuota tells of the one quota: units of 1,024 octets, used ones rounded up.
-func (s *session) tellQuota() error {
+// writeQuota sends the QUOTA response, in units of 1,024 bytes with usage rounded up.
+func (s *session) writeQuota() error {
 	ctx, cancel := s.op()
 	defer cancel()
 	used, err := s.account.Usage(ctx)

@@ -87,7 +87,7 @@ func TestMessageTooBig(t *testing.T) {
 	if got := c.ok("CAPABILITY"); !contained(got, " APPENDLIMIT=100") {
 		t.Errorf("got %q", got)
 	}
-	c.want("NO [TOOBIG] Message too big, at most 100 octets", "APPEND INBOX {101}")
+	c.want("NO [TOOBIG] Message too big (limit 100 bytes)", "APPEND INBOX {101}")
 	c.append("INBOX", repeat("x", 100))
 	if got := c.ok("STATUS INBOX (MESSAGES APPENDLIMIT)"); !contained(got, "(MESSAGES 1 APPENDLIMIT 100)") {
 		t.Errorf("got %q", got)
@@ -159,7 +159,7 @@ func TestBadCommands(t *testing.T) {
 	}
 	t.Run("many", func(t *testing.T) {
 		c := r.login(t, "alice")
-		for range maxFaults {
+		for range maxErrors {
 			c.want("BAD", "FROB")
 		}
 		c.bye("* BYE")
@@ -313,8 +313,8 @@ func TestSections(t *testing.T) {
 	}
 	c.want("NO [LIMIT]", "FETCH 1 BODY.PEEK[HEADER.FIELDS (%s)]", strings.Join(names, " "))
 	c.ok("FETCH 1 BODY.PEEK[HEADER.FIELDS (%s)]", strings.Join(names[:256], " "))
-	c.ok("FETCH 1 (%sUID)", repeat("BODY.PEEK[HEADER.FIELDS (To)] ", maxPicks))
-	c.want("NO [LIMIT]", "FETCH 1 (%sUID)", repeat("BODY.PEEK[HEADER.FIELDS (To)] ", maxPicks+1))
+	c.ok("FETCH 1 (%sUID)", repeat("BODY.PEEK[HEADER.FIELDS (To)] ", maxHeaderSections))
+	c.want("NO [LIMIT]", "FETCH 1 (%sUID)", repeat("BODY.PEEK[HEADER.FIELDS (To)] ", maxHeaderSections+1))
 	c.want("NO [UNKNOWN-CTE]", "FETCH 2 BINARY.PEEK[1]")
 	c.want("NO [UNKNOWN-CTE]", "FETCH 2 BINARY.SIZE[1]")
 	for item, want := range map[string]string{
@@ -410,7 +410,7 @@ func TestMailboxLimitsAreNamed(t *testing.T) {
 	c := start(t, nil).selected(t, "alice")
 	c.want("NO [CANNOT] A mailbox name has at most 32 levels", "CREATE %sx", repeat("x/", 32))
 	c.want("NO [CANNOT] A mailbox name has 1 to 1000 octets", "CREATE %s", repeat("x", 1001))
-	c.want("NO [LIMIT] Flag too long, at most 100 octets", "STORE 1 +FLAGS (%s)", repeat("x", 101))
+	c.want("NO [LIMIT] Flag too long (limit 100 bytes)", "STORE 1 +FLAGS (%s)", repeat("x", 101))
 }
 
 // A client that has sent more than it should hears the end of its session, and no reset,

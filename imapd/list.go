@@ -10,21 +10,21 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A listing answers one LIST or LSUB.
+// A listing generates the responses to one LIST or LSUB.
 type listing struct {
 	s        *session
 	patterns []*matcher
-	folders  []mailbox.Folder // in the order of their names
+	folders  []mailbox.Folder // sorted by name
 	status   []string         // RETURN (STATUS …)
 
-	// SUBSCRIBED, RECURSIVEMATCH and SPECIAL-USE before the names, SUBSCRIBED after
-	// RETURN (RFC 5258, RFC 6154).
+	// The selection options SUBSCRIBED, RECURSIVEMATCH and SPECIAL-USE, and the return option
+	// SUBSCRIBED (RFC 5258, RFC 6154).
 	subscribed, recursive, special, showSubscribed bool
 
-	told map[string]bool // parents that LSUB has shown
+	reported map[string]bool // parents already reported by LSUB
 }
 
-// list is RFC 3501 section 6.3.8 with RFC 5258 section 6, RFC 5819 and RFC 6154.
+// list handles LIST (RFC 3501 section 6.3.8, RFC 5258 section 6, RFC 5819 and RFC 6154).
 func (s *session) list(c *command) error {
 	l := listing{s: s}
 	c.sp()
@@ -58,7 +58,7 @@ func (s *session) list(c *command) error {
 		})
 	}
 	if l.recursive && !l.subscribed {
-		c.fail(bad("RECURSIVEMATCH goes with SUBSCRIBED"))
+		c.fail(bad("RECURSIVEMATCH requires SUBSCRIBED"))
 	}
 	if err := c.end(); err != nil {
 		return err
@@ -70,19 +70,19 @@ func (s *session) list(c *command) error {
 	return l.each(patterns, l.show)
 }
 
-// lsub is RFC 3501 section 6.3.9.
+// lsub handles LSUB (RFC 3501 section 6.3.9).
 func (s *session) lsub(c *command) error {
 	c.sp()
 	patterns, _ := c.patterns()
 	if err := c.end(); err != nil {
 		return err
 	}
-	l := listing{s: s, told: make(map[string]bool)}
+	l := listing{s: s, reported: make(map[string]bool)}
 	return l.each(patterns, l.showSubscription)
 }
 
-// patterns reads a reference and the patterns that go with it, several in parentheses. Empty
-// ones are left out: by itself one asks for the delimiter.
+// patterns parses a reference and one pattern or a parenthesized list of them. Empty patterns are
+// omitted; a single empty pattern is a request for the hierarchy delimiter.
 func (c *cursor) patterns() (list []string, several bool) {
 	ref := c.pattern()
 	c.sp()
@@ -101,7 +101,7 @@ func (c *cursor) patterns() (list []string, several bool) {
 	return list, several
 }
 
-// each shows each folder of the account that is wanted.
+// each loads the account's folders and calls show for each one.
 func (l *listing) each(patterns []string, show func(i int) error) error {
 	ctx, cancel := l.s.op()
 	defer cancel()
@@ -123,7 +123,7 @@ func (l *listing) each(patterns []string, show func(i int) error) error {
 	return nil
 }
 
-// addParents adds names that do not exist and have subscriptions below them.
+// addParents adds the nonexistent parents of subscribed names.
 func (l *listing) addParents() {
 	for _, f := range slices.Clone(l.folders) {
 		for name := f.Name; ; {
@@ -141,8 +141,8 @@ func (l *listing) addParents() {
 	}
 }
 
-// tell shows a name.
-func (l *listing) tell(response string, attrs []imap.MailboxAttr, name, more string) {
+// write sends one LIST or LSUB response.
+func (l *listing) write(response string, attrs []imap.MailboxAttr, name, more string) {
 	l.s.buf = append(append(append(l.s.buf, "* "...), response...), " ("...)
 	for i, a := range attrs {
 		if i > 0 {
@@ -155,9 +155,9 @@ func (l *listing) tell(response string, attrs []imap.MailboxAttr, name, more str
 	l.s.line("%s", more)
 }
 
-// tellSelected is the response that RFC 9051 section 6.3.2 wants to a SELECT. given is how
-// the client wrote the name, if it did so otherwise.
-func (s *session) tellSelected(name, given string) error {
+// writeSelectedList sends the LIST response that SELECT requires (RFC 9051 section 6.3.2). given is
+// the name as the client sent it, if that differs.
+func (s *session) writeSelectedList(name, given string) error {
 	ctx, cancel := s.op()
 	defer cancel()
 	l := listing{s: s}
@@ -166,17 +166,17 @@ func (s *session) tellSelected(name, given string) error {
 		return err
 	}
 	if i, found := l.find(name); found {
-		l.tell("LIST", l.attrs(i), name, oldName(given))
+		l.write("LIST", l.attrs(i), name, oldName(given))
 	}
 	return nil
 }
 
-// tellOldName says under which name a mailbox is kept, if the client wrote it otherwise
-// (RFC 9051 section 6.3.9.7).
-func (s *session) tellOldName(name, given string, attrs ...imap.MailboxAttr) {
+// writeOldName reports a mailbox's canonical name if the client sent a different form (RFC 9051
+// section 6.3.9.7).
+func (s *session) writeOldName(name, given string, attrs ...imap.MailboxAttr) {
 	if s.rev2 && given != "" && name != storage.Inbox {
 		l := listing{s: s}
-		l.tell("LIST", attrs, name, oldName(given))
+		l.write("LIST", attrs, name, oldName(given))
 	}
 }
 
@@ -191,28 +191,29 @@ func (l *listing) matches(name string) bool {
 	return slices.ContainsFunc(l.patterns, func(p *matcher) bool { return p.match(name) })
 }
 
-// show tells LIST of folder i if it is wanted.
+// show sends the LIST response for folder i if it matches.
 func (l *listing) show(i int) error {
 	f := &l.folders[i]
 	wanted := f.Exists || l.subscribed
 	if l.subscribed && !f.Subscribed || l.special && f.Use == storage.NoUse {
 		wanted = false
 	}
-	// A parent that is not wanted itself is shown for children that are not.
-	hidden := l.recursive && l.below(i, func(c *mailbox.Folder) bool { return c.Subscribed && !l.matches(c.Name) })
+	// With RECURSIVEMATCH, a parent is listed if it has subscribed children that the patterns do
+	// not match.
+	hidden := l.recursive && l.hasDescendant(i, func(c *mailbox.Folder) bool { return c.Subscribed && !l.matches(c.Name) })
 	if !wanted && !hidden || !l.matches(f.Name) {
 		return nil
 	}
 	more := ""
-	if l.recursive && l.below(i, func(c *mailbox.Folder) bool { return c.Subscribed }) {
+	if l.recursive && l.hasDescendant(i, func(c *mailbox.Folder) bool { return c.Subscribed }) {
 		more = ` ("CHILDINFO" ("SUBSCRIBED"))`
 	}
-	l.tell("LIST", l.attrs(i), f.Name, more)
+	l.write("LIST", l.attrs(i), f.Name, more)
 	if l.status == nil || !wanted || !f.Exists || f.NoSelect {
 		return nil
 	}
 	box := f.Mailbox
-	if box.ID == 0 { // it is made for that, as it has no UIDVALIDITY before
+	if box.ID == 0 { // an unused default folder must be created to get a UIDVALIDITY
 		ctx, cancel := l.s.op()
 		defer cancel()
 		var err error
@@ -220,11 +221,11 @@ func (l *listing) show(i int) error {
 			return err
 		}
 	}
-	return l.s.tellStatus(&box, l.status)
+	return l.s.writeStatus(&box, l.status)
 }
 
-// showSubscription tells LSUB of a subscription, or of the nearest of its parents at which
-// "%" at the end of the pattern stops (RFC 3501 section 6.3.9).
+// showSubscription sends the LSUB response for a subscription, or for its nearest parent that
+// matches a pattern ending in "%" (RFC 3501 section 6.3.9).
 func (l *listing) showSubscription(i int) error {
 	f := &l.folders[i]
 	if !f.Subscribed {
@@ -235,22 +236,22 @@ func (l *listing) showSubscription(i int) error {
 		if !f.Exists || f.NoSelect {
 			attrs = append(attrs, imap.MailboxAttrNoSelect)
 		}
-		l.tell("LSUB", attrs, f.Name, "")
+		l.write("LSUB", attrs, f.Name, "")
 		return nil
 	}
 	for i := strings.LastIndexByte(f.Name, delimiter); i > 0; i = strings.LastIndexByte(f.Name[:i], delimiter) {
 		parent := f.Name[:i]
 		stops := slices.ContainsFunc(l.patterns, func(p *matcher) bool { return p.level && p.match(parent) })
-		if stops && !l.told[parent] && !l.isSubscribed(parent) {
-			l.told[parent] = true
-			l.tell("LSUB", []imap.MailboxAttr{imap.MailboxAttrNoSelect}, parent, "")
+		if stops && !l.reported[parent] && !l.isSubscribed(parent) {
+			l.reported[parent] = true
+			l.write("LSUB", []imap.MailboxAttr{imap.MailboxAttrNoSelect}, parent, "")
 			break
 		}
 	}
 	return nil
 }
 
-// find returns where a name is, or would be.
+// find returns the index of name, or where it would be inserted.
 func (l *listing) find(name string) (int, bool) {
 	return slices.BinarySearchFunc(l.folders, name, func(f mailbox.Folder, name string) int {
 		return strings.Compare(f.Name, name)
@@ -262,8 +263,8 @@ func (l *listing) isSubscribed(name string) bool {
 	return found && l.folders[i].Subscribed
 }
 
-// attrs returns the attributes of folder i. Children and special use are shown
-// whether asked for or not (RFC 5258 section 4, RFC 6154 section 2).
+// attrs returns the attributes of folder i. Children and special-use attributes are included even
+// if they were not requested (RFC 5258 section 4, RFC 6154 section 2).
 func (l *listing) attrs(i int) []imap.MailboxAttr {
 	f := &l.folders[i]
 	var attrs []imap.MailboxAttr
@@ -273,7 +274,7 @@ func (l *listing) attrs(i int) []imap.MailboxAttr {
 		attrs = append(attrs, imap.MailboxAttrNoSelect)
 	}
 	child := imap.MailboxAttrHasNoChildren
-	if l.below(i, func(c *mailbox.Folder) bool { return c.Exists }) {
+	if l.hasDescendant(i, func(c *mailbox.Folder) bool { return c.Exists }) {
 		child = imap.MailboxAttrHasChildren
 	}
 	attrs = append(attrs, child)
@@ -286,10 +287,9 @@ func (l *listing) attrs(i int) []imap.MailboxAttr {
 	return attrs
 }
 
-// below reports whether a folder below folder i is as ok wants it. The order of
-// names does not keep them next to each other: "a-b" stands between "a" and
-// "a/b".
-func (l *listing) below(i int, ok func(*mailbox.Folder) bool) bool {
+// hasDescendant reports whether any descendant of folder i satisfies ok. Descendants need not
+// follow their parent directly: "a-b" sorts between "a" and "a/b".
+func (l *listing) hasDescendant(i int, ok func(*mailbox.Folder) bool) bool {
 	prefix := l.folders[i].Name + string(delimiter)
 	for j, _ := l.find(prefix); j < len(l.folders) && strings.HasPrefix(l.folders[j].Name, prefix); j++ {
 		if ok(&l.folders[j]) {

@@ -110,7 +110,7 @@ func TestManySessionsOfOneUser(t *testing.T) {
 		open = append(open, r.login(t, "alice"))
 	}
 	c := r.dial(t)
-	c.want("NO [LIMIT] Too many sessions, at most 3", "LOGIN alice secret")
+	c.want("NO [LIMIT] Too many sessions (limit 3)", "LOGIN alice secret")
 	r.login(t, "bob").ok("SELECT INBOX")
 	open[0].ok("LOGOUT")
 	open[0].closed()
@@ -237,7 +237,7 @@ func TestNewMessageAfterRefusal(t *testing.T) {
 // A message may have a keyword that is newer than what the view knows of the mailbox.
 func TestKeywordIsToldBeforeItsMessage(t *testing.T) {
 	s := new(session)
-	s.tellMessage(1, &storage.Message{UID: 1, Flags: covey.NewFlags(0, "$New")})
+	s.writeMessageFlags(1, &storage.Message{UID: 1, Flags: covey.NewFlags(0, "$New")})
 	if got := string(s.buf); !strings.HasPrefix(got, `* FLAGS (\Answered \Flagged \Deleted \Seen \Draft $New)`) {
 		t.Errorf("got %q", got)
 	}

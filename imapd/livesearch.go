@@ -11,46 +11,47 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// Limits on the searches of a session that are kept up to date.
+// Limits on a session's live searches.
 const (
 	maxLive = 10
-	// maxLiveSize is how many messages, or runs of messages, the results of all but the
-	// first may have. Each takes 4 or 8 octets.
+	// maxLiveSize bounds the total UIDs and UID ranges, at 4 or 8 bytes each, in the results of all
+	// live searches. The first search is exempt.
 	maxLiveSize = 250_000
-	// maxPlaced is how many new messages are put into their places in a sorted result one
-	// by one. For more, all is sorted anew.
-	maxPlaced = 32
+	// maxIncrementalInserts is the number of new messages that are inserted into a sorted result
+	// individually. For more, the result is sorted again.
+	maxIncrementalInserts = 32
 )
 
-// A liveSearch is a SEARCH or SORT with UPDATE: the client is told how its result changes
-// (RFC 5267 section 4.3).
+// A liveSearch is a SEARCH or SORT with the UPDATE option, whose result changes are reported to the
+// client (RFC 5267 section 4.3).
 type liveSearch struct {
 	tag   string
 	uid   bool
-	key   searchKey // without message numbers
+	key   searchKey // with sequence numbers resolved to UIDs
 	sort  []sortKey
-	show  *fetchQuery        // of new messages; nil: nothing
-	found []storage.UIDRange // in the order of the mailbox
-	order []covey.UID        // the same as sorted; nil without sort
-	since covey.ModSeq       // what changed later has not been looked at
-	last  covey.UID          // messages above are new
+	items *fetchQuery        // items to send for new messages, or nil
+	found []storage.UIDRange // the result in UID order
+	order []covey.UID        // the result in sort order; nil for SEARCH
+	since covey.ModSeq       // later changes have not been evaluated yet
+	last  covey.UID          // messages with higher UIDs are new
 }
 
-// A place is where messages, which are in the order of the result, go into it or come from
-// it, counted from 1; 0: in the order of the mailbox.
-type place struct {
+// A resultRange is a run of messages added to or removed from a result, in result order. at is its
+// 1-based position, or 0 for a result in mailbox order.
+type resultRange struct {
 	at   int
 	uids []storage.UIDRange
 }
 
-func (s *selection) following(tag string) bool {
+func (s *selection) hasLiveSearch(tag string) bool {
 	return slices.ContainsFunc(s.live, func(l *liveSearch) bool { return l.tag == tag })
 }
 
-// follow keeps a search up to date, or tells that it does not (RFC 5267 section 4.3.1).
-func (s *session) follow(c *command, q *searchQuery, found []storage.UIDRange, since covey.ModSeq) {
+// startLiveSearch keeps a search up to date, or sends NOUPDATE if there are too many (RFC 5267
+// section 4.3.1).
+func (s *session) startLiveSearch(c *command, q *searchQuery, found []storage.UIDRange, since covey.ModSeq) {
 	l := &liveSearch{
-		tag: c.tag, uid: c.uid, key: q.fixed, sort: q.sort, show: q.options.show,
+		tag: c.tag, uid: c.uid, key: q.pinned, sort: q.sort, items: q.options.items,
 		found: uidset.Union(found), since: since, last: s.view.LastUID(),
 	}
 	if len(q.sort) > 0 {
@@ -70,11 +71,11 @@ func (s *session) follow(c *command, q *searchQuery, found []storage.UIDRange, s
 
 func (l *liveSearch) size() int { return len(l.found) + len(l.order) }
 
-func (s *session) noUpdate(tag, why string) {
-	s.respond("", no(imap.ResponseCode(appendQuoted([]byte("NOUPDATE "), tag)), why))
+func (s *session) noUpdate(tag, reason string) {
+	s.respond("", no(imap.ResponseCode(appendQuoted([]byte("NOUPDATE "), tag)), reason))
 }
 
-// expand returns the UIDs of ranges, one by one.
+// expand returns the individual UIDs in rs.
 func expand(rs []storage.UIDRange) []covey.UID {
 	uids := make([]covey.UID, 0, uidset.Count(rs))
 	for _, r := range rs {
@@ -85,13 +86,13 @@ func expand(rs []storage.UIDRange) []covey.UID {
 	return uids
 }
 
-// fixed returns a key with UIDs for message numbers and $, which mean what they meant when
-// the command came.
-func (s *session) fixed(k *searchKey) searchKey {
+// pinned returns k with sequence numbers and "$" resolved to UIDs, so that they keep the meaning
+// they had when the command arrived.
+func (s *session) pinned(k *searchKey) searchKey {
 	out := *k
-	out.kids = make([]searchKey, len(k.kids))
-	for i := range k.kids {
-		out.kids[i] = s.fixed(&k.kids[i])
+	out.children = make([]searchKey, len(k.children))
+	for i := range k.children {
+		out.children[i] = s.pinned(&k.children[i])
 	}
 	if k.op == opSeq || k.op == opUID && k.set.saved {
 		out.op, out.set = opUID, numSet{}
@@ -102,7 +103,7 @@ func (s *session) fixed(k *searchKey) searchKey {
 	return out
 }
 
-// cancelUpdate is RFC 5267 section 4.3.5.
+// cancelUpdate handles CANCELUPDATE (RFC 5267 section 4.3.5).
 func (s *session) cancelUpdate(c *command) error {
 	var tags []string
 	for c.sp(); c.err == nil; {
@@ -117,50 +118,49 @@ func (s *session) cancelUpdate(c *command) error {
 		return err
 	}
 	for _, tag := range tags {
-		if !s.following(tag) {
-			return bad("No search with that tag is updated")
+		if !s.hasLiveSearch(tag) {
+			return bad("No updating search has that tag")
 		}
 	}
 	s.live = slices.DeleteFunc(s.live, func(l *liveSearch) bool { return slices.Contains(tags, l.tag) })
 	return nil
 }
 
-// tellLost tells which results have the messages that are expunged from s.pending[i] on,
-// before the client is told that: their numbers must still be right (RFC 5267 section
-// 4.3.4). Those that are expunged at once come with falling numbers, all of which are right
-// before the first.
-func (s *session) tellLost(i int) {
-	ups := s.pending[i:]
-	if len(s.live) == 0 || ups[0].Expunge == 0 || i > 0 && s.pending[i-1].Expunge > ups[0].Expunge {
+// writeLiveExpunges sends REMOVEFROM for the run of expunges that starts at s.pending[i]. It must
+// precede the EXPUNGE responses, while the sequence numbers are still valid (RFC 5267 section
+// 4.3.4). A run has descending numbers, so all of them are valid before the first EXPUNGE.
+func (s *session) writeLiveExpunges(i int) {
+	updates := s.pending[i:]
+	if len(s.live) == 0 || updates[0].Expunge == 0 || i > 0 && s.pending[i-1].Expunge > updates[0].Expunge {
 		return
 	}
 	numbers := make(map[covey.UID]uint32)
-	var gone []storage.UIDRange
-	for k, u := range ups {
-		if u.Expunge == 0 || k > 0 && u.Expunge >= ups[k-1].Expunge {
+	var removed []storage.UIDRange
+	for k, u := range updates {
+		if u.Expunge == 0 || k > 0 && u.Expunge >= updates[k-1].Expunge {
 			break
 		}
 		numbers[u.UID] = u.Expunge
-		gone = append(gone, storage.UIDRange{First: u.UID, Last: u.UID})
+		removed = append(removed, storage.UIDRange{First: u.UID, Last: u.UID})
 	}
-	gone = uidset.Union(gone)
+	removed = uidset.Union(removed)
 	for _, l := range s.live {
-		places := l.remove(uidset.Intersect(l.found, gone))
+		ranges := l.remove(uidset.Intersect(l.found, removed))
 		if !l.uid {
-			for p := range places {
-				uids := expand(places[p].uids)
+			for p := range ranges {
+				uids := expand(ranges[p].uids)
 				for n := range uids {
 					uids[n] = covey.UID(numbers[uids[n]])
 				}
-				places[p].uids = runs(uids)
+				ranges[p].uids = runs(uids)
 			}
 		}
-		s.tellPlaces(l, "REMOVEFROM", places)
+		s.writeResultRanges(l, "REMOVEFROM", ranges)
 	}
 }
 
-// updateLive tells how results have changed since they were told, but for messages that are
-// expunged. A search for which that cannot be found out is updated no more.
+// updateLive reports changes to the results of live searches, other than expunges. A search that
+// cannot be updated is canceled.
 func (s *session) updateLive() {
 	if len(s.live) == 0 {
 		return
@@ -180,7 +180,7 @@ func (s *session) updateLive() {
 			err = s.update(l, changed)
 		}
 		if err != nil {
-			s.noUpdate(l.tag, s.explain("update", err).Text)
+			s.noUpdate(l.tag, s.errorResponse("update", err).Text)
 			return true
 		}
 		l.since, l.last = now, s.view.LastUID()
@@ -188,7 +188,8 @@ func (s *session) updateLive() {
 	})
 }
 
-// changedSince returns the messages of the view that are new or have other flags since.
+// changedSince returns the messages in the view that were added or had their flags changed after
+// since.
 func (s *session) changedSince(since covey.ModSeq) ([]storage.UIDRange, error) {
 	ch, err := s.view.Since(since)
 	if err != nil {
@@ -201,97 +202,97 @@ func (s *session) changedSince(since covey.ModSeq) ([]storage.UIDRange, error) {
 	return s.view.Within(uidset.Normalize(changed)), nil
 }
 
-// update tells how the result of a search has changed with some messages.
+// update reevaluates a live search for the changed messages and reports the differences.
 func (s *session) update(l *liveSearch, changed []storage.UIDRange) error {
 	query, err := s.compile(&l.key)
 	if err != nil {
 		return err
 	}
-	now, err := s.evaluate(query, changed)
+	matching, err := s.evaluate(query, changed)
 	if err != nil {
 		return err
 	}
 	before := uidset.Intersect(l.found, changed)
-	stay := uidset.Intersect(before, now)
-	s.tellCalled(l, "REMOVEFROM", l.remove(storage.Subtract(before, stay)))
-	added := storage.Subtract(now, stay)
+	kept := uidset.Intersect(before, matching)
+	s.writeResultChange(l, "REMOVEFROM", l.remove(storage.Subtract(before, kept)))
+	added := storage.Subtract(matching, kept)
 	if len(added) == 0 {
 		return nil
 	}
-	if l.show != nil {
-		if err := s.show(uidset.Intersect(added, []storage.UIDRange{{First: l.last + 1, Last: s.view.LastUID()}}), l.show); err != nil {
+	if l.items != nil {
+		if err := s.writeFetch(uidset.Intersect(added, []storage.UIDRange{{First: l.last + 1, Last: s.view.LastUID()}}), l.items); err != nil {
 			return err
 		}
 	}
 	if len(l.sort) == 0 {
 		l.found = uidset.Union(l.found, added)
-		s.tellCalled(l, "ADDTO", []place{{uids: added}})
+		s.writeResultChange(l, "ADDTO", []resultRange{{uids: added}})
 		return nil
 	}
 	return s.scan(func(c *scan) error { return s.insert(c, l, added) })
 }
 
-// remove takes messages out of the result, and returns where they were: the last ones
-// first, so that each place is right when its turn comes.
-func (l *liveSearch) remove(gone []storage.UIDRange) []place {
-	if len(gone) == 0 {
+// remove deletes messages from the result and returns their former positions in descending order,
+// so that each is still valid when it is reported.
+func (l *liveSearch) remove(removed []storage.UIDRange) []resultRange {
+	if len(removed) == 0 {
 		return nil
 	}
-	l.found = storage.Subtract(l.found, gone)
+	l.found = storage.Subtract(l.found, removed)
 	if len(l.sort) == 0 {
-		return []place{{uids: gone}}
+		return []resultRange{{uids: removed}}
 	}
-	places := l.places(gone)
-	slices.Reverse(places)
-	l.order = slices.DeleteFunc(l.order, func(u covey.UID) bool { return uidset.Contains(gone, u) })
-	return places
+	ranges := l.positions(removed)
+	slices.Reverse(ranges)
+	l.order = slices.DeleteFunc(l.order, func(u covey.UID) bool { return uidset.Contains(removed, u) })
+	return ranges
 }
 
-// places returns where in the sorted result messages are.
-func (l *liveSearch) places(some []storage.UIDRange) []place {
-	var out []place
+// positions returns the positions of the given messages in the sorted result.
+func (l *liveSearch) positions(uids []storage.UIDRange) []resultRange {
+	var out []resultRange
 	for i := 0; i < len(l.order); i++ {
 		start := i
-		for i < len(l.order) && uidset.Contains(some, l.order[i]) {
+		for i < len(l.order) && uidset.Contains(uids, l.order[i]) {
 			i++
 		}
 		if i > start {
-			out = append(out, place{start + 1, runs(l.order[start:i])})
+			out = append(out, resultRange{start + 1, runs(l.order[start:i])})
 		}
 	}
 	return out
 }
 
-// insert puts new messages into a sorted result, and tells where they are.
+// insert adds new messages to a sorted result and reports their positions.
 func (s *session) insert(c *scan, l *liveSearch, added []storage.UIDRange) error {
 	t, err := s.sortTable(c, added, l.sort)
 	if err != nil {
 		return err
 	}
-	if len(t.uids) > maxPlaced {
+	if len(t.uids) > maxIncrementalInserts {
 		if t, err = s.sortTable(c, uidset.Union(l.found, added), l.sort); err != nil {
 			return err
 		}
-		there := runs(t.uids)
-		s.tellCalled(l, "REMOVEFROM", l.remove(storage.Subtract(l.found, uidset.Intersect(l.found, there)))) // expunged, and not told yet
+		existing := runs(t.uids)
+		s.writeResultChange(l, "REMOVEFROM", l.remove(storage.Subtract(l.found, uidset.Intersect(l.found, existing)))) // expunged but not yet reported
 		l.order = t.order()
 	} else if err := s.insertEach(c, l, t); err != nil {
 		return err
 	}
 	added = uidset.Intersect(added, runs(t.uids))
 	l.found = uidset.Union(l.found, added)
-	s.tellCalled(l, "ADDTO", l.places(added))
+	s.writeResultChange(l, "ADDTO", l.positions(added))
 	return nil
 }
 
-// insertEach puts the messages of a table into their places.
+// insertEach inserts the messages of t into the sorted result by binary search.
 func (s *session) insertEach(c *scan, l *liveSearch, t *sortTable) error {
 	for row, uid := range t.uids {
 		low, high := 0, len(l.order)
 		for low < high {
 			middle := (low + high) / 2
 			at, other := middle, new(sortTable)
-			for ; at < high && len(other.uids) == 0; at++ { // one that is expunged, and not told yet, has no key
+			for ; at < high && len(other.uids) == 0; at++ { // skip expunged messages, which have no sort key
 				var err error
 				if other, err = s.sortTable(c, runs(l.order[at:at+1]), l.sort); err != nil {
 					return err
@@ -308,19 +309,20 @@ func (s *session) insertEach(c *scan, l *liveSearch, t *sortTable) error {
 	return nil
 }
 
-// tellCalled is tellPlaces for messages of the view.
-func (s *session) tellCalled(l *liveSearch, item string, places []place) {
+// writeResultChange is like writeResultRanges, but first converts UIDs to sequence numbers if
+// necessary.
+func (s *session) writeResultChange(l *liveSearch, item string, ranges []resultRange) {
 	if !l.uid {
-		for i := range places {
-			places[i].uids = s.numbers(places[i].uids)
+		for i := range ranges {
+			ranges[i].uids = s.sequenceNumbers(ranges[i].uids)
 		}
 	}
-	s.tellPlaces(l, item, places)
+	s.writeResultRanges(l, item, ranges)
 }
 
-// tellPlaces tells of messages that a result has gained or lost.
-func (s *session) tellPlaces(l *liveSearch, item string, places []place) {
-	if len(places) == 0 {
+// writeResultRanges sends an ADDTO or REMOVEFROM update.
+func (s *session) writeResultRanges(l *liveSearch, item string, ranges []resultRange) {
+	if len(ranges) == 0 {
 		return
 	}
 	s.buf = fmt.Appendf(s.buf, "* ESEARCH (TAG %s)", appendQuoted(nil, l.tag))
@@ -328,7 +330,7 @@ func (s *session) tellPlaces(l *liveSearch, item string, places []place) {
 		s.buf = append(s.buf, " UID"...)
 	}
 	sep := fmt.Sprintf(" %s (", item)
-	for _, p := range places {
+	for _, p := range ranges {
 		s.buf = appendNumber(append(s.buf, sep...), uint32(p.at))
 		s.buf = appendRanges(append(s.buf, ' '), p.uids)
 		sep = " "

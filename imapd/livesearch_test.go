@@ -66,7 +66,7 @@ func TestUpdatedSearch(t *testing.T) {
 	check(got, seen, "REMOVEFROM (0 3:4)")
 	check(got, all, "UID REMOVEFROM (0 2:4)")
 	check(got, first, "UID REMOVEFROM (0 2)")
-	if gone := slices.Index(got, "* 4 EXPUNGE"); gone < 3 || !strings.HasPrefix(got[gone-1], "* ESEARCH") {
+	if removed := slices.Index(got, "* 4 EXPUNGE"); removed < 3 || !strings.HasPrefix(got[removed-1], "* ESEARCH") {
 		t.Errorf("numbers are expunged before they are told: %q", got)
 	}
 
@@ -144,7 +144,7 @@ func TestUpdatedSort(t *testing.T) {
 	other.ok(`STORE 3 +FLAGS (\Deleted)`)
 	other.ok("EXPUNGE") // 1 2 3 5: left are 4 and 6
 	check("UID REMOVEFROM (2 3)", "REMOVEFROM (2 3)")
-	for day := range maxPlaced + 3 { // too many to look for the place of each
+	for day := range maxIncrementalInserts + 3 { // too many to look for the place of each
 		other.add(2+day%20, "Subject: x")
 	}
 	got := updates(c.ok("NOOP"), uids)

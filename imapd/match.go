@@ -6,19 +6,19 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A matcher tells whether names match one LIST pattern (RFC 3501 section
-// 6.3.8). It steps through a name once, with all ways to match in the bits of a
-// word, so that no pattern takes more than its length times that of the name.
+// A matcher matches names against one LIST pattern (RFC 3501 section 6.3.8). It simulates an NFA
+// with a bit set of states, so the cost is at most the pattern length times the name length, with
+// no backtracking.
 type matcher struct {
 	literals string
 	level    bool              // the pattern ends in "%"
 	at       map[byte][]uint64 // at[c] has bit i set if literals[i] is c
-	star     []uint64          // bit i: "*" stands before literal i
-	percent  []uint64          // bit i: "%" stands there
-	state    []uint64          // scratch: bit i: i literals are matched
+	star     []uint64          // bit i is set if "*" precedes literal i
+	percent  []uint64          // bit i is set if "%" precedes literal i
+	state    []uint64          // scratch: bit i is set if i literals have matched
 }
 
-// newMatcher prepares a pattern, the reference already put in front.
+// newMatcher compiles a pattern that already includes the reference.
 func newMatcher(pattern string) *matcher {
 	n := len(pattern)/64 + 1
 	m := &matcher{at: make(map[byte][]uint64), star: make([]uint64, n), percent: make([]uint64, n), state: make([]uint64, n), level: strings.HasSuffix(pattern, "%")}
@@ -43,10 +43,10 @@ func newMatcher(pattern string) *matcher {
 	return m
 }
 
-// match reports whether the pattern matches the whole of name. The case of INBOX does not
-// matter, nor where it stands above other names. It is for one goroutine at a time.
+// match reports whether the pattern matches all of name. INBOX is case-insensitive, also as the
+// first component of a name. match is not safe for concurrent use.
 func (m *matcher) match(name string) bool {
-	folded := 0 // octets whose case does not matter
+	folded := 0 // length of the case-insensitive prefix
 	if first, _, _ := strings.Cut(name, string(delimiter)); first == storage.Inbox {
 		folded = len(first)
 	}
@@ -68,11 +68,11 @@ func (m *matcher) match(name string) bool {
 	return m.state[end/64]&(1<<(end%64)) != 0
 }
 
-// step takes one octet of the name, for which another may stand in the pattern, and reports
-// whether any way to match is left.
+// step advances by one byte of the name, which matches either c or other in the pattern. It reports
+// whether a match is still possible.
 func (m *matcher) step(c, other byte) bool {
 	at, also := m.at[c], m.at[other]
-	var carry, any uint64
+	var carry, live uint64
 	for w, s := range m.state {
 		stay := m.star[w]
 		if c != delimiter {
@@ -89,7 +89,7 @@ func (m *matcher) step(c, other byte) bool {
 		next |= moved << 1
 		carry = moved >> 63
 		m.state[w] = next
-		any |= next
+		live |= next
 	}
-	return any != 0
+	return live != 0
 }

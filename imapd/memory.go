@@ -12,25 +12,27 @@ import (
 )
 
 // A command reserves memory from Config.Memory before it opens large messages or builds large
-// tables, and keeps it until it is answered. If there is none, the answer is NO [UNAVAILABLE].
+// tables, and holds it until it completes. If no memory is available, the response is NO
+// [UNAVAILABLE].
 
 const (
-	// freeMemory is what a command may use without a reservation, so that clients that have
-	// stalled in large downloads cannot keep others from small messages.
+	// freeMemory is the amount that a command may use without a reservation, so that clients
+	// stalled in large downloads cannot block access to small messages.
 	freeMemory = 32 << 10
 
-	// maxBatchSummaries ends a batch of messages early: one summary may have 256 KiB.
+	// maxBatchSummaries ends a batch early once its summaries reach this size. One summary can be
+	// 256 KiB.
 	maxBatchSummaries = 32 << 10
 
-	searchMemory = 512 << 10 // buffers of any search that reads messages
-	threadMemory = 400       // for each message of a THREAD
-	sortMemory   = 32        // for each message and key of a SORT, without the text
+	searchMemory = 512 << 10 // buffers for a search that reads messages
+	threadMemory = 400       // per message in a THREAD
+	sortMemory   = 32        // per message and key in a SORT, excluding text
 )
 
-// tryReserve reserves n bytes for the current command if that needs no wait.
+// tryReserve reserves n bytes for the current command if that is possible without waiting.
 func (s *session) tryReserve(n int64) bool { return n <= freeMemory || s.memory.TryGrowTo(n) }
 
-// reserve waits until the current command has n bytes.
+// reserve blocks until the current command has reserved n bytes.
 func (s *session) reserve(n int64) error {
 	if n <= freeMemory {
 		return nil
@@ -40,14 +42,15 @@ func (s *session) reserve(n int64) error {
 
 var errBatchFull = errors.New("batch is full")
 
-// A batch is some messages, and what is left of the UIDs that were asked for.
+// A batch holds the messages read so far and the requested UIDs that remain.
 type batch struct {
 	messages []*storage.Message
 	rest     []storage.UIDRange
 }
 
-// readBatch reads the first messages of q, and reserves memory for them and for working on one at
-// a time, which cost estimates. It holds no messages while it waits, and calls wait to do so.
+// readBatch reads the first messages of q. It reserves memory for them and for processing one at a
+// time, as estimated by cost. If memory is short, it drops the messages, calls wait and tries
+// again.
 func (s *session) readBatch(ctx context.Context, q storage.Query, cost func(*storage.Message) int64, wait func(int64) error) (batch, error) {
 	for {
 		var b batch
@@ -77,11 +80,11 @@ func (s *session) readBatch(ctx context.Context, q storage.Query, cost func(*sto
 	}
 }
 
-// summaryMemory returns the memory to decode a message's summary and to do what more estimates.
-// A summary that cannot be decoded is reported when the message is worked on.
+// summaryMemory returns the memory needed to decode a message's summary, plus the estimate of more.
+// A corrupt summary is reported later, when the message is processed.
 func summaryMemory(m *storage.Message, more func(*message.Summary) int64) int64 {
 	n := message.DecodeMemory(m.Summary)
-	if m.Size <= freeMemory/8 { // whatever it holds, and most mail is spared a second decoding
+	if m.Size <= freeMemory/8 { // small messages need little, so avoid decoding twice
 		return n
 	}
 	if sum, err := message.Decode(m.Summary); err == nil {
@@ -98,7 +101,7 @@ func (q *fetchQuery) memory(m *storage.Message) (n int64) {
 	if m.Summary == nil {
 		return n
 	}
-	if !q.structured() && !message.IsTruncated(m.Summary) {
+	if !q.needsStructure() && !message.IsTruncated(m.Summary) {
 		return n + message.DecodeMemory(m.Summary)
 	}
 	return n + summaryMemory(m, func(sum *message.Summary) int64 {

@@ -14,15 +14,15 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// delimiter stands between the levels of a mailbox name.
+// delimiter is the hierarchy separator in mailbox names.
 const delimiter = '/'
 
 // mutf7 is the alphabet of modified UTF-7 (RFC 3501 section 5.1.3).
 var mutf7 = base64.NewEncoding("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+,").
 	WithPadding(base64.NoPadding).Strict()
 
-// decodeName undoes modified UTF-7. ok is false for any other spelling than the
-// one that encodeName gives.
+// decodeName decodes modified UTF-7. ok is false unless wire is exactly what encodeName would
+// produce.
 func decodeName(wire string) (name string, ok bool) {
 	if len(wire) > 8*storage.MaxNameLength {
 		return "", false
@@ -47,7 +47,7 @@ func decodeName(wire string) (name string, ok bool) {
 	return name, encodeName(name) == wire
 }
 
-// decodeShift decodes what stands between & and -.
+// decodeShift decodes the text between "&" and "-".
 func decodeShift(b *strings.Builder, coded string) bool {
 	if coded == "" {
 		b.WriteByte('&')
@@ -94,10 +94,9 @@ func encodeName(name string) string {
 	return b.String()
 }
 
-// canonicalName returns the form of a mailbox name under which it is kept:
-// storage.CleanName of its NFC, so that the composed and the decomposed spelling
-// are one mailbox (RFC 5198). ok is false for a name that no mailbox can have
-// over IMAP.
+// canonicalName returns the stored form of a mailbox name: storage.CleanName of its NFC form, so
+// that composed and decomposed spellings name the same mailbox (RFC 5198). It returns false if the
+// name is not allowed over IMAP.
 func canonicalName(name string) (string, bool) {
 	if !utf8.ValidString(name) || strings.ContainsFunc(name, forbidden) {
 		return "", false
@@ -112,14 +111,14 @@ func canonicalName(name string) (string, bool) {
 	return name, err == nil
 }
 
-// forbidden reports whether r may not be in a name: it would break a line or make
-// two names look the same (RFC 5198 section 2, RFC 9051 section 5.1). The joiners
-// U+200C and U+200D carry meaning in some scripts and stay.
+// forbidden reports whether r is disallowed in a name because it would break a line or make two
+// names look the same (RFC 5198 section 2, RFC 9051 section 5.1). The joiners U+200C and U+200D are
+// allowed, because some scripts need them.
 func forbidden(r rune) bool {
 	switch {
 	case r < ' ', r >= 0x7f && r <= 0x9f: // controls
 	case r == 0x200b, r == 0x200e, r == 0x200f, r == 0x2060, r == 0xfeff: // invisible
-	case r >= 0x2028 && r <= 0x202e, r >= 0x2066 && r <= 0x2069: // line ends, overrides
+	case r >= 0x2028 && r <= 0x202e, r >= 0x2066 && r <= 0x2069: // line separators and bidi controls
 	case r == utf8.RuneError:
 	default:
 		return false
@@ -127,7 +126,7 @@ func forbidden(r rune) bool {
 	return true
 }
 
-// appendMailbox appends the name of a mailbox as responses have it.
+// appendMailbox appends a mailbox name in the session's encoding.
 func (s *session) appendMailbox(b []byte, name string) []byte {
 	switch {
 	case name == storage.Inbox:
@@ -138,8 +137,8 @@ func (s *session) appendMailbox(b []byte, name string) []byte {
 	return appendQuoted(b, encodeName(name))
 }
 
-// appendText appends UTF-8 as a string: quoted, if it is ASCII or the client has enabled
-// UTF-8, else as a literal.
+// appendText appends UTF-8 text as a quoted string if it is ASCII or the client has enabled UTF-8,
+// and otherwise as a literal.
 func (s *session) appendText(b []byte, text string) []byte {
 	if s.utf8 || !strings.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf }) {
 		return appendQuoted(b, text)
@@ -147,8 +146,9 @@ func (s *session) appendText(b []byte, text string) []byte {
 	return fmt.Appendf(b, "{%d}\r\n%s", len(text), text)
 }
 
-// decode returns a name as it was meant. Modified UTF-7 has no octets beyond ASCII, and
-// nobody uses it who has enabled UTF-8 (RFC 6855 section 3).
+// decode decodes a mailbox name from the client. The name is treated as UTF-8 if it contains
+// non-ASCII bytes or the client has enabled UTF-8 (RFC 6855 section 3), and otherwise as modified
+// UTF-7.
 func (c *cursor) decode(wire string) (name string, ok bool) {
 	if c.utf8 || strings.ContainsFunc(wire, func(r rune) bool { return r >= utf8.RuneSelf }) {
 		return wire, utf8.ValidString(wire)
@@ -156,9 +156,9 @@ func (c *cursor) decode(wire string) (name string, ok bool) {
 	return decodeName(wire)
 }
 
-// spMailbox reads a space and the name of a mailbox. The delimiter at the end of a new one says
-// that it is to have children, which every mailbox may (RFC 3501 section 6.3.3); some programs
-// go on to call it so.
+// spMailbox parses a space and a mailbox name. It drops a trailing delimiter, which in CREATE only
+// declares that the mailbox will have children (RFC 3501 section 6.3.3). Some clients keep sending
+// it in later commands.
 func (c *cursor) spMailbox() string {
 	c.sp()
 	wire := c.astring()
@@ -177,10 +177,10 @@ func (c *cursor) spMailbox() string {
 	switch {
 	case ok:
 	case !decoded && strings.Contains(wire, "&") && len(wire) <= storage.MaxNameLength:
-		c.fail(no(imap.ResponseCodeCannot, "In a mailbox name & is written as &-, and other text behind & must be modified UTF-7"))
+		c.fail(no(imap.ResponseCodeCannot, "Mailbox name is not valid modified UTF-7; write & as &-"))
 	default:
-		_, err := storage.CleanName(given) // may know the limit
-		c.fail(no(imap.ResponseCodeCannot, covey.BoundOf(err, "A mailbox name has no control or invisible characters, and no level . or ..")))
+		_, err := storage.CleanName(given) // its error may name the exceeded limit
+		c.fail(no(imap.ResponseCodeCannot, covey.BoundOf(err, "Mailbox name must not contain control or invisible characters, or . or .. as a component")))
 	}
 	return name
 }
@@ -188,8 +188,8 @@ func (c *cursor) spMailbox() string {
 // matchesNothing is a pattern that no mailbox matches, because names have no control characters.
 const matchesNothing = "\x00"
 
-// pattern reads a list-mailbox or a reference: any text that could be part of
-// a name, with wildcards. Other text is not an error: it matches no mailbox.
+// pattern parses a list-mailbox or a reference, which may contain wildcards. Text that cannot be
+// part of a name is not an error; it just matches no mailbox.
 func (c *cursor) pattern() string {
 	wire := c.astring()
 	if c.err != nil {

@@ -90,9 +90,9 @@ func FuzzListMatch(f *testing.F) {
 		if strings.EqualFold(name, "INBOX") {
 			return
 		}
-		began := time.Now()
+		start := time.Now()
 		got := newMatcher(pattern).match(name)
-		if took := time.Since(began); took > servertest.Patience {
+		if took := time.Since(start); took > servertest.Patience {
 			t.Errorf("took %v", took)
 		}
 		// The slow one knows no bounds.

@@ -8,13 +8,13 @@ import (
 	"github.com/covey-mail/covey/mailbox"
 )
 
-// Limits of a NOTIFY.
+// Limits for NOTIFY.
 const (
-	maxNames   = 1000 // that one group may list
-	maxWatched = 5000 // mailboxes of an account whose other mailboxes are watched
+	maxNames   = 1000 // names in one event group
+	maxWatched = 5000 // mailboxes in an account that watches unselected ones
 )
 
-// Events are those that a client wants to hear of (RFC 5465 section 5).
+// events is a set of NOTIFY event types (RFC 5465 section 5).
 type events uint8
 
 const (
@@ -26,10 +26,10 @@ const (
 	unsupported
 
 	newOrExpunged = messageNew | messageExpunge
-	ofMessages    = newOrExpunged | flagChange
+	messageEvents = newOrExpunged | flagChange
 )
 
-// eventNames has the events that there are without METADATA and ANNOTATE.
+// eventNames lists the events that do not depend on METADATA or ANNOTATE.
 var eventNames = map[string]events{
 	"MESSAGENEW": messageNew, "MESSAGEEXPUNGE": messageExpunge, "FLAGCHANGE": flagChange,
 	"MAILBOXNAME": mailboxName, "SUBSCRIPTIONCHANGE": subscriptionChange,
@@ -37,29 +37,29 @@ var eventNames = map[string]events{
 
 const badEvent = "BADEVENT (MessageNew MessageExpunge FlagChange MailboxName SubscriptionChange)"
 
-// An eventGroup says of which mailboxes a client wants to hear what, but for the selected one.
+// An eventGroup specifies the events to report for a set of unselected mailboxes.
 type eventGroup struct {
 	filter string   // upper case
 	names  []string // for SUBTREE and MAILBOXES, sorted
 	events events
 }
 
-// A notice is what a client has asked for with its last NOTIFY.
-type notice struct {
+// A notifyState holds the settings of the client's last NOTIFY command.
+type notifyState struct {
 	groups   []eventGroup
-	selected events      // in the selected mailbox
-	delayed  bool        // expunged messages there are told only when a command allows it
-	items    *fetchQuery // what is shown of new messages there; nil: nothing
+	selected events      // events for the selected mailbox
+	delayed  bool        // SELECTED-DELAYED: report expunges only when a command allows it
+	items    *fetchQuery // items to send for new messages in the selected mailbox, or nil
 
-	watch *mailbox.Watch // nil: the client wants nothing at all
-	known []known        // mailboxes in the order of their names, if there are groups
-	own   ownChanges
+	watch  *mailbox.Watch // nil if no events are requested
+	states []mailboxState // sorted by name; empty if there are no groups
+	own    ownChanges
 }
 
-// notify is RFC 5465 section 3.1.
+// notify handles NOTIFY (RFC 5465 section 3.1).
 func (s *session) notify(c *command) error {
 	c.sp()
-	n, status := new(notice), false
+	n, status := new(notifyState), false
 	set := c.keyword("SET", "NONE") == "SET"
 	if set {
 		status = c.eventGroups(n)
@@ -76,29 +76,29 @@ func (s *session) notify(c *command) error {
 	}
 	if wanted != 0 {
 		n.watch = s.account.Watch()
-		if err := s.learn(n, status); err != nil {
+		if err := s.loadMailboxStates(n, status); err != nil {
 			n.watch.Close()
 			return err
 		}
 	}
-	s.ignore()
-	s.notice = n
+	s.stopNotify()
+	s.notifier = n
 	if !set {
 		return nil
 	}
-	return s.announceAlso(ofMessages, mailbox.PollOptions{Expunge: true, Sync: true}) // as NOOP
+	return s.announceAlso(messageEvents, mailbox.PollOptions{Expunge: true, Sync: true}) // like NOOP
 }
 
-// ignore ends what NOTIFY has begun.
-func (s *session) ignore() {
-	if s.notice != nil && s.notice.watch != nil {
-		s.notice.watch.Close()
+// stopNotify discards the NOTIFY settings.
+func (s *session) stopNotify() {
+	if s.notifier != nil && s.notifier.watch != nil {
+		s.notifier.watch.Close()
 	}
-	s.notice = nil
+	s.notifier = nil
 }
 
-// eventGroups reads what follows SET, and reports whether STATUS was among it.
-func (c *command) eventGroups(n *notice) (status bool) {
+// eventGroups parses the arguments of NOTIFY SET and reports whether they include STATUS.
+func (c *command) eventGroups(n *notifyState) (status bool) {
 	c.sp()
 	if c.peek() != '(' {
 		c.keyword("STATUS")
@@ -108,7 +108,7 @@ func (c *command) eventGroups(n *notice) (status bool) {
 	seen := false
 	for i := 0; c.err == nil; i++ {
 		if i == maxItems {
-			c.fail(beyond("Too many groups", maxItems))
+			c.fail(overLimit("Too many groups", maxItems))
 		}
 		g := c.eventGroup(n)
 		if !strings.HasPrefix(g.filter, "SELECTED") {
@@ -116,7 +116,7 @@ func (c *command) eventGroups(n *notice) (status bool) {
 				n.groups = append(n.groups, g)
 			}
 		} else if seen {
-			c.fail(bad("The selected mailbox has one group"))
+			c.fail(bad("Only one SELECTED group is allowed"))
 		} else {
 			seen, n.selected, n.delayed = true, g.events, g.filter == "SELECTED-DELAYED"
 		}
@@ -127,8 +127,8 @@ func (c *command) eventGroups(n *notice) (status bool) {
 	return status
 }
 
-// eventGroup reads an event-group.
-func (c *command) eventGroup(n *notice) (g eventGroup) {
+// eventGroup parses an event-group.
+func (c *command) eventGroup(n *notifyState) (g eventGroup) {
 	c.expect('(')
 	c.more()
 	g.filter = c.keyword("SELECTED", "SELECTED-DELAYED", "INBOXES", "PERSONAL", "SUBSCRIBED", "SUBTREE", "MAILBOXES")
@@ -148,13 +148,12 @@ func (c *command) eventGroup(n *notice) (g eventGroup) {
 	c.more()
 	c.expect(')')
 	if of := g.events & newOrExpunged; of != newOrExpunged && (of != 0 || g.events&flagChange != 0) {
-		c.fail(bad("MessageNew and MessageExpunge go together, and FlagChange with both"))
+		c.fail(bad("MessageNew and MessageExpunge require each other, and FlagChange requires both"))
 	}
 	return g
 }
 
-// watchedNames reads the names of mailboxes. Those that no mailbox can have are passed over,
-// as are those that none has.
+// watchedNames parses a list of mailbox names. Invalid names are ignored, like nonexistent ones.
 func (c *command) watchedNames() (names []string) {
 	given := 0
 	add := func() {
@@ -179,30 +178,30 @@ func (c *command) watchedNames() (names []string) {
 	return names
 }
 
-// event reads an event, and with MessageNew what is to be shown of the message.
-func (c *command) event(n *notice, filter string) events {
+// event parses an event name, and the FETCH items that may follow MessageNew.
+func (c *command) event(n *notifyState, filter string) events {
 	name := strings.ToUpper(c.atom())
 	e, ok := eventNames[name]
 	selected := strings.HasPrefix(filter, "SELECTED")
 	switch {
 	case name == "ANNOTATIONCHANGE":
-		return unsupported | flagChange // it has the same rules
+		return unsupported | flagChange // validated like FlagChange
 	case !ok && (!selected || !strings.HasSuffix(name, "METADATACHANGE")):
 		return unsupported
-	case selected && e&ofMessages == 0:
-		c.fail(bad("The selected mailbox has events of messages only"))
+	case selected && e&messageEvents == 0:
+		c.fail(bad("Only message events are allowed for the selected mailbox"))
 	case e == messageNew && bytes.HasPrefix(bytes.TrimLeft(c.s, " "), []byte("(")):
 		if !selected {
-			c.fail(bad("Messages are shown of the selected mailbox only"))
+			c.fail(bad("FETCH items are only allowed for the selected mailbox"))
 		}
 		n.items = c.newItems()
 	}
 	return e
 }
 
-// newItems reads what is to be shown of new messages. None of it sets \Seen.
+// newItems parses the FETCH items to send for new messages. They never set \Seen.
 func (c *command) newItems() *fetchQuery {
-	p := fetchParser{command: c, q: &fetchQuery{unasked: true}}
+	p := fetchParser{command: c, q: &fetchQuery{unsolicited: true}}
 	c.more()
 	c.list(maxItems, p.item)
 	for i := range p.q.parts {
@@ -216,8 +215,8 @@ func (c *command) newItems() *fetchQuery {
 	return p.q
 }
 
-// matches reports whether the group is for a mailbox. Deliveries may name any mailbox, so
-// that INBOXES are all (RFC 5465 section 6.3).
+// matches reports whether the group covers a mailbox. Mail can be delivered to any mailbox, so
+// INBOXES covers all of them (RFC 5465 section 6.3).
 func (g *eventGroup) matches(name string, subscribed bool) bool {
 	switch g.filter {
 	case "SUBSCRIBED":
@@ -225,7 +224,7 @@ func (g *eventGroup) matches(name string, subscribed bool) bool {
 	case "MAILBOXES":
 		return g.has(name)
 	case "SUBTREE":
-		for ; name != ""; name = above(name) {
+		for ; name != ""; name = parentName(name) {
 			if g.has(name) {
 				return true
 			}
@@ -240,12 +239,11 @@ func (g *eventGroup) has(name string) bool {
 	return found
 }
 
-// above returns the name of the level above, empty for the highest.
-func above(name string) string { return name[:max(0, strings.LastIndexByte(name, delimiter))] }
+// parentName returns the name of the parent mailbox, or "" for a top-level name.
+func parentName(name string) string { return name[:max(0, strings.LastIndexByte(name, delimiter))] }
 
-// wants returns the events of which the client wants to hear for a mailbox, if that is not
-// the selected one.
-func (n *notice) wants(name string, subscribed bool) (e events) {
+// wants returns the requested events for an unselected mailbox.
+func (n *notifyState) wants(name string, subscribed bool) (e events) {
 	for i := range n.groups {
 		if n.groups[i].matches(name, subscribed) {
 			e |= n.groups[i].events

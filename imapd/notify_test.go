@@ -12,11 +12,11 @@ import (
 
 // names makes known mailboxes from names: "1 a" is mailbox 1, "1 a+" is subscribed to, "- a+"
 // is only a name.
-func names(list ...string) []known {
-	var out []known
+func names(list ...string) []mailboxState {
+	var out []mailboxState
 	for _, s := range list {
 		id, name, _ := strings.Cut(s, " ")
-		k := known{exists: id != "-"}
+		k := mailboxState{exists: id != "-"}
 		k.name, k.subscribed = strings.CutSuffix(name, "+")
 		_, _ = fmt.Sscan(id, &k.id) // 0 for "-"
 		out = append(out, k)
@@ -27,7 +27,7 @@ func names(list ...string) []known {
 func TestCompareNames(t *testing.T) {
 	for _, tt := range []struct {
 		what     string
-		was, now []known
+		was, now []mailboxState
 		want     []string
 	}{
 		{"nothing", names("1 a", "0 b+"), names("1 a", "0 b+"), nil},
@@ -420,10 +420,10 @@ func TestNotifyManyMailboxes(t *testing.T) {
 // A session that NOTIFY keeps busy ends like others.
 func TestNotifyUntilTheEnd(t *testing.T) {
 	r := start(t, nil)
-	c, gone := r.selected(t, "alice"), r.login(t, "bob")
+	c, removed := r.selected(t, "alice"), r.login(t, "bob")
 	c.ok("NOTIFY SET (personal (MessageNew MessageExpunge)) (selected (MessageNew MessageExpunge))")
-	gone.ok("NOTIFY SET (personal (MailboxName))")
-	_ = gone.conn.Close()
+	removed.ok("NOTIFY SET (personal (MailboxName))")
+	_ = removed.conn.Close()
 	waitFor(t, "the end of one session", func() bool {
 		r.server.mu.Lock()
 		defer r.server.mu.Unlock()

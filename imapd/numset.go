@@ -10,19 +10,19 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A numSet is a sequence-set of RFC 3501: message numbers or UIDs.
+// A numSet is an RFC 3501 sequence-set of message numbers or UIDs.
 type numSet struct {
-	ranges imap.SeqSet // in either order; 0 stands for "*"
+	ranges imap.SeqSet // the ends may be reversed; 0 means "*"
 	saved  bool        // "$": the result of the last SEARCH (RFC 5182)
 }
 
-// spSet reads a space and a sequence-set.
+// spSet parses a space and a sequence-set.
 func (c *cursor) spSet() numSet {
 	c.sp()
 	return c.set()
 }
 
-// set reads a sequence-set.
+// set parses a sequence-set.
 func (c *cursor) set() numSet {
 	if c.accept('$') {
 		return numSet{saved: true}
@@ -48,8 +48,8 @@ func (c *cursor) setNumber() uint32 {
 	return c.nzNumber()
 }
 
-// resolve returns the set as ascending, disjoint ranges with last for "*". With
-// last 0 there is nothing that "*" could be, and a range to it is empty.
+// resolve returns the set as ascending, disjoint ranges, substituting last for "*". If last is 0,
+// ranges that contain "*" are empty.
 func (s numSet) resolve(last uint32) []storage.UIDRange {
 	out := make([]storage.UIDRange, 0, len(s.ranges))
 	for _, r := range s.ranges {
@@ -67,7 +67,7 @@ func (s numSet) resolve(last uint32) []storage.UIDRange {
 	return uidset.Union(out)
 }
 
-// highest returns the largest number of the ranges without "*".
+// highest returns the largest number in the ranges that do not contain "*".
 func (s numSet) highest() uint32 {
 	var n uint32
 	for _, r := range s.ranges {

@@ -9,31 +9,31 @@ import (
 	"github.com/emersion/go-imap/v2"
 )
 
-// flushSize is how much of the answers is gathered before it is written.
+// flushSize is the amount of output that is buffered before it is written.
 const flushSize = 16 << 10
 
-// An output gathers responses, so that those to one command leave together.
+// An output buffers responses, so that those for one command are sent together.
 type output struct {
-	w        net.Conn
-	deflate  *deflaters // nil: what is written is not compressed
-	buffers  *sync.Pool // of *[]byte
-	buf      []byte     // not yet written
-	written  int64
-	patience time.Duration // for each write
-	broken   bool          // a write failed: nothing more is written
+	w            net.Conn
+	deflate      *deflaters // nil if compression is off
+	buffers      *sync.Pool // of *[]byte
+	buf          []byte     // not yet written
+	written      int64
+	writeTimeout time.Duration // for each write
+	broken       bool          // a write failed; further output is discarded
 }
 
-// hold takes a buffer for what is to come.
-func (o *output) hold() { o.buf = o.take() }
+// acquire takes a buffer from the pool for the next responses.
+func (o *output) acquire() { o.buf = o.getBuffer() }
 
-func (o *output) take() []byte {
+func (o *output) getBuffer() []byte {
 	if b, ok := o.buffers.Get().(*[]byte); ok {
 		return (*b)[:0]
 	}
 	return make([]byte, 0, flushSize)
 }
 
-func (o *output) giveBack(b []byte) {
+func (o *output) putBuffer(b []byte) {
 	if cap(b) >= flushSize && cap(b) <= 4*flushSize {
 		o.buffers.Put(&b)
 	}
@@ -42,23 +42,23 @@ func (o *output) giveBack(b []byte) {
 // line adds a response.
 func (o *output) line(format string, args ...any) {
 	o.buf = append(fmt.Appendf(o.buf, format, args...), "\r\n"...)
-	o.spill()
+	o.writeIfFull()
 }
 
-// respond adds a status response; without a tag it is untagged.
+// respond adds a status response, which is untagged if tag is empty.
 func (o *output) respond(tag string, e *imap.Error) { o.buf = appendStatus(o.buf, tag, e) }
 
-// spill writes what there is once it is much.
-func (o *output) spill() {
+// writeIfFull writes the buffer once it reaches flushSize.
+func (o *output) writeIfFull() {
 	if len(o.buf) >= flushSize {
 		o.write()
 	}
 }
 
-// flush writes what there is and gives the buffer back.
+// flush writes the buffer and returns it to the pool.
 func (o *output) flush() {
 	o.write()
-	o.giveBack(o.buf)
+	o.putBuffer(o.buf)
 	o.buf = nil
 }
 
@@ -66,10 +66,10 @@ func (o *output) write() {
 	if len(o.buf) > 0 && !o.broken {
 		out := o.buf
 		if o.deflate != nil {
-			out = o.deflate.append(o.take(), o.buf)
-			defer o.giveBack(out)
+			out = o.deflate.append(o.getBuffer(), o.buf)
+			defer o.putBuffer(out)
 		}
-		_ = o.w.SetWriteDeadline(time.Now().Add(o.patience)) // a closed connection shows at the write
+		_ = o.w.SetWriteDeadline(time.Now().Add(o.writeTimeout)) // the write reports a closed connection
 		n, err := o.w.Write(out)
 		o.written += int64(n)
 		o.broken = err != nil

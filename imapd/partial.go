@@ -7,14 +7,14 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A partial is the part of a result from its first to its last message, counted from
-// 1, or from the end (RFC 9394 section 3.1). The zero partial asks for nothing.
+// A partial is a range of positions in a result, counted from 1 at the start or the end (RFC 9394
+// section 3.1). The zero value means that PARTIAL was not given.
 type partial struct {
-	first, last uint32 // in this order
+	first, last uint32 // first <= last
 	fromEnd     bool
 }
 
-// partialRange reads a partial-range. 4:2 is the same as 2:4, which is how it is told.
+// partialRange parses a partial-range. 4:2 is normalized to 2:4, also in the response.
 func (c *cursor) partialRange() (p partial) {
 	p.fromEnd = c.accept('-')
 	p.first = c.nzNumber()
@@ -37,7 +37,7 @@ func (p partial) String() string {
 	return fmt.Sprintf("%d:%d", p.first, p.last)
 }
 
-// of returns that part of found.
+// of returns the part of found that p selects.
 func (p partial) of(found []storage.UIDRange) []storage.UIDRange {
 	from, to, all := p.first, p.last, uidset.Count(found)
 	if p.fromEnd {

@@ -26,31 +26,32 @@ func bye(code imap.ResponseCode, text string) *imap.Error {
 	return &imap.Error{Type: imap.StatusResponseTypeBye, Code: code, Text: text}
 }
 
-// beyond refuses what there are, or what is, more than most of.
-func beyond(what string, most int64) *imap.Error {
-	return no(imap.ResponseCodeLimit, fmt.Sprintf("%s, at most %d", what, most))
+// overLimit returns a NO [LIMIT] response that states the limit.
+func overLimit(what string, limit int64) *imap.Error {
+	return no(imap.ResponseCodeLimit, fmt.Sprintf("%s (limit %d)", what, limit))
 }
 
-// Refusal is the serve.Config.Refusal of a listener of a Server without TLS.
-func Refusal(why string) string { return "* BYE [UNAVAILABLE] " + why + "\r\n" }
+// Refusal formats the response for a connection that is rejected before the greeting. It is the
+// serve.Config.Refusal of a listener without implicit TLS.
+func Refusal(reason string) string { return "* BYE [UNAVAILABLE] " + reason + "\r\n" }
 
-// reply maps an error to what the client is told (RFC 5530). The error's own
-// text never goes out: it is for the log.
+// reply maps an error to a client response (RFC 5530). The error's own text is only logged, never
+// sent.
 func reply(err error) *imap.Error {
 	var e *imap.Error
 	if errors.As(err, &e) {
 		return e
 	}
 	if errors.Is(err, mailbox.ErrCrowded) {
-		return no(imap.ResponseCodeOverQuota, "The server's disk is nearly full and this account is large, delete mail to store more")
+		return no(imap.ResponseCodeOverQuota, "Server disk is nearly full; delete mail from this account to store more")
 	}
 	switch covey.KindOf(err) {
 	case covey.Invalid:
-		return no(imap.ResponseCodeCannot, covey.BoundOf(err, "Not possible"))
+		return no(imap.ResponseCodeCannot, covey.BoundOf(err, "Invalid request"))
 	case covey.NotFound:
 		return no(imap.ResponseCodeNonExistent, "No such mailbox")
 	case covey.Exists:
-		return no(imap.ResponseCodeAlreadyExists, "Mailbox exists already")
+		return no(imap.ResponseCodeAlreadyExists, "Mailbox already exists")
 	case covey.Denied:
 		return no(imap.ResponseCodeCannot, "Not allowed")
 	case covey.OverQuota:
@@ -64,13 +65,12 @@ func reply(err error) *imap.Error {
 	case covey.Unavailable, covey.Unknown:
 		return no(imap.ResponseCodeUnavailable, "Temporarily unavailable, try again later")
 	case covey.DiskFull:
-		return no(imap.ResponseCodeUnavailable, "No room for new messages, try again later")
+		return no(imap.ResponseCodeUnavailable, "Insufficient storage, try again later")
 	}
 	return no(imap.ResponseCodeServerBug, "Internal error")
 }
 
-// tryCreate is for an error of a command that puts messages into a mailbox: one that is
-// not there may be created (RFC 3501 section 6.3.11).
+// tryCreate maps a missing destination mailbox to TRYCREATE (RFC 3501 section 6.3.11).
 func tryCreate(err error) error {
 	if errors.Is(err, covey.NotFound) {
 		return no(imap.ResponseCodeTryCreate, "No such mailbox")
@@ -78,10 +78,10 @@ func tryCreate(err error) error {
 	return err
 }
 
-// unknownOutcome is the reply if it is not known whether the command was done. NO would say
-// that it was not, and the client would repeat it.
+// unknownOutcome returns the BYE for a command that may or may not have been applied. NO would
+// claim that it was not, and the client would repeat it.
 func unknownOutcome() *imap.Error {
-	return bye(imap.ResponseCodeUnavailable, "The last command may have been done or not, look before repeating it")
+	return bye(imap.ResponseCodeUnavailable, "Outcome of the last command is unknown; check before retrying")
 }
 
 // appendStatus appends a status response.

@@ -24,7 +24,7 @@ func TestRev2(t *testing.T) {
 	}
 	got := c.ok("SELECT inbox")
 	want := []string{
-		"* 1 EXISTS", "* OK [UIDVALIDITY 1767323045] UIDs valid", "* OK [UIDNEXT 2] Predicted next UID", "* OK [HIGHESTMODSEQ 2] Highest", "* OK [MAILBOXID (f1-1)] Its id",
+		"* 1 EXISTS", "* OK [UIDVALIDITY 1767323045] UIDs valid", "* OK [UIDNEXT 2] Predicted next UID", "* OK [HIGHESTMODSEQ 2] Highest", "* OK [MAILBOXID (f1-1)] Mailbox ID",
 		`* LIST (\HasNoChildren) "/" INBOX ("OLDNAME" ("inbox"))`, `* FLAGS (\Answered \Flagged \Deleted \Seen \Draft)`,
 		`* OK [PERMANENTFLAGS (\Answered \Flagged \Deleted \Seen \Draft \*)] Permanent flags`,
 	}
@@ -48,8 +48,8 @@ func TestRev2(t *testing.T) {
 	if got := c.ok("STATUS INBOX (DELETED SIZE)"); !slices.Equal(got, []string{"* STATUS INBOX (DELETED 0 SIZE 167)"}) {
 		t.Errorf("got %q", got)
 	}
-	const most = 1<<63 - 1
-	if got := c.ok("FETCH 1 (BODY.PEEK[]<160.%d> BODY.PEEK[]<%d.1>)", most, most); !contained(got, "BODY[]<160> {7}\r\n") || !contained(got, fmt.Sprintf("BODY[]<%d> {0}", most)) {
+	const limit = 1<<63 - 1
+	if got := c.ok("FETCH 1 (BODY.PEEK[]<160.%d> BODY.PEEK[]<%d.1>)", limit, limit); !contained(got, "BODY[]<160> {7}\r\n") || !contained(got, fmt.Sprintf("BODY[]<%d> {0}", limit)) {
 		t.Errorf("got %q", got)
 	}
 	if got := c.ok(`STORE 1 +FLAGS (\Flagged)`); !slices.Equal(got, []string{`* 1 FETCH (UID 1 FLAGS (\Flagged))`}) {

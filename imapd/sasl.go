@@ -11,14 +11,14 @@ import (
 	"github.com/covey-mail/covey/directory"
 )
 
-// errCancelled is the error of an exchange that the peer has called off.
+// errCancelled means that the client canceled the exchange.
 var errCancelled = errors.New("authentication cancelled")
 
-// errNoBase64 is the error of a response that is not base64.
+// errNoBase64 means that a response is not valid base64.
 var errNoBase64 = errors.New("not base64")
 
-// authenticate is RFC 3501 section 6.2.2 with RFC 4959.
-func (f *front) authenticate(cmd *command) (*imap.Error, error) {
+// authenticate handles AUTHENTICATE (RFC 3501 section 6.2.2 and RFC 4959).
+func (f *preauth) authenticate(cmd *command) (*imap.Error, error) {
 	cmd.sp()
 	name := cmd.run("a mechanism", isAtom)
 	var first []byte
@@ -56,7 +56,7 @@ func (f *front) authenticate(cmd *command) (*imap.Error, error) {
 	case failure == nil && acct == nil:
 		failure = covey.Errorf(covey.Internal, "%s ended without an account", mech)
 	case failure != nil && !carriesKind(failure):
-		// The mechanism's own complaint about what the peer sent.
+		// The mechanism itself rejected the client's input.
 		failure = covey.Errorf(covey.Denied, "%s: %w", mech, failure)
 	}
 	if failure != nil {
@@ -71,9 +71,9 @@ func carriesKind(err error) bool {
 	return errors.As(err, &e) || errors.As(err, &k)
 }
 
-// exchange plays a mechanism to its end. failure is why it failed, err an error of
-// the connection.
-func (f *front) exchange(server sasl.Server, response []byte) (failure, err error) {
+// exchange runs a SASL exchange to completion. failure is an authentication error, and err is a
+// connection error.
+func (f *preauth) exchange(server sasl.Server, response []byte) (failure, err error) {
 	for {
 		challenge, done, failure := server.Next(response)
 		if failure != nil {
@@ -82,7 +82,7 @@ func (f *front) exchange(server sasl.Server, response []byte) (failure, err erro
 		if done && len(challenge) == 0 {
 			return nil, nil
 		}
-		if err := f.say("+ " + base64.StdEncoding.EncodeToString(challenge) + "\r\n"); err != nil {
+		if err := f.write("+ " + base64.StdEncoding.EncodeToString(challenge) + "\r\n"); err != nil {
 			return nil, err
 		}
 		response, failure, err = f.response()
@@ -91,19 +91,19 @@ func (f *front) exchange(server sasl.Server, response []byte) (failure, err erro
 		}
 		if done {
 			if len(response) > 0 {
-				return errors.New("data after the end"), nil
+				return errors.New("unexpected data after the SASL exchange"), nil
 			}
 			return nil, nil
 		}
 	}
 }
 
-// response reads a line of the exchange.
-func (f *front) response() (response []byte, failure, err error) {
+// response reads one client response.
+func (f *preauth) response() (response []byte, failure, err error) {
 	f.in.buf = f.in.buf[:0]
 	line, err := f.in.line(func() int { return maxSASL })
 	if errors.Is(err, errTooLong) {
-		f.over = true
+		f.closing = true
 		return nil, errors.New("response too long"), nil
 	} else if err != nil {
 		return nil, nil, err
@@ -115,8 +115,7 @@ func (f *front) response() (response []byte, failure, err error) {
 	return response, failure, nil
 }
 
-// decodeSASL decodes a response; "=" stands for one of no octets, which is not
-// the same as none.
+// decodeSASL decodes a response. "=" is an empty response, which differs from no response.
 func decodeSASL(line []byte) ([]byte, error) {
 	if len(line) == 0 || string(line) == "=" {
 		return []byte{}, nil

@@ -15,32 +15,32 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// search is SEARCH (RFC 3501 section 6.4.4) and SORT (RFC 5256 section 3).
+// search handles SEARCH (RFC 3501 section 6.4.4) and SORT (RFC 5256 section 3).
 func (s *session) search(c *command) error {
 	q, err := parseSearch(c)
 	if err == nil {
-		err = s.searchFor(c, q)
+		err = s.runSearch(c, q)
 	}
-	// What was to be saved and is refused with NO saves nothing, whereas BAD changes nothing
-	// (RFC 5182 section 2.1). A client that pipelines must not go on with an older result.
+	// A SAVE that fails with NO clears the saved result, while BAD leaves it unchanged (RFC 5182
+	// section 2.1). A pipelining client must not act on a stale result.
 	if err != nil && q.options.ReturnSave && reply(err).Type == imap.StatusResponseTypeNo {
 		s.saved = nil
 	}
 	return err
 }
 
-// searchFor finds what q asks for, and tells it.
-func (s *session) searchFor(c *command, q *searchQuery) error {
+// runSearch runs q and sends the result.
+func (s *session) runSearch(c *command, q *searchQuery) error {
 	if err := s.selected(); err != nil {
 		return err
 	}
-	if q.options.update && s.following(c.tag) {
-		return bad("A search with this tag is still updated")
+	if q.options.update && s.hasLiveSearch(c.tag) {
+		return bad("Tag is in use by an updating search")
 	}
 	if q.modseq {
-		s.aware()
+		s.enableCondstore()
 	}
-	since := s.view.Told() // what changes later is told as an update
+	since := s.view.Told() // later changes are sent as updates
 	found, err := s.find(q)
 	if err == nil && len(q.sort) > 0 {
 		found, err = s.sorted(found, q.sort)
@@ -49,11 +49,11 @@ func (s *session) searchFor(c *command, q *searchQuery) error {
 		return err
 	}
 	if q.options.update {
-		s.follow(c, q, found, since)
+		s.startLiveSearch(c, q, found, since)
 	}
 	more := ""
 	if q.modseq && len(found) > 0 {
-		highest, err := s.highest(savedPart(found, &q.options)) // as RFC 4731 section 3.2 has it
+		highest, err := s.maxModSeq(savedPart(found, &q.options)) // RFC 4731 section 3.2
 		if err != nil {
 			return err
 		}
@@ -63,17 +63,17 @@ func (s *session) searchFor(c *command, q *searchQuery) error {
 		s.saved = savedPart(found, &q.options)
 	}
 	if !c.uid {
-		found = s.numbers(found)
+		found = s.sequenceNumbers(found)
 	}
 	if q.extended {
-		s.tellExtended(c, found, &q.options, more)
+		s.writeESearch(c, found, &q.options, more)
 		return nil
 	}
 	s.buf = append(append(s.buf, "* "...), strings.TrimPrefix(c.name, "UID ")...)
 	for _, r := range found {
 		for n := uint64(r.First); n <= uint64(r.Last); n++ {
 			s.buf = strconv.AppendUint(append(s.buf, ' '), n, 10)
-			s.spill()
+			s.writeIfFull()
 		}
 	}
 	if more != "" {
@@ -83,9 +83,9 @@ func (s *session) searchFor(c *command, q *searchQuery) error {
 	return nil
 }
 
-// tellExtended is the answer of RFC 4731. There is none if the result was only to be
-// saved (RFC 5182 section 2.1).
-func (s *session) tellExtended(c *command, found []storage.UIDRange, o *searchOptions, more string) {
+// writeESearch sends the ESEARCH response (RFC 4731), unless SAVE was the only return option (RFC
+// 5182 section 2.1).
+func (s *session) writeESearch(c *command, found []storage.UIDRange, o *searchOptions, more string) {
 	if *o == (searchOptions{SearchOptions: imap.SearchOptions{ReturnSave: true}}) {
 		return
 	}
@@ -120,12 +120,11 @@ func (s *session) tellExtended(c *command, found []storage.UIDRange, o *searchOp
 	s.line("%s", more)
 }
 
-// savedPart is what $ stands for: with MIN, MAX or PARTIAL and neither ALL nor COUNT,
-// only those (RFC 5182 section 2.1, RFC 9394 section 3.2). It is in the order of the
-// mailbox.
+// savedPart returns the value of "$", in UID order. With MIN, MAX or PARTIAL and without ALL or
+// COUNT, it includes only those messages (RFC 5182 section 2.1, RFC 9394 section 3.2).
 func savedPart(found []storage.UIDRange, o *searchOptions) []storage.UIDRange {
-	some := o.ReturnMin || o.ReturnMax || o.partial.first != 0
-	if len(found) == 0 || !some || o.ReturnAll || o.ReturnCount {
+	subset := o.ReturnMin || o.ReturnMax || o.partial.first != 0
+	if len(found) == 0 || !subset || o.ReturnAll || o.ReturnCount {
 		return uidset.Union(found)
 	}
 	var out []storage.UIDRange
@@ -141,8 +140,8 @@ func savedPart(found []storage.UIDRange, o *searchOptions) []storage.UIDRange {
 	return uidset.Union(out)
 }
 
-// numbers returns the sequence numbers of UIDs of the view, in the order of the UIDs.
-func (s *session) numbers(found []storage.UIDRange) []storage.UIDRange {
+// sequenceNumbers converts UIDs in the view to sequence numbers, preserving their order.
+func (s *session) sequenceNumbers(found []storage.UIDRange) []storage.UIDRange {
 	var out []storage.UIDRange
 	for _, r := range s.view.Within(found) {
 		out = append(out, storage.UIDRange{First: covey.UID(s.view.Seq(r.First)), Last: covey.UID(s.view.Seq(r.Last))})
@@ -157,17 +156,17 @@ func (s *session) find(q *searchQuery) ([]storage.UIDRange, error) {
 		return nil, err
 	}
 	if q.options.update {
-		q.fixed = s.fixed(&q.key)
+		q.pinned = s.pinned(&q.key)
 	}
 	return s.evaluate(query, s.view.Span(1, s.view.Len()))
 }
 
 // compile translates a search key into a query. Sequence sets and relative dates are resolved now.
 func (s *session) compile(k *searchKey) (*search.Query, error) {
-	children := make([]*search.Query, len(k.kids))
-	for i := range k.kids {
+	children := make([]*search.Query, len(k.children))
+	for i := range k.children {
 		var err error
-		if children[i], err = s.compile(&k.kids[i]); err != nil {
+		if children[i], err = s.compile(&k.children[i]); err != nil {
 			return nil, err
 		}
 	}
@@ -291,7 +290,7 @@ func (s *session) matchAll(c *scan, query *search.Query, matcher *search.Matcher
 		}
 		for _, msg := range b.messages {
 			ok, err := matchMessage(c.Slot, matcher, msg)
-			if err != nil && !s.gone(msg, err) {
+			if err != nil && !s.wasExpunged(msg, err) {
 				return nil, err
 			}
 			if ok {

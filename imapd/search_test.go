@@ -160,22 +160,22 @@ func TestSearchByLocalDays(t *testing.T) {
 
 // A date that cannot be written in its zone is shown in UTC.
 func TestDatesFarAway(t *testing.T) {
-	east, west := time.FixedZone("", 3600), time.FixedZone("", -3600)
+	offset, west := time.FixedZone("", 3600), time.FixedZone("", -3600)
 	for _, tt := range []struct {
 		date string
 		zone *time.Location
 		want string
 	}{
-		{"2026-01-01T23:30:00Z", east, " 2-Jan-2026 00:30:00 +0100"},
+		{"2026-01-01T23:30:00Z", offset, " 2-Jan-2026 00:30:00 +0100"},
 		{"1890-01-01T00:00:00Z", time.FixedZone("", 19*60+32), " 1-Jan-1890 00:00:00 +0000"},
-		{"9999-12-31T23:30:00Z", east, "31-Dec-9999 23:30:00 +0000"},
+		{"9999-12-31T23:30:00Z", offset, "31-Dec-9999 23:30:00 +0000"},
 		{"0000-01-01T00:30:00Z", west, " 1-Jan-0000 00:30:00 +0000"},
 	} {
 		at, err := time.Parse(time.RFC3339, tt.date)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := string(appendDateTime(nil, shown(at, tt.zone))); got != tt.want {
+		if got := string(appendDateTime(nil, displayTime(at, tt.zone))); got != tt.want {
 			t.Errorf("%s: got %q, want %q", tt.date, got, tt.want)
 		}
 	}

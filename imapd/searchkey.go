@@ -12,74 +12,74 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Limits of a search program.
+// Limits on a search program.
 const (
 	maxSearchDepth = 100
 	maxSearchKeys  = 2000
 )
 
-// A searchQuery is what SEARCH or SORT asks for.
+// A searchQuery holds the arguments of SEARCH or SORT.
 type searchQuery struct {
 	options  searchOptions
-	extended bool      // RETURN was said: the answer is ESEARCH (RFC 4731)
-	modseq   bool      // there is a MODSEQ in key
-	sort     []sortKey // of SORT
+	extended bool      // respond with ESEARCH (RFC 4731)
+	modseq   bool      // key contains MODSEQ
+	sort     []sortKey // for SORT
 	key      searchKey
-	fixed    searchKey // with UPDATE: key as session.fixed has it
+	pinned   searchKey // for UPDATE; see session.pinned
 }
 
-// A searchOp says what a searchKey asks for.
+// A searchOp is the type of a searchKey. The comments name the fields that each type uses.
 type searchOp uint8
 
 const (
-	opAnd     searchOp = iota // of kids; of none: all messages
-	opOr                      // of kids
-	opNot                     // of the one kid
-	opRecent                  // what is recent in the session
+	opAnd     searchOp = iota // children; matches everything if there are none
+	opOr                      // children
+	opNot                     // one child
+	opRecent                  // \Recent in this session
 	opEmail                   // text: an EMAILID
 	opThread                  // text: a THREADID
 	opSeq                     // set
 	opUID                     // set
 	opFlags                   // system
 	opKeyword                 // text
-	opSince                   // date: internal date, that day or later
+	opSince                   // date: received on or after that day
 	opBefore                  // date
-	opYounger                 // size: seconds since the internal date, at most
-	opOlder                   // size: seconds since the internal date, at least
+	opYounger                 // size: maximum age in seconds
+	opOlder                   // size: minimum age in seconds
 	opSentSince
 	opSentBefore
 	opLarger  // size
 	opSmaller // size
-	opModSeq  // modseq: that or a higher one
+	opModSeq  // modseq: the minimum
 	opHeader  // field, text
 	opBody    // text
 	opText    // text
 )
 
-// A searchKey is a search-key of RFC 3501 section 6.4.4. imap.SearchCriteria has no
-// place for some: it takes SMALLER 0 for no condition.
+// A searchKey is a search-key (RFC 3501 section 6.4.4). imap.SearchCriteria cannot represent all of
+// them; for example, it treats SMALLER 0 as no condition.
 type searchKey struct {
-	op     searchOp
-	kids   []searchKey
-	set    numSet
-	system covey.SystemFlags
-	field  string
-	text   string
-	date   time.Time // midnight UTC of the day
-	size   int64
-	modseq covey.ModSeq
+	op       searchOp
+	children []searchKey
+	set      numSet
+	system   covey.SystemFlags
+	field    string
+	text     string
+	date     time.Time // midnight UTC of the day
+	size     int64
+	modseq   covey.ModSeq
 }
 
-// parseSearch reads the arguments of SEARCH or SORT.
+// parseSearch parses the arguments of SEARCH or SORT.
 func parseSearch(c *command) (*searchQuery, error) {
 	p, q := searchParser{cursor: &c.cursor}, new(searchQuery)
 	c.sp()
-	p.returning(c, q)
+	p.optionalReturn(c, q)
 	if strings.HasSuffix(c.name, "SORT") {
 		q.sort = c.sortKeys()
 		p.spCharset()
 		if !q.extended {
-			p.returning(c, q) // it belongs before the keys, and can mean nothing else here
+			p.optionalReturn(c, q) // misplaced, but unambiguous
 		}
 		q.key = p.program()
 	} else {
@@ -92,52 +92,51 @@ func parseSearch(c *command) (*searchQuery, error) {
 	return q, c.end()
 }
 
-// returning reads RETURN and what goes with it, if that is next.
-func (p *searchParser) returning(c *command, q *searchQuery) {
+// optionalReturn parses RETURN and its options, if present.
+func (p *searchParser) optionalReturn(c *command, q *searchQuery) {
 	if q.extended = p.word("RETURN"); q.extended {
 		c.sp()
-		c.returns(&q.options)
+		c.returnOptions(&q.options)
 		c.sp()
 	}
 }
 
-// spCharset reads the charset that search-criteria of RFC 5256 begin with, and the space
-// before and after it.
+// spCharset parses the charset that starts RFC 5256 search-criteria, with the spaces around it.
 func (p *searchParser) spCharset() {
 	p.sp()
 	p.charset(p.astring())
 	p.sp()
 }
 
-// search reads what SEARCH looks for.
+// search parses the optional charset and the keys of SEARCH.
 func (p *searchParser) search() searchKey {
 	if p.word("CHARSET") {
 		if p.utf8 && !p.rev2 { // RFC 6855 section 3, RFC 9051 section 6.4.4
-			p.fail(bad("All is UTF-8 since that was enabled"))
+			p.fail(bad("CHARSET is not allowed after enabling UTF8=ACCEPT"))
 		}
 		p.spCharset()
 	}
 	return p.program()
 }
 
-// A searchOptions is what is to be returned, or kept, of what was found.
+// searchOptions specifies which results to return or save.
 type searchOptions struct {
 	imap.SearchOptions
 	partial partial     // PARTIAL
 	update  bool        // UPDATE (RFC 5267)
-	show    *fetchQuery // of new messages, with UPDATE (RFC 5465 section 7); nil: nothing
+	items   *fetchQuery // items to send for new messages with UPDATE (RFC 5465 section 7), or nil
 }
 
-// returns reads search-return-opts of RFC 4731, RFC 5182, RFC 5267 and RFC 9394. None are
-// ALL.
-func (c *command) returns(o *searchOptions) {
+// returnOptions parses search-return-opts (RFC 4731, RFC 5182, RFC 5267 and RFC 9394). An empty
+// list means ALL.
+func (c *command) returnOptions(o *searchOptions) {
 	c.list(maxItems, func() {
 		switch c.keyword("MIN", "MAX", "ALL", "COUNT", "SAVE", "PARTIAL", "CONTEXT", "UPDATE") {
-		case "CONTEXT": // a hint that the same will be asked again, which needs none
+		case "CONTEXT": // only a hint that the search will be repeated
 		case "UPDATE":
 			o.update = true
 			if bytes.HasPrefix(bytes.TrimLeft(c.s, " "), []byte("(")) {
-				o.show = c.newItems()
+				o.items = c.newItems()
 			}
 		case "PARTIAL":
 			if o.partial.first != 0 {
@@ -161,19 +160,19 @@ func (c *command) returns(o *searchOptions) {
 		o.ReturnAll = true
 	}
 	if o.ReturnAll && o.partial.first != 0 {
-		c.fail(bad("Either ALL or PARTIAL"))
+		c.fail(bad("ALL and PARTIAL cannot be combined"))
 	}
 }
 
-// A searchParser counts what a program is made of.
+// A searchParser parses search keys and enforces the limits on them.
 type searchParser struct {
 	*cursor
 	keys   int
 	depth  int
-	modseq bool // one of them is MODSEQ
+	modseq bool // a MODSEQ key was seen
 }
 
-// word takes a word and nothing that only begins with it.
+// word consumes w if it is the next whole word.
 func (p *searchParser) word(w string) bool {
 	if len(p.s) > len(w) && strings.EqualFold(string(p.s[:len(w)]), w) && p.s[len(w)] == ' ' {
 		p.s = p.s[len(w):]
@@ -192,18 +191,18 @@ func (p *searchParser) charset(name string) {
 	}
 }
 
-func badCharset() *imap.Error { return no("BADCHARSET (UTF-8)", "Only UTF-8 is understood") }
+func badCharset() *imap.Error { return no("BADCHARSET (UTF-8)", "Only UTF-8 is supported") }
 
-// program reads keys to the end of the line, all of which must hold.
+// program parses the keys up to the end of the line, all of which must match.
 func (p *searchParser) program() searchKey {
-	k := searchKey{op: opAnd, kids: []searchKey{p.key()}}
+	k := searchKey{op: opAnd, children: []searchKey{p.key()}}
 	for p.more() {
-		k.kids = append(k.kids, p.key())
+		k.children = append(k.children, p.key())
 	}
 	return k
 }
 
-// key reads one key.
+// key parses one key.
 func (p *searchParser) key() searchKey {
 	p.keys++
 	p.depth++
@@ -212,15 +211,15 @@ func (p *searchParser) key() searchKey {
 	case p.err != nil:
 		return searchKey{}
 	case p.keys > maxSearchKeys:
-		p.fail(beyond("Too many search keys", maxSearchKeys))
+		p.fail(overLimit("Too many search keys", maxSearchKeys))
 		return searchKey{}
 	case p.depth > maxSearchDepth:
 		p.fail(bad("Search keys nested too deeply"))
 		return searchKey{}
 	case p.peek() == '(':
 		k := searchKey{op: opAnd}
-		p.list(math.MaxInt, func() { k.kids = append(k.kids, p.key()) })
-		if len(k.kids) == 0 && p.err == nil {
+		p.list(math.MaxInt, func() { k.children = append(k.children, p.key()) })
+		if len(k.children) == 0 && p.err == nil {
 			p.want("a search key")
 		}
 		return k
@@ -233,7 +232,7 @@ func (p *searchParser) key() searchKey {
 	return p.named(strings.ToUpper(p.run("a search key", isAtom)))
 }
 
-// named reads the arguments of a key with a name.
+// named parses the arguments of the key with the given name.
 func (p *searchParser) named(name string) searchKey {
 	if system := systemFlag(imap.Flag("\\" + name)); system != 0 {
 		return searchKey{op: opFlags, system: system}
@@ -245,7 +244,7 @@ func (p *searchParser) named(name string) searchKey {
 	}
 	if name == "ALL" {
 		return searchKey{op: opAnd}
-	} else if k, ok := recentKey(name); ok && !p.rev2 { // which has none of them
+	} else if k, ok := recentKey(name); ok && !p.rev2 { // IMAP4rev2 removed these keys
 		return k
 	}
 	if p.sp(); p.err != nil {
@@ -255,9 +254,9 @@ func (p *searchParser) named(name string) searchKey {
 	case "NOT":
 		return not(p.key())
 	case "OR":
-		k := searchKey{op: opOr, kids: []searchKey{p.key()}}
+		k := searchKey{op: opOr, children: []searchKey{p.key()}}
 		p.sp()
-		k.kids = append(k.kids, p.key())
+		k.children = append(k.children, p.key())
 		return k
 	case "UID":
 		return searchKey{op: opUID, set: p.set()}
@@ -287,24 +286,24 @@ func (p *searchParser) named(name string) searchKey {
 	return p.dateKey(name)
 }
 
-// recentKey returns a key that looks at \Recent.
+// recentKey returns the key for RECENT, NEW or OLD.
 func recentKey(name string) (searchKey, bool) {
 	recent := searchKey{op: opRecent}
 	switch name {
 	case "RECENT":
 		return recent, true
 	case "NEW":
-		return searchKey{op: opAnd, kids: []searchKey{recent, not(searchKey{op: opFlags, system: covey.Seen})}}, true
+		return searchKey{op: opAnd, children: []searchKey{recent, not(searchKey{op: opFlags, system: covey.Seen})}}, true
 	case "OLD":
 		return not(recent), true
 	}
 	return searchKey{}, false
 }
 
-func not(k searchKey) searchKey { return searchKey{op: opNot, kids: []searchKey{k}} }
+func not(k searchKey) searchKey { return searchKey{op: opNot, children: []searchKey{k}} }
 
-// modSeqKey reads a search-modsequence (RFC 7162 section 3.1.5). Messages have one
-// mod-sequence for all flags, so which flag is meant does not matter.
+// modSeqKey parses a search-modsequence (RFC 7162 section 3.1.5). The flag name is ignored, because
+// a message has one mod-sequence for all its flags.
 func (p *searchParser) modSeqKey() searchKey {
 	if p.modseq = true; p.peek() == '"' {
 		p.quoted()
@@ -315,14 +314,14 @@ func (p *searchParser) modSeqKey() searchKey {
 	return searchKey{op: opModSeq, modseq: p.modSeq()}
 }
 
-// textKey reads a key that looks for text.
+// textKey parses a key that searches for text.
 func (p *searchParser) textKey(name string) (searchKey, bool) {
 	k := searchKey{op: opHeader, field: name}
 	switch name {
 	case "BCC", "CC", "FROM", "SUBJECT", "TO":
 	case "HEADER":
 		if k.field = p.astring(); p.err == nil && !isFieldName(k.field) {
-			p.fail(bad("Not a header field name"))
+			p.fail(bad("Invalid header field name"))
 		}
 		p.sp()
 	case "BODY":
@@ -338,7 +337,7 @@ func (p *searchParser) textKey(name string) (searchKey, bool) {
 	return k, true
 }
 
-// dateKey reads a key that compares a date.
+// dateKey parses a key that compares a date.
 func (p *searchParser) dateKey(name string) searchKey {
 	since, before := opSince, opBefore
 	short, sent := strings.CutPrefix(name, "SENT")
@@ -353,7 +352,7 @@ func (p *searchParser) dateKey(name string) searchKey {
 		k = searchKey{op: before, date: p.date()}
 	case "ON":
 		day := p.date()
-		k = searchKey{op: opAnd, kids: []searchKey{
+		k = searchKey{op: opAnd, children: []searchKey{
 			{op: since, date: day}, {op: before, date: day.AddDate(0, 0, 1)},
 		}}
 	default:
@@ -364,7 +363,7 @@ func (p *searchParser) dateKey(name string) searchKey {
 	return k
 }
 
-// date reads a date, quoted or not.
+// date parses a quoted or unquoted date.
 func (p *searchParser) date() time.Time {
 	s := p.astring()
 	t, err := time.Parse("2-Jan-2006", s)

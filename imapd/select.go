@@ -12,21 +12,21 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A selection is the mailbox that a session has selected.
+// A selection holds the state of a session's selected mailbox.
 type selection struct {
-	open     bool          // there is one
-	view     *mailbox.View // nil: there is none, or this session has deleted it
-	readOnly bool
-	keywords []string           // of the mailbox, as told
-	pending  []mailbox.Update   // taken from view, not yet told
-	expunged bool               // the client was told so of messages since the last answer
-	untold   covey.ModSeq       // of the first change of flags that NOTIFY has left out; 0: there was none
-	latest   covey.ModSeq       // the highest of messages that the client was told; 0: it knows since how far it is up to date
-	saved    []storage.UIDRange // what $ stands for; may hold UIDs that are gone
-	recent   []storage.UIDRange // messages with \Recent; may hold UIDs that are gone
-	looked   covey.UID          // up to where recent was looked for
+	open          bool          // a mailbox is selected
+	view          *mailbox.View // nil if none is selected or this session has deleted it
+	readOnly      bool
+	keywords      []string           // the mailbox's keywords, as reported to the client
+	pending       []mailbox.Update   // polled from view but not yet sent
+	expunged      bool               // an expunge was sent since the last tagged response
+	suppressed    covey.ModSeq       // of the first flag change that NOTIFY suppressed, or 0
+	highestSent   covey.ModSeq       // highest message MODSEQ sent since the last HIGHESTMODSEQ, or 0
+	saved         []storage.UIDRange // the value of "$"; may include expunged UIDs
+	recent        []storage.UIDRange // messages with \Recent; may include expunged UIDs
+	recentChecked covey.UID          // highest UID checked for \Recent
 
-	recentTold int64 // how many were recent when the client was told; -1: it was not
+	recentSent int64 // the last RECENT count sent, or -1
 
 	live []*liveSearch // searches with UPDATE
 }
@@ -38,7 +38,7 @@ func (s *selection) unselect() {
 	*s = selection{}
 }
 
-// selected returns why a command on the selected mailbox cannot be done.
+// selected returns an error unless a mailbox is selected and still exists.
 func (s *selection) selected() error {
 	switch {
 	case !s.open:
@@ -49,7 +49,7 @@ func (s *selection) selected() error {
 	return nil
 }
 
-// writable is selected for commands that change the mailbox.
+// writable is like selected, but also requires read-write access.
 func (s *selection) writable() error {
 	if err := s.selected(); err != nil {
 		return err
@@ -60,15 +60,15 @@ func (s *selection) writable() error {
 	return nil
 }
 
-// targets returns the UIDs of the view that a command names, by number or UID.
+// targets is like resolve, but rejects sequence numbers that are out of range.
 func (s *selection) targets(ns numSet, uid bool) ([]storage.UIDRange, error) {
 	if !uid && ns.highest() > s.view.Len() {
-		return nil, bad("No message with that number")
+		return nil, bad("Invalid message sequence number")
 	}
 	return s.resolve(ns, uid), nil
 }
 
-// resolve returns the UIDs of the view that are in a set.
+// resolve returns the UIDs in the view that a set of sequence numbers or UIDs refers to.
 func (s *selection) resolve(ns numSet, uid bool) []storage.UIDRange {
 	switch {
 	case ns.saved:
@@ -83,7 +83,7 @@ func (s *selection) resolve(ns numSet, uid bool) []storage.UIDRange {
 	return uidset.Normalize(out)
 }
 
-// selectMailbox is SELECT and EXAMINE (RFC 3501 sections 6.3.1 and 6.3.2).
+// selectMailbox handles SELECT and EXAMINE (RFC 3501 sections 6.3.1 and 6.3.2).
 func (s *session) selectMailbox(c *command) error {
 	name := c.spMailbox()
 	var condstore bool
@@ -94,7 +94,7 @@ func (s *session) selectMailbox(c *command) error {
 		}
 	}
 	err := c.end()
-	if s.open && (err == nil || c.err.Type == imap.StatusResponseTypeNo) { // even if no mailbox can have that name
+	if s.open && (err == nil || c.err.Type == imap.StatusResponseTypeNo) { // even if the new name is invalid
 		s.unselect()
 		s.line("* OK [CLOSED] Previous mailbox is now closed")
 	}
@@ -102,7 +102,7 @@ func (s *session) selectMailbox(c *command) error {
 		return err
 	}
 	if condstore {
-		s.aware()
+		s.enableCondstore()
 	}
 	ctx, cancel := s.op()
 	defer cancel()
@@ -111,27 +111,27 @@ func (s *session) selectMailbox(c *command) error {
 		return err
 	}
 	box := v.Mailbox()
-	s.selection = selection{open: true, view: v, readOnly: c.name == "EXAMINE", keywords: slices.Clone(box.Keywords), recentTold: -1}
-	s.tellSize(v.Len())
+	s.selection = selection{open: true, view: v, readOnly: c.name == "EXAMINE", keywords: slices.Clone(box.Keywords), recentSent: -1}
+	s.writeExists(v.Len())
 	if first := v.FirstUnseen(); first != 0 && !s.rev2 && !s.uidOnly {
 		s.line("* OK [UNSEEN %d] First unseen message", first)
 	}
 	s.line("* OK [UIDVALIDITY %d] UIDs valid", box.UIDValidity)
 	s.line("* OK [UIDNEXT %d] Predicted next UID", box.UIDNext)
 	s.line("* OK [%s] Highest", highestModSeq(box.HighestModSeq))
-	s.line("* OK [MAILBOXID %s] Its id", s.appendObject(nil, mailboxObject, uint64(box.ID)))
+	s.line("* OK [MAILBOXID %s] Mailbox ID", s.appendObject(nil, mailboxObject, uint64(box.ID)))
 	if s.rev2 {
-		if err := s.tellSelected(box.Name, c.given); err != nil {
+		if err := s.writeSelectedList(box.Name, c.given); err != nil {
 			s.unselect()
 			return err
 		}
 	}
-	s.tellFlags()
+	s.writeFlags()
 	e := okay(c.name + " completed")
 	e.Code = "READ-WRITE"
 	if s.readOnly {
 		e.Code = "READ-ONLY"
-		s.line("* OK [PERMANENTFLAGS ()] No flag can be changed")
+		s.line("* OK [PERMANENTFLAGS ()] Read-only mailbox")
 	}
 	if known != nil {
 		if err := s.resync(known); err != nil {
@@ -142,7 +142,7 @@ func (s *session) selectMailbox(c *command) error {
 	return e
 }
 
-// closeMailbox is CLOSE and UNSELECT (RFC 3501 section 6.4.2, RFC 3691).
+// closeMailbox handles CLOSE and UNSELECT (RFC 3501 section 6.4.2, RFC 3691).
 func (s *session) closeMailbox(c *command) error {
 	if err := c.end(); err != nil {
 		return err

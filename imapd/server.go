@@ -16,26 +16,25 @@ import (
 	"github.com/covey-mail/covey/internal/serve"
 )
 
-// A Server serves IMAP on any number of listeners. Its methods may be called
-// concurrently.
+// A Server serves IMAP on any number of listeners. It is safe for concurrent use.
 type Server struct {
 	cfg       Config
 	buffers   sync.Pool // of *[]byte; see output
 	deflaters deflaters
-	conns     sync.WaitGroup // fronts and sessions; added to under mu before stopping, or by one of them
-	waiting   sync.WaitGroup // for conns
+	conns     sync.WaitGroup // connection goroutines; Add only under mu before stopping, or from one of them
+	waiting   sync.WaitGroup // goroutines that wait for conns
 	notices   serve.Notices
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the following fields
 	stopping  bool
 	listeners map[net.Listener]struct{}
-	fronts    map[*front]struct{}
+	preauths  map[*preauth]struct{}
 	sessions  map[*session]struct{}
 	relays    map[*relay.Relay]directory.Account
-	perUser   map[covey.AccountID]int // sessions
+	perUser   map[covey.AccountID]int // session counts
 }
 
-// New returns a Server, or what is wrong with cfg. It starts nothing.
+// New validates cfg and returns a Server. It starts no goroutines.
 func New(cfg Config) (*Server, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -44,15 +43,15 @@ func New(cfg Config) (*Server, error) {
 	return &Server{
 		cfg:       cfg,
 		listeners: make(map[net.Listener]struct{}),
-		fronts:    make(map[*front]struct{}),
+		preauths:  make(map[*preauth]struct{}),
 		sessions:  make(map[*session]struct{}),
 		relays:    make(map[*relay.Relay]directory.Account),
 		perUser:   make(map[covey.AccountID]int),
 	}, nil
 }
 
-// Serve accepts connections from l, which it closes, until Shutdown or Close; it
-// then returns nil. A listener of implicit TLS gives *tls.Conn.
+// Serve accepts connections from l until Shutdown or Close, which close l and make Serve return
+// nil. For implicit TLS, l must return *tls.Conn.
 func (s *Server) Serve(l net.Listener) error {
 	if !s.listen(l) {
 		return errors.Join(net.ErrClosed, l.Close())
@@ -84,33 +83,33 @@ func (s *Server) listen(l net.Listener) bool {
 	return true
 }
 
-// accept starts the login front of a connection.
+// accept starts the pre-authentication stage of a connection.
 func (s *Server) accept(conn net.Conn) {
-	f := newFront(s, conn)
+	f := newPreauth(s, conn)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopping {
-		_ = conn.Close() // never greeted
+		_ = conn.Close() // no greeting was sent
 		return
 	}
-	_ = conn.SetReadDeadline(time.Now().Add(s.cfg.LoginTime)) // a closed connection shows at the read
-	s.fronts[f] = struct{}{}
+	_ = conn.SetReadDeadline(time.Now().Add(s.cfg.LoginTime)) // the next read reports a closed connection
+	s.preauths[f] = struct{}{}
 	s.conns.Go(func() { s.greet(f) })
 }
 
-// greet does the login front of a connection and hands it on.
-func (s *Server) greet(f *front) {
-	defer s.forget(f)
+// greet runs the pre-authentication stage, and then starts or relays the session.
+func (s *Server) greet(f *preauth) {
+	defer s.endPreauth(f)
 	var l *login
 	if t, ok := f.conn.(*tls.Conn); !ok || t.HandshakeContext(f.ctx) == nil {
 		l = f.run()
 	}
 	if l == nil {
-		_ = f.conn.Close() // nothing left to say to it
+		_ = f.conn.Close()
 		return
 	}
 	l.ended = s.cfg.Register.Begin(f.peer(), l.Account)
-	if l.home != nil {
+	if l.upstream != nil {
 		defer l.ended()
 		s.relay(f.conn, *l)
 		return
@@ -118,19 +117,19 @@ func (s *Server) greet(f *front) {
 	s.begin(f.conn, *l)
 }
 
-// forget ends a front, also one that panicked.
-func (s *Server) forget(f *front) {
+// endPreauth cleans up after the pre-authentication stage and recovers from a panic in it.
+func (s *Server) endPreauth(f *preauth) {
 	if v := recover(); v != nil {
-		s.cfg.Logger.Error("panic in login front", "session", f.id, "panic", v, "stack", string(debug.Stack()))
-		_ = f.raw.Close() // nothing sensible left to say
+		s.cfg.Logger.Error("panic before imap login", "session", f.id, "panic", v, "stack", string(debug.Stack()))
+		_ = f.raw.Close()
 	}
 	f.cancel()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.fronts, f)
+	delete(s.preauths, f)
 }
 
-// begin starts the session of a connection that is logged in, here or on another node.
+// begin starts the session for a client that has logged in on this or another node.
 func (s *Server) begin(conn net.Conn, l login) {
 	if c := serve.From(conn); c != nil {
 		c.Trust()
@@ -148,7 +147,7 @@ func (s *Server) begin(conn net.Conn, l login) {
 	s.conns.Go(c.run)
 }
 
-// ended is called once for each session, when it is over.
+// ended is called once when a session ends.
 func (s *Server) ended(c *session) {
 	s.mu.Lock()
 	delete(s.sessions, c)
@@ -160,10 +159,10 @@ func (s *Server) ended(c *session) {
 	s.cfg.Metrics.Sessions.Dec()
 	s.cfg.Logger.Info("imap session", "session", c.login.Session, "account", c.login.Account.Address.String(),
 		"remote", c.login.Remote, "tls", c.login.TLS, "mechanism", c.login.Mechanism,
-		"commands", c.count, "written", c.written, "duration", time.Since(c.since).Round(time.Millisecond))
+		"commands", c.commands, "written", c.written, "duration", time.Since(c.since).Round(time.Millisecond))
 }
 
-// enter counts a session of an account, or refuses it with covey.InUse.
+// enter counts a new session for an account. It returns covey.InUse if the account has too many.
 func (s *Server) enter(id covey.AccountID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -194,11 +193,11 @@ func (s *Server) isStopping() bool {
 	return s.stopping
 }
 
-// Shutdown stops accepting, tells each session BYE once the command it is doing
-// is done, and waits until all have ended. When ctx ends first it closes the rest
-// and returns ctx's error.
+// Shutdown stops accepting connections, sends BYE to each session after its current command, and
+// waits for all sessions to end. If ctx ends first, it closes the remaining connections and returns
+// ctx.Err().
 func (s *Server) Shutdown(ctx context.Context) error {
-	s.dismissAll()
+	s.stopAll()
 	idle := make(chan struct{})
 	s.waiting.Go(func() {
 		s.conns.Wait()
@@ -213,33 +212,33 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return errors.Join(err, s.Close())
 }
 
-// dismissAll stops accepting and asks everybody to leave.
-func (s *Server) dismissAll() {
+// stopAll closes the listeners and asks all connections to finish.
+func (s *Server) stopAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stopping = true
 	for l := range s.listeners {
-		_ = l.Close() // Serve notices
+		_ = l.Close() // makes Serve return
 	}
 	for r := range s.relays {
-		r.Stop() // before its front is woken: it must know why
+		r.Stop() // before the deadline below wakes it, so that it reports the right reason
 	}
-	for f := range s.fronts {
+	for f := range s.preauths {
 		f.cancel()
-		_ = f.raw.SetReadDeadline(time.Unix(1, 0)) // as in accept
+		_ = f.raw.SetReadDeadline(time.Unix(1, 0)) // interrupts a blocked read
 	}
 	for c := range s.sessions {
 		c.stop()
 	}
 }
 
-// Close closes all listeners and connections and waits for their goroutines. It
-// may be called again and during Shutdown.
+// Close closes all listeners and connections and waits for their goroutines. It may be called more
+// than once, and during Shutdown.
 func (s *Server) Close() error {
-	s.dismissAll()
+	s.stopAll()
 	s.mu.Lock()
-	for f := range s.fronts {
-		_ = f.raw.Close() // its goroutine notices
+	for f := range s.preauths {
+		_ = f.raw.Close() // makes its goroutine exit
 	}
 	for c := range s.sessions {
 		c.abort()

@@ -23,55 +23,55 @@ import (
 )
 
 const (
-	// maxFaults is how many commands in a row may be refused.
-	maxFaults = 50
-	// closeTime is what the last lines of a session have to get out.
-	closeTime = 5 * time.Second
-	// readBuffer is how many octets a session reads ahead.
+	// maxErrors is the number of consecutive invalid commands that ends a session.
+	maxErrors = 50
+	// closeTimeout bounds the write of a session's final responses.
+	closeTimeout = 5 * time.Second
+	// readBuffer is the size of a session's input buffer, in bytes.
 	readBuffer = 512
-	// opTime bounds a single operation on a mailbox, but for those that may change many
-	// messages, and take their time.
-	opTime = 30 * time.Second
+	// opTimeout bounds a single mailbox operation. Operations that may change many messages are
+	// exempt.
+	opTimeout = 30 * time.Second
 )
 
-// sessionLimits bound a command after login.
+// sessionLimits returns the command limits after login.
 func sessionLimits() limits {
-	return limits{line: 48 << 10, literal: 4096, literals: 100, octets: 64 << 10, depth: 100}
+	return limits{line: 48 << 10, literal: 4096, literals: 100, total: 64 << 10, depth: 100}
 }
 
-// A session does the commands of one connection that is logged in, one after the other,
-// in a goroutine of its own. Only that writes to the connection.
+// A session executes the commands of one authenticated connection in order, in its own goroutine.
+// Only that goroutine writes to the connection.
 type session struct {
-	server  *Server
-	conn    net.Conn
-	login   login
-	account *mailbox.Account
-	ctx     context.Context // ends when the session is to end
-	cancel  context.CancelFunc
-	since   time.Time
-	count   int    // commands
-	tag     string // of the command under way; empty: there is none
+	server   *Server
+	conn     net.Conn
+	login    login
+	account  *mailbox.Account
+	ctx      context.Context // canceled to end the session
+	cancel   context.CancelFunc
+	since    time.Time
+	commands int    // number of commands received
+	tag      string // of the command in progress, if any
 
-	memory *memory.Reservation // of the current command
+	memory *memory.Reservation // reserved for the current command
 
-	in      scanner
-	lost    error       // why nothing more can be read
-	last    *imap.Error // BYE once the command under way is answered
-	over    bool        // BYE was said
-	faults  int
-	watched bool // see watch
+	in         scanner
+	readErr    error       // the error that ended input
+	pendingBye *imap.Error // BYE to send after the current command
+	loggedOut  bool        // BYE has been sent
+	errorCount int
+	watched    bool // see watch
 
-	packing bool            // COMPRESS is being answered
-	inflate *inflate.Reader // nil: what comes is not compressed
-	packed  int             // count when that began
+	compressNext bool            // start compressing after the current response
+	inflate      *inflate.Reader // nil if compression is off
+	compressedAt int             // the value of commands when compression started
 
-	notice *notice // what NOTIFY has set; nil: there was none
+	notifier *notifyState // nil if NOTIFY was never used
 
 	output
 	selection
 	enabled
 
-	mu       sync.Mutex // guards what follows and the read deadline
+	mu       sync.Mutex // guards stopping and the read deadline
 	stopping bool
 }
 
@@ -79,7 +79,7 @@ func newSession(s *Server, conn net.Conn, l login) *session {
 	a := l.Account
 	c := &session{
 		server: s, conn: conn, login: l, since: time.Now(), account: s.cfg.Mailboxes.Account(a.ID, a.Shard, a.Quota),
-		output: output{w: conn, buffers: &s.buffers, patience: s.cfg.WriteTime},
+		output: output{w: conn, buffers: &s.buffers, writeTimeout: s.cfg.WriteTime},
 	}
 	c.memory = s.cfg.Memory.Empty()
 	c.ctx, c.cancel = context.WithCancel(context.Background())
@@ -92,79 +92,79 @@ func newSession(s *Server, conn net.Conn, l login) *session {
 	return c
 }
 
-// goAhead asks the peer for a literal. A failure shows at the next read.
+// goAhead sends a continuation request. A failure surfaces on the next read.
 func (s *session) goAhead() error {
 	s.line("+ go ahead")
 	s.write()
 	return nil
 }
 
-// run does commands until the session ends.
+// run executes commands until the session ends.
 func (s *session) run() {
 	defer s.end()
 	var err error
-	for err == nil && !s.over {
+	for err == nil && !s.loggedOut {
 		err = s.command()
 	}
-	if e := s.parting(err); e != nil {
+	if e := s.byeFor(err); e != nil {
 		s.respond("", e)
 	}
 }
 
-// end is the last thing of a session, also of one that panicked.
+// end cleans up after a session and recovers from a panic in it.
 func (s *session) end() {
 	if v := recover(); v != nil {
 		s.server.cfg.Logger.Error("panic in imap session", "session", s.login.Session, "panic", v, "stack", string(debug.Stack()))
-		s.broken = true // nothing sensible left to say
+		s.broken = true // the output may be inconsistent
 	}
 	s.memory.Release()
 	s.unselect()
-	s.ignore()
-	s.patience = closeTime
+	s.stopNotify()
+	s.writeTimeout = closeTimeout
 	s.flush()
 	s.cancel()
 	serve.HearOut(s.conn)
-	_ = s.conn.Close() // nothing left to say to it
+	_ = s.conn.Close()
 	s.server.ended(s)
 }
 
-// command reads a command, does it and answers it. An error ends the session.
+// command reads, executes and responds to one command. An error ends the session.
 func (s *session) command() error {
 	f, err := s.next()
 	if err != nil {
 		return err
 	}
-	if s.server.expelled(s.login.Account) {
-		return expelled()
+	if s.server.revoked(s.login.Account) {
+		return revokedBye()
 	}
-	s.hold()
+	s.acquire()
 	cmd := parseCommand(f.text)
 	cmd.enabled = s.enabled
 	if f.err != nil {
 		cmd.err = f.err
 	}
-	cmd.literal = s.arriving(f.message)
+	cmd.literal = s.newLiteralReader(f.message)
 	s.tag = cmd.tag
 	if f.fatal {
-		s.last = bye(f.err.Code, f.err.Text)
+		s.pendingBye = bye(f.err.Code, f.err.Text)
 	}
-	if s.count++; s.inflated() {
-		return bye("", "Compressed data with too many commands")
+	if s.commands++; s.compressionAbused() {
+		return bye("", "Too many commands in compressed data")
 	}
-	if s.uidOnly && numbered[cmd.name] {
+	if s.uidOnly && usesSequenceNumbers[cmd.name] {
 		cmd.fail(uidRequired())
 	}
-	if do := verbs[cmd.name]; do != nil && cmd.err == nil {
+	if do := handlers[cmd.name]; do != nil && cmd.err == nil {
 		err = do(s, cmd)
 	} else {
 		cmd.fail(bad("Unknown command"))
 		err = cmd.err
 	}
-	cmd.skip(s)
-	if s.lost != nil {
-		return s.lost
+	cmd.skipLiterals(s)
+	if s.readErr != nil {
+		return s.readErr
 	}
-	return s.answer(cmd, err)
+	return s.complete(cmd, err)
 }
 
 // next waits for a command and reads it.
@@ -172,13 +172,13 @@ func (s *session) next() (frame, error) {
 	s.tag = ""
 	s.flush()
 	s.memory.Release()
-	if s.packing {
-		s.pack()
+	if s.compressNext {
+		s.startCompression()
 	}
-	if err := s.attend(); err != nil {
+	if err := s.awaitCommand(); err != nil {
 		return frame{}, err
 	}
-	s.await(s.server.cfg.ReadTime)
+	s.setReadTimeout(s.server.cfg.ReadTime)
 	f, err := s.in.next()
 	if f.message == nil {
 		f.text = bytes.TrimRight(f.text, " ")
@@ -186,44 +186,45 @@ func (s *session) next() (frame, error) {
 	return f, err
 }
 
-// answer ends a command: with the news, if it went well or has found some, and a tagged response.
-// What a refused STORE has found would else be told after later flags.
-func (s *session) answer(cmd *command, err error) error {
+// complete sends the updates and the tagged response for a command. Updates are sent after a
+// failure only if some are already pending; otherwise those collected by a rejected STORE could
+// arrive after newer flags.
+func (s *session) complete(cmd *command, err error) error {
 	if cmd.err == nil {
-		s.faults = 0
+		s.errorCount = 0
 		s.server.cfg.Metrics.Commands.WithLabelValues(cmd.name).Inc()
 	} else {
 		s.server.cfg.Metrics.Refused.WithLabelValues(refusalReason(cmd.err)).Inc()
-		if s.faults++; s.faults == maxFaults {
-			s.last = bye("", fmt.Sprintf("Too many bad commands, at most %d", maxFaults))
+		if s.errorCount++; s.errorCount == maxErrors {
+			s.pendingBye = bye("", fmt.Sprintf("Too many bad commands (limit %d)", maxErrors))
 		}
 	}
 	e := okay(cmd.name + " completed")
 	if err != nil {
-		e = s.explain(cmd.name, err)
+		e = s.errorResponse(cmd.name, err)
 	}
 	if s.broken {
 		return io.ErrClosedPipe
 	}
 	if ok := e.Type == imap.StatusResponseTypeOK; ok || e.Type == imap.StatusResponseTypeNo && len(s.pending) > 0 {
-		if err := s.news(cmd); err != nil {
+		if err := s.writeUpdates(cmd); err != nil {
 			return err
 		}
 		if ok {
-			s.synced(e)
+			s.addHighestModSeq(e)
 		}
 	}
 	if e.Type == imap.StatusResponseTypeBye {
 		return e
 	}
 	s.respond(cmd.tag, e)
-	if s.last != nil {
-		return s.last
+	if s.pendingBye != nil {
+		return s.pendingBye
 	}
 	return nil
 }
 
-// refusalReason keeps what a peer sends out of metric labels.
+// refusalReason returns a fixed metric label, so that client input never becomes one.
 func refusalReason(e *imap.Error) string {
 	if e.Type == imap.StatusResponseTypeBad {
 		return "bad"
@@ -231,12 +232,12 @@ func refusalReason(e *imap.Error) string {
 	return "no"
 }
 
-// explain is reply, and writes down what the client is not told, unless it has gone.
-// After an unknown outcome the session ends without an answer to the command.
-func (s *session) explain(op string, err error) *imap.Error {
+// errorResponse is like reply, but logs internal errors unless the client has disconnected. For an
+// unknown outcome it returns BYE, so the command gets no tagged response.
+func (s *session) errorResponse(op string, err error) *imap.Error {
 	e := reply(err)
-	untold := e.Code == imap.ResponseCodeServerBug || e.Code == imap.ResponseCodeUnavailable
-	if untold && s.ctx.Err() == nil {
+	internal := e.Code == imap.ResponseCodeServerBug || e.Code == imap.ResponseCodeUnavailable
+	if internal && s.ctx.Err() == nil {
 		s.server.cfg.Logger.Warn("imap command failed", "session", s.login.Session, "command", op, "err", err)
 	}
 	if errors.Is(err, covey.Unknown) {
@@ -245,44 +246,45 @@ func (s *session) explain(op string, err error) *imap.Error {
 	return e
 }
 
-// op returns the context of a single operation.
+// op returns the context for a single mailbox operation.
 func (s *session) op() (context.Context, context.CancelFunc) {
-	return context.WithTimeout(s.ctx, opTime)
+	return context.WithTimeout(s.ctx, opTimeout)
 }
 
-// await sets how long the peer may take for what is read next.
-func (s *session) await(d time.Duration) {
+// setReadTimeout sets the deadline for the next read, unless the session is stopping.
+func (s *session) setReadTimeout(d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.stopping {
-		_ = s.conn.SetReadDeadline(time.Now().Add(d)) // a closed connection shows at the read
+		_ = s.conn.SetReadDeadline(time.Now().Add(d)) // the next read reports a closed connection
 	}
 }
 
-// watch reads ahead while the session is busy, and calls then with what came of it: nil
-// for input. Nobody may read before stop, which waits for the call, has returned.
-func (s *session) watch(then func(error)) (stop func()) {
+// watch waits for input in the background while the session is busy, and calls fn with the
+// result, which is nil if input arrived. Nothing else may read until stop has returned. stop waits
+// for the callback.
+func (s *session) watch(fn func(error)) (stop func()) {
 	done := make(chan struct{})
 	s.watched = true
-	s.await(s.server.cfg.IdleTime)
+	s.setReadTimeout(s.server.cfg.IdleTime)
 	go func() {
 		defer close(done)
 		_, err := s.in.br.Peek(1)
-		then(err)
+		fn(err)
 	}()
 	return func() {
-		_ = s.conn.SetReadDeadline(time.Unix(1, 0)) // the next read sets its own
+		_ = s.conn.SetReadDeadline(time.Unix(1, 0)) // the next read sets a new deadline
 		<-done
 		s.watched = false
 	}
 }
 
-// stop makes the session end with BYE once the command under way is done.
+// stop ends the session with BYE after the current command.
 func (s *session) stop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stopping = true
-	_ = s.conn.SetReadDeadline(time.Unix(1, 0)) // as in await
+	_ = s.conn.SetReadDeadline(time.Unix(1, 0)) // interrupts a blocked read
 }
 
 func (s *session) isStopping() bool {
@@ -291,48 +293,49 @@ func (s *session) isStopping() bool {
 	return s.stopping
 }
 
-// abort makes the session end now. It does not wait, nor for a write under way.
+// abort ends the session immediately, without waiting even for a write in progress.
 func (s *session) abort() {
 	s.cancel()
-	_ = s.conn.Close() // the session's goroutine notices
+	_ = s.conn.Close() // makes the session's goroutine exit
 }
 
-// parting returns the BYE for a session that ends with err, nil if the peer has gone or
-// has had one.
-func (s *session) parting(err error) *imap.Error {
-	var said *imap.Error
+// byeFor returns the BYE for a session that ends with err, or nil if the client has disconnected or
+// already received one.
+func (s *session) byeFor(err error) *imap.Error {
+	var response *imap.Error
 	var timeout net.Error
 	switch {
 	case err == nil:
 		return nil
-	case errors.As(err, &said):
-		return said
-	case s.isStopping() && s.server.expelled(s.login.Account):
-		return expelled()
+	case errors.As(err, &response):
+		return response
+	case s.isStopping() && s.server.revoked(s.login.Account):
+		return revokedBye()
 	case s.isStopping() && !s.server.isStopping():
-		return bye(imap.ResponseCodeUnavailable, "Mailboxes are not served by this node any more, log in again")
+		return bye(imap.ResponseCodeUnavailable, "Mailbox moved to another node, please reconnect")
 	case s.isStopping():
 		return bye(imap.ResponseCodeUnavailable, "Server shutting down")
 	case errors.As(err, &timeout) && timeout.Timeout():
 		return bye("", "Autologout; idle for too long")
 	case errors.Is(err, covey.Invalid):
-		return bye("", "Compressed data that makes no sense")
+		return bye("", "Invalid compressed data")
 	case s.deflate != nil && s.login.ended == nil:
-		// The front may have stopped, and cannot say so where all is compressed.
-		if s.server.expelled(s.login.Account) {
-			return expelled()
+		// The relaying node may have stopped. It cannot insert its own BYE into a compressed
+		// stream.
+		if s.server.revoked(s.login.Account) {
+			return revokedBye()
 		}
 		return bye(imap.ResponseCodeUnavailable, "Server shutting down")
 	}
 	return nil
 }
 
-// expelled reports whether the account was removed or disabled since its log-in, or
-// has another password. If that cannot be told, the session goes on.
-func (s *Server) expelled(a directory.Account) bool {
+// revoked reports whether the account was removed or disabled, or its password changed, since
+// login. If that cannot be determined, the session continues.
+func (s *Server) revoked(a directory.Account) bool {
 	return errors.Is(s.cfg.Logons.Allowed(context.Background(), a), covey.Denied)
 }
 
-func expelled() *imap.Error {
-	return bye("", "Account is disabled, has another password or was logged out")
+func revokedBye() *imap.Error {
+	return bye("", "Session ended: account disabled, password changed or logged out")
 }

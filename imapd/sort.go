@@ -13,13 +13,13 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// maxSortKeys is how many keys one SORT may have: there are nine.
+// maxSortKeys limits the number of keys in one SORT. There are only nine distinct ones.
 const maxSortKeys = 20
 
-// maxSortText is how many octets of a text decide where a message comes.
+// maxSortText is the number of leading bytes of a text that are compared.
 const maxSortText = 256
 
-// A sortField is what messages are sorted by.
+// A sortField is a message attribute to sort by.
 type sortField uint8
 
 const (
@@ -45,7 +45,7 @@ type sortKey struct {
 	reverse bool
 }
 
-// sortKeys reads sort-criteria.
+// sortKeys parses sort-criteria.
 func (c *cursor) sortKeys() (keys []sortKey) {
 	c.list(maxSortKeys, func() {
 		var k sortKey
@@ -66,32 +66,33 @@ func (c *cursor) sortKeys() (keys []sortKey) {
 	return keys
 }
 
-// A sortTable has what some messages are sorted by: a column for each key.
+// A sortTable holds the sort values of a set of messages, with one column per key.
 type sortTable struct {
 	keys    []sortKey
 	uids    []covey.UID
 	columns []sortColumn
-	text    []byte // of all columns
+	text    []byte // text values of all columns
 }
 
-// A sortColumn has a number for each message: for a text, where it ends.
+// A sortColumn holds one value per message. For text, the value is offset<<16 | length in
+// sortTable.text.
 type sortColumn []int64
 
-// sortTable reads the keys of messages.
+// sortTable reads the sort values of the given messages.
 func (s *session) sortTable(c *scan, uids []storage.UIDRange, keys []sortKey) (*sortTable, error) {
 	t := &sortTable{keys: keys, columns: make([]sortColumn, len(keys))}
 	need := needNothing
 	for _, k := range keys {
 		need = max(need, k.field.need())
 	}
-	err := s.readHeaded(c, uids, need, func(m *headed) error {
+	err := s.readSortInputs(c, uids, need, func(m *sortInput) error {
 		t.add(m)
 		return nil
 	})
 	return t, err
 }
 
-// need says what must be known of a message to sort it.
+// need returns the message data required to sort by f.
 func (f sortField) need() need {
 	switch f {
 	case byArrival, bySize:
@@ -102,7 +103,7 @@ func (f sortField) need() need {
 	return needEnvelope
 }
 
-func (t *sortTable) add(m *headed) {
+func (t *sortTable) add(m *sortInput) {
 	t.uids = append(t.uids, m.UID)
 	for i, k := range t.keys {
 		var n int64
@@ -123,7 +124,7 @@ func (t *sortTable) add(m *headed) {
 	}
 }
 
-// text returns the text of a message that it is sorted by.
+// text returns the text value to sort by.
 func (f sortField) text(e *message.Envelope) string {
 	var list []message.Address
 	switch f {
@@ -146,8 +147,8 @@ func (f sortField) text(e *message.Envelope) string {
 	return list[0].Mailbox
 }
 
-// compare compares a message with one of another table with the same keys. Those that are
-// alike are in the order of the mailbox, whatever is reversed.
+// compare compares row i with row j of another table that has the same keys. Ties are broken by
+// ascending UID, even with REVERSE.
 func (t *sortTable) compare(i int, other *sortTable, j int) int {
 	for c, k := range t.keys {
 		x, y := t.columns[c][i], other.columns[c][j]
@@ -170,7 +171,7 @@ func (t *sortTable) textAt(n int64) []byte {
 	return t.text[start : start+n&math.MaxUint16]
 }
 
-// order returns the messages of the table in order.
+// order returns the table's UIDs in sort order.
 func (t *sortTable) order() []covey.UID {
 	rows := make([]int32, len(t.uids))
 	for i := range rows {
@@ -184,7 +185,7 @@ func (t *sortTable) order() []covey.UID {
 	return uids
 }
 
-// runs returns UIDs as ranges, which stay in the order of the UIDs.
+// runs converts UIDs to ranges, preserving their order.
 func runs(uids []covey.UID) []storage.UIDRange {
 	out := make([]storage.UIDRange, 0, len(uids))
 	for _, u := range uids {
@@ -193,8 +194,7 @@ func runs(uids []covey.UID) []storage.UIDRange {
 	return joinRuns(out)
 }
 
-// joinRuns joins ranges that follow on one another, in place, and leaves all in their
-// order.
+// joinRuns merges consecutive ranges in place, without reordering them.
 func joinRuns(rs []storage.UIDRange) []storage.UIDRange {
 	out := rs[:0]
 	for _, r := range rs {
@@ -207,7 +207,7 @@ func joinRuns(rs []storage.UIDRange) []storage.UIDRange {
 	return out
 }
 
-// sorted returns messages in the order of keys.
+// sorted returns the messages sorted by keys.
 func (s *session) sorted(found []storage.UIDRange, keys []sortKey) ([]storage.UIDRange, error) {
 	if len(found) == 0 {
 		return nil, nil

@@ -12,7 +12,7 @@ var threadAlgorithms = map[string]thread.Algorithm{
 	"ORDEREDSUBJECT": thread.OrderedSubject, "REFERENCES": thread.References, "REFS": thread.Refs,
 }
 
-// thread is THREAD (RFC 5256 section 3).
+// thread handles THREAD (RFC 5256 section 3).
 func (s *session) thread(c *command) error {
 	p := searchParser{cursor: &c.cursor}
 	c.sp()
@@ -29,7 +29,7 @@ func (s *session) thread(c *command) error {
 		return err
 	}
 	if p.modseq {
-		s.aware()
+		s.enableCondstore()
 	}
 	found, err := s.find(&q)
 	if err != nil {
@@ -42,8 +42,8 @@ func (s *session) thread(c *command) error {
 	if len(found) > 0 {
 		err = s.scan(func(sc *scan) error {
 			b := thread.New(algorithm)
-			err := s.readHeaded(sc, found, needHeading, func(m *headed) error {
-				b.Add(s.called(m.UID, c.uid), m.Date.Unix(), &m.heading)
+			err := s.readSortInputs(sc, found, needHeading, func(m *sortInput) error {
+				b.Add(s.messageNumber(m.UID, c.uid), m.Date.Unix(), &m.heading)
 				return nil
 			})
 			if err == nil {
@@ -61,14 +61,14 @@ func (s *session) thread(c *command) error {
 			s.buf = append(s.buf, ' ')
 		}
 		s.buf = t.Append(s.buf)
-		s.spill()
+		s.writeIfFull()
 	}
 	s.line("")
 	return nil
 }
 
-// called returns the number that a message has in an answer.
-func (s *session) called(uid covey.UID, byUID bool) uint32 {
+// messageNumber returns the UID or the sequence number of a message.
+func (s *session) messageNumber(uid covey.UID, byUID bool) uint32 {
 	if byUID {
 		return uint32(uid)
 	}

@@ -7,11 +7,11 @@ import (
 	"github.com/emersion/go-imap/v2"
 )
 
-// leastBatch is how many messages a client must want in a batch (RFC 10022 section 3).
-const leastBatch = 500
+// minBatchSize is the smallest batch that a client may request (RFC 10022 section 3).
+const minBatchSize = 500
 
-// uidBatches is RFC 10022: it tells the UIDs that divide the mailbox into batches of so many
-// messages, the latest first. A client may ask again at any time, as the answer costs little.
+// uidBatches handles UIDBATCHES (RFC 10022). It reports the UID ranges that divide the mailbox into
+// batches of the requested size, newest first. It is cheap, so repeated requests are not limited.
 func (s *session) uidBatches(c *command) error {
 	c.sp()
 	size, first, last := uint64(c.nzNumber()), uint64(1), uint64(math.MaxUint32)
@@ -19,7 +19,7 @@ func (s *session) uidBatches(c *command) error {
 		first = uint64(c.nzNumber())
 		c.expect(':')
 		if last = uint64(c.nzNumber()); last < first && c.err == nil {
-			c.fail(&imap.Error{Type: imap.StatusResponseTypeBad, Code: imap.ResponseCodeClientBug, Text: "The lower batch comes first"})
+			c.fail(&imap.Error{Type: imap.StatusResponseTypeBad, Code: imap.ResponseCodeClientBug, Text: "Batch range must be in ascending order"})
 		}
 	}
 	if err := c.end(); err != nil {
@@ -28,8 +28,8 @@ func (s *session) uidBatches(c *command) error {
 	if err := s.selected(); err != nil {
 		return err
 	}
-	if size < leastBatch {
-		return no("TOOFEW", fmt.Sprintf("A batch has at least %d messages", leastBatch))
+	if size < minBatchSize {
+		return no("TOOFEW", fmt.Sprintf("Batch size must be at least %d", minBatchSize))
 	}
 	s.buf = fmt.Appendf(s.buf, "* UIDBATCHES (TAG %s)", appendQuoted(nil, c.tag))
 	all, sep := uint64(s.view.Len()), byte(' ')
@@ -38,7 +38,7 @@ func (s *session) uidBatches(c *command) error {
 		low := high - min(high, size) + 1
 		s.buf = appendNumber(append(s.buf, sep), uint32(s.view.UID(uint32(high))))
 		s.buf = appendNumber(append(s.buf, ':'), uint32(s.view.UID(uint32(low))))
-		s.spill()
+		s.writeIfFull()
 		sep = ','
 	}
 	s.line("")

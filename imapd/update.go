@@ -14,12 +14,12 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// news tells the client before the answer to a command what has changed. No sequence
-// number moves in commands that use them (RFC 3501 section 7.4.1).
-func (s *session) news(c *command) error {
+// writeUpdates sends the untagged updates that precede a command's tagged response. Expunges are
+// withheld during commands that use sequence numbers (RFC 3501 section 7.4.1).
+func (s *session) writeUpdates(c *command) error {
 	o := mailbox.PollOptions{Expunge: !c.numbers, Sync: c.name == "NOOP" || c.name == "CHECK"}
 	switch c.name {
-	case "SELECT", "EXAMINE", "LOGOUT": // there are none, or nobody wants them
+	case "SELECT", "EXAMINE", "LOGOUT": // there are no updates, or no use for them
 		return nil
 	case "FETCH", "STORE", "SEARCH", "SORT", "THREAD":
 		o = mailbox.PollOptions{}
@@ -29,43 +29,43 @@ func (s *session) news(c *command) error {
 	return s.announce(o)
 }
 
-// announceAlso is announce for a command of which events in the selected mailbox are the
-// result, whether the client wants to hear of such things or not.
+// announceAlso is like announce, but always reports the given events for the selected mailbox,
+// regardless of NOTIFY, because they are the result of the command.
 func (s *session) announceAlso(result events, o mailbox.PollOptions) error {
-	if n := s.notice; n != nil {
+	if n := s.notifier; n != nil {
 		defer func(selected events) { n.selected = selected }(n.selected)
 		n.selected |= result
 	}
 	return s.announce(o)
 }
 
-// announce tells the client what has changed, as far as it wants to hear of it.
+// announce sends the updates that the client's NOTIFY settings allow.
 func (s *session) announce(o mailbox.PollOptions) error {
-	n := s.notice
+	n := s.notifier
 	if n == nil {
 		return s.poll(o)
 	}
-	s.tellOthers() // first: what comes later to the selected mailbox is in its view
+	s.notifyUnselected() // first, so that later changes to the selected mailbox are in its view
 	defer func() { n.own = ownChanges{} }()
-	if s.notice.selected != 0 {
+	if s.notifier.selected != 0 {
 		return s.poll(o)
 	}
 	for _, u := range s.pending {
-		s.leaveOut(u.Message)
+		s.suppress(u.Message)
 	}
-	s.pending = nil // nothing is polled, so that numbers stay as they are
+	s.pending = nil // do not poll, so that sequence numbers stay unchanged
 	return nil
 }
 
-// leaveOut notes a change of flags that the client does not want to hear of. m may be nil.
-func (s *session) leaveOut(m *storage.Message) {
-	if m != nil && (s.untold == 0 || m.ModSeq < s.untold) {
-		s.untold = m.ModSeq
+// suppress records a flag change that is not reported to the client. m may be nil.
+func (s *session) suppress(m *storage.Message) {
+	if m != nil && (s.suppressed == 0 || m.ModSeq < s.suppressed) {
+		s.suppressed = m.ModSeq
 	}
 }
 
-// poll tells the client what has changed. An error ends the session: it cannot
-// be told what it should know.
+// poll sends the updates for the selected mailbox. An error ends the session, because the client
+// could no longer stay in sync.
 func (s *session) poll(o mailbox.PollOptions) error {
 	if s.view == nil {
 		return nil
@@ -73,14 +73,14 @@ func (s *session) poll(o mailbox.PollOptions) error {
 	if err := s.refresh(o); errors.Is(err, covey.NotFound) {
 		return bye("", "The selected mailbox was deleted")
 	} else if err != nil {
-		e := s.explain("poll", err)
+		e := s.errorResponse("poll", err)
 		return bye(e.Code, e.Text)
 	}
-	s.tellKeywords(s.view.Mailbox().Keywords)
+	s.writeNewKeywords(s.view.Mailbox().Keywords)
 	var vanished []storage.UIDRange
-	var fresh covey.UID
+	var firstNew covey.UID
 	for i, u := range s.pending {
-		s.tellLost(i)
+		s.writeLiveExpunges(i)
 		switch {
 		case u.Expunge != 0 && (s.qresync || s.uidOnly):
 			vanished = append(vanished, storage.UIDRange{First: u.UID, Last: u.UID})
@@ -92,42 +92,42 @@ func (s *session) poll(o mailbox.PollOptions) error {
 			s.expunged = true
 			s.line("* %d EXPUNGE", u.Expunge)
 		case u.Exists != 0:
-			s.tellSize(u.Exists)
-			fresh = cmp.Or(fresh, u.UID)
-		case s.notice != nil && s.notice.selected&flagChange == 0:
-			s.leaveOut(u.Message)
+			s.writeExists(u.Exists)
+			firstNew = cmp.Or(firstNew, u.UID)
+		case s.notifier != nil && s.notifier.selected&flagChange == 0:
+			s.suppress(u.Message)
 		default:
-			s.tellMessage(u.Seq, u.Message)
+			s.writeMessageFlags(u.Seq, u.Message)
 		}
 	}
 	s.pending = nil
-	if fresh != 0 {
-		s.showNew(fresh)
+	if firstNew != 0 {
+		s.fetchNew(firstNew)
 	}
-	s.updateLive() // last (RFC 5465 section 7)
+	s.updateLive() // must come last (RFC 5465 section 7)
 	return nil
 }
 
-// showNew shows what NOTIFY has asked for of messages from a UID on, but for those that the
-// client has put there itself (RFC 5465 section 5.2).
-func (s *session) showNew(first covey.UID) {
-	if s.notice == nil || s.notice.items == nil {
+// fetchNew sends the FETCH items that NOTIFY requested for messages from UID first onward, except
+// those that the client added itself (RFC 5465 section 5.2).
+func (s *session) fetchNew(first covey.UID) {
+	if s.notifier == nil || s.notifier.items == nil {
 		return
 	}
 	uids := s.view.Within([]storage.UIDRange{{First: first, Last: s.view.LastUID()}})
-	own := uidset.Intersect(uids, s.notice.own.placed[s.view.Mailbox().ID].uids)
-	if err := s.show(storage.Subtract(uids, own), s.notice.items); err != nil {
-		s.explain("notify", err) // the client knows that they are there
+	own := uidset.Intersect(uids, s.notifier.own.placed[s.view.Mailbox().ID].uids)
+	if err := s.writeFetch(storage.Subtract(uids, own), s.notifier.items); err != nil {
+		s.errorResponse("notify", err) // the client has already received EXISTS
 	}
 }
 
-// tellMessage tells of the flags of a message that others have changed.
-func (s *session) tellMessage(seq uint32, m *storage.Message) {
-	s.tellKeywords(m.Flags.Keywords)
+// writeMessageFlags sends an unsolicited FETCH response with a message's flags.
+func (s *session) writeMessageFlags(seq uint32, m *storage.Message) {
+	s.writeNewKeywords(m.Flags.Keywords)
 	modseq := ""
 	if s.condstore {
 		modseq = fmt.Sprintf(" MODSEQ (%d)", m.ModSeq)
-		s.latest = max(s.latest, m.ModSeq)
+		s.highestSent = max(s.highestSent, m.ModSeq)
 	}
 	uid := fmt.Sprintf("UID %d ", m.UID)
 	if s.uidOnly {
@@ -136,9 +136,9 @@ func (s *session) tellMessage(seq uint32, m *storage.Message) {
 	s.line("%s%sFLAGS %s%s)", s.appendFetch(nil, seq, m.UID), uid, s.appendMessageFlags(nil, m), modseq)
 }
 
-// tellKeywords tells the client of keywords that it does not know yet. It comes before a
-// FETCH response that has them: a message that is read may be newer than the view.
-func (s *session) tellKeywords(used []string) {
+// writeNewKeywords announces keywords that the client has not seen yet. It must precede a FETCH
+// response that uses them, because a fetched message may be newer than the view.
+func (s *session) writeNewKeywords(used []string) {
 	known := len(s.keywords)
 	for _, k := range used {
 		if !slices.Contains(s.keywords, k) {
@@ -146,20 +146,20 @@ func (s *session) tellKeywords(used []string) {
 		}
 	}
 	if len(s.keywords) > known {
-		s.tellFlags()
+		s.writeFlags()
 	}
 }
 
-// tellFlags tells the client which flags there are in the mailbox.
-func (s *session) tellFlags() {
+// writeFlags sends the mailbox's FLAGS and PERMANENTFLAGS.
+func (s *session) writeFlags() {
 	s.line("* FLAGS %s", appendFlags(nil, mailboxFlags(s.keywords)))
 	if !s.readOnly {
 		s.line("* OK [PERMANENTFLAGS %s] Permanent flags", appendFlags(nil, permanentFlags(s.keywords)))
 	}
 }
 
-// refresh brings the view up to date and keeps what is to be told. Without
-// o.Expunge no sequence number moves.
+// refresh polls the view and queues the updates in s.pending. Sequence numbers change only if
+// o.Expunge is set.
 func (s *session) refresh(o mailbox.PollOptions) error {
 	ctx := s.ctx
 	if o.Sync {
@@ -167,79 +167,78 @@ func (s *session) refresh(o mailbox.PollOptions) error {
 		ctx, cancel = s.op()
 		defer cancel()
 	}
-	ups, err := s.view.Poll(ctx, o)
-	s.pending = append(s.pending, ups...)
+	updates, err := s.view.Poll(ctx, o)
+	s.pending = append(s.pending, updates...)
 	return err
 }
 
-// idle is RFC 2177.
+// idle handles IDLE (RFC 2177).
 func (s *session) idle(c *command) error {
 	if err := c.end(); err != nil {
 		return err
 	}
 	s.line("+ idling")
-	if err := s.listen(mailbox.PollOptions{Expunge: true, Sync: true}); err != nil {
+	if err := s.pushUpdates(mailbox.PollOptions{Expunge: true, Sync: true}); err != nil {
 		return err
-	} else if s.lost != nil || s.broken {
-		return nil // nothing is left to answer
+	} else if s.readErr != nil || s.broken {
+		return nil // the connection has failed
 	}
-	return s.done()
+	return s.readDone()
 }
 
-// listen tells the client what changes until it sends something, or is lost. An error ends
-// the session.
-func (s *session) listen(o mailbox.PollOptions) error {
-	heard := make(chan error, 1)
-	stop := s.watch(func(err error) { heard <- err })
+// pushUpdates sends updates until the client sends input or disconnects. An error ends the session.
+func (s *session) pushUpdates(o mailbox.PollOptions) error {
+	input := make(chan error, 1)
+	stop := s.watch(func(err error) { input <- err })
 	defer stop()
 	var changed <-chan struct{}
 	switch {
-	case s.notice != nil && s.notice.watch != nil:
-		changed = s.notice.watch.Changed()
-	case s.notice == nil && s.view != nil:
+	case s.notifier != nil && s.notifier.watch != nil:
+		changed = s.notifier.watch.Changed()
+	case s.notifier == nil && s.view != nil:
 		changed = s.view.Changed()
 	}
 	for ; ; o.Sync = false {
 		if err := s.announce(o); err != nil {
 			return err
 		}
-		s.behind()
+		s.writeHighestModSeq()
 		if s.flush(); s.broken {
-			return nil // nobody is there
+			return nil // the client has disconnected
 		}
 		select {
 		case <-changed:
-		case s.lost = <-heard:
+		case s.readErr = <-input:
 			return nil
 		}
 	}
 }
 
-// attend waits for the next command. A client that has asked for it with NOTIFY is told
-// meanwhile what changes (RFC 5465 section 3.1).
-func (s *session) attend() error {
-	if n := s.notice; n != nil && n.watch != nil && s.in.br.Buffered() == 0 {
-		if err := s.listen(mailbox.PollOptions{Expunge: !n.delayed}); err != nil {
+// awaitCommand waits for the next command. If NOTIFY is active, it sends updates in the meantime
+// (RFC 5465 section 3.1).
+func (s *session) awaitCommand() error {
+	if n := s.notifier; n != nil && n.watch != nil && s.in.br.Buffered() == 0 {
+		if err := s.pushUpdates(mailbox.PollOptions{Expunge: !n.delayed}); err != nil {
 			return err
 		} else if s.broken {
 			return io.ErrClosedPipe
 		}
-		return s.lost
+		return s.readErr
 	}
-	s.await(s.server.cfg.IdleTime)
+	s.setReadTimeout(s.server.cfg.IdleTime)
 	_, err := s.in.br.Peek(1)
 	return err
 }
 
-// done reads the line that ends IDLE.
-func (s *session) done() error {
+// readDone reads the line that ends IDLE.
+func (s *session) readDone() error {
 	f, err := s.next()
 	if err != nil {
-		s.lost = err
+		s.readErr = err
 		return nil
 	}
 	if f.fatal || f.message != nil && f.message.nonSync {
-		s.last = bye("", "Literal refused")
+		s.pendingBye = bye("", "Literal rejected")
 	}
 	if f.err != nil || f.message != nil || !strings.EqualFold(string(f.text), "DONE") {
 		return bad("Syntax error: expected DONE")

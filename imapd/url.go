@@ -15,17 +15,17 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A messageURL names a message of the account or a part of one, as a relative URL does
-// (RFC 5092 section 7.2): /mailbox;UIDVALIDITY=n/;UID=n/;SECTION=s/;PARTIAL=offset.size.
+// A messageURL is a relative IMAP URL for a message in the account, or a part of one (RFC 5092
+// section 7.2): /mailbox;UIDVALIDITY=n/;UID=n/;SECTION=s/;PARTIAL=offset.size.
 type messageURL struct {
-	mailbox  string // empty: the selected one
-	validity uint32 // 0: any
+	mailbox  string // empty for the selected mailbox
+	validity uint32 // 0 matches any UIDVALIDITY
 	uid      covey.UID
 	section  imap.FetchItemBodySection
 }
 
-// parseURL reads a URL. ok is false for all that names no message here, URLs of other
-// servers among them (RFC 4469 section 3).
+// parseURL parses a relative message URL. ok is false for anything else, including URLs of other
+// servers (RFC 4469 section 3).
 func parseURL(text string) (u messageURL, ok bool) {
 	box, rest, ok := cutFold(text, ";UID=")
 	if !ok || !u.readMailbox(box) {
@@ -36,8 +36,7 @@ func parseURL(text string) (u messageURL, ok bool) {
 	return u, c.err == nil && u.readPart(string(c.s))
 }
 
-// readMailbox reads what stands before the UID. A path without a mailbox means the selected
-// one.
+// readMailbox parses the text before the UID. An empty path means the selected mailbox.
 func (u *messageURL) readMailbox(text string) bool {
 	if text == "" || text == "/" {
 		return true
@@ -62,7 +61,7 @@ func (u *messageURL) readMailbox(text string) bool {
 	return found
 }
 
-// readPart reads what of the message is meant.
+// readPart parses the optional SECTION and PARTIAL components.
 func (u *messageURL) readPart(text string) bool {
 	if section, found := cutPrefixFold(text, "/;SECTION="); found {
 		section, text, _ = strings.Cut(section, "/")
@@ -91,7 +90,7 @@ func (u *messageURL) readPart(text string) bool {
 	return c.end() == nil
 }
 
-// cutFold is strings.Cut for a separator in any case.
+// cutFold is strings.Cut with a case-insensitive separator.
 func cutFold(s, sep string) (before, after string, found bool) {
 	for i := range max(0, len(s)-len(sep)+1) {
 		if after, found = cutPrefixFold(s[i:], sep); found {
@@ -108,7 +107,8 @@ func cutPrefixFold(s, prefix string) (after string, found bool) {
 	return s[len(prefix):], true
 }
 
-// badURL is RFC 4469 section 4.1. What may not stand in a response code is escaped.
+// badURL returns the BADURL response (RFC 4469 section 4.1), escaping characters that are not
+// allowed in a response code.
 func badURL(text string) *imap.Error {
 	var b strings.Builder
 	for i := range min(len(text), 1000) {
@@ -121,7 +121,7 @@ func badURL(text string) *imap.Error {
 	return no(imap.ResponseCode("BADURL "+b.String()), "No such message or part")
 }
 
-// openURL opens what a URL names, with the octets that BODY[] would give.
+// openURL opens the data that a URL refers to, as BODY[] would return it.
 func (s *session) openURL(text string) (io.Reader, int64, error) {
 	u, ok := parseURL(text)
 	if ok && u.mailbox == "" && s.view != nil {
@@ -137,7 +137,7 @@ func (s *session) openURL(text string) (io.Reader, int64, error) {
 	return r, size, err
 }
 
-// openPart opens what a URL names. NotFound: there is no such thing.
+// openPart opens the message or part that u refers to. It returns covey.NotFound if there is none.
 func (s *session) openPart(u messageURL) (io.Reader, int64, error) {
 	v, err := s.account.Open(s.ctx, u.mailbox)
 	if err != nil {

@@ -14,12 +14,12 @@ import (
 )
 
 const (
-	// scanWait is how many times Config.SearchTime a search takes at most, with the
-	// time that others had.
-	scanWait = 4
-	// hangUpTime is what a search has to end when the peer has closed its side: it
-	// may still want the answer, but mostly it is gone.
-	hangUpTime = 2 * time.Second
+	// searchDeadlineFactor times Config.SearchTime bounds the total duration of a search, including
+	// the time spent waiting for other searches.
+	searchDeadlineFactor = 4
+	// hangUpTimeout is how long a search may continue after the client closes its side of the
+	// connection. The client may still want the result, but has usually disconnected.
+	hangUpTimeout = 2 * time.Second
 )
 
 // A scan is a running SEARCH, SORT or THREAD: its slot in the node's search limiter, and its progress.
@@ -30,19 +30,19 @@ type scan struct {
 	remaining uint32 // 0 if unknown
 }
 
-// scan does what reads messages, in its turns and within Config.SearchTime, not counted
-// what it waits for others.
+// scan calls do while holding a slot of the search limiter, for at most Config.SearchTime of
+// running time.
 func (s *session) scan(do func(*scan) error) error {
 	if !s.watched {
-		defer s.watch(s.hungUp)()
+		defer s.watch(s.onHangUp)()
 	}
 	limit := s.server.cfg.SearchTime
-	ctx, cancel := context.WithTimeout(s.ctx, scanWait*limit)
+	ctx, cancel := context.WithTimeout(s.ctx, searchDeadlineFactor*limit)
 	defer cancel()
 	due := time.NewTicker(s.server.cfg.ProgressTime)
 	defer due.Stop()
 	c := &scan{Slot: s.server.cfg.Searches.Slot(ctx, s.login.Account.Shard)}
-	c.Limit, c.Tick, c.Progress = limit, due.C, func() error { return s.tellProgress(c) }
+	c.Limit, c.Tick, c.Progress = limit, due.C, func() error { return s.writeProgress(c) }
 	defer c.Release()
 	err := c.Acquire()
 	if err == nil {
@@ -50,14 +50,14 @@ func (s *session) scan(do func(*scan) error) error {
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		s.server.cfg.Metrics.Refused.WithLabelValues("search").Inc()
-		return no(imap.ResponseCodeLimit, "Search takes too long")
+		return no(imap.ResponseCodeLimit, "Search timed out")
 	}
 	return err
 }
 
-// tellProgress tells the client how far a search is, so that it waits for the answer (RFC 9585
-// section 4). An error says that the answer would come too late.
-func (s *session) tellProgress(c *scan) error {
+// writeProgress sends an INPROGRESS response so that the client keeps waiting (RFC 9585 section 4).
+// It returns an error if the search should be abandoned.
+func (s *session) writeProgress(c *scan) error {
 	c.reports++
 	tag, state := "NIL", "NIL NIL"
 	if s.tag != "" && !strings.Contains(s.tag, "]") {
@@ -69,19 +69,20 @@ func (s *session) tellProgress(c *scan) error {
 	s.line("* OK [INPROGRESS (%s %s)] Still searching", tag, state)
 	s.write()
 	switch {
-	case s.broken: // nobody waits
+	case s.broken: // the client has disconnected
 		s.cancel()
 		return c.Context().Err()
 	case s.isStopping():
-		return no(imap.ResponseCodeUnavailable, "The session ends before the search does")
+		return no(imap.ResponseCodeUnavailable, "Search aborted: session is closing")
 	}
 	return nil
 }
 
-// hungUp ends the session soon if the peer has closed its side while a search goes on.
-func (s *session) hungUp(err error) {
+// onHangUp schedules the end of the session if the client closes its side of the connection during
+// a search.
+func (s *session) onHangUp(err error) {
 	var timeout net.Error
 	if err != nil && (!errors.As(err, &timeout) || !timeout.Timeout()) {
-		time.AfterFunc(hangUpTime, s.cancel)
+		time.AfterFunc(hangUpTimeout, s.cancel)
 	}
 }

@@ -265,7 +265,7 @@ func TestBadCommandsBeforeLogin(t *testing.T) {
 	}
 	t.Run("many", func(t *testing.T) {
 		c := r.dial(t)
-		for range frontFaults {
+		for range maxPreauthErrors {
 			c.want("BAD", "FROB")
 		}
 		c.bye("* BYE")
@@ -351,7 +351,7 @@ func FuzzLoginFront(f *testing.F) {
 	s := &Server{cfg: cfg, perUser: make(map[covey.AccountID]int)}
 	f.Fuzz(func(t *testing.T, in []byte) {
 		conn := &script{in: bytes.NewReader(in)}
-		front := newFront(s, conn)
+		front := newPreauth(s, conn)
 		defer front.cancel()
 		l := front.run()
 		if cap(front.in.buf) > 32<<10 {

@@ -19,16 +19,16 @@ func TestSearchWaitsAndFetchDoesNot(t *testing.T) {
 		r.deliver(t, "alice", "INBOX", testMessage)
 	}
 	other := holdOnlySlot(t, r)
-	searching, gone, c := r.selected(t, "alice"), r.selected(t, "alice"), r.selected(t, "alice")
+	searching, removed, c := r.selected(t, "alice"), r.selected(t, "alice"), r.selected(t, "alice")
 	searching.send("a SEARCH TEXT fox\r\n")
-	gone.send("a SEARCH TEXT fox\r\n")
+	removed.send("a SEARCH TEXT fox\r\n")
 	if got := c.ok("FETCH 1:3 (FLAGS BODY.PEEK[TEXT])"); len(got) != 3 {
 		t.Errorf("got %q", got)
 	}
 	if got := c.ok("SEARCH UID 1:2"); !contained(got, "* SEARCH 1 2") { // reads nothing
 		t.Errorf("got %q", got)
 	}
-	if err := gone.conn.Close(); err != nil {
+	if err := removed.conn.Close(); err != nil {
 		t.Fatal(err)
 	}
 	waitFor(t, "the disconnected session to end", func() bool {
@@ -58,17 +58,17 @@ func TestProgress(t *testing.T) {
 	}
 
 	conn := new(script)
-	s := &session{server: r.server, tag: "a", output: output{w: conn, buffers: new(sync.Pool), patience: time.Minute}}
+	s := &session{server: r.server, tag: "a", output: output{w: conn, buffers: new(sync.Pool), writeTimeout: time.Minute}}
 	s.ctx, s.cancel = context.WithCancel(t.Context())
 	some := &scan{Slot: r.server.cfg.Searches.Slot(s.ctx, 1), total: 10, remaining: 4}
-	if err := s.tellProgress(some); err != nil {
+	if err := s.writeProgress(some); err != nil {
 		t.Error(err)
 	}
 	if got, want := conn.out.String(), "* OK [INPROGRESS (\"a\" 6 10)] Still searching\r\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	s.broken = true
-	if err := s.tellProgress(some); !errors.Is(err, context.Canceled) {
+	if err := s.writeProgress(some); !errors.Is(err, context.Canceled) {
 		t.Errorf("a client that has gone: %v", err)
 	}
 }

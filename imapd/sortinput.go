@@ -9,44 +9,44 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A need says what is to be known of messages that are sorted or threaded. Each has what
-// those before it have.
+// A need is the level of detail that sorting or threading requires. Each level includes the
+// previous ones.
 type need uint8
 
 const (
-	needNothing  need = iota // beside size and dates of the mailbox
-	needHeading              // headed.heading
-	needEnvelope             // headed.envelope
+	needNothing  need = iota // only size and internal date
+	needHeading              // sortInput.heading
+	needEnvelope             // sortInput.envelope
 )
 
-// How many messages are read at a time: others wait for the shard meanwhile.
+// Number of messages read at a time. Other commands wait for the shard during each read.
 const (
 	batchHeadings  = 2000
 	batchEnvelopes = 200
 )
 
-// A headed message is one with what lists and threads are made of.
-type headed struct {
+// A sortInput is a message with the header data needed for SORT and THREAD.
+type sortInput struct {
 	*storage.Message
 	heading  message.Heading
 	envelope message.Envelope
 }
 
 // sent returns the sent date of RFC 5256 section 2.2, in Unix seconds.
-func (m *headed) sent() int64 {
+func (m *sortInput) sent() int64 {
 	if m.heading.Sent != 0 {
 		return m.heading.Sent
 	}
 	return m.Date.Unix()
 }
 
-// errBare ends the reading of headings at a message that has none yet.
-var errBare = errors.New("a message without heading")
+// errNoHeading stops a batch at a message whose heading has not been backfilled yet.
+var errNoHeading = errors.New("message has no heading")
 
-// readHeaded calls fn for messages, in the order of the mailbox. fn keeps nothing of them.
-func (s *session) readHeaded(c *scan, uids []storage.UIDRange, n need, fn func(*headed) error) error {
+// readSortInputs calls fn for each message in UID order. fn must not retain its argument.
+func (s *session) readSortInputs(c *scan, uids []storage.UIDRange, n need, fn func(*sortInput) error) error {
 	q := storage.Query{Heading: n == needHeading, Summary: n == needEnvelope}
-	var h headed
+	var h sortInput
 	for len(uids) > 0 {
 		if err := c.Yield(); err != nil {
 			return err
@@ -56,10 +56,10 @@ func (s *session) readHeaded(c *scan, uids []storage.UIDRange, n need, fn func(*
 			size = batchEnvelopes
 		}
 		q.UIDs, uids = storage.Take(uids, size)
-		last, bare := covey.UID(0), false
+		last, noHeading := covey.UID(0), false
 		err := s.view.Messages(c.Context(), q, func(m *storage.Message) error {
-			if bare = bare || q.Heading && m.Heading == nil; bare && !q.Summary {
-				return errBare
+			if noHeading = noHeading || q.Heading && m.Heading == nil; noHeading && !q.Summary {
+				return errNoHeading
 			}
 			h.Message, last = m, m.UID
 			if err := h.read(n); err != nil {
@@ -67,19 +67,19 @@ func (s *session) readHeaded(c *scan, uids []storage.UIDRange, n need, fn func(*
 			}
 			return fn(&h)
 		})
-		if errors.Is(err, errBare) { // the rest once more, with summaries
+		if errors.Is(err, errNoHeading) { // read the rest again, with summaries
 			done := uidset.Intersect(q.UIDs, []storage.UIDRange{{First: 1, Last: last}})
 			uids = append(storage.Subtract(q.UIDs, done), uids...)
 		} else if err != nil {
 			return err
 		}
-		q.Summary = n == needEnvelope || bare
+		q.Summary = n == needEnvelope || noHeading
 	}
 	return nil
 }
 
-// read makes the message what need asks for.
-func (m *headed) read(n need) (err error) {
+// read decodes the data that n requires.
+func (m *sortInput) read(n need) (err error) {
 	if n == needHeading && m.Heading != nil {
 		return m.heading.Decode(m.Heading)
 	}

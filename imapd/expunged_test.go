@@ -38,14 +38,14 @@ func TestExpungedWhileRead(t *testing.T) {
 	for i, msg := range msgs {
 		_, searched := matchMessage(r.server.cfg.Searches.Slot(s.ctx, 1), search.NewMatcher(m, view), msg)
 		fetched := f.message(msg, false)
-		if gone := i == 0; s.gone(msg, searched) != gone || s.gone(msg, fetched) != gone || !gone && (searched != nil || fetched != nil) {
+		if removed := i == 0; s.wasExpunged(msg, searched) != removed || s.wasExpunged(msg, fetched) != removed || !removed && (searched != nil || fetched != nil) {
 			t.Errorf("message %d: search %v, fetch %v", i+1, searched, fetched)
 		}
 		if i == 0 && len(s.buf) > 0 {
 			t.Errorf("left of the answer: %q", s.buf)
 		}
 	}
-	if s.gone(msgs[1], covey.Errorf(covey.NotFound, "no body")) {
+	if s.wasExpunged(msgs[1], covey.Errorf(covey.NotFound, "no body")) {
 		t.Error("a message without its body is not told from one that is gone")
 	}
 }
@@ -54,7 +54,7 @@ func TestExpungedWhileRead(t *testing.T) {
 func TestDeletedWhileCopied(t *testing.T) {
 	s := &session{ctx: t.Context(), account: mailboxtest.New(t, 1).Service.Account(1, 1, 0)}
 	for to, want := range map[string]imap.ResponseCode{"nowhere": imap.ResponseCodeTryCreate, "INBOX": imap.ResponseCodeNonExistent} {
-		if got := reply(s.unplaced(covey.Errorf(covey.NotFound, "no mailbox"), to)); got.Code != want {
+		if got := reply(s.copyError(covey.Errorf(covey.NotFound, "no mailbox"), to)); got.Code != want {
 			t.Errorf("to %s: %v", to, got)
 		}
 	}

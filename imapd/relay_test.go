@@ -117,7 +117,7 @@ func TestShutdownOfTheFront(t *testing.T) {
 	if err := front.server.Shutdown(t.Context()); err != nil {
 		t.Errorf("shutdown: %v", err)
 	}
-	if rest, err := io.ReadAll(c.br); !strings.HasSuffix(string(rest), farewell) || err != nil {
+	if rest, err := io.ReadAll(c.br); !strings.HasSuffix(string(rest), byeNodeLost) || err != nil {
 		t.Errorf("got %q, %v", rest, err)
 	}
 }

@@ -13,18 +13,18 @@ import (
 	"github.com/covey-mail/covey/directory"
 )
 
-// authorization carries out the commands of the AUTHORIZATION state.
+// authorization handles the commands of the AUTHORIZATION state.
 func (s *session) authorization(ctx context.Context, verb, arg string) error {
 	if verb == "STLS" {
 		return s.stls(ctx, arg)
 	}
 	if !s.secure() {
-		return fault("log in over TLS only")
+		return protocolError("TLS is required to log in")
 	}
 	if verb == "USER" {
 		return s.setUser(arg)
 	}
-	ctx, cancel := context.WithTimeout(ctx, commandTime)
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	if verb == "PASS" {
 		return s.pass(ctx, arg)
@@ -38,22 +38,22 @@ func (s *session) canSTLS() bool { return s.srv.cfg.TLS != nil && !s.tls }
 func (s *session) stls(ctx context.Context, arg string) error {
 	switch {
 	case arg != "":
-		return fault("STLS takes no argument")
+		return protocolError("STLS takes no argument")
 	case !s.canSTLS():
-		return fault("STLS is not offered here")
+		return protocolError("STLS is not available")
 	case s.r.Buffered() > 0:
-		// Whatever came with it in clear text might have been put there by a third
-		// party; run under TLS it would pass for the client's.
-		return &refusal{text: "nothing may follow STLS before the handshake", fault: true, end: true}
+		// This plaintext may have been injected by an attacker, and must not be processed as if it
+		// came over TLS.
+		return &errReply{text: "commands cannot be pipelined after STLS", violation: true, end: true}
 	}
 	s.ok("begin TLS")
 	if err := s.w.Flush(); err != nil {
-		return ending("connection lost")
+		return disconnect("connection lost")
 	}
 	s.raw.BeginTLS()
 	c := tls.Server(s.conn, s.srv.cfg.TLS)
 	if err := handshake(ctx, c); err != nil {
-		return ending("tls")
+		return disconnect("tls")
 	}
 	s.conn, s.tls, s.user = c, true, ""
 	s.r.Reset(c)
@@ -61,22 +61,21 @@ func (s *session) stls(ctx context.Context, arg string) error {
 	return nil
 }
 
-// setUser keeps the name for PASS. It answers the same whether there is such an
-// account or not.
+// setUser stores the username for PASS. The reply does not reveal whether the account exists.
 func (s *session) setUser(arg string) error {
 	if strings.TrimSpace(arg) == "" {
-		return fault("USER takes a name")
+		return protocolError("USER requires a username")
 	}
 	s.user = arg
 	s.ok("send PASS")
 	return nil
 }
 
-// pass logs in. The password is all of the argument, blanks included.
+// pass handles PASS. The password is the entire argument, including spaces.
 func (s *session) pass(ctx context.Context, arg string) error {
 	user := s.user
 	if user == "" {
-		return fault("USER comes first")
+		return protocolError("send USER first")
 	}
 	s.user = ""
 	acct, err := s.srv.cfg.Logon.Password(ctx, s.peer(), user, arg)
@@ -86,8 +85,8 @@ func (s *session) pass(ctx context.Context, arg string) error {
 	return s.enter(ctx, acct)
 }
 
-// auth logs in by SASL (RFC 5034). Without a mechanism it lists them, which
-// clients older than CAPA ask for.
+// auth handles AUTH (RFC 5034). Without an argument it lists the mechanisms, for clients that
+// predate CAPA.
 func (s *session) auth(ctx context.Context, arg string) error {
 	if arg == "" {
 		s.ok("mechanisms follow")
@@ -108,7 +107,7 @@ func (s *session) auth(ctx context.Context, arg string) error {
 	var acct *directory.Account
 	server, err := s.srv.cfg.Logon.SASL(ctx, s.peer(), strings.ToUpper(mech), func(a directory.Account) { acct = &a })
 	if errors.Is(err, covey.NotFound) || errors.Is(err, covey.Invalid) {
-		return fault("mechanism is not offered")
+		return protocolError("unsupported mechanism")
 	}
 	if err != nil {
 		return err
@@ -116,14 +115,14 @@ func (s *session) auth(ctx context.Context, arg string) error {
 	if err := s.exchange(server, response); err != nil {
 		return err
 	}
-	if acct == nil { // a mechanism that lets in without naming anybody
-		return s.failed(covey.Errorf(covey.Denied, "mechanism %q named no account", mech))
+	if acct == nil { // the mechanism succeeded without identifying a user
+		return s.failed(covey.Errorf(covey.Denied, "mechanism %q did not identify an account", mech))
 	}
 	return s.enter(ctx, *acct)
 }
 
-// exchange runs a SASL mechanism to its good end. response is the initial one,
-// nil for none.
+// exchange runs a SASL exchange to completion. response is the initial response, or nil if there is
+// none.
 func (s *session) exchange(server sasl.Server, response []byte) error {
 	for {
 		challenge, done, err := server.Next(response)
@@ -136,16 +135,16 @@ func (s *session) exchange(server sasl.Server, response []byte) error {
 		if response, err = s.challenge(challenge); err != nil {
 			return err
 		}
-		if done { // the last challenge came with success; its answer is empty
+		if done { // the final challenge carried success data; expect an empty response
 			if len(response) > 0 {
-				return fault("unexpected response")
+				return protocolError("unexpected response")
 			}
 			return nil
 		}
 	}
 }
 
-// challenge sends a challenge and returns the response, not nil.
+// challenge sends a challenge and returns the client's response, which is never nil on success.
 func (s *session) challenge(c []byte) ([]byte, error) {
 	_, _ = s.w.WriteString("+ " + base64.StdEncoding.EncodeToString(c) + "\r\n")
 	line, err := s.readLine()
@@ -153,30 +152,30 @@ func (s *session) challenge(c []byte) ([]byte, error) {
 		return nil, err
 	}
 	if string(line) == "*" {
-		return nil, &refusal{text: "authentication cancelled"}
+		return nil, &errReply{text: "authentication cancelled"}
 	}
 	return decodeResponse(string(line))
 }
 
 func decodeInitial(arg string) ([]byte, error) {
-	if arg == "=" { // an empty one (RFC 5034 section 4)
+	if arg == "=" { // an empty response (RFC 5034 section 4)
 		return []byte{}, nil
 	}
 	if arg == "" {
-		return nil, fault("bad base64")
+		return nil, protocolError("bad base64")
 	}
 	return decodeResponse(arg)
 }
 
 func decodeResponse(text string) ([]byte, error) {
 	p, err := base64.StdEncoding.Strict().DecodeString(text)
-	if err != nil || strings.ContainsAny(text, "\r\n") { // which the decoder would skip
-		return nil, fault("bad base64")
+	if err != nil || strings.ContainsAny(text, "\r\n") { // the decoder would ignore these
+		return nil, protocolError("bad base64")
 	}
 	return p, nil
 }
 
-// failed counts a log-in that was not let in.
+// failed counts a failed login and returns err.
 func (s *session) failed(err error) error {
 	switch covey.KindOf(err) {
 	case covey.Denied, covey.Invalid:
@@ -185,17 +184,17 @@ func (s *session) failed(err error) error {
 	return err
 }
 
-// enter opens the maildrop of a user who has logged in, here or on its home node.
+// enter opens the maildrop of an authenticated user, on this node or on the shard's leader node.
 func (s *session) enter(ctx context.Context, acct directory.Account) error {
 	s.account = acct
 	if s.srv.cfg.Homes != nil {
-		home, err := s.home(ctx, acct)
+		upstream, err := s.dialLeader(ctx, acct)
 		if err != nil {
 			return err
 		}
-		if home != nil {
+		if upstream != nil {
 			s.ended = s.srv.cfg.Register.Begin(s.peer(), acct)
-			return s.relay(home)
+			return s.relay(upstream)
 		}
 	}
 	if err := s.openDrop(ctx, acct); err != nil {
@@ -215,7 +214,7 @@ func (s *session) openDrop(ctx context.Context, acct directory.Account) (err err
 		return err
 	}
 	if err := s.srv.growths.measure(ctx, acct.ID, s.drop); err != nil {
-		s.leave()
+		s.closeDrop()
 		return err
 	}
 	s.srv.mu.Lock()

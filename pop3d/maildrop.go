@@ -9,30 +9,30 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A maildrop is INBOX as a session found it at log-in, and what it has marked
-// for removal since. Message numbers run from 1 to view.Len.
+// A maildrop is a session's snapshot of INBOX at login, with the messages marked for deletion.
+// Message numbers run from 1 to view.Len.
 type maildrop struct {
 	view    *mailbox.View
-	release func()          // gives back the lock
-	box     storage.Mailbox // at log-in; Bytes as they are sent
-	growth  growth          // of its messages
-	marks   []uint64        // bit n-1 of it: message n is marked; nil: none ever was
+	release func()          // releases the maildrop lock
+	box     storage.Mailbox // as of login; Bytes is the transmitted size
+	growth  growth
+	marks   []uint64 // bit n-1 is set if message n is marked; allocated by the first DELE
 	marked  uint32
 
-	next  uint32            // the message after the one that was asked for last
-	ahead []storage.Message // found ahead of their time, ascending
-	reach uint32            // how many were asked for then
+	next       uint32            // the number after the last requested message
+	prefetched []storage.Message // prefetched messages, in ascending order
+	prefetch   uint32            // size of the last prefetch
 }
 
-// Clients ask for one message after the other, and a query for several costs little
-// more than one for a single message. mostAhead bounds what a session holds.
+// Clients usually retrieve messages in order, and querying several costs little more than querying
+// one, so metadata is prefetched. maxPrefetch bounds a session's memory.
 const (
-	firstAhead = 4
-	mostAhead  = 16
+	initialPrefetch = 4
+	maxPrefetch     = 16
 )
 
-// openMaildrop locks and opens an account's INBOX; covey.InUse if another
-// session has it.
+// openMaildrop locks and opens an account's INBOX. It returns covey.InUse if another session holds
+// the lock.
 func openMaildrop(ctx context.Context, a *mailbox.Account) (*maildrop, error) {
 	release, err := a.LockMaildrop()
 	if err != nil {
@@ -51,12 +51,12 @@ func (d *maildrop) close() {
 	d.release()
 }
 
-// isMarked reports whether message n, which exists, is marked.
+// isMarked reports whether message n, which must exist, is marked for deletion.
 func (d *maildrop) isMarked(n uint32) bool {
 	return d.marks != nil && d.marks[(n-1)/64]>>((n-1)%64)&1 != 0
 }
 
-// mark marks message n, which exists and is not marked.
+// mark marks message n for deletion. It must exist and not be marked already.
 func (d *maildrop) mark(n uint32) {
 	if d.marks == nil {
 		d.marks = make([]uint64, (d.view.Len()+63)/64)
@@ -67,7 +67,7 @@ func (d *maildrop) mark(n uint32) {
 
 func (d *maildrop) unmarkAll() { d.marks, d.marked = nil, 0 }
 
-// markedUIDs returns the UIDs that are marked, ascending, neighbours joined.
+// markedUIDs returns the marked UIDs as ascending ranges.
 func (d *maildrop) markedUIDs() []storage.UIDRange {
 	var out []storage.UIDRange
 	for i, word := range d.marks {
@@ -83,85 +83,85 @@ func (d *maildrop) markedUIDs() []storage.UIDRange {
 	return out
 }
 
-// octets returns the size of all that is not marked.
-func (d *maildrop) octets(ctx context.Context) (int64, error) {
-	left := d.box.Bytes
+// totalSize returns the total size of the unmarked messages.
+func (d *maildrop) totalSize(ctx context.Context) (int64, error) {
+	total := d.box.Bytes
 	if d.marked == 0 {
-		return left, nil
+		return total, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, commandTime)
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	err := d.view.Messages(ctx, storage.Query{UIDs: d.markedUIDs()}, func(m *storage.Message) error {
-		left -= d.size(m)
+		total -= d.size(m)
 		return nil
 	})
-	return left, err
+	return total, err
 }
 
-// A listed message is a number and a size.
-type listed struct {
+// A listEntry is one line of a LIST reply.
+type listEntry struct {
 	n    uint32
 	size int64
 }
 
-// sizes appends to out the messages numbered from first to last that are still
-// there and are not marked.
-func (d *maildrop) sizes(ctx context.Context, first, last uint32, out []listed) ([]listed, error) {
+// sizes appends to out the messages numbered first through last that still exist and are not
+// marked.
+func (d *maildrop) sizes(ctx context.Context, first, last uint32, out []listEntry) ([]listEntry, error) {
 	err := d.view.Messages(ctx, storage.Query{UIDs: d.view.Span(first, last)}, func(m *storage.Message) error {
 		if n := d.view.Seq(m.UID); n != 0 && !d.isMarked(n) {
-			out = append(out, listed{n, d.size(m)})
+			out = append(out, listEntry{n, d.size(m)})
 		}
 		return nil
 	})
 	return out, err
 }
 
-// message finds message n, which exists; covey.NotFound if IMAP has removed it
-// since. In a row of calls it may be found as it was a few calls ago.
+// message returns message n, which must be in range. It returns covey.NotFound if an IMAP session
+// has expunged the message, although a prefetched one may still be returned.
 func (d *maildrop) message(ctx context.Context, n uint32) (*storage.Message, error) {
-	if m := d.found(n); m != nil {
+	if m := d.cached(n); m != nil {
 		return m, nil
 	}
 	switch {
 	case n == 1:
-		d.reach = firstAhead
+		d.prefetch = initialPrefetch
 	case n != d.next:
-		d.reach = 1
-	case d.reach == 1:
-		d.reach = firstAhead
+		d.prefetch = 1
+	case d.prefetch == 1:
+		d.prefetch = initialPrefetch
 	default:
-		d.reach = min(2*d.reach, mostAhead)
+		d.prefetch = min(2*d.prefetch, maxPrefetch)
 	}
-	d.ahead = d.ahead[:0]
-	q := storage.Query{UIDs: d.view.Span(n, min(n+d.reach-1, d.view.Len())), Extents: true}
+	d.prefetched = d.prefetched[:0]
+	q := storage.Query{UIDs: d.view.Span(n, min(n+d.prefetch-1, d.view.Len())), Extents: true}
 	err := d.view.Messages(ctx, q, func(m *storage.Message) error {
-		d.ahead = append(d.ahead, *m)
+		d.prefetched = append(d.prefetched, *m)
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	if m := d.found(n); m != nil {
+	if m := d.cached(n); m != nil {
 		return m, nil
 	}
-	return nil, covey.Errorf(covey.NotFound, "message %d is gone", n)
+	return nil, covey.Errorf(covey.NotFound, "message %d was expunged", n)
 }
 
-// found returns message n if it is among those found ahead; good until the next
-// call of message.
-func (d *maildrop) found(n uint32) *storage.Message {
+// cached returns message n if it was prefetched. The result is valid until the next call to
+// message.
+func (d *maildrop) cached(n uint32) *storage.Message {
 	uid := d.view.UID(n)
-	for i := range d.ahead {
-		if d.ahead[i].UID == uid {
+	for i := range d.prefetched {
+		if d.prefetched[i].UID == uid {
 			d.next = n + 1
-			return &d.ahead[i]
+			return &d.prefetched[i]
 		}
 	}
 	return nil
 }
 
-// remove removes what is marked. Nothing marked is a success. What IMAP removed
-// before is not missed. covey.Unknown: some may be gone, or all.
+// remove expunges the marked messages, ignoring those already expunged over IMAP. After
+// covey.Unknown, some or all may have been removed.
 func (d *maildrop) remove(ctx context.Context) error {
 	if d.marked == 0 {
 		return nil

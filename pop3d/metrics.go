@@ -2,7 +2,7 @@ package pop3d
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Metrics counts what sessions do.
+// Metrics holds a Server's Prometheus metrics.
 type Metrics struct {
 	Commands  *prometheus.CounterVec // by command and result
 	Retrieved prometheus.Counter
@@ -10,10 +10,10 @@ type Metrics struct {
 	Removed   prometheus.Counter
 	Panics    prometheus.Counter
 
-	ok map[string]prometheus.Counter // of Commands, by command: looking them up takes longer than counting
+	ok map[string]prometheus.Counter // cached Commands counters, because a lookup costs more than an increment
 }
 
-// NewMetrics returns metrics that no registry knows yet.
+// NewMetrics returns new, unregistered metrics.
 func NewMetrics() *Metrics {
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
@@ -21,12 +21,12 @@ func NewMetrics() *Metrics {
 	m := &Metrics{
 		Commands: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "covey_pop3_commands_total",
-			Help: "POP3 commands by name and result: ok, or the response code or kind of the refusal.",
+			Help: "POP3 commands by name and result (ok, the response code, fault or refused).",
 		}, []string{"command", "result"}),
-		Retrieved: counter("covey_pop3_retrieved_total", "Messages sent whole, by RETR."),
-		Octets:    counter("covey_pop3_retrieved_octets_total", "Size of the messages sent whole."),
+		Retrieved: counter("covey_pop3_retrieved_total", "Messages retrieved with RETR."),
+		Octets:    counter("covey_pop3_retrieved_octets_total", "Total size of the messages retrieved with RETR."),
 		Removed:   counter("covey_pop3_removed_total", "Messages removed at QUIT."),
-		Panics:    counter("covey_pop3_panics_total", "Sessions ended by a fault of the server."),
+		Panics:    counter("covey_pop3_panics_total", "Sessions ended by a panic."),
 		ok:        make(map[string]prometheus.Counter),
 	}
 	for _, verb := range []string{"CAPA", "QUIT", "USER", "PASS", "STAT", "LIST", "UIDL", "RETR", "TOP", "DELE", "NOOP"} {
@@ -35,7 +35,7 @@ func NewMetrics() *Metrics {
 	return m
 }
 
-// done counts a command that was carried out.
+// done counts a successful command.
 func (m *Metrics) done(verb string) {
 	if c := m.ok[verb]; c != nil {
 		c.Inc()
@@ -44,7 +44,7 @@ func (m *Metrics) done(verb string) {
 	m.Commands.WithLabelValues(verb, "ok").Inc()
 }
 
-// Collectors returns all of them, for a registry.
+// Collectors returns the metrics for registration.
 func (m *Metrics) Collectors() []prometheus.Collector {
 	return []prometheus.Collector{m.Commands, m.Retrieved, m.Octets, m.Removed, m.Panics}
 }

@@ -16,14 +16,15 @@ import (
 	"github.com/covey-mail/covey/internal/serve"
 )
 
-// Service is what sessions of this package are called among nodes.
+// Service is the name under which nodes relay POP3 sessions to each other.
 const Service = "pop3"
 
-// farewell is sent to a client when the node that has its mailbox has gone.
-const farewell = "-ERR [SYS/TEMP] maildrop is not available, log in again\r\n"
+// replyNodeLost is sent to a client when the node that runs its session becomes unreachable.
+const replyNodeLost = "-ERR [SYS/TEMP] maildrop unavailable, please reconnect\r\n"
 
-// home returns the stream to the account's home node, nil if that is this one.
-func (s *session) home(ctx context.Context, acct directory.Account) (net.Conn, error) {
+// dialLeader returns a stream to the leader node of the account's shard, or nil if that is this
+// node.
+func (s *session) dialLeader(ctx context.Context, acct directory.Account) (net.Conn, error) {
 	ahead, _ := s.r.Peek(s.r.Buffered())
 	return s.srv.cfg.Homes.Home(ctx, Service, relay.Login{
 		Account: acct.ID, Shard: acct.Shard, Address: acct.Address, Quota: acct.Quota,
@@ -31,17 +32,17 @@ func (s *session) home(ctx context.Context, acct directory.Account) (net.Conn, e
 	})
 }
 
-// relay passes octets between the client and its home node until the session
-// ends. What the client sent ahead is with the home node already.
-func (s *session) relay(home net.Conn) error {
+// relay copies data between the client and the leader node until the session ends. Pipelined input
+// has already been passed along by dialLeader.
+func (s *session) relay(upstream net.Conn) error {
 	s.raw.Trust()
 	s.raw.Renew(s.limits(0))
 	if err := s.w.Flush(); err != nil {
-		_ = home.Close() // it ends the session
-		return ending("connection lost")
+		_ = upstream.Close() // ends the remote session
+		return disconnect("connection lost")
 	}
-	_ = s.conn.SetReadDeadline(time.Time{}) // a closed connection shows at the read
-	r := relay.New(s.conn, home, farewell)
+	_ = s.conn.SetReadDeadline(time.Time{}) // the next read reports a closed connection
+	r := relay.New(s.conn, upstream, replyNodeLost)
 	srv := s.srv
 	srv.mu.Lock()
 	srv.relays[r] = s.account
@@ -50,28 +51,27 @@ func (s *session) relay(home net.Conn) error {
 	if stopping {
 		r.Stop()
 	}
-	if srv.expelled(srv.ctx, s.account) { // since it logged in, and Recheck did not find it
-		r.Dismiss(expulsion)
+	if srv.revoked(srv.ctx, s.account) { // revoked after login but before Recheck could see it
+		r.Dismiss(replyRevoked)
 	}
-	s.octets = r.Run()
+	s.bytesSent = r.Run()
 	srv.mu.Lock()
 	delete(srv.relays, r)
 	srv.mu.Unlock()
-	return ending("relayed")
+	return disconnect("relayed")
 }
 
-// Resume runs a session that a front on another node has let in. conn is the
-// client's connection, and Resume's from then on; it does not wait for the end of
-// the session.
+// Resume runs a session for a client that logged in on another node. It takes ownership of conn,
+// the relayed client connection, and returns without waiting for the session to end.
 func (s *Server) Resume(conn net.Conn, from relay.Login) {
-	remote, _ := netip.ParseAddr(from.Remote) // for the log; none if it came by a Unix socket
+	remote, _ := netip.ParseAddr(from.Remote) // for logs; invalid for a Unix socket
 	ss := newSession(s, conn, relayed{conn, remote})
 	ss.id, ss.tls, ss.resumed = from.Session, from.TLS, &from
 	ss.r.Reset(io.MultiReader(bytes.NewReader(from.Leftover), conn))
 	s.start(ss)
 }
 
-// relayed is a link to a peer that another node has let in, and bounds.
+// relayed is a link to a client on another node. That node enforces the connection limits.
 type relayed struct {
 	net.Conn
 	remote netip.Addr
@@ -82,15 +82,15 @@ func (relayed) Trust()               {}
 func (relayed) Renew(serve.Limits)   {}
 func (relayed) BeginTLS()            {}
 
-// resume opens the maildrop and answers the front and the client. It returns why
-// the session ends, "" if it goes on.
+// resume opens the maildrop and replies to the relaying node and the client. It returns the reason
+// for ending the session, or "" to continue.
 func (s *session) resume(ctx context.Context) string {
 	from := s.resumed
 	s.account = directory.Account{ID: from.Account, Shard: from.Shard, Address: from.Address, Quota: from.Quota}
-	ctx, cancel := context.WithTimeout(ctx, commandTime)
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	if err := s.openDrop(ctx, s.account); err != nil {
-		_ = relay.Refuse(s.conn, err) // the front may be gone
+		_ = relay.Refuse(s.conn, err) // the relaying node may have disconnected
 		return "refused: " + err.Error()
 	}
 	if err := relay.Accept(s.conn); err != nil {
@@ -100,47 +100,45 @@ func (s *session) resume(ctx context.Context) string {
 	return ""
 }
 
-// expulsion is sent to a client whose session runs on another node, when the account is
-// disabled, has another password or was logged out.
-const expulsion = "-ERR [AUTH] account is disabled, has another password or was logged out\r\n"
+// replyRevoked is sent to the client of a relayed session when its login is revoked.
+const replyRevoked = "-ERR [AUTH] session ended: account disabled, password changed or logged out\r\n"
 
-func expelled() *refusal {
-	return &refusal{code: "AUTH", text: "account is disabled, has another password or was logged out", end: true}
+func revokedReply() *errReply {
+	return &errReply{code: "AUTH", text: "session ended: account disabled, password changed or logged out", end: true}
 }
 
-// expelled reports whether the account was removed or disabled since its log-in, or
-// has another password. If that cannot be told, the session goes on.
-func (s *Server) expelled(ctx context.Context, a directory.Account) bool {
+// revoked reports whether the account was removed or disabled, or its password changed, since
+// login. If that cannot be determined, the session continues.
+func (s *Server) revoked(ctx context.Context, a directory.Account) bool {
 	return errors.Is(s.cfg.Logon.Allowed(ctx, a), covey.Denied)
 }
 
-// Recheck ends the sessions that Logon does not allow any more, also those that run
-// on other nodes: each is told once the command under way is answered. Deletions
-// that were not confirmed by QUIT are forgotten.
+// Recheck ends the sessions that Logon no longer allows, including relayed ones. Each gets an error
+// reply after its current command completes. Deletions not yet confirmed by QUIT are discarded.
 func (s *Server) Recheck() {
 	s.mu.Lock()
 	sessions, relays := maps.Clone(s.sessions), maps.Clone(s.relays)
 	s.mu.Unlock()
 	for ss, a := range sessions {
-		if a.ID != 0 && s.expelled(s.ctx, a) {
-			ss.expired.Store(true)
+		if a.ID != 0 && s.revoked(s.ctx, a) {
+			ss.revoked.Store(true)
 			_ = ss.raw.SetReadDeadline(time.Unix(1, 0))
 		}
 	}
 	for r, a := range relays {
-		if s.expelled(s.ctx, a) {
-			r.Dismiss(expulsion)
+		if s.revoked(s.ctx, a) {
+			r.Dismiss(replyRevoked)
 		}
 	}
 }
 
-// End ends the sessions of a shard, which this node does not lead any more: each is told
-// once the command under way is answered.
+// End ends the sessions of a shard that this node no longer leads. Each gets an error reply after
+// its current command completes.
 func (s *Server) End(shard covey.ShardID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for ss, of := range s.sessions {
-		if of.Shard == shard {
+	for ss, account := range s.sessions {
+		if account.Shard == shard {
 			ss.moved.Store(true)
 			_ = ss.raw.SetReadDeadline(time.Unix(1, 0))
 		}

@@ -18,18 +18,18 @@ func homes(t testing.TB, s *Server) *relaytest.Homes {
 }
 
 // twoNodes is a front whose sessions run on another server.
-func twoNodes(t *testing.T) (front, home *stand, h *relaytest.Homes) {
-	home = newStand(t, nil)
-	h = homes(t, home.Server)
+func twoNodes(t *testing.T) (front, upstream *stand, h *relaytest.Homes) {
+	upstream = newStand(t, nil)
+	h = homes(t, upstream.Server)
 	front = newStand(t, func(cfg *Config) { cfg.Homes = h })
-	return front, home, h
+	return front, upstream, h
 }
 
 // A session that runs on another node is like any other: what was sent ahead is
 // not lost, and its lock is held at home.
 func TestSessionRunsAtHome(t *testing.T) {
-	front, home, h := twoNodes(t)
-	home.deliver(t, "one\r\n", "two\r\n")
+	front, upstream, h := twoNodes(t)
+	upstream.deliver(t, "one\r\n", "two\r\n")
 	c := front.dial(t)
 	c.send(t, "USER alice\r\nPASS "+secret+"\r\nSTAT\r\nDELE 1\r\n")
 	c.talk(t, `
@@ -38,7 +38,7 @@ func TestSessionRunsAtHome(t *testing.T) {
 		< +OK 2 messages (10 octets)
 		< +OK 2 10
 		< +OK …`)
-	d := home.dial(t)
+	d := upstream.dial(t)
 	d.talk(t, `
 		< +OK …
 		> USER alice
@@ -49,7 +49,7 @@ func TestSessionRunsAtHome(t *testing.T) {
 		> QUIT
 		< +OK …
 		< EOF`)
-	if n := home.count(t); n != 1 {
+	if n := upstream.count(t); n != 1 {
 		t.Errorf("%d messages at home, want 1", n)
 	}
 	want := relay.Login{Account: alice.ID, Shard: alice.Shard, Address: alice.Address, Remote: "127.0.0.1"}
@@ -63,8 +63,8 @@ func TestSessionRunsAtHome(t *testing.T) {
 // What the home node says of a log-in is what the client hears, who may then try
 // again.
 func TestHomeRefuses(t *testing.T) {
-	front, home, h := twoNodes(t)
-	lock := home.login(t)
+	front, upstream, h := twoNodes(t)
+	lock := upstream.login(t)
 	c := front.dial(t)
 	c.talk(t, `
 		< +OK …
@@ -92,21 +92,21 @@ func TestHomeRefuses(t *testing.T) {
 // Design section 4: when the shard's leader moves, the session ends with the right
 // word, and removes nothing.
 func TestEndOfAShard(t *testing.T) {
-	front, home, _ := twoNodes(t)
-	home.deliver(t, "one\r\n")
+	front, upstream, _ := twoNodes(t)
+	upstream.deliver(t, "one\r\n")
 	c := front.login(t)
 	c.talk(t, `
 		> DELE 1
 		< +OK …`)
-	home.End(2)
+	upstream.End(2)
 	c.talk(t, `
 		> NOOP
 		< +OK…`)
-	home.End(alice.Shard)
+	upstream.End(alice.Shard)
 	c.talk(t, `
 		< -ERR [SYS/TEMP] …
 		< EOF`)
-	if n := home.count(t); n != 1 {
+	if n := upstream.count(t); n != 1 {
 		t.Errorf("%d messages at home, want 1", n)
 	}
 }

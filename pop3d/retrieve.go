@@ -24,7 +24,7 @@ func (s *session) retr(ctx context.Context, arg string) error {
 		return err
 	}
 	s.retrieved++
-	s.octets += m.size
+	s.bytesSent += m.size
 	s.srv.cfg.Metrics.Retrieved.Inc()
 	s.srv.cfg.Metrics.Octets.Add(float64(m.size))
 	return nil
@@ -47,20 +47,20 @@ func (s *session) top(ctx context.Context, arg string) error {
 	return s.send(ctx, "TOP", m, int64(lines))
 }
 
-// sendBuffer lets a message of the usual 8 KiB leave in one write. Sessions that
-// retrieve nothing, or have not logged in, do with replyBuffer.
+// sendBuffer is large enough to send a typical 8 KiB message in one write. Sessions use the smaller
+// replyBuffer until they retrieve a message.
 const (
 	sendBuffer  = 16 << 10
 	replyBuffer = 4 << 10
 )
 
-// widen gives the session's writer room for a message.
-func (s *session) widen() error {
+// growWriter switches the session to a writer of size sendBuffer.
+func (s *session) growWriter() error {
 	if s.w.Size() >= sendBuffer {
 		return nil
 	}
 	if err := s.w.Flush(); err != nil {
-		return ending("connection lost")
+		return disconnect("connection lost")
 	}
 	s.putWriter()
 	s.w = s.srv.senders.Get().(*bufio.Writer)
@@ -68,7 +68,7 @@ func (s *session) widen() error {
 	return nil
 }
 
-// putWriter gives the session's writer back.
+// putWriter returns the session's writer to its pool.
 func (s *session) putWriter() {
 	s.w.Reset(nil)
 	if s.w.Size() >= sendBuffer {
@@ -79,49 +79,49 @@ func (s *session) putWriter() {
 	s.w = nil
 }
 
-// letGo gives the session's buffers back. Nothing is read or written after it.
-func (s *session) letGo() {
+// releaseBuffers returns the session's buffers to their pools. No I/O is allowed afterward.
+func (s *session) releaseBuffers() {
 	s.putWriter()
 	s.r.Reset(nil)
 	s.srv.readers.Put(s.r)
 	s.r = nil
 }
 
-// An opened message can be sent.
-type opened struct {
+// An openMessage is a message that is ready to be sent.
+type openMessage struct {
 	*mailbox.Content
-	size int64 // as sent
+	size int64 // transmitted size
 }
 
-// open finds the bytes of message n. It waits for nobody.
-func (s *session) open(ctx context.Context, n uint32) (opened, error) {
+// open locates the content of message n, using only the local replica.
+func (s *session) open(ctx context.Context, n uint32) (openMessage, error) {
 	m, err := s.drop.message(ctx, n)
 	if err != nil {
-		return opened{}, err
+		return openMessage{}, err
 	}
 	c, err := s.drop.view.Content(ctx, m)
-	return opened{c, s.drop.size(m)}, err
+	return openMessage{c, s.drop.size(m)}, err
 }
 
-// send writes a message, or its header and the first lines of its body, as a
-// reply of several lines. The first piece is read before anything is said: most
-// messages have no other, and one that is damaged can be refused.
-func (s *session) send(ctx context.Context, verb string, c opened, lines int64) error {
-	if c.Size() > bufferSize { // a smaller one is read straight into the buffer
+// send writes a message, or its header and the first lines of its body, as a multi-line reply. It
+// reads the first block before writing +OK. Most messages fit in one block, so corruption can
+// usually be reported with -ERR.
+func (s *session) send(ctx context.Context, verb string, c openMessage, lines int64) error {
+	if c.Size() > bufferSize { // smaller messages are read directly into the pooled buffer
 		reserved, err := s.srv.cfg.Memory.Reserve(ctx, bufferSize+mailbox.ContentMemory(c.Size()))
 		if err != nil {
 			return err
 		}
 		defer reserved.Release()
 	}
-	held := s.srv.buffers.Get().(*[]byte)
-	defer s.srv.buffers.Put(held)
-	buf := *held
+	pooled := s.srv.buffers.Get().(*[]byte)
+	defer s.srv.buffers.Put(pooled)
+	buf := *pooled
 	n, err := c.ReadAt(buf[:min(int64(len(buf)), c.Size())], 0)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
-	if err := s.widen(); err != nil {
+	if err := s.growWriter(); err != nil {
 		return err
 	}
 	s.ok("%d octets", c.size)
@@ -136,39 +136,38 @@ func (s *session) send(ctx context.Context, verb string, c opened, lines int64) 
 		if n, err = c.ReadAt(buf[:min(int64(len(buf)), c.Size()-off)], off); err != nil && !errors.Is(err, io.EOF) {
 			return s.abort(verb, err)
 		}
-		// A client that is gone is not worth reading the rest for.
+		// Stop reading if the client has disconnected.
 		if err := s.w.Flush(); err != nil {
-			return ending("connection lost")
+			return disconnect("connection lost")
 		}
 	}
 	st.close()
 	return nil
 }
 
-// allLines as a number of body lines sends the whole message.
+// allLines is the line count that sends the whole message.
 const allLines = -1
 
-// A stuffer writes a message as lines of a POP3 reply: a line that begins with a
-// dot gets a second one (RFC 1939 section 3), a bare LF becomes CRLF so that what
-// a client takes for a line is one for both sides, and the last line gets an end.
-// A bare CR stays.
+// A stuffer encodes a message as a POP3 multi-line reply. It doubles a dot at the start of a line
+// (RFC 1939 section 3), converts a bare LF to CRLF so that client and server agree on line
+// boundaries, and terminates the last line. A bare CR is left unchanged.
 type stuffer struct {
 	w     *bufio.Writer
-	lines int64 // of the body, still to be sent; below 0 all
+	lines int64 // body lines left to send; negative for all
 	body  bool  // past the header
 	start bool  // at the start of a line
-	empty bool  // nothing in the line yet but perhaps a CR
-	cr    bool  // the last octet was a CR
+	empty bool  // the line is empty so far, except possibly for a CR
+	cr    bool  // the last byte was a CR
 }
 
 func newStuffer(w *bufio.Writer, lines int64) *stuffer {
 	return &stuffer{w: w, lines: lines, start: true, empty: true}
 }
 
-// write takes the next piece of the message and reports whether nothing more is
-// wanted. What needs no change is written in one go. Errors are sticky in w.
+// write encodes the next block of the message and reports whether the line limit was reached.
+// Unchanged data is written in bulk. Errors are sticky in w.
 func (st *stuffer) write(p []byte) (enough bool) {
-	from := 0 // what lies before it is written
+	from := 0 // everything before this offset is written
 	insert := func(at int, c byte) {
 		_, _ = st.w.Write(p[from:at])
 		_ = st.w.WriteByte(c)
@@ -197,10 +196,10 @@ func (st *stuffer) write(p []byte) (enough bool) {
 	return st.enough()
 }
 
-// enough reports whether all lines that are wanted are written.
+// enough reports whether all requested lines have been written.
 func (st *stuffer) enough() bool { return st.body && st.lines == 0 }
 
-// part takes note of octets of one line.
+// part updates the state for bytes within one line.
 func (st *stuffer) part(p []byte) {
 	if len(p) == 0 {
 		return
@@ -210,7 +209,7 @@ func (st *stuffer) part(p []byte) {
 	st.start = false
 }
 
-// endLine takes note of a line's end.
+// endLine updates the state for the end of a line.
 func (st *stuffer) endLine() {
 	if st.body && st.lines > 0 {
 		st.lines--

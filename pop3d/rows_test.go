@@ -26,8 +26,8 @@ import (
 func TestLinesThatAreNone(t *testing.T) {
 	s := newStand(t, nil)
 	tests := []struct{ name, raw, want string }{
-		{"256 octets", "NOOP " + strings.Repeat("x", 249) + "\r\n", "-ERR line too long, at most 255 octets"},
-		{"bare LF", "NOOP\n", "-ERR lines end with CRLF"},
+		{"256 octets", "NOOP " + strings.Repeat("x", 249) + "\r\n", "-ERR line too long (limit 255 bytes)"},
+		{"bare LF", "NOOP\n", "-ERR line must end with CRLF"},
 		{"NUL", "NO\x00OP\r\n", "-ERR NUL in line"},
 		{"empty", "\r\n", "-ERR unknown command"},
 		{"HTTP", "GET / HTTP/1.1\r\n", "-ERR unknown command"},
@@ -52,15 +52,15 @@ func TestLinesThatAreNone(t *testing.T) {
 		c := s.dial(t)
 		c.talk(t, "< +OK …")
 		c.send(t, strings.Repeat("x", maxSkip)+"\r\n")
-		c.talk(t, "< -ERR line too long, at most 4096 octets\n> CAPA\n< +OK …")
+		c.talk(t, "< -ERR line too long (limit 4096 bytes)\n> CAPA\n< +OK …")
 		c.body(t)
 		c.send(t, strings.Repeat("x", maxSkip+maxAuthLine)) // and no end
-		c.talk(t, "< -ERR line too long, at most 4096 octets\n< EOF")
+		c.talk(t, "< -ERR line too long (limit 4096 bytes)\n< EOF")
 	})
 	t.Run("closed after many", func(t *testing.T) {
 		c := s.dial(t)
 		c.talk(t, "< +OK …")
-		for range maxFaults {
+		for range maxProtocolErrors {
 			c.talk(t, "> XYZZY\n< -ERR unknown command")
 		}
 		c.talk(t, "< EOF")
@@ -84,7 +84,7 @@ func TestUserDoesNotTell(t *testing.T) {
 	if diff := cmp.Diff(known, unknown); diff != "" {
 		t.Errorf("an unknown user is answered otherwise (-known +unknown):\n%s", diff)
 	}
-	want := []string{"+OK send PASS", "-ERR [AUTH] authentication failed", "-ERR USER comes first",
+	want := []string{"+OK send PASS", "-ERR [AUTH] authentication failed", "-ERR send USER first",
 		"+OK send PASS", "-ERR [AUTH] authentication failed"}
 	if diff := cmp.Diff(want, known); diff != "" {
 		t.Errorf("replies (-want +got):\n%s", diff)
@@ -180,7 +180,7 @@ func TestSTLS(t *testing.T) {
 		c := s.dial(t)
 		c.talk(t, "< +OK …")
 		c.send(t, "STLS\r\nUSER alice\r\n")
-		c.talk(t, "< -ERR nothing may follow STLS before the handshake\n< EOF")
+		c.talk(t, "< -ERR commands cannot be pipelined after STLS\n< EOF")
 	})
 	t.Run("plain text instead of the handshake", func(t *testing.T) {
 		c := s.dial(t)
@@ -200,9 +200,9 @@ func TestSTLS(t *testing.T) {
 		c = newClient(tc)
 		c.talk(t, `
 			> PASS `+secret+`
-			< -ERR USER comes first
+			< -ERR send USER first
 			> STLS
-			< -ERR STLS is not offered here
+			< -ERR STLS is not available
 			> USER alice
 			< +OK send PASS
 			> PASS `+secret+`
@@ -554,7 +554,7 @@ func TestInternalTextStaysHere(t *testing.T) {
 	s.mail.Fail(func(covey.ShardID, storage.Command) error { return errTest })
 	c.talk(t, "> DELE 1\n< +OK …\n> QUIT\n< -ERR [SYS/TEMP] some deleted messages not removed\n< EOF")
 	waitFor(t, "the log line", func() bool { return strings.Contains(s.log.String(), errTest.Error()) })
-	if r := refusalOf(context.DeadlineExceeded); r.code != "SYS/TEMP" || strings.Contains(r.text, "deadline") {
+	if r := replyFor(context.DeadlineExceeded); r.code != "SYS/TEMP" || strings.Contains(r.text, "deadline") {
 		t.Errorf("an unknown error becomes %+v", r)
 	}
 }

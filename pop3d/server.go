@@ -1,20 +1,17 @@
-// Package pop3d serves INBOX over POP3: RFC 1939 with CAPA, response codes and
-// PIPELINING (RFC 2449, 3206), STLS (RFC 2595) and SASL (RFC 5034). APOP and
-// UTF8 (RFC 6856) are not offered.
+// Package pop3d serves INBOX over POP3: RFC 1939 with CAPA, response codes and PIPELINING (RFC
+// 2449, RFC 3206), STLS (RFC 2595) and SASL (RFC 5034). APOP and UTF8 (RFC 6856) are not supported.
 //
-// A maildrop is INBOX as it was at log-in. It is locked against other POP3
-// sessions and not against IMAP: a message that IMAP removed meanwhile keeps its
-// number and answers -ERR. Messages with \Deleted are listed like all others.
-// The unique-id of a message is its mailbox's UIDVALIDITY, a dot and its UID, so
-// it is never given to another message.
+// A maildrop is a snapshot of INBOX at login. It is locked against other POP3 sessions but not
+// against IMAP. A message expunged over IMAP keeps its number, and retrieving it fails with -ERR.
+// Messages with \Deleted are listed like any other. A message's unique-id is its mailbox's
+// UIDVALIDITY, a dot and its UID, so it is never reused.
 //
-// What DELE marked goes in one command at QUIT; a session that ends in any other
-// way removes nothing (RFC 1939 sections 3 and 6).
+// Messages marked by DELE are removed at QUIT. A session that ends in any other way removes nothing
+// (RFC 1939 sections 3 and 6).
 //
-// Limits: 255 octets a command line, 4,096 an AUTH line; 10 faulty commands and
-// 5 failed log-ins a session. A session holds the UIDs of its maildrop as runs,
-// one bit a message once DELE was used, and two buffers of 4 KiB; a message is
-// sent in pieces, whatever its size.
+// A command line is limited to 255 bytes and an AUTH line to 4,096. A session ends after 10 invalid
+// commands or 5 failed logins. It holds the maildrop's UIDs as ranges, one bit per message once
+// DELE is used, and two 4 KiB buffers. Messages of any size are streamed.
 package pop3d
 
 import (
@@ -41,69 +38,67 @@ import (
 	"github.com/covey-mail/covey/mailbox"
 )
 
-// Logon checks who somebody is. Its methods may block for a while after a
-// failure; ctx ends that. Errors: covey.Denied (whatever was wrong, with nothing
-// to tell an unknown account from a wrong password), covey.Limit (too many
-// failures: the session ends), covey.Unavailable.
+// Logon authenticates clients. After a failure its methods may delay until ctx ends. They return
+// covey.Denied for any wrong credentials, without distinguishing an unknown account from a wrong
+// password; covey.Limit after too many failures, which ends the session; or covey.Unavailable.
 type Logon interface {
 	// Mechanisms returns the SASL mechanisms to offer.
 	Mechanisms(c logon.Conn) []string
 
-	// SASL starts an exchange; done is called once, before the Next that ends
-	// it with success returns. A mechanism that is not offered is
-	// covey.NotFound or covey.Invalid.
+	// SASL starts an exchange. On success, done is called once, before the last call to Next
+	// returns. An unsupported mechanism yields covey.NotFound or covey.Invalid.
 	SASL(ctx context.Context, c logon.Conn, mech string, done func(directory.Account)) (sasl.Server, error)
 
-	// Password checks a user name and password.
+	// Password verifies a username and password.
 	Password(ctx context.Context, c logon.Conn, user, password string) (directory.Account, error)
 
-	// Allowed returns covey.Denied once an account that has logged in is removed or
-	// disabled. It does not block.
+	// Allowed returns covey.Denied once a logged-in account has been removed or disabled. It must
+	// not block.
 	Allowed(ctx context.Context, a directory.Account) error
 }
 
-// Mail finds an account's mailboxes; *mailbox.Service is one.
+// Mail opens accounts. *mailbox.Service implements it.
 type Mail interface {
 	Account(id covey.AccountID, shard covey.ShardID, quota int64) *mailbox.Account
 }
 
-// Config is what a Server needs. Logon and Mail are required.
+// Config configures a Server. Logon and Mail are required.
 type Config struct {
-	Hostname string // in the greeting; "" means "localhost"
+	Hostname string // shown in the greeting; default "localhost"
 	Logon    Logon
 	Mail     Mail
-	Homes    relay.Homes    // where sessions run; nil: all of them here
-	Register logon.Register // of the sessions that this Server lets in; nil: nobody keeps one
+	Homes    relay.Homes    // finds the node that runs a session; nil runs all sessions locally
+	Register logon.Register // records the sessions that log in through this Server; may be nil
 
-	TLS       *tls.Config     // for STLS; nil: not offered
-	ClearText logon.ClearText // from where passwords may travel in clear text
+	TLS       *tls.Config     // for STLS, which is not offered if this is nil
+	ClearText logon.ClearText // which clients may log in without TLS
 
-	// Idle is the longest time between two command lines, at least and by default
-	// 10 minutes (RFC 1939 section 3).
+	// Idle is the timeout between commands. The default and minimum is 10 minutes (RFC 1939 section
+	// 3).
 	Idle time.Duration
-	// LoginTime is the longest time from connecting to logging in; 10 minutes.
+	// LoginTime is the timeout from connecting to logging in. The default is 10 minutes.
 	LoginTime time.Duration
 
-	// Memory is what downloads of large messages draw on. Nil: no limit.
+	// Memory is the budget for downloads of large messages. Nil means no limit.
 	Memory *memory.Budget
 
-	Logger  *slog.Logger // nil discards
-	Metrics *Metrics     // nil counts into the void
+	Logger  *slog.Logger // nil discards logs
+	Metrics *Metrics     // nil uses unregistered metrics
 }
 
 func (cfg Config) validate() (Config, error) {
 	if cfg.Logon == nil || cfg.Mail == nil {
 		return cfg, errors.New("pop3d: Logon and Mail are required")
 	}
-	const least = 10 * time.Minute
+	const minIdle = 10 * time.Minute
 	if cfg.Idle == 0 {
-		cfg.Idle = least
+		cfg.Idle = minIdle
 	}
-	if cfg.Idle < least {
-		return cfg, fmt.Errorf("pop3d: idle time %v is below the %v of RFC 1939", cfg.Idle, least)
+	if cfg.Idle < minIdle {
+		return cfg, fmt.Errorf("pop3d: idle timeout %v is below the minimum of %v in RFC 1939", cfg.Idle, minIdle)
 	}
 	if cfg.LoginTime <= 0 {
-		cfg.LoginTime = least
+		cfg.LoginTime = minIdle
 	}
 	if cfg.Hostname == "" {
 		cfg.Hostname = "localhost"
@@ -121,30 +116,30 @@ func (cfg Config) validate() (Config, error) {
 	return cfg, nil
 }
 
-// A Server runs POP3 sessions. Its methods may be called concurrently.
+// A Server runs POP3 sessions. It is safe for concurrent use.
 type Server struct {
 	cfg     Config
-	buffers sync.Pool          // *[]byte of bufferSize, for sending messages
-	readers sync.Pool          // *bufio.Reader of maxAuthLine
-	writers sync.Pool          // *bufio.Writer of replyBuffer
-	senders sync.Pool          // *bufio.Writer of sendBuffer
-	ctx     context.Context    // of all sessions; ends with Close
-	cancel  context.CancelFunc // ends ctx
-	stop    chan struct{}      // closed by Shutdown and Close
-	running sync.WaitGroup     // sessions
-	growths growths
+	buffers sync.Pool       // *[]byte of bufferSize, for sending messages
+	readers sync.Pool       // *bufio.Reader of maxAuthLine
+	writers sync.Pool       // *bufio.Writer of replyBuffer
+	senders sync.Pool       // *bufio.Writer of sendBuffer
+	ctx     context.Context // shared by all sessions; canceled by Close
+	cancel  context.CancelFunc
+	stop    chan struct{}  // closed by Shutdown and Close
+	running sync.WaitGroup // sessions
+	growths growthCache
 
 	mu        sync.Mutex // guards the following fields
 	stopping  bool
 	listeners map[net.Listener]struct{}
-	sessions  map[*session]directory.Account // zero: not logged in, or elsewhere
+	sessions  map[*session]directory.Account // the account is zero before login and for relayed sessions
 	relays    map[*relay.Relay]directory.Account
 }
 
-// bufferSize is the piece in which messages are read and sent.
+// bufferSize is the block size for reading and sending messages.
 const bufferSize = 32 << 10
 
-// New returns a Server. It does no I/O and starts nothing.
+// New returns a Server. It does no I/O and starts no goroutines.
 func New(cfg Config) (*Server, error) {
 	cfg, err := cfg.validate()
 	if err != nil {
@@ -158,20 +153,20 @@ func New(cfg Config) (*Server, error) {
 		writers:   sync.Pool{New: func() any { return bufio.NewWriterSize(nil, replyBuffer) }},
 		senders:   sync.Pool{New: func() any { return bufio.NewWriterSize(nil, sendBuffer) }},
 		stop:      make(chan struct{}),
-		growths:   growths{of: recent.New[dropID, growth](maxGrowths)},
+		growths:   growthCache{entries: recent.New[dropID, growth](maxCachedGrowths)},
 		listeners: make(map[net.Listener]struct{}),
 		sessions:  make(map[*session]directory.Account),
 		relays:    make(map[*relay.Relay]directory.Account),
 	}, nil
 }
 
-// Refusal is what serve.Config.Refusal should be for a listener of a Server
-// without TLS.
-func Refusal(why string) string { return "-ERR [SYS/TEMP] " + why + "; try again later\r\n" }
+// Refusal formats the reply for a connection that is rejected before the greeting. It is the
+// serve.Config.Refusal of a listener without implicit TLS.
+func Refusal(reason string) string { return "-ERR [SYS/TEMP] " + reason + "; try again later\r\n" }
 
-// Serve runs a session on each connection of l until Shutdown, Close or an error
-// of l, and owns l. l is a *serve.Listener or made by serve.TLS of one. It may be
-// called for several listeners. After Shutdown or Close it returns nil.
+// Serve runs a session for each connection from l, and takes ownership of l, which must be a
+// *serve.Listener or one wrapped by serve.TLS. It may be called for several listeners. It returns
+// nil after Shutdown or Close, or the error from Accept.
 func (s *Server) Serve(l net.Listener) error {
 	if !s.addListener(l) {
 		return l.Close()
@@ -189,7 +184,7 @@ func (s *Server) Serve(l net.Listener) error {
 		raw := serve.From(c)
 		if raw == nil {
 			_ = c.Close()
-			return fmt.Errorf("serve POP3: connection is a %T, want one of package serve", c)
+			return fmt.Errorf("serve POP3: connection is a %T, not a *serve.Conn", c)
 		}
 		s.start(newSession(s, c, raw))
 	}
@@ -205,8 +200,8 @@ func (s *Server) addListener(l net.Listener) bool {
 	return true
 }
 
-// start runs a session in its own goroutine, counted before Shutdown can miss
-// it.
+// start runs a session in its own goroutine. It registers the session under the lock, so that
+// Shutdown cannot miss it.
 func (s *Server) start(ss *session) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -223,8 +218,7 @@ func (s *Server) start(ss *session) {
 	})
 }
 
-// run is one connection from accept to close, and the boundary beyond which a
-// panic of it does not go.
+// run serves one connection until it closes, and recovers from any panic in it.
 func (s *Server) run(ss *session) {
 	defer ss.finish()
 	defer func() {
@@ -237,13 +231,12 @@ func (s *Server) run(ss *session) {
 	ss.reason = ss.serve(s.ctx)
 }
 
-// Shutdown stops accepting, ends sessions between two commands and waits for
-// those in a command. When ctx ends first it does what Close does and returns
-// ctx's error.
+// Shutdown stops accepting connections, ends idle sessions and waits for commands in progress. If
+// ctx ends first, it calls Close and returns ctx.Err().
 func (s *Server) Shutdown(ctx context.Context) error {
 	err := s.halt()
 	done := make(chan struct{})
-	go func() { // ends with the sessions, which Close below ends at the latest
+	go func() { // exits with the sessions, at the latest after Close below
 		defer close(done)
 		s.running.Wait()
 	}()
@@ -252,13 +245,13 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		s.cancel()
 		return err
 	case <-ctx.Done():
-		_ = s.Close() // nothing that halt did not say
+		_ = s.Close() // any error was already returned by halt
 		<-done
 		return ctx.Err()
 	}
 }
 
-// halt stops accepting and wakes sessions that wait for a command.
+// halt closes the listeners and wakes the sessions that are waiting for a command.
 func (s *Server) halt() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -272,7 +265,7 @@ func (s *Server) halt() error {
 		errs = append(errs, l.Close())
 	}
 	for r := range s.relays {
-		r.Stop() // before its session is woken: it must know why
+		r.Stop() // before the deadline below wakes it, so that it reports the right reason
 	}
 	for ss := range s.sessions {
 		_ = ss.raw.SetReadDeadline(time.Unix(1, 0))
@@ -280,14 +273,14 @@ func (s *Server) halt() error {
 	return errors.Join(errs...)
 }
 
-// Close ends everything at once and waits for it: connections are closed, what
-// is under way is cancelled. It may be called again, also beside Shutdown.
+// Close closes all connections, cancels commands in progress and waits for the sessions to end. It
+// may be called more than once, and concurrently with Shutdown.
 func (s *Server) Close() error {
 	err := s.halt()
 	s.cancel()
 	s.mu.Lock()
 	for ss := range s.sessions {
-		_ = ss.raw.Close() // not the TLS layer, which would wait to say goodbye
+		_ = ss.raw.Close() // closing the TLS layer could block on close_notify
 	}
 	for r := range s.relays {
 		r.Abort()

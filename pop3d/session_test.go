@@ -61,9 +61,9 @@ func TestCapabilities(t *testing.T) {
 			if !strings.Contains(tt.want, "USER") {
 				c.talk(t, `
 					> USER alice
-					< -ERR log in over TLS only
+					< -ERR TLS is required to log in
 					> AUTH PLAIN AGFsaWNlAG9wZW4gc2VzYW1l
-					< -ERR log in over TLS only`)
+					< -ERR TLS is required to log in`)
 				return
 			}
 			c.talk(t, "> user alice\n< +OK …\n> pass "+secret+"\n< +OK …")
@@ -85,9 +85,9 @@ func TestPlain(t *testing.T) {
 		"cancel":           "> AUTH PLAIN\n< + \n> *\n< -ERR authentication cancelled\n> NOOP\n< -ERR log in first",
 		"bad base64":       "> AUTH PLAIN\n< + \n> ?\n< -ERR bad base64\n> AUTH PLAIN YQ=\n< -ERR bad base64\n> AUTH PLAIN \n< -ERR bad base64",
 		"wrong password":   "> AUTH PLAIN " + bad + "\n< -ERR [AUTH] authentication failed",
-		"unknown":          "> AUTH GSSAPI\n< -ERR mechanism is not offered",
+		"unknown":          "> AUTH GSSAPI\n< -ERR unsupported mechanism",
 		"after log-in":     "> AUTH PLAIN " + good + "\n< +OK …\n> AUTH PLAIN\n< -ERR already logged in\n> USER alice\n< -ERR already logged in",
-		"too long":         "> AUTH PLAIN " + strings.Repeat("A", maxAuthLine) + "\n< -ERR line too long, at most 4096 octets",
+		"too long":         "> AUTH PLAIN " + strings.Repeat("A", maxAuthLine) + "\n< -ERR line too long (limit 4096 bytes)",
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := s.dial(t)
@@ -158,9 +158,9 @@ func TestTransaction(t *testing.T) {
 		> STAT
 		< -ERR log in first
 		> PASS x
-		< -ERR USER comes first
+		< -ERR send USER first
 		> USER 
-		< -ERR USER takes a name
+		< -ERR USER requires a username
 		> USER alice
 		< +OK send PASS
 		> PASS `+secret+`
@@ -289,7 +289,7 @@ func TestDamagedMessage(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := s.login(t)
-	c.talk(t, "> RETR 1\n< -ERR [SYS/PERM] message is damaged\n> RETR 2\n< +OK …")
+	c.talk(t, "> RETR 1\n< -ERR [SYS/PERM] message is corrupt\n> RETR 2\n< +OK …")
 	if got := c.body(t); got != "a: b\r\n\r\n2\r\n" {
 		t.Errorf("the message behind it: %q", got)
 	}
@@ -428,8 +428,8 @@ func TestMarks(t *testing.T) {
 	if diff := cmp.Diff(want, d.markedUIDs()); diff != "" {
 		t.Errorf("ranges (-want +got):\n%s", diff)
 	}
-	if !d.isMarked(64) || d.isMarked(63) || d.left() != 122 {
-		t.Errorf("64: %v, 63: %v, %d left", d.isMarked(64), d.isMarked(63), d.left())
+	if !d.isMarked(64) || d.isMarked(63) || d.unmarked() != 122 {
+		t.Errorf("64: %v, 63: %v, %d left", d.isMarked(64), d.isMarked(63), d.unmarked())
 	}
 }
 
@@ -452,16 +452,16 @@ func TestMessagesFoundAhead(t *testing.T) {
 		if err != nil || m.UID != covey.UID(n) || len(m.Extents) == 0 {
 			t.Errorf("message %d: %+v, %v", n, m, err)
 		}
-		if len(d.ahead) != wantHeld {
-			t.Errorf("after message %d, %d are held, want %d", n, len(d.ahead), wantHeld)
+		if len(d.prefetched) != wantHeld {
+			t.Errorf("after message %d, %d are held, want %d", n, len(d.prefetched), wantHeld)
 		}
 	}
 	find(20, 1) // alone
-	find(1, firstAhead)
-	find(3, firstAhead)
+	find(1, initialPrefetch)
+	find(3, initialPrefetch)
 	find(9, 1) // out of the row
 	for n := uint32(1); n <= count; n++ {
-		held := mostAhead
+		held := maxPrefetch
 		switch {
 		case n <= 4:
 			held = 4
@@ -473,9 +473,9 @@ func TestMessagesFoundAhead(t *testing.T) {
 		find(n, held)
 	}
 	// What goes while it is held is found as it was; else it is missed.
-	find(1, firstAhead)
+	find(1, initialPrefetch)
 	s.expunge(t, 2, 20)
-	find(2, firstAhead)
+	find(2, initialPrefetch)
 	if _, err := d.message(t.Context(), 19); !errors.Is(err, covey.NotFound) {
 		t.Errorf("message 19, which is gone: %v", err)
 	}

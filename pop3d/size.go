@@ -14,45 +14,46 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A growth says by how many octets messages grow on their way to the client, who
-// gets CR LF at the end of every line and is told the size of that (RFC 1939 section
-// 11). Only what came by IMAP may have other line ends, or none at its end.
+// A growth records how many bytes longer messages become when they are sent. POP3 ends every line
+// with CRLF, and reported sizes must include that (RFC 1939 section 11). Only messages appended
+// over IMAP can have other line endings or lack a final one.
 type growth struct {
-	looked covey.UID           // the last message that was looked at
-	by     map[covey.UID]int64 // not changed once another session can see it
+	lastUID covey.UID           // highest UID measured so far
+	extra   map[covey.UID]int64 // extra bytes per message; immutable once shared
 }
 
-// A dropID is an INBOX for as long as its UIDs hold.
+// A dropID identifies an INBOX for as long as its UIDs are valid.
 type dropID struct {
 	account  covey.AccountID
 	validity uint32
 }
 
-// maxGrowths is of how many maildrops the growth is remembered.
-const maxGrowths = 1 << 16
+// maxCachedGrowths is the number of maildrops in the growthCache.
+const maxCachedGrowths = 1 << 16
 
-// growths remembers what was found out, so that a log-in looks at new messages only.
-type growths struct {
-	mu sync.Mutex // guards of
-	of *recent.Map[dropID, growth]
+// A growthCache stores the growth of each maildrop, so that a login has to measure only new
+// messages.
+type growthCache struct {
+	mu      sync.Mutex // guards entries
+	entries *recent.Map[dropID, growth]
 }
 
-// measure finds the sizes of a maildrop's messages as they are sent.
-func (g *growths) measure(ctx context.Context, account covey.AccountID, d *maildrop) error {
+// measure determines the transmitted sizes of a maildrop's messages.
+func (g *growthCache) measure(ctx context.Context, account covey.AccountID, d *maildrop) error {
 	id := dropID{account, d.box.UIDValidity}
 	g.mu.Lock()
-	known, _ := g.of.Load(id)
+	known, _ := g.entries.Load(id)
 	g.mu.Unlock()
 	d.growth = known
-	if last := d.view.LastUID(); last > known.looked {
-		if err := d.look(ctx, last); err != nil {
+	if last := d.view.LastUID(); last > known.lastUID {
+		if err := d.measureNew(ctx, last); err != nil {
 			return err
 		}
 		g.mu.Lock()
-		g.of.Store(id, d.growth)
+		g.entries.Store(id, d.growth)
 		g.mu.Unlock()
 	}
-	for uid, n := range d.growth.by {
+	for uid, n := range d.growth.extra {
 		if d.view.Seq(uid) != 0 {
 			d.box.Bytes += n
 		}
@@ -60,51 +61,51 @@ func (g *growths) measure(ctx context.Context, account covey.AccountID, d *maild
 	return nil
 }
 
-// look takes in the messages that were not looked at, up to last.
-func (d *maildrop) look(ctx context.Context, last covey.UID) error {
-	fresh := d.view.Within([]storage.UIDRange{{First: d.growth.looked + 1, Last: last}})
-	var own []storage.UIDRange
-	err := d.view.Messages(ctx, storage.Query{UIDs: fresh}, func(m *storage.Message) error {
-		if len(m.Prefix) == 0 { // not delivered by SMTP, which knows CR LF alone
-			own = append(own, storage.UIDRange{First: m.UID, Last: m.UID})
+// measureNew measures the messages up to UID last that have not been measured yet.
+func (d *maildrop) measureNew(ctx context.Context, last covey.UID) error {
+	unmeasured := d.view.Within([]storage.UIDRange{{First: d.growth.lastUID + 1, Last: last}})
+	var appended []storage.UIDRange
+	err := d.view.Messages(ctx, storage.Query{UIDs: unmeasured}, func(m *storage.Message) error {
+		if len(m.Prefix) == 0 { // not delivered by SMTP, which always uses CRLF
+			appended = append(appended, storage.UIDRange{First: m.UID, Last: m.UID})
 		}
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	by := make(map[covey.UID]int64)
-	for uid, n := range d.growth.by {
+	extra := make(map[covey.UID]int64)
+	for uid, n := range d.growth.extra {
 		if d.view.Seq(uid) != 0 {
-			by[uid] = n
+			extra[uid] = n
 		}
 	}
-	if len(own) > 0 {
-		if err := d.growthOf(ctx, own, by); err != nil {
+	if len(appended) > 0 {
+		if err := d.growthOf(ctx, appended, extra); err != nil {
 			return err
 		}
 	}
-	if len(by) == 0 {
-		by = nil // most are: nothing to hold
+	if len(extra) == 0 {
+		extra = nil // the common case; saves memory in the cache
 	}
-	d.growth = growth{looked: last, by: by}
+	d.growth = growth{lastUID: last, extra: extra}
 	return nil
 }
 
-// growthOf enters the growth of messages. Their summaries tell, but for those that
-// mix line ends: these are read.
-func (d *maildrop) growthOf(ctx context.Context, uids []storage.UIDRange, by map[covey.UID]int64) error {
+// growthOf adds the growth of the given messages to extra. It is taken from their summaries, except
+// that messages with mixed line endings must be read.
+func (d *maildrop) growthOf(ctx context.Context, uids []storage.UIDRange, extra map[covey.UID]int64) error {
 	var mixed []storage.Message
 	err := d.view.Messages(ctx, storage.Query{UIDs: uids, Summary: true}, func(m *storage.Message) error {
 		n, known, err := message.Growth(m.Summary)
 		switch {
-		case err != nil: // counts as it is stored
+		case err != nil: // use the stored size
 		case !known:
 			m := *m
 			m.Summary = nil
 			mixed = append(mixed, m)
 		case n > 0:
-			by[m.UID] = n
+			extra[m.UID] = n
 		}
 		return nil
 	})
@@ -114,35 +115,36 @@ func (d *maildrop) growthOf(ctx context.Context, uids []storage.UIDRange, by map
 	for i := range mixed {
 		c, err := d.view.Content(ctx, &mixed[i])
 		if err == nil {
-			by[mixed[i].UID], err = countGrowth(c)
+			extra[mixed[i].UID], err = countGrowth(c)
 		}
 		if err != nil && ctx.Err() != nil {
-			return err // a message that is damaged keeps nobody from the others
+			return err // only on cancellation: one corrupt message must not block the others
 		}
 	}
 	return nil
 }
 
-// countGrowth reads a message for it.
+// countGrowth computes the growth of a message by reading it.
 func countGrowth(c *mailbox.Content) (int64, error) {
 	r := bufio.NewReaderSize(io.NewSectionReader(c, 0, c.Size()), bufferSize)
-	grown, before := int64(0), byte('\n')
+	grown, previous := int64(0), byte('\n')
 	for {
 		b, err := r.ReadByte()
 		switch {
 		case errors.Is(err, io.EOF):
-			return grown + toEnd(before), nil
+			return grown + missingLineEnd(previous), nil
 		case err != nil:
 			return 0, err
-		case b == '\n' && before != '\r':
+		case b == '\n' && previous != '\r':
 			grown++
 		}
-		before = b
+		previous = b
 	}
 }
 
-// toEnd returns how many octets a message lacks at its end, by its last octet.
-func toEnd(last byte) int64 {
+// missingLineEnd returns how many bytes of the final CRLF are missing, given the last byte of a
+// message.
+func missingLineEnd(last byte) int64 {
 	switch last {
 	case '\n':
 		return 0
@@ -152,6 +154,5 @@ func toEnd(last byte) int64 {
 	return 2
 }
 
-// size returns the octets of a message as it is sent, without the dots that are
-// doubled.
-func (d *maildrop) size(m *storage.Message) int64 { return m.Size + d.growth.by[m.UID] }
+// size returns the transmitted size of a message, excluding dot-stuffing.
+func (d *maildrop) size(m *storage.Message) int64 { return m.Size + d.growth.extra[m.UID] }

@@ -9,12 +9,11 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// listBatch is how many messages LIST asks the index for at a time. Nothing is
-// sent while the index is being read, so that a client that does not read holds
-// up nobody else.
+// listBatch is the number of messages that LIST reads from storage at a time. Nothing is sent
+// during a read, so a stalled client cannot block others.
 const listBatch = 1024
 
-// transaction carries out the commands of the TRANSACTION state.
+// transaction handles the commands of the TRANSACTION state.
 func (s *session) transaction(ctx context.Context, verb, arg string) error {
 	switch verb {
 	case "RETR":
@@ -29,7 +28,7 @@ func (s *session) transaction(ctx context.Context, verb, arg string) error {
 		return s.dele(arg)
 	}
 	if arg != "" {
-		return fault(verb + " takes no argument")
+		return protocolError(verb + " takes no argument")
 	}
 	switch verb {
 	case "STAT":
@@ -37,19 +36,19 @@ func (s *session) transaction(ctx context.Context, verb, arg string) error {
 	case "RSET":
 		s.drop.unmarkAll()
 	}
-	s.ok("%d messages", s.drop.left())
+	s.ok("%d messages", s.drop.unmarked())
 	return nil
 }
 
-// left returns how many messages are not marked.
-func (d *maildrop) left() uint32 { return d.view.Len() - d.marked }
+// unmarked returns the number of messages not marked for deletion.
+func (d *maildrop) unmarked() uint32 { return d.view.Len() - d.marked }
 
 func (s *session) stat(ctx context.Context) error {
-	octets, err := s.drop.octets(ctx)
+	size, err := s.drop.totalSize(ctx)
 	if err != nil {
 		return err
 	}
-	s.ok("%d %d", s.drop.left(), octets)
+	s.ok("%d %d", s.drop.unmarked(), size)
 	return nil
 }
 
@@ -61,7 +60,7 @@ func (s *session) list(ctx context.Context, arg string) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, commandTime)
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	m, err := s.drop.message(ctx, n)
 	if err != nil {
@@ -77,17 +76,17 @@ func (s *session) listAll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.ok("%d messages", d.left())
+	s.ok("%d messages", d.unmarked())
 	for first := uint32(1); ; {
 		for _, m := range batch {
-			s.pair(m.n, strconv.AppendInt(nil, m.size, 10))
+			s.writeEntry(m.n, strconv.AppendInt(nil, m.size, 10))
 		}
 		if first += listBatch; first > d.view.Len() {
 			break
 		}
-		// A client that is gone is not worth reading the rest for.
+		// Stop reading if the client has disconnected.
 		if err := s.w.Flush(); err != nil {
-			return ending("connection lost")
+			return disconnect("connection lost")
 		}
 		if batch, err = d.sizes(ctx, first, first+listBatch-1, batch[:0]); err != nil {
 			return s.abort("LIST", err)
@@ -97,20 +96,20 @@ func (s *session) listAll(ctx context.Context) error {
 	return nil
 }
 
-// pair writes a line of a message number and something.
-func (s *session) pair(n uint32, what []byte) {
+// writeEntry writes a line with a message number and a value.
+func (s *session) writeEntry(n uint32, value []byte) {
 	line := s.w.AvailableBuffer()
 	line = strconv.AppendUint(line, uint64(n), 10)
 	line = append(line, ' ')
-	line = append(line, what...)
+	line = append(line, value...)
 	_, _ = s.w.Write(append(line, "\r\n"...))
 }
 
-// abort ends a session in the middle of a reply, where no -ERR can be said any
-// more: the end of the connection tells the client that it has not all.
+// abort ends a session in the middle of a reply. It is too late for -ERR, so closing the connection
+// signals that the reply is incomplete.
 func (s *session) abort(verb string, err error) error {
-	s.log().Warn("reply broken off", "command", verb, "err", err)
-	return ending("aborted")
+	s.log().Warn("reply aborted", "command", verb, "err", err)
+	return disconnect("aborted")
 }
 
 func (s *session) uidl(arg string) error {
@@ -123,19 +122,19 @@ func (s *session) uidl(arg string) error {
 		s.ok("%d %s", n, d.uniqueID(nil, n))
 		return nil
 	}
-	s.ok("%d messages", d.left())
+	s.ok("%d messages", d.unmarked())
 	id := make([]byte, 0, 24)
 	for n := uint32(1); n <= d.view.Len(); n++ {
 		if !d.isMarked(n) {
 			id = d.uniqueID(id[:0], n)
-			s.pair(n, id)
+			s.writeEntry(n, id)
 		}
 	}
 	s.dot()
 	return nil
 }
 
-// uniqueID appends the unique-id of message n to b, at most 21 octets.
+// uniqueID appends the unique-id of message n, at most 21 bytes, to b.
 func (d *maildrop) uniqueID(b []byte, n uint32) []byte {
 	b = strconv.AppendUint(b, uint64(d.box.UIDValidity), 10)
 	b = append(b, '.')
@@ -152,7 +151,7 @@ func (s *session) dele(arg string) error {
 	return nil
 }
 
-// number reads the number of a message that exists and is not marked.
+// number parses the number of a message that exists and is not marked.
 func (s *session) number(arg string) (uint32, error) {
 	n, err := parseNumber(arg)
 	if err != nil {
@@ -164,11 +163,10 @@ func (s *session) number(arg string) (uint32, error) {
 	return n, nil
 }
 
-// parseNumber reads digits, and nothing but digits. A number too large for any
-// message is the largest there is.
+// parseNumber parses a string of digits. A number that overflows is clamped to the maximum.
 func parseNumber(arg string) (uint32, error) {
 	if arg == "" || strings.Trim(arg, "0123456789") != "" {
-		return 0, fault("want a number")
+		return 0, protocolError("expected a number")
 	}
 	n, err := strconv.ParseUint(arg, 10, 32)
 	if err != nil {
@@ -177,24 +175,23 @@ func parseNumber(arg string) (uint32, error) {
 	return uint32(n), nil
 }
 
-// quit removes what is marked, if anything, and ends the session (RFC 1939
-// section 6).
+// quit removes the marked messages and ends the session (RFC 1939 section 6).
 func (s *session) quit(ctx context.Context, arg string) error {
 	if arg != "" {
-		return fault("QUIT takes no argument")
+		return protocolError("QUIT takes no argument")
 	}
 	if s.drop != nil {
 		if err := s.drop.remove(ctx); err != nil {
-			s.log().Warn("messages not removed", "marked", s.drop.marked, "err", err)
-			if errors.Is(err, covey.Unknown) { // no reply would be true
-				return ending("removal unsettled")
+			s.log().Warn("cannot remove deleted messages", "marked", s.drop.marked, "err", err)
+			if errors.Is(err, covey.Unknown) { // neither +OK nor -ERR would be accurate
+				return disconnect("removal unsettled")
 			}
-			return &refusal{code: "SYS/TEMP", text: "some deleted messages not removed", end: true}
+			return &errReply{code: "SYS/TEMP", text: "some deleted messages not removed", end: true}
 		}
 		s.removed = s.drop.marked
 		s.srv.cfg.Metrics.Removed.Add(float64(s.removed))
-		s.leave() // before the reply: who reads it may log in again
+		s.closeDrop() // unlock before replying, so that the client can log in again immediately
 	}
 	s.ok("bye")
-	return ending("quit")
+	return disconnect("quit")
 }

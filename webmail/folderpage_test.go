@@ -20,7 +20,7 @@ func TestEmptyTrashAsShown(t *testing.T) {
 	}
 	s.keep("Trash", "Subject: Old\n\n")
 	fill("Trash/Old", "Older")
-	s.shows("/folders?folder=Trash", `name="below" value="1"`, "2 messages and 1 folder would be gone")
+	s.shows("/folders?folder=Trash", `name="below" value="1"`, "2 messages and 1 folder will be permanently deleted")
 	fill("Trash/Boat", "Sails")
 	f := url.Values{"folder": {"Trash"}, "upto": {"1"}, "below": {"1"}, "do": {"empty"}, "next": {"/"}}
 	if w := s.do("/folders", f); w.Code != http.StatusConflict {

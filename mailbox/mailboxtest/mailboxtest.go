@@ -1,6 +1,5 @@
-// Package mailboxtest gives tests a working mailbox.Service without Raft
-// or clock: shards in memory, or in files, to which a command is applied the moment it is
-// proposed.
+// Package mailboxtest provides a working mailbox.Service for tests, without Raft or a real clock.
+// Its shards are in memory or in files, and apply each command as soon as it is proposed.
 package mailboxtest
 
 import (
@@ -20,40 +19,40 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// A Cluster is mailbox shards in memory; it implements mailbox.Shards. It is
-// safe for concurrent use.
+// A Cluster is a set of local mailbox shards that implements mailbox.Shards. It is safe for
+// concurrent use.
 type Cluster struct {
 	Service *mailbox.Service
-	Disk    *durabletest.Disk // of text indexes, which Service.RunIndexer makes
-	Free    atomic.Int64      // what is free on it
-	Older   atomic.Bool       // not every node of the cluster understands headings
-	Full    atomic.Bool       // there is no room for new data
+	Disk    *durabletest.Disk // holds the text indexes that Service.RunIndexer builds
+	Free    atomic.Int64      // free bytes on Disk
+	Older   atomic.Bool       // simulate a node that does not support headings
+	Full    atomic.Bool       // simulate a full disk
 
 	now atomic.Int64 // in Unix nanoseconds
 
 	mu     sync.Mutex // guards the following fields
 	states map[covey.ShardID]storage.State
 	index  uint64
-	log    []byte // entries as a log would hold them; extents point into it
+	log    []byte // simulated log that extents point into
 	fail   func(covey.ShardID, storage.Command) error
 	lose   func(covey.ShardID, storage.Command) bool
 	repair func(covey.ShardID, covey.BodyID) error
 }
 
-// New returns a cluster of shards 1 to n, closed when the test ends. Its clock
-// starts at a fixed time and moves a second with each command.
+// New returns a cluster with shards 1 to n, which is closed when the test ends. Its clock starts at
+// a fixed time and advances one second per command.
 func New(t testing.TB, n int) *Cluster {
 	t.Helper()
 	return newCluster(t, n, func(cfg storage.Config) storage.State { return storage.OpenMemory(cfg) })
 }
 
-// OnDisk is New with shards as nodes have them, for benchmarks.
+// OnDisk is like New but stores the shards on disk as a node does. It is for benchmarks.
 func OnDisk(t testing.TB, n int) *Cluster {
 	t.Helper()
 	dir := t.TempDir()
 	return newCluster(t, n, func(cfg storage.Config) storage.State {
 		cfg.Path = filepath.Join(dir, fmt.Sprintf("%d", cfg.Shard))
-		cfg.Clock = nil // or it would commit all the time
+		cfg.Clock = nil // the fast test clock would force constant commits
 		s, err := storage.Open(cfg)
 		if err != nil {
 			t.Fatal(err)
@@ -71,7 +70,7 @@ func newCluster(t testing.TB, n int, open func(storage.Config) storage.State) *C
 	c.Advance(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC).Sub(time.Unix(0, 0)))
 	c.Free.Store(1 << 40)
 	c.Service = mailbox.New(mailbox.Config{
-		Shards: c, Bodies: bodies{c}, Uploads: mailbox.NewSequence(1, 1), Now: c.Now, Repair: c.mend,
+		Shards: c, Bodies: bodies{c}, Uploads: mailbox.NewSequence(1, 1), Now: c.Now, Repair: c.repairBody,
 		Headings: func() bool { return !c.Older.Load() }, Room: c.room,
 		Index: &mailbox.IndexConfig{
 			FS: c.Disk, Dir: func(id covey.ShardID) string { return fmt.Sprintf("/%d.text", id) }, Shards: covey.ShardID(n),
@@ -94,7 +93,7 @@ func newCluster(t testing.TB, n int, open func(storage.Config) storage.State) *C
 	return c
 }
 
-// Now is the cluster's clock.
+// Now returns the cluster's simulated time.
 func (c *Cluster) Now() time.Time { return time.Unix(0, c.now.Load()).UTC() }
 
 // Advance moves the clock.
@@ -102,21 +101,19 @@ func (c *Cluster) Advance(d time.Duration) { c.now.Add(int64(d)) }
 
 func (c *Cluster) room(id covey.ShardID) error {
 	if c.Full.Load() {
-		return covey.Errorf(covey.DiskFull, "no room in shard %d", id)
+		return covey.Errorf(covey.DiskFull, "no disk space for shard %d", id)
 	}
 	return nil
 }
 
-// Fail makes fn decide, from now on, whether a command is refused before it is
-// applied; nil lets all pass.
+// Fail installs fn, which can reject a command before it is applied. Nil removes it.
 func (c *Cluster) Fail(fn func(covey.ShardID, storage.Command) error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.fail = fn
 }
 
-// Lose makes fn decide, from now on, whether the result of a command that was
-// applied is lost on its way back; nil lets all arrive.
+// Lose installs fn, which can drop the result of a command after it is applied. Nil removes it.
 func (c *Cluster) Lose(fn func(covey.ShardID, storage.Command) bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -172,14 +169,14 @@ func (c *Cluster) Local(id covey.ShardID) (storage.Reader, error) {
 	return st, nil
 }
 
-// Repair makes fn repair bodies from now on.
+// Repair installs fn as the function that repairs bodies.
 func (c *Cluster) Repair(fn func(covey.ShardID, covey.BodyID) error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.repair = fn
 }
 
-func (c *Cluster) mend(_ context.Context, id covey.ShardID, body covey.BodyID) error {
+func (c *Cluster) repairBody(_ context.Context, id covey.ShardID, body covey.BodyID) error {
 	c.mu.Lock()
 	fn := c.repair
 	c.mu.Unlock()
@@ -189,15 +186,14 @@ func (c *Cluster) mend(_ context.Context, id covey.ShardID, body covey.BodyID) e
 	return fn(id, body)
 }
 
-// Damage changes a byte of what lies at e, so that its checksum no longer holds;
-// a second time it holds again.
+// Damage flips a bit in extent e so that its checksum fails. A second call restores it.
 func (c *Cluster) Damage(e seglog.Extent) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.log[e.Offset] ^= 1
 }
 
-// bodies is mailbox.Bodies over what a cluster was given.
+// bodies implements mailbox.Bodies over the cluster's simulated log.
 type bodies struct{ c *Cluster }
 
 // Read implements mailbox.Bodies.
@@ -210,7 +206,7 @@ func (b bodies) Read(e seglog.Extent, p []byte) error {
 	}
 	copy(p, c.log[e.Offset:])
 	if e.Sum != 0 && crc32.Checksum(p, crc32.MakeTable(crc32.Castagnoli)) != e.Sum {
-		return covey.Errorf(covey.Corrupt, "checksum of %+v", e)
+		return covey.Errorf(covey.Corrupt, "checksum mismatch in %+v", e)
 	}
 	return nil
 }

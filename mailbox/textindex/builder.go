@@ -8,41 +8,41 @@ import (
 	"slices"
 )
 
-// Bounds of what is collected in memory before it is written.
+// Limits on the data that is collected in memory before it is written.
 const (
-	maxOccurrences = 1 << 20 // 8 octets each, and as much again to sort them
+	maxOccurrences = 1 << 20 // 8 bytes each, and up to as much again for sorting
 	maxRows        = 1 << 12
-	maxDistinct    = 1 << 16 // terms of one message: one with more is left out and always read
+	maxDistinct    = 1 << 16 // terms per message; a message with more is not indexed and is always scanned
 )
 
-// An entry is a term that a builder has.
+// An entry is a term in a builder's hash table.
 type entry struct {
-	hash, at uint32 // at: in the arena
-	last     uint32 // the row that had it last, plus one
-	rows     uint32 // how many have it
+	hash, at uint32 // at is the offset in the arena
+	last     uint32 // the last row with this term, plus one
+	rows     uint32 // number of rows with this term
 	size     uint8
 }
 
-// A builder collects the terms of messages until they are worth a segment. Rows are the
-// messages, from 0 on.
+// A builder collects the terms of messages until there are enough for a segment. Each message is a
+// row, numbered from 0.
 type builder struct {
-	seed        maphash.Seed // so that nobody can send words that collide
-	table       []uint32     // by hash: index in entries, plus one
-	entries     []entry
-	arena       []byte   // of terms
-	occurrences []uint64 // index in entries, row
-	rows        uint32   // messages that are finished
-	begun       int      // length of occurrences when the message began
-	scratch     []byte
+	seed         maphash.Seed // random, to resist hash flooding
+	table        []uint32     // open addressing; holds indexes into entries, plus one
+	entries      []entry
+	arena        []byte   // the bytes of all terms
+	occurrences  []uint64 // entry index<<32 | row
+	rows         uint32   // number of finished messages
+	messageStart int      // len(occurrences) at the start of the current message
+	scratch      []byte
 }
 
 func newBuilder() *builder { return &builder{seed: maphash.MakeSeed()} }
 
-// full reports whether it is time for a segment.
+// full reports whether a segment should be written.
 func (b *builder) full() bool { return len(b.occurrences) >= maxOccurrences || b.rows >= maxRows }
 
-// add takes a text of the next message. It returns false if that has too many terms, and
-// is to be taken back.
+// add adds a text of the current message. It returns false if the message has too many terms and
+// must be rolled back.
 func (b *builder) add(text []byte, header bool) bool {
 	split(text, func(term []byte) {
 		if header {
@@ -51,33 +51,33 @@ func (b *builder) add(text []byte, header bool) bool {
 		}
 		b.term(term)
 	})
-	return len(b.occurrences)-b.begun <= maxDistinct
+	return len(b.occurrences)-b.messageStart <= maxDistinct
 }
 
 // finish ends a message and returns its row.
 func (b *builder) finish() uint32 {
-	b.begun = len(b.occurrences)
+	b.messageStart = len(b.occurrences)
 	b.rows++
 	return b.rows - 1
 }
 
-// takeBack forgets what was added of a message that is not finished.
-func (b *builder) takeBack() {
-	for _, o := range b.occurrences[b.begun:] {
+// rollBack discards the terms of the current, unfinished message.
+func (b *builder) rollBack() {
+	for _, o := range b.occurrences[b.messageStart:] {
 		e := &b.entries[o>>32]
 		e.rows--
 		e.last = 0
 	}
-	b.occurrences = b.occurrences[:b.begun]
+	b.occurrences = b.occurrences[:b.messageStart]
 }
 
-// reset forgets everything and keeps the memory.
+// reset empties the builder but keeps its memory.
 func (b *builder) reset() {
 	clear(b.table)
-	b.entries, b.arena, b.occurrences, b.rows, b.begun = b.entries[:0], b.arena[:0], b.occurrences[:0], 0, 0
+	b.entries, b.arena, b.occurrences, b.rows, b.messageStart = b.entries[:0], b.arena[:0], b.occurrences[:0], 0, 0
 }
 
-// term notes a term of the message at hand.
+// term records a term of the current message.
 func (b *builder) term(t []byte) {
 	if 2*len(b.entries) >= len(b.table) {
 		b.grow()
@@ -118,23 +118,23 @@ func (b *builder) grow() {
 	}
 }
 
-// each calls fn for the terms in their order, with the rows that have them.
+// each calls fn for each term in sorted order, with the rows that contain it.
 func (b *builder) each(fn func(term []byte, rows []uint32) error) error {
 	type key struct {
-		start uint64 // of the term: mostly enough to compare
+		start uint64 // the first 8 bytes of the term, which usually decide the order
 		n     uint32
 	}
 	keys := make([]key, len(b.entries))
-	first := make([]uint32, len(b.entries)) // of a term's rows
-	sum := uint32(0)
+	first := make([]uint32, len(b.entries)) // offset of each term's rows
+	total := uint32(0)
 	for n := range b.entries {
 		var start [8]byte
 		copy(start[:], b.bytes(&b.entries[n]))
 		keys[n] = key{binary.BigEndian.Uint64(start[:]), uint32(n)}
-		first[n] = sum
-		sum += b.entries[n].rows
+		first[n] = total
+		total += b.entries[n].rows
 	}
-	rows := make([]uint32, sum)
+	rows := make([]uint32, total)
 	free := slices.Clone(first)
 	for _, o := range b.occurrences {
 		rows[free[o>>32]] = uint32(o)
@@ -148,7 +148,7 @@ func (b *builder) each(fn func(term []byte, rows []uint32) error) error {
 	})
 	for _, k := range keys {
 		e := &b.entries[k.n]
-		if e.rows == 0 { // of a message that was taken back
+		if e.rows == 0 { // only in a message that was rolled back
 			continue
 		}
 		if err := fn(b.bytes(e), rows[first[k.n]:first[k.n]+e.rows]); err != nil {

@@ -12,15 +12,15 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// The file that an index begins with, its catalog:
+// The catalog is the root file of an index. Its layout is:
 //
-//	magic, version, day of the last search (days since 1970), sum of all that follows
-//	how texts were folded and split, number of the next segment
-//	segments: number, messages, octets
-//	mailboxes: id, UIDVALIDITY, and as octets their own: for each message the UID, as the difference to the one before, and
-//	its row, as the difference (zigzag)
+//	magic, version, day of the last search (days since 1970), checksum of the rest
+//	tokenizer version, number of the last segment
+//	for each segment: number, message count, size in bytes
+//	for each mailbox: ID, UIDVALIDITY, and a length-prefixed list of messages, each with
+//	    its UID (delta-encoded) and its row (delta- and zigzag-encoded)
 //
-// Rows count through all segments, from 1 on; 0 is a message that could not be indexed.
+// Rows are numbered from 1 across all segments. Row 0 marks a message that could not be indexed.
 const (
 	catalogMagic   = "CoveyIdx"
 	catalogVersion = 1
@@ -28,14 +28,14 @@ const (
 	maxCatalog     = 256 << 20
 )
 
-// made says how the terms of a message are made. An index that has them otherwise is of no
-// use.
-const made = message.FoldVersion + " " + splitVersion
+// tokenizerVersion identifies how text is folded and split into terms. An index built with another
+// version is unusable.
+const tokenizerVersion = message.FoldVersion + " " + splitVersion
 
-// A Mailbox is one of the account's, as it was before and after any change of its name.
+// A Mailbox identifies a mailbox of the account, independently of its name.
 type Mailbox struct {
 	ID       covey.MailboxID
-	Validity uint32 // its UIDVALIDITY
+	Validity uint32 // UIDVALIDITY
 }
 
 type segmentInfo struct {
@@ -44,24 +44,24 @@ type segmentInfo struct {
 	size   int64
 }
 
-// A placed message is where in the segments one of a mailbox is.
-type placed struct {
+// A uidRow maps a message in a mailbox to its row in the segments.
+type uidRow struct {
 	uid covey.UID
-	row uint32 // 0: not indexed
+	row uint32 // 0 if not indexed
 }
 
 type catalog struct {
 	used     uint32 // day of the last search
 	next     uint64
 	segments []segmentInfo
-	boxes    map[Mailbox][]byte // placed messages as they are encoded
+	boxes    map[Mailbox][]byte // encoded uidRow lists
 }
 
 func day(t time.Time) uint32 { return uint32(max(0, min(t.Unix()/86400, math.MaxUint32))) }
 
 func (c *catalog) encode() []byte {
 	b := make([]byte, catalogHeader)
-	b = wire.AppendUint(wire.AppendBytes(b, made), c.next)
+	b = wire.AppendUint(wire.AppendBytes(b, tokenizerVersion), c.next)
 	b = wire.AppendUint(b, uint64(len(c.segments)))
 	for _, s := range c.segments {
 		b = wire.AppendUint(wire.AppendUint(wire.AppendUint(b, s.number), uint64(s.rows)), uint64(s.size))
@@ -79,28 +79,28 @@ func (c *catalog) encode() []byte {
 	copy(b, catalogMagic)
 	binary.LittleEndian.PutUint32(b[8:], catalogVersion)
 	binary.LittleEndian.PutUint32(b[12:], c.used)
-	binary.LittleEndian.PutUint32(b[16:], sum(b[catalogHeader:]))
+	binary.LittleEndian.PutUint32(b[16:], checksum(b[catalogHeader:]))
 	return b
 }
 
-// decodeCatalog reads a catalog, which goes on using b. One of another version, or made
-// with other tables, is covey.Corrupt as a damaged one is: all are made anew.
+// decodeCatalog decodes a catalog, which keeps referring to b. A catalog with a different format or
+// tokenizer version is reported as covey.Corrupt, so that the index is rebuilt.
 func decodeCatalog(b []byte) (*catalog, error) {
 	r := wire.NewReader(b)
 	magic, version := string(r.Raw(len(catalogMagic))), r.Uint32()
 	c := &catalog{used: r.Uint32(), boxes: make(map[Mailbox][]byte)}
-	if checksum := r.Uint32(); r.Err() != nil || magic != catalogMagic || version != catalogVersion || checksum != sum(b[catalogHeader:]) {
-		return nil, covey.Errorf(covey.Corrupt, "text index: not a whole catalog of version %d", catalogVersion)
+	if want := r.Uint32(); r.Err() != nil || magic != catalogMagic || version != catalogVersion || want != checksum(b[catalogHeader:]) {
+		return nil, covey.Errorf(covey.Corrupt, "text index: catalog is corrupt or not version %d", catalogVersion)
 	}
-	if how := r.String(); how != made {
-		return nil, covey.Errorf(covey.Corrupt, "text index: made as %.40q, not %q", how, made)
+	if tokenizer := r.String(); tokenizer != tokenizerVersion {
+		return nil, covey.Errorf(covey.Corrupt, "text index: built with tokenizer %.40q, expected %q", tokenizer, tokenizerVersion)
 	}
 	c.next = r.Uint()
 	c.segments = make([]segmentInfo, r.Count(3))
 	total := uint64(0)
 	for i := range c.segments {
 		number, rows, size := r.Uint(), r.Uint(), r.Uint()
-		if total += rows; rows > maxRowsEver || total > maxRowsEver {
+		if total += rows; rows > maxIndexRows || total > maxIndexRows {
 			r.Fail("too many messages")
 			break
 		}
@@ -113,7 +113,7 @@ func decodeCatalog(b []byte) (*catalog, error) {
 	return c, r.End()
 }
 
-// rows returns how many messages there are in the segments.
+// rows returns the total number of messages in the segments.
 func (c *catalog) rows() (n uint32) {
 	for _, s := range c.segments {
 		n += s.rows
@@ -121,7 +121,7 @@ func (c *catalog) rows() (n uint32) {
 	return n
 }
 
-// size returns how many octets the segments have.
+// size returns the total size of the segments in bytes.
 func (c *catalog) size() (n int64) {
 	for _, s := range c.segments {
 		n += s.size
@@ -129,8 +129,8 @@ func (c *catalog) size() (n int64) {
 	return n
 }
 
-func appendPlaced(b []byte, list []placed) []byte {
-	var last placed
+func appendUIDRows(b []byte, list []uidRow) []byte {
+	var last uidRow
 	for _, p := range list {
 		b = wire.AppendUint(b, uint64(p.uid-last.uid))
 		b = wire.AppendInt(b, int64(p.row)-int64(last.row))
@@ -139,9 +139,9 @@ func appendPlaced(b []byte, list []placed) []byte {
 	return b
 }
 
-// eachPlaced calls fn for the messages of a mailbox, in the order of their UIDs. total is
-// how many rows there are.
-func eachPlaced(b []byte, total uint32, fn func(placed)) error {
+// eachUIDRow calls fn for each message of a mailbox in UID order. total is the number of rows in
+// the index.
+func eachUIDRow(b []byte, total uint32, fn func(uidRow)) error {
 	uid, row := uint64(0), int64(0)
 	for len(b) > 0 {
 		d, n := binary.Uvarint(b)
@@ -152,9 +152,9 @@ func eachPlaced(b []byte, total uint32, fn func(placed)) error {
 			row += step
 		}
 		if uid += d; m <= 0 || d == 0 || d > math.MaxUint32 || uid > math.MaxUint32 || row < 0 || row > int64(total) {
-			return covey.Errorf(covey.Corrupt, "text index: malformed list of messages")
+			return covey.Errorf(covey.Corrupt, "text index: malformed message list")
 		}
-		fn(placed{covey.UID(uid), uint32(row)})
+		fn(uidRow{covey.UID(uid), uint32(row)})
 		b = b[n+m:]
 	}
 	return nil

@@ -50,11 +50,11 @@ func FuzzBlock(f *testing.F) {
 			if from > to || to > len(lists) {
 				from, to = 0, 0
 			}
-			groups = binary.LittleEndian.AppendUint32(groups, sum(lists[from:to]))
+			groups = binary.LittleEndian.AppendUint32(groups, checksum(lists[from:to]))
 		}
 		k.groups = uint32(len(groups))
 		b := slices.Concat(terms, groups)
-		k.sum = sum(b)
+		k.sum = checksum(b)
 		s.file, s.blocks = memory{b: append(b, lists...)}, []block{k}
 
 		var p page
@@ -62,7 +62,7 @@ func FuzzBlock(f *testing.F) {
 			return
 		}
 		_ = s.find(&p, q, newRowSet(s.rows))
-		if p.strip() == nil {
+		if p.stripAccents() == nil {
 			_ = s.find(&p, q, newRowSet(s.rows))
 		}
 		c := &cursor{s: s, moved: make([]uint32, rows)}
@@ -92,20 +92,20 @@ func FuzzDirectory(f *testing.F) {
 
 // FuzzCatalog reads a catalog whose checksum is right.
 func FuzzCatalog(f *testing.F) {
-	c := catalog{used: 5, next: 3, segments: []segmentInfo{{1, 10, 100}}, boxes: map[Mailbox][]byte{{1, 2}: appendPlaced(nil, []placed{{3, 1}, {9, 0}})}}
+	c := catalog{used: 5, next: 3, segments: []segmentInfo{{1, 10, 100}}, boxes: map[Mailbox][]byte{{1, 2}: appendUIDRows(nil, []uidRow{{3, 1}, {9, 0}})}}
 	f.Add(c.encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if len(b) < catalogHeader {
 			return
 		}
-		binary.LittleEndian.PutUint32(b[16:], sum(b[catalogHeader:]))
+		binary.LittleEndian.PutUint32(b[16:], checksum(b[catalogHeader:]))
 		c, err := decodeCatalog(b)
 		if err != nil {
 			return
 		}
 		for _, list := range c.boxes {
 			last := uint64(0)
-			_ = eachPlaced(list, c.rows(), func(p placed) {
+			_ = eachUIDRow(list, c.rows(), func(p uidRow) {
 				if uint64(p.uid) <= last || p.row > c.rows() {
 					t.Fatalf("%+v after UID %d, of %d rows", p, last, c.rows())
 				}

@@ -1,20 +1,21 @@
-// Package textindex finds the messages of an account that have a text in them, without
-// reading the messages: any part of a word, not words alone.
+// Package textindex is a per-account full-text index. It finds the messages that contain a
+// substring, not just whole words, without reading them.
 //
-// An index is a few files of one account: segments, which never change, each with the
-// terms of some thousand messages and for every term the list of those that have it; and a
-// catalog, which says which segments count, and which message of which mailbox each of
-// their rows is. A part of a word lies within one term, so a search goes through the terms
-// as through a text and unites their lists; the answer is exact. What has several words is
-// in messages that have all of them: those must be read. Terms are words, numbers, and
-// pairs of characters where a script has no spaces between words (terms.go).
+// An index consists of immutable segments and a catalog. A segment holds the terms of a few
+// thousand messages, each with a posting list of the rows (messages) that contain it. The catalog
+// lists the current segments and maps each mailbox's UIDs to rows. Terms are words, numbers, and
+// character pairs for scripts that do not separate words with spaces (see terms.go).
 //
-// It is derived, and may be thrown away at any time: all that is read has a checksum, and
-// what is damaged, or made with other tables of Unicode, is covey.Corrupt and to be
-// removed. Nothing here reads mail, and nothing runs by itself.
+// Any part of a word lies within one term, so a search scans the term dictionary like a text and
+// takes the union of the matching lists. That result is exact. For a phrase, the index finds the
+// messages that contain all its words, and the caller must read those.
 //
-// Limits: 65,536 different terms in a message, 2^30 messages. Memory of a search: 64 KiB
-// and six bits for each message; of an Update: some 30 MiB and 30 octets for each message.
+// The index is derived data and may be deleted at any time. Everything read from it is checksummed.
+// An index that is corrupt or was built with other Unicode tables yields covey.Corrupt and should
+// be removed. This package does not read mail and starts no goroutines.
+//
+// Limits: 65,536 distinct terms per message and 2^30 messages. A search uses 64 KiB plus six bits
+// per message, and an Update about 30 MiB plus 30 bytes per message.
 package textindex
 
 import (
@@ -31,12 +32,11 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// An Index names the files of an account's index, which need not be there. It holds
-// nothing open. Find may be called by any number of goroutines, also beside an Update, of
-// which there may be one at a time.
+// An Index identifies the files of an account's index, which need not exist. It keeps no files
+// open. Find is safe for concurrent use, also during an Update. Only one Update may run at a time.
 type Index struct {
 	FS      durable.FS
-	Dir     string // of the shard's indexes
+	Dir     string // the directory with the shard's indexes
 	Account covey.AccountID
 }
 
@@ -53,7 +53,7 @@ const (
 	segmentSuffix = ".terms"
 )
 
-// read returns the catalog; fs.ErrNotExist: there is no index.
+// read returns the catalog, or fs.ErrNotExist if there is no index.
 func (x Index) read() (*catalog, error) {
 	b, err := durable.ReadFile(x.FS, x.catalogPath(), maxCatalog)
 	if err != nil {
@@ -62,30 +62,30 @@ func (x Index) read() (*catalog, error) {
 	return decodeCatalog(b)
 }
 
-// A Query is what to look for.
+// A Query describes an index lookup.
 type Query struct {
 	Mailbox Mailbox
-	UIDs    []storage.UIDRange // ascending, disjoint; nothing else is answered
-	Needle  string             // folded, see message.Needle; Indexed
-	Bare    bool               // accents make no difference, and Needle has none: see message.Bare
+	UIDs    []storage.UIDRange // the messages to classify; ascending and disjoint
+	Needle  string             // folded (see message.Needle) and accepted by Indexed
+	Bare    bool               // ignore accents, which Needle must not contain; see message.Bare
 	Scope   Scope
 }
 
-// Found divides the messages that a Query names, but for those that have certainly no such
-// text. All are ascending and disjoint.
+// Found classifies the messages of a Query. Those in none of the sets do not contain the text. Each
+// set is ascending and disjoint.
 type Found struct {
-	Sure  []storage.UIDRange // they have it
-	Check []storage.UIDRange // they may have it
-	Rest  []storage.UIDRange // the index does not know them
+	Sure  []storage.UIDRange // contain the text
+	Check []storage.UIDRange // may contain the text
+	Rest  []storage.UIDRange // are not indexed
 
-	// Used is the day on which the index was last noted as used, zero if there is none.
+	// Used is the day on which the index was last marked as used, or zero if there is no index.
 	Used time.Time
 }
 
-// Find looks a text up. Without an index all is in Rest, and that is no error.
-// covey.Corrupt: the index must be removed.
+// Find looks up a text. If there is no index, all messages are in Rest and the error is nil. After
+// covey.Corrupt, the index must be removed.
 func (x Index) Find(ctx context.Context, q Query) (Found, error) {
-	for tries := 0; ; tries++ {
+	for attempt := 0; ; attempt++ {
 		c, err := x.read()
 		if errors.Is(err, fs.ErrNotExist) {
 			return Found{Rest: q.UIDs}, nil
@@ -93,9 +93,9 @@ func (x Index) Find(ctx context.Context, q Query) (Found, error) {
 		if err != nil {
 			return Found{Rest: q.UIDs}, err
 		}
-		sure, check, err := x.look(ctx, c, q)
+		sure, check, err := x.lookUp(ctx, c, q)
 		if errors.Is(err, fs.ErrNotExist) {
-			if tries < 3 { // an Update has replaced a segment meanwhile
+			if attempt < 3 { // an Update has just replaced a segment
 				continue
 			}
 			err = covey.Errorf(covey.Corrupt, "text index: %w", err)
@@ -104,12 +104,12 @@ func (x Index) Find(ctx context.Context, q Query) (Found, error) {
 			return Found{Rest: q.UIDs}, err
 		}
 		f := Found{Used: time.Unix(int64(c.used)*86400, 0).UTC()}
-		return f, f.divide(c, q, sure, check)
+		return f, f.classify(c, q, sure, check)
 	}
 }
 
-// look returns the rows, counted from 0, that match and that may match.
-func (x Index) look(ctx context.Context, c *catalog, q Query) (sure, check rowSet, err error) {
+// lookUp returns the zero-based rows that match and those that may match.
+func (x Index) lookUp(ctx context.Context, c *catalog, q Query) (sure, check rowSet, err error) {
 	p := planFor(q.Needle)
 	p.bare = q.Bare
 	rows := newRowSet(c.rows())
@@ -126,10 +126,10 @@ func (x Index) look(ctx context.Context, c *catalog, q Query) (sure, check rowSe
 		if err != nil {
 			return nil, nil, err
 		}
-		found, err := s.look(ctx, &pg, p, q.Scope)
+		found, err := s.lookUp(ctx, &pg, p, q.Scope)
 		s.close()
 		if err == nil && s.rows != info.rows {
-			err = covey.Errorf(covey.Corrupt, "text index: a segment of %d messages has %d", info.rows, s.rows)
+			err = covey.Errorf(covey.Corrupt, "text index: expected %d messages in segment, found %d", info.rows, s.rows)
 		}
 		if err != nil {
 			return nil, nil, err
@@ -143,55 +143,55 @@ func (x Index) look(ctx context.Context, c *catalog, q Query) (sure, check rowSe
 	return nil, rows, nil
 }
 
-// divide sorts the messages of the query by what is known of their rows.
-func (f *Found) divide(c *catalog, q Query, sure, check rowSet) error {
-	left := q.UIDs
-	next := covey.UID(0) // up to here all is in f
-	if len(left) > 0 {
-		next = left[0].First
+// classify assigns the messages of the query to the sets of f, based on their rows.
+func (f *Found) classify(c *catalog, q Query, sure, check rowSet) error {
+	remaining := q.UIDs
+	next := covey.UID(0) // lower UIDs have been classified
+	if len(remaining) > 0 {
+		next = remaining[0].First
 	}
-	// rest takes what is asked for before uid, and reports whether uid is asked for.
-	rest := func(uid uint64) bool {
-		for len(left) > 0 && uint64(left[0].First) <= uid {
-			r := left[0]
+	// skipTo adds the requested UIDs below uid to Rest, and reports whether uid is requested.
+	skipTo := func(uid uint64) bool {
+		for len(remaining) > 0 && uint64(remaining[0].First) <= uid {
+			r := remaining[0]
 			next = max(next, r.First)
 			if uid <= uint64(r.Last) {
 				if uint64(next) < uid {
 					f.Rest = appendUIDs(f.Rest, storage.UIDRange{First: next, Last: covey.UID(uid - 1)})
 				}
-				next = covey.UID(uid) // and one more, if it is taken
+				next = covey.UID(uid) // the caller advances past uid
 				return true
 			}
 			if next <= r.Last {
 				f.Rest = appendUIDs(f.Rest, storage.UIDRange{First: next, Last: r.Last})
 			}
-			left = left[1:]
+			remaining = remaining[1:]
 		}
 		return false
 	}
-	err := eachPlaced(c.boxes[q.Mailbox], c.rows(), func(p placed) {
-		if !rest(uint64(p.uid)) {
+	err := eachUIDRow(c.boxes[q.Mailbox], c.rows(), func(p uidRow) {
+		if !skipTo(uint64(p.uid)) {
 			return
 		}
-		one := storage.UIDRange{First: p.uid, Last: p.uid}
+		single := storage.UIDRange{First: p.uid, Last: p.uid}
 		switch {
 		case p.row == 0, check != nil && check.has(p.row-1):
-			f.Check = appendUIDs(f.Check, one)
+			f.Check = appendUIDs(f.Check, single)
 		case sure != nil && sure.has(p.row-1):
-			f.Sure = appendUIDs(f.Sure, one)
+			f.Sure = appendUIDs(f.Sure, single)
 		}
-		if p.uid == left[0].Last {
-			left = left[1:]
+		if p.uid == remaining[0].Last {
+			remaining = remaining[1:]
 		} else {
 			next = p.uid + 1
 		}
 	})
-	rest(math.MaxUint64)
+	skipTo(math.MaxUint64)
 	return err
 }
 
-// appendUIDs adds a range that is behind the others, and joins it to the last if they
-// touch.
+// appendUIDs appends a range that follows all others, merging it with the last if they are
+// adjacent.
 func appendUIDs(rs []storage.UIDRange, r storage.UIDRange) []storage.UIDRange {
 	if n := len(rs); n > 0 && rs[n-1].Last+1 == r.First {
 		rs[n-1].Last = r.Last

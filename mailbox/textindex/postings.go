@@ -7,14 +7,15 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A list says which rows of a segment have a term. It begins with a varint:
+// A posting list holds the rows of a segment that contain a term. It starts with a varint:
 //
-//	row<<1 | 1       one row, and that is all
-//	octets<<2        differences between rows follow, as varints; the first from 0
-//	octets<<2 | 2    a bitmap follows
+//	row<<1 | 1       a single row; nothing follows
+//	length<<2        followed by the rows as varint deltas, starting from 0
+//	length<<2 | 2    followed by a bitmap
 var errList = covey.Errorf(covey.Corrupt, "text index: malformed list")
 
-// appendList appends a list of ascending rows, of which there are total in the segment.
+// appendList appends the posting list for rows, which must be ascending. total is the number of
+// rows in the segment.
 func appendList(b []byte, rows []uint32, total uint32) []byte {
 	if len(rows) == 1 {
 		return binary.AppendUvarint(b, uint64(rows[0])<<1|1)
@@ -43,7 +44,7 @@ func appendList(b []byte, rows []uint32, total uint32) []byte {
 	return b
 }
 
-// skipList returns what follows a list.
+// skipList returns the data after the first posting list in b.
 func skipList(b []byte) ([]byte, error) {
 	head, n := binary.Uvarint(b)
 	if n <= 0 {
@@ -58,8 +59,8 @@ func skipList(b []byte) ([]byte, error) {
 	return b[head>>2:], nil
 }
 
-// eachRow calls fn for the rows of a list, which are below limit, and returns what follows
-// it.
+// eachRow calls fn for each row of the first posting list in b, and returns the data after it. Rows
+// must be below limit.
 func eachRow(b []byte, limit uint32, fn func(uint32)) ([]byte, error) {
 	head, n := binary.Uvarint(b)
 	if n <= 0 {
@@ -105,7 +106,7 @@ func eachRow(b []byte, limit uint32, fn func(uint32)) ([]byte, error) {
 	return rest, nil
 }
 
-// A rowSet is a set of rows, a bit for each.
+// A rowSet is a bitmap of rows.
 type rowSet []uint64
 
 func newRowSet(rows uint32) rowSet { return make(rowSet, (uint64(rows)+63)/64) }

@@ -7,27 +7,27 @@ import (
 	"strings"
 )
 
-// maxParts is how many pieces of a long needle are looked up. The others are left to the
-// check of the messages.
+// maxParts is the number of parts of a long needle that are looked up. The rest is verified when
+// the messages are read.
 const maxParts = 6
 
-// A Scope is which texts of a message are searched.
+// A Scope selects the parts of a message to search.
 type Scope uint8
 
 const (
-	All    Scope = iota // its own header and its body
-	Header              // its own header
-	Body                // its body
+	All    Scope = iota // the top-level header and the body
+	Header              // the top-level header
+	Body                // the body
 )
 
-// A plan is how a needle is looked up: each part must be in some term of a message.
+// A plan describes the lookup of a needle: each part must occur in some term of the message.
 type plan struct {
-	parts [][]byte // with a zero where a term must end
-	exact bool     // who has the parts has the needle
-	bare  bool     // accents in terms make no difference
+	parts [][]byte // a zero byte marks a required term boundary
+	exact bool     // a message that has all parts contains the needle
+	bare  bool     // ignore accents in terms
 }
 
-// planFor returns how to look up a folded needle. There are no parts if it has nothing but
+// planFor returns the plan for a folded needle. It has no parts if the needle contains only
 // separators.
 func planFor(needle string) plan {
 	t := []byte(needle)
@@ -38,7 +38,7 @@ func planFor(needle string) plan {
 			pairs(w, func(pair []byte) { p.parts = append(p.parts, slices.Clone(pair)) })
 			continue
 		}
-		if len(w) > stride { // no term need have all of it, nor both ends
+		if len(w) > stride { // may span several terms, so look up each end separately
 			p.parts = append(p.parts, slices.Clone(w[:stride]), slices.Clone(w[len(w)-stride:]))
 			continue
 		}
@@ -53,18 +53,18 @@ func planFor(needle string) plan {
 		p.parts = append(p.parts, part)
 	}
 	p.exact = len(p.parts) == 1 && len(bytes.Trim(p.parts[0], "\x00")) == len(t)
-	// The longest are the rarest, mostly.
+	// Longer parts are usually more selective.
 	slices.SortStableFunc(p.parts, func(a, b []byte) int { return len(b) - len(a) })
 	p.parts = slices.CompactFunc(p.parts, bytes.Equal)
 	p.parts = p.parts[:min(len(p.parts), maxParts)]
 	return p
 }
 
-// look returns the rows of a segment that have all parts in one of the texts of the scope,
-// or some in one and some in the other.
-func (s *segment) look(ctx context.Context, pg *page, p plan, scope Scope) (rowSet, error) {
+// lookUp returns the rows of a segment that contain every part within scope. With All, the parts
+// may be spread over header and body.
+func (s *segment) lookUp(ctx context.Context, pg *page, p plan, scope Scope) (rowSet, error) {
 	sets := make([]rowSet, len(p.parts))
-	marked := make([][]byte, len(p.parts)) // as they are in terms of headers
+	marked := make([][]byte, len(p.parts)) // the parts in the form used for header terms
 	for i, part := range p.parts {
 		sets[i] = newRowSet(s.rows)
 		marked[i] = part
@@ -84,7 +84,7 @@ func (s *segment) look(ctx context.Context, pg *page, p plan, scope Scope) (rowS
 			return nil, err
 		}
 		if p.bare {
-			if err := pg.strip(); err != nil {
+			if err := pg.stripAccents(); err != nil {
 				return nil, err
 			}
 		}
@@ -106,7 +106,7 @@ func (s *segment) look(ctx context.Context, pg *page, p plan, scope Scope) (rowS
 	return sets[0], nil
 }
 
-// Indexed reports whether an index can say anything about a folded needle.
+// Indexed reports whether an index can narrow down a search for a folded needle.
 func Indexed(needle string) bool {
 	_, ok := next([]byte(strings.TrimSpace(needle)), 0)
 	return ok

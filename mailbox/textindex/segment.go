@@ -15,66 +15,66 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// The file of a segment:
+// The layout of a segment file is:
 //
-//	blocks      one behind the other: terms, groups, lists
-//	messages    16 octets each: body id, sum of the prefix, zeros
-//	directory   number of messages, sum of their part, number of blocks; for each block whether its terms are those of
-//	            headers, lengths of its three parts, and the sum of the first two
-//	trailer     magic, version, length and sum of the directory, and the sum of these
+//	blocks      each with terms, groups and posting lists
+//	messages    16 bytes each: body ID, checksum of the prefix, zero padding
+//	directory   message count, checksum of the messages, block count; then for each block a header
+//	            flag, the lengths of its three parts, and the checksum of the first two
+//	trailer     magic, version, length and checksum of the directory, checksum of the trailer
 //
-// A block's terms are in ascending order, a zero before each and one behind the last, so
-// that what is looked for is found in them as in a text. A group is 64 of them: where it
-// begins in the terms, where in the lists, and the sum of its lists (list.go).
+// A block's terms are sorted, with a zero byte before each and after the last, so they can be
+// searched like a text. A group entry covers 64 terms. It holds their offset in the terms, the
+// offset of their posting lists, and the checksum of those lists (see postings.go).
 const (
 	segmentMagic   = "CoveyTxt"
 	segmentVersion = 1
 	trailerSize    = 8 + 4*4
 	messageSize    = 16
-	groupSize      = 12 // octets of a group's entry
+	groupSize      = 12 // bytes per group entry
 	groupTerms     = 64
 
-	headerMark = 1 // what the terms of headers begin with
+	headerMark = 1 // prefix of terms that come from a header
 
-	// Where a block ends. One list may be beyond it.
+	// Sizes at which a block ends. The last posting list may exceed them.
 	blockTerms = 64 << 10
 	blockLists = 256 << 10
 
-	// Limits of a reader.
+	// Limits enforced when reading.
 	maxDirectory = 16 << 20
-	maxRowsEver  = 1 << 30
-	maxLists     = blockLists + maxRowsEver/8 + 16
+	maxIndexRows = 1 << 30
+	maxLists     = blockLists + maxIndexRows/8 + 16
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func sum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
+func checksum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
 
-// A messageKey tells a message from others, wherever it is: copies and what was moved
-// share the body.
+// A messageKey identifies a message regardless of its mailbox. Copied and moved messages share the
+// body.
 type messageKey struct {
 	body   covey.BodyID
-	prefix uint32 // sum of the recipient's header lines
+	prefix uint32 // checksum of the recipient's header lines
 }
 
-// A block is what the directory says of one.
+// A block is a block's entry in the segment directory.
 type block struct {
 	header               bool
 	at                   int64
-	terms, groups, lists uint32 // octets
-	sum                  uint32 // of terms and groups
+	terms, groups, lists uint32 // sizes in bytes
+	sum                  uint32 // covers terms and groups
 }
 
-// A segment is one that is open to be read. It may be used by several goroutines.
+// A segment is a segment file open for reading. It is safe for concurrent use.
 type segment struct {
 	file   durable.File
 	rows   uint32
 	blocks []block
-	at     int64  // of the messages
-	sum    uint32 // of the messages
+	at     int64  // offset of the messages
+	sum    uint32 // checksum of the messages
 }
 
-// openSegment opens a segment's file. One that is not whole is covey.Corrupt.
+// openSegment opens a segment file. It returns covey.Corrupt if the file is incomplete.
 func openSegment(fs durable.FS, name string) (*segment, error) {
 	f, err := fs.Open(name, os.O_RDONLY, 0)
 	if err != nil {
@@ -87,7 +87,7 @@ func openSegment(fs durable.FS, name string) (*segment, error) {
 	return s, nil
 }
 
-func (s *segment) close() { _ = s.file.Close() } // nothing was written
+func (s *segment) close() { _ = s.file.Close() } // the file is read-only
 
 func (s *segment) readDirectory() error {
 	size, err := s.file.Size()
@@ -95,7 +95,7 @@ func (s *segment) readDirectory() error {
 		return err
 	}
 	if size < trailerSize {
-		return covey.Errorf(covey.Corrupt, "text index: a segment of %d octets", size)
+		return covey.Errorf(covey.Corrupt, "text index: segment is too short (%d bytes)", size)
 	}
 	trailer := make([]byte, trailerSize)
 	if err := s.read(trailer, size-trailerSize); err != nil {
@@ -104,24 +104,24 @@ func (s *segment) readDirectory() error {
 	r := wire.NewReader(trailer[len(segmentMagic):])
 	version, length, dirSum := r.Uint32(), int64(r.Uint32()), r.Uint32()
 	if string(trailer[:len(segmentMagic)]) != segmentMagic || version != segmentVersion ||
-		r.Uint32() != sum(trailer[:trailerSize-4]) || length > min(maxDirectory, size-trailerSize) {
-		return covey.Errorf(covey.Corrupt, "text index: not a whole segment of version %d", segmentVersion)
+		r.Uint32() != checksum(trailer[:trailerSize-4]) || length > min(maxDirectory, size-trailerSize) {
+		return covey.Errorf(covey.Corrupt, "text index: segment is corrupt or not version %d", segmentVersion)
 	}
 	dir := make([]byte, length)
 	if err := s.read(dir, size-trailerSize-length); err != nil {
 		return err
 	}
-	if sum(dir) != dirSum {
-		return covey.Errorf(covey.Corrupt, "text index: checksum of a directory")
+	if checksum(dir) != dirSum {
+		return covey.Errorf(covey.Corrupt, "text index: checksum mismatch in directory")
 	}
 	return s.decodeDirectory(dir, size-trailerSize-length)
 }
 
-// decodeDirectory takes in a directory before which there are size octets.
+// decodeDirectory decodes a directory that starts at file offset size.
 func (s *segment) decodeDirectory(b []byte, size int64) error {
 	r := wire.NewReader(b)
 	rows := r.Uint()
-	if rows > maxRowsEver {
+	if rows > maxIndexRows {
 		r.Fail("too many messages")
 	}
 	s.rows, s.sum = uint32(rows), r.Uint32()
@@ -131,7 +131,7 @@ func (s *segment) decodeDirectory(b []byte, size int64) error {
 		k.header, k.at = r.Bool(), s.at
 		terms, groups, lists := r.Uint(), r.Uint(), r.Uint()
 		if k.sum = r.Uint32(); terms > 2*blockTerms || groups > 2*blockTerms || groups%groupSize != 0 || lists > maxLists {
-			r.Fail("a block is too long")
+			r.Fail("block too long")
 			break
 		}
 		k.terms, k.groups, k.lists = uint32(terms), uint32(groups), uint32(lists)
@@ -141,12 +141,12 @@ func (s *segment) decodeDirectory(b []byte, size int64) error {
 		return err
 	}
 	if s.at+int64(s.rows)*messageSize != size {
-		return covey.Errorf(covey.Corrupt, "text index: a segment of another length")
+		return covey.Errorf(covey.Corrupt, "text index: segment has the wrong length")
 	}
 	return nil
 }
 
-// read fills b. A file that ends before is covey.Corrupt.
+// read fills b from the given offset. A short read is covey.Corrupt.
 func (s *segment) read(b []byte, at int64) error {
 	if n, err := s.file.ReadAt(b, at); n < len(b) {
 		return covey.Errorf(covey.Corrupt, "text index: read segment: %w", err)
@@ -154,14 +154,14 @@ func (s *segment) read(b []byte, at int64) error {
 	return nil
 }
 
-// messages returns which message each row is.
+// messages returns the key of the message in each row.
 func (s *segment) messages() ([]messageKey, error) {
 	b := make([]byte, int(s.rows)*messageSize)
 	if err := s.read(b, s.at); err != nil {
 		return nil, err
 	}
-	if sum(b) != s.sum {
-		return nil, covey.Errorf(covey.Corrupt, "text index: checksum of messages")
+	if checksum(b) != s.sum {
+		return nil, covey.Errorf(covey.Corrupt, "text index: checksum mismatch in messages")
 	}
 	keys := make([]messageKey, s.rows)
 	for i := range keys {
@@ -171,14 +171,14 @@ func (s *segment) messages() ([]messageKey, error) {
 	return keys, nil
 }
 
-// A page is a block's terms and groups, in memory that serves for others as well.
+// A page is a reusable buffer that holds one block's terms and groups.
 type page struct {
 	block  *block
 	buf    []byte
 	terms  []byte
 	groups []byte
-	lists  []byte // of the group that was read last
-	group  int    // which that is, -1: none
+	lists  []byte // of the most recently read group
+	group  int    // index of that group, or -1
 }
 
 // load reads a block's terms into p.
@@ -189,14 +189,14 @@ func (s *segment) load(p *page, k *block) error {
 		return err
 	}
 	p.block, p.terms, p.groups, p.group = k, p.buf[:k.terms], p.buf[k.terms:], -1
-	if sum(p.buf) != k.sum || len(p.terms) < 2 || p.terms[0] != 0 || p.terms[len(p.terms)-1] != 0 || len(p.groups) == 0 {
-		return covey.Errorf(covey.Corrupt, "text index: checksum of terms")
+	if checksum(p.buf) != k.sum || len(p.terms) < 2 || p.terms[0] != 0 || p.terms[len(p.terms)-1] != 0 || len(p.groups) == 0 {
+		return covey.Errorf(covey.Corrupt, "text index: checksum mismatch in terms")
 	}
 	return nil
 }
 
-// groupAt returns where a group begins in the terms and the lists, and the sum of its
-// lists; behind the last, where all end.
+// groupAt returns the offsets of group n in the terms and lists, and the checksum of its lists.
+// Past the last group it returns the end offsets.
 func (p *page) groupAt(n int) (term, list, sum uint32) {
 	if n*groupSize >= len(p.groups) {
 		return uint32(len(p.terms)), p.block.lists, 0
@@ -205,10 +205,11 @@ func (p *page) groupAt(n int) (term, list, sum uint32) {
 	return binary.LittleEndian.Uint32(e), binary.LittleEndian.Uint32(e[4:]), binary.LittleEndian.Uint32(e[8:])
 }
 
-// strip takes the accents off the terms. Of a word that has more than 48 octets, and accents on most of its letters, some
-// parts are not found any more: no window has them whole.
-func (p *page) strip() error {
-	end := 0 // of the terms without them
+// stripAccents removes the accents from the terms in place. In a word of more than 48 bytes with
+// accents on most letters, some substrings can then be missed, because no window contains them
+// completely.
+func (p *page) stripAccents() error {
+	end := 0 // length of the stripped terms so far
 	for n := range len(p.groups) / groupSize {
 		from, _, _ := p.groupAt(n)
 		to, _, _ := p.groupAt(n + 1)
@@ -237,19 +238,19 @@ func (s *segment) readLists(p *page, group int) error {
 	if err := s.read(p.lists, p.block.at+int64(p.block.terms+p.block.groups)+int64(from)); err != nil {
 		return err
 	}
-	if sum(p.lists) != want {
-		return covey.Errorf(covey.Corrupt, "text index: checksum of lists")
+	if checksum(p.lists) != want {
+		return covey.Errorf(covey.Corrupt, "text index: checksum mismatch in posting lists")
 	}
 	p.group = group
 	return nil
 }
 
-// find adds to rows those whose terms of the page have q in them. A zero at an end of q
-// stands for the end of a term.
+// find adds to rows the rows of every term in the page that contains q. A zero byte at either end
+// of q matches a term boundary.
 func (s *segment) find(p *page, q []byte, rows rowSet) error {
 	type place struct {
 		group, term int
-		rest        []byte // lists from that term on
+		rest        []byte // the lists from that term onward
 	}
 	at := place{group: -1}
 	for i := 0; i < len(p.terms); {
@@ -288,7 +289,7 @@ func (s *segment) find(p *page, q []byte, rows rowSet) error {
 			return err
 		}
 		at.term++
-		i = j + bytes.IndexByte(p.terms[j:], 0) // there is one at the end
+		i = j + bytes.IndexByte(p.terms[j:], 0) // the terms end with a zero byte
 	}
 	return nil
 }

@@ -14,14 +14,14 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 )
 
-// A Stored index is one that has files in a folder.
+// Stored describes an index on disk.
 type Stored struct {
 	Account covey.AccountID
-	Size    int64     // octets
-	Used    time.Time // the day of the last search; zero if the files are not whole
+	Size    int64     // in bytes
+	Used    time.Time // day of the last search; zero if the catalog is missing or unreadable
 }
 
-// List returns the indexes in a folder, which need not be there.
+// List returns the indexes in dir, which need not exist.
 func List(fsys durable.FS, dir string) ([]Stored, error) {
 	var list []Stored
 	at := make(map[covey.AccountID]int)
@@ -40,15 +40,15 @@ func List(fsys durable.FS, dir string) ([]Stored, error) {
 			list = append(list, Stored{Account: account})
 		}
 		if list[i].Size += info.Size(); number == 0 {
-			list[i].Used = used(fsys, filepath.Join(dir, f.Name()))
+			list[i].Used = lastUsed(fsys, filepath.Join(dir, f.Name()))
 		}
 		return nil
 	})
 	return list, err
 }
 
-// used reads the day of the last search from a catalog, without checking the rest.
-func used(fsys durable.FS, name string) time.Time {
+// lastUsed reads the day of the last search from a catalog, without verifying the rest.
+func lastUsed(fsys durable.FS, name string) time.Time {
 	f, err := fsys.Open(name, os.O_RDONLY, 0)
 	if err != nil {
 		return time.Time{}
@@ -61,8 +61,8 @@ func used(fsys durable.FS, name string) time.Time {
 	return time.Unix(int64(binary.LittleEndian.Uint32(b[12:]))*86400, 0).UTC()
 }
 
-// eachFile calls fn for the files of indexes in a folder, which need not be there. number
-// is that of a segment, 0 for a catalog.
+// eachFile calls fn for each index file in dir, which need not exist. number is the segment number,
+// or 0 for a catalog.
 func eachFile(fsys durable.FS, dir string, fn func(account covey.AccountID, number uint64, f os.DirEntry) error) error {
 	files, err := fsys.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -5,27 +5,27 @@ import (
 	"unicode/utf8"
 )
 
-// A long word is indexed as windows of maxTerm octets, one every stride. So whatever of it
-// is no longer than stride lies within one of them.
+// A long word is indexed as overlapping windows of maxTerm bytes that start every stride bytes. Any
+// substring of up to stride bytes therefore lies within one window.
 const (
 	maxTerm = 48
 	stride  = 24
 )
 
-// splitVersion changes with which terms a text has.
+// splitVersion must change whenever the way text is split into terms changes.
 const splitVersion = "1"
 
-// A class says what a character is to an index.
+// A class determines how a character is indexed.
 type class uint8
 
 const (
-	separator class = iota // between terms: in no index
-	letter                 // of words: letters, marks and digits
-	wide                   // of scripts without spaces between words, and symbols above them: terms are pairs
+	separator class = iota // not indexed
+	letter                 // letters, marks and digits, which form words
+	wide                   // scripts without word spacing, and higher code points; indexed as pairs
 )
 
-// narrow has the classes of characters of one and two octets, all others are asked for.
-var narrow = func() (t [0x800]class) {
+// shortClasses is a lookup table for characters of one or two UTF-8 bytes.
+var shortClasses = func() (t [0x800]class) {
 	for i := range t {
 		if unicode.In(rune(i), unicode.L, unicode.M, unicode.N) {
 			t[i] = letter
@@ -34,13 +34,13 @@ var narrow = func() (t [0x800]class) {
 	return t
 }()
 
-// classify returns the class of the character that t begins with, and its length.
+// classify returns the class and length of the first character in t.
 func classify(t []byte) (class, int) {
 	if t[0] < utf8.RuneSelf {
-		return narrow[t[0]], 1
+		return shortClasses[t[0]], 1
 	}
 	if t[0] < 0xE0 && len(t) > 1 {
-		return narrow[(int(t[0]&0x1F)<<6|int(t[1]&0x3F))&0x7FF], 2
+		return shortClasses[(int(t[0]&0x1F)<<6|int(t[1]&0x3F))&0x7FF], 2
 	}
 	r, n := utf8.DecodeRune(t)
 	switch {
@@ -52,16 +52,15 @@ func classify(t []byte) (class, int) {
 	return separator, n
 }
 
-// A run is a stretch of text of one class. Terms never go beyond it, and where it begins
-// and ends depends on nothing but the characters beside it: so the runs of a needle are
-// those of the texts that it is in, but for the first and the last, which may go on there.
+// A run is a maximal stretch of characters of one class. Terms never cross a run boundary, and
+// boundaries depend only on the adjacent characters. A needle therefore has the same runs as any
+// text that contains it, except that its first and last run may extend further in the text.
 type run struct {
 	class      class
 	start, end int
 }
 
-// next returns the first run at or behind i that is no separator, and false if there is
-// none.
+// next returns the first non-separator run at or after offset i, or false if there is none.
 func next(t []byte, i int) (run, bool) {
 	for i < len(t) {
 		c, n := classify(t[i:])
@@ -81,7 +80,7 @@ func next(t []byte, i int) (run, bool) {
 	return run{}, false
 }
 
-// split calls fn for each term of a text, some of them more than once.
+// split calls fn for each term of a text, including duplicates.
 func split(t []byte, fn func([]byte)) {
 	for r, ok := next(t, 0); ok; r, ok = next(t, r.end) {
 		if w := t[r.start:r.end]; r.class == wide {
@@ -95,7 +94,7 @@ func split(t []byte, fn func([]byte)) {
 	}
 }
 
-// pairs calls fn for each two characters that are side by side, or the one there is.
+// pairs calls fn for each pair of adjacent characters, or once if w is a single character.
 func pairs(w []byte, fn func([]byte)) {
 	_, n := utf8.DecodeRune(w)
 	if n == len(w) {

@@ -16,37 +16,37 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// Segments of about the same size are merged when there are so many of them: a message is
-// written some three times, and a search opens some twenty files.
+// fanout is the number of similarly sized segments that triggers a merge. With this value a message
+// is written about three times, and a search opens about twenty files.
 const fanout = 8
 
-// An Update brings an index up to date. It is for one goroutine. What it was given is in
-// the index after Commit; it need not be closed, and after an error there is nothing to do
-// but to begin another, or to Remove the index.
+// An Update brings an index up to date. Its changes are durable after Commit. It is not safe for
+// concurrent use and does not need to be closed. After an error, begin a new Update or Remove the
+// index.
 type Update struct {
 	x     Index
 	c     *catalog
 	pause func() error
 
-	boxes   map[Mailbox][]placed
-	learned bool           // known is all that the segments have
-	known   []knownMessage // in the order of their keys
-	added   []messageKey   // by row of b
-	fresh   map[messageKey]uint32
-	b       *builder
-	changed bool
+	boxes      map[Mailbox][]uidRow
+	keysLoaded bool           // known has been loaded from the segments
+	known      []knownMessage // sorted by key
+	added      []messageKey   // indexed by row in b
+	fresh      map[messageKey]uint32
+	b          *builder
+	changed    bool
 }
 
 type knownMessage struct {
 	key messageKey
-	row uint32 // as in placed
+	row uint32 // as in uidRow
 }
 
-// Begin begins an Update, of an index that need not be there. covey.Corrupt: the index must
-// be removed. pause is called every few milliseconds of work, and may take its time; its
-// error ends what is under way.
+// Begin starts an Update, creating the index if necessary. After covey.Corrupt, the index must be
+// removed. pause is called every few milliseconds of work and may block. An error from it aborts
+// the current operation.
 func (x Index) Begin(pause func() error) (*Update, error) {
-	u := &Update{x: x, pause: pause, boxes: make(map[Mailbox][]placed), fresh: make(map[messageKey]uint32), b: newBuilder()}
+	u := &Update{x: x, pause: pause, boxes: make(map[Mailbox][]uidRow), fresh: make(map[messageKey]uint32), b: newBuilder()}
 	var err error
 	u.c, err = x.read()
 	if errors.Is(err, fs.ErrNotExist) {
@@ -56,26 +56,27 @@ func (x Index) Begin(pause func() error) (*Update, error) {
 		return nil, err
 	}
 	for id, b := range u.c.boxes {
-		list := make([]placed, 0, len(b)/2)
-		if err := eachPlaced(b, u.c.rows(), func(p placed) { list = append(list, p) }); err != nil {
+		list := make([]uidRow, 0, len(b)/2)
+		if err := eachUIDRow(b, u.c.rows(), func(p uidRow) { list = append(list, p) }); err != nil {
 			return nil, err
 		}
 		u.boxes[id] = list
 	}
-	return u, u.tidy()
+	return u, u.removeOrphans()
 }
 
-// tidy removes segments that an Update left behind which did not come to its end.
-func (u *Update) tidy() error {
+// removeOrphans removes segment files that the catalog does not list, such as those of an
+// interrupted Update.
+func (u *Update) removeOrphans() error {
 	return u.x.removeFiles(func(number uint64) bool {
 		return !slices.ContainsFunc(u.c.segments, func(s segmentInfo) bool { return s.number == number })
 	})
 }
 
-// removeFiles removes the segments for which which is true.
-func (x Index) removeFiles(which func(number uint64) bool) error {
+// removeFiles removes the segment files for which match returns true.
+func (x Index) removeFiles(match func(number uint64) bool) error {
 	return eachFile(x.FS, x.Dir, func(account covey.AccountID, number uint64, f os.DirEntry) error {
-		if number == 0 || account != x.Account || !which(number) {
+		if number == 0 || account != x.Account || !match(number) {
 			return nil
 		}
 		if err := x.FS.Remove(filepath.Join(x.Dir, f.Name())); !errors.Is(err, fs.ErrNotExist) {
@@ -94,10 +95,10 @@ func (x Index) Remove() error {
 	return errors.Join(err, x.removeFiles(func(uint64) bool { return true }))
 }
 
-// Size returns how many octets the segments have, as far as they are written.
+// Size returns the total bytes of the segments written so far.
 func (u *Update) Size() int64 { return u.c.size() }
 
-// Keep says which mailboxes there are; the others are forgotten.
+// Keep drops all mailboxes from the index except those listed.
 func (u *Update) Keep(boxes []Mailbox) {
 	for id := range u.boxes {
 		if !slices.Contains(boxes, id) {
@@ -107,22 +108,22 @@ func (u *Update) Keep(boxes []Mailbox) {
 	}
 }
 
-// Messages says which messages a mailbox has, ascending and disjoint; the others are
-// forgotten. It returns those that are to be added.
+// Messages sets a mailbox's current UIDs, which must be ascending and disjoint, and drops all
+// others. It returns the UIDs that need to be added.
 func (u *Update) Messages(id Mailbox, uids []storage.UIDRange) (missing []storage.UIDRange) {
-	had := u.boxes[id]
-	kept := had[:0]
+	indexed := u.boxes[id]
+	kept := indexed[:0]
 	for _, r := range uids {
-		i, _ := slices.BinarySearchFunc(had, r.First, func(p placed, uid covey.UID) int { return cmp.Compare(p.uid, uid) })
-		had = had[i:]
+		i, _ := slices.BinarySearchFunc(indexed, r.First, func(p uidRow, uid covey.UID) int { return cmp.Compare(p.uid, uid) })
+		indexed = indexed[i:]
 		next := uint64(r.First)
-		for len(had) > 0 && had[0].uid <= r.Last {
-			if p := had[0]; uint64(p.uid) > next {
+		for len(indexed) > 0 && indexed[0].uid <= r.Last {
+			if p := indexed[0]; uint64(p.uid) > next {
 				missing = append(missing, storage.UIDRange{First: covey.UID(next), Last: p.uid - 1})
 			}
-			next = uint64(had[0].uid) + 1
-			kept = append(kept, had[0])
-			had = had[1:]
+			next = uint64(indexed[0].uid) + 1
+			kept = append(kept, indexed[0])
+			indexed = indexed[1:]
 		}
 		if next <= uint64(r.Last) {
 			missing = append(missing, storage.UIDRange{First: covey.UID(next), Last: r.Last})
@@ -133,23 +134,23 @@ func (u *Update) Messages(id Mailbox, uids []storage.UIDRange) (missing []storag
 	return missing
 }
 
-// A Message is one of a mailbox, as Add wants it.
+// A Message is the input to Add.
 type Message struct {
 	Mailbox Mailbox
 	UID     covey.UID
 	Body    covey.BodyID
 	Prefix  []byte // the recipient's header lines
 
-	// Texts calls fn with the message's texts until that returns false; see
-	// message.Summary. It is not called for a message that the index knows from elsewhere.
-	// After an error the message stays missing.
+	// Texts calls fn with each of the message's texts until fn returns false; see message.Summary.
+	// It is not called if a copy of the message is already indexed. If it fails, the message stays
+	// unindexed.
 	Texts func(fn func(message.Place, []byte) bool) error
 }
 
-// Add takes in a message that Messages said is missing. From time to time it writes what it
-// has, which takes a while.
+// Add indexes a message that Messages reported as missing. It occasionally writes a segment, which
+// can be slow.
 func (u *Update) Add(m Message) error {
-	key := messageKey{m.Body, sum(m.Prefix)}
+	key := messageKey{m.Body, checksum(m.Prefix)}
 	row, ok, err := u.find(key)
 	if err != nil {
 		return err
@@ -164,9 +165,9 @@ func (u *Update) Add(m Message) error {
 		}
 	}
 	list := u.boxes[m.Mailbox]
-	i, found := slices.BinarySearchFunc(list, m.UID, func(p placed, uid covey.UID) int { return cmp.Compare(p.uid, uid) })
+	i, found := slices.BinarySearchFunc(list, m.UID, func(p uidRow, uid covey.UID) int { return cmp.Compare(p.uid, uid) })
 	if !found {
-		u.boxes[m.Mailbox] = slices.Insert(list, i, placed{m.UID, row})
+		u.boxes[m.Mailbox] = slices.Insert(list, i, uidRow{m.UID, row})
 		u.changed = true
 	}
 	if u.b.full() {
@@ -175,13 +176,13 @@ func (u *Update) Add(m Message) error {
 	return nil
 }
 
-// find returns the row of a message that is known.
+// find returns the row of a message that is already indexed.
 func (u *Update) find(key messageKey) (uint32, bool, error) {
 	if row, ok := u.fresh[key]; ok {
 		return row, true, nil
 	}
-	if !u.learned {
-		if err := u.learn(); err != nil {
+	if !u.keysLoaded {
+		if err := u.loadKeys(); err != nil {
 			return 0, false, err
 		}
 	}
@@ -196,8 +197,8 @@ func compareKeys(x, y messageKey) int {
 	return cmp.Or(cmp.Compare(x.body, y.body), cmp.Compare(x.prefix, y.prefix))
 }
 
-// learn reads which messages the segments have.
-func (u *Update) learn() error {
+// loadKeys reads the message keys of all segments.
+func (u *Update) loadKeys() error {
 	row := uint32(1)
 	for _, info := range u.c.segments {
 		s, err := u.open(info)
@@ -215,7 +216,7 @@ func (u *Update) learn() error {
 		}
 	}
 	u.sortKnown()
-	u.learned = true
+	u.keysLoaded = true
 	return nil
 }
 
@@ -230,35 +231,35 @@ func (u *Update) open(info segmentInfo) (*segment, error) {
 	}
 	if err == nil && s.rows != info.rows {
 		s.close()
-		err = covey.Errorf(covey.Corrupt, "text index: a segment of %d messages has %d", info.rows, s.rows)
+		err = covey.Errorf(covey.Corrupt, "text index: expected %d messages in segment, found %d", info.rows, s.rows)
 	}
 	return s, err
 }
 
-// index takes the terms of a message and returns its row: 0 if it has too many, and false
-// if they cannot be had.
+// index adds the terms of a message and returns its row, or 0 if it has too many terms. ok is false
+// if the message cannot be read.
 func (u *Update) index(m Message) (row uint32, ok bool) {
-	few := true
+	withinLimit := true
 	err := m.Texts(func(at message.Place, text []byte) bool {
-		few = u.b.add(text, at == message.InHeader)
-		return few
+		withinLimit = u.b.add(text, at == message.InHeader)
+		return withinLimit
 	})
-	if err != nil || !few {
-		u.b.takeBack()
+	if err != nil || !withinLimit {
+		u.b.rollBack()
 		return 0, err == nil
 	}
 	return u.c.rows() + u.b.finish() + 1, true
 }
 
-// Commit writes all that is not written yet. now is noted as the time of the last search.
+// Commit writes all pending changes and records now as the time of the last search.
 func (u *Update) Commit(now time.Time) error {
 	u.changed = u.changed || u.c.used != day(now)
 	u.c.used = day(now)
 	return u.write()
 }
 
-// write makes a segment of what was added, merges others if that is due, and replaces the
-// catalog; only then do the old ones go.
+// write stores the added messages as a segment, performs any merges that are due, and replaces the
+// catalog. Old segments are removed only after that.
 func (u *Update) write() error {
 	if u.b.rows > 0 {
 		if err := u.newSegment(); err != nil {
@@ -267,7 +268,7 @@ func (u *Update) write() error {
 	}
 	for {
 		live := u.live()
-		which := u.due(live)
+		which := u.nextMerge(live)
 		if len(which) == 0 {
 			break
 		}
@@ -280,16 +281,16 @@ func (u *Update) write() error {
 	}
 	u.c.boxes = make(map[Mailbox][]byte, len(u.boxes))
 	for id, list := range u.boxes {
-		u.c.boxes[id] = appendPlaced(nil, list)
+		u.c.boxes[id] = appendUIDRows(nil, list)
 	}
 	if err := durable.WriteFile(u.x.FS, u.x.catalogPath(), u.c.encode(), 0o600); err != nil {
 		return err
 	}
 	u.changed = false
-	return u.tidy()
+	return u.removeOrphans()
 }
 
-// create begins the file of the next segment.
+// create creates the next segment file.
 func (u *Update) create(rows uint32) (*writer, error) {
 	u.c.next++
 	u.changed = true
@@ -323,7 +324,7 @@ func (u *Update) newSegment() error {
 	return nil
 }
 
-// finish ends a segment, or gives it up because of err.
+// finish completes a segment, or deletes it if err is not nil.
 func (u *Update) finish(w *writer, keys []messageKey, err error) error {
 	size, werr := w.finish(keys)
 	if err = errors.Join(err, werr); err != nil {
@@ -333,7 +334,7 @@ func (u *Update) finish(w *writer, keys []messageKey, err error) error {
 	return nil
 }
 
-// live returns the rows that some mailbox still has.
+// live returns the rows that are still in some mailbox.
 func (u *Update) live() rowSet {
 	set := newRowSet(u.c.rows())
 	for _, list := range u.boxes {
@@ -346,9 +347,9 @@ func (u *Update) live() rowSet {
 	return set
 }
 
-// due returns which segments to merge now: those of which half is gone, or else the
-// fanout of about one size.
-func (u *Update) due(live rowSet) []int {
+// nextMerge returns the segments to merge next: either one in which at least half the rows are
+// dead, or fanout segments of similar size.
+func (u *Update) nextMerge(live rowSet) []int {
 	var sizes [12][]int
 	first := uint32(0)
 	for i, s := range u.c.segments {
@@ -369,17 +370,17 @@ func (u *Update) due(live rowSet) []int {
 	return nil
 }
 
-// merge replaces segments by one that has what is left of them.
+// merge replaces the given segments with one that holds their live rows.
 func (u *Update) merge(which []int, live rowSet) error {
 	var (
-		to       = make([]uint32, u.c.rows()+1) // where each row goes, as in placed
-		sources  []*segment
-		moved    [][]uint32
-		keys     []messageKey
-		kept     []segmentInfo
-		row      uint32 // of the old ones
-		stay     uint32 // rows in kept
-		newcomer uint32
+		to         = make([]uint32, u.c.rows()+1) // maps old rows to new ones, numbered as in uidRow
+		sources    []*segment
+		moved      [][]uint32
+		keys       []messageKey
+		kept       []segmentInfo
+		row        uint32 // in the old numbering
+		keptRows   uint32 // rows in kept
+		mergedRows uint32
 	)
 	defer func() {
 		for _, s := range sources {
@@ -392,8 +393,8 @@ func (u *Update) merge(which []int, live rowSet) error {
 		if !slices.Contains(which, i) {
 			kept = append(kept, info)
 			for r := first; r <= row; r++ {
-				stay++
-				to[r] = stay
+				keptRows++
+				to[r] = keptRows
 			}
 			continue
 		}
@@ -408,16 +409,16 @@ func (u *Update) merge(which []int, live rowSet) error {
 		}
 		for r := first; r <= row; r++ {
 			if live.has(r - 1) {
-				newcomer++
-				to[r] = newcomer
+				mergedRows++
+				to[r] = mergedRows
 				keys = append(keys, all[r-first])
 			}
 		}
 		moved = append(moved, to[first:row+1])
 	}
 	u.c.segments, u.changed = kept, true
-	if newcomer > 0 {
-		w, err := u.create(newcomer)
+	if mergedRows > 0 {
+		w, err := u.create(mergedRows)
 		if err != nil {
 			return err
 		}
@@ -428,7 +429,7 @@ func (u *Update) merge(which []int, live rowSet) error {
 	for _, part := range moved {
 		for i := range part {
 			if part[i] > 0 {
-				part[i] += stay
+				part[i] += keptRows
 			}
 		}
 	}

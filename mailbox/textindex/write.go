@@ -10,12 +10,12 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// syncEvery is how much is written between two calls of Sync: the log's own must never
-// wait for a large one.
-const syncEvery = 1 << 20
+// syncInterval is the number of bytes written between calls to Sync, so that an fsync of the mail
+// log never waits behind a large one.
+const syncInterval = 1 << 20
 
-// A writer makes a segment's file. Terms come in ascending order. After an error it takes
-// nothing more, and finish returns that error.
+// A writer writes a segment file. Terms must be added in ascending order. Errors are sticky and are
+// returned by finish.
 type writer struct {
 	file   durable.File
 	rows   uint32
@@ -24,9 +24,9 @@ type writer struct {
 	err    error
 	blocks []block
 
-	// The block at hand.
+	// The current block.
 	terms, groups, lists []byte
-	count, group         int    // terms in it; where the lists of the last group begin
+	count, group         int    // number of terms; offset of the last group's lists
 	scratch              []byte // for merge
 }
 
@@ -38,7 +38,7 @@ func newWriter(fs durable.FS, name string, rows uint32) (*writer, error) {
 	return &writer{file: f, rows: rows}, nil
 }
 
-// add writes a term and the rows that have it.
+// add writes a term and its rows.
 func (w *writer) add(term []byte, rows []uint32) error {
 	if len(w.terms) >= blockTerms || len(w.lists) >= blockLists || w.count > 0 && (w.terms[1] == headerMark) != (term[0] == headerMark) {
 		w.flush()
@@ -55,14 +55,14 @@ func (w *writer) add(term []byte, rows []uint32) error {
 	return w.err
 }
 
-// endGroup puts the sum of its lists behind a group.
+// endGroup appends the checksum of the current group's lists to its entry.
 func (w *writer) endGroup() {
 	if w.count > 0 {
-		w.groups = binary.LittleEndian.AppendUint32(w.groups, sum(w.lists[w.group:]))
+		w.groups = binary.LittleEndian.AppendUint32(w.groups, checksum(w.lists[w.group:]))
 	}
 }
 
-// flush writes the block at hand.
+// flush writes the current block.
 func (w *writer) flush() {
 	if w.count == 0 {
 		return
@@ -73,7 +73,7 @@ func (w *writer) flush() {
 		terms:  uint32(len(w.terms) + 1), groups: uint32(len(w.groups)), lists: uint32(len(w.lists)),
 	}
 	w.terms = append(append(w.terms, 0), w.groups...)
-	k.sum = sum(w.terms)
+	k.sum = checksum(w.terms)
 	w.write(w.terms)
 	w.write(w.lists)
 	w.blocks = append(w.blocks, k)
@@ -87,14 +87,13 @@ func (w *writer) write(b []byte) {
 	if _, w.err = w.file.WriteAt(b, w.at); w.err != nil {
 		return
 	}
-	if w.at += int64(len(b)); w.at-w.synced >= syncEvery {
+	if w.at += int64(len(b)); w.at-w.synced >= syncInterval {
 		w.synced = w.at
 		w.err = w.file.Sync()
 	}
 }
 
-// finish writes what is left and closes the file, which is on stable storage then. keys
-// say which message each row is.
+// finish writes the rest of the file, syncs it and closes it. keys holds the message of each row.
 func (w *writer) finish(keys []messageKey) (size int64, err error) {
 	w.flush()
 	b := make([]byte, 0, len(keys)*messageSize)
@@ -103,7 +102,7 @@ func (w *writer) finish(keys []messageKey) (size int64, err error) {
 		b = binary.LittleEndian.AppendUint64(b, uint64(k.prefix))
 	}
 	w.write(b)
-	dir := binary.LittleEndian.AppendUint32(wire.AppendUint(nil, uint64(w.rows)), sum(b))
+	dir := binary.LittleEndian.AppendUint32(wire.AppendUint(nil, uint64(w.rows)), checksum(b))
 	dir = wire.AppendUint(dir, uint64(len(w.blocks)))
 	for _, k := range w.blocks {
 		dir = wire.AppendBool(dir, k.header)
@@ -114,8 +113,8 @@ func (w *writer) finish(keys []messageKey) (size int64, err error) {
 	}
 	trailer := binary.LittleEndian.AppendUint32([]byte(segmentMagic), segmentVersion)
 	trailer = binary.LittleEndian.AppendUint32(trailer, uint32(len(dir)))
-	trailer = binary.LittleEndian.AppendUint32(trailer, sum(dir))
-	trailer = binary.LittleEndian.AppendUint32(trailer, sum(trailer))
+	trailer = binary.LittleEndian.AppendUint32(trailer, checksum(dir))
+	trailer = binary.LittleEndian.AppendUint32(trailer, checksum(trailer))
 	w.write(append(dir, trailer...))
 	if w.err == nil {
 		w.err = w.file.Sync()
@@ -123,20 +122,20 @@ func (w *writer) finish(keys []messageKey) (size int64, err error) {
 	return w.at, errors.Join(w.err, w.file.Close())
 }
 
-// A cursor goes through the terms of a segment in their order.
+// A cursor iterates over the terms of a segment in order.
 type cursor struct {
 	s     *segment
-	moved []uint32 // where each row is now, plus one; 0: nowhere
+	moved []uint32 // new number of each row, plus one; 0 if it is dropped
 	page  page
-	lists []byte // of the block: from the next term on
-	buf   []byte // what lists lies in
-	next  int    // block
-	at    int    // in the page's terms: the zero before the next term
+	lists []byte // the block's remaining posting lists
+	buf   []byte // backing store for lists
+	next  int    // index of the next block
+	at    int    // offset in page.terms of the zero byte before the next term
 	term  []byte // nil at the end
 	rows  []uint32
 }
 
-// step goes to the next term that has rows yet.
+// step advances to the next term that has live rows.
 func (c *cursor) step() error {
 	for {
 		if c.page.block == nil || c.at+1 >= len(c.page.terms) {
@@ -178,7 +177,7 @@ func (c *cursor) load() error {
 	return nil
 }
 
-// readRows takes the next list, with the rows as they are numbered now.
+// readRows decodes the next posting list and renumbers its rows.
 func (c *cursor) readRows() (err error) {
 	c.rows = c.rows[:0]
 	c.lists, err = eachRow(c.lists, c.s.rows, func(r uint32) {
@@ -189,32 +188,32 @@ func (c *cursor) readRows() (err error) {
 	return err
 }
 
-// merge writes the terms of several segments to w. moved says for each of them where its
-// rows are in w, plus one, in ascending order and behind those of the segment before; 0:
-// the message is gone. pause is called now and then, and its error ends it.
+// merge writes the terms of several segments to w. For each segment, moved maps its rows to rows in
+// w, plus one, or to 0 for a deleted message. New rows must ascend within and across segments.
+// pause is called periodically, and an error from it aborts the merge.
 func merge(w *writer, segments []*segment, moved [][]uint32, pause func() error) error {
-	var left []*cursor
+	var active []*cursor
 	for i, s := range segments {
 		c := &cursor{s: s, moved: moved[i]}
 		if err := c.step(); err != nil {
 			return err
 		}
 		if c.term != nil {
-			left = append(left, c)
+			active = append(active, c)
 		}
 	}
 	var rows []uint32
-	for n := 1; len(left) > 0; n++ {
-		least := left[0].term
-		for _, c := range left[1:] {
-			if bytes.Compare(c.term, least) < 0 {
-				least = c.term
+	for n := 1; len(active) > 0; n++ {
+		smallest := active[0].term
+		for _, c := range active[1:] {
+			if bytes.Compare(c.term, smallest) < 0 {
+				smallest = c.term
 			}
 		}
-		w.scratch = append(w.scratch[:0], least...) // a cursor that goes on takes it away
+		w.scratch = append(w.scratch[:0], smallest...) // advancing a cursor invalidates its term
 		rows = rows[:0]
-		still := left[:0]
-		for _, c := range left {
+		next := active[:0]
+		for _, c := range active {
 			if bytes.Equal(c.term, w.scratch) {
 				rows = append(rows, c.rows...)
 				if err := c.step(); err != nil {
@@ -222,10 +221,10 @@ func merge(w *writer, segments []*segment, moved [][]uint32, pause func() error)
 				}
 			}
 			if c.term != nil {
-				still = append(still, c)
+				next = append(next, c)
 			}
 		}
-		left = still
+		active = next
 		if err := w.add(w.scratch, rows); err != nil {
 			return err
 		}

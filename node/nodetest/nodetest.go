@@ -512,7 +512,7 @@ func (c *Cluster) leadersHeldByAccident() bool {
 	logged := func(text string) bool {
 		return slices.ContainsFunc(c.nodes, func(n *Node) bool { return n.Logged(text) })
 	}
-	return logged("shards stay here that other nodes should lead") && (c.stalled.Load() || logged("peer lost"))
+	return logged("leader rebalancing paused") && (c.stalled.Load() || logged("peer lost"))
 }
 
 func unsettled(s admin.Status, up int) string {

@@ -174,7 +174,7 @@ func TestKillLeader(t *testing.T) {
 	victim.Start()
 	c.Settle()
 	c.WaitFor("leaders stay where they are", func() bool {
-		return slices.ContainsFunc(others, func(n *Node) bool { return n.Logged("shards stay here that other nodes should lead") })
+		return slices.ContainsFunc(others, func(n *Node) bool { return n.Logged("leader rebalancing paused") })
 	})
 	load.Through(c.Nodes()...)
 	load.More(3)

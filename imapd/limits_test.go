@@ -408,8 +408,8 @@ func TestMemoryOfHeavyCommands(t *testing.T) {
 // What is refused for a limit of the mailboxes says which.
 func TestMailboxLimitsAreNamed(t *testing.T) {
 	c := start(t, nil).selected(t, "alice")
-	c.want("NO [CANNOT] A mailbox name has at most 32 levels", "CREATE %sx", repeat("x/", 32))
-	c.want("NO [CANNOT] A mailbox name has 1 to 1000 octets", "CREATE %s", repeat("x", 1001))
+	c.want("NO [CANNOT] A mailbox name may have at most 32 levels", "CREATE %sx", repeat("x/", 32))
+	c.want("NO [CANNOT] A mailbox name must be 1 to 1000 bytes", "CREATE %s", repeat("x", 1001))
 	c.want("NO [LIMIT] Flag too long (limit 100 bytes)", "STORE 1 +FLAGS (%s)", repeat("x", 101))
 }
 

@@ -28,8 +28,8 @@ func (n *Node) makeWeb(clear logon.ClearText) error {
 	metrics := webmail.NewMetrics()
 	n.metrics.MustRegister(metrics.Collectors()...)
 	n.servers.web, err = webmail.New(webmail.Config{
-		Memory: n.memory.requests,
-		Logon:  n.logon, Directory: n.engine.directory, Mailboxes: n.engine.mailboxes, Delivery: n.delivery, Nodes: webNodes{n}, Logins: logins{n},
+		Memory: n.memory.requests, Searches: n.servers.searches,
+		Logon: n.logon, Directory: n.engine.directory, Mailboxes: n.engine.mailboxes, Delivery: n.delivery, Nodes: webNodes{n}, Logins: logins{n},
 		Ready:    func() bool { return n.engine.directory.Level() >= directory.LevelRecords },
 		Hostname: n.cfg.Node.Hostname, ClearText: clear, HTTPS: port, Proxies: proxies,
 		MaxMessageBytes: n.cfg.Limits.MessageSize, MaxRecipients: n.cfg.Limits.Recipients,

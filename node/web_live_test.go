@@ -117,13 +117,13 @@ func TestWebFolders(t *testing.T) {
 		}
 		return b.post("/folders", f)
 	}
-	do("make", "name", " Work ").expect(t, "The folder “Work” was made.")
+	do("make", "name", " Work ").expect(t, "Folder “Work” created.")
 	do("make", "name", "Work").expect(t, "Folder “Work” already exists.")
-	do("make", "name", "2025", "in", "Work").expect(t, "“Work/2025” was made", `class="d1"`)
-	do("make", "name", "a//b").expect(t, "mailbox name has", `value="a//b"`)
-	do("rename", "folder", "Work", "to", "Projects").expect(t, "“Work” is called “Projects” now.", "/?folder=Projects%2F2025").without(t, "/?folder=Work")
-	do("rename", "folder", "Work", "to", "Projects").expect(t, "“Work” is called “Projects” now.") // it came twice
-	do("rename", "folder", "Sent", "to", "Gone").expect(t, "Sent stays as it is")
+	do("make", "name", "2025", "in", "Work").expect(t, "“Work/2025” created", `class="d1"`)
+	do("make", "name", "a//b").expect(t, "mailbox name may have", `value="a//b"`)
+	do("rename", "folder", "Work", "to", "Projects").expect(t, "“Work” renamed to “Projects”.", "/?folder=Projects%2F2025").without(t, "/?folder=Work")
+	do("rename", "folder", "Work", "to", "Projects").expect(t, "“Work” renamed to “Projects”.") // it came twice
+	do("rename", "folder", "Sent", "to", "Gone").expect(t, "Sent is a system folder")
 
 	// All of a folder, with an undo; then the folder with its mail.
 	fields := b.get("/").form(t, "box")
@@ -142,9 +142,9 @@ func TestWebFolders(t *testing.T) {
 	do("delete", "folder", "Projects")
 
 	b.get("/folders?folder=Trash").expect(t, "3 messages and 2 folders will be permanently deleted.")
-	b.get("/folders?folder=Trash/Projects").expect(t, "3 messages and 1 folder will be permanently deleted.", "Delete folder for good")
+	b.get("/folders?folder=Trash/Projects").expect(t, "3 messages and 1 folder will be permanently deleted.", "Delete folder forever")
 	f := b.get("/folders?folder=Trash").form(t, "upto")
-	do("empty", "folder", "Trash", "upto", f.Get("upto"), "box", f.Get("box")).expect(t, "Trash is empty: 3 messages and 2 folders permanently deleted.").without(t, "/?folder=Trash%2F")
+	do("empty", "folder", "Trash", "upto", f.Get("upto"), "box", f.Get("box")).expect(t, "Trash emptied: 3 messages and 2 folders permanently deleted.").without(t, "/?folder=Trash%2F")
 	if left := messages(t, n); left != 0 {
 		t.Errorf("%d messages are left", left)
 	}

@@ -100,20 +100,20 @@ func TestWebPictures(t *testing.T) {
 	keep(t, d, "Junk", news)
 	b := browse(t, n, "http")
 	frame := func(p webPage) string { return b.get(p.link(t, "/frame")).text }
-	first := b.get(b.logIn("alice@example.org", "secret").link(t, "/message")).expect(t, "are not shown", "Always show images from News@example.net")
+	first := b.get(b.logIn("alice@example.org", "secret").link(t, "/message")).expect(t, "Remote images are blocked", "Always show images from News@example.net")
 	if strings.Contains(frame(first), "pictures.example") || !strings.Contains(frame(b.get(first.link(t, "images=1"))), "https://pictures.example/a.png") {
 		t.Error("pictures are shown before somebody asks, or not when")
 	}
 	sender := url.Values{"folder": {"INBOX"}, "uid": {"2"}, "next": {"/"}, "do": {"always"}}
 	b.post("/trust", sender).expect(t, "Images from News@example.net will always be shown.")
-	other := b.get("/message?folder=INBOX&uid=1").without(t, "are not shown")
+	other := b.get("/message?folder=INBOX&uid=1").without(t, "Remote images are blocked")
 	if !strings.Contains(frame(other), "https://pictures.example/a.png") {
 		t.Error("they are not shown in another message")
 	}
-	b.get("/message?folder=Junk&uid=1").expect(t, "are not shown").without(t, "Always show images from")
+	b.get("/message?folder=Junk&uid=1").expect(t, "Remote images are blocked").without(t, "Always show images from")
 	sender.Set("do", "never")
 	b.post("/trust", sender)
-	b.get("/message?folder=INBOX&uid=1").expect(t, "are not shown")
+	b.get("/message?folder=INBOX&uid=1").expect(t, "Remote images are blocked")
 }
 
 // The days of a search are those of the reader, and what is wrong with one is said.

@@ -91,7 +91,7 @@ func TestWebSearchLeavesOut(t *testing.T) {
 	b.get("/search?q=boat+-from:carol").expect(t, "Boat of Alice", "Boat of Dan").without(t, "Boat of Carol").without(t, "Boat of Eve")
 	b.get("/search?q=boat+-in:sent").expect(t, "Boat of Carol", "Boat of Dan").without(t, "Boat of Alice").without(t, "Boat of Eve")
 	b.get("/search?q={carol+-in:trash}").expect(t, "Boat of Alice").without(t, "Boat of Eve")
-	b.get("/search?q=-in:nowhere").expect(t, "There is no folder “nowhere”.")
+	b.get("/search?q=-in:nowhere").expect(t, "There is no folder named “nowhere”.")
 }
 
 // All of a search are more than a page shows, and no more than there were then.
@@ -127,6 +127,6 @@ func TestWebSearchUnclear(t *testing.T) {
 	b := browse(t, n, "http")
 	b.logIn("alice@example.org", "secret")
 	b.get("/search?q=older_than:old").expect(t, "“older_than:old” is not a valid search term. Use an age like 2d", "<code>older_than:1y</code>")
-	b.get("/search?q=plan+in:nowhere").expect(t, "There is no folder “nowhere”.", "<code>in:Sent</code>")
+	b.get("/search?q=plan+in:nowhere").expect(t, "There is no folder named “nowhere”.", "<code>in:Sent</code>")
 	b.get("/search?q=plan+in:spam").expect(t, "No messages found.")
 }

@@ -100,7 +100,7 @@ func (s *selection) apply(form url.Values) (notice, error) {
 		if !slices.ContainsFunc(s.parts, func(p folderSelection) bool { return p.to != to }) {
 			a.pastTense = "moved to " + labelOf(to)
 		}
-		return s.v.list().moveParts(s.parts, a.pastTense)
+		return listHandler{s.v}.moveParts(s.parts, a.pastTense)
 	case name == "move":
 		a.pastTense = "moved to " + labelOf(to)
 	case name == "inbox":
@@ -109,7 +109,7 @@ func (s *selection) apply(form url.Values) (notice, error) {
 		return notice{}, covey.Errorf(covey.Invalid, "unknown action")
 	case a.to != storage.NoUse:
 		var err error
-		if to, err = s.v.specialFolder(a.to); err != nil {
+		if to, err = s.v.mail.SpecialFolder(s.v.r.Context(), a.to); err != nil {
 			return notice{}, err
 		}
 	default:
@@ -122,7 +122,7 @@ func (s *selection) apply(form url.Values) (notice, error) {
 			p.uids = nil
 		}
 	}
-	return s.v.list().moveParts(s.parts, a.pastTense)
+	return listHandler{s.v}.moveParts(s.parts, a.pastTense)
 }
 
 // forEachPart calls fn for each part that has messages. An error after the first part succeeded
@@ -154,15 +154,6 @@ func (s *selection) setFlags(a action) error {
 		_, err := p.view.Store(s.v.r.Context(), change)
 		return err
 	})
-}
-
-// moveTo moves messages and shows a notice with an Undo button.
-func (v listHandler) moveTo(view *mailbox.View, uids []storage.UIDRange, to, done string) error {
-	n, err := v.moveParts([]folderSelection{{view, uids, to}}, done)
-	if err == nil {
-		v.flash(n)
-	}
-	return err
 }
 
 // moveParts moves messages and returns a notice with their number and the data for Undo.
@@ -202,7 +193,7 @@ func (s *selection) deletePermanently() (notice, error) {
 	err := forEachPart(s.parts, func(p folderSelection) error {
 		r, err := p.view.Remove(s.v.r.Context(), p.uids)
 		if err == nil {
-			deleted += countUIDs(r.UIDs)
+			deleted += int(uidset.Count(r.UIDs))
 		}
 		return err
 	})

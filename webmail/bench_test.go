@@ -24,7 +24,7 @@ func BenchmarkManyFolders(b *testing.B) {
 			for b.Loop() {
 				w := httptest.NewRecorder()
 				v.w, v.folderCache = w, nil
-				if err := v.list().showList(); err != nil {
+				if err := (listHandler{v}).showList(); err != nil {
 					b.Fatal(err)
 				}
 				length = w.Body.Len()

@@ -11,7 +11,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/submission"
 	"github.com/covey-mail/covey/webmail/display"
@@ -169,13 +168,3 @@ func (v composeHandler) serveImage() (err error) {
 	}
 	return v.stream(content)
 }
-
-// header returns the stored header of the message.
-func (o *openMessage) header() ([]byte, error) {
-	return (&mailbox.Opened{Message: o.msg, Summary: o.sum, Source: o.src}).Header()
-}
-
-const (
-	maxSubject = submission.MaxSubject
-	maxHeader = 1 << 20 // the most that header returns
-)

@@ -262,7 +262,7 @@ func TestLongConversation(t *testing.T) {
 		t.Errorf("%+v", rows)
 	}
 	v = visitOf(t, c, "/message?folder=INBOX&uid=1")
-	if err := v.reader().showMessage(); err != nil {
+	if err := (readHandler{v}).showMessage(); err != nil {
 		t.Fatal(err)
 	}
 	page := v.w.(*httptest.ResponseRecorder).Body.String()
@@ -308,7 +308,7 @@ func BenchmarkList(b *testing.B) {
 				if bb.name == "single" {
 					turnOffConversations(b, v)
 				}
-				if err := v.list().showList(); err != nil {
+				if err := (listHandler{v}).showList(); err != nil {
 					b.Fatal(err)
 				}
 			}

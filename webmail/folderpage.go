@@ -14,6 +14,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -359,7 +360,7 @@ func (c *folderChange) empty() (notice, error) {
 			return notice{}, err
 		}
 	}
-	lost.messages += countUIDs(uids) - int(f.Messages) // newer messages were kept
+	lost.messages += int(uidset.Count(uids)) - int(f.Messages) // newer messages were kept
 	if f.Name == trash {
 		err = c.deleteTree(c.v.r.Context(), c.descendants(trash))
 	}

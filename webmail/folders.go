@@ -2,12 +2,10 @@ package webmail
 
 import (
 	"cmp"
-	"errors"
 	"net/url"
 	"slices"
 	"strings"
 
-	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
@@ -158,32 +156,6 @@ func sortKey(name string) string {
 		b.WriteString(textclean.Fold(level) + "\x00" + level + "\x00")
 	}
 	return b.String()
-}
-
-// specialFolder returns the name of the account's folder for a special use; see mailbox.NameFor.
-func (v *request) specialFolder(use storage.SpecialUse) (string, error) {
-	all, err := v.mail.List(v.r.Context())
-	if err != nil {
-		return "", err
-	}
-	return mailbox.NameFor(all, use), nil
-}
-
-// openSpecialFolder opens the folder for a special use and returns its name. It recreates the
-// folder if another client has deleted it, because sending needs Drafts and Sent. On success, the
-// caller must close the view.
-func (v *request) openSpecialFolder(use storage.SpecialUse) (string, *mailbox.View, error) {
-	name, err := v.specialFolder(use)
-	if err != nil {
-		return "", nil, err
-	}
-	view, err := v.mail.Open(v.r.Context(), name)
-	if errors.Is(err, covey.NotFound) {
-		if err = v.mail.Create(v.r.Context(), name, use); err == nil || errors.Is(err, covey.Exists) {
-			view, err = v.mail.Open(v.r.Context(), name)
-		}
-	}
-	return name, view, err
 }
 
 // labelOf returns the display name of a folder.

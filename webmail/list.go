@@ -17,8 +17,6 @@ import (
 // A listHandler serves message lists and the actions on selected messages.
 type listHandler struct{ *request }
 
-func (v *request) list() listHandler { return listHandler{v} }
-
 // pageRows is how many messages or conversations one page lists.
 const pageRows = 50
 
@@ -197,7 +195,7 @@ func displayName(a *message.Address) string {
 	if a.Host == "" {
 		return textclean.Line(a.Mailbox, addrlist.MaxAddress)
 	}
-	return addressOf(a)
+	return addrlist.Of(a)
 }
 
 // isFile reports whether a part is an attachment. Many mail clients, including Apple Mail, omit the

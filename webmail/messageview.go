@@ -241,7 +241,7 @@ func (p *threadRenderer) fill(out *messageView, msg *brief, required bool) error
 	b := bodyRenderer{threadRenderer: p, brief: msg, out: out}
 	var want display.Want
 	if r := p.v.r; out.Key == p.target {
-		want = p.v.reader().displayChoice()
+		want = readHandler{p.v}.displayChoice()
 		b.in, b.as, b.remote = partNumberText(want.In), r.FormValue("as"), r.FormValue("images") != ""
 		b.firstFile, _ = strconv.Atoi(r.FormValue("files")) // 0 if absent
 	}
@@ -469,21 +469,12 @@ func (b *bodyRenderer) linkOtherFormat() {
 	}
 }
 
-// addressOf formats an address from a message header as a user would type it.
-func addressOf(a *message.Address) string {
-	given, whole := a.Given()
-	if whole {
-		given = covey.Address{Local: a.Mailbox, Domain: a.Host}.String()
-	}
-	return textclean.Line(given, addrlist.MaxAddress)
-}
-
 func people(list []message.Address) []person {
 	var out []person
 	for _, a := range list {
 		p := person{Name: textclean.Line(a.NameText(), 200)}
 		if a.Host != "" {
-			p.Address = addressOf(&a)
+			p.Address = addrlist.Of(&a)
 		}
 		if p.Name == "" && (a.Host == "" || p.Address != "") {
 			p.Name = textclean.Line(a.Mailbox, addrlist.MaxAddress)

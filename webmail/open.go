@@ -7,7 +7,13 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
+	"github.com/covey-mail/covey/submission"
 	"github.com/covey-mail/covey/webmail/unwrap"
+)
+
+const (
+	maxSubject = submission.MaxSubject
+	maxHeader  = 1 << 20 // the most that openMessage.header returns
 )
 
 // An openMessage is a stored message together with an open view of its folder.
@@ -16,8 +22,6 @@ type openMessage struct {
 	msg  storage.Message
 	sum  *message.Summary
 	src  message.Source
-
-	attachable bool // it can also be attached whole to a draft
 }
 
 // open opens a message and unwraps an opaque S/MIME signature. On success, the caller must close
@@ -61,27 +65,11 @@ func unwrapAll(sum *message.Summary, src message.Source) (*message.Summary, mess
 
 // openRaw is like open but does not unwrap the message.
 func (v *request) openRaw(folder string, uid covey.UID) (*openMessage, error) {
-	view, err := v.mail.Open(v.r.Context(), folder)
+	o, err := v.mail.OpenMessage(v.r.Context(), folder, uid)
 	if err != nil {
 		return nil, err
 	}
-	o := &openMessage{view: view}
-	err = view.Messages(v.r.Context(), storage.Query{UIDs: []storage.UIDRange{{First: uid, Last: uid}}, Summary: true}, func(m *storage.Message) error {
-		o.msg = *m
-		return nil
-	})
-	if err == nil && (uid == 0 || o.msg.UID != uid) {
-		err = covey.Errorf(covey.NotFound, "message %d of %q", uid, folder)
-	}
-	if err == nil {
-		o.sum, err = message.Decode(o.msg.Summary)
-	}
-	if err != nil {
-		view.Close()
-		return nil, err
-	}
-	o.src = view.Source(v.r.Context(), &o.msg)
-	return o, nil
+	return &openMessage{o.View, o.Message, o.Summary, o.Source}, nil
 }
 
 // openRequested calls open for the message named by the request's "folder" and "uid" parameters.
@@ -126,4 +114,9 @@ func (v *request) messageLink(path string, change ...string) string {
 		}
 	}
 	return path + "?" + q.Encode()
+}
+
+// header returns the stored header of the message.
+func (o *openMessage) header() ([]byte, error) {
+	return (&mailbox.Opened{Message: o.msg, Summary: o.sum, Source: o.src}).Header()
 }

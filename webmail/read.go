@@ -16,8 +16,6 @@ import (
 // A readHandler serves the message page and downloads.
 type readHandler struct{ *request }
 
-func (v *request) reader() readHandler { return readHandler{v} }
-
 // A messagePage is the template data for a message and its conversation.
 type messagePage struct {
 	Folder, Label, Use string
@@ -130,7 +128,7 @@ func (v readHandler) window(all []storage.Member, page *messagePage) []storage.M
 // shownMessages returns the messages that the page shows, in order. requested is the one named in
 // the URL.
 func (s *folderView) shownMessages(all []storage.Member, requested *brief, page *messagePage) ([]*brief, error) {
-	members := s.v.reader().window(all, page)
+	members := readHandler{s.v}.window(all, page)
 	found, err := s.loadBriefs(members)
 	if err != nil {
 		return nil, err

@@ -79,7 +79,7 @@ func TestHitWhileOthersSearch(t *testing.T) {
 			t.Fatal(err)
 		}
 		put(t, v, "INBOX", "Subject: Boat\r\n\r\nShall we go?\r\n", 0)
-		if err := v.reader().showMessage(); err != nil {
+		if err := (readHandler{v}).showMessage(); err != nil {
 			t.Fatal(err)
 		}
 		if text := v.w.(*httptest.ResponseRecorder).Body.String(); !strings.Contains(text, "Shall we go?") {

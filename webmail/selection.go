@@ -76,7 +76,7 @@ func (s *selection) fromFolder(form url.Values) error {
 	}
 	if all != "" {
 		uids, err = upTo(view, form.Get("box"), all)
-	} else if uids, err = s.withThreads(view, uids, threads); countUIDs(uids) > maxUncheckedUIDs {
+	} else if uids, err = s.withThreads(view, uids, threads); uidset.Count(uids) > maxUncheckedUIDs {
 		uids = view.Within(uids) // the ranges may include UIDs that do not exist
 	}
 	s.parts = []folderSelection{{view: view, uids: uids}}
@@ -210,7 +210,7 @@ func parseSelection(values []string) (uids, threads []storage.UIDRange, err erro
 		} else {
 			uids = append(uids, ranges...)
 		}
-		if len(uids) > maxRanges || countUIDs(threads) > pageRows {
+		if len(uids) > maxRanges || uidset.Count(threads) > pageRows {
 			return nil, nil, covey.Errorf(covey.Limit, "%w", covey.Boundf("too many messages selected"))
 		}
 	}

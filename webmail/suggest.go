@@ -10,6 +10,7 @@ import (
 	"github.com/covey-mail/covey/internal/addrlist"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -65,7 +66,7 @@ func (v contactsHandler) suggest() error {
 // collectRecipients adds the recipients of recently sent messages to found, keyed by lowercase
 // address. It also checks folders that other mail clients may use for sent mail.
 func (v contactsHandler) collectRecipients(found map[string]*suggestion) error {
-	name, view, err := v.openSpecialFolder(storage.Sent)
+	name, view, err := v.mail.OpenSpecialFolder(v.r.Context(), storage.Sent)
 	if err != nil {
 		return err
 	}
@@ -96,11 +97,11 @@ func (v contactsHandler) collectRecipients(found map[string]*suggestion) error {
 
 // collectRecipientsFrom is like collectRecipients for a single folder.
 func (v contactsHandler) collectRecipientsFrom(view *mailbox.View, found map[string]*suggestion) error {
-	uids := lastUIDs(view.Within([]storage.UIDRange{{First: 1, Last: 1<<32 - 1}}), maxSentScan)
+	uids := uidset.Last(view.Within(uidset.From(1)), maxSentScan)
 	if len(uids) == 0 {
 		return nil
 	}
-	n := countUIDs(uids)
+	n := int(uidset.Count(uids))
 	return view.Messages(v.r.Context(), storage.Query{UIDs: uids, Summary: true}, func(m *storage.Message) error {
 		n--
 		sum, err := message.Decode(m.Summary)

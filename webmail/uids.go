@@ -1,7 +1,6 @@
 package webmail
 
 import (
-	"slices"
 	"strconv"
 	"strings"
 
@@ -42,27 +41,4 @@ func rangesText(list []storage.UIDRange) string {
 		}
 	}
 	return string(b)
-}
-
-// countUIDs returns the number of UIDs in list.
-func countUIDs(list []storage.UIDRange) (n int) {
-	for _, r := range list {
-		n += int(r.Last-r.First) + 1
-	}
-	return n
-}
-
-// lastUIDs returns the last n UIDs of a list.
-func lastUIDs(list []storage.UIDRange, n int) []storage.UIDRange {
-	var out []storage.UIDRange
-	for i := len(list) - 1; i >= 0 && n > 0; i-- {
-		r := list[i]
-		if size := int(r.Last-r.First) + 1; size > n {
-			r.First = r.Last - covey.UID(n) + 1
-		}
-		n -= int(r.Last-r.First) + 1
-		out = append(out, r)
-	}
-	slices.Reverse(out)
-	return out
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -15,10 +16,10 @@ func TestRanges(t *testing.T) {
 	if d := cmp.Diff(want, list); d != "" || err != nil {
 		t.Errorf("(-want +got), error %v:\n%s", err, d)
 	}
-	if got := rangesText(list); got != "3-6,9,20" || countUIDs(list) != 6 {
-		t.Errorf("%q, %d UIDs", got, countUIDs(list))
+	if got := rangesText(list); got != "3-6,9,20" || uidset.Count(list) != 6 {
+		t.Errorf("%q, %d UIDs", got, uidset.Count(list))
 	}
-	if got := rangesText(lastUIDs(list, 4)); got != "5-6,9,20" {
+	if got := rangesText(uidset.Last(list, 4)); got != "5-6,9,20" {
 		t.Errorf("the latest four are %q", got)
 	}
 	for _, bad := range []string{"", "0", "5-3", "x", "1-", "4294967296", "1,,2"} {

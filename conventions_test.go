@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -45,6 +46,31 @@ func TestConventions(t *testing.T) {
 	for dir, n := range docs {
 		if n != 1 {
 			t.Errorf("package %s has %d package comments, want one", dir, n)
+		}
+	}
+}
+
+// TestWebmailTypesAreSmall keeps the handlers split by page, instead of collecting on one type.
+func TestWebmailTypesAreSmall(t *testing.T) {
+	const maxMethods = 40
+	methods := make(map[string]int)
+	eachGoFile(t, func(path string) {
+		if !strings.HasPrefix(path, "webmail/") || strings.HasSuffix(path, "_test.go") {
+			return
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, d := range file.Decls {
+			if fn, ok := d.(*ast.FuncDecl); ok && fn.Recv != nil {
+				methods[filepath.Dir(path)+"."+strings.TrimPrefix(types.ExprString(fn.Recv.List[0].Type), "*")]++
+			}
+		}
+	})
+	for name, n := range methods {
+		if n > maxMethods {
+			t.Errorf("%s has %d methods, at most %d", name, n, maxMethods)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func TestWebSearchActs(t *testing.T) {
 		}
 		return b.post("/act", f)
 	}
-	found := b.get("/search?q=subject:boat").expect(t, "Boat one", "Boat two", "Boat three").without(t, "Boat four").without(t, "in this search")
+	found := b.get("/search?q=subject:boat").expect(t, "Boat one", "Boat two", "Boat three").without(t, "Boat four").without(t, `name="all"`)
 	if p := do(found, "flag"); strings.Count(p.text, `title="Starred"`) != 3 {
 		t.Errorf("not all three have a star:\n%s", p.text)
 	}

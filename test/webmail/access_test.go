@@ -52,7 +52,7 @@ func TestAccess(t *testing.T) {
 		fields             []string
 	}{
 		{"/contacts", ".contact .main", "was saved to your contacts", []string{"id", id, "name", "Maya Lindqvist", "addresses", "maya@example.com"}},
-		{"/folders", "[value=make]", "was made", []string{"name", "Projects"}},
+		{"/folders", "[value=make]", "created", []string{"name", "Projects"}},
 		{"/settings/filters?edit=0", "main .main", "Filter saved.", []string{"text", "invoice", "to", "Archive"}},
 		{"/settings/filters?edit=0", "main .main", "Filter saved.", []string{"text", "digest", "to", "Projects"}},
 	} {

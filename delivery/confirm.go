@@ -9,28 +9,28 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// Limits on confirmations that wait for their shard. Beyond them the oldest are dropped,
-// and their deliveries stay unconfirmed. The only harm: if the sender sends the same
-// message again on purpose within five days, it is taken for a resend.
+// Limits on pending confirmations. On overflow the oldest are dropped and their deliveries stay
+// unconfirmed. The only consequence is that if the sender deliberately sends the same message again
+// within five days, it is treated as a resend.
 const (
 	maxConfirmations        = 8192 // kept per shard
 	confirmationsPerCommand = 512  // sent with one command
 )
 
-// confirmations are deliveries whose positive reply reached the sender, and whose shards
-// are still to be told.
+// confirmations holds the deliveries whose positive reply reached the sender, until their shards
+// have been notified.
 type confirmations struct {
 	mu     *sync.Mutex // guards the maps
 	ids    map[covey.ShardID][]covey.DeliveryID
-	waited map[covey.ShardID]bool // ids of the shard were there at the last call of overdue
+	waited map[covey.ShardID]bool // the shard already had pending IDs at the last call to overdue
 }
 
 func newConfirmations() confirmations {
 	return confirmations{mu: new(sync.Mutex), ids: make(map[covey.ShardID][]covey.DeliveryID), waited: make(map[covey.ShardID]bool)}
 }
 
-// add returns the confirmations that it dropped for want of room.
-func (c confirmations) add(shard covey.ShardID, ids ...covey.DeliveryID) (off []covey.DeliveryID) {
+// add queues confirmations and returns those dropped on overflow.
+func (c confirmations) add(shard covey.ShardID, ids ...covey.DeliveryID) (dropped []covey.DeliveryID) {
 	if len(ids) == 0 {
 		return nil
 	}
@@ -38,10 +38,10 @@ func (c confirmations) add(shard covey.ShardID, ids ...covey.DeliveryID) (off []
 	defer c.mu.Unlock()
 	all := append(c.ids[shard], ids...)
 	if over := len(all) - maxConfirmations; over > 0 {
-		off, all = all[:over:over], append([]covey.DeliveryID(nil), all[over:]...)
+		dropped, all = all[:over:over], append([]covey.DeliveryID(nil), all[over:]...)
 	}
 	c.ids[shard] = all
-	return off
+	return dropped
 }
 
 // take removes and returns the confirmations for the next command to a shard.
@@ -58,8 +58,8 @@ func (c confirmations) take(shard covey.ShardID) []covey.DeliveryID {
 	return all[:n:n]
 }
 
-// overdue returns the shards whose confirmations have waited since the last call, because
-// no delivery took them along.
+// overdue returns the shards whose confirmations have been pending since the last call, because no
+// delivery has carried them.
 func (c confirmations) overdue() []covey.ShardID {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -73,9 +73,8 @@ func (c confirmations) overdue() []covey.ShardID {
 	return list
 }
 
-// Confirm says that the positive reply for a receipt has certainly reached the sender.
-// Until then, the same message from somebody else may be taken for a resend and not be
-// stored again.
+// Confirm records that the sender has definitely received the positive reply for r. Until then, an
+// identical message may be treated as a resend and not stored again.
 func (s *Service) Confirm(r Receipt) {
 	s.open.confirm(r.ID, r.shards)
 	for _, shard := range r.shards {
@@ -83,18 +82,18 @@ func (s *Service) Confirm(r Receipt) {
 	}
 }
 
-// confirmLater has confirmations sent to a shard with the next command that goes there.
+// confirmLater queues confirmations to be sent with the next command to a shard.
 func (s *Service) confirmLater(shard covey.ShardID, ids ...covey.DeliveryID) {
 	s.open.forget(shard, s.confirmations.add(shard, ids...))
 }
 
-// confirmTimeout bounds one round of Confirm commands.
+// confirmTimeout limits one round of Confirm commands.
 const confirmTimeout = 2 * time.Second
 
-// Run sends confirmations to shards that get no delivery which could take them along: at
-// each tick those that have waited since the tick before, and when ctx ends all that are
-// left. Then it returns. If the process dies, confirmations are lost. The only harm: if a
-// sender sends the same message again on purpose, it is taken for a resend.
+// Run sends the confirmations that no delivery has carried to their shards. On each tick it sends
+// those pending since the previous tick. When ctx is done it sends the rest and returns. A crash
+// loses pending confirmations, with the only consequence that a deliberately repeated message is
+// treated as a resend.
 func (s *Service) Run(ctx context.Context, tick <-chan time.Time) {
 	for {
 		select {
@@ -109,7 +108,7 @@ func (s *Service) Run(ctx context.Context, tick <-chan time.Time) {
 }
 
 func (s *Service) flush(ctx context.Context) {
-	s.confirmCarried()
+	s.confirmReleased()
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	for _, shard := range s.confirmations.overdue() {

@@ -1,18 +1,18 @@
-// Package delivery takes a message from a front end to the mailboxes of its
-// recipients: who they are, one command per shard that holds any of them, and
-// each recipient's own outcome.
+// Package delivery stores a message from a front end in its recipients' mailboxes. It resolves the
+// recipients, proposes one command to each shard involved, and reports an outcome for each
+// recipient.
 //
-// An outcome without error means that a quorum of the recipient's shard has committed the
-// message and that it is applied. If one reply is for all recipients (SMTP), it may also
-// mean that another shard has committed the message and will bring it (Queue).
+// A successful outcome means that a quorum of the recipient's shard has committed the message and
+// that it has been applied. When one reply covers all recipients (SMTP), it can also mean that
+// another shard has committed the message and will pass it on (see Queue).
 //
-// What users write to other servers waits in the shard of their account, and so does what is
-// to wait for its time, or is to be reported when it has arrived. Package outbound sends it,
-// and brings it back to DeliverHere for recipients here.
+// Outbound mail is queued in the shard of the sender's account, as is scheduled mail and mail that
+// requests a success notification. Package outbound sends it, calling DeliverHere for local
+// recipients.
 //
-// The front end sends the reply. When the reply has certainly reached the sender, the
-// front end calls Confirm. So a message that is sent again after a lost reply is stored
-// once, and one that is sent twice on purpose is stored twice. DESIGN.md says why.
+// The front end sends the reply, and calls Confirm once the sender has definitely received it. As a
+// result, a message that is resent after a lost reply is stored once, while a message that is
+// deliberately sent twice is stored twice. See DESIGN.md.
 package delivery
 
 import (
@@ -26,55 +26,54 @@ import (
 	"github.com/covey-mail/covey/mailbox"
 )
 
-// MaxReceived is how many Received fields a message may carry (RFC 5321 section
-// 6.3); beyond, it is taken to go round in a loop.
+// MaxReceived is the number of Received fields above which a message is considered to be looping
+// (RFC 5321 section 6.3).
 const MaxReceived = 100
 
-// Directory resolves recipients; *directory.Service is one.
+// Directory resolves recipients. It is implemented by *directory.Service.
 type Directory interface {
-	// Resolve returns the accounts that an address leads to, at least one.
+	// Resolve returns the accounts that an address delivers to. On success there is at least one.
 	Resolve(ctx context.Context, to covey.Address) ([]directory.Account, error)
 }
 
-// Config is what a Service needs.
+// Config holds the dependencies of a Service.
 type Config struct {
 	Directory Directory        // required
 	Mailboxes *mailbox.Service // required
 	Shards    mailbox.Shards   // required
-	Room      func() error     // covey.DiskFull while no shard can store anything; nil: one always can
+	Room      func() error     // returns covey.DiskFull while no shard has disk space; optional
 
-	// Reachable returns nil if a shard can take messages now, perhaps after a wait
-	// of two seconds at most. Nil: every shard always can.
+	// Reachable returns nil if a shard can accept messages, waiting up to two seconds. It is
+	// optional.
 	Reachable func(context.Context, covey.ShardID) error
 
-	// Used returns how many bytes an account holds whose shard has no replica on this
-	// node, if the shard's leader has said that the account is over its quota; else 0.
-	// Nil: no account is.
+	// Used returns the size in bytes of an account whose shard has no replica on this node, if the
+	// shard's leader has reported it as over quota, and 0 otherwise. It is optional.
 	Used func(covey.ShardID, covey.AccountID) int64
 
-	// QueueSupported reports whether every node of the cluster understands the commands of
-	// the queue. Nil: every node does.
+	// QueueSupported reports whether every node in the cluster supports the queue commands. Nil
+	// means yes.
 	QueueSupported func() bool
 
-	// Node and Boot are those of the delivery ids that Mailboxes gives out.
+	// Node and Boot must match the delivery IDs that Mailboxes assigns.
 	Node covey.NodeID
 	Boot uint64
 
-	// AskNode calls MayBeResendOf on another node. Nil: there is no other.
+	// AskNode calls MayBeResendOf on another node. It is nil on a single node.
 	AskNode func(ctx context.Context, node covey.NodeID, d ResendQuestion) ([]covey.DeliveryID, error)
 
-	Outgoing *OutgoingConfig // nil: no mail leaves
+	Outgoing *OutgoingConfig // nil disables outbound mail
 
-	Now func() time.Time // nil: time.Now
+	Now func() time.Time // default time.Now
 }
 
-// A Service is safe for concurrent use.
+// A Service delivers messages. It is safe for concurrent use.
 type Service struct {
 	cfg           Config
 	confirmations confirmations
 	open          *openDeliveries
-	carried       carriedMessages
-	allowance     *allowance
+	released      releasedMessages
+	limiter       *rateLimiter
 }
 
 // New returns a Service. It does no I/O.
@@ -94,29 +93,32 @@ func New(cfg Config) *Service {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	s := &Service{cfg: cfg, confirmations: newConfirmations(), open: newOpenDeliveries(), allowance: &allowance{used: make(map[covey.AccountID]*spent)}}
+	s := &Service{cfg: cfg, confirmations: newConfirmations(), open: newOpenDeliveries(), limiter: &rateLimiter{used: make(map[covey.AccountID]*usage)}}
 	if cfg.Outgoing != nil {
-		s.allowance.most = cfg.Outgoing.HourlyRecipients
+		s.limiter.limit = cfg.Outgoing.HourlyRecipients
 	}
 	return s
 }
 
 // A Recipient is one accepted recipient of a transaction.
 type Recipient struct {
-	Address covey.Address       // as the peer gave it
-	Targets []directory.Account // where it leads, at least one; none for a recipient on another server
+	Address covey.Address       // as given by the client
+	Targets []directory.Account // the accounts it delivers to; empty for an external recipient
 
-	// What the sender asked for, if it is a user here.
+	// DSN parameters from an authenticated sender.
 	Notify   Notify
-	Original string // ORCPT as it was given (RFC 3461 section 4.2); empty: none
+	Original string // ORCPT (RFC 3461 section 4.2), if given
 
-	outside string // the domain of another server; empty: it is here
+	externalDomain string // the domain of an external recipient; empty for a local one
 }
 
-// Recipient decides whether a recipient can be taken. NotFound: no such user;
-// Denied: not a domain of ours; OverQuota: a mailbox it leads to is full; DiskFull: its shard
-// can store nothing;
-// Unavailable: cannot be told, or its shard cannot be reached, now.
+// Recipient resolves a local recipient and checks that it can receive mail. The error kinds are:
+//
+//   - NotFound: no such user
+//   - Denied: the domain is not hosted here
+//   - OverQuota: one of its mailboxes is full
+//   - DiskFull: its shard is out of disk space
+//   - Unavailable: the lookup failed temporarily, or its shard is unreachable
 func (s *Service) Recipient(ctx context.Context, to covey.Address) (Recipient, error) {
 	targets, err := s.cfg.Directory.Resolve(ctx, to)
 	if err != nil {
@@ -129,16 +131,16 @@ func (s *Service) Recipient(ctx context.Context, to covey.Address) (Recipient, e
 		if err := s.cfg.Mailboxes.Room(t.Shard); err != nil {
 			return Recipient{}, err
 		}
-		if err := s.hasRoom(t); err != nil {
+		if err := s.checkQuota(t); err != nil {
 			return Recipient{}, err
 		}
 	}
 	return Recipient{Address: to, Targets: targets}, nil
 }
 
-// hasRoom checks the account's quota against what it holds. A message once
-// taken is never refused for quota, so this is where it is refused.
-func (s *Service) hasRoom(t directory.Account) error {
+// checkQuota compares an account's usage with its quota. This is the only quota check, because a
+// message is never refused for quota after its data has been received.
+func (s *Service) checkQuota(t directory.Account) error {
 	if t.Quota == 0 {
 		return nil
 	}
@@ -149,35 +151,35 @@ func (s *Service) hasRoom(t directory.Account) error {
 	return err
 }
 
-// A QuotaError says that an account is full. Its Kind is covey.OverQuota.
+// A QuotaError reports that an account is full. Its Kind is covey.OverQuota.
 type QuotaError struct {
 	Account     covey.Address
-	Holds, Most int64 // bytes
+	Holds, Most int64 // usage and quota, in bytes
 }
 
 // Error implements error.
 func (e *QuotaError) Error() string {
-	return fmt.Sprintf("account %s holds %d of %d bytes", e.Account, e.Holds, e.Most)
+	return fmt.Sprintf("account %s uses %d of %d bytes", e.Account, e.Holds, e.Most)
 }
 
-// used returns what an account holds, as far as this node knows.
+// used returns the size of an account, as far as this node knows.
 func (s *Service) used(t directory.Account) (int64, error) {
 	r, err := s.cfg.Shards.Local(t.Shard)
-	if errors.Is(err, covey.Unavailable) { // its replicas are elsewhere
+	if errors.Is(err, covey.Unavailable) { // no replica on this node
 		return s.cfg.Used(t.Shard, t.ID), nil
 	}
 	if err != nil {
 		return 0, err
 	}
-	is, err := r.Account(t.ID)
-	return is.Bytes, err
+	account, err := r.Account(t.ID)
+	return account.Bytes, err
 }
 
-// Room returns covey.DiskFull while no message can be stored. Front ends call it to refuse
-// a message before its data is sent.
+// Room returns covey.DiskFull while there is no disk space for mail. Front ends call it to defer a
+// message before its data is sent.
 func (s *Service) Room() error { return s.cfg.Room() }
 
-// temporary reports whether the same delivery may succeed later.
+// temporary reports whether a retry may succeed.
 func temporary(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) || covey.KindOf(err).Temporary()
 }

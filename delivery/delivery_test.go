@@ -243,10 +243,10 @@ func TestConfirmTellsResendFromSecondSending(t *testing.T) {
 func TestConfirmationsDoNotWaitForDeliveries(t *testing.T) {
 	f := setUp(t)
 	f.Confirm(f.deliver(t, text, "a"))
-	told := make(chan storage.Confirm, 1)
+	deferred := make(chan storage.Confirm, 1)
 	f.c.Fail(func(_ covey.ShardID, cmd storage.Command) error {
 		if c, ok := cmd.(storage.Confirm); ok {
-			told <- c
+			deferred <- c
 		}
 		return nil
 	})
@@ -255,12 +255,12 @@ func TestConfirmationsDoNotWaitForDeliveries(t *testing.T) {
 	go func() { defer close(done); f.Run(ctx, tick) }()
 	tick <- time.Time{}
 	tick <- time.Time{} // received once the first is dealt with: too early to tell
-	if c := <-told; len(c.IDs) != 1 {
+	if c := <-deferred; len(c.IDs) != 1 {
 		t.Errorf("told %v, want one confirmation", c)
 	}
 	f.Confirm(f.deliver(t, strings.Replace(text, "body", "other", 1), "b"))
 	cancel()
-	if c := <-told; len(c.IDs) != 1 {
+	if c := <-deferred; len(c.IDs) != 1 {
 		t.Errorf("told %v at the end, want one confirmation", c)
 	}
 	<-done

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// QueueMetrics are what a Queue reports.
+// QueueMetrics holds the metrics of a Queue.
 type QueueMetrics struct {
 	Waiting   prometheus.Gauge
 	Oldest    prometheus.Gauge
@@ -15,23 +15,23 @@ type QueueMetrics struct {
 	Failed    prometheus.Counter
 }
 
-// NewQueueMetrics returns metrics that are registered nowhere yet.
+// NewQueueMetrics returns unregistered metrics.
 func NewQueueMetrics() *QueueMetrics {
 	return &QueueMetrics{
 		Waiting: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "covey_queue_deliveries", Help: "Deliveries that wait in the queues of shards that this node leads.",
+			Name: "covey_queue_deliveries", Help: "Deliveries in the inter-shard queues of the shards that this node leads.",
 		}),
 		Oldest: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "covey_queue_oldest_seconds", Help: "For how long the oldest of them has waited; 0 if there is none.",
+			Name: "covey_queue_oldest_seconds", Help: "Age of the oldest delivery in the inter-shard queues, or 0 if they are empty.",
 		}),
 		Delivered: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "covey_queue_delivered_total", Help: "Recipients that got their message from a queue.",
+			Name: "covey_queue_delivered_total", Help: "Recipients delivered to from the inter-shard queues.",
 		}),
 		Dropped: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "covey_queue_dropped_total", Help: "Recipients taken off a queue because their account was removed.",
+			Name: "covey_queue_dropped_total", Help: "Recipients dropped from the inter-shard queues because their account was removed.",
 		}),
 		Failed: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "covey_queue_failed_tries_total", Help: "Tries to bring a queued delivery to a shard that did not take it.",
+			Name: "covey_queue_failed_tries_total", Help: "Failed attempts to deliver a queued message to a shard.",
 		}),
 	}
 }

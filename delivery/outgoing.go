@@ -12,56 +12,56 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// OutgoingConfig is what a Service needs to take mail for other servers.
+// OutgoingConfig configures outbound mail.
 type OutgoingConfig struct {
-	// Supported reports whether mail can leave, as things are now.
+	// Supported reports whether outbound mail is currently enabled.
 	Supported func() bool
 
-	// Holds reports whether a message can wait in its submitter's shard, be it for
-	// recipients here: all nodes understand that.
+	// Holds reports whether all nodes support holding a message in the outbound queue, including
+	// for local recipients.
 	Holds func() bool
 
-	// Letters reports whether such a message can come with a Draft: all nodes understand
-	// that. Nil: they do not.
+	// Letters reports whether all nodes support a Draft with a held message, which undo and
+	// scheduling in webmail need. Nil means no.
 	Letters func() bool
 
-	// Key names the key that signs mail from a domain; empty: none does.
+	// Key returns the name of the DKIM key for a domain, or "".
 	Key func(domain string) string
 
-	// Ready is called when a shard has new mail for other servers. It does not block.
+	// Ready is called when a shard has new outbound mail. It must not block.
 	Ready func(covey.ShardID)
 
-	Lifetime time.Duration // for which it is tried to send a message
+	Lifetime time.Duration // how long delivery is retried
 
-	// HourlyRecipients is to how many recipients on other servers an account may write within
-	// an hour by way of this node. 0: any number.
+	// HourlyRecipients limits the external recipients per account per hour on this node. 0 means
+	// unlimited.
 	HourlyRecipients int
 }
 
-// A Submission is what a user asks for with a message that they send. Its mail for other
-// servers waits in the shard of their account.
+// A Submission holds the sender and options of a message from an authenticated user. Outbound mail
+// is queued in the shard of the user's account.
 type Submission struct {
 	Account    directory.Account
-	EnvelopeID string // as it was given (RFC 3461 section 4.4); empty: none
+	EnvelopeID string // ENVID (RFC 3461 section 4.4), if given
 	Return     ReturnPart
 	UTF8       bool      // SMTPUTF8 was given
-	HoldUntil  time.Time // nobody gets the message before (RFC 4865); zero: at once
+	HoldUntil  time.Time // scheduled delivery time (RFC 4865); zero means immediately
 
-	// Draft is the user's own copy of a message with HoldUntil. It goes to where sent mail is
-	// if the message is taken, and else stays. Only where Letters says so.
+	// Draft is the user's own copy of a message with HoldUntil. It is moved to Sent if the message
+	// is accepted. It may be set only if Service.Letters returns true.
 	Draft *Draft
 }
 
-// A Draft is that of package storage.
+// Draft is an alias for use by front ends.
 type Draft = storage.Draft
 
-// Notify and ReturnPart are those of package storage, for front ends.
+// Notify and ReturnPart are aliases for use by front ends.
 type (
 	Notify     = storage.Notify
 	ReturnPart = storage.ReturnPart
 )
 
-// Their values, for the same reason.
+// Values of Notify and ReturnPart.
 const (
 	NotifyNever   = storage.NotifyNever
 	NotifySuccess = storage.NotifySuccess
@@ -71,100 +71,100 @@ const (
 	ReturnHeader  = storage.ReturnHeader
 )
 
-// maxElsewhere is how many recipients on other servers a message has at most: a shard takes no
-// more.
-const maxElsewhere = 1000
+// maxExternal is the most external recipients that a shard accepts for one message.
+const maxExternal = 1000
 
-// Outside decides whether an account can write to a recipient on another server, in a
-// message that goes to some others elsewhere already. Denied: mail does not leave here. An
-// AllowanceError: not now. Limit without one: not in this message.
+// Outside checks whether an account may send to an external recipient. others is the number of
+// external recipients that the message already has. The error is Denied if outbound mail is
+// disabled, an AllowanceError if the hourly limit is reached, and any other Limit error if the
+// message has too many recipients.
 func (s *Service) Outside(from covey.AccountID, to covey.Address, others int) (Recipient, error) {
 	if s.cfg.Outgoing == nil || !s.cfg.Outgoing.Supported() {
-		return Recipient{}, covey.Errorf(covey.Denied, "%s is on another server, and mail does not leave here", to)
+		return Recipient{}, covey.Errorf(covey.Denied, "%s is an external address and outbound mail is disabled", to)
 	}
-	if others >= maxElsewhere {
-		return Recipient{}, covey.Errorf(covey.Limit, "%w", covey.Boundf("too many recipients on other servers, at most %d in one message", maxElsewhere))
+	if others >= maxExternal {
+		return Recipient{}, covey.Errorf(covey.Limit, "%w", covey.Boundf("too many external recipients (limit %d per message)", maxExternal))
 	}
-	if err := s.allowance.check(from, others+1, s.cfg.Now()); err != nil {
+	if err := s.limiter.check(from, others+1, s.cfg.Now()); err != nil {
 		return Recipient{}, err
 	}
-	if others >= storage.MaxAddressees { // here clients send the rest in another transaction; once all are taken it is too late
-		return Recipient{}, covey.Errorf(covey.Limit, "%w", covey.Boundf("too many recipients on other servers, at most %d", storage.MaxAddressees))
+	if others >= storage.MaxAddressees { // refuse at RCPT, while the client can still send the rest in another transaction
+		return Recipient{}, covey.Errorf(covey.Limit, "%w", covey.Boundf("too many external recipients (limit %d)", storage.MaxAddressees))
 	}
-	domain, err := waitsUnder(to.Domain)
-	return Recipient{Address: to, outside: domain}, err
+	domain, err := queueDomain(to.Domain)
+	return Recipient{Address: to, externalDomain: domain}, err
 }
 
-// waitsUnder returns the name under which mail for a domain waits: in ASCII, so that it is
-// the same however a sender writes it. An address literal is its own.
-func waitsUnder(domain string) (string, error) {
+// queueDomain returns the name under which mail for a domain is queued. It is the ASCII form, so
+// that all spellings share a queue. Address literals are unchanged.
+func queueDomain(domain string) (string, error) {
 	if strings.HasPrefix(domain, "[") {
 		return domain, nil
 	}
 	return mx.ASCII(domain)
 }
 
-// Is reports whether an address names this recipient. Here case makes no difference; what
-// it says in the local part of another server's address is for that server to know (RFC
-// 5321 section 2.4).
+// Is reports whether to is the same recipient as r. Local addresses are compared ignoring case.
+// External ones are not, because only the remote server can interpret the local part (RFC 5321
+// section 2.4).
 func (r *Recipient) Is(to covey.Address) bool {
-	if r.outside != "" {
+	if r.externalDomain != "" {
 		return r.Address == to
 	}
 	return r.Address.Key() == to.Key()
 }
 
-// Again takes what was asked for when a recipient was named another time: there is one
-// copy, and a report if either wants it.
+// Again merges the DSN parameters of a repeated RCPT into r. The recipient gets one copy, and a
+// notification is sent if either command requested it.
 func (r *Recipient) Again(notify Notify, original string) {
-	r.Notify = either(r.Notify, notify)
+	r.Notify = mergeNotify(r.Notify, notify)
 	if r.Original == "" {
 		r.Original = original
 	}
 }
 
-// either returns what two values of NOTIFY ask for together.
-func either(a, b Notify) Notify {
+// mergeNotify returns the union of two NOTIFY values.
+func mergeNotify(a, b Notify) Notify {
 	if a == b {
 		return a
 	}
-	const unsaid = NotifyFailure | NotifyDelay // what zero stands for
+	const defaultNotify = NotifyFailure | NotifyDelay // the meaning of zero
 	for _, n := range []*Notify{&a, &b} {
 		if *n == 0 {
-			*n = unsaid
+			*n = defaultNotify
 		}
 	}
 	return (a | b) &^ NotifyNever
 }
 
-// Holds reports whether a message can wait for its time.
+// Holds reports whether scheduled delivery is available.
 func (s *Service) Holds() bool { return s.cfg.Outgoing != nil && s.cfg.Outgoing.Holds() }
 
-// Letters reports whether a message that waits for its time can be taken back as the Draft
-// that it was.
+// Letters reports whether a scheduled message can carry a Draft, so that it can be canceled and
+// returned to Drafts.
 func (s *Service) Letters() bool {
 	return s.Holds() && s.cfg.Outgoing.Letters != nil && s.cfg.Outgoing.Letters()
 }
 
-// waitsWhole reports whether the recipients here wait with those on other servers: for the
-// time of the message, or because a report is to say when it has arrived. Few ask for
-// either, and what sends mail elsewhere can do both (DeliverHere).
-func (s *Service) waitsWhole(e Envelope) bool {
+// queuesAll reports whether local recipients also go through the outbound queue, because the
+// message is scheduled or requests a success notification. Both are rare, and package outbound
+// already handles them (see DeliverHere).
+func (s *Service) queuesAll(e Envelope) bool {
 	return !e.Submission.HoldUntil.IsZero() || slices.ContainsFunc(e.Recipients, func(r Recipient) bool {
 		return len(r.Targets) > 0 && r.Notify&NotifySuccess != 0
 	}) && s.Holds()
 }
 
-// addOutgoing puts the recipients for whom the message waits into the part of the
-// submitter's shard, which is then the first. Denied: nobody submitted the message.
+// addOutgoing adds the recipients that go through the outbound queue to the part for the sender's
+// shard, and makes that part the first. It returns Denied if the sender is not authenticated.
 func (p *plan) addOutgoing(e Envelope, cfg *OutgoingConfig, now time.Time) error {
 	out := new(storage.Outgoing)
 	for _, r := range e.Recipients {
-		if !p.waitsFor(&r) {
+		if !p.isOutgoing(&r) {
 			continue
 		}
-		if r.outside != "" {
-			p.elsewhere++
+		if r.externalDomain != "" {
+			p.external++
 		}
 		if err := addRecipient(out, r); err != nil {
 			return err
@@ -173,34 +173,34 @@ func (p *plan) addOutgoing(e Envelope, cfg *OutgoingConfig, now time.Time) error
 	if len(out.Recipients) == 0 {
 		return nil
 	}
-	from := e.Submission
-	if from == nil {
-		return covey.Errorf(covey.Denied, "only users write to other servers")
+	sub := e.Submission
+	if sub == nil {
+		return covey.Errorf(covey.Denied, "outbound mail requires authentication")
 	}
 	signer := e.From.Domain
-	if e.From.IsZero() { // the author is the one who logged in
-		signer = from.Account.Address.Domain
+	if e.From.IsZero() { // use the authenticated user's domain
+		signer = sub.Account.Address.Domain
 	}
 	out.Envelope = storage.Envelope{
-		Account: from.Account.ID, EnvelopeID: from.EnvelopeID, Return: from.Return, UTF8: from.UTF8, Key: cfg.Key(signer),
-		NotBefore: from.HoldUntil, Expires: now.Add(cfg.Lifetime),
+		Account: sub.Account.ID, EnvelopeID: sub.EnvelopeID, Return: sub.Return, UTF8: sub.UTF8, Key: cfg.Key(signer),
+		NotBefore: sub.HoldUntil, Expires: now.Add(cfg.Lifetime),
 	}
-	out.Draft = from.Draft
-	if from.HoldUntil.After(now) {
-		out.Expires = from.HoldUntil.Add(cfg.Lifetime)
+	out.Draft = sub.Draft
+	if sub.HoldUntil.After(now) {
+		out.Expires = sub.HoldUntil.Add(cfg.Lifetime)
 	}
-	i := slices.IndexFunc(p.parts, func(d part) bool { return d.shard == from.Account.Shard })
+	i := slices.IndexFunc(p.parts, func(d part) bool { return d.shard == sub.Account.Shard })
 	if i < 0 {
 		i = len(p.parts)
-		p.parts = append(p.parts, part{shard: from.Account.Shard})
+		p.parts = append(p.parts, part{shard: sub.Account.Shard})
 	}
 	p.parts[0], p.parts[i] = p.parts[i], p.parts[0]
 	p.parts[0].outgoing = out
 	return nil
 }
 
-// signFor has the message signed for the domain of its author, which may be another than that
-// of the reverse-path: recipients see that one, and only its signature counts for them (DMARC).
+// signFor selects the DKIM key of the From domain, which may differ from the envelope sender's.
+// DMARC counts only a signature from the domain that recipients see.
 func (p *plan) signFor(authors []covey.Address, key func(domain string) string) {
 	for _, a := range authors {
 		if name := key(a.Domain); name != "" {
@@ -210,8 +210,8 @@ func (p *plan) signFor(authors []covey.Address, key func(domain string) string) 
 	}
 }
 
-// addRecipient adds a recipient, here or elsewhere. <postmaster> without a domain becomes
-// whoever reads its mail now.
+// addRecipient adds a local or external recipient to out. <postmaster> without a domain is replaced
+// by the accounts that it currently delivers to.
 func addRecipient(out *storage.Outgoing, r Recipient) error {
 	if r.Address.Domain == "" {
 		for _, t := range r.Targets {
@@ -221,14 +221,14 @@ func addRecipient(out *storage.Outgoing, r Recipient) error {
 		}
 		return nil
 	}
-	domain, err := waitsUnder(r.Address.Domain)
+	domain, err := queueDomain(r.Address.Domain)
 	if err != nil {
 		return err
 	}
-	// It may be there already, with its domain in another form.
+	// It may already be listed with another spelling of the domain.
 	for i := range out.Recipients {
-		if a := &out.Recipients[i]; a.Domain == domain && strings.HasPrefix(a.Address, local(r.Address)) {
-			a.Notify = either(a.Notify, r.Notify)
+		if a := &out.Recipients[i]; a.Domain == domain && strings.HasPrefix(a.Address, localPrefix(r.Address)) {
+			a.Notify = mergeNotify(a.Notify, r.Notify)
 			return nil
 		}
 	}
@@ -236,17 +236,17 @@ func addRecipient(out *storage.Outgoing, r Recipient) error {
 	return nil
 }
 
-// local returns the local part of an address as it is written, with the @.
-func local(a covey.Address) string { return strings.TrimSuffix(a.String(), a.Domain) }
+// localPrefix returns the formatted local part of an address, including the @.
+func localPrefix(a covey.Address) string { return strings.TrimSuffix(a.String(), a.Domain) }
 
-// commitOutgoing commits a message that leaves. The submitter's shard comes first, and
-// without it nothing is stored: a message must not reach some while its sender is told that
-// it failed, and be on its way to others.
+// commitOutgoing commits a message that uses the outbound queue. The sender's shard commits first,
+// and if it fails nothing is stored. Otherwise some recipients could get a message that the sender
+// was told had failed.
 func (s *Service) commitOutgoing(ctx context.Context, p *plan, cmd storage.Deliver) {
 	first := &p.parts[0]
 	from := first.outgoing.Account
 	if s.commitPart(ctx, first, cmd, p.hasMessageID); first.err != nil || first.resend {
-		s.allowance.giveBack(from, p.elsewhere, s.cfg.Now())
+		s.limiter.refund(from, p.external, s.cfg.Now())
 	}
 	if first.err != nil {
 		for i := range p.parts[1:] {

@@ -9,27 +9,27 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// passSlice is how many deliveries of a queue are looked at together.
-const passSlice = 64
+// passBatch is how many queue entries are read at a time.
+const passBatch = 64
 
-// A pass goes through the queue of one shard once.
+// A pass is one scan of a shard's queue.
 type pass struct {
 	q    *Queue
-	t    *tenure
+	lead *leadership
 	from storage.Reader
-	all  bool                    // try all deliveries, also those whose pause is not over
-	down map[covey.ShardID]error // shards that did not answer in this pass, and why
+	all  bool                    // ignore backoff and try every delivery
+	down map[covey.ShardID]error // shards that were unreachable during this pass
 }
 
-// pass tries each delivery in the queue of a shard that is due. It returns when all of
-// them have an outcome, or the tenure is over.
-func (q *Queue) pass(t *tenure) {
-	p := &pass{q: q, t: t, down: make(map[covey.ShardID]error)}
+// pass attempts every due delivery in a shard's queue. It returns when all have an outcome or the
+// leadership has ended.
+func (q *Queue) pass(t *leadership) {
+	p := &pass{q: q, lead: t, down: make(map[covey.ShardID]error)}
 	q.mu.Lock()
 	p.all, t.retryAll = t.retryAll, false
 	q.mu.Unlock()
 	if err := p.run(); err != nil && t.ctx.Err() == nil {
-		q.cfg.Logger.Warn("the queue of a shard cannot be read", "shard", uint32(t.shard), "err", err)
+		q.cfg.Logger.Warn("cannot read shard queue", "shard", uint32(t.shard), "err", err)
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -37,18 +37,18 @@ func (q *Queue) pass(t *tenure) {
 }
 
 func (p *pass) run() (err error) {
-	// A new leader may have yet to apply what its predecessor committed.
-	if p.from, err = p.q.cfg.Delivery.cfg.Shards.Read(p.t.ctx, p.t.shard); err != nil {
+	// A new leader may not yet have applied everything that its predecessor committed.
+	if p.from, err = p.q.cfg.Delivery.cfg.Shards.Read(p.lead.ctx, p.lead.shard); err != nil {
 		return err
 	}
-	for after := uint64(0); p.t.ctx.Err() == nil; {
-		list, err := p.from.Queue(after, passSlice)
+	for after := uint64(0); p.lead.ctx.Err() == nil; {
+		list, err := p.from.Queue(after, passBatch)
 		if err != nil || len(list) == 0 {
 			return err
 		}
 		for i := range list {
 			after = list[i].Index
-			if p.t.ctx.Err() == nil && p.due(list[i].ID) {
+			if p.lead.ctx.Err() == nil && p.due(list[i].ID) {
 				p.record(list[i].ID, p.deliver(&list[i]))
 			}
 		}
@@ -59,82 +59,82 @@ func (p *pass) run() (err error) {
 func (p *pass) due(id covey.DeliveryID) bool {
 	p.q.mu.Lock()
 	defer p.q.mu.Unlock()
-	return p.all || !p.q.cfg.Delivery.cfg.Now().Before(p.t.tried[id].next)
+	return p.all || !p.q.cfg.Delivery.cfg.Now().Before(p.lead.failures[id].next)
 }
 
-// record notes the outcome of a try.
+// record stores the outcome of an attempt.
 func (p *pass) record(id covey.DeliveryID, err error) {
 	p.q.mu.Lock()
 	defer p.q.mu.Unlock()
 	if err == nil {
-		delete(p.t.tried, id)
+		delete(p.lead.failures, id)
 		return
 	}
-	is := p.t.tried[id]
-	is.tries, is.err = is.tries+1, err
-	is.next = p.q.cfg.Delivery.cfg.Now().Add(pause(is.tries))
-	p.t.tried[id] = is
+	state := p.lead.failures[id]
+	state.count, state.err = state.count+1, err
+	state.next = p.q.cfg.Delivery.cfg.Now().Add(backoff(state.count))
+	p.lead.failures[id] = state
 }
 
-// deliver brings a delivery to the shards of all its recipients that are left, and
-// returns the last error.
-func (p *pass) deliver(one *storage.Queued) (last error) {
-	for len(one.Rest) > 0 && p.t.ctx.Err() == nil {
-		to := one.Rest[0].Shard
-		i := slices.IndexFunc(one.Rest, func(r storage.Rest) bool { return r.Shard != to })
+// deliver sends a queued message to the shards of its remaining recipients and returns the last
+// error.
+func (p *pass) deliver(entry *storage.Queued) (last error) {
+	for len(entry.Rest) > 0 && p.lead.ctx.Err() == nil {
+		to := entry.Rest[0].Shard
+		i := slices.IndexFunc(entry.Rest, func(r storage.Rest) bool { return r.Shard != to })
 		if i < 0 {
-			i = len(one.Rest)
+			i = len(entry.Rest)
 		}
-		rest := one.Rest[:i]
-		one.Rest = one.Rest[i:]
+		rest := entry.Rest[:i]
+		entry.Rest = entry.Rest[i:]
 		err := p.down[to]
 		if err == nil {
-			err = p.bring(one, to, rest)
+			err = p.deliverAndDequeue(entry, to, rest)
 		}
 		if err == nil {
 			continue
 		}
 		last = err
-		if p.t.ctx.Err() == nil {
+		if p.lead.ctx.Err() == nil {
 			p.q.cfg.Metrics.Failed.Inc()
 		}
 	}
 	return last
 }
 
-// bring delivers to the recipients that are in one shard, and then removes them from the
-// queue. If that fails, the next try delivers again, and the shard recognises it.
-func (p *pass) bring(one *storage.Queued, to covey.ShardID, rest []storage.Rest) error {
-	rcpts, gone, err := p.recipients(one, rest)
+// deliverAndDequeue delivers to the recipients in one shard and then removes them from the queue.
+// If the removal fails, the next attempt delivers again and the shard detects the duplicate.
+func (p *pass) deliverAndDequeue(entry *storage.Queued, to covey.ShardID, rest []storage.Rest) error {
+	rcpts, removed, err := p.recipients(entry, rest)
 	if err != nil {
 		return err
 	}
 	if len(rcpts) > 0 {
-		if err := p.deliverTo(one, to, rcpts); err != nil {
+		if err := p.deliverTo(entry, to, rcpts); err != nil {
 			return err
 		}
 	}
-	confirmed, err := p.confirmed(one)
+	confirmed, err := p.confirmed(entry)
 	if err != nil {
 		return err
 	}
-	done := storage.Dequeue{ID: one.ID}
+	done := storage.Dequeue{ID: entry.ID}
 	for _, r := range rest {
 		done.Accounts = append(done.Accounts, r.Account)
 	}
-	if err := p.q.cfg.Propose(p.t.ctx, p.t.shard, p.t.term, done); err != nil {
+	if err := p.q.cfg.Propose(p.lead.ctx, p.lead.shard, p.lead.term, done); err != nil {
 		return err
 	}
 	if confirmed && len(rcpts) > 0 {
-		// No resend will come: the target need not remember the hash.
-		p.q.cfg.Delivery.confirmations.add(to, one.ID)
+		// The sender will not resend, so the destination can forget the hash.
+		p.q.cfg.Delivery.confirmations.add(to, entry.ID)
 	}
-	p.report(one, to, rcpts, gone)
+	p.report(entry, to, rcpts, removed)
 	return nil
 }
 
-// recipients returns those of rest that are still there, and the others.
-func (p *pass) recipients(one *storage.Queued, rest []storage.Rest) (rcpts []storage.Recipient, gone []storage.Rest, err error) {
+// recipients splits rest into existing and removed accounts.
+func (p *pass) recipients(entry *storage.Queued, rest []storage.Rest) (rcpts []storage.Recipient, gone []storage.Rest, err error) {
 	for _, r := range rest {
 		removed, err := p.q.cfg.Removed(r.Account)
 		if err != nil {
@@ -144,73 +144,72 @@ func (p *pass) recipients(one *storage.Queued, rest []storage.Rest) (rcpts []sto
 			gone = append(gone, r)
 			continue
 		}
-		rcpts = append(rcpts, storage.Recipient{Account: r.Account, Mailbox: r.Mailbox, Prefix: prefix(one.Sender, r.Address)})
+		rcpts = append(rcpts, storage.Recipient{Account: r.Account, Mailbox: r.Mailbox, Prefix: prefix(entry.Sender, r.Address)})
 	}
 	return rcpts, gone, nil
 }
 
-// deliverTo delivers the message to recipients in one shard, under its first delivery id: so
-// the shard stores it once, however often this is tried.
+// deliverTo delivers the message to recipients in one shard. It uses the original delivery ID, so
+// the shard stores the message once however often this is retried.
 //
-// If the sender may have sent the message again, the shard may have it by that way, and
-// compares it with confirmed deliveries too. If not, an equal message in the shard may be
-// one that was sent on purpose, and the shard asks.
-func (p *pass) deliverTo(one *storage.Queued, to covey.ShardID, rcpts []storage.Recipient) error {
+// If the sender may have resent the message, the shard may already have that copy, so it also
+// compares against confirmed deliveries. Otherwise an identical message in the shard may be a
+// deliberate second one, so the shard asks about it.
+func (p *pass) deliverTo(entry *storage.Queued, to covey.ShardID, rcpts []storage.Recipient) error {
 	s := p.q.cfg.Delivery
-	err := s.cfg.Reachable(p.t.ctx, to)
+	err := s.cfg.Reachable(p.lead.ctx, to)
 	if err == nil {
-		var named, resend bool
-		if named, resend, err = p.mayResend(one, to); err != nil {
+		var hasMessageID, resend bool
+		if hasMessageID, resend, err = p.mayResend(entry, to); err != nil {
 			return err
 		}
-		cmd := storage.Deliver{ID: one.ID, Time: one.Time, Hash: one.Hash, Recipients: rcpts, MatchConfirmed: resend, AskAboutResends: !resend}
-		_, err = s.proposeDeliver(p.t.ctx, to, cmd, named, func(cmd storage.Deliver) (*storage.Result, error) {
-			return s.cfg.Mailboxes.Forward(p.t.ctx, p.from, one.Body, to, cmd)
+		cmd := storage.Deliver{ID: entry.ID, Time: entry.Time, Hash: entry.Hash, Recipients: rcpts, MatchConfirmed: resend, AskAboutResends: !resend}
+		_, err = s.proposeDeliver(p.lead.ctx, to, cmd, hasMessageID, func(cmd storage.Deliver) (*storage.Result, error) {
+			return s.cfg.Mailboxes.Forward(p.lead.ctx, p.from, entry.Body, to, cmd)
 		})
 	}
 	if errors.Is(err, covey.Unavailable) || errors.Is(err, covey.Unknown) {
-		p.down[to] = err // a pass waits for each shard once
+		p.down[to] = err // wait for each shard only once per pass
 	}
 	return err
 }
 
-// mayResend reports whether the message has a Message-ID, and whether its sender may send
-// it again or has done so. The queue's shard may not know yet that the sender has the
-// reply; then the node that took the message is asked.
-func (p *pass) mayResend(one *storage.Queued, to covey.ShardID) (named, resend bool, err error) {
-	b, err := p.from.Summary(one.Body)
+// mayResend reports whether the message has a Message-ID, and whether its sender may resend it or
+// has done so. If the queue's shard has no confirmation yet, it queries the node that accepted the
+// message.
+func (p *pass) mayResend(entry *storage.Queued, to covey.ShardID) (hasMessageID, resend bool, err error) {
+	b, err := p.from.Summary(entry.Body)
 	if err != nil {
 		return false, false, err
 	}
-	sum, err := message.Decode(b)
+	summary, err := message.Decode(b)
 	if err != nil {
 		return false, false, err
 	}
-	named = sum.Header.MessageID != ""
-	if one.Confirmed {
-		return named, false, nil
+	hasMessageID = summary.Header.MessageID != ""
+	if entry.Confirmed {
+		return hasMessageID, false, nil
 	}
-	d := ResendQuestion{Hash: one.Hash, Shard: to, IDs: []covey.DeliveryID{one.ID}, HasMessageID: named}
-	return named, len(p.q.cfg.Delivery.askNode(p.t.ctx, one.ID.Node, d)) > 0, nil
+	d := ResendQuestion{Hash: entry.Hash, Shard: to, IDs: []covey.DeliveryID{entry.ID}, HasMessageID: hasMessageID}
+	return hasMessageID, len(p.q.cfg.Delivery.askNode(p.lead.ctx, entry.ID.Node, d)) > 0, nil
 }
 
-// confirmed reports whether the queue's shard knows by now that the reply reached the
-// sender.
-func (p *pass) confirmed(one *storage.Queued) (bool, error) {
-	list, err := p.from.Queue(one.Index-1, 1)
-	return len(list) > 0 && list[0].ID == one.ID && list[0].Confirmed, err
+// confirmed reports whether the queue's shard has since learned that the sender received the reply.
+func (p *pass) confirmed(entry *storage.Queued) (bool, error) {
+	list, err := p.from.Queue(entry.Index-1, 1)
+	return len(list) > 0 && list[0].ID == entry.ID && list[0].Confirmed, err
 }
 
-func (p *pass) report(one *storage.Queued, to covey.ShardID, rcpts []storage.Recipient, gone []storage.Rest) {
+func (p *pass) report(entry *storage.Queued, to covey.ShardID, rcpts []storage.Recipient, removed []storage.Rest) {
 	m := p.q.cfg.Metrics
 	m.Delivered.Add(float64(len(rcpts)))
-	m.Dropped.Add(float64(len(gone)))
-	log := p.q.cfg.Logger.With("delivery", one.ID.String(), "shard", uint32(p.t.shard), "to", uint32(to),
-		"waited", p.q.cfg.Delivery.cfg.Now().Sub(one.Time))
+	m.Dropped.Add(float64(len(removed)))
+	log := p.q.cfg.Logger.With("delivery", entry.ID.String(), "shard", uint32(p.lead.shard), "to", uint32(to),
+		"waited", p.q.cfg.Delivery.cfg.Now().Sub(entry.Time))
 	if len(rcpts) > 0 {
 		log.Info("delivered from the queue", "rcpts", len(rcpts))
 	}
-	for _, r := range gone {
+	for _, r := range removed {
 		log.Warn("dropped from the queue: the account was removed", "account", uint64(r.Account))
 	}
 }

@@ -14,32 +14,32 @@ import (
 
 // A plan is a transaction split by shard.
 type plan struct {
-	from         string // the reverse-path
+	from         string // the envelope sender
 	parts        []part
-	whole        bool // recipients here wait with those on other servers
-	elsewhere    int  // recipients on other servers
+	queueAll     bool // local recipients also go through the outbound queue
+	external     int  // number of external recipients
 	looped       map[covey.AccountID]bool
-	hasMessageID bool // the message has a Message-ID
+	hasMessageID bool
 }
 
-// part is what goes to one shard: each account once, however many recipients
-// lead to it.
+// A part is the share of a transaction that goes to one shard. Each account appears once, even if
+// several recipients resolve to it.
 type part struct {
 	shard  covey.ShardID
 	rcpts  []storage.Recipient
 	err    error
-	queued bool // err was temporary, and the recipients are in another shard's queue
-	resend bool // the shard had the message from an earlier try
+	queued bool // the shard failed temporarily, and the recipients are queued in another shard
+	resend bool // the shard already had the message from an earlier attempt
 
-	outgoing *storage.Outgoing // of the first part: recipients for whom the message waits in the shard; nil: none
-	number   uint64            // of the message there
+	outgoing *storage.Outgoing // recipients for the outbound queue; first part only
+	number   uint64            // the message's number in that queue
 }
 
-// waits reports whether the message waits in its submitter's shard for some recipients.
-func (p *plan) waits() bool { return len(p.parts) > 0 && p.parts[0].outgoing != nil }
+// hasOutgoing reports whether any recipient goes through the outbound queue.
+func (p *plan) hasOutgoing() bool { return len(p.parts) > 0 && p.parts[0].outgoing != nil }
 
-// waitsFor reports whether it does for a recipient.
-func (p *plan) waitsFor(r *Recipient) bool { return p.whole || r.outside != "" }
+// isOutgoing reports whether r goes through the outbound queue.
+func (p *plan) isOutgoing(r *Recipient) bool { return p.queueAll || r.externalDomain != "" }
 
 // empty reports whether the part has no recipients.
 func (d *part) empty() bool { return len(d.rcpts) == 0 && d.outgoing == nil }
@@ -47,10 +47,10 @@ func (d *part) empty() bool { return len(d.rcpts) == 0 && d.outgoing == nil }
 // committed reports whether the shard has the message.
 func (d *part) committed() bool { return d.err == nil && !d.empty() && !d.queued }
 
-// retryable reports whether the shard may take the message later.
+// retryable reports whether the shard may accept the message later.
 func (d *part) retryable() bool { return d.err != nil && len(d.rcpts) > 0 && temporary(d.err) }
 
-// remaining returns the accounts of parts that may succeed later.
+// remaining returns the accounts in retryable parts.
 func (p *plan) remaining(rcpts []Recipient) (list []storage.Rest) {
 	to := make(map[covey.AccountID]covey.Address)
 	for _, r := range rcpts {
@@ -69,17 +69,17 @@ func (p *plan) remaining(rcpts []Recipient) (list []storage.Rest) {
 	return list
 }
 
-// retriedShards returns to which shards the sender will send the message again, after some
-// outcomes were temporary errors. With one reply it sends to all recipients again, else to
-// those whose own reply was temporary. If no shard has stored the message it is none, since
-// there is nothing then that the next try could double.
+// retriedShards returns a predicate for the shards that will see the message again after a
+// temporary failure. With one reply, the sender retries all recipients; otherwise only those that
+// failed temporarily. If no shard can have stored the message, the predicate is always false,
+// because a retry cannot create a duplicate.
 func (p *plan) retriedShards(e Envelope, outcomes []error) func(covey.ShardID) bool {
-	perhaps := slices.ContainsFunc(p.parts, func(d part) bool { return d.committed() || errors.Is(d.err, covey.Unknown) })
+	mayBeStored := slices.ContainsFunc(p.parts, func(d part) bool { return d.committed() || errors.Is(d.err, covey.Unknown) })
 	return func(id covey.ShardID) bool {
 		for i, r := range e.Recipients {
-			told := e.OneReply || outcomes[i] != nil && temporary(outcomes[i])
-			there := slices.ContainsFunc(r.Targets, func(t directory.Account) bool { return t.Shard == id })
-			if perhaps && told && (there || p.waitsFor(&r) && id == p.parts[0].shard) {
+			deferred := e.OneReply || outcomes[i] != nil && temporary(outcomes[i])
+			inShard := slices.ContainsFunc(r.Targets, func(t directory.Account) bool { return t.Shard == id })
+			if mayBeStored && deferred && (inShard || p.isOutgoing(&r) && id == p.parts[0].shard) {
 				return true
 			}
 		}
@@ -87,19 +87,18 @@ func (p *plan) retriedShards(e Envelope, outcomes []error) func(covey.ShardID) b
 	}
 }
 
-// inQueue returns which recipients get the message later: it waits for them, or they lead
-// to an account that is in a queue.
+// inQueue reports for each recipient whether it gets the message later, through either queue.
 func (p *plan) inQueue(rcpts []Recipient) []bool {
 	list := make([]bool, len(rcpts))
 	for i, r := range rcpts {
-		list[i] = p.waitsFor(&r) || slices.ContainsFunc(r.Targets, func(t directory.Account) bool {
+		list[i] = p.isOutgoing(&r) || slices.ContainsFunc(r.Targets, func(t directory.Account) bool {
 			return slices.ContainsFunc(p.parts, func(d part) bool { return d.queued && d.shard == t.Shard })
 		})
 	}
 	return list
 }
 
-// markQueued notes that all retryable parts are in a queue.
+// markQueued records that all retryable parts have been queued.
 func (p *plan) markQueued() {
 	for i := range p.parts {
 		if d := &p.parts[i]; d.retryable() {
@@ -108,7 +107,7 @@ func (p *plan) markQueued() {
 	}
 }
 
-// addAccounts puts the accounts to which recipients lead into the parts of their shards.
+// addAccounts adds the recipients' accounts to the parts for their shards.
 func (p *plan) addAccounts(from string, rcpts []Recipient) {
 	for _, r := range rcpts {
 		for _, t := range r.Targets {
@@ -117,7 +116,7 @@ func (p *plan) addAccounts(from string, rcpts []Recipient) {
 	}
 }
 
-// add puts an account, to which a recipient leads, into its shard's part.
+// add adds one of rcpt's accounts to the part for its shard.
 func (p *plan) add(t directory.Account, from string, rcpt covey.Address) {
 	i := slices.IndexFunc(p.parts, func(d part) bool { return d.shard == t.Shard })
 	if i < 0 {
@@ -126,35 +125,35 @@ func (p *plan) add(t directory.Account, from string, rcpt covey.Address) {
 	}
 	d := &p.parts[i]
 	lines := prefix(from, t.Address.String())
-	byItself := rcpt.Key() == t.Address.Key()
+	direct := rcpt.Key() == t.Address.Key()
 	if i := slices.IndexFunc(d.rcpts, func(r storage.Recipient) bool { return r.Account == t.ID }); i >= 0 {
-		if byItself { // no other address matters then
+		if direct { // the account's own address takes precedence over aliases
 			d.rcpts[i].Prefix = lines
 		}
 		return
 	}
-	if !byItself {
-		lines = append(lines, original(rcpt, maxPrefix-len(lines))...)
+	if !direct {
+		lines = append(lines, originalTo(rcpt, maxPrefix-len(lines))...)
 	}
 	d.rcpts = append(d.rcpts, storage.Recipient{Account: t.ID, Mailbox: storage.Inbox, Prefix: lines})
 }
 
-// maxPrefix is how many octets the lines have at most that a recipient's copy begins with.
+// maxPrefix limits the header fields prepended to a recipient's copy, in bytes.
 const maxPrefix = 1024
 
-// original returns the line that keeps by which address a message came to an account: an alias, or one with a
-// detail. Its user may answer as that one. It is left out where it does not fit.
-func original(rcpt covey.Address, room int) string {
+// originalTo returns the X-Original-To field, which records the alias or plus address that a
+// message was sent to, so that the user can reply from it. It returns "" if the field is longer
+// than limit.
+func originalTo(rcpt covey.Address, limit int) string {
 	line := "X-Original-To: " + rcpt.String() + "\r\n"
-	if rcpt.Domain == "" || len(line) > room || strings.ContainsFunc(rcpt.Local, unicode.IsControl) {
+	if rcpt.Domain == "" || len(line) > limit || strings.ContainsFunc(rcpt.Local, unicode.IsControl) {
 		return ""
 	}
 	return line
 }
 
-// prefix returns the lines that a recipient's copy begins with. They are not those
-// of other copies, which would show who else has it: the return path comes first
-// (RFC 5321 section 4.4).
+// prefix returns the header fields prepended to one recipient's copy. Each copy has its own, so
+// recipients are not disclosed to each other. Return-Path comes first (RFC 5321 section 4.4).
 func prefix(from, to string) []byte {
 	const path, delivered = "Return-Path: <", "Delivered-To: "
 	b := make([]byte, 0, len(path)+len(from)+len(delivered)+len(to)+len(">\r\n\r\n"))
@@ -170,14 +169,14 @@ func (p *plan) shards() []covey.ShardID {
 	return ids
 }
 
-// maxReturns is how often a message may come back to an account. Old mail that its
-// owner has fetched, or a filter elsewhere sends on, comes once or twice; in a loop
-// each round adds a Delivered-To.
+// maxReturns is how many times a message may return to the same account. Mail that is re-fetched or
+// forwarded by an external filter returns once or twice, whereas a loop adds a Delivered-To on
+// every round.
 const maxReturns = 5
 
-// cutLoops takes out the accounts that the message was delivered to again and again.
-func (p *plan) cutLoops(sum *message.Summary, rcpts []Recipient) {
-	if len(sum.DeliveredTo) == 0 {
+// cutLoops removes the accounts that the message has already been delivered to too often.
+func (p *plan) cutLoops(summary *message.Summary, rcpts []Recipient) {
+	if len(summary.DeliveredTo) == 0 {
 		return
 	}
 	p.looped = make(map[covey.AccountID]bool)
@@ -185,7 +184,7 @@ func (p *plan) cutLoops(sum *message.Summary, rcpts []Recipient) {
 		for _, t := range r.Targets {
 			to := t.Address.String()
 			times := 0
-			for _, s := range sum.DeliveredTo {
+			for _, s := range summary.DeliveredTo {
 				if strings.EqualFold(s, to) {
 					times++
 				}
@@ -201,13 +200,13 @@ func (p *plan) cutLoops(sum *message.Summary, rcpts []Recipient) {
 	}
 }
 
-// outcomes folds the parts back onto the recipients: a recipient is delivered
-// when every account it leads to is, and of several errors a temporary one
-// counts, since only that brings the message again.
+// outcomes maps the results of the parts to the recipients. A recipient succeeds only if all its
+// accounts do. A temporary error takes precedence over a permanent one, because only that makes the
+// sender retry.
 func (p *plan) outcomes(rcpts []Recipient) []error {
 	out := make([]error, len(rcpts))
 	for i, r := range rcpts {
-		if p.waitsFor(&r) {
+		if p.isOutgoing(&r) {
 			out[i] = p.parts[0].err
 			continue
 		}
@@ -223,7 +222,7 @@ func (p *plan) outcomes(rcpts []Recipient) []error {
 
 func (p *plan) outcome(t directory.Account) error {
 	if p.looped[t.ID] {
-		return covey.Errorf(covey.Loop, "message was delivered to %s again and again", t.Address)
+		return covey.Errorf(covey.Loop, "mail loop: message was repeatedly delivered to %s", t.Address)
 	}
 	for _, d := range p.parts {
 		if d.shard == t.Shard {

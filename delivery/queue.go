@@ -12,63 +12,63 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// Pauses between two tries of one delivery: each twice as long as the one before.
+// Bounds of the exponential backoff between attempts at one delivery.
 const (
-	firstPause = 5 * time.Second
-	lastPause  = time.Minute
+	minBackoff = 5 * time.Second
+	maxBackoff = time.Minute
 )
 
-// QueueConfig is what a Queue needs. All but Metrics and Logger is required.
+// QueueConfig holds the dependencies of a Queue. All fields except Metrics and Logger are required.
 type QueueConfig struct {
 	Delivery *Service
 
-	// Propose proposes to a shard as its leader in a term; Unavailable, and
-	// certainly not done, if this node is not that any more.
+	// Propose proposes a command to a shard as its leader in the given term. If this node is no
+	// longer that leader, it returns Unavailable and the command has no effect.
 	Propose func(ctx context.Context, id covey.ShardID, term uint64, cmd storage.Command) error
 
-	// Removed reports whether an account was there and is no more.
+	// Removed reports whether an account existed and has been removed.
 	Removed func(covey.AccountID) (bool, error)
 
-	Metrics *QueueMetrics // nil: not reported
-	Logger  *slog.Logger  // nil: silent
+	Metrics *QueueMetrics
+	Logger  *slog.Logger
 }
 
-// A Queue empties the queues of the shards that this node leads. It brings each delivery to
-// the shards of its remaining recipients, and tries until they take it; then it removes
-// these recipients from the queue. All work for a shard belongs to one term of its
-// leadership: what was begun in an earlier term cannot change the queue any more.
+// A Queue processes the inter-shard delivery queues of the shards that this node leads. It retries
+// each delivery until the shards of the remaining recipients accept it, and then removes those
+// recipients from the queue. Work is tied to a leadership term, so work started in an earlier term
+// cannot change the queue.
 //
-// A Queue never gives up. It is safe for concurrent use.
+// Entries never expire. A Queue is safe for concurrent use.
 type Queue struct {
 	cfg  QueueConfig
 	kick chan struct{}
 
-	mu     sync.Mutex // guards led, and some fields of each tenure; not held while a shard is called
-	led    map[covey.ShardID]*tenure
+	mu     sync.Mutex // guards led and some fields of each leadership; not held during calls to a shard
+	led    map[covey.ShardID]*leadership
 	passes sync.WaitGroup
 }
 
-// A tenure is a term in which this node leads a shard.
-type tenure struct {
-	shard covey.ShardID
-	term  uint64
-	ctx   context.Context
-	end   context.CancelFunc
+// A leadership is a term during which this node leads a shard.
+type leadership struct {
+	shard  covey.ShardID
+	term   uint64
+	ctx    context.Context
+	cancel context.CancelFunc
 
 	// Guarded by Queue.mu.
-	busy     bool                          // a pass is under way
-	retryAll bool                          // the next pass does not wait for the pauses between tries
-	tried    map[covey.DeliveryID]attempts // the failed tries of each delivery
+	busy     bool // a pass is running
+	retryAll bool // the next pass ignores backoff
+	failures map[covey.DeliveryID]attempts
 }
 
-// attempts are the failed tries of one delivery, in one tenure.
+// attempts records the failed attempts at one delivery during one leadership.
 type attempts struct {
-	tries int
-	next  time.Time // not before
-	err   error     // of the last try
+	count int
+	next  time.Time // earliest time for the next attempt
+	err   error     // from the last attempt
 }
 
-// NewQueue returns a Queue that leads nothing yet. It does no I/O.
+// NewQueue returns a Queue that leads no shards yet. It does no I/O.
 func NewQueue(cfg QueueConfig) *Queue {
 	if cfg.Metrics == nil {
 		cfg.Metrics = NewQueueMetrics()
@@ -77,11 +77,11 @@ func NewQueue(cfg QueueConfig) *Queue {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	cfg.Logger = cfg.Logger.With("component", "queue")
-	return &Queue{cfg: cfg, kick: make(chan struct{}, 1), led: make(map[covey.ShardID]*tenure)}
+	return &Queue{cfg: cfg, kick: make(chan struct{}, 1), led: make(map[covey.ShardID]*leadership)}
 }
 
-// Lead says that this node leads a shard in a term, or with term 0 that it does not
-// lead it. It does not block.
+// Lead records that this node leads a shard in the given term, or does not lead it if term is 0. It
+// does not block.
 func (q *Queue) Lead(id covey.ShardID, term uint64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -90,18 +90,18 @@ func (q *Queue) Lead(id covey.ShardID, term uint64) {
 		return
 	}
 	if old != nil {
-		old.end()
+		old.cancel()
 		delete(q.led, id)
 	}
 	if term > 0 {
-		t := &tenure{shard: id, term: term, tried: make(map[covey.DeliveryID]attempts)}
-		t.ctx, t.end = context.WithCancel(context.Background())
+		t := &leadership{shard: id, term: term, failures: make(map[covey.DeliveryID]attempts)}
+		t.ctx, t.cancel = context.WithCancel(context.Background())
 		q.led[id] = t
 	}
 }
 
-// Kick makes the queue try all deliveries again soon, because a shard may have become
-// reachable. It does not block.
+// Kick makes the queue retry all deliveries soon, for use when a shard may have become reachable.
+// It does not block.
 func (q *Queue) Kick() {
 	q.mu.Lock()
 	for _, t := range q.led {
@@ -114,12 +114,11 @@ func (q *Queue) Kick() {
 	}
 }
 
-// Run looks at the queues with each tick until ctx ends, and returns when nothing
-// is under way any more.
+// Run polls the queues on each tick until ctx is done, and then waits for running passes.
 func (q *Queue) Run(ctx context.Context, tick <-chan time.Time) {
 	defer q.passes.Wait()
 	for {
-		q.look()
+		q.poll()
 		select {
 		case <-ctx.Done():
 			q.stop()
@@ -134,48 +133,48 @@ func (q *Queue) stop() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for id, t := range q.led {
-		t.end()
+		t.cancel()
 		delete(q.led, id)
 	}
 }
 
-// look begins a pass for each shard in whose queue something waits. The shards are
-// asked without the lock: they may be busy, and Lead must not wait for them.
-func (q *Queue) look() {
+// poll starts a pass for each shard with a non-empty queue. It queries the shards without the lock,
+// because they may be busy and Lead must not block.
+func (q *Queue) poll() {
 	var waiting int
 	var oldest time.Time
-	for _, t := range q.tenures() {
+	for _, t := range q.leaderships() {
 		n, since := q.length(t.shard)
 		waiting += n
 		if n > 0 && (oldest.IsZero() || since.Before(oldest)) {
 			oldest = since
 		}
-		q.begin(t, n)
+		q.startPass(t, n)
 	}
 	q.cfg.Metrics.report(waiting, oldest, q.cfg.Delivery.cfg.Now())
 }
 
-func (q *Queue) tenures() []*tenure {
+func (q *Queue) leaderships() []*leadership {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return slices.Collect(maps.Values(q.led))
 }
 
-// begin begins a pass if something waits and none is under way.
-func (q *Queue) begin(t *tenure, waiting int) {
+// startPass starts a pass if the queue is not empty and no pass is running.
+func (q *Queue) startPass(t *leadership, waiting int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	switch {
 	case waiting == 0:
-		clear(t.tried)
+		clear(t.failures)
 	case !t.busy && t.ctx.Err() == nil:
 		t.busy = true
 		q.passes.Go(func() { q.pass(t) })
 	}
 }
 
-// length returns how much waits in the queue of a shard as this node has it, and
-// the time of the oldest.
+// length returns the length of a shard's queue in the local replica, and the time of its oldest
+// entry.
 func (q *Queue) length(id covey.ShardID) (int, time.Time) {
 	r, err := q.cfg.Delivery.cfg.Shards.Local(id)
 	if err != nil {
@@ -183,22 +182,22 @@ func (q *Queue) length(id covey.ShardID) (int, time.Time) {
 	}
 	n, since, err := r.QueueLength()
 	if err != nil {
-		return 0, time.Time{} // the shard has stopped, and says so itself
+		return 0, time.Time{} // the shard has stopped, and logs that itself
 	}
 	return n, since
 }
 
-// A Waiting is a delivery that waits in a queue.
+// A Waiting is a queued delivery with its retry state.
 type Waiting struct {
 	storage.Queued
-	Tries int       // in vain, since this node leads the shard
-	Next  time.Time // no try before; zero: soon
-	Err   error     // of the last try; nil: none failed yet
+	Tries int       // failed attempts since this node became leader
+	Next  time.Time // earliest time for the next attempt; zero means soon
+	Err   error     // from the last failed attempt, if any
 }
 
-// List returns what waits in the queue of a shard that this node leads, in the order
-// in which it came, at most most. Unavailable if it does not lead it.
-func (q *Queue) List(id covey.ShardID, most int) ([]Waiting, error) {
+// List returns up to limit entries of a shard's queue, oldest first. It returns Unavailable if this
+// node does not lead the shard.
+func (q *Queue) List(id covey.ShardID, limit int) ([]Waiting, error) {
 	q.mu.Lock()
 	t := q.led[id]
 	q.mu.Unlock()
@@ -209,25 +208,25 @@ func (q *Queue) List(id covey.ShardID, most int) ([]Waiting, error) {
 	if err != nil {
 		return nil, err
 	}
-	queued, err := r.Queue(0, most)
+	queued, err := r.Queue(0, limit)
 	if err != nil {
 		return nil, err
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	list := make([]Waiting, len(queued))
-	for i, one := range queued {
-		p := t.tried[one.ID]
-		list[i] = Waiting{one, p.tries, p.next, p.err}
+	for i, entry := range queued {
+		p := t.failures[entry.ID]
+		list[i] = Waiting{entry, p.count, p.next, p.err}
 	}
 	return list, nil
 }
 
-// pause returns how long to wait after a number of tries in vain.
-func pause(tries int) time.Duration {
-	p := firstPause
-	for ; tries > 1 && p < lastPause; tries-- {
+// backoff returns how long to wait after the given number of failed attempts.
+func backoff(tries int) time.Duration {
+	p := minBackoff
+	for ; tries > 1 && p < maxBackoff; tries-- {
 		p *= 2
 	}
-	return min(p, lastPause)
+	return min(p, maxBackoff)
 }

@@ -473,12 +473,12 @@ func TestSentTwiceOnPurpose(t *testing.T) {
 // is taken for the one that the queue brings.
 func TestSameBytesBesideTheQueue(t *testing.T) {
 	for _, text := range []string{text, bigText} {
-		for there, want := range map[bool]int{true: 2, false: 1} {
+		for inShard, want := range map[bool]int{true: 2, false: 1} {
 			inPost(t, func(t *testing.T, p *post) {
 				p.leaveB(text)
 				other, err := p.Deliver(p.t.Context(), delivery.Envelope{
 					From: covey.Address{Local: "s", Domain: "example.net"}, Recipients: p.recipients(p.t, "b"), OneReply: true,
-					Connected: func() bool { return there },
+					Connected: func() bool { return inShard },
 				}, strings.NewReader(text))
 				if err != nil {
 					t.Fatal(err)
@@ -488,8 +488,8 @@ func TestSameBytesBesideTheQueue(t *testing.T) {
 				p.work()
 				p.copies(1, want, 0)
 				// The shard had doubts about the one whose sender is gone, and was asked twice.
-				if left := text == bigText && !there; left != (p.aborts == 1) {
-					t.Errorf("%d uploads were given up, want one: %v", p.aborts, left)
+				if remaining := text == bigText && !inShard; remaining != (p.aborts == 1) {
+					t.Errorf("%d uploads were given up, want one: %v", p.aborts, remaining)
 				}
 				if q := p.waiting(); len(q) != 0 {
 					t.Errorf("left in the queue: %+v", q)

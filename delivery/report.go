@@ -8,12 +8,13 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// Report delivers the report of what became of a message that left a shard, to its sender.
-// The same command marks what the report speaks of. covey.NotFound, covey.Denied: there is
-// no such sender here any more. covey.Conflict: it was reported already.
+// Report delivers a delivery status notification to the sender of a message in a shard's outbound
+// queue. The same command marks the recipients as reported. It returns covey.NotFound or
+// covey.Denied if the sender no longer exists, and covey.Conflict if the report has already been
+// made.
 func (s *Service) Report(ctx context.Context, shard covey.ShardID, to covey.Address, text []byte, about storage.Report) error {
 	r, err := s.Recipient(ctx, to)
-	if covey.KindOf(err) == covey.OverQuota { // a full mailbox must not hide that mail failed
+	if covey.KindOf(err) == covey.OverQuota { // the user must learn of a failure even if the mailbox is full
 		r.Targets, err = s.cfg.Directory.Resolve(ctx, to)
 	}
 	if err != nil {
@@ -42,7 +43,7 @@ func (s *Service) Report(ctx context.Context, shard covey.ShardID, to covey.Addr
 		up.Keep()
 	}
 	if err == nil {
-		s.confirmLater(shard, cmd.ID) // nobody sends it again
+		s.confirmLater(shard, cmd.ID) // there will be no resend
 	}
 	return err
 }

@@ -16,15 +16,15 @@ func TestReport(t *testing.T) {
 		o := newOffice(t)
 		o.sent(text, "x@one.example")
 		number := o.leaving(1)[0].Number
-		one := storage.Selection{Message: number, Recipients: []uint32{0}}
-		about := storage.Report{Selection: one}
+		entry := storage.Selection{Message: number, Recipients: []uint32{0}}
+		about := storage.Report{Selection: entry}
 		report := func(text string) error {
 			return o.Report(t.Context(), 1, covey.Address{Local: sender, Domain: "example.org"}, []byte(text), about)
 		}
 		if err := report(text); !errors.Is(err, covey.Conflict) {
 			t.Errorf("before there is anything to tell: %v", err)
 		}
-		if _, err := o.c.Propose(t.Context(), 1, storage.ChangeOutgoing{Selection: one, Change: storage.GiveUp, Time: o.c.Now()}); err != nil {
+		if _, err := o.c.Propose(t.Context(), 1, storage.ChangeOutgoing{Selection: entry, Change: storage.GiveUp, Time: o.c.Now()}); err != nil {
 			t.Fatal(err)
 		}
 		answers := 0

@@ -85,9 +85,9 @@ func TestResendWithoutMessageID(t *testing.T) {
 	unnamed := strings.Replace(text, "Message-ID", "X-ID", 1)
 	f := setUp(t)
 	f.ReplyLost(f.sendText(t, unnamed, connected()))
-	gone := connected()
-	f.sendText(t, unnamed, gone)
-	gone.Store(false)
+	removed := connected()
+	f.sendText(t, unnamed, removed)
+	removed.Store(false)
 	f.sendText(t, unnamed, connected())
 	if n := len(f.inbox(t, 1, 1)); n != 3 {
 		t.Errorf("%d messages, want 3", n)
@@ -168,14 +168,14 @@ func TestRetryAfterAStart(t *testing.T) {
 	if a, b := len(f.inbox(t, 1, 1)), len(f.inbox(t, 2, 2)); a != 2 || b != 2 {
 		t.Errorf("a has %d messages, b %d; want 2 each", a, b)
 	}
-	if left := len(again.Retries()); left != 1 {
-		t.Errorf("%d are to be kept for the start after that, want 1", left)
+	if remaining := len(again.Retries()); remaining != 1 {
+		t.Errorf("%d are to be kept for the start after that, want 1", remaining)
 	}
 }
 
 // A shard knows deliveries of other nodes, whose senders only those can tell of.
 func TestSenderAtAnotherNode(t *testing.T) {
-	there := covey.DeliveryID{Node: 99, Boot: 1, Seq: 1}
+	inShard := covey.DeliveryID{Node: 99, Boot: 1, Seq: 1}
 	unnamed := strings.Replace(text, "Message-ID", "X-ID", 1)
 	for name, x := range map[string]struct {
 		text  string
@@ -184,7 +184,7 @@ func TestSenderAtAnotherNode(t *testing.T) {
 		want  int
 	}{
 		"there":                     {text: text, want: 2},
-		"gone":                      {text: text, again: []covey.DeliveryID{there}, want: 1},
+		"gone":                      {text: text, again: []covey.DeliveryID{inShard}, want: 1},
 		"silent":                    {text: text, err: covey.Errorf(covey.Unavailable, "no link"), want: 1},
 		"silent, and no Message-ID": {text: unnamed, err: covey.Errorf(covey.Unavailable, "no link"), want: 2},
 	} {
@@ -210,7 +210,7 @@ func TestSenderAtAnotherNode(t *testing.T) {
 				From: covey.Address{Local: "s", Domain: "example.net"}, Recipients: f.recipients(t, "a"),
 			}, strings.NewReader(x.text))
 			f.c.Fail(nil)
-			first.ID = there
+			first.ID = inShard
 			if _, err := f.c.Propose(t.Context(), 1, first); err != nil {
 				t.Fatal(err)
 			}

@@ -1,102 +1,73 @@
 package rules
 
 import (
-	"fmt"
-	"mime"
-	"mime/quotedprintable"
+	"bytes"
 	"net/mail"
 	"strings"
 	"time"
 	"unicode"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/compose"
+	"github.com/covey-mail/covey/internal/rawheader"
 )
 
-// maxReferences is how many messages a reply names at most, and maxID how long an id is that it
-// names, in octets.
-const (
-	maxReferences = 20
-	maxID         = 900
-)
+// maxReferences limits the message IDs copied from References.
+const maxReferences = 20
 
-// A Reply says how a vacation reply goes out.
+// A Reply holds the per-message values of a vacation reply.
 type Reply struct {
-	From covey.Address // the address that was written to
-	Name string        // of its owner; may be empty
-	ID   string        // of its Message-ID, without brackets
+	From covey.Address // the address that the original was sent to
+	Name string        // display name; may be empty
+	ID   string        // the Message-ID, without angle brackets
 	Date time.Time
 }
 
-// Compose returns the reply to a message. Its lines end in CR LF. The same arguments give the
-// same octets. It is for the sender in the envelope (RFC 3834 section 4), and goes out with <>
-// there: nobody is told if it cannot be delivered.
+// Compose returns the vacation reply to a message, with CRLF line endings. The output is
+// deterministic. The reply is addressed to the envelope sender (RFC 3834 section 4), and should be
+// sent with the null sender so that it cannot bounce.
 func (v *Vacation) Compose(l *Letter, r Reply) []byte {
 	subject := v.Subject
 	if subject == "" { // RFC 3834 section 3.1.5
 		subject = "Auto: " + l.Summary.Header.SubjectText()
 	}
-	var b strings.Builder
-	field := func(name, value string) { fmt.Fprintf(&b, "%s: %s\r\n", name, value) }
-	author := mail.Address{Name: oneLine(r.Name, MaxText), Address: oneLine(r.From.String(), maxID)}
-	field("From", folded(author.String()))                 // RFC 3834 section 3.1.1
-	field("To", "<"+oneLine(l.Sender.String(), maxID)+">") // RFC 3834 section 3.1.3
-	field("Date", r.Date.Format(time.RFC1123Z))            // RFC 3834 section 3.1.4
-	field("Subject", encoded(oneLine(subject, 2*MaxText))) // RFC 3834 section 3.1.5
-	field("Message-ID", "<"+r.ID+">")
-	if id := messageID(l.Summary.Header.MessageID); id != "" { // RFC 3834 section 3.1.6
-		field("In-Reply-To", id)
-		field("References", strings.Join(append(l.references(), id), "\r\n "))
+	var b bytes.Buffer
+	w := compose.NewWriter(&b)
+	author := mail.Address{Name: oneLine(r.Name, MaxText), Address: oneLine(r.From.String(), rawheader.MaxID)}
+	w.Field("From", author.String())                                    // RFC 3834 section 3.1.1
+	w.Field("To", "<"+oneLine(l.Sender.String(), rawheader.MaxID)+">")  // RFC 3834 section 3.1.3
+	w.Field("Date", r.Date.Format(time.RFC1123Z))                       // RFC 3834 section 3.1.4
+	w.Field("Subject", compose.EncodeText(oneLine(subject, 2*MaxText))) // RFC 3834 section 3.1.5
+	w.Field("Message-ID", "<"+r.ID+">")
+	if id := strings.TrimSpace(l.Summary.Header.MessageID); rawheader.IsMessageID(id) { // RFC 3834 section 3.1.6
+		w.Field("In-Reply-To", id)
+		w.Field("References", strings.Join(append(l.references(), id), " "))
 	}
-	field("Auto-Submitted", "auto-replied") // RFC 3834 section 3.1.7
-	field("MIME-Version", "1.0")
-	field("Content-Type", "text/plain; charset=utf-8")
-	field("Content-Transfer-Encoding", "quoted-printable")
-	b.WriteString("\r\n")
-	w := quotedprintable.NewWriter(&b)
+	w.Field("Auto-Submitted", "auto-replied") // RFC 3834 section 3.1.7
+	w.Field("MIME-Version", "1.0")
 	text := strings.ReplaceAll(strings.ReplaceAll(v.Text, "\r\n", "\n"), "\r", "\n")
-	_, _ = w.Write([]byte(strings.ReplaceAll(strings.TrimRight(text, "\n")+"\n", "\n", "\r\n"))) // into memory, as Close does
-	_ = w.Close()
-	return []byte(b.String())
+	w.QuotedPrintable("text/plain; charset=utf-8", strings.ReplaceAll(strings.TrimRight(text, "\n")+"\n", "\n", "\r\n"))
+	_ = w.Flush() // writing to memory cannot fail
+	return b.Bytes()
 }
 
-// references returns the ids of the messages before the one that is answered.
+// references returns the valid message IDs in the References field.
 func (l *Letter) references() (ids []string) {
-	for name, value := range fields(l.Raw) {
-		if !strings.EqualFold(name, "References") {
-			continue
+	for id := range strings.FieldsSeq(rawheader.Get(l.Raw, "References")) {
+		if rawheader.IsMessageID(id) {
+			ids = append(ids, id)
 		}
-		for one := range strings.FieldsSeq(value) {
-			if id := messageID(one); id != "" {
-				ids = append(ids, id)
-			}
-		}
-		break
 	}
-	if len(ids) > maxReferences { // the first says what the conversation is
+	if len(ids) > maxReferences { // keep the first, which identifies the thread
 		ids = append(ids[:1], ids[len(ids)-maxReferences+1:]...)
 	}
 	return ids
 }
 
-// messageID returns the id of a message if it can stand in a header; else "".
-func messageID(s string) string {
-	s = strings.TrimSpace(s)
-	if len(s) < 3 || len(s) > maxID || s[0] != '<' || s[len(s)-1] != '>' || strings.ContainsFunc(s, func(c rune) bool { return c <= ' ' || c > '~' }) {
-		return ""
-	}
-	return s
-}
-
-// encoded returns a text as it stands in a header (RFC 2047).
-func encoded(s string) string { return folded(mime.QEncoding.Encode("utf-8", s)) }
-
-// folded puts each encoded word but the first on a line of its own.
-func folded(s string) string { return strings.ReplaceAll(s, "?= =?", "?=\r\n =?") }
-
-// oneLine returns foreign text without control characters, of at most most octets.
-func oneLine(s string, most int) string {
-	if len(s) > most {
-		s = s[:most]
+// oneLine truncates untrusted text to limit bytes and replaces control characters.
+func oneLine(s string, limit int) string {
+	if len(s) > limit {
+		s = s[:limit]
 	}
 	return strings.TrimSpace(strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) {

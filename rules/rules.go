@@ -1,15 +1,14 @@
-// Package rules says what the filters of a user do with a message that comes for them, and
-// whether their vacation reply answers it, and how (RFC 3834).
+// Package rules defines users' mail filters and vacation replies (RFC 3834).
 //
-// All of it is pure: no I/O, no clock, no state. Package delivery/filter applies it to new mail
-// on the node that leads the user's shard; DESIGN.md says why there. Package webmail shows it,
-// and applies filters to mail that is there already.
+// The package is pure: it has no I/O, clock or state. Package delivery/filter applies it to new
+// mail on the node that leads the user's shard (see DESIGN.md). Package webmail edits the settings
+// and applies filters to existing mail.
 //
-// What a user wants is kept in records of the account, each a version and then fields as
-// package wire writes them: see Set.Encode and Vacation.Encode.
+// The settings are stored in account records, as a version byte followed by fields in the encoding
+// of package wire. See Set.Encode and Vacation.Encode.
 //
-// Limits: 100 filters with 10 conditions each, 200 octets of text in one, 16,000 octets of all
-// together; a vacation reply of 10,000 octets.
+// A user can have 100 filters with 10 conditions each, 200 bytes of text per condition, and 16,000
+// bytes in total. A vacation reply can be 10,000 bytes long.
 package rules
 
 import (
@@ -21,75 +20,75 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// The keys of the records of an account.
+// Keys of the account records.
 const (
 	FiltersKey  = "filters"
 	VacationKey = "vacation"
 )
 
-// Limits of what a user may ask for. Texts are in octets.
+// Limits on filters. Lengths are in bytes.
 const (
 	MaxRules      = 100
-	MaxConditions = 10 // of one rule
+	MaxConditions = 10 // per rule
 	MaxText       = 200
 	maxFolder     = 1000
-	maxSet        = 16_000 // of an encoded Set: a record takes 16 KiB
+	maxSet        = 16_000 // size of an encoded Set; a record holds 16 KiB
 )
 
-// A Set is the filters of a user, in their order.
+// A Set is a user's filters, in the order in which they run.
 type Set []Rule
 
-// A Rule does something with messages of some kind.
+// A Rule is a filter: conditions, and actions for the messages that match.
 type Rule struct {
-	Off  bool        // it is kept, and does nothing
-	Any  bool        // one of the conditions is enough; else all must hold
-	When []Condition // 1 to 10
+	Off  bool        // the rule is disabled
+	Any  bool        // match any condition rather than all
+	When []Condition // 1 to 10 conditions
 
-	Folder string // the full name of the folder that they go to; empty: they stay where they are
+	Folder string // full name of the destination folder; empty means do not move
 	Star   bool
-	Read   bool // they are marked as read
+	Read   bool // mark as read
 
-	GoOn bool // later rules are looked at, too
+	GoOn bool // continue with later rules after a match
 }
 
-// A Condition is about one part of a message. Case, blanks and the way in which accents are
-// written make no difference.
+// A Condition tests one part of a message. It ignores differences in case, spacing and Unicode
+// normalization.
 type Condition struct {
 	Part Part
-	Is   bool // the part is the text; else it contains it
+	Is   bool // the part must equal Text rather than contain it
 	Text string
 }
 
-// A Part is what a condition looks at. The numbers are stored.
+// A Part selects what a condition tests. The values are stored.
 type Part uint8
 
 const (
-	From    Part = iota // each author: the name, the address, or both
-	To                  // each recipient in To and Cc, likewise
-	List                // the mailing list: its name, or its id
-	Subject             // as people read it
+	From    Part = iota // each author's name, address, or both
+	To                  // the same for each recipient in To and Cc
+	List                // the mailing list's name or ID
+	Subject             // the decoded subject
 	lastPart
 )
 
-// An Outcome is what filters do with a message.
+// An Outcome is the combined effect of filters on a message.
 type Outcome struct {
-	Folder string // where it goes; empty: it stays
+	Folder string // destination folder; empty means do not move
 	Flags  covey.SystemFlags
-	Rules  int // how many held
+	Rules  int // number of rules that matched
 }
 
-// A Mail is what filters look at.
+// A Mail holds the header data that filters test.
 type Mail struct {
 	Header  *message.Envelope
 	Heading *message.Heading
 }
 
-// Apply returns what the filters do with a message. If several name a folder, the first counts.
+// Apply runs the filters on a message. If several matching rules name a folder, the first wins.
 func (s Set) Apply(m Mail) (out Outcome) {
 	p := parts{mail: m}
 	for i := range s {
 		r := &s[i]
-		if r.Off || !r.holds(&p) {
+		if r.Off || !r.matches(&p) {
 			continue
 		}
 		out.Rules++
@@ -109,38 +108,37 @@ func (s Set) Apply(m Mail) (out Outcome) {
 	return out
 }
 
-func (r *Rule) holds(p *parts) bool {
+func (r *Rule) matches(p *parts) bool {
 	for i := range r.When {
-		if holds := r.When[i].holds(p); holds == r.Any {
-			return holds
+		if matched := r.When[i].matches(p); matched == r.Any {
+			return matched
 		}
 	}
 	return !r.Any && len(r.When) > 0
 }
 
-func (c *Condition) holds(p *parts) bool {
+func (c *Condition) matches(p *parts) bool {
 	n, err := message.NewNeedle(strings.TrimSpace(c.Text))
 	if err != nil || n.Folded() == "" || c.Part >= lastPart {
-		return false // it cannot have been saved
+		return false // Check rejects such a condition
 	}
 	text := n.Folded()
 	return slices.ContainsFunc(p.of(c.Part), func(s string) bool { return s == text || !c.Is && strings.Contains(s, text) })
 }
 
-// parts are the texts of a message by Part, in the form in which they are compared. They are made
-// when they are first asked for, and once: a text may have 4 KiB, and there may be 1,000
-// conditions.
+// parts caches the normalized texts of a message by Part. They are computed on first use, because a
+// text can be 4 KiB long and there can be 1,000 conditions.
 type parts struct {
-	mail Mail
-	made [lastPart]bool
-	text [lastPart][]string
+	mail   Mail
+	cached [lastPart]bool
+	text   [lastPart][]string
 }
 
 func (p *parts) of(part Part) []string {
-	if p.made[part] {
+	if p.cached[part] {
 		return p.text[part]
 	}
-	p.made[part] = true
+	p.cached[part] = true
 	for _, s := range p.mail.texts(part) {
 		p.text[part] = append(p.text[part], message.Fold(strings.TrimSpace(s)))
 	}
@@ -165,7 +163,7 @@ func (m Mail) texts(part Part) []string {
 	return nil
 }
 
-// addresses returns the name, the address, and both, of each.
+// addresses returns each entry's address, its name, and the two combined.
 func addresses(list []message.Address) []string {
 	texts := make([]string, 0, 3*len(list))
 	for i := range list {
@@ -181,8 +179,7 @@ func addresses(list []message.Address) []string {
 	return texts
 }
 
-// ListName returns the name and the id of a mailing list, from a List-Id (RFC 2919 section 3).
-// There may be no name.
+// ListName parses a List-Id field (RFC 2919 section 3). The name may be empty.
 func ListName(field string) (name, id string) {
 	i := strings.LastIndexByte(field, '<')
 	if i < 0 {
@@ -193,8 +190,8 @@ func ListName(field string) (name, id string) {
 	return a.NameText(), strings.TrimSpace(id)
 }
 
-// Refile has the filters follow a folder that has another name, and those below it. It reports whether
-// any of them went there.
+// Refile updates the filters after a folder, including its subfolders, has been renamed. It reports
+// whether any filter changed.
 func (s Set) Refile(from, to string) (changed bool) {
 	for i := range s {
 		rest, ok := strings.CutPrefix(s[i].Folder, from)
@@ -205,29 +202,29 @@ func (s Set) Refile(from, to string) (changed bool) {
 	return changed
 }
 
-// Check returns what is wrong with the filters, in words for their user.
+// Check validates the filters. The error text can be shown to the user.
 func (s Set) Check() error {
 	if len(s) > MaxRules {
-		return covey.Errorf(covey.Limit, "%w", covey.Boundf("there are at most %d filters", MaxRules))
+		return covey.Errorf(covey.Limit, "%w", covey.Boundf("you can have at most %d filters", MaxRules))
 	}
 	for i := range s {
 		r := &s[i]
 		switch {
 		case len(r.When) == 0:
-			return covey.Errorf(covey.Invalid, "%w", covey.Boundf("a filter needs a text to look for"))
+			return covey.Errorf(covey.Invalid, "%w", covey.Boundf("enter the text that the filter should match"))
 		case len(r.When) > MaxConditions:
-			return covey.Errorf(covey.Limit, "%w", covey.Boundf("a filter has at most %d conditions", MaxConditions))
+			return covey.Errorf(covey.Limit, "%w", covey.Boundf("a filter can have at most %d conditions", MaxConditions))
 		case len(r.Folder) > maxFolder:
-			return covey.Errorf(covey.Limit, "%w", covey.Boundf("the name of the folder is too long"))
+			return covey.Errorf(covey.Limit, "%w", covey.Boundf("the folder name is too long"))
 		}
 		for _, c := range r.When {
 			switch {
 			case c.Part >= lastPart:
-				return covey.Errorf(covey.Invalid, "a condition about part %d", c.Part)
+				return covey.Errorf(covey.Invalid, "unknown message part %d in condition", c.Part)
 			case strings.TrimSpace(c.Text) == "":
-				return covey.Errorf(covey.Invalid, "%w", covey.Boundf("a filter needs a text to look for"))
+				return covey.Errorf(covey.Invalid, "%w", covey.Boundf("enter the text that the filter should match"))
 			case len(c.Text) > MaxText:
-				return covey.Errorf(covey.TooBig, "%w", tooLong("the text to look for", MaxText))
+				return covey.Errorf(covey.TooBig, "%w", tooLong("the text to match", MaxText))
 			}
 		}
 	}
@@ -236,7 +233,7 @@ func (s Set) Check() error {
 
 const setVersion = 1
 
-// Bits of a stored Rule.
+// Flag bits of a stored Rule.
 const (
 	bitOff = 1 << iota
 	bitAny
@@ -246,9 +243,9 @@ const (
 	ruleBits = iota
 )
 
-// Encode returns the value of the record: an octet version; the count of rules, and of each an
-// octet of bits, the string folder, and the count of conditions; of each of these an octet, the
-// part and 128 for Is, and the string text. The error says what is wrong with the filters.
+// Encode validates the filters and returns the record value: a version byte and the number of
+// rules, then for each rule a flags byte, the folder string and the number of conditions, then for
+// each condition a byte with the Part (plus 128 for Is) and the text string.
 func (s Set) Encode() ([]byte, error) {
 	if err := s.Check(); err != nil {
 		return nil, err
@@ -273,16 +270,17 @@ func (s Set) Encode() ([]byte, error) {
 		}
 	}
 	if len(b) > maxSet {
-		return nil, covey.Errorf(covey.TooBig, "%w", covey.Boundf("the filters are too long, all together"))
+		return nil, covey.Errorf(covey.TooBig, "%w", covey.Boundf("your filters exceed the total size limit"))
 	}
 	return b, nil
 }
 
-// Decode reads what Encode wrote. What breaks the form or a limit is covey.Corrupt.
+// Decode is the inverse of Encode. It returns covey.Corrupt for data that is malformed or exceeds a
+// limit.
 func Decode(b []byte) (Set, error) {
 	r := wire.NewReader(b)
 	if r.Byte() != setVersion {
-		r.Fail("unknown version of filters")
+		r.Fail("unknown filters version")
 	}
 	n := r.Count(3)
 	if n > MaxRules {
@@ -293,7 +291,7 @@ func Decode(b []byte) (Set, error) {
 	for i := range s {
 		bits := r.Byte()
 		if bits >= 1<<ruleBits {
-			r.Fail("bits of a filter")
+			r.Fail("unknown filter flags")
 		}
 		s[i] = Rule{
 			Off: bits&bitOff != 0, Any: bits&bitAny != 0, Star: bits&bitStar != 0, Read: bits&bitRead != 0, GoOn: bits&bitGoOn != 0,

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// spamTags are what filters put in front of the subject of spam.
+// spamTags are subject prefixes that spam filters add.
 var spamTags = []string{"[spam]", "{spam?}", "***spam***", "*** spam ***", "*****spam*****"}
 
 // minSpamSCL is the lowest spam confidence level that Microsoft's filters treat as spam.

@@ -8,34 +8,34 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// Limits of a vacation reply, in octets.
+// Limits on a vacation reply, in bytes.
 const (
 	MaxReplySubject = 200
 	MaxReplyText    = 10_000
 )
 
-// Silence is how long somebody who got a reply gets no other. RFC 3834 section 2 speaks of
-// several days, seven if nobody says otherwise.
+// Silence is the minimum interval between replies to the same sender. RFC 3834 section 2 recommends
+// seven days.
 const Silence = 7 * 24 * time.Hour
 
-// A Vacation is the reply that those get who write to somebody who is away.
+// A Vacation holds a user's out-of-office settings.
 type Vacation struct {
 	On          bool
-	From, Until time.Time // what comes before From, or at Until and later, gets none; zero: no such bound
-	Subject     string    // empty: that of the message, with Auto: in front
+	From, Until time.Time // replies are sent in [From, Until); zero means unbounded
+	Subject     string    // empty means the original subject prefixed with "Auto:"
 	Text        string
 }
 
-// Away reports whether messages that come at a time are answered.
+// Away reports whether a message arriving at the given time gets a reply.
 func (v *Vacation) Away(at time.Time) bool {
 	return v.On && (v.From.IsZero() || !at.Before(v.From)) && (v.Until.IsZero() || at.Before(v.Until))
 }
 
-// Check returns what is wrong with the reply, in words for its user.
+// Check validates the settings. The error text can be shown to the user.
 func (v *Vacation) Check() error {
 	switch {
 	case v.On && strings.TrimSpace(v.Text) == "":
-		return covey.Errorf(covey.Invalid, "%w", covey.Boundf("write what the reply is to say"))
+		return covey.Errorf(covey.Invalid, "%w", covey.Boundf("enter a message for the vacation reply"))
 	case len(v.Text) > MaxReplyText:
 		return covey.Errorf(covey.TooBig, "%w", tooLong("the reply", MaxReplyText))
 	case len(v.Subject) > MaxReplySubject:
@@ -49,13 +49,13 @@ func (v *Vacation) Check() error {
 // tooLong explains a limit on a text. The limits count bytes, because earlier versions treat a
 // record with a longer text as corrupt.
 func tooLong(what string, limit int) error {
-	return covey.Boundf("%s is too long: at most %d bytes, and a character outside ASCII takes two to four", what, limit)
+	return covey.Boundf("%s is too long: the limit is %d bytes (accented and non-Latin characters count as two to four)", what, limit)
 }
 
 const vacationVersion = 1
 
-// Encode returns the value of the record: an octet version; On; From and Until in Unix seconds,
-// 0 for none; the strings subject and text. The error says what is wrong with the reply.
+// Encode validates the settings and returns the record value: a version byte, On, From and Until in
+// Unix seconds (0 if unset), and the subject and text strings.
 func (v *Vacation) Encode() ([]byte, error) {
 	if err := v.Check(); err != nil {
 		return nil, err
@@ -71,11 +71,12 @@ func (v *Vacation) Encode() ([]byte, error) {
 	return wire.AppendBytes(wire.AppendBytes(b, v.Subject), v.Text), nil
 }
 
-// DecodeVacation reads what Encode wrote. What breaks the form or a limit is covey.Corrupt.
+// DecodeVacation is the inverse of Encode. It returns covey.Corrupt for data that is malformed or
+// exceeds a limit.
 func DecodeVacation(b []byte) (Vacation, error) {
 	r := wire.NewReader(b)
 	if r.Byte() != vacationVersion {
-		r.Fail("unknown version of a vacation reply")
+		r.Fail("unknown vacation reply version")
 	}
 	v := Vacation{On: r.Bool()}
 	for _, t := range []*time.Time{&v.From, &v.Until} {

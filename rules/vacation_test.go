@@ -146,7 +146,7 @@ func TestAutomatic(t *testing.T) {
 }
 
 func TestAddressed(t *testing.T) {
-	mine := func(a covey.Address) (bool, error) {
+	owns := func(a covey.Address) (bool, error) {
 		if a.Domain == "broken.example" {
 			return false, covey.Errorf(covey.Unavailable, "not now")
 		}
@@ -162,12 +162,12 @@ func TestAddressed(t *testing.T) {
 		{"bob@example.net", "To: team@example.org", ""},
 		{"alice@example.org", "To: alice@example.org", ""},
 	} {
-		got, err := letter(t, c.sender, c.field+"\r\n\r\n").Addressed(mine)
+		got, err := letter(t, c.sender, c.field+"\r\n\r\n").Addressed(owns)
 		if got.String() != c.want || err != nil {
 			t.Errorf("from %s with %q: %q, %v; want %q", c.sender, c.field, got, err, c.want)
 		}
 	}
-	if _, err := letter(t, "bob@example.net", "To: x@broken.example\r\n\r\n").Addressed(mine); !errors.Is(err, covey.Unavailable) {
+	if _, err := letter(t, "bob@example.net", "To: x@broken.example\r\n\r\n").Addressed(owns); !errors.Is(err, covey.Unavailable) {
 		t.Errorf("when it cannot be told: %v", err)
 	}
 }

@@ -75,10 +75,10 @@ func newHouse(t testing.TB) *house {
 }
 
 // wants stores what alice wants.
-func (h *house) wants(set rules.Set, away rules.Vacation) {
+func (h *house) wants(set rules.Set, vacation rules.Vacation) {
 	h.t.Helper()
 	f, err := set.Encode()
-	v, verr := away.Encode()
+	v, verr := vacation.Encode()
 	if err = errors.Join(err, verr); err != nil {
 		h.t.Fatal(err)
 	}
@@ -93,13 +93,13 @@ func (h *house) wants(set rules.Set, away rules.Vacation) {
 // command returns a Deliver to alice and to somebody without filters, as a front end makes it.
 func (h *house) command(sender, text string) storage.Deliver {
 	h.t.Helper()
-	sum, err := message.Parse(strings.NewReader(text))
+	summary, err := message.Parse(strings.NewReader(text))
 	if err != nil {
 		h.t.Fatal(err)
 	}
 	prefix := []byte("Return-Path: <" + sender + ">\r\nDelivered-To: alice@example.org\r\n")
 	return storage.Deliver{
-		ID: covey.DeliveryID{Node: 7, Boot: 1, Seq: uint64(h.c.Now().Unix())}, Time: h.c.Now(), Summary: sum.Encode(), Heading: sum.Heading.Encode(),
+		ID: covey.DeliveryID{Node: 7, Boot: 1, Seq: uint64(h.c.Now().Unix())}, Time: h.c.Now(), Summary: summary.Encode(), Heading: summary.Heading.Encode(),
 		Recipients: []storage.Recipient{{Account: 9, Mailbox: storage.Inbox}, {Account: 1, Mailbox: storage.Inbox, Prefix: prefix}},
 		Body:       storage.Body{Inline: []byte(text), Size: int64(len(text))},
 	}
@@ -133,7 +133,7 @@ func replier(h *house) *Replier {
 // and in bob's Inbox.
 func (h *house) replies(p *Replier) (all []string) {
 	h.t.Helper()
-	if err := p.shard(h.t.Context(), 1); err != nil {
+	if err := p.processShard(h.t.Context(), 1); err != nil {
 		h.t.Error(err)
 	}
 	r, err := h.c.Local(1)
@@ -198,16 +198,16 @@ func TestSort(t *testing.T) {
 func TestSortSurvivesNonsense(t *testing.T) {
 	h := newHouse(t)
 	h.wants(rules.Set{{When: []rules.Condition{{Part: rules.From, Text: "carol"}}, Folder: "Junk"}}, rules.Vacation{})
-	bad := storage.RecordChange{Kind: storage.FilterRecord, Key: rules.VacationKey, Value: []byte{99}}
-	if err := h.c.Service.Account(1, 1, 0).PutRecords(t.Context(), bad); err != nil {
+	decodeErr := storage.RecordChange{Kind: storage.FilterRecord, Key: rules.VacationKey, Value: []byte{99}}
+	if err := h.c.Service.Account(1, 1, 0).PutRecords(t.Context(), decodeErr); err != nil {
 		t.Fatal(err)
 	}
 	c := h.command("carol@example.net", hello)
 	if got := h.sorted(c); got.Recipients[1].Mailbox != "Junk" {
 		t.Errorf("the filters that can be read are not applied: %+v", got.Recipients)
 	}
-	bad.Key = rules.FiltersKey
-	if err := h.c.Service.Account(1, 1, 0).PutRecords(t.Context(), bad); err != nil {
+	decodeErr.Key = rules.FiltersKey
+	if err := h.c.Service.Account(1, 1, 0).PutRecords(t.Context(), decodeErr); err != nil {
 		t.Fatal(err)
 	}
 	if got := h.sorted(c); got.Recipients[1].Mailbox != storage.Inbox {
@@ -234,7 +234,7 @@ func TestReplyOnce(t *testing.T) {
 		}
 		return nil
 	})
-	if err := first.shard(t.Context(), 1); !errors.Is(err, covey.Unavailable) {
+	if err := first.processShard(t.Context(), 1); !errors.Is(err, covey.Unavailable) {
 		t.Errorf("error %v", err)
 	}
 	h.c.Fail(nil)
@@ -262,7 +262,7 @@ func TestShardAwayHoldsUpNobodyElse(t *testing.T) {
 	h.wants(nil, rules.Vacation{On: true, Text: "Away."})
 	p := replier(h)
 	h.replies(p) // so that bob has an Inbox to look into
-	for i := range mostSeen + mostOwed/2 {
+	for i := range maxPerTick + batchSize/2 {
 		name := fmt.Sprintf("a%04d", i) // before carol
 		h.people[name] = []directory.Account{{ID: covey.AccountID(100 + i), Shard: 2, Address: covey.Address{Local: name, Domain: "example.org"}}}
 		h.comes(name+"@example.org", hello)
@@ -281,7 +281,7 @@ func TestShardAwayHoldsUpNobodyElse(t *testing.T) {
 		t.Errorf("after %d tries, want 1 (-want +got):\n%s", tries, d)
 	}
 	h.c.Fail(nil)
-	h.c.Advance(pause)
+	h.c.Advance(retryDelay)
 	h.replies(p)
 	h.replies(p)
 	if r, err := h.c.Local(1); err != nil {
@@ -384,13 +384,13 @@ func TestWhoGetsReplies(t *testing.T) {
 // Mail that a filter takes for rubbish gets no reply, nor does what comes outside of the days.
 func TestNoReplyOwed(t *testing.T) {
 	h := newHouse(t)
-	away := rules.Vacation{On: true, Text: "Away."}
-	h.wants(rules.Set{{When: []rules.Condition{{Part: rules.From, Text: "carol"}}, Folder: "Trash"}}, away)
+	vacation := rules.Vacation{On: true, Text: "Away."}
+	h.wants(rules.Set{{When: []rules.Condition{{Part: rules.From, Text: "carol"}}, Folder: "Trash"}}, vacation)
 	if got := h.sorted(h.command("carol@example.net", hello)); got.Filed != nil {
 		t.Errorf("for the Trash: %+v", got.Filed)
 	}
-	away.Until = h.c.Now()
-	h.wants(nil, away)
+	vacation.Until = h.c.Now()
+	h.wants(nil, vacation)
 	if got := h.sorted(h.command("carol@example.net", hello)); got.Filed != nil {
 		t.Errorf("back again: %+v", got.Filed)
 	}

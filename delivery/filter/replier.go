@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -19,6 +18,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/charset"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/outbound/mx"
@@ -27,36 +27,36 @@ import (
 )
 
 const (
-	mostOwed  = 100              // replies of a shard that are read together
-	mostSeen  = 1000             // that are looked at with one tick; the next one begins behind them
-	maxHeader = 64 << 10         // octets of a header that are looked at
-	pause     = 30 * time.Second // for a shard whose replies could not be sent, and for one that took none
-	sendTime  = 5 * time.Second  // for a reply to be taken: others wait meanwhile
+	batchSize   = 100              // pending replies read at a time
+	maxPerTick  = 1000             // replies processed per shard per tick; the next tick continues from there
+	maxHeader   = 64 << 10         // bytes of a header that are examined
+	retryDelay  = 30 * time.Second // wait after a shard fails to send or accept a reply
+	sendTimeout = 5 * time.Second  // per reply, because the others wait behind it
 )
 
-// Directory is what a Replier asks about users; *directory.Service is one.
+// Directory looks up users for a Replier. It is implemented by *directory.Service.
 type Directory interface {
 	ByID(context.Context, covey.AccountID) (directory.Account, error)
 	Resolve(context.Context, covey.Address) ([]directory.Account, error)
-	Local(domain string) bool // the domain is ours
+	Local(domain string) bool // reports whether the domain is hosted here
 	Info(covey.AccountID) ([]directory.Field, error)
 }
 
-// A ReplierConfig is what a Replier needs. The first five are required.
+// ReplierConfig holds the dependencies of a Replier. The first five fields are required.
 type ReplierConfig struct {
 	Local     func(covey.ShardID) (storage.Reader, error) // as in SorterConfig
 	Mailboxes *mailbox.Service
 	Directory Directory
 	Send      func(context.Context, delivery.Answer) error // delivery.Service.Answer
-	Hostname  string                                       // in ids of messages
+	Hostname  string                                       // for Message-IDs
 
-	Now    func() time.Time // nil: time.Now
-	Logger *slog.Logger     // nil: silent
+	Now    func() time.Time // default time.Now
+	Logger *slog.Logger     // optional
 }
 
-// A Replier sends the vacation replies that are owed in the shards that this node leads. What is
-// owed is a part of the shard, so the next leader goes on from there; should both send a reply,
-// the shards that get it take it for one. It is safe for concurrent use.
+// A Replier sends the pending vacation replies of the shards that this node leads. Pending replies
+// are stored in the shard, so a new leader continues the work. If two leaders send the same reply,
+// the receiving shard detects the duplicate. A Replier is safe for concurrent use.
 type Replier struct {
 	cfg  ReplierConfig
 	sent prometheus.Counter
@@ -64,22 +64,22 @@ type Replier struct {
 	mu  sync.Mutex // guards led
 	led map[covey.ShardID]bool
 
-	// For Run alone:
-	paused map[covey.ShardID]time.Time // shards whose replies could not be sent, until then
-	away   map[covey.ShardID]time.Time // shards that did not take one, until then
-	seen   map[covey.ShardID]owedPlace // up to where the last tick has come
+	// Used only by Run.
+	paused      map[covey.ShardID]time.Time // when to retry shards whose replies could not be sent
+	unreachable map[covey.ShardID]time.Time // when to retry shards that did not accept a reply
+	cursors     map[covey.ShardID]cursor    // where the last tick stopped
 }
 
-// An owedPlace is the place of a reply among those that a shard owes.
-type owedPlace struct {
+// A cursor is a position in a shard's pending replies.
+type cursor struct {
 	account covey.AccountID
 	key     string
 }
 
-// errAway says that the shard of a recipient takes no replies now. Others do not wait for it.
-var errAway = covey.Errorf(covey.Unavailable, "the recipient's shard is away")
+// errUnreachable means that the recipient's shard is not accepting replies. Other replies proceed.
+var errUnreachable = covey.Errorf(covey.Unavailable, "the recipient's shard is unreachable")
 
-// NewReplier returns a Replier that leads nothing yet. It does no I/O.
+// NewReplier returns a Replier that leads no shards yet. It does no I/O.
 func NewReplier(cfg ReplierConfig) *Replier {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -90,15 +90,15 @@ func NewReplier(cfg ReplierConfig) *Replier {
 	cfg.Logger = cfg.Logger.With("component", "vacation")
 	return &Replier{
 		cfg: cfg, led: make(map[covey.ShardID]bool),
-		paused: make(map[covey.ShardID]time.Time), away: make(map[covey.ShardID]time.Time), seen: make(map[covey.ShardID]owedPlace),
-		sent: prometheus.NewCounter(prometheus.CounterOpts{Name: "covey_vacation_replies_total", Help: "Vacation replies that this node sent."}),
+		paused: make(map[covey.ShardID]time.Time), unreachable: make(map[covey.ShardID]time.Time), cursors: make(map[covey.ShardID]cursor),
+		sent: prometheus.NewCounter(prometheus.CounterOpts{Name: "covey_vacation_replies_total", Help: "Vacation replies sent by this node."}),
 	}
 }
 
 // Collectors returns the metrics.
 func (p *Replier) Collectors() []prometheus.Collector { return []prometheus.Collector{p.sent} }
 
-// Lead says whether this node leads a shard: in a term, or with term 0 not. It does not block.
+// Lead records that this node leads a shard, or does not if term is 0. It does not block.
 func (p *Replier) Lead(id covey.ShardID, term uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -109,8 +109,8 @@ func (p *Replier) Lead(id covey.ShardID, term uint64) {
 	}
 }
 
-// Run sends what is owed with each tick, until ctx ends. A shard that owes nothing costs one look
-// into an empty index.
+// Run sends pending replies on each tick until ctx is done. A shard without pending replies costs
+// one lookup in an empty index.
 func (p *Replier) Run(ctx context.Context, tick <-chan time.Time) {
 	for {
 		select {
@@ -126,152 +126,152 @@ func (p *Replier) Run(ctx context.Context, tick <-chan time.Time) {
 				continue
 			}
 			delete(p.paused, id)
-			if err := p.shard(ctx, id); err != nil && ctx.Err() == nil {
-				p.paused[id] = p.cfg.Now().Add(pause)
-				p.cfg.Logger.Warn("vacation replies wait", "shard", uint32(id), "err", err)
+			if err := p.processShard(ctx, id); err != nil && ctx.Err() == nil {
+				p.paused[id] = p.cfg.Now().Add(retryDelay)
+				p.cfg.Logger.Warn("vacation replies delayed", "shard", uint32(id), "err", err)
 			}
 		}
 	}
 }
 
-// shard sends what a shard owes, and returns the last error after which it is worth while to try
-// again. What is owed to shards that are away is passed over.
-func (p *Replier) shard(ctx context.Context, id covey.ShardID) (last error) {
+// processShard sends a shard's pending replies, skipping those to unreachable shards. It returns
+// the last retryable error.
+func (p *Replier) processShard(ctx context.Context, id covey.ShardID) (last error) {
 	r, err := p.cfg.Local(id)
 	if err != nil {
-		return nil // it is led elsewhere by now
+		return nil // another node leads it now
 	}
-	for n := 0; n < mostSeen && last == nil; n += mostOwed {
-		list, err := r.Owed(p.seen[id].account, p.seen[id].key, mostOwed)
+	for n := 0; n < maxPerTick && last == nil; n += batchSize {
+		list, err := r.Owed(p.cursors[id].account, p.cursors[id].key, batchSize)
 		if err != nil {
 			return err
 		}
-		for _, one := range list {
-			if err := p.settle(ctx, id, r, one); err != nil && !errors.Is(err, errAway) {
+		for _, pending := range list {
+			if err := p.process(ctx, id, r, pending); err != nil && !errors.Is(err, errUnreachable) {
 				last = err
 			}
 		}
-		if len(list) < mostOwed {
-			delete(p.seen, id) // from the first again
+		if len(list) < batchSize {
+			delete(p.cursors, id) // start from the beginning next time
 			break
 		}
 		end := &list[len(list)-1]
-		p.seen[id] = owedPlace{end.Account, end.Key}
+		p.cursors[id] = cursor{end.Account, end.Key}
 	}
 	return last
 }
 
-// settle sends a reply if its message deserves one, and notes that this is done.
-func (p *Replier) settle(ctx context.Context, id covey.ShardID, r storage.Reader, one storage.Owed) error {
-	log := p.cfg.Logger.With("shard", uint32(id), "account", uint64(one.Account))
-	done := storage.RecordChange{Kind: storage.ReplyRecord, Key: one.Key, Expires: one.Expires, Conditional: true, Version: one.Version}
-	sent, err := p.answer(ctx, id, r, one)
+// process sends a pending reply if the message qualifies for one, and marks it as done.
+func (p *Replier) process(ctx context.Context, id covey.ShardID, r storage.Reader, pending storage.Owed) error {
+	log := p.cfg.Logger.With("shard", uint32(id), "account", uint64(pending.Account))
+	done := storage.RecordChange{Kind: storage.ReplyRecord, Key: pending.Key, Expires: pending.Expires, Conditional: true, Version: pending.Version}
+	sent, err := p.reply(ctx, id, r, pending)
 	switch {
-	case err != nil && later(err):
+	case err != nil && retryable(err):
 		return err
 	case err != nil:
-		log.Info("no vacation reply", "to", one.Key, "err", err)
+		log.Info("no vacation reply", "to", pending.Key, "err", err)
 	case sent:
-		log.Info("vacation reply", "to", one.Key)
+		log.Info("vacation reply", "to", pending.Key)
 		p.sent.Inc()
-	default: // the next message of the same sender may deserve one
-		done = storage.RecordChange{Op: storage.DropRecord, Kind: storage.ReplyRecord, Key: one.Key, Conditional: true, Version: one.Version}
+	default: // the sender's next message may qualify
+		done = storage.RecordChange{Op: storage.DropRecord, Kind: storage.ReplyRecord, Key: pending.Key, Conditional: true, Version: pending.Version}
 	}
-	err = p.cfg.Mailboxes.Account(one.Account, id, 0).ChangeRecords(ctx, done)
-	if errors.Is(err, covey.Conflict) { // another leader was faster
+	err = p.cfg.Mailboxes.Account(pending.Account, id, 0).ChangeRecords(ctx, done)
+	if errors.Is(err, covey.Conflict) { // another leader got there first
 		return nil
 	}
 	return err
 }
 
-// answer sends the reply to a message. sent is false if it deserves none.
-func (p *Replier) answer(ctx context.Context, id covey.ShardID, r storage.Reader, one storage.Owed) (sent bool, err error) {
-	sender, err := decodeOwed(one.Value)
+// reply sends the reply to a message. sent is false if the message does not qualify.
+func (p *Replier) reply(ctx context.Context, id covey.ShardID, r storage.Reader, pending storage.Owed) (sent bool, err error) {
+	sender, err := decodePending(pending.Value)
 	if err != nil {
 		return false, err
 	}
 	list, err := p.accounts(ctx, sender)
-	if err != nil || len(list) > 1 { // a group, all of whom would get it
+	if err != nil || len(list) > 1 { // the sender is a group, and every member would get the reply
 		return false, err
 	}
-	home := id // the shard that takes the reply: this one, if it is for another server
+	dest := id // the shard that stores the reply: this one, for an external sender
 	if len(list) == 1 {
-		home = list[0].Shard
+		dest = list[0].Shard
 	}
-	if p.cfg.Now().Before(p.away[home]) {
-		return false, errAway
+	if p.cfg.Now().Before(p.unreachable[dest]) {
+		return false, errUnreachable
 	}
-	record, err := r.Record(one.Account, storage.FilterRecord, rules.VacationKey)
-	if errors.Is(err, covey.NotFound) { // the user is back
+	record, err := r.Record(pending.Account, storage.FilterRecord, rules.VacationKey)
+	if errors.Is(err, covey.NotFound) { // the vacation reply has been turned off
 		return false, nil
 	} else if err != nil {
 		return false, err
 	}
-	away, err := rules.DecodeVacation(record.Value)
-	if err != nil || !away.On {
+	vacation, err := rules.DecodeVacation(record.Value)
+	if err != nil || !vacation.On {
 		return false, err
 	}
-	account, err := p.cfg.Directory.ByID(ctx, one.Account)
+	account, err := p.cfg.Directory.ByID(ctx, pending.Account)
 	if err != nil {
 		return false, err
 	}
-	letter, err := p.letter(ctx, id, covey.BodyID(one.Version), sender)
-	if errors.Is(err, covey.NotFound) { // the user has deleted it
+	msg, err := p.readMessage(ctx, id, covey.BodyID(pending.Version), sender)
+	if errors.Is(err, covey.NotFound) { // the user has deleted the message
 		return false, nil
 	} else if err != nil {
 		return false, err
 	}
-	if letter.Automatic() {
+	if msg.Automatic() {
 		return false, nil
 	}
-	to, err := letter.Addressed(func(a covey.Address) (bool, error) { return p.owns(ctx, one.Account, a) })
+	to, err := msg.Addressed(func(a covey.Address) (bool, error) { return p.owns(ctx, pending.Account, a) })
 	if err != nil || to.IsZero() {
 		return false, err
 	}
-	if len(list) == 0 { // few servers elsewhere take other scripts
-		to, letter.Sender = plain(to), plain(sender)
+	if len(list) == 0 { // few remote servers accept non-ASCII domains
+		to, msg.Sender = asciiDomain(to), asciiDomain(sender)
 	}
-	// The same on each node that tries, and for no other reply.
-	hash := sha256.Sum256(fmt.Appendf(nil, "vacation reply %d %d %d", id, one.Account, one.Version))
-	answer := delivery.Answer{Account: account, To: letter.Sender}
+	// The hash is unique to this reply and the same on every node.
+	hash := sha256.Sum256(fmt.Appendf(nil, "vacation reply %d %d %d", id, pending.Account, pending.Version))
+	answer := delivery.Answer{Account: account, To: msg.Sender}
 	copy(answer.Hash[:], hash[:])
-	answer.Text = away.Compose(letter, rules.Reply{
-		From: to, Name: p.name(one.Account), ID: hex.EncodeToString(hash[16:]) + "@" + p.cfg.Hostname, Date: p.cfg.Now(),
+	answer.Text = vacation.Compose(msg, rules.Reply{
+		From: to, Name: p.name(pending.Account), ID: hex.EncodeToString(hash[16:]) + "@" + p.cfg.Hostname, Date: p.cfg.Now(),
 	})
-	answer.UTF8 = !ascii(to.String() + letter.Sender.String())
-	return true, p.send(ctx, answer, id, home)
+	answer.UTF8 = !charset.IsASCII(to.String() + msg.Sender.String())
+	return true, p.send(ctx, answer, id, dest)
 }
 
-// send sends a reply that one shard owes and another one takes. If that is away, it is left alone
-// for a while.
-func (p *Replier) send(ctx context.Context, answer delivery.Answer, id, home covey.ShardID) error {
-	ctx, cancel := context.WithTimeout(ctx, sendTime)
+// send sends a reply from shard id to shard dest. If dest is unreachable, it is skipped for a
+// while.
+func (p *Replier) send(ctx context.Context, answer delivery.Answer, id, dest covey.ShardID) error {
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	err := p.cfg.Send(ctx, answer)
-	if err == nil || !later(err) || home == id {
+	if err == nil || !retryable(err) || dest == id {
 		return err
 	}
-	p.away[home] = p.cfg.Now().Add(pause)
-	p.cfg.Logger.Warn("vacation replies wait for a shard", "shard", uint32(home), "err", err)
-	return errAway
+	p.unreachable[dest] = p.cfg.Now().Add(retryDelay)
+	p.cfg.Logger.Warn("vacation replies delayed: shard is unreachable", "shard", uint32(dest), "err", err)
+	return errUnreachable
 }
 
-// letter reads what decides about a reply, and what it refers to.
-func (p *Replier) letter(ctx context.Context, id covey.ShardID, body covey.BodyID, sender covey.Address) (*rules.Letter, error) {
-	content, sum, err := p.cfg.Mailboxes.Stored(ctx, id, body)
+// readMessage loads the parts of a message needed to decide on and write a reply.
+func (p *Replier) readMessage(ctx context.Context, id covey.ShardID, body covey.BodyID, sender covey.Address) (*rules.Letter, error) {
+	content, summary, err := p.cfg.Mailboxes.Stored(ctx, id, body)
 	if err != nil {
 		return nil, err
 	}
-	raw := make([]byte, min(sum.HeaderSize(), maxHeader))
+	raw := make([]byte, min(summary.HeaderSize(), maxHeader))
 	if _, err := content.ReadAt(raw, 0); err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
-	return &rules.Letter{Sender: sender, Summary: sum, Heading: new(message.Heading), Raw: raw}, nil // all of a Heading is in raw
+	return &rules.Letter{Sender: sender, Summary: summary, Heading: new(message.Heading), Raw: raw}, nil // raw includes all Heading fields
 }
 
-// later reports whether a reply that was not sent is worth another try. Who is over quota, or has
-// written to too many, goes without.
-func later(err error) bool {
+// retryable reports whether a failed reply should be retried. Replies that hit a quota or rate
+// limit are dropped.
+func retryable(err error) bool {
 	switch covey.KindOf(err) {
 	case covey.Unavailable, covey.Unknown, covey.InUse, covey.DiskFull:
 		return true
@@ -279,14 +279,15 @@ func later(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 }
 
-// owns reports whether mail for an address is for an account, and for nobody else: who answers
-// for a group is not decided here.
+// owns reports whether an address delivers to the account and to no other. Mail to a group gets no
+// vacation reply.
 func (p *Replier) owns(ctx context.Context, id covey.AccountID, a covey.Address) (bool, error) {
 	list, err := p.accounts(ctx, a)
 	return err == nil && len(list) == 1 && list[0].ID == id, err
 }
 
-// accounts returns to whom an address leads; none if that is elsewhere, or nobody.
+// accounts returns the accounts that an address delivers to, or nil for an external or unknown
+// address.
 func (p *Replier) accounts(ctx context.Context, a covey.Address) ([]directory.Account, error) {
 	if !p.cfg.Directory.Local(a.Domain) {
 		return nil, nil
@@ -298,11 +299,11 @@ func (p *Replier) accounts(ctx context.Context, a covey.Address) ([]directory.Ac
 	return list, err
 }
 
-// name returns what a user is called; it may be empty.
+// name returns a user's display name, or "".
 func (p *Replier) name(id covey.AccountID) string {
 	list, err := p.cfg.Directory.Info(id)
 	if err != nil {
-		return "" // the address will do
+		return "" // the address alone is enough
 	}
 	for _, f := range list {
 		if f.Key == directory.InfoName {
@@ -312,12 +313,10 @@ func (p *Replier) name(id covey.AccountID) string {
 	return ""
 }
 
-// plain returns an address with its domain as any server takes it.
-func plain(a covey.Address) covey.Address {
+// asciiDomain returns an address with its domain converted to ASCII.
+func asciiDomain(a covey.Address) covey.Address {
 	if name, err := mx.ASCII(a.Domain); err == nil && a.Domain != "" {
 		a.Domain = name
 	}
 	return a
 }
-
-func ascii(s string) bool { return !strings.ContainsFunc(s, func(c rune) bool { return c > '~' }) }

@@ -1,13 +1,12 @@
-// Package filter does with new mail what its recipients have asked for: their filters put it
-// into folders and mark it, and their vacation replies answer it.
+// Package filter applies users' mail filters and vacation replies to incoming mail.
 //
-// Both are the work of the node that leads a recipient's shard. A Sorter changes the command
-// that brings a message, just before it goes into the shard's log; a Replier sends the replies
-// that those commands say are owed. What filters mean, and who gets a reply, package rules
-// knows; rules/DESIGN.md has the reasons.
+// Both run on the node that leads the recipient's shard. A Sorter rewrites the delivery command
+// just before it enters the shard's log, and a Replier sends the vacation replies that those
+// commands record as pending. Package rules defines what filters do and who gets a reply; see
+// rules/DESIGN.md.
 //
-// No message is lost or refused for a filter: what cannot be read or understood goes to the
-// Inbox.
+// A filter never causes a message to be lost or rejected. If the message or the filters cannot be
+// read, the message goes to the Inbox.
 package filter
 
 import (
@@ -23,24 +22,22 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A SorterConfig is what a Sorter needs. Local is required.
+// SorterConfig holds the dependencies of a Sorter. Local is required.
 type SorterConfig struct {
-	// Local returns the state of a shard on this node.
+	// Local returns this node's replica of a shard.
 	Local func(covey.ShardID) (storage.Reader, error)
 
-	// Supported reports whether every node of the cluster understands what filters make of a
-	// command. Nil: every node does.
+	// Supported reports whether every node in the cluster supports filtered commands. Nil means
+	// yes.
 	Supported func() bool
 
-	// LimitPerKind reports whether every node understands storage.WithLimitPerKind. Nil: not
-	// every node does.
+	// LimitPerKind reports whether every node supports storage.WithLimitPerKind. Nil means no.
 	LimitPerKind func() bool
 
-	Logger *slog.Logger // nil: silent
+	Logger *slog.Logger // optional
 }
 
-// A Sorter applies the filters of users to the messages that come for them. It is safe for
-// concurrent use.
+// A Sorter applies users' filters to their incoming messages. It is safe for concurrent use.
 type Sorter struct{ cfg SorterConfig }
 
 // NewSorter returns a Sorter. It does no I/O.
@@ -55,12 +52,12 @@ func NewSorter(cfg SorterConfig) *Sorter {
 	return &Sorter{cfg: cfg}
 }
 
-// Sort returns an encoded command for a shard that this node leads as the filters of its
-// recipients have it: command itself, mostly. Of commands that are no Deliver, and of messages
-// for accounts without filters, it reads next to nothing.
+// Sort applies the recipients' filters to an encoded command for a shard that this node leads. It
+// returns other commands, and deliveries to accounts without filters, after reading only a few
+// bytes.
 //
-// Every command passes here on its way to the log, so this is also where those that create
-// records get their limit per kind.
+// Every command passes through Sort on its way to the log, so it also adds the per-kind limit to
+// commands that create records.
 func (s *Sorter) Sort(id covey.ShardID, command []byte) []byte {
 	command = s.filter(id, command)
 	if storage.CreatesRecords(command) && s.cfg.LimitPerKind != nil && s.cfg.LimitPerKind() {
@@ -77,27 +74,27 @@ func (s *Sorter) filter(id covey.ShardID, command []byte) []byte {
 	c, err := storage.Decode(command)
 	d, ok := c.(storage.Deliver)
 	if err != nil || !ok {
-		return command // the shard says what is wrong with it
+		return command // the shard will report the error
 	}
 	m := &mail{at: d.Time}
-	if m.sum, err = message.Decode(d.Summary); err == nil {
-		m.heading = message.HeadingOf(m.sum)
+	if m.summary, err = message.Decode(d.Summary); err == nil {
+		m.heading = message.HeadingOf(m.summary)
 		if len(d.Heading) > 0 {
 			m.heading, err = message.DecodeHeading(d.Heading)
 		}
 	}
 	if err != nil {
-		s.cfg.Logger.Warn("a message is not filtered: it cannot be read", "delivery", d.ID.String(), "err", err)
+		s.cfg.Logger.Warn("cannot read message; filters skipped", "delivery", d.ID.String(), "err", err)
 		return command
 	}
 	for i := range d.Recipients {
-		one := &d.Recipients[i]
-		if one.Mailbox != storage.Inbox || !r.Filtered(one.Account) {
-			continue // who sent it there knows why
+		rcpt := &d.Recipients[i]
+		if rcpt.Mailbox != storage.Inbox || !r.Filtered(rcpt.Account) {
+			continue // the sender chose the folder, or there are no filters
 		}
-		filed, err := m.sort(r, one)
+		filed, err := m.sort(r, rcpt)
 		if err != nil {
-			s.cfg.Logger.Warn("some filters were left out", "shard", uint32(id), "account", uint64(one.Account), "delivery", d.ID.String(), "err", err)
+			s.cfg.Logger.Warn("cannot read some filters; they were skipped", "shard", uint32(id), "account", uint64(rcpt.Account), "delivery", d.ID.String(), "err", err)
 		}
 		if filed.Recipient = uint32(i); filed.Flags != 0 || filed.Note != nil {
 			d.Filed = append(d.Filed, filed)
@@ -106,44 +103,44 @@ func (s *Sorter) filter(id covey.ShardID, command []byte) []byte {
 	return storage.Encode(d)
 }
 
-// A mail is a message that is sorted.
+// A mail is a message being filtered.
 type mail struct {
 	at      time.Time
-	sum     *message.Summary
+	summary *message.Summary
 	heading message.Heading
 }
 
-// sort applies what a recipient has asked for, as far as it can be read: it changes one.Mailbox,
-// and returns the rest.
-func (m *mail) sort(r storage.Reader, one *storage.Recipient) (filed storage.Filed, err error) {
-	list, err := r.Records(one.Account, storage.FilterRecord, "", 2)
+// sort applies a recipient's filters and vacation settings, skipping any that cannot be read. It
+// updates the recipient's Mailbox and returns the other effects.
+func (m *mail) sort(r storage.Reader, rcpt *storage.Recipient) (filed storage.Filed, err error) {
+	list, err := r.Records(rcpt.Account, storage.FilterRecord, "", 2)
 	if err != nil {
 		return filed, err
 	}
 	var set rules.Set
-	var away rules.Vacation
+	var vacation rules.Vacation
 	for _, record := range list {
-		var bad error
+		var decodeErr error
 		switch record.Key {
 		case rules.FiltersKey:
-			set, bad = rules.Decode(record.Value)
+			set, decodeErr = rules.Decode(record.Value)
 		case rules.VacationKey:
-			away, bad = rules.DecodeVacation(record.Value)
+			vacation, decodeErr = rules.DecodeVacation(record.Value)
 		}
-		err = errors.Join(err, bad)
+		err = errors.Join(err, decodeErr)
 	}
-	out := set.Apply(rules.Mail{Header: &m.sum.Header, Heading: &m.heading})
+	out := set.Apply(rules.Mail{Header: &m.summary.Header, Heading: &m.heading})
 	if filed.Flags = out.Flags; out.Folder != "" {
-		one.Mailbox = out.Folder
+		rcpt.Mailbox = out.Folder
 	}
-	if away.Away(m.at) && !unwanted(one.Mailbox) {
-		filed.Note = m.owed(one)
+	if vacation.Away(m.at) && !isJunkOrTrash(rcpt.Mailbox) {
+		filed.Note = m.pendingReply(rcpt)
 	}
 	return filed, err
 }
 
-// unwanted reports whether a folder is for mail that gets no reply.
-func unwanted(folder string) bool {
+// isJunkOrTrash reports whether mail filed in a folder should get no vacation reply.
+func isJunkOrTrash(folder string) bool {
 	for _, f := range storage.DefaultFolders() {
 		if f.Name == folder {
 			return f.Use == storage.Junk || f.Use == storage.Trash
@@ -152,21 +149,21 @@ func unwanted(folder string) bool {
 	return false
 }
 
-// owed returns the record of a reply that the message may deserve, nil if it does not. The shard
-// leaves it out if its sender had one within the last days.
-func (m *mail) owed(one *storage.Recipient) *storage.RecordChange {
-	sender := returnPath(one.Prefix)
-	l := rules.Letter{Sender: sender, Summary: m.sum, Heading: &m.heading}
+// pendingReply returns the record of a pending vacation reply, or nil if the message does not
+// qualify. The shard ignores the record if the sender has had a reply recently.
+func (m *mail) pendingReply(rcpt *storage.Recipient) *storage.RecordChange {
+	sender := returnPath(rcpt.Prefix)
+	l := rules.Letter{Sender: sender, Summary: m.summary, Heading: &m.heading}
 	if l.Automatic() {
 		return nil
 	}
 	return &storage.RecordChange{
-		Kind: storage.ReplyRecord, Key: sender.Key().String(), Value: encodeOwed(sender), Expires: m.at.Add(rules.Silence),
+		Kind: storage.ReplyRecord, Key: sender.Key().String(), Value: encodePending(sender), Expires: m.at.Add(rules.Silence),
 	}
 }
 
-// returnPath returns the sender in the envelope, from what package delivery puts in front of a
-// recipient's copy; zero if it is <> or cannot be told.
+// returnPath extracts the envelope sender from the fields that package delivery prepends to a
+// recipient's copy. It returns zero for <> or an invalid address.
 func returnPath(prefix []byte) covey.Address {
 	line, _, _ := strings.Cut(string(prefix), "\r\n")
 	path, ok := strings.CutPrefix(line, "Return-Path: <")
@@ -180,18 +177,18 @@ func returnPath(prefix []byte) covey.Address {
 	return sender
 }
 
-const owedVersion = 1
+const pendingVersion = 1
 
-// encodeOwed returns the value of the record of a reply that is owed: an octet version, and the
-// string sender. Once it was sent the value is empty.
-func encodeOwed(sender covey.Address) []byte {
-	return wire.AppendBytes([]byte{owedVersion}, sender.String())
+// encodePending returns the record value for a pending reply: a version byte and the sender as a
+// string. The value is emptied once the reply has been sent.
+func encodePending(sender covey.Address) []byte {
+	return wire.AppendBytes([]byte{pendingVersion}, sender.String())
 }
 
-func decodeOwed(b []byte) (covey.Address, error) {
+func decodePending(b []byte) (covey.Address, error) {
 	r := wire.NewReader(b)
-	if r.Byte() != owedVersion {
-		r.Fail("unknown version of a reply")
+	if r.Byte() != pendingVersion {
+		r.Fail("unknown pending reply version")
 	}
 	text := r.String()
 	if err := r.End(); err != nil {

@@ -16,10 +16,10 @@ func (r *Recipient) explain() (what, advice string) {
 	switch {
 	case code == "6.7" && has("sender's address"):
 		return "Your own address has non-ASCII characters before the @, which the recipient's mail system does not support.",
-			"Please send the message again from an address that has none."
+			"Please send the message again from an address without such characters."
 	case code == "6.7" && has("header"):
 		status = "5.6.9"
-	case !r.answered():
+	case !r.isRemoteReply():
 	case has("sender address rejected", "sender verify failed", "sender rejected") && !strings.HasPrefix(code, "7."):
 		status = "5.1.7"
 	case code == "4.1" && has("recipient address rejected"), // Microsoft 365, for an unknown user
@@ -27,7 +27,7 @@ func (r *Recipient) explain() (what, advice string) {
 		slices.Contains([]string{"0.0", "1.0", "5.0"}, code) && has("user unknown", "unknown user", "no such user", "mailbox unavailable", "address rejected"):
 		status = "5.1.1"
 	case code == "1.0":
-		status = "5.0.0" // "other address status" can be about either address
+		status = "5.0.0" // "other address status" can refer to the sender or the recipient
 	case strings.HasPrefix(text, "521"), strings.HasPrefix(text, "556"):
 		status = "5.1.10"
 	case code == "0.0" && strings.HasPrefix(text, "552") && has("message size", "too large", "too big", "size limit"):

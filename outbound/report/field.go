@@ -11,37 +11,37 @@ import (
 )
 
 const (
-	maxText = 900 // octets of foreign text; with a field's name they fit into one line of 998
-	width   = 76  // octets of a line that can be folded
+	maxText = 900 // bytes of untrusted text; with a field name this fits in a 998-byte line
+	width   = 76  // line width of the explanation
 )
 
-// status writes what programs read (RFC 3464 section 2).
+// status writes the machine-readable part (RFC 3464 section 2).
 func (w *writer) status() {
-	w.field("Reporting-MTA", "dns; "+w.ascii(line(w.m.Host)))
+	w.Field("Reporting-MTA", "dns; "+w.ascii(line(w.m.Host)))
 	if id := line(w.m.EnvelopeID); id != "" {
-		w.field("Original-Envelope-Id", w.ascii(id))
+		w.Field("Original-Envelope-Id", w.ascii(id))
 	}
 	w.time("Arrival-Date", w.m.Arrived)
 	if until := w.m.HeldUntil; !until.IsZero() { // RFC 4865 section 5.1.2
-		w.field("Future-Release-Request", "until;"+until.UTC().Format(time.RFC3339))
+		w.Field("Future-Release-Request", "until;"+until.UTC().Format(time.RFC3339))
 	}
 	for _, r := range w.m.Recipients {
-		w.printf("\r\n")
+		w.WriteString("\r\n")
 		if kind, address, ok := strings.Cut(line(r.Original), ";"); ok && isWord(kind) && address != "" {
-			w.field("Original-Recipient", w.address(kind, strings.TrimLeft(address, " ")))
+			w.Field("Original-Recipient", w.address(kind, strings.TrimLeft(address, " ")))
 		}
-		w.field("Final-Recipient", w.address("rfc822", line(r.Address.String())))
-		w.field("Action", r.Action.String())
-		w.field("Status", r.status())
+		w.Field("Final-Recipient", w.address("rfc822", line(r.Address.String())))
+		w.Field("Action", r.Action.String())
+		w.Field("Status", r.status())
 		if r.Remote != "" {
-			w.field("Remote-MTA", "dns; "+w.ascii(line(r.Remote)))
+			w.Field("Remote-MTA", "dns; "+w.ascii(line(r.Remote)))
 		}
-		if said := line(r.Reply); said != "" {
+		if reply := line(r.Reply); reply != "" {
 			kind := "x-covey; "
-			if r.answered() {
+			if r.isRemoteReply() {
 				kind = "smtp; "
 			}
-			w.field("Diagnostic-Code", kind+w.ascii(said))
+			w.Field("Diagnostic-Code", kind+w.ascii(reply))
 		}
 		w.time("Last-Attempt-Date", r.LastAttempt)
 		if r.Action == Delayed {
@@ -50,7 +50,7 @@ func (w *writer) status() {
 	}
 }
 
-// status returns the status code, or one that says no more than the action.
+// status returns the status code, or a generic code for the action if it is invalid.
 func (r *Recipient) status() string {
 	var class, subject, detail uint
 	if n, _ := fmt.Sscanf(r.Status, "%1d.%3d.%3d", &class, &subject, &detail); n != 3 || class != 2 && class != 4 && class != 5 {
@@ -59,16 +59,15 @@ func (r *Recipient) status() string {
 	return fmt.Sprintf("%d.%d.%d", class, subject, detail)
 }
 
-// answered reports whether Reply is what another server said: it starts with a code.
-func (r *Recipient) answered() bool {
+// isRemoteReply reports whether Reply came from a remote server, that is, starts with an SMTP code.
+func (r *Recipient) isRemoteReply() bool {
 	s := r.Reply
 	return len(s) >= 3 && '2' <= s[0] && s[0] <= '5' && isDigit(s[1]) && isDigit(s[2])
 }
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
-// address returns an address with its type, in a form that the report may hold (RFC
-// 6533 section 3).
+// address returns an address with its type, encoded for the report (RFC 6533 section 3).
 func (w *writer) address(kind, address string) string {
 	if !charset.IsASCII(address) {
 		kind = "utf-8"
@@ -89,32 +88,11 @@ func (w *writer) address(kind, address string) string {
 
 func (w *writer) time(name string, t time.Time) {
 	if !t.IsZero() {
-		w.field(name, t.UTC().Format(time.RFC1123Z))
+		w.Field(name, t.UTC().Format(time.RFC1123Z))
 	}
 }
 
-// field writes a header field, folded before words.
-func (w *writer) field(name, value string) {
-	w.b = append(append(w.b, name...), ": "...)
-	col := len(name) + 2
-	for first := true; value != ""; first = false {
-		blanks := len(value) - len(strings.TrimLeft(value, " "))
-		end := strings.IndexByte(value[blanks:], ' ')
-		if end += blanks; end < blanks {
-			end = len(value)
-		}
-		if !first && col+end > width {
-			w.b = append(w.b, "\r\n"...)
-			col = 0
-		}
-		w.b = append(w.b, value[:end]...)
-		col += end
-		value = value[end:]
-	}
-	w.b = append(w.b, "\r\n"...)
-}
-
-// ascii returns s as a report without UTF-8 may hold it.
+// ascii replaces non-ASCII characters in s unless the report uses UTF-8.
 func (w *writer) ascii(s string) string {
 	if w.utf8 || charset.IsASCII(s) {
 		return s
@@ -127,17 +105,17 @@ func (w *writer) ascii(s string) string {
 	}, s)
 }
 
-// line returns foreign text on one line of at most maxText octets.
+// line is clip with a limit of maxText.
 func line(s string) string { return clip(s, maxText) }
 
-// clip returns foreign text on one line of at most most octets: in valid UTF-8, without
-// control characters and those that turn the direction of writing.
-func clip(s string, most int) string {
-	if len(s) > most {
-		for most > 0 && !utf8.RuneStart(s[most]) {
-			most--
+// clip returns untrusted text as one line of valid UTF-8, at most limit bytes long, without control
+// or bidirectional formatting characters.
+func clip(s string, limit int) string {
+	if len(s) > limit {
+		for limit > 0 && !utf8.RuneStart(s[limit]) {
+			limit--
 		}
-		s = s[:most]
+		s = s[:limit]
 	}
 	return strings.TrimSpace(strings.Map(func(r rune) rune {
 		switch {
@@ -152,7 +130,7 @@ func clip(s string, most int) string {
 	}, s))
 }
 
-// isWord reports whether s can be the type of an address.
+// isWord reports whether s is a valid address type.
 func isWord(s string) bool {
 	for i := 0; i < len(s); i++ {
 		if c := s[i]; !('a' <= c|0x20 && c|0x20 <= 'z' || isDigit(c) || c == '-') {

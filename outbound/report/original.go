@@ -8,15 +8,15 @@ import (
 	"github.com/covey-mail/covey/internal/charset"
 )
 
-// An original is what comes back of a message, with CR LF at the end of each line.
+// An original is the returned part of a message, with CRLF line endings.
 type original struct {
-	header   []byte // without the empty line after it
-	whole    []byte // nil if the header alone comes back
-	eightBit bool   // what comes back has octets above 127
+	header   []byte // without the final blank line
+	whole    []byte // nil if only the header is returned
+	eightBit bool   // the returned part has non-ASCII bytes
 }
 
-// readOriginal reads a header, and the rest of the message if all of it is wanted and
-// it is not too long.
+// readOriginal reads the header of a message, and also the body if full is true and the message is
+// not too long.
 func readOriginal(r io.Reader, full bool) (original, error) {
 	in := bufio.NewReader(r)
 	var o original
@@ -24,7 +24,7 @@ func readOriginal(r io.Reader, full bool) (original, error) {
 	if err != nil {
 		return o, err
 	}
-	o.header = b[:bytes.LastIndexByte(b, '\n')+1] // a line that was cut off goes
+	o.header = b[:bytes.LastIndexByte(b, '\n')+1] // drop a truncated last line
 	if full && len(b) <= maxHeader {
 		whole, err := appendLines(append(b[:len(b):len(b)], "\r\n"...), in, maxFull, false)
 		if err != nil {
@@ -42,10 +42,10 @@ func readOriginal(r io.Reader, full bool) (original, error) {
 	return o, nil
 }
 
-// appendLines appends lines to b, up to the end of in, or up to an empty line, which it
-// reads. It stops when b has more than most octets.
-func appendLines(b []byte, in *bufio.Reader, most int, header bool) ([]byte, error) {
-	for start := true; len(b) <= most; {
+// appendLines appends lines from in to b until EOF, or until b is longer than limit. If header is
+// true, it also stops after consuming a blank line.
+func appendLines(b []byte, in *bufio.Reader, limit int, header bool) ([]byte, error) {
+	for start := true; len(b) <= limit; {
 		text, err := in.ReadSlice('\n')
 		if err != nil && err != io.EOF && err != bufio.ErrBufferFull {
 			return nil, err
@@ -62,7 +62,7 @@ func appendLines(b []byte, in *bufio.Reader, most int, header bool) ([]byte, err
 			break
 		}
 		if !start && len(text) == 0 {
-			b = bytes.TrimSuffix(b, []byte("\r")) // half of the line end
+			b = bytes.TrimSuffix(b, []byte("\r")) // the CRLF was split between two reads
 		}
 		b = append(append(b, text...), "\r\n"...)
 		start = true

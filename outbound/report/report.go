@@ -1,14 +1,13 @@
-// Package report writes delivery status notifications: what became of a message, to
-// its sender. The first part is for people, in plain English; the second one is for
-// programs (RFC 3464); the third one is the header of the message, or all of it.
+// Package report writes delivery status notifications, such as bounces. A report has three parts:
+// an explanation in plain English, the machine-readable status (RFC 3464), and the original header
+// or message.
 //
-// It decides neither who is told nor when: that NOTIFY allows it, that the sender is
-// not <> and that the message is no report itself has been looked at before.
+// The caller decides whether and when to send one. It must check that NOTIFY allows it, that the
+// sender is not <>, and that the message is not itself a report.
 //
-// What other servers say, and what strangers chose, is bounded, folded and without
-// control characters in all of a report. A message whose addresses are in UTF-8 is
-// reported on in the forms of RFC 6533. Octets above 127 are left for who sends the
-// report on to encode; see package sign.
+// Untrusted text, such as remote replies, is truncated, folded and stripped of control characters.
+// Reports on messages with UTF-8 addresses use the formats of RFC 6533. Encoding 8-bit content for
+// transport is left to package sign.
 package report
 
 import (
@@ -17,72 +16,70 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
-	"mime"
-	"strings"
 	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/charset"
+	"github.com/covey-mail/covey/internal/compose"
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/internal/rawheader"
 )
 
-// Limits on what a report returns of a message.
+// Limits on the returned part of a message, in bytes.
 const (
-	maxHeader = 64 << 10  // octets of its header; what is longer is cut off
-	maxFull   = 256 << 10 // octets of all of it; of a longer one the header comes back
+	maxHeader = 64 << 10  // a longer header is truncated
+	maxFull   = 256 << 10 // for a longer message only the header is returned
 )
 
-// A Message is what a report is about. Texts in it may be anything.
+// A Message describes the message being reported on. Its strings may be untrusted.
 type Message struct {
 	Host   string    // name of the reporting server
-	Domain string    // the report is from postmaster there
-	Date   time.Time // of the report
+	Domain string    // the report is from the postmaster of this domain
+	Date   time.Time // date of the report
 
-	Sender     covey.Address // the envelope's, whom the report is for
-	Arrived    time.Time     // when the message came
-	HeldUntil  time.Time     // when it was to go on its way; zero: at once
-	EnvelopeID string        // ENVID, decoded; empty if there was none
-	Full       bool          // RET=FULL: a report of failure returns the whole message
-	UTF8       bool          // it came with SMTPUTF8, so that the sender can read UTF-8 addresses
+	Sender     covey.Address // the envelope sender, who receives the report
+	Arrived    time.Time     // when the message was accepted
+	HeldUntil  time.Time     // when it was scheduled to be sent, if it was
+	EnvelopeID string        // decoded ENVID, if any
+	Full       bool          // RET=FULL: a failure report returns the whole message
+	UTF8       bool          // the message used SMTPUTF8, so the sender supports UTF-8 addresses
 	Recipients []Recipient   // at least one
 
-	// Original reads the message from its start. It is read up to the end of the header,
-	// and further for Full.
+	// Original reads the message from the start. Only the header is read unless Full is set.
 	Original io.Reader
 }
 
-// A Recipient is what became of a message for one of those that it was for.
+// A Recipient is the delivery status of one recipient.
 type Recipient struct {
 	Address     covey.Address
-	Original    string // ORCPT, decoded: type, semicolon, address; empty if there was none
+	Original    string // decoded ORCPT ("type;address"), if any
 	Action      Action
-	Status      string    // as in RFC 3463; what is none becomes 5.0.0, or what suits the action
-	Remote      string    // name of the server that was asked last; empty if none was, or it is not known
-	Reply       string    // its last words, with the code; if it said nothing, what went wrong, in ours
-	LastAttempt time.Time // zero if there was none
-	RetryUntil  time.Time // when it is given up, for Delayed
+	Status      string    // RFC 3463 code; if invalid, a generic code for Action is used
+	Remote      string    // name of the last server tried, if known
+	Reply       string    // its last reply, including the code, or else our own error text
+	LastAttempt time.Time // zero if there was no attempt
+	RetryUntil  time.Time // when delivery will be abandoned; for Delayed
 }
 
-// An Action is what happened (RFC 3464 section 2.3.3).
+// An Action is the result for a recipient (RFC 3464 section 2.3.3).
 type Action uint8
 
-// The actions, the worst first.
+// The actions, worst first.
 const (
-	Failed    Action = iota // given up
-	Delayed                 // still being tried
-	Relayed                 // taken by a server that will not report
-	Delivered               // in the mailbox
+	Failed    Action = iota // permanently failed
+	Delayed                 // still being retried
+	Relayed                 // accepted by a server that does not send notifications
+	Delivered               // stored in the mailbox
 )
 
-// String returns the word for the Action field.
+// String returns the value of the Action field.
 func (a Action) String() string {
 	return [...]string{"failed", "delayed", "relayed", "delivered"}[min(a, Delivered)]
 }
 
-// Compose returns the report as it is delivered: lines end in CR LF. The same Message
-// gives the same octets, and the Message-ID does not depend on host, date and what
-// other servers said, so that a report made twice can be recognised. Errors are those
-// of m.Original, and covey.Invalid for a Message without sender or recipients.
+// Compose returns a report with CRLF line endings. The output is deterministic. Its Message-ID does
+// not depend on the host, the date or remote replies, so a duplicate report can be recognized.
+// Compose returns errors from m.Original, and covey.Invalid if m has no sender or recipients.
 func Compose(m Message) ([]byte, error) {
 	if m.Sender.IsZero() || len(m.Recipients) == 0 {
 		return nil, covey.Errorf(covey.Invalid, "report without sender or recipients")
@@ -93,40 +90,50 @@ func Compose(m Message) ([]byte, error) {
 	}
 	orig, err := readOriginal(m.Original, m.Full && worst == Failed)
 	if err != nil {
-		return nil, fmt.Errorf("read what a report is about: %w", err)
+		return nil, fmt.Errorf("read original message: %w", err)
 	}
-	sum, err := message.Parse(bytes.NewReader(orig.header))
+	summary, err := message.Parse(bytes.NewReader(orig.header))
 	if err != nil {
 		return nil, err
 	}
-	w := writer{m: &m, about: &sum.Header, utf8: m.UTF8 || !charset.IsASCII(m.Sender.String())}
+	var b bytes.Buffer
+	w := writer{Writer: compose.NewWriter(&b), m: &m, original: &summary.Header, utf8: m.UTF8 || !charset.IsASCII(m.Sender.String())}
 	id := m.id(orig.header)
-	words := w.words(worst)
-	eightBit := orig.eightBit || w.utf8 || !charset.IsASCII(words)
+	explanation := w.explanation(worst)
+	eightBit := orig.eightBit || w.utf8 || !charset.IsASCII(explanation)
 
 	w.header(worst, id)
-	w.printf("Content-Type: multipart/report; report-type=%s;\r\n boundary=\"%s\"\r\n", w.kind("delivery-status", "global-delivery-status"), id)
-	w.encoding(eightBit)
-	w.printf("\r\n--%s\r\nContent-Type: text/plain; charset=utf-8\r\n", id)
-	w.encoding(!charset.IsASCII(words))
-	w.printf("\r\n%s\r\n--%s\r\nContent-Type: message/%s\r\n", words, id, w.kind("delivery-status", "global-delivery-status"))
-	w.encoding(w.utf8)
-	w.printf("\r\n")
-	w.status()
-	w.printf("\r\n--%s\r\nContent-Type: %s\r\n", id, w.returned(orig.whole != nil))
-	w.encoding(orig.eightBit)
-	w.printf("\r\n")
-	if orig.whole != nil {
-		w.b = append(w.b, orig.whole...)
-	} else {
-		w.b = append(w.b, orig.header...)
+	statusType := w.kind("delivery-status", "global-delivery-status")
+	w.Field("Content-Type", "multipart/report; report-type="+statusType+`; boundary="`+id+`"`)
+	if eightBit {
+		w.Field("Content-Transfer-Encoding", "8bit")
 	}
-	w.printf("\r\n--%s--\r\n", id)
-	return w.b, nil
+	startPart := func(media string, eightBit bool) {
+		w.NextPart(id)
+		w.Field("Content-Type", media)
+		if eightBit {
+			w.Field("Content-Transfer-Encoding", "8bit")
+		}
+		w.WriteString("\r\n")
+	}
+	startPart("text/plain; charset=utf-8", !charset.IsASCII(explanation))
+	w.WriteString(explanation)
+	startPart("message/"+statusType, w.utf8)
+	w.status()
+	if orig.whole != nil {
+		startPart(w.kind("message/rfc822", "message/global"), orig.eightBit)
+		w.Write(orig.whole)
+	} else {
+		startPart(w.kind("text/rfc822-headers", "message/global-headers"), orig.eightBit)
+		w.Write(orig.header)
+	}
+	w.EndMultipart(id)
+	err = w.Flush()
+	return b.Bytes(), err
 }
 
-// id returns a name for the report: 32 hexadecimal digits that nobody can guess who
-// does not have the message.
+// id returns 32 hexadecimal digits that identify the report and cannot be guessed without the
+// original message.
 func (m *Message) id(header []byte) string {
 	h := sha256.New()
 	fmt.Fprintf(h, "%q %d %q\n", m.Sender, m.Arrived.Unix(), m.EnvelopeID)
@@ -139,15 +146,13 @@ func (m *Message) id(header []byte) string {
 
 // A writer writes one report.
 type writer struct {
-	m     *Message
-	about *message.Envelope // of the message
-	utf8  bool              // addresses are written in UTF-8
-	b     []byte
+	compose.Writer
+	m        *Message
+	original *message.Envelope // header of the original
+	utf8     bool              // addresses are written in UTF-8
 }
 
-func (w *writer) printf(format string, args ...any) { w.b = fmt.Appendf(w.b, format, args...) }
-
-// kind returns the form of a name that suits the addresses.
+// kind selects the ASCII or UTF-8 variant of a name.
 func (w *writer) kind(ascii, utf8 string) string {
 	if w.utf8 {
 		return utf8
@@ -155,35 +160,21 @@ func (w *writer) kind(ascii, utf8 string) string {
 	return ascii
 }
 
-// returned returns the media type of what comes back.
-func (w *writer) returned(whole bool) string {
-	if whole {
-		return w.kind("message/rfc822", "message/global")
-	}
-	return w.kind("text/rfc822-headers", "message/global-headers")
-}
-
-func (w *writer) encoding(eightBit bool) {
-	if eightBit {
-		w.printf("Content-Transfer-Encoding: 8bit\r\n")
-	}
-}
-
-// header writes the report's header up to its Content-Type.
+// header writes the report's header, up to Content-Type.
 func (w *writer) header(worst Action, id string) {
-	w.field("From", "Mail Delivery System <postmaster@"+line(w.m.Domain)+">")
-	w.field("To", "<"+line(w.m.Sender.String())+">")
-	subject := [...]string{"Not delivered", "Delayed", "Passed on", "Delivered"}[worst]
-	if about := clip(w.about.SubjectText(), 100); about != "" {
-		subject += ": " + about
+	w.Field("From", "Mail Delivery System <postmaster@"+line(w.m.Domain)+">")
+	w.Field("To", "<"+line(w.m.Sender.String())+">")
+	subject := [...]string{"Not delivered", "Delayed", "Relayed", "Delivered"}[worst]
+	if subjectText := clip(w.original.SubjectText(), 100); subjectText != "" {
+		subject += ": " + subjectText
 	}
-	w.field("Subject", mime.QEncoding.Encode("utf-8", subject))
-	w.field("Date", w.m.Date.UTC().Format(time.RFC1123Z))
-	w.field("Message-ID", "<"+id+"@"+line(w.m.Domain)+">")
-	if ref := w.about.MessageID; strings.HasPrefix(ref, "<") && strings.HasSuffix(ref, ">") && charset.IsASCII(ref) && !strings.ContainsAny(ref, " \t") && len(ref) <= maxText {
-		w.field("In-Reply-To", ref)
-		w.field("References", ref)
+	w.Field("Subject", compose.EncodeText(subject))
+	w.Field("Date", w.m.Date.UTC().Format(time.RFC1123Z))
+	w.Field("Message-ID", "<"+id+"@"+line(w.m.Domain)+">")
+	if ref := w.original.MessageID; rawheader.IsMessageID(ref) {
+		w.Field("In-Reply-To", ref)
+		w.Field("References", ref)
 	}
-	w.field("Auto-Submitted", "auto-replied") // RFC 3834 section 5
-	w.field("MIME-Version", "1.0")
+	w.Field("Auto-Submitted", "auto-replied") // RFC 3834 section 5
+	w.Field("MIME-Version", "1.0")
 }

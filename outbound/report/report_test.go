@@ -44,7 +44,7 @@ func example(r Recipient) Message {
 	}
 }
 
-func compose(t testing.TB, m Message) string {
+func mustCompose(t testing.TB, m Message) string {
 	t.Helper()
 	b, err := Compose(m)
 	if err != nil {
@@ -73,7 +73,7 @@ func TestCompose(t *testing.T) {
 	escaped.Original = strings.NewReader(sample)
 	for name, m := range map[string]Message{"failed": failed, "mixed": mixed, "delayed": delayed, "global": global, "escaped": escaped} {
 		t.Run(name, func(t *testing.T) {
-			got := compose(t, m)
+			got := mustCompose(t, m)
 			file := filepath.Join("testdata", name+".eml")
 			if *rewrite {
 				if err := os.WriteFile(file, []byte(got), 0o666); err != nil {
@@ -98,13 +98,13 @@ func TestComposeAgain(t *testing.T) {
 	id := func(change func(*Message)) string {
 		m := example(Recipient{Status: "5.1.1"})
 		change(&m)
-		return checkReport(t, compose(t, m), 1).Header.Get("Message-ID")
+		return checkReport(t, mustCompose(t, m), 1).Header.Get("Message-ID")
 	}
 	first := id(func(*Message) {})
-	if again := id(func(m *Message) {
+	if tryLater := id(func(m *Message) {
 		m.Host, m.Date, m.Recipients[0].Reply = "mx2.covey.example", m.Date.Add(time.Hour), "550 no"
-	}); again != first {
-		t.Errorf("%s became %s", first, again)
+	}); tryLater != first {
+		t.Errorf("%s became %s", first, tryLater)
 	}
 	for name, change := range map[string]func(*Message){
 		"recipient": func(m *Message) { m.Recipients[0].Address.Local = "eve" },
@@ -139,7 +139,7 @@ func TestReturned(t *testing.T) {
 	} {
 		m := example(Recipient{Action: tt.action})
 		m.Full, m.Original = tt.full, strings.NewReader(tt.msg)
-		parts := readParts(t, checkReport(t, compose(t, m), 1))
+		parts := readParts(t, checkReport(t, mustCompose(t, m), 1))
 		if got := parts[2]; got.kind != tt.kind || got.body != tt.want {
 			t.Errorf("%s: %s of %d octets, want %s of %d", name, got.kind, len(got.body), tt.kind, len(tt.want))
 		}
@@ -176,12 +176,12 @@ func TestReportLeaves(t *testing.T) {
 	m := example(Recipient{Address: covey.Address{Local: "jörg", Domain: "b.example"}, Reply: "550 Später"})
 	m.UTF8, m.Full = true, true
 	m.Original = strings.NewReader(strings.Replace(sample, "noon", "zwölf", 1))
-	b := []byte(compose(t, m))
-	sum, err := message.Parse(bytes.NewReader(b))
+	b := []byte(mustCompose(t, m))
+	summary, err := message.Parse(bytes.NewReader(b))
 	if err != nil {
 		t.Fatal(err)
 	}
-	mail, err := sign.Prepare(bytes.NewReader(b), sum)
+	mail, err := sign.Prepare(bytes.NewReader(b), summary)
 	if err != nil || mail.EightBitHeader || mail.EightBitBody {
 		t.Fatalf("octets above 127 in header %t, in body %t, error %v", mail.EightBitHeader, mail.EightBitBody, err)
 	}
@@ -285,6 +285,6 @@ func FuzzCompose(f *testing.F) {
 		})
 		m.EnvelopeID, m.Host, m.UTF8, m.Full = reply, host, bits&4 != 0, bits&8 != 0
 		m.Original = bytes.NewReader([]byte(msg))
-		checkReport(t, compose(t, m), 1)
+		checkReport(t, mustCompose(t, m), 1)
 	})
 }

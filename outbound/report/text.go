@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// words returns what people read. Its lines end in CR LF.
-func (w *writer) words(worst Action) string {
+// explanation returns the human-readable part, with CRLF line endings.
+func (w *writer) explanation(worst Action) string {
 	var t text
-	t.para("", "This is the mail system of "+line(w.m.Domain)+".")
+	t.para("", "This is the mail system at "+line(w.m.Domain)+".")
 	for a := worst; a <= Delivered; a++ {
 		var list []*Recipient
 		for i := range w.m.Recipients {
@@ -21,40 +21,40 @@ func (w *writer) words(worst Action) string {
 		}
 		t.para("", introduction(a, len(list) == 1))
 		if a == worst {
-			w.which(&t)
+			w.identify(&t)
 		}
 		for _, r := range list {
 			w.recipient(&t, r)
 		}
 	}
-	t.para("", "The rest is for mail programs and administrators: the same in technical terms, and your message or its header.")
+	t.para("", "Technical details for administrators follow, along with your original message or its headers.")
 	return t.String()
 }
 
-// introduction says what happened to one recipient or to several.
-func introduction(a Action, one bool) string {
+// introduction describes what happened to one or several recipients.
+func introduction(a Action, singular bool) string {
 	s := [...]string{
-		"Your message could not be delivered to the recipients below. It will not be tried again.",
-		"Your message has not reached the recipients below yet. You need not do anything: this mail system keeps trying, and will tell you if it has to give up.",
-		"Your message was passed on to the mail servers of the recipients below. They send no reports of their own, so you will hear no more unless something goes wrong.",
+		"Your message could not be delivered to the recipients below. No further attempts will be made.",
+		"Your message has not reached the recipients below yet. You do not need to do anything. We will keep trying, and will notify you if delivery fails.",
+		"Your message was relayed to the mail servers of the recipients below. They do not send delivery notifications, so you will not be notified again unless something goes wrong.",
 		"Your message was delivered to the recipients below.",
 	}[a]
-	if one {
-		s = strings.NewReplacer("recipients", "recipient", "mail servers", "mail server", "They send no reports of their own", "It sends no reports of its own").Replace(s)
+	if singular {
+		s = strings.NewReplacer("recipients", "recipient", "mail servers", "mail server", "They do not send delivery notifications", "It does not send delivery notifications").Replace(s)
 	}
 	return s
 }
 
-// which says what message this is about.
-func (w *writer) which(t *text) {
-	about := ""
-	if s := clip(w.about.SubjectText(), 200); s != "" {
-		about = "Subject: " + s
+// identify adds the subject and date of the original message.
+func (w *writer) identify(t *text) {
+	subjectText := ""
+	if s := clip(w.original.SubjectText(), 200); s != "" {
+		subjectText = "Subject: " + s
 	}
-	t.lines("    ", about, day("Sent: ", w.m.Arrived))
+	t.lines("    ", subjectText, labeledTime("Sent: ", w.m.Arrived))
 }
 
-// recipient says what became of the message for one recipient, and what to do.
+// recipient describes the result for one recipient and what the sender can do.
 func (w *writer) recipient(t *text, r *Recipient) {
 	t.lines("", line(r.Address.String()))
 	if r.Action <= Delayed {
@@ -63,68 +63,68 @@ func (w *writer) recipient(t *text, r *Recipient) {
 		if r.Action == Failed {
 			t.para("    ", advice)
 		} else {
-			t.lines("    ", day("It will be tried until ", r.RetryUntil))
+			t.lines("    ", labeledTime("Delivery will be retried until ", r.RetryUntil))
 		}
 	}
-	if said := line(r.Reply); said != "" {
-		who := "Our own server noted:"
-		if r.answered() && r.Remote == "" {
-			who = "The recipient's mail system answered:"
-		} else if r.answered() {
-			who = "The server " + line(r.Remote) + " answered:"
+	if reply := line(r.Reply); reply != "" {
+		heading := "Our server reported:"
+		if r.isRemoteReply() && r.Remote == "" {
+			heading = "The recipient's mail system replied:"
+		} else if r.isRemoteReply() {
+			heading = "The server " + line(r.Remote) + " replied:"
 		}
-		t.lines("    ", who)
-		t.para("    > ", said)
+		t.lines("    ", heading)
+		t.para("    > ", reply)
 	}
 }
 
-// day returns a time as people write it, behind some words; nothing for no time.
-func day(words string, t time.Time) string {
+// labeledTime formats t after label. It returns "" if t is zero.
+func labeledTime(label string, t time.Time) string {
 	if t.IsZero() {
 		return ""
 	}
-	return words + t.UTC().Format("Monday, 2 January 2006, 15:04 UTC")
+	return label + t.UTC().Format("Monday, 2 January 2006, 15:04 UTC")
 }
 
-// explain returns what a status code means, and what the sender of a message that
-// failed can do (RFC 3463, and the registry that goes with it). The class says only
-// whether it was for good.
+// explain returns the meaning of a status code (RFC 3463 and its IANA registry) and advice for the
+// sender of a failed message. It ignores the class, which only indicates whether the failure is
+// permanent.
 func explain(status string) (what, advice string) {
 	const (
-		askThem = "Please ask the recipient in another way, by telephone for example."
-		askUs   = "Please show this message to whoever looks after your mail system."
-		again   = "Please send the message again later, or reach the recipient in another way."
+		contactRecipient = "Please contact the recipient another way, for example by phone."
+		contactAdmin     = "Please forward this message to your mail administrator."
+		tryLater         = "Please send the message again later, or contact the recipient another way."
 	)
 	code := status[2:]
 	switch code {
 	case "1.0", "1.1", "1.3", "1.6":
 		return "There is no mailbox with this address.",
-			"Please check the address for typing mistakes and send the message again. If the address looks right, it may no longer be in use."
+			"Please check the address for typos and send the message again. If the address looks right, it may no longer be in use."
 	case "1.7", "1.8":
 		return "The recipient's mail system rejected your sender address. The recipient's address may well be correct.",
-			"You probably cannot change that yourself. " + askUs
+			"You probably cannot fix this yourself. " + contactAdmin
 	case "1.2", "4.4":
-		return "The part of the address behind the @ does not exist, or has no mail server that ours can send to.",
-			"Please check this part of the address for typing mistakes and send the message again. If it looks right, p" + askUs[1:]
+		return "The recipient's domain (the part after the @) does not exist or has no usable mail server.",
+			"Please check the domain for typos and send the message again. If it looks right, p" + contactAdmin[1:]
 	case "1.10":
-		return "The part of the address behind the @ belongs to somebody who takes no mail there.",
-			"Please check the address for typing mistakes. " + askThem
+		return "The recipient's domain (the part after the @) does not accept mail.",
+			"Please check the address for typos. " + contactRecipient
 	case "2.0", "2.1":
-		return "The mailbox exists, but takes no messages at present.", again
+		return "The mailbox exists, but is not accepting messages at the moment.", tryLater
 	case "2.2":
-		return "The recipient's mailbox is full.", again
+		return "The recipient's mailbox is full.", tryLater
 	case "2.3", "3.4":
 		return "The message is too big for the recipient's mail system.",
 			"Please send it without attachments or with smaller ones, or send a link to the files instead."
 	case "3.0", "3.1", "3.2":
-		return "The recipient's mail system has a problem of its own, or is overloaded.", again
+		return "The recipient's mail system has an internal problem or is overloaded.", tryLater
 	case "4.0", "4.1", "4.2", "4.3", "4.5", "4.7":
-		return "The recipient's mail system could not be reached, or did not take the message in time.", again
+		return "The recipient's mail system could not be reached, or did not accept the message in time.", tryLater
 	case "4.6":
-		return "The message went round in a circle between mail servers.", askUs
+		return "The message was caught in a forwarding loop between mail servers.", contactAdmin
 	case "6.7":
 		return "This address has non-ASCII characters before the @, which the recipient's mail system does not support.",
-			"Please use an address with the letters a to z only, if there is one."
+			"Please use an address without such characters, if the recipient has one."
 	case "6.9":
 		return "The header of your message has non-ASCII characters that cannot be encoded, and the recipient's mail system does not support them. This recipient's address is not the cause.",
 			"Please send the message again without addresses in From, To, Cc or Reply-To that have such characters before the @."
@@ -132,24 +132,24 @@ func explain(status string) (what, advice string) {
 	switch {
 	case code == "7.511", code == "7.708", len(code) == 5 && "7.606" <= code && code <= "7.649": // Microsoft
 		return "The recipient's mail system blocks mail from our server. The content of your message is not the cause.",
-			"You cannot change that yourself. " + askUs
+			"You cannot fix this yourself. " + contactAdmin
 	case strings.HasPrefix(code, "7.2") && len(code) == 4, code == "7.30", code == "7.31", code == "7.32", code == "7.40", code == "7.509", code == "7.515":
-		return "The recipient's mail system doubts that the message really comes from your address.",
-			"You cannot change that yourself. " + askUs
+		return "The recipient's mail system could not verify that the message really came from your address.",
+			"You cannot fix this yourself. " + contactAdmin
 	case strings.HasPrefix(code, "7."):
-		return "The recipient's mail system refused the message. Mostly that means that it was taken for spam, or that only certain senders may write to this address.",
-			"Please write again in other words, without links and attachments. If that is refused too, p" + askUs[1:]
+		return "The recipient's mail system rejected the message. This usually means that it was classified as spam, or that the address accepts mail only from certain senders.",
+			"Try rewording the message and removing links and attachments. If it is still rejected, p" + contactAdmin[1:]
 	}
-	return "The recipient's mail system did not accept the message.", "Its answer may say why. If it does not help you, p" + askUs[1:]
+	return "The recipient's mail system did not accept the message.", "Its reply may explain why. If not, p" + contactAdmin[1:]
 }
 
-// A text is made of paragraphs with an empty line between them.
+// A text is a series of paragraphs separated by blank lines.
 type text struct{ b strings.Builder }
 
 // String returns the text.
 func (t *text) String() string { return t.b.String() }
 
-// para adds a paragraph, with indent before each line.
+// para adds a word-wrapped paragraph with indent before each line.
 func (t *text) para(indent, s string) {
 	t.gap()
 	col := 0
@@ -171,17 +171,17 @@ func (t *text) para(indent, s string) {
 	t.b.WriteString("\r\n")
 }
 
-// lines adds a paragraph of lines that stay as they are, but for empty ones.
+// lines adds a paragraph of unwrapped lines, skipping empty ones.
 func (t *text) lines(indent string, lines ...string) {
-	begun := false
+	started := false
 	for _, s := range lines {
 		if s == "" {
 			continue
 		}
-		if !begun {
+		if !started {
 			t.gap()
 		}
-		begun = true
+		started = true
 		t.b.WriteString(indent + s + "\r\n")
 	}
 }

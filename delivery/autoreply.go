@@ -10,26 +10,26 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// An Answer is a message that goes out by itself in the name of a user.
+// An Answer is an automatic reply sent on behalf of a user.
 type Answer struct {
-	Account directory.Account // whose shard keeps it, if it leaves for another server
+	Account directory.Account // the user; outbound mail is queued in their shard
 	To      covey.Address
 	Text    []byte
-	UTF8    bool // its header has addresses in UTF-8
+	UTF8    bool // the header contains UTF-8 addresses
 
-	// Hash is what the shards know it by. No other message has it.
+	// Hash identifies the reply to the shards, for deduplication. It must be unique.
 	Hash [16]byte
 }
 
-// Answer sends an answer, with <> as its sender: nobody is told if it fails later. It may be
-// called again if its outcome is not known, or the node that called it is gone: the answer goes
-// out once. Errors that are not temporary will not get better.
+// Answer sends an automatic reply with the null sender, so a later failure causes no bounce. It is
+// idempotent: if the outcome is unknown or the calling node dies, it can be called again and the
+// reply is sent only once. Only temporary errors are worth retrying.
 func (s *Service) Answer(ctx context.Context, a Answer) error {
 	if err := s.cfg.Room(); err != nil {
 		return err
 	}
 	to, err := s.Recipient(ctx, a.To)
-	if errors.Is(err, covey.Denied) { // no domain of ours
+	if errors.Is(err, covey.Denied) { // an external domain
 		to, err = s.Outside(a.Account.ID, a.To, 0)
 		to.Notify = NotifyNever
 	}
@@ -50,15 +50,16 @@ func (s *Service) Answer(ctx context.Context, a Answer) error {
 		p.parts[i].err = up.Err(p.parts[i].shard)
 	}
 	cmd := storage.Deliver{ID: up.ID(), Time: s.cfg.Now(), Hash: a.Hash, Summary: up.Summary().Encode(), Heading: up.Heading(), Body: up.Body()}
-	if !p.waits() {
+	if !p.hasOutgoing() {
 		s.commitParts(ctx, p.parts, cmd, false)
 		keepIfNeeded(up, p.parts)
 		return p.outcomes(e.Recipients)[0]
 	}
-	// Half of the allowance stays for what the user writes, however many strangers want an answer.
-	err = s.allowance.check(a.Account.ID, s.allowance.most/2+p.elsewhere, s.cfg.Now())
+	// Reserve half of the hourly limit for the user's own mail, however many senders trigger a
+	// reply.
+	err = s.limiter.check(a.Account.ID, s.limiter.limit/2+p.external, s.cfg.Now())
 	if err == nil {
-		err = s.allowance.take(a.Account.ID, p.elsewhere, s.cfg.Now())
+		err = s.limiter.take(a.Account.ID, p.external, s.cfg.Now())
 	}
 	if err != nil {
 		return err

@@ -1,47 +1,47 @@
-// An editor for letters with bold and italic letters, lists, links and quotes. The server cleans
-// what it makes; the text field goes along for programs that show text alone.
+// A rich text editor with bold, italic, lists, links and quotes. The server sanitizes its output.
+// A plain text version is sent along for clients that do not show HTML.
 "use strict";
 (() => {
 	const rich = document.querySelector(".letter .rich");
 	if (!rich) return;
-	const letter = rich.closest("form"), text = letter.elements.text, tools = letter.querySelector(".tools"), format = letter.querySelector(".format");
+	const form = rich.closest("form"), text = form.elements.text, tools = form.querySelector(".tools"), format = form.querySelector(".format");
 	const html = Object.assign(document.createElement("input"), {type: "hidden", name: "html"});
 	const run = (command, value) => document.execCommand(command, false, value);
 
 	// The server uses this copy of the HTML while the message is edited as plain text.
-	const formatted = letter.elements.formatted;
+	const formatted = form.elements.formatted;
 
 	// The page's policy forbids style attributes, so the server sends styles as data-style and reads them back from there.
-	const paint = () => { for (const e of rich.querySelectorAll("[data-style]")) e.style.cssText = e.dataset.style; };
+	const applyStyles = () => { for (const e of rich.querySelectorAll("[data-style]")) e.style.cssText = e.dataset.style; };
 	const source = () => rich.innerHTML.replace(/<[a-z](?:[^>"]|"[^"]*")*>/g, (tag) => tag.replace(/ ([^\s="]+)="[^"]*"/g, (all, name) => name === "style" ? "" : all));
 	const struck = (n) => /^(S|DEL|STRIKE)$/.test(n.nodeName) || /line-through/.test(n.dataset?.style);
 
-	// script returns the text of an inline element with the mark of a superscript or subscript, as display.RichText writes it.
-	const script = (n, s) => {
+	// markScript marks the text of a superscript or subscript element in the same way as display.RichText.
+	const markScript = (n, s) => {
 		const mark = {SUP: "^", SUB: "_", super: "^", sub: "_"}[n.style.verticalAlign.match(/^su(per|b)$/)?.[0] ?? n.nodeName], term = s.trim();
 		if (!mark || /^(st|nd|rd|th|[®™©°*†‡]*)$/.test(term)) return s;
 		const single = /^([-+−]?[\p{L}\p{N}]*([.,]\d+)?|\[[^\]]*\]|\([^)]*\))$/u.test(term) && !/^\d/.test(n.nextSibling?.textContent);
 		return s.replace(term, () => single ? mark + term : `${mark}(${term})`);
 	};
-	// label returns the bullet or number that the browser shows for the nth item.
-	const label = (li, n) => {
+	// listMarker returns the bullet or number that the browser shows for the nth item.
+	const listMarker = (li, n) => {
 		const kind = getComputedStyle(li).listStyleType;
 		if (!/decimal|alpha|latin|roman/.test(kind)) return "- ";
 		let s = "";
 		if (/alpha|latin/.test(kind)) for (let i = n; i > 0; i = Math.floor((i - 1) / 26)) s = String.fromCharCode(97 + (i - 1) % 26) + s;
 		if (/roman/.test(kind) && n < 4000) {
-			let left = n;
+			let remaining = n;
 			for (const [symbol, value] of Object.entries({m: 1000, cm: 900, d: 500, cd: 400, c: 100, xc: 90, l: 50, xl: 40, x: 10, ix: 9, v: 5, iv: 4, i: 1})) {
-				for (; left >= value; left -= value) s += symbol;
+				for (; remaining >= value; remaining -= value) s += symbol;
 			}
 		}
 		return ((/upper/.test(kind) ? s.toUpperCase() : s) || n) + ". ";
 	};
 
-	// written returns the lines of what is in an element, with marks for quotes and lists, and addresses behind links.
-	const written = (parent) => {
+	// toLines converts an element to plain text lines, with quote and list markers, and URLs after links.
+	const toLines = (parent) => {
 		const out = [];
-		let open = false; // the last line goes on
+		let open = false; // the last line is not finished
 		let item = parent.reversed && !parent.hasAttribute("start") ? parent.querySelectorAll(":scope > li").length : parent.start ?? 1;
 		const add = (s) => {
 			open ? out[out.length - 1] += s : out.push(s);
@@ -57,20 +57,20 @@
 			} else if (n.nodeType === Node.ELEMENT_NODE) {
 				const isRow = n.nodeName === "TR" && n.cells.length > 1 && n.textContent.trim() && !n.querySelector("table");
 				const mark = (e, lines) => struck(e) ? lines.map((s) => s.trim() ? `~~${s}~~` : s) : lines;
-				const cell = (c) => mark(c, written(c)).join(" ").trim() + " |".repeat(c.colSpan - 1);
-				let inner = mark(n, isRow ? [[...n.cells].map(cell).join(" | ")] : written(n));
+				const cell = (c) => mark(c, toLines(c)).join(" ").trim() + " |".repeat(c.colSpan - 1);
+				let inner = mark(n, isRow ? [[...n.cells].map(cell).join(" | ")] : toLines(n));
 				if (/^(A|B|BD[IO]|BIG|CODE|DEL|EM|FONT|I|IMG|INS|MARK|Q|R[PT]|RUBY|S|SMALL|SPAN|STRIKE|STRONG|SUB|SUP|TT|U)$/.test(n.nodeName)) {
 					if (n.nodeName === "A" && !inner.join("").includes(n.href.replace(/^(https?:\/\/|mailto:)|\/$/g, ""))) inner.push((inner.pop() ?? "") + ` <${n.href.replace(/^mailto:/, "")}>`);
 					inner.forEach((s, i) => {
 						if (i) open = false;
-						add(script(n, s));
+						add(markScript(n, s));
 					});
 					continue;
 				}
 				if (n.nodeName === "BLOCKQUOTE") inner = inner.map((s) => (s.startsWith(">") ? ">" : "> ") + s);
 				if (n.nodeName === "LI") {
 					if (n.hasAttribute("value")) item = n.value;
-					const mark = label(n, item);
+					const mark = listMarker(n, item);
 					item += parent.reversed ? -1 : 1;
 					inner = inner.map((s, i) => (i ? "  " : mark) + s);
 				}
@@ -81,33 +81,33 @@
 		return out;
 	};
 
-	// update has the form say what the editor shows. Hidden, it shows nothing: the key for Undo may reach it all the same.
+	// update copies the editor's content into the form. A hidden editor is ignored, although Ctrl+Z can still reach it.
 	const update = () => {
 		if (rich.hidden) return;
 		html.value = source();
-		text.value = written(rich).map((s) => s.trimEnd()).join("\n");
+		text.value = toLines(rich).map((s) => s.trimEnd()).join("\n");
 	};
-	const told = () => rich.dispatchEvent(new Event("input", {bubbles: true}));
-	const on = () => {
+	const notifyInput = () => rich.dispatchEvent(new Event("input", {bubbles: true}));
+	const enable = () => {
 		rich.hidden = tools.hidden = false;
 		text.hidden = format.hidden = true;
 		for (const [name, value] of Object.entries({contenteditable: "true", role: "textbox", "aria-multiline": "true", "aria-label": "Message"})) rich.setAttribute(name, value);
-		letter.append(html);
+		form.append(html);
 		formatted.checked = false;
 		formatted.parentElement.hidden = true;
-		paint();
+		applyStyles();
 		run("styleWithCSS", false);
 		run("defaultParagraphSeparator", "div");
 	};
-	const off = () => {
+	const disable = () => {
 		rich.hidden = tools.hidden = true;
 		text.hidden = format.hidden = false;
 		rich.replaceChildren();
 		html.remove();
 	};
 
-	// elements makes lines with marks of quotes into elements.
-	const elements = (lines, depth = 0) => {
+	// fromLines converts plain text lines with quote markers to elements.
+	const fromLines = (lines, depth = 0) => {
 		const out = document.createDocumentFragment();
 		for (let i = 0; i < lines.length;) {
 			if (!lines[i].startsWith(">") || depth > 20) {
@@ -118,28 +118,28 @@
 			}
 			const quoted = [], quote = document.createElement("blockquote");
 			for (; i < lines.length && lines[i].startsWith(">"); i++) quoted.push(lines[i].replace(/^> ?/, ""));
-			quote.append(elements(quoted, depth + 1));
+			quote.append(fromLines(quoted, depth + 1));
 			out.append(quote);
 		}
 		return out;
 	};
 
-	// allowed returns what the editor takes of nodes that are pasted: the elements that it makes itself.
-	const allowed = (nodes) => {
+	// sanitize reduces pasted nodes to the elements that the editor supports.
+	const sanitize = (nodes) => {
 		const out = document.createDocumentFragment();
 		for (const n of nodes) {
 			if (n.nodeType === Node.TEXT_NODE) out.append(n.data);
 			if (n.nodeType !== Node.ELEMENT_NODE || /^(SCRIPT|STYLE|TITLE|TEMPLATE|SVG|svg)$/.test(n.tagName)) continue;
-			const as = {STRONG: "b", B: "b", EM: "i", I: "i", UL: "ul", OL: "ol", LI: "li", BLOCKQUOTE: "blockquote", BR: "br", P: "div", DIV: "div", TR: "div",
+			const tag = {STRONG: "b", B: "b", EM: "i", I: "i", UL: "ul", OL: "ol", LI: "li", BLOCKQUOTE: "blockquote", BR: "br", P: "div", DIV: "div", TR: "div",
 				H1: "div", H2: "div", H3: "div", H4: "div", H5: "div", H6: "div", S: "s", DEL: "del", STRIKE: "s", U: "u", SUB: "sub", SUP: "sup"}[n.tagName];
 			if (/^T[DH]$/.test(n.tagName) && n.previousElementSibling) out.append(" | ");
-			if (n.tagName === "IMG" && n.src.startsWith(location.origin + "/picture?")) out.append(Object.assign(document.createElement("img"), {src: n.src, alt: n.alt})); // of a letter
+			if (n.tagName === "IMG" && n.src.startsWith(location.origin + "/picture?")) out.append(Object.assign(document.createElement("img"), {src: n.src, alt: n.alt})); // an inline image from a draft
 			const link = n.tagName === "A" && /^(https?|mailto):/i.test(n.href);
-			const e = link ? Object.assign(document.createElement("a"), {href: n.href}) : as && !/font-weight: ?normal/.test(n.getAttribute("style")) ? document.createElement(as) : out;
-			if (as === "ol" || as === "li") for (const name of ["start", "reversed", "type", "value"]) if (n.hasAttribute(name)) e.setAttribute?.(name, n.getAttribute(name));
-			let inner = allowed(n.childNodes);
-			for (const [style, name] of [[/font-weight: ?(bold|[6-9]00)/, "b"], [/font-style: ?italic/, "i"], [/line-through/, "s"], [/vertical-align: ?super/, "sup"], [/vertical-align: ?sub/, "sub"]]) { // as word processors have it; no style has an effect in this document
-				if (!style.test(n.getAttribute("style")) || as === name || !n.textContent.trim()) continue;
+			const e = link ? Object.assign(document.createElement("a"), {href: n.href}) : tag && !/font-weight: ?normal/.test(n.getAttribute("style")) ? document.createElement(tag) : out;
+			if (tag === "ol" || tag === "li") for (const name of ["start", "reversed", "type", "value"]) if (n.hasAttribute(name)) e.setAttribute?.(name, n.getAttribute(name));
+			let inner = sanitize(n.childNodes);
+			for (const [style, name] of [[/font-weight: ?(bold|[6-9]00)/, "b"], [/font-style: ?italic/, "i"], [/line-through/, "s"], [/vertical-align: ?super/, "sup"], [/vertical-align: ?sub/, "sub"]]) { // word processors use inline styles, which have no effect on this page
+				if (!style.test(n.getAttribute("style")) || tag === name || !n.textContent.trim()) continue;
 				const mark = document.createElement(name);
 				mark.append(inner);
 				inner = mark;
@@ -150,25 +150,25 @@
 		return out;
 	};
 
-	letter.addEventListener("formdata", (e) => { // not with each key: a long text takes its time
+	form.addEventListener("formdata", (e) => { // not on every keystroke, which would be slow for a long text
 		update();
 		for (const f of [html, text]) if (f.form) e.formData.set(f.name, f.value);
 	});
 	rich.addEventListener("paste", (e) => {
 		const source = e.clipboardData.getData("text/html"), plain = e.clipboardData.getData("text/plain");
-		if (!source && !plain) return; // files, see write.js
+		if (!source && !plain) return; // write.js handles files
 		e.preventDefault();
 		if (!source) return run("insertText", plain);
 		const div = document.createElement("div");
-		div.append(allowed(new DOMParser().parseFromString(source, "text/html").body.childNodes));
+		div.append(sanitize(new DOMParser().parseFromString(source, "text/html").body.childNodes));
 		run("insertHTML", div.innerHTML);
 	});
 	// Each template has the formatting for some lines of the initial text. It is used if those lines are unchanged.
 	const initial = text.defaultValue.split("\n");
 	format.addEventListener("click", () => {
 		let rest = "\n" + text.value + "\n";
-		const parts = [], images = [], typed = (s) => elements(s ? s.slice(0, -1).split("\n") : []);
-		for (const quoted of [...letter.querySelectorAll(".quoted")].reverse()) {
+		const parts = [], images = [], typed = (s) => fromLines(s ? s.slice(0, -1).split("\n") : []);
+		for (const quoted of [...form.querySelectorAll(".quoted")].reverse()) {
 			const from = Number(quoted.dataset.line), count = Number(quoted.dataset.lines);
 			const lines = "\n" + initial.slice(from, from + count).join("\n") + "\n", at = rest.lastIndexOf(lines);
 			if (!count) images.push(quoted.content.cloneNode(true));
@@ -177,30 +177,30 @@
 			rest = rest.slice(0, at + 1);
 		}
 		rich.replaceChildren(typed(rest.slice(1)), ...parts, ...images);
-		on();
+		enable();
 		rich.focus();
-		told();
+		notifyInput();
 	});
-	tools.addEventListener("mousedown", (e) => e.preventDefault()); // the selection stays
+	tools.addEventListener("mousedown", (e) => e.preventDefault()); // keep the selection
 	tools.addEventListener("click", (e) => {
-		const what = e.target.closest("button")?.dataset.do;
-		if (what === "plain") {
+		const command = e.target.closest("button")?.dataset.do;
+		if (command === "plain") {
 			update();
-			off();
+			disable();
 			text.focus();
 			text.dispatchEvent(new Event("input", {bubbles: true}));
-		} else if (what === "quote") {
+		} else if (command === "quote") {
 			run("formatBlock", "blockquote");
-		} else if (what === "link") {
-			const to = prompt("Where does it lead?", "https://");
+		} else if (command === "link") {
+			const to = prompt("Link address:", "https://");
 			if (to) /^(https?:|mailto:)/i.test(to) ? run("createLink", to) : run("createLink", (to.includes("@") ? "mailto:" : "https://") + to);
-		} else if (what) {
-			run(what);
+		} else if (command) {
+			run(command);
 		}
 	});
 	format.hidden = false;
 	if (rich.textContent.trim() || rich.querySelector("img")) {
-		on();
+		enable();
 		html.value = source();
 	}
 })();

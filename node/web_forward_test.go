@@ -29,21 +29,21 @@ func TestWebForwardsLongTexts(t *testing.T) {
 		page = alice.get(fmt.Sprintf("/write?answer=forward&folder=INBOX&uid=%d", uid))
 		f := page.form(t, "subject")
 		f.Set("to", "bob@example.org")
-		f = alice.upload("/save", f).expect(t, "Saved in Drafts.").form(t, "subject")
+		f = alice.upload("/save", f).expect(t, "Draft saved.").form(t, "subject")
 		alice.upload("/send", f).expect(t, "Your message was sent.")
 		return page, bob.get(bob.get("/").link(t, "/message"))
 	}
 	text, last := numbered(400 << 10)
 	keep(t, d, "INBOX", "Subject: Long\n\n"+text)
 	page, arrived := forward(1)
-	page.expect(t, "line 000000 ", last).without(t, "is attached")
+	page.expect(t, "line 000000 ", last).without(t, "has been attached")
 	arrived.expect(t, "Fwd: Long", "line 000000 ", last)
 
 	text, last = numbered(700 << 10)
 	keep(t, d, "INBOX", "Subject: Longer\nBcc: carol@example.org\nCovey-Draft: e30=\nMIME-Version: 1.0\nContent-Type: multipart/mixed; boundary=b\n\n"+
 		"--b\n\n"+text+"--b\nContent-Disposition: attachment; filename=plan.txt\n\nthe plan\n--b--\n")
 	page, arrived = forward(2)
-	page.expect(t, "It is attached as a whole.", "Forwarded message", "Longer.eml").without(t, "line 000000 ").without(t, "plan.txt")
+	page.expect(t, "so it has been attached instead.", "Forwarded message", "Longer.eml").without(t, "line 000000 ").without(t, "plan.txt")
 	file := bob.get(arrived.expect(t, "Fwd: Longer", "Longer.eml").link(t, "n=1")).expect(t, "Subject: Longer\r\n", "line 000000 ", last, "the plan").without(t, "Bcc").without(t, "Covey-Draft")
 	if got := file.header.Get("Content-Disposition"); !strings.Contains(got, "Longer.eml") {
 		t.Errorf("the file is %q", got)
@@ -80,7 +80,7 @@ func TestWebForwardsAttachedMessage(t *testing.T) {
 		if i == 0 {
 			f.Set("id", id)
 		}
-		f = alice.upload("/save", f, "plan.txt", "the plan").expect(t, "Saved in Drafts.").form(t, "subject")
+		f = alice.upload("/save", f, "plan.txt", "the plan").expect(t, "Draft saved.").form(t, "subject")
 		alice.upload("/send", f).expect(t, "Your message was sent.")
 		arrived := bob.get(bob.get("/").link(t, "/message")).expect(t, "Fwd: "+tt.what, "Inner.eml", "plan.txt")
 		bob.get(arrived.link(t, "/source")).expect(t, "Content-Type: "+tt.media+";")

@@ -39,18 +39,18 @@ func TestWebInvitation(t *testing.T) {
 
 	answer := page.form(t, "invitation")
 	for range 2 { // the button, again
-		alice.post("/invitation", again(answer, "do", "yes")).expect(t, "Your answer was sent.", "You responded Yes.", ">Maybe<", "I will come.").without(t, ">Yes<")
+		alice.post("/invitation", again(answer, "do", "yes")).expect(t, "Your response was sent.", "You responded Yes.", ">Maybe<", "I will attend.").without(t, ">Yes<")
 	}
 	alice.get("/?folder=Drafts").expect(t, "No messages in Drafts.")
-	alice.get("/?folder=Sent").expect(t, "1–1 of 1", "I will come.")
+	alice.get("/?folder=Sent").expect(t, "1–1 of 1", "I will attend.")
 	msg := bob.get(bob.logIn("bob@example.org", "secret").expect(t, "1–1 of 1").link(t, "/message")).
-		expect(t, "Accepted: Sailing", "alice&#43;boats@example.org will come", "Tuesday, 3 March 2026").without(t, "Going?").without(t, "Add to calendar")
+		expect(t, "Accepted: Sailing", "alice&#43;boats@example.org will attend", "Tuesday, 3 March 2026").without(t, "Going?").without(t, "Add to calendar")
 	bob.get(msg.link(t, "/source")).without(t, "Covey-Draft").expect(t, "\r\nFrom: alice+boats@example.org\r\n", "\r\nTo: Bob <bob@example.org>\r\n",
 		"Content-Type: multipart/alternative;", "Content-Type: text/calendar; method=REPLY;", "\r\nMETHOD:REPLY\r\n", "\r\nUID:sail@example.org\r\n", "\r\nSEQUENCE:3\r\n",
 		"\r\nDTSTART;VALUE=DATE:20260303\r\n", "\r\nORGANIZER;CN=Bob:mailto:bob@example.org\r\n", "\r\nATTENDEE;PARTSTAT=ACCEPTED:mailto:alice+boats@example.org\r\nEND:VEVENT\r\n")
 
-	alice.post("/invitation", again(answer, "do", "no")).expect(t, "Your answer was sent.", "You responded No.", ">Yes<")
-	bob.get("/").expect(t, "1–2 of 2", "I will not come.")
+	alice.post("/invitation", again(answer, "do", "no")).expect(t, "Your response was sent.", "You responded No.", ">Yes<")
+	bob.get("/").expect(t, "1–2 of 2", "I will not attend.")
 	d.say("f NOOP", "f OK", "f SEARCH KEYWORD $Declined UNKEYWORD $Accepted ANSWERED", "* SEARCH 1")
 
 	answer.Set("do", "maybe")
@@ -73,7 +73,7 @@ func TestWebInvitation(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	alice.get("/?folder=Sent").expect(t, "1–3 of 3", "I may come.")
+	alice.get("/?folder=Sent").expect(t, "1–3 of 3", "I might attend.")
 	bob.get("/").expect(t, "1–3 of 3")
 }
 
@@ -91,7 +91,7 @@ func TestWebInvitationWithoutMark(t *testing.T) {
 	alice := browse(t, n, "http")
 	page := alice.get(alice.logIn("alice@example.org", "secret").link(t, "/message"))
 	for range 2 {
-		page = alice.post("/invitation", again(page.form(t, "invitation"), "do", "yes")).expect(t, "Your answer was sent.", "Going?")
+		page = alice.post("/invitation", again(page.form(t, "invitation"), "do", "yes")).expect(t, "Your response was sent.", "Going?")
 	}
 	alice.get("/?folder=Sent").expect(t, "1–1 of 1")
 }
@@ -111,7 +111,7 @@ func TestWebNoInvitation(t *testing.T) {
 		{invitation("REQUEST", byBob, toAlice, "STATUS:CANCELLED"), "Canceled", ""},
 		{invitation("CANCEL", byBob, toAlice), "Canceled", ""},
 		{invitation("PUBLISH", byBob, toAlice), "Event", ""},
-		{invitation("REPLY", byBob, "ATTENDEE;CN=Carol;PARTSTAT=TENTATIVE:mailto:carol@example.org"), "Carol may come", ""},
+		{invitation("REPLY", byBob, "ATTENDEE;CN=Carol;PARTSTAT=TENTATIVE:mailto:carol@example.org"), "Carol might attend", ""},
 	} {
 		keep(t, d, "INBOX", tt.text)
 		uid := fmt.Sprint(i + 1)
@@ -134,7 +134,7 @@ func TestWebInvitationFails(t *testing.T) {
 	keep(t, imap(t, n, "imap"), "INBOX", invitation("REQUEST", "ORGANIZER:mailto:nobody@example.org", toAlice))
 	alice := browse(t, n, "http")
 	answer := alice.get(alice.logIn("alice@example.org", "secret").link(t, "/message")).form(t, "invitation")
-	alice.post("/invitation", again(answer, "do", "yes")).expect(t, "Your answer was not sent: there is no nobody@example.org.", "Going?", ">Yes<")
+	alice.post("/invitation", again(answer, "do", "yes")).expect(t, "Your response was not sent: the address nobody@example.org does not exist.", "Going?", ">Yes<")
 	for _, folder := range []string{"Drafts", "Sent"} {
 		alice.get("/?folder="+folder).expect(t, "No messages in "+folder+".")
 	}
@@ -152,7 +152,7 @@ func TestWebInvitationChanges(t *testing.T) {
 	d, alice := imap(t, n, "imap"), browse(t, n, "http")
 	alice.logIn("alice@example.org", "secret")
 	const first, second = "/message?folder=INBOX&uid=1", "/message?folder=INBOX&uid=2"
-	const changed, cancelled, ask = "This has changed since.", "This has been cancelled since.", "Going?"
+	const changed, cancelled, ask = "This event has since been updated.", "This event has since been canceled.", "Going?"
 	keep(t, d, "INBOX", invitation("REQUEST", byBob, toAlice, "SEQUENCE:1"))
 	alice.get(first).expect(t, ask).without(t, "since.")
 	keep(t, d, "INBOX", invitation("REQUEST", byBob, toAlice, "SEQUENCE:2"))
@@ -192,7 +192,7 @@ func TestWebInvitationFromElsewhere(t *testing.T) {
 	keep(t, imap(t, n, "imap"), "INBOX", invitation("REQUEST", "ORGANIZER:mailto:"+carol, "ATTENDEE:mailto:sales@example.org"))
 	alice := browse(t, n, "http")
 	answer := alice.get(alice.logIn("alice@example.org", "secret").link(t, "/message")).form(t, "invitation")
-	alice.post("/invitation", again(answer, "do", "maybe")).expect(t, "Your answer was sent.", "You responded Maybe.").without(t, `data-seconds="`)
+	alice.post("/invitation", again(answer, "do", "maybe")).expect(t, "Your response was sent.", "You responded Maybe.").without(t, `data-seconds="`)
 	alice.get("/?folder=Sent").expect(t, "1–1 of 1")
 	waitFor(t, "the answer is there", func() bool {
 		return server.Copies(carol, "\r\nATTENDEE;PARTSTAT=TENTATIVE:mailto:sales@example.org\r\n") == 1

@@ -48,7 +48,7 @@ func TestWebUndo(t *testing.T) {
 	}
 	alice.get("/?folder=Sent").expect(t, "No messages in Sent.")
 	alice.get("/?folder=Drafts").expect(t, "1–1 of 1")
-	bob.post("/undo", undo).expect(t, "It has left already") // it is not Bob's
+	bob.post("/undo", undo).expect(t, "Too late to undo") // it is not Bob's
 	f.Set("subject", "In time")
 	undo = alice.upload("/send", f).expect(t, "Your message was sent.").form(t, "letter")
 
@@ -82,7 +82,7 @@ func TestWebUndoneTooLate(t *testing.T) {
 		waitFor(t, "the message is there", func() bool { return strings.Contains(b.get("/").text, "In time") })
 	}
 	waitFor(t, "it is elsewhere, too", func() bool { return server.Copies("carol@outside.example", "Subject: In time\r\n") == 1 })
-	alice.post("/undo", undo).expect(t, "It has left already, and cannot be taken back.")
+	alice.post("/undo", undo).expect(t, "Too late to undo. The message has already been sent.")
 	alice.get("/?folder=Sent").expect(t, "1–1 of 1")
 	alice.get("/?folder=Drafts").expect(t, "No messages in Drafts.")
 }
@@ -97,13 +97,13 @@ func TestWebSendLater(t *testing.T) {
 	f := alice.get("/write").form(t, "subject")
 	f.Set("to", "bob@example.org, nobody@example.org")
 	f.Set("subject", "Good morning")
-	alice.upload("/later", f).expect(t, "Not sent: there is no nobody@example.org.", `value="Good morning"`) // and not only when the time is chosen
+	alice.upload("/later", f).expect(t, "Not sent: the address nobody@example.org does not exist.", `value="Good morning"`) // and not only when the time is chosen
 	f.Set("to", "bob@example.org")
 	when := alice.upload("/later", f, "plan.txt", "the plan").expect(t, "Good morning", "Tomorrow, 8:00").form(t, "at")
 	alice.post("/schedule", when).expect(t, "Your message will be sent on ") // at the time that is offered
 	when = alice.upload("/later", alice.post("/undo", again(alice.get("/scheduled").form(t, "letter"), "do", "edit")).form(t, "subject")).form(t, "at")
-	alice.post("/schedule", again(when, "at", "2001-01-01T08:00")).expect(t, "That time has passed.")
-	alice.post("/schedule", again(when, "at", "soon")).expect(t, "Choose a date and a time")
+	alice.post("/schedule", again(when, "at", "2001-01-01T08:00")).expect(t, "That time is in the past.")
+	alice.post("/schedule", again(when, "at", "soon")).expect(t, "Choose a date and time")
 	for range 2 { // the button, again
 		alice.post("/schedule", again(when, "when", "tomorrow")).expect(t, "Your message will be sent on ", "08:00.", `href="/scheduled"`)
 	}
@@ -112,10 +112,10 @@ func TestWebSendLater(t *testing.T) {
 	alice.get("/?folder=Sent").expect(t, "1–1 of 1", `"place">Scheduled<`)
 	bob.get("/").expect(t, "Your inbox is empty.")
 
-	alice.post("/undo", again(list.form(t, "letter"), "do", "stop")).expect(t, "The message will not be sent. It is in Drafts.", "No message waits for its time.")
+	alice.post("/undo", again(list.form(t, "letter"), "do", "stop")).expect(t, "Sending canceled. The message is in Drafts.", "No scheduled messages.")
 	alice.get("/?folder=Drafts").expect(t, "Good morning")
-	f = alice.post("/undo", again(list.form(t, "letter"), "do", "edit")).expect(t, "It is a draft until you send it.", "plan.txt").form(t, "subject")
-	alice.get("/scheduled").expect(t, "No message waits for its time.")
+	f = alice.post("/undo", again(list.form(t, "letter"), "do", "edit")).expect(t, "It will stay in Drafts until you send it.", "plan.txt").form(t, "subject")
+	alice.get("/scheduled").expect(t, "No scheduled messages.")
 	f.Set("subject", "Good evening")
 	when = alice.upload("/later", f).form(t, "at")
 	when.Set("zone", "Pacific/Auckland")
@@ -171,7 +171,7 @@ func TestWebDeletedLaterLetter(t *testing.T) {
 		t.Helper()
 		b.get("/scheduled").expect(t, want)
 	}
-	const none = "No message waits for its time."
+	const none = "No scheduled messages."
 	act := b.get("/?folder=Sent").expect(t, `"place">Scheduled<`).form(t, "box")
 	act.Set("uid", "1")
 	undo := b.post("/act", again(act, "do", "trash")).expect(t, "1 message moved to Trash. Scheduled sending was canceled.").form(t, "to")
@@ -266,7 +266,7 @@ func TestWebLaterLetterFromDrafts(t *testing.T) {
 	draft.Set("subject", "Good evening")
 	b.upload("/send", draft).expect(t, "Your message was sent.")
 	b.get("/?folder=Sent").expect(t, "Good evening")
-	b.get("/scheduled").expect(t, "No message waits for its time.")
+	b.get("/scheduled").expect(t, "No scheduled messages.")
 	if list := leaving(t, n, admin.OutgoingRequest{}); len(list) != 0 {
 		t.Errorf("%+v", list)
 	}

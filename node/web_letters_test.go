@@ -55,7 +55,7 @@ func TestWebSendAtOnce(t *testing.T) {
 	alice.get("/?folder=Sent").expect(t, "No messages in Sent.")
 	alice.upload("/send", again(maps.Clone(f), "bcc", "bob@example.org, bob@example.org, bob@example.org")).expect(t, "Your message was sent.")
 	for _, other := range [][2]string{{"text", "And more"}, {"cc", "carol@example.org"}, {"bcc", "carol@example.org"}, {"bcc", f.Get("bcc") + ", carol"}} {
-		alice.upload("/send", again(maps.Clone(f), other[0], other[1])).expect(t, "This message was sent before, and did not say the same then.")
+		alice.upload("/send", again(maps.Clone(f), other[0], other[1])).expect(t, "A different version of this message has already been sent.")
 	}
 	bob.logIn("bob@example.org", "secret").expect(t, "1–1 of 1")
 }
@@ -124,7 +124,7 @@ func TestWebKeepsFiles(t *testing.T) {
 	f.Set("to", "alice@example.org")
 	f = b.upload("/save", f, "plan.txt", "the plan").expect(t, "plan.txt").form(t, "subject")
 	f.Set("keep", "other.txt")
-	b.upload("/send", f).expect(t, "The files that were attached are not there any more.")
+	b.upload("/send", f).expect(t, "The attachments are no longer available.")
 	b.get("/").expect(t, "Your inbox is empty.")
 }
 
@@ -159,7 +159,7 @@ func TestWebKeepsForeignDraft(t *testing.T) {
 	imap(t, n, "imap").say("a3 APPEND Drafts (\\Draft) {"+strconv.Itoa(len(text))+"}", "+", text, "a3 OK")
 	f := b.get(b.get("/?folder=Drafts").link(t, "/write?draft=")).form(t, "subject")
 	f = b.upload("/save", f).form(t, "subject")
-	b.upload("/save", f).expect(t, "Saved in Drafts.")
+	b.upload("/save", f).expect(t, "Draft saved.")
 	b.get("/?folder=Drafts").expect(t, "1–1 of 1")
 	b.get("/?folder=Trash").expect(t, "1–1 of 1", "Begun elsewhere")
 }
@@ -175,7 +175,7 @@ func TestWebForeignDraftKeepsFiles(t *testing.T) {
 	f := b.get(b.get("/?folder=Drafts").link(t, "/write?draft=")).expect(t, "plan.txt").form(t, "subject")
 	f.Set("text", "See there, and here")
 	b.upload("/keep", f).did(t)
-	again := b.get("/write?letter="+f.Get("id")).expect(t, "and here").without(t, "not there any more").form(t, "subject")
+	again := b.get("/write?letter="+f.Get("id")).expect(t, "and here").without(t, "no longer available").form(t, "subject")
 	again.Set("to", "alice@example.org")
 	b.upload("/send", again).expect(t, "Your message was sent.")
 	b.get(b.get("/").link(t, "/message")).expect(t, "plan.txt")
@@ -220,13 +220,13 @@ func TestWebWritesOnAfterSending(t *testing.T) {
 		}
 	}
 	f.Set("text", f.Get("text")+", and a word more")
-	if p := b.upload("/keep", f); p.status != http.StatusServiceUnavailable || !strings.Contains(p.text, "This message was sent before you wrote that.") {
+	if p := b.upload("/keep", f); p.status != http.StatusServiceUnavailable || !strings.Contains(p.text, "This message was sent before you made these changes.") {
 		t.Errorf("%d %s", p.status, p.text)
 	}
-	other := b.upload("/send", f).expect(t, "What you see here was not sent.", "and a word more").form(t, "subject")
+	other := b.upload("/send", f).expect(t, "The version shown here has not been sent.", "and a word more").form(t, "subject")
 	b.get("/").expect(t, "1–1 of 1")
 	b.upload("/send", other).expect(t, "Your message was sent.", "1–2 of 2")
-	if id := b.upload("/save", f).expect(t, "Saved in Drafts.", "and a word more").form(t, "subject").Get("id"); id == f.Get("id") {
+	if id := b.upload("/save", f).expect(t, "Draft saved.", "and a word more").form(t, "subject").Get("id"); id == f.Get("id") {
 		t.Error("the draft is the letter that was sent")
 	}
 }

@@ -59,7 +59,7 @@ func TestWebQuotesOriginalHTML(t *testing.T) {
 			"--b\nContent-Type: image/png\nContent-ID: <_1_0F31>\nContent-Transfer-Encoding: base64\n\niVBORw0KGgowMTIzNDU2Nzg5\n--b--\n")
 		uid := fmt.Sprint(i + 1)
 		f := again(alice.get("/write?folder=INBOX&uid="+uid+"&answer="+how).form(t, "subject"), "to", "bob@example.org")
-		f = alice.upload("/save", again(f, "text", "first words\n"+f.Get("text"))).expect(t, "Saved in Drafts.").form(t, "subject")
+		f = alice.upload("/save", again(f, "text", "first words\n"+f.Get("text"))).expect(t, "Draft saved.").form(t, "subject")
 		alice.post("/act", url.Values{"folder": {"INBOX"}, "uid": {uid}, "do": {"trash"}})
 		alice.post("/schedule", again(alice.upload("/later", f).form(t, "at"), "when", "tomorrow"))
 		f = alice.post("/undo", again(alice.get("/scheduled").form(t, "letter"), "do", "edit")).form(t, "subject")
@@ -137,11 +137,11 @@ func TestWebUndoAndTheHourlyLimit(t *testing.T) {
 	undo := alice.post("/undo", again(schedule(two), "do", "now")).expect(t, "Your message was sent.").form(t, "letter")
 	alice.post("/undo", undo)
 	stop := again(schedule(two), "do", "stop")
-	alice.upload("/send", again(alice.get("/write").form(t, "subject"), "to", "c@remote.test")).expect(t, "within an hour")
+	alice.upload("/send", again(alice.get("/write").form(t, "subject"), "to", "c@remote.test")).expect(t, "external recipients per hour")
 	alice.post("/undo", stop)
 
 	now := again(schedule("bob@example.org"), "do", "now")
 	call[admin.Done](t, n, admin.UserRemove, admin.Name{Name: "bob@example.org"})
-	alice.post("/undo", now).expect(t, "there is no bob@example.org. It is still scheduled.")
+	alice.post("/undo", now).expect(t, "the address bob@example.org does not exist. The message is still scheduled.")
 	alice.get("/scheduled").expect(t, "bob@example.org")
 }

@@ -279,7 +279,7 @@ func TestWebLetters(t *testing.T) {
 	f.Set("subject", "Grüße")
 	f.Set("text", "Hello Bob,\n\n"+strings.Repeat("long ", 50)+"line\n-- \nAlice")
 	alice.upload("/save", f, "plan.txt", "the plan")
-	draft := alice.upload("/save", f, "plan.txt", "the plan").expect(t, "Saved in Drafts.", "plan.txt")
+	draft := alice.upload("/save", f, "plan.txt", "the plan").expect(t, "Draft saved.", "plan.txt")
 	back := draft.form(t, "subject")
 	for _, name := range []string{"id", "to", "bcc", "subject", "text"} {
 		if back.Get(name) != f.Get(name) {
@@ -293,10 +293,10 @@ func TestWebLetters(t *testing.T) {
 	// What cannot be sent stays a draft.
 	f = alice.upload("/send", back).expect(t, "Not sent: “nobody” is not a valid email address.").form(t, "subject")
 	f.Set("to", "bob@example.org, carol@example.org")
-	f = alice.upload("/send", f).expect(t, "Not sent: there is no carol@example.org.").form(t, "subject")
+	f = alice.upload("/send", f).expect(t, "Not sent: the address carol@example.org does not exist.").form(t, "subject")
 	f.Set("to", "bob@example.org")
 	f.Set("from", "bob@example.org")
-	f = alice.upload("/send", f).expect(t, "Not sent: bob@example.org is not your address.").form(t, "subject")
+	f = alice.upload("/send", f).expect(t, "Not sent: you are not allowed to send as bob@example.org.").form(t, "subject")
 	f.Set("from", "alice@example.org")
 	alice.upload("/send", f, "more.txt", "more").expect(t, "Your message was sent.")
 	alice.upload("/send", f, "more.txt", "more").expect(t, "Your message was sent.") // the button, again

@@ -116,7 +116,7 @@ func TestWebTypingLong(t *testing.T) {
 		}
 	}
 	// What is discarded comes back whole.
-	p := b.upload("/discard", f).expect(t, "1 message moved to Trash")
+	p := b.upload("/discard", f).expect(t, "Draft moved to Trash")
 	b.post("/act", p.form(t, "to"))
 	if got := b.get(b.get("/?folder=Drafts").link(t, "/write?draft=")).form(t, "subject").Get("text"); strings.TrimSpace(got) != strings.TrimSpace(noise(10)) {
 		t.Errorf("after Undo: %.200q", got)
@@ -134,14 +134,14 @@ func TestWebTypingWithoutRoom(t *testing.T) {
 	f := b.get("/write").form(t, "subject")
 	f.Set("text", "much work")
 	b.upload("/keep", f).did(t)
-	if p := b.post("/settle", url.Values{"id": {f.Get("id")}}); p.status != http.StatusServiceUnavailable || !strings.Contains(p.text, "There is no room") {
+	if p := b.post("/settle", url.Values{"id": {f.Get("id")}}); p.status != http.StatusServiceUnavailable || !strings.Contains(p.text, "your mailbox is full") {
 		t.Errorf("%d %s", p.status, p.text)
 	}
-	b.get("/?folder=Drafts").expect(t, "A letter that you began is not among the drafts. There is no room")
+	b.get("/?folder=Drafts").expect(t, "A message you started is missing from Drafts. The draft could not be saved because your mailbox is full")
 	b.get("/write?letter="+f.Get("id")).expect(t, "much work")
 	f.Set("to", "bob@example.org")
 	f.Set("subject", "Sent from a full mailbox")
-	b.upload("/send", f).expect(t, "Your message was sent. Your mailbox is full, so no copy of it was kept.")
+	b.upload("/send", f).expect(t, "Your message was sent. No copy was saved because your mailbox is full.")
 	b.upload("/send", f).expect(t, "Your message was sent.") // the button, again
 	for _, folder := range []string{"Drafts", "Sent"} {
 		b.get("/?folder="+folder).expect(t, "No messages in "+folder)

@@ -50,12 +50,12 @@ func TestWebUnsubscribeUndone(t *testing.T) {
 	alice.post("/unsubscribe", f).expect(t, "Your message was sent.")
 	undo := alice.post("/unsubscribe", f).expect(t, "Your message was sent.").form(t, "letter") // the button, again
 	for range 2 {
-		alice.post("/undo", undo).expect(t, "It was taken back, and is not sent.", "News")
+		alice.post("/undo", undo).expect(t, "Sending undone.", "News")
 		for _, folder := range []string{"Drafts", "Sent", "Trash"} {
 			alice.get("/?folder="+folder).expect(t, "No messages in "+folder+".")
 		}
 	}
-	alice.get("/scheduled").expect(t, "No message waits for its time.")
+	alice.get("/scheduled").expect(t, "No scheduled messages.")
 	alice.post("/unsubscribe", alice.get("/message?folder=INBOX&uid=1").form(t, "id")).expect(t, "Your message was sent.")
 	alice.get("/?folder=Sent").expect(t, "1–1 of 1")
 }

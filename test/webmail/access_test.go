@@ -144,7 +144,7 @@ func TestAccessToNews(t *testing.T) {
 	}
 	logIn(t, ctx, at, "bob@example.org")
 	do(t, ctx, chromedp.Navigate(at+"/message?folder=INBOX&uid=1"))
-	sees(t, ctx, text("This has been cancelled since."))
+	sees(t, ctx, text("This event has since been canceled."))
 	rules(t, ctx, "cancelled since")
 	do(t, ctx, chromedp.Navigate(at+"/search"))
 	rules(t, ctx, "words of a search")

@@ -109,7 +109,7 @@ func TestBackAfterSending(t *testing.T) {
 	sees(t, ctx, text("Your inbox is empty."))
 	do(t, ctx, chromedp.Navigate(base+"/write"))
 	press(t, ctx, "[formaction='/save']", "to", "u0@example.org", "subject", "Once", "text", "Dear all")
-	sees(t, ctx, text("Saved in Drafts."))
+	sees(t, ctx, text("Draft saved."))
 	press(t, ctx, "[formaction='/send']")
 	sees(t, ctx, text("Your message was sent."))
 	do(t, ctx, chromedp.Evaluate[chromedp.Void](`document.title="before";history.back()`))

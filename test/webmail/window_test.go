@@ -38,12 +38,12 @@ func TestTwoWindows(t *testing.T) {
 
 	script(t, ctx, `document.querySelector(".state").textContent=""`)
 	insert(t, ctx, "There, ")
-	until(t, ctx, `document.querySelector(".state").textContent.includes("as a draft of its own")`)
+	until(t, ctx, `document.querySelector(".state").textContent.includes("as a separate draft")`)
 	until(t, ctx, `location.href!=="`+address+`"`)
 	picture(t, ctx, "write-parted")
 	typeIn(t, ctx, "[name=subject]", "Parted")
 	script(t, ctx, `document.querySelector("[formaction='/save']").click()`)
-	until(t, ctx, `document.querySelector(".note")?.textContent.includes("Saved in Drafts.")`)
+	until(t, ctx, `document.querySelector(".note")?.textContent.includes("Draft saved.")`)
 	do(t, ctx, chromedp.Navigate(url+"/?folder=Drafts"))
 	until(t, ctx, `document.querySelectorAll(".rows li").length===2&&["Here,","There,"].every((s)=>document.querySelector(".rows").textContent.includes(s))`)
 }
@@ -190,7 +190,7 @@ func TestFileStaysOff(t *testing.T) {
 	logIn(t, ctx, url, "alice@example.org")
 	do(t, ctx, chromedp.Navigate(url+"/write?draft=1"))
 	press(t, ctx, "[formaction='/save']")
-	until(t, ctx, text("Saved in Drafts.")+`&&document.querySelector(".letter.live")`)
+	until(t, ctx, text("Draft saved.")+`&&document.querySelector(".letter.live")`)
 	script(t, ctx, `document.querySelector("[name=keep]").checked=false`)
 	press(t, ctx, "[formaction='/send']", "cc", strings.Repeat("x", 30_000))
 	until(t, ctx, `document.querySelector(".letter.live[data-unsaved]")`)

@@ -133,7 +133,7 @@ func TestWriting(t *testing.T) {
 	picture(t, ctx, "write")
 	script(t, ctx, `{const d=new DataTransfer(),f=new File(["x"],"film.mkv");Object.defineProperty(f,"size",{value:1e9});d.items.add(f);`+
 		`const e=new DragEvent("drop",{dataTransfer:d,bubbles:true,cancelable:true});Object.defineProperty(e,"dataTransfer",{value:{types:["Files"],items:[],files:[f]}});document.body.dispatchEvent(e)}`)
-	until(t, ctx, `document.querySelector(".total").textContent.startsWith("Too much: 1000.0 MB with film.mkv")`)
+	until(t, ctx, `document.querySelector(".total").textContent.startsWith("Attachments too large: adding film.mkv would make 1000.0 MB")`)
 
 	// The page is loaded again, as after a crash, and has everything.
 	script(t, ctx, `document.querySelector(".state").textContent=""`)

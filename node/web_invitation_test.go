@@ -164,7 +164,7 @@ func TestWebInvitationChanges(t *testing.T) {
 	keep(t, d, "Trash", invitation("CANCEL", byBob, toAlice, "SEQUENCE:3"))
 	for _, at := range []string{first, second} {
 		p := alice.get(at).expect(t, cancelled).without(t, changed).without(t, ask)
-		alice.get(p.link(t, "at=s")).expect(t, `<p class="kind">Cancelled</p>`).without(t, "since.")
+		alice.get(p.link(t, "at=s")).expect(t, `<p class="kind">Canceled</p>`).without(t, "since.")
 	}
 	keep(t, d, "Junk", invitation("REQUEST", byBob, toAlice, "SEQUENCE:4")) // anybody can write that
 	alice.get(first).expect(t, cancelled)

@@ -23,10 +23,10 @@ import (
 	"github.com/covey-mail/covey/webmail/display"
 )
 
-func TestPeople(t *testing.T) {
+func TestAddresses(t *testing.T) {
 	for _, tt := range []struct {
 		typed string
-		want  []string // as headers have them; nil: refused
+		want  []string // in header form; nil means rejected
 	}{
 		{"ann@example.org", []string{"ann@example.org"}},
 		{"Ann <ann@example.org>; bob@example.org,", []string{"Ann <ann@example.org>", "bob@example.org"}},
@@ -57,10 +57,10 @@ func TestPeople(t *testing.T) {
 }
 
 // A truncated address list is rejected, so mail cannot go to a partial address.
-func TestTooManyPeople(t *testing.T) {
+func TestTooManyAddresses(t *testing.T) {
 	one := "bob@site.example, "
 	l := Fields{To: strings.Repeat(one, MaxAddressField/len(one)), Cc: strings.Repeat(one, MaxAddressField/len(one)+1)}
-	for range 2 { // a draft is trimmed again
+	for range 2 { // a stored draft is sanitized again
 		l.Sanitize()
 		if list, err := addrlist.Parse(l.To); err != nil || len(list) != MaxAddressField/len(one) {
 			t.Errorf("%d recipients, error %v", len(list), err)
@@ -103,7 +103,7 @@ func TestComposition(t *testing.T) {
 	}
 	text := write()
 	if text != write() {
-		t.Error("the second time it is another message")
+		t.Error("the output is not deterministic")
 	}
 	for line := range strings.SplitSeq(text, "\r\n") {
 		if len(line) > 998 || strings.ContainsAny(line, "\r\n") {
@@ -125,7 +125,7 @@ func TestComposition(t *testing.T) {
 	if b, err := io.ReadAll(r); len(b) != 4000 || err != nil || file.Media != "application/pdf" || file.FileName() != "Bericht „neu“.pdf" {
 		t.Errorf("file %q of type %s with %d bytes, error %v", file.FileName(), file.Media, len(b), err)
 	}
-	if name := (&message.Part{Params: file.Params}).FileName(); name != "Bericht „neu“.pdf" { // for programs that read no other
+	if name := (&message.Part{Params: file.Params}).FileName(); name != "Bericht „neu“.pdf" { // some clients read only this name
 		t.Errorf("the type has the name %q", name)
 	}
 	back, ok := parseDraftHeader([]byte(text)[:sum.HeaderSize()])
@@ -138,7 +138,7 @@ func TestComposition(t *testing.T) {
 	}
 }
 
-// Pictures in the text stand beside it, so that programs show them there and not among the files.
+// Inline images go in multipart/related, so clients show them in the text rather than as attachments.
 func TestCompositionWithPictures(t *testing.T) {
 	l := Fields{ID: NewID(), HTML: `<b>See</b> <img src="cid:logo%25@x" alt="">`}
 	l.Sanitize()
@@ -168,7 +168,7 @@ func TestCompositionWithPictures(t *testing.T) {
 	}
 }
 
-// A text that is forwarded stays readable.
+// A forwarded text file keeps its charset.
 func TestKeptFilesHaveTheirCharacterSet(t *testing.T) {
 	const text = "Content-Type: text/csv; charset=windows-1252; name=a.csv\r\nContent-Disposition: attachment\r\n\r\n\x80 5\r\n"
 	sum, err := message.Parse(strings.NewReader(text))
@@ -196,7 +196,7 @@ func FuzzKept(f *testing.F) {
 		}
 		again, ok := parseDraftHeader([]byte(l.draftHeader()))
 		if _, err := addrlist.Parse(l.Bcc); err == nil {
-			l.Bcc = "" // it has a field of its own
+			l.Bcc = "" // stored in the Bcc field
 		}
 		if d := cmp.Diff(l, again); d != "" || !ok {
 			t.Errorf("(-want +got), %v:\n%s", ok, d)
@@ -215,8 +215,8 @@ func TestPrefixed(t *testing.T) {
 	}
 }
 
-// Two programs in different languages do not pile up their marks.
-func TestWithoutAnswers(t *testing.T) {
+// Clients in different languages do not accumulate reply prefixes.
+func TestStripReplyPrefixes(t *testing.T) {
 	for subject, want := range map[string]string{
 		"AW: Re: AW: Plan": "Plan", "Antwort: Plan": "Plan", "SV:Plan": "Plan", "Re: RE : Plan": "Plan", "回复：计划：x": "计划：x", "Re: Plan": "Re: Plan", "Plan: AW: x": "Plan: AW: x", "WG: AW: Plan": "WG: AW: Plan", "": "",
 	} {
@@ -246,8 +246,8 @@ func TestSubjectWithoutBlanks(t *testing.T) {
 	}
 }
 
-// An answer goes to the address of the message, and not to others that its text may look like.
-func TestTyped(t *testing.T) {
+// A reply goes to the actual address, even if its text looks like several.
+func TestFormatAddresses(t *testing.T) {
 	list := []message.Address{
 		{Name: "Ann, of B", Mailbox: "ann", Host: "b.example"}, {Mailbox: "c@d.example, e", Host: "f.example"}, {Name: "G", Mailbox: "g h", Host: "i.example"},
 	}

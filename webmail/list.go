@@ -53,7 +53,7 @@ type row struct {
 	Flagged  bool
 	Answered bool
 	Files    bool
-	Place    string // the folder in search results, or the scheduled status in Sent
+	Badge    string // the folder in search results, or the scheduled status in Sent
 }
 
 // showList shows one page of a folder. The "before" and "after" parameters select the page by UID;

@@ -69,7 +69,7 @@ type messageView struct {
 
 	Contact string // URL for adding the sender to contacts; empty for the user and for spam
 
-	Leave *unsubscribeLink // nil if the message offers no way to unsubscribe
+	Unsubscribe *unsubscribeLink // nil if the message offers no way to unsubscribe
 }
 
 // A person is a name and address from a header.

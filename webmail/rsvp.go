@@ -44,9 +44,9 @@ var rsvpChoices = []rsvpChoice{
 
 // An rsvpPrompt holds the response buttons on an event card.
 type rsvpPrompt struct {
-	Message string       // the invitation, as a submission.MessageRef
-	Said    string       // the current response, if any
-	Answers []rsvpChoice // the other responses; empty if the organizer has no address
+	Message  string       // the invitation, as a submission.MessageRef
+	Response string       // the current response, if any
+	Choices  []rsvpChoice // the other responses; empty if the organizer has no address
 }
 
 // rsvpPrompt returns the prompt for the message's invitation.
@@ -57,9 +57,9 @@ func (b *bodyRenderer) rsvpPrompt(in *invitee) *rsvpPrompt {
 	}
 	for _, a := range rsvpChoices {
 		if b.msg.Flags.Has(a.keyword) {
-			q.Said = a.Label
+			q.Response = a.Label
 		} else {
-			q.Answers = append(q.Answers, a)
+			q.Choices = append(q.Choices, a)
 		}
 	}
 	return q

@@ -205,7 +205,7 @@ func (v scheduleHandler) markScheduled(box covey.MailboxID, rows []row) {
 	for _, m := range v.scheduledMessages() {
 		for i := range rows {
 			if m.Copy.Mailbox == box && slices.ContainsFunc(rows[i].UIDs, func(r storage.UIDRange) bool { return r.First <= m.Copy.UID && m.Copy.UID <= r.Last }) {
-				rows[i].Place = "Scheduled"
+				rows[i].Badge = "Scheduled"
 			}
 		}
 	}

@@ -147,7 +147,7 @@ func (v searchHandler) fillResults(page *listPage, s *search.Search, first int) 
 	n, err := s.Find(v.r.Context(), rest, search.FindOptions{Budget: searchTimeout, Messages: true}, func(c search.Candidate, m *storage.Message) bool {
 		box := s.Views[c.Folder].Mailbox()
 		r := rowOf(m, &box, "q", info.Text, "after", v.r.FormValue("after"), "row", strconv.Itoa(len(page.Rows)+1))
-		r.Box, r.Place = uint64(box.ID), labelOf(box.Name)
+		r.Box, r.Badge = uint64(box.ID), labelOf(box.Name)
 		page.Rows = append(page.Rows, r)
 		return len(page.Rows) < pageRows
 	})

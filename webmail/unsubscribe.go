@@ -127,7 +127,7 @@ func (s *folderView) addUnsubscribeLinks(list []*brief, views []messageView) {
 	}
 	for i, m := range list {
 		if m.Mailbox == s.box.ID {
-			views[i].Leave = found[m.UID]
+			views[i].Unsubscribe = found[m.UID]
 		}
 	}
 }

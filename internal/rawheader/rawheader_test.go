@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A header is read in a time that does not grow with the square of its length.
+// Reading a header takes linear time.
 func TestLongField(t *testing.T) {
 	header := []byte("A: b\r\n" + strings.Repeat(" \r\n", 300_000) + "References: <1@x>\r\n <2@x>\r\n\r\nTo: nobody\r\n")
 	if got := Get(header, "references"); got != "<1@x> <2@x>" || Get(header, "To") != "" {

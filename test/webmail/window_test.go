@@ -96,7 +96,7 @@ func TestAnotherUser(t *testing.T) {
 	until(t, ctx, `document.querySelector("p.server").textContent.includes("been logged out")`) // said late, it would take the place of what follows
 	logIn(t, other, url, "bob@example.org")
 	script(t, ctx, `document.querySelector("[value=trash]").click()`)
-	until(t, ctx, `document.querySelector("p.server").textContent.includes("Another user is logged in")`)
+	until(t, ctx, `document.querySelector("p.server").textContent.includes("A different user has logged in")`)
 	do(t, other, chromedp.Navigate(url+"/"))
 	until(t, other, `document.querySelector(".rows")?.textContent.includes("For bob")`)
 }

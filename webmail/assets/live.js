@@ -17,7 +17,7 @@
 		if (to) statusLine.append(" ", Object.assign(document.createElement("a"), {textContent: label, href: to, target: to === "/login" ? "_blank" : ""}));
 	};
 
-	addEventListener("stranger", () => showStatus("A different user has logged in from another tab, so this page is out of date. No changes were made.", "Go to Inbox", "/"));
+	addEventListener("userChanged", () => showStatus("A different user has logged in from another tab, so this page is out of date. No changes were made.", "Go to Inbox", "/"));
 
 	// alive checks whether the mailbox is reachable. It returns "yes", "no", or "over" if the session has ended.
 	const alive = async () => {
@@ -96,7 +96,7 @@
 	// refresh fetches and applies an update. Calls during a refresh are coalesced into one more round.
 	let refreshing = false, pending = false;
 	const refresh = async () => {
-		if (stranger()) return dispatchEvent(new Event("stranger"));
+		if (userChanged()) return dispatchEvent(new Event("userChanged"));
 		pending = true;
 		if (refreshing) return;
 		refreshing = true;
@@ -203,12 +203,12 @@
 		const form = e.target, submitter = e.submitter;
 		if (e.defaultPrevented || form.method !== "post" || !hasTextInput(form)) return;
 		e.preventDefault();
-		if ("waits" in form.dataset) return; // ignore repeated clicks
-		form.dataset.waits = "";
+		if ("pending" in form.dataset) return; // ignore repeated clicks
+		form.dataset.pending = "";
 		const state = await alive();
-		if (state !== "yes") form.dispatchEvent(new Event("stays"));
+		if (state !== "yes") form.dispatchEvent(new Event("submitHeld"));
 		if (state === "no") await reconnect();
-		delete form.dataset.waits;
+		delete form.dataset.pending;
 		if (state === "over") return handleEvent("over");
 		if (state === "no") return loggedOut || form.requestSubmit(submitter); // resubmit, since the user may have typed more
 		saveInput(form);

@@ -5,12 +5,12 @@
 
 	// If a different user has logged in from another tab, block forms: they would act on that user's account.
 	const {user, zone: timeZone, language = "en-GB"} = document.documentElement.dataset;
-	window.stranger = () => Boolean(user) && (document.cookie.match(/(?:^|; )covey_user=(\w+)/)?.[1] ?? user) !== user;
+	window.userChanged = () => Boolean(user) && (document.cookie.match(/(?:^|; )covey_user=(\w+)/)?.[1] ?? user) !== user;
 	addEventListener("submit", (e) => {
-		if (!stranger()) return;
+		if (!userChanged()) return;
 		e.preventDefault();
 		e.stopImmediatePropagation();
-		dispatchEvent(new Event("stranger"));
+		dispatchEvent(new Event("userChanged"));
 	}, true);
 
 	// Format times in the user's chosen time zone and language. The default zone is the browser's.

@@ -59,7 +59,7 @@
 		return status === 403 ? "Your session has expired. Please log in again in another tab." : "The server is temporarily unavailable.";
 	};
 	const post = async (path, body, more) => {
-		if (stranger()) throw new Error("A different user is now logged in to this browser.");
+		if (userChanged()) throw new Error("A different user is now logged in to this browser.");
 		let r, responseText = "";
 		try {
 			r = await fetch(path, {method: "POST", body, ...more});
@@ -217,7 +217,7 @@
 		r.send(d);
 	});
 	const attachFiles = async (list) => {
-		if (stranger()) return showFileError("Not attached: a different user is now logged in to this browser.");
+		if (userChanged()) return showFileError("Not attached: a different user is now logged in to this browser.");
 		const batch = [...list], more = batch.reduce((n, f) => n + f.size, 0);
 		if (!batch.length) return;
 		if (attached() + more > maxBytes) return showFileError(`Attachments too large: adding ${batch.map((f) => f.name).join(", ")} would make ${size(attached() + more)}, and the limit is ${size(maxBytes)}.`);
@@ -298,7 +298,7 @@
 		clearTimeout(timer);
 		clearTimeout(flushTimer);
 	});
-	form.addEventListener("stays", () => {
+	form.addEventListener("submitHeld", () => {
 		submitted = false;
 		onChange();
 	});

@@ -100,11 +100,14 @@ func (f *composeForm) set(name, value string) error {
 	if len(value) > maxReference && slices.Contains([]string{"draft", "source", "keep", "next"}, name) {
 		return covey.Errorf(covey.Invalid, "field %s is too long (%d bytes)", name, len(value))
 	}
+	texts := map[string]*string{
+		"id": &f.ID, "from": &f.From, "to": &f.To, "cc": &f.Cc, "bcc": &f.Bcc, "subject": &f.Subject, "text": &f.Text, "html": &f.HTML,
+		"formatted": &f.formatted, "source": &f.Source, "inreplyto": &f.InReplyTo, "references": &f.References, "answers": &f.Original,
+	}
+	if field := texts[name]; field != nil {
+		*field = value
+	}
 	switch name {
-	case "formatted":
-		f.formatted = value
-	case "id":
-		f.ID = value
 	case "draft":
 		if value == "" {
 			return nil
@@ -114,8 +117,6 @@ func (f *composeForm) set(name, value string) error {
 			f.UID = uids[0].First
 		}
 		return err
-	case "source":
-		f.Source = value
 	case "keep":
 		if f.Keep = append(f.Keep, value); len(f.Keep) > submission.MaxFiles {
 			return submission.ErrTooManyFiles
@@ -137,26 +138,6 @@ func (f *composeForm) set(name, value string) error {
 		f.BaseVersion, _ = strconv.ParseInt(value, 10, 64) // 0 if the page has seen no version
 	case "next":
 		f.next = localPath(value)
-	case "from":
-		f.From = value
-	case "to":
-		f.To = value
-	case "cc":
-		f.Cc = value
-	case "bcc":
-		f.Bcc = value
-	case "subject":
-		f.Subject = value
-	case "text":
-		f.Text = value
-	case "inreplyto":
-		f.InReplyTo = value
-	case "references":
-		f.References = value
-	case "answers":
-		f.Original = value
-	case "html": // sent only by the script; "text" has the plain version
-		f.HTML = value
 	case "typed": // sent only by the script; defaults to the current time
 		if n, err := strconv.ParseInt(value, 10, 64); err == nil && 0 < n && n <= submission.MaxVersion {
 			f.Version = n

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 )
 
 // listen serves each connection by a function, and returns its address.
@@ -98,7 +98,7 @@ func TestBadServers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			cfg := Config{Protocol: tt.protocol, Addr: serveScript(t, tt.script...), Conns: 1, Count: 1, Timeout: servertest.Patience}
+			cfg := Config{Protocol: tt.protocol, Addr: serveScript(t, tt.script...), Conns: 1, Count: 1, Timeout: servertest.Timeout}
 			if strings.HasSuffix(tt.want, "timeout") {
 				cfg.Timeout = 3 * time.Second // at that step, and none before
 			}
@@ -112,7 +112,7 @@ func TestBadServers(t *testing.T) {
 
 func TestServerWithoutTLS(t *testing.T) {
 	for security, want := range map[Security]string{StartTLS: "STARTTLS: 502 no", Implicit: "TLS handshake"} {
-		cfg := Config{Protocol: SMTP, Addr: serveScript(t, "220 hi\r\n", "250 ok\r\n", "502 no\r\n"), TLS: security, Conns: 1, Count: 1, Timeout: servertest.Patience}
+		cfg := Config{Protocol: SMTP, Addr: serveScript(t, "220 hi\r\n", "250 ok\r\n", "502 no\r\n"), TLS: security, Conns: 1, Count: 1, Timeout: servertest.Timeout}
 		res := mustRun(t, cfg)
 		if res.Failed != 1 || !strings.HasPrefix(res.Failures[0].What, want) {
 			t.Errorf("%s: failures %+v, want %q", security, res.Failures, want)
@@ -121,7 +121,7 @@ func TestServerWithoutTLS(t *testing.T) {
 }
 
 func TestPipeliningMustBeOffered(t *testing.T) {
-	cfg := Config{Protocol: SMTP, Addr: serveScript(t, "220 hi\r\n", "250 ok\r\n"), Conns: 1, Count: 1, Pipeline: true, Timeout: servertest.Patience}
+	cfg := Config{Protocol: SMTP, Addr: serveScript(t, "220 hi\r\n", "250 ok\r\n"), Conns: 1, Count: 1, Pipeline: true, Timeout: servertest.Timeout}
 	res := mustRun(t, cfg)
 	if res.Failed != 1 || !strings.Contains(res.Failures[0].What, "does not offer PIPELINING") {
 		t.Errorf("failures %+v", res.Failures)
@@ -135,7 +135,7 @@ func TestRefusedMessagesKeepTheConnection(t *testing.T) {
 		"250 ok\r\n", "550 no\r\n", "250 reset\r\n",
 		"250 ok\r\n", "550 no\r\n", "250 reset\r\n",
 		"250 ok\r\n", "250 ok\r\n", "354 go\r\n", "250 taken\r\n")
-	cfg := Config{Protocol: SMTP, Addr: addr, Conns: 1, Count: 3, Size: 1, Timeout: servertest.Patience}
+	cfg := Config{Protocol: SMTP, Addr: addr, Conns: 1, Count: 3, Size: 1, Timeout: servertest.Timeout}
 	res := mustRun(t, cfg)
 	if res.Failed != 2 || res.Done != 1 {
 		t.Errorf("%d done, failures %+v; want 2 refused and 1 done", res.Done, res.Failures)

@@ -14,7 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 )
 
 func TestMain(m *testing.M) {

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 )
 
 func TestMix(t *testing.T) {
@@ -490,7 +490,7 @@ func TestElsewhereGoesOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(servertest.Patience))
+	_ = c.SetDeadline(time.Now().Add(servertest.Timeout))
 	if _, err := io.ReadFull(c, make([]byte, 3)); err != nil {
 		t.Errorf("no greeting: %v", err)
 	}

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 )
 
 // A postOffice takes mail by SMTP and gives it back by POP3 and IMAP, with the
@@ -175,7 +175,7 @@ func TestVerify(t *testing.T) {
 			p := &postOffice{store: tt.store, reply: tt.reply, boxes: map[string][]string{"u0@x": {"Subject: other mail\r\n"}}}
 			pop3, imap := "pop3://"+listen(t, p.pop3), "imap://"+listen(t, p.imap)
 			cfg := Config{
-				Protocol: SMTP, Addr: listen(t, p.smtp), Conns: 1, Count: 20, Size: 500, Timeout: servertest.Patience,
+				Protocol: SMTP, Addr: listen(t, p.smtp), Conns: 1, Count: 20, Size: 500, Timeout: servertest.Timeout,
 				Users: 3, UserPattern: "u%d@x", Verify: pop3,
 			}
 			res := mustRun(t, cfg)
@@ -202,7 +202,7 @@ func TestVerifyUnreadMailboxes(t *testing.T) {
 		reply: func(int) string { return "250 ok" }, boxes: make(map[string][]string),
 	}
 	cfg := Config{
-		Protocol: SMTP, Addr: listen(t, p.smtp), Conns: 1, Count: 4, Users: 2, UserPattern: "u%d@x", Timeout: servertest.Patience,
+		Protocol: SMTP, Addr: listen(t, p.smtp), Conns: 1, Count: 4, Users: 2, UserPattern: "u%d@x", Timeout: servertest.Timeout,
 		Verify: "imap://" + listen(t, func(c net.Conn, _ *bufio.Reader) { _, _ = io.WriteString(c, "* BYE no\r\n") }),
 	}
 	res := mustRun(t, cfg)
@@ -227,7 +227,7 @@ func TestVerifyWaits(t *testing.T) {
 		p.imap(c, r)
 	})
 	res := mustRun(t, Config{
-		Protocol: SMTP, Addr: listen(t, p.smtp), Conns: 1, Count: 4, UserPattern: "u%d@x", Timeout: servertest.Patience,
+		Protocol: SMTP, Addr: listen(t, p.smtp), Conns: 1, Count: 4, UserPattern: "u%d@x", Timeout: servertest.Timeout,
 		Verify: "imap://" + addr, Wait: time.Minute,
 	})
 	if v := res.Verify; v.Found != 4 || v.Lost != 0 || visits != 2 {

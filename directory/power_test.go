@@ -11,8 +11,8 @@ import (
 	"zombiezen.com/go/sqlite"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/durabletest"
-	"github.com/covey-mail/covey/internal/world/durabletest/sqlitedisk"
+	"github.com/covey-mail/covey/internal/testenv/durabletest"
+	"github.com/covey-mail/covey/internal/testenv/durabletest/sqlitedisk"
 	"github.com/covey-mail/covey/storage/seglog"
 )
 

@@ -49,7 +49,7 @@ func (s *State) beginCopy(n uint64) (snapshot.Copy, error) {
 
 // A restorer stages a snapshot of the directory alongside the current database.
 type restorer struct {
-	*snapshot.Intake
+	*snapshot.BaseRestorer
 	state *State
 	head  snapshot.Header
 	db    *snapshot.Staging
@@ -67,7 +67,7 @@ func (s *State) Restore() (snapshot.Restorer, error) {
 		return nil, covey.Errorf(covey.InUse, "restore directory: a snapshot is already being received")
 	}
 	r := &restorer{state: s, db: snapshot.NewStaging(s.cfg.FS, s.cfg.Path)}
-	r.Intake = snapshot.NewIntake("the directory", r)
+	r.BaseRestorer = snapshot.NewBaseRestorer("the directory", r)
 	s.restoring = r
 	return r, nil
 }
@@ -112,7 +112,7 @@ func (r *restorer) withDatabase(f func(*database) error) error {
 	if err := errors.Join(err, db.close()); err != nil {
 		return err
 	}
-	return r.db.Settle()
+	return r.db.Sync()
 }
 
 // classifySnapshotError assigns a kind to an unclassified error from a received database. Anything

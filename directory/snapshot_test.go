@@ -19,7 +19,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/internal/snapshot"
-	"github.com/covey-mail/covey/internal/world/durabletest"
+	"github.com/covey-mail/covey/internal/testenv/durabletest"
 )
 
 func openAt(t *testing.T, cfg Config) *State {

@@ -167,7 +167,7 @@ func OpenState(cfg Config) (*State, error) {
 	if cfg.FS == nil {
 		cfg.FS = durable.OS()
 	}
-	if err := snapshot.Tidy(cfg.FS, cfg.Path, nil); err != nil {
+	if err := snapshot.Recover(cfg.FS, cfg.Path, nil); err != nil {
 		return nil, fmt.Errorf("open directory %s: %w", cfg.Path, err)
 	}
 	return open(cfg)

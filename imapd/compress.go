@@ -33,7 +33,7 @@ func (s *session) compress(c *command) error {
 		return bad("Commands cannot be pipelined after COMPRESS")
 	}
 	s.compressNext = true
-	return okay(relay.Compressing)
+	return okay(relay.CompressionActive)
 }
 
 // startCompression enables compression in both directions.
@@ -48,7 +48,7 @@ func (s *session) startCompression() {
 // compressionAbused reports whether the client has sent implausibly many commands for the
 // compressed bytes received.
 func (s *session) compressionAbused() bool {
-	return s.inflate != nil && int64(s.commands-s.compressedAt) > s.inflate.Taken()+spareCommands
+	return s.inflate != nil && int64(s.commands-s.compressedAt) > s.inflate.Consumed()+spareCommands
 }
 
 // deflaters is a pool of compressors shared by all sessions. Each uses more than 1 MiB, so a

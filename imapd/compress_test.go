@@ -88,7 +88,7 @@ func TestCompressWithNews(t *testing.T) {
 	c.ok("SELECT INBOX")
 	other.ok("STORE 1 +FLAGS \\Deleted")
 	other.ok("EXPUNGE")
-	if got := c.want("OK "+relay.Compressing, "COMPRESS DEFLATE"); !contained(got, "* OK [HIGHESTMODSEQ ") {
+	if got := c.want("OK "+relay.CompressionActive, "COMPRESS DEFLATE"); !contained(got, "* OK [HIGHESTMODSEQ ") {
 		t.Errorf("got %q", got)
 	}
 }

@@ -49,7 +49,7 @@ type Mailboxes interface {
 type Config struct {
 	Logons    Logons
 	Mailboxes Mailboxes
-	Homes     relay.Homes    // finds the node that runs a session; nil runs all sessions locally
+	Homes     relay.Router   // finds the node that runs a session; nil runs all sessions locally
 	Register  logon.Register // records the sessions that log in through this Server; may be nil
 
 	// Alike reports whether all nodes offer the same capabilities, which is false during some

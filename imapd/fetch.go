@@ -395,7 +395,7 @@ func (f *fetcher) open(m *storage.Message, sum *message.Summary) error {
 		var opened part
 		switch p := &f.q.parts[i]; {
 		case p.whole():
-			opened.r, opened.size = message.Whole(c, m.Size, p.body.Partial)
+			opened.r, opened.size = message.WholeBody(c, m.Size, p.body.Partial)
 		case p.body != nil:
 			opened.r, opened.size, err = sum.Section(c, len(m.Prefix), p.body)
 		case p.sizeOnly:

@@ -21,7 +21,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/mailbox/mailboxtest"
@@ -264,7 +264,7 @@ func (c *client) send(s string) {
 }
 
 // wait gives the server time for what is next.
-func (c *client) wait() { _ = c.conn.SetDeadline(time.Now().Add(servertest.Patience)) } // what is wrong with conn, its next use says
+func (c *client) wait() { _ = c.conn.SetDeadline(time.Now().Add(servertest.Timeout)) } // what is wrong with conn, its next use says
 
 // read returns the next response, literals in it as they come.
 func (c *client) read() (string, error) {

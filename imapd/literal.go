@@ -245,7 +245,7 @@ func (m *incomingMessage) grow(size int64) error {
 	if m.size += size; m.size <= limit {
 		return nil
 	}
-	s.server.notices.Over(s.server.cfg.Logger, "[limits] message_size", limit, "session", s.login.Session, "account", s.login.Account.Address)
+	s.server.notices.Exceeded(s.server.cfg.Logger, "[limits] message_size", limit, "session", s.login.Session, "account", s.login.Account.Address)
 	m.c.fail(no(imap.ResponseCodeTooBig, fmt.Sprintf("Message too big (limit %d bytes)", limit)))
 	return m.c.err
 }

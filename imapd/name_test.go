@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 )
 
 func TestNamesOnTheWire(t *testing.T) {
@@ -92,7 +92,7 @@ func FuzzListMatch(f *testing.F) {
 		}
 		start := time.Now()
 		got := newMatcher(pattern).match(name)
-		if took := time.Since(start); took > servertest.Patience {
+		if took := time.Since(start); took > servertest.Timeout {
 			t.Errorf("took %v", took)
 		}
 		// The slow one knows no bounds.

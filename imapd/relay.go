@@ -77,7 +77,7 @@ func (s *Server) Resume(conn net.Conn, from relay.Login) {
 		Remote:  from.Remote, Session: from.Session, TLS: from.TLS, Mechanism: from.Mechanism, Leftover: from.Leftover,
 	}
 	if err := s.resume(l.Account.ID); err != nil {
-		_ = relay.Refuse(conn, err) // the relaying node may have disconnected
+		_ = relay.Reject(conn, err) // the relaying node may have disconnected
 		return
 	}
 	defer s.conns.Done()

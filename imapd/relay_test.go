@@ -14,12 +14,12 @@ import (
 )
 
 // homes has the sessions of other servers run on this one.
-func homes(t testing.TB, s *Server) *relaytest.Homes {
-	return &relaytest.Homes{T: t, Service: Service, Resume: s.Resume}
+func homes(t testing.TB, s *Server) *relaytest.Router {
+	return &relaytest.Router{T: t, Service: Service, Resume: s.Resume}
 }
 
 // twoNodes is a front whose sessions run on another server.
-func twoNodes(t *testing.T, change func(*rig, *Config)) (front, home *rig, h *relaytest.Homes) {
+func twoNodes(t *testing.T, change func(*rig, *Config)) (front, home *rig, h *relaytest.Router) {
 	home = start(t, change)
 	h = homes(t, home.server)
 	front = start(t, func(_ *rig, cfg *Config) { cfg.Homes = h })

@@ -23,7 +23,7 @@ type Server struct {
 	deflaters deflaters
 	conns     sync.WaitGroup // connection goroutines; Add only under mu before stopping, or from one of them
 	waiting   sync.WaitGroup // goroutines that wait for conns
-	notices   serve.Notices
+	notices   serve.LimitLog
 
 	mu        sync.Mutex // guards the following fields
 	stopping  bool
@@ -171,7 +171,7 @@ func (s *Server) enter(id covey.AccountID) error {
 	}
 	if s.perUser[id] >= s.cfg.PerUser {
 		s.cfg.Metrics.Refused.WithLabelValues("sessions").Inc()
-		s.notices.Over(s.cfg.Logger, "[limits] sessions_per_user", int64(s.cfg.PerUser), "account_id", id)
+		s.notices.Exceeded(s.cfg.Logger, "[limits] sessions_per_user", int64(s.cfg.PerUser), "account_id", id)
 		return covey.Errorf(covey.InUse, "account has %d sessions", s.perUser[id])
 	}
 	s.perUser[id]++

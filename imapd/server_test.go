@@ -12,7 +12,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/covey-mail/covey/internal/serve"
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/mailbox"
 )
 

@@ -123,7 +123,7 @@ func (s *session) end() {
 	s.writeTimeout = closeTimeout
 	s.flush()
 	s.cancel()
-	serve.HearOut(s.conn)
+	serve.Linger(s.conn)
 	_ = s.conn.Close()
 	s.server.ended(s)
 }

@@ -301,7 +301,7 @@ func (p *pass) add(box textindex.Mailbox, uids []storage.UIDRange) error {
 	for _, m := range msgs {
 		if err := p.u.Add(textindex.Message{
 			Mailbox: box, UID: m.UID, Body: m.Body, Prefix: m.Prefix,
-			Texts: func(fn func(message.Place, []byte) bool) error { return p.texts(m, fn) },
+			Texts: func(fn func(message.Region, []byte) bool) error { return p.texts(m, fn) },
 		}); err != nil {
 			return err
 		}
@@ -309,7 +309,7 @@ func (p *pass) add(box textindex.Mailbox, uids []storage.UIDRange) error {
 	return nil
 }
 
-func (p *pass) texts(m *storage.Message, fn func(message.Place, []byte) bool) error {
+func (p *pass) texts(m *storage.Message, fn func(message.Region, []byte) bool) error {
 	sum, err := message.Decode(m.Summary)
 	if err != nil {
 		return err

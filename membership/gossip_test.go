@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/simnet"
+	"github.com/covey-mail/covey/internal/testenv/simnet"
 	"github.com/covey-mail/covey/membership/membershiptest"
 )
 
@@ -119,7 +119,7 @@ func TestSuspectObjects(t *testing.T) {
 func TestNoUDP(t *testing.T) {
 	inWorld(t, lan, func(w *world) {
 		w.cluster(3)
-		w.net.SetWeather(simnet.Weather{Loss: 1})
+		w.net.SetWeather(simnet.Conditions{Loss: 1})
 		w.pass(time.Minute)
 		w.all(Alive)
 	})
@@ -131,7 +131,7 @@ func TestNoUDP(t *testing.T) {
 func TestBadWeather(t *testing.T) {
 	inWorld(t, lan, func(w *world) {
 		w.cluster(5)
-		w.net.SetWeather(simnet.Weather{Loss: 0.1, Duplicate: 0.05, MaxDelay: 50 * time.Millisecond})
+		w.net.SetWeather(simnet.Conditions{Loss: 0.1, Duplicate: 0.05, MaxDelay: 50 * time.Millisecond})
 		w.pass(5 * time.Minute)
 		dead := map[covey.NodeID]bool{}
 		for _, n := range w.nodes {

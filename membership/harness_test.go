@@ -14,15 +14,15 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/servertest"
-	"github.com/covey-mail/covey/internal/world/simnet"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
+	"github.com/covey-mail/covey/internal/testenv/simnet"
 	"github.com/covey-mail/covey/membership/membershiptest"
 )
 
 func TestMain(m *testing.M) { servertest.VerifyTestMain(m) }
 
 // lan is a network in good order.
-var lan = simnet.Weather{MinDelay: 100 * time.Microsecond, MaxDelay: time.Millisecond}
+var lan = simnet.Conditions{MinDelay: 100 * time.Microsecond, MaxDelay: time.Millisecond}
 
 // A world is a network with nodes on it, inside a synctest bubble.
 type world struct {
@@ -44,7 +44,7 @@ type node struct {
 }
 
 // inWorld runs a test in a bubble and ends all nodes after it.
-func inWorld(t *testing.T, weather simnet.Weather, test func(w *world)) {
+func inWorld(t *testing.T, weather simnet.Conditions, test func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{T: t, net: membershiptest.New(1, weather), nodes: map[covey.NodeID]*node{}}
 		ctx, cancel := context.WithCancel(t.Context())

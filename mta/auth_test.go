@@ -17,7 +17,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory/directorytest"
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/logon"
 )
 
@@ -51,7 +51,7 @@ func dialAuth(t *testing.T, r *rig) *saslClient {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	_ = c.SetDeadline(time.Now().Add(servertest.Patience))
+	_ = c.SetDeadline(time.Now().Add(servertest.Timeout))
 	return &saslClient{t, c, bufio.NewReader(c)}
 }
 

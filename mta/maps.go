@@ -19,7 +19,7 @@ type query struct {
 
 // serveLookups answers the queries on one connection.
 func (s *Server) serveLookups(c *serve.Conn) {
-	c.Eager()
+	c.PollEagerly()
 	err := socketmap.Serve(s.ctx, c, func(ctx context.Context, name, key string) (string, error) {
 		return s.lookup(ctx, query{name, key, c.Local()})
 	})

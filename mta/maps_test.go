@@ -16,7 +16,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/directorytest"
 	"github.com/covey-mail/covey/internal/socketmap"
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -294,10 +294,10 @@ func listen(t *testing.T, serve func(net.Listener) error) string {
 func TestServeMaps(t *testing.T) {
 	r := newRig(t, nil)
 	addr := "unix:" + listen(t, r.ServeMaps)
-	if got, err := socketmap.Ask(t.Context(), addr, "transport", "alice@example.org"); got != "lmtp:inet:[127.0.0.1]:24" || err != nil {
+	if got, err := socketmap.Lookup(t.Context(), addr, "transport", "alice@example.org"); got != "lmtp:inet:[127.0.0.1]:24" || err != nil {
 		t.Errorf("transport: %q, %v", got, err)
 	}
-	if got, err := socketmap.Ask(t.Context(), addr, "mailbox", "nobody@example.org"); !errors.Is(err, covey.NotFound) {
+	if got, err := socketmap.Lookup(t.Context(), addr, "mailbox", "nobody@example.org"); !errors.Is(err, covey.NotFound) {
 		t.Errorf("mailbox of nobody: %q, %v", got, err)
 	}
 }
@@ -310,14 +310,14 @@ func TestShutdownEndsIdleConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(servertest.Patience))
+	_ = c.SetDeadline(time.Now().Add(servertest.Timeout))
 	if _, err := c.Write([]byte("18:domain example.net,")); err != nil {
 		t.Fatal(err)
 	}
 	if n, err := c.Read(make([]byte, 100)); n == 0 || err != nil {
 		t.Fatal(n, err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), servertest.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), servertest.Timeout)
 	defer cancel()
 	if err := r.Shutdown(ctx); err != nil {
 		t.Errorf("shut down: %v", err)
@@ -336,7 +336,7 @@ func TestStrangersAreNotAnswered(t *testing.T) {
 		mine, theirs := net.Pipe()
 		l.conns <- from{theirs, l.remote}
 		go func() { _ = r.ServeMaps(l) }()
-		_ = mine.SetDeadline(time.Now().Add(servertest.Patience))
+		_ = mine.SetDeadline(time.Now().Add(servertest.Timeout))
 		_, err := mine.Write([]byte("18:domain example.org,"))
 		if err == nil {
 			_, err = mine.Read(make([]byte, 100))

@@ -205,7 +205,7 @@ func (s *Server) addListener(l net.Listener) bool {
 // admit registers a connection. It returns false if the client is not trusted or the Server is
 // closed.
 func (s *Server) admit(c *serve.Conn) bool {
-	if !serve.Trusts(s.cfg.Trusted, c.Remote()) {
+	if !serve.IsTrusted(s.cfg.Trusted, c.Remote()) {
 		s.log.Warn("connection rejected: client is not in [limits] lmtp_peers", "remote", c.Remote(), "listener", c.LocalAddr().String())
 		return false
 	}

@@ -8,17 +8,17 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 // Postfix itself asks, where it is installed or unpacked (see package others).
 func TestPostmap(t *testing.T) {
 	root := "/"
 	const postmap = "usr/sbin/postmap"
-	if !others.Executable(root + postmap) {
-		root = others.Cache()
+	if !thirdparty.Executable(root + postmap) {
+		root = thirdparty.Cache()
 	}
-	if !others.Executable(filepath.Join(root, postmap)) {
+	if !thirdparty.Executable(filepath.Join(root, postmap)) {
 		t.Skip("there is no postmap")
 	}
 	r := newRig(t, nil)

@@ -72,7 +72,7 @@ func (d *disk) hold(f *folder.Folder) error {
 	if err != nil {
 		return fmt.Errorf("read free space of %s: %w", d.dir, err)
 	}
-	if free < d.reserveSize && !d.reserve.There() {
+	if free < d.reserveSize && !d.reserve.Exists() {
 		return d.reserve.Release() // the file may exist but be empty
 	}
 	if err := d.reserve.Hold(); !errors.Is(err, covey.DiskFull) {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/internal/durable"
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -60,7 +60,7 @@ func TestFailedSyncEndsTheNode(t *testing.T) {
 	d.say("Subject: lost\r\n\r\nx\r\n.", "4")
 	select {
 	case <-n.Failed():
-	case <-time.After(servertest.Patience):
+	case <-time.After(servertest.Timeout):
 		t.Fatal("the node does not say that it failed")
 	}
 	if status, _ := get(t, n, "/readyz"); status != 503 {

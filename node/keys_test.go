@@ -10,8 +10,8 @@ import (
 	"github.com/emersion/go-msgauth/dkim"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/dnsstub"
-	"github.com/covey-mail/covey/internal/world/mxstub"
+	"github.com/covey-mail/covey/internal/testenv/dnsstub"
+	"github.com/covey-mail/covey/internal/testenv/mxstub"
 	"github.com/covey-mail/covey/node/admin"
 )
 

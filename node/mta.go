@@ -132,7 +132,7 @@ func (n *Node) allowsLMTPFrom(ctx context.Context, id covey.NodeID, trusted []ne
 	m, _ := n.engine.directory.Node(id)
 	host, _, _ := net.SplitHostPort(m.Peer)
 	all, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // an IP address resolves to itself
-	return err == nil && !slices.ContainsFunc(all, func(ip netip.Addr) bool { return !serve.Trusts(trusted, ip.Unmap()) })
+	return err == nil && !slices.ContainsFunc(all, func(ip netip.Addr) bool { return !serve.IsTrusted(trusted, ip.Unmap()) })
 }
 
 // lmtpAddrs caches the LMTP address that each node, including this one, offers to other hosts. An

@@ -30,7 +30,7 @@ func TestMTAIsToldTheOwner(t *testing.T) {
 		}
 	}
 	where := func(n *Node, key string) string {
-		got, err := socketmap.Ask(t.Context(), n.cfg.Listen.Socketmap[0], "transport", key)
+		got, err := socketmap.Lookup(t.Context(), n.cfg.Listen.Socketmap[0], "transport", key)
 		if err != nil {
 			t.Errorf("where %s is: %v", key, err)
 		}
@@ -59,7 +59,7 @@ func TestMTAIsToldTheOwner(t *testing.T) {
 		t.Fatal(err)
 	}
 	waitFor(t, "mail for a node that is away waits at this one's", func() bool { return where(a, there) == lmtp(a) })
-	if _, err := socketmap.Ask(t.Context(), a.cfg.Listen.Socketmap[0], "transport", "alice@example.net"); !errors.Is(err, covey.NotFound) {
+	if _, err := socketmap.Lookup(t.Context(), a.cfg.Listen.Socketmap[0], "transport", "alice@example.net"); !errors.Is(err, covey.NotFound) {
 		t.Errorf("another domain: %v, want NotFound", err)
 	}
 }

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/covey-mail/covey/internal/world/dnsstub"
-	"github.com/covey-mail/covey/internal/world/mxstub"
+	"github.com/covey-mail/covey/internal/testenv/dnsstub"
+	"github.com/covey-mail/covey/internal/testenv/mxstub"
 	"github.com/covey-mail/covey/node/admin"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -21,7 +21,7 @@ type pageStream struct {
 // listen opens a stream of events, as a page does.
 func (b *browser) listen() *pageStream {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.t.Context(), servertest.Patience)
+	ctx, cancel := context.WithTimeout(b.t.Context(), servertest.Timeout)
 	b.t.Cleanup(cancel)
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, b.base+"/events", http.NoBody)
 	if err != nil {
@@ -93,7 +93,7 @@ func TestWebStreamEndsWithNode(t *testing.T) {
 	b.logIn("alice@example.org", "secret")
 	s := b.listen()
 	s.hear("news")
-	ctx, cancel := context.WithTimeout(t.Context(), servertest.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), servertest.Timeout)
 	defer cancel()
 	if err := n.servers.web.Shutdown(ctx); err != nil || ctx.Err() != nil {
 		t.Errorf("with a page open: %v, %v", err, ctx.Err())

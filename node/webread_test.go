@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 )
 
 // keep puts a message into one of alice's folders.
@@ -154,7 +154,7 @@ func TestWebSlowFiles(t *testing.T) {
 		}
 		defer resp.Body.Close() // none of it is read
 	}
-	b.Timeout = servertest.Patience
+	b.Timeout = servertest.Timeout
 	if p := b.get("/"); p.status != http.StatusOK {
 		t.Errorf("%d %s", p.status, p.text)
 	}

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/covey-mail/covey/internal/world/mxstub"
+	"github.com/covey-mail/covey/internal/testenv/mxstub"
 	"github.com/covey-mail/covey/storage"
 )
 

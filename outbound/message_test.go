@@ -11,7 +11,7 @@ import (
 	"github.com/emersion/go-msgauth/dkim"
 
 	"github.com/covey-mail/covey/internal/memory"
-	"github.com/covey-mail/covey/internal/world/mxstub"
+	"github.com/covey-mail/covey/internal/testenv/mxstub"
 	"github.com/covey-mail/covey/outbound/client"
 	"github.com/covey-mail/covey/outbound/sign"
 	"github.com/covey-mail/covey/storage"

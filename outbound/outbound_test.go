@@ -14,9 +14,9 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/message"
-	"github.com/covey-mail/covey/internal/world/dnsstub"
-	"github.com/covey-mail/covey/internal/world/mxstub"
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/dnsstub"
+	"github.com/covey-mail/covey/internal/testenv/mxstub"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/mailbox/mailboxtest"
 	"github.com/covey-mail/covey/outbound/client"
 	"github.com/covey-mail/covey/outbound/mtasts"
@@ -67,7 +67,7 @@ func resolverOf(t *testing.T, dns *dnsstub.Server, timeout time.Duration) *mx.Re
 func open(t *testing.T, dns *dnsstub.Server, shards *mailboxtest.Cluster, now func() time.Time, change func(*Config)) *world {
 	t.Helper()
 	w := &world{t: t, shards: shards, dns: dns, now: now, tick: make(chan time.Time), reports: make(chan string, 1000)}
-	resolver := resolverOf(t, w.dns, servertest.Patience)
+	resolver := resolverOf(t, w.dns, servertest.Timeout)
 	cl, err := client.New(client.Config{Hostname: "mail.example.org"})
 	if err != nil {
 		t.Fatal(err)
@@ -169,7 +169,7 @@ func (w *world) host(domain string, addrs ...string) {
 // that are going on take hours.
 func (w *world) waitFor(what string, cond func() bool) {
 	w.t.Helper()
-	for by := time.Now().Add(servertest.Patience); !cond(); {
+	for by := time.Now().Add(servertest.Timeout); !cond(); {
 		if time.Now().After(by) {
 			w.t.Fatalf("it never happens that %s", what)
 		}

@@ -13,7 +13,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/covey-mail/covey/internal/serve"
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 )
 
 // FuzzSession sends anything to a server in each of its states. Whatever comes,
@@ -79,7 +79,7 @@ func tcpPair(t testing.TB, l net.Listener) (*net.TCPConn, net.Conn) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { client.Close() })
-	if err := client.SetDeadline(time.Now().Add(servertest.Patience)); err != nil {
+	if err := client.SetDeadline(time.Now().Add(servertest.Timeout)); err != nil {
 		t.Fatal(err)
 	}
 	server, err := l.Accept()

@@ -90,7 +90,7 @@ func (s *session) resume(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	if err := s.openDrop(ctx, s.account); err != nil {
-		_ = relay.Refuse(s.conn, err) // the relaying node may have disconnected
+		_ = relay.Reject(s.conn, err) // the relaying node may have disconnected
 		return "refused: " + err.Error()
 	}
 	if err := relay.Accept(s.conn); err != nil {

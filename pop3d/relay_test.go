@@ -13,12 +13,12 @@ import (
 )
 
 // homes has the sessions of other servers run on this one.
-func homes(t testing.TB, s *Server) *relaytest.Homes {
-	return &relaytest.Homes{T: t, Service: Service, Resume: s.Resume}
+func homes(t testing.TB, s *Server) *relaytest.Router {
+	return &relaytest.Router{T: t, Service: Service, Resume: s.Resume}
 }
 
 // twoNodes is a front whose sessions run on another server.
-func twoNodes(t *testing.T) (front, upstream *stand, h *relaytest.Homes) {
+func twoNodes(t *testing.T) (front, upstream *stand, h *relaytest.Router) {
 	upstream = newStand(t, nil)
 	h = homes(t, upstream.Server)
 	front = newStand(t, func(cfg *Config) { cfg.Homes = h })

@@ -67,7 +67,7 @@ type Config struct {
 	Hostname string // shown in the greeting; default "localhost"
 	Logon    Logon
 	Mail     Mail
-	Homes    relay.Homes    // finds the node that runs a session; nil runs all sessions locally
+	Homes    relay.Router   // finds the node that runs a session; nil runs all sessions locally
 	Register logon.Register // records the sessions that log in through this Server; may be nil
 
 	TLS       *tls.Config     // for STLS, which is not offered if this is nil

@@ -102,7 +102,7 @@ func (s *session) limits(session time.Duration) serve.Limits {
 // finish releases the session's resources without removing any messages, and logs the session.
 func (s *session) finish() {
 	s.closeDrop()
-	serve.HearOut(s.conn)
+	serve.Linger(s.conn)
 	_ = s.conn.Close()
 	s.releaseBuffers()
 	if s.ended != nil {

@@ -97,7 +97,7 @@ func (d *maildrop) measureNew(ctx context.Context, last covey.UID) error {
 func (d *maildrop) growthOf(ctx context.Context, uids []storage.UIDRange, extra map[covey.UID]int64) error {
 	var mixed []storage.Message
 	err := d.view.Messages(ctx, storage.Query{UIDs: uids, Summary: true}, func(m *storage.Message) error {
-		n, known, err := message.Growth(m.Summary)
+		n, known, err := message.CRLFGrowth(m.Summary)
 		switch {
 		case err != nil: // use the stored size
 		case !known:

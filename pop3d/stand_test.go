@@ -23,7 +23,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/serve"
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/mailbox/mailboxtest"
@@ -281,7 +281,7 @@ func (s *stand) dial(t testing.TB) *client {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	if err := c.SetDeadline(time.Now().Add(servertest.Patience)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(servertest.Timeout)); err != nil {
 		t.Fatal(err)
 	}
 	return newClient(c)

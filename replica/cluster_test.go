@@ -16,8 +16,8 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/durable"
-	"github.com/covey-mail/covey/internal/world/durabletest"
-	"github.com/covey-mail/covey/internal/world/simnet"
+	"github.com/covey-mail/covey/internal/testenv/durabletest"
+	"github.com/covey-mail/covey/internal/testenv/simnet"
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
@@ -150,7 +150,7 @@ func newCluster(t *testing.T, seed uint64, n, voters, groups int) *cluster {
 // prepareCluster is newCluster as far as before the start.
 func prepareCluster(t *testing.T, seed uint64, n, voters, groups int) *cluster {
 	t.Helper()
-	c := &cluster{t: t, net: simnet.New[packet](seed, simnet.Weather{MinDelay: time.Millisecond, MaxDelay: 5 * time.Millisecond}), groups: groups}
+	c := &cluster{t: t, net: simnet.New[packet](seed, simnet.Conditions{MinDelay: time.Millisecond, MaxDelay: 5 * time.Millisecond}), groups: groups}
 	c.log.SegmentSize = 256 << 10
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup

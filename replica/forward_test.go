@@ -11,8 +11,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/durabletest"
-	"github.com/covey-mail/covey/internal/world/simnet"
+	"github.com/covey-mail/covey/internal/testenv/durabletest"
+	"github.com/covey-mail/covey/internal/testenv/simnet"
 )
 
 // inForwarding is inCluster with a group 0 whose proposals go to the leader, and
@@ -55,7 +55,7 @@ func TestEveryMemberProposes(t *testing.T) {
 func TestForwardingInBadWeather(t *testing.T) {
 	inForwarding(t, 3, 3, func(c *cluster) {
 		leader := c.leader(0, c.all()...)
-		c.net.SetWeather(simnet.Weather{Loss: 0.2, Duplicate: 0.5, MaxDelay: 50 * time.Millisecond})
+		c.net.SetConditions(simnet.Conditions{Loss: 0.2, Duplicate: 0.5, MaxDelay: 50 * time.Millisecond})
 		var mu sync.Mutex
 		outcome := map[string]error{}
 		var wg sync.WaitGroup
@@ -71,7 +71,7 @@ func TestForwardingInBadWeather(t *testing.T) {
 			}
 		}
 		wg.Wait()
-		c.net.SetWeather(simnet.Weather{})
+		c.net.SetConditions(simnet.Conditions{})
 		count := map[string]int{}
 		for _, command := range c.agree(0).Commands {
 			count[command]++

@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/durabletest"
+	"github.com/covey-mail/covey/internal/testenv/durabletest"
 )
 
 // errNoSpace is what a full disk says.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/durabletest"
+	"github.com/covey-mail/covey/internal/testenv/durabletest"
 )
 
 func bulkyCommand(i int) string { return fmt.Sprint(i, strings.Repeat("x", 256<<10)) }

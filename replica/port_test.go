@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/simnet"
+	"github.com/covey-mail/covey/internal/testenv/simnet"
 )
 
 // A packet is what nodes send each other: messages, or a call of ServeSnapshot, or

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/simnet"
+	"github.com/covey-mail/covey/internal/testenv/simnet"
 )
 
 // backUp copies the disk of a node that is down. The function returned puts the copy back.
@@ -310,7 +310,7 @@ func TestRestoreOfACurrentDisk(t *testing.T) {
 func TestReadOnASlowNetwork(t *testing.T) {
 	inCluster(t, 3, 3, func(c *cluster) {
 		leader := c.leader(0, c.all()...)
-		c.net.SetWeather(simnet.Weather{MinDelay: 300 * time.Millisecond, MaxDelay: 300 * time.Millisecond})
+		c.net.SetConditions(simnet.Conditions{MinDelay: 300 * time.Millisecond, MaxDelay: 300 * time.Millisecond})
 		ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
 		defer cancel()
 		if err := leader.host.ReadIndex(ctx, 0); err != nil {

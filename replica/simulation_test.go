@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/simnet"
+	"github.com/covey-mail/covey/internal/testenv/simnet"
 )
 
 var (
@@ -145,7 +145,7 @@ func (s *simulation) between(from, to time.Duration) time.Duration {
 
 // weather draws how badly the network behaves from now on.
 func (s *simulation) weather() {
-	s.net.SetWeather(simnet.Weather{
+	s.net.SetConditions(simnet.Conditions{
 		Loss:      max(0, s.rand.Float64()*0.3-0.1),
 		Duplicate: max(0, s.rand.Float64()*0.3-0.1),
 		MinDelay:  s.between(0, 5*time.Millisecond),
@@ -375,7 +375,7 @@ func asSet(commands []string) map[string]bool {
 func (s *simulation) calm() {
 	s.t.Helper()
 	s.net.Heal()
-	s.net.SetWeather(simnet.Weather{MinDelay: time.Millisecond, MaxDelay: 2 * time.Millisecond})
+	s.net.SetConditions(simnet.Conditions{MinDelay: time.Millisecond, MaxDelay: 2 * time.Millisecond})
 	for _, p := range s.nodes {
 		p.disk.Heal()
 		if p.up.Load() != nil && len(p.ended) > 0 { // its power went by itself

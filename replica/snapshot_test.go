@@ -15,7 +15,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/snapshot"
-	"github.com/covey-mail/covey/internal/world/simnet"
+	"github.com/covey-mail/covey/internal/testenv/simnet"
 )
 
 // inTruncating is inCluster with logs that keep nothing for followers. Nodes
@@ -176,9 +176,9 @@ func TestFetchIsResumed(t *testing.T) {
 func TestFetchInBadWeather(t *testing.T) {
 	inTruncating(t, 3, 3, func(c *cluster) {
 		_, behind := copying(c)
-		c.net.SetWeather(simnet.Weather{Loss: 0.1, Duplicate: 0.3, MaxDelay: 20 * time.Millisecond})
+		c.net.SetConditions(simnet.Conditions{Loss: 0.1, Duplicate: 0.3, MaxDelay: 20 * time.Millisecond})
 		c.waitFor("copy", func() bool { return behind.machines[0].Installed() != nil })
-		c.net.SetWeather(simnet.Weather{})
+		c.net.SetConditions(simnet.Conditions{})
 		c.agree(0)
 	})
 }

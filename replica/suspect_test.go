@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/simnet"
+	"github.com/covey-mail/covey/internal/testenv/simnet"
 )
 
 // gaps kills a node that leads a third of 16 groups, again and again, and returns
@@ -163,7 +163,7 @@ func TestLateHeartbeatEndsNoSuspicion(t *testing.T) {
 	inCluster(t, 3, 3, func(c *cluster) {
 		const tick = 100 * time.Millisecond
 		dead := c.leader(0, c.all()...)
-		c.net.SetWeather(simnet.Weather{MinDelay: tick * 6 / 5, MaxDelay: tick * 6 / 5})
+		c.net.SetConditions(simnet.Conditions{MinDelay: tick * 6 / 5, MaxDelay: tick * 6 / 5})
 		now := time.Now()
 		advance(c.t, now.Truncate(tick).Add(5*tick+tick/2).Sub(now))
 		others := c.others(dead.id)

@@ -159,7 +159,7 @@ func (s *session) rcpt(arg string) (string, *smtp.SMTPError) {
 	case len(s.tx.rcptNames) >= s.c.srv.cfg.MaxRecipients:
 		limit := s.c.srv.cfg.MaxRecipients
 		reply = tooManyRecipients(limit)
-		s.c.srv.notices.Over(s.c.srv.log, "[limits] recipients", int64(limit), "remote", remote(s.c.raw.Remote()))
+		s.c.srv.notices.Exceeded(s.c.srv.log, "[limits] recipients", int64(limit), "remote", remote(s.c.raw.Remote()))
 	default:
 		reply = s.addRecipient(r)
 	}

@@ -162,7 +162,7 @@ func (c *conn) checkLimits() bool {
 // start runs before the first command. It checks the client and performs the handshake for implicit
 // TLS.
 func (c *conn) start() {
-	c.authorized = c.kind != LMTP || serve.Trusts(c.srv.cfg.TrustedLMTP, c.raw.Remote())
+	c.authorized = c.kind != LMTP || serve.IsTrusted(c.srv.cfg.TrustedLMTP, c.raw.Remote())
 	switch {
 	case !c.authorized && !c.offersTLS():
 		c.discardOutput()
@@ -507,7 +507,7 @@ func (c *conn) Close() error {
 	flushed := c.out.Flush() == nil
 	c.confirmAtEnd(flushed)
 	if c.linger && flushed {
-		serve.HearOut(c.net)
+		serve.Linger(c.net)
 	}
 	err := c.net.Close()
 	if c.secure {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/logon"
 )
 
@@ -30,7 +30,7 @@ func fuzzServer(f *testing.F, kind Kind, prologues ...string) {
 			t.Fatal(err)
 		}
 		defer raw.Close()
-		_ = raw.SetDeadline(time.Now().Add(servertest.Patience))
+		_ = raw.SetDeadline(time.Now().Add(servertest.Timeout))
 		in := bufio.NewReader(raw)
 		if line, err := in.ReadString('\n'); err != nil || !strings.HasPrefix(line, "220") {
 			t.Fatalf("greeting %q, %v", line, err)

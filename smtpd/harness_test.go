@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/logon"
 )
 
@@ -96,7 +96,7 @@ type client struct {
 }
 
 func newClient(t testing.TB, c net.Conn) *client {
-	_ = c.SetDeadline(time.Now().Add(servertest.Patience))
+	_ = c.SetDeadline(time.Now().Add(servertest.Timeout))
 	return &client{t: t, Conn: c, in: bufio.NewReader(c)}
 }
 

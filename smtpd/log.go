@@ -126,14 +126,14 @@ func causeAttr(err error) slog.Attr {
 
 // logTooBig notifies the operator that a message exceeded the size limit.
 func (s *Server) logTooBig(c *conn) {
-	s.notices.Over(s.log, "[limits] message_size", s.cfg.MaxMessageBytes, "remote", remote(c.raw.Remote()))
+	s.notices.Exceeded(s.log, "[limits] message_size", s.cfg.MaxMessageBytes, "remote", remote(c.raw.Remote()))
 }
 
 // logRateLimit notifies the operator that a user reached the outbound rate limit, which may
 // indicate a compromised account.
 func (s *session) logRateLimit(limit int) {
 	s.c.srv.cfg.Metrics.Limited.Inc()
-	s.c.srv.notices.Over(s.c.srv.log, "[limits] outbound_recipients", int64(limit), "user", s.user.Address.String(), "remote", remote(s.c.raw.Remote()))
+	s.c.srv.notices.Exceeded(s.c.srv.log, "[limits] outbound_recipients", int64(limit), "user", s.user.Address.String(), "remote", remote(s.c.raw.Remote()))
 }
 
 // logEnd logs the summary line of a session.

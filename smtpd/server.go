@@ -42,7 +42,7 @@ type Server struct {
 	stopped  chan struct{}  // closed when all goroutines have finished
 	inputs   sync.Pool      // *bufio.Reader of inputBuffer bytes
 	headers  sync.Pool      // *peekReader
-	notices  serve.Notices
+	notices  serve.LimitLog
 
 	mu        sync.Mutex // guards the fields below
 	closed    bool

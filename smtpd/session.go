@@ -64,7 +64,7 @@ func (s *session) logError(err error) {
 		s.logRateLimit(over.Most)
 	}
 	if full := (*delivery.QuotaError)(nil); errors.As(err, &full) {
-		s.c.srv.notices.Over(s.c.srv.log, "covey user set --quota", full.Most, "account", full.Account.String(), "remote", remote(s.c.raw.Remote()))
+		s.c.srv.notices.Exceeded(s.c.srv.log, "covey user set --quota", full.Most, "account", full.Account.String(), "remote", remote(s.c.raw.Remote()))
 	}
 	if covey.KindOf(err) == covey.Internal && !errors.As(err, new(*smtp.SMTPError)) && s.c.ctx.Err() == nil {
 		s.c.srv.log.Error("internal error", "session", s.c.id, "verb", s.verb, "err", err)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/covey-mail/covey/internal/world/durabletest"
+	"github.com/covey-mail/covey/internal/testenv/durabletest"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/storage/seglog"
 	"github.com/covey-mail/covey/storage/storagetest"

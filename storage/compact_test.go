@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/durabletest"
+	"github.com/covey-mail/covey/internal/testenv/durabletest"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/storage/seglog"
 )

@@ -15,7 +15,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/snapshot"
-	"github.com/covey-mail/covey/internal/world/durabletest"
+	"github.com/covey-mail/covey/internal/testenv/durabletest"
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
@@ -101,7 +101,7 @@ func TestHostileCopy(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	good := []sentPiece{{snapshot.Sound, "x"}, {snapshot.Sound, "x"}, {snapshot.Sound, "chunk"}}
+	good := []sentPiece{{snapshot.Intact, "x"}, {snapshot.Intact, "x"}, {snapshot.Intact, "chunk"}}
 	for _, tt := range []struct {
 		name   string
 		sql    string
@@ -110,7 +110,7 @@ func TestHostileCopy(t *testing.T) {
 		ok     bool
 	}{
 		{name: "good", ok: true},
-		{name: "damaged at the sender", pieces: []sentPiece{good[0], {snapshot.Damaged, "y"}, good[2]}, ok: true},
+		{name: "damaged at the sender", pieces: []sentPiece{good[0], {snapshot.Corrupt, "y"}, good[2]}, ok: true},
 		{name: "trigger", sql: "CREATE TRIGGER bad AFTER INSERT ON message BEGIN DELETE FROM meta; END"},
 		{name: "view", sql: "DROP TABLE summary; CREATE VIEW summary AS SELECT 1 AS body, 'x' AS summary"},
 		{name: "other shard", sql: "UPDATE meta SET shard = 9"},
@@ -124,9 +124,9 @@ func TestHostileCopy(t *testing.T) {
 		{name: "outgoing mail", sql: "INSERT INTO outgoing_total VALUES (1, 0, -1, 0)"},
 		{name: "fewer pieces", pieces: good[:2]},
 		{name: "more pieces", pieces: append(good[:3:3], good[0])},
-		{name: "length of a piece", pieces: []sentPiece{good[0], {snapshot.Sound, "xx"}, good[2]}},
-		{name: "length of a damaged piece", pieces: []sentPiece{good[0], {snapshot.Damaged, "xx"}, good[2]}},
-		{name: "other bytes", pieces: []sentPiece{good[0], {snapshot.Sound, "y"}, good[2]}},
+		{name: "length of a piece", pieces: []sentPiece{good[0], {snapshot.Intact, "xx"}, good[2]}},
+		{name: "length of a damaged piece", pieces: []sentPiece{good[0], {snapshot.Corrupt, "xx"}, good[2]}},
+		{name: "other bytes", pieces: []sentPiece{good[0], {snapshot.Intact, "y"}, good[2]}},
 		{name: "other order", pieces: []sentPiece{good[2], good[0], good[1]}},
 		{name: "extent of no length", sql: "UPDATE body SET extents = x'01010000' WHERE id = 1"},
 	} {
@@ -191,7 +191,7 @@ func TestCopyWithABadPage(t *testing.T) {
 			ID: covey.DeliveryID{Node: 1, Seq: i}, Time: noon, Recipients: []Recipient{{Account: 1, Mailbox: Inbox}},
 			Summary: bytes.Repeat(fmt.Appendf(nil, "<%d>", i), 100), Body: Body{Inline: []byte("x"), Size: 1},
 		})})
-		pieces = append(pieces, sentPiece{snapshot.Sound, "x"})
+		pieces = append(pieces, sentPiece{snapshot.Intact, "x"})
 	}
 	h := snapshot.Header{}
 	h.Index, h.Hash = s.Hash()
@@ -231,7 +231,7 @@ func FuzzRestore(f *testing.F) {
 		list := []sentPiece{{snapshot.Condition(c1), p1}, {snapshot.Condition(c2), p2}}
 		err := feed(t, s, snapshot.Header{Index: index, Hash: hash}, made, list)
 		good := func(p sentPiece) bool {
-			return p.c == snapshot.Sound && p.bytes == "x" || p.c == snapshot.Damaged && len(p.bytes) == 1
+			return p.c == snapshot.Intact && p.bytes == "x" || p.c == snapshot.Corrupt && len(p.bytes) == 1
 		}
 		if want := good(list[0]) && good(list[1]); want != (err == nil) {
 			t.Errorf("pieces %q: %v", list, err)

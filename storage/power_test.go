@@ -17,8 +17,8 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/durable"
-	"github.com/covey-mail/covey/internal/world/durabletest"
-	"github.com/covey-mail/covey/internal/world/durabletest/sqlitedisk"
+	"github.com/covey-mail/covey/internal/testenv/durabletest"
+	"github.com/covey-mail/covey/internal/testenv/durabletest/sqlitedisk"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/storage/seglog"
 )

@@ -22,7 +22,7 @@ const (
 // under a temporary name. The bodies are appended to the log, where a hold protects them until the
 // staged database is installed.
 type restorer struct {
-	*snapshot.Intake
+	*snapshot.BaseRestorer
 	shard *shard
 	hold  *seglog.Hold
 	head  snapshot.Header
@@ -66,7 +66,7 @@ func (s *shard) restore() (*restorer, error) {
 		return nil, covey.Errorf(covey.InUse, "a snapshot is already being received")
 	}
 	r := &restorer{shard: s, hold: s.cfg.Log.Hold(), db: snapshot.NewStaging(s.cfg.FS, s.cfg.Path)}
-	r.Intake = snapshot.NewIntake(fmt.Sprintf("shard %d", s.cfg.Shard), r)
+	r.BaseRestorer = snapshot.NewBaseRestorer(fmt.Sprintf("shard %d", s.cfg.Shard), r)
 	s.restoring = r
 	return r, nil
 }
@@ -123,7 +123,7 @@ func (r *restorer) Piece(c snapshot.Condition, p []byte) error {
 	switch {
 	case int(e.Length) != len(p):
 		return covey.Errorf(covey.Corrupt, "%s has %d bytes, want %d", r.w, len(p), e.Length)
-	case c == snapshot.Sound && e.Sum != 0 && checksum(p) != e.Sum:
+	case c == snapshot.Intact && e.Sum != 0 && checksum(p) != e.Sum:
 		return covey.Errorf(covey.Corrupt, "%s does not match its checksum", r.w)
 	}
 	r.batch = append(r.batch, stagedPiece{r.w.position(), len(p), e.Sum, r.w.last()})
@@ -209,7 +209,7 @@ func (r *restorer) closeStaged(d *database) error {
 	if err != nil {
 		return err
 	}
-	return r.db.Settle()
+	return r.db.Sync()
 }
 
 // Drop implements snapshot.Target.

@@ -16,7 +16,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/durabletest"
+	"github.com/covey-mail/covey/internal/testenv/durabletest"
 	"github.com/covey-mail/covey/storage"
 )
 

@@ -51,7 +51,7 @@ func (s *shard) beginCopy(d *database, n uint64) (snapshot.Copy, error) {
 	}
 	head.Database = size
 	return snapshot.Copy{
-		Header: head, File: file, Let: hold.Release,
+		Header: head, File: file, Release: hold.Release,
 		Pieces: &pieceReader{log: s.cfg.Log, file: file, shard: s},
 	}, nil
 }
@@ -103,7 +103,7 @@ func (p *pieceReader) ReadAt(b []byte, off int64) (int, error) {
 
 // open waits for the database copy to complete and opens it.
 func (p *pieceReader) open() error {
-	if _, err := p.file.Sum(); err != nil {
+	if _, err := p.file.Checksum(); err != nil {
 		return err
 	}
 	name := p.file.Name()
@@ -159,7 +159,7 @@ func (p *pieceReader) read() error {
 	if e.Length == 0 || e.Length > snapshot.PieceSize {
 		return covey.Errorf(covey.Corrupt, "%s: extent of %d bytes", p.w, e.Length)
 	}
-	b := snapshot.AppendPieceHeader(p.buf, snapshot.Sound, int(e.Length))
+	b := snapshot.AppendPieceHeader(p.buf, snapshot.Intact, int(e.Length))
 	b = append(b, make([]byte, e.Length)...)
 	body := b[snapshot.PieceOverhead:]
 	err := p.log.Read(e, body)
@@ -171,7 +171,7 @@ func (p *pieceReader) read() error {
 		// receiver keeps the original checksum, so it can detect the corruption and repair the body
 		// from another replica.
 		p.shard.cfg.Logger.Error("including a corrupt message body in the snapshot", "body", p.w.String(), "error", err)
-		b[0] = byte(snapshot.Damaged)
+		b[0] = byte(snapshot.Corrupt)
 		if e.Sum = 0; p.log.Read(e, body) != nil {
 			clear(body)
 		}

@@ -34,7 +34,7 @@ const pageSize = 4096
 // open the file while the shard is open.
 func Open(cfg Config) (State, error) {
 	cfg = cfg.withDefaults()
-	if err := snapshot.Tidy(cfg.FS, cfg.Path, cfg.Folder); err != nil {
+	if err := snapshot.Recover(cfg.FS, cfg.Path, cfg.Folder); err != nil {
 		return nil, fmt.Errorf("open shard %d: %w", cfg.Shard, err)
 	}
 	m, err := openMachine(cfg)

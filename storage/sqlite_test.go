@@ -15,7 +15,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/message"
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
@@ -533,7 +533,7 @@ func TestLargeMailbox(t *testing.T) {
 		if err := part(); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
-		if took := time.Since(start); took > servertest.Patience { // 1 s on a machine that does nothing else
+		if took := time.Since(start); took > servertest.Timeout { // 1 s on a machine that does nothing else
 			t.Errorf("%s of %d messages took %v", name, n, took)
 		}
 	}

@@ -239,7 +239,7 @@ func (p *parser) textTerm(name, value string) (*search.Query, error) {
 	if value == "" {
 		return nil, nil
 	}
-	text, err := message.NewBareNeedle(value)
+	text, err := message.NewUnaccentedNeedle(value)
 	switch {
 	case err != nil:
 		return nil, err

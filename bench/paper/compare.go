@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 // Compare runs the comparison. It first checks for missing prerequisites (see [ErrMissing]). When
@@ -132,7 +132,7 @@ func (c *Config) runSteps(res *Result, from *json.Decoder, to *json.Encoder, set
 
 // machine describes the machine on which the comparison runs.
 func machine() string {
-	return fmt.Sprintf("%d CPUs, %s/%s, Linux %s, %s", runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, others.Version("uname", "-r"), runtime.Version())
+	return fmt.Sprintf("%d CPUs, %s/%s, Linux %s, %s", runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, thirdparty.Version("uname", "-r"), runtime.Version())
 }
 
 // setPrograms records the versions of a system's programs. They must match those of any loads taken

@@ -17,7 +17,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 // startCovey returns a function that starts a Covey node with its own SMTP listener and the given
@@ -41,7 +41,7 @@ func startCovey(replicas int) func(context.Context, *nodeSpec) (string, error) {
 					for lines.Scan() {
 					}
 				}()
-				return others.Version(binaryPath, "version"), nil
+				return thirdparty.Version(binaryPath, "version"), nil
 			}
 		}
 		return "", fmt.Errorf("covey serve exited before it was ready: %w", cmd.Wait())
@@ -74,10 +74,10 @@ func coveyEnviron(environ []string, n *nodeSpec, replicas int) []string {
 
 // settleCovey creates the accounts and waits until shard leadership is balanced across the nodes.
 func settleCovey(ctx context.Context, c *cluster) error {
-	if _, err := c.covey(ctx, "", "domain", "add", others.Domain); err != nil {
+	if _, err := c.covey(ctx, "", "domain", "add", thirdparty.Domain); err != nil {
 		return err
 	}
-	if _, err := c.covey(ctx, others.Lines(others.Accounts(accountPrefix, c.lab.Users)), "user", "import", "-"); err != nil {
+	if _, err := c.covey(ctx, thirdparty.Lines(thirdparty.Accounts(accountPrefix, c.lab.Users)), "user", "import", "-"); err != nil {
 		return err
 	}
 	timeoutCtx, cancel := context.WithTimeout(ctx, 2*time.Minute)

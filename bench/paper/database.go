@@ -9,24 +9,24 @@ import (
 
 	"github.com/covey-mail/covey/bench/paper/agent"
 	"github.com/covey-mail/covey/bench/paper/module"
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 // A database holds the accounts of the paper's systems. As in the paper, it runs outside the nodes
 // and has no CPU limit.
 type database struct {
 	db     *sql.DB
-	server *others.Server
+	server *thirdparty.Server
 }
 
 var databaseAddr = net.JoinHostPort(labHost, "3306")
 
 func startDatabase(ctx context.Context, dir string) (*database, error) {
-	prefix, err := others.FetchMariaDB(ctx, packagesPath)
+	prefix, err := thirdparty.FetchMariaDB(ctx, packagesPath)
 	if err != nil {
 		return nil, err
 	}
-	s, err := others.StartMariaDB(ctx, prefix, dir, databaseAddr)
+	s, err := thirdparty.StartMariaDB(ctx, prefix, dir, databaseAddr)
 	if err != nil {
 		return nil, err
 	}

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 //go:embed postfix.cf
@@ -23,26 +23,26 @@ var postfixQueues = []string{"postfix/queue/incoming", "postfix/queue/active", "
 // A postfixDelivery selects how Postfix delivers: via a local agent or a transport table.
 type postfixDelivery struct{ Agent, Table string }
 
-func startPostfix(ctx context.Context, n *nodeSpec, delivery postfixDelivery) (*others.Server, error) {
-	return others.RunPostfix(ctx, others.PostfixSetup{
+func startPostfix(ctx context.Context, n *nodeSpec, delivery postfixDelivery) (*thirdparty.Server, error) {
+	return thirdparty.RunPostfix(ctx, thirdparty.PostfixSetup{
 		Prefix: packagesPath, Dir: n.path("postfix"), Addr: n.ip() + ":25", Main: postfixMain,
-		Settings: map[string]any{"Host": n.hostname(), "IP": n.ip(), "Network": subnet + "0/24", "Domain": others.Domain, "Agent": delivery.Agent, "Table": delivery.Table},
+		Settings: map[string]any{"Host": n.hostname(), "IP": n.ip(), "Network": subnet + "0/24", "Domain": thirdparty.Domain, "Agent": delivery.Agent, "Table": delivery.Table},
 	})
 }
 
 // startPostfixDovecot starts a typical modern setup: Postfix and Dovecot on each node, with a
 // transport table that maps users to nodes.
 func startPostfixDovecot(ctx context.Context, n *nodeSpec) (string, error) {
-	var own []others.Account
+	var own []thirdparty.Account
 	var table strings.Builder
-	for i, a := range others.Accounts(accountPrefix, n.Users) {
+	for i, a := range thirdparty.Accounts(accountPrefix, n.Users) {
 		owner := nodeOf(i, n.Nodes)
 		if owner == n.Index {
 			own = append(own, a)
 		}
 		fmt.Fprintf(&table, "%s lmtp:inet:%s:24\n", a.Address, nodeIP(owner))
 	}
-	dovecot, err := others.RunDovecot(ctx, n.path("dovecot"), map[string]string{"imap": n.ip() + ":143", "pop3": n.ip() + ":110", "lmtp": n.ip() + ":24"}, own)
+	dovecot, err := thirdparty.RunDovecot(ctx, n.path("dovecot"), map[string]string{"imap": n.ip() + ":143", "pop3": n.ip() + ":110", "lmtp": n.ip() + ":24"}, own)
 	if err != nil {
 		return "", err
 	}

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey/internal/durable"
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 // ErrMissing means that the comparison cannot run because the machine lacks a prerequisite. The
@@ -70,7 +70,7 @@ func missingTools(ctx context.Context) (missing []string) {
 	if _, err := findGroups(groupRoot, fmt.Sprint("covey-paper-probe-", os.Getpid())); err != nil {
 		missing = append(missing, err.Error())
 	}
-	if others.Executable("/usr/bin/dpkg") {
+	if thirdparty.Executable("/usr/bin/dpkg") {
 		return missing
 	}
 	return append(missing, "dpkg: the other mail systems come from Debian packages")

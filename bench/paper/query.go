@@ -12,8 +12,8 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/bench/paper/module"
-	"github.com/covey-mail/covey/internal/others"
 	"github.com/covey-mail/covey/internal/socketmap"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 // Ports on which a version 2 module serves Postfix without an agent: it answers location queries
@@ -69,7 +69,7 @@ func serveQueries(ctx context.Context, l net.Listener, accounts module.Accounts)
 // locate returns the transport table entry for an address.
 func locate(accounts module.Accounts, address string) (string, error) {
 	a, err := covey.ParseAddress(address)
-	if err != nil || a.Domain != others.Domain {
+	if err != nil || a.Domain != thirdparty.Domain {
 		return "", covey.Errorf(covey.NotFound, "not a local address")
 	}
 	account, ok := accounts[a.Local]

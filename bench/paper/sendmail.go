@@ -9,7 +9,7 @@ import (
 
 	"github.com/covey-mail/covey/bench/paper/agent"
 	"github.com/covey-mail/covey/bench/paper/nfsd"
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 const nfsPort = "2049"
@@ -42,11 +42,11 @@ var sendmailQueues = []string{"sendmail/queue"}
 
 // startSendmail starts sendmail on a node. The envelope is appended to args for the local agent.
 func startSendmail(ctx context.Context, n *nodeSpec, args string) (string, error) {
-	prefix, err := others.FetchSendmail(ctx, packagesPath)
+	prefix, err := thirdparty.FetchSendmail(ctx, packagesPath)
 	if err != nil {
 		return "", err
 	}
-	s, err := others.StartSendmail(ctx, others.Sendmail{
+	s, err := thirdparty.StartSendmail(ctx, thirdparty.Sendmail{
 		Prefix: prefix, Dir: n.path("sendmail"), Addr: n.ip() + ":25", Host: n.hostname(), Agent: n.Agent[0], Args: strings.Join(n.Agent, " ") + " " + args + " $g $u",
 		QueueLA: 46, RefuseLA: 50, // as in the paper
 	})

@@ -3,7 +3,7 @@ package paper
 import (
 	"context"
 
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 // A system is one of the mail systems being compared.
@@ -38,15 +38,15 @@ var systems = []system{
 	},
 	{
 		name: "version2-postfix", title: "version 2, Postfix, agent", database: true, accounts: true,
-		fetch: fetchAll(others.FetchPostfix, fetchDatabase), start: startPostfixModule, queues: postfixQueues, read: readMboxes,
+		fetch: fetchAll(thirdparty.FetchPostfix, fetchDatabase), start: startPostfixModule, queues: postfixQueues, read: readMboxes,
 	},
 	{
 		name: "version2-query", title: "version 2, Postfix, location query", database: true,
-		fetch: fetchAll(others.FetchPostfix, fetchDatabase), start: startPostfixQuery, queues: postfixQueues, read: readMboxes,
+		fetch: fetchAll(thirdparty.FetchPostfix, fetchDatabase), start: startPostfixQuery, queues: postfixQueues, read: readMboxes,
 	},
 	{
 		name: "postfix-dovecot", title: "Postfix into Dovecot, users assigned manually",
-		fetch: fetchAll(others.FetchPostfix, fetchDovecot), start: startPostfixDovecot, queues: postfixQueues, read: readMaildirs,
+		fetch: fetchAll(thirdparty.FetchPostfix, fetchDovecot), start: startPostfixDovecot, queues: postfixQueues, read: readMaildirs,
 	},
 	{name: "covey", title: "Covey", fetch: fetchAll(), start: startCovey(1), settle: settleCovey, owners: coveyOwners, read: readCovey},
 	{name: "covey-3", title: "Covey, three replicas", minNodes: 3, fetch: fetchAll(), start: startCovey(3), settle: settleCovey, owners: coveyOwners, read: readCovey},
@@ -81,14 +81,14 @@ func fetchAll(fetch ...func(ctx context.Context, cache string) error) func(ctx c
 	}
 }
 
-func fetchDovecot(context.Context, string) error { return others.DovecotMissing() }
+func fetchDovecot(context.Context, string) error { return thirdparty.DovecotMissing() }
 
 func fetchSendmail(ctx context.Context, cache string) error {
-	_, err := others.FetchSendmail(ctx, cache)
+	_, err := thirdparty.FetchSendmail(ctx, cache)
 	return err
 }
 
 func fetchDatabase(ctx context.Context, cache string) error {
-	_, err := others.FetchMariaDB(ctx, cache)
+	_, err := thirdparty.FetchMariaDB(ctx, cache)
 	return err
 }

@@ -9,15 +9,15 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
-// accountPrefix makes others.Accounts generate names like those in the paper, such as s0003123.
+// accountPrefix makes thirdparty.Accounts generate names like those in the paper, such as s0003123.
 const accountPrefix = "s00"
 
 func userName(i int) string { return fmt.Sprintf("%s%05d", accountPrefix, i) }
 
-func userAddress(i int) string { return userName(i) + "@" + others.Domain }
+func userAddress(i int) string { return userName(i) + "@" + thirdparty.Domain }
 
 // userNumber returns the account number in a user name or address, or false if it is not a
 // benchmark account.

@@ -22,7 +22,7 @@ func main() {
 	signal.Ignore(syscall.SIGPIPE)
 	ctx, cancel := context.WithCancel(context.Background())
 	cancelOnSignal(cancel)
-	os.Exit(lda.Run(ctx, lda.Call{
+	os.Exit(lda.Run(ctx, lda.Invocation{
 		Name: "covey-deliver", Version: version, Args: os.Args[1:], Getenv: os.LookupEnv,
 		In: os.Stdin, Out: os.Stdout, Err: os.Stderr,
 	}))

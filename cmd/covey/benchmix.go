@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/bench"
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 type benchMixCmd struct {
@@ -182,7 +182,7 @@ func (c *benchMixCmd) runPostfixDovecot(ctx context.Context, io stdio, cfg bench
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	postfix, dovecot, err := others.StartPostfixDovecot(ctx, others.Cache(), dir, others.Accounts("user", cfg.Users), cfg.Sink.Addr().String())
+	postfix, dovecot, err := thirdparty.StartPostfixDovecot(ctx, thirdparty.Cache(), dir, thirdparty.Accounts("user", cfg.Users), cfg.Sink.Addr().String())
 	if err != nil {
 		return err
 	}
@@ -190,7 +190,7 @@ func (c *benchMixCmd) runPostfixDovecot(ctx context.Context, io stdio, cfg bench
 	cfg.Restart = func(ctx context.Context) ([]int, error) {
 		postfix.Stop()
 		dovecot.Stop()
-		err := others.Forget(dir)
+		err := thirdparty.DropCache(dir)
 		if err == nil {
 			err = dovecot.Restart(ctx)
 		}
@@ -200,14 +200,14 @@ func (c *benchMixCmd) runPostfixDovecot(ctx context.Context, io stdio, cfg bench
 		return []int{postfix.PID, dovecot.PID}, err
 	}
 	cfg.SMTP, cfg.Submission, cfg.POP3, cfg.IMAP = postfix.Addr["smtp"], postfix.Addr["smtp"], dovecot.Addr["pop3"], dovecot.Addr["imap"]
-	cfg.UserPattern, cfg.Password, cfg.TLS, cfg.Auth, cfg.MorePIDs = others.Pattern, "", bench.None, true, []int{postfix.PID, dovecot.PID}
+	cfg.UserPattern, cfg.Password, cfg.TLS, cfg.Auth, cfg.MorePIDs = thirdparty.Pattern, "", bench.None, true, []int{postfix.PID, dovecot.PID}
 	cfg.About = "Postfix " + postfix.Version + " with Dovecot " + dovecot.Version + inMemoryNote(dir)
 	return c.measure(ctx, io, cfg)
 }
 
 // inMemoryNote returns a caveat for the report if dir is on an in-memory file system.
 func inMemoryNote(dir string) string {
-	if others.InMemory(dir) {
+	if thirdparty.InMemory(dir) {
 		return ", data stored in memory (set TMPDIR to a directory on disk to include disk latency)"
 	}
 	return ""

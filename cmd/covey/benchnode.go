@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/bench"
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/userfile"
 )
@@ -150,7 +150,7 @@ func (n *childNode) terminate() {
 // returns the new process ID.
 func (n *childNode) restart(ctx context.Context) ([]int, error) {
 	n.terminate()
-	if err := others.Forget(n.dir); err != nil {
+	if err := thirdparty.DropCache(n.dir); err != nil {
 		return nil, err
 	}
 	cmd := exec.Command(n.cmd.Path, n.cmd.Args[1:]...)
@@ -171,15 +171,15 @@ func (n *childNode) restart(ctx context.Context) ([]int, error) {
 func (n *childNode) createAccounts(ctx context.Context, cfg *bench.MixConfig) error {
 	c := admin.NewClient(filepath.Join(n.dir, "data"))
 	defer c.Close()
-	if _, err := admin.Call[admin.Done](ctx, c, admin.DomainAdd, admin.Name{Name: others.Domain}); err != nil {
+	if _, err := admin.Call[admin.Done](ctx, c, admin.DomainAdd, admin.Name{Name: thirdparty.Domain}); err != nil {
 		return err
 	}
-	list, err := userfile.Read(strings.NewReader(others.Lines(others.Accounts("user", cfg.Users))), userfile.Options{})
+	list, err := userfile.Read(strings.NewReader(thirdparty.Lines(thirdparty.Accounts("user", cfg.Users))), userfile.Options{})
 	if err != nil {
 		return err
 	}
 	cfg.SMTP, cfg.Submission, cfg.POP3, cfg.IMAP = n.addrs["smtp"], n.addrs["submission"], n.addrs["pop3"], n.addrs["imap"]
-	cfg.UserPattern, cfg.Password, cfg.TLS = others.Pattern, "", bench.None
+	cfg.UserPattern, cfg.Password, cfg.TLS = thirdparty.Pattern, "", bench.None
 	cfg.Auth, cfg.PID, cfg.Restart, cfg.About = true, n.cmd.Process.Pid, n.restart, "covey "+programVersion()+", one node with default settings"+inMemoryNote(n.dir)
 	_, err = list.Send(ctx, c, func(admin.ImportResult) {})
 	return err

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/bench/paper"
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 type benchPaperCmd struct {
@@ -62,7 +62,7 @@ func (c *benchPaperCmd) config() paper.Config {
 	cfg.Users = cmp.Or(c.Users, cfg.Users)
 	cfg.Size = cmp.Or(int(c.Size), cfg.Size)
 	cfg.CPUs = cmp.Or(c.CPUs, cfg.CPUs)
-	cfg.Version, cfg.Cache = programVersion(), others.Cache()
+	cfg.Version, cfg.Cache = programVersion(), thirdparty.Cache()
 	return cfg
 }
 
@@ -73,7 +73,7 @@ func (c *benchPaperCmd) Run(ctx context.Context, io stdio) (err error) {
 	if cfg.Binary, err = os.Executable(); err != nil {
 		return err
 	}
-	if agent := filepath.Join(filepath.Dir(cfg.Binary), "covey-paper-agent"); others.Executable(agent) {
+	if agent := filepath.Join(filepath.Dir(cfg.Binary), "covey-paper-agent"); thirdparty.Executable(agent) {
 		cfg.Agent = agent
 	}
 	unlock, err := c.resume(&cfg)
@@ -86,7 +86,7 @@ func (c *benchPaperCmd) Run(ctx context.Context, io stdio) (err error) {
 	}
 	ctx, io, stop := io.cancelOnHangup(ctx)
 	defer stop()
-	if others.InMemory(os.TempDir()) {
+	if thirdparty.InMemory(os.TempDir()) {
 		io.warn("%s is in memory, so the results exclude disk latency: set TMPDIR to a directory on disk", os.TempDir())
 	}
 	cfg.Say = func(text string) { fmt.Fprintln(io.err, text) }

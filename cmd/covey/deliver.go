@@ -28,7 +28,7 @@ func (deliverCmd) Help() string {
 // deliver runs the local delivery agent. Its exit codes and output are meant for MTAs.
 func deliver(ctx context.Context, args []string, io stdio) int {
 	signal.Ignore(syscall.SIGPIPE) // the exit code matters even if nobody reads the output
-	return lda.Run(ctx, lda.Call{
+	return lda.Run(ctx, lda.Invocation{
 		Name: "covey deliver", Version: programVersion(), Args: args, Getenv: os.LookupEnv,
 		In: io.in, Out: io.out, Err: io.err,
 	})

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/covey-mail/covey/internal/world/dnsstub"
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/dnsstub"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/outbound/sign"
@@ -98,7 +98,7 @@ func awaitKeys(t *testing.T, want ...admin.KeyState) {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	var states []admin.KeyState
-	for end := time.Now().Add(servertest.Patience); !slices.Equal(states, want); <-tick.C {
+	for end := time.Now().Add(servertest.Timeout); !slices.Equal(states, want); <-tick.C {
 		if time.Now().After(end) {
 			t.Fatalf("the keys are %v, want %v", states, want)
 		}

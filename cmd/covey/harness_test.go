@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node"
 )
 
@@ -133,7 +133,7 @@ func (l *lines) String() string {
 // await waits until the text has what is wanted.
 func (l *lines) await(t *testing.T, want string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), servertest.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), servertest.Timeout)
 	defer cancel()
 	for !strings.Contains(l.String(), want) {
 		select {

@@ -9,9 +9,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/covey-mail/covey/internal/world/dnsstub"
-	"github.com/covey-mail/covey/internal/world/mxstub"
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/dnsstub"
+	"github.com/covey-mail/covey/internal/testenv/mxstub"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -76,7 +76,7 @@ func submit(t *testing.T, address string, to ...string) {
 // awaitTries waits until all mail for other servers was tried, and returns it.
 func awaitTries(t *testing.T, messages int) []admin.Outgoing {
 	t.Helper()
-	deadline := time.After(servertest.Patience)
+	deadline := time.After(servertest.Timeout)
 	for {
 		list, tried := decoded[queueListing](t, "", "queue", "list").Outgoing, 0
 		for _, m := range list {

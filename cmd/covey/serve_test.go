@@ -17,7 +17,7 @@ import (
 	"github.com/emersion/go-smtp"
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 )
 
 // inBackground runs a command line; end ends its context and returns its status.
@@ -67,7 +67,7 @@ func TestServeSaysWhereAndWhen(t *testing.T) {
 		t.Errorf("status %d after a signal, want 0", code)
 	}
 	for _, want := range []string{"READY=1", "STOPPING=1"} {
-		if err := socket.SetReadDeadline(time.Now().Add(servertest.Patience)); err != nil {
+		if err := socket.SetReadDeadline(time.Now().Add(servertest.Timeout)); err != nil {
 			t.Fatal(err)
 		}
 		buf := make([]byte, 100)

@@ -159,7 +159,7 @@ func Windows1252(b []byte) []byte {
 // is b decoded according to the label. Text in a single-byte charset is valid UTF-8 only if it
 // spells nonsense. In a multibyte charset, UTF-8 usually fails to decode, and four accidentally
 // valid sequences are very unlikely.
-func IsUTF8(b, out []byte) bool {
+func IsMislabeledUTF8(b, out []byte) bool {
 	if !utf8.Valid(b) {
 		return false
 	}
@@ -173,7 +173,7 @@ func IsUTF8(b, out []byte) bool {
 }
 
 // FromHTML returns the charset declared near the start of an HTML document, or "".
-func Declared(b []byte) string {
+func FromHTML(b []byte) string {
 	b = bytes.ToLower(b[:min(len(b), 4096)])
 	for {
 		i := bytes.Index(b, []byte("charset"))

@@ -16,7 +16,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/durable"
-	"github.com/covey-mail/covey/internal/world/durabletest"
+	"github.com/covey-mail/covey/internal/testenv/durabletest"
 )
 
 func TestWriteFile(t *testing.T) {
@@ -217,7 +217,7 @@ func TestReserveTakesDisk(t *testing.T) {
 	const size = 3<<20 + 100
 	for what, fsys := range map[string]durable.FS{"as it is": durable.OS(), "sparse": sparse{durable.OS()}} {
 		name := filepath.Join(t.TempDir(), "reserve")
-		if durable.NewReserve(fsys, name, size).There() {
+		if durable.NewReserve(fsys, name, size).Exists() {
 			t.Errorf("%s: it is there before it was made", what)
 		}
 		if err := os.WriteFile(name, nil, 0o600); err != nil {
@@ -226,13 +226,13 @@ func TestReserveTakesDisk(t *testing.T) {
 		if err := os.Truncate(name, size); err != nil { // as it was made before
 			t.Fatal(err)
 		}
-		if durable.NewReserve(fsys, name, size).There() {
+		if durable.NewReserve(fsys, name, size).Exists() {
 			t.Errorf("%s: an empty file is taken for a reserve", what)
 		}
 		var written time.Time
 		for range 2 {
 			r := durable.NewReserve(fsys, name, size)
-			if err := r.Hold(); err != nil || !r.There() {
+			if err := r.Hold(); err != nil || !r.Exists() {
 				t.Fatalf("%s: hold: %v", what, err)
 			}
 			info, err := os.Stat(name)

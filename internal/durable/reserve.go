@@ -114,7 +114,7 @@ func (r *Reserve) filled(f File) (bool, error) {
 }
 
 // Exists reports whether the file exists and is fully allocated, so that Hold needs no more space.
-func (r *Reserve) There() bool {
+func (r *Reserve) Exists() bool {
 	f, err := r.fs.Open(r.name, os.O_RDWR, 0o600)
 	if err != nil {
 		return false

@@ -40,7 +40,7 @@ type Reader struct {
 func NewReader(src *bufio.Reader) *Reader { return &Reader{src: src} }
 
 // Consumed returns the number of compressed bytes read.
-func (r *Reader) Taken() int64 { return r.consumed }
+func (r *Reader) Consumed() int64 { return r.consumed }
 
 // Read implements io.Reader. It waits for input only if it has no output to return. It returns
 // covey.Invalid for a malformed stream. An error from the source is returned unchanged, and Read

@@ -49,7 +49,7 @@ func TestLinesOfOthers(t *testing.T) {
 					args[i] = ""
 				}
 			}
-			if r := runWith(t, Call{In: strings.NewReader(mail), Args: args}, env); r.code != 0 || r.err != "" {
+			if r := runWith(t, Invocation{In: strings.NewReader(mail), Args: args}, env); r.code != 0 || r.err != "" {
 				t.Errorf("got %+v", r)
 			}
 			if diff := cmp.Diff([]message{tt.want}, n.messages(), cmp.AllowUnexported(message{})); diff != "" {

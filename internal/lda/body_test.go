@@ -84,7 +84,7 @@ func FuzzSession(f *testing.F) {
 	f.Add("LHLO x\r\nMAIL FROM:<>\r\nRCPT TO:<bob@example.org>\r\nDATA\r\nQUIT\r\n")
 	f.Add("LHLO\nMAIL FROM:\nRCPT TO:<\"a b\"@x> SIZE\nRSET\n")
 	f.Fuzz(func(t *testing.T, in string) {
-		r := runIn(t.Context(), Call{In: strings.NewReader(in), Args: []string{"-l"}}, map[string]string{"COVEY_LISTEN_LMTP": "unix:/nowhere"})
+		r := runIn(t.Context(), Invocation{In: strings.NewReader(in), Args: []string{"-l"}}, map[string]string{"COVEY_LISTEN_LMTP": "unix:/nowhere"})
 		for line := range strings.Lines(r.out) {
 			if len(line) < 6 || line[0] < '2' || line[0] > '5' || !strings.HasSuffix(line, "\r\n") {
 				t.Fatalf("%q: answer %q", in, line)

@@ -75,7 +75,7 @@ func TestMaskedEnvelope(t *testing.T) {
 	} {
 		n := newNode(t)
 		env := map[string]string{"COVEY_LISTEN_LMTP": n.addr, "SENDER": "a:b@x.example", "RECIPIENT": "o:brien@example.org"}
-		if r := runWith(t, Call{In: strings.NewReader(tt.lead + mail)}, env); r.code != 0 {
+		if r := runWith(t, Invocation{In: strings.NewReader(tt.lead + mail)}, env); r.code != 0 {
 			t.Errorf("%q: %+v", tt.lead, r)
 		}
 		if got := n.messages(); len(got) != 1 || got[0].from != tt.from || got[0].to[0] != tt.to {
@@ -142,7 +142,7 @@ func TestSilentInput(t *testing.T) {
 	go func() { _, _ = io.WriteString(out, mail) }() // read to its end before there is silence
 	w := defaultTimeouts
 	w.input = quick.input
-	r := runWith(t, Call{In: in, Args: []string{"bob@example.org"}, timeouts: w}, map[string]string{"COVEY_LISTEN_LMTP": n.addr})
+	r := runWith(t, Invocation{In: in, Args: []string{"bob@example.org"}, timeouts: w}, map[string]string{"COVEY_LISTEN_LMTP": n.addr})
 	if r.code != 75 || !strings.Contains(r.err, errInputTimeout.Error()) || len(n.messages()) > 0 {
 		t.Errorf("got %+v and %q", r, n.messages())
 	}
@@ -158,7 +158,7 @@ func TestToldToStop(t *testing.T) {
 		_, _ = io.WriteString(out, mail)
 		cancel()
 	}()
-	r := runIn(ctx, Call{In: in, Args: []string{"bob@example.org"}}, map[string]string{"COVEY_LISTEN_LMTP": n.addr})
+	r := runIn(ctx, Invocation{In: in, Args: []string{"bob@example.org"}}, map[string]string{"COVEY_LISTEN_LMTP": n.addr})
 	if r.code != 75 || !strings.Contains(r.err, errStopped.Error()) || len(n.messages()) > 0 {
 		t.Errorf("got %+v and %q", r, n.messages())
 	}

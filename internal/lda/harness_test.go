@@ -16,13 +16,13 @@ import (
 	"github.com/emersion/go-smtp"
 	"go.uber.org/goleak"
 
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // patience is how long a test waits for what must happen.
-const patience = servertest.Patience
+const patience = servertest.Timeout
 
 // A node is an LMTP server that takes mail for example.org.
 type node struct {
@@ -132,17 +132,17 @@ var quick = timeouts{locate: 200 * time.Millisecond, connect: 200 * time.Millise
 // run runs the agent beside a node at addr.
 func run(t *testing.T, addr string, in io.Reader, args ...string) result {
 	t.Helper()
-	return runWith(t, Call{In: in, Args: args}, map[string]string{"COVEY_LISTEN_LMTP": addr})
+	return runWith(t, Invocation{In: in, Args: args}, map[string]string{"COVEY_LISTEN_LMTP": addr})
 }
 
-func runWith(t *testing.T, c Call, env map[string]string) result {
+func runWith(t *testing.T, c Invocation, env map[string]string) result {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	return runIn(ctx, c, env)
 }
 
-func runIn(ctx context.Context, c Call, env map[string]string) result {
+func runIn(ctx context.Context, c Invocation, env map[string]string) result {
 	var out, errs bytes.Buffer
 	c.Name, c.Out, c.Err = "covey-deliver", &out, &errs
 	c.Getenv = func(name string) (string, bool) {

@@ -29,7 +29,7 @@ func (r *router) locate(ctx context.Context, rcpt string) endpoint {
 	ctx, cancel := context.WithTimeout(ctx, r.timeouts.locate)
 	defer cancel()
 	for _, e := range r.socketmaps {
-		where, err := socketmap.Ask(ctx, e.String(), "transport", rcpt)
+		where, err := socketmap.Lookup(ctx, e.String(), "transport", rcpt)
 		if errors.Is(err, covey.Unavailable) {
 			continue
 		}

@@ -13,7 +13,7 @@ import (
 )
 
 // An Invocation is one run of the agent.
-type Call struct {
+type Invocation struct {
 	Name    string // program name, for the help
 	Version string
 	Args    []string
@@ -33,7 +33,7 @@ type agent struct {
 
 // Run executes a command line and returns the exit code. If ctx is done, it aborts, and no node has
 // the message unless it was already complete.
-func Run(ctx context.Context, c Call) int {
+func Run(ctx context.Context, c Invocation) int {
 	code, reason := c.run(ctx)
 	if reason != "" {
 		fmt.Fprintln(c.Err, reason)
@@ -41,7 +41,7 @@ func Run(ctx context.Context, c Call) int {
 	return code
 }
 
-func (c Call) run(ctx context.Context) (int, string) {
+func (c Invocation) run(ctx context.Context) (int, string) {
 	o, err := parseArgs(c.Args)
 	if err != nil {
 		return exitUsage, fmt.Sprintf("4.3.5 %s: %v; see %s --help", c.Name, err, c.Name)
@@ -57,7 +57,7 @@ func (c Call) run(ctx context.Context) (int, string) {
 }
 
 // deliverInput delivers the message or LMTP session on the input.
-func (c Call) deliverInput(ctx context.Context, o options) (int, string) {
+func (c Invocation) deliverInput(ctx context.Context, o options) (int, string) {
 	o.fromEnvironment(c.Getenv)
 	if o.lmtp == (len(o.rcpts) > 0) {
 		return exitUsage, fmt.Sprintf("4.3.5 %s: specify either recipients or -l; see %s --help", c.Name, c.Name)
@@ -118,7 +118,7 @@ func hostname() string {
 }
 
 // printInfo prints the help or the version.
-func (c Call) printInfo(o options) (int, string) {
+func (c Invocation) printInfo(o options) (int, string) {
 	if o.version {
 		fmt.Fprintln(c.Out, c.Version)
 		return exitOK, ""

@@ -108,7 +108,7 @@ func TestOddServers(t *testing.T) {
 				w = quick
 			}
 			in := strings.NewReader(tt.in)
-			r := runWith(t, Call{In: in, Args: []string{"bob@example.org"}, timeouts: w}, map[string]string{"COVEY_LISTEN_LMTP": addr})
+			r := runWith(t, Invocation{In: in, Args: []string{"bob@example.org"}, timeouts: w}, map[string]string{"COVEY_LISTEN_LMTP": addr})
 			if r.code != tt.code || (r.code == 0) != (r.err == "") || strings.Count(r.err, "\n") > 1 {
 				t.Errorf("got %+v, want code %d", r, tt.code)
 			}
@@ -147,7 +147,7 @@ func TestSilentNodes(t *testing.T) {
 	w := defaultTimeouts
 	w.locate, w.connect, w.final = patience, patience, final
 	start := time.Now()
-	r := runWith(t, Call{In: strings.NewReader(mail), Args: append(args, "--via=owner"), timeouts: w}, env)
+	r := runWith(t, Invocation{In: strings.NewReader(mail), Args: append(args, "--via=owner"), timeouts: w}, env)
 	if r.code != 75 || strings.Contains(r.err, "<d@") || !strings.Contains(r.err, "<silent0@") {
 		t.Errorf("got %+v", r)
 	}
@@ -187,7 +187,7 @@ func TestStoppedAtTheEnd(t *testing.T) {
 		}
 		_, _ = io.WriteString(c, "250 2.0.0 x\r\n")
 	})
-	r := runIn(ctx, Call{In: strings.NewReader(mail), Args: []string{"bob@example.org"}}, map[string]string{"COVEY_LISTEN_LMTP": addr})
+	r := runIn(ctx, Invocation{In: strings.NewReader(mail), Args: []string{"bob@example.org"}}, map[string]string{"COVEY_LISTEN_LMTP": addr})
 	if r.code != 0 {
 		t.Errorf("got %+v", r)
 	}

@@ -19,7 +19,7 @@ import (
 func play(t *testing.T, env map[string]string, args []string, lines ...string) (replies []string, r result) {
 	t.Helper()
 	in := "LHLO mta.example\r\n" + strings.Join(lines, "\r\n") + "\r\n"
-	r = runWith(t, Call{In: strings.NewReader(in), Args: append([]string{"-l"}, args...)}, env)
+	r = runWith(t, Invocation{In: strings.NewReader(in), Args: append([]string{"-l"}, args...)}, env)
 	all := strings.Split(strings.TrimSuffix(r.out, "\r\n"), "\r\n")
 	for i, l := range all {
 		if l == "250 SIZE" {
@@ -174,7 +174,7 @@ func TestOwner(t *testing.T) {
 		code          int
 	}{{"bob", env["COVEY_LISTEN_SOCKETMAP"], 0}, {"dead", env["COVEY_LISTEN_SOCKETMAP"], 75}, {"dead", "unix:/nowhere", 0}, {"dead", "", 0}} {
 		env["COVEY_LISTEN_SOCKETMAP"] = tt.socketmap
-		if r := runWith(t, Call{In: strings.NewReader(mail), Args: []string{"--via", "owner", tt.to + "@example.org"}}, env); r.code != tt.code {
+		if r := runWith(t, Invocation{In: strings.NewReader(mail), Args: []string{"--via", "owner", tt.to + "@example.org"}}, env); r.code != tt.code {
 			t.Errorf("%+v: got %+v", tt, r)
 		}
 	}

@@ -138,7 +138,7 @@ func BenchmarkTexts8K(b *testing.B) {
 	b.SetBytes(int64(len(m)))
 	b.ReportAllocs()
 	for b.Loop() {
-		if err := s.Texts(src, func(Place, []byte) bool { return true }); err != nil {
+		if err := s.Texts(src, func(Region, []byte) bool { return true }); err != nil {
 			b.Fatal(err)
 		}
 	}

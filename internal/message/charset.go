@@ -38,11 +38,11 @@ func charsetOf(part *Part, start []byte) string {
 	valid := utf8.Valid(whole)
 	switch {
 	case d != nil && valid && bytes.ContainsFunc(whole, func(r rune) bool { return r >= utf8.RuneSelf }):
-		if out, _, err := transform.Bytes(d, whole); err == nil && charset.IsUTF8(whole, out) {
+		if out, _, err := transform.Bytes(d, whole); err == nil && charset.IsMislabeledUTF8(whole, out) {
 			return "utf-8"
 		}
 	case d == nil && !valid && part.Media == "text/html":
-		return charset.Declared(start)
+		return charset.FromHTML(start)
 	}
 	return name
 }

@@ -50,7 +50,7 @@ func (d *decoder) String() string {
 
 // CRLFGrowth returns the number of bytes that the summarized message gains when all its lines are
 // terminated with CRLF. known is false if the line endings are mixed.
-func Growth(summary []byte) (growth int64, known bool, err error) {
+func CRLFGrowth(summary []byte) (growth int64, known bool, err error) {
 	d := decoder{Reader: wire.NewReader(summary)}
 	var s Summary
 	d.counts(&s)

@@ -135,12 +135,12 @@ func TestGrowth(t *testing.T) {
 		{"a: b\r\n\r\nc\r", 0, false},
 		{"a: b\r\n\r\nc\rd\r\n", 0, true},
 	} {
-		got, known, err := Growth(mustParse(t, tt.msg).Encode())
+		got, known, err := CRLFGrowth(mustParse(t, tt.msg).Encode())
 		if err != nil || known != tt.known || known && got != tt.want {
 			t.Errorf("%.20q grows by %d, known %t, error %v; want %d, %t", tt.msg, got, known, err, tt.want, tt.known)
 		}
 	}
-	if _, _, err := Growth([]byte{version + 1}); !errors.Is(err, covey.Corrupt) {
+	if _, _, err := CRLFGrowth([]byte{version + 1}); !errors.Is(err, covey.Corrupt) {
 		t.Errorf("another version: %v", err)
 	}
 }

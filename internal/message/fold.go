@@ -40,12 +40,12 @@ func NewNeedle(text string) (*Needle, error) {
 
 // NewUnaccentedNeedle is like NewNeedle, but ignores accents in both the needle and the text. See
 // StripAccents.
-func NewBareNeedle(text string) (*Needle, error) {
+func NewUnaccentedNeedle(text string) (*Needle, error) {
 	n, err := NewNeedle(text)
 	if err != nil {
 		return nil, err
 	}
-	return &Needle{text: Bare(n.text), ignoreAccents: true}, nil
+	return &Needle{text: StripAccents(n.text), ignoreAccents: true}, nil
 }
 
 // Fold returns the folded form of a text of any length, as in Needle.Folded.
@@ -64,7 +64,7 @@ func (n *Needle) Bare() bool { return n.ignoreAccents }
 // StripAccents removes the accents from folded text, in place: köln becomes koln. A few letters
 // that do not decompose get their usual transliteration: straße becomes strasse. Marks in scripts
 // other than Latin, Greek and Cyrillic are essential and are kept.
-func Bare(b []byte) []byte {
+func StripAccents(b []byte) []byte {
 	const first, last = 0xC3, 0xCD // lead bytes of the affected characters, all two bytes long
 	out := b[:0]
 	for i := 0; i < len(b); {
@@ -194,7 +194,7 @@ func (f *normalizer) fold(b []byte, last bool) []byte {
 		b = b[size:]
 	}
 	if f.ignoreAccents {
-		return Bare(f.out)
+		return StripAccents(f.out)
 	}
 	return f.out
 }

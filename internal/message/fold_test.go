@@ -43,7 +43,7 @@ func TestTexts(t *testing.T) {
 		s, msg := load(t, name)
 		src, _ := source(msg)
 		var texts [2][]string
-		if err := s.Texts(src, func(at Place, text []byte) bool {
+		if err := s.Texts(src, func(at Region, text []byte) bool {
 			texts[at] = append(texts[at], string(text))
 			return true
 		}); err != nil {
@@ -78,7 +78,7 @@ func TestTextsOfLongParts(t *testing.T) {
 	s := mustParse(t, msg)
 	src := Source{Open: func() (io.ReaderAt, error) { return strings.NewReader(msg), nil }}
 	var pieces [][]byte
-	if err := s.Texts(src, func(at Place, text []byte) bool {
+	if err := s.Texts(src, func(at Region, text []byte) bool {
 		if at == InBody {
 			pieces = append(pieces, bytes.Clone(text))
 		}
@@ -104,7 +104,7 @@ func TestTextsOfLongParts(t *testing.T) {
 		}
 	}
 	n := 0
-	if err := s.Texts(src, func(Place, []byte) bool { n++; return false }); err != nil || n != 1 {
+	if err := s.Texts(src, func(Region, []byte) bool { n++; return false }); err != nil || n != 1 {
 		t.Errorf("called %d times after it had enough, %v", n, err)
 	}
 }
@@ -115,10 +115,10 @@ func TestBare(t *testing.T) {
 		"Köln, Straße": "koln, strasse", "Łódź Ærø œuvre Đà Nẵng": "lodz aero oeuvre da nang", "Ёлка Άνθρωπος": "елка ανθρωποσ",
 		"か\u3099 कि": "か\u3099 कि", "\xe9t\xe9": "ete", strings.Repeat("e\u0301", 3000): strings.Repeat("e", 3000),
 	} {
-		if got := string(Bare([]byte(Fold(text)))); got != want {
+		if got := string(StripAccents([]byte(Fold(text)))); got != want {
 			t.Errorf("%.40q becomes %.40q, want %.40q", text, got, want)
 		}
-		n, err := NewBareNeedle(want[:min(len(want), MaxNeedle)])
+		n, err := NewUnaccentedNeedle(want[:min(len(want), MaxNeedle)])
 		if err != nil {
 			t.Fatal(err)
 		}

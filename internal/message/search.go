@@ -137,11 +137,11 @@ func (s *Summary) match(src Source, n *Needle, header bool) (bool, error) {
 }
 
 // A Region is the area of a message that a text comes from.
-type Place uint8
+type Region uint8
 
 const (
-	InHeader Place = iota // the message's own header
-	InBody                // everything else
+	InHeader Region = iota // the message's own header
+	InBody                 // everything else
 )
 
 // How Texts splits long text.
@@ -155,7 +155,7 @@ const (
 // searches and of the envelope as MatchHeader sees it. A search matches exactly the strings that
 // occur in these texts. Long text is passed in overlapping pieces, split at character boundaries.
 // fn must not retain them. Errors come from src.
-func (s *Summary) Texts(src Source, fn func(Place, []byte) bool) error {
+func (s *Summary) Texts(src Source, fn func(Region, []byte) bool) error {
 	p := &textEmitter{fn: fn}
 	t, err := s.texts(src, p)
 	if err != nil {
@@ -182,8 +182,8 @@ func (s *Summary) Texts(src Source, fn func(Place, []byte) bool) error {
 
 // A textEmitter is a finder that passes all text to a callback.
 type textEmitter struct {
-	fn         func(Place, []byte) bool
-	region     Place
+	fn         func(Region, []byte) bool
+	region     Region
 	normalizer normalizer
 	buf        []byte
 }
@@ -272,14 +272,14 @@ func (t *textSearch) header(part *Part) (bool, error) {
 		return false, nil
 	}
 	return t.s.matchFields(t.r, t.prefix, part, func(name, value []byte) bool {
-		return !Sealed(string(name)) && t.finder.In(string(name)+": "+decodeField(value))
+		return !IsOpaqueField(string(name)) && t.finder.In(string(name)+": "+decodeField(value))
 	})
 }
 
 // IsOpaqueField reports whether a header field consists mostly of random-looking machine data.
 // Full-text search skips such fields, because matching short words there would surprise users.
 // MatchHeader does search them.
-func Sealed(field string) bool {
+func IsOpaqueField(field string) bool {
 	switch strings.ToLower(field) {
 	case "dkim-signature", "x-google-dkim-signature", "arc-seal", "arc-message-signature",
 		"x-gm-message-state", "x-microsoft-antispam-message-info", "x-ms-exchange-antispam-messagedata-0":

@@ -48,7 +48,7 @@ func (s *Summary) plainSection(r io.ReaderAt, prefix int, item *imap.FetchItemBo
 
 // WholeBody returns BODY[]<partial> for a message of size bytes, including the prefix. It needs no
 // Summary; otherwise it is like Section.
-func Whole(r io.ReaderAt, size int64, partial *imap.SectionPartial) (io.Reader, int64) {
+func WholeBody(r io.ReaderAt, size int64, partial *imap.SectionPartial) (io.Reader, int64) {
 	w := cutPartial(span{0, size}, partial)
 	return exactly(r, w), w.end - w.start
 }

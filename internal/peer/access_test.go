@@ -331,7 +331,7 @@ func TestNonsenseOfAMember(t *testing.T) {
 // Half-open handshakes cost a bounded number of goroutines, time out, and leave
 // room for members.
 func TestHalfOpenHandshakes(t *testing.T) {
-	a, b, _ := pair(t, func(c *Config) { c.Strangers = 8 })
+	a, b, _ := pair(t, func(c *Config) { c.MaxUnauthenticated = 8 })
 	mustCall(t, a.Net, b.id, echoMethod, "a member came from here")
 	before := runtime.NumGoroutine()
 	var conns []net.Conn

@@ -266,7 +266,7 @@ func TestContextEndsBeforeTheRequestIsSent(t *testing.T) {
 }
 
 func TestQueueIsBounded(t *testing.T) {
-	small := func(c *Config) { c.QueueBytes, c.Silence = 1, time.Minute }
+	small := func(c *Config) { c.QueueBytes, c.SilenceTimeout = 1, time.Minute }
 	a, b, p := proxied(t, small)
 	mustCall(t, a.Net, b.id, echoMethod, "up")
 	p.stall()

@@ -28,8 +28,8 @@ type Config struct {
 	// Stamp is the current stamp of this node's disk; see SetStamp. CheckStamp verifies a peer's
 	// stamp and returns covey.Denied, with a reason for the operator, to reject it. It is called
 	// like Pin, and may be nil.
-	Stamp   covey.DiskStamp
-	Believe func(covey.NodeID, covey.DiskStamp) error
+	Stamp      covey.DiskStamp
+	CheckStamp func(covey.NodeID, covey.DiskStamp) error
 
 	// Dial opens connections; nil dials TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
@@ -41,7 +41,7 @@ type Config struct {
 	// SilenceTimeout is how long a link may receive nothing before it counts as broken, and so the
 	// longest that a Call waits for a node that goes silent. Four pings are sent in that time.
 	// Default 2 s.
-	Silence time.Duration
+	SilenceTimeout time.Duration
 
 	// QueueBytes limits a link's send queue. When it is full, Post drops messages and Call fails.
 	// Default 32 MiB; the minimum is slightly above MaxPayload.
@@ -57,7 +57,7 @@ type Config struct {
 
 	// MaxUnauthenticated limits the connections that have not completed the handshake. Half are
 	// reserved for addresses that members have connected from. Default 128.
-	Strangers int
+	MaxUnauthenticated int
 
 	Logger          *slog.Logger   // nil: discard logs
 	Metrics         *Metrics       // nil: not reported
@@ -113,12 +113,12 @@ func (cfg Config) withDefaults() (Config, error) {
 	set(&cfg.CallBytes, 64<<20)
 	cfg.CallBytes = max(cfg.CallBytes, MaxPayload)
 	set(&cfg.Streams, 8192)
-	set(&cfg.Strangers, 128)
+	set(&cfg.MaxUnauthenticated, 128)
 	if cfg.DialTimeout <= 0 {
 		cfg.DialTimeout = 2 * time.Second
 	}
-	if cfg.Silence <= 0 {
-		cfg.Silence = 2 * time.Second
+	if cfg.SilenceTimeout <= 0 {
+		cfg.SilenceTimeout = 2 * time.Second
 	}
 	if cfg.Dial == nil {
 		cfg.Dial = dialTCP

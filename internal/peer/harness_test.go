@@ -20,7 +20,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -118,7 +118,7 @@ func testConfig(id covey.NodeID, r *roster) (Config, *syncBuffer) {
 	log := &syncBuffer{}
 	return Config{
 		Node: id, Cluster: testCluster, Key: testKey(id), Secrets: []Secret{testSecret(1)},
-		Pin: r.pin, Addr: r.addr, Believe: r.believe, Metrics: NewMetrics(),
+		Pin: r.pin, Addr: r.addr, CheckStamp: r.believe, Metrics: NewMetrics(),
 		Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	}, log
 }

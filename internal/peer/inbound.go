@@ -27,7 +27,7 @@ func (n *Net) serveLink(c *conn) {
 	in := &inbound{n: n, p: n.peer(c.remote.Node), c: c}
 	in.sender.init(n.cfg.QueueBytes)
 	in.ctx, in.cancel = context.WithCancel(n.ctx)
-	if err := c.sock.link(n.cfg.Silence); err != nil {
+	if err := c.sock.link(n.cfg.SilenceTimeout); err != nil {
 		in.cancel()
 		return
 	}
@@ -45,7 +45,7 @@ func (n *Net) serveLink(c *conn) {
 	defer gauge.Dec()
 
 	var writing sync.WaitGroup
-	writing.Go(func() { in.end(in.write(c, n.cfg.Silence/heartbeats, in.heartbeat)) })
+	writing.Go(func() { in.end(in.write(c, n.cfg.SilenceTimeout/heartbeats, in.heartbeat)) })
 	in.end(in.read())
 	writing.Wait()
 	in.handlers.Wait()

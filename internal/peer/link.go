@@ -179,7 +179,7 @@ func (l *link) connectAndServe() error {
 	defer gauge.Dec()
 	var reading sync.WaitGroup
 	reading.Go(func() { l.end(c.cause(l.read(c))) })
-	err = c.cause(l.write(c, l.n.cfg.Silence/heartbeats, l.heartbeat))
+	err = c.cause(l.write(c, l.n.cfg.SilenceTimeout/heartbeats, l.heartbeat))
 	l.end(err)
 	reading.Wait()
 	return err
@@ -254,7 +254,7 @@ func (l *link) failLocked(cause error) {
 
 // up starts using the connection.
 func (l *link) up(c *conn) error {
-	if err := c.sock.link(l.n.cfg.Silence); err != nil {
+	if err := c.sock.link(l.n.cfg.SilenceTimeout); err != nil {
 		return err
 	}
 	l.p.logUp(l)

@@ -47,8 +47,8 @@ func TestSilentPeerBreaksTheLink(t *testing.T) {
 			wg.Go(func() {
 				var err error
 				d := took(func() { _, err = a.Call(t.Context(), b.id, m) })
-				if covey.KindOf(errOr(err)) != covey.Unknown || d > a.cfg.Silence+grace {
-					t.Errorf("method %d: %v after %v; want unknown after %v at most", m, err, d, a.cfg.Silence+grace)
+				if covey.KindOf(errOr(err)) != covey.Unknown || d > a.cfg.SilenceTimeout+grace {
+					t.Errorf("method %d: %v after %v; want unknown after %v at most", m, err, d, a.cfg.SilenceTimeout+grace)
 				}
 			})
 		}

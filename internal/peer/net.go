@@ -73,7 +73,7 @@ func New(cfg Config) (*Net, error) {
 		return nil, err
 	}
 	n := &Net{
-		cfg: cfg, gate: newGate(cfg.Strangers),
+		cfg: cfg, gate: newGate(cfg.MaxUnauthenticated),
 		refusals:  &refusalLog{log: cfg.Logger, last: map[netip.Addr]*entry{}},
 		dropped:   map[string]prometheus.Counter{},
 		peers:     map[covey.NodeID]*peer{},
@@ -259,10 +259,10 @@ func (n *Net) admit(c *conn) error {
 // checkStamp verifies the peer's disk stamp. It runs only once per connection, because the
 // certificate is not updated when the stamp changes.
 func (n *Net) checkStamp(r Remote) error {
-	if n.cfg.Believe == nil {
+	if n.cfg.CheckStamp == nil {
 		return nil
 	}
-	if err := n.cfg.Believe(r.Node, r.Stamp); err != nil {
+	if err := n.cfg.CheckStamp(r.Node, r.Stamp); err != nil {
 		return &refusal{refusedDisk, err}
 	}
 	return nil

@@ -17,7 +17,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/durable"
-	"github.com/covey-mail/covey/internal/world/durabletest"
+	"github.com/covey-mail/covey/internal/testenv/durabletest"
 )
 
 // What is derived must never change: nodes of two versions have one secret.

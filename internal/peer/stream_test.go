@@ -150,11 +150,11 @@ func TestStreamsEndWithTheSilence(t *testing.T) {
 				t.Errorf("got %v", err)
 			}
 		})
-		if d > a.cfg.Silence+grace {
+		if d > a.cfg.SilenceTimeout+grace {
 			t.Errorf("the session learned after %v", d)
 		}
 		old.Close()
-		if d := took(func() { <-ended }); d > b.cfg.Silence+grace {
+		if d := took(func() { <-ended }); d > b.cfg.SilenceTimeout+grace {
 			t.Errorf("the other side learned %v later", d)
 		}
 		pn.setHole(b.addr, true)

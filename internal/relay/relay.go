@@ -76,7 +76,7 @@ func Decode(b []byte) (Login, error) {
 }
 
 // A Router finds the node that runs an account's sessions.
-type Homes interface {
+type Router interface {
 	// Home returns nil if the account's sessions run on this node. Otherwise it returns a stream to
 	// the leader node, which has accepted l. The error has the Kind that the leader node rejected
 	// the session with, or is covey.Unavailable if no leader is reachable.
@@ -93,7 +93,7 @@ const responseTimeout = 10 * time.Second
 func Accept(c net.Conn) error { return respond(c, []byte{0, 0, 0}) }
 
 // Reject sends the front end the reason why the session cannot start, and closes the stream.
-func Refuse(c net.Conn, cause error) error {
+func Reject(c net.Conn, cause error) error {
 	text := cause.Error()
 	text = text[:min(len(text), maxReason)]
 	b := []byte{byte(covey.KindOf(cause)) + 1}
@@ -207,7 +207,7 @@ func (r *Relay) Run() int64 {
 	_ = r.leader.Close()
 	_ = r.client.SetReadDeadline(time.Unix(1, 0)) // as in Stop
 	<-up
-	serve.HearOut(r.client)
+	serve.Linger(r.client)
 	_ = r.client.Close()
 	return out.n
 }
@@ -234,9 +234,9 @@ const lineStart = 160
 // CompressionActive is the text of the OK after which the leader node compresses its output (RFC
 // 4978). A Relay detects compression by this text, including from nodes of other releases, so it
 // must not change.
-const Compressing = "DEFLATE active"
+const CompressionActive = "DEFLATE active"
 
-const compressSuffix = " OK " + Compressing + "\r" // ends the last uncompressed line
+const compressSuffix = " OK " + CompressionActive + "\r" // ends the last uncompressed line
 
 // Write implements io.Writer.
 func (t *lineTracker) Write(p []byte) (int, error) {

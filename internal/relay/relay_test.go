@@ -77,7 +77,7 @@ func TestAnswerTravels(t *testing.T) {
 	}
 	for _, kind := range []covey.Kind{covey.Internal, covey.InUse, covey.Unavailable} {
 		front, home := pair(t)
-		if err := Refuse(home, covey.Errorf(kind, "%s", strings.Repeat("why ", 1000))); err != nil {
+		if err := Reject(home, covey.Errorf(kind, "%s", strings.Repeat("why ", 1000))); err != nil {
 			t.Fatal(err)
 		}
 		if err := Await(t.Context(), front); covey.KindOf(err) != kind || !strings.Contains(err.Error(), "why") {

@@ -9,7 +9,7 @@ import (
 // A ClientLimiter limits the concurrent requests of each client behind a reverse proxy, where
 // connections do not identify the client. As for Config.PerAddr, a client is an IPv4 address or an
 // IPv6 /64. The zero value is ready for concurrent use.
-type Clients struct {
+type ClientLimiter struct {
 	mu     sync.Mutex             // guards active and client.users
 	active map[netip.Addr]*client // only clients with requests, so the listener's limits bound it
 }
@@ -24,7 +24,7 @@ func (c *Conn) PerAddr() int { return c.l.cfg.PerAddr }
 
 // Enter waits for one of a client's limit slots and returns a function that frees it. It returns
 // nil if ctx is done first, or if the client already has as many requests waiting as running.
-func (c *Clients) Enter(ctx context.Context, a netip.Addr, limit int) (leave func()) {
+func (c *ClientLimiter) Enter(ctx context.Context, a netip.Addr, limit int) (leave func()) {
 	key := addrKey(a)
 	c.mu.Lock()
 	if c.active == nil {
@@ -52,7 +52,7 @@ func (c *Clients) Enter(ctx context.Context, a netip.Addr, limit int) (leave fun
 	return nil
 }
 
-func (c *Clients) drop(key netip.Addr, cl *client) {
+func (c *ClientLimiter) drop(key netip.Addr, cl *client) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if cl.users--; cl.users == 0 {

@@ -241,7 +241,7 @@ const (
 
 // PollEagerly reduces read latency under load, for a peer that waits for each reply before it sends
 // the next command. It must be called before the first Read.
-func (c *Conn) Eager() { c.eager = true }
+func (c *Conn) PollEagerly() { c.eager = true }
 
 // pollSoon makes the next read time out quickly if there is no input.
 func (c *Conn) pollSoon() {
@@ -422,7 +422,7 @@ const (
 // Linger prepares a connection for closing: it shuts down the write side and briefly discards
 // further input. Unread input would make the kernel reset the connection, and a peer that is still
 // writing would miss our final reply.
-func HearOut(c net.Conn) {
+func Linger(c net.Conn) {
 	half := c
 	if plain, ok := c.(*Conn); ok {
 		half = plain.Conn

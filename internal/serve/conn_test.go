@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 )
 
 // pipe returns an admitted connection and its peer's end.
@@ -71,7 +71,7 @@ func TestSlowClientIsEnded(t *testing.T) {
 					c.BeginBody()
 				}
 				if tt.eager {
-					c.Eager()
+					c.PollEagerly()
 				}
 				var wg sync.WaitGroup
 				if tt.period > 0 {

@@ -74,7 +74,7 @@ func (g *gate) enter(a netip.Addr, now time.Time) string {
 }
 
 func (g *gate) capped(a netip.Addr) bool {
-	return g.perAddr > 0 && (g.capLocal || !Trusts(g.proxies, a))
+	return g.perAddr > 0 && (g.capLocal || !IsTrusted(g.proxies, a))
 }
 
 // leave undoes enter.
@@ -118,6 +118,6 @@ func (g *gate) evict(now time.Time) {
 }
 
 // IsTrusted reports whether a peer is on this host or in one of the networks.
-func Trusts(networks []netip.Prefix, a netip.Addr) bool {
+func IsTrusted(networks []netip.Prefix, a netip.Addr) bool {
 	return local(a) || slices.ContainsFunc(networks, func(n netip.Prefix) bool { return n.Contains(a) })
 }

@@ -12,7 +12,7 @@ const logInterval = time.Minute
 // A LimitLog tells the operator which limit is rejecting clients and which configuration key
 // controls it. Each limit is logged at most once per minute, because rejected clients often retry
 // immediately. The zero value is ready for concurrent use.
-type Notices struct {
+type LimitLog struct {
 	mu   sync.Mutex // guards last
 	last map[string]logState
 }
@@ -25,7 +25,7 @@ type logState struct {
 // Exceeded logs that a limit with the given value rejected something. limit is its configuration
 // key, such as "[limits] per_address", and must not come from untrusted input. args are additional
 // log attributes.
-func (n *Notices) Over(log *slog.Logger, limit string, value int64, args ...any) {
+func (n *LimitLog) Exceeded(log *slog.Logger, limit string, value int64, args ...any) {
 	suppressed, due := n.due(limit, time.Now())
 	if !due {
 		return
@@ -33,7 +33,7 @@ func (n *Notices) Over(log *slog.Logger, limit string, value int64, args ...any)
 	log.Warn("limit reached", append([]any{"limit", limit, "at", value, "unlogged", suppressed}, args...)...)
 }
 
-func (n *Notices) due(limit string, now time.Time) (suppressed int, due bool) {
+func (n *LimitLog) due(limit string, now time.Time) (suppressed int, due bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.last == nil {

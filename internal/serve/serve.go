@@ -114,7 +114,7 @@ type Listener struct {
 	closing  sync.Once
 	done     chan struct{} // closed by Close
 	refusing sync.WaitGroup
-	limitLog Notices
+	limitLog LimitLog
 
 	mu       sync.Mutex // guards the fields below
 	closed   bool
@@ -244,13 +244,13 @@ func (l *Listener) refuse(c net.Conn, reason string) {
 	switch reason {
 	case byTotal:
 		text = fmt.Sprintf("Too many connections, at most %d", l.cfg.Conns)
-		l.limitLog.Over(l.cfg.Logger, "[limits] connections", int64(l.cfg.Conns), "listener", l.cfg.Name, "remote", c.RemoteAddr())
+		l.limitLog.Exceeded(l.cfg.Logger, "[limits] connections", int64(l.cfg.Conns), "listener", l.cfg.Name, "remote", c.RemoteAddr())
 	case byMemory:
 		text = "Too many connections, try again later"
-		l.limitLog.Over(l.cfg.Logger, "[limits] memory", l.cfg.Memory.Stats().Limit, "listener", l.cfg.Name, "remote", c.RemoteAddr())
+		l.limitLog.Exceeded(l.cfg.Logger, "[limits] memory", l.cfg.Memory.Stats().Limit, "listener", l.cfg.Name, "remote", c.RemoteAddr())
 	case byAddress:
 		text = fmt.Sprintf("Too many connections from your address, at most %d", l.cfg.PerAddr)
-		l.limitLog.Over(l.cfg.Logger, "[limits] per_address", int64(l.cfg.PerAddr), "listener", l.cfg.Name, "remote", c.RemoteAddr())
+		l.limitLog.Exceeded(l.cfg.Logger, "[limits] per_address", int64(l.cfg.PerAddr), "listener", l.cfg.Name, "remote", c.RemoteAddr())
 	}
 	if !l.startRefusal(c, text) {
 		_ = c.Close()

@@ -16,10 +16,10 @@ const maxCopies = 4
 
 // A Copy holds the parts of a snapshot.
 type Copy struct {
-	Header Header
-	File   *FileCopy
-	Pieces Pieces // nil if there are none
-	Let    func() // optional; called on close to release the data that the snapshot pins
+	Header  Header
+	File    *FileCopy
+	Pieces  Pieces // nil if there are none
+	Release func() // optional; called on close to release the data that the snapshot pins
 }
 
 // Pieces is a snapshot's pieces, each with its header, concatenated.
@@ -75,7 +75,7 @@ func (c *Copy) current(applied uint64) bool {
 	if c.File.Copying() {
 		return true
 	}
-	_, err := c.File.Sum() // does not block now
+	_, err := c.File.Checksum() // does not block now
 	return err == nil && c.Header.Index == applied
 }
 
@@ -117,8 +117,8 @@ func (s *sharedCopy) close() error {
 		return nil
 	}
 	s.closed = true
-	if s.copy.Let != nil {
-		s.copy.Let()
+	if s.copy.Release != nil {
+		s.copy.Release()
 	}
 	err := s.copy.File.Close()
 	if s.copy.Pieces != nil {

@@ -164,7 +164,7 @@ func (c *FileCopy) ReadAt(p []byte, off int64) (int, error) {
 }
 
 // Checksum waits for the copying to finish and returns the CRC32C of the whole file.
-func (c *FileCopy) Sum() (uint32, error) {
+func (c *FileCopy) Checksum() (uint32, error) {
 	if err := c.wait(c.size); err != nil {
 		return 0, err
 	}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/durable"
-	"github.com/covey-mail/covey/internal/world/durabletest"
+	"github.com/covey-mail/covey/internal/testenv/durabletest"
 )
 
 // A gate is a file whose bytes are let through step by step.
@@ -55,7 +55,7 @@ func TestFileCopy(t *testing.T) {
 	if err := <-read; err != nil {
 		t.Errorf("read of bytes that were yet to come: %v", err)
 	}
-	if sum, err := c.Sum(); err != nil || sum != crc32.Checksum(data, castagnoli) {
+	if sum, err := c.Checksum(); err != nil || sum != crc32.Checksum(data, castagnoli) {
 		t.Errorf("sum %x, error %v", sum, err)
 	}
 	c.Stop() // too late to matter
@@ -94,7 +94,7 @@ func TestFileCopyStopped(t *testing.T) {
 	if c.Copying() {
 		t.Error("it goes on")
 	}
-	if _, err := c.Sum(); c.copied < c.size && !errors.Is(err, covey.Unavailable) {
+	if _, err := c.Checksum(); c.copied < c.size && !errors.Is(err, covey.Unavailable) {
 		t.Errorf("sum of a copy that was ended: %v", err)
 	}
 	if err := c.Close(); err != nil {
@@ -126,7 +126,7 @@ func TestFileCopyFaults(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer c.Close()
-			if _, err := c.Sum(); err == nil || covey.KindOf(err) != tt.kind {
+			if _, err := c.Checksum(); err == nil || covey.KindOf(err) != tt.kind {
 				t.Errorf("error %v, want kind %q", err, tt.kind)
 			}
 			if _, err := c.ReadAt(make([]byte, 1), tt.size-1); err == nil {
@@ -151,7 +151,7 @@ func TestFileCopyLeavesRoom(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Sum(); !errors.Is(err, covey.DiskFull) || allocated {
+	if _, err := c.Checksum(); !errors.Is(err, covey.DiskFull) || allocated {
 		t.Errorf("error %v, begun: %v", err, allocated)
 	}
 	if err := c.Close(); err != nil {
@@ -195,9 +195,9 @@ func TestInstallCrash(t *testing.T) {
 			disk.Crash(seed)
 			// The start after the crash is cut off as well, some of the time.
 			disk.StopAfter(int(seed % 8))
-			again := Tidy(disk, path, nil)
+			again := Recover(disk, path, nil)
 			disk.Crash(seed + 1)
-			if err := Tidy(disk, path, nil); err != nil {
+			if err := Recover(disk, path, nil); err != nil {
 				t.Fatalf("stop %d seed %d: %v", stop, seed, err)
 			}
 			switch db, wal := read(disk, "a.db"), read(disk, "a.db-wal"); {
@@ -229,7 +229,7 @@ func TestTidy(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := Tidy(disk, "/a.db", nil); err != nil {
+	if err := Recover(disk, "/a.db", nil); err != nil {
 		t.Fatal(err)
 	}
 	list, err := disk.ReadDir("/")
@@ -243,7 +243,7 @@ func TestTidy(t *testing.T) {
 	if want := []string{"a.db", "a.db-wal", "a.db2", "b.db.restore"}; !slices.Equal(left, want) {
 		t.Errorf("left are %v, want %v", left, want)
 	}
-	if err := Tidy(disk, "/nowhere/a.db", nil); !errors.Is(err, os.ErrNotExist) {
+	if err := Recover(disk, "/nowhere/a.db", nil); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("without a folder: %v", err)
 	}
 	if err := DropStaged(disk, "/b.db"); err != nil {

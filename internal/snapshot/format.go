@@ -76,8 +76,8 @@ const (
 type Condition uint8
 
 const (
-	Sound   Condition = 1
-	Damaged Condition = 2 // the checksum already failed at the sender
+	Intact  Condition = 1
+	Corrupt Condition = 2 // the checksum already failed at the sender
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

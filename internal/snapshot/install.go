@@ -93,7 +93,7 @@ func removeAll(fsys durable.FS, path string, suffixes []string) error {
 // Recover must be called before the database at path is opened. It finishes an interrupted install
 // and removes leftover snapshot files. entries is the result of ReadDir for path's directory, which
 // callers that open many databases can reuse; if it is nil, Recover reads the directory.
-func Tidy(fsys durable.FS, path string, entries []os.DirEntry) error {
+func Recover(fsys durable.FS, path string, entries []os.DirEntry) error {
 	if err := Finish(fsys, path); err != nil {
 		return err
 	}

@@ -138,7 +138,7 @@ func (r *Receiver) piece(p []byte) (int, error) {
 // beginPiece validates the piece header in buf.
 func (r *Receiver) beginPiece() error {
 	c, n := Condition(r.buf[0]), int64(binary.LittleEndian.Uint32(r.buf[1:]))
-	if c != Sound && c != Damaged || n == 0 || n > PieceSize || n > r.head.PieceBytes-r.bytes {
+	if c != Intact && c != Corrupt || n == 0 || n > PieceSize || n > r.head.PieceBytes-r.bytes {
 		return covey.Errorf(covey.Corrupt, "piece %d of type %d, %d bytes", r.pieces, c, n)
 	}
 	r.pieces++

@@ -26,7 +26,7 @@ type Target interface {
 
 // A BaseRestorer implements the part of Restorer that all state machines share: it ensures that
 // each step runs once and in order. A restorer embeds a BaseRestorer and acts as its Target.
-type Intake struct {
+type BaseRestorer struct {
 	name string // name of the state, for errors
 
 	mu       sync.Mutex // Abort may be called at any time; acquired before the state's locks
@@ -37,12 +37,12 @@ type Intake struct {
 }
 
 // NewBaseRestorer returns a BaseRestorer for target. name is used in errors.
-func NewIntake(name string, target Target) *Intake {
-	return &Intake{name: name, target: target, in: NewReceiver(target)}
+func NewBaseRestorer(name string, target Target) *BaseRestorer {
+	return &BaseRestorer{name: name, target: target, in: NewReceiver(target)}
 }
 
 // ready returns an error if no more chunks may be written.
-func (i *Intake) ready() error {
+func (i *BaseRestorer) ready() error {
 	switch {
 	case i.finished:
 		return covey.Errorf(covey.Unavailable, "the restore has ended")
@@ -53,7 +53,7 @@ func (i *Intake) ready() error {
 }
 
 // WriteChunk implements Restorer.
-func (i *Intake) WriteChunk(b []byte) error {
+func (i *BaseRestorer) WriteChunk(b []byte) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	err := i.ready()
@@ -67,7 +67,7 @@ func (i *Intake) WriteChunk(b []byte) error {
 }
 
 // Stage implements Restorer.
-func (i *Intake) Stage() (uint64, error) {
+func (i *BaseRestorer) Stage() (uint64, error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	err := i.ready()
@@ -85,7 +85,7 @@ func (i *Intake) Stage() (uint64, error) {
 }
 
 // Abort implements Restorer.
-func (i *Intake) Abort() error {
+func (i *BaseRestorer) Abort() error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if i.finished {
@@ -101,7 +101,7 @@ func (i *Intake) Abort() error {
 
 // Install calls replace to replace the state with the staged snapshot. applied is the state's last
 // applied index. It returns covey.Invalid if nothing is staged or the snapshot is older than that.
-func (i *Intake) Install(applied uint64, replace func() error) error {
+func (i *BaseRestorer) Install(applied uint64, replace func() error) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	var err error
@@ -120,7 +120,7 @@ func (i *Intake) Install(applied uint64, replace func() error) error {
 	return nil
 }
 
-func (i *Intake) end() {
+func (i *BaseRestorer) end() {
 	i.finished = true
 	i.target.Leave()
 }

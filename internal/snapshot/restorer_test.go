@@ -20,10 +20,10 @@ func (t *target) Drop() error   { t.steps = append(t.steps, "drop"); return nil 
 func (t *target) Leave()        { t.steps = append(t.steps, "leave") }
 
 // intake has taken in a whole copy, which is at 77.
-func intake(t *testing.T) (*target, *Intake) {
+func intake(t *testing.T) (*target, *BaseRestorer) {
 	t.Helper()
 	x := new(target)
-	i := NewIntake("a state", x)
+	i := NewBaseRestorer("a state", x)
 	s, _ := send(t, noise(100), nil)
 	for _, c := range chunks(t, s) {
 		if err := i.WriteChunk(c); err != nil {

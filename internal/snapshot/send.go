@@ -60,7 +60,7 @@ func (s *Stream) readAt(p []byte, off int64) (int, error) {
 	case off < s.offsets[2]:
 		return s.part(s.pieces, p, off-s.offsets[1], s.offsets[2]-off)
 	}
-	sum, err := s.database.Sum()
+	sum, err := s.database.Checksum()
 	if err != nil {
 		return 0, err
 	}

@@ -63,7 +63,7 @@ func (s *Staging) Write(p []byte) (complete bool, err error) {
 
 // Sync must be called after SQLite has closed the staged database. It verifies that no write-ahead
 // log remains and writes the file to stable storage.
-func (s *Staging) Settle() error {
+func (s *Staging) Sync() error {
 	if _, err := s.fs.Stat(s.Name() + "-wal"); !errors.Is(err, fs.ErrNotExist) {
 		return covey.Errorf(covey.Internal, "SQLite left a write-ahead log next to %s (%v)", s.Name(), err)
 	}

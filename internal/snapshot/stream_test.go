@@ -16,7 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/durabletest"
+	"github.com/covey-mail/covey/internal/testenv/durabletest"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write golden samples")
@@ -101,13 +101,13 @@ func chunks(t testing.TB, s *Stream) [][]byte {
 func manyPieces() []piece {
 	var list []piece
 	for i := range 60 {
-		c := Sound
+		c := Intact
 		if i == 7 {
-			c = Damaged
+			c = Corrupt
 		}
 		list = append(list, piece{c, noise(1 + i*i*70)})
 	}
-	return append(list, piece{Sound, noise(PieceSize)}, piece{Sound, noise(1)})
+	return append(list, piece{Intact, noise(PieceSize)}, piece{Intact, noise(1)})
 }
 
 func TestStream(t *testing.T) {
@@ -121,7 +121,7 @@ func TestStream(t *testing.T) {
 		{"pieces", 4096, manyPieces()},
 		{"one chunk filled", payloadSize - headerSize - endSize, nil},
 		{"one octet more", payloadSize - headerSize - endSize + 1, nil},
-		{"piece header cut in two", payloadSize - headerSize - 2, []piece{{Sound, []byte("x")}}},
+		{"piece header cut in two", payloadSize - headerSize - 2, []piece{{Intact, []byte("x")}}},
 		{"large", 5<<20 + 17, manyPieces()},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -241,7 +241,7 @@ func cut(stream []byte) [][]byte {
 // whole returns a small stream's octets.
 func whole(t testing.TB) []byte {
 	t.Helper()
-	s, _ := send(t, []byte("database"), []piece{{Sound, []byte("one")}, {Damaged, []byte("second")}})
+	s, _ := send(t, []byte("database"), []piece{{Intact, []byte("one")}, {Corrupt, []byte("second")}})
 	return chunks(t, s)[0][chunkHeader:]
 }
 
@@ -303,7 +303,7 @@ func TestSinkRefuses(t *testing.T) {
 }
 
 func TestGolden(t *testing.T) {
-	s, _ := send(t, []byte("database"), []piece{{Sound, []byte("one")}, {Damaged, []byte("second")}})
+	s, _ := send(t, []byte("database"), []piece{{Intact, []byte("one")}, {Corrupt, []byte("second")}})
 	got := hex.Dump(chunks(t, s)[0])
 	name := filepath.Join("testdata", "chunk.hex")
 	if *rewrite {

@@ -169,7 +169,7 @@ func Dial(ctx context.Context, addr string) (*Client, error) {
 // Lookup looks up a key in the named map. It returns NotFound if there is no entry, Invalid for a
 // PERM reply, and Unavailable for a temporary failure or a broken connection. If ctx is done during
 // the call, the connection becomes unusable.
-func (c *Client) Ask(ctx context.Context, name, key string) (string, error) {
+func (c *Client) Lookup(ctx context.Context, name, key string) (string, error) {
 	stop := context.AfterFunc(ctx, func() { _ = c.c.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	err := write(c.c, name+" "+key)
@@ -189,13 +189,13 @@ func (c *Client) Ask(ctx context.Context, name, key string) (string, error) {
 func (c *Client) Close() error { return c.c.Close() }
 
 // Lookup performs one lookup on a new connection. See Dial and Client.Lookup.
-func Ask(ctx context.Context, addr, name, key string) (string, error) {
+func Lookup(ctx context.Context, addr, name, key string) (string, error) {
 	c, err := Dial(ctx, addr)
 	if err != nil {
 		return "", err
 	}
 	defer c.Close()
-	return c.Ask(ctx, name, key)
+	return c.Lookup(ctx, name, key)
 }
 
 // parse parses a reply.

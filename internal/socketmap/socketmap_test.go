@@ -102,11 +102,11 @@ func TestAsk(t *testing.T) {
 			}
 		}()
 		addr := l.prefix + ln.Addr().String()
-		if got, err := Ask(t.Context(), addr, "fruit", "apple"); got != "green or red" || err != nil {
+		if got, err := Lookup(t.Context(), addr, "fruit", "apple"); got != "green or red" || err != nil {
 			t.Errorf("%s: %q, %v", l.network, got, err)
 		}
 		for key, want := range map[string]covey.Kind{"pear": covey.NotFound, "late": covey.Unavailable, "long": covey.Invalid} {
-			if got, err := Ask(t.Context(), addr, "fruit", key); !errors.Is(err, want) {
+			if got, err := Lookup(t.Context(), addr, "fruit", key); !errors.Is(err, want) {
 				t.Errorf("%s: %s: %q, %v; want %v", l.network, key, got, err, want)
 			}
 		}
@@ -122,10 +122,10 @@ func TestAskGivesUp(t *testing.T) {
 	defer ln.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
-	if _, err := Ask(ctx, ln.Addr().String(), "fruit", "apple"); !errors.Is(err, covey.Unavailable) || !errors.Is(err, context.DeadlineExceeded) {
+	if _, err := Lookup(ctx, ln.Addr().String(), "fruit", "apple"); !errors.Is(err, covey.Unavailable) || !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("error %v, want Unavailable", err)
 	}
-	if _, err := Ask(t.Context(), "unix:/nowhere", "fruit", "apple"); !errors.Is(err, covey.Unavailable) {
+	if _, err := Lookup(t.Context(), "unix:/nowhere", "fruit", "apple"); !errors.Is(err, covey.Unavailable) {
 		t.Errorf("nobody listens: %v, want Unavailable", err)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"zombiezen.com/go/sqlite/sqlitex"
 
 	"github.com/covey-mail/covey/internal/durable"
-	"github.com/covey-mail/covey/internal/world/durabletest/sqlitedisk"
+	"github.com/covey-mail/covey/internal/testenv/durabletest/sqlitedisk"
 )
 
 // A path is a path, whatever a URI would make of it.

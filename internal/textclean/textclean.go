@@ -58,7 +58,7 @@ func Lines(text string) string {
 func Fold(s string) string {
 	for i := range len(s) {
 		if s[i] >= utf8.RuneSelf {
-			return string(message.Bare([]byte(message.Fold(s))))
+			return string(message.StripAccents([]byte(message.Fold(s))))
 		}
 	}
 	return strings.ToLower(s)

@@ -122,7 +122,7 @@ func (m *Matcher) lookUp(slot *Slot, n *node, uids []storage.UIDRange) error {
 		}
 	}
 	q := n.query
-	if n.op != opText || q.scope == textindex.Header && message.Sealed(q.field) {
+	if n.op != opText || q.scope == textindex.Header && message.IsOpaqueField(q.field) {
 		return nil
 	}
 	if err := slot.Yield(); err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/internal/message"
-	"github.com/covey-mail/covey/internal/world/prose"
+	"github.com/covey-mail/covey/internal/testenv/prose"
 	"github.com/covey-mail/covey/mailbox/textindex"
 	"github.com/covey-mail/covey/storage"
 )
@@ -51,7 +51,7 @@ func BenchmarkIndex(b *testing.B) {
 		src := message.Source{Open: func() (io.ReaderAt, error) { return strings.NewReader(msg), nil }}
 		if err := u.Add(textindex.Message{
 			Mailbox: inbox, UID: covey.UID(i + 1), Body: covey.BodyID(i),
-			Texts: func(fn func(message.Place, []byte) bool) error { return s.Texts(src, fn) },
+			Texts: func(fn func(message.Region, []byte) bool) error { return s.Texts(src, fn) },
 		}); err != nil {
 			b.Fatal(err)
 		}

@@ -217,7 +217,7 @@ func (p *page) stripAccents() error {
 			return errList
 		}
 		binary.LittleEndian.PutUint32(p.groups[n*groupSize:], uint32(end))
-		end += copy(p.terms[end:], message.Bare(p.terms[from:to]))
+		end += copy(p.terms[end:], message.StripAccents(p.terms[from:to]))
 	}
 	p.terms = p.terms[:end]
 	return nil

@@ -16,7 +16,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/internal/message"
-	"github.com/covey-mail/covey/internal/world/durabletest"
+	"github.com/covey-mail/covey/internal/testenv/durabletest"
 	"github.com/covey-mail/covey/mailbox/textindex"
 	"github.com/covey-mail/covey/storage"
 )
@@ -40,7 +40,7 @@ func read(t testing.TB, uid covey.UID, msg string) letter {
 	}
 	l := letter{uid: uid, body: covey.BodyID(uid) + 1000}
 	src := message.Source{Open: func() (io.ReaderAt, error) { return strings.NewReader(msg), nil }}
-	if err := s.Texts(src, func(at message.Place, text []byte) bool {
+	if err := s.Texts(src, func(at message.Region, text []byte) bool {
 		l.texts[at] = append(l.texts[at], string(text))
 		return true
 	}); err != nil {
@@ -50,10 +50,10 @@ func read(t testing.TB, uid covey.UID, msg string) letter {
 }
 
 func (l letter) message(box textindex.Mailbox) textindex.Message {
-	return textindex.Message{Mailbox: box, UID: l.uid, Body: l.body, Texts: func(fn func(message.Place, []byte) bool) error {
+	return textindex.Message{Mailbox: box, UID: l.uid, Body: l.body, Texts: func(fn func(message.Region, []byte) bool) error {
 		for at, texts := range l.texts {
 			for _, text := range texts {
-				if !fn(message.Place(at), []byte(text)) {
+				if !fn(message.Region(at), []byte(text)) {
 					return nil
 				}
 			}
@@ -239,7 +239,7 @@ func TestExpunged(t *testing.T) {
 	for i, l := range rest {
 		m := l.message(archive)
 		m.UID = covey.UID(i + 1)
-		m.Texts = func(func(message.Place, []byte) bool) error { t.Error("a moved message is read"); return nil }
+		m.Texts = func(func(message.Region, []byte) bool) error { t.Error("a moved message is read"); return nil }
 		if err := u.Add(m); err != nil {
 			t.Fatal(err)
 		}
@@ -337,7 +337,7 @@ func TestUnreadable(t *testing.T) {
 		t.Fatal(err)
 	}
 	good, bad := read(t, 1, "\r\nword").message(inbox), read(t, 2, "\r\nword").message(inbox)
-	bad.Texts = func(fn func(message.Place, []byte) bool) error {
+	bad.Texts = func(fn func(message.Region, []byte) bool) error {
 		fn(message.InBody, []byte("half"))
 		return errors.New("gone")
 	}
@@ -384,7 +384,7 @@ func TestKnownAfterMerge(t *testing.T) {
 	archive := textindex.Mailbox{ID: 4, Validity: 1}
 	for i := covey.UID(3); i < n; i++ {
 		m := read(t, i+1, "\r\n").message(archive)
-		m.Texts = func(func(message.Place, []byte) bool) error { t.Errorf("%d is read again", i+1); return nil }
+		m.Texts = func(func(message.Region, []byte) bool) error { t.Errorf("%d is read again", i+1); return nil }
 		if err := u.Add(m); err != nil {
 			t.Fatal(err)
 		}

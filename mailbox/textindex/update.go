@@ -144,7 +144,7 @@ type Message struct {
 	// Texts calls fn with each of the message's texts until fn returns false; see message.Summary.
 	// It is not called if a copy of the message is already indexed. If it fails, the message stays
 	// unindexed.
-	Texts func(fn func(message.Place, []byte) bool) error
+	Texts func(fn func(message.Region, []byte) bool) error
 }
 
 // Add indexes a message that Messages reported as missing. It occasionally writes a segment, which
@@ -240,7 +240,7 @@ func (u *Update) open(info segmentInfo) (*segment, error) {
 // if the message cannot be read.
 func (u *Update) index(m Message) (row uint32, ok bool) {
 	withinLimit := true
-	err := m.Texts(func(at message.Place, text []byte) bool {
+	err := m.Texts(func(at message.Region, text []byte) bool {
 		withinLimit = u.b.add(text, at == message.InHeader)
 		return withinLimit
 	})

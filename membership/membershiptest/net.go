@@ -1,5 +1,5 @@
 // Package membershiptest simulates a gossip network for several nodes in one process. Packets go
-// through internal/world/simnet, with its delays, losses and partitions. Streams can be dialed
+// through internal/testenv/simnet, with its delays, losses and partitions. Streams can be dialed
 // between any two connected hosts.
 //
 // Use it inside a testing/synctest bubble, where minutes of gossip take milliseconds.
@@ -19,7 +19,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/simnet"
+	"github.com/covey-mail/covey/internal/testenv/simnet"
 )
 
 // A Net connects hosts. Cut, Split and Heal affect packets and new streams, but not established
@@ -29,7 +29,7 @@ type Net struct {
 
 	mu      sync.Mutex // guards the following
 	hosts   map[string]*Host
-	weather simnet.Weather
+	weather simnet.Conditions
 	rand    *rand.Rand
 }
 
@@ -39,7 +39,7 @@ type packet struct {
 }
 
 // New returns a network. It delivers nothing until Run is called.
-func New(seed uint64, weather simnet.Weather) *Net {
+func New(seed uint64, weather simnet.Conditions) *Net {
 	return &Net{
 		Net: simnet.New[packet](seed, weather), hosts: map[string]*Host{},
 		weather: weather, rand: rand.New(rand.NewPCG(seed, 0x676f73)),
@@ -47,11 +47,11 @@ func New(seed uint64, weather simnet.Weather) *Net {
 }
 
 // SetWeather sets the delay and loss for later packets and dials.
-func (n *Net) SetWeather(w simnet.Weather) {
+func (n *Net) SetWeather(w simnet.Conditions) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.weather = w
-	n.Net.SetWeather(w)
+	n.Net.SetConditions(w)
 }
 
 // delay returns the time to open a stream and get a reply on it: two round trips, plus a second for

@@ -11,7 +11,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/durable"
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/membership"
 	"github.com/covey-mail/covey/node/folder"
 	"github.com/covey-mail/covey/node/quota"

@@ -113,7 +113,7 @@ func Open(cfg Config) (l *Links, err error) {
 	m := peer.NewMetrics()
 	cfg.Metrics.MustRegister(m.Collectors()...)
 	l.Net, err = peer.New(peer.Config{
-		Node: cfg.Folder.ID, Key: l.key, Secrets: secrets, Pin: l.pin, Addr: l.addr, Stamp: cfg.Folder.Stamp(), Believe: l.verifyStamp,
+		Node: cfg.Folder.ID, Key: l.key, Secrets: secrets, Pin: l.pin, Addr: l.addr, Stamp: cfg.Folder.Stamp(), CheckStamp: l.verifyStamp,
 		Dial: cfg.Dial, Logger: cfg.Logger, Metrics: m,
 	})
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 // Homes returns a relay.Homes that runs each session on the leader of its account's shard.
-func (l *Links) Homes() relay.Homes { return homes{l} }
+func (l *Links) Homes() relay.Router { return homes{l} }
 
 type homes struct{ *Links }
 
@@ -63,7 +63,7 @@ func (l *Links) session(resume func(net.Conn, relay.Login)) func(covey.NodeID, [
 			}
 		}
 		if err != nil {
-			_ = relay.Refuse(c, err) // the relaying node may be gone
+			_ = relay.Reject(c, err) // the relaying node may be gone
 			return
 		}
 		conn := &notifyingConn{Conn: c, closed: make(chan struct{})}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/internal/peer"
-	"github.com/covey-mail/covey/internal/world/durabletest"
-	"github.com/covey-mail/covey/internal/world/durabletest/sqlitedisk"
+	"github.com/covey-mail/covey/internal/testenv/durabletest"
+	"github.com/covey-mail/covey/internal/testenv/durabletest/sqlitedisk"
 )
 
 // A disk is an in-memory disk that can simulate a power cut by losing unsynced data. It holds a

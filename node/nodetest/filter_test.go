@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/covey-mail/covey/internal/world/mailclient"
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 )
 
 // A browser is somebody's, at one node.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/covey-mail/covey/internal/world/history"
-	"github.com/covey-mail/covey/internal/world/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/history"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -137,7 +137,7 @@ func (h *History) add(d *mailclient.Conn) error {
 	text := fmt.Sprintf("Subject: %d\r\n\r\n", id)
 	e := history.Event{Change: history.Change{Kind: history.Add, IDs: []int{id}}, Call: time.Now()}
 	list, err := d.Append(boxes[0], text)
-	if _, e.UID = mailclient.Placed(list); err == nil && e.UID == 0 {
+	if _, e.UID = mailclient.AssignedUID(list); err == nil && e.UID == 0 {
 		err = fmt.Errorf("no UID in %v", list)
 	}
 	h.record(e, err)
@@ -158,7 +158,7 @@ func (h *History) move(d *mailclient.Conn) error {
 	}
 	e := history.Event{Change: history.Change{Kind: history.Move, IDs: []int{x.ID}}, Call: time.Now()}
 	list, err := d.IMAP(fmt.Sprintf("UID MOVE %d %s", x.UID, boxes[1]))
-	if _, e.UID = mailclient.Placed(list); err == nil && e.UID == 0 {
+	if _, e.UID = mailclient.AssignedUID(list); err == nil && e.UID == 0 {
 		err = fmt.Errorf("no UID in %v", list)
 	}
 	h.record(e, err)

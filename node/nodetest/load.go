@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/covey-mail/covey/internal/world/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
 )
 
 // A Load continuously delivers mail to every user, rotating through the given nodes, and records

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
 )
 
 // Dial connects to a service of the node: smtp, submission, lmtp, imap or pop3.
@@ -39,7 +39,7 @@ func (n *Node) offer(users ...string) (*mailclient.Conn, error) {
 func (n *Node) Send(to, subject string) error {
 	d, err := n.offer(to)
 	if err != nil && mailclient.Code(err) == "" {
-		return &mailclient.Refusal{Code: noHost, Text: err.Error()} // no data was sent
+		return &mailclient.ReplyError{Code: noHost, Text: err.Error()} // no data was sent
 	}
 	if err != nil {
 		return err

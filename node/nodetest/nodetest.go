@@ -28,8 +28,8 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/internal/peer"
-	"github.com/covey-mail/covey/internal/world/servertest"
-	"github.com/covey-mail/covey/internal/world/simnet"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
+	"github.com/covey-mail/covey/internal/testenv/simnet"
 	"github.com/covey-mail/covey/membership"
 	"github.com/covey-mail/covey/membership/membershiptest"
 	"github.com/covey-mail/covey/node"
@@ -123,7 +123,7 @@ func New(t testing.TB, opts Options) *Cluster {
 func (c *Cluster) startNetwork() {
 	c.t.Helper()
 	c.peers, c.hosts, c.secret = newPeerNet(), new(int), filepath.Join(c.dir, "secret")
-	c.gossip = membershiptest.New(uint64(time.Now().UnixNano()), simnet.Weather{MinDelay: 50 * time.Microsecond, MaxDelay: time.Millisecond})
+	c.gossip = membershiptest.New(uint64(time.Now().UnixNano()), simnet.Conditions{MinDelay: 50 * time.Microsecond, MaxDelay: time.Millisecond})
 	writeSecret(c.t, c.secret)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/covey-mail/covey/internal/world/dnsstub"
-	"github.com/covey-mail/covey/internal/world/mxstub"
+	"github.com/covey-mail/covey/internal/testenv/dnsstub"
+	"github.com/covey-mail/covey/internal/testenv/mxstub"
 	"github.com/covey-mail/covey/node"
 )
 

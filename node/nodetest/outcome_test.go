@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/covey-mail/covey/internal/world/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
 )
 
 // A client that is told NO sends its message again. So NO means that it is certainly

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/covey-mail/covey/internal/world/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
 )
 
 // A sender that reads its 250 and hangs up means another message when it sends the

@@ -11,11 +11,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/covey-mail/covey/internal/world/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
 )
 
 // uidls returns what POP3 calls the messages of a user.
-func uidls(t *testing.T, n *Node, user string) []mailclient.Drop {
+func uidls(t *testing.T, n *Node, user string) []mailclient.POP3Message {
 	t.Helper()
 	d := popIn(t, n, user)
 	defer d.Close()

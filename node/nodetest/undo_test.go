@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node"
 )
 

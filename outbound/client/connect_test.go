@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/mxstub"
+	"github.com/covey-mail/covey/internal/testenv/mxstub"
 )
 
 // TestTLSByPolicy sends over real connections.
@@ -200,7 +200,7 @@ func TestTLSFromTheStart(t *testing.T) {
 		{mxstub.WrongName, Opportunistic, nil},
 		{mxstub.GoodTLS, Clear, covey.Invalid},
 	} {
-		srv := mxstub.New(t, mxstub.Config{TLS: tt.server, FromStart: true})
+		srv := mxstub.New(t, mxstub.Config{TLS: tt.server, ImplicitTLS: true})
 		c, err := reach(t, srv, Server{TLS: tt.policy, FromStart: true})
 		if !errors.Is(err, tt.want) || (err == nil) != (tt.want == nil) {
 			t.Errorf("%+v: got %v", tt, err)

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/mxstub"
+	"github.com/covey-mail/covey/internal/testenv/mxstub"
 )
 
 // stages are the commands at which things go wrong, with the Stage that an error names.

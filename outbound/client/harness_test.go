@@ -12,7 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/mxstub"
+	"github.com/covey-mail/covey/internal/testenv/mxstub"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

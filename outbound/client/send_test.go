@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/mxstub"
+	"github.com/covey-mail/covey/internal/testenv/mxstub"
 )
 
 func TestDataArrivesAsItIs(t *testing.T) {

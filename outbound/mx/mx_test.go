@@ -14,7 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/world/dnsstub"
+	"github.com/covey-mail/covey/internal/testenv/dnsstub"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -213,7 +213,7 @@ func TestAnswersAreKeptForTheirTTL(t *testing.T) {
 		if err != nil || !cmp.Equal(got, texts) {
 			t.Errorf("%s: %q, %v; want %q", name, got, err, texts)
 		}
-		if got := s.Asked(name, "TXT"); got != n {
+		if got := s.Queries(name, "TXT"); got != n {
 			t.Errorf("%s: asked %d times, want %d", name, got, n)
 		}
 	}
@@ -242,7 +242,7 @@ func TestOneAsksForAll(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if n := s.Asked("d.example", "TXT"); n != 1 {
+	if n := s.Queries("d.example", "TXT"); n != 1 {
 		t.Errorf("asked %d times, want once", n)
 	}
 }
@@ -257,7 +257,7 @@ func TestNextServerWhereOneFails(t *testing.T) {
 			t.Fatalf("%q, %v", got, err)
 		}
 	}
-	if n := bad.Asked("d.example", "TXT"); n != 1 {
+	if n := bad.Queries("d.example", "TXT"); n != 1 {
 		t.Errorf("the failing server was asked %d times, want once", n)
 	}
 }
@@ -267,7 +267,7 @@ func TestAFailureNamesEachServerOnce(t *testing.T) {
 	r, s := open(t, Config{Tries: 3})
 	s.Fail("d.example", "TXT", dnsstub.ServFail)
 	_, err := r.TXT(t.Context(), "d.example")
-	if n := s.Asked("d.example", "TXT"); n != 3 {
+	if n := s.Queries("d.example", "TXT"); n != 3 {
 		t.Errorf("asked %d times, want 3", n)
 	}
 	if err == nil || strings.Count(err.Error(), "query "+s.Addr()) != 1 {
@@ -293,7 +293,7 @@ func TestQuestionsWaitForEachOther(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
-	if _, err := r.TXT(ctx, "d.example"); reasonOf(t, err) != Failed || s.Asked("d.example", "TXT") != 0 {
+	if _, err := r.TXT(ctx, "d.example"); reasonOf(t, err) != Failed || s.Queries("d.example", "TXT") != 0 {
 		t.Errorf("err = %v, want none of the servers asked", err)
 	}
 	<-r.inFlight

@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/miekg/dns"
 
-	"github.com/covey-mail/covey/internal/world/dnsstub"
+	"github.com/covey-mail/covey/internal/testenv/dnsstub"
 )
 
 func TestRepliesThatDoNotFitComeOverTCP(t *testing.T) {

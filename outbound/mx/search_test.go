@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/covey-mail/covey/internal/world/dnsstub"
+	"github.com/covey-mail/covey/internal/testenv/dnsstub"
 )
 
 func TestSearch(t *testing.T) {

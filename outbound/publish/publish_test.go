@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/covey-mail/covey/internal/world/dnsstub"
+	"github.com/covey-mail/covey/internal/testenv/dnsstub"
 	"github.com/covey-mail/covey/outbound/mx"
 	"github.com/covey-mail/covey/outbound/sign"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/covey-mail/covey/internal/world/dnsstub"
+	"github.com/covey-mail/covey/internal/testenv/dnsstub"
 )
 
 // spfRecord returns a plan's SPF record, alone.

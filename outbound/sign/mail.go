@@ -129,7 +129,7 @@ func (m *Mail) before(edit int) io.Reader {
 }
 
 func (m *Mail) section(w span) io.Reader {
-	r, _ := message.Whole(m.r, m.size, &imap.SectionPartial{Offset: w.start, Size: w.end - w.start})
+	r, _ := message.WholeBody(m.r, m.size, &imap.SectionPartial{Offset: w.start, Size: w.end - w.start})
 	return r
 }
 

@@ -4,7 +4,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/covey-mail/covey/internal/world/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
 )
 
 // Client timeouts: for connecting, for a reply, for an SMTP reply, and for the reply to the message

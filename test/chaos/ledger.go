@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/covey-mail/covey/internal/world/history"
-	"github.com/covey-mail/covey/internal/world/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/history"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
 )
 
 // Mailboxes that the clients use.

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/covey-mail/covey/internal/world/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
 )
 
 // load runs the cluster's clients.
@@ -325,7 +325,7 @@ func (s *imapSession) append(mailbox string) error {
 	if err != nil {
 		return s.failed(err, x)
 	}
-	validity, uid := mailclient.Placed(reply)
+	validity, uid := mailclient.AssignedUID(reply)
 	if uid == 0 {
 		s.ledger.report(uidViolation, "APPEND to %s of %s returned no UID: %v", mailbox, s.user, reply)
 	}
@@ -370,7 +370,7 @@ func (s *imapSession) move(uids map[string]uint32, list []*message) error {
 	if err != nil {
 		return s.failed(err, x)
 	}
-	validity, uid := mailclient.Placed(reply)
+	validity, uid := mailclient.AssignedUID(reply)
 	if uid == 0 {
 		return errors.New("MOVE matched no message") // the message is gone: the outcome stays unknown until verification
 	}

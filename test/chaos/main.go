@@ -12,7 +12,7 @@
 // expunge and delete messages while one fault is injected and repaired. The cluster must then
 // recover. The clients pause, and all mail is read and compared with the ledger of the replies they
 // received (ledger.go, verify.go). Each account's history is also checked for linearizability
-// (internal/world/history).
+// (internal/testenv/history).
 //
 // The seed determines the order of faults and all other random choices of the harness. Processes
 // and networks are not deterministic, so a seed reproduces a schedule but not an interleaving.

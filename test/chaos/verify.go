@@ -11,8 +11,8 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/covey-mail/covey/internal/world/history"
-	"github.com/covey-mail/covey/internal/world/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/history"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
 )
 
 // A sighting is a copy of a message that was found at the end of a round.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/bench"
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 // A contest is one workload, run against both a peer server and Covey.
@@ -39,7 +39,7 @@ func contests() []contest {
 
 // The mailboxes for read tests have the same contents on every server and receive no further mail.
 const (
-	readerPattern = "reader%05d@" + others.Domain
+	readerPattern = "reader%05d@" + thirdparty.Domain
 	readerMail    = 25
 )
 
@@ -90,7 +90,7 @@ func (b *board) runAll(ctx context.Context) error {
 func (b *board) config(s *server, p bench.Protocol) bench.Config {
 	return bench.Config{
 		Protocol: p, Addr: s.Addr[string(p)], Conns: b.conns, Duration: b.duration, Users: b.users,
-		UserPattern: others.Pattern, Seed: b.seed, PID: s.PID,
+		UserPattern: thirdparty.Pattern, Seed: b.seed, PID: s.PID,
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/bench"
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -82,12 +82,12 @@ func (l *lab) newCluster(ctx context.Context, cfg clusterConfig) (*cluster, erro
 			return nil, err
 		}
 		if i == 0 {
-			if _, err := m.node.Covey(ctx, "", "domain", "add", others.Domain); err != nil {
+			if _, err := m.node.Covey(ctx, "", "domain", "add", thirdparty.Domain); err != nil {
 				return nil, err
 			}
 		}
 	}
-	if _, err := c.nodes[0].node.Covey(ctx, others.Lines(others.Accounts("user", cfg.users)), "user", "import", "-"); err != nil {
+	if _, err := c.nodes[0].node.Covey(ctx, thirdparty.Lines(thirdparty.Accounts("user", cfg.users)), "user", "import", "-"); err != nil {
 		return nil, err
 	}
 	return c, c.settle(ctx)
@@ -316,7 +316,7 @@ func (c *cluster) groups(ctx context.Context) (map[string]string, error) {
 func (c *cluster) deliveries(users int) bench.Config {
 	return bench.Config{
 		Protocol: bench.SMTP, Addr: c.addrs("smtp", -1), Conns: c.numConns(64), Seed: uint64(time.Now().UnixNano()),
-		Users: users, UserPattern: others.Pattern, Size: messageSize,
+		Users: users, UserPattern: thirdparty.Pattern, Size: messageSize,
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/bench"
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 	"github.com/covey-mail/covey/test/process"
 )
 
@@ -50,7 +50,7 @@ func (b *build) remove() error { return os.RemoveAll(b.dir) }
 // tempParent returns the temporary directory or, if that is in memory, the cache directory.
 func tempParent() string {
 	dir := os.TempDir()
-	if others.InMemory(dir) {
+	if thirdparty.InMemory(dir) {
 		if cache, err := os.UserCacheDir(); err == nil && os.MkdirAll(cache, 0o755) == nil {
 			return cache
 		}
@@ -79,9 +79,9 @@ func (b *build) measureRow(ctx context.Context, r row) (rep report, err error) {
 // machine describes the machine and the software versions.
 func (b *build) machine() string {
 	s := fmt.Sprintf("%d × %s, %s MiB, %s %s, %s, %s, data on %s; covey %s", runtime.NumCPU(), cpuModel(), memory(),
-		runtime.GOOS, others.Version("uname", "-r"), runtime.Version(), network(), filesystem(b.dir), others.Version("git", "describe", "--tags", "--always", "--dirty"))
-	if others.Executable(others.DovecotBin) {
-		s += "; dovecot " + others.Version(others.DovecotBin, "--version")
+		runtime.GOOS, thirdparty.Version("uname", "-r"), runtime.Version(), network(), filesystem(b.dir), thirdparty.Version("git", "describe", "--tags", "--always", "--dirty"))
+	if thirdparty.Executable(thirdparty.DovecotBin) {
+		s += "; dovecot " + thirdparty.Version(thirdparty.DovecotBin, "--version")
 	}
 	return s
 }
@@ -165,7 +165,7 @@ func (l *lab) count(full, short int) int {
 
 // covey starts a node in a new data directory and creates the accounts. The node has default
 // settings, except for the per-address connection limit and the NAME=value entries in env.
-func (l *lab) covey(ctx context.Context, accounts []others.Account, env ...string) (*server, error) {
+func (l *lab) covey(ctx context.Context, accounts []thirdparty.Account, env ...string) (*server, error) {
 	dir, err := os.MkdirTemp(l.dir, "data-")
 	if err != nil {
 		return nil, err
@@ -174,8 +174,8 @@ func (l *lab) covey(ctx context.Context, accounts []others.Account, env ...strin
 	if err != nil {
 		return nil, err
 	}
-	if _, err = s.node.Covey(ctx, "", "domain", "add", others.Domain); err == nil {
-		_, err = s.node.Covey(ctx, others.Lines(accounts), "user", "import", "-")
+	if _, err = s.node.Covey(ctx, "", "domain", "add", thirdparty.Domain); err == nil {
+		_, err = s.node.Covey(ctx, thirdparty.Lines(accounts), "user", "import", "-")
 	}
 	return s, err
 }

@@ -25,7 +25,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 // options holds the command-line flags.
@@ -112,7 +112,7 @@ func parse(name string, args []string) (options, error) {
 	flags.StringVar(&o.dir, "dir", "", "parent directory for the servers' data (default: a temporary directory on disk)")
 	flags.StringVar(&o.filled, "filled", "", "start, store: directory in which to keep the store of 1,000,000 messages between runs; it is filled as needed")
 	flags.StringVar(&o.older, "older", "", "intake: path of an older covey binary")
-	flags.StringVar(&o.prefix, "prefix", others.Cache(), "directory in which to unpack Debian's postfix package if it is not installed")
+	flags.StringVar(&o.prefix, "prefix", thirdparty.Cache(), "directory in which to unpack Debian's postfix package if it is not installed")
 	flags.StringVar(&o.json, "json", "", "also write the figures to this file; all and cluster skip the rows already in it")
 	if err := flags.Parse(args); err != nil {
 		return o, err

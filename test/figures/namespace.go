@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 // networkEnv is the environment variable that controls the network namespace. The value "alone"
@@ -57,7 +57,7 @@ func fetch(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	_, _, _ = others.FindSMTPSink(ctx, o.prefix) // a row that needs Postfix reports the error
+	_, _, _ = thirdparty.FindSMTPSink(ctx, o.prefix) // a row that needs Postfix reports the error
 	return b.remove()
 }
 

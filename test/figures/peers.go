@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 // forPeers returns o with the defaults of the peers subcommand applied.
@@ -44,7 +44,7 @@ func peers(ctx context.Context, o options, w io.Writer) (err error) {
 	defer func() { err = errors.Join(err, b.remove()) }()
 	l := &lab{options: o, row: "peers", dir: b.dir, bin: b.bin}
 	defer l.stopAll()
-	accounts := append(others.Accounts("user", o.users), others.Accounts("reader", o.readers)...)
+	accounts := append(thirdparty.Accounts("user", o.users), thirdparty.Accounts("reader", o.readers)...)
 	servers, missing := l.startAll(ctx, accounts)
 	if servers["covey"] == nil {
 		return missing
@@ -62,7 +62,7 @@ func peers(ctx context.Context, o options, w io.Writer) (err error) {
 }
 
 // startAll starts the available servers. The error lists those that could not be started.
-func (l *lab) startAll(ctx context.Context, accounts []others.Account) (map[string]*server, error) {
+func (l *lab) startAll(ctx context.Context, accounts []thirdparty.Account) (map[string]*server, error) {
 	servers := make(map[string]*server)
 	var missing []error
 	add := func(s *server, err error) {
@@ -80,12 +80,12 @@ func (l *lab) startAll(ctx context.Context, accounts []others.Account) (map[stri
 
 // smtpSink starts Postfix's smtp-sink.
 func (l *lab) smtpSink(ctx context.Context) (*server, error) {
-	return l.track(peerServer(others.StartSMTPSink(ctx, l.prefix)))
+	return l.track(peerServer(thirdparty.StartSMTPSink(ctx, l.prefix)))
 }
 
 // dovecot starts Dovecot with the accounts.
-func (l *lab) dovecot(ctx context.Context, accounts []others.Account) (*server, error) {
-	return l.track(peerServer(others.StartDovecot(ctx, filepath.Join(l.dir, "dovecot"), accounts)))
+func (l *lab) dovecot(ctx context.Context, accounts []thirdparty.Account) (*server, error) {
+	return l.track(peerServer(thirdparty.StartDovecot(ctx, filepath.Join(l.dir, "dovecot"), accounts)))
 }
 
 // track registers a server to be stopped when the row ends.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/bench"
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 var accountsRow = row{
@@ -28,7 +28,7 @@ func runAccounts(ctx context.Context, l *lab) ([]figure, error) {
 		}
 		l.logf("importing %d accounts", n)
 		began := time.Now()
-		if _, err := s.node.Covey(ctx, others.Lines(others.Accounts("user", n)), "user", "import", "-"); err != nil {
+		if _, err := s.node.Covey(ctx, thirdparty.Lines(thirdparty.Accounts("user", n)), "user", "import", "-"); err != nil {
 			return nil, err
 		}
 		importSeconds = time.Since(began).Seconds()

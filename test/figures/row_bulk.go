@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/covey-mail/covey/internal/others"
-	"github.com/covey-mail/covey/internal/world/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 var bulkRow = row{
@@ -35,7 +35,7 @@ type bulkTest struct {
 func runBulk(ctx context.Context, l *lab) ([]figure, error) {
 	n := &neighborTest{lab: l}
 	var err error
-	if n.node, err = l.covey(ctx, others.Accounts("user", 100)); err != nil {
+	if n.node, err = l.covey(ctx, thirdparty.Accounts("user", 100)); err != nil {
 		return nil, err
 	}
 	near, _, err := n.choose(ctx)

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/bench"
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -53,7 +53,7 @@ const (
 func runDay(ctx context.Context, l *lab) ([]figure, error) {
 	t := &dayTest{lab: l, accounts: l.count(3200, 64), phase: l.loadDuration(time.Minute, time.Second), undeleted: make(chan struct{}, daySlack)}
 	var err error
-	if t.node, err = l.covey(ctx, others.Accounts("user", t.accounts)); err != nil {
+	if t.node, err = l.covey(ctx, thirdparty.Accounts("user", t.accounts)); err != nil {
 		return nil, err
 	}
 	if err := t.fill(ctx); err != nil {
@@ -128,7 +128,7 @@ func (t *dayTest) baseline(ctx context.Context) (intake, deletion float64, err e
 func (t *dayTest) discarding() bench.Config {
 	return bench.Config{
 		Protocol: bench.POP3, Addr: t.node.Addr["pop3"], Conns: dayReaders, Retrieve: -1, Discard: dayDeleted,
-		Users: t.accounts, UserPattern: others.Pattern,
+		Users: t.accounts, UserPattern: thirdparty.Pattern,
 	}
 }
 

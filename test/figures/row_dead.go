@@ -7,7 +7,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 var deadRow = row{
@@ -23,7 +23,7 @@ const (
 )
 
 func runDead(ctx context.Context, l *lab) ([]figure, error) {
-	accounts := others.Accounts("user", outboundUsers)
+	accounts := thirdparty.Accounts("user", outboundUsers)
 	s := &sink{host: liveHost}
 	addr, err := s.listen()
 	if err != nil {

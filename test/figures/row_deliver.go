@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 var deliverRow = row{
@@ -24,7 +24,7 @@ const deliverSize = 8 << 10 // message size in bytes
 
 // runDeliver runs the two programs alternately, so that both see the same machine conditions.
 func runDeliver(ctx context.Context, l *lab) ([]figure, error) {
-	accounts := others.Accounts("user", 1)
+	accounts := thirdparty.Accounts("user", 1)
 	s, err := l.covey(ctx, accounts)
 	if err != nil {
 		return nil, err

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/bench"
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 // A filledStore is a data directory with a large amount of mail, shared by the start and store
@@ -138,10 +138,10 @@ func (s *filledStore) topUp(ctx context.Context, l *lab, missing int64) error {
 
 // addAccounts creates the domain and n accounts, starting with user00000, on a new node.
 func (l *lab) addAccounts(ctx context.Context, s *server, n int) error {
-	if _, err := s.node.Covey(ctx, "", "domain", "add", others.Domain); err != nil {
+	if _, err := s.node.Covey(ctx, "", "domain", "add", thirdparty.Domain); err != nil {
 		return err
 	}
-	_, err := s.node.Covey(ctx, others.Lines(others.Accounts("user", n)), "user", "import", "-")
+	_, err := s.node.Covey(ctx, thirdparty.Lines(thirdparty.Accounts("user", n)), "user", "import", "-")
 	return err
 }
 
@@ -150,7 +150,7 @@ func (l *lab) addAccounts(ctx context.Context, s *server, n int) error {
 func (l *lab) intake(s *server, accounts int) bench.Config {
 	return bench.Config{
 		Protocol: bench.SMTP, Addr: s.Addr["smtp"], Conns: l.numConns(64),
-		Users: accounts, UserPattern: others.Pattern, Size: messageSize,
+		Users: accounts, UserPattern: thirdparty.Pattern, Size: messageSize,
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/emersion/go-imap/v2/imapclient"
 
 	"github.com/covey-mail/covey/internal/inflate"
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 var idleRow = row{
@@ -44,7 +44,7 @@ type idleTest struct {
 // runIdle restarts the node after filling the mailboxes, so that memory cached during delivery does
 // not hide the cost of the sessions.
 func runIdle(ctx context.Context, l *lab) ([]figure, error) {
-	accounts := others.Accounts("user", l.numConns(l.count(2000, 100)))
+	accounts := thirdparty.Accounts("user", l.numConns(l.count(2000, 100)))
 	t := &idleTest{lab: l, sessions: make([]*imapclient.Client, len(accounts)), compressed: make([]net.Conn, len(accounts))}
 	if err := t.fillAndRestart(ctx, accounts); err != nil {
 		return nil, err
@@ -84,7 +84,7 @@ func runIdle(ctx context.Context, l *lab) ([]figure, error) {
 	}, nil
 }
 
-func (t *idleTest) fillAndRestart(ctx context.Context, accounts []others.Account, env ...string) error {
+func (t *idleTest) fillAndRestart(ctx context.Context, accounts []thirdparty.Account, env ...string) error {
 	s, err := t.covey(ctx, accounts, env...)
 	if err != nil {
 		return err
@@ -146,7 +146,7 @@ func (t *idleTest) forEach(do func(i int) error) error {
 	return errors.Join(errs...)
 }
 
-func (t *idleTest) open(i int, a others.Account) error {
+func (t *idleTest) open(i int, a thirdparty.Account) error {
 	c, err := imapclient.DialTLS(t.node.Addr["imaps"], &imapclient.Options{TLSConfig: &tls.Config{InsecureSkipVerify: true}})
 	if err != nil {
 		return err
@@ -174,7 +174,7 @@ func (t *idleTest) idle(i int) error {
 
 // runCompressed replaces the sessions with ones that use COMPRESS, because the listener may not
 // allow both sets at once. It returns the node's memory usage without and with them.
-func (t *idleTest) runCompressed(ctx context.Context, accounts []others.Account) (before, with float64, err error) {
+func (t *idleTest) runCompressed(ctx context.Context, accounts []thirdparty.Account) (before, with float64, err error) {
 	t.closeAll()
 	t.node.Stop()
 	if t.node, err = t.start(t.node.Dir); err != nil {
@@ -191,7 +191,7 @@ func (t *idleTest) runCompressed(ctx context.Context, accounts []others.Account)
 }
 
 // openCompressed is like open, but enables COMPRESS, which the client library does not support.
-func (t *idleTest) openCompressed(i int, a others.Account) error {
+func (t *idleTest) openCompressed(i int, a thirdparty.Account) error {
 	conn, err := tls.Dial("tcp", t.node.Addr["imaps"], &tls.Config{InsecureSkipVerify: true})
 	if err != nil {
 		return err

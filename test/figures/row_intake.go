@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/bench"
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 var intakeRow = row{
@@ -19,7 +19,7 @@ func runIntake(ctx context.Context, l *lab) ([]figure, error) {
 	if l.older == "" {
 		return nil, errors.New("specify an older covey binary with -older FILE")
 	}
-	accounts := others.Accounts("user", l.count(1000, 20))
+	accounts := thirdparty.Accounts("user", l.count(1000, 20))
 	var loads []bench.Config
 	for _, bin := range []string{l.bin, l.older} {
 		variant := *l

@@ -16,7 +16,7 @@ import (
 	"github.com/emersion/go-smtp"
 
 	"github.com/covey-mail/covey/bench"
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 var largeRow = row{
@@ -46,7 +46,7 @@ func runLarge(ctx context.Context, l *lab) ([]figure, error) {
 	if t.discard, err = l.discarding(ctx); err != nil {
 		return nil, err
 	}
-	if t.covey, err = l.covey(ctx, others.Accounts("user", l.count(1000, 100))); err != nil {
+	if t.covey, err = l.covey(ctx, thirdparty.Accounts("user", l.count(1000, 100))); err != nil {
 		return nil, err
 	}
 	for range l.numRounds(3) {
@@ -78,7 +78,7 @@ func (t *largeTest) figures() []figure {
 func (t *largeTest) send(ctx context.Context, s *server) error {
 	res, err := t.load(ctx, bench.Config{
 		Protocol: bench.SMTP, Addr: s.Addr["smtp"], Conns: t.numConns(16), Count: int64(t.count), Size: largeSize,
-		Users: t.lab.count(1000, 100), UserPattern: others.Pattern, Seed: uint64(time.Now().UnixNano()),
+		Users: t.lab.count(1000, 100), UserPattern: thirdparty.Pattern, Seed: uint64(time.Now().UnixNano()),
 	})
 	if err != nil {
 		return err
@@ -126,11 +126,11 @@ func (l *lab) discarding(ctx context.Context) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
-	addr, err := others.FreeAddr()
+	addr, err := thirdparty.FreeAddr()
 	if err != nil {
 		return nil, err
 	}
-	return l.track(peerServer(others.Launch(ctx, "go-smtp", exec.Command(self, discardCommand, addr), map[string]string{"smtp": addr})))
+	return l.track(peerServer(thirdparty.Launch(ctx, "go-smtp", exec.Command(self, discardCommand, addr), map[string]string{"smtp": addr})))
 }
 
 // discard serves on addr until ctx ends.

@@ -8,11 +8,11 @@ import (
 	"testing"
 
 	"github.com/covey-mail/covey/bench"
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 func TestDiscard(t *testing.T) {
-	addr, err := others.FreeAddr()
+	addr, err := thirdparty.FreeAddr()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +25,7 @@ func TestDiscard(t *testing.T) {
 			t.Errorf("it ended with %v", err)
 		}
 	}()
-	if err := others.Listening(ctx, addr, ended); err != nil {
+	if err := thirdparty.WaitListening(ctx, addr, ended); err != nil {
 		t.Fatal(err)
 	}
 	res, err := bench.Run(ctx, bench.Config{Protocol: bench.SMTP, Addr: addr, Conns: 2, Count: 5, Size: largeSize})

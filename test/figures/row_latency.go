@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/bench"
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 var latencyRow = row{
@@ -24,7 +24,7 @@ const (
 
 func runLatency(ctx context.Context, l *lab) ([]figure, error) {
 	users := l.count(1000, 100)
-	s, err := l.covey(ctx, others.Accounts("user", users))
+	s, err := l.covey(ctx, thirdparty.Accounts("user", users))
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 var listRow = row{
@@ -32,7 +32,7 @@ const (
 
 func runList(ctx context.Context, l *lab) ([]figure, error) {
 	n := l.count(100_000, 1000)
-	accounts := others.Accounts("user", l.count(1000, 20))
+	accounts := thirdparty.Accounts("user", l.count(1000, 20))
 	s, err := l.covey(ctx, accounts, "COVEY_LISTEN_HTTPS=127.0.0.1:0")
 	if err != nil {
 		return nil, err

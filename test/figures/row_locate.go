@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/covey-mail/covey/internal/others"
 	"github.com/covey-mail/covey/internal/socketmap"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 var locateRow = row{
@@ -26,7 +26,7 @@ var locateRow = row{
 const locateInterval = 2 * time.Millisecond
 
 func runLocate(ctx context.Context, l *lab) ([]figure, error) {
-	accounts := others.Accounts("user", l.count(1000, 20))
+	accounts := thirdparty.Accounts("user", l.count(1000, 20))
 	at := "unix:" + filepath.Join(l.dir, "socketmap.sock")
 	s, err := l.covey(ctx, accounts, "COVEY_LISTEN_SOCKETMAP="+at)
 	if err != nil {
@@ -89,7 +89,7 @@ func runLookups(ctx context.Context, args []string, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	accounts := others.Accounts("user", users)
+	accounts := thirdparty.Accounts("user", users)
 	c, err := socketmap.Dial(ctx, at)
 	if err != nil {
 		return err
@@ -100,7 +100,7 @@ func runLookups(ctx context.Context, args []string, w io.Writer) error {
 	var took []float64
 	for end := time.Now().Add(duration); time.Now().Before(end); <-tick.C {
 		began := time.Now()
-		if _, err := c.Ask(ctx, "transport", accounts[len(took)%len(accounts)].Address); err != nil {
+		if _, err := c.Lookup(ctx, "transport", accounts[len(took)%len(accounts)].Address); err != nil {
 			return err
 		}
 		took = append(took, float64(time.Since(began))/float64(time.Millisecond))

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/bench"
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 var mailboxRow = row{
@@ -25,7 +25,7 @@ type mailboxTest struct {
 func runMailbox(ctx context.Context, l *lab) ([]figure, error) {
 	t := &mailboxTest{lab: l, size: [2]int{l.count(100_000, 500), l.count(1000, 50)}}
 	var err error
-	if t.node, err = l.covey(ctx, others.Accounts("user", len(t.size))); err != nil {
+	if t.node, err = l.covey(ctx, thirdparty.Accounts("user", len(t.size))); err != nil {
 		return nil, err
 	}
 	for user, n := range t.size {
@@ -50,7 +50,7 @@ func runMailbox(ctx context.Context, l *lab) ([]figure, error) {
 	return t.figures(repeated, arrived, first), nil
 }
 
-func (t *mailboxTest) user(i int) string { return fmt.Sprintf("user%05d@%s", i, others.Domain) }
+func (t *mailboxTest) user(i int) string { return fmt.Sprintf("user%05d@%s", i, thirdparty.Domain) }
 
 // figures reports the medians of the given times, which are in milliseconds and indexed by mailbox.
 func (t *mailboxTest) figures(repeated, arrived, first [2][]float64) []figure {

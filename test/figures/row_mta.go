@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 var mtaRow = row{
@@ -29,12 +29,12 @@ func runMTA(ctx context.Context, l *lab) ([]figure, error) {
 		return nil, err
 	}
 	defer s.server.Close()
-	accounts := others.Accounts("user", outboundUsers)
+	accounts := thirdparty.Accounts("user", outboundUsers)
 	peerDir := filepath.Join(l.dir, "peer")
 	if err := os.Mkdir(peerDir, 0o755); err != nil {
 		return nil, err
 	}
-	front, back, err := others.StartPostfixDovecot(ctx, l.prefix, peerDir, accounts, addr)
+	front, back, err := thirdparty.StartPostfixDovecot(ctx, l.prefix, peerDir, accounts, addr)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +47,7 @@ func runMTA(ctx context.Context, l *lab) ([]figure, error) {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return nil, err
 	}
-	coveyFront, err := l.track(peerServer(others.StartPostfix(ctx, l.prefix, dir, others.Postfix{
+	coveyFront, err := l.track(peerServer(thirdparty.StartPostfix(ctx, l.prefix, dir, thirdparty.Postfix{
 		Sink: addr, Conns: outboundConns, LMTP: c.nodes[0].addr("lmtp"), Maps: c.nodes[0].addr("socketmap"),
 	})))
 	if err != nil {
@@ -79,7 +79,7 @@ func runMTA(ctx context.Context, l *lab) ([]figure, error) {
 
 // deliveryRate sends messages to the accounts via the Postfix instance whose data is in dir, and
 // returns the rate at which Postfix delivered them.
-func deliveryRate(ctx context.Context, addr, dir string, accounts []others.Account, count int) (float64, error) {
+func deliveryRate(ctx context.Context, addr, dir string, accounts []thirdparty.Account, count int) (float64, error) {
 	began := time.Now()
 	each := count / len(accounts)
 	errs := make([]error, len(accounts))

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/bench"
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -39,7 +39,7 @@ const (
 func runNeighbor(ctx context.Context, l *lab) ([]figure, error) {
 	t := &neighborTest{lab: l, phase: l.loadDuration(30*time.Second, time.Second)}
 	var err error
-	if t.node, err = l.covey(ctx, others.Accounts("user", 100)); err != nil {
+	if t.node, err = l.covey(ctx, thirdparty.Accounts("user", 100)); err != nil {
 		return nil, err
 	}
 	near, far, err := t.choose(ctx)

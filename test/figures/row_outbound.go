@@ -17,7 +17,7 @@ import (
 
 	gosmtp "github.com/emersion/go-smtp"
 
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 var outboundRow = row{
@@ -34,7 +34,7 @@ const (
 )
 
 func runOutbound(ctx context.Context, l *lab) ([]figure, error) {
-	accounts := others.Accounts("user", outboundUsers)
+	accounts := thirdparty.Accounts("user", outboundUsers)
 	s := new(sink)
 	addr, err := s.listen()
 	if err != nil {
@@ -49,7 +49,7 @@ func runOutbound(ctx context.Context, l *lab) ([]figure, error) {
 	if err := errors.Join(os.Mkdir(dir, 0o755), os.Chmod(l.dir, 0o755), os.Chmod(filepath.Dir(l.dir), 0o755)); err != nil {
 		return nil, err
 	}
-	front, err := l.track(peerServer(others.StartPostfix(ctx, l.prefix, dir, others.Postfix{Sink: addr, Conns: outboundConns})))
+	front, err := l.track(peerServer(thirdparty.StartPostfix(ctx, l.prefix, dir, thirdparty.Postfix{Sink: addr, Conns: outboundConns})))
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +81,7 @@ var backlogRow = row{
 }
 
 func runBacklog(ctx context.Context, l *lab) ([]figure, error) {
-	accounts := others.Accounts("user", outboundUsers)
+	accounts := thirdparty.Accounts("user", outboundUsers)
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // connections succeed but get no greeting
 	if err != nil {
 		return nil, err
@@ -175,7 +175,7 @@ func (c countSession) Data(r io.Reader) error {
 
 // relayRate submits count messages to the server at addr and returns the rate at which they reached
 // the sink.
-func (s *sink) relayRate(ctx context.Context, addr string, users []others.Account, count int) (float64, error) {
+func (s *sink) relayRate(ctx context.Context, addr string, users []thirdparty.Account, count int) (float64, error) {
 	s.got.Store(0)
 	began := time.Now()
 	errs := make([]error, outboundUsers)
@@ -212,7 +212,7 @@ func submitMany(addr, from, to string, count, size int) error {
 		return err
 	}
 	defer c.Close()
-	if local, ok := strings.CutSuffix(from, "@"+others.Domain); ok {
+	if local, ok := strings.CutSuffix(from, "@"+thirdparty.Domain); ok {
 		if err := c.Auth(smtp.PlainAuth("", from, local, "127.0.0.1")); err != nil {
 			return err
 		}

@@ -15,8 +15,8 @@ import (
 
 	gosmtp "github.com/emersion/go-smtp"
 
-	"github.com/covey-mail/covey/internal/others"
-	"github.com/covey-mail/covey/internal/world/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 var outboundKillRow = row{
@@ -29,7 +29,7 @@ var outboundKillRow = row{
 type outboundKill struct {
 	*cluster
 	sink  *arrivalSink
-	users []others.Account
+	users []thirdparty.Account
 
 	next  atomic.Int64
 	mu    sync.Mutex // guards acked
@@ -43,7 +43,7 @@ const (
 )
 
 func runOutboundKill(ctx context.Context, l *lab) ([]figure, error) {
-	t := &outboundKill{sink: &arrivalSink{copies: make(map[string]int)}, users: others.Accounts("user", l.count(320, 96))}
+	t := &outboundKill{sink: &arrivalSink{copies: make(map[string]int)}, users: thirdparty.Accounts("user", l.count(320, 96))}
 	addr, err := t.sink.listen()
 	if err != nil {
 		return nil, err
@@ -119,7 +119,7 @@ func (t *outboundKill) submit(addr, from, to string) error {
 		return err
 	}
 	defer c.Close()
-	local := from[:len(from)-len("@"+others.Domain)]
+	local := from[:len(from)-len("@"+thirdparty.Domain)]
 	login := base64.StdEncoding.EncodeToString([]byte("\x00" + from + "\x00" + local))
 	_, err = c.Ask("EHLO client.example.org", "AUTH PLAIN "+login, "MAIL FROM:<"+from+">", "RCPT TO:<"+to+">", "DATA",
 		"From: "+from+"\r\nTo: "+to+"\r\nSubject: hello\r\n\r\nHello.\r\n.")

@@ -14,8 +14,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/covey-mail/covey/internal/others"
-	"github.com/covey-mail/covey/internal/world/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 var pagesRow = row{
@@ -33,7 +33,7 @@ type openPage struct {
 }
 
 func runPages(ctx context.Context, l *lab) ([]figure, error) {
-	accounts := others.Accounts("user", l.numConns(l.count(1000, 20)))
+	accounts := thirdparty.Accounts("user", l.numConns(l.count(1000, 20)))
 	t := &idleTest{lab: l}
 	if err := t.fillAndRestart(ctx, accounts, "COVEY_LISTEN_HTTPS=127.0.0.1:0"); err != nil {
 		return nil, err

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 var resyncRow = row{
@@ -18,7 +18,7 @@ var resyncRow = row{
 }
 
 func runResync(ctx context.Context, l *lab) ([]figure, error) {
-	s, err := l.covey(ctx, others.Accounts("user", 1))
+	s, err := l.covey(ctx, thirdparty.Accounts("user", 1))
 	if err != nil {
 		return nil, err
 	}

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/covey-mail/covey/internal/others"
-	"github.com/covey-mail/covey/internal/world/prose"
+	"github.com/covey-mail/covey/internal/testenv/prose"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 var searchRow = row{
@@ -25,7 +25,7 @@ const searchFiller = 20 // messages per APPEND
 
 func runSearch(ctx context.Context, l *lab) ([]figure, error) {
 	n := l.count(100_000, 1500) // fewer than 1,000 messages are not indexed
-	s, err := l.covey(ctx, others.Accounts("user", 1))
+	s, err := l.covey(ctx, thirdparty.Accounts("user", 1))
 	if err != nil {
 		return nil, err
 	}

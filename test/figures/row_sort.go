@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 var sortRow = row{
@@ -39,7 +39,7 @@ var sortCommands = []struct {
 
 func runSort(ctx context.Context, l *lab) ([]figure, error) {
 	n := l.count(100_000, 1000)
-	s, err := l.covey(ctx, others.Accounts("user", 1))
+	s, err := l.covey(ctx, thirdparty.Accounts("user", 1))
 	if err != nil {
 		return nil, err
 	}
@@ -116,7 +116,7 @@ func dialRaw(s *server) (*rawClient, error) {
 	}
 	c := &rawClient{conn, bufio.NewReaderSize(conn, 64<<10)}
 	if _, err = c.in.ReadString('\n'); err == nil {
-		_, err = c.do("LOGIN user00000@" + others.Domain + " user00000")
+		_, err = c.do("LOGIN user00000@" + thirdparty.Domain + " user00000")
 	}
 	if err != nil {
 		_ = conn.Close()

@@ -10,7 +10,7 @@ import (
 	_ "modernc.org/sqlite" // the driver
 
 	"github.com/covey-mail/covey/bench"
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 var sqlLogonRow = row{
@@ -22,7 +22,7 @@ var sqlLogonRow = row{
 // runSQLLogon keeps two nodes with the same accounts running and loads them alternately. Each
 // session logs in via POP3 and quits. The rounds last longer than database results are cached.
 func runSQLLogon(ctx context.Context, l *lab) ([]figure, error) {
-	accounts := others.Accounts("user", l.count(1000, 100))
+	accounts := thirdparty.Accounts("user", l.count(1000, 100))
 	builtin, err := l.covey(ctx, accounts)
 	if err != nil {
 		return nil, err
@@ -65,7 +65,7 @@ func runSQLLogon(ctx context.Context, l *lab) ([]figure, error) {
 }
 
 // writeUsers creates a database with the users table from the Dovecot manual.
-func writeUsers(ctx context.Context, path string, accounts []others.Account) error {
+func writeUsers(ctx context.Context, path string, accounts []thirdparty.Account) error {
 	db, err := sql.Open("sqlite", path)
 	if err != nil {
 		return err
@@ -80,7 +80,7 @@ func writeUsers(ctx context.Context, path string, accounts []others.Account) err
 		return err
 	}
 	for i, a := range accounts {
-		if _, err := tx.ExecContext(ctx, "INSERT INTO users VALUES (?, ?, ?)", fmt.Sprintf("user%05d", i), others.Domain, a.Hash); err != nil {
+		if _, err := tx.ExecContext(ctx, "INSERT INTO users VALUES (?, ?, ?)", fmt.Sprintf("user%05d", i), thirdparty.Domain, a.Hash); err != nil {
 			return err
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 var startRow = row{
@@ -82,7 +82,7 @@ func (l *lab) startTimed(store *filledStore) (*server, startup, error) {
 
 // startCold measures a start with none of the node's data in the page cache.
 func (l *lab) startCold(store *filledStore) (startup, error) {
-	if err := others.Forget(store.data()); err != nil {
+	if err := thirdparty.DropCache(store.data()); err != nil {
 		return startup{}, err
 	}
 	s, at, err := l.startTimed(store)

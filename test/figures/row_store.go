@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/bench"
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 var storeRow = row{
@@ -27,7 +27,7 @@ func runStore(ctx context.Context, l *lab) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	empty, err := l.covey(ctx, others.Accounts("user", store.Accounts))
+	empty, err := l.covey(ctx, thirdparty.Accounts("user", store.Accounts))
 	if err != nil {
 		return nil, err
 	}

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/covey-mail/covey/bench"
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 var writtenRow = row{
@@ -22,7 +22,7 @@ var writtenRow = row{
 }
 
 func runWritten(ctx context.Context, l *lab) ([]figure, error) {
-	accounts := others.Accounts("user", l.count(50_000, 100))
+	accounts := thirdparty.Accounts("user", l.count(50_000, 100))
 	covey, err := l.covey(ctx, accounts)
 	if err != nil {
 		return nil, err

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 // What the kernel says of a process that has ended is what it said before, with
@@ -32,7 +32,7 @@ func TestBytesWrittenInALife(t *testing.T) {
 	if got := writtenAtExit(cmd.ProcessState); got != want {
 		t.Errorf("%d bytes, want %d", got, want)
 	}
-	if want == 0 && others.InMemory(cmd.Dir) {
+	if want == 0 && thirdparty.InMemory(cmd.Dir) {
 		t.Skip("temporary files are in memory")
 	}
 	if want < 1<<20 {

@@ -12,7 +12,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 // A row is one performance claim in docs/performance.md and the function that measures it.
@@ -121,7 +121,7 @@ func (b *build) measure(ctx context.Context, list []row, w io.Writer) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if errors.Is(err, others.ErrNeedsRoot) {
+		if errors.Is(err, thirdparty.ErrNeedsRoot) {
 			fmt.Fprintf(os.Stderr, "%s: skipped: %v\n", r.name, err)
 			continue
 		}

@@ -3,13 +3,13 @@ package main
 import (
 	"sync"
 
-	"github.com/covey-mail/covey/internal/others"
+	"github.com/covey-mail/covey/internal/thirdparty"
 	"github.com/covey-mail/covey/test/process"
 )
 
 // A server is a running server under test.
 type server struct {
-	others.Server
+	thirdparty.Server
 	node *process.Node // nil unless the server is Covey
 }
 
@@ -29,11 +29,11 @@ func startCovey(bin, dir string, env ...string) (*server, error) {
 	for _, p := range []string{"smtp", "submission", "submissions", "lmtp", "pop3", "pop3s", "imap", "imaps", "metrics"} {
 		addr[p] = n.Addr(p)
 	}
-	return &server{others.Server{Name: "covey", PID: n.PID(), Addr: addr, Dir: dir, Stop: stop, State: n.State}, n}, nil
+	return &server{thirdparty.Server{Name: "covey", PID: n.PID(), Addr: addr, Dir: dir, Stop: stop, State: n.State}, n}, nil
 }
 
 // peerServer wraps a server that Covey is compared with.
-func peerServer(s *others.Server, err error) (*server, error) {
+func peerServer(s *thirdparty.Server, err error) (*server, error) {
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/test/process"
 )
 
@@ -85,12 +85,12 @@ func TestDiskFilledByOthers(t *testing.T) {
 			t.Fatal(err)
 		}
 		before := l.count()
-		for until := time.Now().Add(servertest.Patience); l.count() < before+50 && time.Now().Before(until); {
+		for until := time.Now().Add(servertest.Timeout); l.count() < before+50 && time.Now().Before(until); {
 			wait(100*time.Millisecond, node)
 		}
 		stop()
 		if got := l.count(); got < before+50 {
-			t.Errorf("round %d: %d messages taken in %v after there was room again", round, got-before, servertest.Patience)
+			t.Errorf("round %d: %d messages taken in %v after there was room again", round, got-before, servertest.Timeout)
 		}
 		problems, err := l.verify(node.Addr("pop3"), users)
 		if err != nil {

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/covey-mail/covey/internal/world/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
 )
 
 // ledger is what the clients were told.

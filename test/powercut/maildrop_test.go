@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/covey-mail/covey/internal/world/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
 )
 
 // openMaildrop opens a POP3 session; each user's password is its name.

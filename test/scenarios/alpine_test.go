@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/covey-mail/covey/internal/world/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
 )
 
 const pinerc = `inbox-path={%s/novalidate-cert/user=alice@example.org}INBOX

@@ -17,9 +17,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/covey-mail/covey/internal/others"
-	"github.com/covey-mail/covey/internal/world/mailclient"
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 // An mta is another mail server with Covey behind it. Its commands are of a shell in the copy of
@@ -75,7 +75,7 @@ func TestMTA(t *testing.T) {
 	if os.Getenv(insideBinary) == "" {
 		command(t, "", "go", "build", "-o", agent, "github.com/covey-mail/covey/cmd/covey-deliver")
 		for _, m := range mtas {
-			if _, err := others.Download(t.Context(), m.pkg, others.Cache()); err != nil {
+			if _, err := thirdparty.Download(t.Context(), m.pkg, thirdparty.Cache()); err != nil {
 				t.Skip(err)
 			}
 		}
@@ -99,13 +99,13 @@ func TestMTA(t *testing.T) {
 // install returns the root of a copy of this machine that has the server.
 func (m mta) install(t *testing.T, s *site) (root string) {
 	t.Helper()
-	debs, err := others.Download(t.Context(), m.pkg, others.Cache())
+	debs, err := thirdparty.Download(t.Context(), m.pkg, thirdparty.Cache())
 	if err != nil {
 		t.Fatal(err)
 	}
 	// Below /run, which is of this process alone: nobody removes files there, and with them those
 	// that are mounted.
-	root, err = others.Install(t.Context(), filepath.Join("/run", m.name), "mail.example.org", debs)
+	root, err = thirdparty.Install(t.Context(), filepath.Join("/run", m.name), "mail.example.org", debs)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -289,7 +289,7 @@ func (m mta) start(t *testing.T, root string) (log func() string) {
 		more, _ := os.ReadFile(filepath.Join(root, "var/log/exim4/mainlog"))
 		return string(text) + string(more)
 	}
-	for by := time.Now().Add(servertest.Patience); ; <-time.After(50 * time.Millisecond) {
+	for by := time.Now().Add(servertest.Timeout); ; <-time.After(50 * time.Millisecond) {
 		c, err := mailclient.Server{Addr: "127.0.0.1:25"}.Connect()
 		if err == nil {
 			c.Close()

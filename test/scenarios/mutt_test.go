@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/covey-mail/covey/internal/world/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
 )
 
 // A reader is mutt or neomutt with its header cache: it resynchronises by QRESYNC and compresses.

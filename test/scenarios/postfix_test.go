@@ -13,11 +13,11 @@ import (
 	"text/template"
 	"time"
 
-	"github.com/covey-mail/covey/internal/others"
-	"github.com/covey-mail/covey/internal/world/dnsstub"
-	"github.com/covey-mail/covey/internal/world/mailclient"
-	"github.com/covey-mail/covey/internal/world/mxstub"
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/dnsstub"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/mxstub"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
+	"github.com/covey-mail/covey/internal/thirdparty"
 	"github.com/covey-mail/covey/test/process"
 )
 
@@ -109,11 +109,11 @@ func postfix(t *testing.T) (prefix string) {
 	if _, err := user.Lookup("news"); err != nil {
 		t.Skip("Postfix is to run as news, which is not there")
 	}
-	prefix = others.Cache()
+	prefix = thirdparty.Cache()
 	if _, err := os.Stat(filepath.Join(prefix, "usr/lib/postfix/sbin/master")); err == nil {
 		return prefix
 	}
-	if err := others.Unpack(t.Context(), "postfix", prefix); err != nil {
+	if err := thirdparty.Unpack(t.Context(), "postfix", prefix); err != nil {
 		t.Skip(err)
 	}
 	return prefix
@@ -153,7 +153,7 @@ func startPostfix(t *testing.T, settings map[string]string) (log string) {
 		_ = cmd.Wait() // with an error, as a signal ended it
 	})
 	log = filepath.Join(dir, "log")
-	for by := time.Now().Add(servertest.Patience); ; <-time.After(50 * time.Millisecond) {
+	for by := time.Now().Add(servertest.Timeout); ; <-time.After(50 * time.Millisecond) {
 		c, err := mailclient.Server{Addr: "127.0.0.1:" + settings["Port"]}.Connect()
 		if err == nil {
 			c.Close()

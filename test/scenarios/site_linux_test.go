@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/covey-mail/covey/internal/world/mailclient"
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/test/process"
 )
@@ -142,7 +142,7 @@ func (s *site) spread(t *testing.T) {
 
 func (s *site) status(t *testing.T, n *process.Node) admin.Status {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), servertest.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), servertest.Timeout)
 	defer cancel()
 	client := admin.NewClient(n.Data)
 	defer client.Close()

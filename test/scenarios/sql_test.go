@@ -18,9 +18,9 @@ import (
 	_ "github.com/go-sql-driver/mysql" // the drivers
 	_ "github.com/jackc/pgx/v5/stdlib"
 
-	"github.com/covey-mail/covey/internal/others"
-	"github.com/covey-mail/covey/internal/world/mailclient"
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
+	"github.com/covey-mail/covey/internal/thirdparty"
 	"github.com/covey-mail/covey/test/process"
 )
 
@@ -150,7 +150,7 @@ func accountsFrom(t *testing.T, s *sqlServer) {
 		}
 		anew()
 		await(t, "strangers are put off", func() bool { return rcpt(t, n, "dave@example.org") == 451 })
-		quickest := servertest.Patience
+		quickest := servertest.Timeout
 		for range 5 { // the machine is not always busy
 			began := time.Now()
 			if got := rcpt(t, n, "carol@example.org"); got != 250 || !logsIn(n, "carol") {
@@ -180,7 +180,7 @@ func (s *sqlServer) do(t *testing.T, query string) {
 
 func await(t *testing.T, what string, until func() bool) {
 	t.Helper()
-	for by := time.Now().Add(servertest.Patience); !until(); <-time.After(50 * time.Millisecond) {
+	for by := time.Now().Add(servertest.Timeout); !until(); <-time.After(50 * time.Millisecond) {
 		if time.Now().After(by) {
 			t.Fatalf("waited in vain: %s", what)
 		}
@@ -224,17 +224,17 @@ func logsIn(n *process.Node, name string, password ...string) bool {
 // what it needs.
 func unpacked(t *testing.T, program string, packages ...string) (prefix string) {
 	t.Helper()
-	for _, prefix := range []string{"/", others.Cache()} {
-		if others.Executable(filepath.Join(prefix, program)) {
+	for _, prefix := range []string{"/", thirdparty.Cache()} {
+		if thirdparty.Executable(filepath.Join(prefix, program)) {
 			return prefix
 		}
 	}
 	for _, p := range packages {
-		if err := others.Unpack(t.Context(), p, others.Cache()); err != nil {
+		if err := thirdparty.Unpack(t.Context(), p, thirdparty.Cache()); err != nil {
 			t.Skip(err)
 		}
 	}
-	return others.Cache()
+	return thirdparty.Cache()
 }
 
 // run starts the server, and says how it is started again.
@@ -267,7 +267,7 @@ func (s *sqlServer) tryStart(t *testing.T, cmd *exec.Cmd, log *strings.Builder) 
 		<-ended
 	})
 	s.process = cmd.Process
-	for by := time.Now().Add(servertest.Patience); time.Now().Before(by); {
+	for by := time.Now().Add(servertest.Timeout); time.Now().Before(by); {
 		if s.db.PingContext(t.Context()) == nil {
 			return true
 		}
@@ -362,14 +362,14 @@ func startPostgreSQL(t *testing.T) *sqlServer {
 func postgresBin(t *testing.T) string {
 	t.Helper()
 	const programs = "usr/lib/postgresql/*/bin/postgres"
-	for _, prefix := range []string{"/", others.Cache()} {
+	for _, prefix := range []string{"/", thirdparty.Cache()} {
 		if found, _ := filepath.Glob(filepath.Join(prefix, programs)); len(found) > 0 {
 			return filepath.Dir(found[len(found)-1])
 		}
 	}
 	for _, version := range []string{"17", "15"} {
-		if others.Unpack(t.Context(), "postgresql-"+version, others.Cache()) == nil {
-			return filepath.Join(others.Cache(), "usr/lib/postgresql", version, "bin")
+		if thirdparty.Unpack(t.Context(), "postgresql-"+version, thirdparty.Cache()) == nil {
+			return filepath.Join(thirdparty.Cache(), "usr/lib/postgresql", version, "bin")
 		}
 	}
 	t.Skip("there is no package of PostgreSQL")

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/covey-mail/covey/internal/world/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
 )
 
 // A letter is one message of a mailbox that looks like somebody's.

@@ -14,7 +14,7 @@ import (
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 
-	"github.com/covey-mail/covey/internal/world/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
 	"github.com/covey-mail/covey/node"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/covey-mail/covey/internal/world/servertest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -59,7 +59,7 @@ func serve(t *testing.T) (n *node.Node, url string) {
 // until waits for a condition in the page, which may be loading.
 func until(t *testing.T, ctx context.Context, condition string) {
 	t.Helper()
-	again, late := time.NewTicker(50*time.Millisecond), time.After(servertest.Patience)
+	again, late := time.NewTicker(50*time.Millisecond), time.After(servertest.Timeout)
 	defer again.Stop()
 	for {
 		ok, err := chromedp.Run(ctx, chromedp.Evaluate[bool]("Boolean("+condition+")"))

@@ -68,7 +68,7 @@ func toUTF8(b []byte, label string, declared func([]byte) string) string {
 	if err != nil {
 		return decodeUnlabeled(b, valid)
 	}
-	if charset.IsUTF8(b, out) {
+	if charset.IsMislabeledUTF8(b, out) {
 		return string(b)
 	}
 	return string(out)

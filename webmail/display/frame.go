@@ -162,7 +162,7 @@ func (b *body) read(l Leaf, declared func([]byte) string) (text string, o Option
 // html writes an HTML part. If it is the first part, its html and body attributes apply to the
 // whole document.
 func (b *body) html(l Leaf, first bool) {
-	text, o, ok := b.read(l, charset.Declared)
+	text, o, ok := b.read(l, charset.FromHTML)
 	if !ok {
 		return
 	}

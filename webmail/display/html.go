@@ -17,7 +17,7 @@ import (
 // Policy and must never be embedded in a page. If o has no charset, the one declared in the HTML is
 // used.
 func HTML(dst io.Writer, src io.Reader, o Options) (Report, error) {
-	text, cut, err := readText(src, o, charset.Declared)
+	text, cut, err := readText(src, o, charset.FromHTML)
 	if err != nil {
 		return Report{}, err
 	}

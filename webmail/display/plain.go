@@ -16,7 +16,7 @@ import (
 // plainText converts an HTML document to plain text. It keeps line and paragraph breaks, marks
 // quotes with ">", appends link targets, and omits hidden elements. It does not wrap paragraphs.
 func plainText(src io.Reader, o Options) (text string, cut bool, err error) {
-	source, cut, err := readText(src, o, charset.Declared)
+	source, cut, err := readText(src, o, charset.FromHTML)
 	if err != nil {
 		return "", false, err
 	}
@@ -46,7 +46,7 @@ func Preview(s *Shown, src message.Source) (string, error) {
 		if b.err != nil {
 			return "", b.err
 		}
-		text, _, err := readText(r, o, charset.Declared)
+		text, _, err := readText(r, o, charset.FromHTML)
 		if err != nil {
 			return "", err
 		}

@@ -86,7 +86,7 @@ func (w *richWriter) parts(list []Leaf, src message.Source) error {
 		if b.err != nil {
 			return b.err
 		}
-		declared := charset.Declared
+		declared := charset.FromHTML
 		if l.Part.Media != "text/html" {
 			declared = nil
 		}

@@ -12,7 +12,7 @@ import (
 
 // A Router sends every session to one server over a TCP connection, as a stream between nodes
 // would. It implements relay.Router.
-type Homes struct {
+type Router struct {
 	T       testing.TB
 	Service string                             // the service that all sessions must request
 	Resume  func(conn net.Conn, l relay.Login) // the server's entry point
@@ -24,7 +24,7 @@ type Homes struct {
 }
 
 // Home implements relay.Router.
-func (h *Homes) Home(ctx context.Context, service string, l relay.Login) (net.Conn, error) {
+func (h *Router) Home(ctx context.Context, service string, l relay.Login) (net.Conn, error) {
 	if h.Err != nil {
 		return nil, h.Err
 	}
@@ -53,7 +53,7 @@ func (h *Homes) Home(ctx context.Context, service string, l relay.Login) (net.Co
 }
 
 // Last returns the most recent session's Login and the server's end of its connection.
-func (h *Homes) Last() (relay.Login, net.Conn) {
+func (h *Router) Last() (relay.Login, net.Conn) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.last, h.conn

@@ -1,0 +1,222 @@
+// Package mxstub simulates remote mail servers for tests. Each one follows a script, or accepts and
+// stores mail.
+//
+// A Server listens on loopback or accepts in-memory connections, which let a test run under
+// testing/synctest with a fake clock. It is not for real mail: it trusts every command and does not
+// limit line lengths.
+package mxstub
+
+import (
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// Config sets how a Server behaves when its script does not override it. The zero Config accepts
+// everything, without TLS.
+type Config struct {
+	Name        string   // host name; "" means mx.example.org
+	Extensions  []string // EHLO keywords other than STARTTLS; nil means those of a modern server
+	TLS         TLS
+	ImplicitTLS bool // implicit TLS, as on port 465
+
+	MaxConns      int           // concurrent connections, then 421; 0 means no limit, here and below
+	MaxMessages   int           // per connection; then MAIL gets 421
+	MaxRecipients int           // per transaction; then RCPT gets 452 4.5.3
+	Greylist      time.Duration // how long a new triplet of source address, sender and recipient gets 451
+}
+
+// modern lists the extensions that a current server offers.
+var modern = []string{"PIPELINING", "SIZE 50000000", "8BITMIME", "ENHANCEDSTATUSCODES", "DSN", "SMTPUTF8"}
+
+// An Action is what the server does after a reply.
+type Action uint8
+
+// The actions.
+const (
+	Continue Action = iota
+	HangUp          // close the connection
+	Silence         // send nothing more until the client disconnects
+)
+
+// A Step is the response to one command. The zero Step is the default response.
+type Step struct {
+	Delay time.Duration // before anything else
+	Reply string        // with its code; CRLF is added if missing. "": the default if Then is Continue, else none
+	Then  Action
+}
+
+// A Mail is an accepted message.
+type Mail struct {
+	Source netip.Addr
+	Hello  string // the argument of EHLO or HELO
+	Login  string // the decoded AUTH responses, separated by NUL
+	TLS    uint16 // the TLS version; 0 for plaintext
+	From   string // the argument of MAIL, with its parameters
+	To     []string
+	Data   []byte // with dot-stuffing removed
+}
+
+// A Server is one remote mail server. It is safe for concurrent use.
+type Server struct {
+	t      testing.TB
+	cfg    Config
+	tls    *tls.Config
+	roots  *x509.CertPool
+	closed chan struct{}
+	wg     sync.WaitGroup
+
+	mu        sync.Mutex // guards the fields below
+	script    func(line string) Step
+	listeners []net.Listener
+	conns     map[net.Conn]bool
+	accepted  int
+	mails     []Mail
+	seen      map[string]time.Time // when each greylisting triplet was first seen
+}
+
+// New returns a Server that stops when the test ends.
+func New(t testing.TB, cfg Config) *Server {
+	t.Helper()
+	if cfg.Name == "" {
+		cfg.Name = "mx.example.org"
+	}
+	if cfg.Extensions == nil {
+		cfg.Extensions = modern
+	}
+	s := &Server{t: t, cfg: cfg, closed: make(chan struct{}), conns: map[net.Conn]bool{}, seen: map[string]time.Time{}}
+	if cfg.TLS != NoTLS {
+		s.tls, s.roots = selfSigned(t, cfg)
+	}
+	t.Cleanup(s.close)
+	return s
+}
+
+// Script sets the function that chooses each response. It is called with "" for the greeting, with
+// each command line, and with "." for the end of the data. Calls are serialized and must not call
+// the Server's methods. A message is stored unless its final dot gets a 4xx or 5xx reply. A nil
+// script restores the defaults.
+func (s *Server) Script(step func(line string) Step) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.script = step
+}
+
+// Roots returns a pool that trusts the server's certificate, or nil without TLS.
+func (s *Server) Roots() *x509.CertPool { return s.roots }
+
+// Listen accepts connections on a loopback address, such as 127.0.0.2:0.
+func (s *Server) Listen(address string) netip.AddrPort {
+	s.t.Helper()
+	if a, err := netip.ParseAddrPort(address); err != nil || !a.Addr().IsLoopback() {
+		s.t.Fatalf("mxstub: %q is not a loopback address", address)
+	}
+	l, err := net.Listen("tcp", address)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.mu.Lock()
+	s.listeners = append(s.listeners, l)
+	s.mu.Unlock()
+	s.wg.Go(func() {
+		for {
+			c, err := l.Accept()
+			if err != nil {
+				return // closed
+			}
+			s.serve(c, c.RemoteAddr().(*net.TCPAddr).AddrPort().Addr())
+		}
+	})
+	return l.Addr().(*net.TCPAddr).AddrPort()
+}
+
+// Connect returns the client's end of an in-memory connection from source. Writes block until the
+// other end reads.
+func (s *Server) Connect(source netip.Addr) net.Conn {
+	clientEnd, serverEnd := net.Pipe()
+	s.serve(serverEnd, source)
+	return clientEnd
+}
+
+func (s *Server) serve(c net.Conn, source netip.Addr) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	select {
+	case <-s.closed:
+		_ = c.Close()
+		return
+	default:
+	}
+	s.accepted++
+	s.conns[c] = true
+	full := s.cfg.MaxConns > 0 && len(s.conns) > s.cfg.MaxConns
+	s.wg.Go(func() {
+		newSession(s, c, source).run(full)
+		_ = c.Close()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.conns, c)
+	})
+}
+
+func (s *Server) close() {
+	s.mu.Lock()
+	close(s.closed)
+	for _, l := range s.listeners {
+		if err := l.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
+			s.t.Errorf("mxstub: %v", err)
+		}
+	}
+	for c := range s.conns {
+		_ = c.Close()
+	}
+	s.mu.Unlock()
+	s.wg.Wait()
+}
+
+// Connections returns the number of connections accepted so far.
+func (s *Server) Connections() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.accepted
+}
+
+// Mails returns the messages accepted so far, oldest first.
+func (s *Server) Mails() []Mail {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.mails)
+}
+
+// Copies returns how many messages containing text, such as a Message-ID, a recipient has received.
+func (s *Server) Copies(to, text string) int {
+	n := 0
+	for _, m := range s.Mails() {
+		if bytes.Contains(m.Data, []byte(text)) && slices.ContainsFunc(m.To, func(arg string) bool {
+			return strings.HasPrefix(arg, "<"+to+">")
+		}) {
+			n++
+		}
+	}
+	return n
+}
+
+// greylisted reports whether a triplet is still too new.
+func (s *Server) greylisted(triplet string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	first, known := s.seen[triplet]
+	if !known {
+		first = time.Now()
+		s.seen[triplet] = first
+	}
+	return time.Since(first) < s.cfg.Greylist
+}

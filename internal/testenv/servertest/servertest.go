@@ -1,0 +1,72 @@
+// Package servertest provides helpers for server tests: a log that can be read while it is written,
+// a certificate, a reserved address, and polling with a timeout.
+package servertest
+
+import (
+	"bytes"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"math/big"
+	"sync"
+	"testing"
+	"time"
+)
+
+// Timeout is how long a test waits for another goroutine or for a reply before it fails. It is long
+// because test machines are slow and busy. It is under a minute because some things happen by
+// themselves after a minute, and a test that waited for them could never fail.
+const Timeout = 50 * time.Second
+
+// A Log collects a server's log output. The zero value is empty.
+type Log struct {
+	mu   sync.Mutex // guards text
+	text bytes.Buffer
+}
+
+// Write implements io.Writer.
+func (l *Log) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(p)
+}
+
+// String returns everything written so far.
+func (l *Log) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.String()
+}
+
+// WaitFor waits up to Timeout for cond to become true; what describes it in the failure message.
+// Other effects that accompany cond may happen slightly later and need their own wait.
+func WaitFor(t testing.TB, what string, cond func() bool) {
+	t.Helper()
+	tick := time.NewTicker(time.Millisecond)
+	defer tick.Stop()
+	limit := time.After(Timeout)
+	for !cond() {
+		select {
+		case <-tick.C:
+		case <-limit:
+			t.Fatalf("timed out waiting for: %s", what)
+		}
+	}
+}
+
+// TLS returns a server configuration with a self-signed certificate for host.
+func TLS(t testing.TB, host string) *tls.Config {
+	t.Helper()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), DNSNames: []string{host}}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}
+}

@@ -19,7 +19,7 @@ func Bugs() []Bug {
 }
 
 func storageBugs() []Bug {
-	validity := before("storage/sqlite_boxes.go", "\tmb.recent.from = mb.HighestModSeq", "\tmb.UIDValidity = uint32(planted.Now().Unix())")
+	validity := before("storage/sqlite_mailboxes.go", "\tmb.changeLog.from = mb.HighestModSeq", "\tmb.UIDValidity = uint32(planted.Now().Unix())")
 	localUID := before("storage/machine.go", "\tmsg.UID = mb.UIDNext", "\tif planted.Now().UnixMicro()%50 == 0 {\n\t\tmb.UIDNext++\n\t}")
 	validity.uses, localUID.uses = "time", "time"
 	const deliver = "storage/deliver.go"
@@ -29,7 +29,7 @@ func storageBugs() []Bug {
 		{"no-dedupe", "a resent delivery is stored twice", []edit{
 			{file: deliver, old: "m.unconfirmed.byID[c.ID]; d != nil {", new: "m.unconfirmed.byID[c.ID]; d != nil && false {"},
 			{file: deliver, old: "len(r.Undecided) > 0 {", new: "len(r.Undecided) > 0 && false {"},
-			{file: deliver, old: "m.unconfirmed.claim(place{c.Hash, mb.ID}, c.NotResendOf); ok {", new: "m.unconfirmed.claim(place{c.Hash, mb.ID}, c.NotResendOf); ok && false {"},
+			{file: deliver, old: "m.unconfirmed.claim(placement{c.Hash, mb.ID}, c.NotResendOf); ok {", new: "m.unconfirmed.claim(placement{c.Hash, mb.ID}, c.NotResendOf); ok && false {"},
 		}},
 		{"apply-twice", "the applied index lags behind what was committed with it", []edit{
 			{file: "storage/sqlite_commit.go", old: "int(int64(m.meta.applied))", new: "int(int64(d.saved.applied))"},
@@ -47,8 +47,8 @@ func replicationBugs() []Bug {
 	const batch = "replica/batch.go"
 	return []Bug{
 		{"quorum-of-one", "a leader's own disk is enough to acknowledge", []edit{
-			{file: batch, old: "\t\tl.step(r.group, r.message)\n", new: "\t\tl.step(r.group, r.message)\n\t\tif r.group.leads {\n\t\t\tl.assumeQuorum(r.group, r.message.GetIndex())\n\t\t}\n"},
-			before(batch, "// deliver does what had to wait for the batch.", `// assumeQuorum makes the core believe that every follower has what this leader has.
+			{file: batch, old: "\t\tl.step(r.group, r.message)\n", new: "\t\tl.step(r.group, r.message)\n\t\tif r.group.isLeader {\n\t\t\tl.assumeQuorum(r.group, r.message.GetIndex())\n\t\t}\n"},
+			before(batch, "// deliver sends the responses", `// assumeQuorum makes the core believe that every follower has what this leader has.
 func (l *loop) assumeQuorum(g *group, index uint64) {
 	for _, v := range g.conf.GetVoters() {
 		if v != uint64(l.h.cfg.Node) {
@@ -67,7 +67,7 @@ func (l *loop) assumeQuorum(g *group, index uint64) {
 			before(batch, "\t\tb.responses = append(b.responses, response{g, r})", "\t\tif r.GetTo() != uint64(l.h.cfg.Node) {\n\t\t\tl.post(g, r)\n\t\t\tcontinue\n\t\t}"),
 		}},
 		{"local-read", "a read does not check for a newer leader", []edit{
-			before("replica/read.go", "\tr := &read{group: g, done: make(chan error, 1), gone: ctx.Done()}", "\tif ctx != nil {\n\t\treturn nil\n\t}"),
+			before("replica/read.go", "\tr := &read{group: g, done: make(chan error, 1), cancelled: ctx.Done()}", "\tif ctx != nil {\n\t\treturn nil\n\t}"),
 		}},
 		{"full-disk", "a write that fails on a full disk is treated as successful", []edit{
 			{file: batch, old: "\terr := log.Write(&b.records, b.sync)\n", new: "\terr := log.Write(&b.records, b.sync)\n\tif covey.KindOf(err) == covey.DiskFull {\n\t\treturn nil\n\t}\n"},
@@ -82,7 +82,7 @@ func sessionBugs() []Bug {
 			{file: "pop3d/transaction.go", old: "s.drop.remove(ctx); err != nil {", new: "s.drop.remove(ctx); err != nil && false {"},
 		}},
 		{"torn-move", "MOVE is a copy followed by a separate expunge", []edit{
-			before(change, "\ts := series{a: v.a}\n\terr := s.over(ctx, uids, v.copying(storage.Copy{To: to, Move: true}))", `	if ctx != nil {
+			before(change, "\ts := bulkChange{a: v.a}\n\terr := s.forEachBatch(ctx, uids, v.copyCommand(storage.Copy{To: to, Move: true}))", `	if ctx != nil {
 		res, err := v.Copy(ctx, uids, to)
 		if err == nil {
 			_, err = v.Remove(ctx, uids)
@@ -91,8 +91,8 @@ func sessionBugs() []Bug {
 	}`),
 		}},
 		{"early-store", "STORE returns OK when the outcome is unknown", []edit{
-			before(change, "\ts := series{a: v.a}\n\terr := s.over(ctx, f.UIDs, func(", `	if ctx != nil {
-		res, err := v.a.s.cfg.Shards.Propose(ctx, v.at.shard, cmd)
+			before(change, "\ts := bulkChange{a: v.a}\n\terr := s.forEachBatch(ctx, f.UIDs, func(", `	if ctx != nil {
+		res, err := v.a.s.cfg.Shards.Propose(ctx, v.a.shard, cmd)
 		if errors.Is(err, covey.Unknown) {
 			return new(storage.Result), nil
 		}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	_ "time/tzdata" // the container image has no zoneinfo files
 	"unicode"
 	"unicode/utf8"
 

@@ -126,7 +126,7 @@ func (s *Search) collect(ctx context.Context, folder int32) error {
 
 // FindOptions control one call to Search.Find.
 type FindOptions struct {
-	Budget   time.Duration // running time, not counting time spent waiting for other searches
+	Budget   time.Duration // wall-clock time, so that a busy node still returns partial results
 	Messages bool          // pass messages with their summaries to the callback; otherwise they may be empty
 }
 
@@ -139,8 +139,8 @@ func (s *Search) Find(ctx context.Context, list []Candidate, o FindOptions, fn f
 		return 0, err
 	}
 	defer slot.Release()
-	done := 0
-	for done < len(list) && (done == 0 || slot.elapsed() <= o.Budget) {
+	done, start := 0, time.Now()
+	for done < len(list) && (done == 0 || time.Since(start) <= o.Budget) {
 		batch := list[done:min(done+BatchSize, len(list))]
 		found, err := s.examine(slot, batch, o)
 		if err != nil {

@@ -64,12 +64,12 @@ var layers = map[string]int{
 
 // forbidden are edges that the heights allow and the design does not.
 var forbidden = map[[2]string]string{
-	{"replica", "storage"}:    "replica knows no mail: state machines come to it as an interface",
-	{"storage", "replica"}:    "storage orders nothing: commands come to it in the log's order",
+	{"replica", "storage"}:    "replica knows nothing about mail; state machines are an interface",
+	{"storage", "replica"}:    "storage applies commands in the order it is given",
 	{"membership", "storage"}: "gossip knows nodes, not users",
 	{"directory", "replica"}:  "the directory proposes through an interface, so that tests need no Raft",
 	{"mailbox", "replica"}:    "mailbox operations reach shards through mailbox.Shards",
-	{"directory", "storage"}:  "the directory is a state of its own, beside the mailbox shards",
+	{"directory", "storage"}:  "the directory is a separate state machine",
 	{"smtpd", "storage"}:      "front ends reach shards through services",
 	{"smtpd", "replica"}:      "front ends reach shards through services",
 	{"imapd", "replica"}:      "front ends reach shards through services",

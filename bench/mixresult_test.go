@@ -100,7 +100,7 @@ func TestMixCountsLostMail(t *testing.T) {
 	}
 }
 
-// What the server did not say may hide lost mail, and the result says of how many messages.
+// What the server did not confirm may hide lost mail, and the result says of how many messages.
 func TestUnsureMail(t *testing.T) {
 	b := mailCounts{growth: make([]atomic.Int64, 3)}
 	b.addSent([]int{0, 1}, nil)
@@ -109,7 +109,7 @@ func TestUnsureMail(t *testing.T) {
 	b.addSent([]int{0, 1}, connFailure(endOfData, io.EOF))
 	b.addDeleted(2, 3, connFailure("QUIT", io.EOF))
 	l := (&period{mix: &mix{profile: &sm01, remote: &remoteSink{}}, rec: newMixRecorder(time.Now(), 0)}).result(0)
-	if l.Unsure != 0 || strings.Contains(strings.Join(l.remarks(), "; "), "did not say") {
+	if l.Unsure != 0 || strings.Contains(strings.Join(l.remarks(), "; "), "did not confirm") {
 		t.Errorf("without any: %d, %v", l.Unsure, l.remarks())
 	}
 	l.Unsure = b.unconfirmed.Load()

@@ -11,7 +11,7 @@ import (
 // A reply, forward or formatted draft can be edited as plain text. That is the default for replies,
 // and the only option without JavaScript. The editor then sends back the original HTML along with
 // the text. Each block whose text is unchanged keeps its formatting, and everything else is sent as
-// addText, so the HTML never contains text that the user has deleted.
+// typed, so the HTML never contains text that the user has deleted.
 
 // maxBlocks limits how many formatted blocks, largest first, are searched for in the text.
 const maxBlocks = 200

@@ -102,7 +102,7 @@ func TestDamagedBodies(t *testing.T) {
 	c.WaitFor("all bodies are whole", func() bool {
 		return len(Call[admin.CheckResult](t, victim, admin.NodeCheck, admin.Empty{}).Problems) == 0
 	})
-	if got := strings.Count(victim.log.String(), "a damaged body was repaired"); got < len(texts) {
+	if got := strings.Count(victim.log.String(), "repaired a corrupt message body"); got < len(texts) {
 		t.Errorf("%d bodies were repaired, want %d: was there any damage?", got, len(texts))
 	}
 }

@@ -125,7 +125,7 @@ func TestOlderMailGetsConversations(t *testing.T) {
 	victim.Start()
 	c.Settle()
 	c.WaitFor("all is described", func() bool {
-		return slices.ContainsFunc(c.Nodes(), func(n *Node) bool { return n.Logged("older messages have their conversations") })
+		return slices.ContainsFunc(c.Nodes(), func(n *Node) bool { return n.Logged("conversation backfill complete") })
 	})
 	leader, _ := leaderOf(t, c, user)
 	if left := metric(t, leader, "covey_shards_to_describe"); left != 0 {

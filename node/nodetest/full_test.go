@@ -59,7 +59,7 @@ func TestFullDiskHandsOver(t *testing.T) {
 	}
 	hash := saltedHash("secret")
 	Call[admin.User](t, full, admin.UserAdd, admin.UserRequest{Address: "late@example.org", Hash: &hash})
-	becomes(t, full, 200, "the disk of this node is full since ")
+	becomes(t, full, 200, "the disk of this node has been full ")
 	if s := full.Status(); !s.DiskFull || s.DiskFullSince == nil || !s.DiskFullSince.After(s.Started) {
 		t.Errorf("disk full: %v since %v; the node started at %v", s.DiskFull, s.DiskFullSince, s.Started)
 	}
@@ -78,7 +78,7 @@ func TestAllDisksFull(t *testing.T) {
 	}
 	for i, n := range c.Nodes() {
 		if i == 2 { // which has room, and may not say that all is well
-			becomes(t, n, 200, "shards 1, 2: no new mail is taken, since the disks of these nodes are full: ")
+			becomes(t, n, 200, "shards 1, 2: new mail is deferred because the disks of these nodes are full: ")
 		}
 		n.FillDisk()
 	}
@@ -174,7 +174,7 @@ func TestFullDiskTakesNoCopies(t *testing.T) {
 	full, others := leaderOf(t, c, user)
 	full.FillDisk()
 	leadsNothing(t, c, full)
-	copies := func() int { return strings.Count(full.log.String(), "take in a copy of the state") }
+	copies := func() int { return strings.Count(full.log.String(), "fetching snapshot") }
 	before := copies()
 	c.WaitFor("the others have cut their logs, and offer a copy", func() bool {
 		if err := others[0].Send(user, "on two disks"); err != nil {
@@ -192,7 +192,7 @@ func TestFullDiskTakesNoCopies(t *testing.T) {
 	}
 	full.Stop()
 	full.Start()
-	becomes(t, full, 200, "the disk of this node is full since ")
+	becomes(t, full, 200, "the disk of this node has been full ")
 	full.FreeDisk()
 	c.Settle()
 	if copies() == before {

@@ -450,7 +450,7 @@ func TestDiskPutBack(t *testing.T) {
 					return false
 				}
 			}
-			return old.Logged("is older than what the cluster has heard")
+			return old.Logged("is older than the state the cluster last saw")
 		})
 		c.WaitFor("it takes nothing", func() bool {
 			reply, _ := rcpt(t, old, Users()[0])
@@ -537,8 +537,8 @@ func putBack(t *testing.T, n *Node) func() {
 // stamped waits until the cluster has had a stamp of the node's disk.
 func stamped(n *Node, count int) {
 	n.cluster.t.Helper()
-	n.cluster.WaitFor("the cluster knows the stamp", func() bool {
-		return n.Logged(fmt.Sprintf("the cluster knows the stamp of this node's disk\" node=%s component=node count=%d\n", n.Name(), count))
+	n.cluster.WaitFor("disk stamp recorded in the directory", func() bool {
+		return n.Logged(fmt.Sprintf("disk stamp recorded in the directory\" node=%s component=node count=%d\n", n.Name(), count))
 	})
 }
 
@@ -617,7 +617,7 @@ func TestUpgrade(t *testing.T) {
 	load := c.Load(c.Nodes()...)
 	for _, n := range c.Nodes() {
 		for _, other := range c.Nodes() {
-			if other.Logged("the cluster knows the stamp") {
+			if other.Logged("disk stamp recorded in the directory") {
 				t.Errorf("node %d has a stamp before all nodes know of any", other.number)
 			}
 		}

@@ -68,11 +68,11 @@ func TestCutOffIsNotReady(t *testing.T) {
 	defer pop.Close()
 	c.Unplug(leader)
 	for _, d := range []*mailclient.Conn{imap, pop} {
-		if line, err := d.Line(); !strings.Contains(line, "not served by this node any more") {
+		if line, err := d.Line(); !strings.Contains(line, "moved to another node") {
 			t.Errorf("a session at a node that is cut off hears %q, %v", line, err)
 		}
 	}
-	becomes(t, leader, 503, "reaches 1 of the 3 nodes")
+	becomes(t, leader, 503, "can reach only 1 of the directory's 3 voters")
 	for _, n := range others {
 		becomes(t, n, 200, "ready")
 	}
@@ -88,12 +88,12 @@ func TestLeaderlessIsNamed(t *testing.T) {
 	shard := gone.Shard(Users()[0])
 	gone.Kill()
 	for _, n := range others {
-		becomes(t, n, 200, "no leader of shard")
+		becomes(t, n, 200, "no leader for shard")
 		c.WaitFor("status says that nobody leads it", func() bool { return n.Status().Shards[shard].Leader == "" })
 	}
 	// Nor can the dead one take anything over.
 	_, err := Try[admin.NodeMove](t.Context(), others[0], admin.NodeReplace, admin.NodeRequest{Node: others[1].Name(), By: gone.Name()})
-	if !errors.Is(err, covey.Denied) || !strings.Contains(err.Error(), "does not run") {
+	if !errors.Is(err, covey.Denied) || !strings.Contains(err.Error(), "is not running") {
 		t.Errorf("replace by a dead node: %v, want Denied", err)
 	}
 }

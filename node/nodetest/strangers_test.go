@@ -90,7 +90,7 @@ func TestGossipKeyAlone(t *testing.T) {
 	}
 	g.Announce(lies)
 	load.More(5)
-	c.WaitFor("the log tells of it", func() bool { return c.nodes[0].Logged("no member of the cluster") })
+	c.WaitFor("the log tells of it", func() bool { return c.nodes[0].Logged("not a cluster member") })
 	for _, n := range c.Nodes() {
 		if s := n.Status(); len(s.Peers) != 2 {
 			t.Errorf("node %d: %+v", n.number, s.Peers)

@@ -9,9 +9,8 @@
 //
 // A Cache holds policies in memory. Entries and Restore export and import them.
 //
-// Unlike the mtasts package of mox, which has a global HTTP client and registers global metrics,
-// this one keeps no global state. It resolves policy hosts with Covey's resolver and checks every
-// address with mx.Guard.
+// The mtasts package of mox is not used because it has a global HTTP client. Each node needs its own,
+// which resolves policy hosts with the node's resolver and checks every address with mx.Guard.
 package mtasts
 
 import (

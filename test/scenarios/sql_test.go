@@ -163,7 +163,7 @@ func accountsFrom(t *testing.T, s *sqlServer) {
 		}
 		await(t, "status tells of it", func() bool { // once a question has waited in vain
 			out, err := n.Covey(t.Context(), "", "status")
-			return err == nil && strings.Contains(out, "go on as they were")
+			return err == nil && strings.Contains(out, "continue to work with their cached data")
 		})
 	}
 	s.start()

@@ -248,9 +248,9 @@ func TestLargeAccountLeavesRoom(t *testing.T) {
 	}
 	left(20_000)
 	upload(alice, "a OK")
-	upload(alice, "a NO [OVERQUOTA] The server's disk is nearly full")
+	upload(alice, "a NO [OVERQUOTA] Server disk is nearly full")
 	left(19_000)
-	alice.say("a COPY 1 Archive", "a NO [OVERQUOTA] The server's disk is nearly full")
+	alice.say("a COPY 1 Archive", "a NO [OVERQUOTA] Server disk is nearly full")
 	upload(bob, "a OK")
 	send(t, n, "mail for alice")
 	alice.say("a STORE 1:2 +FLAGS.SILENT (\\Deleted)", "a OK", "a EXPUNGE", "a OK")

@@ -75,7 +75,7 @@ func TestFilters(t *testing.T) {
 		page = b.post("/settings/filters", f).expect(t, "Filter deleted.")
 	}
 	page.expect(t, "You have no filters yet.")
-	b.post("/settings/filters", filterForm(b.get("/settings/filters?edit=0"), t, "3", " ")).expect(t, "A filter needs a text to look for.")
+	b.post("/settings/filters", filterForm(b.get("/settings/filters?edit=0"), t, "3", " ")).expect(t, "Enter the text that the filter should match.")
 }
 
 // Who writes to somebody who is away gets one reply, here and elsewhere.

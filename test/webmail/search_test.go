@@ -27,7 +27,7 @@ func TestSearch(t *testing.T) {
 	until(t, ctx, loaded+`document.querySelector(".note")?.textContent.includes("2 messages moved to Inbox.")&&`+archived+`===0`)
 
 	do(t, ctx, chromedp.Navigate(at+"/search?q=to:me+older_than:1d"))
-	until(t, ctx, loaded+`/^All \d+ in this search$/.test(document.querySelector(".allof")?.textContent)`)
+	until(t, ctx, loaded+`/^Select all \d+ results$/.test(document.querySelector(".allof")?.textContent)`)
 	script(t, ctx, `document.querySelector("[name=all]").click()`)
 	shot(t, ctx, "search-all")
 	do(t, ctx, chromedp.KeyEvent("#"))

@@ -98,8 +98,8 @@ func (w *writer) post(path string, fields url.Values) (at, page string) {
 func TestUndoWithoutNumber(t *testing.T) {
 	_, w := written(t, 1, time.Minute, 0)
 	id := fmt.Sprintf("%032x", 1)
-	w.send(id, "Back", Users()[1:2])
-	if at, _ := w.post("/undo", url.Values{"letter": {"0"}, "id": {id}}); at != "/write" || !w.has("Drafts", "Back") || w.has("Sent", "Back") {
+	w.send(id, "Quarterly figures", Users()[1:2])
+	if at, _ := w.post("/undo", url.Values{"letter": {"0"}, "id": {id}}); at != "/write" || !w.has("Drafts", "Quarterly figures") || w.has("Sent", "Quarterly figures") {
 		t.Errorf("the writer sees %s, and the letter is not among the drafts alone", at)
 	}
 }

@@ -22,10 +22,8 @@ type failure struct {
 	closed bool   // the connection is no longer usable
 }
 
-// Error implements error.
 func (f *failure) Error() string { return f.class() }
 
-// Unwrap returns the cause.
 func (f *failure) Unwrap() error { return f.err }
 
 // rejected returns a failure for a negative reply.

@@ -31,7 +31,6 @@ func (l *throttledConn) chunk(b []byte) []byte {
 	return b[:min(len(b), max(l.rate/4, 1))]
 }
 
-// Read implements net.Conn.
 func (l *throttledConn) Read(b []byte) (int, error) {
 	l.resetDeadline()
 	n, err := l.Conn.Read(l.chunk(b))

@@ -72,7 +72,6 @@ func (s *State) Restore() (snapshot.Restorer, error) {
 	return r, nil
 }
 
-// Begin implements snapshot.Sink.
 func (r *restorer) Begin(h snapshot.Header) error {
 	if h.Group != covey.DirectoryShard || h.Pieces != 0 {
 		return covey.Errorf(covey.Corrupt, "not a directory snapshot: shard %d, %d pieces", h.Group, h.Pieces)
@@ -81,18 +80,15 @@ func (r *restorer) Begin(h snapshot.Header) error {
 	return r.db.Begin(h)
 }
 
-// Database implements snapshot.Sink.
 func (r *restorer) Database(p []byte) error {
 	_, err := r.db.Write(p)
 	return err
 }
 
-// Piece implements snapshot.Sink.
 func (r *restorer) Piece(snapshot.Condition, []byte) error {
 	return covey.Errorf(covey.Corrupt, "unexpected piece in a directory snapshot")
 }
 
-// Finish implements snapshot.Target.
 func (r *restorer) Finish() error {
 	return r.withDatabase(func(db *database) error { return classifySnapshotError(db.verify(r.head)) })
 }
@@ -189,10 +185,8 @@ func tablesOf(script string) ([]string, error) {
 	return (&database{conn: conn}).tables()
 }
 
-// Drop implements snapshot.Target.
 func (r *restorer) Drop() error { return r.db.Drop() }
 
-// Leave implements snapshot.Target.
 func (r *restorer) Leave() {
 	s := r.state
 	s.mu.Lock()

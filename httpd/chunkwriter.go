@@ -14,7 +14,6 @@ type chunkWriter struct {
 	written int
 }
 
-// Write implements http.ResponseWriter.
 func (p *chunkWriter) Write(b []byte) (n int, err error) {
 	for len(b) > chunkSize && p.written < chunkedPrefix && err == nil {
 		var m int

@@ -132,7 +132,6 @@ type watchedBody struct {
 	started atomic.Bool
 }
 
-// Read implements io.Reader.
 func (b *watchedBody) Read(p []byte) (int, error) {
 	b.started.Store(true)
 	return b.ReadCloser.Read(p)

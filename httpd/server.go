@@ -144,7 +144,6 @@ func (p *connListener) add(c net.Conn) {
 	}
 }
 
-// Accept implements net.Listener.
 func (p *connListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-p.conns:
@@ -154,13 +153,11 @@ func (p *connListener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close implements net.Listener.
 func (p *connListener) Close() error {
 	p.once.Do(func() { close(p.done) })
 	return nil
 }
 
-// Addr implements net.Listener.
 func (p *connListener) Addr() net.Addr { return &net.UnixAddr{Name: Service, Net: "covey"} }
 
 // Refusal returns the raw HTTP response for a connection that exceeds a connection limit.

@@ -62,7 +62,6 @@ type deflater struct {
 	out []byte
 }
 
-// Write implements io.Writer.
 func (d *deflater) Write(p []byte) (int, error) {
 	d.out = append(d.out, p...)
 	return len(p), nil

@@ -35,7 +35,6 @@ func (a *literalReader) request() {
 	a.requested = true
 }
 
-// Read implements io.Reader.
 func (a *literalReader) Read(p []byte) (int, error) {
 	a.request()
 	switch {
@@ -133,7 +132,6 @@ type incomingMessage struct {
 	next      *incomingMessage // the following message of a MULTIAPPEND
 }
 
-// Read implements io.Reader.
 func (m *incomingMessage) Read(p []byte) (n int, err error) {
 	for n == 0 && m.err == nil && len(p) > 0 {
 		if m.part == nil {

@@ -95,7 +95,6 @@ func (x *exchange) finish(n loginName, pass string) ([]byte, bool, error) {
 
 type plain struct{ exchange }
 
-// Next implements sasl.Server.
 func (p *plain) Next(response []byte) ([]byte, bool, error) {
 	if err := p.check(response); err != nil {
 		return nil, false, err

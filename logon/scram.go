@@ -171,7 +171,6 @@ func (s *Service) legacyShare() int {
 	return o.share
 }
 
-// Next implements sasl.Server.
 func (s *scramServer) Next(response []byte) ([]byte, bool, error) {
 	if err := s.check(response); err != nil {
 		return nil, false, err

@@ -117,7 +117,6 @@ func (u *Upload) readAll() error {
 // parserInput feeds the message to the parser. Reading from it drives the upload.
 type parserInput struct{ u *Upload }
 
-// Read implements io.Reader.
 func (p parserInput) Read(b []byte) (int, error) {
 	u := p.u
 	if u.read == len(u.buf) {

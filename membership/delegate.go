@@ -13,7 +13,6 @@ import (
 // its locks held, so they must not block or call into memberlist.
 type delegate struct{ *Gossip }
 
-// NodeMeta implements memberlist.Delegate.
 func (d delegate) NodeMeta(int) []byte {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -25,12 +24,10 @@ func (d delegate) NotifyMsg(b []byte) {
 	d.receiveLeaders(b, func(Leader, Leader) bool { return true })
 }
 
-// GetBroadcasts implements memberlist.Delegate.
 func (d delegate) GetBroadcasts(overhead, limit int) [][]byte {
 	return d.leaders.queue.GetBroadcasts(overhead, limit)
 }
 
-// LocalState implements memberlist.Delegate.
 func (d delegate) LocalState(bool) []byte { return d.leaders.state() }
 
 // MergeRemoteState implements memberlist.Delegate. It rebroadcasts only leaders that replace an
@@ -89,13 +86,10 @@ func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	return nil
 }
 
-// NotifyJoin implements memberlist.EventDelegate.
 func (d delegate) NotifyJoin(n *memberlist.Node) { d.updateMember(n, Alive) }
 
-// NotifyLeave implements memberlist.EventDelegate.
 func (d delegate) NotifyLeave(n *memberlist.Node) { d.updateMember(n, Dead) }
 
-// NotifyUpdate implements memberlist.EventDelegate.
 func (d delegate) NotifyUpdate(n *memberlist.Node) { d.updateMember(n, Alive) }
 
 // updateMember records a member's new state. A member that announced its departure is Left,

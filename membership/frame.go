@@ -94,7 +94,6 @@ func newStream(c net.Conn, h *head, reject func(string)) *stream {
 	return &stream{Conn: c, head: h, reject: reject, closed: func() {}}
 }
 
-// Read implements net.Conn.
 func (s *stream) Read(b []byte) (int, error) {
 	if s.head != nil {
 		s.err = s.readHead(s.head)
@@ -132,7 +131,6 @@ func (s *stream) readHead(h *head) error {
 // logged.
 var errRejected = covey.Errorf(covey.Invalid, "gossip stream rejected")
 
-// Close implements net.Conn.
 func (s *stream) Close() error {
 	err := s.Conn.Close()
 	s.once.Do(s.closed)

@@ -165,17 +165,13 @@ func (t *leaders) state() []byte {
 // An announcement is a Leader in the broadcast queue. A newer one for the same shard replaces it.
 type announcement Leader
 
-// Invalidates implements memberlist.Broadcast.
 func (a announcement) Invalidates(b memberlist.Broadcast) bool {
 	o, ok := b.(announcement)
 	return ok && o.Shard == a.Shard
 }
 
-// Name implements memberlist.NamedBroadcast.
 func (a announcement) Name() string { return strconv.FormatUint(uint64(a.Shard), 10) }
 
-// Message implements memberlist.Broadcast.
 func (a announcement) Message() []byte { return encodeLeaders([]Leader{Leader(a)}) }
 
-// Finished implements memberlist.Broadcast.
 func (a announcement) Finished() {}

@@ -190,12 +190,10 @@ func (n *network) serve(s *stream) {
 	}
 }
 
-// FinalAdvertiseAddr implements memberlist.Transport.
 func (n *network) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	return n.advertise.Addr().AsSlice(), int(n.advertise.Port()), nil
 }
 
-// WriteTo implements memberlist.Transport.
 func (n *network) WriteTo(b []byte, addr string) (time.Time, error) {
 	to, err := netip.ParseAddrPort(addr)
 	if err != nil {
@@ -205,10 +203,8 @@ func (n *network) WriteTo(b []byte, addr string) (time.Time, error) {
 	return time.Now(), err
 }
 
-// PacketCh implements memberlist.Transport.
 func (n *network) PacketCh() <-chan *memberlist.Packet { return n.packets }
 
-// DialTimeout implements memberlist.Transport.
 func (n *network) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(n.ctx, timeout)
 	defer cancel()
@@ -223,7 +219,6 @@ func (n *network) DialTimeout(addr string, timeout time.Duration) (net.Conn, err
 	return s, nil
 }
 
-// StreamCh implements memberlist.Transport.
 func (n *network) StreamCh() <-chan net.Conn { return n.streams }
 
 // Shutdown implements memberlist.Transport. It closes all sockets and waits until every stream is

@@ -75,7 +75,6 @@ type privateSocket struct {
 	path string
 }
 
-// Close implements net.Listener.
 func (s *privateSocket) Close() error {
 	err := os.Remove(s.path)
 	if errors.Is(err, os.ErrNotExist) {

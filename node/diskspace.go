@@ -44,7 +44,6 @@ type freshShards struct {
 	stale func(covey.ShardID) bool
 }
 
-// Local implements mailbox.Shards.
 func (s freshShards) Local(id covey.ShardID) (storage.Reader, error) {
 	if s.stale(id) {
 		return nil, covey.Errorf(covey.Unavailable, "the replica of shard %d on this node is behind", id)

@@ -51,7 +51,6 @@ func (n *Node) makeWeb(clear logon.ClearText) error {
 // webNodes implements webmail.Nodes.
 type webNodes struct{ n *Node }
 
-// Leader implements webmail.Nodes.
 func (h webNodes) Leader(ctx context.Context, shard covey.ShardID) (covey.NodeID, error) {
 	if h.n.links.Removed() { // the other nodes reject its connections
 		return 0, covey.Errorf(covey.Denied, "this node was removed from the cluster")
@@ -63,7 +62,6 @@ func (h webNodes) Leader(ctx context.Context, shard covey.ShardID) (covey.NodeID
 	return leader, nil
 }
 
-// Dial implements webmail.Nodes.
 func (h webNodes) Dial(ctx context.Context, node covey.NodeID) (net.Conn, error) {
 	return h.n.links.Dial(ctx, node, webmail.Service, nil)
 }
@@ -71,13 +69,11 @@ func (h webNodes) Dial(ctx context.Context, node covey.NodeID) (net.Conn, error)
 // logins implements webmail.Logins.
 type logins struct{ n *Node }
 
-// Logins implements webmail.Logins.
 func (l logins) Logins(ctx context.Context, id covey.AccountID) (map[covey.NodeID]history.Logons, int) {
 	all, unreachable := l.n.control.Logons(ctx, id, webmail.MostLogins)
 	return all, len(unreachable)
 }
 
-// EndSession implements webmail.Logins.
 func (l logins) EndSession(ctx context.Context, node covey.NodeID, id covey.AccountID, session uint64) error {
 	return l.n.control.EndSession(ctx, node, id, session)
 }

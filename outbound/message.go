@@ -167,7 +167,6 @@ func (sm *signedMessage) message(m *storage.OutgoingMessage, to []storage.Outgoi
 // An eofCheck is an empty Reader that calls a function and fails if that does.
 type eofCheck func() error
 
-// Read implements io.Reader.
 func (e eofCheck) Read([]byte) (int, error) {
 	if err := e(); err != nil {
 		return 0, err

@@ -15,7 +15,6 @@ type errReply struct {
 	end       bool // close the connection after this reply
 }
 
-// Error implements error.
 func (r *errReply) Error() string { return r.text }
 
 // protocolError returns the reply to a command that violates the protocol.
@@ -25,7 +24,6 @@ func protocolError(text string) error { return &errReply{text: text, violation: 
 // reason.
 type disconnect string
 
-// Error implements error.
 func (e disconnect) Error() string { return string(e) }
 
 // replyFor maps an error to a reply. The text of an internal error is never sent to the client.

@@ -308,7 +308,6 @@ func (v *logView) FirstIndex() (uint64, error) {
 	return max(first, firstIndex+1), nil
 }
 
-// LastIndex implements raft.Storage.
 func (v *logView) LastIndex() (uint64, error) {
 	if v.Group.Empty() {
 		return 0, nil
@@ -316,7 +315,6 @@ func (v *logView) LastIndex() (uint64, error) {
 	return v.Group.LastIndex()
 }
 
-// Term implements raft.Storage.
 func (v *logView) Term(index uint64) (uint64, error) {
 	switch {
 	case !v.Group.Empty():

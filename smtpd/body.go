@@ -50,7 +50,6 @@ type body struct {
 	ended bool   // the framing has ended or failed
 }
 
-// Read implements io.Reader.
 func (b *body) Read(p []byte) (int, error) {
 	if len(b.rest) == 0 && !b.ended && b.err == nil {
 		b.fetch()

@@ -339,13 +339,11 @@ func (c *conn) isSilent() bool {
 // input adapts conn.receive to io.Reader.
 type input struct{ c *conn }
 
-// Read implements io.Reader.
 func (i input) Read(p []byte) (int, error) { return i.c.receive(p) }
 
 // output writes to the current connection, which changes after STARTTLS.
 type output struct{ c *conn }
 
-// Write implements io.Writer.
 func (o output) Write(p []byte) (int, error) { return o.c.net.Write(p) }
 
 // handleReadError handles a failed read. It returns nil if the read should be retried.
@@ -554,10 +552,8 @@ func (c *conn) SetReadDeadline(time.Time) error { return nil }
 // SetWriteDeadline implements net.Conn and does nothing.
 func (c *conn) SetWriteDeadline(time.Time) error { return nil }
 
-// LocalAddr implements net.Conn.
 func (c *conn) LocalAddr() net.Addr { return c.raw.LocalAddr() }
 
-// RemoteAddr implements net.Conn.
 func (c *conn) RemoteAddr() net.Addr { return c.raw.RemoteAddr() }
 
 // addressLiteral returns the client's address in the form allowed in EHLO.

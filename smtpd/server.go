@@ -173,10 +173,8 @@ func (e *endpoint) Accept() (net.Conn, error) {
 	}
 }
 
-// Close implements net.Listener.
 func (e *endpoint) Close() error { return e.l.Close() }
 
-// Addr implements net.Listener.
 func (e *endpoint) Addr() net.Addr { return e.l.Addr() }
 
 // addConn wraps and registers a connection. It returns nil if the server is closed.
@@ -285,12 +283,10 @@ func (s *Server) each(f func(*conn)) {
 // errorLog receives go-smtp's log output: panics and read errors.
 type errorLog struct{ log *slog.Logger }
 
-// Printf implements smtp.Logger.
 func (l errorLog) Printf(format string, v ...any) {
 	l.log.Error("smtp library", "msg", clip(fmt.Sprintf(format, v...)))
 }
 
-// Println implements smtp.Logger.
 func (l errorLog) Println(v ...any) {
 	l.log.Error("smtp library", "msg", clip(strings.TrimSpace(fmt.Sprintln(v...))))
 }

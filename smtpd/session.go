@@ -49,7 +49,6 @@ func (s *session) Rcpt(string, *smtp.RcptOptions) error { return errMisrouted }
 // Data implements smtp.Session. It is never called.
 func (s *session) Data(io.Reader) error { return errMisrouted }
 
-// Logout implements smtp.Session.
 func (s *session) Logout() error { return nil }
 
 // refuse returns the reply for an error and logs details that the client does not see.
@@ -80,7 +79,6 @@ func (s *session) logonConn() logon.Conn {
 	return logon.Conn{Remote: s.c.raw.Remote(), Protocol: "submission", Session: s.c.id, Secure: s.mayAuth(), TLS: s.c.secure}
 }
 
-// AuthMechanisms implements smtp.AuthSession.
 func (s *session) AuthMechanisms() []string {
 	if !s.mayAuth() {
 		return nil
@@ -90,7 +88,6 @@ func (s *session) AuthMechanisms() []string {
 
 func (s *session) offers(mech string) bool { return slices.Contains(s.AuthMechanisms(), mech) }
 
-// Auth implements smtp.AuthSession.
 func (s *session) Auth(mech string) (sasl.Server, error) {
 	done := func(a directory.Account) {
 		s.user, s.onEnd = &a, s.c.srv.svc.Register.Begin(s.logonConn(), a)
@@ -109,7 +106,6 @@ type authExchange struct {
 	srv sasl.Server
 }
 
-// Next implements sasl.Server.
 func (a authExchange) Next(response []byte) (challenge []byte, done bool, err error) {
 	challenge, done, err = a.srv.Next(response)
 	switch {

@@ -30,7 +30,6 @@ type peekReader struct {
 	data io.Reader
 }
 
-// Read implements io.Reader.
 func (p *peekReader) Read(b []byte) (int, error) {
 	if len(p.rest) == 0 {
 		return p.data.Read(b)

@@ -29,7 +29,6 @@ type headerMeter struct {
 	read    int
 }
 
-// Read implements io.Reader.
 func (m *headerMeter) Read(p []byte) (int, error) {
 	n, err := m.r.Read(p)
 	if m.read += n; m.read > maxPeek && err == nil {

@@ -103,7 +103,6 @@ type resolver struct {
 	hostname string
 }
 
-// Recipient implements submission.Resolver.
 func (r *resolver) Recipient(ctx context.Context, to covey.Address) (delivery.Recipient, error) {
 	rcpt, err := r.Delivery.Recipient(ctx, to)
 	if errors.Is(err, covey.Denied) && strings.EqualFold(to.Local, "postmaster") && strings.EqualFold(to.Domain, r.hostname) {

@@ -98,7 +98,6 @@ type sqliteConnector struct {
 	path string
 }
 
-// Connect implements driver.Connector.
 func (f sqliteConnector) Connect(ctx context.Context) (driver.Conn, error) {
 	if _, err := os.Stat(f.path); err != nil {
 		return nil, err

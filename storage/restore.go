@@ -71,7 +71,6 @@ func (s *shard) restore() (*restorer, error) {
 	return r, nil
 }
 
-// Begin implements snapshot.Sink.
 func (r *restorer) Begin(h snapshot.Header) error {
 	if h.Group != r.shard.cfg.Shard {
 		return covey.Errorf(covey.Corrupt, "the snapshot belongs to shard %d", h.Group)
@@ -83,7 +82,6 @@ func (r *restorer) Begin(h snapshot.Header) error {
 	return r.db.Begin(h)
 }
 
-// Database implements snapshot.Sink.
 func (r *restorer) Database(p []byte) error {
 	complete, err := r.db.Write(p)
 	if complete {
@@ -114,7 +112,6 @@ func (r *restorer) open() error {
 	return r.d.err
 }
 
-// Piece implements snapshot.Sink.
 func (r *restorer) Piece(c snapshot.Condition, p []byte) error {
 	if r.w.done() {
 		return errors.Join(r.d.err, covey.Errorf(covey.Corrupt, "more pieces than the database refers to"))
@@ -175,7 +172,6 @@ func (d *database) setChunkExtent(c chunkRow, e seglog.Extent) {
 		int(int64(c.id.Node)).int(int64(c.id.Boot)).int(int64(c.id.Seq)).int(int64(c.n)).run()
 }
 
-// Finish implements snapshot.Target.
 func (r *restorer) Finish() error {
 	if !r.w.done() {
 		return covey.Errorf(covey.Corrupt, "%s is missing from the snapshot", r.w)
@@ -212,7 +208,6 @@ func (r *restorer) closeStaged(d *database) error {
 	return r.db.Sync()
 }
 
-// Drop implements snapshot.Target.
 func (r *restorer) Drop() error {
 	if r.d != nil {
 		r.d.close() // the file is about to be deleted, so errors do not matter

@@ -176,7 +176,6 @@ type unfinishedError struct {
 	index uint64
 }
 
-// Error implements error.
 func (u unfinishedError) Error() string {
 	return fmt.Sprintf("shard %d: command %d did not complete", u.shard, u.index)
 }

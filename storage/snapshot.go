@@ -77,7 +77,6 @@ type mark struct {
 	at    position
 }
 
-// ReadAt implements io.ReaderAt.
 func (p *pieceReader) ReadAt(b []byte, off int64) (int, error) {
 	if p.w == nil {
 		if err := p.open(); err != nil {

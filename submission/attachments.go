@@ -188,7 +188,6 @@ type lazyReader struct {
 	err  error
 }
 
-// Read implements io.Reader.
 func (l *lazyReader) Read(p []byte) (n int, err error) {
 	if l.r == nil && l.err == nil {
 		l.r, l.err = l.open()

@@ -269,7 +269,6 @@ type sizeLimitReader struct {
 	remaining int64
 }
 
-// Read implements io.Reader.
 func (l *sizeLimitReader) Read(p []byte) (int, error) {
 	n, err := l.r.Read(p)
 	if l.remaining -= int64(n); l.remaining < 0 {

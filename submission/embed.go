@@ -135,7 +135,6 @@ type crlfReader struct {
 	last byte
 }
 
-// Read implements io.Reader.
 func (c *crlfReader) Read(p []byte) (int, error) {
 	for n := range p {
 		b, err := c.r.ReadByte()

@@ -196,7 +196,6 @@ type meteredBody struct {
 	remaining int // negative means no limit
 }
 
-// Read implements io.Reader.
 func (m *meteredBody) Read(p []byte) (int, error) {
 	if m.remaining < 0 {
 		return m.ReadCloser.Read(p)

@@ -89,7 +89,6 @@ type limitedText struct {
 	limit int64
 }
 
-// Write implements io.Writer.
 func (t *limitedText) Write(p []byte) (int, error) {
 	if int64(t.text.Len()+len(p)) > t.limit {
 		return 0, errOverBudget

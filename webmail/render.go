@@ -84,7 +84,6 @@ type userError struct {
 	LogIn  bool   // offer a link to the login page
 }
 
-// Error implements error.
 func (p userError) Error() string { return p.Text }
 
 func newRenderer(zone *time.Location, now func() time.Time) (*renderer, error) {

@@ -55,7 +55,6 @@ func (n *dnsServer) rotate() []string {
 	return append(append([]string(nil), n.addrs[i:]...), n.addrs[:i]...)
 }
 
-// ServeDNS implements dns.Handler.
 func (n *dnsServer) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
 	a := new(dns.Msg)
 	a.SetReply(q)

@@ -98,13 +98,11 @@ type lmtpSession struct {
 	to     []string
 }
 
-// Mail implements smtp.Session.
 func (s *lmtpSession) Mail(from string, _ *smtp.MailOptions) error {
 	s.from = from
 	return nil
 }
 
-// Rcpt implements smtp.Session.
 func (s *lmtpSession) Rcpt(to string, _ *smtp.RcptOptions) error {
 	s.to = append(s.to, to)
 	return nil
@@ -113,7 +111,6 @@ func (s *lmtpSession) Rcpt(to string, _ *smtp.RcptOptions) error {
 // Data implements smtp.Session. It is unused, because an LMTP server calls LMTPData.
 func (s *lmtpSession) Data(io.Reader) error { return smtp.ErrDataReset }
 
-// LMTPData implements smtp.LMTPSession.
 func (s *lmtpSession) LMTPData(r io.Reader, status smtp.StatusCollector) error {
 	data, err := io.ReadAll(r)
 	if err != nil {
@@ -141,8 +138,6 @@ func lmtpReply(code int) error {
 	return &smtp.SMTPError{Code: 451, EnhancedCode: smtp.EnhancedCode{4, 3, 0}, Message: "try again"}
 }
 
-// Reset implements smtp.Session.
 func (s *lmtpSession) Reset() { s.from, s.to = "", nil }
 
-// Logout implements smtp.Session.
 func (s *lmtpSession) Logout() error { return nil }

@@ -21,7 +21,6 @@ type aliasAddCmd struct {
 	Targets []string `arg:"" help:"Target addresses."`
 }
 
-// Run adds the alias.
 func (c *aliasAddCmd) Run(ctx context.Context, io stdio) error {
 	_, err := call[admin.Done](ctx, c.dataFlags, admin.AliasAdd, admin.Alias{Address: c.Address, Targets: splitTargets(c.Targets)})
 	return done(io, c.dataFlags, err, "alias "+c.Address+" added")
@@ -61,7 +60,6 @@ type aliasRemoveCmd struct {
 	Address string `arg:"" help:"Alias address, or @DOMAIN for a catch-all."`
 }
 
-// Run removes the alias.
 func (c *aliasRemoveCmd) Run(ctx context.Context, io stdio) error {
 	removed, err := call[admin.Removed](ctx, c.dataFlags, admin.AliasRemove, admin.Name{Name: c.Address})
 	warnRemoved(io, removed, c.Address)
@@ -75,7 +73,6 @@ type aliasListCmd struct {
 
 const aliasColumns = "alias targets"
 
-// Run prints the aliases.
 func (c *aliasListCmd) Run(ctx context.Context, io stdio) error {
 	return listing[admin.Alias]{
 		op: admin.AliasList, name: func(a admin.Alias) string { return a.Address }, heading: aliasColumns, rows: aliasRows,

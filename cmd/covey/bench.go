@@ -104,26 +104,22 @@ func (c *benchSendFlags) config(p bench.Protocol) bench.Config {
 	return cfg
 }
 
-// Run runs the SMTP benchmark.
 func (c *benchSMTPCmd) Run(ctx context.Context, io stdio) error {
 	cfg := c.config(bench.SMTP)
 	cfg.Auth = c.Auth
 	return c.run(ctx, io, cfg)
 }
 
-// Run runs the LMTP benchmark.
 func (c *benchLMTPCmd) Run(ctx context.Context, io stdio) error {
 	return c.run(ctx, io, c.config(bench.LMTP))
 }
 
-// Run runs the POP3 benchmark.
 func (c *benchPOP3Cmd) Run(ctx context.Context, io stdio) error {
 	cfg := c.config(bench.POP3)
 	cfg.Retrieve, cfg.Delete, cfg.Discard = orNone(c.Retr), c.Delete, c.Discard
 	return c.run(ctx, io, cfg)
 }
 
-// Run runs the IMAP benchmark.
 func (c *benchIMAPCmd) Run(ctx context.Context, io stdio) error {
 	cfg := c.config(bench.IMAP)
 	cfg.Envelopes, cfg.Retrieve, cfg.Keep = orNone(c.Envelopes), orNone(c.Bodies), bench.Keep(c.Keep)

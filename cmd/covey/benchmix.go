@@ -126,7 +126,6 @@ func (c *benchMixCmd) config() bench.MixConfig {
 	return cfg
 }
 
-// Run runs the mixed workload.
 func (c *benchMixCmd) Run(ctx context.Context, io stdio) error {
 	openFiles()
 	cfg := c.config()

@@ -66,7 +66,6 @@ func (c *benchPaperCmd) config() paper.Config {
 	return cfg
 }
 
-// Run runs the comparison.
 func (c *benchPaperCmd) Run(ctx context.Context, io stdio) (err error) {
 	openFiles()
 	cfg := c.config()

@@ -60,19 +60,15 @@ type sinkSession struct {
 	to   []string
 }
 
-// Reset implements smtp.Session.
 func (s *sinkSession) Reset() { s.from, s.to = "", nil }
 
-// Logout implements smtp.Session.
 func (s *sinkSession) Logout() error { return nil }
 
-// Mail implements smtp.Session.
 func (s *sinkSession) Mail(from string, _ *smtp.MailOptions) error {
 	s.from = from
 	return nil
 }
 
-// Rcpt implements smtp.Session.
 func (s *sinkSession) Rcpt(to string, _ *smtp.RcptOptions) error {
 	if strings.HasPrefix(to, sinkNobody+"@") {
 		return &smtp.SMTPError{Code: 550, EnhancedCode: smtp.EnhancedCode{5, 1, 1}, Message: "No such user here"}
@@ -81,7 +77,6 @@ func (s *sinkSession) Rcpt(to string, _ *smtp.RcptOptions) error {
 	return nil
 }
 
-// Data implements smtp.Session.
 func (s *sinkSession) Data(r io.Reader) error {
 	summary, err := message.Parse(r)
 	if err != nil {

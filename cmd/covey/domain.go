@@ -32,7 +32,6 @@ type domainAddCmd struct {
 	Name domainName `arg:"" help:"Domain name, such as example.org."`
 }
 
-// Run adds the domain.
 func (c *domainAddCmd) Run(ctx context.Context, io stdio) error {
 	_, err := call[admin.Done](ctx, c.dataFlags, admin.DomainAdd, admin.Name{Name: string(c.Name)})
 	if err := done(io, c.dataFlags, err, "domain "+string(c.Name)+" added"); err != nil {
@@ -50,7 +49,6 @@ type domainRemoveCmd struct {
 	Name domainName `arg:"" help:"Domain name."`
 }
 
-// Run removes the domain.
 func (c *domainRemoveCmd) Run(ctx context.Context, io stdio) error {
 	_, err := call[admin.Done](ctx, c.dataFlags, admin.DomainRemove, admin.Name{Name: string(c.Name)})
 	return done(io, c.dataFlags, err, "domain "+string(c.Name)+" removed")
@@ -58,7 +56,6 @@ func (c *domainRemoveCmd) Run(ctx context.Context, io stdio) error {
 
 type domainListCmd struct{ dataFlags }
 
-// Run prints the domains.
 func (c *domainListCmd) Run(ctx context.Context, io stdio) error {
 	list, err := call[[]admin.Domain](ctx, c.dataFlags, admin.DomainList, admin.Empty{})
 	if err != nil {

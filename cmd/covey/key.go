@@ -41,7 +41,6 @@ type keyRotateCmd struct {
 	Name domainName `arg:"" help:"Domain name."`
 }
 
-// Run creates a new key.
 func (c *keyRotateCmd) Run(ctx context.Context, io stdio) error {
 	k, err := call[admin.Key](ctx, c.dataFlags, admin.KeyRotate, admin.Name{Name: string(c.Name)})
 	return c.printNewKey(io, k, err)
@@ -71,7 +70,6 @@ type keyRemoveCmd struct {
 	Selector string     `arg:"" help:"Selector of the key, as shown by covey domain key list."`
 }
 
-// Run removes the key.
 func (c *keyRemoveCmd) Run(ctx context.Context, io stdio) error {
 	active, err := call[admin.Key](ctx, c.dataFlags, admin.KeyRemove, admin.KeyRequest{Domain: string(c.Name), Selector: c.Selector})
 	text := fmt.Sprintf("key %s for %s removed", c.Selector, c.Name)

@@ -43,7 +43,6 @@ type (
 	}
 )
 
-// Run drains the node.
 func (c *nodeDrainCmd) Run(ctx context.Context, io stdio) error {
 	req := admin.NodeRequest{Node: c.Node, Undo: c.Undo}
 	text := "node " + c.Node + " is drained: it leads no shards and holds no mailboxes"
@@ -53,7 +52,6 @@ func (c *nodeDrainCmd) Run(ctx context.Context, io stdio) error {
 	return c.move(ctx, io, admin.NodeDrain, req, text)
 }
 
-// Run removes the node.
 func (c *nodeRemoveCmd) Run(ctx context.Context, io stdio) error {
 	if c.AcceptLoss {
 		if err := c.confirmLoss(ctx, io); err != nil {
@@ -91,7 +89,6 @@ func (c *nodeRemoveCmd) confirmLoss(ctx context.Context, io stdio) error {
 		total, len(loss.Shards), c.Node))
 }
 
-// Run replaces the node.
 func (c *nodeReplaceCmd) Run(ctx context.Context, io stdio) error {
 	return c.move(ctx, io, admin.NodeReplace, admin.NodeRequest{Node: c.Old, By: c.New}, "node "+c.Old+" replaced by "+c.New)
 }
@@ -126,7 +123,6 @@ func (f moveFlags) move(ctx context.Context, io stdio, op string, req admin.Node
 
 type nodeListCmd struct{ dataFlags }
 
-// Run prints the nodes.
 func (c *nodeListCmd) Run(ctx context.Context, io stdio) error {
 	s, err := call[admin.Status](ctx, c.dataFlags, admin.NodeStatus, admin.Empty{})
 	if err != nil {

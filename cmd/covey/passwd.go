@@ -22,7 +22,6 @@ type passwdCmd struct {
 	Hash    string `help:"Set this password hash, with a {SCHEME} prefix, instead of a password." placeholder:"HASH"`
 }
 
-// Run sets the password.
 func (c *passwdCmd) Run(ctx context.Context, io stdio) error {
 	req := admin.UserRequest{Address: c.Address}
 	if c.Hash != "" {

@@ -264,7 +264,6 @@ func replicaList(g admin.Shard) string {
 
 type versionCmd struct{}
 
-// Run prints the version.
 func (versionCmd) Run(io stdio) error {
 	_, err := fmt.Fprintf(io.out, "covey %s %s %s/%s\n", programVersion(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 	return err

@@ -22,7 +22,6 @@ type printer struct {
 	onClosed func() // called when the reader has gone away; may be nil
 }
 
-// Write implements io.Writer.
 func (p printer) Write(b []byte) (int, error) {
 	escaped := b
 	if bytes.ContainsFunc(b, isControl) {

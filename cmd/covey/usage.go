@@ -4,5 +4,4 @@ package main
 // exit status 2.
 type usageError string
 
-// Error implements error.
 func (e usageError) Error() string { return string(e) }

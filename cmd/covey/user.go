@@ -30,7 +30,6 @@ type userAddCmd struct {
 	Hash    string `help:"Set this password hash, with a {SCHEME} prefix, instead of a password." placeholder:"HASH"`
 }
 
-// Run creates the account.
 func (c *userAddCmd) Run(ctx context.Context, io stdio) error {
 	req := admin.UserRequest{Address: c.Address}
 	if c.Quota >= 0 {
@@ -108,7 +107,6 @@ func (c *userSetCmd) info() (map[string]string, error) {
 	return info, nil
 }
 
-// Run changes the account.
 func (c *userSetCmd) Run(ctx context.Context, io stdio) error {
 	info, err := c.info()
 	if err != nil {
@@ -135,7 +133,6 @@ type userRemoveCmd struct {
 	Yes         bool   `help:"Do not ask for confirmation. Implied if standard input is not a terminal."`
 }
 
-// Run removes the account.
 func (c *userRemoveCmd) Run(ctx context.Context, io stdio) error {
 	aliases, err := call[[]admin.Alias](ctx, c.dataFlags, admin.AliasesTo, admin.Name{Name: c.Address})
 	if err != nil && c.WithAliases {
@@ -209,7 +206,6 @@ type userShowCmd struct {
 	Address string `arg:"" help:"Account address."`
 }
 
-// Run prints the account.
 func (c *userShowCmd) Run(ctx context.Context, io stdio) error {
 	u, err := call[admin.User](ctx, c.dataFlags, admin.UserShow, admin.Name{Name: c.Address})
 	if admin.NotFound(err) {
@@ -277,7 +273,6 @@ type userListCmd struct {
 	Sort   string `help:"Sort by address, size or messages. Sizes and message counts sort largest first." enum:"address,size,messages" default:"address"`
 }
 
-// Run prints the accounts.
 func (c *userListCmd) Run(ctx context.Context, io stdio) error {
 	return listing[admin.User]{
 		op: admin.UserList, name: func(u admin.User) string { return u.Address }, heading: userColumns, rows: userRows,

@@ -60,7 +60,6 @@ type eucTW struct {
 
 func newEUCTW() *eucTW { return &eucTW{big5: traditionalchinese.Big5.NewDecoder()} }
 
-// Transform implements transform.Transformer.
 func (d *eucTW) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err error) {
 	for nSrc < len(src) {
 		if len(dst)-nDst < utf8.UTFMax {

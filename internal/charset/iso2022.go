@@ -53,10 +53,8 @@ func newISO2022() *iso2022 {
 	}
 }
 
-// Reset implements transform.Transformer.
 func (d *iso2022) Reset() { d.g, d.shift, d.single = [4]set{}, false, 0 }
 
-// Transform implements transform.Transformer.
 func (d *iso2022) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err error) {
 	for nSrc < len(src) {
 		if len(dst)-nDst < utf8.UTFMax {

@@ -21,7 +21,6 @@ func newTable(chars string) *table {
 	return t
 }
 
-// Transform implements transform.Transformer.
 func (t *table) Transform(dst, src []byte, _ bool) (nDst, nSrc int, err error) {
 	for ; nSrc < len(src); nSrc++ {
 		r := rune(src[nSrc])

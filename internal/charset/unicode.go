@@ -19,10 +19,8 @@ type wide struct {
 	dec  transform.Transformer
 }
 
-// Reset implements transform.Transformer.
 func (w *wide) Reset() { w.dec = nil }
 
-// Transform implements transform.Transformer.
 func (w *wide) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err error) {
 	if w.dec == nil {
 		if len(src) < sample && !atEOF {
@@ -62,7 +60,6 @@ type utf7 struct {
 	high    rune   // first half of a surrogate pair
 }
 
-// Reset implements transform.Transformer.
 func (d *utf7) Reset() { *d = utf7{} }
 
 // Transform implements transform.Transformer. One byte produces at most two characters.

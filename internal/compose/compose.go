@@ -158,7 +158,6 @@ type lineBreaker struct {
 	buf []byte
 }
 
-// Write implements io.Writer.
 func (l *lineBreaker) Write(p []byte) (int, error) {
 	const width = 76 // RFC 2045 section 6.8
 	total := len(p)

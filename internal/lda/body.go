@@ -21,7 +21,6 @@ func newBodyWriter(w io.Writer) *bodyWriter {
 	return &bodyWriter{w: w, buf: make([]byte, 0, readSize+readSize/8)}
 }
 
-// Write implements io.Writer.
 func (b *bodyWriter) Write(p []byte) (int, error) {
 	n := len(p)
 	b.buf = b.buf[:0]

@@ -59,7 +59,6 @@ func (in *input) fill(r io.Reader) {
 	}
 }
 
-// Read implements io.Reader.
 func (in *input) Read(p []byte) (int, error) {
 	for len(in.rest) == 0 {
 		if in.current.err != nil {

@@ -232,7 +232,6 @@ type dotReader struct {
 	done   bool
 }
 
-// Read implements io.Reader.
 func (d *dotReader) Read(p []byte) (int, error) {
 	for len(d.rest) == 0 {
 		if d.done {

@@ -41,7 +41,6 @@ type decoder struct {
 
 func newDecoder(b []byte) decoder { return decoder{Reader: wire.NewReader(b), text: string(b)} }
 
-// String reads a string.
 func (d *decoder) String() string {
 	n := len(d.Bytes())
 	end := len(d.text) - d.Len()

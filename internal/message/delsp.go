@@ -25,10 +25,8 @@ type flowedJoiner struct {
 // writes.
 const joinerLookahead = len(" -- \r\n")
 
-// Reset implements transform.Transformer.
 func (j *flowedJoiner) Reset() { *j = flowedJoiner{} }
 
-// Transform implements transform.Transformer.
 func (j *flowedJoiner) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err error) {
 	for nSrc < len(src) {
 		if len(src)-nSrc < joinerLookahead && !atEOF {

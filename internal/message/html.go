@@ -52,7 +52,6 @@ const (
 // maxReference is longer than any character reference.
 const maxReference = 34
 
-// Read implements io.Reader.
 func (h *htmlReader) Read(p []byte) (int, error) {
 	for len(h.out) == 0 && h.err == nil {
 		n, err := h.src.Read(h.in[:])

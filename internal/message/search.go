@@ -188,7 +188,6 @@ type textEmitter struct {
 	buf        []byte
 }
 
-// In implements finder.
 func (p *textEmitter) In(s string) bool {
 	p.normalizer.space = false
 	text := p.normalizer.fold([]byte(s), true)

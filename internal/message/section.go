@@ -147,7 +147,6 @@ type exactReader struct {
 	left int64
 }
 
-// Read implements io.Reader.
 func (e *exactReader) Read(p []byte) (int, error) {
 	n, err := e.r.Read(p)
 	e.left -= int64(n)

@@ -176,7 +176,6 @@ func newTransferReader(src io.Reader, dec transferDecoder) io.Reader {
 	return t
 }
 
-// Read implements io.Reader.
 func (t *transferReader) Read(p []byte) (int, error) {
 	for len(t.out) == 0 && t.err == nil {
 		n, err := t.src.Read(t.in[:])

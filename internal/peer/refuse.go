@@ -31,7 +31,6 @@ type refusal struct {
 	error         // sent to a peer that has proved that it knows the secret
 }
 
-// Unwrap returns the cause.
 func (r *refusal) Unwrap() error { return r.error }
 
 func refuse(reason string, kind covey.Kind, format string, args ...any) error {

@@ -67,7 +67,6 @@ func (s *socket) link(silence time.Duration) error {
 	return s.SetDeadline(time.Time{})
 }
 
-// Read implements net.Conn.
 func (s *socket) Read(p []byte) (int, error) {
 	if s.silence == 0 {
 		n, err := s.Conn.Read(p)

@@ -238,7 +238,6 @@ const CompressionActive = "DEFLATE active"
 
 const compressSuffix = " OK " + CompressionActive + "\r" // ends the last uncompressed line
 
-// Write implements io.Writer.
 func (t *lineTracker) Write(p []byte) (int, error) {
 	n, err := t.Conn.Write(p)
 	t.n += int64(n)

@@ -133,10 +133,8 @@ type handle struct {
 	closed atomic.Bool
 }
 
-// Index implements Snapshot.
 func (u *handle) Index() uint64 { return u.shared.copy.Header.Index }
 
-// ReadChunk implements Snapshot.
 func (u *handle) ReadChunk(n uint64) ([]byte, error) {
 	s := u.shared
 	s.mu.Lock()
@@ -151,7 +149,6 @@ func (u *handle) ReadChunk(n uint64) ([]byte, error) {
 	return b, err
 }
 
-// Close implements Snapshot.
 func (u *handle) Close() error {
 	if u.closed.Swap(true) {
 		return nil

@@ -196,7 +196,6 @@ func (c *Cluster) Damage(e seglog.Extent) {
 // bodies implements mailbox.Bodies over the cluster's simulated log.
 type bodies struct{ c *Cluster }
 
-// Read implements mailbox.Bodies.
 func (b bodies) Read(e seglog.Extent, p []byte) error {
 	c := b.c
 	c.mu.Lock()

@@ -232,7 +232,6 @@ type yieldingReader struct {
 	r    io.ReaderAt
 }
 
-// ReadAt implements io.ReaderAt.
 func (y yieldingReader) ReadAt(p []byte, off int64) (int, error) {
 	if err := y.slot.Yield(); err != nil {
 		return 0, err

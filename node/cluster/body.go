@@ -33,7 +33,6 @@ type remoteBody struct {
 	part     []byte     // nil if none is cached
 }
 
-// ReadAt implements io.ReaderAt.
 func (b *remoteBody) ReadAt(p []byte, at int64) (read int, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -97,7 +97,6 @@ func caughtUp(f replica.Follower, committed uint64) bool {
 	return f.Active && !f.Snapshot && f.Match > 0 && f.Match+maxLagEntries >= committed
 }
 
-// Groups implements reconcile.Groups.
 func (l ledGroups) Groups() (list []reconcile.Group) {
 	for _, s := range l.n.host.Status() {
 		if s.Leader != l.n.folder.ID || s.Fault != nil {
@@ -115,7 +114,6 @@ func (l ledGroups) Groups() (list []reconcile.Group) {
 	return list
 }
 
-// ChangeMembers implements reconcile.Groups.
 func (l ledGroups) ChangeMembers(ctx context.Context, id covey.ShardID, changes []placement.Change) error {
 	roles := map[placement.Role]replica.Role{
 		placement.Voter: replica.Voter, placement.Learner: replica.Learner, placement.Removed: replica.Removed,
@@ -130,7 +128,6 @@ func (l ledGroups) ChangeMembers(ctx context.Context, id covey.ShardID, changes 
 	return l.n.host.ChangeMembers(ctx, id, list)
 }
 
-// TransferLeader implements reconcile.Groups.
 func (l ledGroups) TransferLeader(ctx context.Context, id covey.ShardID, to covey.NodeID) error {
 	return l.n.host.TransferLeader(ctx, id, to)
 }

@@ -45,7 +45,6 @@ func postFrames(post func(covey.NodeID, peer.Kind, ...[]byte), to covey.NodeID, 
 	}
 }
 
-// Fetch implements replica.Transport.
 func (r raftLinks) Fetch(ctx context.Context, from covey.NodeID, req replica.SnapshotRequest) ([]byte, error) {
 	return r.net.Call(ctx, from, MethodFetch, replica.AppendSnapshotRequest(nil, req))
 }

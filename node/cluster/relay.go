@@ -19,7 +19,6 @@ type homes struct{ *Links }
 // routing table gives up sooner.
 const homeTimeout = 5 * time.Second
 
-// Home implements relay.Homes.
 func (h homes) Home(ctx context.Context, service string, l relay.Login) (net.Conn, error) {
 	if leader, _ := h.cfg.Table.Known(l.Shard); leader == h.cfg.Folder.ID {
 		return nil, nil // this node is the leader
@@ -79,7 +78,6 @@ type notifyingConn struct {
 	closed chan struct{}
 }
 
-// Close implements net.Conn.
 func (h *notifyingConn) Close() error {
 	err := h.Conn.Close()
 	h.once.Do(func() { close(h.closed) })

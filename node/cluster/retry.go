@@ -30,7 +30,6 @@ func Patient(host *replica.Host, table *route.Table) directory.Proposer {
 	return retryingProposer{host, table.Leader}
 }
 
-// Propose implements directory.Proposer.
 func (p retryingProposer) Propose(ctx context.Context, id covey.ShardID, cmd []byte) (v any, err error) {
 	err = p.retry(ctx, id, func() error {
 		v, err = p.proposer.Propose(ctx, id, cmd)
@@ -39,7 +38,6 @@ func (p retryingProposer) Propose(ctx context.Context, id covey.ShardID, cmd []b
 	return v, err
 }
 
-// ReadIndex implements directory.Proposer.
 func (p retryingProposer) ReadIndex(ctx context.Context, id covey.ShardID) error {
 	return p.retry(ctx, id, func() error { return p.proposer.ReadIndex(ctx, id) })
 }

@@ -18,12 +18,10 @@ type handler struct {
 	mail    bool // an attribute from WithAttrs marks every record as being about mail
 }
 
-// Enabled implements slog.Handler.
 func (h *handler) Enabled(ctx context.Context, level slog.Level) bool {
 	return level >= slog.LevelInfo || h.next.Enabled(ctx, level)
 }
 
-// Handle implements slog.Handler.
 func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 	if r.Level >= slog.LevelInfo && (h.mail || aboutMail(r)) {
 		_ = h.mailLog.Handle(ctx, r) // Log.Write never fails
@@ -45,7 +43,6 @@ func aboutMail(r slog.Record) (found bool) {
 // isMailAttr reports whether an attribute identifies a transaction or a delivery.
 func isMailAttr(a slog.Attr) bool { return a.Key == "txn" || a.Key == "delivery" }
 
-// WithAttrs implements slog.Handler.
 func (h *handler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	with := handler{next: h.next.WithAttrs(attrs), mailLog: h.mailLog.WithAttrs(attrs), mail: h.mail}
 	for _, a := range attrs {
@@ -54,7 +51,6 @@ func (h *handler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return &with
 }
 
-// WithGroup implements slog.Handler.
 func (h *handler) WithGroup(name string) slog.Handler {
 	return &handler{next: h.next.WithGroup(name), mailLog: h.mailLog.WithGroup(name), mail: h.mail}
 }

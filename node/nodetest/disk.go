@@ -34,7 +34,6 @@ func newDisk(dir, secret string) (*disk, error) {
 	return d, err
 }
 
-// Open implements durable.FS.
 func (d *disk) Open(name string, flag int, perm os.FileMode) (durable.File, error) {
 	f, err := d.Disk.Open(name, flag, perm)
 	if err != nil {
@@ -48,7 +47,6 @@ type slowFile struct{ durable.File }
 
 const syncDelay = 3 * time.Millisecond
 
-// Sync implements durable.File.
 func (f slowFile) Sync() error {
 	<-time.After(syncDelay)
 	return f.File.Sync()

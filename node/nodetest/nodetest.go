@@ -590,7 +590,6 @@ type logBuffer struct {
 	b  bytes.Buffer
 }
 
-// Write implements io.Writer.
 func (j *logBuffer) Write(p []byte) (int, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

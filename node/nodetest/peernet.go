@@ -111,7 +111,6 @@ type peerConn struct {
 	read, write time.Time  // deadlines
 }
 
-// Read implements net.Conn.
 func (w *peerConn) Read(p []byte) (int, error) {
 	n, err := w.Conn.Read(p)
 	if err := w.waitOpen(w.in, func() time.Time { return w.read }); err != nil {
@@ -120,7 +119,6 @@ func (w *peerConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Write implements net.Conn.
 func (w *peerConn) Write(p []byte) (int, error) {
 	if err := w.waitOpen(w.out, func() time.Time { return w.write }); err != nil {
 		return 0, err
@@ -157,13 +155,11 @@ func (w *peerConn) waitOpen(v path, deadline func() time.Time) error {
 	}
 }
 
-// Close implements net.Conn.
 func (w *peerConn) Close() error {
 	w.once.Do(func() { close(w.closed) })
 	return w.Conn.Close()
 }
 
-// SetDeadline implements net.Conn.
 func (w *peerConn) SetDeadline(t time.Time) error {
 	w.mu.Lock()
 	w.read, w.write = t, t
@@ -171,7 +167,6 @@ func (w *peerConn) SetDeadline(t time.Time) error {
 	return w.Conn.SetDeadline(t)
 }
 
-// SetReadDeadline implements net.Conn.
 func (w *peerConn) SetReadDeadline(t time.Time) error {
 	w.mu.Lock()
 	w.read = t
@@ -179,7 +174,6 @@ func (w *peerConn) SetReadDeadline(t time.Time) error {
 	return w.Conn.SetReadDeadline(t)
 }
 
-// SetWriteDeadline implements net.Conn.
 func (w *peerConn) SetWriteDeadline(t time.Time) error {
 	w.mu.Lock()
 	w.write = t

@@ -84,7 +84,6 @@ type blockWriter struct {
 	timeout time.Duration
 }
 
-// Write implements io.Writer.
 func (b blockWriter) Write(p []byte) (n int, err error) {
 	for err == nil && n < len(p) {
 		if err = b.SetWriteDeadline(time.Now().Add(b.timeout)); err != nil {

@@ -20,7 +20,6 @@ const (
 	afterCR // a CR whose LF has not been written yet
 )
 
-// Write implements io.Writer.
 func (s *dotStuffer) Write(p []byte) (int, error) {
 	from := 0 // p[:from] is written
 	for i, b := range p {

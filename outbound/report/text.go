@@ -146,7 +146,6 @@ func explain(status string) (what, advice string) {
 // A text is a series of paragraphs separated by blank lines.
 type text struct{ b strings.Builder }
 
-// String returns the text.
 func (t *text) String() string { return t.b.String() }
 
 // para adds a word-wrapped paragraph with indent before each line.

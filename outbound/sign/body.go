@@ -23,7 +23,6 @@ func newBodyHash() *bodyHash {
 	return &bodyHash{hash: h, out: bufio.NewWriter(h)}
 }
 
-// Write implements io.Writer.
 func (b *bodyHash) Write(p []byte) (int, error) {
 	for _, c := range p {
 		if c == '\n' {

@@ -32,7 +32,6 @@ func newEncodeReader(src io.Reader, encoding string) io.Reader {
 	return &encodeReader{src: src, enc: new(qpEncoder)}
 }
 
-// Read implements io.Reader.
 func (r *encodeReader) Read(p []byte) (int, error) {
 	for len(r.out) == 0 && r.err == nil {
 		n, err := r.src.Read(r.in[:])

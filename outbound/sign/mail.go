@@ -159,7 +159,6 @@ type mailReader struct {
 	inEdit bool // cur is reading that edit
 }
 
-// Read implements io.Reader.
 func (r *mailReader) Read(b []byte) (int, error) {
 	for {
 		n, err := r.cur.Read(b)

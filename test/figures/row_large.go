@@ -151,20 +151,15 @@ func discard(ctx context.Context, addr string) error {
 // A discardSession accepts and discards every message.
 type discardSession struct{}
 
-// Mail implements smtp.Session.
 func (discardSession) Mail(string, *smtp.MailOptions) error { return nil }
 
-// Rcpt implements smtp.Session.
 func (discardSession) Rcpt(string, *smtp.RcptOptions) error { return nil }
 
-// Data implements smtp.Session.
 func (discardSession) Data(r io.Reader) error {
 	_, err := io.Copy(io.Discard, r)
 	return err
 }
 
-// Reset implements smtp.Session.
 func (discardSession) Reset() {}
 
-// Logout implements smtp.Session.
 func (discardSession) Logout() error { return nil }

@@ -164,7 +164,6 @@ type countSession struct {
 	s *sink
 }
 
-// Data implements smtp.Session.
 func (c countSession) Data(r io.Reader) error {
 	_, err := io.Copy(io.Discard, r)
 	if err == nil {

@@ -202,16 +202,13 @@ type arrivalSession struct {
 	to   []string
 }
 
-// Rcpt implements smtp.Session.
 func (s *arrivalSession) Rcpt(to string, _ *gosmtp.RcptOptions) error {
 	s.to = append(s.to, to)
 	return nil
 }
 
-// Reset implements smtp.Session.
 func (s *arrivalSession) Reset() { s.to = nil }
 
-// Data implements smtp.Session.
 func (s *arrivalSession) Data(r io.Reader) error {
 	if err := s.discardSession.Data(r); err != nil {
 		return err

@@ -18,7 +18,6 @@ type tail struct {
 	chunks [][]byte // all but the last are full
 }
 
-// Write implements io.Writer.
 func (t *tail) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -50,7 +50,6 @@ type tokenInput struct {
 	weight int // weight of that token, excluding the chunk in which it started
 }
 
-// Read implements io.Reader.
 func (in *tokenInput) Read(p []byte) (int, error) {
 	if in.at == len(in.text) {
 		return 0, io.EOF

@@ -63,7 +63,6 @@ func newSignedReader(r io.Reader) *signedReader {
 	return s
 }
 
-// Read implements io.Reader.
 func (s *signedReader) Read(p []byte) (int, error) {
 	for s.left == 0 && s.err == nil {
 		s.nextString()

@@ -78,5 +78,4 @@ func fromUTF16(r io.Reader) io.Reader {
 
 type failingReader struct{ err error }
 
-// Read implements io.Reader.
 func (r failingReader) Read([]byte) (int, error) { return 0, r.err }

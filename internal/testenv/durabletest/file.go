@@ -56,7 +56,6 @@ func (f *file) checkWrite(op string) error {
 	return nil
 }
 
-// ReadAt implements io.ReaderAt.
 func (f *file) ReadAt(p []byte, off int64) (int, error) {
 	f.disk.mu.Lock()
 	defer f.disk.mu.Unlock()
@@ -76,7 +75,6 @@ func (f *file) ReadAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// WriteAt implements io.WriterAt.
 func (f *file) WriteAt(p []byte, off int64) (int, error) {
 	d := f.disk
 	d.mu.Lock()
@@ -132,7 +130,6 @@ func (d *Disk) release(n int64) {
 	}
 }
 
-// Truncate implements durable.File.
 func (f *file) Truncate(size int64) error {
 	d := f.disk
 	d.mu.Lock()
@@ -148,7 +145,6 @@ func (f *file) Truncate(size int64) error {
 	return powerErr
 }
 
-// Allocate implements durable.File.
 func (f *file) Allocate(size int64) error {
 	d := f.disk
 	d.mu.Lock()
@@ -210,7 +206,6 @@ func (op *writeOp) apply(p []byte) []byte {
 	return p
 }
 
-// Size implements durable.File.
 func (f *file) Size() (int64, error) {
 	f.disk.mu.Lock()
 	defer f.disk.mu.Unlock()

@@ -53,19 +53,16 @@ func (w *Watched) SyncDir(name string) error {
 	return w.FS.SyncDir(name)
 }
 
-// Sync implements durable.File.
 func (f watchedFile) Sync() error {
 	f.w.before(Sync, f.name)
 	return f.File.Sync()
 }
 
-// Allocate implements durable.File.
 func (f watchedFile) Allocate(size int64) error {
 	f.w.before(Allocate, f.name)
 	return f.File.Allocate(size)
 }
 
-// ReadAt implements durable.File.
 func (f watchedFile) ReadAt(p []byte, off int64) (int, error) {
 	if f.w.Read != nil {
 		f.w.Read(f.name)

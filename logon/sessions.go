@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/recent"
 )
 
 // sessions assigns session numbers. It also tracks the sessions ended with EndSession until their
@@ -72,4 +74,66 @@ func (s *Service) EndSession(id covey.AccountID, number uint64) error {
 		s.cfg.Ended()
 	}
 	return nil
+}
+
+// A Register tracks open sessions. *Service implements it.
+type Register interface {
+	// Begin records a new session for an account that logged in over c. The caller must call ended
+	// once when the session ends. A session authenticated by another node is recorded by that node
+	// instead. Neither call blocks.
+	Begin(c Conn, a directory.Account) (ended func())
+}
+
+// NoRegister is a Register that records nothing.
+type NoRegister struct{}
+
+// Begin implements Register.
+func (NoRegister) Begin(Conn, directory.Account) (ended func()) { return func() {} }
+
+// Begin implements Register by recording the session in Config.History.
+func (s *Service) Begin(c Conn, a directory.Account) (ended func()) {
+	end := s.cfg.History.Begin(a.ID, c.client(a), a.Session)
+	return func() {
+		end()
+		s.sessions.forget(a.Session)
+	}
+}
+
+// revocations records which logins have been revoked because the account was removed or disabled,
+// or its password changed. Protocol servers recheck their sessions soon after each revocation, so
+// old entries can be evicted.
+type revocations struct {
+	latest atomic.Uint64 // the highest Ending.Before seen
+
+	mu       sync.Mutex // guards the fields below
+	all      uint64     // Before of the last revocation that applied to all accounts
+	accounts *recent.Map[covey.AccountID, uint64]
+}
+
+func newRevocations(entries int) *revocations {
+	return &revocations{accounts: recent.New[covey.AccountID, uint64](entries)}
+}
+
+func (e *revocations) add(n directory.Ending) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if n.Account == 0 {
+		e.all = max(e.all, n.Before)
+	} else {
+		before, _ := e.accounts.Load(n.Account)
+		e.accounts.Store(n.Account, max(before, n.Before))
+	}
+	e.latest.Store(max(e.latest.Load(), n.Before))
+}
+
+// revoked reports whether a login has been revoked. A login that another node authenticated has no
+// AsOf here, and that node is responsible for revoking it.
+func (e *revocations) revoked(a directory.Account) bool {
+	if a.AsOf == 0 || a.AsOf >= e.latest.Load() {
+		return false
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	before, _ := e.accounts.Load(a.ID)
+	return a.AsOf < max(before, e.all)
 }

@@ -362,3 +362,89 @@ func claimedOnly(m storage.OutgoingMessage, claimed map[recipientID]bool) storag
 	m.Recipients = rest
 	return m
 }
+
+// dropRecalled removes the scheduled messages that their authors have canceled by deleting their
+// copies, and returns the remaining due messages. The check happens when a message becomes due, not
+// when the copy is deleted, because until then the copy can be restored from Trash.
+func (d *dispatcher) dropRecalled(t *leaderTerm, shard storage.Reader, due []storage.OutgoingMessage) (rest []storage.OutgoingMessage, err error) {
+	rest = slices.DeleteFunc(due, func(m storage.OutgoingMessage) bool {
+		recalled := false
+		if err == nil && !m.NotBefore.IsZero() && m.Recipients[0].Tries == 0 {
+			recalled, err = d.dropIfRecalled(t, shard, &m)
+		}
+		return recalled
+	})
+	return rest, err
+}
+
+// dropIfRecalled removes a scheduled message that its author has canceled, and reports whether it
+// did.
+func (d *dispatcher) dropIfRecalled(t *leaderTerm, shard storage.Reader, m *storage.OutgoingMessage) (bool, error) {
+	list, err := shard.Letters(m.Account, m.Number-1, 1)
+	if err != nil || len(list) == 0 || list[0].Number != m.Number || !list[0].Recalled() {
+		return false, err
+	}
+	_, err = d.propose(t, storage.ChangeOutgoing{Selection: storage.Selection{Message: m.Number}, Change: storage.Remove, Time: d.cfg.Now()})
+	if err != nil {
+		return false, err
+	}
+	d.cfg.Logger.Info("send canceled", "delivery", m.ID.String(), "from", m.Sender, "rcpts", len(list[0].Recipients))
+	return true, nil
+}
+
+const (
+	// skewCheckInterval is the time between checks for mail that is scheduled too far ahead. Each
+	// check covers the next scanBatch recipients.
+	skewCheckInterval = 30 * time.Second
+	// maxClockSkew is the clock difference that is tolerated.
+	maxClockSkew = time.Minute
+)
+
+// correctSkew makes mail due immediately if it is scheduled later than the retry schedule allows.
+// Due times come from the clock of the node that accepted the message, or of the leader at the last
+// attempt. If that clock was ahead, or ours is behind, the mail would be delayed by the difference.
+func (d *dispatcher) correctSkew(t *leaderTerm, shard storage.Reader) error {
+	now := d.cfg.Now()
+	if now.Sub(t.lastSkewCheck) < skewCheckInterval {
+		return nil
+	}
+	t.lastSkewCheck = now
+	list, err := shard.OutgoingAfter(t.skewCursor, scanBatch)
+	if err != nil {
+		return err
+	}
+	t.skewCursor = 0
+	if countRecipients(list) >= scanBatch {
+		t.skewCursor = list[len(list)-1].Number
+	}
+	rescheduled := 0
+	for i := range list {
+		late := dueTooLate(&list[i], now)
+		if len(late.Recipients) == 0 {
+			continue
+		}
+		if _, err := d.cfg.Propose(t.ctx, t.shard, t.term, storage.ChangeOutgoing{Selection: late, Change: storage.Retry, Time: now}); err != nil {
+			return err
+		}
+		rescheduled += len(late.Recipients)
+	}
+	if rescheduled > 0 {
+		d.cfg.Logger.Warn("mail was scheduled too far ahead and is being sent now; a node's clock is or was wrong",
+			"shard", uint32(t.shard), "recipients", rescheduled)
+	}
+	return nil
+}
+
+// dueTooLate selects the recipients of a message that are due later than any retry delay explains.
+func dueTooLate(m *storage.OutgoingMessage, now time.Time) storage.Selection {
+	s := storage.Selection{Message: m.Number}
+	if now.Before(m.NotBefore) {
+		return s
+	}
+	for _, r := range m.Recipients {
+		if r.State == storage.Waiting && !r.Held && r.Due.Sub(now) > maxBackoff(r.Tries)+maxClockSkew {
+			s.Recipients = append(s.Recipients, r.Number)
+		}
+	}
+	return s
+}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/covey-mail/covey"
@@ -13,6 +14,7 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/outbound/client"
+	"github.com/covey-mail/covey/outbound/mx"
 	"github.com/covey-mail/covey/outbound/sign"
 	"github.com/covey-mail/covey/storage"
 )
@@ -172,4 +174,24 @@ func (e eofCheck) Read([]byte) (int, error) {
 		return 0, err
 	}
 	return 0, io.EOF
+}
+
+// parseStoredAddress parses an address that was valid when it was queued.
+func parseStoredAddress(s string) covey.Address {
+	a, err := covey.ParseSender(s)
+	if err == nil {
+		return a
+	}
+	i := max(strings.LastIndexByte(s, '@'), 0)
+	return covey.Address{Local: s[:i], Domain: strings.TrimPrefix(s[i:], "@")} // let the remote server say what is wrong with it
+}
+
+// wireAddress returns an address as it is sent to remote servers. Its domain is converted to ASCII,
+// so only the local part can require SMTPUTF8, which many servers lack.
+func wireAddress(s string) covey.Address {
+	a := parseStoredAddress(s)
+	if name, err := mx.ASCII(a.Domain); err == nil {
+		a.Domain = name
+	}
+	return a
 }

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"log/slog"
 	"net/url"
 	"os"
 	"os/signal"
@@ -151,4 +153,28 @@ func commandOf(err error) string {
 		}
 	}
 	return name
+}
+
+// logger returns a text logger that writes to w.
+func logger(w io.Writer, debug bool) *slog.Logger {
+	level := slog.LevelInfo
+	if debug {
+		level = slog.LevelDebug
+	}
+	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: level}))
+}
+
+// A usageError reports a command line that parses but is invalid. Like a parse error, it causes
+// exit status 2.
+type usageError string
+
+func (e usageError) Error() string { return string(e) }
+
+// sidecarCmd remains so that "covey sidecar" is still a valid command.
+type sidecarCmd struct{}
+
+// Run prints a deprecation notice and succeeds.
+func (sidecarCmd) Run(io stdio) error {
+	io.warn("the sidecar command is deprecated and does nothing: the node answers MTA lookups itself")
+	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/control"
 )
@@ -114,4 +115,77 @@ func (c *queueChange) change(ctx context.Context, io stdio, req admin.OutgoingRe
 		}
 		return done(io, c.dataFlags, nil, text)
 	})
+}
+
+type queueRepliesCmd struct {
+	dataFlags
+	File string `arg:"" optional:"" help:"File of rules that replace the cluster's custom rules, or - for standard input. An empty file removes them."`
+}
+
+// Run replaces the cluster's rules if a file is given, and prints the rules in effect.
+func (c *queueRepliesCmd) Run(ctx context.Context, io stdio) error {
+	var req admin.Replies
+	if c.File != "" {
+		text, err := io.readFile(c.File, directory.MaxText+1)
+		if err != nil {
+			return err
+		}
+		own := string(text)
+		req.Own = &own
+	}
+	rules, err := call[admin.Replies](ctx, c.dataFlags, admin.QueueReplies, req)
+	switch {
+	case err != nil:
+		return err
+	case c.JSON:
+		return io.json(rules)
+	case *rules.Own != "":
+		fmt.Fprintf(io.out, "%s\n", *rules.Own)
+	}
+	fmt.Fprint(io.out, rules.Known)
+	return nil
+}
+
+// An outgoingFilter selects messages in the outbound queue.
+type outgoingFilter struct {
+	IDs   []string `arg:"" name:"id" optional:"" help:"Delivery IDs, as shown in the log and by covey trace."`
+	To    string   `help:"Select messages to this remote domain or address." placeholder:"NAME"`
+	From  string   `help:"Select messages from this domain or address; use <> for bounces." placeholder:"NAME"`
+	Since timeArg  `help:"Select messages queued since this time: an age such as 2h, or a time such as 2026-01-31T15:04." placeholder:"WHEN"`
+	Until timeArg  `help:"Select messages queued before this time; 4h selects those older than four hours." placeholder:"WHEN"`
+}
+
+// request returns a request that applies change to the selected messages. An empty change only
+// lists them.
+func (f *outgoingFilter) request(change admin.OutgoingChange) admin.OutgoingRequest {
+	now := time.Now()
+	return admin.OutgoingRequest{Deliveries: f.IDs, To: f.To, From: f.From, Since: f.Since.at(now), Until: f.Until.at(now), Change: change}
+}
+
+// isSet reports whether any filter was given.
+func (f *outgoingFilter) isSet() bool {
+	return len(f.IDs) > 0 || f.To != "" || f.From != "" || f.Since != (timeArg{}) || f.Until != (timeArg{})
+}
+
+// withQueue calls fn with the outbound queue of the node that f selects.
+func (f dataFlags) withQueue(ctx context.Context, fn func(control.OutboundQueue) error) error {
+	client, err := f.client()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	s, err := admin.Call[admin.Status](ctx, client, admin.NodeStatus, admin.Empty{})
+	if err != nil {
+		return err
+	}
+	return fn(control.OutboundQueue{
+		Shards: len(s.Shards) - 1, // shard 0 is the directory
+		Page: func(ctx context.Context, r admin.OutgoingRequest) (admin.OutgoingPage, error) {
+			return admin.Call[admin.OutgoingPage](ctx, client, admin.OutgoingMail, r)
+		},
+	})
+}
+
+func tallyText(t control.Tally) string {
+	return plural(t.Messages, "message") + " to " + plural(t.Recipients, "recipient")
 }

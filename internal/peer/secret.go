@@ -2,12 +2,18 @@ package peer
 
 import (
 	"bytes"
+	"crypto/aes"
+	"crypto/cipher"
 	"crypto/ed25519"
 	"crypto/hkdf"
 	"crypto/sha256"
+	"crypto/x509"
 	"encoding/hex"
+	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 
 	"github.com/covey-mail/covey"
@@ -160,4 +166,91 @@ func checkPrivate(fsys durable.FS, path, what string) error {
 			what, path, mode, path)
 	}
 	return nil
+}
+
+// sealInfo is the HKDF label of the key that Seal uses.
+const sealInfo = "covey seal 1"
+
+// Seal encrypts data that is stored where parties other than the nodes may read it. label is
+// authenticated and must be the same for Open, so that one sealed value cannot be substituted for
+// another.
+//
+// The format is AES-256-GCM: a random 12-byte nonce, the ciphertext and a 16-byte tag. The key is
+// HKDF-SHA256 of the secret, with no salt and the info "covey seal 1".
+func (s Secret) Seal(plain []byte, label string) []byte {
+	return s.sealer().Seal(nil, nil, plain, []byte(label))
+}
+
+// Open is the inverse of Seal. It returns Denied if the data was sealed with another secret or
+// label, or has been modified.
+func (s Secret) Open(sealed []byte, label string) ([]byte, error) {
+	plain, err := s.sealer().Open(nil, nil, sealed, []byte(label))
+	if err != nil {
+		return nil, covey.Errorf(covey.Denied, "decrypt %s with cluster secret %s: %w", label, s.Fingerprint(), err)
+	}
+	return plain, nil
+}
+
+func (s Secret) sealer() cipher.AEAD {
+	block, err := aes.NewCipher(s.derive(sealInfo))
+	if err != nil { // only for an invalid key length
+		panic(err)
+	}
+	aead, err := cipher.NewGCMWithRandomNonce(block)
+	if err != nil { // only for a cipher other than AES
+		panic(err)
+	}
+	return aead
+}
+
+const (
+	maxKeyFile = 4 << 10
+	pemType    = "PRIVATE KEY"
+)
+
+// OpenKey reads the node's key from a file (PKCS #8, PEM). If the file does not exist, it generates
+// a key from random and writes it to stable storage before returning, because the directory will
+// record that key. It rejects a world-readable file.
+func OpenKey(fsys durable.FS, path string, random io.Reader) (ed25519.PrivateKey, error) {
+	key, err := readKey(fsys, path)
+	if !errors.Is(err, fs.ErrNotExist) {
+		return key, err
+	}
+	seed := make([]byte, ed25519.SeedSize)
+	if _, err := io.ReadFull(random, seed); err != nil {
+		return nil, fmt.Errorf("generate node key: %w", err)
+	}
+	key = ed25519.NewKeyFromSeed(seed)
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return nil, fmt.Errorf("generate node key: %w", err)
+	}
+	data := pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: der})
+	if err := durable.WriteFile(fsys, path, data, privateMode); err != nil {
+		return nil, fmt.Errorf("node key: %w", err)
+	}
+	return key, nil
+}
+
+func readKey(fsys durable.FS, path string) (ed25519.PrivateKey, error) {
+	if err := checkPrivate(fsys, path, "node key"); err != nil {
+		return nil, err
+	}
+	data, err := durable.ReadFile(fsys, path, maxKeyFile)
+	if err != nil {
+		return nil, fmt.Errorf("node key: %w", err)
+	}
+	block, _ := pem.Decode(data)
+	if block == nil || block.Type != pemType {
+		return nil, covey.Errorf(covey.Corrupt, "node key: %s has no PEM block %q", path, pemType)
+	}
+	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
+	if err != nil {
+		return nil, covey.Errorf(covey.Corrupt, "node key: %s: %w", path, err)
+	}
+	key, ok := parsed.(ed25519.PrivateKey)
+	if !ok {
+		return nil, covey.Errorf(covey.Corrupt, "node key: %s holds a %T, want an Ed25519 key", path, parsed)
+	}
+	return key, nil
 }

@@ -355,3 +355,124 @@ func (r UserRequest) Secret() (string, error) {
 	}
 	return "", covey.Errorf(covey.Invalid, "no password given")
 }
+
+// Operations on the SQL account database.
+const (
+	AccountsShow = "accounts.show" // Empty → Accounts
+	AccountsSet  = "accounts.set"  // AccountsRequest → Accounts
+	AccountsTry  = "accounts.try"  // AccountsRequest → AccountsFound
+)
+
+// Accounts holds the settings and status of the account database.
+type Accounts struct {
+	Setting string `json:"setting"`           // in package sqluser's format, without the password; empty if not configured
+	Problem string `json:"problem,omitempty"` // why this node cannot use the database
+}
+
+// An AccountsRequest changes the database settings or looks up an address.
+type AccountsRequest struct {
+	Setting string `json:"setting,omitempty"` // if empty, AccountsSet removes the settings and AccountsTry uses the saved ones
+	Untried bool   `json:"untried,omitempty"` // save the settings without testing them
+	Address string `json:"address,omitempty"` // address to look up; @domain is a catch-all
+}
+
+// AccountsFound is the result of a database lookup.
+type AccountsFound struct {
+	Address  string   `json:"address"`
+	Kind     string   `json:"kind"`               // account, alias or nothing
+	Quota    int64    `json:"quota,omitempty"`    // bytes; 0 for no limit, -1 for the default
+	Disabled bool     `json:"disabled,omitempty"` // login is disabled
+	Password bool     `json:"password,omitempty"` // it has a password that Covey can verify
+	Targets  []string `json:"targets,omitempty"`  // for an alias
+	Notes    []string `json:"notes,omitempty"`    // values in the database that cannot be used as they are
+}
+
+// Operations on sessions.
+const (
+	UserSessions = "user.sessions" // SessionsRequest → Sessions
+	UserLogout   = "user.logout"   // Name → Done
+)
+
+// A SessionsRequest requests an account's login history.
+type SessionsRequest struct {
+	Address string `json:"address"`
+	Limit   int    `json:"limit,omitempty"` // entries per list; default 100
+}
+
+// Sessions is an account's login history, collected from the nodes that clients connected to. Each
+// list is sorted newest first.
+type Sessions struct {
+	Address string       `json:"address"`
+	Open    []Logon      `json:"open"`   // open sessions
+	Past    []Logon      `json:"past"`   // logins that no longer have a session
+	Failed  []Logon      `json:"failed"` // failed login attempts
+	More    bool         `json:"more"`   // more entries exist beyond the limit
+	Silent  []SilentNode `json:"silent"` // nodes whose entries are missing
+}
+
+// A Logon is either one open session, or a group of logins or failed attempts with the same
+// protocol, node and client address (for IPv6, the same /64).
+type Logon struct {
+	Protocol string    `json:"protocol"`
+	Remote   string    `json:"remote"` // most recent client address; empty for a local client
+	TLS      bool      `json:"tls"`
+	First    time.Time `json:"first"`          // start of the session, or of the group's first login
+	Last     time.Time `json:"last,omitzero"`  // when the client was last seen; omitted for an open session
+	Times    int       `json:"times"`          // number of logins in the group
+	Node     string    `json:"node"`           // node that the client connected to
+	Host     string    `json:"host,omitempty"` // that node's host name, if known
+	Reason   string    `json:"reason,omitempty"`
+
+	AppPassword string `json:"appPassword,omitempty"` // name of the app password used, if any
+}
+
+// A Key is a DKIM signing key of a domain.
+type Key struct {
+	Domain   string     `json:"domain"`
+	Selector string     `json:"selector"`
+	State    KeyState   `json:"state"`
+	Made     time.Time  `json:"made"`            // when it was created
+	Signs    time.Time  `json:"signs"`           // when it began signing, or will at the latest
+	Ended    *time.Time `json:"ended,omitempty"` // when a newer key replaced it
+}
+
+// A KeyState is the stage of a key's life cycle.
+type KeyState string
+
+// The states of a key.
+const (
+	KeySigns  KeyState = "signs"
+	KeyWaits  KeyState = "waits"  // waiting for its DNS record to be published
+	KeyOld    KeyState = "old"    // no longer signs, but mail signed with it may be in transit
+	KeyClosed KeyState = "closed" // unusable: encrypted with a cluster secret that is gone
+)
+
+// A KeyRequest imports an existing key, or names a key to remove.
+type KeyRequest struct {
+	Domain   string `json:"domain"`
+	Selector string `json:"selector,omitempty"` // if empty, one is generated
+	PEM      string `json:"pem"`                // private key to import
+}
+
+// A DNSRequest requests the DNS records that a domain needs.
+type DNSRequest struct {
+	Domain string `json:"domain"`
+	Check  bool   `json:"check,omitempty"` // also compare them with the published records
+}
+
+// A DNSAnswer holds the records and notes for the operator.
+type DNSAnswer struct {
+	Records []DNSRecord `json:"records"`
+	Notes   []string    `json:"notes"`
+}
+
+// A DNSRecord is a record to publish.
+type DNSRecord struct {
+	Purpose string `json:"purpose"` // MX, address, SPF, DKIM, DMARC or PTR
+	Name    string `json:"name"`
+	Type    string `json:"type"`
+	Data    string `json:"data"`              // in zone file syntax
+	OK      *bool  `json:"ok,omitempty"`      // whether the published record is adequate; nil without Check
+	ToDo    string `json:"todo,omitempty"`    // how to fix it
+	Unknown bool   `json:"unknown,omitempty"` // the lookup failed; OK is false and ToDo has the reason
+}

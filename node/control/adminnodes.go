@@ -10,6 +10,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
+	"github.com/covey-mail/covey/outbound/replies"
 	"github.com/covey-mail/covey/placement"
 )
 
@@ -231,4 +232,79 @@ func (s *Server) moved(ctx context.Context, id covey.NodeID) admin.NodeMove {
 func voteNeeded(sh admin.Shard, id covey.NodeID) bool {
 	return slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool { return !r.Learner && !r.Silent && r.Node == id.String() }) &&
 		slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool { return !r.Learner && r.Silent })
+}
+
+// UpdateSettings changes the cluster-wide settings that are set in r, and returns all of them.
+func (s *Server) UpdateSettings(ctx context.Context, r admin.Settings) (admin.Settings, error) {
+	set := directory.SetSettings{Quota: r.Quota, Replicas: r.Replicas}
+	if r.RebuildAfter != nil {
+		d := time.Duration(*r.RebuildAfter) * time.Second
+		set.RebuildAfter = &d
+	}
+	if r != (admin.Settings{}) {
+		if err := s.cfg.Directory.SetSettings(ctx, set); err != nil {
+			return admin.Settings{}, err
+		}
+	}
+	current := s.cfg.Directory.Settings()
+	after := int64(current.RebuildAfter / time.Second)
+	return admin.Settings{Quota: &current.Quota, Replicas: &current.Replicas, RebuildAfter: &after}, nil
+}
+
+// ReplyRules returns the rules that classify error replies from remote servers. If r.Own is set, it
+// first replaces the cluster's custom rules.
+func (s *Server) ReplyRules(ctx context.Context, r admin.Replies) (admin.Replies, error) {
+	if r.Own != nil {
+		if _, err := replies.Parse(*r.Own); err != nil {
+			return admin.Replies{}, err
+		}
+		if err := s.cfg.Directory.SetText(ctx, replies.Name, *r.Own); err != nil {
+			return admin.Replies{}, err
+		}
+	}
+	own := s.cfg.Directory.Text(replies.Name)
+	return admin.Replies{Own: &own, Known: replies.Known()}, nil
+}
+
+// moveInterval is how often WaitForMove repeats its operation.
+const moveInterval = time.Second
+
+// A MoveUpdate describes what has changed in a move since the previous update.
+type MoveUpdate struct {
+	Left    int    // shards left to move; 0 if unchanged
+	Waiting string // a new reason why the move is blocked; may be empty
+}
+
+// WaitForMove repeats op, which is DrainNode, RemoveNode or ReplaceNode, until the move is done. It calls
+// progress after each unfinished attempt. Once the move has started, temporary errors are retried.
+// Canceling ctx stops the waiting but not the move; the node is only removed if op is repeated.
+func WaitForMove(ctx context.Context, op Operation[admin.NodeRequest, admin.NodeMove], req admin.NodeRequest, progress func(MoveUpdate)) (admin.NodeMove, error) {
+	var last admin.NodeMove
+	var reported string
+	for started := false; ; started = true {
+		m, err := op(ctx, req)
+		if started && ctx.Err() == nil && admin.Temporary(err) {
+			m, err = last, nil
+		}
+		if err != nil || m.Done {
+			return m, err
+		}
+		req.AcceptLoss = false // the first call recreated the lost shards
+
+		var update MoveUpdate
+		if len(m.Shards) != len(last.Shards) {
+			update.Left = len(m.Shards)
+		}
+		// Report a reason only if it lasts for two attempts.
+		if m.Waiting != "" && m.Waiting == last.Waiting && m.Waiting != reported {
+			update.Waiting, reported = m.Waiting, m.Waiting
+		}
+		last = m
+		progress(update)
+		select {
+		case <-ctx.Done():
+			return m, ctx.Err()
+		case <-time.After(moveInterval):
+		}
+	}
 }

@@ -73,3 +73,33 @@ func (s *Server) describeKey(k directory.Key) admin.Key {
 	}
 	return admin.Key{}
 }
+
+// Secrets returns the fingerprints of the cluster secrets that each node uses.
+func (s *Server) Secrets(ctx context.Context) []admin.Secrets {
+	list := []admin.Secrets{}
+	for _, node := range s.cfg.Links.Secrets(ctx) {
+		secrets := admin.Secrets{Node: node.Node.String(), Secrets: node.Fingerprints}
+		if node.Err != nil {
+			secrets.Error = node.Err.Error()
+		}
+		list = append(list, secrets)
+	}
+	return list
+}
+
+// RotateSecret replaces the cluster secret on all nodes and returns the new fingerprint.
+func (s *Server) RotateSecret(ctx context.Context) (admin.Secrets, error) {
+	next, err := s.cfg.Links.RotateSecret(ctx, s.reseal)
+	if err != nil {
+		return admin.Secrets{}, err
+	}
+	return admin.Secrets{Node: s.cfg.Folder.ID.String(), Secrets: []string{next}}, nil
+}
+
+// reseal re-encrypts the stored DKIM keys and database settings with this node's primary secret.
+func (s *Server) reseal(ctx context.Context) error {
+	if err := s.cfg.Keys.Reseal(ctx); err != nil {
+		return err
+	}
+	return s.cfg.Accounts.Reseal(ctx)
+}

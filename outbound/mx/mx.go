@@ -11,14 +11,22 @@
 package mx
 
 import (
+	"cmp"
+	"context"
 	"math/rand/v2"
 	"net"
 	"net/netip"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+	"unicode/utf8"
+
+	"github.com/miekg/dns"
+	"golang.org/x/net/idna"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/charset"
 	"github.com/covey-mail/covey/internal/flight"
 	"github.com/covey-mail/covey/internal/recent"
 )
@@ -101,4 +109,71 @@ func New(cfg Config) (*Resolver, error) {
 		cache:    recent.New[question, answer](cfg.Cache),
 		rand:     rand.New(cfg.Source),
 	}, nil
+}
+
+// maxName is the longest name, without the trailing dot, that fits into the 255 octets that DNS
+// allows (RFC 1035 section 2.3.4).
+const maxName = 253
+
+// ASCII returns a domain name in the form used in DNS and SMTP: lower case, with internationalized
+// labels as A-labels (RFC 5891) and no trailing dot. It rejects address literals.
+func ASCII(domain string) (string, error) {
+	name := strings.TrimSuffix(domain, ".")
+	if len(name) > covey.MaxDomain || !utf8.ValidString(name) || strings.HasPrefix(name, "[") {
+		return "", covey.Errorf(covey.Invalid, "%.64q is not a domain name", domain)
+	}
+	if !charset.IsASCII(name) {
+		// Convert each label separately: others may start with an underscore, which idna rejects.
+		labels := strings.Split(name, ".")
+		for i, label := range labels {
+			if charset.IsASCII(label) {
+				continue
+			}
+			a, err := idna.Lookup.ToASCII(label)
+			if err != nil {
+				return "", covey.Errorf(covey.Invalid, "domain %.64q: %w", domain, err)
+			}
+			labels[i] = a
+		}
+		name = strings.Join(labels, ".")
+	}
+	if len(name) > maxName {
+		return "", covey.Errorf(covey.Invalid, "domain %.64q is longer than %d bytes", domain, maxName)
+	}
+	return covey.ParseDomain(name)
+}
+
+// maxSearch limits the search domains that are tried, as Kubernetes does.
+const maxSearch = 32
+
+// Search is like Addrs for a configured host name, which may be relative to the search list in
+// resolv.conf. Names from DNS or from mail must never use the search list (RFC 5321 section 2.3.5).
+func (r *Resolver) Search(ctx context.Context, name string) ([]netip.Addr, error) {
+	conf, err := dns.ClientConfigFromFile(cmp.Or(r.cfg.ResolvConf, resolvConf))
+	if err != nil || strings.HasSuffix(name, ".") {
+		return r.Addrs(ctx, name)
+	}
+	var names []string
+	for _, domain := range conf.Search[:min(len(conf.Search), maxSearch)] {
+		if domain = strings.Trim(domain, "."); domain != "" {
+			names = append(names, name+"."+domain)
+		}
+	}
+	// A name with a dot is first tried as is, regardless of ndots, so that a wildcard record in a
+	// search domain cannot capture mail for a public host.
+	dots := strings.Count(name, ".")
+	if dots > 0 {
+		names = append([]string{name}, names...)
+	} else {
+		names = append(names, name)
+	}
+	var failed error
+	for _, candidate := range names {
+		addrs, err := r.Addrs(ctx, candidate)
+		if len(addrs) > 0 || err != nil && candidate == name && dots >= max(conf.Ndots, 1) {
+			return addrs, err
+		}
+		failed = cmp.Or(failed, err)
+	}
+	return nil, failed
 }

@@ -9,7 +9,9 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -233,4 +235,81 @@ func filesystem(dir string) string {
 		return "overlayfs"
 	}
 	return fmt.Sprintf("file system type %#x", uint32(st.Type))
+}
+
+// limitedBinary returns a script that runs covey, each "covey serve" in a memory cgroup of its own
+// with that limit. It needs root. The cgroups are removed at the end of the row.
+func (l *lab) limitedBinary(limit int64) (string, error) {
+	parent, limitFile, err := memoryCgroup()
+	if err != nil {
+		return "", err
+	}
+	prefix := filepath.Join(parent, "covey-figures-"+strconv.Itoa(os.Getpid())+"-")
+	l.stops = append(l.stops, func() {
+		groups, _ := filepath.Glob(prefix + "*") // the pattern is valid
+		for _, dir := range groups {
+			if err := os.Remove(dir); err != nil {
+				l.logf("%v", err)
+			}
+		}
+	})
+	script := fmt.Sprintf(`#!/bin/sh -e
+if [ "$1" = serve ]; then
+	group='%s'$$
+	mkdir "$group"
+	echo %d >"$group/%s"
+	echo $$ >"$group/cgroup.procs"
+fi
+exec '%s' "$@"
+`, prefix, limit, limitFile, l.bin)
+	name := filepath.Join(l.dir, "covey-limited")
+	return name, os.WriteFile(name, []byte(script), 0o755)
+}
+
+// memoryCgroup returns where memory cgroups can be created, and the file that holds their limit.
+func memoryCgroup() (parent, limitFile string, err error) {
+	own, err := os.ReadFile("/proc/self/cgroup")
+	if err != nil {
+		return "", "", err
+	}
+	for line := range strings.Lines(string(own)) {
+		if _, path, ok := strings.Cut(strings.TrimSpace(line), ":memory:"); ok {
+			return filepath.Join("/sys/fs/cgroup/memory", path), "memory.limit_in_bytes", nil
+		}
+	}
+	// In version 2, only the root can have both processes and children with limits.
+	return "/sys/fs/cgroup", "memory.max", nil
+}
+
+// A server is a running server under test.
+type server struct {
+	thirdparty.Server
+	node *process.Node // nil unless the server is Covey
+}
+
+// startCovey starts a node on a data directory. The node has default settings, except for the
+// per-address connection limit and env.
+func startCovey(bin, dir string, env ...string) (*server, error) {
+	n, err := process.Launch(bin, dir, append([]string{"COVEY_LIMITS_PER_ADDRESS=4000"}, env...)...)
+	if err != nil {
+		return nil, err
+	}
+	stop := sync.OnceFunc(func() {
+		if n.Stop() != nil {
+			n.Kill()
+		}
+	})
+	addr := make(map[string]string)
+	for _, p := range []string{"smtp", "submission", "submissions", "lmtp", "pop3", "pop3s", "imap", "imaps", "metrics"} {
+		addr[p] = n.Addr(p)
+	}
+	return &server{thirdparty.Server{Name: "covey", PID: n.PID(), Addr: addr, Dir: dir, Stop: stop, State: n.State}, n}, nil
+}
+
+// peerServer wraps a server that Covey is compared with.
+func peerServer(s *thirdparty.Server, err error) (*server, error) {
+	if err != nil {
+		return nil, err
+	}
+	return &server{Server: *s}, nil
 }

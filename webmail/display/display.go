@@ -46,7 +46,12 @@
 // limit was reached, and Entire writes the complete text.
 package display
 
-import "github.com/covey-mail/covey/internal/message"
+import (
+	"io"
+	"strings"
+
+	"github.com/covey-mail/covey/internal/message"
+)
 
 const (
 	maxBody       = 4 << 20  // bytes of text that are shown
@@ -111,4 +116,56 @@ func (r *Report) add(o Report) {
 	r.Pixels += o.Pixels
 	r.Dark = r.Dark || o.Dark
 	r.Cut = r.Cut || o.Cut
+}
+
+// Entire writes the complete text of a message as UTF-8, with HTML markup removed. It streams, so
+// unlike Frame and Inline it has no size limit. It returns only errors from dst and src.
+func Entire(dst io.Writer, s *Shown, src message.Source) error {
+	for _, l := range s.Body {
+		if isImageType(l.Part.Media) {
+			continue
+		}
+		r, err := l.Open(src)
+		if err == nil {
+			_, err = io.Copy(dst, l.Part.ReadableText(r))
+		}
+		if err == nil {
+			_, err = io.WriteString(dst, "\n")
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// TextSize returns an upper estimate of the bytes of text that are held in memory to show or quote
+// a message, or a message attached to it. It uses only the MIME structure.
+func TextSize(p *message.Part) int64 {
+	var n int64
+	switch {
+	case p.Message != nil:
+		n = TextSize(p.Message.Root)
+	case isCalendar(p):
+		n = 3 * p.BodySize // parsed into maps
+	case strings.HasPrefix(p.Media, "text/") && disposition(p) != "attachment":
+		n = p.BodySize
+	}
+	for _, child := range p.Parts {
+		n += TextSize(child)
+	}
+	return min(n, maxBody)
+}
+
+// Sizes returns the maximum bytes of text that Frame and Inline read, and the size of the images in
+// the body.
+func (s *Shown) Sizes() (text, images int64) {
+	for _, l := range s.Body {
+		if isImageType(l.Part.Media) {
+			images += l.size()
+		} else {
+			text += l.size()
+		}
+	}
+	return min(text, maxBody), min(images, maxImageBytes)
 }

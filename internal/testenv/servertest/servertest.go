@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"go.uber.org/goleak"
 )
 
 // Timeout is how long a test waits for another goroutine or for a reply before it fails. It is long
@@ -69,4 +71,11 @@ func TLS(t testing.TB, host string) *tls.Config {
 		t.Fatal(err)
 	}
 	return &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}
+}
+
+// VerifyTestMain runs the tests of a package that starts nodes, and fails if they leak a goroutine.
+// It ignores memberlist's probe, which can outlive Shutdown by a few seconds while it waits for a
+// stopped node.
+func VerifyTestMain(m *testing.M) {
+	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
 }

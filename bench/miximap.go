@@ -207,7 +207,6 @@ func (b *imapClient) trimMailbox(ctx context.Context) error {
 	return err
 }
 
-// perform performs one action.
 func (b *imapClient) perform(ctx context.Context, a action) error {
 	uid := "1"
 	if len(b.uids) > 0 {

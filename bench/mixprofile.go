@@ -141,7 +141,6 @@ func (s distribution) mean() (mean float64) {
 	return mean / s.sum()
 }
 
-// deviation returns the standard deviation.
 func (s distribution) deviation() float64 {
 	mean, sum := s.mean(), 0.0
 	for _, e := range s {

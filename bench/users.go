@@ -53,7 +53,6 @@ func (u *users) forOperation(n int64) int {
 
 func (u *users) address(i int) string { return expand(u.pattern, i) }
 
-// login returns the login name and password of user i.
 func (u *users) login(i int) (name, password string) {
 	name = u.address(i)
 	if u.password == "" {

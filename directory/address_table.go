@@ -58,7 +58,6 @@ func (t *addressTable) hash(domain int64, local string) (*partition, uint32) {
 	return &t.parts[h>>56], uint32(h)
 }
 
-// get returns the entry for an address.
 func (t *addressTable) get(domain int64, local string) (entry, bool) {
 	p, h := t.hash(domain, local)
 	i, ok := p.find(h, domain, local)
@@ -70,7 +69,6 @@ func (t *addressTable) get(domain int64, local string) (entry, bool) {
 	return r.entry(), true
 }
 
-// set stores the entry for an address.
 func (t *addressTable) set(domain int64, local string, e entry) {
 	p, h := t.hash(domain, local)
 	before := p.size()
@@ -291,7 +289,6 @@ func (a *addressCache) get(domain int64, local string) (entry, bool) {
 	return e, ok
 }
 
-// put stores the entry for an address.
 func (a *addressCache) put(domain int64, local string, e entry) {
 	if a.complete && e.kind == kindNone {
 		a.young.drop(domain, local)

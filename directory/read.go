@@ -169,7 +169,6 @@ func (s *State) domain(name string) (domain, bool) {
 	return d, ok
 }
 
-// domainNames returns the sorted names of all domains.
 func (s *State) domainNames() []string {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()

@@ -63,7 +63,6 @@ func parseStore(c *command) (*storeQuery, error) {
 	return q, c.end()
 }
 
-// store handles STORE.
 func (s *session) store(c *command) error {
 	q, err := parseStore(c)
 	if err != nil {

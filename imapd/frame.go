@@ -144,7 +144,6 @@ func (s *scanner) literal(lit *literal, c *frameState) error {
 	return nil
 }
 
-// appendQuoted appends s as a quoted string.
 func appendQuoted[T string | []byte](b []byte, s T) []byte {
 	b = append(b, '"')
 	for i := range len(s) {

@@ -127,7 +127,6 @@ func (c *command) eventGroups(n *notifyState) (status bool) {
 	return status
 }
 
-// eventGroup parses an event-group.
 func (c *command) eventGroup(n *notifyState) (g eventGroup) {
 	c.expect('(')
 	c.more()

@@ -87,7 +87,6 @@ func unknownOutcome() *imap.Error {
 	return bye(imap.ResponseCodeUnavailable, "Outcome of the last command is unknown; check before retrying")
 }
 
-// appendStatus appends a status response.
 func appendStatus(b []byte, tag string, e *imap.Error) []byte {
 	if tag == "" {
 		tag = "*"

@@ -202,7 +202,6 @@ func (p *searchParser) program() searchKey {
 	return k
 }
 
-// key parses one key.
 func (p *searchParser) key() searchKey {
 	p.keys++
 	p.depth++

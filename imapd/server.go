@@ -72,7 +72,6 @@ func (s *Server) Serve(l net.Listener) error {
 	}
 }
 
-// listen registers a listener.
 func (s *Server) listen(l net.Listener) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

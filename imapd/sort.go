@@ -208,7 +208,6 @@ func joinRuns(rs []storage.UIDRange) []storage.UIDRange {
 	return out
 }
 
-// sorted returns the messages sorted by keys.
 func (s *session) sorted(found []storage.UIDRange, keys []sortKey) ([]storage.UIDRange, error) {
 	if len(found) == 0 {
 		return nil, nil

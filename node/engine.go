@@ -220,7 +220,6 @@ func (e *engine) stop() error {
 	return nil
 }
 
-// close closes the log.
 func (e *engine) close() error {
 	if e.log == nil {
 		return nil

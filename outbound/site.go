@@ -52,7 +52,6 @@ func (st *site) nextLocked() (j job) {
 	return j
 }
 
-// siteKey returns the key of a domain's site.
 func (s *sender) siteKey(domain string) string {
 	if s.cfg.Smarthost != nil && !s.cfg.Local(domain) {
 		return s.cfg.Smarthost.Name

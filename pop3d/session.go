@@ -420,7 +420,6 @@ func (s *session) ok(format string, args ...any) {
 // dot ends a multi-line reply.
 func (s *session) dot() { _, _ = s.w.WriteString(".\r\n") }
 
-// writeErr writes a -ERR reply.
 func (s *session) writeErr(r *errReply) {
 	_, _ = s.w.WriteString("-ERR ")
 	if r.code != "" {

@@ -138,7 +138,6 @@ func (g *group) leaderLost(deadline uint64) {
 	}
 }
 
-// handleForwarded handles a proposal forwarded by a follower.
 func (l *loop) handleForwarded(g *group, from covey.NodeID, p *Proposal) {
 	node, nonce, _, err := splitFrame(p.Data)
 	if err != nil || node != from || p.Term != g.forwarded.term || g.dead {

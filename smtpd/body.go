@@ -168,7 +168,6 @@ func newDotFraming(in *bufio.Reader) *dotFraming {
 	return &dotFraming{in: in, tail: [3]byte{0, '\r', '\n'}}
 }
 
-// next implements framing.
 func (f *dotFraming) next() ([]byte, error) {
 	for {
 		if f.ambiguousEnd && f.in.Buffered() == 0 && f.isSilent != nil && f.isSilent() {
@@ -243,7 +242,6 @@ type chunkFraming struct {
 	tail      [2]byte               // the last bytes returned; initially zero
 }
 
-// next implements framing.
 func (f *chunkFraming) next() ([]byte, error) {
 	for f.remaining == 0 {
 		if f.last && (f.tail == [2]byte{} || f.tail == [2]byte{'\r', '\n'}) {

@@ -19,7 +19,6 @@ const (
 	maxSenderPath = 400 // the longest sender that the queue can store
 )
 
-// mailArgs are the arguments of MAIL.
 type mailArgs struct {
 	from covey.Address // zero for <>
 	path string        // from, formatted as in a path
@@ -176,7 +175,6 @@ func parseMail(arg string, limit int64, submits bool) (mailArgs, *smtp.SMTPError
 	return m, bad
 }
 
-// rcptArgs are the arguments of RCPT.
 type rcptArgs struct {
 	to       covey.Address
 	notify   delivery.Notify

@@ -16,7 +16,6 @@ const (
 	byDomain
 )
 
-// value returns the parameter's value for an address.
 func (p parameter) value(a covey.Address) any {
 	switch p {
 	case byLocal:

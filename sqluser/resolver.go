@@ -61,7 +61,6 @@ type cacheEntry struct {
 	syncedAt   time.Time
 }
 
-// A pendingLookup is a lookup in progress.
 type pendingLookup struct {
 	done chan struct{}
 	err  error // valid after done is closed

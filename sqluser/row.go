@@ -48,7 +48,6 @@ func (e *queryError) Error() string {
 	return fmt.Sprintf("query %s: %v", e.name, e.err)
 }
 
-// Unwrap returns the driver's error.
 func (e *queryError) Unwrap() error { return e.err }
 
 // query runs a named query. It fails if the query returns more than limit rows. An address that the

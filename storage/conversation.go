@@ -84,7 +84,6 @@ func (m *machine) assignConversation(a covey.AccountID, refs references) uint64 
 	return id
 }
 
-// describe applies a Describe.
 func (m *machine) describe(c *Describe) error {
 	if len(c.Bodies) > MaxDescribed {
 		return covey.Errorf(covey.Invalid, "too many headings: %d, limit %d", len(c.Bodies), MaxDescribed)
@@ -130,7 +129,6 @@ func (m *machine) describeMessages(body covey.BodyID, refs references) {
 	}
 }
 
-// Undescribed implements Reader.
 func (s *shard) Undescribed(limit int) ([]covey.BodyID, error) {
 	var list []covey.BodyID
 	err := s.read(func() error {
@@ -140,7 +138,6 @@ func (s *shard) Undescribed(limit int) ([]covey.BodyID, error) {
 	return list, err
 }
 
-// Described implements Reader.
 func (s *shard) Described() (bool, error) {
 	done := false
 	err := s.read(func() error {
@@ -166,7 +163,6 @@ func (m *machine) undescribed(limit int) []covey.BodyID {
 	return list
 }
 
-// Conversation implements Reader.
 func (s *shard) Conversation(a covey.AccountID, id uint64) ([]Located, error) {
 	var list []Located
 	err := s.read(func() error {
@@ -181,7 +177,6 @@ func (s *shard) Conversation(a covey.AccountID, id uint64) ([]Located, error) {
 	return list, err
 }
 
-// Members implements Reader.
 func (s *shard) Members(a covey.AccountID, id uint64, limit int) ([]Member, error) {
 	var list []Member
 	err := s.read(func() error {

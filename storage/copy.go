@@ -2,7 +2,6 @@ package storage
 
 import "github.com/covey-mail/covey"
 
-// copy applies a Copy.
 func (m *machine) copy(c *Copy, r *Result) error {
 	from, err := m.find(c.Account, c.Mailbox)
 	if err != nil {

@@ -12,7 +12,6 @@ const maxPrefix = 1024
 // MaxUndecided is the maximum length of Result.Undecided.
 const MaxUndecided = 64
 
-// deliver applies a Deliver.
 func (m *machine) deliver(c *Deliver, r *Result) error {
 	if d := m.unconfirmed.byID[c.ID]; d != nil {
 		r.Placed = make([]Placed, len(d.placed))
@@ -173,7 +172,6 @@ func (m *machine) deliverTo(c *Deliver, i int, earlier []Placed, refs references
 	return Placed{Mailbox: mb.ID, UIDValidity: mb.UIDValidity, UID: uid}
 }
 
-// append applies an Append.
 func (m *machine) append(c *Append, r *Result) error {
 	extents, err := m.body(&c.Body)
 	if err != nil {

@@ -9,7 +9,6 @@ const (
 	keepRuns = 512
 )
 
-// expunge applies an Expunge.
 func (m *machine) expunge(c *Expunge, r *Result) error {
 	mb, err := m.find(c.Account, c.Mailbox)
 	if err != nil {

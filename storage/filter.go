@@ -21,7 +21,6 @@ type Filed struct {
 	Note *RecordChange
 }
 
-// checkFiled validates c.Filed.
 func (c *Deliver) checkFiled() error {
 	for i, f := range c.Filed {
 		if int(f.Recipient) >= len(c.Recipients) || i > 0 && f.Recipient <= c.Filed[i-1].Recipient {
@@ -94,10 +93,8 @@ func (s *shard) setMachine(m *machine) {
 	s.filtered.Store(m.filtered)
 }
 
-// Filtered implements Reader.
 func (s *shard) Filtered(id covey.AccountID) bool { return s.filtered.Load().has(id) }
 
-// Owed implements Reader.
 func (s *shard) Owed(account covey.AccountID, key string, limit int) ([]Owed, error) {
 	var list []Owed
 	err := s.read(func() error {

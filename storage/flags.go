@@ -63,7 +63,6 @@ func canonicalFlags(mb *mailbox, f covey.Flags) (covey.Flags, []string, error) {
 	return f, used, nil
 }
 
-// storeFlags applies a StoreFlags.
 func (m *machine) storeFlags(c *StoreFlags, r *Result) error {
 	mb, err := m.find(c.Account, c.Mailbox)
 	if err != nil {
@@ -149,7 +148,6 @@ func (m *machine) span(mb *mailbox, uids []UIDRange) span {
 	return span{mailbox: mb.ID, uids: normalize(uids, mb.UIDNext-1)}
 }
 
-// saveRecent applies a SaveRecent.
 func (m *machine) saveRecent(c *SaveRecent) error {
 	if len(c.Boxes) > MaxRecent {
 		return covey.Errorf(covey.Invalid, "too many mailboxes: %d, limit %d", len(c.Boxes), MaxRecent)

@@ -72,7 +72,6 @@ func indexSegment(list []seglog.Extent, segment uint64) int {
 	return slices.IndexFunc(list, func(e seglog.Extent) bool { return e.Segment == segment })
 }
 
-// Live implements Placer.
 func (s *shard) Live() (map[uint64]Usage, error) {
 	var out map[uint64]Usage
 	err := s.read(func() error {
@@ -82,7 +81,6 @@ func (s *shard) Live() (map[uint64]Usage, error) {
 	return out, err
 }
 
-// Residents implements Placer.
 func (s *shard) Residents(segment uint64, after Resident, limit int) ([]Resident, error) {
 	var list []Resident
 	err := s.read(func() error {
@@ -117,7 +115,6 @@ func (u *uploads) inSegment(segment uint64, after Resident) []Resident {
 	return list
 }
 
-// Move implements Placer.
 func (s *shard) Move(moves []Move) error {
 	return s.read(func() error {
 		for _, mv := range moves {

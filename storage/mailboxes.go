@@ -89,7 +89,6 @@ func (m *machine) countMissing(a covey.AccountID, name string) int {
 	return n
 }
 
-// create applies a CreateMailbox.
 func (m *machine) create(c *CreateMailbox, r *Result) error {
 	name, err := CleanName(c.Name)
 	if err != nil {
@@ -118,7 +117,6 @@ func (m *machine) create(c *CreateMailbox, r *Result) error {
 	return nil
 }
 
-// delete applies a DeleteMailbox.
 func (m *machine) delete(c *DeleteMailbox) error {
 	name, err := CleanName(c.Name)
 	if err != nil {
@@ -203,7 +201,6 @@ func (m *machine) prune(id covey.AccountID, name string) {
 	}
 }
 
-// rename applies a RenameMailbox.
 func (m *machine) rename(c *RenameMailbox) error {
 	from, err := CleanName(c.From)
 	if err != nil {
@@ -285,7 +282,6 @@ func (m *machine) renameInbox(c *RenameMailbox, to string) error {
 	return nil
 }
 
-// subscribe applies a Subscribe.
 func (m *machine) subscribe(c *Subscribe) error {
 	name, err := CleanName(c.Name)
 	if err != nil {
@@ -307,7 +303,6 @@ func (m *machine) subscribe(c *Subscribe) error {
 	return nil
 }
 
-// dropAccount applies a DropAccount.
 func (m *machine) dropAccount(id covey.AccountID) {
 	for _, mb := range m.t.mailboxes(id, "") {
 		m.empty(mb)

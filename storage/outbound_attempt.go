@@ -85,7 +85,6 @@ func countSelected(list []Selection) (n int) {
 	return n
 }
 
-// attempt applies an Attempt.
 func (m *machine) attempt(c *Attempt, r *Result) error {
 	if c.Node == 0 {
 		return covey.Errorf(covey.Invalid, "attempt has no node ID")
@@ -120,7 +119,6 @@ func (rcpt *OutgoingRecipient) end(s RecipientState) {
 	rcpt.State, rcpt.Node, rcpt.Begun = s, 0, time.Time{}
 }
 
-// outcome applies an Outcome.
 func (m *machine) outcome(c *Outcome, r *Result) error {
 	selected := 0
 	for i := range c.Results {
@@ -191,7 +189,6 @@ func (msg *OutgoingMessage) successState(rcpt *OutgoingRecipient) RecipientState
 	return Relayed
 }
 
-// changeOutgoing applies a ChangeOutgoing.
 func (m *machine) changeOutgoing(c *ChangeOutgoing, r *Result) error {
 	if c.Change > GiveUp {
 		return covey.Errorf(covey.Invalid, "invalid outbound queue operation %d", c.Change)
@@ -252,7 +249,6 @@ func (c *ChangeOutgoing) apply(msg *OutgoingMessage, rcpt *OutgoingRecipient) bo
 	return true
 }
 
-// withdraw applies a Withdraw.
 func (m *machine) withdraw(c *Withdraw, r *Result) error {
 	msg := m.outgoingMessage(c.Message)
 	if msg == nil || c.Account == 0 || msg.Account != c.Account {

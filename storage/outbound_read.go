@@ -6,7 +6,6 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Outgoing implements Reader.
 func (s *shard) Outgoing(number uint64) (OutgoingMessage, error) {
 	var out OutgoingMessage
 	err := s.read(func() error {
@@ -24,7 +23,6 @@ func (s *shard) Outgoing(number uint64) (OutgoingMessage, error) {
 	return out, err
 }
 
-// OutgoingAfter implements Reader.
 func (s *shard) OutgoingAfter(after uint64, limit int) ([]OutgoingMessage, error) {
 	var list []OutgoingMessage
 	err := s.read(func() error {
@@ -44,7 +42,6 @@ func (s *shard) OutgoingAfter(after uint64, limit int) ([]OutgoingMessage, error
 	return list, err
 }
 
-// Destinations implements Reader.
 func (s *shard) Destinations(after string, limit int) ([]Destination, error) {
 	var list []Destination
 	err := s.read(func() error {
@@ -54,7 +51,6 @@ func (s *shard) Destinations(after string, limit int) ([]Destination, error) {
 	return list, err
 }
 
-// DueOutgoing implements Reader.
 func (s *shard) DueOutgoing(domain string, at time.Time, limit int) ([]OutgoingMessage, error) {
 	var list []OutgoingMessage
 	err := s.read(func() error {
@@ -64,12 +60,10 @@ func (s *shard) DueOutgoing(domain string, at time.Time, limit int) ([]OutgoingM
 	return list, err
 }
 
-// OpenAttempts implements Reader.
 func (s *shard) OpenAttempts(node covey.NodeID, after uint64, limit int) ([]OutgoingMessage, error) {
 	return s.outgoingWith(after, limit, func(after recipientKey, limit int) []recipientKey { return s.m.t.trying(node, after, limit) })
 }
 
-// UnreportedOutgoing implements Reader.
 func (s *shard) UnreportedOutgoing(after uint64, limit int) ([]OutgoingMessage, error) {
 	return s.outgoingWith(after, limit, func(after recipientKey, limit int) []recipientKey { return s.m.t.unreported(after, limit) })
 }
@@ -117,7 +111,6 @@ func (m *machine) groupByMessage(keys []recipientKey) []OutgoingMessage {
 	return list
 }
 
-// OutgoingLength implements Reader.
 func (s *shard) OutgoingLength() (messages, recipients int, oldest time.Time, err error) {
 	err = s.read(func() error {
 		messages, recipients = s.m.outgoing.messages, s.m.outgoing.waiting

@@ -94,7 +94,6 @@ func (q *queue) find(index uint64) (int, bool) {
 	})
 }
 
-// enqueue applies an Enqueue.
 func (m *machine) enqueue(c *Enqueue) error {
 	if m.queue.byID[c.ID] != nil {
 		return nil
@@ -155,7 +154,6 @@ func (m *machine) bodyOf(id covey.DeliveryID) (covey.BodyID, bool) {
 	return 0, false
 }
 
-// dequeue applies a Dequeue.
 func (m *machine) dequeue(c *Dequeue) {
 	queued := m.queue.byID[c.ID]
 	if queued == nil {
@@ -178,7 +176,6 @@ func (m *machine) dequeue(c *Dequeue) {
 	}
 }
 
-// confirmQueued marks a queued delivery as confirmed.
 func (m *machine) confirmQueued(id covey.DeliveryID) {
 	if queued := m.queue.byID[id]; queued != nil && !queued.Confirmed {
 		queued.Confirmed = true
@@ -193,7 +190,6 @@ func (q *Queued) clone() Queued {
 	return out
 }
 
-// Queue implements Reader.
 func (s *shard) Queue(after uint64, limit int) ([]Queued, error) {
 	var list []Queued
 	err := s.read(func() error {
@@ -209,7 +205,6 @@ func (s *shard) Queue(after uint64, limit int) ([]Queued, error) {
 	return list, err
 }
 
-// QueueLength implements Reader.
 func (s *shard) QueueLength() (n int, oldest time.Time, err error) {
 	err = s.read(func() error {
 		if n = len(s.m.queue.list); n > 0 {
@@ -220,7 +215,6 @@ func (s *shard) QueueLength() (n int, oldest time.Time, err error) {
 	return n, oldest, err
 }
 
-// Summary implements Reader.
 func (s *shard) Summary(id covey.BodyID) ([]byte, error) {
 	var summary []byte
 	err := s.read(func() error {

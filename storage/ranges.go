@@ -97,7 +97,6 @@ func intersect(a, b []UIDRange) []UIDRange {
 	return out
 }
 
-// countUIDs returns the number of UIDs in the ranges.
 func countUIDs(list []UIDRange) int {
 	n := 0
 	for _, r := range list {

@@ -142,7 +142,6 @@ type recordID struct {
 // expired reports whether the record has expired by now, which is in Unix seconds.
 func (r *Record) expired(now int64) bool { return !r.Expires.IsZero() && r.Expires.Unix() <= now }
 
-// changeRecords applies a ChangeRecords.
 func (m *machine) changeRecords(c *ChangeRecords) error {
 	now := m.expiryTime(c.Time)
 	if err := m.checkRecords(c, now); err != nil {
@@ -188,7 +187,6 @@ func (m *machine) expiryTime(t time.Time) int64 {
 	return max(m.meta.clock, now)
 }
 
-// checkRecords validates a ChangeRecords.
 func (m *machine) checkRecords(c *ChangeRecords, now int64) error {
 	if n := len(c.Changes); c.Account == 0 || n == 0 || n > maxRecordChanges {
 		return covey.Errorf(covey.Invalid, "%d changes to records of account %d, want 1 to %d", n, c.Account, maxRecordChanges)
@@ -258,7 +256,6 @@ func validRecordKey(key string) bool {
 	return key != "" && len(key) <= MaxRecordKey && utf8.ValidString(key) && strings.IndexFunc(key, unicode.IsControl) < 0
 }
 
-// Record implements Reader.
 func (s *shard) Record(account covey.AccountID, kind RecordKind, key string) (Record, error) {
 	var out Record
 	err := s.read(func() error {
@@ -272,7 +269,6 @@ func (s *shard) Record(account covey.AccountID, kind RecordKind, key string) (Re
 	return out, err
 }
 
-// Records implements Reader.
 func (s *shard) Records(account covey.AccountID, kind RecordKind, after string, limit int) ([]Record, error) {
 	var list []Record
 	err := s.read(func() error {

@@ -45,7 +45,6 @@ type stagedPiece struct {
 	last bool // this is the last part of its body
 }
 
-// Restore implements State.
 func (s *shard) Restore() (snapshot.Restorer, error) {
 	r, err := s.restore()
 	if err != nil {
@@ -228,7 +227,6 @@ func (r *restorer) Leave() {
 	}
 }
 
-// Install implements State.
 func (s *shard) Install(in snapshot.Restorer, meta []byte) error {
 	r, ok := in.(*restorer)
 	if !ok || r.shard != s || len(meta) > snapshot.MetaSize {
@@ -290,7 +288,6 @@ func (s *shard) swapFiles() (*machine, error) {
 	return s.reopen()
 }
 
-// Installed implements State.
 func (s *shard) Installed() []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()

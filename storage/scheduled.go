@@ -202,7 +202,6 @@ func (m *machine) findByMessageID(a covey.AccountID, id message.Key) (at Located
 	return Located{}, len(members) < maxCopySearch
 }
 
-// Filed implements Reader.
 func (s *shard) Filed(a covey.AccountID, id message.Key) (at Located, err error) {
 	err = s.read(func() error {
 		at, _ = s.m.findByMessageID(a, id)
@@ -247,7 +246,6 @@ func (m *machine) messageID(id covey.BodyID) message.Key {
 	return h.ID
 }
 
-// Letters implements Reader.
 func (s *shard) Letters(account covey.AccountID, after uint64, limit int) ([]Letter, error) {
 	var list []Letter
 	err := s.read(func() error {

@@ -133,28 +133,24 @@ func newShard(cfg Config, m *machine) *shard {
 	return s
 }
 
-// Applied implements State.
 func (s *shard) Applied() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.m.meta.applied
 }
 
-// Hash implements State.
 func (s *shard) Hash() (index, hash uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.m.meta.applied, s.m.meta.hash
 }
 
-// HashAt implements State.
 func (s *shard) HashAt(index uint64) (hash uint64, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.m.hashes.At(index)
 }
 
-// Apply implements State.
 func (s *shard) Apply(cmds []seglog.Command) []any {
 	results := make([]any, len(cmds))
 	for i, c := range cmds {
@@ -239,7 +235,6 @@ func nextCommitThreshold(commands, pages, cache int) int {
 	return min(max(cache*3/4*commands/pages, minCommitCommands), commitCommands)
 }
 
-// Recover implements State.
 func (s *shard) Recover(replay func(after uint64, apply func([]seglog.Command) []any) error) error {
 	touched := map[touch]bool{}
 	if err := s.recover(replay, touched); err != nil {
@@ -282,7 +277,6 @@ func (s *shard) recover(replay func(uint64, func([]seglog.Command) []any) error,
 	return err
 }
 
-// Checkpoint implements State.
 func (s *shard) Checkpoint() (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -302,7 +296,6 @@ func (s *shard) checkpoint() (uint64, error) {
 	return s.m.meta.applied, nil
 }
 
-// Close implements State.
 func (s *shard) Close() error {
 	s.mu.Lock()
 	r := s.restoring
@@ -329,7 +322,6 @@ func (s *shard) Close() error {
 	return err
 }
 
-// Check implements State.
 func (s *shard) Check(ctx context.Context) []error {
 	var list []error
 	err := s.read(func() error {
@@ -363,7 +355,6 @@ func (s *shard) read(fn func() error) error {
 // the shard's clock by years, and it never goes back.
 func (s *shard) now() int64 { return min(s.m.meta.clock, s.cfg.Clock().Unix()) }
 
-// Account implements Reader.
 func (s *shard) Account(id covey.AccountID) (Account, error) {
 	out := Account{ID: id}
 	err := s.read(func() error {
@@ -375,7 +366,6 @@ func (s *shard) Account(id covey.AccountID) (Account, error) {
 	return out, err
 }
 
-// Mailboxes implements Reader.
 func (s *shard) Mailboxes(id covey.AccountID) ([]Mailbox, error) {
 	var list []Mailbox
 	err := s.read(func() error {
@@ -401,7 +391,6 @@ func (s *shard) Mailboxes(id covey.AccountID) ([]Mailbox, error) {
 	return list, err
 }
 
-// Mailbox implements Reader.
 func (s *shard) Mailbox(id covey.AccountID, name string) (Mailbox, error) {
 	var out Mailbox
 	err := s.read(func() error {
@@ -419,7 +408,6 @@ func (s *shard) Mailbox(id covey.AccountID, name string) (Mailbox, error) {
 	return out, err
 }
 
-// View implements Reader.
 func (s *shard) View(a covey.AccountID, id covey.MailboxID) (out Mailbox, uids []UIDRange, unseen covey.UID, err error) {
 	err = s.read(func() error {
 		mb, err := s.m.find(a, id)
@@ -433,7 +421,6 @@ func (s *shard) View(a covey.AccountID, id covey.MailboxID) (out Mailbox, uids [
 	return out, uids, unseen, err
 }
 
-// Messages implements Reader.
 func (s *shard) Messages(ctx context.Context, q Query, fn func(*Message) error) error {
 	in := span{mailbox: q.Mailbox, uids: []UIDRange{{1, 1<<32 - 1}}, since: q.Since, summary: q.Summary, extents: q.Extents, heading: q.Heading}
 	if q.UIDs != nil {
@@ -500,7 +487,6 @@ func (s *shard) Changes(a covey.AccountID, id covey.MailboxID, since covey.ModSe
 	return out, err
 }
 
-// Body implements Reader.
 func (s *shard) Body(id covey.BodyID) ([]seglog.Extent, error) {
 	var list []seglog.Extent
 	err := s.read(func() error {

@@ -61,7 +61,6 @@ func (u *uploads) oldest() *upload {
 	return nil
 }
 
-// chunk applies a Chunk.
 func (m *machine) chunk(c *Chunk) error {
 	if len(c.Data) == 0 || len(c.Data) > ChunkSize || c.N >= MaxChunks {
 		return covey.Errorf(covey.Invalid, "invalid chunk %d of %d bytes", c.N, len(c.Data))

@@ -39,7 +39,6 @@ type composition struct {
 // filesBoundary returns the boundary that separates the attachments of a draft.
 func filesBoundary(id string) string { return "=_" + id }
 
-// writeTo writes the message to dst.
 func (c *composition) writeTo(dst io.Writer) error {
 	text := compose.Flow(c.Text, maxTextPart)
 	if len(text) > maxTextPart {

@@ -19,7 +19,6 @@ import (
 // A composeHandler shows the compose page.
 type composeHandler struct{ *request }
 
-// A composePage is the data for the compose page.
 type composePage struct {
 	*submission.Edit
 	Next         string   // the page to return to

@@ -18,7 +18,6 @@ import (
 // A contactsHandler serves the contacts page and address suggestions.
 type contactsHandler struct{ *request }
 
-// A contactsPage is the data for the contacts page.
 type contactsPage struct {
 	Contacts []account.Contact
 	Total    int

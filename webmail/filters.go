@@ -118,7 +118,6 @@ func (v filtersHandler) filterFromMessage() (r rules.Rule, err error) {
 	return r, err
 }
 
-// filterForm renders the form for one filter.
 func (v filtersHandler) filterForm(page filterPage) (err error) {
 	if page.Folders, err = v.folderChoices(); err != nil {
 		return err

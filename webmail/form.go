@@ -10,7 +10,6 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// limitBody limits the request body to limit bytes.
 func (v *request) limitBody(limit int64) {
 	v.r.Body = http.MaxBytesReader(v.w, v.r.Body, limit)
 }

@@ -165,7 +165,6 @@ func (rd *renderer) reply(w http.ResponseWriter, r *http.Request, status int, b 
 	_, _ = w.Write(b.Bytes()) // the browser may have disconnected
 }
 
-// writeJSON writes value as a JSON response.
 func (v *request) writeJSON(status int, value any) {
 	var b bytes.Buffer
 	if err := json.NewEncoder(&b).Encode(value); err != nil {

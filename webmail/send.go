@@ -23,7 +23,6 @@ func (s *Server) newSubmission() *submission.Service {
 	})
 }
 
-// submission returns the submission session for the request.
 func (v *request) submission() *submission.Session {
 	return v.s.submission.Session(submission.Client{
 		Account: v.account, Remote: v.client.Remote.String(), Identity: v.user().Identity,
@@ -36,7 +35,6 @@ func (v *request) submission() *submission.Session {
 	})
 }
 
-// A sendHandler sends messages.
 type sendHandler struct{ *request }
 
 // send handles the "Send" button.

@@ -122,7 +122,6 @@ func (g *cgroups) limit(node string, cpus float64) error {
 		os.WriteFile(filepath.Join(limitDir, "cpu.cfs_quota_us"), []byte(strconv.Itoa(quota)), 0o644))
 }
 
-// cpuTime returns the CPU time that a node has used.
 func (g *cgroups) cpuTime(node string) (time.Duration, error) {
 	_, usageDir := g.dirs(node)
 	if !g.v2 {

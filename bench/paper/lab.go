@@ -208,7 +208,6 @@ func ownCPU() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// start starts the nodes of a system.
 func (l *lab) start(ctx context.Context, s *system, nodes int) (_ *cluster, err error) {
 	l.count++
 	c := &cluster{lab: l, system: s, dir: filepath.Join(dataPath, fmt.Sprint(l.count))}

@@ -28,7 +28,6 @@ func (n *nodeSpec) ip() string { return nodeIP(n.Index) }
 
 func (n *nodeSpec) hostname() string { return hostName(n.Index) }
 
-// path returns the path of name in the node's directory.
 func (n *nodeSpec) path(name string) string { return filepath.Join(n.Dir, name) }
 
 // A nodeReady is the message that a node sends once its servers are listening.

@@ -140,7 +140,6 @@ func (r *Result) WriteTable(w io.Writer) error {
 	return err
 }
 
-// latencyRuns returns the latency tests.
 func (r *Result) latencyRuns() (list []Run) {
 	for _, run := range r.Runs {
 		if run.Sections != nil {

@@ -53,7 +53,6 @@ type keyImportCmd struct {
 	Selector string     `help:"Selector of the key's existing DNS record. If omitted, a new selector is generated and the key is used once its record is published."`
 }
 
-// Run imports the key from the file.
 func (c *keyImportCmd) Run(ctx context.Context, io stdio) error {
 	const limit = 64 << 10
 	text, err := io.readFile(c.File, limit)

@@ -51,7 +51,6 @@ func (c *queueWithdrawCmd) Run(ctx context.Context, io stdio) error {
 	return c.change(ctx, io, c.request(admin.WithdrawOutgoing), "moved back to Drafts")
 }
 
-// Run removes the messages from the queue.
 func (c *queueRemoveCmd) Run(ctx context.Context, io stdio) error {
 	req, text := c.request(admin.BounceOutgoing), "removed and bounced"
 	if c.NoReport {

@@ -314,7 +314,6 @@ func warnQuota(io stdio, quota *quota) {
 	}
 }
 
-// quotaText formats a quota.
 func quotaText(bytes int64) string {
 	if bytes <= 0 {
 		return "none"

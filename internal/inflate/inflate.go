@@ -250,7 +250,6 @@ type history struct {
 
 func (h *history) len() int { return len(h.ring) }
 
-// add appends p.
 func (h *history) add(p []byte) {
 	p = p[max(0, len(p)-window):]
 	if free := window - len(h.ring); free > 0 {

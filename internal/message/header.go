@@ -115,7 +115,6 @@ func splitField(line []byte) (name, value []byte, ok bool) {
 	return name, line[i+1:], len(name) > 0
 }
 
-// lookupField returns the ID of a field name.
 func lookupField(name []byte) fieldID {
 	var low [len("content-transfer-encoding")]byte
 	if len(name) > len(low) {

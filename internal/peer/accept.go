@@ -170,7 +170,6 @@ func (n *Net) serve(c *conn, h hello) {
 	}
 }
 
-// dialMember dials a member of the cluster.
 func (n *Net) dialMember(ctx context.Context, to covey.NodeID, h hello) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.DialTimeout)
 	defer cancel()
@@ -263,7 +262,6 @@ func (n *Net) dialHandshake(sock *socket, d *dialRequest) (*conn, error) {
 	return c, n.admit(c)
 }
 
-// readHelloReply reads the reply to a hello.
 func readHelloReply(c *conn) error {
 	h, payload, err := (&frameReader{r: c, max: maxErrorText + 16}).next()
 	switch {

@@ -226,7 +226,6 @@ func (l *link) failFast(cause error) {
 	l.settleLocked()
 }
 
-// isUp reports whether the link is connected.
 func (l *link) isUp() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -99,7 +99,6 @@ func backoff(failures int) time.Duration {
 	return d/2 + rand.N(d/2)
 }
 
-// logUp logs that a link came up.
 func (p *peer) logUp(l *link) {
 	p.n.cfg.Logger.Info("link up", "peer", p.id, "class", l.class.String())
 }

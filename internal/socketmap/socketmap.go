@@ -198,7 +198,6 @@ func Lookup(ctx context.Context, addr, name, key string) (string, error) {
 	return c.Lookup(ctx, name, key)
 }
 
-// parse parses a reply.
 func parse(line string) (string, error) {
 	status, rest, _ := strings.Cut(line, " ")
 	switch status {

@@ -223,7 +223,6 @@ func (p *page) stripAccents() error {
 	return nil
 }
 
-// readLists reads the lists of a group.
 func (s *segment) readLists(p *page, group int) error {
 	if p.group == group {
 		return nil

@@ -132,7 +132,6 @@ func (l ledGroups) TransferLeader(ctx context.Context, id covey.ShardID, to cove
 	return l.n.host.TransferLeader(ctx, id, to)
 }
 
-// fetchMembers requests a shard's members from its leader.
 func (n *Member) fetchMembers(ctx context.Context, leader covey.NodeID, id covey.ShardID) ([]covey.NodeID, error) {
 	b, err := n.links.Call(ctx, leader, MethodMembers, wire.AppendUint(nil, uint64(id)))
 	if err != nil {

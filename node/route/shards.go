@@ -234,7 +234,6 @@ func (s *Shards) Serve(ctx context.Context, _ covey.NodeID, request []byte) ([]b
 	return nil, err
 }
 
-// decodeReply decodes a reply from Serve.
 func (s *Shards) decodeReply(reply []byte, from covey.NodeID, id covey.ShardID) (*storage.Result, error) {
 	r := wire.NewReader(reply)
 	switch r.Byte() {

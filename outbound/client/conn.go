@@ -127,7 +127,6 @@ func (c *Conn) fail(r Reply, kind covey.Kind, cause error) *Error {
 	return c.err
 }
 
-// writeCommand buffers a command.
 func (c *Conn) writeCommand(line string) {
 	_, _ = c.out.WriteString(line) // reply reports the error
 	_, _ = c.out.WriteString("\r\n")

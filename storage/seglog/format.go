@@ -234,7 +234,6 @@ type header struct {
 	groups  []groupState // ascending
 }
 
-// encode returns the encoded header.
 func (h *header) encode() []byte {
 	b := append(make([]byte, 0, headerFixed+64*len(h.groups)), magic...)
 	b = binary.LittleEndian.AppendUint32(b, version)

@@ -196,7 +196,6 @@ func (d *driver) mustFail(c storage.Command, kind covey.Kind) {
 	}
 }
 
-// id returns a new delivery ID.
 func (d *driver) id() covey.DeliveryID {
 	d.seq++
 	return covey.DeliveryID{Node: 1, Boot: 1, Seq: d.seq}
@@ -225,7 +224,6 @@ func inline(text string) storage.Body {
 	return storage.Body{Inline: []byte(text), Size: int64(len(text))}
 }
 
-// create creates a mailbox.
 func (d *driver) create(a covey.AccountID, name string) storage.Mailbox {
 	d.t.Helper()
 	return d.must(storage.CreateMailbox{Account: a, Name: name, Time: d.now}).Mailbox

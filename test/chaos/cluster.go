@@ -39,7 +39,6 @@ type window struct {
 	from, to time.Time
 }
 
-// userNames returns the names of n users.
 func userNames(n int) []string {
 	names := make([]string, n)
 	for i := range names {
@@ -101,7 +100,6 @@ func (c *cluster) setJoin(h *host, peers []string) {
 	h.args = []string{"--secret-file", c.secret, "--join", strings.Join(peers, ",")}
 }
 
-// peerAddrs returns the peer addresses of hosts.
 func peerAddrs(hosts []*host) (addrs []string) {
 	for _, h := range hosts {
 		addrs = append(addrs, h.ip+":"+peerPort)
@@ -300,7 +298,6 @@ func (c *cluster) leader() *host   { return c.byLeads()[0] }
 func (c *cluster) follower() *host { return c.byLeads()[len(c.hosts)-1] }
 func (c *cluster) random() *host   { return c.hosts[c.r.IntN(len(c.hosts))] }
 
-// others returns all hosts except h.
 func (c *cluster) others(h *host) []*host {
 	return slices.DeleteFunc(slices.Clone(c.hosts), func(o *host) bool { return o == h })
 }

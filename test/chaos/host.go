@@ -249,7 +249,6 @@ func (h *host) covey(ctx context.Context, stdin string, args ...string) (string,
 // stamp is the time format of the nodes' logs.
 const stamp = "2006-01-02T15:04:05.000Z07:00"
 
-// logTail returns the end of the host's log.
 func (h *host) logTail() string {
 	b, err := os.ReadFile(h.logName)
 	if err != nil {

@@ -248,7 +248,6 @@ func (x *message) mailbox() string {
 	return x.addedTo
 }
 
-// release releases claimed messages.
 func (l *ledger) release(list []*message) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -100,7 +100,6 @@ func (s *totals) save(name string) error {
 	return os.Rename(next, name)
 }
 
-// numViolations returns the total number of violations.
 func (s *totals) numViolations() (n int) {
 	for _, v := range s.Violations {
 		n += v

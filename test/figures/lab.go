@@ -60,7 +60,6 @@ func tempParent() string {
 	return dir
 }
 
-// measureRow measures one row.
 func (b *build) measureRow(ctx context.Context, r row) (rep report, err error) {
 	rep = report{Row: r.name, Short: b.short, Machine: b.machine(), Began: time.Now().UTC().Truncate(time.Second)}
 	l := &lab{options: b.options, row: r.name, dir: filepath.Join(b.dir, r.name), bin: b.bin}

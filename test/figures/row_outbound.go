@@ -158,7 +158,6 @@ func (s *sink) listen() (string, error) {
 	return l.Addr().String(), nil
 }
 
-// A countSession counts messages.
 type countSession struct {
 	discardSession
 	s *sink

@@ -28,8 +28,7 @@ const (
 // Preferences are a user's settings. They are stored as one JSON record. A missing field has its
 // default value, so adding a field does not require a new version.
 type Preferences struct {
-	Version int `json:"version"`
-
+	Version       int    `json:"version"`
 	Name          string `json:"name"`          // display name in outgoing mail; if empty, the profile name is used
 	Signature     string `json:"signature"`     // plain text with LF line endings, without the "-- " separator
 	Language      string `json:"language"`      // for formatting dates; a tag from Languages

@@ -3,6 +3,7 @@ package bench
 import (
 	"bufio"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -54,9 +55,7 @@ func (u *users) labels(groups map[string]string, count int) (labels []string, gr
 			index[label] = 0
 		}
 	}
-	for label := range index {
-		labels = append(labels, label)
-	}
+	labels = slices.AppendSeq(labels, maps.Keys(index))
 	slices.SortFunc(labels, compareLabels)
 	for i, label := range labels {
 		index[label] = int32(i)

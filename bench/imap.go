@@ -12,13 +12,12 @@ import (
 // An imapSession logs in, lists the newest messages, reads and flags a few, and logs out. See Keep
 // for sessions that stay open.
 type imapSession struct {
-	cfg   Config
-	users *users
-	to    *target
-	c     *conn
-	r     imapReader
-	tag   int
-
+	cfg     Config
+	users   *users
+	to      *target
+	c       *conn
+	r       imapReader
+	tag     int
 	count   int  // messages in INBOX at the last SELECT
 	newMail bool // used by imapClient: the server has announced messages that have not been fetched
 }

@@ -18,18 +18,16 @@ type MixResult struct {
 	Label string   `json:"label"`           // title of the result
 	Notes []string `json:"notes,omitempty"` // caveats for interpreting the result
 	MixSettings
-	Addresses map[string]string `json:"addresses"` // server addresses by service
-	Began     time.Time         `json:"began"`
-	Filled    int64             `json:"filled"`     // messages sent to fill the mailboxes
-	ColdStart bool              `json:"cold_start"` // the server was restarted after the fill
-
-	FirstLogins Latency `json:"first_log_ins_ms"` // measured before the loads, because servers cache verified passwords
-
-	Loads       []MixLoad `json:"loads"`
-	Searched    bool      `json:"capacity_searched,omitempty"`           // the loads were chosen by a capacity search
-	Capacity    float64   `json:"capacity_messages_per_minute,omitzero"` // the highest passing load, if Searched
-	Interrupted bool      `json:"interrupted,omitempty"`                 // the last load was interrupted
-	Broken      string    `json:"broken_off_by,omitempty"`               // the error that aborted the run, if any
+	Addresses   map[string]string `json:"addresses"` // server addresses by service
+	Began       time.Time         `json:"began"`
+	Filled      int64             `json:"filled"`           // messages sent to fill the mailboxes
+	ColdStart   bool              `json:"cold_start"`       // the server was restarted after the fill
+	FirstLogins Latency           `json:"first_log_ins_ms"` // measured before the loads, because servers cache verified passwords
+	Loads       []MixLoad         `json:"loads"`
+	Searched    bool              `json:"capacity_searched,omitempty"`           // the loads were chosen by a capacity search
+	Capacity    float64           `json:"capacity_messages_per_minute,omitzero"` // the highest passing load, if Searched
+	Interrupted bool              `json:"interrupted,omitempty"`                 // the last load was interrupted
+	Broken      string            `json:"broken_off_by,omitempty"`               // the error that aborted the run, if any
 }
 
 // MixSettings are the settings of a run. Two results are comparable if their settings match, apart

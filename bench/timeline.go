@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -57,9 +58,8 @@ type series struct {
 	last         time.Time // time of the last success; initially the start of the run
 	gap          time.Duration
 	gapFrom      time.Time
-
-	latencies []time.Duration // latencies of successful operations in the current second
-	failedNow int64           // failures in the current second
+	latencies    []time.Duration // latencies of successful operations in the current second
+	failedNow    int64           // failures in the current second
 }
 
 func newTimeline(cfg Config) *timeline {
@@ -169,9 +169,7 @@ func (t *timeline) groups() (all Gap, list []Group) {
 func WriteMoments(w io.Writer, list ...Moment) error {
 	for _, m := range list {
 		label := m.Group
-		if label == "" {
-			label = "all"
-		}
+		label = cmp.Or(label, "all")
 		if _, err := fmt.Fprintf(w, "%6d  %-10s %7d %7d %9.2f %9.2f %9.2f\n", m.Second, label, m.Done, m.Failed, m.P50, m.P99, m.Max); err != nil {
 			return err
 		}

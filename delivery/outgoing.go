@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -119,9 +120,7 @@ func (r *Recipient) Is(to covey.Address) bool {
 // notification is sent if either command requested it.
 func (r *Recipient) Again(notify Notify, original string) {
 	r.Notify = mergeNotify(r.Notify, notify)
-	if r.Original == "" {
-		r.Original = original
-	}
+	r.Original = cmp.Or(r.Original, original)
 }
 
 // mergeNotify returns the union of two NOTIFY values.

@@ -25,12 +25,11 @@ type plan struct {
 // A part is the share of a transaction that goes to one shard. Each account appears once, even if
 // several recipients resolve to it.
 type part struct {
-	shard  covey.ShardID
-	rcpts  []storage.Recipient
-	err    error
-	queued bool // the shard failed temporarily, and the recipients are queued in another shard
-	resend bool // the shard already had the message from an earlier attempt
-
+	shard    covey.ShardID
+	rcpts    []storage.Recipient
+	err      error
+	queued   bool              // the shard failed temporarily, and the recipients are queued in another shard
+	resend   bool              // the shard already had the message from an earlier attempt
 	outgoing *storage.Outgoing // recipients for the outbound queue; first part only
 	number   uint64            // the message's number in that queue
 }

@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -172,10 +173,7 @@ func (s *State) domain(name string) (domain, bool) {
 func (s *State) domainNames() []string {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
-	names := make([]string, 0, len(s.domains))
-	for name := range s.domains {
-		names = append(names, name)
-	}
+	names := slices.AppendSeq(make([]string, 0, len(s.domains)), maps.Keys(s.domains))
 	slices.Sort(names)
 	return names
 }

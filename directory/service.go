@@ -41,16 +41,15 @@ type ServiceConfig struct {
 // A change that fails with Unavailable was not made. One that fails with Unknown may have been
 // made, so check before retrying.
 type Service struct {
-	state     *State
-	proposer  Proposer
-	hasher    *password.Hasher
-	external  Outside
-	log       *slog.Logger
-	now       func() time.Time
-	metrics   *Metrics
-	fresh     freshness
-	aliasLock chan struct{} // a semaphore that serializes alias changes
-
+	state        *State
+	proposer     Proposer
+	hasher       *password.Hasher
+	external     Outside
+	log          *slog.Logger
+	now          func() time.Time
+	metrics      *Metrics
+	fresh        freshness
+	aliasLock    chan struct{}                               // a semaphore that serializes alias changes
 	accountCheck atomic.Pointer[func(context.Context) error] // see BeforeNewAccounts
 }
 
@@ -204,9 +203,8 @@ const (
 
 // freshness records when the local replica was last known to be up to date.
 type freshness struct {
-	slot chan struct{} // a semaphore, so that only one caller at a time queries group 0
-
-	at atomic.Pointer[time.Time] // everything committed before this time is applied; nil if never confirmed
+	slot chan struct{}             // a semaphore, so that only one caller at a time queries group 0
+	at   atomic.Pointer[time.Time] // everything committed before this time is applied; nil if never confirmed
 }
 
 // Confirm returns nil if group 0 has confirmed within the last five seconds that the local replica

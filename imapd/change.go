@@ -17,11 +17,10 @@ import (
 
 // A storeQuery holds the arguments of STORE.
 type storeQuery struct {
-	set    numSet
-	op     storage.FlagOp
-	silent bool
-	flags  []imap.Flag
-
+	set            numSet
+	op             storage.FlagOp
+	silent         bool
+	flags          []imap.Flag
 	conditional    bool // UNCHANGEDSINCE (RFC 7162 section 3.1.3)
 	unchangedSince covey.ModSeq
 }

@@ -144,7 +144,6 @@ type Metrics struct {
 	Logins   *prometheus.CounterVec // by result
 	Commands *prometheus.CounterVec // by name
 	Refused  *prometheus.CounterVec // by reason
-
 }
 
 // NewMetrics returns new, unregistered metrics.

@@ -13,8 +13,7 @@ import (
 
 // A fetchQuery holds the arguments of FETCH.
 type fetchQuery struct {
-	set numSet
-
+	set                       numSet
 	uids, flags, date, size   bool
 	modseq, preview           bool
 	emailID, threadID         bool
@@ -23,9 +22,8 @@ type fetchQuery struct {
 	partial                   partial      // PARTIAL, applied to set
 	envelope, structure, body bool         // body is BODY without a section
 	parts                     []fetchPart
-
-	unsolicited bool // used for unsolicited responses about new messages
-	missed      bool // set if a message was expunged before it could be sent
+	unsolicited               bool // used for unsolicited responses about new messages
+	missed                    bool // set if a message was expunged before it could be sent
 }
 
 // A fetchPart is a requested message section, or its size for BINARY.SIZE. Exactly one of body and

@@ -25,10 +25,8 @@ type selection struct {
 	saved         []storage.UIDRange // the value of "$"; may include expunged UIDs
 	recent        []storage.UIDRange // messages with \Recent; may include expunged UIDs
 	recentChecked covey.UID          // highest UID checked for \Recent
-
-	recentSent int64 // the last RECENT count sent, or -1
-
-	live []*liveSearch // searches with UPDATE
+	recentSent    int64              // the last RECENT count sent, or -1
+	live          []*liveSearch      // searches with UPDATE
 }
 
 func (s *selection) unselect() {

@@ -24,6 +24,7 @@
 package logon
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -73,9 +74,7 @@ func (c *Config) setDefaults() {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	if c.Delay == 0 {
-		c.Delay = time.Second
-	}
+	c.Delay = cmp.Or(c.Delay, time.Second)
 	if c.MaxDelay <= 0 {
 		c.MaxDelay = 5 * time.Second
 	}

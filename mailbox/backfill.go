@@ -64,11 +64,10 @@ type Describer struct {
 
 // A leadership is a term during which this node leads a shard.
 type leadership struct {
-	shard  covey.ShardID
-	term   uint64
-	ctx    context.Context
-	cancel context.CancelFunc
-
+	shard     covey.ShardID
+	term      uint64
+	ctx       context.Context
+	cancel    context.CancelFunc
 	described int // message count; used only by Run
 }
 

@@ -9,6 +9,7 @@
 package mailbox
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"math"
@@ -121,9 +122,7 @@ func New(cfg Config) *Service {
 	if cfg.Headings == nil {
 		cfg.Headings = func() bool { return true }
 	}
-	if cfg.MaxMailboxes == 0 {
-		cfg.MaxMailboxes = 10000
-	}
+	cfg.MaxMailboxes = cmp.Or(cfg.MaxMailboxes, 10000)
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}

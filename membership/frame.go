@@ -85,7 +85,6 @@ type stream struct {
 	reject func(reason string)
 	rest   []byte // header bytes not yet returned by Read
 	err    error  // set if the header was invalid
-
 	once   sync.Once
 	closed func() // called once, by Close
 }

@@ -3,8 +3,10 @@ package membership
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -229,10 +231,7 @@ func (n *network) Shutdown() error {
 	n.tcp.Close()
 	n.mu.Lock()
 	n.closed = true
-	var open []*stream
-	for s := range n.open {
-		open = append(open, s)
-	}
+	open := slices.Collect(maps.Keys(n.open))
 	n.mu.Unlock()
 	for _, s := range open {
 		s.Conn.Close() // its handler then closes s

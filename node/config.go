@@ -435,8 +435,6 @@ func (sys System) withDefaults() System {
 	if sys.Outbound == nil {
 		sys.Outbound = cluster.Outbound
 	}
-	if sys.Level == 0 {
-		sys.Level = directory.Level
-	}
+	sys.Level = cmp.Or(sys.Level, directory.Level)
 	return sys
 }

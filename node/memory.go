@@ -85,11 +85,9 @@ func (n *Node) warnIfAboveCgroup() {
 
 // budgets are the shares from which running work reserves memory.
 type budgets struct {
-	total int64
-
+	total                                               int64
 	connections, requests, uploads, proposals, outbound *memory.Budget
-
-	turns *memory.Budget // counts the uploads that arrive at full speed, not bytes
+	turns                                               *memory.Budget // counts the uploads that arrive at full speed, not bytes
 }
 
 func newBudgets(total int64) budgets {
@@ -122,13 +120,11 @@ func (b budgets) limitConnections(cfg serve.Config, connBytes int64) serve.Confi
 
 // engineSizes are the shares that are assigned once at startup, as the sizes of caches and queues.
 type engineSizes struct {
-	logCache          int64
-	inbound, proposed int64 // for all groups
-	inflight, apply   int64 // for each group
-
-	shardCache int64 // for each shard
-	mailboxes  int   // for each shard
-
+	logCache                 int64
+	inbound, proposed        int64 // for all groups
+	inflight, apply          int64 // for each group
+	shardCache               int64 // for each shard
+	mailboxes                int   // for each shard
 	directoryCache           int64
 	directoryRows, addresses int
 }

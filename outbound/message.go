@@ -24,9 +24,8 @@ type signedMessage struct {
 	mail      *sign.Mail
 	signature []byte
 	size      int64
-
-	from     covey.Address // the envelope sender
-	fallback covey.Address // replaces <> if a server rejects it; zero: no fallback
+	from      covey.Address // the envelope sender
+	fallback  covey.Address // replaces <> if a server rejects it; zero: no fallback
 }
 
 // keyTimeout is how long after submission a message waits for its domain's first DKIM key.

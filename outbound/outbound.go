@@ -14,6 +14,7 @@
 package outbound
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"log/slog"
@@ -117,9 +118,7 @@ func New(cfg Config) *Service {
 	if cfg.Dead == nil {
 		cfg.Dead = func(covey.NodeID) (time.Time, bool) { return time.Time{}, false }
 	}
-	if cfg.Port == 0 {
-		cfg.Port = 25
-	}
+	cfg.Port = cmp.Or(cfg.Port, 25)
 	if cfg.Replies == nil {
 		cfg.Replies = replies.NewBook(nil)
 	}

@@ -42,13 +42,12 @@ type openAttempt struct {
 
 // A request is sent from one node to another. Exactly one of its lists is set.
 type request struct {
-	Demands []demand `json:"room,omitempty"`   // how much of this mail can the node accept?
-	Jobs    []job    `json:"jobs,omitempty"`   // to send; the leader has claimed them for the node
-	Offers  []job    `json:"offers,omitempty"` // to claim and send; only for nodes that set response.Claims
-	Reopen  []string `json:"reopen,omitempty"` // domains to unpause
-
-	Shard covey.ShardID `json:"shard,omitempty"` // the shard that Open refers to
-	Open  []openAttempt `json:"open,omitempty"`  // which of these attempts are not in flight?
+	Demands []demand      `json:"room,omitempty"`   // how much of this mail can the node accept?
+	Jobs    []job         `json:"jobs,omitempty"`   // to send; the leader has claimed them for the node
+	Offers  []job         `json:"offers,omitempty"` // to claim and send; only for nodes that set response.Claims
+	Reopen  []string      `json:"reopen,omitempty"` // domains to unpause
+	Shard   covey.ShardID `json:"shard,omitempty"`  // the shard that Open refers to
+	Open    []openAttempt `json:"open,omitempty"`   // which of these attempts are not in flight?
 }
 
 // A demand is the number of due recipients in a domain.

@@ -10,16 +10,14 @@ import (
 
 // A planner holds the state of one plan.
 type planner struct {
-	nodes map[covey.NodeID]Node
-	up    []covey.NodeID       // nodes that may get replicas, ascending
-	down  []covey.NodeID       // dead nodes that are expected back, ascending
-	load  map[covey.NodeID]int // replicas in want
-
-	keepPairs bool // a shard with two replicas does not shrink to one
-
-	shards []covey.ShardID // shards that can be changed, ascending
-	have   Map             // their current nodes, without removed ones
-	want   Map
+	nodes     map[covey.NodeID]Node
+	up        []covey.NodeID       // nodes that may get replicas, ascending
+	down      []covey.NodeID       // dead nodes that are expected back, ascending
+	load      map[covey.NodeID]int // replicas in want
+	keepPairs bool                 // a shard with two replicas does not shrink to one
+	shards    []covey.ShardID      // shards that can be changed, ascending
+	have      Map                  // their current nodes, without removed ones
+	want      Map
 }
 
 func newPlanner(nodes []Node) *planner {

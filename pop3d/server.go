@@ -16,6 +16,7 @@ package pop3d
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -91,18 +92,14 @@ func (cfg Config) validate() (Config, error) {
 		return cfg, errors.New("pop3d: Logon and Mail are required")
 	}
 	const minIdle = 10 * time.Minute
-	if cfg.Idle == 0 {
-		cfg.Idle = minIdle
-	}
+	cfg.Idle = cmp.Or(cfg.Idle, minIdle)
 	if cfg.Idle < minIdle {
 		return cfg, fmt.Errorf("pop3d: idle timeout %v is below the minimum of %v in RFC 1939", cfg.Idle, minIdle)
 	}
 	if cfg.LoginTime <= 0 {
 		cfg.LoginTime = minIdle
 	}
-	if cfg.Hostname == "" {
-		cfg.Hostname = "localhost"
-	}
+	cfg.Hostname = cmp.Or(cfg.Hostname, "localhost")
 	if cfg.Register == nil {
 		cfg.Register = logon.NoRegister{}
 	}

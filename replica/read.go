@@ -17,7 +17,6 @@ type read struct {
 	cancelled <-chan struct{}
 	index     uint64 // must be applied before the read may proceed; 0 until known
 	deadline  uint64 // tick at which the read times out; 0 until known
-
 	round     uint64 // the first round that included it, or 0
 	committed uint64 // this replica's commit index before that round
 }

@@ -22,11 +22,10 @@ type Status struct {
 	Last      uint64 // last index in the log here
 	Voters    []covey.NodeID
 	Learners  []covey.NodeID
-	Joint     bool       // in joint consensus; Voters is the new configuration
-	Followers []Follower // on the leader: the other members as of the last tick, sorted by node
-	Receiving bool       // a snapshot is being received
-	Fault     error      // why the group has stopped on this node, or nil
-
+	Joint     bool           // in joint consensus; Voters is the new configuration
+	Followers []Follower     // on the leader: the other members as of the last tick, sorted by node
+	Receiving bool           // a snapshot is being received
+	Fault     error          // why the group has stopped on this node, or nil
 	Restoring bool           // the replica comes from a backup and has not caught up with a leader yet
 	Waiting   []covey.NodeID // while restoring without a leader: the nodes that have not reported
 }

@@ -12,6 +12,7 @@
 package rules
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -47,8 +48,7 @@ type Rule struct {
 	Folder string // full name of the destination folder; empty means do not move
 	Star   bool
 	Read   bool // mark as read
-
-	GoOn bool // continue with later rules after a match
+	GoOn   bool // continue with later rules after a match
 }
 
 // A Condition tests one part of a message. It ignores differences in case, spacing and Unicode
@@ -92,9 +92,7 @@ func (s Set) Apply(m Mail) (out Outcome) {
 			continue
 		}
 		out.Rules++
-		if out.Folder == "" {
-			out.Folder = r.Folder
-		}
+		out.Folder = cmp.Or(out.Folder, r.Folder)
 		if r.Star {
 			out.Flags |= covey.Flagged
 		}

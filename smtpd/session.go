@@ -18,8 +18,7 @@ import (
 // transaction, which go-smtp never sees. It is also go-smtp's backend session for the commands that
 // go-smtp handles.
 type session struct {
-	c *conn
-
+	c              *conn
 	lines          int
 	verb           string // the last command
 	helo           string // empty before EHLO, and again after STARTTLS

@@ -127,9 +127,7 @@ func (s *session) addRecipient(args rcptArgs) *smtp.SMTPError {
 	} else {
 		r.Notify, r.Original = args.notify, args.original
 	}
-	if to.Domain == "" {
-		to.Domain = s.c.srv.cfg.Hostname
-	}
+	to.Domain = cmp.Or(to.Domain, s.c.srv.cfg.Hostname)
 	s.tx.rcptNames = append(s.tx.rcptNames, to.String())
 	s.tx.rcptIndex = append(s.tx.rcptIndex, i)
 	return replyRcpt

@@ -190,9 +190,8 @@ type account struct {
 
 	bytes     int64
 	messages  int64
-	mailboxes int // includes \Noselect placeholders
-
-	pending bool // not yet written; used by database
+	mailboxes int  // includes \Noselect placeholders
+	pending   bool // not yet written; used by database
 }
 
 // A mailbox is one mailbox's row.

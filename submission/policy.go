@@ -69,9 +69,8 @@ func (e *RecipientError) Unwrap() error { return e.Err }
 // authenticated user may send to external addresses, subject to the hourly rate limit.
 type Recipients struct {
 	Resolver Resolver
-	User     *directory.Account // nil if the sender is not authenticated
-	Max      int                // maximum length of List
-
+	User     *directory.Account   // nil if the sender is not authenticated
+	Max      int                  // maximum length of List
 	List     []delivery.Recipient // without duplicates
 	external int                  // number of external recipients in List
 }

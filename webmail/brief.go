@@ -14,8 +14,7 @@ import (
 // reference the summary's memory, because a page holds up to a thousand briefs.
 type brief struct {
 	conversation.Header
-	msg storage.Message // without its summary
-
+	msg              storage.Message // without its summary
 	subject, preview string
 	hasFiles         bool
 }

@@ -29,11 +29,10 @@ type composeForm struct {
 	generated bool   // the user did not write the message, so undo deletes it
 	formatted string // the HTML that the page started with, if the user keeps its formatting
 
-	body      *meteredBody
-	parts     *multipart.Reader
-	current   *multipart.Part
-	partCount int
-
+	body        *meteredBody
+	parts       *multipart.Reader
+	current     *multipart.Part
+	partCount   int
 	nextFile    *multipart.Part // the next unread file, or nil
 	nextContent *bufio.Reader   // its content
 }

@@ -1,6 +1,7 @@
 package webmail
 
 import (
+	"cmp"
 	"fmt"
 	"html/template"
 	"slices"
@@ -127,9 +128,7 @@ func eventCard(e *calendar.Event, a attachment) invitation {
 
 func personOf(p calendar.Person) person {
 	out := person{textclean.Line(p.Name, 200), textclean.Line(p.Address, addrlist.MaxAddress)}
-	if out.Name == "" {
-		out.Name = out.Address
-	}
+	out.Name = cmp.Or(out.Name, out.Address)
 	return out
 }
 

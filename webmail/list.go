@@ -1,6 +1,7 @@
 package webmail
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -22,19 +23,17 @@ const pageRows = 50
 
 // A listPage is the template data for a folder or for search results.
 type listPage struct {
-	Folder  string
-	Label   string
-	Use     string    // inbox, drafts, sent, archive, junk, trash, or empty
-	Box     uint64    // folder ID
-	LastUID covey.UID // highest UID at render time
-	Rows    []row
-	Here    string // the URL of this page
-	Flat    bool   // conversation view is off
-
+	Folder             string
+	Label              string
+	Use                string    // inbox, drafts, sent, archive, junk, trash, or empty
+	Box                uint64    // folder ID
+	LastUID            covey.UID // highest UID at render time
+	Rows               []row
+	Here               string // the URL of this page
+	Flat               bool   // conversation view is off
 	First, Last, Total uint32 // message numbers, counting from 1 for the newest
 	Newer, Older       string
-
-	Search *searchPage // nil for a folder
+	Search             *searchPage // nil for a folder
 }
 
 // A row is a message or conversation in a list. It is built from summaries only.
@@ -60,9 +59,7 @@ type row struct {
 // the default is the newest.
 func (v listHandler) showList() error {
 	name := v.r.FormValue("folder")
-	if name == "" {
-		name = storage.Inbox
-	}
+	name = cmp.Or(name, storage.Inbox)
 	before, err := v.uidParam("before")
 	if err != nil {
 		return err

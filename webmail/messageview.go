@@ -179,11 +179,10 @@ func anchorOf(at storage.Located) string { return fmt.Sprintf("s%d-%d", at.Mailb
 // A threadRenderer renders the messages of one conversation page.
 type threadRenderer struct {
 	*folderView
-	target  string // key of the message that the request's parameters apply to
-	budget  pageBudget
-	trusted map[string]bool // senders whose remote images are shown; loaded lazily
-
-	versions       []eventVersion // loaded lazily by findUpdate
+	target         string // key of the message that the request's parameters apply to
+	budget         pageBudget
+	trusted        map[string]bool // senders whose remote images are shown; loaded lazily
+	versions       []eventVersion  // loaded lazily by findUpdate
 	versionsLoaded bool
 }
 
@@ -308,14 +307,13 @@ func (b *bodyRenderer) load(want display.Want, required bool) (header []byte, er
 type bodyRenderer struct {
 	*threadRenderer
 	*brief
-	out    *messageView
-	shown  *display.Shown
-	src    message.Source
-	in     string // part number of the attached message being shown, if any
-	as     string // "text" to prefer plain text over HTML
-	remote bool   // show remote images
-
-	firstFile int // index of the first attachment that is listed
+	out       *messageView
+	shown     *display.Shown
+	src       message.Source
+	in        string // part number of the attached message being shown, if any
+	as        string // "text" to prefer plain text over HTML
+	remote    bool   // show remote images
+	firstFile int    // index of the first attachment that is listed
 }
 
 // url returns the URL of a resource that belongs to the message.

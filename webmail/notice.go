@@ -12,10 +12,9 @@ import (
 // A notice is a flash message. It tells the user on the next page what was done, and may offer
 // Undo.
 type notice struct {
-	Text string
-	Undo []undoMove `json:",omitempty"`
-	Sent *undoOffer `json:",omitempty"` // Undo cancels this message
-
+	Text    string
+	Undo    []undoMove    `json:",omitempty"`
+	Sent    *undoOffer    `json:",omitempty"` // Undo cancels this message
 	Renamed *folderRename `json:",omitempty"` // Undo performs this rename
 }
 

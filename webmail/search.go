@@ -29,15 +29,13 @@ const (
 
 // A searchPage is the search-specific part of a listPage.
 type searchPage struct {
-	Text  string
-	Error string    // why the search failed, if it did
-	Until time.Time // if set, time ran out and older messages were not searched
-
-	AnywhereURL string // the same search including Spam and Trash; empty if the query names folders
-
-	Scope string // the messages that were searched, set if there are other pages; see scopeText
-	Found int    // matches on all pages
-	More  bool   // Found is only a lower bound
+	Text        string
+	Error       string    // why the search failed, if it did
+	Until       time.Time // if set, time ran out and older messages were not searched
+	AnywhereURL string    // the same search including Spam and Trash; empty if the query names folders
+	Scope       string    // the messages that were searched, set if there are other pages; see scopeText
+	Found       int       // matches on all pages
+	More        bool      // Found is only a lower bound
 }
 
 // showSearch shows the matching messages of all folders, newest first. An invalid query is explained

@@ -15,11 +15,10 @@ import (
 // A twoFactorPage is the data for setting up an authenticator app, and then for showing the
 // recovery codes.
 type twoFactorPage struct {
-	Secret string // in groups of four, for manual entry
-	Size   int    // width of the QR code in modules, including a margin of four on each side
-	Path   string // SVG path of the dark modules
-	Reason string // why the last attempt failed
-
+	Secret   string   // in groups of four, for manual entry
+	Size     int      // width of the QR code in modules, including a margin of four on each side
+	Path     string   // SVG path of the dark modules
+	Reason   string   // why the last attempt failed
 	Recovery []string // set once setup is complete
 }
 

@@ -22,8 +22,7 @@ type unsubscribeLink struct {
 	ID            string // draft ID, so that repeated clicks send one message
 	To            string // empty for a web page
 	Subject, Text string
-
-	Page, Host string
+	Page, Host    string
 }
 
 // The subject and body of an unsubscribe message are normally a word or a token. Their length is

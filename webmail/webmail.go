@@ -18,6 +18,7 @@
 package webmail
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net"
@@ -110,9 +111,7 @@ func (c *Config) setDefaults() {
 	if c.Ready == nil {
 		c.Ready = func() bool { return true }
 	}
-	if c.Hostname == "" {
-		c.Hostname = "localhost"
-	}
+	c.Hostname = cmp.Or(c.Hostname, "localhost")
 	if c.MaxMessageBytes <= 0 {
 		c.MaxMessageBytes = 50 << 20
 	}

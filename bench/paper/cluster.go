@@ -26,14 +26,13 @@ type cluster struct {
 
 // A host is one node of a cluster.
 type host struct {
-	ip    string
-	dir   string // data directory; the path is the same inside the node
-	group string
-	veth  string // the lab's end of the veth pair
-	cmd   *exec.Cmd
-	in    io.Closer // the node's stdin; unused after startup
-
-	network *os.File // if not nil, keeps the network namespace of a killed node alive
+	ip      string
+	dir     string // data directory; the path is the same inside the node
+	group   string
+	veth    string // the lab's end of the veth pair
+	cmd     *exec.Cmd
+	in      io.Closer // the node's stdin; unused after startup
+	network *os.File  // if not nil, keeps the network namespace of a killed node alive
 }
 
 // startTimeout limits the startup time of a node.

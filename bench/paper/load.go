@@ -37,7 +37,6 @@ type sender struct {
 	token    string
 	to       []int // recipient of each message
 	body     []byte
-
 	refusals atomic.Int64
 	accepted atomic.Int64
 }

@@ -14,14 +14,13 @@ import (
 
 // A nodeSpec is the configuration that the lab sends to a node.
 type nodeSpec struct {
-	System string `json:"system"`
-	Index  int    `json:"index"`
-	Nodes  int    `json:"nodes"`
-	Users  int    `json:"users"`
-	Dir    string `json:"dir"`
-	First  string `json:"first"` // data directory of the first node
-
-	Agent []string `json:"agent"` // command and leading arguments of the local agent
+	System string   `json:"system"`
+	Index  int      `json:"index"`
+	Nodes  int      `json:"nodes"`
+	Users  int      `json:"users"`
+	Dir    string   `json:"dir"`
+	First  string   `json:"first"` // data directory of the first node
+	Agent  []string `json:"agent"` // command and leading arguments of the local agent
 }
 
 func (n *nodeSpec) ip() string { return nodeIP(n.Index) }

@@ -12,17 +12,15 @@ import (
 
 // A Result holds the results of a comparison, which may be incomplete.
 type Result struct {
-	Began    time.Time         `json:"began"`
-	Version  string            `json:"version"` // Covey version
-	Machine  string            `json:"machine"`
-	Settings string            `json:"settings"`
-	Programs map[string]string `json:"programs"` // program versions by system
-	Runs     []Run             `json:"runs"`
-	Peaks    []Figure          `json:"figures,omitempty"` // the value of Figures, for JSON consumers
-
-	Unfinished bool `json:"unfinished,omitempty"` // the comparison was interrupted and some loads are missing
-
-	Measures bool `json:"measures"` // false for a smoke test, whose figures are not meaningful
+	Began      time.Time         `json:"began"`
+	Version    string            `json:"version"` // Covey version
+	Machine    string            `json:"machine"`
+	Settings   string            `json:"settings"`
+	Programs   map[string]string `json:"programs"` // program versions by system
+	Runs       []Run             `json:"runs"`
+	Peaks      []Figure          `json:"figures,omitempty"`    // the value of Figures, for JSON consumers
+	Unfinished bool              `json:"unfinished,omitempty"` // the comparison was interrupted and some loads are missing
+	Measures   bool              `json:"measures"`             // false for a smoke test, whose figures are not meaningful
 }
 
 // A Run is the result of one load.

@@ -14,12 +14,11 @@ import (
 
 // A system is one of the mail systems being compared.
 type system struct {
-	name  string // used on the command line and in results
-	title string // display name
-
-	minNodes int  // smallest meaningful cluster size
-	database bool // accounts are stored in SQL
-	accounts bool // the MTA requires system accounts
+	name     string // used on the command line and in results
+	title    string // display name
+	minNodes int    // smallest meaningful cluster size
+	database bool   // accounts are stored in SQL
+	accounts bool   // the MTA requires system accounts
 
 	fetch  func(ctx context.Context, cache string) error          // downloads prerequisites or explains how to get them; runs first, on the host's network
 	start  func(ctx context.Context, n *nodeSpec) (string, error) // runs inside a node; starts its servers and returns their versions

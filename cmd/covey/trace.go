@@ -59,9 +59,7 @@ func traceRows(list []admin.Traced) [][]string {
 	}
 	for i, e := range list {
 		id, size := e.Transaction, "-"
-		if id == "" {
-			id = e.Delivery
-		}
+		id = cmp.Or(id, e.Delivery)
 		if e.Size > 0 {
 			size = strconv.FormatInt(e.Size, 10)
 		}

@@ -49,9 +49,8 @@ type ReplierConfig struct {
 	Directory Directory
 	Send      func(context.Context, delivery.Answer) error // delivery.Service.Answer
 	Hostname  string                                       // for Message-IDs
-
-	Now    func() time.Time // default time.Now
-	Logger *slog.Logger     // optional
+	Now       func() time.Time                             // default time.Now
+	Logger    *slog.Logger                                 // optional
 }
 
 // A Replier sends the pending vacation replies of the shards that this node leads. Pending replies

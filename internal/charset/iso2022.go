@@ -39,10 +39,9 @@ var pairs = map[byte]set{
 // ISO-2022-JP (RFC 1468) with -1 (RFC 2237), -2 (RFC 1554) and -3, ISO-2022-KR (RFC 1557) and
 // ISO-2022-CN (RFC 1922).
 type iso2022 struct {
-	g      [4]set // the sets designated as G0 to G3
-	shift  bool   // after SO: G1 is in use instead of G0
-	single int    // single shift: G2 or G3 for one character
-
+	g                       [4]set // the sets designated as G0 to G3
+	shift                   bool   // after SO: G1 is in use instead of G0
+	single                  int    // single shift: G2 or G3 for one character
 	eucJP, eucKR, gbk, big5 transform.Transformer
 }
 

@@ -108,8 +108,7 @@ var (
 // A block is the decoding state of a compressed block. A dynamic block starts with its code
 // lengths, which are themselves Huffman-coded (RFC 1951 section 3.2.7).
 type block struct {
-	literal, distance code
-
+	literal, distance           code
 	literals, distances, orders int // number of code lengths of each kind
 	known                       int // code lengths read so far
 	length                      [maxLiterals + maxDistances]uint8

@@ -29,11 +29,10 @@ type Reader struct {
 	history  history
 	err      error // sticky: io.EOF or corrupt input
 
-	final  bool   // the current block is the last
-	stored int    // bytes left in a stored block
-	block  *block // nil unless inside a compressed block
-
-	length, distance int // the match that is being copied
+	final            bool   // the current block is the last
+	stored           int    // bytes left in a stored block
+	block            *block // nil unless inside a compressed block
+	length, distance int    // the match that is being copied
 }
 
 // NewReader returns a Reader for src. It takes ownership of src, because it reads ahead.

@@ -15,15 +15,14 @@ type options struct {
 	fromEnv   bool // the envelope came from the environment
 	rcpts     []string
 
-	lmtp       bool // speak LMTP on standard input and output
-	viaOwner   bool // --via owner
-	bounceFull bool // a full mailbox is a permanent failure
-	soft       bool // all failures are temporary
-	data       string
-	config     string
-	domain     string // default domain for unqualified addresses
-	file       string // read the message from this file instead of standard input
-
+	lmtp          bool // speak LMTP on standard input and output
+	viaOwner      bool // --via owner
+	bounceFull    bool // a full mailbox is a permanent failure
+	soft          bool // all failures are temporary
+	data          string
+	config        string
+	domain        string // default domain for unqualified addresses
+	file          string // read the message from this file instead of standard input
 	help, version bool
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/covey-mail/covey"
@@ -191,12 +192,7 @@ func (r *relay) begin() reply {
 
 // has reports whether any accepted recipient uses u.
 func (r *relay) has(u *upstream) bool {
-	for _, t := range r.to {
-		if t == u {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(r.to, u)
 }
 
 // Write implements io.Writer by writing to every node that is still receiving the message. It fails

@@ -149,10 +149,9 @@ type Part struct {
 	HeaderOffset int64 // from the start of the message, excluding the prefix
 	HeaderSize   int64 // including the empty line
 	BodySize     int64
-	Lines        int64 // line feeds in the body
-
-	Parts   []*Part   // at least one for multipart/*; otherwise nil
-	Message *Embedded // set for message/rfc822 and message/global; otherwise nil
+	Lines        int64     // line feeds in the body
+	Parts        []*Part   // at least one for multipart/*; otherwise nil
+	Message      *Embedded // set for message/rfc822 and message/global; otherwise nil
 }
 
 // BodyOffset returns the offset of the part's body, excluding the prefix.

@@ -13,12 +13,11 @@ import (
 // An outgoing is a queued frame. Its body is never modified.
 type outgoing struct {
 	header
-	body [][]byte
-	call *call      // set for an outbound call
-	slot *callSlots // set for a response: the slot that its call occupies
-	held int        // bytes held in that slot
-
-	urgent bool // it may overtake a backlog
+	body   [][]byte
+	call   *call      // set for an outbound call
+	slot   *callSlots // set for a response: the slot that its call occupies
+	held   int        // bytes held in that slot
+	urgent bool       // it may overtake a backlog
 }
 
 const (

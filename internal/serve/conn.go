@@ -2,6 +2,7 @@ package serve
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
 	"net"
@@ -29,9 +30,7 @@ func (l Limits) withDefaults() Limits {
 	if l.Write <= 0 {
 		l.Write = 5 * time.Minute
 	}
-	if l.MinRate == 0 {
-		l.MinRate = 256
-	}
+	l.MinRate = cmp.Or(l.MinRate, 256)
 	return l
 }
 

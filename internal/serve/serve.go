@@ -12,14 +12,17 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -78,9 +81,7 @@ func (cfg Config) withDefaults(l net.Listener) Config {
 	if cfg.Conns <= 0 {
 		cfg.Conns = 4096
 	}
-	if cfg.PerAddr == 0 {
-		cfg.PerAddr = 50
-	}
+	cfg.PerAddr = cmp.Or(cfg.PerAddr, 50)
 	if cfg.Reserve == 0 {
 		cfg.Reserve = cfg.Conns / 8
 	}
@@ -324,11 +325,7 @@ func (l *Listener) Shutdown(ctx context.Context) error {
 func (l *Listener) conns() []*Conn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	all := make([]*Conn, 0, len(l.open))
-	for c := range l.open {
-		all = append(all, c)
-	}
-	return all
+	return slices.Collect(maps.Keys(l.open))
 }
 
 func (l *Listener) trust(a netip.Addr) {

@@ -41,22 +41,20 @@ const (
 
 // A Client describes how and from where a user logs in.
 type Client struct {
-	Protocol string     `json:"protocol"` // imap, pop3, submission or web
-	Remote   netip.Addr `json:"remote"`   // invalid for a Unix socket
-	TLS      bool       `json:"tls"`
-
-	AppPassword string `json:"appPassword,omitempty"` // name of the app password; empty for the main password
+	Protocol    string     `json:"protocol"` // imap, pop3, submission or web
+	Remote      netip.Addr `json:"remote"`   // invalid for a Unix socket
+	TLS         bool       `json:"tls"`
+	AppPassword string     `json:"appPassword,omitempty"` // name of the app password; empty for the main password
 }
 
 // A Logon is either an open session or a summary of similar logins or failures from one place.
 type Logon struct {
-	Client           // Remote is the latest address
-	First  time.Time `json:"first"`         // start of the session, or time of the first login or failure
-	Last   time.Time `json:"last,omitzero"` // last activity; zero for an open session
-	Times  int       `json:"times"`
-	Reason string    `json:"reason,omitempty"` // set for failures
-
-	Session uint64 `json:"session,omitempty"` // an open session's number on its node
+	Client            // Remote is the latest address
+	First   time.Time `json:"first"`         // start of the session, or time of the first login or failure
+	Last    time.Time `json:"last,omitzero"` // last activity; zero for an open session
+	Times   int       `json:"times"`
+	Reason  string    `json:"reason,omitempty"`  // set for failures
+	Session uint64    `json:"session,omitempty"` // an open session's number on its node
 }
 
 // Logons is an account's login history. Each list is sorted newest first. Nodes exchange it as

@@ -38,10 +38,8 @@ type List struct {
 	view    *mailbox.View
 	box     storage.Mailbox
 	flat    bool
-
-	runs []storage.UIDRange // see order.runs
-	ends []uint32           // 0, followed by the position of each run's last message
-
+	runs    []storage.UIDRange // see order.runs
+	ends    []uint32           // 0, followed by the position of each run's last message
 	folders map[covey.MailboxID]*mailbox.Folder
 	threads map[uint64]*Thread // cache, by conversation ID
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -73,11 +74,7 @@ func (c *catalog) encode() []byte {
 	for _, s := range c.segments {
 		b = wire.AppendUint(wire.AppendUint(wire.AppendUint(b, s.number), uint64(s.rows)), uint64(s.size))
 	}
-	ids := make([]Mailbox, 0, len(c.boxes))
-	for id := range c.boxes {
-		ids = append(ids, id)
-	}
-	slices.SortFunc(ids, func(x, y Mailbox) int { return cmp.Compare(x.ID, y.ID) })
+	ids := slices.SortedFunc(maps.Keys(c.boxes), func(x, y Mailbox) int { return cmp.Compare(x.ID, y.ID) })
 	b = wire.AppendUint(b, uint64(len(ids)))
 	for _, id := range ids {
 		b = wire.AppendUint(wire.AppendUint(b, uint64(id.ID)), uint64(id.Validity))

@@ -13,14 +13,13 @@ type OutgoingRequest struct {
 	After uint64        `json:"after,omitempty"` // Next from the previous page
 	Limit int           `json:"limit,omitempty"` // messages; default 200, at most 1,000
 
-	Deliveries []string  `json:"deliveries,omitempty"` // delivery IDs; at most 1,000
-	To         string    `json:"to,omitempty"`         // recipient address or domain; selects only those recipients
-	From       string    `json:"from,omitempty"`       // sender address or domain, or <>
-	Since      time.Time `json:"since,omitzero"`       // queued at or after this time
-	Until      time.Time `json:"until,omitzero"`       // queued before this time
-
-	Change OutgoingChange `json:"change,omitempty"` // if empty, only list
-	All    bool           `json:"all,omitempty"`    // include finished recipients; not allowed with Change
+	Deliveries []string       `json:"deliveries,omitempty"` // delivery IDs; at most 1,000
+	To         string         `json:"to,omitempty"`         // recipient address or domain; selects only those recipients
+	From       string         `json:"from,omitempty"`       // sender address or domain, or <>
+	Since      time.Time      `json:"since,omitzero"`       // queued at or after this time
+	Until      time.Time      `json:"until,omitzero"`       // queued before this time
+	Change     OutgoingChange `json:"change,omitempty"`     // if empty, only list
+	All        bool           `json:"all,omitempty"`        // include finished recipients; not allowed with Change
 }
 
 // An OutgoingChange is an action on queued outbound messages.

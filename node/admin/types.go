@@ -196,21 +196,20 @@ type Secrets struct {
 
 // A Peer is a cluster member, as seen by the responding node.
 type Peer struct {
-	Node     string    `json:"node"`
-	Hostname string    `json:"hostname"` // empty if unknown
-	Address  string    `json:"address"`  // address of its peer listener
-	Zone     string    `json:"zone,omitempty"`
-	Version  string    `json:"version"`
-	State    string    `json:"state"` // alive, dead, left, refused (its disk was rolled back), removed (only for the responding node) or unknown
-	Since    time.Time `json:"since"` // when the responding node saw this state begin
-	Role     string    `json:"role"`  // active or draining
-	Leads    int       `json:"leads"` // number of shards that it leads, including the directory
-	Replicas int       `json:"replicas"`
-	DiskFree int64     `json:"disk_free"`
-	LogBytes int64     `json:"log_bytes"`
-
-	Connections int64 `json:"connections"`         // client connections
-	DiskFull    bool  `json:"disk_full,omitempty"` // it accepts no mail, and other nodes lead its shards
+	Node        string    `json:"node"`
+	Hostname    string    `json:"hostname"` // empty if unknown
+	Address     string    `json:"address"`  // address of its peer listener
+	Zone        string    `json:"zone,omitempty"`
+	Version     string    `json:"version"`
+	State       string    `json:"state"` // alive, dead, left, refused (its disk was rolled back), removed (only for the responding node) or unknown
+	Since       time.Time `json:"since"` // when the responding node saw this state begin
+	Role        string    `json:"role"`  // active or draining
+	Leads       int       `json:"leads"` // number of shards that it leads, including the directory
+	Replicas    int       `json:"replicas"`
+	DiskFree    int64     `json:"disk_free"`
+	LogBytes    int64     `json:"log_bytes"`
+	Connections int64     `json:"connections"`         // client connections
+	DiskFull    bool      `json:"disk_full,omitempty"` // it accepts no mail, and other nodes lead its shards
 }
 
 // Replica is one member of a Raft group.
@@ -413,17 +412,16 @@ type Sessions struct {
 // A Logon is either one open session, or a group of logins or failed attempts with the same
 // protocol, node and client address (for IPv6, the same /64).
 type Logon struct {
-	Protocol string    `json:"protocol"`
-	Remote   string    `json:"remote"` // most recent client address; empty for a local client
-	TLS      bool      `json:"tls"`
-	First    time.Time `json:"first"`          // start of the session, or of the group's first login
-	Last     time.Time `json:"last,omitzero"`  // when the client was last seen; omitted for an open session
-	Times    int       `json:"times"`          // number of logins in the group
-	Node     string    `json:"node"`           // node that the client connected to
-	Host     string    `json:"host,omitempty"` // that node's host name, if known
-	Reason   string    `json:"reason,omitempty"`
-
-	AppPassword string `json:"appPassword,omitempty"` // name of the app password used, if any
+	Protocol    string    `json:"protocol"`
+	Remote      string    `json:"remote"` // most recent client address; empty for a local client
+	TLS         bool      `json:"tls"`
+	First       time.Time `json:"first"`          // start of the session, or of the group's first login
+	Last        time.Time `json:"last,omitzero"`  // when the client was last seen; omitted for an open session
+	Times       int       `json:"times"`          // number of logins in the group
+	Node        string    `json:"node"`           // node that the client connected to
+	Host        string    `json:"host,omitempty"` // that node's host name, if known
+	Reason      string    `json:"reason,omitempty"`
+	AppPassword string    `json:"appPassword,omitempty"` // name of the app password used, if any
 }
 
 // A Key is a DKIM signing key of a domain.

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -76,12 +77,10 @@ func (m *discovery) hint(addr string) {
 	}
 }
 
-func (m *discovery) takeHints() (addrs []string) {
+func (m *discovery) takeHints() []string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for a := range m.hints {
-		addrs = append(addrs, a)
-	}
+	addrs := slices.Collect(maps.Keys(m.hints))
 	clear(m.hints)
 	return addrs
 }

@@ -16,11 +16,10 @@ const stampInterval = time.Minute
 
 // stamps is the state of stampDisk.
 type stamps struct {
-	at             time.Time // time of the last attempt to write a stamp
-	loggedKnown    bool      // the first stamp of this run has been logged
-	loggedRollback bool      // the rollback of this disk has been logged
-
-	own atomic.Pointer[covey.DiskStamp] // the disk's stamp, for other goroutines
+	at             time.Time                       // time of the last attempt to write a stamp
+	loggedKnown    bool                            // the first stamp of this run has been logged
+	loggedRollback bool                            // the rollback of this disk has been logged
+	own            atomic.Pointer[covey.DiskStamp] // the disk's stamp, for other goroutines
 }
 
 // CheckOwnDisk returns an error if the cluster knows a later state of this node's disk.

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -90,9 +91,7 @@ func (s *Server) AliasesTo(ctx context.Context, name string) ([]admin.Alias, err
 
 // eachAlias calls fn for each alias from the start of page onward, until fn returns false.
 func (s *Server) eachAlias(ctx context.Context, page directory.Page, fn func(directory.Alias) bool) error {
-	if page.Limit == 0 {
-		page.Limit = directory.MaxPage
-	}
+	page.Limit = cmp.Or(page.Limit, directory.MaxPage)
 	for ctx.Err() == nil {
 		list, err := s.cfg.Directory.Aliases(page)
 		if err != nil {

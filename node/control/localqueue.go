@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -29,9 +30,7 @@ func (s *Server) LocalQueue(ctx context.Context, r admin.QueueRequest) (admin.Qu
 	if r.Limit < 0 || r.Limit > maxQueued {
 		return admin.QueueAnswer{}, covey.Errorf(covey.Invalid, "limit %d is out of range: the maximum is %d", r.Limit, maxQueued)
 	}
-	if r.Limit == 0 {
-		r.Limit = defaultQueued
-	}
+	r.Limit = cmp.Or(r.Limit, defaultQueued)
 	result := admin.QueueAnswer{Deliveries: []admin.Queued{}, Silent: []covey.ShardID{}}
 	reported := make(map[covey.ShardID]bool)
 	for _, report := range append([]queueReport{s.localQueues(r.Limit)}, s.fetchQueues(ctx, r.Limit)...) {

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -98,9 +99,7 @@ func checkOutgoing(r *admin.OutgoingRequest) error {
 	case r.Change != "" && (!known || r.All):
 		return covey.Errorf(covey.Invalid, "invalid outbound queue change %q", r.Change)
 	}
-	if r.Limit == 0 {
-		r.Limit = defaultOutgoing
-	}
+	r.Limit = cmp.Or(r.Limit, defaultOutgoing)
 	return nil
 }
 

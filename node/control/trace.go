@@ -27,9 +27,7 @@ func (s *Server) Trace(ctx context.Context, r admin.TraceRequest) (admin.TraceAn
 	if r.Limit < 0 || r.Limit > maxTraceEntries {
 		return admin.TraceAnswer{}, covey.Errorf(covey.Invalid, "limit %d is out of range: the maximum is %d", r.Limit, maxTraceEntries)
 	}
-	if r.Limit == 0 {
-		r.Limit = defaultTraceEntries
-	}
+	r.Limit = cmp.Or(r.Limit, defaultTraceEntries)
 	ctx, cancel := context.WithTimeout(ctx, traceTimeout)
 	defer cancel()
 	q := maillog.Query{Name: r.Name, Also: s.aliasNames(r.Name), Since: r.Since, Until: r.Until, Limit: r.Limit}

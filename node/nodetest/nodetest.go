@@ -9,6 +9,7 @@ package nodetest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -68,8 +69,7 @@ type Cluster struct {
 	hosts     *int // number of hosts on the network
 	nodes     []*Node
 	disrupted atomic.Bool // a node was stopped or partitioned; leadership does not move back to it for several minutes
-
-	stalled atomic.Bool // see watchStalls
+	stalled   atomic.Bool // see watchStalls
 }
 
 // A Node is a data directory and addresses on which a node can be started and stopped.
@@ -99,9 +99,7 @@ func New(t testing.TB, opts Options) *Cluster {
 		t.Fatal(err)
 	}
 	c := &Cluster{t: t, opts: opts, dir: dir}
-	if c.opts.Shards == 0 {
-		c.opts.Shards = 4
-	}
+	c.opts.Shards = cmp.Or(c.opts.Shards, 4)
 	t.Cleanup(func() {
 		if err := os.RemoveAll(dir); err != nil {
 			t.Error(err)

@@ -85,18 +85,14 @@ const (
 
 // A Reconciler reconciles the groups that its node leads. Call Run to start it.
 type Reconciler struct {
-	cfg  Config
-	kick chan struct{}
-
-	leaders map[covey.ShardID]covey.NodeID // as of the previous pass
-	since   map[covey.ShardID]time.Time    // when each leader was first seen
-	stable  time.Time                      // when leaders last changed
-
-	disturbed   atomic.Pointer[time.Time] // time of the last call to Disturb, or nil
-	pauseLogged *time.Time                // the value of disturbed for which the pause was last logged
-
-	caughtUp map[member]time.Time // since when each member of a group led here has been caught up
-
+	cfg            Config
+	kick           chan struct{}
+	leaders        map[covey.ShardID]covey.NodeID    // as of the previous pass
+	since          map[covey.ShardID]time.Time       // when each leader was first seen
+	stable         time.Time                         // when leaders last changed
+	disturbed      atomic.Pointer[time.Time]         // time of the last call to Disturb, or nil
+	pauseLogged    *time.Time                        // the value of disturbed for which the pause was last logged
+	caughtUp       map[member]time.Time              // since when each member of a group led here has been caught up
 	spaceTransfers map[covey.ShardID]transferBackoff // backoff for groups being transferred because of low disk space
 }
 

@@ -1,6 +1,7 @@
 package userfile
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -118,9 +119,7 @@ func (s *fileStats) count(r row) {
 		switch text := strings.TrimSpace(c.text); {
 		case isAddress(text):
 			col.addresses++
-			if address == "" {
-				address = text
-			}
+			address = cmp.Or(address, text)
 			if !strings.EqualFold(text, address) {
 				col.otherAddresses++
 			}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"iter"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -64,12 +65,7 @@ func (r row) comment() bool {
 
 // hasAddress reports whether any cell is an address.
 func (r row) hasAddress() bool {
-	for _, c := range r.cells {
-		if isAddress(c.text) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(r.cells, func(c cell) bool { return isAddress(c.text) })
 }
 
 // passwd reports whether the row is in passwd-file format, where the password is followed by a UID

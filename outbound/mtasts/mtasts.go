@@ -92,9 +92,7 @@ func New(cfg Config) *Cache {
 	if cfg.Dial == nil {
 		cfg.Dial = new(net.Dialer).DialContext
 	}
-	if cfg.Size == 0 {
-		cfg.Size = defaultSize
-	}
+	cfg.Size = cmp.Or(cfg.Size, defaultSize)
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}

@@ -88,12 +88,8 @@ func New(cfg Config) (*Resolver, error) {
 	if cfg.Timeout == 0 {
 		cfg.Timeout = 5 * time.Second
 	}
-	if cfg.Tries == 0 {
-		cfg.Tries = 3
-	}
-	if cfg.Cache == 0 {
-		cfg.Cache = 4096
-	}
+	cfg.Tries = cmp.Or(cfg.Tries, 3)
+	cfg.Cache = cmp.Or(cfg.Cache, 4096)
 	if cfg.Own == nil {
 		cfg.Own = func() []string { return nil }
 	}

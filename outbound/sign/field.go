@@ -378,7 +378,6 @@ type fieldWriter struct {
 	line    int    // offset of the last line in b
 	space   string // white space that goes before the next word
 	started bool   // a word has been written after the colon
-
 	charset string // for text that is not UTF-8
 }
 

@@ -66,9 +66,8 @@ type span struct{ start, end int64 }
 
 // An edit is a change to one span of the stored message.
 type edit struct {
-	at   span
-	kind editKind
-
+	at       span
+	kind     editKind
 	text     string // for replaceText
 	from, to string // for encodeBody and encodeLines: transfer encodings
 	charset  string // for encodeHeader: the charset of text that is not UTF-8

@@ -30,18 +30,17 @@ func testRandom(t *testing.T, open Opener) {
 
 // A model pairs the state under test with the reference implementation.
 type model struct {
-	t      testing.TB
-	open   Opener
-	cfg    storage.Config
-	log    *Log
-	state  storage.State
-	ref    storage.State
-	now    time.Time
-	seq    uint64
-	ids    []covey.DeliveryID // deliveries so far
-	upload []storage.Body     // pending uploads
-
-	durable uint64 // index of the last checkpoint
+	t       testing.TB
+	open    Opener
+	cfg     storage.Config
+	log     *Log
+	state   storage.State
+	ref     storage.State
+	now     time.Time
+	seq     uint64
+	ids     []covey.DeliveryID // deliveries so far
+	upload  []storage.Body     // pending uploads
+	durable uint64             // index of the last checkpoint
 }
 
 func newModel(t testing.TB, rt *rapid.T, open Opener) *model {

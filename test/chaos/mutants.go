@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -31,9 +32,7 @@ func mutants(ctx context.Context, o options, names []string) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	if o.only == "" {
-		o.only = mutantFaults
-	}
+	o.only = cmp.Or(o.only, mutantFaults)
 	var rows []string
 	missed := 0
 	for _, bug := range planted.Bugs() {

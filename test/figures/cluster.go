@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -40,13 +41,12 @@ type member struct {
 
 // clusterConfig holds the cluster settings that vary between rows.
 type clusterConfig struct {
-	nodes    int      // default 3
-	shards   int      // default 16
-	replicas int      // default 3
-	users    int      // default 320, or 96 with -short
-	dirs     []string // data directories of the nodes; created if nil
-
-	smarthost string // receives all outbound mail; if empty, outbound mail is disabled
+	nodes     int      // default 3
+	shards    int      // default 16
+	replicas  int      // default 3
+	users     int      // default 320, or 96 with -short
+	dirs      []string // data directories of the nodes; created if nil
+	smarthost string   // receives all outbound mail; if empty, outbound mail is disabled
 }
 
 // ports maps each service to its port, which is the same on every node.
@@ -380,11 +380,7 @@ func (f failures) add(res *bench.Result) {
 // String lists the most frequent causes.
 func (f failures) String() string {
 	const maxShown = 4
-	names := make([]string, 0, len(f))
-	for what := range f {
-		names = append(names, what)
-	}
-	slices.SortFunc(names, func(a, b string) int { return cmp.Or(cmp.Compare(f[b], f[a]), strings.Compare(a, b)) })
+	names := slices.SortedFunc(maps.Keys(f), func(a, b string) int { return cmp.Or(cmp.Compare(f[b], f[a]), strings.Compare(a, b)) })
 	parts := make([]string, 0, maxShown)
 	for _, what := range names[:min(maxShown, len(names))] {
 		parts = append(parts, fmt.Sprintf("%d × %s", f[what], what))

@@ -21,9 +21,8 @@ type zone struct {
 // A rule describes when a zone changes to a UTC offset. Its times are local times before the
 // change.
 type rule struct {
-	kind  string     // STANDARD or DAYLIGHT
-	props properties // those in ruleProperties
-
+	kind     string        // STANDARD or DAYLIGHT
+	props    properties    // those in ruleProperties
 	from, to time.Duration // the UTC offsets before and after the change
 	start    time.Time     // the first change
 	last     time.Time     // approximate end of the rule; zero if it has none

@@ -2,6 +2,7 @@ package display
 
 import (
 	"archive/zip"
+	"cmp"
 	"io"
 	"slices"
 	"time"
@@ -13,9 +14,7 @@ import (
 // after the subject.
 func ArchiveOf(s *Shown) File {
 	name := safeName(s.Header.SubjectText())
-	if name == "" {
-		name = "attachments"
-	}
+	name = cmp.Or(name, "attachments")
 	return File{Leaf: Leaf{Part: &message.Part{Media: "application/zip"}}, Name: cutName(name+".zip", maxName)}
 }
 

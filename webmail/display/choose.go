@@ -17,15 +17,13 @@ type Want struct {
 // Shown holds the parts of a message that Choose selected for display. It points into the Summary
 // that it was built from.
 type Shown struct {
-	Header *message.Envelope // nil if Want.In is not the number of an attached message
-
-	Body        []Leaf // text parts and images, in reading order
-	HTML        bool   // Body contains HTML, so it must be shown in a frame
-	Both        bool   // the message has both a plain text and an HTML version
-	Files       []File // attachments; attached messages have a Part.Message
-	Invitations []File // calendar parts; these are not in Files
-
-	Encrypted string // "PGP" or "S/MIME" if the message has an encrypted part, which is listed in Files
+	Header      *message.Envelope // nil if Want.In is not the number of an attached message
+	Body        []Leaf            // text parts and images, in reading order
+	HTML        bool              // Body contains HTML, so it must be shown in a frame
+	Both        bool              // the message has both a plain text and an HTML version
+	Files       []File            // attachments; attached messages have a Part.Message
+	Invitations []File            // calendar parts; these are not in Files
+	Encrypted   string            // "PGP" or "S/MIME" if the message has an encrypted part, which is listed in Files
 
 	sum   *message.Summary
 	want  Want
@@ -110,10 +108,9 @@ const (
 
 // A chooser walks the MIME tree for Choose.
 type chooser struct {
-	want  Want
-	shown *Shown
-	files []Leaf
-
+	want         Want
+	shown        *Shown
+	files        []Leaf
 	alternatives []Leaf // calendars that are an alternative to text
 	calendars    []Leaf // all other calendars
 }

@@ -47,14 +47,12 @@ var textProperties = []string{"FN", "N", "ORG", "NICKNAME", "EMAIL", "TEL", "NOT
 // A cardReader groups properties into cards. When a card begins inside another one, either the
 // outer one lacks its END, or it embeds the inner one. What follows the inner card decides.
 type cardReader struct {
-	yield func(Card) error
-	err   error // the first error from yield
-
-	open     *builder // the card that receives properties
-	unclosed *builder // the card that was still open when the next one began
-	closed   *builder // that next card, after its END
-
-	afterAgent bool // the last property was AGENT, whose value is a card in version 2.1
+	yield      func(Card) error
+	err        error    // the first error from yield
+	open       *builder // the card that receives properties
+	unclosed   *builder // the card that was still open when the next one began
+	closed     *builder // that next card, after its END
+	afterAgent bool     // the last property was AGENT, whose value is a card in version 2.1
 	inAgent    bool
 }
 
@@ -184,11 +182,10 @@ func withoutScheme(s, scheme string) string {
 
 // A property is one line of a card.
 type property struct {
-	name  string // in uppercase
-	value string // as UTF-8, still with its escapes
-	rank  int    // preference among properties with this name; 1 is the highest
-
-	assumed bool // see Report.AssumedCharset
+	name    string // in uppercase
+	value   string // as UTF-8, still with its escapes
+	rank    int    // preference among properties with this name; 1 is the highest
+	assumed bool   // see Report.AssumedCharset
 }
 
 // unranked is the rank of a property that is not marked as preferred (RFC 6350 section 5.3).

@@ -1,6 +1,7 @@
 package module
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,9 +66,7 @@ func Listen(cfg Config) (*Module, error) {
 	case cfg.Node < 0 || cfg.Node >= len(cfg.Nodes):
 		return nil, fmt.Errorf("node %d of %d", cfg.Node, len(cfg.Nodes))
 	}
-	if cfg.Workers == 0 {
-		cfg.Workers = defaultWorkers
-	}
+	cfg.Workers = cmp.Or(cfg.Workers, defaultWorkers)
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}

@@ -1,6 +1,8 @@
 package durabletest
 
 import (
+	"cmp"
+	"maps"
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
@@ -36,9 +38,7 @@ type Fault struct {
 func (d *Disk) Inject(f Fault) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if f.Times == 0 {
-		f.Times = 1
-	}
+	f.Times = cmp.Or(f.Times, 1)
 	d.faults = append(d.faults, &f)
 }
 
@@ -101,7 +101,7 @@ func (d *Disk) Crash(seed uint64) {
 		}
 		return rnd.IntN(n + 1)
 	}
-	for _, dir := range sortedKeys(d.names) {
+	for _, dir := range slices.Sorted(maps.Keys(d.names)) {
 		ops := d.names[dir]
 		for _, op := range ops[:pick(len(ops))] {
 			op.apply(d.stable)
@@ -109,7 +109,7 @@ func (d *Disk) Crash(seed uint64) {
 	}
 	clear(d.names)
 	clear(d.live)
-	for _, name := range sortedKeys(d.stable) {
+	for _, name := range slices.Sorted(maps.Keys(d.stable)) {
 		n := d.stable[name]
 		n.crash(pick)
 		d.live[name] = n
@@ -143,7 +143,7 @@ func (n *inode) crash(pick func(int) int) {
 	}
 	after := make([]byte, size)
 	copy(after, n.stable)
-	for _, s := range sortedKeys(touched) {
+	for _, s := range slices.Sorted(maps.Keys(touched)) {
 		if s*Sector >= size {
 			continue
 		}
@@ -179,13 +179,4 @@ func (op *writeOp) resize(size int64) int64 {
 		return op.off
 	}
 	return max(size, op.off+int64(len(op.data)))
-}
-
-func sortedKeys[K string | int64, V any](m map[K]V) []K {
-	keys := make([]K, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
 }

@@ -9,6 +9,7 @@ package mailclient
 
 import (
 	"bufio"
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -45,15 +46,9 @@ type Conn struct {
 
 // Connect connects and reads the greeting. A negative greeting is a *ReplyError.
 func (s Server) Connect() (*Conn, error) {
-	if s.Network == "" {
-		s.Network = "tcp"
-	}
-	if s.Dial == 0 {
-		s.Dial = defaultTimeout
-	}
-	if s.Reply == 0 {
-		s.Reply = defaultTimeout
-	}
+	s.Network = cmp.Or(s.Network, "tcp")
+	s.Dial = cmp.Or(s.Dial, defaultTimeout)
+	s.Reply = cmp.Or(s.Reply, defaultTimeout)
 	var conn net.Conn
 	var err error
 	if d := (&net.Dialer{Timeout: s.Dial}); s.TLS {

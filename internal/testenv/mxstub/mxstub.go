@@ -8,6 +8,7 @@ package mxstub
 
 import (
 	"bytes"
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -92,9 +93,7 @@ type Server struct {
 // New returns a Server that stops when the test ends.
 func New(t testing.TB, cfg Config) *Server {
 	t.Helper()
-	if cfg.Name == "" {
-		cfg.Name = "mx.example.org"
-	}
+	cfg.Name = cmp.Or(cfg.Name, "mx.example.org")
 	if cfg.Extensions == nil {
 		cfg.Extensions = modern
 	}

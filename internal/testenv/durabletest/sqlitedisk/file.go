@@ -18,9 +18,8 @@ type file struct {
 	durable.File
 	name    string
 	newName bool // the first sync also syncs the directory
-
-	lock  *lock
-	level int32 // lock level, SQLITE_LOCK_NONE to SQLITE_LOCK_EXCLUSIVE; guarded by VFS.mu
+	lock    *lock
+	level   int32 // lock level, SQLITE_LOCK_NONE to SQLITE_LOCK_EXCLUSIVE; guarded by VFS.mu
 }
 
 func (v *VFS) fillMethods(c *lib.Tsqlite3_io_methods) {

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/covey-mail/covey/internal/ctxtime"
 )
 
 // An outcome is the result of sending a message, as seen by the sender.
@@ -110,7 +112,7 @@ func (b *backoff) after(ctx context.Context, err error) {
 		return
 	}
 	b.wait = min(max(2*b.wait, 5*time.Millisecond), time.Second)
-	sleep(ctx, b.wait)
+	ctxtime.Sleep(ctx, b.wait)
 }
 
 // An arrival is a scheduled operation in an open loop.

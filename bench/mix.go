@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/ctxtime"
 )
 
 // MixConfig describes a mixed workload: the server's addresses, the number of users and the
@@ -429,7 +430,7 @@ func (p *period) arrivals(ctx context.Context, s stream, r *rand.Rand) {
 	}
 	for at := p.begin; ; {
 		at = at.Add(time.Duration(r.ExpFloat64() / rate * float64(time.Second)))
-		if !sleep(p.loadCtx, time.Until(at)) {
+		if !ctxtime.Sleep(p.loadCtx, time.Until(at)) {
 			return
 		}
 		v := &mixSession{period: p, stream: s, planned: at, inWindow: p.measured(at), rng: rand.New(rand.NewPCG(r.Uint64(), r.Uint64()))}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/ctxtime"
 )
 
 // settleTimeout is how long to wait for accepted mail while no deliveries are observed. A server
@@ -99,7 +100,7 @@ func (m *mix) checkOutbound(ctx context.Context) error {
 			return covey.Errorf(covey.Unavailable, "the server accepted mail for %s but did not deliver it to --sink within %v: "+
 				"configure the sink as its smarthost; if it already is, the server may be backing off because the sink was down", m.cfg.Remote, m.settleTimeout)
 		}
-		if !sleep(ctx, pollInterval) {
+		if !ctxtime.Sleep(ctx, pollInterval) {
 			return context.Cause(ctx)
 		}
 	}
@@ -160,7 +161,7 @@ func (m *mix) waitFilled(ctx context.Context, plan []int) error {
 		if time.Since(begin) > m.settleTimeout {
 			return covey.Errorf(covey.Unavailable, "%d mailboxes have the wrong number of messages, and no mail has arrived for %v", wrong, m.settleTimeout)
 		}
-		sleep(ctx, pollInterval)
+		ctxtime.Sleep(ctx, pollInterval)
 	}
 }
 
@@ -306,7 +307,7 @@ func (m *mix) scan(ctx context.Context, phase string, end func(mailboxReader) (i
 			const maxAttempts = 20
 			err := once(user)
 			for range maxAttempts {
-				if !temporary(err) || !sleep(ctx, pollInterval) {
+				if !temporary(err) || !ctxtime.Sleep(ctx, pollInterval) {
 					break
 				}
 				err = once(user)
@@ -409,7 +410,7 @@ func (m *mix) waitQuiet(ctx context.Context, want []int) ([]int, error) {
 		case time.Since(since) > m.settleTimeout: // aborted sessions keep mailboxes locked for a while
 			return nil, err
 		}
-		if !sleep(ctx, m.settleTimeout/100) {
+		if !ctxtime.Sleep(ctx, m.settleTimeout/100) {
 			return nil, context.Cause(ctx)
 		}
 	}

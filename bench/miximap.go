@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/covey-mail/covey/internal/ctxtime"
 )
 
 // An action is one step that a mail client performs while its user reads mail.
@@ -68,7 +70,7 @@ func (v *mixSession) browse(ctx context.Context) error {
 		return err
 	}
 	for range v.profile.actions {
-		if !sleep(v.loadCtx, v.compressed(2+16*v.rng.Float64())) {
+		if !ctxtime.Sleep(v.loadCtx, v.compressed(2+16*v.rng.Float64())) {
 			break // the load is over
 		}
 		if err := b.perform(ctx, action(actionWeights.draw(v.rng))); err != nil {
@@ -80,18 +82,6 @@ func (v *mixSession) browse(ctx context.Context) error {
 
 func (v *mixSession) newIMAPClient(user int) *imapClient {
 	return &imapClient{mixSession: v, user: user, s: &imapSession{cfg: v.reading, users: v.names, to: v.target(v.reading, int(v.number.Add(1)))}}
-}
-
-// sleep pauses for d. It returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
-	}
 }
 
 // begin connects, logs in and sends the commands that mail clients send at startup.
@@ -260,7 +250,7 @@ func (b *imapClient) idle(ctx context.Context, d time.Duration) error {
 	if err != nil {
 		return err
 	}
-	sleep(b.loadCtx, d)
+	ctxtime.Sleep(b.loadCtx, d)
 	return b.endIdle(ctx)
 }
 
@@ -312,7 +302,7 @@ func (p *period) startIdleSessions(ctx context.Context, r *rand.Rand) {
 			p.open.Add(1)
 			defer p.open.Add(-1)
 			at := p.begin.Add(p.cfg.Warmup * time.Duration(user) / time.Duration(count))
-			for sleep(ctx, time.Until(at)) {
+			for ctxtime.Sleep(ctx, time.Until(at)) {
 				v := &mixSession{period: p, planned: at, rng: rng, inWindow: p.measured(at)}
 				err := v.newIMAPClient(user).stayIdle(ctx)
 				if ctx.Err() != nil {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/covey-mail/covey/internal/ctxtime"
 )
 
 // A mixSession is one session of a simulated user or remote server.
@@ -197,7 +199,7 @@ func (v *mixSession) probe(user int, number int64, began time.Time) {
 			return
 		}
 		pause = min(2*pause, 2*time.Second)
-		sleep(ctx, pause)
+		ctxtime.Sleep(ctx, pause)
 	}
 }
 

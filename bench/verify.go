@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/ctxtime"
 )
 
 // Verified compares the messages sent with those found in the mailboxes.
@@ -76,7 +77,7 @@ func verify(ctx context.Context, cfg Config, run string, sent *ledger) *Verified
 		if v.Err() == nil || v.Doubled > 0 || time.Since(begin)+pollInterval > cfg.Wait {
 			return v
 		}
-		if !sleep(ctx, pollInterval) {
+		if !ctxtime.Sleep(ctx, pollInterval) {
 			return v
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/ctxtime"
 )
 
 const (
@@ -87,10 +88,8 @@ func (s *Server) tryLeader(w http.ResponseWriter, r *http.Request, c Client, a d
 		if covey.KindOf(err) != covey.Unavailable || !rewind() {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, retryDelay) {
 			return err
-		case <-time.After(retryDelay):
 		}
 	}
 }

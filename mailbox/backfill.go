@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/storage"
 )
@@ -257,10 +258,8 @@ func (d *Describer) throttle(ctx context.Context) error {
 	if worked = min(worked, time.Second); d.busy {
 		worked *= busyPauseFactor
 	}
-	select {
-	case <-ctx.Done():
+	if !ctxtime.Sleep(ctx, worked) {
 		return ctx.Err()
-	case <-time.After(worked):
 	}
 	d.since = time.Now()
 	return nil

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
@@ -100,10 +101,8 @@ func (s *bulkChange) do(ctx context.Context, cmd storage.Command) error {
 func (s *bulkChange) try(ctx context.Context, cmd storage.Command) (*storage.Result, error) {
 	res, err := s.a.proposeOnce(ctx, cmd)
 	for end := time.Now().Add(outcomeTimeout); s.started && err != nil && covey.KindOf(err) == covey.Unavailable && time.Now().Before(end); {
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, batchRetryDelay) {
 			return nil, err
-		case <-time.After(batchRetryDelay):
 		}
 		res, err = s.a.proposeOnce(ctx, cmd)
 	}

@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/covey-mail/covey/internal/ctxtime"
 )
 
 const (
@@ -38,10 +40,8 @@ func (g *Gossip) joinMissing(ctx context.Context) {
 		case time.Since(start) < startupPeriod:
 			wait = min(wait, startupJoinInterval)
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, wait) {
 			return
-		case <-time.After(wait):
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/hostport"
 	"github.com/covey-mail/covey/membership"
 )
@@ -66,10 +67,8 @@ func (l *Links) KeepGossip(ctx context.Context) {
 		return
 	}
 	for wait := retryInterval; l.gossip.Load() == nil || l.detectsAddr(); {
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, wait) {
 			return
-		case <-time.After(wait):
 		}
 		if g := l.gossip.Load(); g != nil {
 			wait = addrCheckInterval

@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/internal/wire"
 	"github.com/covey-mail/covey/node/folder"
@@ -56,10 +57,8 @@ func (l *Links) enter(ctx context.Context) error {
 			lastLogged = time.Now()
 			l.log.Info("waiting for other nodes", "for", strings.Join(waiting, "; "))
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, retryInterval) {
 			return ctx.Err()
-		case <-time.After(retryInterval):
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/node/route"
 	"github.com/covey-mail/covey/replica"
 )
@@ -53,9 +54,7 @@ func (p retryingProposer) retry(ctx context.Context, id covey.ShardID, attempt f
 		if _, noLeader := p.leader(ctx, id); noLeader != nil {
 			return err
 		}
-		select {
-		case <-time.After(retryInterval):
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, retryInterval) {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/peer"
 )
 
@@ -169,10 +170,8 @@ func (l *Links) exchangeSecrets(ctx context.Context, id covey.NodeID, list []pee
 		if !again || len(list) == 0 || ctx.Err() != nil {
 			return nil, err
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, retryInterval) {
 			return nil, err
-		case <-time.After(retryInterval):
 		}
 	}
 }

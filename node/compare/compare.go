@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/ctxtime"
 )
 
 const (
@@ -113,10 +114,8 @@ func awaitIndex(ctx context.Context, ask Ask, id covey.ShardID, n covey.NodeID, 
 			return p
 		}
 		p.Err = covey.Errorf(covey.Unavailable, "replica is at index %d and has not reached index %d", p.Applied, index)
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, pollInterval) {
 			return p
-		case <-time.After(pollInterval):
 		}
 	}
 }

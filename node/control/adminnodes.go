@@ -8,6 +8,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/outbound/replies"
@@ -301,10 +302,8 @@ func WaitForMove(ctx context.Context, op Operation[admin.NodeRequest, admin.Node
 		}
 		last = m
 		progress(update)
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, moveInterval) {
 			return m, ctx.Err()
-		case <-time.After(moveInterval):
 		}
 	}
 }

@@ -22,6 +22,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/internal/recent"
 	"github.com/covey-mail/covey/outbound/mx"
@@ -331,10 +332,8 @@ func (k *Keeper) Await(ctx context.Context, domain string) (string, error) {
 		if name != "" || !k.cfg.Directory.Local(domain) || k.cfg.Directory.Level() < directory.LevelKeys || !k.canHaveKey(domain) {
 			return name, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, awaitInterval) {
 			return "", ctx.Err()
-		case <-time.After(awaitInterval):
 		}
 	}
 }

@@ -23,6 +23,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/durable"
 )
 
@@ -100,10 +101,8 @@ func (l *Log) Run(ctx context.Context) {
 			return
 		case <-l.wake:
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, writeDelay) {
 			return
-		case <-time.After(writeDelay):
 		}
 		l.flush()
 	}

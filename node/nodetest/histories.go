@@ -11,6 +11,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/testenv/history"
 	"github.com/covey-mail/covey/internal/testenv/mailclient"
 	"github.com/covey-mail/covey/node/admin"
@@ -95,10 +96,7 @@ func (h *History) runClient(ctx context.Context, r *rand.Rand) {
 			_, err := h.list(d, r.IntN(2))
 			return err
 		})
-		select {
-		case <-ctx.Done():
-		case <-time.After(historyPause):
-		}
+		ctxtime.Sleep(ctx, historyPause)
 	}
 }
 

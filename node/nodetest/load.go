@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/testenv/mailclient"
 )
 
@@ -68,10 +69,7 @@ func (l *Load) deliver(ctx context.Context, number int, user string, b *Ledger) 
 		subject := fmt.Sprintf("%d-%d", number, i)
 		began := time.Now()
 		l.record(b, subject, began, l.send(ctx, number+i, user, subject))
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		ctxtime.Sleep(ctx, pause)
 	}
 }
 
@@ -82,10 +80,7 @@ func (l *Load) send(ctx context.Context, first int, user, subject string) error 
 		if code := mailclient.Code(err); code != noHost && code != "421" || ctx.Err() != nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(5 * time.Millisecond):
-		}
+		ctxtime.Sleep(ctx, 5*time.Millisecond)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/wire"
 	"github.com/covey-mail/covey/replica"
@@ -94,9 +95,7 @@ func (s *Shards) ProposeOnce(ctx context.Context, id covey.ShardID, cmd storage.
 		if !time.Now().Before(end) {
 			return nil, err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, pause) {
 			return nil, err
 		}
 	}
@@ -122,9 +121,7 @@ func (s *Shards) sendToLeader(ctx context.Context, id covey.ShardID, frame []byt
 			pause = max(pause, minBackoff)
 		}
 		if pause > 0 {
-			select {
-			case <-time.After(pause):
-			case <-ctx.Done():
+			if !ctxtime.Sleep(ctx, pause) {
 				return nil, covey.Errorf(covey.Unavailable, "shard %d: node %s did not accept the command: %w", id, last, ctx.Err())
 			}
 		}

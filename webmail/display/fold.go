@@ -1,6 +1,7 @@
 package display
 
 import (
+	"slices"
 	"strings"
 
 	"golang.org/x/net/html"
@@ -148,12 +149,7 @@ func (q *quoteFinder) nestedStart(name string) {
 // offset of the div in which it is the first child, or -1.
 func (q *quoteFinder) mark(name, attributes string, outer int) {
 	has := func(words ...string) bool {
-		for _, word := range words {
-			if strings.Contains(attributes, word) {
-				return true
-			}
-		}
-		return false
+		return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(attributes, word) })
 	}
 	switch {
 	case has("moz-cite-prefix"):

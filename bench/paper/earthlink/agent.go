@@ -25,6 +25,7 @@ import (
 	"github.com/willscott/go-nfs-client/nfs/rpc"
 
 	"github.com/covey-mail/covey/bench/paper/module"
+	"github.com/covey-mail/covey/internal/ctxtime"
 )
 
 // An Agent delivers one message.
@@ -135,10 +136,8 @@ func appendRemote(ctx context.Context, server, mbox string, text []byte) error {
 		if err == nil {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, retryInterval) {
 			return fmt.Errorf("write over NFS: %w", err)
-		case <-time.After(retryInterval):
 		}
 	}
 }

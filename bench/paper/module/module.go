@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"sync"
 	"time"
+
+	"github.com/covey-mail/covey/internal/ctxtime"
 )
 
 // Config configures one node's module.
@@ -139,10 +141,7 @@ func (m *Module) accept(ctx context.Context, l net.Listener, handle func(net.Con
 			return
 		case err != nil: // temporary, such as running out of file descriptors
 			m.cfg.Logger.Warn("accept", "err", err)
-			select {
-			case <-ctx.Done():
-			case <-time.After(10 * time.Millisecond):
-			}
+			ctxtime.Sleep(ctx, 10*time.Millisecond)
 		default:
 			handle(c)
 		}

@@ -1,0 +1,17 @@
+// Package ctxtime provides a sleep that a context can interrupt.
+package ctxtime
+
+import (
+	"context"
+	"time"
+)
+
+// Sleep pauses for d. It returns false if ctx ends first.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

@@ -183,8 +183,8 @@ func (s *sender) result(j job, to storage.OutgoingRecipient, end storage.Attempt
 	return r
 }
 
-// This file recognizes kinds of rejections by their text. Status codes are not enough: Exim and
-// qmail send none, and Postfix uses 5.7.1 for almost everything.
+// The functions below recognize kinds of rejections by their text. Status codes are not enough:
+// Exim and qmail send none, and Postfix uses 5.7.1 for almost everything.
 
 // replyText returns a reply's text in lower case, without the addresses and links that it quotes.
 func replyText(r client.Reply) string {

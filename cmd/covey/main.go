@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"syscall"
@@ -19,6 +20,8 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/covey-mail/covey/bench/paper"
+	"github.com/covey-mail/covey/node"
+	"github.com/covey-mail/covey/node/admin"
 )
 
 // version is set by the linker; see programVersion.
@@ -177,4 +180,47 @@ type sidecarCmd struct{}
 func (sidecarCmd) Run(io stdio) error {
 	io.warn("the sidecar command is deprecated and does nothing: the node answers MTA lookups itself")
 	return nil
+}
+
+// dataFlags select the node that a command connects to, and the output format.
+type dataFlags struct {
+	Data   string `help:"Data directory of the node (default: COVEY_NODE_DATA, then [node] data in the configuration file, then /var/lib/covey)." placeholder:"DIR"`
+	Config string `help:"Configuration file that specifies the data directory (default: /etc/covey/covey.toml, if it exists)." placeholder:"FILE"`
+	JSON   bool   `help:"Print JSON." name:"json"`
+}
+
+// client returns an admin client for the node. The caller must close it.
+func (f dataFlags) client() (*admin.Client, error) {
+	dir, err := f.dir()
+	if err != nil {
+		return nil, err
+	}
+	c := admin.NewClient(dir)
+	c.Start = f.source().startHint(dir)
+	c.Runs = func() bool { return node.Runs(dir) }
+	return c, nil
+}
+
+func (f dataFlags) source() configSource {
+	return configSource{file: f.Config, data: f.Data, getenv: os.LookupEnv, standard: standardPaths()}
+}
+
+// dir returns the absolute path of the data directory.
+func (f dataFlags) dir() (string, error) {
+	cfg, err := f.source().load()
+	if err != nil {
+		return "", err
+	}
+	return filepath.Abs(cfg.Node.Data)
+}
+
+// call runs one operation on the node that f selects.
+func call[Resp any](ctx context.Context, f dataFlags, op string, req any) (Resp, error) {
+	c, err := f.client()
+	if err != nil {
+		var zero Resp
+		return zero, err
+	}
+	defer c.Close()
+	return admin.Call[Resp](ctx, c, op, req)
 }

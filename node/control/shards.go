@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
+	"github.com/covey-mail/covey/node/compare"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -160,4 +162,74 @@ func oldestDue(from storage.OutgoingReader, now time.Time) *time.Time {
 		}
 	}
 	return nil
+}
+
+const (
+	// compareTimeout limits CompareReplicas. compareConcurrency is the number of shards that it
+	// compares at the same time.
+	compareTimeout     = 20 * time.Second
+	compareConcurrency = 16
+)
+
+// CompareReplicas compares the state hashes of the replicas of every shard.
+func (s *Server) CompareReplicas(ctx context.Context) []admin.Comparison {
+	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
+	defer cancel()
+	shards := s.allShards(ctx)
+	list := make([]admin.Comparison, len(shards))
+	slots := make(chan struct{}, compareConcurrency)
+	var wg sync.WaitGroup
+	for i, sh := range shards {
+		slots <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-slots }()
+			list[i] = comparison(compare.Shard(ctx, s.cfg.Member.AskHash, sh.ID, members(sh)))
+			markStopped(&list[i], sh)
+		})
+	}
+	wg.Wait()
+	return list
+}
+
+// markStopped marks replicas that have stopped as not compared: they may match the others now, but
+// they no longer follow them.
+func markStopped(c *admin.Comparison, sh admin.Shard) {
+	for i, r := range c.Replicas {
+		if slices.ContainsFunc(sh.Replicas, func(p admin.Replica) bool { return p.Node == r.Node && p.Stopped }) {
+			c.Replicas[i].Error = "stopped: " + sh.Stopped
+		}
+	}
+}
+
+// members returns the nodes that have a replica of the shard. If no node reported the replicas, it
+// returns the nodes in the shard map.
+func members(sh admin.Shard) (ids []covey.NodeID) {
+	names := sh.Wanted
+	if len(sh.Replicas) > 0 {
+		names = nil
+		for _, r := range sh.Replicas {
+			names = append(names, r.Node)
+		}
+	}
+	for _, name := range names {
+		if id, err := covey.ParseNodeID(name); err == nil { // the name came from a peer
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+func comparison(r compare.Result) admin.Comparison {
+	c := admin.Comparison{Shard: r.Shard, Index: r.Index, Differ: r.Differ(), Replicas: []admin.ComparedReplica{}}
+	for _, p := range r.Replicas {
+		replica := admin.ComparedReplica{Node: p.Node.String(), Differs: p.Differs}
+		if p.Known {
+			replica.Hash = fmt.Sprintf("%016x", p.Hash)
+		}
+		if p.Err != nil {
+			replica.Error = p.Err.Error()
+		}
+		c.Replicas = append(c.Replicas, replica)
+	}
+	return c
 }

@@ -111,7 +111,7 @@ type LimitsConfig struct {
 	LMTPPeers       []string `toml:"lmtp_peers"`        // Networks (CIDR) allowed to use the lmtp, socketmap and auth listeners, in addition to loopback.
 	HTTPProxies     []string `toml:"http_proxies"`      // Networks (CIDR) of reverse proxies that are trusted to report the client's address to webmail.
 	ClearTextLogin  string   `toml:"clear_text_login"`  // Where logins without TLS are allowed: "loopback" or "never".
-	LocalSenders    string   `toml:"local_senders"`     // How to treat unauthenticated mail on port 25 from a local sender address: "mark", "refuse" (reject) or "take" (accept).
+	LocalSenders    string   `toml:"local_senders"`     // How to treat unauthenticated mail on port 25 whose sender is in one of your domains: "mark" (accept, and add a warning header), "refuse" (reject) or "take" (accept).
 	DiskReserve     int64    `toml:"disk_reserve"`      // Disk space held in reserve, so that mail can still be read and deleted when the disk is full.
 	CheckpointEvery Duration `toml:"checkpoint_every"`  // How often each shard's database is synced to disk. It is also synced after 64 MiB of changes.
 	CompactEvery    Duration `toml:"compact_every"`     // How often the log is checked for segments that hold mostly deleted data.
@@ -130,7 +130,7 @@ type LimitsConfig struct {
 	UndoSend Duration `toml:"undo_send"`
 }
 
-// OutboundConfig is the [outbound] table. It controls the delivery of mail to remote servers.
+// OutboundConfig is the [outbound] table. This table controls the delivery of mail to remote servers.
 type OutboundConfig struct {
 	Disabled     bool     `toml:"disabled"`      // Do not accept or send outbound mail on this node.
 	Smarthost    string   `toml:"smarthost"`     // Relay all outbound mail through this host:port. If empty, deliver to each domain's MX hosts.
@@ -346,7 +346,7 @@ func (l LimitsConfig) validate() error {
 		return covey.Errorf(covey.Invalid, `[limits] clear_text_login is %q: expected "loopback" or "never"`, l.ClearTextLogin)
 	}
 	if _, ok := localSenderPolicies[l.LocalSenders]; !ok {
-		return covey.Errorf(covey.Invalid, `[limits] local_senders is %q: expected "mark", "refuse" or "take"`, l.LocalSenders)
+		return covey.Errorf(covey.Invalid, `[limits] local_senders is %q: expected "mark" (accept, and add a warning header), "refuse" or "take"`, l.LocalSenders)
 	}
 	if _, err := parsePrefixes("[limits] http_proxies", l.HTTPProxies); err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/serve"
+	"github.com/covey-mail/covey/node/control"
 )
 
 // health serves /metrics, /healthz, /readyz, /status.json and, if enabled, pprof. It has no
@@ -72,6 +73,9 @@ func (n *Node) readyErr() error {
 	case <-n.engine.stopped:
 		return covey.Errorf(covey.Unavailable, "the storage engine has stopped; see the log")
 	default:
+	}
+	if n.links.Removed() { // checked first, because a removed node may never finish starting
+		return control.ErrRemoved
 	}
 	if !n.ready.Load() {
 		return covey.Errorf(covey.Unavailable, "starting or stopping")

@@ -68,7 +68,7 @@ func (c *aliasRemoveCmd) Run(ctx context.Context, io stdio) error {
 
 type aliasListCmd struct {
 	dataFlags
-	Prefix string `arg:"" optional:"" help:"Show only addresses with this prefix, or in this domain."`
+	Prefix string `arg:"" optional:"" help:"Show only addresses that start with this text. If it is one of your domains, show the addresses in that domain."`
 }
 
 const aliasColumns = "alias targets"

@@ -19,30 +19,30 @@ import (
 type benchCmd struct {
 	SMTP benchSMTPCmd `cmd:"" name:"smtp" help:"Send messages over SMTP."`
 	LMTP benchLMTPCmd `cmd:"" name:"lmtp" help:"Send messages over LMTP."`
-	POP3 benchPOP3Cmd `cmd:"" name:"pop3" help:"Run POP3 sessions: log in, STAT, RETR, QUIT."`
-	IMAP benchIMAPCmd `cmd:"" name:"imap" help:"Run IMAP sessions: log in, SELECT, FETCH envelopes and bodies, STORE, LOGOUT."`
+	POP3 benchPOP3Cmd `cmd:"" name:"pop3" help:"Run POP3 sessions that log in and retrieve messages (STAT, RETR, QUIT)."`
+	IMAP benchIMAPCmd `cmd:"" name:"imap" help:"Run IMAP sessions that log in, fetch envelopes and bodies, and set flags (SELECT, FETCH, STORE, LOGOUT)."`
 	Mix  benchMixCmd  `cmd:"" name:"mix" help:"Simulate many users sending, receiving and reading mail, and report whether the server kept up."`
 
-	Paper benchPaperCmd `cmd:"" name:"paper" help:"Compare Covey with Postfix and Dovecot, and with the systems in the paper that Covey is based on, using several nodes on this machine."`
+	Paper benchPaperCmd `cmd:"" name:"paper" help:"Compare Covey with Postfix and Dovecot, and with the systems in the research paper that Covey is based on. All nodes run on this machine."`
 }
 
 // benchFlags are the flags common to all protocols.
 type benchFlags struct {
 	Addr        string         `arg:"" help:"Server address: host:port or unix:/path. With a comma-separated list, connections are spread round-robin and fail over to the next address."`
-	Conns       int            `help:"Concurrent connections (default 64, or up to 1000 with --rate)."`
+	Conns       int            `help:"Number of concurrent connections (default 64, or up to 1000 with --rate)." placeholder:"N"`
 	Rate        float64        `help:"Start this many operations per second regardless of server speed; latency is measured from the scheduled start. With 0, each connection runs operations back to back." placeholder:"N"`
-	Duration    *time.Duration `help:"Stop starting operations after this time (default 10s unless --count is given)."`
+	Duration    *time.Duration `help:"How long to keep starting new operations (default 10s unless --count is given)." placeholder:"DURATION"`
 	Count       int64          `help:"Total number of operations." placeholder:"N"`
 	Timeout     time.Duration  `help:"Timeout per operation." default:"1m"`
 	Users       int            `help:"Number of accounts to use." default:"1000"`
-	UserPattern string         `help:"Pattern for account addresses." default:"user%05d@example.org"`
-	Password    string         `help:"Account password, either fixed or containing one %d (default: the part of the address before the @)." placeholder:"PATTERN"`
+	UserPattern string         `help:"Pattern for account addresses, in printf format with the account number as its argument." default:"user%05d@example.org"`
+	Password    string         `help:"Password of the accounts. It may contain one %d, which is replaced by the account number (default: the part of the address before the @)." placeholder:"PATTERN"`
 	TLS         string         `name:"tls" help:"TLS mode: none, starttls or implicit. Certificates are not verified." enum:"none,starttls,implicit" default:"none"`
 	Seed        uint64         `help:"Random seed for choosing users and message bodies." default:"1"`
-	Size        size           `help:"Message size. For pop3 and imap it applies only to the --ceiling measurement." default:"8KiB"`
-	Timeline    string         `help:"Write one line per second (completed, failed, latencies) to this file, or - for standard output. Also included in --json output." placeholder:"FILE"`
-	Groups      string         `help:"File with an address and a label on each line, such as the output of covey user list, where the label is the shard. The timeline and gaps are also reported per label." placeholder:"FILE"`
-	Only        []string       `help:"Use only the accounts with these labels." placeholder:"LABEL"`
+	Size        size           `help:"Message size. In the pop3 and imap benchmarks, it is used only for the --ceiling measurement." default:"8KiB"`
+	Timeline    string         `help:"Write a timeline to this file, or to standard output if it is -. Each line covers one second and gives the completed operations, failed operations and latencies. The --json output also includes the timeline." placeholder:"FILE"`
+	Groups      string         `help:"File that assigns accounts to groups, with an address and a group label on each line. You can use the output of covey user list to group accounts by shard. The timeline and the longest interval without a successful operation are then also reported for each group." placeholder:"FILE"`
+	Only        []string       `help:"Use only the accounts that have one of these labels in the --groups file." placeholder:"LABEL"`
 	PID         int            `name:"pid" help:"Report CPU time, bytes written and memory for this server process and its children." placeholder:"PID"`
 	Procs       int            `help:"Number of CPUs for the load generator; 0 uses all." placeholder:"N"`
 	Ceiling     bool           `help:"First measure the load generator's own maximum rate for three seconds, against a server that discards everything." default:"true" negatable:""`
@@ -53,7 +53,7 @@ type benchFlags struct {
 type benchSendFlags struct {
 	benchFlags
 	From       string        `help:"Sender address." default:"bench@example.net"`
-	PerSession int           `help:"Messages per connection; 0 for no limit." default:"0" placeholder:"N"`
+	PerSession int           `help:"Number of messages to send on each connection; 0 for no limit." default:"0" placeholder:"N"`
 	Pipeline   bool          `help:"Pipeline MAIL, RCPT and DATA."`
 	Verify     string        `help:"Afterwards, read the messages back from pop3://host:port or imap://host:port (pop3s or imaps for TLS). A lost or duplicated message is a failure." placeholder:"URL"`
 	Wait       time.Duration `help:"How long --verify waits for messages that are still queued on the server." default:"0s"`
@@ -67,15 +67,15 @@ type (
 	benchLMTPCmd struct{ benchSendFlags }
 	benchPOP3Cmd struct {
 		benchFlags
-		Retr    int  `help:"Messages to retrieve per session." default:"4"`
+		Retr    int  `help:"Number of messages to retrieve per session." default:"4"`
 		Delete  bool `help:"Delete the retrieved messages."`
-		Discard int  `help:"Messages to delete without retrieving them."`
+		Discard int  `help:"Number of messages to delete per session without retrieving them."`
 	}
 	benchIMAPCmd struct {
 		benchFlags
-		Envelopes int    `help:"Envelopes to fetch per session." default:"20"`
-		Bodies    int    `help:"Bodies to fetch and mark as seen per session." default:"4"`
-		Keep      string `help:"State to keep between operations, so that only the later steps are measured: nothing, login, or mailbox (stays selected)." enum:"nothing,login,mailbox" default:"nothing"`
+		Envelopes int    `help:"Number of envelopes to fetch per session." default:"20"`
+		Bodies    int    `help:"Number of message bodies to fetch and mark as seen per session." default:"4"`
+		Keep      string `help:"How much of the session to reuse between operations: 'nothing', 'login' (stay logged in) or 'mailbox' (also keep the mailbox selected). Reused steps are not measured." enum:"nothing,login,mailbox" default:"nothing"`
 	}
 )
 

@@ -13,33 +13,33 @@ import (
 )
 
 type benchMixCmd struct {
-	Profile string `help:"Workload. sm01: POP3 over modems, as in SPECmail2001. imap: the same mail, kept on the server. today: 2017 message sizes, and idle sessions that wait for new mail." enum:"sm01,imap,today" default:"sm01"`
+	Profile string `help:"Workload to simulate. In 'sm01', users fetch mail with POP3 over modems, as in SPECmail2001. In 'imap', they keep the same mail on the server. In 'today', messages have sizes typical of 2017, and idle sessions wait for new mail." enum:"sm01,imap,today" default:"sm01"`
 	Self    bool   `help:"Start a Covey node on loopback in a temporary directory and measure it. This is the default if no addresses are given."`
 
-	PostfixDovecot bool `help:"Start Postfix and Dovecot the same way and measure them. Requires root and Debian's dovecot packages; Postfix is downloaded if it is not installed."`
+	PostfixDovecot bool `help:"Start Postfix and Dovecot on loopback in a temporary directory and measure them. Requires root and Debian's dovecot packages; Postfix is downloaded if it is not installed."`
 
-	SMTP       string `name:"smtp" help:"Address for inbound mail. For a cluster, this flag and the next three accept comma-separated lists." placeholder:"HOST:PORT"`
-	Submission string `help:"Address for mail from users. Without --auth, the server must allow this host to relay." placeholder:"HOST:PORT"`
-	POP3       string `name:"pop3" help:"POP3 address, for the sm01 profile." placeholder:"HOST:PORT"`
-	IMAP       string `name:"imap" help:"IMAP address, for the other profiles." placeholder:"HOST:PORT"`
+	SMTP       string `name:"smtp" help:"Server address for inbound mail. For a cluster, --smtp, --submission, --pop3 and --imap accept comma-separated lists." placeholder:"HOST:PORT"`
+	Submission string `help:"Server address for mail submitted by users. Without --auth, the server must allow this host to relay." placeholder:"HOST:PORT"`
+	POP3       string `name:"pop3" help:"Server address for POP3, used by the 'sm01' profile." placeholder:"HOST:PORT"`
+	IMAP       string `name:"imap" help:"Server address for IMAP, used by the 'imap' and 'today' profiles." placeholder:"HOST:PORT"`
 	Sink       string `help:"Address on which this command receives outbound mail. The server must use it as the smarthost for the --remote domain." placeholder:"HOST:PORT"`
 	Remote     string `help:"Domain of all remote senders and recipients." default:"elsewhere.invalid" placeholder:"DOMAIN"`
 	Auth       bool   `help:"Authenticate when submitting mail."`
 	TLS        string `name:"tls" help:"TLS mode for user sessions: none, starttls or implicit. Certificates are not verified." enum:"none,starttls,implicit" default:"none"`
 
-	Users       *int   `help:"Number of accounts (default 10000 for sm01, 2000 for imap, 500 for today). Their mailboxes must be empty or left from an earlier run."`
-	UserPattern string `help:"Pattern for account addresses, numbered from 0." default:"user%05d@example.org"`
-	Password    string `help:"Account password, either fixed or containing one %d (default: the part of the address before the @)." placeholder:"PATTERN"`
+	Users       *int   `help:"Number of accounts (the default depends on the profile: 10000 for 'sm01', 2000 for 'imap', 500 for 'today'). Their mailboxes must be empty or contain only mail from an earlier run." placeholder:"N"`
+	UserPattern string `help:"Pattern for account addresses, in printf format with the account number as its argument. Accounts are numbered from 0." default:"user%05d@example.org"`
+	Password    string `help:"Password of the accounts. It may contain one %d, which is replaced by the account number (default: the part of the address before the @)." placeholder:"PATTERN"`
 
-	Empty bool `help:"Delete all mail in these accounts first. An interrupted or failed run can leave too much behind."`
+	Empty bool `help:"Delete all mail in these accounts first. Use this after an interrupted or failed run, which can leave too many messages for the next run."`
 
 	Compression *float64       `help:"Time compression factor: users send and check mail this many times faster than in real time (default 20)." placeholder:"N"`
-	Load        []float64      `help:"Load steps, as percentages of the profile's load (default 80,100,120)." placeholder:"PERCENT"`
+	Load        []float64      `help:"Load of each step, as a percentage of the load that the profile defines for this number of accounts (default 80,100,120)." placeholder:"PERCENT"`
 	Capacity    bool           `help:"Search for the highest load that passes, to within 10%. Takes about 6 to 10 steps, starting from --load or 100."`
 	Probes      *float64       `help:"Percentage of messages whose delivery is verified (default 1)." placeholder:"PERCENT"`
-	Warmup      *time.Duration `help:"Warm-up time of each load step (default 10m). Like --measure and --cooldown, it is in real time."`
-	Measure     *time.Duration `help:"Measured time of each load step (default 1h)."`
-	Cooldown    *time.Duration `help:"Time after each measurement for sessions to finish (default 10m)."`
+	Warmup      *time.Duration `help:"Warm-up time of each load step (default 10m). Like --measure and --cooldown, it is not affected by --compression." placeholder:"DURATION"`
+	Measure     *time.Duration `help:"Duration of the measurement in each load step (default 1h)." placeholder:"DURATION"`
+	Cooldown    *time.Duration `help:"Time after each measurement for sessions to finish (default 10m)." placeholder:"DURATION"`
 	Quick       bool           `help:"Run a ten-second smoke test with a few users. The results are not meaningful."`
 
 	Sessions int    `help:"Maximum number of concurrent sessions." default:"10000"`
@@ -47,14 +47,14 @@ type benchMixCmd struct {
 	PID      []int  `name:"pid" help:"Report CPU time, bytes written and memory for these server processes (comma-separated) and their children." placeholder:"PID"`
 	benchReport
 	Resume string `help:"Save progress to this file after each load step, and resume from it if it exists." placeholder:"FILE"`
-	About  string `help:"Name and version of the server, for the report." placeholder:"TEXT"`
+	About  string `help:"Name and version of the server being measured, to be shown in the report." placeholder:"SERVER-NAME"`
 }
 
 // Help implements kong.HelpProvider.
 func (benchMixCmd) Help() string {
-	return `The sm01 profile follows SPECmail2001, which was retired in 2011. It models an ISP's customers, who send 2 messages per day, receive 4, and check mail 4 times over POP3; nine in ten use a modem. The results are not official SPECmail results. Load is measured in profile messages per minute; one message per minute corresponds to 200 users.
+	return `The sm01 profile follows SPECmail2001, which was retired in 2011. It models an ISP's customers, who send 2 messages per day, receive 4, and check mail 4 times over POP3; nine in ten use a modem. The results are not official SPECmail results. Load is given in messages per minute as the profile defines them: every 200 simulated users count as one message per minute.
 
-Sessions start on schedule regardless of server speed. A load step passes if more than 95% of interactive responses arrive within 5 s and transfer at least 3 kB/s, more than 95% of local mail is delivered within a minute, 95% of outbound mail is sent before the step ends, and fewer than 1% of sessions fail. Logins are timed but have no limit, because their cost depends on the password hash. No message accepted for a local user may be missing at the end.
+Sessions start on schedule regardless of server speed. The benchmark runs in load steps, each at a constant load. A step must meet four requirements to pass. First, more than 95% of the responses to users must arrive within 5 s, at a transfer rate of at least 3 kB/s. Second, more than 95% of local mail must be delivered within a minute. Third, 95% of outbound mail must be sent before the step ends. Fourth, fewer than 1% of sessions may fail. Logins are timed but have no time limit, because their cost depends on the password hash. No message accepted for a local user may be missing at the end.
 
 By default each load step lasts 80 minutes (--warmup, --measure and --cooldown), so three steps take four hours. The exit status is 0 if all steps were measured, whether or not they passed.`
 }
@@ -137,7 +137,7 @@ func (c *benchMixCmd) Run(ctx context.Context, io stdio) error {
 		return err
 	}
 	if e := cfg.Earlier; e != nil {
-		fmt.Fprintf(io.err, "resuming the run of %s with %d load steps completed; to start over, remove %s\n", e.Began.UTC().Format("2 January 2006, 15:04 MST"), len(e.Loads), c.Resume)
+		fmt.Fprintf(io.err, "resuming the run of %s with %s completed; to start over, remove %s\n", e.Began.UTC().Format("2 January 2006, 15:04 MST"), plural(len(e.Loads), "load step"), c.Resume)
 	}
 	ctx, io, stop := io.cancelOnHangup(ctx)
 	defer stop()

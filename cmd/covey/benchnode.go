@@ -44,7 +44,7 @@ func startBenchNode(ctx context.Context, smarthost string) (*childNode, error) {
 	n.cmd = exec.Command(bin, "serve", "--data", filepath.Join(dir, "data"))
 	n.cmd.Env = benchEnviron(os.Environ(), smarthost)
 	if err := n.start(ctx); err != nil {
-		if ctx.Err() != nil { // its shutdown log is not useful
+		if ctx.Err() != nil { // the node's shutdown log is not useful
 			return nil, errors.Join(context.Cause(ctx), n.stop())
 		}
 		log, _ := os.ReadFile(n.logPath())
@@ -91,7 +91,7 @@ func (n *childNode) start(ctx context.Context) error {
 		return err
 	}
 	ready := make(chan bool, 1)
-	go func() { // runs until the process exits, which stop waits for
+	go func() { // runs until the process exits; stop waits for that
 		ready <- n.readListeners(out)
 		_, _ = io.Copy(io.Discard, out)
 		n.exited <- n.cmd.Wait()

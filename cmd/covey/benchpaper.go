@@ -16,25 +16,25 @@ import (
 )
 
 type benchPaperCmd struct {
-	Quick   bool          `help:"Run a smoke test: three systems, 1 and 2 nodes, 5 s each. The results are not meaningful."`
-	Systems []string      `help:"Comma-separated systems to compare (default: all)." placeholder:"NAME"`
+	Quick   bool          `help:"Run a smoke test that measures three systems with 1 and 2 nodes, for 5 s each. The results are not meaningful."`
+	Systems []string      `help:"Systems to compare, separated by commas (default: all)." placeholder:"NAME"`
 	Nodes   []int         `help:"Cluster sizes to measure (default 1,2,4)." placeholder:"N"`
-	Rate    float64       `help:"Messages per second (default: search for the maximum throughput)." placeholder:"N"`
-	Time    time.Duration `help:"Duration of each load step (default 10s)."`
-	Confirm time.Duration `help:"Duration of each of the three steps that confirm the maximum throughput (default 1m)."`
+	Rate    float64       `help:"Send this many messages per second (default: search for the maximum throughput)." placeholder:"N"`
+	Time    time.Duration `help:"Duration of each load step (default 10s)." placeholder:"DURATION"`
+	Confirm time.Duration `help:"Duration of each of the three steps that confirm the maximum throughput (default 1m)." placeholder:"DURATION"`
 	Latency bool          `help:"Also send messages one at a time and report the latency of each delivery stage."`
 	Faults  bool          `help:"Also make a node of the largest cluster fail under load: disconnect it, freeze it and kill it."`
-	Outage  time.Duration `help:"How long the load continues after the failure (default 20s). The EarthLink system takes minutes to stall."`
+	Outage  time.Duration `help:"How long the load continues after the failure (default 20s). Allow several minutes if you want to see the earthlink system stall." placeholder:"DURATION"`
 	Users   int           `help:"Number of accounts (default 1000)." placeholder:"N"`
-	Size    size          `help:"Message size (default 8KiB)."`
-	CPUs    float64       `name:"cpus" help:"CPU limit per node (default: as much as leaves half a core free)." placeholder:"N"`
+	Size    size          `help:"Message size (default 8KiB)." placeholder:"SIZE"`
+	CPUs    float64       `name:"cpus" help:"Number of CPU cores that each node may use (default: the largest share that leaves half a core free on this machine)." placeholder:"N"`
 	benchReport
-	Resume string `help:"Save progress to this directory after each load step, and resume from it. Failed runs are retried unless they lost or duplicated mail." placeholder:"DIR"`
+	Resume string `help:"Save progress to this directory after each load step, and resume from any progress saved there. On resuming, failed runs are repeated, except those that lost or duplicated mail." placeholder:"DIR"`
 }
 
 // Help implements kong.HelpProvider.
 func (benchPaperCmd) Help() string {
-	return "Systems: " + strings.Join(paper.Systems(), ", ") + `.
+	return "Systems: " + strings.Join(paper.Systems(), ", ") + `. The earthlink and version* systems reproduce the designs in the paper. The covey system keeps one replica of each message, and covey-3 keeps three. See docs/paper.md for a description of each.
 
 Each system runs as several nodes on this machine, each with its own network, mount and process namespaces and a share of the CPUs. The MTAs and the database are Debian packages, which are downloaded and unpacked into covey-peers in the user's cache directory (/var/cache for root without HOME). They are not installed.
 
@@ -86,7 +86,7 @@ func (c *benchPaperCmd) Run(ctx context.Context, io stdio) (err error) {
 	ctx, io, stop := io.cancelOnHangup(ctx)
 	defer stop()
 	if thirdparty.InMemory(os.TempDir()) {
-		io.warn("%s is in memory, so the results exclude disk latency: set TMPDIR to a directory on disk", os.TempDir())
+		io.warn("%s is on an in-memory file system, so the results exclude disk latency: set TMPDIR to a directory on disk", os.TempDir())
 	}
 	cfg.Say = func(text string) { fmt.Fprintln(io.err, text) }
 	res, runErr := paper.Compare(ctx, cfg)
@@ -124,7 +124,7 @@ func (c *benchPaperCmd) resume(cfg *paper.Config) (unlock func(), err error) {
 	return func() { _ = dir.Close() }, nil
 }
 
-// paperPart runs a helper process that the comparison, or one of its MTAs, has started.
+// paperPart is the entry point of the helper processes started by "bench paper" and its MTAs.
 func paperPart(ctx context.Context, args []string, io stdio) int {
 	return paper.Part(ctx, paper.Process{Args: args, Getenv: os.Getenv, In: io.in, Out: io.out, Err: io.err})
 }

@@ -16,7 +16,7 @@ import (
 
 type checkCmd struct {
 	dataFlags
-	Cluster bool `help:"Compare the replicas of every shard with each other instead. Requires a running node."`
+	Cluster bool `help:"Instead of checking the data directory, compare the replicas of every shard with each other. Requires a running node."`
 }
 
 // Run checks the data directory. If a node is running on it, the node does the check.
@@ -93,7 +93,7 @@ func comparisonError(list []admin.Comparison) error {
 	}
 	switch {
 	case differ > 0:
-		return fmt.Errorf("the replicas of %d shards differ: see \"Replicas differ\" in docs/troubleshooting.md", differ)
+		return fmt.Errorf("the replicas of %s differ: see \"Replicas differ\" in docs/troubleshooting.md", plural(differ, "shard"))
 	case incomplete > 0:
 		return fmt.Errorf("some replicas of %s were not compared: see covey status, and check again when all nodes are up", plural(incomplete, "shard"))
 	}

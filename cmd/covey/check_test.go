@@ -60,7 +60,7 @@ func TestCheckCluster(t *testing.T) {
 	}}))
 	for _, args := range [][]string{{}, {"--json"}} {
 		r := covey(t, "", append([]string{"check", "--cluster", "--data", dir}, args...)...)
-		if r.code != 1 || !strings.Contains(r.err, "1 shards differ") || len(args) == 0 && !strings.Contains(r.out, "2      8      a2    0b    DIFFERS\n") {
+		if r.code != 1 || !strings.Contains(r.err, "1 shard differ") || len(args) == 0 && !strings.Contains(r.out, "2      8      a2    0b    DIFFERS\n") {
 			t.Errorf("%v: status %d, %s\n%s", args, r.code, r.err, r.out)
 		}
 	}

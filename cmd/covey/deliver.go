@@ -22,7 +22,7 @@ type deliverCmd struct {
 
 // Help returns the end of the command's help.
 func (deliverCmd) Help() string {
-	return "The covey-deliver binary does the same and starts faster. Exit codes: " + strings.ReplaceAll(lda.ExitCodes, "\n", " ")
+	return "The separate covey-deliver binary is equivalent to this command and starts faster. Exit codes: " + strings.ReplaceAll(lda.ExitCodes, "\n", " ")
 }
 
 // deliver runs the local delivery agent. Its exit codes and output are meant for MTAs.

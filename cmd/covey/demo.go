@@ -30,9 +30,10 @@ type demoCmd struct {
 // Demo settings. The fixed password is acceptable because the node listens only on loopback and
 // stops with the command.
 const (
-	demoDomain   = "example.org"
-	demoPassword = "covey"
-	demoOffset   = 10000
+	demoDomain    = "example.org"
+	demoPassword  = "covey"
+	demoOffset    = 10000
+	demoDirPrefix = "covey-demo-"
 )
 
 // Run runs a node with two accounts until ctx is canceled.
@@ -41,7 +42,7 @@ func (c *demoCmd) Run(ctx context.Context, io stdio) (err error) {
 	defer stop()
 	dir := c.Keep
 	if dir == "" {
-		if dir, err = os.MkdirTemp("", "covey-demo-"); err != nil {
+		if dir, err = os.MkdirTemp("", demoDirPrefix); err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()

@@ -10,7 +10,7 @@ import (
 type domainDNSCmd struct {
 	dataFlags
 	Name  domainName `arg:"" help:"Domain name."`
-	Check bool       `help:"Check the published records and report what needs fixing. Exits with status 1 if anything does."`
+	Check bool       `help:"Check the published records and report any that need fixing. The exit status is then 1 if a record needs fixing or could not be checked."`
 }
 
 // Run prints the DNS records, or with --check the changes that are needed.
@@ -71,7 +71,7 @@ func printZone(io stdio, a admin.DNSAnswer) {
 		fmt.Fprintln(io.out, zoneLine(r))
 	}
 	for _, n := range a.Notes {
-		io.warn("%s", n)
+		fmt.Fprintf(io.err, "\nNote: %s.\n", n)
 	}
 }
 
@@ -92,6 +92,6 @@ func printChecked(io stdio, a admin.DNSAnswer) {
 		fmt.Fprintf(io.out, "fix    %-7s  %s: %s\n       %s\n", r.Purpose, r.Name, r.ToDo, zoneLine(r))
 	}
 	for _, n := range a.Notes {
-		io.warn("%s", n)
+		fmt.Fprintf(io.err, "\nNote: %s.\n", n)
 	}
 }

@@ -74,7 +74,7 @@ func TestKeysAndRecords(t *testing.T) {
 		t.Errorf("check while DNS does not answer: status %d, %s%s", r.code, r.err, r.out)
 	}
 
-	if got := ok(t, "", "domain", "key", "rotate", "example.org"); !strings.Contains(got, "will be used once its record appears in DNS, or at the latest from ") {
+	if got := ok(t, "", "domain", "key", "rotate", "example.org"); !strings.Contains(got, "will be used once its record appears in DNS, but no later than ") {
 		t.Errorf("key rotate: %q", got)
 	}
 	// One that was made in the same second as the one before signs a second later.

@@ -39,7 +39,7 @@ func (c *domainAddCmd) Run(ctx context.Context, io stdio) error {
 	}
 	list, err := call[[]admin.Domain](ctx, c.dataFlags, admin.DomainList, admin.Empty{})
 	if err == nil && len(list) == 2 && list[0].Accounts+list[1].Accounts > 0 {
-		io.warn("users must now log in with their full address: the part before the @ works only while there is a single domain")
+		io.warn("users must now log in with their full address: logging in with only the part before the @ is possible only while there is a single domain")
 	}
 	return nil
 }

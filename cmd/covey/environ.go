@@ -15,14 +15,19 @@ func envName(path string) string {
 	return variablePrefix + strings.ToUpper(strings.ReplaceAll(path, ".", "_"))
 }
 
+// knownVariables returns the environment variables of all configuration keys.
+func knownVariables() (names []string) {
+	_ = eachKey(reflect.ValueOf(new(node.Config)).Elem(), func(path string, _ reflect.Value) error {
+		names = append(names, envName(path))
+		return nil
+	})
+	return names
+}
+
 // unknownVariables returns a warning for each COVEY_ variable that is not a setting. It skips the
 // variables that Kubernetes sets for a service named covey.
 func unknownVariables(environ []string) (warnings []string) {
-	var known []string
-	_ = eachKey(reflect.ValueOf(new(node.Config)).Elem(), func(path string, _ reflect.Value) error {
-		known = append(known, envName(path))
-		return nil
-	})
+	known := knownVariables()
 	for _, entry := range environ {
 		name, _, _ := strings.Cut(entry, "=")
 		if !strings.HasPrefix(name, variablePrefix) || strings.Contains(name, "_SERVICE_") || strings.Contains(name, "_PORT") {

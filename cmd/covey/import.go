@@ -20,15 +20,15 @@ type userImportCmd struct {
 	dataFlags
 	File     string   `arg:"" help:"File to import, or - for standard input."`
 	DryRun   bool     `help:"Show how the file is parsed, with passwords hidden, and change nothing. Does not need a running node."`
-	Columns  []string `help:"Column names in order: address, password, quota, or - to ignore a column." placeholder:"NAME"`
+	Columns  []string `help:"The columns of the file, in order and separated by commas. Each is address, password, quota, or - for a column to ignore." placeholder:"NAME"`
 	Encoding string   `help:"Encoding of the file, such as windows-1252, if it is not UTF-8 or UTF-16." placeholder:"NAME"`
 }
 
 // Help implements kong.HelpProvider.
 func (userImportCmd) Help() string {
-	return `The file can be a list with an address and a password or {SCHEME}hash on each line, a Dovecot passwd-file, or a CSV or tab-separated table with a column named password (many languages are recognized).
+	return `Three formats are accepted. The first is a plain list in which each line has an address followed by a password or a {SCHEME}hash. The second is a Dovecot passwd-file. The third is a comma-separated or tab-separated table with a column headed "password" (or the same word in one of many other languages).
 
-For existing accounts, only the password is updated. An ambiguous file is rejected before any account is created. An invalid line is rejected without affecting the others.`
+For existing accounts, only the password is updated. If the file could be parsed in more than one way, it is rejected before any account is created. An invalid line is rejected without affecting the other lines.`
 }
 
 // Run reads the file and sends it to the node.

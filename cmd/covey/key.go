@@ -10,9 +10,9 @@ import (
 
 type domainKeyCmd struct {
 	List   keyListCmd   `cmd:"" help:"List DKIM keys."`
-	Rotate keyRotateCmd `cmd:"" help:"Create a new key. It is used for signing once its DNS record is published."`
+	Rotate keyRotateCmd `cmd:"" help:"Create a new key. Covey starts signing with it once its DNS record is published."`
 	Import keyImportCmd `cmd:"" help:"Import an existing private key."`
-	Remove keyRemoveCmd `cmd:"" help:"Remove a key that is not needed for signing."`
+	Remove keyRemoveCmd `cmd:"" help:"Remove a key. A key that is still needed for signing cannot be removed."`
 }
 
 type keyListCmd struct {
@@ -88,7 +88,7 @@ func (f dataFlags) printNewKey(io stdio, k admin.Key, err error) error {
 	}
 	when := "is now used for signing"
 	if k.State == admin.KeyWaits && time.Until(k.Signs) > time.Minute { // an imported key's time may be a second off
-		when = "will be used once its record appears in DNS, or at the latest from " + k.Signs.Local().Format(time.DateTime)
+		when = "will be used once its record appears in DNS, but no later than " + k.Signs.Local().Format(time.DateTime)
 	}
 	_, err = fmt.Fprintf(io.out, "key %s for %s %s; to see its DNS record, run: covey domain dns %s\n", k.Selector, k.Domain, when, k.Domain)
 	return err

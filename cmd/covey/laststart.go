@@ -38,9 +38,15 @@ func (c *serveCmd) recordStart(src configSource, cfg node.Config, isNew bool) {
 	}
 }
 
-// commandLine returns the command line for c, with absolute paths.
-func (c *serveCmd) commandLine(src configSource, data string) string {
-	line := src.serveCommand(data)
+// commandLine returns the command line for c, with absolute paths in its flags. It begins with the
+// settings that came from the environment.
+func (c *serveCmd) commandLine(src configSource, data string) (line string) {
+	for _, name := range knownVariables() {
+		if value, set := src.getenv(name); set && name != dataVariable {
+			line += name + "=" + shellQuote(value) + " "
+		}
+	}
+	line += src.serveCommand(data)
 	add := func(flag, value string) { line += " " + flag + " " + shellQuote(value) }
 	if c.Hostname != "" {
 		add("--hostname", c.Hostname)
@@ -105,7 +111,7 @@ func hasNode(data string) bool { return exists(filepath.Join(data, "node.toml"))
 func newNodeNotice(cfg node.Config) string {
 	text := "NEW NODE: created in " + cfg.Node.Data
 	if len(cfg.Cluster.Join) > 0 {
-		return "\n  " + text + ". It is a new member of the cluster.\n"
+		return "\n  " + text + ".\n"
 	}
 	text += ". It has no accounts or mail yet."
 	if others := siblingNodes(cfg.Node.Data); len(others) > 0 {
@@ -121,7 +127,7 @@ func nextSteps(src configSource, cfg node.Config) string {
 		data = " --data " + shellQuote(cfg.Node.Data)
 	}
 	if len(cfg.Cluster.Join) > 0 {
-		return "\n  Next, check the cluster:\n    covey status" + data + "\n"
+		return "\n  It has joined the cluster. Next, check the cluster's health:\n    covey status" + data + "\n"
 	}
 	return fmt.Sprintf(`
   Next, add your domain and an account, and list the DNS records to publish:
@@ -152,11 +158,12 @@ func notJoined(ctx context.Context, cfg node.Config) bool {
 }
 
 // siblingNodes returns up to three other data directories in the same parent directory as data.
+// It skips the temporary directories of covey demo.
 func siblingNodes(data string) (list []string) {
 	const limit = 3
 	entries, _ := os.ReadDir(filepath.Dir(data)) // on error, give no hint
 	for _, e := range entries {
-		if dir := filepath.Join(filepath.Dir(data), e.Name()); dir != data && len(list) < limit && hasNode(dir) {
+		if dir := filepath.Join(filepath.Dir(data), e.Name()); dir != data && len(list) < limit && !strings.HasPrefix(e.Name(), demoDirPrefix) && hasNode(dir) {
 			list = append(list, dir)
 		}
 	}

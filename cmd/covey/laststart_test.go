@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/alecthomas/kong"
 	"github.com/google/go-cmp/cmp"
@@ -58,6 +59,25 @@ func TestServeTellsOfANewNode(t *testing.T) {
 	}
 }
 
+func TestFailedJoinIsNotAnnounced(t *testing.T) {
+	quietly(t)
+	if r := covey(t, "", "serve", "--data", t.TempDir(), "--join", "127.0.0.1:1"); r.code != 1 || strings.Contains(r.err, "has joined") || strings.Contains(r.err, "new member") {
+		t.Errorf("a join without the secret: %+v", r)
+	}
+}
+
+func TestSiblingNodesSkipsDemos(t *testing.T) {
+	top := t.TempDir()
+	for _, name := range []string{demoDirPrefix + "1", "mail"} {
+		if err := os.CopyFS(filepath.Join(top, name), fstest.MapFS{"node.toml": {}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if d := cmp.Diff([]string{filepath.Join(top, "mail")}, siblingNodes(filepath.Join(top, "new"))); d != "" {
+		t.Errorf("(-want +got):\n%s", d)
+	}
+}
+
 // A node that began without --join does not join later, and says so.
 func TestServeTellsOfANodeThatStaysAlone(t *testing.T) {
 	quietly(t)
@@ -89,8 +109,8 @@ func TestHintHasTheFlags(t *testing.T) {
 	out, _, end := inBackground(t, "serve", "--data", dir, "--port-offset", "12000", "--replicas", "1")
 	out.await(t, "ready\n")
 	end()
-	want := "start it with: covey serve --data '" + dir + "' --port-offset 12000 --replicas 1\n"
-	if got := fails(t, "", "status", "--data", dir); !strings.HasSuffix(got, want) {
+	want := " COVEY_CLUSTER_SHARDS=2 covey serve --data '" + dir + "' --port-offset 12000 --replicas 1\n"
+	if got := fails(t, "", "status", "--data", dir); !strings.HasSuffix(got, want) || !strings.Contains(got, " COVEY_LISTEN_SMTP='' ") {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	link := filepath.Join(t.TempDir(), "link")

@@ -40,10 +40,10 @@ type commands struct {
 	Trace   traceCmd   `cmd:"" help:"Show what happened to a message, across all nodes."`
 	Secret  secretCmd  `cmd:"" help:"Manage the cluster's shared secret."`
 	Status  statusCmd  `cmd:"" help:"Show the health and status of the node and the cluster."`
-	Health  healthCmd  `cmd:"" help:"Exit with status 0 if the node is ready; otherwise print the reason."`
+	Health  healthCmd  `cmd:"" help:"Check whether the node is ready. If it is not, print the reason and exit with status 1."`
 	Deliver deliverCmd `cmd:"" help:"Deliver a message from standard input (local delivery agent for an MTA)."`
 	Bench   benchCmd   `cmd:"" help:"Benchmark any mail server."`
-	Check   checkCmd   `cmd:"" help:"Verify all checksums and invariants in a data directory."`
+	Check   checkCmd   `cmd:"" help:"Verify all checksums in a data directory, and check that its data is consistent."`
 	Version versionCmd `cmd:"" help:"Print the version."`
 
 	ShowVersion versionFlag `name:"version" help:"Print the version."`
@@ -114,7 +114,7 @@ func interrupted(ctx context.Context, err error) error {
 	switch {
 	case cause == nil:
 		return err
-	case errors.As(err, new(*url.Error)): // a request had been sent to the node
+	case errors.As(err, new(*url.Error)): // the request had already been sent to the node
 		return fmt.Errorf("%w: the operation may still have been carried out", cause)
 	case errors.Is(err, context.Canceled) && !errors.Is(err, cause):
 		return cause

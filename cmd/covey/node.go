@@ -15,8 +15,8 @@ type nodeCmd struct {
 	List    nodeListCmd    `cmd:"" help:"List nodes."`
 	Drain   nodeDrainCmd   `cmd:"" help:"Move all replicas off a node."`
 	Remove  nodeRemoveCmd  `cmd:"" help:"Move all replicas off a node and remove it from the cluster."`
-	Replace nodeReplaceCmd `cmd:"" help:"Move a node's replicas to another node and remove the old one."`
-	GiveUp  nodeGiveUpCmd  `cmd:"" help:"Let a restore from backups continue without a node that will never return."`
+	Replace nodeReplaceCmd `cmd:"" help:"Move a node's replicas to a replacement node, then remove the old node from the cluster."`
+	GiveUp  nodeGiveUpCmd  `cmd:"" help:"During a restore from backup, stop waiting for a node that is permanently lost."`
 }
 
 // moveFlags are the flags of commands that wait for replicas to move.
@@ -29,12 +29,12 @@ type (
 	nodeDrainCmd struct {
 		moveFlags
 		Node string `arg:"" help:"Host name, ID or ID prefix of the node, as shown by covey node list."`
-		Undo bool   `help:"Allow the node to hold replicas again."`
+		Undo bool   `help:"Undo an earlier drain, so that the node can hold replicas again."`
 	}
 	nodeRemoveCmd struct {
 		moveFlags
 		Node       string `arg:"" help:"Host name, ID or ID prefix of the node, as shown by covey node list."`
-		AcceptLoss bool   `help:"Discard the mail whose only replica is on this dead node. Lists the affected accounts and asks for confirmation first."`
+		AcceptLoss bool   `help:"Remove a dead node even if it holds the only replica of some mail, which is then lost. The command first lists the affected accounts and asks for confirmation."`
 	}
 	nodeReplaceCmd struct {
 		moveFlags
@@ -85,8 +85,8 @@ func (c *nodeRemoveCmd) confirmLoss(ctx context.Context, io stdio) error {
 			total += len(users)
 		}
 	}
-	return io.confirm(ctx, fmt.Sprintf("The %d accounts above, in %d shards, will lose all their mail. The accounts themselves are kept.\nIf the disk of node %s is still readable, restart that node instead.",
-		total, len(loss.Shards), c.Node))
+	return io.confirm(ctx, fmt.Sprintf("All mail of the %s above, in %s, will be lost. The accounts themselves are kept.\nIf the disk of node %s is still readable, restart that node instead.",
+		plural(total, "account"), plural(len(loss.Shards), "shard"), c.Node))
 }
 
 func (c *nodeReplaceCmd) Run(ctx context.Context, io stdio) error {
@@ -142,7 +142,7 @@ func (c *nodeListCmd) Run(ctx context.Context, io stdio) error {
 
 type clusterCmd struct {
 	Set      clusterSetCmd `cmd:"" help:"Change cluster-wide settings, or show them if no flag is given."`
-	Accounts accountsCmd   `cmd:"" help:"Use accounts from an SQL database."`
+	Accounts accountsCmd   `cmd:"" help:"Manage the connection to an external SQL database of accounts."`
 }
 
 type clusterSetCmd struct {
@@ -165,7 +165,7 @@ func (c *clusterSetCmd) Run(ctx context.Context, io stdio) error {
 	}
 	warnQuota(io, c.Quota)
 	if d := time.Duration(*settings.RebuildAfter) * time.Second; c.RebuildAfter != nil && d < time.Minute {
-		io.warn("replicas will be rebuilt whenever a node is down for %v, even during a restart: for minutes, add a unit, as in %dm", d, *settings.RebuildAfter)
+		io.warn("replicas will be rebuilt whenever a node is down for %v, even during a restart: if you meant minutes, add a unit, as in %dm", d, *settings.RebuildAfter)
 	}
 	if c.Replicas != nil {
 		if err := c.warnReplicas(ctx, io, *settings.Replicas); err != nil {
@@ -193,7 +193,7 @@ func (c *clusterSetCmd) warnReplicas(ctx context.Context, io stdio, wanted int) 
 		}
 	}
 	if active < wanted {
-		io.warn("%d replicas requested but only %d nodes are active: each shard has %d until you add nodes", wanted, active, max((active+1)/2*2-1, 1))
+		io.warn("%d replicas requested but the cluster has only %s: each shard has %s until you add nodes", wanted, plural(active, "active node"), plural(max((active+1)/2*2-1, 1), "replica"))
 	}
 	return nil
 }
@@ -203,7 +203,7 @@ type nodeGiveUpCmd struct {
 	Node string `arg:"" help:"The node that the restore is waiting for, as shown by covey status. Mail that exists only in its backup is lost."`
 }
 
-// Run stops the restore from waiting for the node.
+// Run lets a restore from backup continue without the node.
 func (c *nodeGiveUpCmd) Run(ctx context.Context, io stdio) error {
 	done, err := call[admin.Done](ctx, c.dataFlags, admin.NodeGiveUp, admin.NodeRequest{Node: c.Node})
 	if err != nil {

@@ -62,7 +62,7 @@ func TestWhatOperatorsAskFirst(t *testing.T) {
 	if got := fails(t, "", "passwd", "nobody@example.org"); !strings.Contains(got, "unknown account nobody@example.org") {
 		t.Errorf("passwd of nobody: %q", got)
 	}
-	if got := says(t, "each shard has 1 until", "cluster", "set", "--replicas", "3", "--rebuild-after", "1200"); !strings.Contains(got, "20m0s") {
+	if got := says(t, "each shard has 1 replica until", "cluster", "set", "--replicas", "3", "--rebuild-after", "1200"); !strings.Contains(got, "20m0s") {
 		t.Errorf("cluster set: %q", got)
 	}
 	says(t, "whenever a node is down for 5s", "cluster", "set", "--rebuild-after", "5")

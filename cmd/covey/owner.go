@@ -11,8 +11,9 @@ import (
 	"syscall"
 )
 
-// restoreOwner gives all files in the data directory to the directory's owner, after root has run a
-// node on it. Otherwise the service, which runs as that owner, could no longer start.
+// restoreOwner changes the owner of all files in the data directory to the directory's owner,
+// after root has run a node on it. Otherwise the service, which runs as that owner, could no longer
+// start.
 func restoreOwner(data string) error {
 	dir, err := os.Stat(data)
 	if errors.Is(err, fs.ErrNotExist) || os.Geteuid() != 0 {

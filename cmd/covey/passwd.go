@@ -19,7 +19,7 @@ import (
 type passwdCmd struct {
 	dataFlags
 	Address string `arg:"" help:"Account address."`
-	Hash    string `help:"Set this password hash, with a {SCHEME} prefix, instead of a password." placeholder:"HASH"`
+	Hash    string `help:"Store this password hash instead of asking for a password. The hash must start with a {SCHEME} prefix." placeholder:"HASH"`
 }
 
 func (c *passwdCmd) Run(ctx context.Context, io stdio) error {

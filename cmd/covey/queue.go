@@ -10,16 +10,17 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/control"
 )
 
 type queueCmd struct {
 	List     queueListCmd     `cmd:"" help:"List queued outbound messages and delayed local deliveries."`
 	Show     queueShowCmd     `cmd:"" help:"Show an outbound message and all its recipients."`
-	Retry    queueRetryCmd    `cmd:"" help:"Retry outbound messages now. This includes messages that a dead node was sending, which may then arrive twice."`
+	Retry    queueRetryCmd    `cmd:"" help:"Retry outbound messages now. This includes messages that a node was sending when it failed; their recipients may receive them twice."`
 	Hold     queueHoldCmd     `cmd:"" help:"Hold outbound messages until they are released."`
 	Release  queueReleaseCmd  `cmd:"" help:"Release held messages."`
-	Withdraw queueWithdrawCmd `cmd:"" help:"Move outbound messages back to their senders' Drafts, if delivery has not been attempted yet."`
+	Withdraw queueWithdrawCmd `cmd:"" help:"Move outbound messages back to their senders' Drafts folders, if delivery has not been attempted yet."`
 	Replies  queueRepliesCmd  `cmd:"" help:"Show or replace the rules that classify error replies from remote servers."`
 	Remove   queueRemoveCmd   `cmd:"" help:"Remove outbound messages and bounce them to their senders."`
 }
@@ -65,7 +66,7 @@ func (c *queueListCmd) Run(ctx context.Context, io stdio) error {
 		fmt.Fprintln(io.err, "more outbound messages are queued: use --limit, --to, --from, --since or --until")
 	}
 	if len(a.Silent) > 0 {
-		fmt.Fprintf(io.err, "covey: the queues of shards %v are not shown: their leaders are not responding\n", a.Silent)
+		io.warn("mail queued in %s is not shown, because no leader responded", cluster.ShardList(a.Silent))
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ type (
 	queueWithdrawCmd struct{ queueChange }
 	queueRemoveCmd   struct {
 		queueChange
-		NoReport bool `help:"Do not send bounces."`
+		NoReport bool `help:"Do not send bounces (non-delivery reports) to the senders."`
 		Yes      bool `help:"Do not ask for confirmation."`
 	}
 )
@@ -57,7 +57,7 @@ func (c *queueRemoveCmd) Run(ctx context.Context, io stdio) error {
 		req.Change, text = admin.DropOutgoing, "removed"
 	}
 	if len(c.IDs) == 0 && req.Until.IsZero() {
-		req.Until = time.Now() // spare mail that arrives during the prompt: it was not counted
+		req.Until = time.Now() // keep mail that arrives during the prompt, because it was not counted
 	}
 	if !c.Yes && c.check() == nil {
 		if err := c.confirm(ctx, io, req); err != nil {
@@ -118,7 +118,7 @@ func (c *queueChange) change(ctx context.Context, io stdio, req admin.OutgoingRe
 
 type queueRepliesCmd struct {
 	dataFlags
-	File string `arg:"" optional:"" help:"File of rules that replace the cluster's custom rules, or - for standard input. An empty file removes them."`
+	File string `arg:"" optional:"" help:"File containing the new custom rules, or - for standard input. An empty file removes all custom rules."`
 }
 
 // Run replaces the cluster's rules if a file is given, and prints the rules in effect.
@@ -148,10 +148,10 @@ func (c *queueRepliesCmd) Run(ctx context.Context, io stdio) error {
 // An outgoingFilter selects messages in the outbound queue.
 type outgoingFilter struct {
 	IDs   []string `arg:"" name:"id" optional:"" help:"Delivery IDs, as shown in the log and by covey trace."`
-	To    string   `help:"Select messages to this remote domain or address." placeholder:"NAME"`
-	From  string   `help:"Select messages from this domain or address; use <> for bounces." placeholder:"NAME"`
+	To    string   `help:"Select messages to this remote address or domain." placeholder:"ADDRESS|DOMAIN"`
+	From  string   `help:"Select messages from this address or domain. Use <> to select bounces." placeholder:"ADDRESS|DOMAIN"`
 	Since timeArg  `help:"Select messages queued since this time: an age such as 2h, or a time such as 2026-01-31T15:04." placeholder:"WHEN"`
-	Until timeArg  `help:"Select messages queued before this time; 4h selects those older than four hours." placeholder:"WHEN"`
+	Until timeArg  `help:"Select messages queued before this time. For example, 4h selects messages that are more than four hours old." placeholder:"WHEN"`
 }
 
 // request returns a request that applies change to the selected messages. An empty change only

@@ -123,6 +123,10 @@ func flagRow(f *kong.Flag) string {
 	switch {
 	case f.PlaceHolder != "":
 		name += " " + f.PlaceHolder
+	case f.Target.Type() == reflect.TypeFor[time.Duration]():
+		name += " DURATION"
+	case f.Target.Kind() == reflect.Int:
+		name += " N"
 	case !f.IsBool():
 		name += " VALUE"
 	}

@@ -21,9 +21,9 @@ type serveCmd struct {
 	Hostname   string `help:"Public host name of this node, such as mail.example.org, used in greetings, Received headers and DNS records (default: the system's host name)." placeholder:"NAME"`
 	PortOffset int    `help:"Add this number to every default port, to run several nodes on one host." placeholder:"N"`
 
-	Join       []string `help:"Join the cluster through the node at this peer address. Repeat the flag or separate addresses with commas." placeholder:"HOST:PORT"`
+	Join       []string `help:"Join an existing cluster through the node at this address (its [listen] peer address, port 7947 by default). To give several addresses, repeat the flag or separate them with commas." placeholder:"HOST:PORT"`
 	SecretFile string   `help:"File containing the cluster's shared secret (default: cluster.secret in the data directory)." placeholder:"FILE"`
-	Init       bool     `help:"Form a new cluster from the nodes in --join, if this node is first in the list and none of the others is in a cluster."`
+	Init       bool     `help:"Create a new cluster from the nodes in --join. The first node listed creates it, unless one of the others already belongs to a cluster. The other nodes join it."`
 	Replicas   int      `help:"Number of replicas of each mailbox shard: 1, 3 or 5." placeholder:"N"`
 }
 

@@ -13,7 +13,7 @@ import (
 type userSessionsCmd struct {
 	dataFlags
 	Address string `arg:"" help:"Account address."`
-	Limit   int    `help:"Maximum number of open sessions, past logins and failed logins to show, newest first." default:"100"`
+	Limit   int    `help:"Show at most this many open sessions, past logins and failed logins (the most recent)." default:"100"`
 }
 
 // Run prints the account's open sessions, past logins and failed logins.

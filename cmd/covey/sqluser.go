@@ -41,7 +41,7 @@ func (c *accountsShowCmd) Run(ctx context.Context, io stdio) error {
 type accountsSetCmd struct {
 	dataFlags
 	File    string `arg:"" help:"Settings file (see docs/accounts.md), or - for standard input."`
-	Untried bool   `help:"Save the settings even if this node cannot reach the database."`
+	Untried bool   `help:"Skip the connection check: save the settings even if this node cannot reach the database."`
 }
 
 // Run configures the database.
@@ -109,7 +109,7 @@ func foundText(found admin.AccountsFound) string {
 		return found.Address + " is an alias for " + strings.Join(found.Targets, ", ")
 	case "account":
 	default:
-		return "the database has no active entry for " + found.Address + " that is active"
+		return "the database has no active entry for " + found.Address
 	}
 	text := found.Address + " is an account, quota " + quotaText(found.Quota)
 	if found.Quota < 0 {

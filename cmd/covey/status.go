@@ -16,6 +16,7 @@ import (
 
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/control"
 )
 
 type statusCmd struct{ dataFlags }
@@ -66,17 +67,23 @@ func (c *statusCmd) Run(ctx context.Context, io stdio) error {
 
 // verdict summarizes the cluster's health in one line. The rest of the output has the details.
 func verdict(s admin.Status) string {
+	if s.Reason == control.ErrRemoved.Error() {
+		return "NEEDS ATTENTION: " + s.Reason + ", so the details below are out of date"
+	}
 	var problems []string
 	if !s.Ready {
 		problems = append(problems, "this node is not ready")
 	}
 	for _, p := range s.Peers {
 		name := "node " + cmp.Or(p.Hostname, p.Node)
+		if p.Hostname != "" && slices.ContainsFunc(s.Peers, func(q admin.Peer) bool { return q.Hostname == p.Hostname && q.Node != p.Node }) {
+			name += fmt.Sprintf(" (%.8s)", p.Node)
+		}
 		switch {
 		case p.State == "unknown":
-			problems = append(problems, name+" has not been seen")
+			problems = append(problems, name+" is in an unknown state")
 		case p.State == "left":
-			problems = append(problems, name+" is stopped")
+			problems = append(problems, name+" has left (it was shut down)")
 		case p.State != "alive":
 			problems = append(problems, name+" is "+p.State)
 		case p.DiskFull:
@@ -270,7 +277,7 @@ func (versionCmd) Run(io stdio) error {
 	return err
 }
 
-// versionFlag implements --version, which users try as often as the version command.
+// versionFlag implements --version, which is equivalent to the version command.
 type versionFlag bool
 
 // BeforeReset is a kong hook. It runs before kong checks for a missing command.

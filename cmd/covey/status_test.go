@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/control"
 )
 
 func TestShardRows(t *testing.T) {
@@ -72,8 +73,8 @@ func TestVerdict(t *testing.T) {
 		"Healthy: 2 nodes up, all shards available":                  func(s *admin.Status) { s.Shards[1].Wanted = []string{"b"} }, // a move is routine
 		"NEEDS ATTENTION: this node is not ready":                    func(s *admin.Status) { s.Ready = false },
 		"NEEDS ATTENTION: node mx1 is out of disk space":             func(s *admin.Status) { s.Peers[0].DiskFull = true },
-		"NEEDS ATTENTION: node b is stopped":                         func(s *admin.Status) { s.Peers[1].State = "left" },
-		"NEEDS ATTENTION: node b has not been seen":                  func(s *admin.Status) { s.Peers[1].State = "unknown" },
+		"NEEDS ATTENTION: node b has left (it was shut down)":        func(s *admin.Status) { s.Peers[1].State = "left" },
+		"NEEDS ATTENTION: node b is in an unknown state":             func(s *admin.Status) { s.Peers[1].State = "unknown" },
 		"NEEDS ATTENTION: 1 shard with a stopped replica":            func(s *admin.Status) { s.Shards[1].Stopped = "disk error" },
 		"NEEDS ATTENTION: 1 shard with replicas that differ":         func(s *admin.Status) { s.Shards[1].Differ = []string{"b"} },
 		"NEEDS ATTENTION: 1 shard being restored":                    func(s *admin.Status) { s.Shards[1].Restoring = []string{"b"} },
@@ -82,6 +83,12 @@ func TestVerdict(t *testing.T) {
 		"NEEDS ATTENTION: account database lookups are failing":      func(s *admin.Status) { s.AccountsProblem = "timeout" },
 		"NEEDS ATTENTION: 1 warning below":                           func(s *admin.Status) { s.Problems = []string{"clocks differ"} },
 		"NEEDS ATTENTION: node b is dead; 2 shards without a leader": func(s *admin.Status) { s.Peers[1].State, s.Shards = "dead", make([]admin.Shard, 2) },
+		"NEEDS ATTENTION: node mx1 (01234567) is dead": func(s *admin.Status) {
+			s.Peers[1] = admin.Peer{Node: "0123456789abcdef", Hostname: "mx1", State: "dead"}
+		},
+		"NEEDS ATTENTION: this node was removed from the cluster, so the details below are out of date": func(s *admin.Status) {
+			s.Ready, s.Reason, s.Shards[1].Unverified = false, control.ErrRemoved.Error(), true
+		},
 	} {
 		s := admin.Status{
 			Ready: true, Shards: []admin.Shard{good, good},

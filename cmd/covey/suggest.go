@@ -17,7 +17,7 @@ var synonyms = map[string]string{
 	"users": "user", "account": "user", "accounts": "user", "domains": "domain", "aliases": "alias", "nodes": "node",
 }
 
-// hints explains how to do things that users expect a command for.
+// hints maps commands that users may try, but that do not exist, to advice on what to do instead.
 var hints = map[string]string{
 	"user disable": "use covey user set ADDRESS --disable",
 	"user enable":  "use covey user set ADDRESS --enable",
@@ -30,7 +30,7 @@ var hints = map[string]string{
 	"backup":       "copy the data directory as described under \"Backup\" in docs/operating.md",
 }
 
-// Parser errors that explain rewrites.
+// Patterns of the parser errors that the explain function rewrites.
 var (
 	missingValue       = regexp.MustCompile(`^(--\S+): expected .* value but got "EOL" \(<EOL>\)$`)
 	badNumber          = regexp.MustCompile(`^(--\S+): expected a valid \d+ bit int but got (.*)$`)

@@ -14,10 +14,10 @@ import (
 
 type traceCmd struct {
 	dataFlags
-	Name  string  `arg:"" optional:"" help:"Sender or recipient address, Message-ID, or the ID from an SMTP reply (default: all mail)."`
+	Name  string  `arg:"" name:"address-or-id" optional:"" help:"What to search for: a sender address, a recipient address, a Message-ID, or the delivery ID from the server's 250 reply (default: all mail)."`
 	Since timeArg `help:"Show only events since this time: an age such as 2h, or a time such as 2026-01-31T15:04." placeholder:"WHEN"`
 	Until timeArg `help:"Show only events before this time." placeholder:"WHEN"`
-	Limit int     `help:"Maximum number of entries to show; the newest are kept." default:"1000"`
+	Limit int     `help:"Show at most this many events (the most recent)." default:"1000"`
 }
 
 // Run prints the matching mail log entries of all nodes.

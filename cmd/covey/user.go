@@ -13,21 +13,21 @@ import (
 )
 
 type userCmd struct {
-	Add      userAddCmd      `cmd:"" help:"Create an account. The password is prompted for, or read from standard input."`
+	Add      userAddCmd      `cmd:"" help:"Create an account. The command prompts for the password, or reads it from standard input."`
 	List     userListCmd     `cmd:"" help:"List accounts."`
 	Show     userShowCmd     `cmd:"" help:"Show one account."`
-	Set      userSetCmd      `cmd:"" help:"Change an account's quota or profile, or disable or enable login."`
+	Set      userSetCmd      `cmd:"" help:"Change an account's quota, profile or login settings."`
 	Sessions userSessionsCmd `cmd:"" help:"Show an account's open sessions, past logins and failed logins."`
 	Logout   userLogoutCmd   `cmd:"" help:"Log an account out of all sessions on all nodes."`
 	Remove   userRemoveCmd   `cmd:"" help:"Remove an account and all its mail."`
-	Import   userImportCmd   `cmd:"" help:"Create accounts from a list of addresses with passwords or hashes, a Dovecot passwd-file or a spreadsheet."`
+	Import   userImportCmd   `cmd:"" help:"Create accounts from a CSV file, a Dovecot passwd-file or a plain list of addresses and passwords."`
 }
 
 type userAddCmd struct {
 	dataFlags
 	Address string `arg:"" help:"Account address."`
 	Quota   quota  `help:"Storage quota, such as 2GiB or 500M; 0 for no limit, -1 for the default." default:"-1" placeholder:"SIZE"`
-	Hash    string `help:"Set this password hash, with a {SCHEME} prefix, instead of a password." placeholder:"HASH"`
+	Hash    string `help:"Store this password hash instead of asking for a password. The hash must start with a {SCHEME} prefix." placeholder:"HASH"`
 }
 
 func (c *userAddCmd) Run(ctx context.Context, io stdio) error {
@@ -80,13 +80,13 @@ type userSetCmd struct {
 	Disable bool   `help:"Disable login. The account still receives mail." xor:"login"`
 	Enable  bool   `help:"Enable login." xor:"login"`
 
-	Name   *string  `help:"User's full name. An empty value removes this or any other profile field." placeholder:"TEXT"`
+	Name   *string  `help:"User's full name. To remove the name or any other profile field, give it an empty value." placeholder:"TEXT"`
 	Phone  *string  `help:"Phone number." placeholder:"TEXT"`
 	Postal *string  `name:"address" help:"Postal address." placeholder:"TEXT"`
 	Field  []string `help:"Set a custom profile field, such as room=7." placeholder:"KEY=VALUE" sep:"none"`
 
-	NoSecondFactor bool `help:"Turn off two-factor authentication, for example after the user has lost their device."`
-	NoAppPasswords bool `help:"Remove all app passwords."`
+	NoSecondFactor bool `help:"Turn off the account's two-factor authentication until the user sets it up again, for example after the user has lost their device."`
+	NoAppPasswords bool `help:"Delete the account's existing app passwords. The user can create new ones."`
 }
 
 // info returns the profile fields to change. An empty value removes a field.
@@ -129,7 +129,7 @@ func (c *userSetCmd) Run(ctx context.Context, io stdio) error {
 type userRemoveCmd struct {
 	dataFlags
 	Address     string `arg:"" help:"Account address."`
-	WithAliases bool   `help:"Also remove the account from aliases, and delete aliases that have no other target."`
+	WithAliases bool   `help:"Also remove the account from the targets of all aliases, and delete any alias that is left without a target."`
 	Yes         bool   `help:"Do not ask for confirmation. Implied if standard input is not a terminal."`
 }
 
@@ -269,8 +269,8 @@ func (c *userShowCmd) showAlias(io stdio, a admin.Alias) error {
 
 type userListCmd struct {
 	dataFlags
-	Prefix string `arg:"" optional:"" help:"Show only addresses with this prefix, or in this domain."`
-	Sort   string `help:"Sort by address, size or messages. Sizes and message counts sort largest first." enum:"address,size,messages" default:"address"`
+	Prefix string `arg:"" optional:"" help:"Show only addresses that start with this text. If it is one of your domains, show the addresses in that domain."`
+	Sort   string `help:"Sort by address, size or messages. When sorting by size or messages, the largest accounts come first." enum:"address,size,messages" default:"address"`
 }
 
 func (c *userListCmd) Run(ctx context.Context, io stdio) error {

@@ -46,7 +46,7 @@ func Flags() []Flag {
 		{'f', "from", "SENDER", "Envelope sender; empty, <> or MAILER-DAEMON for none.", (*options).setSender},
 		{'d', "to", "RCPT", "Recipient, the same as a positional argument; may be repeated.", func(o *options, v string) error { o.rcpts = append(o.rcpts, v); return nil }},
 		{'l', "lmtp", "", "Speak LMTP on standard input and output.", func(o *options, _ string) error { o.lmtp = true; return nil }},
-		{0, "via", "node|owner", "node: deliver to the local node (default). owner: ask the local node where the mailbox is, and deliver to that node.", (*options).setVia},
+		{0, "via", "node|owner", "With 'node' (the default), deliver to the local node. With 'owner', deliver directly to the node that leads the mailbox's shard, as reported by the local node.", (*options).setVia},
 		{0, "domain", "DOMAIN", "Domain for addresses that have none (default: $DOMAIN).", text(func(o *options) *string { return &o.domain })},
 		{0, "data", "DIR", "Data directory of the node (default: $COVEY_NODE_DATA, the configured one, or /var/lib/covey).", text(func(o *options) *string { return &o.data })},
 		{0, "config", "FILE", "Configuration file of the node (default: /etc/covey/covey.toml, if it exists).", text(func(o *options) *string { return &o.config })},

@@ -76,7 +76,7 @@ func (s *Server) checkDirectoryQuorum(id covey.NodeID) error {
 		}
 	}
 	if slices.Contains(voters, id) && alive <= len(voters)/2 {
-		return covey.Errorf(covey.Denied, "the directory would have no quorum without node %s: it has %d voters, and only %d others are alive", id, len(voters), alive)
+		return covey.Errorf(covey.Denied, "the directory would have no quorum without node %s: only %d of its %d voters would be alive", id, alive, len(voters))
 	}
 	return nil
 }
@@ -186,8 +186,12 @@ func (s *Server) checkRemovable(ctx context.Context, id covey.NodeID) error {
 			return err
 		}
 		if len(lost) > 0 {
-			return covey.Errorf(covey.Denied, "node %s has the only replica of %d shards and is unreachable: bring it back, or discard all mail in those shards with `covey node remove %s --accept-loss`, which lists the affected accounts first",
-				id, len(lost), id)
+			var shards []covey.ShardID
+			for _, l := range lost {
+				shards = append(shards, l.id)
+			}
+			return covey.Errorf(covey.Denied, "node %s has the only replica of %s and is unreachable: bring it back, or discard all mail stored there with `covey node remove %s --accept-loss`, which lists the affected accounts first",
+				id, cluster.ShardList(shards), id)
 		}
 	}
 	if err := s.checkMajorities(id, noQuorum); err != nil {

@@ -83,7 +83,7 @@ func (s *Server) hosts(ctx context.Context, notes []string) ([]publish.Host, []s
 			notes = append(notes, fmt.Sprintf("node %s has the host name %s, which is not a public DNS name, so other servers cannot use it as an MX: set --hostname or [node] hostname", m.ID, name))
 		}
 		if len(addrs) == 0 && s.cfg.Smarthost == "" {
-			notes = append(notes, fmt.Sprintf("the public IP address of %s is unknown: it needs a PTR record for this name, and a matching A or AAAA record", name))
+			notes = append(notes, fmt.Sprintf("Covey cannot determine the public IP address of %s. Make sure that this name has an A or AAAA record, and ask your provider for a matching PTR record", name))
 		}
 		if i := slices.IndexFunc(list, func(h publish.Host) bool { return h.Name == name }); i >= 0 {
 			list[i].Addrs = append(list[i].Addrs, addrs...)
@@ -131,7 +131,7 @@ func (s *Server) sources(ctx context.Context) map[covey.NodeID][]netip.Addr {
 		wg.Go(func() {
 			b, err := s.cfg.Links.Call(ctx, m.ID, cluster.MethodSources)
 			if err != nil || len(b) > maxSources {
-				return // hosts adds a note about it
+				return // the hosts method reports the missing addresses in a note
 			}
 			mu.Lock()
 			defer mu.Unlock()

@@ -115,7 +115,7 @@ func (s *Server) member(ctx context.Context, name string) (directory.Node, error
 	for _, m := range matches {
 		ids = append(ids, m.ID.String())
 	}
-	return directory.Node{}, covey.Errorf(covey.Invalid, "%s matches several nodes (%s): use a longer ID prefix", name, strings.Join(ids, ", "))
+	return directory.Node{}, covey.Errorf(covey.Invalid, "%s matches several nodes (%s): specify one of them by its ID", name, strings.Join(ids, ", "))
 }
 
 // matchesNode reports whether name refers to the node with this ID and host name.

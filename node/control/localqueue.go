@@ -137,7 +137,7 @@ func (s *Server) fetchQueues(ctx context.Context, limit int) (all []queueReport)
 			b, err := s.cfg.Links.Call(ctx, m.ID, cluster.MethodQueue, wire.AppendUint(nil, uint64(limit)))
 			var report queueReport
 			if err != nil || json.Unmarshal(b, &report) != nil {
-				return // its shards are listed as Silent
+				return // the node's shards are reported as not responding
 			}
 			mu.Lock()
 			defer mu.Unlock()

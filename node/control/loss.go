@@ -64,7 +64,7 @@ type lostShard struct {
 // only assigned node, and no other node is a voter. An incomplete copy, such as one from an
 // interrupted move, does not save a shard.
 //
-// The live members suffice to show that nothing is lost. To declare a shard lost, every other
+// Responses from the live members are enough to show that nothing is lost. To declare a shard lost, every other
 // member must respond, because a dead one may hold it.
 func (s *Server) lostWith(ctx context.Context, id covey.NodeID) ([]lostShard, error) {
 	lost, err := s.lostAmong(ctx, id, s.liveMembers())
@@ -79,7 +79,7 @@ func (s *Server) liveMembers() []directory.Node {
 	return slices.DeleteFunc(slices.Clone(s.cfg.Directory.Nodes()), func(m directory.Node) bool { return s.dead(m.ID) })
 }
 
-// lostAmong is lostWith according to the given members, which must all respond.
+// lostAmong is like lostWith, but queries only the given members, which must all respond.
 func (s *Server) lostAmong(ctx context.Context, id covey.NodeID, members []directory.Node) ([]lostShard, error) {
 	ctx, cancel := context.WithTimeout(ctx, lossTimeout)
 	defer cancel()
@@ -125,7 +125,7 @@ func (s *Server) shardsAt(ctx context.Context, id covey.NodeID) (list []admin.Sh
 	return list, err
 }
 
-// acceptLoss recreates, empty, the shards that are lost with a dead node. Their accounts are kept.
+// acceptLoss replaces the shards that were lost with a dead node by empty ones. Accounts are kept.
 // It is safe to repeat after an interruption, because a recreated shard no longer counts as lost.
 func (s *Server) acceptLoss(ctx context.Context, id covey.NodeID) error {
 	if err := s.cfg.Links.CheckGone(ctx, id); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/cluster"
 )
 
 // An OutboundQueue lists and changes the outbound mail of all shards. It holds at most one page per
@@ -203,5 +204,5 @@ func (w *queueWalk) incomplete(verb string) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("some or all mail in shards %v was not %s: %w", shards, verb, err)
+	return fmt.Errorf("some or all mail in %s was not %s: %w", cluster.ShardList(shards), verb, err)
 }

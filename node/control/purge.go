@@ -22,7 +22,7 @@ func (s *Server) Run(ctx context.Context) {
 	tick := time.NewTicker(dropInterval)
 	defer tick.Stop()
 	for {
-		if leader, _ := s.cfg.Table.Known(covey.DirectoryShard); leader == s.cfg.Folder.ID { // one node is enough
+		if leader, _ := s.cfg.Table.Known(covey.DirectoryShard); leader == s.cfg.Folder.ID { // only one node needs to do this
 			if err := s.dropOnce(ctx); err != nil && ctx.Err() == nil {
 				s.log.Warn("cannot delete the mail of removed accounts; will retry", "err", err)
 			}

@@ -13,8 +13,8 @@ import (
 	"github.com/covey-mail/covey/node/cluster"
 )
 
-// checkMajorities returns an error if dead nodes keep a node from leaving any of the
-// given shards. Adding a node would not help then.
+// checkMajorities returns an error if a node cannot be removed from one of the given shards because
+// other voters are dead. In that case, adding a node would not help.
 func (s *Server) checkMajorities(id covey.NodeID, shards []covey.ShardID) error {
 	var down, needed affected
 	for _, shard := range shards {
@@ -29,18 +29,18 @@ func (s *Server) checkMajorities(id covey.NodeID, shards []covey.ShardID) error 
 	}
 	switch {
 	case len(down.shards) > 0:
-		return covey.Errorf(covey.Denied, "node %s cannot leave: there is no majority in %s, and replicas cannot change without one. A dead node must return first, with its data: %s",
+		return covey.Errorf(covey.Denied, "node %s cannot be removed: there is no quorum in %s, and replicas cannot be moved without a quorum. First restart one of these dead nodes with its data: %s",
 			id, cluster.ShardList(down.shards), down.nodeList())
 	case len(needed.shards) > 0:
-		return covey.Errorf(covey.Denied, "node %s is needed for the majority of %s: first start, remove or replace the dead %s",
+		return covey.Errorf(covey.Denied, "node %s is needed for the quorum of %s: first start, remove or replace the dead %s",
 			id, cluster.ShardList(needed.shards), needed.nodeList())
 	}
 	return nil
 }
 
-// needsNoReplacement reports whether a node may leave although too few nodes remain for
-// the configured replicas. That is so for one of several dead members, including the last
-// of them to be removed. A single dead member has to be replaced instead.
+// needsNoReplacement reports whether a node may be removed even though too few nodes would remain
+// for the configured number of replicas. If several members are dead, all of them may be removed,
+// one after another. If only one member is dead, it must be replaced instead.
 func (s *Server) needsNoReplacement(id covey.NodeID) bool {
 	if !s.dead(id) {
 		return false
@@ -78,7 +78,7 @@ func (s *Server) underReplicated() string {
 	}
 	risk := ""
 	if fewest == 2 {
-		risk = ", and both must stay up"
+		risk = ", so both nodes must stay up"
 	}
 	return fmt.Sprintf("%s: only %d of %d replicas%s; the rest are created when enough active nodes are running: add a node",
 		cluster.ShardList(short), fewest, replicas, risk)
@@ -117,20 +117,20 @@ func waitingFor(id covey.NodeID, pending []admin.Shard, candidates []covey.NodeI
 	}
 	switch {
 	case len(leaderless.shards) > 0:
-		return fmt.Sprintf("waiting for a leader of %s: if this lasts, there is no majority; start the nodes that `covey status` shows as dead", cluster.ShardList(leaderless.shards))
+		return fmt.Sprintf("waiting for a leader of %s: if this persists, there is no quorum; start the nodes that `covey status` shows as dead", cluster.ShardList(leaderless.shards))
 	case len(silent.shards) > 0:
 		return fmt.Sprintf("waiting for %s (not responding or behind in %s): start, remove or replace it", silent.nodeList(), cluster.ShardList(silent.shards))
 	case len(unplaced.shards) > 0:
-		return fmt.Sprintf("waiting for a node that can take %s: add or start one, or cancel a drain with `covey node drain --undo`", cluster.ShardList(unplaced.shards))
+		return fmt.Sprintf("waiting for a node that can hold a replica of %s: add or start one, or cancel a drain with `covey node drain --undo`", cluster.ShardList(unplaced.shards))
 	case len(copying.shards) > 0:
 		return fmt.Sprintf("waiting for replicas to be copied to %s: if this stalls, check in `covey status` that it is running and has disk space", copying.nodeList())
 	case len(notDropped.shards) > 0: // older versions drop a dead voter only for a replacement
-		return "waiting for the dead node's replicas to be dropped: if this lasts, upgrade all nodes or add a node"
+		return "waiting for the dead node's replicas to be dropped: if this persists, upgrade all nodes or add a node"
 	}
 	return ""
 }
 
-// An affected collects the shards that have the same problem, and the nodes that cause it.
+// An affected value collects the shards that have the same problem, and the nodes that cause it.
 type affected struct {
 	shards []covey.ShardID
 	nodes  []string

@@ -13,7 +13,7 @@ func TestWaitingFor(t *testing.T) {
 	a, b, c := admin.Replica{Node: n[0]}, admin.Replica{Node: n[1]}, admin.Replica{Node: n[2]}
 	for want, sh := range map[string]admin.Shard{ // node 1 is leaving
 		"a leader of shard 7":          {Wanted: n[:3], Replicas: []admin.Replica{a, b, c}},
-		"a node that can take shard 7": {Leader: n[1], Wanted: n[:3], Replicas: []admin.Replica{a, b, c}},
+		"a node that can hold a replica of shard 7": {Leader: n[1], Wanted: n[:3], Replicas: []admin.Replica{a, b, c}},
 		n[2] + " (not responding":      {Leader: n[1], Wanted: n[1:], Replicas: []admin.Replica{a, b, {Node: n[2], Silent: true}}},
 		"copied to node " + n[3]:       {Leader: n[1], Wanted: n[1:], Replicas: []admin.Replica{a, b, c, {Node: n[3], Learner: true}}},
 	} {

@@ -140,7 +140,7 @@ func (s *Server) endBrowserSessions(ctx context.Context, addr covey.Address) err
 	}
 	all := storage.RecordChange{Op: storage.DropRecords, Kind: storage.SessionRecord}
 	if err := s.cfg.Mailboxes.Account(a.ID, a.Shard, 0).PutRecords(ctx, all); err != nil {
-		return fmt.Errorf("webmail sessions could not be ended, try again: %w", err)
+		return fmt.Errorf("cannot end the webmail sessions; try again: %w", err)
 	}
 	return nil
 }

@@ -64,7 +64,7 @@ func (s *Server) localShards() []admin.Shard {
 			}
 		}
 		for i := range sh.Replicas {
-			id, _ := covey.ParseNodeID(sh.Replicas[i].Node) // formatted above, so it parses
+			id, _ := covey.ParseNodeID(sh.Replicas[i].Node) // cannot fail, because the string was formatted above
 			if since, behind := s.cfg.Member.Behind(g.Group, id); behind {
 				sh.Replicas[i].Behind = &since
 			}

@@ -94,7 +94,7 @@ func isReadOnly(operation string, request map[string]json.RawMessage) bool {
 		return true
 	case admin.OutgoingMail: // logs each message that it changes, and is called once per shard
 		return true
-	case admin.ClusterSet, admin.QueueReplies: // without fields they show the current values
+	case admin.ClusterSet, admin.QueueReplies: // if no field is set, these operations only show the current values
 		return !slices.ContainsFunc(slices.Collect(maps.Values(request)), func(v json.RawMessage) bool { return string(v) != "null" })
 	}
 	return false

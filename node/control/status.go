@@ -10,6 +10,9 @@ import (
 	"github.com/covey-mail/covey/node/cluster"
 )
 
+// ErrRemoved is the reason why a node that was removed or replaced is not ready.
+var ErrRemoved = covey.Errorf(covey.Denied, "this node was removed from the cluster")
+
 // Health reports whether the node is ready, as /readyz does.
 func (s *Server) Health(context.Context) admin.Health {
 	if err := s.cfg.Ready(); err != nil {

@@ -145,7 +145,7 @@ func TestRemoveRejectedWithDeadMembers(t *testing.T) {
 		n[2].Kill()
 		awaitDeath(c, n[0], n[2])
 		rejected(c, n[0], n[2], "too few nodes")
-		rejected(c, n[0], n[1], "needed for the majority")
+		rejected(c, n[0], n[1], "needed for the quorum")
 	})
 	t.Run("no majority", func(t *testing.T) {
 		c := Started(t, 5, Options{Shards: 2})
@@ -155,7 +155,7 @@ func TestRemoveRejectedWithDeadMembers(t *testing.T) {
 		n[2].Kill()
 		awaitDeath(c, n[0], n[1])
 		awaitDeath(c, n[0], n[2])
-		rejected(c, n[0], n[1], "no majority")
+		rejected(c, n[0], n[1], "there is no quorum")
 		rejected(c, n[0], n[2], "must return")
 	})
 }

@@ -27,11 +27,11 @@ type AppPassword struct {
 	Protocols []string // a subset of AppProtocols
 	Made      time.Time
 
-	hash     [sha256.Size]byte // of the normalized secret
+	hash     [sha256.Size]byte // hash of the normalized secret
 	verifier string            // SCRAM verifier of the secret as displayed
 }
 
-// AppProtocols returns the values of Conn.Protocol for which an AppPassword can be used.
+// AppProtocols returns the protocols (values of Conn.Protocol) that accept app passwords.
 func AppProtocols() []string { return []string{"imap", "pop3", "submission"} }
 
 const appVersion = 1
@@ -128,7 +128,6 @@ func (f userRecord) loginWithAppPassword(p AppPassword, c Conn) (directory.Accou
 	return a, "", nil
 }
 
-// appPasswords returns all of the account's app passwords.
 func (f userRecord) appPasswords() (list []AppPassword, err error) {
 	for _, a := range f.Authenticators {
 		if a.Kind != directory.AppPassword {
@@ -186,9 +185,9 @@ func (f userRecord) saltTemplate() string {
 	return f.Verifier
 }
 
-// hasSharedSalt reports whether the account's main verifier has the salt of saltTemplate, or no
-// particular salt is required. The salts can differ if the password was imported as a hash, or
-// removed, before it was set again.
+// hasSharedSalt reports whether the account's main verifier uses the same salt as saltTemplate. It
+// also returns true if any salt will do. The salts can differ if the account's previous password
+// was imported as a hash or was removed.
 func (f userRecord) hasSharedSalt() bool {
 	template, err := password.ParseScram(f.saltTemplate())
 	if err != nil || template.Iterations < password.ScramIterations {

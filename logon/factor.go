@@ -79,7 +79,7 @@ func (s *Service) Code(ctx context.Context, c Conn, proof, code string) (directo
 		return directory.Account{}, err
 	}
 	n := s.parseName(creds.Address.String())
-	return s.logIn(ctx, c, n, "", func() (directory.Account, string, error) { // repeated guesses count too
+	return s.logIn(ctx, c, n, "", func() (directory.Account, string, error) { // no password, so a repeated wrong code counts each time
 		reason, err := s.useCode(ctx, n, code)
 		return creds.Account, reason, err
 	})
@@ -99,7 +99,7 @@ func (s *Service) useCode(ctx context.Context, n loginName, code string) (reason
 		if user.denies(protocolWeb) {
 			return protocolDenied, nil
 		}
-		if !user.needsFactor() { // turned off since the password was verified
+		if !user.needsFactor() { // two-factor authentication was turned off after the password was verified
 			return "", nil
 		}
 		spend, err := s.spendCode(user, code)

@@ -19,7 +19,7 @@ const (
 type loginName struct {
 	addr   covey.Address // lower case, with a domain; zero if the name is not a valid address
 	key    string        // the rate limiter's key
-	quoted string        // for log lines
+	quoted string        // truncated and quoted for logging
 }
 
 // parseName folds a user name to lower case. If the name has no domain and the cluster has only

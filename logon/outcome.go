@@ -10,8 +10,8 @@ import (
 )
 
 // A LoginOutcome is the result of one login attempt. Nodes exchange outcomes so that an attacker
-// gains no guesses by spreading them over several nodes, and so that an address known to one node
-// is known to all.
+// gains no guesses by spreading them over several nodes, and so that every node learns which IP
+// addresses have logged in to an account before (its known addresses).
 type LoginOutcome struct {
 	From    netip.Prefix // an IPv4 address or IPv6 /64; invalid if the address is unknown
 	User    string       // the rate limiter's key; at most MaxOutcomeUser bytes

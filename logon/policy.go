@@ -7,8 +7,8 @@ import (
 	"github.com/covey-mail/covey/directory"
 )
 
-// lastCodeName names the directory.SourceState authenticator that holds the time step of the
-// last accepted code of a policy's TOTP secrets, as a varint. It keeps a code from being replayed.
+// lastCodeName names the directory.SourceState authenticator that prevents replay of codes for TOTP
+// secrets from the SQL database. It holds the time step of the last accepted code, as a varint.
 const lastCodeName = "last code"
 
 // Reasons for rejecting a correct password. Like needsAppPassword, they do not count as guesses.
@@ -42,8 +42,8 @@ func (f userRecord) denies(protocol string) bool {
 // or the account's policy demands it.
 func (f userRecord) needsFactor() bool { return f.hasFactor() || f.Policy().TwoFactor }
 
-// spendCode returns the command that marks a code as used, or nil if the code is wrong. The
-// account's own second factor and the TOTP secrets of its policy are accepted alike.
+// spendCode returns the command that marks a code as used, or nil if the code is wrong. The code
+// may match either the second factor set up in Covey or a TOTP secret from the SQL database.
 func (s *Service) spendCode(user userRecord, code string) (*directory.SetAuthenticator, error) {
 	own, old, err := user.factor()
 	if err != nil {

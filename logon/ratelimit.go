@@ -13,15 +13,15 @@ import (
 )
 
 // A rateLimiter limits failed logins. An attempt in progress counts as a failure until it
-// completes, so concurrent attempts allow no more guesses than sequential ones. Attempts beyond
-// that allowance wait for earlier ones to complete.
+// completes, so concurrent attempts allow no more guesses than sequential ones. If attempts in
+// progress would use up the limit, further attempts wait for them to complete.
 type rateLimiter struct {
 	perAddr int
 	perDay  int
 
 	mu       sync.Mutex // guards the fields below and all windows
 	addrs    *recent.Map[netip.Prefix, *window]
-	accounts *recent.Map[string, *window] // failures from addresses that are not known to the account
+	accounts *recent.Map[string, *window] // failures from addresses that have never logged in to the account
 	known    *recent.Map[pair, *window]   // failures from addresses that have logged in to the account before
 }
 
@@ -39,7 +39,7 @@ type window struct {
 	pending  int
 	done     chan struct{} // closed when a pending attempt ends; nil if there are no waiters
 
-	// The remaining fields are used only for known pairs.
+	// The remaining fields are used only for known pairs, which have logged in successfully before.
 	sharedAt      time.Time // when a node last announced the pair to the others
 	refilledAt    time.Time // when the token bucket of guesses will be full again
 	recentGuesses [4]uint64 // fingerprints of wrong passwords, newest first
@@ -58,8 +58,8 @@ const (
 	guessInterval = 3 * time.Minute
 )
 
-// isRepeat reports whether guess is one of a known pair's recent guesses, and records it if not.
-// Zero means that the password is unknown, which never counts as a repeat.
+// isRepeat reports whether guess matches a known pair's recent wrong passwords, and records it if
+// not. guess is a fingerprint; 0 (password not available) never counts as a repeat.
 func (w *window) isRepeat(guess uint64) bool {
 	i := slices.Index(w.recentGuesses[:], guess)
 	if guess == 0 || i >= 0 {
@@ -120,7 +120,7 @@ func newRateLimiter(perAddr, perDay, entries int) *rateLimiter {
 	}
 }
 
-// begin starts an attempt, waiting while pending attempts could use up the remaining allowance. It
+// begin starts an attempt. It first waits if attempts in progress could reach the failure limit. It
 // returns Limit if there have been too many failures, and Unavailable if ctx is done first. The
 // caller must end the attempt with fail, succeed or cancel.
 func (l *rateLimiter) begin(ctx context.Context, from netip.Addr, user string, now func() time.Time) (*attempt, error) {

@@ -11,7 +11,6 @@ import (
 	"github.com/covey-mail/covey/directory"
 )
 
-// Names of SASL mechanisms.
 const (
 	mechPlain = "PLAIN"         // RFC 4616
 	mechLogin = "LOGIN"         // draft-murchison-sasl-login; for old submission clients
@@ -25,8 +24,8 @@ const maxResponse = 4096
 // secure. LOGIN is offered only for submission.
 //
 // SCRAM is offered only when every account can use it, because clients that support SCRAM do not
-// fall back to another mechanism. That cannot be determined while accounts come from an SQL
-// database, which may have rows that have never been read.
+// fall back to another mechanism. It is never offered if accounts come from an SQL database,
+// because the database may contain accounts that Covey has not read yet.
 func (s *Service) Mechanisms(c Conn) []string {
 	if !c.Secure {
 		return nil
@@ -70,7 +69,7 @@ type exchange struct {
 	service  *Service
 	conn     Conn
 	done     func(directory.Account)
-	finished bool // succeeded or failed
+	finished bool // the exchange has succeeded or failed
 }
 
 // check rejects a response that is too long or arrives after the exchange has finished.

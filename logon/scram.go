@@ -69,7 +69,7 @@ func (s *scramServer) lookup(user string) (scram.StoredCredentials, error) {
 	if s.user, err = s.service.find(s.ctx, s.name); err != nil {
 		return scram.StoredCredentials{}, err
 	}
-	share := s.service.legacyShare() // called for every user, so that its cost reveals nothing
+	share := s.service.legacyShare() // called for every user, so timing does not reveal who exists
 	if s.keys, err = s.user.scramKeys(s.conn.Protocol); err != nil {
 		return scram.StoredCredentials{}, err
 	}
@@ -86,7 +86,8 @@ func (k *scramKey) stored() scram.StoredCredentials {
 	}
 }
 
-// scramKeys returns the keys of those of the user's passwords that share a salt.
+// scramKeys returns the keys of the user's passwords, skipping any whose salt or iteration count
+// differs from that of the first key.
 func (f userRecord) scramKeys(protocol string) ([]scramKey, error) {
 	apps, err := f.appPasswords()
 	if err != nil {
@@ -118,9 +119,9 @@ func (f userRecord) scramKeys(protocol string) ([]scramKey, error) {
 	return list, nil
 }
 
-// fakeScram returns a fake verifier for a user who has no real one. To be indistinguishable from
-// real verifiers, the same fraction of fake ones (share/256) use the legacy iteration count. As
-// real legacy verifiers are replaced, fake ones are too, and their salt changes.
+// fakeScram returns a fake verifier for a user who has no real one. Fake verifiers must look like
+// real ones, so the same fraction of them (share/256) uses the legacy iteration count. As that
+// fraction falls, fake verifiers switch to the new count and a new salt, just as real ones do.
 func (s *Service) fakeScram(n loginName, share int) password.Scram {
 	derive := func(use string) []byte {
 		mac := hmac.New(sha256.New, s.cfg.SaltKey())
@@ -146,8 +147,7 @@ type legacyVerifiers struct {
 	next  time.Time  // when share expires
 }
 
-// legacyShare returns the fraction of legacy SCRAM verifiers, in 256ths. The result is cached for a
-// minute.
+// legacyShare returns the fraction of legacy SCRAM verifiers in 256ths, cached for a minute.
 func (s *Service) legacyShare() int {
 	o := &s.legacy
 	o.mu.Lock()

@@ -1,4 +1,4 @@
-// Package logon authenticates users. It verifies passwords and SASL exchanges against the
+// Package logon authenticates users. It verifies passwords and SASL exchanges against the account
 // directory, caches correct passwords for ten minutes, and rate-limits password guessing.
 //
 // An account can have app passwords, one per mail client, and two-factor authentication with TOTP
@@ -12,12 +12,12 @@
 //
 // # Rate limits
 //
-// An IPv4 address or IPv6 /64 may fail ten times per minute. Each account allows a total of 100
-// failures per day from addresses that have never logged in to it. Neither limit applies to a known
-// address, meaning one that has logged in to the account before. Such a pair has its own limit of
-// ten failures per minute and a few hundred different passwords per day (see guessBurst). All
-// tables are bounded and evict entries that have not been used recently. An evicted known address
-// is restored from package history.
+// Each IPv4 address or IPv6 /64 is allowed ten failed logins per minute. Each account allows a
+// total of 100 failures per day from addresses that have never logged in to it. Neither limit
+// applies to a known address, meaning one that has logged in to the account before. A known address
+// is instead allowed ten failures per minute and a few hundred different passwords per day for that
+// account (see guessBurst). All tables are bounded and evict entries that have not been used
+// recently. An evicted known address is restored from the login history.
 //
 // Nodes notify each other of failures and newly known addresses after a short delay (see
 // LoginOutcome). The limits therefore apply to the whole cluster, except for simultaneous attempts.
@@ -45,11 +45,11 @@ type Config struct {
 	Directory *directory.Service
 	Logger    *slog.Logger // nil discards logs
 
-	Delay    time.Duration // after a failure; grows by half per further failure within a minute. Default 1 s; negative disables it
+	Delay    time.Duration // delay after a failure, plus 50% for each further failure within a minute; default 1 s, negative disables it
 	MaxDelay time.Duration // upper limit of the delay; default 5 s
 	PerAddr  int           // failures per address per minute; default 10
 	PerDay   int           // failures per account per day from unknown addresses; default 100
-	Entries  int           // size of each table; default 65,536
+	Entries  int           // size of each cache and rate limit table; default 65,536
 
 	// Share sends an outcome to the other nodes, which pass it to CountOutcomes. It must not block.
 	// It may be nil.
@@ -105,13 +105,13 @@ func newKey() []byte {
 // A Conn describes the connection on which a login is attempted.
 type Conn struct {
 	Remote   netip.Addr
-	Protocol string // imap, pop3, submission or web; a metric label, so never client input
+	Protocol string // imap, pop3, submission or web; used as a metric label, so it must not come from the client
 	Session  string // session ID for log lines
 	Secure   bool   // the connection uses TLS, or cleartext logins are allowed
 	TLS      bool
 }
 
-// client returns the login history's description of c, for a login to a.
+// client describes a login to account a over c, for the login history.
 func (c Conn) client(a directory.Account) history.Client {
 	return history.Client{Protocol: c.Protocol, Remote: c.Remote, TLS: c.TLS, AppPassword: a.AppPassword}
 }
@@ -189,10 +189,10 @@ func (s *Service) logIn(ctx context.Context, c Conn, n loginName, pass string, v
 // Allowed reports whether an existing session may continue. Protocol servers call it before each
 // command; it only reads memory.
 //
-// It returns Denied if the account has been removed or disabled or its password has changed since
-// the login, even if the account was enabled again, or if EndSession was called. It returns
-// Unavailable if this node cannot check. For a session proxied from another node, only the node
-// that authenticated it detects password changes and revocations.
+// It returns Denied if EndSession was called or if, since the login, the password has changed or
+// the account has been removed or disabled (even temporarily). It returns Unavailable if this node
+// cannot check. For a session proxied from another node, only the node that authenticated it
+// detects password changes and revocations.
 func (s *Service) Allowed(ctx context.Context, a directory.Account) error {
 	if s.sessions.isEnded(a.Session) {
 		return covey.Errorf(covey.Denied, "the session of account %s was ended", a.Address)

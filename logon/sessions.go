@@ -126,8 +126,8 @@ func (e *revocations) add(n directory.Ending) {
 	e.latest.Store(max(e.latest.Load(), n.Before))
 }
 
-// revoked reports whether a login has been revoked. A login that another node authenticated has no
-// AsOf here, and that node is responsible for revoking it.
+// revoked reports whether a login has been revoked. If another node authenticated the login, AsOf
+// is zero and revoked returns false: that node is responsible for ending the session.
 func (e *revocations) revoked(a directory.Account) bool {
 	if a.AsOf == 0 || a.AsOf >= e.latest.Load() {
 		return false

@@ -19,7 +19,7 @@ type lookup struct {
 
 // find returns the database's record for an address. It tries an account, an alias and a domain
 // alias, in that order. A domain alias is either a row of the alias_domain query or a catch-all
-// whose target is @domain. As in Postfix, the former takes precedence.
+// whose target is @domain. As in Postfix, the alias_domain row takes precedence.
 func (d *database) find(ctx context.Context, addr covey.Address) (record, error) {
 	return (&lookup{db: d}).find(ctx, addr)
 }
@@ -59,7 +59,7 @@ func (l *lookup) find(ctx context.Context, addr covey.Address) (record, error) {
 	return f, err
 }
 
-// follow adds a target to f for each of the domains in which f's local part exists.
+// follow looks up f's local part in each of domains, and adds the addresses it finds to f.Targets.
 func (l *lookup) follow(ctx context.Context, f *record, domains []string) error {
 	for _, domain := range domains {
 		if slices.Contains(l.visited, domain) {
@@ -103,8 +103,8 @@ func (d *database) aliasDomain(ctx context.Context, addr covey.Address) ([]strin
 	return []string{domain}, nil
 }
 
-// inDirectory reports whether the directory has an entry for an address that has no row: an
-// account, possibly withdrawn, or an alias created with the covey command.
+// inDirectory reports whether the directory has an account (even a withdrawn one) or an alias
+// created with the covey command for addr, which has no row in the database.
 func (d *database) inDirectory(ctx context.Context, addr covey.Address) bool {
 	if _, err := d.dir.Lookup(ctx, addr); err == nil {
 		return true

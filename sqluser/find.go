@@ -9,7 +9,6 @@ import (
 	"github.com/covey-mail/covey/directory"
 )
 
-// Limits on query results.
 const (
 	maxRows = 1000 // per address
 	maxGoto = 64 << 10
@@ -23,8 +22,8 @@ type database struct {
 	dir        *directory.Service
 }
 
-// openDatabase returns a database for validated settings, without connecting to it. password is the
-// value that Hidden stands for in the settings.
+// openDatabase returns a database for validated settings, without connecting to it. password
+// replaces the placeholder Hidden in the settings.
 func openDatabase(s Settings, password string, dir *directory.Service) (*database, error) {
 	t, err := parseURL(s.URL)
 	if err != nil {
@@ -55,7 +54,7 @@ type record struct {
 	// alias with no usable target. Its mail must not go to the catch-all.
 	reserved bool
 
-	// aliasDomains are the targets of the form @domain of a catch-all.
+	// aliasDomains holds a catch-all's @domain targets.
 	aliasDomains []string
 }
 
@@ -160,7 +159,7 @@ func (d *database) alias(ctx context.Context, addr covey.Address) (f record, err
 		}
 	}
 	if f.exists = len(f.Targets) > 0; !f.exists && len(f.aliasDomains) == 0 {
-		return f, targetErr // a typo must not make the address unknown
+		return f, targetErr // a mistyped target is an error, not an unknown address
 	}
 	return f, nil
 }
@@ -186,7 +185,7 @@ func unquote(s string) string {
 	return s
 }
 
-// domains returns the domains for which the database says to accept mail.
+// domains returns the database's active domains, excluding relayed (backup MX) domains.
 func (d *database) domains(ctx context.Context) (list []string, err error) {
 	a, err := d.query(ctx, "domains", covey.Address{}, directory.MaxDomains)
 	if err == nil {

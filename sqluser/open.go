@@ -28,7 +28,7 @@ import (
 const (
 	maxConns     = 8
 	idleConns    = 4
-	connLifetime = time.Minute     // the host name may move to another server
+	connLifetime = time.Minute     // reconnect regularly in case the DNS record changes
 	queryTimeout = 5 * time.Second // per lookup, and for connecting
 )
 

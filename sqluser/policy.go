@@ -9,8 +9,8 @@ import (
 	"github.com/covey-mail/covey/directory"
 )
 
-// An accessColumn is a column of the account query that allows one way to use the account. A
-// column that is missing or NULL allows it.
+// An accessColumn is a column of the account query that allows or denies one kind of access, such
+// as IMAP. If the column is missing or NULL, access is allowed.
 type accessColumn struct {
 	name   string
 	access directory.Access
@@ -58,8 +58,8 @@ func (d *database) readPolicy(ctx context.Context, account row, f *record) error
 }
 
 // secondFactors returns the rows of the schema's two-factor query. A missing table yields no rows.
-// Any other error, including a missing privilege, is returned, because it could be hiding a second
-// factor.
+// Any other error, including a missing privilege, is returned: ignoring it could let a user log in
+// without a required second factor.
 func (d *database) secondFactors(ctx context.Context, addr covey.Address) ([]row, error) {
 	a, err := d.query(ctx, "two_factor", addr, maxRows)
 	if isMissingTable(err) {

@@ -46,7 +46,7 @@ type resolver struct {
 	inFlight      map[covey.Address]*pendingLookup
 	dbErr         error     // from the last lookup; nil if the database is working
 	retryAt       time.Time // when to query again despite dbErr
-	slow          bool      // a caller has timed out since the last response
+	slow          bool      // a caller has timed out since the database last responded
 }
 
 // A cacheEntry is the cached result of a lookup.
@@ -55,8 +55,8 @@ type cacheEntry struct {
 	err     error  // why the directory could not be updated
 	notes   string // the warnings already logged for this address
 
-	// For a cleartext password: a hash of the values last copied to the directory, and when they
-	// were copied.
+	// Set only for cleartext passwords: a hash of the values last copied to the directory, and the
+	// time of that copy.
 	syncedHash uint64
 	syncedAt   time.Time
 }
@@ -72,7 +72,7 @@ func (a *resolver) close() {
 	a.cancel() // no lookup can start after this
 	a.mu.Unlock()
 	a.work.Wait()
-	_ = a.db.pool.Close() // the database is only read
+	_ = a.db.pool.Close() // nothing was written, so the error does not matter
 }
 
 // refresh looks up addr in the database and updates the directory. For an address that is already
@@ -103,8 +103,8 @@ func (a *resolver) refresh(ctx context.Context, addr covey.Address) error {
 	return covey.Errorf(covey.Unavailable, "the account database has not responded yet")
 }
 
-// unavailable converts err to an Unavailable error, which callers cannot mistake for an answer
-// about an address.
+// unavailable converts err to an Unavailable error, so that callers treat it as a temporary failure
+// and not, for example, as an unknown address.
 func unavailable(err error) error {
 	if errors.Is(err, directory.ErrReplaced) {
 		return covey.Errorf(covey.Unavailable, "accounts from SQL: %w", directory.ErrReplaced)
@@ -186,7 +186,7 @@ func (a *resolver) resolve(addr covey.Address, q *pendingLookup, last cacheEntry
 		if err = a.syncDirectory(syncCtx, &f, &next); err != nil {
 			ttl = retryInterval
 		}
-		if !policies && (f.Policy.Denied != 0 || f.Policy.TwoFactor) { // store it as soon as the upgrade is complete
+		if !policies && (f.Policy.Denied != 0 || f.Policy.TwoFactor) { // retry soon: the policy can be stored only after the cluster upgrade
 			ttl = retryInterval
 		}
 	}
@@ -194,7 +194,7 @@ func (a *resolver) resolve(addr covey.Address, q *pendingLookup, last cacheEntry
 	if next.notes = strings.Join(f.notes, "; "); next.notes != "" && next.notes != last.notes {
 		a.note(addr, next.notes)
 	}
-	if err != nil { // the original kind could be mistaken for an answer about the address
+	if err != nil { // a kind such as NotFound could be mistaken for an unknown address
 		err = unavailable(err)
 	}
 	if a.ctx.Err() == nil && (dbFailed || err == nil) {
@@ -247,7 +247,7 @@ func (a *resolver) syncDirectory(ctx context.Context, f *record, entry *cacheEnt
 		}
 	}
 	_, err := a.dir.Sync(ctx, f.External)
-	if errors.Is(err, covey.Exists) { // created with the covey command, or an account with mail is in the way
+	if errors.Is(err, covey.Exists) { // conflicts with an entry created by the covey command, or an account that has mail
 		f.notes = append(f.notes, err.Error())
 		if entry, lookupErr := a.dir.Lookup(ctx, f.Address); len(f.Targets) == 0 || lookupErr != nil || entry.Origin == directory.FromCovey {
 			err = nil
@@ -261,10 +261,10 @@ func (a *resolver) syncDirectory(ctx context.Context, f *record, entry *cacheEnt
 	return err
 }
 
-// withdraw records that an address has no destination. A reserved address becomes an alias for
-// itself, which resolves to no account and keeps the catch-all from applying, even while the
-// database is down. A withdrawn account already has that effect. The postmaster is never blocked,
-// because every domain must accept its mail (RFC 5321 section 4.5.1).
+// withdraw records that an address has no destination. A reserved address (see record.reserved)
+// becomes an alias for itself. That alias resolves to no account and blocks the catch-all, even
+// while the database is down. A withdrawn account needs no such alias. The postmaster is never
+// blocked, because every domain must accept its mail (RFC 5321 section 4.5.1).
 func (a *resolver) withdraw(ctx context.Context, f *record) error {
 	if f.reserved && f.Address.Local != "" && f.Address.Local != "postmaster" {
 		_, err := a.dir.Sync(ctx, directory.External{Address: f.Address, Targets: []covey.Address{f.Address}})
@@ -298,7 +298,6 @@ func (a *resolver) localTargets(f *record) (list []covey.Address) {
 	return list
 }
 
-// externalTargetNote returns the warning for an alias target outside the cluster.
 func externalTargetNote(to covey.Address) string {
 	return "target " + to.String() + " is skipped: aliases can only deliver to domains of this cluster"
 }

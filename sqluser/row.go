@@ -54,8 +54,8 @@ func (e *queryError) Unwrap() error { return e.err }
 // database's character set cannot represent matches no row.
 func (d *database) query(ctx context.Context, name string, addr covey.Address, limit int) (result, error) {
 	a, err := d.run(ctx, name, addr, limit)
-	// For an ASCII address the same error codes mean that the query itself is wrong. Reporting
-	// "no such row" then would withdraw every account.
+	// For an ASCII address, a character set error means that the query itself is wrong. Treating
+	// that as "no such row" would withdraw every account.
 	if isCharsetError(err) && !isASCII(addr.Local+addr.Domain) {
 		return result{}, nil
 	}
@@ -118,7 +118,6 @@ func (a result) requireColumn(name, column string) error {
 	return &queryError{name, covey.Errorf(covey.Invalid, "missing column %s: use SELECT … AS %s", column, column)}
 }
 
-// text converts a driver value to a string.
 func text(v any) string {
 	switch v := v.(type) {
 	case string:

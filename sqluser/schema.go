@@ -7,12 +7,11 @@ import (
 )
 
 // schemas returns the built-in queries for other software's databases. The queries return the
-// active columns instead of filtering on them, because each database has its own notation for
-// booleans.
+// "active" columns instead of filtering on them, because boolean syntax differs among databases.
 func schemas() map[string]Settings {
 	return map[string]Settings{
 		// Source: public/upgrade.php, version 4. The domain table has a pseudo-domain ALL. Version
-		// 3 has no smtp_active column, so the name then resolves to the default in the outer query.
+		// 3 has no smtp_active column, so the subquery falls back to the outer query's default.
 		"postfixadmin": {
 			Account: `SELECT m.username AS address, m.password, m.quota, m.active, d.active AS domain_active,
 	(SELECT smtp_active FROM mailbox x WHERE x.username = m.username) AS smtp_active
@@ -52,9 +51,9 @@ UNION SELECT alias_domain, active, 0 FROM alias_domain`,
 	}
 }
 
-// mailcowAccess returns the expression for one of mailcow's protocol switches, as the column
-// NAME_access. A missing attribute allows the protocol. A password that the user must change first
-// (force_pw_update) allows none, because it cannot be changed here.
+// mailcowAccess returns the SQL that reads one of mailcow's per-protocol settings as the column
+// NAME_access. A missing attribute allows the protocol. If the user must change their password
+// (force_pw_update), all protocols are denied, because Covey cannot change it.
 func mailcowAccess(attribute, name string) string {
 	return `(SELECT COALESCE(JSON_UNQUOTE(JSON_VALUE(attributes, '$.` + attribute + `_access')), '1') = '1'
 	AND COALESCE(JSON_UNQUOTE(JSON_VALUE(attributes, '$.force_pw_update')), '0') <> '1'
@@ -79,7 +78,7 @@ func schemaNames() string {
 	return `"` + strings.Join(names, `", "`) + `"`
 }
 
-// fillIn returns s with its missing queries taken from the schema q.
+// fillIn returns s, with each empty query replaced by the built-in query from q.
 func (q Settings) fillIn(s Settings) Settings {
 	for _, field := range []struct{ own, builtin *string }{
 		{&s.Account, &q.Account}, {&s.Alias, &q.Alias}, {&s.AliasDomain, &q.AliasDomain}, {&s.Domains, &q.Domains},

@@ -21,7 +21,7 @@ import (
 type Config struct {
 	Secrets func() []peer.Secret     // the cluster secrets in use; the first one encrypts
 	Leads   func() bool              // reports whether this node is the directory leader, which imports domains
-	Online  func() []covey.AccountID // accounts with sessions here, refreshed each tick so that removing a row ends them; may be nil
+	Online  func() []covey.AccountID // lists logged-in accounts, which are refreshed on each tick so that deleting a row ends their sessions; may be nil
 	Logger  *slog.Logger
 	Now     func() time.Time // nil means time.Now
 }
@@ -75,8 +75,8 @@ var errNotReady = covey.Errorf(covey.Unavailable, "the account database settings
 // Collectors returns the Service's metrics for the caller to register.
 func (s *Service) Collectors() []prometheus.Collector { return []prometheus.Collector{s.lookups} }
 
-// Open loads the settings from dir, the directory that calls Ask, and starts answering lookups. The
-// caller must then call Run.
+// Open loads the settings from dir, the account directory that will call Ask, and starts answering
+// lookups. The caller must then call Run.
 func (s *Service) Open(dir *directory.Service) {
 	s.dir = dir
 	dir.Watch(func(e directory.Event) {
@@ -198,7 +198,7 @@ func (s *Service) refreshOnline(ctx context.Context) {
 	}
 }
 
-// Ask implements directory.Outside.
+// Ask refreshes the directory's entry for addr from the database. It implements directory.Outside.
 func (s *Service) Ask(ctx context.Context, addr covey.Address) error {
 	if a := s.resolver.Load(); a != nil {
 		return a.refresh(ctx, addr)
@@ -272,8 +272,8 @@ func (s *Service) runLeaderTasks(ctx context.Context) error {
 	return err
 }
 
-// Reseal re-encrypts the database password with this node's first secret, if it is currently
-// encrypted with one of the others.
+// Reseal re-encrypts the database password with this node's first cluster secret, if it is
+// currently encrypted with one of the node's other secrets.
 func (s *Service) Reseal(ctx context.Context) error {
 	secrets, stored := s.cfg.Secrets(), s.dir.Text(Name)
 	text, password, fingerprint, err := unseal(stored, secrets)

@@ -15,8 +15,8 @@ func (s *Service) Text() string {
 	return text
 }
 
-// Set validates and stores new settings. It does not connect to the database; use Try for that. An
-// empty text removes the settings. Existing accounts are then kept but no longer refreshed.
+// Set validates and stores new settings. It does not connect to the database; use Try for that. If
+// text is empty, Set removes the settings; existing accounts are kept but no longer refreshed.
 func (s *Service) Set(ctx context.Context, text string) error {
 	if text == "" {
 		return s.dir.SetText(ctx, Name, "")
@@ -35,8 +35,7 @@ func (s *Service) Set(ctx context.Context, text string) error {
 	return s.dir.SetText(ctx, Name, stored)
 }
 
-// parseInput validates settings supplied by the operator. Hidden stands for the currently stored
-// password.
+// parseInput validates the operator's settings. The password Hidden means the stored password.
 func (s *Service) parseInput(text string) (settings Settings, redacted, password string, err error) {
 	if _, err = Parse(text); err != nil {
 		return settings, "", "", err
@@ -56,7 +55,7 @@ func (s *Service) parseInput(text string) (settings Settings, redacted, password
 	return settings, redacted, password, err
 }
 
-// A Tried is the result of Try: the database's entry for an address.
+// A Tried is the result of Try. Its There field reports whether the address exists in the database.
 type Tried struct {
 	directory.External // with the password and TOTP secrets removed
 	There              bool
@@ -133,8 +132,8 @@ func (d *database) check(ctx context.Context) error {
 	return nil
 }
 
-// describeOverride describes the account or alias created with the covey command at addr, or
-// returns "".
+// describeOverride names the account or alias at addr if the covey command created it, and returns
+// "" otherwise.
 func (s *Service) describeOverride(ctx context.Context, addr covey.Address) string {
 	if a, err := s.dir.Lookup(ctx, addr); err == nil && a.Origin == directory.FromCovey {
 		return "account " + addr.String()

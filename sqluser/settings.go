@@ -14,7 +14,7 @@ import (
 	"github.com/covey-mail/covey/internal/peer"
 )
 
-// Name is the key of the settings among the texts of the cluster configuration.
+// Name is the key under which the settings are stored (see directory.Service.Text).
 const Name = "accounts"
 
 // Hidden replaces the database password when the settings are displayed. In new settings, it means
@@ -31,7 +31,7 @@ type Settings struct {
 	URL      string `toml:"url,omitempty"`
 	Password string `toml:"password,omitempty"` // the database password; it may be in the URL instead
 	Schema   string `toml:"schema,omitempty"`   // selects the default queries
-	Scheme   string `toml:"scheme,omitempty"`   // of passwords that have no {SCHEME} prefix
+	Scheme   string `toml:"scheme,omitempty"`   // default scheme for passwords that have no {SCHEME} prefix
 
 	Account     string `toml:"account,omitempty"`      // returns password, and optionally quota, active, disabled and the login policy
 	Alias       string `toml:"alias,omitempty"`        // returns goto, and optionally active
@@ -103,8 +103,7 @@ func invalid(text, key, format string, args ...any) error {
 	return covey.Errorf(covey.Invalid, "%s: "+format, append([]any{key}, args...)...)
 }
 
-// lineOf returns the number of the first line that sets key, counting from 1, or 0 if no line sets
-// it.
+// lineOf returns the 1-based number of the first line that sets key, or 0 if no line sets it.
 func lineOf(text, key string) int {
 	n := 0
 	for line := range strings.Lines(text) {

@@ -16,7 +16,7 @@ import (
 	"github.com/covey-mail/covey/internal/sqlitefile"
 )
 
-// format is SQLite's user_version of a database with this schema.
+// format is the schema version, stored as SQLite's user_version.
 const format = 1
 
 // schema clusters the rows by account. Addresses are stored as text, which is empty if the address
@@ -127,8 +127,8 @@ func (db *database) write(changes map[row]*change) (err error) {
 
 func byAccount(a, b row) int { return cmp.Compare(a.account, b.account) }
 
-// rowKeyClause selects a row by its primary key. The +0 and ||” are needed because modernc's build
-// of SQLite reparses a statement with bare parameters on every step. See package storage.
+// rowKeyClause selects a row by its primary key. Each parameter is wrapped in a no-op expression,
+// or modernc's build of SQLite would reparse the statement on every step. See package storage.
 const rowKeyClause = ` account = ?1+0 AND failed = ?2+0 AND protocol = ?3||'' AND tls = ?4+0 AND place = ?5||'' AND detail = ?6||''`
 
 // add applies a change to its row. Inserting a row may evict the account's oldest row of the same
@@ -186,7 +186,7 @@ func (db *database) queryInt(query string, args ...any) (n int64, err error) {
 	return n, err
 }
 
-// remove runs a DELETE.
+// remove runs a DELETE and updates the row count.
 func (db *database) remove(query string, args ...any) error {
 	err := sqlitex.Execute(db.conn, query, &sqlitex.ExecOptions{Args: args})
 	if err == nil {
@@ -241,7 +241,6 @@ func parsePlace(text string) netip.Prefix {
 	return p
 }
 
-// parseAddress is the inverse of addressText.
 func parseAddress(text string) netip.Addr {
 	a, _ := netip.ParseAddr(text)
 	return a

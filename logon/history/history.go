@@ -4,7 +4,7 @@
 // Open sessions are kept in memory. Past logins and failures are stored in a separate database,
 // logons.db, rather than in the mail log (node/maillog). Some mail clients log in every minute, and
 // their entries would push out both mail records and the one unusual login that an administrator is
-// looking for. Instead, logins with the same protocol from the same place are merged into one row
+// looking for. Instead, logins with the same protocol and IP address (or IPv6 /64) share one row
 // with a first time, a last time and a count. An append-only log could not do that, and would have
 // to be read in full to find one account.
 //
@@ -47,7 +47,7 @@ type Client struct {
 	AppPassword string     `json:"appPassword,omitempty"` // name of the app password; empty for the main password
 }
 
-// A Logon is either an open session or a summary of similar logins or failures from one place.
+// A Logon describes one open session, or summarizes similar logins or failures from one network.
 type Logon struct {
 	Client            // Remote is the latest address
 	First   time.Time `json:"first"`         // start of the session, or time of the first login or failure
@@ -71,10 +71,10 @@ type Config struct {
 	Path    string       // database file; its directory must exist
 	FS      durable.FS   // the file system that holds Path
 	VFS     string       // SQLite's name for FS; empty for the operating system's
-	Room    func() error // optional disk space check; nothing is written while it fails
+	Room    func() error // optional disk space check; nothing is written while it returns an error
 	Logger  *slog.Logger // nil discards logs
 	Now     func() time.Time
-	PerKind int // maximum login rows, and failure rows, per account; default 100
+	PerKind int // maximum rows per account, for logins and for failures separately; default 100
 	Rows    int // maximum rows in total; default 1,000,000
 }
 
@@ -155,8 +155,8 @@ func New(cfg Config) *Log {
 // Collectors returns the Log's metrics for the caller to register.
 func (l *Log) Collectors() []prometheus.Collector { return []prometheus.Collector{l.dropped} }
 
-// Place returns the network by which logins from a are grouped: the address itself for IPv4, or its
-// /64 for IPv6, which is what one site or phone is assigned. The result is invalid if a is invalid.
+// Place returns the network by which logins from an IP address are grouped: the address itself for
+// IPv4, or its /64 (one site or phone) for IPv6. The result is invalid if the address is invalid.
 func Place(a netip.Addr) netip.Prefix {
 	a = a.Unmap().WithZone("")
 	bits := a.BitLen()
@@ -381,8 +381,7 @@ func (l *Log) Of(id covey.AccountID, limit int) (all Logons, err error) {
 	return all, nil
 }
 
-// Knows reports whether this node's history has a successful login to the account from
-// Place(remote).
+// Knows reports whether this node has recorded a login to the account from remote's network.
 func (l *Log) Knows(id covey.AccountID, remote netip.Addr) bool {
 	if l == nil {
 		return false

@@ -3,25 +3,26 @@
 //
 // An operation is one message (SMTP, LMTP) or one session (POP3, IMAP; see Keep for partial IMAP
 // sessions). In a closed loop, a fixed number of workers, each with at most one connection, run
-// operations back to back. In an open loop, operations start on a fixed schedule regardless of the
-// server, and latency is measured from the scheduled time, so a stall affects every operation that
-// should have run during it. If all workers are busy, operations wait in a bounded queue; overflows
-// are counted.
+// operations back to back. In an open loop, operations start on a fixed schedule however slow the
+// server is. Latency is measured from the scheduled time, so a stall affects every operation that
+// should have run during it. If all workers are busy, operations wait in a bounded queue, and any
+// that do not fit are counted as overflows.
 //
 // A cluster has several addresses. Workers are assigned to them round-robin, and each new
 // connection goes to the next address that accepts it, so a worker whose connection breaks fails
-// over to another node and stays there. Results can be broken down by group of users, such as the
-// users of one shard: per second, and by the longest gap between successes. Measure gaps in an open
-// loop with spare connections, because in a closed loop hung operations starve the other groups of
-// workers.
+// over to another node and stays there. Users can be divided into groups, for example by shard.
+// Each group then gets its own per-second results and its longest gap between successes. Measure
+// gaps in an open loop with spare connections: in a closed loop, one stalled group ties up all the
+// workers and so causes gaps in the other groups too.
 //
 // Mix runs a different workload: it simulates all users of a server during the peak hour and checks
 // the response times against limits.
 //
-// The clients are deliberately minimal, because they compete with the server for the same machine.
-// Run can first measure their maximum rate against an in-process sink that discards everything, and
-// reports when the generator was the bottleneck. Certificates are not verified. Each operation has
-// one deadline for all its reads and writes, and every line, reply and literal has a size limit.
+// The clients are deliberately minimal, because they compete with the server for CPU time. Run can
+// first measure their maximum rate (the ceiling) against an in-process sink that discards
+// everything, and reports when the generator was the bottleneck. Certificates are not verified.
+// Each operation has one deadline for all its reads and writes, and every line, reply and literal
+// has a size limit.
 package bench
 
 import (
@@ -56,9 +57,9 @@ const (
 	Implicit Security = "implicit"
 )
 
-// Keep specifies how much of an IMAP session is reused between operations. An operation is the rest
-// of the session, repeated as the user of the first operation. If anything is reused, messages are
-// not marked as seen, because the same ones are read repeatedly.
+// Keep specifies how much of an IMAP session is reused between operations. Each operation repeats
+// the remaining commands, as the user who first logged in on that connection. If anything is
+// reused, messages are not marked as seen, because the same ones are read repeatedly.
 type Keep string
 
 // The values of Keep. The zero value means KeepNothing.
@@ -68,7 +69,7 @@ const (
 	KeepMailbox Keep = "mailbox" // the mailbox stays selected
 )
 
-// Config describes a run. Only Protocol, Addr and one of Duration and Count are required.
+// Config describes a run. Only Protocol, Addr and either Duration or Count are required.
 type Config struct {
 	Protocol Protocol
 	Addr     string   // host:port or unix:/path; a comma-separated list is used round-robin
@@ -76,7 +77,7 @@ type Config struct {
 
 	Conns    int           // maximum connections; default 64, or 1,000 in an open loop
 	Rate     float64       // operations started per second; 0 means a closed loop
-	Duration time.Duration // how long to start operations; 0 means no limit
+	Duration time.Duration // no operation starts after this much time; 0 means no limit
 	Count    int64         // maximum number of operations; 0 means no limit
 	Timeout  time.Duration // per operation, including connecting; default 60s
 	Seed     uint64        // determines the order of users and the message bodies
@@ -122,7 +123,6 @@ type Progress struct {
 	Rate    float64 // operations completed per second since the last report
 }
 
-// Limits on the configuration.
 const (
 	maxConns   = 100_000
 	maxUsers   = 10_000_000
@@ -131,7 +131,7 @@ const (
 	queueLimit = 1 << 16 // operations waiting for a worker
 )
 
-// verb matches the number in a pattern. Padding with spaces is not allowed.
+// verb matches the printf verb in a pattern, such as %05d. Padding with spaces is not allowed.
 var verb = regexp.MustCompile(`%(0[1-9])?d`)
 
 // withDefaults returns a copy of c with defaults applied, or an error of Kind Invalid.

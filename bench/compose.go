@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// A body line is 76 bytes plus CRLF. One line in varyEvery contains bytes unique to the message.
+// A body line is 76 bytes plus CRLF. Every 13th line (varyEvery) has bytes unique to the message.
 // The rest are copied from a template, starting at a random line. This defeats block deduplication
 // in the file system or server, while generating a message costs little more than a copy.
 const (
@@ -20,7 +20,7 @@ const (
 	alphabet      = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 )
 
-// tokenPrefix starts every token. It is followed by the run ID and the message number.
+// tokenPrefix starts the token that identifies a message. The run ID and message number follow it.
 const tokenPrefix = "covey-bench-"
 
 // newRunID returns a random ID that distinguishes this run's messages from those of other runs,
@@ -31,8 +31,8 @@ func newRunID() string {
 	return hex.EncodeToString(b[:])
 }
 
-// newTemplate returns templateLines random lines followed by a copy of the first varyEvery, so that
-// a range of lines never wraps around.
+// newTemplate returns the random body text. Its first varyEvery lines are repeated at the end, so
+// that copying a range of lines never has to wrap around.
 func newTemplate(seed uint64) []byte {
 	r := mrand.New(mrand.NewPCG(seed, 2))
 	b := make([]byte, 0, (templateLines+varyEvery)*lineSize)
@@ -66,11 +66,10 @@ func newComposer(cfg Config, template []byte, run string, worker int) *composer 
 	return c
 }
 
-// setSender sets the From address of subsequent messages.
 func (c *composer) setSender(from string) { c.top = "From: Bench <" + from + ">\r\nTo: <" }
 
-// write writes message n to the recipient, without the final dot, and returns
-// its size. No line begins with a dot.
+// write writes message number n, addressed to the given recipient, and returns its size. It omits
+// the final dot. No line begins with a dot.
 func (c *composer) write(w io.Writer, n int64, to string) (int, error) {
 	c.header(n, to)
 	size := len(c.head)

@@ -154,7 +154,6 @@ func hint(class string) string {
 	return ""
 }
 
-// Errors for malformed replies.
 var (
 	errTooLong   = errors.New("line too long")
 	errMalformed = errors.New("malformed reply")

@@ -10,7 +10,6 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Limits on user groups.
 const (
 	maxGroups    = 4096 // the maximum number of shards in a cluster
 	maxLabel     = 40   // bytes
@@ -81,7 +80,6 @@ func digits(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r < '0' || r > '9' })
 }
 
-// checkGroups validates Groups and Only.
 func (c *Config) checkGroups() error {
 	if len(c.Only) > 0 && len(c.Groups) == 0 {
 		return covey.Errorf(covey.Invalid, "selecting groups requires a groups file")

@@ -83,7 +83,6 @@ func (s *imapSession) begin(ctx context.Context, op *operation) error {
 // newest returns the sequence set of the last n of count messages.
 func newest(count, n int) string { return strconv.Itoa(count-n+1) + ":" + strconv.Itoa(count) }
 
-// login connects and authenticates.
 func (s *imapSession) login(ctx context.Context, user int) error {
 	if err := s.connect(ctx); err != nil {
 		return err

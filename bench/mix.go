@@ -16,7 +16,8 @@ import (
 )
 
 // MixConfig describes a mixed workload: the server's addresses, the number of users and the
-// duration of each phase. Sink, Users and the addresses that the profile uses are required.
+// duration of each phase. A run consists of load steps ("loads"), each at a constant multiple of
+// the profile's traffic. Sink, Users and the addresses that the profile uses are required.
 type MixConfig struct {
 	Profile    string // sm01 (default), imap or today
 	SMTP       string // host:port for inbound mail; this and the next three may be comma-separated lists, used round-robin
@@ -36,10 +37,10 @@ type MixConfig struct {
 
 	Compression float64       // time compression: the speed-up relative to real time; default 1
 	Loads       []float64     // loads to run in order, as multiples of the profile's load; default 0.8, 1, 1.2
-	Capacity    bool          // search for the highest passing load, to within 10%, starting at Loads[0] (default 1)
+	Capacity    bool          // search for the highest load that passes, to within 10%, starting at Loads[0] (default 1)
 	Warmup      time.Duration // unmeasured time at the start of each load; default 10m
 	Measure     time.Duration // default 1h
-	Cooldown    time.Duration // time under the same load after Measure, for measured sessions to finish; default 10m
+	Cooldown    time.Duration // the load continues this long after Measure, so that measured sessions can finish; default 10m
 	Probes      float64       // fraction of messages whose delivery time is measured; default 0.01
 	Sessions    int           // maximum concurrent sessions; default 10,000
 	Seed        uint64
@@ -47,13 +48,13 @@ type MixConfig struct {
 	About   string // name and version of the server
 	Version string // version of the calling program
 
-	Earlier *MixResult // if set, an interrupted run with the same settings; its completed loads are not repeated
+	Earlier *MixResult // if set, an interrupted run to resume; the settings must match, and completed loads are skipped
 	Fresh   bool       // the server was started for this run, so its addresses may differ from those in Earlier
 	// Restart, if set, is called after the mailboxes are filled. It restarts the server with its
 	// existing data and returns the new process IDs, so that the first load starts with cold
 	// caches.
 	Restart func(context.Context) (pids []int, err error)
-	Done    func(*MixResult) error // if set, called after each load with a result that can be resumed; an error ends the run
+	Done    func(*MixResult) error // if set, called after each load with the results so far, usable as Earlier; an error ends the run
 
 	PID      int            // as in Config
 	MorePIDs []int          // additional processes, if the server consists of several
@@ -78,7 +79,6 @@ func (c MixConfig) withDefaults() (MixConfig, error) {
 	return c, c.validate()
 }
 
-// Limits on a MixConfig.
 const (
 	minMixUsers = 20 // the maximum number of recipients of a message
 	maxLoads    = 100
@@ -197,17 +197,18 @@ func (m *mix) checkReachable(ctx context.Context) error {
 }
 
 // Mix simulates a server's peak hour: users send mail, exchange mail with remote servers, and read
-// it. The sm01 profile models ISP customers as defined by SPECmail2001, who empty their mailboxes
-// via POP3. Sessions start on schedule regardless of the server. Mailboxes are first filled to the
-// steady state of the workload. After each load, Mix waits for the server to deliver all mail,
-// counts it, and refills the mailboxes if they are no longer at the steady state.
+// it. The sm01 profile models the ISP customers of SPECmail2001, who download and delete mail via
+// POP3. Sessions start on schedule however slow the server is. Mix first fills the mailboxes to
+// their steady state (the message counts that the workload would produce in the long run). After
+// each load step, it waits for the server to deliver all mail, counts the messages, and refills the
+// mailboxes if they have drifted from the steady state.
 //
-// Sessions in progress when a load ends run to completion without the modem speed limit. Those that
-// have not finished a minute later count as failed.
+// Sessions in progress when a load step ends run to completion without the modem speed limit. Those
+// that have not finished a minute later count as failed.
 //
 // When ctx ends, sessions get two seconds to finish, and the result covers what was measured. Mix
 // returns an error if cfg is invalid (Kind Invalid) or the server cannot run the workload. If the
-// error occurs during the loads, a partial result is returned with it.
+// error occurs during a load step, a partial result is returned with it.
 func Mix(ctx context.Context, cfg MixConfig) (*MixResult, error) {
 	if cfg.Sink != nil {
 		defer cfg.Sink.Close()
@@ -234,7 +235,7 @@ func Mix(ctx context.Context, cfg MixConfig) (*MixResult, error) {
 		if filled > 0 {
 			res.Filled = filled
 		}
-		if cfg.Earlier == nil { // a resumed run does not see first logins
+		if cfg.Earlier == nil { // in a resumed run, the users have logged in before
 			res.FirstLogins = m.firstLogins
 		}
 		if cfg.Restart != nil {
@@ -296,9 +297,9 @@ func (m *mix) runLoads(ctx context.Context, res *MixResult) error {
 // specMaxLoad is the highest load in SPECmail2001, which sizes its mailboxes for a load of 1.
 const specMaxLoad = 1.2
 
-// recheckInterval returns the minimum time between checks of a mailbox in the retry pool. Above
-// specMaxLoad the interval shrinks in proportion to the load. The pool does not grow, and checks
-// that should find an empty mailbox must not spill over to other mailboxes.
+// recheckInterval returns the minimum time between checks of a frequently polled mailbox (see
+// mailboxPool). Above specMaxLoad it shrinks in proportion to the load. Otherwise those mailboxes
+// would run out, and repeat checks, which should find no mail, would go to other mailboxes.
 func (m *mix) recheckInterval(load float64) time.Duration {
 	return m.compressed(m.profile.recheckSeconds / max(load/specMaxLoad, 1))
 }
@@ -316,13 +317,13 @@ func (p *profile) rate(users int, load float64) (sum float64) {
 	return sum
 }
 
-// A period is the execution of one load, from its first session to its last.
+// A period is one load step, from its first session to its last.
 type period struct {
 	*mix
 	load      float64
 	begin     time.Time
-	runCtx    context.Context // ends with the run; delivery probes outlive the load
-	loadCtx   context.Context // ends with the load; no session starts afterwards
+	runCtx    context.Context // ends with the whole run; used by delivery probes, which outlast the step
+	loadCtx   context.Context // ends with the step; no session starts afterwards
 	mailboxes *mailboxPool
 	mail      mailCounts
 	lostFrom  []string // the first ten mailboxes with missing messages
@@ -338,8 +339,8 @@ func (p *period) target(cfg Config, worker int) *target {
 	return t
 }
 
-// run runs the load. If the server process exits during the load, run returns the measurements
-// along with an error, or without one if ctx has also ended.
+// run runs the load step. If the server process exits during the step, run returns both the
+// measurements and an error. If ctx has also ended, it omits the error.
 func (p *period) run(ctx context.Context, r *rand.Rand) (*MixLoad, error) {
 	p.remote.begin()
 	before, err := p.cfg.serverUsage()
@@ -368,7 +369,7 @@ func (p *period) run(ctx context.Context, r *rand.Rand) (*MixLoad, error) {
 	}
 	<-p.loadCtx.Done()
 	p.remote.end()
-	elapsed, used := time.Since(begin), ownCPU()-self // the rest is not part of the load
+	elapsed, used := time.Since(begin), ownCPU()-self // the cleanup below is not measured
 	after, usageErr := p.cfg.serverUsage()
 	flushes = diskFlushes(procFS()) - flushes
 	timer := time.AfterFunc(p.reading.Timeout, func() { cancelSessions(errNotDone) })
@@ -395,7 +396,6 @@ func (p *period) run(ctx context.Context, r *rand.Rand) (*MixLoad, error) {
 	return done, err
 }
 
-// pids returns the server's known process IDs.
 func (c *MixConfig) pids() []int {
 	if c.PID == 0 {
 		return c.MorePIDs

@@ -2,14 +2,13 @@ package bench
 
 import "math"
 
-// Limits of the capacity search.
 const (
 	minLoad         = 0.01
 	searchPrecision = 1.1 // final ratio between the failing and the passing load
 )
 
-// bracket returns the lowest load that failed and the highest load below it that passed, or 0 if
-// there is no such load. A pass above a failed load is treated as luck and ignored.
+// bracket returns the lowest load that failed, and the highest load below it that passed. Either is
+// 0 if there is no such load. A pass above a failed load is treated as luck and ignored.
 func bracket(done []MixLoad) (passed, failed float64) {
 	for _, l := range done {
 		if !l.Pass && (failed == 0 || l.Load < failed) {

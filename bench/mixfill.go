@@ -192,8 +192,8 @@ func (m *mix) checkSteady(held []int) error {
 // prepareConns is the number of concurrent sessions used to fill and count mailboxes.
 const prepareConns = 16
 
-// forEachUser processes all users concurrently and stops at the first error. work is called once
-// per worker.
+// forEachUser processes all users concurrently and stops at the first error. Each worker calls work
+// once, to get a function that processes one user and a function that cleans up.
 func (m *mix) forEachUser(ctx context.Context, phase string, work func(ctx context.Context, worker int) (do func(user int) error, end func())) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -283,8 +283,8 @@ func (s *imapSession) empty() (left int, err error) {
 	return 0, s.command("LOGOUT", "LOGOUT", nil)
 }
 
-// scan logs in to each mailbox, calls end and returns the resulting message counts. Once a load has
-// started, scan skips a node that hangs, because the other nodes serve the same mailboxes.
+// scan logs in to each mailbox, calls end to finish the session, and returns the message counts.
+// After the first load has started, it skips unresponsive nodes and uses the remaining ones.
 func (m *mix) scan(ctx context.Context, phase string, end func(mailboxReader) (int, error)) ([]int, error) {
 	held := make([]int, m.cfg.Users)
 	err := m.forEachUser(ctx, phase, func(ctx context.Context, worker int) (func(int) error, func()) {

@@ -180,8 +180,7 @@ func (b *imapClient) doAll(ctx context.Context, commands ...string) error {
 	return nil
 }
 
-// trimMailbox deletes the oldest messages in excess of the number that a user keeps, so that
-// mailboxes do not grow.
+// trimMailbox deletes the oldest messages until profile.keeps remain, so mailboxes do not grow.
 func (b *imapClient) trimMailbox(ctx context.Context) error {
 	excess := len(b.uids) - b.profile.keeps
 	if excess <= 0 {

@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// A mailboxPool hands out mailboxes to sessions. POP3 allows one session per mailbox, so the
-// generator never opens a mailbox that it already has open. It is safe for concurrent use.
+// A mailboxPool hands out mailboxes to sessions. A few mailboxes (the retry pool) are polled
+// repeatedly; the rest (the random pool) are picked at random. POP3 allows one session per mailbox,
+// so an open mailbox is never handed out again. The pool is safe for concurrent use.
 type mailboxPool struct {
 	interval time.Duration // minimum time between checks of a mailbox in the retry pool
 
@@ -99,8 +100,8 @@ func (b *mailboxPool) put(user int) {
 	b.retry = append(b.retry, lastCheck{user, time.Now()})
 }
 
-// reserve excludes a mailbox from checks until free is called. It returns false if the mailbox is
-// in use.
+// reserve keeps a mailbox from being handed out until free is called. It returns false if the
+// mailbox is in use.
 func (b *mailboxPool) reserve(user int) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

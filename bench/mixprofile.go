@@ -28,11 +28,11 @@ type profile struct {
 // profiles lists the valid values of MixConfig.Profile.
 var profiles = []*profile{&sm01, &imapProfile, &today}
 
-// imapProfile models users who leave their mail on the server. SPECmail2009 had 4.8 sessions per
-// user per hour, but did not publish their content. Sessions therefore follow James Gatling's
-// scenario, with one action every ten seconds for two minutes, the reading time of Domino users.
-// Mail is sent and received as in SM01, but over a LAN. Mailboxes hold 30 messages, as in Dovecot's
-// imaptest.
+// imapProfile models users who leave their mail on the server. SPECmail2009 specifies 4.8 sessions
+// per user per hour, but their commands are not published. Sessions therefore follow James
+// Gatling's scenario: one action every ten seconds for two minutes (the time that Domino users
+// spend reading). Mail is sent and received as in sm01, but over a LAN. Mailboxes hold 30 messages,
+// as in Dovecot's imaptest.
 var imapProfile = profile{
 	name:        "imap",
 	label:       "SM01-profile mail read via IMAP, not a SPECmail result",
@@ -45,9 +45,9 @@ var imapProfile = profile{
 }
 
 // today is imapProfile with the message sizes that Deutsche Telekom measured on a billion messages
-// in 2017. Each size represents a range, and the last is chosen to match the published mean of 194
-// kB. Half of the users have a phone or mail client in IDLE. The study did not include message
-// rates, so those are unchanged.
+// in 2017. Each size represents a range, and the largest is chosen to give the published mean of
+// 194 kB. Half of the users have a phone or mail client in IDLE. The study did not include message
+// rates, so those are the same as in imapProfile.
 var today = profile{
 	name:  "today",
 	label: "2017 message sizes, read via IMAP, not a SPECmail result",
@@ -76,8 +76,8 @@ const (
 const modemRate = 6000
 
 // sm01 is the ISP customer profile of SPECmail2001. Each day a user sends 2 messages, receives 4,
-// and checks mail 4 times, of which 3 find an empty mailbox. The peak hour carries 15% of this. A
-// KB is 1,000 bytes.
+// and checks mail 4 times. Three of those checks find an empty mailbox. The peak hour has 15% of
+// the daily traffic. A KB is 1,000 bytes.
 var sm01 = profile{
 	name:  "sm01",
 	label: "SM01-profile load, not a SPECmail result",
@@ -106,9 +106,9 @@ func (p *profile) longestTransfer() time.Duration {
 	return time.Duration(p.sizes[len(p.sizes)-1].value) * time.Second / modemRate
 }
 
-// steadyState returns the long-run distribution of messages per mailbox. A fraction of the
-// mailboxes sees arrivals and checks in the ratio arrivals:checks, and the rest in the ratio
-// restArrivals:restChecks.
+// steadyState returns the long-run distribution of messages per mailbox. For the given fraction of
+// mailboxes, the ratio of new messages to mail checks is arrivals:checks. For the other mailboxes
+// it is restArrivals:restChecks.
 func steadyState(fraction, arrivals, checks, restArrivals, restChecks float64) distribution {
 	const maxMessages = 29
 	r, q := arrivals/(arrivals+checks), restArrivals/(restArrivals+restChecks)

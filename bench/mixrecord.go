@@ -72,7 +72,7 @@ func limitOf(f function, size int64) time.Duration {
 type mixRecorder struct {
 	mu          sync.Mutex // guards the following fields
 	seen        [functions]observed
-	done        int64 // measured sessions that succeeded; all also counts unmeasured ones
+	done        int64 // measured sessions that succeeded
 	failed      int64
 	notStarted  int64 // subset of failed
 	interrupted int64
@@ -112,7 +112,7 @@ func (r *mixRecorder) nowLocked() *MixMoment {
 type observed struct {
 	n      int64
 	within int64     // responses within the limit
-	took   histogram // excludes failures within the limit: a rejection is not a fast response
+	took   histogram // latencies; fast failures are excluded, because they would improve the results
 }
 
 // observe records one request. size is the size of the message transferred, if any. An interrupted
@@ -135,8 +135,8 @@ func (r *mixRecorder) observe(f function, took time.Duration, size int64, err er
 	}
 }
 
-// Errors for sessions that were still running when their context ended. An interrupt is not the
-// server's fault, but a session that runs long past the end of the load is.
+// Errors for sessions that were still running when their context ended. errInterrupted does not
+// count against the server. errNotDone, for a session that runs long past the load step, does.
 var (
 	errInterrupted = errors.New("interrupted")
 	errNotDone     = rejected("end", "still running after the grace period")
@@ -182,14 +182,12 @@ func (r *mixRecorder) session(measured bool, took time.Duration, err error) {
 	}
 }
 
-// addMissed records a failed connection attempt.
 func (r *mixRecorder) addMissed(addr string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.missed[addr]++
 }
 
-// addFailedAt records a session that failed at addr.
 func (r *mixRecorder) addFailedAt(addr string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

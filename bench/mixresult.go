@@ -53,7 +53,7 @@ type MixSettings struct {
 type MixLoad struct {
 	Load      float64        `json:"load"`                      // multiple of the profile's load
 	Faster    float64        `json:"time_compression"`          // time compression multiplied by Load
-	Messages  float64        `json:"messages_per_minute"`       // the profile counts one message per minute per 200 users
+	Messages  float64        `json:"messages_per_minute"`       // load as the profile defines it: 200 users count as one message per minute
 	PerSecond float64        `json:"sessions_per_second"`       // scheduled rate
 	Pass      bool           `json:"pass"`                      // every row passed and the measurement was completed
 	Own       bool           `json:"generator_limit,omitempty"` // the load failed only because the generator could not start sessions or ran out of CPU
@@ -88,9 +88,9 @@ type MixMoment struct {
 type MixRow struct {
 	Name    string  `json:"name"`
 	Limit   string  `json:"limit,omitempty"`
-	Needed  float64 `json:"needed_percent"`      // threshold: errors must be below it, deliveries at least equal to it, other rows above it
+	Needed  float64 `json:"needed_percent"`      // threshold: the error rate must be below it, delivery rates must reach it, and other rows must exceed it
 	Count   int64   `json:"count"`               // number of samples
-	Percent float64 `json:"percent"`             // samples within the limit; for errors, failed sessions
+	Percent float64 `json:"percent"`             // percentage of samples within the limit; in the errors row, percentage of failed sessions
 	Pass    bool    `json:"pass"`                //
 	Latency Latency `json:"latency_ms,omitzero"` // excludes requests that failed within the limit
 }
@@ -138,7 +138,7 @@ const (
 	errorsBelow  = 1
 )
 
-// Names of the rows that do not correspond to a function.
+// Names of the rows that are not listed in functionRows.
 const (
 	errorsRow = "errors"
 	remoteRow = "remote delivery"
@@ -148,7 +148,7 @@ const (
 // usersPerMessage is how many users of the profile generate one message per minute.
 const usersPerMessage = 200
 
-// uncounted is the number of lost messages if the mailboxes could not be read after a load.
+// uncounted replaces the count of lost messages if the mailboxes could not be read after a load.
 const uncounted = -1
 
 // result summarizes the load, given the number of lost messages. All sessions must have ended.
@@ -265,8 +265,8 @@ func (b *mailCounts) addDeleted(user, messages int, err error) {
 }
 
 // countLost waits for pending deliveries and returns the number of accepted messages that are
-// missing from their mailboxes. All sessions must have ended. Unrelated mail in the same mailbox
-// and unconfirmed operations can mask losses.
+// missing from their mailboxes. All sessions must have ended. A loss can go unnoticed if the same
+// mailbox receives unrelated mail or has an unconfirmed delivery or deletion.
 func (p *period) countLost(ctx context.Context) (lost int64, err error) {
 	want := make([]int, len(p.held))
 	for user := range want {
@@ -285,8 +285,8 @@ func (p *period) countLost(ctx context.Context) (lost int64, err error) {
 	return missing(want, held), nil
 }
 
-// missing returns the total shortfall of held relative to want. A surplus in one mailbox does not
-// offset a shortfall in another.
+// missing returns the total number of messages that the mailboxes lack compared with want. Extra
+// messages in one mailbox cannot hide missing ones in another.
 func missing(want, held []int) (n int64) {
 	for user := range want {
 		n += int64(max(want[user]-held[user], 0))

@@ -34,7 +34,6 @@ func (v *mixSession) run(ctx context.Context) {
 	v.end(v.inWindow, attribute(ctx, err))
 }
 
-// end records the result of the session.
 func (v *mixSession) end(measured bool, err error) {
 	v.rec.session(measured, time.Since(v.planned), err)
 	if measured && err != nil && !isInterrupt(err) && v.addr != "" {
@@ -181,8 +180,8 @@ func (v *mixSession) data(s *smtpSession, to string, number int64) (size int, er
 	return size, err
 }
 
-// probe polls a mailbox until the message that was accepted at began appears. It continues past the
-// end of the load, because otherwise the slowest deliveries would not be counted.
+// probe measures delivery time: it polls a mailbox until the message appears. began is when the
+// server accepted it. Polling outlasts the load step, so that slow deliveries are counted too.
 func (v *mixSession) probe(user int, number int64, began time.Time) {
 	ctx, pause := v.runCtx, 50*time.Millisecond
 	s := v.reader(newTarget(v.reading, int(number)))

@@ -20,9 +20,9 @@ type remoteSink struct {
 	unmeasured atomic.Int64 // number of unmeasured addresses issued
 
 	mu          sync.Mutex // guards the following fields
-	period      int        // number of the current load
-	ended       bool       // the current load has ended
-	issued      int64      // measured addresses issued for the current load
+	period      int        // index of the current load step
+	ended       bool       // the current load step has ended
+	issued      int64      // measured addresses issued in the current load step
 	accepted    []uint64   // bit set: recipients accepted by the server under test
 	received    []uint64   // bit set: recipients whose mail reached the sink
 	numReceived int64      // total recipients received, measured or not
@@ -38,7 +38,7 @@ func newRemoteSink(l net.Listener, domain string) *remoteSink {
 
 func (e *remoteSink) close() { e.sink.close() }
 
-// begin starts a new period. Late mail from earlier periods is ignored.
+// begin starts a new load step. Late mail from earlier steps is ignored.
 func (e *remoteSink) begin() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -46,7 +46,7 @@ func (e *remoteSink) begin() {
 	e.ended, e.issued, e.accepted, e.received = false, 0, nil, nil
 }
 
-// end freezes the counts of the current period.
+// end freezes the counts of the current load step.
 func (e *remoteSink) end() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -71,7 +71,7 @@ func (e *remoteSink) unmeasuredAddress() string {
 }
 
 // counts returns the number of recipients that the server accepted, and how many of those reached
-// the sink. Mail that arrives without having been acknowledged does not offset lost mail.
+// the sink. Only accepted recipients count, so an unexpected delivery cannot hide a lost one.
 func (e *remoteSink) counts() (accepted, arrived int64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -128,7 +128,7 @@ func parseAddress(address string) (run string, period int, n int64, ok bool) {
 	return run, period, n, err == nil && n >= 0
 }
 
-// maxSinkRecipients is higher than any server's number of recipients per transaction.
+// maxSinkRecipients limits recipients per transaction. No server under test should need more.
 const maxSinkRecipients = 1000
 
 // smtp serves one SMTP connection.

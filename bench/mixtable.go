@@ -107,7 +107,6 @@ func verdict(pass bool) string {
 // loginRow is the name of the login row in JSON results.
 const loginRow = "log-in to read"
 
-// title returns the display name of the row.
 func (r *MixRow) title() string {
 	if r.Name == loginRow {
 		return "login"
@@ -143,8 +142,8 @@ func (r *MixRow) verdict() string {
 	return verdict(r.Pass)
 }
 
-// quantiles formats the latency quantiles. A quantile is left empty unless there are enough samples
-// for at least one to exceed it.
+// quantiles formats the latency quantiles. A quantile is left empty if there are too few samples
+// for it: p99, for example, needs 100.
 func (r *MixRow) quantiles() []string {
 	if r.Latency == (Latency{}) {
 		return nil

@@ -40,7 +40,7 @@ type Result struct {
 
 	Server    *ServerUse `json:"server,omitempty"`
 	Generator float64    `json:"generator_cpu_share,omitzero"` // fraction of the CPU time that GOMAXPROCS allows; 0 if unknown
-	Ceiling   float64    `json:"ceiling,omitzero"`             // operations per second against a sink
+	Ceiling   float64    `json:"ceiling,omitzero"`             // the generator's maximum rate against a sink, in operations per second
 	Limited   string     `json:"limited,omitempty"`            // why the generator was the bottleneck, if it was
 	Verify    *Verified  `json:"verify,omitempty"`
 }
@@ -187,7 +187,7 @@ func serverUse(before, after usage, done int64, elapsed time.Duration) *ServerUs
 	return use
 }
 
-// Above these fractions of the ceiling or of the CPU time, the generator is the bottleneck.
+// The generator is considered the bottleneck above these fractions of its maximum rate or CPU time.
 const (
 	ceilingShare = 0.8
 	cpuShare     = 0.9

@@ -296,6 +296,6 @@ func measureCeiling(ctx context.Context, cfg Config) (float64, error) {
 	return res.Rate, nil
 }
 
-// ceilingConns is enough connections to saturate any machine. An open loop has more only so that
-// operations need not queue.
+// ceilingConns is enough connections to saturate any machine. An open loop is configured with more
+// connections only to keep operations from queuing.
 const ceilingConns = 64

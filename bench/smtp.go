@@ -113,8 +113,8 @@ func (s *smtpSession) hello() (smtpReply, error) {
 	return s.command("EHLO", "EHLO bench.invalid\r\n")
 }
 
-// transaction sends one message to one recipient, so LMTP sends a single reply after the dot, like
-// SMTP.
+// transaction sends one message. It has only one recipient, so LMTP, like SMTP, gives a single
+// reply after the final dot.
 func (s *smtpSession) transaction(op *operation) error {
 	to := s.users.address(op.user)
 	if err := s.envelope(to); err != nil {
@@ -196,8 +196,7 @@ func (s *smtpSession) reset() {
 	}
 }
 
-// quitAfter sends QUIT if err is a negative reply, as RFC 5321, section 4.1.1.10 requires. It
-// returns err.
+// quitAfter sends QUIT if err is a negative reply (RFC 5321, section 4.1.1.10), and returns err.
 func (s *smtpSession) quitAfter(err error) error {
 	if err != nil && !connLost(err) {
 		_, _ = s.command("QUIT", "QUIT\r\n")

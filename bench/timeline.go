@@ -71,7 +71,6 @@ func newTimeline(cfg Config) *timeline {
 	return t
 }
 
-// start sets the start time of the run.
 func (t *timeline) start(at time.Time) {
 	t.begin = at
 	for i := range t.series {

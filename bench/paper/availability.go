@@ -104,9 +104,9 @@ func (l *lab) availability(ctx context.Context, c *cluster, run *Run) error {
 	return <-faultErr
 }
 
-// A meter counts deliveries during a load with a fault. Deliveries to users of the failing node are
-// counted separately: with replication they continue, and would mask a shortfall for the users of
-// the other nodes.
+// A meter counts deliveries during a load with a fault. It counts mail for users of the failing
+// node separately. In a replicated system that mail is still delivered, and it could hide a drop in
+// deliveries to users of the other nodes.
 type meter struct {
 	failing int      // index of the failing node
 	queues  bool     // the system has queues, which hold the mail for a failed node
@@ -134,9 +134,9 @@ func (m *meter) endSecond(i, queued int) int {
 	return all
 }
 
-// spread fills to with random recipients such that every node gets the same number of messages.
-// This fixes the rate expected on the surviving nodes. owners maps each user to the node that holds
-// the mailbox.
+// spread fills the slice to with random recipients, giving every node the same number of messages.
+// The expected delivery rate on the surviving nodes is then known. owners maps each user to the
+// node that holds the mailbox.
 func spread(to, owners []int, nodes int) error {
 	users := make([][]int, nodes)
 	for user, node := range owners {
@@ -158,8 +158,8 @@ func spread(to, owners []int, nodes int) error {
 }
 
 // recovered returns how many seconds after the fault delivery returned to normal, or -1 if it never
-// did. Normal means at least 95% of rate on average from then on, and not much less in any
-// three-second window.
+// did. Delivery is normal once it averages at least 95% of rate for the rest of the load, with no
+// three-second window much below that.
 func recovered(moments []Moment, rate float64) int {
 	from := int(faultAfter / time.Second)
 	window := min(3, len(moments)-from) // the outage may be shorter

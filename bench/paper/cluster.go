@@ -95,7 +95,6 @@ func (c *cluster) startHost(ctx context.Context, i, nodes int) (*host, error) {
 
 func (h *host) log() string { return filepath.Join(h.dir, "node.log") }
 
-// logTail returns the end of the node's log.
 func (h *host) logTail() string {
 	text, err := os.ReadFile(h.log())
 	if err != nil {
@@ -119,7 +118,6 @@ func (c *cluster) kill() {
 	_ = os.RemoveAll(c.dir) // leftovers are removed with the comparison's directory
 }
 
-// addrs returns the IP addresses of the nodes.
 func (c *cluster) addrs() (list []string) {
 	for _, h := range c.hosts {
 		list = append(list, h.ip)

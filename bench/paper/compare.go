@@ -135,8 +135,8 @@ func machine() string {
 	return fmt.Sprintf("%d CPUs, %s/%s, Linux %s, %s", runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, thirdparty.Version("uname", "-r"), runtime.Version())
 }
 
-// setPrograms records the versions of a system's programs. They must match those of any loads taken
-// from an earlier run.
+// setPrograms records the versions of a system's programs. In a resumed run, it returns an error if
+// they differ from the versions used for the earlier loads.
 func (r *Result) setPrograms(system, versions string) error {
 	earlier := r.Programs[system]
 	if earlier != "" && earlier != versions && slices.ContainsFunc(r.Runs, func(run Run) bool { return run.System == system }) {

@@ -19,11 +19,11 @@ type Config struct {
 	Time    time.Duration // duration of a load; default 10s
 	Confirm time.Duration // duration of each of the three loads that confirm a peak; default 60s
 	Latency bool          // also measure the latency of single messages to local and remote mailboxes
-	Faults  bool          // also inject three kinds of node failure into the largest cluster, at half its throughput
+	Faults  bool          // also inject three kinds of node failure into the largest cluster, running at half its measured throughput
 	Outage  time.Duration // how long the load continues after a fault; default 20s
 	Users   int           // accounts, spread evenly over the nodes; default 1,000
 	Size    int           // message size in bytes; default 8 KiB
-	CPUs    float64       // CPU limit per node; the default leaves half a core free at the largest size
+	CPUs    float64       // CPU limit per node; default is the largest that leaves half a core of this machine free
 
 	Binary  string // path of the covey binary, whose hidden command calls Part
 	Agent   string // path of covey-paper-agent; if empty, Binary is used, at a higher cost per message
@@ -31,7 +31,7 @@ type Config struct {
 	Dir     string // directory for node data, on a real disk; default is the temporary directory
 	Version string // version of the calling program
 
-	Earlier *Result             // if set, an interrupted run with the same settings; its completed loads are not repeated
+	Earlier *Result             // if set, an interrupted run to resume; the settings must match, and completed loads are skipped
 	Done    func(*Result) error // if set, called after each load; an error ends the run
 	Say     func(string)        // if set, receives progress messages
 }
@@ -116,8 +116,8 @@ func (c *Config) validate() error {
 }
 
 // idle returns how long to measure idle CPU usage before a load, as a fraction of the load's
-// duration. A peak search uses the minimum of many short samples. A single load needs a longer
-// sample, because on a large cluster idle usage can exceed the cost of the messages.
+// duration. A peak search has many loads, so it takes short samples and uses the lowest. A single
+// load needs a longer sample: on a large cluster, idle usage can exceed the cost of the messages.
 func (c *Config) idle() float64 {
 	if c.Rate > 0 && c.measures() {
 		return 0.5

@@ -1,6 +1,6 @@
-// Package paper compares Covey with the mail systems in the paper (Jeun, Kee, Kim and Ha, PaCT
-// 2003) and with a typical Postfix and Dovecot setup. Each system is built from real programs, runs
-// as several nodes on one machine, and receives the same load.
+// Package paper compares Covey with the mail systems in "the paper" (Jeun, Kee, Kim and Ha, PaCT
+// 2003; see docs/paper.md) and with a typical Postfix and Dovecot setup. Each system is built from
+// real programs, runs as several nodes on one machine, and receives the same load.
 //
 // # Processes
 //
@@ -17,7 +17,7 @@
 //
 // # Loads
 //
-// Messages of a fixed size are sent at a constant rate, one per connection. Each goes to the next
+// A load sends fixed-size messages at a constant rate, one per connection. Each goes to the next
 // address from round-robin DNS and to a random mailbox. Deferred messages are retried. The clock
 // stops when all MTA queues are empty. The mailboxes are then read, and a token in each subject
 // shows whether any message was lost, duplicated or misplaced. If so, the load has no result.

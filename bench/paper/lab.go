@@ -253,8 +253,8 @@ func (l *lab) start(ctx context.Context, s *system, nodes int) (_ *cluster, err 
 }
 
 // warm sends some unmeasured messages to every node. It runs before the CPU limits are set, because
-// it would take minutes with a small limit. It times out if the system accepts nothing, for example
-// because the disk is full.
+// it would take minutes with a small limit. It times out if the system accepts no mail, as happens
+// when the disk is full.
 func (l *lab) warm(ctx context.Context, c *cluster) error {
 	const each = 10
 	rate := min(10, 20*l.CPUs) // any faster, and sendmail defers mail until its next queue run

@@ -26,7 +26,7 @@ const latencySamples = 100
 
 // Sections are the mean durations of the phases of a delivery, in milliseconds, starting when the
 // sender connects. The slowest and fastest 10% of deliveries are excluded. For systems without a
-// local agent, only Whole is set.
+// local delivery agent, only Whole (the total) is set.
 type Sections struct {
 	MTA      float64 `json:"mta_ms"`      // until the agent starts
 	Setup    float64 `json:"setup_ms"`    // until the agent has located the mailbox
@@ -35,9 +35,9 @@ type Sections struct {
 	Whole    float64 `json:"whole_ms"`
 }
 
-// latency sends one message at a time to the first node. The CPU limits are lifted during the test.
-// A single message cannot saturate a CPU, and otherwise waiting for the next quota period would
-// dominate the measurement.
+// latency sends one message at a time to the first node. It lifts the CPU limits, because waiting
+// for the next quota period would otherwise dominate the measurement. This is fair, since a single
+// message cannot saturate a CPU.
 func (l *lab) latency(ctx context.Context, c *cluster, run *Run) error {
 	user, err := c.userAt(ctx, run.To)
 	if err != nil {

@@ -22,7 +22,6 @@ import (
 // minSize is the smallest message size, which leaves space for the header.
 const minSize = 512
 
-// Limits and timeouts for sending.
 const (
 	maxInFlight    = 1000            // concurrent messages; further ones wait
 	retryInterval  = time.Second     // pause after a failed attempt
@@ -41,8 +40,8 @@ type sender struct {
 	accepted atomic.Int64
 }
 
-// newSender returns a sender with pseudo-random recipients, which are the same for the same count
-// and users.
+// newSender returns a sender with pseudo-random recipients. The same count and users always give
+// the same recipients.
 func newSender(res *resolver, count, users, size int) *sender {
 	r := rand.New(rand.NewPCG(1, uint64(count)))
 	s := &sender{resolver: res, port: "25", token: newToken(), to: make([]int, count)}

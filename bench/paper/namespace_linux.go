@@ -103,8 +103,8 @@ func overrideFile(name, text, dir string) error {
 func setHostname(name string) error { return unix.Sethostname([]byte(name)) }
 
 // runInit is PID 1 of a node. It starts the node process, which does all the work, and reaps
-// orphans; sendmail leaves one for each message. Only a process with no other children to wait for
-// can do that safely. The node process reads the input that follows startSignal.
+// orphans (sendmail leaves one per message). It is a separate process so that reaping cannot
+// consume the exit status of the node's own children. The node reads the input after startSignal.
 func runInit(in io.Reader) error {
 	if _, err := io.ReadFull(in, make([]byte, len(startSignal))); err != nil {
 		return fmt.Errorf("wait for the control group: %w", err)

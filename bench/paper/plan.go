@@ -18,7 +18,6 @@ type Step struct {
 	Fault   string  `json:"fault,omitempty"`   // fault to inject into the last node
 }
 
-// describe returns a description of the load.
 func (s Step) describe() string {
 	switch {
 	case s.To != "":
@@ -90,7 +89,7 @@ func (c *Config) nextOf(nodes int, done []Run) (Step, bool) {
 	case c.Latency && latencyRuns < len(places):
 		return Step{To: places[latencyRuns]}, true
 	case c.Faults && nodes > 1 && nodes == slices.Max(c.Nodes) && faultRuns < len(faults):
-		// Use a rate that the surviving nodes can handle comfortably.
+		// Use half the measured throughput, which the surviving nodes can handle comfortably.
 		rate := math.Ceil(figure(loads).PerSecond / 2)
 		return Step{Rate: rate, Fault: faults[faultRuns]}, rate > 0
 	}
@@ -118,9 +117,9 @@ func (c *Config) nextLoad(done []Run) (Step, bool) {
 // keptUp reports whether the system kept up with a load.
 func keptUp(r Run) bool { return r.PerSecond >= keepUpRatio*r.Rate }
 
-// confirm returns the rate for the next confirmation load, or 0 if confirmation is complete. Under
-// overload, queues grow and some systems get steadily slower. The system must therefore keep up
-// with every confirmation load, or the rate is lowered.
+// confirm returns the rate for the next confirmation load (a longer load that verifies a peak), or
+// 0 if no more are needed. Under overload, queues grow and some systems get steadily slower, so the
+// rate is lowered unless the system keeps up with every confirmation load.
 func confirm(done []Run, rate, seconds float64) float64 {
 	for ; rate >= minRate; rate /= stepDown {
 		attempts := slices.DeleteFunc(slices.Clone(done), func(r Run) bool { return r.Seconds != seconds || r.Rate != rate })
@@ -139,9 +138,9 @@ func step(rate float64, d time.Duration) Step {
 	return Step{Rate: rate, Seconds: d.Seconds()}
 }
 
-// search returns the next rate to try, given the completed loads of the given duration, or false
-// once the peak is known. The lowest failing rate is tried twice, because the system may have had
-// to start processes the first time.
+// search returns the next rate to try, or false once the peak is known. It considers only the
+// completed loads that lasted the given number of seconds. The lowest failing rate is tried twice,
+// because the system may have had to start processes the first time.
 func search(done []Run, seconds float64) (float64, bool) {
 	sustained := 0.0
 	for _, r := range done {

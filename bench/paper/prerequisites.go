@@ -76,7 +76,7 @@ func missingTools(ctx context.Context) (missing []string) {
 	return append(missing, "dpkg: the other mail systems come from Debian packages")
 }
 
-// missingAgent checks that the local agent is executable by the users as which Postfix runs it.
+// missingAgent checks that every user can execute the local delivery agent, as Postfix requires.
 func (c *Config) missingAgent() []string {
 	program := cmp.Or(c.Agent, c.Binary)
 	st, err := os.Stat(program)

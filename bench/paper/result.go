@@ -34,7 +34,7 @@ type Run struct {
 	Idle      float64 `json:"idle_cpu"`     // CPUs used by the idle nodes just before the load
 	Wrong     string  `json:"wrong,omitempty"`
 
-	Miscounted bool `json:"miscounted,omitempty"` // Wrong reports lost, duplicated or misplaced mail
+	Miscounted bool `json:"miscounted,omitempty"` // the error in Wrong is about lost, duplicated or misplaced mail
 
 	Generator float64 `json:"generator_cpu,omitempty"` // CPUs used by the generator
 	Spare     float64 `json:"spare_cpu,omitempty"`     // CPUs left for the generator by the node limits
@@ -72,8 +72,8 @@ func (r *Run) recovery() string {
 }
 
 // resume copies the completed loads of an earlier run. Failed loads are dropped so that they are
-// retried, because the disk may have been full or the machine busy. Loads that lost, duplicated or
-// misplaced mail are kept, because that is a result.
+// repeated, because the disk may have been full or the machine busy. Loads that lost, duplicated or
+// misplaced mail are kept, because such a failure is the fault of the system under test.
 func (r *Result) resume(earlier *Result) error {
 	if earlier == nil {
 		return nil
@@ -119,7 +119,7 @@ func (r *Result) Err() error {
 	return nil
 }
 
-// noPeak explains a search that has no result although none of its loads had an error.
+// noPeak is the reason given when a peak search ends without a result, but also without an error.
 const noPeak = "the search ended with a load that the system did not keep up with"
 
 // A Figure is the throughput of one system at one cluster size: the mean of the loads that confirm
@@ -162,7 +162,7 @@ func figure(runs []Run) Figure {
 			return f
 		}
 	}
-	if loads == 0 { // they failed and have not been retried yet
+	if loads == 0 { // the constant-rate loads failed and have not been repeated yet
 		return f
 	}
 	if loads > 1 && !keptUp(last) {

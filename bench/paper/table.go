@@ -149,7 +149,6 @@ func (r *Result) latencyRuns() (list []Run) {
 	return list
 }
 
-// faultRuns returns the loads with a fault.
 func (r *Result) faultRuns() (list []Run) {
 	for _, run := range r.Runs {
 		if run.Timeline != nil {

@@ -28,8 +28,8 @@ func userNumber(name string) (int, bool) {
 	return n, valid && err == nil && n >= 0
 }
 
-// nodeOf returns the node that holds a user's mailbox. Users are spread evenly; since recipients
-// are random, so are the nodes.
+// nodeOf returns the node that holds a user's mailbox. Users are spread evenly, so a random
+// recipient is equally likely to be on any node.
 func nodeOf(user, nodes int) int { return user % nodes }
 
 // newToken returns a random subject prefix for one load. The message number and a dot follow it.

@@ -45,8 +45,8 @@ type Agent struct {
 func (a Agent) Deliver(ctx context.Context, message io.Reader) (int, error) {
 	times := module.Times{time.Now()}
 	// Use the default timeout of NFS over TCP (nfs(5)). Otherwise the client retransmits after 5 s,
-	// which a busy node can exceed. It can then block on the first reply and miss all others for
-	// minutes.
+	// and a busy node can take longer than that. After a retransmission, the client can block on
+	// the first reply and miss all others for minutes.
 	rpc.DefaultReadTimeout = time.Minute
 	user, _, _ := strings.Cut(a.To, "@")
 	db, err := sql.Open("mysql", a.Source)

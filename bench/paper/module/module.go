@@ -33,7 +33,6 @@ const (
 	locationSocket = "location.sock"
 )
 
-// Limits and timeouts.
 const (
 	defaultWorkers = 8
 	workListSize   = 1024
@@ -215,8 +214,8 @@ func (m *Module) nodeOf(peer net.Addr) int {
 	return m.cfg.Node
 }
 
-// Save stores a message that arrived from peer via another protocol, and returns the exit code. As
-// in a node thread, messages from one node are processed in sequence.
+// Save stores a message that arrived from peer via another protocol, such as LMTP, and returns the
+// exit code. As in a node thread, messages from one node are processed in sequence.
 func (m *Module) Save(peer net.Addr, e *Entry) int {
 	mu := &m.saveLocks[m.nodeOf(peer)]
 	mu.Lock()

@@ -74,7 +74,6 @@ func readEntry(r io.Reader) (*Entry, error) {
 	return &Entry{ID: binary.BigEndian.Uint64(head[4:]), From: string(names[:from]), User: string(names[from:]), Data: data}, nil
 }
 
-// unexpectedEOF converts io.EOF to io.ErrUnexpectedEOF.
 func unexpectedEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF

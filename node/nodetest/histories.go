@@ -20,8 +20,8 @@ import (
 // boxes lists the mailboxes that a history covers.
 var boxes = [2]string{"INBOX", "Kept"}
 
-// Clients per account, their pause between operations, and the approximate number of messages that
-// they keep.
+// Clients per account, the pause between their operations, and the approximate number of messages
+// in the account.
 const (
 	historyClients  = 2
 	historyPause    = 30 * time.Millisecond
@@ -262,9 +262,9 @@ func (h *History) Check() {
 	}
 }
 
-// settle adds to the history those unknown-outcome changes that the final listings show to have
-// taken effect. The others are left out, which is safe because no client touched their messages
-// again.
+// settle resolves the changes with an unknown outcome. If the final listings show that a change
+// took effect, it is added to the history. The others are left out, which is safe because no client
+// touched their messages again.
 func (h *History) settle() {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -101,7 +101,7 @@ func (l *Load) record(b *Ledger, subject string, began time.Time, err error) {
 	}
 }
 
-// Acked returns the lowest number of acknowledged messages of any user.
+// Acked returns the number of acknowledged messages for the user who has the fewest.
 func (l *Load) Acked() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -159,8 +159,8 @@ func (l *Load) More(n int) {
 	})
 }
 
-// Check stops the load and verifies every user's INBOX through every running node. It must contain
-// all acknowledged messages, no duplicates and no rejected messages, with ascending UIDs.
+// Check stops the load and reads every user's INBOX through every running node. Each INBOX must
+// contain all acknowledged messages, no duplicates and no rejected messages, with ascending UIDs.
 func (l *Load) Check() {
 	t := l.c.t
 	t.Helper()
@@ -213,8 +213,8 @@ func (l *Load) check(n *Node, user string, b Ledger) {
 	}
 }
 
-// NoFailures fails the test for deliveries that were deferred or whose outcome is unknown. If the
-// machine stalled the test process, that was a fault of its own and they are only logged.
+// NoFailures fails the test if a delivery was deferred or has an unknown outcome. If the test
+// process stalled (see watchStalls), such failures are expected and are only logged.
 func (l *Load) NoFailures() {
 	l.c.t.Helper()
 	report := l.c.t.Errorf

@@ -14,7 +14,7 @@ func (n *Node) Dial(service string) (*mailclient.Conn, error) {
 	return mailclient.Server{Addr: addr[0]}.Connect()
 }
 
-// noHost is the Refusal code for a connection that failed before the message data was sent.
+// noHost is the ReplyError code for a connection that failed before the message data was sent.
 const noHost = "no host"
 
 // offer starts a transaction for users and returns the connection after the reply to DATA.
@@ -34,7 +34,7 @@ func (n *Node) offer(users ...string) (*mailclient.Conn, error) {
 	return d, nil
 }
 
-// Send delivers a message with the given subject via SMTP. A *mailclient.Refusal means that the
+// Send delivers a message with the given subject via SMTP. A *mailclient.ReplyError means that the
 // node did not accept it. After any other error, the outcome is unknown.
 func (n *Node) Send(to, subject string) error {
 	d, err := n.offer(to)

@@ -72,10 +72,10 @@ type Cluster struct {
 	stalled   atomic.Bool // see watchStalls
 }
 
-// A Node is a data directory and addresses on which a node can be started and stopped.
+// A Node is one cluster node. It keeps its data directory and addresses across restarts.
 type Node struct {
 	Config node.Config // used by the next Start
-	Level  uint32      // cluster level of the simulated binary at the next Start; 0 means the newest
+	Level  uint32      // highest cluster level that the node supports at its next Start; 0 means the newest
 
 	cluster *Cluster
 	number  int
@@ -356,8 +356,7 @@ func (n *Node) running() *node.Node {
 	return n.node
 }
 
-// Running reports whether the node has been started, and neither stopped nor
-// killed since.
+// Running reports whether the node is currently running.
 func (n *Node) Running() bool { return n.running() != nil }
 
 // Stop stops the node gracefully.
@@ -468,9 +467,9 @@ func WaitFor(t testing.TB, what string, cond func() bool) {
 	}
 }
 
-// Settle waits until all running nodes see each other and every shard has its wanted replicas, all
-// caught up. Unless a node was stopped or partitioned earlier, it also waits for leadership to be
-// balanced.
+// Settle waits until all running nodes see each other and every shard has its assigned replicas,
+// all caught up. Unless a node was stopped or partitioned earlier, it also waits for leadership to
+// be balanced.
 func (c *Cluster) Settle() {
 	c.t.Helper()
 	reason := ""
@@ -504,8 +503,8 @@ func (c *Cluster) unsettled() string {
 	return ""
 }
 
-// leadersHeldByAccident reports whether a link timed out on a busy machine, and a node therefore
-// keeps its shards for minutes, as it does after a fault that the test injects.
+// leadersHeldByAccident reports whether an overloaded machine caused a peer link to time out. As
+// after an injected fault, leader rebalancing then pauses for several minutes.
 func (c *Cluster) leadersHeldByAccident() bool {
 	logged := func(text string) bool {
 		return slices.ContainsFunc(c.nodes, func(n *Node) bool { return n.Logged(text) })

@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// maxStall is how long the test process may go without running before its nodes can mistake each
-// other for dead. It is well below their timeouts, because several stalls add up.
+// maxStall is the longest pause of the test process that is considered harmless. It is well below
+// the nodes' failure detection timeouts, because several pauses can add up.
 const maxStall = 500 * time.Millisecond
 
-// watchStalls records, until ctx ends, whether an overloaded machine paused this process. To the
-// nodes such a pause is a real fault: they may rightly defer mail or stop moving leaders. They
-// must still lose nothing, so only assertions about availability consult c.stalled.
+// watchStalls sets c.stalled if an overloaded machine pauses this process. It runs until ctx ends.
+// The nodes treat such a pause as a real failure, and may defer mail or stop rebalancing leaders.
+// They must still not lose mail, so only assertions about availability check c.stalled.
 func (c *Cluster) watchStalls(ctx context.Context) {
 	tick := time.NewTicker(maxStall / 10)
 	defer tick.Stop()

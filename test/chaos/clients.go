@@ -8,7 +8,7 @@ import (
 )
 
 // Client timeouts: for connecting, for a reply, for an SMTP reply, and for the reply to the message
-// data. A server may spend up to a minute on the last.
+// data. The server itself allows up to a minute for that last reply.
 const (
 	dialTimeout  = time.Second
 	replyTimeout = 10 * time.Second

@@ -221,7 +221,6 @@ func (c *cluster) await(ctx context.Context, limit time.Duration, what string, t
 	return fmt.Errorf("timed out after %v waiting for %s: %w", limit, what, err)
 }
 
-// allReady returns an error unless every host is ready.
 func (c *cluster) allReady() error {
 	for _, h := range c.hosts {
 		s, err := call[admin.Health](h, admin.NodeHealth, admin.Empty{})
@@ -302,7 +301,6 @@ func (c *cluster) others(h *host) []*host {
 	return slices.DeleteFunc(slices.Clone(c.hosts), func(o *host) bool { return o == h })
 }
 
-// sample returns n random hosts.
 func (c *cluster) sample(n int) []*host {
 	hosts := slices.Clone(c.hosts)
 	c.r.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })

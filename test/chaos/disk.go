@@ -19,7 +19,6 @@ const (
 	fsIOCThaw       = 0xc0045878
 )
 
-// diskSize is the size of each node's disk image.
 const diskSize = 1 << 30
 
 // format creates an empty disk for the host and mounts it. The old disk must not be in use.

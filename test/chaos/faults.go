@@ -61,7 +61,7 @@ var faults = []fault{
 	{name: "F-61", what: "all nodes are restored from disk copies of different ages", do: restoreFromBackups},
 }
 
-// needs returns an unsupported function that checks for a cgroup v1 controller.
+// needs returns a function for fault.unsupported that checks for a cgroup v1 controller.
 func needs(controller, file string) func() string {
 	return func() string {
 		if hasController(controller, file) {
@@ -231,8 +231,8 @@ func failDisk(c *cluster) error {
 	return errors.Join(h.umount(), h.mount(), h.start())
 }
 
-// fillDisks keeps the disks completely full for a while. It also takes the reserve that a node
-// releases for deletions.
+// fillDisks keeps the disks completely full for a while. It also consumes the reserved space that a
+// node frees up so that users can still delete mail.
 func (c *cluster) fillDisks(hosts ...*host) error {
 	for end := time.Now().Add(2 * c.hold); time.Now().Before(end); {
 		for _, h := range hosts {
@@ -253,8 +253,8 @@ func freeAll(hosts []*host) error {
 	return err
 }
 
-// nibbleDisk repeatedly makes the disk fill up at a random point within a record, and sometimes
-// frees the space.
+// nibbleDisk repeatedly leaves only a few KiB free, so that writes fail partway through a record.
+// It occasionally frees the space again.
 func nibbleDisk(c *cluster) error {
 	h := c.random()
 	h.logf("disk fills up")
@@ -496,8 +496,8 @@ func (c *cluster) join() (*host, error) {
 	return h, nil
 }
 
-// failedOver returns an error unless, as seen from a host other than h, every shard has a leader
-// other than node id.
+// failedOver returns an error unless every shard has a leader other than node id, which runs on h.
+// It asks another host for the status.
 func (c *cluster) failedOver(id string, h *host) error {
 	s, err := call[admin.Status](c.others(h)[0], admin.NodeStatus, admin.Empty{})
 	if err != nil {
@@ -543,8 +543,8 @@ func (c *cluster) retire(h *host) error {
 	return h.umount()
 }
 
-// wipeOne restarts a host with an empty disk. It joins as a new node, which then replaces its old
-// identity.
+// wipeOne restarts a host with an empty disk. The host joins with a new node ID, which then
+// replaces its old ID in the cluster.
 func wipeOne(c *cluster) error {
 	h := c.random()
 	old := c.id(h)

@@ -15,7 +15,7 @@ import (
 func joinBeforeDeathIsNoticed(c *cluster) error {
 	victim := c.random()
 	healthy, victimID := c.others(victim), c.id(victim)
-	added, err := c.newMember(peerAddrs(healthy)) // beforehand: creating its disk takes time
+	added, err := c.newMember(peerAddrs(healthy)) // before the kill, because creating its disk takes time
 	if err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func joinBeforeDeathIsNoticed(c *cluster) error {
 	if err != nil {
 		c.ledger.report(unrecovered, "%v", err)
 	}
-	c.sleep(2) // replicas may move to it
+	c.sleep(2) // give replicas time to move to the new node
 	added.logf("kill, while %s is still dead", victim.name)
 	added.kill()
 	victim.kill()

@@ -59,8 +59,8 @@ type message struct {
 	unknownSince  time.Time // time of the last request with a possibly unknown outcome
 }
 
-// maxDelay is how long a change with an unknown outcome may still take effect. Servers give up
-// after a minute, and clients earlier.
+// maxDelay is the longest time after which a change with an unknown outcome can still take effect.
+// Servers time out after a minute, and clients sooner.
 const maxDelay = 80 * time.Second
 
 // An ack is a positive reply to a change.
@@ -239,8 +239,7 @@ func (l *ledger) claim(user, mailbox string, n int, ok func(*message) bool) (pic
 	return picked
 }
 
-// mailbox returns the mailbox of an acknowledged message. It must have no move with an unknown
-// outcome.
+// mailbox returns the mailbox that holds an acknowledged message. x.moved must not be unknown.
 func (x *message) mailbox() string {
 	if x.moved == acked {
 		return kept

@@ -29,7 +29,7 @@ type load struct {
 	broken    atomic.Int64 // transactions whose connection broke after MAIL
 }
 
-// Numbers of reading clients. In addition, each shard has two senders.
+// Numbers of IMAP and POP3 clients. In addition, each shard has two senders.
 const (
 	imapClients = 4
 	popClients  = 2
@@ -115,8 +115,7 @@ type attempt struct {
 	count       int
 }
 
-// maxAttempts is how often a sender sends the same message. A real mail server would retry for
-// days.
+// maxAttempts limits the attempts per message. A real mail server would retry for days.
 const maxAttempts = 6
 
 func (s *sender) run(ctx context.Context) {
@@ -427,8 +426,8 @@ func (x *message) torn(c *mailclient.Conn) (bool, error) {
 	return true, nil
 }
 
-// mark toggles a flag several times in a row. This sends changes to a partitioned leader, which
-// could not open a mailbox for a new operation. It stops after a slow reply, because a further
+// mark toggles a flag several times in a row. The point is to send changes to a partitioned leader,
+// which requires a mailbox that is already open. mark stops after a slow reply, because a further
 // change with an unknown outcome would hide a false acknowledgment.
 func (s *imapSession) mark(uids map[string]uint32, list []*message) error {
 	if len(list) == 0 {

@@ -16,16 +16,16 @@ import (
 	"github.com/covey-mail/covey/test/planted"
 )
 
-// mutantFaults is the default set of faults for mutants. It has those that can cause a violation,
-// and omits those that only slow the cluster down.
+// mutantFaults is the default set of faults for the mutants subcommand. It includes the faults that
+// can expose a bug, and omits those that only slow the cluster down.
 const mutantFaults = "F-02,F-03,F-06,F-07,F-09,F-10,F-11,F-12,F-20,F-21,F-25,F-26,F-39,F-40"
 
 // mutantTimeout is how long a planted bug may go undetected.
 const mutantTimeout = 10 * time.Minute
 
-// mutants builds a binary for each planted bug, or for the named ones, runs it until the first
-// violation, and reports how long that took. All bugs get the same fault schedule, which depends
-// only on the seed.
+// mutants checks that the test detects deliberately planted bugs (all, or the named ones). It
+// builds a binary for each bug, runs it until the first violation, and reports how long that took.
+// All bugs get the same fault schedule, which depends only on the seed.
 func mutants(ctx context.Context, o options, names []string) error {
 	dir, err := os.MkdirTemp("", "covey-mutants-")
 	if err != nil {

@@ -25,8 +25,8 @@ const (
 	// messages.
 	outboundClients  = 2
 	outboundInterval = 250 * time.Millisecond
-	// maxCopies is the number of copies of a message that may arrive. A duplicate is unavoidable
-	// each time a node dies or is partitioned from its shard after sending the final dot.
+	// maxCopies is the maximum number of copies of a message that may arrive. A duplicate is
+	// unavoidable whenever a node dies or is cut off from its shard after sending the final dot.
 	maxCopies = 4
 )
 
@@ -132,7 +132,7 @@ func (l *load) write(h *host, user string) error {
 	return nil
 }
 
-// checkOutbound reports acknowledged messages that have neither arrived nor are still queued, and
+// checkOutbound reports acknowledged messages that have not arrived and are no longer queued, and
 // messages with too many copies.
 func (c *cluster) checkOutbound(ctx context.Context) {
 	o := c.load.smarthost

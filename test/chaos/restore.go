@@ -14,9 +14,9 @@ import (
 
 const acceptOlderDisks = "COVEY_CLUSTER_ACCEPT_OLDER_DISKS=true"
 
-// restoreFromBackups follows the documented restore, with two nodes on backups of different ages
-// and the others on the disks that they had when all were killed. Those hold everything that was
-// acknowledged, so the ledger excuses no loss.
+// restoreFromBackups follows the documented restore procedure. All nodes are killed. Two restart
+// from backups of different ages, and the others from their current disks. The current disks hold
+// every acknowledged change, so any loss is a violation.
 func restoreFromBackups(c *cluster) error {
 	old := c.sample(2)
 	defer func() {
@@ -33,7 +33,7 @@ func restoreFromBackups(c *cluster) error {
 		}
 		c.sleep(0.3)
 	}
-	// With one of the two down, a shard commits only what a node without a backup has stored.
+	// Kill one backed-up node, so that every commit from now on needs a node that keeps its disk.
 	down := c.id(old[0])
 	old[0].logf("kill, before a restore")
 	old[0].kill()
@@ -79,7 +79,7 @@ func (c *cluster) recovers(what string, try func() error) bool {
 
 func (h *host) backupDir() string { return h.mnt + ".backup" }
 
-// backUp copies a host's data directory after a clean stop, or after a kill like a snapshot.
+// backUp copies a host's data directory after a clean stop, or after a kill to simulate a snapshot.
 func (c *cluster) backUp(h *host) error {
 	h.logf("backup")
 	if c.r.IntN(2) == 0 {
@@ -90,7 +90,7 @@ func (c *cluster) backUp(h *host) error {
 	return errors.Join(os.RemoveAll(h.backupDir()), copyDir(h.data, h.backupDir()), h.start())
 }
 
-// copyDir syncs the copy, because a later round may cut the power.
+// copyDir copies a directory and syncs the copy, because a later round may cut the power.
 func copyDir(from, to string) error {
 	if err := sh("cp -a " + from + " " + to); err != nil {
 		return err
@@ -98,8 +98,8 @@ func copyDir(from, to string) error {
 	return sh("sync -f " + to)
 }
 
-// commitsWithout returns a condition that is true once every shard has advanced its commit index
-// twice without hearing from a node. The directory is idle, and only needs another leader.
+// commitsWithout returns a check that passes once every shard has advanced its commit index twice
+// without the given node. The account directory is idle, so it only needs a different leader.
 func (c *cluster) commitsWithout(node string) func() error {
 	commit, advances := make(map[covey.ShardID]uint64), make(map[covey.ShardID]int)
 	return func() error {
@@ -123,7 +123,7 @@ func (c *cluster) commitsWithout(node string) func() error {
 }
 
 // startRestored starts the hosts in order, and sometimes restarts one in the middle of the restore.
-// It calls beforeLast while nothing may have been acknowledged yet.
+// It calls beforeLast before starting the last host; until then no change may be acknowledged.
 func (c *cluster) startRestored(order []*host, beforeLast func()) error {
 	for i, h := range order {
 		if i == len(order)-1 {
@@ -162,7 +162,7 @@ func (c *cluster) restored() error {
 	if err := c.settled(); err != nil {
 		return err
 	}
-	for _, h := range c.hosts { // a node's own state is in its status even if another node is slow to answer
+	for _, h := range c.hosts { // ask every node, because one node's status omits peers that are slow to respond
 		s, err := call[admin.Status](h, admin.NodeStatus, admin.Empty{})
 		if err != nil {
 			return err

@@ -13,7 +13,6 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-// Timeouts within a round.
 const (
 	recoverTimeout = time.Minute
 	historyTimeout = 5 * time.Second
@@ -264,8 +263,8 @@ func timeWithQuorum(windows []window, hosts int, a, b time.Time) time.Duration {
 	return d
 }
 
-// verify reads all mail, compares it with the ledger, and checks the histories since began for
-// linearizability. from is the state of the accounts at began. It returns their new state.
+// verify reads all mail, compares it with the ledger, and checks the round's histories for
+// linearizability. from is the state of the accounts when the round began; it returns the new one.
 func (c *cluster) verify(ctx context.Context, from map[string]history.Account, began time.Time) (map[string]history.Account, error) {
 	l := c.ledger
 	if err := c.await(ctx, queueTimeout, "the queues to drain", c.drained); err != nil && ctx.Err() == nil {

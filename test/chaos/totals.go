@@ -87,7 +87,6 @@ func (s *totals) load(name string) error {
 	return nil
 }
 
-// save writes the totals to the named file.
 func (s *totals) save(name string) error {
 	b, err := json.MarshalIndent(s, "", " ")
 	if err != nil {

@@ -26,7 +26,7 @@ type sighting struct {
 // user and token. The clients must be paused. The reads are spread over the hosts.
 func (l *ledger) readAll(users []string, pick func(i int) *host) (map[string]history.Account, map[string]map[string][]sighting, error) {
 	states, byUser := make(map[string]history.Account), make(map[string]map[string][]sighting)
-	var mu sync.Mutex // guards states, places and failed
+	var mu sync.Mutex // guards states, byUser and failed
 	var failed error
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, 4)

@@ -14,7 +14,7 @@ import (
 	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
-// A contest is one workload, run against both a peer server and Covey.
+// A contest is one workload, run against Covey and a reference server (the peer), such as Dovecot.
 type contest struct {
 	name      string // key in the -json file
 	title     string
@@ -119,7 +119,7 @@ func (b *board) runRound(ctx context.Context, c contest, name string, p bench.Pr
 	if cfg.UserPattern == readerPattern {
 		cfg.Users = b.readers
 	}
-	if round == 0 && !b.short { // the ceiling is the same in every round
+	if round == 0 && !b.short { // the generator's maximum rate is the same in every round
 		cfg.Ceiling = min(b.duration, 3*time.Second)
 	}
 	b.logf("round %d of %d: %s: %s", round+1, b.rounds, c.title, name)

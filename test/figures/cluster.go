@@ -136,7 +136,7 @@ func (c *cluster) kill(i int) time.Time {
 	return at
 }
 
-// restart stops a node gracefully, starts it again and returns the shutdown time.
+// restart stops a node gracefully, starts it again and returns how long the shutdown took.
 func (c *cluster) restart(i int) (stopped time.Duration, err error) {
 	began := time.Now()
 	c.disrupted = true
@@ -146,8 +146,8 @@ func (c *cluster) restart(i int) (stopped time.Duration, err error) {
 	return stopped, errors.Join(err, c.startNode(i))
 }
 
-// addrs returns the addresses of a service as a comma-separated list. It omits the node with index
-// except, which may be -1.
+// addrs returns the addresses of a service as a comma-separated list. except is the index of a node
+// to omit, or -1 to include all nodes.
 func (c *cluster) addrs(service string, except int) string {
 	var list []string
 	for i, m := range c.nodes {
@@ -243,8 +243,8 @@ func unhealthy(s *admin.Status, nodes, replicas int) string {
 	return ""
 }
 
-// uneven returns a description if some node leads no shard although there are enough shards, and ""
-// otherwise.
+// uneven describes the problem if a node leads no shard although there are enough shards for all
+// nodes. Otherwise it returns "".
 func uneven(s *admin.Status, nodes int) string {
 	leads := make(map[string]bool)
 	for _, sh := range s.Shards {
@@ -278,7 +278,8 @@ func (c *cluster) shardsByLeader(ctx context.Context, i int) (byNode map[int][]s
 	}
 }
 
-// leaders returns the shards that each node leads, or else the label of a shard without a leader.
+// leaders returns the shards that each node leads. If a shard has no leader, it is named in
+// missing.
 func (c *cluster) leaders(s *admin.Status) (byNode map[int][]string, missing string) {
 	byNode = make(map[int][]string)
 	for _, sh := range s.Shards {

@@ -137,7 +137,7 @@ func (l *lab) logf(format string, args ...any) {
 	fmt.Fprintf(os.Stderr, l.row+": "+format+"\n", args...)
 }
 
-// loadDuration returns the -duration flag if it is set, and otherwise full, or short with -short.
+// loadDuration returns the -duration flag if it is set, else short in a -short run, else full.
 func (l *lab) loadDuration(full, short time.Duration) time.Duration {
 	switch {
 	case l.duration > 0:
@@ -156,7 +156,7 @@ func (l *lab) numConns(full int) int {
 	return full
 }
 
-// count returns full, or short with -short.
+// count returns short in a -short run, and full otherwise.
 func (l *lab) count(full, short int) int {
 	if l.short {
 		return short
@@ -236,8 +236,8 @@ func filesystem(dir string) string {
 	return fmt.Sprintf("file system type %#x", uint32(st.Type))
 }
 
-// limitedBinary returns a script that runs covey, each "covey serve" in a memory cgroup of its own
-// with that limit. It needs root. The cgroups are removed at the end of the row.
+// limitedBinary returns a wrapper script for covey that puts each "covey serve" in its own cgroup
+// with the given memory limit. It needs root. The cgroups are removed when the row ends.
 func (l *lab) limitedBinary(limit int64) (string, error) {
 	parent, limitFile, err := memoryCgroup()
 	if err != nil {
@@ -276,7 +276,7 @@ func memoryCgroup() (parent, limitFile string, err error) {
 			return filepath.Join("/sys/fs/cgroup/memory", path), "memory.limit_in_bytes", nil
 		}
 	}
-	// In version 2, only the root can have both processes and children with limits.
+	// In cgroup v2, only the root group can contain both processes and child groups with limits.
 	return "/sys/fs/cgroup", "memory.max", nil
 }
 

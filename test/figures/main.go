@@ -1,4 +1,5 @@
-// Command figures measures every figure in docs/performance.md. Each row has its own subcommand:
+// Command figures measures every figure in docs/performance.md. Each performance claim there (a
+// "row") has its own subcommand:
 //
 //	go run ./test/figures ROW [flags]     one row
 //	go run ./test/figures all [flags]     all single-node rows
@@ -57,7 +58,6 @@ func main() {
 	}
 }
 
-// command runs the subcommand in args.
 func command(ctx context.Context, args []string, w io.Writer) error {
 	if len(args) == 0 || args[0] == "help" || args[0] == "-h" {
 		return usage(w)
@@ -99,7 +99,6 @@ func command(ctx context.Context, args []string, w io.Writer) error {
 	}
 }
 
-// parse parses the flags of the named subcommand.
 func parse(name string, args []string) (options, error) {
 	var o options
 	flags := flag.NewFlagSet(name, flag.ContinueOnError)

@@ -78,12 +78,10 @@ func (l *lab) startAll(ctx context.Context, accounts []thirdparty.Account) (map[
 	return servers, errors.Join(missing...)
 }
 
-// smtpSink starts Postfix's smtp-sink.
 func (l *lab) smtpSink(ctx context.Context) (*server, error) {
 	return l.track(peerServer(thirdparty.StartSMTPSink(ctx, l.prefix)))
 }
 
-// dovecot starts Dovecot with the accounts.
 func (l *lab) dovecot(ctx context.Context, accounts []thirdparty.Account) (*server, error) {
 	return l.track(peerServer(thirdparty.StartDovecot(ctx, filepath.Join(l.dir, "dovecot"), accounts)))
 }

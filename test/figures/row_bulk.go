@@ -79,7 +79,7 @@ func (t *bulkTest) fill(c *mailclient.Conn) error {
 	return nil
 }
 
-// measureIMAP measures the IMAP commands. INBOX is full before and after.
+// measureIMAP measures the IMAP commands. INBOX holds t.size messages both before and after.
 func (t *bulkTest) measureIMAP(ctx context.Context, c *mailclient.Conn) error {
 	other, err := t.imap(t.user)
 	if err != nil {

@@ -39,7 +39,7 @@ type dayTest struct {
 	seed      uint64 // seed of the last load
 }
 
-// Each account keeps enough messages for two sessions that run ahead of the deliveries.
+// Each account keeps enough messages for two POP3 sessions to delete before new mail arrives.
 const (
 	dayKept     = 40 // messages that an account keeps
 	dayHoarded  = 96 // messages that one account in dayHoarders keeps
@@ -123,8 +123,8 @@ func (t *dayTest) baseline(ctx context.Context) (intake, deletion float64, err e
 	return intake, dayDeleted * res.Rate, nil
 }
 
-// discarding returns a load that deletes messages without reading them, like users who have read
-// them on another device.
+// discarding returns a load that deletes messages without downloading them, as users do after
+// reading their mail on another device.
 func (t *dayTest) discarding() bench.Config {
 	return bench.Config{
 		Protocol: bench.POP3, Addr: t.node.Addr["pop3"], Conns: dayReaders, Retrieve: -1, Discard: dayDeleted,

@@ -185,7 +185,7 @@ func medianRatio(rates, base []float64) float64 {
 	return median(ratios)
 }
 
-// numRounds returns the -rounds flag if it is set, and otherwise full, or 1 with -short.
+// numRounds returns the -rounds flag if it is set, else 1 in a -short run, else full.
 func (l *lab) numRounds(full int) int {
 	if l.rounds > 0 {
 		return l.rounds

@@ -24,8 +24,8 @@ var idleRow = row{
 	run:  runIdle,
 }
 
-// The Go runtime collects garbage at least every two minutes, so memory that has not dropped for
-// longer than that has settled.
+// The Go runtime collects garbage at least every two minutes, so memory usage counts as settled
+// once it has not dropped for slightly longer than that.
 const (
 	idleMail      = 10 // messages in each mailbox
 	settledAfter  = 130 * time.Second
@@ -172,8 +172,8 @@ func (t *idleTest) idle(i int) error {
 	return err
 }
 
-// runCompressed replaces the sessions with ones that use COMPRESS, because the listener may not
-// allow both sets at once. It returns the node's memory usage without and with them.
+// runCompressed replaces the sessions with ones that use COMPRESS; both sets together could exceed
+// the connection limit. It returns the node's memory usage before and after opening the new ones.
 func (t *idleTest) runCompressed(ctx context.Context, accounts []thirdparty.Account) (before, with float64, err error) {
 	t.closeAll()
 	t.node.Stop()

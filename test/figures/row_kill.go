@@ -66,7 +66,7 @@ func runKill(ctx context.Context, l *lab) ([]figure, error) {
 	return t.figures(kills), nil
 }
 
-// loadExcept returns a load that uses all nodes except the given one, which may be -1.
+// loadExcept returns a load that uses all nodes except the given one, or all nodes if except is -1.
 func (t *killTest) loadExcept(except int) bench.Config {
 	cfg := t.deliveries(t.users)
 	cfg.Addr, cfg.Groups = t.addrs("smtp", except), t.shard
@@ -210,7 +210,7 @@ var restartRow = row{
 type restartTest struct {
 	*cluster
 	gaps     []float64 // one per shard and restart
-	stopped  []float64 // shutdown times in seconds
+	stopped  []float64 // shutdown durations in seconds
 	done     int64
 	inside   int64 // operations that were cut off inside a transaction
 	between  int64 // operations that got 421 outside a transaction
@@ -268,7 +268,7 @@ func (t *restartTest) round(ctx context.Context, i int, cfg bench.Config) error 
 
 // counter returns the counter for a failure, based on where in the session it occurred. Anything
 // after the reply to MAIL is inside a transaction. A server that is shutting down should send 421
-// before that.
+// only between transactions.
 func (t *restartTest) counter(what string) *int64 {
 	step, reply, _ := strings.Cut(what, ": ")
 	switch {

@@ -19,9 +19,9 @@ var mixRow = row{
 	run:  runMix,
 }
 
-// Time compression reduces the number of mailboxes needed. Each POP3 session locks its mailbox, and
-// modem sessions are long. Both servers run at the same compression, so the faster one gets
-// proportionally more mailboxes.
+// Time compression reduces the number of mailboxes needed. It cannot be much higher, because POP3
+// sessions lock their mailbox and are long on a modem. To run both servers at the same compression,
+// the faster one gets proportionally more mailboxes.
 const mixCompression, mixUsers = 50, 6000
 
 // mixFirst is the starting load of the search, as a multiple of the profile's load. It is 3,000
@@ -134,7 +134,7 @@ func (l *lab) mix(ctx context.Context, users int, first float64, start func(sink
 		return nil, err
 	}
 	cfg.Sink, cfg.Users, cfg.Compression, cfg.Capacity = sink, users, mixCompression, true
-	cfg.Probes = 0.05 // 1% of one minute's messages is too few to tell 95% from 90%
+	cfg.Probes = 0.05 // with the default 1%, a one-minute load has too few probes to tell 95% from 90%
 	cfg.Loads = []float64{first}
 	cfg.Warmup, cfg.Measure, cfg.Cooldown = 20*time.Second, l.loadDuration(time.Minute, 3*time.Second), time.Minute
 	if l.short {

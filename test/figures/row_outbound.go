@@ -26,8 +26,8 @@ var outboundRow = row{
 	run:  runOutbound,
 }
 
-// Numbers of submitting users and of connections to the remote server. The latter is Covey's limit
-// per site.
+// outboundUsers is the number of users who submit mail. outboundConns is the number of connections
+// to the remote server, and equals Covey's limit per site.
 const (
 	outboundUsers = 64
 	outboundConns = 20

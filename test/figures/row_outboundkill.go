@@ -105,7 +105,7 @@ func (t *outboundKill) write(ctx context.Context) {
 	for pause(ctx, outboundPause) == nil {
 		to := fmt.Sprintf("r%d@sink.example", t.next.Add(1))
 		if t.submit(t.nodes[rand.IntN(len(t.nodes))].addr("submission"), t.users[rand.IntN(len(t.users))].Address, to) != nil {
-			continue // the node is down or died before replying, so nothing was promised
+			continue // the node is down or died before replying, so the message was not acknowledged
 		}
 		t.mu.Lock()
 		t.acked = append(t.acked, to)

@@ -93,7 +93,7 @@ func (c *cluster) flood(ctx context.Context, users, conns int) (flood, error) {
 			if results[i], err = bench.Run(ctx, cfg); err != nil {
 				return err
 			}
-			results[i].Verify.Refused = 0 // a 451 after the data may leave the message stored; a resend is recognized
+			results[i].Verify.Refused = 0 // a message may be stored despite a 451 after DATA; Covey would detect the resend
 			return errors.Join(results[i].Verify.Err(), ctx.Err())
 		})
 	}

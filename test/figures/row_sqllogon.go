@@ -20,7 +20,7 @@ var sqlLogonRow = row{
 }
 
 // runSQLLogon keeps two nodes with the same accounts running and loads them alternately. Each
-// session logs in via POP3 and quits. The rounds last longer than database results are cached.
+// session logs in via POP3 and quits. The test outlasts the cache TTL for database results.
 func runSQLLogon(ctx context.Context, l *lab) ([]figure, error) {
 	accounts := thirdparty.Accounts("user", l.count(1000, 100))
 	builtin, err := l.covey(ctx, accounts)

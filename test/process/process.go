@@ -168,8 +168,8 @@ func (n *Node) Freeze() error { return Freeze(n.cmd.Process) }
 func Freeze(p *os.Process) error { return freeze(p, "TtDZX") }
 
 // FreezeIdle is like Freeze, but also waits until no thread is in a system call. Use it if the
-// process will resume after its disk is shut down, because an fdatasync in progress at that moment
-// may report success for data that is lost.
+// process will resume after its disk is shut down, because an fdatasync that is in progress during
+// the shutdown may report success even though the data is lost.
 func FreezeIdle(p *os.Process) error { return freeze(p, "TtZX") }
 
 // freeze sends SIGSTOP and waits until every thread is in one of the given states (see proc(5)).

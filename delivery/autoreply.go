@@ -17,7 +17,7 @@ type Answer struct {
 	Text    []byte
 	UTF8    bool // the header contains UTF-8 addresses
 
-	// Hash identifies the reply to the shards, for deduplication. It must be unique.
+	// Hash lets the shards detect a duplicate of this reply. Each reply must have its own.
 	Hash [16]byte
 }
 
@@ -55,8 +55,7 @@ func (s *Service) Answer(ctx context.Context, a Answer) error {
 		keepIfNeeded(up, p.parts)
 		return p.outcomes(e.Recipients)[0]
 	}
-	// Reserve half of the hourly limit for the user's own mail, however many senders trigger a
-	// reply.
+	// Replies may use only half of the hourly limit. The rest is kept for the user's own mail.
 	err = s.limiter.check(a.Account.ID, s.limiter.limit/2+p.external, s.cfg.Now())
 	if err == nil {
 		err = s.limiter.take(a.Account.ID, p.external, s.cfg.Now())

@@ -10,16 +10,16 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// Limits on pending confirmations. On overflow the oldest are dropped and their deliveries stay
-// unconfirmed. The only consequence is that if the sender deliberately sends the same message again
-// within five days, it is treated as a resend.
+// Limits on pending confirmations. On overflow the oldest are dropped, so their deliveries stay
+// unconfirmed. If a sender then deliberately sends the same message again within five days, it is
+// mistaken for a resend.
 const (
 	maxConfirmations        = 8192 // kept per shard
 	confirmationsPerCommand = 512  // sent with one command
 )
 
-// confirmations holds the deliveries whose positive reply reached the sender, until their shards
-// have been notified.
+// confirmations holds the IDs of deliveries whose sender has received the success reply, until they
+// can be reported to the shards. They are normally sent along with the next delivery.
 type confirmations struct {
 	mu     *sync.Mutex // guards the maps
 	ids    map[covey.ShardID][]covey.DeliveryID
@@ -45,7 +45,7 @@ func (c confirmations) add(shard covey.ShardID, ids ...covey.DeliveryID) (droppe
 	return dropped
 }
 
-// take removes and returns the confirmations for the next command to a shard.
+// take removes and returns the confirmations to send with the next command to a shard.
 func (c confirmations) take(shard covey.ShardID) []covey.DeliveryID {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -59,8 +59,8 @@ func (c confirmations) take(shard covey.ShardID) []covey.DeliveryID {
 	return all[:n:n]
 }
 
-// overdue returns the shards whose confirmations have been pending since the last call, because no
-// delivery has carried them.
+// overdue returns the shards whose confirmations have been pending since the last call, because
+// there was no delivery to send them with.
 func (c confirmations) overdue() []covey.ShardID {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -74,7 +74,7 @@ func (c confirmations) overdue() []covey.ShardID {
 	return list
 }
 
-// Confirm records that the sender has definitely received the positive reply for r. Until then, an
+// Confirm records that the sender has definitely received the success reply for r. Until then, an
 // identical message may be treated as a resend and not stored again.
 func (s *Service) Confirm(r Receipt) {
 	s.open.confirm(r.ID, r.shards)
@@ -91,10 +91,9 @@ func (s *Service) confirmLater(shard covey.ShardID, ids ...covey.DeliveryID) {
 // confirmTimeout limits one round of Confirm commands.
 const confirmTimeout = 2 * time.Second
 
-// Run sends the confirmations that no delivery has carried to their shards. On each tick it sends
-// those pending since the previous tick. When ctx is done it sends the rest and returns. A crash
-// loses pending confirmations, with the only consequence that a deliberately repeated message is
-// treated as a resend.
+// Run sends confirmations that could not be sent along with a delivery. On each tick it sends those
+// pending since the previous tick. When ctx is done it sends the rest and returns. A crash loses
+// pending confirmations; at worst, a deliberately repeated message is then mistaken for a resend.
 func (s *Service) Run(ctx context.Context, tick <-chan time.Time) {
 	for {
 		select {
@@ -122,16 +121,16 @@ func (s *Service) flush(ctx context.Context) {
 	}
 }
 
-// Limits on tracking released messages. A message that is not tracked is remembered by the
-// destination shards for five days.
+// Limits on tracking messages that were delivered locally from the outbound queue. If a delivery is
+// not tracked, it is never confirmed, and the destination shards keep its hash for five days.
 const (
 	maxReleased      = 4096
-	maxReleaseChecks = 10 // flushes during which a message is checked
+	maxReleaseChecks = 10 // calls to flush before tracking stops
 )
 
-// A releasedMessage was held in one shard's outbound queue and then delivered to local mailboxes.
-// The destination shards remember it in case the delivery is retried. Once it has left the queue it
-// cannot be retried, so they can forget it.
+// A releasedMessage was delivered to local mailboxes from a shard's outbound queue. The destination
+// shards keep its hash in order to detect a retry. Once the message has left the queue, no retry is
+// possible and they can drop the hash.
 type releasedMessage struct {
 	from   covey.ShardID
 	number uint64 // its number in that queue
@@ -140,7 +139,7 @@ type releasedMessage struct {
 	checks int
 }
 
-// releasedMessages holds the messages that this node has released.
+// releasedMessages lists this node's unconfirmed local deliveries from outbound queues.
 type releasedMessages struct {
 	mu   sync.Mutex // guards list
 	list []releasedMessage
@@ -163,7 +162,7 @@ func (c *releasedMessages) take() []releasedMessage {
 	return list
 }
 
-// confirmReleased confirms the released messages that have left their queue.
+// confirmReleased confirms the deliveries of messages that are no longer in their outbound queue.
 func (s *Service) confirmReleased() {
 	for _, entry := range s.released.take() {
 		r, err := s.cfg.Shards.Local(entry.from)

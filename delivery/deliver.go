@@ -34,10 +34,10 @@ type Envelope struct {
 	// the data. If it is nil, Deliver waits for a reservation itself.
 	Admission *mailbox.Admission
 
-	// Connected reports whether the sender will not need to resend the message: either it is still
-	// connected and its host is acknowledging data, or its host has acknowledged the reply. It may
-	// be called from any goroutine, even after the connection has closed. Nil means that the sender
-	// has disconnected.
+	// Connected reports whether the sender can be expected to get the reply, and so will not
+	// resend. That is the case if the connection is open and responsive, or if the sender's TCP
+	// stack has acknowledged the reply. It may be called from any goroutine, even after the
+	// connection has closed. Nil means that the sender has disconnected.
 	Connected func() bool
 }
 
@@ -50,10 +50,10 @@ type Receipt struct {
 	Resent   int     // shards that recognized a resend for at least one recipient
 	Waiting  int     // recipients in the outbound queue: external or scheduled
 	Outgoing uint64  // the message's number in that queue; 0 if not queued or if another node leads the shard
-	InQueue  []bool  // per recipient, whether it is counted in Waiting or Queued; nil if none is
+	InQueue  []bool  // for each recipient, whether its copy is queued; nil if no copy is
 
-	// MessageID is the Message-ID of the message, or else the one in Envelope.Header, or "". It is
-	// untrusted text.
+	// MessageID comes from the message or, failing that, Envelope.Header. It is untrusted and may
+	// be empty.
 	MessageID string
 
 	shards       []covey.ShardID
@@ -141,7 +141,7 @@ func (s *Service) makePlan(e Envelope) (*plan, error) {
 	return p, s.cfg.Mailboxes.Room(p.parts[0].shard) // RCPT has not checked the sender's shard
 }
 
-// commit proposes the parts to their shards concurrently.
+// commit concurrently proposes the message to each shard in the plan.
 func (s *Service) commit(ctx context.Context, e Envelope, p *plan, up *mailbox.Upload) {
 	cmd := storage.Deliver{
 		ID: up.ID(), Time: s.cfg.Now(), Hash: fingerprint(p.from, up.Sum()),
@@ -171,14 +171,14 @@ func (s *Service) commit(ctx context.Context, e Envelope, p *plan, up *mailbox.U
 			ID: cmd.ID, Time: cmd.Time, Hash: cmd.Hash, Sender: p.from, Rest: p.remaining(e.Recipients),
 		})
 	}
-	// This must follow enqueue, which needs the message body. The shard drops the body once it has
-	// been sent.
+	// Ready must be called after enqueue, which needs the message body. The shard drops the body
+	// once the outbound mail has been sent.
 	if p.hasOutgoing() && p.parts[0].err == nil {
 		s.cfg.Outgoing.Ready(p.parts[0].shard)
 	}
 }
 
-// keepIfNeeded keeps the chunks of an upload if any part has committed or has an unknown outcome.
+// keepIfNeeded prevents the upload's chunks from being deleted if any shard may have committed.
 func keepIfNeeded(up *mailbox.Upload, parts []part) {
 	for _, part := range parts {
 		if part.err == nil || covey.KindOf(part.err) == covey.Unknown {
@@ -187,9 +187,9 @@ func keepIfNeeded(up *mailbox.Upload, parts []part) {
 	}
 }
 
-// enqueue queues the recipients of temporarily failed parts in a shard that has committed the
-// message. If no shard accepts them, or the outcome is unknown, the parts keep their errors and the
-// sender retries.
+// enqueue handles recipients whose shard failed temporarily, by queuing them in a shard that did
+// commit the message. If that fails or has an unknown outcome, the recipients keep their errors and
+// the sender retries.
 func (s *Service) enqueue(ctx context.Context, p *plan, q storage.Enqueue) {
 	if len(q.Rest) == 0 {
 		return
@@ -248,10 +248,10 @@ func fingerprint(from string, data [sha256.Size]byte) (out [16]byte) {
 	return out
 }
 
-// DeliverHere delivers a message from a shard's outbound queue to its recipients, which must all be
-// local. It returns an outcome for each: nil if the message is durably stored, NotFound if there is
-// no such user. It is idempotent, so it can be retried after a partial failure. The shard must have
-// a replica on this node.
+// DeliverHere delivers a message from a shard's outbound queue to mailboxes in this cluster. All
+// recipients must be local. It returns an outcome for each: nil if the message is durably stored,
+// NotFound if there is no such user. It is idempotent, so it can be retried after a partial
+// failure. The shard must have a replica on this node.
 func (s *Service) DeliverHere(ctx context.Context, shard covey.ShardID, m *storage.OutgoingMessage) []error {
 	rcpts, unresolved := make([]Recipient, len(m.Recipients)), make([]error, len(m.Recipients))
 	for i, r := range m.Recipients {
@@ -274,7 +274,7 @@ func (s *Service) DeliverHere(ctx context.Context, shard covey.ShardID, m *stora
 		switch {
 		case err != nil:
 			outcomes[i] = err
-		case errors.Is(outcomes[i], covey.NotFound): // the message or a shard is missing, not the user
+		case errors.Is(outcomes[i], covey.NotFound): // refers to the message or a shard; must not bounce as an unknown user
 			outcomes[i] = covey.Errorf(covey.Unavailable, "%v", outcomes[i])
 		}
 	}
@@ -313,7 +313,7 @@ func (s *Service) forward(ctx context.Context, from covey.ShardID, m *storage.Ou
 	return nil
 }
 
-// queuedHash returns the hash that identifies a message released from the outbound queue. It is
+// queuedHash returns the hash of a message that is delivered locally from the outbound queue. It is
 // derived from the delivery ID, so a deliberate second message with the same bytes has a different
 // hash.
 func queuedHash(id covey.DeliveryID) (out [16]byte) {

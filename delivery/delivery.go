@@ -1,10 +1,10 @@
-// Package delivery stores a message from a front end in its recipients' mailboxes. It resolves the
-// recipients, proposes one command to each shard involved, and reports an outcome for each
-// recipient.
+// Package delivery stores a message from a front end (SMTP, LMTP or webmail) in its recipients'
+// mailboxes. It resolves the recipients, proposes one Raft command to each shard involved, and
+// reports an outcome for each recipient.
 //
-// A successful outcome means that a quorum of the recipient's shard has committed the message and
-// that it has been applied. When one reply covers all recipients (SMTP), it can also mean that
-// another shard has committed the message and will pass it on (see Queue).
+// Success means that the recipient's shard has committed and applied the message. When one reply
+// covers all recipients (SMTP), it can also mean that another shard has committed the message and
+// will deliver it later (see Queue).
 //
 // Outbound mail is queued in the shard of the sender's account, as is scheduled mail and mail that
 // requests a success notification. Package outbound sends it, calling DeliverHere for local
@@ -47,8 +47,8 @@ type Config struct {
 	// optional.
 	Reachable func(context.Context, covey.ShardID) error
 
-	// Used returns the size in bytes of an account whose shard has no replica on this node, if the
-	// shard's leader has reported it as over quota, and 0 otherwise. It is optional.
+	// Used returns the size in bytes of an account whose shard has no replica on this node. It
+	// returns 0 unless the shard's leader has reported the account as over quota. It is optional.
 	Used func(covey.ShardID, covey.AccountID) int64
 
 	// QueueSupported reports whether every node in the cluster supports the queue commands. Nil
@@ -139,7 +139,7 @@ func (s *Service) Recipient(ctx context.Context, to covey.Address) (Recipient, e
 }
 
 // checkQuota compares an account's usage with its quota. This is the only quota check, because a
-// message is never refused for quota after its data has been received.
+// message is never rejected for quota after its data has been received.
 func (s *Service) checkQuota(t directory.Account) error {
 	if t.Quota == 0 {
 		return nil

@@ -23,8 +23,8 @@ type OutgoingConfig struct {
 	// for local recipients.
 	Holds func() bool
 
-	// Letters reports whether all nodes support a Draft with a held message, which undo and
-	// scheduling in webmail need. Nil means no.
+	// Letters reports whether all nodes support linking a held message to its Draft. Webmail needs
+	// this for undo send and scheduled send. Nil means no.
 	Letters func() bool
 
 	// Key returns the name of the DKIM key for a domain, or "".
@@ -49,8 +49,8 @@ type Submission struct {
 	UTF8       bool      // SMTPUTF8 was given
 	HoldUntil  time.Time // scheduled delivery time (RFC 4865); zero means immediately
 
-	// Draft is the user's own copy of a message with HoldUntil. It is moved to Sent if the message
-	// is accepted. It may be set only if Service.Letters returns true.
+	// Draft identifies the user's own copy of a scheduled message. The copy is moved to Sent if the
+	// message is accepted. Draft may be set only if Service.Letters returns true.
 	Draft *Draft
 }
 
@@ -73,7 +73,7 @@ const (
 	ReturnHeader  = storage.ReturnHeader
 )
 
-// maxExternal is the most external recipients that a shard accepts for one message.
+// maxExternal is the maximum number of external recipients per message.
 const maxExternal = 1000
 
 // Outside checks whether an account may send to an external recipient. others is the number of
@@ -90,7 +90,7 @@ func (s *Service) Outside(from covey.AccountID, to covey.Address, others int) (R
 	if err := s.limiter.check(from, others+1, s.cfg.Now()); err != nil {
 		return Recipient{}, err
 	}
-	if others >= storage.MaxAddressees { // refuse at RCPT, while the client can still send the rest in another transaction
+	if others >= storage.MaxAddressees { // check at RCPT, so the client can send the rest in another transaction
 		return Recipient{}, covey.Errorf(covey.Limit, "%w", covey.Boundf("too many external recipients (limit %d)", storage.MaxAddressees))
 	}
 	domain, err := queueDomain(to.Domain)
@@ -178,7 +178,7 @@ func (p *plan) addOutgoing(e Envelope, cfg *OutgoingConfig, now time.Time) error
 		return covey.Errorf(covey.Denied, "outbound mail requires authentication")
 	}
 	signer := e.From.Domain
-	if e.From.IsZero() { // use the authenticated user's domain
+	if e.From.IsZero() { // null sender: use the authenticated user's domain
 		signer = sub.Account.Address.Domain
 	}
 	out.Envelope = storage.Envelope{
@@ -225,7 +225,7 @@ func addRecipient(out *storage.Outgoing, r Recipient) error {
 	if err != nil {
 		return err
 	}
-	// It may already be listed with another spelling of the domain.
+	// The recipient may already be listed with another spelling of the domain.
 	for i := range out.Recipients {
 		if a := &out.Recipients[i]; a.Domain == domain && strings.HasPrefix(a.Address, localPrefix(r.Address)) {
 			a.Notify = mergeNotify(a.Notify, r.Notify)
@@ -240,8 +240,8 @@ func addRecipient(out *storage.Outgoing, r Recipient) error {
 func localPrefix(a covey.Address) string { return strings.TrimSuffix(a.String(), a.Domain) }
 
 // commitOutgoing commits a message that uses the outbound queue. The sender's shard commits first,
-// and if it fails nothing is stored. Otherwise some recipients could get a message that the sender
-// was told had failed.
+// and if that fails, nothing is stored. In any other order, some recipients could receive the
+// message even though the sender got an error.
 func (s *Service) commitOutgoing(ctx context.Context, p *plan, cmd storage.Deliver) {
 	first := &p.parts[0]
 	from := first.outgoing.Account

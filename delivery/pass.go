@@ -152,9 +152,9 @@ func (p *pass) recipients(entry *storage.Queued, rest []storage.Rest) (rcpts []s
 // deliverTo delivers the message to recipients in one shard. It uses the original delivery ID, so
 // the shard stores the message once however often this is retried.
 //
-// If the sender may have resent the message, the shard may already have that copy, so it also
-// compares against confirmed deliveries. Otherwise an identical message in the shard may be a
-// deliberate second one, so the shard asks about it.
+// If the sender may have resent the message, the shard may already have the resent copy, so it must
+// check its confirmed deliveries too. Otherwise, an identical message in the shard may have been
+// sent deliberately, and proposeDeliver decides whether it was.
 func (p *pass) deliverTo(entry *storage.Queued, to covey.ShardID, rcpts []storage.Recipient) error {
 	s := p.q.cfg.Delivery
 	err := s.cfg.Reachable(p.lead.ctx, to)
@@ -175,8 +175,8 @@ func (p *pass) deliverTo(entry *storage.Queued, to covey.ShardID, rcpts []storag
 }
 
 // mayResend reports whether the message has a Message-ID, and whether its sender may resend it or
-// has done so. If the queue's shard has no confirmation yet, it queries the node that accepted the
-// message.
+// has done so. If the queue entry is not confirmed yet, mayResend queries the node that accepted
+// the message.
 func (p *pass) mayResend(entry *storage.Queued, to covey.ShardID) (hasMessageID, resend bool, err error) {
 	b, err := p.from.Summary(entry.Body)
 	if err != nil {
@@ -194,7 +194,7 @@ func (p *pass) mayResend(entry *storage.Queued, to covey.ShardID) (hasMessageID,
 	return hasMessageID, len(p.q.cfg.Delivery.askNode(p.lead.ctx, entry.ID.Node, d)) > 0, nil
 }
 
-// confirmed reports whether the queue's shard has since learned that the sender received the reply.
+// confirmed rereads a queue entry and reports whether its sender is now known to have the reply.
 func (p *pass) confirmed(entry *storage.Queued) (bool, error) {
 	list, err := p.from.Queue(entry.Index-1, 1)
 	return len(list) > 0 && list[0].ID == entry.ID && list[0].Confirmed, err

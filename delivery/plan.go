@@ -86,7 +86,7 @@ func (p *plan) retriedShards(e Envelope, outcomes []error) func(covey.ShardID) b
 	}
 }
 
-// inQueue reports for each recipient whether it gets the message later, through either queue.
+// inQueue reports for each recipient whether its copy is in the outbound or inter-shard queue.
 func (p *plan) inQueue(rcpts []Recipient) []bool {
 	list := make([]bool, len(rcpts))
 	for i, r := range rcpts {
@@ -199,9 +199,9 @@ func (p *plan) cutLoops(summary *message.Summary, rcpts []Recipient) {
 	}
 }
 
-// outcomes maps the results of the parts to the recipients. A recipient succeeds only if all its
-// accounts do. A temporary error takes precedence over a permanent one, because only that makes the
-// sender retry.
+// outcomes converts the per-shard results to per-recipient results. A recipient succeeds only if
+// all its accounts do. A temporary error takes precedence over a permanent one, so that the sender
+// retries.
 func (p *plan) outcomes(rcpts []Recipient) []error {
 	out := make([]error, len(rcpts))
 	for i, r := range rcpts {

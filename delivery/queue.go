@@ -182,7 +182,7 @@ func (q *Queue) length(id covey.ShardID) (int, time.Time) {
 	}
 	n, since, err := r.QueueLength()
 	if err != nil {
-		return 0, time.Time{} // the shard has stopped, and logs that itself
+		return 0, time.Time{} // the shard has stopped and has logged the error
 	}
 	return n, since
 }

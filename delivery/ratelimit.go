@@ -136,7 +136,7 @@ func (s *Service) Refund(ctx context.Context, m *storage.OutgoingMessage) {
 	}
 }
 
-// CheckResubmit returns the error that a queued message would get if it were withdrawn, refunded
+// CheckResubmit returns the error that a queued message would get if it were canceled (see Refund)
 // and submitted again now. The address is the recipient that causes the error, if any.
 func (s *Service) CheckResubmit(ctx context.Context, m *storage.OutgoingMessage) (covey.Address, error) {
 	external := 0
@@ -164,8 +164,8 @@ func (s *Service) CheckResubmit(ctx context.Context, m *storage.OutgoingMessage)
 	return covey.Address{}, a.checkLocked(used, external)
 }
 
-// around returns the unexpired counters that may include a message committed at the given time.
-// Counting precedes the commit, so it may have happened in the previous period.
+// around returns the unexpired counters that may include a message committed at the given time. A
+// message is counted just before it is committed, so it may be in the previous period's counter.
 func (s *usage) around(at time.Time) (counts []*int) {
 	seconds := int64(periodLength / time.Second)
 	for period := at.Unix() / seconds; period >= (at.Unix()-1)/seconds; period-- {

@@ -17,9 +17,9 @@ const (
 	maxRounds   = 4       // attempts to decide whether a message is a resend
 )
 
-// openDeliveries tracks this node's deliveries that their shards have not yet seen confirmed, and
-// whether each sender may resend. A sender that is still connected, or has received the positive
-// reply, will not. An identical message is then a deliberate second message rather than a resend.
+// openDeliveries tracks this node's open deliveries: those whose confirmation has not yet reached
+// their shards. It records whether each sender may resend. A sender that is still connected or has
+// received the success reply will not, so an identical message must be a deliberate second one.
 type openDeliveries struct {
 	mu        sync.Mutex // guards the fields below and the deliveries in them
 	byID      map[covey.DeliveryID]*openDelivery
@@ -47,7 +47,7 @@ type replyState uint8
 
 const (
 	replyPending  replyState = iota // not sent yet, or not known to have arrived
-	replyReceived                   // the sender received a positive reply
+	replyReceived                   // the sender received a success reply
 	replyLost                       // the sender disconnected before the reply reached its host
 	replyDeferred                   // the sender got a temporary error and will retry
 )
@@ -81,7 +81,7 @@ func (s *openDeliveries) confirm(id covey.DeliveryID, shards []covey.ShardID) {
 	}
 }
 
-// expectRetry records that the sender may resend its message to the shards selected by to.
+// expectRetry records that the sender may resend. The function to selects the affected shards.
 func (s *openDeliveries) expectRetry(id covey.DeliveryID, state replyState, to func(covey.ShardID) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,8 +113,8 @@ type Retry struct {
 	Shards []covey.ShardID // the shards that will see the message again
 }
 
-// Retries returns the known retries, oldest first, to be passed to Restore after a restart. Without
-// them such messages could not be recognized as resends.
+// Retries returns the deferred deliveries that have no Message-ID, oldest first. Pass them to
+// Restore after a restart, or their resends will not be recognized.
 func (s *Service) Retries() (list []Retry) {
 	s.open.mu.Lock()
 	defer s.open.mu.Unlock()
@@ -137,7 +137,7 @@ func (s *Service) Restore(list []Retry) {
 	}
 }
 
-// forget closes deliveries for a shard, because their confirmations have been sent or dropped.
+// forget stops tracking deliveries to a shard, after their confirmations were sent or dropped.
 func (s *openDeliveries) forget(shard covey.ShardID, ids []covey.DeliveryID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -166,8 +166,8 @@ func (s *openDeliveries) keepLocked(entry *openDelivery, wanted func(covey.Shard
 	}
 }
 
-// notResendOf returns the deliveries of a message whose senders will not resend it, excluding the
-// caller's own.
+// notResendOf returns the deliveries of a message whose senders will not resend it. It omits the
+// delivery ID given as except.
 func (s *openDeliveries) notResendOf(at messageKey, except covey.DeliveryID) (ids []covey.DeliveryID) {
 	s.mu.Lock()
 	var candidates []openDelivery
@@ -197,7 +197,7 @@ func (s *openDeliveries) find(id covey.DeliveryID, shard covey.ShardID) *openDel
 }
 
 // A ResendQuestion asks a node whether a message is a resend of earlier deliveries, that is,
-// whether their senders may have missed the positive reply.
+// whether their senders may have missed the success reply.
 type ResendQuestion struct {
 	Hash         [16]byte           // hash of the message
 	Shard        covey.ShardID      // the shard that has the earlier deliveries
@@ -205,9 +205,9 @@ type ResendQuestion struct {
 	HasMessageID bool               // identical messages without a Message-ID are common
 }
 
-// MayBeResendOf returns the deliveries in q that the message may be a resend of. They must all be
-// this node's. For deliveries from before the last restart, the reply may have been lost. A later
-// delivery that is no longer open was answered successfully.
+// MayBeResendOf returns those of q.IDs that the message may be a resend of. All IDs must belong to
+// this node. If a delivery predates the last restart, its reply may have been lost. If it is more
+// recent and no longer tracked, its reply is assumed to have arrived.
 func (s *Service) MayBeResendOf(q ResendQuestion) (ids []covey.DeliveryID) {
 	for _, id := range q.IDs {
 		entry := s.open.find(id, q.Shard)
@@ -224,8 +224,8 @@ func (s *Service) MayBeResendOf(q ResendQuestion) (ids []covey.DeliveryID) {
 	return ids
 }
 
-// NotResendOf returns this node's deliveries of a message to a shard whose senders will not resend
-// it. Nodes running older versions call this instead of MayBeResendOf.
+// NotResendOf returns this node's deliveries of a message to a shard, limited to those that the
+// sender will not resend. Nodes running older versions call this instead of MayBeResendOf.
 func (s *Service) NotResendOf(hash [16]byte, shard covey.ShardID) []covey.DeliveryID {
 	return s.open.notResendOf(messageKey{hash, shard}, covey.DeliveryID{})
 }
@@ -244,8 +244,8 @@ func (s *Service) ReplyLost(r Receipt) {
 const askTimeout = time.Second
 
 // proposeDeliver proposes a Deliver command. If the shard cannot tell a resend from a deliberate
-// second message, it resolves the question and proposes again. It reports whether the message was a
-// resend for at least one recipient.
+// second message, proposeDeliver queries the nodes that accepted the earlier copies and proposes
+// again. It reports whether the message was a resend for at least one recipient.
 func (s *Service) proposeDeliver(ctx context.Context, shard covey.ShardID, cmd storage.Deliver, hasMessageID bool, propose func(storage.Deliver) (*storage.Result, error)) (resend bool, err error) {
 	at := messageKey{cmd.Hash, shard}
 	for range maxRounds {
@@ -267,8 +267,8 @@ func (s *Service) proposeDeliver(ctx context.Context, shard covey.ShardID, cmd s
 	return false, err
 }
 
-// decideResends asks the nodes that made the undecided deliveries whether the message is a resend
-// of them, and adds the results to cmd.
+// decideResends adds each undecided delivery to cmd.ResendOf or cmd.NotResendOf, after querying the
+// node that made the delivery.
 func (s *Service) decideResends(ctx context.Context, q ResendQuestion, cmd *storage.Deliver, undecided []covey.DeliveryID) {
 	byNode := make(map[covey.NodeID][]covey.DeliveryID)
 	for _, id := range undecided {

@@ -193,7 +193,7 @@ func (p *Replier) reply(ctx context.Context, id covey.ShardID, r storage.Reader,
 	if err != nil || len(list) > 1 { // the sender is a group, and every member would get the reply
 		return false, err
 	}
-	dest := id // the shard that stores the reply: this one, for an external sender
+	dest := id // where the reply is stored; external replies are queued in this shard
 	if len(list) == 1 {
 		dest = list[0].Shard
 	}
@@ -255,7 +255,7 @@ func (p *Replier) send(ctx context.Context, answer delivery.Answer, id, dest cov
 	return errUnreachable
 }
 
-// readMessage loads the parts of a message needed to decide on and write a reply.
+// readMessage loads the summary and header of the message to be replied to.
 func (p *Replier) readMessage(ctx context.Context, id covey.ShardID, body covey.BodyID, sender covey.Address) (*rules.Letter, error) {
 	content, summary, err := p.cfg.Mailboxes.Stored(ctx, id, body)
 	if err != nil {

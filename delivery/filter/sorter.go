@@ -53,11 +53,10 @@ func NewSorter(cfg SorterConfig) *Sorter {
 }
 
 // Sort applies the recipients' filters to an encoded command for a shard that this node leads. It
-// returns other commands, and deliveries to accounts without filters, after reading only a few
-// bytes.
+// needs to read only a few bytes to skip other commands and deliveries to accounts without filters.
 //
-// Every command passes through Sort on its way to the log, so it also adds the per-kind limit to
-// commands that create records.
+// Every command passes through Sort on its way to the log, so Sort also applies
+// storage.WithLimitPerKind to commands that create records.
 func (s *Sorter) Sort(id covey.ShardID, command []byte) []byte {
 	command = s.filter(id, command)
 	if storage.CreatesRecords(command) && s.cfg.LimitPerKind != nil && s.cfg.LimitPerKind() {

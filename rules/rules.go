@@ -59,12 +59,12 @@ type Condition struct {
 	Text string
 }
 
-// A Part selects what a condition tests. The values are stored.
+// A Part selects what a condition tests. The values are saved in filters and must not change.
 type Part uint8
 
 const (
-	From    Part = iota // each author's name, address, or both
-	To                  // the same for each recipient in To and Cc
+	From    Part = iota // each author's name, address, or "name <address>"
+	To                  // like From, for each recipient in To and Cc
 	List                // the mailing list's name or ID
 	Subject             // the decoded subject
 	lastPart
@@ -231,7 +231,6 @@ func (s Set) Check() error {
 
 const setVersion = 1
 
-// Flag bits of a stored Rule.
 const (
 	bitOff = 1 << iota
 	bitAny
@@ -241,9 +240,10 @@ const (
 	ruleBits = iota
 )
 
-// Encode validates the filters and returns the record value: a version byte and the number of
-// rules, then for each rule a flags byte, the folder string and the number of conditions, then for
-// each condition a byte with the Part (plus 128 for Is) and the text string.
+// Encode validates the filters and returns the record value, which consists of:
+//   - a version byte and the number of rules
+//   - for each rule: a flags byte, the folder, the number of conditions and the conditions
+//   - for each condition: a byte with the Part (plus 128 if Is is set) and the text
 func (s Set) Encode() ([]byte, error) {
 	if err := s.Check(); err != nil {
 		return nil, err

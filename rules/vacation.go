@@ -51,16 +51,16 @@ func (v *Vacation) Check() error {
 	return nil
 }
 
-// tooLong explains a limit on a text. The limits count bytes, because earlier versions treat a
-// record with a longer text as corrupt.
+// tooLong returns the error for a text that exceeds its limit. Limits are in bytes rather than
+// characters, because earlier versions treat a record with a longer text as corrupt.
 func tooLong(what string, limit int) error {
 	return covey.Boundf("%s is too long: the limit is %d bytes (accented and non-Latin characters count as two to four)", what, limit)
 }
 
 const vacationVersion = 1
 
-// Encode validates the settings and returns the record value: a version byte, On, From and Until in
-// Unix seconds (0 if unset), and the subject and text strings.
+// Encode validates the settings and returns the record value. Its fields are a version byte, On,
+// From, Until, Subject and Text. Times are in Unix seconds, or 0 if unset.
 func (v *Vacation) Encode() ([]byte, error) {
 	if err := v.Check(); err != nil {
 		return nil, err

@@ -27,8 +27,8 @@ import (
 
 const (
 	maxLine = 16 << 10 // bytes; the same limit as Dovecot's
-	// maxExchanges limits the logins in progress on one connection. An MTA runs one at a time, but
-	// does not cancel it when its client disconnects.
+	// maxExchanges limits the logins in progress on one connection. An MTA runs only one at a time,
+	// but abandoned logins accumulate, because it does not cancel them when its client disconnects.
 	maxExchanges = 16
 	// stepTimeout limits one step of a login. Postfix times out after 10 s.
 	stepTimeout = 8 * time.Second
@@ -152,7 +152,6 @@ func (a *authConn) handle(q request) error {
 	return nil
 }
 
-// begin starts an exchange.
 func (a *authConn) begin(q request) error {
 	x := &exchange{id: q.id, service: q.service, mech: q.mech}
 	from := a.peer

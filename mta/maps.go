@@ -84,8 +84,8 @@ func (s *Server) checkHasDomains() error {
 	return nil
 }
 
-// checkLocal returns nil for a local domain and NotFound for any other, normally without confirming
-// that the directory is current. If this node has no domains it does confirm, and returns
+// checkLocal returns nil for a local domain and NotFound for any other. If this node has no
+// domains, it first confirms that its copy of the account directory is current, and returns
 // Unavailable if it cannot.
 func (s *Server) checkLocal(ctx context.Context, domain string) error {
 	if s.cfg.Directory.Local(domain) {
@@ -161,9 +161,9 @@ func (s *Server) domain(ctx context.Context, key string) (string, error) {
 	return name, s.checkLocal(ctx, name)
 }
 
-// transport returns the LMTP endpoint of the account's leader node, or of this node. For an alias
-// with accounts on several nodes, it prefers this node and otherwise picks the first account's
-// node.
+// transport returns the LMTP endpoint of the account's leader node, falling back to this node. For
+// an alias with accounts on several nodes, it prefers this node and otherwise picks the first
+// account's node.
 func (s *Server) transport(ctx context.Context, q query) (string, error) {
 	a, err := parseKey(q.key)
 	if err != nil { // the key may be a bare domain

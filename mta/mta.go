@@ -14,8 +14,8 @@
 //
 //	transport    Address or local domain → its LMTP endpoint: lmtp:inet:[192.0.2.7]:24,
 //	             lmtp:inet:[ipv6:2001:db8::7]:24 or lmtp:unix:/run/covey/lmtp.sock. This is the
-//	             leader node of the account's shard. It is the queried node if the shard has
-//	             no leader, if the leader does not accept LMTP from this host, or if the
+//	             leader node of the account's shard. The queried node returns itself if there
+//	             is no leader, if the leader does not accept LMTP from this host, or if the
 //	             address is unknown (LMTP then rejects it). The answer comes from memory, and
 //	             is never TEMP once the node has a domain.
 //	mailbox      Deliverable address → its account, as example.org/alice/. For an alias, the
@@ -37,11 +37,11 @@
 // catch-all returned for them would capture every account's mail. Keys that are not addresses, such
 // as the * of transport tables, are not found either.
 //
-// A user is reported as unknown only if the directory was recently confirmed to be current.
-// Otherwise the answer is TEMP. Remote domains are always NOTFOUND, because the MTA also looks up
-// all outbound mail. A node without any domain may have lost its disk, so it answers TEMP for
-// mailbox and domain, where NOTFOUND would bounce mail. For the other maps it answers TEMP only
-// while it cannot confirm that the cluster has no domains.
+// A user is reported as unknown only if the node has recently confirmed that its account list is
+// current. Otherwise the answer is TEMP. Remote domains are always NOTFOUND, because the MTA also
+// looks up all outbound mail. A node without any domain may have lost its disk, so it answers TEMP
+// in the mailbox and domain maps, where NOTFOUND would bounce mail. In the other maps, such a node
+// answers TEMP until it has confirmed that the cluster really has no domains.
 //
 // A node accepts LMTP from another node's host if it listens on a non-loopback address, and either
 // lists that host in [limits] lmtp_peers or has a CA file in [tls] lmtp_clients. In the latter case
@@ -58,8 +58,8 @@
 //
 // Failures count against the client address reported by the MTA (rip), like those of direct logins.
 // All requests without an address share one counter. Logins without TLS (secured) follow the same
-// policy as direct logins. If a request has no address, the connecting program is treated as the
-// user, which lets other local programs verify passwords.
+// policy as direct logins. If a request has no address, that policy is applied to the address of
+// the connecting program, which lets other local programs verify passwords.
 //
 // If a login cannot be verified at the moment and the request has service=smtp, the server closes
 // the connection. Postfix and Exim treat every FAIL as a wrong password, but a closed connection as

@@ -19,7 +19,7 @@ type request struct {
 	// The remaining fields are set only for AUTH.
 	mech    string
 	service string     // for example, smtp
-	remote  netip.Addr // the user's address; zero if the MTA did not send it
+	remote  netip.Addr // the user's IP address; zero if the MTA did not send it
 	secured bool       // the user is on TLS or on the MTA's own host
 }
 

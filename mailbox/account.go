@@ -29,7 +29,7 @@ type Account struct {
 // A Folder is an entry in an account's mailbox list.
 type Folder struct {
 	storage.Mailbox      // ID is 0 if the mailbox has not been created
-	Exists          bool // selectable or has children; false for a mere subscription
+	Exists          bool // selectable or has children; false if the name is only subscribed
 }
 
 // ID returns the account ID.
@@ -330,7 +330,7 @@ func (a *Account) Withdraw(ctx context.Context, placed []storage.Placed) error {
 	return s.undo(ctx)
 }
 
-// canAppend rejects an append before the upload if the command would reject it afterward.
+// canAppend runs the checks of the Append command early, to avoid a pointless upload.
 func (a *Account) canAppend(ctx context.Context, name string, size int64) error {
 	if err := a.s.cfg.Room(a.shard); err != nil {
 		return err
@@ -411,7 +411,7 @@ func (a *Account) Record(ctx context.Context, kind storage.RecordKind, key strin
 }
 
 // RecordHere is like Record but reads the local replica without contacting other nodes. The result
-// is at least as new as the caller's earlier reads, but may be stale.
+// may be stale, but is never older than the caller's earlier reads.
 func (a *Account) RecordHere(kind storage.RecordKind, key string) (storage.Record, error) {
 	r, err := a.s.cfg.Shards.Local(a.shard)
 	if err != nil {

@@ -17,10 +17,10 @@ import (
 const (
 	firstBuffer = 16 << 10
 
-	// shortChunk is the buffer size that every admitted upload may reach.
+	// shortChunk is the buffer size that every admitted upload is guaranteed.
 	shortChunk = 64 << 10
 
-	// parserAllowance covers the parser of an ordinary message.
+	// parserAllowance is the memory needed to parse an ordinary message.
 	parserAllowance = 32 << 10
 
 	// uploadBase is reserved at admission. It includes the header that a front end has read ahead.
@@ -33,11 +33,11 @@ const (
 	// ChunkProposalMemory is the amount of Config.ProposalMemory that one full chunk uses.
 	ChunkProposalMemory = proposalCopies * storage.ChunkSize
 
-	// slotTimeout is how long a sender may take to send a chunk without losing its upload slot.
+	// slotTimeout is how long a sender has to send each chunk before it loses its upload slot.
 	slotTimeout = 300 * time.Millisecond
 
-	// stallTimeout is how long a shard may take to commit a chunk before the upload loses its slot,
-	// so that mail for one slow shard does not block mail for the others.
+	// stallTimeout is how long a shard has to commit a chunk before the upload loses its slot. This
+	// keeps mail for one slow shard from blocking mail for the others.
 	stallTimeout = time.Second
 )
 
@@ -52,10 +52,9 @@ type Admission struct {
 // Admit waits until the node can receive another message. Call it before asking the sender for
 // data. It fails with memory.ErrExhausted, or another error of kind Unavailable if ctx ends.
 //
-// Only a few senders at a time get an upload slot, and they keep it while they send as fast as the
-// node reads. Under overload the node therefore finishes the uploads it has started, while the
-// other senders wait with nothing in flight. A slow sender loses its slot and continues without
-// one.
+// Only a few senders at a time get an upload slot, and they keep it as long as they send quickly.
+// Under overload, the node therefore finishes the uploads it has started, while the other senders
+// wait before sending any data. A slow sender loses its slot and continues without one.
 func (s *Service) Admit(ctx context.Context) (*Admission, error) {
 	slot, err := s.cfg.UploadTurns.Reserve(ctx, 1)
 	if err != nil {
@@ -76,7 +75,7 @@ func notAdmitted(err error) error {
 	return covey.Errorf(covey.Unavailable, "wait for memory: %w", err)
 }
 
-// Extend reserves n more bytes for an unusually demanding message, or fails with
+// Extend reserves n more bytes for a message that needs more than usual, or fails with
 // memory.ErrExhausted. It does not wait, because uploads waiting for each other's memory could
 // deadlock. It does nothing on a nil Admission.
 func (a *Admission) Extend(n int64) error {
@@ -140,6 +139,6 @@ func (s *Service) reserveProposal(ctx context.Context, cmd storage.Command, wait
 	return r, nil
 }
 
-// ContentMemory returns the bytes needed to send a message of the given size: the buffer of its
-// Content, plus half as much again for socket buffers.
+// ContentMemory returns the memory needed to send a message of the given size to a client. At most,
+// that is one chunk for the Content buffer plus half a chunk for socket buffers.
 func ContentMemory(size int64) int64 { return min(size, storage.ChunkSize*3/2) }

@@ -23,9 +23,9 @@ const (
 	// wait while it is applied.
 	describeBatch = 256
 
-	// describeSlice is how long a Describer works before it pauses. It pauses for the same time, or
-	// busyPauseFactor times as long while the node sees more than busyChangeRate mailbox changes
-	// per second.
+	// describeSlice is how long a Describer works before it pauses. The pause is normally just as
+	// long. It is busyPauseFactor times longer while the node handles more than busyChangeRate
+	// mailbox changes per second.
 	describeSlice   = 5 * time.Millisecond
 	busyChangeRate  = 50
 	busyPauseFactor = 19
@@ -90,7 +90,7 @@ func NewDescriber(cfg DescriberConfig) *Describer {
 	return d
 }
 
-// pendingShards returns the number of led shards that still need backfilling.
+// pendingShards counts the shards that this node leads and that still need backfilling.
 func (d *Describer) pendingShards() (n float64) {
 	for _, t := range d.leaderships() {
 		if r, err := d.cfg.Mailboxes.cfg.Shards.Local(t.shard); err == nil {
@@ -143,7 +143,6 @@ func (d *Describer) Run(ctx context.Context, tick <-chan time.Time) {
 	}
 }
 
-// stop cancels the work on all shards.
 func (d *Describer) stop() {
 	for _, t := range d.leaderships() {
 		t.cancel()

@@ -11,8 +11,8 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// indexBatch is the number of messages that one command changes. Applying it blocks the shard for
-// about 50 ms; other commands run between batches.
+// batchSize is the number of messages that one command changes. Applying the command blocks the
+// shard for about 50 ms; other commands run between batches.
 const batchSize = 1000
 
 // outcomeTimeout bounds the wait for a command's definite outcome. After that, the result is
@@ -55,14 +55,14 @@ func withGrace(ctx context.Context) (context.Context, context.CancelFunc) {
 	}
 }
 
-// A bulkChange changes many messages with one command per batch. Once a batch has been applied, the
-// change can no longer be rejected as a whole, so later batches that are definitely not applied are
-// retried for outcomeTimeout.
+// A bulkChange changes many messages with one command per batch. Once a batch has been applied, a
+// failure would leave the change incomplete. Later batches that fail with covey.Unavailable are
+// therefore retried for up to outcomeTimeout.
 type bulkChange struct {
 	a       *Account
 	started bool           // at least one batch was applied
 	total   storage.Result // combined result of the applied batches
-	modSeqs []covey.ModSeq // of each command that changed something
+	modSeqs []covey.ModSeq // one for each command that changed something
 }
 
 // forEachBatch splits uids into batches and proposes the command that cmd returns for each.

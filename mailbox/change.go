@@ -25,8 +25,8 @@ type Flags struct {
 }
 
 // Store changes message flags. The next Poll normally omits this change, because the caller already
-// knows about it. The exception is when another session has changed the mailbox since the last Poll
-// and f.Shown is false: the two changes to a message can then not be distinguished.
+// knows about it. However, if f.Shown is false and another session has also changed the mailbox,
+// Poll reports it, because it cannot tell the two sessions' changes apart.
 //
 // After covey.Unknown, only some of the messages may have changed.
 func (v *View) Store(ctx context.Context, f Flags) (*storage.Result, error) {
@@ -75,8 +75,9 @@ func (v *View) checkKeywordLimit(ctx context.Context, f Flags) error {
 	})
 }
 
-// Holds reports whether Store(f) would change nothing, as of everything committed before the call,
-// so that the caller can skip it. It always returns false if f has keywords or is conditional.
+// Holds reports whether the messages already have the flags that Store(f) would give them, so that
+// the caller can skip Store. It sees everything committed before the call. It always returns false
+// if f has keywords or is conditional.
 func (v *View) Holds(ctx context.Context, f Flags) (bool, error) {
 	if len(f.Flags.Keywords) > 0 || f.Conditional {
 		return false, nil

@@ -12,10 +12,10 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// Content is an io.ReaderAt over one message's prefix and body. It reads and verifies one log
-// extent of at most storage.ChunkSize bytes at a time, directly into the caller's buffer if the
-// extent fits and otherwise into an internal one. It is not safe for concurrent use and does not
-// need to be closed.
+// Content is an io.ReaderAt over one message: its prefix (the header fields added at delivery) and
+// its stored body. It reads and verifies one log extent of at most storage.ChunkSize bytes at a
+// time, directly into the caller's buffer if the extent fits. It is not safe for concurrent use and
+// does not need to be closed.
 type Content struct {
 	s        *Service
 	shard    covey.ShardID
@@ -149,7 +149,7 @@ func (c *Content) repair(cause error) error {
 // maxLocateAttempts limits how often ReadAt tries to read an extent that has moved.
 const maxLocateAttempts = 4
 
-// runAt returns the index of the run that contains offset at, which must be inside the body.
+// runAt returns the index of the run that contains the given offset, which must be in the body.
 func (c *Content) runAt(at int64) int {
 	for i := len(c.runs) - 1; ; i-- {
 		if c.runs[i].start <= at && c.runs[i].extent.Length > 0 {
@@ -158,7 +158,7 @@ func (c *Content) runAt(at int64) int {
 	}
 }
 
-// readRun reads from offset at until the end of its run or until p is full.
+// readRun reads from the given offset until the end of that run or until p is full.
 func (c *Content) readRun(p []byte, at int64) (int, error) {
 	i := c.runAt(at)
 	r := c.runs[i]
@@ -233,7 +233,8 @@ func (a *Account) OpenMessage(ctx context.Context, folder string, uid covey.UID)
 	return o, nil
 }
 
-// maxOpenedHeader limits how much of a header Header reads. Webmail drafts always have less.
+// maxOpenedHeader limits how many bytes Header reads. The header of a webmail draft is always
+// shorter.
 const maxOpenedHeader = 1 << 20
 
 // Header returns the stored header, including the fields added at delivery, truncated to 1 MiB.

@@ -9,8 +9,8 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// Forward delivers a message stored in one shard to another shard, in a single attempt. It fills in
-// cmd.Summary, cmd.Heading and cmd.Body. A multi-chunk message is sent as a new upload, because
+// Forward copies a message from one shard and delivers it in another, in a single attempt. It fills
+// in cmd.Summary, cmd.Heading and cmd.Body. A multi-chunk message is sent as a new upload, because
 // chunks from the original attempt may have expired.
 //
 // After covey.Unknown the message may still be delivered. covey.Corrupt and covey.NotFound mean
@@ -145,8 +145,8 @@ func (s *Service) attempt(ctx context.Context, id covey.ShardID, cmd storage.Com
 }
 
 // retryableIfChunksExpired turns the error for missing chunks into a temporary one. A shard drops
-// chunks that are still unreferenced after an hour by the fastest node's clock, so a clock jump can
-// drop them immediately. The command then fails as covey.Invalid, which would reject the message
+// chunks that are still unreferenced after an hour. If any node's clock jumps ahead, that can
+// happen immediately. The command then fails as covey.Invalid, which would reject the message
 // permanently even though sending it again would work.
 func retryableIfChunksExpired(cmd storage.Command, err error) error {
 	var body storage.Body

@@ -14,9 +14,9 @@ const (
 	initialInFlight = 64
 	maxInFlight     = 1024
 
-	// slowCommand is the latency above which the limit is reduced. By that time twice as many
-	// commands may be in flight, and they must still finish within attemptTimeout, because a retry
-	// repeats all the work.
+	// slowCommand is the latency above which the limit is reduced. It is well below attemptTimeout,
+	// because the number of commands in flight can double before a slow one is noticed. They must
+	// still finish in time, since a retry repeats all the work.
 	slowCommand = attemptTimeout / 4
 
 	// gateTimeout is how long a command waits for admission. After that its sender has to retry
@@ -40,7 +40,6 @@ type gate struct {
 	halvedAt time.Time       // last halving; commands started earlier do not halve the limit again
 }
 
-// gates holds one gate per shard.
 type gates struct {
 	mu     sync.Mutex // guards shards
 	shards map[covey.ShardID]*gate

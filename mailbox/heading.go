@@ -8,8 +8,8 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// Heading returns the message's encoded heading for the command that stores it, or nil if some node
-// in the cluster does not support headings yet. Call it after ReadFrom.
+// Heading returns the message's encoded heading (its sorting and threading metadata), or nil if
+// some node in the cluster does not support headings yet. Call it after ReadFrom.
 func (u *Upload) Heading() []byte {
 	if !u.s.cfg.Headings() {
 		return nil
@@ -17,7 +17,7 @@ func (u *Upload) Heading() []byte {
 	return u.summary.Heading.Encode()
 }
 
-// headingOf is like Upload.Heading for a stored message whose first bytes are start.
+// headingOf is like Upload.Heading for a stored message, given its first bytes.
 func (s *Service) headingOf(start []byte) ([]byte, error) {
 	if !s.cfg.Headings() {
 		return nil, nil

@@ -24,14 +24,14 @@ type IndexConfig struct {
 	Dir    func(covey.ShardID) string // a directory used only for the shard's indexes
 	Shards covey.ShardID              // the highest mailbox shard ID
 
-	// Free returns the free disk space in bytes, excluding the reserve. Indexes never use more
-	// space than they leave free, and are deleted when mail needs the space.
+	// Free returns the free disk space in bytes, excluding the reserve. The total size of the
+	// indexes is kept below this value, so they are deleted when mail needs the space.
 	Free func() int64
 }
 
 const (
-	// minIndexed is the number of messages at which an account gets an index. Smaller accounts are
-	// scanned just as fast, so most accounts never have one.
+	// minIndexed is the number of messages at which an account gets an index. Below that, a full
+	// scan is just as fast. Most accounts never need an index.
 	minIndexed = 1000
 	// minUnindexed is the number of unindexed messages at which a search triggers an update. Until
 	// then, every search scans them.
@@ -45,14 +45,13 @@ const (
 	maxWaiting = 4096
 	// unusedTTL is how long an index is kept after its last search.
 	unusedTTL = 30 * 24 * time.Hour
-	// indexSlice is how long an update works before it pauses for the same time.
+	// indexSlice is how long an update works before it pauses for an equal time.
 	indexSlice = 5 * time.Millisecond
 
 	diskCheckInterval = 10 * time.Second // between checks of free disk space
 	sweepInterval     = 10 * time.Minute // between sweeps of all indexes
 )
 
-// An accountKey identifies an account and its shard.
 type accountKey struct {
 	shard   covey.ShardID
 	account covey.AccountID
@@ -77,14 +76,14 @@ func newIndexer(s *Service, cfg IndexConfig) *indexer {
 }
 
 // FindText looks up a text in the account's index, for the messages in uids, which must be
-// ascending and disjoint. Messages in Sure contain the text, those in Check and Rest must be read,
-// and all others do not contain it; see textindex.Found. It takes a few milliseconds and reads no
-// messages. The first search of an account starts building its index. Until that is ready, in small
-// accounts, and for texts that cannot be indexed, all messages are in Rest. The only possible error
-// is ctx.Err().
+// ascending and disjoint. Messages in Found.Sure contain the text, those in Found.Check and
+// Found.Rest must be read, and all others do not contain it. It takes a few milliseconds and reads
+// no messages. The first search of an account starts building its index. All messages are in Rest
+// if the index is not ready, the account is small, or the text cannot be indexed. The only possible
+// error is ctx.Err().
 //
 // With textindex.Header, Sure means that some header field contains the text, so a search for a
-// specific field must still check those messages. Do not use the index for a message.Sealed field.
+// specific field must still check those messages. Do not use it if message.IsOpaqueField is true.
 func (v *View) FindText(ctx context.Context, uids []storage.UIDRange, n *message.Needle, scope textindex.Scope) (textindex.Found, error) {
 	x := v.a.s.indexer
 	if x == nil || !textindex.Indexed(n.Folded()) || len(uids) == 0 {
@@ -318,7 +317,6 @@ func (p *pass) texts(m *storage.Message, fn func(message.Region, []byte) bool) e
 	return sum.Texts(message.Source{Prefix: len(m.Prefix), Open: open}, fn)
 }
 
-// A storedIndex describes an index on disk.
 type storedIndex struct {
 	accountKey
 	textindex.Stored
@@ -340,8 +338,8 @@ func (x *indexer) measure() (all []storedIndex) {
 	return all
 }
 
-// sweep removes the indexes of accounts that were deleted, moved, have become small, or are no
-// longer searched. If disk space is low, it also removes the least recently used ones.
+// sweep removes the indexes of accounts that were deleted or moved, have become small, or are no
+// longer searched. If disk space is low, it also removes the least recently used indexes.
 func (x *indexer) sweep() {
 	all := x.measure()
 	slices.SortFunc(all, func(a, b storedIndex) int {

@@ -64,12 +64,12 @@ type Config struct {
 	// check.
 	Room func(covey.ShardID) error
 
-	// Most returns the account size, in bytes, above which a user may not store more. It shrinks as
-	// the disk fills, so that the largest accounts leave space for everyone's incoming mail.
-	// Deliveries are exempt. If it is nil, only the quota applies.
+	// Most returns the maximum account size in bytes for uploads and copies. The limit shrinks as
+	// the disk fills, so that large accounts cannot use up the space needed for incoming mail.
+	// Deliveries are exempt. If Most is nil, only the quota applies.
 	Most func() int64
 
-	// Crowded, if not nil, is called for each upload that is rejected because of Most.
+	// Crowded, if not nil, is called for each upload that is rejected because of the Most limit.
 	Crowded func(account covey.AccountID, holds int64)
 
 	// Uploads generates the IDs of this node's uploads and deliveries.
@@ -82,8 +82,8 @@ type Config struct {
 	// Index configures the text indexes. If it is nil, searches scan all messages.
 	Index *IndexConfig
 
-	// Headings reports whether every node in the cluster supports message headings
-	// (message.Heading). New messages include one from then on. Nil means that all nodes do.
+	// Headings reports whether every node in the cluster supports sorting and threading metadata
+	// (message.Heading). If so, it is stored with new messages. Nil means that all nodes do.
 	Headings func() bool
 
 	MaxMailboxes uint32           // per account; default 10,000

@@ -44,7 +44,7 @@ func (r recents) first(p mailboxKey, saved covey.UID) covey.UID {
 	return max(r.boxes[p].next, saved, 1)
 }
 
-// take is like first, and also records that a session has seen the messages below next.
+// take is like first, and also marks the UIDs below next as no longer recent.
 func (r recents) take(p mailboxKey, box storage.Mailbox, next covey.UID) covey.UID {
 	r.mu.Lock()
 	defer r.mu.Unlock()

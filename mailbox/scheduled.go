@@ -60,9 +60,9 @@ func (a *Account) senderCopy(number uint64) storage.Located {
 }
 
 // restoreSenderCopy moves the sender's copy of a canceled message to a mailbox and returns its new
-// location. It returns nil if the Withdraw command has already moved the copy, which it does if the
-// copy is still in its original place. Otherwise Withdraw stored the recipients' version, without
-// Bcc. The sender's copy must then replace that version, and not stay behind as if it had been
+// location. It returns nil if the Withdraw command has already moved the copy. Withdraw does that
+// unless the user has filed the copy elsewhere, in which case it stores the recipients' version,
+// without Bcc. The sender's copy must then replace that version, or it would appear to have been
 // sent.
 func (a *Account) restoreSenderCopy(ctx context.Context, at storage.Located, to string, flags covey.Flags) (*storage.Placed, error) {
 	uids := []storage.UIDRange{{First: at.UID, Last: at.UID}}

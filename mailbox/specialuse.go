@@ -9,8 +9,8 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// UseOf returns the special use of a folder (RFC 6154), given by its attribute or by having the name
-// of a default folder.
+// UseOf returns the special use of a folder (RFC 6154). A folder without a special-use attribute
+// has the use of the default folder with the same name, if any.
 func UseOf(box *storage.Mailbox) storage.SpecialUse {
 	if box.Use != storage.NoUse {
 		return box.Use

@@ -30,7 +30,7 @@ type Upload struct {
 	failed    map[covey.ShardID]error // shards that failed to store a chunk
 	id        covey.DeliveryID
 	admission *Admission // nil until Use or ReadFrom
-	parsing   int64      // bytes reserved for a parser that has outgrown parserAllowance
+	parsing   int64      // bytes reserved for the parser beyond parserAllowance
 	scratch   *scratch   // nil after Close
 	buf       []byte     // unsent data, starting with the prepended header
 	held      *[]byte    // the pooled buffer behind buf
@@ -61,11 +61,11 @@ func (s *Service) NewUpload(shards []covey.ShardID, header []byte) *Upload {
 	return u
 }
 
-// Use makes the upload run on an admission that the caller obtained earlier; Close releases it.
-// Without one, ReadFrom waits for its own.
+// Use gives the upload an Admission that the caller obtained earlier; Close releases it. If Use is
+// not called, ReadFrom calls Admit itself.
 func (u *Upload) Use(a *Admission) { u.admission = a }
 
-// resize moves buf to a buffer of size bytes.
+// resize moves buf to a new buffer of the given size.
 func (u *Upload) resize(size int) {
 	next := u.s.buffers.Get(size)
 	u.buf = append((*next)[:0:size], u.buf...)
@@ -156,8 +156,8 @@ func (u *Upload) growOrFlush() error {
 	return nil
 }
 
-// reserveParserMemory reserves what the parser uses beyond its allowance. A few kilobytes of input
-// can describe thousands of parts.
+// reserveParserMemory reserves any memory that the parser uses beyond parserAllowance. A few
+// kilobytes of input can describe thousands of MIME parts.
 func (u *Upload) reserveParserMemory() error {
 	more := int64(u.scratch.parser.Footprint()) - parserAllowance - u.parsing
 	if more <= 0 {

@@ -13,8 +13,8 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A View is one session's picture of a mailbox. Its sequence numbers change only in Poll. Its
-// methods are safe for concurrent use, but the session is responsible for their order.
+// A View is a mailbox as one session sees it. Its sequence numbers change only in Poll. Its methods
+// are safe for concurrent use, but the session is responsible for their order.
 type View struct {
 	a     *Account
 	key   mailboxKey
@@ -89,7 +89,7 @@ func (v *View) Told() covey.ModSeq {
 	return v.reported
 }
 
-// Since returns the changes to the mailbox after since, which may predate the view; see
+// Since returns the changes to the mailbox after the given ModSeq, which may predate the view; see
 // storage.Reader.Changes. Messages still in the view are omitted from Expunged.
 func (v *View) Since(since covey.ModSeq) (storage.Changes, error) {
 	r, err := v.a.s.cfg.Shards.Local(v.key.shard)

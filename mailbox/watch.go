@@ -25,7 +25,7 @@ func newHub() hub {
 	return hub{mu: new(sync.Mutex), subs: make(map[accountKey]map[*Watch]struct{})}
 }
 
-// watch starts watching one mailbox, or the whole account if only is 0.
+// watch starts watching the given mailbox, or the whole account if the ID is 0.
 func (a *Account) watch(only covey.MailboxID) *Watch {
 	w := &Watch{a: a, only: only, changed: make(chan struct{}, 1)}
 	h, key := a.s.hub, accountKey{a.shard, a.id}

@@ -90,9 +90,10 @@ type Page struct {
 	Newest, Oldest uint32            // the positions that the page covers; Oldest is 0 if the folder is empty
 }
 
-// Page returns up to limit conversations: those just newer than the message after if it is not 0,
-// otherwise those just older than the message before, otherwise the newest. Paging past either end
-// returns the newest page. A page may be short if long conversations fill maxScanned messages.
+// Page returns up to limit conversations. If "after" is not 0, they are those just newer than that
+// UID. Otherwise they are those just older than "before", or the newest if that is 0 too. Paging
+// past either end returns the newest page. A page may be short, because at most maxScanned messages
+// are examined.
 func (l *List) Page(ctx context.Context, before, after covey.UID, limit int) (p Page, err error) {
 	if after > 0 {
 		p.Oldest = l.Position(after) + 1
@@ -132,8 +133,8 @@ func (l *List) Neighbors(ctx context.Context, t *Thread) (newer, older covey.UID
 	return newer, older, err
 }
 
-// scan collects up to limit heads, starting at position from and moving toward newer or older
-// messages. It also returns the last position examined, or 0 if from is out of range.
+// scan collects up to limit heads, starting at the given position and moving toward newer or older
+// messages. It also returns the last position examined, or 0 if the start is out of range.
 func (l *List) scan(ctx context.Context, from uint32, newer bool, limit int) (heads []storage.Message, last uint32, err error) {
 	for remaining := maxScanned; remaining > 0 && from > 0 && from <= l.Len(); {
 		step := uint32(max(limit-len(heads), minScanBatch))

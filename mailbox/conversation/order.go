@@ -147,10 +147,9 @@ func (l *List) Position(uid covey.UID) uint32 {
 	return l.ends[run+1] - (l.countThrough(l.runs[run].Last) - l.countThrough(min(uid, l.runs[run].Last)))
 }
 
-// cachedRows is the size up to which package storage caches the result of a query without summaries.
+// cachedRows is the largest query (without summaries) whose result package storage caches.
 const cachedRows = 32
 
-// A positioned is a message and its position in a List.
 type positioned struct {
 	storage.Message
 	position uint32

@@ -19,7 +19,7 @@ const MaxMembers = 100
 // A Thread is a conversation as seen from one folder. In a flat List it is a single message.
 type Thread struct {
 	Head      covey.UID          // the newest message in the folder; in the Trash, the last one deleted
-	UIDs      []storage.UIDRange // all messages in the folder
+	UIDs      []storage.UIDRange // the conversation's messages in this folder
 	Unread    bool               // at least one of UIDs is unread
 	Flagged   bool               // at least one of UIDs is flagged
 	Members   []storage.Member   // the newest messages across folders, in arrival order
@@ -50,7 +50,7 @@ func (l *List) Thread(m *storage.Message) (*Thread, error) {
 	return t, nil
 }
 
-// AllMembers returns the members of t, the thread of m, without the MaxMembers limit.
+// AllMembers returns t.Members without the MaxMembers limit. t must be the thread of m.
 func (l *List) AllMembers(m *storage.Message, t *Thread) ([]storage.Member, error) {
 	if !t.Truncated {
 		return t.Members, nil
@@ -151,9 +151,9 @@ func (h *Header) author() (a message.Address) {
 	return a
 }
 
-// IsDuplicate reports whether a and b are copies of the same message. Equal Message-IDs are not enough,
-// because some devices reuse one ID and anyone can forge one, so Date and From must match too. A copy
-// in Sent is exempt, because mailing lists rewrite From.
+// IsDuplicate reports whether a and b are copies of the same message. Equal Message-IDs are not
+// enough, because some devices reuse one ID and anyone can forge one, so Date and From must match
+// too. If either copy is in Sent, the Message-ID is enough, because mailing lists rewrite From.
 func (l *List) IsDuplicate(a, b *Header) bool {
 	if a.MessageID == "" || a.MessageID != b.MessageID {
 		return false

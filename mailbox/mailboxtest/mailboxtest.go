@@ -193,7 +193,6 @@ func (c *Cluster) Damage(e seglog.Extent) {
 	c.log[e.Offset] ^= 1
 }
 
-// bodies implements mailbox.Bodies over the cluster's simulated log.
 type bodies struct{ c *Cluster }
 
 func (b bodies) Read(e seglog.Extent, p []byte) error {

@@ -115,7 +115,7 @@ func (s *Slot) Release() {
 // elapsed returns the total time for which the slot has been held.
 func (s *Slot) elapsed() time.Duration { return s.used + time.Since(s.since) }
 
-// Pause releases the slot while wait blocks, and then acquires it again.
+// Pause releases the slot, calls wait, and then acquires the slot again.
 func (s *Slot) Pause(wait func() error) error {
 	s.Release()
 	if err := wait(); err != nil {

@@ -14,7 +14,7 @@ import (
 // A Verdict is the three-valued result of evaluating a query with incomplete information.
 type Verdict uint8
 
-// The values are ordered so that Yes-v negates v.
+// The values are ordered so that subtracting a verdict from Yes negates it.
 const (
 	No Verdict = iota
 	Maybe
@@ -41,8 +41,8 @@ type node struct {
 	op       operator
 	children []*node
 
-	// After an index lookup, the messages in certain contain the text, those in uncertain must be
-	// read, and all others do not contain it.
+	// Results of an index lookup. Messages in the "certain" set contain the text, those in the
+	// "uncertain" set must be read, and all others do not contain it.
 	indexed            bool
 	certain, uncertain []storage.UIDRange
 
@@ -106,8 +106,8 @@ func (n *node) exact() bool {
 }
 
 // UseIndex looks up the query's text conditions in the account's text index. Afterward the Matcher
-// may only be used for messages in uids. A long search can call UseIndex again, because the first
-// search of an account starts building the index.
+// may only be used for messages in uids. A long search can call UseIndex again, in case the index
+// has been built in the meantime.
 func (m *Matcher) UseIndex(slot *Slot, uids []storage.UIDRange) error {
 	return m.lookUp(slot, m.root, uids)
 }
@@ -158,8 +158,8 @@ func (n *node) check(msg *storage.Message) Verdict {
 	return Maybe
 }
 
-// Match reports whether msg, whose decoded summary is given, matches the query. It reads the body
-// only if the header and structure do not decide the result, and yields slot between reads. The error
+// Match reports whether msg matches the query, given its decoded summary. It reads the body only if
+// the header and structure do not decide the result, and calls slot.Yield between reads. The error
 // is covey.NotFound if the message was expunged in the meantime.
 func (m *Matcher) Match(slot *Slot, msg *storage.Message, summary *message.Summary) (bool, error) {
 	src := m.view.Source(slot.ctx, msg)

@@ -46,7 +46,7 @@ const (
 	opText
 )
 
-// A cost ranks the sources of information about a message.
+// A cost ranks how expensive a source of information about a message is to read.
 type cost uint8
 
 const (

@@ -20,7 +20,7 @@ const (
 
 	maxCandidates   = 2_000_000
 	candidateMemory = 40       // bytes per candidate, including the copy made when the list grows
-	reserveStep     = 64 << 10 // Find reserves memory in steps, because each one gives up the slot
+	reserveStep     = 64 << 10 // bytes; reserved in bulk, because each reservation releases the slot
 )
 
 // ErrTooMany is returned by Search.Collect if more than two million messages may match.
@@ -127,7 +127,7 @@ func (s *Search) collect(ctx context.Context, folder int32) error {
 // FindOptions control one call to Search.Find.
 type FindOptions struct {
 	Budget   time.Duration // wall-clock time, so that a busy node still returns partial results
-	Messages bool          // pass messages with their summaries to the callback; otherwise they may be empty
+	Messages bool          // load each message and its summary; otherwise the callback may get an empty one
 }
 
 // Find calls fn, in order, for each candidate in list that matches, until fn returns false or the
@@ -209,8 +209,8 @@ func (s *Search) match(slot *Slot, matcher *Matcher, m *storage.Message, held in
 	return ok, err
 }
 
-// reserve grows the reservation to at least n bytes. It releases the slot while it waits, because a
-// search that is queued for the slot may hold the memory.
+// reserve grows the memory reservation to at least n bytes. It releases the slot while it waits,
+// because another search may be holding the memory while it waits for the slot.
 func (s *Search) reserve(slot *Slot, n int64) error {
 	if n <= s.reserved {
 		return nil

@@ -10,14 +10,14 @@ import (
 
 // Limits on the data that is collected in memory before it is written.
 const (
-	maxOccurrences = 1 << 20 // 8 bytes each, and up to as much again for sorting
+	maxOccurrences = 1 << 20 // 8 bytes each, plus up to 8 more while sorting
 	maxRows        = 1 << 12
 	maxDistinct    = 1 << 16 // terms per message; a message with more is not indexed and is always scanned
 )
 
 // An entry is a term in a builder's hash table.
 type entry struct {
-	hash, at uint32 // at is the offset in the arena
+	hash, at uint32 // "at" is the term's offset in the arena
 	last     uint32 // the last row with this term, plus one
 	rows     uint32 // number of rows with this term
 	size     uint8
@@ -41,8 +41,8 @@ func newBuilder() *builder { return &builder{seed: maphash.MakeSeed()} }
 // full reports whether a segment should be written.
 func (b *builder) full() bool { return len(b.occurrences) >= maxOccurrences || b.rows >= maxRows }
 
-// add adds a text of the current message. It returns false if the message has too many terms and
-// must be rolled back.
+// add adds the terms of one piece of the current message's text. It returns false if the message
+// has too many terms and must be rolled back.
 func (b *builder) add(text []byte, header bool) bool {
 	split(text, func(term []byte) {
 		if header {

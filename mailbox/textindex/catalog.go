@@ -87,8 +87,8 @@ func (c *catalog) encode() []byte {
 	return b
 }
 
-// decodeCatalog decodes a catalog, which keeps referring to b. A catalog with a different format or
-// tokenizer version is reported as covey.Corrupt, so that the index is rebuilt.
+// decodeCatalog decodes a catalog. The result shares memory with b. A catalog with a different
+// format or tokenizer version is reported as covey.Corrupt, so that the index is rebuilt.
 func decodeCatalog(b []byte) (*catalog, error) {
 	r := wire.NewReader(b)
 	magic, version := string(r.Raw(len(catalogMagic))), r.Uint32()

@@ -6,8 +6,8 @@
 // lists the current segments and maps each mailbox's UIDs to rows. Terms are words, numbers, and
 // character pairs for scripts that do not separate words with spaces (see terms.go).
 //
-// Any part of a word lies within one term, so a search scans the term dictionary like a text and
-// takes the union of the matching lists. That result is exact. For a phrase, the index finds the
+// To find part of a word, a search scans the term dictionary for that substring and takes the
+// union of the matching terms' lists. That result is exact. For a phrase, the index finds the
 // messages that contain all its words, and the caller must read those.
 //
 // The index is derived data and may be deleted at any time. Everything read from it is checksummed.
@@ -33,7 +33,7 @@ import (
 )
 
 // An Index identifies the files of an account's index, which need not exist. It keeps no files
-// open. Find is safe for concurrent use, also during an Update. Only one Update may run at a time.
+// open. Find is safe for concurrent use, even during an Update. Only one Update may run at a time.
 type Index struct {
 	FS      durable.FS
 	Dir     string // the directory with the shard's indexes
@@ -66,13 +66,13 @@ func (x Index) read() (*catalog, error) {
 type Query struct {
 	Mailbox Mailbox
 	UIDs    []storage.UIDRange // the messages to classify; ascending and disjoint
-	Needle  string             // folded (see message.Needle) and accepted by Indexed
+	Needle  string             // the search text, folded (see message.Needle); Indexed must return true for it
 	Bare    bool               // ignore accents, which Needle must not contain; see message.Bare
 	Scope   Scope
 }
 
-// Found classifies the messages of a Query. Those in none of the sets do not contain the text. Each
-// set is ascending and disjoint.
+// Found classifies the messages of a Query. A message that is not in any of the sets does not
+// contain the text. Each set is ascending and disjoint.
 type Found struct {
 	Sure  []storage.UIDRange // contain the text
 	Check []storage.UIDRange // may contain the text

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// maxParts is the number of parts of a long needle that are looked up. The rest is verified when
-// the messages are read.
+// maxParts is how many parts of a long needle (search text) are looked up. The rest of the needle
+// is checked when the messages are read.
 const maxParts = 6
 
 // A Scope selects the parts of a message to search.

@@ -24,7 +24,7 @@ import (
 //	trailer     magic, version, length and checksum of the directory, checksum of the trailer
 //
 // A block's terms are sorted, with a zero byte before each and after the last, so they can be
-// searched like a text. A group entry covers 64 terms. It holds their offset in the terms, the
+// scanned as one string. A group entry covers 64 terms. It holds their offset in the terms, the
 // offset of their posting lists, and the checksum of those lists (see postings.go).
 const (
 	segmentMagic   = "CoveyTxt"
@@ -57,7 +57,7 @@ type messageKey struct {
 	prefix uint32 // checksum of the recipient's header lines
 }
 
-// A block is a block's entry in the segment directory.
+// A block describes one block of the file, as listed in the segment's directory.
 type block struct {
 	header               bool
 	at                   int64
@@ -117,7 +117,7 @@ func (s *segment) readDirectory() error {
 	return s.decodeDirectory(dir, size-trailerSize-length)
 }
 
-// decodeDirectory decodes a directory that starts at file offset size.
+// decodeDirectory decodes a directory. size is the number of bytes that precede it in the file.
 func (s *segment) decodeDirectory(b []byte, size int64) error {
 	r := wire.NewReader(b)
 	rows := r.Uint()
@@ -205,9 +205,9 @@ func (p *page) groupAt(n int) (term, list, sum uint32) {
 	return binary.LittleEndian.Uint32(e), binary.LittleEndian.Uint32(e[4:]), binary.LittleEndian.Uint32(e[8:])
 }
 
-// stripAccents removes the accents from the terms in place. In a word of more than 48 bytes with
-// accents on most letters, some substrings can then be missed, because no window contains them
-// completely.
+// stripAccents removes the accents from the terms in place. If a word is longer than maxTerm and
+// most of its letters are accented, a search can then miss some of its substrings, because no
+// single term contains them.
 func (p *page) stripAccents() error {
 	end := 0 // length of the stripped terms so far
 	for n := range len(p.groups) / groupSize {
@@ -244,8 +244,8 @@ func (s *segment) readLists(p *page, group int) error {
 	return nil
 }
 
-// find adds to rows the rows of every term in the page that contains q. A zero byte at either end
-// of q matches a term boundary.
+// find looks up every term in the page that contains q, and adds its posting list to rows. A zero
+// byte at either end of q matches a term boundary.
 func (s *segment) find(p *page, q []byte, rows rowSet) error {
 	type place struct {
 		group, term int

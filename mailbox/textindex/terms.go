@@ -5,8 +5,8 @@ import (
 	"unicode/utf8"
 )
 
-// A long word is indexed as overlapping windows of maxTerm bytes that start every stride bytes. Any
-// substring of up to stride bytes therefore lies within one window.
+// A long word is indexed as overlapping windows. Each is maxTerm bytes long and starts "stride"
+// bytes after the previous one, so any substring of up to that length is contained in one window.
 const (
 	maxTerm = 48
 	stride  = 24
@@ -21,7 +21,7 @@ type class uint8
 const (
 	separator class = iota // not indexed
 	letter                 // letters, marks and digits, which form words
-	wide                   // scripts without word spacing, and higher code points; indexed as pairs
+	wide                   // scripts without word spacing, and everything from U+2E80; indexed as pairs
 )
 
 // shortClasses is a lookup table for characters of one or two UTF-8 bytes.

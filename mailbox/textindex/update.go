@@ -29,7 +29,7 @@ type Update struct {
 	pause func() error
 
 	boxes      map[Mailbox][]uidRow
-	keysLoaded bool           // known has been loaded from the segments
+	keysLoaded bool           // u.known has been loaded from the segments
 	known      []knownMessage // sorted by key
 	added      []messageKey   // indexed by row in b
 	fresh      map[messageKey]uint32
@@ -251,7 +251,7 @@ func (u *Update) index(m Message) (row uint32, ok bool) {
 	return u.c.rows() + u.b.finish() + 1, true
 }
 
-// Commit writes all pending changes and records now as the time of the last search.
+// Commit writes all pending changes and records the given time as that of the last search.
 func (u *Update) Commit(now time.Time) error {
 	u.changed = u.changed || u.c.used != day(now)
 	u.c.used = day(now)
@@ -347,8 +347,8 @@ func (u *Update) live() rowSet {
 	return set
 }
 
-// nextMerge returns the segments to merge next: either one in which at least half the rows are
-// dead, or fanout segments of similar size.
+// nextMerge returns the segments to merge next: either a single segment in which at least half the
+// messages are deleted, or a full set (see fanout) of similarly sized segments.
 func (u *Update) nextMerge(live rowSet) []int {
 	var sizes [12][]int
 	first := uint32(0)

@@ -10,8 +10,8 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// syncInterval is the number of bytes written between calls to Sync, so that an fsync of the mail
-// log never waits behind a large one.
+// syncInterval is the number of bytes written between calls to Sync, so that an fsync of the Raft
+// log never waits behind a large fsync of an index.
 const syncInterval = 1 << 20
 
 // A writer writes a segment file. Terms must be added in ascending order. Errors are sticky and are

@@ -9,7 +9,7 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Errors in message data. Those caused by the content wrap their SMTP reply.
+// Errors in message data. An error caused by the content wraps the SMTP reply to send.
 var (
 	errBareNewline = covey.Errorf(covey.Invalid, "message data: %w", replyBareNewline)
 	errNUL         = covey.Errorf(covey.Invalid, "message data: %w", replyNUL)
@@ -65,8 +65,8 @@ func (b *body) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// finish discards the rest of the message, so that exactly the input after it is parsed as
-// commands. It returns the first error in the data, if any.
+// finish discards the rest of the message, so that command parsing resumes exactly where the
+// message ends. It returns the first error in the data, if any.
 func (b *body) finish() error {
 	for !b.ended {
 		b.fetch()
@@ -75,7 +75,7 @@ func (b *body) finish() error {
 	return b.err
 }
 
-// fetch reads the next part of the message into rest.
+// fetch reads the next part of the message into b.rest.
 func (b *body) fetch() {
 	p, err := b.frame.next()
 	b.rest = p
@@ -156,9 +156,9 @@ type dotFraming struct {
 	in   *bufio.Reader
 	tail [3]byte // the last bytes returned
 
-	// A client that doubles every CR sends CR CR LF . CR LF as the end of data and then waits. The
-	// message will be rejected anyway, so after that sequence we read only while input keeps
-	// arriving.
+	// A client that doubles every CR sends CR CR LF . CR LF as the end of data and then waits for a
+	// reply. The message will be rejected anyway, so after that sequence we stop reading as soon as
+	// the client pauses.
 	ambiguousEnd bool        // that sequence was seen
 	truncated    bool        // no input followed it
 	isSilent     func() bool // waits briefly and reports whether no input arrived; optional

@@ -29,8 +29,8 @@ func (s *session) command(line string) (forward string) {
 	return forward
 }
 
-// rejectOtherProtocol ends the session if the client speaks another protocol, for example a browser
-// in a cross-protocol attack. It reports whether it did.
+// rejectOtherProtocol ends the session and returns true if the client speaks another protocol, for
+// example a browser in a cross-protocol attack.
 func (s *session) rejectOtherProtocol(line string) bool {
 	switch s.verb {
 	case "GET", "POST", "HEAD", "PUT", "DELETE", "CONNECT", "OPTIONS", "PATCH", "TRACE":
@@ -256,8 +256,9 @@ func (s *session) newChunks(ch chunk) *chunkFraming {
 	return &chunkFraming{in: s.c.in, remaining: ch.size, last: ch.last, more: s.nextChunk}
 }
 
-// nextChunk acknowledges a chunk and waits for the next BDAT. Commands that abort the message are
-// replayed once it has been discarded. NOOP is allowed, and all other commands are rejected.
+// nextChunk acknowledges a chunk and waits for the next BDAT. A command that aborts the message,
+// such as RSET, is executed after the message has been discarded. NOOP is allowed, and all other
+// commands are rejected.
 func (s *session) nextChunk() (chunk, error) {
 	s.c.reply(replyChunk)
 	for !s.c.done && !s.c.checkLimits() {

@@ -81,12 +81,12 @@ type conn struct {
 
 	needsRecheck atomic.Bool // set by other goroutines to have the user's access checked again
 
-	// unconfirmed holds receipts whose positive reply has been written or buffered, but may not
-	// have reached the client yet.
+	// unconfirmed holds receipts whose success reply has been written or buffered, but may not have
+	// reached the client yet.
 	unconfirmed  []delivery.Receipt
 	replyWritten atomic.Bool // the replies for unconfirmed have been flushed
 	reset        bool        // the client reset the connection
-	probing      bool        // isSilent is waiting
+	probing      bool        // a call to isSilent is in progress
 }
 
 // Read returns the next command line for go-smtp. Commands that go-smtp never sees, including whole
@@ -229,7 +229,7 @@ func (c *conn) readLine() (line string, ok bool) {
 	}
 	b, err := c.in.ReadSlice('\n')
 	if err != nil && err != bufio.ErrBufferFull {
-		return "", false // receive has handled the error
+		return "", false // conn.receive has handled the error
 	}
 	ended := bytes.HasSuffix(b, []byte("\r\n"))
 	if c.kind.submits() && isHello(b) {
@@ -332,11 +332,10 @@ func (c *conn) isSilent() bool {
 	_ = c.raw.SetReadDeadline(time.Now().Add(silenceTimeout))
 	_, err := c.in.Peek(1)
 	c.probing = false
-	_ = c.raw.SetReadDeadline(time.Time{}) // if this cancels a drain, checkLimits catches it before the next command
+	_ = c.raw.SetReadDeadline(time.Time{}) // may cancel a shutdown wakeup, but checkLimits checks again
 	return errors.Is(err, errSilent)
 }
 
-// input adapts conn.receive to io.Reader.
 type input struct{ c *conn }
 
 func (i input) Read(p []byte) (int, error) { return i.c.receive(p) }
@@ -450,7 +449,7 @@ func (c *conn) Write(p []byte) (int, error) {
 // fixReply makes a go-smtp reply line conform to the standards. The reply to EHLO or HELO starts
 // with the server's name (RFC 5321 section 4.1.1.1) and has no enhanced code (RFC 2034 section 4).
 // Successful authentication has its own enhanced code (RFC 4954 section 6). LMTP omits the name,
-// because the MTA may have the same one and Postfix would treat that as a mail loop.
+// because Postfix reports a mail loop if it matches its own host name.
 func (c *conn) fixReply(p []byte) []byte {
 	switch {
 	case c.kind == LMTP:
@@ -464,8 +463,8 @@ func (c *conn) fixReply(p []byte) []byte {
 	return p
 }
 
-// writeExtensions adds the extensions that go-smtp cannot advertise to its EHLO reply. Write errors
-// are kept in c.out.
+// writeExtensions adds extensions to go-smtp's EHLO reply, for those that it cannot advertise
+// itself. Write errors are kept in c.out.
 func (c *conn) writeExtensions() {
 	if c.offersTLS() {
 		_, _ = c.out.WriteString("250-STARTTLS\r\n")

@@ -21,7 +21,7 @@ import (
 const maxHeader = 256 << 10
 
 // receivedHeader returns the Received field for the message (RFC 5321 section 4.4). The only
-// client-supplied text in it, the EHLO name and the address, has been validated.
+// client-supplied values in it are the EHLO name and the recipient, and both have been validated.
 func (s *session) receivedHeader() []byte {
 	b := make([]byte, 0, 512)
 	b = append(append(append(b, "Received: from "...), s.helo...), " ("...)
@@ -73,10 +73,10 @@ func (s *session) protocol() string {
 	return p
 }
 
-// headless reports whether the message that begins with start has no header, that is, its first
-// line is neither a field nor empty. Our fields must then be followed by a blank line, or mail
-// clients would treat the text as part of the header and hide it. An mbox "From sender date" line
-// is ignored if a field follows it.
+// headless reports whether a message has no header, given its first bytes. That is the case if its
+// first line is neither a field nor empty. The fields that we add must then be followed by a blank
+// line, or mail clients would treat the text as part of the header and hide it. An mbox "From
+// sender date" line is ignored if a field follows it.
 func headless(start []byte) bool {
 	line, rest, _ := bytes.Cut(start, []byte("\r\n"))
 	if len(line) == 0 || isField(line) {
@@ -156,9 +156,9 @@ func parseFrom(value string) ([]covey.Address, error) {
 }
 
 // parseSingleFrom returns the address in a From field of the form "name <address>", provided that
-// no client could mistake the name for another address. Many clients write names that RFC 5322 does
-// not allow: in legacy charsets, with square brackets, the unquoted address itself, or "Doe, John"
-// in an encoded word with an unencoded comma.
+// no client could mistake the name for another address. It tolerates names that violate RFC 5322
+// but are common: legacy charsets, square brackets, an unquoted copy of the address, and an encoded
+// word with an unencoded comma, as in "Doe, John".
 func parseSingleFrom(value string) (author covey.Address, ok bool) {
 	name, rest, _ := strings.Cut(value, "<")
 	text, ok := strings.CutSuffix(rest, ">")
@@ -177,11 +177,11 @@ func parseSingleFrom(value string) (author covey.Address, ok bool) {
 	return author, err == nil
 }
 
-// isControl excludes tab, which is used for folding.
+// isControl reports whether r is a control character other than tab, which is used for folding.
 func isControl(r rune) bool { return r != '\t' && unicode.IsControl(r) }
 
-// hidesAddress reports whether a comment contains an angle bracket, which a naive parser could
-// mistake for the start of the real address.
+// hidesAddress reports whether a parenthesized comment in a field contains "<", which a naive
+// parser could mistake for the start of the real address.
 func hidesAddress(value string) bool {
 	quoted, depth := false, 0
 	for i := 0; i < len(value); i++ {
@@ -226,7 +226,7 @@ func (f field) value() string {
 
 // splitHeader returns the fields at the start of a message, and the rest starting at the blank
 // line. Mail clients keep parsing after a malformed line, and some ignore spaces and control
-// characters in a name, so anything that a client might read as a field is treated as one.
+// characters in a name, so splitHeader returns everything that a client might read as a field.
 func splitHeader(raw []byte) (fields []field, rest []byte) {
 	start, end := 0, 0 // offsets of the last field
 	for line := range bytes.Lines(raw) {

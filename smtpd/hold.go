@@ -41,8 +41,8 @@ func (h *hold) parseParam(key, value string) *smtp.SMTPError {
 	return nil
 }
 
-// releaseTime returns when a message received at now should be sent. It returns zero, meaning
-// immediately, if no hold was requested or the time has already passed.
+// releaseTime returns when a message should be sent, given the current time. It returns zero,
+// meaning immediately, if no hold was requested or the requested time has already passed.
 func (h *hold) releaseTime(now time.Time) (time.Time, *smtp.SMTPError) {
 	until := h.until
 	if h.wait > 0 {

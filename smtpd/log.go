@@ -14,7 +14,7 @@ const (
 	maxLoggedRefusals = 20
 
 	maxLogText = 128 // bytes of client-supplied text in a log line
-	maxLogID   = 320 // the same for addresses and Message-IDs, which operators search for
+	maxLogID   = 320 // the limit for addresses and Message-IDs, which operators search for
 )
 
 // clip truncates client-supplied text for the log.

@@ -18,13 +18,13 @@ type originators struct {
 	from, sender []covey.Address
 	resentFrom   []covey.Address // from the topmost such field, which is the latest (RFC 5322 section 3.6.6)
 
-	// delegable is true if every client reads Sender and Resent-From as they are read here.
-	// Only then can one of them stand in for From.
+	// delegable is true if Sender and Resent-From are well formed, so all clients will parse them
+	// as we do. Only then can they authorize a From address that is not the user's.
 	delegable bool
 }
 
-// parseOriginators rejects a From or Sender that cannot be parsed, because a mail client might
-// read anybody's address in it.
+// parseOriginators extracts the originator addresses. It rejects a From or Sender that cannot be
+// parsed, because a mail client might display it as somebody else's address.
 func parseOriginators(fields []field) (originators, error) {
 	o := originators{delegable: true}
 	resent := false
@@ -52,11 +52,11 @@ func parseOriginators(fields []field) (originators, error) {
 	return o, nil
 }
 
-// checkOriginators returns nil if the user may send a message with these addresses. From and
-// Sender must be the user's own, unless the user is named as the resender or as the sender: a
-// redirected message, or a meeting that is forwarded on behalf of its organizer. Even then, no
-// address in a hosted domain may be another user's, because we would sign it and recipients
-// would trust it.
+// checkOriginators returns nil if the user may send a message with these addresses. From and Sender
+// must be the user's own, unless Resent-From or Sender names the user. That exception is for
+// redirected messages, and for invitations forwarded on behalf of the organizer. Even then, the
+// user must own every address that is in a hosted domain, because we would sign the message and
+// recipients would trust it.
 func (s *session) checkOriginators(o originators) error {
 	resent, err := s.splitOwned(o.resentFrom)
 	if err != nil {
@@ -103,8 +103,8 @@ func (s *session) splitOwned(list []covey.Address) (o ownership, _ error) {
 	return o, nil
 }
 
-// signers returns the domains, as A-labels, that DKIM or SPF could authenticate the message as. own
-// holds the domains of the user's addresses in the header.
+// signers returns the domains, in ASCII form, for which the message could pass DKIM or SPF. The
+// argument lists the domains of the user's own addresses in the header.
 func (s *session) signers(own []string) (names []string) {
 	envelope := s.tx.from.Domain
 	if s.tx.from.IsZero() { // SPF then checks the name in EHLO (RFC 7208 section 2.4)
@@ -119,8 +119,9 @@ func (s *session) signers(own []string) (names []string) {
 	return slices.Compact(names)
 }
 
-// hosted reports whether we could vouch for a domain. With DMARC's relaxed alignment that includes
-// the subdomains of hosted domains, and every domain in the organization of one of signers.
+// hosted reports whether mail from this server could pass DMARC for a domain. With relaxed
+// alignment, that includes subdomains of hosted domains, and any domain that has the same
+// organizational domain as an entry in signers.
 func (s *session) hosted(domain string, signers []string) bool {
 	name, err := mx.ASCII(domain)
 	if err != nil { // the name cannot be compared, so assume the worst

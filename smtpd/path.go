@@ -21,7 +21,7 @@ const (
 
 type mailArgs struct {
 	from covey.Address // zero for <>
-	path string        // from, formatted as in a path
+	path string        // the sender, formatted as in an SMTP path
 	size int64         // the SIZE parameter, or 0
 	utf8 bool          // SMTPUTF8 was given
 	dsn  dsnArgs

@@ -7,7 +7,7 @@ import (
 )
 
 // lastAckTimeout is how long to wait, after the client has closed its side of the connection, for
-// its host to acknowledge or reject the last replies.
+// its TCP stack to acknowledge the last replies or reset the connection.
 const lastAckTimeout = 2 * time.Second
 
 // confirmAcknowledged confirms the pending receipts if the client's TCP stack has acknowledged
@@ -22,9 +22,9 @@ func (c *conn) confirmAcknowledged() {
 }
 
 // confirmAtEnd decides, at the end of a session, whether the last replies reached the client. They
-// count as lost if the client's host did not acknowledge them because it had already closed the
-// connection or stopped responding. When in doubt they count as received: a duplicate is better
-// than a message that was acknowledged but not stored.
+// count as lost if there was no TCP acknowledgment because the client had disconnected or stopped
+// responding. When in doubt they count as received. At worst that stores a resend twice, whereas
+// the opposite mistake could drop a deliberate second message.
 func (c *conn) confirmAtEnd(flushed bool) {
 	if len(c.unconfirmed) == 0 {
 		return
@@ -36,9 +36,9 @@ func (c *conn) confirmAtEnd(flushed bool) {
 	c.settleReceipts(flushed && (c.reset || c.raw.Connected() || c.wasReset() || c.raw.Acknowledged(lastAckTimeout)))
 }
 
-// wasReset reports whether the client has reset the connection since the last read or write. A
-// reset acknowledges nothing, even data that was read before it. If the client had closed the
-// connection before the replies were sent, the error is EPIPE instead.
+// wasReset reports whether the client has reset the connection since the last read or write. A TCP
+// reset does not acknowledge data, even if the client has read that data. If the client closed the
+// connection before the replies were sent, the socket's error is EPIPE rather than ECONNRESET.
 func (c *conn) wasReset() bool {
 	_, err := c.raw.Write(nil) // sends nothing, but returns the socket's pending error
 	return errors.Is(err, syscall.ECONNRESET)
@@ -46,7 +46,7 @@ func (c *conn) wasReset() bool {
 
 // awaitAcknowledgement waits for a connected client to acknowledge the replies. A client that
 // pipelines QUIT with the end of the message, as Postfix does, sends nothing further, so only the
-// TCP acknowledgment shows that the replies arrived. Without it our kernel retransmits them, and
+// TCP acknowledgment shows that the replies arrived. If the kernel has to retransmit them,
 // Connected reports false.
 func (c *conn) awaitAcknowledgement() {
 	const longest = 10 * time.Millisecond

@@ -95,8 +95,8 @@ func tooManyRecipients(limit int) *smtp.SMTPError {
 	return newReply(452, 4, 5, 3, fmt.Sprintf("Too many recipients (limit %d); send the rest in another transaction", limit))
 }
 
-// rateLimited avoids the code for too many recipients, because a client would immediately send the
-// rest in another transaction.
+// rateLimited returns 450 rather than 452 (too many recipients), because after 452 a client would
+// immediately send the remaining recipients in another transaction.
 func rateLimited(limit int) *smtp.SMTPError {
 	return newReply(450, 4, 7, 1, fmt.Sprintf("Sending rate limit exceeded (%d external recipients per hour); try again later", limit))
 }

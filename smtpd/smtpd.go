@@ -74,8 +74,9 @@ type Delivery interface {
 	// when ctx is done.
 	Recipient(ctx context.Context, to covey.Address) (delivery.Recipient, error)
 
-	// Outside checks whether a user may send to an external recipient, in a message that already
-	// has others external recipients. It returns the errors of delivery.Service and does not block.
+	// Outside checks whether a user may send to an external recipient. The last argument is the
+	// number of external recipients so far. It returns the errors of delivery.Service and does not
+	// block.
 	Outside(from covey.AccountID, to covey.Address, others int) (delivery.Recipient, error)
 
 	// Holds reports whether scheduled delivery is available. It does not block.
@@ -85,7 +86,7 @@ type Delivery interface {
 	// returns an error.
 	Deliver(ctx context.Context, e delivery.Envelope, data io.Reader) (delivery.Receipt, error)
 
-	// Confirm records that the sender received the positive reply for r.
+	// Confirm records that the sender received the success reply for r.
 	Confirm(r delivery.Receipt)
 
 	// ReplyLost records that the sender disconnected and may not have received the reply for r.

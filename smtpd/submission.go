@@ -13,7 +13,7 @@ import (
 type submittedHeader struct {
 	added    []byte // fields to prepend
 	start    []byte // the bytes read so far, without the removed fields
-	addedID  bool   // added includes a Message-ID
+	addedID  bool   // the prepended fields include a Message-ID
 	headless bool   // the message has no header of its own
 }
 
@@ -56,7 +56,7 @@ func (s *session) fixHeader(raw []byte) (submittedHeader, error) {
 	if err != nil {
 		return m, err
 	}
-	if m.headless { // the apparent fields are body text, so no client would show a resender
+	if m.headless { // anything that looks like a field will be shown as body text
 		o.delegable = false
 	}
 	if err := s.checkOriginators(o); err != nil {
@@ -90,8 +90,8 @@ func (s *session) fixHeader(raw []byte) (submittedHeader, error) {
 
 var foldedName = regexp.MustCompile(`(?m)^([^\s:]+)[ \t]*(?:\r\n[ \t]+)+:`)
 
-// unfoldNames removes folding between a field's name and its colon. A client that unfolds first reads
-// such a field in the obsolete syntax of RFC 5322 section 4.5, so it must be checked like any other.
+// unfoldNames removes line breaks between a field's name and its colon. Some clients accept such a
+// field as the obsolete syntax of RFC 5322 section 4.5, so it must be checked like any other.
 func unfoldNames(raw []byte) []byte {
 	end := bytes.Index(raw, []byte("\r\n\r\n"))
 	if end < 0 {

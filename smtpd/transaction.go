@@ -84,8 +84,8 @@ func (s *session) checkSender(from covey.Address) error {
 	return s.owns(from, replyNotOwned)
 }
 
-// owns returns nil if the user may send as from, and rejection if not. Any other error means that
-// the directory lookup failed.
+// owns returns nil if the user may send as the given address, and the given rejection otherwise.
+// Any other error means that the account lookup failed.
 func (s *session) owns(from covey.Address, rejection *smtp.SMTPError) error {
 	ctx, cancel := context.WithTimeout(s.c.ctx, s.c.srv.cfg.RecipientTimeout)
 	defer cancel()
@@ -96,8 +96,8 @@ func (s *session) owns(from covey.Address, rejection *smtp.SMTPError) error {
 	return err
 }
 
-// A resolver adds the postmaster of this host (RFC 5321 section 4.5.1), whose name need not be a
-// hosted domain, to the recipients that Delivery accepts.
+// A resolver wraps Delivery so that it also accepts postmaster@hostname (RFC 5321 section 4.5.1),
+// even if the host name is not a hosted domain.
 type resolver struct {
 	Delivery
 	hostname string
@@ -152,8 +152,8 @@ func (s *session) replyData(r *smtp.SMTPError, err error) {
 	}
 }
 
-// replyOnce sends one reply for all recipients. It is positive only if every recipient has the
-// message. A temporary failure takes precedence over a permanent one.
+// replyOnce sends one reply for all recipients. It reports success only if delivery succeeded for
+// every recipient. A temporary failure takes precedence over a permanent one.
 func (s *session) replyOnce(outcomes []error, err error) {
 	for _, o := range outcomes {
 		if o != nil && (err == nil || temporary(o)) {

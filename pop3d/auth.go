@@ -169,7 +169,7 @@ func decodeInitial(arg string) ([]byte, error) {
 
 func decodeResponse(text string) ([]byte, error) {
 	p, err := base64.StdEncoding.Strict().DecodeString(text)
-	if err != nil || strings.ContainsAny(text, "\r\n") { // the decoder would ignore these
+	if err != nil || strings.ContainsAny(text, "\r\n") { // the base64 decoder would ignore CR and LF
 		return nil, protocolError("bad base64")
 	}
 	return p, nil

@@ -104,8 +104,8 @@ type listEntry struct {
 	size int64
 }
 
-// sizes appends to out the messages numbered first through last that still exist and are not
-// marked.
+// sizes appends a LIST entry for each message in the given range of numbers, skipping those that
+// are expunged or marked for deletion.
 func (d *maildrop) sizes(ctx context.Context, first, last uint32, out []listEntry) ([]listEntry, error) {
 	err := d.view.Messages(ctx, storage.Query{UIDs: d.view.Span(first, last)}, func(m *storage.Message) error {
 		if n := d.view.Seq(m.UID); n != 0 && !d.isMarked(n) {
@@ -117,7 +117,7 @@ func (d *maildrop) sizes(ctx context.Context, first, last uint32, out []listEntr
 }
 
 // message returns message n, which must be in range. It returns covey.NotFound if an IMAP session
-// has expunged the message, although a prefetched one may still be returned.
+// has expunged the message, unless the message had already been prefetched.
 func (d *maildrop) message(ctx context.Context, n uint32) (*storage.Message, error) {
 	if m := d.cached(n); m != nil {
 		return m, nil
@@ -148,7 +148,7 @@ func (d *maildrop) message(ctx context.Context, n uint32) (*storage.Message, err
 }
 
 // cached returns message n if it was prefetched. The result is valid until the next call to
-// message.
+// d.message.
 func (d *maildrop) cached(n uint32) *storage.Message {
 	uid := d.view.UID(n)
 	for i := range d.prefetched {

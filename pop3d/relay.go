@@ -71,7 +71,8 @@ func (s *Server) Resume(conn net.Conn, from relay.Login) {
 	s.start(ss)
 }
 
-// relayed is a link to a client on another node. That node enforces the connection limits.
+// relayed implements link for a client that is connected to another node, which enforces the
+// limits.
 type relayed struct {
 	net.Conn
 	remote netip.Addr

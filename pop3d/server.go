@@ -262,7 +262,7 @@ func (s *Server) halt() error {
 		errs = append(errs, l.Close())
 	}
 	for r := range s.relays {
-		r.Stop() // before the deadline below wakes it, so that it reports the right reason
+		r.Stop() // must precede the read deadline below, or r would report the wrong reason
 	}
 	for ss := range s.sessions {
 		_ = ss.raw.SetReadDeadline(time.Unix(1, 0))

@@ -14,9 +14,9 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A growth records how many bytes longer messages become when they are sent. POP3 ends every line
-// with CRLF, and reported sizes must include that (RFC 1939 section 11). Only messages appended
-// over IMAP can have other line endings or lack a final one.
+// A growth records how many bytes each message in a maildrop gains when its line endings are
+// converted to CRLF. Reported sizes must include those bytes (RFC 1939 section 11). Only messages
+// appended over IMAP can have other line endings or an unterminated last line.
 type growth struct {
 	lastUID covey.UID           // highest UID measured so far
 	extra   map[covey.UID]int64 // extra bytes per message; immutable once shared
@@ -92,8 +92,8 @@ func (d *maildrop) measureNew(ctx context.Context, last covey.UID) error {
 	return nil
 }
 
-// growthOf adds the growth of the given messages to extra. It is taken from their summaries, except
-// that messages with mixed line endings must be read.
+// growthOf records the extra bytes of the given messages in the map. The numbers come from the
+// summaries, except that messages with mixed line endings must be read.
 func (d *maildrop) growthOf(ctx context.Context, uids []storage.UIDRange, extra map[covey.UID]int64) error {
 	var mixed []storage.Message
 	err := d.view.Messages(ctx, storage.Query{UIDs: uids, Summary: true}, func(m *storage.Message) error {

@@ -99,7 +99,8 @@ func (s *session) replace(c *command) error {
 	return nil
 }
 
-// rollBack removes the messages stored so far and returns cause, or covey.Unknown if that fails.
+// rollBack removes the messages stored so far. It returns cause, or covey.Unknown if the removal
+// fails.
 func (s *session) rollBack(placed []storage.Placed, cause error) error {
 	if len(placed) > 0 && s.account.Withdraw(s.ctx, placed) != nil {
 		return covey.Errorf(covey.Unknown, "cannot roll back stored messages after error: %v", cause)

@@ -98,8 +98,8 @@ func (s *session) store(c *command) error {
 	return s.writeStoreResult(c, q, uids, s.takeFlagUpdates(uids), res)
 }
 
-// writeStoreResult sends the responses to a STORE of uids. others holds those that another session
-// had also changed.
+// writeStoreResult sends the responses to a STORE of uids. The "others" set holds the UIDs that
+// another session has also changed.
 func (s *session) writeStoreResult(c *command, q *storeQuery, uids, others []storage.UIDRange, res *storage.Result) error {
 	conflicts, report := uidset.Intersect(uids, res.Conflicts), uids
 	if q.silent {
@@ -135,7 +135,7 @@ func (s *session) takeFlagUpdates(uids []storage.UIDRange) []storage.UIDRange {
 }
 
 // expunge handles EXPUNGE and UID EXPUNGE. It removes only messages that the client knows about.
-// They are reported in the updates before the tagged response.
+// The expunges are reported with the updates that precede the tagged response.
 func (s *session) expunge(c *command) error {
 	var set numSet
 	if c.uid {

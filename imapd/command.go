@@ -66,8 +66,8 @@ func uidRequired() *imap.Error {
 }
 
 // handlers maps the commands available after login to their handlers. Each handler parses all its
-// arguments before it does anything. It returns nil for a plain OK, an *imap.Error for any other
-// response, or another error, of which the client learns only the kind.
+// arguments before it does anything. It returns nil for a plain OK, or an *imap.Error for a
+// specific response. Any other error is mapped to a response by its covey.Kind.
 var handlers = map[string]func(*session, *command) error{
 	"CAPABILITY": (*session).capability, "NOOP": (*session).noop, "CHECK": (*session).noop, "ID": (*session).id,
 	"ENABLE": (*session).enable, "NAMESPACE": (*session).namespace, "IDLE": (*session).idle, "LOGOUT": (*session).logout,

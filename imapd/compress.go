@@ -16,9 +16,9 @@ import (
 // received. Only a stream crafted to keep the server busy compresses that well.
 const spareCommands = 1000
 
-// compress handles COMPRESS (RFC 4978). Section 3 requires BAD for a second COMPRESS; NO is for
-// compression in another layer, which TLS does not do here. Compression runs on the session's node,
-// so a relaying node forwards compressed data and the link between the nodes carries less.
+// compress handles COMPRESS (RFC 4978). A second COMPRESS gets BAD, as section 3 requires. NO would
+// apply only if TLS were compressing, which it never does here. Compression runs on the session's
+// node, which also reduces traffic to a relaying node.
 func (s *session) compress(c *command) error {
 	c.sp()
 	if name := c.atom(); c.err == nil && !strings.EqualFold(name, "DEFLATE") {
@@ -56,7 +56,6 @@ func (s *session) compressionAbused() bool {
 // client.
 type deflaters struct{ pool sync.Pool } // of *deflater
 
-// A deflater compresses into the slice out.
 type deflater struct {
 	*flate.Writer
 	out []byte

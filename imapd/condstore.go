@@ -25,11 +25,11 @@ func (s *session) enableCondstore() {
 	s.condstore = true
 }
 
-// addHighestModSeq reports the client's synchronization point with the tagged response e, if the
-// client could not infer it: while expunges are unreported, and just after they are reported (RFC
-// 7162 sections 3.2, 3.2.7 and 6). Otherwise the client assumes the highest mod-sequence it has
-// seen. That can be too high, because a message being changed can be ahead of the view, and other
-// messages may share its mod-sequence.
+// addHighestModSeq adds HIGHESTMODSEQ to the tagged response e when the client could not infer it:
+// while expunges are unreported, and just after they are reported (RFC 7162 sections 3.2, 3.2.7 and
+// 6). Without it, the client would resync from the highest mod-sequence it has seen. That can be
+// too high: a fetched message may be newer than the view, and unreported changes to other messages
+// may have the same mod-sequence.
 func (s *session) addHighestModSeq(e *imap.Error) {
 	if s.view == nil || !s.condstore {
 		return
@@ -63,7 +63,6 @@ func (s *session) writeHighestModSeq() {
 	}
 }
 
-// maxModSeq returns the highest mod-sequence among the given messages.
 func (s *session) maxModSeq(uids []storage.UIDRange) (highest covey.ModSeq, err error) {
 	err = s.view.Messages(s.ctx, storage.Query{UIDs: uids}, func(m *storage.Message) error {
 		highest = max(highest, m.ModSeq)
@@ -132,8 +131,8 @@ func (s *session) resync(r *resync) error {
 	return nil
 }
 
-// writeVanishedEarlier reports which of the known messages were expunged after since, and returns
-// the mailbox's changed messages.
+// writeVanishedEarlier reports which of the known messages were expunged after the given
+// mod-sequence, and returns the messages that have changed since then.
 func (s *session) writeVanishedEarlier(since covey.ModSeq, known []storage.UIDRange) ([]storage.Message, error) {
 	ch, err := s.view.Since(since)
 	if err != nil {

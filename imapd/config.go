@@ -76,7 +76,7 @@ type Config struct {
 	IdleTime   time.Duration // timeout between commands and in IDLE; default 31 minutes (RFC 3501 section 5.4 requires 30)
 	ReadTime   time.Duration // timeout for the rest of a command, and for each read of a message; default 1 minute
 	WriteTime  time.Duration // timeout for writing each 16 KiB; default 5 minutes
-	SearchTime time.Duration // running time of one SEARCH, which may take four times as long with queueing; default 10 minutes
+	SearchTime time.Duration // running time limit for one SEARCH (4 times as long including waits); default 10 minutes
 
 	// ProgressTime is the interval between progress reports during a SEARCH. The default is 10
 	// seconds.

@@ -62,7 +62,7 @@ func (c *cursor) sp() {
 	}
 }
 
-// more consumes any spaces and reports whether there were some.
+// more consumes any spaces and reports whether it found at least one.
 func (c *cursor) more() bool {
 	n := len(c.s)
 	c.s = bytes.TrimLeft(c.s, " ")

@@ -82,6 +82,7 @@ func (c *cursor) dateTime() time.Time {
 	if !ok && c.err == nil {
 		c.fail(bad("Malformed date"))
 	}
-	// The zero Time is a valid date but would mean "now". Storage drops the added nanosecond.
+	// The zero Time is a valid date, but Append would treat it as "now". Add a nanosecond, which
+	// storage discards.
 	return t.Add(time.Nanosecond)
 }

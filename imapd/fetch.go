@@ -100,7 +100,7 @@ func (s *session) writeFetch(uids []storage.UIDRange, q *fetchQuery) error {
 	if f.need.Summary || f.need.Extents {
 		n = batchLarge
 	}
-	defer s.memory.Release() // NOTIFY also calls this between commands
+	defer s.memory.Release() // needed because NOTIFY also calls writeFetch between commands
 	for len(uids) > 0 && !s.broken {
 		f.need.UIDs, uids = storage.Take(uids, n)
 		b, err := s.readBatch(s.ctx, f.need, q.memory, s.reserve)
@@ -354,7 +354,7 @@ func (f *fetcher) contents(m *storage.Message) error {
 	if err := f.open(m, sum); err != nil {
 		return err
 	}
-	if f.q.body || f.q.structure { // after open, which needs the parts' stored offsets
+	if f.q.body || f.q.structure { // must follow f.open, which needs the parts' stored offsets
 		if sum, err = sum.Unpack(src); err != nil {
 			return err
 		}

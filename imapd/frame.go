@@ -32,8 +32,8 @@ type scanner struct {
 	// more sends the continuation request for a synchronizing literal.
 	more func() error
 
-	// message reports whether the literal that follows text is message data, which is left in the
-	// stream. It may be nil.
+	// message reports whether the literal that follows text is message data. Such a literal is left
+	// in the stream for the handler to read. The function may be nil.
 	message func(text []byte) bool
 
 	buf []byte
@@ -45,7 +45,7 @@ type frame struct {
 	text    []byte      // valid until the next frame
 	message *literal    // a message literal that follows text in the stream
 	err     *imap.Error // why the command is rejected
-	fatal   bool        // the start of the next command is unknown
+	fatal   bool        // the scanner cannot find the next command, so the session must end
 }
 
 // A literal is a parsed literal prefix, such as {123}.

@@ -17,8 +17,8 @@ type listing struct {
 	folders  []mailbox.Folder // sorted by name
 	status   []string         // RETURN (STATUS …)
 
-	// The selection options SUBSCRIBED, RECURSIVEMATCH and SPECIAL-USE, and the return option
-	// SUBSCRIBED (RFC 5258, RFC 6154).
+	// subscribed, recursive and special are the selection options SUBSCRIBED, RECURSIVEMATCH and
+	// SPECIAL-USE. showSubscribed is the return option SUBSCRIBED (RFC 5258, RFC 6154).
 	subscribed, recursive, special, showSubscribed bool
 
 	reported map[string]bool // parents already reported by LSUB
@@ -155,8 +155,8 @@ func (l *listing) write(response string, attrs []imap.MailboxAttr, name, more st
 	l.s.line("%s", more)
 }
 
-// writeSelectedList sends the LIST response that SELECT requires (RFC 9051 section 6.3.2). given is
-// the name as the client sent it, if that differs.
+// writeSelectedList sends the LIST response that SELECT requires (RFC 9051 section 6.3.2). The
+// second argument is the name as the client sent it, or "" if that was already canonical.
 func (s *session) writeSelectedList(name, given string) error {
 	ctx, cancel := s.op()
 	defer cancel()
@@ -336,8 +336,8 @@ func newMatcher(pattern string) *matcher {
 	return m
 }
 
-// match reports whether the pattern matches all of name. INBOX is case-insensitive, also as the
-// first component of a name. match is not safe for concurrent use.
+// match reports whether the pattern matches the whole name. INBOX is case-insensitive, including as
+// the first component of a name. match is not safe for concurrent use.
 func (m *matcher) match(name string) bool {
 	folded := 0 // length of the case-insensitive prefix
 	if first, _, _ := strings.Cut(name, string(delimiter)); first == storage.Inbox {
@@ -361,8 +361,8 @@ func (m *matcher) match(name string) bool {
 	return m.state[end/64]&(1<<(end%64)) != 0
 }
 
-// step advances by one byte of the name, which matches either c or other in the pattern. It reports
-// whether a match is still possible.
+// step advances by one byte of the name. The arguments are that byte and its lowercase form if case
+// is ignored, or the same byte twice. It reports whether a match is still possible.
 func (m *matcher) step(c, other byte) bool {
 	at, also := m.at[c], m.at[other]
 	var carry, live uint64

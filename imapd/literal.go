@@ -52,8 +52,8 @@ func (a *literalReader) Read(p []byte) (int, error) {
 	return n, a.s.readErr
 }
 
-// isMessage reports whether the literal that follows text, the start of a command, is message data
-// for APPEND or REPLACE, as opposed to a mailbox name or URL.
+// isMessage reports whether the next literal is message data for APPEND or REPLACE, as opposed to a
+// mailbox name or URL. text is the command up to that literal.
 func isMessage(text []byte) bool {
 	cmd := parseCommand(text)
 	cmd.more()
@@ -112,11 +112,11 @@ func (c *command) skipLiterals(s *session) {
 }
 
 // An incomingMessage reads a message that a command uploads, either as a literal or as CATENATE
-// parts (RFC 4469). It returns io.EOF only after the whole message and the end of the line, or the
-// start of the next message, have arrived.
+// parts (RFC 4469). It returns io.EOF only once it has also read what follows the message: the end
+// of the line, or the start of the next message.
 //
-// NUL is accepted in any literal, although only a literal8 may contain it. Old mail contains NULs,
-// and clients that copy such mail use ordinary literals.
+// NUL is accepted in any literal, although IMAP allows it only in a literal8. Old mail contains
+// NULs, and clients that copy such mail use ordinary literals.
 type incomingMessage struct {
 	s    *session
 	c    *command

@@ -14,11 +14,11 @@ import (
 // Limits on a session's live searches.
 const (
 	maxLive = 10
-	// maxLiveSize bounds the total UIDs and UID ranges, at 4 or 8 bytes each, in the results of all
-	// live searches. The first search is exempt.
+	// maxLiveSize limits the combined size of all live search results, counted in UIDs (4 bytes
+	// each) and UID ranges (8 bytes each). The first search is exempt.
 	maxLiveSize = 250_000
-	// maxIncrementalInserts is the number of new messages that are inserted into a sorted result
-	// individually. For more, the result is sorted again.
+	// maxIncrementalInserts is how many new messages are inserted into a sorted result one at a
+	// time. If there are more, the whole result is sorted again.
 	maxIncrementalInserts = 32
 )
 
@@ -36,8 +36,8 @@ type liveSearch struct {
 	last  covey.UID          // messages with higher UIDs are new
 }
 
-// A resultRange is a run of messages added to or removed from a result, in result order. at is its
-// 1-based position, or 0 for a result in mailbox order.
+// A resultRange is a run of messages added to or removed from a result, in result order. The "at"
+// field is its 1-based position, or 0 for a result in mailbox order.
 type resultRange struct {
 	at   int
 	uids []storage.UIDRange
@@ -75,7 +75,6 @@ func (s *session) noUpdate(tag, reason string) {
 	s.respond("", no(imap.ResponseCode(appendQuoted([]byte("NOUPDATE "), tag)), reason))
 }
 
-// expand returns the individual UIDs in rs.
 func expand(rs []storage.UIDRange) []covey.UID {
 	uids := make([]covey.UID, 0, uidset.Count(rs))
 	for _, r := range rs {
@@ -126,9 +125,9 @@ func (s *session) cancelUpdate(c *command) error {
 	return nil
 }
 
-// writeLiveExpunges sends REMOVEFROM for the run of expunges that starts at s.pending[i]. It must
-// precede the EXPUNGE responses, while the sequence numbers are still valid (RFC 5267 section
-// 4.3.4). A run has descending numbers, so all of them are valid before the first EXPUNGE.
+// writeLiveExpunges sends REMOVEFROM for the consecutive expunges that start at s.pending[i]. It
+// must precede their EXPUNGE responses, while the sequence numbers are still valid (RFC 5267
+// section 4.3.4). The expunges are in descending order, so none of them renumbers another.
 func (s *session) writeLiveExpunges(i int) {
 	updates := s.pending[i:]
 	if len(s.live) == 0 || updates[0].Expunge == 0 || i > 0 && s.pending[i-1].Expunge > updates[0].Expunge {
@@ -189,7 +188,7 @@ func (s *session) updateLive() {
 }
 
 // changedSince returns the messages in the view that were added or had their flags changed after
-// since.
+// the given mod-sequence.
 func (s *session) changedSince(since covey.ModSeq) ([]storage.UIDRange, error) {
 	ch, err := s.view.Since(since)
 	if err != nil {

@@ -48,9 +48,9 @@ type batch struct {
 	rest     []storage.UIDRange
 }
 
-// readBatch reads the first messages of q. It reserves memory for them and for processing one at a
-// time, as estimated by cost. If memory is short, it drops the messages, calls wait and tries
-// again.
+// readBatch reads the first messages of q. It reserves memory to hold them all and to process the
+// most expensive one, as estimated by the cost function. If memory is short, it drops the messages,
+// calls wait and tries again.
 func (s *session) readBatch(ctx context.Context, q storage.Query, cost func(*storage.Message) int64, wait func(int64) error) (batch, error) {
 	for {
 		var b batch
@@ -80,8 +80,8 @@ func (s *session) readBatch(ctx context.Context, q storage.Query, cost func(*sto
 	}
 }
 
-// summaryMemory returns the memory needed to decode a message's summary, plus the estimate of more.
-// A corrupt summary is reported later, when the message is processed.
+// summaryMemory returns the memory needed to decode a message's summary, plus the amount returned
+// by the callback. A corrupt summary is reported later, when the message is processed.
 func summaryMemory(m *storage.Message, more func(*message.Summary) int64) int64 {
 	n := message.DecodeMemory(m.Summary)
 	if m.Size <= freeMemory/8 { // small messages need little, so avoid decoding twice

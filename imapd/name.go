@@ -156,9 +156,9 @@ func (c *cursor) decode(wire string) (name string, ok bool) {
 	return decodeName(wire)
 }
 
-// spMailbox parses a space and a mailbox name. It drops a trailing delimiter, which in CREATE only
-// declares that the mailbox will have children (RFC 3501 section 6.3.3). Some clients keep sending
-// it in later commands.
+// spMailbox parses a space and a mailbox name. It drops a trailing delimiter. In CREATE, that
+// delimiter only declares that the mailbox will have children (RFC 3501 section 6.3.3), but some
+// clients keep sending it in later commands.
 func (c *cursor) spMailbox() string {
 	c.sp()
 	wire := c.astring()

@@ -11,7 +11,7 @@ import (
 // Limits for NOTIFY.
 const (
 	maxNames   = 1000 // names in one event group
-	maxWatched = 5000 // mailboxes in an account that watches unselected ones
+	maxWatched = 5000 // mailboxes per account, if the client watches any besides the selected one
 )
 
 // events is a set of NOTIFY event types (RFC 5465 section 5).
@@ -89,7 +89,6 @@ func (s *session) notify(c *command) error {
 	return s.announceAlso(messageEvents, mailbox.PollOptions{Expunge: true, Sync: true}) // like NOOP
 }
 
-// stopNotify discards the NOTIFY settings.
 func (s *session) stopNotify() {
 	if s.notifier != nil && s.notifier.watch != nil {
 		s.notifier.watch.Close()

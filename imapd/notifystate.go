@@ -14,7 +14,7 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A mailboxState is the last state of a mailbox that a NOTIFY client saw or could have requested.
+// A mailboxState is a snapshot of a mailbox, which NOTIFY compares with its current state.
 type mailboxState struct {
 	id         covey.MailboxID // 0 if the mailbox has not been created
 	name       string
@@ -234,8 +234,8 @@ func (s *session) notifyListChanges() error {
 	return nil
 }
 
-// wantsName reports whether the client has asked for a change, under either the old or the new name
-// and subscription state.
+// wantsName reports whether the client has asked to be notified of a name change. It checks both
+// the old and the new name and subscription state.
 func (n *notifyState) wantsName(c *nameChange, oldList, newList []mailboxState) bool {
 	for _, name := range []string{c.name, c.old} {
 		before, after := findState(oldList, name), findState(newList, name)
@@ -260,8 +260,8 @@ func (l *listing) writeNameChange(c *nameChange) {
 	l.write("LIST", attrs, c.name, more)
 }
 
-// notifyMailbox reports how a mailbox differs from state k, if the client has asked for that, and
-// updates k.
+// notifyMailbox reports how a mailbox differs from the snapshot k, if the client has requested such
+// events, and updates k.
 func (s *session) notifyMailbox(k *mailboxState, box *storage.Mailbox) {
 	last := *k
 	k.update(box)
@@ -309,8 +309,8 @@ func (s *session) recordOwnNames(names ...string) {
 	}
 }
 
-// recordOwnMessages records that the client has added messages to a mailbox, using steps
-// mod-sequences.
+// recordOwnMessages records that the client has added messages to a mailbox. steps is the number of
+// mod-sequences that this used.
 func (s *session) recordOwnMessages(placed []storage.Placed, steps int) {
 	if s.notifier == nil || len(placed) == 0 {
 		return

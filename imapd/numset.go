@@ -49,8 +49,8 @@ func (c *cursor) setNumber() uint32 {
 	return c.nzNumber()
 }
 
-// resolve returns the set as ascending, disjoint ranges, substituting last for "*". If last is 0,
-// ranges that contain "*" are empty.
+// resolve returns the set as ascending, disjoint ranges. The argument is the value of "*". If it is
+// 0, ranges that contain "*" are empty.
 func (s numSet) resolve(last uint32) []storage.UIDRange {
 	out := make([]storage.UIDRange, 0, len(s.ranges))
 	for _, r := range s.ranges {
@@ -102,7 +102,7 @@ type partial struct {
 	fromEnd     bool
 }
 
-// partialRange parses a partial-range. 4:2 is normalized to 2:4, also in the response.
+// partialRange parses a partial-range. 4:2 is normalized to 2:4, and the response uses that form.
 func (c *cursor) partialRange() (p partial) {
 	p.fromEnd = c.accept('-')
 	p.first = c.nzNumber()
@@ -125,7 +125,7 @@ func (p partial) String() string {
 	return fmt.Sprintf("%d:%d", p.first, p.last)
 }
 
-// of returns the part of found that p selects.
+// of returns the part of a search result that p selects.
 func (p partial) of(found []storage.UIDRange) []storage.UIDRange {
 	from, to, all := p.first, p.last, uidset.Count(found)
 	if p.fromEnd {

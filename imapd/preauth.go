@@ -274,7 +274,7 @@ func (f *preauth) finish(cmd *command, mech string, acct directory.Account, err 
 	f.login = l
 	f.s.cfg.Metrics.Logins.WithLabelValues("ok").Inc()
 	e := okay("Logged in")
-	if l.upstream == nil || f.s.cfg.Alike() { // otherwise the client must get them from the session's node
+	if l.upstream == nil || f.s.cfg.Alike() { // otherwise the session's node may have other capabilities
 		if caps, err := f.s.capabilities(f.ctx, acct); err == nil {
 			e.Code = imap.ResponseCode("CAPABILITY " + caps)
 		}
@@ -310,8 +310,8 @@ func (f *preauth) failed(tag string, err error) (*imap.Error, error) {
 	return reply(err), nil
 }
 
-// mechanism returns the offered mechanism that matches name, so that arbitrary client input goes no
-// further.
+// mechanism returns the server's own spelling of an offered mechanism, so that raw client input is
+// never passed on or logged.
 func (f *preauth) mechanism(name string, peer logon.Conn) (string, bool) {
 	for _, m := range f.s.cfg.Logons.Mechanisms(peer) {
 		if strings.EqualFold(m, name) {

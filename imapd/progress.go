@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// searchDeadlineFactor times Config.SearchTime bounds the total duration of a search, including
-	// the time spent waiting for other searches.
+	// searchDeadlineFactor is the limit on a search's total duration, as a multiple of
+	// Config.SearchTime. The total includes time spent waiting for other searches.
 	searchDeadlineFactor = 4
 	// hangUpTimeout is how long a search may continue after the client closes its side of the
 	// connection. The client may still want the result, but has usually disconnected.
@@ -30,7 +30,7 @@ type scan struct {
 	remaining uint32 // 0 if unknown
 }
 
-// scan calls do while holding a slot of the search limiter, for at most Config.SearchTime of
+// scan runs a function while holding a slot of the search limiter, for at most Config.SearchTime of
 // running time.
 func (s *session) scan(do func(*scan) error) error {
 	if !s.watched {

@@ -89,7 +89,7 @@ func (s *Server) Resume(conn net.Conn, from relay.Login) {
 	s.begin(conn, l)
 }
 
-// resume counts a relayed session and adds one to s.conns for the caller.
+// resume counts a relayed session. On success the caller must call s.conns.Done.
 func (s *Server) resume(id covey.AccountID) error {
 	if err := s.enter(id); err != nil {
 		return err

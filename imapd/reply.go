@@ -81,8 +81,8 @@ func tryCreate(err error) error {
 	return err
 }
 
-// unknownOutcome returns the BYE for a command that may or may not have been applied. NO would
-// claim that it was not, and the client would repeat it.
+// unknownOutcome returns the BYE for a command that may or may not have been applied. A NO response
+// would mean that it failed, and the client would repeat it.
 func unknownOutcome() *imap.Error {
 	return bye(imap.ResponseCodeUnavailable, "Outcome of the last command is unknown; check before retrying")
 }

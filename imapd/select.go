@@ -20,7 +20,7 @@ type selection struct {
 	keywords      []string           // the mailbox's keywords, as reported to the client
 	pending       []mailbox.Update   // polled from view but not yet sent
 	expunged      bool               // an expunge was sent since the last tagged response
-	suppressed    covey.ModSeq       // of the first flag change that NOTIFY suppressed, or 0
+	suppressed    covey.ModSeq       // mod-sequence of the first flag change that NOTIFY suppressed, or 0
 	highestSent   covey.ModSeq       // highest message MODSEQ sent since the last HIGHESTMODSEQ, or 0
 	saved         []storage.UIDRange // the value of "$"; may include expunged UIDs
 	recent        []storage.UIDRange // messages with \Recent; may include expunged UIDs

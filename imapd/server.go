@@ -21,7 +21,7 @@ type Server struct {
 	cfg       Config
 	buffers   sync.Pool // of *[]byte; see output
 	deflaters deflaters
-	conns     sync.WaitGroup // connection goroutines; Add only under mu before stopping, or from one of them
+	conns     sync.WaitGroup // connection goroutines; call Add only from one of them, or under mu before stopping is set
 	waiting   sync.WaitGroup // goroutines that wait for conns
 	notices   serve.LimitLog
 
@@ -220,7 +220,7 @@ func (s *Server) stopAll() {
 		_ = l.Close() // makes Serve return
 	}
 	for r := range s.relays {
-		r.Stop() // before the deadline below wakes it, so that it reports the right reason
+		r.Stop() // must precede the read deadlines below, or r would report the wrong reason
 	}
 	for f := range s.preauths {
 		f.cancel()

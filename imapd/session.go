@@ -59,7 +59,7 @@ type session struct {
 	pendingBye *imap.Error // BYE to send after the current command
 	loggedOut  bool        // BYE has been sent
 	errorCount int
-	watched    bool // see watch
+	watched    bool // session.watch is reading in the background
 
 	compressNext bool            // start compressing after the current response
 	inflate      *inflate.Reader // nil if compression is off
@@ -186,9 +186,9 @@ func (s *session) next() (frame, error) {
 	return f, err
 }
 
-// complete sends the updates and the tagged response for a command. Updates are sent after a
-// failure only if some are already pending; otherwise those collected by a rejected STORE could
-// arrive after newer flags.
+// complete sends the updates and the tagged response for a command. After a failed command, it
+// sends updates only if some are already pending. Those were collected by a rejected STORE, and if
+// delayed they could arrive after newer flags.
 func (s *session) complete(cmd *command, err error) error {
 	if cmd.err == nil {
 		s.errorCount = 0
@@ -224,7 +224,7 @@ func (s *session) complete(cmd *command, err error) error {
 	return nil
 }
 
-// refusalReason returns a fixed metric label, so that client input never becomes one.
+// refusalReason returns the metric label for a rejected command. It never contains client input.
 func refusalReason(e *imap.Error) string {
 	if e.Type == imap.StatusResponseTypeBad {
 		return "bad"
@@ -260,9 +260,9 @@ func (s *session) setReadTimeout(d time.Duration) {
 	}
 }
 
-// watch waits for input in the background while the session is busy, and calls fn with the
-// result, which is nil if input arrived. Nothing else may read until stop has returned. stop waits
-// for the callback.
+// watch waits for input in the background while the session is busy, and calls fn with the result,
+// which is nil if input arrived. The returned stop function ends the wait and blocks until fn has
+// finished. Nothing else may read from the connection before then.
 func (s *session) watch(fn func(error)) (stop func()) {
 	done := make(chan struct{})
 	s.watched = true
@@ -300,7 +300,7 @@ func (s *session) abort() {
 }
 
 // byeFor returns the BYE for a session that ends with err, or nil if the client has disconnected or
-// already received one.
+// has already been sent a BYE.
 func (s *session) byeFor(err error) *imap.Error {
 	var response *imap.Error
 	var timeout net.Error

@@ -15,8 +15,8 @@ type need uint8
 
 const (
 	needNothing  need = iota // only size and internal date
-	needHeading              // sortInput.heading
-	needEnvelope             // sortInput.envelope
+	needHeading              // sent date and threading metadata (sortInput.heading)
+	needEnvelope             // subject and addresses (sortInput.envelope)
 )
 
 // Number of messages read at a time. Other commands wait for the shard during each read.

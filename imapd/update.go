@@ -45,7 +45,7 @@ func (s *session) announce(o mailbox.PollOptions) error {
 	if n == nil {
 		return s.poll(o)
 	}
-	s.notifyUnselected() // first, so that later changes to the selected mailbox are in its view
+	s.notifyUnselected() // must come first, so that the poll below sees any later change
 	defer func() { n.own = ownChanges{} }()
 	if s.notifier.selected != 0 {
 		return s.poll(o)
@@ -108,8 +108,8 @@ func (s *session) poll(o mailbox.PollOptions) error {
 	return nil
 }
 
-// fetchNew sends the FETCH items that NOTIFY requested for messages from UID first onward, except
-// those that the client added itself (RFC 5465 section 5.2).
+// fetchNew sends the FETCH items that NOTIFY requested, for messages from the given UID onward. It
+// skips messages that the client added itself (RFC 5465 section 5.2).
 func (s *session) fetchNew(first covey.UID) {
 	if s.notifier == nil || s.notifier.items == nil {
 		return

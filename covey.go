@@ -34,8 +34,8 @@ type ClusterID [16]byte
 // String returns 32 hexadecimal digits.
 func (id ClusterID) String() string { return hex.EncodeToString(id[:]) }
 
-// A ShardID identifies a Raft group. Group 0 is the directory, and groups 1 to N are the mailbox
-// shards. N is fixed when the cluster is created.
+// A ShardID identifies a Raft group. Group 0 is the account directory, and groups 1 to N are the
+// mailbox shards. N is fixed when the cluster is created.
 type ShardID uint32
 
 // DirectoryShard is the group that holds domains, accounts, aliases and the
@@ -61,12 +61,12 @@ type ModSeq uint64
 // command that stored the content. Copies of a message share one BodyID.
 type BodyID uint64
 
-// A DeliveryID identifies one delivery by the node that received the message. A shard uses it to
-// recognize a retry of a delivery that it has already applied.
+// A DeliveryID identifies one delivery. The node that received the message assigns it, and a shard
+// uses it to recognize a retry of a delivery that it has already applied.
 type DeliveryID struct {
 	Node NodeID
 	Boot uint64 // increases with each start of the node
-	Seq  uint64 // increases within a boot
+	Seq  uint64 // increases with each delivery since that start
 }
 
 // String returns the form used in log lines.
@@ -74,7 +74,7 @@ func (d DeliveryID) String() string {
 	return fmt.Sprintf("%s-%d-%d", d.Node, d.Boot, d.Seq)
 }
 
-// A DiskStamp orders the states of a node's disk. A node periodically writes a new stamp to its
+// A DiskStamp is a version number for a node's disk. A node periodically writes a new stamp to its
 // disk and then announces it to the other nodes. If a node presents a stamp older than one it has
 // announced, its disk has been rolled back, for example restored from a backup.
 type DiskStamp struct {

@@ -11,8 +11,8 @@ const (
 	MaxKeywordLength = 100 // bytes
 )
 
-// A SystemFlags is a set of the system flags of RFC 9051 section 2.3.2. The bits
-// are stored: do not renumber.
+// A SystemFlags is a set of the system flags of RFC 9051 section 2.3.2. The bit values are stored
+// on disk and must not change.
 type SystemFlags uint8
 
 const (

@@ -29,13 +29,13 @@ func (o *storedMessage) files() []display.File {
 	if o.attachable {
 		list = append(list, shown.Original())
 	}
-	// Package display shortens names for ZIP archives. Outgoing mail keeps the full names.
+	// Package display shortens file names for ZIP archives. Outbound mail keeps the full names.
 	taken := make(map[string]bool, len(list))
 	for _, f := range list {
 		taken[strings.ToLower(f.Name)] = true
 	}
 	for i, f := range list {
-		const minShortened = 170 // bytes; shorter names are complete
+		const minShortened = 170 // bytes; a shorter name cannot have been truncated
 		if len(f.Name) < minShortened {
 			continue
 		}
@@ -95,8 +95,8 @@ func (o *storedMessage) eachKeptFile(d *Draft, yield func(File) error) error {
 	return nil
 }
 
-// attachmentSource opens the message that holds the files in d.Keep: the latest stored version, or
-// else d.Source. It returns nil if d.Keep is empty.
+// attachmentSource opens the message that holds the files in d.Keep: the latest stored version of
+// the draft or, if there is none, d.Source. It returns nil if d.Keep is empty.
 func (s *Session) attachmentSource(ctx context.Context, drafts string, d *Draft, previous []storedDraft) (o *storedMessage, err error) {
 	switch {
 	case len(d.Keep) == 0:
@@ -161,8 +161,8 @@ func (s *Session) inlineImages(ctx context.Context, ids []string, drafts string,
 	return list, release, nil
 }
 
-// OpenImage opens an inline image of d, which needs only ID, UID and Original. On success the
-// caller must call release after reading it.
+// OpenImage opens an inline image of d. Only d.ID, d.UID and d.Original need to be set. On success
+// the caller must call release after reading the image.
 func (s *Session) OpenImage(ctx context.Context, d *Draft, contentID string) (image File, release func(), err error) {
 	view, previous, err := s.openVersions(ctx, d)
 	if err != nil {
@@ -181,7 +181,8 @@ func (s *Session) OpenImage(ctx context.Context, d *Draft, contentID string) (im
 	return list[0], release, nil
 }
 
-// A lazyReader holds its reader, and thus the decoder's buffers, only from the first read until EOF.
+// A lazyReader opens its source on the first read and drops it at EOF, to free the decoder's
+// buffers.
 type lazyReader struct {
 	open func() (io.Reader, error)
 	r    io.Reader

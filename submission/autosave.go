@@ -19,15 +19,16 @@ import (
 )
 
 // An editor saves every few seconds while the user types. Storing a message each time would rewrite
-// all attachments and make every IMAP client download the draft again. Autosaves therefore go into
-// account records, each replacing the last. They are flushed to Drafts when the user pauses or
-// leaves, and before Drafts is listed. Until then, IMAP clients see the last flushed version.
+// all attachments and make every IMAP client download the draft again. Autosaves therefore
+// overwrite a few account records instead. An autosave is flushed (stored as a message in Drafts)
+// when the user pauses or leaves, and before Drafts is listed. IMAP clients see only flushed
+// versions.
 
 const (
 	autosaveFormat    = 1
 	autosaveHeaderLen = 10 // each chunk starts with the format, the number of chunks and Fields.Version
 	maxAutosaveChunks = 32 // records per draft; a larger draft is stored as a message every time
-	maxAutosaves      = 10 // unflushed drafts per account; at this number all are flushed
+	maxAutosaves      = 10 // unflushed drafts per account; reaching the limit flushes them all
 
 	flushLockTimeout = time.Second // how long a flush waits for another request on the same draft
 )
@@ -45,7 +46,8 @@ type autosaveRecord struct {
 
 func autosaveKey(id string, chunk int) string { return fmt.Sprintf("%s.%02d", id, chunk) }
 
-// encodeAutosave returns the values of d's autosave records. There may be more than maxAutosaveChunks.
+// encodeAutosave splits d into record values. The caller must check for more than
+// maxAutosaveChunks.
 func encodeAutosave(d *Draft) [][]byte {
 	var b bytes.Buffer
 	z, _ := flate.NewWriter(&b, flate.BestSpeed) // none of these calls can fail
@@ -126,8 +128,8 @@ func (s *Session) autosaveRecords(ctx context.Context, id string) (list []storag
 // ErrEditedAfterSend is returned by Autosave for changes to a message that another tab has sent.
 var ErrEditedAfterSend = userError(covey.Conflict, "this message was sent before you made these changes. Choose “Save draft” to keep them as a new message")
 
-// Autosave stores the text of d cheaply. It normally does not wait for other requests on the same
-// draft, because an upload can take minutes.
+// Autosave saves the text of d without rewriting the stored message. It normally does not wait for
+// other requests on the same draft, because an upload can take minutes.
 func (s *Session) Autosave(ctx context.Context, d *Draft) error {
 	forked, err := s.forkIfChanged(ctx, d)
 	if err != nil {
@@ -156,7 +158,8 @@ func (s *Session) Autosave(ctx context.Context, d *Draft) error {
 	}
 	if old == nil {
 		if sent, err := s.wasSent(ctx, d.ID); err == nil && sent {
-			// Nothing is lost if this request was merely in flight when the message was sent.
+			// If the text matches the sent message, this request merely arrived late and can be
+			// ignored.
 			if differs, err := s.differsFromSent(ctx, d); err != nil || !differs {
 				return err
 			}
@@ -190,12 +193,12 @@ func (s *Session) dropAutosave(ctx context.Context, id string, version int64) {
 	}
 }
 
-// flushIfMany flushes all autosaves if there are more than a user would be editing at one time.
+// flushIfMany flushes all of the account's autosaves if there are maxAutosaves or more.
 func (s *Session) flushIfMany(ctx context.Context) {
 	if ids, err := s.Autosaves(ctx); err == nil && len(ids) >= maxAutosaves {
 		for _, id := range ids {
 			if err := s.FlushAutosave(ctx, id); err != nil {
-				s.cfg.Logger.Debug("cannot flush autosave", "err", err) // the number of records has its own limit
+				s.cfg.Logger.Debug("cannot flush autosave", "err", err) // storage also limits the number of records
 			}
 		}
 	}
@@ -247,7 +250,7 @@ func (s *Session) FlushAutosave(ctx context.Context, id string) error {
 	return err
 }
 
-// forkAfterSend saves edits made after another tab sent the message as a new draft.
+// forkAfterSend creates a new draft from edits that were made after another tab sent the message.
 func (s *Session) forkAfterSend(ctx context.Context, d Draft) error {
 	differs, err := s.differsFromSent(ctx, &d)
 	if err != nil || !differs {

@@ -26,9 +26,9 @@ func (s *Session) forkIfChanged(ctx context.Context, d *Draft) (bool, error) {
 		return false, err
 	}
 	latest, ref, err := s.latestVersion(ctx, d.ID)
-	if err == nil && latest == nil { // another tab may have discarded it, which can be undone
+	if err == nil && latest == nil { // another tab may have discarded the draft, and may yet undo that
 		if version, _ := s.tombstone(ctx, d.ID); d.BaseVersion > 0 && version > d.BaseVersion {
-			var sent bool // if it has since been sent, a new ID would send it again
+			var sent bool // a draft that was sent in the meantime would be sent again under a new ID
 			if sent, err = s.wasSent(ctx, d.ID); !sent {
 				latest = &Fields{Version: version}
 			}
@@ -79,8 +79,8 @@ func (s *Session) mergeAttachments(ctx context.Context, d *Draft) (stale bool, e
 	return stored.Version > d.Version, nil
 }
 
-// latestVersion returns the fields of a draft's autosave, or else those of the stored draft without
-// the body, or else nil. ref is the MessageRef of the stored draft, if there is one.
+// latestVersion returns the newest fields of a draft: from its autosave, or else from the stored
+// draft (without the body). It returns nil if neither exists. ref is the stored draft's MessageRef.
 func (s *Session) latestVersion(ctx context.Context, id string) (latest *Fields, ref string, err error) {
 	drafts, uid, err := s.findLatest(ctx, storage.Drafts, id)
 	if err != nil {
@@ -106,7 +106,7 @@ func (s *Session) latestVersion(ctx context.Context, id string) (latest *Fields,
 }
 
 // NextVersion returns the Version at which an editor of f should start counting. It is higher than
-// f.Version and than the version at which the draft was discarded or its sending undone.
+// both f.Version and the version in the draft's tombstone, if any (see writeTombstone).
 func (s *Session) NextVersion(ctx context.Context, f *Fields) int64 {
 	tombstone, _ := s.tombstone(ctx, f.ID)
 	return min(max(max(f.Version, tombstone)+1, s.cfg.Now().UnixMilli()), MaxVersion)
@@ -120,8 +120,8 @@ func (s *Session) StoredVersion(ctx context.Context, id string) int64 {
 	return 0
 }
 
-// ErrSuperseded is returned for a send request that was delayed, for example by a stalled node,
-// while the user edited, discarded, or sent and then canceled the message.
+// ErrSuperseded is returned for a send request that was delayed, for example by a stalled node, if
+// the user has meanwhile edited or discarded the message, or has sent it and undone the send.
 var ErrSuperseded = userError(covey.Conflict, "this message has since been edited, canceled or discarded. Nothing was sent")
 
 // checkSuperseded returns ErrSuperseded if the user has acted on a newer version than d. Without a
@@ -144,7 +144,7 @@ func (s *Session) checkSuperseded(ctx context.Context, d *Draft) error {
 	return err
 }
 
-// tombstoneTTL is the longest time that a request can be delayed.
+// tombstoneTTL is how long a tombstone is kept. No request is expected to be delayed for longer.
 const tombstoneTTL = time.Hour
 
 func tombstoneKey(id string) string { return id + ".gone" }
@@ -158,7 +158,8 @@ func (s *Session) tombstone(ctx context.Context, id string) (int64, error) {
 	return recordVersion(r.Value), err
 }
 
-// writeTombstone records the version at which a draft was discarded or its sending undone.
+// writeTombstone records the version at which the user discarded a draft or undid a send, so that a
+// delayed request for an older version can be rejected.
 func (s *Session) writeTombstone(ctx context.Context, id string, version int64) {
 	if !IsID(id) || s.cfg.Directory.Level() < directory.LevelWriting {
 		return

@@ -20,7 +20,7 @@ type Draft struct {
 	UID         covey.UID // the stored draft that the editor opened, if any
 	Source      string    // MessageRef of the forwarded message, if any
 	Keep        []string  // names of the attachments to keep from the stored draft or from Source
-	KnownFiles  []string  // names of the attachments that the editor knows of; others are always kept
+	KnownFiles  []string  // names of the attachments that the editor has seen; any others are always kept
 	BaseVersion int64     // the Version that the editor last loaded or saved
 
 	// Uploads yields new attachments. It is called at most once, and may be nil.
@@ -32,7 +32,7 @@ type Draft struct {
 	// CalendarReply, if set, makes the message a reply to an invitation. It returns the iCalendar text.
 	CalendarReply func(date time.Time) string
 
-	hadSentCopy bool // the message was in Sent before, so it fits in the quota
+	hadSentCopy bool // the message was already in Sent, so its copy fits within the quota
 }
 
 // keeps reports whether an attachment of the stored draft should be kept.
@@ -40,7 +40,7 @@ func (d *Draft) keeps(name string) bool {
 	return slices.Contains(d.Keep, name) || !slices.Contains(d.KnownFiles, name)
 }
 
-// submitPending is the keyword of a draft whose sending has started (RFC 5550 section 5.10).
+// submitPending is the IMAP keyword that marks a draft as being sent (RFC 5550 section 5.10).
 const submitPending = "$SubmitPending"
 
 // maxDraftScan is how many of a folder's newest messages are searched for a draft ID.
@@ -86,8 +86,8 @@ func (s *Session) findLatest(ctx context.Context, use storage.SpecialUse, id str
 	return folder, uid, err
 }
 
-// openVersions opens Drafts and returns the stored versions of d, newest last. They include d.UID,
-// which has a different Message-ID if another client wrote it. On success the caller must close view.
+// openVersions opens Drafts and returns the stored versions of d, newest last. The list includes
+// d.UID even if another client wrote that message. On success the caller must close view.
 func (s *Session) openVersions(ctx context.Context, d *Draft) (view *mailbox.View, list []storedDraft, err error) {
 	if _, view, err = s.mail.OpenSpecialFolder(ctx, storage.Drafts); err != nil {
 		return nil, nil, err
@@ -145,7 +145,6 @@ func (s *Session) Attach(ctx context.Context, d *Draft) ([]Attachment, error) {
 	return o.attachments(), nil
 }
 
-// openDraftUID calls openParts for a message in Drafts.
 func (s *Session) openDraftUID(ctx context.Context, uid covey.UID) (*storedMessage, error) {
 	drafts, err := s.mail.SpecialFolder(ctx, storage.Drafts)
 	if err != nil {
@@ -154,7 +153,7 @@ func (s *Session) openDraftUID(ctx context.Context, uid covey.UID) (*storedMessa
 	return s.openParts(ctx, drafts, uid)
 }
 
-// store is storeAndOpen for callers that need only the UID.
+// store is like storeAndOpen, for callers that need only the UID.
 func (s *Session) store(ctx context.Context, d *Draft) (covey.UID, error) {
 	saved, err := s.storeAndOpen(ctx, d)
 	if err != nil {
@@ -171,7 +170,7 @@ type openDraft struct {
 }
 
 // storeAndOpen appends d to Drafts with the given keywords, and then removes its previous versions
-// and its autosave. However often it is repeated, one draft remains.
+// and its autosave. Repeating the call still leaves exactly one draft.
 func (s *Session) storeAndOpen(ctx context.Context, d *Draft, keywords ...string) (*openDraft, error) {
 	view, previous, err := s.openVersions(ctx, d)
 	if err != nil {
@@ -207,7 +206,6 @@ func (s *Session) removeVersions(ctx context.Context, view *mailbox.View, versio
 	return err
 }
 
-// moveTo moves messages to a special folder.
 func (s *Session) moveTo(ctx context.Context, view *mailbox.View, uids []storage.UIDRange, use storage.SpecialUse) ([]storage.Placed, error) {
 	folder, err := s.mail.SpecialFolder(ctx, use)
 	if err != nil {
@@ -220,8 +218,8 @@ func (s *Session) moveTo(ctx context.Context, view *mailbox.View, uids []storage
 	return result.Placed, nil
 }
 
-// appendDraft writes d to a folder as a MIME message. If an earlier attempt to send it has started,
-// its date and time zone are reused so that the bytes are identical.
+// appendDraft writes d to a folder as a MIME message. If there was an earlier attempt to send d, it
+// reuses that attempt's date and time zone, so that both attempts produce identical bytes.
 func (s *Session) appendDraft(ctx context.Context, folder string, d *Draft, previous []storedDraft, flags covey.Flags) (storage.Placed, error) {
 	c := composition{Fields: d.Fields, messageID: s.messageID(d.ID), date: s.cfg.Now().In(s.cfg.Zone), files: d.Uploads, calendarReply: d.CalendarReply}
 	for _, v := range previous {
@@ -278,7 +276,7 @@ func (l *sizeLimitReader) Read(p []byte) (int, error) {
 }
 
 // Discard moves the stored versions of d to Trash. It returns the name of the Drafts folder and the
-// new locations, so that the move can be undone.
+// messages' locations in Trash, so that the move can be undone.
 func (s *Session) Discard(ctx context.Context, d *Draft) (drafts string, moved []storage.Placed, err error) {
 	if err := s.FlushAutosave(ctx, d.ID); err != nil { // so that undo restores the latest edits
 		s.cfg.Logger.Debug("discarding draft without its autosave", "err", err)

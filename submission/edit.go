@@ -15,9 +15,10 @@ import (
 // An Edit is a draft prepared for an editor.
 type Edit struct {
 	Draft
-	Files []Attachment // the attachments, which the editor lists in Draft.Keep unless they are removed
+	Files []Attachment // the attachments; the editor lists in Draft.Keep those that the user keeps
 
-	// PlainByDefault is true if HTML adds nothing to Text. It is used only if the user turns on formatting.
+	// PlainByDefault is true if the HTML has no formatting, so the editor should start in plain
+	// text.
 	PlainByDefault bool
 
 	// Warning reports a problem that does not prevent editing: ErrForwardedAsAttachment, or the
@@ -32,8 +33,8 @@ var ErrAlreadySent = covey.Errorf(covey.NotFound, "the draft has been sent")
 // only part of it would lose the rest.
 var ErrTooLongToEdit = userError(covey.TooBig, "This draft is too long to edit here. Please continue in the mail client where you started it.")
 
-// OpenDraft opens a message in Drafts, whichever client wrote it, including any newer autosave. If
-// uid no longer exists, it falls back to the optional draft ID.
+// OpenDraft opens a message in Drafts, whichever client wrote it, and applies any newer autosave.
+// If uid no longer exists and id is set, it looks for the draft with that ID instead.
 func (s *Session) OpenDraft(ctx context.Context, uid covey.UID, id string) (*Edit, error) {
 	e, err := s.openEdit(ctx, uid)
 	if !errors.Is(err, covey.NotFound) || !IsID(id) {
@@ -83,7 +84,7 @@ func (s *Session) OpenDraftByID(ctx context.Context, id string) (*Edit, error) {
 }
 
 // LoadDraft returns a message in Drafts, with all its attachments, ready for Send. If uid no longer
-// exists, it falls back to the optional draft ID, and may return ErrAlreadySent.
+// exists and id is set, it looks for the draft with that ID instead, and may return ErrAlreadySent.
 func (s *Session) LoadDraft(ctx context.Context, uid covey.UID, id string) (*Draft, error) {
 	e, err := s.openEdit(ctx, uid)
 	if errors.Is(err, covey.NotFound) && IsID(id) {
@@ -146,7 +147,7 @@ func (s *Session) openEdit(ctx context.Context, uid covey.UID) (*Edit, error) {
 		return e, nil
 	}
 	if e.HTML, err = o.html(ours); !ours && e.HTML != "" {
-		e.Text = plainText(e.HTML) // reformat needs the two to match
+		e.Text = plainText(e.HTML) // reformat requires Text to match HTML
 		if !isFormatted(e.HTML) {
 			e.HTML = ""
 		}

@@ -17,7 +17,7 @@ import (
 const maxEmbedded = message.MaxText / 4
 
 const (
-	maxRequested = message.MaxEncoded / 2 // the limit when forwarding as an attachment; leaves space for the structure
+	maxRequested = message.MaxEncoded / 2 // replaces maxEmbedded for "forward as attachment"; leaves space for the MIME structure
 	maxMailLine  = 998                    // bytes (RFC 5322 section 2.1.1)
 )
 
@@ -33,8 +33,8 @@ type embedding struct {
 	requested bool
 }
 
-// encoding returns the Content-Transfer-Encoding under which f can be written unchanged, or "" if
-// it needs base64.
+// encoding returns the Content-Transfer-Encoding with which f can be written unchanged, or "" if f
+// must be encoded as base64.
 func (e *embedding) encoding(o *storedMessage, f display.File) (string, error) {
 	if f.Part.Media != "message/rfc822" {
 		return "", nil
@@ -110,8 +110,8 @@ func (o *storedMessage) forwardable() (io.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Prepare would keep Covey-Draft, and would reparse a truncated message with much higher
-	// limits.
+	// Skip sign.Prepare for our own drafts, where it would keep the Covey-Draft field, and for a
+	// truncated summary, where it would parse the message again with much higher limits.
 	if o.Summary.LongestLine > maxMailLine && !ours && o.Summary.Flags&message.Truncated == 0 {
 		stored, err := o.Source.Open()
 		if err != nil {

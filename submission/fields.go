@@ -59,7 +59,7 @@ type Fields struct {
 	// increments the number itself.
 	Version int64 `json:"Typed,omitempty"`
 
-	// Tab is a random ID of the editor, such as a browser tab, that made the last edit. If it is
+	// Tab is a random ID for the editor (usually a browser tab) that made the last edit. If it is
 	// empty, conflicts are not detected and the last write wins.
 	Tab string `json:"Window,omitempty"`
 }
@@ -145,8 +145,8 @@ func (f *Fields) forwardsAsAttachment() bool {
 	return strings.HasPrefix(f.Original, string(ForwardAsAttachment)+" ")
 }
 
-// cleanAddresses puts an address list on one line. A list that is too long is truncated and marked,
-// so that addrlist.Parse rejects it.
+// cleanAddresses puts an address list on one line. If the list is too long, it is truncated and
+// addrlist.TruncatedMark is appended, so that addrlist.Parse rejects it.
 func cleanAddresses(s string) string {
 	if s = textclean.Line(s, len(s)); len(s) > MaxAddressField {
 		return textclean.Line(s, MaxAddressField) + addrlist.TruncatedMark
@@ -170,9 +170,9 @@ func cleanIDs(s string) string {
 	return strings.Join(ids, " ")
 }
 
-// draftHeader returns the Covey-Draft field. The field remains in the copy in Sent, so it omits Bcc
-// whenever the Bcc field has all the addresses: a user who removes Bcc before passing on the copy
-// would not think to look here.
+// draftHeader returns the Covey-Draft header field. It omits f.Bcc if the regular Bcc header field
+// can hold all of those addresses. Covey-Draft remains in the copy in Sent, and a user who removes
+// Bcc before sharing that copy would not expect the addresses to be stored here too.
 func (f *Fields) draftHeader() string {
 	stored := *f
 	if _, err := addrlist.Parse(f.Bcc); err == nil {
@@ -195,8 +195,8 @@ func compactJSON(w io.Writer) *json.Encoder {
 	return e
 }
 
-// parseDraftHeader decodes the Covey-Draft field in header, and reports whether there was a valid
-// one. Bcc is empty if the Bcc field has all the addresses.
+// parseDraftHeader decodes the Covey-Draft field in header, and reports whether it was present and
+// valid. f.Bcc is usually empty; see draftHeader.
 func parseDraftHeader(header []byte) (f Fields, ok bool) {
 	text := strings.ReplaceAll(rawheader.Get(header, draftField), " ", "")
 	b, err := base64.StdEncoding.DecodeString(text)

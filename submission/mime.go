@@ -16,8 +16,8 @@ import (
 // A File is an attachment or an inline image.
 type File = compose.File
 
-// maxTextPart limits each text part of a draft, in bytes before transfer encoding. No more than
-// this is read when the draft is opened.
+// maxTextPart limits each text part of a draft, in bytes before transfer encoding. Opening a draft
+// reads at most this many bytes of each part.
 const maxTextPart = 2 * MaxText
 
 var errTextTooLong = userError(covey.TooBig, fmt.Sprintf("This message is too long. The text can be at most %d MB, including line breaks and quote markers.", maxTextPart>>20))
@@ -73,8 +73,8 @@ func (c *composition) writeTo(dst io.Writer) error {
 	return w.Flush()
 }
 
-// writeHeader writes the header up to the content fields. Invalid addresses are omitted, but
-// Covey-Draft preserves them.
+// writeHeader writes all header fields except Content-*. Invalid addresses are left out of the
+// address fields, but are kept in the Covey-Draft header field.
 func (c *composition) writeHeader(w compose.Writer) {
 	optional := func(name, value string) {
 		if value != "" {

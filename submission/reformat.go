@@ -22,8 +22,8 @@ type Block struct {
 	Line, Lines int // zero-based first line and number of lines
 }
 
-// findBlocks splits the formatted blocks of sanitized HTML into those that text contains unchanged,
-// in text order, and those that it does not. Unformatted blocks are in neither list.
+// findBlocks looks for each formatted block of the sanitized HTML in text. It returns the blocks
+// that appear unchanged, in text order, and the rest as missing. Unformatted blocks are ignored.
 func findBlocks(text, rich string) (found []Block, missing []string) {
 	var blocks []string
 	display.RichBlocks(rich, func(block string) {
@@ -47,15 +47,15 @@ func findBlocks(text, rich string) (found []Block, missing []string) {
 		}
 		b := Block{block, strings.Count(haystack[:at], "\n"), strings.Count(needle, "\n") - 1}
 		found = append(found, b)
-		// No other block may match these lines.
+		// Mask these lines so that no other block can match them.
 		haystack = haystack[:at] + strings.Repeat("\n\x00", b.Lines) + haystack[at+len(needle)-1:]
 	}
 	slices.SortFunc(found, func(a, b Block) int { return a.Line - b.Line })
 	return found, missing
 }
 
-// normalLines returns text with a line feed before and after each line, and removes the spacing
-// differences caused by storing it as a draft.
+// normalLines returns text with a line feed before and after each line. It also strips the spaces
+// that can change when text is stored as a draft.
 func normalLines(text string) string {
 	var b strings.Builder
 	b.Grow(len(text) + 2)
@@ -118,8 +118,8 @@ func (f *Fields) reformat(rich string) error {
 	return err
 }
 
-// Blocks returns the HTML that replaces ranges of Text when the user turns on formatting. A final
-// block without lines holds any images that have no matching text. It returns nil unless TextMode is set.
+// Blocks returns the HTML that replaces ranges of Text when the user turns on formatting, or nil
+// unless TextMode is set. Images with no matching text go in a final block whose Lines is 0.
 func (f *Fields) Blocks() []Block {
 	if !f.TextMode {
 		return nil

@@ -17,10 +17,10 @@ import (
 	"github.com/covey-mail/covey/webmail/display"
 )
 
-// A ReplyMode specifies how a new message relates to the original. The values are stored.
+// A ReplyMode specifies how a new message relates to the original. The values are saved in drafts,
+// so they must not change.
 type ReplyMode string
 
-// The reply modes.
 const (
 	ReplySender         ReplyMode = "reply"
 	ReplyAll            ReplyMode = "all"
@@ -47,7 +47,7 @@ var ErrForwardedAsAttachment = userError(covey.TooBig, "This message is too long
 const maxQuotedText = 512 << 10
 
 // SignatureBlock returns the initial text of a message: an empty line to write on, then the
-// signature (RFC 3676 section 4.3). It is empty if signature is.
+// signature (RFC 3676 section 4.3). It returns "" if there is no signature.
 func SignatureBlock(signature string) string {
 	if signature == "" {
 		return ""
@@ -147,7 +147,7 @@ func (e *Edit) quoteHTML(rich string, kind display.How, truncated bool) bool {
 	return truncated
 }
 
-// attachOriginal makes the original, which contains its own attachments, the only attachment.
+// attachOriginal replaces e's attachments with the original message, which already contains them.
 func (e *Edit) attachOriginal(o *storedMessage) {
 	o.attachable = true
 	files := o.attachments()
@@ -167,7 +167,7 @@ func prefixSubject(prefix, subject string) string {
 var replyPrefixes = []string{"aw", "antw", "antwort", "sv", "odp", "ynt", "res", "回复", "答复", "回覆"}
 
 // stripReplyPrefixes removes all reply prefixes if any of them is localized, including the French
-// "RE : ". Otherwise each side would keep adding its own: "Re: AW: Re: AW: …".
+// "RE : ". Otherwise the correspondents' clients would keep adding prefixes: "Re: AW: Re: AW: …".
 func stripReplyPrefixes(subject string) string {
 	rest, localized := subject, false
 	for {
@@ -197,7 +197,7 @@ type ownAddresses struct {
 // MaxOwnerLookups limits the directory lookups made to find the user's addresses in one message.
 const MaxOwnerLookups = 100
 
-// ReplyFrom returns the identity from which to reply to a message with the given parsed and raw header.
+// ReplyFrom returns the From value for a reply to a message, given its parsed and raw header.
 func (s *Session) ReplyFrom(ctx context.Context, h *message.Envelope, header []byte) (string, error) {
 	own, err := s.findOwnAddresses(ctx, h, header)
 	if err != nil {
@@ -206,8 +206,8 @@ func (s *Session) ReplyFrom(ctx context.Context, h *message.Envelope, header []b
 	return s.user.Identity(own.first), nil
 }
 
-// findOwnAddresses finds the user's addresses in a message. The envelope recipient comes first,
-// because a message received through a mailing list or Bcc names no other.
+// findOwnAddresses finds the user's addresses in a message. It checks the envelope recipient first,
+// because a message received through a mailing list or Bcc does not list the user in To or Cc.
 func (s *Session) findOwnAddresses(ctx context.Context, h *message.Envelope, header []byte) (ownAddresses, error) {
 	own, lookups := ownAddresses{set: make(map[string]bool)}, 0
 	for _, list := range [][]message.Address{envelopeAddresses(header, "X-Original-To"), h.To, h.Cc, h.From, h.ReplyTo, envelopeAddresses(header, "Delivered-To")} {
@@ -277,9 +277,9 @@ func (own ownAddresses) replyRecipients(h *message.Envelope, mode ReplyMode) (to
 	return to, addrlist.FormatAll(others(h.Cc))
 }
 
-// withOriginal calls fn with the folder of the message that f replies to or forwards, and the flag
-// that marks it as such. It does nothing if there is no original. Errors are only logged, because
-// at worst a flag is wrong.
+// withOriginal calls fn for the message that f replies to or forwards, if there is one. fn receives
+// the message's folder and the flag that applies (\Answered or $Forwarded). Errors are only logged,
+// because the worst outcome is a wrong flag.
 func (s *Session) withOriginal(ctx context.Context, f *Fields, fn func(view *mailbox.View, flag mailbox.Flags) error) {
 	mode, ref, _ := strings.Cut(f.Original, " ")
 	at, folder, ok := ParseMessageRef(ref)

@@ -15,7 +15,7 @@ import (
 	"github.com/covey-mail/covey/webmail/display"
 )
 
-// MaxHTML limits the HTML of a message, in bytes. The longest quote uses half of it.
+// MaxHTML limits the HTML of a message, in bytes. A quoted message can use up to half of it.
 const MaxHTML = 512 << 10
 
 var errHTMLTooLong = userError(covey.TooBig, fmt.Sprintf(
@@ -45,15 +45,15 @@ func checkHTML(source string) (string, error) {
 
 // EditorHTML rewrites sanitized HTML for an editor. imageURL returns the ImagePath URL for a Content-ID.
 func EditorHTML(rich string, imageURL func(id string) string) string {
-	out, _ := display.CleanRich(rich, display.RichOptions{Max: 8 * MaxHTML, Image: imagesAt(imageURL), Editor: true}) // it cannot grow that much
+	out, _ := display.CleanRich(rich, display.RichOptions{Max: 8 * MaxHTML, Image: imagesAt(imageURL), Editor: true}) // rewriting URLs never reaches this limit
 	return out
 }
 
 func cidURL(id string) string { return "cid:" + url.PathEscape(id) }
 
-// imagesAt returns a display.RichOptions.Image function that keeps only inline images, mapping each
-// Content-ID to a URL with at. Remote images are dropped because they would let their server track
-// readers.
+// imagesAt returns a display.RichOptions.Image function that keeps only inline images. The function
+// at supplies the URL for each Content-ID. Remote images are dropped because they would let the
+// server that hosts them track readers.
 func imagesAt(at func(id string) string) func(src string) string {
 	return func(src string) string {
 		if id := imageID(src); id != "" {

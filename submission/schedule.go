@@ -62,7 +62,7 @@ func (s *Session) Pending(ctx context.Context) ([]Pending, error) {
 	return list, nil
 }
 
-// describe converts a queue entry. It tolerates an unreadable message, which can still be canceled.
+// describe returns the Pending for a queue entry, even if the message itself cannot be read.
 func (s *Session) describe(ctx context.Context, m *storage.Letter) Pending {
 	var to []string
 	for _, r := range m.Recipients {
@@ -95,13 +95,13 @@ func (s *Session) Status(ctx context.Context, id string) (result Result) {
 var ErrTooLate = covey.Errorf(covey.Denied, "the message has already been sent")
 
 // Cancel removes a pending message from the queue, moves it back to Drafts and returns its UID
-// there. number may be 0 if id is given. A retry has the same result.
+// there. number is Pending.Number, and may be 0 if the draft ID is given. Cancel is idempotent.
 func (s *Session) Cancel(ctx context.Context, number uint64, id string) (covey.UID, error) {
 	uid, err := s.dequeue(ctx, number, id)
 	if err != nil {
 		return 0, err
 	}
-	if d, err := s.loadCanceled(ctx, uid); err == nil { // an error resurfaces when the draft is opened
+	if d, err := s.loadCanceled(ctx, uid); err == nil { // any error is reported later, when the draft is opened
 		s.writeTombstone(ctx, d.ID, d.Version+1)
 	}
 	return uid, nil
@@ -117,7 +117,7 @@ func (s *Session) CancelAndDelete(ctx context.Context, number uint64, id string)
 	case !errors.Is(err, ErrTooLate) || id == "":
 		return err
 	}
-	sent, err := s.wasSent(ctx, id) // if not, an earlier attempt has deleted it
+	sent, err := s.wasSent(ctx, id) // if it was not sent, an earlier attempt deleted it
 	if err == nil && sent {
 		err = ErrTooLate
 	}
@@ -136,7 +136,7 @@ func (s *Session) dequeue(ctx context.Context, number uint64, id string) (covey.
 			number = p.Number
 		}
 	}
-	queued, _ := s.mail.Letters(maxPending) // needed only for the log and the refund
+	queued, _ := s.mail.Letters(maxPending) // needed only for logging and to refund the rate limit
 	uid, err := s.moveBack(ctx, number)
 	switch {
 	case err == nil:
@@ -178,8 +178,8 @@ func (s *Session) loadCanceled(ctx context.Context, uid covey.UID) (*Draft, erro
 	return d, err
 }
 
-// cancelPending removes queued versions of a draft that is about to be sent again. They exist if
-// the user moved the sent copy to Drafts and edited it. With a new copy in Sent, both would be delivered.
+// cancelPending removes queued versions of a draft that is about to be sent again, so that only one
+// is delivered. This happens if the user moved a pending message from Sent to Drafts and edited it.
 func (s *Session) cancelPending(ctx context.Context, id string) error {
 	queued, err := s.mail.Letters(maxPending)
 	if err != nil {
@@ -214,9 +214,9 @@ func (e *StillScheduledError) Error() string { return "message is still schedule
 // Unwrap returns the cause.
 func (e *StillScheduledError) Unwrap() error { return e.Err }
 
-// SendNow cancels a scheduled message and sends it without waiting for its time. If that fails, it
-// tries to keep the schedule and returns a *StillScheduledError. Otherwise the errors are those of
-// Cancel if d is nil, and those of Send if it is not.
+// SendNow cancels a scheduled message and sends it right away. If sending fails, it tries to
+// restore the schedule and returns a *StillScheduledError. Any other error is as for Cancel if the
+// returned d is nil, and as for Send otherwise.
 func (s *Session) SendNow(ctx context.Context, number uint64, id string) (d *Draft, result Result, err error) {
 	scheduled, err := s.checkSendNow(ctx, number)
 	if err != nil {
@@ -230,14 +230,15 @@ func (s *Session) SendNow(ctx context.Context, number uint64, id string) (d *Dra
 		return nil, result, err
 	}
 	d.hadSentCopy = true
-	s = s.withExtraQuota() // also for rescheduling
+	s = s.withExtraQuota() // rescheduling needs the extra quota too
 	result, err = s.submit(ctx, d)
 	switch {
 	case errors.Is(err, errDuplicate):
 		result, err = s.resolveDuplicate(ctx, d)
 	case err == nil, !scheduled.After(s.cfg.Now()):
 	case covey.KindOf(err) == covey.Unknown:
-		// The message may be on its way, and with another date it would not be recognized as a duplicate.
+		// The message may have been sent. Rescheduling would change its date and defeat duplicate
+		// detection.
 	default:
 		d.SendAt = scheduled
 		if _, retryErr := s.submit(ctx, d); retryErr == nil || errors.Is(retryErr, errDuplicate) {
@@ -247,8 +248,9 @@ func (s *Session) SendNow(ctx context.Context, number uint64, id string) (d *Dra
 	return d, result, err
 }
 
-// checkSendNow checks that a scheduled message could be submitted again now, before it is removed
-// from the queue. It returns the scheduled time, or zero if the message is not in the queue.
+// checkSendNow checks that a scheduled message could be submitted again now. Call it before
+// removing the message from the queue. It returns the scheduled time, or zero if the message is not
+// queued.
 func (s *Session) checkSendNow(ctx context.Context, number uint64) (time.Time, error) {
 	if err := s.cfg.Mailboxes.Room(s.user.Account.Shard); err != nil {
 		return time.Time{}, err

@@ -104,7 +104,7 @@ func (s *Session) submit(ctx context.Context, d *Draft) (Result, error) {
 	if err != nil {
 		return Result{}, s.unsent(ctx, saved, err)
 	}
-	full = full && d.SendAt.IsZero() && !d.hadSentCopy // a scheduled message fit when it was stored
+	full = full && d.SendAt.IsZero() && !d.hadSentCopy // a scheduled message passed the quota check when it was stored
 
 	// From here on the message is sent even if the client disconnects.
 	ctx, cancel := context.WithTimeout(s.svc.baseCtx, sendTimeout)
@@ -178,7 +178,7 @@ type transaction struct {
 	receipt  delivery.Receipt
 }
 
-// Check returns the error that sending f would currently get for its sender or recipients.
+// Check validates the sender and recipients of f as Send would, without sending anything.
 func (s *Session) Check(ctx context.Context, f *Fields) error {
 	_, err := s.newTransaction(ctx, f)
 	return err

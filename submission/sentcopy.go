@@ -42,8 +42,8 @@ func (s *Session) clearDraftFlags(ctx context.Context, uid covey.UID) error {
 	return err
 }
 
-// leaveInDrafts handles a delivered message whose draft could not be removed. Reporting the reply
-// as lost makes the shards treat a second send as a duplicate.
+// leaveInDrafts handles a delivered message whose draft could not be removed. It calls ReplyLost,
+// so that the recipients' shards treat a second send of the draft as a duplicate.
 func (s *Session) leaveInDrafts(t *transaction, err error) Copy {
 	s.cfg.Delivery.ReplyLost(t.receipt)
 	s.cfg.Logger.Warn("cannot remove sent message from Drafts", "account", s.user.Account.Address.String(), "err", err)
@@ -68,13 +68,13 @@ func (s *Session) isOverQuota(ctx context.Context) (bool, error) {
 	return used.Bytes > s.user.Account.Quota, err
 }
 
-// sentRecordTTL is how long we remember that a message without a copy was sent.
+// sentRecordTTL is how long the record written by discardCopy is kept.
 const sentRecordTTL = 24 * time.Hour
 
 func sentKey(id string) string { return id + ".sent" }
 
-// discardCopy deletes the draft of a delivered message because the mailbox is over quota. It leaves
-// a record, so that a retry is still recognized.
+// discardCopy deletes the draft of a delivered message because the mailbox is over quota. It
+// records that the message was sent, so that a retry does not send it again.
 func (s *Session) discardCopy(ctx context.Context, saved *openDraft, t *transaction, id string) Copy {
 	err := s.mail.ChangeRecords(ctx, storage.RecordChange{
 		Op: storage.PutRecord, Kind: storage.LetterRecord, Key: sentKey(id), Expires: s.cfg.Now().Add(sentRecordTTL),
@@ -89,7 +89,7 @@ func (s *Session) discardCopy(ctx context.Context, saved *openDraft, t *transact
 	return CopyDiscarded
 }
 
-// wasSent reports whether a draft has a sent copy or was sent without one.
+// wasSent reports whether a draft has been sent, whether or not a copy was kept.
 func (s *Session) wasSent(ctx context.Context, id string) (bool, error) {
 	if _, uid, err := s.sentCopy(ctx, id); uid != 0 || err != nil {
 		return uid != 0, err

@@ -21,7 +21,7 @@ import (
 // A storedMessage is an open draft, sent copy or original. Its view must be closed.
 type storedMessage struct {
 	*mailbox.Opened
-	attachable bool // files also lists the message itself
+	attachable bool // makes the files method also list the message itself
 }
 
 // open opens a message and unwraps an opaque S/MIME signature.
@@ -113,7 +113,7 @@ func (o *storedMessage) sendable() (io.Reader, error) {
 		return nil, err
 	}
 	size := int64(len(header))
-	if size < int64(o.Source.Prefix)+o.Summary.HeaderSize() { // the unread rest would be sent, including Bcc
+	if size < int64(o.Source.Prefix)+o.Summary.HeaderSize() { // the rest of the header would be sent unfiltered, including Bcc
 		return nil, userError(covey.TooBig, "too many addresses")
 	}
 	r, err := o.Source.Open()
@@ -150,7 +150,7 @@ func (o *storedMessage) html(ours bool) (string, error) {
 // text returns the plain text body of a draft, with one line per paragraph if we wrote it.
 func (o *storedMessage) text(ours bool) (string, error) {
 	shown := display.Choose(o.Summary, display.Want{Text: true})
-	if !ours && shown.HTML { // html found no text in it
+	if !ours && shown.HTML { // the html method found no text in the HTML body
 		return "", nil
 	}
 	if !ours || len(shown.Body) == 0 {

@@ -61,7 +61,7 @@ func parseHop(hop string) (netip.Addr, bool) {
 }
 
 // isProxy reports whether a peer's forwarding headers are trusted. A peer on a Unix socket (the
-// zero address) always is: no browser connects that way, and http_proxies cannot name it.
+// zero address) is always trusted: it cannot be a browser, and cannot be listed in http_proxies.
 func (s *Server) isProxy(a netip.Addr) bool {
 	return !a.IsValid() || slices.ContainsFunc(s.cfg.Proxies, func(p netip.Prefix) bool { return p.Contains(a.WithZone("")) })
 }
@@ -88,7 +88,7 @@ func (s *Server) allowsLogin(c Client) bool {
 	return s.cfg.ClearText.Allows(addr)
 }
 
-// LogonConn describes a client for package logon.
+// LogonConn returns the logon.Conn that describes c.
 func (s *Server) LogonConn(c Client) logon.Conn {
 	return logon.Conn{Remote: c.Remote, Protocol: Service, Secure: s.allowsLogin(c), TLS: c.TLS}
 }

@@ -93,13 +93,12 @@ func lifetimeOf(r *http.Request) time.Duration {
 }
 
 // streamEvents sends events until the stream's lifetime expires or the client disconnects, and
-// reports whether it stopped because the session ended. It releases the account's stream slot
-// before the caller reports that, because anyone can put an account ID in a cookie and then read
-// slowly.
+// reports whether it stopped because the session ended. It frees the account's stream slot before
+// the caller writes the final event. Otherwise anyone could tie up an account's slots by putting
+// its ID in a cookie and reading slowly.
 //
 // Thousands of goroutines may be idle in this function, so its stack must stay small: 3 KiB of
-// frames fit in an 8 KiB stack, but 4 KiB need 16 KiB. Occasional work belongs in separate
-// functions.
+// frames fit in an 8 KiB stack, but 4 KiB need 16 KiB. Put rarely used code in separate functions.
 func (s *Server) streamEvents(r *http.Request, t token, out *stream) (ended bool) {
 	defer s.streams.release(t.account)
 	s.cfg.Metrics.Streams.Inc()
@@ -142,7 +141,7 @@ func (s *Server) waitToRetry(ctx context.Context, id covey.AccountID, out *strea
 }
 
 // fallbackEvent returns the event to send periodically while subscribing fails with err. If the
-// leader node is reachable but has too many streams, the client is told to refresh, which amounts
+// leader node is reachable but has too many streams, that is eventChanged, so the client falls back
 // to polling.
 func fallbackEvent(err error) event {
 	if errors.Is(err, errNotLeader) {

@@ -41,9 +41,9 @@ var forwardedHeaders = []string{"Accept-Encoding", "Content-Type", "Cookie", "Se
 // errNotLeader means that a node cannot serve an account and has not acted on the request.
 var errNotLeader = covey.Errorf(covey.Unavailable, "not the leader for this account")
 
-// Forward has r handled by its route's Leader function, on the node that leads the shard of the
-// account in the session cookie. That may be this node. If there is no such account or no leader
-// can be reached, Forward calls the route's Error function.
+// Forward runs the Leader function of r's route on the leader node of the account named in the
+// session cookie, which may be this node. If there is no such account or no leader can be reached,
+// Forward calls the route's Error function.
 func (s *Server) Forward(w http.ResponseWriter, r *http.Request) {
 	t, ok := tokenOf(r)
 	if !ok {
@@ -95,9 +95,8 @@ func (s *Server) tryLeader(w http.ResponseWriter, r *http.Request, c Client, a d
 }
 
 // replayable prepares the request body for retries. The rewind function resets the body and reports
-// whether that was possible, and release frees the buffer. A small body is buffered. A large one
-// can be retried only if none of it has been read, which is the case when the node could not be
-// reached.
+// whether that was possible, and release frees the buffer. A small body is buffered. A request with
+// a large body can be retried only while the body is unread, as when the node could not be reached.
 func (s *Server) replayable(r *http.Request) (rewind func() bool, release func(), err error) {
 	release = func() {}
 	if r.Body == nil || r.Body == http.NoBody {
@@ -167,7 +166,7 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, c Client, to co
 	out := (&http.Request{Method: r.Method, URL: &url, Host: r.Host, Header: make(http.Header), ContentLength: r.ContentLength}).WithContext(r.Context())
 	if r.ContentLength != 0 {
 		out.Body = io.NopCloser(r.Body)
-		out.Header.Set("Expect", "100-continue") // a node that declines leaves the body unread for a retry
+		out.Header.Set("Expect", "100-continue") // keeps the body unread for a retry if the node declines
 	}
 	for _, name := range forwardedHeaders {
 		if v := r.Header.Values(name); len(v) > 0 {

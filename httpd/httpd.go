@@ -60,8 +60,8 @@ type Config struct {
 	Mailboxes *mailbox.Service
 	Nodes     Nodes // nil means a single node
 
-	ClearText logon.ClearText // which clients may connect without TLS
-	HTTPS     int             // port that other clients are redirected to; 0 rejects them
+	ClearText logon.ClearText // which clients may log in without TLS
+	HTTPS     int             // HTTPS port to redirect all other clients to; if 0, they are rejected
 	Proxies   []netip.Prefix  // proxies trusted to set X-Forwarded-For and X-Forwarded-Proto
 
 	Now     func() time.Time // defaults to time.Now

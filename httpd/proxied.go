@@ -9,8 +9,8 @@ import (
 	"github.com/covey-mail/covey/internal/serve"
 )
 
-// slotTimeout is how long a request over the limit waits for a slot. A proxy turns each HTTP/2
-// stream into a separate request, so a page with many images exceeds the limit briefly.
+// slotTimeout is how long a request waits when its client is at the per-address limit. A proxy
+// turns each HTTP/2 stream into a request, so a page with many images exceeds the limit briefly.
 const slotTimeout = 2 * time.Second
 
 // A proxiedLimit applies the listener's per-address limit to clients behind trusted proxies.

@@ -139,7 +139,7 @@ type relayPool struct {
 	closed bool
 }
 
-// A relay is the subscribing end of a relay connection. It can be used once ready is closed.
+// A relay is the subscriber's end of a relay connection. It can be used once ready is closed.
 type relay struct {
 	ready chan struct{}
 	err   error // the dial error, if any
@@ -269,7 +269,7 @@ func (t *relay) dispatch(l relayLine) {
 	default:
 		select {
 		case sub.events <- l.kind:
-		default: // the buffer is full: only eventChanged replaces its content
+		default: // the buffer is full: eventChanged replaces the buffered event, and others are dropped
 			if l.kind == eventChanged {
 				select {
 				case <-sub.events:
@@ -317,7 +317,7 @@ func (t *relay) watch(ctx context.Context, client subscriber, send func(event) e
 	}
 }
 
-// unsubscribe removes a stream and notifies the other node, unless that node ended it.
+// unsubscribe removes a stream and notifies the other node, unless that node ended the stream.
 func (t *relay) unsubscribe(id uint64) {
 	t.mu.Lock()
 	_, active := t.subs[id]

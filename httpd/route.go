@@ -35,8 +35,8 @@ type Route struct {
 	// route "/" is used, or else a plain text response.
 	Error func(http.ResponseWriter, *http.Request, error)
 
-	// AllowHTTP exempts the route from the redirect to HTTPS, as ACME challenges require. Such a route
-	// must not accept credentials.
+	// AllowHTTP exempts the route from the redirect to HTTPS, which is needed for ACME challenges.
+	// Such a route must not accept credentials.
 	AllowHTTP bool
 }
 
@@ -87,7 +87,7 @@ func (s *Server) serveLocal(w http.ResponseWriter, r *http.Request, c Client, a 
 		http.NotFound(w, r)
 		return nil
 	}
-	t, _ := tokenOf(r) // the caller used it to look up a
+	t, _ := tokenOf(r) // cannot fail: the caller has already parsed the cookie
 	err := handle(w, r, &Claim{s.newSession(a, c, t)})
 	if errors.Is(err, ErrNoSession) {
 		s.failNoSession(w, r, c)

@@ -24,7 +24,7 @@ const (
 	pingInterval    = 2 * time.Minute // idle time before an HTTP/2 ping; less than package serve's idle timeout
 
 	requestTimeout = 5 * time.Minute // base time allowed for reading a request body
-	minBodyRate    = 16 << 10        // bytes of body that each extend the timeout by one second
+	minBodyRate    = 16 << 10        // bytes per second; a larger body extends the timeout at this rate
 )
 
 // connKey is the context key for a request's *serve.Conn.
@@ -37,9 +37,9 @@ func (s *Server) newHTTPServer(h http.Handler) *http.Server {
 			return context.WithValue(ctx, connKey{}, serve.From(c))
 		},
 		ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeaderBytes,
-		// Disable the HPACK dynamic table. That adds about 0.5 KiB of headers to each response, but
-		// saves about 10 KiB per connection, mostly filled with dates and lengths that never
-		// repeat.
+		// Disable the HPACK dynamic table, which mostly fills with dates and lengths that never
+		// repeat. This adds about 0.5 KiB to each response, but saves about 10 KiB of memory per
+		// connection.
 		HTTP2:    &http.HTTP2Config{MaxConcurrentStreams: maxHTTP2Streams, MaxEncoderHeaderTableSize: 1, SendPingTimeout: pingInterval},
 		ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 	}
@@ -67,8 +67,8 @@ func (s *Server) trackRequests(h http.Handler) http.Handler {
 	})
 }
 
-// logPanic logs a handler's panic as an error, which http.Server would log only at debug level, and
-// aborts the response.
+// logPanic logs a handler's panic at error level and aborts the response. http.Server would log the
+// panic only at debug level.
 func (s *Server) logPanic(r *http.Request) {
 	v := recover()
 	if v == nil {
@@ -167,7 +167,7 @@ func Refusal(reason string) string {
 
 const (
 	chunkSize     = 4 << 10  // bytes; the size of http.Server's own write buffer
-	chunkedPrefix = 64 << 10 // beyond this the response is a download, which small writes would slow down
+	chunkedPrefix = 64 << 10 // bytes; a longer response is a download, which small writes would slow down
 )
 
 // A chunkWriter splits the start of a response into small writes. For each HTTP/2 connection,

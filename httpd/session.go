@@ -17,8 +17,8 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A Claim is a session cookie that has not been verified yet. Until Verify succeeds, anyone may have
-// sent it.
+// A Claim is a session cookie that has not been verified yet. It must be treated as possibly forged
+// until Verify succeeds.
 type Claim struct{ session Session }
 
 // AccountID returns the account that the cookie names, which is useful for rate limiting.
@@ -57,14 +57,14 @@ func HasSessionCookie(r *http.Request) bool {
 	return ok
 }
 
-// LogIn starts a session and sets its cookie. The caller must have authenticated the user of a. If the
-// client already has a session for that account, LogIn ends it.
+// LogIn starts a session for account a and sets its cookie. The caller must already have
+// authenticated the user. If the client has an earlier session for that account, LogIn ends it.
 func (s *Server) LogIn(ctx context.Context, w http.ResponseWriter, r *http.Request, a directory.Account) error {
 	if conn, _ := r.Context().Value(connKey{}).(*serve.Conn); conn != nil {
 		conn.Trust()
 	}
 	if old, ok := tokenOf(r); ok && old.account == a.ID {
-		defer func() { _ = s.endSession(ctx, old, a.Shard) }() // on error, it expires later
+		defer func() { _ = s.endSession(ctx, old, a.Shard) }() // on error, the old session expires eventually
 	}
 	c := s.Client(r)
 	t, err := s.startSession(ctx, a, c, r.UserAgent())
@@ -96,7 +96,7 @@ func (s *Session) Reset(w http.ResponseWriter, r *http.Request) error {
 	return err
 }
 
-// Key returns a 64-digit identifier for the session. It cannot be used to log in.
+// Key returns the session's identifier, 64 hexadecimal digits. It cannot be used to log in.
 func (s *Session) Key() string { return s.token.key() }
 
 // SessionInfo describes a stored session.
@@ -126,7 +126,7 @@ func (s *Session) Revoke(ctx context.Context, key string) error {
 	return s.Mail.ChangeRecords(ctx, storage.RecordChange{Op: storage.DropRecord, Kind: storage.SessionRecord, Key: key})
 }
 
-// sessionChange returns the change that stores a session for another SessionTTL.
+// sessionChange returns the record change that stores a session, valid for SessionTTL from now.
 func (s *Server) sessionChange(t token, rec sessionRecord) storage.RecordChange {
 	return storage.RecordChange{
 		Op: storage.PutRecord, Kind: storage.SessionRecord, Key: t.key(), Value: rec.encode(), Expires: s.cfg.Now().Add(SessionTTL),
@@ -145,7 +145,8 @@ func (s *Server) startSession(ctx context.Context, a directory.Account, c Client
 	mail := s.cfg.Mailboxes.Account(a.ID, a.Shard, a.Quota)
 	err = mail.PutRecords(ctx, s.sessionChange(t, rec))
 	if errors.Is(err, covey.Limit) { // probably a script that logs in repeatedly
-		// This takes two commands, because the limit is checked against the state before a command.
+		// Delete and store in separate commands, because the limit is checked before a command is
+		// applied.
 		if err = mail.PutRecords(ctx, storage.RecordChange{Op: storage.DropRecords, Kind: storage.SessionRecord}); err == nil {
 			err = mail.PutRecords(ctx, s.sessionChange(t, rec))
 		}

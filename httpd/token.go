@@ -21,7 +21,7 @@ const SessionTTL = 30 * 24 * time.Hour
 const (
 	sessionCookie = "covey_session"
 	renewAfter    = 24 * time.Hour // a session in use is renewed this often
-	pruneWindow   = time.Minute    // a session younger than this triggers the check for maxSessions
+	pruneWindow   = time.Minute    // requests check maxSessions for this long after login
 	maxSessions   = 100            // per account; the least recently renewed are ended first
 	maxUserAgent  = 200            // bytes of User-Agent that are stored
 )
@@ -83,7 +83,7 @@ func (t token) cookie(c Client, age time.Duration) *http.Cookie {
 // A sessionRecord is the stored state of a session.
 type sessionRecord struct {
 	started  time.Time
-	password [sha256.Size]byte // see credentialHash; a different value ends the session
+	password [sha256.Size]byte // see credentialHash; the session ends if it no longer matches
 	remote   string            // the client's address at the last renewal
 	agent    string            // User-Agent
 }
@@ -108,8 +108,9 @@ func decodeSession(b []byte) (sessionRecord, error) {
 	return s, r.End()
 }
 
-// credentialHash returns a checksum of the account's password hash and session epoch. The epoch keeps a
-// session from becoming valid again when an SQL row is changed back.
+// credentialHash returns a checksum of the account's password hash and session epoch. Including the
+// epoch keeps ended sessions from becoming valid again if the user's SQL row reverts to an old
+// value.
 func credentialHash(c directory.Credentials) [sha256.Size]byte {
 	return sha256.Sum256(append([]byte(c.Hash), c.SessionEpoch()...))
 }

@@ -69,9 +69,9 @@ func (s *Session) checkStream(ctx context.Context) error {
 	})
 }
 
-// onFreshStack runs do in a new goroutine and waits for it. A database query grows the stack, and
-// the runtime takes minutes to shrink it again. Those stacks would be most of the memory that idle
-// streams use.
+// onFreshStack runs do in a new goroutine and waits for it. A database query grows the goroutine's
+// stack, and the runtime takes minutes to shrink it again. Without this, oversized stacks would
+// account for most of the memory used by idle streams.
 func onFreshStack(do func() error) (err error) {
 	var panicked any
 	var done sync.WaitGroup
@@ -81,7 +81,7 @@ func onFreshStack(do func() error) (err error) {
 	})
 	done.Wait()
 	if panicked != nil {
-		panic(panicked) // in the request's goroutine, where it is recovered
+		panic(panicked) // re-raise it in the request's goroutine, which recovers it
 	}
 	return err
 }

@@ -50,7 +50,7 @@ func (u *User) RequireLevel(level uint32) error {
 	return nil
 }
 
-// warn logs an error that the caller works around.
+// warn logs a non-fatal error.
 func (u *User) warn(msg string, err error) {
 	u.cfg.Logger.Warn(msg, "account", u.account.Address.String(), "err", err)
 }

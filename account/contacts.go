@@ -65,8 +65,8 @@ func decodeContact(id string, b []byte) (Contact, error) {
 	return c, r.End()
 }
 
-// Sanitize normalizes and truncates the fields of c. It removes invalid addresses and returns the
-// first of them, or "" if all are valid.
+// Sanitize normalizes and truncates the fields of c, and removes invalid addresses. It returns the
+// first invalid address, or "" if all are valid.
 func (c *Contact) Sanitize() (bad string) {
 	c.Name, c.Phone = textclean.LineChars(c.Name, addrlist.MaxName), textclean.Line(c.Phone, maxPhones)
 	c.Note = strings.TrimSpace(textclean.Lines(c.Note))

@@ -26,7 +26,7 @@ func (u *User) Filters(ctx context.Context) (rules.Set, uint64, error) {
 	return set, r.Version, err
 }
 
-// SetFilters replaces the user's filters. It returns covey.Conflict if they have changed since version.
+// SetFilters replaces the user's filters. It returns covey.Conflict if version is out of date.
 func (u *User) SetFilters(ctx context.Context, set rules.Set, version uint64) error {
 	if err := u.RequireLevel(directory.LevelFilters); err != nil {
 		return err
@@ -112,8 +112,8 @@ func (u *User) ApplyFilters(ctx context.Context, set rules.Set) (matched int, er
 	return matched, nil
 }
 
-// FilterInput returns the header fields that filters test. m must have been loaded with its summary
-// and heading.
+// FilterInput returns the header fields that filters test. m must have been loaded with
+// Query.Summary and Query.Heading set.
 func FilterInput(m *storage.Message) (rules.Mail, error) {
 	sum, err := message.Decode(m.Summary)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 
 const (
 	maxAliases      = 50     // aliases offered as senders
-	maxAliasScan    = 50_000 // with more in the directory, Aliases skips the lookup, which may read them all
+	maxAliasScan    = 50_000 // Aliases skips its lookup, which may be a full scan, if the directory has more
 	maxOwnAddresses = 100    // returned by Addresses
 )
 

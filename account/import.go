@@ -11,8 +11,8 @@ import (
 	"github.com/covey-mail/covey/internal/textclean"
 )
 
-// An Import merges imported contacts into an address book in memory. An existing contact only gains
-// what it lacks, so importing the same file twice changes nothing.
+// An Import merges imported contacts into an address book in memory. It only adds missing details
+// to existing contacts, so importing the same file twice changes nothing.
 type Import struct {
 	// Each call to Add increments one of these counts.
 	Added, Updated, Unchanged int
@@ -35,8 +35,9 @@ func NewImport(existing []Contact) *Import {
 	return in
 }
 
-// Add merges c into the address book. c must have an unused ID and need not be sanitized: each element
-// of c.Addresses may be a list. Add returns ErrContactsFull if c is new and the limit is reached.
+// Add merges c into the address book. c needs an unused ID, but need not be sanitized, and each
+// element of c.Addresses may list several addresses. Add returns ErrContactsFull if c is new and
+// does not fit.
 func (in *Import) Add(c Contact) error {
 	lists := c.Addresses
 	c.Addresses = nil
@@ -78,7 +79,7 @@ func (in *Import) index(i int) {
 	}
 }
 
-// trim sanitizes c and records in BadAddress and Shortened what that removed.
+// trim sanitizes c and notes any loss of data in BadAddress and Shortened.
 func (in *Import) trim(c *Contact) {
 	long := utf8.RuneCountInString(c.Name) > addrlist.MaxName || len(c.Phone) > maxPhones || len(c.Note) > maxContactNote
 	all := c.Addresses
@@ -123,7 +124,7 @@ func (c *Contact) nameWords() []string {
 	return strings.FieldsFunc(strings.ToLower(c.Name), func(r rune) bool { return unicode.IsSpace(r) || r == ',' || r == '.' })
 }
 
-// merge copies into to whatever it lacks compared with from, and reports whether to changed.
+// merge adds the details of one contact to another, and reports whether anything was added.
 func (in *Import) merge(to, from *Contact) bool {
 	before := string(to.encode())
 	if len(from.nameWords()) > len(to.nameWords()) {

@@ -48,7 +48,7 @@ func defaultPreferences() Preferences {
 	return Preferences{Version: preferencesVersion, Conversations: true, Undo: -1}
 }
 
-// decodePreferences decodes a record. It returns the defaults if b is nil, and also with an error.
+// decodePreferences decodes a record. If b is nil or cannot be decoded, it returns the defaults.
 func decodePreferences(b []byte) (Preferences, error) {
 	p := defaultPreferences()
 	if b == nil {
@@ -70,7 +70,8 @@ func (p *Preferences) setDefaultUndo(undo time.Duration) {
 	}
 }
 
-// encode returns the new record. It preserves fields in the old record that a newer version added.
+// encode returns the new record. It preserves unknown fields in old, which a newer Covey may have
+// set.
 func (p *Preferences) encode(old []byte) ([]byte, error) {
 	fields := make(map[string]json.RawMessage)
 	if old != nil {

@@ -36,8 +36,8 @@ var actions = map[string]action{
 	"unflag":  {clear: covey.Flagged},
 }
 
-// skips reports whether the action does not apply in a folder with the given use. That folder's
-// page has no button for it, and search results from that folder are left alone.
+// skips reports whether the action is unavailable in a folder with the given special use. Such a
+// folder's page has no button for the action, and its messages are skipped in search results.
 func (a action) skips(use storage.SpecialUse) bool {
 	return use == storage.Drafts && (a.to == storage.Archive || a.to == storage.Junk) || use == storage.Sent && a.to == storage.Junk
 }
@@ -95,7 +95,7 @@ func (s *selection) apply(form url.Values) (notice, error) {
 	switch {
 	case name == "delete":
 		return s.deletePermanently()
-	case name == "back": // undo: each part has its own destination
+	case name == "back": // undo: each folder's messages have their own destination
 		a.pastTense = "moved back"
 		if !slices.ContainsFunc(s.parts, func(p folderSelection) bool { return p.to != to }) {
 			a.pastTense = "moved to " + labelOf(to)
@@ -125,8 +125,8 @@ func (s *selection) apply(form url.Values) (notice, error) {
 	return listHandler{s.v}.moveParts(s.parts, a.pastTense)
 }
 
-// forEachPart calls fn for each part that has messages. An error after the first part succeeded
-// becomes covey.Unknown, because the change is partial.
+// forEachPart calls fn for each folderSelection that has messages. If one fails after another has
+// succeeded, the error becomes covey.Unknown, because the change was only partly applied.
 func forEachPart(parts []folderSelection, fn func(folderSelection) error) error {
 	started := false
 	for _, p := range parts {
@@ -135,7 +135,7 @@ func forEachPart(parts []folderSelection, fn func(folderSelection) error) error 
 		}
 		if err := fn(p); err != nil {
 			if started {
-				err = covey.Errorf(covey.Unknown, "change partially applied: %v", err) // %v hides the kind of the part's error
+				err = covey.Errorf(covey.Unknown, "change partially applied: %v", err) // %v rather than %w, to hide the original error kind
 			}
 			return err
 		}
@@ -144,7 +144,6 @@ func forEachPart(parts []folderSelection, fn func(folderSelection) error) error 
 	return nil
 }
 
-// setFlags sets or clears the action's flags.
 func (s *selection) setFlags(a action) error {
 	return forEachPart(s.parts, func(p folderSelection) error {
 		change := mailbox.Flags{UIDs: p.uids, Op: storage.AddFlags, Flags: covey.Flags{System: a.set}}
@@ -156,7 +155,7 @@ func (s *selection) setFlags(a action) error {
 	})
 }
 
-// moveParts moves messages and returns a notice with their number and the data for Undo.
+// moveParts moves messages, and returns a notice that reports how many were moved and offers Undo.
 func (v listHandler) moveParts(parts []folderSelection, pastTense string) (n notice, err error) {
 	moved := 0
 	err = forEachPart(parts, func(p folderSelection) error {

@@ -17,8 +17,8 @@ import (
 //go:embed assets
 var assets embed.FS
 
-// assetPath is the URL prefix of static files. Each URL has the hash of the file's content as its
-// query. A node that does not recognize the hash forwards the request to the leader node, which
+// assetPath is the URL prefix of static files. The query string of each URL is a hash of the file's
+// content. A node that does not recognize the hash forwards the request to the leader node, which
 // rendered the page. This way a page gets matching files even during a rolling upgrade.
 const assetPath = "/static/"
 
@@ -53,8 +53,7 @@ func acceptsGzip(r *http.Request) bool {
 	return strings.Contains(r.Header.Get("Accept-Encoding"), "gzip")
 }
 
-// gzipAssets compresses each static file once, at the highest level, and returns the results by
-// name.
+// gzipAssets returns the static files by name, compressed at the highest level.
 func gzipAssets() (map[string][]byte, error) {
 	gzipped := make(map[string][]byte)
 	list, err := fs.Glob(assets, "assets/*")

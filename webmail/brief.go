@@ -10,8 +10,8 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A brief holds the few fields of a message that lists and collapsed messages show. It does not
-// reference the summary's memory, because a page holds up to a thousand briefs.
+// A brief holds the few fields that are shown for a message in a list or when it is collapsed. It
+// copies them so that the much larger summary can be freed: a page holds up to a thousand briefs.
 type brief struct {
 	conversation.Header
 	msg              storage.Message // without its summary
@@ -43,8 +43,8 @@ func subjectAndPreview(sum *message.Summary) (subject, preview string) {
 	return strings.Clone(textclean.Line(sum.Header.SubjectText(), maxSubject)), strings.Clone(textclean.Line(sum.Preview, message.MaxPreview))
 }
 
-// briefHasFiles is hasFiles for the result of message.DecodeBrief, which omits the structure of a
-// message with hundreds of parts. Such a message is assumed to have attachments.
+// briefHasFiles is like hasFiles, for a summary from message.DecodeBrief. Such a summary omits the
+// MIME structure of a message with hundreds of parts, which is assumed to have attachments.
 func briefHasFiles(sum *message.Summary) bool { return sum.Root == nil || hasFiles(sum.Root, 0) }
 
 // summaries calls fn for each of the given messages that still exists, with its summary.
@@ -70,8 +70,7 @@ func (s *folderView) summary(at storage.Located) (*message.Summary, int, error) 
 	return sum, len(encoded), err
 }
 
-// loadBriefs returns the briefs of the given messages by location, skipping deleted and corrupt
-// ones.
+// loadBriefs returns the messages' briefs by location, skipping deleted and corrupt messages.
 func (s *folderView) loadBriefs(list []storage.Member) (map[storage.Located]*brief, error) {
 	locations, found := make([]storage.Located, len(list)), make(map[storage.Located]*brief, len(list))
 	for i, m := range list {

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	maxFormParts  = 4*submission.MaxFiles + 100 // each attachment can appear as a file, as kept and as known
+	maxFormParts  = 4*submission.MaxFiles + 100 // each attachment can appear in the "file", "keep" and "had" fields
 	maxPartHeader = 64 << 10                    // bytes in the header of a form part; mime/multipart would accept 10 MiB
 	maxReference  = 4 << 10                     // bytes in a field that names a message, a page or a file
 )
@@ -26,7 +26,7 @@ type composeForm struct {
 	submission.Draft
 	postedID  string // the draft ID in the request
 	next      string // the page to return to
-	generated bool   // the user did not write the message, so undo deletes it
+	generated bool   // Covey generated the message, so undo deletes it instead of reopening it
 	formatted string // the HTML that the page started with, if the user keeps its formatting
 
 	body        *meteredBody
@@ -120,7 +120,7 @@ func (f *composeForm) set(name, value string) error {
 		if f.Keep = append(f.Keep, value); len(f.Keep) > submission.MaxFiles {
 			return submission.ErrTooManyFiles
 		}
-	case "had": // repeated, or one value with a name per line
+	case "had": // either one field per file name, or one field with a name on each line
 		for name := range strings.SplitSeq(value, "\n") {
 			if name = strings.TrimRight(name, "\r"); name != "" {
 				f.KnownFiles = append(f.KnownFiles, name)
@@ -134,10 +134,10 @@ func (f *composeForm) set(name, value string) error {
 			f.Tab = value
 		}
 	case "known":
-		f.BaseVersion, _ = strconv.ParseInt(value, 10, 64) // 0 if the page has seen no version
+		f.BaseVersion, _ = strconv.ParseInt(value, 10, 64) // 0 if the draft has never been saved
 	case "next":
 		f.next = localPath(value)
-	case "typed": // sent only by the script; defaults to the current time
+	case "typed": // sent only by the page's JavaScript; defaults to the current time
 		if n, err := strconv.ParseInt(value, 10, 64); err == nil && 0 < n && n <= submission.MaxVersion {
 			f.Version = n
 		}
@@ -189,7 +189,7 @@ func (f *composeForm) nextPart() (*multipart.Part, error) {
 	return part, err
 }
 
-// A meteredBody is a request body that can be limited while a part header is read.
+// A meteredBody is a request body with a temporary read limit, used to bound each part's header.
 type meteredBody struct {
 	io.ReadCloser
 	remaining int // negative means no limit

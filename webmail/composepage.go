@@ -36,8 +36,8 @@ const (
 	textAllowance = 64 << 10 // bytes of the message size limit set aside for the header and text
 )
 
-// TextPieces returns the text in pieces, because package template makes several copies of each
-// value that it escapes.
+// TextPieces splits the text into 16 KiB pieces to save memory: html/template makes several copies
+// of each value that it escapes.
 func (p *composePage) TextPieces() (pieces []string) {
 	for text := p.Text; text != ""; {
 		n := min(len(text), 16<<10)
@@ -60,7 +60,7 @@ func (p *composePage) Rich() template.HTML {
 // Editable returns sanitized HTML with image URLs that the browser can load.
 func (p *composePage) Editable(rich string) template.HTML {
 	prefix := href(submission.ImagePath, "letter", p.ID, "draft", decimal(p.UID), "answers", p.Original) + "&id="
-	if strings.Count(rich, "<img ")*len(prefix) > submission.MaxHTML { // the page would be too large, so the images are sent but not shown
+	if strings.Count(rich, "<img ")*len(prefix) > submission.MaxHTML { // full URLs would make the page too large; the editor hides the images, but they are still sent
 		prefix = submission.ImagePath + "?id="
 	}
 	return template.HTML(submission.EditorHTML(rich, func(id string) string { return prefix + url.QueryEscape(id) }))
@@ -140,7 +140,7 @@ func (v composeHandler) completePage(page *composePage) {
 	page.Senders = v.user().Identities(page.From)
 	page.From = cmp.Or(page.From, page.Senders[0])
 	page.Version = v.submission().NextVersion(v.r.Context(), &page.Fields)
-	page.MaxFileBytes = (v.s.cfg.MaxMessageBytes - textAllowance) / 78 * 57 // a base64 line holds 57 bytes in 78
+	page.MaxFileBytes = (v.s.cfg.MaxMessageBytes - textAllowance) / 78 * 57 // base64 encodes 57 bytes as a 78-byte line
 }
 
 // serveImage serves an inline image of a draft to the editor.

@@ -87,7 +87,6 @@ func newContactImport(existing []account.Contact) *contactImport {
 	return &contactImport{Import: account.NewImport(existing)}
 }
 
-// read adds the contacts in one file.
 func (in *contactImport) read(r io.Reader) error {
 	report, err := vcard.Import(r, in.add)
 	in.assumedCharset = in.assumedCharset || report.AssumedCharset

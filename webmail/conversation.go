@@ -34,8 +34,8 @@ func newFolderView(v *request, view *mailbox.View) (*folderView, error) {
 	return &folderView{v: v, view: view, list: list, box: view.Mailbox()}, err
 }
 
-// rows builds the list rows for the conversations with the given heads. params are added to their
-// URLs.
+// rows builds one list row per conversation. heads holds the message that represents each
+// conversation in the list. params are added to the rows' URLs.
 func (s *folderView) rows(heads []storage.Message, params ...string) ([]row, error) {
 	var members []storage.Member
 	threads, locations := make([]*conversation.Thread, len(heads)), make([]storage.Located, len(heads))
@@ -67,10 +67,10 @@ func (s *folderView) rows(heads []storage.Message, params ...string) ([]row, err
 		r.UIDs, r.Unread, r.Flagged = t.UIDs, t.Unread, t.Flagged
 		if list := conversation.Deduplicate(s.list, rowMembers(t), briefs); len(list) > 1 {
 			r.Count, r.More = len(t.Members)-len(rowMembers(t))+len(list), t.Truncated
-			if names := s.participants(list); names != "me" { // if only the user wrote, keep showing the recipients
+			if names := s.participants(list); names != "me" { // if the user is the only author, keep showing the recipients
 				r.Names = names
 			}
-			if first := briefs[t.Members[0].Located]; first != nil { // replies would start with "Re:"
+			if first := briefs[t.Members[0].Located]; first != nil { // use the first subject, which has no "Re:"
 				r.Subject = first.subject
 			}
 			r.Files = slices.ContainsFunc(list, func(b *brief) bool { return b.hasFiles })

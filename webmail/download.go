@@ -13,8 +13,8 @@ import (
 	"github.com/covey-mail/covey/webmail/display"
 )
 
-// displayChoice returns what the request asks to display: plain text or HTML, and either the
-// message itself or a message attached to it.
+// displayChoice returns the display options in the request: plain text or HTML, and whether to show
+// the message itself or a message attached to it.
 func (v readHandler) displayChoice() display.Want {
 	return display.Want{Text: v.r.FormValue("as") == "text", In: partNumber(v.r.FormValue("in"))}
 }
@@ -37,8 +37,8 @@ func partNumberText(number []int) string {
 	return strings.Trim(strings.ReplaceAll(fmt.Sprint(number), " ", "."), "[]")
 }
 
-// serveFrame serves the iframe document with a message's HTML. Response headers restrict what it
-// may do.
+// serveFrame serves the iframe document that holds a message's HTML. The response headers restrict
+// what that document can load and run.
 func (v readHandler) serveFrame() error {
 	o, err := v.openUnwrapped()
 	if err != nil {

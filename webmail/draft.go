@@ -16,7 +16,7 @@ type draftHandler struct{ *request }
 
 func (v *request) drafts() draftHandler { return draftHandler{v} }
 
-// draftIDHeader is the response header that tells the script its draft was forked and has a new ID.
+// draftIDHeader is the response header that gives the page's JavaScript a forked draft's new ID.
 const draftIDHeader = "Covey-Letter"
 
 // reportFork sets draftIDHeader if the ID of f has changed since the form was posted.
@@ -56,7 +56,7 @@ func (v draftHandler) saveThen(done func(*composeForm, submission.Saved)) error 
 	return nil
 }
 
-// attach saves a draft with newly chosen files for the script, and responds with all attachments.
+// attach handles a background upload: it saves the draft and lists all its attachments as JSON.
 func (v draftHandler) attach() error {
 	v.wantsJSON = true
 	f, err := v.readComposeForm()
@@ -72,7 +72,7 @@ func (v draftHandler) attach() error {
 	return nil
 }
 
-// autosave stores the text that the script posts while the user types.
+// autosave stores the text that the page posts in the background while the user types.
 func (v draftHandler) autosave() error {
 	v.wantsJSON = true
 	f, err := v.readComposeForm()
@@ -88,7 +88,7 @@ func (v draftHandler) autosave() error {
 	return nil
 }
 
-// flushRequested flushes an autosave. The script calls it when the user pauses or leaves the page.
+// flushRequested flushes an autosave. The page requests this when the user pauses or leaves.
 func (v draftHandler) flushRequested() error {
 	v.wantsJSON = true
 	if err := v.parseForm(); err != nil {
@@ -143,8 +143,7 @@ func (v draftHandler) discard() error {
 	return nil
 }
 
-// saveError returns the status and text for a draft that could not be saved. The status is 4xx if
-// the request is at fault.
+// saveError returns the HTTP status and error message for a draft that could not be saved.
 func (v draftHandler) saveError(err error) userError {
 	e := userError{Status: http.StatusServiceUnavailable}
 	switch kind := covey.KindOf(err); {
@@ -197,7 +196,7 @@ func (v draftHandler) showUnsaved(f *composeForm, e userError) error {
 	composeHandler(v).completePage(&page)
 	folders, err := v.sidebar("")
 	if err != nil {
-		folders = nil // showing the user's text matters more
+		folders = nil // still show the page, so that the user's text is not lost
 	}
 	v.s.renderer.render(v.w, v.r, e.Status, pageData{
 		name: "compose", Title: "Not saved", Page: &page, User: v.account.Address.String(), Folders: folders, Note: &notice{Text: e.Text},
@@ -205,8 +204,8 @@ func (v draftHandler) showUnsaved(f *composeForm, e userError) error {
 	return nil
 }
 
-// alive lets the script check, before it posts a form, that the mailbox is reachable and the
-// session is valid.
+// alive responds with 204. The page requests it before posting a form, to check that the mailbox is
+// reachable and the session is valid.
 func (v draftHandler) alive() error {
 	v.w.WriteHeader(http.StatusNoContent)
 	return nil

@@ -14,9 +14,9 @@ import (
 	"github.com/covey-mail/covey/webmail/display"
 )
 
-// A stored invitation does not change when the organizer sends an update. Its event card therefore
-// looks for newer versions among the recent messages in Inbox, Archive, Trash and the current
-// folder, within these limits.
+// A stored invitation does not change when the organizer sends an update. To show a note on the
+// event card, webmail looks for newer versions among the recent messages in Inbox, Archive, Trash
+// and the current folder, within these limits.
 const (
 	maxEventScan        = 1000    // summaries read per folder
 	maxCalendarMessages = 100     // messages whose calendars are parsed, newest first

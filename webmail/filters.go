@@ -24,7 +24,6 @@ type filtersPage struct {
 	Max     int
 }
 
-// A filterRow describes one filter in the list.
 type filterRow struct {
 	N             int // position, starting at 1
 	Conditions    string
@@ -56,8 +55,8 @@ type partName struct {
 
 var partNames = []partName{{rules.From, "From"}, {rules.To, "To or Cc"}, {rules.Subject, "Subject"}, {rules.List, "Mailing list"}}
 
-// showFilters lists the filters. With the parameter edit, it shows the form for that filter
-// instead, or for a new one if edit is 0.
+// showFilters lists the filters. If the "edit" parameter is set, it shows the form for the filter
+// with that number instead; 0 means a new filter.
 func (v filtersHandler) showFilters() error {
 	set, version, err := v.user().Filters(v.r.Context())
 	if err != nil {
@@ -90,8 +89,8 @@ func (v filtersHandler) showFilters() error {
 	return v.showSettings("filters", page)
 }
 
-// filterFromMessage returns a new filter. If the request names a message, the filter matches its
-// mailing list or sender.
+// filterFromMessage returns a new filter. If the request identifies a message, the filter is
+// prefilled to match that message's mailing list or sender.
 func (v filtersHandler) filterFromMessage() (r rules.Rule, err error) {
 	uid, err := v.uidParam("uid")
 	if err != nil || uid == 0 {
@@ -145,7 +144,6 @@ func (v filtersHandler) folderChoices() (list []folderChoice, err error) {
 	return list, err
 }
 
-// describeRule describes a filter for the list.
 func describeRule(n int, r *rules.Rule, folders []folderChoice) filterRow {
 	row := filterRow{N: n, Off: r.Off}
 	var conditions, actions []string
@@ -299,7 +297,7 @@ func (v filtersHandler) parseRule() (r rules.Rule, err error) {
 	return r, err
 }
 
-// applyFilters runs filters on the Inbox and reports the result, prefixed with done.
+// applyFilters runs filters on the Inbox and reports the result in a notice that starts with done.
 func (v filtersHandler) applyFilters(set rules.Set, done string) error {
 	matched, err := v.user().ApplyFilters(v.r.Context(), set)
 	if err != nil {

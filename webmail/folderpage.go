@@ -40,13 +40,13 @@ type managedFolder struct {
 	Messages   uint32
 	Bytes      int64
 	Box        uint64
-	LastUID    covey.UID // highest UID at render time
+	LastUID    covey.UID // highest UID when the page was rendered
 	Open       bool      // its edit form is shown
 	Toggle     string    // URL that shows or hides the edit form
 	Special    bool      // a special folder, which cannot be renamed or deleted
 	CanEmpty   bool      // Trash or Spam
 	To         string    // value of the rename field
-	Loss       string    // what emptying or deleting it would permanently delete, if anything
+	Loss       string    // what emptying or deleting the folder would destroy, if anything
 	Subfolders int       // number of subfolders that would be deleted too
 }
 
@@ -119,8 +119,9 @@ func (l loss) String() string {
 	return fmt.Sprintf("%s and %d folders", messageCount(l.messages), l.folders)
 }
 
-// pageOfFolders returns one page of list. It starts after the folder in the "after" parameter, or
-// at the open folder if that would not be on the page. more is the URL of the next page, if any.
+// pageOfFolders returns one page of list and the URL of the next page, if any. The page starts
+// after the folder in the "after" parameter, but is shifted if necessary to include the open
+// folder.
 func (v folderHandler) pageOfFolders(list []folder, find string) (part []folder, more string) {
 	after := v.r.FormValue("after")
 	from := slices.IndexFunc(list, func(f folder) bool { return f.Name == after }) + 1
@@ -138,8 +139,7 @@ func (v folderHandler) pageOfFolders(list []folder, find string) (part []folder,
 // maxLevel is the maximum length of one component of a folder name, in bytes.
 const maxLevel = storage.MaxLevelLength
 
-// changeFolder creates, renames, empties or deletes a folder, or marks it as read. It is
-// idempotent.
+// changeFolder creates, renames, empties, deletes or marks as read a folder. It is idempotent.
 func (v folderHandler) changeFolder() error {
 	if err := v.parseForm(); err != nil {
 		return err
@@ -200,7 +200,7 @@ func (c *folderChange) descendants(name string) (list []string) {
 	return list
 }
 
-// create creates a folder, under parent if that is not empty.
+// create creates a folder. If parent is set, the new folder is a subfolder of it.
 func (c *folderChange) create(parent, name string) (notice, error) {
 	if parent != "" {
 		name = parent + "/" + name
@@ -219,9 +219,9 @@ func (c *folderChange) create(parent, name string) (notice, error) {
 	return notice{Text: "Folder “" + name + "” created."}, err
 }
 
-// folderName normalizes a typed folder name so that IMAP clients can open it: it is converted to
-// NFC (RFC 9051 section 5.1), and invisible characters and spaces around each component are
-// removed. The joiners U+200C and U+200D are kept because some scripts need them.
+// folderName normalizes a folder name entered by the user so that IMAP clients can open it. It
+// converts the name to NFC (RFC 9051 section 5.1), removes invisible characters and trims spaces
+// from each component. The joiners U+200C and U+200D are kept because some languages need them.
 func folderName(typed string) (string, error) {
 	if len(typed) > maxReference {
 		return "", covey.Errorf(covey.Invalid, "%w", covey.Boundf("That folder name is too long."))
@@ -315,7 +315,7 @@ func (c *folderChange) delete() (notice, error) {
 		return deleted, c.deleteTree(c.v.r.Context(), tree)
 	}
 	base, err := folderName(trash + "/" + c.name[strings.LastIndexByte(c.name, '/')+1:])
-	if err != nil { // an earlier version allowed that name
+	if err != nil { // a name that only older versions of Covey allowed
 		base = trash + "/Folder"
 	}
 	to := base
@@ -395,7 +395,7 @@ func (c *folderChange) open() (view *mailbox.View, uids []storage.UIDRange, err 
 }
 
 // upTo returns the messages in view with UIDs up to lastUID. box is the folder's ID when the page
-// was rendered, or "" or "0" if it had none yet.
+// was rendered; "" or "0" means that no ID had been assigned yet.
 func upTo(view *mailbox.View, box, lastUID string) ([]storage.UIDRange, error) {
 	if current := strconv.FormatUint(uint64(view.Mailbox().ID), 10); box != "" && box != "0" && box != current {
 		return nil, covey.Errorf(covey.Conflict, "the folder was replaced by another with the same name")

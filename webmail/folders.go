@@ -138,7 +138,6 @@ func sidebarFolders(all []mailbox.Folder, here string) []folder {
 	return list
 }
 
-// iconOf returns the icon for a special use.
 func iconOf(use storage.SpecialUse) string {
 	for _, p := range specialFolders {
 		if p.use == use {

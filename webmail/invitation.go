@@ -19,7 +19,7 @@ type invitation struct {
 	Kind       string // heading, such as "Invitation"
 	Summary    string
 	Start      time.Time // zero if Day is used instead
-	Day        string    // formatted dates of an all-day event, or a floating time
+	Day        string    // formatted dates of an all-day event, or a time without a zone
 	Zone       string    // name of an unrecognized time zone
 	Duration   string
 	Recurrence string
@@ -27,7 +27,7 @@ type invitation struct {
 	Details    template.HTML // often includes the meeting link
 	Organizer  person
 	Guests     []string
-	File       attachment   // has no URL if it cannot be added to a calendar
+	File       attachment   // has no URL if the event cannot be added to a calendar
 	Update     *eventUpdate // set if a later message changed the event
 	RSVP       *rsvpPrompt  // nil if no response is expected
 }
@@ -65,7 +65,7 @@ func (b *bodyRenderer) addEventCards(f display.File, a attachment) bool {
 }
 
 // rsvpEvent returns the event in file whose card should show the RSVP buttons, or nil. Only one
-// card per message shows them, because the response covers all its events.
+// card per message shows them, because one response covers all events in the message.
 func (b *bodyRenderer) rsvpEvent(file *calendar.File) (*invitee, error) {
 	if slices.ContainsFunc(b.out.Invitations, func(c invitation) bool { return c.RSVP != nil }) {
 		return nil, nil

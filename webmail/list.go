@@ -27,7 +27,7 @@ type listPage struct {
 	Label              string
 	Use                string    // inbox, drafts, sent, archive, junk, trash, or empty
 	Box                uint64    // folder ID
-	LastUID            covey.UID // highest UID at render time
+	LastUID            covey.UID // highest UID when the page was rendered
 	Rows               []row
 	Here               string // the URL of this page
 	Flat               bool   // conversation view is off
@@ -195,8 +195,8 @@ func displayName(a *message.Address) string {
 	return addrlist.Of(a)
 }
 
-// isFile reports whether a part is an attachment. Many mail clients, including Apple Mail, omit the
-// attachment disposition, so any part counts that is not text, a signature or an inline image.
+// isFile reports whether a part is an attachment. Many mail clients, including Apple Mail, do not
+// mark attachments as such, so every part except text, signatures and inline images counts as one.
 func isFile(p *message.Part) bool {
 	if p.Message != nil || p.Rare != nil && p.Rare.Disposition == "attachment" {
 		return true

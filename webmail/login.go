@@ -23,7 +23,7 @@ type loginPage struct {
 	User   string
 	Next   string // where to go after logging in
 	Reason string // why the last attempt failed
-	Proof  string // shows that the password was correct, while a code is requested; see logon.NeedsCode
+	Proof  string // token that proves a correct password during the two-factor step; see logon.NeedsCode
 }
 
 func (s *Server) showLogin(w http.ResponseWriter, r *http.Request) {
@@ -105,7 +105,7 @@ func (s *Server) redirectToLogin(w http.ResponseWriter, r *http.Request) {
 	}
 	if r.Method == http.MethodPost && r.URL.Path != "/logout" {
 		text := "Your session has expired, so nothing was changed. Log in from another tab, then reload this page to resubmit what you entered."
-		if strings.HasPrefix(r.URL.Path, "/settings/password") || r.URL.Path == "/settings/logins" { // these end sessions, so this may be the retry of a request that succeeded
+		if strings.HasPrefix(r.URL.Path, "/settings/password") || r.URL.Path == "/settings/logins" { // these requests end sessions, so this may be a retry of one that succeeded
 			text = "Your session has ended, but your change may have been saved. To check, log in from another tab. If you set a new password, use that one."
 		}
 		s.renderer.renderError(w, r, userError{Status: http.StatusForbidden, LogIn: true, Text: text})

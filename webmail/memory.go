@@ -9,7 +9,8 @@ import (
 	"github.com/covey-mail/covey/webmail/display"
 )
 
-// Estimates of the memory that a request needs, in bytes or in bytes per byte of input.
+// Estimates of the memory that a request needs: fixed sizes in bytes, and factors per byte of
+// input.
 const (
 	pageMemory     = 1 << 20   // template output and a gzip writer
 	downloadMemory = 512 << 10 // one chunk of a message and copy buffers
@@ -20,14 +21,15 @@ const (
 	summaryFactor = 24 // a summary is decoded into a tree of parts
 	textFactor    = 6  // a text part is read, converted to UTF-8 and tokenized
 
-	// largeRequest is the size above which an account's GET requests run one at a time. A response
-	// that is streamed to a slow client keeps its memory, and one user must not use up the budget.
+	// largeRequest is the memory estimate above which an account's GET requests run one at a time.
+	// A slow download holds its memory until it ends, and one user must not exhaust the node's
+	// budget.
 	largeRequest = 8 << 20
 
 	retryAfter = "5" // seconds
 )
 
-// A routeCost estimates the memory of the requests of one route.
+// A routeCost is the estimated memory use of one request for a route.
 type routeCost struct {
 	base       int64
 	readsTexts bool // the route converts the text of the messages that it opens
@@ -58,8 +60,8 @@ func costOf(route string) routeCost {
 type allowance struct {
 	routeCost
 	reservation  *memory.Reservation
-	body         int64  // the part of held that is for the request's body
-	held         int64  // bytes
+	body         int64  // bytes reserved for the request body; included in held
+	held         int64  // total bytes reserved
 	releaseLarge func() // releases the account's slot in largeLimiter; nil if not held
 }
 
@@ -105,8 +107,8 @@ func (v *request) reserve(n int64) error {
 	return nil
 }
 
-// reserveFields replaces the estimate for a multipart body once its text fields have been read, so
-// that a slow upload of attachments holds little.
+// reserveFields replaces the memory estimate for a multipart body with the actual size of its text
+// fields, so that a slow upload of attachments does not tie up a large reservation.
 func (v *request) reserveFields(text, html int64) error {
 	m := &v.memory
 	m.body = formFactor*text + markupFactor*html
@@ -114,8 +116,7 @@ func (v *request) reserveFields(text, html int64) error {
 	return v.reserve(0)
 }
 
-// reserveMessage reserves what the route needs to work on a message whose summary has the given
-// encoded size.
+// reserveMessage reserves the memory to process a message. encoded is its summary's stored size.
 func (v *request) reserveMessage(sum *message.Summary, encoded int) error {
 	n := structureMemory(sum, encoded)
 	if v.memory.readsTexts {
@@ -130,7 +131,7 @@ func structureMemory(sum *message.Summary, encoded int) int64 {
 	return summaryFactor*int64(encoded) + 3*restoredSize(sum)
 }
 
-// restoredSize returns how many bytes of headers are read again because a summary is truncated.
+// restoredSize returns how many header bytes must be reread to complete a truncated summary.
 func restoredSize(sum *message.Summary) int64 {
 	if sum.Flags&message.Truncated == 0 {
 		return 0
@@ -161,8 +162,8 @@ func (m *allowance) shrinkTo(n int64) {
 
 func (m *allowance) release() { m.shrinkTo(0) }
 
-// shrinkReservation shrinks a request's reservation to the n bytes of its finished response, which a slow
-// client may take a long time to read.
+// shrinkReservation reduces a request's reservation to n bytes, the size of its finished response.
+// A slow client may take a long time to read that response.
 func shrinkReservation(r *http.Request, n int) {
 	if m, ok := r.Context().Value(allowanceKey{}).(*allowance); ok {
 		m.shrinkTo(int64(n))

@@ -28,9 +28,9 @@ type messageView struct {
 	Open        bool   // expanded
 	Focus       bool   // the page scrolls to this message
 	Unread      bool   // unread until this page was opened
-	Draft       string // URL for editing it, if it is a draft
+	Draft       string // URL for editing the message, if it is a draft
 
-	Load string // URL for showing a message that exceeded this page's budget
+	Load string // URL that shows the message, if it did not fit in this page's budget
 
 	subject    string
 	Origin     origin
@@ -157,8 +157,8 @@ func (s *folderView) messageViews(list []*brief, requested *brief) ([]messageVie
 	return out, p.reserve(0)
 }
 
-// renderOrder returns the indexes 0 through last in the order in which messages draw on the page's
-// budget: the focused message, the newest, those in between, and then the older ones in reverse.
+// renderOrder returns the indexes 0 through last in order of priority for the page's budget: the
+// focused message, the newest, those between the two, and then the older ones, newest first.
 func renderOrder(focus, last int) []int {
 	order := []int{focus}
 	if last != focus {
@@ -186,8 +186,8 @@ type threadRenderer struct {
 	versionsLoaded bool
 }
 
-// isUnread reports whether a message is shown as unread. Sent messages and drafts never are, even
-// if the client that stored them did not set \Seen.
+// isUnread reports whether a message is shown as unread. Sent messages and drafts always count as
+// read, even if the client that stored them did not set \Seen.
 func (p *threadRenderer) isUnread(b *brief) bool {
 	use := p.use(b.Mailbox)
 	return b.Flags&covey.Seen == 0 && use != storage.Drafts && use != storage.Sent
@@ -234,8 +234,8 @@ func (s *messageView) setAuthor(h *message.Envelope, received time.Time) {
 	}
 }
 
-// fill adds the message body and details to an outline. Unless the message is required, it returns
-// errOverBudget if the page's budget is too small.
+// fill adds the body and details to a messageView created by outline. It returns errOverBudget if
+// the message does not fit in the page's budget and required is false.
 func (p *threadRenderer) fill(out *messageView, msg *brief, required bool) error {
 	b := bodyRenderer{threadRenderer: p, brief: msg, out: out}
 	var want display.Want
@@ -380,7 +380,7 @@ func (b *bodyRenderer) calendar(i int) attachment {
 	return attachment{Name: strings.Clone(f.Name), Size: f.Size, URL: b.url("/file", "n", "i"+strconv.Itoa(i+1))}
 }
 
-// imageURL implements display.Options.Attachments: a large image is not copied into the page.
+// imageURL implements display.Options.Attachments, so that large images are linked, not embedded.
 func (b *bodyRenderer) imageURL(p *message.Part) string {
 	if p.BodySize <= maxDataURL {
 		return ""
@@ -410,7 +410,7 @@ func (b *bodyRenderer) inline(options display.Options) error {
 	return err
 }
 
-// truncated adds the link to the entire text if the report says that it was truncated.
+// truncated adds a link to the entire text if the displayed text was truncated.
 func (b *bodyRenderer) truncated(report display.Report) {
 	if report.Cut {
 		b.out.Entire = b.url("/text")

@@ -9,8 +9,7 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A notice is a flash message. It tells the user on the next page what was done, and may offer
-// Undo.
+// A notice is a flash message: the next page shows it to confirm an action, and may offer Undo.
 type notice struct {
 	Text    string
 	Undo    []undoMove    `json:",omitempty"`
@@ -23,7 +22,7 @@ type folderRename struct{ From, To string }
 
 // An undoMove describes the move that puts messages back in their original folder.
 type undoMove struct {
-	Box  uint64 // ID of the current folder; a name might be reused
+	Box  uint64 // the folder that the messages are now in; an ID, because names can be reused
 	UIDs []storage.UIDRange
 	To   string
 }
@@ -33,8 +32,7 @@ const (
 	maxNoticeCookie = 3500 // bytes; browsers store at most 4,096 per cookie
 )
 
-// flash stores a notice for the next page in a cookie. If the notice is too large, Undo is left
-// out.
+// flash stores a notice for the next page in a cookie. It omits Undo if the notice is too large.
 func (v *request) flash(n notice) {
 	b, err := json.Marshal(n)
 	if err == nil && len(b) > maxNoticeCookie/4*3 {

@@ -13,7 +13,7 @@ import (
 
 const (
 	maxSubject = submission.MaxSubject
-	maxHeader  = 1 << 20 // the most that openMessage.header returns
+	maxHeader  = 1 << 20 // maximum bytes returned by openMessage.header
 )
 
 // An openMessage is a stored message together with an open view of its folder.
@@ -34,11 +34,11 @@ func (v *request) open(folder string, uid covey.UID) (*openMessage, error) {
 	return v.unwrap(o, unwrap.Signed)
 }
 
-// An unwrapper is a function of package unwrap.
+// An unwrapper is a function such as unwrap.Signed or unwrapAll.
 type unwrapper func(*message.Summary, message.Source) (*message.Summary, message.Source, error)
 
-// unwrap unpacks containers in a message and reserves the memory to process the result. It closes
-// the view on error.
+// unwrap unpacks a message's S/MIME or TNEF containers and reserves the memory to process the
+// result. It closes the view on error.
 func (v *request) unwrap(o *openMessage, open unwrapper) (*openMessage, error) {
 	err := v.reserveMessage(o.sum, len(o.msg.Summary))
 	if err == nil {
@@ -54,8 +54,8 @@ func (v *request) unwrap(o *openMessage, open unwrapper) (*openMessage, error) {
 	return o, nil
 }
 
-// unwrapAll returns the parts of a message as the reader sees them. Pages and downloads must agree on
-// this, because attachments are requested by number.
+// unwrapAll returns a message with all containers unpacked. Pages and downloads must both use it,
+// because attachments are requested by their position in the result.
 func unwrapAll(sum *message.Summary, src message.Source) (*message.Summary, message.Source, error) {
 	if err := sum.RestoreParts(src); err != nil {
 		return nil, src, err

@@ -10,15 +10,15 @@ import (
 
 // An origin holds what a reader should know about the source of a message, beyond its From field.
 type origin struct {
-	Forged   bool     // it uses a local address, but was received without authentication
+	Forged   bool     // the sender claims a local address but did not authenticate
 	ResentBy []person // the latest Resent-From (RFC 5322 section 3.6.6)
 	SentBy   []person // Sender, if it differs from the author
 	ReplyTo  []person // Reply-To addresses outside the author's domain
 	More     int      // number of ReplyTo addresses omitted
 }
 
-// forgedMark is the start of the Authentication-Results value that package smtpd writes above its
-// Received field when an unauthenticated sender uses a local address.
+// forgedMark is the start of the Authentication-Results value that package smtpd adds when an
+// unauthenticated sender uses a local address. It appears above smtpd's Received field.
 const forgedMark = "auth=none (sent without log"
 
 // originOf reads the origin from a message's envelope and header.

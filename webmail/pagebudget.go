@@ -10,7 +10,7 @@ import (
 )
 
 // Limits for one conversation page, in bytes unless noted. A message that does not fit is replaced
-// by a link to a page that renders it first.
+// by a link, which reloads the page with that message given priority.
 const (
 	maxPageInput      = 4 << 20   // message data converted by the page and its frames
 	maxPageMarkup     = 3 << 20   // HTML generated from messages; a longer text goes into a frame
@@ -19,10 +19,10 @@ const (
 	maxListedFiles = 500     // attachments listed per message; a link leads to the rest
 	maxCalendarSum = 1 << 20 // calendar data per message that is shown as cards
 	maxDataURL     = 64 << 10
-	maxPageQuery   = 16 << 10 // the request's query string, which most links on the page repeat
+	maxPageQuery   = 16 << 10 // the request's query string, which is copied into most links on the page
 
-	streamedShare = 8 // images and containers are only copied or scanned, so they count one eighth
-	summaryWeight = 8 // a summary is decoded into a much larger tree
+	streamedShare = 8 // divisor for the cost of images and containers, which are only copied or scanned
+	summaryWeight = 8 // multiplier for the cost of a summary, which decodes to a much larger tree
 	markupCopies  = 4 // copies of generated HTML, in its own buffer and the template's
 )
 
@@ -36,7 +36,7 @@ func newPageBudget() pageBudget {
 // errOverBudget means that a message or its text does not fit on the page.
 var errOverBudget = errors.New("page budget exceeded")
 
-// spend charges input to the budget. Required input is charged even if it does not fit.
+// spend charges n input bytes to the budget. If required is set, it may overdraw the budget.
 func (b *pageBudget) spend(n int64, required bool) error {
 	if !required && (n > b.input || b.markup <= 0) {
 		return errOverBudget
@@ -93,6 +93,6 @@ func (t *limitedText) Write(p []byte) (int, error) {
 	if int64(t.text.Len()+len(p)) > t.limit {
 		return 0, errOverBudget
 	}
-	t.text.Grow(len(p)) // Grow doubles the buffer; Write would add a quarter and leave more garbage
+	t.text.Grow(len(p)) // Grow doubles the buffer; Write alone grows it by a quarter, creating more garbage
 	return t.text.Write(p)
 }

@@ -93,7 +93,7 @@ func TestManyAttachmentsAreListedInPages(t *testing.T) {
 	s := newSite(t)
 	s.keep("INBOX", "Content-Type: multipart/mixed; boundary=b\n\n"+numbered("--b\nContent-Type: a/b; name=f%[1]d.bin\n\ncontent %[1]d\n", maxListedFiles+2)+"--b--\n")
 	last := fmt.Sprintf("f%d.bin", maxListedFiles+1)
-	page := s.followLink(s.shows("/message?folder=INBOX&uid=1", "f0.bin", "-"+last), "2 more")
+	page := s.followLink(s.shows("/message?folder=INBOX&uid=1", "f0.bin", "-"+last), "Show 2 more attachments")
 	if got, want := s.followLink(page, last), fmt.Sprint("content ", maxListedFiles+1); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

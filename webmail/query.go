@@ -64,11 +64,11 @@ type parser struct {
 	folders   []folderTerm
 }
 
-// parseQuery parses a search in Gmail's syntax, and returns nil if it is empty. All terms must match,
-// except that OR and braces list alternatives. Parentheses group terms, quotes form a phrase, and a
-// leading hyphen negates a term. See parser.operator for name:value terms; anything unrecognized is
-// searched as text. Dates are in the time zone of now, and isOwn defines "me". Syntax errors are
-// returned as userError.
+// parseQuery parses a search in Gmail's syntax, and returns nil if it is empty. All terms must
+// match, unless they are joined by OR or enclosed in braces. Parentheses group terms, quotes form a
+// phrase, and a leading hyphen negates a term. See parser.operator for name:value terms; anything
+// else is searched as text. Dates use now.Location(), and isOwn reports which addresses match "me".
+// Syntax errors are returned as userError.
 func parseQuery(s string, now time.Time, isOwn func(covey.Address) bool) (*query, error) {
 	if len(s) > maxQuery {
 		return nil, userError{Status: http.StatusRequestEntityTooLarge, Text: fmt.Sprintf("Your search is too long. The limit is %d characters.", maxQuery)}
@@ -81,8 +81,8 @@ func parseQuery(s string, now time.Time, isOwn func(covey.Address) bool) (*query
 	return &query{match, p.folders}, nil
 }
 
-// group parses terms up to the closing bracket end, or to the end of the input. field is the default
-// header field for text terms.
+// group parses terms until it reaches end (a closing bracket) or the input runs out. field is the
+// default header field for text terms.
 func (p *parser) group(end, field string) (*search.Query, error) {
 	var terms []*search.Query
 	for or := false; ; {
@@ -165,8 +165,8 @@ func (p *parser) positiveTerm(end, field string) (*search.Query, error) {
 	return p.operator(cmp.Or(name, field), value)
 }
 
-// unsupportedOperators are Gmail operators that are missing here or support fewer values. They are
-// reported as errors, because an empty result would suggest that no such mail exists.
+// unsupportedOperators are Gmail operators that Covey supports only partly or not at all. An
+// unsupported term is an error, because an empty result would suggest that no such mail exists.
 var unsupportedOperators = []string{"is", "has", "list", "category", "deliveredto", "rfc822msgid"}
 
 // isField reports whether name is a searchable header field.

@@ -23,7 +23,7 @@ type messagePage struct {
 	Folder, Label, Use string
 	Box                uint64
 	UIDs               []storage.UIDRange // the messages in this folder, which actions apply to
-	Back               string             // URL of the list that it was opened from
+	Back               string             // URL of the list that the message was opened from
 	Newer, Older       string
 	Here               string // URL of this page
 
@@ -35,7 +35,7 @@ type messagePage struct {
 	ScheduledFor  time.Time // set if the message is scheduled to be sent
 }
 
-// showMessage shows a message with its conversation and marks them as read.
+// showMessage shows a message with the rest of its conversation, and marks all of it as read.
 func (v readHandler) showMessage() error {
 	if len(v.r.URL.RawQuery) > maxPageQuery {
 		return userError{Status: http.StatusRequestURITooLong, Text: "This link is too long."}
@@ -127,8 +127,7 @@ func (v readHandler) window(all []storage.Member, page *messagePage) []storage.M
 	return all[max(0, end-conversation.MaxMembers):end]
 }
 
-// shownMessages returns the messages that the page shows, in order. requested is the one named in
-// the URL.
+// shownMessages returns the messages on the page, in order. requested is the one in the URL.
 func (s *folderView) shownMessages(all []storage.Member, requested *brief, page *messagePage) ([]*brief, error) {
 	members := readHandler{s.v}.window(all, page)
 	found, err := s.loadBriefs(members)
@@ -141,7 +140,7 @@ func (s *folderView) shownMessages(all []storage.Member, requested *brief, page 
 	case at >= 0:
 		list[at] = requested // replace its duplicate
 	case page.NewerMessages == "" || len(list) == 0:
-		list = append([]*brief{requested}, list...) // it is older than the window
+		list = append([]*brief{requested}, list...) // the requested message is older than the part shown
 	}
 	return list, nil
 }
@@ -152,8 +151,7 @@ func (v readHandler) folderExists(folder string) bool {
 	return err == nil && slices.ContainsFunc(all, func(f mailbox.Folder) bool { return f.Name == folder })
 }
 
-// linkNeighbors fills in the Back link and the links to the adjacent conversations or search
-// results.
+// linkNeighbors sets the Back link and the links to adjacent conversations or search results.
 func (s *folderView) linkNeighbors(m *storage.Message, t *conversation.Thread, page *messagePage) error {
 	v, uid := s.v, m.UID
 	if q := v.r.FormValue("q"); q != "" {
@@ -181,9 +179,9 @@ func (s *folderView) linkNeighbors(m *storage.Message, t *conversation.Thread, p
 	return err
 }
 
-// listParam returns the "top" parameter, which identifies the list page to return to, for a link to
-// the conversation at head. top is the first message of the current list page, or 0 for the first
-// page. If that page might not include the conversation, the new page starts with it.
+// listParam returns the "top" URL parameter for a link to the conversation head. It names the first
+// message of the list page that Back returns to, or 0 for the first page. The current value, top,
+// is kept unless its page might not include the conversation; then the page starts at head.
 func (s *folderView) listParam(head, top covey.UID) []string {
 	first := s.list.Len()
 	if top > 0 {
@@ -201,8 +199,8 @@ func messageURL(folder string, uid covey.UID, params ...string) string {
 	return href("/message", append([]string{"folder", folder, "uid", decimal(uid)}, params...)...) + "#now"
 }
 
-// trusts reports whether remote images from a sender are always shown. They never are in Spam or if
-// the sender is forged, because anyone can use a trusted address in From.
+// trusts reports whether the user has chosen to always show remote images from a sender. It returns
+// false in Spam and for forged senders, because anyone can put a trusted address in From.
 func (b *bodyRenderer) trusts(address string) (bool, error) {
 	if b.use(b.Mailbox) == storage.Junk || b.out.Origin.Forged {
 		return false, nil

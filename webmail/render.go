@@ -33,7 +33,7 @@ type renderer struct {
 	gzipPool    sync.Pool // of *gzip.Writer; each needs about 1 MiB, far more than a page
 }
 
-// pageData is the input to the template called name.
+// pageData is the input to a page template. The name field selects the template.
 type pageData struct {
 	name  string
 	Title string
@@ -66,8 +66,8 @@ func (v pageData) Unread() uint32 {
 	return 0
 }
 
-// UndoURL returns the page to show after Undo: the current search, or the folder that the messages
-// return to.
+// UndoURL returns the page to show after Undo: the current search, or the messages' original
+// folder.
 func (v pageData) UndoURL() string {
 	if v.Query != "" {
 		return href("/search", "q", v.Query)
@@ -227,7 +227,7 @@ func formatSize(n int64) string {
 	return fmt.Sprintf("%.1f MB", float64(n)/1e6)
 }
 
-// userCookie tells scripts which account is logged in.
+// userCookie tells the page's JavaScript which account is logged in.
 const userCookie = "covey_user"
 
 // show renders a page with the folder sidebar. The folder named current is highlighted.

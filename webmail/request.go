@@ -149,7 +149,7 @@ const (
 )
 
 // stream copies r to the response. On error it aborts the response, so that the browser does not
-// take it as complete.
+// mistake a partial download for a complete one.
 func (v *request) stream(r io.Reader) error {
 	if _, err := io.Copy(v.w, r); err != nil {
 		panic(http.ErrAbortHandler)
@@ -171,8 +171,7 @@ func (v *request) preferences() account.Preferences { return v.user().Preference
 // milliseconds to create.
 const maxCachedZones = 8
 
-// A rendererCache holds a renderer for each recently used time zone. The zero value is ready to
-// use.
+// A rendererCache holds a renderer for each recently used time zone. The zero value is usable.
 type rendererCache struct {
 	mu    sync.Mutex // guards cache
 	cache *recent.Map[string, *renderer]
@@ -202,8 +201,8 @@ func (v *request) renderer() *renderer {
 	return l
 }
 
-// zone returns the user's time zone. In order of preference, that is the one in the settings, the
-// one that the browser reported as name, or the server's.
+// zone returns the time zone from the user's settings. If none is set, it uses name (the zone that
+// the browser reported), and failing that the server's zone.
 func (v *request) zone(name string) *time.Location {
 	p := v.preferences()
 	if zone, err := p.Location(); zone != nil && err == nil {

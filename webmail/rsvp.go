@@ -30,7 +30,7 @@ func (v *request) invitations() rsvpHandler { return rsvpHandler{v} }
 type rsvpChoice struct {
 	Name, Label string // value and label of the button
 
-	phrase  string // completes a sentence about the guest
+	phrase  string // as in "Ann will attend"
 	status  string // RFC 5545 section 3.2.12
 	subject string // subject prefix of the reply
 	keyword string
@@ -92,7 +92,7 @@ func (v rsvpHandler) findInvitee(file *calendar.File) (*invitee, error) {
 		if !e.Answerable() {
 			continue
 		}
-		organizer, err := covey.ParseSender(e.Organizer.Address) // addresses of shared calendars exceed the limit in RFC 5321
+		organizer, err := covey.ParseSender(e.Organizer.Address) // a shared calendar's address can exceed the RFC 5321 length limit
 		if err != nil || len(organizer.String()) > addrlist.MaxAddress {
 			organizer = covey.Address{}
 		} else if own, err := owns(organizer); own || err != nil {
@@ -183,8 +183,8 @@ func (v rsvpHandler) sendRSVP(o *openMessage, in *invitee, a *rsvpChoice) string
 	return "Your response was sent."
 }
 
-// rsvpMessage returns the message for a response. Its ID stays the same until the invitation's
-// flags change, so a retried request sends it only once.
+// rsvpMessage returns the message for a response. Its draft ID stays the same until the
+// invitation's flags change, so a retried request does not send a second response.
 func (v rsvpHandler) rsvpMessage(o *openMessage, in *invitee, a *rsvpChoice) *submission.Draft {
 	id := sha256.Sum256(fmt.Appendf(nil, "%d %d %d %d %s %s", v.account.ID, o.view.Mailbox().ID, o.msg.UID, o.msg.ModSeq, a.status, in.event.UID))
 	invitation := o.sum.Header.MessageID

@@ -23,8 +23,8 @@ const (
 	datetimeLocal = "2006-01-02T15:04" // the format of <input type="datetime-local">
 )
 
-// undo cancels a pending message. The "do" field selects what happens next: by default and for
-// "edit" the message is reopened, "stop" leaves it in Drafts, "drop" deletes it and "now" sends it.
+// undo cancels a pending message. The "do" field selects what happens next: "stop" leaves the
+// message in Drafts, "drop" deletes it, "now" sends it, and "edit" (the default) reopens it.
 func (v scheduleHandler) undo() error {
 	if err := v.parseForm(); err != nil {
 		return err
@@ -54,7 +54,7 @@ func (v scheduleHandler) undo() error {
 	case "edit":
 		text = "This message is no longer scheduled. It will stay in Drafts until you send it."
 		fallthrough
-	default: // the empty notice replaces the one about the sent message
+	default: // text may be empty, which clears the "message sent" notice
 		uid, err = session.Cancel(ctx, number, id)
 	}
 	switch {
@@ -88,7 +88,7 @@ type schedulePage struct {
 	*submission.Draft
 	Next    string
 	Now     time.Time
-	Monday  bool   // offer Monday, because it is not tomorrow
+	Monday  bool   // offer "Monday" as a choice, unless it is the same as "tomorrow"
 	Default string // initial value of the date and time field
 }
 
@@ -187,8 +187,8 @@ func (v scheduleHandler) showScheduled() error {
 	return v.show("scheduled", "Scheduled", "", rows)
 }
 
-// scheduledMessages returns the messages that are held for longer than the undo period. After an
-// error it returns none, so that the page can still be shown.
+// scheduledMessages returns the messages that are held for longer than the undo period. Errors are
+// ignored, so that the page can still be shown.
 func (v scheduleHandler) scheduledMessages() []storage.Letter {
 	list, _ := v.mail.Letters(storage.MaxRecords)
 	return slices.DeleteFunc(list, func(m storage.Letter) bool { return m.NotBefore.Sub(v.s.cfg.Now()) <= maxUndoDelay() || m.Recalled() })

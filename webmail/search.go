@@ -31,9 +31,9 @@ const (
 type searchPage struct {
 	Text        string
 	Error       string    // why the search failed, if it did
-	Until       time.Time // if set, time ran out and older messages were not searched
+	Until       time.Time // if set, the search timed out and skipped messages older than this
 	AnywhereURL string    // the same search including Spam and Trash; empty if the query names folders
-	Scope       string    // the messages that were searched, set if there are other pages; see scopeText
+	Scope       string    // the messages searched, if the results span several pages; see scopeText
 	Found       int       // matches on all pages
 	More        bool      // Found is only a lower bound
 }
@@ -68,8 +68,8 @@ func (v searchHandler) parse(text string) (*query, error) {
 	return parseQuery(text, v.s.cfg.Now().In(v.renderer().zone), func(a covey.Address) bool { return own()[a.Key()] })
 }
 
-// start collects the candidates for q, optionally restricted to scope. Spam and Trash are searched
-// only if the query asks for them. The caller must close the result.
+// start collects the candidate messages for q, optionally restricted to scope. Spam and Trash are
+// searched only if the query includes them explicitly. The caller must close the result.
 func (v searchHandler) start(q *query, scope map[covey.MailboxID][]storage.UIDRange) (*search.Search, error) {
 	all, err := v.mailboxes()
 	if err != nil {
@@ -100,7 +100,7 @@ func (v searchHandler) start(q *query, scope map[covey.MailboxID][]storage.UIDRa
 	return nil, err
 }
 
-// fillSearch runs the search and fills page with the results that follow the cursor after.
+// fillSearch runs the search and fills page with results. after is the paging cursor.
 func (v searchHandler) fillSearch(page *listPage, after string) error {
 	cursor, err := parseCursor(after)
 	if err != nil {
@@ -141,7 +141,7 @@ func parseCursor(s string) (c search.Candidate, err error) {
 	return c, err
 }
 
-// fillResults adds matches to page, starting at candidate first, until it is full or time runs out.
+// fillResults fills page with matches from s.Candidates[first:], until it is full or time runs out.
 func (v searchHandler) fillResults(page *listPage, s *search.Search, first int) error {
 	rest, info := s.Candidates[first:], page.Search
 	n, err := s.Find(v.r.Context(), rest, search.FindOptions{Budget: searchTimeout, Messages: true}, func(c search.Candidate, m *storage.Message) bool {
@@ -227,9 +227,9 @@ func (s *folderView) linkAdjacentResults(m *storage.Message, t *conversation.Thr
 	if folder < 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(v.r.Context(), 4*neighborTimeout) // do not make the reader wait for other searches
+	ctx, cancel := context.WithTimeout(v.r.Context(), 4*neighborTimeout) // do not keep the user waiting behind other searches
 	defer cancel()
-	// The message may no longer be a candidate, for example after it was read in an is:unread search.
+	// The message may no longer be a candidate: opening a result of is:unread marks it as read.
 	all := nav.search.Candidates
 	i, found := slices.BinarySearchFunc(all, search.Candidate{Folder: int32(folder), UID: m.UID, Date: m.Date.Unix()}, search.Candidate.Compare)
 	older, newer := all[i:], slices.Clone(all[:i])
@@ -255,7 +255,7 @@ func (n *resultNav) next(ctx context.Context, list []search.Candidate, step int)
 			return true
 		}
 		after := n.after
-		if n.row <= 0 || row < 1 || row > pageRows { // not on the same results page: start a new page with it
+		if n.row <= 0 || row < 1 || row > pageRows { // this match is on another results page, so start a new page at it
 			after, row = "", 1
 			if i, _ := slices.BinarySearchFunc(n.search.Candidates, c, search.Candidate.Compare); i > 0 {
 				after = cursorAfter(n.search.Candidates[i-1])

@@ -34,7 +34,7 @@ type selection struct {
 	v          *request
 	parts      []folderSelection
 	fromSearch bool
-	since      time.Time // if set, time ran out and older messages were not searched
+	since      time.Time // if set, the search timed out and skipped messages older than this
 	closers    []func()
 }
 
@@ -62,11 +62,11 @@ func (s *selection) parse(form url.Values) error {
 	return s.fromResults(form["uid"], to)
 }
 
-// fromFolder selects individual messages in a folder, or all that existed when its page was
+// fromFolder selects messages in one folder: those checked, or all as of when the page was
 // rendered.
 func (s *selection) fromFolder(form url.Values) error {
 	uids, threads, err := parseSelection(form["uid"])
-	all := form.Get("all") // the highest UID at render time
+	all := form.Get("all") // the highest UID when the page was rendered
 	if err != nil || len(uids)+len(threads) == 0 && all == "" {
 		return err
 	}
@@ -83,7 +83,7 @@ func (s *selection) fromFolder(form url.Values) error {
 	return err
 }
 
-// open opens a folder and verifies that it still has the ID box, unless box is empty.
+// open opens a folder. If box is set, it verifies that the folder still has that ID.
 func (s *selection) open(folder, box string) (*mailbox.View, error) {
 	view, err := s.v.mail.Open(s.v.r.Context(), folder)
 	if err != nil {
@@ -96,8 +96,8 @@ func (s *selection) open(folder, box string) (*mailbox.View, error) {
 	return view, nil
 }
 
-// fromResults selects search results, encoded by partText. For an undo, to holds each part's
-// destination.
+// fromResults selects individual search results. Each element of parts is a value from partText.
+// For an undo, to[i] is the destination folder for parts[i].
 func (s *selection) fromResults(parts, to []string) error {
 	all, err := s.v.mailboxes()
 	if err != nil {
@@ -187,8 +187,8 @@ func (s *selection) fromQuery(text, scopeValue string) error {
 // in the folder.
 const threadPrefix = "t"
 
-// selectionText encodes a conversation's messages in a folder as a form value. Those of a long
-// conversation can be too scattered to list, so they are abbreviated with threadPrefix.
+// selectionText encodes the UIDs of a conversation as a form value. If they form too many ranges,
+// it writes threadPrefix and the last UID instead.
 func selectionText(uids []storage.UIDRange) string {
 	if len(uids) > maxRanges/pageRows {
 		return threadPrefix + decimal(uids[len(uids)-1].Last)

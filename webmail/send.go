@@ -89,9 +89,9 @@ type undoOffer struct {
 	ID      string
 	Until   int64 // when the offer expires, in Unix seconds
 	Seconds int   `json:"-"`          // time remaining
-	Stays   bool  `json:",omitempty"` // show it on every page, because the message is not listed in Scheduled
+	Stays   bool  `json:",omitempty"` // keep the notice across pages, because Scheduled does not list the message
 
-	// Next is set for a message that the user did not write. Undo deletes it and goes to this page.
+	// Next is set for a generated message. Undo deletes such a message and redirects to this URL.
 	Next string `json:",omitempty"`
 }
 
@@ -126,14 +126,14 @@ func (v sendHandler) sentNotice(result submission.Result, scheduled time.Time) n
 }
 
 // redirectSent handles a request for a draft that has since been sent, typically after the Back
-// button or a double click. It repeats the notice and goes to the page that followed sending.
+// button or a double click. It shows the "message sent" notice again and redirects to next.
 func (v sendHandler) redirectSent(id, next string) error {
 	v.flash(v.sentNotice(v.submission().Status(v.r.Context(), id), time.Time{}))
 	v.redirect(localPath(next))
 	return nil
 }
 
-// sendErrorText explains why a message was not sent, as the end of a sentence.
+// sendErrorText explains why a message was not sent, in a form that can follow "Not sent: ".
 func (v sendHandler) sendErrorText(err error) string {
 	to := ""
 	if r := (*submission.RecipientError)(nil); errors.As(err, &r) {

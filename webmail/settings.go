@@ -33,8 +33,7 @@ func tabs() []tab {
 	}
 }
 
-// showSettings renders the named template as a settings page. The request path selects the current
-// tab.
+// showSettings renders the named template as a settings page. The request path selects the tab.
 func (v *request) showSettings(name string, page any) error { return v.renderSettings(200, name, page) }
 
 // renderSettings is like showSettings with a status code, for showing a rejected form again.

@@ -20,8 +20,7 @@ type securityHandler struct{ *request }
 // minPasswordLength is the minimum length of a password set in webmail, in characters.
 const minPasswordLength = 8
 
-// A passwordPage is the data for the page with the password, two-factor authentication and app
-// passwords.
+// A passwordPage is the data for the Password tab, including two-factor and app password settings.
 type passwordPage struct {
 	External  bool // the password is managed by an external system
 	MinLength int
@@ -82,7 +81,7 @@ func (v securityHandler) renderPasswords(status int, page passwordPage) error {
 		used := v.appPasswordUse()
 		for _, p := range list {
 			row := appPassword{Name: p.Name, Created: p.Made}
-			if last := used[p.Name]; !last.Before(p.Made) { // an earlier use was of a deleted password with the same name
+			if last := used[p.Name]; !last.Before(p.Made) { // any earlier use belongs to a deleted password with the same name
 				row.Used = last
 			}
 			var names []string

@@ -89,8 +89,7 @@ func compareBool(a, b bool) int {
 	return 1
 }
 
-// mergeLogins adds one node's history to all, combining entries of the same kind from the same
-// address.
+// mergeLogins adds one node's history to all, combining similar entries from the same address.
 func mergeLogins(all map[login]login, list []history.Logon) {
 	for i := range list {
 		row := loginOf(&list[i])
@@ -147,7 +146,7 @@ func browserName(agent string) string {
 		}
 		return ""
 	}
-	// The order matters, because most browsers also mention the names of others.
+	// The order matters, because most User-Agent strings also name other browsers.
 	name := pick("Edg", "Edge", "OPR/", "Opera", "Firefox/", "Firefox", "FxiOS", "Firefox", "Chrom", "Chrome", "CriOS", "Chrome", "Safari/", "Safari")
 	system := pick("Windows", "Windows", "Android", "Android", "iPhone", "iPhone", "iPad", "iPad", "Mac OS", "macOS", "CrOS", "ChromeOS", "Linux", "Linux")
 	switch {

@@ -16,7 +16,7 @@ import (
 // recovery codes.
 type twoFactorPage struct {
 	Secret   string   // in groups of four, for manual entry
-	Size     int      // width of the QR code in modules, including a margin of four on each side
+	Size     int      // width of the QR code in modules (squares), including a margin of four on each side
 	Path     string   // SVG path of the dark modules
 	Reason   string   // why the last attempt failed
 	Recovery []string // set once setup is complete
@@ -76,7 +76,7 @@ func (v securityHandler) enableTwoFactor() error {
 	case err != nil:
 		return err
 	}
-	page := twoFactorPage{Recovery: recovery}         // show them even after an error: this is the only chance
+	page := twoFactorPage{Recovery: recovery}         // show the codes even if Reset fails: they cannot be shown again
 	if err := v.session.Reset(v.w, v.r); err != nil { // the other sessions were started without a code
 		v.s.log.Warn("cannot end other sessions after enabling two-factor authentication", "account", v.account.Address.String(), "err", err)
 		page.Reason = "Other browsers may still be logged in. You can log them out on the Sessions tab."

@@ -14,8 +14,8 @@ import (
 // that would dominate the rendering time, so this file generates that HTML directly.
 
 const (
-	maxSidebarFolders = 300 // most folders in the sidebar or on one page of the folder list
-	minSidebarFolders = 100 // a truncated sidebar is filled up to this many
+	maxSidebarFolders = 300 // maximum in the sidebar or on one page of the folder list
+	minSidebarFolders = 100 // a truncated sidebar still shows at least this many
 )
 
 // VisibleFolders returns the folders to show in the sidebar. If there are too many, subfolders are
@@ -45,9 +45,9 @@ func (v pageData) TrashURL() string {
 // HiddenFolders returns the number of folders omitted from the sidebar.
 func (v pageData) HiddenFolders() int { return len(v.Folders) - len(v.VisibleFolders()) }
 
-// pickFolders shortens a very long folder list, preserving its order. By priority it keeps
-// special-use folders, the current folder and its ancestors, folders with unread mail, and the
-// first of the rest.
+// pickFolders shortens a very long folder list, preserving its order. It keeps special-use folders
+// and the current folder with its ancestors first, then folders with unread mail, and then fills up
+// from the top of the list.
 func pickFolders(list []folder) (picked []folder) {
 	here := ""
 	for i := range list {
@@ -79,8 +79,8 @@ func pickFolders(list []folder) (picked []folder) {
 	return picked
 }
 
-// expandedFolders returns the folders without the subfolders of collapsed ones, except those with
-// unread mail.
+// expandedFolders returns the folders to show when only the current folder and its ancestors are
+// expanded. Subfolders with unread mail are always included.
 func (v pageData) expandedFolders() []folder {
 	here := ""
 	for i := range v.Folders {
@@ -162,8 +162,7 @@ func (v pageData) Targets() template.HTML {
 	return template.HTML(b.String())
 }
 
-// FullLabel returns the folder's label for use outside the tree, where a subfolder needs its full
-// path.
+// FullLabel returns the label to use outside the folder tree: the full path for a subfolder.
 func (f folder) FullLabel() string {
 	if f.Depth > 0 {
 		return f.Name

@@ -92,7 +92,7 @@ func (v contactsHandler) collectRecipients(found map[string]*suggestion) error {
 			return err
 		}
 	}
-	return v.collectRecipientsFrom(view, found) // last, so that its display names win
+	return v.collectRecipientsFrom(view, found) // last, so that its display names take precedence
 }
 
 // collectRecipientsFrom is like collectRecipients for a single folder.

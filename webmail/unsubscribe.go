@@ -25,9 +25,8 @@ type unsubscribeLink struct {
 	Page, Host    string
 }
 
-// The subject and body of an unsubscribe message are normally a word or a token. Their length is
-// limited, in bytes, so that a sender cannot trick the user into sending a long text with one
-// click.
+// The subject and body of an unsubscribe message are normally a word or a token. Their length in
+// bytes is limited, so that a sender cannot trick the user into sending a long text.
 const (
 	maxUnsubscribeText     = 500
 	defaultUnsubscribeText = "unsubscribe"
@@ -157,7 +156,7 @@ func (v sendHandler) unsubscribe() error {
 	if err != nil {
 		return err
 	}
-	from, err := v.submission().ReplyFrom(v.r.Context(), &o.sum.Header, header) // the list knows the subscriber by this address
+	from, err := v.submission().ReplyFrom(v.r.Context(), &o.sum.Header, header) // reply from the address that is subscribed to the list
 	if err != nil {
 		return err
 	}

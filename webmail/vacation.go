@@ -16,7 +16,7 @@ import (
 type vacationPage struct {
 	On                  bool
 	First, Last         string    // dates such as 2025-12-31; empty if open-ended
-	Begin, End          time.Time // instants on those dates, for a script to show in the browser's zone; zero after a validation error
+	Begin, End          time.Time // the same dates, for JavaScript to show in the browser's zone; zero after a validation error
 	Subject, Text       string
 	Problem             string
 	MaxSubject, MaxText int

@@ -82,7 +82,7 @@ type Config struct {
 
 	Hostname  string          // used in Received fields; defaults to localhost
 	ClearText logon.ClearText // which clients may log in without TLS
-	HTTPS     int             // port that other clients are redirected to; 0 rejects them
+	HTTPS     int             // HTTPS port to redirect all other clients to; if 0, they are rejected
 
 	// Proxies lists the networks that are trusted to set X-Forwarded-For and X-Forwarded-Proto.
 	Proxies []netip.Prefix
@@ -160,7 +160,7 @@ type Server struct {
 
 	submission *submission.Service
 
-	bulkSearchTimeout time.Duration // the constant of that name, except in tests
+	bulkSearchTimeout time.Duration // defaults to the constant bulkSearchTimeout; tests change it
 	orderCache        conversation.Cache
 }
 

@@ -241,7 +241,7 @@
 		saved = null;
 	}
 	const retryURL = saved && new URL(saved.page);
-	retryURL?.searchParams.set("again", "1"); // distinguishes it from the form's response, which may have the same URL
+	retryURL?.searchParams.set("again", "1"); // distinguishes the retry from the form's response, which may have the same URL
 	// The submit succeeded if this page is its response or a redirect from it. Some proxies suppress the referrer.
 	const submitted = () => document.referrer === saved.from || !document.referrer && performance.getEntriesByType("navigation")[0]?.redirectCount > 0;
 	if (saved && document.body.matches(".at-problem")) {

@@ -28,7 +28,7 @@ const (
 	maxFile   = 1 << 20
 	maxEvents = 50
 	maxZones  = 20
-	maxGuests = 500 // generous, because any of them may be the user
+	maxGuests = 500 // generous, because the user may be anywhere in the list
 	maxValue  = 4 << 10
 	maxParam  = 400
 	maxLine   = 2 * maxValue
@@ -81,8 +81,8 @@ func (e *Event) Answerable() bool {
 func (e *Event) Cancelled() bool { return e.Method == "CANCEL" || e.Status == "CANCELLED" }
 
 // Overtakes reports whether e supersedes old, for all occurrences or for one. An event that was
-// merely sent again, perhaps with other guests, does not. A cancellation may have the same sequence
-// number as the version that it cancels.
+// merely resent, perhaps with other guests, does not supersede the original. A cancellation may
+// have the same sequence number as the version that it cancels.
 func (e *Event) Overtakes(old *Event) bool {
 	organizers := e.Method == "REQUEST" || e.Method == "CANCEL" || e.Method == "PUBLISH"
 	if !organizers || e.UID == "" || e.UID != old.UID || !strings.EqualFold(e.Organizer.Address, old.Organizer.Address) {
@@ -102,9 +102,8 @@ type File struct {
 	zones   map[string]*zone // by name
 }
 
-// Parse reads an iCalendar file in the named charset, or in UTF-8 if set is empty (RFC 5545 section
-// 3.1.4). The result may have no events. Parse skips malformed content and returns only errors from
-// r.
+// Parse reads an iCalendar file. set names its charset, and defaults to UTF-8 (RFC 5545 section
+// 3.1.4). The result may have no events. Parse skips malformed content and fails only if r does.
 func Parse(r io.Reader, set string) (*File, error) {
 	b, err := io.ReadAll(io.LimitReader(r, maxFile))
 	if err != nil {
@@ -176,8 +175,7 @@ type property struct {
 	value  string
 }
 
-// parseLine parses a content line (RFC 5545 section 3.1). If the line is malformed, the result has
-// no name.
+// parseLine parses a content line (RFC 5545 section 3.1). A malformed line yields an empty name.
 func parseLine(line string) property {
 	p := property{params: make(map[string]string)}
 	i := strings.IndexAny(line, ";:")

@@ -94,7 +94,7 @@ func (p *parser) begin(name string) {
 }
 
 func (p *parser) end(name string) {
-	if len(p.stack) == 0 || p.current() != name { // an END without a name must not match either
+	if len(p.stack) == 0 || p.current() != name { // the length check keeps an END without a name from matching an empty stack
 		return
 	}
 	p.stack = p.stack[:len(p.stack)-1]
@@ -112,7 +112,6 @@ func (p *parser) end(name string) {
 	}
 }
 
-// set applies a property to the event.
 func (d *rawEvent) set(prop property) {
 	d.props.put(prop, eventProperties)
 	switch prop.name {
@@ -215,8 +214,8 @@ func (p *parser) resolveTimes(e *Event, props properties) {
 	}
 }
 
-// allDay is the property with which Exchange marks an event that runs from midnight to midnight as
-// an all-day event in every time zone ([MS-OXCICAL] section 2.1.3.1.1.20.28).
+// allDay is the property that Exchange sets on a midnight-to-midnight event to make it an all-day
+// event in every time zone ([MS-OXCICAL] section 2.1.3.1.1.20.28).
 const allDay = "X-MICROSOFT-CDO-ALLDAYEVENT"
 
 func isMidnight(prop property) bool {

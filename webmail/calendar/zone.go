@@ -18,8 +18,7 @@ type zone struct {
 	rules []*rule
 }
 
-// A rule describes when a zone changes to a UTC offset. Its times are local times before the
-// change.
+// A rule describes when a zone's UTC offset changes. Its times are in the offset before the change.
 type rule struct {
 	kind     string        // STANDARD or DAYLIGHT
 	props    properties    // those in ruleProperties
@@ -30,7 +29,7 @@ type rule struct {
 	yearly   bool
 	month    time.Month
 	weekday  time.Weekday
-	nth      int   // which such weekday of the month, from the end if negative; if 0, days is used
+	nth      int   // 2 means the second such weekday of the month, -1 the last; if 0, days is used
 	days     []int // days of the month, one of which falls on weekday
 }
 
@@ -89,7 +88,7 @@ func (r *rule) repeat(rule string) {
 	}
 }
 
-// latest returns the last time at or before t when the rule took effect, or zero if it had not yet.
+// latest returns the last time at or before t when the rule took effect, or zero if there is none.
 func (r *rule) latest(t time.Time) time.Time {
 	if r.start.After(t) {
 		return time.Time{}

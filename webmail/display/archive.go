@@ -18,9 +18,9 @@ func ArchiveOf(s *Shown) File {
 	return File{Leaf: Leaf{Part: &message.Part{Media: "application/zip"}}, Name: cutName(name+".zip", maxName)}
 }
 
-// Archive writes all attachments of a message as a zip file, under their names in s. It does not
+// Archive writes all attachments of a message as a zip file, using the file names in s. It does not
 // compress them, because most are compressed already and the CPU time would delay other requests.
-// It returns only errors from dst and src.
+// It fails only if reading src or writing dst fails.
 func Archive(dst io.Writer, s *Shown, src message.Source, at time.Time) error {
 	z := zip.NewWriter(dst)
 	buf := make([]byte, 32<<10)

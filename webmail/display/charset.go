@@ -12,8 +12,7 @@ import (
 	"github.com/covey-mail/covey/internal/charset"
 )
 
-// readText reads a text part and converts it to UTF-8. It reports in cut whether the text was
-// truncated.
+// readText reads a text part and converts it to UTF-8. cut is true if the text was truncated.
 func readText(src io.Reader, o Options, declared func([]byte) string) (text string, cut bool, err error) {
 	limit := maxBody - o.textUsed
 	b, err := io.ReadAll(io.LimitReader(src, int64(limit)+1))
@@ -22,7 +21,7 @@ func readText(src io.Reader, o Options, declared func([]byte) string) (text stri
 	}
 	if cut = len(b) > limit; cut {
 		b = b[:limit]
-		for n := 1; n < utf8.UTFMax && n < len(b); n++ { // a partial character would make it invalid UTF-8
+		for n := 1; n < utf8.UTFMax && n < len(b); n++ { // drop a partial character at the end, which would be invalid UTF-8
 			if c := b[len(b)-n]; utf8.RuneStart(c) {
 				if c >= utf8.RuneSelf && !utf8.FullRune(b[len(b)-n:]) {
 					b = b[:len(b)-n]
@@ -74,8 +73,7 @@ func toUTF8(b []byte, label string, declared func([]byte) string) string {
 	return string(out)
 }
 
-// byteOrder returns the length of the byte order mark at the start of b, and the charset that it
-// indicates.
+// byteOrder returns the length and charset of the byte order mark at the start of b, if any.
 func byteOrder(b []byte) (size int, name string) {
 	switch {
 	case bytes.HasPrefix(b, []byte("\xef\xbb\xbf")):
@@ -88,9 +86,9 @@ func byteOrder(b []byte) (size int, name string) {
 	return 0, ""
 }
 
-// decodeUnlabeled decodes text that has no charset label or is labeled as UTF-8. It uses UTF-8 if
-// most non-ASCII sequences are valid, since the sender may have split a character, and otherwise
-// Windows-1252.
+// decodeUnlabeled decodes text that has no charset label or is labeled as UTF-8. If most non-ASCII
+// sequences are valid UTF-8, it uses UTF-8 (the sender may have split a character). Otherwise it
+// uses Windows-1252.
 func decodeUnlabeled(b []byte, valid bool) string {
 	if valid {
 		return string(b)
@@ -109,6 +107,6 @@ func decodeUnlabeled(b []byte, valid bool) string {
 	if good > bad {
 		return strings.ToValidUTF8(string(b), "\ufffd")
 	}
-	out, _ := convert(charmap.Windows1252.NewDecoder(), b) // it accepts any byte
+	out, _ := convert(charmap.Windows1252.NewDecoder(), b) // Windows-1252 accepts any byte
 	return string(out)
 }

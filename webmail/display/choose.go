@@ -73,9 +73,9 @@ func (l Leaf) size() int64 {
 	return l.Part.BodySize
 }
 
-// Choose selects the parts of a message to display. From alternatives it picks the HTML unless
-// want.Text is set. Images between text parts are shown in place, and other parts become files.
-// Attachments inside an alternative that was not picked are listed as files too.
+// Choose selects the parts of a message to display. In a multipart/alternative it picks the HTML
+// unless want.Text is set. Images between text parts are shown in place, and other parts become
+// files. Attachments inside an alternative that was not picked are listed as files too.
 func Choose(s *message.Summary, want Want) *Shown {
 	root, header := s.Root, &s.Header
 	if want.In != nil {
@@ -269,7 +269,7 @@ func (c *chooser) leaf(l Leaf, at placement) {
 		c.shown.Body = append(c.shown.Body, l)
 		c.files = append(c.files, l)
 	case isImageType(p.Media) && at == related && isReferenceable(p):
-		if !c.want.Text || !c.shown.Both { // otherwise it belongs to the HTML, which is not shown
+		if !c.want.Text || !c.shown.Both { // otherwise the image belongs to the HTML version, which is not shown
 			c.shown.Body = append(c.shown.Body, l)
 		}
 	case isImageType(p.Media):
@@ -281,8 +281,7 @@ func (c *chooser) leaf(l Leaf, at placement) {
 	}
 }
 
-// isReferenceable reports whether a part has a Content-ID or Content-Location that HTML can refer
-// to.
+// isReferenceable reports whether HTML can refer to a part by Content-ID or Content-Location.
 func isReferenceable(p *message.Part) bool { return p.Rare != nil && p.Rare.ID+p.Rare.Location != "" }
 
 // name indexes a part under the URLs by which HTML can refer to it (RFC 2392, RFC 2557).
@@ -298,8 +297,8 @@ func (c *chooser) name(l Leaf) {
 	}
 }
 
-// invitations returns the calendar parts. Many senders include the same one twice, as an
-// alternative and as an attachment; it is returned once.
+// invitations returns the calendar parts. Many senders include the same calendar twice, as an
+// alternative and as an attachment; only one copy is returned.
 func (c *chooser) invitations() []Leaf {
 	if len(c.alternatives) > 0 && len(c.calendars) == 1 {
 		return c.alternatives

@@ -79,11 +79,11 @@ type Options struct {
 	// client.
 	Letters string
 
-	// Attachments returns the URL from which the browser loads an image that is shown between texts.
-	// If it is nil or returns an empty string, the image is embedded as a data: URL.
+	// Attachments returns the URL of an image that is shown between text parts. If the function is
+	// nil or returns "", the image is embedded as a data: URL.
 	Attachments func(*message.Part) string
 
-	// Entire is the URL that Frame links to at the end of a truncated document; empty for no notice.
+	// Entire is the URL of the full text. If set, Frame links to it after truncating a document.
 	Entire string
 
 	Remote  bool // load remote images, over HTTPS
@@ -139,8 +139,8 @@ func Entire(dst io.Writer, s *Shown, src message.Source) error {
 	return nil
 }
 
-// TextSize returns an upper estimate of the bytes of text that are held in memory to show or quote
-// a message, or a message attached to it. It uses only the MIME structure.
+// TextSize returns an upper estimate of the memory, in bytes of text, needed to show or quote a
+// message or any message attached to it. It looks only at the MIME structure.
 func TextSize(p *message.Part) int64 {
 	var n int64
 	switch {
@@ -157,8 +157,8 @@ func TextSize(p *message.Part) int64 {
 	return min(n, maxBody)
 }
 
-// Sizes returns the maximum bytes of text that Frame and Inline read, and the size of the images in
-// the body.
+// Sizes returns the most text that Frame and Inline will read, and the total size of the body's
+// images, both in bytes.
 func (s *Shown) Sizes() (text, images int64) {
 	for _, l := range s.Body {
 		if isImageType(l.Part.Media) {

@@ -10,7 +10,7 @@ import (
 // foldedQuote is the label of a collapsed quote.
 const foldedQuote = "Quoted text"
 
-// quoteMarks are strings in the start tags that mail clients put before or around quoted text. A
+// quoteMarks are strings that mail clients put in the HTML tags that introduce quoted text. A
 // message that contains none of them is not scanned for a quote.
 var quoteMarks = [...]string{
 	"gmail_quote", `type="cite"`, "type=cite", "moz-cite-prefix", "appendonsend", "divrplyfwdmsg", "yahoo_quoted", "protonmail_quote",
@@ -60,7 +60,6 @@ func findQuote(text string) int {
 	}
 }
 
-// end handles an end tag.
 func (q *quoteFinder) end() {
 	q.empty = -1
 	if q.closed {
@@ -73,7 +72,6 @@ func (q *quoteFinder) end() {
 	}
 }
 
-// text handles the text between tags.
 func (q *quoteFinder) text(s string) {
 	if strings.Trim(s, "\u00a0\u200b\ufeff ") == "" {
 		return
@@ -145,8 +143,8 @@ func (q *quoteFinder) nestedStart(name string) {
 	}
 }
 
-// mark checks whether a start tag's attributes identify it as the start of a quote. outer is the
-// offset of the div in which it is the first child, or -1.
+// mark checks whether a start tag's attributes identify it as the start of a quote. If the element
+// is the first child of a div, outer is the offset of that div; otherwise it is -1.
 func (q *quoteFinder) mark(name, attributes string, outer int) {
 	has := func(words ...string) bool {
 		return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(attributes, word) })

@@ -17,10 +17,10 @@ import (
 // percentage heights are not relative to the window.
 const doctype = `<!DOCTYPE html PUBLIC "-//W3C//DTD XHTML 1.0 Transitional//EN" "http://www.w3.org/TR/xhtml1/DTD/xhtml1-transitional.dtd">`
 
-// frameStyle holds the default styles for a message. For the height rules, see units. The document
-// has no background of its own and shows the iframe's white one, so a background on the message's
-// body fills the whole frame, including the margins. The margins and their breakpoint match those
-// of the surrounding page.
+// frameStyle holds the default styles for a message. The height rules keep the frame from growing
+// without end; see the variable units. The document has no background (the iframe is white), so a
+// background set on the message's body fills the whole frame, including the margins. The margins
+// and their breakpoint match those of the surrounding page.
 const frameStyle = `html{color:light-dark(#1f2328,#e3e8e5);color-scheme:light;font:15px/1.5 system-ui,-apple-system,"Segoe UI",Roboto,sans-serif;` +
 	`overflow-wrap:break-word;-webkit-text-size-adjust:100%}` +
 	`:root:root,:root:root>body{height:auto!important;min-height:0!important}` +
@@ -39,16 +39,16 @@ const dark = `html{background:#e0e5e3;filter:invert(1) hue-rotate(180deg)}img:no
 // ownDark is used instead of dark for a message that has its own dark styles.
 const ownDark = `html{color-scheme:dark}`
 
-// measure is the script that reports the document's height to the parent page, and repeats it
+// measure is the script that reports the document's height to the parent page, and reports it again
 // whenever the page posts a message. It also scales down a document that is too wide for the frame,
-// as mobile mail clients do. It hides the scrollbar, because a scrollbar makes full-width images
-// shorter, which would keep the reported height too small to remove it.
+// as mobile mail clients do. It hides the scrollbar, which would otherwise shrink full-width
+// images: the reported height would then be too small, and the scrollbar would never go away.
 const measure = `(()=>{const e=document.documentElement,b=document.body;let w=0,h=0;e.style.scrollbarWidth="none";const f=()=>{` +
 	`if(w!==innerWidth){w=innerWidth;b.style.zoom=1;if(e.scrollWidth>w)b.style.zoom=Math.max(.4,w/e.scrollWidth)}` +
 	`const n=Math.ceil(e.getBoundingClientRect().height);if(n!==h){h=n;parent.postMessage({height:n},"*")}};` +
 	`new ResizeObserver(f).observe(e);addEventListener("resize",f);addEventListener("load",f);addEventListener("message",()=>{h=0;f()});f()})()`
 
-// measureHash identifies that script in the Content-Security-Policy.
+// measureHash identifies the measure script in the Content-Security-Policy.
 var measureHash = func() string {
 	sum := sha256.Sum256([]byte(measure))
 	return "sha256-" + base64.StdEncoding.EncodeToString(sum[:])
@@ -56,7 +56,7 @@ var measureHash = func() string {
 
 // Frame writes the body of a message as a complete HTML document with its images embedded. Serve it
 // with the headers that Policy sets for the same Options. A caller that needs only the Report can
-// pass io.Discard, which is fast. Frame returns only errors from dst and src.
+// pass io.Discard, which is fast. Frame fails only if reading src or writing dst fails.
 func Frame(dst io.Writer, s *Shown, src message.Source, o Options) (Report, error) {
 	b := newBody(dst, s, src, o)
 	b.w.WriteString(doctype + `<html><head><meta charset="utf-8"><style>` + frameStyle + `</style>`)
@@ -89,8 +89,8 @@ func Frame(dst io.Writer, s *Shown, src message.Source, o Options) (Report, erro
 }
 
 // Inline writes the plain text parts and images of a message as markup to embed in a page. The
-// markup uses classes and no inline styles. HTML parts are omitted. Inline returns only errors from
-// dst and src.
+// markup uses classes and no inline styles. HTML parts are omitted. Inline fails only if reading
+// src or writing dst fails.
 func Inline(dst io.Writer, s *Shown, src message.Source, o Options) (Report, error) {
 	b := newBody(dst, s, src, o)
 	for _, l := range s.Body {
@@ -197,8 +197,8 @@ func (b *body) leaf(l Leaf) {
 	b.report.Cut = b.report.Cut || more
 }
 
-// embedNamed writes the data: URL of the image that HTML refers to by name, and reports whether there is
-// one.
+// embedNamed writes the data: URL of the image that the HTML refers to as name. It returns false if
+// there is no such image.
 func (b *body) embedNamed(name string) bool {
 	l, ok := b.shown.named[name]
 	return ok && b.embedImage(l)

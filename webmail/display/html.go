@@ -12,10 +12,9 @@ import (
 	"github.com/covey-mail/covey/internal/charset"
 )
 
-// HTML sanitizes untrusted HTML. The result runs no code and fetches only what o allows. It is body
-// content that may include style sheets, so it belongs in a document served with the headers from
-// Policy and must never be embedded in a page. If o has no charset, the one declared in the HTML is
-// used.
+// HTML sanitizes untrusted HTML. The result runs no code and fetches only what o allows. It may
+// include style sheets, so it must never be embedded in a page: put it in the body of a document
+// served with the headers from Policy. If o has no charset, the one declared in the HTML is used.
 func HTML(dst io.Writer, src io.Reader, o Options) (Report, error) {
 	text, cut, err := readText(src, o, charset.FromHTML)
 	if err != nil {
@@ -137,7 +136,7 @@ func (c *cleaner) end(name string) {
 }
 
 // close writes the missing end tags, so that the next part is not nested in this one. Tables are
-// closed first, because other end tags have no effect outside the table that they appear in.
+// closed first, because an end tag inside a table cannot close an element outside it.
 func (c *cleaner) close() {
 	names := slices.Sorted(maps.Keys(c.open))
 	for _, name := range append([]string{"table"}, names...) {
@@ -149,8 +148,7 @@ func (c *cleaner) close() {
 	}
 }
 
-// attributes reads the allowed attributes of the current tag. If an attribute is repeated, the
-// first value is used.
+// attributes reads the current tag's allowed attributes. Only the first of any duplicates is kept.
 func (c *cleaner) attributes(more bool) {
 	c.attrs = c.attrs[:0]
 	for more {
@@ -177,7 +175,6 @@ func (c *cleaner) value(name string) string {
 	return ""
 }
 
-// set sets an attribute of the current tag.
 func (c *cleaner) set(name, value string) {
 	c.attrs = slices.DeleteFunc(c.attrs, func(a attribute) bool { return a.name == name })
 	c.attrs = append(c.attrs, attribute{name, value})

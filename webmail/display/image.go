@@ -41,7 +41,7 @@ func sniffImageType(b []byte) string {
 	return ""
 }
 
-// isImageType reports whether a media type stands for one of the formats that sniffImageType recognizes.
+// isImageType reports whether a media type is one of the formats that sniffImageType recognizes.
 func isImageType(media string) bool {
 	switch media {
 	case "image/png", "image/x-png", "image/jpeg", "image/jpg", "image/pjpeg", "image/gif", "image/webp":
@@ -92,8 +92,8 @@ func (c *cleaner) image() {
 	c.writeAttributes("img")
 }
 
-// invisible reports whether the current image looks like a tracking pixel. A hidden image with a
-// class is not counted, because it may be hidden only on wide screens.
+// invisible reports whether the current image looks like a tracking pixel. A hidden image that has
+// a class attribute does not count, because a style sheet may show it on narrow screens.
 func (c *cleaner) invisible() bool {
 	style := ";" + declarations(c.value("style"), false) + ";"
 	if c.value("class") == "" && strings.Contains(style, ";display:none") {

@@ -94,7 +94,7 @@ func safeName(name string) string {
 			return '_'
 		case r == utf8.RuneError, unicode.IsControl(r):
 			return -1
-		case unicode.Is(unicode.Cf, r) && r != '\u200c' && r != '\u200d': // bidi controls can disguise "gpj.exe"; some scripts need the joiners
+		case unicode.Is(unicode.Cf, r) && r != '\u200c' && r != '\u200d': // bidi controls can disguise "gpj.exe"; some languages need the joiners
 			return -1
 		case unicode.IsSpace(r):
 			return ' '

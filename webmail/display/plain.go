@@ -34,7 +34,7 @@ func TextOf(source string) string {
 
 // Preview returns the start of a message's text as one line of at most message.MaxPreview bytes.
 // The Summary already has a preview for most messages, but this function also reads past long style
-// sheets. It returns only errors from src.
+// sheets. It fails only if reading src fails.
 func Preview(s *Shown, src message.Source) (string, error) {
 	var out strings.Builder
 	for _, l := range s.Body {
@@ -70,7 +70,7 @@ func Preview(s *Shown, src message.Source) (string, error) {
 	return strings.TrimSpace(text[:n]), nil
 }
 
-// maxAddress is the length of the longest URL that is appended to its link text. Longer ones are
+// maxAddress is the maximum length of a URL that is appended to its link text. Longer URLs are
 // usually tracking links that mean nothing to the reader.
 const maxAddress = 120
 
@@ -92,8 +92,8 @@ type textConverter struct {
 	link      int    // offset of that link's text in out
 }
 
-// full reports whether the output is longer than any quote can use. Quote marks can make it several
-// times longer than the HTML.
+// full reports whether the output is already longer than the largest allowed quote. Quote marks can
+// make the output several times longer than the HTML.
 func (p *textConverter) full() bool { return p.out.Len() > maxBody/2 }
 
 // read processes tokens until the input ends or enough returns true.
@@ -135,7 +135,7 @@ func (p *textConverter) text(s string) {
 	}
 }
 
-// begin writes the pending newlines, space and markers before a text.
+// begin writes any pending newlines, space, quote marks and list marker.
 func (p *textConverter) begin() {
 	if p.out.Len() == 0 {
 		p.lines = 0
@@ -294,7 +294,7 @@ const signature = "-- "
 
 func (l textLine) isSignature() bool { return l.depth == 0 && (l.text == signature || l.text == "--") }
 
-// textLines splits plain text into lines. It reports in cut whether it stopped at maxLines.
+// textLines splits plain text into lines. cut is true if it stopped at maxLines.
 func textLines(text string, o Options) (lines []textLine, cut bool) {
 	var flowing bool // the previous line ended with a soft break
 	var parts []string

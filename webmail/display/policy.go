@@ -7,8 +7,7 @@ import (
 )
 
 // Sandbox returns the sandbox attribute for the iframe that shows Frame's document. Links open in
-// new tabs outside the sandbox. With o.Measure scripts are allowed, but they do not run in the
-// page's origin.
+// new tabs outside the sandbox. If o.Measure is set, scripts may run, but not in the page's origin.
 func Sandbox(o Options) string {
 	if o.Measure {
 		return "allow-popups allow-popups-to-escape-sandbox allow-scripts"
@@ -51,8 +50,8 @@ func set(h http.Header, media, referrer, policy string) {
 	h.Set("Cache-Control", "no-store")
 }
 
-// filePolicy is the Content-Security-Policy for downloads. If a browser displays one anyway, it can
-// neither run code nor fetch anything.
+// filePolicy is the Content-Security-Policy for downloads. If a browser displays a download instead
+// of saving it, the file can neither run code nor fetch anything.
 const filePolicy = "sandbox; default-src 'none'"
 
 // Attachment sets the response headers for downloading a file.
@@ -108,8 +107,8 @@ func contentDisposition(kind, name string) string {
 	return kind + `; filename="` + plain.String() + `"; filename*=UTF-8''` + exact.String()
 }
 
-// tags maps each allowed element to the name that it is written as. None of them runs code, fetches
-// or submits anything, or changes how the following text is parsed. The exceptions, img and a, get
+// tags maps each allowed element to its name in the output. None of them runs code, fetches or
+// submits anything, or changes how the following text is parsed. The exceptions, <img> and <a>, get
 // special handling in cleaner.image and cleaner.link.
 var tags = allowlist(`a abbr acronym address area article aside b bdi bdo big blockquote br caption center cite code col
 	colgroup dd del details dfn dir div dl dt em fieldset figcaption figure font footer h1 h2 h3 h4 h5 h6 header hgroup hr i img ins

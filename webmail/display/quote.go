@@ -24,10 +24,10 @@ const (
 )
 
 // Quote returns the initial text of a reply or forward: an attribution followed by the text of the
-// message. For a reply, it adds quote marks and removes the signature. Where the message
-// distinguishes paragraphs, each is one line, for an editor that wraps text. The result is empty if
-// s has no message, and cut reports whether it was truncated. Times are in zone, or in the sender's
-// time zone if zone is nil. Quote returns only errors from src.
+// message. For a reply, it adds quote marks and removes the signature. In flowed text and HTML,
+// each paragraph becomes one line, which the editor wraps. The result is empty if s has no message,
+// and cut reports whether it was truncated. Times are in zone, or in the sender's time zone if zone
+// is nil. Quote fails only if reading src fails.
 func Quote(s *Shown, src message.Source, how How, zone *time.Location) (text string, cut bool, err error) {
 	if s.Header == nil {
 		return "", false, nil

@@ -17,13 +17,11 @@ import (
 )
 
 const (
-	// maxRichSource limits the bytes that are read for a quote, across all parts of a message. It
-	// is larger than the quote because most of what word processors write is markup that gets
-	// dropped.
+	// maxRichSource limits the bytes read for a quote, across all parts of a message. It exceeds
+	// maxQuote because HTML from word processors is mostly markup that gets dropped.
 	maxRichSource = 2 << 20
 
-	// quoteHeadroom is the number of nesting levels reserved for the message that contains the
-	// quote.
+	// quoteHeadroom is the number of nesting levels left free for the reply around a quote.
 	quoteHeadroom = 20
 )
 
@@ -34,10 +32,10 @@ func Rich(s *Shown, src message.Source) (string, error) {
 }
 
 // RichBody returns the body of a message, sanitized as by CleanRich, for quoting or forwarding.
-// Style sheets become style attributes. Inline images are referenced by their keys in InlineImages
-// (RFC 2392). Remote images and hidden elements are omitted. The result is empty for a plain text
-// message. It is limited to about 256 KiB, and cut reports whether it was truncated. RichBody
-// returns only errors from src.
+// Style sheets become style attributes. Inline images get cid: URLs (RFC 2392) that match the keys
+// of InlineImages. Remote images and hidden elements are omitted. The result is empty for a plain
+// text message. It is limited to about 256 KiB, and cut reports whether it was truncated. RichBody
+// fails only if reading src fails.
 func RichBody(s *Shown, src message.Source) (rich string, cut bool, err error) {
 	attached := make(map[*message.Part]bool, len(s.Files))
 	for _, f := range s.Files {
@@ -110,7 +108,7 @@ func (w *richWriter) parts(list []Leaf, src message.Source) error {
 	return nil
 }
 
-// dropLargeData removes the content of large data: URLs, so that an embedded image does not displace the text after it.
+// dropLargeData empties large data: URLs, so that an image does not crowd out the text after it.
 func (w *richWriter) dropLargeData(source string) string {
 	const marker = ";base64,"
 	if len(source) <= w.Max {
@@ -180,7 +178,7 @@ func (s *Shown) InlineImages() map[string]File {
 	return images
 }
 
-// imageURL returns the URL by which HTML would refer to a part that has a Content-ID or a Content-Location.
+// imageURL returns the URL with which HTML refers to a part: its Content-ID or Content-Location.
 func imageURL(p *message.Part) string {
 	if id := strings.Trim(p.Rare.ID, "<> "); id != "" {
 		return "cid:" + url.PathEscape(id)

@@ -18,19 +18,20 @@ type RichOptions struct {
 	// Max is the size of the result, in bytes, at which writing stops.
 	Max int
 
-	// Image returns the URL to write for the src of an image, or an empty string to replace the image by its
-	// alternative text. It is not called for data: URLs, which are kept if they hold an image.
+	// Image maps an image's src to the URL to write, or to "" to replace the image with its alt
+	// text. It is not called for data: URLs, which are kept if they hold an image.
 	Image func(src string) string
 
-	// Editor writes styles as data-style attributes, for a page whose policy forbids style attributes. Both forms are read.
+	// Editor writes styles as data-style attributes, because the page's CSP forbids style
+	// attributes.
 	Editor bool
 }
 
 // CleanRich sanitizes the HTML of a message that is being composed. It keeps text formatting,
-// lists, quotes, tables, links and inline styles. It removes scripts, remote resources, hidden
-// elements, and any IDs and classes that could interfere with the page. Every element is closed
-// inside its parent. The result is empty if it has neither text nor an image. cut reports that the
-// result is incomplete because the source is too long or too deeply nested.
+// lists, quotes, tables, links and inline styles (from style or data-style attributes). It removes
+// scripts, remote resources, hidden elements, and IDs and classes that could interfere with the
+// page. Every element is closed inside its parent. The result is empty if it has neither text nor
+// an image. cut is true if the source was truncated for being too long or too deeply nested.
 //
 // Time and memory are linear in the source because no tree is built; see the package comment.
 func CleanRich(source string, o RichOptions) (rich string, cut bool) {
@@ -39,8 +40,7 @@ func CleanRich(source string, o RichOptions) (rich string, cut bool) {
 	return w.result(), w.cut
 }
 
-// richTags maps each allowed element to the name that it is written as. For other elements only the
-// content is kept.
+// richTags maps each allowed element to its name in the output. Other elements lose their tags.
 var richTags = allowlist(`a b big blockquote br caption center code col colgroup dd del div dl dt font h1 h2 h3 h4 h5 h6 hr i img ins li mark ol p
 	pre q rp rt ruby s small span strike sub sup table tbody td tfoot th thead tr tt u ul bdi bdo`,
 	map[string]string{
@@ -54,7 +54,7 @@ var richTags = allowlist(`a b big blockquote br caption center code col colgroup
 var richAttributes = allowlist(`align bgcolor border cellpadding cellspacing color colspan dir face height lang nowrap reversed rowspan rules size span
 	start type valign value width`, nil)
 
-// A richWriter sanitizes one or more HTML texts into one.
+// A richWriter sanitizes one or more HTML documents and concatenates the results.
 type richWriter struct {
 	RichOptions
 	maxDepth int
@@ -96,7 +96,7 @@ func (w *richWriter) result() string {
 	return strings.TrimSpace(w.out.String())
 }
 
-// write appends an HTML text.
+// write sanitizes and appends an HTML document.
 func (w *richWriter) write(source string) {
 	w.scanner, w.page = newScanner(source), richPage{}
 	w.SetMaxBuf(maxRichToken)
@@ -170,8 +170,7 @@ func (w *richWriter) begin(tag richTag) {
 	}
 }
 
-// readTag reads the attributes of the current tag. If an attribute is repeated, the first value is
-// used.
+// readTag reads the attributes of the current tag. Only the first of any duplicates is kept.
 func (w *richWriter) readTag(e richElement, more bool) richTag {
 	tag := richTag{richElement: e}
 	for more {
@@ -252,7 +251,7 @@ func (w *richWriter) writeTag(tag *richTag) bool {
 
 var attributeEscaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&#34;", "\x00", "")
 
-// isImageData reports whether src is a data: URL whose content starts like an image that every browser shows.
+// isImageData reports whether src is a data: URL that holds a PNG, JPEG, GIF or WebP image.
 func isImageData(src string) bool {
 	if len(src) < len("data:") || !strings.EqualFold(src[:len("data:")], "data:") || !isImageDataURL(src) {
 		return false
@@ -264,7 +263,7 @@ func isImageData(src string) bool {
 
 func isHeading(name string) bool { return len(name) == 2 && name[0] == 'h' && isDigit(name[1]) }
 
-// prepareFor closes and opens the elements that a browser would close or imply before a start tag.
+// prepareFor does what a browser does before a start tag: it closes and opens any implied elements.
 // It returns false for a tag that a browser would ignore.
 func (w *richWriter) prepareFor(as string) bool {
 	switch as {
@@ -325,7 +324,8 @@ func (w *richWriter) innermost(names ...string) int {
 	return -1
 }
 
-// closeUnless closes the innermost element that is written as name, unless a table or one of barriers is open inside it.
+// closeUnless closes the innermost open element with the given output name, unless a table or one
+// of the barriers elements is open inside it.
 func (w *richWriter) closeUnless(name string, barriers ...string) {
 	if at := w.innermost(append(barriers, name, "table")...); at >= 0 && w.open[at].outName == name {
 		w.closeFrom(at)

@@ -118,8 +118,7 @@ func (n *numbering) next(item listAttributes) (label string, numbered bool) {
 	return formatNumber(number, kind) + ". ", true
 }
 
-// formatNumber formats n in the given numbering style, or in digits if that style cannot express
-// it.
+// formatNumber formats n in the given numbering style, falling back to digits.
 func formatNumber(n int, kind string) (s string) {
 	switch lower := strings.ToLower(kind); {
 	case lower == "a" && n > 0:

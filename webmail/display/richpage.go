@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// A richPage tracks the html and body elements of a text. Both are written as div elements, on
-// which browsers ignore color attributes, so those attributes are converted to styles. Otherwise
+// A richPage tracks the html and body elements of a document. Both are written as div elements.
+// Browsers ignore color attributes on a div, so those attributes are converted to styles; otherwise
 // light text would lose its dark background.
 type richPage struct {
 	html, body bool   // the element has been opened
@@ -16,7 +16,7 @@ type richPage struct {
 func isPage(name string) bool { return name == "html" || name == "body" }
 
 // implyPage opens the html and body elements if the source omits them, so that style rules for them
-// still apply. It is called before the start tag next, or before text if next is empty.
+// still apply. next is the name of the upcoming start tag, or "" if text follows.
 func (w *richWriter) implyPage(next string) {
 	imply := func(name string, begun *bool) {
 		if !*begun && next != name && w.sheet != nil {
@@ -29,7 +29,8 @@ func (w *richWriter) implyPage(next string) {
 	}
 }
 
-// declarations returns the styles that replace the page's attributes on an element, and removes those attributes.
+// declarations returns CSS for the body's color attributes that affect tag, and removes the
+// originals.
 func (p *richPage) declarations(tag *richTag) (css string) {
 	add := func(property, color string) {
 		if color != "" {

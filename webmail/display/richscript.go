@@ -11,7 +11,7 @@ const (
 	maxScriptText = 64 // leading bytes that determine how a script is marked
 )
 
-// A script is an open superscript or subscript. Without a marker in plain text, 10³ would read as
+// A script is an open superscript or subscript. Plain text needs a marker, or 10³ would become
 // 103.
 type script struct {
 	mark     string
@@ -42,7 +42,7 @@ func (f *flattener) beginScript(name, style string) {
 	}
 }
 
-// extendScripts adds a text that is about to be written to the open scripts.
+// extendScripts adds text that is about to be written to each open superscript or subscript.
 func (f *flattener) extendScripts(escaped string) {
 	for i := range f.scripts {
 		s, text := &f.scripts[i], escaped
@@ -55,7 +55,7 @@ func (f *flattener) extendScripts(escaped string) {
 	}
 }
 
-// endScript marks the script that ends with the current element, if there is one. rest is the HTML after it.
+// endScript adds the marker if the current end tag closes a script. rest is the remaining HTML.
 func (f *flattener) endScript(rest string) {
 	const lookahead = 256
 	n := len(f.scripts) - 1

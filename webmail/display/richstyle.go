@@ -10,14 +10,14 @@ import (
 )
 
 const (
-	maxSheetBytes = 256 << 10 // total bytes of style sheets read for one text
-	maxSheetWork  = 16 << 20  // bytes of selectors, classes and declarations that are examined for one text
+	maxSheetBytes = 256 << 10 // total bytes of style sheets read per document
+	maxSheetWork  = 16 << 20  // bytes of selectors, classes and declarations examined per document
 )
 
-// A richSheet holds the style rules of an HTML text so that they can be inlined as style
-// attributes. A style sheet inside a quote would also affect the text around it. Only type, class
-// and ID selectors with descendant and child combinators are supported, and rules inside @media are
-// ignored.
+// A richSheet holds the style rules of an HTML document so that they can be inlined as style
+// attributes. Left in a quote, the style sheet would also affect the reply around it. Only type,
+// class and ID selectors with descendant and child combinators are supported, and rules inside
+// @media are ignored.
 type richSheet struct {
 	rules map[string][]*richRule // keyed by the ID (#x), first class (.x) or element name of their last selector
 	work  int                    // counts toward maxSheetWork
@@ -118,7 +118,7 @@ func (r *richRule) parse(text string) bool {
 		}
 		if word == ":root" {
 			word, r.specificity = "html", r.specificity+1<<8
-		} else if link, ok := strings.CutSuffix(word, ":link"); ok { // keep link colors, which match the background
+		} else if link, ok := strings.CutSuffix(word, ":link"); ok { // keep link colors, which were chosen to suit the background
 			word, r.specificity = cmp.Or(link, "a"), r.specificity+1<<8
 		}
 		if !simpleSelector.MatchString(word) {
@@ -156,7 +156,7 @@ func (s *richSheet) declarations(e *richElement, ancestors []richElement) string
 				return
 			}
 			if s.matches(r.path, e, ancestors) {
-				found, s.work = append(found, r), s.work+16*len(r.declarations) // they are parsed and copied
+				found, s.work = append(found, r), s.work+16*len(r.declarations) // matching declarations cost more: they are parsed and copied
 			}
 		}
 	}
@@ -207,8 +207,8 @@ func hasWord(text, word string) bool {
 	return false
 }
 
-// richStyle sanitizes a style attribute, and reports whether it hides its element. Declarations that could move the element over
-// the text around a quote are dropped.
+// richStyle sanitizes a style attribute, and reports whether the style hides the element. It drops
+// declarations that could move a quoted element on top of the reply text.
 func richStyle(css string) (style string, hidden bool) {
 	if css == "" {
 		return "", false
@@ -228,5 +228,5 @@ func richStyle(css string) (style string, hidden bool) {
 		}
 		kept.WriteString(declaration + ";")
 	}
-	return declarations(kept.String(), false), hidden // again, in case a semicolon was inside a string
+	return declarations(kept.String(), false), hidden // sanitize again, in case the split above cut a string at a semicolon
 }

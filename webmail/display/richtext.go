@@ -164,7 +164,7 @@ func (f *flattener) start(tag string) {
 	f.tag(name, tag)
 }
 
-// cell begins a cell. Columns that merged cells occupy are written as empty, so that each value stays below its heading.
+// cell begins a table cell. It pads for merged cells, so that values stay under their headings.
 func (f *flattener) cell(columns, rows int) {
 	spans := &f.tables[len(f.tables)-1]
 	first := f.column
@@ -227,8 +227,8 @@ func (f *flattener) tag(name, tag string) {
 	f.out.WriteString(tag)
 }
 
-// RichBlocks splits HTML that CleanRich wrote into its top-level blocks, each of which begins on a new line. Text and inline elements between
-// two blocks are one block.
+// RichBlocks splits the output of CleanRich into its top-level block elements. Any text and inline
+// elements between two such elements form a block of their own.
 func RichBlocks(rich string, yield func(block string)) {
 	depth, from := 0, 0
 	emit := func(to int) {

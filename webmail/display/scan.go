@@ -34,9 +34,9 @@ func (s *scanner) next() html.TokenType {
 // truncated reports whether the scanner stopped at a token that needs too much memory.
 func (s *scanner) truncated() bool { return errors.Is(s.Err(), errHeavyToken) }
 
-// maxTokenWeight limits how many expensive bytes one token may contain. Those are separators that
-// can start an attribute, which costs the tokenizer about 100 bytes, and NULs, which triple in
-// size. An image of maxBody bytes in a data: URL has about 120,000 slashes and newlines.
+// maxTokenWeight limits a token's weight: its number of memory-hungry bytes. These are separators
+// that can start an attribute (each costs the tokenizer about 100 bytes) and NULs, which triple in
+// size. For comparison, a data: URL of maxBody bytes has about 120,000 slashes and newlines.
 const maxTokenWeight = 150_000
 
 var errHeavyToken = errors.New("HTML token is too complex")

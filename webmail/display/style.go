@@ -45,8 +45,8 @@ type cssCleaner struct {
 	page bool      // the declarations apply to html or body
 }
 
-// styleSheet sanitizes a style sheet. It keeps only style rules and @media rules, and reports in
-// dark whether any are for a dark color scheme.
+// styleSheet sanitizes a style sheet. It keeps only style rules and @media rules. dark is true if
+// any of them are for a dark color scheme.
 func styleSheet(css string) (out string, dark bool) {
 	s := cssCleaner{cssLexer: newCSSLexer(css)}
 	s.rules(0)
@@ -120,8 +120,8 @@ func (s *cssCleaner) atRule(name string, depth int) {
 	s.dark = s.dark || dark // no other media feature has the value "dark"
 }
 
-// until passes tokens to each until ends is true for a token outside of brackets, and returns that
-// token.
+// until calls each(t) for every token t up to the first one outside brackets for which ends(t) is
+// true. It returns that final token.
 func (s *cssCleaner) until(ends func(cssToken) bool, each func(cssToken)) cssToken {
 	for s.open = s.open[:0]; ; {
 		t := s.read()
@@ -183,8 +183,7 @@ func (s *cssCleaner) block(rule bool) {
 }
 
 // declaration reads one declaration and its semicolon, and returns false if it must be dropped. A
-// background keeps its color and loses only its image, because newsletters put white text on that
-// color.
+// background loses only its image: the color must stay, because newsletters put white text on it.
 func (s *cssCleaner) declaration(rule bool) bool {
 	ok, colon, start := true, false, 0
 	background, urlDepth := false, 0 // urlDepth is the bracket depth of the url() being skipped, or 0
@@ -254,8 +253,8 @@ func isPlain(s string) bool {
 	return rest != "" && isNameStart(rest[0])
 }
 
-// write appends a token in a form that tokenizes the same way again. It returns false for a token
-// that g does not allow, and for an identifier that would need escapes.
+// write appends a token so that a browser will read back the same token. It returns false for a
+// token that g does not allow, and for an identifier that would need escapes.
 func (s *cssCleaner) write(t cssToken, g grammar) bool {
 	switch t.kind {
 	case cssComment:

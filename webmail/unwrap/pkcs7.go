@@ -22,7 +22,7 @@ const (
 	tagExplicit0   = 0xa0
 	tagConstructed = 0x20
 
-	indefinite  = -1 // the length of an element that tagEnd terminates
+	indefinite  = -1 // length value of an element that is terminated by tagEnd
 	maxBERDepth = 16
 )
 
@@ -33,8 +33,9 @@ const (
 	oidAuthEnvelopedData = "\x2a\x86\x48\x86\xf7\x0d\x01\x09\x10\x01\x17"
 )
 
-// A signedReader reads the content of a SignedData (RFC 5652 section 5.2). It accepts BER: clients
-// that sign as they send use indefinite lengths and split the content into many strings.
+// A signedReader reads the content of a SignedData (RFC 5652 section 5.2). It accepts BER, because
+// clients that sign in a single pass use indefinite lengths and split the content into many
+// strings.
 type signedReader struct {
 	r    *bufio.Reader
 	at   int64   // bytes read from r
@@ -76,7 +77,7 @@ func (s *signedReader) Read(p []byte) (int, error) {
 	return n, s.err
 }
 
-// nextString takes one step toward the next piece of content.
+// nextString advances by one BER element in search of the next string of content.
 func (s *signedReader) nextString() {
 	last := len(s.ends) - 1
 	if last < 0 {
@@ -129,7 +130,7 @@ func (s *signedReader) header() (tag byte, length int64) {
 	return tag, length
 }
 
-// expect reads the header of an element that must have the tag, and returns its length.
+// expect reads an element's header and returns its length. It fails unless the tag is want.
 func (s *signedReader) expect(want byte) int64 {
 	tag, length := s.header()
 	if tag != want {

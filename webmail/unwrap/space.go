@@ -11,16 +11,16 @@ import (
 const (
 	windowSize = 1 << 40 // range of offsets for each container; far larger than any message
 
-	// maxSkipped bounds the bytes that are decoded only to reach an offset. HTML that refers to
-	// images in reverse order would otherwise have the container decoded once per reference.
+	// maxSkipped limits the bytes that are decoded just to seek to an offset. Without it, HTML that
+	// refers to images in reverse order would cause a container to be decoded once per image.
 	maxSkipped = 1 << 30
 )
 
-// A space is an io.ReaderAt over a stored message, followed by a window of offsets for the decoded
-// content of each container.
+// A space is an io.ReaderAt over a virtual address space. The stored message comes first, followed
+// by a fixed range of offsets (a window) for the decoded content of each container.
 type space struct {
 	stored  io.ReaderAt
-	prefix  int64 // bytes before the message, which the offsets of parts do not count
+	prefix  int64 // bytes before the message, not included in part offsets
 	windows []*window
 	skipped int64
 	err     error // the first read error from stored, as opposed to a malformed container

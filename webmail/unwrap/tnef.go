@@ -90,7 +90,7 @@ type tnefReader struct {
 }
 
 // readTNEF indexes a stream up to its end or the first malformed attribute. It does not verify
-// checksums, because a corrupt file is more useful to the reader than a missing one.
+// checksums, because a corrupt attachment is more useful to the user than a missing one.
 func readTNEF(r io.Reader) *tnefIndex {
 	t := &tnefReader{r: bufio.NewReader(r), end: windowSize}
 	if t.uint(4) != tnefSignature {
@@ -145,8 +145,8 @@ func (t *tnefReader) file() *tnefFile {
 	return &t.files[len(t.files)-1]
 }
 
-// properties reads a list of MAPI properties ([MS-OXTNEF] section 2.1.3.4). It calls value at the
-// start of each value, which may read up to size bytes.
+// properties reads a list of MAPI properties ([MS-OXTNEF] section 2.1.3.4). At the start of each
+// property value it calls the given function, which may read up to size bytes.
 func (t *tnefReader) properties(value func(id, kind uint32, size int64)) {
 	for count := t.uint(4); count > 0 && t.err == nil; count-- {
 		kind, id := t.uint(2), t.uint(2)
@@ -218,7 +218,7 @@ func (t *tnefReader) fileProperty(id, kind uint32, size int64) {
 	}
 }
 
-// body skips a text and returns its extent, without the terminating NUL.
+// body skips over a message body and returns its extent, without the terminating NUL.
 func (t *tnefReader) body(size int64, kind uint32) tnefBody {
 	terminator := map[uint32]int64{typeString8: 1, typeUnicode: 2}[kind]
 	return tnefBody{t.extent(max(0, size-terminator)), kind == typeUnicode}
@@ -290,9 +290,9 @@ func charsetOf(codepage uint32) string {
 	return cmp.Or(name, "windows-"+strconv.Itoa(int(codepage)))
 }
 
-// parts returns the content as MIME parts whose offsets refer to the stream. It omits the body if
-// the enclosing message has its own text, which the body usually duplicates. The body of an
-// attached message becomes a file.
+// parts returns the stream's body and attachments as MIME parts with offsets into the stream. It
+// omits the body if the enclosing message has its own text, since the two are usually the same. The
+// body of an attached message becomes a file.
 func (x *tnefIndex) parts(at position) (list []*message.Part) {
 	body, media, name, codepage := x.html, "text/html", "message.html", cmp.Or(x.htmlCodepage, x.codepage)
 	if body.size == 0 {

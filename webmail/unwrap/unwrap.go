@@ -1,16 +1,16 @@
-// Package unwrap shows what is inside the MIME parts that hide a message's content: opaque S/MIME
+// Package unwrap unpacks containers, the MIME parts that hide a message's content: opaque S/MIME
 // signatures (RFC 8551 section 3.5.2), Outlook's winmail.dat (TNEF, [MS-OXTNEF]), and attached
 // messages in base64. It returns a message.Summary with their content as ordinary parts, and a
 // message.Source that serves those parts. Signatures are not verified, nothing is decrypted, and a
-// TNEF body that exists only as RTF is not read. A container that cannot be read stays an attachment.
+// TNEF body that exists only as RTF is not read. An unreadable container remains an attachment.
 //
-// Both formats are read as streams, in constant memory, because a container may be as large as a
+// S/MIME and TNEF are read as streams, in constant memory, because a container may be as large as a
 // message. That is why no library is used. github.com/smallstep/pkcs7 needs its input in memory,
 // copies it once per level of nesting, and recurses without a limit. For TNEF no maintained
 // streaming reader was available.
 //
-// Limits: 16 containers in a message, 3 levels deep, 1,000 attachments in a TNEF stream, and
-// the depth and number of parts that package message allows.
+// Limits: 16 containers in a message, 3 levels deep, 1,000 attachments in a TNEF stream, and the
+// depth and number of parts that package message allows.
 package unwrap
 
 import (
@@ -43,7 +43,7 @@ func formatOf(p *message.Part) format {
 		return pkcs7
 	case "application/ms-tnef", "application/vnd.ms-tnef":
 		return tnef
-	case "application/octet-stream": // some gateways lose the type (RFC 8551 section 3.10)
+	case "application/octet-stream": // some gateways drop the media type (RFC 8551 section 3.10)
 		switch strings.ToLower(p.FileName()) {
 		case "smime.p7m":
 			return pkcs7
@@ -57,7 +57,7 @@ func formatOf(p *message.Part) format {
 	return noContainer
 }
 
-// Size returns the number of bytes in the containers of a part, which All has to read.
+// Size returns the total size of the containers in a part, which is how many bytes All must read.
 func Size(p *message.Part) (n int64) {
 	switch {
 	case formatOf(p) != noContainer:
@@ -73,7 +73,7 @@ func Size(p *message.Part) (n int64) {
 
 // All opens the containers in a message. A container that is an attachment is still listed, after
 // its content. If there are no containers, All returns its arguments. The result is not safe for
-// concurrent use and must not be stored or encoded. All returns only errors from src.
+// concurrent use and must not be stored or encoded. All fails only if reading src fails.
 func All(sum *message.Summary, src message.Source) (*message.Summary, message.Source, error) {
 	if Size(sum.Root) == 0 {
 		return sum, src, nil
@@ -165,7 +165,7 @@ func (o *opener) container(p *message.Part, f format, at position) *message.Part
 		signed := func() io.Reader { return newSignedReader(content()) }
 		inner, err := message.Parse(signed())
 		switch {
-		case errors.Is(err, errEncrypted): // the parameter is optional
+		case errors.Is(err, errEncrypted): // add smime-type, which the sender may have omitted
 			q.Params = append([]message.Param{{Name: "smime-type", Value: "enveloped-data"}}, p.Params...)
 		case err == nil && isEntity(inner) && o.adopt(inner.Root, signed, at):
 			parts := []*message.Part{o.message(inner.Root, inside)}
@@ -178,13 +178,13 @@ func (o *opener) container(p *message.Part, f format, at position) *message.Part
 		files := mixed(new(message.Part), readTNEF(content()).parts(at)...)
 		if len(files.Parts) > 0 && o.adopt(files, content, at) {
 			inside.depth, inside.inTNEF = at.depth, true
-			return mixed(p, append(o.part(files, inside).Parts, p)...) // the RTF body is only in the original
+			return mixed(p, append(o.part(files, inside).Parts, p)...) // keep winmail.dat too, since its RTF body is not extracted
 		}
 	}
 	return &q
 }
 
-// isEntity reports whether signed content is MIME, and not a document with a signature around it.
+// isEntity reports whether signed content is a MIME entity rather than an arbitrary signed file.
 func isEntity(s *message.Summary) bool {
 	return s.Flags&message.BadHeader == 0 && s.Root.BodySize > 0
 }
@@ -196,8 +196,8 @@ func mixed(p *message.Part, parts ...*message.Part) *message.Part {
 	}
 }
 
-// adopt makes the parts of a container readable, unless there are too many. Their offsets are
-// relative to the stream that content returns.
+// adopt makes a container's parts readable through o.space, and returns false if there are too
+// many. Their offsets must be relative to the stream that content returns.
 func (o *opener) adopt(root *message.Part, content func() io.Reader, at position) bool {
 	parts, depth := measure(root)
 	if o.parts+parts > message.MaxParts || at.depth+depth > message.MaxDepth {

@@ -28,9 +28,9 @@ const (
 	emailDisplayColumn // Outlook: "Name (address)"; the only place where an Exchange user has an SMTP address
 )
 
-// columnNames holds the patterns for column names, which are first reduced to lowercase letters.
-// They cover Google, Outlook and Thunderbird in English, German, French and Spanish. Outlook's
-// "Title" is omitted, because other exporters use it for the job title.
+// columnNames holds the patterns for column names, which are lowercased and stripped of non-letters
+// before matching. They cover Google, Outlook and Thunderbird in English, German, French and
+// Spanish. Outlook's "Title" is omitted, because other exporters use it for the job title.
 var columnNames = [...]*regexp.Regexp{
 	prefixColumn:      oneOf(`(name)?prefix`),
 	givenColumn:       oneOf(`(first|given|fore)name|first|vorname|prénom|nombre`),
@@ -71,7 +71,8 @@ func newHeader(names []string) header {
 		}, name)
 		h.columns[i] = column(max(0, slices.IndexFunc(columnNames[:], func(re *regexp.Regexp) bool { return re != nil && re.MatchString(name) })))
 	}
-	// Next to a given name and no family name, "Name" or "Nom" is the family name.
+	// If there is a given name column but no family name column, "Name" or "Nom" is the family
+	// name.
 	if i := slices.Index(h.columns, displayNameColumn); i >= 0 && slices.Contains(h.columns, givenColumn) && !slices.Contains(h.columns, familyColumn) {
 		h.columns[i] = familyColumn
 	}
@@ -106,7 +107,7 @@ func (h header) card(row []string) Card {
 			}
 		case emailColumn:
 			for address := range strings.SplitSeq(value, googleSeparator) {
-				if !strings.HasPrefix(strings.ToLower(address), "/o=") { // Exchange's own kind of address
+				if !strings.HasPrefix(strings.ToLower(address), "/o=") { // skip Exchange's internal X.500 addresses
 					b.addresses.add(withoutScheme(strings.TrimSpace(address), "mailto:"), rank)
 				}
 			}

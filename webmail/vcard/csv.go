@@ -94,7 +94,7 @@ func (r *rowReader) next() (row []string, err error) {
 // field reads a field, keeps at most limit bytes of it, and reports whether it ends its row.
 func (r *rowReader) field(limit int) (field []byte, last bool, err error) {
 	first := r.line
-	blank, quoted, closed := true, false, false // only spaces so far; inside quotes; just after them
+	blank, quoted, closed := true, false, false // only spaces so far; inside quotes; just after the closing quote
 	for {
 		c, err := r.r.ReadByte()
 		switch {
@@ -117,7 +117,7 @@ func (r *rowReader) field(limit int) (field []byte, last bool, err error) {
 			continue
 		case c == '"' && closed: // a doubled quote
 			quoted = true
-		case closed && c != ' ' && r.line > first: // that quote opened a field of a later row
+		case closed && c != ' ' && r.line > first: // the "closing" quote really opened a field in a later row
 			return nil, false, unclosedQuote(first)
 		}
 		blank, closed = blank && c == ' ', false

@@ -11,7 +11,7 @@ const beginLine, endLine = "BEGIN:VCARD", "END:VCARD"
 // A lineReader reads the lines of vCards, and unfolds them.
 type lineReader struct {
 	r         *bufio.Reader
-	lookahead string // the lookahead line, which next has not returned yet
+	lookahead string // a line that has been read but not yet returned
 	gap       bool   // an empty line preceded the lookahead line
 	joined    string // what followed END:VCARD on the same line
 	inCard    bool
@@ -36,8 +36,8 @@ func (l *lineReader) next() (string, error) {
 		}
 		var more string
 		switch {
-		case softBreak && !l.gap && !isLine(l.lookahead, endLine): // phones write "=" after a text that ends with a line break
-			more = "\n" + l.lookahead // the quoted-printable reader joins them
+		case softBreak && !l.gap && !isLine(l.lookahead, endLine): // phones write a final "=" if the text ends with a line break
+			more = "\n" + l.lookahead // the quoted-printable decoder joins the lines
 		case l.lookahead[0] == ' ' || l.lookahead[0] == '\t':
 			more = l.lookahead[1:]
 		default:
@@ -89,8 +89,8 @@ func readLine(r *bufio.Reader) (string, error) {
 	}
 }
 
-// finishLineEnd reads the rest of a line end that begins with c. Lines end with LF, CR, CR LF, or
-// CR CR LF, which is CR LF after a second conversion.
+// finishLineEnd reads the rest of a line ending that begins with c. Lines end with LF, CR, CR LF,
+// or CR CR LF, which results from converting a file to CR LF twice.
 func finishLineEnd(r *bufio.Reader, c byte) error {
 	if c != '\r' {
 		return nil

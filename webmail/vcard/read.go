@@ -15,8 +15,7 @@ import (
 )
 
 // Read calls yield for each vCard in r, and stops if yield returns an error. It accepts a card that
-// lacks its BEGIN or END line. It returns only errors from r and yield; input without any card is
-// not an error.
+// lacks its BEGIN or END line. It fails only if r or yield does, even if the input has no cards.
 func Read(r io.Reader, yield func(Card) error) error {
 	return readCards(r, new(Report), yield)
 }
@@ -44,14 +43,14 @@ func readCards(r io.Reader, report *Report, yield func(Card) error) error {
 // textProperties lists the properties that builder.set keeps.
 var textProperties = []string{"FN", "N", "ORG", "NICKNAME", "EMAIL", "TEL", "NOTE"}
 
-// A cardReader groups properties into cards. When a card begins inside another one, either the
-// outer one lacks its END, or it embeds the inner one. What follows the inner card decides.
+// A cardReader groups properties into cards. If a card begins inside another, the outer card either
+// lacks its END or embeds the inner one. The line after the inner card shows which is the case.
 type cardReader struct {
 	yield      func(Card) error
 	err        error    // the first error from yield
 	open       *builder // the card that receives properties
 	unclosed   *builder // the card that was still open when the next one began
-	closed     *builder // that next card, after its END
+	closed     *builder // the inner card, once its END has been read
 	afterAgent bool     // the last property was AGENT, whose value is a card in version 2.1
 	inAgent    bool
 }

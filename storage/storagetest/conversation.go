@@ -10,7 +10,7 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// readConversations reads the conversation of every message, and the list of undescribed bodies.
+// readConversations reads each message's conversation and the bodies that still need a heading.
 func (p *stateDump) readConversations(t testing.TB, state storage.State) {
 	t.Helper()
 	for _, v := range p.Views {
@@ -124,8 +124,8 @@ func testConversations(t *testing.T, open Opener) {
 	d.mustFail(storage.Append{Account: 1, Mailbox: "Sent", Heading: bad.Heading}, covey.Invalid)
 }
 
-// testConversationCleanup verifies that message IDs are deleted with the last message of their
-// conversation, and no earlier.
+// testConversationCleanup verifies that a conversation's message IDs stay in the index until its
+// last message is deleted, and are removed then.
 func testConversationCleanup(t *testing.T, open Opener) {
 	d := newDriver(t, open)
 	deliver := func(heading []byte) storage.Placed {
@@ -188,7 +188,7 @@ func testDescribe(t *testing.T, open Opener) {
 	d.equal("conversations", d.conversations(inbox), []uint64{2, 3, 1, 4, 1})
 	d.equal("its heading", d.messages(storage.Query{Mailbox: inbox, Heading: true, UIDs: runs(1, 1)})[0].Heading, heading(1))
 	d.equal("MODSEQ", d.mailbox(1, "INBOX").HighestModSeq, before)
-	// A command must not skip more bodies than it could describe.
+	// One Describe may cover at most MaxDescribed bodies, including those that it skips.
 	d.deliver(1, "INBOX", storage.MaxDescribed+1)
 	d.mustFail(storage.Describe{Upto: 1 << 40}, covey.Invalid)
 	list, err := d.state.Undescribed(storage.MaxDescribed)

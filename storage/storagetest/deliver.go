@@ -95,7 +95,7 @@ func (d *driver) bytes(id covey.BodyID) string {
 	return string(b)
 }
 
-// duplicate returns a new delivery to the given accounts. All its results have the same content and
+// duplicate returns a new delivery to the given accounts. Every call returns the same content and
 // hash.
 func duplicate(d *driver, to ...covey.AccountID) storage.Deliver {
 	c := d.delivery(1, "INBOX", "same bytes")
@@ -177,8 +177,8 @@ func testRepeat(t *testing.T, open Opener) {
 				t.Errorf("recipient %d: placed %+v", i, second.Placed[i])
 			}
 		}
-		// The second attempt is confirmed, so the next copy for its recipients is deliberate. The
-		// delivery to the first recipient is still unconfirmed.
+		// The second attempt is confirmed, so another copy to its recipients counts as a new
+		// message. The delivery to the first recipient is still unconfirmed.
 		c := duplicate(d, 1, 2, 3, 4)
 		c.Confirmed = []covey.DeliveryID{{Node: 1, Boot: 1, Seq: 2}}
 		third := d.must(c)
@@ -467,8 +467,8 @@ func testLocations(t *testing.T, open Opener) {
 	}
 }
 
-// moveOut moves r's extents out of a segment, and then verifies that repeating the now stale move
-// has no effect.
+// moveOut moves r's extents out of a segment. It then verifies that repeating the move, with the
+// old locations, has no effect.
 func (d *driver) moveOut(r storage.Resident, segment uint64) {
 	d.t.Helper()
 	d.log.SegmentSize = 1

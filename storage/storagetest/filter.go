@@ -91,7 +91,7 @@ func testFiled(t *testing.T, open Opener) {
 	}
 	testFiltered(d)
 
-	// Incoming mail must not use up the records that a user needs to log in and save drafts.
+	// Vacation replies must not use up the record limit, which logins and drafts also need.
 	for i := 0; i < storage.MaxRecords*3/4; i += 100 {
 		sent := make([]storage.RecordChange, 100)
 		for j := range sent {

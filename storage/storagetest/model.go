@@ -14,8 +14,8 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// testRandom applies the same random commands to the state and to the reference. Every result and
-// the final states must be equal.
+// testRandom applies the same random commands to the state under test and to the in-memory
+// reference. All results and the final states must be equal.
 func testRandom(t *testing.T, open Opener) {
 	rapid.Check(t, func(rt *rapid.T) {
 		w := newModel(t, rt, open)
@@ -262,7 +262,7 @@ func (w *model) heading(rt *rapid.T) []byte {
 	return h.Encode()
 }
 
-// describe returns a Describe for some bodies without a heading, and possibly others.
+// describe returns a Describe for some bodies that lack a heading, and sometimes for other bodies.
 func (w *model) describe(rt *rapid.T) storage.Describe {
 	list, err := w.ref.Undescribed(rapid.IntRange(0, 3).Draw(rt, "bodies"))
 	if err != nil {

@@ -304,7 +304,7 @@ func testOutgoingDue(t *testing.T, open Opener) {
 	d := newDriver(t, open)
 	old := d.send("a@b.example", "b@a.example")
 	d.try(selection(old, 0))
-	d.end(selection(old, 0), storage.PutOff) // for a minute
+	d.end(selection(old, 0), storage.PutOff) // deferred for one minute
 	d.now = d.now.Add(2 * time.Minute)
 	fresh := d.send("c@b.example", "d@c.example", "e@b.example")
 	late := d.outgoing("x", "f@b.example", "g@d.example")
@@ -376,7 +376,7 @@ func testOutcome(t *testing.T, open Opener) {
 	for _, tt := range []struct {
 		name   string
 		end    storage.AttemptEnd
-		offset time.Duration // start of the reported attempt, relative to the open one
+		offset time.Duration // start of the reported attempt, relative to the attempt in progress
 		modify func(*storage.Deliver)
 		want   storage.RecipientState
 	}{

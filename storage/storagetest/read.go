@@ -208,7 +208,7 @@ func testChanges(t *testing.T, open Opener) {
 	if len(got.Changed) != 298 || err != nil {
 		t.Errorf("%d messages since the start, error %v", len(got.Changed), err)
 	}
-	// A change to more ranges than the change log holds is reported too.
+	// A change is reported even if it affects more UID ranges than the change log can hold.
 	r := d.must(storage.StoreFlags{Account: 1, Mailbox: id, UIDs: everyOther(300), Op: storage.AddFlags, Flags: covey.Flags{System: covey.Flagged}})
 	if got, _ := d.state.Changes(1, id, r.ModSeq-1); len(got.Changed) != 149 {
 		t.Errorf("%d messages changed at once", len(got.Changed))

@@ -159,8 +159,8 @@ func testRecordConditions(
 	d.must(storage.DropAccount{Account: 4})
 }
 
-// testLimitPerKind requires an account that has the maximum number of sessions. Commands without
-// LimitPerKind must still be rejected, because replicas that run an earlier version reject them.
+// testLimitPerKind must be given an account that has the maximum number of sessions. Commands
+// without LimitPerKind must still be rejected, because older replicas reject them.
 func testLimitPerKind(d *driver, a covey.AccountID) {
 	d.t.Helper()
 	c := storage.ChangeRecords{Account: a, Time: d.now, Changes: []storage.RecordChange{{Kind: storage.PersonRecord, Key: "a"}}}

@@ -97,7 +97,7 @@ func testScheduled(t *testing.T, open Opener) {
 	d.equal("scheduled messages", d.scheduled(), []uint64(nil))
 	d.mustFail(withdraw, covey.NotFound)
 
-	// After a withdrawal, the same bytes are not a resend and are delivered.
+	// After the message is withdrawn, an identical one does not count as a resend.
 	from.UID = p.UID
 	c.ID, c.Outgoing.Draft = d.id(), from
 	number = d.must(c).Placed[0].Outgoing
@@ -133,7 +133,7 @@ func testRandomScheduled(t *testing.T, open Opener) {
 		from := d.draft("message")
 		var number uint64          // nonzero once scheduled, unless withdrawn
 		got := make([]int, 2)      // copies received by each recipient
-		trying := make([]int64, 2) // start of the open attempt by node 1's clock, or 0
+		trying := make([]int64, 2) // when the attempt in progress started, by node 1's clock, or 0
 		twice := func(c storage.Command) *storage.Result {
 			r := d.apply(c)
 			if rapid.Bool().Draw(rt, "twice") {

@@ -30,7 +30,7 @@ import (
 type Opener func(t testing.TB, cfg storage.Config) storage.State
 
 // A Carrier transfers a state to another node through a snapshot and closes the original. It
-// returns the restored state, whose bodies must be in log.
+// returns the restored state, whose bodies must be in the given log.
 type Carrier func(t testing.TB, s storage.State, log *Log) storage.State
 
 // A section is a named group of tests.
@@ -47,7 +47,8 @@ func Run(t *testing.T, open Opener) {
 }
 
 // RunCarried runs the suite while repeatedly transferring the state through snapshots. It skips the
-// tests of body locations, which a transfer changes, and in short mode the random tests.
+// tests of body locations, because a transfer changes those. Short mode also skips the random
+// tests.
 func RunCarried(t *testing.T, open Opener, carry Carrier) {
 	carried := func(t testing.TB, cfg storage.Config) storage.State {
 		return &carriedState{State: open(t, cfg), carry: carry}
@@ -173,7 +174,6 @@ func (d *driver) apply(c storage.Command) *storage.Result {
 	return r
 }
 
-// must applies a command that must succeed.
 func (d *driver) must(c storage.Command) *storage.Result {
 	d.t.Helper()
 	r := d.apply(c)

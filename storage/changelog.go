@@ -18,9 +18,9 @@ func (m *machine) changedSince(mb *mailbox, s covey.ModSeq) []UIDRange {
 	return m.t.changed(mb, s)
 }
 
-// A changeLog caches the latest changes to a mailbox, so that a session polling every few seconds
-// does not read the whole mailbox each time. It exists only in memory and includes every change
-// with a ModSeq above from. The zero value is correct for a new mailbox.
+// A changeLog is an in-memory cache of the latest changes to a mailbox, so that a session polling
+// every few seconds does not read the whole mailbox each time. It includes every change whose
+// ModSeq is greater than the from field. The zero value is correct for a new mailbox.
 type changeLog struct {
 	from    covey.ModSeq
 	changes []change
@@ -28,7 +28,7 @@ type changeLog struct {
 
 // A change is a range of messages that were added or modified.
 type change struct {
-	modSeq covey.ModSeq // of the latest change in the range
+	modSeq covey.ModSeq // ModSeq of the latest change in the range
 	uids   UIDRange
 }
 
@@ -55,7 +55,6 @@ func (r *changeLog) add(s covey.ModSeq, uid covey.UID) {
 	r.changes = append(r.changes, change{s, UIDRange{uid, uid}})
 }
 
-// canExtend reports whether uid can be appended to the range.
 func (c *change) canExtend(s covey.ModSeq, uid covey.UID) bool {
 	return c.uids.Last+1 == uid && (c.modSeq == s || uid-c.uids.First < maxChangeRunLength)
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// maxViolations limits the number of errors that one check returns.
 const maxViolations = 100
 
 // violations collects the errors that a check finds.
@@ -124,7 +123,6 @@ func (m *machine) checkOutgoing(want outgoingTotal, v *violations) {
 	}
 }
 
-// checkAccountSet compares the in-memory account set with the account table.
 func (d *database) checkAccountSet(v *violations) {
 	n := 0
 	for q := d.query("SELECT id FROM account"); q.next(); {
@@ -186,7 +184,6 @@ func checkSize(v *violations, id covey.BodyID, want int64, list []seglog.Extent)
 	}
 }
 
-// sizeOf returns the total length of the extents.
 func sizeOf(list []seglog.Extent) (size int64) {
 	for _, e := range list {
 		size += int64(e.Length)
@@ -194,8 +191,8 @@ func sizeOf(list []seglog.Extent) (size int64) {
 	return size
 }
 
-// checkLive adds the pending chunks to want, the usage of all bodies, and compares the result with
-// got.
+// checkLive compares got, the recorded segment usage, with the expected usage. The caller passes
+// the usage of all bodies in want, and checkLive adds that of the pending chunks.
 func (m *machine) checkLive(want, got usage, v *violations) {
 	for _, up := range m.uploads.byID {
 		for _, e := range up.chunks {
@@ -311,7 +308,7 @@ func CheckBodies(ctx context.Context, state Placer, log BodyLog) []error {
 	return v
 }
 
-// eachResident calls fn for each resident of a segment and stops at the first error.
+// eachResident calls fn for each body or chunk in a segment and stops at the first error.
 func eachResident(state Placer, segment uint64, fn func(Resident) error) error {
 	var after Resident
 	for {
@@ -364,7 +361,7 @@ func (r Resident) stillIn(state Placer, segment uint64) bool {
 	return err != nil
 }
 
-// String describes the resident for use in corruption errors.
+// String describes the body or chunk, for use in corruption errors.
 func (r Resident) String() string {
 	if r.Body > 0 {
 		return fmt.Sprintf("body %d", r.Body)

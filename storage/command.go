@@ -31,8 +31,8 @@ type Body struct {
 }
 
 // Chunk uploads part N of a body that a later Deliver or Append refers to. A duplicate chunk is
-// ignored. An upload is discarded when it has received no chunk for an hour, as measured by command
-// timestamps.
+// ignored. An upload is discarded when it has received no chunk for an hour, as measured by the
+// shard's clock.
 type Chunk struct {
 	Upload covey.DeliveryID
 	N      uint32
@@ -54,30 +54,30 @@ type Abort struct {
 //
 //   - A Deliver with the ID of an unconfirmed delivery returns the original result.
 //   - A Deliver with the same Hash and mailbox as an unconfirmed delivery from the last five days
-//     of command time is a resend. The recipient gets no second copy, and Result.Placed identifies
-//     the first one.
+//     (by the shard's clock) is a resend. The recipient gets no second copy, and Result.Placed
+//     identifies the existing copy.
 //
-// However, the sender of an unconfirmed delivery may still be connected and may send the same bytes
-// again on purpose. Only the node that accepted the message can determine that. With
-// AskAboutResends, the shard therefore does not guess: if a matching unconfirmed delivery is in
-// neither NotResendOf nor ResendOf, the shard stores nothing and lists that delivery in
-// Result.Undecided. The node then classifies it and retries.
+// However, the sender of an unconfirmed delivery may still be connected and may send an identical
+// message on purpose. Only the node that accepted the message can tell the two cases apart. If
+// AskAboutResends is set and a matching unconfirmed delivery is in neither NotResendOf nor
+// ResendOf, the shard stores nothing and lists that delivery in Result.Undecided. The node then
+// adds the delivery to one of the two lists and submits the command again.
 //
-// A message from another shard's queue may arrive after its sender has resent it, and after that
-// resend was confirmed and forgotten. MatchConfirmed still detects the duplicate, provided that the
-// resend arrived no earlier than Time and is among the recent deliveries that the shard remembers.
+// A message that was queued in another shard may arrive here after the sender's resend has been
+// stored, confirmed and forgotten. MatchConfirmed still detects the duplicate, provided that the
+// resend arrived no earlier than Time and is among the most recently confirmed deliveries.
 //
 // A message may also have recipients outside this shard. Outgoing lists those on remote servers.
 // Rest lists those in other shards, which are queued as if by an Enqueue. For duplicate detection,
-// the set of remote Addressees counts as one additional mailbox.
+// all remote recipients together count as one additional mailbox.
 type Deliver struct {
 	ID                covey.DeliveryID
 	Time              time.Time          // clock of the accepting node; becomes the internal date
-	Hash              [16]byte           // of the reverse-path and raw DATA; zero disables resend detection
+	Hash              [16]byte           // hash of the reverse-path and raw DATA; zero disables resend detection
 	Recipients        []Recipient        // at least one, unless Outgoing or Rest is set
 	Confirmed         []covey.DeliveryID // other deliveries whose 250 reply reached the sender; the shard forgets them
-	RememberConfirmed bool               // remember the placements of Confirmed, for MatchConfirmed
-	MatchConfirmed    bool               // also compare with confirmed deliveries
+	RememberConfirmed bool               // keep a record of the Confirmed deliveries, for a later MatchConfirmed
+	MatchConfirmed    bool               // also look for a duplicate among confirmed deliveries
 	AskAboutResends   bool               // store nothing if it is unclear whether this is a resend
 	NotResendOf       []covey.DeliveryID // with AskAboutResends: deliveries that this is not a resend of
 	ResendOf          []covey.DeliveryID // with AskAboutResends: deliveries that this may be a resend of
@@ -87,8 +87,8 @@ type Deliver struct {
 	Reports           []Report           // if the message is a DSN, the recipients it reports on
 	Filed             []Filed            // results of the recipients' filters, in recipient order; may be nil
 	LimitPerKind      bool               // as in ChangeRecords; applies to records created by Filed and a Draft
-	Heading           []byte             // output of message.Heading.Encode; nil if unknown
-	Summary           []byte             // summary of the message without prefixes; opaque to this package
+	Heading           []byte             // threading data from message.Heading.Encode; nil if unknown
+	Summary           []byte             // summary of the message, excluding Recipient.Prefix; opaque to this package
 	Body              Body
 }
 
@@ -104,7 +104,7 @@ type Confirm struct {
 type Recipient struct {
 	Account covey.AccountID
 	Mailbox string // a missing default folder is created; any other missing mailbox falls back to INBOX
-	Prefix  []byte // header lines prepended to this recipient's copy; at most 1,024 bytes
+	Prefix  []byte // header lines to add at the top of this recipient's copy; at most 1,024 bytes
 }
 
 // Append adds one message to one mailbox (IMAP APPEND).
@@ -140,7 +140,7 @@ type StoreFlags struct {
 	Conditional    bool
 }
 
-// Expunge removes the messages in UIDs or, if OnlyDeleted is set, those of them that have the
+// Expunge removes the messages in UIDs. If OnlyDeleted is set, it removes only those that have the
 // \Deleted flag. Nonexistent UIDs are ignored.
 type Expunge struct {
 	Account     covey.AccountID
@@ -169,13 +169,13 @@ type CreateMailbox struct {
 	Use       SpecialUse
 	Time      time.Time
 	IfMissing bool
-	Most      uint32 // maximum number of mailboxes in the account, or 0 for no limit; Limit if exceeded
+	Most      uint32 // maximum mailboxes in the account, or 0 for no limit; exceeding it fails with Limit
 }
 
 // DeleteMailbox deletes a mailbox and its messages. Deleting INBOX fails with Denied. If the
-// mailbox has children, its name remains as a \Noselect placeholder with a new ID. Deleting a
-// placeholder that has children fails with Denied; it is removed together with its last child. A
-// deleted default folder stays hidden until it is created again.
+// mailbox has children, its name remains as a \Noselect placeholder with a new ID. The placeholder
+// is removed together with its last child, and deleting it earlier fails with Denied. A deleted
+// default folder stays hidden until it is created again.
 type DeleteMailbox struct {
 	Account covey.AccountID
 	Name    string
@@ -186,16 +186,16 @@ type DeleteMailbox struct {
 // Subscriptions stay with the old names. An unused default folder can be renamed, and its old name
 // then stays hidden until it is created again.
 //
-// The command fails with Denied if To is below From, with Exists if To exists, and with Limit if a
-// descendant's name would become too long.
+// The command fails with Denied if To is a descendant of From, with Exists if To exists, and with
+// Limit if a descendant's name would become too long.
 type RenameMailbox struct {
 	Account  covey.AccountID
 	From, To string
 	Time     time.Time
 }
 
-// Subscribe subscribes to or unsubscribes from a name, which need not exist. It fails with Limit if
-// the account would exceed MaxSubscriptions.
+// Subscribe subscribes to or unsubscribes from a mailbox name. The mailbox need not exist. The
+// command fails with Limit if the account would exceed MaxSubscriptions.
 type Subscribe struct {
 	Account covey.AccountID
 	Name    string
@@ -231,10 +231,10 @@ const (
 	MaxRecent    = 1000 // SaveRecent.Boxes
 )
 
-// Describe backfills the headings of messages that were stored without one and assigns those
-// messages to conversations, oldest first. Bodies up to Upto that lack a heading and are not listed
-// in Bodies are skipped: they never get a heading, and each of their messages starts its own
-// conversation.
+// Describe adds a heading (threading data) to messages that were stored without one, and assigns
+// those messages to conversations, oldest first. It covers all body IDs through Upto. A body in
+// that range that has no heading and is not listed in Bodies never gets a heading, and each of its
+// messages starts its own conversation.
 type Describe struct {
 	Upto   covey.BodyID // last body covered; the range may include at most MaxDescribed bodies without a heading
 	Bodies []Described
@@ -261,13 +261,13 @@ type RecentBox struct {
 // A Result is the outcome of a command.
 type Result struct {
 	Err       error              // has a covey.Kind; if not nil, nothing changed
-	Undecided []covey.DeliveryID // Deliver: up to MaxUndecided deliveries that it may be a resend of; if set, nothing changed
+	Undecided []covey.DeliveryID // Deliver: up to MaxUndecided earlier deliveries that this one may duplicate; if set, nothing changed
 	Placed    []Placed           // Deliver: one per recipient, then one for Outgoing; Append: one; Copy: one per message, by source UID
 	UIDs      []UIDRange         // StoreFlags: messages that now have the requested flags; Expunge, Copy with Move: removed messages
 	Conflicts []UIDRange         // StoreFlags: messages skipped because of UnchangedSince
 	Outgoing  []Selection        // Attempt: recipients claimed; Outcome, ChangeOutgoing: recipients changed
 	Mailbox   Mailbox            // CreateMailbox: the mailbox; Append, Copy: the destination
-	ModSeq    covey.ModSeq       // of the changed mailbox (the source, for a move); 0 for Deliver or if nothing changed
+	ModSeq    covey.ModSeq       // new ModSeq of the changed mailbox (the source, for a move); 0 for Deliver or if nothing changed
 }
 
 // Placed identifies where a message was stored.
@@ -280,8 +280,8 @@ type Placed struct {
 	Outgoing    uint64 // number of the outbound message, if Mailbox is 0
 }
 
-// PayloadSize returns the bytes of message data and summary that a command carries, which is
-// nearly all of its encoding; 0 for commands that carry none.
+// PayloadSize returns the size of the message data and summary in a command, or 0 if it has
+// neither. These make up nearly all of the encoded command.
 func PayloadSize(cmd Command) int {
 	switch c := cmd.(type) {
 	case Chunk:

@@ -16,47 +16,48 @@ import (
 )
 
 // A Compactor reclaims the space of deleted messages in the node's log. When most of a segment is
-// dead, it copies the live bodies to the end of the log, updates their locations in the shards, and
-// removes the segment. On a nearly full disk it also compacts segments with only a little dead
-// space.
+// dead (no longer referenced), the Compactor copies the remaining live bodies to the end of the
+// log, updates their locations in the shards, and removes the segment. On a nearly full disk it
+// also compacts segments with only a little dead space.
 //
-// Compaction is crash-safe. Copies are synced before a shard learns their locations, and a segment
-// is removed only when every shard has a synced checkpoint that does not refer to it.
+// Compaction is crash-safe. Copies are synced before their locations are stored in a shard, and a
+// segment is removed only when no shard's latest checkpoint refers to it.
 type Compactor struct {
 	cfg     CompactorConfig
 	metrics *CompactorMetrics
-	shards  map[covey.ShardID]Placer // as of the last call to live
-	corrupt map[uint64]Usage         // segments with corrupt bodies, and their usage when that was detected
+	shards  map[covey.ShardID]Placer // refreshed by each call to the live method
+	corrupt map[uint64]Usage         // segments with corrupt bodies, and each one's usage when the corruption was found
 }
 
 // A CompactorConfig configures a Compactor. Log, Shards and Checkpoint are required.
 type CompactorConfig struct {
 	Log *seglog.Log
 
-	// Shards returns every shard whose bodies are in Log. It is called before each decision,
-	// because a shard added during a pass may have bodies in a segment that was still being written
-	// when the pass began. The Compactor takes ownership of the map.
+	// Shards returns every shard whose bodies are in Log. It is called repeatedly during a pass,
+	// because a newly added shard may have bodies in a segment that was still being written when
+	// the pass began. The Compactor takes ownership of the map.
 	Shards func() map[covey.ShardID]Placer
 
 	// Damaged is called for each body that could not be copied because it is corrupt; see Repair.
 	// It must not block. If nil, corruption is only logged.
 	Damaged func(covey.ShardID, covey.BodyID)
 
-	// Checkpoint makes a group's state durable and reports that to Log. It may be called for any
-	// group in Log.
+	// Checkpoint makes a Raft group's state durable and reports the checkpoint to Log. It may be
+	// called for any group in Log.
 	Checkpoint func(context.Context, covey.ShardID) error
 
 	// ProposeNoop commits a no-op command in a group. A checkpoint covers only commands, so an
-	// election or membership entry in an idle group pins its segment until a command follows.
-	// ProposeNoop is called concurrently for different groups. If nil, such segments are kept.
+	// election or membership entry in an idle group keeps its segment in use until the next
+	// command. ProposeNoop is called concurrently for different groups. If nil, such segments are
+	// kept.
 	ProposeNoop func(context.Context, covey.ShardID) error
 
 	// Space returns the free bytes on the log's disk and whether the disk is full or nearly full.
 	// If nil, space is assumed to be plentiful.
 	Space func() (free int64, short bool)
 
-	// NeedSpace is called with the free bytes that the next pass needs if only some segments fit
-	// into the current pass, and with 0 otherwise. It may be nil.
+	// NeedSpace reports how many free bytes the next pass needs. The value is 0 unless the current
+	// pass has enough disk space for only some of its segments. NeedSpace may be nil.
 	NeedSpace func(bytes int64)
 
 	// Tick triggers a pass. Only Run requires it.
@@ -79,8 +80,8 @@ const (
 	moveBytes  = 4 << 20
 	moveBodies = 1024
 
-	// When space is short, a segment is compacted if that frees 1/minGainDivisor of it.
-	// This bounds the bytes copied per byte freed.
+	// When disk space is low, a segment is compacted if more than 1/minGainDivisor of it can be
+	// freed. This limits the bytes copied per byte freed.
 	minGainDivisor = 32
 
 	// noopTimeout limits the ProposeNoop calls of one pass, since a group may have no quorum.
@@ -115,7 +116,7 @@ func NewCompactor(cfg CompactorConfig) (*Compactor, error) {
 }
 
 // Run performs a pass on each tick until ctx is done, and then returns nil. A failed pass is logged
-// and retried on the next tick, when a full disk may have free space again. Run returns an error
+// and retried on the next tick, since disk space may have been freed by then. Run returns an error
 // only if the log has failed permanently.
 func (c *Compactor) Run(ctx context.Context) error {
 	for {
@@ -183,8 +184,8 @@ func (c *Compactor) unapplied(list []candidate) []covey.ShardID {
 	return slices.Compact(groups)
 }
 
-// proposeNoops commits a command in each group that still needs one of the segments after
-// a checkpoint. The checkpoint of the next pass then covers the entries before it.
+// proposeNoops commits a no-op command in each group that still needs one of the segments after a
+// checkpoint. The next pass's checkpoint then covers all of that group's earlier log entries.
 func (c *Compactor) proposeNoops(ctx context.Context, list []candidate) {
 	if c.cfg.ProposeNoop == nil {
 		return
@@ -202,9 +203,9 @@ func (c *Compactor) proposeNoops(ctx context.Context, list []candidate) {
 	proposals.Wait()
 }
 
-// selectFitting returns the segments whose live bodies together fit in the free disk space. An
-// incomplete copy would free nothing and would use up the space needed to delete mail. If only some
-// segments fit, need is the free space required by the largest remaining one.
+// selectFitting returns the segments whose live bodies together fit in the free disk space. Copying
+// only part of a segment would free nothing and would use up the space needed to delete mail. If
+// only some segments fit, need is the free space required by the largest one that does not.
 func (c *Compactor) selectFitting(list []candidate) (fit []candidate, need int64) {
 	free, short := c.cfg.Space()
 	if !short {
@@ -228,7 +229,7 @@ func (c *Compactor) selectFitting(list []candidate) (fit []candidate, need int64
 	return fit, need
 }
 
-// A candidate is a sealed segment with enough dead bytes to be worth compacting.
+// A candidate is a sealed (closed) segment with enough dead bytes to be worth compacting.
 type candidate struct {
 	seglog.SegmentInfo
 	live Usage
@@ -264,8 +265,8 @@ func (c *Compactor) candidates() ([]candidate, error) {
 	return list, nil
 }
 
-// knownCorrupt reports whether a segment has corrupt bodies and is unchanged since they were
-// detected. A changed segment is worth retrying, because the bodies may have been repaired.
+// knownCorrupt reports whether a segment has corrupt bodies and its usage has not changed since
+// they were found. If it has changed, the bodies may have been repaired, so a retry is worthwhile.
 func (c *Compactor) knownCorrupt(s candidate) bool {
 	previous, found := c.corrupt[s.Number]
 	return found && previous == s.live
@@ -307,8 +308,7 @@ func (c *Compactor) evacuate(ctx context.Context, list []candidate) ([]candidate
 	return list, nil
 }
 
-// moveOut moves one shard's bodies out of a segment and returns how many bytes
-// it copied.
+// moveOut moves one shard's bodies out of a segment and returns the number of bytes copied.
 func (c *Compactor) moveOut(ctx context.Context, id covey.ShardID, segment uint64) (int64, error) {
 	var after Resident
 	var copied int64
@@ -330,7 +330,7 @@ func (c *Compactor) moveOut(ctx context.Context, id covey.ShardID, segment uint6
 	}
 }
 
-// batchSize returns how many residents to copy in one batch. The result is at least one.
+// batchSize returns how many bodies and chunks to copy in one batch. It is at least 1.
 func batchSize(list []Resident, segment uint64) int {
 	var size int64
 	for i, r := range list {
@@ -346,7 +346,7 @@ func batchSize(list []Resident, segment uint64) int {
 	return len(list)
 }
 
-// move copies the residents' extents out of a segment and updates their locations in the shard.
+// move copies bodies and chunks out of a segment and updates their locations in the shard.
 func (c *Compactor) move(id covey.ShardID, segment uint64, list []Resident) (int64, error) {
 	var from []seglog.Extent
 	var size int64
@@ -378,13 +378,13 @@ func (c *Compactor) move(id covey.ShardID, segment uint64, list []Resident) (int
 	return size, c.shards[id].Move(moves)
 }
 
-// moveIndividually moves residents one at a time after a batch failed because of corruption. A
-// corrupt resident stays in place and pins its segment until it is repaired.
+// moveIndividually moves bodies and chunks one at a time after a batch failed because of
+// corruption. A corrupt one stays in place, and its segment is kept until it is repaired.
 func (c *Compactor) moveIndividually(id covey.ShardID, segment uint64, list []Resident, err error) (int64, error) {
 	if len(list) == 1 {
 		r := list[0]
 		c.cfg.Logger.Error("corrupt message body; keeping its log segment", "shard", uint32(id), "body", r.String(), "segment", segment, "error", err)
-		c.corrupt[segment] = Usage{} // the dead method fills in the remaining usage
+		c.corrupt[segment] = Usage{} // Compactor.dead fills in the actual usage
 		if r.Body > 0 {
 			c.cfg.Damaged(id, r.Body)
 		}
@@ -401,7 +401,6 @@ func (c *Compactor) moveIndividually(id covey.ShardID, segment uint64, list []Re
 	return copied, nil
 }
 
-// checkpoint makes the state of the groups durable.
 func (c *Compactor) checkpoint(ctx context.Context, groups []covey.ShardID) error {
 	for _, id := range groups {
 		if err := c.cfg.Checkpoint(ctx, id); err != nil {
@@ -411,10 +410,10 @@ func (c *Compactor) checkpoint(ctx context.Context, groups []covey.ShardID) erro
 	return nil
 }
 
-// remove removes the segments that are no longer referenced. It checks both before and after a
-// checkpoint. The first check ensures that the checkpoint makes the unreferenced state durable, and
-// the second that no command has added a reference since. A command applied later is above Applied,
-// so the log refuses to remove its segment.
+// remove removes the segments that are no longer referenced. It looks for references both before
+// and after a checkpoint. The first check ensures that the checkpointed state has no references,
+// and the second that no command has added one since. A command that is applied even later is not
+// covered by the checkpoint, so the log itself refuses to remove that command's segment.
 func (c *Compactor) remove(ctx context.Context, list []candidate) error {
 	list, err := c.dead(list)
 	if err != nil || len(list) == 0 {

@@ -7,22 +7,23 @@ import (
 )
 
 const (
-	// maxConfirmedPlacements limits the number of remembered placements. If a shard receives more
-	// messages than this while another shard's queue cannot reach it, that queue may deliver a
-	// duplicate.
+	// maxConfirmedPlacements limits the number of remembered placements. If this shard receives
+	// more messages than that while it is unreachable from another shard, a message queued in the
+	// other shard may be delivered twice.
 	maxConfirmedPlacements = 1 << 15
 
-	// maxClockSkew is the tolerated clock difference, in seconds, between nodes that accept mail.
-	// Within it, a resend is still recognized as later than the original.
+	// maxClockSkew is the tolerated clock difference, in seconds, between nodes that accept mail. A
+	// resend is still recognized if its timestamp is up to this much earlier than the original's.
 	maxClockSkew = 60
 )
 
-// confirmedPlacements remembers the placements of the most recent confirmed deliveries.
+// confirmedPlacements remembers which message was stored in which mailbox (see placement) for the
+// most recently confirmed deliveries.
 //
 // It prevents duplicates from the cross-shard queue. Suppose a message for this shard is queued in
-// another shard, and the reply to its sender is lost. The sender resends the message, and this
-// shard stores it and forgets the delivery once it is confirmed. When the queue later delivers the
-// original, only this list shows that it is a duplicate.
+// another shard, and the 250 reply is lost. The sender resends the message. This shard stores the
+// resend and, once it is confirmed, forgets it. When the queue later delivers the original, only
+// this list shows that it is a duplicate.
 //
 // If a sender deliberately sends the same message twice within maxClockSkew, and the first reply is
 // lost, the two are treated as one.
@@ -46,8 +47,7 @@ func (p placement) key() uint64 {
 	return binary.LittleEndian.Uint64(p.hash[:]) ^ uint64(p.mailbox)*0x9e3779b97f4a7c15
 }
 
-// addDelivery adds the placements of a confirmed delivery, except those claimed by a later
-// delivery.
+// addDelivery adds the placements of a confirmed delivery, except those that a resend has matched.
 func (h *confirmedPlacements) addDelivery(d *delivery) {
 	if d.hash == [16]byte{} {
 		return
@@ -69,7 +69,7 @@ func (h *confirmedPlacements) add(p confirmedPlacement) {
 	h.next = (h.next + 1) % maxConfirmedPlacements
 }
 
-// has reports whether the placement was recorded at time since or later.
+// has reports whether the list contains the placement with a time no earlier than since.
 func (h *confirmedPlacements) has(at placement, since int64) bool {
 	key := at.key()
 	for _, p := range h.entries {
@@ -97,7 +97,6 @@ func (h *confirmedPlacements) appendFrom(b []byte, from uint64) []byte {
 	return b
 }
 
-// decodeConfirmedPlacements decodes the output of appendFrom.
 func decodeConfirmedPlacements(b []byte) ([]confirmedPlacement, error) {
 	r := wire.NewReader(b)
 	var list []confirmedPlacement

@@ -10,8 +10,8 @@ import (
 // threadingMeta is the shard-wide state of conversation threading.
 type threadingMeta struct {
 	lastConversation   uint64       // the most recently assigned conversation ID
-	describedUpto      covey.BodyID // no body up to this one needs a heading
-	lastWithoutHeading covey.BodyID // upper bound on the bodies stored without a heading
+	describedUpto      covey.BodyID // Describe has covered all bodies up to this ID
+	lastWithoutHeading covey.BodyID // no body with a higher ID lacks a heading
 }
 
 // references lists the message IDs that determine a message's conversation, in order of precedence.
@@ -35,7 +35,7 @@ func readReferences(heading []byte) (references, error) {
 	return refs.with(h.ID), nil
 }
 
-// referencesOf returns the references of an existing body.
+// referencesOf returns the threading references of an existing body.
 func (m *machine) referencesOf(id covey.BodyID) (references, error) {
 	refs, err := readReferences(m.t.heading(id))
 	if refs == nil && id <= m.meta.describedUpto {
@@ -44,7 +44,6 @@ func (m *machine) referencesOf(id covey.BodyID) (references, error) {
 	return refs, err
 }
 
-// with appends id to refs unless it is zero or already present.
 func (refs references) with(id message.Key) references {
 	if id == 0 || slices.Contains(refs, id) {
 		return refs
@@ -52,10 +51,10 @@ func (refs references) with(id message.Key) references {
 	return append(refs, id)
 }
 
-// assignConversation returns the conversation for a message delivered to an account: that of the
-// first reference in the account's message ID index, or else a new one. It then adds all references
-// to the index, so a reply and its parent are threaded together in whichever order they arrive. It
-// returns 0 if the heading is unknown.
+// assignConversation returns the conversation for a message delivered to an account, or 0 if the
+// heading is unknown. The first reference found in the account's message ID index determines the
+// conversation; if none is found, a new one is started. All references are then added to the index,
+// so a reply and its parent are threaded together whichever arrives first.
 func (m *machine) assignConversation(a covey.AccountID, refs references) uint64 {
 	if refs == nil {
 		return 0

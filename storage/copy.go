@@ -89,7 +89,7 @@ func (m *machine) copyAll(t transfer, r *Result) []UIDRange {
 	return done
 }
 
-// A keywordSet maps keywords to a mailbox's existing capitalization and collects new keywords.
+// A keywordSet converts keywords to the capitalization that a mailbox uses, and collects new ones.
 type keywordSet struct{ used []string }
 
 func newKeywordSet(mb *mailbox) keywordSet {

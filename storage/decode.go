@@ -87,7 +87,6 @@ func (r decoder) commandV1(typ byte) Command {
 	return nil
 }
 
-// commandV2 decodes a version 2 command.
 func (r decoder) commandV2(typ byte) Command {
 	switch typ {
 	case typeDeliver:

@@ -44,8 +44,8 @@ func (m *machine) deliver(c *Deliver, r *Result) error {
 	}
 	m.confirm(c.Confirmed, c.RememberConfirmed)
 	if c.Body.Chunks > 0 {
-		// The upload is no longer needed, whether or not the body is stored. Its extents pass to
-		// the body before any reader can observe the change.
+		// The upload is no longer needed, whether or not the body is stored. The body takes over
+		// the upload's extents before any reader can observe the change.
 		defer m.dropUpload(c.Body.Upload)
 	}
 	m.tick(c.Time)
@@ -57,7 +57,7 @@ func (m *machine) deliver(c *Deliver, r *Result) error {
 		switch p := r.Placed[i]; {
 		case !p.Repeat:
 			stored++
-		case p.UID == 0: // matched a confirmed placement, so no resend can claim it
+		case p.UID == 0: // duplicate of a confirmed delivery; later resends must not match it
 			if claimed == nil {
 				claimed = make([]bool, len(c.Recipients))
 			}
@@ -78,8 +78,8 @@ func (m *machine) deliver(c *Deliver, r *Result) error {
 	return nil
 }
 
-// undecided returns the unconfirmed deliveries of the same message that c does not mention. It
-// returns nil unless c.AskAboutResends is set.
+// undecided returns the unconfirmed deliveries of the same message that are not in c.ResendOf,
+// c.NotResendOf or c.Confirmed. It returns nil unless c.AskAboutResends is set.
 func (m *machine) undecided(c *Deliver) (ids []covey.DeliveryID) {
 	if !c.AskAboutResends || c.Hash == [16]byte{} {
 		return nil
@@ -206,7 +206,6 @@ func (m *machine) append(c *Append, r *Result) error {
 	return nil
 }
 
-// addBody stores the body of the current command.
 func (m *machine) addBody(b newBody) {
 	id := covey.BodyID(m.entry.Index)
 	m.t.addBody(id, b)

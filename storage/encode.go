@@ -11,13 +11,14 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// The first byte of an encoded command is the lowest format version that can represent it. Each new
-// form gets a new version and is proposed only once every member supports it.
+// The first byte of an encoded command is the lowest format version that can represent it. Each
+// format change gets a new version, which is used only once every node supports it.
 //
 //   - Version 2 adds the cross-shard queue commands, Deliver flags and Confirm.Remember.
 //   - Version 3 adds the outbound queue commands and Deliver.Outgoing, Rest and Reports
 //     (encode_outbound.go).
-//   - Version 4 adds headings in Deliver and Append, Describe and SaveRecent (encode_heading.go).
+//   - Version 4 adds Describe, SaveRecent, and the Heading of Deliver and Append
+//     (encode_heading.go).
 //   - Version 5 adds ChangeRecords (encode_records.go).
 //   - Version 6 adds Outgoing.Draft (scheduled.go).
 //   - Version 7 adds Deliver.Filed (encode_filter.go).
@@ -38,7 +39,7 @@ const (
 	flagMatchConfirmed    = 1 << 0
 	flagRememberConfirmed = 1 << 1
 	flagAskAboutResends   = 1 << 2
-	flagOutgoing          = 1 << 3 // this and the next two: since version 3
+	flagOutgoing          = 1 << 3 // this flag and the next two were added in version 3
 	flagRest              = 1 << 4
 	flagReports           = 1 << 5
 	flagHeading           = 1 << 6 // since version 4

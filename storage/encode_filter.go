@@ -19,7 +19,6 @@ func (c Deliver) encodeFiled(b []byte) []byte {
 	return AppendEncoded(b, c)
 }
 
-// commandV7 decodes a version 7 command.
 func (r decoder) commandV7(typ byte) Command {
 	if typ != typeFiled {
 		r.Fail("unknown command type for version 7")

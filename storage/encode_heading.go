@@ -5,7 +5,6 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// commandV4 decodes a version 4 command.
 func (r decoder) commandV4(typ byte) Command {
 	switch typ {
 	case typeDeliver:

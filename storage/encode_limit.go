@@ -1,7 +1,7 @@
 package storage
 
-// CreatesRecords reports whether an encoded command can create records and is not yet marked
-// with LimitPerKind: a ChangeRecords, or a Deliver with a Draft or with Filed.
+// CreatesRecords reports whether an encoded command can create records and does not have
+// LimitPerKind set yet. ChangeRecords can create records, as can a Deliver with a Draft or Filed.
 func CreatesRecords(command []byte) bool {
 	return len(command) > 0 && version5 <= command[0] && command[0] <= version7
 }
@@ -23,7 +23,6 @@ func limitsPerKind(c Command) bool {
 	return false
 }
 
-// commandV8 decodes a version 8 command.
 func (r decoder) commandV8(typ byte) Command {
 	rest := r.Raw(r.Len())
 	if typ != typeLimitPerKind || !CreatesRecords(rest) {

@@ -7,7 +7,6 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// commandV3 decodes a version 3 command.
 func (r decoder) commandV3(typ byte) Command {
 	switch typ {
 	case typeDeliver:

@@ -2,7 +2,6 @@ package storage
 
 import "github.com/covey-mail/covey/internal/wire"
 
-// commandV5 decodes a version 5 command.
 func (r decoder) commandV5(typ byte) Command {
 	if typ != typeChangeRecords {
 		r.Fail("unknown command type for version 5")

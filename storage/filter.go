@@ -8,16 +8,16 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// A Filed holds the result of a recipient's filters, apart from the destination mailbox, which is
-// in Recipient. The shard's leader runs the filters before it logs the command, because filter
-// semantics may differ between releases and all replicas must reach the same state.
+// A Filed holds the result of running a recipient's mail filters. (The mailbox that they chose is
+// in Recipient.Mailbox.) The shard's leader runs the filters before it logs the command, because
+// filter semantics may differ between releases and all replicas must reach the same state.
 type Filed struct {
 	Recipient uint32            // index into Deliver.Recipients
 	Flags     covey.SystemFlags // initial flags of the recipient's copy
 
-	// Note is an optional record to store if this command gives the recipient a copy and the record
-	// does not exist yet. A record that cannot be stored is skipped and never causes the delivery
-	// to fail.
+	// Note is an optional vacation reply record. It is stored only if the recipient gets a new copy
+	// of the message and the record does not exist yet. If the record cannot be stored, the
+	// delivery still succeeds.
 	Note *RecordChange
 }
 
@@ -30,7 +30,6 @@ func (c *Deliver) checkFiled() error {
 	return nil
 }
 
-// filed returns the filter result for a recipient.
 func (c *Deliver) filed(recipient int) Filed {
 	i := slices.IndexFunc(c.Filed, func(f Filed) bool { return int(f.Recipient) == recipient })
 	if i < 0 {

@@ -37,9 +37,9 @@ func notInAtom(c rune) bool {
 	return c <= ' ' || c >= 0x7f || strings.ContainsRune(`(){%*"\]`, c)
 }
 
-// canonicalFlags returns f with each keyword capitalized as it was first used in mb, and mb's
-// keyword list with any new keywords appended. It does not modify mb, which is nil for a mailbox
-// that does not exist yet.
+// canonicalFlags returns f with each keyword capitalized as it was first used in mb. It also
+// returns mb's keyword list with any new keywords appended, but does not modify mb. For a mailbox
+// that does not exist yet, mb is nil.
 func canonicalFlags(mb *mailbox, f covey.Flags) (covey.Flags, []string, error) {
 	f, err := checkFlags(f)
 	if err != nil {
@@ -142,8 +142,8 @@ func (m *machine) checkKeywordLimit(mb *mailbox, c *StoreFlags) error {
 	return nil
 }
 
-// span returns a span of uids, limited to those that mb has assigned so far. It therefore excludes
-// messages that the current command adds.
+// span returns a span of the given UIDs, limited to those that mb has assigned so far. The span
+// therefore excludes messages that the current command adds.
 func (m *machine) span(mb *mailbox, uids []UIDRange) span {
 	return span{mailbox: mb.ID, uids: normalize(uids, mb.UIDNext-1)}
 }

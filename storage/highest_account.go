@@ -6,9 +6,9 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// HighestAccount returns the highest account ID that a shard refers to, or 0: as the owner of
-// mailboxes or records, as the recipient of a queued delivery, or as the sender of outbound mail.
-// It reads the whole outbound queue, a page at a time.
+// HighestAccount returns the highest account ID that appears in a shard, or 0 if there is none. It
+// considers owners of mailboxes and records, recipients of queued deliveries, and senders of
+// outbound mail. It reads the whole outbound queue, a page at a time.
 func HighestAccount(st State) (highest covey.AccountID, err error) {
 	s, ok := st.(*shard)
 	if !ok {

@@ -16,7 +16,7 @@ type Placer interface {
 	Live() (map[uint64]Usage, error)
 
 	// Residents returns up to limit bodies and pending chunks that have data in a segment, in a
-	// stable order. To page, pass the last result as after; the zero value starts at the beginning.
+	// stable order. Pass the zero Resident as after for the first page, and then the last result.
 	Residents(segment uint64, after Resident, limit int) ([]Resident, error)
 
 	// Move updates the locations of bodies and chunks. It skips any that were deleted or are no
@@ -55,7 +55,7 @@ type Resident struct {
 	Extents []seglog.Extent // all extents, in order
 }
 
-// A Move specifies the new location of a resident.
+// A Move specifies the new location of a body or chunk.
 type Move struct {
 	Resident
 	To []seglog.Extent // all extents, in order
@@ -100,7 +100,7 @@ func (s *shard) Residents(segment uint64, after Resident, limit int) ([]Resident
 	return list, err
 }
 
-// inSegment returns the pending chunks in a segment that sort after the given resident.
+// inSegment returns a segment's pending chunks, starting after the given one.
 func (u *uploads) inSegment(segment uint64, after Resident) []Resident {
 	var list []Resident
 	for id, up := range u.byID {

@@ -27,7 +27,7 @@ type machine struct {
 	queue       queue
 	outgoing    outgoingTotal
 	uidIndexes  uidIndexes
-	scannedUpto covey.BodyID // cache for readers: no body up to this one needs a heading
+	scannedUpto covey.BodyID // cache for undescribed: no body up to this ID still needs a heading
 	hashes      runhash.History
 	installed   []byte // meta argument of the last Install; not replicated
 	filtered    *filteredSet
@@ -40,8 +40,7 @@ type machine struct {
 	digest  *xxhash.Digest
 }
 
-// A touch identifies a mailbox that a command changed. Mailbox 0 stands for the account's mailbox
-// list.
+// A touch identifies a mailbox that a command changed. Mailbox 0 means the account's mailbox list.
 type touch struct {
 	account covey.AccountID
 	mailbox covey.MailboxID
@@ -262,7 +261,7 @@ func (m *machine) put(mb *mailbox, msg *Message) covey.UID {
 	msg.UID = mb.UIDNext
 	mb.UIDNext++
 	if msg.Conversation == 0 && max(mb.Recent, 1) == msg.UID {
-		mb.Recent = mb.UIDNext // logged by a release without \Recent support, so never recent
+		mb.Recent = mb.UIDNext // the command comes from a release without \Recent support
 	}
 	m.count(mb, msg, 1)
 	m.t.addMessage(mb.ID, msg)

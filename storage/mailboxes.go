@@ -64,9 +64,9 @@ func (a *account) hide(name string) {
 	}
 }
 
-// show records that a default folder exists and subscribes to it. The folder was listed as
-// subscribed before its first use, and must not disappear from clients that list only
-// subscriptions.
+// show unhides a default folder that has just been created, and subscribes to it. An unused default
+// folder is reported as subscribed, so without a real subscription it would now disappear from
+// clients that list only subscribed folders.
 func (m *machine) show(a *account, name string) {
 	a.hidden = slices.DeleteFunc(a.hidden, func(h string) bool { return h == name })
 	if len(a.hidden) == 0 {
@@ -143,7 +143,7 @@ func (m *machine) delete(c *DeleteMailbox) error {
 	return nil
 }
 
-// hideUnused deletes a default folder that is listed but has never been created.
+// hideUnused deletes a default folder that clients can see but that has never been created.
 func (m *machine) hideUnused(id covey.AccountID, name string) error {
 	if !m.isUnusedDefault(id, name) {
 		return covey.Errorf(covey.NotFound, "mailbox %q of account %d", name, id)
@@ -158,8 +158,8 @@ func (m *machine) hideUnused(id covey.AccountID, name string) error {
 	return nil
 }
 
-// isUnusedDefault reports whether name is a default folder that is listed for the account but has
-// not been created.
+// isUnusedDefault reports whether name is a default folder that clients can see but that has not
+// been created yet.
 func (m *machine) isUnusedDefault(id covey.AccountID, name string) bool {
 	_, ok := defaultFolder(name)
 	a := m.t.account(id)

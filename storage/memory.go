@@ -44,7 +44,6 @@ type memoryBox struct {
 	expunged []expungedRun // sorted by ModSeq
 }
 
-// An expungedRun is one range of expunged UIDs.
 type expungedRun struct {
 	modSeq covey.ModSeq
 	uids   UIDRange
@@ -151,7 +150,7 @@ func (t *memory) unsubscribe(id covey.AccountID, name string) {
 	}
 }
 
-// find returns the index in b.messages at which uid is, or would be inserted.
+// find returns the index of uid in b.messages, or the index at which it would be inserted.
 func (b *memoryBox) find(uid covey.UID) int {
 	i, _ := slices.BinarySearchFunc(b.messages, uid, func(m Message, uid covey.UID) int { return cmp.Compare(m.UID, uid) })
 	return i

@@ -116,8 +116,7 @@ func (t *memory) unreported(after recipientKey, limit int) []recipientKey {
 	return t.recipientsAfter(after, limit, func(rcpt *OutgoingRecipient) bool { return rcpt.State.unreported() })
 }
 
-// recipientsAfter returns, in ascending order, the keys greater than after whose recipients satisfy
-// fn.
+// recipientsAfter returns the sorted keys of the recipients that match fn, starting after a key.
 func (t *memory) recipientsAfter(after recipientKey, limit int, fn func(*OutgoingRecipient) bool) []recipientKey {
 	var list []recipientKey
 	for key, rcpt := range t.eachRecipient() {

@@ -15,9 +15,9 @@ const (
 	MaxNameDepth   = 32   // hierarchy levels
 )
 
-// CleanName validates a mailbox name and returns its stored form, in which a first level that
-// matches INBOX is upper-cased and everything else is unchanged. Names are keys, never file paths,
-// so ".." has no special meaning. Errors are of kind covey.Invalid.
+// CleanName validates a mailbox name and returns its stored form. The only change is that a
+// top-level "inbox", in any case, becomes INBOX. Names are keys, never file paths, so ".." has no
+// special meaning. Errors are of kind covey.Invalid.
 func CleanName(s string) (string, error) {
 	if s == "" || len(s) > MaxNameLength || !utf8.ValidString(s) {
 		return "", covey.Errorf(covey.Invalid, "mailbox name of %d bytes: %w", len(s), covey.Boundf("a mailbox name must be 1 to %d bytes of UTF-8", MaxNameLength))

@@ -77,7 +77,7 @@ type RecipientState uint8
 
 const (
 	Waiting   RecipientState = iota // waiting for the next attempt
-	Trying                          // an attempt is in progress
+	Trying                          // a delivery attempt is in progress
 	Delivered                       // the remote server accepted the message
 	Done                            // failed permanently; the bounce was sent or is not needed
 	Failed                          // failed permanently; the bounce has not been sent yet
@@ -103,7 +103,7 @@ type OutgoingRecipient struct {
 	State  RecipientState
 	Held   bool         // no further attempt until an operator releases it
 	Due    time.Time    // if Waiting: earliest time of the next attempt
-	Tries  uint32       // attempts so far, including the current one
+	Tries  uint32       // delivery attempts so far, including the current one
 	Node   covey.NodeID // if Trying: the node making the attempt
 	Begun  time.Time    // if Trying: start of the attempt, by that node's clock
 	Reply  string       // last reply from the remote server, or another reason for the state
@@ -122,10 +122,10 @@ type Selection struct {
 type Report struct {
 	Selection
 
-	// Delayed is zero in a report on Failed or Relayed recipients. Otherwise the report is a delay
-	// notification for Waiting or Trying recipients, and it counts as new for those whose last
-	// delay notification was before Delayed. To send only one delay notification, set Delayed to
-	// the time of the message.
+	// Delayed is zero in a report on Failed or Relayed recipients. A nonzero value makes the report
+	// a delay notification, which applies to the Waiting or Trying recipients that have had no
+	// delay notification since that time. To send only one delay notification per recipient, set
+	// Delayed to the time at which the message was queued.
 	Delayed time.Time
 }
 
@@ -141,10 +141,10 @@ type Attempt struct {
 	Messages []Selection // at most 10,000 recipients in total
 }
 
-// Outcome records how an attempt ended. Acceptance by the remote server always takes effect, even
-// if the attempt was presumed lost and another has started. Any other outcome takes effect only
-// while the attempt is open. Result.Outgoing lists the recipients that were updated. The shard
-// deletes a message once all its recipients are finished.
+// Outcome records how an attempt ended. Acceptance by the remote server is always recorded, even if
+// the attempt was presumed lost and another has started. Any other result is recorded only if the
+// attempt is still in progress. Result.Outgoing lists the recipients that were updated. The shard
+// deletes a message once all its recipients are Delivered or Done.
 type Outcome struct {
 	Node    covey.NodeID // Node and Time must match the Attempt
 	Time    time.Time
@@ -155,7 +155,7 @@ type Outcome struct {
 type AttemptResult struct {
 	Selection
 	End   AttemptEnd
-	Until time.Time // if PutOff: earliest time of the next attempt
+	Until time.Time // if deferred (PutOff): earliest time of the next attempt
 	Reply string    // remote reply or local error, at most 500 bytes; empty keeps the previous reply
 }
 
@@ -167,7 +167,7 @@ const (
 	Accepted                        // the remote server accepted the message
 	PutOff                          // deferred; delivery will be retried
 	Refused                         // rejected; delivery will not be retried
-	AcceptedNoDSN                   // accepted by a server without DSN, so we report success (RFC 3461 section 5.2.2)
+	AcceptedNoDSN                   // accepted by a server without DSN support, so Covey sends the success DSN (RFC 3461 section 5.2.2)
 )
 
 // ChangeOutgoing applies an operator's action to an outbound message. Result.Outgoing lists the
@@ -193,8 +193,8 @@ const (
 
 // Withdraw cancels an outbound message and moves it to a mailbox of the submitting account. It
 // returns the same Result as an Append but ignores the quota. Local recipients, in this shard or
-// others, keep their copies. If the message has a Draft whose copy has not been moved since, that
-// copy is restored instead.
+// others, keep their copies. If the sender's own copy (see Draft) is still where it was filed when
+// the message was scheduled, Withdraw moves that copy instead.
 //
 // Withdraw fails with Denied if delivery has started. It fails with NotFound if the message no
 // longer exists or belongs to another account, or if the mailbox does not exist.
@@ -224,12 +224,12 @@ type OutgoingReader interface {
 	Outgoing(number uint64) (OutgoingMessage, error)
 
 	// OutgoingAfter returns the messages with numbers greater than after, in ascending order and
-	// with all their recipients. It stops after the message that brings the recipient count to
-	// limit or more.
+	// with all their recipients. It stops adding messages once the result has at least limit
+	// recipients.
 	OutgoingAfter(after uint64, limit int) ([]OutgoingMessage, error)
 
-	// Destinations returns up to limit domains that sort after the given one and have Waiting
-	// recipients that are not held, in alphabetical order.
+	// Destinations returns up to limit domains in alphabetical order, starting after the given one.
+	// It includes only domains that have a Waiting recipient that is not on hold.
 	Destinations(after string, limit int) ([]Destination, error)
 
 	// DueOutgoing returns up to limit recipients in a domain that are due at the given time.
@@ -237,12 +237,12 @@ type OutgoingReader interface {
 	// Messages are ordered by their first matching recipient.
 	DueOutgoing(domain string, at time.Time, limit int) ([]OutgoingMessage, error)
 
-	// OpenAttempts returns the recipients for which a node has an attempt in progress. It pages
-	// like OutgoingAfter.
+	// OpenAttempts returns the recipients for which a node has an attempt in progress. The after
+	// and limit arguments work as in OutgoingAfter.
 	OpenAttempts(node covey.NodeID, after uint64, limit int) ([]OutgoingMessage, error)
 
-	// UnreportedOutgoing returns the recipients that are Failed or Relayed. It pages like
-	// OutgoingAfter.
+	// UnreportedOutgoing returns the recipients that still need a DSN (Failed or Relayed). The
+	// after and limit arguments work as in OutgoingAfter.
 	UnreportedOutgoing(after uint64, limit int) ([]OutgoingMessage, error)
 
 	// Letters returns up to limit of an account's scheduled messages (those submitted with a Draft)

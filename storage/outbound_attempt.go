@@ -22,8 +22,8 @@ func (m *machine) recipient(message uint64, n uint32) *OutgoingRecipient {
 	return m.t.recipient(keyOf(message, n))
 }
 
-// changeRecipients calls fn for each selected recipient that exists, stores those for which fn
-// returns true, and returns their numbers. The message is deleted when its last recipient finishes.
+// changeRecipients calls fn for each selected recipient that exists. It stores the recipients for
+// which fn returns true and returns their numbers. If all are finished, it deletes the message.
 func (m *machine) changeRecipients(s Selection, fn func(*OutgoingMessage, *OutgoingRecipient) bool) (changed []uint32) {
 	msg := m.outgoingMessage(s.Message)
 	if msg == nil {
@@ -70,14 +70,12 @@ func (m *machine) dropOutgoing(msg *OutgoingMessage) {
 	}
 }
 
-// addOutgoing adds recipients of a message to r.Outgoing.
 func (r *Result) addOutgoing(message uint64, recipients []uint32) {
 	if len(recipients) > 0 {
 		r.Outgoing = append(r.Outgoing, Selection{message, recipients})
 	}
 }
 
-// countSelected returns the total number of recipients in list.
 func countSelected(list []Selection) (n int) {
 	for _, s := range list {
 		n += len(s.Recipients)
@@ -109,12 +107,12 @@ func (m *machine) attempt(c *Attempt, r *Result) error {
 	return nil
 }
 
-// triedBy reports whether the recipient has an open attempt that node began at the given time.
+// triedBy reports whether the attempt in progress was started by node at the given time.
 func (rcpt *OutgoingRecipient) triedBy(node covey.NodeID, begun time.Time) bool {
 	return rcpt.State == Trying && rcpt.Node == node && seconds(rcpt.Begun) == seconds(begun)
 }
 
-// end closes the open attempt, if any, and sets the recipient's state to s.
+// end ends the attempt in progress, if any, and sets the recipient's state to s.
 func (rcpt *OutgoingRecipient) end(s RecipientState) {
 	rcpt.State, rcpt.Node, rcpt.Begun = s, 0, time.Time{}
 }
@@ -147,7 +145,6 @@ func (m *machine) outcome(c *Outcome, r *Result) error {
 	return nil
 }
 
-// accepted reports whether the remote server accepted the message.
 func (res *AttemptResult) accepted() bool { return res.End == Accepted || res.End == AcceptedNoDSN }
 
 // apply updates a recipient with the result of an attempt.

@@ -37,7 +37,7 @@ func (s RecipientState) pending() bool { return s == Waiting || s == Trying }
 // unreported reports whether the sender still needs a DSN.
 func (s RecipientState) unreported() bool { return s == Failed || s == Relayed }
 
-// reported returns the state after the DSN has been sent or waived.
+// reported returns the state that follows s once the DSN has been sent or is no longer needed.
 func (s RecipientState) reported() RecipientState {
 	if s.delivered() {
 		return Delivered
@@ -136,8 +136,9 @@ func (c *Deliver) enqueue() Enqueue {
 	return Enqueue{ID: c.ID, Time: c.Time, Hash: c.Hash, Sender: c.Sender, Rest: c.Rest}
 }
 
-// deliverNonlocal queues a message for remote recipients and for other shards and, if it is a DSN,
-// marks the recipients it reports on. It returns the number of body references added.
+// deliverNonlocal queues a message for remote recipients and for other shards. If the message is a
+// DSN, it also marks the recipients that the DSN covers. It returns the number of new body
+// references.
 func (m *machine) deliverNonlocal(c *Deliver, r *Result) (refs int) {
 	m.markReported(c)
 	if c.Outgoing != nil {
@@ -178,7 +179,7 @@ func (m *machine) queueOutbound(c *Deliver) Placed {
 	return Placed{Outgoing: msg.Number}
 }
 
-// remotePlacement returns the placement that represents the remote recipients.
+// remotePlacement returns the placement under which resends to the remote recipients are detected.
 func (c *Deliver) remotePlacement() placement {
 	list := make([]string, len(c.Outgoing.Recipients))
 	for i, a := range c.Outgoing.Recipients {
@@ -198,9 +199,9 @@ func hashAddresses(list []string) uint64 {
 	return d.Sum64()
 }
 
-// remotePlacement returns the placement of a message sent to the recipient set with hash to. A
-// client may split a long recipient list and send the same bytes to each part, so a message is a
-// resend only if its recipients match too.
+// remotePlacement combines a message's hash with to, the hash of its remote recipients. A client
+// may split a long recipient list into batches and send the same message to each batch, so a
+// message is a resend only if its recipients match too.
 func remotePlacement(hash [16]byte, to uint64) placement {
 	binary.LittleEndian.PutUint64(hash[:], binary.LittleEndian.Uint64(hash[:])^to)
 	return placement{hash: hash}

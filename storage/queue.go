@@ -15,12 +15,12 @@ const (
 	maxQueuedText = 400     // bytes in an address
 )
 
-// Enqueue adds a delivery to the cross-shard queue of a shard that has stored the message, on
-// behalf of recipients whose own shards could not store it. The queue refers to this shard's copy
-// of the body and keeps it alive. Enqueuing the same delivery again has no effect.
+// Enqueue adds a delivery to this shard's cross-shard queue, which holds mail for recipients whose
+// own shards could not store it. This shard must already have stored the message. The queue entry
+// keeps the body from being deleted. Enqueuing the same delivery again has no effect.
 //
-// It fails with NotFound if the delivery is unknown or its message has been deleted, and with Limit
-// if the queue is full.
+// Enqueue fails with NotFound if the delivery is unknown or its message has been deleted, and with
+// Limit if the queue is full.
 type Enqueue struct {
 	ID     covey.DeliveryID
 	Time   time.Time // Time and Hash are those of the Deliver that failed in the other shards
@@ -29,7 +29,7 @@ type Enqueue struct {
 	Rest   []Rest // at least one
 }
 
-// A Rest is a remaining recipient, whose shard has not stored the message yet.
+// A Rest is one of the remaining recipients of a message: one whose shard has not stored it yet.
 type Rest struct {
 	Shard   covey.ShardID
 	Account covey.AccountID
@@ -48,7 +48,7 @@ type Dequeue struct {
 type Queued struct {
 	Enqueue
 	Index     uint64       // log index of the command that queued it
-	Body      covey.BodyID // refers to its content and summary
+	Body      covey.BodyID // identifies the message content and summary
 	Confirmed bool         // the sender received the 250 reply and will not resend
 }
 
@@ -81,7 +81,8 @@ func (q *queue) checkCapacity(n int) error {
 	return nil
 }
 
-// find returns the position in q.list at which a log index is, or would be inserted.
+// find returns the position of a log index in q.list, or the position at which it would be
+// inserted.
 func (q *queue) find(index uint64) (int, bool) {
 	return slices.BinarySearchFunc(q.list, index, func(queued *Queued, index uint64) int {
 		switch {
@@ -183,7 +184,6 @@ func (m *machine) confirmQueued(id covey.DeliveryID) {
 	}
 }
 
-// clone returns a deep copy of q.
 func (q *Queued) clone() Queued {
 	out := *q
 	out.Rest = slices.Clone(q.Rest)
@@ -284,7 +284,6 @@ func appendQueued(b []byte, q *Queued) []byte {
 	return q.Enqueue.encode(wire.AppendBool(b, q.Confirmed))
 }
 
-// decodeQueued decodes the output of appendQueued.
 func decodeQueued(b []byte) (*Queued, error) {
 	r := decoder{wire.NewReader(b)}
 	q := &Queued{Confirmed: r.Bool()}

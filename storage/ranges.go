@@ -7,7 +7,7 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// appendUID appends uid to a sorted list of ranges. It must be greater than all UIDs in the list.
+// appendUID appends uid, which must be greater than all UIDs in list, to a sorted list of ranges.
 func appendUID(list []UIDRange, uid covey.UID) []UIDRange {
 	if n := len(list); n > 0 && list[n-1].Last+1 == uid {
 		list[n-1].Last = uid

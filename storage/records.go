@@ -12,7 +12,7 @@ import (
 // Limits on an account's records. A command that exceeds one fails.
 const (
 	MaxRecords            = 2000     // unexpired records per kind, or in total without LimitPerKind
-	maxSharedReplyRecords = 1500     // without LimitPerKind, the total up to which incoming mail may add records
+	maxSharedReplyRecords = 1500     // without LimitPerKind: no vacation reply record is added once the account has this many records
 	MaxRecordKey          = 400      // bytes
 	MaxRecordValue        = 16 << 10 // bytes
 	maxRecordChanges      = 100      // per command
@@ -42,7 +42,7 @@ const (
 	LetterRecord                            // part of an autosaved draft; since directory.LevelWriting
 	PersonRecord                            // a contact; since directory.LevelWriting
 	FilterRecord                            // mail filters; see package rules
-	ReplyRecord                             // a vacation reply that was sent or, if it has a value, is pending; see delivery/filter
+	ReplyRecord                             // a vacation reply: pending if the record has a value, otherwise sent; see delivery/filter
 	lastRecordKind
 )
 
@@ -84,8 +84,8 @@ const (
 
 func (ChangeRecords) command() {}
 
-// A RecordReader reads account records. It omits records that have expired according to the shard's
-// clock or the node's clock, whichever is earlier.
+// A RecordReader reads account records. It omits expired records, using the earlier of the shard's
+// clock and the node's clock as the current time.
 type RecordReader interface {
 	// Record returns one record, or NotFound if it does not exist.
 	Record(account covey.AccountID, kind RecordKind, key string) (Record, error)
@@ -114,7 +114,7 @@ type Owed struct {
 type recordTables interface {
 	// record returns a record, or nil if it does not exist. records returns the records of one kind
 	// after the given key. countRecords counts an account's records of one kind, or of all kinds if
-	// kind is 0. All three ignore records that have expired by now.
+	// kind is 0. All three ignore records that are expired at time now.
 	record(id recordID, now int64) *Record
 	records(after recordID, now int64, limit int) []Record
 	countRecords(account covey.AccountID, kind RecordKind, now int64) int
@@ -126,9 +126,9 @@ type recordTables interface {
 	dropRecord(recordID)
 	dropRecords(account covey.AccountID, kind RecordKind) // kind 0 means all kinds
 
-	// maxExpiredPerCommand deletes up to limit records that have expired by now, ordered by expiry time,
-	// account, kind and key. The order must be deterministic, because the next command may have an
-	// earlier time at which the remaining records are still visible.
+	// expireRecords deletes up to limit records that are expired at time now, ordered by expiry
+	// time, account, kind and key. The order must be the same on all replicas, because the next
+	// command may carry an earlier time and would then see the records that were not deleted.
 	expireRecords(now int64, limit int)
 }
 
@@ -139,7 +139,7 @@ type recordID struct {
 	key     string
 }
 
-// expired reports whether the record has expired by now, which is in Unix seconds.
+// expired reports whether the record is expired at time now, in Unix seconds.
 func (r *Record) expired(now int64) bool { return !r.Expires.IsZero() && r.Expires.Unix() <= now }
 
 func (m *machine) changeRecords(c *ChangeRecords) error {
@@ -171,14 +171,14 @@ func (m *machine) changeRecords(c *ChangeRecords) error {
 	return nil
 }
 
-// maxClockLead is the number of seconds by which the shard's clock may be ahead of a command and
-// still be used for expiry.
+// maxClockLead is how far, in seconds, the shard's clock may be ahead of a command's timestamp
+// before expiryTime stops trusting that clock.
 const maxClockLead = 24 * 60 * 60
 
 // expiryTime returns the time against which a command checks record expiry. This is normally the
-// shard's clock, for compatibility with earlier releases that may apply the same command. That
-// clock never goes back, however, so if any node's clock was ever years ahead, every new session
-// would already be expired. In that case expiryTime returns the command's own time.
+// shard's clock, for compatibility with earlier releases that may apply the same command. However,
+// the shard's clock never goes back, so a node whose clock was once years ahead would make every
+// new session expire immediately. In that case expiryTime returns the command's own time.
 func (m *machine) expiryTime(t time.Time) int64 {
 	now := min(t.Unix(), maxClock)
 	if m.meta.clock > now+maxClockLead {
@@ -191,7 +191,7 @@ func (m *machine) checkRecords(c *ChangeRecords, now int64) error {
 	if n := len(c.Changes); c.Account == 0 || n == 0 || n > maxRecordChanges {
 		return covey.Errorf(covey.Invalid, "%d changes to records of account %d, want 1 to %d", n, c.Account, maxRecordChanges)
 	}
-	var added [lastRecordKind]int // new records, by the kind that they count toward
+	var added [lastRecordKind]int // number of new records, indexed by countedAs
 	for i := range c.Changes {
 		ch := &c.Changes[i]
 		if err := ch.check(); err != nil {
@@ -233,7 +233,7 @@ func countedAs(kind RecordKind, perKind bool) RecordKind {
 	return 0
 }
 
-// check validates a change without reference to the current state.
+// check performs the validation that does not depend on the shard's state.
 func (c *RecordChange) check() error {
 	switch {
 	case c.Kind == 0 || c.Kind >= lastRecordKind || c.Op > DropRecords:
@@ -250,8 +250,8 @@ func (c *RecordChange) check() error {
 	return nil
 }
 
-// validRecordKey reports whether key is acceptable. It rejects only control characters, because the
-// set of printable characters depends on the Go release and replicas must agree.
+// validRecordKey reports whether key is acceptable. It does not require printable characters,
+// because that set depends on the Go release and all replicas must reach the same result.
 func validRecordKey(key string) bool {
 	return key != "" && len(key) <= MaxRecordKey && utf8.ValidString(key) && strings.IndexFunc(key, unicode.IsControl) < 0
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// maxLookups limits the lookups of a body that compaction keeps moving.
+// maxLookups limits how often a body is looked up again because compaction has moved it.
 const maxLookups = 4
 
 // A BodyError identifies a corrupt body. CheckBodies returns it wrapped in an error of kind
@@ -26,9 +26,9 @@ func (e *BodyError) Error() string { return fmt.Sprintf("body %d: %v", e.Body, e
 // Unwrap returns the cause.
 func (e *BodyError) Unwrap() error { return e.Err }
 
-// A Part identifies one part of a body, with the length and checksum needed to verify a copy from
-// another replica. A part has at most ChunkSize bytes. Parts are identical on all replicas,
-// although their locations differ.
+// A Part identifies one extent of a body (not a MIME part), with the length and checksum needed to
+// verify a copy from another replica. A part has at most ChunkSize bytes. Parts are identical on
+// all replicas, although their locations differ.
 type Part struct {
 	Body   covey.BodyID
 	N      int // zero-based index
@@ -39,8 +39,8 @@ type Part struct {
 // Matches reports whether b has the part's length and checksum.
 func (p Part) Matches(b []byte) bool { return len(b) == int(p.Length) && checksum(b) == p.Sum }
 
-// ReadPart returns part n of a body, for a replica whose own copy is corrupt. It returns NotFound
-// if the part or the body does not exist.
+// ReadPart returns part n of a body, to be sent to a replica whose own copy is corrupt. It returns
+// NotFound if the part or the body does not exist.
 func ReadPart(state Reader, log BodyLog, id covey.BodyID, n int) ([]byte, error) {
 	for range maxLookups {
 		extents, err := state.Body(id)
@@ -78,7 +78,7 @@ type Repair struct {
 // durable at its next checkpoint.
 func (r Repair) Body(ctx context.Context, id covey.BodyID) (int, error) {
 	hold := r.Log.Hold()
-	defer hold.Release() // by then the shard refers to the new parts
+	defer hold.Release() // runs only after the shard refers to the new parts
 	var before []seglog.Extent
 	for range maxLookups {
 		extents, err := r.State.Body(id)
@@ -147,7 +147,7 @@ func (r Repair) replace(ctx context.Context, p corruptBody, part int) (seglog.Ex
 	e := p.extents[part]
 	want := Part{p.id, part, e.Length, e.Sum}
 	b, err := r.Fetch(ctx, want)
-	if errors.Is(err, covey.NotFound) { // callers would read NotFound as "deleted locally"
+	if errors.Is(err, covey.NotFound) { // callers would take NotFound to mean that the body was deleted on this node
 		err = covey.Errorf(covey.Unavailable, "%v", err)
 	}
 	if err != nil {

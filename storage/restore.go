@@ -10,17 +10,17 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// A restore buffers up to stageBytes or stagePieces of bodies before writing them to the log, and
-// commits their rows every stageCommit pieces.
+// A restore receives bodies in pieces of one extent each. It buffers up to stageBytes bytes or
+// stagePieces pieces before writing to the log, and commits every stageCommit pieces.
 const (
 	stageBytes  = 1 << 20
 	stagePieces = 1024
 	stageCommit = 8192
 )
 
-// A restorer stages a snapshot of a shard alongside the current state. The database is written
-// under a temporary name. The bodies are appended to the log, where a hold protects them until the
-// staged database is installed.
+// A restorer receives a snapshot of a shard without touching the current state. It writes the
+// database under a temporary name (the staged database) and appends the bodies to the log. A
+// seglog.Hold keeps compaction from removing them until the staged database is installed.
 type restorer struct {
 	*snapshot.BaseRestorer
 	shard *shard
@@ -34,7 +34,7 @@ type restorer struct {
 	buf         []byte // pieces not yet written to the log
 	batch       []stagedPiece
 	uncommitted int             // pieces written since the last commit
-	to          []seglog.Extent // extents so far of the body being received
+	to          []seglog.Extent // extents received so far for the current body
 }
 
 // A stagedPiece describes one piece in restorer.buf.
@@ -89,8 +89,8 @@ func (r *restorer) Database(p []byte) error {
 	return err
 }
 
-// open opens the staged database and clears the sender's segment index and usage. The sender's
-// installed row is replaced later, by seal.
+// open opens the staged database and clears the segment index and usage, which describe the sending
+// node's log. The row in the "installed" table is replaced later, by Install.
 func (r *restorer) open() error {
 	cfg := r.shard.cfg
 	cfg.Path = r.db.Name()
@@ -163,7 +163,7 @@ func (r *restorer) flush() error {
 	return r.d.err
 }
 
-// setChunkExtent records the local location of a snapshot's pending chunk.
+// setChunkExtent records where a snapshot's pending chunk is stored in this node's log.
 func (d *database) setChunkExtent(c chunkRow, e seglog.Extent) {
 	d.count(e, 1)
 	d.scratch = appendExtents(d.scratch[:0], []seglog.Extent{e})
@@ -215,8 +215,8 @@ func (r *restorer) Drop() error {
 	return r.db.Drop()
 }
 
-// Leave implements snapshot.Target. It releases the bodies, which the compactor reclaims unless the
-// shard now refers to them.
+// Leave implements snapshot.Target. It releases the hold on the received bodies. Compaction then
+// reclaims them, unless the snapshot was installed.
 func (r *restorer) Leave() {
 	r.hold.Release()
 	s := r.shard
@@ -244,7 +244,7 @@ func (s *shard) Install(in snapshot.Restorer, meta []byte) error {
 	return err
 }
 
-// seal stores meta in the staged database.
+// seal stores meta in the "installed" table of the staged database.
 func (r *restorer) seal(meta []byte) error {
 	cfg := r.shard.cfg
 	cfg.Path = r.db.Name()

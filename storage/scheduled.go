@@ -28,13 +28,13 @@ type Letter struct {
 	Copy Located // current location of the sender's copy; zero if it was deleted or moved back to Drafts
 }
 
-// minScheduleDelay is the shortest delay of a message scheduled for later. A message with a shorter
-// delay was sent normally and is held only to allow Undo.
+// minScheduleDelay is the shortest delay at which a message counts as scheduled by the user. A
+// message with a shorter delay was sent normally and is waiting only for the Undo period to end.
 const minScheduleDelay = 2 * time.Minute
 
-// Recalled reports whether the sender canceled a scheduled message by deleting its copy in any mail
-// client. This does not apply to a message that is held only for Undo, because some users do not
-// keep copies of sent mail.
+// Recalled reports whether the sender canceled a scheduled message by deleting their own copy in a
+// mail client. A message that is waiting only for the Undo period is never canceled this way,
+// because some users do not keep copies of sent mail.
 func (l *Letter) Recalled() bool {
 	return l.Copy == Located{} && l.NotBefore.Sub(l.Time) >= minScheduleDelay && !l.Begun()
 }
@@ -82,7 +82,6 @@ func (m *machine) planDraftMove(a covey.AccountID, at Located, to string, f cove
 	return r, err
 }
 
-// message returns the message with the given UID, or nil if it does not exist.
 func (m *machine) message(mb *mailbox, uid covey.UID) *Message {
 	for in := m.span(mb, []UIDRange{{uid, uid}}); len(in.uids) > 0; {
 		if list := m.t.messages(&in, 1); len(list) > 0 {
@@ -120,8 +119,8 @@ func (m *machine) checkDraft(c *Deliver) error {
 	return err
 }
 
-// fileDraft moves the Draft of the outbound message placed at p. It does so for a resend too,
-// because the first attempt may not have had a Draft.
+// fileDraft moves the sender's copy (o.Draft) to its destination mailbox. It does so even if p
+// shows that the message is a resend, because the first attempt may not have had a Draft.
 func (m *machine) fileDraft(o *Outgoing, p Placed) {
 	if o.Draft == nil {
 		return
@@ -155,7 +154,7 @@ func (m *machine) planDraftRestore(msg *OutgoingMessage, to string, f covey.Flag
 	}
 	at, err := r.located()
 	if err != nil {
-		return nil // the outbound message has the same content
+		return nil // the caller then restores the outbound message, which has the same content
 	}
 	move, err := m.planDraftMove(msg.Account, at, to, f)
 	if err != nil {
@@ -274,7 +273,6 @@ func appendDraft(b []byte, d *Draft) []byte {
 	return appendFlags(wire.AppendBytes(b, d.To), d.Flags)
 }
 
-// commandV6 decodes a version 6 command.
 func (r decoder) commandV6(typ byte) Command {
 	if typ != typeDeliver {
 		r.Fail("unknown command type for version 6")

@@ -1,8 +1,7 @@
 package storage
 
-// firstVersion is the schema version of the first release, and schemaVersion is the current one,
-// which is stored in the database's user_version. applicationID ("Covy") is stored in
-// application_id.
+// firstVersion is the schema version of the first release. schemaVersion is the current version,
+// and is stored in SQLite's user_version. applicationID is "Covy", and is stored in application_id.
 const (
 	firstVersion  = 3
 	schemaVersion = int64(firstVersion + len(upgrades))
@@ -12,7 +11,7 @@ const (
 // An upgrade describes what a schema version adds to the previous one.
 type upgrade struct {
 	added   func() []string // new tables and indexes
-	changes func() []string // run first, on an existing database only; schema already includes their effect
+	changes func() []string // run before added, and only when upgrading; new databases already include these changes
 }
 
 // upgrades lists the steps that Open applies to an older database, one for each version after the
@@ -42,12 +41,12 @@ func recordSchema() []string {
 	}
 }
 
-// headingSchema returns the table and indexes for conversations and changes.
+// headingSchema returns the table and indexes for conversations and for finding changed messages.
 //
-// The known table maps each account's message IDs to conversations. It is indexed by conversation
-// only for conversations with several IDs. Most have just one, which can be read from their
-// messages. New messages are already in ModSeq order, so message_changed covers only messages
-// modified after arrival.
+// The "known" table maps each account's message IDs to conversations. Its index by conversation
+// covers only conversations with several IDs. Most have just one ID, which can be read from their
+// messages. New messages are already in ModSeq order, so the message_changed index covers only
+// messages modified after arrival.
 func headingSchema() []string {
 	return []string{
 		`CREATE TABLE known (account INTEGER, id INTEGER, conversation INTEGER, several INTEGER,` +
@@ -59,7 +58,7 @@ func headingSchema() []string {
 }
 
 // headingChanges returns the statements that add the version 5 columns and initialize them.
-// Existing messages have no heading and are not recent, and changes are indexed only from now on.
+// Existing messages get no heading and are not \Recent. Only changes after the upgrade are indexed.
 func headingChanges() []string {
 	return []string{
 		`ALTER TABLE meta ADD COLUMN last_conversation INTEGER`,
@@ -92,16 +91,17 @@ func outgoingSchema() []string {
 }
 
 // schema returns the statements that create a shard's tables. The disk cost of a small message is
-// dominated by random page writes. Per-message data is therefore stored in arrival order (message,
-// body, summary, resident), and data ordered by mailbox is kept narrow (count, message_uid).
+// dominated by random page writes. Per-message rows (in message, body, summary and resident) are
+// therefore stored in arrival order, and rows ordered by mailbox (count, message_uid) are kept
+// small.
 //
-// Lists use the internal/wire encoding: hidden and keywords are lists of strings, and each extent
-// is a segment, offset, length and checksum.
+// Lists use the internal/wire encoding. The hidden and keywords columns are lists of strings, and
+// each extent consists of a segment, offset, length and checksum.
 //
-// resident, segment, installed, the extents, last_bare and listed are local to the node. Everything
-// else is identical on all replicas at the same applied index.
+// The resident, segment and installed tables, and the extent, last_bare and listed columns, are
+// local to the node. Everything else is identical on all replicas at the same applied index.
 //
-// If the database came from another node, installed has one row with the meta argument of Install.
+// If the database came from a snapshot, the installed table holds the meta argument of Install.
 func schema() []string {
 	tables := []string{
 		`CREATE TABLE meta (one INTEGER PRIMARY KEY CHECK (one = 1), shard INTEGER, applied INTEGER, hash INTEGER,` +

@@ -14,8 +14,8 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// Bounds on the scrub rate, in bytes per second. The maximum keeps scrubbing from slowing down
-// mail, and the minimum lets a small node finish early.
+// Bounds on the scrub rate, in bytes per second. The maximum keeps scrubbing from slowing down mail
+// delivery, and the minimum lets a node with little data finish a pass early.
 const (
 	minScrubRate = 256 << 10
 	maxScrubRate = 16 << 20
@@ -25,8 +25,8 @@ const (
 	// repairTimeout limits the repair of one body.
 	repairTimeout = 30 * time.Second
 
-	// maxRepairs limits concurrent repairs, and maxSuspects limits the bodies queued for the
-	// scrubber. Bodies dropped because of these limits are detected again later.
+	// maxRepairs limits concurrent repairs, and maxSuspects limits the bodies queued for repair. A
+	// body that is skipped because of these limits is found again by a later pass.
 	maxRepairs  = 16
 	maxSuspects = 1024
 
@@ -34,10 +34,10 @@ const (
 	maxLoggedCorrupt = 100
 )
 
-// A Scrubber finds and repairs corrupt bodies on a node. It reads all bodies slowly and repeatedly,
-// because a user may not open a message for years and would discover corruption too late. It uses
-// other replicas to repair the bodies that it finds and those reported through Suspect. Pending
-// chunks are repaired only after they become part of a message.
+// A Scrubber finds and repairs corrupt bodies on a node. It keeps rereading all bodies at a low
+// rate, because a user may not open a message for years and would discover corruption too late.
+// Corrupt bodies, whether found this way or reported through Suspect, are repaired from other
+// replicas. Pending chunks are repaired only after they become part of a message.
 type Scrubber struct {
 	cfg        ScrubberConfig
 	metrics    *ScrubberMetrics
@@ -112,10 +112,10 @@ func (s *Scrubber) Suspect(shard covey.ShardID, body covey.BodyID) {
 	}
 }
 
-// Repair repairs a body that a reader found to be corrupt. If a repair of that body is already in
-// progress, Repair waits for it and returns nil, and the reader learns the result by retrying. It
-// returns covey.Limit if too many repairs are in progress, and otherwise the errors of Repair.Body.
-// It is safe for concurrent use and does not require Run.
+// Repair repairs a body that a reader found to be corrupt. If that body is already being repaired,
+// Repair waits and returns nil; the caller must read the body again to learn the result. Repair
+// returns covey.Limit if too many repairs are in progress, and otherwise any error from
+// Repair.Body. It is safe for concurrent use and works even if Run is not running.
 func (s *Scrubber) Repair(ctx context.Context, shard covey.ShardID, body covey.BodyID) error {
 	p := suspect{shard, body}
 	s.mu.Lock()
@@ -175,7 +175,7 @@ func (s *Scrubber) pass(ctx context.Context) {
 	for id, state := range shards {
 		live, err := state.Live()
 		if err != nil {
-			delete(shards, id) // the shard was removed, or reports its failure elsewhere
+			delete(shards, id) // the shard was removed, or has failed and reports that itself
 			continue
 		}
 		for _, u := range live {

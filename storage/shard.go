@@ -23,17 +23,17 @@ type Config struct {
 	Path  string // the database file; each shard has its own
 
 	// Folder is the result of FS.ReadDir for Path's directory, obtained while this database was
-	// closed. It lets a caller that opens many databases list the directory only once. If nil, Open
-	// lists it.
+	// closed. It lets a caller that opens many databases list the directory only once. If Folder is
+	// nil, Open lists the directory itself.
 	Folder []os.DirEntry
 
 	// Changed, if not nil, is called once a command's changes to a mailbox are visible. It runs on
-	// the applying goroutine with no lock held and must not block. Mailbox 0 indicates a change to
-	// the account's list of mailboxes or subscriptions.
+	// the goroutine that calls Apply, with no lock held, and must not block. Mailbox 0 indicates a
+	// change to the account's list of mailboxes or subscriptions.
 	Changed func(covey.AccountID, covey.MailboxID)
 
-	// Replaced, if not nil, is called after Install has replaced the state, when any mailbox may
-	// have changed. It is called under the same conditions as Changed.
+	// Replaced, if not nil, is called after Install has replaced the state, which may have changed
+	// any mailbox. Like Changed, it is called with no lock held and must not block.
 	Replaced func()
 
 	// Log holds the shard's bodies. Snapshot and Restore need it and fail if it is nil.
@@ -50,8 +50,8 @@ type Config struct {
 	// VFS is the name of the SQLite VFS that corresponds to FS. Only tests set it.
 	VFS string
 
-	// Clock is used to time commits, and for readers to expire records when the shard's own clock
-	// is ahead. The default is time.Now.
+	// Clock returns the node's time. It schedules commits, and readers use it for record expiry if
+	// the shard's clock is ahead of it. The default is time.Now.
 	Clock func() time.Time
 
 	// Mailboxes is the number of mailboxes cached in memory, at 0.5 to 1.5 KiB each. The default is
@@ -90,12 +90,12 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Thresholds for committing the open transaction. The log keeps uncommitted work durable, and
-// larger transactions write each page less often. On the other hand, a checkpoint blocks the shard
-// while it copies everything committed since the previous one.
+// Thresholds for committing the open SQLite transaction. Commits can be rare because the log
+// already makes commands durable, and larger transactions write each page less often. They must not
+// be too rare, because a checkpoint blocks the shard while it copies the committed pages.
 const (
 	commitCommands    = 3000
-	minCommitCommands = 1000     // lower bound, however many pages the commands change
+	minCommitCommands = 1000     // lower bound on the threshold; see nextCommitThreshold
 	commitBytes       = 64 << 20 // total size of the commands
 	commitInterval    = 30 * time.Second
 
@@ -113,7 +113,7 @@ type shard struct {
 	broken error // set after a table error, a panic in a command, or Close
 	closed bool
 
-	commitThreshold  int // commands until the next commit; 0 means commitCommands
+	commitThreshold  int // number of commands that triggers a commit; 0 means commitCommands
 	commands         int // commands since the last commit, each weighted by the messages it changed
 	bytes            int64
 	firstUncommitted time.Time
@@ -165,8 +165,8 @@ func (s *shard) Apply(cmds []seglog.Command) []any {
 	return results
 }
 
-// unfinishedError is a shard's error while it is applying a command. One is created for every
-// command, so the message is formatted lazily.
+// unfinishedError is stored in shard.broken while a command is being applied. One is created for
+// every command, so the error text is formatted only on demand.
 type unfinishedError struct {
 	shard covey.ShardID
 	index uint64
@@ -225,9 +225,9 @@ func (s *shard) commit() {
 	s.commands, s.bytes = 0, 0
 }
 
-// nextCommitThreshold returns the number of commands until the next commit, given the commands and
-// changed pages of the last one. Changed pages should fill at most three quarters of the cache, or
-// SQLite writes some of them twice. In a large shard, nearly every command changes different pages.
+// nextCommitThreshold returns how many commands the next transaction should hold, based on the
+// command and page counts of the last one. Changed pages should fill at most 3/4 of the cache, or
+// SQLite writes some twice. In a large shard, nearly every command changes different pages.
 func nextCommitThreshold(commands, pages, cache int) int {
 	if pages == 0 {
 		return commitCommands
@@ -257,7 +257,7 @@ func (s *shard) recover(replay func(uint64, func([]seglog.Command) []any) error,
 	case s.reopen == nil:
 		return covey.Errorf(covey.Invalid, "the shard has no database file")
 	}
-	s.m.t.close() // would only repeat the error that caused the recovery
+	s.m.t.close() // ignore the error, which would be the one that made recovery necessary
 	m, err := s.reopen()
 	if err != nil {
 		s.broken = err
@@ -351,8 +351,8 @@ func (s *shard) read(fn func() error) error {
 }
 
 // now returns the time, in Unix seconds, against which readers check record expiry. This is the
-// shard's clock, capped at the node's clock, because a node with a wrong clock may have advanced
-// the shard's clock by years, and it never goes back.
+// earlier of the shard's clock and this node's clock. The shard's clock never goes back, and a node
+// with the wrong time may have advanced it by years.
 func (s *shard) now() int64 { return min(s.m.meta.clock, s.cfg.Clock().Unix()) }
 
 func (s *shard) Account(id covey.AccountID) (Account, error) {

@@ -13,7 +13,7 @@ import (
 )
 
 // Snapshot implements State. A snapshot consists of a copy of the database file and the bodies that
-// it refers to, whose log segments are held.
+// it refers to. The log segments with those bodies are kept until the snapshot is closed.
 func (s *shard) Snapshot() (snapshot.Snapshot, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -32,8 +32,8 @@ func (s *shard) Snapshot() (snapshot.Snapshot, error) {
 	return out, nil
 }
 
-// beginCopy starts snapshot number n. After the checkpoint, the database file contains the complete
-// state. It is not modified again until the copy has finished.
+// beginCopy starts snapshot number n. It first runs a checkpoint, so that the database file
+// contains the complete state. The file is not modified again until the copy has finished.
 func (s *shard) beginCopy(d *database, n uint64) (snapshot.Copy, error) {
 	if _, err := s.checkpoint(); err != nil {
 		return snapshot.Copy{}, err
@@ -59,9 +59,9 @@ func (s *shard) beginCopy(d *database, n uint64) (snapshot.Copy, error) {
 // markInterval is the distance in bytes between seek marks in a pieceReader.
 const markInterval = 1 << 20
 
-// A pieceReader reads the part of a snapshot stream that comes from the log. It is an io.ReaderAt
-// that is optimized for sequential reads and uses marks to seek backward. The marks take 32 bytes
-// per MiB.
+// A pieceReader reads the part of a snapshot stream that comes from the log: one piece for each
+// extent of a body or chunk. It is an io.ReaderAt that is optimized for sequential reads. To seek
+// backward, it saves its position (a mark, 32 bytes) once per MiB.
 type pieceReader struct {
 	log   BodyLog
 	shard *shard
@@ -123,7 +123,6 @@ func (p *pieceReader) Close() error {
 	return p.w.d.close()
 }
 
-// size returns the length of the current piece.
 func (p *pieceReader) size() int64 { return snapshot.PieceOverhead + int64(p.w.extent().Length) }
 
 // seek moves to the piece that contains offset off, or to the end.
@@ -149,7 +148,6 @@ func (p *pieceReader) addMarks() {
 	}
 }
 
-// read loads the current piece into p.buf.
 func (p *pieceReader) read() error {
 	if len(p.buf) > 0 {
 		return nil
@@ -166,9 +164,9 @@ func (p *pieceReader) read() error {
 		return err
 	}
 	if err != nil {
-		// Failing here would make it impossible to ever add a replica. Send the body anyway: the
-		// receiver keeps the original checksum, so it can detect the corruption and repair the body
-		// from another replica.
+		// Returning an error would make it impossible to ever add a replica, so send the corrupt
+		// body. The receiver keeps the original checksum, so it can detect the corruption and
+		// repair the body from another replica.
 		p.shard.cfg.Logger.Error("including a corrupt message body in the snapshot", "body", p.w.String(), "error", err)
 		b[0] = byte(snapshot.Corrupt)
 		if e.Sum = 0; p.log.Read(e, body) != nil {

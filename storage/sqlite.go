@@ -19,15 +19,15 @@ import (
 // minSQLiteVersion is the first version that has all the fixes this package relies on.
 const minSQLiteVersion = 3_053_004
 
-// maxRowBytes limits the size of a row. The extents of a body with MaxChunks chunks take a tenth of
-// it.
+// maxRowBytes limits the size of a row. It is ten times the size of the largest extent list (that
+// of a body with MaxChunks chunks).
 const maxRowBytes = 16 << 20
 
 // pageSize is SQLite's page size in bytes.
 const pageSize = 4096
 
 // Open opens a shard's database, creating it if necessary. The parent directory must exist. The
-// caller must then reapply the commands above Applied.
+// caller must then reapply all commands whose index is greater than State.Applied.
 //
 // Open returns covey.Corrupt if the file is not this shard's database or has an unexpected schema,
 // and covey.InUse if the file is already open. No other process, including the SQLite shell, may
@@ -73,7 +73,7 @@ type database struct {
 	err          error         // the first error
 	writing      bool          // a transaction is open
 	noSpill      bool          // the transaction must not write to disk before it commits
-	unsynced     bool          // after an I/O error, the WAL may not be on disk even if a later fsync succeeds
+	unsynced     bool          // an I/O error occurred, so the WAL may not be on disk even if a later fsync succeeds
 	frames       int           // pages in the WAL after the last commit
 	saved        meta          // as last written to the database
 	total        outgoingTotal // as last written to the database
@@ -89,17 +89,15 @@ type database struct {
 	pending     pendingRows
 
 	used    usage
-	stale   map[uint64]bool // segments whose row differs from used
+	stale   map[uint64]bool // segments whose database row is out of date
 	scratch []byte
 }
 
-// A rowKey is the cache key of a message.
 type rowKey struct {
 	mailbox covey.MailboxID
 	uid     covey.UID
 }
 
-// A nameKey is the cache key of a mailbox name.
 type nameKey struct {
 	account covey.AccountID
 	name    string
@@ -137,8 +135,8 @@ func openDatabase(cfg Config) (*database, error) {
 // setUp hardens the connection against a malicious file, creates the tables if the file is new, and
 // verifies that the file belongs to this shard.
 //
-// It avoids Conn.SetDefensive. In zombiezen.com/go/sqlite v1.4.2, that method passes only one of
-// two arguments, and SQLite writes through whatever nonzero pointer happens to follow.
+// It avoids Conn.SetDefensive. In zombiezen.com/go/sqlite v1.4.2, that method omits a pointer
+// argument, so SQLite may write to an arbitrary memory address.
 func (d *database) setUp(cfg Config) {
 	d.conn.Limit(sqlite.LimitLength, maxRowBytes)
 	d.conn.SetBusyTimeout(0) // do not wait for another process that has the file open
@@ -146,7 +144,7 @@ func (d *database) setUp(cfg Config) {
 		"trusted_schema = OFF", "cell_size_check = ON", "mmap_size = 0",
 		// No other connection opens the file, so the WAL index can be in memory.
 		"locking_mode = EXCLUSIVE", "journal_mode = WAL",
-		// Only checkpoints sync. Between them, the node's log provides durability.
+		// Call fsync only at checkpoints. Between them, the node's log provides durability.
 		"synchronous = NORMAL", "wal_autocheckpoint = 0",
 		fmt.Sprintf("journal_size_limit = %d", walRetainBytes),
 		fmt.Sprintf("cache_size = -%d", max(cfg.CacheBytes>>10, 64)),
@@ -183,8 +181,8 @@ func (d *database) makeTables(shard covey.ShardID) {
 	d.commitTransaction()
 }
 
-// checkSchema upgrades an older schema, and rejects a file that another program created or
-// modified, since our queries would run any view or trigger in it.
+// checkSchema upgrades an older schema. It rejects a file that another program created or modified,
+// because such a file could contain views or triggers that our queries would run.
 func (d *database) checkSchema(shard covey.ShardID) {
 	if id := d.query("PRAGMA application_id").scalar(); d.err == nil && id != applicationID {
 		d.fail(covey.Errorf(covey.Corrupt, "not a Covey shard: application id %#x", id))
@@ -309,7 +307,7 @@ func (d *database) close() error {
 	if d.conn == nil {
 		return nil
 	}
-	d.source.Stop() // SQLite checkpoints on close
+	d.source.Stop() // stop copying first: SQLite modifies the file when it checkpoints on close
 	if d.writing {
 		d.err = nil
 		d.query("ROLLBACK").run()

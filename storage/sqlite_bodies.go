@@ -19,7 +19,6 @@ func appendExtents(b []byte, list []seglog.Extent) []byte {
 	return b
 }
 
-// decodeExtents decodes the output of appendExtents.
 func decodeExtents(b []byte) ([]seglog.Extent, error) {
 	r := decoder{wire.NewReader(b)}
 	var list []seglog.Extent

@@ -10,11 +10,11 @@ import (
 )
 
 // walLimit is the WAL size, in bytes, above which a commit triggers a checkpoint. A checkpoint
-// blocks the shard; 64 MiB takes 0.4 s on a busy disk.
+// blocks the shard, and checkpointing a 64 MiB WAL takes 0.4 s on a busy disk.
 const walLimit = 16 << 20
 
-// walLimitCopying replaces walLimit while a snapshot is copying the database file, which a
-// checkpoint would modify.
+// walLimitCopying is the WAL size limit while a snapshot is copying the database file. It is higher
+// because a checkpoint would modify the file, so the copy has to be aborted first.
 const walLimitCopying = 256 << 20
 
 // walRetainBytes is the size to which the WAL file is truncated after a checkpoint, so that a burst
@@ -104,9 +104,9 @@ func (d *database) flushUnconfirmed(u *unconfirmed) {
 	}
 }
 
-// appendDelivered encodes a delivery, except for its index: the ID, time and hash, and then each
-// placement and whether it is claimed. The remote placement also includes the outbound message's
-// number and the placement hash.
+// appendDelivered encodes a delivery, except for its index. It writes the ID, time and hash, then
+// each placement with its claimed flag. For the placement that represents remote recipients, it
+// also writes the outbound message's number and d.remoteHash.
 func appendDelivered(b []byte, d *delivery) []byte {
 	b = wire.AppendInt(appendDelivery(b, d.id), d.time)
 	b = wire.AppendUint(append(b, d.hash[:]...), uint64(len(d.placed)))
@@ -121,7 +121,6 @@ func appendDelivered(b []byte, d *delivery) []byte {
 	return b
 }
 
-// decodeDelivery decodes the output of appendDelivered.
 func decodeDelivery(b []byte) (*delivery, error) {
 	r := decoder{wire.NewReader(b)}
 	d := &delivery{id: r.delivery(), time: r.Int()}
@@ -140,7 +139,6 @@ func decodeDelivery(b []byte) (*delivery, error) {
 	return d, r.End()
 }
 
-// keepInMemory implements tables.
 func (d *database) keepInMemory() {
 	d.noSpill = true
 	d.query("PRAGMA cache_spill = OFF").run()

@@ -32,8 +32,8 @@ func (d *database) hasMessages(id uint64) bool {
 	return d.query("SELECT 1 FROM message WHERE conversation = ?+0 LIMIT 1").int(int64(id)).scalar() > 0
 }
 
-// unindexConversation implements tables. If a conversation has a single ID, every message in it has
-// that ID among its references, because that is how the message joined.
+// unindexConversation implements tables. If a conversation has only one message ID, that ID must be
+// in last, because a message can join a conversation only by referring to one of its IDs.
 func (d *database) unindexConversation(a covey.AccountID, conversation uint64, last []message.Key) {
 	if len(last) == 1 && d.unindexSingle(a, conversation, last[0]) {
 		return // the common case

@@ -19,7 +19,7 @@ func (d *database) account(id covey.AccountID) *account {
 	}
 	a := &account{id: id, lastValidity: uint32(q.intAt(0)), hidden: d.decodeStrings(q.blobAt(1))}
 	q.end()
-	for _, mb := range d.storedMailboxes(id, "") { // an account with pending mailboxes is always cached
+	for _, mb := range d.storedMailboxes(id, "") { // none are pending, or the account would have been cached
 		a.mailboxes++
 		a.bytes += mb.Bytes
 		a.messages += int64(mb.Messages)
@@ -232,7 +232,7 @@ func (d *database) trim() {
 	}
 	if len(d.accounts) > d.maxMailboxes {
 		d.flushPending()
-		clear(d.accounts) // cheap to rebuild, since most of their mailboxes are cached
+		clear(d.accounts) // cheap to reload, since most of the accounts' mailboxes are cached
 	}
 }
 

@@ -6,20 +6,20 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// scanFactor ends a batch after scanFactor times its limit in rows have been scanned. This bounds
+// A batch ends once limit*scanFactor rows have been scanned, even if it is not full. This bounds
 // the work of a query that skips most rows.
 const scanFactor = 16
 
-// Limits of the message cache. Every session asks for a folder's newest messages and their body
-// locations, which costs at least 5 µs per row in SQLite.
+// Limits of the message cache. The cache exists because every session reads a folder's newest
+// messages and their body locations, which costs at least 5 µs per row in SQLite.
 const (
 	maxCachedRows      = 3072
 	maxCachedRowBytes  = 2 << 10 // maximum bytes of a cached summary, prefix or keyword list
 	maxCachedQueryRows = 32      // larger queries without summaries are not cached
 )
 
-// A cachedRow is a cached message without its extents, which compaction changes for all messages
-// that share the body.
+// A cachedRow is a cached message. Its extents are cached separately, by body, because compaction
+// changes them for all messages that share the body.
 type cachedRow struct {
 	Message
 	hasSummary bool
@@ -44,8 +44,8 @@ func (in *span) query() string {
 	return columns + ` FROM message` + where
 }
 
-// maxBatchSummaryBytes ends a batch of messages early. A summary can be 256 KiB, so a full batch
-// could otherwise take 64 MiB.
+// maxBatchSummaryBytes limits the total size of the summaries in a batch of messages. A summary can
+// be 256 KiB, so a full batch could otherwise take 64 MiB.
 const maxBatchSummaryBytes = 1 << 20
 
 func (d *database) messages(in *span, limit int) []Message {
@@ -99,8 +99,8 @@ func (d *database) cacheMessage(in *span, m Message) {
 	d.rowCache.Store(key, cachedRow{m, in.summary})
 }
 
-// takeCached removes messages from the front of the span for as long as they are cached, and
-// appends them to list.
+// takeCached appends cached messages from the front of the span to list and removes them from the
+// span. It stops at the first cache miss.
 func (d *database) takeCached(in *span, list []Message, limit int) []Message {
 	for in.since == 0 && !in.heading && len(in.uids) > 0 && len(list) < limit {
 		r := &in.uids[0]
@@ -182,8 +182,8 @@ func (d *database) uids(id covey.MailboxID) []UIDRange {
 	return list
 }
 
-// firstUnseen scans from both ends at once. Unseen messages are usually new, and a mailbox with old
-// unseen messages usually has many of them.
+// firstUnseen scans the mailbox from both ends. Unseen messages are usually new, which the backward
+// scan finds quickly. A mailbox with old ones usually has many, which suits the forward scan.
 func (d *database) firstUnseen(id covey.MailboxID, from covey.UID, unseen uint32) covey.UID {
 	const sql = "SELECT uid, system FROM message WHERE mailbox = ?+0 AND uid >= ?+0 ORDER BY uid"
 	up := d.query(sql).int(int64(id)).int(int64(from))
@@ -231,9 +231,9 @@ func (d *database) expunged(id covey.MailboxID, since covey.ModSeq) []UIDRange {
 // more, the whole mailbox is read in batches.
 const maxChanged = 10_000
 
-// changed implements tables. New messages get UIDs and MODSEQs in the same order, so those that
-// arrived after since are at the end of the mailbox. Only messages whose flags changed after
-// arrival need an index by MODSEQ, which keeps the index off the delivery path.
+// changed implements tables. New messages get UIDs and MODSEQs in the same order, so all that
+// arrived after the given ModSeq are at the end of the mailbox. Only messages whose flags changed
+// after arrival need an index by MODSEQ, so a delivery does not have to update that index.
 func (d *database) changed(mb *mailbox, since covey.ModSeq) []UIDRange {
 	all := []UIDRange{{1, 1<<32 - 1}}
 	if since < mb.indexedSince {
@@ -255,8 +255,8 @@ func (d *database) changed(mb *mailbox, since covey.ModSeq) []UIDRange {
 	return normalize(uids, 1<<32-1)
 }
 
-// firstAfter returns the lowest UID such that it and all later messages arrived with a ModSeq above
-// since.
+// firstAfter returns the first UID of the messages at the end of the mailbox that arrived after the
+// given ModSeq.
 func (d *database) firstAfter(mb *mailbox, since covey.ModSeq) covey.UID {
 	first, end := covey.UID(1), mb.UIDNext
 	for first < end {

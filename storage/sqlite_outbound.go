@@ -193,7 +193,6 @@ func appendOutgoingMessage(b []byte, msg *OutgoingMessage) []byte {
 	return appendEnvelope(wire.AppendBytes(b, msg.Sender), &msg.Envelope)
 }
 
-// decodeOutgoingMessage decodes the output of appendOutgoingMessage.
 func decodeOutgoingMessage(b []byte) (*OutgoingMessage, error) {
 	r := decoder{wire.NewReader(b)}
 	msg := &OutgoingMessage{ID: r.delivery(), Time: r.time()}
@@ -209,7 +208,6 @@ func appendOutgoingRecipient(b []byte, rcpt *OutgoingRecipient) []byte {
 	return appendOptionalTime(wire.AppendBytes(appendOptionalTime(b, rcpt.Begun), rcpt.Reply), rcpt.Told)
 }
 
-// decodeOutgoingRecipient decodes the output of appendOutgoingRecipient.
 func decodeOutgoingRecipient(b []byte) (*OutgoingRecipient, error) {
 	r := decoder{wire.NewReader(b)}
 	rcpt := &OutgoingRecipient{Addressee: Addressee{Address: r.String(), Notify: Notify(r.Byte()), Original: r.String()}}

@@ -17,7 +17,7 @@ const maxPendingRows = 256
 // and in key order, halves the cost.
 type pendingRows struct {
 	accounts      []*account // new or changed
-	mailboxes     []*mailbox // sorted by ID; their accounts are cached
+	mailboxes     []*mailbox // sorted by ID; the accounts that own them stay cached
 	subscriptions []nameKey
 }
 

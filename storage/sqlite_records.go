@@ -38,7 +38,6 @@ func (d *database) records(after recordID, now int64, limit int) []Record {
 	return list
 }
 
-// record decodes the current row.
 func (q statement) record() Record {
 	return Record{
 		Kind: RecordKind(q.intAt(0)), Key: q.textAt(1), Value: q.blobAt(2),
@@ -51,7 +50,7 @@ func (d *database) countRecords(account covey.AccountID, kind RecordKind, now in
 	return int(d.query(numberOfRecords).int(int64(account)).int(first).int(last).int(now).scalar())
 }
 
-// kindRange returns the range of kinds that kind selects: only itself, or all kinds if it is 0.
+// kindRange returns SQL bounds that select one kind of record, or all kinds if kind is 0.
 func kindRange(kind RecordKind) (first, last int64) {
 	if kind == 0 {
 		return 0, 255

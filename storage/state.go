@@ -1,18 +1,19 @@
 // Package storage stores the mailboxes of one shard. It applies the shard's commands in log order
 // and answers queries about the resulting state.
 //
-// This package does not order or replicate commands; package replica passes it committed ones.
-// Applying a command is deterministic (see machine), so replicas stay identical, and Hash lets them
-// verify that. Two implementations share this logic: OpenMemory keeps its rows in memory, and Open
-// keeps them in an SQLite database. Package storagetest runs the same suite against both.
+// This package does not order or replicate commands; it receives committed commands from package
+// replica. Applying a command is deterministic (see machine), so replicas stay identical, and Hash
+// lets them verify that. Two implementations share this logic: OpenMemory keeps its rows in memory,
+// and Open keeps them in an SQLite database. Package storagetest runs the same suite against both.
 //
-// A message's "body" is its entire content, including the header. It is stored with a summary,
-// which is opaque to this package, and a heading (message.Heading), which holds the header fields
-// used to thread conversations.
+// A message's "body" is its entire content, including the header. It is stored with a "summary",
+// which is opaque to this package, and a "heading" (message.Heading), which holds the header fields
+// used to thread conversations. The "shard's clock" is the latest timestamp in any applied command.
 //
-// Message bodies stay in the node's log, and a State records only their locations. A Compactor
-// moves bodies out of old log segments so that the segments can be removed. See encode.go for the
-// command encoding, schema.go for the tables, and DESIGN.md for the durability guarantees.
+// Message bodies stay in the node's log, and a State records only their locations, as a list of
+// byte ranges ("extents"). A Compactor moves bodies out of old log segments so that the segments
+// can be removed. See encode.go for the command encoding, schema.go for the tables, and DESIGN.md
+// for the durability guarantees.
 package storage
 
 import (
@@ -33,33 +34,33 @@ type State interface {
 	Reader
 	Placer
 
-	// Applied returns the index of the last command applied. Right after opening, this is the index
-	// of the last surviving checkpoint or commit, and later commands must be reapplied.
+	// Applied returns the index of the last command applied. Right after opening, this is the last
+	// command that was saved in the database, and later commands must be reapplied.
 	Applied() uint64
 
-	// Apply applies commands, whose indexes must ascend from above Applied, and returns one *Result
-	// for each. It returns once the effects are visible to readers. They need not be on disk yet,
-	// because the log makes them durable. An undecodable command or a disk error stops the shard,
-	// and Apply panics with an error.
+	// Apply applies commands and returns one *Result for each. The indexes must be ascending and
+	// greater than Applied. Apply returns once the effects are visible to readers; they need not be
+	// on disk yet, because the log makes them durable. After an undecodable command or a disk
+	// error, the shard stops and Apply panics with an error.
 	Apply(cmds []seglog.Command) []any
 
 	// Checkpoint syncs all applied commands to stable storage and returns the last index covered.
 	Checkpoint() (uint64, error)
 
-	// Recover makes the shard usable again after Apply panicked, or Checkpoint failed, with
-	// covey.DiskFull. It rolls back to the last commit, passes that commit's index to replay, and
-	// applies the commands that replay supplies. Readers block until it returns. Commits are then
-	// postponed briefly, except for those of a checkpoint.
+	// Recover makes the shard usable again after covey.DiskFull from Apply (as a panic) or from
+	// Checkpoint. It rolls back to the last commit, passes that commit's index to replay, and
+	// applies the commands that replay supplies. Readers block until it returns. For a short time
+	// afterward, only Checkpoint commits.
 	Recover(replay func(after uint64, apply func([]seglog.Command) []any) error) error
 
 	// Hash returns the index of the last applied command and the running hash up to it. Replicas at
 	// the same index have the same hash.
 	Hash() (index, hash uint64)
 
-	// HashAt returns the running hash up to index, or false if that hash is not available. Of the
-	// commands applied since the state was opened, hashes are kept for the last 1,024 and for the
-	// last 64 indexes that are multiples of 1,024. This lets busy replicas be compared at an index
-	// that some have already passed.
+	// HashAt returns the running hash up to index, or false if that hash is not available. Hashes
+	// are kept in memory only, for the last 1,024 commands and for the last 64 indexes that are
+	// multiples of 1,024. This lets busy replicas be compared at an index that some of them have
+	// already passed.
 	HashAt(index uint64) (hash uint64, ok bool)
 
 	// Snapshot starts a snapshot of the current state, including bodies. It must be called from the
@@ -76,14 +77,14 @@ type State interface {
 	// It returns InUse if a restore is already in progress.
 	Restore() (snapshot.Restorer, error)
 
-	// Install replaces the state with a staged snapshot. It must be called from the goroutine that
-	// calls Apply. On success, the new state and meta (at most snapshot.MetaSize bytes) are on
-	// stable storage, and Config.Replaced is called. Readers block during the switch and then see
-	// the new state.
+	// Install replaces the state with a snapshot received through Restore. It must be called from
+	// the goroutine that calls Apply. On success, the new state and meta (at most snapshot.MetaSize
+	// bytes) are on stable storage, and Config.Replaced is called. Readers block during the switch
+	// and then see the new state.
 	//
-	// A snapshot older than Applied is Invalid. After Invalid or DiskFull, nothing has changed.
-	// After any other error the shard stops serving, and the next Open finds either the old or the
-	// new state.
+	// Install returns Invalid for a snapshot older than Applied. After Invalid or DiskFull, nothing
+	// has changed. After any other error the shard stops serving, and the next Open finds either
+	// the old or the new state.
 	Install(r snapshot.Restorer, meta []byte) error
 
 	// Installed returns the meta argument of the Install that produced this state, or nil if there
@@ -103,8 +104,8 @@ type Reader interface {
 	// Account returns an account's usage, which is zero for an account without data.
 	Account(covey.AccountID) (Account, error)
 
-	// Mailboxes returns the account's mailboxes, and subscribed names that have no mailbox, sorted
-	// by name. Default folders that have not been used yet are not included; see Account.Hidden.
+	// Mailboxes returns the account's mailboxes, sorted by name. It includes subscribed names that
+	// have no mailbox, but not default folders that have never been used; see Account.Hidden.
 	Mailboxes(covey.AccountID) ([]Mailbox, error)
 
 	// Mailbox finds a mailbox by its name.
@@ -120,10 +121,10 @@ type Reader interface {
 	// writer, and may reflect concurrent changes.
 	Messages(ctx context.Context, q Query, fn func(*Message) error) error
 
-	// Changes returns the changes to a mailbox after since. If since is very old, Expunged may
-	// include UIDs that were expunged earlier. The result is a consistent view, except that Changed
-	// is read in batches to avoid blocking the writer. A message modified in the meantime appears
-	// in its newer state, and one expunged in the meantime may be missing.
+	// Changes returns the changes to a mailbox after the given ModSeq. If that is very old,
+	// Expunged may include UIDs that were expunged before it. The result is a consistent view,
+	// except that Changed is read in batches to avoid blocking the writer. A message modified in
+	// the meantime appears in its newer state, and one expunged in the meantime may be missing.
 	Changes(account covey.AccountID, id covey.MailboxID, since covey.ModSeq) (Changes, error)
 
 	// Conversation returns the messages of one of the account's conversations, across all mailboxes
@@ -138,9 +139,9 @@ type Reader interface {
 	// messages of the conversation.
 	Filed(account covey.AccountID, id message.Key) (Located, error)
 
-	// Undescribed returns up to limit bodies that have no heading and that no Describe has covered,
-	// oldest first. Described reports whether there are no such bodies. It is very cheap, and
-	// remains true as long as every new message comes with a heading.
+	// Undescribed returns up to limit bodies that still need a heading from a Describe command,
+	// oldest first. Described reports whether no such bodies remain. It is very cheap to call, and
+	// once true it stays true as long as every new message comes with a heading.
 	Undescribed(limit int) ([]covey.BodyID, error)
 	Described() (bool, error)
 
@@ -169,7 +170,7 @@ type Query struct {
 	Since   covey.ModSeq // select only messages changed after this ModSeq
 	Summary bool         // fill in Message.Summary
 	Extents bool         // fill in Message.Extents
-	Heading bool         // fill in Message.Heading; cheap even for a whole mailbox without Summary and Extents
+	Heading bool         // fill in Message.Heading; on its own, this is cheap even for a whole mailbox
 }
 
 // A UIDRange is the range of UIDs from First to Last, inclusive.
@@ -198,7 +199,7 @@ type Mailbox struct {
 	Unseen        uint32
 	Deleted       uint32
 	Bytes         int64
-	Keywords      []string // all keywords ever used in it, at most MaxMailboxKeywords
+	Keywords      []string // all keywords ever used in the mailbox; at most MaxMailboxKeywords
 
 	// Recent is the lowest UID that has not been reported to any session as \Recent, as recorded by
 	// SaveRecent. It is 0 if no message has been reported.

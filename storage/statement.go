@@ -98,7 +98,7 @@ func (q statement) run() {
 // end resets the statement for reuse without reading its remaining rows.
 func (q statement) end() {
 	if q.s != nil {
-		q.s.Reset() // can only repeat an error that next has recorded
+		q.s.Reset() // ignore the error, which next has already recorded
 	}
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// tables stores the rows of one shard on behalf of a machine, which implements the logic. It is
-// used by one goroutine at a time.
+// The tables interface stores the rows of one shard; the logic is in machine. It is used by one
+// goroutine at a time.
 //
 // As in bufio.Writer, errors are sticky. After the first error, methods return zero values and
 // change nothing, and firstError returns that error. The shard checks firstError before returning
@@ -21,7 +21,7 @@ type tables interface {
 	account(covey.AccountID) *account
 	putAccount(*account)
 	dropAccount(covey.AccountID)
-	highestAccount() covey.AccountID // among accounts with a row, a subscription or a record
+	highestAccount() covey.AccountID // highest ID that has an account row, a subscription or a record
 
 	// mailbox and mailboxNamed return a mailbox's row, or nil if there is none. The pointer is
 	// valid until trim. putMailbox stores a new or renamed row, and countsChanged marks its other
@@ -32,8 +32,8 @@ type tables interface {
 	countsChanged(*mailbox)
 	dropMailbox(*mailbox)
 
-	// mailboxes returns the descendants of under, sorted by name. If under is empty, it returns all
-	// the account's mailboxes.
+	// mailboxes returns the descendants of the mailbox named by under, sorted by name. If under is
+	// empty, it returns all the account's mailboxes.
 	mailboxes(account covey.AccountID, under string) []*mailbox
 
 	// subscriptions returns the subscribed names in sorted order.
@@ -53,13 +53,13 @@ type tables interface {
 	changed(mb *mailbox, since covey.ModSeq) []UIDRange
 
 	// uids returns a mailbox's UIDs as sorted ranges. firstUnseen returns the first message without
-	// \Seen, or 0 if there is none. All messages below from must have \Seen, and unseen must be at
-	// least the number of unseen messages.
+	// \Seen, or 0 if there is none. The search starts at UID from, so all earlier messages must
+	// have \Seen. The unseen argument must be at least the number of unseen messages.
 	uids(covey.MailboxID) []UIDRange
 	firstUnseen(id covey.MailboxID, from covey.UID, unseen uint32) covey.UID
 
-	// addExpunged records the UID ranges removed by one change. trimExpunged keeps at most the
-	// newest keep ranges, without splitting a change, and returns the number kept and the last
+	// addExpunged records the UID ranges removed by one change. trimExpunged drops the oldest
+	// changes until at most keep ranges remain, and returns the number remaining and the last
 	// ModSeq dropped. expunged returns the ranges removed after a ModSeq, in unspecified order.
 	addExpunged(covey.MailboxID, covey.ModSeq, []UIDRange)
 	trimExpunged(id covey.MailboxID, keep int) (left int, horizon covey.ModSeq)
@@ -140,9 +140,9 @@ type conversationTables interface {
 	lookupMessageID(covey.AccountID, message.Key) uint64
 	indexMessageID(a covey.AccountID, id message.Key, conversation uint64) uint64
 
-	// indexMessageIDs adds IDs that are not yet in the index to a conversation. existing is an ID
-	// that the conversation already has. It is 0 for a new conversation, in which case ids has
-	// several entries.
+	// indexMessageIDs adds IDs that are not yet in the index to a conversation. The existing
+	// argument is an ID that the conversation already has, or 0 for a new conversation. If it is 0,
+	// ids must have several entries.
 	indexMessageIDs(a covey.AccountID, ids []message.Key, conversation uint64, existing message.Key)
 
 	// hasMessages reports whether a conversation has any messages. unindexConversation deletes all
@@ -191,16 +191,16 @@ type account struct {
 	bytes     int64
 	messages  int64
 	mailboxes int  // includes \Noselect placeholders
-	pending   bool // not yet written; used by database
+	pending   bool // not yet written; used only by the SQLite implementation
 }
 
 // A mailbox is one mailbox's row.
 type mailbox struct {
 	Mailbox
 	runs         uint32       // number of stored ranges of expunged UIDs
-	horizon      covey.ModSeq // expunges up to this ModSeq have been dropped
+	horizon      covey.ModSeq // the stored ranges omit expunges up to this ModSeq
 	indexedSince covey.ModSeq // changes up to this ModSeq are not indexed; node-local
-	dirty        bool         // dirty, pending and key are used by database's cache
+	dirty        bool         // dirty, pending and key are used only by the SQLite implementation
 	pending      bool
 	key          nameKey
 	changeLog    changeLog

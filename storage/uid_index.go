@@ -31,8 +31,8 @@ type uidIndexes struct {
 
 func newUIDIndexes() uidIndexes { return uidIndexes{byMailbox: map[covey.MailboxID]*uidIndex{}} }
 
-// put adds a new index. If the cache is full, all other indexes are dropped, since their usefulness
-// cannot be predicted and they can be rebuilt.
+// put adds a new index. If the cache is full, it drops all other indexes. They can be rebuilt, and
+// there is no way to predict which ones will be needed again.
 func (l *uidIndexes) put(id covey.MailboxID, r *uidIndex) {
 	if indexCost+len(r.uids) > maxIndexWords {
 		return

@@ -17,8 +17,9 @@ const (
 // and may therefore resend. Deliveries that are confirmed before the next commit are never written
 // to disk.
 //
-// Several unconfirmed deliveries may have stored the same message in the same mailbox, if it was
-// deliberately sent more than once. A resend claims the newest of them.
+// A resend "claims" the earlier delivery that it duplicates, and each delivery can be claimed only
+// once per mailbox. If a message was deliberately sent more than once, several unconfirmed
+// deliveries may match, and the resend claims the newest.
 type unconfirmed struct {
 	byID           map[covey.DeliveryID]*delivery
 	byPlacement    map[placement]*delivery // the newest claimable delivery; delivery.older links to the others
@@ -26,8 +27,8 @@ type unconfirmed struct {
 	forgotten      []uint64                // indexes of stored deliveries forgotten since the last commit
 }
 
-// A placement is a message, identified by its hash, in a mailbox. See remotePlacement for messages
-// sent to remote servers.
+// A placement is the key for detecting resends: a message's hash and the mailbox it was stored in.
+// See remotePlacement for messages sent to remote servers.
 type placement struct {
 	hash    [16]byte
 	mailbox covey.MailboxID
@@ -37,7 +38,7 @@ type placement struct {
 type delivery struct {
 	index      uint64 // log index of the command
 	id         covey.DeliveryID
-	time       int64 // the shard's clock
+	time       int64 // the shard's clock when the command was applied
 	hash       [16]byte
 	placed     []Placed
 	remoteHash [16]byte // hash of the remote placement, if the Deliver had Outgoing
@@ -124,9 +125,9 @@ func (u *unconfirmed) at(at placement) iter.Seq[*delivery] {
 	}
 }
 
-// claim finds the earlier delivery that a new one with the given placement duplicates, skipping
-// those in notResendOf, and returns where it stored the message. From then on, only the new
-// delivery can be claimed. Once the new one is confirmed, the next identical message is therefore
+// claim finds an earlier delivery with the given placement, skipping those in notResendOf, and
+// returns where it stored the message. The resend then takes that delivery's place: only the resend
+// can be claimed from now on. Once the resend is confirmed, the next identical message is therefore
 // treated as new.
 func (u *unconfirmed) claim(at placement, notResendOf []covey.DeliveryID) (Placed, bool) {
 	for d := range u.at(at) {

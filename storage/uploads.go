@@ -9,7 +9,7 @@ import (
 
 // Limits on pending chunks.
 const (
-	uploadTTL        = 3600    // seconds of the shard's clock after the last chunk
+	uploadTTL        = 3600    // seconds without a new chunk, by the shard's clock
 	MaxChunks        = 1 << 16 // per body
 	maxPendingChunks = 1 << 16 // per shard; further chunks fail with covey.Limit
 )
@@ -33,7 +33,6 @@ func newUploads() uploads {
 	return uploads{byID: map[covey.DeliveryID]*upload{}, byTime: list.New()}
 }
 
-// add adds a new chunk and returns its upload.
 func (u *uploads) add(id covey.DeliveryID, n uint32, e seglog.Extent, clock int64) *upload {
 	up := u.byID[id]
 	if up == nil {

@@ -9,9 +9,9 @@ import (
 // extent.
 const readAheadExtents = 4096
 
-// A walk iterates over everything in the log that a shard's database refers to, in snapshot order:
-// first the parts of bodies by body ID, then pending chunks by key. The sender and the receiver of
-// a snapshot walk databases that differ only in their extents.
+// A walk iterates over all log extents ("pieces") that a shard's database refers to, in snapshot
+// order: first the parts of bodies by body ID, then pending chunks by key. The sender and the
+// receiver of a snapshot get the same sequence, since their databases differ only in the locations.
 //
 // The receiver modifies only rows that the walk has already passed.
 type walk struct {
@@ -77,7 +77,6 @@ func (w *walk) load(from covey.BodyID) {
 	q.end()
 }
 
-// next advances to the next piece.
 func (w *walk) next() {
 	w.part++
 	w.skip()

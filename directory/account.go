@@ -16,8 +16,9 @@ type Account struct {
 	Created  time.Time     // in UTC and whole seconds
 	Origin   Origin
 
-	// AsOf is the value of Service.Applied just before a login looked up the account. It determines
-	// which Endings apply to that login. It is 0 outside a login.
+	// AsOf is the directory's log index (Service.Applied) just before a login looked up the
+	// account. It determines whether a revocation (see Ending) applies to that session. It is 0
+	// outside a login.
 	AsOf uint64
 
 	// Session identifies a login uniquely within this node. It is 0 outside a login.
@@ -34,12 +35,11 @@ type Credentials struct {
 	Hash     string // in the format of package password; if empty, no password matches
 	Verifier string // SCRAM verifier; empty if not generated yet
 
-	// Authenticators holds the account's other credentials. The slice is shared and must not be
-	// modified.
+	// Authenticators holds the account's other credentials. It is shared and must not be modified.
 	Authenticators []Authenticator
 }
 
-// An Alias is an address that forwards to other local addresses.
+// An Alias is an address whose mail is delivered to other local addresses.
 type Alias struct {
 	Address covey.Address // an empty local part denotes the domain's catch-all
 	Targets []covey.Address

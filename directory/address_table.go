@@ -10,7 +10,7 @@ import (
 // An entry describes what one address refers to.
 type entry struct {
 	kind    entryKind
-	account Account // the table omits Address, which is the key; for an alias, only Origin is set
+	account Account // Address is not stored, since it is the key; for an alias, only Origin is set
 }
 
 type entryKind byte
@@ -36,8 +36,9 @@ type addressTable struct {
 	bytes int // memory used by the partitions
 }
 
-// A partition is a hash table with linear probing. An empty slot is 0. Otherwise its high 32 bits
-// are the low half of the hash, and its low 32 bits are the record's offset in data plus one.
+// A partition is a hash table with linear probing. An empty slot is 0. In a used slot, the high 32
+// bits hold the low half of the address's hash, and the low 32 bits hold the record's offset plus
+// 1.
 //
 // A record consists of the domain ID, the length and bytes of the local part, and a byte with the
 // kind and origin. For an account, these are followed by its ID, shard, quota, creation time and
@@ -85,7 +86,6 @@ func (t *addressTable) set(domain int64, local string, e entry) {
 	t.bytes += p.size() - before
 }
 
-// drop removes the entry for an address, if any.
 func (t *addressTable) drop(domain int64, local string) {
 	p, h := t.hash(domain, local)
 	i, ok := p.find(h, domain, local)
@@ -157,8 +157,8 @@ func (p *partition) remove(i int) {
 	p.slots[i] = 0
 }
 
-// grow returns p.data with capacity for one more record. It grows by only a quarter, because all
-// partitions tend to have spare capacity at the same time.
+// grow returns p.data with capacity for one more record. It grows by 25% instead of doubling,
+// because all partitions tend to grow at about the same time, which would waste a lot of memory.
 func (p *partition) grow(local string) []byte {
 	need := len(p.data) + len(local) + maxRecord
 	if need <= cap(p.data) {
@@ -233,7 +233,6 @@ func (r *record) int() int64 {
 	return v
 }
 
-// isFor reports whether the record belongs to the given address.
 func (r *record) isFor(domain int64, local string) bool {
 	if r.uint() != uint64(domain) {
 		return false
@@ -263,12 +262,12 @@ func (r *record) entry() entry {
 	return e
 }
 
-// An addressCache holds the directory's addresses in memory. While they all fit, it is complete,
-// and no lookup needs the database, not even for an unknown address. Otherwise it holds recently
-// used addresses in two generations. It is not safe for concurrent use.
+// An addressCache holds the directory's addresses in memory. As long as they all fit, the cache is
+// "complete" and no lookup needs the database, even for an unknown address. Otherwise it holds only
+// recently used addresses, in two generations. It is not safe for concurrent use.
 type addressCache struct {
 	limit    int           // in bytes
-	complete bool          // an address that is not in young does not exist
+	complete bool          // the young table holds every address that exists
 	young    *addressTable // takes precedence over old
 	old      *addressTable // empty while the cache is complete
 }

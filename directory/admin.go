@@ -8,8 +8,8 @@ import (
 	"github.com/covey-mail/covey/directory/password"
 )
 
-// Found creates a new cluster; see the Found command. It sets f.First.Time, and returns Exists if
-// this directory already belongs to a cluster.
+// Found creates (founds) a new cluster; see the Found command. It sets f.First.Time, and returns
+// Exists if this directory already belongs to a cluster.
 func (s *Service) Found(ctx context.Context, f Found) error {
 	if f.Shards == 0 || f.Shards > MaxShards {
 		return covey.Errorf(covey.Invalid, "a cluster must have 1 to %d mailbox shards, not %d", MaxShards, f.Shards)
@@ -26,7 +26,8 @@ func (s *Service) Found(ctx context.Context, f Found) error {
 	return err
 }
 
-// Cluster returns the cluster's ID and its number of mailbox shards. Both are zero before Found.
+// Cluster returns the cluster's ID and its number of mailbox shards. Both are zero until the
+// cluster has been created.
 func (s *Service) Cluster() (covey.ClusterID, uint32) {
 	m, _ := s.state.view()
 	return m.cluster, m.shards
@@ -63,10 +64,10 @@ func (s *Service) Domains() []Domain {
 	return list
 }
 
-// AddAccount creates an account. secret is a plaintext password, which AddAccount hashes, or a hash
-// with a {SCHEME} prefix as accepted by package password. If it is empty, no one can log in to the
-// account. quota is in bytes, or DefaultQuota for the cluster default. AddAccount returns Exists if
-// the address is in use.
+// AddAccount creates an account. The secret is either a plaintext password, which AddAccount
+// hashes, or a hash with a {SCHEME} prefix that package password accepts. With an empty secret, no
+// one can log in. The quota is in bytes, or DefaultQuota for the cluster default. AddAccount
+// returns Exists if the address is in use.
 func (s *Service) AddAccount(ctx context.Context, addr covey.Address, secret string, quota int64) (Account, error) {
 	if quota < DefaultQuota {
 		return Account{}, covey.Errorf(covey.Invalid, "quota %d is negative", quota)
@@ -103,7 +104,7 @@ func (s *Service) hashSecret(ctx context.Context, secret, oldVerifier string) (h
 	return hash, verifier, err
 }
 
-// RemoveAccount removes an account. Its mail remains until its shard has deleted it; see Drops.
+// RemoveAccount removes an account. Its mail is deleted from the shard later; see Drops.
 func (s *Service) RemoveAccount(ctx context.Context, addr covey.Address) (Drop, error) {
 	result, err := s.propose(ctx, RemoveAccount{Address: s.state.canonical(addr), Time: s.now()})
 	if err != nil {
@@ -112,8 +113,7 @@ func (s *Service) RemoveAccount(ctx context.Context, addr covey.Address) (Drop, 
 	return result.(Drop), nil
 }
 
-// Drops returns up to limit removed accounts whose mail has not been deleted yet, oldest account
-// first.
+// Drops returns up to limit removed accounts whose mail has not been deleted yet, ordered by ID.
 func (s *Service) Drops(limit int) ([]Drop, error) { return s.state.drops(limit) }
 
 // Dropped records that the mail of a removed account has been deleted from its shard.
@@ -165,9 +165,9 @@ func (s *Service) EndLogons(ctx context.Context, addr covey.Address) error {
 	return s.proposeExternal(ctx, EndLogons{Address: s.state.canonical(addr)})
 }
 
-// AddAlias creates an alias with one or more targets. It returns Exists if the address is in use,
-// and Limit if resolving this alias, or another that expands to it, would exceed a limit of
-// Resolve.
+// AddAlias creates an alias with one or more targets. It returns Exists if the address is in use.
+// It returns Limit if this alias, or another alias that points to it, would be nested too deeply or
+// expand to too many addresses (see Resolve).
 func (s *Service) AddAlias(ctx context.Context, addr covey.Address, targets ...covey.Address) error {
 	return s.setAlias(ctx, addr, targets, NewAlias)
 }
@@ -207,8 +207,8 @@ func (s *Service) setAlias(ctx context.Context, addr covey.Address, targets []co
 	return limitErr
 }
 
-// changeAlias proposes c, a command that creates or changes alias a, if checkAliasLimits permits
-// it. It returns the results of that check.
+// changeAlias proposes c, a command that creates or changes the given alias, if checkAliasLimits
+// permits it. It returns the results of that check.
 func (s *Service) changeAlias(ctx context.Context, a Alias, c Command) (withinLimits []covey.Address, err error) {
 	select { // serialize changes, so that each check sees the previous change
 	case s.aliasLock <- struct{}{}:

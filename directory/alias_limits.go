@@ -10,13 +10,13 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// CheckAlias returns a Limit error if an alias exceeds a limit of Resolve, so that mail would not
-// reach all its targets. Changes that would create such an alias are rejected, but one created by
-// an earlier version may still exist.
+// CheckAlias returns a Limit error if an alias exceeds the expansion limits of Resolve, in which
+// case mail would not reach all its targets. Changes that would create such an alias are rejected,
+// but an earlier version may have created one.
 func (s *Service) CheckAlias(a Alias) error { return s.checkExpansion(a.Address, a) }
 
-// checkExpansion returns the limit, if any, that expanding from would exceed if the proposed alias
-// existed.
+// checkExpansion expands an address as if the proposed alias existed, and returns an error if that
+// exceeds a limit.
 func (s *Service) checkExpansion(from covey.Address, proposed Alias) error {
 	r := resolver{state: s.state, proposed: proposed, strict: true}
 	_, err := r.exact(from, 0)
@@ -33,13 +33,13 @@ func (s *Service) LeadingTo(addr covey.Address) ([]covey.Address, error) {
 	return list, nil
 }
 
-// checkAliasLimits returns an error if storing alias a would make it, or another alias that expands
-// to it, newly exceed a limit. Otherwise it returns those of the affected aliases that would be
-// within the limits.
+// checkAliasLimits returns an error if storing the given alias would push it, or any alias that
+// points to it, over an expansion limit. Otherwise it returns the affected aliases, leaving out any
+// that were already over a limit and still would be.
 //
-// The check runs before the change is proposed. If it ran when the command is applied, versions
-// with and without these limits would diverge. Two simultaneous changes on different nodes can
-// therefore both pass; see recheckAliasLimits.
+// The check runs before the change is proposed. If it ran when the command is applied, replicas
+// running older versions without the check would diverge. Two simultaneous changes on different
+// nodes can therefore both pass; see recheckAliasLimits.
 func (s *Service) checkAliasLimits(ctx context.Context, a Alias) (withinLimits []covey.Address, err error) {
 	if err := s.proposer.ReadIndex(ctx, covey.DirectoryShard); err != nil {
 		return nil, err
@@ -52,14 +52,14 @@ func (s *Service) checkAliasLimits(ctx context.Context, a Alias) (withinLimits [
 		err := s.checkExpansion(from, a)
 		if err == nil {
 			withinLimits = append(withinLimits, from)
-		} else if s.checkExpansion(from, Alias{}) == nil { // an alias already over a limit may be getting fixed
+		} else if s.checkExpansion(from, Alias{}) == nil { // allow changes to an alias that is already over a limit, so it can be fixed
 			return nil, aliasLimitError(from, a.Address, err)
 		}
 	}
 	return withinLimits, nil
 }
 
-// aliasLimitError returns the error for a change to one alias that makes the alias from exceed a
+// aliasLimitError reports that a change to one alias (changed) would push an alias (from) over a
 // limit. The two may be the same.
 func aliasLimitError(from, changed covey.Address, err error) error {
 	if from == changed {
@@ -95,8 +95,9 @@ func hashBase(a covey.Address) uint64 {
 	return xxhash.Sum64String(base.String())
 }
 
-// leadingTo returns the aliases that expand to an address, directly or indirectly. Most addresses
-// have none, which is determined from memory. Otherwise it scans all aliases once per level.
+// leadingTo returns the aliases that expand to an address, directly or indirectly. For the usual
+// case of no aliases, it answers from memory. Otherwise it scans all aliases once per nesting
+// level.
 func (s *State) leadingTo(a covey.Address) (all []covey.Address, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -6,10 +6,10 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// execute applies one command within the open transaction. The first result is the command's
+// execute applies one command within the open transaction. The first return value is the command's
 // result, which may be an error with a covey.Kind. The second is a fatal error, after which the
-// database cannot be trusted. A command that fails validation does so before its first write. The
-// caller must hold mu.
+// database cannot be trusted. Commands are validated before their first write. The caller must hold
+// mu.
 func (s *State) execute(c Command) (any, error) {
 	switch c := c.(type) {
 	case Found:
@@ -213,8 +213,8 @@ func (s *State) insertAccount(a NewAccount, d domain, created int64) (AddResult,
 	return AddResult{Account: id, Outcome: Added}, err
 }
 
-// unverified returns 1 if an account has a password but no SCRAM verifier, which prevents SCRAM
-// from being offered, and 0 otherwise.
+// unverified returns 1 if an account has a password but no SCRAM verifier, and 0 otherwise. SCRAM
+// is not offered while any such account exists.
 func unverified(hash, verifier string) int64 {
 	if hash != "" && verifier == "" {
 		return 1
@@ -338,7 +338,7 @@ func (s *State) setAlias(c SetAlias) (any, error) {
 	return nil, s.putAlias(Alias{Address: c.Address, Targets: c.Targets}, d.id, current.targets == nil)
 }
 
-// checkTarget validates an alias target. Its results are those of execute.
+// checkTarget validates an alias target. Its return values have the same meaning as in execute.
 func (s *State) checkTarget(t covey.Address) (any, error) {
 	if _, ok := s.domains[t.Domain]; !ok {
 		return errNonlocalTarget(t), nil

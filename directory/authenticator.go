@@ -33,7 +33,7 @@ type AuthenticatorKind uint8
 const (
 	AppPassword  AuthenticatorKind = iota + 1 // a password for one mail client
 	SecondFactor                              // the TOTP secret and recovery codes
-	SourceState                               // the Policy of an external account, and the state needed to enforce it
+	SourceState                               // the Policy of an account from an external source, and the state needed to enforce it
 	lastAuthenticatorKind
 )
 
@@ -80,8 +80,8 @@ func (s *State) setAuthenticator(c SetAuthenticator) (any, error) {
 	if i := slices.IndexFunc(list, func(a Authenticator) bool { return a.Kind == c.Kind && a.Name == c.Name }); i >= 0 {
 		current = list[i].Value
 	}
-	// SourceState does not count toward the limit, or a user could prevent a policy from being
-	// stored.
+	// SourceState does not count toward the limit. Otherwise a user could block a policy from being
+	// stored by creating too many app passwords.
 	list = slices.DeleteFunc(list, func(a Authenticator) bool { return a.Kind == SourceState })
 	switch {
 	case c.Kind == SourceState && a.Origin == FromCovey:

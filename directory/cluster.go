@@ -16,10 +16,9 @@ type cluster struct {
 	known   map[covey.NodeID]Node // current and former members
 	members []Node                // sorted by ID
 	shards  map[covey.ShardID][]covey.NodeID
-	epoch   uint64 // epoch of the shard map; 0 if there is no map yet
+	epoch   uint64 // version of the shard map; 0 if there is no map yet
 }
 
-// listMembers rebuilds c.members from c.known.
 func (c *cluster) listMembers() {
 	c.members = nil
 	for _, n := range c.known {
@@ -44,9 +43,9 @@ func (c *cluster) member(id covey.NodeID) (Node, error) {
 	return n, nil
 }
 
-// assignedShards returns the number of shards assigned to a node. Group 0 counts only if the node
-// is its sole voter. Every node has a copy of that group, and may be needed to keep the number of
-// voters odd for as long as it is a member.
+// assignedShards returns the number of shards assigned to a node. The directory's Raft group counts
+// only if the node is its sole voter. Every node has a copy of the directory, and even a draining
+// node may have to remain a voter there to keep the number of voters odd.
 func (c *cluster) assignedShards(id covey.NodeID) (n int) {
 	for shard, voters := range c.shards {
 		if slices.Contains(voters, id) && (shard != covey.DirectoryShard || len(voters) == 1) {

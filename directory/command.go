@@ -24,10 +24,10 @@ type Command interface {
 	command() // restricts implementations to this package
 }
 
-// Found creates a new cluster and is the first command in a directory's log. It fails with Exists
-// if the cluster already exists. First becomes the only node and the sole desired voter of every
-// shard. If First is nil, as in logs that predate multi-node clusters, the node list and shard map
-// stay empty.
+// Found creates (founds) a new cluster and is the first command in a directory's log. It fails with
+// Exists if the cluster already exists. The node in First becomes the only member and is assigned
+// every shard. If First is nil, as in logs that predate multi-node clusters, the node list and
+// shard map stay empty.
 type Found struct {
 	Cluster covey.ClusterID
 	Shards  uint32 // mailbox shards are numbered 1 to Shards; cannot be changed later
@@ -65,9 +65,8 @@ type NewAccount struct {
 // account is created.
 const DefaultQuota = -1
 
-// RemoveAccount removes an account, and its result is a Drop. The account is listed by
-// Service.Drops until the caller has deleted its data from the shard and confirmed that with
-// Dropped.
+// RemoveAccount removes an account. The result is a Drop. Service.Drops lists the account until the
+// caller has deleted its data from the shard and reported that with a Dropped command.
 type RemoveAccount struct {
 	Address covey.Address
 	Time    time.Time
@@ -85,8 +84,8 @@ type SetAccount struct {
 	Disabled *bool
 }
 
-// SetPassword replaces an account's hash and verifier. If Was is set, it must equal the current
-// hash, or the command fails with Conflict.
+// SetPassword replaces an account's hash and verifier. Was is the expected current hash; if it is
+// set and does not match, the command fails with Conflict.
 type SetPassword struct {
 	Account  covey.AccountID
 	Hash     string
@@ -122,10 +121,10 @@ type SetSettings struct {
 	RebuildAfter *time.Duration // whole seconds; see Settings
 }
 
-// AddNode adds a node to the cluster. If the node is already a member with the same key, it updates
-// the node's info instead, so joining is idempotent. It fails with Denied if the ID was removed or
-// has a different key, or if the node's level is below the cluster level. It fails with Limit if
-// there are too many nodes.
+// AddNode adds a node to the cluster. If the node is already a member with the same key, the
+// command only updates its NodeInfo, so joining is idempotent. The command fails with Denied if the
+// node was removed, is registered with a different key, or does not support the cluster level. It
+// fails with Limit if there are too many nodes.
 type AddNode struct {
 	ID  covey.NodeID
 	Key ed25519.PublicKey
@@ -150,38 +149,39 @@ type SetNodeState struct {
 }
 
 // RemoveNode permanently removes a member. ReplacedBy, if not 0, is the member that replaces it.
-// The command fails with Denied if the shard map still assigns shards to the node or if it is the
-// last member. It has no effect if the node was already removed with the same replacement.
+// The command fails with Denied if the node still has shards assigned or is the last member.
+// Repeating the command with the same replacement has no effect.
 type RemoveNode struct {
 	ID         covey.NodeID
 	ReplacedBy covey.NodeID
 	Time       time.Time
 }
 
-// SetShardMap sets the desired voters of the shards in Changes and increments the map's epoch. It
-// fails with Conflict if the current epoch is not Expected. The first map (epoch 1) must include
-// every shard and group 0. Each shard needs at least one voter, and its voters must be distinct
-// members. The result is the new epoch, as a uint64.
+// SetShardMap sets the desired voters (voting Raft replicas) of the shards in Changes and
+// increments the map's epoch. It fails with Conflict if the current epoch is not Expected. The
+// first map (epoch 1) must include every shard and the directory (shard 0). Each shard needs at
+// least one voter, and its voters must be distinct members. The result is the new epoch, as a
+// uint64.
 type SetShardMap struct {
 	Expected uint64
 	Changes  map[covey.ShardID][]covey.NodeID
 }
 
-// SetLevel raises the cluster level. It fails with Denied if Level is above the level of any member
-// or below the current cluster level.
+// SetLevel raises the cluster level. It fails with Denied if any member does not support the new
+// level, or if that is below the current one.
 type SetLevel struct {
 	Level uint32
 }
 
-// StampNode records the current stamp of a member's disk. It fails with Denied if the stamp does
-// not follow the recorded one.
+// StampNode records a member's current disk stamp, which is used to detect a disk that was rolled
+// back or cloned. It fails with Denied if the stamp is not a successor of the recorded one.
 type StampNode struct {
 	ID    covey.NodeID
 	Stamp covey.DiskStamp
 }
 
 // AddKey adds a DKIM key to a domain. It fails with Exists if the selector is in use, and with
-// Limit if the domain has too many keys. See Key for which key signs when.
+// Limit if the domain has too many keys. Key.Signs determines when the key is used.
 type AddKey struct {
 	Key
 	Sealed []byte // the encrypted private key
@@ -195,7 +195,7 @@ type SealKeys struct {
 	Keys   []Resealed
 }
 
-// A Resealed holds the old (Was) and new (Sealed) encryption of a private key.
+// A Resealed holds a private key encrypted with the old secret (Was) and the new one (Sealed).
 type Resealed struct {
 	Domain, Selector string
 	Was, Sealed      []byte
@@ -218,8 +218,8 @@ type SetText struct {
 	Name, Value string
 }
 
-// SetInfo changes an account's profile. Fields with a value are set, and fields with an empty value
-// are deleted. It fails with Limit if there would be too many fields.
+// SetInfo changes an account's profile. It sets the given fields and deletes those whose value is
+// empty. It fails with Limit if there would be too many fields.
 type SetInfo struct {
 	Address covey.Address
 	Fields  []Field
@@ -231,8 +231,8 @@ type EndLogons struct {
 }
 
 // SetAuthenticator creates or changes an account's authenticator, or removes it if Value is empty.
-// It fails with Conflict unless the current value equals Was, which must be empty for a new
-// authenticator. It fails with Limit if there would be too many.
+// Was is the expected current value (empty for a new authenticator), and a mismatch fails with
+// Conflict. The command fails with Limit if the account would have too many authenticators.
 type SetAuthenticator struct {
 	Account covey.AccountID
 	Authenticator
@@ -240,9 +240,9 @@ type SetAuthenticator struct {
 	End bool // also end the account's sessions, as a password change does
 }
 
-// SyncAccount creates or updates an account from an external source, reactivating it if it was
-// withdrawn. It fails with Exists if the address is managed by Covey, and with Conflict if the
-// current hash is not Was.
+// SyncAccount creates or updates an account from an external source, reactivating it if the source
+// had deleted it (see Withdrawn). It fails with Exists if the address is managed by Covey, and with
+// Conflict if the current hash differs from the Was field.
 type SyncAccount struct {
 	NewAccount // DefaultQuota leaves an existing account's quota unchanged
 	Disabled   bool
@@ -251,7 +251,7 @@ type SyncAccount struct {
 }
 
 // SyncAlias creates or updates an alias from an external source. It fails with Exists if the
-// address is managed by Covey, or belongs to an external account, which may have mail.
+// address is managed by Covey or belongs to an external account, since that account may have mail.
 type SyncAlias struct {
 	Address covey.Address // an empty local part denotes the domain's catch-all
 	Targets []covey.Address

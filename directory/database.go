@@ -15,13 +15,13 @@ import (
 	"github.com/covey-mail/covey/internal/sqlitefile"
 )
 
-// firstFormat is the database format of the first release, as created by schema. A file's format is
-// stored in SQLite's user_version.
+// firstFormat is the schema version ("format") of the first release, as created by schema. A file's
+// format is stored in SQLite's user_version.
 const firstFormat = 5
 
-// migrations upgrades older files one format at a time, starting with firstFormat to firstFormat+1.
-// These scripts run on existing installations, so append new ones and never change an existing one.
-// As in schema, that includes the SQL comments.
+// migrations holds one upgrade script per format. The first upgrades firstFormat to firstFormat+1.
+// These scripts have run on existing installations, so append new ones and never change an existing
+// one, not even its SQL comments (see schema).
 var migrations = [...]string{`
 CREATE TABLE dkim (                 -- keys that sign mail
 	domain INTEGER NOT NULL,
@@ -59,13 +59,13 @@ CREATE TABLE authenticator (        -- what else than its password an account is
 // format is the database format that this version writes.
 const format = firstFormat + len(migrations)
 
-// schema creates the tables of firstFormat. A node that receives a snapshot of the directory,
-// including a node of the first release, compares each table's SQL text with its own. No character
-// may therefore change, not even in the SQL comments.
+// schema creates the tables of firstFormat. Every release, including the first, checks a received
+// snapshot by comparing each table's SQL text with its own. The text must therefore never change,
+// not even in the SQL comments.
 //
-// meta has a single row, which is written at every commit. Its rebuild_after is in seconds, and its
-// hash is that of State.Hash. A node's stamp is a covey.DiskStamp. IDs are assigned by the state
-// machine, never by SQLite.
+// The meta table has a single row, which is written at every commit. Its rebuild_after column is in
+// seconds, and its hash column holds State.Hash. A node's stamp columns hold a covey.DiskStamp. IDs
+// are assigned by the state machine, never by SQLite.
 const schema = `
 CREATE TABLE meta (
 	id INTEGER PRIMARY KEY CHECK (id = 1),
@@ -141,8 +141,8 @@ CREATE TABLE installed (
 );
 `
 
-// WAL sizes, in bytes, above which a commit triggers a checkpoint. The second applies while a
-// snapshot is copying the database file, and reaching it aborts that copy.
+// WAL sizes, in bytes, above which a commit triggers a checkpoint. walLimitCopying applies while a
+// snapshot is copying the database file, and exceeding it aborts that copy.
 const (
 	walLimit        = 4 << 20
 	walLimitCopying = 64 << 20
@@ -173,7 +173,7 @@ func openDatabase(cfg Config) (*database, error) {
 	db := &database{conn: conn, source: snapshot.NewSource(cfg.FS, cfg.Path), cacheBytes: cmp.Or(cfg.CacheBytes, 16<<20)}
 	changed, err := db.prepare()
 	if err == nil && changed {
-		err = cfg.FS.SyncDir(filepath.Dir(cfg.Path)) // a checkpoint is not durable until the file name is
+		err = cfg.FS.SyncDir(filepath.Dir(cfg.Path)) // a new file can be lost in a crash until its directory is synced
 	}
 	if err != nil {
 		conn.Close()
@@ -185,7 +185,7 @@ func openDatabase(cfg Config) (*database, error) {
 // close aborts any incomplete snapshot copy and closes the connection. After an I/O error it writes
 // nothing to disk.
 func (db *database) close() error {
-	db.source.Stop() // SQLite checkpoints on close
+	db.source.Stop() // stop copying first: SQLite modifies the file when it checkpoints on close
 	closeConn := db.conn.Close
 	if db.unsynced {
 		closeConn = func() error { return sqlitefile.Abandon(db.conn) }
@@ -198,7 +198,7 @@ func (db *database) close() error {
 // prepare hardens the connection against a malicious file and creates or upgrades the tables. It
 // reports whether it changed the schema.
 func (db *database) prepare() (changed bool, err error) {
-	db.conn.SetBusyTimeout(0) // see package storage for why SetDefensive is not used
+	db.conn.SetBusyTimeout(0) // SetDefensive is deliberately not called; see setUp in package storage
 	for _, pragma := range []string{
 		"PRAGMA locking_mode=EXCLUSIVE", // before the first access, so that WAL needs no shared memory
 		"PRAGMA journal_mode=WAL",
@@ -305,7 +305,7 @@ func (db *database) begin() error {
 
 // limitWAL runs a checkpoint if the WAL is large. As with SQLite's automatic checkpoints, a full
 // disk is ignored here, and the next Checkpoint reports it. Any other error must be returned now,
-// because retrying a failed sync would appear to succeed.
+// because a second fsync would report success even though the data was lost.
 func (db *database) limitWAL() error {
 	limit := int64(walLimit)
 	if db.source.Copying() {

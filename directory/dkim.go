@@ -28,12 +28,12 @@ type Key struct {
 	Domain   string // case-folded
 	Selector string // unique within the domain
 	Made     time.Time
-	Signs    time.Time // signs from this time until a later key takes over
-	Secret   string    // fingerprint of the cluster secret that encrypts it
+	Signs    time.Time // the key is used for signing from this time until a later key takes over
+	Secret   string    // fingerprint of the cluster secret that encrypts the private key
 }
 
-// Signing returns the key that signs at the given time, or false if no key is active yet. keys must
-// be ordered as returned by Keys.
+// Signing returns the key to sign with at the given time, or false if no key is active yet. The
+// keys must be in the order that Keys returns.
 func Signing(keys []Key, at time.Time) (Key, bool) {
 	for _, k := range slices.Backward(keys) {
 		if !k.Signs.After(at) {
@@ -197,7 +197,6 @@ func (s *State) removeKey(c RemoveKey) (any, error) {
 	return nil, s.db.exec("DELETE FROM dkim WHERE domain = ?+0 AND selector = ?||''", d.id, c.Selector)
 }
 
-// loadKeys loads each domain's keys into domains.
 func (db *database) loadKeys(domains map[string]domain) error {
 	err := db.query(`SELECT domain.name, selector, made, signs, secret FROM dkim JOIN domain ON domain.id = dkim.domain`, nil, func(q *sqlite.Stmt) error {
 		name := q.ColumnText(0)

@@ -3,16 +3,17 @@
 // which it cannot decrypt. It also stores the cluster's nodes, their public keys, and the desired
 // placement of each shard. It does not track which nodes are up or where shards actually are.
 //
-// State is the state machine of Raft group 0: an SQLite database that changes only by applying
-// commands. Service is the API for the rest of a node. It serves lookups from the local replica and
-// makes changes by proposing commands. Every node has the whole directory, so checking a recipient
-// or a password needs no network request. As long as all addresses fit in memory, checking a
-// recipient needs no database query either.
+// State is the state machine of the directory's Raft group (group 0): an SQLite database that
+// changes only by applying commands. Service is the API for the rest of a node. It serves lookups
+// from the local replica and makes changes by submitting ("proposing") commands to the Raft group.
+// Every node has the whole directory, so checking a recipient or a password needs no network
+// request. As long as all addresses fit in memory, checking a recipient needs no database query
+// either.
 //
-// Addresses are folded to lower case before they are put in a command, and the state machine
-// compares them byte by byte. An alias expands to one or more addresses in local domains, which may
-// themselves be aliases. An alias with an empty local part, written @domain, is the domain's
-// catch-all. Targets that no longer exist are skipped.
+// Addresses are converted to lower case ("case-folded") before they are put in a command, and the
+// state machine compares them byte by byte. An alias expands to one or more addresses in local
+// domains, which may themselves be aliases. An alias with an empty local part, written @domain, is
+// the domain's catch-all. Targets that no longer exist are skipped.
 //
 // Accounts and aliases may also come from an external source, such as an SQL database, represented
 // by the Outside interface. The source is queried before each lookup, and updates the directory

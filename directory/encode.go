@@ -17,7 +17,7 @@ const (
 	version2 = 2 // nodes and the shard map
 	version3 = 3 // disk stamps
 	version4 = 4 // DKIM keys
-	version5 = 5 // configuration texts
+	version5 = 5 // cluster-wide configuration values (SetText)
 	version6 = 6 // profiles, and external accounts and aliases
 	version7 = 7 // authenticators
 	version8 = 8 // reserved account IDs

@@ -14,9 +14,9 @@ import (
 type Origin uint8
 
 const (
-	FromCovey   Origin = iota // created or taken over with the covey command
+	FromCovey   Origin = iota // managed by Covey: created with the covey command, or taken over from an external source
 	FromOutside               // created by Service.Sync from an external source
-	Withdrawn                 // deleted from the external source; keeps its mail but receives no more
+	Withdrawn                 // deleted from the external source; the account keeps its mail but receives no more
 )
 
 // String returns the origin as a lower-case word.
@@ -35,17 +35,17 @@ func (o Origin) String() string {
 // Outside is an external source of accounts and aliases, such as an SQL database.
 type Outside interface {
 	// Ask looks up an address in the source and updates the directory by calling Service.Sync or
-	// Service.Withdraw. Resolve, Owns and Credentials call it, possibly concurrently, and wait for
-	// it before they read the directory. addr is case-folded and in a local domain, and an empty
-	// local part denotes the catch-all. Ask is never called for addresses managed by Covey.
+	// Service.Withdraw. Resolve, Owns and Credentials call it, possibly concurrently, before they
+	// read the directory. The address is case-folded and in a local domain, and an empty local part
+	// denotes the catch-all. Ask is never called for addresses managed by Covey.
 	//
 	// If Ask fails and the directory has an entry for the address, the lookup uses that entry.
 	// Otherwise the lookup returns the error unchanged.
 	Ask(ctx context.Context, addr covey.Address) error
 }
 
-// ErrReplaced is wrapped in the error from Outside.Ask if the source now defines an existing
-// account's address as an alias. New mail for the address, including mail through other aliases, is
+// ErrReplaced is wrapped in the error from Outside.Ask if the source has turned an existing account
+// into an alias. New mail for the address, including mail that reaches it through other aliases, is
 // deferred until RemoveAccount frees the address.
 var ErrReplaced = covey.Errorf(covey.Unavailable, "the address is now an alias in the external source, but Covey still has an account with mail for it; see `covey user remove`")
 
@@ -54,21 +54,21 @@ var ErrReplaced = covey.Errorf(covey.Unavailable, "the address is now an alias i
 type External struct {
 	Address  covey.Address   // for an alias, an empty local part denotes the catch-all
 	Secret   string          // as in AddAccount
-	Quota    int64           // in bytes; DefaultQuota uses the default for a new account and keeps an existing quota
+	Quota    int64           // in bytes; DefaultQuota means the default for a new account and no change for an existing one
 	Disabled bool            // cannot log in
 	Policy   Policy          // for an account; stored since LevelPolicies
 	Targets  []covey.Address // must be in local domains; nonexistent targets are skipped
 }
 
 // Sync updates the directory with an entry from the external source. An account gets its ID and
-// shard on the first Sync and keeps them permanently, even if it is withdrawn and returns. No
-// command is proposed if nothing has changed. For a plaintext password, detecting that costs as
-// much as a login, so callers should cache what they last synced.
+// shard on the first Sync and keeps them permanently, even if it is withdrawn and later re-added.
+// No command is proposed if nothing has changed. Checking whether a plaintext password has changed
+// costs as much as a login, so callers should cache what they last synced.
 //
 // Sync returns these errors:
 //
-//   - Exists if the address is managed by Covey, which leaves it unchanged, or if x is an alias and
-//     the address belongs to an account.
+//   - Exists if the address is managed by Covey, or if x is an alias and the address belongs to an
+//     account. Nothing is changed.
 //   - Invalid, together with the account, if the secret is unusable. The account is still updated,
 //     but no one can log in to it.
 //   - Unavailable if the cluster level is too low.
@@ -102,7 +102,7 @@ func (s *Service) syncAccount(ctx context.Context, x External) (Account, error) 
 	if secretErr != nil {
 		secretErr, x.Secret = fmt.Errorf("account %s: %w", x.Address, secretErr), ""
 	}
-	const maxAttempts = 8 // a new account with a policy needs three even without conflicts
+	const maxAttempts = 8 // a new account with a policy needs three attempts even without conflicts
 	for attempt := 1; ; attempt++ {
 		current, err := s.state.credentials(x.Address)
 		if err != nil {
@@ -244,8 +244,8 @@ func (s *Service) refresh(ctx context.Context, addr covey.Address) error {
 	return s.external.Ask(ctx, addr)
 }
 
-// prefetch refreshes an address from the external source before a command that needs it to exist.
-// Errors are ignored, because the command then reports the address as missing.
+// prefetch refreshes an address from the external source before a command that needs the address to
+// exist. Errors are ignored, because the command then reports the address as missing.
 func (s *Service) prefetch(ctx context.Context, addr covey.Address) {
 	base, _ := addr.Base()
 	_ = s.refresh(ctx, base)
@@ -293,7 +293,7 @@ func (s *State) takeOver(current row, a NewAccount, created int64) (AddResult, e
 }
 
 // putAccount creates an account or updates an external one, replacing any external alias at its
-// address. It takes Disabled and Origin from template, and also Created if the account is new.
+// address. It copies Disabled and Origin from template, and also Created if the account is new.
 func (s *State) putAccount(current row, a NewAccount, d domain, template Account) (AddResult, error) {
 	if current.targets != nil {
 		if err := s.dropAlias(a.Address); err != nil {

@@ -17,9 +17,9 @@ func (s *State) canonical(a covey.Address) covey.Address {
 	return a
 }
 
-// canonicalDomain returns a domain in the form in which it is stored, or in ASCII if it is not
-// stored. A Unicode label and its xn-- form are the same name (RFC 5890 section 2.3.2.4), but
-// earlier releases stored whichever form they were given.
+// canonicalDomain returns the form (Unicode or xn--) in which a domain is stored, or the xn-- form
+// for an unknown domain. The two forms are the same name (RFC 5890 section 2.3.2.4), but earlier
+// releases stored whichever form they were given.
 func (s *State) canonicalDomain(name string) string {
 	if !International(name) {
 		return name

@@ -70,7 +70,6 @@ func (s *Service) Import(ctx context.Context, r io.Reader, quota int64, progress
 	}
 }
 
-// An importer holds the state of one import.
 type importer struct {
 	service *Service
 	lines   *bufio.Reader
@@ -179,14 +178,14 @@ func parseLine(text string) (covey.Address, string, error) {
 }
 
 // looksLikePasswd reports whether the text after "address:" could be the rest of a passwd-file
-// line, which older versions of the command send unconverted. That is the case for a password
-// followed by more fields, and for a hash without a scheme. Importing either as a plaintext
-// password would set the wrong password.
+// line: a password followed by more fields, or a hash without a scheme. Older versions of the covey
+// command send such lines without converting them. Importing the text as a plaintext password would
+// set the wrong password.
 func looksLikePasswd(value string) bool {
 	return strings.Contains(value, ":") || value != "" && value[0] == '$' && strings.Count(value, "$") > 2
 }
 
-// add hashes the batch's plaintext passwords and proposes it as one command.
+// add hashes the batch's plaintext passwords and proposes the batch as one command.
 func (im *importer) add(ctx context.Context, batch []line) error {
 	im.hashAll(ctx, batch)
 	c := AddAccounts{Update: true, Time: im.service.now()}

@@ -1,15 +1,14 @@
 package directory
 
-// Level is the highest cluster level that this version supports. It is incremented for every change
-// to commands or to the protocol between nodes that earlier versions would not understand. A new
-// feature is used only once Service.Level shows that every member supports it.
+// Level is the highest cluster level (feature level) that this version supports. It is incremented
+// whenever commands or the protocol between nodes change in a way that earlier versions would not
+// understand. A new feature is used only once Service.Level shows that every member supports it.
 const Level = 15
 
-// LevelQueues adds the cross-shard queue (storage command version 2) and the methods with which
-// nodes report on it.
+// LevelQueues adds the cross-shard queue (storage command version 2) and the calls that query it.
 const LevelQueues = 2
 
-// LevelStamps adds disk stamps (directory command version 3).
+// LevelStamps adds disk stamps, which detect a rolled-back disk (directory command version 3).
 const LevelStamps = 3
 
 // LevelOutgoing adds the outbound queue (storage command version 3) and its queries.
@@ -18,19 +17,19 @@ const LevelOutgoing = 4
 // LevelKeys adds DKIM keys (directory command version 4).
 const LevelKeys = 5
 
-// LevelTexts adds configuration texts (directory command version 5).
+// LevelTexts adds named configuration values (SetText, directory command version 5).
 const LevelTexts = 6
 
 // LevelOutside adds account profiles and external accounts and aliases (directory command version
 // 6).
 const LevelOutside = 7
 
-// LevelSessions adds the IMAP capabilities that the first release lacked. It ensures that all nodes
-// advertise the same ones.
+// LevelSessions adds the IMAP capabilities that the first release lacked. Tying them to a level
+// ensures that all nodes advertise the same capabilities.
 const LevelSessions = 7
 
-// LevelHeadings adds message headings (storage command version 4) and the IMAP capabilities that
-// depend on them.
+// LevelHeadings adds message threading data (storage command version 4) and the IMAP capabilities
+// that depend on it.
 const LevelHeadings = 8
 
 // LevelRecords adds account records (storage command version 5) and browser sessions.
@@ -39,7 +38,7 @@ const LevelRecords = 9
 // LevelSettings adds preference records and authenticators (directory command version 7).
 const LevelSettings = 10
 
-// LevelLetters adds the atomic filing of a scheduled message's draft (storage command version 6).
+// LevelLetters lets one command schedule a message and move its draft (storage command version 6).
 const LevelLetters = 11
 
 // LevelWriting adds records for autosaved drafts and contacts.

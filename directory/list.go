@@ -24,8 +24,8 @@ func (p Page) limit() int {
 	return p.Limit
 }
 
-// each calls list for each selected domain until the page is full, passing the local part to start
-// after and the number of entries still needed.
+// each calls list for each selected domain until the page is full. It passes the local part after
+// which the listing starts, and the number of entries still needed.
 func (p Page) each(s *State, list func(domain, after string, limit int) (int, error)) error {
 	var names []string
 	if p.Domain == "" {

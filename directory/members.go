@@ -44,8 +44,8 @@ func (s *Service) Pin(id covey.NodeID) (ed25519.PublicKey, bool) {
 	return n.Key, true
 }
 
-// CheckDisk returns Denied if a member's disk stamp is older than the one in the local replica, in
-// which case the member's data cannot be trusted.
+// CheckDisk returns Denied if a member's disk stamp is older than the one recorded in the local
+// replica. The disk has then been rolled back or cloned, and its data cannot be trusted.
 func (s *Service) CheckDisk(id covey.NodeID, stamp covey.DiskStamp) error {
 	if n, ok := s.state.viewCluster().known[id]; ok && !stamp.Follows(n.Stamp) {
 		return errStaleDisk(id)
@@ -53,9 +53,9 @@ func (s *Service) CheckDisk(id covey.NodeID, stamp covey.DiskStamp) error {
 	return nil
 }
 
-// ShardMap returns the desired voters of every shard, including group 0, and the map's epoch, which
-// is 0 if there is no map yet. The actual voters and leaders may differ, because each shard's own
-// Raft group determines them. The map is shared and must not be modified.
+// ShardMap returns the desired voters of every shard, including the directory (shard 0). It also
+// returns the map's epoch, or 0 if there is no map yet. The actual voters may differ, because each
+// shard's own Raft group determines them. The map is shared and must not be modified.
 func (s *Service) ShardMap() (map[covey.ShardID][]covey.NodeID, uint64) {
 	c := s.state.viewCluster()
 	return c.shards, c.epoch
@@ -139,8 +139,8 @@ func (s *Service) RemoveNode(ctx context.Context, id, replacedBy covey.NodeID) e
 }
 
 // SetShardMap sets the desired voters of some shards if the map still has the expected epoch, and
-// returns the new epoch; see the SetShardMap command. If it returns Unknown but took effect, a
-// retry returns Conflict.
+// returns the new epoch; see the SetShardMap command. If a call fails with Unknown but did take
+// effect, a retry returns Conflict.
 func (s *Service) SetShardMap(ctx context.Context, expected uint64, changes map[covey.ShardID][]covey.NodeID) (uint64, error) {
 	for id, voters := range changes {
 		if id > MaxShards || len(voters) > MaxVoters {
@@ -159,7 +159,7 @@ func (s *Service) SetShardMap(ctx context.Context, expected uint64, changes map[
 	return result.(uint64), nil
 }
 
-// RaiseLevel raises the cluster level to the lowest level among the members, if that is higher.
+// RaiseLevel raises the cluster level to the highest level that all members support.
 func (s *Service) RaiseLevel(ctx context.Context) error {
 	members := s.Nodes()
 	if len(members) == 0 {

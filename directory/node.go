@@ -26,7 +26,7 @@ type Node struct {
 	Key ed25519.PublicKey // the node must present this key to other nodes
 	NodeInfo
 	State      NodeState
-	ReplacedBy covey.NodeID // the replacement of a Removed node, or 0
+	ReplacedBy covey.NodeID // ID of the node that replaced this one after its removal, or 0
 	Joined     time.Time    // in UTC and whole seconds
 	Changed    time.Time    // last change to the fields above, in UTC and whole seconds
 	Stamp      covey.DiskStamp
@@ -120,7 +120,6 @@ func checkHostPort(role, addr string) error {
 	return nil
 }
 
-// checkNodeID rejects the zero NodeID.
 func checkNodeID(id covey.NodeID) error {
 	if id == 0 {
 		return covey.Errorf(covey.Invalid, "node ID must not be 0")

@@ -20,10 +20,10 @@ const (
 	AccessPOP3                       // logging in with POP3
 	AccessSMTP                       // SMTP AUTH, also on behalf of an external MTA
 	AccessWebmail                    // logging in with a browser
-	AccessSending                    // using any sender address, whatever the protocol
+	AccessSending                    // sending from any of the account's addresses, by any protocol
 )
 
-// Limits of a Policy, which keep it within the size of an authenticator.
+// Limits of a Policy. They ensure that an encoded Policy fits in an authenticator's value.
 const (
 	MaxTOTPSecrets = 7
 	MaxTOTPSecret  = 128 // bytes
@@ -80,8 +80,8 @@ func (c *Credentials) Policy() Policy {
 }
 
 // SessionEpoch returns a value that changes whenever the external source ends the account's
-// sessions, and never changes back. A stored session is valid only in the epoch in which it
-// began. It is empty until the first change.
+// sessions, and never repeats. A stored session is valid only in the epoch in which it began. The
+// value is empty until the first change.
 func (c *Credentials) SessionEpoch() []byte { return c.SourceState(epochName) }
 
 // SourceState returns the value of the named SourceState authenticator, or nil.
@@ -93,8 +93,8 @@ func (c *Credentials) SourceState(name string) []byte {
 	return c.Authenticators[i].Value
 }
 
-// policyDiffers reports whether p must be stored for the account, which may be nil. It returns
-// false while the cluster has nodes that would not enforce a policy.
+// policyDiffers reports whether p differs from the account's stored policy; current is nil for a
+// new account. It returns false while the cluster has nodes too old to enforce policies.
 func (s *Service) policyDiffers(current *Credentials, p Policy) bool {
 	var stored []byte
 	if current != nil {
@@ -104,8 +104,8 @@ func (s *Service) policyDiffers(current *Credentials, p Policy) bool {
 }
 
 // storePolicy performs the next step in applying x's policy to an account. The policy is stored
-// before the password, so that the password never works without it. A new account (current == nil)
-// is therefore first created without a password.
+// before the password, so that no login can bypass the policy. A new account (current == nil) is
+// therefore first created without a password.
 func (s *Service) storePolicy(ctx context.Context, current *Credentials, x External) error {
 	switch {
 	case current == nil:
@@ -137,22 +137,22 @@ func (s *Service) withoutBlockedSenders(list []Account) ([]Account, error) {
 	return allowed, nil
 }
 
-// OutsideInUse reports whether accounts may exist in an external source that the directory has
-// not seen yet.
+// OutsideInUse reports whether an external source is in use, in which case there may be accounts
+// that are not in the directory yet.
 func (s *Service) OutsideInUse() bool {
 	o, ok := s.external.(interface{ InUse() bool })
 	return ok && o.InUse()
 }
 
 // revoke removes the credentials and sessions that must not survive a change to an external
-// account. It depends on the cluster level, because older nodes apply the same commands without
-// revoking anything. The caller must hold mu.
+// account. It does nothing below LevelPolicies, to stay identical with older replicas, which apply
+// the same commands without revoking anything. The caller must hold mu.
 func (s *State) revoke(old, updated Credentials) error {
 	if s.meta.level < LevelPolicies || old.Origin == FromCovey {
 		return nil
 	}
-	// A disabled or deleted row may later be reused for a different person. Checking old.Disabled
-	// covers accounts that an older version disabled.
+	// The source may later reuse a disabled or deleted account for a different person. Checking
+	// old.Disabled covers accounts that were disabled under an older version of Covey.
 	if old.Disabled || updated.Disabled {
 		if err := s.db.exec("DELETE FROM authenticator WHERE account = ?+0 AND kind = ?+0", int64(old.ID), int64(AppPassword)); err != nil {
 			return err

@@ -29,7 +29,8 @@ func scanAccount(q *sqlite.Stmt, domain string) *Credentials {
 	}
 }
 
-// read returns the database's row for addr. The caller must hold mu.
+// read reads the account or alias with the given address from the database. The caller must hold
+// mu.
 func (s *State) read(addr covey.Address) (row, error) {
 	d, ok := s.domains[addr.Domain]
 	if !ok {
@@ -64,9 +65,9 @@ func (s *State) readID(id covey.AccountID) (*Credentials, error) {
 	return a, err
 }
 
-// lookup returns the entry for a case-folded address and, for an alias, its targets. The two are
-// consistent with each other and come from the cache if possible. The slice is shared and must not
-// be modified.
+// lookup returns the entry for a case-folded address and, for an alias, its targets. Both reflect
+// the same state, and come from the cache if possible. The slice is shared and must not be
+// modified.
 func (s *State) lookup(addr covey.Address) (entry, []covey.Address, error) {
 	s.viewMu.Lock()
 	e, ok := s.find(addr)
@@ -195,8 +196,7 @@ func (s *State) byID(id covey.AccountID) (*Account, error) {
 	return &c.Account, nil
 }
 
-// findID returns an account from the cache if it was recently looked up by address, and otherwise
-// nil.
+// findID returns a cached account, or nil if it has not been looked up by address recently.
 func (s *State) findID(id covey.AccountID) *Account {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()

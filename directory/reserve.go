@@ -10,8 +10,8 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// ReserveAccountIDs ensures that new accounts get IDs above Highest. After a restore, shards may
-// hold mail of accounts that are missing from an older backup of the directory.
+// ReserveAccountIDs ensures that new accounts get IDs above Highest. It is needed after a restore
+// from backups, when shards may hold mail for accounts that the directory's older backup lacks.
 type ReserveAccountIDs struct{ Highest covey.AccountID }
 
 func (ReserveAccountIDs) command() {}
@@ -51,8 +51,7 @@ func (s *Service) checkNewAccounts(ctx context.Context, c Command) error {
 	return nil
 }
 
-// reservedText is the name of the configuration text that lists the skipped IDs, as ranges like
-// "9-11 40-40 ".
+// reservedText names the configuration value that lists the skipped IDs, such as "9-11 40-40 ".
 const reservedText = "reserved_account_ids"
 
 func (s *State) reserveAccountIDs(c ReserveAccountIDs) (any, error) {
@@ -67,8 +66,8 @@ func (s *State) reserveAccountIDs(c ReserveAccountIDs) (any, error) {
 	return nil, nil
 }
 
-// reserved reports whether an ID was skipped. Such an account was never removed, so its mail,
-// including queued mail, must be kept.
+// reserved reports whether ReserveAccountIDs skipped an ID. An account with that ID is missing from
+// the directory but was never removed, so its mail, including queued mail, must be kept.
 func (s *Service) reserved(id covey.AccountID) bool {
 	for span := range strings.FieldsSeq(s.Text(reservedText)) {
 		var first, last uint64
@@ -79,7 +78,6 @@ func (s *Service) reserved(id covey.AccountID) bool {
 	return false
 }
 
-// encodeReserveCommand encodes a ReserveAccountIDs (version 8).
 func encodeReserveCommand(c Command, b []byte) (byte, []byte) {
 	return typeReserveAccountIDs, wire.AppendUint(b, uint64(c.(ReserveAccountIDs).Highest))
 }

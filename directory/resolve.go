@@ -25,18 +25,18 @@ const postmaster = "postmaster"
 //
 //   - the address itself, as an account or alias;
 //   - the address without its +detail part;
-//   - for postmaster, the address in the settings, or else the domain's oldest account;
+//   - for postmaster, Settings.Postmaster, or else the domain's oldest account;
 //   - the domain's catch-all.
 //
-// "postmaster" without a domain resolves to the address in the settings, or else to the postmaster
-// of the alphabetically first domain that has accounts. Aliases may be nested. Targets that form a
-// loop, are nested more than 10 levels deep, or no longer exist are skipped. A withdrawn account is
+// "postmaster" without a domain resolves to Settings.Postmaster, or else to the postmaster of the
+// alphabetically first domain that has accounts. Aliases may be nested. Targets that form a loop,
+// are nested more than 10 levels deep, or no longer exist are skipped. A withdrawn account is
 // skipped too, and its mail is not redirected.
 //
 // Resolve returns NotFound for an unknown address in a local domain, and Denied if the domain is
-// not local. It returns either only after Confirm succeeds, so that a lagging node never rejects
-// mail permanently. Until then, and while there are no domains at all, it returns Unavailable. It
-// returns Limit if the address expands to more than 100 accounts.
+// not local. To keep a lagging node from rejecting mail, it first confirms that the local replica
+// is up to date (see Confirm). If that fails, or if there are no domains at all, it returns
+// Unavailable. It returns Limit if the address expands to more than 100 accounts.
 func (s *Service) Resolve(ctx context.Context, to covey.Address) ([]Account, error) {
 	list, err := s.resolve(ctx, to)
 	if !errors.Is(err, covey.NotFound) && !errors.Is(err, covey.Denied) || s.isFresh() {
@@ -49,13 +49,12 @@ func (s *Service) Resolve(ctx context.Context, to covey.Address) ([]Account, err
 }
 
 // Known is like Resolve but uses only the local replica. It does not query the external source or
-// wait for a confirmation, so NotFound and Denied may be out of date.
+// call Confirm, so a NotFound or Denied result may be out of date.
 func (s *Service) Known(to covey.Address) ([]Account, error) { return s.resolveWith(nil, to) }
 
-// Owners returns the accounts that may send as an address, which are those that would receive its
-// mail, except accounts whose Policy forbids sending. Unlike Resolve, it does not require a
-// confirmation, and does not fail because the external source returns ErrReplaced for one of an
-// alias's targets.
+// Owners returns the accounts that may send from an address. These are the accounts that would
+// receive its mail, minus those whose Policy forbids sending. Unlike Resolve, Owners does not call
+// Confirm, and does not fail if the external source returns ErrReplaced for an alias target.
 func (s *Service) Owners(ctx context.Context, from covey.Address) ([]Account, error) {
 	list, err := s.resolveWith(func(addr covey.Address) error {
 		err := s.refresh(ctx, addr)
@@ -83,10 +82,10 @@ func (s *Service) Owns(ctx context.Context, id covey.AccountID, from covey.Addre
 }
 
 // ErrNoDomain is returned by Resolve while the directory has no domains, as on a new node or one
-// that lost its disk. Such a node must not report that a user does not exist.
+// that lost its disk. Such a node must defer mail instead of rejecting the recipient as unknown.
 var ErrNoDomain = covey.Errorf(covey.Unavailable, "no domains are configured yet; add one with `covey domain add`")
 
-// resolve is Resolve without the confirmation.
+// resolve is like Resolve but does not call Confirm.
 func (s *Service) resolve(ctx context.Context, to covey.Address) ([]Account, error) {
 	if s.external == nil {
 		return s.resolveWith(nil, to)
@@ -94,8 +93,8 @@ func (s *Service) resolve(ctx context.Context, to covey.Address) ([]Account, err
 	return s.resolveWith(func(addr covey.Address) error { return s.refresh(ctx, addr) }, to)
 }
 
-// resolveWith resolves an address, calling refresh, if it is not nil, to query the external source
-// before each lookup.
+// resolveWith resolves an address. If refresh is not nil, it is called before each lookup to query
+// the external source.
 func (s *Service) resolveWith(refresh func(covey.Address) error, to covey.Address) ([]Account, error) {
 	m, domains := s.state.view()
 	if domains == 0 {
@@ -151,8 +150,8 @@ func (r *resolver) start(to covey.Address) error {
 	return sourceErr
 }
 
-// address tries an address, and then the address without its +detail part. hit reports whether
-// either exists, even if it expands to no accounts.
+// address looks up an address, first as given and then without its +detail part. The hit result
+// reports whether either form exists, even if it expands to no accounts.
 func (r *resolver) address(to covey.Address, depth int) (hit bool, err error) {
 	if to.Local == "" {
 		return false, nil
@@ -172,9 +171,9 @@ func (r *resolver) address(to covey.Address, depth int) (hit bool, err error) {
 	return false, sourceErr
 }
 
-// onlyReplaced returns err if it is ErrReplaced, and otherwise nil. That error applies even to an
-// account in the directory, so that an alias's other targets do not receive a message that this one
-// would miss.
+// onlyReplaced returns err if it is ErrReplaced, and otherwise nil. Unlike other source errors,
+// ErrReplaced defers mail even if the directory has the account. Otherwise an alias's other targets
+// would receive the message and this one would never get it.
 func onlyReplaced(err error) error {
 	if errors.Is(err, ErrReplaced) {
 		return err
@@ -183,7 +182,7 @@ func onlyReplaced(err error) error {
 }
 
 // querySource refreshes an address from the external source. If that fails, an existing directory
-// entry is still used, and for an unknown address the error is the only valid result.
+// entry is still used. Without an entry, the caller must return the error instead of NotFound.
 func (r *resolver) querySource(addr covey.Address) error {
 	if r.refresh == nil {
 		return nil

@@ -11,10 +11,10 @@ import (
 	"github.com/covey-mail/covey/directory/password"
 )
 
-// A Proposer submits commands to Raft group 0. It is implemented by replica.Host.
+// A Proposer submits commands to the directory's Raft group. It is implemented by replica.Host.
 type Proposer interface {
 	// Propose waits until cmd has been applied on this node and returns its result. Unavailable
-	// means that the command was not applied, and Unknown means that it may still be.
+	// means that the command was not applied, and Unknown means that it may yet take effect.
 	Propose(ctx context.Context, id covey.ShardID, cmd []byte) (any, error)
 
 	// ReadIndex waits until everything committed before the call has been applied on this node, or
@@ -84,8 +84,8 @@ func (s *Service) Metrics() *Metrics { return s.metrics }
 // limit.
 func (s *Service) Hasher() *password.Hasher { return s.hasher }
 
-// Applied returns the index of the last command that is fully visible to lookups. As long as it is
-// unchanged, no command that affects their results has completed.
+// Applied returns the index of the last command that is fully visible to lookups. If two calls
+// return the same index, no directory change was completed between them.
 func (s *Service) Applied() uint64 { return s.state.Applied() }
 
 // Lookup returns the account with the given address, ignoring case. It does not expand aliases or
@@ -102,12 +102,12 @@ func (s *Service) Lookup(_ context.Context, addr covey.Address) (Account, error)
 	return e.account, nil
 }
 
-// Credentials looks up an account for a login. Unlike Lookup, it first queries the external source,
-// returns the password hash and authenticators, and sets AsOf.
+// Credentials looks up an account for a login. Unlike Lookup, it queries the external source first.
+// It also returns the password hash and authenticators, and sets AsOf.
 func (s *Service) Credentials(ctx context.Context, addr covey.Address) (Credentials, error) {
 	addr = s.state.canonical(addr)
 	sourceErr := s.refresh(ctx, addr)
-	asOf := s.Applied() // after refresh, which may end older sessions; before the lookup, which may see later commands
+	asOf := s.Applied() // read after refresh, which may revoke older sessions, but before the lookup
 	c, err := s.state.credentials(addr)
 	switch {
 	case err != nil:
@@ -134,10 +134,10 @@ func (s *Service) ByID(_ context.Context, id covey.AccountID) (Account, error) {
 }
 
 // Removed reports whether an account existed and has been removed. IDs are assigned in ascending
-// order, so a replica that has assigned later IDs and lacks this one will never have it. Removed
-// returns false if the local replica cannot tell.
+// order and never reused, so a missing ID below the next unassigned one belongs to a removed
+// account, unless it was reserved. Removed returns false if the local replica cannot tell.
 func (s *Service) Removed(id covey.AccountID) (bool, error) {
-	m, _ := s.state.view() // read first: an ID below nextAccount can then be missing only through removal
+	m, _ := s.state.view() // read before the lookup, so a newly added account is not taken for a removed one
 	a, err := s.state.byID(id)
 	if err != nil {
 		return false, fmt.Errorf("look up account %d: %w", id, err)
@@ -145,8 +145,8 @@ func (s *Service) Removed(id covey.AccountID) (bool, error) {
 	return a == nil && id > 0 && id < m.nextAccount && !s.reserved(id), nil
 }
 
-// OnlyDomain returns the local domain if there is exactly one, for completing a user name that has
-// no domain.
+// OnlyDomain returns the local domain if there is exactly one. It is used to complete a user name
+// that has no domain.
 func (s *Service) OnlyDomain() (string, bool) {
 	if _, n := s.state.view(); n != 1 {
 		return "", false
@@ -155,8 +155,7 @@ func (s *Service) OnlyDomain() (string, bool) {
 	return names[0], len(names) == 1
 }
 
-// ScramReady reports whether every account that has a password has a SCRAM
-// verifier.
+// ScramReady reports whether every account with a password also has a SCRAM verifier.
 func (s *Service) ScramReady() bool {
 	m, _ := s.state.view()
 	return m.unverified == 0
@@ -178,8 +177,8 @@ func (s *Service) Verifiers() ([]string, error) {
 	return list, nil
 }
 
-// propose submits c to group 0 and returns its result. A result that is an error is returned as the
-// error.
+// propose submits c to the directory's Raft group and returns its result. If the command was
+// rejected, it returns the rejection as the error.
 func (s *Service) propose(ctx context.Context, c Command) (any, error) {
 	if err := s.checkNewAccounts(ctx, c); err != nil {
 		return nil, err
@@ -195,22 +194,21 @@ func (s *Service) propose(ctx context.Context, c Command) (any, error) {
 }
 
 const (
-	// confirmTTL is how long a confirmation remains valid.
+	// confirmTTL is how long a successful Confirm remains valid.
 	confirmTTL = 5 * time.Second
-	// confirmTimeout limits how long a recipient check or login waits for a confirmation.
+	// confirmTimeout limits how long a recipient check or login waits in Confirm.
 	confirmTimeout = 2 * time.Second
 )
 
 // freshness records when the local replica was last known to be up to date.
 type freshness struct {
-	slot chan struct{}             // a semaphore, so that only one caller at a time queries group 0
+	slot chan struct{}             // a semaphore, so that only one caller at a time queries the Raft group
 	at   atomic.Pointer[time.Time] // everything committed before this time is applied; nil if never confirmed
 }
 
-// Confirm returns nil if group 0 has confirmed within the last five seconds that the local replica
-// is up to date, so that a negative lookup result can be trusted. Otherwise it requests a
-// confirmation, and returns Unavailable if it gets none within two seconds. Concurrent callers
-// share one request.
+// Confirm checks with the Raft group that the local replica is up to date, so that a "not found"
+// result can be trusted. A successful check is cached for five seconds. Confirm returns Unavailable
+// if there is no response within two seconds. Concurrent callers share one request.
 func (s *Service) Confirm(ctx context.Context) error {
 	if s.isFresh() {
 		return nil

@@ -15,7 +15,7 @@ import (
 
 // Snapshot starts a snapshot of the current directory for another node. It must be called from the
 // goroutine that calls Apply, and takes as long as a checkpoint. The file is then copied in the
-// background, and calls made during the copy share it. Snapshot returns covey.Limit if too many
+// background, and concurrent snapshots share that copy. Snapshot returns covey.Limit if too many
 // snapshots are open. After covey.DiskFull, call Recover, as after a failed checkpoint.
 func (s *State) Snapshot() (snapshot.Snapshot, error) {
 	s.mu.Lock()
@@ -31,8 +31,9 @@ func (s *State) Snapshot() (snapshot.Snapshot, error) {
 	return out, nil
 }
 
-// beginCopy starts snapshot number n. After the checkpoint, the database file contains the complete
-// state. It is not modified again until the copy has finished. The caller must hold mu.
+// beginCopy starts snapshot number n. It first runs a checkpoint, so that the database file
+// contains the complete state. The file is not modified until the copy has finished. The caller
+// must hold mu.
 func (s *State) beginCopy(n uint64) (snapshot.Copy, error) {
 	index, err := s.checkpointLocked()
 	if err != nil {
@@ -47,7 +48,7 @@ func (s *State) beginCopy(n uint64) (snapshot.Copy, error) {
 	return snapshot.Copy{Header: head, File: file}, nil
 }
 
-// A restorer stages a snapshot of the directory alongside the current database.
+// A restorer receives a snapshot of the directory into a temporary (staged) database.
 type restorer struct {
 	*snapshot.BaseRestorer
 	state *State
@@ -172,7 +173,7 @@ func (db *database) tables() ([]string, error) {
 	return list, err
 }
 
-// tablesOf runs script on a new database and returns the result of tables.
+// tablesOf returns the SQL text of the tables and indexes that script creates in an empty database.
 func tablesOf(script string) ([]string, error) {
 	conn, err := sqlite.OpenConn(":memory:", sqlite.OpenReadWrite, sqlite.OpenCreate, sqlite.OpenMemory)
 	if err != nil {
@@ -196,13 +197,13 @@ func (r *restorer) Leave() {
 	}
 }
 
-// Install replaces the directory with a staged snapshot. It must be called from the goroutine that
-// calls Apply. On success, the new state and meta (at most snapshot.MetaSize bytes) are on stable
-// storage, readers see the new state, and watchers have been notified.
+// Install replaces the directory with a snapshot received through Restore. It must be called from
+// the goroutine that calls Apply. On success, the new state and meta (at most snapshot.MetaSize
+// bytes) are on stable storage, readers see the new state, and watchers have been notified.
 //
-// A snapshot older than Applied is covey.Invalid. After Invalid or DiskFull, nothing has changed.
-// After any other error no more commands are applied, and the next OpenState finds either the old
-// or the new state.
+// Install returns covey.Invalid for a snapshot older than Applied. After Invalid or DiskFull,
+// nothing has changed. After any other error no more commands are applied, and the next OpenState
+// finds either the old or the new state.
 func (s *State) Install(in snapshot.Restorer, meta []byte) error {
 	r, ok := in.(*restorer)
 	if !ok || r.state != s || len(meta) > snapshot.MetaSize {

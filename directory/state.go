@@ -18,8 +18,8 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// commandsPerCommit is the number of commands in one transaction. The log keeps them durable until
-// the transaction commits.
+// commandsPerCommit is the number of commands in one SQLite transaction. Until it commits, the Raft
+// log keeps them durable.
 const commandsPerCommit = 1000
 
 // A Config configures a State.
@@ -63,7 +63,7 @@ type State struct {
 	quotaWatchers []func(Account)
 	changed       Event // events since the last notify
 
-	endings        []Ending // since the last notify
+	endings        []Ending // session revocations since the last notify
 	endingWatchers []func(Ending)
 
 	aliasTargets targetSet // nil until an alias is changed through this node
@@ -137,7 +137,7 @@ type domain struct {
 type row struct {
 	account     *Credentials
 	targets     []covey.Address // immutable once read
-	aliasOrigin Origin          // origin of the alias
+	aliasOrigin Origin
 }
 
 func (r row) empty() bool { return r.account == nil && r.targets == nil }
@@ -195,8 +195,8 @@ func (s *State) Applied() uint64 {
 }
 
 // Hash returns Applied and the running hash of all commands up to that index and their effects.
-// Replicas at the same index have the same hash. For a database created by a version without the
-// hash, it starts when a newer version first opens the database.
+// Replicas at the same index have the same hash. If the database predates this feature, the hash
+// covers only the commands applied since the upgrade.
 func (s *State) Hash() (index, hash uint64) {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
@@ -211,10 +211,10 @@ func (s *State) HashAt(index uint64) (hash uint64, ok bool) {
 	return s.hashes.At(index)
 }
 
-// Apply applies commands, whose indexes must ascend from above Applied, and returns one result for
-// each, as described for Command. The effects are visible when Apply returns, and durable after
-// Checkpoint. On an undecodable command or a disk error, Apply panics with an error, and the State
-// applies no further commands.
+// Apply applies commands and returns one result for each, as described for Command. The indexes
+// must be ascending and greater than Applied. The effects are visible when Apply returns, and
+// durable after Checkpoint. After an undecodable command or a disk error, Apply panics with an
+// error, and the State applies no further commands.
 func (s *State) Apply(cmds []seglog.Command) []any {
 	results := s.apply(cmds)
 	s.notify()
@@ -284,7 +284,7 @@ func (s *State) recordApplied(c seglog.Command, result any) {
 	})
 }
 
-// updateMeta modifies s.meta for readers. The database is updated at the next commit.
+// updateMeta modifies s.meta, which readers see immediately. It is stored at the next commit.
 func (s *State) updateMeta(f func(*meta)) {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
@@ -297,8 +297,8 @@ func (s *State) commitLocked() error {
 		return nil
 	}
 	if s.db.conn.AutocommitEnabled() {
-		// Even a read can hit a full disk and roll back the transaction. Writing the meta row alone
-		// would then record commands whose changes are lost.
+		// Even a read can fail on a full disk and roll back the transaction. Writing the meta row
+		// now would mark commands as applied although their changes are lost.
 		return covey.Errorf(covey.DiskFull, "commit: SQLite rolled back %d commands", s.pending)
 	}
 	m := s.meta
@@ -344,10 +344,10 @@ func (s *State) checkpointLocked() (uint64, error) {
 	return s.Applied(), nil
 }
 
-// Recover makes the State usable again after Apply panicked, or Checkpoint failed, with
-// covey.DiskFull. It rolls back to the last commit, passes that commit's index to replay, and
-// applies the commands that replay supplies without writing to disk. Readers never see an
-// intermediate state. If Recover fails, the State applies no further commands.
+// Recover makes the State usable again after covey.DiskFull from Apply (as a panic) or from
+// Checkpoint. It rolls back to the last commit, passes that commit's index to replay, and applies
+// the commands that replay supplies without writing to disk. Readers never see an intermediate
+// state. If Recover fails, the State applies no further commands.
 func (s *State) Recover(replay func(after uint64, apply func([]seglog.Command) []any) error) error {
 	err := s.recover(replay)
 	s.notify()
@@ -360,7 +360,7 @@ func (s *State) recover(replay func(after uint64, apply func([]seglog.Command) [
 	if s.closed {
 		return covey.Errorf(covey.Unavailable, "directory is closed")
 	}
-	s.db.close() // would only repeat the error that caused the recovery
+	s.db.close() // ignore the error, which would be the one that made recovery necessary
 	temp, err := open(s.cfg)
 	if err == nil {
 		s.db = temp.db

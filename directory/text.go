@@ -11,7 +11,7 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// Limits on configuration texts, which are named values shared by the whole cluster.
+// Limits on named values in the cluster-wide configuration ("texts").
 const (
 	MaxText     = 64 << 10 // bytes per value
 	maxTexts    = 100
@@ -79,7 +79,6 @@ func (s *State) checkTexts(note func(format string, args ...any)) error {
 	return err
 }
 
-// encodeTextCommand encodes a SetText (version 5).
 func encodeTextCommand(c Command, b []byte) (byte, []byte) {
 	if c, ok := c.(SetText); ok {
 		return typeSetText, wire.AppendBytes(wire.AppendBytes(b, c.Name), c.Value)

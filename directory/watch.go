@@ -6,17 +6,17 @@ import "github.com/covey-mail/covey"
 type Event uint8
 
 const (
-	NodesChanged    Event = 1 << iota // Nodes, Node, Pin
-	MapChanged                        // ShardMap, Voters
-	SettingsChanged                   // Settings, Level
+	NodesChanged    Event = 1 << iota // affects Service.Nodes, Node and Pin
+	MapChanged                        // affects Service.ShardMap and Voters
+	SettingsChanged                   // affects Service.Settings and Level
 
 	allEvents = NodesChanged | MapChanged | SettingsChanged
 )
 
 // Watch registers f to be called after this node applies commands that change the node list, shard
 // map or settings, and after the whole directory is replaced. The Event only indicates what to read
-// again. f runs on the goroutine that applies commands, before their proposers get the results. It
-// may read the directory but must not block. A watch cannot be canceled.
+// again. The callback runs on the goroutine that applies commands, before their results are
+// returned. It may read the directory but must not block. A watch cannot be canceled.
 //
 // For accounts, see WatchQuotas and WatchEndings. Aliases and domains cannot be watched.
 func (s *Service) Watch(f func(Event)) {
@@ -25,9 +25,10 @@ func (s *Service) Watch(f func(Event)) {
 	s.state.watchers = append(s.state.watchers, f)
 }
 
-// WatchAddresses does nothing: the function is never called.
+// WatchAddresses does nothing, and never calls the function passed to it.
 //
-// Deprecated: Address changes are no longer reported. Use Known or Resolve to read the current state.
+// Deprecated: Address changes are no longer reported. Use Known or Resolve to read the current
+// state.
 func (s *Service) WatchAddresses(func(covey.Address)) {}
 
 // WatchQuotas registers f to be called, as with Watch, for each account whose quota a command
@@ -38,11 +39,11 @@ func (s *Service) WatchQuotas(f func(Account)) {
 	s.state.quotaWatchers = append(s.state.quotaWatchers, f)
 }
 
-// An Ending revokes an account's existing sessions because its password was changed or it was
-// disabled or removed. Later changes to the account do not undo the revocation.
+// An Ending revokes an account's existing sessions because the password was changed or the account
+// was disabled or removed. Later changes to the account do not undo the revocation.
 type Ending struct {
-	Account covey.AccountID // 0 means all accounts, after a snapshot that may hide such changes
-	Before  uint64          // revokes sessions whose Account.AsOf is lower
+	Account covey.AccountID // 0 means all accounts; used after a snapshot, where individual changes are unknown
+	Before  uint64          // sessions are revoked if their Account.AsOf is below this index
 }
 
 // WatchEndings registers f to be called, as with Watch, for each Ending. An Ending may be reported

@@ -23,7 +23,7 @@ func digestScheme(name string, newHash func() hash.Hash) scheme {
 	}}
 }
 
-// parseMD5 reads {MD5}, which Dovecot accepts both for MD5-CRYPT and for a plain MD5 digest.
+// parseMD5 parses {MD5}, which Dovecot accepts both for MD5-CRYPT and for a plain MD5 digest.
 func parseMD5(value string) (verifier, error) {
 	if strings.HasPrefix(value, "$1$") {
 		return parseMD5Crypt(value)
@@ -39,8 +39,8 @@ func parseMD5(value string) (verifier, error) {
 	return plain.parse(raw)
 }
 
-// A cramMD5 holds the two MD5 states from which HMAC-MD5 continues after it has hashed the
-// padded key (RFC 2104 section 4): first the outer, then the inner, as little-endian words.
+// A cramMD5 holds the two intermediate MD5 states of HMAC-MD5 after the padded key has been hashed
+// (RFC 2104 section 4). The outer state comes first, and both consist of little-endian words.
 type cramMD5 []byte
 
 func parseCramMD5(raw string) (verifier, error) {
@@ -70,7 +70,7 @@ func md5State(key []byte, pad byte) []byte {
 	d := md5.New()
 	d.Write(block[:])
 	// The marshaled form is a four-byte magic number followed by the state as big-endian words.
-	// Package hash guarantees that it stays readable, so the layout cannot change.
+	// Package hash guarantees compatibility with future releases, so the layout cannot change.
 	saved, _ := d.(encoding.BinaryMarshaler).MarshalBinary() // never fails for MD5
 	var state []byte
 	for i := 4; i < 4+md5.Size; i += 4 {

@@ -16,7 +16,7 @@ import (
 // starve mail processing of CPU and memory. It is safe for concurrent use.
 type Hasher struct {
 	slots        chan struct{}
-	memory       *memory.Budget // for argon2; the other schemes need a few KiB
+	memory       *memory.Budget // limits the memory of argon2 hashes; other schemes need only a few KiB
 	maxHashBytes int64          // maximum bytes for a single hash
 }
 
@@ -29,8 +29,8 @@ const (
 	gcThreshold = 32 << 20
 )
 
-// NewHasher returns a Hasher that works on n passwords at a time, GOMAXPROCS if n
-// is not positive. Together they use at most 64 MiB; a hash that needs more runs alone.
+// NewHasher returns a Hasher that hashes up to n passwords at a time, or GOMAXPROCS if n is not
+// positive. Concurrent hashes use at most 64 MiB in total; a hash that needs more runs alone.
 func NewHasher(n int) *Hasher {
 	if n <= 0 {
 		n = runtime.GOMAXPROCS(0)
@@ -38,9 +38,9 @@ func NewHasher(n int) *Hasher {
 	return &Hasher{slots: make(chan struct{}, n), memory: memory.New(minBudget, memoryTimeout), maxHashBytes: maxMemory << 10}
 }
 
-// NewHasherWithin returns a Hasher for a process that may use limit bytes in total. Concurrent
-// hashes share an eighth of that, but at least 64 MiB. A hash that needs more than a quarter is
-// not verified: it could get the process killed.
+// NewHasherWithin returns a Hasher for a process with a memory limit of limit bytes. Concurrent
+// hashes share an eighth of the limit. A hash that needs more than a quarter of the limit is not
+// verified, because it could get the process killed. Both amounts are at least 64 MiB.
 func NewHasherWithin(limit int64) *Hasher {
 	h := NewHasher(0)
 	if limit > 0 {
@@ -49,7 +49,7 @@ func NewHasherWithin(limit int64) *Hasher {
 	return h
 }
 
-// reserve waits until size bytes are free, and returns the function that frees them again.
+// reserve waits for size bytes of the memory budget and returns a function that releases them.
 func (h *Hasher) reserve(ctx context.Context, size int64) (release func(), err error) {
 	if size > h.maxHashBytes {
 		return nil, covey.Errorf(covey.Unavailable, "the password hash needs %d MiB and this node allows %d MiB: raise its memory limit or rehash the password",
@@ -94,8 +94,8 @@ func (h *Hasher) Hash(ctx context.Context, password string) (string, error) {
 
 // Verify reports whether password matches hash. It returns an error if the hash cannot be parsed,
 // and Unavailable if ctx is done before a slot is free. A password longer than MaxPassword never
-// matches. Both the composed and the decomposed Unicode form of the password are tried, because the
-// form depends on the user's keyboard or the file that the account was imported from.
+// matches. Verify tries both Unicode forms of the password (NFC and NFD), because the form depends
+// on the user's keyboard or the file that the account was imported from.
 func (h *Hasher) Verify(ctx context.Context, hash, password string) (bool, error) {
 	v, err := parse(hash)
 	if err != nil {
@@ -107,7 +107,7 @@ func (h *Hasher) Verify(ctx context.Context, hash, password string) (bool, error
 	var size int64
 	if a, ok := v.(argon2Hash); ok {
 		size = int64(a.memory) << 10
-		release, err := h.reserve(ctx, size) // before the slot, so that other schemes do not wait behind it
+		release, err := h.reserve(ctx, size) // reserve memory before a slot, so that other schemes are not held up
 		if err != nil {
 			return false, err
 		}
@@ -142,9 +142,9 @@ func (h *Hasher) Scram(ctx context.Context, password string) (string, error) {
 	return h.ScramLike(ctx, password, "")
 }
 
-// ScramLike is like Scram but reuses the salt of like, another verifier of the same account, if
-// that has the current iteration count. All of an account's passwords need the same salt, because
-// the server sends the salt before it knows which password the client has.
+// ScramLike is like Scram but reuses the salt of an existing verifier of the same account, provided
+// that verifier has the current iteration count. All of an account's passwords need the same salt,
+// because the server sends the salt before it knows which password the client will use.
 func (h *Hasher) ScramLike(ctx context.Context, password, like string) (string, error) {
 	if err := Acceptable(password); err != nil {
 		return "", err

@@ -15,7 +15,7 @@ type md5Crypt struct {
 	key  string // in encoded form
 }
 
-// parseMD5Crypt reads $1$salt$key.
+// parseMD5Crypt parses $1$salt$key.
 func parseMD5Crypt(value string) (verifier, error) {
 	const maxSaltLength, keyLength = 8, 22
 	rest, ok := strings.CutPrefix(value, "$1$")

@@ -2,13 +2,13 @@
 // mail servers.
 //
 // Hashes are stored in Dovecot's format, with the scheme in braces before the value:
-// {ARGON2ID}$argon2id$v=19$m=19456,t=2,p=1$salt$key. The function schemes lists the supported
-// schemes, each of which may have the suffix .HEX or .B64. New hashes use argon2id with 19 MiB, two
-// passes and one lane, as recommended by OWASP.
+// {ARGON2ID}$argon2id$v=19$m=19456,t=2,p=1$salt$key. See func schemes for the supported schemes,
+// each of which may have the suffix .HEX or .B64. New hashes use argon2id with 19 MiB, two passes
+// and one lane, as recommended by OWASP.
 //
-// Hashes may come from untrusted databases, so their cost is limited when they are parsed. The
-// limits are 10,000,000 rounds for SHA crypt and PBKDF2, cost 16 for bcrypt, and for argon2 256 MiB
-// of memory and 4 GiB for memory times passes.
+// Hashes may come from untrusted databases, so a hash that would be too expensive to verify is
+// rejected. The limits are 10,000,000 rounds for SHA crypt and PBKDF2, and cost 16 for bcrypt. For
+// argon2, memory is limited to 256 MiB, and memory multiplied by passes to 4 GiB.
 package password
 
 import (
@@ -53,7 +53,7 @@ type verifier interface {
 // A scheme parses the value that follows {NAME}.
 type scheme struct {
 	name   string
-	binary bool // the value is encoded bytes; otherwise it is text, as crypt(3) writes it
+	binary bool // the value is base64 or hexadecimal; otherwise it is text in crypt(3) style
 	size   int  // length of a fixed-size binary value; used to distinguish hexadecimal from base64
 	parse  func(value string) (verifier, error)
 }
@@ -76,9 +76,9 @@ func schemes() []scheme {
 	}
 }
 
-// Split splits a stored secret into its scheme and value. clear reports whether it is a plaintext
-// password, which is the case for {PLAIN}, {CLEAR} and {CLEARTEXT}, for a secret without a scheme,
-// and for one whose opening brace is never closed.
+// Split splits a stored secret into its scheme and value, and reports whether it is a plaintext
+// password. A secret is plaintext if its scheme is {PLAIN}, {CLEAR} or {CLEARTEXT}, if it has no
+// scheme, or if its opening brace is never closed.
 func Split(s string) (scheme, value string, clear bool) {
 	if !strings.HasPrefix(s, "{") {
 		return "", s, true
@@ -161,8 +161,8 @@ func Knows(name string) bool {
 	return clear || slices.ContainsFunc(schemes(), func(s scheme) bool { return s.name == name })
 }
 
-// Acceptable returns an error if password is empty, is too long, or contains a NUL, which no
-// authentication mechanism can transmit.
+// Acceptable returns an error if password is empty, is too long, or contains a NUL. (No
+// authentication mechanism can transmit a NUL.)
 func Acceptable(password string) error {
 	switch {
 	case password == "":

@@ -21,7 +21,7 @@ type pbkdf2Hash struct {
 	rounds    int
 }
 
-// parsePBKDF2 reads $1$salt$rounds$key, with the key in hexadecimal.
+// parsePBKDF2 parses $1$salt$rounds$key, with the key in hexadecimal.
 func parsePBKDF2(value string) (verifier, error) {
 	malformed := covey.Errorf(covey.Invalid, "want $1$salt$rounds$key")
 	f := strings.Split(value, "$")

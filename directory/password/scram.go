@@ -15,15 +15,15 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// ScramIterations is the iteration count of new SCRAM verifiers. An attacker who steals the
-// database attacks whichever of the verifier and the hash is cheaper. With this count, one guess at
-// the verifier takes more than a third as long as one at a new argon2id hash (15 ms and 40 ms on
-// the same CPU). Clients pay this cost at every login. It cannot be raised, because Cyrus SASL,
+// ScramIterations is the iteration count of new SCRAM verifiers. With a stolen database, an
+// attacker can crack either the verifier or the password hash, so the verifier must not be much
+// cheaper. With this count, one guess takes 15 ms, against 40 ms for a new argon2id hash on the
+// same CPU. Clients pay this cost at every login. The count cannot be raised, because Cyrus SASL,
 // which many mail clients use, rejects counts above 65,536.
 const ScramIterations = 65_536
 
 // OldIterations is the iteration count of older verifiers, and the minimum that RFC 7677 section 4
-// allows. A Renewable verifier is replaced the next time the plaintext password is available.
+// allows. Such a verifier is replaced the next time the plaintext password is available.
 const OldIterations = 4096
 
 // ScramSalt is the length of a SCRAM salt in bytes.

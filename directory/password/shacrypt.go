@@ -11,7 +11,7 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Parameters of SHA crypt. A round count below the minimum is raised to it, as specified in
+// Parameters of SHA crypt. A round count below minRounds is treated as minRounds, as specified in
 // https://www.akkadia.org/drepper/SHA-crypt.txt.
 const (
 	defaultRounds = 5000
@@ -38,7 +38,7 @@ type shaKind struct {
 func sha512Kind() shaKind { return shaKind{sha512.New, encode512, 86} }
 func sha256Kind() shaKind { return shaKind{sha256.New, encode256, 43} }
 
-// parseShaCrypt reads $6$rounds=5000$salt$key and, for SHA-256, $5$….
+// parseShaCrypt parses $6$rounds=5000$salt$key and, for SHA-256, $5$….
 func parseShaCrypt(value string) (verifier, error) {
 	h := shaCrypt{rounds: defaultRounds}
 	rest, is512 := strings.CutPrefix(value, "$6$")
@@ -79,10 +79,10 @@ func (h shaCrypt) verify(password string) bool {
 func (h shaCrypt) derive(password []byte) string {
 	salt := []byte(h.salt)
 	sum := h.initial(password, salt)
-	p := h.repeat(password, len(password), len(password)) // 13–16
-	s := h.repeat(salt, 16+int(sum[0]), len(salt))        // 17–20
+	p := h.repeat(password, len(password), len(password)) // steps 13–16
+	s := h.repeat(salt, 16+int(sum[0]), len(salt))        // steps 17–20
 	d := h.kind.new()
-	for i := range h.rounds { // 21
+	for i := range h.rounds { // step 21
 		d.Reset()
 		if i%2 == 1 {
 			d.Write(p)
@@ -108,16 +108,16 @@ func (h shaCrypt) derive(password []byte) string {
 // initial returns digest A (steps 1–12).
 func (h shaCrypt) initial(password, salt []byte) []byte {
 	d := h.kind.new()
-	d.Write(password) // 4–8
+	d.Write(password) // steps 4–8
 	d.Write(salt)
 	d.Write(password)
 	b := d.Sum(nil)
 	d.Reset()
-	d.Write(password) // 1–3
+	d.Write(password) // steps 1–3
 	d.Write(salt)
-	d.Write(stretch(b, len(password))) // 9, 10
+	d.Write(stretch(b, len(password))) // steps 9 and 10
 	for n := len(password); n > 0; n >>= 1 {
-		if n&1 == 1 { // 11
+		if n&1 == 1 { // step 11
 			d.Write(b)
 		} else {
 			d.Write(password)
@@ -126,7 +126,7 @@ func (h shaCrypt) initial(password, salt []byte) []byte {
 	return d.Sum(nil)
 }
 
-// repeat hashes p repeated the given number of times, and stretches the digest to length bytes.
+// repeat hashes the given number of copies of p, then repeats the digest to fill length bytes.
 func (h shaCrypt) repeat(p []byte, times, length int) []byte {
 	d := h.kind.new()
 	for range times {

@@ -142,7 +142,7 @@ func TestGrow(t *testing.T) {
 	for _, u := range Users() {
 		for i, n := range c.Nodes() {
 			want := len(load.Ledgers()[u].Acked)
-			if got, err := n.Stat(u); got != want || err != nil {
+			if got, err := retryDeferred(func() (int, error) { return n.Stat(u) }); got != want || err != nil {
 				t.Errorf("%s by POP3 at node %d: %d, %v; want %d", u, i+1, got, err, want)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -134,7 +135,10 @@ func TestNoBytesOfOthers(t *testing.T) {
 	for i := range 20 * len(Users()) {
 		u, n := Users()[i%len(Users())], c.nodes[i%3]
 		all.Go(func() {
-			list, _, err := n.Inbox(u)
+			list, err := retryDeferred(func() ([]Mail, error) {
+				list, _, err := n.Inbox(u)
+				return list, err
+			})
 			if err != nil || len(list) != 1 || list[0].Subject != "for-"+u {
 				t.Errorf("%s at node %d: %+v, %v", u, n.number, list, err)
 			}
@@ -253,4 +257,16 @@ func retrieved(t *testing.T, n *Node, user string) (all []string) {
 	}
 	_, _ = d.Ask("QUIT") // nothing was deleted
 	return all
+}
+
+// retryDeferred repeats read while the server replies with a temporary error, as a mail client
+// would. It is for tests of content: a slow machine or a leader change may defer any login.
+func retryDeferred[T any](read func() (T, error)) (T, error) {
+	for deadline := time.Now().Add(waitTimeout); ; <-time.After(50 * time.Millisecond) {
+		v, err := read()
+		deferred := err != nil && (strings.Contains(err.Error(), "[UNAVAILABLE]") || strings.Contains(err.Error(), "[SYS/TEMP]"))
+		if !deferred || time.Now().After(deadline) {
+			return v, err
+		}
+	}
 }

@@ -19,16 +19,16 @@ type QueueMetrics struct {
 func NewQueueMetrics() *QueueMetrics {
 	return &QueueMetrics{
 		Waiting: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "covey_queue_deliveries", Help: "Deliveries in the inter-shard queues of the shards that this node leads.",
+			Name: "covey_queue_deliveries", Help: "Deliveries in the cross-shard queues of the shards that this node leads.",
 		}),
 		Oldest: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "covey_queue_oldest_seconds", Help: "Age of the oldest delivery in the inter-shard queues, or 0 if they are empty.",
+			Name: "covey_queue_oldest_seconds", Help: "Age of the oldest delivery in the cross-shard queues, or 0 if they are empty.",
 		}),
 		Delivered: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "covey_queue_delivered_total", Help: "Recipients delivered to from the inter-shard queues.",
+			Name: "covey_queue_delivered_total", Help: "Recipients delivered to from the cross-shard queues.",
 		}),
 		Dropped: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "covey_queue_dropped_total", Help: "Recipients dropped from the inter-shard queues because their account was removed.",
+			Name: "covey_queue_dropped_total", Help: "Recipients dropped from the cross-shard queues because their account was removed.",
 		}),
 		Failed: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "covey_queue_failed_tries_total", Help: "Failed attempts to deliver a queued message to a shard.",

@@ -86,7 +86,7 @@ func (p *plan) retriedShards(e Envelope, outcomes []error) func(covey.ShardID) b
 	}
 }
 
-// inQueue reports for each recipient whether its copy is in the outbound or inter-shard queue.
+// inQueue reports for each recipient whether its copy is in the outbound or cross-shard queue.
 func (p *plan) inQueue(rcpts []Recipient) []bool {
 	list := make([]bool, len(rcpts))
 	for i, r := range rcpts {

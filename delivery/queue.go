@@ -33,7 +33,7 @@ type QueueConfig struct {
 	Logger  *slog.Logger
 }
 
-// A Queue processes the inter-shard delivery queues of the shards that this node leads. It retries
+// A Queue processes the cross-shard delivery queues of the shards that this node leads. It retries
 // each delivery until the shards of the remaining recipients accept it, and then removes those
 // recipients from the queue. Work is tied to a leadership term, so work started in an earlier term
 // cannot change the queue.

@@ -99,7 +99,7 @@ func (s *State) removeDomain(c RemoveDomain) (any, error) {
 	case d.accounts > 0:
 		return covey.Errorf(covey.Denied, "domain %s still has accounts (%d); list them with `covey user list` and remove them with `covey user remove`", c.Name, d.accounts), nil
 	case d.aliases > 0:
-		return covey.Errorf(covey.Denied, "domain %s still has %d aliases; list them with `covey alias list` and remove them with `covey alias remove`", c.Name, d.aliases), nil
+		return covey.Errorf(covey.Denied, "domain %s still has aliases (%d); list them with `covey alias list` and remove them with `covey alias remove`", c.Name, d.aliases), nil
 	}
 	s.viewMu.Lock()
 	delete(s.domains, c.Name)

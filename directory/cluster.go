@@ -167,7 +167,7 @@ func (s *State) removeNode(c RemoveNode) (any, error) {
 	}
 	switch assigned := s.cluster.assignedShards(c.ID); {
 	case assigned > 0:
-		return covey.Errorf(covey.Denied, "node %s still has %d shards assigned; move them first with `covey node drain %s`", c.ID, assigned, c.ID), nil
+		return covey.Errorf(covey.Denied, "node %s still has shards assigned (%d); move them first with `covey node drain %s`", c.ID, assigned, c.ID), nil
 	case len(s.cluster.members) == 1:
 		return covey.Errorf(covey.Denied, "node %s is the only node in the cluster", c.ID), nil
 	case c.ReplacedBy == c.ID:

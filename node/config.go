@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"net"
-	"net/netip"
 	"os"
 	"os/exec"
 	"strconv"
@@ -15,11 +13,7 @@ import (
 	"golang.org/x/net/idna"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/internal/hostport"
-	"github.com/covey-mail/covey/membership"
-	"github.com/covey-mail/covey/node/cluster"
 )
 
 // Config is the configuration of one node. The toml tags are the keys of the configuration file,
@@ -397,44 +391,4 @@ func (l ListenConfig) services() []service {
 		{"imap", l.IMAP}, {"imaps", l.IMAPS}, {"pop3", l.POP3}, {"pop3s", l.POP3S},
 		{"http", l.HTTP}, {"https", l.HTTPS}, {"metrics", l.Metrics},
 	}
-}
-
-// A System is the disk and network that a node uses. The zero value is the real machine.
-type System struct {
-	FS   durable.FS                              // holds the data directory; default: the real file system
-	VFS  string                                  // SQLite's name for FS; default: the operating system's VFS
-	Free func(dir string) (bytes int64, _ error) // returns the free disk space; default: durable.Free
-
-	// Dial connects to another node's peer port. Gossip returns the gossip transport for the node
-	// with the given ID. Both default to the real network.
-	Dial   func(ctx context.Context, addr string) (net.Conn, error)
-	Gossip func(covey.NodeID) membership.Transport
-
-	// Lookup resolves this node's host name. The default is the system resolver.
-	Lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
-
-	// Outbound returns the local address used to reach toward, or the Internet if toward is empty.
-	// The default uses the system's routes.
-	Outbound func(toward string) string
-
-	// Level is the highest cluster level that the node claims to support, for testing upgrades. The
-	// default is directory.Level.
-	Level uint32
-}
-
-func (sys System) withDefaults() System {
-	if sys.FS == nil {
-		sys.FS = durable.OS()
-	}
-	if sys.Free == nil {
-		sys.Free = durable.Free
-	}
-	if sys.Lookup == nil {
-		sys.Lookup = net.DefaultResolver.LookupNetIP
-	}
-	if sys.Outbound == nil {
-		sys.Outbound = cluster.Outbound
-	}
-	sys.Level = cmp.Or(sys.Level, directory.Level)
-	return sys
 }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/control"
 )
@@ -284,37 +283,5 @@ type versionFlag bool
 func (versionFlag) BeforeReset(app *kong.Kong, io stdio) error {
 	err := versionCmd{}.Run(io)
 	app.Exit(0)
-	return err
-}
-
-type healthCmd struct {
-	dataFlags
-	Alive bool `help:"Check only that the node is running, even if it is not ready. Use this as a liveness probe."`
-}
-
-// Run returns an error unless the node is ready. It serves as a health check for containers and
-// systemd units that have no HTTP client.
-func (c *healthCmd) Run(ctx context.Context, io stdio) error {
-	h, err := call[admin.Health](ctx, c.dataFlags, admin.NodeHealth, admin.Empty{})
-	if c.Alive {
-		if dir, _ := c.dir(); err != nil && !node.Runs(dir) {
-			return err
-		}
-		h, err = admin.Health{}, nil // it may be waiting for other nodes, or still reading its data
-	}
-	if err != nil {
-		return err
-	}
-	if h.Reason != "" {
-		return fmt.Errorf("not ready: %s", h.Reason)
-	}
-	if c.JSON {
-		return io.json(h)
-	}
-	text := "ready"
-	if c.Alive {
-		text = "alive"
-	}
-	_, err = fmt.Fprintln(io.out, text)
 	return err
 }

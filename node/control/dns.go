@@ -2,7 +2,6 @@ package control
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -161,31 +160,4 @@ func parseAddrs(text string) (list []netip.Addr) {
 		}
 	}
 	return list
-}
-
-// AddDomain adds a domain to accept mail for.
-func (s *Server) AddDomain(ctx context.Context, name string) error {
-	return s.cfg.Directory.AddDomain(ctx, name)
-}
-
-// RemoveDomain removes a domain that has no accounts or aliases.
-func (s *Server) RemoveDomain(ctx context.Context, name string) error {
-	err := s.cfg.Directory.RemoveDomain(ctx, name)
-	if errors.Is(err, covey.NotFound) {
-		err = errUnknownDomain(name)
-	}
-	return err
-}
-
-// Domains returns all domains.
-func (s *Server) Domains(context.Context) []admin.Domain {
-	list := []admin.Domain{}
-	for _, d := range s.cfg.Directory.Domains() {
-		list = append(list, admin.Domain{Name: d.Name, Accounts: int(d.Accounts), Aliases: int(d.Aliases)})
-	}
-	return list
-}
-
-func errUnknownDomain(name string) error {
-	return covey.Errorf(covey.NotFound, "unknown domain %s: see `covey domain list`", name)
 }

@@ -1,0 +1,56 @@
+package admin
+
+import (
+	"time"
+)
+
+// A Key is a DKIM signing key of a domain.
+type Key struct {
+	Domain   string     `json:"domain"`
+	Selector string     `json:"selector"`
+	State    KeyState   `json:"state"`
+	Made     time.Time  `json:"made"`            // when it was created
+	Signs    time.Time  `json:"signs"`           // when it began signing, or will at the latest
+	Ended    *time.Time `json:"ended,omitempty"` // when a newer key replaced it
+}
+
+// A KeyState is the stage of a key's life cycle.
+type KeyState string
+
+// The states of a key.
+const (
+	KeySigns  KeyState = "signs"
+	KeyWaits  KeyState = "waits"  // waiting for its DNS record to be published
+	KeyOld    KeyState = "old"    // no longer signs, but mail signed with it may be in transit
+	KeyClosed KeyState = "closed" // unusable: encrypted with a cluster secret that is gone
+)
+
+// A KeyRequest imports an existing key, or names a key to remove.
+type KeyRequest struct {
+	Domain   string `json:"domain"`
+	Selector string `json:"selector,omitempty"` // if empty, one is generated
+	PEM      string `json:"pem"`                // private key to import
+}
+
+// A DNSRequest requests the DNS records that a domain needs.
+type DNSRequest struct {
+	Domain string `json:"domain"`
+	Check  bool   `json:"check,omitempty"` // also compare them with the published records
+}
+
+// A DNSAnswer holds the records and notes for the operator.
+type DNSAnswer struct {
+	Records []DNSRecord `json:"records"`
+	Notes   []string    `json:"notes"`
+}
+
+// A DNSRecord is a record to publish.
+type DNSRecord struct {
+	Purpose string `json:"purpose"` // MX, address, SPF, DKIM, DMARC or PTR
+	Name    string `json:"name"`
+	Type    string `json:"type"`
+	Data    string `json:"data"`              // in zone file syntax
+	OK      *bool  `json:"ok,omitempty"`      // whether the published record is adequate; nil without Check
+	ToDo    string `json:"todo,omitempty"`    // how to fix it
+	Unknown bool   `json:"unknown,omitempty"` // the lookup failed; OK is false and ToDo has the reason
+}

@@ -1,0 +1,43 @@
+package admin
+
+import (
+	"time"
+)
+
+// Operations on sessions.
+const (
+	UserSessions = "user.sessions" // SessionsRequest → Sessions
+	UserLogout   = "user.logout"   // Name → Done
+)
+
+// A SessionsRequest requests an account's login history.
+type SessionsRequest struct {
+	Address string `json:"address"`
+	Limit   int    `json:"limit,omitempty"` // entries per list; default 100
+}
+
+// Sessions is an account's login history, collected from the nodes that clients connected to. Each
+// list is sorted newest first.
+type Sessions struct {
+	Address string       `json:"address"`
+	Open    []Logon      `json:"open"`   // open sessions
+	Past    []Logon      `json:"past"`   // logins that no longer have a session
+	Failed  []Logon      `json:"failed"` // failed login attempts
+	More    bool         `json:"more"`   // more entries exist beyond the limit
+	Silent  []SilentNode `json:"silent"` // nodes whose entries are missing
+}
+
+// A Logon is either one open session, or a group of logins or failed attempts with the same
+// protocol, node and client address (for IPv6, the same /64).
+type Logon struct {
+	Protocol    string    `json:"protocol"`
+	Remote      string    `json:"remote"` // most recent client address; empty for a local client
+	TLS         bool      `json:"tls"`
+	First       time.Time `json:"first"`          // start of the session, or of the group's first login
+	Last        time.Time `json:"last,omitzero"`  // when the client was last seen; omitted for an open session
+	Times       int       `json:"times"`          // number of logins in the group
+	Node        string    `json:"node"`           // node that the client connected to
+	Host        string    `json:"host,omitempty"` // that node's host name, if known
+	Reason      string    `json:"reason,omitempty"`
+	AppPassword string    `json:"appPassword,omitempty"` // name of the app password used, if any
+}

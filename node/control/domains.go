@@ -1,0 +1,36 @@
+package control
+
+import (
+	"context"
+	"errors"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/node/admin"
+)
+
+// AddDomain adds a domain to accept mail for.
+func (s *Server) AddDomain(ctx context.Context, name string) error {
+	return s.cfg.Directory.AddDomain(ctx, name)
+}
+
+// RemoveDomain removes a domain that has no accounts or aliases.
+func (s *Server) RemoveDomain(ctx context.Context, name string) error {
+	err := s.cfg.Directory.RemoveDomain(ctx, name)
+	if errors.Is(err, covey.NotFound) {
+		err = errUnknownDomain(name)
+	}
+	return err
+}
+
+// Domains returns all domains.
+func (s *Server) Domains(context.Context) []admin.Domain {
+	list := []admin.Domain{}
+	for _, d := range s.cfg.Directory.Domains() {
+		list = append(list, admin.Domain{Name: d.Name, Accounts: int(d.Accounts), Aliases: int(d.Aliases)})
+	}
+	return list
+}
+
+func errUnknownDomain(name string) error {
+	return covey.Errorf(covey.NotFound, "unknown domain %s: see `covey domain list`", name)
+}

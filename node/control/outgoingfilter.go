@@ -1,0 +1,81 @@
+package control
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/maillog"
+	"github.com/covey-mail/covey/storage"
+)
+
+// findOutgoing returns the matching messages, each with only its matching recipients, and the
+// cursor for the next page, or 0 at the end.
+func findOutgoing(ctx context.Context, from storage.OutgoingReader, r *admin.OutgoingRequest) (found []storage.OutgoingMessage, next uint64, err error) {
+	next = r.After
+	for scanned, size := 0, 0; scanned < maxOutgoingScan; {
+		if err := ctx.Err(); err != nil {
+			return nil, 0, covey.Errorf(covey.Unavailable, "search the outbound queue: %w", err)
+		}
+		list, err := from.OutgoingAfter(next, outgoingBatch)
+		if err != nil || len(list) == 0 {
+			return found, 0, err
+		}
+		for i := range list {
+			next = list[i].Number
+			scanned++
+			if list[i].Recipients = matchingRecipients(r, &list[i]); len(list[i].Recipients) == 0 {
+				continue
+			}
+			found = append(found, list[i])
+			size += outgoingSize(&list[i])
+			if len(found) >= r.Limit || size > maxQueueBytes {
+				return found, next, nil
+			}
+		}
+	}
+	return found, next, nil
+}
+
+// outgoingSize estimates the size of a message in a response, in bytes.
+func outgoingSize(m *storage.OutgoingMessage) int {
+	n := 400 + len(m.Sender)
+	for i := range m.Recipients {
+		n += 200 + len(m.Recipients[i].Address) + len(m.Recipients[i].Reply)
+	}
+	return n
+}
+
+// matchingRecipients returns the recipients of m that r selects, or nil if r does not select m.
+func matchingRecipients(r *admin.OutgoingRequest, m *storage.OutgoingMessage) (list []storage.OutgoingRecipient) {
+	if m.Time.Before(r.Since) || !r.Until.IsZero() && !m.Time.Before(r.Until) ||
+		len(r.Deliveries) > 0 && !slices.Contains(r.Deliveries, m.ID.String()) ||
+		r.From != "" && !matchesAddress(r.From, m.Sender, "") {
+		return nil
+	}
+	for _, rcpt := range m.Recipients {
+		finished := rcpt.State == storage.Delivered || rcpt.State == storage.Done
+		if (r.All || !finished) && (r.To == "" || matchesAddress(r.To, rcpt.Address, rcpt.Domain)) {
+			list = append(list, rcpt)
+		}
+	}
+	return list
+}
+
+// matchesAddress reports whether pattern, an address or a domain, matches address. ascii is the
+// ASCII form of the address's domain, if known.
+func matchesAddress(pattern, address, ascii string) bool {
+	if bare, ok := strings.CutPrefix(pattern, "<"); ok {
+		pattern = strings.TrimSuffix(bare, ">")
+		if pattern == "" {
+			return address == ""
+		}
+	}
+	if strings.LastIndexByte(pattern, '@') > 0 {
+		return maillog.Fold(pattern) == maillog.Fold(address)
+	}
+	pattern = strings.TrimPrefix(pattern, "@") // accept the catch-all syntax, @domain
+	return address != "" && strings.HasSuffix(maillog.Fold(address), maillog.Fold("@"+pattern)) || ascii != "" && strings.EqualFold(pattern, ascii)
+}

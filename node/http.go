@@ -1,0 +1,75 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+)
+
+// Shutdown timeouts of an httpServer.
+const (
+	httpGrace = 2 * time.Second // for requests to finish before they are canceled
+	httpFlush = time.Second     // for clients to read the last responses
+)
+
+// An httpServer serves the admin socket or a metrics listener.
+type httpServer struct {
+	srv    *http.Server
+	cancel context.CancelFunc // cancels all requests
+	done   sync.WaitGroup     // the Serve call
+
+	requests sync.RWMutex // held for reading by each request; guards closed
+	closed   bool
+}
+
+// serveHTTP takes ownership of l and serves it until stop is called.
+func serveHTTP(l net.Listener, h http.Handler, log *slog.Logger) *httpServer {
+	ctx, cancel := context.WithCancel(context.Background())
+	s := &httpServer{cancel: cancel}
+	s.srv = &http.Server{
+		Handler: s.track(h), BaseContext: func(net.Listener) context.Context { return ctx },
+		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10,
+	}
+	s.done.Go(func() {
+		if err := s.srv.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+			log.Error("listener failed", "address", address(l), "err", err)
+		}
+	})
+	return s
+}
+
+// track wraps h so that stop can wait for its requests. http.Server closes connections but does not
+// wait for their handlers.
+func (s *httpServer) track(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		s.requests.RLock()
+		defer s.requests.RUnlock()
+		if s.closed {
+			http.Error(w, "stopping", http.StatusServiceUnavailable)
+			return
+		}
+		h.ServeHTTP(w, r)
+	})
+}
+
+// stop gives requests time to finish, then cancels them and waits for them to return.
+func (s *httpServer) stop() error {
+	t := time.AfterFunc(httpGrace, s.cancel)
+	s.requests.Lock()
+	s.closed = true
+	s.requests.Unlock()
+	t.Stop()
+	s.cancel()
+	ctx, cancel := context.WithTimeout(context.Background(), httpFlush)
+	defer cancel()
+	err := s.srv.Shutdown(ctx)
+	if errors.Is(err, context.DeadlineExceeded) { // disconnect clients that are not reading
+		err = s.srv.Close()
+	}
+	s.done.Wait()
+	return err
+}

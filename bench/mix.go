@@ -145,7 +145,7 @@ type mix struct {
 	reading       Config
 	names         *users
 	remote        *remoteSink
-	held          []int  // messages in each mailbox at the last count
+	mailboxCounts []int  // messages in each mailbox at the last count
 	text          []byte // template for message bodies
 	id            string // run ID, included in every message
 	number        atomic.Int64

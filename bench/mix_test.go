@@ -173,7 +173,7 @@ func TestMixRestsBetweenLoads(t *testing.T) {
 		m.mu.Lock()
 		m.queue = queue
 		m.mu.Unlock()
-		x.held, err = x.waitQuiet(t.Context(), nil)
+		x.mailboxCounts, err = x.waitQuiet(t.Context(), nil)
 		if err == nil {
 			err = x.resetMailboxes(t.Context())
 		}
@@ -197,7 +197,7 @@ func TestMixRestsBetweenLoads(t *testing.T) {
 		for range 3000 {
 			m.deliver([]string{"user00001@example.org"}, "x\r\n")
 		}
-		x.held, err = x.waitQuiet(t.Context(), nil) // as if the load had left them
+		x.mailboxCounts, err = x.waitQuiet(t.Context(), nil) // as if the load had left them
 		return err
 	}
 	res := x.result()

@@ -49,9 +49,9 @@ func (c *MixConfig) next(done []MixLoad) (load float64, more bool) {
 	return c.Loads[len(done)], true
 }
 
-// mayDoMore reports whether the measured capacity is only a lower bound: the server passed every
+// isLowerBound reports whether the measured capacity is only a lower bound: the server passed every
 // load, or failed only because of the generator's limits.
-func mayDoMore(done []MixLoad) bool {
+func isLowerBound(done []MixLoad) bool {
 	_, failed := bracket(done)
 	for _, l := range done {
 		if l.Load == failed && !l.Pass && !l.Own {

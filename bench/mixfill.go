@@ -42,7 +42,7 @@ func (m *mix) prepare(ctx context.Context) (filled int64, err error) {
 	if err := m.checkOutbound(ctx); err != nil {
 		return 0, err
 	}
-	m.held = held
+	m.mailboxCounts = held
 	plan, missing := m.plan(), make([]int, m.cfg.Users)
 	for i := range plan {
 		if missing[i] = plan[i] - held[i]; missing[i] < 0 { // a load has already run on these mailboxes
@@ -52,7 +52,7 @@ func (m *mix) prepare(ctx context.Context) (filled int64, err error) {
 	if err := m.fill(ctx, missing); err != nil {
 		return 0, err
 	}
-	m.held = plan
+	m.mailboxCounts = plan
 	return sum(missing), m.waitFilled(ctx, plan)
 }
 
@@ -376,7 +376,7 @@ func (m *mix) plan() []int {
 func (m *mix) resetMailboxes(ctx context.Context) error {
 	const refills = 3 // late deliveries may reach mailboxes that were just refilled
 	for n := 0; ; n++ {
-		err := m.checkSteady(m.held)
+		err := m.checkSteady(m.mailboxCounts)
 		if err == nil || n == refills {
 			return err
 		}
@@ -385,7 +385,7 @@ func (m *mix) resetMailboxes(ctx context.Context) error {
 			err = m.fill(ctx, plan)
 		}
 		if err == nil {
-			m.held, err = m.waitQuiet(ctx, plan)
+			m.mailboxCounts, err = m.waitQuiet(ctx, plan)
 		}
 		if err != nil {
 			return err

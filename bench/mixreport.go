@@ -65,7 +65,7 @@ func (r *MixResult) verdict() string {
 		return "Interrupted: the last load was not completed"
 	}
 	switch {
-	case r.Capacity > 0 && mayDoMore(r.Loads):
+	case r.Capacity > 0 && isLowerBound(r.Loads):
 		return fmt.Sprintf("Capacity: at least %.1f messages per minute (%.0f users)", r.Capacity, r.Capacity*usersPerMessage)
 	case r.Capacity > 0:
 		return fmt.Sprintf("Capacity: %.1f messages per minute (%.0f users)", r.Capacity, r.Capacity*usersPerMessage)

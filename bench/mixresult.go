@@ -268,15 +268,15 @@ func (b *mailCounts) addDeleted(user, messages int, err error) {
 // missing from their mailboxes. All sessions must have ended. A loss can go unnoticed if the same
 // mailbox receives unrelated mail or has an unconfirmed delivery or deletion.
 func (p *period) countLost(ctx context.Context) (lost int64, err error) {
-	want := make([]int, len(p.held))
+	want := make([]int, len(p.mailboxCounts))
 	for user := range want {
-		want[user] = p.held[user] + int(p.mail.growth[user].Load())
+		want[user] = p.mailboxCounts[user] + int(p.mail.growth[user].Load())
 	}
 	held, err := p.waitQuiet(ctx, want)
 	if err != nil {
 		return uncounted, fmt.Errorf("after a load: %w", err)
 	}
-	p.held = held
+	p.mailboxCounts = held
 	for user := range want {
 		if held[user] < want[user] && len(p.lostFrom) < 10 {
 			p.lostFrom = append(p.lostFrom, p.names.address(user))

@@ -127,7 +127,7 @@ func TestMixNamesWhereSessionsFail(t *testing.T) {
 	m.handOn(cfg)
 	cfg.Probes = 1e-9
 	x := readyMix(t, cfg)
-	x.held, x.settleTimeout = make([]int, cfg.Users), time.Millisecond
+	x.mailboxCounts, x.settleTimeout = make([]int, cfg.Users), time.Millisecond
 	res := x.result()
 	_ = x.runLoads(t.Context(), res) // nobody can count the mail
 	if load := &res.Loads[0]; load.FailedAt[pop3] == 0 || len(load.FailedAt) != 1 || !strings.Contains(strings.Join(load.remarks(), "; "), "failed at "+pop3) {

@@ -20,7 +20,7 @@ type remoteSink struct {
 	unmeasured atomic.Int64 // number of unmeasured addresses issued
 
 	mu          sync.Mutex // guards the following fields
-	period      int        // index of the current load step
+	loadStep    int        // index of the current load step
 	ended       bool       // the current load step has ended
 	issued      int64      // measured addresses issued in the current load step
 	accepted    []uint64   // bit set: recipients accepted by the server under test
@@ -42,7 +42,7 @@ func (e *remoteSink) close() { e.sink.close() }
 func (e *remoteSink) begin() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.period++
+	e.loadStep++
 	e.ended, e.issued, e.accepted, e.received = false, 0, nil, nil
 }
 
@@ -62,7 +62,7 @@ func (e *remoteSink) address() string {
 	if n%64 == 0 {
 		e.accepted, e.received = append(e.accepted, 0), append(e.received, 0)
 	}
-	return fmt.Sprintf("%s-%d-%d@%s", e.run, e.period, n, e.domain)
+	return fmt.Sprintf("%s-%d-%d@%s", e.run, e.loadStep, n, e.domain)
 }
 
 // unmeasuredAddress returns a new recipient address whose delivery is not measured.
@@ -106,7 +106,7 @@ func (e *remoteSink) mark(recipients []string, set *[]uint64) {
 	defer e.mu.Unlock()
 	for _, to := range recipients {
 		run, period, n, ok := parseAddress(to)
-		if ok && !e.ended && run == e.run && period == e.period && n < e.issued {
+		if ok && !e.ended && run == e.run && period == e.loadStep && n < e.issued {
 			(*set)[n/64] |= 1 << (n % 64)
 		}
 	}

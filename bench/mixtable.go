@@ -30,7 +30,7 @@ func (r *MixResult) WriteTable(w io.Writer) error {
 	switch {
 	case r.Capacity > 0:
 		qualifier := ""
-		if mayDoMore(r.Loads) {
+		if isLowerBound(r.Loads) {
 			qualifier = "at least "
 		}
 		fmt.Fprintf(t, "\nCAPACITY: %s%.1f profile messages per minute (%.0f users); the generator used %.0f %% of the machine's CPU\n", qualifier, r.Capacity, r.Capacity*usersPerMessage, capacity(r.Loads).Generator*100)

@@ -108,7 +108,7 @@ func (s *Service) Run(ctx context.Context, tick <-chan time.Time) {
 }
 
 func (s *Service) flush(ctx context.Context) {
-	s.confirmReleased()
+	s.confirmLocalDeliveries()
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	for _, shard := range s.confirmations.overdue() {
@@ -124,14 +124,14 @@ func (s *Service) flush(ctx context.Context) {
 // Limits on tracking messages that were delivered locally from the outbound queue. If a delivery is
 // not tracked, it is never confirmed, and the destination shards keep its hash for five days.
 const (
-	maxReleased      = 4096
-	maxReleaseChecks = 10 // calls to flush before tracking stops
+	maxLocalDeliveries = 4096
+	maxQueueChecks     = 10 // calls to flush before tracking stops
 )
 
-// A releasedMessage was delivered to local mailboxes from a shard's outbound queue. The destination
+// A localDelivery was delivered to local mailboxes from a shard's outbound queue. The destination
 // shards keep its hash in order to detect a retry. Once the message has left the queue, no retry is
 // possible and they can drop the hash.
-type releasedMessage struct {
+type localDelivery struct {
 	from   covey.ShardID
 	number uint64 // its number in that queue
 	id     covey.DeliveryID
@@ -139,22 +139,22 @@ type releasedMessage struct {
 	checks int
 }
 
-// releasedMessages lists this node's unconfirmed local deliveries from outbound queues.
-type releasedMessages struct {
+// localDeliveryList lists this node's unconfirmed local deliveries from outbound queues.
+type localDeliveryList struct {
 	mu   sync.Mutex // guards list
-	list []releasedMessage
+	list []localDelivery
 }
 
-func (c *releasedMessages) add(entry releasedMessage) {
+func (c *localDeliveryList) add(entry localDelivery) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.list) < maxReleased && len(entry.to) > 0 {
+	if len(c.list) < maxLocalDeliveries && len(entry.to) > 0 {
 		c.list = append(c.list, entry)
 	}
 }
 
 // take removes and returns all messages.
-func (c *releasedMessages) take() []releasedMessage {
+func (c *localDeliveryList) take() []localDelivery {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	list := c.list
@@ -162,9 +162,9 @@ func (c *releasedMessages) take() []releasedMessage {
 	return list
 }
 
-// confirmReleased confirms the deliveries of messages that are no longer in their outbound queue.
-func (s *Service) confirmReleased() {
-	for _, entry := range s.released.take() {
+// confirmLocalDeliveries confirms the deliveries of messages that are no longer in their outbound queue.
+func (s *Service) confirmLocalDeliveries() {
+	for _, entry := range s.localDeliveries.take() {
 		r, err := s.cfg.Shards.Local(entry.from)
 		if err == nil {
 			_, err = r.Outgoing(entry.number)
@@ -175,8 +175,8 @@ func (s *Service) confirmReleased() {
 			for _, shard := range entry.to {
 				s.confirmLater(shard, entry.id)
 			}
-		} else if entry.checks++; entry.checks < maxReleaseChecks {
-			s.released.add(entry)
+		} else if entry.checks++; entry.checks < maxQueueChecks {
+			s.localDeliveries.add(entry)
 		}
 	}
 }

@@ -264,7 +264,7 @@ func (s *Service) DeliverHere(ctx context.Context, shard covey.ShardID, m *stora
 	}
 	p := new(plan)
 	p.addAccounts(m.Sender, rcpts)
-	if err := s.forward(ctx, shard, m, p); err != nil {
+	if err := s.copyToShards(ctx, shard, m, p); err != nil {
 		for i := range p.parts {
 			p.parts[i].err = err
 		}
@@ -281,8 +281,8 @@ func (s *Service) DeliverHere(ctx context.Context, shard covey.ShardID, m *stora
 	return outcomes
 }
 
-// forward copies a queued message to the shards in p.
-func (s *Service) forward(ctx context.Context, from covey.ShardID, m *storage.OutgoingMessage, p *plan) error {
+// copyToShards copies a queued message to the shards in p.
+func (s *Service) copyToShards(ctx context.Context, from covey.ShardID, m *storage.OutgoingMessage, p *plan) error {
 	if len(p.parts) == 0 {
 		return nil
 	}
@@ -303,13 +303,13 @@ func (s *Service) forward(ctx context.Context, from covey.ShardID, m *storage.Ou
 		ID: up.ID(), Time: s.cfg.Now(), Hash: queuedHash(m.ID), Sender: m.Sender, Summary: up.Summary().Encode(), Heading: up.Heading(), Body: up.Body(),
 	}, false)
 	keepIfNeeded(up, p.parts)
-	done := releasedMessage{from: from, number: m.Number, id: up.ID()}
+	done := localDelivery{from: from, number: m.Number, id: up.ID()}
 	for i := range p.parts {
 		if p.parts[i].committed() {
 			done.to = append(done.to, p.parts[i].shard)
 		}
 	}
-	s.released.add(done)
+	s.localDeliveries.add(done)
 	return nil
 }
 

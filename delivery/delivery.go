@@ -69,11 +69,11 @@ type Config struct {
 
 // A Service delivers messages. It is safe for concurrent use.
 type Service struct {
-	cfg           Config
-	confirmations confirmations
-	open          *openDeliveries
-	released      releasedMessages
-	limiter       *rateLimiter
+	cfg             Config
+	confirmations   confirmations
+	open            *openDeliveries
+	localDeliveries localDeliveryList
+	limiter         *rateLimiter
 }
 
 // New returns a Service. It does no I/O.

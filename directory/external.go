@@ -195,7 +195,7 @@ func (s *Service) syncAlias(ctx context.Context, x External) error {
 	case e.kind != kindNone && e.account.Origin == FromCovey:
 		return errManagedByCovey(c.Address)
 	case e.kind == kindAccount:
-		return errAccountInTheWay(c.Address)
+		return errAddressIsAccount(c.Address)
 	case s.Level() < LevelOutside:
 		return errLevelTooLow()
 	}
@@ -255,7 +255,7 @@ func errManagedByCovey(addr covey.Address) error {
 	return covey.Errorf(covey.Exists, "%s is managed by Covey and cannot be changed by an external source", aliasName(addr))
 }
 
-func errAccountInTheWay(addr covey.Address) error {
+func errAddressIsAccount(addr covey.Address) error {
 	return covey.Errorf(covey.Exists, "%s is an account with stored mail; to make it an alias, first run `covey user remove %s`", addr, addr)
 }
 
@@ -350,7 +350,7 @@ func (s *State) syncAlias(c SyncAlias) (any, error) {
 	case !current.empty() && current.origin() == FromCovey:
 		return errManagedByCovey(c.Address), nil
 	case current.account != nil:
-		return errAccountInTheWay(c.Address), nil
+		return errAddressIsAccount(c.Address), nil
 	case len(c.Targets) == 0:
 		return covey.Errorf(covey.Invalid, "alias %s has no targets", aliasName(c.Address)), nil
 	}

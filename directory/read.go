@@ -93,7 +93,7 @@ func (s *State) find(addr covey.Address) (entry, bool) {
 	e, ok := s.addresses.get(d.id, addr.Local)
 	if e.kind == kindAccount {
 		e.account.Address = addr
-		s.names.Store(e.account.ID, addr)
+		s.addressByID.Store(e.account.ID, addr)
 	}
 	return e, ok
 }
@@ -118,7 +118,7 @@ func (s *State) readAndCache(addr covey.Address) (row, error) {
 		s.addresses.put(d.id, addr.Local, r.entry())
 	}
 	if r.account != nil {
-		s.names.Store(r.account.ID, addr)
+		s.addressByID.Store(r.account.ID, addr)
 		s.secrets.Store(r.account.ID, secret{r.account.Hash, r.account.Verifier, r.account.Authenticators})
 	}
 	if r.targets != nil {
@@ -200,7 +200,7 @@ func (s *State) byID(id covey.AccountID) (*Account, error) {
 func (s *State) findID(id covey.AccountID) *Account {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
-	addr, ok := s.names.Load(id)
+	addr, ok := s.addressByID.Load(id)
 	if !ok {
 		return nil
 	}

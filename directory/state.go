@@ -85,10 +85,10 @@ type State struct {
 
 // caches holds the per-address caches, which are kept consistent with the database.
 type caches struct {
-	addresses *addressCache
-	targets   *recent.Map[covey.Address, []covey.Address] // alias targets
-	secrets   *recent.Map[covey.AccountID, secret]        // credentials of existing accounts
-	names     *recent.Map[covey.AccountID, covey.Address] // each account's address when it was last looked up
+	addresses   *addressCache
+	targets     *recent.Map[covey.Address, []covey.Address] // alias targets
+	secrets     *recent.Map[covey.AccountID, secret]        // credentials of existing accounts
+	addressByID *recent.Map[covey.AccountID, covey.Address] // each account's address when it was last looked up
 }
 
 // A secret holds an account's cached credentials.
@@ -100,10 +100,10 @@ type secret struct {
 func newCaches(cfg Config) caches {
 	rows := max(cfg.CacheRows, 2)
 	return caches{
-		addresses: newAddressCache(cfg.AddressBytes),
-		targets:   recent.New[covey.Address, []covey.Address](rows),
-		secrets:   recent.New[covey.AccountID, secret](rows),
-		names:     recent.New[covey.AccountID, covey.Address](rows),
+		addresses:   newAddressCache(cfg.AddressBytes),
+		targets:     recent.New[covey.Address, []covey.Address](rows),
+		secrets:     recent.New[covey.AccountID, secret](rows),
+		addressByID: recent.New[covey.AccountID, covey.Address](rows),
 	}
 }
 

@@ -71,10 +71,10 @@ func (db *database) loadTexts() (map[string]string, error) {
 	return texts, err
 }
 
-func (s *State) checkTexts(note func(format string, args ...any)) error {
+func (s *State) checkTexts(report func(format string, args ...any)) error {
 	disk, err := s.db.loadTexts()
 	if !maps.Equal(disk, s.texts) {
-		note("configuration texts differ between memory and disk")
+		report("configuration texts differ between memory and disk")
 	}
 	return err
 }

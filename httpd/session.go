@@ -201,7 +201,7 @@ func (s *Session) check(ctx context.Context) (renewed bool, err error) {
 	var changes []storage.RecordChange
 	renew := now.Sub(r.Time) >= renewAfter
 	if renew || now.Sub(rec.started) < pruneWindow {
-		changes = s.excess(ctx)
+		changes = s.pruneChanges(ctx)
 	}
 	if renew {
 		rec.remote = s.Client.Remote.String()
@@ -216,8 +216,8 @@ func (s *Session) check(ctx context.Context) (renewed bool, err error) {
 	return renewed, nil
 }
 
-// excess returns the changes that end the oldest sessions if the account has too many.
-func (s *Session) excess(ctx context.Context) (changes []storage.RecordChange) {
+// pruneChanges returns the changes that end the oldest sessions if the account has too many.
+func (s *Session) pruneChanges(ctx context.Context) (changes []storage.RecordChange) {
 	list, err := s.Mail.Records(ctx, storage.SessionRecord)
 	if err != nil || len(list) <= maxSessions {
 		return nil

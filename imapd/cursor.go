@@ -17,10 +17,10 @@ import (
 // return zero values.
 type cursor struct {
 	enabled
-	s       []byte
-	numbers bool   // a SEARCH used sequence numbers
-	given   string // the last mailbox name as sent, if it differs from its canonical form
-	err     *imap.Error
+	s           []byte
+	usesSeqNums bool   // a SEARCH used sequence numbers
+	given       string // the last mailbox name as sent, if it differs from its canonical form
+	err         *imap.Error
 }
 
 func (c *cursor) fail(err *imap.Error) {

@@ -16,9 +16,9 @@ import (
 // [UNAVAILABLE].
 
 const (
-	// freeMemory is the amount that a command may use without a reservation, so that clients
+	// unreservedMemory is the amount that a command may use without a reservation, so that clients
 	// stalled in large downloads cannot block access to small messages.
-	freeMemory = 32 << 10
+	unreservedMemory = 32 << 10
 
 	// maxBatchSummaries ends a batch early once its summaries reach this size. One summary can be
 	// 256 KiB.
@@ -30,11 +30,11 @@ const (
 )
 
 // tryReserve reserves n bytes for the current command if that is possible without waiting.
-func (s *session) tryReserve(n int64) bool { return n <= freeMemory || s.memory.TryGrowTo(n) }
+func (s *session) tryReserve(n int64) bool { return n <= unreservedMemory || s.memory.TryGrowTo(n) }
 
 // reserve blocks until the current command has reserved n bytes.
 func (s *session) reserve(n int64) error {
-	if n <= freeMemory {
+	if n <= unreservedMemory {
 		return nil
 	}
 	return s.memory.GrowTo(s.ctx, n)
@@ -84,7 +84,7 @@ func (s *session) readBatch(ctx context.Context, q storage.Query, cost func(*sto
 // by the callback. A corrupt summary is reported later, when the message is processed.
 func summaryMemory(m *storage.Message, more func(*message.Summary) int64) int64 {
 	n := message.DecodeMemory(m.Summary)
-	if m.Size <= freeMemory/8 { // small messages need little, so avoid decoding twice
+	if m.Size <= unreservedMemory/8 { // small messages need little, so avoid decoding twice
 		return n
 	}
 	if sum, err := message.Decode(m.Summary); err == nil {

@@ -223,7 +223,7 @@ func (p *searchParser) key() searchKey {
 		}
 		return k
 	case p.peek() == '$' || p.peek() == '*' || p.peek() >= '0' && p.peek() <= '9':
-		if p.numbers = true; p.uidOnly && p.peek() != '$' {
+		if p.usesSeqNums = true; p.uidOnly && p.peek() != '$' {
 			p.fail(uidRequired())
 		}
 		return searchKey{op: opSeq, set: p.set()}

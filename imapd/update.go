@@ -17,7 +17,7 @@ import (
 // writeUpdates sends the untagged updates that precede a command's tagged response. Expunges are
 // withheld during commands that use sequence numbers (RFC 3501 section 7.4.1).
 func (s *session) writeUpdates(c *command) error {
-	o := mailbox.PollOptions{Expunge: !c.numbers, Sync: c.name == "NOOP" || c.name == "CHECK"}
+	o := mailbox.PollOptions{Expunge: !c.usesSeqNums, Sync: c.name == "NOOP" || c.name == "CHECK"}
 	switch c.name {
 	case "SELECT", "EXAMINE", "LOGOUT": // there are no updates, or no use for them
 		return nil

@@ -102,7 +102,7 @@ func (s *Service) useCode(ctx context.Context, n loginName, code string) (reason
 		if !user.needsFactor() { // two-factor authentication was turned off after the password was verified
 			return "", nil
 		}
-		spend, err := s.spendCode(user, code)
+		spend, err := s.markCodeUsedCommand(user, code)
 		if err != nil {
 			return "", err
 		}

@@ -111,6 +111,6 @@ func (l *rateLimiter) countRemote(p pair, success bool, now time.Time) {
 	t := l.newAttempt(p)
 	t.count(now)
 	if t.known != nil {
-		t.known.spend(now)
+		t.known.takeToken(now)
 	}
 }

@@ -82,8 +82,8 @@ func (w *window) limitError(now time.Time) error {
 	return covey.Errorf(covey.Limit, "too many failed logins from this address (limit %d per minute)", w.limit)
 }
 
-// spend takes one token from a known pair's bucket.
-func (w *window) spend(now time.Time) {
+// takeToken takes one token from a known pair's bucket.
+func (w *window) takeToken(now time.Time) {
 	if w.refilledAt.Before(now) {
 		w.refilledAt = now
 	}
@@ -228,7 +228,7 @@ func (l *rateLimiter) fail(t *attempt, guess uint64, now time.Time) (failures in
 	repeat := t.known != nil && t.known.isRepeat(guess)
 	t.count(now)
 	if t.known != nil && !repeat {
-		t.known.spend(now)
+		t.known.takeToken(now)
 	}
 	return len(t.windows[0].failures), !repeat
 }

@@ -82,7 +82,7 @@ func (s *session) pass(ctx context.Context, arg string) error {
 	if err != nil {
 		return s.failed(err)
 	}
-	return s.enter(ctx, acct)
+	return s.completeLogin(ctx, acct)
 }
 
 // auth handles AUTH (RFC 5034). Without an argument it lists the mechanisms, for clients that
@@ -118,7 +118,7 @@ func (s *session) auth(ctx context.Context, arg string) error {
 	if acct == nil { // the mechanism succeeded without identifying a user
 		return s.failed(covey.Errorf(covey.Denied, "mechanism %q did not identify an account", mech))
 	}
-	return s.enter(ctx, *acct)
+	return s.completeLogin(ctx, *acct)
 }
 
 // exchange runs a SASL exchange to completion. response is the initial response, or nil if there is
@@ -184,8 +184,8 @@ func (s *session) failed(err error) error {
 	return err
 }
 
-// enter opens the maildrop of an authenticated user, on this node or on the shard's leader node.
-func (s *session) enter(ctx context.Context, acct directory.Account) error {
+// completeLogin opens the maildrop of an authenticated user, on this node or on the shard's leader node.
+func (s *session) completeLogin(ctx context.Context, acct directory.Account) error {
 	s.account = acct
 	if s.srv.cfg.Homes != nil {
 		upstream, err := s.dialLeader(ctx, acct)

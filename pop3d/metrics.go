@@ -35,8 +35,8 @@ func NewMetrics() *Metrics {
 	return m
 }
 
-// done counts a successful command.
-func (m *Metrics) done(verb string) {
+// countSuccess counts a successful command.
+func (m *Metrics) countSuccess(verb string) {
 	if c := m.ok[verb]; c != nil {
 		c.Inc()
 		return

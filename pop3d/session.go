@@ -169,12 +169,12 @@ func handshake(ctx context.Context, c *tls.Conn) error {
 // session, or "" to continue.
 func (s *session) complete(verb string, err error) string {
 	if err == nil {
-		s.srv.cfg.Metrics.done(verb)
+		s.srv.cfg.Metrics.countSuccess(verb)
 		return ""
 	}
 	var end disconnect
 	if errors.As(err, &end) {
-		s.srv.cfg.Metrics.done(verb)
+		s.srv.cfg.Metrics.countSuccess(verb)
 		_ = s.w.Flush() // the connection is closed either way
 		return string(end)
 	}

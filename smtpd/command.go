@@ -78,15 +78,15 @@ func (s *session) dispatch(arg string) (forward string, reply *smtp.SMTPError) {
 	case "STARTTLS":
 		return "", s.startTLS(arg)
 	case "RSET":
-		s.c.idle++
+		s.c.nonMailCommands++
 		return noArgs(s.verb, arg)
 	case "QUIT":
 		return noArgs(s.verb, arg)
 	case "NOOP", "VRFY":
-		s.c.idle++
+		s.c.nonMailCommands++
 		return s.verb, nil // the argument is ignored
 	case "HELP":
-		s.c.idle++
+		s.c.nonMailCommands++
 		return "", replyHelp
 	case "EXPN", "TURN", "ETRN":
 		return "", replyNotImplemented
@@ -115,7 +115,7 @@ func (s *session) hello(arg string) (string, *smtp.SMTPError) {
 	if !ok { // desktop computers often have invalid host names, which users cannot fix
 		name = s.c.addressLiteral()
 	}
-	s.c.idle++
+	s.c.nonMailCommands++
 	s.helo, s.extended = name, s.verb != "HELO"
 	return s.verb + " " + name, nil
 }
@@ -278,7 +278,7 @@ func (s *session) nextChunk() (chunk, error) {
 				return ch, nil
 			}
 		case "NOOP":
-			s.c.idle++
+			s.c.nonMailCommands++
 			s.c.reply(replyNoop)
 		case "RSET", "QUIT", "EHLO", "HELO", "LHLO":
 			s.c.replay = line
@@ -315,7 +315,7 @@ func (s *session) startTLS(arg string) *smtp.SMTPError {
 
 // auth validates an AUTH command before forwarding it to go-smtp, which then calls Auth.
 func (s *session) auth(arg string) (string, *smtp.SMTPError) {
-	s.c.idle++
+	s.c.nonMailCommands++
 	mech, initial, hasInitial := strings.Cut(arg, " ")
 	switch {
 	case !s.c.kind.submits():

@@ -57,21 +57,21 @@ type conn struct {
 	ctx    context.Context // canceled when the connection closes
 	cancel context.CancelFunc
 
-	started    bool
-	closed     bool
-	secure     bool   // TLS is active
-	authorized bool   // the client may send mail; only LMTP restricts this
-	next       []byte // input that go-smtp has not read yet
-	replay     string // a command line to process again
-	mute       bool   // discard go-smtp's replies until its next read
-	midline    bool   // go-smtp's last write did not end a line
-	sasl       bool   // the next line is part of an AUTH exchange
-	done       bool   // the session is over; nothing more is read
-	linger     bool
-	reason     string // why the session ended; empty after QUIT or a client disconnect
-	errors     int    // since the last accepted message
-	idle       int    // non-mail commands since the last accepted message
-	refused    int    // total 4xx and 5xx replies
+	started         bool
+	closed          bool
+	secure          bool   // TLS is active
+	authorized      bool   // the client may send mail; only LMTP restricts this
+	next            []byte // input that go-smtp has not read yet
+	replay          string // a command line to process again
+	mute            bool   // discard go-smtp's replies until its next read
+	midline         bool   // go-smtp's last write did not end a line
+	sasl            bool   // the next line is part of an AUTH exchange
+	done            bool   // the session is over; nothing more is read
+	linger          bool
+	reason          string // why the session ended; empty after QUIT or a client disconnect
+	errors          int    // since the last accepted message
+	nonMailCommands int    // non-mail commands since the last accepted message
+	refused         int    // total 4xx and 5xx replies
 
 	connectedFunc func() bool // c.connected, allocated once
 
@@ -153,7 +153,7 @@ func (c *conn) checkLimits() bool {
 		c.bye(replyShutdown, "shutdown")
 	case c.errors >= c.srv.cfg.MaxErrors:
 		c.bye(tooManyErrors(c.srv.cfg.MaxErrors), "too many errors")
-	case c.idle >= c.srv.cfg.MaxIdle:
+	case c.nonMailCommands >= c.srv.cfg.MaxIdle:
 		c.bye(tooManyCommands(c.srv.cfg.MaxIdle), "too many non-mail commands")
 	}
 	return c.done
@@ -416,7 +416,7 @@ func (c *conn) countReply(code int) {
 	switch {
 	case code < 500:
 	case c.s.verb == "RCPT":
-		c.idle++
+		c.nonMailCommands++
 	default:
 		c.errors++
 	}

@@ -71,7 +71,7 @@ func (s *session) checkOriginators(o originators) error {
 		return err
 	}
 	signers := s.signers(slices.Concat(resent.own, sender.own, from.own))
-	forged := func(domain string) bool { return s.hosted(domain, signers) }
+	forged := func(domain string) bool { return s.canPassDMARC(domain, signers) }
 	switch {
 	case slices.ContainsFunc(resent.foreign, forged):
 		return replyResenderNotOwned
@@ -119,10 +119,10 @@ func (s *session) signers(own []string) (names []string) {
 	return slices.Compact(names)
 }
 
-// hosted reports whether mail from this server could pass DMARC for a domain. With relaxed
+// canPassDMARC reports whether mail from this server could pass DMARC for a domain. With relaxed
 // alignment, that includes subdomains of hosted domains, and any domain that has the same
 // organizational domain as an entry in signers.
-func (s *session) hosted(domain string, signers []string) bool {
+func (s *session) canPassDMARC(domain string, signers []string) bool {
 	name, err := mx.ASCII(domain)
 	if err != nil { // the name cannot be compared, so assume the worst
 		return true

@@ -228,7 +228,7 @@ func (s *session) transfer(f framing) ([]error, error) {
 		s.logError(err)
 		return nil, err
 	}
-	s.c.errors, s.c.idle = 0, 0
+	s.c.errors, s.c.nonMailCommands = 0, 0
 	s.c.srv.cfg.Metrics.Octets.WithLabelValues(s.c.kind.String()).Add(float64(b.size))
 	if !slices.ContainsFunc(receipt.Outcomes, func(err error) bool { return err != nil && temporary(err) }) {
 		s.c.unconfirmed = append(s.c.unconfirmed, receipt)

@@ -149,7 +149,7 @@ func (c *Compactor) Pass(ctx context.Context) (err error) {
 	if err != nil || len(list) == 0 {
 		return err
 	}
-	if groups := c.unapplied(list); len(groups) > 0 {
+	if groups := c.groupsToCheckpoint(list); len(groups) > 0 {
 		if err := c.checkpoint(ctx, groups); err != nil {
 			return err
 		}
@@ -172,8 +172,8 @@ func (c *Compactor) Pass(ctx context.Context) (err error) {
 	return errors.Join(err, c.remove(ctx, list))
 }
 
-// unapplied returns the groups whose checkpoint would release one of the segments.
-func (c *Compactor) unapplied(list []candidate) []covey.ShardID {
+// groupsToCheckpoint returns the groups whose checkpoint would release one of the segments.
+func (c *Compactor) groupsToCheckpoint(list []candidate) []covey.ShardID {
 	var groups []covey.ShardID
 	for _, s := range list {
 		if s.Needed && !s.Lacked {
@@ -193,7 +193,7 @@ func (c *Compactor) proposeNoops(ctx context.Context, list []candidate) {
 	ctx, cancel := context.WithTimeout(ctx, noopTimeout)
 	defer cancel()
 	var proposals sync.WaitGroup
-	for _, id := range c.unapplied(list) {
+	for _, id := range c.groupsToCheckpoint(list) {
 		proposals.Go(func() {
 			if err := c.cfg.ProposeNoop(ctx, id); err != nil {
 				c.cfg.Logger.Debug("no-op not committed; the next pass retries", "shard", uint32(id), "error", err)

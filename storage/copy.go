@@ -15,17 +15,17 @@ func (m *machine) copy(c *Copy, r *Result) error {
 	if err != nil || n == 0 {
 		return err
 	}
-	m.tick(c.Time)
+	m.advanceClock(c.Time)
 	in := m.span(from, c.UIDs)
 	dest := m.destination(to)
 	r.Placed = make([]Placed, 0, n)
-	r.ModSeq = m.bump(dest)
+	r.ModSeq = m.nextModSeq(dest)
 	r.UIDs = m.copyAll(transfer{in, from, dest, c.Move}, r)
 	if !c.Move {
 		r.UIDs = nil
 	} else {
 		if from != dest {
-			r.ModSeq = m.bump(from)
+			r.ModSeq = m.nextModSeq(from)
 		}
 		m.recordExpunged(from, r.UIDs)
 	}

@@ -48,7 +48,7 @@ func (m *machine) deliver(c *Deliver, r *Result) error {
 		// the upload's extents before any reader can observe the change.
 		defer m.dropUpload(c.Body.Upload)
 	}
-	m.tick(c.Time)
+	m.advanceClock(c.Time)
 	r.Placed = make([]Placed, len(c.Recipients))
 	stored := 0
 	var claimed []bool
@@ -159,7 +159,7 @@ func (m *machine) deliverTo(c *Deliver, i int, earlier []Placed, refs references
 	}
 	filed := c.filed(i)
 	uid := m.put(mb, &Message{
-		ModSeq: m.bump(mb),
+		ModSeq: m.nextModSeq(mb),
 		Flags:  covey.Flags{System: filed.Flags},
 		Date:   c.Time,
 		Size:   c.Body.Size + int64(len(rc.Prefix)),
@@ -198,7 +198,7 @@ func (m *machine) append(c *Append, r *Result) error {
 	if c.Body.Chunks > 0 {
 		defer m.dropUpload(c.Body.Upload)
 	}
-	m.tick(c.Time)
+	m.advanceClock(c.Time)
 	m.storeMessage(to, keywords, &Message{
 		Flags: flags, Date: c.Date, Size: c.Body.Size, Body: covey.BodyID(m.entry.Index), Conversation: m.assignConversation(c.Account, refs),
 	}, r)
@@ -218,7 +218,7 @@ func (m *machine) addBody(b newBody) {
 func (m *machine) storeMessage(to target, keywords []string, msg *Message, r *Result) {
 	mb := m.destination(to)
 	mb.Keywords = keywords
-	msg.ModSeq = m.bump(mb)
+	msg.ModSeq = m.nextModSeq(mb)
 	uid := m.put(mb, msg)
 	r.Placed = []Placed{{Mailbox: mb.ID, UIDValidity: mb.UIDValidity, UID: uid}}
 	r.Mailbox, r.ModSeq = mb.public(), msg.ModSeq

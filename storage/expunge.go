@@ -25,7 +25,7 @@ func (m *machine) expunge(c *Expunge, r *Result) error {
 		}
 	}
 	if len(r.UIDs) > 0 {
-		r.ModSeq = m.bump(mb)
+		r.ModSeq = m.nextModSeq(mb)
 		m.recordExpunged(mb, r.UIDs)
 	}
 	return nil
@@ -42,8 +42,8 @@ func (m *machine) recordExpunged(mb *mailbox, uids []UIDRange) {
 	}
 }
 
-// empty removes all messages from a mailbox that is about to be deleted.
-func (m *machine) empty(mb *mailbox) {
+// removeAllMessages removes all messages from a mailbox that is about to be deleted.
+func (m *machine) removeAllMessages(mb *mailbox) {
 	in := m.span(mb, []UIDRange{{1, mb.UIDNext}})
 	for len(in.uids) > 0 {
 		for _, msg := range m.t.messages(&in, batchRows) {

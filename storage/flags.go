@@ -109,7 +109,7 @@ func (m *machine) storeOne(mb *mailbox, c *StoreFlags, msg *Message, r *Result) 
 		return
 	}
 	if r.ModSeq == 0 {
-		r.ModSeq = m.bump(mb)
+		r.ModSeq = m.nextModSeq(mb)
 	}
 	m.countFlags(mb, msg.Flags.System, -1)
 	m.countFlags(mb, flags.System, 1)

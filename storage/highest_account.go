@@ -59,7 +59,7 @@ func (s accountSet) highest() (highest covey.AccountID) {
 	for page, words := range s {
 		for i, word := range words {
 			if word != 0 {
-				highest = max(highest, page*setPage+covey.AccountID(i*64+bits.Len64(word)-1))
+				highest = max(highest, page*idsPerPage+covey.AccountID(i*64+bits.Len64(word)-1))
 			}
 		}
 	}

@@ -30,7 +30,7 @@ func TestHighestAccount(t *testing.T) {
 
 func TestHighestOfAnAccountSet(t *testing.T) {
 	set := accountSet{}
-	for _, id := range []covey.AccountID{1, 63, 64, setPage - 1, setPage, 7*setPage + 130} {
+	for _, id := range []covey.AccountID{1, 63, 64, idsPerPage - 1, idsPerPage, 7*idsPerPage + 130} {
 		if set.add(id); set.highest() != id {
 			t.Errorf("highest is %d, want %d", set.highest(), id)
 		}

@@ -175,8 +175,8 @@ func (m *machine) updateHash(e seglog.Command, r *Result) {
 	m.hashes.Add(e.Index, m.meta.hash)
 }
 
-// tick advances the shard's clock to t, if t is later, and drops expired uploads and deliveries.
-func (m *machine) tick(t time.Time) {
+// advanceClock advances the shard's clock to t, if t is later, and drops expired uploads and deliveries.
+func (m *machine) advanceClock(t time.Time) {
 	m.meta.clock = max(m.meta.clock, min(t.Unix(), maxClock))
 	m.expireUploads()
 	m.unconfirmed.expire(m.meta.clock)
@@ -248,8 +248,8 @@ func (to target) checkUIDSpace(n int) error {
 	return nil
 }
 
-// bump increments mb's HighestModSeq and returns the new value.
-func (m *machine) bump(mb *mailbox) covey.ModSeq {
+// nextModSeq increments mb's HighestModSeq and returns the new value.
+func (m *machine) nextModSeq(mb *mailbox) covey.ModSeq {
 	mb.HighestModSeq++
 	m.t.countsChanged(mb)
 	m.touch(mb)

@@ -40,7 +40,7 @@ func (m *machine) createOne(id covey.AccountID, name string, use SpecialUse) *ma
 	}
 	if folder, ok := defaultFolder(name); ok {
 		use = folder
-		m.show(a, name)
+		m.unhideAndSubscribe(a, name)
 	}
 	a.lastValidity = max(a.lastValidity+1, uint32(max(m.meta.clock, 0)))
 	a.mailboxes++
@@ -64,10 +64,10 @@ func (a *account) hide(name string) {
 	}
 }
 
-// show unhides a default folder that has just been created, and subscribes to it. An unused default
+// unhideAndSubscribe unhides a default folder that has just been created, and subscribes to it. An unused default
 // folder is reported as subscribed, so without a real subscription it would now disappear from
 // clients that list only subscribed folders.
-func (m *machine) show(a *account, name string) {
+func (m *machine) unhideAndSubscribe(a *account, name string) {
 	a.hidden = slices.DeleteFunc(a.hidden, func(h string) bool { return h == name })
 	if len(a.hidden) == 0 {
 		a.hidden = nil // match what the database returns
@@ -111,7 +111,7 @@ func (m *machine) create(c *CreateMailbox, r *Result) error {
 	if c.Most > 0 && count+m.countMissing(c.Account, name) > int(c.Most) {
 		return covey.Errorf(covey.Limit, "account %d: %w", c.Account, covey.Boundf("too many mailboxes, at most %d", c.Most))
 	}
-	m.tick(c.Time)
+	m.advanceClock(c.Time)
 	mb := m.createWithParents(c.Account, name, c.Use)
 	r.Mailbox, r.ModSeq = mb.public(), mb.HighestModSeq
 	return nil
@@ -133,7 +133,7 @@ func (m *machine) delete(c *DeleteMailbox) error {
 	if mb.NoSelect && len(children) > 0 {
 		return covey.Errorf(covey.Denied, "mailbox %q has children", name)
 	}
-	m.empty(mb)
+	m.removeAllMessages(mb)
 	m.drop(mb)
 	if len(children) > 0 {
 		m.createPlaceholder(c.Account, name)
@@ -227,7 +227,7 @@ func (m *machine) rename(c *RenameMailbox) error {
 			return covey.Errorf(covey.Limit, "rename %q: %w", from, covey.Boundf("a child mailbox name would be too long, at most %d bytes and %d levels", MaxNameLength, MaxNameDepth))
 		}
 	}
-	m.tick(c.Time)
+	m.advanceClock(c.Time)
 	m.renameTree(c.Account, from, to)
 	return nil
 }
@@ -248,7 +248,7 @@ func (m *machine) renameTree(id covey.AccountID, from, to string) {
 	a.hide(from)
 	if use, ok := defaultFolder(to); ok && !mb.NoSelect {
 		mb.Use = use
-		m.show(a, to)
+		m.unhideAndSubscribe(a, to)
 	}
 	m.t.putAccount(a)
 	m.touchList(id)
@@ -265,7 +265,7 @@ func (m *machine) renameInbox(c *RenameMailbox, to string) error {
 	if c.Account == 0 {
 		return covey.Errorf(covey.Invalid, "missing account ID")
 	}
-	m.tick(c.Time)
+	m.advanceClock(c.Time)
 	from := m.named(c.Account, Inbox)
 	if from == nil {
 		from = m.createWithParents(c.Account, Inbox, NoUse)
@@ -274,10 +274,10 @@ func (m *machine) renameInbox(c *RenameMailbox, to string) error {
 	if from.Messages == 0 {
 		return nil
 	}
-	m.bump(dest)
+	m.nextModSeq(dest)
 	var r Result
 	moved := m.copyAll(transfer{m.span(from, []UIDRange{{1, from.UIDNext}}), from, dest, true}, &r)
-	m.bump(from)
+	m.nextModSeq(from)
 	m.recordExpunged(from, moved)
 	return nil
 }
@@ -305,7 +305,7 @@ func (m *machine) subscribe(c *Subscribe) error {
 
 func (m *machine) dropAccount(id covey.AccountID) {
 	for _, mb := range m.t.mailboxes(id, "") {
-		m.empty(mb)
+		m.removeAllMessages(mb)
 		m.drop(mb)
 	}
 	for _, name := range m.t.subscriptions(id) {

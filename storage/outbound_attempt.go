@@ -90,7 +90,7 @@ func (m *machine) attempt(c *Attempt, r *Result) error {
 	if err := checkSelectedCount(countSelected(c.Messages)); err != nil {
 		return err
 	}
-	m.tick(c.Time)
+	m.advanceClock(c.Time)
 	for _, s := range c.Messages {
 		r.addOutgoing(s.Message, m.changeRecipients(s, func(_ *OutgoingMessage, rcpt *OutgoingRecipient) bool {
 			if rcpt.triedBy(c.Node, c.Time) {
@@ -206,7 +206,7 @@ func (m *machine) changeOutgoing(c *ChangeOutgoing, r *Result) error {
 			c.Recipients = append(c.Recipients, rcpt.Number)
 		}
 	}
-	m.tick(c.Time)
+	m.advanceClock(c.Time)
 	r.addOutgoing(c.Message, m.changeRecipients(c.Selection, c.apply))
 	return nil
 }
@@ -280,7 +280,7 @@ func (m *machine) withdraw(c *Withdraw, r *Result) error {
 	}
 	extents, _ := m.t.extents(body)
 	draft := m.planDraftRestore(msg, c.Mailbox, c.Flags)
-	m.tick(c.Time)
+	m.advanceClock(c.Time)
 	m.outgoing.waiting -= waiting
 	m.dropOutgoing(msg) // the restored message takes over the body reference
 	m.unconfirmed.withdraw(remotePlacement(msg.Hash, hashAddresses(list)), c.Message)

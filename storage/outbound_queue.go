@@ -101,7 +101,7 @@ func (o *Outgoing) check() error {
 func (a *Addressee) check() error {
 	switch {
 	case a.Address == "" || !plainDomain(a.Domain):
-		return covey.Errorf(covey.Invalid, "remote recipient has no address or an invalid domain %q", clip(a.Domain))
+		return covey.Errorf(covey.Invalid, "remote recipient has no address or an invalid domain %q", truncateForError(a.Domain))
 	case a.Notify >= NotifyDelay<<1 || a.Notify&NotifyNever != 0 && a.Notify != NotifyNever:
 		return covey.Errorf(covey.Invalid, "remote recipient has invalid NOTIFY %#x", uint8(a.Notify))
 	case len(a.Address) > maxAddressText:
@@ -125,7 +125,7 @@ func plainDomain(s string) bool {
 	return s != ""
 }
 
-func clip(s string) string { return s[:min(len(s), 64)] }
+func truncateForError(s string) string { return s[:min(len(s), 64)] }
 
 func tooLong(field string, limit int) error {
 	return covey.Errorf(covey.Limit, "%w", covey.Boundf("%s too long, at most %d bytes", field, limit))

@@ -147,7 +147,7 @@ func (m *machine) changeRecords(c *ChangeRecords) error {
 	if err := m.checkRecords(c, now); err != nil {
 		return err
 	}
-	m.tick(c.Time)
+	m.advanceClock(c.Time)
 	m.t.expireRecords(now, maxExpiredPerCommand)
 	for i := range c.Changes {
 		ch := &c.Changes[i]

@@ -233,7 +233,7 @@ func (s *shard) Install(in snapshot.Restorer, meta []byte) error {
 		return covey.Errorf(covey.Invalid, "install snapshot of shard %d: wrong restorer, or metadata too large (%d bytes)", s.cfg.Shard, len(meta))
 	}
 	err := r.Install(s.Applied(), func() error {
-		if err := r.seal(meta); err != nil {
+		if err := r.storeInstallMeta(meta); err != nil {
 			return err
 		}
 		return s.replace()
@@ -244,8 +244,8 @@ func (s *shard) Install(in snapshot.Restorer, meta []byte) error {
 	return err
 }
 
-// seal stores meta in the "installed" table of the staged database.
-func (r *restorer) seal(meta []byte) error {
+// storeInstallMeta stores meta in the "installed" table of the staged database.
+func (r *restorer) storeInstallMeta(meta []byte) error {
 	cfg := r.shard.cfg
 	cfg.Path = r.db.Name()
 	d, err := openDatabase(cfg)

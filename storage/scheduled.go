@@ -94,7 +94,7 @@ func (m *machine) message(mb *mailbox, uid covey.UID) *Message {
 // applyDraftMove performs a validated move.
 func (m *machine) applyDraftMove(move *draftMove, r *Result) {
 	m.remove(move.from, &move.msg)
-	m.bump(move.from)
+	m.nextModSeq(move.from)
 	m.recordExpunged(move.from, []UIDRange{{move.msg.UID, move.msg.UID}})
 	move.msg.Flags = move.flags
 	m.storeMessage(move.to, move.keywords, &move.msg, r)

@@ -88,9 +88,9 @@ type database struct {
 	dirty       []*mailbox                                 // mailboxes whose counters may be unwritten; see mailbox.dirty
 	pending     pendingRows
 
-	used    usage
-	stale   map[uint64]bool // segments whose database row is out of date
-	scratch []byte
+	used          usage
+	dirtySegments map[uint64]bool // segments whose database row is out of date
+	scratch       []byte
 }
 
 type rowKey struct {
@@ -116,14 +116,14 @@ func openDatabase(cfg Config) (*database, error) {
 	}
 	d := &database{
 		conn: conn, source: snapshot.NewSource(cfg.FS, cfg.Path), path: cfg.Path, log: cfg.Logger, maxMailboxes: cfg.Mailboxes,
-		accountIDs:  accountSet{},
-		accounts:    map[covey.AccountID]*account{},
-		boxes:       map[covey.MailboxID]*mailbox{},
-		byName:      map[nameKey]*mailbox{},
-		rowCache:    lately.New[rowKey, cachedRow](maxCachedRows),
-		extentCache: lately.New[covey.BodyID, []seglog.Extent](maxCachedRows),
-		used:        usage{},
-		stale:       map[uint64]bool{},
+		accountIDs:    accountSet{},
+		accounts:      map[covey.AccountID]*account{},
+		boxes:         map[covey.MailboxID]*mailbox{},
+		byName:        map[nameKey]*mailbox{},
+		rowCache:      lately.New[rowKey, cachedRow](maxCachedRows),
+		extentCache:   lately.New[covey.BodyID, []seglog.Extent](maxCachedRows),
+		used:          usage{},
+		dirtySegments: map[uint64]bool{},
 	}
 	d.setUp(cfg)
 	if d.err != nil {

@@ -57,7 +57,7 @@ func (d *database) removeResident(id covey.BodyID, list []seglog.Extent) {
 
 func (d *database) count(e seglog.Extent, sign int64) {
 	d.used.count(e, sign)
-	d.stale[e.Segment] = true
+	d.dirtySegments[e.Segment] = true
 }
 
 func (d *database) ref(id covey.BodyID, delta int) {

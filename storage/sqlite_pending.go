@@ -54,17 +54,17 @@ func (d *database) flushPending() {
 	f.accounts, f.mailboxes, f.subscriptions = f.accounts[:0], f.mailboxes[:0], f.subscriptions[:0]
 }
 
-// setPage is the number of IDs in one page of an accountSet.
-const setPage = 4096
+// idsPerPage is the number of IDs in one page of an accountSet.
+const idsPerPage = 4096
 
 // An accountSet is a bitmap of the accounts that have a row, which saves a database lookup for new
 // accounts. IDs are sequential and assigned to shards round-robin, so the set takes one bit per
 // account in the cluster. With 16 shards, that is two bytes per account in the shard.
-type accountSet map[covey.AccountID]*[setPage / 64]uint64
+type accountSet map[covey.AccountID]*[idsPerPage / 64]uint64
 
 func (s accountSet) has(id covey.AccountID) bool {
-	p := s[id/setPage]
-	return p != nil && p[id%setPage/64]>>(id%64)&1 != 0
+	p := s[id/idsPerPage]
+	return p != nil && p[id%idsPerPage/64]>>(id%64)&1 != 0
 }
 
 func (s accountSet) len() int {
@@ -78,20 +78,20 @@ func (s accountSet) len() int {
 }
 
 func (s accountSet) add(id covey.AccountID) {
-	p := s[id/setPage]
+	p := s[id/idsPerPage]
 	if p == nil {
-		p = new([setPage / 64]uint64)
-		s[id/setPage] = p
+		p = new([idsPerPage / 64]uint64)
+		s[id/idsPerPage] = p
 	}
-	p[id%setPage/64] |= 1 << (id % 64)
+	p[id%idsPerPage/64] |= 1 << (id % 64)
 }
 
 func (s accountSet) drop(id covey.AccountID) {
-	p := s[id/setPage]
+	p := s[id/idsPerPage]
 	if p == nil {
 		return
 	}
-	if p[id%setPage/64] &^= 1 << (id % 64); *p == [setPage / 64]uint64{} {
-		delete(s, id/setPage)
+	if p[id%idsPerPage/64] &^= 1 << (id % 64); *p == [idsPerPage / 64]uint64{} {
+		delete(s, id/idsPerPage)
 	}
 }

@@ -64,7 +64,7 @@ func (m *machine) chunk(c *Chunk) error {
 	if len(c.Data) == 0 || len(c.Data) > ChunkSize || c.N >= MaxChunks {
 		return covey.Errorf(covey.Invalid, "invalid chunk %d of %d bytes", c.N, len(c.Data))
 	}
-	m.tick(c.Time)
+	m.advanceClock(c.Time)
 	if up := m.uploads.byID[c.Upload]; up != nil {
 		if _, ok := up.chunks[c.N]; ok {
 			return nil

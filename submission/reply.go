@@ -77,7 +77,7 @@ func (s *Session) Reply(ctx context.Context, e *Edit, opts ReplyOptions) error {
 	if err != nil {
 		return err
 	}
-	e.From, e.Text = s.user.Identity(own.first), SignatureBlock(opts.Signature)
+	e.From, e.Text = s.user.Identity(own.replyFrom), SignatureBlock(opts.Signature)
 	switch opts.Mode {
 	case ReplySender, ReplyAll:
 		e.Subject, e.InReplyTo = prefixSubject("Re: ", stripReplyPrefixes(h.SubjectText())), cleanIDs(h.MessageID)
@@ -190,8 +190,8 @@ func stripReplyPrefixes(subject string) string {
 
 // ownAddresses records which addresses in a message belong to the user.
 type ownAddresses struct {
-	first covey.Address   // the address to reply from
-	set   map[string]bool // keyed by lowercase address
+	replyFrom covey.Address   // the address to reply from
+	set       map[string]bool // keyed by lowercase address
 }
 
 // MaxOwnerLookups limits the directory lookups made to find the user's addresses in one message.
@@ -203,7 +203,7 @@ func (s *Session) ReplyFrom(ctx context.Context, h *message.Envelope, header []b
 	if err != nil {
 		return "", err
 	}
-	return s.user.Identity(own.first), nil
+	return s.user.Identity(own.replyFrom), nil
 }
 
 // findOwnAddresses finds the user's addresses in a message. It checks the envelope recipient first,
@@ -222,13 +222,13 @@ func (s *Session) findOwnAddresses(ctx context.Context, h *message.Envelope, hea
 			if err != nil {
 				return own, err
 			}
-			if own.set[strings.ToLower(text)] = owns; owns && own.first.IsZero() {
-				own.first = addr
+			if own.set[strings.ToLower(text)] = owns; owns && own.replyFrom.IsZero() {
+				own.replyFrom = addr
 			}
 		}
 	}
-	if own.first.IsZero() {
-		own.first = s.user.Account.Address
+	if own.replyFrom.IsZero() {
+		own.replyFrom = s.user.Account.Address
 	}
 	return own, nil
 }

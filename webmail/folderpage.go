@@ -58,14 +58,14 @@ func (v folderHandler) renderFolders(reason string) error {
 	if err != nil {
 		return err
 	}
-	page := foldersPage{Error: reason, Name: textclean.LineChars(v.r.PostForm.Get("name"), maxLevel), In: v.r.PostForm.Get("in")}
+	page := foldersPage{Error: reason, Name: textclean.LineChars(v.r.PostForm.Get("name"), maxNameComponent), In: v.r.PostForm.Get("in")}
 	trash := mailbox.NameFor(all, storage.Trash)
 	byName := make(map[string]*mailbox.Folder, len(all))
 	for i := range all {
 		byName[all[i].Name] = &all[i]
 	}
 	list := sidebarFolders(all, v.r.FormValue("folder"))
-	page.Total, page.Find = len(list), textclean.Line(v.r.FormValue("find"), maxLevel)
+	page.Total, page.Find = len(list), textclean.Line(v.r.FormValue("find"), maxNameComponent)
 	if list = filterFolders(list, page.Find); len(list) > maxSidebarFolders {
 		list, page.More = v.pageOfFolders(list, page.Find)
 	}
@@ -136,8 +136,8 @@ func (v folderHandler) pageOfFolders(list []folder, find string) (part []folder,
 	return part, more
 }
 
-// maxLevel is the maximum length of one component of a folder name, in bytes.
-const maxLevel = storage.MaxLevelLength
+// maxNameComponent is the maximum length of one component of a folder name, in bytes.
+const maxNameComponent = storage.MaxLevelLength
 
 // changeFolder creates, renames, empties, deletes or marks as read a folder. It is idempotent.
 func (v folderHandler) changeFolder() error {
@@ -237,8 +237,8 @@ func folderName(typed string) (string, error) {
 		switch levels[i] = norm.NFC.String(textclean.Line(level, len(level))); {
 		case levels[i] == "." || levels[i] == "..":
 			return "", covey.Errorf(covey.Invalid, "%w", covey.Boundf("A folder cannot be named “.” or “..”: mail clients could not open it."))
-		case len(levels[i]) > maxLevel:
-			return "", covey.Errorf(covey.Invalid, "%w", covey.Boundf("That folder name is too long: it has %d bytes in UTF-8, and the limit is %d.", len(levels[i]), maxLevel))
+		case len(levels[i]) > maxNameComponent:
+			return "", covey.Errorf(covey.Invalid, "%w", covey.Boundf("That folder name is too long: it has %d bytes in UTF-8, and the limit is %d.", len(levels[i]), maxNameComponent))
 		}
 	}
 	return storage.CleanName(strings.Join(levels, "/"))
@@ -387,16 +387,16 @@ func (c *folderChange) open() (view *mailbox.View, uids []storage.UIDRange, err 
 	if view, err = c.v.mail.Open(c.v.r.Context(), c.name); err != nil {
 		return nil, nil, err
 	}
-	if uids, err = upTo(view, form.Get("box"), form.Get("upto")); err != nil {
+	if uids, err = uidsUpTo(view, form.Get("box"), form.Get("upto")); err != nil {
 		view.Close()
 		return nil, nil, err
 	}
 	return view, uids, nil
 }
 
-// upTo returns the messages in view with UIDs up to lastUID. box is the folder's ID when the page
+// uidsUpTo returns the messages in view with UIDs up to lastUID. box is the folder's ID when the page
 // was rendered; "" or "0" means that no ID had been assigned yet.
-func upTo(view *mailbox.View, box, lastUID string) ([]storage.UIDRange, error) {
+func uidsUpTo(view *mailbox.View, box, lastUID string) ([]storage.UIDRange, error) {
 	if current := strconv.FormatUint(uint64(view.Mailbox().ID), 10); box != "" && box != "0" && box != current {
 		return nil, covey.Errorf(covey.Conflict, "the folder was replaced by another with the same name")
 	}

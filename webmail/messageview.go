@@ -332,7 +332,7 @@ const maxPreviewBytes = 10 << 20
 // files fills in the invitations and the attachments.
 func (b *bodyRenderer) files() {
 	var calendars []int // invitations listed as plain attachments
-	remaining := int64(maxCalendarSum)
+	remaining := int64(maxEventCardBytes)
 	for i, f := range b.shown.Invitations {
 		if remaining -= f.Size; remaining < 0 && i > 0 || !b.addEventCards(f, b.calendar(i)) {
 			calendars = append(calendars, i)

@@ -16,10 +16,10 @@ const (
 	maxPageMarkup     = 3 << 20   // HTML generated from messages; a longer text goes into a frame
 	maxCollapsedBytes = 256 << 10 // collapsed messages converted before the user expands them
 
-	maxListedFiles = 500     // attachments listed per message; a link leads to the rest
-	maxCalendarSum = 1 << 20 // calendar data per message that is shown as cards
-	maxDataURL     = 64 << 10
-	maxPageQuery   = 16 << 10 // the request's query string, which is copied into most links on the page
+	maxListedFiles    = 500     // attachments listed per message; a link leads to the rest
+	maxEventCardBytes = 1 << 20 // calendar data per message that is shown as cards
+	maxDataURL        = 64 << 10
+	maxPageQuery      = 16 << 10 // the request's query string, which is copied into most links on the page
 
 	streamedShare = 8 // divisor for the cost of images and containers, which are only copied or scanned
 	summaryWeight = 8 // multiplier for the cost of a summary, which decodes to a much larger tree
@@ -60,7 +60,7 @@ func calendarSize(shown *display.Shown) (n int64) {
 	for _, f := range shown.Invitations {
 		n += f.Size
 	}
-	return min(n, maxCalendarSum)
+	return min(n, maxEventCardBytes)
 }
 
 // markupSize estimates the HTML size of a message, excluding its text and attachments. Escaping

@@ -75,7 +75,7 @@ func (s *selection) fromFolder(form url.Values) error {
 		return err
 	}
 	if all != "" {
-		uids, err = upTo(view, form.Get("box"), all)
+		uids, err = uidsUpTo(view, form.Get("box"), all)
 	} else if uids, err = s.withThreads(view, uids, threads); uidset.Count(uids) > maxUncheckedUIDs {
 		uids = view.Within(uids) // the ranges may include UIDs that do not exist
 	}

@@ -200,7 +200,7 @@ func (v listHandler) chooseFolder(form url.Values, back string) error {
 	if err != nil {
 		return err
 	}
-	page := movePage{Back: back, Find: textclean.Line(form.Get("find"), maxLevel)}
+	page := movePage{Back: back, Find: textclean.Line(form.Get("find"), maxNameComponent)}
 	for _, name := range []string{"folder", "box", "uid", "all", "q", "next"} {
 		for _, value := range form[name] {
 			page.Fields = append(page.Fields, formField{name, value})

@@ -26,7 +26,7 @@ func Compare(ctx context.Context, cfg Config) (*Result, error) {
 	}
 	res := &Result{
 		Began: time.Now().UTC().Truncate(time.Second), Version: cfg.Version, Machine: machine(), Settings: cfg.settings(),
-		Programs: make(map[string]string), Measures: cfg.measures(),
+		Programs: make(map[string]string), Measures: cfg.isLongEnough(),
 	}
 	if err := res.resume(cfg.Earlier); err != nil {
 		return nil, err

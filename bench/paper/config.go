@@ -119,14 +119,14 @@ func (c *Config) validate() error {
 // duration. A peak search has many loads, so it takes short samples and uses the lowest. A single
 // load needs a longer sample: on a large cluster, idle usage can exceed the cost of the messages.
 func (c *Config) idle() float64 {
-	if c.Rate > 0 && c.measures() {
+	if c.Rate > 0 && c.isLongEnough() {
 		return 0.5
 	}
 	return 0.1
 }
 
-// measures reports whether the loads are long enough to give meaningful results.
-func (c *Config) measures() bool { return c.Time >= 10*time.Second }
+// isLongEnough reports whether the loads are long enough to give meaningful results.
+func (c *Config) isLongEnough() bool { return c.Time >= 10*time.Second }
 
 // settings describes the settings that must match for a run to be resumed.
 func (c *Config) settings() string {

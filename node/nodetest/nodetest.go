@@ -493,7 +493,7 @@ func (c *Cluster) unsettled() string {
 			return err.Error()
 		}
 		reason := unsettled(s, len(up))
-		if reason == "" && !c.disrupted.Load() && !c.leadersHeldByAccident() {
+		if reason == "" && !c.disrupted.Load() && !c.rebalancingPaused() {
 			reason = uneven(s)
 		}
 		if reason != "" {
@@ -503,9 +503,9 @@ func (c *Cluster) unsettled() string {
 	return ""
 }
 
-// leadersHeldByAccident reports whether an overloaded machine caused a peer link to time out. As
+// rebalancingPaused reports whether an overloaded machine caused a peer link to time out. As
 // after an injected fault, leader rebalancing then pauses for several minutes.
-func (c *Cluster) leadersHeldByAccident() bool {
+func (c *Cluster) rebalancingPaused() bool {
 	logged := func(text string) bool {
 		return slices.ContainsFunc(c.nodes, func(n *Node) bool { return n.Logged(text) })
 	}

@@ -40,7 +40,7 @@ var faults = []fault{
 	{name: "F-11", what: "power cut during recovery", do: cutDuringRecovery},
 	{name: "F-12", what: "power cut of one node and partition of another", do: cutAndPartition},
 	{name: "F-17", what: "every write fails", do: failDisk, endsProcess: true},
-	{name: "F-18", what: "disk full in the middle of a record", do: nibbleDisk},
+	{name: "F-18", what: "disk full in the middle of a record", do: fillDiskMidRecord},
 	{name: "F-19", what: "full disk on a follower", do: func(c *cluster) error { return c.fillDisks(c.follower()) }},
 	{name: "F-20", what: "full disk on a leader", do: func(c *cluster) error { return c.fillDisks(c.leader()) }},
 	{name: "F-21", what: "full disks on all nodes", do: func(c *cluster) error { return c.fillDisks(c.hosts...) }},
@@ -253,9 +253,9 @@ func freeAll(hosts []*host) error {
 	return err
 }
 
-// nibbleDisk repeatedly leaves only a few KiB free, so that writes fail partway through a record.
+// fillDiskMidRecord repeatedly leaves only a few KiB free, so that writes fail partway through a record.
 // It occasionally frees the space again.
-func nibbleDisk(c *cluster) error {
+func fillDiskMidRecord(c *cluster) error {
 	h := c.random()
 	h.logf("disk fills up")
 	for end := time.Now().Add(c.hold); time.Now().Before(end); {

@@ -65,7 +65,7 @@ func command(ctx context.Context, args []string, w io.Writer) error {
 	switch {
 	case args[0] == discardCommand && len(args) == 2:
 		return discard(ctx, args[1])
-	case args[0] == askCommand && len(args) == 4:
+	case args[0] == lookupCommand && len(args) == 4:
 		return runLookups(ctx, args[1:], w)
 	case args[0] == visitCommand && len(args) > 4:
 		return visit(ctx, args[1:], w)

@@ -58,9 +58,9 @@ func runLocate(ctx context.Context, l *lab) ([]figure, error) {
 	}, nil
 }
 
-// askCommand is the subcommand that simulates an MTA's lookups. It is a separate process, because
+// lookupCommand is the subcommand that simulates an MTA's lookups. It is a separate process, because
 // inside the generator it would be delayed by the goroutines that send mail.
-const askCommand = "ask"
+const lookupCommand = "ask"
 
 // locate looks up one account after another over a persistent connection, as Postfix does. It
 // returns the response times in milliseconds.
@@ -69,7 +69,7 @@ func locate(ctx context.Context, at string, accounts int, duration time.Duration
 	if err != nil {
 		return nil, err
 	}
-	cmd := exec.CommandContext(ctx, self, askCommand, at, strconv.Itoa(accounts), duration.String())
+	cmd := exec.CommandContext(ctx, self, lookupCommand, at, strconv.Itoa(accounts), duration.String())
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
@@ -78,7 +78,7 @@ func locate(ctx context.Context, at string, accounts int, duration time.Duration
 	return took, json.Unmarshal(out, &took)
 }
 
-// runLookups implements askCommand. It writes the response times as JSON.
+// runLookups implements lookupCommand. It writes the response times as JSON.
 func runLookups(ctx context.Context, args []string, w io.Writer) error {
 	at := args[0]
 	users, err := strconv.Atoi(args[1])

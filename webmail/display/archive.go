@@ -15,7 +15,7 @@ import (
 func ArchiveOf(s *Shown) File {
 	name := safeName(s.Header.SubjectText())
 	name = cmp.Or(name, "attachments")
-	return File{Leaf: Leaf{Part: &message.Part{Media: "application/zip"}}, Name: cutName(name+".zip", maxName)}
+	return File{Leaf: Leaf{Part: &message.Part{Media: "application/zip"}}, Name: truncateName(name+".zip", maxName)}
 }
 
 // Archive writes all attachments of a message as a zip file, using the file names in s. It does not

@@ -7,12 +7,12 @@ import (
 	"golang.org/x/net/html"
 )
 
-// foldedQuote is the label of a collapsed quote.
-const foldedQuote = "Quoted text"
+// collapsedQuoteLabel is the label of a collapsed quote.
+const collapsedQuoteLabel = "Quoted text"
 
-// quoteMarks are strings that mail clients put in the HTML tags that introduce quoted text. A
+// quoteTagHints are strings that mail clients put in the HTML tags that introduce quoted text. A
 // message that contains none of them is not scanned for a quote.
-var quoteMarks = [...]string{
+var quoteTagHints = [...]string{
 	"gmail_quote", `type="cite"`, "type=cite", "moz-cite-prefix", "appendonsend", "divrplyfwdmsg", "yahoo_quoted", "protonmail_quote",
 	"tutanota_quote", `name="quote"`, "zmail_extra", "zwchr", "reference-message-container", "border-top:solid #", "border-top: solid #", "outlookmessageheader",
 }
@@ -39,7 +39,7 @@ type quoteFinder struct {
 func findQuote(text string) int {
 	lower := strings.ToLower(text)
 	found := false
-	for _, mark := range quoteMarks {
+	for _, mark := range quoteTagHints {
 		found = found || strings.Contains(lower, mark)
 	}
 	if !found {

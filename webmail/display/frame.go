@@ -175,10 +175,10 @@ func (b *body) html(l Leaf, first bool) {
 	b.report.add(c.report)
 }
 
-// forwards matches the subject of a forwarded message in several languages.
-var forwards = regexp.MustCompile(`(?i)^\s*(fwd?|wg|tr|rv|enc|i|vs|doorst|pd|转发|轉寄|转寄)\s*[:：]`)
+// forwardSubject matches the subject of a forwarded message in several languages.
+var forwardSubject = regexp.MustCompile(`(?i)^\s*(fwd?|wg|tr|rv|enc|i|vs|doorst|pd|转发|轉寄|转寄)\s*[:：]`)
 
-func isForward(subject string) bool { return forwards.MatchString(subject) }
+func isForward(subject string) bool { return forwardSubject.MatchString(subject) }
 
 // leaf writes a plain text part or an image.
 func (b *body) leaf(l Leaf) {

@@ -85,7 +85,7 @@ func (c *cleaner) run() {
 
 func (c *cleaner) start(t html.TokenType) {
 	if c.from == c.fold {
-		c.w.WriteString(`<details class="covey-quote"><summary>` + foldedQuote + `</summary>`)
+		c.w.WriteString(`<details class="covey-quote"><summary>` + collapsedQuoteLabel + `</summary>`)
 		c.open["details"]++
 	}
 	b, more := c.TagName()

@@ -152,7 +152,7 @@ func linkAddress(w *bufio.Writer, s, prefix string) {
 	}
 	address := strings.TrimRight(s[start:], ".:!?)]}*_'~|")
 	local, domain, ok := strings.Cut(address, "@")
-	if !ok || len(address) > 254 || !isLocal(local) || !isDomain(domain) {
+	if !ok || len(address) > 254 || !isLocalPart(local) || !isDomain(domain) {
 		escape(w, s)
 		return
 	}
@@ -161,7 +161,7 @@ func linkAddress(w *bufio.Writer, s, prefix string) {
 	escape(w, s[start+len(address):])
 }
 
-func isLocal(s string) bool {
+func isLocalPart(s string) bool {
 	return s != "" && !strings.ContainsFunc(s, func(r rune) bool {
 		return r < utf8.RuneSelf && !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("!#$*+-./=^_`{|}~", r)
 	})

@@ -102,7 +102,7 @@ func safeName(name string) string {
 		return r
 	}, name)) // macOS treats NFC and NFD as the same name
 	name = strings.TrimLeft(name, ". ")
-	name = cutName(strings.TrimRight(name, ". "), maxName)
+	name = truncateName(strings.TrimRight(name, ". "), maxName)
 	base, _, _ := strings.Cut(name, ".")
 	if reserved(strings.TrimRight(base, " ")) {
 		name = "_" + name
@@ -110,8 +110,8 @@ func safeName(name string) string {
 	return name
 }
 
-// cutName shortens a name to limit bytes and keeps its extension.
-func cutName(name string, limit int) string {
+// truncateName shortens a name to limit bytes and keeps its extension.
+func truncateName(name string, limit int) string {
 	if len(name) <= limit {
 		return name
 	}

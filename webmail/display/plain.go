@@ -70,9 +70,9 @@ func Preview(s *Shown, src message.Source) (string, error) {
 	return strings.TrimSpace(text[:n]), nil
 }
 
-// maxAddress is the maximum length of a URL that is appended to its link text. Longer URLs are
+// maxAppendedURL is the maximum length of a URL that is appended to its link text. Longer URLs are
 // usually tracking links that mean nothing to the reader.
-const maxAddress = 120
+const maxAppendedURL = 120
 
 // A textConverter converts HTML to plain text.
 type textConverter struct {
@@ -270,7 +270,7 @@ func (p *textConverter) end(name string) {
 func (p *textConverter) address() {
 	text := p.out.String()[min(p.link, p.out.Len()):]
 	address := strings.TrimPrefix(p.href, "mailto:")
-	if !p.preview && address != "" && address[0] != '#' && len(address) <= maxAddress && strings.TrimSpace(text) != "" &&
+	if !p.preview && address != "" && address[0] != '#' && len(address) <= maxAppendedURL && strings.TrimSpace(text) != "" &&
 		!strings.Contains(text, strings.TrimSuffix(strings.TrimPrefix(strings.TrimPrefix(address, "https://"), "http://"), "/")) {
 		p.out.WriteString(" <" + address + ">")
 	}

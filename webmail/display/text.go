@@ -125,7 +125,7 @@ func (t *textRenderer) quote(i, depth int, lines []textLine) {
 
 func countLines(n int) string {
 	if n == 1 {
-		return foldedQuote + ", 1 line"
+		return collapsedQuoteLabel + ", 1 line"
 	}
-	return fmt.Sprintf("%s, %d lines", foldedQuote, n)
+	return fmt.Sprintf("%s, %d lines", collapsedQuoteLabel, n)
 }

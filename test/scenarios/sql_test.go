@@ -112,7 +112,7 @@ func accountsFrom(t *testing.T, s *sqlServer) {
 		args     []string
 	}{
 		{setting, "carol@example.org is an account", []string{"try", "carol@example.org", "--from", "-"}},
-		{setting, "on all nodes", []string{"set", "-"}},
+		{setting, "all nodes now look up accounts", []string{"set", "-"}},
 		{"", "HIDDEN", []string{"show"}},
 	} {
 		out, err := n.Covey(t.Context(), step.in, append([]string{"cluster", "accounts"}, step.args...)...)

@@ -11,21 +11,21 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// maxAlternates limits the addresses that are dialed to get a second session for a message.
+// maxAlternates is the maximum number of other server IPs to try after the first session fails.
 const maxAlternates = 4
 
-// A failedRecipient was deferred or rejected in a way that another address may not repeat.
+// A failedRecipient was deferred or rejected, but might be accepted at another server IP.
 type failedRecipient struct {
 	to     storage.OutgoingRecipient
 	result client.Result
 }
 
-// tryAnother reports whether a failed recipient gets a second session at another address in the
-// same attempt (RFC 5321 section 5.1).
+// tryAnother reports whether a failed recipient should be retried at another server IP within the
+// same delivery attempt (RFC 5321 section 5.1).
 func (s *sender) tryAnother(got client.Result) bool {
 	switch {
 	case got.Err == nil, errors.Is(got.Err, covey.Unknown), errors.Is(got.Err, errNoLeaderContact), s.stopping.Err() != nil:
-		return false // the server may have the message, or this node must not continue
+		return false // delivered, possibly delivered, or this node has to stop sending
 	case got.Reply.Code == 0:
 		return errors.Is(got.Err, covey.Unavailable)
 	}
@@ -36,7 +36,7 @@ func (s *sender) tryAnother(got client.Result) bool {
 	return meaning != replies.SlowDown // providers block senders that try to get around a rate limit
 }
 
-// sendToAlternate retries the recipients that failed in the first session at another address.
+// sendToAlternate connects to another server IP and retries the failed recipients there.
 func (w *worker) sendToAlternate(j job, data *signedMessage, first []failedRecipient) (results []storage.AttemptResult) {
 	s, from := w.s, familyOf(w.server.Addr.Addr())
 	only := anyFamily
@@ -59,8 +59,8 @@ func (w *worker) sendToAlternate(j job, data *signedMessage, first []failedRecip
 	}
 	results, second := w.transactions(j, data, to, func(got client.Result) bool { return got.Err != nil })
 	for _, rcpt := range second {
-		// An objection that only this address raises must not bounce a message that the first
-		// address deferred.
+		// If the first server only deferred the message, do not bounce it for a rejection that is
+		// specific to the second server or to our IP address.
 		earlier := first[slices.IndexFunc(first, func(f failedRecipient) bool { return f.to.Number == rcpt.to.Number })]
 		if s.isPermanent(rcpt.result) && !s.isPermanent(earlier.result) && s.isPathSpecific(rcpt.result) {
 			rcpt = earlier
@@ -85,7 +85,7 @@ func (s *sender) isPathSpecific(got client.Result) bool {
 	return errors.Is(got.Err, client.ErrNoUTF8) || meaning == replies.OtherFamily || meaning == replies.Blocked || rejectsClient(got.Reply)
 }
 
-// conclude returns the result for a recipient that has no other address left to try.
+// conclude returns the result for a recipient when there is no other server left to try.
 func (w *worker) conclude(j job, rcpt failedRecipient) storage.AttemptResult {
 	if reply := rcpt.result.Reply; reply.Code != 0 && w.s.cfg.Replies.Meaning(reply) == replies.SlowDown {
 		w.s.pauseSite(w.site, slowDownPause, failure{text: formatReply(reply)})
@@ -93,8 +93,8 @@ func (w *worker) conclude(j job, rcpt failedRecipient) storage.AttemptResult {
 	return w.s.classify(j, rcpt.to, rcpt.result)
 }
 
-// connectAlternate replaces the connection with one to another address of the site, preferring the
-// other address family. It returns errNoAlternate if this host has no route to any of them.
+// connectAlternate reconnects to another IP address of the site, preferring the other address
+// family. It returns errNoAlternate if this node has no route to any of the site's other IPs.
 func (w *worker) connectAlternate(only family) error {
 	list, err := w.servers(w.s.stopping, only)
 	if err != nil {
@@ -130,7 +130,7 @@ func alternates(list []client.Server, failed client.Server) (order []client.Serv
 	return order
 }
 
-// noRoute reports whether err means that this host cannot reach the address at all.
+// noRoute reports whether err means that this node has no route to the server's IP address.
 func noRoute(err error) bool {
 	return errors.Is(err, syscall.ENETUNREACH) || errors.Is(err, syscall.EHOSTUNREACH) ||
 		errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.EAFNOSUPPORT)

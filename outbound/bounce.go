@@ -15,8 +15,8 @@ import (
 const (
 	// scanBatch is the number of recipients that one scan of the queue reads.
 	scanBatch = 1000
-	// reportBatchWindow is how long a bounce waits for the first attempts to the message's other
-	// recipients, so that one report covers them all.
+	// reportBatchWindow is how long a bounce is delayed while the message's other recipients get
+	// their first delivery attempt, so that one report can cover all failures.
 	reportBatchWindow = time.Minute
 	// reportRetryDelay is how long reporting pauses after an error.
 	reportRetryDelay = 10 * time.Second
@@ -49,9 +49,9 @@ func (s *Service) sendReports(t *leaderTerm) error {
 	return err
 }
 
-// sendFinalReports sends the final reports that senders asked for: mail bounced, was delivered, or
-// was relayed to a server without DSN support. One report covers all of a message's recipients that
-// have a final status.
+// sendFinalReports notifies senders, if they asked for it, that their mail bounced, was delivered,
+// or was relayed to a server without DSN support. One report covers all of a message's recipients
+// that have a final status.
 func (s *Service) sendFinalReports(t *leaderTerm, shard storage.Reader) error {
 	for t.ctx.Err() == nil {
 		list, err := shard.UnreportedOutgoing(t.reports.cursor, scanBatch)
@@ -62,7 +62,7 @@ func (s *Service) sendFinalReports(t *leaderTerm, shard storage.Reader) error {
 			break
 		}
 		for i := range list {
-			t.reports.cursor = list[i].Number // advance even on error, so that the others go first next time
+			t.reports.cursor = list[i].Number // advance even on error, so that later messages are not blocked
 			m, err := shard.Outgoing(list[i].Number)
 			if errors.Is(err, covey.NotFound) {
 				continue
@@ -117,7 +117,6 @@ func (s *Service) sendFinalReport(t *leaderTerm, m *storage.OutgoingMessage) err
 	return err
 }
 
-// reportRecipient returns a recipient's entry in a report.
 func reportRecipient(r storage.OutgoingRecipient, a report.Action) report.Recipient {
 	entry := report.Recipient{Address: parseStoredAddress(r.Address), Original: r.Original, Action: a}
 	if a != report.Delivered { // after delivery, Reply is left over from a failed attempt
@@ -127,7 +126,6 @@ func reportRecipient(r storage.OutgoingRecipient, a report.Action) report.Recipi
 	return entry
 }
 
-// deliverReport composes a report and delivers it.
 func (s *Service) deliverReport(t *leaderTerm, m *storage.OutgoingMessage, entries []report.Recipient, subject storage.Report) error {
 	sender, from := parseStoredAddress(m.Sender), s.cfg.Domain
 	if s.cfg.Local(sender.Domain) { // so that a reply to the report reaches someone
@@ -215,8 +213,8 @@ func (s *Service) sendDelayWarnings(t *leaderTerm, shard storage.Reader) (lastEr
 	return lastErr
 }
 
-// sendDelayWarning warns the sender of a message that was ready to send before cutoff, if the
-// sender wants a warning and has not had one.
+// sendDelayWarning sends a delay warning for a message that has been due since before cutoff,
+// unless the sender opted out or has already been warned.
 func (s *Service) sendDelayWarning(t *leaderTerm, m *storage.OutgoingMessage, cutoff time.Time) error {
 	if m.Sender == "" || m.NotBefore.After(cutoff) {
 		return nil

@@ -15,8 +15,8 @@ type clusterRecipientID struct {
 	recipientID
 }
 
-// acceptOffers queues jobs that are not claimed yet, skipping recipients that are already queued
-// or in flight. See enqueue.
+// acceptOffers queues offered jobs, which this node must claim before it sends them. It skips
+// recipients that are already queued or in flight.
 func (s *sender) acceptOffers(jobs []job) error {
 	return s.enqueue(jobs, func(j *job) {
 		j.unclaimed = true
@@ -33,8 +33,8 @@ func (s *sender) acceptOffers(jobs []job) error {
 	})
 }
 
-// claim opens an attempt in the shard for an offered job that the worker is about to send. It
-// returns the jobs that may be sent, omitting messages that were removed, held or claimed by
+// claim reserves an offered job for this node by recording the start of an attempt in the shard. It
+// returns the jobs that may be sent, omitting messages that were removed, put on hold or claimed by
 // another node.
 func (w *worker) claim(j job) []job {
 	s := w.s
@@ -72,7 +72,7 @@ func (w *worker) claim(j job) []job {
 	return claimed
 }
 
-// noteFailedClaim records the time of a failed claim, and logs the first of a series.
+// noteFailedClaim records the time of a failed claim. It logs only the first of repeated failures.
 func (s *sender) noteFailedClaim(id covey.ShardID, err error) {
 	s.mu.Lock()
 	now, last := s.cfg.Now(), s.claimFailed[id]
@@ -92,8 +92,8 @@ func (w *worker) prepareClaim(j job) (jobs []job, cmd storage.Attempt) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.cfg.Now()
-	// After one failed claim the shard's other jobs are dropped, or each would block a worker
-	// until it times out while the shard has no leader.
+	// After a failed claim, drop the shard's other queued jobs. While the shard has no leader, each
+	// of them would block a worker until its claim timed out.
 	drop := s.stopping.Err() != nil || s.sending.Err() != nil || !inContact ||
 		!j.received.After(s.claimFailed[j.Shard]) || w.site.crowded(now) && !connected
 	batch := []job{j}
@@ -121,8 +121,8 @@ func (w *worker) prepareClaim(j job) (jobs []job, cmd storage.Attempt) {
 	return jobs, cmd
 }
 
-// takeOffersLocked removes a shard's unclaimed jobs from the queue, as many as one command can
-// claim.
+// takeOffersLocked removes and returns up to about claimBatch recipients' worth of a shard's
+// unclaimed jobs.
 func (st *site) takeOffersLocked(id covey.ShardID) (jobs []job) {
 	n := 0
 	take := func(j job) bool {
@@ -136,7 +136,6 @@ func (st *site) takeOffersLocked(id covey.ShardID) (jobs []job) {
 	return jobs
 }
 
-// recipientSet returns the selected recipients as a set.
 func recipientSet(list []storage.Selection) map[recipientID]bool {
 	set := make(map[recipientID]bool)
 	for _, s := range list {

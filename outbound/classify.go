@@ -17,8 +17,8 @@ import (
 const (
 	// maxReply limits the stored text of a remote server's reply, in bytes.
 	maxReply = 500
-	// minAttempts is the number of attempts that must be made before a message can expire. The
-	// clock may be wrong, or no node may have been available to send it.
+	// minAttempts is the number of attempts that must be made before a message can expire. Age
+	// alone is not enough: the clock may be wrong, or no node may have been available to send.
 	minAttempts = 3
 	// slowDownPause is how long a site is paused after it has asked us to slow down.
 	slowDownPause = 15 * time.Minute
@@ -47,8 +47,8 @@ const saidSeparator = " said: "
 
 func formatReply(r client.Reply) string { return r.Host + saidSeparator + r.String() }
 
-// splitReason splits a reason built by formatReply or reason. If host is empty, the text is Covey's
-// own.
+// splitReason splits text from formatReply or reason into the remote host and its reply. If host is
+// empty, the text is an error from Covey itself.
 func splitReason(text string) (host, reply string) {
 	host, reply, ok := strings.Cut(text, saidSeparator)
 	if !ok || strings.Contains(host, " ") {
@@ -75,9 +75,9 @@ func reason(err error) string {
 	return err.Error()
 }
 
-// isPermanent reports whether a failure is permanent. A rejection before MAIL is not: it concerns
-// the host rather than the message, and another host or a later attempt may succeed. Nor is a 552
-// for a full mailbox (RFC 5321 section 4.5.3.1.10).
+// isPermanent reports whether a failure is permanent. A rejection before MAIL is treated as
+// temporary, because it concerns the host rather than the message and another host or a later
+// attempt may succeed. So is a 552 reply to RCPT for a full mailbox (RFC 5321 section 4.5.3.1.10).
 func (s *sender) isPermanent(got client.Result) bool {
 	r := got.Reply
 	switch {
@@ -90,8 +90,8 @@ func (s *sender) isPermanent(got client.Result) bool {
 	return meaning != replies.Later && meaning != replies.Encrypt && !s.smarthostRejectsUs(r)
 }
 
-// smarthostRejectsUs reports whether a smarthost rejects this cluster rather than the message. An
-// operator's as-it-says rule overrides that.
+// smarthostRejectsUs reports whether a smarthost rejects this cluster rather than the message. It
+// returns false if the reply matches an "as-it-says" rule in the reply table.
 func (s *sender) smarthostRejectsUs(r client.Reply) bool {
 	if s.cfg.Smarthost == nil || !rejectsClient(r) {
 		return false
@@ -196,7 +196,7 @@ func containsAny(text string, phrases ...string) bool {
 	return slices.ContainsFunc(phrases, func(p string) bool { return strings.Contains(text, p) })
 }
 
-// rejectsClient reports whether a server refuses to relay for this host or requires authentication.
+// rejectsClient reports whether a server refuses to relay for us or requires authentication.
 func rejectsClient(r client.Reply) bool {
 	text, policy := replyText(r), strings.HasPrefix(r.Enhanced, "5.7.")
 	switch {
@@ -220,8 +220,8 @@ func tooBig(r client.Reply) bool {
 	return containsAny(text, "message size", "too large", "too big", "size limit") && !containsAny(text, "mailbox", "quota")
 }
 
-// rejectsNullSender reports whether a reply to a transaction from <> rejects that sender. Many
-// servers delay their verdict on the sender until RCPT or the end of the data.
+// rejectsNullSender reports whether a reply rejects the null sender <>. Many servers do not reject
+// a sender at MAIL, but wait until RCPT or the end of the data.
 func rejectsNullSender(r client.Reply) bool {
 	return r.Code >= 500 && (r.Stage == client.AtMail || r.Enhanced == "5.1.7" || r.Enhanced == "5.1.8" ||
 		containsAny(replyText(r), "<>", "sender", "mail from", "return path", "return-path", "reverse-path", "bounce"))

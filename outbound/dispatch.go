@@ -14,22 +14,22 @@ import (
 )
 
 const (
-	// domainBatch is the number of domains that are read at a time, and dueBatch the number of due
-	// recipients that are read for each.
+	// domainBatch is the number of domains that are read from the queue at a time. dueBatch is the
+	// number of due recipients that are read for each domain.
 	domainBatch = 64
 	dueBatch    = 100
 	// claimBatch is the approximate number of recipients that one command claims.
 	claimBatch = 1000
-	// claimTimeout is the timeout for that command.
+	// claimTimeout is the timeout for a claim command.
 	claimTimeout = 5 * time.Second
-	// busyPause is how long a domain is skipped when its sender is at capacity.
+	// busyPause is how long a domain is skipped when its sending node is at capacity.
 	busyPause = time.Second
-	// maxPause caps the pause that a sender can request.
+	// maxPause caps the pause that a sending node can request.
 	maxPause = time.Hour
 )
 
-// A dispatcher hands the due mail of the shards that this node leads to the nodes that send it. It
-// keeps no copy of the queue, only a record of recent offers and paused domains.
+// A dispatcher finds due mail in the shards that this node leads and hands it to the sending nodes.
+// It keeps no copy of the queue, only a record of recent offers and paused domains.
 type dispatcher struct {
 	cfg     *Config
 	service *Service
@@ -40,7 +40,7 @@ type dispatcher struct {
 	passes  sync.WaitGroup
 }
 
-// A leaderTerm holds the state for one term in which this node leads a shard.
+// A leaderTerm holds the dispatcher's state for one Raft term in which this node leads a shard.
 type leaderTerm struct {
 	shard  covey.ShardID
 	term   uint64
@@ -53,8 +53,8 @@ type leaderTerm struct {
 	caughtUp      bool                       // everything committed in earlier terms has been applied locally
 	lastSettle    time.Time                  // time of the last check of open attempts
 	lastSkewCheck time.Time                  // time of the last correctSkew check
-	skewCursor    uint64                     // last message that it checked; 0: start over
-	lastContact   map[covey.NodeID]time.Time // when a node last responded; initially, its last possible contact with a leader
+	skewCursor    uint64                     // last message that correctSkew checked; 0: start over
+	lastContact   map[covey.NodeID]time.Time // when each node last responded; initially from lastPossibleContact
 	unresponsive  map[covey.NodeID]time.Time // unresponsive nodes, and until when they are skipped
 	paused        map[string]time.Time       // paused domains, and until when
 	offered       offers
@@ -64,14 +64,13 @@ type leaderTerm struct {
 	reports reportState // used only by reporting passes, which never overlap
 }
 
-// A passState tracks the background passes of one kind.
+// A passState tracks the background passes (scans of a shard's queue) for sending or for reporting.
 type passState struct{ busy, again, failed bool }
 
 func newDispatcher(cfg *Config, service *Service) *dispatcher {
 	return &dispatcher{cfg: cfg, service: service, led: make(map[covey.ShardID]*leaderTerm)}
 }
 
-// lead implements Service.Lead.
 func (d *dispatcher) lead(id covey.ShardID, term uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -93,7 +92,6 @@ func (d *dispatcher) lead(id covey.ShardID, term uint64) {
 	}
 }
 
-// kick implements Service.Kick.
 func (d *dispatcher) kick(id covey.ShardID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -245,11 +243,11 @@ type dueMail struct {
 	domain     string
 	recipients int
 	messages   []storage.OutgoingMessage
-	offer      bool // the chosen sender claims messages itself
+	offer      bool // the sending node claims the messages itself
 }
 
-// open returns the shard's state. The first call in a term waits until everything committed earlier
-// has been applied.
+// open returns a reader for the shard. The first call in a term waits until everything committed in
+// earlier terms has been applied.
 func (d *dispatcher) open(t *leaderTerm) (storage.Reader, error) {
 	if t.caughtUp {
 		return d.cfg.Shards.Local(t.shard)
@@ -262,7 +260,7 @@ func (d *dispatcher) open(t *leaderTerm) (storage.Reader, error) {
 	return shard, err
 }
 
-// dispatch hands out as much due mail as the senders accept, and reports whether they accepted any.
+// dispatch hands due mail to the sending nodes, and reports whether they accepted any of it.
 func (d *dispatcher) dispatch(t *leaderTerm, due []dueMail) (dispatched bool, err error) {
 	for node, batches := range d.service.chooseSenders(t, due) {
 		var batch []storage.OutgoingMessage
@@ -282,8 +280,8 @@ func (d *dispatcher) dispatch(t *leaderTerm, due []dueMail) (dispatched bool, er
 	return dispatched, nil
 }
 
-// claimAndAssign claims messages on behalf of a node that runs an earlier version and cannot claim
-// them itself, and sends it the claimed ones. It reports whether there were any.
+// claimAndAssign claims messages on behalf of a node whose version is too old to claim them itself,
+// and passes the claimed messages to that node. It reports whether any were claimed.
 func (d *dispatcher) claimAndAssign(t *leaderTerm, node covey.NodeID, due []storage.OutgoingMessage) (assigned bool, err error) {
 	cmd := storage.Attempt{Node: node, Time: d.cfg.Now()}
 	for i := range due {
@@ -314,15 +312,15 @@ func (d *dispatcher) claimAndAssign(t *leaderTerm, node covey.NodeID, due []stor
 	return true, nil
 }
 
-// propose proposes a command that must not be canceled when the term ends: an attempt that was
-// opened but never assigned would stay open.
+// propose proposes a command and waits for the result even if the term ends. Otherwise an attempt
+// could be recorded in the shard but never assigned to a node, and would stay open.
 func (d *dispatcher) propose(t *leaderTerm, cmd storage.Command) (*storage.Result, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.ctx), claimTimeout)
 	defer cancel()
 	return d.cfg.Propose(ctx, t.shard, t.term, cmd)
 }
 
-// cancelAttempts closes attempts that never reached their sender.
+// cancelAttempts closes attempts whose jobs never reached the sending node.
 func (d *dispatcher) cancelAttempts(t *leaderTerm, node covey.NodeID, begun time.Time, jobs []job) error {
 	cmd := storage.Outcome{Node: node, Time: begun}
 	for i := range jobs {
@@ -332,7 +330,6 @@ func (d *dispatcher) cancelAttempts(t *leaderTerm, node covey.NodeID, begun time
 	return err
 }
 
-// selection selects the recipients listed in m.
 func selection(m *storage.OutgoingMessage) storage.Selection {
 	s := storage.Selection{Message: m.Number}
 	for _, r := range m.Recipients {
@@ -341,7 +338,6 @@ func selection(m *storage.OutgoingMessage) storage.Selection {
 	return s
 }
 
-// countRecipients returns the total number of recipients in list.
 func countRecipients(list []storage.OutgoingMessage) (n int) {
 	for i := range list {
 		n += len(list[i].Recipients)
@@ -363,9 +359,9 @@ func claimedOnly(m storage.OutgoingMessage, claimed map[recipientID]bool) storag
 	return m
 }
 
-// dropRecalled removes the scheduled messages that their authors have canceled by deleting their
-// copies, and returns the remaining due messages. The check happens when a message becomes due, not
-// when the copy is deleted, because until then the copy can be restored from Trash.
+// dropRecalled removes canceled scheduled messages from the queue and returns the other due
+// messages. A user cancels a message by deleting the copy in their mailbox. This is checked only
+// when the message becomes due, because until then the copy can be restored from Trash.
 func (d *dispatcher) dropRecalled(t *leaderTerm, shard storage.Reader, due []storage.OutgoingMessage) (rest []storage.OutgoingMessage, err error) {
 	rest = slices.DeleteFunc(due, func(m storage.OutgoingMessage) bool {
 		recalled := false

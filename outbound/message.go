@@ -31,12 +31,12 @@ type signedMessage struct {
 // keyTimeout is how long after submission a message waits for its domain's first DKIM key.
 const keyTimeout = time.Minute
 
-// smallMessage is the size below which a message reserves no memory. maxWorkers already limits such
-// messages, and stalled transfers of large messages must not block them.
+// Messages smaller than smallMessage reserve no memory. maxWorkers already limits their number, and
+// stalled transfers of large messages must not block them.
 const smallMessage = 32 << 10
 
-// reserve grows held by the memory needed to sign and transmit a message. It waits until ctx is
-// done, because a lack of memory must not count as a delivery attempt.
+// reserve adds the memory needed to sign and transmit a message to the reservation held. It keeps
+// waiting until ctx is done, because a lack of memory must not count as a failed attempt.
 func reserve(ctx context.Context, held *memory.Reservation, summary *message.Summary) error {
 	if summary.Size < smallMessage {
 		return nil
@@ -50,7 +50,7 @@ func reserve(ctx context.Context, held *memory.Reservation, summary *message.Sum
 	}
 }
 
-// open reads and signs a message. It adds the memory that it needs to held.
+// open reads and signs a message. It adds the memory that it needs to the reservation held.
 func (s *sender) open(ctx context.Context, j *job, held *memory.Reservation) (*signedMessage, error) {
 	m := &j.Message
 	stored, summary, err := s.cfg.Mail(ctx, j.Shard, m)
@@ -79,9 +79,9 @@ func (s *sender) open(ctx context.Context, j *job, held *memory.Reservation) (*s
 }
 
 // autoReplyAuthor returns the local author of a vacation reply, and the zero Address for other
-// mail. RFC 3834 section 3.3 allows the author as the envelope sender; reports must keep <>. This
-// cannot loop: the queue still records the sender as <> and never bounces the message, and a remote
-// bounce comes from <> and gets no vacation reply.
+// mail. If a server rejects <>, RFC 3834 section 3.3 allows the author as the envelope sender;
+// delivery reports must keep <>. No mail loop can result: the queue still records the sender as <>
+// and never bounces the message, and a remote bounce comes from <> and gets no vacation reply.
 func (s *sender) autoReplyAuthor(stored io.ReaderAt, summary *message.Summary) (covey.Address, error) {
 	authors, unambiguous := summary.From()
 	if !unambiguous || len(authors) != 1 || !s.cfg.Local(authors[0].Domain) {
@@ -165,7 +165,7 @@ func (sm *signedMessage) message(m *storage.OutgoingMessage, to []storage.Outgoi
 	return c
 }
 
-// An eofCheck is an empty Reader that calls a function and fails if that does.
+// An eofCheck is an empty Reader that calls the function and returns its error, or else io.EOF.
 type eofCheck func() error
 
 func (e eofCheck) Read([]byte) (int, error) {

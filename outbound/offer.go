@@ -9,12 +9,12 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// offerInterval is how long a shard's leader waits before it offers a still-due recipient again. It
-// limits the delay when a sender dies or drops its offers.
+// offerInterval is how long a shard's leader waits before it repeats an offer that was not claimed.
+// It limits the delay when a sending node dies or drops its offers.
 const offerInterval = 5 * time.Second
 
-// offers remembers what a shard's leader has offered recently, by domain. It only saves work:
-// senders ignore repeated offers, and the claim in the shard decides who transmits.
+// offers records, by domain, the mail that a shard's leader has recently offered to sending nodes.
+// It is only an optimization: nodes ignore repeated offers, and only a claim lets them send.
 type offers map[string]map[offerKey]time.Time
 
 // An offerKey identifies the next attempt for a recipient.
@@ -57,7 +57,7 @@ func (t *leaderTerm) due(shard storage.Reader, domain string, now time.Time) ([]
 		return nil, err
 	}
 	if n := countRecipients(list); n == maxSiteJobs || dueBatch <= n && n < limit {
-		// This is all that the sender can queue. Do not read a backlog again for every new message.
+		// The sending node cannot queue more. Pause, or every new message would rescan the backlog.
 		t.paused[domain] = now.Add(busyPause / 2)
 	}
 	unclaimed := make(map[offerKey]time.Time)
@@ -79,8 +79,7 @@ func (t *leaderTerm) due(shard storage.Reader, domain string, now time.Time) ([]
 	return rest, nil
 }
 
-// offer queues messages at a node without claiming them, and reports whether the node accepted
-// them.
+// offer passes unclaimed messages to a sending node, and reports whether the node queued them.
 func (d *dispatcher) offer(t *leaderTerm, node covey.NodeID, due []storage.OutgoingMessage) bool {
 	now := d.cfg.Now()
 	jobs := make([]job, len(due))

@@ -1,14 +1,15 @@
 // Package outbound sends mail to remote servers.
 //
-// The outbound queue is part of the replicated state of the sender's shard (storage.Outgoing). The
-// shard's leader finds due mail (dispatcher) and offers it to the node that sends for the
-// recipient's domain (sender). All shards use the same node for a domain, so that greylisting and
-// provider rate limits see a single IP address. The sender claims each message in the shard just
-// before it transmits it, and records the outcome there.
+// The outbound queue is part of the replicated state of the author's shard (storage.Outgoing). The
+// shard's leader finds due mail (see dispatcher) and offers it to the sending node for the
+// recipient's domain (see sender). All shards use the same node for a domain, so that greylisting
+// and provider rate limits see a single IP address. Just before it transmits a message, the sending
+// node claims it: it records an open attempt in the shard. Recording the outcome closes the
+// attempt.
 //
-// If a node dies while sending, its attempts stay open in the shard. The leader queries the node
-// when it returns, and only then starts another attempt. A duplicate is possible, and is counted,
-// when a remote server accepted a message and the node died before it could record that.
+// If a node dies while sending, its attempts stay open. The leader queries the node when it is back
+// up, and only then starts another attempt. If a remote server accepted a message and the node died
+// before recording that, the message is sent twice; a metric counts possible duplicates.
 //
 // DESIGN.md explains the design.
 package outbound
@@ -43,13 +44,13 @@ type Config struct {
 	Propose func(ctx context.Context, id covey.ShardID, term uint64, cmd storage.Command) (*storage.Result, error)
 
 	// Senders returns the nodes that can send mail, which may include this one. Nodes returns every
-	// node that has ever been able to, because some may have died while sending.
+	// node that was ever able to send, because a former sender may still have open attempts.
 	Senders, Nodes func() []covey.NodeID
-	// Leaving reports whether one of Senders is about to be removed from the cluster. Removed
-	// reports whether one of Nodes has been removed.
+	// Leaving reports whether a node is about to be removed from the cluster. Removed reports
+	// whether it has been removed.
 	Leaving, Removed func(covey.NodeID) bool
-	// Dead reports whether the whole cluster considers one of Nodes dead, and since when. If nil,
-	// no node is considered dead.
+	// Dead reports whether the whole cluster considers a node dead, and since when. If nil, no node
+	// is considered dead.
 	Dead func(covey.NodeID) (since time.Time, dead bool)
 
 	// Ask sends a request to another node's Serve method and returns the response.
@@ -71,9 +72,9 @@ type Config struct {
 	// Signer returns the DKIM key with the given name. If Signer or its result is nil, the message
 	// is sent unsigned.
 	Signer func(key string) (*sign.Signer, error)
-	// AwaitKey returns the name of a domain's DKIM key for a message that names none, or "" if the
-	// domain will not get one. If the key is being created, it waits until ctx is done. If nil,
-	// such mail is sent unsigned.
+	// AwaitKey returns the name of a domain's DKIM key, or "" if the domain will not get one. It is
+	// called for messages that were queued without a key, and waits for a key that is being created
+	// until ctx is done. If AwaitKey is nil, such mail is sent unsigned.
 	AwaitKey func(ctx context.Context, domain string) (string, error)
 
 	Resolver *mx.Resolver
@@ -83,7 +84,7 @@ type Config struct {
 	Smarthost *client.Server // resolved by name if it has no address; nil: deliver to MX hosts
 	Port      uint16         // port of remote servers; 0: 25
 	Replies   *replies.Book  // classifies negative replies; nil: the built-in table
-	Domain    string         // reports come from this domain's postmaster if the sender is not Local
+	Domain    string         // reports to non-local senders come from this domain's postmaster
 
 	// Memory limits the buffers of large messages in transit; nil: no limit.
 	Memory *memory.Budget

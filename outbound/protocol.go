@@ -33,7 +33,7 @@ type recipientID struct {
 	Recipient uint32 `json:"recipient"`
 }
 
-// An openAttempt is a recipient with an attempt in progress.
+// An openAttempt identifies a delivery attempt that has been claimed but has no recorded result.
 type openAttempt struct {
 	recipientID
 	Begun int64  `json:"begun"` // in Unix seconds
@@ -57,18 +57,17 @@ type demand struct {
 	Retry      bool   `json:"retry"` // all of them have been attempted before
 }
 
-// An allowance is the number of those recipients that the sender accepts now.
+// An allowance is the number of recipients in a demand that the sending node can accept now.
 type allowance struct {
 	Recipients int           `json:"recipients"`
 	Pause      time.Duration `json:"pause"` // until the next offer; a duration, because clocks differ
 }
 
-// A response is the reply to a request.
 type response struct {
 	Allowances []allowance   `json:"room,omitempty"` // one for each of request.Demands
 	Lost       []openAttempt `json:"lost,omitempty"` // the attempts in request.Open that are not in flight
 
-	// Claims is set with Allowances if the node understands Offers. Earlier versions do not.
+	// Claims accompanies Allowances, and is true if the node supports Offers. Old versions do not.
 	Claims bool `json:"claims,omitempty"`
 }
 
@@ -127,7 +126,7 @@ const (
 	// callTimeout is the timeout for a request to another node.
 	callTimeout = 5 * time.Second
 	// unresponsiveFactor sets how long an unresponsive node is skipped, as a multiple of the time
-	// that the failed request took. A node that refuses immediately may be back in a moment.
+	// that the failed request took. A request that fails quickly often means only a restart.
 	unresponsiveFactor = 6
 )
 
@@ -149,8 +148,8 @@ func (s *Service) call(ctx context.Context, node covey.NodeID, req request) (res
 	return resp, err
 }
 
-// chooseSenders assigns each domain's due mail to the first sender that responds, up to the amount
-// that the sender accepts.
+// chooseSenders assigns each domain's due mail to a sending node, up to the amount that the node
+// can accept. If a node does not respond, another is chosen.
 func (s *Service) chooseSenders(t *leaderTerm, due []dueMail) map[covey.NodeID][]dueMail {
 	now := s.cfg.Now()
 	unresponsive := func(id covey.NodeID) bool { return t.unresponsive[id].After(now) }

@@ -30,7 +30,7 @@ func providers() []provider {
 var defaultProvider = provider{conns: maxSiteConns, messages: 100}
 
 // providerOf returns the provider that runs an MX host. Unknown hosts are grouped by registered
-// domain, so that all of co.uk does not count as one provider.
+// domain, using the public suffix list so that co.uk does not count as one provider.
 func providerOf(host string) provider {
 	host = strings.ToLower(strings.TrimSuffix(host, "."))
 	for _, p := range providers() {
@@ -58,8 +58,8 @@ type connSlots struct {
 	users int           // workers that hold or await a slot
 }
 
-// errProviderBusy means that as many workers are waiting for a provider as it allows connections.
-// Letting more wait would leave no workers for other sites.
+// errProviderBusy means that the number of workers waiting for a provider equals its connection
+// limit. If more were allowed to wait, no workers would be left for other sites.
 var errProviderBusy = covey.Errorf(covey.Limit, "connection limit for this provider reached")
 
 // contended reports whether a worker is waiting for one of the provider's slots.

@@ -17,8 +17,8 @@ const (
 )
 
 // A recorder writes the results of attempts to their shards. Results that arrive while a command is
-// in flight are batched into the next one. It retries until it succeeds or the node stops; in that
-// case the attempt stays open, and the shard's leader queries it later.
+// in flight are batched into the next one. It retries until it succeeds or the node stops. If the
+// node stops first, the attempt stays open, and the shard's leader asks about it later.
 type recorder struct {
 	cfg *Config
 
@@ -110,8 +110,8 @@ func (r *recorder) write(id covey.ShardID, q *resultQueue) {
 	}
 }
 
-// nextBatch splits list into the results of its first attempt, which fit into one command, and the
-// rest.
+// nextBatch returns up to recordBatch results that belong to the same attempt as list[0], and the
+// remaining results.
 func (r *recorder) nextBatch(list []pendingResult) (batch, rest []pendingResult) {
 	for _, p := range list {
 		if p.attempt == list[0].attempt && len(batch) < recordBatch {

@@ -10,8 +10,7 @@ import (
 // Lifetime is how long a message stays queued before it bounces, unless its sender asks for less.
 const Lifetime = 5 * 24 * time.Hour
 
-// delayWarningAge is the age at which the sender is warned that a message is still queued. Without
-// a warning, users find out only weeks later.
+// delayWarningAge is the age at which the sender is warned that a message is still queued.
 const delayWarningAge = 4 * time.Hour
 
 // retrySchedule lists the delay after each failed attempt. The last entry repeats.
@@ -26,8 +25,8 @@ func backoff(tries uint32) time.Duration {
 	return p*4/5 + rand.N(p*2/5)
 }
 
-// scheduledTries returns the number of attempts that count for the backoff: no more than the
-// schedule would have made at the message's age. Manual retries therefore do not lengthen it.
+// scheduledTries returns the attempt count on which the backoff is based: tries, capped at the
+// number that retrySchedule allows for the message's age. Manual retries thus add no backoff.
 func scheduledTries(m *storage.OutgoingMessage, tries uint32, now time.Time) uint32 {
 	age := now.Sub(m.Time)
 	if m.NotBefore.After(m.Time) {

@@ -15,9 +15,9 @@ import (
 const (
 	// maxJobs limits the recipients that are queued in memory or in flight; the rest wait in their
 	// shards. A site gets at most maxSiteJobs, and never more than an eighth of the free capacity,
-	// so that slow sites leave capacity for the others. Half is reserved for sites with new mail.
+	// so that slow sites cannot starve the others. Retries may use only half of maxJobs.
 	maxJobs, maxSiteJobs = 20_000, 1000
-	// maxWorkers limits concurrent connections, which are shared in the same way.
+	// maxWorkers limits concurrent connections, which are divided among sites like maxJobs.
 	maxWorkers = 1000
 	// shareDivisor limits a site to this fraction (1/n) of the free capacity.
 	shareDivisor = 8
@@ -25,12 +25,12 @@ const (
 	idleTimeout = 2 * time.Second
 	// shutdownGrace is how long transactions in flight may take to finish when the node stops.
 	shutdownGrace = 5 * time.Second
-	// cacheSize limits the number of idle sites, and of hosts, that are remembered.
+	// cacheSize limits the entries in each of the caches idleSites, brokenTLS and alerted.
 	cacheSize = 10_000
 )
 
-// A sender transmits the mail assigned to this node. Sites are independent of each other: a slow or
-// dead site uses only its own share of the capacity.
+// A sender transmits the mail assigned to this node. Sites (the servers for one domain) are
+// independent of each other: a slow or dead site uses only its own share of the capacity.
 type sender struct {
 	cfg      *Config
 	recorder *recorder
@@ -99,8 +99,8 @@ func (s *sender) readyLocked() error {
 	return nil
 }
 
-// allowances returns how much of the demanded mail this node accepts. covey.Unavailable means that
-// another node must send it.
+// allowances returns how many recipients of each demand this node can accept. covey.Unavailable
+// means that another node must send the mail.
 func (s *sender) allowances(demands []demand) ([]allowance, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -168,9 +168,9 @@ func (s *sender) enqueue(jobs []job, admit func(*job)) error {
 	return nil
 }
 
-// markInFlightLocked marks a job's recipients as in flight and returns those that were not already.
-// Two leaders may assign the same message, the earlier one just before it loses leadership. The
-// result of the running attempt then counts for the new one.
+// markInFlightLocked marks a job's recipients as in flight and returns the newly marked ones. After
+// a leader change, the old and the new leader may both assign the same message. The result of the
+// attempt that is already running is then recorded for the new attempt.
 func (s *sender) markInFlightLocked(j job) (rest []storage.OutgoingRecipient) {
 	inFlight := s.inFlight[j.Shard]
 	if inFlight == nil {
@@ -188,8 +188,8 @@ func (s *sender) markInFlightLocked(j job) (rest []storage.OutgoingRecipient) {
 	return rest
 }
 
-// lost returns those of a shard's open attempts that are not in flight on this node. The query also
-// counts as contact with the shard's leader.
+// lost returns the attempts in open that this node is not working on. The call also counts as
+// contact with the shard's leader.
 func (s *sender) lost(id covey.ShardID, open []openAttempt) (lost []openAttempt) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -283,7 +283,7 @@ func (s *sender) finish(j job, results []storage.AttemptResult) {
 	}
 }
 
-// alert logs an error that needs operator action, once per hour rather than for each message.
+// alert logs an error that needs operator action, at most once per hour for each text and server.
 func (s *sender) alert(text, server, cause string) {
 	s.mu.Lock()
 	last, ok := s.alerted.Load(text + server)

@@ -11,8 +11,8 @@ import (
 	"github.com/covey-mail/covey/outbound/mx"
 )
 
-// maxAddresses limits the addresses of a site that are tried for one message. maxPerHost limits
-// them per host and address family, so that the next host and IPv4 also get tried.
+// maxAddresses limits the IP addresses of a site that are tried for one message. maxPerHost is the
+// limit per host and address family, so that the next host and IPv4 also get tried.
 const maxAddresses, maxPerHost = 8, 2
 
 var errNoAlternate = covey.Errorf(covey.Unavailable, "no alternate address is available")
@@ -41,7 +41,7 @@ func (w *worker) servers(ctx context.Context, only family) ([]client.Server, err
 	return list[:min(len(list), maxAddresses)], nil
 }
 
-// resolve returns the site's servers, one entry per address.
+// resolve returns the site's servers, one entry per IP address.
 func (w *worker) resolve(ctx context.Context) ([]client.Server, error) {
 	cfg := w.s.cfg
 	if cfg.Smarthost != nil {
@@ -97,7 +97,7 @@ func limitPerFamily(addrs []netip.Addr) (list []netip.Addr) {
 	return list
 }
 
-// smarthost returns the smarthost, one entry per address.
+// smarthost resolves the smarthost and returns one entry per IP address.
 func (s *sender) smarthost(ctx context.Context) (list []client.Server, err error) {
 	to := *s.cfg.Smarthost
 	if to.Addr.Addr().IsValid() {

@@ -14,8 +14,8 @@ const (
 	settleInterval = 5 * time.Second
 	// settleBatch is the approximate number of open attempts in one query.
 	settleBatch = 1000
-	// leaderContactTimeout is how long a sender continues without contact from a shard's leader.
-	// After that it sends no final dot for any of the shard's messages.
+	// leaderContactTimeout is how long a node keeps sending without contact from a shard's leader.
+	// After that it completes no SMTP transaction for any of the shard's messages.
 	leaderContactTimeout = 2 * time.Minute
 	// lostAfter is how long the leader waits for an unresponsive node. By then both
 	// leaderContactTimeout and the remote server's reply timeout have expired, so the node has
@@ -26,8 +26,8 @@ const (
 	removedAfter = leaderContactTimeout + time.Minute
 )
 
-// settle closes abandoned attempts, whose node died or restarted while sending. It is then unknown
-// whether the remote server has the message, so the message is sent again.
+// settle closes attempts that were abandoned because their node died or restarted while sending.
+// The remote server may or may not have received such a message, so it is sent again.
 func (d *dispatcher) settle(t *leaderTerm, shard storage.Reader) error {
 	now := d.cfg.Now()
 	if now.Sub(t.lastSettle) < settleInterval {
@@ -53,7 +53,7 @@ func (d *dispatcher) settle(t *leaderTerm, shard storage.Reader) error {
 	return nil
 }
 
-// lost returns those of a node's open attempts that the node is not working on.
+// lost returns the open attempts that a node has abandoned: all of them if it has timed out.
 func (d *dispatcher) lost(t *leaderTerm, node covey.NodeID, open []storage.OutgoingMessage) []openAttempt {
 	list := openAttempts(open)[node]
 	now := d.cfg.Now()
@@ -79,9 +79,9 @@ func (d *dispatcher) lost(t *leaderTerm, node covey.NodeID, open []storage.Outgo
 	return list
 }
 
-// lastPossibleContact estimates when a node last heard from any leader of the shard, for a leader
-// that has not queried it yet. That is the time when the cluster declared the node dead, or the
-// start of its latest attempt if that is later.
+// lastPossibleContact returns the latest time at which a node could have heard from an earlier
+// leader of the shard. For a dead node, that is when it was declared dead or when its last attempt
+// began, whichever is later. For any other node it is now.
 func (d *dispatcher) lastPossibleContact(node covey.NodeID, open []storage.OutgoingMessage, now time.Time) time.Time {
 	last, dead := d.cfg.Dead(node)
 	if !dead {
@@ -113,7 +113,7 @@ func openAttempts(list []storage.OutgoingMessage) map[covey.NodeID][]openAttempt
 	return byNode
 }
 
-// release closes those of a node's open attempts whose outcome is unknown.
+// release closes a node's lost attempts and schedules their recipients for a retry.
 func (d *dispatcher) release(t *leaderTerm, node covey.NodeID, open []storage.OutgoingMessage, lost []openAttempt) error {
 	now := d.cfg.Now()
 	messages := make(map[uint64]*storage.OutgoingMessage)
@@ -121,7 +121,7 @@ func (d *dispatcher) release(t *leaderTerm, node covey.NodeID, open []storage.Ou
 		messages[open[i].Number] = &open[i]
 	}
 	due := func(a openAttempt) time.Time {
-		if m := messages[a.Message]; m != nil && a.Tries > 1 { // the message may be what crashes nodes
+		if m := messages[a.Message]; m != nil && a.Tries > 1 { // back off, in case this message crashes nodes
 			return now.Add(backoff(scheduledTries(m, a.Tries-1, time.Unix(a.Begun, 0))))
 		}
 		return now
@@ -145,7 +145,7 @@ func (s *Service) ReleaseStalled(ctx context.Context, id covey.ShardID, list []s
 	for node, lost := range openAttempts(list) {
 		if _, dead := s.cfg.Dead(node); !dead {
 			if _, err := s.call(ctx, node, request{Shard: id, Open: lost}); err == nil {
-				continue // it is transmitting, or settle will release them in a moment
+				continue // the node is alive: it is still sending, or settle will release them
 			}
 		}
 		for _, cmd := range unknownOutcomes(node, lost, func(openAttempt) time.Time { return now }) {

@@ -9,9 +9,10 @@ const (
 	initialConns, maxSiteConns = 5, 20
 	// crowdedPause is how long a site is paused when it refuses an additional connection.
 	crowdedPause = 5 * time.Second
-	// minReopenInterval is the minimum time between two effective calls of reopen for a site.
+	// minReopenInterval is the minimum time between two calls of reopen that unpause the same site.
 	minReopenInterval = 10 * time.Second
-	// retryTurn gives retries priority over new mail on every nth turn.
+	// Every retryTurn-th job of a site is a retry, if one is waiting. New mail has priority
+	// otherwise.
 	retryTurn = 5
 )
 
@@ -35,12 +36,11 @@ type site struct {
 
 func (st *site) waiting() int { return len(st.fresh) + len(st.retries) }
 
-// crowded reports whether the site is working but accepts no additional connection for now.
+// crowded reports whether the site is up, but is paused because it accepts no more connections.
 func (st *site) crowded(now time.Time) bool {
 	return st.pauseCause.untried && st.pausedUntil.After(now)
 }
 
-// nextLocked returns the next job. New mail comes first, except on every retryTurn-th turn.
 func (st *site) nextLocked() (j job) {
 	st.turn++
 	queue := &st.fresh
@@ -152,8 +152,8 @@ func (s *sender) delivered(st *site) {
 	}
 }
 
-// connectFailed records that a worker could not connect, and returns the failure for its mail. If
-// other workers are connected, the site has merely reached its connection limit.
+// connectFailed records that a worker could not connect, and returns the failure to report for its
+// mail. If other workers are connected, the site has merely reached its connection limit.
 func (s *sender) connectFailed(st *site, cause failure) failure {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -170,8 +170,8 @@ func (s *sender) connectFailed(st *site, cause failure) failure {
 	return cause
 }
 
-// reopen unpauses the sites of the given domains. It is rate limited, because a retry of many
-// messages calls it many times, and a site that is still down must not get a connection for each.
+// reopen unpauses the sites of the given domains. It is rate limited because a manual retry calls
+// it once per message, and a site that is still down must not be dialed for each message.
 func (s *sender) reopen(domains []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -49,7 +49,7 @@ func (d *dispatcher) correctSkew(t *leaderTerm, shard storage.Reader) error {
 	return nil
 }
 
-// dueTooLate selects the recipients of a message that are due later than any retry delay explains.
+// dueTooLate selects the recipients whose due time is further away than the longest retry delay.
 func dueTooLate(m *storage.OutgoingMessage, now time.Time) storage.Selection {
 	s := storage.Selection{Message: m.Number}
 	if now.Before(m.NotBefore) {

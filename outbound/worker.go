@@ -44,8 +44,8 @@ type worker struct {
 	conn        *client.Conn  // nil if not connected
 	provider    provider      // the provider that conn leads to
 	releaseSlot func()        // releases the provider's connection slot
-	remaining   int           // messages that conn may still carry
-	fresh       bool          // conn has carried no transaction yet
+	remaining   int           // how many more messages may be sent on conn
+	fresh       bool          // conn has not been used for a transaction yet
 	server      client.Server // the server of the current or last connection
 }
 
@@ -53,15 +53,15 @@ type worker struct {
 type failure struct {
 	text      string
 	permanent bool // the message bounces
-	untried   bool // not an attempt: this node is stopping or at capacity
+	untried   bool // does not count as an attempt: this node is stopping or at capacity
 }
 
 var nodeStopping = failure{text: "this node is shutting down", untried: true}
 
 func (w *worker) usable() bool { return w.conn != nil && w.remaining > 0 && w.conn.Usable() }
 
-// mayIdle reports whether the connection may stay open to wait for more mail. It may not while
-// other sites are waiting for its slot.
+// mayIdle reports whether the connection can stay open to wait for more mail. It must be closed if
+// another worker is waiting to connect to the same provider.
 func (w *worker) mayIdle() bool { return w.usable() && !w.s.limiter.contended(w.provider) }
 
 func (w *worker) close() {
@@ -108,7 +108,7 @@ func (w *worker) send(j job) []storage.AttemptResult {
 }
 
 // transactions sends a message over the open connection, in as many transactions as its recipients
-// need. Recipients whose result satisfies undecided are returned separately, without a result.
+// need. Recipients for whose result undecided returns true are returned in failed instead.
 func (w *worker) transactions(j job, data *signedMessage, rest []storage.OutgoingRecipient, undecided func(client.Result) bool) (results []storage.AttemptResult, failed []failedRecipient) {
 	for again := false; len(rest) > 0; again = true {
 		if !w.usable() {
@@ -129,7 +129,7 @@ func (w *worker) transactions(j job, data *signedMessage, rest []storage.Outgoin
 		fallback := data.fallback // used once at most
 		for i, res := range got {
 			switch {
-			case res.Full: // others were accepted, so the loop terminates
+			case res.Full: // recipient limit; others were accepted, so the loop terminates
 				resend = append(resend, rest[i])
 			case res.Err != nil && !fallback.IsZero() && rejectsNullSender(res.Reply):
 				data.from, data.fallback = fallback, covey.Address{}
@@ -158,8 +158,8 @@ func (w *worker) transact(j job, data *signedMessage, to []storage.OutgoingRecip
 		}
 		return nil
 	})
-	// A raw 8-bit header from a client that did not ask for SMTPUTF8 goes to any 8-bit clean server:
-	// nearly all accept it.
+	// If the submitting client did not ask for SMTPUTF8, a raw 8-bit header is sent as is to any
+	// server that offers 8BITMIME. Nearly all of them accept it.
 	m.UTF8 = data.mail.EightBitHeader && (j.Message.UTF8 || !w.conn.Offers("8BITMIME"))
 	got := w.conn.Send(ctx, m)
 	for _, res := range got {
@@ -171,7 +171,7 @@ func (w *worker) transact(j job, data *signedMessage, to []storage.OutgoingRecip
 	return got
 }
 
-// errNoLeaderContact withholds the final dot of a message that another node may be sending by now.
+// errNoLeaderContact aborts a transaction because another node may be sending the message by now.
 var errNoLeaderContact = covey.Errorf(covey.Unavailable, "no contact with the leader of the message's shard")
 
 // connect opens a connection to one of the site's servers, or returns the reason why it cannot.
@@ -200,7 +200,7 @@ func (w *worker) connect() *failure {
 			return &failure{text: reason(dialErr)}
 		case never:
 			noMail = dialErr
-		case !noRoute(dialErr) || errors.Is(dialErr, syscall.EHOSTUNREACH): // the host is down; we do have its address family
+		case !noRoute(dialErr) || errors.Is(dialErr, syscall.EHOSTUNREACH): // the host is down, but its network is reachable
 			mayRecover = true
 		}
 		if err == nil || !isReply(err) {

@@ -39,7 +39,7 @@ type Config struct {
 
 	Roots *x509.CertPool // used with Verified; nil: the system roots
 
-	// Timeouts. The defaults are the minimums in RFC 5321 section 4.5.3.2, where it has one. A
+	// Timeouts. The defaults are the minimums that RFC 5321 section 4.5.3.2 specifies, if any. A
 	// shorter EndTimeout causes duplicates, because the server may have accepted the message.
 	ConnectTimeout time.Duration // to establish the connection; 0 means 30 s
 	TLSTimeout     time.Duration // for the TLS handshake; 0 means 1 minute
@@ -115,7 +115,7 @@ type Server struct {
 	Login     *Login // for a smarthost; nil: no authentication
 }
 
-// A Login holds the credentials for a smarthost. It is allowed only with Verified or on loopback.
+// A Login holds the credentials for a smarthost. It requires Verified TLS or a loopback address.
 type Login struct{ User, Password string }
 
 // validate checks s. In particular, it refuses to send a password to an unverified server.

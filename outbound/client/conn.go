@@ -49,9 +49,9 @@ func (c *Conn) TLS() (state tls.ConnectionState, ok bool) {
 	return t.ConnectionState(), true
 }
 
-// Usable reports whether Send may be called again. The server may still have disconnected, as
-// servers do after a few idle minutes. The next Send then fails at AtMail and leaves the connection
-// unusable; that does not count as an attempt for its message.
+// Usable reports whether Send may be called again. The server may nevertheless have disconnected,
+// as servers do after a few idle minutes. The next Send then fails at AtMail and leaves the
+// connection unusable; the caller should not count that as a delivery attempt.
 func (c *Conn) Usable() bool { return c.err == nil }
 
 // Close sends QUIT if the connection is still usable, waits up to a second for the reply, ignores
@@ -118,7 +118,7 @@ func (c *Conn) fail(r Reply, kind covey.Kind, cause error) *Error {
 		cause = context.Cause(c.ctx)
 	}
 	if kind != covey.Unknown && errors.Is(cause, covey.Unknown) {
-		cause = errors.New(cause.Error()) // an Unknown from Dial or Data must not read as "maybe delivered"
+		cause = errors.New(cause.Error()) // Unknown from Dial or Data would be mistaken for "maybe delivered"
 	}
 	c.err = &Error{Reply: r, Err: covey.Errorf(kind, "%w", cause)}
 	if c.raw != nil {
@@ -128,7 +128,7 @@ func (c *Conn) fail(r Reply, kind covey.Kind, cause error) *Error {
 }
 
 func (c *Conn) writeCommand(line string) {
-	_, _ = c.out.WriteString(line) // reply reports the error
+	_, _ = c.out.WriteString(line) // Conn.reply reports any write error
 	_, _ = c.out.WriteString("\r\n")
 }
 
@@ -180,9 +180,9 @@ func (c *Conn) read(s Stage, timeout time.Duration) (Reply, error) {
 	return r, err
 }
 
-// reply flushes the buffer and reads the reply to one command. A reply outside the expected class
-// is an error. The connection survives only an ordinary 4xx or 5xx reply. After a 421, an
-// unexpected reply or no reply, it is closed and all later calls return the same error.
+// reply flushes the buffer and reads the reply to one command. A reply whose first digit is not
+// class is an error. After an ordinary 4xx or 5xx reply the connection stays usable. After a 421,
+// an unexpected reply or no reply, it is closed and all later calls return the same error.
 func (c *Conn) reply(s Stage, timeout time.Duration, class int) (Reply, *Error) {
 	if c.err != nil {
 		return c.err.Reply, c.err

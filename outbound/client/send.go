@@ -21,7 +21,7 @@ type Message struct {
 	Size int64 // estimated size of Data; 0: not declared to the server
 
 	EightBit bool // Data has bytes above 127; BODY=8BITMIME is sent if the server offers it
-	UTF8     bool // the header has such bytes and requires SMTPUTF8; Send checks addresses itself
+	UTF8     bool // the header has bytes above 127 and requires SMTPUTF8; Send checks addresses itself
 
 	// DSN parameters (RFC 3461), sent only to servers that support them.
 	EnvelopeID string // ENVID, decoded; "": none

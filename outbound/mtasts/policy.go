@@ -58,9 +58,9 @@ func (p Policy) Match(host string) bool {
 	})
 }
 
-// Allows reports whether the policy permits delivery to an MX host: always, unless the mode is
-// Enforce and no pattern matches. Mail with no allowed host is deferred rather than bounced,
-// because the policy may be about to change.
+// Allows reports whether the policy permits delivery to an MX host. It returns false only if the
+// mode is Enforce and no pattern matches. Mail with no allowed host is deferred rather than
+// bounced, because the policy may be about to change.
 func (p Policy) Allows(host string) bool { return p.Mode != Enforce || p.Match(host) }
 
 // Parse parses a published policy (RFC 8461 section 3.2): "key: value" lines in any order. Unknown

@@ -33,8 +33,8 @@ type mxRecord struct {
 }
 
 // Hosts returns the mail exchangers for a domain or address literal, in the order in which to try
-// them. It returns at least one, or an *Error. It omits hosts without a usable address. It also
-// omits our own hosts and all that are not preferred over them, which would loop the mail back.
+// them. It returns at least one, or an *Error. It omits hosts without a usable address. To prevent
+// mail loops, it also omits our own hosts and any host of equal or lower priority.
 func (r *Resolver) Hosts(ctx context.Context, domain string) ([]Host, error) {
 	if strings.HasPrefix(domain, "[") {
 		return r.literal(domain)

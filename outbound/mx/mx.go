@@ -120,7 +120,8 @@ func ASCII(domain string) (string, error) {
 		return "", covey.Errorf(covey.Invalid, "%.64q is not a domain name", domain)
 	}
 	if !charset.IsASCII(name) {
-		// Convert each label separately: others may start with an underscore, which idna rejects.
+		// Convert only the non-ASCII labels: idna rejects ASCII labels that start with an
+		// underscore.
 		labels := strings.Split(name, ".")
 		for i, label := range labels {
 			if charset.IsASCII(label) {
@@ -232,8 +233,8 @@ func (e *Error) Unwrap() []error {
 	return []error{reasons[e.Reason].kind, e.Err}
 }
 
-// Temporary reports whether a later attempt may succeed. NoAddress is usually a configuration
-// mistake that gets fixed, but callers may expire such mail sooner than after Failed.
+// Temporary reports whether a later attempt may succeed. NoAddress counts as temporary because it
+// is usually a configuration mistake that gets fixed.
 func (e *Error) Temporary() bool { return reasons[e.Reason].kind.Temporary() }
 
 // Status returns the enhanced status code for reports to the sender, such as 5.1.10.

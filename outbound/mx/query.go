@@ -75,7 +75,7 @@ func (r *Resolver) lookup(ctx context.Context, name string, typ uint16) (answer,
 	})
 }
 
-// follow queries a name, and the target of its CNAME chain if the reply does not cover that.
+// follow queries a name. If the reply ends in a CNAME without records, it queries the target too.
 func (r *Resolver) follow(ctx context.Context, q question) (*cnameChain, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout*time.Duration(r.cfg.Tries))
 	defer cancel()
@@ -166,7 +166,7 @@ func negativeTTL(reply *dns.Msg) (ttl time.Duration, hasSOA bool) {
 func (r *Resolver) query(ctx context.Context, q question) (*dns.Msg, error) {
 	servers := r.servers()
 	first := int(r.preferred.Load())
-	errs := make([]error, len(servers)) // only the last error per server, as they appear in the queue
+	errs := make([]error, len(servers)) // keep one error per server: the text is stored in the queue
 	for i := range r.cfg.Tries {
 		at := (first + i) % len(servers)
 		reply, err := r.queryServer(ctx, servers[at], q)

@@ -18,8 +18,8 @@ type checker struct {
 	plan Plan
 }
 
-// Advice tells the operator how to fix a record. It is empty if the published record is good
-// enough, even if it differs: an SPF record, for example, can authorize our addresses in many ways.
+// Advice tells the operator how to fix a record. It is empty if the published record works, even if
+// it differs from the recommended one: SPF, for example, can authorize an address in many ways.
 type Advice struct {
 	Text    string
 	Unknown bool // the lookup failed: Text says why, and the record may be correct
@@ -39,8 +39,8 @@ func Check(ctx context.Context, r *mx.Resolver, p Plan, records []Record) []Advi
 	return list
 }
 
-// reason returns the first line of a lookup error, which has one line per server, without the name
-// that was looked up.
+// reason shortens a lookup error to the first DNS server's error, without the name that was looked
+// up.
 func reason(err error) string {
 	var e *mx.Error
 	if errors.As(err, &e) && e.Err != nil {
@@ -92,8 +92,8 @@ func (c *checker) mx(ctx context.Context, r Record) (string, error) {
 	return fmt.Sprintf("mail goes to %s, not to this host: add this record, and remove any MX that should no longer receive mail", strings.Join(names, ", ")), nil
 }
 
-// reachable checks that a host resolves to some address. It applies to hosts whose addresses are
-// unknown, which therefore have no address record in the plan.
+// reachable checks that a host name resolves. It checks only hosts whose IP addresses are unknown,
+// because the plan has address records for the others, and those are checked separately.
 func (c *checker) reachable(ctx context.Context, h Host) (string, error) {
 	if len(h.Addrs) > 0 {
 		return "", nil

@@ -23,7 +23,7 @@ const (
 	SlowDown                   // rate limited: the site is paused for a while
 	Blocked                    // needs operator action: an alert is logged
 	OtherFamily                // our IP address is rejected: the other address family may work
-	Encrypt                    // the server requires TLS, which has just failed
+	Encrypt                    // the server requires TLS, but we fell back to plaintext
 )
 
 var names = [...]string{"as-it-says", "later", "slow-down", "blocked", "other-family", "encrypt"}
@@ -42,7 +42,7 @@ type Table []rule
 //go:embed replies.txt
 var builtin string
 
-// Name is the key of the cluster's own table among its stored configuration texts.
+// Name is the key under which the cluster's own table is stored in the directory.
 const Name = "replies"
 
 // Known returns the text of the built-in table.
@@ -133,8 +133,8 @@ func NewBook(own func() string) *Book {
 	return b
 }
 
-// Meaning classifies a negative reply. A 421 during a transaction that no rule matches is treated
-// as a request to slow down.
+// Meaning classifies a negative reply. If no rule matches, a 421 reply during a transaction is
+// treated as a request to slow down.
 func (b *Book) Meaning(r client.Reply) Meaning {
 	meaning, listed := b.Lookup(r)
 	if !listed && r.Code == 421 && r.Stage >= client.AtMail {

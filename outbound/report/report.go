@@ -26,7 +26,7 @@ import (
 	"github.com/covey-mail/covey/internal/rawheader"
 )
 
-// Limits on the returned part of a message, in bytes.
+// Limits, in bytes, on the part of the original message that a report includes.
 const (
 	maxHeader = 64 << 10  // a longer header is truncated
 	maxFull   = 256 << 10 // for a longer message only the header is returned
@@ -180,7 +180,7 @@ func (w *writer) header(worst Action, id string) {
 	w.Field("MIME-Version", "1.0")
 }
 
-// An original is the returned part of a message, with CRLF line endings.
+// An original is the part of the original message that a report includes, with CRLF line endings.
 type original struct {
 	header   []byte // without the final blank line
 	whole    []byte // nil if only the header is returned

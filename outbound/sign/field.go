@@ -35,10 +35,10 @@ func (e *fieldEncoder) end(dst []byte) []byte {
 	return append(dst, encodeField(string(e.raw), e.charset)...)
 }
 
-// encodeField rewrites a header field in ASCII and in short lines, with the same meaning for a mail
-// client. Anything that has no such form is left unchanged: a non-ASCII local part, a very long
-// address or identifier, or a line that is not a field. Text that is not UTF-8 is read in charset
-// cs.
+// encodeField rewrites a header field in ASCII and in short lines, without changing what a mail
+// client displays. Anything that cannot be encoded is left unchanged: a non-ASCII local part, a
+// very long address or identifier, or a line that is not a field. Text that is not UTF-8 is decoded
+// from charset cs.
 //
 // The sender chooses cs, and submission has validated only the raw bytes. So the raw bytes alone
 // determine the structure of the field, and anything decoded from cs is written in encoded form.
@@ -76,7 +76,7 @@ var (
 		"from", "sender", "reply-to", "to", "cc", "bcc", "return-path", "delivered-to", "errors-to", "mail-followup-to", "mail-reply-to",
 		"disposition-notification-to", "return-receipt-to",
 	}
-	// idFields are read by software that does not decode encoded words.
+	// idFields lists fields that must not contain encoded words, because software parses them.
 	idFields = []string{
 		"message-id", "in-reply-to", "references", "date", "mime-version", "content-id", "content-location", "content-language",
 		"content-transfer-encoding", "dkim-signature", "authentication-results", "autocrypt", "autocrypt-gossip", "face", "x-face", "thread-index",
@@ -261,7 +261,8 @@ func (w *fieldWriter) phrase(tokens []string) {
 			continue
 		}
 		end := slices.IndexFunc(tokens, func(t string) bool { return t[0] == '(' })
-		// Some parsers, such as net/mail, reject a comment after an encoded word, so it joins the name.
+		// Some parsers, such as net/mail, reject a comment after an encoded word. Encode it with
+		// the name.
 		if end < 0 || needsEncoding(strings.Join(tokens[:end], "")) {
 			end = len(tokens)
 		}
@@ -321,7 +322,7 @@ func (w *fieldWriter) token(t string, convert func(string) string) {
 	case isSpace(t[0]):
 		w.space = t
 	case t[0] == '(' && needsEncoding(t):
-		if w.started && w.space != "" { // a whole line avoids splitting a short comment
+		if w.started && w.space != "" { // start a new line, so that a short comment is not split
 			w.fold()
 		}
 		w.word("(")

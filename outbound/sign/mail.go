@@ -50,9 +50,9 @@ const (
 // A Mail is a message in the form in which it is sent. It is immutable, and safe for concurrent use
 // if its underlying reader is.
 type Mail struct {
-	// These report bytes above 127 that could not be encoded. In the top-level header, where they
-	// are usually in the local part of an address, they require SMTPUTF8 (RFC 6531). Anywhere else
-	// they require 8BITMIME (RFC 6152).
+	// EightBitHeader and EightBitBody report bytes above 127 that could not be encoded. In the
+	// top-level header, where they are usually in the local part of an address, they require
+	// SMTPUTF8 (RFC 6531). Anywhere else they require 8BITMIME (RFC 6152).
 	EightBitHeader, EightBitBody bool
 
 	r     io.ReaderAt

@@ -66,11 +66,11 @@ func parseParams(text string) ([]message.Param, bool) {
 	return list, true
 }
 
-// maskBase is the first of 256 private-use characters that stand for bytes.
+// maskBase is the first of the 256 private-use characters that maskBytes substitutes for bytes.
 const maskBase = 0xf700
 
-// maskBytes protects 8-bit bytes from package message, which would guess their charset. It also
-// protects a backslash that may be the second byte of a character, unless that affects where a
+// maskBytes hides 8-bit bytes from package message, which would guess their charset. It also hides
+// a backslash that may be the second byte of a character, unless hiding it would change where a
 // quoted string or a comment ends.
 func maskBytes(s string) string {
 	var b strings.Builder

@@ -25,8 +25,8 @@ func (p *planner) part(part *message.Part, root bool) (not7bit bool) {
 		not7bit = p.leaf(part, root)
 	default:
 		not7bit = p.children(part, body)
-		// A server that has to convert relies on the outermost encoding label, so it must be
-		// accurate.
+		// A relay that converts 8-bit mail goes by the outermost Content-Transfer-Encoding, so that
+		// field must be accurate.
 		if !not7bit && part.BodySize > 0 && (part.Encoding == "8bit" || part.Encoding == "binary") {
 			p.label(part, "7bit", false)
 		}
@@ -64,9 +64,9 @@ func (p *planner) header(part *message.Part) (not7bit bool) {
 	return not7bit
 }
 
-// textCharset returns the charset of a part's first leaf. Software that writes a header in an
-// undeclared legacy charset uses the charset of the body. The result is empty for a charset that
-// cannot be used in a header because it redefines ASCII bytes.
+// textCharset returns the charset of a part's first leaf. Software that puts unlabeled 8-bit text
+// in a header uses the same charset as in the body. The result is empty for a charset that
+// redefines ASCII bytes and so cannot be used in a header.
 func textCharset(part *message.Part) string {
 	for len(part.Parts) > 0 {
 		part = part.Parts[0]
@@ -82,7 +82,7 @@ func textCharset(part *message.Part) string {
 	return cs
 }
 
-// asciiProbe is changed by the decoders of UTF-16, UTF-32, EBCDIC, UTF-7, HZ and ISO-2022.
+// asciiProbe is ASCII text that the UTF-16, UTF-32, EBCDIC, UTF-7, HZ and ISO-2022 decoders alter.
 const asciiProbe = "Az09 \t\r\n\"(),.:;<=>?@[\\] +AEA- ~{0!~} \x1b$B0!\x1b(B"
 
 // children plans the edits for the contents of a multipart or message part. Such parts must not be
@@ -100,14 +100,14 @@ func (p *planner) children(part *message.Part, body span) (not7bit bool) {
 	return p.keep(span{at, body.end}) || not7bit
 }
 
-// keep accounts for bytes that stay unchanged. Its result is as for part.
+// keep scans bytes that are sent unchanged, and reports whether they are not valid 7bit.
 func (p *planner) keep(w span) (not7bit bool) {
 	stats := p.scan(w)
 	p.m.EightBitBody = p.m.EightBitBody || stats.high > 0
 	return !stats.fits7bit()
 }
 
-// leaf plans the edits for a part without children. Its result is as for part.
+// leaf is like planner.part for a part without children.
 func (p *planner) leaf(part *message.Part, root bool) (not7bit bool) {
 	body := span{part.BodyOffset(), part.BodyOffset() + part.BodySize}
 	stats := p.scan(body)

@@ -57,7 +57,7 @@ func Parse(text string) ([]Entry, error) {
 		}
 		domain, err := covey.ParseDomain(a.Address[at+1:])
 		to := covey.Address{Local: a.Address[:at], Domain: domain}
-		if err != nil || len(to.String()) > MaxAddress { // shared calendars and mailing lists exceed the limits in RFC 5321
+		if err != nil || len(to.String()) > MaxAddress { // allow more than RFC 5321: shared calendars and mailing lists need it
 			return nil, covey.Errorf(covey.Invalid, "%w", covey.Boundf("“%s” is not a valid email address", textclean.Line(item, 100)))
 		}
 		list = append(list, Entry{textclean.LineChars(a.Name, MaxName), to})

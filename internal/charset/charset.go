@@ -52,7 +52,7 @@ func IsASCII(s string) bool {
 	return true
 }
 
-// normalizeName keeps only the letters and digits of a name, because senders vary the rest.
+// normalizeName keeps only the letters and digits of a name, because punctuation varies by sender.
 func normalizeName(name string) string {
 	return strings.Map(func(r rune) rune {
 		if 'a' <= r && r <= 'z' || '0' <= r && r <= '9' {
@@ -156,9 +156,9 @@ func Windows1252(b []byte) []byte {
 }
 
 // IsMislabeledUTF8 reports whether b is really UTF-8 although it is labeled as another charset. out
-// is b decoded according to the label. Text in a single-byte charset is valid UTF-8 only if it
-// spells nonsense. In a multibyte charset, UTF-8 usually fails to decode, and four accidentally
-// valid sequences are very unlikely.
+// is b decoded according to the label. Real text in a single-byte charset is almost never valid
+// UTF-8. Text in a multibyte charset can be by accident, but hardly for four or more characters, so
+// shorter text counts as UTF-8 only if decoding it according to the label failed.
 func IsMislabeledUTF8(b, out []byte) bool {
 	if !utf8.Valid(b) {
 		return false

@@ -59,8 +59,8 @@ func (w Writer) NextPart(boundary string) { w.WriteString("\r\n--" + boundary + 
 func (w Writer) EndMultipart(boundary string) { w.WriteString("\r\n--" + boundary + "--\r\n") }
 
 // Text writes the content fields and the body of a text part, choosing the charset and the transfer
-// encoding. The lines of text must end in CRLF. Enclosing boundaries must start with "=" and a
-// character that cannot follow it in quoted-printable, so that encoded text cannot contain one.
+// encoding. The lines of text must end in CRLF. Each enclosing boundary must start with an "="
+// sequence that is invalid in quoted-printable, so that it cannot occur in the encoded text.
 func (w Writer) Text(media, text string) {
 	bareNewline := strings.Count(text, "\r")+strings.Count(text, "\n") != 2*strings.Count(text, "\r\n")
 	switch {

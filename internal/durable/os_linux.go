@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// datasync calls fdatasync, which skips the journal commit that only the modification time would
-// need. It does sync the file size.
+// datasync calls fdatasync, which avoids a journal commit if only the modification time has
+// changed. It still syncs the file size.
 func datasync(f *os.File) error {
 	return control(f, "fdatasync", func(fd int) error { return unix.Fdatasync(fd) })
 }
@@ -39,7 +39,7 @@ func control(f *os.File, name string, call func(fd int) error) error {
 			}
 		}
 	})
-	if err != nil { // the file is closed, but the original error cannot be tested for
+	if err != nil { // the file is closed; return an error that errors.Is can match
 		return &os.PathError{Op: name, Path: f.Name(), Err: os.ErrClosed}
 	}
 	if inner != nil {

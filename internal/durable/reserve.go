@@ -13,8 +13,8 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A Reserve is a file that only holds disk space, to be released when the disk is full: freeing
-// space often requires some space first. It is safe for concurrent use.
+// A Reserve is a placeholder file that is deleted when the disk is full, because freeing disk space
+// often requires some free space first. It is safe for concurrent use.
 type Reserve struct {
 	fs   FS
 	name string
@@ -62,9 +62,9 @@ func (r *Reserve) create() error {
 	return r.fs.SyncDir(filepath.Dir(r.name))
 }
 
-// fill makes the file occupy its full size. Some file systems (ext3, ZFS) do not preallocate, so
-// there it is written once with incompressible data. Its first bytes are written last, and mark it
-// as complete.
+// fill makes the file occupy its full size. On file systems that do not preallocate (ext3, ZFS), it
+// writes incompressible data. It writes the first reserveMark bytes last, so nonzero bytes there
+// show that the file is complete.
 func (r *Reserve) fill(f File) error {
 	if err := errors.Join(f.Allocate(r.size), f.Sync()); err != nil {
 		return err
@@ -96,8 +96,8 @@ const (
 	reserveBlock = 1 << 20 // bytes written at a time
 )
 
-// filled reports whether the whole file is backed by disk blocks. If the block count does not show
-// that, or not yet, the mark written by fill decides.
+// filled reports whether the whole file is backed by disk blocks. The block count can be too low or
+// out of date, so filled also checks for the bytes that fill writes last.
 func (r *Reserve) filled(f File) (bool, error) {
 	info, err := r.fs.Stat(r.name)
 	if err != nil {

@@ -22,9 +22,9 @@ type call[V any] struct {
 	abandoned bool // its caller gave up, so the result is useless to the waiters
 }
 
-// Do calls fn and returns its result. If a call with the same key is in flight, it waits for that
-// result instead. Callers may therefore share a value and must not modify it. fn must honor ctx,
-// which belongs to one caller: if ctx is done, one of the waiters calls its own fn instead.
+// Do calls fn and returns its result. If a call with the same key is in flight, Do waits for that
+// result instead, so callers may share a value and must not modify it. fn must honor ctx. If the
+// running call fails because its caller's ctx is done, a waiting caller runs its own fn.
 func (g *Group[K, V]) Do(ctx context.Context, k K, fn func() (V, error)) (V, error) {
 	for {
 		c, owner := g.join(k)

@@ -1,5 +1,5 @@
-// Package inflate decompresses DEFLATE streams (RFC 1951) that last for hours and carry little
-// data, of which a server may have thousands at once.
+// Package inflate decompresses DEFLATE streams (RFC 1951). It is designed for a server that has
+// thousands of streams open, each lasting for hours and carrying little data.
 //
 // compress/flate is faster, but its reader allocates 40 KiB before the first byte and cannot
 // continue after an error from its source, such as a timeout. A Reader in this package grows its
@@ -194,8 +194,8 @@ func (r *Reader) symbols(p []byte, n int) (int, error) {
 	return n, nil
 }
 
-// match decodes the rest of a match. i is its length symbol, which occupies the first used bits.
-// before is the amount of history available.
+// match decodes the rest of a match. i is the index of its length symbol, used is the size of that
+// symbol in bits, and before is the number of history bytes available.
 func (r *Reader) match(i int, used uint, before int) error {
 	if i >= len(lengths) {
 		return corrupt("match length")
@@ -266,8 +266,8 @@ func (h *history) add(p []byte) {
 	}
 }
 
-// read copies history starting back bytes ago, and returns the count. That is at least one unless p
-// is empty.
+// read copies history into p, starting the given number of bytes back. It returns the number of
+// bytes copied, which is at least one unless p is empty.
 func (h *history) read(p []byte, back int) int {
 	at := len(h.ring) - back
 	if len(h.ring) == window {

@@ -81,7 +81,7 @@ func (o *options) setVia(v string) error {
 // parseArgs parses a command line like getopt(3), with flags and recipients in any order.
 func parseArgs(args []string) (options, error) {
 	var o options
-	rFlag := "" // -r is the sender for mail.local; with -f, it is dovecot-lda's recipient
+	rFlag := "" // -r names the sender (mail.local), or the recipient if -f is given (dovecot-lda)
 	flags := append(Flags(), Flag{Short: 'r', Value: "VALUE", set: func(_ *options, v string) error { rFlag = v; return nil }})
 	for len(args) > 0 {
 		arg := args[0]
@@ -143,8 +143,8 @@ func (o *options) short(flags []Flag, letters string, rest []string) ([]string, 
 			case len(rest) == 0 && c != 'd':
 				return nil, fmt.Errorf("-%c requires a value", c)
 			case len(rest) == 0 || isFlag(rest[0]):
-				// The value is missing: a shell drops an unquoted empty value, and mail.local's -d
-				// has none.
+				// No value: a shell drops an unquoted empty value, and mail.local uses -d without
+				// one.
 			default:
 				value, rest = rest[0], rest[1:]
 			}

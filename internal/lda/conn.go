@@ -56,7 +56,7 @@ type conn struct {
 	timeouts timeouts
 }
 
-// dial connects to e and sends LHLO. A failure at this stage says nothing about any message.
+// dial connects to e and sends LHLO. A failure here is never a reason to bounce a message.
 func dial(ctx context.Context, e endpoint, hello string, w timeouts) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, w.connect)
 	defer cancel()
@@ -88,7 +88,6 @@ type refusedError struct{ reply }
 
 func (e *refusedError) Error() string { return fmt.Sprintf("%d %s", e.code, e.first()) }
 
-// send writes a command.
 func (c *conn) send(line string) error {
 	_ = c.SetWriteDeadline(time.Now().Add(c.timeouts.command))
 	if _, err := c.out.WriteString(line + "\r\n"); err != nil {
@@ -105,7 +104,6 @@ func (c *conn) command(line string) (reply, error) {
 	return c.readReply(c.timeouts.command)
 }
 
-// readReply reads a reply with a timeout.
 func (c *conn) readReply(d time.Duration) (reply, error) {
 	_ = c.SetReadDeadline(time.Now().Add(d))
 	return c.reply()

@@ -12,12 +12,12 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// maxPreamble is the longest line before a message that is examined.
+// maxPreamble is the longest line, in bytes, that stripPreamble examines.
 const maxPreamble = 4096
 
 // stripPreamble removes the lines that MTAs prepend for agents that write to files: the mbox "From
-// sender date" line, and Return-Path, which the node adds again. It returns the sender that they
-// name.
+// sender date" line, and Return-Path, which the node adds again. It returns the sender address from
+// the first of these lines.
 func stripPreamble(in *bufio.Reader) (sender string, named bool) {
 	for {
 		b, _ := in.Peek(len("Return-Path:"))
@@ -45,9 +45,9 @@ func stripPreamble(in *bufio.Reader) (sender string, named bool) {
 	}
 }
 
-// unmaskEnvelope repairs an envelope taken from the environment. Newer versions of OpenSMTPD
-// replace shell metacharacters there with a colon, as in o'brien, but prepend the real addresses to
-// the message.
+// unmaskEnvelope repairs an envelope taken from the environment. In those variables, newer versions
+// of OpenSMTPD replace shell metacharacters with a colon (o'brien becomes o:brien), but they
+// prepend the real addresses to the message.
 func (o *options) unmaskEnvelope(msg *bufio.Reader) {
 	if !strings.Contains(o.rcpts[0]+o.sender, ":") {
 		return

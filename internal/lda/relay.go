@@ -16,7 +16,7 @@ import (
 type router struct {
 	hello      string
 	local      []endpoint // the local node's addresses, in the order to try
-	guess      bool       // local is only a guess
+	guess      bool       // no configuration was found, so local holds default addresses
 	socketmaps []endpoint // socketmap servers; empty: send everything to the local node
 	timeouts   timeouts
 }
@@ -165,7 +165,7 @@ func (u *upstream) fail(err error) {
 	}
 }
 
-// begin sends DATA to the nodes. It returns 354 if at least one of them does.
+// begin sends DATA to the nodes. It returns a 354 reply if at least one node replied 354.
 func (r *relay) begin() reply {
 	if len(r.to) == 0 {
 		return newReply(503, "5.5.1 No valid recipients")
@@ -261,8 +261,8 @@ func (r *relay) data(ctx context.Context, src io.Reader) ([]reply, error) {
 	return replies, nil
 }
 
-// finish sends the final dot. The node may then have the message, so its reply is worth a short
-// wait even after a signal.
+// finish sends the final dot. From then on the node may store the message, so after a signal the
+// agent still waits briefly for the reply.
 func (u *upstream) finish(ctx context.Context) {
 	if !u.stop() {
 		u.fail(errStopped)

@@ -32,8 +32,8 @@ type agent struct {
 	router
 }
 
-// Run executes a command line and returns the exit code. If ctx is done, it aborts, and no node has
-// the message unless it was already complete.
+// Run executes a command line and returns the exit code. If ctx is done, Run aborts the delivery;
+// nodes discard the message unless they have already received all of it.
 func Run(ctx context.Context, c Invocation) int {
 	code, reason := c.run(ctx)
 	if reason != "" {
@@ -189,9 +189,9 @@ func exitOf(r reply) int {
 	return exitUnavailable
 }
 
-// worst combines the recipients' exit codes. A temporary failure outweighs a permanent one: the MTA
-// gets one result for all recipients, and a duplicate for some is better than a lost message for
-// others.
+// worst combines the recipients' exit codes. A temporary failure outweighs a permanent one. The MTA
+// gets a single result, and a retry that gives some recipients a duplicate is better than a bounce
+// that leaves others without the message.
 func worst(codes []int) int {
 	all := exitOK
 	for _, c := range codes {

@@ -170,8 +170,8 @@ func (f *lmtpSession) rcpt(ctx context.Context, arg string) reply {
 	return f.relay.rcpt(ctx, to, arg)
 }
 
-// path returns the address in the argument of RCPT, and the argument with the default domain added.
-// sendmail omits the domain for local mailers.
+// path parses the argument of RCPT. It returns the address and the whole argument, both with the
+// default domain added if necessary, because sendmail omits the domain for local mailers.
 func (f *lmtpSession) path(arg string) (to, whole string, ok bool) {
 	if len(arg) < 3 || !strings.EqualFold(arg[:3], "TO:") || !printable(arg) {
 		return "", "", false

@@ -1,9 +1,9 @@
-// Package memory divides a node's memory among the work that is in flight.
+// Package memory limits the total memory used by a node's concurrent operations.
 //
-// Work reserves an estimate of what it will allocate before it reads its input, and releases
-// it when it is done. When the budget is spent, new work waits in arrival order for a short
-// time and then fails with ErrExhausted, which each protocol reports as a temporary error.
-// The package only counts: it neither allocates nor measures memory.
+// An operation reserves an estimate of what it will allocate before it reads its input, and
+// releases the reservation when it is done. When the budget is used up, new operations wait briefly
+// in arrival order and then fail with ErrExhausted, which each protocol reports as a temporary
+// error. The package only keeps count: it neither allocates nor measures memory.
 package memory
 
 import (
@@ -57,8 +57,8 @@ func (b *Budget) Empty() *Reservation {
 	return &Reservation{budget: b}
 }
 
-// Reserve takes n bytes from the budget. A request for more than the whole budget is granted the
-// whole budget, so that it runs alone. The error is ErrExhausted or ctx.Err().
+// Reserve reserves n bytes. A request that exceeds the whole budget is reduced to the whole budget,
+// so the operation runs alone. The error is ErrExhausted or ctx.Err().
 func (b *Budget) Reserve(ctx context.Context, n int64) (*Reservation, error) {
 	r := b.Empty()
 	if err := r.Grow(ctx, n); err != nil {
@@ -81,9 +81,9 @@ func (b *Budget) ReserveAhead(ctx context.Context, n int64, wait time.Duration) 
 	return r, nil
 }
 
-// Grow adds n bytes to the reservation, waiting as Reserve does but ahead of new work. After an
-// error the reservation is unchanged. Holders that all wait to grow block each other until the
-// wait ends, so reserve the whole amount at once where it is known.
+// Grow adds n bytes to the reservation. It waits like Reserve, but is served before new work. After
+// an error the reservation is unchanged. Callers that all wait in Grow block each other until they
+// time out, so reserve the full amount up front if it is known.
 func (r *Reservation) Grow(ctx context.Context, n int64) error {
 	if r == nil {
 		return nil
@@ -100,8 +100,8 @@ func (r *Reservation) queueLocked() *list.List {
 	return &r.budget.fresh
 }
 
-// takeLocked adds n bytes if that keeps the budget's use within limit and overtakes no waiter
-// in or ahead of queue.
+// takeLocked adds n bytes to the reservation, unless total use would exceed limit or a request of
+// the same or higher priority than queue is waiting.
 func (r *Reservation) takeLocked(n, limit int64, queue *list.List) bool {
 	b := r.budget
 	if n > 0 && (b.used+n > limit || b.started.Len() > 0 || queue.Len() > 0) {
@@ -173,8 +173,8 @@ func (r *Reservation) TryGrowTo(n int64) bool {
 	return r.takeLocked(min(n, b.limit)-r.bytes, b.limit, r.queueLocked())
 }
 
-// GrowTo makes the reservation at least n bytes, for a caller that is not using it right now. If
-// it has to wait, it first gives back what it holds, so that waiters never block each other.
+// GrowTo grows the reservation to at least n bytes. The caller must not be using the memory: if
+// GrowTo has to wait, it first releases the reservation, so that waiters never block each other.
 func (r *Reservation) GrowTo(ctx context.Context, n int64) error {
 	if r.TryGrowTo(n) {
 		return nil
@@ -183,8 +183,8 @@ func (r *Reservation) GrowTo(ctx context.Context, n int64) error {
 	return r.Grow(ctx, n)
 }
 
-// GrowIfAmple adds n bytes if half of the budget stays free, and reports whether it did. It is
-// for memory that only makes work faster, and must not keep other work from starting.
+// GrowIfAmple adds n bytes if half of the budget stays free, and reports whether it did. Use it for
+// optional memory, which only speeds up an operation and must not keep others from starting.
 func (r *Reservation) GrowIfAmple(n int64) bool {
 	if r == nil {
 		return true
@@ -195,7 +195,7 @@ func (r *Reservation) GrowIfAmple(n int64) bool {
 	return r.takeLocked(n, b.limit/2, &b.fresh)
 }
 
-// ShrinkTo gives back all but n bytes of the reservation.
+// ShrinkTo reduces the reservation to at most n bytes.
 func (r *Reservation) ShrinkTo(n int64) {
 	if r == nil {
 		return
@@ -210,7 +210,7 @@ func (r *Reservation) ShrinkTo(n int64) {
 	}
 }
 
-// Release gives back the whole reservation. It may be called more than once.
+// Release releases the whole reservation. It may be called more than once.
 func (r *Reservation) Release() { r.ShrinkTo(0) }
 
 // Stats describes a budget at one moment.

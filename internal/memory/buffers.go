@@ -10,9 +10,9 @@ const (
 	bufferSlack = 4 << 10
 )
 
-// Buffers recycles byte slices by size. In a single pool every buffer would sooner or later grow
-// to the largest size, and many small users would hold many times what they reserved. The zero
-// value is ready for concurrent use.
+// Buffers is a pool of byte slices with several size classes. In a single pool, every buffer would
+// eventually grow to the largest size, and small requests would use far more memory than they
+// reserved. The zero value is ready for concurrent use.
 type Buffers struct {
 	classes [bufferClasses]sync.Pool // of *[]byte
 }

@@ -18,7 +18,7 @@ const maxLooseWord = 998
 
 // From returns the addresses in all From fields, and whether every parser would read them the same
 // way: there is one field, and each element is a plain address that cannot be mistaken for another.
-// A caller that checks who may send as whom must reject an ambiguous From.
+// A caller that authorizes the sender must reject an ambiguous From.
 func (s *Summary) From() (authors []covey.Address, unambiguous bool) {
 	unambiguous = s.FromFields == 1 && s.Flags&AmbiguousFrom == 0
 	for _, a := range s.Header.From {

@@ -8,12 +8,12 @@ import "strings"
 func BaseSubject(subject string) (base string, isReply bool) {
 	s := collapseSpaces(subject)
 	for {
-		s, isReply = cutTrailers(s, isReply) // (2)
-		s, isReply = cutLeaders(s, isReply)  // (3) to (5)
+		s, isReply = cutTrailers(s, isReply) // step 2 in the RFC
+		s, isReply = cutLeaders(s, isReply)  // steps 3 to 5
 		if !hasPrefixFold(s, "[fwd:") || !strings.HasSuffix(s, "]") {
 			return s, isReply
 		}
-		s, isReply = s[len("[fwd:"):len(s)-len("]")], true // (6)
+		s, isReply = s[len("[fwd:"):len(s)-len("]")], true // step 6
 	}
 }
 

@@ -13,8 +13,8 @@ const (
 	fullAddresses = 1 << 18  // addresses in all envelopes together
 )
 
-// parseFull is like Parse, for a Summary that is displayed rather than stored. Of the usual limits,
-// only those on parts apply.
+// parseFull is like Parse, for a Summary that is displayed rather than stored. It applies the usual
+// limits on parts, but much higher ones on text and addresses.
 func parseFull(r io.Reader) (*Summary, error) {
 	var p parser
 	p.begin()
@@ -34,7 +34,7 @@ func parseStructure(r io.Reader) (*Summary, error) {
 	return p.all(r)
 }
 
-// all parses a message with p's current limits.
+// all parses a whole message with p's current limits.
 func (p *parser) all(r io.Reader) (*Summary, error) {
 	if err := p.read(r, make([]byte, maxBuffer)); err != nil {
 		return nil, err
@@ -43,7 +43,7 @@ func (p *parser) all(r io.Reader) (*Summary, error) {
 	return p.summary, nil
 }
 
-// limit returns n, a limit for stored summaries, or the much larger limit of a full parse.
+// limit returns the limit that applies: n for a stored Summary, or fullText in parseFull.
 func (p *parser) limit(n int) int {
 	if p.full {
 		return fullText
@@ -61,8 +61,8 @@ func (p *parser) addressLimit() int {
 // incomplete reports whether s may omit or misstate something that FETCH returns.
 func (s *Summary) incomplete() bool { return s.Flags&Truncated != 0 || s.Root.hasUnsplitMultipart() }
 
-// hasUnsplitMultipart reports whether p contains a multipart whose boundary is an extended
-// parameter (RFC 2231 section 4) and was not found. Earlier versions did not support those.
+// hasUnsplitMultipart reports whether p contains a multipart that an earlier version of Covey could
+// not split into parts, because its boundary is an extended parameter (RFC 2231 section 4).
 func (p *Part) hasUnsplitMultipart() bool {
 	if p.Message != nil {
 		return p.Message.Root.hasUnsplitMultipart()
@@ -73,9 +73,9 @@ func (p *Part) hasUnsplitMultipart() bool {
 	return slices.ContainsFunc(p.Parts, (*Part).hasUnsplitMultipart)
 }
 
-// Complete returns a Summary that omits nothing: usually s itself, otherwise a new one parsed from
-// the message. A new one must not be stored. Its parts may differ from those of s, so one response
-// must not mix the two. Errors come from src.
+// Complete returns a Summary that omits nothing: usually s itself, otherwise a new Summary parsed
+// from the message. The new Summary must not be stored. Its parts may differ from those of s, so do
+// not use both for one response. Errors come from src.
 func (s *Summary) Complete(src Source) (*Summary, error) {
 	if !s.incomplete() {
 		return s, nil
@@ -114,8 +114,8 @@ func AppendCompleteEnvelope(b, summary []byte, src Source, f Form) ([]byte, erro
 	return s.Header.AppendIMAP(b, f), nil
 }
 
-// maxBriefStructure is the encoded size of a few hundred parts. Decoded, a structure takes up to
-// twenty times its encoded size.
+// maxBriefStructure is the largest encoded MIME structure that DecodeBrief decodes: a few hundred
+// parts. Decoding needs up to twenty times as much memory.
 const maxBriefStructure = 16 << 10
 
 // DecodeBrief is like Decode, for callers that process many summaries, such as a message list. If
@@ -135,8 +135,8 @@ const maxRestored = 8 << 20
 
 // RestoreParts fills in the media types, parameters and file names that a truncated Summary
 // omitted, by rereading the headers of its leaf parts. Unlike Complete, it keeps the structure and
-// envelopes, and needs at most a few times 8 MiB. It modifies s, which must not be shared yet or
-// stored afterwards. Errors come from src.
+// envelopes, and its memory use is a small multiple of maxRestored. It modifies s, so s must not be
+// shared yet and must not be stored afterwards. Errors come from src.
 func (s *Summary) RestoreParts(src Source) error {
 	if s.Flags&Truncated == 0 {
 		return nil

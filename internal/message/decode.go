@@ -55,8 +55,8 @@ func (d *decoder) String() string {
 	return d.text[end-n : end]
 }
 
-// CRLFGrowth returns the number of bytes that the summarized message gains when all its lines are
-// terminated with CRLF. known is false if the line endings are mixed.
+// CRLFGrowth returns how many bytes a message grows by when all its lines are terminated with CRLF.
+// summary is the message's encoded Summary. known is false if the line endings are mixed.
 func CRLFGrowth(summary []byte) (growth int64, known bool, err error) {
 	d := decoder{Reader: wire.NewReader(summary)}
 	var s Summary

@@ -17,8 +17,8 @@ import (
 // MaxNeedle is the maximum length of a search string, in bytes.
 const MaxNeedle = 1 << 10
 
-// FoldVersion must change whenever the folded form of text, or the output of Texts, changes. It
-// includes the versions of the Unicode tables, on which both depend.
+// FoldVersion must change whenever the result of Fold or the output of Texts changes. It includes
+// the versions of the Unicode tables, on which both depend.
 const FoldVersion = "3 " + unicode.Version + " " + norm.Version
 
 // A Needle is a search string that matches regardless of case, white space and Unicode
@@ -26,7 +26,7 @@ const FoldVersion = "3 " + unicode.Version + " " + norm.Version
 // letter matches the base of an accented one. It is safe for concurrent use.
 type Needle struct {
 	text          []byte // folded
-	ignoreAccents bool   // ignore accents
+	ignoreAccents bool
 }
 
 // NewNeedle returns the Needle for a UTF-8 string. It returns covey.TooBig for more than MaxNeedle
@@ -48,7 +48,7 @@ func NewUnaccentedNeedle(text string) (*Needle, error) {
 	return &Needle{text: StripAccents(n.text), ignoreAccents: true}, nil
 }
 
-// Fold returns the folded form of a text of any length, as in Needle.Folded.
+// Fold normalizes text for searching: Unicode NFKD, case folding and collapsed white space.
 func Fold(text string) string {
 	var f normalizer
 	return string(f.fold([]byte(text), true))
@@ -149,7 +149,7 @@ type normalizer struct {
 	decomposed    []byte
 	out           []byte
 	space         bool // the text so far ends in white space
-	ignoreAccents bool // strip accents
+	ignoreAccents bool
 }
 
 // foldSize is the number of bytes read at a time.

@@ -34,8 +34,8 @@ func (s *Summary) HeaderMemory() int64 {
 // SearchMemory estimates the bytes that a search of the message allocates.
 func (s *Summary) SearchMemory() int64 { return headerCopies*s.HeaderMemory() + s.RereadMemory() }
 
-// RereadMemory estimates the bytes that Complete and Unpack allocate, with the response made
-// from their result. It is 0 for most messages, whose Summary has everything.
+// RereadMemory estimates the bytes that Complete and Unpack allocate, including the response built
+// from their result. It is 0 for most messages, because their Summary is already complete.
 func (s *Summary) RereadMemory() int64 {
 	var headers int64
 	incomplete := s.incomplete()

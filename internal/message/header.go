@@ -24,12 +24,12 @@ const (
 	bccField
 	receivedField
 	deliveredToField
-	referencesField // from here on: used only for the Heading
+	referencesField // this and the next four are used only for the Heading
 	listIDField
 	listUnsubscribeField
 	listPostField
 	autoSubmittedField
-	typeField // from here on: allowed in any part
+	typeField // this and the rest are allowed in any part
 	encodingField
 	idField
 	descriptionField
@@ -39,7 +39,7 @@ const (
 	md5Field
 )
 
-// inHeading reports whether the field is stored only in the Heading.
+// inHeading reports whether the field is stored only in the Heading (the sort and thread metadata).
 func (id fieldID) inHeading() bool { return referencesField <= id && id < typeField }
 
 // A field is the header field that is being parsed.

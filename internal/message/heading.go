@@ -38,12 +38,12 @@ func SubjectKey(base string) Key {
 	return keyOf(Casemap(buf[:0], base))
 }
 
-// A Heading holds the data used to sort and thread messages, and their mailing list fields. Parse
-// creates it, and it is stored alongside the Summary. The zero Heading describes a message with
-// none of these fields.
+// A Heading holds a message's sorting and threading metadata and its mailing list fields; it is not
+// the message header. Parse creates it, and it is stored alongside the Summary. The zero Heading
+// describes a message with none of these fields.
 type Heading struct {
 	ID      Key   // from Message-ID
-	Parents []Key // from References, oldest first, or else In-Reply-To; if too many, the first and the latest
+	Parents []Key // from References, oldest first, or else In-Reply-To; the middle of a long list is dropped
 	Sent    int64 // Date, in Unix seconds; 0 if missing or invalid
 	Subject Key   // from the base subject
 	Answer  bool  // the subject marks a reply or forward

@@ -86,7 +86,7 @@ func (l *idList) scan(s string) {
 			}
 		}
 	}
-	if l.words && !l.angled { // a sentence, which at most contains addresses
+	if l.words && !l.angled { // free text: anything with an @ in it is an address, not an ID
 		l.n = 0
 	}
 }

@@ -25,8 +25,8 @@ const (
 )
 
 // AppendIMAP appends the ENVELOPE (RFC 9051 section 7.5.2) to b. Date, In-Reply-To and Message-ID
-// are sent as they appear in the header. So are the subject and names, including encoded words, if
-// they are ASCII or the client supports UTF-8; otherwise they are re-encoded.
+// are sent as they appear in the header. The subject and names are re-encoded only if they contain
+// raw non-ASCII text and the client does not support UTF-8.
 func (e *Envelope) AppendIMAP(b []byte, f Form) []byte {
 	sender, replyTo := e.Sender, e.ReplyTo
 	if len(sender) == 0 {
@@ -121,7 +121,7 @@ func appendLiteral(b []byte, s string) []byte {
 }
 
 // AppendBodyStructure appends the message's BODYSTRUCTURE (RFC 9051 section 7.5.2), with all
-// extension data. The per-recipient prefix is part of the header and does not affect it.
+// extension data. Header lines that are prepended for each recipient do not affect it.
 func (s *Summary) AppendBodyStructure(b []byte, f Form) []byte { return f.appendPart(b, s.Root, true) }
 
 // AppendBody appends the BODY item, which is BODYSTRUCTURE without extension data.

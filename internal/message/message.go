@@ -60,7 +60,7 @@ package message
 const (
 	MaxHeader      = 1 << 20   // bytes of a header that are examined
 	MaxDepth       = 100       // parts on the path from the root to a leaf
-	MaxParts       = 10_000    // total parts; up to MaxDepth more absorb the rest
+	MaxParts       = 10_000    // total parts; up to MaxDepth extra parts hold the remainder
 	MaxAddresses   = 1_000     // addresses in all envelopes together
 	MaxParams      = 64        // parameters of one field
 	MaxText        = 64 << 10  // bytes in all strings, counting 3 extra for each
@@ -210,7 +210,7 @@ func (p *Part) FileName() string {
 func (a *Address) NameText() string { return decodeText(a.Name) }
 
 // Given returns as much of the address as the sender supplied; some devices omit the domain.
-// complete reports whether mail can be sent to it.
+// complete reports whether the address has both a local part and a domain.
 func (a *Address) Given() (text string, complete bool) {
 	switch {
 	case a.Mailbox == missingMailbox:

@@ -14,7 +14,7 @@ const MaxSearch = 32 << 20
 
 // A Source provides a message's bytes when the Summary is not enough.
 type Source struct {
-	Prefix int                         // size of the per-recipient prefix
+	Prefix int                         // size of the header lines prepended for the recipient
 	Open   func() (io.ReaderAt, error) // opens the prefix followed by the message; called only if needed
 }
 
@@ -66,8 +66,8 @@ func addressText(list []Address) string {
 	return b.String()
 }
 
-// Decoding and folding a value takes many times its size in memory, so matchFields passes a very
-// long one in pieces. They overlap by more than the length of an encoded word plus a needle.
+// Decoding and folding a value takes many times its size in memory, so matchFields splits a very
+// long value into pieces. They overlap by more than an encoded word plus a search string.
 const (
 	fieldPiece   = 128 << 10
 	fieldOverlap = 16 << 10
@@ -105,7 +105,7 @@ func (s *Summary) matchFields(r io.ReaderAt, prefix int64, part *Part, match fun
 	return len(name) > 0 && match(name, value), nil
 }
 
-// runeEnd is like boundary for bytes that may not be UTF-8.
+// runeEnd rounds i up to a character boundary, advancing at most four bytes in invalid UTF-8.
 func runeEnd(b []byte, i int) int { return boundary(b[:min(len(b), i+utf8.UTFMax)], i) }
 
 // MatchBody reports whether the message's body contains the needle. It searches decoded text and
@@ -151,10 +151,10 @@ const (
 	PieceOverlap = 128
 )
 
-// Texts calls fn, until it returns false, with the folded form of every text that MatchText
-// searches and of the envelope as MatchHeader sees it. A search matches exactly the strings that
-// occur in these texts. Long text is passed in overlapping pieces, split at character boundaries.
-// fn must not retain them. Errors come from src.
+// Texts calls fn with each searchable text of the message, normalized as by Fold, until fn returns
+// false. The texts are the envelope fields and everything that MatchText searches, so a search
+// matches exactly the strings that occur in them. Long text is passed in overlapping pieces, split
+// at character boundaries. fn must not retain them. Errors come from src.
 func (s *Summary) Texts(src Source, fn func(Region, []byte) bool) error {
 	p := &textEmitter{fn: fn}
 	t, err := s.texts(src, p)

@@ -10,10 +10,10 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Section returns the content and size of BODY[section]<partial>. r holds the message as its owner
-// sees it: prefix bytes of header lines, followed by the message that s describes. A nonexistent
-// section, or a partial beyond the end, is empty. The returned Reader yields exactly that many
-// bytes, or an error from r.
+// Section returns the content and size of BODY[section]<partial>. r holds the header lines that
+// were prepended for the recipient (prefix is their size), followed by the message that s
+// describes. A nonexistent section, or a partial beyond the end, is empty. The returned Reader
+// yields exactly the returned size, or an error from r.
 //
 // Data is read lazily, with two exceptions. HEADER.FIELDS reads up to 8 MiB immediately, and a
 // transfer-encoded nested message is read to its end to locate a section inside it.
@@ -122,7 +122,7 @@ func (s *Summary) find(path []int) *Part {
 	return part
 }
 
-// cutPartial returns the part of w that a partial selects. The partial may have any values.
+// cutPartial returns the part of w that an IMAP <partial> selects. It clamps out-of-range values.
 func cutPartial(w span, p *imap.SectionPartial) span {
 	if p == nil {
 		return w
@@ -219,7 +219,7 @@ func (s *Summary) Binary(r io.ReaderAt, prefix int, item *imap.FetchItemBinarySe
 	return s.plainBinary(r, prefix, item)
 }
 
-// plainBinary is to Binary what plainSection is to Section.
+// plainBinary is like Binary, but treats transfer-encoded nested messages as text.
 func (s *Summary) plainBinary(r io.ReaderAt, prefix int, item *imap.FetchItemBinarySection) (io.Reader, int64, error) {
 	w, encoding := s.binary(int64(prefix), item.Part)
 	dec, known := newTransferDecoder(encoding)

@@ -63,8 +63,8 @@ func (p *parser) setBoundary(i int, b string) {
 	}
 }
 
-// openChild starts a child of the multipart open[i] at offset off. A part that would exceed a limit
-// absorbs the rest of the multipart.
+// openChild starts a child of the multipart open[i] at offset off. If the part would exceed a
+// limit, it becomes an opaque part that holds the rest of the multipart.
 func (p *parser) openChild(i int, off int64) {
 	parent := &p.open[i]
 	child := &Part{HeaderOffset: off}

@@ -58,7 +58,7 @@ func (n *Net) accept(c *serve.Conn) {
 	// Bypass the timeouts of package serve: ours depend on the connection's class.
 	sock := &socket{Conn: c.Conn, closer: c, metrics: n.cfg.Metrics}
 	if t, ok := c.Conn.(keepAliver); ok {
-		_ = t.SetKeepAliveConfig(keepAlive) // best effort: pings also detect dead peers
+		_ = t.SetKeepAliveConfig(keepAlive) // best effort: heartbeats also detect dead peers
 	}
 	from := addrKey(sock.remoteAddr())
 	if !n.gate.enter(from) {
@@ -87,8 +87,8 @@ func (n *Net) accept(c *serve.Conn) {
 	}
 }
 
-// refused counts and logs a rejected connection. Rejections are expected, and logged at debug
-// level, while this node is not in a cluster (errNoCluster) and for errPending.
+// refused counts and logs a rejected connection. It logs at debug level if the rejection is
+// expected: when this node is not in a cluster yet, or the error is errPending.
 func (n *Net) refused(addr netip.Addr, presented *identity, err error) {
 	if n.ctx.Err() != nil {
 		return
@@ -102,8 +102,8 @@ func (n *Net) refused(addr netip.Addr, presented *identity, err error) {
 	n.refusals.record(addr, reason, err)
 }
 
-// acceptHandshake authenticates an inbound connection and reads its hello. Only a peer that has
-// proved that it knows the cluster secret is sent the reason for a rejection.
+// acceptHandshake authenticates an inbound connection and reads its hello. The reason for a
+// rejection is sent only if the peer has proved that it knows the cluster secret.
 func (n *Net) acceptHandshake(sock *socket) (*conn, hello, error) {
 	if err := sock.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return nil, hello{}, err

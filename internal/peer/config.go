@@ -19,27 +19,27 @@ type Config struct {
 	Key     ed25519.PrivateKey
 	Secrets []Secret // one or two; see SetSecrets
 
-	// Pin returns the only key that may authenticate as a node, or false if the node is not a
-	// member of the cluster. Addr returns the current host:port of the node's peer port. Both may
+	// Pin returns the public key that the given node must authenticate with, or false if the node
+	// is not in the cluster. Addr returns the current host:port of the node's peer port. Both may
 	// be called from any goroutine, including during a handshake, and must not block.
 	Pin  func(covey.NodeID) (ed25519.PublicKey, bool)
 	Addr func(covey.NodeID) (string, bool)
 
-	// Stamp is the current stamp of this node's disk; see SetStamp. CheckStamp verifies a peer's
-	// stamp and returns covey.Denied, with a reason for the operator, to reject it. It is called
-	// like Pin, and may be nil.
+	// Stamp is the value that lets peers detect a rollback of this node's disk; see SetStamp.
+	// CheckStamp verifies a peer's stamp and returns covey.Denied, with a reason, to reject the
+	// peer. Like Pin, it may be called from any goroutine and must not block. It may be nil.
 	Stamp      covey.DiskStamp
 	CheckStamp func(covey.NodeID, covey.DiskStamp) error
 
 	// Dial opens connections; nil dials TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
-	// DialTimeout limits connection setup: TCP, TLS and hello. It is also the longest that Call,
-	// Dial or CallAddr waits for a node that is not known to be unreachable. Default 2 s.
+	// DialTimeout limits connection setup: TCP, TLS and hello. It also limits how long Call, Dial
+	// and CallAddr wait for a node, unless it is already known to be unreachable. Default 2 s.
 	DialTimeout time.Duration
 
-	// SilenceTimeout is how long a link may receive nothing before it counts as broken, and so the
-	// longest that a Call waits for a node that goes silent. Four pings are sent in that time.
+	// SilenceTimeout is how long a link can be silent before it is considered broken. It also
+	// limits how long Call waits for an unresponsive node. Four heartbeats are sent in that time.
 	// Default 2 s.
 	SilenceTimeout time.Duration
 
@@ -71,8 +71,7 @@ const (
 	joinTimeout = 30 * time.Second
 	// retireTimeout is how long calls may take to finish on a link that is being replaced.
 	retireTimeout = 10 * time.Second
-	// redialWait is how long calls wait for a new attempt to reach a node that was just
-	// unreachable.
+	// redialWait is how long a call to an unreachable node waits for a new connection attempt.
 	redialWait = 100 * time.Millisecond
 	// heartbeats is the number of heartbeats sent in each direction per Config.SilenceTimeout.
 	heartbeats = 4
@@ -132,7 +131,7 @@ func (cfg Config) withDefaults() (Config, error) {
 	return cfg, nil
 }
 
-// keepAlive detects dead peers on connections without pings, such as idle streams.
+// keepAlive detects dead peers on connections without heartbeats, such as idle streams.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: time.Second, Count: 3}
 
 func dialTCP(ctx context.Context, addr string) (net.Conn, error) {

@@ -27,7 +27,7 @@ type Remote struct {
 	Node    covey.NodeID
 	Cluster covey.ClusterID // zero: not in a cluster yet
 	Key     ed25519.PublicKey
-	Stamp   covey.DiskStamp // the stamp of its disk
+	Stamp   covey.DiskStamp // lets peers detect a rollback of its disk
 	Addr    string          // the remote address of the connection
 }
 
@@ -143,8 +143,8 @@ func parseURI(u *url.URL) (node covey.NodeID, cluster covey.ClusterID, err error
 	return node, cluster, nil
 }
 
-// A certificate's serial number (RFC 5280 section 4.1.2.2) carries the disk stamp: a tag byte, the
-// count and the mark. A node without a stamp uses its ID instead.
+// A certificate's serial number (RFC 5280 section 4.1.2.2) carries the covey.DiskStamp: a tag byte,
+// then its Count and Mark. A node without a stamp uses its ID as the serial number.
 const (
 	stampTag  = 1
 	stampSize = 17

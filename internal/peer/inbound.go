@@ -64,7 +64,6 @@ func (p *peer) addInbound(in *inbound) {
 	p.inbound[in.c.class] = links
 }
 
-// removeInbound undoes addInbound.
 func (p *peer) removeInbound(in *inbound) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -95,8 +94,8 @@ func (in *inbound) bye(cause uint8) {
 	_ = in.put(outgoing{header: header{typ: frameBye, code: cause}})
 }
 
-// heartbeat is called periodically by the writer. Without it, a peer with a long queue for us would
-// hear nothing until we reached its ping.
+// heartbeat sends an unsolicited pong. The peer's ping may be queued behind a lot of data, and the
+// peer would consider the link broken if it received nothing until we had read that ping.
 func (in *inbound) heartbeat() error {
 	_ = in.put(outgoing{header: header{typ: framePong}}) // a full queue also generates traffic
 	return nil

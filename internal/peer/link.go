@@ -147,7 +147,7 @@ func (l *link) await(ctx context.Context) error {
 	return l.err
 }
 
-// retire makes the link end when its calls are done. The caller ensures that no new calls arrive.
+// retire closes the link once its calls have finished. The caller must not start new calls on it.
 func (l *link) retire() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -251,7 +251,7 @@ func (l *link) failLocked(cause error) {
 	}
 }
 
-// up starts using the connection.
+// up marks the link as connected and wakes the callers that are waiting for it.
 func (l *link) up(c *conn) error {
 	if err := c.sock.link(l.n.cfg.SilenceTimeout); err != nil {
 		return err
@@ -297,7 +297,7 @@ func (l *link) heartbeat() error {
 	if !l.retireBy.IsZero() && time.Now().After(l.retireBy) {
 		return errRetired
 	}
-	// If the queue is full, the peer is hearing from us anyway.
+	// If the queue is full, the ping is not needed: the peer is receiving other frames.
 	_ = l.putLocked(outgoing{header: header{typ: framePing, id: uint64(time.Since(l.upSince))}})
 	return nil
 }

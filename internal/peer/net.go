@@ -152,11 +152,11 @@ func (n *Net) Handle(m Method, f func(ctx context.Context, from covey.NodeID, re
 	register(&n.methods[m], "method", uint8(m), f)
 }
 
-// HandleJoin registers the handler for a CallAddr method. The caller has proved only that it has
-// the cluster secret and the key that it presents; f decides whether it may be the node that it
-// claims to be. The caller is never this node, a member of another cluster, or a node that Pin
-// knows by a different key. f is called as for Handle, with at most 16 concurrent calls and a
-// 30-second timeout.
+// HandleJoin registers the handler for a CallAddr method. The calling node has proved only that it
+// has the cluster secret and the key that it presents; f must check the node ID that it claims.
+// Calls from this node itself, from another cluster, or with a key other than the one that Pin
+// returns are rejected before f runs. f is called as for Handle, with at most 16 concurrent calls
+// and a 30-second timeout.
 func (n *Net) HandleJoin(m Method, f func(ctx context.Context, from Remote, req []byte) ([]byte, error)) {
 	register(&n.joins[m], "join method", uint8(m), f)
 }
@@ -188,16 +188,16 @@ func (n *Net) protect(what string, from covey.NodeID, f func()) (ok bool) {
 	return true
 }
 
-// errNoCluster is expected while a node joins: the others may call it before it learns that it is a
-// member.
+// errNoCluster is expected while a node joins: other nodes may call it before it learns that it has
+// been added.
 var errNoCluster = errors.New("not in a cluster yet")
 
-// errPending marks the rejection of a node that may well be a member: see SetPending.
+// errPending marks the rejection of a node whose membership is not known yet; see SetPending.
 var errPending = errors.New("the list of members is still loading or catching up")
 
 // SetPending sets a function that reports whether a node unknown to Config.Pin may still turn out
-// to be a member, for example during startup. Such a node is also rejected, but with
-// covey.Unavailable. The function is called like Config.Pin.
+// to be a member, for example during startup. Such a node is rejected with covey.Unavailable
+// instead of covey.Denied. Like Config.Pin, the function must not block.
 func (n *Net) SetPending(pending func(covey.NodeID) bool) { n.pending.Store(&pending) }
 
 // notPinned returns the error for a node that Config.Pin does not know.
@@ -342,7 +342,7 @@ func (n *Net) SetCluster(cluster covey.ClusterID) error {
 	})
 }
 
-// SetStamp sets the stamp of this node's disk. New connections present it; existing ones stay open.
+// SetStamp sets the value that lets peers detect a disk rollback. It affects only new connections.
 func (n *Net) SetStamp(stamp covey.DiskStamp) error {
 	return n.updateIdentity(func(f *identityParams) error {
 		f.stamp = stamp

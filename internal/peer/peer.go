@@ -65,9 +65,9 @@ func (p *peer) down(l *link, since time.Time, cause error) {
 	p.log(l.class, since, cause, before)
 }
 
-// log reports a broken link or a failed dial. A series of failed dials produces one warning, on the
-// second failure, because the peer may have only just started. A joining node is allowed more
-// failures.
+// log reports a broken link or a failed dial. Repeated dial failures produce a single warning. It
+// is logged on the second failure, because the peer may still be starting, or after joinFailures
+// for a joining node.
 func (p *peer) log(c class, since time.Time, cause error, failures int) {
 	warnAt := 1
 	if errors.Is(cause, errNoCluster) {

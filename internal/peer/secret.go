@@ -20,8 +20,8 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 )
 
-// A Secret is the only thing that the nodes of a cluster share. Anyone who has it is fully trusted.
-// It prints as "(secret)".
+// A Secret is the shared secret of a cluster. Anyone who has it is fully trusted. It prints as
+// "(secret)".
 type Secret [secretSize]byte
 
 const (
@@ -29,8 +29,8 @@ const (
 	maxSecrets     = 2
 	maxSecretsFile = 4 << 10
 
-	// HKDF labels. Each use has its own key, so that leaking one does not reveal the others. The
-	// number changes if the use of a key ever does.
+	// HKDF labels. Each purpose has its own key, so that leaking one does not reveal the others.
+	// Increment the number in a label if the way its key is used changes.
 	gossipInfo      = "covey gossip 1"
 	caInfo          = "covey cluster CA 1"
 	fingerprintInfo = "covey fingerprint 1"

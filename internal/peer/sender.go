@@ -79,7 +79,7 @@ func (s *sender) putLocked(o outgoing) error {
 	if s.err != nil || s.ending {
 		return errLinkDown
 	}
-	// Responses are exempt: the limit on concurrent calls already bounds them.
+	// Responses (o.slot != nil) are exempt from the limit, because callSlots already bounds them.
 	limit := s.limit
 	if o.urgent {
 		limit += urgentBytes
@@ -132,8 +132,8 @@ func (s *sender) reason() error {
 	return s.err
 }
 
-// take returns the next frames to write, about chunk bytes of them. If it returns none, the writer
-// must sleep.
+// take returns the next frames to write, totaling about 64 KiB (chunk). If it returns no frames,
+// the writer must sleep.
 func (s *sender) take() []outgoing {
 	s.mu.Lock()
 	defer s.mu.Unlock()

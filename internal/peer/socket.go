@@ -20,8 +20,8 @@ import (
 const (
 	// chunk is the approximate size of one write to the kernel.
 	chunk = 64 << 10
-	// grace is the extra time that a silent peer gets. This process may be the one that was paused,
-	// with the peer's data waiting in the kernel.
+	// grace is how much longer a read waits before the peer is declared silent. This process may
+	// itself have been paused, while the peer's data was waiting in the kernel.
 	grace = 100 * time.Millisecond
 )
 
@@ -181,8 +181,8 @@ func (c *conn) cause(err error) error {
 	return err
 }
 
-// isStreamBefore reports whether c is a stream to node that was open when the node was last heard
-// on a link. Such a stream went silent together with that link.
+// isStreamBefore reports whether c is a stream to node that was opened before lastHeard, when a
+// link last received data from that node. Such a stream is assumed to have failed with the link.
 func (c *conn) isStreamBefore(lastHeard time.Time, node covey.NodeID) bool {
 	return c.class == stream && c.remote.Node == node && c.created.Before(lastHeard)
 }

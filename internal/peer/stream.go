@@ -23,7 +23,7 @@ func (n *Net) Dial(ctx context.Context, to covey.NodeID, service string, header 
 	if err != nil {
 		return nil, err
 	}
-	// The control link knows whether the peer is reachable, and detects when it fails.
+	// Wait for the control link, which tracks whether the peer is reachable.
 	l, err := p.link(control)
 	if err != nil {
 		return nil, err

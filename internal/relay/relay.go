@@ -154,8 +154,8 @@ type Relay struct {
 	stopping       sync.Once
 }
 
-// New returns a Relay that is not running yet. farewell is the line to send to the client if the
-// session ends without a goodbye from the leader node, because that node is gone or this one is
+// New returns a Relay that is not running yet. farewell is the final line, such as an IMAP BYE, to
+// send to the client if the leader node does not send one because it has failed or this node is
 // stopping.
 func New(client, leader net.Conn, farewell string) *Relay {
 	return &Relay{client: client, leader: leader, farewell: farewell}
@@ -172,7 +172,7 @@ func (r *Relay) Stop() {
 	})
 }
 
-// Dismiss is like Stop with a different farewell.
+// Dismiss is like Stop, but replaces the final line that is sent to the client.
 func (r *Relay) Dismiss(farewell string) {
 	r.stopping.Do(func() {
 		r.farewell = farewell
@@ -259,8 +259,8 @@ func (t *lineTracker) track(p []byte) {
 	t.complete = p[len(p)-1] == '\n'
 }
 
-// writeFarewell writes a line, unless it would land inside another line or a compressed stream, or
-// the last line began with the same two words.
+// writeFarewell writes the final line. It writes nothing in the middle of another line or of a
+// compressed stream, or if the leader node's last line began with the same two words.
 func (t *lineTracker) writeFarewell(line string) {
 	if t.n > 0 && !t.complete || bytes.HasSuffix(t.line, []byte(compressSuffix)) {
 		return
@@ -268,7 +268,7 @@ func (t *lineTracker) writeFarewell(line string) {
 	first, rest, _ := strings.Cut(line, " ")
 	second, _, _ := strings.Cut(rest, " ")
 	if bytes.HasPrefix(t.line, []byte(first+" "+second+" ")) {
-		return // the leader node said it, then closed with unread input
+		return // the leader node already sent its own final line
 	}
 	_ = t.SetWriteDeadline(time.Now().Add(responseTimeout))
 	_, _ = io.WriteString(t.Conn, line) // the client may be gone

@@ -1,5 +1,5 @@
-// Package runhash keeps a history of a state machine's running hash. It lets replicas be compared
-// without pausing them: at an index that one has just applied and the others have already passed.
+// Package runhash keeps a history of a state machine's running hash, so that replicas can be
+// compared without pausing them, at a log index that all of them have already applied.
 package runhash
 
 const (
@@ -20,10 +20,10 @@ type History struct {
 	marks [marksKept]point
 }
 
-// Add records the hash after the command at index. When a state is opened, it adds its stored hash.
+// Add records the hash after the command at index. Call it first with the state's stored hash.
 func (h *History) Add(index, hash uint64) {
 	if h.n > 0 {
-		// The hash before this command also applies to the last mark that it passes.
+		// Save the previous hash as a mark if this command crosses a multiple of markInterval.
 		before := h.last[(h.n-1)%recentKept]
 		if at := (index - 1) / markInterval * markInterval; at >= before.index {
 			h.marks[at/markInterval%marksKept] = point{at, before.hash}

@@ -100,7 +100,7 @@ type Conn struct {
 	waited   time.Duration // time spent in Read since BeginBody
 }
 
-// bulkWrite is longer than an ordinary reply, so that short sessions are spared a system call.
+// bulkWrite is the write size that triggers LimitUnsent. Ordinary replies avoid that system call.
 const bulkWrite = 4000
 
 // A deadline tracks when a Read or Write must end. Resetting the runtime's timer costs more than a
@@ -185,9 +185,8 @@ func (c *Conn) Renew(l Limits) {
 	c.limits = l.withDefaults()
 }
 
-// BeginBody marks the start of a message upload. Until EndBody, the peer must average
-// Limits.MinRate, with an allowance of one Limits.Idle. Only time spent waiting for the peer
-// counts.
+// BeginBody marks the start of a message upload. Until EndBody, the peer must send at an average of
+// Limits.MinRate, after a grace period of Limits.Idle. Only time spent waiting for the peer counts.
 func (c *Conn) BeginBody() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -231,8 +230,8 @@ func (c *Conn) Read(p []byte) (int, error) {
 }
 
 // When all processors are busy, the Go runtime polls the network only every 10 ms, but it checks
-// timers at every goroutine switch. An eager connection therefore retries its read on a short
-// timer, a limited number of times.
+// timers at every goroutine switch. After PollEagerly, a connection therefore retries its read on a
+// short timer, a limited number of times.
 const (
 	eagerInterval = time.Millisecond
 	eagerPolls    = 16
@@ -377,8 +376,7 @@ func (c *Conn) watchTLSLocked(p []byte, now time.Time) error {
 	return nil
 }
 
-// earlier returns the earlier of a limit and a caller's deadline, which may be
-// zero.
+// earlier returns the earlier of a limit and a caller's deadline, which may be zero.
 func earlier(limit, requested time.Time) time.Time {
 	if !requested.IsZero() && requested.Before(limit) {
 		return requested

@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// maxTrusted limits the addresses that are remembered for the reserve.
+	// maxTrusted limits the number of addresses that may use the reserved connections
+	// (Config.Reserve).
 	maxTrusted = 8192
 	// trustTTL is how long an address is remembered after a login.
 	trustTTL = time.Hour
@@ -91,7 +92,7 @@ func (g *gate) leave(a netip.Addr) {
 	}
 }
 
-// trust lets a use the reserve for trustTTL.
+// trust lets the address use the reserved connections for trustTTL.
 func (g *gate) trust(a netip.Addr, now time.Time) {
 	if local(a) {
 		return
@@ -140,8 +141,8 @@ type client struct {
 // PerAddr returns Config.PerAddr of the listener that accepted c; negative means no limit.
 func (c *Conn) PerAddr() int { return c.l.cfg.PerAddr }
 
-// Enter waits for one of a client's limit slots and returns a function that frees it. It returns
-// nil if ctx is done first, or if the client already has as many requests waiting as running.
+// Enter waits until the client has fewer than limit requests running, and returns a function to
+// call when the request ends. It returns nil if ctx is done first or limit requests are waiting.
 func (c *ClientLimiter) Enter(ctx context.Context, a netip.Addr, limit int) (leave func()) {
 	key := addrKey(a)
 	c.mu.Lock()

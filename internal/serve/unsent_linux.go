@@ -26,9 +26,9 @@ func (c *Conn) Unsent() (int, error) {
 	return n, nil
 }
 
-// Acknowledged closes our side of a connection whose peer has closed its own. It waits, for at most
-// wait, until the peer's kernel has acknowledged everything or reset the connection. It returns
-// false only if some data is known to be unacknowledged.
+// Acknowledged shuts down our side of a connection that the peer has already half-closed. It waits
+// up to the given time for the peer's kernel to acknowledge everything or reset the connection. It
+// returns false only if some data is known to be unacknowledged.
 func (c *Conn) Acknowledged(wait time.Duration) bool {
 	if n, err := c.Unsent(); err != nil || n == 0 {
 		return true
@@ -54,8 +54,8 @@ func (c *Conn) Connected() bool {
 	connected := false
 	err := c.raw.Control(func(fd uintptr) {
 		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
-			// Unacknowledged data is normal, because ACKs may be delayed. They are not delayed long
-			// enough to cause a retransmission (RFC 6298).
+			// Check for retransmissions (RFC 6298) rather than unacknowledged data, which is normal
+			// with delayed ACKs.
 			connected = info.State == unix.BPF_TCP_ESTABLISHED && info.Retransmits == 0
 			return
 		}
@@ -79,7 +79,7 @@ func LimitUnsent(c net.Conn) {
 		return
 	}
 	if raw, err := tcp.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) { // without it the connection works as before
+		_ = raw.Control(func(fd uintptr) { // best effort
 			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent)
 		})
 	}

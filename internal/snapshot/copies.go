@@ -22,7 +22,7 @@ type Copy struct {
 	Release func() // optional; called on close to release the data that the snapshot pins
 }
 
-// Pieces is a snapshot's pieces, each with its header, concatenated.
+// Pieces holds the data that a snapshot sends after its database, as pieces with their headers.
 type Pieces interface {
 	io.ReaderAt
 	io.Closer
@@ -47,9 +47,9 @@ type sharedCopy struct {
 	closed bool
 }
 
-// Open returns a snapshot of a state whose last applied index is applied. It reuses a snapshot that
-// is still being copied or is at that index. Otherwise it calls begin with a sequence number to
-// create one. It returns covey.Limit if too many are open.
+// Open returns a snapshot of the state, given its last applied index. It reuses a snapshot that is
+// still being copied or is at that index. Otherwise it calls begin with a sequence number to create
+// one. It returns covey.Limit if too many snapshots are open.
 func (c *Copies) Open(applied uint64, begin func(n uint64) (Copy, error)) (Snapshot, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -70,7 +70,7 @@ func (c *Copies) Open(applied uint64, begin func(n uint64) (Copy, error)) (Snaps
 	return &handle{shared: c.list[i]}, nil
 }
 
-// current reports whether the snapshot is as good as a new one.
+// current reports whether the snapshot can be reused instead of taking a new one.
 func (c *Copy) current(applied uint64) bool {
 	if c.File.Copying() {
 		return true

@@ -17,8 +17,8 @@ const (
 	copyStep = 1 << 20 // bytes read and written at a time
 
 	// copySync is the number of bytes written between fsyncs. The file is not needed after a crash,
-	// but without them the kernel would accumulate all of it in dirty pages and stall the log's
-	// next fsync.
+	// but without fsyncs all of it would pile up in dirty pages and stall the Raft log's next
+	// fsync.
 	copySync = 16 << 20
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 )
 
-// Suffixes of files next to a database. Files with the first two are useless after a crash. A file
+// Suffixes of files next to a database. Copies and staged files are deleted after a crash. A file
 // with installSuffix is a complete, durable database that must replace the old one. Once its name
 // is on stable storage it is the current state, and the next process to open the database completes
 // the install.
@@ -23,7 +23,7 @@ const (
 	installSuffix = ".install"
 )
 
-// sidecars lists the suffixes of SQLite's auxiliary files, which would corrupt any other database.
+// sidecars lists the suffixes of SQLite's auxiliary files. Stale ones would corrupt a new database.
 var sidecars = []string{"-wal", "-shm", "-journal"}
 
 // CopyName returns the file name of the nth copy of the database at path.

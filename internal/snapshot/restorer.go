@@ -99,8 +99,8 @@ func (i *BaseRestorer) Abort() error {
 	return nil
 }
 
-// Install calls replace to replace the state with the staged snapshot. applied is the state's last
-// applied index. It returns covey.Invalid if nothing is staged or the snapshot is older than that.
+// Install swaps in the staged snapshot by calling replace. applied is the state's last applied
+// index. It returns covey.Invalid if nothing is staged or the snapshot is older than applied.
 func (i *BaseRestorer) Install(applied uint64, replace func() error) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()

@@ -14,9 +14,9 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 )
 
-// A Source makes snapshots of a database file that SQLite has open exclusively in WAL mode. After a
-// checkpoint, the file holds the whole state and does not change until the next one, so it can be
-// copied while checkpoints are postponed. A Source is not safe for concurrent use.
+// A Source takes snapshots of a database file that SQLite has open exclusively in WAL mode. After a
+// checkpoint, the file holds the whole state and does not change until the next checkpoint, so it
+// can be copied while checkpoints are postponed. A Source is not safe for concurrent use.
 type Source struct {
 	fs   durable.FS
 	path string
@@ -67,8 +67,8 @@ func (s *Source) LogSize() int64 {
 	return st.Size()
 }
 
-// SyncLog writes the write-ahead log to stable storage, which substitutes for a checkpoint while
-// those are postponed. SQLite holds no lock on that file, so it is safe to open and close it.
+// SyncLog writes the write-ahead log to stable storage, to keep changes durable while checkpoints
+// are postponed. SQLite holds no lock on that file, so it is safe to open and close it.
 func (s *Source) SyncLog() error {
 	f, err := s.fs.Open(s.path+"-wal", os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -145,7 +145,7 @@ func (s *Stream) readAt(p []byte, off int64) (int, error) {
 	return copy(p, appendEnd(nil, sum)[off-s.offsets[2]:]), nil
 }
 
-// part fills p from a section that has left bytes remaining.
+// part reads from one section of the stream into p. left is the number of bytes remaining in it.
 func (s *Stream) part(r io.ReaderAt, p []byte, off, left int64) (int, error) {
 	p = p[:min(int64(len(p)), left)]
 	n, err := r.ReadAt(p, off)

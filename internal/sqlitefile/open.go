@@ -59,12 +59,12 @@ func uri(path, vfs string, params url.Values) (string, error) {
 	return u.String(), nil
 }
 
-// Abandon closes a connection without SQLite's usual final checkpoint, leaving the database and its
-// write-ahead log as they are. Use it after a disk error. A log whose fsync failed is not on disk,
-// even if the next fsync succeeds, so a partial checkpoint from it could be all that survives.
+// Abandon closes a connection without SQLite's usual final checkpoint. Use it after a disk error.
+// After a failed fsync, the write-ahead log may not be on disk even if a later fsync succeeds, so a
+// crash during a checkpoint could leave a half-updated database with no log to repair it.
 func Abandon(conn *sqlite.Conn) error {
-	// SQLite checks for an interrupt before it writes a page. The goroutine that raises the
-	// interrupt receives this value, and Close waits for that goroutine.
+	// SQLite checks for an interrupt before it writes a page. The send below hands over to the
+	// goroutine that raises the interrupt, and Close waits for that goroutine.
 	interrupt := make(chan struct{})
 	conn.SetInterrupt(interrupt)
 	interrupt <- struct{}{}

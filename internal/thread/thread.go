@@ -1,8 +1,8 @@
 // Package thread implements the algorithms of IMAP's THREAD command: ORDEREDSUBJECT and REFERENCES
 // (RFC 5256 section 3), and REFS (draft-ietf-morg-inthread-01 section 4).
 //
-// It is pure: it has no I/O and no clock. Whatever the messages refer to, threading n of them takes
-// O(n log n) time, each appears exactly once, and there are no cycles.
+// It has no I/O and no clock. For any references, threading n messages takes O(n log n) time, each
+// message appears exactly once, and there are no cycles.
 //
 // Limits: a Builder tracks 65,536 referenced IDs that belong to no message, plus four per message,
 // and ignores the rest. It uses about 100 bytes for each message and each such ID.
@@ -138,7 +138,7 @@ func (b *Builder) link(n, parent int32) {
 // parent pointers but not the child lists.
 func (b *Builder) merge(roots []int32) {
 	table := make(map[message.Key]int32)
-	for _, t := range roots { // 5.B
+	for _, t := range roots { // step 5.B
 		subject := b.subject(t)
 		if subject == 0 {
 			continue
@@ -148,7 +148,7 @@ func (b *Builder) merge(roots []int32) {
 			table[subject] = t
 		}
 	}
-	for _, t := range roots { // 5.C
+	for _, t := range roots { // step 5.C
 		subject := b.subject(t)
 		if old := table[subject]; subject != 0 && old != t {
 			table[subject] = b.join(old, t)

@@ -115,8 +115,8 @@ func (c *Conn) Ask(commands ...string) (reply string, err error) {
 	return reply, nil
 }
 
-// Answer reads another reply, since LMTP sends one per recipient after a message. It returns the
-// last line, even of a negative reply.
+// Answer reads one more reply, for LMTP, which sends a reply per recipient after a message. It
+// returns the reply's last line, even if the reply is negative.
 func (c *Conn) Answer() (string, error) {
 	for {
 		line, err := c.Line()

@@ -18,8 +18,8 @@ import (
 )
 
 // Timeout is how long a test waits for another goroutine or for a reply before it fails. It is long
-// because test machines are slow and busy. It is under a minute because some things happen by
-// themselves after a minute, and a test that waited for them could never fail.
+// because test machines are slow and busy. It is under a minute so that the servers' one-minute
+// timers cannot make a broken test pass.
 const Timeout = 50 * time.Second
 
 // A Log collects a server's log output. The zero value is empty.

@@ -26,9 +26,9 @@ func (h *Host) Add(id covey.ShardID, sm StateMachine, voters []covey.NodeID) err
 	return h.add(id, sm, voters, firstTerm)
 }
 
-// Found recreates a group whose replicas are all lost, with this node as its only voter. term must
-// be higher than any term of the lost replicas, or one that reappears could count as newer. The log
-// must have no records of the group.
+// Found recreates a group whose replicas are all lost, with this node as its only voter. (The name
+// is the verb "to found".) term must be higher than any term of the lost replicas, or a replica
+// that reappears could count as newer. The log must have no records of the group.
 func (h *Host) Found(id covey.ShardID, sm StateMachine, term uint64) error {
 	if !h.cfg.Log.Group(id).Empty() {
 		return covey.Errorf(covey.Exists, "recreate shard %d: this node still has its log", id)
@@ -68,7 +68,6 @@ func (h *Host) add(id covey.ShardID, sm StateMachine, voters []covey.NodeID, ter
 // groupAdded notifies the loop of a new group.
 type groupAdded struct{ group *group }
 
-// handle starts the group's applier.
 func (j groupAdded) handle(l *loop) {
 	g := j.group
 	l.groups = append(l.groups, g)
@@ -171,7 +170,7 @@ func (g *group) ensureMembership(voters []covey.NodeID, term uint64) error {
 	case len(cs.GetVoters()) > 0 && last > 0:
 		return nil
 	case len(cs.GetVoters()) > 0 && applied == 0:
-		// Created by an older version, whose logs started at 0, and never used.
+		// The group was created by an older version, whose logs started at 0, and was never used.
 		return g.writeFirstMembership(cs, hs, term)
 	case !g.log.Empty() || applied != 0:
 		return covey.Errorf(covey.Corrupt, "the log ends at %d, with members %v, but %d was applied: records are lost", last, cs.GetVoters(), applied)
@@ -220,16 +219,16 @@ func newRawNode(id covey.ShardID, cfg *raft.Config) (rn *raft.RawNode, err error
 	return raft.NewRawNode(cfg)
 }
 
-// Connected returns Corrupt unless the log has every entry that the state machine still needs and
-// everything that this node acknowledged. applied is the state machine's applied index. installed
-// is the result of Snapshotter.Installed, or nil.
+// Connected checks that a log and a state machine fit together. It returns Corrupt unless the log
+// has every entry that the state machine still needs or that this node acknowledged. applied is the
+// state machine's applied index, and installed is the result of Snapshotter.Installed, or nil.
 func Connected(log *seglog.Group, applied uint64, installed []byte) error {
 	rec, err := parseRecord(installed)
 	if err != nil {
 		return err
 	}
 	if missing, err := rec.markMissing(log, applied); err != nil || missing {
-		return err // Add repairs this
+		return err // Add writes a missing snapshot record
 	}
 	hs, _, err := log.InitialState()
 	if err != nil {
@@ -268,8 +267,8 @@ func Connected(log *seglog.Group, applied uint64, installed []byte) error {
 	return nil
 }
 
-// covered returns the index up to which the state is known to be complete, given a log that ends at
-// last. A snapshot also covers the entries without a command that follow its last command.
+// covered returns the index up to which the state is known to be complete, given the log's last
+// index. A snapshot covers its last command and any entries without a command that follow it.
 func covered(last uint64, rec *installRecord) uint64 {
 	index := min(last, firstIndex)
 	if rec != nil {
@@ -281,7 +280,7 @@ func covered(last uint64, rec *installRecord) uint64 {
 // logView adapts the group's log for the Raft core.
 type logView struct {
 	*seglog.Group
-	applied uint64 // when the core was created
+	applied uint64 // the applied index when the core was created
 }
 
 // InitialState reports applied entries as committed, even if that commit index never reached the

@@ -16,7 +16,7 @@ import (
 type task struct {
 	entries    []*raftpb.Entry
 	responses  []*raftpb.Message // for the core, after the entries are applied
-	checkpoint func(error)       // make a checkpoint and call this with the result
+	checkpoint func(error)       // request to make a checkpoint; called with the result
 	confIndex  uint64            // index of the membership: set by entries, or required of a snapshot
 	conf       *raftpb.ConfState // the new membership, if entries changed it
 	offer      bool              // open a snapshot for followers
@@ -42,8 +42,8 @@ func (a applied) handle(l *loop) {
 }
 
 // queueApply queues committed entries for the state machine. The core limits the bytes in flight.
-// Entries that follow a membership change wait until that membership is on disk; otherwise the
-// state could be ahead of it, and the change would be repeated after a restart.
+// Entries that follow a membership change wait until that membership is on disk. Otherwise the
+// state could get ahead of the stored membership, and the change would be repeated after a restart.
 func (l *loop) queueApply(g *group, m *raftpb.Message) {
 	w := task{entries: m.GetEntries(), responses: m.GetResponses()}
 	last := w.entries[len(w.entries)-1]
@@ -176,7 +176,7 @@ func (g *group) apply(entries []*raftpb.Entry) (err error) {
 	return nil
 }
 
-// run passes commands to the state machine. If that panics with an error, run returns the error.
+// run passes commands to the state machine. If Apply panics with an error, run returns that error.
 func (g *group) run(commands []seglog.Command) (results []any, err error) {
 	if len(commands) == 0 {
 		return nil, nil

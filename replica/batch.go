@@ -15,7 +15,7 @@ import (
 type batch struct {
 	records   seglog.Batch
 	entries   int
-	bytes     int64             // of the entries' data; counted in Host.unwritten
+	bytes     int64             // total size of the entries' data; counted in Host.unwritten
 	sync      seglog.Durability // whether the write must be fsynced before it is acknowledged
 	responses []response        // delivered in order after the write
 	tasks     []heldTask        // queued in order after the write
@@ -66,8 +66,8 @@ func (l *loop) addToBatch(g *group, m *raftpb.Message, mustSync bool) {
 	}
 }
 
-// submit hands the pending batch to the writer if that is idle. A batch that needs no write is
-// delivered immediately; submit then returns true, because groups may have new work.
+// submit hands the pending batch to the writer, unless the writer is busy. A batch that needs no
+// write is delivered immediately; submit then returns true, because groups may have new work.
 func (l *loop) submit() bool {
 	if l.writing {
 		return false
@@ -77,7 +77,7 @@ func (l *loop) submit() bool {
 		if len(b.responses) == 0 && len(b.tasks) == 0 {
 			return false
 		}
-		// These depend only on earlier batches, which are already written.
+		// The responses and tasks depend only on earlier batches, which are already written.
 		l.pending, l.spare = l.spare, l.pending
 		l.deliver(b)
 		b.reset()

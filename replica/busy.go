@@ -1,9 +1,9 @@
 package replica
 
-// On a node that receives data at full speed, the loop and the goroutines that read from peers can
-// wait a second for a CPU, and the same goes for its leaders. An election would only add load, so
-// followers on a busy node wait longer for a heartbeat. A dead or frozen leader is still replaced
-// quickly, because its connections break (see Suspect).
+// On a node that receives data at full speed, the loop and the goroutines that read from peers may
+// be starved of CPU for a second, and so may the nodes that send the data. An election would only
+// add load, so followers on a busy node wait longer for a heartbeat. A dead or frozen leader is
+// still replaced quickly, because its connections break (see Suspect).
 
 const (
 	// busyBytes is the volume of entries per election timeout at which a node counts as busy.
@@ -16,7 +16,7 @@ const (
 // A loadMeter detects whether the node is busy. It is owned by the loop.
 type loadMeter struct {
 	bytes     int64  // entry bytes in the current election timeout
-	busyUntil uint64 // tick
+	busyUntil uint64 // the node counts as busy until this tick
 }
 
 // noteLoad counts the bytes of entries that are about to be written.

@@ -41,7 +41,7 @@ type StateMachine interface {
 	Close() error
 }
 
-// A Replay passes the commands above an index to apply, in order.
+// A Replay calls apply, in order, with the commands whose index is greater than its first argument.
 type Replay = func(after uint64, apply func([]seglog.Command) []any) error
 
 // A Snapshotter is a StateMachine whose state can be copied to a replica that needs entries the log
@@ -68,17 +68,16 @@ type Snapshotter interface {
 	// changed and the call may be repeated; any other error stops the group.
 	Install(r snapshot.Restorer, meta []byte) error
 
-	// Installed returns the meta of the last Install, which later commands and checkpoints do not
-	// change. It returns nil if there was no Install on this replica. Add calls it once, to
-	// distinguish a log that lost data from one whose snapshot record was prevented by a crash. The
-	// caller must not modify the result.
+	// Installed returns the meta of the last Install, or nil if there was none. Later commands and
+	// checkpoints do not change it. Add calls Installed once, to tell whether the log lost data or
+	// the node merely crashed before logging the snapshot. The caller must not modify the result.
 	Installed() []byte
 }
 
 // A SnapshotRequest asks a leader for one chunk of a snapshot that it offered.
 type SnapshotRequest struct {
 	Group covey.ShardID
-	ID    uint64 // of the snapshot
+	ID    uint64 // identifies the snapshot
 	Chunk uint64
 }
 
@@ -101,15 +100,15 @@ type Config struct {
 	Log       *seglog.Log
 	Transport Transport // nil: no other nodes
 
-	Tick           time.Duration // Raft's clock; 100 ms
-	ElectionTicks  int           // ticks without a leader before an election; 10
-	HeartbeatTicks int           // ticks between a leader's heartbeats; 1
+	Tick           time.Duration // Raft's clock interval; default 100 ms
+	ElectionTicks  int           // ticks without a leader before an election; default 10
+	HeartbeatTicks int           // ticks between a leader's heartbeats; default 1
 
 	// Forward lists the groups whose followers forward proposals to the leader. In other groups a
 	// follower rejects them with an error that names the leader.
 	Forward []covey.ShardID
 
-	// Limits per group. Beyond them, a leader rejects requests with Unavailable.
+	// Limits per group, with defaults. Beyond them, a leader rejects requests with Unavailable.
 	MaxProposals     int   // pending proposals; 8,192
 	MaxProposalBytes int64 // their total size; 64 MiB
 	MaxReads         int   // concurrent ReadIndex calls; 16,384
@@ -126,10 +125,10 @@ type Config struct {
 	// MaxNodeProposalBytes is like MaxProposalBytes, but across all groups. Default 256 MiB.
 	MaxNodeProposalBytes int64
 
-	// Groups make checkpoints one at a time. A group is due when it has applied CheckpointBytes, or
-	// when it has applied anything and CheckpointEvery has passed.
-	CheckpointEvery time.Duration // 60 s
-	CheckpointBytes int64         // 64 MiB
+	// Groups make checkpoints one at a time. A group's checkpoint is due when it has applied
+	// CheckpointBytes, or when it has applied anything and CheckpointEvery has passed.
+	CheckpointEvery time.Duration // default 60 s
+	CheckpointBytes int64         // default 64 MiB
 
 	// Unknown is called for every message addressed to a group that this node does not have, so
 	// that the node can check whether it should Add the group. It runs on the goroutine that calls
@@ -145,10 +144,10 @@ type Config struct {
 	// The loop calls both often, so they must not block. nil means false.
 	Yield, Hold func(covey.ShardID) bool
 
-	// Refuse reports whether a node currently accepts no snapshot of a group, because its disk is
-	// full and the group has a quorum without it. The loop calls it for this node, and for the
+	// Refuse reports whether a node currently rejects snapshots of a group, because its disk is
+	// full and the group has a quorum without it. The loop calls Refuse for this node, and for the
 	// followers of groups that this node leads, since an open snapshot also uses disk space on the
-	// leader. It must not block. nil means false.
+	// leader. Refuse must not block. nil means false.
 	Refuse func(covey.ShardID, covey.NodeID) bool
 
 	// Led is called when a group's leader or term changes. Calls come in order from one goroutine,

@@ -47,8 +47,8 @@ func (l *loop) tickFetch(g *group) {
 	}
 }
 
-// delayFetchForSpace schedules the next fetch after one that ran out of disk space. The first
-// retries come soon, because the disk may have been full only briefly.
+// delayFetchForSpace schedules a retry after a fetch ran out of disk space. The first few delays
+// are short, because the disk may have been full only briefly.
 func (l *loop) delayFetchForSpace(g *group) {
 	wait := uint64(fetchRetryDelayFull)
 	if g.fetchesFull++; g.fetchesFull <= quickFullRetries {
@@ -61,8 +61,8 @@ func (l *loop) delayFetchForSpace(g *group) {
 func (l *loop) suppresses(g *group, m *raftpb.Message) bool {
 	switch m.GetType() {
 	case raftpb.MsgPreVote:
-		// Give the others two election timeouts to win. If none can, for example because their logs
-		// are incomplete, this node must lead.
+		// Give the other voters two election timeouts to win. If none can, for example because
+		// their logs are incomplete, this node must lead.
 		yield := l.h.cfg.Yield
 		return yield != nil && l.ticks-g.leaderlessSince < 2*uint64(l.h.cfg.ElectionTicks) && yield(g.id)
 	case raftpb.MsgHeartbeatResp:

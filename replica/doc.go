@@ -1,10 +1,10 @@
 // Package replica runs the Raft groups of one node. It gives the commands of a shard the same order
 // on every replica, and acknowledges a command only when a majority has it on stable storage.
 //
-// A Host drives all groups from one goroutine, using the Raft core of go.etcd.io/raft/v3. The
-// groups share one log (storage/seglog), and each has its own state machine. The package knows
-// nothing about mail, SQLite or networking: commands are opaque bytes, and state machines and the
-// transport are interfaces.
+// A Host drives all groups from one goroutine, called the loop, using go.etcd.io/raft/v3, called
+// the core. The groups share one log (storage/seglog), and each has its own state machine. The
+// package knows nothing about mail, SQLite or networking: commands are opaque bytes, and state
+// machines and the transport are interfaces.
 //
 // The data of a Raft entry is a frame:
 //

@@ -12,14 +12,14 @@ import (
 	"github.com/covey-mail/covey/internal/snapshot"
 )
 
-// A fetch is a snapshot being downloaded from the leader by its own goroutine. The core does not
-// see the offer until the snapshot is complete, verified and durable, so it only has to wait for
-// the installation. A group has at most one fetch.
+// A fetch is a snapshot download from the leader, run in its own goroutine. The core does not see
+// the leader's offer until the snapshot is staged (complete, verified and durable), so the core
+// only has to wait for the installation. A group has at most one fetch.
 type fetch struct {
 	group  *group
 	from   covey.NodeID
 	id     uint64
-	index  uint64 // of the snapshot
+	index  uint64 // the snapshot's log index
 	cancel context.CancelFunc
 	chunks uint64 // number received so far
 
@@ -38,7 +38,7 @@ const (
 	maxFetchBackoff     = 2 * time.Second
 	keepAliveInterval   = time.Second // between requests to the leader while the snapshot is staged
 	fetchRetryDelay     = 5           // election timeouts before a failed fetch is retried
-	fetchRetryDelayFull = 120         // the same if the disk was full; exceeds snapshotIdleTimeout, so the leader can close its snapshot
+	fetchRetryDelayFull = 120         // replaces fetchRetryDelay if the disk was full; exceeds snapshotIdleTimeout, so the leader can close its snapshot
 
 	quickFullRetries = 2 // disk-full failures that are still retried after fetchRetryDelay
 
@@ -145,8 +145,8 @@ func (f *fetch) stage(ctx context.Context, r snapshot.Restorer) error {
 	return nil
 }
 
-// chunk downloads the next chunk. While the leader is unreachable it retries for as long as the
-// leader keeps an idle snapshot.
+// chunk downloads the next chunk. If the leader is unreachable, chunk retries until
+// snapshotIdleTimeout has passed, after which the leader closes the snapshot.
 func (f *fetch) chunk(ctx context.Context) ([]byte, error) {
 	g := f.group
 	began, pause := time.Now(), fetchBackoff
@@ -257,7 +257,7 @@ func (e fetched) handle(l *loop) {
 			l.delayFetchForSpace(g)
 		}
 		log := g.logger.Debug
-		if l.ticks >= g.fetchWarnAfter { // it can fail several times per second while the leader's disk is full
+		if l.ticks >= g.fetchWarnAfter { // a fetch can fail several times per second while the leader's disk is full
 			log, g.fetchWarnAfter = g.logger.Warn, l.ticks+fetchWarnInterval*uint64(l.h.cfg.ElectionTicks)
 		}
 		log("snapshot fetch failed", "from", f.from.String(), "error", e.err)

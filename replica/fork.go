@@ -42,9 +42,9 @@ func (l *loop) interceptFork(g *group, m *raftpb.Message) bool {
 	if m.GetTerm() > g.term { // a heartbeat will bring the new term, and the leader then resends m
 		return true
 	}
-	// Acknowledge only the entries that the leader has sent. It continues from there, and either
-	// reaches the committed entry, which is then checked, or has a shorter log, which a read
-	// detects.
+	// Acknowledge only the entries that the leader has sent. The leader continues from there until
+	// it reaches our last committed entry, which is then checked. If its log ends earlier, the read
+	// started below detects that.
 	l.pending.responses = append(l.pending.responses, response{g, &raftpb.Message{
 		Type: raftpb.MsgAppResp.Enum(), From: m.To, To: m.From, Term: m.Term, Index: &end,
 	}})
@@ -59,8 +59,8 @@ func (p position) excludes(q position) bool {
 	return p.index <= q.index && p.term > q.term || p.index >= q.index && p.term < q.term
 }
 
-// contradicted reports whether a log with the given entries after start cannot contain what this
-// replica has committed.
+// contradicted reports whether a leader's entries, which follow the position start, conflict with
+// what this replica has committed.
 func (g *group) contradicted(start position, entries []*raftpb.Entry) bool {
 	c := g.lastCommitted
 	if c.excludes(start) {

@@ -17,9 +17,9 @@ import (
 // seconds, or for half a minute with ProposeOnce.
 const maxForwarded = 1 << 16
 
-// noncesPerRun is the largest distance between two nonces from one run of a node. Each run starts
-// at a random nonce, so nonces from different runs are further apart in all but one case in
-// millions.
+// noncesPerRun is the largest distance between two nonces that a node generates between restarts.
+// Each run starts at a random nonce, so nonces from different runs are further apart than this in
+// all but one case in millions.
 const noncesPerRun = 1 << 40
 
 // forwardedProposals records a leader's decisions on forwarded proposals in one term. It is owned
@@ -149,7 +149,7 @@ func (l *loop) handleForwarded(g *group, from covey.NodeID, p *Proposal) {
 	v := g.forwarded.decisions[o]
 	if v == nil {
 		if g.forwarded.mayBeEvicted(o) {
-			return // for the same reason
+			return // no rejection here either: the first copy may have been accepted
 		}
 		v = &decision{Answer: Answer{Term: p.Term, Nonce: nonce}, pending: true}
 		g.forwarded.add(o, v)

@@ -50,7 +50,7 @@ type group struct {
 	hadLeader          bool   // a leader has been known since the group was added
 	leaderlessSince    uint64 // tick of the last leader change
 	paused             bool   // not accepting entries; see declinesEntries
-	nextHeartbeatReply uint64 // while paused: tick from which a heartbeat is answered
+	nextHeartbeatReply uint64 // while paused: earliest tick for answering another heartbeat
 	announced          Leadership
 	term, vote         uint64 // from the hard state
 	committed          uint64
@@ -105,7 +105,7 @@ func (g *group) solo() bool {
 }
 
 // leadsAndIsCurrent reports whether this node is the leader and has committed an entry of its own
-// term, and so knows everything that was committed earlier.
+// term, which guarantees that its commit index covers all earlier terms.
 func (g *group) leadsAndIsCurrent() bool {
 	return g.isLeader && g.termStart != 0 && g.committed >= g.termStart
 }
@@ -143,8 +143,8 @@ func (g *group) halt(reason error, inFlightKind covey.Kind) bool {
 	return true
 }
 
-// failAllLocked fails all waiting callers. It does not wrap reason, whose kind does not describe
-// the outcome of their commands.
+// failAllLocked fails all waiting callers. Proposers get an error that does not wrap reason,
+// because reason's kind does not describe the outcome of their commands.
 func (g *group) failAllLocked(inFlightKind covey.Kind, reason error) {
 	for _, p := range g.waiting {
 		kind := covey.Unavailable

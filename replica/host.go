@@ -93,7 +93,7 @@ func (h *Host) Run(ctx context.Context) error {
 		g.tasks.close()
 	}
 	l.appliers.Wait()
-	// This comes last, so that proposals the appliers still finished get their real result.
+	// Fail waiting callers last, so that proposals applied during shutdown get their real result.
 	for _, g := range l.groups {
 		g.abandon()
 	}

@@ -19,9 +19,9 @@ type inboundMessage struct {
 	Message
 }
 
-// Step accepts messages from the authenticated node from, and takes ownership of them. It never
-// blocks. It drops messages that are malformed, name another sender, or exceed the memory limit. It
-// also drops messages for groups that are not on this node, and reports those to Config.Unknown.
+// Step accepts messages from an authenticated peer, and takes ownership of them. It never blocks.
+// It drops messages that are malformed, name another sender, or exceed the memory limit. It also
+// drops messages for groups that are not on this node, and reports those to Config.Unknown.
 func (h *Host) Step(from covey.NodeID, messages []Message) {
 	kept := make([]inboundMessage, 0, len(messages))
 	size := int64(0)
@@ -76,7 +76,7 @@ func (l *loop) receive(g *group, from covey.NodeID, m Message) {
 		// this replica accepts entries again.
 	case l.intercepted(g, m.Message):
 	case g.blank() && (m.Message.GetType() == raftpb.MsgVote || m.Message.GetType() == raftpb.MsgPreVote):
-		// A blank replica does not vote.
+		// A replica that has no state yet does not vote; see group.blank.
 	case m.Message.GetType() == raftpb.MsgReadIndex && g.solo() && !g.leadsAndIsCurrent():
 		// The core would answer immediately, with a commit index that may be older than what this
 		// node acknowledged before it restarted. The learner will retry.
@@ -120,8 +120,8 @@ func (h *Host) validMessage(from covey.NodeID, m Message) bool {
 	return m.Answer != nil && m.Answer.Term != 0
 }
 
-// validRaftMessage reports whether a message is safe to pass to the Raft core, which panics on some
-// that a correct peer never sends.
+// validRaftMessage reports whether a message is safe to pass to the Raft core. The core panics on
+// certain messages that a correct peer never sends.
 func (h *Host) validRaftMessage(from covey.NodeID, m *raftpb.Message) bool {
 	if m.GetFrom() != uint64(from) || m.GetTo() != uint64(h.cfg.Node) {
 		return false

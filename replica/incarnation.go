@@ -14,8 +14,8 @@ import (
 // rest of its term. So a leader's messages carry the index at which the follower became a member,
 // and the follower echoes it.
 
-// An incarnation is the index at which a follower became a member, as reported by the leader of
-// term. It is owned by the loop.
+// An incarnation identifies one period of a follower's membership, by the leader's term and the log
+// index at which the follower joined. It is owned by the loop.
 type incarnation struct{ term, since uint64 }
 
 // memberSinceFor returns the value of Message.Since for an outgoing message.
@@ -50,8 +50,8 @@ func members(cs *raftpb.ConfState) []uint64 {
 	return slices.Concat(cs.GetVoters(), cs.GetLearners(), cs.GetVotersOutgoing(), cs.GetLearnersNext())
 }
 
-// fromCurrentIncarnation returns false for a response from an earlier incarnation of its sender.
-// From a leader's message it records this node's own incarnation.
+// fromCurrentIncarnation returns false for a response from an earlier incarnation of its sender. If
+// m comes from a leader, it also records which incarnation this node is.
 func (g *group) fromCurrentIncarnation(from covey.NodeID, m Message) bool {
 	switch m.Message.GetType() {
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:

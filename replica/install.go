@@ -148,7 +148,7 @@ func (g *group) pause(d time.Duration) bool {
 // Encoding: a version byte (1); last index, term, vote and the length of the rest as varints; a
 // raftpb.SnapshotMetadata protocol buffer.
 type installRecord struct {
-	last, term, vote uint64 // of the log before the installation
+	last, term, vote uint64 // the log's values before the installation
 	meta             *raftpb.SnapshotMetadata
 }
 
@@ -203,8 +203,8 @@ func parseRecord(b []byte) (*installRecord, error) {
 	return rec, nil
 }
 
-// markMissing reports whether the log is unchanged since before the installation, and so lacks its
-// snapshot record, while the state has applied nothing since.
+// markMissing reports whether the log lacks the record of an installed snapshot: the log is
+// unchanged since before the installation, and the state machine has applied nothing since.
 func (r *installRecord) markMissing(log *seglog.Group, applied uint64) (bool, error) {
 	if r == nil || applied > r.meta.GetIndex() {
 		return false, nil
@@ -231,7 +231,7 @@ func (r *installRecord) markMissing(log *seglog.Group, applied uint64) (bool, er
 	return term != r.meta.GetTerm(), nil
 }
 
-// repairSnapshotMark writes a snapshot record that a crash prevented.
+// repairSnapshotMark logs an installed snapshot if the node crashed before it could do so.
 func (g *group) repairSnapshotMark(r *installRecord) error {
 	missing, err := r.markMissing(g.log, g.sm.Applied())
 	if err != nil || !missing {

@@ -28,7 +28,7 @@ type loop struct {
 
 	fetching int             // number of incoming snapshots
 	fetchers sync.WaitGroup  // their goroutines
-	fetchCtx context.Context // cancels them
+	fetchCtx context.Context // context of all fetches
 
 	dirty    []*group // groups that may have work
 	hard     []*group // groups whose hard state is not in a batch yet
@@ -141,7 +141,7 @@ func (l *loop) retire(g *group) {
 	err := covey.Errorf(covey.Unavailable, "shard %d has stopped: %w", g.id, g.stopReason())
 	g.failReads(err)
 	g.endChange(err)
-	g.proposals, g.sentToLeader = nil, nil // fail has already answered them
+	g.proposals, g.sentToLeader = nil, nil // their callers already have an error
 	for len(g.offers) > 0 {
 		l.withdraw(g, g.offers[0])
 	}
@@ -229,7 +229,7 @@ func (l *loop) updateLeader(g *group, s *raft.SoftState) {
 	if lead != g.leader {
 		l.h.metrics.leaderChanges.Inc()
 		log := g.logger.Info
-		if !g.hadLeader { // every group elects one at startup, which is not news
+		if !g.hadLeader { // every group elects a leader at startup, so log that at debug level
 			log, g.hadLeader = g.logger.Debug, true
 		}
 		log("leader changed", "leader", nodeName(lead), "term", g.term)
@@ -275,7 +275,7 @@ func (l *loop) tick() {
 }
 
 // transferIfStalled transfers leadership when a write has hung for two election timeouts, so that
-// followers with working disks can commit the pending entries. It keeps groups that have no quorum
+// followers with working disks can commit the pending entries. It skips groups that have no quorum
 // without this node, since they could not elect a leader before the write finishes.
 func (l *loop) transferIfStalled() {
 	if !l.writing || l.ticks-l.writeStart <= 2*uint64(l.h.cfg.ElectionTicks) {

@@ -33,7 +33,7 @@ type change struct {
 	done     chan error // buffered
 	logged   bool
 	applied  bool
-	last     uint64 // index of the entry that completes it, after any joint configuration; 0 until then
+	last     uint64 // index of the entry that completes the change, after any joint configuration; 0 until known
 	deadline uint64 // tick at which the outcome is reported as unknown
 }
 
@@ -47,10 +47,10 @@ type call struct {
 func (c call) handle(l *loop) { c.run(l) }
 func (c call) drop(*loop)     { c.done <- c.group.reject(rejectedStopping, "stopping") }
 
-// ChangeMembers applies role changes atomically. Several changes use joint consensus, in which the
+// ChangeMembers applies role changes atomically. Multiple changes use joint consensus, in which the
 // old and new majorities must both agree. It returns when the change is fully applied and another
-// may start. A new member must already have added the group, without a membership; the leader then
-// sends it the missing entries or a snapshot. Call ProbeVoters first if a voter is to leave.
+// may start. A new member must already have called Add with nil voters; the leader then sends it
+// the missing entries or a snapshot. Call ProbeVoters first if a voter is to leave.
 //
 // Errors:
 //   - Unavailable: nothing changed, for example because this node is not the leader, or too few of
@@ -176,8 +176,8 @@ func (g *group) votersAfter(cc *raftpb.ConfChangeV2) map[uint64]bool {
 	return voters
 }
 
-// changeLogged checks whether the core accepted the change. The core replaces a change that it does
-// not currently allow with an empty entry.
+// changeLogged checks whether the core accepted the change. If the core cannot accept a change now,
+// it logs an empty entry instead.
 func (g *group) changeLogged(entries []*raftpb.Entry) {
 	if g.change == nil || g.change.logged {
 		return
@@ -267,8 +267,8 @@ func (g *group) tickChange(now uint64) {
 // immediately; Status shows when it is done. New proposals are rejected meanwhile. If the other
 // node does not take over within an election timeout, this node remains the leader.
 //
-// It returns Invalid if to is not a voter. It returns Unavailable if this node is not the leader,
-// or if the membership has just changed, because a node that has not seen the change cannot
+// It returns Invalid if the target is not a voter. It returns Unavailable if this node is not the
+// leader, or if the membership has just changed, because a node that has not seen the change cannot
 // campaign.
 func (h *Host) TransferLeader(ctx context.Context, id covey.ShardID, to covey.NodeID) error {
 	g, err := h.group(id)

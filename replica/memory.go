@@ -47,7 +47,7 @@ func (g *group) awaitBuffer(ctx context.Context, size int64) error {
 			return covey.Errorf(covey.Unknown, "propose to shard %d: wait for replication buffers: %w", g.id, ctx.Err())
 		case <-check.C:
 		}
-		if h.canBuffer(size) || h.full.Load() || h.stopping.Load() { // admit reports the last two
+		if h.canBuffer(size) || h.full.Load() || h.stopping.Load() { // admit reports a full disk or a shutdown
 			return nil
 		}
 	}

@@ -35,8 +35,8 @@ type Proposal struct {
 // An Answer is the leader's response to a Proposal.
 type Answer struct {
 	Term  uint64
-	Nonce uint64     // of the proposal's entry
-	Index uint64     // log index of that entry, or 0 if it was rejected
+	Nonce uint64     // identifies the proposal
+	Index uint64     // log index of the proposal's entry, or 0 if it was rejected
 	Kind  covey.Kind // reason for a rejection
 	Text  string     // the reason as text, for logs
 }

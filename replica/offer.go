@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// maxOffers limits both the snapshots that a node has open for others and those it receives at
-	// once.
+	// maxOffers limits the snapshots that a node has open for other nodes and, separately, the
+	// snapshots that it downloads concurrently.
 	maxOffers = 2
 
 	// snapshotIdleTimeout is how long a snapshot stays open for a follower that requests no chunks.
@@ -35,7 +35,7 @@ type offer struct {
 	snap      snapshot.Snapshot
 	meta      *raftpb.SnapshotMetadata
 	confIndex uint64 // index of the entry that set meta's membership
-	opened    uint64 // tick
+	opened    uint64 // tick at which the snapshot was opened
 	broken    atomic.Bool
 
 	reading sync.Mutex // held while a chunk is read
@@ -83,8 +83,8 @@ func (s *offers) reserve() bool {
 	return false
 }
 
-// ServeSnapshot returns a chunk of a snapshot that this node offered to the authenticated node
-// from. A chunk has at most snapshot.ChunkSize bytes, and is empty after the last one.
+// ServeSnapshot returns a chunk of a snapshot that this node offered to the requesting peer, which
+// must be authenticated. A chunk has at most snapshot.ChunkSize bytes; an empty one marks the end.
 // ServeSnapshot reads from disk and may be called concurrently. NotFound means that the snapshot is
 // gone and a new one must be offered.
 func (h *Host) ServeSnapshot(from covey.NodeID, req SnapshotRequest) ([]byte, error) {
@@ -284,9 +284,9 @@ func snapshotID(m *raftpb.Message) uint64 {
 	return 0
 }
 
-// tickOffers closes snapshots that are no longer needed. For a follower that is not fetching its
-// snapshot, or has none, it reports a failure to the core, which probes the follower again and
-// offers a snapshot if one is still needed.
+// tickOffers closes snapshots that are no longer needed. If a follower needs a snapshot but is not
+// fetching one, tickOffers reports a failure to the core. The core then probes the follower again
+// and offers a snapshot if one is still needed.
 func (l *loop) tickOffers(g *group, members map[covey.NodeID]tracker.Progress) {
 	waits := map[covey.NodeID]bool{}
 	for node, pr := range members {
@@ -306,8 +306,8 @@ func (l *loop) tickOffers(g *group, members map[covey.NodeID]tracker.Progress) {
 	}
 }
 
-// offerInUse reports whether an offer is still needed. It removes followers that are fetching it
-// from waits, and drops receivers that have caught up or are gone.
+// offerInUse reports whether an offer is still needed. It deletes the followers that are fetching
+// the snapshot from the waits map, and drops receivers that have caught up or are gone.
 func (l *loop) offerInUse(g *group, o *offer, members map[covey.NodeID]tracker.Progress, waits map[covey.NodeID]bool) bool {
 	again := 2 * uint64(l.h.cfg.ElectionTicks)
 	idle := max(again, uint64(snapshotIdleTimeout/l.h.cfg.Tick))

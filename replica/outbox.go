@@ -9,12 +9,12 @@ import (
 )
 
 // Under load, every proposal, write and acknowledgment produces a message for the followers. Sent
-// individually, most would carry one entry or none, and each must be encoded, decoded, stepped and
-// answered. So a leader defers proposals and commit updates while its own log write is in progress,
-// since they would wait for the next batch anyway, and merges consecutive messages.
+// individually, most would carry one entry or none, and each must be encoded, decoded, processed
+// and answered. So a leader merges consecutive messages. It also defers proposals and commit
+// updates while its own log write is in progress, since they would wait for the next batch anyway.
 
-// shouldDefer reports whether deferrable work should wait for the current write. It waits at most
-// one tick, so that if the disk hangs the entries still reach the next leader.
+// shouldDefer reports whether proposals and commit updates should wait for the current write. They
+// wait at most one tick, so that if the disk hangs the entries still reach the next leader.
 func (l *loop) shouldDefer() bool { return l.writing && l.ticks == l.writeStart }
 
 // releaseDeferred releases the deferred messages and proposals.

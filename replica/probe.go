@@ -57,7 +57,7 @@ func (h *Host) ProbeVoters(ctx context.Context, id covey.ShardID, changes []Memb
 	return g.reject(rejectedStopping, "stopping")
 }
 
-// probeVoters checks a change against the responses received since the tick from.
+// probeVoters checks a membership change against the responses received since the given tick.
 func (g *group) probeVoters(cc *raftpb.ConfChangeV2, from, now uint64) error {
 	if g.dead || !g.isLeader {
 		return covey.Errorf(covey.Unavailable, "shard %d: this node is not the leader", g.id)

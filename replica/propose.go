@@ -36,9 +36,9 @@ type proposal struct {
 	group *group
 	nonce uint64
 	proposalOptions
-	size int64        // of the entry's data
+	size int64        // length of the entry's data
 	done chan outcome // buffered
-	data *[]byte      // entry data from Host.frames, until it is stepped or dropped
+	data *[]byte      // entry data from Host.frames; nil once passed to the core or dropped
 
 	retryAt uint64 // tick at which it is forwarded again; owned by the loop
 
@@ -46,7 +46,7 @@ type proposal struct {
 	stepped  bool         // passed to the core or the leader, so it may be committed
 	leader   covey.NodeID // the node it was forwarded to, or 0
 	term     uint64       // the only term in which it can be logged; 0 if unknown
-	index    uint64       // of its entry, once known
+	index    uint64       // log index of its entry, once known
 	deadline uint64       // tick at which the outcome becomes Unknown if the leader is lost or silent; 0 for never
 }
 
@@ -78,10 +78,10 @@ func (h *Host) Propose(ctx context.Context, id covey.ShardID, cmd []byte) (any, 
 }
 
 // ProposeOnce proposes a command that is not idempotent, and so cannot be retried after an unknown
-// outcome. Any member of any group accepts it and forwards it to the leader. If the leader is lost,
-// ProposeOnce waits until the command is applied or an entry of a later term is, after which the
-// command never can be. Unknown is therefore rare: it means that ctx ended, the host is stopping,
-// or a snapshot replaced the state.
+// outcome. Any member of any group accepts the command and forwards it to the leader. If the leader
+// is lost, ProposeOnce waits until either the command or an entry of a later term is applied; the
+// latter proves that the command was lost. Unknown is therefore rare: it means that ctx ended, the
+// host is stopping, or a snapshot replaced the state.
 func (h *Host) ProposeOnce(ctx context.Context, id covey.ShardID, cmd []byte) (any, error) {
 	return h.propose(ctx, id, cmd, proposalOptions{exactlyOnce: true})
 }
@@ -269,7 +269,7 @@ func (g *group) stepBatch(proposals []*proposal) {
 	}
 }
 
-// release frees the buffers of proposals that were stepped or dropped. The core copies entry data.
+// release frees the buffers of proposals that were dropped, or that the core has copied.
 func (g *group) release(proposals []*proposal) {
 	for _, p := range proposals {
 		g.h.frames.Put(p.data)
@@ -341,7 +341,7 @@ func (g *group) leadershipLost(deadline uint64) {
 	}
 }
 
-// expireProposals fails proposals whose deadline has passed with Unknown.
+// expireProposals returns Unknown to the callers of proposals whose deadline has passed.
 func (g *group) expireProposals(now uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

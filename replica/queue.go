@@ -33,8 +33,8 @@ func (q *queue[T]) signal() {
 	}
 }
 
-// drain removes and returns all items, and reports whether the queue is open. It reuses the memory
-// of reuse, the result of an earlier call.
+// drain removes and returns all items, and reports whether the queue is open. The argument is the
+// result of an earlier call, whose memory the queue reuses.
 func (q *queue[T]) drain(reuse []T) ([]T, bool) {
 	clear(reuse)
 	q.mu.Lock()

@@ -24,7 +24,7 @@ type read struct {
 // readRounds batches reads: all that are pending at one moment share a round of messages. All
 // fields except local are owned by the loop.
 type readRounds struct {
-	local    bool     // this node is the only voter and is current; guarded by group.mu
+	local    bool     // reads need no round (see admitRead); guarded by group.mu
 	next     []*read  // waiting for the next round
 	inFlight []*read  // in the current round
 	number   uint64   // ID of the latest round
@@ -58,8 +58,8 @@ func (h *Host) ReadIndex(ctx context.Context, id covey.ShardID) error {
 	}
 }
 
-// admitRead registers a read. A sole voter can complete it immediately, because no other node can
-// have committed anything.
+// admitRead registers a read. A sole voter needs no round of messages to confirm it, because no
+// other node can have committed anything.
 func (g *group) admitRead(r *read) (done bool, err error) {
 	if g.h.stopping.Load() {
 		return false, g.reject(rejectedStopping, "stopping")
@@ -125,9 +125,9 @@ func (g *group) startRead(now uint64) {
 // part of that many.
 const maxRounds = 8
 
-// sendReadIndex starts a round under a new ID, because the answer to an earlier round was confirmed
-// before the later reads arrived. The same holds for rounds from before a restart, so IDs are
-// nonces, which are not reused across restarts.
+// sendReadIndex starts a round under a new ID, because the answer to an earlier round may be stale
+// for reads that arrived later. That includes rounds from before a restart, so the IDs are nonces,
+// which are not reused across restarts.
 func (g *group) sendReadIndex(now uint64) {
 	rr := &g.reads
 	rr.number = g.h.nonce.Add(1)
@@ -144,8 +144,8 @@ func (g *group) sendReadIndex(now uint64) {
 
 // readConfirmed makes the reads of a confirmed round wait for its index to be applied. An answer
 // counts even if the request has been repeated since. Otherwise no read would succeed while answers
-// take longer than the retry interval, as on a link that also carries a snapshot. It returns false
-// if the leader has committed less than this replica had before the request.
+// take longer than the retry interval, as on a link that also carries a snapshot. The result is
+// false if the leader's commit index is lower than this replica's was before the request.
 func (g *group) readConfirmed(state raft.ReadState) bool {
 	rr := &g.reads
 	if len(state.RequestCtx) != 8 {

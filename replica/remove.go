@@ -64,7 +64,7 @@ func (r *removal) handle(l *loop) {
 		return
 	}
 	if last.index < g.lastCommitted.index {
-		// A snapshot is on its way to the log, which would reject an older position after it.
+		// A snapshot is about to be logged, and the log would reject an older position after it.
 		last = g.lastCommitted
 	}
 	g.removal = r

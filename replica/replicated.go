@@ -12,10 +12,10 @@ import (
 // ignore the field and send 0, which keeps everything. A wrong value loses nothing: a member that
 // lacks entries gets a snapshot.
 
-// noteReplicated updates that index after a message from a peer.
+// noteReplicated uses a heartbeat or its response to update the index that all members have stored.
 func (g *group) noteReplicated(m *raftpb.Message) {
 	switch {
-	case g.dead || m.GetTerm() != g.term || len(m.GetContext()) > 0: // reads cause many more heartbeats
+	case g.dead || m.GetTerm() != g.term || len(m.GetContext()) > 0: // skip the many heartbeats that reads cause
 	case m.GetType() == raftpb.MsgHeartbeat && !g.isLeader:
 		g.log.SetReplicated(min(m.GetIndex(), m.GetCommit()))
 	case m.GetType() == raftpb.MsgHeartbeatResp && g.isLeader:
@@ -25,7 +25,7 @@ func (g *group) noteReplicated(m *raftpb.Message) {
 	}
 }
 
-// announceReplicated adds that index to an outgoing heartbeat.
+// announceReplicated adds the index that all members have stored to an outgoing heartbeat.
 func (g *group) announceReplicated(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgHeartbeat {
 		m.Index = new(g.log.Replicated())

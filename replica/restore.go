@@ -31,8 +31,7 @@ type Report struct {
 
 func (r Report) last() position { return position{r.LastIndex, r.LastTerm} }
 
-// Older reports whether r's copy is older than other's: the highest last term wins, then the
-// highest index.
+// Older reports whether r's copy is older than other's. It compares LastTerm, then LastIndex.
 func (r Report) Older(other Report) bool { return r.last().behind(other.last()) }
 
 // A Survey describes the other copies of a restoring group.
@@ -50,8 +49,8 @@ type restore struct {
 }
 
 // leaderGrace is how many election timeouts a restoring replica refrains from campaigning after it
-// has seen a leader. If the group kept running without this replica, the mail it has accepted since
-// must not be replaced by a backup that happens to have a higher term.
+// has seen a leader. If the group kept running without this replica, the mail that the group
+// accepted meanwhile must not be replaced by a backup that happens to have a higher term.
 const leaderGrace = 10
 
 // BeginRestore declares that the groups added so far may come from backups of different ages.
@@ -99,9 +98,9 @@ func (g *group) report() (Report, error) {
 	return r, err
 }
 
-// SetSurvey replaces what a restoring group knows about the other copies, and owns s from then
-// on. A blank replica starts restoring with its first survey, so that it can vote for the newest
-// copy. Other groups ignore it. SetSurvey does not block.
+// SetSurvey replaces what a restoring group knows about the other copies, and takes ownership of s.
+// A replica without state starts restoring with its first survey, so that it can vote for the
+// newest copy. Groups that are not restoring ignore the survey. SetSurvey does not block.
 func (h *Host) SetSurvey(id covey.ShardID, s Survey) {
 	if g, err := h.group(id); err == nil {
 		h.events.put(surveyed{g, s})
@@ -134,8 +133,8 @@ func (l *loop) sawLeader(g *group) {
 	g.restore.quietUntil = l.ticks + leaderGrace*uint64(l.h.cfg.ElectionTicks)
 }
 
-// isNewest reports whether all nodes have reported, and none has a copy that is newer than a log
-// that ends at last.
+// isNewest reports whether all nodes have reported, and none of their copies is newer than the
+// given log position.
 func (r *restore) isNewest(last position) bool {
 	return r.survey != nil && len(r.survey.Waiting) == 0 &&
 		!slices.ContainsFunc(r.survey.Reports, func(other Report) bool { return last.behind(other.last()) })
@@ -187,16 +186,16 @@ func (l *loop) tickRestore(g *group) {
 	}
 }
 
-// raiseTerm makes the replica a follower without a leader in a higher term. The core has no call
-// for that, but does it for any message of that term, and a follower ignores the rest of this one.
+// raiseTerm makes the replica a leaderless follower in a higher term. The core has no call for
+// that, but any message with a higher term has this effect, and followers ignore MsgHeartbeatResp.
 func (l *loop) raiseTerm(g *group, term uint64) {
 	l.step(g, &raftpb.Message{
 		Type: raftpb.MsgHeartbeatResp.Enum(), From: new(uint64(raft.LocalAppendThread)), To: new(uint64(l.h.cfg.Node)), Term: &term,
 	})
 }
 
-// recipients returns the voters that need a snapshot from this replica, because it has the newest
-// copy and cannot be elected.
+// recipients returns the voters that need a snapshot from this replica. There are none unless this
+// replica has the newest copy but is not a voter.
 func (g *group) recipients(now uint64) map[covey.NodeID]tracker.Progress {
 	nodes := map[covey.NodeID]tracker.Progress{}
 	if g.restore == nil || g.voter.Load() {
@@ -218,8 +217,8 @@ func (l *loop) offerToVoters(g *group, own Report) {
 	if len(to) == 0 || g.snapshotStatus().Applied < own.LastIndex {
 		return
 	}
-	// The first call makes the applier open the snapshot, and tickOffers keeps it open for the
-	// second.
+	// The first call to offerFor only makes the applier open the snapshot. tickOffers keeps it open
+	// until a later call returns it.
 	snap, err := l.offerFor(g)
 	if err != nil {
 		return
@@ -265,8 +264,8 @@ func (l *loop) interceptRestoring(g *group, m *raftpb.Message) bool {
 	return false
 }
 
-// finishRestore ends the restore once this replica has all that a leader has committed, including
-// an entry of that leader's term. From then on the ordinary rules protect the group's history.
+// finishRestore ends the restore once this replica has everything that the leader has committed,
+// including an entry of that leader's term. From then on, Raft's usual rules protect the history.
 func (g *group) finishRestore() {
 	if g.restore == nil || g.leader == 0 || g.lastCommitted.term != g.term || g.lastCommitted.index < g.leaderCommit.Load() {
 		return

@@ -14,10 +14,10 @@ const staggerTicks = 3
 // died. The first tick may come immediately, so two are needed.
 const lateTicks = 2
 
-// Suspect reports that node is unreachable from this node. Groups that it leads start an election
-// without waiting for the election timeout. A false suspicion costs at most a leader change, and
-// only if a majority shares it, because voters that still hear from the leader reject pre-votes.
-// Suspect does not block.
+// Suspect reports that a peer is unreachable from this node. Groups led by that peer start an
+// election without waiting for the election timeout. A false suspicion costs at most a leader
+// change, and only if a majority shares it, because voters that still hear from the leader reject
+// pre-votes. Suspect does not block.
 func (h *Host) Suspect(node covey.NodeID) { h.events.put(suspected{node}) }
 
 // suspected notifies the loop of an unreachable node.
@@ -42,7 +42,7 @@ func (suspected) drop(*loop) {}
 // majority still hears from the leader.
 type suspicion struct {
 	leader   covey.NodeID // 0 if there is no suspicion
-	began    uint64       // tick
+	began    uint64       // tick at which the suspicion began
 	next     uint64       // tick of the next campaign
 	interval uint64       // ticks between campaigns
 	term     uint64       // latest term seen
@@ -61,7 +61,7 @@ func (l *loop) replaceLeader(g *group) {
 	slices.Sort(voters)
 	n := uint64(len(voters))
 	at := uint64(slices.Index(voters, uint64(l.h.cfg.Node)))
-	first := uint64(uint32(g.id)*0x9e3779b9) * n >> 32 // hashed, because a node may lead exactly the odd IDs
+	first := uint64(uint32(g.id)*0x9e3779b9) * n >> 32 // hashed, because a plain modulus fails if a node leads exactly the odd shard IDs
 	turn := (at + n - first) % n
 	g.logger.Info("leader suspected", "leader", g.leader.String(), "term", g.term)
 	g.suspicion = suspicion{leader: g.leader, began: l.ticks, next: l.ticks + 1 + turn*staggerTicks, interval: n * staggerTicks, term: g.term}

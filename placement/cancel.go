@@ -6,17 +6,18 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Cancel returns the assignment that should replace want in the shard map because a node died
-// before the group reached want. That assignment is the group's current voters, from which Plan
-// then starts again. Cancel returns nil if want can stay.
+// Cancel checks whether a planned move must be abandoned because a node died before the group
+// reached its target, want. If so, it returns the group's current voters, which should replace the
+// target in the shard map so that Plan starts again from them. Otherwise it returns nil.
 //
 // Plan sees only the map, so it treats a move as done as soon as it is planned. A move is cancelled
 // if:
-//   - want has no live majority, so Plan would never change it again although the group works;
+//   - the target has no live majority, so Plan would never change it again although the group
+//     works;
 //   - a replica is moving to a dead node, which blocks every other change to the group; or
-//   - want keeps a Lost or Gone voter and drops a live one, a change that Next never makes.
+//   - the target keeps a Lost or Gone voter and drops a live one, a change that Next never makes.
 //
-// Plan produces none of these from an accurate map, so the two do not undo each other.
+// Plan produces none of these from an accurate map, so Plan and Cancel do not undo each other.
 func Cancel(g Group, want Assignment, nodes []Node) Assignment {
 	if g.Joint || slices.Equal(sorted(g.Voters), want) {
 		return nil

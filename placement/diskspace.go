@@ -34,8 +34,8 @@ func rank(n Node) int {
 
 // Heirs returns the voters that can immediately replace a leader that is low on disk space, best
 // first. It returns none if the leader has enough space, if no caught-up voter ranks better, or
-// during a membership change. Leaders uses the same ranks, so it does not move the leadership back
-// until disk space changes.
+// during a membership change. The Leaders function uses the same ranks, so it does not move the
+// leadership back until disk space changes.
 func Heirs(id covey.ShardID, g Group, nodes []Node) []covey.NodeID {
 	ranks, short := map[covey.NodeID]int{}, false
 	for _, n := range nodes {

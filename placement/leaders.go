@@ -10,12 +10,12 @@ import (
 )
 
 // Leaders returns the voter that should lead each shard of m. It balances leaderships across nodes
-// with few changes from current. A draining node leads only shards that have no voter that is Up,
-// and a node that is low on disk space only shards that have no voter with more space. Shards
-// without a live voter are omitted.
+// and changes few of the current leaders. A draining node leads a shard only if no voter is Up. A
+// node that is low on disk space leads a shard only if no voter has more space. Shards without a
+// live voter are omitted.
 //
 // A leader change ends users' sessions, so the shards that have had their leader longest move
-// first. since gives the time of each shard's last change; shards missing from it count as oldest.
+// first. The since map gives each shard's last change; shards missing from it count as oldest.
 func Leaders(m Map, nodes []Node, current map[covey.ShardID]covey.NodeID, since map[covey.ShardID]time.Time) map[covey.ShardID]covey.NodeID {
 	l := &leaderPlanner{candidates: Map{}, load: map[covey.NodeID]int{}, want: map[covey.ShardID]covey.NodeID{}}
 	ranks := map[covey.NodeID]int{}
@@ -64,7 +64,7 @@ func bestCandidates(voters Assignment, ranks map[covey.NodeID]int) (best Assignm
 type leaderPlanner struct {
 	shards     []covey.ShardID      // in the order in which they should move
 	candidates Map                  // possible leaders of each shard
-	load       map[covey.NodeID]int // shards led in want
+	load       map[covey.NodeID]int // number of shards that each node leads in the plan
 	want       map[covey.ShardID]covey.NodeID
 }
 

@@ -120,7 +120,7 @@ func (m *move) voterChanges() []Change {
 	const minVoters = 3 // smallest group that can tolerate a missing voter
 	growing := len(m.want) >= minVoters && len(m.Voters) < minVoters
 	switch {
-	case growing && (lagging || len(m.Voters)%2 == 0 && len(after)%2 == 0): // four voters are no better than three
+	case growing && (lagging || len(m.Voters)%2 == 0 && len(after)%2 == 0): // an even number of voters adds no fault tolerance
 		return m.addOneVoter(c)
 	case lagging:
 		return nil
@@ -141,8 +141,8 @@ func (m *move) voterChanges() []Change {
 	return c
 }
 
-// replaceSilent returns the change that removes one silent voter among those leaving, or nil if
-// there is none. It includes one of the promotions if that keeps the number of voters odd.
+// replaceSilent returns the change that removes one of the leaving voters that has not caught up,
+// or nil if there is none. It includes one promotion if that keeps the number of voters odd.
 func (m *move) replaceSilent(leaving Assignment, promotions []Change) []Change {
 	i := slices.IndexFunc(leaving, m.silent)
 	switch {
@@ -175,7 +175,7 @@ func (m *move) addOneVoter(ready []Change) []Change {
 
 func (m *move) ready(id covey.NodeID) bool { return id == m.Leader || m.CaughtUp[id] }
 
-// silent also covers a voter that responds but is far behind: it cannot help to commit either.
+// silent reports whether a member cannot help to commit, because it is unresponsive or far behind.
 func (m *move) silent(id covey.NodeID) bool { return !m.ready(id) }
 
 func (m *move) quorum(voters []covey.NodeID) bool {

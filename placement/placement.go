@@ -3,7 +3,7 @@
 // effect through Raft.
 //
 // All functions are pure: they use no clock, randomness or I/O, and neither modify nor retain their
-// arguments. The same arguments, in any order, give the same result on every node.
+// arguments. Results are the same on every node and do not depend on the order of the input slices.
 //
 // The package is designed for up to a few hundred nodes and a few thousand shards. DESIGN.md
 // explains the rules.
@@ -22,8 +22,8 @@ const (
 	Up       State = iota + 1 // may hold replicas and lead
 	Draining                  // alive; all replicas should move away
 	Down                      // dead but expected back: keeps its replicas and gets no new ones
-	Lost                      // dead for too long: its replicas should be rebuilt elsewhere
-	Gone                      // dead and being removed: loses its replicas even if no other node can take them
+	Lost                      // dead for too long: its replicas move if another node can take them
+	Gone                      // dead and being removed from the cluster: loses its replicas even if no other node can take them
 )
 
 // A Node describes a node for placement.
@@ -43,19 +43,19 @@ type Map map[covey.ShardID]Assignment
 // directoryVoters is the maximum number of voters in the directory's group.
 const directoryVoters = 5
 
-// Plan returns where the replicas of shards 1 to shards should be.
+// Plan returns where the replicas of each shard should be. Shards are numbered from 1.
 //
-// Each shard gets replicas voters, or the largest odd number that the nodes allow. They are placed
-// in different zones if possible, and as evenly as zones allow, with few changes from current. A
-// node that is low on disk space gets a replica only if no other node can. An unknown node in
-// current counts as removed. Shards that no node can hold are omitted.
+// Each shard gets the requested number of voters, or the largest odd number that the nodes allow.
+// They are placed in different zones if possible, and as evenly as zones allow, with few changes to
+// the current map. A node that is low on disk space gets a replica only if no other node can. A
+// node that appears only in the current map counts as removed. Shards that no node can hold are
+// omitted.
 //
-// A shard keeps its number of replicas when nodes die. If its live replicas are not a majority it
-// stays unchanged, since Raft could not change it. While one of its replicas is Down, the others
-// are not moved for zones or balance.
+// A shard keeps its replica count when nodes die, unless a Gone node cannot be replaced. If that
+// leaves two replicas, it keeps both until a third node is Up.
 //
-// A shard does shrink if a Gone node cannot be replaced. If that leaves two replicas, it keeps both
-// until a third node is Up.
+// A shard without a live majority stays unchanged, since Raft could not change it. While one of a
+// shard's replicas is Down, the others are not moved to improve zone spread or balance.
 func Plan(nodes []Node, current Map, shards, replicas int) Map {
 	p := newPlanner(nodes)
 	p.keepPairs = true
@@ -73,7 +73,7 @@ func Directory(nodes []Node, current Assignment) (voters, learners Assignment) {
 	nodes = slices.Clone(nodes)
 	for i := range nodes {
 		nodes[i].Room = Ample
-		if nodes[i].State == Gone { // a directory vote does not delay the node's removal
+		if nodes[i].State == Gone { // a directory voter does not block node removal, so keep it until it can be replaced
 			nodes[i].State = Lost
 		}
 	}
@@ -91,9 +91,9 @@ func Directory(nodes []Node, current Assignment) (voters, learners Assignment) {
 
 // Removal returns the shards that would be harmed if a node were removed now.
 //
-// A shard is in lost if no other node that is alive or expected back holds it. It is in lostQuorum
-// if other nodes hold it, but the live ones are not a majority, or too few nodes would remain for
-// its replicas.
+// The lost result lists shards with no other replica on a node that is alive or Down. The
+// lostQuorum result lists the other shards that would lack a live majority, or enough nodes for
+// their replicas.
 func Removal(nodes []Node, m Map, replicas int, id covey.NodeID) (lostQuorum, lost []covey.ShardID) {
 	state := make(map[covey.NodeID]State)
 	holders := 0

@@ -13,7 +13,7 @@ type planner struct {
 	nodes     map[covey.NodeID]Node
 	up        []covey.NodeID       // nodes that may get replicas, ascending
 	down      []covey.NodeID       // dead nodes that are expected back, ascending
-	load      map[covey.NodeID]int // replicas in want
+	load      map[covey.NodeID]int // number of replicas planned for each node
 	keepPairs bool                 // a shard with two replicas does not shrink to one
 	shards    []covey.ShardID      // shards that can be changed, ascending
 	have      Map                  // their current nodes, without removed ones
@@ -85,7 +85,7 @@ func (p *planner) put(s covey.ShardID, a Assignment) {
 	}
 }
 
-// keep returns the nodes in have that may keep their replica.
+// keep returns those of a shard's current nodes that may keep their replica.
 func (p *planner) keep(have Assignment) Assignment {
 	return slices.DeleteFunc(slices.Clone(have), func(id covey.NodeID) bool {
 		s := p.nodes[id].State
@@ -116,11 +116,11 @@ func (p *planner) staysPair(s covey.ShardID, current Assignment) bool {
 		!slices.ContainsFunc(current, func(id covey.NodeID) bool { return p.nodes[id].ID == 0 })
 }
 
-// resize removes or adds replicas of s until it has size of them, or no nodes are left. It reuses
-// draining or lost nodes only as a last resort.
+// resize removes or adds replicas until shard s has the given number, or no nodes are left. It
+// reuses draining or lost nodes only as a last resort.
 func (p *planner) resize(s covey.ShardID, size int) {
-	// A shard that shrinks drops its dead replicas first, even if draining ones leave too:
-	// the dead could otherwise become the majority.
+	// A shard that loses replicas drops the dead ones first, even if draining ones leave too.
+	// Otherwise the dead replicas could become the majority.
 	surplus := len(p.have[s]) - size
 	for _, id := range slices.Backward(p.have[s]) {
 		if surplus > 0 && p.nodes[id].State == Down {
@@ -170,7 +170,7 @@ func (p *planner) drop(s covey.ShardID, id covey.NodeID) {
 	p.load[id]--
 }
 
-// sameZone returns how many nodes of s, other than without, are in the zone of id.
+// sameZone counts the replicas of shard s in node id's zone. It skips the node passed as without.
 func (p *planner) sameZone(s covey.ShardID, id, without covey.NodeID) (n int) {
 	zone := p.nodes[id].Zone
 	if zone == "" {
@@ -184,10 +184,10 @@ func (p *planner) sameZone(s covey.ShardID, id, without covey.NodeID) (n int) {
 	return n
 }
 
-// best returns the best candidate for a new replica of s, assuming that without is removed: the one
-// with the most disk space, then the fewest replicas of s in its zone, then the lowest load. Ties
-// are broken differently for each shard, so that a node shares shards with many others, which
-// divide its work when it dies.
+// best returns the best candidate for a new replica of s, ignoring the replica on the node passed
+// as without. It prefers the most disk space, then the fewest replicas of s in the same zone, then
+// the lowest load. Ties are broken differently for each shard, so that a node shares shards with
+// many others, which divide its work when it dies.
 func (p *planner) best(s covey.ShardID, candidates []covey.NodeID, without covey.NodeID) (covey.NodeID, bool) {
 	var best covey.NodeID
 	for _, id := range candidates {
@@ -214,7 +214,7 @@ func tieBreaker(s covey.ShardID, id covey.NodeID) uint64 {
 	return x ^ x>>31
 }
 
-// spreadZones moves replicas of s to zones where it has fewer, if nodes there have disk space.
+// spreadZones moves replicas of s to zones that have fewer of them, if nodes there have disk space.
 // Moving one replica at a time finds the optimum, because zones do not overlap.
 func (p *planner) spreadZones(s covey.ShardID) {
 	for {
@@ -241,9 +241,9 @@ func (p *planner) spreadZones(s covey.ShardID) {
 	}
 }
 
-// balance moves replicas from the most to the least loaded nodes while two nodes differ by at least
-// two and the move does not worsen the zone spread. If zones forbid a direct move, a third node
-// receives one replica and gives up another.
+// balance moves replicas from the most to the least loaded nodes, as long as two nodes differ by at
+// least two replicas and the move does not worsen the zone spread. If zones forbid a direct move, a
+// third node receives one replica and gives up another.
 func (p *planner) balance() {
 	for p.balanceOnce() {
 	}

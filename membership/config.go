@@ -43,9 +43,9 @@ type Config struct {
 // Timing holds the protocol intervals, which must be the same on all nodes. DESIGN.md derives the
 // failure detection time from them.
 type Timing struct {
-	Probe        time.Duration // interval between probes; 500 ms
-	ProbeTimeout time.Duration // wait for a reply before probing indirectly; 200 ms
-	Rejoin       time.Duration // interval between attempts to reach missing nodes; 10 s
+	Probe        time.Duration // interval between probes; default 500 ms
+	ProbeTimeout time.Duration // wait for a reply before probing indirectly; default 200 ms
+	Rejoin       time.Duration // interval between attempts to reach missing nodes; default 10 s
 }
 
 // DESIGN.md explains these settings.
@@ -60,7 +60,7 @@ const (
 	syncInterval     = 10 * time.Second
 	streamTimeout    = 5 * time.Second
 	gossipToDeadTime = 30 * time.Second // how long dead nodes still receive gossip
-	pollInterval     = time.Second      // for load and health; other changes are reported immediately
+	pollInterval     = time.Second      // how often load and health are checked; other changes are reported immediately
 	loadInterval     = 5 * time.Second
 )
 

@@ -31,8 +31,8 @@ func (d delegate) GetBroadcasts(overhead, limit int) [][]byte {
 func (d delegate) LocalState(bool) []byte { return d.leaders.state() }
 
 // MergeRemoteState implements memberlist.Delegate. It rebroadcasts only leaders that replace an
-// older entry, as happens after a partition. A first entry means that this node is new, and the
-// others already have it.
+// older entry, as happens after a partition. If there was no entry, this node is new and the other
+// nodes already know the leader.
 func (d delegate) MergeRemoteState(b []byte, _ bool) {
 	d.receiveLeaders(b, func(_, old Leader) bool { return old.Term > 0 })
 }
@@ -92,8 +92,8 @@ func (d delegate) NotifyLeave(n *memberlist.Node) { d.updateMember(n, Dead) }
 
 func (d delegate) NotifyUpdate(n *memberlist.Node) { d.updateMember(n, Alive) }
 
-// updateMember records a member's new state. A member that announced its departure is Left,
-// whatever s is. n must not be retained, because memberlist modifies it.
+// updateMember records s as a member's new state, unless the member announced its departure, in
+// which case its state is Left. n must not be retained, because memberlist modifies it.
 func (d delegate) updateMember(n *memberlist.Node, s State) {
 	m, err := decodeMeta(n.Meta)
 	if err != nil {
@@ -107,7 +107,7 @@ func (d delegate) updateMember(n *memberlist.Node, s State) {
 	defer d.mu.Unlock()
 	old, known := d.members[m.ID]
 	if !known && m.State != Alive {
-		return // it was forgotten
+		return // Forget has removed this member
 	}
 	m.Since = old.Since
 	if m.State != old.State {

@@ -30,7 +30,7 @@ const (
 	streamMark     = 10
 	cipher         = 1
 	cipherOverhead = 1 + 12 + 16 // bytes added by encryption
-	streamHead     = 1 + 4 + 1   // mark, length, encryption version
+	streamHead     = 1 + 4 + 1   // streamMark, length, encryption version
 	maxState       = 4 << 20     // bytes per stream; 65,536 leaders and 1,024 members take 2 MiB
 )
 

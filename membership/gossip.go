@@ -26,8 +26,8 @@ type Gossip struct {
 
 	wake    chan struct{} // signals run that something has changed
 	stop    context.CancelFunc
-	running sync.WaitGroup // run
-	joining sync.WaitGroup // joinMissing
+	running sync.WaitGroup // waits for the run goroutine
+	joining sync.WaitGroup // waits for the joinMissing goroutine
 
 	lifecycle sync.Mutex // held by Leave and Close; acquired before mu
 	closed    bool       // guarded by lifecycle
@@ -211,9 +211,9 @@ func (g *Gossip) Forget(id covey.NodeID) {
 	}
 }
 
-// Announce broadcasts shard leaders. For each shard the highest term wins, and within a term, a
-// report that the quorum is lost. Leaders that are already known are not sent again. Invalid ones
-// (a shard above 65,535, term 0 or node 0) are ignored.
+// Announce broadcasts shard leaders. For each shard the highest term wins. Within a term, a report
+// of a lost quorum wins. Leaders that are already known are not sent again. Invalid ones (a shard
+// above 65,535, term 0 or node 0) are ignored.
 func (g *Gossip) Announce(ls []Leader) {
 	valid := slices.DeleteFunc(slices.Clone(ls), func(l Leader) bool { return !l.valid() })
 	if g.leaders.merge(valid, func(Leader, Leader) bool { return true }) {
@@ -229,7 +229,7 @@ func (g *Gossip) Leaders() map[covey.ShardID]Leader { return g.leaders.all() }
 // key of every node; then remove the old one.
 func (g *Gossip) SetKeys(keys [][]byte) error { return install(g.keys, keys) }
 
-// SetLoad changes the load that is sent to the other members, within seconds.
+// SetLoad sets this node's load figures. The other members receive them within seconds.
 func (g *Gossip) SetLoad(l Load) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -22,8 +22,8 @@ const (
 // joinMissing keeps trying to reach missing nodes until ctx ends, because memberlist does not
 // reconnect to lost nodes.
 //
-// During startupPeriod it also rejoins live nodes. If this node's address has changed, they reject
-// it until they have declared the old address dead.
+// During startupPeriod it also rejoins live nodes, because if this node's address has changed, they
+// reject this node until they have declared its old address dead.
 func (g *Gossip) joinMissing(ctx context.Context) {
 	start := time.Now()
 	joined := false
@@ -46,9 +46,9 @@ func (g *Gossip) joinMissing(ctx context.Context) {
 	}
 }
 
-// missing returns two shuffled address lists: dead members plus seeds without a live member, and
-// live members. Members that left are omitted unless they are seeds, because they will rejoin on
-// their own.
+// missing returns two shuffled address lists. The first has the dead members and the seeds without
+// a live member; the second has the live members. Members that left are omitted unless they are
+// seeds, because they will rejoin on their own.
 func (g *Gossip) missing(ctx context.Context) (missing, alive []netip.AddrPort) {
 	missing = g.resolve(ctx, g.cfg.Seeds())
 	isAlive := map[netip.AddrPort]bool{}

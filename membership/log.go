@@ -27,7 +27,7 @@ type repeated struct {
 const (
 	logInterval = time.Minute
 	maxKinds    = 64
-	maxLine     = 300 // bytes of untrusted text
+	maxLine     = 300 // maximum bytes of untrusted text per log line
 )
 
 func newRateLimitedLog(out *slog.Logger, m *Metrics) *rateLimitedLog {

@@ -36,7 +36,7 @@ func (s State) String() string {
 // old.
 type Load struct {
 	DiskUsed, DiskFree    uint64 // bytes, on the file system of the data directory
-	Connections, Sessions uint64 // of clients
+	Connections, Sessions uint64 // client connections and sessions
 }
 
 // A Member is a node as this node sees it.
@@ -44,7 +44,7 @@ type Member struct {
 	ID      covey.NodeID
 	Peer    string // host:port of its peer listener
 	Gossip  string // ip:port of its gossip listener
-	Version string // of its Covey binary
+	Version string // version of its Covey binary
 	Zone    string // "" if it has none
 	State   State
 	Since   time.Time // when this node saw it enter State
@@ -59,7 +59,7 @@ func (m Member) differs(n Member) bool {
 
 // These limits keep the metadata within memberlist's maximum size.
 const (
-	maxPeer    = 261 // a domain name, a colon, a port
+	maxPeer    = 261 // maximum length of host:port
 	maxText    = 64
 	maxMeta    = 512
 	maxMembers = 1024

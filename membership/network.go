@@ -45,7 +45,7 @@ type network struct {
 	closed bool
 }
 
-// listen opens the sockets; nothing is read before start.
+// listen opens the sockets. Nothing is read from them until network.start is called.
 func listen(bind, advertise string, f frame, reject func(string, net.Addr)) (*network, error) {
 	n := &network{
 		frame: f, reject: reject,

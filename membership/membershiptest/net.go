@@ -46,7 +46,7 @@ func New(seed uint64, weather simnet.Conditions) *Net {
 	}
 }
 
-// SetWeather sets the delay and loss for later packets and dials.
+// SetWeather sets the network conditions (delay and loss) for subsequent packets and dials.
 func (n *Net) SetWeather(w simnet.Conditions) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

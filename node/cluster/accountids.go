@@ -16,7 +16,7 @@ import (
 // directory would assign IDs that already own mailboxes. So before a node creates its first
 // account, it compares the next ID with the highest one in every shard.
 
-// accountIDs is the state of that check.
+// accountIDs records whether the next account ID has been checked against the shards.
 type accountIDs struct {
 	checked atomic.Bool // every shard has been compared since this node started
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// Body returns a reader for a body stored on another node, for a shard that has no local replica.
-// It fetches one part at a time and caches only the last, because messages can be large and many
-// are sent concurrently. ctx applies to all reads.
+// Body returns a reader for a message stored on another node, for a shard that has no local
+// replica. It fetches one part (a storage chunk, not a MIME part) at a time and caches only the
+// last, because messages can be large and many are sent concurrently. ctx applies to all reads.
 func (l *Links) Body(ctx context.Context, from covey.NodeID, id covey.ShardID, body covey.BodyID) io.ReaderAt {
 	return &remoteBody{fetch: func(n int) ([]byte, error) {
 		ctx, cancel := context.WithTimeout(ctx, partTimeout)
@@ -21,14 +21,14 @@ func (l *Links) Body(ctx context.Context, from covey.NodeID, id covey.ShardID, b
 	}}
 }
 
-// A remoteBody is an io.ReaderAt over parts fetched from another node. It learns their lengths as
-// they arrive.
+// A remoteBody is an io.ReaderAt over storage chunks, or parts, fetched from another node. It
+// learns their lengths as they arrive.
 type remoteBody struct {
 	fetch func(n int) ([]byte, error)
 
 	mu       sync.Mutex // guards the following
 	ends     []int64    // end offsets of the parts seen so far
-	complete bool       // ends covers all parts
+	complete bool       // the last part's end offset is known
 	n        int        // number of the cached part
 	part     []byte     // nil if none is cached
 }
@@ -46,7 +46,7 @@ func (b *remoteBody) ReadAt(p []byte, at int64) (read int, err error) {
 	return read, nil
 }
 
-// from returns the bytes from offset at to the end of its part, or io.EOF if there are none.
+// from returns the bytes from the given offset to the end of that part, or io.EOF if none remain.
 func (b *remoteBody) from(at int64) ([]byte, error) {
 	for {
 		n, _ := slices.BinarySearch(b.ends, at+1)

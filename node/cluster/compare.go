@@ -89,7 +89,7 @@ func (n *Member) localHash(id covey.ShardID, index uint64) (compare.Answer, erro
 	return a, nil
 }
 
-// AskHash implements compare.Ask.
+// AskHash implements compare.Ask: it queries a node for its running hash of a shard.
 func (n *Member) AskHash(ctx context.Context, to covey.NodeID, id covey.ShardID, index uint64) (compare.Answer, error) {
 	if to == n.folder.ID {
 		return n.localHash(id, index)

@@ -30,7 +30,7 @@ const (
 	// discoveryTimeout limits the probe of one address.
 	discoveryTimeout = 3 * time.Second
 	// discoveredAddrTTL is how long a discovered address overrides the directory and gossip. By
-	// then they have been updated, or the node is discovered again.
+	// then both have the new address, or the node is discovered again.
 	discoveredAddrTTL = 10 * time.Second
 	// maxHints limits the addresses queued for probing.
 	maxHints = 2 * directory.MaxNodes
@@ -143,8 +143,8 @@ func (l *Links) reachable() (reached, all int) {
 // Connected reports whether id is this node or has a working link to it.
 func (l *Links) Connected(id covey.NodeID) bool { return id == l.cfg.Folder.ID || l.Reaches(id) }
 
-// Removed reports whether this node has been removed from the cluster, according to its own
-// directory or to a member. Its own copy may end before the removal.
+// Removed reports whether this node has been removed from the cluster, according to another member
+// or to its own copy of the directory. That copy may never have received the removal.
 func (l *Links) Removed() bool {
 	me, ok := l.directory.Load().Node(l.cfg.Folder.ID)
 	return ok && me.State == directory.Removed || l.removal.Load()
@@ -159,7 +159,7 @@ func (l *Links) probe(ctx context.Context, addr string) {
 		return
 	}
 	var reply meetReply
-	if err == nil { // otherwise it is starting or runs an older version, but was still found
+	if err == nil { // on error the peer is starting or runs an older version, but its address is still valid
 		if reply, err = decodeMeet(b); err != nil {
 			l.log.Warn("invalid address list from a peer", "from", from.Node.String(), "err", err)
 		}
@@ -170,7 +170,7 @@ func (l *Links) probe(ctx context.Context, addr string) {
 	}
 	if !l.Connected(from.Node) { // otherwise this is just a second address
 		previous, _ := l.addr(from.Node)
-		if at, err := netip.ParseAddrPort(previous); err == nil && at.String() != from.Addr { // a name may resolve to this address
+		if at, err := netip.ParseAddrPort(previous); err == nil && at.String() != from.Addr { // log only if previous was an IP address; a host name may resolve to the new one
 			l.log.Info("node found at a new address", "id", from.Node.String(), "peer", from.Addr, "before", previous)
 		}
 		l.discovery.record(from.Node, sighting{from.Addr, reply.gossip, time.Now()})

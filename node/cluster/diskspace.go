@@ -38,9 +38,8 @@ func (r *diskStates) set(here placement.Room) bool {
 	return true
 }
 
-// reply returns the MethodWatch reply for a peer whose last known state is known, whether the reply
-// differs from that, and a channel that is closed on the next change. Older versions send an empty
-// request.
+// reply returns the MethodWatch reply, whether it differs from the state in the peer's request, and
+// a channel that is closed on the next change. Older versions send an empty request.
 func (r *diskStates) reply(known []byte) (answer []byte, update bool, changed <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -92,8 +91,8 @@ func (r *diskStates) lost(id covey.NodeID) {
 	delete(r.others, id)
 }
 
-// of returns a peer's state. While any peer's state is unknown, all peers count as equal to this
-// node, because that peer might transfer back a leadership that was moved for lack of space.
+// of returns a peer's disk state. If any peer's state is unknown, it returns this node's state for
+// all peers, because that peer might transfer back a leadership that was moved for lack of space.
 func (r *diskStates) of(id covey.NodeID) placement.Room {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -112,8 +111,8 @@ func (r *diskStates) own() placement.Room {
 	return r.local
 }
 
-// Room implements reconcile.Gossip. An unreachable node counts as having space; liveness is tracked
-// separately.
+// Room implements reconcile.Gossip: it returns a node's level of free disk space. An unreachable
+// node counts as having space; liveness is tracked separately.
 func (l *Links) Room(id covey.NodeID) placement.Room {
 	if id == l.cfg.Folder.ID {
 		return l.diskStates.own()
@@ -139,7 +138,7 @@ func (n *Member) SetRoom(r placement.Room) {
 	}
 }
 
-// countOthers counts the other connected nodes in ids whose disk state satisfies wanted.
+// countOthers counts the other connected nodes in ids whose disk state satisfies the predicate.
 func (n *Member) countOthers(ids []covey.NodeID, wanted func(placement.Room) bool) int {
 	return count(ids, func(id covey.NodeID) bool {
 		return id != n.folder.ID && n.links.Connected(id) && wanted(n.links.Room(id))

@@ -209,8 +209,8 @@ func (l *Links) KnownDead(id covey.NodeID) bool {
 	return ok && (m.State == membership.Dead || m.State == membership.Left)
 }
 
-// goneTimeout is how long a node must be dead before its data may be given up. It also applies
-// after startup, when nothing is known about any node yet.
+// goneTimeout is how long a node must be dead before the operator may abandon its data. It also
+// applies after startup, when nothing is known about any node yet.
 const goneTimeout = 10 * time.Second
 
 // Gone reports whether another node has been considered dead for goneTimeout.

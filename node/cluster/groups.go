@@ -47,14 +47,14 @@ func (n *Member) syncReplicas(ctx context.Context) {
 			if err := n.replicas.drop(ctx, id); err != nil {
 				n.log.Error("could not remove the replica of a shard that has moved", "shard", uint32(id), "err", err)
 			}
-			n.table.Learn(id, term, leader) // the removed group last reported no leader
+			n.table.Learn(id, term, leader) // removing the group cleared its leader in the routing table
 		}
 	}
 }
 
-// confirmRemoval returns the shard's leader if that confirms that this node is no longer a member,
-// and 0 otherwise. It queries the wanted voters as well as the last known leader, because a removed
-// member is not told about later leaders.
+// confirmRemoval returns the shard's leader if the leader confirms that this node is no longer a
+// member, and 0 otherwise. It queries the wanted voters as well as the last known leader, because a
+// removed member is not told about later leaders.
 func (n *Member) confirmRemoval(ctx context.Context, id covey.ShardID, voters []covey.NodeID) covey.NodeID {
 	known, _ := n.table.Known(id)
 	if known == n.folder.ID {
@@ -72,7 +72,7 @@ func (n *Member) confirmRemoval(ctx context.Context, id covey.ShardID, voters []
 		requests.Go(func() {
 			members, err := n.fetchMembers(ctx, other, id)
 			if err != nil || len(members) == 0 {
-				return // not the leader, or retried on the next sync
+				return // not the leader, or an error; the next sync retries
 			}
 			if !slices.Contains(members, n.folder.ID) {
 				by.Store(uint64(other))

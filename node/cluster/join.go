@@ -16,16 +16,16 @@ import (
 	"github.com/covey-mail/covey/node/folder"
 )
 
-// How often a node that is waiting for others retries, and logs that it is waiting.
+// A node that is waiting for other nodes retries and logs at these intervals.
 const (
 	retryInterval = 500 * time.Millisecond
 	logInterval   = 10 * time.Second
 )
 
-// Enter determines this node's cluster. A data directory that already belongs to a cluster stays in
-// it. A new node creates a cluster if it has no join addresses, and otherwise joins one. With
-// Config.Init, the first node in the list creates the cluster, but only after all the others have
-// reported that they have none.
+// Enter creates or joins a cluster, unless the data directory already belongs to one. A new node
+// creates a cluster if it has no join addresses, and otherwise joins one. With Config.Init, the
+// first node in Config.Join creates the cluster, but only after all the others have reported that
+// they are not in a cluster.
 func (l *Links) Enter(ctx context.Context) error {
 	if l.cfg.Folder.Self.Cluster == "" {
 		var err error
@@ -67,7 +67,7 @@ func (l *Links) enter(ctx context.Context) error {
 func (l *Links) tryEnter(ctx context.Context) (done bool, waiting []string, err error) {
 	first, self := false, l.Info().Peer
 	for i, addr := range l.cfg.Join {
-		if addr == self { // under another name, the call below detects this
+		if addr == self { // if this node is listed under another name, the call below detects that
 			first = first || i == 0
 			continue
 		}

@@ -75,7 +75,7 @@ func (l *lags) update(now time.Time, self covey.NodeID, groups []replica.Status)
 	l.commits, l.silent = commits, silent
 }
 
-// missingSince returns the earliest recorded time at which the commit index was above has.
+// missingSince returns the earliest recorded time at which the commit index exceeded the given one.
 func missingSince(list []commit, has uint64) (time.Time, bool) {
 	i, _ := slices.BinarySearchFunc(list, has+1, func(c commit, index uint64) int { return cmp.Compare(c.index, index) })
 	if i == len(list) {
@@ -122,10 +122,10 @@ func (l *lags) since(id covey.ShardID, node covey.NodeID) (time.Time, bool) {
 type Lag struct {
 	Node   covey.NodeID
 	Shards []covey.ShardID
-	Since  time.Time // earliest known start among the shards
+	Since  time.Time // when the first of these shards started lagging
 }
 
-// Add adds a shard.
+// Add adds a shard that has been lagging since the given time.
 func (l *Lag) Add(id covey.ShardID, since time.Time) {
 	l.Shards = append(l.Shards, id)
 	if l.Since.IsZero() || since.Before(l.Since) {
@@ -152,7 +152,7 @@ func (n *Member) registerLagMetric() {
 		Name: "covey_replicas_behind", Help: "Replicas of shards led by this node that have been lagging or unresponsive for at least 10 seconds.",
 	}, func() (sum float64) {
 		for _, l := range n.Lags() {
-			if l.Node != n.folder.ID { // their leaders count those
+			if l.Node != n.folder.ID { // this node's own lagging replicas are counted by their leaders
 				sum += float64(len(l.Shards))
 			}
 		}

@@ -16,7 +16,7 @@ import (
 type leaderUpdates struct {
 	mu      sync.Mutex
 	pending map[covey.ShardID]replica.Leadership
-	local   map[covey.ShardID]covey.NodeID // according to this node's own replicas
+	local   map[covey.ShardID]covey.NodeID // each shard's leader, according to this node's own replica
 	wake    chan struct{}
 }
 
@@ -51,7 +51,7 @@ func (l *leaderUpdates) take() map[covey.ShardID]replica.Leadership {
 	return update
 }
 
-// Led implements replica.Config.Led.
+// Led implements replica.Config.Led: it records a change of leader or term.
 func (n *Member) Led(update replica.Leadership) {
 	n.table.Learn(update.Group, update.Term, update.Leader)
 	n.leaders.put(update)

@@ -25,13 +25,13 @@ import (
 	"github.com/covey-mail/covey/node/route"
 )
 
-// A Config describes this node to its peers and specifies how to find them. Fields are required
-// unless they are address lists or document a meaning for the zero value.
+// A Config describes this node to its peers and specifies how to find them. Fields are required,
+// except for address lists and fields whose comment explains the zero value.
 type Config struct {
 	Folder *folder.Folder
 	Table  *route.Table // the known leaders
 
-	Version   string // of the binary
+	Version   string // version of the binary
 	Level     uint32 // highest cluster level supported; see directory.Level
 	Zone      string
 	Advertise string // host at which other nodes reach this one; empty: detected
@@ -163,7 +163,7 @@ func (l *Links) port() int {
 	return l.listeners[0].Addr().(*net.TCPAddr).Port
 }
 
-// pin implements peer.Config.Pin.
+// pin implements peer.Config.Pin: it returns the public key that a member must present.
 func (l *Links) pin(id covey.NodeID) (ed25519.PublicKey, bool) {
 	if l.cfg.alone() {
 		return nil, false
@@ -182,9 +182,9 @@ func (l *Links) pin(id covey.NodeID) (ed25519.PublicKey, bool) {
 	return b.key, ok
 }
 
-// pending reports whether a node unknown to pin may still be a member, because the local directory
-// is not open yet or may be behind. The directory remembers removed nodes, so those are not
-// pending.
+// pending reports whether a node whose key is unknown may still be a member, because the local
+// directory is not open yet or may be behind. The directory remembers removed nodes, so those are
+// not pending.
 func (l *Links) pending(id covey.NodeID) bool {
 	d := l.directory.Load()
 	if d == nil {
@@ -272,7 +272,7 @@ func (l *Links) Close() {
 }
 
 // advertised returns the host:port at which other nodes reach a local port. If no host is
-// configured, it uses the interface that routes to toward, the address of a peer if one is known.
+// configured, it uses the interface that routes to the given peer address, which may be empty.
 func (l *Links) advertised(port int, listen []string, toward string) string {
 	if port == 0 {
 		return ""
@@ -307,7 +307,7 @@ func (l *Links) Info() directory.NodeInfo {
 // clipVersion truncates a version to the length that the directory accepts.
 func clipVersion(v string) string { return v[:min(len(v), 64)] }
 
-// verifyStamp implements peer.Config.Believe.
+// verifyStamp implements peer.Config.CheckStamp: it rejects a node that runs on an old disk copy.
 func (l *Links) verifyStamp(id covey.NodeID, has covey.DiskStamp) error {
 	d := l.directory.Load()
 	if d == nil || l.cfg.AcceptOlderDisks {

@@ -13,7 +13,7 @@ const lookupTimeout = time.Second
 // noNetwork is the fallback address of a machine without a network.
 var noNetwork = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 
-// Outbound returns the address of the interface that routes to the host toward, or else to the
+// Outbound returns the address of the interface that routes to the given host:port, or else to the
 // Internet. If there is no such route, it returns the first address that other hosts might reach.
 // It sends no packets.
 func Outbound(toward string) string {

@@ -66,7 +66,7 @@ type Member struct {
 	pings      pings
 	wake       chan struct{}
 	stamps     stamps
-	founder    bool // this run creates the cluster
+	founder    bool // this node was started to create the cluster
 	givenUp    givenUp
 	accountIDs accountIDs
 
@@ -98,8 +98,8 @@ func NewMember(cfg MemberConfig) *Member {
 	return n
 }
 
-// Answer registers the handlers for peer requests. It is separate from NewMember because peer
-// messages reach the host, whose callbacks need the Member.
+// Answer registers the handlers for peer requests. It is separate from NewMember because the
+// handlers call the Raft host, whose callbacks need the finished Member.
 func (n *Member) Answer() {
 	n.links.HandlePost(KindRaft, n.receive)
 	n.links.Handle(MethodFetch, n.serveFetch)

@@ -13,7 +13,7 @@ const (
 	MethodMembers                                         // to a shard's leader: shard → members
 	MethodShards                                          // empty → status of the node's shards, as JSON
 	MethodLeaders                                         // empty → terms and leaders of the node's groups; see serveLeaders
-	MethodQueue                                           // number → queued deliveries in the shards that the node leads, as JSON
+	MethodQueue                                           // limit → queued deliveries in the shards that the node leads, as JSON
 	MethodApart                                           // hash, shard → deliveries whose senders are still connected; see delivery.Service.NotResendOf
 	MethodAccounts                                        // shard and account numbers → bytes and messages per account
 	MethodSecrets                                         // new secrets, or empty → secrets in use
@@ -25,16 +25,16 @@ const (
 	MethodHostname                                        // empty → the node's host name
 	MethodSources                                         // empty → the node's outbound source addresses, as text
 	MethodLMTP                                            // empty → the node's LMTP address for the caller's host, in socketmap form; empty if none
-	MethodOver                                            // like MethodQuota, for short replies; covey.TooBig otherwise
+	MethodOver                                            // over-quota accounts, like MethodQuota but for short replies; covey.TooBig otherwise
 	MethodClock                                           // empty → the node's time in Unix nanoseconds, 8 bytes
 	MethodCopies                                          // empty → nodeReport for a restore, as JSON
 	MethodHighestAccounts                                 // empty → the highest account ID of each shard on the node, as JSON
 	MethodFetch           = peer.FirstBulk                // a chunk of a snapshot
-	MethodPart            = peer.FirstBulk + 1            // partRequest → part of a body
+	MethodPart            = peer.FirstBulk + 1            // partRequest → one storage chunk of a message
 	MethodQuota           = peer.FirstBulk + 2            // accounts over quota; see quota.Board.Serve
 	MethodTrace           = peer.FirstBulk + 3            // maillog.Query → matching entries, as JSON
 	MethodOutgoing        = peer.FirstBulk + 4            // outbound mail; see outbound.Service.Serve
-	MethodLeaving         = peer.FirstBulk + 5            // to a shard's leader: admin.OutgoingRequest → admin.OutgoingPage, as JSON
+	MethodLeaving         = peer.FirstBulk + 5            // lists the outbound queue, on a shard's leader: admin.OutgoingRequest → admin.OutgoingPage, as JSON
 	MethodSessions        = peer.FirstBulk + 6            // account → its logins on the node (history.Logons), as JSON
 	MethodEndSession      = peer.FirstBulk + 7            // session → empty, once it has ended
 )

@@ -15,8 +15,8 @@ import (
 const (
 	// readinessInterval is how often a node checks whether it is ready for clients.
 	readinessInterval = 500 * time.Millisecond
-	// readinessGrace is how long a ready node stays ready despite a problem. Other nodes are also
-	// without a leader for about this long after one dies.
+	// readinessGrace is how long a ready node stays ready despite a problem. When a leader dies,
+	// all other nodes are without a leader for about this long too.
 	readinessGrace = 3 * time.Second
 	// deathDetectionGrace replaces readinessGrace when a leader is unreachable from this node.
 	// Gossip may consider a dead node alive for this long (see membership/DESIGN.md).
@@ -34,8 +34,8 @@ type readiness struct {
 	leaderless  []covey.ShardID
 }
 
-// Fit returns nil if the state of the cluster allows this node to serve clients, and otherwise the
-// reason.
+// Fit is the cluster readiness check. It returns nil if the state of the cluster allows this node
+// to serve clients, and otherwise the reason why not.
 func (n *Member) Fit() error {
 	n.readiness.mu.Lock()
 	defer n.readiness.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 	"github.com/covey-mail/covey/internal/relay"
 )
 
-// Homes returns a relay.Homes that runs each session on the leader of its account's shard.
+// Homes returns a relay.Router that runs each session on the leader of its account's shard.
 func (l *Links) Homes() relay.Router { return homes{l} }
 
 type homes struct{ *Links }
@@ -36,13 +36,13 @@ func (h homes) Home(ctx context.Context, service string, l relay.Login) (net.Con
 	return c, relay.Await(ctx, c)
 }
 
-// ServeSessions accepts sessions of a service that were authenticated on other nodes, and passes
-// them to resume.
+// ServeSessions accepts a service's sessions that were authenticated on other nodes, and calls the
+// resume function for each.
 func (l *Links) ServeSessions(service string, resume func(net.Conn, relay.Login)) {
 	l.HandleConn(service, l.session(resume))
 }
 
-// ServeConns passes connections that other nodes open to a service to accept.
+// ServeConns calls the accept function for each connection that another node opens to a service.
 func (l *Links) ServeConns(service string, accept func(net.Conn)) {
 	l.HandleConn(service, func(_ covey.NodeID, _ []byte, c net.Conn) {
 		conn := &notifyingConn{Conn: c, closed: make(chan struct{})}

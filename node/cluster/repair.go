@@ -12,7 +12,7 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// FetchPart fetches part of a body from the first other replica that has an intact copy.
+// FetchPart fetches one chunk of a stored message, trying other replicas until a copy is intact.
 func (n *Member) FetchPart(ctx context.Context, id covey.ShardID, p storage.Part) ([]byte, error) {
 	lastErr := errors.New("there are no other replicas")
 	for _, from := range n.otherReplicas(id) {
@@ -51,7 +51,7 @@ func (n *Member) otherReplicas(id covey.ShardID) []covey.NodeID {
 	return nil
 }
 
-// A partRequest requests one part of a body from a node's local replica.
+// A partRequest requests one chunk of a stored message from a node's local replica.
 type partRequest struct {
 	shard covey.ShardID
 	body  covey.BodyID

@@ -24,10 +24,10 @@ type ReplicasConfig struct {
 	Host    *replica.Host
 	VFS     string // SQLite VFS name for the data directory's file system
 	Changed func(covey.ShardID, covey.AccountID, covey.MailboxID)
-	Fits    func(bytes int64) bool // storage.Config.Fits
+	Fits    func(bytes int64) bool // reports whether there is disk space; see storage.Config.Fits
 	Logger  *slog.Logger
 
-	// CacheBytes and Mailboxes size the caches of each shard, as in storage.Config. 0: its defaults.
+	// Cache sizes for each shard, as in storage.Config. 0 selects the default.
 	CacheBytes int64
 	Mailboxes  int
 }
@@ -79,8 +79,8 @@ func (s *Replicas) Open() error {
 	return nil
 }
 
-// open opens a shard's state and adds its group to the host. entries is passed as
-// storage.Config.Folder.
+// open opens a shard's state and adds its group to the host. The entries argument is a listing of
+// the shards directory, or nil; see storage.Config.Folder.
 func (s *Replicas) open(id covey.ShardID, voters []covey.NodeID, entries []os.DirEntry) error {
 	cfg := s.config(id)
 	cfg.Folder = entries
@@ -108,7 +108,7 @@ func (s *Replicas) removeState(id covey.ShardID) error {
 	return nil
 }
 
-// TakeIn opens an empty replica of a shard that exists on other nodes.
+// TakeIn adds an empty local replica of a shard that exists on other nodes.
 func (s *Replicas) TakeIn(id covey.ShardID) error { return s.open(id, nil, nil) }
 
 // drop removes a shard from this node. After an error it must be called again.
@@ -116,7 +116,7 @@ func (s *Replicas) drop(ctx context.Context, id covey.ShardID) error {
 	st, here := s.Get(id)
 	s.remove(id)
 	if err := s.cfg.Host.Remove(ctx, id); err != nil && !errors.Is(err, covey.NotFound) {
-		if here { // otherwise compaction would discard its bodies, and its files would never be deleted
+		if here { // put it back, or compaction would discard its messages and its files would never be deleted
 			s.add(id, st)
 		}
 		return err
@@ -124,7 +124,7 @@ func (s *Replicas) drop(ctx context.Context, id covey.ShardID) error {
 	return s.removeState(id)
 }
 
-// found creates a new state and group for a lost shard.
+// found recreates a lost shard, with an empty state and a new Raft group.
 func (s *Replicas) found(id covey.ShardID, term uint64) error {
 	st, err := storage.Open(s.config(id))
 	if err != nil {

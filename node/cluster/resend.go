@@ -11,9 +11,10 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// AskAgain implements delivery.Config.AskNode. An older node rejects MethodAgain with the same
-// error as an overloaded one, so on any error AskAgain falls back to MethodApart, which lists the
-// deliveries whose senders are still connected.
+// AskAgain implements delivery.Config.AskNode: it asks a node which deliveries a message may be a
+// resend of. An older node rejects MethodAgain with the same error as an overloaded one, so on any
+// error AskAgain falls back to MethodApart, which lists deliveries whose senders are still
+// connected.
 func (l *Links) AskAgain(ctx context.Context, node covey.NodeID, d delivery.ResendQuestion) ([]covey.DeliveryID, error) {
 	about := wire.AppendUint(d.Hash[:], uint64(d.Shard))
 	req := storage.AppendDeliveryIDs(wire.AppendBool(about[:len(about):len(about)], d.HasMessageID), d.IDs)

@@ -31,11 +31,11 @@ type nodeReport struct {
 	Groups  map[covey.ShardID]replica.Report `json:"groups"`
 	Stopped []covey.ShardID                  `json:"stopped"` // groups that have failed on the node
 
-	// According to its copy of the directory.
+	// The current and removed members, according to the node's copy of the directory.
 	Members []covey.NodeID `json:"members"`
 	Removed []covey.NodeID `json:"removed"`
 
-	GivenUp []covey.NodeID `json:"given_up"` // by the operator, on any node
+	GivenUp []covey.NodeID `json:"given_up"` // nodes that the operator gave up on, via any node
 }
 
 // givenUp is the set of nodes that the operator does not want a restore to wait for.
@@ -69,8 +69,8 @@ func (n *Member) restores() bool {
 	return n.links.cfg.AcceptOlderDisks && !n.links.cfg.alone() && !n.founder
 }
 
-// Restoring reports whether this node's replica of a group has not finished a restore. The
-// directory's is finished only when the node can be restarted without accept_older_disks.
+// Restoring reports whether this node's replica of a group is still being restored. The directory
+// counts as restored only when the node can be restarted without accept_older_disks.
 func (n *Member) Restoring(g replica.Status) bool {
 	if g.Restoring || g.Group != covey.DirectoryShard || !n.restores() {
 		return g.Restoring
@@ -84,7 +84,8 @@ func (n *Member) GiveUp(ctx context.Context, id covey.NodeID) error {
 	if !n.restores() {
 		return covey.Errorf(covey.Denied, "this node was not started with accept_older_disks, so it is not waiting for any node")
 	}
-	// A node that runs but cannot report, such as one of an older version, may be given up on.
+	// The operator may give up on a node that is running but cannot report, such as an older
+	// version.
 	if _, answers := callAll[nodeReport](ctx, n, MethodCopies, []covey.NodeID{id})[id]; answers || id == n.folder.ID {
 		return covey.Errorf(covey.Denied, "node %s is running and takes part in the restore: stop it first if its copy must not be used", id)
 	}
@@ -112,7 +113,7 @@ func (n *Member) ownReport() nodeReport {
 	return r
 }
 
-// hasReturned reports whether a node is connected and new enough to report its copies.
+// hasReturned reports whether a node is connected and runs a version that can report its copies.
 func (n *Member) hasReturned(id covey.NodeID) bool {
 	m, _ := n.directory.Node(id)
 	return n.links.Connected(id) && m.Level >= directory.LevelReserve
@@ -204,7 +205,7 @@ func (n *Member) survey(ctx context.Context, c *reportSet) (waiting []covey.Node
 
 // openToVote opens an empty replica of a shard that was assigned to this node after its backup,
 // because the newest copy may need this node's vote. Once the shard has a leader, the shard map
-// decides whether it stays.
+// decides whether the replica stays.
 func (n *Member) openToVote(id covey.ShardID, c *reportSet) {
 	n.replicas.changing.Lock()
 	defer n.replicas.changing.Unlock()
@@ -221,7 +222,7 @@ type reportSet struct {
 	self    covey.NodeID
 	reports map[covey.NodeID]nodeReport
 	silent  []covey.NodeID // nodes that reported earlier, but not in the last round
-	givenUp []covey.NodeID // nodes given up on that did not report in the last round
+	givenUp []covey.NodeID // nodes that the operator gave up on and that did not report in the last round
 }
 
 func (c *reportSet) update(fresh map[covey.NodeID]nodeReport, givenUp []covey.NodeID) {

@@ -43,7 +43,7 @@ func (p retryingProposer) ReadIndex(ctx context.Context, id covey.ShardID) error
 	return p.retry(ctx, id, func() error { return p.proposer.ReadIndex(ctx, id) })
 }
 
-// retry calls attempt for as long as a leader may still be elected, and returns the last error.
+// retry repeats an operation while a leader may still be elected, and returns the last error.
 func (p retryingProposer) retry(ctx context.Context, id covey.ShardID, attempt func() error) error {
 	const retryInterval = 10 * time.Millisecond // the group may learn of a leader later than the table does
 	for end := time.Now().Add(route.Patience); ; {

@@ -91,8 +91,8 @@ func (l *Links) awaitReconnect(ctx context.Context) error {
 	}
 }
 
-// endRotation makes all nodes use only this node's first secret. Every node accepts that secret, or
-// it could not be queried.
+// endRotation makes all nodes use only this node's first secret. That is safe because endRotation
+// first queries every node, and a node that did not accept the secret could not have replied.
 func (l *Links) endRotation(ctx context.Context, reseal func(context.Context) error) error {
 	own := l.secrets.all()
 	used := slices.Clone(own)

@@ -16,8 +16,8 @@ import (
 	"github.com/covey-mail/covey/internal/peer"
 )
 
-// secrets holds the cluster secrets in use. The first is used for sending and sealing. A standalone
-// node has one secret, for sealing.
+// secrets holds the cluster secrets in use. The first is used for sending and for sealing
+// (encrypting stored data). A standalone node has one secret, for sealing.
 //
 // A rotation has three steps, each completed on all nodes before the next: {old, new}, {new, old},
 // {new}. Every node can therefore always verify what any other sends.
@@ -108,7 +108,7 @@ func (l *Links) SaltKey() []byte {
 	}
 	key, err := hkdf.Key(sha256.New, list[0].GossipKey(), nil, "covey scram salts", 32)
 	if err != nil {
-		return nil // only for lengths that are out of range
+		return nil // hkdf.Key fails only if the length is out of range
 	}
 	return key
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/covey-mail/covey/directory"
 )
 
-// stampInterval is how often a node's disk gets a new stamp, in addition to once per start. Rolling
-// a disk back by less than this may go undetected.
+// stampInterval is how often a node writes a new stamp, a marker that reveals a rollback of its
+// disk. It also writes one at startup. A rollback by less than this interval may go undetected.
 const stampInterval = time.Minute
 
 // stamps is the state of stampDisk.
@@ -46,9 +46,9 @@ type staleStamp struct {
 }
 
 // recordStaleStamp records that a node presented a stamp older than the directory's, and reports
-// whether its disk must be an older copy. A node presents the stamp it had when the handshake
-// began, and may store its next one in the directory before the handshake ends. So the immediately
-// preceding stamp proves nothing until it has been seen for longer than any handshake.
+// whether its disk is certainly an older copy. A node presents the stamp it had when the handshake
+// began, and may store its next one in the directory before the handshake ends. So a stamp that is
+// just one behind proves nothing until the node has presented it for longer than maxHandshake.
 func (l *Links) recordStaleStamp(id covey.NodeID, has, known covey.DiskStamp, now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

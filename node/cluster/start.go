@@ -13,13 +13,13 @@ import (
 // electionWait is how long startup waits for a leader while no group makes progress.
 const electionWait = 30 * time.Second
 
-// Elect waits until this node has the directory, and leads and has caught up with every group in
-// which it is the only voter. It also waits briefly for the other groups, so that in a rolling
-// restart this node is back in service before the next one stops. If those groups get a leader only
-// later, their users see temporary errors until then.
+// Elect waits until this node has the directory, and until it is the up-to-date leader of every
+// group in which it is the only voter. It also waits briefly for the other groups, so that in a
+// rolling restart this node is back in service before the next one stops. If those groups get a
+// leader only later, their users see temporary errors until then.
 func (n *Member) Elect(ctx context.Context) error {
 	for _, g := range n.host.Status() {
-		// In a restore, another node may have a newer copy even of such a group.
+		// In a restore, another node may have a newer copy even if this node is the only voter.
 		waits := g.Restoring && len(n.directory.Nodes()) > 1
 		if len(g.Voters) == 1 && g.Voters[0] == n.folder.ID && !waits {
 			if err := n.awaitLeader(ctx, g.Group); err != nil {
@@ -133,8 +133,8 @@ func (n *Member) applied() (sum uint64) {
 	return sum
 }
 
-// Found initializes a new directory with the cluster, or checks that an existing one belongs to
-// this node's cluster.
+// Found records a newly created cluster in an empty directory, or checks that an existing directory
+// belongs to this node's cluster. (The name is the verb "to found".)
 func (n *Member) Found(ctx context.Context) error {
 	want, err := n.folder.Cluster()
 	if err != nil {

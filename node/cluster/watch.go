@@ -125,8 +125,8 @@ func (w *watchers) watch(ctx context.Context, nodes []covey.NodeID) {
 	}
 }
 
-// follow watches one node until ctx ends. If lost is set, first contact counts as the node's
-// return.
+// follow watches one node until ctx ends. If the lost argument is true, the first contact counts as
+// the node's return from an outage.
 func (w *watchers) follow(ctx context.Context, id covey.NodeID, lost bool) {
 	defer func() {
 		if w.n.ctx.Err() == nil { // the peer was removed; on shutdown its state is still needed to transfer leadership
@@ -149,7 +149,7 @@ func (w *watchers) follow(ctx context.Context, id covey.NodeID, lost bool) {
 				w.n.log.Info("peer lost", "peer", id.String(), "err", err)
 				lost = true
 				w.n.reconciler.Disturb()
-				if errors.Is(err, covey.Unknown) { // otherwise it is shutting down, and transfers its leaderships itself
+				if errors.Is(err, covey.Unknown) { // any other error means that the peer is shutting down and transfers its leaderships itself
 					w.n.host.Suspect(id)
 				}
 			}
@@ -161,7 +161,7 @@ func (w *watchers) follow(ctx context.Context, id covey.NodeID, lost bool) {
 		w.n.links.diskStates.lost(id)
 		select {
 		case <-ctx.Done():
-		case <-w.n.pings.from(id): // retry now, so that this node does not learn of its return last
+		case <-w.n.pings.from(id): // the peer is back: retry now, so that this node is not the last to notice
 		case <-time.After(peerRetryInterval):
 		}
 	}
@@ -218,7 +218,7 @@ func (n *Member) serveWatch(ctx context.Context, _ covey.NodeID, known []byte) (
 // maxShortReply is the largest reply, in bytes, that may delay a heartbeat on the control link.
 const maxShortReply = 16 << 10
 
-// serveOver handles MethodOver.
+// serveOver handles MethodOver: it returns the accounts over quota if the list is short.
 func (n *Member) serveOver(ctx context.Context, from covey.NodeID, request []byte) ([]byte, error) {
 	reply, err := n.cfg.Quota.Serve(ctx, from, request)
 	if len(reply) > maxShortReply {

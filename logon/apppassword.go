@@ -76,8 +76,8 @@ func newAppSecret() string {
 	return strings.Join([]string{s[:5], s[5:10], s[10:15], s[15:20], s[20:]}, "-")
 }
 
-// normalizeAppSecret removes hyphens and spaces from pass and folds it to lower case. It returns
-// false if pass does not have the form of an app password.
+// normalizeAppSecret removes hyphens and spaces from a password and folds it to lower case. It
+// returns false if the result does not have the form of an app password.
 func normalizeAppSecret(pass string) (string, bool) {
 	if len(pass) < appLength || len(pass) > 2*appLength {
 		return "", false
@@ -95,7 +95,7 @@ func normalizeAppSecret(pass string) (string, bool) {
 	return s, ok
 }
 
-// matchAppPassword returns the account's app password that matches pass.
+// matchAppPassword returns the account's app password that matches what the client sent.
 func (f userRecord) matchAppPassword(pass string) (p AppPassword, ok bool) {
 	if len(f.Authenticators) == 0 {
 		return p, false
@@ -114,8 +114,8 @@ func (f userRecord) matchAppPassword(pass string) (p AppPassword, ok bool) {
 	return p, false
 }
 
-// loginWithAppPassword returns the account for a login with p, or the reason why p may not be used
-// on c.
+// loginWithAppPassword returns the account for a login with app password p, or the reason why p may
+// not be used on this connection.
 func (f userRecord) loginWithAppPassword(p AppPassword, c Conn) (directory.Account, string, error) {
 	if !slices.Contains(p.Protocols, c.Protocol) {
 		return directory.Account{}, fmt.Sprintf("app password %q is not valid for this protocol", p.Name), nil
@@ -176,7 +176,7 @@ func (s *Service) AddAppPassword(ctx context.Context, a directory.Account, name 
 	return secret, err
 }
 
-// saltTemplate returns a verifier whose salt all of the account's verifiers should share, or "" if
+// saltTemplate returns the verifier whose salt the account's other verifiers should use, or "" if
 // any salt will do. It prefers an app password's verifier, because those cannot be recomputed.
 func (f userRecord) saltTemplate() string {
 	if list, err := f.appPasswords(); err == nil && len(list) > 0 {

@@ -23,7 +23,7 @@ const passwordCacheTTL = 10 * time.Minute
 type passwordCache struct {
 	secret []byte
 
-	mu      sync.Mutex // guards expires
+	mu      sync.Mutex
 	expires *recent.Map[[sha256.Size]byte, time.Time]
 }
 
@@ -39,8 +39,8 @@ func (v *passwordCache) key(id covey.AccountID, hash, pass string) (key [sha256.
 	return key
 }
 
-// fingerprint returns a keyed hash of pass, used to detect repeats of the same wrong password. It
-// returns 0 for an empty password.
+// fingerprint returns a keyed hash of a password, used to detect repeats of the same wrong
+// password. It returns 0 for an empty password.
 func (v *passwordCache) fingerprint(pass string) uint64 {
 	if pass == "" {
 		return 0

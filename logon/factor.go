@@ -21,9 +21,9 @@ const proofTTL = 10 * time.Minute
 const protocolWeb = "web"
 
 // NeedsCode is the error returned for a correct password when the account uses two-factor
-// authentication. The user is not logged in yet. To complete the login, call Service.Code with a
-// code and Proof, a token showing that the password was verified. Every node of the cluster accepts
-// the token.
+// authentication. The user is not logged in yet. Proof is a token that shows that the password was
+// verified, and every node of the cluster accepts it. To complete the login, pass the token and the
+// user's code to Service.Code.
 type NeedsCode struct{ Proof string }
 
 // Error implements error.
@@ -70,8 +70,8 @@ func (s *Service) verifyProof(ctx context.Context, proof string) (directory.Cred
 	return c, err
 }
 
-// Code completes a login for which Password returned NeedsCode. code is a TOTP code or a recovery
-// code, and can be used only once. Code returns the same errors as Password, or Conflict if proof
+// Code completes a login for which Password returned NeedsCode. It accepts a TOTP code or a
+// recovery code, each only once. It returns the same errors as Password, or Conflict if the proof
 // has expired and the login must start over.
 func (s *Service) Code(ctx context.Context, c Conn, proof, code string) (directory.Account, error) {
 	creds, err := s.verifyProof(ctx, proof)
@@ -146,9 +146,9 @@ func (s *Service) SecondFactor(ctx context.Context, a directory.Account) (recove
 	return len(f.recovery), true, nil
 }
 
-// AddSecondFactor turns on two-factor authentication. secret comes from NewFactorSecret, and code
-// proves that the user's device has that secret. AddSecondFactor returns recovery codes, which
-// cannot be retrieved later, and ends the sessions that were opened with the password alone.
+// AddSecondFactor turns on two-factor authentication. The secret comes from NewFactorSecret, and
+// the code proves that the user's device has that secret. AddSecondFactor returns recovery codes,
+// which cannot be retrieved later, and ends the sessions that were opened with the password alone.
 //
 // It returns Denied if the code is wrong, and Conflict if the account already has a second factor.
 func (s *Service) AddSecondFactor(ctx context.Context, a directory.Account, secret, code string) (recovery []string, err error) {

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	maxName   = covey.MaxLocalPart + covey.MaxDomain + 3 // maximum user name, in bytes
+	maxName   = covey.MaxLocalPart + covey.MaxDomain + 3 // maximum length of a user name, in bytes
 	maxQuoted = 64                                       // bytes of a user name that are logged
 )
 
@@ -22,8 +22,8 @@ type loginName struct {
 	quoted string        // truncated and quoted for logging
 }
 
-// parseName folds a user name to lower case. If the name has no domain and the cluster has only
-// one, parseName appends it. An invalid name matches no account.
+// parseName folds a user name to lower case. If the name has no domain and the cluster hosts
+// exactly one domain, parseName appends that domain. An invalid name matches no account.
 func (s *Service) parseName(user string) loginName {
 	n := loginName{quoted: strconv.QuoteToASCII(user[:min(len(user), maxQuoted)])}
 	user = strings.TrimSpace(user) // phone keyboards append a space when they autocomplete

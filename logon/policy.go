@@ -42,8 +42,8 @@ func (f userRecord) denies(protocol string) bool {
 // or the account's policy demands it.
 func (f userRecord) needsFactor() bool { return f.hasFactor() || f.Policy().TwoFactor }
 
-// markCodeUsedCommand returns the command that marks a code as used, or nil if the code is wrong. The code
-// may match either the second factor set up in Covey or a TOTP secret from the SQL database.
+// markCodeUsedCommand returns the command that marks a code as used, or nil if the code is wrong.
+// The code may match the second factor set up in Covey or a TOTP secret from the SQL database.
 func (s *Service) markCodeUsedCommand(user userRecord, code string) (*directory.SetAuthenticator, error) {
 	own, old, err := user.factor()
 	if err != nil {

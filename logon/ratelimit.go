@@ -25,7 +25,7 @@ type rateLimiter struct {
 	known    *recent.Map[pair, *window]   // failures from addresses that have logged in to the account before
 }
 
-// A pair is a client address and the account that it is logging in to.
+// A pair is a client IP address and the account that the client is logging in to.
 type pair struct {
 	from netip.Prefix // clients without an IP address share the zero value
 	user string
@@ -58,8 +58,8 @@ const (
 	guessInterval = 3 * time.Minute
 )
 
-// isRepeat reports whether guess matches a known pair's recent wrong passwords, and records it if
-// not. guess is a fingerprint; 0 (password not available) never counts as a repeat.
+// isRepeat reports whether a password fingerprint matches one of a known pair's recent wrong
+// passwords, and records it if not. A fingerprint of 0 (password not available) is never a repeat.
 func (w *window) isRepeat(guess uint64) bool {
 	i := slices.Index(w.recentGuesses[:], guess)
 	if guess == 0 || i >= 0 {
@@ -218,9 +218,9 @@ func (t *attempt) end() {
 	}
 }
 
-// fail ends an attempt that failed. It returns the address's failures in the last minute, and
-// whether to notify the other nodes. guess is the password's fingerprint, or 0 if the password is
-// unknown.
+// fail ends an attempt that failed. It returns the IP address's failures in the last minute, and
+// whether to notify the other nodes. The guess argument is the password's fingerprint, or 0 if the
+// password is unknown.
 func (l *rateLimiter) fail(t *attempt, guess uint64, now time.Time) (failures int, share bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

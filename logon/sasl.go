@@ -44,7 +44,7 @@ func (s *Service) Mechanisms(c Conn) []string {
 // NotFound if the mechanism is not offered, and Denied if the connection is not secure.
 //
 // The server's Next method returns the same errors as Password, or Invalid for a malformed
-// response. Next calls done once before it reports success. ctx applies to the whole exchange.
+// response. Next runs the done callback once before it reports success. ctx covers the exchange.
 func (s *Service) SASL(ctx context.Context, c Conn, mech string, done func(directory.Account)) (sasl.Server, error) {
 	if !c.Secure {
 		return nil, covey.Errorf(covey.Denied, "login requires TLS")

@@ -120,8 +120,8 @@ func (f userRecord) scramKeys(protocol string) ([]scramKey, error) {
 }
 
 // fakeScram returns a fake verifier for a user who has no real one. Fake verifiers must look like
-// real ones, so the same fraction of them (share/256) uses the legacy iteration count. As that
-// fraction falls, fake verifiers switch to the new count and a new salt, just as real ones do.
+// real ones, so the same fraction of them (see legacyShare) uses the legacy iteration count. As
+// that fraction falls, fake verifiers switch to the new count and a new salt, as real ones do.
 func (s *Service) fakeScram(n loginName, share int) password.Scram {
 	derive := func(use string) []byte {
 		mac := hmac.New(sha256.New, s.cfg.SaltKey())
@@ -143,8 +143,8 @@ func (s *Service) fakeScram(n loginName, share int) password.Scram {
 // legacyVerifiers caches the fraction of SCRAM verifiers that are due for replacement.
 type legacyVerifiers struct {
 	mu    sync.Mutex // guards the fields below
-	share int        // in 256ths
-	next  time.Time  // when share expires
+	share int        // the fraction, in 256ths
+	next  time.Time  // when the cached value expires
 }
 
 // legacyShare returns the fraction of legacy SCRAM verifiers in 256ths, cached for a minute.

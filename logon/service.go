@@ -111,7 +111,7 @@ type Conn struct {
 	TLS      bool
 }
 
-// client describes a login to account a over c, for the login history.
+// client describes a login over this connection, for the login history.
 func (c Conn) client(a directory.Account) history.Client {
 	return history.Client{Protocol: c.Protocol, Remote: c.Remote, TLS: c.TLS, AppPassword: a.AppPassword}
 }
@@ -191,8 +191,8 @@ func (s *Service) logIn(ctx context.Context, c Conn, n loginName, pass string, v
 //
 // It returns Denied if EndSession was called or if, since the login, the password has changed or
 // the account has been removed or disabled (even temporarily). It returns Unavailable if this node
-// cannot check. For a session proxied from another node, only the node that authenticated it
-// detects password changes and revocations.
+// cannot check. For a session proxied from another node, password changes and revocations are
+// detected only by the node that authenticated it.
 func (s *Service) Allowed(ctx context.Context, a directory.Account) error {
 	if s.sessions.isEnded(a.Session) {
 		return covey.Errorf(covey.Denied, "the session of account %s was ended", a.Address)
@@ -219,9 +219,9 @@ func (s *Service) Allowed(ctx context.Context, a directory.Account) error {
 // denied returns the single error used for every rejected login.
 func denied() error { return covey.Errorf(covey.Denied, "incorrect user name or password") }
 
-// runAttempt runs one login attempt: it applies the rate limits, calls verify, and delays after a
-// failure. verify returns the reason for a rejection, or an error if it cannot decide. pass is
-// empty if the mechanism does not reveal the password.
+// runAttempt runs one login attempt: it applies the rate limits, calls the verify function, and
+// delays after a failure. That function returns the reason for a rejection, or an error if it
+// cannot decide. The password is empty if the mechanism does not reveal it.
 func (s *Service) runAttempt(ctx context.Context, c Conn, n loginName, pass string, verify func() (directory.Account, string, error)) (directory.Account, error) {
 	start := s.cfg.Now()
 	if !c.Secure {
@@ -324,8 +324,7 @@ func (s *Service) delayFailure(ctx context.Context, start time.Time, failures in
 	}
 }
 
-// verifyPassword looks up the account and checks pass against its app passwords and its main
-// password.
+// verifyPassword looks up the account and checks a password against its app and main passwords.
 func (s *Service) verifyPassword(ctx context.Context, c Conn, n loginName, pass string) (directory.Account, string, error) {
 	user, err := s.find(ctx, n)
 	if err != nil {
@@ -355,8 +354,8 @@ func (s *Service) verifyPassword(ctx context.Context, c Conn, n loginName, pass 
 // that the owner forgot to reconfigure cannot cause a lockout.
 const needsAppPassword = "two-factor authentication is on, so mail clients need an app password"
 
-// verifyMain checks pass against the account's main password. It takes the same time whether or not
-// the user exists.
+// verifyMain checks a password against the account's main password. It takes the same time whether
+// or not the user exists.
 func (s *Service) verifyMain(ctx context.Context, creds userRecord, pass string) (directory.Account, string, error) {
 	if err := password.Acceptable(pass); err != nil {
 		return directory.Account{}, err.Error(), nil

@@ -14,7 +14,7 @@ import (
 // protocol server has closed them.
 type sessions struct {
 	last     atomic.Uint64
-	anyEnded atomic.Bool // fast path: ended is usually empty
+	anyEnded atomic.Bool // fast path: false while the ended map is empty
 
 	mu    sync.Mutex // guards ended
 	ended map[uint64]struct{}
@@ -60,8 +60,8 @@ func (s *sessions) forget(number uint64) {
 }
 
 // EndSession ends a session that this node authenticated, even if it is proxied to another node.
-// number is history.Logon.Session. EndSession returns NotFound if the account has no such session
-// on this node.
+// The session number is history.Logon.Session. EndSession returns NotFound if the account has no
+// such session on this node.
 func (s *Service) EndSession(id covey.AccountID, number uint64) error {
 	if !s.cfg.History.IsOpen(id, number) {
 		return covey.Errorf(covey.NotFound, "account %d has no session %d on this node", id, number)
@@ -78,9 +78,9 @@ func (s *Service) EndSession(id covey.AccountID, number uint64) error {
 
 // A Register tracks open sessions. *Service implements it.
 type Register interface {
-	// Begin records a new session for an account that logged in over c. The caller must call ended
-	// once when the session ends. A session authenticated by another node is recorded by that node
-	// instead. Neither call blocks.
+	// Begin records a new session for an account that logged in over c. The caller must call the
+	// returned function once when the session ends. A session authenticated by another node is
+	// recorded by that node instead. Neither call blocks.
 	Begin(c Conn, a directory.Account) (ended func())
 }
 
@@ -106,7 +106,7 @@ type revocations struct {
 	latest atomic.Uint64 // the highest Ending.Before seen
 
 	mu       sync.Mutex // guards the fields below
-	all      uint64     // Before of the last revocation that applied to all accounts
+	all      uint64     // Ending.Before of the last revocation that applied to all accounts
 	accounts *recent.Map[covey.AccountID, uint64]
 }
 

@@ -200,7 +200,7 @@ func (db *database) removeBefore(time int64) error {
 	return db.remove("DELETE FROM logon WHERE max(last, ended) < ?1+0", time)
 }
 
-// removeOldest deletes the count oldest rows, plus any rows tied with the last of them.
+// removeOldest deletes the given number of oldest rows, plus any rows tied with the last of them.
 func (db *database) removeOldest(count int) error {
 	last, err := db.queryInt("SELECT max(last, ended) FROM logon ORDER BY 1 LIMIT 1 OFFSET ?1", int64(count-1))
 	if err != nil {
@@ -209,7 +209,7 @@ func (db *database) removeOldest(count int) error {
 	return db.removeBefore(last + 1)
 }
 
-// read adds an account's stored rows to rows.
+// read adds an account's stored rows to the given map.
 func (db *database) read(id covey.AccountID, rows map[row]change) error {
 	return sqlitex.Execute(db.conn, `SELECT failed, protocol, tls, place, detail, remote, first, last, ended, times
 		FROM logon WHERE account = ?1+0`, &sqlitex.ExecOptions{Args: []any{int64(id)}, ResultFunc: func(s *sqlite.Stmt) error {

@@ -188,8 +188,8 @@ func (l *Log) Failed(id covey.AccountID, c Client, reason string) {
 	}
 }
 
-// Begin records an open session, after LoggedIn. number identifies the session on this node. The
-// caller must call ended once when the session ends.
+// Begin records an open session, after LoggedIn. The number identifies the session on this node.
+// The caller must call the returned function once when the session ends.
 func (l *Log) Begin(id covey.AccountID, c Client, number uint64) (ended func()) {
 	if l == nil {
 		return func() {}
@@ -348,7 +348,7 @@ func (l *Log) sweep(db *database) error {
 	return db.removeOldest(db.rows - l.cfg.Rows*9/10)
 }
 
-// Of returns an account's login history, with at most limit entries per list.
+// Of returns an account's login history, truncating each list to the given limit.
 func (l *Log) Of(id covey.AccountID, limit int) (all Logons, err error) {
 	l.dbMu.Lock()
 	defer l.dbMu.Unlock()
@@ -381,7 +381,7 @@ func (l *Log) Of(id covey.AccountID, limit int) (all Logons, err error) {
 	return all, nil
 }
 
-// Knows reports whether this node has recorded a login to the account from remote's network.
+// Knows reports whether this node has recorded a login to the account from this IP address or /64.
 func (l *Log) Knows(id covey.AccountID, remote netip.Addr) bool {
 	if l == nil {
 		return false
@@ -437,8 +437,8 @@ func (r row) client(remote netip.Addr) Client {
 	return c
 }
 
-// logon converts a row to a Logon. If open is true, the latest login may belong to a session that
-// is still open, and is not used for Last.
+// logon converts a row to a Logon. If one of the row's sessions is still open, the latest login may
+// belong to that session, so it is not used for Last.
 func (r row) logon(c change, open bool) Logon {
 	last := max(c.first, c.ended)
 	if !open {

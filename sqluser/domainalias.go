@@ -59,7 +59,7 @@ func (l *lookup) find(ctx context.Context, addr covey.Address) (record, error) {
 	return f, err
 }
 
-// follow looks up f's local part in each of domains, and adds the addresses it finds to f.Targets.
+// follow looks up f's local part in each given domain, and adds the addresses found to f.Targets.
 func (l *lookup) follow(ctx context.Context, f *record, domains []string) error {
 	for _, domain := range domains {
 		if slices.Contains(l.visited, domain) {
@@ -103,8 +103,8 @@ func (d *database) aliasDomain(ctx context.Context, addr covey.Address) ([]strin
 	return []string{domain}, nil
 }
 
-// inDirectory reports whether the directory has an account (even a withdrawn one) or an alias
-// created with the covey command for addr, which has no row in the database.
+// inDirectory reports whether an address without a database row is in the directory, either as an
+// account (even a withdrawn one) or as an alias created with the covey command.
 func (d *database) inDirectory(ctx context.Context, addr covey.Address) bool {
 	if _, err := d.dir.Lookup(ctx, addr); err == nil {
 		return true

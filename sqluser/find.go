@@ -22,8 +22,8 @@ type database struct {
 	dir        *directory.Service
 }
 
-// openDatabase returns a database for validated settings, without connecting to it. password
-// replaces the placeholder Hidden in the settings.
+// openDatabase returns a database for validated settings, without connecting to it. The password
+// argument replaces the placeholder Hidden in the settings.
 func openDatabase(s Settings, password string, dir *directory.Service) (*database, error) {
 	t, err := parseURL(s.URL)
 	if err != nil {
@@ -128,7 +128,7 @@ func (d *database) alias(ctx context.Context, addr covey.Address) (f record, err
 	if err != nil {
 		return f, err
 	}
-	var targetErr error // from the last invalid target
+	var targetErr error // the error for the last invalid target
 	for _, r := range a.rows {
 		active, err := r.active(addr)
 		if err != nil {

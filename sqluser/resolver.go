@@ -194,7 +194,7 @@ func (a *resolver) resolve(addr covey.Address, q *pendingLookup, last cacheEntry
 	if next.notes = strings.Join(f.notes, "; "); next.notes != "" && next.notes != last.notes {
 		a.note(addr, next.notes)
 	}
-	if err != nil { // a kind such as NotFound could be mistaken for an unknown address
+	if err != nil { // report a temporary failure; NotFound, for example, would mean an unknown address
 		err = unavailable(err)
 	}
 	if a.ctx.Err() == nil && (dbFailed || err == nil) {

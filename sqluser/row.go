@@ -50,7 +50,7 @@ func (e *queryError) Error() string {
 
 func (e *queryError) Unwrap() error { return e.err }
 
-// query runs a named query. It fails if the query returns more than limit rows. An address that the
+// query runs a named query. It fails if the number of rows exceeds the limit. An address that the
 // database's character set cannot represent matches no row.
 func (d *database) query(ctx context.Context, name string, addr covey.Address, limit int) (result, error) {
 	a, err := d.run(ctx, name, addr, limit)
@@ -192,7 +192,7 @@ func (r row) quota() (int64, error) {
 	return int64(max(n, 0)), nil
 }
 
-// verifiableSecret is like secret, but returns an error for a malformed hash.
+// verifiableSecret converts a password column as func secret does, and rejects a malformed hash.
 func verifiableSecret(value, scheme string) (string, error) {
 	s, err := secret(value, scheme)
 	if _, _, clear := password.Split(s); err != nil || clear {

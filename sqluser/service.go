@@ -98,7 +98,7 @@ func (s *Service) Run(ctx context.Context, tick <-chan time.Time) {
 	defer func() {
 		if a := s.resolver.Load(); a != nil {
 			stopping := covey.Errorf(covey.Unavailable, "the node is stopping")
-			s.setupErr.Store(&stopping) // set first, so that Ask never reports an address as unknown
+			s.setupErr.Store(&stopping) // set before clearing the resolver, so that Ask never reports an address as unknown
 			s.resolver.Store(nil)
 			a.close()
 		}

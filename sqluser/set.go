@@ -35,7 +35,7 @@ func (s *Service) Set(ctx context.Context, text string) error {
 	return s.dir.SetText(ctx, Name, stored)
 }
 
-// parseInput validates the operator's settings. The password Hidden means the stored password.
+// parseInput validates the operator's settings. If the password is Hidden, it uses the stored one.
 func (s *Service) parseInput(text string) (settings Settings, redacted, password string, err error) {
 	if _, err = Parse(text); err != nil {
 		return settings, "", "", err
@@ -63,8 +63,8 @@ type Tried struct {
 	Notes              []string // warnings for the operator
 }
 
-// Try looks up an address in the database without changing anything. text holds the settings to
-// test, or is empty to use the current ones. If addr is zero, Try tests every query. Its errors are
+// Try looks up an address in the database without changing anything. It tests the given settings,
+// or the current ones if the text is empty. If addr is zero, Try tests every query. Its errors are
 // written for the operator.
 func (s *Service) Try(ctx context.Context, text string, addr covey.Address) (Tried, error) {
 	if text == "" {

@@ -33,10 +33,10 @@ type Settings struct {
 	Schema   string `toml:"schema,omitempty"`   // selects the default queries
 	Scheme   string `toml:"scheme,omitempty"`   // default scheme for passwords that have no {SCHEME} prefix
 
-	Account     string `toml:"account,omitempty"`      // returns password, and optionally quota, active, disabled and the login policy
-	Alias       string `toml:"alias,omitempty"`        // returns goto, and optionally active
-	AliasDomain string `toml:"alias_domain,omitempty"` // returns target, the domain that :domain is an alias for
-	Domains     string `toml:"domains,omitempty"`      // returns domain, one row per local domain
+	Account     string `toml:"account,omitempty"`      // query that returns the column password, and optionally quota, active, disabled and the login policy
+	Alias       string `toml:"alias,omitempty"`        // query that returns the column goto, and optionally active
+	AliasDomain string `toml:"alias_domain,omitempty"` // query that returns the column target: the domain that :domain is an alias for
+	Domains     string `toml:"domains,omitempty"`      // query that returns the column domain, one row per local domain
 }
 
 // Parse parses settings in TOML and fills in the schema's default queries. Its errors are written
@@ -198,9 +198,9 @@ func seal(text, password string, secrets []peer.Secret) (string, error) {
 	return sealedMark + secrets[0].Fingerprint() + " " + base64.StdEncoding.EncodeToString(sealed) + "\n" + text, nil
 }
 
-// unseal is the inverse of seal. fingerprint identifies the secret that was used, and is empty if
-// there is no password. If that secret is not in secrets, unseal returns Denied, but still returns
-// the text.
+// unseal is the inverse of seal. The fingerprint identifies the secret that was used, and is empty
+// if there is no password. If that secret is not among those given, unseal returns Denied, but
+// still returns the text.
 func unseal(stored string, secrets []peer.Secret) (text, password, fingerprint string, err error) {
 	line, rest, _ := strings.Cut(stored, "\n")
 	fields := strings.Fields(strings.TrimPrefix(line, sealedMark))

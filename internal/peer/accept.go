@@ -88,7 +88,7 @@ func (n *Net) accept(c *serve.Conn) {
 }
 
 // refused counts and logs a rejected connection. It logs at debug level if the rejection is
-// expected: when this node is not in a cluster yet, or the error is errPending.
+// expected, because this node is not in a cluster yet or does not yet know all the members.
 func (n *Net) refused(addr netip.Addr, presented *identity, err error) {
 	if n.ctx.Err() != nil {
 		return
@@ -190,7 +190,7 @@ func (n *Net) dialMember(ctx context.Context, to covey.NodeID, h hello) (*conn, 
 // A dialRequest describes a connection that is being established.
 type dialRequest struct {
 	addr   string
-	want   covey.NodeID // the expected node; 0: any
+	want   covey.NodeID // the expected node, or 0 to accept any node
 	hello  hello
 	remote Remote // the node that answered, once known
 }
@@ -236,7 +236,7 @@ func withHint(err error) error {
 func (n *Net) dialHandshake(sock *socket, d *dialRequest) (*conn, error) {
 	c := &conn{sock: sock, presented: n.identity.Load(), class: d.hello.class, created: time.Now()}
 	c.Conn = tls.Client(sock, n.tls(c.presented, func(r Remote, ca ed25519.PublicKey) error {
-		if r.Addr = d.addr; sock.remoteAddr().IsValid() { // a host name may resolve differently next time
+		if r.Addr = d.addr; sock.remoteAddr().IsValid() { // record the IP address, because a host name may resolve differently next time
 			r.Addr = sock.RemoteAddr().String()
 		}
 		c.remote, c.ca, d.remote = r, ca, r

@@ -11,8 +11,8 @@ import (
 	"github.com/covey-mail/covey/internal/serve"
 )
 
-// Config holds a node's identity and tells it how to find its peers. Node, Key, Secrets, Pin and
-// Addr are required.
+// Config holds a node's identity and the functions that look up its peers. Node, Key, Secrets, Pin
+// and Addr are required.
 type Config struct {
 	Node    covey.NodeID
 	Cluster covey.ClusterID // zero: not in a cluster yet; see SetCluster
@@ -34,8 +34,8 @@ type Config struct {
 	// Dial opens connections; nil dials TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
-	// DialTimeout limits connection setup: TCP, TLS and hello. It also limits how long Call, Dial
-	// and CallAddr wait for a node, unless it is already known to be unreachable. Default 2 s.
+	// DialTimeout limits connection setup: TCP, TLS and hello. Call, Dial and CallAddr wait this
+	// long for a node, but fail sooner if it is already known to be unreachable. Default 2 s.
 	DialTimeout time.Duration
 
 	// SilenceTimeout is how long a link can be silent before it is considered broken. It also
@@ -56,12 +56,12 @@ type Config struct {
 	Streams int
 
 	// MaxUnauthenticated limits the connections that have not completed the handshake. Half are
-	// reserved for addresses that members have connected from. Default 128.
+	// reserved for IP addresses that members have connected from. Default 128.
 	MaxUnauthenticated int
 
 	Logger          *slog.Logger   // nil: discard logs
 	Metrics         *Metrics       // nil: not reported
-	ListenerMetrics *serve.Metrics // for the listener "peer"; nil: not reported
+	ListenerMetrics *serve.Metrics // for the peer port, labeled "peer"; nil: not reported
 }
 
 const (
@@ -87,8 +87,8 @@ const (
 	maxPending = 1 << 16
 	// maxJoins limits the join calls that are handled concurrently.
 	maxJoins = 16
-	// maxInbound limits a peer's inbound links of one class. The peer uses only one, but may have
-	// others that it has retired or that died unnoticed.
+	// maxInbound limits a peer's inbound links of one class. The peer uses only one, but links that
+	// it has replaced, or that broke unnoticed, may still be open.
 	maxInbound = 4
 )
 

@@ -41,7 +41,7 @@ const (
 	lastFrameType = frameBye
 )
 
-// Reasons why an acceptor wants no more calls on a link.
+// Codes of a bye frame: why the node that accepted a link wants no more calls on it.
 const (
 	byeStopping uint8 = iota
 	byeRenewed
@@ -83,7 +83,7 @@ func millisUntil(deadline time.Time) uint32 {
 	return uint32(min(max(ms, 1), math.MaxUint32))
 }
 
-// A frameReader reads frames. It rejects payloads longer than max.
+// A frameReader reads frames. It rejects payloads longer than its max field.
 type frameReader struct {
 	r   io.Reader
 	max uint32

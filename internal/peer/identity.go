@@ -27,7 +27,7 @@ type Remote struct {
 	Node    covey.NodeID
 	Cluster covey.ClusterID // zero: not in a cluster yet
 	Key     ed25519.PublicKey
-	Stamp   covey.DiskStamp // lets peers detect a rollback of its disk
+	Stamp   covey.DiskStamp // lets peers detect that the node's disk was restored to an older state
 	Addr    string          // the remote address of the connection
 }
 
@@ -46,8 +46,8 @@ type identityParams struct {
 	stamp   covey.DiskStamp
 }
 
-// Certificates are valid from 1970 until RFC 5280's "no well-defined expiration date" (section
-// 4.1.2.5). See DESIGN.md.
+// Certificates are valid from 1970 and never expire: notAfter is the value that RFC 5280 section
+// 4.1.2.5 reserves for that. See DESIGN.md.
 var (
 	notBefore = time.Unix(0, 0).UTC()
 	notAfter  = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
@@ -184,8 +184,8 @@ func (id *identity) verify(certs []*x509.Certificate, now time.Time) (Remote, ed
 	if err != nil {
 		return fail("certificate: %w", err)
 	}
-	// Every node both dials and accepts, so a certificate that is valid only for clients or only
-	// for servers is not one of ours.
+	// Every node is both a TLS client and a TLS server, so a certificate that allows only one of
+	// these uses is not a node certificate.
 	for _, use := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
 		if !slices.Contains(leaf.ExtKeyUsage, use) {
 			return fail("certificate is not valid for both client and server use")
@@ -210,8 +210,8 @@ func (id *identity) trusts(ca ed25519.PublicKey) bool {
 	})
 }
 
-// tls returns the configuration for one connection, which presents the given identity. check is
-// called during the handshake, after the peer's certificate has been verified; if it fails, so does
+// tls returns the TLS configuration for one connection, which presents the given identity. The
+// check function runs after the peer's certificate has been verified, and an error from it aborts
 // the handshake.
 func (n *Net) tls(presented *identity, check func(r Remote, ca ed25519.PublicKey) error) *tls.Config {
 	return &tls.Config{

@@ -90,14 +90,14 @@ func (in *inbound) end(cause error) {
 
 // bye asks the peer to make no more calls and to close the link.
 func (in *inbound) bye(cause uint8) {
-	// If the queue is full or the link is broken, it will be closed soon anyway.
+	// Ignore the error: a link that is broken or has a full queue will be closed soon anyway.
 	_ = in.put(outgoing{header: header{typ: frameBye, code: cause}})
 }
 
-// heartbeat sends an unsolicited pong. The peer's ping may be queued behind a lot of data, and the
-// peer would consider the link broken if it received nothing until we had read that ping.
+// heartbeat sends an unsolicited pong. The peer's ping may be queued behind a lot of data, and
+// without these pongs the peer would time out the link while waiting for a response.
 func (in *inbound) heartbeat() error {
-	_ = in.put(outgoing{header: header{typ: framePong}}) // a full queue also generates traffic
+	_ = in.put(outgoing{header: header{typ: framePong}}) // if the queue is full, its frames serve as the heartbeat
 	return nil
 }
 
@@ -116,7 +116,7 @@ func (in *inbound) read() error {
 		case framePing:
 			err = in.put(outgoing{header: header{typ: framePong, id: h.id}})
 		default:
-			err = covey.Errorf(covey.Corrupt, "frame of type %d from the dialer of a link", h.typ)
+			err = covey.Errorf(covey.Corrupt, "unexpected frame type %d from peer on an inbound link", h.typ)
 		}
 		if err != nil {
 			return err
@@ -177,8 +177,8 @@ func (in *inbound) handle(f callHandler, h header, req []byte) (r result) {
 	if !in.n.protect("call", in.p.id, func() { r.reply, r.err = f(ctx, in.p.id, req) }) {
 		r = result{err: covey.Errorf(covey.Unknown, "the handler at node %s panicked", in.n.cfg.Node)}
 	}
-	// A canceled handler may or may not have done its work, and this response can arrive before the
-	// link closes.
+	// A canceled handler may or may not have done its work, so report Unknown. The response can
+	// still reach the caller before the link closes.
 	if errors.Is(r.err, context.Canceled) && covey.KindOf(r.err) == covey.Internal {
 		r = result{err: covey.Errorf(covey.Unknown, "node %s canceled the call", in.n.cfg.Node)}
 	}

@@ -15,7 +15,7 @@ type callState uint8
 
 const (
 	callQueued  callState = iota
-	callWritten           // perhaps only partly
+	callWritten           // all or part of the request may have been sent
 	callFinished
 )
 
@@ -44,7 +44,7 @@ type link struct {
 	cancel context.CancelFunc // cancels ctx
 	ctx    context.Context    // done when the link ends
 	once   sync.Once          // runs end once
-	sender                    // its err may be set just before the link ends
+	sender                    // sender.err can be non-nil before ctx is canceled
 
 	// settled is closed when the link is up or calls should stop waiting for it.
 	settled chan struct{}
@@ -52,10 +52,10 @@ type link struct {
 	// sender.mu guards the fields below.
 	isSettled bool
 	c         *conn            // non-nil once the link is up
-	failErr   error            // non-nil: not up, and calls fail immediately
+	failErr   error            // set while a slow dial is in progress; calls fail immediately with this error
 	pending   map[uint64]*call // outstanding calls by ID
 	lastID    uint64           // ID of the last call
-	retireBy  time.Time        // non-zero: the link has been replaced
+	retireBy  time.Time        // deadline for finishing calls on a replaced link; zero otherwise
 	upSince   time.Time
 }
 
@@ -147,7 +147,7 @@ func (l *link) await(ctx context.Context) error {
 	return l.err
 }
 
-// retire closes the link once its calls have finished. The caller must not start new calls on it.
+// retire closes the link once its calls have finished. No new calls may be started on it.
 func (l *link) retire() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -267,7 +267,7 @@ func (l *link) up(c *conn) error {
 	return nil
 }
 
-// end closes the link and immediately fails all pending calls. Only the first call has an effect.
+// end closes the link and immediately fails all pending calls. Calling end again has no effect.
 func (l *link) end(cause error) {
 	l.once.Do(func() {
 		l.mu.Lock()
@@ -323,13 +323,13 @@ func (l *link) read(c *conn) error {
 			}
 			l.p.retire(l, cause)
 		default:
-			return covey.Errorf(covey.Corrupt, "frame of type %d from the acceptor of a link", h.typ)
+			return covey.Errorf(covey.Corrupt, "unexpected frame type %d from peer on an outbound link", h.typ)
 		}
 	}
 }
 
-// pong records a round-trip time. id is the time of the ping in nanoseconds since the link came up,
-// or 0 for an unsolicited heartbeat.
+// pong records a round-trip time. The ID is the time at which the ping was queued, in nanoseconds
+// since the link came up, or 0 for an unsolicited pong.
 func (l *link) pong(id uint64) {
 	l.mu.Lock()
 	since := time.Since(l.upSince)

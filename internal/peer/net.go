@@ -100,7 +100,7 @@ func (n *Net) start(f func()) bool {
 	return true
 }
 
-// member returns the state of a peer, or an error if it is not a member of the cluster.
+// member returns the peer with the given ID, or an error if that node is not in the cluster.
 func (n *Net) member(id covey.NodeID) (*peer, error) {
 	if n.stopping.Load() {
 		return nil, errStopped
@@ -192,7 +192,7 @@ func (n *Net) protect(what string, from covey.NodeID, f func()) (ok bool) {
 // been added.
 var errNoCluster = errors.New("not in a cluster yet")
 
-// errPending marks the rejection of a node whose membership is not known yet; see SetPending.
+// errPending means that a node was rejected because its membership is not known yet.
 var errPending = errors.New("the list of members is still loading or catching up")
 
 // SetPending sets a function that reports whether a node unknown to Config.Pin may still turn out
@@ -245,19 +245,19 @@ func (n *Net) admit(c *conn) error {
 	}
 	n.conns[c] = struct{}{}
 	n.mu.Unlock()
-	// Register first, so that Recheck sees any change made after this check.
+	// The connection is registered before it is checked, so that no Recheck can miss it.
 	err := n.check(c.class, c.remote, c.ca)
 	if err == nil {
 		err = n.checkStamp(c.remote)
 	}
 	if err != nil {
-		n.forget(c) // keep it open so that the reason can be sent
+		n.forget(c) // unregister it, but leave it open so that the reason can be sent
 	}
 	return err
 }
 
-// checkStamp verifies the peer's disk stamp. It runs only once per connection, because the
-// certificate is not updated when the stamp changes.
+// checkStamp verifies that the peer's disk has not been rolled back. It runs only once per
+// connection, because an open connection keeps its certificate when the stamp changes.
 func (n *Net) checkStamp(r Remote) error {
 	if n.cfg.CheckStamp == nil {
 		return nil
@@ -290,7 +290,7 @@ func (n *Net) allConns() []*conn {
 	return slices.Collect(maps.Keys(n.conns))
 }
 
-// cutStreams closes the streams of a node that has been silent since the given time.
+// cutStreams closes the streams to an unresponsive node that were opened before the given time.
 func (n *Net) cutStreams(id covey.NodeID, since time.Time) {
 	for _, c := range n.allConns() {
 		if c.isStreamBefore(since, id) {
@@ -322,8 +322,8 @@ func (n *Net) Recheck() {
 }
 
 // SetSecrets replaces the cluster secrets. This node's certificate is issued from the first; peers'
-// certificates may come from any of them. Connections authenticated with any other secret are
-// closed, and links are replaced once their calls are done.
+// certificates may come from any of them. Connections authenticated with a secret that is not in
+// the list are closed, and the remaining links are replaced once their calls are done.
 func (n *Net) SetSecrets(secrets []Secret) error {
 	return n.rotateIdentity(func(f *identityParams) error {
 		f.secrets = secrets

@@ -47,7 +47,7 @@ func (p *peer) link(c class) (*link, error) {
 	return l, nil
 }
 
-// down takes a link out of use. since is when it came up, or zero if it never did.
+// down takes a link out of use, given the time at which it came up (zero if it never did).
 func (p *peer) down(l *link, since time.Time, cause error) {
 	p.mu.Lock()
 	if p.links[l.class] != l {
@@ -65,9 +65,9 @@ func (p *peer) down(l *link, since time.Time, cause error) {
 	p.log(l.class, since, cause, before)
 }
 
-// log reports a broken link or a failed dial. Repeated dial failures produce a single warning. It
-// is logged on the second failure, because the peer may still be starting, or after joinFailures
-// for a joining node.
+// log reports a broken link or a failed dial. A series of failed dials produces one warning: on the
+// second failure, because the peer may still be starting at the first, or after joinFailures
+// failures if either node is still joining.
 func (p *peer) log(c class, since time.Time, cause error, failures int) {
 	warnAt := 1
 	if errors.Is(cause, errNoCluster) {
@@ -91,8 +91,8 @@ func (p *peer) failLocked(cause error) {
 	p.retryAt = time.Now().Add(backoff(p.failures))
 }
 
-// backoff returns the delay after the given number of failures: exponential, with jitter of up to
-// half.
+// backoff returns the delay after the given number of failures. It grows exponentially, and jitter
+// shortens it by up to half.
 func backoff(failures int) time.Duration {
 	d := minBackoff << min(failures-1, 16)
 	d = min(d, maxBackoff)
@@ -122,8 +122,8 @@ func (p *peer) lastReason() error {
 	return p.reason
 }
 
-// retire takes a link out of use so that it is replaced. A non-nil cause means that the peer wants
-// no calls for now.
+// retire takes a link out of use so that a new one replaces it. A non-nil cause means that the peer
+// wants no calls for now, and starts a backoff.
 func (p *peer) retire(l *link, cause error) {
 	p.mu.Lock()
 	if p.links[l.class] == l {
@@ -170,9 +170,9 @@ func (p *peer) accepted() (links []*inbound) {
 // A Kind selects the handler of a post.
 type Kind uint8
 
-// A Method selects the handler of a call. Methods from FirstBulk upward use the bulk link and are
-// meant for calls that have long replies or may block. Any request over 64 KiB also uses the bulk
-// link.
+// A Method selects the handler of a call. Each peer has a control link and a separate bulk link.
+// Methods from FirstBulk upward use the bulk link, and are meant for calls that have long replies
+// or may block. Any request over 64 KiB also uses the bulk link.
 type Method uint8
 
 // FirstBulk is the first Method that always uses the bulk link.

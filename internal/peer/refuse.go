@@ -28,7 +28,7 @@ const (
 // A refusal is the reason why a connection was rejected.
 type refusal struct {
 	reason string // metric label
-	error         // sent to a peer that has proved that it knows the secret
+	error         // sent to the peer if it has proved that it knows the secret
 }
 
 func (r *refusal) Unwrap() error { return r.error }
@@ -53,14 +53,14 @@ const (
 	logInterval = 10 * time.Second
 )
 
-// A gate limits unauthenticated connections, and so the resources that they can use. It is safe for
-// concurrent use.
+// A gate limits the number of unauthenticated connections, to bound the resources that they use. It
+// is safe for concurrent use.
 type gate struct {
 	limit int
 
 	mu    sync.Mutex // guards the fields below
 	open  int
-	from  map[netip.Addr]int      // only addresses with connections
+	from  map[netip.Addr]int      // open connections per address; no zero entries
 	known map[netip.Addr]struct{} // addresses that members have connected from
 }
 
@@ -102,7 +102,7 @@ func (g *gate) remember(a netip.Addr) {
 	if _, ok := g.known[a]; ok {
 		return
 	}
-	for old := range g.known { // evict at random: the reservation is best effort
+	for old := range g.known { // evict at random: the slots reserved for these addresses are best effort
 		if len(g.known) < maxTracked {
 			break
 		}

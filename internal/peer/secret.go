@@ -153,8 +153,8 @@ func WriteSecrets(fsys durable.FS, path string, secrets []Secret) error {
 // privateMode is the mode of files that contain secrets.
 const privateMode os.FileMode = 0o600
 
-// checkPrivate rejects a file that is accessible to others or writable by the group. Group read
-// access is allowed, because that is how container platforms pass secrets to a non-root process.
+// checkPrivate rejects a file that is world-accessible or group-writable. Group read access is
+// allowed, because that is how container platforms pass secrets to a non-root process.
 func checkPrivate(fsys durable.FS, path, what string) error {
 	info, err := fsys.Stat(path)
 	if err != nil {
@@ -171,9 +171,9 @@ func checkPrivate(fsys durable.FS, path, what string) error {
 // sealInfo is the HKDF label of the key that Seal uses.
 const sealInfo = "covey seal 1"
 
-// Seal encrypts data that is stored where parties other than the nodes may read it. label is
-// authenticated and must be the same for Open, so that one sealed value cannot be substituted for
-// another.
+// Seal encrypts data that is stored where parties other than the nodes may read it. The label is
+// authenticated and must be the same for Open, so that one encrypted value cannot be substituted
+// for another.
 //
 // The format is AES-256-GCM: a random 12-byte nonce, the ciphertext and a 16-byte tag. The key is
 // HKDF-SHA256 of the secret, with no salt and the info "covey seal 1".
@@ -208,9 +208,9 @@ const (
 	pemType    = "PRIVATE KEY"
 )
 
-// OpenKey reads the node's key from a file (PKCS #8, PEM). If the file does not exist, it generates
-// a key from random and writes it to stable storage before returning, because the directory will
-// record that key. It rejects a world-readable file.
+// OpenKey reads the node's key from a file (PKCS #8, PEM), which must not be world-readable. If the
+// file does not exist, OpenKey generates a key from the given random source and writes it to stable
+// storage before returning, because the cluster directory will record that key.
 func OpenKey(fsys durable.FS, path string, random io.Reader) (ed25519.PrivateKey, error) {
 	key, err := readKey(fsys, path)
 	if !errors.Is(err, fs.ErrNotExist) {

@@ -48,16 +48,16 @@ type sender struct {
 	wake   chan struct{} // signals the sleeping writer that there is work
 	broken chan struct{} // closed by stop
 
-	// Owned by the writer: the frames that it has taken from the queue. Those before index next
-	// have been written.
+	// The writer goroutine owns these fields. The first holds the frames that it has taken from the
+	// queue, and the second is the index of the next one to write.
 	taken []outgoing
 	next  int
 
-	mu     sync.Mutex // guards the fields below, and more in types that embed sender
+	mu     sync.Mutex // guards the fields below, and some fields of the types that embed sender
 	queue  []outgoing
 	ahead  []outgoing // urgent frames, written before taken and queue
 	bytes  int        // cost of the frames that have not been written yet
-	asleep bool       // the writer is waiting for wake
+	asleep bool       // the writer is waiting on the wake channel
 	ending bool       // no new frames are accepted; the writer stops when it has sent the rest
 	err    error
 }
@@ -68,7 +68,6 @@ func (s *sender) init(limit int) {
 	s.broken = make(chan struct{})
 }
 
-// put queues a frame.
 func (s *sender) put(o outgoing) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -103,14 +102,14 @@ func (s *sender) putLocked(o outgoing) error {
 	return nil
 }
 
-// stop makes the writer return and put fail. The first error is kept.
+// stop makes the writer return and rejects further frames. Only the first error is recorded.
 func (s *sender) stop(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stopLocked(err)
 }
 
-// finishLocked makes put fail, and the writer stop once it has sent everything.
+// finishLocked rejects further frames, and stops the writer once it has sent the queued ones.
 func (s *sender) finishLocked() {
 	s.ending = true
 	if s.asleep {
@@ -125,15 +124,15 @@ func (s *sender) stopLocked(err error) {
 	}
 }
 
-// reason returns the error that was passed to stop.
+// reason returns the error with which the sender was stopped.
 func (s *sender) reason() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.err
 }
 
-// take returns the next frames to write, totaling about 64 KiB (chunk). If it returns no frames,
-// the writer must sleep.
+// take returns the next frames to write, about 64 KiB in total. If it returns no frames, the writer
+// must sleep.
 func (s *sender) take() []outgoing {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -189,9 +188,9 @@ func (s *sender) write(c *conn, interval time.Duration, heartbeat func() error) 
 		}
 		select {
 		case <-s.wake:
-			// Other goroutines usually have frames to queue too. Yielding to them first saves a
-			// third of the CPU time under load (BenchmarkCall8KiB), and costs nothing on an idle
-			// node.
+			// Other goroutines usually have frames to queue too. Yielding to them before writing
+			// saves a third of the CPU time under load (BenchmarkCall8KiB), and costs nothing on an
+			// idle node.
 			runtime.Gosched()
 		case <-tick.C:
 			if err := heartbeat(); err != nil {
@@ -251,7 +250,7 @@ func release(frames []outgoing) {
 			o.slot.leave(o.held)
 			o.slot = nil
 		}
-		frames[i].body = nil // free it now, rather than when all taken frames are written
+		frames[i].body = nil // free the body now, without waiting for the rest of sender.taken to be written
 	}
 }
 

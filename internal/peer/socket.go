@@ -20,8 +20,9 @@ import (
 const (
 	// chunk is the approximate size of one write to the kernel.
 	chunk = 64 << 10
-	// grace is how much longer a read waits before the peer is declared silent. This process may
-	// itself have been paused, while the peer's data was waiting in the kernel.
+	// grace is how long a read is retried after a timeout, before the peer is declared
+	// unresponsive. This process may itself have been paused while the peer's data was waiting in
+	// the kernel.
 	grace = 100 * time.Millisecond
 )
 
@@ -45,10 +46,10 @@ type socket struct {
 	closer  io.Closer // closes Conn and releases its listener slot
 	metrics *Metrics
 
-	silence     time.Duration // 0: no timeout; set by link before the link's goroutines start
-	began       time.Time     // also set by link
-	deadlineSet time.Time     // when the read deadline was last set; reader only
-	lastInput   atomic.Int64  // time of the last input, in nanoseconds after began
+	silence     time.Duration // read timeout, or 0 for none; set before the link's goroutines start
+	began       time.Time     // when the socket was configured for a link
+	deadlineSet time.Time     // when the read deadline was last set; used only by the reader
+	lastInput   atomic.Int64  // time of the last input, in nanoseconds since socket.began
 
 	mu        sync.Mutex // guards the fields below
 	buffering bool
@@ -126,7 +127,6 @@ func (s *socket) Write(p []byte) (int, error) {
 // lastHeard returns when a link last received data.
 func (s *socket) lastHeard() time.Time { return s.began.Add(time.Duration(s.lastInput.Load())) }
 
-// flush writes the buffered records.
 func (s *socket) flush() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -146,7 +146,7 @@ func (s *socket) flushLocked() error {
 // Close implements net.Conn. It sends nothing, so it never blocks on a peer that is not reading.
 func (s *socket) Close() error { return s.closer.Close() }
 
-// remoteAddr returns the other side's address, the zero Addr if it has no IP.
+// remoteAddr returns the other side's IP address, or the zero Addr if it has none.
 func (s *socket) remoteAddr() netip.Addr {
 	a, ok := s.RemoteAddr().(*net.TCPAddr)
 	if !ok {
@@ -164,16 +164,16 @@ type conn struct {
 	remote    Remote
 	ca        ed25519.PublicKey // the CA that issued remote's certificate
 	created   time.Time
-	cutErr    atomic.Pointer[error] // why it was cut, if it was
+	cutErr    atomic.Pointer[error] // the error passed to cut, or nil
 }
 
-// cut closes the connection while it may be in use.
+// cut forcibly closes the connection, even if another goroutine is using it.
 func (c *conn) cut(cause error) {
 	c.cutErr.CompareAndSwap(nil, &cause)
-	_ = c.sock.Close() // its user gets an error
+	_ = c.sock.Close() // reads and writes in progress fail
 }
 
-// cause returns why the connection was cut, or err if it was not.
+// cause returns the reason why the connection was forcibly closed, or else err.
 func (c *conn) cause(err error) error {
 	if cause := c.cutErr.Load(); cause != nil {
 		return *cause
@@ -181,8 +181,8 @@ func (c *conn) cause(err error) error {
 	return err
 }
 
-// isStreamBefore reports whether c is a stream to node that was opened before lastHeard, when a
-// link last received data from that node. Such a stream is assumed to have failed with the link.
+// isStreamBefore reports whether c is a stream to the given node that was opened before a link last
+// received data from that node. Such a stream is assumed to have failed with the link.
 func (c *conn) isStreamBefore(lastHeard time.Time, node covey.NodeID) bool {
 	return c.class == stream && c.remote.Node == node && c.created.Before(lastHeard)
 }

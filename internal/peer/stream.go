@@ -10,11 +10,11 @@ import (
 )
 
 // Dial opens a stream, a dedicated long-lived connection to a service on a peer. The service's
-// handler receives header, which may be up to MaxHeader bytes. The error is Unavailable if the
+// handler receives the header, which may be up to MaxHeader bytes. The error is Unavailable if the
 // handler was certainly not called. ctx applies only to opening the stream.
 //
-// The connection supports CloseWrite. It is broken by Net.Close, by Recheck, and when the peer goes
-// silent.
+// The connection supports CloseWrite. It is closed by Net.Close, by Recheck if the peer is no
+// longer a member, and when the peer stops responding.
 func (n *Net) Dial(ctx context.Context, to covey.NodeID, service string, header []byte) (net.Conn, error) {
 	if len(service) > maxService || len(header) > MaxHeader {
 		return nil, covey.Errorf(covey.TooBig, "dial node %s: service of %d, header of %d bytes", to, len(service), len(header))
@@ -67,7 +67,7 @@ func (n *Net) newStream(c *conn, closed func()) (*streamConn, error) {
 	// A client that stops reading would otherwise pin megabytes of socket buffers on both nodes.
 	serve.LimitUnsent(c.sock.Conn)
 	if tcp, ok := c.sock.Conn.(*net.TCPConn); ok {
-		_ = tcp.SetReadBuffer(streamReadBuffer) // the stream works without it
+		_ = tcp.SetReadBuffer(streamReadBuffer) // best effort
 	}
 	n.cfg.Metrics.streams.Inc()
 	return &streamConn{conn: c, n: n, close: closed}, nil

@@ -13,7 +13,7 @@ const (
 	missingHost    = "MISSING_DOMAIN"
 )
 
-// maxLooseWord is the longest encoded word that may contain a comma: the length of a line.
+// maxLooseWord limits an encoded word with unencoded commas (see looseWord) to one line's length.
 const maxLooseWord = 998
 
 // From returns the addresses in all From fields, and whether every parser would read them the same
@@ -54,8 +54,8 @@ func (a rawAddress) size() int {
 }
 
 // scan calls emit for each element of an address list (RFC 5322 section 3.4) until emit returns
-// false. It continues after syntax errors. ambiguous reports whether there was an error or the list
-// could be read in another way. It runs in linear time and reuses the previous scan's buffers.
+// false. It continues after syntax errors, and returns true if there was one or if other parsers
+// might read the list differently. It runs in linear time and reuses the previous scan's buffers.
 func (s *addressScanner) scan(value []byte, emit func(rawAddress) bool) (ambiguous bool) {
 	s.l.s, s.l.i, s.emit = value, 0, emit
 	s.stopped, s.inGroup, s.ambiguous = false, false, false
@@ -101,7 +101,7 @@ func (s *addressScanner) cfws() {
 func (s *addressScanner) element() {
 	s.words, s.route, s.local, s.domain = s.words[:0], s.route[:0], s.local[:0], s.domain[:0]
 	s.comment, s.gap = nil, false
-	bare, angle := false, false // user@host, <user@host>
+	bare, angle := false, false // the address has the form user@host (bare) or <user@host> (angle)
 	for {
 		s.cfws()
 		if s.l.i >= len(s.l.s) {
@@ -204,9 +204,9 @@ func (s *addressScanner) word(c byte) {
 	s.words = append(s.words, atom...)
 }
 
-// looseWord extends atom to a whole encoded word that contains unencoded special characters. RFC
-// 2047 section 5 forbids that, but many senders write "=?utf-8?Q?Doe, John?=". It returns atom if
-// there is no such word.
+// looseWord extends the atom to the end of an encoded word that contains unencoded special
+// characters. RFC 2047 section 5 forbids those, but many senders write "=?utf-8?Q?Doe, John?=". If
+// the atom starts no such word, it is returned unchanged.
 func (s *addressScanner) looseWord(start int, atom []byte) []byte {
 	rest := s.l.s[start:min(len(s.l.s), start+maxLooseWord)]
 	w, size := parseWord(string(rest))

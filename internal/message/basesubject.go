@@ -2,9 +2,9 @@ package message
 
 import "strings"
 
-// BaseSubject strips the reply, forward and mailing list markers from a subject in the form that
-// SubjectText returns (RFC 5256 section 2.1). It also reports whether a marker indicated a reply or
-// forward. The result is not case-folded; compare it using Casemap. It runs in linear time.
+// BaseSubject strips the reply, forward and mailing list markers from a subject (RFC 5256 section
+// 2.1), which must be decoded as by SubjectText. It also reports whether a marker indicated a reply
+// or forward. The result is not case-folded; compare it using Casemap. It runs in linear time.
 func BaseSubject(subject string) (base string, isReply bool) {
 	s := collapseSpaces(subject)
 	for {
@@ -35,7 +35,7 @@ func collapseSpaces(s string) string {
 	return string(b)
 }
 
-// cutTrailers removes every trailing subj-trailer.
+// cutTrailers removes trailing spaces and "(fwd)" markers (subj-trailer in RFC 5256).
 func cutTrailers(s string, isReply bool) (string, bool) {
 	for {
 		s = strings.TrimRight(s, " ")
@@ -47,8 +47,8 @@ func cutTrailers(s string, isReply bool) (string, bool) {
 	}
 }
 
-// cutLeaders removes every leading subj-leader, and every leading subj-blob that is followed by
-// more text.
+// cutLeaders removes leading markers such as "Re:" (subj-leader in RFC 5256), and every leading
+// "[text]" (subj-blob) that is followed by more text.
 func cutLeaders(s string, isReply bool) (string, bool) {
 	for {
 		s = strings.TrimLeft(s, " ")
@@ -74,7 +74,7 @@ func cutLeaders(s string, isReply bool) (string, bool) {
 	}
 }
 
-// cutBlob removes a leading subj-blob, if there is one.
+// cutBlob removes a leading "[text]" (subj-blob), if there is one.
 func cutBlob(s string) string {
 	if !strings.HasPrefix(s, "[") {
 		return s
@@ -86,7 +86,7 @@ func cutBlob(s string) string {
 	return strings.TrimLeft(s[1+end+1:], " ")
 }
 
-// cutReplyPrefix removes a leading subj-refwd, if there is one.
+// cutReplyPrefix removes a leading "Re:", "Fw:" or "Fwd:" (subj-refwd), if there is one.
 func cutReplyPrefix(s string) string {
 	for _, word := range [...]string{"re", "fwd", "fw"} {
 		if !hasPrefixFold(s, word) {

@@ -43,7 +43,7 @@ func (p *parser) all(r io.Reader) (*Summary, error) {
 	return p.summary, nil
 }
 
-// limit returns the limit that applies: n for a stored Summary, or fullText in parseFull.
+// limit returns n when parsing a Summary for storage, and the larger fullText in parseFull.
 func (p *parser) limit(n int) int {
 	if p.full {
 		return fullText
@@ -74,8 +74,8 @@ func (p *Part) hasUnsplitMultipart() bool {
 }
 
 // Complete returns a Summary that omits nothing: usually s itself, otherwise a new Summary parsed
-// from the message. The new Summary must not be stored. Its parts may differ from those of s, so do
-// not use both for one response. Errors come from src.
+// from the message, which must not be stored. Its parts may differ from those of s, so do not mix
+// the two in one response. Complete fails only if reading src does.
 func (s *Summary) Complete(src Source) (*Summary, error) {
 	if !s.incomplete() {
 		return s, nil
@@ -94,8 +94,8 @@ func reparse(src Source, size int64, parse func(io.Reader) (*Summary, error)) (*
 }
 
 // AppendCompleteEnvelope appends the IMAP ENVELOPE of an encoded Summary to b; see
-// Envelope.AppendIMAP. If the summary may be truncated, the header is read from src, and errors
-// come from src. The data after the envelope in the summary is not necessarily validated.
+// Envelope.AppendIMAP. If the Summary has the Truncated flag, the message header is reread from
+// src. Corruption in the encoded Summary after its envelope may go undetected.
 func AppendCompleteEnvelope(b, summary []byte, src Source, f Form) ([]byte, error) {
 	head, err := borrowHead(summary)
 	if err != nil {
@@ -115,7 +115,7 @@ func AppendCompleteEnvelope(b, summary []byte, src Source, f Form) ([]byte, erro
 }
 
 // maxBriefStructure is the largest encoded MIME structure that DecodeBrief decodes: a few hundred
-// parts. Decoding needs up to twenty times as much memory.
+// parts. The decoded form can be twenty times that size.
 const maxBriefStructure = 16 << 10
 
 // DecodeBrief is like Decode, for callers that process many summaries, such as a message list. If
@@ -130,7 +130,7 @@ func DecodeBrief(b []byte) (*Summary, error) {
 	return Decode(b)
 }
 
-// maxRestored is how many bytes of part headers RestoreParts reads.
+// maxRestored limits the total bytes of part headers that RestoreParts reads.
 const maxRestored = 8 << 20
 
 // RestoreParts fills in the media types, parameters and file names that a truncated Summary
@@ -172,7 +172,7 @@ func (w *restorer) part(p *Part) error {
 	}
 	read := header.Root
 	if read.Parts != nil || read.Message != nil && p.Message == nil {
-		return nil // a container beyond the limits on depth and parts stays opaque
+		return nil // a multipart or message that exceeded the depth or part limit stays application/octet-stream
 	}
 	p.Params, p.Rare = read.Params, read.Rare
 	if p.Message != nil {

@@ -46,7 +46,7 @@ func parseDate(s string) (time.Time, bool) {
 	}
 	second = min(second, 59) // no leap seconds in a time.Time
 	t := time.Date(fullYear(year, digits), month, day, hour, minute, second, 0, zone)
-	if t.Day() != day { // 31 February
+	if t.Day() != day { // no such day, as in 31 February
 		return time.Time{}, false
 	}
 	return t, true

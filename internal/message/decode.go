@@ -31,7 +31,7 @@ func Decode(b []byte) (*Summary, error) {
 	return s, nil
 }
 
-// borrowHead decodes everything but the parts. The strings alias summary and must not outlive it.
+// borrowHead decodes all but the parts. The result's strings share memory with the encoded input.
 func borrowHead(summary []byte) (s Summary, err error) {
 	d := decoder{Reader: wire.NewReader(summary), text: unsafe.String(unsafe.SliceData(summary), len(summary))}
 	d.head(&s)
@@ -55,8 +55,8 @@ func (d *decoder) String() string {
 	return d.text[end-n : end]
 }
 
-// CRLFGrowth returns how many bytes a message grows by when all its lines are terminated with CRLF.
-// summary is the message's encoded Summary. known is false if the line endings are mixed.
+// CRLFGrowth returns how many bytes a message would gain if all its lines ended in CRLF, given its
+// encoded Summary. The result known is false if the message mixes line endings.
 func CRLFGrowth(summary []byte) (growth int64, known bool, err error) {
 	d := decoder{Reader: wire.NewReader(summary)}
 	var s Summary
@@ -140,7 +140,7 @@ func (d *decoder) envelope(e *Envelope) {
 	}
 }
 
-// part decodes a part that is contained in w, at the given depth.
+// part decodes a part at the given depth. The part must lie within the span w.
 func (d *decoder) part(w span, depth int) *Part {
 	if d.parts++; d.parts > MaxParts+MaxDepth || depth > MaxDepth {
 		d.Fail("too many parts or too deep")
@@ -290,8 +290,8 @@ type flowedJoiner struct {
 	depth, prevDepth int  // quote depth of this line and of the previous one
 }
 
-// joinerLookahead is the input that a flowedJoiner needs for one step, and the most that a step
-// writes.
+// joinerLookahead is the number of input bytes that a flowedJoiner needs for one step. It is also
+// the maximum output of a step.
 const joinerLookahead = len(" -- \r\n")
 
 func (j *flowedJoiner) Reset() { *j = flowedJoiner{} }
@@ -343,8 +343,8 @@ func (j *flowedJoiner) step(dst, src []byte) (out []byte, n int) {
 	return dst, n
 }
 
-// lineEndsWith returns the combined length of text and a line ending if b starts with them, and 0
-// otherwise.
+// lineEndsWith checks whether b starts with the given text followed by a line ending. It returns
+// their combined length, or 0 if b does not.
 func lineEndsWith(b []byte, text string) int {
 	rest, ok := bytes.CutPrefix(b, []byte(text))
 	if !ok {

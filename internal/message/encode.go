@@ -38,7 +38,7 @@ func appendStrings(b []byte, list []string) []byte {
 	return b
 }
 
-// strings and lists return an envelope's fields in the order of their bits.
+// strings returns an envelope's text fields in the order of their mask bits. See also lists.
 func (e *Envelope) strings() [4]*string {
 	return [...]*string{&e.Date, &e.Subject, &e.InReplyTo, &e.MessageID}
 }
@@ -84,8 +84,8 @@ func appendAddresses(b []byte, list []Address) []byte {
 	return b
 }
 
-// appendPart appends a part. Its offset is encoded relative to after, where the previous part
-// ended.
+// appendPart appends a part. Its offset is encoded relative to the last argument, the offset at
+// which the previous part ended.
 func appendPart(b []byte, p *Part, after int64) []byte {
 	mask := uint64(0)
 	media, ok := codeOf(mediaTypes[:], p.Media)

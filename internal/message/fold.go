@@ -54,8 +54,8 @@ func Fold(text string) string {
 	return string(f.fold([]byte(text), true))
 }
 
-// Folded returns the search string in the form that Texts produces. If Bare is true, its accents
-// are also stripped.
+// Folded returns the search string normalized by Fold. If the Needle ignores accents, they are also
+// stripped.
 func (n *Needle) Folded() string { return string(n.text) }
 
 // Bare reports whether the Needle ignores accents.
@@ -118,7 +118,7 @@ func (n *Needle) inReader(r io.Reader) (bool, error) {
 	})
 }
 
-// all calls fn with successive folded pieces of r until it returns true.
+// all folds r piece by piece and passes each piece to fn, until fn returns true.
 func (f *normalizer) all(r io.Reader, fn func([]byte) bool) (bool, error) {
 	f.held, f.space = f.held[:0], false
 	if f.in == nil {
@@ -143,7 +143,7 @@ func (f *normalizer) all(r io.Reader, fn func([]byte) bool) (bool, error) {
 // (Unicode NFKD), case-folded, and with each run of white space reduced to one space. Invalid UTF-8
 // is read as Windows-1252, as in headers.
 type normalizer struct {
-	in            []byte // read buffer for all
+	in            []byte // read buffer for the method all
 	held          []byte // the end of the previous piece, which may combine with what follows
 	joined        []byte
 	decomposed    []byte
@@ -158,8 +158,8 @@ const foldSize = 8 << 10
 // maxHeld limits the bytes held back; an endless run of combining marks is not real text.
 const maxHeld = 1 << 10
 
-// fold returns the next piece of folded text, which is valid until the next call. last marks the
-// end of the input.
+// fold returns the folded form of b, the next piece of input. The result is valid until the next
+// call. The argument last is true for the final piece.
 func (f *normalizer) fold(b []byte, last bool) []byte {
 	if len(f.held) > 0 {
 		f.joined = append(append(f.joined[:0], f.held...), b...)
@@ -228,7 +228,7 @@ func (f *normalizer) ascii(b []byte) []byte {
 	return b[i:]
 }
 
-// foldedASCII and foldedTwo are lookup tables for folding one- and two-byte characters.
+// foldedASCII and foldedTwo are lookup tables for folding one- and two-byte UTF-8 characters.
 var (
 	foldedASCII = func() (t [utf8.RuneSelf]byte) {
 		for i := range t {

@@ -5,7 +5,7 @@ package message
 const (
 	partBytes    = 320 // a Part with its parameters, its Rare and its slot in the parent
 	addressBytes = 128 // an Address in a slice that has grown by doubling
-	textCopies   = 8   // short strings, especially parameters, cost several times their length
+	textCopies   = 8   // memory per byte of text: short strings, especially parameters, have a large overhead
 
 	// headerCopies is the worst-case number of copies of a header in memory: raw, unfolded,
 	// decoded, case-folded, and in the response.
@@ -23,8 +23,8 @@ func DecodeMemory(encoded []byte) int64 {
 	return min(16*int64(len(encoded)), MaxParts*partBytes+MaxEncoded)
 }
 
-// HeaderMemory estimates the bytes needed to pick fields from, or search, the largest header in
-// the message.
+// HeaderMemory estimates the memory needed to search or filter the largest header in the message,
+// including the headers of its parts.
 func (s *Summary) HeaderMemory() int64 {
 	var largest int64
 	s.Root.visit(func(p *Part) { largest = max(largest, p.HeaderSize) })

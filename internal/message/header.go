@@ -29,7 +29,7 @@ const (
 	listUnsubscribeField
 	listPostField
 	autoSubmittedField
-	typeField // this and the rest are allowed in any part
+	typeField // this field and those below may appear in any part
 	encodingField
 	idField
 	descriptionField
@@ -49,8 +49,8 @@ type field struct {
 	value []byte // unfolded, at most maxField bytes; reused
 }
 
-// headerLine processes a line or fragment of the innermost part's header. start is true at the
-// start of a line.
+// headerLine processes a line of the innermost part's header, or a fragment of a long line. The
+// argument start is false for every fragment but the first.
 func (p *parser) headerLine(text []byte, eol int64, start bool) {
 	n := p.top()
 	if start && len(text) == 0 {
@@ -270,7 +270,7 @@ func (p *parser) messageField(n *node, id fieldID, value []byte, repeated bool) 
 		}
 		switch {
 		case !outer:
-		case *s == blank: // it may have been dropped for lack of space
+		case *s == blank: // the value may have been dropped because the text budget is exhausted
 			p.headingField(id, value)
 		default:
 			p.summary.Heading.set(id, *s)
@@ -295,7 +295,7 @@ func (p *parser) deliveredTo(value []byte) {
 	}
 }
 
-// from counts a From field and flags it if it is ambiguous.
+// from counts a From field, and sets AmbiguousFrom if it is a repeat or has control characters.
 func (p *parser) from(value []byte) {
 	p.summary.FromFields++
 	if p.summary.FromFields > 1 {
@@ -338,7 +338,7 @@ func (p *parser) address(a rawAddress) Address {
 		if p.full {
 			out.Route = p.keep(a.route, maxString)
 		} else {
-			p.summary.Flags |= Truncated // so rare that it is reread from the header when needed
+			p.summary.Flags |= Truncated // source routes are too rare to store; they are reread when needed
 		}
 	}
 	if out.Mailbox == "" && len(a.mailbox) > 0 {
@@ -355,7 +355,7 @@ func (p *parser) contentField(n *node, id fieldID, value []byte) {
 	part := n.part
 	if id >= idField && part.Rare == nil {
 		part.Rare = new(Rare)
-		p.numberBudget -= 8 // its lengths and counts
+		p.numberBudget -= 8 // the encoded lengths and counts of a Rare
 	}
 	switch id {
 	case typeField:
@@ -377,8 +377,8 @@ func (p *parser) contentField(n *node, id fieldID, value []byte) {
 	}
 }
 
-// keep returns value as a string of at most limit bytes and charges it to the text budget. If the
-// budget is exhausted, it returns "".
+// keep returns the value as a string, truncated to the given limit, and deducts its size from the
+// text budget (see MaxText). If the budget is exhausted, it returns "".
 func (p *parser) keep(value []byte, limit int) string {
 	value = bytes.Trim(value, " \t\r\n")
 	if limit = p.limit(limit); len(value) > limit {
@@ -398,7 +398,7 @@ func (p *parser) keep(value []byte, limit int) string {
 	return p.charge(intern(cleanField(value)))
 }
 
-// charge charges a string to the text budget. If the budget is exhausted, it returns "".
+// charge deducts the size of s from the text budget and returns s, or "" if it does not fit.
 func (p *parser) charge(s string) string {
 	if p.textBudget < len(s)+3 {
 		p.summary.Flags |= Truncated

@@ -12,15 +12,15 @@ import (
 // MaxParents is the maximum length of Heading.Parents.
 const MaxParents = 64
 
-// maxHeadingText limits each string in a Heading, in bytes. A header line has at most 998, and
-// List-Unsubscribe often has both a mailto and an HTTP address.
+// maxHeadingText limits each string in a Heading, in bytes. It allows two full header lines,
+// because List-Unsubscribe often has both a mailto and an HTTP address.
 const maxHeadingText = 2000
 
 // headingVersion is the first byte of every encoded Heading.
 const headingVersion = 1
 
-// A Key is a hash of a message ID or base subject: 63 bits of its SHA-256. Zero means none. Keys
-// are stored and compared with later ones, so their derivation must never change.
+// A Key is a 63-bit SHA-256 hash of a message ID or base subject, or zero if that is missing.
+// Stored keys are compared with newly computed ones, so their derivation must never change.
 type Key uint64
 
 func keyOf(text []byte) Key {
@@ -46,7 +46,7 @@ type Heading struct {
 	Parents []Key // from References, oldest first, or else In-Reply-To; the middle of a long list is dropped
 	Sent    int64 // Date, in Unix seconds; 0 if missing or invalid
 	Subject Key   // from the base subject
-	Answer  bool  // the subject marks a reply or forward
+	Answer  bool  // the subject has a reply or forward marker, such as "Re:"
 
 	// Raw unfolded field values, empty if absent. An overlong value is cut after the last address
 	// that fits.

@@ -20,14 +20,14 @@ type htmlReader struct {
 	state htmlState
 	word  []byte // a tag name or a character reference
 	until string // in hidden content: the string that ends it
-	found int    // length of the prefix of until matched so far
+	found int    // how many bytes of that string have been matched so far
 	quote byte   // in a tag: the quote that ends the current attribute value
 	value bool   // in a tag: the previous character was =
 	lines bool   // replace block-level tags with a line feed instead of a space
 }
 
-// ReadableText returns the text of a text part as UTF-8, with any HTML markup removed. body is the
-// part's content with its transfer encoding decoded. The reader uses constant memory.
+// ReadableText returns the text of a text part as UTF-8, with any HTML markup removed. The caller
+// must already have decoded the body's transfer encoding. The reader uses constant memory.
 func (p *Part) ReadableText(body io.Reader) io.Reader {
 	r := charsetReader(p, body)
 	if p.Media == "text/html" {
@@ -45,7 +45,7 @@ const (
 	htmlName                // in a tag name
 	htmlTag                 // after a tag name
 	htmlDeclared            // after <!
-	htmlHidden              // in a comment, script or style, up to htmlReader.until
+	htmlHidden              // in a comment, script or style element; htmlReader.until holds its terminator
 	htmlReference           // after &
 )
 

@@ -28,16 +28,16 @@ func inReplyToKeys(value string) []Key {
 	return []Key{idKey(l.kept[0])}
 }
 
-// An idList holds the first and the most recent message IDs of a field. The others are never
-// hashed.
+// An idList holds the first message ID of a field and the last MaxParents-1. The IDs in between are
+// never hashed.
 type idList struct {
-	n      int                // number found
+	n      int                // number of IDs found
 	kept   [MaxParents]string // without angle brackets; see slot
 	angled bool               // the IDs were in angle brackets
 	words  bool               // other text preceded the first bracketed ID
 }
 
-// slot returns the index in kept of the i-th ID.
+// slot returns the index of the i-th ID in idList.kept.
 func slot(i int) int {
 	if i == 0 {
 		return 0

@@ -76,8 +76,8 @@ func (f Form) headerText(s string) string {
 	return mime.QEncoding.Encode("utf-8", decodeText(s))
 }
 
-// clean returns s as valid UTF-8 without control characters. Parse guarantees that, but a Summary
-// may have another origin.
+// clean returns s as valid UTF-8 without control characters. Strings from Parse are already clean,
+// but a Summary may have been built in another way.
 func clean(s string) string {
 	for i := 0; i < len(s); i++ {
 		if s[i] < ' ' || s[i] >= 0x7f {

@@ -60,7 +60,7 @@ package message
 const (
 	MaxHeader      = 1 << 20   // bytes of a header that are examined
 	MaxDepth       = 100       // parts on the path from the root to a leaf
-	MaxParts       = 10_000    // total parts; up to MaxDepth extra parts hold the remainder
+	MaxParts       = 10_000    // total parts; up to MaxDepth more may be added to hold the rest of the message
 	MaxAddresses   = 1_000     // addresses in all envelopes together
 	MaxParams      = 64        // parameters of one field
 	MaxText        = 64 << 10  // bytes in all strings, counting 3 extra for each
@@ -144,7 +144,7 @@ type Part struct {
 	Media    string // type/subtype in lower case; text/plain by default
 	Encoding string // transfer encoding in lower case; empty if not specified
 	Params   []Param
-	Rare     *Rare // nil if the part has none of these fields
+	Rare     *Rare // nil if the part has none of the header fields in Rare
 
 	HeaderOffset int64 // from the start of the message, excluding the prefix
 	HeaderSize   int64 // including the empty line
@@ -160,7 +160,7 @@ func (p *Part) BodyOffset() int64 { return p.HeaderOffset + p.HeaderSize }
 // end returns the offset just past the part.
 func (p *Part) end() int64 { return p.HeaderOffset + p.HeaderSize + p.BodySize }
 
-// Rare holds the fields that most parts do not have.
+// Rare holds the Content-* header fields that most parts do not have.
 type Rare struct {
 	ID                string
 	Description       string

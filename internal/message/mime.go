@@ -6,7 +6,7 @@ import (
 )
 
 // contentType parses Content-Type. An invalid value means text/plain (RFC 2045 section 5.2). If the
-// text budget cannot hold the media type, the part becomes opaque.
+// media type does not fit in the text budget, the part becomes application/octet-stream.
 func (p *parser) contentType(n *node, value []byte) {
 	l := &p.lex
 	l.s, l.i = value, 0
@@ -42,8 +42,8 @@ func isToken(b []byte) bool {
 	return len(b) > 0
 }
 
-// known returns b in lower case. Unless the result is in list, it is charged to the text budget,
-// and is "" if that is exhausted.
+// known returns b in lower case. A value that is not in the list of known ones counts against the
+// text budget, and becomes "" if it does not fit.
 func (p *parser) known(b []byte, list []string) string {
 	for i, c := range b {
 		b[i] = lowerASCII(c)
@@ -104,7 +104,7 @@ func (p *parser) languages(r *Rare, value []byte) {
 type lexer struct {
 	s   []byte
 	i   int
-	buf []byte // reused by value
+	buf []byte // reused by the method value
 }
 
 // skip skips white space and comments. It returns the text of the last comment, or nil.
@@ -151,7 +151,7 @@ func (l *lexer) accept(c byte) bool {
 	return false
 }
 
-// until consumes and returns the input up to the first byte in stop, or to the end.
+// until consumes and returns the input up to the first of the given stop bytes, or to the end.
 func (l *lexer) until(stop string) []byte {
 	start := l.i
 	for l.i < len(l.s) && strings.IndexByte(stop, l.s[l.i]) < 0 {
@@ -170,8 +170,8 @@ func (l *lexer) value() []byte {
 	return l.until("; \t")
 }
 
-// valueWithSpaces extends the value at start up to the next parameter, because many senders do not
-// quote file names that contain spaces.
+// valueWithSpaces extends the value that begins at the given offset up to the next parameter,
+// because many senders do not quote file names that contain spaces.
 func (l *lexer) valueWithSpaces(start int) []byte {
 	end := len(l.s)
 	if i := bytes.IndexByte(l.s[l.i:], ';'); i >= 0 {

@@ -44,7 +44,7 @@ func (p *Part) hasEncodedMessage() bool {
 	return p.isEncodedMessage() || p.Message != nil && p.Message.Root.hasEncodedMessage() || slices.ContainsFunc(p.Parts, (*Part).hasEncodedMessage)
 }
 
-// unpack implements Unpack for p. In r, the message starts at offset prefix.
+// unpack implements Unpack for p. The prefix is the offset of the message in r.
 func (p *Part) unpack(r io.ReaderAt, prefix int64) (*Part, error) {
 	if !p.hasEncodedMessage() {
 		return p, nil
@@ -91,8 +91,8 @@ func (s *Summary) encodedMessageOn(path []int, ofMessage bool) (*Part, []int) {
 	return nil, nil
 }
 
-// inner parses the encoded message in p and returns its Summary and its decoded bytes. In r, the
-// outer message starts at offset prefix.
+// inner parses the encoded message in p and returns its Summary and its decoded bytes. The prefix
+// is the offset of the outer message in r.
 func (p *Part) inner(r io.ReaderAt, prefix int64, parse func(io.Reader) (*Summary, error)) (*Summary, io.ReaderAt, error) {
 	d := &decodedReader{open: func() io.Reader {
 		decoded, _ := NewTransferReader(exactly(r, span{prefix + p.BodyOffset(), prefix + p.end()}), p.Encoding)
@@ -106,7 +106,7 @@ func (p *Part) inner(r io.ReaderAt, prefix int64, parse func(io.Reader) (*Summar
 // it reopens the stream.
 type decodedReader struct {
 	open func() io.Reader
-	r    io.Reader // positioned at offset at; nil if not open
+	r    io.Reader // nil if not open
 	at   int64
 }
 

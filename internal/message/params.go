@@ -128,14 +128,14 @@ func joinSegments(ps []Param) []Param {
 			first = 1 // some senders count from 1
 		}
 		if strings.TrimSuffix(rest, "*") != strconv.Itoa(first) || param(out, base+"*") != "" {
-			continue // joined with its first segment, or orphaned
+			continue // a later segment: joinFrom handles it, or it is dropped if it has no first segment
 		}
 		out = append(out, joinFrom(ps, base, first))
 	}
 	return out
 }
 
-// joinFrom joins the segments of one parameter, starting at first.
+// joinFrom joins the segments of one parameter, starting at the given segment number.
 func joinFrom(ps []Param, base string, first int) Param {
 	var segs []Param
 	extended := false
@@ -165,7 +165,7 @@ func joinFrom(ps []Param, base string, first int) Param {
 	return Param{Name: base, Value: b.String()}
 }
 
-// segment finds a segment by number. star reports whether it is percent-encoded.
+// segment returns segment n of a parameter, and whether it is percent-encoded.
 func segment(ps []Param, base string, n int) (s *Param, star bool) {
 	name := base + "*" + strconv.Itoa(n)
 	for i := range ps {

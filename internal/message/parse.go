@@ -47,7 +47,7 @@ func (r *Parser) Parse(src io.Reader) (*Summary, error) {
 type parser struct {
 	summary *Summary
 	open    []node // unfinished parts, outermost first
-	live    int    // how many of them have a boundary to match
+	live    int    // number of open multiparts whose boundary is being matched
 	field   field
 	lex     lexer // lex and scan parse the current field; kept here to reuse their buffers
 	scan    addressScanner
@@ -60,7 +60,7 @@ type parser struct {
 	full         bool // ignore the limits for stored summaries
 	partsOnly    bool // keep no envelopes; see parseStructure
 	textBudget   int  // remaining budget for strings, in bytes
-	numberBudget int  // remaining budget for the parts' numbers, in bytes
+	numberBudget int  // remaining budget for the parts' encoded offsets and sizes, in bytes
 	parts        int
 	addresses    int
 	preview      preview
@@ -146,7 +146,7 @@ func (p *parser) consume(b []byte, last, full bool) int {
 }
 
 // skim is a fast path for body lines after the preview is complete, where only counts, lengths and
-// flags matter. It stops before a possible boundary. It has the same effect as calling line, and
+// flags matter. It has the same effect as the method line, but stops before a possible boundary. It
 // returns the number of bytes consumed.
 func (p *parser) skim(b []byte) int {
 	if p.len > 0 || p.top().inHeader || !p.preview.done(p.top().part) {
@@ -191,8 +191,8 @@ func (p *parser) skim(b []byte) int {
 	return end
 }
 
-// line processes a line. If whole is true, b is a line with its ending, or the last line without
-// one. Otherwise it is a fragment that will be continued.
+// line processes a line, or a fragment of a long line. The argument whole is true if b reaches the
+// end of the line or of the message.
 func (p *parser) line(b []byte, whole bool) {
 	text, eol := cutEOL(b)
 	p.inspect(text, eol)

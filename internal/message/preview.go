@@ -12,9 +12,9 @@ import (
 
 // How many raw bytes of a text part are kept for the preview.
 const (
-	previewPlain = 1 << 10  // quoted-printable can triple the size
-	previewHTML  = 8 << 10  // styles come first
-	previewStyle = 64 << 10 // if previewHTML holds no text: newsletters have long style sheets
+	previewPlain = 1 << 10  // allows for quoted-printable, which can triple the size
+	previewHTML  = 8 << 10  // allows for the styles that precede the text
+	previewStyle = 64 << 10 // used if the first previewHTML bytes have no text, as in newsletters with long style sheets
 )
 
 // A preview collects the start of the first text part that is not blank.

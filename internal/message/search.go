@@ -9,7 +9,7 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// MaxSearch is the number of bytes of a message that a search reads.
+// MaxSearch is the maximum number of bytes of a message that a search reads.
 const MaxSearch = 32 << 20
 
 // A Source provides a message's bytes when the Summary is not enough.
@@ -34,8 +34,8 @@ func (s *Summary) MatchHeader(src Source, name string, n *Needle) (bool, error) 
 	})
 }
 
-// matchEnvelope looks up a field in the Summary. known is false if it is not an envelope field, may
-// be truncated, or may be present but empty.
+// matchEnvelope searches a field in the Summary. Its second result is false if the Summary cannot
+// decide: the field is not in the envelope, may be truncated, or may be present but empty.
 func (s *Summary) matchEnvelope(name string, n *Needle) (found, known bool) {
 	if s.Flags&Truncated != 0 {
 		return false, false
@@ -73,7 +73,7 @@ const (
 	fieldOverlap = 16 << 10
 )
 
-// matchFields calls match for each field of a part's header until it returns true. Values are
+// matchFields calls match for each field of a part's header until match returns true. Values are
 // unfolded, and match may modify them.
 func (s *Summary) matchFields(r io.ReaderAt, prefix int64, part *Part, match func(name, value []byte) bool) (bool, error) {
 	b, err := readHeader(r, s.header(part, prefix))

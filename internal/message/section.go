@@ -100,8 +100,8 @@ func (s *Summary) header(part *Part, prefix int64) span {
 }
 
 // find resolves a part number (RFC 9051 section 6.4.5), descending into multiparts and through
-// nested messages. Part 1 of a non-multipart message is its body. find returns nil if there is no
-// such part.
+// nested messages, or returns nil if there is no such part. Part 1 of a non-multipart message is
+// its body.
 func (s *Summary) find(path []int) *Part {
 	part, isRoot := s.Root, true
 	for _, n := range path {
@@ -133,7 +133,7 @@ func cutPartial(w span, p *imap.SectionPartial) span {
 	return span{w.start + off, w.start + off + n}
 }
 
-// exactly returns a reader for a span that fails if r ends early.
+// exactly returns a reader for the span w of r. Reading fails if r ends before the span does.
 func exactly(r io.ReaderAt, w span) io.Reader {
 	n := w.end - w.start
 	if n <= 0 {

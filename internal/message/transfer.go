@@ -15,8 +15,8 @@ type transferDecoder interface {
 	end(dst []byte) []byte
 }
 
-// newTransferDecoder returns the decoder for an encoding. For an identity encoding, d is nil and
-// known is true.
+// newTransferDecoder returns the decoder for an encoding, and whether the encoding is known. The
+// decoder is nil for 7bit, 8bit and binary, which need no decoding.
 func newTransferDecoder(encoding string) (d transferDecoder, known bool) {
 	switch encoding {
 	case "", "7bit", "8bit", "binary":

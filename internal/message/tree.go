@@ -14,7 +14,7 @@ type node struct {
 	part          *Part
 	env           *Envelope // filled in from the header; nil if the part is not a message
 	inHeader      bool
-	digest        bool   // parts without Content-Type are messages (RFC 2046 section 5.1.5)
+	digest        bool   // multipart/digest: children without Content-Type are messages (RFC 2046 section 5.1.5)
 	boundaryParam string // the boundary parameter of Content-Type
 	boundary      string // boundary being matched, without the hyphens; empty for none
 	seen          uint32 // bit set of the fieldIDs seen in the header
@@ -29,8 +29,8 @@ func (p *parser) push(n node) {
 	p.open = append(p.open, n)
 }
 
-// delimiter closes and opens parts if text is a boundary line of an open multipart, and reports
-// whether it was. size is the length of the line including its ending.
+// delimiter closes and opens parts if the line is a boundary of an open multipart, and reports
+// whether it was. The size is the length of the line including its ending.
 func (p *parser) delimiter(text []byte, size int) bool {
 	rest := bytes.TrimRight(text[2:], " \t")
 	for i := len(p.open) - 1; i >= 0; i-- {
@@ -63,8 +63,8 @@ func (p *parser) setBoundary(i int, b string) {
 	}
 }
 
-// openChild starts a child of the multipart open[i] at offset off. If the part would exceed a
-// limit, it becomes an opaque part that holds the rest of the multipart.
+// openChild starts a child of the multipart open[i] at the given offset. A child that would exceed
+// a limit becomes an application/octet-stream part that holds the rest of the multipart.
 func (p *parser) openChild(i int, off int64) {
 	parent := &p.open[i]
 	child := &Part{HeaderOffset: off}
@@ -91,8 +91,8 @@ func (p *parser) reservePart() bool {
 	return true
 }
 
-// endHeader determines the type of the innermost part once its header has ended. Its body starts at
-// offset off, after the given number of line feeds.
+// endHeader determines the type of the innermost part once its header has ended. The arguments are
+// the offset of its body and the number of line feeds before that offset.
 func (p *parser) endHeader(off, lines int64) {
 	p.endField()
 	i := len(p.open) - 1
@@ -152,7 +152,7 @@ func (p *parser) closeAbove(i int) {
 	}
 }
 
-// closePart ends a part at offset end.
+// closePart ends a part at the given offset.
 func (p *parser) closePart(n *node, end int64) {
 	p.setBoundary(len(p.open)-1, "")
 	part := n.part

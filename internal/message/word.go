@@ -178,8 +178,8 @@ func (w word) appendASCII(b []byte) []byte {
 	return b
 }
 
-// rawText returns the original text of a Q-encoded word. Summaries written by earlier versions
-// store its 8-bit bytes converted from Windows-1252 to UTF-8.
+// rawText returns the original text of a Q-encoded word. Earlier versions of Covey converted raw
+// 8-bit bytes in such a word from Windows-1252 to UTF-8 before storing it; rawText undoes that.
 func (w word) rawText() string {
 	if charset.IsASCII(w.text) {
 		return w.text

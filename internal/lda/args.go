@@ -16,7 +16,7 @@ type options struct {
 	rcpts     []string
 
 	lmtp          bool // speak LMTP on standard input and output
-	viaOwner      bool // --via owner
+	viaOwner      bool // --via owner: deliver directly to the mailbox's leader node
 	bounceFull    bool // a full mailbox is a permanent failure
 	soft          bool // all failures are temporary
 	data          string
@@ -28,10 +28,10 @@ type options struct {
 
 // A Flag is a command-line flag of the agent.
 type Flag struct {
-	Short byte   // 0: none
-	Long  string // empty: none
-	Value string // placeholder in the help, or choices separated by |; empty: takes no value
-	Help  string // empty: accepted and ignored, for compatibility with other agents
+	Short byte   // single-letter name, or 0
+	Long  string // long name, or empty
+	Value string // placeholder in the help, or choices separated by |; empty if the flag takes no value
+	Help  string // empty for a flag that is accepted only for compatibility with other agents
 
 	set func(o *options, value string) error
 }
@@ -143,8 +143,8 @@ func (o *options) short(flags []Flag, letters string, rest []string) ([]string, 
 			case len(rest) == 0 && c != 'd':
 				return nil, fmt.Errorf("-%c requires a value", c)
 			case len(rest) == 0 || isFlag(rest[0]):
-				// No value: a shell drops an unquoted empty value, and mail.local uses -d without
-				// one.
+				// The value is empty: a shell drops an unquoted empty argument, and mail.local's -d
+				// takes no value.
 			default:
 				value, rest = rest[0], rest[1:]
 			}
@@ -164,9 +164,9 @@ func isFlag(arg string) bool {
 	return len(arg) > 1 && arg[0] == '-' && !strings.Contains(arg, "@")
 }
 
-// address converts a command-line address to the form used in an SMTP path, adding domain if it has
-// none. It quotes the local part if necessary, because Exim and Postfix's local(8) pass it
-// unquoted, as does pipe(8) without flags=q.
+// address converts a command-line address to the form used in an SMTP path, adding the given domain
+// if the address has none. It quotes the local part if necessary, because Exim and Postfix's
+// local(8) pass it unquoted, as does pipe(8) without flags=q.
 func address(s, domain string, parse func(string) (covey.Address, error)) (string, error) {
 	s = strings.TrimSpace(s)
 	for _, quotes := range []string{`""`, "''", "<>"} { // pipe(8) and sendmail pass on quotes from their configuration

@@ -18,15 +18,15 @@ const (
 	maxReplyLines = 100
 )
 
-// timeouts holds the agent's timeouts. Together they stay below the 1,000 s after which Postfix
-// kills a delivery agent and bounces the message.
+// timeouts holds the agent's timeouts. They are chosen so that the agent gives up before Postfix
+// kills it, after 1,000 s, and bounces the message.
 type timeouts struct {
 	locate  time.Duration // for the mailbox location lookup
 	connect time.Duration // to connect, including the greeting and LHLO
 	command time.Duration // for the reply to a command, and for each write of data
 	final   time.Duration // for the reply to the final dot
 	input   time.Duration // for more input from the MTA
-	grace   time.Duration // for the reply to the final dot after a signal
+	grace   time.Duration // replaces final once the agent has received a signal
 }
 
 var defaultTimeouts = timeouts{locate: 2 * time.Second, connect: 10 * time.Second, command: time.Minute, final: 10 * time.Minute, input: 5 * time.Minute, grace: 5 * time.Second}

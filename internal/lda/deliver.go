@@ -17,7 +17,7 @@ const maxPreamble = 4096
 
 // stripPreamble removes the lines that MTAs prepend for agents that write to files: the mbox "From
 // sender date" line, and Return-Path, which the node adds again. It returns the sender address from
-// the first of these lines.
+// the first of these lines, and whether there was such a line.
 func stripPreamble(in *bufio.Reader) (sender string, named bool) {
 	for {
 		b, _ := in.Peek(len("Return-Path:"))
@@ -45,8 +45,8 @@ func stripPreamble(in *bufio.Reader) (sender string, named bool) {
 	}
 }
 
-// unmaskEnvelope repairs an envelope taken from the environment. In those variables, newer versions
-// of OpenSMTPD replace shell metacharacters with a colon (o'brien becomes o:brien), but they
+// unmaskEnvelope repairs an envelope taken from environment variables. Newer versions of OpenSMTPD
+// replace shell metacharacters in those variables with a colon (o'brien becomes o:brien), but also
 // prepend the real addresses to the message.
 func (o *options) unmaskEnvelope(msg *bufio.Reader) {
 	if !strings.Contains(o.rcpts[0]+o.sender, ":") {
@@ -67,7 +67,7 @@ func (o *options) unmaskEnvelope(msg *bufio.Reader) {
 	}
 }
 
-// masks reports whether masked is addr with some characters replaced by colons.
+// masks reports whether its first argument equals addr with some characters replaced by colons.
 func masks(masked, addr string) bool {
 	if len(masked) != len(addr) {
 		return false
@@ -116,7 +116,7 @@ func (a *agent) deliver(ctx context.Context, in io.Reader) (int, string) {
 			accepted = append(accepted, i)
 		}
 	}
-	// One exit code covers all recipients, so if any is deferred, deliver to none.
+	// One exit code covers all recipients, so if any recipient is deferred, defer them all.
 	codes := a.codes(replies)
 	if worst(codes) == exitTempFail || len(accepted) == 0 {
 		_, _ = io.Copy(io.Discard, msg)

@@ -61,7 +61,7 @@ type settings struct {
 }
 
 // find locates the node that the options and environment refer to, in the same way as the covey
-// commands.
+// commands do.
 func find(o options, getenv func(string) (string, bool), defaults defaultPaths) (localNode, error) {
 	var s settings
 	data, dataSet := getenv("COVEY_NODE_DATA")

@@ -21,8 +21,8 @@ type router struct {
 	timeouts   timeouts
 }
 
-// locate returns the node that has a recipient's mailbox, or zero for the local node. If the lookup
-// fails, the local node gets the message and forwards or rejects it.
+// locate returns the node that has a recipient's mailbox. The zero endpoint means the local node,
+// which is also the result if the lookup fails; that node then forwards or rejects the message.
 func (r *router) locate(ctx context.Context, rcpt string) endpoint {
 	if len(r.socketmaps) == 0 {
 		return endpoint{}
@@ -61,7 +61,7 @@ type upstream struct {
 // errTruncated is returned for an incomplete message.
 var errTruncated = errors.New("the message is incomplete")
 
-// rcpt sends RCPT with the argument arg to the node for the address to.
+// rcpt sends RCPT with the given argument to the node that has the recipient's mailbox.
 func (r *relay) rcpt(ctx context.Context, to, arg string) reply {
 	u := r.upstream(ctx, r.locate(ctx, to))
 	if u.final != nil {
@@ -190,7 +190,6 @@ func (r *relay) begin() reply {
 	return newReply(354, "Go ahead")
 }
 
-// has reports whether any accepted recipient uses u.
 func (r *relay) has(u *upstream) bool {
 	return slices.Contains(r.to, u)
 }
@@ -217,7 +216,7 @@ func (r *relay) Write(p []byte) (int, error) {
 
 var errNoReceivers = errors.New("no node is receiving the message any longer")
 
-// writeFailed handles a node that has stopped reading, and may have sent the reason.
+// writeFailed marks a node that stopped reading as failed, using its error reply if it sent one.
 func (u *upstream) writeFailed(err error) {
 	if resp, readErr := u.c.readReply(time.Second); readErr == nil && resp.code/100 > 3 {
 		resp = u.translate(resp)
@@ -254,7 +253,7 @@ func (r *relay) data(ctx context.Context, src io.Reader) ([]reply, error) {
 		}
 	}
 	replies := make([]reply, len(r.to))
-	due := time.Now().Add(r.timeouts.final) // shared, because the nodes work concurrently
+	due := time.Now().Add(r.timeouts.final) // one deadline for all replies, because the nodes work concurrently
 	for i, u := range r.to {
 		replies[i] = u.finalReply(max(time.Until(due), minReplyWait))
 	}

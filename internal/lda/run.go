@@ -26,7 +26,7 @@ type Invocation struct {
 	timeouts timeouts // zero: the defaults
 }
 
-// An agent combines the options with the route to the nodes.
+// An agent is the delivery agent: its options and the router that finds the nodes.
 type agent struct {
 	options
 	router

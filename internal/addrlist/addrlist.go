@@ -27,8 +27,8 @@ type Entry struct {
 // ErrTooMany means that an address list is too long.
 var ErrTooMany = covey.Errorf(covey.Limit, "%w", covey.Boundf("the message has too many addresses; split them across several messages"))
 
-// TruncatedMark ends an address list that was truncated. Parse rejects such a list, because a
-// partial address might belong to someone else.
+// TruncatedMark is the suffix of an address list that was truncated. Parse rejects such a list,
+// because a partial address might belong to someone else.
 const TruncatedMark = " …"
 
 // Parse parses a list of addresses, with or without display names, separated by commas, semicolons
@@ -139,7 +139,7 @@ func QuoteName(name string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(name) + `"`
 }
 
-// Of returns an address from a message header, without its name, as a user would type it.
+// Of formats an address from a message header as a user would type it, without the display name.
 func Of(a *message.Address) string {
 	given, complete := a.Given()
 	if complete {

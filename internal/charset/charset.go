@@ -20,8 +20,7 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// maxName is the longest name that is looked up.
-const maxName = 60
+const maxName = 60 // longer charset names are not looked up
 
 // NewDecoder returns a decoder from the named charset to UTF-8. It returns nil if the text should
 // be used unchanged: for UTF-8, ASCII and unknown charsets.
@@ -62,8 +61,8 @@ func normalizeName(name string) string {
 	}, name)
 }
 
-// byKey looks up a normalized name. A charset that needs no decoding is known but has a nil
-// decoder.
+// byKey returns the decoder for a normalized name. For a charset that needs no decoding, it returns
+// nil and true.
 func byKey(key string) (d transform.Transformer, known bool) {
 	if name, ok := aliases[key]; ok {
 		key = name
@@ -115,7 +114,7 @@ func canonicalNumbered(key string) string {
 // latin maps Latin-N to its part number in ISO 8859.
 var latin = [...]int{1, 1, 2, 3, 4, 9, 10, 13, 14, 15, 16}
 
-// registered looks up a name in the WHATWG index that browsers use, and then in the IANA registry.
+// registered looks up a name in the WHATWG index of browsers, and then in the IANA registry.
 func registered(name string) (d transform.Transformer, known bool) {
 	e, err := htmlindex.Get(name)
 	if err != nil || e == encoding.Replacement {
@@ -155,10 +154,11 @@ func Windows1252(b []byte) []byte {
 	return out
 }
 
-// IsMislabeledUTF8 reports whether b is really UTF-8 although it is labeled as another charset. out
-// is b decoded according to the label. Real text in a single-byte charset is almost never valid
-// UTF-8. Text in a multibyte charset can be by accident, but hardly for four or more characters, so
-// shorter text counts as UTF-8 only if decoding it according to the label failed.
+// IsMislabeledUTF8 reports whether b is really UTF-8 although it is labeled as another charset. The
+// argument out is b decoded according to that label. Real text in a single-byte charset is almost
+// never valid UTF-8. Text in a multibyte charset can be valid by accident, but rarely beyond three
+// non-ASCII characters, so shorter text counts as UTF-8 only if it also decodes badly in that
+// charset.
 func IsMislabeledUTF8(b, out []byte) bool {
 	if !utf8.Valid(b) {
 		return false
@@ -188,7 +188,7 @@ func FromHTML(b []byte) string {
 		if end := bytes.IndexAny(name, " \t\r\n\"'>;/"); end >= 0 {
 			name = name[:end]
 		}
-		if bytes.HasPrefix(name, []byte("utf-16")) { // must be wrong, because we just read it as ASCII
+		if bytes.HasPrefix(name, []byte("utf-16")) { // the label must be wrong: it was readable as ASCII
 			return ""
 		}
 		return string(name)

@@ -51,8 +51,8 @@ func cnsToBig5(plane int, row, cell byte) []byte {
 	return []byte{byte(0xa1 + n/157), byte(low)}
 }
 
-// eucTW decodes EUC-TW, which uses two bytes for a character in plane 1 and four for one in any
-// plane.
+// eucTW decodes EUC-TW. A character in plane 1 has a two-byte form, and a character in any plane
+// has a four-byte form.
 type eucTW struct {
 	transform.NopResetter
 	big5 transform.Transformer

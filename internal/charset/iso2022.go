@@ -35,9 +35,9 @@ var pairs = map[byte]set{
 	'G': cns1, 'H': cns2,
 }
 
-// iso2022 decodes any text that uses ISO 2022 escape sequences, whichever variant its label names:
-// ISO-2022-JP (RFC 1468) with -1 (RFC 2237), -2 (RFC 1554) and -3, ISO-2022-KR (RFC 1557) and
-// ISO-2022-CN (RFC 1922).
+// iso2022 decodes any text that uses ISO 2022 escape sequences, regardless of the variant in its
+// label: ISO-2022-JP (RFC 1468) with -1 (RFC 2237), -2 (RFC 1554) and -3, ISO-2022-KR (RFC 1557)
+// and ISO-2022-CN (RFC 1922).
 type iso2022 struct {
 	g                       [4]set // the sets designated as G0 to G3
 	shift                   bool   // after SO: G1 is in use instead of G0
@@ -116,7 +116,7 @@ func (d *iso2022) escape(src []byte) int {
 	}
 	g := 0
 	if len(intermediate) > 0 {
-		g = int(intermediate[0]-'(') & 3 // ( ) * + and, for 96 characters, , - . /
+		g = int(intermediate[0]-'(') & 3 // the bytes ( ) * + select G0 to G3, as do , - . / for 96-character sets
 	}
 	switch {
 	case wide:

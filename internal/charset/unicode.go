@@ -53,8 +53,8 @@ func (w *wide) begin(start []byte) {
 
 // utf7 decodes UTF-7 (RFC 2152). Invalid bytes are passed through.
 type utf7 struct {
-	shifted bool   // in base64
-	fresh   bool   // directly after the +
+	shifted bool   // inside a base64 section
+	fresh   bool   // the previous byte was the + that starts base64
 	bits    uint32 // pending bits of the next code unit
 	n       int    // number of pending bits
 	high    rune   // first half of a surrogate pair

@@ -59,7 +59,7 @@ func (w Writer) NextPart(boundary string) { w.WriteString("\r\n--" + boundary + 
 func (w Writer) EndMultipart(boundary string) { w.WriteString("\r\n--" + boundary + "--\r\n") }
 
 // Text writes the content fields and the body of a text part, choosing the charset and the transfer
-// encoding. The lines of text must end in CRLF. Each enclosing boundary must start with an "="
+// encoding. Every line must end in CRLF. Each enclosing MIME boundary must start with an "="
 // sequence that is invalid in quoted-printable, so that it cannot occur in the encoded text.
 func (w Writer) Text(media, text string) {
 	bareNewline := strings.Count(text, "\r")+strings.Count(text, "\n") != 2*strings.Count(text, "\r\n")
@@ -82,7 +82,6 @@ func (w Writer) QuotedPrintable(contentType, text string) {
 	_ = q.Close()
 }
 
-// longestLine returns the length of the longest line in bytes.
 func longestLine(text string) (n int) {
 	for line := range strings.SplitSeq(text, "\n") {
 		n = max(n, len(line))
@@ -101,8 +100,8 @@ type File struct {
 // charsetSniffLen is how many bytes of a text file are examined to detect its charset.
 const charsetSniffLen = 64 << 10
 
-// isUTF8 reports whether prefix is UTF-8 with at least one non-ASCII character. It may end in the
-// middle of a character.
+// isUTF8 reports whether prefix, the start of a file, is UTF-8 with at least one non-ASCII
+// character. An incomplete last character is ignored.
 func isUTF8(prefix []byte) bool {
 	for range utf8.UTFMax - 1 {
 		if r, n := utf8.DecodeLastRune(prefix); r == utf8.RuneError && n == 1 {
@@ -216,11 +215,12 @@ func namedType(media, charsetName, name string) string {
 	return strings.ReplaceAll(strings.Replace(field, "; name=", ";\r\n name=", 1), "?= =?", "?=\r\n =?")
 }
 
-// filenameParam returns the filename parameter of Content-Disposition with its leading semicolon. A long encoded name is split into
-// continuations (RFC 2231 section 3), between characters because some clients decode each one separately.
+// filenameParam returns the filename parameter of Content-Disposition, after a semicolon. A long
+// name is split (RFC 2231 section 3) between characters, as some clients decode each part
+// separately.
 func filenameParam(name string) string {
 	const (
-		shortLine = 48  // bytes that fit on the line of the field name
+		shortLine = 48  // bytes that fit on the same line as the field name
 		oneLine   = 300 // longest name written without continuations, which not all clients support
 		segment   = 60
 	)
@@ -266,7 +266,7 @@ func EncodeText(text string) string {
 
 // encodeASCII returns ASCII text as encoded words, which package mime does not do.
 func encodeASCII(text string) string {
-	const piece = 36 // bytes; the word fits on a line with the field name
+	const piece = 36 // bytes per encoded word, so that one fits on the line with the field name
 	var words []string
 	for ; text != ""; text = text[min(piece, len(text)):] {
 		words = append(words, "=?us-ascii?b?"+base64.StdEncoding.EncodeToString([]byte(text[:min(piece, len(text))]))+"?=")
@@ -279,7 +279,7 @@ func Phrase(name string) string {
 	switch {
 	case !charset.IsASCII(name):
 		return mime.BEncoding.Encode("utf-8", name)
-	case strings.Contains(name, "=?"): // clients decode this even inside quotes
+	case strings.Contains(name, "=?"): // clients would decode it as an encoded word, even inside quotes
 		return encodeASCII(name)
 	}
 	return addrlist.QuoteName(name)

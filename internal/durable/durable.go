@@ -100,7 +100,7 @@ func WriteFile(fsys FS, name string, data []byte, perm os.FileMode) error {
 	if err := fsys.Rename(temp, name); err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
 	}
-	// Without this, a crash could restore the old file after the caller has moved on.
+	// Without the sync, a crash could restore the old file after WriteFile has reported success.
 	if err := fsys.SyncDir(filepath.Dir(name)); err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
 	}
@@ -128,8 +128,8 @@ func removeIfExists(fsys FS, name string) error {
 	return nil
 }
 
-// ReadFile returns a file's contents. If the file is larger than max, it returns covey.TooBig
-// without reading it.
+// ReadFile returns a file's contents. If the file has more than max bytes, ReadFile returns
+// covey.TooBig without reading it.
 func ReadFile(fsys FS, name string, max int64) ([]byte, error) {
 	f, err := fsys.Open(name, os.O_RDONLY, 0)
 	if err != nil {

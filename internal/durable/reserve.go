@@ -30,8 +30,8 @@ func NewReserve(fsys FS, name string, size int64) *Reserve {
 	return &Reserve{fs: fsys, name: name, size: size}
 }
 
-// Hold creates the file, or reuses an existing one, and returns nil once its full size is allocated
-// on disk. If there is not enough space, it returns covey.DiskFull and holds nothing.
+// Hold reserves the space: it creates or reuses the file, and returns nil once its full size is
+// allocated on disk. If space is short, it removes the file and returns covey.DiskFull.
 func (r *Reserve) Hold() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -14,12 +14,12 @@ type Group[K comparable, V any] struct {
 	calls map[K]*call[V]
 }
 
-// A call is in flight until done is closed, after which the other fields are set.
+// A call is one run of a function. Its other fields may be read only after done is closed.
 type call[V any] struct {
 	done      chan struct{}
 	value     V
 	err       error
-	abandoned bool // its caller gave up, so the result is useless to the waiters
+	abandoned bool // the caller that ran fn gave up, so a waiting caller must run its own
 }
 
 // Do calls fn and returns its result. If a call with the same key is in flight, Do waits for that

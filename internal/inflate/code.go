@@ -13,7 +13,7 @@ const (
 
 // A code is a Huffman code (RFC 1951 section 3.2.2).
 type code struct {
-	fast   [1 << fastBits]uint16 // indexed by the next bits: symbol<<4 | length; 0: longer or invalid
+	fast   [1 << fastBits]uint16 // symbol<<4 | length, indexed by the next input bits; 0 if the code is longer or invalid
 	count  [maxBits + 1]uint16   // number of codes of each length
 	symbol [maxSymbols]uint16    // symbols sorted by code
 }
@@ -114,7 +114,7 @@ type block struct {
 	length                      [maxLiterals + maxDistances]uint8
 }
 
-// order is the order in which the lengths of the code length alphabet are sent.
+// order lists the symbols of the code length alphabet in the order in which they are transmitted.
 var order = [19]uint8{16, 17, 18, 0, 8, 7, 9, 6, 10, 5, 11, 4, 12, 3, 13, 2, 14, 1, 15}
 
 // fixed holds the fixed codes of RFC 1951 section 3.2.6. It is never modified.
@@ -152,7 +152,7 @@ func (r *Reader) codes() error {
 		for _, s := range order[:b.orders] {
 			l[s] = uint8(r.take(3))
 		}
-		if !b.distance.build(l[:]) { // borrow the distance code, which is not needed yet
+		if !b.distance.build(l[:]) { // reuse b.distance for the code length alphabet until the distance code is built
 			return corrupt("code length code")
 		}
 		b.known = b.orders

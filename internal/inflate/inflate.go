@@ -169,7 +169,7 @@ func (r *Reader) copy(p []byte, n int) (int, error) {
 // symbols continues a compressed block (RFC 1951 section 3.2.5).
 func (r *Reader) symbols(p []byte, n int) (int, error) {
 	for n < len(p) {
-		if r.n < 48 { // the most bits that a match needs
+		if r.n < 48 { // a match needs at most 48 bits
 			r.fill()
 		}
 		symbol, used, err := r.block.literal.next(r.bits, r.n)
@@ -194,8 +194,8 @@ func (r *Reader) symbols(p []byte, n int) (int, error) {
 	return n, nil
 }
 
-// match decodes the rest of a match. i is the index of its length symbol, used is the size of that
-// symbol in bits, and before is the number of history bytes available.
+// match decodes the rest of a match. Its arguments are the index of the match's length symbol, the
+// size of that symbol in bits, and the number of history bytes available.
 func (r *Reader) match(i int, used uint, before int) error {
 	if i >= len(lengths) {
 		return corrupt("match length")

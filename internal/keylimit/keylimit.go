@@ -20,7 +20,7 @@ type entry struct {
 	refs  int           // running and waiting operations; guarded by Limiter.mu
 }
 
-// New returns a Limiter that allows limit operations per key. Others wait for up to timeout.
+// New returns a Limiter with the given limit per key. The timeout bounds each wait in Acquire.
 func New[K comparable](limit int, timeout time.Duration) *Limiter[K] {
 	return &Limiter[K]{limit: limit, timeout: timeout, entries: make(map[K]*entry)}
 }

@@ -26,8 +26,8 @@ type Budget struct {
 
 	mu       sync.Mutex // guards the fields below, and Reservation.bytes
 	used     int64
-	started  list.List // of *waiter: work that has begun, served first
-	fresh    list.List // of *waiter: new work
+	started  list.List // of *waiter: operations already in progress, which are served first
+	fresh    list.List // of *waiter: operations that have not started
 	deferred uint64
 }
 
@@ -37,13 +37,13 @@ type waiter struct {
 	granted chan struct{}
 }
 
-// New returns a budget of limit bytes, for which a reservation waits at most wait.
+// New returns a budget with the given limit in bytes and the given timeout for reservations.
 func New(limit int64, wait time.Duration) *Budget {
 	return &Budget{limit: limit, wait: wait}
 }
 
-// A Reservation is a part of a Budget. One goroutine at a time may grow it; any may release it.
-// The methods of a nil Reservation do nothing and succeed.
+// A Reservation is a part of a Budget. Only one goroutine at a time may grow it, but any goroutine
+// may release it. The methods of a nil Reservation do nothing and succeed.
 type Reservation struct {
 	budget *Budget
 	bytes  int64
@@ -67,8 +67,8 @@ func (b *Budget) Reserve(ctx context.Context, n int64) (*Reservation, error) {
 	return r, nil
 }
 
-// ReserveAhead is like Reserve for the next step of work that has already begun. It is served
-// before new work and has its own timeout, wait, because giving up wastes the work already done.
+// ReserveAhead is like Reserve, for the next step of an operation in progress. It has priority over
+// new operations and takes its own timeout, because giving up wastes the work already done.
 func (b *Budget) ReserveAhead(ctx context.Context, n int64, wait time.Duration) (*Reservation, error) {
 	if b == nil {
 		return nil, nil
@@ -81,9 +81,9 @@ func (b *Budget) ReserveAhead(ctx context.Context, n int64, wait time.Duration) 
 	return r, nil
 }
 
-// Grow adds n bytes to the reservation. It waits like Reserve, but is served before new work. After
-// an error the reservation is unchanged. Callers that all wait in Grow block each other until they
-// time out, so reserve the full amount up front if it is known.
+// Grow adds n bytes to the reservation, or leaves it unchanged on error. It waits like Reserve, but
+// a non-empty reservation has priority over new operations. Callers that all wait in Grow block
+// each other until they time out, so reserve the full amount up front if it is known.
 func (r *Reservation) Grow(ctx context.Context, n int64) error {
 	if r == nil {
 		return nil
@@ -100,8 +100,8 @@ func (r *Reservation) queueLocked() *list.List {
 	return &r.budget.fresh
 }
 
-// takeLocked adds n bytes to the reservation, unless total use would exceed limit or a request of
-// the same or higher priority than queue is waiting.
+// takeLocked adds n bytes to the reservation and returns true, unless total use would exceed the
+// given limit or another request is waiting in the given queue or a higher-priority one.
 func (r *Reservation) takeLocked(n, limit int64, queue *list.List) bool {
 	b := r.budget
 	if n > 0 && (b.used+n > limit || b.started.Len() > 0 || queue.Len() > 0) {
@@ -216,8 +216,8 @@ func (r *Reservation) Release() { r.ShrinkTo(0) }
 // Stats describes a budget at one moment.
 type Stats struct {
 	Limit, Used int64  // bytes
-	Waiting     int    // reservations
-	Deferred    uint64 // reservations that were never granted, since New
+	Waiting     int    // requests that are waiting now
+	Deferred    uint64 // requests that timed out or were canceled, since New
 }
 
 // Stats returns the state of the budget; the zero Stats for a nil Budget.

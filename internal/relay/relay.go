@@ -77,9 +77,9 @@ func Decode(b []byte) (Login, error) {
 
 // A Router finds the node that runs an account's sessions.
 type Router interface {
-	// Home returns nil if the account's sessions run on this node. Otherwise it returns a stream to
-	// the leader node, which has accepted l. The error has the Kind that the leader node rejected
-	// the session with, or is covey.Unavailable if no leader is reachable.
+	// Home connects to the account's leader node, and returns the stream once that node has
+	// accepted l. It returns nil if this node is the leader node. If the session is rejected, the
+	// error has the Kind of the rejection; if no leader is reachable, it is covey.Unavailable.
 	Home(ctx context.Context, service string, l Login) (net.Conn, error)
 }
 
@@ -154,9 +154,9 @@ type Relay struct {
 	stopping       sync.Once
 }
 
-// New returns a Relay that is not running yet. farewell is the final line, such as an IMAP BYE, to
-// send to the client if the leader node does not send one because it has failed or this node is
-// stopping.
+// New returns a Relay that is not running yet. The farewell is a final line, such as an IMAP BYE.
+// It is sent to the client if the leader node fails or this node stops, unless the leader node has
+// sent its own.
 func New(client, leader net.Conn, farewell string) *Relay {
 	return &Relay{client: client, leader: leader, farewell: farewell}
 }
@@ -190,7 +190,7 @@ func (r *Relay) Abort() {
 // sent to the client.
 func (r *Relay) Run() int64 {
 	up := make(chan error, 1)
-	go func() { // ends when either connection does, or with Stop
+	go func() { // returns when either connection ends or Stop is called
 		_, err := io.Copy(r.leader, r.client)
 		if cw, ok := r.leader.(closeWriter); ok {
 			_ = cw.CloseWrite() // the leader node still answers what it has read
@@ -201,7 +201,7 @@ func (r *Relay) Run() int64 {
 	}()
 	out := lineTracker{Conn: r.client}
 	_, err := io.Copy(&out, r.leader)
-	if r.stopped() || err != nil { // check stopped first: Dismiss changes the farewell
+	if r.stopped() || err != nil { // call stopped before reading r.farewell, which Dismiss may be changing
 		out.writeFarewell(r.farewell)
 	}
 	_ = r.leader.Close()
@@ -212,7 +212,7 @@ func (r *Relay) Run() int64 {
 	return out.n
 }
 
-// stopped reports whether Stop was called.
+// stopped reports whether Stop or Dismiss was called. After it, they have no effect.
 func (r *Relay) stopped() bool {
 	stopped := true
 	r.stopping.Do(func() { stopped = false })
@@ -228,12 +228,12 @@ type lineTracker struct {
 	complete bool   // the line is complete
 }
 
-// lineStart is long enough for the longest tag followed by compressSuffix.
+// lineStart is how many bytes of a line are kept: enough for an IMAP tag and compressSuffix.
 const lineStart = 160
 
-// CompressionActive is the text of the OK after which the leader node compresses its output (RFC
-// 4978). A Relay detects compression by this text, including from nodes of other releases, so it
-// must not change.
+// CompressionActive is the text of the IMAP OK response after which the leader node compresses its
+// output (RFC 4978). A Relay detects compression by this text, even if the leader node runs another
+// release, so the text must not change.
 const CompressionActive = "DEFLATE active"
 
 const compressSuffix = " OK " + CompressionActive + "\r" // ends the last uncompressed line

@@ -4,7 +4,7 @@ package runhash
 
 const (
 	recentKept   = 1024 // most recent commands that are remembered
-	markInterval = 1024 // indexes between two marks
+	markInterval = 1024 // the hash is kept longer at multiples of this index, called marks
 	marksKept    = 64
 )
 
@@ -20,7 +20,7 @@ type History struct {
 	marks [marksKept]point
 }
 
-// Add records the hash after the command at index. Call it first with the state's stored hash.
+// Add records the hash after the command at an index. The first call must pass the stored hash.
 func (h *History) Add(index, hash uint64) {
 	if h.n > 0 {
 		// Save the previous hash as a mark if this command crosses a multiple of markInterval.

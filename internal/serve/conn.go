@@ -85,7 +85,7 @@ type Conn struct {
 	remote   netip.Addr
 	accepted time.Time
 	leave    sync.Once
-	bulk     sync.Once // calls LimitUnsent at the first write of bulkWrite bytes
+	bulk     sync.Once // calls LimitUnsent at the first write of at least bulkWrite bytes
 	memory   *memory.Reservation
 
 	mu       sync.Mutex // guards the fields below
@@ -100,18 +100,18 @@ type Conn struct {
 	waited   time.Duration // time spent in Read since BeginBody
 }
 
-// bulkWrite is the write size that triggers LimitUnsent. Ordinary replies avoid that system call.
+// bulkWrite is the write size that triggers LimitUnsent. Short replies avoid that system call.
 const bulkWrite = 4000
 
 // A deadline tracks when a Read or Write must end. Resetting the runtime's timer costs more than a
-// short read, so a timer that is set too early is left alone and reset only when it fires.
+// short read, so a timer that will fire too early is left alone and reset only when it does fire.
 type deadline struct {
-	limit     time.Time // our limit for the current or last call; zero before the first
-	requested time.Time // the caller's deadline; zero for none
+	limit     time.Time // deadline from Limits for the current or last Read or Write; zero before the first
+	requested time.Time // deadline from SetReadDeadline or SetWriteDeadline; zero for none
 	set       time.Time // the deadline set on the underlying connection; zero for none
 }
 
-// due returns when the current call must end.
+// due returns when the current Read or Write must end.
 func (d *deadline) due() time.Time { return earlier(d.limit, d.requested) }
 
 // closeEnough reports whether the deadline that is already set can be kept: it is not too late, and
@@ -127,8 +127,8 @@ func (d *deadline) apply(set func(time.Time) error) error {
 	return set(d.set)
 }
 
-// request records a caller's deadline and applies it to any call in progress. Before the first call
-// there is nothing to do, because that call sets the deadline.
+// request records an explicit deadline and applies it to any Read or Write in progress. Before the
+// first Read or Write it only records the deadline, because they apply it themselves.
 func (d *deadline) request(t time.Time, set func(time.Time) error) error {
 	d.requested = t
 	if d.limit.IsZero() || d.closeEnough(time.Now()) {
@@ -230,8 +230,8 @@ func (c *Conn) Read(p []byte) (int, error) {
 }
 
 // When all processors are busy, the Go runtime polls the network only every 10 ms, but it checks
-// timers at every goroutine switch. After PollEagerly, a connection therefore retries its read on a
-// short timer, a limited number of times.
+// timers at every goroutine switch. A connection on which PollEagerly was called therefore retries
+// its read on a short timer, a limited number of times.
 const (
 	eagerInterval = time.Millisecond
 	eagerPolls    = 16
@@ -257,7 +257,7 @@ func (c *Conn) firedEarly(d *deadline, set func(time.Time) error) bool {
 	return time.Now().Before(d.due()) && d.apply(set) == nil
 }
 
-// beforeRead sets the deadline for the next read and returns the limit that it represents.
+// beforeRead sets the deadline for the next read and returns the limit that will expire first.
 func (c *Conn) beforeRead(now time.Time) (Expired, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -286,7 +286,7 @@ func (c *Conn) beforeRead(now time.Time) (Expired, error) {
 	return limit, c.read.apply(c.Conn.SetReadDeadline)
 }
 
-// slackLocked returns how much longer we will wait for the sender of a body.
+// slackLocked returns how much longer an upload may stall before it violates Limits.MinRate.
 func (c *Conn) slackLocked() time.Duration {
 	rate := int64(c.limits.MinRate)
 	earned := time.Duration(c.bodySize/rate)*time.Second + time.Duration(c.bodySize%rate)*time.Second/time.Duration(rate)
@@ -425,7 +425,7 @@ func Linger(c net.Conn) {
 		half = plain.Conn
 	}
 	if w, ok := half.(interface{ CloseWrite() error }); ok {
-		_ = w.CloseWrite() // the peer may be gone
+		_ = w.CloseWrite() // the peer may have disconnected
 	}
 	_ = c.SetReadDeadline(time.Now().Add(lingerTimeout)) // if the connection is closed, the read fails
 	_, _ = io.CopyN(io.Discard, c, lingerBytes)

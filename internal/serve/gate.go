@@ -23,14 +23,14 @@ const (
 	byMemory  = "memory"
 )
 
-// A gate counts connections. It has no clock or lock of its own.
+// A gate enforces the connection limits. The caller supplies the time and does the locking.
 type gate struct {
 	limit, reserve, perAddr int
 	capLocal                bool
 	proxies                 []netip.Prefix
 
 	open    int
-	from    map[netip.Addr]int // by addrKey; only addresses with connections
+	from    map[netip.Addr]int // open connections by addrKey; no zero entries
 	trusted map[netip.Addr]time.Time
 }
 
@@ -130,7 +130,7 @@ func IsTrusted(networks []netip.Prefix, a netip.Addr) bool {
 // IPv6 /64. The zero value is ready for concurrent use.
 type ClientLimiter struct {
 	mu     sync.Mutex             // guards active and client.users
-	active map[netip.Addr]*client // only clients with requests, so the listener's limits bound it
+	active map[netip.Addr]*client // only clients with requests in progress, so the listener's limits bound its size
 }
 
 type client struct {
@@ -141,8 +141,8 @@ type client struct {
 // PerAddr returns Config.PerAddr of the listener that accepted c; negative means no limit.
 func (c *Conn) PerAddr() int { return c.l.cfg.PerAddr }
 
-// Enter waits until the client has fewer than limit requests running, and returns a function to
-// call when the request ends. It returns nil if ctx is done first or limit requests are waiting.
+// Enter waits until the client is below the limit on running requests, and returns a function to
+// call when the request ends. It returns nil if ctx is done first or as many are already waiting.
 func (c *ClientLimiter) Enter(ctx context.Context, a netip.Addr, limit int) (leave func()) {
 	key := addrKey(a)
 	c.mu.Lock()

@@ -22,9 +22,9 @@ type logState struct {
 	suppressed int // rejections not logged since then
 }
 
-// Exceeded logs that a limit with the given value rejected something. limit is its configuration
-// key, such as "[limits] per_address", and must not come from untrusted input. args are additional
-// log attributes.
+// Exceeded logs that a limit with the given value was reached. The limit is named by its
+// configuration key, such as "[limits] per_address", which must not come from untrusted input. The
+// remaining arguments are log attributes.
 func (n *LimitLog) Exceeded(log *slog.Logger, limit string, value int64, args ...any) {
 	suppressed, due := n.due(limit, time.Now())
 	if !due {

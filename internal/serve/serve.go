@@ -55,8 +55,8 @@ type Config struct {
 	Reserve int
 
 	// Refusal formats the reply that a refused connection gets before it is closed, such as "421
-	// 4.7.0 …\r\n". reason is a text such as "Too many connections, at most 50". Leave it nil for
-	// implicit TLS.
+	// 4.7.0 …\r\n". Its argument is a text such as "Too many connections, at most 50". Leave
+	// Refusal nil for implicit TLS.
 	Refusal func(reason string) string
 
 	// TLSReply is the reply after which the peer must speak TLS, such as "220 2.0.0 Ready to start
@@ -64,8 +64,8 @@ type Config struct {
 	// upgrade a connection without notifying their caller.
 	TLSReply []byte
 
-	// Memory is a budget that several listeners share. Each connection reserves ConnBytes of it,
-	// and is refused if that would mean waiting. Nil: no limit.
+	// Memory is a budget that several listeners share; nil means no limit. Each connection reserves
+	// ConnBytes of it, and is refused if that much is not available immediately.
 	Memory    *memory.Budget
 	ConnBytes int64
 
@@ -120,10 +120,10 @@ type Listener struct {
 
 	mu       sync.Mutex // guards the fields below
 	closed   bool
-	refusals int // being written, at most maxRefusals
+	refusals int // refusal replies being written, at most maxRefusals
 	gate     gate
 	open     map[*Conn]struct{}
-	empty    chan struct{} // non-nil while Shutdown waits; closed when open is empty
+	empty    chan struct{} // non-nil while Shutdown waits; closed when the last connection closes
 }
 
 // Wrap returns a Listener that accepts connections from l and takes ownership of it.

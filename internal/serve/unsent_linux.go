@@ -71,8 +71,8 @@ func (c *Conn) Connected() bool {
 const maxUnsent = 64 << 10
 
 // LimitUnsent keeps a TCP connection from queueing megabytes in the kernel for a peer that has
-// stopped reading; a cgroup counts those against the node. Unlike a fixed send buffer, it does not
-// limit throughput on long paths. It does nothing for other connections.
+// stopped reading; that memory counts against the node's cgroup. Unlike a fixed send buffer, it
+// does not limit throughput at high latency. It does nothing for other kinds of connection.
 func LimitUnsent(c net.Conn) {
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {

@@ -14,7 +14,7 @@ import (
 // maxCopies limits the snapshots of one state that are open at the same time.
 const maxCopies = 4
 
-// A Copy holds the parts of a snapshot.
+// A Copy holds the components of a snapshot: its header, database file and pieces.
 type Copy struct {
 	Header  Header
 	File    *FileCopy
@@ -22,14 +22,14 @@ type Copy struct {
 	Release func() // optional; called on close to release the data that the snapshot pins
 }
 
-// Pieces holds the data that a snapshot sends after its database, as pieces with their headers.
+// Pieces holds the data that the database refers to but does not contain, such as message bodies.
 type Pieces interface {
 	io.ReaderAt
 	io.Closer
 }
 
-// Copies tracks the open snapshots of one state. The zero value is ready for concurrent use. Its
-// methods take none of the state's locks, so they may be called with those held.
+// Copies tracks the open snapshots of one state machine. The zero value is ready for concurrent
+// use. Its methods acquire none of the state machine's locks, so the caller may hold those.
 type Copies struct {
 	mu   sync.Mutex // guards the fields below
 	list []*sharedCopy
@@ -48,8 +48,8 @@ type sharedCopy struct {
 }
 
 // Open returns a snapshot of the state, given its last applied index. It reuses a snapshot that is
-// still being copied or is at that index. Otherwise it calls begin with a sequence number to create
-// one. It returns covey.Limit if too many snapshots are open.
+// still being copied or is at that index. Otherwise it creates one by passing a new sequence number
+// to the given function. It returns covey.Limit if too many snapshots are open.
 func (c *Copies) Open(applied uint64, begin func(n uint64) (Copy, error)) (Snapshot, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -75,7 +75,7 @@ func (c *Copy) current(applied uint64) bool {
 	if c.File.Copying() {
 		return true
 	}
-	_, err := c.File.Checksum() // does not block now
+	_, err := c.File.Checksum() // does not block, because the copying has ended
 	return err == nil && c.Header.Index == applied
 }
 
@@ -110,7 +110,7 @@ func (s *sharedCopy) release() error {
 
 // close frees the snapshot's resources. It is idempotent.
 func (s *sharedCopy) close() error {
-	s.copy.File.Stop() // a reader may be waiting for it
+	s.copy.File.Stop() // wakes a reader that is waiting for the copy while holding s.mu
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {

@@ -175,8 +175,8 @@ func (r *Receiver) End() error {
 // receiver.
 const stageSlack = 64 << 20
 
-// A Staging assembles a snapshot's database next to the database that it will replace. It is not
-// safe for concurrent use.
+// A Staging writes a received snapshot's database to a temporary file next to the database that it
+// will replace. It is not safe for concurrent use.
 type Staging struct {
 	fs      durable.FS
 	path    string // path of the database to be replaced
@@ -205,8 +205,8 @@ func (s *Staging) Begin(h Header) error {
 	return err
 }
 
-// Write appends the next bytes of the database. It returns true after the last ones, when SQLite
-// may open the file.
+// Write appends the next bytes of the database. It returns true once the database is complete, and
+// SQLite may then open the file.
 func (s *Staging) Write(p []byte) (complete bool, err error) {
 	if _, err := s.file.WriteAt(p, s.written); durable.IsFull(err) {
 		return false, covey.Errorf(covey.DiskFull, "%w", err)

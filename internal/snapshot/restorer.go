@@ -29,7 +29,7 @@ type Target interface {
 type BaseRestorer struct {
 	name string // name of the state, for errors
 
-	mu       sync.Mutex // Abort may be called at any time; acquired before the state's locks
+	mu       sync.Mutex // needed because Abort may be called at any time; acquired before the state machine's locks
 	target   Target
 	in       *Receiver
 	staged   bool
@@ -99,8 +99,8 @@ func (i *BaseRestorer) Abort() error {
 	return nil
 }
 
-// Install swaps in the staged snapshot by calling replace. applied is the state's last applied
-// index. It returns covey.Invalid if nothing is staged or the snapshot is older than applied.
+// Install swaps in the staged snapshot by calling replace. It returns covey.Invalid if nothing is
+// staged or the snapshot is older than the given last applied index of the state machine.
 func (i *BaseRestorer) Install(applied uint64, replace func() error) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()

@@ -30,8 +30,8 @@ type Source struct {
 // NewSource returns the Source for the database at path. It does no I/O.
 func NewSource(fsys durable.FS, path string) *Source { return &Source{fs: fsys, path: path} }
 
-// Copy starts copying the file to name, and also returns the file's size. The caller must have just
-// made a checkpoint, and no other copy may be in progress.
+// Copy starts copying the database to the named file, and also returns its size. The caller must
+// have just made a checkpoint, and no other copy may be in progress.
 func (s *Source) Copy(name string) (*FileCopy, int64, error) {
 	if s.file == nil {
 		f, err := s.fs.Open(s.path, os.O_RDONLY, 0)
@@ -145,7 +145,7 @@ func (s *Stream) readAt(p []byte, off int64) (int, error) {
 	return copy(p, appendEnd(nil, sum)[off-s.offsets[2]:]), nil
 }
 
-// part reads from one section of the stream into p. left is the number of bytes remaining in it.
+// part reads from one section of the stream into p, up to the given number of remaining bytes.
 func (s *Stream) part(r io.ReaderAt, p []byte, off, left int64) (int, error) {
 	p = p[:min(int64(len(p)), left)]
 	n, err := r.ReadAt(p, off)

@@ -13,9 +13,9 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 )
 
-// Create creates an empty database with mode 0600 if there is none at path. SQLite would make it
-// readable by others, and gives its auxiliary files the database's mode. The name is durable only
-// after an fsync of the directory.
+// Create creates an empty database with mode 0600 if there is none at path. Left to SQLite, the
+// database and its auxiliary files would be world-readable. The new file is durable only after an
+// fsync of its directory.
 func Create(fsys durable.FS, path string) error {
 	f, err := fsys.Open(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -63,8 +63,8 @@ func uri(path, vfs string, params url.Values) (string, error) {
 // After a failed fsync, the write-ahead log may not be on disk even if a later fsync succeeds, so a
 // crash during a checkpoint could leave a half-updated database with no log to repair it.
 func Abandon(conn *sqlite.Conn) error {
-	// SQLite checks for an interrupt before it writes a page. The send below hands over to the
-	// goroutine that raises the interrupt, and Close waits for that goroutine.
+	// SQLite checks for an interrupt before it writes a page. The send below wakes the goroutine
+	// that raises the interrupt, and Close waits for that goroutine.
 	interrupt := make(chan struct{})
 	conn.SetInterrupt(interrupt)
 	interrupt <- struct{}{}

@@ -4,7 +4,7 @@ package thread
 // are being joined and split. Walking up from each message would take n² steps for a chain of n.
 //
 // Each tree is divided into downward paths. The nodes of a path form a splay tree, with ancestors
-// to the left. At the root of the splay tree, up points to the parent of the path's top node.
+// to the left. In the root of a splay tree, the field up holds the parent of the path's top node.
 type paths []path
 
 type path struct{ up, left, right int32 }

@@ -65,8 +65,8 @@ func (b *Builder) bySubject(order []int32) {
 	}
 }
 
-// prune is step 3 of REFERENCES. It removes every dummy except at the root of a thread with two or
-// more children.
+// prune is step 3 of REFERENCES. It removes the dummies (placeholders for missing messages), except
+// for a dummy that is the root of a thread and has two or more children.
 func (b *Builder) prune(order []int32) {
 	children := make(map[int32]int)
 	for _, n := range order {

@@ -40,7 +40,7 @@ type Builder struct {
 
 // A node is a message, or a dummy for an ID that is referenced but belongs to no message.
 type node struct {
-	number  uint32 // 0: a dummy
+	number  uint32 // message number, or 0 for a dummy
 	parent  int32
 	child   int32 // first child
 	next    int32 // next sibling
@@ -48,7 +48,7 @@ type node struct {
 	arrived int64
 	subject message.Key
 	isReply bool
-	mark    bool // has or had children; in arrange: already listed as a root
+	mark    bool // has or had children; the method arrange reuses it for dummies already listed as roots
 }
 
 func (n *node) dummy() bool { return n.number == 0 }
@@ -58,9 +58,9 @@ func New(a Algorithm) *Builder {
 	return &Builder{algorithm: a, nodes: make([]node, 1), paths: make(paths, 1), ids: make(map[message.Key]int32)}
 }
 
-// Add adds a message. Messages must be added in mailbox order, with ascending number, which
-// identifies the message in the response. arrived is its internal date in Unix seconds. Add does
-// not retain h.
+// Add adds a message, given the number that identifies it in the response and its internal date in
+// Unix seconds. Messages must be added in mailbox order, with ascending numbers. Add does not
+// retain h.
 func (b *Builder) Add(number uint32, arrived int64, h *message.Heading) {
 	n := b.nodeFor(h.ID)
 	m := &b.nodes[n]

@@ -33,18 +33,18 @@ type Disk struct {
 	mu     sync.Mutex
 	boots  int                 // counts crashes, which invalidate open files
 	dirs   map[string]bool     // directories
-	live   map[string]*inode   // what Open finds
-	stable map[string]*inode   // what survives a crash
+	live   map[string]*inode   // the files that are visible now, by name
+	stable map[string]*inode   // the files whose names survive a crash
 	names  map[string][]nameOp // by directory: name changes since its last SyncDir
 	free   int64               // bytes left; negative: no limit
 	faults []*Fault
 	ops    int // mutating operations so far
-	stop   int // the power fails when ops reaches this; 0: never
+	stop   int // the value of Disk.ops at which the power fails; 0 for never
 }
 
 var _ durable.FS = (*Disk)(nil)
 
-// A nameOp is a change to a directory: name now refers to node, or is removed if node is nil.
+// A nameOp is a change to a directory entry. A nil node means that the entry was removed.
 type nameOp struct {
 	name string
 	node *inode

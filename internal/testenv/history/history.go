@@ -32,7 +32,7 @@ type Change struct {
 	IDs  []int
 }
 
-// A Result is the response to an operation. Zero values were not reported.
+// A Result is the response to an operation. A field is zero if the response did not include it.
 type Result struct {
 	UID   uint32 // assigned by an add or a move
 	Count int    // number of messages; always reported by a read
@@ -124,7 +124,7 @@ func (a Account) hash() uint64 {
 }
 
 // Check reports whether the events are linearizable, starting from the given state. The result is
-// undecided if the search takes longer than limit.
+// porcupine.Unknown if the search exceeds the time limit.
 func Check(from Account, events []Event, limit time.Duration) porcupine.CheckResult {
 	model := porcupine.Model{
 		Init: func() any { return from },

@@ -78,7 +78,7 @@ func (c *Conn) response() (r Response, err error) {
 	}
 }
 
-// A View is the state of a mailbox according to SELECT or EXAMINE, followed by a FETCH of all
+// A View is the state of a mailbox as reported by SELECT or EXAMINE and a subsequent FETCH of all
 // messages.
 type View struct {
 	Validity, Next uint32

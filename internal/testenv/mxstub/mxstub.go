@@ -35,7 +35,7 @@ type Config struct {
 	TLS         TLS
 	ImplicitTLS bool // implicit TLS, as on port 465
 
-	MaxConns      int           // concurrent connections, then 421; 0 means no limit, here and below
+	MaxConns      int           // concurrent connections, beyond which the greeting is 421; 0 means no limit, here and below
 	MaxMessages   int           // per connection; then MAIL gets 421
 	MaxRecipients int           // per transaction; then RCPT gets 452 4.5.3
 	Greylist      time.Duration // how long a new triplet of source address, sender and recipient gets 451
@@ -57,7 +57,7 @@ const (
 // A Step is the response to one command. The zero Step is the default response.
 type Step struct {
 	Delay time.Duration // before anything else
-	Reply string        // with its code; CRLF is added if missing. "": the default if Then is Continue, else none
+	Reply string        // includes the code; CRLF is optional. If empty, the default reply is sent only for Continue
 	Then  Action
 }
 
@@ -201,7 +201,7 @@ func (s *Server) Mails() []Mail {
 	return slices.Clone(s.mails)
 }
 
-// Copies returns how many messages containing text, such as a Message-ID, a recipient has received.
+// Copies counts a recipient's messages that contain the given text, such as a Message-ID.
 func (s *Server) Copies(to, text string) int {
 	n := 0
 	for _, m := range s.Mails() {
@@ -214,7 +214,7 @@ func (s *Server) Copies(to, text string) int {
 	return n
 }
 
-// greylisted reports whether a triplet is still too new.
+// greylisted reports whether a combination of source, sender and recipient is still deferred.
 func (s *Server) greylisted(triplet string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -42,8 +42,8 @@ func (l *Log) String() string {
 	return l.text.String()
 }
 
-// WaitFor waits up to Timeout for cond to become true; what describes it in the failure message.
-// Other effects that accompany cond may happen slightly later and need their own wait.
+// WaitFor waits up to Timeout for cond to become true, and otherwise fails the test with the given
+// description. Side effects that accompany cond may happen slightly later and need their own wait.
 func WaitFor(t testing.TB, what string, cond func() bool) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)

@@ -91,7 +91,7 @@ func (s *session) replace(c *command) error {
 		return tryCreate(err)
 	}
 	if _, err := s.view.Remove(s.ctx, uids); errors.Is(err, covey.Unknown) {
-		return err // keep the new message: the old one may be gone
+		return err // keep the new message: the old one may have been removed
 	} else if err != nil {
 		return s.rollBack(placed, err)
 	}
@@ -99,8 +99,8 @@ func (s *session) replace(c *command) error {
 	return nil
 }
 
-// rollBack removes the messages stored so far. It returns cause, or covey.Unknown if the removal
-// fails.
+// rollBack removes the messages stored so far. It returns the error that caused the rollback, or
+// covey.Unknown if the removal fails.
 func (s *session) rollBack(placed []storage.Placed, cause error) error {
 	if len(placed) > 0 && s.account.Withdraw(s.ctx, placed) != nil {
 		return covey.Errorf(covey.Unknown, "cannot roll back stored messages after error: %v", cause)

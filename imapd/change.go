@@ -98,7 +98,7 @@ func (s *session) store(c *command) error {
 	return s.writeStoreResult(c, q, uids, s.takeFlagUpdates(uids), res)
 }
 
-// writeStoreResult sends the responses to a STORE of uids. The "others" set holds the UIDs that
+// writeStoreResult sends the responses to a STORE. The "others" argument is the subset of uids that
 // another session has also changed.
 func (s *session) writeStoreResult(c *command, q *storeQuery, uids, others []storage.UIDRange, res *storage.Result) error {
 	conflicts, report := uidset.Intersect(uids, res.Conflicts), uids

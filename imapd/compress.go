@@ -29,7 +29,7 @@ func (s *session) compress(c *command) error {
 		return c.err
 	case s.deflate != nil:
 		return &imap.Error{Type: imap.StatusResponseTypeBad, Code: "COMPRESSIONACTIVE", Text: "DEFLATE is already active"}
-	case s.in.br.Buffered() > 0: // it is unclear whether that data is compressed
+	case s.in.br.Buffered() > 0: // the buffered input may or may not be compressed
 		return bad("Commands cannot be pipelined after COMPRESS")
 	}
 	s.compressNext = true

@@ -27,9 +27,9 @@ func (s *session) enableCondstore() {
 
 // addHighestModSeq adds HIGHESTMODSEQ to the tagged response e when the client could not infer it:
 // while expunges are unreported, and just after they are reported (RFC 7162 sections 3.2, 3.2.7 and
-// 6). Without it, the client would resync from the highest mod-sequence it has seen. That can be
-// too high: a fetched message may be newer than the view, and unreported changes to other messages
-// may have the same mod-sequence.
+// 6). The client would otherwise resync from the highest mod-sequence it has seen, which can be too
+// high: a fetched message may be newer than the view, and unreported changes to other messages may
+// have the same mod-sequence.
 func (s *session) addHighestModSeq(e *imap.Error) {
 	if s.view == nil || !s.condstore {
 		return
@@ -131,8 +131,8 @@ func (s *session) resync(r *resync) error {
 	return nil
 }
 
-// writeVanishedEarlier reports which of the known messages were expunged after the given
-// mod-sequence, and returns the messages that have changed since then.
+// writeVanishedEarlier reports which of the given UIDs were expunged after the given mod-sequence,
+// and returns the messages that have changed since then.
 func (s *session) writeVanishedEarlier(since covey.ModSeq, known []storage.UIDRange) ([]storage.Message, error) {
 	ch, err := s.view.Since(since)
 	if err != nil {

@@ -53,11 +53,11 @@ type Config struct {
 	Register  logon.Register // records the sessions that log in through this Server; may be nil
 
 	// Alike reports whether all nodes offer the same capabilities, which is false during some
-	// upgrades. Nil means that they do.
+	// upgrades. A nil function is treated as true.
 	Alike func() bool
 
-	// Latest reports whether all nodes support the capabilities that are new in this release. They
-	// are not advertised until then. Nil means that they do.
+	// Latest reports whether all nodes support the capabilities that are new in this release. Those
+	// are advertised only once it returns true. A nil function is treated as true.
 	Latest func() bool
 
 	// Zone is the time zone for SEARCH dates and INTERNALDATE. The default is the host's zone.
@@ -76,7 +76,7 @@ type Config struct {
 	IdleTime   time.Duration // timeout between commands and in IDLE; default 31 minutes (RFC 3501 section 5.4 requires 30)
 	ReadTime   time.Duration // timeout for the rest of a command, and for each read of a message; default 1 minute
 	WriteTime  time.Duration // timeout for writing each 16 KiB; default 5 minutes
-	SearchTime time.Duration // running time limit for one SEARCH (4 times as long including waits); default 10 minutes
+	SearchTime time.Duration // time limit for one SEARCH, or 4 times this if waits are included; default 10 minutes
 
 	// ProgressTime is the interval between progress reports during a SEARCH. The default is 10
 	// seconds.
@@ -143,7 +143,7 @@ type Metrics struct {
 	Sessions prometheus.Gauge       // currently logged in
 	Logins   *prometheus.CounterVec // by result
 	Commands *prometheus.CounterVec // by name
-	Refused  *prometheus.CounterVec // by reason
+	Refused  *prometheus.CounterVec // rejected commands and sessions, by reason
 }
 
 // NewMetrics returns new, unregistered metrics.

@@ -38,7 +38,7 @@ type fetcher struct {
 
 	start int    // offset of the current response in buf, or -1 if it is partly sent
 	sep   string // separator before the next item
-	parts []part // of the current message
+	parts []part // the opened parts of the current message
 }
 
 // A part is a fetchPart opened for one message.
@@ -156,7 +156,6 @@ func (p *fetchPart) whole() bool {
 	return p.body != nil && len(p.body.Part) == 0 && p.body.Specifier == imap.PartSpecifierNone
 }
 
-// batch sends the responses for one batch of messages.
 func (f *fetcher) batch(msgs []*storage.Message) error {
 	var marked map[covey.UID]*storage.Message
 	if f.seen {
@@ -178,7 +177,7 @@ func (f *fetcher) batch(msgs []*storage.Message) error {
 	return nil
 }
 
-// writeSeenFlags reports the new \Seen flag of messages whose FETCH response will not be sent.
+// writeSeenFlags reports that \Seen was set on messages whose FETCH response will not be sent.
 func (f *fetcher) writeSeenFlags(msgs []*storage.Message, marked map[covey.UID]*storage.Message) {
 	for _, m := range msgs {
 		if now := marked[m.UID]; now != nil {

@@ -145,7 +145,7 @@ func (p *fetchParser) item() {
 	}
 }
 
-// add adds a part to the query under the label just parsed.
+// add adds a part to the query, with p.label as its response name.
 func (p *fetchParser) add(part fetchPart) {
 	part.name = string(p.label)
 	p.q.parts = append(p.q.parts, part)

@@ -121,8 +121,8 @@ func (s *session) writeExists(messages uint32) {
 	}
 }
 
-// updateRecent determines which new messages no other session has seen (RFC 3501 section 2.3.2). A
-// read-only session leaves them recent for others.
+// updateRecent adds to s.recent the new messages that no other session has seen (RFC 3501 section
+// 2.3.2). A read-only session leaves them recent for other sessions too.
 func (s *session) updateRecent() {
 	last := s.view.LastUID()
 	if last <= s.recentChecked {

@@ -94,8 +94,8 @@ func (s *scanner) rest(message func(text []byte) bool) (frame, error) {
 
 var errTooLong = errors.New("line too long")
 
-// line appends the next line to buf and returns it without the line ending. limit is called after
-// each read and returns the maximum line length.
+// line appends the next line to s.buf and returns it without the line ending. The callback is
+// called after each read and returns the maximum line length.
 func (s *scanner) line(limit func() int) ([]byte, error) {
 	start := len(s.buf)
 	for {
@@ -126,7 +126,7 @@ func midCommand(err error, started bool) error {
 	return err
 }
 
-// literal reads an admitted literal and appends it as a quoted string.
+// literal reads a literal that is within the limits and appends it to s.buf as a quoted string.
 func (s *scanner) literal(lit *literal, c *frameState) error {
 	if !lit.nonSync {
 		if err := s.more(); err != nil {

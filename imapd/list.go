@@ -101,7 +101,7 @@ func (c *cursor) patterns() (list []string, several bool) {
 	return list, several
 }
 
-// each loads the account's folders and calls show for each one.
+// each loads the account's folders and calls the given function with the index of each one.
 func (l *listing) each(patterns []string, show func(i int) error) error {
 	ctx, cancel := l.s.op()
 	defer cancel()
@@ -287,8 +287,8 @@ func (l *listing) attrs(i int) []imap.MailboxAttr {
 	return attrs
 }
 
-// hasDescendant reports whether any descendant of folder i satisfies ok. Descendants need not
-// follow their parent directly: "a-b" sorts between "a" and "a/b".
+// hasDescendant reports whether any descendant of folder i satisfies the predicate. Descendants
+// need not follow their parent directly: "a-b" sorts between "a" and "a/b".
 func (l *listing) hasDescendant(i int, ok func(*mailbox.Folder) bool) bool {
 	prefix := l.folders[i].Name + string(delimiter)
 	for j, _ := l.find(prefix); j < len(l.folders) && strings.HasPrefix(l.folders[j].Name, prefix); j++ {
@@ -300,8 +300,8 @@ func (l *listing) hasDescendant(i int, ok func(*mailbox.Folder) bool) bool {
 }
 
 // A matcher matches names against one LIST pattern (RFC 3501 section 6.3.8). It simulates an NFA
-// with a bit set of states, so the cost is at most the pattern length times the name length, with
-// no backtracking.
+// with a bit set of states, so the cost is at most the pattern length times the name length. Here,
+// a literal is a byte of the pattern that is not a wildcard.
 type matcher struct {
 	literals string
 	level    bool              // the pattern ends in "%"

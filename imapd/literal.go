@@ -53,7 +53,7 @@ func (a *literalReader) Read(p []byte) (int, error) {
 }
 
 // isMessage reports whether the next literal is message data for APPEND or REPLACE, as opposed to a
-// mailbox name or URL. text is the command up to that literal.
+// mailbox name or URL. The argument is the command up to that literal.
 func isMessage(text []byte) bool {
 	cmd := parseCommand(text)
 	cmd.more()

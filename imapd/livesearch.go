@@ -32,7 +32,7 @@ type liveSearch struct {
 	items *fetchQuery        // items to send for new messages, or nil
 	found []storage.UIDRange // the result in UID order
 	order []covey.UID        // the result in sort order; nil for SEARCH
-	since covey.ModSeq       // later changes have not been evaluated yet
+	since covey.ModSeq       // changes after this mod-sequence have not been evaluated yet
 	last  covey.UID          // messages with higher UIDs are new
 }
 
@@ -273,7 +273,7 @@ func (s *session) insert(c *scan, l *liveSearch, added []storage.UIDRange) error
 			return err
 		}
 		existing := runs(t.uids)
-		s.writeResultChange(l, "REMOVEFROM", l.remove(storage.Subtract(l.found, uidset.Intersect(l.found, existing)))) // expunged but not yet reported
+		s.writeResultChange(l, "REMOVEFROM", l.remove(storage.Subtract(l.found, uidset.Intersect(l.found, existing)))) // messages expunged but not yet reported
 		l.order = t.order()
 	} else if err := s.insertEach(c, l, t); err != nil {
 		return err

@@ -50,7 +50,7 @@ type batch struct {
 
 // readBatch reads the first messages of q. It reserves memory to hold them all and to process the
 // most expensive one, as estimated by the cost function. If memory is short, it drops the messages,
-// calls wait and tries again.
+// calls the wait function and tries again.
 func (s *session) readBatch(ctx context.Context, q storage.Query, cost func(*storage.Message) int64, wait func(int64) error) (batch, error) {
 	for {
 		var b batch
@@ -84,7 +84,7 @@ func (s *session) readBatch(ctx context.Context, q storage.Query, cost func(*sto
 // by the callback. A corrupt summary is reported later, when the message is processed.
 func summaryMemory(m *storage.Message, more func(*message.Summary) int64) int64 {
 	n := message.DecodeMemory(m.Summary)
-	if m.Size <= unreservedMemory/8 { // small messages need little, so avoid decoding twice
+	if m.Size <= unreservedMemory/8 { // a small message needs little memory, so skip the extra decoding
 		return n
 	}
 	if sum, err := message.Decode(m.Summary); err == nil {

@@ -21,8 +21,8 @@ const delimiter = '/'
 var mutf7 = base64.NewEncoding("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+,").
 	WithPadding(base64.NoPadding).Strict()
 
-// decodeName decodes modified UTF-7. ok is false unless wire is exactly what encodeName would
-// produce.
+// decodeName decodes modified UTF-7. It returns false unless the input is exactly what encodeName
+// would produce.
 func decodeName(wire string) (name string, ok bool) {
 	if len(wire) > 8*storage.MaxNameLength {
 		return "", false

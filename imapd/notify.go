@@ -11,7 +11,7 @@ import (
 // Limits for NOTIFY.
 const (
 	maxNames   = 1000 // names in one event group
-	maxWatched = 5000 // mailboxes per account, if the client watches any besides the selected one
+	maxWatched = 5000 // mailboxes per account, if the client watches any unselected mailbox
 )
 
 // events is a set of NOTIFY event types (RFC 5465 section 5).

@@ -234,8 +234,8 @@ func (s *session) notifyListChanges() error {
 	return nil
 }
 
-// wantsName reports whether the client has asked to be notified of a name change. It checks both
-// the old and the new name and subscription state.
+// wantsName reports whether the client has asked to be notified of a name change. It checks the
+// name and the subscription state, both before and after the change.
 func (n *notifyState) wantsName(c *nameChange, oldList, newList []mailboxState) bool {
 	for _, name := range []string{c.name, c.old} {
 		before, after := findState(oldList, name), findState(newList, name)
@@ -309,8 +309,8 @@ func (s *session) recordOwnNames(names ...string) {
 	}
 }
 
-// recordOwnMessages records that the client has added messages to a mailbox. steps is the number of
-// mod-sequences that this used.
+// recordOwnMessages records that the client has added messages to a mailbox. The last argument is
+// the number of mod-sequences that adding them used.
 func (s *session) recordOwnMessages(placed []storage.Placed, steps int) {
 	if s.notifier == nil || len(placed) == 0 {
 		return

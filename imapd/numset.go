@@ -13,7 +13,7 @@ import (
 
 // A numSet is an RFC 3501 sequence-set of message numbers or UIDs.
 type numSet struct {
-	ranges imap.SeqSet // the ends may be reversed; 0 means "*"
+	ranges imap.SeqSet // Start may be greater than Stop; 0 means "*"
 	saved  bool        // "$": the result of the last SEARCH (RFC 5182)
 }
 
@@ -23,7 +23,6 @@ func (c *cursor) spSet() numSet {
 	return c.set()
 }
 
-// set parses a sequence-set.
 func (c *cursor) set() numSet {
 	if c.accept('$') {
 		return numSet{saved: true}
@@ -95,8 +94,8 @@ func appendRanges(b []byte, rs []storage.UIDRange) []byte {
 
 func appendNumber(b []byte, n uint32) []byte { return strconv.AppendUint(b, uint64(n), 10) }
 
-// A partial is a range of positions in a result, counted from 1 at the start or the end (RFC 9394
-// section 3.1). The zero value means that PARTIAL was not given.
+// A partial is a range of positions in a result (RFC 9394 section 3.1). Position 1 is the first
+// message, or the last if fromEnd is set. The zero value means that PARTIAL was not given.
 type partial struct {
 	first, last uint32 // first <= last
 	fromEnd     bool

@@ -48,8 +48,7 @@ func preauthLimits() limits {
 	return limits{line: 8 << 10, literal: 1 << 10, literals: 2, total: 2 << 10, depth: 2}
 }
 
-// A preauth serves a client that has not logged in. It is the only code that such a client can
-// reach.
+// A preauth serves a client that has not logged in. Such a client can reach no other code.
 type preauth struct {
 	s          *Server
 	raw        net.Conn // as accepted
@@ -166,7 +165,7 @@ func (f *preauth) dispatch(cmd *command) (*imap.Error, error) {
 	return bad("Unknown command or login required"), nil
 }
 
-// simple sends lines and a tagged OK for a command whose arguments have been parsed.
+// simple sends the given lines and a tagged OK for a command whose arguments have been parsed.
 func (f *preauth) simple(cmd *command, lines string) (*imap.Error, error) {
 	if cmd.end() != nil {
 		f.closing = false

@@ -19,7 +19,7 @@ const Service = "imap"
 // byeNodeLost is sent to a client when the node that runs its session becomes unreachable.
 const byeNodeLost = "* BYE [UNAVAILABLE] Server unavailable, please reconnect\r\n"
 
-// admit finds the node that should run the session for l, and admits the session there.
+// admit finds the node that should run l's session and counts it toward the session limit there.
 func (s *Server) admit(ctx context.Context, l *login) error {
 	if s.cfg.Homes != nil {
 		home, err := s.cfg.Homes.Home(ctx, Service, relay.Login{
@@ -48,7 +48,7 @@ func (s *Server) relay(conn net.Conn, l login) {
 		c.Trust()
 		c.Renew(serve.Limits{Idle: s.cfg.IdleTime + time.Minute, Write: s.cfg.WriteTime + time.Minute})
 	}
-	_ = conn.SetDeadline(time.Time{}) // the next read reports a closed connection
+	_ = conn.SetDeadline(time.Time{}) // if the connection is closed, the next read fails
 	r := relay.New(conn, l.upstream, byeNodeLost)
 	s.mu.Lock()
 	s.relays[r] = l.Account
@@ -57,7 +57,7 @@ func (s *Server) relay(conn net.Conn, l login) {
 	if stopping {
 		r.Stop()
 	}
-	if s.revoked(l.Account) { // revoked after login but before Recheck could see it
+	if s.revoked(l.Account) { // Recheck may have run before r was added to s.relays
 		r.Dismiss(byeRevoked)
 	}
 	start := time.Now()

@@ -163,7 +163,7 @@ func (o *output) write() {
 			out = o.deflate.append(o.getBuffer(), o.buf)
 			defer o.putBuffer(out)
 		}
-		_ = o.w.SetWriteDeadline(time.Now().Add(o.writeTimeout)) // the write reports a closed connection
+		_ = o.w.SetWriteDeadline(time.Now().Add(o.writeTimeout)) // if the connection is closed, the write fails
 		n, err := o.w.Write(out)
 		o.written += int64(n)
 		o.broken = err != nil

@@ -11,10 +11,8 @@ import (
 	"github.com/covey-mail/covey/directory"
 )
 
-// errCancelled means that the client canceled the exchange.
 var errCancelled = errors.New("authentication cancelled")
 
-// errNoBase64 means that a response is not valid base64.
 var errNoBase64 = errors.New("not base64")
 
 // authenticate handles AUTHENTICATE (RFC 3501 section 6.2.2 and RFC 4959).
@@ -71,8 +69,8 @@ func carriesKind(err error) bool {
 	return errors.As(err, &e) || errors.As(err, &k)
 }
 
-// exchange runs a SASL exchange to completion. failure is an authentication error, and err is a
-// connection error.
+// exchange runs a SASL exchange to completion. The first result is an authentication error, and the
+// second is a connection error.
 func (f *preauth) exchange(server sasl.Server, response []byte) (failure, err error) {
 	for {
 		challenge, done, failure := server.Next(response)

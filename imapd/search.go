@@ -121,7 +121,8 @@ func (s *session) writeESearch(c *command, found []storage.UIDRange, o *searchOp
 }
 
 // savedPart returns the value of "$", in UID order. With MIN, MAX or PARTIAL and without ALL or
-// COUNT, it includes only those messages (RFC 5182 section 2.1, RFC 9394 section 3.2).
+// COUNT, that is only the messages these options select (RFC 5182 section 2.1, RFC 9394 section
+// 3.2).
 func savedPart(found []storage.UIDRange, o *searchOptions) []storage.UIDRange {
 	subset := o.ReturnMin || o.ReturnMax || o.partial.first != 0
 	if len(found) == 0 || !subset || o.ReturnAll || o.ReturnCount {

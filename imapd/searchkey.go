@@ -79,7 +79,7 @@ func parseSearch(c *command) (*searchQuery, error) {
 		q.sort = c.sortKeys()
 		p.spCharset()
 		if !q.extended {
-			p.optionalReturn(c, q) // misplaced, but unambiguous
+			p.optionalReturn(c, q) // RETURN is not valid in this position, but is unambiguous
 		}
 		q.key = p.program()
 	} else {

@@ -21,8 +21,8 @@ type Server struct {
 	cfg       Config
 	buffers   sync.Pool // of *[]byte; see output
 	deflaters deflaters
-	conns     sync.WaitGroup // connection goroutines; call Add only from one of them, or under mu before stopping is set
-	waiting   sync.WaitGroup // goroutines that wait for conns
+	conns     sync.WaitGroup // connection goroutines; call Add only from one of them, or under mu while !stopping
+	waiting   sync.WaitGroup // goroutines blocked in conns.Wait
 	notices   serve.LimitLog
 
 	mu        sync.Mutex // guards the following fields
@@ -91,7 +91,7 @@ func (s *Server) accept(conn net.Conn) {
 		_ = conn.Close() // no greeting was sent
 		return
 	}
-	_ = conn.SetReadDeadline(time.Now().Add(s.cfg.LoginTime)) // the next read reports a closed connection
+	_ = conn.SetReadDeadline(time.Now().Add(s.cfg.LoginTime)) // if the connection is closed, the next read fails
 	s.preauths[f] = struct{}{}
 	s.conns.Go(func() { s.greet(f) })
 }

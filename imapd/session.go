@@ -187,8 +187,8 @@ func (s *session) next() (frame, error) {
 }
 
 // complete sends the updates and the tagged response for a command. After a failed command, it
-// sends updates only if some are already pending. Those were collected by a rejected STORE, and if
-// delayed they could arrive after newer flags.
+// sends updates only if a rejected STORE has left some pending. If those were delayed, they could
+// reach the client after newer flags.
 func (s *session) complete(cmd *command, err error) error {
 	if cmd.err == nil {
 		s.errorCount = 0
@@ -256,7 +256,7 @@ func (s *session) setReadTimeout(d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.stopping {
-		_ = s.conn.SetReadDeadline(time.Now().Add(d)) // the next read reports a closed connection
+		_ = s.conn.SetReadDeadline(time.Now().Add(d)) // if the connection is closed, the next read fails
 	}
 }
 
@@ -320,8 +320,8 @@ func (s *session) byeFor(err error) *imap.Error {
 	case errors.Is(err, covey.Invalid):
 		return bye("", "Invalid compressed data")
 	case s.deflate != nil && s.login.ended == nil:
-		// The relaying node may have stopped. It cannot insert its own BYE into a compressed
-		// stream.
+		// The relaying node may be shutting down. It cannot insert its own BYE into a compressed
+		// stream, so send one from here.
 		if s.server.revoked(s.login.Account) {
 			return revokedBye()
 		}

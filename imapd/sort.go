@@ -17,7 +17,7 @@ import (
 // maxSortKeys limits the number of keys in one SORT. There are only nine distinct ones.
 const maxSortKeys = 20
 
-// maxSortText is the number of leading bytes of a text that are compared.
+// maxSortText is the number of leading bytes of a subject or address that SORT compares.
 const maxSortText = 256
 
 // A sortField is a message attribute to sort by.

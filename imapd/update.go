@@ -19,7 +19,7 @@ import (
 func (s *session) writeUpdates(c *command) error {
 	o := mailbox.PollOptions{Expunge: !c.usesSeqNums, Sync: c.name == "NOOP" || c.name == "CHECK"}
 	switch c.name {
-	case "SELECT", "EXAMINE", "LOGOUT": // there are no updates, or no use for them
+	case "SELECT", "EXAMINE", "LOGOUT": // these have no updates, or the client does not need them
 		return nil
 	case "FETCH", "STORE", "SEARCH", "SORT", "THREAD":
 		o = mailbox.PollOptions{}

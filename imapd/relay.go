@@ -96,7 +96,7 @@ func (s *Server) resume(id covey.AccountID) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.stopping { // shutdown began after enter
+	if s.stopping { // shutdown began after the session was counted
 		return covey.Errorf(covey.Unavailable, "server is stopping")
 	}
 	s.conns.Add(1)

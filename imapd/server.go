@@ -177,7 +177,7 @@ func (s *Server) enter(id covey.AccountID) error {
 	return nil
 }
 
-// leave undoes enter.
+// leave decrements an account's session count.
 func (s *Server) leave(id covey.AccountID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

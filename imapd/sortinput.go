@@ -15,7 +15,7 @@ type need uint8
 
 const (
 	needNothing  need = iota // only size and internal date
-	needHeading              // sent date and threading metadata (sortInput.heading)
+	needHeading              // sent date and threading data (sortInput.heading)
 	needEnvelope             // subject and addresses (sortInput.envelope)
 )
 
@@ -40,7 +40,7 @@ func (m *sortInput) sent() int64 {
 	return m.Date.Unix()
 }
 
-// errNoHeading stops a batch at a message whose threading metadata has not been backfilled yet.
+// errNoHeading stops a batch at a message whose threading data has not been backfilled yet.
 var errNoHeading = errors.New("message has no heading")
 
 // readSortInputs calls fn for each message in UID order. fn must not retain its argument.

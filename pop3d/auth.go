@@ -121,8 +121,8 @@ func (s *session) auth(ctx context.Context, arg string) error {
 	return s.completeLogin(ctx, *acct)
 }
 
-// exchange runs a SASL exchange to completion. response is the initial response, or nil if there is
-// none.
+// exchange runs a SASL exchange to completion, starting with the client's initial response, which
+// is nil if there is none.
 func (s *session) exchange(server sasl.Server, response []byte) error {
 	for {
 		challenge, done, err := server.Next(response)

@@ -20,7 +20,7 @@ type maildrop struct {
 	marked  uint32
 
 	next       uint32            // the number after the last requested message
-	prefetched []storage.Message // prefetched messages, in ascending order
+	prefetched []storage.Message // in ascending order
 	prefetch   uint32            // size of the last prefetch
 }
 

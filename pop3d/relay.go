@@ -41,7 +41,7 @@ func (s *session) relay(upstream net.Conn) error {
 		_ = upstream.Close() // ends the remote session
 		return disconnect("connection lost")
 	}
-	_ = s.conn.SetReadDeadline(time.Time{}) // the next read reports a closed connection
+	_ = s.conn.SetReadDeadline(time.Time{}) // if the connection is closed, the next read fails
 	r := relay.New(s.conn, upstream, replyNodeLost)
 	srv := s.srv
 	srv.mu.Lock()
@@ -51,7 +51,7 @@ func (s *session) relay(upstream net.Conn) error {
 	if stopping {
 		r.Stop()
 	}
-	if srv.revoked(srv.ctx, s.account) { // revoked after login but before Recheck could see it
+	if srv.revoked(srv.ctx, s.account) { // Recheck may have run before r was added to srv.relays
 		r.Dismiss(replyRevoked)
 	}
 	s.bytesSent = r.Run()
@@ -71,8 +71,8 @@ func (s *Server) Resume(conn net.Conn, from relay.Login) {
 	s.start(ss)
 }
 
-// relayed implements link for a client that is connected to another node, which enforces the
-// limits.
+// relayed implements the link interface for a client that is connected to another node. That node
+// enforces the connection limits.
 type relayed struct {
 	net.Conn
 	remote netip.Addr

@@ -165,7 +165,7 @@ func newStuffer(w *bufio.Writer, lines int64) *stuffer {
 }
 
 // write encodes the next block of the message and reports whether the line limit was reached.
-// Unchanged data is written in bulk. Errors are sticky in w.
+// Unchanged data is written in bulk. Write errors are sticky in st.w.
 func (st *stuffer) write(p []byte) (enough bool) {
 	from := 0 // everything before this offset is written
 	insert := func(at int, c byte) {

@@ -162,8 +162,8 @@ func New(cfg Config) (*Server, error) {
 func Refusal(reason string) string { return "-ERR [SYS/TEMP] " + reason + "; try again later\r\n" }
 
 // Serve runs a session for each connection from l, and takes ownership of l, which must be a
-// *serve.Listener or one wrapped by serve.TLS. It may be called for several listeners. It returns
-// nil after Shutdown or Close, or the error from Accept.
+// *serve.Listener, optionally wrapped by serve.TLS. It may be called for several listeners. It
+// returns nil after Shutdown or Close, or the error from Accept.
 func (s *Server) Serve(l net.Listener) error {
 	if !s.addListener(l) {
 		return l.Close()
@@ -242,7 +242,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		s.cancel()
 		return err
 	case <-ctx.Done():
-		_ = s.Close() // any error was already returned by halt
+		_ = s.Close() // Close would only repeat the error from s.halt
 		<-done
 		return ctx.Err()
 	}

@@ -257,8 +257,8 @@ func (s *session) beforeRead() error {
 	if err := s.conn.SetReadDeadline(time.Now().Add(s.srv.cfg.Idle)); err != nil {
 		return disconnect("connection lost")
 	}
-	// Check again, because our deadline may have overwritten the one that halt sets to wake the
-	// session. halt closes srv.stop first, so this check detects that case.
+	// Check again, because our deadline may have overwritten the one that Server.halt sets to wake
+	// the session. Server.halt closes srv.stop first, so this check detects that case.
 	return s.stopped()
 }
 

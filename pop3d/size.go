@@ -61,7 +61,7 @@ func (g *growthCache) measure(ctx context.Context, account covey.AccountID, d *m
 	return nil
 }
 
-// measureNew measures the messages up to UID last that have not been measured yet.
+// measureNew measures the messages up to the given UID that have not been measured yet.
 func (d *maildrop) measureNew(ctx context.Context, last covey.UID) error {
 	unmeasured := d.view.Within([]storage.UIDRange{{First: d.growth.lastUID + 1, Last: last}})
 	var appended []storage.UIDRange
@@ -92,7 +92,7 @@ func (d *maildrop) measureNew(ctx context.Context, last covey.UID) error {
 	return nil
 }
 
-// growthOf records the extra bytes of the given messages in the map. The numbers come from the
+// growthOf stores the extra bytes of each given message in the map. The numbers come from the
 // summaries, except that messages with mixed line endings must be read.
 func (d *maildrop) growthOf(ctx context.Context, uids []storage.UIDRange, extra map[covey.UID]int64) error {
 	var mixed []storage.Message

@@ -151,7 +151,7 @@ func (s *session) dele(arg string) error {
 	return nil
 }
 
-// number parses the number of a message that exists and is not marked.
+// number parses the number of a message that exists and is not marked for deletion.
 func (s *session) number(arg string) (uint32, error) {
 	n, err := parseNumber(arg)
 	if err != nil {

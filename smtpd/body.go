@@ -37,14 +37,14 @@ type framing interface {
 
 // A body is an io.Reader for the data of one message. It rejects the whole message if it contains a
 // bare CR or LF (RFC 5321 section 2.3.8) or a NUL, or is too big. After an error every Read fails,
-// but finish can still find the end of the message.
+// but body.finish can still find the end of the message.
 type body struct {
 	frame      framing
 	limit      int64 // maximum message size
 	drainLimit int64 // maximum bytes to read while looking for the end
 
 	size  int64  // bytes seen, after dot-unstuffing
-	rest  []byte // unread bytes from the last call to next
+	rest  []byte // unread bytes from the last call to framing.next
 	cr    bool   // the last byte seen was CR
 	err   error  // the first error
 	ended bool   // the framing has ended or failed
@@ -157,8 +157,8 @@ type dotFraming struct {
 	tail [3]byte // the last bytes returned
 
 	// A client that doubles every CR sends CR CR LF . CR LF as the end of data and then waits for a
-	// reply. The message will be rejected anyway, so after that sequence we stop reading as soon as
-	// the client pauses.
+	// reply. The message will be rejected anyway, so reading stops at the first pause after that
+	// sequence.
 	ambiguousEnd bool        // that sequence was seen
 	truncated    bool        // no input followed it
 	isSilent     func() bool // waits briefly and reports whether no input arrived; optional

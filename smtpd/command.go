@@ -184,7 +184,7 @@ func (s *session) data(arg string) (string, *smtp.SMTPError) {
 	if deferred := s.admit(); deferred != nil {
 		return "", deferred
 	}
-	_, _ = s.c.out.WriteString("354 Go ahead. End your data with <CR><LF>.<CR><LF>\r\n") // c.out keeps the error
+	_, _ = s.c.out.WriteString("354 Go ahead. End your data with <CR><LF>.<CR><LF>\r\n") // a write error is sticky and reported by Flush
 	f := newDotFraming(s.c.in)
 	f.isSilent = s.c.isSilent
 	s.receive(f)
@@ -218,7 +218,7 @@ func (s *session) bdat(arg string) (string, *smtp.SMTPError) {
 	}
 	if s.c.kind == LMTP && ch.last {
 		s.tx = nil
-		return "", nil // one reply per recipient, and there are no recipients (RFC 2033 section 4.3)
+		return "", nil // LMTP sends one reply per recipient, and there are none (RFC 2033 section 4.3)
 	}
 	return "", replyNoRecipient
 }

@@ -42,7 +42,7 @@ const (
 // answered the previous command, so each Read marks a command boundary. Replies are buffered until
 // the conn has to wait for input, so pipelined commands are answered in one write.
 //
-// A conn is used by go-smtp's goroutine only, except for drain, recheck and abort.
+// Only go-smtp's goroutine uses a conn, except for its drain, recheck, abort and connected methods.
 type conn struct {
 	srv      *Server
 	kind     Kind
@@ -77,14 +77,14 @@ type conn struct {
 
 	admission      *mailbox.Admission // memory for the message being received, if any
 	deferred       *transaction       // the last transaction that was deferred for lack of memory
-	deferredChunks *smtp.SMTPError    // the reply to its remaining BDAT commands, if it used BDAT
+	deferredChunks *smtp.SMTPError    // the reply for that transaction's remaining BDAT commands, if any
 
 	needsRecheck atomic.Bool // set by other goroutines to have the user's access checked again
 
 	// unconfirmed holds receipts whose success reply has been written or buffered, but may not have
 	// reached the client yet.
 	unconfirmed  []delivery.Receipt
-	replyWritten atomic.Bool // the replies for unconfirmed have been flushed
+	replyWritten atomic.Bool // the success replies for c.unconfirmed have been flushed
 	reset        bool        // the client reset the connection
 	probing      bool        // a call to isSilent is in progress
 }
@@ -180,7 +180,6 @@ func (c *conn) start() {
 	}
 }
 
-// discardOutput drops buffered replies.
 func (c *conn) discardOutput() { c.out.Reset(output{c}) }
 
 // handshake upgrades the connection to TLS. The caller must flush plaintext output first. If the
@@ -206,7 +205,7 @@ func (c *conn) handshake() {
 	}
 }
 
-// verifyClientCert reports whether chain is a valid client certificate issued by one of roots.
+// verifyClientCert reports whether a client certificate chain is valid and issued by a given CA.
 func verifyClientCert(chain []*x509.Certificate, roots *x509.CertPool, now time.Time) bool {
 	if len(chain) == 0 {
 		return false
@@ -221,8 +220,8 @@ func verifyClientCert(chain []*x509.Certificate, roots *x509.CertPool, now time.
 	return err == nil
 }
 
-// readLine returns the next line without its CRLF. If ok is false, either the line was invalid and
-// has been rejected and skipped, or the session is over.
+// readLine returns the next line without its CRLF. If it returns false, either the line was invalid
+// and has been rejected and skipped, or the session is over.
 func (c *conn) readLine() (line string, ok bool) {
 	if line, c.replay = c.replay, ""; line != "" {
 		return line, true
@@ -364,8 +363,8 @@ func (c *conn) handleReadError(err error) error {
 	return io.EOF
 }
 
-// handleWakeup decides whether to keep reading after drain or recheck. It clears the deadline
-// before checking the state, to avoid missing a second wakeup.
+// handleWakeup decides whether to keep reading after conn.drain or conn.recheck has interrupted a
+// read. It clears the deadline before checking the state, to avoid missing a second wakeup.
 func (c *conn) handleWakeup() error {
 	err := c.raw.SetReadDeadline(time.Time{})
 	switch {
@@ -387,7 +386,7 @@ func (c *conn) reply(r *smtp.SMTPError) {
 		b = strconv.AppendInt(append(b, " .."[i]), int64(n), 10)
 	}
 	b = append(append(append(b, ' '), r.Message...), "\r\n"...)
-	_, _ = c.out.Write(b) // c.out keeps the error
+	_, _ = c.out.Write(b) // a write error is sticky and reported by Flush
 }
 
 // bye sends a final reply and ends the session.
@@ -463,8 +462,8 @@ func (c *conn) fixReply(p []byte) []byte {
 	return p
 }
 
-// writeExtensions adds extensions to go-smtp's EHLO reply, for those that it cannot advertise
-// itself. Write errors are kept in c.out.
+// writeExtensions adds the extensions that go-smtp cannot advertise itself to its EHLO reply. Write
+// errors are sticky in c.out.
 func (c *conn) writeExtensions() {
 	if c.offersTLS() {
 		_, _ = c.out.WriteString("250-STARTTLS\r\n")
@@ -529,7 +528,7 @@ func (c *conn) recheck() {
 	}
 }
 
-// revoked reports whether recheck was called and the session's login is no longer valid.
+// revoked reports whether a recheck is pending and the session's login is no longer valid.
 func (c *conn) revoked() bool {
 	return c.needsRecheck.Swap(false) && c.s.user != nil && errors.Is(c.srv.svc.Logon.Allowed(c.ctx, *c.s.user), covey.Denied)
 }

@@ -177,7 +177,7 @@ func parseSingleFrom(value string) (author covey.Address, ok bool) {
 	return author, err == nil
 }
 
-// isControl reports whether r is a control character other than tab, which is used for folding.
+// isControl reports whether r is a control character. Tab is exempt, because folding uses it.
 func isControl(r rune) bool { return r != '\t' && unicode.IsControl(r) }
 
 // hidesAddress reports whether a parenthesized comment in a field contains "<", which a naive

@@ -27,8 +27,8 @@ func clipTo(s string, limit int) string {
 	return s
 }
 
-// logMessage logs a transaction that reached the data stage. outcomes is nil if code applies to all
-// recipients.
+// logMessage logs a transaction that reached the data stage. The outcomes are nil if the reply code
+// applies to all recipients.
 func (s *session) logMessage(code int, outcomes []error, err error) {
 	tx := s.tx
 	elapsed := s.c.srv.cfg.Now().Sub(tx.started)

@@ -16,7 +16,7 @@ var replyResenderNotOwned = newReply(550, 5, 7, 1, "Not allowed to send as the a
 // originators are the addresses that a header names as the source of a message.
 type originators struct {
 	from, sender []covey.Address
-	resentFrom   []covey.Address // from the topmost such field, which is the latest (RFC 5322 section 3.6.6)
+	resentFrom   []covey.Address // from the topmost Resent-From, which is the latest (RFC 5322 section 3.6.6)
 
 	// delegable is true if Sender and Resent-From are well formed, so all clients will parse them
 	// as we do. Only then can they authorize a From address that is not the user's.
@@ -55,7 +55,7 @@ func parseOriginators(fields []field) (originators, error) {
 // checkOriginators returns nil if the user may send a message with these addresses. From and Sender
 // must be the user's own, unless Resent-From or Sender names the user. That exception is for
 // redirected messages, and for invitations forwarded on behalf of the organizer. Even then, the
-// user must own every address that is in a hosted domain, because we would sign the message and
+// user must own every address for which the message could pass DMARC (see canPassDMARC), because
 // recipients would trust it.
 func (s *session) checkOriginators(o originators) error {
 	resent, err := s.splitOwned(o.resentFrom)

@@ -124,7 +124,7 @@ func isKeyword(s string) bool {
 	return s != ""
 }
 
-// parseMail parses the argument of MAIL. If submits is true, it also accepts the DSN and
+// parseMail parses the argument of MAIL. On a submission listener, it also accepts the DSN and
 // FUTURERELEASE parameters, and AUTH=, whose value is ignored (RFC 4954 section 5).
 func parseMail(arg string, limit int64, submits bool) (mailArgs, *smtp.SMTPError) {
 	var m mailArgs
@@ -181,8 +181,8 @@ type rcptArgs struct {
 	original string // ORCPT; empty if it was not given
 }
 
-// parseRcpt parses the argument of RCPT. utf8 is true if MAIL had SMTPUTF8, and dsn allows the
-// parameters of RFC 3461. Only <postmaster> may omit the domain (RFC 5321 section 4.1.1.3).
+// parseRcpt parses the argument of RCPT. The flags allow UTF-8 addresses and the DSN parameters of
+// RFC 3461. Only <postmaster> may omit the domain (RFC 5321 section 4.1.1.3).
 func parseRcpt(arg string, utf8, dsn bool) (r rcptArgs, _ *smtp.SMTPError) {
 	path, params, ok := cutPath(arg, "TO:")
 	if !ok {
@@ -227,7 +227,7 @@ type chunk struct {
 }
 
 // parseChunk parses the argument of BDAT (RFC 3030 section 2). tooBig is true if the size exceeds
-// limit.
+// the limit.
 func parseChunk(arg string, limit int64) (c chunk, tooBig, ok bool) {
 	number, last, hasLast := strings.Cut(arg, " ")
 	if hasLast && !strings.EqualFold(strings.TrimLeft(last, " "), "LAST") {

@@ -23,8 +23,8 @@ func (c *conn) confirmAcknowledged() {
 
 // confirmAtEnd decides, at the end of a session, whether the last replies reached the client. They
 // count as lost if there was no TCP acknowledgment because the client had disconnected or stopped
-// responding. When in doubt they count as received. At worst that stores a resend twice, whereas
-// the opposite mistake could drop a deliberate second message.
+// responding. When in doubt they count as received. At worst, a resent message is then stored
+// twice, whereas the opposite mistake could drop a deliberate second message.
 func (c *conn) confirmAtEnd(flushed bool) {
 	if len(c.unconfirmed) == 0 {
 		return

@@ -116,7 +116,7 @@ func (s *Server) open(k Kind, l net.Listener) (*endpoint, error) {
 	e.smtp.LMTP = k == LMTP
 	e.smtp.MaxMessageBytes = s.cfg.MaxMessageBytes
 	e.smtp.MaxRecipients = s.cfg.MaxRecipients
-	e.smtp.MaxLineLength = 0        // conn limits lines, and go-smtp would also count message data
+	e.smtp.MaxLineLength = 0        // conn enforces the limit; go-smtp would also apply it to message data
 	e.smtp.AllowInsecureAuth = true // session.mayAuth decides, because go-smtp cannot see TLS
 	e.smtp.EnableSMTPUTF8 = true
 	e.smtp.EnableDSN = k.submits()
@@ -265,13 +265,12 @@ func (s *Server) stopAccepting() error {
 		defer close(s.stopped)
 		s.serving.Wait()
 		for _, e := range s.endpoints {
-			_ = e.smtp.Shutdown(context.Background()) // closes the listener again
+			_ = e.smtp.Shutdown(context.Background()) // also closes the listener a second time, which is harmless
 		}
 	}()
 	return err
 }
 
-// each calls f for every connection.
 func (s *Server) each(f func(*conn)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -50,7 +50,7 @@ func (s *session) Data(io.Reader) error { return errMisrouted }
 
 func (s *session) Logout() error { return nil }
 
-// refuse returns the reply for an error and logs details that the client does not see.
+// refuse returns the 4xx or 5xx reply for an error, and logs details that the client does not see.
 func (s *session) refuse(st stage, err error) *smtp.SMTPError {
 	s.logError(err)
 	return replyTo(st, s.c.kind, err)

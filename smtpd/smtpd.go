@@ -82,8 +82,8 @@ type Delivery interface {
 	// Holds reports whether scheduled delivery is available. It does not block.
 	Holds() bool
 
-	// Deliver reads data to the end and does not retain it. If reading fails, it stores nothing and
-	// returns an error.
+	// Deliver reads the message to its end and does not retain the reader. If reading fails, it
+	// stores nothing and returns an error.
 	Deliver(ctx context.Context, e delivery.Envelope, data io.Reader) (delivery.Receipt, error)
 
 	// Confirm records that the sender received the success reply for r.
@@ -144,14 +144,14 @@ type Config struct {
 
 	MaxMessageBytes int64 // 0 means 50 MiB
 	MaxRecipients   int   // per transaction; 0 means 100, the minimum in RFC 5321 section 4.5.3.1.8
-	MaxErrors       int   // errors before a 421 reply; 0 means 20. Reset by each accepted message
-	MaxIdle         int   // non-mail commands, such as NOOP, before a 421 reply; 0 means 100. Reset like MaxErrors
+	MaxErrors       int   // errors before a 421 reply; 0 means 20. Each accepted message resets the count
+	MaxIdle         int   // non-mail commands, such as NOOP, before a 421 reply; 0 means 100. Reset in the same way
 
 	// ClearText specifies which clients may log in without TLS.
 	ClearText logon.ClearText
 
-	// Local reports whether a domain is hosted here, for the Strangers policy. It must not block.
-	// If nil, no domain is local.
+	// Local reports whether a domain is hosted here, for the StrangerPolicy and for checking a
+	// user's From address. It must not block. If it is nil, no domain is local.
 	Local     func(domain string) bool
 	Strangers StrangerPolicy
 
@@ -159,7 +159,7 @@ type Config struct {
 	TrustedLMTP []netip.Prefix
 
 	// LMTPClients returns the CAs for client certificates. A client outside TrustedLMTP may use
-	// LMTP after presenting such a certificate with STARTTLS. If nil, LMTP does not offer STARTTLS.
+	// LMTP if it presents such a certificate during STARTTLS. If nil, LMTP does not offer STARTTLS.
 	LMTPClients func() *x509.CertPool
 
 	// RecipientTimeout limits each recipient lookup; 0 means 2 s.

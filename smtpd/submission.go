@@ -37,8 +37,8 @@ func (m *headerMeter) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// fixHeader checks and corrects the header of a submitted message (RFC 6409 section 8). raw is the
-// start of the message and includes the whole header.
+// fixHeader checks and corrects the header of a submitted message (RFC 6409 section 8). Its
+// argument is the start of the message and includes the whole header.
 //
 // Bcc is removed before the message is stored, so it cannot leak into a local recipient's copy or a
 // bounce (RFC 5322 section 3.6.3).
@@ -104,7 +104,7 @@ func unfoldNames(raw []byte) []byte {
 }
 
 // keepField reports whether a field stays in a submitted message. For fields that must appear
-// exactly once (RFC 5322 section 3.6), it keeps the first valid one and records it in kept.
+// exactly once (RFC 5322 section 3.6), it keeps the first valid one and records it in the map.
 func keepField(f field, kept map[string]bool) bool {
 	var valid bool
 	switch f.name {

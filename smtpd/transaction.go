@@ -269,7 +269,7 @@ func (s *session) deliver(data io.Reader) (delivery.Receipt, error) {
 		}
 		textOnly, data = headless(raw), p
 	}
-	if textOnly { // the blank line must not go into data, whose hash identifies resends
+	if textOnly { // the blank line goes in our header, because a hash of the client's data identifies resends
 		header = append(header, "\r\n"...)
 	}
 	var sub *delivery.Submission
@@ -287,7 +287,7 @@ func (s *session) deliver(data io.Reader) (delivery.Receipt, error) {
 }
 
 // admit waits for enough memory to receive the message. If that fails, it returns a reply that
-// defers the message. Otherwise the caller must call receive.
+// defers the message. Otherwise the caller must call session.receive.
 func (s *session) admit() *smtp.SMTPError {
 	c := s.c
 	if c.srv.svc.Admit == nil {

@@ -129,7 +129,8 @@ func (a *Account) find(ctx context.Context, name string) (storage.Reader, storag
 	return r, res.Mailbox, nil
 }
 
-// isVisibleDefault reports whether name is a default folder that the user has not deleted.
+// isVisibleDefault reports whether the named folder is a default folder that the user has not
+// deleted.
 func (a *Account) isVisibleDefault(r storage.Reader, name string) (bool, error) {
 	i := slices.IndexFunc(storage.DefaultFolders(), func(d storage.DefaultFolder) bool {
 		return d.Name == name || d.Name == storage.Inbox && strings.EqualFold(name, storage.Inbox)
@@ -255,8 +256,8 @@ func (a *Account) Drop(ctx context.Context) error {
 	return nil
 }
 
-// ensureDefault creates name if it is a default folder that has not been used yet. Any other name
-// is left for the following command to check.
+// ensureDefault creates the named folder if it is a default folder that has not been used yet. It
+// ignores any other name, which the caller's command will check.
 func (a *Account) ensureDefault(ctx context.Context, name string) error {
 	_, _, err := a.find(ctx, name)
 	if errors.Is(err, covey.NotFound) {
@@ -323,7 +324,7 @@ func (a *Account) Append(ctx context.Context, name string, m AppendMessage, r io
 	return res.Placed[0], nil
 }
 
-// Withdraw removes messages that Append has stored, even if ctx is already canceled.
+// Withdraw rolls back Append by removing the messages it stored, even if ctx is already canceled.
 func (a *Account) Withdraw(ctx context.Context, placed []storage.Placed) error {
 	s := bulkChange{a: a}
 	s.total.Placed = placed
@@ -348,8 +349,8 @@ func (a *Account) canAppend(ctx context.Context, name string, size int64) error 
 	return err
 }
 
-// checkDiskShare returns ErrCrowded if adding size bytes would make the account too large for the
-// remaining disk space.
+// checkDiskShare returns ErrCrowded if adding that many bytes would make the account too large for
+// the remaining disk space.
 func (a *Account) checkDiskShare(size int64) error {
 	limit := a.s.cfg.Most()
 	if limit == math.MaxInt64 {
@@ -384,7 +385,7 @@ func newLocks() locks {
 }
 
 // LockMaildrop acquires the account's exclusive POP3 lock. It returns covey.InUse if another
-// session holds it. release may be called more than once.
+// session holds it. The returned function may be called more than once.
 func (a *Account) LockMaildrop() (release func(), err error) {
 	l, k := a.s.locks, lockKey{a.shard, a.id}
 	l.mu.Lock()

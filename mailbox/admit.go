@@ -54,7 +54,7 @@ type Admission struct {
 //
 // Only a few senders at a time get an upload slot, and they keep it as long as they send quickly.
 // Under overload, the node therefore finishes the uploads it has started, while the other senders
-// wait before sending any data. A slow sender loses its slot and continues without one.
+// wait before sending any data. A slow sender loses its slot to the next one, but keeps uploading.
 func (s *Service) Admit(ctx context.Context) (*Admission, error) {
 	slot, err := s.cfg.UploadTurns.Reserve(ctx, 1)
 	if err != nil {
@@ -119,8 +119,8 @@ func (a *Admission) Release() {
 	}
 }
 
-// reserveProposal reserves the memory to propose a command that carries message data, blocking no
-// longer than wait.
+// reserveProposal reserves the memory to propose a command that carries message data. It blocks for
+// at most the given duration.
 func (s *Service) reserveProposal(ctx context.Context, cmd storage.Command, wait time.Duration) (*memory.Reservation, error) {
 	size := int64(storage.PayloadSize(cmd))
 	if size == 0 {

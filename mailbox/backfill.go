@@ -42,10 +42,10 @@ type DescriberConfig struct {
 	Logger *slog.Logger // nil discards logs
 }
 
-// A Describer backfills headings (message.Heading, the sorting and threading metadata) for messages
-// that were stored without one, in the shards that this node leads. It works oldest first at low
-// priority, and goes idle once every message has a heading. Progress is replicated with the shard,
-// so a new leader resumes where the old one stopped. It is safe for concurrent use.
+// A Describer backfills headings (message.Heading, the sorting and threading data) for messages
+// that were stored without one, in the shards that this node leads. To "describe" a message is to
+// give it a heading. The Describer works oldest first at low priority, and goes idle when it is
+// done. Progress is replicated, so a new leader resumes the work. It is safe for concurrent use.
 type Describer struct {
 	cfg       DescriberConfig
 	described prometheus.Counter
@@ -217,8 +217,8 @@ func (d *Describer) describe(t *leadership) (done bool, err error) {
 	return false, nil
 }
 
-// heading parses the header of a message. If the message is corrupt on all replicas, the heading is
-// derived from its summary. ok is false if the message no longer exists.
+// heading returns a message's threading data by parsing its header, or from its summary if the
+// message is corrupt on all replicas. It returns false if the message no longer exists.
 func (d *Describer) heading(t *leadership, id covey.BodyID) (h message.Heading, ok bool, err error) {
 	content, sum, err := d.cfg.Mailboxes.Stored(t.ctx, t.shard, id)
 	if t.ctx.Err() != nil {

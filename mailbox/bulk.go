@@ -65,7 +65,7 @@ type bulkChange struct {
 	modSeqs []covey.ModSeq // one for each command that changed something
 }
 
-// forEachBatch splits uids into batches and proposes the command that cmd returns for each.
+// forEachBatch splits uids into batches and proposes the command that the callback builds for each.
 func (s *bulkChange) forEachBatch(ctx context.Context, uids []storage.UIDRange, cmd func([]storage.UIDRange) storage.Command) error {
 	for first := true; first || len(uids) > 0; first = false {
 		var batch []storage.UIDRange
@@ -146,7 +146,7 @@ func (s *bulkChange) undo(ctx context.Context) error {
 // because the change is partial.
 func (s *bulkChange) result(err error) (*storage.Result, error) {
 	if err != nil && s.started {
-		err = covey.Errorf(covey.Unknown, "change partially applied: %v", err) // %v hides the kind of the batch's error
+		err = covey.Errorf(covey.Unknown, "change partially applied: %v", err) // %v deliberately hides the error's original kind
 	}
 	if err != nil {
 		return nil, err

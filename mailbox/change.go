@@ -111,7 +111,7 @@ func (v *View) Holds(ctx context.Context, f Flags) (bool, error) {
 
 var errFlagsDiffer = errors.New("message flags differ")
 
-// satisfiedBy reports whether applying f would leave the flags m unchanged.
+// satisfiedBy reports whether applying f would leave the given message flags unchanged.
 func (f *Flags) satisfiedBy(m covey.Flags) bool {
 	switch f.Op {
 	case storage.AddFlags:

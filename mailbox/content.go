@@ -199,7 +199,7 @@ func (v *View) Source(ctx context.Context, m *storage.Message) message.Source {
 	}}
 }
 
-// Opened is a single message together with an open view of its folder.
+// An Opened is an open message, together with an open view of its folder.
 type Opened struct {
 	View    *View
 	Message storage.Message

@@ -14,8 +14,8 @@ import (
 // chunks from the original attempt may have expired.
 //
 // After covey.Unknown the message may still be delivered. covey.Corrupt and covey.NotFound mean
-// that it cannot be read. If the result lists Undecided entries, nothing was delivered; see
-// storage.Deliver.
+// that it cannot be read. If the result has Undecided entries, the message may be a resend and was
+// not delivered; see storage.Deliver.
 func (s *Service) Forward(ctx context.Context, from storage.Reader, body covey.BodyID, to covey.ShardID, cmd storage.Deliver) (*storage.Result, error) {
 	extents, err := from.Body(body)
 	if err != nil {
@@ -126,7 +126,7 @@ func (s *Service) Insist(ctx context.Context, id covey.ShardID, cmd storage.Comm
 	}
 }
 
-// attempt waits for admission and proposes a command once, within both timeout and deadline.
+// attempt waits for admission and proposes a command once, honoring both time limits.
 func (s *Service) attempt(ctx context.Context, id covey.ShardID, cmd storage.Command, deadline time.Time, timeout time.Duration) (*storage.Result, error) {
 	g := s.gates.get(id)
 	if err := g.enter(ctx, min(gateTimeout, time.Until(deadline))); err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// Bounds on the number of Insist commands in flight to one shard.
+// Bounds on the number of commands that Service.Insist has in flight to one shard.
 const (
 	minInFlight     = 4
 	initialInFlight = 64

@@ -8,8 +8,8 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// Heading returns the message's encoded heading (its sorting and threading metadata), or nil if
-// some node in the cluster does not support headings yet. Call it after ReadFrom.
+// Heading returns the message's encoded sorting and threading data (message.Heading), or nil if
+// some node in the cluster does not support that data yet. Call it after ReadFrom.
 func (u *Upload) Heading() []byte {
 	if !u.s.cfg.Headings() {
 		return nil
@@ -29,9 +29,9 @@ func (s *Service) headingOf(start []byte) ([]byte, error) {
 	return sum.Heading.Encode(), nil
 }
 
-// Described reports whether every message in the account's shard has a heading and a conversation,
-// so that OBJECTID can be advertised. Once true it stays true, except for a few seconds on a node
-// that has not yet learned that the upgrade is complete. It reads only the local replica.
+// Described reports whether every message in the account's shard has threading data and a
+// conversation ID, so that OBJECTID can be advertised. Once true it stays true, except briefly on a
+// node that has not yet seen the upgrade complete. It reads only the local replica.
 func (a *Account) Described(ctx context.Context) (bool, error) {
 	if err := ctx.Err(); err != nil || !a.s.cfg.Headings() {
 		return false, err

@@ -33,8 +33,8 @@ const (
 	// minIndexed is the number of messages at which an account gets an index. Below that, a full
 	// scan is just as fast. Most accounts never need an index.
 	minIndexed = 1000
-	// minUnindexed is the number of unindexed messages at which a search triggers an update. Until
-	// then, every search scans them.
+	// minUnindexed is the number of unindexed messages at which a search triggers an index update.
+	// Below that number, every search scans the unindexed messages.
 	minUnindexed = 256
 	// passSize is the number of messages indexed before moving on to another account.
 	passSize = 20_000
@@ -83,7 +83,8 @@ func newIndexer(s *Service, cfg IndexConfig) *indexer {
 // error is ctx.Err().
 //
 // With textindex.Header, Sure means that some header field contains the text, so a search for a
-// specific field must still check those messages. Do not use it if message.IsOpaqueField is true.
+// specific field must still check those messages. The index cannot be used for a field for which
+// message.IsOpaqueField returns true.
 func (v *View) FindText(ctx context.Context, uids []storage.UIDRange, n *message.Needle, scope textindex.Scope) (textindex.Found, error) {
 	x := v.a.s.indexer
 	if x == nil || !textindex.Indexed(n.Folded()) || len(uids) == 0 {
@@ -129,7 +130,6 @@ func (x *indexer) enqueue(key accountKey, rebuild bool) {
 	}
 }
 
-// next dequeues the oldest request.
 func (x *indexer) next() (key accountKey, rebuild, ok bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -290,7 +290,6 @@ func (p *pass) fill() (more bool, err error) {
 	return false, nil
 }
 
-// add indexes one batch of messages from a mailbox.
 func (p *pass) add(box textindex.Mailbox, uids []storage.UIDRange) error {
 	var msgs []*storage.Message
 	q := storage.Query{Mailbox: box.ID, UIDs: uids, Summary: true, Extents: true}
@@ -345,7 +344,7 @@ func (x *indexer) sweep() {
 	slices.SortFunc(all, func(a, b storedIndex) int {
 		return cmp.Or(a.Used.Compare(b.Used), cmp.Compare(b.Size, a.Size))
 	})
-	freed := int64(0) // Free may not reflect this yet
+	freed := int64(0) // x.Free may not reflect these removals yet
 	for _, st := range all {
 		if x.needed(st) && x.diskUsage <= x.Free()+freed {
 			continue

@@ -69,20 +69,20 @@ type Config struct {
 	// Deliveries are exempt. If Most is nil, only the quota applies.
 	Most func() int64
 
-	// Crowded, if not nil, is called for each upload that is rejected because of the Most limit.
+	// Crowded, if not nil, is called with the account's size when Config.Most rejects an upload.
 	Crowded func(account covey.AccountID, holds int64)
 
 	// Uploads generates the IDs of this node's uploads and deliveries.
 	Uploads *Sequence
 
 	// UploadMemory and ProposalMemory bound the memory used by messages being received, and
-	// UploadTurns bounds how many arrive at full speed; see Admit. Nil means no limit.
+	// UploadTurns is the number of upload slots; see Admit. Nil means no limit.
 	UploadMemory, ProposalMemory, UploadTurns *memory.Budget
 
 	// Index configures the text indexes. If it is nil, searches scan all messages.
 	Index *IndexConfig
 
-	// Headings reports whether every node in the cluster supports sorting and threading metadata
+	// Headings reports whether every node in the cluster supports sorting and threading data
 	// (message.Heading). If so, it is stored with new messages. Nil means that all nodes do.
 	Headings func() bool
 
@@ -146,8 +146,8 @@ func (s *Service) Changed(shard covey.ShardID, account covey.AccountID, id covey
 // Room returns covey.DiskFull while a shard has no disk space for new data.
 func (s *Service) Room(id covey.ShardID) error { return s.cfg.Room(id) }
 
-// Account returns a handle on an account's mailboxes. quota is in bytes, or 0 for no limit. It does
-// no I/O, and the handle does not need to be closed.
+// Account returns a handle on an account's mailboxes. The quota is in bytes, or 0 for no limit.
+// Account does no I/O, and the handle does not need to be closed.
 func (s *Service) Account(id covey.AccountID, shard covey.ShardID, quota int64) *Account {
 	return &Account{s: s, id: id, shard: shard, quota: quota}
 }
@@ -166,8 +166,8 @@ type Sequence struct {
 	last atomic.Uint64
 }
 
-// NewSequence returns the sequence for one run of a node. boot must be higher than in any earlier
-// run with the same node ID.
+// NewSequence returns the sequence for one run of a node. The boot count must be higher than in any
+// earlier run with the same node ID.
 func NewSequence(node covey.NodeID, boot uint64) *Sequence {
 	return &Sequence{node: node, boot: boot}
 }

@@ -37,14 +37,14 @@ func newRecents() recents {
 	return recents{mu: new(sync.Mutex), boxes: make(map[mailboxKey]recentBox)}
 }
 
-// first returns the first UID that is still recent. saved is the value stored in the shard.
+// first returns the first UID that is still recent, given the value stored in the shard.
 func (r recents) first(p mailboxKey, saved covey.UID) covey.UID {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return max(r.boxes[p].next, saved, 1)
 }
 
-// take is like first, and also marks the UIDs below next as no longer recent.
+// take is like recents.first, and also marks all UIDs below the given one as no longer recent.
 func (r recents) take(p mailboxKey, box storage.Mailbox, next covey.UID) covey.UID {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -78,7 +78,6 @@ func (r recents) unsaved() map[covey.ShardID][]storage.RecentBox {
 	return out
 }
 
-// markSaved records that a shard has committed the given entries.
 func (r recents) markSaved(id covey.ShardID, boxes []storage.RecentBox) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -107,7 +106,7 @@ func (s *Service) SaveRecents(ctx context.Context, tick <-chan time.Time) {
 }
 
 func (s *Service) saveRecents(ctx context.Context) {
-	if !s.cfg.Headings() {
+	if !s.cfg.Headings() { // storage.SaveRecent needs the same cluster level as threading data
 		return
 	}
 	for id, boxes := range s.recents.unsaved() {

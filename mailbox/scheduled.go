@@ -8,8 +8,8 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// Letters returns up to limit of the account's scheduled messages that have not yet been delivered
-// to all recipients, oldest first. It reads only the local replica.
+// Letters returns the account's scheduled messages that have not yet been delivered to all
+// recipients, oldest first, up to the given limit. It reads only the local replica.
 func (a *Account) Letters(limit int) ([]storage.Letter, error) {
 	r, err := a.s.cfg.Shards.Local(a.shard)
 	if err != nil {
@@ -60,10 +60,10 @@ func (a *Account) senderCopy(number uint64) storage.Located {
 }
 
 // restoreSenderCopy moves the sender's copy of a canceled message to a mailbox and returns its new
-// location. It returns nil if the Withdraw command has already moved the copy. Withdraw does that
-// unless the user has filed the copy elsewhere, in which case it stores the recipients' version,
-// without Bcc. The sender's copy must then replace that version, or it would appear to have been
-// sent.
+// location. It returns nil if the Withdraw command has already moved that copy, as it normally
+// does. If the user had filed the copy elsewhere, Withdraw instead stores the recipients' version,
+// which lacks Bcc. The sender's copy must replace that version, or the canceled message would
+// appear to have been sent.
 func (a *Account) restoreSenderCopy(ctx context.Context, at storage.Located, to string, flags covey.Flags) (*storage.Placed, error) {
 	uids := []storage.UIDRange{{First: at.UID, Last: at.UID}}
 	res, err := a.proposeOnce(ctx, storage.Copy{Account: a.id, Mailbox: at.Mailbox, UIDs: uids, To: to, Time: a.s.cfg.Now(), Move: true})

@@ -21,7 +21,7 @@ func newUIDList(runs []storage.UIDRange) uidList {
 	return l
 }
 
-// renumber recomputes first and n from runs.
+// renumber recomputes l.first and l.n from l.runs.
 func (l *uidList) renumber() {
 	l.first, l.n = l.first[:0], 0
 	for _, r := range l.runs {

@@ -52,7 +52,7 @@ type scratch struct {
 
 func newScratch() any { return &scratch{sum: sha256.New()} }
 
-// NewUpload starts an upload. header, which may be nil, is copied and prepended to the message.
+// NewUpload starts an upload. The header, which may be nil, is copied and prepended to the message.
 func (s *Service) NewUpload(shards []covey.ShardID, header []byte) *Upload {
 	u := &Upload{s: s, shards: shards, id: s.cfg.Uploads.Next(), scratch: s.scratch.Get().(*scratch)}
 	u.scratch.sum.Reset()

@@ -24,7 +24,7 @@ type View struct {
 	box      storage.Mailbox       // as of modseq
 	uids     uidList               // as reported to the session
 	unseen   covey.UID             // first unseen message when opened
-	modseq   covey.ModSeq          // changes up to here are in uids, expunged or arrived
+	modseq   covey.ModSeq          // changes up to here are reflected in v.uids, v.expunged or v.arrived
 	expunged []storage.UIDRange    // not yet reported to the session
 	arrived  uidList               // not yet reported to the session
 	reported covey.ModSeq          // all changes up to here were reported
@@ -152,7 +152,7 @@ func (v *View) Span(first, last uint32) []storage.UIDRange {
 	return v.uids.span(first, last)
 }
 
-// Within returns the UIDs in set that are in the view. set must be ascending and disjoint.
+// Within returns the given UIDs that are in the view. The ranges must be ascending and disjoint.
 func (v *View) Within(set []storage.UIDRange) []storage.UIDRange {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -215,7 +215,7 @@ func (v *View) expungeLocked(updates []Update) []Update {
 	return updates
 }
 
-// queueArrivalsLocked queues the new messages in changed and returns the others.
+// queueArrivalsLocked queues those of the changed messages that are new, and returns the others.
 func (v *View) queueArrivalsLocked(changed []storage.Message) (old []storage.Message) {
 	last := v.uids.last()
 	n := sort.Search(len(changed), func(i int) bool { return changed[i].UID > last })
@@ -265,9 +265,9 @@ func (v *View) Messages(ctx context.Context, q storage.Query, fn func(*storage.M
 	return r.Messages(ctx, q, fn)
 }
 
-// Members returns the newest messages of a conversation, at most limit, from all of the account's
-// mailboxes. They are in arrival order and include their flags. Like Messages, it reads only the
-// local replica.
+// Members returns the newest messages of a conversation, up to the given limit, from all of the
+// account's mailboxes. They are in arrival order and include their flags. Like Messages, it reads
+// only the local replica.
 func (v *View) Members(id uint64, limit int) ([]storage.Member, error) {
 	r, err := v.a.s.cfg.Shards.Local(v.key.shard)
 	if err != nil {

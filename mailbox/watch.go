@@ -73,7 +73,7 @@ type Watch struct {
 
 	// Guarded by the hub's lock:
 	touched     []covey.MailboxID
-	listChanged bool // the list changed, or touched overflowed
+	listChanged bool // the list changed, or more than maxTouched mailboxes did
 }
 
 // Watch starts watching the account. The caller must close the Watch.

@@ -44,9 +44,9 @@ type List struct {
 	threads map[uint64]*Thread // cache, by conversation ID
 }
 
-// Open returns the list of the folder in view, which must stay open while the list is in use. Messages
-// are ordered by their arrival in the account, except in the Trash, where they are ordered by when they
-// were deleted. The Drafts folder is always flat.
+// Open returns the list for the view's folder. The view must stay open while the list is in use.
+// Messages are ordered by their arrival in the account, except in the Trash, where they are ordered
+// by when they were deleted. The Drafts folder is never grouped into conversations.
 func Open(ctx context.Context, view *mailbox.View, o Options) (*List, error) {
 	l := &List{
 		account: o.Account, view: view, box: view.Mailbox(), runs: uidset.From(1), ends: []uint32{0},

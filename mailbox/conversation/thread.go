@@ -66,7 +66,7 @@ func (l *List) includes(id covey.MailboxID) bool {
 	return id == l.box.ID || f != nil && !mailbox.IsTrashOrJunk(&f.Mailbox) && !mailbox.IsTrashOrJunk(&l.box)
 }
 
-// buildThread returns the thread that consists of members, reusing the slice.
+// buildThread returns a thread that consists of the given messages, reusing the slice.
 func (l *List) buildThread(members []storage.Member) *Thread {
 	t, last, trash := &Thread{Members: members[:0]}, l.view.LastUID(), mailbox.UseOf(&l.box) == storage.Trash
 	for _, m := range members {
@@ -86,8 +86,8 @@ func (l *List) buildThread(members []storage.Member) *Thread {
 	return t
 }
 
-// MarkRead sets \Seen on the unread messages among members, in any folder except Drafts, and reports
-// whether there were any. An error in one folder does not stop it from updating the others.
+// MarkRead sets \Seen on those of the given messages that are unread, in any folder except Drafts,
+// and reports whether there were any. After an error in one folder, it still updates the others.
 func (l *List) MarkRead(ctx context.Context, members []storage.Member) (found bool, err error) {
 	unread := make(map[covey.MailboxID][]storage.UIDRange)
 	for _, m := range members {
@@ -161,9 +161,9 @@ func (l *List) IsDuplicate(a, b *Header) bool {
 	return l.Use(a.Mailbox) == storage.Sent || l.Use(b.Mailbox) == storage.Sent || a.Date != "" && a.Date == b.Date && a.author() == b.author()
 }
 
-// Deduplicate returns the loaded messages in the order of members, keeping one copy of each. Users who
-// write to a mailing list or to themselves have a second copy in Sent. The copy in the list's own folder
-// is preferred. Members that are missing from loaded are skipped.
+// Deduplicate returns the loaded messages in the order of the "members" list, keeping one copy of
+// each. Users who write to a mailing list or to themselves have a second copy in Sent. The copy in
+// l's own folder is preferred. Members that have not been loaded are skipped.
 func Deduplicate[M interface{ header() *Header }](l *List, members []storage.Member, loaded map[storage.Located]M) (unique []M) {
 	for _, member := range members {
 		m, ok := loaded[member.Located]

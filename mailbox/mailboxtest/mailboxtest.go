@@ -25,7 +25,7 @@ type Cluster struct {
 	Service *mailbox.Service
 	Disk    *durabletest.Disk // holds the text indexes that Service.RunIndexer builds
 	Free    atomic.Int64      // free bytes on Disk
-	Older   atomic.Bool       // simulate a node that does not support headings
+	Older   atomic.Bool       // simulate an older node without threading data
 	Full    atomic.Bool       // simulate a full disk
 
 	now atomic.Int64 // in Unix nanoseconds

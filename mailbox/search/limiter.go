@@ -51,7 +51,8 @@ type Slot struct {
 	since      time.Time        // start of the current time slice; zero if the slot is not held
 }
 
-// Slot returns a slot for a search in shard, not yet acquired. The search ends when ctx is done.
+// Slot returns an unacquired slot for a search in the given shard. The search ends when ctx is
+// done.
 func (l *Limiter) Slot(ctx context.Context, shard covey.ShardID) *Slot {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -115,7 +116,7 @@ func (s *Slot) Release() {
 // elapsed returns the total time for which the slot has been held.
 func (s *Slot) elapsed() time.Duration { return s.used + time.Since(s.since) }
 
-// Pause releases the slot, calls wait, and then acquires the slot again.
+// Pause releases the slot, calls the given function, and then acquires the slot again.
 func (s *Slot) Pause(wait func() error) error {
 	s.Release()
 	if err := wait(); err != nil {

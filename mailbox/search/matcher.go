@@ -50,7 +50,7 @@ type node struct {
 	cachedAt uint64  // the value of Matcher.calls for which cached is valid
 }
 
-// NewMatcher returns a Matcher for q in view. It does no I/O.
+// NewMatcher returns a Matcher for q in the view's mailbox. It does no I/O.
 func NewMatcher(q *Query, view *mailbox.View) *Matcher {
 	box := view.Mailbox()
 	return &Matcher{view: view, root: compile(q, &box)}
@@ -70,8 +70,8 @@ func compile(q *Query, box *storage.Mailbox) *node {
 	return n
 }
 
-// Narrow returns the subset of uids that may match, judging only by UID conditions and earlier index
-// lookups. If exact is true, all of them match and none needs to be read. It does no I/O.
+// Narrow returns the subset of uids that may match, judging only by UID conditions and earlier
+// index lookups. The second result is true if all of them are known to match. It does no I/O.
 func (m *Matcher) Narrow(uids []storage.UIDRange) (candidates []storage.UIDRange, exact bool) {
 	candidates = m.root.narrow(uids)
 	return candidates, len(candidates) == 0 || m.root.exact()
@@ -97,7 +97,7 @@ func (n *node) narrow(uids []storage.UIDRange) []storage.UIDRange {
 	return uids
 }
 
-// exact reports whether narrow returns only matching messages.
+// exact reports whether node.narrow returns only matching messages.
 func (n *node) exact() bool {
 	if n.op == opAnd || n.op == opOr {
 		return !slices.ContainsFunc(n.children, func(child *node) bool { return !child.exact() })

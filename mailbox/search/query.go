@@ -76,14 +76,14 @@ func combine(op operator, children []*Query) *Query {
 // UIDs matches the messages in set, which must be ascending and disjoint.
 func UIDs(set []storage.UIDRange) *Query { return &Query{op: opUIDs, uids: set} }
 
-// InMailbox matches every message in the mailboxes for which test returns true.
+// InMailbox matches every message in the mailboxes that satisfy the predicate.
 func InMailbox(test func(*storage.Mailbox) bool) *Query { return &Query{op: opMailbox, mailbox: test} }
 
-// Metadata matches messages for which test returns true. It is for flags, size, arrival date and IDs:
-// the message passed to test may lack its summary.
+// Metadata matches messages that satisfy the predicate. It is for flags, size, arrival date and
+// IDs: the message passed to the predicate may lack its summary.
 func Metadata(test func(*storage.Message) bool) *Query { return &Query{op: opMetadata, metadata: test} }
 
-// Summary matches messages for which test returns true, given their envelope and MIME structure.
+// Summary matches messages whose envelope and MIME structure satisfy the predicate.
 func Summary(test func(*message.Summary) bool) *Query {
 	return &Query{op: opSummary, cost: costSummary, summary: test}
 }

@@ -127,7 +127,7 @@ func (s *Search) collect(ctx context.Context, folder int32) error {
 // FindOptions control one call to Search.Find.
 type FindOptions struct {
 	Budget   time.Duration // wall-clock time, so that a busy node still returns partial results
-	Messages bool          // load each message and its summary; otherwise the callback may get an empty one
+	Messages bool          // load each message and its summary; otherwise fn may get an empty Message
 }
 
 // Find calls fn, in order, for each candidate in list that matches, until fn returns false or the
@@ -190,7 +190,7 @@ func (s *Search) examine(slot *Slot, batch []Candidate, o FindOptions) ([]*stora
 	return found, slot.Yield()
 }
 
-// match evaluates the query for one message. held is the memory already in use.
+// match evaluates the query for one message. The last argument is the memory already in use.
 func (s *Search) match(slot *Slot, matcher *Matcher, m *storage.Message, held int64) (bool, error) {
 	if err := slot.Yield(); err != nil {
 		return false, err
@@ -209,8 +209,8 @@ func (s *Search) match(slot *Slot, matcher *Matcher, m *storage.Message, held in
 	return ok, err
 }
 
-// reserve grows the memory reservation to at least n bytes. It releases the slot while it waits,
-// because another search may be holding the memory while it waits for the slot.
+// reserve grows the memory reservation to at least n bytes. It releases the slot while it waits, to
+// avoid a deadlock with a search that holds the memory and needs the slot.
 func (s *Search) reserve(slot *Slot, n int64) error {
 	if n <= s.reserved {
 		return nil

@@ -143,8 +143,7 @@ func appendUIDRows(b []byte, list []uidRow) []byte {
 	return b
 }
 
-// eachUIDRow calls fn for each message of a mailbox in UID order. total is the number of rows in
-// the index.
+// eachUIDRow calls fn for each message of a mailbox in UID order, given the index's row count.
 func eachUIDRow(b []byte, total uint32, fn func(uidRow)) error {
 	uid, row := uint64(0), int64(0)
 	for len(b) > 0 {
@@ -211,7 +210,7 @@ func lastUsed(fsys durable.FS, name string) time.Time {
 	return time.Unix(int64(binary.LittleEndian.Uint32(b[12:]))*86400, 0).UTC()
 }
 
-// eachFile calls fn for each index file in dir, which need not exist. number is the segment number,
+// eachFile calls fn for each index file in dir, which need not exist. It passes the segment number,
 // or 0 for a catalog.
 func eachFile(fsys durable.FS, dir string, fn func(account covey.AccountID, number uint64, f os.DirEntry) error) error {
 	files, err := fsys.ReadDir(dir)

@@ -14,8 +14,8 @@ import (
 //	length<<2 | 2    followed by a bitmap
 var errList = covey.Errorf(covey.Corrupt, "text index: malformed list")
 
-// appendList appends the posting list for rows, which must be ascending. total is the number of
-// rows in the segment.
+// appendList appends the posting list for the given ascending rows. The last argument is the number
+// of rows in the segment.
 func appendList(b []byte, rows []uint32, total uint32) []byte {
 	if len(rows) == 1 {
 		return binary.AppendUvarint(b, uint64(rows[0])<<1|1)

@@ -117,7 +117,7 @@ func (s *segment) readDirectory() error {
 	return s.decodeDirectory(dir, size-trailerSize-length)
 }
 
-// decodeDirectory decodes a directory. size is the number of bytes that precede it in the file.
+// decodeDirectory decodes a segment's directory, given its offset in the file.
 func (s *segment) decodeDirectory(b []byte, size int64) error {
 	r := wire.NewReader(b)
 	rows := r.Uint()

@@ -6,7 +6,7 @@ import (
 )
 
 // A long word is indexed as overlapping windows. Each is maxTerm bytes long and starts "stride"
-// bytes after the previous one, so any substring of up to that length is contained in one window.
+// bytes after the previous one, so any substring no longer than the stride fits in one window.
 const (
 	maxTerm = 48
 	stride  = 24
@@ -53,8 +53,8 @@ func classify(t []byte) (class, int) {
 }
 
 // A run is a maximal stretch of characters of one class. Terms never cross a run boundary, and
-// boundaries depend only on the adjacent characters. A needle therefore has the same runs as any
-// text that contains it, except that its first and last run may extend further in the text.
+// boundaries depend only on the adjacent characters. A search string therefore has the same runs as
+// any text that contains it, except that its first and last run may extend further in the text.
 type run struct {
 	class      class
 	start, end int

@@ -43,8 +43,8 @@ type knownMessage struct {
 }
 
 // Begin starts an Update, creating the index if necessary. After covey.Corrupt, the index must be
-// removed. pause is called every few milliseconds of work and may block. An error from it aborts
-// the current operation.
+// removed. The callback is called every few milliseconds of work and may block. An error from it
+// aborts the current operation.
 func (x Index) Begin(pause func() error) (*Update, error) {
 	u := &Update{x: x, pause: pause, boxes: make(map[Mailbox][]uidRow), fresh: make(map[messageKey]uint32), b: newBuilder()}
 	var err error
@@ -73,7 +73,7 @@ func (u *Update) removeOrphans() error {
 	})
 }
 
-// removeFiles removes the segment files for which match returns true.
+// removeFiles removes the segment files whose number satisfies the predicate.
 func (x Index) removeFiles(match func(number uint64) bool) error {
 	return eachFile(x.FS, x.Dir, func(account covey.AccountID, number uint64, f os.DirEntry) error {
 		if number == 0 || account != x.Account || !match(number) {
@@ -147,8 +147,8 @@ type Message struct {
 	Texts func(fn func(message.Region, []byte) bool) error
 }
 
-// Add indexes a message that Messages reported as missing. It occasionally writes a segment, which
-// can be slow.
+// Add indexes a message that Update.Messages reported as missing. It occasionally writes a segment,
+// which can be slow.
 func (u *Update) Add(m Message) error {
 	key := messageKey{m.Body, checksum(m.Prefix)}
 	row, ok, err := u.find(key)
@@ -236,8 +236,8 @@ func (u *Update) open(info segmentInfo) (*segment, error) {
 	return s, err
 }
 
-// index adds the terms of a message and returns its row, or 0 if it has too many terms. ok is false
-// if the message cannot be read.
+// index adds the terms of a message and returns its row, or 0 if it has too many terms. It returns
+// false if the message cannot be read.
 func (u *Update) index(m Message) (row uint32, ok bool) {
 	withinLimit := true
 	err := m.Texts(func(at message.Region, text []byte) bool {
@@ -379,7 +379,7 @@ func (u *Update) merge(which []int, live rowSet) error {
 		keys       []messageKey
 		kept       []segmentInfo
 		row        uint32 // in the old numbering
-		keptRows   uint32 // rows in kept
+		keptRows   uint32 // rows in the segments that are not merged
 		mergedRows uint32
 	)
 	defer func() {

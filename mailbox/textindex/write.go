@@ -93,7 +93,7 @@ func (w *writer) write(b []byte) {
 	}
 }
 
-// finish writes the rest of the file, syncs it and closes it. keys holds the message of each row.
+// finish writes the rest of the file, given the message key of each row, then syncs and closes it.
 func (w *writer) finish(keys []messageKey) (size int64, err error) {
 	w.flush()
 	b := make([]byte, 0, len(keys)*messageSize)
@@ -188,9 +188,9 @@ func (c *cursor) readRows() (err error) {
 	return err
 }
 
-// merge writes the terms of several segments to w. For each segment, moved maps its rows to rows in
-// w, plus one, or to 0 for a deleted message. New rows must ascend within and across segments.
-// pause is called periodically, and an error from it aborts the merge.
+// merge writes the terms of several segments to w. moved[i] maps each row of segment i to its row
+// in w plus one, or to 0 for a deleted message. New rows must ascend within and across segments.
+// The callback is called periodically, and an error from it aborts the merge.
 func merge(w *writer, segments []*segment, moved [][]uint32, pause func() error) error {
 	var active []*cursor
 	for i, s := range segments {

@@ -13,7 +13,7 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// From returns the set of all UIDs from first upward.
+// From returns the set of all UIDs from the given one upward.
 func From(first covey.UID) []storage.UIDRange {
 	return []storage.UIDRange{{First: first, Last: math.MaxUint32}}
 }

@@ -10,20 +10,20 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// An Answer is an automatic reply sent on behalf of a user.
+// An Answer is an automatic reply, such as a vacation reply, sent on behalf of a user.
 type Answer struct {
 	Account directory.Account // the user; outbound mail is queued in their shard
 	To      covey.Address
 	Text    []byte
 	UTF8    bool // the header contains UTF-8 addresses
 
-	// Hash lets the shards detect a duplicate of this reply. Each reply must have its own.
+	// Hash lets the shards detect a duplicate of this reply. It must be unique to the reply.
 	Hash [16]byte
 }
 
 // Answer sends an automatic reply with the null sender, so a later failure causes no bounce. It is
 // idempotent: if the outcome is unknown or the calling node dies, it can be called again and the
-// reply is sent only once. Only temporary errors are worth retrying.
+// message is sent only once. Only temporary errors are worth retrying.
 func (s *Service) Answer(ctx context.Context, a Answer) error {
 	if err := s.cfg.Room(); err != nil {
 		return err
@@ -55,7 +55,7 @@ func (s *Service) Answer(ctx context.Context, a Answer) error {
 		keepIfNeeded(up, p.parts)
 		return p.outcomes(e.Recipients)[0]
 	}
-	// Replies may use only half of the hourly limit. The rest is kept for the user's own mail.
+	// Automatic replies may use only half of the hourly limit. The rest is for the user's own mail.
 	err = s.limiter.check(a.Account.ID, s.limiter.limit/2+p.external, s.cfg.Now())
 	if err == nil {
 		err = s.limiter.take(a.Account.ID, p.external, s.cfg.Now())

@@ -12,7 +12,7 @@ import (
 
 // Limits on pending confirmations. On overflow the oldest are dropped, so their deliveries stay
 // unconfirmed. If a sender then deliberately sends the same message again within five days, it is
-// mistaken for a resend.
+// mistaken for a resend (a retry after a lost reply) and is not stored.
 const (
 	maxConfirmations        = 8192 // kept per shard
 	confirmationsPerCommand = 512  // sent with one command
@@ -128,9 +128,9 @@ const (
 	maxQueueChecks     = 10 // calls to flush before tracking stops
 )
 
-// A localDelivery was delivered to local mailboxes from a shard's outbound queue. The destination
-// shards keep its hash in order to detect a retry. Once the message has left the queue, no retry is
-// possible and they can drop the hash.
+// A localDelivery is a message delivered to local mailboxes from a shard's outbound queue. The
+// destination shards keep its hash in order to detect a retry. Once the message has left the queue,
+// no retry is possible and they can drop the hash.
 type localDelivery struct {
 	from   covey.ShardID
 	number uint64 // its number in that queue
@@ -153,7 +153,6 @@ func (c *localDeliveryList) add(entry localDelivery) {
 	}
 }
 
-// take removes and returns all messages.
 func (c *localDeliveryList) take() []localDelivery {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -169,7 +168,7 @@ func (s *Service) confirmLocalDeliveries() {
 		if err == nil {
 			_, err = r.Outgoing(entry.number)
 		} else {
-			err = covey.Errorf(covey.Unavailable, "%v", err) // a missing shard does not mean that the message is gone
+			err = covey.Errorf(covey.Unavailable, "%v", err) // NotFound for the shard must not be mistaken for a dequeued message
 		}
 		if errors.Is(err, covey.NotFound) {
 			for _, shard := range entry.to {

@@ -37,7 +37,7 @@ type Envelope struct {
 	// Connected reports whether the sender can be expected to get the reply, and so will not
 	// resend. That is the case if the connection is open and responsive, or if the sender's TCP
 	// stack has acknowledged the reply. It may be called from any goroutine, even after the
-	// connection has closed. Nil means that the sender has disconnected.
+	// connection has closed. A nil function is treated as false.
 	Connected func() bool
 }
 
@@ -48,8 +48,8 @@ type Receipt struct {
 	Outcomes []error // one per recipient, in order; nil means durably stored
 	Queued   int     // accounts whose copy is durably queued in another shard
 	Resent   int     // shards that recognized a resend for at least one recipient
-	Waiting  int     // recipients in the outbound queue: external or scheduled
-	Outgoing uint64  // the message's number in that queue; 0 if not queued or if another node leads the shard
+	Waiting  int     // recipients placed in the outbound queue: external or scheduled
+	Outgoing uint64  // the message's number in the outbound queue; 0 if not queued or if another node leads the shard
 	InQueue  []bool  // for each recipient, whether its copy is queued; nil if no copy is
 
 	// MessageID comes from the message or, failing that, Envelope.Header. It is untrusted and may
@@ -60,9 +60,9 @@ type Receipt struct {
 	hasMessageID bool
 }
 
-// Deliver reads a message from data and stores it in the mailboxes of e.Recipients. An error
-// applies to the whole message and means that nothing was stored. Otherwise the Receipt has an
-// outcome for each recipient.
+// Deliver reads a message and stores it in the mailboxes of e.Recipients. An error applies to the
+// whole message and means that nothing was stored. Otherwise the Receipt has an outcome for each
+// recipient.
 func (s *Service) Deliver(ctx context.Context, e Envelope, data io.Reader) (Receipt, error) {
 	if err := s.cfg.Room(); err != nil {
 		return Receipt{}, err
@@ -239,7 +239,7 @@ func (s *Service) commitPart(ctx context.Context, part *part, cmd storage.Delive
 }
 
 // fingerprint returns the hash that identifies a message and its resends. It covers the envelope
-// sender and the data as received. Shards also compare the mailbox.
+// sender and the data as received, but not the recipient, which shards compare separately.
 func fingerprint(from string, data [sha256.Size]byte) (out [16]byte) {
 	b := append(make([]byte, 0, 256), from...)
 	b = append(append(b, 0), data[:]...)
@@ -251,7 +251,7 @@ func fingerprint(from string, data [sha256.Size]byte) (out [16]byte) {
 // DeliverHere delivers a message from a shard's outbound queue to mailboxes in this cluster. All
 // recipients must be local. It returns an outcome for each: nil if the message is durably stored,
 // NotFound if there is no such user. It is idempotent, so it can be retried after a partial
-// failure. The shard must have a replica on this node.
+// failure. The shard that holds the queue must have a replica on this node.
 func (s *Service) DeliverHere(ctx context.Context, shard covey.ShardID, m *storage.OutgoingMessage) []error {
 	rcpts, unresolved := make([]Recipient, len(m.Recipients)), make([]error, len(m.Recipients))
 	for i, r := range m.Recipients {
@@ -274,7 +274,7 @@ func (s *Service) DeliverHere(ctx context.Context, shard covey.ShardID, m *stora
 		switch {
 		case err != nil:
 			outcomes[i] = err
-		case errors.Is(outcomes[i], covey.NotFound): // refers to the message or a shard; must not bounce as an unknown user
+		case errors.Is(outcomes[i], covey.NotFound): // a missing message or shard must not cause an "unknown user" bounce
 			outcomes[i] = covey.Errorf(covey.Unavailable, "%v", outcomes[i])
 		}
 	}

@@ -41,18 +41,19 @@ type Config struct {
 	Directory Directory        // required
 	Mailboxes *mailbox.Service // required
 	Shards    mailbox.Shards   // required
-	Room      func() error     // returns covey.DiskFull while no shard has disk space; optional
+	Room      func() error     // disk space check: returns covey.DiskFull while every shard is full; optional
 
 	// Reachable returns nil if a shard can accept messages, waiting up to two seconds. It is
 	// optional.
 	Reachable func(context.Context, covey.ShardID) error
 
-	// Used returns the size in bytes of an account whose shard has no replica on this node. It
-	// returns 0 unless the shard's leader has reported the account as over quota. It is optional.
+	// Used returns the storage used, in bytes, by an account whose shard has no replica on this
+	// node. It returns 0 unless the shard's leader has reported the account as over quota. It is
+	// optional.
 	Used func(covey.ShardID, covey.AccountID) int64
 
-	// QueueSupported reports whether every node in the cluster supports the queue commands. Nil
-	// means yes.
+	// QueueSupported reports whether every node in the cluster supports the cross-shard queue (see
+	// Queue). A nil function is treated as true.
 	QueueSupported func() bool
 
 	// Node and Boot must match the delivery IDs that Mailboxes assigns.
@@ -154,7 +155,7 @@ func (s *Service) checkQuota(t directory.Account) error {
 // A QuotaError reports that an account is full. Its Kind is covey.OverQuota.
 type QuotaError struct {
 	Account     covey.Address
-	Holds, Most int64 // usage and quota, in bytes
+	Holds, Most int64 // Holds is the current usage and Most is the quota, in bytes
 }
 
 // Error implements error.
@@ -162,7 +163,7 @@ func (e *QuotaError) Error() string {
 	return fmt.Sprintf("account %s uses %d of %d bytes", e.Account, e.Holds, e.Most)
 }
 
-// used returns the size of an account, as far as this node knows.
+// used returns the storage used by an account, according to this node's latest information.
 func (s *Service) used(t directory.Account) (int64, error) {
 	r, err := s.cfg.Shards.Local(t.Shard)
 	if errors.Is(err, covey.Unavailable) { // no replica on this node

@@ -24,7 +24,7 @@ type OutgoingConfig struct {
 	Holds func() bool
 
 	// Letters reports whether all nodes support linking a held message to its Draft. Webmail needs
-	// this for undo send and scheduled send. Nil means no.
+	// this for undo send and scheduled send. A nil function is treated as false.
 	Letters func() bool
 
 	// Key returns the name of the DKIM key for a domain, or "".
@@ -76,9 +76,9 @@ const (
 // maxExternal is the maximum number of external recipients per message.
 const maxExternal = 1000
 
-// Outside checks whether an account may send to an external recipient. others is the number of
-// external recipients that the message already has. The error is Denied if outbound mail is
-// disabled, an AllowanceError if the hourly limit is reached, and any other Limit error if the
+// Outside checks whether an account may send to an external recipient. The last argument is the
+// number of external recipients that the message already has. The error is Denied if outbound mail
+// is disabled, an AllowanceError if the hourly limit is reached, and a plain Limit error if the
 // message has too many recipients.
 func (s *Service) Outside(from covey.AccountID, to covey.Address, others int) (Recipient, error) {
 	if s.cfg.Outgoing == nil || !s.cfg.Outgoing.Supported() {
@@ -106,9 +106,9 @@ func queueDomain(domain string) (string, error) {
 	return mx.ASCII(domain)
 }
 
-// Is reports whether to is the same recipient as r. Local addresses are compared ignoring case.
-// External ones are not, because only the remote server can interpret the local part (RFC 5321
-// section 2.4).
+// Is reports whether the given address is the same recipient as r. Local addresses are compared
+// ignoring case. External ones are case-sensitive, because only the remote server can interpret the
+// local part (RFC 5321 section 2.4).
 func (r *Recipient) Is(to covey.Address) bool {
 	if r.externalDomain != "" {
 		return r.Address == to
@@ -128,7 +128,7 @@ func mergeNotify(a, b Notify) Notify {
 	if a == b {
 		return a
 	}
-	const defaultNotify = NotifyFailure | NotifyDelay // the meaning of zero
+	const defaultNotify = NotifyFailure | NotifyDelay // what applies when NOTIFY is not given
 	for _, n := range []*Notify{&a, &b} {
 		if *n == 0 {
 			*n = defaultNotify
@@ -156,7 +156,7 @@ func (s *Service) queuesAll(e Envelope) bool {
 }
 
 // addOutgoing adds the recipients that go through the outbound queue to the part for the sender's
-// shard, and makes that part the first. It returns Denied if the sender is not authenticated.
+// shard, and moves that part to the front. It returns Denied if the sender is not authenticated.
 func (p *plan) addOutgoing(e Envelope, cfg *OutgoingConfig, now time.Time) error {
 	out := new(storage.Outgoing)
 	for _, r := range e.Recipients {
@@ -257,10 +257,10 @@ func (s *Service) commitOutgoing(ctx context.Context, p *plan, cmd storage.Deliv
 	s.commitParts(ctx, p.parts[1:], cmd, p.hasMessageID)
 }
 
-// Report delivers a delivery status notification to the sender of a message in a shard's outbound
-// queue. The same command marks the recipients as reported. It returns covey.NotFound or
-// covey.Denied if the sender no longer exists, and covey.Conflict if the report has already been
-// made.
+// Report delivers a delivery status notification (DSN) to the sender of a message in a shard's
+// outbound queue, and atomically marks the recipients it covers as reported. It returns
+// covey.NotFound or covey.Denied if the sender no longer exists, and covey.Conflict if the DSN has
+// already been delivered.
 func (s *Service) Report(ctx context.Context, shard covey.ShardID, to covey.Address, text []byte, about storage.Report) error {
 	r, err := s.Recipient(ctx, to)
 	if covey.KindOf(err) == covey.OverQuota { // the user must learn of a failure even if the mailbox is full

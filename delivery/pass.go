@@ -21,8 +21,8 @@ type pass struct {
 	down map[covey.ShardID]error // shards that were unreachable during this pass
 }
 
-// pass attempts every due delivery in a shard's queue. It returns when all have an outcome or the
-// leadership has ended.
+// pass attempts every delivery that is due in a shard's queue. It returns when all have an outcome
+// or this node no longer leads the shard.
 func (q *Queue) pass(t *leadership) {
 	p := &pass{q: q, lead: t, down: make(map[covey.ShardID]error)}
 	q.mu.Lock()
@@ -133,7 +133,7 @@ func (p *pass) deliverAndDequeue(entry *storage.Queued, to covey.ShardID, rest [
 	return nil
 }
 
-// recipients splits rest into existing and removed accounts.
+// recipients splits the remaining recipients into existing and removed accounts.
 func (p *pass) recipients(entry *storage.Queued, rest []storage.Rest) (rcpts []storage.Recipient, gone []storage.Rest, err error) {
 	for _, r := range rest {
 		removed, err := p.q.cfg.Removed(r.Account)
@@ -152,9 +152,9 @@ func (p *pass) recipients(entry *storage.Queued, rest []storage.Rest) (rcpts []s
 // deliverTo delivers the message to recipients in one shard. It uses the original delivery ID, so
 // the shard stores the message once however often this is retried.
 //
-// If the sender may have resent the message, the shard may already have the resent copy, so it must
-// check its confirmed deliveries too. Otherwise, an identical message in the shard may have been
-// sent deliberately, and proposeDeliver decides whether it was.
+// If the sender may have resent the message, the shard may already have that copy, so it must also
+// look for a duplicate among its confirmed deliveries. Otherwise, an identical message in the shard
+// may have been sent deliberately, and proposeDeliver decides whether it was.
 func (p *pass) deliverTo(entry *storage.Queued, to covey.ShardID, rcpts []storage.Recipient) error {
 	s := p.q.cfg.Delivery
 	err := s.cfg.Reachable(p.lead.ctx, to)
@@ -194,7 +194,7 @@ func (p *pass) mayResend(entry *storage.Queued, to covey.ShardID) (hasMessageID,
 	return hasMessageID, len(p.q.cfg.Delivery.askNode(p.lead.ctx, entry.ID.Node, d)) > 0, nil
 }
 
-// confirmed rereads a queue entry and reports whether its sender is now known to have the reply.
+// confirmed rereads a queue entry and reports whether its sender has received the success reply.
 func (p *pass) confirmed(entry *storage.Queued) (bool, error) {
 	list, err := p.from.Queue(entry.Index-1, 1)
 	return len(list) > 0 && list[0].ID == entry.ID && list[0].Confirmed, err

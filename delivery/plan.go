@@ -40,7 +40,6 @@ func (p *plan) hasOutgoing() bool { return len(p.parts) > 0 && p.parts[0].outgoi
 // isOutgoing reports whether r goes through the outbound queue.
 func (p *plan) isOutgoing(r *Recipient) bool { return p.queueAll || r.externalDomain != "" }
 
-// empty reports whether the part has no recipients.
 func (d *part) empty() bool { return len(d.rcpts) == 0 && d.outgoing == nil }
 
 // committed reports whether the shard has the message.
@@ -141,8 +140,8 @@ func (p *plan) add(t directory.Account, from string, rcpt covey.Address) {
 const maxPrefix = 1024
 
 // originalTo returns the X-Original-To field, which records the alias or plus address that a
-// message was sent to, so that the user can reply from it. It returns "" if the field is longer
-// than limit.
+// message was sent to, so that the user can reply from that address. It returns "" if the field is
+// longer than the limit.
 func originalTo(rcpt covey.Address, limit int) string {
 	line := "X-Original-To: " + rcpt.String() + "\r\n"
 	if rcpt.Domain == "" || len(line) > limit || strings.ContainsFunc(rcpt.Local, unicode.IsControl) {
@@ -168,12 +167,12 @@ func (p *plan) shards() []covey.ShardID {
 	return ids
 }
 
-// maxReturns is how many times a message may return to the same account. Mail that is re-fetched or
-// forwarded by an external filter returns once or twice, whereas a loop adds a Delivered-To on
-// every round.
+// maxReturns is how many times a message may come back to the same account. Mail that is re-fetched
+// or forwarded by an external filter comes back once or twice, whereas a loop adds a Delivered-To
+// on every round.
 const maxReturns = 5
 
-// cutLoops removes the accounts that the message has already been delivered to too often.
+// cutLoops removes each account that appears in more than maxReturns Delivered-To fields.
 func (p *plan) cutLoops(summary *message.Summary, rcpts []Recipient) {
 	if len(summary.DeliveredTo) == 0 {
 		return

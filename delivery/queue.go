@@ -100,7 +100,7 @@ func (q *Queue) Lead(id covey.ShardID, term uint64) {
 	}
 }
 
-// Kick makes the queue retry all deliveries soon, for use when a shard may have become reachable.
+// Kick makes the queue retry all deliveries soon. Call it when a shard may have become reachable.
 // It does not block.
 func (q *Queue) Kick() {
 	q.mu.Lock()
@@ -138,8 +138,8 @@ func (q *Queue) stop() {
 	}
 }
 
-// poll starts a pass for each shard with a non-empty queue. It queries the shards without the lock,
-// because they may be busy and Lead must not block.
+// poll starts a pass for each shard with a non-empty queue. It does not hold q.mu while it queries
+// the shards, because they may be busy and Lead must not block.
 func (q *Queue) poll() {
 	var waiting int
 	var oldest time.Time
@@ -187,7 +187,7 @@ func (q *Queue) length(id covey.ShardID) (int, time.Time) {
 	return n, since
 }
 
-// A Waiting is a queued delivery with its retry state.
+// A Waiting is an entry in a cross-shard queue, with its retry state.
 type Waiting struct {
 	storage.Queued
 	Tries int       // failed attempts since this node became leader

@@ -35,7 +35,7 @@ type usage struct {
 	at    int64 // the latest period in count
 }
 
-// advance moves the window to period, clearing the counts that have expired.
+// advance moves the window to the given period, clearing the counts that have expired.
 func (s *usage) advance(period int64) {
 	if s.at < period-periods {
 		s.at = period - periods - 1 // clear all counts
@@ -83,7 +83,7 @@ func (a *rateLimiter) take(id covey.AccountID, n int, now time.Time) error {
 	return err
 }
 
-// refund reverses take for a message that was not sent.
+// refund undoes rateLimiter.take for a message that was not sent.
 func (a *rateLimiter) refund(id covey.AccountID, n int, now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

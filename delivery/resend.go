@@ -81,7 +81,7 @@ func (s *openDeliveries) confirm(id covey.DeliveryID, shards []covey.ShardID) {
 	}
 }
 
-// expectRetry records that the sender may resend. The function to selects the affected shards.
+// expectRetry records that the sender may resend. The predicate selects the affected shards.
 func (s *openDeliveries) expectRetry(id covey.DeliveryID, state replyState, to func(covey.ShardID) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -148,7 +148,7 @@ func (s *openDeliveries) forget(shard covey.ShardID, ids []covey.DeliveryID) {
 	}
 }
 
-// keepLocked keeps a delivery open only for the shards for which wanted returns true.
+// keepLocked keeps a delivery open only for the shards that satisfy the predicate.
 func (s *openDeliveries) keepLocked(entry *openDelivery, wanted func(covey.ShardID) bool) {
 	remaining := entry.shards[:0]
 	for _, shard := range entry.shards {
@@ -166,8 +166,8 @@ func (s *openDeliveries) keepLocked(entry *openDelivery, wanted func(covey.Shard
 	}
 }
 
-// notResendOf returns the deliveries of a message whose senders will not resend it. It omits the
-// delivery ID given as except.
+// notResendOf returns the deliveries of a message whose senders will not resend it. The second
+// argument is a delivery to leave out.
 func (s *openDeliveries) notResendOf(at messageKey, except covey.DeliveryID) (ids []covey.DeliveryID) {
 	s.mu.Lock()
 	var candidates []openDelivery
@@ -196,8 +196,8 @@ func (s *openDeliveries) find(id covey.DeliveryID, shard covey.ShardID) *openDel
 	return nil
 }
 
-// A ResendQuestion asks a node whether a message is a resend of earlier deliveries, that is,
-// whether their senders may have missed the success reply.
+// A ResendQuestion is a query to a node: is this message a resend of certain earlier deliveries? It
+// may be if their senders missed the success reply.
 type ResendQuestion struct {
 	Hash         [16]byte           // hash of the message
 	Shard        covey.ShardID      // the shard that has the earlier deliveries
@@ -205,9 +205,9 @@ type ResendQuestion struct {
 	HasMessageID bool               // identical messages without a Message-ID are common
 }
 
-// MayBeResendOf returns those of q.IDs that the message may be a resend of. All IDs must belong to
-// this node. If a delivery predates the last restart, its reply may have been lost. If it is more
-// recent and no longer tracked, its reply is assumed to have arrived.
+// MayBeResendOf returns the deliveries in q.IDs that the message may duplicate. All of them must
+// belong to this node. If a delivery predates the last restart, its reply may have been lost. If it
+// is more recent and no longer tracked, its reply is assumed to have arrived.
 func (s *Service) MayBeResendOf(q ResendQuestion) (ids []covey.DeliveryID) {
 	for _, id := range q.IDs {
 		entry := s.open.find(id, q.Shard)
@@ -287,9 +287,9 @@ func (s *Service) decideResends(ctx context.Context, q ResendQuestion, cmd *stor
 	}
 }
 
-// askNode sends q to a node, which may be this one. If the node does not respond, its senders may
-// have lost their replies, so a message with a Message-ID is assumed to be a resend of all the
-// deliveries.
+// askNode sends q to a node, which may be this one. If the node does not respond, the senders
+// connected to it may have missed their replies, so a message with a Message-ID is assumed to be a
+// resend of all the deliveries.
 func (s *Service) askNode(ctx context.Context, node covey.NodeID, q ResendQuestion) (resent []covey.DeliveryID) {
 	if node == s.cfg.Node {
 		return s.MayBeResendOf(q)

@@ -44,10 +44,10 @@ type Directory interface {
 
 // ReplierConfig holds the dependencies of a Replier. The first five fields are required.
 type ReplierConfig struct {
-	Local     func(covey.ShardID) (storage.Reader, error) // as in SorterConfig
+	Local     func(covey.ShardID) (storage.Reader, error) // returns this node's replica of a shard
 	Mailboxes *mailbox.Service
 	Directory Directory
-	Send      func(context.Context, delivery.Answer) error // delivery.Service.Answer
+	Send      func(context.Context, delivery.Answer) error // sends an automatic reply; see delivery.Service.Answer
 	Hostname  string                                       // for Message-IDs
 	Now       func() time.Time                             // default time.Now
 	Logger    *slog.Logger                                 // optional
@@ -97,7 +97,8 @@ func NewReplier(cfg ReplierConfig) *Replier {
 // Collectors returns the metrics.
 func (p *Replier) Collectors() []prometheus.Collector { return []prometheus.Collector{p.sent} }
 
-// Lead records that this node leads a shard, or does not if term is 0. It does not block.
+// Lead records whether this node leads a shard. A term of 0 means that it does not. Lead never
+// blocks.
 func (p *Replier) Lead(id covey.ShardID, term uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -173,7 +174,7 @@ func (p *Replier) process(ctx context.Context, id covey.ShardID, r storage.Reade
 	case sent:
 		log.Info("vacation reply", "to", pending.Key)
 		p.sent.Inc()
-	default: // the sender's next message may qualify
+	default: // this message did not qualify; drop the record so that the sender's next one can get a reply
 		done = storage.RecordChange{Op: storage.DropRecord, Kind: storage.ReplyRecord, Key: pending.Key, Conditional: true, Version: pending.Version}
 	}
 	err = p.cfg.Mailboxes.Account(pending.Account, id, 0).ChangeRecords(ctx, done)
@@ -183,14 +184,14 @@ func (p *Replier) process(ctx context.Context, id covey.ShardID, r storage.Reade
 	return err
 }
 
-// reply sends the reply to a message. sent is false if the message does not qualify.
+// reply sends the vacation reply for one message. It returns false if the message does not qualify.
 func (p *Replier) reply(ctx context.Context, id covey.ShardID, r storage.Reader, pending storage.Owed) (sent bool, err error) {
 	sender, err := decodePending(pending.Value)
 	if err != nil {
 		return false, err
 	}
 	list, err := p.accounts(ctx, sender)
-	if err != nil || len(list) > 1 { // the sender is a group, and every member would get the reply
+	if err != nil || len(list) > 1 { // the sender is an alias for several accounts, all of which would get the reply
 		return false, err
 	}
 	dest := id // where the reply is stored; external replies are queued in this shard
@@ -241,8 +242,8 @@ func (p *Replier) reply(ctx context.Context, id covey.ShardID, r storage.Reader,
 	return true, p.send(ctx, answer, id, dest)
 }
 
-// send sends a reply from shard id to shard dest. If dest is unreachable, it is skipped for a
-// while.
+// send sends a reply to shard dest. If that shard is unreachable and is not the user's own, all
+// replies to it are postponed for retryDelay.
 func (p *Replier) send(ctx context.Context, answer delivery.Answer, id, dest covey.ShardID) error {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
@@ -265,7 +266,7 @@ func (p *Replier) readMessage(ctx context.Context, id covey.ShardID, body covey.
 	if _, err := content.ReadAt(raw, 0); err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
-	return &rules.Letter{Sender: sender, Summary: summary, Heading: new(message.Heading), Raw: raw}, nil // raw includes all Heading fields
+	return &rules.Letter{Sender: sender, Summary: summary, Heading: new(message.Heading), Raw: raw}, nil // Heading can be empty: its values are also in Raw
 }
 
 // retryable reports whether a failed reply should be retried. Replies that hit a quota or rate
@@ -278,8 +279,8 @@ func retryable(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 }
 
-// owns reports whether an address delivers to the account and to no other. Mail to a group gets no
-// vacation reply.
+// owns reports whether an address delivers to the account and to no other. Mail to an alias for
+// several accounts gets no vacation reply.
 func (p *Replier) owns(ctx context.Context, id covey.AccountID, a covey.Address) (bool, error) {
 	list, err := p.accounts(ctx, a)
 	return err == nil && len(list) == 1 && list[0].ID == id, err

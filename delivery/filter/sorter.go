@@ -27,11 +27,11 @@ type SorterConfig struct {
 	// Local returns this node's replica of a shard.
 	Local func(covey.ShardID) (storage.Reader, error)
 
-	// Supported reports whether every node in the cluster supports filtered commands. Nil means
-	// yes.
+	// Supported reports whether all nodes support filtered deliveries. If nil, they are assumed to.
 	Supported func() bool
 
-	// LimitPerKind reports whether every node supports storage.WithLimitPerKind. Nil means no.
+	// LimitPerKind reports whether all nodes support storage.WithLimitPerKind. If nil, it is not
+	// used.
 	LimitPerKind func() bool
 
 	Logger *slog.Logger // optional
@@ -53,7 +53,7 @@ func NewSorter(cfg SorterConfig) *Sorter {
 }
 
 // Sort applies the recipients' filters to an encoded command for a shard that this node leads. It
-// needs to read only a few bytes to skip other commands and deliveries to accounts without filters.
+// returns quickly if the command is not a delivery or if no recipient has filters.
 //
 // Every command passes through Sort on its way to the log, so Sort also applies
 // storage.WithLimitPerKind to commands that create records.
@@ -149,7 +149,7 @@ func isJunkOrTrash(folder string) bool {
 }
 
 // pendingReply returns the record of a pending vacation reply, or nil if the message does not
-// qualify. The shard ignores the record if the sender has had a reply recently.
+// qualify. The shard ignores the record if the sender was sent a vacation reply recently.
 func (m *mail) pendingReply(rcpt *storage.Recipient) *storage.RecordChange {
 	sender := returnPath(rcpt.Prefix)
 	l := rules.Letter{Sender: sender, Summary: m.summary, Heading: &m.heading}

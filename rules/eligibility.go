@@ -68,8 +68,8 @@ func forbidsReply(name, value string) bool {
 var robots = []string{"mailer-daemon", "listserv", "majordomo", "noreply", "no-reply", "no_reply", "donotreply", "do-not-reply", "do_not_reply"}
 
 // isRobot reports whether a local part belongs to an unattended address. This includes VERP
-// addresses such as bounces+123-alice=example.org: any mail to one counts as a bounce for alice,
-// and could stop her next invoice from being sent.
+// addresses such as bounces+123-alice=example.org. A reply to that address would count as a bounce,
+// and the sender might stop sending mail to alice.
 func isRobot(local string) bool {
 	base, _, _ := strings.Cut(strings.ToLower(local), "+")
 	return strings.HasPrefix(base, "owner-") || strings.HasSuffix(base, "-owner") || strings.HasSuffix(base, "-request") ||
@@ -80,9 +80,9 @@ func isRobot(local string) bool {
 // maxLookups is how many of a message's addresses Addressed checks.
 const maxLookups = 100
 
-// Addressed returns the first address in To or Cc that the user owns. It returns the zero Address,
-// meaning no reply, if the message arrived some other way, such as through a mailing list, or if
-// the user sent it (RFC 3834 section 2, RFC 5230 section 4.5).
+// Addressed returns the first address in To or Cc that the user owns. It returns the zero Address
+// if the user sent the message or is not listed there, as with mail from a mailing list. Such a
+// message gets no reply (RFC 3834 section 2, RFC 5230 section 4.5).
 func (l *Letter) Addressed(owns func(covey.Address) (bool, error)) (to covey.Address, err error) {
 	if own, err := owns(l.Sender); own || err != nil {
 		return covey.Address{}, err

@@ -188,8 +188,8 @@ func ListName(field string) (name, id string) {
 	return a.NameText(), strings.TrimSpace(id)
 }
 
-// Refile updates the filters after a folder, including its subfolders, has been renamed. It reports
-// whether any filter changed.
+// Refile updates the filters' destination folders after a folder and its subfolders have been
+// renamed. It reports whether any filter changed.
 func (s Set) Refile(from, to string) (changed bool) {
 	for i := range s {
 		rest, ok := strings.CutPrefix(s[i].Folder, from)
@@ -243,7 +243,7 @@ const (
 // Encode validates the filters and returns the record value, which consists of:
 //   - a version byte and the number of rules
 //   - for each rule: a flags byte, the folder, the number of conditions and the conditions
-//   - for each condition: a byte with the Part (plus 128 if Is is set) and the text
+//   - for each condition: a byte with the Part (plus 128 for an exact match) and the text
 func (s Set) Encode() ([]byte, error) {
 	if err := s.Check(); err != nil {
 		return nil, err

@@ -151,7 +151,7 @@ func (l *Letter) references() (ids []string) {
 	return ids
 }
 
-// oneLine truncates untrusted text to limit bytes and replaces control characters.
+// oneLine truncates untrusted text to the given byte length and replaces control characters.
 func oneLine(s string, limit int) string {
 	if len(s) > limit {
 		s = s[:limit]

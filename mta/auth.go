@@ -170,7 +170,7 @@ func (a *authConn) begin(q request) error {
 	var err error
 	x.sasl, err = a.srv.cfg.Logon.SASL(ctx, conn, q.mech, func(acct directory.Account) {
 		x.user = acct.Address.String()
-		a.srv.cfg.Register.Begin(conn, acct)() // ended immediately: the MTA does not report logouts
+		a.srv.cfg.Register.Begin(conn, acct)() // the session ends immediately, because the MTA does not report logouts
 	})
 	if err != nil {
 		cancel()
@@ -183,7 +183,7 @@ func (a *authConn) begin(q request) error {
 	return a.step(x, q.response)
 }
 
-// step passes a client response to the SASL server and sends the result. response is nil if the
+// step passes a client response to the SASL server and sends the result. The response is nil if the
 // client has not sent one yet.
 func (a *authConn) step(x *exchange, response []byte) error {
 	if response != nil && !x.responded { // later responses contain the password

@@ -30,7 +30,8 @@ func (s *Server) Collectors() []prometheus.Collector {
 	return []prometheus.Collector{s.metrics.lookups, s.metrics.sidecarFailures}
 }
 
-// count counts one lookup. name becomes a metric label, so it must not be arbitrary client input.
+// count records one lookup. The map name becomes a metric label, so it must not be raw client
+// input.
 func (m metrics) count(name string, err error) {
 	outcome := "found"
 	if err != nil {

@@ -58,8 +58,8 @@ func parseRequest(line string) (q request, err error) {
 	return q, nil
 }
 
-// parameters parses the parameters of AUTH. It stops at resp, because anything after that may have
-// been injected by the user.
+// parameters parses the parameters of AUTH. It stops at "resp=", because anything after that may
+// have been injected by the user.
 func (q *request) parameters(fields []string) {
 	for _, field := range fields {
 		name, value, _ := strings.Cut(field, "=")

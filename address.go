@@ -174,8 +174,8 @@ func (a Address) Key() Address {
 	return Address{Local: strings.ToLower(a.Local), Domain: strings.ToLower(a.Domain)}
 }
 
-// Base splits a subaddress (RFC 5233): user+detail becomes user and "detail". detail is empty if
-// the local part has no plus sign or starts with one.
+// Base splits a subaddress (RFC 5233): user+tag@domain becomes user@domain and "tag". The second
+// result is empty if the local part has no plus sign or starts with one.
 func (a Address) Base() (base Address, detail string) {
 	if i := strings.IndexByte(a.Local, '+'); i > 0 {
 		return Address{Local: a.Local[:i], Domain: a.Domain}, a.Local[i+1:]

@@ -38,8 +38,7 @@ func (id ClusterID) String() string { return hex.EncodeToString(id[:]) }
 // mailbox shards. N is fixed when the cluster is created.
 type ShardID uint32
 
-// DirectoryShard is the group that holds domains, accounts, aliases and the
-// shard map.
+// DirectoryShard is the Raft group that holds domains, accounts, aliases and the shard map.
 const DirectoryShard ShardID = 0
 
 // An AccountID identifies an account. It is never reused, even after the account is removed. Zero
@@ -82,7 +81,7 @@ type DiskStamp struct {
 	Mark  uint64 // random, so that independently generated stamps differ
 }
 
-// Follows reports whether s equals other or can belong to a later state of the same disk.
+// Follows reports whether s equals the given stamp or can belong to a later state of the same disk.
 func (s DiskStamp) Follows(other DiskStamp) bool { return s.Count > other.Count || s == other }
 
 // truncate limits the length of untrusted text that is quoted in an error.

@@ -105,7 +105,7 @@ func Boundf(format string, args ...any) Bound { return Bound(fmt.Sprintf(format,
 func (b Bound) Error() string { return string(b) }
 
 // BoundOf returns the Bound wrapped in err, capitalized for use in a reply. If err has no Bound, it
-// returns text.
+// returns the given default text.
 func BoundOf(err error, text string) string {
 	var b Bound
 	if !errors.As(err, &b) || b == "" {

@@ -41,7 +41,7 @@ func (w *worker) sendToAlternate(j job, data *signedMessage, first []failedRecip
 	s, from := w.s, familyOf(w.server.Addr.Addr())
 	only := anyFamily
 	if slices.ContainsFunc(first, func(rcpt failedRecipient) bool { return s.isPermanent(rcpt.result) }) {
-		only = ipv4 + ipv6 - from // our IP address was rejected, and every host would reject it
+		only = ipv4 + ipv6 - from // the server rejected our IP address, and so would the site's other hosts
 	}
 	if err := w.connectAlternate(only); err != nil {
 		for _, rcpt := range first {
@@ -94,7 +94,7 @@ func (w *worker) conclude(j job, rcpt failedRecipient) storage.AttemptResult {
 }
 
 // connectAlternate reconnects to another IP address of the site, preferring the other address
-// family. It returns errNoAlternate if this node has no route to any of the site's other IPs.
+// family. It returns errNoAlternate if this node has no route to any of them.
 func (w *worker) connectAlternate(only family) error {
 	list, err := w.servers(w.s.stopping, only)
 	if err != nil {

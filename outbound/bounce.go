@@ -22,7 +22,7 @@ const (
 	reportRetryDelay = 10 * time.Second
 )
 
-// reportState tracks the progress of a shard's delivery status notifications.
+// reportState tracks the progress of a shard's reports (delivery status notifications).
 type reportState struct {
 	pausedUntil   time.Time // no reports are sent before this time
 	cursor        uint64    // the scan for finished messages resumes after this message
@@ -108,7 +108,7 @@ func (s *Service) sendFinalReport(t *leaderTerm, m *storage.OutgoingMessage) err
 		return nil
 	}
 	err := s.deliverReport(t, m, entries, subject)
-	// Limit means that the sender is an alias that now expands to too many accounts.
+	// covey.Limit means that the sender is an alias that now expands to too many accounts.
 	if !errors.Is(err, covey.NotFound) && !errors.Is(err, covey.Denied) && !errors.Is(err, covey.Limit) {
 		return err
 	}
@@ -213,8 +213,8 @@ func (s *Service) sendDelayWarnings(t *leaderTerm, shard storage.Reader) (lastEr
 	return lastErr
 }
 
-// sendDelayWarning sends a delay warning for a message that has been due since before cutoff,
-// unless the sender opted out or has already been warned.
+// sendDelayWarning sends a delay warning for a message that became due before the cutoff, unless
+// the sender opted out or has already been warned.
 func (s *Service) sendDelayWarning(t *leaderTerm, m *storage.OutgoingMessage, cutoff time.Time) error {
 	if m.Sender == "" || m.NotBefore.After(cutoff) {
 		return nil

@@ -52,8 +52,9 @@ func (w *worker) claim(j job) []job {
 	}
 	var claimed []job
 	for _, part := range jobs {
-		// An unconfirmed claim may have been committed: its reply can be lost, and leaders of
-		// earlier versions return no result. Releasing a claim that does not exist has no effect.
+		// Release even a claim that seems to have failed: its reply may have been lost, and leaders
+		// running earlier versions return no result. Releasing a claim that does not exist has no
+		// effect.
 		var released []storage.AttemptResult
 		part.Message.Recipients = slices.DeleteFunc(part.Message.Recipients, func(to storage.OutgoingRecipient) bool {
 			ok := granted[recipientID{part.Message.Number, to.Number}]
@@ -97,7 +98,7 @@ func (w *worker) prepareClaim(j job) (jobs []job, cmd storage.Attempt) {
 	drop := s.stopping.Err() != nil || s.sending.Err() != nil || !inContact ||
 		!j.received.After(s.claimFailed[j.Shard]) || w.site.crowded(now) && !connected
 	batch := []job{j}
-	if w.site.pausedUntil.After(now) && !w.site.pauseCause.untried { // all will be deferred without a connection
+	if w.site.pausedUntil.After(now) && !w.site.pauseCause.untried { // the site is paused, so all its mail will be deferred: claim it together
 		batch = append(batch, w.site.takeOffersLocked(j.Shard)...)
 	}
 	cmd = storage.Attempt{Node: s.cfg.Node, Time: j.leaderTime(now)}
@@ -111,7 +112,7 @@ func (w *worker) prepareClaim(j job) (jobs []job, cmd storage.Attempt) {
 		}
 		part.Begun, part.received, part.unclaimed = cmd.Time, now, false
 		part.Message.Recipients = slices.DeleteFunc(part.Message.Recipients, func(to storage.OutgoingRecipient) bool {
-			_, inFlight := s.inFlight[part.Shard][recipientID{part.Message.Number, to.Number}] // a leader claimed it for us
+			_, inFlight := s.inFlight[part.Shard][recipientID{part.Message.Number, to.Number}] // a leader has already claimed it for this node
 			return inFlight
 		})
 		if part.Message.Recipients = s.markInFlightLocked(part); len(part.Message.Recipients) > 0 {
@@ -121,8 +122,8 @@ func (w *worker) prepareClaim(j job) (jobs []job, cmd storage.Attempt) {
 	return jobs, cmd
 }
 
-// takeOffersLocked removes and returns up to about claimBatch recipients' worth of a shard's
-// unclaimed jobs.
+// takeOffersLocked removes and returns a shard's unclaimed jobs, stopping once they have claimBatch
+// recipients.
 func (st *site) takeOffersLocked(id covey.ShardID) (jobs []job) {
 	n := 0
 	take := func(j job) bool {

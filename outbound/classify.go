@@ -47,8 +47,8 @@ const saidSeparator = " said: "
 
 func formatReply(r client.Reply) string { return r.Host + saidSeparator + r.String() }
 
-// splitReason splits text from formatReply or reason into the remote host and its reply. If host is
-// empty, the text is an error from Covey itself.
+// splitReason splits text from formatReply or reason into the remote host and its reply. The host
+// is empty if the text is an error from Covey itself.
 func splitReason(text string) (host, reply string) {
 	host, reply, ok := strings.Cut(text, saidSeparator)
 	if !ok || strings.Contains(host, " ") {
@@ -57,8 +57,8 @@ func splitReason(text string) (host, reply string) {
 	return host, reply
 }
 
-// reason returns the text to store for an error: the server's reply, or our own text after an
-// enhanced status code (RFC 3463). A bounce uses the code to explain the failure.
+// reason returns the text to store for an error: either the server's reply, or an enhanced status
+// code (RFC 3463) followed by our own text. A bounce uses the code to explain the failure.
 func reason(err error) string {
 	var smtpErr *client.Error
 	var dnsErr *mx.Error
@@ -75,9 +75,9 @@ func reason(err error) string {
 	return err.Error()
 }
 
-// isPermanent reports whether a failure is permanent. A rejection before MAIL is treated as
-// temporary, because it concerns the host rather than the message and another host or a later
-// attempt may succeed. So is a 552 reply to RCPT for a full mailbox (RFC 5321 section 4.5.3.1.10).
+// isPermanent reports whether a failure is permanent. Two kinds of 5xx reply are treated as
+// temporary: a rejection before MAIL, which concerns the host rather than the message, and a 552
+// reply to RCPT that is not about the message's size (RFC 5321 section 4.5.3.1.10).
 func (s *sender) isPermanent(got client.Result) bool {
 	r := got.Reply
 	switch {
@@ -90,8 +90,8 @@ func (s *sender) isPermanent(got client.Result) bool {
 	return meaning != replies.Later && meaning != replies.Encrypt && !s.smarthostRejectsUs(r)
 }
 
-// smarthostRejectsUs reports whether a smarthost rejects this cluster rather than the message. It
-// returns false if the reply matches an "as-it-says" rule in the reply table.
+// smarthostRejectsUs reports whether a smarthost rejects this cluster rather than the message. An
+// "as-it-says" rule in the reply table turns this detection off for matching replies.
 func (s *sender) smarthostRejectsUs(r client.Reply) bool {
 	if s.cfg.Smarthost == nil || !rejectsClient(r) {
 		return false
@@ -101,7 +101,7 @@ func (s *sender) smarthostRejectsUs(r client.Reply) bool {
 }
 
 // applyReplyRules applies the side effects that the reply table specifies, such as pausing the
-// site. It reports whether the connection must not carry more mail.
+// site. It returns true if no more mail may be sent over the connection.
 func (s *sender) applyReplyRules(st *site, results []client.Result) (stop bool) {
 	for _, got := range results {
 		if got.Err == nil || got.Reply.Code == 0 {

@@ -36,7 +36,7 @@ type dispatcher struct {
 
 	mu      sync.Mutex                    // guards the fields below
 	led     map[covey.ShardID]*leaderTerm // nil after run has returned
-	running bool                          // no pass starts until this is set
+	running bool                          // no pass starts until this is true
 	passes  sync.WaitGroup
 }
 
@@ -49,7 +49,7 @@ type leaderTerm struct {
 
 	sending, reporting passState // guarded by dispatcher.mu
 
-	// Used only by dispatch passes, which never overlap.
+	// Used only by sending passes, which never overlap.
 	caughtUp      bool                       // everything committed in earlier terms has been applied locally
 	lastSettle    time.Time                  // time of the last check of open attempts
 	lastSkewCheck time.Time                  // time of the last correctSkew check
@@ -59,7 +59,7 @@ type leaderTerm struct {
 	paused        map[string]time.Time       // paused domains, and until when
 	offered       offers
 
-	reopen atomic.Bool // the next pass must clear paused and offered
+	reopen atomic.Bool // the next pass must clear t.paused and t.offered
 
 	reports reportState // used only by reporting passes, which never overlap
 }
@@ -254,7 +254,8 @@ func (d *dispatcher) open(t *leaderTerm) (storage.Reader, error) {
 	}
 	shard, err := d.cfg.Shards.Read(t.ctx, t.shard)
 	if t.caughtUp = err == nil; t.caughtUp {
-		// The previous leader's last jobs may still be in transit.
+		// Delay the first check of open attempts: the previous leader's jobs may still be in
+		// transit.
 		t.lastSettle = d.cfg.Now().Add(callTimeout - settleInterval)
 	}
 	return shard, err
@@ -306,7 +307,7 @@ func (d *dispatcher) claimAndAssign(t *leaderTerm, node covey.NodeID, due []stor
 	switch {
 	case errors.Is(err, covey.Unavailable): // the node certainly did not receive them
 		return false, d.cancelAttempts(t, node, cmd.Time, jobs)
-	case err != nil: // settle will find out whether it did
+	case err != nil: // the node may have received them; settle will check
 		d.cfg.Logger.Warn("sending node is not responding", "sender", node.String(), "messages", len(jobs), "err", err)
 	}
 	return true, nil
@@ -320,7 +321,6 @@ func (d *dispatcher) propose(t *leaderTerm, cmd storage.Command) (*storage.Resul
 	return d.cfg.Propose(ctx, t.shard, t.term, cmd)
 }
 
-// cancelAttempts closes attempts whose jobs never reached the sending node.
 func (d *dispatcher) cancelAttempts(t *leaderTerm, node covey.NodeID, begun time.Time, jobs []job) error {
 	cmd := storage.Outcome{Node: node, Time: begun}
 	for i := range jobs {

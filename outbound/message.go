@@ -25,7 +25,7 @@ type signedMessage struct {
 	signature []byte
 	size      int64
 	from      covey.Address // the envelope sender
-	fallback  covey.Address // replaces <> if a server rejects it; zero: no fallback
+	fallback  covey.Address // used as the sender if a server rejects <>; zero: no fallback
 }
 
 // keyTimeout is how long after submission a message waits for its domain's first DKIM key.
@@ -35,8 +35,8 @@ const keyTimeout = time.Minute
 // stalled transfers of large messages must not block them.
 const smallMessage = 32 << 10
 
-// reserve adds the memory needed to sign and transmit a message to the reservation held. It keeps
-// waiting until ctx is done, because a lack of memory must not count as a failed attempt.
+// reserve grows a reservation by the memory needed to sign and transmit a message. It keeps waiting
+// until ctx is done, because a lack of memory must not count as a failed attempt.
 func reserve(ctx context.Context, held *memory.Reservation, summary *message.Summary) error {
 	if summary.Size < smallMessage {
 		return nil
@@ -50,7 +50,7 @@ func reserve(ctx context.Context, held *memory.Reservation, summary *message.Sum
 	}
 }
 
-// open reads and signs a message. It adds the memory that it needs to the reservation held.
+// open reads and signs a message, and adds the memory that this needs to the reservation.
 func (s *sender) open(ctx context.Context, j *job, held *memory.Reservation) (*signedMessage, error) {
 	m := &j.Message
 	stored, summary, err := s.cfg.Mail(ctx, j.Shard, m)
@@ -139,8 +139,8 @@ func (s *sender) signer(ctx context.Context, j *job, summary *message.Summary) (
 	return nil, nil
 }
 
-// unreadable returns the failure for a message that cannot be opened. The message is deferred,
-// because other replicas may have it.
+// unreadable returns the failure for a message that cannot be opened. The message is deferred
+// rather than bounced, because another replica may have an intact copy.
 func (s *sender) unreadable(j job, err error) failure {
 	if s.stopping.Err() != nil {
 		return nodeStopping

@@ -14,7 +14,7 @@ import (
 const offerInterval = 5 * time.Second
 
 // offers records, by domain, the mail that a shard's leader has recently offered to sending nodes.
-// It is only an optimization: nodes ignore repeated offers, and only a claim lets them send.
+// It is only an optimization: a node ignores repeated offers, and must claim mail to send it.
 type offers map[string]map[offerKey]time.Time
 
 // An offerKey identifies the next attempt for a recipient.
@@ -86,7 +86,7 @@ func (d *dispatcher) offer(t *leaderTerm, node covey.NodeID, due []storage.Outgo
 	for i, m := range due {
 		m.Recipients = slices.Clone(m.Recipients)
 		for k := range m.Recipients {
-			m.Recipients[k].Tries++ // as it will be after the claim
+			m.Recipients[k].Tries++ // count the attempt that the claim will open
 		}
 		jobs[i] = job{Shard: t.shard, Begun: now, Message: m}
 	}

@@ -44,7 +44,7 @@ type Config struct {
 	Propose func(ctx context.Context, id covey.ShardID, term uint64, cmd storage.Command) (*storage.Result, error)
 
 	// Senders returns the nodes that can send mail, which may include this one. Nodes returns every
-	// node that was ever able to send, because a former sender may still have open attempts.
+	// node that was ever able to send, because such a node may still have open attempts.
 	Senders, Nodes func() []covey.NodeID
 	// Leaving reports whether a node is about to be removed from the cluster. Removed reports
 	// whether it has been removed.
@@ -84,7 +84,7 @@ type Config struct {
 	Smarthost *client.Server // resolved by name if it has no address; nil: deliver to MX hosts
 	Port      uint16         // port of remote servers; 0: 25
 	Replies   *replies.Book  // classifies negative replies; nil: the built-in table
-	Domain    string         // reports to non-local senders come from this domain's postmaster
+	Domain    string         // reports for remote senders come from postmaster at this domain
 
 	// Memory limits the buffers of large messages in transit; nil: no limit.
 	Memory *memory.Budget

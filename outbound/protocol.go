@@ -43,8 +43,8 @@ type openAttempt struct {
 // A request is sent from one node to another. Exactly one of its lists is set.
 type request struct {
 	Demands []demand      `json:"room,omitempty"`   // how much of this mail can the node accept?
-	Jobs    []job         `json:"jobs,omitempty"`   // to send; the leader has claimed them for the node
-	Offers  []job         `json:"offers,omitempty"` // to claim and send; only for nodes that set response.Claims
+	Jobs    []job         `json:"jobs,omitempty"`   // jobs that the leader has already claimed for the node
+	Offers  []job         `json:"offers,omitempty"` // jobs that the node must claim itself; only if it has set response.Claims
 	Reopen  []string      `json:"reopen,omitempty"` // domains to unpause
 	Shard   covey.ShardID `json:"shard,omitempty"`  // the shard that Open refers to
 	Open    []openAttempt `json:"open,omitempty"`   // which of these attempts are not in flight?
@@ -60,14 +60,14 @@ type demand struct {
 // An allowance is the number of recipients in a demand that the sending node can accept now.
 type allowance struct {
 	Recipients int           `json:"recipients"`
-	Pause      time.Duration `json:"pause"` // until the next offer; a duration, because clocks differ
+	Pause      time.Duration `json:"pause"` // how long to wait before the next offer; a duration, because clocks differ
 }
 
 type response struct {
 	Allowances []allowance   `json:"room,omitempty"` // one for each of request.Demands
 	Lost       []openAttempt `json:"lost,omitempty"` // the attempts in request.Open that are not in flight
 
-	// Claims accompanies Allowances, and is true if the node supports Offers. Old versions do not.
+	// Claims is set along with Allowances if the node supports request.Offers. Old versions do not.
 	Claims bool `json:"claims,omitempty"`
 }
 
@@ -126,7 +126,7 @@ const (
 	// callTimeout is the timeout for a request to another node.
 	callTimeout = 5 * time.Second
 	// unresponsiveFactor sets how long an unresponsive node is skipped, as a multiple of the time
-	// that the failed request took. A request that fails quickly often means only a restart.
+	// that the failed request took. A quick failure often means that the node is merely restarting.
 	unresponsiveFactor = 6
 )
 
@@ -194,7 +194,7 @@ func (s *Service) chooseSenders(t *leaderTerm, due []dueMail) map[covey.NodeID][
 	return chosen
 }
 
-// markUnresponsive records that a node did not respond to a request sent at start.
+// markUnresponsive records that a node did not respond to a request, so that it is skipped.
 func (t *leaderTerm) markUnresponsive(now, start time.Time, node covey.NodeID) {
 	t.unresponsive[node] = now.Add(time.Second + unresponsiveFactor*now.Sub(start))
 }
@@ -212,7 +212,7 @@ func (s *Service) queryCapacity(ctx context.Context, node covey.NodeID, batches 
 	return resp, err
 }
 
-// firstRecipients returns the messages in list, cut off after n recipients in total.
+// firstRecipients truncates a list of messages to n recipients in total.
 func firstRecipients(list []storage.OutgoingMessage, n int) (out []storage.OutgoingMessage) {
 	for _, m := range list {
 		if n <= 0 {
@@ -226,7 +226,7 @@ func firstRecipients(list []storage.OutgoingMessage, n int) (out []storage.Outgo
 }
 
 // senderOf picks the node that sends a domain's mail, using rendezvous hashing: all nodes agree on
-// the result, and most domains keep their sender when a node joins or leaves.
+// the result, and most domains stay with the same node when another joins or leaves.
 func senderOf(nodes []covey.NodeID, domain string) covey.NodeID {
 	weight := func(id covey.NodeID) uint64 {
 		h := fnv.New64a()

@@ -58,8 +58,8 @@ type connSlots struct {
 	users int           // workers that hold or await a slot
 }
 
-// errProviderBusy means that the number of workers waiting for a provider equals its connection
-// limit. If more were allowed to wait, no workers would be left for other sites.
+// errProviderBusy means that as many workers are waiting for a provider as it allows connections.
+// If more could wait, no workers would be left for other sites.
 var errProviderBusy = covey.Errorf(covey.Limit, "connection limit for this provider reached")
 
 // contended reports whether a worker is waiting for one of the provider's slots.

@@ -57,7 +57,6 @@ func (r *recorder) start() {
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 }
 
-// kill stops all writing.
 func (r *recorder) kill() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -74,7 +73,7 @@ func (r *recorder) stop() {
 	r.cancel()
 }
 
-// add queues a result and calls done once it has been recorded. It does not block.
+// add queues a result. It does not block, and calls the function once the result is recorded.
 func (r *recorder) add(a attemptID, result storage.AttemptResult, done func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -123,9 +122,9 @@ func (r *recorder) nextBatch(list []pendingResult) (batch, rest []pendingResult)
 	return batch, rest
 }
 
-// commit proposes the results until the shard accepts them, and reports whether it did. If not, the
-// attempts stay in flight on this node: mail that a remote server has accepted must not be sent
-// repeatedly because its result cannot be recorded.
+// commit proposes the results until the shard accepts them, and reports whether it did. If it did
+// not, this node keeps reporting the attempts as in flight. Otherwise mail that a remote server has
+// accepted would be sent again and again.
 func (r *recorder) commit(id covey.ShardID, list []pendingResult) bool {
 	cmd := storage.Outcome{Node: r.cfg.Node, Time: time.Unix(list[0].attempt.begun, 0)}
 	for _, p := range list {

@@ -25,8 +25,8 @@ func backoff(tries uint32) time.Duration {
 	return p*4/5 + rand.N(p*2/5)
 }
 
-// scheduledTries returns the attempt count on which the backoff is based: tries, capped at the
-// number that retrySchedule allows for the message's age. Manual retries thus add no backoff.
+// scheduledTries returns the attempt count on which the backoff is based. It is capped at the
+// number that retrySchedule allows for the message's age, so manual retries add no backoff.
 func scheduledTries(m *storage.OutgoingMessage, tries uint32, now time.Time) uint32 {
 	age := now.Sub(m.Time)
 	if m.NotBefore.After(m.Time) {

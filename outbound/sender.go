@@ -17,7 +17,8 @@ const (
 	// shards. A site gets at most maxSiteJobs, and never more than an eighth of the free capacity,
 	// so that slow sites cannot starve the others. Retries may use only half of maxJobs.
 	maxJobs, maxSiteJobs = 20_000, 1000
-	// maxWorkers limits concurrent connections, which are divided among sites like maxJobs.
+	// maxWorkers limits concurrent connections. They are shared among sites in the same way as
+	// jobs.
 	maxWorkers = 1000
 	// shareDivisor limits a site to this fraction (1/n) of the free capacity.
 	shareDivisor = 8
@@ -44,11 +45,11 @@ type sender struct {
 	mu          sync.Mutex                                  // guards the fields below and all sites
 	sites       map[string]*site                            // sites with workers, which includes all that have mail
 	idleSites   *recent.Map[string, *site]                  // other sites with state worth keeping
-	brokenTLS   *recent.Map[string, time.Time]              // hosts whose TLS handshake failed, and when that expires
+	brokenTLS   *recent.Map[string, time.Time]              // hosts whose TLS handshake failed, and when to try TLS again
 	alerted     *recent.Map[string, time.Time]              // when each alert was last logged
 	inFlight    map[covey.ShardID]map[recipientID]time.Time // recipients in flight, and when their attempt began
 	lastContact map[covey.ShardID]time.Time                 // time of the last request from the shard's leader
-	jobs        int                                         // recipients in inFlight and offered
+	jobs        int                                         // number of recipients in s.inFlight and s.offered
 	workers     int
 
 	offered     map[clusterRecipientID]bool // queued here, and not claimed yet
@@ -71,7 +72,6 @@ func (s *sender) start(ctx context.Context) {
 	s.sending, s.abort = context.WithCancel(context.WithoutCancel(ctx))
 }
 
-// kill aborts all transactions.
 func (s *sender) kill() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,7 +82,7 @@ func (s *sender) kill() {
 
 // wait blocks until nothing is in flight. The context passed to start must already be done.
 func (s *sender) wait() {
-	s.mu.Lock() // an earlier holder of the lock may still be starting workers
+	s.mu.Lock() // wait for any caller that is still starting workers
 	abort := s.abort
 	s.mu.Unlock()
 	t := time.AfterFunc(shutdownGrace, abort)
@@ -149,8 +149,8 @@ func (s *sender) acceptJobs(jobs []job) error {
 	return s.enqueue(jobs, func(j *job) { j.Message.Recipients = s.markInFlightLocked(*j) })
 }
 
-// enqueue queues jobs at their sites. It calls admit with s.mu held to register each job's
-// recipients and drop duplicates. It does not block. On covey.Unavailable, nothing was queued.
+// enqueue adds jobs to their sites' queues. It calls the admit function with s.mu held to register
+// each job's recipients and drop duplicates. It does not block. On an error, nothing was queued.
 func (s *sender) enqueue(jobs []job, admit func(*job)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -188,8 +188,8 @@ func (s *sender) markInFlightLocked(j job) (rest []storage.OutgoingRecipient) {
 	return rest
 }
 
-// lost returns the attempts in open that this node is not working on. The call also counts as
-// contact with the shard's leader.
+// lost returns those of the given attempts that this node is not working on. The call also counts
+// as contact with the shard's leader.
 func (s *sender) lost(id covey.ShardID, open []openAttempt) (lost []openAttempt) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -230,7 +230,7 @@ func (s *sender) serve(st *site) {
 	}
 }
 
-// next returns a worker's next job; ok is false if the worker must exit. A worker with an open
+// next returns a worker's next job, or false if the worker must exit. A worker with an open
 // connection waits up to idleTimeout.
 func (s *sender) next(w *worker) (j job, ok bool) {
 	st, connected, mayIdle := w.site, w.usable(), w.mayIdle()

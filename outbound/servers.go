@@ -11,8 +11,8 @@ import (
 	"github.com/covey-mail/covey/outbound/mx"
 )
 
-// maxAddresses limits the IP addresses of a site that are tried for one message. maxPerHost is the
-// limit per host and address family, so that the next host and IPv4 also get tried.
+// maxAddresses limits the IP addresses of a site that are tried for one message. maxPerHost limits
+// them per host and address family, so that other hosts and IPv4 are also tried.
 const maxAddresses, maxPerHost = 8, 2
 
 var errNoAlternate = covey.Errorf(covey.Unavailable, "no alternate address is available")

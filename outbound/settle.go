@@ -10,7 +10,7 @@ import (
 
 const (
 	// settleInterval is the time between queries about open attempts. The queries also serve as the
-	// leader's heartbeat to the senders.
+	// leader's heartbeat to the sending nodes.
 	settleInterval = 5 * time.Second
 	// settleBatch is the approximate number of open attempts in one query.
 	settleBatch = 1000
@@ -21,8 +21,8 @@ const (
 	// leaderContactTimeout and the remote server's reply timeout have expired, so the node has
 	// either recorded its results or never will.
 	lostAfter = 20 * time.Minute
-	// removedAfter replaces lostAfter for a node that was removed from the cluster and so cannot
-	// record any more results.
+	// removedAfter is used instead of lostAfter for a node that was removed from the cluster and so
+	// cannot record any more results.
 	removedAfter = leaderContactTimeout + time.Minute
 )
 
@@ -53,7 +53,8 @@ func (d *dispatcher) settle(t *leaderTerm, shard storage.Reader) error {
 	return nil
 }
 
-// lost returns the open attempts that a node has abandoned: all of them if it has timed out.
+// lost returns the open attempts that a node has abandoned. If the node has been unresponsive for
+// too long, that is all of them.
 func (d *dispatcher) lost(t *leaderTerm, node covey.NodeID, open []storage.OutgoingMessage) []openAttempt {
 	list := openAttempts(open)[node]
 	now := d.cfg.Now()

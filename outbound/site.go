@@ -9,10 +9,10 @@ const (
 	initialConns, maxSiteConns = 5, 20
 	// crowdedPause is how long a site is paused when it refuses an additional connection.
 	crowdedPause = 5 * time.Second
-	// minReopenInterval is the minimum time between two calls of reopen that unpause the same site.
+	// minReopenInterval limits how often reopen can unpause the same site.
 	minReopenInterval = 10 * time.Second
-	// Every retryTurn-th job of a site is a retry, if one is waiting. New mail has priority
-	// otherwise.
+	// retryTurn keeps retries from starving. New mail has priority, but one in every retryTurn jobs
+	// of a site is a retry, if any is waiting.
 	retryTurn = 5
 )
 
@@ -86,8 +86,8 @@ func (s *sender) assignLocked(j job) {
 	s.addWorkerLocked(st)
 }
 
-// addWorkerLocked starts another worker for a site if its limit allows. A site whose last
-// connection attempt failed gets only one.
+// addWorkerLocked starts another worker for a site if the site's limit allows. If the last
+// connection attempt failed, the limit is one worker.
 func (s *sender) addWorkerLocked(st *site) {
 	limit := min(st.limit, (maxWorkers-s.workers)/shareDivisor)
 	if st.failures > 0 {
@@ -102,8 +102,8 @@ func (s *sender) addWorkerLocked(st *site) {
 	s.work.Go(func() { s.serve(st) })
 }
 
-// removeWorkerLocked accounts for a worker that exits. After the last one, the site is cached if it
-// has state worth keeping, and forgotten otherwise.
+// removeWorkerLocked records that a worker has exited. After its last worker exits, a site is
+// cached if it has state worth keeping, and forgotten otherwise.
 func (s *sender) removeWorkerLocked(st *site) {
 	st.workers--
 	s.workers--
@@ -125,7 +125,6 @@ func (s *sender) isPaused(st *site) (cause failure, paused bool) {
 	return st.pauseCause, st.pausedUntil.After(s.cfg.Now())
 }
 
-// connected records that a worker has connected to a site.
 func (s *sender) connected(st *site) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,7 +134,6 @@ func (s *sender) connected(st *site) {
 	}
 }
 
-// disconnected records that a worker has closed its connection.
 func (s *sender) disconnected(st *site) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -108,7 +108,8 @@ func (w *worker) send(j job) []storage.AttemptResult {
 }
 
 // transactions sends a message over the open connection, in as many transactions as its recipients
-// need. Recipients for whose result undecided returns true are returned in failed instead.
+// need. If the undecided function returns true for a reply, that recipient gets no result yet and
+// is returned in the second list.
 func (w *worker) transactions(j job, data *signedMessage, rest []storage.OutgoingRecipient, undecided func(client.Result) bool) (results []storage.AttemptResult, failed []failedRecipient) {
 	for again := false; len(rest) > 0; again = true {
 		if !w.usable() {
@@ -129,7 +130,7 @@ func (w *worker) transactions(j job, data *signedMessage, rest []storage.Outgoin
 		fallback := data.fallback // used once at most
 		for i, res := range got {
 			switch {
-			case res.Full: // recipient limit; others were accepted, so the loop terminates
+			case res.Full: // recipient limit reached; the loop ends because other recipients were accepted
 				resend = append(resend, rest[i])
 			case res.Err != nil && !fallback.IsZero() && rejectsNullSender(res.Reply):
 				data.from, data.fallback = fallback, covey.Address{}
@@ -183,7 +184,7 @@ func (w *worker) connect() *failure {
 	}
 	servers, err := w.servers(s.stopping, anyFamily)
 	var noMail error    // a server's reply that it never accepts mail
-	mayRecover := false // another server may accept it later
+	mayRecover := false // some server may accept the mail later
 	for _, to := range servers {
 		dialErr := w.dial(s.stopping, to)
 		if dialErr == nil {
@@ -200,7 +201,7 @@ func (w *worker) connect() *failure {
 			return &failure{text: reason(dialErr)}
 		case never:
 			noMail = dialErr
-		case !noRoute(dialErr) || errors.Is(dialErr, syscall.EHOSTUNREACH): // the host is down, but its network is reachable
+		case !noRoute(dialErr) || errors.Is(dialErr, syscall.EHOSTUNREACH): // EHOSTUNREACH: the host is down, but its network is reachable
 			mayRecover = true
 		}
 		if err == nil || !isReply(err) {

@@ -96,7 +96,7 @@ func (b blockWriter) Write(p []byte) (n int, err error) {
 	return n, err
 }
 
-// watch closes the connection if ctx is done before stop is called.
+// watch closes the connection if ctx is done before the returned function is called.
 func (c *Conn) watch(ctx context.Context) (stop func()) {
 	c.ctx = ctx
 	unwatch := context.AfterFunc(ctx, func() { _ = c.raw.Close() })
@@ -154,8 +154,8 @@ func (c *Conn) checkUnsolicited(s Stage) *Error {
 	return c.abort(s, errUnexpectedReply)
 }
 
-// abort closes a connection that cannot continue. It returns the server's pending negative reply,
-// if there is one, and cause otherwise.
+// abort closes a connection that cannot continue. It returns the server's pending negative reply if
+// there is one, and otherwise the given error.
 func (c *Conn) abort(s Stage, cause error) *Error {
 	r, err := c.read(s, closingTimeout)
 	switch {
@@ -180,9 +180,9 @@ func (c *Conn) read(s Stage, timeout time.Duration) (Reply, error) {
 	return r, err
 }
 
-// reply flushes the buffer and reads the reply to one command. A reply whose first digit is not
-// class is an error. After an ordinary 4xx or 5xx reply the connection stays usable. After a 421,
-// an unexpected reply or no reply, it is closed and all later calls return the same error.
+// reply flushes the buffer and reads the reply to one command. The class argument is the expected
+// first digit; any other is an error. After an ordinary 4xx or 5xx reply the connection stays
+// usable. After a 421, an unexpected reply or no reply, it is closed and later calls fail.
 func (c *Conn) reply(s Stage, timeout time.Duration, class int) (Reply, *Error) {
 	if c.err != nil {
 		return c.err.Reply, c.err

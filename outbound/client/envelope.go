@@ -16,9 +16,9 @@ const (
 	maxOriginal   = 500
 )
 
-// envelope returns the commands from RSET, if needed, through the last RCPT. It returns an error if
-// the message cannot be sent to this server, and stores errors for individual recipients in
-// results. If no recipient remains, it returns no commands.
+// envelope returns the RSET (if needed), MAIL and RCPT commands. It returns an error if the message
+// cannot be sent to this server, and stores errors for individual recipients in the results slice.
+// If no recipient remains, it returns no commands.
 func (c *Conn) envelope(m *Message, results []Result) ([]command, *Error) {
 	from, err := path(m.From)
 	if m.From.IsZero() {

@@ -181,7 +181,7 @@ func readLine(in *bufio.Reader, budget int) (line []byte, n int, err error) {
 	}
 }
 
-// parseLine splits a line into its code and text; last is false if a hyphen follows the code.
+// parseLine splits a line into its code and text, and reports whether it is the reply's last line.
 func parseLine(b []byte) (code int, last bool, text string, ok bool) {
 	if len(b) < 3 || b[0] < '2' || b[0] > '5' || b[1] < '0' || b[1] > '9' || b[2] < '0' || b[2] > '9' {
 		return 0, false, "", false

@@ -85,8 +85,8 @@ func (c *Conn) Send(ctx context.Context, m Message) []Result {
 	return results
 }
 
-// transact returns the reply to the final dot, or an error that applies to all recipients that have
-// no Err in results.
+// transact returns the reply to the final dot, or an error that applies to every recipient whose
+// Result has no error of its own.
 func (c *Conn) transact(ctx context.Context, m *Message, results []Result) (Reply, *Error) {
 	if c.err != nil { // that error belongs to an earlier transaction
 		return Reply{}, &Error{Reply: c.noReply(AtMail), Err: covey.Errorf(covey.Unavailable, "the connection is closed")}
@@ -115,7 +115,7 @@ func (c *Conn) transact(ctx context.Context, m *Message, results []Result) (Repl
 		return Reply{}, err
 	}
 	end, err := c.reply(AtEnd, c.cfg.EndTimeout, 2)
-	c.unfinished = false // whatever the reply was
+	c.unfinished = false // any reply to the final dot ends the transaction
 	return end, err
 }
 
@@ -129,9 +129,9 @@ type command struct {
 // fit into the network buffers, or both sides deadlock (RFC 2920 section 3.1).
 const maxGroup = 100
 
-// sendEnvelope sends the envelope commands, pipelined if the server supports it, and stores the
-// RCPT replies in results. DATA is not pipelined: a server that accepted no recipient and still
-// replied 354 would have to be sent an empty message.
+// sendEnvelope sends the envelope commands, pipelined if the server supports it, and stores each
+// RCPT reply in its Result. DATA is not pipelined: if a server rejected every recipient but still
+// replied 354, we would have to send it an empty message.
 func (c *Conn) sendEnvelope(commands []command, results []Result) *Error {
 	size := 1
 	if c.Offers("PIPELINING") {

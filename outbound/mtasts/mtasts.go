@@ -116,7 +116,7 @@ func (c *Cache) Renew(ctx context.Context, domain string) (Policy, error) {
 	return c.policy(ctx, domain, retryDelay)
 }
 
-// policy returns a domain's policy, fetching it again if it is older than age.
+// policy returns a domain's policy, fetching it again if it is older than the given age.
 func (c *Cache) policy(ctx context.Context, domain string, age time.Duration) (Policy, error) {
 	name, err := mx.ASCII(domain)
 	if err != nil { // such as an address literal

@@ -33,8 +33,9 @@ type mxRecord struct {
 }
 
 // Hosts returns the mail exchangers for a domain or address literal, in the order in which to try
-// them. It returns at least one, or an *Error. It omits hosts without a usable address. To prevent
-// mail loops, it also omits our own hosts and any host of equal or lower priority.
+// them. It returns at least one, or an *Error. It omits hosts without a usable address. If one of
+// our own hosts is listed, it also omits that host and all that are not preferred over it, to
+// prevent loops.
 func (r *Resolver) Hosts(ctx context.Context, domain string) ([]Host, error) {
 	if strings.HasPrefix(domain, "[") {
 		return r.literal(domain)
@@ -137,8 +138,8 @@ func (r *Resolver) resolveHosts(ctx context.Context, domain string, records []mx
 	return nil, noUsableHost(domain, records, errs)
 }
 
-// usable returns the addresses of a host that Guard allows, or a covey.Denied error if it rejects
-// them all.
+// usable returns those addresses of a host that Guard allows, or covey.Denied if there are only
+// forbidden ones.
 func (r *Resolver) usable(ctx context.Context, name string) ([]netip.Addr, error) {
 	addrs, err := r.Addrs(ctx, name)
 	if err != nil {

@@ -144,8 +144,8 @@ func ASCII(domain string) (string, error) {
 // maxSearch limits the search domains that are tried, as Kubernetes does.
 const maxSearch = 32
 
-// Search is like Addrs for a configured host name, which may be relative to the search list in
-// resolv.conf. Names from DNS or from mail must never use the search list (RFC 5321 section 2.3.5).
+// Search is like Addrs, but applies the search list in resolv.conf. It is only for configured host
+// names: names from DNS or from mail must never use that list (RFC 5321 section 2.3.5).
 func (r *Resolver) Search(ctx context.Context, name string) ([]netip.Addr, error) {
 	conf, err := dns.ClientConfigFromFile(cmp.Or(r.cfg.ResolvConf, resolvConf))
 	if err != nil || strings.HasSuffix(name, ".") {

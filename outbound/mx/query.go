@@ -33,7 +33,7 @@ const (
 	maxTTL, maxNegativeTTL = 24 * time.Hour, time.Hour
 )
 
-// ErrBusy is the cause of a lookup that was never sent because too many others were in flight.
+// ErrBusy means that a DNS query was never sent because too many others were in flight.
 var ErrBusy = fmt.Errorf("too many DNS queries in flight (%d)", maxInFlight)
 
 // A question is a lower-case name with a trailing dot, and a record type.
@@ -207,7 +207,7 @@ func confServers(conf *dns.ClientConfig) []string {
 }
 
 // queryServer queries one server once, falling back to TCP if the reply is truncated. A reply that
-// says nothing about the name is an error.
+// says nothing about the name, such as SERVFAIL, is an error.
 func (r *Resolver) queryServer(ctx context.Context, server string, q question) (*dns.Msg, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
 	defer cancel()

@@ -143,7 +143,7 @@ func (c *checker) spf(ctx context.Context) (string, error) {
 		addrs = append(addrs, h.Addrs...)
 	}
 	if c.plan.Smarthost != "" || len(addrs) == 0 {
-		addrs = []netip.Addr{{}} // the sending address is unknown, so any term may be reached
+		addrs = []netip.Addr{{}} // the sending IP address is unknown, so evaluate every term
 	}
 	for _, a := range addrs {
 		ok, err := (&evaluation{checker: c, addr: a}).allows(ctx, c.plan.Domain)

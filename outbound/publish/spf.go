@@ -50,7 +50,7 @@ func parseSPF(text string) (terms []term, err error) {
 	return terms, nil
 }
 
-// parseTerm parses one term; known is false for modifiers that do not affect the result.
+// parseTerm parses one term. The boolean result is false for modifiers that can be ignored.
 func parseTerm(w string) (t term, known bool, err error) {
 	t = term{passes: true, v4: 32, v6: 128}
 	if strings.IndexByte("+-~?", w[0]) >= 0 {
@@ -204,7 +204,8 @@ func (e *evaluation) countVoid(t term, domain string) error {
 	return nil
 }
 
-// among reports whether the address matches one of addrs under the term's prefix length.
+// among reports whether the sending address is in the same network as one of addrs, given the
+// term's prefix length.
 func (e *evaluation) among(t term, addrs []netip.Addr) bool {
 	return slices.ContainsFunc(addrs, func(a netip.Addr) bool {
 		bits := t.v4

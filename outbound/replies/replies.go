@@ -42,7 +42,7 @@ type Table []rule
 //go:embed replies.txt
 var builtin string
 
-// Name is the key under which the cluster's own table is stored in the directory.
+// Name is the key under which the cluster's custom table is stored in the directory.
 const Name = "replies"
 
 // Known returns the text of the built-in table.
@@ -113,7 +113,7 @@ func (t Table) lookup(r client.Reply) (meaning Meaning, listed bool) {
 	return AsItSays, false
 }
 
-// A Book combines the cluster's own table, which can change at any time, with the built-in one.
+// A Book combines the cluster's custom table, which can change at any time, with the built-in one.
 type Book struct {
 	own func() string
 
@@ -122,8 +122,8 @@ type Book struct {
 	table   Table
 }
 
-// NewBook returns a Book that calls own for the text of the cluster's table on every lookup. If own
-// is nil, only the built-in table is used.
+// NewBook returns a Book that calls the function on every lookup to get the text of the custom
+// table. If the function is nil, only the built-in table is used.
 func NewBook(own func() string) *Book {
 	if own == nil {
 		own = func() string { return "" }

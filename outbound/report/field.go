@@ -50,7 +50,7 @@ func (w *writer) status() {
 	}
 }
 
-// status returns the status code, or a generic code for the action if it is invalid.
+// status returns r.Status or, if that is invalid, a generic code for the action.
 func (r *Recipient) status() string {
 	var class, subject, detail uint
 	if n, _ := fmt.Sscanf(r.Status, "%1d.%3d.%3d", &class, &subject, &detail); n != 3 || class != 2 && class != 4 && class != 5 {
@@ -105,7 +105,7 @@ func (w *writer) ascii(s string) string {
 	}, s)
 }
 
-// line is clip with a limit of maxText.
+// line returns untrusted text as a safe line of at most maxText bytes; see clip.
 func line(s string) string { return clip(s, maxText) }
 
 // clip returns untrusted text as one line of valid UTF-8, at most limit bytes long, without control

@@ -187,8 +187,8 @@ type original struct {
 	eightBit bool   // the returned part has non-ASCII bytes
 }
 
-// readOriginal reads the header of a message, and also the body if full is true and the message is
-// not too long.
+// readOriginal reads the header of a message. It also reads the body if that is requested and the
+// message is not too long.
 func readOriginal(r io.Reader, full bool) (original, error) {
 	in := bufio.NewReader(r)
 	var o original
@@ -214,8 +214,8 @@ func readOriginal(r io.Reader, full bool) (original, error) {
 	return o, nil
 }
 
-// appendLines appends lines from in to b until EOF, or until b is longer than limit. If header is
-// true, it also stops after consuming a blank line.
+// appendLines appends lines to b until EOF, or until b exceeds the limit. When reading a header, it
+// also stops after consuming a blank line.
 func appendLines(b []byte, in *bufio.Reader, limit int, header bool) ([]byte, error) {
 	for start := true; len(b) <= limit; {
 		text, err := in.ReadSlice('\n')

@@ -79,7 +79,7 @@ func (w *writer) recipient(t *text, r *Recipient) {
 	}
 }
 
-// labeledTime formats t after label. It returns "" if t is zero.
+// labeledTime returns the label followed by t, or "" if t is zero.
 func labeledTime(label string, t time.Time) string {
 	if t.IsZero() {
 		return ""

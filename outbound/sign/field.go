@@ -132,9 +132,9 @@ func decodeWords(s string) string {
 	return (&message.Envelope{Subject: s}).SubjectText()
 }
 
-// tokenize splits a structured field (RFC 5322 section 3.2) into runs of white space, quoted
-// strings, comments, text in angle brackets, the separators ",;:", and atoms with their dots, "@"
-// and domain literal. Concatenating the tokens gives s.
+// tokenize splits a structured field (RFC 5322 section 3.2) into tokens: runs of white space,
+// quoted strings, comments, text in angle brackets, the separators ",;:", and atoms (including any
+// dots, "@" and domain literal). Concatenating the tokens gives s.
 func tokenize(s string) (tokens []string) {
 	for s != "" {
 		n := 1
@@ -169,8 +169,8 @@ func atomLen(s string) int {
 	return len(s)
 }
 
-// closing returns the length of the token that s[0] opens and end closes, or len(s) if nothing
-// closes it. Comments nest, and angle brackets can hold quoted strings and comments.
+// closing returns the length of the token from s[0] through the given closing delimiter, or len(s)
+// if it is not closed. Comments nest, and angle brackets can hold quoted strings and comments.
 func closing(s string, end byte) int {
 	depth := 1
 	for i := 1; i < len(s); i++ {
@@ -192,7 +192,7 @@ func closing(s string, end byte) int {
 	return len(s)
 }
 
-// unquote returns the content of a quoted string or comment whose closing delimiter is end.
+// unquote returns the content of a quoted string or comment, given its closing delimiter.
 func unquote(token, end string) string {
 	s := strings.TrimSuffix(token[1:], end)
 	var b strings.Builder
@@ -296,7 +296,7 @@ func (w *fieldWriter) name(words []string) {
 	w.space = " "
 }
 
-// structured writes a field containing identifiers or addresses, using convert to make them ASCII.
+// structured writes a field containing identifiers or addresses, converted to ASCII.
 func (w *fieldWriter) structured(tokens []string, convert func(string) string) {
 	for len(tokens) > 0 {
 		t := tokens[0]
@@ -339,7 +339,7 @@ func (w *fieldWriter) token(t string, convert func(string) string) {
 func asciiDomain(address string) string {
 	at := strings.LastIndexByte(address, '@') + 1
 	domain := strings.TrimRight(address[at:], "> \t")
-	// Submission checks the domain in lower case. IDNA alone maps some capitals to other letters.
+	// Lower-case the domain first, as submission does: IDNA maps some capitals to other letters.
 	ascii, err := mx.ASCII(strings.ToLower(domain))
 	if at == 0 || err != nil || charset.IsASCII(domain) {
 		return address
@@ -386,7 +386,7 @@ type fieldWriter struct {
 func (w *fieldWriter) decode(raw string) string { return charset.Text(raw, w.charset) }
 
 // word writes text that must not be folded. The first word stays on the line with the field name,
-// because some clients display the white space of a fold there.
+// because some mail clients would display a fold there as a leading space.
 func (w *fieldWriter) word(s string) {
 	if w.space != "" && w.started && len(s) > w.available() {
 		w.fold()

@@ -8,8 +8,8 @@ import (
 // withCRLF returns a reader that replaces each bare LF in r with CRLF. A bare CR is kept.
 func withCRLF(r io.Reader) io.Reader { return &encodeReader{src: r, enc: &lineEnds{bareCR: '\r'}} }
 
-// withoutBare is like withCRLF, but also replaces a bare CR with a space. If treated as a line
-// ending, it could start a header field or MIME part that the author did not write.
+// withoutBare is like withCRLF, but also replaces a bare CR with a space. A receiver that took the
+// CR for a line ending could see a header field or MIME part that the author did not write.
 func withoutBare(r io.Reader) io.Reader { return &encodeReader{src: r, enc: &lineEnds{bareCR: ' '}} }
 
 // lineEnds is an encoder that turns a bare LF into CRLF, and a bare CR into bareCR.
@@ -64,7 +64,7 @@ func (f *lineFolder) encode(dst, src []byte) []byte {
 // fold writes the start of a line that has become too long.
 func (f *lineFolder) fold(dst []byte) []byte {
 	indent := len(f.line) - len(bytes.TrimLeft(f.line, " \t"))
-	if indent > 1 { // unfolding may treat it as one space, and no line may be only white space
+	if indent > 1 { // shrink the indentation: it means the same, and no line may be only white space
 		f.line = f.line[:copy(f.line, f.line[indent-1:])]
 		return dst
 	}

@@ -183,7 +183,7 @@ func (r *mailReader) Read(b []byte) (int, error) {
 type planner struct {
 	m         *Mail
 	root      *message.Part
-	labeled   *message.Part // the last part that label was called for
+	labeled   *message.Part // the last part passed to planner.label
 	truncated bool          // the parser hit a limit, so an application/octet-stream may hide nested parts
 	buf       []byte        // for scan; allocated on first use
 	err       error

@@ -35,7 +35,7 @@ func (p *planner) part(part *message.Part, root bool) (not7bit bool) {
 }
 
 // header plans the edits for a part's fields that are not ASCII or have an overlong line, and
-// reports whether 8-bit bytes remain. It must run after label, whose edit replaces a field.
+// reports whether 8-bit bytes remain. It must run after p.label, which replaces one of the fields.
 func (p *planner) header(part *message.Part) (not7bit bool) {
 	header := span{part.HeaderOffset, part.BodyOffset()}
 	if p.scan(header).fits7bit() {
@@ -113,7 +113,7 @@ func (p *planner) leaf(part *message.Part, root bool) (not7bit bool) {
 	stats := p.scan(body)
 	kind := encodeBody
 	if hasLines(part) {
-		kind, stats.bareLF = encodeLines, false // Open corrects it
+		kind, stats.bareLF = encodeLines, false // Mail.Open converts bare LFs to CRLF
 	}
 	if stats.fits7bit() && !stats.bareCR && !stats.bareLF {
 		return false
@@ -152,7 +152,7 @@ func isText(part *message.Part) bool {
 func encodingFor(part *message.Part, stats byteStats) string {
 	switch {
 	case part.HeaderSize == 0 || part.HeaderSize > message.MaxHeader:
-		return "" // the field cannot be inserted
+		return "" // there is nowhere to put a Content-Transfer-Encoding field
 	case strings.HasPrefix(part.Media, "message/") && !strings.HasPrefix(part.Media, "message/global-"):
 		return "" // forbidden (RFC 2046 section 5.2), except for global-* (RFC 6533 section 4)
 	}
@@ -209,7 +209,8 @@ func (p *planner) dropBcc(header span) {
 	})
 }
 
-// isBcc ignores spaces and control characters in a field's name, as some clients do.
+// isBcc reports whether a field is Bcc. Like some clients, it ignores spaces and control
+// characters.
 func isBcc(name string) bool {
 	name = strings.Map(func(r rune) rune {
 		if r <= ' ' || r >= 0x7f {

@@ -134,7 +134,7 @@ func decode(resp *http.Response, into any) error {
 	return covey.Errorf(e.Kind, "%s", e.Message)
 }
 
-// Temporary reports whether a failed operation can be retried shortly.
+// Temporary reports whether an operation failed for a reason that may soon go away.
 func Temporary(err error) bool {
 	return errors.Is(err, covey.Unavailable) || errors.Is(err, covey.Unknown)
 }

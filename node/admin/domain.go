@@ -10,19 +10,19 @@ type Key struct {
 	Selector string     `json:"selector"`
 	State    KeyState   `json:"state"`
 	Made     time.Time  `json:"made"`            // when it was created
-	Signs    time.Time  `json:"signs"`           // when it began signing, or will at the latest
+	Signs    time.Time  `json:"signs"`           // when it began signing, or the latest time at which it will
 	Ended    *time.Time `json:"ended,omitempty"` // when a newer key replaced it
 }
 
 // A KeyState is the stage of a key's life cycle.
 type KeyState string
 
-// The states of a key.
+// The states of a key. KeySigns is the active key, which signs new mail.
 const (
 	KeySigns  KeyState = "signs"
 	KeyWaits  KeyState = "waits"  // waiting for its DNS record to be published
 	KeyOld    KeyState = "old"    // no longer signs, but mail signed with it may be in transit
-	KeyClosed KeyState = "closed" // unusable: encrypted with a cluster secret that is gone
+	KeyClosed KeyState = "closed" // unreadable: the cluster secret that encrypted it has been lost
 )
 
 // A KeyRequest imports an existing key, or names a key to remove.

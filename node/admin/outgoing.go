@@ -10,7 +10,7 @@ import (
 // selects all messages.
 type OutgoingRequest struct {
 	Shard covey.ShardID `json:"shard"`
-	After uint64        `json:"after,omitempty"` // Next from the previous page
+	After uint64        `json:"after,omitempty"` // the previous page's Next value
 	Limit int           `json:"limit,omitempty"` // messages; default 200, at most 1,000
 
 	Deliveries []string       `json:"deliveries,omitempty"` // delivery IDs; at most 1,000
@@ -42,7 +42,7 @@ const (
 // messages in their previous state.
 type OutgoingPage struct {
 	Messages []Outgoing `json:"messages"` // may be empty even if more pages follow
-	Next     uint64     `json:"next"`     // After for the next page; 0 on the last page
+	Next     uint64     `json:"next"`     // the After value for the next page; 0 on the last page
 }
 
 // Outgoing is a message in the outbound queue.
@@ -71,6 +71,6 @@ type OutgoingRecipient struct {
 // Replies holds the rules that classify error replies from remote servers, one rule per line. See
 // package outbound/replies.
 type Replies struct {
-	Own   *string `json:"own"`             // custom rules; in a request, nil keeps them and "" removes them
+	Own   *string `json:"own"`             // custom rules; in a request, nil means unchanged and "" removes them all
 	Known string  `json:"known,omitempty"` // built-in rules, applied after the custom ones
 }

@@ -24,18 +24,18 @@ type Sessions struct {
 	Past    []Logon      `json:"past"`   // logins that no longer have a session
 	Failed  []Logon      `json:"failed"` // failed login attempts
 	More    bool         `json:"more"`   // more entries exist beyond the limit
-	Silent  []SilentNode `json:"silent"` // nodes whose entries are missing
+	Silent  []SilentNode `json:"silent"` // unreachable nodes, whose entries are missing
 }
 
-// A Logon is either one open session, or a group of logins or failed attempts with the same
-// protocol, node and client address (for IPv6, the same /64).
+// A Logon describes one open session, or summarizes the logins or failed attempts that share a
+// protocol, node and client IP address (for IPv6, a /64).
 type Logon struct {
 	Protocol    string    `json:"protocol"`
 	Remote      string    `json:"remote"` // most recent client address; empty for a local client
 	TLS         bool      `json:"tls"`
-	First       time.Time `json:"first"`          // start of the session, or of the group's first login
+	First       time.Time `json:"first"`          // start of the session, or time of the first login
 	Last        time.Time `json:"last,omitzero"`  // when the client was last seen; omitted for an open session
-	Times       int       `json:"times"`          // number of logins in the group
+	Times       int       `json:"times"`          // number of logins or attempts
 	Node        string    `json:"node"`           // node that the client connected to
 	Host        string    `json:"host,omitempty"` // that node's host name, if known
 	Reason      string    `json:"reason,omitempty"`

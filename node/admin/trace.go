@@ -7,14 +7,14 @@ type TraceRequest struct {
 	Name  string    `json:"name,omitempty"`  // address, Message-ID, transaction ID or delivery ID
 	Since time.Time `json:"since,omitzero"`  // at or after this time
 	Until time.Time `json:"until,omitzero"`  // before this time
-	Limit int       `json:"limit,omitempty"` // keep this many of the newest entries; default 1,000
+	Limit int       `json:"limit,omitempty"` // return at most this many entries, the newest; default 1,000
 }
 
 // A TraceAnswer holds the matching entries of all nodes, in time order.
 type TraceAnswer struct {
 	Entries []Traced     `json:"entries"`
 	More    bool         `json:"more"`   // older entries exist beyond the limit
-	Silent  []SilentNode `json:"silent"` // nodes whose entries are missing
+	Silent  []SilentNode `json:"silent"` // unreachable nodes, whose entries are missing
 }
 
 // Traced is one event in the history of a message.
@@ -32,8 +32,8 @@ type Traced struct {
 	Recipients  int               `json:"recipients,omitempty"`
 	Size        int64             `json:"size,omitempty"`
 	Code        int               `json:"code,omitempty"`   // SMTP reply code
-	Queued      int               `json:"queued,omitempty"` // accounts for which it was queued
-	Resent      int               `json:"resent,omitempty"` // shards that recognized it as a duplicate
+	Queued      int               `json:"queued,omitempty"` // number of accounts for which it was queued
+	Resent      int               `json:"resent,omitempty"` // number of shards that recognized it as a duplicate
 	Reason      string            `json:"reason,omitempty"` // why it was not accepted
 
 	// These fields apply to the events "outbound" (a delivery attempt), "report" (a delivery status

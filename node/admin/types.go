@@ -54,9 +54,9 @@ type Empty struct{}
 // Done is a response without fields.
 type Done struct{}
 
-// Removed reports whether a removed account or alias may reappear.
+// Removed is the result of removing an account or alias.
 type Removed struct {
-	Outside bool `json:"outside,omitempty"` // it is still in the account database
+	Outside bool `json:"outside,omitempty"` // it may reappear, because it is still in the SQL database
 }
 
 // Name is a request that names a domain, an account or an alias.
@@ -102,7 +102,7 @@ type User struct {
 	Leader   string          `json:"leader"`   // leader node, which runs the sessions; empty if unknown
 	Host     string          `json:"host"`     // the leader's host name; empty if unknown
 
-	Origin string            `json:"origin,omitempty"` // "outside" if from the account database, "withdrawn" if since removed there
+	Origin string            `json:"origin,omitempty"` // "outside" if from the SQL database; "withdrawn" if since deleted from it
 	Info   map[string]string `json:"info,omitempty"`   // see UserRequest; omitted in lists
 
 	SecondFactor bool     `json:"secondFactor,omitempty"` // two-factor authentication is on; omitted in lists
@@ -123,14 +123,14 @@ type Alias struct {
 	Targets []string `json:"targets"`
 	Problem string   `json:"problem,omitempty"` // in responses: why some targets do not receive its mail
 	Missing []string `json:"missing,omitempty"` // targets that no longer exist
-	Origin  string   `json:"origin,omitempty"`  // "outside" if from the account database
+	Origin  string   `json:"origin,omitempty"`  // "outside" if from the SQL database
 }
 
 // An ImportRequest holds a batch of lines from an import file.
 type ImportRequest struct {
 	First  int      `json:"first"` // line number of Lines[0]
 	Lines  []string `json:"lines"`
-	Quotas []int64  `json:"quotas,omitempty"` // per line, for new accounts: bytes, 0 for no limit, -1 or nil for the default
+	Quotas []int64  `json:"quotas,omitempty"` // one per line, for new accounts: bytes, 0 for no limit, -1 for the default
 }
 
 // An ImportResult counts the outcomes of an import.
@@ -153,8 +153,8 @@ type NodeRequest struct {
 	By   string `json:"by,omitempty"`   // for NodeReplace: the replacement
 	Undo bool   `json:"undo,omitempty"` // for NodeDrain: let the node hold replicas again
 
-	// AcceptLoss, for NodeRemove, recreates as empty shards those whose only replica is on the
-	// unreachable node.
+	// AcceptLoss, for NodeRemove, discards the mail in shards whose only replica is on the
+	// unreachable node. Those shards are recreated empty.
 	AcceptLoss bool `json:"accept_loss,omitempty"`
 }
 
@@ -187,7 +187,7 @@ type Settings struct {
 	RebuildAfter *int64 `json:"rebuild_after,omitempty"` // seconds
 }
 
-// Secrets lists the cluster secrets that a node accepts. It uses the first one for sending.
+// Secrets lists the cluster secrets that a node accepts. The first is the one that it uses.
 type Secrets struct {
 	Node    string   `json:"node"`
 	Secrets []string `json:"secrets"`         // fingerprints
@@ -277,7 +277,7 @@ type Shard struct {
 	Outgoing       int        `json:"outgoing"`                 // messages in the outbound queue
 	OldestOutgoing *time.Time `json:"outgoing_since,omitempty"` // when the oldest of them became due
 
-	Waiting    []string `json:"waiting_for,omitempty"` // nodes that must report before a restore elects a leader
+	Waiting    []string `json:"waiting_for,omitempty"` // nodes that a restore from backup is waiting for
 	Restoring  []string `json:"restoring,omitempty"`   // nodes whose replica has not finished a restore
 	Unverified bool     `json:"unverified,omitempty"`  // the leader did not respond, so the state of the replicas is unknown
 }
@@ -287,12 +287,11 @@ type QueueRequest struct {
 	Limit int `json:"limit,omitempty"` // deliveries; default 1,000
 }
 
-// A QueueAnswer lists the queued local deliveries of all shards whose leader responded, oldest
-// first.
+// A QueueAnswer lists queued local deliveries, oldest first.
 type QueueAnswer struct {
 	Total      int             `json:"total"`
 	Deliveries []Queued        `json:"deliveries"`
-	Silent     []covey.ShardID `json:"silent"` // shards whose leader did not respond
+	Silent     []covey.ShardID `json:"silent"` // shards that are missing because their leader did not respond
 }
 
 // Queued is a local delivery that is waiting in one shard's queue because the shards of some
@@ -375,7 +374,7 @@ type AccountsRequest struct {
 	Address string `json:"address,omitempty"` // address to look up; @domain is a catch-all
 }
 
-// AccountsFound is the result of a database lookup.
+// AccountsFound is the result of looking up an address in the SQL database.
 type AccountsFound struct {
 	Address  string   `json:"address"`
 	Kind     string   `json:"kind"`               // account, alias or nothing
@@ -383,5 +382,5 @@ type AccountsFound struct {
 	Disabled bool     `json:"disabled,omitempty"` // login is disabled
 	Password bool     `json:"password,omitempty"` // it has a password that Covey can verify
 	Targets  []string `json:"targets,omitempty"`  // for an alias
-	Notes    []string `json:"notes,omitempty"`    // values in the database that cannot be used as they are
+	Notes    []string `json:"notes,omitempty"`    // warnings about database values that Covey cannot use as they are
 }

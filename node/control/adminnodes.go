@@ -15,8 +15,8 @@ import (
 )
 
 // DrainNode starts moving all replicas off a node, which remains a member. It returns immediately
-// with the progress so far; use WaitForMove to repeat it until it is done. With r.Undo, it lets the
-// node hold replicas again.
+// with the progress so far; WaitForMove repeats the call until the move is done. With r.Undo, it
+// lets the node hold replicas again.
 func (s *Server) DrainNode(ctx context.Context, r admin.NodeRequest) (admin.NodeMove, error) {
 	m, err := s.member(ctx, r.Node)
 	if err != nil {
@@ -121,8 +121,8 @@ func (s *Server) isRunning(ctx context.Context, id covey.NodeID) bool {
 	return err == nil || s.cfg.Links.OthersReach(id)
 }
 
-// removal returns the shards that would lose their quorum, or their only replica, without the node.
-// See placement.Removal.
+// removal returns the shards that would lose their quorum, and those that would lose their only
+// replica, if the node were removed. See placement.Removal.
 func (s *Server) removal(id covey.NodeID) (noQuorum, lost []covey.ShardID) {
 	var nodes []placement.Node
 	for _, m := range s.cfg.Directory.Nodes() {
@@ -174,8 +174,8 @@ func (s *Server) replaceInMap(ctx context.Context, old, by covey.NodeID) (err er
 	return err
 }
 
-// checkRemovable returns an error if the cluster cannot do without the node. A shard's only replica
-// can be moved if the node is alive and another node can receive it.
+// checkRemovable returns an error if the cluster cannot do without the node. A node with a shard's
+// only replica is removable if it is alive and another node can receive the replica.
 func (s *Server) checkRemovable(ctx context.Context, id covey.NodeID) error {
 	replicas := s.cfg.Directory.Settings().Replicas
 	noQuorum, onlyReplica := s.removal(id)
@@ -206,8 +206,8 @@ func (s *Server) checkRemovable(ctx context.Context, id covey.NodeID) error {
 	return nil
 }
 
-// moved reports which shards still depend on a node, according to the shard map or to the shards'
-// leaders.
+// moved reports the progress of a move: which shards still depend on the node, according to the
+// shard map or to the shards' leaders.
 func (s *Server) moved(ctx context.Context, id covey.NodeID) admin.NodeMove {
 	left := []covey.ShardID{}
 	var pending []admin.Shard
@@ -215,9 +215,10 @@ func (s *Server) moved(ctx context.Context, id covey.NodeID) admin.NodeMove {
 		isNode := func(r admin.Replica) bool { return r.Node == id.String() }
 		otherVoter := func(r admin.Replica) bool { return !r.Learner && !isNode(r) }
 		counts := slices.Contains(sh.Wanted, id.String()) || slices.ContainsFunc(sh.Replicas, isNode)
-		// A leader that has just died reports no replicas, which does not show that they have moved.
+		// If a leader has just died, the replica list is empty. That does not mean the move is
+		// done.
 		counts = counts || sh.Leader == id.String() || len(sh.Replicas) == 0
-		if sh.ID == covey.DirectoryShard { // every member has a copy, and may be one of several voters
+		if sh.ID == covey.DirectoryShard { // every node has a copy of the directory, so only its vote matters
 			counts = slices.Equal(sh.Wanted, []string{id.String()}) || !slices.ContainsFunc(sh.Replicas, otherVoter) ||
 				voteNeeded(sh, id)
 		}
@@ -231,8 +232,8 @@ func (s *Server) moved(ctx context.Context, id covey.NodeID) admin.NodeMove {
 	return admin.NodeMove{Shards: left, Waiting: waitingFor(id, pending, s.candidates(id))}
 }
 
-// voteNeeded reports whether a node is a responding voter of a group in which another voter is not
-// responding. A removed node stops, so removing it would cost the group that vote.
+// voteNeeded reports whether a shard needs the node's vote: the node is a responding voter, and
+// another voter is not responding. A removed node shuts down, so its vote would be lost.
 func voteNeeded(sh admin.Shard, id covey.NodeID) bool {
 	return slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool { return !r.Learner && !r.Silent && r.Node == id.String() }) &&
 		slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool { return !r.Learner && r.Silent })
@@ -247,9 +248,9 @@ type MoveUpdate struct {
 	Waiting string // a new reason why the move is blocked; may be empty
 }
 
-// WaitForMove repeats op, which is DrainNode, RemoveNode or ReplaceNode, until the move is done. It calls
+// WaitForMove repeats op (DrainNode, RemoveNode or ReplaceNode) until the move is done, and calls
 // progress after each unfinished attempt. Once the move has started, temporary errors are retried.
-// Canceling ctx stops the waiting but not the move; the node is only removed if op is repeated.
+// Canceling ctx does not stop the move, but the node is not removed until op is called again.
 func WaitForMove(ctx context.Context, op Operation[admin.NodeRequest, admin.NodeMove], req admin.NodeRequest, progress func(MoveUpdate)) (admin.NodeMove, error) {
 	var last admin.NodeMove
 	var reported string

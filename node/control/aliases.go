@@ -20,7 +20,7 @@ func (s *Server) AddAlias(ctx context.Context, r admin.Alias) error {
 	return s.cfg.Directory.AddAlias(ctx, addr, targets...)
 }
 
-// SetAlias replaces the targets of an alias.
+// SetAlias replaces the targets of an existing alias.
 func (s *Server) SetAlias(ctx context.Context, r admin.Alias) error {
 	addr, targets, err := parseAlias(r)
 	if err != nil {
@@ -55,8 +55,8 @@ func (s *Server) Alias(_ context.Context, name string) (admin.Alias, error) {
 	return s.describeAlias(a), nil
 }
 
-// Aliases returns a page of aliases. It filters by prefix itself, because the directory ignores the
-// prefix for aliases.
+// Aliases returns a page of aliases. The directory ignores the page's prefix for aliases, so the
+// filtering is done here.
 func (s *Server) Aliases(ctx context.Context, p admin.Page) ([]admin.Alias, error) {
 	page, err := s.directoryPage(p)
 	if err != nil {
@@ -89,7 +89,7 @@ func (s *Server) AliasesTo(ctx context.Context, name string) ([]admin.Alias, err
 	return list, err
 }
 
-// eachAlias calls fn for each alias from the start of page onward, until fn returns false.
+// eachAlias calls fn for each alias, starting at the given page, until fn returns false.
 func (s *Server) eachAlias(ctx context.Context, page directory.Page, fn func(directory.Alias) bool) error {
 	page.Limit = cmp.Or(page.Limit, directory.MaxPage)
 	for ctx.Err() == nil {

@@ -18,7 +18,7 @@ const (
 	clockInterval = time.Minute
 
 	// maxClockSkew is the difference at which the operator is warned. It equals the time step of
-	// one-time codes, which are the first thing to break.
+	// two-factor (TOTP) codes, which are the first thing that skew breaks.
 	maxClockSkew = 30 * time.Second
 )
 
@@ -59,7 +59,7 @@ func (s *Server) compareClocks(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
-	var mu sync.Mutex // guards ahead
+	var mu sync.Mutex // guards the map below
 	ahead := make(map[string]time.Duration)
 	for _, m := range s.cfg.Directory.Nodes() {
 		if m.ID == s.cfg.Folder.ID || !s.cfg.Links.Connected(m.ID) {

@@ -63,14 +63,14 @@ type Config struct {
 	// servers were unreachable a moment ago.
 	Reopen func(ctx context.Context, domains []string)
 
-	// ReleaseStalled is outbound.Service.ReleaseStalled.
+	// ReleaseStalled makes messages due again whose sending node has stopped responding.
 	ReleaseStalled func(ctx context.Context, id covey.ShardID, list []storage.OutgoingMessage) ([]storage.Selection, error)
 
 	// Information about this node, for status output.
 	Version, Hostname string
 	Started           time.Time
 	Load              func() membership.Load
-	Full              func() (since time.Time, full bool) // whether the disk is full; since is zero if it was full at startup
+	Full              func() (since time.Time, full bool) // whether the disk is full, and since when; the time is zero if full at startup
 	Listening         func() []admin.Listen
 	Ready             func() error // nil if the node is ready, else the reason
 	Check             func(context.Context) admin.CheckResult
@@ -110,8 +110,8 @@ type Operation[Req, Resp any] = func(context.Context, Req) (Resp, error)
 // queryTimeout limits how long a status query waits for other nodes.
 const queryTimeout = time.Second
 
-// queryAll calls query concurrently for every member and for this node, and returns the nodes for
-// which it failed.
+// queryAll calls the function concurrently for every member and for this node, and returns the
+// nodes for which it failed.
 func (s *Server) queryAll(query func(covey.NodeID) error) []admin.SilentNode {
 	members := s.cfg.Directory.Nodes()
 	if !slices.ContainsFunc(members, func(m directory.Node) bool { return m.ID == s.cfg.Folder.ID }) {

@@ -67,8 +67,8 @@ func (s *Server) DomainDNS(ctx context.Context, r admin.DNSRequest) (a admin.DNS
 	return a, nil
 }
 
-// hosts returns the nodes' public names and addresses, sorted by name. It appends a note for each
-// missing or unsuitable one.
+// hosts returns the nodes' public host names and IP addresses, sorted by name. It appends a note
+// for each name or address that is missing or unsuitable.
 func (s *Server) hosts(ctx context.Context, notes []string) ([]publish.Host, []string) {
 	names, sources := s.hostnames(ctx), s.sources(ctx)
 	var list []publish.Host
@@ -105,8 +105,8 @@ func unnamedNote(m directory.Node, alive bool) string {
 	return fmt.Sprintf("node %s is down, so its records are missing: run this command again when it is back", m.ID)
 }
 
-// isPublicName reports whether a host name is below a top-level domain of the Internet, or below
-// one that is reserved for tests and examples (RFC 2606).
+// isPublicName reports whether a host name ends in a real top-level domain, or in one that is
+// reserved for tests and examples (RFC 2606).
 func isPublicName(name string) bool {
 	name = strings.TrimSuffix(name, ".")
 	i := strings.LastIndexByte(name, '.')
@@ -120,7 +120,7 @@ func isPublicName(name string) bool {
 func (s *Server) sources(ctx context.Context) map[covey.NodeID][]netip.Addr {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	var mu sync.Mutex // guards all
+	var mu sync.Mutex // guards the map below
 	all := make(map[covey.NodeID][]netip.Addr)
 	var wg sync.WaitGroup
 	for _, m := range s.cfg.Directory.Nodes() {

@@ -38,7 +38,7 @@ func (s *Server) Names(ctx context.Context) (list []Named) {
 	return list
 }
 
-// Remember restores the names that Names returned before a restart.
+// Remember restores the host names that were saved from Names before a restart.
 func (s *Server) Remember(list []Named) {
 	for _, n := range list {
 		s.names.set(n.Node, n.Name)

@@ -127,7 +127,7 @@ func describeQueued(id covey.ShardID, w *delivery.Waiting) admin.Queued {
 func (s *Server) fetchQueues(ctx context.Context, limit int) (all []queueReport) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	var mu sync.Mutex // guards all
+	var mu sync.Mutex // guards the result
 	var wg sync.WaitGroup
 	for _, m := range s.cfg.Directory.Nodes() {
 		if m.ID == s.cfg.Folder.ID || m.Level < directory.LevelQueues {

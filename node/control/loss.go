@@ -14,8 +14,8 @@ import (
 )
 
 // termsAhead is added to the last known Raft term when a lost shard is recreated. The lost
-// replica's term may be higher than any other node knows, because a single replica increments it at
-// every start.
+// replica's term may be higher than any other node has seen, because a shard with a single replica
+// starts a new term at every restart.
 const termsAhead = 1_000_000
 
 // NodeLoss returns the shards whose mail would be lost by removing an unreachable node.
@@ -57,12 +57,12 @@ type lostShard struct {
 	leftovers []covey.NodeID // nodes with an incomplete copy, which is now useless
 }
 
-// lostWith returns the shards that are lost with a dead node: it was their leader, a voter or their
-// only assigned node, and no other node is a voter. An incomplete copy, such as one from an
-// interrupted move, does not save a shard.
+// lostWith returns the shards that would be lost along with a dead node: those for which it was the
+// leader, a voter or the only assigned node, and that have no voter on another node. An incomplete
+// copy, such as one from an interrupted move, does not save a shard.
 //
-// Responses from the live members are enough to show that nothing is lost. To declare a shard lost, every other
-// member must respond, because a dead one may hold it.
+// The live members alone can show that nothing is lost. To declare a shard lost, every other member
+// must respond, because one that is down may have a replica.
 func (s *Server) lostWith(ctx context.Context, id covey.NodeID) ([]lostShard, error) {
 	lost, err := s.lostAmong(ctx, id, s.liveMembers())
 	if err != nil || len(lost) == 0 {
@@ -122,8 +122,8 @@ func (s *Server) shardsAt(ctx context.Context, id covey.NodeID) (list []admin.Sh
 	return list, err
 }
 
-// acceptLoss replaces the shards that were lost with a dead node by empty ones. Accounts are kept.
-// It is safe to repeat after an interruption, because a recreated shard no longer counts as lost.
+// acceptLoss recreates, empty, the shards that were lost with a dead node. Accounts are kept. It is
+// safe to repeat after an interruption, because a recreated shard no longer counts as lost.
 func (s *Server) acceptLoss(ctx context.Context, id covey.NodeID) error {
 	if err := s.cfg.Links.CheckGone(ctx, id); err != nil {
 		return err
@@ -152,8 +152,8 @@ func (s *Server) acceptLoss(ctx context.Context, id covey.NodeID) error {
 	return s.removeFromMap(ctx, id)
 }
 
-// removeFromMap removes a dead node from the shard map for each shard that has been recreated on
-// another node.
+// removeFromMap updates the shard map for shards that have been recreated on another node, so that
+// it no longer assigns them to the dead node.
 func (s *Server) removeFromMap(ctx context.Context, id covey.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, lossTimeout)
 	defer cancel()
@@ -168,7 +168,8 @@ func (s *Server) removeFromMap(ctx context.Context, id covey.NodeID) error {
 			return cluster.Unreached(m.ID, err)
 		}
 		for _, sh := range shards {
-			// The new leader may have added the dead node as a learner, following the map.
+			// Ignore learners: the new leader may have added the dead node as one, because it is in
+			// the map.
 			voted := slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool { return !r.Learner && r.Node == id.String() })
 			if sh.ID != covey.DirectoryShard && sh.Leader == m.ID.String() && !voted && slices.Equal(wanted[sh.ID], []covey.NodeID{id}) {
 				changes[sh.ID] = []covey.NodeID{m.ID}

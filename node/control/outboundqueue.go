@@ -65,7 +65,8 @@ func (q OutboundQueue) Message(ctx context.Context, id string) (admin.Outgoing, 
 // A Tally counts messages and their recipients.
 type Tally struct{ Messages, Recipients int }
 
-// Count counts the matching messages, and stops once there are more than limit. It skips unavailable shards.
+// Count counts the matching messages, but stops once the count exceeds the limit. It skips
+// unavailable shards.
 func (q OutboundQueue) Count(ctx context.Context, req admin.OutgoingRequest, limit int) (Tally, error) {
 	req.Change = ""
 	return q.walk(req).each(ctx, limit, func(*admin.Outgoing) {})
@@ -88,7 +89,7 @@ func (q OutboundQueue) Change(ctx context.Context, req admin.OutgoingRequest) (r
 	res.Unchanged = slices.Clone(req.Deliveries)
 	res.Tally, err = w.each(ctx, math.MaxInt, func(m *admin.Outgoing) {
 		res.Unchanged = slices.DeleteFunc(res.Unchanged, func(id string) bool { return id == m.Delivery })
-		// A retry returns a recipient in the sending state only if it overrode a dead node's claim.
+		// After a retry, "sending" marks the recipients that were taken over from a dead node.
 		for _, r := range m.Recipients {
 			if req.Change == admin.RetryOutgoing && r.State == "sending" {
 				res.StalledNode = cmp.Or(res.StalledNode, r.Node)
@@ -171,7 +172,7 @@ func (w *queueWalk) next(ctx context.Context) (*admin.Outgoing, error) {
 // each calls fn for each message, in no particular order, until it has seen more than limit.
 func (w *queueWalk) each(ctx context.Context, limit int, fn func(*admin.Outgoing)) (t Tally, err error) {
 	for t.Messages <= limit && err == nil {
-		err = w.fill(ctx) // even after an error, count the pages that were changed
+		err = w.fill(ctx) // even after an error, count the messages that were changed
 		before := t.Messages
 		for _, c := range w.cursors {
 			for i := range c.messages {
@@ -198,7 +199,8 @@ func (w *queueWalk) failed() (shards []covey.ShardID, err error) {
 	return shards, err
 }
 
-// incomplete returns an error if any shard failed. verb is the action, such as "changed".
+// incomplete returns an error if any shard failed. The verb, such as "changed", is used in its
+// text.
 func (w *queueWalk) incomplete(verb string) error {
 	shards, err := w.failed()
 	if err == nil {

@@ -91,7 +91,8 @@ func (s *Server) changeOne(ctx context.Context, r *admin.OutgoingRequest, m *sto
 	for i := range m.Recipients {
 		cmd.Recipients = append(cmd.Recipients, m.Recipients[i].Number)
 	}
-	// Leadership may have moved, and Propose would then not return what changed.
+	// Use ProposeOnce: if leadership has moved to another node, Propose does not return what
+	// changed.
 	res, err := s.cfg.Shards.ProposeOnce(ctx, r.Shard, cmd)
 	if err != nil {
 		m.Recipients = nil
@@ -124,7 +125,6 @@ func (s *Server) withdraw(ctx context.Context, id covey.ShardID, m *storage.Outg
 	return nil
 }
 
-// domainsOf returns the distinct domains of all recipients.
 func domainsOf(list []storage.OutgoingMessage) (domains []string) {
 	for i := range list {
 		for k := range list[i].Recipients {

@@ -26,7 +26,6 @@ func describeOutgoing(r *admin.OutgoingRequest, m *storage.OutgoingMessage) admi
 	return out
 }
 
-// stateOf returns the name of a recipient's delivery state.
 func stateOf(rcpt *storage.OutgoingRecipient) string {
 	switch rcpt.State {
 	case storage.Trying:
@@ -42,8 +41,8 @@ func stateOf(rcpt *storage.OutgoingRecipient) string {
 	return "waiting"
 }
 
-// isRecalled reports whether the sender has deleted a scheduled message. It stays queued until its
-// send time, because the sender may still restore it from the Trash.
+// isRecalled reports whether the sender has canceled a scheduled message by deleting it. The
+// message stays queued until its send time, because the sender may still restore it from Trash.
 func isRecalled(from storage.OutgoingReader, m *storage.OutgoingMessage) bool {
 	if m.NotBefore.IsZero() {
 		return false
@@ -52,8 +51,8 @@ func isRecalled(from storage.OutgoingReader, m *storage.OutgoingMessage) bool {
 	return err == nil && len(list) == 1 && list[0].Number == m.Number && list[0].Recalled()
 }
 
-// explainDelays replaces the last reply of each recipient that is stuck for a local reason: the sender
-// recalled the message, or the sending node is down.
+// explainDelays sets Reply to an explanation for each recipient that is stuck for a local reason:
+// the sender canceled the message, or the sending node is down.
 func (s *Server) explainDelays(m *admin.Outgoing, recalled bool) {
 	for i := range m.Recipients {
 		to := &m.Recipients[i]

@@ -53,7 +53,7 @@ func (s *Server) needsNoReplacement(id covey.NodeID) bool {
 		n, _ := s.cfg.Directory.Node(other)
 		switch {
 		case other == id:
-			return n.State == directory.Draining // already accepted
+			return n.State == directory.Draining // its removal has already been allowed
 		case n.State == directory.Removed:
 			return !n.Changed.Before(since.Truncate(time.Second))
 		}
@@ -124,7 +124,7 @@ func waitingFor(id covey.NodeID, pending []admin.Shard, candidates []covey.NodeI
 		return fmt.Sprintf("waiting for a node that can hold a replica of %s: add or start one, or cancel a drain with `covey node drain --undo`", cluster.ShardList(unplaced.shards))
 	case len(copying.shards) > 0:
 		return fmt.Sprintf("waiting for replicas to be copied to %s: if this stalls, check in `covey status` that it is running and has disk space", copying.nodeList())
-	case len(notDropped.shards) > 0: // older versions drop a dead voter only for a replacement
+	case len(notDropped.shards) > 0: // older versions drop a dead voter only when another node replaces it
 		return "waiting for the dead node's replicas to be dropped: if this persists, upgrade all nodes or add a node"
 	}
 	return ""

@@ -12,9 +12,10 @@ import (
 	"github.com/covey-mail/covey/node/cluster"
 )
 
-// GiveUpNode lets a restore continue without a node that will not return.
+// GiveUpNode makes a restore from backup stop waiting for a node that is permanently lost.
 func (s *Server) GiveUpNode(ctx context.Context, r admin.NodeRequest) error {
-	// This node's copy of the directory may predate the node that the groups are waiting for.
+	// Check the Raft groups first: this node's copy of the directory may be too old to list the
+	// node.
 	for _, g := range s.cfg.Host.Status() {
 		if i := slices.Index(nodeNames(g.Waiting), r.Node); i >= 0 {
 			return s.cfg.Member.GiveUp(ctx, g.Waiting[i])
@@ -48,7 +49,7 @@ func addReplicaStates(sh *admin.Shard, views map[covey.NodeID]admin.Shard) {
 	}
 }
 
-// restoreProblems names the nodes that a restore waits for, with what the operator can do.
+// restoreProblems returns a warning, with advice, for each node that a restore is waiting for.
 func (s *Server) restoreProblems(shards []admin.Shard) (lines []string) {
 	waits := make(map[string][]covey.ShardID)
 	for _, sh := range shards {

@@ -72,7 +72,7 @@ func (s *Server) Sessions(ctx context.Context, r admin.SessionsRequest) (admin.S
 func (s *Server) Logons(ctx context.Context, id covey.AccountID, limit int) (map[covey.NodeID]history.Logons, []admin.SilentNode) {
 	ctx, cancel := context.WithTimeout(ctx, sessionsTimeout)
 	defer cancel()
-	var mu sync.Mutex // guards all
+	var mu sync.Mutex // guards the map below
 	all := make(map[covey.NodeID]history.Logons)
 	silent := s.queryAll(func(node covey.NodeID) error {
 		logins, err := s.fetchSessions(ctx, node, sessionsQuery{Account: id, Limit: limit})
@@ -128,8 +128,8 @@ func (s *Server) Logout(ctx context.Context, name string) error {
 	return s.endBrowserSessions(ctx, addr)
 }
 
-// endBrowserSessions deletes an account's webmail sessions. They are stored in its shard, so unlike
-// other sessions they survive a node restart.
+// endBrowserSessions deletes an account's webmail sessions. They are stored in the account's shard,
+// so unlike other sessions they survive a node restart.
 func (s *Server) endBrowserSessions(ctx context.Context, addr covey.Address) error {
 	if s.cfg.Directory.Level() < directory.LevelRecords {
 		return nil // this cluster level has no stored sessions
@@ -145,7 +145,7 @@ func (s *Server) endBrowserSessions(ctx context.Context, addr covey.Address) err
 	return nil
 }
 
-// explainNoAccount improves a NotFound error if addr is an alias.
+// explainNoAccount makes a NotFound error more specific if addr is an alias.
 func (s *Server) explainNoAccount(addr covey.Address, err error) error {
 	if !errors.Is(err, covey.NotFound) {
 		return err

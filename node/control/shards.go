@@ -96,7 +96,7 @@ func (s *Server) allShards(ctx context.Context) []admin.Shard {
 			sh = admin.Shard{ID: id, Leader: nodeName(leader), Term: term}
 		}
 		if leader, err := covey.ParseNodeID(sh.Leader); err == nil && reports[leader] == nil && !s.cfg.Links.Connected(leader) && !s.cfg.Links.OthersReach(leader) {
-			sh.Leader = "" // unreachable; its followers have not noticed yet, or cannot elect another
+			sh.Leader = "" // the leader is unreachable; its followers have not noticed yet, or cannot elect another
 		}
 		sh.Unverified = sh.Leader != "" && sh.Leader != nodeName(from)
 		addReplicaStates(&sh, views[id])
@@ -106,8 +106,8 @@ func (s *Server) allShards(ctx context.Context) []admin.Shard {
 	return shards
 }
 
-// bestView picks the view of the leader with the highest term, or else this node's, or else any.
-// from is 0 if there is none.
+// bestView picks the most reliable view of a shard: that of the leader with the highest term, or
+// else this node's, or else any. It also returns the node that reported it, or 0.
 func bestView(views map[covey.NodeID]admin.Shard, self covey.NodeID) (best admin.Shard, from covey.NodeID) {
 	for node, sh := range views {
 		leads, bestLeads := sh.Leader == node.String(), from != 0 && best.Leader == from.String()
@@ -148,8 +148,8 @@ func (s *Server) serveShards(context.Context, covey.NodeID, []byte) ([]byte, err
 	return json.Marshal(s.localShards())
 }
 
-// oldestDue returns when the first message that is due began to wait. It returns nil if all
-// messages at the head of the queue are scheduled for later.
+// oldestDue returns the time at which the first due message in the queue became due. It returns nil
+// if all messages at the head of the queue are scheduled for later.
 func oldestDue(from storage.OutgoingReader, now time.Time) *time.Time {
 	list, _ := from.OutgoingAfter(0, outgoingBatch) // other queries report the error
 	for i := range list {
@@ -191,8 +191,8 @@ func (s *Server) CompareReplicas(ctx context.Context) []admin.Comparison {
 	return list
 }
 
-// markStopped marks replicas that have stopped as not compared: they may match the others now, but
-// they no longer follow them.
+// markStopped marks stopped replicas as not compared. Such a replica may match the others now, but
+// it no longer applies commands.
 func markStopped(c *admin.Comparison, sh admin.Shard) {
 	for i, r := range c.Replicas {
 		if slices.ContainsFunc(sh.Replicas, func(p admin.Replica) bool { return p.Node == r.Node && p.Stopped }) {

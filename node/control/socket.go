@@ -84,15 +84,15 @@ func noRequest[Resp any](fn func(context.Context) Resp) Operation[admin.Empty, R
 // maxAuditValue limits the length of a logged value, in bytes.
 const maxAuditValue = 512
 
-// isReadOnly reports whether an operation is left out of the audit log. The list names the
-// exceptions so that a new operation is logged by default.
+// isReadOnly reports whether an operation is left out of the audit log. It lists the exempt
+// operations, so that a new one is logged by default.
 func isReadOnly(operation string, request map[string]json.RawMessage) bool {
 	switch operation {
 	case admin.DomainList, admin.DomainDNS, admin.KeyList, admin.UserShow, admin.UserList, admin.UserSessions, admin.UserInShard,
 		admin.AliasList, admin.AliasShow, admin.AliasesTo, admin.NodeStatus, admin.NodeHealth, admin.NodeLoss, admin.NodeCheck,
 		admin.QueueList, admin.AccountsShow, admin.AccountsTry, admin.Trace, admin.SecretList, admin.Compare:
 		return true
-	case admin.OutgoingMail: // logs each message that it changes, and is called once per shard
+	case admin.OutgoingMail: // called once per shard, and does its own logging of changed messages
 		return true
 	case admin.ClusterSet, admin.QueueReplies: // if no field is set, these operations only show the current values
 		return !slices.ContainsFunc(slices.Collect(maps.Values(request)), func(v json.RawMessage) bool { return string(v) != "null" })

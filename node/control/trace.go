@@ -68,7 +68,6 @@ type traceResult struct {
 	mu sync.Mutex // guards TraceAnswer during the queries
 }
 
-// add adds one node's entries.
 func (r *traceResult) add(id covey.NodeID, t traceReply) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -78,8 +77,8 @@ func (r *traceResult) add(id covey.NodeID, t traceReply) {
 	}
 }
 
-// accepted returns the IDs of deliveries that may have later entries, either from a shard's queue
-// (whose entries do not name recipients) or from outbound attempts.
+// accepted returns the IDs of the deliveries that may have follow-up entries. These come from a
+// shard's queue (whose entries do not name recipients) or from outbound attempts.
 func (r *traceResult) accepted() (ids []string) {
 	for _, e := range r.Entries {
 		if e.Transaction != "" && e.Delivery != "" && (e.Queued > 0 || e.Code < 300) {
@@ -90,13 +89,13 @@ func (r *traceResult) accepted() (ids []string) {
 	return slices.Compact(ids)
 }
 
-// withoutOthers drops the outbound attempts from later if the trace is for a recipient of the
-// delivery, because those attempts concern its other recipients.
+// withoutOthers filters the follow-up entries of a trace. If the trace is for one recipient of a
+// delivery, it drops that delivery's outbound attempts, which concern the other recipients.
 func withoutOthers(later, first []admin.Traced, names []string) []admin.Traced {
 	for i, name := range names {
 		names[i] = maillog.Fold(name)
 	}
-	others := make(map[string]bool) // deliveries with a recipient in names
+	others := make(map[string]bool) // deliveries that have one of the names as a recipient
 	for _, e := range first {
 		if slices.ContainsFunc(e.To, func(r admin.TracedRecipient) bool { return slices.Contains(names, maillog.Fold(r.Address)) }) {
 			others[e.Delivery] = true

@@ -48,8 +48,8 @@ func (s *Server) usages(ctx context.Context, accounts []directory.Account) ([]us
 	return used, nil
 }
 
-// fetchUsages queries a leader for the accounts at the given indexes and stores the results in
-// used.
+// fetchUsages queries a leader for the accounts at the given indexes, and stores each result at the
+// same index of the used slice.
 func (s *Server) fetchUsages(ctx context.Context, leader covey.NodeID, accounts []directory.Account, indexes []int, used []usage) {
 	req := wire.AppendUint(nil, uint64(len(indexes)))
 	for _, i := range indexes {

@@ -91,8 +91,8 @@ func (s *Server) UpdateUser(ctx context.Context, r admin.UserRequest) (admin.Use
 	return s.User(ctx, r.Address)
 }
 
-// setPassword also deletes the browser sessions that the change ends: they are tied to the
-// hash, and would be valid again if the old hash were restored.
+// setPassword changes a password and deletes the account's webmail sessions. They are tied to the
+// hash, and would become valid again if the old hash were restored.
 func (s *Server) setPassword(ctx context.Context, addr covey.Address, secret string) error {
 	before, _ := s.cfg.Directory.Credentials(ctx, addr) // SetPassword reports the error
 	if err := s.cfg.Directory.SetPassword(ctx, addr, secret); err != nil || before.Hash == secret {
@@ -106,8 +106,8 @@ func (s *Server) setPassword(ctx context.Context, addr covey.Address, secret str
 	return nil
 }
 
-// keepSessionsEnded deletes the browser sessions of a disabled account before r enables it. They
-// are still stored if the account's shard was unreachable when it was disabled.
+// keepSessionsEnded deletes the webmail sessions of a disabled account that r is about to enable.
+// They are still stored if the account's shard was unreachable when it was disabled.
 func (s *Server) keepSessionsEnded(ctx context.Context, addr covey.Address, r admin.UserRequest) error {
 	if r.Disabled == nil || *r.Disabled {
 		return nil
@@ -136,7 +136,8 @@ func (s *Server) dropAuthenticators(ctx context.Context, addr covey.Address, r a
 	return err
 }
 
-// RemoveUser removes an account and its mail. If the shard is unreachable, Run deletes the mail later.
+// RemoveUser removes an account and its mail. If the shard is unreachable, the mail is deleted
+// later by Server.Run.
 func (s *Server) RemoveUser(ctx context.Context, name string) (admin.Removed, error) {
 	addr, err := covey.ParseAddress(name)
 	if err != nil {
@@ -247,7 +248,6 @@ func (s *Server) describeUsers(ctx context.Context, accounts []directory.Account
 	return list, nil
 }
 
-// describeUser is describeUsers for one account.
 func (s *Server) describeUser(ctx context.Context, a directory.Account) (admin.User, error) {
 	list, err := s.describeUsers(ctx, []directory.Account{a})
 	if err != nil {
@@ -299,8 +299,8 @@ func (s *Server) ImportUsers(ctx context.Context, r admin.ImportRequest) (admin.
 	return res, nil
 }
 
-// byQuota groups the lines by quota. Lines of other groups are replaced by empty ones, to preserve
-// the line numbers.
+// byQuota splits the lines into one list per quota. In each list, the lines that belong to other
+// lists are left blank, to preserve the line numbers.
 func byQuota(r admin.ImportRequest) map[int64][]string {
 	if len(r.Quotas) == 0 {
 		return map[int64][]string{directory.DefaultQuota: r.Lines}

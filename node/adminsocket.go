@@ -13,7 +13,6 @@ import (
 	"github.com/covey-mail/covey/node/control"
 )
 
-// startAdmin opens the admin socket.
 func (n *Node) startAdmin(context.Context) error {
 	e := &n.engine
 	n.control = control.New(control.Config{
@@ -83,7 +82,7 @@ func (s *privateSocket) Close() error {
 	return errors.Join(err, s.Listener.Close())
 }
 
-// listening returns Listening in the form used by the admin socket.
+// listening converts the result of Node.Listening for the admin socket.
 func (n *Node) listening() []admin.Listen {
 	list := []admin.Listen{}
 	for _, l := range n.Listening() {

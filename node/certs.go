@@ -21,8 +21,8 @@ import (
 	"github.com/covey-mail/covey/node/folder"
 )
 
-// certs provides the node's TLS certificate. It reloads a renewed certificate, checking the file at
-// most once per minute.
+// certs provides the node's TLS certificate. It picks up a renewed certificate by checking the file
+// at most once per minute.
 type certs struct {
 	fs        durable.FS
 	cert, key string
@@ -67,7 +67,6 @@ func openCerts(f *folder.Folder, cfg Config, log *slog.Logger) (*certs, error) {
 	return c, nil
 }
 
-// config returns the TLS configuration of the mail listeners.
 func (c *certs) config() *tls.Config {
 	return &tls.Config{GetCertificate: c.get, MinVersion: tls.VersionTLS12}
 }

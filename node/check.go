@@ -36,7 +36,7 @@ func Check(ctx context.Context, cfg Config) (admin.CheckResult, error) {
 	c.problems("log", seglog.Check(logConfig))
 	log, err := seglog.Open(logConfig)
 	if err != nil {
-		if len(c.res.Problems) == 0 { // otherwise seglog.Check has reported the cause
+		if len(c.res.Problems) == 0 { // otherwise seglog.Check has already reported the cause
 			c.problem("log", err)
 		}
 		return c.res, ctx.Err()
@@ -46,7 +46,6 @@ func Check(ctx context.Context, cfg Config) (admin.CheckResult, error) {
 	return c.res, ctx.Err()
 }
 
-// databases checks the databases of a stopped node.
 func (c *checker) databases(f *folder.Folder, log *seglog.Log) {
 	if c.present("directory", f.Path("directory.db"), log.Group(covey.DirectoryShard)) {
 		if st, err := directory.OpenState(directory.Config{Path: f.Path("directory.db")}); err != nil {
@@ -73,8 +72,8 @@ func (c *checker) databases(f *folder.Folder, log *seglog.Log) {
 	}
 }
 
-// present reports whether a database file exists. If it does not, the log must contain the group's
-// entire history, as it does after an interrupted first start.
+// present reports whether a database file exists. A missing file is recorded as a problem unless
+// the log still holds the group's entire history, as it does after an interrupted first start.
 func (c *checker) present(name, path string, log *seglog.Group) bool {
 	_, err := os.Stat(path)
 	if !errors.Is(err, os.ErrNotExist) {
@@ -87,7 +86,7 @@ func (c *checker) present(name, path string, log *seglog.Group) bool {
 }
 
 // connected checks that the log continues without a gap from the last entry that the database
-// applied. A node does not start otherwise.
+// applied. A node with such a gap refuses to start.
 func (c *checker) connected(name string, st interface{ Applied() uint64 }, log *seglog.Group) {
 	var installed []byte
 	if s, ok := st.(interface{ Installed() []byte }); ok {
@@ -109,7 +108,6 @@ func (n *Node) check(ctx context.Context) admin.CheckResult {
 	return c.res
 }
 
-// A checker collects the results of a check.
 type checker struct {
 	ctx    context.Context
 	res    admin.CheckResult

@@ -13,7 +13,6 @@ import (
 	"github.com/covey-mail/covey/node/folder"
 )
 
-// maxJoin limits the number of addresses in [cluster] join.
 const maxJoin = directory.MaxNodes
 
 // validateCluster checks the settings that involve other nodes.
@@ -62,7 +61,6 @@ func (c *Config) validateJoin() error {
 	return nil
 }
 
-// validateLinks checks the peer and gossip listeners.
 func (l ListenConfig) validateLinks() error {
 	if (len(l.Peer) == 0) != (len(l.Gossip) == 0) {
 		return covey.Errorf(covey.Invalid, "[listen] peer and gossip must both be set, or both be empty for a standalone node")
@@ -102,7 +100,7 @@ func checkAdvertise(host string) error {
 	return nil
 }
 
-// bootstrap creates the cluster if this node is its founder, and applies the cluster-wide settings
+// bootstrap creates the cluster if this is its first node, and applies the cluster-wide settings
 // from the configuration.
 func (n *Node) bootstrap(ctx context.Context) error {
 	if err := n.member.Found(ctx); err != nil {
@@ -118,8 +116,8 @@ func (n *Node) bootstrap(ctx context.Context) error {
 	return n.dataDir.Founded()
 }
 
-// setSettings copies the cluster-wide settings from the configuration, but only while this is the
-// only node. With several nodes, the last one to start would win.
+// setSettings copies the cluster-wide settings from the configuration, but only in a single-node
+// cluster. Otherwise each node would overwrite the settings whenever it started.
 func (n *Node) setSettings(ctx context.Context) error {
 	current := n.engine.directory.Settings()
 	rebuild := time.Duration(n.cfg.Cluster.RebuildAfter)

@@ -261,7 +261,7 @@ func systemHostname() string {
 	return withDomain(name, canonical)
 }
 
-// withDomain returns canonical if it is name followed by a domain, and otherwise name.
+// withDomain returns canonical if that is name plus a domain. Otherwise it returns name.
 func withDomain(name, canonical string) string {
 	canonical = strings.TrimSuffix(canonical, ".")
 	if len(canonical) > len(name)+1 && strings.EqualFold(canonical[:len(name)+1], name+".") {
@@ -270,7 +270,6 @@ func withDomain(name, canonical string) string {
 	return name
 }
 
-// fillDefaults replaces zero values with their defaults.
 func (c *Config) fillDefaults() {
 	def := DefaultConfig(c.Node.Data, 0)
 	l, d := &c.Limits, def.Limits
@@ -306,8 +305,8 @@ func (c Config) connections() int {
 	if c.Files == 0 || listeners == 0 {
 		return c.Limits.Connections
 	}
-	// Each shard has a database and its write-ahead log. The rest is for log segments, listeners,
-	// admin connections and the runtime.
+	// Each shard has a database and a write-ahead log. The other reserved descriptors are for log
+	// segments, listeners, admin connections and the runtime.
 	reserved := 4*(c.Cluster.Shards+1) + listeners + 128
 	const minConns = 8
 	return min(c.Limits.Connections, max((c.Files-reserved)/listeners, minConns))

@@ -22,21 +22,21 @@ import (
 // the reserve.
 const diskInterval = 250 * time.Millisecond
 
-// disk monitors the free space in the data directory. A reserve file holds some space back. When
-// the rest is nearly used up, the node stops accepting new data and deletes the file, so that
-// reading, deleting and compaction can continue.
+// disk monitors the free space in the data directory. It sets some space aside in a file, the
+// reserve. When the disk is nearly full, the node stops accepting new data and deletes that file,
+// so that reading, deleting and compaction can continue.
 //
-// Other programs may use up the released space, so the space needed for startup is held in a second
-// file.
+// Other programs may use up the released space, so a second file reserves the space needed for
+// startup.
 type disk struct {
 	dir          string
 	space        func(dir string) (int64, error) // durable.Free, except in tests
-	reserveSize  int64                           // size of the reserve in bytes
+	reserveSize  int64                           // in bytes
 	reserve      *durable.Reserve
-	startReserve *durable.Reserve // released only at startup, if the reserve is gone
+	startReserve *durable.Reserve // released only when starting on a full disk without the main reserve
 	log          *slog.Logger
 	full         atomic.Bool
-	since        atomic.Pointer[time.Time] // when it became full; nil if before startup
+	since        atomic.Pointer[time.Time] // when the disk became full; nil if it was full at startup
 	low          atomic.Bool               // space is low, so other nodes should lead
 	free         atomic.Int64
 	warned       atomic.Int64 // time of the last large-account warning, in Unix nanoseconds
@@ -46,8 +46,8 @@ type disk struct {
 	compactionNeeds atomic.Int64
 }
 
-// openDisk allocates the reserve. If the disk is already full, that is postponed: the node starts,
-// accepts no new mail, and lets mail be deleted.
+// openDisk allocates the reserve. If the disk is already full, the node starts without a reserve:
+// it accepts no new mail, but users can delete mail.
 func openDisk(f *folder.Folder, space func(string) (int64, error), reserveSize int64, log *slog.Logger) (*disk, error) {
 	d := &disk{dir: f.Dir, space: space, reserveSize: reserveSize, log: log.With("component", "disk")}
 	d.reserve = durable.NewReserve(f.FS, f.Path("reserve"), reserveSize)
@@ -68,8 +68,8 @@ func openDisk(f *folder.Folder, space func(string) (int64, error), reserveSize i
 	return d, nil
 }
 
-// hold allocates the reserve if its file exists or there is enough space. Trying without enough
-// space would use up what startup needs.
+// hold allocates the reserve if its file exists or there is enough space. An attempt without enough
+// space would use up the space that startup needs.
 func (d *disk) hold(f *folder.Folder) error {
 	free, err := d.space(d.dir)
 	if err != nil {
@@ -84,7 +84,6 @@ func (d *disk) hold(f *folder.Folder) error {
 	return nil
 }
 
-// refresh reads the free space and updates the state.
 func (d *disk) refresh() error {
 	free, err := d.space(d.dir)
 	if err != nil {
@@ -95,9 +94,8 @@ func (d *disk) refresh() error {
 	return nil
 }
 
-// update applies two thresholds, so that a nearly full disk does not flap. Not counting the
-// reserve, the disk becomes full when free space drops below 1/16 of the reserve's size, and
-// recovers at 1/8.
+// update decides whether the disk is full. Not counting the reserve, it becomes full when free
+// space drops below 1/16 of the reserve's size, and recovers at 1/8. The gap prevents flapping.
 func (d *disk) update(free int64) {
 	left := free
 	if !d.reserve.Held() {
@@ -130,15 +128,15 @@ func (d *disk) update(free int64) {
 }
 
 // Free space thresholds for leadership, as multiples of the reserve. Below leaveLead, the node
-// transfers leadership to nodes with more space; from takeLead up, it leads again. The gap allows
-// for a log segment, which is allocated all at once, and for a checkpoint's temporary space.
+// transfers leadership to nodes with more space; at takeLead or above, it may lead again. The gap
+// allows for a log segment, which is allocated all at once, and for a checkpoint's temporary space.
 const (
 	leaveLead = 2
 	takeLead  = 4
 )
 
-// updateLow decides whether other nodes should lead. left is the free space, not counting the
-// reserve.
+// updateLow decides whether other nodes should lead. The argument is the free space, not counting
+// the reserve.
 func (d *disk) updateLow(left int64) {
 	switch low := d.low.Load(); {
 	case !low && left < leaveLead*d.reserveSize:
@@ -159,8 +157,8 @@ func (d *disk) level() placement.Room {
 	return placement.Ample
 }
 
-// fullSince reports whether the disk is full, and since when. since is zero if it was full at
-// startup.
+// fullSince reports whether the disk is full, and when it became full. The time is zero if it was
+// already full at startup.
 func (d *disk) fullSince() (since time.Time, full bool) {
 	if !d.full.Load() {
 		return time.Time{}, false
@@ -171,9 +169,9 @@ func (d *disk) fullSince() (since time.Time, full bool) {
 	return since, true
 }
 
-// exhausted reports whether half of the released reserve has been used as well. The rest is kept
-// for the directory, for votes and for freeing space, so replicas that are not needed for a quorum
-// stop accepting entries.
+// exhausted reports whether the disk is full and half of the released reserve is also used up. The
+// other half is kept for the directory, for Raft votes and for freeing space, so replicas that are
+// not needed for a quorum stop accepting entries.
 func (d *disk) exhausted() bool { return d.full.Load() && d.free.Load() < d.reserveSize/2 }
 
 // watch checks the free space until ctx is canceled, and calls report with the level each time.
@@ -202,9 +200,9 @@ func (d *disk) checkSpace() error {
 }
 
 const (
-	// uploadShare stops a large account from filling the disk. Its user can store more only while
-	// free space, beyond a second disk_reserve, is at least 1/uploadShare of the account's size. A
-	// 100 GiB account stops with about 6 GiB free, which lasts other users a long time.
+	// uploadShare stops a large account from filling the disk. A user can upload only while the
+	// spare space (see disk.spare) is at least 1/uploadShare of the account's size. A 100 GiB
+	// account is stopped with about 6 GiB free, which lasts other users a long time.
 	uploadShare = 16
 	// uploadFloor is the free space above which no account is limited.
 	uploadFloor = 10 << 30
@@ -212,10 +210,10 @@ const (
 	crowdedInterval = 10 * time.Minute
 )
 
-// spare returns the free bytes beyond those kept for incoming mail.
+// spare returns the free bytes, less one disk_reserve that is kept for incoming mail.
 func (d *disk) spare() int64 { return d.free.Load() - d.reserveSize }
 
-// maxAccountSize returns the size above which an account may not upload more, for mailbox.Config.
+// maxAccountSize returns the account size above which uploads are rejected.
 func (d *disk) maxAccountSize() int64 {
 	left := d.spare()
 	if left >= uploadFloor {
@@ -224,7 +222,7 @@ func (d *disk) maxAccountSize() int64 {
 	return max(left, 0) * uploadShare
 }
 
-// warnCrowded implements mailbox.Config.Crowded. It logs a rate-limited warning.
+// warnCrowded logs a rate-limited warning that an upload was rejected; see maxAccountSize.
 func (n *Node) warnCrowded(id covey.AccountID, size int64) {
 	now := time.Now().UnixNano()
 	last := n.disk.warned.Load()
@@ -268,8 +266,8 @@ func (n *Node) watchDisk(ctx context.Context) {
 	})
 }
 
-// shardRoom implements mailbox.Config.Room. If this node leads a shard that no other node can take
-// over, half of the reserve may be used for deleting mail.
+// shardRoom returns an error if there is no disk space for changing a shard. If this node leads a
+// shard that no other node can take over, half of the reserve may be used for deleting mail.
 func (n *Node) shardRoom(id covey.ShardID) error {
 	if leader, _ := n.table.Known(id); leader == n.dataDir.ID && n.disk.exhausted() {
 		return n.disk.checkSpace()
@@ -277,8 +275,8 @@ func (n *Node) shardRoom(id covey.ShardID) error {
 	return n.member.ShardRoom(id)
 }
 
-// holdEntries implements replica.Config.Hold. The directory is exempt, because it is small and every node
-// needs it.
+// holdEntries reports whether this node's replica should stop accepting entries to save disk space.
+// The directory is exempt, because it is small and every node needs it.
 func (n *Node) holdEntries(id covey.ShardID) bool {
 	return id != covey.DirectoryShard && n.disk.exhausted() && n.member.Spared(id)
 }

@@ -22,7 +22,7 @@ import (
 )
 
 // An engine is the node's storage layer: the log, the Raft groups that share it, and their state
-// machines. It is safe to stop the zero value.
+// machines. A replica.Host, "the host" below, runs the groups. The zero value can be stopped.
 type engine struct {
 	log       *seglog.Log
 	host      *replica.Host
@@ -39,8 +39,7 @@ type engine struct {
 	err     error              // the host's error; valid once stopped is closed
 }
 
-// openEngine opens the log and the state machines and starts the replica host, which owns them from
-// then on.
+// openEngine opens the log and the state machines, and starts the host, which then owns them.
 func (n *Node) openEngine(context.Context) (err error) {
 	e := &n.engine
 	e.stopped = make(chan struct{})
@@ -56,7 +55,8 @@ func (n *Node) openEngine(context.Context) (err error) {
 	n.metrics.MustRegister(m.Collectors()...)
 	e.host, err = replica.New(replica.Config{
 		Node: n.dataDir.ID, Log: e.log, Logger: n.cfg.Logger, Metrics: m, Transport: n.links.Raft(),
-		// These are called only once the host runs or receives messages. n.member is set by then.
+		// These callbacks run only after the host has started or received a message. By then
+		// n.member is set.
 		Led:             func(l replica.Leadership) { n.member.Led(l) },
 		Unknown:         func(covey.ShardID, covey.NodeID) { n.member.LookSoon() },
 		Yield:           func(id covey.ShardID) bool { return n.member.Yields(id) },
@@ -149,7 +149,7 @@ func (n *Node) openShards(sizes engineSizes) (err error) {
 	return e.replicas.Open()
 }
 
-// newQuota creates the list of accounts that are over quota. It needs the directory, and must exist
+// newQuota creates the tracker of over-quota accounts. It must run after the directory is open and
 // before any state machine calls Touch.
 func (n *Node) newQuota() {
 	e := &n.engine
@@ -194,7 +194,6 @@ func (n *Node) load() membership.Load {
 	return membership.Load{DiskUsed: uint64(max(used, 0)), DiskFree: uint64(max(free, 0)), Connections: openConnections(n.conns)}
 }
 
-// run starts the replica host in the background.
 func (e *engine) run() {
 	ctx, cancel := context.WithCancel(context.Background())
 	e.cancel = cancel

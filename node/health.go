@@ -29,7 +29,6 @@ type health struct {
 	status func(context.Context) (any, error)
 }
 
-// handler returns the routes of the metrics listener.
 func (h health) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(h.reg, promhttp.HandlerOpts{}))
@@ -83,8 +82,8 @@ func (n *Node) readyErr() error {
 	return n.member.Fit()
 }
 
-// warnings returns warnings about problems that do not make this node unready, because other nodes
-// would do no better or this node forwards clients to them.
+// warnings describes problems that do not affect this node's readiness, either because all nodes
+// have them or because this node can forward clients to a healthy one.
 func (n *Node) warnings() (lines []string) {
 	if note := n.member.Leaderless(); note != "" {
 		lines = append(lines, note)

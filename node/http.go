@@ -12,8 +12,8 @@ import (
 
 // Shutdown timeouts of an httpServer.
 const (
-	httpGrace = 2 * time.Second // for requests to finish before they are canceled
-	httpFlush = time.Second     // for clients to read the last responses
+	httpGrace = 2 * time.Second // time for requests to finish before they are canceled
+	httpFlush = time.Second     // time for clients to read the last responses
 )
 
 // An httpServer serves the admin socket or a metrics listener.

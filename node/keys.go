@@ -13,7 +13,6 @@ import (
 	"github.com/covey-mail/covey/outbound/sign"
 )
 
-// newKeys creates the DKIM key manager.
 func (n *Node) newKeys() {
 	n.keys = keys.New(keys.Config{
 		Directory: n.engine.directory, Secrets: n.links.OwnSecrets, Published: n.published, Logger: n.cfg.Logger,
@@ -31,8 +30,8 @@ func (n *Node) runKeys(ctx context.Context) {
 	n.keys.Run(ctx, tick.C)
 }
 
-// published implements keys.Config.Published. A node with outbound mail disabled makes no DNS
-// queries.
+// published reports whether a DKIM key's record is in DNS. A node with outbound mail disabled makes
+// no DNS queries, and returns false.
 func (n *Node) published(ctx context.Context, key *sign.Signer) (bool, error) {
 	if n.cfg.Outbound.Disabled {
 		return false, nil
@@ -44,8 +43,8 @@ func (n *Node) published(ctx context.Context, key *sign.Signer) (bool, error) {
 	return publish.Published(ctx, r, key)
 }
 
-// sourceAddrs returns the public addresses that this node sends mail from: the configured ones, or else
-// those of the interfaces that lead to the Internet. Behind NAT these are not public, so it
+// sourceAddrs returns the public IP addresses that this node sends mail from: the configured ones,
+// or else those of the interfaces that lead to the Internet. If none is public, as behind NAT, it
 // resolves the node's host name instead.
 func (n *Node) sourceAddrs(ctx context.Context) (list []netip.Addr) {
 	c := n.cfg.Outbound

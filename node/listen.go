@@ -42,13 +42,13 @@ func listen(addr string, mode os.FileMode) (net.Listener, error) {
 	return l, nil
 }
 
-// lmtpSegment is the maximum TCP segment size for LMTP. It matches jumbo frames, so it affects only
-// loopback. For each message, Postfix allocates and fills two buffers of four segments each
-// (vstream_tweak.c). With loopback's segments of up to 64 KiB, that costs a fifth of its
-// throughput.
+// lmtpSegment is the maximum TCP segment size for LMTP. It is as large as a jumbo frame allows, so
+// it affects only loopback. For each message, Postfix allocates and fills two buffers of four
+// segments each (vstream_tweak.c). With loopback's 64 KiB segments, that costs Postfix a fifth of
+// its throughput.
 const lmtpSegment = 8960
 
-// listenLMTP is listen for LMTP.
+// listenLMTP is like listen, but limits TCP segments to lmtpSegment.
 func listenLMTP(addr string, mode os.FileMode) (net.Listener, error) {
 	if strings.HasPrefix(addr, "unix:") {
 		return listen(addr, mode)

@@ -105,7 +105,6 @@ func onSignal(ctx context.Context, wake <-chan struct{}, interval time.Duration,
 	}
 }
 
-// startLogon creates the authentication service.
 func (n *Node) startLogon() (err error) {
 	n.sharer = newLoginSharer(n.dataDir.ID, n.links, n.engine.directory)
 	n.revoked = make(chan struct{}, 1)
@@ -137,7 +136,7 @@ func (n *Node) receiveLogins(from covey.NodeID, message []byte) {
 	n.logon.CountOutcomes(outcomes)
 }
 
-// logonsEnded implements logon.Config.Ended.
+// logonsEnded wakes recheckSessions after logins have been revoked.
 func (n *Node) logonsEnded() {
 	select {
 	case n.revoked <- struct{}{}:
@@ -151,8 +150,8 @@ func (n *Node) recheckSessions(ctx context.Context) {
 	onSignal(ctx, n.revoked, recheckInterval, n.servers.recheck)
 }
 
-// newAccounts creates the client for the SQL account database. The two depend on each other: the
-// directory is created with this client, and openAccounts then gives the client the directory.
+// newAccounts creates the client for the SQL account database. The client and the directory depend
+// on each other: the directory is created with the client, and openAccounts completes the link.
 func (n *Node) newAccounts() *sqluser.Service {
 	n.accounts = sqluser.New(sqluser.Config{
 		Secrets: n.links.OwnSecrets, Logger: n.cfg.Logger, Online: n.online,

@@ -16,18 +16,18 @@ import (
 )
 
 // A node has one memory budget, divided here into fixed shares so that no kind of work can starve
-// another: a flood of mail leaves users able to read, and neither touches what Raft needs. Shares
-// are in 64ths. They are sized for worst cases, which rarely coincide, and most have a ceiling
-// beyond which more memory only adds latency.
+// another: users can still read during a flood of mail, and neither can take the memory that Raft
+// needs. Shares are in 64ths. They are sized for worst cases, which rarely coincide, and most have
+// a ceiling beyond which more memory only adds latency.
 const (
 	connectionsShare = 16 // buffers and stacks of client connections
 	requestsShare    = 11 // IMAP and POP3 downloads, searches, webmail pages
 	uploadsShare     = 7  // buffers of incoming messages
 	proposalsShare   = 2  // incoming messages on their way into the log
 	outboundShare    = 3  // messages being sent to other servers
-	raftShare        = 5  // entries that wait for the disk
-	applyShare       = 1  // entries that wait to be applied
-	logCacheShare    = 4  // recent entries; more than is in flight, or Raft's loop would wait for disk reads
+	raftShare        = 5  // Raft entries waiting to be written to disk
+	applyShare       = 1  // Raft entries waiting to be applied
+	logCacheShare    = 4  // recent entries; must exceed those in flight, or the Raft loop would block on disk reads
 	shardCacheShare  = 6  // SQLite pages of the mailbox shards
 	mailboxesShare   = 2  // rows of recently used mailboxes
 	directoryShare   = 6  // addresses, accounts and SQLite pages of the directory
@@ -39,20 +39,20 @@ const (
 	// unknownMemory is assumed on a system that does not report its memory.
 	unknownMemory = 1 << 30
 
-	// chunksPerCPU bounds the chunks in flight, however much memory there is. More add no
-	// throughput: they lengthen the run queue, in which Raft's loop waits with its heartbeats.
+	// chunksPerCPU limits the message chunks in flight, however much memory there is. More chunks
+	// add no throughput: they only lengthen the CPU run queue, which delays Raft heartbeats.
 	chunksPerCPU = 4
 	maxTurns     = 64
 
-	// How long new work waits for memory. Mail waits longer, because a sending server is patient
-	// and a deferral delays its message by minutes. A user is less patient.
+	// How long new work waits for memory. Incoming mail waits longer than a user's request, because
+	// a sending server is patient and a deferral delays its message by minutes.
 	mailWait    = 10 * time.Second
 	requestWait = 5 * time.Second
 )
 
-// MemoryLimit returns the bytes that a node with these limits may use: Memory if it is set, else
-// the lowest of the process's cgroup limit, the Go runtime's limit (GOMEMLIMIT) and the machine's
-// memory, of which only half counts when there is no other limit.
+// MemoryLimit returns the number of bytes that the node may use. This is l.Memory if it is set, and
+// otherwise the lower of the cgroup limit and GOMEMLIMIT. If neither is set, or both exceed the
+// machine's memory, it is half of the machine's memory.
 func (l LimitsConfig) MemoryLimit() int64 {
 	if l.Memory != 0 {
 		return l.Memory
@@ -87,7 +87,7 @@ func (n *Node) warnIfAboveCgroup() {
 type budgets struct {
 	total                                               int64
 	connections, requests, uploads, proposals, outbound *memory.Budget
-	turns                                               *memory.Budget // counts the uploads that arrive at full speed, not bytes
+	turns                                               *memory.Budget // slots for uploads that are read at full speed; not bytes
 }
 
 func newBudgets(total int64) budgets {
@@ -110,8 +110,9 @@ const (
 	httpConnBytes   = 96 << 10
 )
 
-// limitConnections makes a listener's connections, of connBytes each, draw on the budget. One
-// listener gets at most three quarters of it, so that a flood on one port leaves the others open.
+// limitConnections charges each connection of a listener connBytes against the connections share.
+// One listener can use at most three quarters of it, so that a flood on one port leaves the others
+// open.
 func (b budgets) limitConnections(cfg serve.Config, connBytes int64) serve.Config {
 	cfg.Memory, cfg.ConnBytes = b.connections, connBytes
 	cfg.Conns = int(min(int64(cfg.Conns), b.share(connectionsShare)/4*3/connBytes))
@@ -162,7 +163,7 @@ func (b budgets) collectors() []prometheus.Collector {
 	} {
 		stats := func() memory.Stats {
 			s := budget.Stats()
-			if budget == b.uploads { // an upload waits for its turn first
+			if budget == b.uploads { // an upload first waits for an upload slot
 				turns := b.turns.Stats()
 				s.Waiting, s.Deferred = s.Waiting+turns.Waiting, s.Deferred+turns.Deferred
 			}

@@ -40,7 +40,7 @@ func (n *Node) newMTA(trusted []netip.Prefix, clearText logon.ClearText) (err er
 	return nil
 }
 
-// lmtpOwner implements mta.Config.Owner.
+// lmtpOwner returns the LMTP address of a shard's leader, if that is another, reachable node.
 func (n *Node) lmtpOwner(id covey.ShardID) (socketmap.LMTP, bool) {
 	leader, _ := n.table.Known(id)
 	if leader == 0 || leader == n.dataDir.ID || n.table.Leaderless(id) {
@@ -122,9 +122,9 @@ func tcpLMTP(host string, at netip.AddrPort) socketmap.LMTP {
 	return socketmap.LMTP{Network: "tcp", Address: net.JoinHostPort(host, port)}
 }
 
-// allowsLMTPFrom reports whether another node's host appears to be allowed to use LMTP here. If
-// not, its MTA must not be sent here: it would get a permanent rejection, whereas its own node
-// would forward the message.
+// allowsLMTPFrom reports whether another node's host appears to be allowed to use LMTP here. If it
+// is not, the MTA on that host must not be directed here: its mail would be rejected permanently,
+// whereas its local node would forward it.
 func (n *Node) allowsLMTPFrom(ctx context.Context, id covey.NodeID, trusted []netip.Prefix) bool {
 	if n.cfg.TLS.LMTPClients != "" {
 		return true
@@ -192,8 +192,8 @@ func (p *lmtpAddrs) run(ctx context.Context, n *Node) {
 	}
 }
 
-// refresh queries the live members. Older versions do not support the request, so no MTA is sent to
-// them.
+// refresh queries the live members. Nodes running older versions do not support the request, so
+// MTAs are never directed to them.
 func (p *lmtpAddrs) refresh(ctx context.Context, n *Node) {
 	ctx, cancel := context.WithTimeout(ctx, lmtpTimeout)
 	defer cancel()

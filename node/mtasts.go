@@ -32,7 +32,7 @@ func (n *Node) runPolicies(ctx context.Context) {
 	n.saveStateFile(ctx, policiesName, policiesInterval, func() ([]byte, error) { return encodePolicies(n.policies.Entries()) })
 }
 
-// encodePolicies encodes the policies in enforce mode, as many as fit in the file.
+// encodePolicies encodes the policies whose mode is "enforce", as many as fit in the file.
 func encodePolicies(list []mtasts.Entry) ([]byte, error) {
 	list = slices.DeleteFunc(append([]mtasts.Entry{}, list...), func(e mtasts.Entry) bool { return e.Policy.Mode != mtasts.Enforce })
 	slices.SortFunc(list, func(a, b mtasts.Entry) int { return strings.Compare(a.Domain, b.Domain) })

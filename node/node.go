@@ -48,7 +48,7 @@ type Node struct {
 	links   *cluster.Links
 	engine  engine
 	member  *cluster.Member
-	led     map[covey.ShardID]bool // shards that this node led at the last call of leaderChanged
+	led     map[covey.ShardID]bool // shards that this node leads, as last reported to leaderChanged
 	services
 	control *control.Server // administrative operations
 	servers servers
@@ -73,16 +73,16 @@ const drainTimeout = 15 * time.Second
 //  2. Allocate the disk reserve, or release it on a full disk so that startup has space.
 //  3. Increment the boot counter, so that delivery IDs never repeat.
 //  4. Open the peer port, so that nodes waiting for each other can make contact.
-//  5. On a new node, form or join a cluster. Everything that follows belongs to one.
+//  5. On a new node, form or join a cluster. All later steps require a cluster.
 //  6. Open the log, which is the source of truth.
 //  7. Open the state machines and replay the log entries that they lack.
-//  8. Win the elections in groups where this node is the only voter, and wait for the
-//     directory. Nothing can be acknowledged before that.
+//  8. Win the elections in Raft groups where this node is the only voter, and wait for the
+//     account directory to become available. Nothing can be acknowledged before that.
 //  9. Start gossip, using the addresses in the directory.
-//  10. Start the services, which propose to the groups.
+//  10. Start the services, which submit commands to the Raft groups.
 //  11. Open the admin socket, so that an operator can inspect a node that is still waiting.
 //  12. Open the client listeners, now that requests can be served.
-//  13. Start the cluster member, which needs the protocol servers in order to end sessions.
+//  13. Start cluster management (cluster.Member), which uses the protocol servers to end sessions.
 func Start(ctx context.Context, cfg Config) (*Node, error) {
 	return StartOn(ctx, cfg, System{})
 }
@@ -130,21 +130,21 @@ func (n *Node) Failed() <-chan struct{} { return n.engine.stopped }
 //
 // The steps, in order:
 //
-//  1. Report not ready, and give load balancers [node] drain to notice.
+//  1. Report not ready, and wait for the drain period so that load balancers notice.
 //  2. Transfer leadership and announce the departure, so that no node waits for this one.
 //  3. Let the protocol servers finish their work while everything below them still runs.
-//  4. Stop the background work, which also proposes to the groups.
+//  4. Stop the background work, which also submits commands to the Raft groups.
 //  5. Close the admin socket: after the servers, so that status works while they finish,
 //     and before the state machines, which a running check may be using.
-//  6. Stop the replica host. It completes pending requests, then checkpoints and closes
+//  6. Stop the Raft groups. They complete pending requests, then checkpoint and close
 //     the state machines.
-//  7. Stop gossip and the peer links, which the host needed.
+//  7. Stop gossip and the peer links, which the Raft groups needed.
 //  8. Close the log, which the last checkpoint needed.
 //  9. Close the mail log and login history, which all of the above may have written to.
 //  10. Unlock the data directory, now that nothing writes to it.
 func (n *Node) Stop() error { return n.halt(n.log.Info) }
 
-// halt implements Stop and logs its progress with log.
+// halt implements Stop. It reports its progress to the given logging function.
 func (n *Node) halt(log func(string, ...any)) error {
 	n.stop.Do(func() {
 		if n.ready.Swap(false) {
@@ -162,7 +162,7 @@ func (n *Node) halt(log func(string, ...any)) error {
 	return n.stopErr
 }
 
-// drain keeps serving for [node] drain, or until the engine stops.
+// drain waits for the configured drain period, unless the engine stops first.
 func (n *Node) drain() {
 	d := time.Duration(n.cfg.Node.Drain)
 	if d == 0 {

@@ -32,10 +32,9 @@ import (
 // sent without waiting for it.
 const outboundInterval = time.Second
 
-// catchUpTimeout is how long to wait for the local replica to receive a message that is to be sent.
+// catchUpTimeout limits the wait for a queued message to reach this node's replica.
 const catchUpTimeout = 5 * time.Second
 
-// newOutbound creates the outbound delivery service.
 func (n *Node) newOutbound() error {
 	c, e := n.cfg.Outbound, &n.engine
 	allow, err := c.allowed()
@@ -91,7 +90,7 @@ func (n *Node) newResolver() (*mx.Resolver, error) {
 
 // runOutbound delivers outbound mail until ctx is canceled.
 func (n *Node) runOutbound(ctx context.Context) {
-	var checked sync.WaitGroup // loading the roots must not delay the first mail
+	var checked sync.WaitGroup // loading the root certificates must not delay the first mail
 	defer checked.Wait()
 	checked.Go(func() {
 		if err := mtasts.CheckRoots(); err != nil && !n.cfg.Outbound.Disabled {
@@ -116,8 +115,8 @@ func (n *Node) nodeIs(state directory.NodeState) func(covey.NodeID) bool {
 	}
 }
 
-// deadSince implements outbound.Config.Dead. A node unknown to gossip does not count as dead,
-// because it may have been alive until now.
+// deadSince implements outbound.Config.Dead. A node that gossip has no record of is not reported as
+// dead, because there is no way to tell how long it has been down.
 func (n *Node) deadSince(id covey.NodeID) (since time.Time, dead bool) {
 	m, ok := n.links.Gossiped(id)
 	return m.Since, ok && m.State != membership.Alive
@@ -216,7 +215,7 @@ func (c OutboundConfig) smarthost() (*client.Server, error) {
 func lookupHostsFile(name string) netip.Addr {
 	addrs, _ := hostsOnly().LookupNetIP(context.Background(), "ip", name) // no DNS query, so it cannot block
 	for _, a := range addrs {
-		if a.Unmap().Is4() { // a server on only one family usually has IPv4
+		if a.Unmap().Is4() { // prefer IPv4, in case the server listens on only one family
 			return a.Unmap()
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // queueInterval is how often the delivery queues of the shards that this node leads are checked.
 const queueInterval = time.Second
 
-// newQueue creates the service that processes those queues.
+// newQueue creates the service that processes the local delivery queues.
 func (n *Node) newQueue() {
 	m := delivery.NewQueueMetrics()
 	n.metrics.MustRegister(m.Collectors()...)
@@ -88,7 +88,8 @@ type leaderState struct {
 	reachable bool
 }
 
-// leadersChanged updates previous and reports whether any shard's leader state changed.
+// leadersChanged reports whether any shard's leaderState differs from the one in the given map, and
+// updates the map.
 func (n *Node) leadersChanged(previous map[covey.ShardID]leaderState) (changed bool) {
 	for id := covey.ShardID(1); id <= covey.ShardID(n.dataDir.Self.Shards); id++ {
 		var now leaderState

@@ -51,7 +51,7 @@ type servers struct {
 	listening []Listening
 }
 
-// localSenderPolicies maps the values of [limits] local_senders.
+// localSenderPolicies maps the values of [limits] local_senders to smtpd's policies.
 var localSenderPolicies = map[string]smtpd.StrangerPolicy{
 	"mark": smtpd.MarkStrangers, "refuse": smtpd.RefuseStrangers, "take": smtpd.TakeStrangers,
 }
@@ -94,7 +94,8 @@ type openListener struct {
 	l       net.Listener
 }
 
-// openListeners opens all listeners or none.
+// openListeners opens all listeners, or closes them again if one fails. A webmail port that is in
+// use is not a failure; see awaitPort.
 func (n *Node) openListeners() ([]openListener, error) {
 	var open []openListener
 	mode, err := n.cfg.Listen.mode()
@@ -127,11 +128,10 @@ func (n *Node) openListeners() ([]openListener, error) {
 	return open, nil
 }
 
-// portRetryInterval is how often a port that is in use is retried.
 const portRetryInterval = time.Second
 
-// awaitPort serves an address as soon as it is free. The packages enable webmail even on hosts
-// where a web server has the port, and that must not stop mail.
+// awaitPort serves webmail on an address as soon as its port is free. Covey's OS packages enable
+// webmail even where a web server already uses the port, and that conflict must not stop mail.
 func (n *Node) awaitPort(ctx context.Context, service, addr string, mode os.FileMode) {
 	tick := time.NewTicker(portRetryInterval)
 	defer tick.Stop()
@@ -210,7 +210,6 @@ func (n *Node) newServers() (err error) {
 	return nil
 }
 
-// parsePrefixes parses the list of networks in a configuration key.
 func parsePrefixes(key string, list []string) ([]netip.Prefix, error) {
 	var all []netip.Prefix
 	for _, s := range list {
@@ -260,8 +259,8 @@ func (n *Node) serveMail(name string, l net.Listener) {
 	}
 }
 
-// wrap adds connection limits and implicit TLS to an IMAP, POP3 or HTTP listener. smtpd does this
-// itself.
+// wrap adds connection limits and implicit TLS to an IMAP, POP3 or HTTP listener. (smtpd wraps its
+// own listeners.)
 func (n *Node) wrap(name string, l net.Listener) net.Listener {
 	cfg := serve.Config{
 		Name: name, Conns: n.servers.maxConns, PerAddr: n.cfg.Limits.PerAddress, Logger: n.cfg.Logger, Metrics: n.conns,

@@ -71,8 +71,8 @@ func (n *Node) startServices(context.Context) error {
 	return n.startCompactor()
 }
 
-// confirmInterval is how long a delivery's confirmation may wait to be batched with another
-// delivery.
+// confirmInterval is how long the confirmation of a delivery may wait for another delivery to be
+// batched with.
 const confirmInterval = 500 * time.Millisecond
 
 func (n *Node) runConfirmations(ctx context.Context) {
@@ -113,20 +113,19 @@ func (n *Node) startCompactor() error {
 	return nil
 }
 
-// describeInterval is how often the shards that this node leads are checked for messages without a
-// heading.
+// describeInterval is how often the shards that this node leads are checked for messages that have
+// no threading data (a storage.Heading).
 const describeInterval = 2 * time.Second
 
-// headings reports whether every node in the cluster supports message headings.
+// headings reports whether every node in the cluster can store threading data.
 func (n *Node) headings() bool { return n.engine.directory.Level() >= directory.LevelHeadings }
 
-// newDescriber creates the service that adds headings to messages stored by earlier releases.
+// newDescriber creates the service that adds threading data to messages from earlier releases.
 func (n *Node) newDescriber() {
 	n.describer = mailbox.NewDescriber(mailbox.DescriberConfig{Mailboxes: n.engine.mailboxes, Propose: n.proposeIn, Logger: n.cfg.Logger})
 	n.metrics.MustRegister(n.describer.Collectors()...)
 }
 
-// runDescriber runs that service until ctx is canceled.
 func (n *Node) runDescriber(ctx context.Context) {
 	tick := time.NewTicker(describeInterval)
 	defer tick.Stop()
@@ -157,7 +156,6 @@ func (n *Node) newReplier() {
 	n.metrics.MustRegister(n.replier.Collectors()...)
 }
 
-// runReplier runs that service until ctx is canceled.
 func (n *Node) runReplier(ctx context.Context) {
 	tick := time.NewTicker(repliesInterval)
 	defer tick.Stop()

@@ -16,7 +16,7 @@ import (
 // maxStateFile is the size limit of a JSON state file, in bytes.
 const maxStateFile = 8 << 20
 
-// readStateFile decodes a JSON list written by saveStateFile. A missing file leaves list unchanged.
+// readStateFile decodes a JSON file written by saveStateFile. A missing file is not an error.
 func (n *Node) readStateFile(name string, list any) error {
 	b, err := durable.ReadFile(n.sys.FS, n.dataDir.Path(name), maxStateFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -90,7 +90,7 @@ const (
 	namesInterval = time.Minute
 )
 
-// loadNames restores the other nodes' host names, in case one of those nodes is down.
+// loadNames restores the other nodes' host names, so that they are known even if a node is down.
 func (n *Node) loadNames() {
 	var list []control.Named
 	if err := n.readStateFile(namesName, &list); err != nil {

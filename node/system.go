@@ -27,8 +27,8 @@ type System struct {
 	// Lookup resolves this node's host name. The default is the system resolver.
 	Lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
 
-	// Outbound returns the local address used to reach toward, or the Internet if toward is empty.
-	// The default uses the system's routes.
+	// Outbound returns the local IP address used to reach the given address, or to reach the
+	// Internet if that is empty. The default uses the system's routes.
 	Outbound func(toward string) string
 
 	// Level is the highest cluster level that the node claims to support, for testing upgrades. The

@@ -35,8 +35,8 @@ type Answer struct {
 	Hash    uint64
 }
 
-// Ask queries a replica for its running hash up to index, or up to its last applied command if
-// index is 0.
+// Ask queries a replica for its running hash at the given log index. Index 0 means its last applied
+// command.
 type Ask func(ctx context.Context, node covey.NodeID, id covey.ShardID, index uint64) (Answer, error)
 
 // A Replica is one replica's result in a comparison.
@@ -45,7 +45,7 @@ type Replica struct {
 	Applied uint64 // as of the last query
 	Known   bool   // whether Hash is valid
 	Hash    uint64 // at Result.Index
-	Differs bool   // the valid hashes disagree, and this one is not in a majority
+	Differs bool   // its hash is not shared by a majority of the replicas that were compared
 	Err     error  // why the replica could not be compared
 }
 
@@ -84,7 +84,7 @@ func Shard(ctx context.Context, ask Ask, id covey.ShardID, nodes []covey.NodeID)
 	return res
 }
 
-// forEachNode calls do concurrently for all nodes and returns the results in order.
+// forEachNode calls the function concurrently for all nodes and returns the results in order.
 func forEachNode(nodes []covey.NodeID, do func(covey.NodeID) Replica) []Replica {
 	list := make([]Replica, len(nodes))
 	var wg sync.WaitGroup
@@ -123,7 +123,6 @@ func awaitIndex(ctx context.Context, ask Ask, id covey.ShardID, n covey.NodeID, 
 // hashExpired reports whether a replica has passed index and no longer has its hash.
 func (p Replica) hashExpired(index uint64) bool { return !p.Known && p.Applied >= index }
 
-// markDiverged sets Differs for each replica.
 func (r *Result) markDiverged() {
 	votes := make(map[uint64]int)
 	known := 0
@@ -149,7 +148,7 @@ type Config struct {
 	Every time.Duration
 
 	// Differ is called when this node first finds that a shard's replicas have diverged. Alike is
-	// called when they match again because a replica was replaced.
+	// called when they match again, after a replica has been replaced.
 	Differ func(Result)
 	Alike  func(covey.ShardID)
 }
@@ -223,7 +222,7 @@ func (c *Comparer) round(ctx context.Context) {
 	}
 }
 
-// set records a result and reports whether the previous result showed divergence.
+// set records a result and reports whether the previous one showed divergence.
 func (c *Comparer) set(id covey.ShardID, res Result) (wasDiverged bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

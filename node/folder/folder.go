@@ -36,8 +36,8 @@ type Identity struct {
 	Cluster string `toml:"cluster"` // 32 random hexadecimal digits; empty until the node is in a cluster
 	Shards  int    `toml:"shards"`  // number of mailbox shards in the cluster
 	Boot    uint64 `toml:"boot"`    // number of starts; part of delivery IDs
-	Stamp   uint64 `toml:"stamp"`   // covey.DiskStamp.Count
-	Mark    uint64 `toml:"mark"`    // covey.DiskStamp.Mark, below 2^63
+	Stamp   uint64 `toml:"stamp"`   // disk version, for detecting a rollback: covey.DiskStamp.Count
+	Mark    uint64 `toml:"mark"`    // random part of that version, below 2^63: covey.DiskStamp.Mark
 
 	// Founding is set while this node is creating a new cluster. If it is set at startup, the node
 	// resumes the creation.
@@ -212,7 +212,7 @@ func (f *Folder) Cluster() (id covey.ClusterID, err error) {
 	return covey.ClusterID(b), nil
 }
 
-// Found records that this node is creating a new cluster. Call Founded once the cluster exists.
+// Found records that this node is founding (creating) a cluster. Call Founded once it exists.
 func (f *Folder) Found(shards int) error {
 	var id covey.ClusterID
 	_, _ = rand.Read(id[:]) // never fails (crypto/rand)
@@ -256,7 +256,7 @@ func (f *Folder) AdvanceBoot(boot uint64) error {
 	return f.save()
 }
 
-// Stamp returns the disk's current stamp.
+// Stamp returns the disk's version number, which lets other nodes detect a rollback.
 func (f *Folder) Stamp() covey.DiskStamp {
 	return covey.DiskStamp{Count: f.Self.Stamp, Mark: f.Self.Mark}
 }

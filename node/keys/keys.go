@@ -151,7 +151,6 @@ func (k *Keeper) Usable(key directory.Key) bool {
 	return slices.ContainsFunc(k.cfg.Secrets(), func(s peer.Secret) bool { return s.Fingerprint() == key.Secret })
 }
 
-// unseal decrypts a private key.
 func (k *Keeper) unseal(key directory.Key, sealed []byte) ([]byte, error) {
 	for _, s := range k.cfg.Secrets() {
 		if s.Fingerprint() == key.Secret {
@@ -161,9 +160,9 @@ func (k *Keeper) unseal(key directory.Key, sealed []byte) ([]byte, error) {
 	return nil, covey.Errorf(covey.Denied, "key %s of %s is encrypted with cluster secret %s, which this node does not have", key.Selector, key.Domain, key.Secret)
 }
 
-// keyName returns the name of a key, which is stored with messages and authenticated by the key's
-// encryption. It always uses the ASCII form of the domain, since the directory may store either
-// form.
+// keyName returns the name of a key. The name is stored with messages, and is the associated data
+// when the key is encrypted. The domain is always in ASCII, although the directory may store it in
+// Unicode.
 func keyName(domain, selector string) string {
 	if ascii, err := mx.ASCII(domain); err == nil {
 		domain = ascii
@@ -171,7 +170,7 @@ func keyName(domain, selector string) string {
 	return selector + "@" + domain
 }
 
-// newSigner returns a signer for a key, and an error if the key cannot have a valid DNS record.
+// newSigner returns a signer for a key, or an error if the key cannot have a valid DNS record.
 func newSigner(domain, selector string, private *rsa.PrivateKey) (*sign.Signer, error) {
 	ascii, err := mx.ASCII(domain)
 	if err != nil {
@@ -183,8 +182,8 @@ func newSigner(domain, selector string, private *rsa.PrivateKey) (*sign.Signer, 
 }
 
 // Import adds an existing PEM-encoded key to a domain and activates it immediately. The selector
-// may be the full name of the key's DNS record. If it is empty, a new selector is generated. Its
-// record cannot have been published yet, so activation is then delayed as in Rotate.
+// may be the full name of the key's DNS record. If the selector is empty, a new one is generated,
+// and since its record cannot be in DNS yet, activation is delayed as in Rotate.
 func (k *Keeper) Import(ctx context.Context, domain, selector string, text []byte) (directory.Key, error) {
 	private, err := sign.ParseKey(text)
 	if err != nil {
@@ -198,8 +197,8 @@ func (k *Keeper) Import(ctx context.Context, domain, selector string, text []byt
 	return k.add(ctx, key, private, addAlways)
 }
 
-// activationTime returns the latest activation time for a key whose record is not in DNS yet. If
-// the domain has no usable active key, it returns the zero Time, which means immediately.
+// activationTime returns when a new key is activated even if its record is still not in DNS. If the
+// domain has no usable active key, it returns the zero Time, which means immediately.
 func (k *Keeper) activationTime(domain string) time.Time {
 	now := k.cfg.Now()
 	if active, ok := directory.Signing(k.cfg.Directory.Keys(domain), now); ok && k.Usable(active) {

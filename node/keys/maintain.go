@@ -139,8 +139,8 @@ func (k *Keeper) published(ctx context.Context, key directory.Key) bool {
 	return err == nil && ok
 }
 
-// Reseal re-encrypts, with this node's primary secret, all keys that are encrypted with one of its
-// other secrets. Once it has succeeded, those other secrets are no longer needed.
+// Reseal re-encrypts keys with this node's primary cluster secret if they are encrypted with one of
+// its other secrets. Once it has succeeded, those other secrets are no longer needed.
 func (k *Keeper) Reseal(ctx context.Context) error {
 	if k.cfg.Directory.Level() < directory.LevelKeys {
 		return nil // there are no keys yet

@@ -31,7 +31,7 @@ type Entry struct {
 	Resent      int           `json:"resent,omitempty"` // number of shards that already had the message
 	Waited      time.Duration `json:"waited,omitempty"` // time spent in the queue
 	Reason      string        `json:"err,omitempty"`
-	Reply       string        `json:"reason,omitempty"` // the reply text, if that is the reason
+	Reply       string        `json:"reason,omitempty"` // text of the SMTP reply, if that explains the failure
 
 	// The remaining fields describe outbound mail.
 	Outcome string    `json:"outcome,omitempty"` // result of an attempt, such as "sent", "put off" or "refused"
@@ -42,8 +42,8 @@ type Entry struct {
 	About   int       `json:"about,omitempty"`   // number of recipients in a DSN
 }
 
-// Recipients lists the recipients in a log line. Queue lines store a count under the same key,
-// which decodes as an empty list.
+// Recipients lists the recipients in a log line. Lines about the queue store a count under the same
+// key; that decodes as an empty list.
 type Recipients []Recipient
 
 // A Recipient is an address and its outcome in a log line. The outcome is a reply code, "queued",
@@ -83,17 +83,17 @@ type Query struct {
 	// transaction or delivery ID.
 	Name string `json:"name,omitempty"`
 
-	// Also lists alternatives to Name, namely the aliases that expand to that address. Earlier
-	// versions ignore it.
+	// Also lists further names to match: the aliases that expand to the address in Name. Earlier
+	// versions ignore this field.
 	Also []string `json:"also,omitempty"`
 
-	// Deliveries selects the follow-up entries of these deliveries, which are those that a search
+	// Deliveries selects the follow-up entries for these delivery IDs: the entries that a search
 	// for Name does not find.
 	Deliveries []string `json:"deliveries,omitempty"`
 
 	Since time.Time `json:"since,omitzero"` // inclusive
 	Until time.Time `json:"until,omitzero"` // exclusive
-	Limit int       `json:"limit"`          // maximum number of entries; the newest are kept
+	Limit int       `json:"limit"`          // maximum number of entries; the newest are returned
 }
 
 // A matcher is a Query prepared for matching many lines.

@@ -52,8 +52,8 @@ type Log struct {
 	// writing guards the fields below it and the renaming of files. Lock order: writing, then mu.
 	writing sync.Mutex
 	file    durable.File // nil until opened
-	size    int64        // size of file
-	spare   []byte       // the next buffer for lines
+	size    int64        // size of the open file
+	spare   []byte       // reused as the next buffer
 
 	mu    sync.Mutex // guards lines; never held during disk I/O
 	lines []byte
@@ -195,8 +195,8 @@ func (l *Log) closeFile() {
 	}
 }
 
-// Handler returns a handler that passes all records to next, and also writes records about mail to
-// l.
+// Handler returns a handler that passes all records to the next handler, and also writes those
+// about mail to l.
 func (l *Log) Handler(next slog.Handler) slog.Handler {
 	return &handler{next: next, mailLog: slog.NewJSONHandler(l, nil)}
 }

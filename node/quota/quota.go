@@ -1,10 +1,10 @@
 // Package quota tells every node which accounts are over quota, so that any node can reject mail
 // for them.
 //
-// Only an account's shard has its usage. The shard's leader checks accounts soon after they change,
-// and also scans all accounts slowly. It publishes a short list of the over-quota accounts and
-// their usage. Because the list contains usage, a change to a listed account's quota takes effect
-// immediately. Other nodes fetch the list by long polling (Watch, Serve).
+// An account's usage is stored only in its shard. The shard's leader checks accounts soon after
+// they change, and also scans all accounts slowly. It publishes a short list of the over-quota
+// accounts and their usage. Because the list contains usage, a change to a listed account's quota
+// takes effect immediately. Other nodes fetch the list by long polling (Watch, Serve).
 //
 // Delivery never waits for this information, and mail is accepted until the account is known to be
 // over quota. An account may therefore exceed its quota by the mail that arrives within a second or
@@ -75,12 +75,12 @@ type Board struct {
 	dirty   bool          // the list has changed since version was last incremented
 	changed chan struct{} // closed when version changes
 	led     map[covey.ShardID]*shard
-	numOver int // number of over-quota accounts in all shards in led
+	numOver int // number of over-quota accounts in the shards that this node leads
 	remote  map[covey.NodeID]overList
 }
 
-// A version identifies one state of a node's list, even across restarts. The zero version means no
-// list.
+// A version identifies one state of a node's list, even across restarts. The zero version means
+// that no list has been received.
 type version struct{ run, count uint64 }
 
 // An overList is one node's list of over-quota accounts and their usage, by shard.
@@ -114,8 +114,8 @@ func New(cfg Config) *Board {
 	}
 }
 
-// Touch records that an account has changed. It is called for every applied command on every
-// replica, so it is cheap.
+// Touch records that an account has changed. It must be cheap, because every replica calls it for
+// every applied command.
 func (b *Board) Touch(id covey.ShardID, account covey.AccountID) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -201,8 +201,8 @@ func (b *Board) round(ctx context.Context, now time.Time) {
 	}
 }
 
-// updateLed updates b.led. For a newly led shard, the accounts listed by its previous leader are
-// checked first.
+// updateLed updates the set of shards that this node leads. For a newly acquired shard, the
+// accounts listed by its previous leader are checked first.
 func (b *Board) updateLed() {
 	leads := b.cfg.Led()
 	b.mu.Lock()
@@ -242,7 +242,7 @@ func (b *Board) shards() map[covey.ShardID]*shard {
 func (b *Board) takeChanges(s *shard) (touched map[covey.AccountID]bool, quotaChanges map[covey.AccountID]int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(s.touched) > 0 { // an empty map stays in use, so it must not be returned
+	if len(s.touched) > 0 { // an empty map is not replaced, so returning it would cause a data race
 		touched, s.touched = s.touched, make(map[covey.AccountID]bool)
 	}
 	if len(s.quotaChanges) > 0 {

@@ -8,8 +8,8 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// longPollTimeout is how long Serve waits for a change. It is less than the 10 s that calls get to
-// finish when a connection is replaced.
+// longPollTimeout is how long Serve waits for a change. It must be shorter than the 10 s that
+// pending calls are given to finish when a connection between nodes is replaced.
 const longPollTimeout = 8 * time.Second
 
 // maxShards limits the number of shards in a reply.
@@ -111,9 +111,10 @@ func decode(b []byte) (version, overList, error) {
 	return v, all, nil
 }
 
-// Watch polls another node's list until ctx is done or call fails, and returns the error. call must
-// deliver a request to that node's Serve, which may take several seconds to reply. The last list is
-// kept after Watch returns, but is used only for shards that the node still leads.
+// Watch polls another node's list until ctx is done or a request fails, and returns the error. The
+// call function must deliver a request to that node's Serve, which may take several seconds to
+// reply. The last list is kept after Watch returns, but is used only for shards that the node still
+// leads.
 func (b *Board) Watch(ctx context.Context, from covey.NodeID, call func(ctx context.Context, request []byte) ([]byte, error)) error {
 	var known version
 	for {

@@ -1,12 +1,12 @@
-// Package reconcile moves a cluster toward its desired state. The leader of group 0 keeps the shard
-// map in line with package placement, and the leader of each group changes its membership, one safe
-// step at a time, until it matches the map. Leadership is spread evenly over the nodes and moved
-// away from nodes with nearly full disks. Moving a leader ends its sessions, so rebalancing pauses
-// for a while after a node fails or returns.
+// Package reconcile moves a cluster toward its desired state. The directory's leader keeps the
+// shard map in line with package placement, and the leader of each Raft group changes its
+// membership, one safe step at a time, until it matches the map. Leadership is spread evenly over
+// the nodes and moved away from nodes with nearly full disks. Moving a shard's leadership ends its
+// client sessions, so rebalancing pauses for a while after a node fails or returns.
 //
 // Every node runs a Reconciler, which acts only on the groups that the node leads. Between passes
-// it keeps only what gossip cannot provide. If a pass fails or a leader dies partway through, the
-// next pass on any node finishes the work.
+// it keeps only state that gossip cannot provide. If a pass fails or a leader dies partway through,
+// the next pass on any node finishes the work.
 package reconcile
 
 import (
@@ -75,9 +75,8 @@ const (
 	// rebalanceDelay is how long rebalancing pauses after a member fails or returns. That member
 	// may fail again, or be part of a rolling restart.
 	rebalanceDelay = 5 * time.Minute
-	// minCaughtUpTime is how long a member must have been caught up before it becomes a voter while
-	// another member is still awaited. A node that has died does not appear caught up for this
-	// long.
+	// minCaughtUpTime is how long a new replica must stay caught up before it is promoted to voter
+	// ahead of another new replica. A node that has died does not appear caught up for this long.
 	minCaughtUpTime = 5 * time.Second
 	// stepTimeout limits one step of a pass.
 	stepTimeout = 10 * time.Second
@@ -89,9 +88,9 @@ type Reconciler struct {
 	kick           chan struct{}
 	leaders        map[covey.ShardID]covey.NodeID    // as of the previous pass
 	since          map[covey.ShardID]time.Time       // when each leader was first seen
-	stable         time.Time                         // when leaders last changed
+	stable         time.Time                         // when any shard's leader last changed
 	disturbed      atomic.Pointer[time.Time]         // time of the last call to Disturb, or nil
-	pauseLogged    *time.Time                        // the value of disturbed for which the pause was last logged
+	pauseLogged    *time.Time                        // the Disturb call whose pause was last logged
 	caughtUp       map[member]time.Time              // since when each member of a group led here has been caught up
 	spaceTransfers map[covey.ShardID]transferBackoff // backoff for groups being transferred because of low disk space
 }
@@ -110,8 +109,8 @@ func New(cfg Config) *Reconciler {
 	return &Reconciler{cfg: cfg, kick: make(chan struct{}, 1), since: make(map[covey.ShardID]time.Time)}
 }
 
-// Disturb reports that another member has failed or returned. It pauses leader rebalancing for a
-// few minutes, but not transfers that are required.
+// Disturb notifies the Reconciler that another member has failed or returned. This pauses leader
+// rebalancing for a few minutes. Necessary leadership transfers still take place.
 func (r *Reconciler) Disturb() {
 	now := time.Now()
 	r.disturbed.Store(&now)
@@ -272,7 +271,7 @@ func (r *Reconciler) cancelMoves(ctx context.Context, groups []Group, nodes []pl
 	if len(changes) == 0 {
 		return nil
 	}
-	// The directory may have no quorum, and the other steps do not need it.
+	// Use a short timeout: the directory may have no quorum, and the other steps do not need it.
 	ctx, cancel := context.WithTimeout(ctx, passInterval)
 	defer cancel()
 	if _, err := r.cfg.Directory.SetShardMap(ctx, epoch, changes); err != nil {
@@ -349,9 +348,9 @@ type transferBackoff struct {
 	next     time.Time // earliest time of the next attempt
 }
 
-// transferForSpace transfers the groups that have a member with more free disk space than this
-// node, and reports whether there are any. Unlike balance, it does not wait for leadership to
-// settle, because the users of these groups may be unable to receive mail. It prefers the nodes
+// transferForSpace transfers leadership away from this node if its disk is nearly full and another
+// member has more space. It reports whether any group needs a transfer. Unlike balance, it does not
+// wait for leadership to settle, because users may be unable to receive mail. It prefers the nodes
 // that lead the fewest groups, as rebalancing eventually would.
 func (r *Reconciler) transferForSpace(ctx context.Context, groups []Group, nodes []placement.Node, now time.Time) bool {
 	previous, moved := r.spaceTransfers, false
@@ -383,8 +382,8 @@ func (r *Reconciler) transferForSpace(ctx context.Context, groups []Group, nodes
 	return moved
 }
 
-// sortByLoad sorts the leading candidates, those with the same state and disk space as the first,
-// by the number of groups that they lead.
+// sortByLoad breaks the tie among the best candidates (those with the same state and disk space as
+// the first) by the number of groups that each leads.
 func sortByLoad(candidates []covey.NodeID, nodes []placement.Node, leads map[covey.NodeID]int) {
 	fitness := func(id covey.NodeID) (f placement.Node) {
 		if i := slices.IndexFunc(nodes, func(n placement.Node) bool { return n.ID == id }); i >= 0 {

@@ -35,9 +35,9 @@ type Config struct {
 	// after the call. Call may be nil in a single-node cluster.
 	Call func(ctx context.Context, to covey.NodeID, request ...[]byte) ([]byte, error)
 
-	// Sort, if not nil, rewrites an encoded command, for example to apply mail filters, before it
-	// is proposed to a shard that this node leads. It must not modify its argument. ProposeOnce
-	// also calls it for a ChangeRecords, on any node.
+	// Sort, if not nil, applies mail filters: it rewrites an encoded command before the command is
+	// proposed to a shard that this node leads. It must not modify its argument. ProposeOnce also
+	// calls it for a ChangeRecords, on any node.
 	Sort func(id covey.ShardID, command []byte) []byte
 }
 
@@ -198,12 +198,12 @@ func (s *Shards) Reachable(ctx context.Context, id covey.ShardID) error {
 
 // The first byte of a reply.
 const (
-	replyDone    = 0 // followed by the IDs in storage.Result.Undecided, then by appendClaims
+	replyDone    = 0 // followed by the IDs in storage.Result.Undecided and the output of appendClaims
 	replyMoved   = 1 // followed by the term and leader known to the replying node
 	replyRefused = 2 // not applied; followed by the reason
 )
 
-// serveTimeout limits a command from another node. It is longer than that node waits.
+// serveTimeout limits a command from another node. It is longer than that node's own timeout.
 const serveTimeout = 5 * time.Second
 
 // Serve proposes a command that another node sent to this one as the shard's leader. It never
@@ -225,7 +225,7 @@ func (s *Shards) Serve(ctx context.Context, _ covey.NodeID, request []byte) ([]b
 	case errors.Is(err, errNotLeader):
 		leader, term := s.cfg.Table.Known(id)
 		return wire.AppendUint(wire.AppendUint([]byte{replyMoved}, term), uint64(leader)), nil
-	case errors.Is(err, covey.Unavailable): // as a call error, Unavailable would mean a connection failure
+	case errors.Is(err, covey.Unavailable): // returned as an error, Unavailable would look like a connection failure
 		return wire.AppendBytes([]byte{replyRefused}, clip(err.Error())), nil
 	}
 	return nil, err
@@ -242,7 +242,7 @@ func (s *Shards) decodeReply(reply []byte, from covey.NodeID, id covey.ShardID) 
 	case replyMoved:
 		term, leader := r.Uint(), covey.NodeID(r.Uint())
 		if r.End() == nil {
-			if leader != from { // otherwise it is about to transfer leadership
+			if leader != from { // a node that names itself is about to transfer leadership
 				s.cfg.Table.Disproved(id, from)
 				s.cfg.Table.Learn(id, term, leader)
 			}
@@ -258,7 +258,6 @@ func (s *Shards) decodeReply(reply []byte, from covey.NodeID, id covey.ShardID) 
 	return nil, covey.Errorf(covey.Unknown, "shard %d: node %s sent a malformed reply", id, from)
 }
 
-// clip truncates an error message.
 func clip(s string) string { return s[:min(len(s), 1024)] }
 
 func appendRequest(b []byte, id covey.ShardID, frame []byte) []byte {

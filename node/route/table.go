@@ -23,8 +23,8 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// Patience is how long callers wait for a shard to elect a leader, which is about the duration of
-// an election. It is measured from the loss of the leader, so later callers do not wait at all.
+// Patience is the timeout for a shard to elect a leader, about the duration of one election. It
+// runs from the loss of the leader, so callers that arrive after it has expired do not wait.
 const Patience = 2 * time.Second
 
 // A Table caches the leader of each shard. It is safe for concurrent use.
@@ -37,10 +37,10 @@ type Table struct {
 // An entry is the cached state of one shard.
 type entry struct {
 	term       uint64       // the highest term reported by a group member
-	leader     covey.NodeID // 0 if no leader is known in term
+	leader     covey.NodeID // 0 if no leader is known for that term
 	gossipTerm uint64       // the highest term reported by gossip
 	voters     []covey.NodeID
-	lostAt     time.Time     // when the shard lost a reachable leader; zero while it has one
+	lostAt     time.Time     // when the shard last had a reachable leader; zero while it has one
 	changed    chan struct{} // closed when the entry changes
 }
 
@@ -138,9 +138,9 @@ func (t *Table) Leaderless(shard covey.ShardID) bool {
 	return !t.entry(shard).lostAt.IsZero()
 }
 
-// Leader returns the shard's leader, waiting until the shard has been leaderless for Patience. It
-// returns Unavailable after that time, or immediately if too many voters are down for an election
-// to succeed.
+// Leader returns the shard's leader. If there is none, it waits until the shard has been leaderless
+// for Patience and then returns Unavailable. It fails immediately if too many voters are down for
+// an election to succeed.
 func (t *Table) Leader(ctx context.Context, shard covey.ShardID) (covey.NodeID, error) {
 	for {
 		leader, changed, left, err := t.lookup(shard)
@@ -188,8 +188,7 @@ func (t *Table) entry(shard covey.ShardID) *entry {
 	return e
 }
 
-// refresh updates e.lost and wakes waiters after a change to e or t.down. The caller must hold
-// t.mu.
+// refresh updates e.lostAt and wakes waiters. Call it with t.mu held after changing e or t.down.
 func (t *Table) refresh(e *entry) {
 	switch {
 	case e.leader != 0 && !t.down[e.leader]:
@@ -211,9 +210,9 @@ func (t *Table) votersUp(e *entry) (n int) {
 	return n
 }
 
-// appendClaims appends the recipients claimed by a storage.Attempt to its reply. Replies to other
-// commands are unchanged, because earlier versions reject trailing bytes. Those versions never
-// forward an Attempt.
+// appendClaims appends the recipients that a storage.Attempt claimed to the reply. It adds nothing
+// for other commands, because earlier versions reject trailing bytes. Those versions never forward
+// an Attempt.
 func appendClaims(reply, command []byte, res *storage.Result) []byte {
 	if len(res.Outgoing) == 0 {
 		return reply

@@ -12,19 +12,19 @@ import (
 	"github.com/covey-mail/covey/internal/bytesize"
 )
 
-// maxColumns limits the number of columns that are examined.
 const maxColumns = 64
 
 // maxPreambleRows limits the number of rows examined before the first account.
 const maxPreambleRows = 50
 
 // columns describes the layout of a file. A column index of -1 means that the column is absent.
+// "Secret" means a password or a password hash.
 type columns struct {
 	address, secret, quota int
 	unit                   string // unit of quotas that are plain numbers, such as MB; may be empty
 	width                  int    // maximum number of values in a row; 0 means no limit
 	hashes                 bool   // the secrets are hashes, not passwords
-	padded                 bool   // spaces around secrets are padding
+	padded                 bool   // spaces around secrets are not part of them
 	explicit               bool   // specified by the operator rather than detected
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-// Limits on one request. Hashing a plaintext password takes the node about 20 ms, so only a few are
-// sent at a time to keep progress reports frequent.
+// Limits on one request. A line costs 1, and a plaintext password costs plaintextCost more, because
+// hashing it takes the node about 20 ms. Short requests keep progress reports frequent.
 const (
 	maxLines      = 1000
 	maxCost       = 1000

@@ -13,8 +13,8 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// tableSeps lists the separators of CSV-style tables. Plain lines use a space, tab or colon, which
-// may differ from line to line.
+// tableSeps lists the separators of CSV-style tables. Other files consist of "plain lines": an
+// address followed by a space, tab or colon, which may differ from line to line.
 const tableSeps = ";,\t|"
 
 // A cell is one value as it appears in the file. Spaces inside quotes are part of the value.
@@ -27,7 +27,6 @@ type cell struct {
 // be part of it.
 func (c cell) hasPadding() bool { return !c.quoted && c.text != strings.Trim(c.text, " \t") }
 
-// filled reports whether the cell contains anything other than white space.
 func (c cell) filled() bool { return strings.TrimSpace(c.text) != "" }
 
 // A row is one line of a file, or several lines if a quoted value spans them.
@@ -63,7 +62,6 @@ func (r row) comment() bool {
 	return r.err == nil && !r.cells[0].quoted && strings.HasPrefix(r.cells[0].text, "#")
 }
 
-// hasAddress reports whether any cell is an address.
 func (r row) hasAddress() bool {
 	return slices.ContainsFunc(r.cells, func(c cell) bool { return isAddress(c.text) })
 }
